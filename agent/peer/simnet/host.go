@@ -47,7 +47,7 @@ func (h *Host) ListenPacket(port uint16) (*PacketConn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &PacketConn{host: h, addr: netip.AddrPortFrom(h.ip, port), st: newState()}
+	c := &PacketConn{host: h, addr: netip.AddrPortFrom(h.ip, port)}
 	h.packets[port] = c
 	h.open[c] = struct{}{}
 	return c, nil

@@ -18,7 +18,7 @@ type PacketConn struct {
 	host *Host
 	addr netip.AddrPort
 
-	st       *state // guards everything below
+	st       state // guards everything below
 	queue    []packet
 	deadline time.Time
 	closed   bool

@@ -10,20 +10,23 @@ import (
 // on the lock, so that virtual time goes on meanwhile.
 type state struct {
 	sync.Mutex
-	changed chan struct{} // closed and replaced at each change
+	changed chan struct{} // closed at the next change; nil until somebody waits for that
 }
-
-func newState() *state { return &state{changed: make(chan struct{})} }
 
 // broadcast wakes everybody who waits. The lock is held.
 func (s *state) broadcast() {
-	close(s.changed)
-	s.changed = make(chan struct{})
+	if s.changed != nil {
+		close(s.changed)
+		s.changed = nil
+	}
 }
 
 // wait gives the lock up until the next change and takes it again. Past the deadline it fails; a zero
 // deadline is none.
 func (s *state) wait(deadline time.Time) error {
+	if s.changed == nil {
+		s.changed = make(chan struct{})
+	}
 	changed := s.changed
 	var timeout <-chan time.Time
 	if !deadline.IsZero() {

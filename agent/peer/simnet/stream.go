@@ -19,7 +19,7 @@ type pipe struct {
 	from, to *Host
 	back     *pipe // the other direction
 
-	*state                // guards everything below
+	state                 // guards everything below
 	flight        []piece // sent, in order, not there yet
 	ready         []byte  // there, not read
 	size          int     // bytes in flight and ready
@@ -197,8 +197,8 @@ type conn struct {
 }
 
 func newConns(a, b *Host, from, to netip.AddrPort) (near, far *conn) {
-	there := &pipe{from: a, to: b, state: newState()}
-	back := &pipe{from: b, to: a, state: newState(), back: there}
+	there := &pipe{from: a, to: b}
+	back := &pipe{from: b, to: a, back: there}
 	there.back = back
 	return &conn{host: a, local: from, remote: to, in: back, out: there},
 		&conn{host: b, local: to, remote: from, in: there, out: back}

@@ -49,7 +49,7 @@ func TestChaos(t *testing.T) {
 	}
 	length := time.Duration(setting(t, "CHAOS_HOURS", hours)) * time.Hour
 	first := setting(t, "CHAOS_SEED", firstSeed)
-	percent := debug.SetGCPercent(400) // twenty agents have little on their heaps, and make much garbage
+	percent := debug.SetGCPercent(1000) // twenty agents have little on their heaps, and make much garbage
 	t.Cleanup(func() { debug.SetGCPercent(percent) })
 	for seed := range uint64(setting(t, "CHAOS_SEEDS", seeds)) {
 		t.Run(fmt.Sprint(uint64(first)+seed), func(t *testing.T) {
