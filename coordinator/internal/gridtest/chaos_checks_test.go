@@ -43,11 +43,16 @@ func (o onceThere) after(c *chaos, m *gridtest.Machine) {
 	delete(o, m)
 }
 
+// expiresSoon reports whether a job may expire before the checks are over.
+func (c *chaos) expiresSoon(w *work) bool {
+	return w.Manifest.Expires.Before(c.begun.Add(48 * time.Hour))
+}
+
 // kept returns all manifests and reports that a machine has, of jobs that do not expire during the simulation.
 func (c *chaos) kept(m *gridtest.Machine) (ids []jobs.Digest) {
 	s := m.Node().Store
 	for _, w := range c.jobs {
-		if w.Manifest.Expires.Before(c.begun.Add(48 * time.Hour)) {
+		if c.expiresSoon(w) {
 			continue
 		}
 		if c.knows(m, w) {
@@ -126,10 +131,9 @@ func (c *chaos) watch(w *work) {
 	c.in(10*time.Second, func() { c.watch(w) })
 }
 
-// check looks that nothing is lost, once all faults are over and everyone is back. What it does not look at: I9 takes
-// three days more (package records), I12 and I13 need quorums, I14 floods (TestP11…), I17 more than a bubble's blobs
-// (package node), I11, I19, I20, I24 and I25 have tests of their own. Admission refuses a quorum above one so far, and at
-// one an agent with two outcomes of a unit counts: package ledger has the tests of I12.
+// check looks that nothing is lost, once all faults are over and everyone is back. What it does not look at: I12 and I13
+// need a quorum above one, which admission refuses so far (package ledger has I12), I14 floods (TestP11…), I17 larger blobs
+// than an office here has (package node); I19, I20, I24 and I25 have tests of their own.
 func (c *chaos) check() {
 	healed := time.Now()
 	for name := range c.pending {
@@ -156,6 +160,9 @@ func (c *chaos) check() {
 	c.checkResumed()
 	c.checkTotals()
 	c.released()
+	c.checkSaid()
+	c.checkRevoked()
+	c.checkForgotten()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, what := range c.wrong {
@@ -296,20 +303,24 @@ func (c *chaos) lacking(m, other *gridtest.Machine, scope records.Scope) string 
 	return ""
 }
 
+// units returns what a machine's records say of each unit of a job.
+func (c *chaos) units(m *gridtest.Machine, w *work) (units []ledger.Unit) {
+	err := m.Node().Store.WithLedger(jobs.ShardID{Job: w.ID}, func(l *ledger.Ledger) {
+		for u := range w.units {
+			units = append(units, l.Unit(u, time.Now()))
+		}
+	})
+	if err != nil {
+		c.t.Error(err)
+	}
+	return units
+}
+
 // sameStatus looks that every steward shows the same of each unit, whatever it heard first (I1, I2, P2).
 func (c *chaos) sameStatus(w *work) {
-	shard := jobs.ShardID{Job: w.ID}
 	var first []ledger.Unit
-	for _, m := range w.Stewards(shard) {
-		var units []ledger.Unit
-		err := m.Node().Store.WithLedger(shard, func(l *ledger.Ledger) {
-			for u := range w.units {
-				units = append(units, l.Unit(u, time.Now()))
-			}
-		})
-		if err != nil {
-			c.t.Error(err)
-		}
+	for _, m := range w.Stewards(jobs.ShardID{Job: w.ID}) {
+		units := c.units(m, w)
 		if first == nil {
 			first = units
 		}

@@ -49,6 +49,7 @@ func faults() []fault {
 		{"wiped coordinator", (*chaos).wipedCoordinator},
 		{"lying steward", (*chaos).lyingSteward},
 		{"lying agent", (*chaos).lyingAgent},
+		{"later version", (*chaos).laterVersion},
 		{"cancel", (*chaos).cancel},
 		{"expiry", (*chaos).expiry},
 		{"seal", (*chaos).seal},

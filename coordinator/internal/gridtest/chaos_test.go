@@ -20,6 +20,7 @@ import (
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/record"
 )
 
 // How many seeds are simulated, unless CHAOS_SEEDS says otherwise, CHAOS_SEED being the first. Each is an hour, or as
@@ -109,7 +110,8 @@ type chaos struct {
 	spells  []*spell                   // of all faults
 	turned  []time.Time                // when owners started machines or shut them down
 	once    onceThere
-	bait    *work // that an agent is to lie about
+	bait    *work             // that an agent is to lie about
+	said    []record.Envelope // by submitters: cancels, seals, and what only a later version knows
 
 	mu        sync.Mutex // guards everything below
 	byProgram map[jobs.Digest]*work
@@ -415,10 +417,12 @@ func (c *chaos) busy() []*gridtest.Machine {
 // say has a submitter say something of his job to a machine that is on, and to its stewards, as gridctl does: a machine that
 // keeps none of the job may go home before it has told anybody.
 func (c *chaos) say(w *work, typ string, to *gridtest.Machine) {
+	said := word(w.Job, typ, w.By)
+	c.said = append(c.said, said.Envelope)
 	told := append(w.Stewards(jobs.ShardID{Job: w.ID}), to)
 	for _, m := range c.free() {
 		if slices.Contains(told, m) && c.knows(m, w) {
-			push(c.t, w.By, m, word(w.Job, typ, w.By))
+			push(c.t, w.By, m, said)
 		}
 	}
 	w.ended = time.Now()
