@@ -160,17 +160,18 @@ FIRST ?= 1
 days: ## simulate DAYS days of an office with faults, in virtual time
 	deploy/tools/days.sh $(FIRST) $(DAYS)
 
+# The days come last: they take two cores four to five hours. Where they were cut off, make days goes on with FIRST.
 NIGHTLY_FUZZTIME ?= 60s
 NIGHTLY_DAYS ?= 200
 nightly: ## what takes too long for every change
 	$(MAKE) race race-office RACEFLAGS='-skip ^TestChaos$$'
-	$(MAKE) days DAYS=$(NIGHTLY_DAYS)
 	GRID_PROGRAM_MIB=50 $(GO) test -count 1 -run TestProgramTravelsBetweenAgents ./coordinator/internal/gridtest
 	PLANTED=all $(GO) test -timeout 0 -count 1 -run TestPlanted ./coordinator/internal/e2e
 	E2E_KILLS=200 $(GO) test -timeout 30m -count 1 -run TestP12Kills ./coordinator/internal/e2e
 	E2E_CHURN=5m $(GO) test -timeout 30m -count 1 -v -run TestChurn ./coordinator/internal/e2e
 	$(MAKE) fuzz FUZZTIME=$(NIGHTLY_FUZZTIME)
 	$(MAKE) packages systemd
+	$(MAKE) days DAYS=$(NIGHTLY_DAYS)
 
 clean: ## remove what was built
 	rm -rf bin $(EXAMPLE) $(MANDELBROT)/mandelbrot.wasm $(QUEENS)/queens.wasm

@@ -17,6 +17,7 @@ day() {
     echo "day $2: $(grep -o 'executed [^;]*' "$dir/log"), in $((SECONDS - begun)) s"
   else
     cat "$dir/log"
+    echo "day $2: FAILED"
     failed=1
   fi
   rm -rf "$dir"
