@@ -1,6 +1,7 @@
 package ctl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -67,6 +69,17 @@ func (j *localJob) unit(n uint64) *executor.Unit {
 	}
 }
 
+// unchanged returns an error if a file of the job was written to: they are read where they lie, and somebody may work on
+// them. No result counts before this was asked after its run.
+func (j *localJob) unchanged() error {
+	for _, f := range j.files {
+		if err := f.Unchanged(); err != nil {
+			return jobs.WithHint(err, "run the job again, with --replace since it is another one now")
+		}
+	}
+	return nil
+}
+
 // try runs a unit once.
 func (j *localJob) try(ctx context.Context, pool results.Pool, n uint64) (*results.Result, error) {
 	ran, err := pool.Run(ctx, &j.program, j.unit(n))
@@ -75,11 +88,6 @@ func (j *localJob) try(ctx context.Context, pool results.Pool, n uint64) (*resul
 	}
 	if err != nil {
 		return nil, fmt.Errorf("run unit %d: %w", n, err)
-	}
-	for _, f := range j.files { // they are read where they lie, and somebody may work on them
-		if err := f.Unchanged(); err != nil {
-			return nil, jobs.WithHint(err, "run the job again, with --replace since it is another one now")
-		}
 	}
 	r := &results.Result{
 		Status: ledger.Accepted, Outcome: ran.Outcome, Failure: ran.Failure, Times: ran.Times,
@@ -132,16 +140,52 @@ func (r *localRun) units(ctx context.Context, todo []uint64) error {
 	var next atomic.Uint64
 	g, ctx := errgroup.WithContext(ctx)
 	for range min(r.cores, len(todo)) {
-		g.Go(func() error {
-			for i := next.Add(1) - 1; i < uint64(len(todo)); i = next.Add(1) - 1 {
-				if err := r.unit(ctx, todo[i]); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
+		g.Go(func() error { return r.slot(ctx, todo, &next) })
 	}
 	return g.Wait()
+}
+
+// runsPerLook is how many times as long a slot runs units as it looks at the job's files. Of a job with thousands of files
+// and short units many results wait for one look; of others each is kept at once.
+const runsPerLook = 10
+
+// slot runs one unit after the other, those at which next points.
+func (r *localRun) slot(ctx context.Context, todo []uint64, next *atomic.Uint64) error {
+	ran := map[uint64]*results.Result{}
+	var due time.Time
+	for i := next.Add(1) - 1; i < uint64(len(todo)); i = next.Add(1) - 1 {
+		result, err := r.retry(ctx, r.pool, todo[i])
+		if err != nil {
+			_, keepErr := r.keep(ran)
+			return cmp.Or(keepErr, err) // a file that was changed may be why
+		}
+		if ran[todo[i]] = result; time.Now().Before(due) {
+			continue
+		}
+		looked, err := r.keep(ran)
+		if err != nil {
+			return err
+		}
+		due = time.Now().Add(runsPerLook * looked)
+	}
+	_, err := r.keep(ran)
+	return err
+}
+
+// keep moves results into the folder if the job's files are unchanged, and returns how long it took to see that.
+func (r *localRun) keep(ran map[uint64]*results.Result) (looked time.Duration, err error) {
+	begun := time.Now()
+	if err := r.unchanged(); err != nil {
+		return 0, err
+	}
+	looked = time.Since(begun)
+	for n, result := range ran {
+		if err := r.put(n, result); err != nil {
+			return 0, err
+		}
+		delete(ran, n)
+	}
+	return looked, nil
 }
 
 // missing notes the units that are there already and returns the others.
@@ -158,11 +202,7 @@ func missing(folder *results.Folder, units uint64) []uint64 {
 	return todo
 }
 
-func (r *localRun) unit(ctx context.Context, n uint64) error {
-	result, err := r.retry(ctx, r.pool, n)
-	if err != nil {
-		return err
-	}
+func (r *localRun) put(n uint64, result *results.Result) error {
 	if err := r.folder.Put(n, result); err != nil {
 		return err
 	}

@@ -2,8 +2,10 @@ package ctl
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -49,25 +51,60 @@ func newTestJob(t *testing.T) (job *localJob, input string) {
 	return job, input
 }
 
+// runTestJob runs the units of a job in order, calls during in each, and returns those that are not in the folder then. The job
+// has so many files that the result of the second unit waits for the third.
+func runTestJob(ctx context.Context, t *testing.T, during func(unit int, input string)) ([]uint64, error) {
+	t.Helper()
+	job, input := newTestJob(t)
+	job.files = slices.Repeat(job.files, 5000)
+	a, unit := &app{stderr: t.Output()}, 0
+	folder, err := a.openResults(job, runOptions{dir: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer folder.Close()
+	pool := poolFunc(func() executor.Result {
+		during(unit, input)
+		unit++
+		return executor.Result{}
+	})
+	r := &localRun{localJob: job, pool: pool, folder: folder, cores: 1, show: a.startProgress("core")}
+	defer r.show.Close()
+	err = r.units(ctx, missing(folder, job.manifest.Units))
+	return missing(folder, job.manifest.Units), err
+}
+
 // TestInputsThatChange: no result is kept of a unit that may have seen another input than the others.
 func TestInputsThatChange(t *testing.T) {
-	job, input := newTestJob(t)
-	changes := false
-	pool := poolFunc(func() executor.Result {
-		if changes {
-			later := time.Now().Add(time.Minute)
-			if err := os.Chtimes(input, later, later); err != nil {
+	left, err := runTestJob(t.Context(), t, func(unit int, input string) {
+		if unit == 1 {
+			if err := os.Chtimes(input, time.Time{}, time.Now().Add(time.Minute)); err != nil {
 				t.Error(err)
 			}
 		}
-		return executor.Result{}
 	})
-	if _, err := job.try(t.Context(), pool, 0); err != nil {
-		t.Error(err)
-	}
-	changes = true
-	if _, err := job.try(t.Context(), pool, 1); err == nil || !strings.Contains(err.Error(), "rate.txt changed") || !strings.HasPrefix(jobs.HintOf(err), "run the job again") {
+	if err == nil || !strings.Contains(err.Error(), "rate.txt changed") || !strings.HasPrefix(jobs.HintOf(err), "run the job again") {
 		t.Errorf("%v, hint %q", err, jobs.HintOf(err))
+	}
+	if !slices.Equal(left, []uint64{1, 2}) {
+		t.Errorf("units %v have no result, expected 1 and 2", left)
+	}
+}
+
+// TestResultsThatWait for a look at the job's files are kept at the end of a run, and when it is interrupted.
+func TestResultsThatWait(t *testing.T) {
+	if left, err := runTestJob(t.Context(), t, func(int, string) {}); err != nil || len(left) > 0 {
+		t.Errorf("units %v have no result: %v", left, err)
+	}
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	left, err := runTestJob(ctx, t, func(unit int, _ string) {
+		if unit == 2 {
+			interrupt()
+		}
+	})
+	if !errors.Is(err, context.Canceled) || !slices.Equal(left, []uint64{2}) {
+		t.Errorf("interrupted in unit 2, and units %v have no result: %v", left, err)
 	}
 }
 

@@ -1,6 +1,7 @@
 package ctl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -146,7 +147,7 @@ func (a *app) runUnit(ctx context.Context, job *localJob, pool results.Pool, o r
 	if err != nil && ctx.Err() != nil {
 		return jobs.WithHint(err, "what it had printed is lost; a timeout in job.yaml ends the unit and shows it")
 	}
-	if err != nil {
+	if err := cmp.Or(job.unchanged(), err); err != nil {
 		return err
 	}
 	if err := a.printOutput(r); err != nil {
