@@ -63,7 +63,8 @@ func jitter(d time.Duration) time.Duration { return d - d/10 + rand.N(d/5) }
 
 // keepReachable asks peers to dial back and says in gossip whether one could. A peer that nobody can dial
 // keeps no ledgers and no blobs of others. Who is alone for a while counts as reachable: there is nobody to ask
-// and nobody to mislead, and a pool of one must be able to work without its coordinator.
+// and nobody to mislead, and a pool of one must be able to work without its coordinator. A laptop that has met nobody
+// since its start does not, see mayBeAway.
 //
 // Those who dial back also say whether they see this peer in the pool. Who holds the gossip key can make it look dead for
 // good, see package gossip: then it begins anew.
@@ -71,18 +72,22 @@ func (n *Node) keepReachable(ctx context.Context) {
 	begun := time.Now()
 	alone := begun
 	failures, unlisted := 0, 0 // in a row
-	greeted := false
+	greeted, away := false, n.mayBeAway()
 	every(ctx, func() time.Duration {
 		others := n.others()
 		if len(others) == 0 {
 			if time.Since(alone) < settleTime {
 				return lookEvery
 			}
+			if away {
+				n.unreachable.Store(new("this laptop has found nobody of its pool, and runs nothing until it does"))
+				return reachEvery
+			}
 			n.update(func(s *gossip.State) { s.Reachable = true })
 			n.unreachable.Store(nil)
 			return reachEvery
 		}
-		alone = time.Now()
+		alone, away = time.Now(), false
 		reply, known := n.reachable(ctx, others)
 		switch {
 		case reply != nil:
@@ -109,6 +114,17 @@ func (n *Node) keepReachable(ctx context.Context) {
 		}
 		return jitter(min(reachAgain, reachEvery<<min(failures, 10)))
 	})
+}
+
+// mayBeAway reports whether this is a laptop that has known other agents. Where it finds nobody it is most likely at home while
+// they go on: as its own steward it would run what they have done, or what was cancelled (P5). A PC that stays in the office
+// and finds nobody is the only one that is on.
+func (n *Node) mayBeAway() bool {
+	if n.Identity().Caller().Class != peer.Laptop {
+		return false
+	}
+	known, err := LoadPeers(n.dir) // keepJoined tells of an error
+	return err != nil || slices.ContainsFunc(known, func(a string) bool { return !slices.Contains(n.grid.Load().Coordinators, a) })
 }
 
 // reachable asks up to three random peers, and returns what the first said that reached this one; nil: none did. What those

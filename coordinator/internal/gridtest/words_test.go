@@ -3,6 +3,7 @@ package gridtest_test
 import (
 	"context"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -354,4 +355,53 @@ func TestReissue(t *testing.T) {
 		j.Await(5 * time.Minute)
 		j.Complete()
 	})
+}
+
+// TestP5LaptopAtHome: a laptop that starts where it finds nobody of its pool does not take itself for the pool. It cannot ask
+// what was cancelled or done meanwhile, and runs nothing until it can.
+func TestP5LaptopAtHome(t *testing.T) {
+	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+		laptop, j := laptopAfterWork(g)
+		g.Partition([]*gridtest.Machine{laptop}, []*gridtest.Machine{g.Coordinator, g.Agents[0]})
+		before := j.RanOn(laptop)
+		laptop.Start()
+		time.Sleep(15 * time.Minute)
+		if n := j.RanOn(laptop) - before; n > 0 {
+			t.Errorf("it ran %d units at home", n)
+		}
+		if why := statusOf(t, laptop).GetUnreachableWhy(); !strings.Contains(why, "runs nothing until") {
+			t.Errorf("its status says %q", why)
+		}
+		g.Heal()
+		g.Eventually(5*time.Minute, "it works when it is back", func() bool { return j.RanOn(laptop) > before })
+		g.Coordinator.Stop()
+		g.Agents[0].Stop()
+		time.Sleep(5 * time.Minute)
+		before = j.RanOn(laptop)
+		g.Eventually(5*time.Minute, "it works on when the others go", func() bool { return j.RanOn(laptop) > before })
+	})
+}
+
+// TestLaptopIsThePool: the only agent of a grid has nobody to ask, and needs no coordinator.
+func TestLaptopIsThePool(t *testing.T) {
+	gridtest.Run(t, 0, func(g *gridtest.Grid) {
+		laptop, j := laptopAfterWork(g)
+		g.Coordinator.Stop()
+		before := j.RanOn(laptop)
+		laptop.Start()
+		g.Eventually(5*time.Minute, "it works", func() bool { return j.RanOn(laptop) > before })
+	})
+}
+
+// laptopAfterWork adds a laptop that has worked for a long job, and is off.
+func laptopAfterWork(g *gridtest.Grid) (*gridtest.Machine, *gridtest.Job) {
+	g.OwnersAway = true
+	laptop := g.Add(peer.Laptop)
+	laptop.Start()
+	g.AwaitPool(len(g.Agents))
+	g.Work(gridtest.Takes(time.Minute))
+	j := g.Submit(1000)
+	g.Eventually(5*time.Minute, "the laptop works", func() bool { return j.RanOn(laptop) > 0 })
+	laptop.Stop()
+	return laptop, j
 }
