@@ -149,6 +149,9 @@ func (r *localRun) units(ctx context.Context, todo []uint64) error {
 // and short units many results wait for one look; of others each is kept at once.
 const runsPerLook = 10
 
+// maxUnlooked bounds the work whose results wait in memory: a look at a network drive may have taken minutes.
+const maxUnlooked = time.Second
+
 // slot runs one unit after the other, those at which next points.
 func (r *localRun) slot(ctx context.Context, todo []uint64, next *atomic.Uint64) error {
 	ran := map[uint64]*results.Result{}
@@ -166,7 +169,7 @@ func (r *localRun) slot(ctx context.Context, todo []uint64, next *atomic.Uint64)
 		if err != nil {
 			return err
 		}
-		due = time.Now().Add(runsPerLook * looked)
+		due = time.Now().Add(min(runsPerLook*looked, maxUnlooked))
 	}
 	_, err := r.keep(ran)
 	return err

@@ -161,7 +161,7 @@ func (c *chaos) check() {
 	c.checkTotals()
 	c.released()
 	c.checkSaid()
-	c.checkRevoked()
+	c.checkRevoked() // this and the next change the office, and so come last
 	c.checkForgotten()
 	c.mu.Lock()
 	defer c.mu.Unlock()
