@@ -91,6 +91,22 @@ func TestInputsThatChange(t *testing.T) {
 	}
 }
 
+// TestInputThatChangesUnderOneUnit: with --unit such a result is not shown either.
+func TestInputThatChangesUnderOneUnit(t *testing.T) {
+	job, input := newTestJob(t)
+	var shown strings.Builder
+	a := &app{stdout: &shown, stderr: t.Output()}
+	err := a.runUnit(t.Context(), job, poolFunc(func() executor.Result {
+		if err := os.WriteFile(input, []byte("0.75"), 0o600); err != nil {
+			t.Error(err)
+		}
+		return executor.Result{Outcome: record.Outcome{Stdout: []byte("by which rate?")}}
+	}), runOptions{})
+	if err == nil || !strings.Contains(err.Error(), "rate.txt changed") || shown.Len() > 0 {
+		t.Errorf("it shows %q: %v", shown.String(), err)
+	}
+}
+
 // TestResultsThatWait for a look at the job's files are kept at the end of a run, and when it is interrupted.
 func TestResultsThatWait(t *testing.T) {
 	if left, err := runTestJob(t.Context(), t, func(int, string) {}); err != nil || len(left) > 0 {
