@@ -119,7 +119,7 @@ func New(ctx context.Context, o Options) (*Agent, error) {
 		return nil, errors.Join(err, exporter.Close(o.Metrics))
 	}
 	a.steward = steward.New(steward.Options{
-		Store: a.node.Store, Self: a.node.ID(), Members: a.node.Members, Wake: a.node.Wake,
+		Store: a.node.Store, Self: a.node.ID(), Members: a.node.Members, Wake: a.node.Wake, Behind: a.node.Behind,
 		Lease: o.Lease, Learn: a.learn, Tell: a.tellSteward, Blobs: a.node.CountedBlobs, Log: o.Log,
 	})
 	gridv1.RegisterStewardServer(a.node.Server, a.steward)

@@ -48,9 +48,10 @@ func (n *Node) keepJoined(ctx context.Context) {
 		case len(others) > 0:
 			n.join(ctx, n.missed(others, unseen))
 		case !time.Now().Before(again):
-			n.join(ctx, unseen)
+			n.join(ctx, n.coordinatorFirst(unseen))
 			again = time.Now().Add(jitter(rejoinEvery))
 		}
+		n.searched.Store(true)
 		if stranger := n.gossip.Stranger(); stranger != "" {
 			n.join(ctx, []string{stranger})
 		}
@@ -62,6 +63,18 @@ func (n *Node) keepJoined(ctx context.Context) {
 		return jitter(time.Minute)
 	})
 	n.savePeers(n.others())
+}
+
+// coordinatorFirst moves one of the coordinator's addresses to the front. A join ends when a few have answered, and PCs that
+// start together would else make a pool of their own for a minute, in which nobody knows what was cancelled over night.
+func (n *Node) coordinatorFirst(addresses []string) []string {
+	for _, a := range n.grid.Load().Coordinators {
+		if i := slices.Index(addresses, a); i >= 0 {
+			addresses[0], addresses[i] = addresses[i], addresses[0]
+			break
+		}
+	}
+	return addresses
 }
 
 // greet tells each of the others that this peer is here, where they are few. Now and then gossip leaves somebody out, who
@@ -86,7 +99,7 @@ func (n *Node) rejoin(ctx context.Context) {
 	for _, m := range others[:min(len(others), askFirst)] {
 		addresses = append(addresses, m.Address)
 	}
-	unseen := n.unseen(others)
+	unseen := n.coordinatorFirst(n.unseen(others))
 	n.join(ctx, append(addresses, unseen[:min(len(unseen), askFirst)]...))
 	n.greet(ctx, n.others())
 }

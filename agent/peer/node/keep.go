@@ -62,9 +62,9 @@ func every(ctx context.Context, f func() time.Duration) {
 func jitter(d time.Duration) time.Duration { return d - d/10 + rand.N(d/5) }
 
 // keepReachable asks peers to dial back and says in gossip whether one could. A peer that nobody can dial
-// keeps no ledgers and no blobs of others. Who is alone for a while counts as reachable: there is nobody to ask
-// and nobody to mislead, and a pool of one must be able to work without its coordinator. A laptop that has met nobody
-// since its start does not, see mayBeAway.
+// keeps no ledgers and no blobs of others. Who is alone for a while, and has tried the addresses that it knows, counts as
+// reachable: there is nobody to ask and nobody to mislead, and a pool of one must be able to work without its coordinator. A
+// laptop that has met nobody since its start or its last sleep does not, see mayBeAway.
 //
 // Those who dial back also say whether they see this peer in the pool. Who holds the gossip key can make it look dead for
 // good, see package gossip: then it begins anew.
@@ -72,14 +72,15 @@ func (n *Node) keepReachable(ctx context.Context) {
 	begun := time.Now()
 	alone := begun
 	failures, unlisted := 0, 0 // in a row
-	greeted, away := false, n.mayBeAway()
+	greeted := false
 	every(ctx, func() time.Duration {
 		others := n.others()
 		if len(others) == 0 {
-			if time.Since(alone) < settleTime {
+			if time.Since(alone) < settleTime || !n.searched.Load() {
 				return lookEvery
 			}
-			if away {
+			if n.Behind() {
+				n.update(func(s *gossip.State) { s.Reachable = false })
 				n.unreachable.Store(new("this laptop has found nobody of its pool, and runs nothing until it does"))
 				return reachEvery
 			}
@@ -87,7 +88,7 @@ func (n *Node) keepReachable(ctx context.Context) {
 			n.unreachable.Store(nil)
 			return reachEvery
 		}
-		alone, away = time.Now(), false
+		alone = time.Now()
 		reply, known := n.reachable(ctx, others)
 		switch {
 		case reply != nil:

@@ -115,6 +115,9 @@ type Node struct {
 	// unreachable is what the last peer said that could not dial back; nil: one could.
 	unreachable atomic.Pointer[string]
 	outcast     atomic.Bool // others take this run of the peer for dead, and will for ever
+	caughtUp    atomic.Bool // since the start or the last sleep, see Behind
+	roams       atomic.Bool // what mayBeAway said then
+	searched    atomic.Bool // the first join since the start has ended
 	saving      sync.Mutex  // held while saveSelf writes
 	issuers     issuers
 	revoked     revocations
@@ -383,6 +386,7 @@ func (n *Node) Serve(ctx context.Context) error {
 		served <- n.Server.Serve(n.listener.GRPC())
 		cancel()
 	})
+	n.roams.Store(n.mayBeAway())
 	if !n.place.nowhere { // else others would hear of an address that leads nowhere
 		work.Go(func() { n.keepJoined(ctx) })
 		work.Go(func() { n.keepReachable(ctx) })

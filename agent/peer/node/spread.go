@@ -16,8 +16,13 @@ import (
 const (
 	// spreadEvery is how often records are compared with one random peer and with co-stewards.
 	spreadEvery = time.Minute
-	// askFirst is with how many a peer that has just started compares.
+	// askFirst is with how many random others a peer compares that is behind, and askAgain how soon anew: the network may come
+	// a little after the machine, and units that it held wait 20 s for a steward's word.
 	askFirst = 3
+	askAgain = 5 * time.Second
+	// maxUnanswered is how often it asks in vain. Whom gossip lists for so long is on and refuses, which must not keep the
+	// rest of a pool from working.
+	maxUnanswered = int(10 * time.Minute / askAgain)
 	// offerWithin is how soon stewards that are new to a shard are offered what is kept of it.
 	offerWithin = 5 * time.Second
 	// maxVisits bounds the peers that records are compared with at once.
@@ -26,13 +31,15 @@ const (
 	syncTimeout = 30 * time.Second
 )
 
-// spreader compares records: what all know with one random peer, or a few after a start, reports with their shard's
-// stewards. It does so about once a minute, and soon after the pool changed with stewards that are new to a shard: they listen for a
-// while before they lend, and what they do not hear of until then is run again.
+// spreader compares records: what all know with one random peer, or a few while this one is behind, reports with their
+// shard's stewards. It does so about once a minute, and soon after the pool changed with stewards that are new to a shard: they
+// listen for a while before they lend, and what they do not hear of until then is run again.
 type spreader struct {
 	node  *Node
 	work  sync.WaitGroup // visits
 	slots chan struct{}  // one for each visit at once
+	// unanswered counts the rounds since this peer is behind.
+	unanswered int
 
 	mu     sync.Mutex // guards everything below
 	busy   map[jobs.AgentID]bool
@@ -57,11 +64,17 @@ func newSpreader(n *Node) *spreader {
 // Woke says that this machine has slept: it goes back into the pool, where it counts as gone, and asks for what others
 // said meanwhile, at once.
 func (n *Node) Woke() {
+	n.caughtUp.Store(false)
 	select {
 	case n.woke <- struct{}{}:
 	default: // it will be anyway
 	}
 }
+
+// Behind reports whether this peer waits for another to tell it which jobs ended while it was off or slept (P5). That it has
+// called some is not enough: after a power cut gossip lists the dead for minutes. Who sees nobody does not wait, unless it may
+// be away from its pool.
+func (n *Node) Behind() bool { return !n.caughtUp.Load() && (n.roams.Load() || len(n.others()) > 0) }
 
 func (n *Node) keepSpreading(ctx context.Context) {
 	s := newSpreader(n)
@@ -69,7 +82,8 @@ func (n *Node) keepSpreading(ctx context.Context) {
 	round, soon := time.NewTimer(0), time.NewTimer(0)
 	defer round.Stop()
 	defer soon.Stop()
-	due, joined := true, false // due: soon will fire
+	due := true                // soon will fire
+	var again <-chan time.Time // fires after a round that began behind
 	for {
 		select {
 		case <-ctx.Done():
@@ -80,41 +94,67 @@ func (n *Node) keepSpreading(ctx context.Context) {
 				soon.Reset(n.o.OfferWithin/2 + rand.N(n.o.OfferWithin/2))
 			}
 		case <-n.woke:
-			joined = false // what was said meanwhile is asked for as after a start
+			s.unanswered = 0
+			n.roams.Store(n.mayBeAway())
 			s.work.Go(func() { n.rejoin(ctx) })
 			round.Reset(0)
 		case <-soon.C:
 			due = false
 			n.see()
 			s.visit(ctx, s.errands(false))
-		case <-round.C:
-			wait := s.round(ctx, !joined)
-			if wait == spreadEvery && !joined {
-				wait, joined = settleTime, true
+		case <-again:
+			if n.Behind() && s.insist() {
+				round.Reset(0)
 			}
-			round.Reset(jitter(wait))
+		case <-round.C:
+			if n.Behind() {
+				again = time.After(askAgain)
+			}
+			round.Reset(jitter(s.round(ctx)))
 		}
 	}
 }
 
-// round compares everything and returns when to do it again. The first one asks several peers what all know: one
-// that was away itself might not know of a cancel.
-func (s *spreader) round(ctx context.Context, first bool) time.Duration {
+// round compares everything and returns when to do it again.
+func (s *spreader) round(ctx context.Context) time.Duration {
 	others := s.node.others()
 	if len(others) == 0 {
 		return lookEvery
 	}
 	errands := s.errands(true)
 	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
-	most := 1
-	if first {
-		most = askFirst
+	ask, wait := others[:1], spreadEvery
+	if s.node.Behind() {
+		ask, wait = informants(others), settleTime
 	}
-	for _, m := range others[:min(len(others), most)] {
+	for _, m := range ask {
 		errands[m] = slices.Insert(errands[m], 0, errand{dir: records.Both})
 	}
 	s.visit(ctx, errands)
-	return spreadEvery
+	return wait
+}
+
+// insist counts a round that nobody has answered, and reports whether to have another at once. A laptop does not give up.
+func (s *spreader) insist() bool {
+	if s.unanswered++; s.unanswered < maxUnanswered || s.node.roams.Load() {
+		return true
+	}
+	s.node.log.Warn("no peer says what happened while this one was away: it goes on by what it knows")
+	s.node.caughtUp.Store(true)
+	return false
+}
+
+// informants returns whom a peer asks that is behind: the first few of the others, and, since those may have been away
+// themselves, the first coordinator and the first agent that is always on.
+func informants(others []peer.Member) (ask []peer.Member) {
+	coordinator := slices.IndexFunc(others, func(m peer.Member) bool { return m.Role == peer.Coordinator })
+	server := slices.IndexFunc(others, func(m peer.Member) bool { return m.Role == peer.Agent && m.Class == peer.AlwaysOn })
+	for i, m := range others {
+		if i < askFirst || i == coordinator || i == server {
+			ask = append(ask, m)
+		}
+	}
+	return ask
 }
 
 // errands returns what to compare with whom. A steward compares its shards' reports with the others, anyone else
@@ -194,6 +234,9 @@ func (s *spreader) call(ctx context.Context, with peer.Member, list []errand) {
 		if err != nil {
 			s.node.log.Info("cannot compare records", "peer", with.ID, "err", err)
 			return
+		}
+		if !e.scope.Reports {
+			s.node.caughtUp.Store(true)
 		}
 		s.mu.Lock()
 		if given := s.given[e.scope.Shard]; e.scope.Reports && given != nil {

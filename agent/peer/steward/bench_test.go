@@ -31,12 +31,12 @@ func BenchmarkLook(b *testing.B) {
 				l.asked = now
 				s.shards[jobs.ShardID{Shard: n}] = l
 			}
-			s.looked(now)
+			s.look(now, func() {})
 			for n := 0; b.Loop(); n++ {
 				if changes {
 					members = pool[:len(pool)-1-n%2]
 				}
-				s.looked(now)
+				s.look(now, func() {})
 			}
 		})
 	}

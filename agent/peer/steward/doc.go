@@ -27,6 +27,8 @@
 //
 // What comes late all the same costs a unit that runs twice.
 //
+// An agent that was off or has slept sends all to the next steward until it has heard which jobs ended meanwhile.
+//
 // Whoever failed a bundle gets it again only when no other agent took it for ten seconds, or no other agent works.
 //
 // An agent cannot keep a shard from the others by claiming it. Of what this lender did not lend it, it gets

@@ -183,6 +183,7 @@ func TestNotesOfAStewardThatSlept(t *testing.T) {
 		b.looked(time.Now())
 		b.bring(1, shard, &gridv1.ExchangeRequest{Held: holds(0)}, b.note(b.agents[1], j, 0, 3))
 		time.Sleep(time.Hour)
+		b.looked(time.Now())
 		b.ask(2, shard, 1)
 		b.learnNotes(shard, b.agents[2].ID(), []*gridv1.Record{b.note(b.agents[2], j, 0, 7)})
 		time.Sleep(DefaultTTL)

@@ -20,19 +20,15 @@ const (
 	takeOverEvery = time.Minute
 )
 
-// Watch notices, until ctx ends, that this machine has slept, and calls woke then, which must not block. It also forgets
-// the leases of shards that another steward lends now, takes over those that nobody lends any more, and wakes others for
-// what waits.
+// Watch notices, until ctx ends, that this machine has slept, and calls woke then, which must neither block nor call the
+// steward. It also forgets the leases of shards that another steward lends now, takes over those that nobody lends any more,
+// and wakes others for what waits.
 func (s *Steward) Watch(ctx context.Context, woke func()) {
 	ticker := time.NewTicker(beatEvery)
 	defer ticker.Stop()
 	for {
-		slept := s.looked(time.Now())
+		s.look(time.Now(), woke)
 		s.takeOver(time.Now())
-		if slept {
-			s.log.Info("this machine has slept: its leases are void, and it listens before it lends")
-			woke()
-		}
 		select {
 		case <-ctx.Done():
 			return
@@ -41,9 +37,9 @@ func (s *Steward) Watch(ctx context.Context, woke func()) {
 	}
 }
 
-// looked is Watch's look: it reports whether the machine has slept since the last one, be it that an exchange was
-// first to notice.
-func (s *Steward) looked(now time.Time) bool {
+// look is Watch's look: it calls woke if the machine has slept since the last one, be it that an exchange was first to
+// notice. That is done under the lock, so that no exchange comes between the end of slept and the begin of Options.Behind.
+func (s *Steward) look(now time.Time, woke func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.beat(now)
@@ -53,9 +49,11 @@ func (s *Steward) looked(now time.Time) bool {
 	s.passOn(now)
 	s.handOver(now)
 	s.wakeAgain(now)
-	slept := s.slept
+	if s.slept {
+		s.log.Info("this machine has slept: its leases are void, and it listens before it lends")
+		woke()
+	}
 	s.awake, s.slept = now.Round(0), false
-	return slept
 }
 
 // handOver forgets lenders that nobody speaks to since another steward goes before this one: should the shard come back,
@@ -115,6 +113,15 @@ func (s *Steward) wakeAgain(now time.Time) {
 			left--
 		}
 	}
+}
+
+// behind reports whether jobs may have ended of which this agent does not know. Any answer would let units start then, be
+// it only those that its own worker held when the machine fell asleep (P5).
+func (s *Steward) behind(now time.Time) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.beat(now)
+	return s.slept || s.o.Behind()
 }
 
 // beat notices whether the machine has slept since Watch last looked, by the wall clock, since the other stands

@@ -33,11 +33,14 @@ func TestP5StewardThatSlept(t *testing.T) {
 			t.Errorf("it was taken for asleep %d times", woken)
 		}
 		time.Sleep(10 * time.Minute) // nothing looks
-		if r := b.ask(1, shard, 1); len(r.GetLend()) > 0 || r.GetAgainMs() == 0 || r.GetOpen() == 0 {
+		if r := b.ask(1, shard, 1); len(r.GetLend()) > 0 || !r.GetNotSteward() {
 			t.Errorf("right after the machine woke: %v", r)
 		}
 		if !b.looked(time.Now()) || b.looked(time.Now()) {
 			t.Error("that it slept is not told once")
+		}
+		if r := b.ask(1, shard, 1); len(r.GetLend()) > 0 || r.GetAgainMs() == 0 || r.GetOpen() == 0 {
+			t.Errorf("it does not listen first: %v", r)
 		}
 		b.add(false, b.offer(record.TypeCancel, (&record.Cancel{Job: j.ID}).Encode(), b.submitter))
 		time.Sleep(DefaultPeriod)
@@ -50,6 +53,24 @@ func TestP5StewardThatSlept(t *testing.T) {
 		}
 		if !b.looked(time.Now().Add(-time.Hour)) {
 			t.Error("a sleep may hide behind a clock that was set back")
+		}
+	})
+}
+
+// P5: an agent that has not heard what it missed sends all who ask to the next steward, its own worker too.
+func TestP5StewardThatIsBehind(t *testing.T) {
+	inBench(t, func(t *testing.T, b *bench) {
+		b.only(0)
+		shard := shardOf(b.job(true, 100, 1), 0)
+		b.unaware.Store(true)
+		for agent := range 2 {
+			if r := b.ask(agent, shard, 1); len(r.GetLend()) > 0 || !r.GetNotSteward() {
+				t.Errorf("agent %d is told %v", agent, r)
+			}
+		}
+		b.unaware.Store(false)
+		if r := b.ask(1, shard, 1); count(r.GetLend()) != 1 {
+			t.Errorf("when it has heard: %v", r)
 		}
 	})
 }

@@ -36,6 +36,8 @@ type Options struct {
 	Members func() []peer.Member
 	Wake    func(to []jobs.AgentID, job jobs.JobID)
 	Lease   Lease // zero: the defaults
+	// Behind reports whether this agent has yet to hear which jobs ended while it was away. It must not call the steward.
+	Behind func() bool
 	// Learn takes over the records that another steward of a shard has of it, and returns what that one knows beside them,
 	// as NotesOf reads it; nil: nothing.
 	Learn func(ctx context.Context, shard jobs.ShardID, from peer.Member) (*gridv1.NotesReply, error)
@@ -277,6 +279,10 @@ func (s *Steward) exchange(who jobs.AgentID, req *gridv1.ExchangeRequest) (*grid
 	if req.GetAside() {
 		return reply, s.aside(job, at, who, b, reply)
 	}
+	if s.behind(time.Now()) {
+		reply.NotSteward = true // the caller asks the next one, and this one again soon
+		return reply, nil
+	}
 	err = s.lend(job, at, ask, b, reply)
 	failpoint.Hit("steward.lent")
 	return reply, err
@@ -305,7 +311,6 @@ func (s *Steward) lend(job records.Job, at place, ask Ask, brought brought, repl
 	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.beat(now)
 	l := s.lender(job, at, now)
 	s.learn(at, l, now)
 	err := s.o.Store.WithLedger(at.shard, func(led *ledger.Ledger) {

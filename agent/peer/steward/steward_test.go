@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,6 +33,7 @@ type bench struct {
 	submitter   *identity.Identity
 	agents      []*identity.Identity
 	counter     uint64
+	unaware     atomic.Bool // its node is behind
 
 	mu     sync.Mutex // guards everything below
 	pool   []peer.Member
@@ -73,9 +75,18 @@ func newBench(t *testing.T) *bench {
 		}
 	})
 	b.store = store
-	b.Steward = New(Options{Store: store, Self: b.agents[0].ID(), Members: b.members, Wake: b.wakes, Learn: b.learn, Tell: b.tell, Blobs: b.counted, Log: log})
+	b.Steward = New(Options{
+		Store: store, Self: b.agents[0].ID(), Members: b.members, Wake: b.wakes, Behind: b.unaware.Load,
+		Learn: b.learn, Tell: b.tell, Blobs: b.counted, Log: log,
+	})
 	t.Cleanup(b.Close)
 	return b
+}
+
+// looked has the steward look around, and reports whether it says that the machine has slept.
+func (b *bench) looked(now time.Time) (slept bool) {
+	b.look(now, func() { slept = true })
+	return slept
 }
 
 func (b *bench) counted(shard jobs.ShardID) (peer.BlobCounts, bool) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -167,6 +168,60 @@ func TestP5Away(t *testing.T) {
 				}
 				if n := g.Started() - started; c.ends != "" && n > 0 {
 					t.Errorf("%d units were started after it was back", n)
+				}
+			})
+		})
+	}
+}
+
+// TestP5FewKnow: agents that missed a cancel come back when one machine is on that knows of it. The others have lost their
+// power so lately that gossip still lists them, or were away themselves. Nothing of that job starts, and another one goes on.
+func TestP5FewKnow(t *testing.T) {
+	const agents, units = 12, 2000
+	for _, c := range []struct {
+		name        string
+		away        int
+		coordinator bool // is the one who knows
+	}{
+		{"the coordinator after a power cut", 1, true},
+		{"an agent after a power cut", 1, false},
+		{"the coordinator in the morning", agents, true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			gridtest.Run(t, agents, func(g *gridtest.Grid) {
+				g.Work(gridtest.Takes(20 * time.Second))
+				j, other := g.Submit(units), g.NewUser(peer.Submitter, "bob").Submit(units) // submitters take turns
+				first := g.Coordinator.Stewards(j)[0]
+				g.Eventually(5*time.Minute, "it has both programs", func() bool { return j.RanOn(first) > 0 && other.RanOn(first) > 0 })
+				time.Sleep(90 * time.Second) // and keeps the addresses of all
+				rest := slices.DeleteFunc(g.On(), func(m *gridtest.Machine) bool { return m == first })
+				away := append([]*gridtest.Machine{first}, rest[:c.away-1]...)
+				for _, m := range away {
+					m.Stop()
+				}
+				knows := rest[0]
+				if c.coordinator {
+					knows = g.Coordinator
+				}
+				push(t, g.User, knows, word(j, record.TypeCancel, g.User))
+				var cuts sync.WaitGroup
+				for _, m := range append(g.On(), g.Coordinator) {
+					if m != knows {
+						cuts.Go(m.Cut)
+					}
+				}
+				cuts.Wait()
+				back, before := time.Now(), other.RanOn(first)
+				for _, m := range away {
+					m.Start()
+				}
+				g.Eventually(10*time.Minute, "the other job goes on", func() bool { return other.RanOn(first) > before+2*gridtest.Slots })
+				for unit := range uint64(units) {
+					for _, r := range j.Runs(unit) {
+						if r.Started.After(back) {
+							t.Fatalf("%s started unit %d, %s after it was back", r.On.IP, unit, r.Started.Sub(back))
+						}
+					}
 				}
 			})
 		})
@@ -379,6 +434,29 @@ func TestP5LaptopAtHome(t *testing.T) {
 		time.Sleep(5 * time.Minute)
 		before = j.RanOn(laptop)
 		g.Eventually(5*time.Minute, "it works on when the others go", func() bool { return j.RanOn(laptop) > before })
+	})
+}
+
+// TestP5LaptopWakesAlone: neither does one that wakes without a network, when gossip has given up on all whom it knew.
+func TestP5LaptopWakesAlone(t *testing.T) {
+	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+		laptop, j := laptopAfterWork(g)
+		laptop.Start()
+		time.Sleep(2 * time.Minute)
+		g.Partition([]*gridtest.Machine{laptop}, []*gridtest.Machine{g.Coordinator, g.Agents[0]})
+		laptop.Node().Woke()
+		time.Sleep(3 * time.Minute) // what it holds ends: in a bubble its worker has not slept
+		before := j.RanOn(laptop)
+		time.Sleep(15 * time.Minute)
+		if n := j.RanOn(laptop) - before; n > 0 {
+			t.Errorf("it ran %d units alone", n)
+		}
+		if why := statusOf(t, laptop).GetUnreachableWhy(); !strings.Contains(why, "runs nothing until") {
+			t.Errorf("its status says %q", why)
+		}
+		g.Heal()
+		g.AwaitPool(2)
+		g.Eventually(5*time.Minute, "it works when it is back", func() bool { return j.RanOn(laptop) > before })
 	})
 }
 

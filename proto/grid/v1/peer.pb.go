@@ -861,7 +861,7 @@ type ExchangeReply struct {
 	AgainMs uint32 `protobuf:"varint,3,opt,name=again_ms,json=againMs,proto3" json:"again_ms,omitempty"`
 	// Units of the shard with no accepted outcome and no final failure.
 	Open uint64 `protobuf:"varint,4,opt,name=open,proto3" json:"open,omitempty"`
-	// True: this agent does not steward the shard; turn to another.
+	// True: this agent does not steward the shard, or not before it has heard what it missed; turn to another.
 	NotSteward bool `protobuf:"varint,5,opt,name=not_steward,json=notSteward,proto3" json:"not_steward,omitempty"`
 	// Of units in lend: what others reached of them, newest first.
 	Checkpoints []*Record `protobuf:"bytes,6,rep,name=checkpoints,proto3" json:"checkpoints,omitempty"`
