@@ -162,7 +162,8 @@ func tail(b []byte) []byte { return b[max(0, len(b)-100):] }
 func evicted(t testing.TB, prog *executor.Program, u executor.Unit, after int) *executor.Checkpoint {
 	t.Helper()
 	u.Interval = time.Microsecond
-	const tries = 20 // a short unit may end before the pool has asked for so many
+	const tries = 20 // a short unit may end before the pool has asked for so many, also one that is meant to fail
+	var last jobs.Failure
 	for range tries {
 		seen := 0
 		c, r, err := runKept(t, newPool(t, 1), prog, u, func(executor.Checkpoint) bool {
@@ -172,11 +173,12 @@ func evicted(t testing.TB, prog *executor.Program, u executor.Unit, after int) *
 		switch {
 		case errors.Is(err, errEvicted):
 			return c
-		case err != nil || r.Failure.Failed():
+		case err != nil || r.Failure.Failed() && r.Failure.Kind != jobs.FailureExit:
 			t.Fatalf("not evicted after %d checkpoints: %v, %v", seen, r.Failure, err)
 		}
+		last = r.Failure
 	}
-	t.Fatalf("in %d runs not evicted after %d checkpoints", tries, after)
+	t.Fatalf("in %d runs not evicted after %d checkpoints; failure of the last: %q", tries, after, last)
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"io/fs"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -31,13 +32,16 @@ func (i *interrupter) Write(b []byte) (int, error) {
 }
 
 func TestInterrupt(t *testing.T) {
-	for name, signal := range map[string]syscall.Signal{"interrupt": syscall.SIGINT, "hangup": syscall.SIGHUP} {
-		t.Run(name, func(t *testing.T) { testInterrupt(t, name, signal) })
+	for name, sig := range map[string]syscall.Signal{"interrupt": syscall.SIGINT, "hangup": syscall.SIGHUP} {
+		t.Run(name, func(t *testing.T) { testInterrupt(t, name, sig) })
 	}
 }
 
-func testInterrupt(t *testing.T, name string, signal syscall.Signal) {
+func testInterrupt(t *testing.T, name string, sig syscall.Signal) {
 	t.Helper()
+	if sig == syscall.SIGHUP && signal.Ignored(sig) {
+		t.Skip("under nohup gridctl outlives its terminal, and this job has no end")
+	}
 	dir := t.TempDir()
 	t.Setenv("XDG_CACHE_HOME", dir)
 	t.Setenv("HOME", dir)
@@ -51,7 +55,7 @@ func testInterrupt(t *testing.T, name string, signal syscall.Signal) {
 		}
 	}
 	var stdout bytes.Buffer
-	stderr := &interrupter{t: t, signal: signal}
+	stderr := &interrupter{t: t, signal: sig}
 	out := filepath.Join(dir, "out")
 	if code := ctl.Main([]string{"run", job, "-d", out}, nil, &stdout, stderr); code != 1 {
 		t.Errorf("exit code %d", code)
