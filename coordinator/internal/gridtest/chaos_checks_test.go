@@ -72,6 +72,9 @@ func (c *chaos) sample() {
 		for id := range w.Acknowledged() {
 			w.acked[id] = true
 		}
+		if w.ignored++; len(w.acked) > 0 || len(w.on(c)) > 0 || len(c.busy()) == len(c.free()) {
+			w.ignored = 0
+		}
 		for _, m := range c.On() {
 			if !c.knows(m, w) {
 				continue
@@ -138,6 +141,11 @@ func (c *chaos) check() {
 	healed := time.Now()
 	for name := range c.pending {
 		c.t.Errorf("fault %s found nobody whom it mattered to", name)
+	}
+	for _, w := range c.jobs { // one may wait for hours behind others, but not beside idle agents
+		if !w.over() && w.ignored > 1 {
+			c.t.Errorf("I6: %s has not begun, and agents were idle at the last %d samples", w.Manifest.Name, w.ignored)
+		}
 	}
 	c.poolWithin(poolTime)
 	c.t.Logf("the pool is whole %s after the last fault", time.Since(healed))
@@ -342,10 +350,20 @@ func (c *chaos) checkJob(w *work) {
 			c.t.Errorf("I6: %s counts %+v of %s with %d units", m.IP, n, w.Manifest.Name, w.units)
 		}
 	}
-	if n := w.Missing(w.acked); n > 0 || len(w.acked) == 0 {
+	if n := w.Missing(w.acked); n > 0 || len(w.acked) == 0 && w.hadResult(c.begun.Add(c.length-2*sampleEvery)) {
 		c.t.Errorf("I5: %d of %d acknowledged reports of %s are missing", n, len(w.acked), w.Manifest.Name)
 	}
 	w.Complete() // I3, I15, I16: the outcomes of an undisturbed run, by packs that somebody has
+}
+
+// hadResult reports whether a unit of the job had ended by then. At night a job may wait for its turn until the morning.
+func (w *work) hadResult(by time.Time) bool {
+	for unit := range w.units {
+		if slices.ContainsFunc(w.Runs(unit), func(r gridtest.UnitRun) bool { return !r.Ended.IsZero() && r.Ended.Before(by) }) {
+			return true
+		}
+	}
+	return false
 }
 
 // checkRuns looks at what ran: nothing of a job that was over (I8, I10), and no more often than faults explain (I7).

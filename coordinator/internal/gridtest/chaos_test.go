@@ -141,6 +141,7 @@ type work struct {
 	lied    bool          // an agent reports wrong outcomes of its units
 	collect bool          // its submitter does not wait until the day is over to get its results
 	acked   acked         // what must not be lost
+	ignored int           // samples in a row at which nothing of it ran or was acknowledged, while an agent was idle
 }
 
 // over reports whether the job is cancelled, sealed or expired.
