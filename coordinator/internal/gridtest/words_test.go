@@ -420,13 +420,7 @@ func TestP5LaptopAtHome(t *testing.T) {
 		g.Partition([]*gridtest.Machine{laptop}, []*gridtest.Machine{g.Coordinator, g.Agents[0]})
 		before := j.RanOn(laptop)
 		laptop.Start()
-		time.Sleep(15 * time.Minute)
-		if n := j.RanOn(laptop) - before; n > 0 {
-			t.Errorf("it ran %d units at home", n)
-		}
-		if why := statusOf(t, laptop).GetUnreachableWhy(); !strings.Contains(why, "runs nothing until") {
-			t.Errorf("its status says %q", why)
-		}
+		waitsForItsPool(t, laptop, j)
 		g.Heal()
 		g.Eventually(5*time.Minute, "it works when it is back", func() bool { return j.RanOn(laptop) > before })
 		g.Coordinator.Stop()
@@ -447,13 +441,7 @@ func TestP5LaptopWakesAlone(t *testing.T) {
 		laptop.Node().Woke()
 		time.Sleep(3 * time.Minute) // what it holds ends: in a bubble its worker has not slept
 		before := j.RanOn(laptop)
-		time.Sleep(15 * time.Minute)
-		if n := j.RanOn(laptop) - before; n > 0 {
-			t.Errorf("it ran %d units alone", n)
-		}
-		if why := statusOf(t, laptop).GetUnreachableWhy(); !strings.Contains(why, "runs nothing until") {
-			t.Errorf("its status says %q", why)
-		}
+		waitsForItsPool(t, laptop, j)
 		g.Heal()
 		g.AwaitPool(2)
 		g.Eventually(5*time.Minute, "it works when it is back", func() bool { return j.RanOn(laptop) > before })
@@ -469,6 +457,19 @@ func TestLaptopIsThePool(t *testing.T) {
 		laptop.Start()
 		g.Eventually(5*time.Minute, "it works", func() bool { return j.RanOn(laptop) > before })
 	})
+}
+
+// waitsForItsPool looks that a laptop runs nothing of a job for a quarter of an hour, and says why.
+func waitsForItsPool(t *testing.T, laptop *gridtest.Machine, j *gridtest.Job) {
+	t.Helper()
+	before := j.RanOn(laptop)
+	time.Sleep(15 * time.Minute)
+	if n := j.RanOn(laptop) - before; n > 0 {
+		t.Errorf("it ran %d units alone", n)
+	}
+	if why := statusOf(t, laptop).GetUnreachableWhy(); !strings.Contains(why, "runs nothing until") {
+		t.Errorf("its status says %q", why)
+	}
 }
 
 // laptopAfterWork adds a laptop that has worked for a long job, and is off.
