@@ -41,6 +41,32 @@ type Program struct {
 	Inputs []File      // what /in shows
 	Stdin  string      // path of the file that is standard input; empty: none
 	Limits Limits
+
+	// Runtime is RuntimeWasm (or empty) or RuntimeNative. A native program has no Path, its Digest identifies the job,
+	// and its Memory covers all processes of a unit. No sandbox is shared between digests.
+	Runtime string
+	// Cores is how many slots one unit takes; 0 means 1. It also sets the thread variables of native units.
+	Cores int
+	// Outputs are globs, with **, that select the result files. Empty: all new files.
+	Outputs []string
+	// Packages are the environment of a native program, in link order, with wheels last.
+	Packages []Package
+	// Command is the first word of a native program's command line, if it is the same for all units. Prepare checks
+	// that it exists.
+	Command string
+}
+
+// The values of Program.Runtime.
+const (
+	RuntimeWasm   = "wasm"
+	RuntimeNative = "native"
+)
+
+// Package is a conda package or a Python wheel.
+type Package struct {
+	Name   string // file name, with its extension
+	Source string // path on this machine
+	Blob   jobs.Blob
 }
 
 // File is a file in /in.
@@ -48,6 +74,8 @@ type File struct {
 	Path   string // as the guest sees it: clean, slash-separated, relative to /in
 	Source string // where its bytes lie on this machine
 	Size   int64
+	// Executable lets native units execute the file. Source needs no execute permission.
+	Executable bool
 }
 
 // Limits bound what one unit may write. A zero field means the default.
@@ -85,14 +113,19 @@ func (p *Program) same(q *Program) bool {
 		return p == q
 	}
 	return p.Path == q.Path && p.Digest == q.Digest && p.Memory == q.Memory && p.Stdin == q.Stdin &&
-		p.Limits == q.Limits && slices.Equal(p.Inputs, q.Inputs)
+		p.Limits == q.Limits && slices.Equal(p.Inputs, q.Inputs) && p.Runtime == q.Runtime && p.Cores == q.Cores &&
+		p.Command == q.Command && slices.Equal(p.Outputs, q.Outputs) && slices.Equal(p.Packages, q.Packages)
 }
 
 // Unit is one run of a program.
 type Unit struct {
-	Args []string          // without the program's name, which is "program"
+	Args []string          // wasm: without the program's name, which is "program"; native: the whole command line
 	Env  []manifest.EnvVar // all of it: nothing of this process's environment is seen
 	Seed [32]byte          // of the random numbers
+	// Inputs are this unit's own files, in addition to Program.Inputs.
+	Inputs []File
+	// Stdin, unless empty, replaces Program.Stdin.
+	Stdin string
 	// Timeout ends the unit, 0: never. Starting a child is no part of it, nor is the time in which it is frozen. Of the runs
 	// before, from whose checkpoint it goes on, their CPU time counts: more is not known of them.
 	Timeout time.Duration

@@ -23,6 +23,10 @@ type Options struct {
 	// process was given, if it was and with Background. On Linux; without one signals freeze them.
 	Cgroup string
 	Log    *slog.Logger // nil: none
+	// Environments is the folder for the installed packages of native programs. It is created if missing.
+	Environments string
+	// Scratch is the folder for the working files of units. Empty: the system's temporary folder.
+	Scratch string
 }
 
 // errClosed is the cause of what ends because the pool was closed.

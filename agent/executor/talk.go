@@ -110,11 +110,17 @@ func loadRequest(prog *Program, o loadOptions) *gridv1.ExecutorLoad {
 		},
 	}
 	if !o.compileOnly {
-		for _, f := range prog.Inputs {
-			l.Inputs = append(l.Inputs, &gridv1.ExecutorFile{Path: f.Path, Source: f.Source, Size: f.Size})
-		}
+		l.Inputs, l.Outputs = filesToProto(prog.Inputs), prog.Outputs
 	}
 	return l
+}
+
+func filesToProto(files []File) []*gridv1.ExecutorFile {
+	out := make([]*gridv1.ExecutorFile, len(files))
+	for i, f := range files {
+		out[i] = &gridv1.ExecutorFile{Path: f.Path, Source: f.Source, Size: f.Size, Executable: f.Executable}
+	}
+	return out
 }
 
 // run runs a unit on a loaded child. After an error, or a failure by the child's death,
@@ -165,7 +171,7 @@ func (u *Unit) timeLeft() time.Duration {
 
 // exchange sends a unit and receives what it gives, to the end.
 func (p *process) exchange(u *Unit, r *receiver) (*gridv1.ExecutorDone, error) {
-	run := &gridv1.ExecutorRun{Args: u.Args, Seed: u.Seed[:], Save: u.Save != nil}
+	run := &gridv1.ExecutorRun{Args: u.Args, Seed: u.Seed[:], Save: u.Save != nil, Inputs: filesToProto(u.Inputs), Stdin: u.Stdin}
 	for _, v := range u.Env {
 		run.Env = append(run.Env, &gridv1.EnvVar{Name: v.Name, Value: v.Value})
 	}

@@ -139,7 +139,9 @@ type ExecutorLoad struct {
 	Stdin  string          `protobuf:"bytes,5,opt,name=stdin,proto3" json:"stdin,omitempty"`
 	Limits *ExecutorLimits `protobuf:"bytes,6,opt,name=limits,proto3" json:"limits,omitempty"`
 	// True: compile into the cache and end.
-	CompileOnly   bool `protobuf:"varint,7,opt,name=compile_only,json=compileOnly,proto3" json:"compile_only,omitempty"`
+	CompileOnly bool `protobuf:"varint,7,opt,name=compile_only,json=compileOnly,proto3" json:"compile_only,omitempty"`
+	// Globs that select the result files, by their paths in the result. None: all new files.
+	Outputs       []string `protobuf:"bytes,9,rep,name=outputs,proto3" json:"outputs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -230,13 +232,22 @@ func (x *ExecutorLoad) GetCompileOnly() bool {
 	return false
 }
 
+func (x *ExecutorLoad) GetOutputs() []string {
+	if x != nil {
+		return x.Outputs
+	}
+	return nil
+}
+
 type ExecutorFile struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// As the guest sees it, relative to /in.
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
 	// Where its verified bytes lie here.
-	Source        string `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
-	Size          int64  `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	Source string `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
+	Size   int64  `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	// A native unit may execute the file.
+	Executable    bool `protobuf:"varint,4,opt,name=executable,proto3" json:"executable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -290,6 +301,13 @@ func (x *ExecutorFile) GetSize() int64 {
 		return x.Size
 	}
 	return 0
+}
+
+func (x *ExecutorFile) GetExecutable() bool {
+	if x != nil {
+		return x.Executable
+	}
+	return false
 }
 
 // ExecutorLimits bound what one unit may write, in bytes and files.
@@ -370,7 +388,11 @@ type ExecutorRun struct {
 	// Checkpoints may be asked for.
 	Save bool `protobuf:"varint,4,opt,name=save,proto3" json:"save,omitempty"`
 	// What to go on from: a whole state, or one and what changed since. None: from the beginning.
-	Resume        []*ExecutorResume `protobuf:"bytes,5,rep,name=resume,proto3" json:"resume,omitempty"`
+	Resume []*ExecutorResume `protobuf:"bytes,5,rep,name=resume,proto3" json:"resume,omitempty"`
+	// This unit's own files, in addition to those of the load.
+	Inputs []*ExecutorFile `protobuf:"bytes,6,rep,name=inputs,proto3" json:"inputs,omitempty"`
+	// Path of this unit's standard input; empty: that of the load.
+	Stdin         string `protobuf:"bytes,7,opt,name=stdin,proto3" json:"stdin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -438,6 +460,20 @@ func (x *ExecutorRun) GetResume() []*ExecutorResume {
 		return x.Resume
 	}
 	return nil
+}
+
+func (x *ExecutorRun) GetInputs() []*ExecutorFile {
+	if x != nil {
+		return x.Inputs
+	}
+	return nil
+}
+
+func (x *ExecutorRun) GetStdin() string {
+	if x != nil {
+		return x.Stdin
+	}
+	return ""
 }
 
 type ExecutorResume struct {
@@ -1217,7 +1253,7 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\x04load\x18\x01 \x01(\v2\x15.grid.v1.ExecutorLoadH\x00R\x04load\x12(\n" +
 	"\x03run\x18\x02 \x01(\v2\x14.grid.v1.ExecutorRunH\x00R\x03run\x12+\n" +
 	"\x04save\x18\x03 \x01(\v2\x15.grid.v1.ExecutorSaveH\x00R\x04saveB\t\n" +
-	"\arequest\"\x92\x02\n" +
+	"\arequest\"\xac\x02\n" +
 	"\fExecutorLoad\x12\x18\n" +
 	"\aprogram\x18\x01 \x01(\tR\aprogram\x12\x16\n" +
 	"\x06digest\x18\b \x01(\fR\x06digest\x12\x14\n" +
@@ -1226,22 +1262,28 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\x06inputs\x18\x04 \x03(\v2\x15.grid.v1.ExecutorFileR\x06inputs\x12\x14\n" +
 	"\x05stdin\x18\x05 \x01(\tR\x05stdin\x12/\n" +
 	"\x06limits\x18\x06 \x01(\v2\x17.grid.v1.ExecutorLimitsR\x06limits\x12!\n" +
-	"\fcompile_only\x18\a \x01(\bR\vcompileOnly\"N\n" +
+	"\fcompile_only\x18\a \x01(\bR\vcompileOnly\x12\x18\n" +
+	"\aoutputs\x18\t \x03(\tR\aoutputs\"n\n" +
 	"\fExecutorFile\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12\x12\n" +
-	"\x04size\x18\x03 \x01(\x03R\x04size\"z\n" +
+	"\x04size\x18\x03 \x01(\x03R\x04size\x12\x1e\n" +
+	"\n" +
+	"executable\x18\x04 \x01(\bR\n" +
+	"executable\"z\n" +
 	"\x0eExecutorLimits\x12\x16\n" +
 	"\x06stdout\x18\x01 \x01(\x03R\x06stdout\x12\x16\n" +
 	"\x06stderr\x18\x02 \x01(\x03R\x06stderr\x12\x1b\n" +
 	"\tout_bytes\x18\x03 \x01(\x03R\boutBytes\x12\x1b\n" +
-	"\tout_files\x18\x04 \x01(\x03R\boutFiles\"\x9d\x01\n" +
+	"\tout_files\x18\x04 \x01(\x03R\boutFiles\"\xe2\x01\n" +
 	"\vExecutorRun\x12\x12\n" +
 	"\x04args\x18\x01 \x03(\tR\x04args\x12!\n" +
 	"\x03env\x18\x02 \x03(\v2\x0f.grid.v1.EnvVarR\x03env\x12\x12\n" +
 	"\x04seed\x18\x03 \x01(\fR\x04seed\x12\x12\n" +
 	"\x04save\x18\x04 \x01(\bR\x04save\x12/\n" +
-	"\x06resume\x18\x05 \x03(\v2\x17.grid.v1.ExecutorResumeR\x06resume\"T\n" +
+	"\x06resume\x18\x05 \x03(\v2\x17.grid.v1.ExecutorResumeR\x06resume\x12-\n" +
+	"\x06inputs\x18\x06 \x03(\v2\x15.grid.v1.ExecutorFileR\x06inputs\x12\x14\n" +
+	"\x05stdin\x18\a \x01(\tR\x05stdin\"T\n" +
 	"\x0eExecutorResume\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x16\n" +
@@ -1344,19 +1386,20 @@ var file_grid_v1_executor_proto_depIdxs = []int32{
 	3,  // 4: grid.v1.ExecutorLoad.limits:type_name -> grid.v1.ExecutorLimits
 	13, // 5: grid.v1.ExecutorRun.env:type_name -> grid.v1.EnvVar
 	5,  // 6: grid.v1.ExecutorRun.resume:type_name -> grid.v1.ExecutorResume
-	8,  // 7: grid.v1.ExecutorReply.loaded:type_name -> grid.v1.ExecutorLoaded
-	14, // 8: grid.v1.ExecutorReply.file:type_name -> grid.v1.OutFile
-	10, // 9: grid.v1.ExecutorReply.done:type_name -> grid.v1.ExecutorDone
-	9,  // 10: grid.v1.ExecutorReply.checkpoint:type_name -> grid.v1.ExecutorCheckpoint
-	15, // 11: grid.v1.ExecutorLoaded.failure:type_name -> grid.v1.Failure
-	15, // 12: grid.v1.ExecutorDone.failure:type_name -> grid.v1.Failure
-	15, // 13: grid.v1.ExecutorDone.otherwise:type_name -> grid.v1.Failure
-	12, // 14: grid.v1.ExecutorState.sections:type_name -> grid.v1.ExecutorSection
-	15, // [15:15] is the sub-list for method output_type
-	15, // [15:15] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	2,  // 7: grid.v1.ExecutorRun.inputs:type_name -> grid.v1.ExecutorFile
+	8,  // 8: grid.v1.ExecutorReply.loaded:type_name -> grid.v1.ExecutorLoaded
+	14, // 9: grid.v1.ExecutorReply.file:type_name -> grid.v1.OutFile
+	10, // 10: grid.v1.ExecutorReply.done:type_name -> grid.v1.ExecutorDone
+	9,  // 11: grid.v1.ExecutorReply.checkpoint:type_name -> grid.v1.ExecutorCheckpoint
+	15, // 12: grid.v1.ExecutorLoaded.failure:type_name -> grid.v1.Failure
+	15, // 13: grid.v1.ExecutorDone.failure:type_name -> grid.v1.Failure
+	15, // 14: grid.v1.ExecutorDone.otherwise:type_name -> grid.v1.Failure
+	12, // 15: grid.v1.ExecutorState.sections:type_name -> grid.v1.ExecutorSection
+	16, // [16:16] is the sub-list for method output_type
+	16, // [16:16] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_grid_v1_executor_proto_init() }
