@@ -1,0 +1,172 @@
+package environment
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"idlegrid/jobs"
+)
+
+const (
+	parallelDownloads = 4
+	downloadAttempts  = 3
+	retryDelay        = 250 * time.Millisecond
+	stallTimeout      = time.Minute // without receiving a byte
+)
+
+// fetchAll verifies the cached copy of each package and downloads those that are missing or damaged.
+func (r *resolver) fetchAll(ctx context.Context, locked []lockedPackage) ([]Package, error) {
+	packages := make([]Package, len(locked))
+	var total int64
+	for i, p := range locked {
+		var err error
+		if packages[i], err = p.asPackage(); err != nil {
+			return nil, err
+		}
+		total += p.Size
+	}
+	if !r.Download {
+		return packages, nil
+	}
+	announce := sync.OnceFunc(func() { r.logf("downloading packages (up to %d MiB)", total>>20+1) })
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(parallelDownloads)
+	for i := range packages {
+		p := &packages[i]
+		p.Path = filepath.Join(r.Cache, "downloads", p.Blob.Digest.String()[:16], p.Name)
+		group.Go(func() error {
+			if cached, err := hashFile(p.Path); err == nil && cached == p.Blob {
+				return nil
+			}
+			announce()
+			return r.downloadWithRetries(ctx, locked[i].URL, *p)
+		})
+	}
+	return packages, group.Wait()
+}
+
+func (r *resolver) downloadWithRetries(ctx context.Context, address string, p Package) error {
+	for attempt := 1; ; attempt++ {
+		err := download(ctx, r.withCredentials(address), p)
+		if err == nil {
+			return nil
+		}
+		if attempt == downloadAttempts || jobs.KindOf(err) != jobs.Unavailable {
+			return jobs.WithHint(fmt.Errorf("download %s: %w", address, err),
+				"check the network and HTTPS_PROXY; if the channel no longer has this file, delete the lock file and %s", filepath.Join(r.Cache, "solutions"))
+		}
+		select {
+		case <-time.After(time.Duration(attempt) * retryDelay):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// withCredentials restores the credentials of the requested channel that address belongs to.
+func (r *resolver) withCredentials(address string) string {
+	for _, channel := range r.channels {
+		channel = strings.TrimSuffix(channel, "/") + "/"
+		if rest, ok := strings.CutPrefix(address, redact(channel)); ok {
+			return channel + rest
+		}
+	}
+	return address
+}
+
+// download stores the package at p.Path. Errors that are worth retrying have the kind jobs.Unavailable.
+func download(ctx context.Context, address string, p Package) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stall := time.AfterFunc(stallTimeout, func() { cancel(fmt.Errorf("no data received for %v", stallTimeout)) })
+	defer stall.Stop()
+	body, err := openURL(ctx, address)
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	return writeAtomically(p.Path, func(w io.Writer) error {
+		got, err := hashAll(io.TeeReader(io.LimitReader(watchedBody{body, stall}, p.Blob.Size+1), w))
+		if err == nil && got != p.Blob {
+			return jobs.Errorf(jobs.Corrupt, "the file does not match its locked size and SHA-256")
+		}
+		return err
+	})
+}
+
+// watchedBody restarts the stall timer after every read.
+type watchedBody struct {
+	body  io.Reader
+	stall *time.Timer
+}
+
+func (b watchedBody) Read(p []byte) (int, error) {
+	n, err := b.body.Read(p)
+	b.stall.Reset(stallTimeout)
+	if err != nil && !errors.Is(err, io.EOF) {
+		err = jobs.Errorf(jobs.Unavailable, "%w", err)
+	}
+	return n, err
+}
+
+func openURL(ctx context.Context, address string) (io.ReadCloser, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
+	if err != nil {
+		return nil, jobs.Errorf(jobs.Invalid, "%s", redact(err.Error()))
+	}
+	if request.URL.Scheme == "file" {
+		return os.Open(localPath(request.URL))
+	}
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return nil, jobs.Errorf(jobs.Unavailable, "%s", redact(err.Error()))
+	}
+	if response.StatusCode == http.StatusOK {
+		return response.Body, nil
+	}
+	defer response.Body.Close()
+	kind := jobs.NotFound
+	if response.StatusCode >= http.StatusInternalServerError || response.StatusCode == http.StatusTooManyRequests {
+		kind = jobs.Unavailable
+	}
+	return nil, jobs.Errorf(kind, "the server responded with %s", response.Status)
+}
+
+// localPath converts a file URL, including file:///C:/folder and file://server/share on Windows.
+func localPath(u *url.URL) string {
+	switch {
+	case runtime.GOOS != "windows":
+		return u.Path
+	case u.Host != "":
+		return filepath.FromSlash("//" + u.Host + u.Path)
+	}
+	return filepath.FromSlash(strings.TrimPrefix(u.Path, "/"))
+}
+
+func hashFile(path string) (jobs.Blob, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return jobs.Blob{}, err
+	}
+	defer f.Close()
+	return hashAll(f)
+}
+
+func hashAll(r io.Reader) (jobs.Blob, error) {
+	hash := sha256.New()
+	size, err := io.Copy(hash, r)
+	return jobs.Blob{Digest: jobs.Digest(hash.Sum(nil)), Size: size}, err
+}

@@ -1,0 +1,183 @@
+package environment
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"time"
+
+	"idlegrid/jobs"
+)
+
+const (
+	lockVersion = 1
+	// solutionLifetime is how long a job without a lock file reuses another job's solution. Reuse also saves the
+	// upload and the installation, because the packages are the same.
+	solutionLifetime = 7 * 24 * time.Hour
+)
+
+// lockFile is the JSON format of a job's lock file and of a cached solution.
+type lockFile struct {
+	Version   int                        `json:"version"`
+	Packages  []string                   `json:"packages"`
+	Channels  []string                   `json:"channels"`
+	Platforms map[string][]lockedPackage `json:"platforms"`
+}
+
+// lockedPackage uses the keys of conda's package records.
+type lockedPackage struct {
+	Name    string `json:"name"`
+	Version string `json:"version"`
+	File    string `json:"fn"`
+	URL     string `json:"url"`
+	SHA256  string `json:"sha256"`
+	Size    int64  `json:"size"`
+}
+
+var packageFileName = regexp.MustCompile(`^\w[\w.+!-]*\.(conda|tar\.bz2)$`)
+
+// asPackage validates the record and returns it without a Path.
+func (p lockedPackage) asPackage() (Package, error) {
+	digest, err := jobs.ParseDigest(p.SHA256)
+	if err != nil || p.Size <= 0 || !packageFileName.MatchString(p.File) {
+		return Package{}, fmt.Errorf("package %q lacks a valid file name, size or SHA-256", p.File)
+	}
+	return Package{Name: p.File, Blob: jobs.Blob{Digest: digest, Size: p.Size}}, nil
+}
+
+func checkPackages(packages []lockedPackage) error {
+	if len(packages) == 0 {
+		return errors.New("the package list is empty")
+	}
+	for _, p := range packages {
+		if _, err := p.asPackage(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// versionOf returns the version of the named package, or "" if it is absent.
+func versionOf(packages []lockedPackage, name string) string {
+	for _, p := range packages {
+		if normalizeName(p.Name) == name {
+			return p.Version
+		}
+	}
+	return ""
+}
+
+func (r *resolver) emptyLock() *lockFile {
+	return &lockFile{Version: lockVersion, Packages: redactAll(r.specs), Channels: redactAll(r.channels), Platforms: map[string][]lockedPackage{}}
+}
+
+// lock returns a solution for every requested platform and updates the lock file. Platforms already locked keep their versions.
+func (r *resolver) lock(ctx context.Context) (*lockFile, error) {
+	lock := r.emptyLock()
+	switch existing, err := readLock(r.LockFile); {
+	case r.LockFile == "", errors.Is(err, fs.ErrNotExist):
+	case err != nil:
+		return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "cannot read the lock file %s: %w", r.LockFile, err),
+			"restore it, or delete it to choose package versions again")
+	case slices.Equal(existing.Packages, lock.Packages) && slices.Equal(existing.Channels, lock.Channels):
+		lock = existing
+	default:
+		r.logf("the packages or channels have changed since %s was written", r.LockFile)
+	}
+	changed := false
+	for _, platform := range r.platforms {
+		if lock.Platforms[platform] != nil {
+			continue
+		}
+		packages, err := r.solveCached(ctx, platform)
+		if err != nil {
+			return nil, err
+		}
+		lock.Platforms[platform], changed = packages, true
+	}
+	if changed && r.LockFile != "" {
+		// A job in a read-only folder can still run.
+		if err := lock.write(r.LockFile); err != nil {
+			r.logf("warning: package versions are not locked: %v", err)
+		} else {
+			r.logf("wrote %s", r.LockFile)
+		}
+	}
+	return lock, nil
+}
+
+// solveCached returns a recent solution of the same request, or solves it. A damaged cache entry is replaced.
+func (r *resolver) solveCached(ctx context.Context, platform string) ([]lockedPackage, error) {
+	lock := r.emptyLock()
+	key := jobs.DigestOf(fmt.Appendf(nil, "%q %q %s %q", lock.Packages, lock.Channels, platform, baselineVariables(platform)))
+	path := filepath.Join(r.Cache, "solutions", key.String()+".json")
+	if info, err := os.Stat(path); err == nil && time.Since(info.ModTime()) < solutionLifetime {
+		if cached, err := readLock(path); err == nil && cached.Platforms[platform] != nil {
+			return cached.Platforms[platform], nil
+		}
+	}
+	packages, err := r.solve(ctx, platform)
+	if err != nil {
+		return nil, err
+	}
+	lock.Platforms[platform] = packages
+	return packages, lock.write(path)
+}
+
+func readLock(path string) (*lockFile, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	var lock lockFile
+	if err := json.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), &lock); err != nil {
+		return nil, err
+	}
+	if lock.Version != lockVersion {
+		return nil, fmt.Errorf("its format version is %d, expected %d", lock.Version, lockVersion)
+	}
+	if len(lock.Platforms) == 0 {
+		return nil, errors.New("it lists no platforms")
+	}
+	for _, packages := range lock.Platforms {
+		if err := checkPackages(packages); err != nil {
+			return nil, err
+		}
+	}
+	return &lock, nil
+}
+
+func (l *lockFile) write(path string) error {
+	return writeAtomically(path, func(w io.Writer) error {
+		encoder := json.NewEncoder(w)
+		encoder.SetIndent("", "  ")
+		encoder.SetEscapeHTML(false)
+		return encoder.Encode(l)
+	})
+}
+
+// writeAtomically replaces path only if write succeeds, so that concurrent readers never see a partial file.
+func writeAtomically(path string, write func(io.Writer) error) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o750); err != nil {
+		return err
+	}
+	f, err := os.CreateTemp(filepath.Dir(path), ".partial-*")
+	if err != nil {
+		return err
+	}
+	if err = errors.Join(write(f), f.Chmod(0o644), f.Sync(), f.Close()); err == nil {
+		err = os.Rename(f.Name(), path)
+	}
+	if err != nil {
+		return errors.Join(err, os.Remove(f.Name()))
+	}
+	return nil
+}
