@@ -317,3 +317,40 @@ func TestCallersSeeErrorsOfJobs(t *testing.T) {
 		p.ended.want(t, map[string]int{echo + "OK": 1, echo + "DataLoss": 1, echo + "Unavailable": 1, echo + "DeadlineExceeded": 1})
 	})
 }
+
+// failingConn fails one write when asked to, and stays readable.
+type failingConn struct {
+	net.Conn
+	fail *atomic.Bool
+}
+
+func (c failingConn) Write(p []byte) (int, error) {
+	if c.fail.Swap(false) {
+		return 0, errors.New("no buffer space available")
+	}
+	return c.Conn.Write(p)
+}
+
+// TestWriteErrorReconnects runs in real time, because virtual time would stand still in a retry loop.
+func TestWriteErrorReconnects(t *testing.T) {
+	m := newMesh(t, identity.Accept{})
+	var fail atomic.Bool
+	d := dialer(t, rpc.DialOptions{
+		Identity: always(m.grid.Agent()), Root: m.grid.Root(),
+		Dial: func(ctx context.Context, address string) (net.Conn, error) {
+			c, err := m.net.from("a:1")(ctx, address)
+			return failingConn{c, &fail}, err
+		},
+	})
+	c := connect(t, d, "p", m.peer.id.ID())
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second) // less than keepalive needs to notice
+	defer cancel()
+	if err := call(ctx, c, list); err != nil {
+		t.Fatal(err)
+	}
+	fail.Store(true)
+	t.Log("the call that meets the error may fail:", call(ctx, c, list))
+	if err := call(ctx, c, list); err != nil || m.net.dialled() != 2 {
+		t.Errorf("the next call: %v, after %d connections, expected success on a second one", err, m.net.dialled())
+	}
+}

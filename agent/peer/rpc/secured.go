@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"sync"
+	"time"
 
 	"google.golang.org/grpc/credentials"
 
@@ -19,6 +20,19 @@ type secured struct {
 	begun   func(call context.Context) // told of each call before anything of it is read
 	release func()                     // gives its place among the connections back; may be nil
 	once    sync.Once
+}
+
+// drainTimeout is how long a connection can still be read after a write has failed. The peer may have sent the reason.
+const drainTimeout = 100 * time.Millisecond
+
+// Write makes reads fail soon after a failed write. gRPC replaces a connection only when a read fails. Until then it retries
+// every call on the broken connection, without a pause.
+func (s *secured) Write(p []byte) (int, error) {
+	n, err := s.Conn.Write(p)
+	if err != nil {
+		_ = s.SetReadDeadline(time.Now().Add(drainTimeout)) // fails only if the connection is closed, and then so do reads
+	}
+	return n, err
 }
 
 // Close closes the connection and gives its place back.
