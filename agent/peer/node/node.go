@@ -116,6 +116,7 @@ type Node struct {
 	unreachable atomic.Pointer[string]
 	outcast     atomic.Bool // others take this run of the peer for dead, and will for ever
 	caughtUp    atomic.Bool // since the start or the last sleep, see Behind
+	news        atomic.Bool // a statement has arrived that the spreader has not relayed
 	roams       atomic.Bool // what mayBeAway said then
 	searched    atomic.Bool // the first join since the start has ended
 	saving      sync.Mutex  // held while saveSelf writes
@@ -183,6 +184,7 @@ func (n *Node) open(ctx context.Context) error {
 	n.Store, err = records.Open(records.Options{
 		Path: filepath.Join(n.o.State, recordsFile), Root: id.Root, Self: id.ID(), Members: n.Members, Log: n.o.Log, Revoked: revoked,
 		Disk: n.disk, Wall: n.gridTime, Clock: n.o.Wall, OnChange: func(c records.Change) { call(n.hooks.OnChange, c) },
+		OnStatement: n.statementAdded,
 	})
 	if err != nil {
 		return err

@@ -1,3 +1,6 @@
+// The post-quantum key exchange would take a fifth of the time of these tests.
+//go:debug tlsmlkem=0
+
 package node
 
 import (

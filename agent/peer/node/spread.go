@@ -25,6 +25,8 @@ const (
 	maxUnanswered = int(10 * time.Minute / askAgain)
 	// offerWithin is how soon stewards that are new to a shard are offered what is kept of it.
 	offerWithin = 5 * time.Second
+	// relayFanout is the number of random peers that a new statement is relayed to.
+	relayFanout = 2
 	// maxVisits bounds the peers that records are compared with at once.
 	maxVisits = 32
 	// syncTimeout bounds one comparison. What came through until then stays.
@@ -40,6 +42,7 @@ type spreader struct {
 	slots chan struct{}  // one for each visit at once
 	// unanswered counts the rounds since this peer is behind.
 	unanswered int
+	relayed    bool // since the last round
 
 	mu     sync.Mutex // guards everything below
 	busy   map[jobs.AgentID]bool
@@ -101,7 +104,7 @@ func (n *Node) keepSpreading(ctx context.Context) {
 		case <-soon.C:
 			due = false
 			n.see()
-			s.visit(ctx, s.errands(false))
+			s.visit(ctx, s.withRelays(s.errands(false)))
 		case <-again:
 			if n.Behind() && s.insist() {
 				round.Reset(0)
@@ -121,7 +124,8 @@ func (s *spreader) round(ctx context.Context) time.Duration {
 	if len(others) == 0 {
 		return lookEvery
 	}
-	errands := s.errands(true)
+	s.relayed = false
+	errands := s.withRelays(s.errands(true))
 	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	ask, wait := others[:1], spreadEvery
 	if s.node.Behind() {
@@ -132,6 +136,26 @@ func (s *spreader) round(ctx context.Context) time.Duration {
 	}
 	s.visit(ctx, errands)
 	return wait
+}
+
+// withRelays adds syncs with a few random peers if a statement has arrived, at most once a round. Rounds alone spread a record
+// slowly while few peers have it. Relaying reaches most of the pool within seconds, and the rest fetch it in their next round.
+func (s *spreader) withRelays(errands map[peer.Member][]errand) map[peer.Member][]errand {
+	if s.relayed || !s.node.news.Swap(false) {
+		return errands
+	}
+	s.relayed = true
+	others := s.node.others()
+	for _, i := range rand.Perm(len(others))[:min(len(others), relayFanout)] {
+		errands[others[i]] = append(errands[others[i]], errand{dir: records.Both})
+	}
+	return errands
+}
+
+// statementAdded has the spreader relay a new statement.
+func (n *Node) statementAdded() {
+	n.news.Store(true)
+	n.changed()
 }
 
 // insist counts a round that nobody has answered, and reports whether to have another at once. A laptop does not give up.
@@ -287,7 +311,7 @@ func (n *Node) Learn(ctx context.Context, shard jobs.ShardID, from peer.Member) 
 	return err
 }
 
-// changed tells the spreader that the pool changed.
+// changed tells the spreader that the pool changed, or that there is a statement to relay.
 func (n *Node) changed() {
 	select {
 	case n.moved <- struct{}{}:

@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
+	"idlegrid/jobs/record"
 )
 
 // TestP5Behind: a peer that wakes is behind until another has answered, not until it has called one. It does not wait for ever.
@@ -82,5 +84,38 @@ func TestInformants(t *testing.T) {
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: it asks %v, expected %v", name, got, c.want)
 		}
+	}
+}
+
+// TestStatementsAreRelayed gives one peer a cancel. The others have it within seconds, whenever their next round is.
+func TestStatementsAreRelayed(t *testing.T) {
+	inOffice(t, 1+relayFanout, [2]int{10, 0}, func(o *office) {
+		operator := o.authority.Role(peer.Operator, "it")
+		for range 5 {
+			job, offer := o.pool.job()
+			for _, n := range o.nodes {
+				o.add(n, offer)
+			}
+			time.Sleep(2 * spreadEvery)
+			o.add(o.nodes[0], signedBy(operator, record.TypeCancel, (&record.Cancel{Job: job}).Encode()))
+			time.Sleep(2 * offerWithin)
+			for i, n := range o.nodes {
+				if cancelled, _ := n.Store.Over(job); !cancelled {
+					o.t.Errorf("peer %d lacks the cancel", i)
+				}
+			}
+		}
+	})
+}
+
+func signedBy(id *identity.Identity, typ string, payload []byte) records.Offer {
+	return records.Offer{Record: records.Record{Envelope: record.Sign(typ, payload, id.Key)}, Chains: [][][]byte{id.Chain}}
+}
+
+// add gives a node a record that it must accept.
+func (p *pool) add(n *Node, offer records.Offer) {
+	p.t.Helper()
+	if _, refused, err := n.Store.Add(p.t.Context(), []records.Offer{offer}, false); err != nil || len(refused) > 0 {
+		p.t.Fatal(refused, err)
 	}
 }

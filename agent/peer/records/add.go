@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"idlegrid/agent/peer/failpoint"
@@ -114,7 +115,14 @@ func (s *Store) keep(ctx context.Context, add []accepted) error {
 	for c := range changes {
 		s.changed(c)
 	}
+	if s.o.OnStatement != nil && slices.ContainsFunc(add, accepted.isStatement) {
+		s.o.OnStatement()
+	}
 	return nil
+}
+
+func (a accepted) isStatement() bool {
+	return a.Envelope.Type != record.TypeManifest && a.Envelope.Type != record.TypeReport
 }
 
 // change is what to tell of a record that was added.

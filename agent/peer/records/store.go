@@ -48,6 +48,9 @@ type Options struct {
 	// OnChange is called after records were added, from the goroutine that added them, with no lock held. It
 	// may be nil.
 	OnChange func(Change)
+	// OnStatement is called like OnChange after statements were added. Those are the records about a job that every peer
+	// keeps, such as a ruling, a cancel or a seal.
+	OnStatement func()
 }
 
 // Change says what Add learned.
