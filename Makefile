@@ -17,7 +17,7 @@ WASI_SYSROOT ?= $(firstword $(patsubst %/include/wasm32-wasi,%,$(wildcard $(adds
 	/usr /usr/share/wasi-sysroot /usr/local /opt/wasi-sdk/share/wasi-sysroot))) /usr)
 
 .DELETE_ON_ERROR:
-.PHONY: help build examples examples-c demo test monitoring page-test vendor-charts systemd packages race race-office fuzz bench microbench cross vet lint fmt proto verify tidy days nightly clean
+.PHONY: help build examples examples-c demo test test-slow test-all monitoring page-test vendor-charts systemd packages race race-office fuzz bench microbench cross vet lint fmt proto verify tidy days nightly soak clean
 
 help: ## show this
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -48,9 +48,20 @@ $(QUEENS)/queens.wasm: $(QUEENS)/queens.c jobs/guest/grid.h
 demo: build examples ## run a real job on a throw-away grid on this machine; KEEP=1 leaves the grid running
 	deploy/demo/demo.sh
 
-# go test by itself says nothing of tests that were skipped, such as those that need root.
-test: build examples ## run all tests, and name those that were skipped
-	$(GO) tool -modfile=deploy/tools/go.mod gotestsum --format standard-quiet -- -timeout 30m ./...
+# The end-to-end tests run after the others, because their real processes have deadlines. Package jobs/testenv defines the suites.
+E2E := ./coordinator/internal/e2e
+PACKAGES = $$($(GO) list ./... | grep -v /e2e$$)
+test: $(TOOLS)/gotestsum ## run the fast tests (five minutes on two cores)
+	@echo "testing packages, scripts and simulations"
+	@deploy/tools/test.sh packages $(PACKAGES)
+	@echo "testing real processes"
+	@deploy/tools/test.sh e2e $(E2E)
+
+test-slow: ## run the fast and the slow tests, as CI does
+	@TEST_SUITE=slow $(MAKE) --no-print-directory test
+
+test-all: ## run the fast, slow and nightly tests
+	@TEST_SUITE=nightly $(MAKE) --no-print-directory test
 
 monitoring: ## check rules and alerts for Prometheus (needs promtool) and dashboards for Grafana (needs npm)
 	@if command -v promtool >/dev/null; then \
@@ -98,14 +109,14 @@ packages: bin/packages/nfpm ## make deb and rpm packages of the services for ARC
 		done; \
 	done
 
-# The end-to-end tests start programs of their own, which the detector would not see into. Large grids and scripts
-# are for nightly.
+# The detector cannot see into the programs that the end-to-end tests start, and has nothing to find in sequential packages.
+SEQUENTIAL := /(deploy|jobs/(examples/.*|ledger|manifest|record|yamlfile)|internal/(e2e|costs|guestfs|snapshot))$$
 RACEFLAGS ?= -short
-race: examples ## run the tests with the race detector (needs a C compiler)
-	CGO_ENABLED=1 $(GO) test -race $(RACEFLAGS) -timeout 40m $$($(GO) list ./... | grep -v /e2e$$)
+race: $(TOOLS)/gotestsum ## run the short tests with the race detector (needs a C compiler)
+	@deploy/tools/race.sh $(RACEFLAGS) $$($(GO) list ./... | grep -vE '$(SEQUENTIAL)')
 
-race-office: ## simulate two hours of an office with faults, with the race detector
-	CGO_ENABLED=1 CHAOS_SEEDS=2 $(GO) test -race -run '^TestChaos$$' ./coordinator/internal/gridtest
+race-office: $(TOOLS)/gotestsum ## simulate two hours of an office with faults, with the race detector
+	@CHAOS_SEEDS=2 deploy/tools/race.sh -run '^TestChaos$$' ./coordinator/internal/gridtest
 
 FUZZTIME ?= 10s
 fuzz: ## fuzz every decoder for FUZZTIME each
@@ -117,7 +128,7 @@ bench: ## print the figures of deploy/docs/measured.md, measured on a quiet mach
 	$(GO) test -run '^$$' -bench 'Figures(Stop|Foreground|Harvest)' -benchtime 1x -timeout 0 ./agent/executor
 
 microbench: ## run the benchmarks of all packages once
-	$(GO) test -run '^$$' -bench . -benchtime 1s $$($(GO) list ./... | grep -v /e2e$$)
+	$(GO) test -run '^$$' -bench . -benchtime 1s $(PACKAGES)
 
 cross: ## build for every system and processor
 	@for os in linux windows darwin; do for arch in amd64 arm64; do \
@@ -131,16 +142,17 @@ vet: ## go vet for every system
 # Pinned tools have a module of their own.
 $(TOOLS)/%: deploy/tools/go.mod deploy/tools/go.sum
 	@mkdir -p $(TOOLS)
-	cd deploy/tools && GOBIN=$(TOOLS) $(GO) install tool
+	@cd deploy/tools && CGO_ENABLED=0 GOBIN=$(TOOLS) $(GO) install $$($(GO) list tool | grep '/$*$$')
+	@touch $@
 
-lint: $(TOOLS)/golangci-lint ## run golangci-lint and gofumpt
+lint: $(TOOLS)/golangci-lint $(TOOLS)/gofumpt ## run golangci-lint and gofumpt
 	$(TOOLS)/golangci-lint run ./...
 	@out=$$($(TOOLS)/gofumpt -l $(GOFILES)); if [ -n "$$out" ]; then echo "not formatted (make fmt):"; echo "$$out"; exit 1; fi
 
 fmt: $(TOOLS)/gofumpt ## format the sources
 	@$(TOOLS)/gofumpt -w $(GOFILES)
 
-proto: $(TOOLS)/protoc-gen-go ## generate Go from the .proto files (needs protoc)
+proto: $(TOOLS)/protoc-gen-go $(TOOLS)/protoc-gen-go-grpc ## generate Go from the .proto files (needs protoc)
 	PATH=$(TOOLS):$$PATH protoc -I proto --go_out=. --go_opt=module=idlegrid \
 		--go-grpc_out=. --go-grpc_opt=module=idlegrid $(PROTOS)
 
@@ -160,18 +172,23 @@ FIRST ?= 1
 days: ## simulate DAYS days of an office with faults, in virtual time
 	deploy/tools/days.sh $(FIRST) $(DAYS)
 
-# The days come last: they take two cores four to five hours. Where they were cut off, make days goes on with FIRST.
-NIGHTLY_FUZZTIME ?= 60s
-NIGHTLY_DAYS ?= 200
-nightly: ## what takes too long for every change
-	$(MAKE) race race-office RACEFLAGS='-skip ^TestChaos$$'
-	GRID_PROGRAM_MIB=50 $(GO) test -count 1 -run TestProgramTravelsBetweenAgents ./coordinator/internal/gridtest
-	PLANTED=all $(GO) test -timeout 0 -count 1 -run TestPlanted ./coordinator/internal/e2e
-	E2E_KILLS=200 $(GO) test -timeout 30m -count 1 -run TestP12Kills ./coordinator/internal/e2e
-	E2E_CHURN=5m $(GO) test -timeout 30m -count 1 -v -run TestChurn ./coordinator/internal/e2e
+# Each night simulates two days with new seeds.
+NIGHTLY_FUZZTIME ?= 10s
+NIGHTLY_DAYS ?= 2
+nightly: ## run what takes too long for every change (an hour on two cores)
+	GRID_PROGRAM_MIB=50 CHAOS_SEEDS=3 $(MAKE) test-all
+	$(MAKE) race-office
 	$(MAKE) fuzz FUZZTIME=$(NIGHTLY_FUZZTIME)
 	$(MAKE) packages systemd
-	$(MAKE) days DAYS=$(NIGHTLY_DAYS)
+	$(MAKE) days DAYS=$(NIGHTLY_DAYS) FIRST=$$(($$(date +%s) / 86400 * $(NIGHTLY_DAYS)))
+
+# The days come last, because they take the longest. After an interruption, continue with make days FIRST=N.
+soak: $(TOOLS)/gotestsum ## run the long versions of the fault tests, before a release (seven hours on two cores)
+	TEST_SUITE=nightly $(MAKE) race RACEFLAGS='-timeout 2h -skip ^TestChaos$$$$'
+	TEST_SUITE=nightly E2E_KILLS=200 deploy/tools/test.sh kills -run TestP12Kills $(E2E)
+	TEST_SUITE=nightly E2E_CHURN=5m $(GO) test -timeout 30m -count 1 -v -run TestChurn $(E2E)
+	$(MAKE) fuzz FUZZTIME=60s
+	$(MAKE) days DAYS=200
 
 clean: ## remove what was built
 	rm -rf bin $(EXAMPLE) $(MANDELBROT)/mandelbrot.wasm $(QUEENS)/queens.wasm

@@ -3,10 +3,8 @@
 # process and a processor of its own, which takes a sixth less of them than threads that wait for each other.
 # usage: days.sh FIRST COUNT
 set -euo pipefail
+tmp=$(mktemp -d -p "$("$(dirname "$0")/scratch.sh")")
 cd "$(dirname "$0")/../../coordinator/internal/gridtest"
-# The state folders lie in memory where there is room: waiting for a disk is most of a day's real time.
-room=$(df -Pk /dev/shm 2>/dev/null | awk 'NR == 2 { print $4 }')
-tmp=$(mktemp -d -p "$([ "${room:-0}" -gt 1000000 ] && echo /dev/shm || echo "${TMPDIR:-/tmp}")")
 trap 'rm -rf "$tmp"' EXIT
 go test -c -o "$tmp/simulate" .
 

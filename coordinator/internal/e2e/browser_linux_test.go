@@ -19,6 +19,7 @@ import (
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 // browserPackages are what the test in a browser needs from npm.
@@ -160,7 +161,7 @@ func browserTools(t *testing.T, dir string) string {
 	npm := exec.CommandContext(context.Background(), "npm", args...)
 	npm.Dir = dir
 	if out, err := npm.CombinedOutput(); err != nil {
-		t.Skipf("PAGE TEST SKIPPED: npm: %v\n%s", err, out)
+		testenv.Missing(t, "npm: %v\n%s", err, out)
 	}
 	return chromium
 }

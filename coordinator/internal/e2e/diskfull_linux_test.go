@@ -15,6 +15,7 @@ import (
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -103,10 +104,7 @@ func mountTmpfs(t *testing.T, path string, mib int) {
 		t.Fatal(err)
 	}
 	if err := syscall.Mount("none", path, "tmpfs", 0, fmt.Sprintf("size=%dm,mode=700", mib)); err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatalf("CI must mount a small disk: %v", err)
-		}
-		t.Skipf("SKIPPED, A FULL DISK IS NOT TESTED: cannot mount a small one (needs root): %v", err)
+		testenv.Missing(t, "cannot mount a small disk (needs root): %v", err)
 	}
 	t.Cleanup(func() {
 		if err := syscall.Unmount(path, syscall.MNT_DETACH); err != nil {

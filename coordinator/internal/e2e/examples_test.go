@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"idlegrid/jobs/testenv"
 )
 
 const examples = "../../../jobs/examples"
@@ -18,12 +20,8 @@ func builtInC(t *testing.T, name string, tools ...string) string {
 	for _, tool := range tools {
 		variable := strings.ToUpper(strings.ReplaceAll(tool, "-", "_")) // as the Makefile has it
 		tool = cmp.Or(os.Getenv(variable), tool)
-		if _, err := exec.LookPath(tool); err == nil {
-			continue
-		} else if os.Getenv("CI") == "true" {
-			t.Fatalf("CI must run the examples in C: %v", err)
-		} else {
-			t.Skipf("SKIPPED, THE EXAMPLE %s IN C IS NOT TESTED: %v (Debian: apt install clang lld wasi-libc libclang-rt-14-dev-wasm32 binaryen)", name, err)
+		if _, err := exec.LookPath(tool); err != nil {
+			testenv.Missing(t, "cannot build the example %s: %v (Debian: apt install clang lld wasi-libc libclang-rt-14-dev-wasm32 binaryen)", name, err)
 		}
 	}
 	build := exec.Command("make", "-s", filepath.Join("jobs/examples", name, name+".wasm"))

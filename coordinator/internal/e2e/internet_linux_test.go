@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"idlegrid/jobs/testenv"
 )
 
 // The hosts of an internet have addresses of a range that is kept for tests; the test itself has testHost.
@@ -57,10 +59,7 @@ func newInternet(t testing.TB) *internet {
 	}
 	t.Cleanup(n.reader.Wait)
 	if os.Geteuid() != 0 {
-		if os.Getenv("CI") == "true" {
-			t.Fatal("CI must be able to make network namespaces")
-		}
-		t.Skip("SKIPPED, A REAL NETWORK IS NOT TESTED: network namespaces need root")
+		testenv.Missing(t, "network namespaces need root")
 	}
 	n.add(testHost, "")
 	return n

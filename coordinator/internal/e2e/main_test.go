@@ -16,11 +16,15 @@ import (
 // binVariable names the folder of the programs that all tests of a run share.
 const binVariable = "E2E_TEST_BIN"
 
-// parallel is how many tests run at once: most of their time they wait for a timer of the grid's.
+// parallel is how many tests run at once, unless -parallel is given: most of their time they wait for a timer of the grid's.
 const parallel = "8"
 
 func TestMain(m *testing.M) {
 	executor.Main()
+	if err := flag.Set("test.parallel", parallel); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
 	flag.Parse()
 	os.Exit(run(m))
 }
@@ -37,10 +41,6 @@ func run(m *testing.M) int {
 		return 1
 	}
 	os.Setenv(binVariable, dir)
-	if err := flag.Set("test.parallel", parallel); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
 	return m.Run()
 }
 

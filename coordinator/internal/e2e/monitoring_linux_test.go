@@ -20,6 +20,7 @@ import (
 	"github.com/goccy/go-yaml"
 
 	"idlegrid/coordinator/internal/admission"
+	"idlegrid/jobs/testenv"
 )
 
 // deployed is where what IT gets for monitoring lies.
@@ -31,7 +32,7 @@ const deployed = "../../../deploy"
 func TestMonitoring(t *testing.T) {
 	for _, name := range []string{"prometheus", "promtool"} {
 		if _, err := exec.LookPath(name); err != nil {
-			t.Skipf("NOT TESTED: %v (Debian: apt install prometheus)", err)
+			testenv.Missing(t, "%v (Debian: apt install prometheus)", err)
 		}
 	}
 	t.Parallel()

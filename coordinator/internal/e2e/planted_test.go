@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"idlegrid/jobs/testenv"
 )
 
 // The hours that are tried until one finds a bug: of a day's many faults each strikes once in an hour, and the moment is
@@ -16,14 +18,10 @@ import (
 const firstPlanted, lastPlanted = 2, 5
 
 // TestPlanted plants bugs, one at a time, and has a simulated hour look for each: one that it does not find shows that the
-// simulations look away. A day has all faults, an hour is told which one to have. It takes minutes: PLANTED=one has one bug
-// looked for, and PLANTED=all all of them.
+// simulations look away. A day has all faults, an hour is told which one to have. With PLANTED=one, only the first bug is planted.
 func TestPlanted(t *testing.T) {
-	which := os.Getenv("PLANTED")
-	if which == "" {
-		t.Skip("it takes minutes, so make nightly runs it: PLANTED says what")
-	}
-	all := which == "all"
+	testenv.Nightly(t)
+	all := os.Getenv("PLANTED") != "one"
 	sim := filepath.Join(t.TempDir(), "gridtest")
 	if runtime.GOOS == "windows" {
 		sim += ".exe"

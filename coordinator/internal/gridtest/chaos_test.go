@@ -28,7 +28,7 @@ import (
 // 1 to 3, on 2 cores at a load of 20 to 35, 135 of seed 1 at another time, with the state folders in memory (2026-11-26).
 const (
 	firstSeed = 1
-	seeds     = 3
+	seeds     = 1
 	hours     = 1
 )
 
@@ -46,7 +46,7 @@ const (
 // machines.
 func TestChaos(t *testing.T) {
 	if testing.Short() {
-		t.Skip("an office of twenty agents takes minutes: make race has two hours of one beside the short tests")
+		t.Skip("an office of twenty agents takes too long for -short: see make race-office")
 	}
 	length := time.Duration(setting(t, "CHAOS_HOURS", hours)) * time.Hour
 	first := setting(t, "CHAOS_SEED", firstSeed)

@@ -13,6 +13,7 @@ cp deploy/grafana/check/{package.json,package-lock.json,types.ts} "$work"
 if ! npm --prefix "$work" ls >/dev/null 2>&1 && ! npm --prefix "$work" ci --no-audit --no-fund >"$work/npm.log" 2>&1; then
   tail -n 5 "$work/npm.log"
   echo "NOT CHECKED: npm cannot get @grafana/schema and typescript"
+  [ -z "${CI:-}" ] || exit 1
   exit 0
 fi
 rm -f "$work"/*.dashboard.ts
