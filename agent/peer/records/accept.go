@@ -57,7 +57,7 @@ type author struct {
 	chain [][]byte
 }
 
-// payload is one of *manifest.Manifest, *record.Report, *record.Ruling, *record.Cancel, *record.Seal, later.
+// payload is one of *manifest.Manifest, *record.Report, *record.Ruling, *record.Cancel, *record.Seal, *record.Fetched, later.
 type payload any
 
 // later is a record of a type that this version does not know. It is kept and handed on byte for byte, within a bound
@@ -117,6 +117,11 @@ func decodePayload(r Record) (accepted, error) {
 		var p *record.Seal
 		if p, err = record.DecodeSeal(r.Envelope.Payload); err == nil {
 			k, a.job, a.payload = kindSeal, p.Job, p
+		}
+	case record.TypeFetched:
+		var p *record.Fetched
+		if p, err = record.DecodeFetched(r.Envelope.Payload); err == nil {
+			k, a.job, a.payload = kindFetched, p.Job, p
 		}
 	case record.TypeReceipt, record.TypeCheckpoint:
 		err = jobs.Errorf(jobs.Invalid, "%s is no record for a store", r.Envelope.Type)

@@ -58,6 +58,8 @@ func (a *accepted) charge(m *manifest.Manifest) {
 		a.cost = max(a.cost, units) // one without units counts as one
 	case *record.Ruling:
 		a.cost += uint64(len(p.Units))
+	case *record.Fetched:
+		a.cost = uint64(len(p.Packs))
 	case later:
 		a.account.author, a.account.kind = a.Envelope.Signatures[0].Signer(), kindLater
 		a.limit = spareLater

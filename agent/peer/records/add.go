@@ -163,7 +163,7 @@ func (s *Store) apply(a accepted) {
 	}
 	if m, ok := a.payload.(*manifest.Manifest); ok {
 		if s.jobs[a.job] == nil {
-			s.jobs[a.job] = &liveJob{Job: Job{ID: a.job, Manifest: m}, ledgers: map[uint32]*ledger.Ledger{}}
+			s.jobs[a.job] = &liveJob{Job: Job{ID: a.job, Manifest: m}, ledgers: map[uint32]*ledger.Ledger{}, fetched: map[jobs.Digest]bool{}}
 			s.endRevoked(s.jobs[a.job])
 		}
 		if a.fresh {
@@ -199,6 +199,10 @@ func (s *Store) apply(a accepted) {
 		}
 	case *record.Ruling, *record.Cancel, *record.Seal:
 		job.addCommon(commonRecord{a.id, p})
+	case *record.Fetched:
+		for _, pack := range p.Packs {
+			job.fetched[pack] = true
+		}
 	}
 }
 

@@ -31,6 +31,7 @@ const (
 	kindSeal
 	kindReport
 	kindLater // of a type that this version does not know
+	kindFetched
 )
 
 // The buckets of the bbolt file.

@@ -81,7 +81,7 @@ func (s *Service) Push(ctx context.Context, req *gridv1.PushRequest) (*gridv1.Pu
 func mayPush(role peer.Role, typ string) error {
 	switch {
 	case role == peer.Agent, role == peer.Coordinator,
-		role == peer.Submitter && (typ == record.TypeRuling || typ == record.TypeCancel || typ == record.TypeSeal),
+		role == peer.Submitter && (typ == record.TypeRuling || typ == record.TypeCancel || typ == record.TypeSeal || typ == record.TypeFetched),
 		role == peer.Operator && typ == record.TypeCancel:
 		return nil
 	}

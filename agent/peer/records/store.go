@@ -100,6 +100,7 @@ type liveJob struct {
 	Job
 	common  []commonRecord // rulings, cancel, seal: applied to each ledger as it is made
 	ledgers map[uint32]*ledger.Ledger
+	fetched map[jobs.Digest]bool // packs that the submitter has
 	sealed  bool
 	dead    bool
 	ended   time.Time // when this process learned that it is one of these

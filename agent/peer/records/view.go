@@ -48,6 +48,14 @@ func (s *Store) Over(id jobs.JobID) (cancelled, sealed bool) {
 	return false, false
 }
 
+// Fetched reports whether the submitter of a live job has stated that it has a pack.
+func (s *Store) Fetched(id jobs.JobID, pack jobs.Digest) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	j := s.jobs[id]
+	return j != nil && j.fetched[pack]
+}
+
 // Expired reports whether a job that is known here is past its time, as the last Sweep saw it.
 func (s *Store) Expired(id jobs.JobID) bool {
 	s.mu.Lock()

@@ -1,0 +1,51 @@
+package record
+
+import (
+	"idlegrid/jobs"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+// TypeFetched is the payload type of a Fetched record.
+const TypeFetched = "application/vnd.idlegrid.fetched.v1"
+
+// MaxFetchedPacks bounds the packs of one Fetched record. Agents that do not know the type still forward a record of this size.
+const MaxFetchedPacks = 400
+
+// Fetched is the submitter's statement that it has the results in some packs. Agents may evict those packs, and neither
+// replicate nor recompute them.
+type Fetched struct {
+	Job   jobs.JobID
+	Packs []jobs.Digest
+}
+
+// Encode returns the record's payload.
+func (f *Fetched) Encode() []byte {
+	p := &gridv1.Fetched{Job: f.Job[:]}
+	for _, pack := range f.Packs {
+		p.Packs = append(p.Packs, pack[:])
+	}
+	return marshal(p)
+}
+
+// DecodeFetched reads the payload of a Fetched record.
+func DecodeFetched(b []byte) (*Fetched, error) {
+	const what = "list of fetched packs"
+	var p gridv1.Fetched
+	if err := unmarshal(what, b, &p, MaxPayload); err != nil {
+		return nil, err
+	}
+	job, err := decodeJob(what, p.GetJob())
+	if err != nil {
+		return nil, err
+	}
+	if n := len(p.GetPacks()); n == 0 || n > MaxFetchedPacks {
+		return nil, jobs.Errorf(jobs.Invalid, "%s: %d packs, expected 1 to %d", what, n, MaxFetchedPacks)
+	}
+	f := &Fetched{Job: job, Packs: make([]jobs.Digest, len(p.GetPacks()))}
+	for i, pack := range p.GetPacks() {
+		if f.Packs[i], err = jobs.DigestFromBytes(pack); err != nil {
+			return nil, jobs.Errorf(jobs.Invalid, "%s: %w", what, err)
+		}
+	}
+	return f, nil
+}
