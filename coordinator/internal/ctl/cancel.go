@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
 )
@@ -35,12 +36,12 @@ func (a *app) cancel(ctx context.Context, names []string, yes bool) (err error) 
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, g.close()) }()
-	list, err := g.findJobs(ctx, names)
+	defer func() { err = errors.Join(err, g.Close()) }()
+	list, err := g.FindJobs(ctx, names)
 	if err != nil {
 		return err
 	}
-	all := g.statuses(ctx, list)
+	all := g.Statuses(ctx, list)
 	for i := range list {
 		if err := a.cancelJob(ctx, g, list[i:], all[i], yes); err != nil {
 			return err
@@ -51,29 +52,29 @@ func (a *app) cancel(ctx context.Context, names []string, yes bool) (err error) 
 
 // cancelJob cancels the first of the jobs that are to be, of which something may run. To cancel one again tells those who
 // have not heard of it.
-func (a *app) cancelJob(ctx context.Context, g *grid, todo []records.Job, s jobStatus, yes bool) error {
+func (a *app) cancelJob(ctx context.Context, g *gridclient.Client, todo []records.Job, s gridclient.Status, yes bool) error {
 	job := todo[0]
 	name := fmt.Sprintf("job %s (%s)", job.ID.Short(), clean(s.Name))
 	switch s.State {
-	case stateSealed:
+	case gridclient.StateSealed:
 		a.say("%s is sealed: nothing of it runs, and there is nothing to cancel", name)
 		return nil
-	case stateExpired:
+	case gridclient.StateExpired:
 		a.say("%s expired on %s: nothing of it runs, and there is nothing to cancel", name, untilText(s.Expires))
 		return nil
-	case stateCancelled:
+	case gridclient.StateCancelled:
 		a.say("%s was cancelled before", name)
 	default:
 		if yes {
 			break
 		}
 		question, no := "cancel %s, %s units accepted?", "%s goes on"
-		results := s.State == stateDone || s.State == stateIncomplete // all that is left of it
+		results := s.State == gridclient.StateDone || s.State == gridclient.StateIncomplete // all that is left of it
 		if results {
 			question = "%s is over, %s units accepted: drop its results in an hour?"
 			no = "%s is over: nothing of it runs, and its results are kept until " + untilText(s.Expires) + "; --yes drops them in an hour"
 		}
-		answer, err := a.ask(ctx, fmt.Sprintf(question, name, s.doneText()), !results)
+		answer, err := a.ask(ctx, fmt.Sprintf(question, name, doneText(s)), !results)
 		if err != nil {
 			return err
 		}
@@ -82,7 +83,7 @@ func (a *app) cancelJob(ctx context.Context, g *grid, todo []records.Job, s jobS
 			return nil
 		}
 	}
-	t, err := g.tell(ctx, job, record.TypeCancel, (&record.Cancel{Job: job.ID}).Encode())
+	t, err := g.Publish(ctx, job, record.TypeCancel, (&record.Cancel{Job: job.ID}).Encode())
 	if err != nil {
 		var again strings.Builder
 		for _, j := range todo {
@@ -90,10 +91,10 @@ func (a *app) cancelJob(ctx context.Context, g *grid, todo []records.Job, s jobS
 		}
 		return jobs.WithHint(fmt.Errorf("cancel %s: %w", name, err), "say it again: gridctl cancel%s", again.String())
 	}
-	if s.State == stateCancelled {
+	if s.State == gridclient.StateCancelled {
 		a.say("%s: %s", name, t)
 		return nil
 	}
-	a.say("cancelled %s: %s units accepted, %s, and what there is can be fetched for an hour", name, s.doneText(), t)
+	a.say("cancelled %s: %s units accepted, %s, and what there is can be fetched for an hour", name, doneText(s), t)
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 )
 
@@ -42,7 +43,7 @@ func newCompletionCommand() *cobra.Command {
 			case "powershell":
 				return root.GenPowerShellCompletionWithDesc(to)
 			}
-			return jobs.Errorf(jobs.Invalid, "no completion for %q: expected %s", clip(args[0]), either(shells))
+			return jobs.Errorf(jobs.Invalid, "no completion for %q: expected %s", clip(args[0]), wording.Either(shells))
 		},
 	}
 }
@@ -151,14 +152,14 @@ func (a *app) jobWords(ctx context.Context) (words []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, g.close()) }()
-	if err := g.loadJobs(ctx); err != nil {
+	defer func() { err = errors.Join(err, g.Close()) }()
+	if err := g.LoadJobs(ctx); err != nil {
 		return nil, err
 	}
 	seen := map[string]bool{}
-	for _, j := range slices.Backward(g.store.Jobs(false)) {
+	for _, j := range slices.Backward(g.Store.Jobs(false)) {
 		m := j.Manifest
-		about := fmt.Sprintf("%s, %s", minute(m.Created), count(m.Units, "unit"))
+		about := fmt.Sprintf("%s, %s", wording.Minute(m.Created), count(m.Units, "unit"))
 		if !seen[m.Name] {
 			words = append(words, clean(m.Name)+"\t"+about)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 )
 
@@ -87,7 +88,7 @@ func (v contextView) row() []string {
 		mark = "*"
 	}
 	if !v.Ends.IsZero() {
-		until, id, grid = minute(v.Ends), id[:8], grid[:8]
+		until, id, grid = wording.Minute(v.Ends), id[:8], grid[:8]
 	}
 	return []string{mark, v.Name, v.Role, id, strings.Join(v.Coordinators, " "), until, v.Owner, grid, v.Folder}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
@@ -37,7 +38,7 @@ func newDescribeCommand(a *app) *cobra.Command {
 
 // describeView is a job as describe has it.
 type describeView struct {
-	jobStatus
+	gridclient.Status
 	Manifest manifestView  `json:"manifest"`
 	Shards   []shardView   `json:"shards"` // the first maxShards
 	Workers  []workerView  `json:"workers"`
@@ -100,37 +101,37 @@ func (a *app) describe(ctx context.Context, name string) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, g.close()) }()
-	job, err := g.findJob(ctx, name)
+	defer func() { err = errors.Join(err, g.Close()) }()
+	job, err := g.FindJob(ctx, name)
 	if err != nil {
 		return err
 	}
-	v := g.describe(ctx, job)
+	v := describeJob(ctx, g, job)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	for _, problem := range v.Problems {
 		a.say("%s", clean(problem))
 	}
-	a.note(v.jobStatus)
+	a.note(v.Status)
 	return a.show(data{value: v, sections: v.sections(), names: []string{v.ID}})
 }
 
-// describe finds out what there is to know. What it cannot find out, such as where no steward answers, is a
+// describeJob finds out what there is to know. What it cannot find out, such as where no steward answers, is a
 // problem of the view and no error: the rest is worth showing.
-func (g *grid) describe(ctx context.Context, job records.Job) *describeView {
+func describeJob(ctx context.Context, g *gridclient.Client, job records.Job) *describeView {
 	m := job.Manifest
 	v := &describeView{
-		jobStatus: g.jobStatus(ctx, job), mine: m.Submitter == g.id.ID(),
+		Status: g.Status(ctx, job), mine: m.Submitter == g.ID(),
 		Manifest: newManifestView(m), manifest: m, Failures: []failureView{}, Problems: []string{},
 	}
-	g.settle(ctx, job, &v.jobStatus)
+	g.Settle(ctx, job, &v.Status)
 	v.addShards(ctx, g, job)
 	if err := v.addInputs(ctx, g, job); err != nil {
 		v.Problems = append(v.Problems, fmt.Sprintf("which inputs the job has is not known now: %v", err))
 	}
 	if v.Failed+v.Conflict > 0 {
-		units, err := g.units(ctx, job)
+		units, err := g.Units(ctx, job)
 		if err != nil {
 			v.Problems = append(v.Problems, fmt.Sprintf("why units failed is not known now: %v", err))
 		}
@@ -162,7 +163,7 @@ func newManifestView(m *manifest.Manifest) manifestView {
 func content(b jobs.Blob) contentView { return contentView{Bytes: b.Size, Digest: b.Digest.String()} }
 
 // addInputs fetches the list of inputs. Its holders forget it some time after the job ended.
-func (v *describeView) addInputs(ctx context.Context, g *grid, job records.Job) error {
+func (v *describeView) addInputs(ctx context.Context, g *gridclient.Client, job records.Job) error {
 	list := job.Manifest.Inputs
 	if list.IsZero() {
 		v.Manifest.Inputs = []contentView{}
@@ -173,10 +174,10 @@ func (v *describeView) addInputs(ctx context.Context, g *grid, job records.Job) 
 	}
 	ctx, cancel := context.WithTimeout(ctx, inputsTimeout)
 	defer cancel()
-	if err := g.fetchBlob(ctx, job.ID, list, ledger.ReportRef{}); err != nil {
+	if err := g.FetchBlob(ctx, job.ID, list, ledger.ReportRef{}); err != nil {
 		return err
 	}
-	text, err := g.readBlob(list)
+	text, err := g.ReadBlob(list)
 	if err != nil {
 		return err
 	}

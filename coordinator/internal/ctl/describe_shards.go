@@ -9,6 +9,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -41,28 +42,28 @@ type workerView struct {
 }
 
 // addShards asks every steward of the first shards.
-func (v *describeView) addShards(ctx context.Context, g *grid, job records.Job) {
+func (v *describeView) addShards(ctx context.Context, g *gridclient.Client, job records.Job) {
 	v.Shards = make([]shardView, min(job.Manifest.Shards(), maxShards))
 	var group errgroup.Group
 	group.SetLimit(parallelStewards)
 	for n := range v.Shards {
 		shard := jobs.ShardID{Job: job.ID, Shard: uint32(n)} // at most maxShards
-		stewards := peer.Stewards(shard, g.members)
+		stewards := peer.Stewards(shard, g.Members())
 		v.Shards[n] = shardView{Shard: shard.Shard, Stewards: make([]stewardView, len(stewards))}
 		for i, m := range stewards {
 			group.Go(func() error {
-				v.Shards[n].Stewards[i] = g.stewardView(ctx, shard, m)
+				v.Shards[n].Stewards[i] = askSteward(ctx, g, shard, m)
 				return nil
 			})
 		}
 	}
 	_ = group.Wait() // Who does not answer is part of the view.
-	v.addWorkers(g.members)
+	v.addWorkers(g.Members())
 }
 
-func (g *grid) stewardView(ctx context.Context, shard jobs.ShardID, m peer.Member) stewardView {
+func askSteward(ctx context.Context, g *gridclient.Client, shard jobs.ShardID, m peer.Member) stewardView {
 	s := stewardView{ID: m.ID.String(), short: m.ID.Short(), Class: m.Class.String()}
-	if r, err := g.askSummary(ctx, shard, m); err == nil {
+	if r, err := g.Summary(ctx, shard, m); err == nil {
 		s.said(r)
 	}
 	return s

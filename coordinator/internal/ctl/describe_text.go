@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"idlegrid/coordinator/internal/terms"
+	"idlegrid/coordinator/internal/wording"
 )
 
 // sections are the view for people.
@@ -30,15 +31,15 @@ func (v *describeView) jobRows() [][]string {
 	if v.mine {
 		submitter += ", you"
 	}
-	kept := minute(v.Expires)
-	if !v.kept() {
+	kept := wording.Minute(v.Expires)
+	if !keptUntilExpiry(v.Status) {
 		kept = "an hour after it was " + v.State
 	}
 	rows := [][]string{
 		{"id", v.ID},
 		{"name", v.Name},
 		{"submitter", submitter},
-		{"created", minute(v.Created)},
+		{"created", wording.Minute(v.Created)},
 		{"results kept until", kept},
 		{"state", v.State},
 		{"units", v.progressText()},

@@ -14,6 +14,7 @@ import (
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/node"
 	"idlegrid/agent/peer/rpc"
+	"idlegrid/coordinator/internal/gridclient"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -51,10 +52,10 @@ func TestFindPeersLooksPastALonelyOne(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", step.name, err)
 		}
-		if found.asked != step.asked || seesStewards(found.members) != step.steward {
-			t.Errorf("%s: asked %s and saw %v", step.name, found.asked, found.members)
+		if found.MembersSource() != step.asked || gridclient.HasStewards(found.Members()) != step.steward {
+			t.Errorf("%s: asked %s and saw %v", step.name, found.MembersSource(), found.Members())
 		}
-		if err := found.close(); err != nil {
+		if err := found.Close(); err != nil {
 			t.Error(err)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 )
 
@@ -58,8 +59,8 @@ func knownVerb(cmd *cobra.Command, args []string) error {
 			verbs = append(verbs, c.Name())
 		}
 	}
-	if near := suggest(args[0], verbs); len(near) > 0 {
-		return jobs.WithHint(err, "did you mean %s?", either(near))
+	if near := wording.Suggest(args[0], verbs); len(near) > 0 {
+		return jobs.WithHint(err, "did you mean %s?", wording.Either(near))
 	}
 	return jobs.WithHint(err, "%s --help lists the commands", cmd.CommandPath())
 }
@@ -71,7 +72,7 @@ func flagError(cmd *cobra.Command, err error) error {
 	}
 	wrong := jobs.Errorf(jobs.Invalid, "%w", err)
 	if name, ok := strings.CutPrefix(err.Error(), "unknown flag: --"); ok {
-		if near := suggest(name, flagNames(cmd)); len(near) > 0 {
+		if near := wording.Suggest(name, flagNames(cmd)); len(near) > 0 {
 			return jobs.WithHint(wrong, "did you mean --%s?", strings.Join(near, " or --"))
 		}
 	}
@@ -82,16 +83,4 @@ func flagNames(cmd *cobra.Command) []string {
 	var names []string
 	cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
 	return names
-}
-
-// suggest returns what of the known names somebody may have meant, at most three: cobra's own idea of what is
-// near, which it has for commands.
-func suggest(typed string, known []string) []string {
-	const most = 3
-	names := &cobra.Command{SuggestionsMinimumDistance: 2}
-	for _, name := range known {
-		names.AddCommand(&cobra.Command{Use: name, Run: func(*cobra.Command, []string) {}})
-	}
-	near := names.SuggestionsFor(typed)
-	return near[:min(len(near), most)]
 }

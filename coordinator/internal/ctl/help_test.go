@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"idlegrid/coordinator/internal/wording"
 )
 
 // TestEveryVerbExplainsItself walks over all commands: each says what it does in a line and at length, shows an
@@ -57,7 +59,7 @@ func TestSuggest(t *testing.T) {
 	for typed, want := range map[string][]string{
 		"staus": {"status"}, "subm": {"submit"}, "frobnicate": {}, "r": {"results", "run"}, "RUN": {"run"},
 	} {
-		if got := suggest(typed, known); !slices.Equal(got, want) {
+		if got := wording.Suggest(typed, known); !slices.Equal(got, want) {
 			t.Errorf("%s: suggests %q, expected %q", typed, got, want)
 		}
 	}

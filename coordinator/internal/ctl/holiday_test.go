@@ -11,6 +11,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity"
+	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/jobs"
 )
 
@@ -58,18 +59,18 @@ func TestCertificateOfAWait(t *testing.T) {
 	if err := a.login(t.Context(), one.Token(identity.Grant{Role: peer.Submitter}, time.Hour)); err != nil {
 		t.Fatal(err)
 	}
-	g, err := a.openGrid(t.Context())
+	time.Sleep(time.Until(one.reissue(folder, time.Second).RenewAt()))
+	g, err := gridclient.New(gridclient.Options{Login: folder})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() {
-		if err := g.close(); err != nil {
+		if err := g.Close(); err != nil {
 			t.Error(err)
 		}
 	}()
-	g.id = one.reissue(folder, time.Minute)
-	newFollower(g, nil).refresh(t.Context())
-	if left := time.Until(g.shown.Load().Caller().NotAfter); left < 24*time.Hour {
+	g.Follow(nil).Poll(t.Context())
+	if left := time.Until(g.Identity().Caller().NotAfter); left < 24*time.Hour {
 		t.Errorf("peers are shown a certificate that ends in %s", left)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"idlegrid/agent/peer/durable"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/node"
+	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 )
 
@@ -164,9 +165,9 @@ func (l *logins) find(name string) (contextView, error) {
 	for _, v := range all {
 		names = append(names, v.Name)
 	}
-	switch near := suggest(name, names); {
+	switch near := wording.Suggest(name, names); {
 	case len(near) > 0:
-		return contextView{}, jobs.WithHint(err, "did you mean %s?", either(near))
+		return contextView{}, jobs.WithHint(err, "did you mean %s?", wording.Either(near))
 	case len(names) > 0:
 		return contextView{}, jobs.WithHint(err, "there is %s; `gridctl login TOKEN --context %s` makes another", strings.Join(names, ", "), name)
 	}

@@ -7,15 +7,14 @@ import (
 	"io"
 	"strconv"
 	"strings"
-	"time"
 	"unicode"
 
 	"github.com/spf13/cobra"
 
 	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
-	"idlegrid/jobs/record"
 )
 
 type logsOptions struct {
@@ -84,8 +83,8 @@ func (a *app) logs(ctx context.Context, args []string, o logsOptions) (err error
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, g.close()) }()
-	job, err := g.findJob(ctx, args[0])
+	defer func() { err = errors.Join(err, g.Close()) }()
+	job, err := g.FindJob(ctx, args[0])
 	if err != nil {
 		return err
 	}
@@ -95,12 +94,12 @@ func (a *app) logs(ctx context.Context, args []string, o logsOptions) (err error
 	if last := job.Manifest.Units - 1; unit > last {
 		return jobs.Errorf(jobs.Invalid, "unit %d: job %s has the units 0 to %d", unit, job.ID.Short(), last)
 	}
-	tries, err := g.tries(ctx, job, unit, o.all)
+	tries, err := g.Tries(ctx, job, unit, o.all)
 	if err != nil {
 		return err
 	}
 	if len(tries) == 0 {
-		return g.noReport(ctx, job, unit)
+		return noReport(ctx, g, job, unit)
 	}
 	if o.all {
 		return a.printTries(ctx, g, job, unit, tries, o)
@@ -114,11 +113,11 @@ func (a *app) logs(ctx context.Context, args []string, o logsOptions) (err error
 }
 
 // printTries prints each run of a unit of which somebody has what it wrote. The error is that of the last of which nobody has.
-func (a *app) printTries(ctx context.Context, g *grid, job records.Job, unit uint64, tries []ledger.Try, o logsOptions) (lost error) {
+func (a *app) printTries(ctx context.Context, g *gridclient.Client, job records.Job, unit uint64, tries []ledger.Try, o logsOptions) (lost error) {
 	for i, t := range tries {
 		a.say("== run %d of %d: attempt %d on agent %s, %s", i+1, len(tries), t.From.Attempt, t.From.Author.Short(), result(t.Failure))
 		if err := a.printTry(ctx, g, job, unit, t, o); err != nil {
-			if isOurs(err) || ctx.Err() != nil {
+			if gridclient.IsLocalError(err) || ctx.Err() != nil {
 				return err
 			}
 			a.say("what it wrote is not to be had")
@@ -135,44 +134,14 @@ func result(f jobs.Failure) string {
 	return "succeeded"
 }
 
-// tries returns what counts of a unit, or all that was reported of it.
-func (g *grid) tries(ctx context.Context, job records.Job, unit uint64, all bool) (tries []ledger.Try, err error) {
-	shard := shardOf(job, unit)
-	if err := g.pullShard(ctx, shard); err != nil {
-		return nil, err
-	}
-	err = g.store.WithLedger(shard, func(l *ledger.Ledger) {
-		if all {
-			tries = l.Tries(unit)
-			return
-		}
-		if u := l.Unit(unit, time.Now()); !u.From.ID.IsZero() {
-			tries = []ledger.Try{{Outcome: u.Outcome, Failure: u.Failure, From: u.From}}
-		}
-	})
-	if err != nil {
-		return nil, err
-	}
-	var why []records.Why
-	for i := range tries {
-		why = append(why, records.Why{Unit: unit, From: tries[i].From, Failure: &tries[i].Failure})
-	}
-	return tries, g.store.Explain(why)
-}
-
-func shardOf(job records.Job, unit uint64) jobs.ShardID {
-	m := job.Manifest
-	return jobs.ShardID{Job: job.ID, Shard: m.ShardOf(m.BundleOf(unit))}
-}
-
 // noReport says that there is nothing to print, and why, as far as anybody knows: which units an agent works on
 // is between it and the steward.
-func (g *grid) noReport(ctx context.Context, job records.Job, unit uint64) error {
+func noReport(ctx context.Context, g *gridclient.Client, job records.Job, unit uint64) error {
 	err := jobs.Errorf(jobs.NotFound, "unit %d has no report yet", unit)
-	if state := g.ended(job.ID, job.Manifest.Expires); state != "" {
+	if state := g.Ended(job.ID, job.Manifest.Expires); state != "" {
 		return &incompleteError{jobs.Errorf(jobs.NotFound, "unit %d has no report: the job is %s", unit, state)}
 	}
-	switch r := g.standing(ctx, shardOf(job, unit)).reply; {
+	switch r := g.ShardSummary(ctx, gridclient.ShardOf(job, unit)); {
 	case r == nil:
 	case r.GetLent() == 0:
 		err = jobs.Errorf(jobs.NotFound, "unit %d has no report yet, and no agent has it now", unit)
@@ -185,8 +154,8 @@ func (g *grid) noReport(ctx context.Context, job records.Job, unit uint64) error
 }
 
 // printTry fetches what a run of a unit wrote, and prints it.
-func (a *app) printTry(ctx context.Context, g *grid, job records.Job, unit uint64, t ledger.Try, o logsOptions) error {
-	outcome, err := g.outcome(ctx, job, unit, t)
+func (a *app) printTry(ctx context.Context, g *gridclient.Client, job records.Job, unit uint64, t ledger.Try, o logsOptions) error {
+	outcome, err := g.Outcome(ctx, job, unit, t)
 	if err != nil {
 		return fmt.Errorf("unit %d: %w", unit, err)
 	}
@@ -206,26 +175,6 @@ func (a *app) printTry(ctx context.Context, g *grid, job records.Job, unit uint6
 		return fmt.Errorf("write standard error: %w", err)
 	}
 	return nil
-}
-
-// outcome fetches the outcome of one run of a unit. A run that ended before it wrote anything may have none.
-func (g *grid) outcome(ctx context.Context, job records.Job, unit uint64, t ledger.Try) (record.Outcome, error) {
-	if t.Outcome.IsZero() || t.From.Pack.IsZero() {
-		return record.Outcome{}, nil
-	}
-	pack, err := g.fetchPack(ctx, job.ID, t.From)
-	if err != nil {
-		return record.Outcome{}, g.forgotten(job, err)
-	}
-	return pack.Outcome(unit, t.Outcome)
-}
-
-// forgotten explains an error that may come from the job's end.
-func (g *grid) forgotten(job records.Job, err error) error {
-	if state := g.ended(job.ID, job.Manifest.Expires); state != "" {
-		return fmt.Errorf("the job is %s, and an hour later agents forget what it gave: %w", state, err)
-	}
-	return err
 }
 
 // writeTo writes what a program wrote; on a terminal, what does no harm there.
@@ -258,8 +207,8 @@ type failedUnit struct {
 }
 
 // failedLogs lists the units that failed.
-func (a *app) failedLogs(ctx context.Context, g *grid, job records.Job) error {
-	units, err := g.units(ctx, job)
+func (a *app) failedLogs(ctx context.Context, g *gridclient.Client, job records.Job) error {
+	units, err := g.Units(ctx, job)
 	if err != nil {
 		return err
 	}

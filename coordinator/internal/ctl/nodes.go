@@ -42,9 +42,9 @@ func (a *app) nodes(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, g.close()) }()
-	d, agents, cores := nodesData(g.members)
-	a.say("%s, %s offered, as %s sees them", count(agents, "agent"), count(cores, "core"), g.asked)
+	defer func() { err = errors.Join(err, g.Close()) }()
+	d, agents, cores := nodesData(g.Members())
+	a.say("%s, %s offered, as %s sees them", count(agents, "agent"), count(cores, "core"), g.MembersSource())
 	return a.show(d)
 }
 

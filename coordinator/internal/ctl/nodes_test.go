@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"idlegrid/agent/peer"
+	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/jobs"
 )
 
@@ -41,11 +42,11 @@ func TestNodes(t *testing.T) {
 func TestDescribeWithoutAnswers(t *testing.T) {
 	silent := stewardView{short: "aabbccdd", Class: "laptop"}
 	v := &describeView{
-		jobStatus: jobStatus{Units: 5, State: stateUnknown, Submitter: jobs.KeyID{1}.String()},
-		Manifest:  manifestView{Shards: maxShards + 2, Bundle: 1},
-		Shards:    []shardView{{Shard: 0, Stewards: []stewardView{silent}}, {Shard: 1}},
-		Workers:   []workerView{{ID: jobs.KeyID{2}.String()}},
-		Failures:  []failureView{{Unit: 3, Status: "conflict", Attempts: 2}},
+		Status:   gridclient.Status{Units: 5, State: gridclient.StateUnknown, Submitter: jobs.KeyID{1}.String()},
+		Manifest: manifestView{Shards: maxShards + 2, Bundle: 1},
+		Shards:   []shardView{{Shard: 0, Stewards: []stewardView{silent}}, {Shard: 1}},
+		Workers:  []workerView{{ID: jobs.KeyID{2}.String()}},
+		Failures: []failureView{{Unit: 3, Status: "conflict", Attempts: 2}},
 	}
 	for name, test := range map[string]struct {
 		got, want [][]string

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 
 	"idlegrid/agent/program"
+	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -42,16 +43,16 @@ func (a *app) open(ctx context.Context, args []string, show bool) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, g.close()) }()
+	defer func() { err = errors.Join(err, g.Close()) }()
 	req := &gridv1.OpenRequest{}
 	if len(args) == 1 {
-		job, err := g.findJob(ctx, args[0])
+		job, err := g.FindJob(ctx, args[0])
 		if err != nil {
 			return err
 		}
 		req.Job = job.ID[:]
 	}
-	reply, err := g.openPage(ctx, req)
+	reply, err := openPage(ctx, g, req)
 	if err != nil {
 		return err
 	}
@@ -77,15 +78,12 @@ func (a *app) open(ctx context.Context, args []string, show bool) (err error) {
 }
 
 // openPage asks the coordinator for a link.
-func (g *grid) openPage(ctx context.Context, req *gridv1.OpenRequest) (reply *gridv1.OpenReply, err error) {
-	at, err := g.coordinatorMember()
-	if err == nil {
-		err = g.call(ctx, at, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-			reply, err = gridv1.NewPageClient(conn).Open(ctx, req)
-			return err
-		})
-	}
-	return reply, needsCoordinator("the page", err)
+func openPage(ctx context.Context, g *gridclient.Client, req *gridv1.OpenRequest) (reply *gridv1.OpenReply, err error) {
+	err = g.CallCoordinator(ctx, "the page", func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		reply, err = gridv1.NewPageClient(conn).Open(ctx, req)
+		return err
+	})
+	return reply, err
 }
 
 // fingerprint writes a digest as browsers do.

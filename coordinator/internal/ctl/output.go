@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"idlegrid/agent/program"
+	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 )
 
@@ -35,7 +36,7 @@ const outputFlagName = "output"
 // outputFlag gives a verb -o, with more formats than all have. The verb then writes its data by show.
 func (a *app) outputFlag(cmd *cobra.Command, more ...string) {
 	cmd.Annotations = map[string]string{outputFlagName: strings.Join(more, " ")}
-	cmd.Flags().StringVarP(&a.format, outputFlagName, "o", formatTable, "`FORMAT` of the data: "+either(formatsOf(cmd)))
+	cmd.Flags().StringVarP(&a.format, outputFlagName, "o", formatTable, "`FORMAT` of the data: "+wording.Either(formatsOf(cmd)))
 	complete := cobra.FixedCompletions(formatsOf(cmd), cobra.ShellCompDirectiveNoFileComp)
 	mustComplete(cmd.RegisterFlagCompletionFunc(outputFlagName, complete))
 }
@@ -50,7 +51,7 @@ func checkFormat(cmd *cobra.Command, said, format string) error {
 	if slices.Contains(formatsOf(cmd), format) {
 		return nil
 	}
-	return jobs.Errorf(jobs.Invalid, "%s: expected %s", said, either(formatsOf(cmd)))
+	return jobs.Errorf(jobs.Invalid, "%s: expected %s", said, wording.Either(formatsOf(cmd)))
 }
 
 // isDocument reports whether standard output is one document for a program, to which nothing may be added.
@@ -166,26 +167,14 @@ func brief(s string) string {
 // clip cuts what a person typed for an error message.
 func clip(s string) string { return fmt.Sprintf("%.40s", s) }
 
-// either returns such as "a, b or c".
-func either(names []string) string {
-	last := len(names) - 1
-	if last < 1 {
-		return strings.Join(names, "")
-	}
-	return strings.Join(names[:last], ", ") + " or " + names[last]
-}
-
 // untilText returns until when something is, as people's output has it, in their own time zone: the day, and the minute
 // where that is not far.
 func untilText(t time.Time) string {
 	if time.Until(t).Abs() < 48*time.Hour {
-		return minute(t)
+		return wording.Minute(t)
 	}
 	return t.Local().Format(time.DateOnly)
 }
-
-// minute returns a moment as people's output has it, in their own time zone.
-func minute(t time.Time) string { return t.Local().Format("2006-01-02 15:04") }
 
 // count returns such as "1 unit" and "2 units".
 func count[N int | uint64](n N, noun string) string { return program.Count(n, noun) }

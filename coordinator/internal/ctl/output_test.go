@@ -7,8 +7,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/goccy/go-yaml"
 	"pgregory.net/rapid"
+
+	"github.com/goccy/go-yaml"
+
+	"idlegrid/coordinator/internal/wording"
 )
 
 func TestCleanAndBrief(t *testing.T) {
@@ -97,7 +100,7 @@ func TestYAMLIsTheJSON(t *testing.T) {
 
 func TestEither(t *testing.T) {
 	for want, names := range map[string][]string{"": nil, "a": {"a"}, "a or b": {"a", "b"}, "a, b or c": {"a", "b", "c"}} {
-		if got := either(names); got != want {
+		if got := wording.Either(names); got != want {
 			t.Errorf("%v: %q, expected %q", names, got, want)
 		}
 	}

@@ -2,12 +2,9 @@ package ctl
 
 import (
 	"bytes"
-	"crypto/ed25519"
 	"errors"
-	"fmt"
-	"log/slog"
+	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,7 +13,9 @@ import (
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/identity/identitytest"
+	"idlegrid/agent/peer/node"
 	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/coordinator/internal/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
@@ -26,7 +25,7 @@ import (
 
 // packs is a grid whose packs are here already: nobody is asked for one that is not.
 type packs struct {
-	*grid
+	*gridclient.Client
 	t     *testing.T
 	job   records.Job
 	units []ledger.Unit
@@ -37,25 +36,25 @@ type packs struct {
 func newPacks(t *testing.T) *packs {
 	t.Helper()
 	authority := identitytest.NewGrid(t)
-	dir, err := blobs.OpenDir(filepath.Join(t.TempDir(), "blobs"), 0)
+	alice := authority.Role(peer.Submitter, "alice")
+	login, err := os.OpenRoot(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
-	store, err := records.Open(records.Options{
-		Path: filepath.Join(t.TempDir(), "records.db"), Root: authority.Root(), Reader: true, Log: slog.New(slog.DiscardHandler),
-	})
+	if err := errors.Join(alice.Save(login), node.SaveGrid(login, node.Grid{}), login.Close()); err != nil {
+		t.Fatal(err)
+	}
+	g, err := gridclient.New(gridclient.Options{Login: login.Name()})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := errors.Join(dir.Close(), store.Close()); err != nil {
+		if err := g.Close(); err != nil {
 			t.Error(err)
 		}
 	})
-	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
-	p := &packs{grid: &grid{blobs: dir, store: store, client: blobs.NewClient(dir, nil, key)}, t: t, authority: authority}
+	p := &packs{Client: g, t: t, authority: authority}
 	now := time.Now().Truncate(time.Second)
-	alice := authority.Role(peer.Submitter, "alice")
 	m := &manifest.Manifest{
 		Name: "tour", Submitter: alice.ID(), Runtime: manifest.RuntimeWasm, Program: jobs.Blob{Digest: jobs.Digest{1}, Size: 7},
 		Units: 100, Bundle: 1, Quorum: 1, Memory: 64 << 20, Timeout: time.Minute, SuccessCodes: []uint32{0},
@@ -65,7 +64,7 @@ func newPacks(t *testing.T) *packs {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p.job, err = store.Job(jobs.JobID(p.record(record.TypeManifest, payload, alice, authority.Role(peer.Coordinator, ""))))
+	p.job, err = g.Store.Job(jobs.JobID(p.record(record.TypeManifest, payload, alice, authority.Role(peer.Coordinator, ""))))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +79,7 @@ func (p *packs) record(typ string, payload []byte, by ...*identity.Identity) job
 		o.Envelope.Countersign(id.Key)
 		o.Chains = append(o.Chains, id.Chain)
 	}
-	if _, refused, err := p.store.Add(p.t.Context(), []records.Offer{o}, false); err != nil || len(refused) > 0 {
+	if _, refused, err := p.Store.Add(p.t.Context(), []records.Offer{o}, false); err != nil || len(refused) > 0 {
 		p.t.Fatal(refused, err)
 	}
 	return o.Envelope.ID()
@@ -90,7 +89,7 @@ func (p *packs) record(typ string, payload []byte, by ...*identity.Identity) job
 func (p *packs) add(outcome jobs.Digest, pack []byte) {
 	p.t.Helper()
 	b := jobs.Blob{Digest: jobs.DigestOf(pack), Size: int64(len(pack))}
-	if err := p.blobs.Put(blobs.For(p.job.ID), b, bytes.NewReader(pack)); err != nil {
+	if err := p.Blobs.Put(blobs.For(p.job.ID), b, bytes.NewReader(pack)); err != nil {
 		p.t.Fatal(err)
 	}
 	p.units = append(p.units, ledger.Unit{Status: ledger.Accepted, Outcome: outcome, From: ledger.ReportRef{Pack: b}})
@@ -136,11 +135,11 @@ func TestBadPacksCostOnlyThemselves(t *testing.T) {
 	bad("no outcome")
 	p.units = append(p.units, ledger.Unit{From: ledger.ReportRef{Pack: jobs.Blob{Digest: jobs.Digest{2}, Size: 5}}})
 	bad("no peer is there that could have it")
-	p.units = append(p.units, ledger.Unit{From: ledger.ReportRef{Pack: jobs.Blob{Digest: jobs.Digest{3}, Size: maxPack + 1}}})
+	p.units = append(p.units, ledger.Unit{From: ledger.ReportRef{Pack: jobs.Blob{Digest: jobs.Digest{3}, Size: manifest.MaxFile + 1}}})
 	bad("expected at most")
 	p.addFiles("good", "too")
 	folder := p.open(t.TempDir())
-	if err := p.fetchPacks(t.Context(), p.job, folder, p.units); err != nil {
+	if err := p.FetchPacks(t.Context(), p.job, folder, p.units); err != nil {
 		t.Fatal(err)
 	}
 	rows := folder.Rows()
@@ -173,7 +172,7 @@ func TestFailedUnitsAreNotMissing(t *testing.T) {
 		p.units[i].Status, p.units[i].Failure = status, jobs.Failure{Kind: jobs.FailureTrap, Text: "unreachable"}
 	}
 	folder := p.open(t.TempDir())
-	if err := p.fetchPacks(t.Context(), p.job, folder, p.units); err != nil {
+	if err := p.FetchPacks(t.Context(), p.job, folder, p.units); err != nil {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
@@ -192,7 +191,7 @@ func TestOwnFaultEndsFetching(t *testing.T) {
 	p.addFiles("good")
 	folder := p.open(filepath.Join(t.TempDir(), "results"))
 	_ = folder.Close() // as if the disk were gone
-	err := p.fetchPacks(t.Context(), p.job, folder, p.units)
+	err := p.FetchPacks(t.Context(), p.job, folder, p.units)
 	if exitCode(err) != exitError {
 		t.Errorf("got %v", err)
 	}
@@ -201,7 +200,7 @@ func TestOwnFaultEndsFetching(t *testing.T) {
 // TestNobodyToAskForResults: when the agents go away just as a job is done, the way to its results is shown.
 func TestNobodyToAskForResults(t *testing.T) {
 	p := newPacks(t)
-	err := (&app{stderr: t.Output()}).fetch(t.Context(), p.grid, p.job, resultsOptions{dir: "my results"})
+	err := (&app{stderr: t.Output()}).fetch(t.Context(), p.Client, p.job, resultsOptions{dir: "my results"})
 	if again := "get what is missing with: gridctl results " + p.job.ID.Short() + ` --wait -d "my results"`; exitCode(err) != exitError || jobs.HintOf(err) != again {
 		t.Errorf("%v with hint %q", err, jobs.HintOf(err))
 	}
@@ -210,45 +209,11 @@ func TestNobodyToAskForResults(t *testing.T) {
 // TestCancelSeveralAgain: when one of several jobs cannot be cancelled, the hint is for those after it, too: they go on.
 func TestCancelSeveralAgain(t *testing.T) {
 	p := newPacks(t)
-	p.id = p.authority.Role(peer.Submitter, "alice")
 	other := p.job
 	other.ID[0]++
-	err := (&app{stderr: t.Output()}).cancelJob(t.Context(), p.grid, []records.Job{p.job, other}, jobStatus{State: stateRunning}, true)
+	err := (&app{stderr: t.Output()}).cancelJob(t.Context(), p.Client, []records.Job{p.job, other}, gridclient.Status{State: gridclient.StateRunning}, true)
 	if again := "say it again: gridctl cancel " + p.job.ID.Short() + " " + other.ID.Short(); jobs.HintOf(err) != again {
 		t.Errorf("%v with hint %q", err, jobs.HintOf(err))
-	}
-}
-
-// The likely agents are asked early, and everybody at last: once each, within the bound.
-func TestSourcesReachHoldersOfASmallerPool(t *testing.T) {
-	member := func(n int) peer.Member {
-		id := jobs.AgentID(jobs.DigestOf(fmt.Append(nil, n)))
-		return peer.Member{ID: id, Role: peer.Agent, Class: peer.Office, Reachable: true}
-	}
-	var pool []peer.Member
-	for n := range 40 {
-		pool = append(pool, member(n))
-	}
-	d := jobs.DigestOf(nil)
-	ranked := peer.Holders(d, pool, len(pool))
-	likely := []jobs.AgentID{ranked[39].ID, ranked[0].ID, ranked[20].ID, {}}
-	got := sources(d, pool, likely)
-	seen := map[jobs.AgentID]bool{}
-	for _, m := range got {
-		seen[m.ID] = true
-	}
-	if len(got) != 40 || len(seen) != 40 {
-		t.Errorf("%d agents are asked, %d of them once, expected all 40", len(got), len(seen))
-	}
-	early := slices.IndexFunc(got, func(m peer.Member) bool { return m.ID == ranked[39].ID })
-	if got[0].ID != ranked[0].ID || early < 2*peer.Copies || early > 2*peer.Copies+1 {
-		t.Errorf("the last by rank, who reported it, is asked as number %d", early)
-	}
-	for n := range 1000 {
-		pool = append(pool, member(100+n))
-	}
-	if n := len(sources(d, pool, likely)); n != maxSources {
-		t.Errorf("%d agents are asked of a large pool, expected %d", n, maxSources)
 	}
 }
 
@@ -268,7 +233,7 @@ func (p *packs) report(author *identity.Identity, outcome record.Outcome, pack [
 // look reads the first n units from the ledger.
 func (p *packs) look(n uint64) {
 	p.t.Helper()
-	err := p.store.WithLedger(jobs.ShardID{Job: p.job.ID}, func(l *ledger.Ledger) {
+	err := p.Store.WithLedger(jobs.ShardID{Job: p.job.ID}, func(l *ledger.Ledger) {
 		p.units = nil
 		for u := range n {
 			p.units = append(p.units, l.Unit(u, time.Now()))
@@ -283,22 +248,17 @@ func (p *packs) look(n uint64) {
 func TestPackThatGaveAnother(t *testing.T) {
 	p := newPacks(t)
 	outcome := record.Outcome{Stdout: []byte("the same")}
+	pack := record.EncodePack([]record.UnitOutcome{{Unit: 0, Bytes: outcome.Encode()}, {Unit: 1, Bytes: outcome.Encode()}})
 	p.report(p.authority.Agent(), outcome, []byte("gone"), 0)
-	p.report(p.authority.Agent(), outcome, []byte("here"), 0, 1)
-	p.look(2)
-	here := p.units[1].From
-	gone, ok, err := p.reported(p.job, 0, func(t ledger.Try) bool { return t.From.ID != here.ID })
-	if err != nil || !ok {
-		t.Fatal(err)
-	}
-	folder := p.open(t.TempDir())
-	folder.Note(results.Row{Unit: 1, Status: ledger.Accepted})
+	p.look(1)
+	gone := p.units[0].From
+	p.report(p.authority.Agent(), outcome, pack, 0, 1)
 	for range 8 { // packs come in any order
-		p.units[0].From = gone.From
-		f := &fetcher{g: p.grid, job: p.job, folder: folder, units: p.units, tried: map[jobs.Digest]bool{}}
-		next, err := f.others(map[jobs.Blob][]uint64{gone.From.Pack: {0}, here.Pack: {1}})
-		if err != nil || !slices.Equal(next[here.Pack], []uint64{0}) {
-			t.Fatalf("next are %v, %v", next, err)
+		p.add(outcome.Digest(), pack)
+		p.look(2)
+		p.units[0].From = gone
+		if err := p.FetchPacks(t.Context(), p.job, p.open(t.TempDir()), p.units); err != nil || p.units[0].From.ID != p.units[1].From.ID {
+			t.Fatalf("unit 0 was last looked for in report %v: %v", p.units[0].From.ID, err)
 		}
 	}
 }
@@ -322,7 +282,7 @@ func TestWhatWasSeenStays(t *testing.T) {
 			t.Fatal("the ledger prefers the other one: this shows nothing")
 		}
 		folder := p.open(dir)
-		if err := errors.Join(p.fetchPacks(t.Context(), p.job, folder, p.units), folder.Close()); err != nil {
+		if err := errors.Join(p.FetchPacks(t.Context(), p.job, folder, p.units), folder.Close()); err != nil {
 			t.Fatal(err)
 		}
 		if seen.IsZero() {
@@ -349,7 +309,7 @@ func TestOtherPackWithTheSameOutcome(t *testing.T) {
 			p.units[0].From = p.units[1].From // whichever the ledger names
 		}
 		folder := p.open(t.TempDir())
-		if err := p.fetchPacks(t.Context(), p.job, folder, p.units); err != nil {
+		if err := p.FetchPacks(t.Context(), p.job, folder, p.units); err != nil {
 			t.Fatal(err)
 		}
 		if rows := folder.Rows(); rows[0].Status != ledger.Accepted || rows[1].Status != ledger.Open || rows[1].Reason == "" {
@@ -372,7 +332,7 @@ func TestLogsOfRunsThatAreGone(t *testing.T) {
 		tries = append(tries, ledger.Try{Outcome: o.Digest(), From: from})
 	}
 	var stdout, stderr bytes.Buffer
-	err := (&app{stdout: &stdout, stderr: &stderr}).printTries(t.Context(), p.grid, p.job, 0, tries, logsOptions{})
+	err := (&app{stdout: &stdout, stderr: &stderr}).printTries(t.Context(), p.Client, p.job, 0, tries, logsOptions{})
 	if err == nil || stdout.String() != "first\nthird\n" || strings.Count(stderr.String(), "not to be had") != 1 {
 		t.Errorf("%v, printed %q, said %q", err, &stdout, &stderr)
 	}

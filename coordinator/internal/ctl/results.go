@@ -4,18 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"idlegrid/agent/executor"
 	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/coordinator/internal/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
-	"idlegrid/jobs/record"
 )
 
 type resultsOptions struct {
@@ -87,8 +85,8 @@ func (a *app) results(ctx context.Context, name string, o resultsOptions) (err e
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, g.close()) }()
-	job, err := g.findJob(ctx, name)
+	defer func() { err = errors.Join(err, g.Close()) }()
+	job, err := g.FindJob(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -99,8 +97,8 @@ func (a *app) results(ctx context.Context, name string, o resultsOptions) (err e
 }
 
 // waitAndFetch follows a job until nothing of it is open, then gets its results.
-func (a *app) waitAndFetch(ctx context.Context, g *grid, id jobs.JobID, o resultsOptions) error {
-	job, err := g.store.Job(id)
+func (a *app) waitAndFetch(ctx context.Context, g *gridclient.Client, id jobs.JobID, o resultsOptions) error {
+	job, err := g.Store.Job(id)
 	if err != nil {
 		return err
 	}
@@ -111,12 +109,12 @@ func (a *app) waitAndFetch(ctx context.Context, g *grid, id jobs.JobID, o result
 }
 
 // fetch writes what is finished of a job, combines it, and says what is missing.
-func (a *app) fetch(ctx context.Context, g *grid, job records.Job, o resultsOptions) (err error) {
+func (a *app) fetch(ctx context.Context, g *gridclient.Client, job records.Job, o resultsOptions) (err error) {
 	if o.dir == "" {
 		o.dir = defaultDir(job.Manifest)
 	}
 	// Whoever submitted with --wait must not take any of these errors for a reason to submit again.
-	units, err := g.units(ctx, job)
+	units, err := g.Units(ctx, job)
 	if err != nil {
 		return jobs.WithHint(err, "get what is missing with: %s", o.again(job))
 	}
@@ -125,11 +123,11 @@ func (a *app) fetch(ctx context.Context, g *grid, job records.Job, o resultsOpti
 		return jobs.WithHint(err, "get the results into another folder: gridctl results %s -d FOLDER", job.ID.Short())
 	}
 	defer func() { err = errors.Join(err, folder.Close()) }()
-	fetchErr := g.fetchPacks(ctx, job, folder, units)
-	if err := errors.Join(fetchErr, folder.Save(), g.rule(ctx, job, units)); err != nil {
+	fetchErr := g.FetchPacks(ctx, job, folder, units)
+	if err := errors.Join(fetchErr, folder.Save(), g.Rule(ctx, job, units)); err != nil {
 		return jobs.WithHint(err, "get what is missing with: %s", o.again(job))
 	}
-	incomplete := a.missingUnits(folder.Rows(), o, job, g.ended(job.ID, job.Manifest.Expires))
+	incomplete := a.missingUnits(folder.Rows(), o, job, g.Ended(job.ID, job.Manifest.Expires))
 	if job.Manifest.Combine != nil && incomplete != nil && !o.partial {
 		a.say("not combined: with --partial it would be, of what there is")
 	}
@@ -188,98 +186,4 @@ func (a *app) missingUnits(rows []results.Row, o resultsOptions, job records.Job
 		err = jobs.WithHint(err, "%s", o.again(job))
 	}
 	return &incompleteError{err}
-}
-
-// units unites what two stewards of each shard know, and returns the status of every unit, and why it failed.
-func (g *grid) units(ctx context.Context, job records.Job) ([]ledger.Unit, error) {
-	now := time.Now()
-	units := make([]ledger.Unit, 0, job.Manifest.Units)
-	for n := range job.Manifest.Shards() {
-		shard := jobs.ShardID{Job: job.ID, Shard: n}
-		if err := g.pullShard(ctx, shard); err != nil {
-			return nil, err
-		}
-		err := g.store.WithLedger(shard, func(l *ledger.Ledger) {
-			first, n := l.Units()
-			for u := first; u < first+n; u++ {
-				units = append(units, beforeEnd(l.Unit(u, now)))
-			}
-		})
-		if err != nil {
-			return nil, err
-		}
-	}
-	var why []records.Why
-	for i := range units {
-		if u := &units[i]; u.Failure.Failed() {
-			why = append(why, records.Why{Unit: uint64(i), From: u.From, Failure: &u.Failure})
-		}
-	}
-	return units, g.store.Explain(why)
-}
-
-// beforeEnd returns a unit as it was before its job ended as a whole, as far as there is more to say than that it
-// is dead.
-func beforeEnd(u ledger.Unit) ledger.Unit {
-	got := !u.From.Pack.IsZero() && !u.Failure.Failed()
-	switch {
-	case u.Status != ledger.Sealed && u.Status != ledger.Dead:
-	case got:
-		u.Status = ledger.Accepted
-	case u.Status == ledger.Sealed && u.Failure.Failed():
-		u.Status = ledger.Failed
-	case u.Status == ledger.Sealed:
-		u.Status = ledger.Open
-	}
-	return u
-}
-
-// rule makes what the submitter is about to see stay: where two runs of a unit gave different outcomes, the
-// one that is shown gets the submitter's word.
-func (g *grid) rule(ctx context.Context, job records.Job, units []ledger.Unit) error {
-	var ruled []record.RuledUnit
-	for i, u := range units {
-		if u.Differs && !u.Ruled && u.Status == ledger.Accepted {
-			ruled = append(ruled, record.RuledUnit{Unit: uint64(i), Outcome: u.Outcome})
-		}
-	}
-	if len(ruled) == 0 || job.Manifest.Submitter != g.id.ID() || g.ended(job.ID, job.Manifest.Expires) != "" {
-		return nil
-	}
-	for part := range slices.Chunk(ruled, record.MaxRulingUnits) {
-		r := record.Ruling{Job: job.ID, Sequence: uint64(time.Now().UnixMilli()), Units: part}
-		if err := g.pushRuling(ctx, record.Sign(record.TypeRuling, r.Encode(), g.id.Key)); err != nil {
-			return fmt.Errorf("rule on units whose outcomes differ: %w", err)
-		}
-	}
-	return nil
-}
-
-// combineFetched runs the job's combine program on what was fetched.
-func (a *app) combineFetched(ctx context.Context, g *grid, job records.Job, folder *results.Folder) (err error) {
-	c := job.Manifest.Combine
-	if err := g.fetchBlob(ctx, job.ID, c.Program, ledger.ReportRef{}); err != nil {
-		if r, ok := folder.ReadCombined(); ok && g.ended(job.ID, job.Manifest.Expires) == stateSealed {
-			return a.showCombined(folder, r) // The program is forgotten, and what it made of these units is here.
-		}
-		return fmt.Errorf("fetch the combine program: %w", err)
-	}
-	path, err := g.blobs.Path(c.Program.Digest)
-	if err != nil {
-		return err
-	}
-	identity, err := job.Manifest.Identity()
-	if err != nil {
-		return err
-	}
-	pool, end, err := newPool(1, nil)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, end()) }()
-	return a.combine(ctx, pool, folder, results.Combine{
-		Program:  executor.Program{Path: path, Digest: c.Program.Digest, Memory: manifest.MaxMemory},
-		Unit:     executor.Unit{Args: c.Args, Seed: identity},
-		Platform: platform(),
-	})
 }

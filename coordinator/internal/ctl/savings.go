@@ -13,6 +13,8 @@ import (
 	"google.golang.org/grpc"
 
 	"idlegrid/coordinator/internal/accounts"
+	"idlegrid/coordinator/internal/gridclient"
+	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -53,8 +55,8 @@ func (a *app) savings(ctx context.Context, since, until string, now time.Time) (
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, g.close()) }()
-	reply, err := g.accounts(ctx, from, to)
+	defer func() { err = errors.Join(err, g.Close()) }()
+	reply, err := listAccounts(ctx, g, from, to)
 	if err != nil {
 		return err
 	}
@@ -63,22 +65,19 @@ func (a *app) savings(ctx context.Context, since, until string, now time.Time) (
 		return err
 	}
 	if len(v.Submitters) == 0 {
-		a.say("no CPU time is accounted for from %s to %s", minute(from), minute(to))
+		a.say("no CPU time is accounted for from %s to %s", wording.Minute(from), wording.Minute(to))
 	}
 	return a.show(v.data())
 }
 
-// accounts asks the coordinator.
-func (g *grid) accounts(ctx context.Context, since, until time.Time) (reply *gridv1.AccountsReply, err error) {
-	at, err := g.coordinatorMember()
-	if err == nil {
-		err = g.call(ctx, at, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-			req := &gridv1.AccountsRequest{SinceMs: since.UnixMilli(), UntilMs: until.UnixMilli()}
-			reply, err = gridv1.NewAccountsClient(conn).List(ctx, req)
-			return err
-		})
-	}
-	return reply, needsCoordinator("the account book", err)
+// listAccounts asks the coordinator.
+func listAccounts(ctx context.Context, g *gridclient.Client, since, until time.Time) (reply *gridv1.AccountsReply, err error) {
+	err = g.CallCoordinator(ctx, "the account book", func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		req := &gridv1.AccountsRequest{SinceMs: since.UnixMilli(), UntilMs: until.UnixMilli()}
+		reply, err = gridv1.NewAccountsClient(conn).List(ctx, req)
+		return err
+	})
+	return reply, err
 }
 
 // span returns what --since and --until mean.
@@ -97,7 +96,7 @@ func span(since, until string, now time.Time) (from, to time.Time, err error) {
 		err = jobs.WithHint(jobs.Errorf(jobs.Invalid, "--since %s: accounts are kept for %d days", clip(since), kept/day24),
 			"ask for a shorter time")
 	case !to.After(from):
-		err = jobs.WithHint(jobs.Errorf(jobs.Invalid, "from %s to %s is no time", minute(from), minute(to)),
+		err = jobs.WithHint(jobs.Errorf(jobs.Invalid, "from %s to %s is no time", wording.Minute(from), wording.Minute(to)),
 			"--since has to be before --until, which is now unless it is given")
 	case to.After(now.Add(day24)):
 		err = jobs.Errorf(jobs.Invalid, "--until %s: that is in the future", clip(until))

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/coordinator/internal/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
@@ -36,8 +37,8 @@ func sealingOf(cmd *cobra.Command, seal bool, unsaid sealing) sealing {
 }
 
 // seal tells the agents that the submitter has all results of a job, if that is so and is wanted.
-func (a *app) seal(ctx context.Context, g *grid, job records.Job, folder *results.Folder, o resultsOptions) error {
-	if g.ended(job.ID, job.Manifest.Expires) != "" {
+func (a *app) seal(ctx context.Context, g *gridclient.Client, job records.Job, folder *results.Folder, o resultsOptions) error {
+	if g.Ended(job.ID, job.Manifest.Expires) != "" {
 		return nil
 	}
 	seal, err := a.wantsSeal(ctx, g, job, o)
@@ -52,7 +53,7 @@ func (a *app) seal(ctx context.Context, g *grid, job records.Job, folder *result
 	if err := folder.Sync(); err != nil {
 		return err
 	}
-	t, err := g.tell(ctx, job, record.TypeSeal, (&record.Seal{Job: job.ID}).Encode())
+	t, err := g.Publish(ctx, job, record.TypeSeal, (&record.Seal{Job: job.ID}).Encode())
 	if err != nil {
 		err = jobs.WithHint(fmt.Errorf("seal job %s: %w", job.ID.Short(), err),
 			"the results are in %s; say it again: gridctl results %s --seal -d %s", o.dir, job.ID.Short(), argument(o.dir))
@@ -68,8 +69,8 @@ func (a *app) seal(ctx context.Context, g *grid, job records.Job, folder *result
 }
 
 // wantsSeal decides about a job whose results are all here.
-func (a *app) wantsSeal(ctx context.Context, g *grid, job records.Job, o resultsOptions) (bool, error) {
-	if job.Manifest.Submitter != g.id.ID() {
+func (a *app) wantsSeal(ctx context.Context, g *gridclient.Client, job records.Job, o resultsOptions) (bool, error) {
+	if job.Manifest.Submitter != g.ID() {
 		if o.seal == sealNow {
 			return false, jobs.WithHint(jobs.Errorf(jobs.Denied, "job %s is another submitter's, who alone can seal it", job.ID.Short()),
 				"the results are in %s", o.dir)
@@ -89,8 +90,8 @@ func (a *app) wantsSeal(ctx context.Context, g *grid, job records.Job, o results
 }
 
 // notSealed says why an incomplete job is not sealed, where somebody may expect that it is.
-func (a *app) notSealed(g *grid, job records.Job, o resultsOptions) {
-	if g.ended(job.ID, job.Manifest.Expires) != "" {
+func (a *app) notSealed(g *gridclient.Client, job records.Job, o resultsOptions) {
+	if g.Ended(job.ID, job.Manifest.Expires) != "" {
 		return
 	}
 	if o.seal == sealSoon || o.seal == sealNow {

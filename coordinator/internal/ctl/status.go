@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"idlegrid/coordinator/internal/gridclient"
+	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 )
 
@@ -34,17 +36,17 @@ func (a *app) status(ctx context.Context, args []string) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, g.close()) }()
-	list, err := g.findJobs(ctx, args)
+	defer func() { err = errors.Join(err, g.Close()) }()
+	list, err := g.FindJobs(ctx, args)
 	if err != nil {
 		return err
 	}
 	if len(args) == 0 {
-		list = g.store.Jobs(false)
+		list = g.Store.Jobs(false)
 	}
-	all := g.statuses(ctx, list)
+	all := g.Statuses(ctx, list)
 	for i := range all {
-		g.settle(ctx, list[i], &all[i])
+		g.Settle(ctx, list[i], &all[i])
 	}
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -60,7 +62,7 @@ func (a *app) status(ctx context.Context, args []string) (err error) {
 	if err := a.show(d); err != nil || a.format != formatWide || len(args) == 0 || all[0].Lent == 0 {
 		return err
 	}
-	lent := lentRows(g.lentUnits(ctx, list[0]), list[0].Manifest.CheckpointEvery() > 0)
+	lent := lentRows(lentUnits(ctx, g, list[0]), list[0].Manifest.CheckpointEvery() > 0)
 	if _, err := fmt.Fprintln(a.stdout); err != nil {
 		return err
 	}
@@ -69,8 +71,8 @@ func (a *app) status(ctx context.Context, args []string) (err error) {
 
 // noJobs says that a person has no live jobs, as far as anybody knows who is here: a coordinator that lost its disk learns of
 // them from the agents.
-func (a *app) noJobs(g *grid) {
-	if !seesStewards(g.members) {
+func (a *app) noJobs(g *gridclient.Client) {
+	if !gridclient.HasStewards(g.Members()) {
 		a.say("the coordinator knows of no live jobs of yours, and no agent is here that may know of more")
 		return
 	}
@@ -79,23 +81,23 @@ func (a *app) noJobs(g *grid) {
 }
 
 // statusData is a table of jobs.
-func statusData(all []jobStatus) data {
+func statusData(all []gridclient.Status) data {
 	d := data{value: all, narrow: 8, rows: [][]string{{
 		"ID", "NAME", "STATE", "DONE", "FAILED", "AGENTS", "CPU", "KEPT UNTIL",
 		"OPEN", "RUNNING", "CONFLICT", "DIFFERS", "STEWARDS", "CREATED", "SUBMITTER",
 	}}}
 	for _, s := range all {
-		d.rows = append(d.rows, s.row())
+		d.rows = append(d.rows, statusRow(s))
 		d.names = append(d.names, s.ID)
 	}
 	return d
 }
 
-func (s *jobStatus) row() []string {
+func statusRow(s gridclient.Status) []string {
 	return []string{
-		s.id.Short(), s.Name, s.State, s.doneText(), fmt.Sprint(s.Failed), fmt.Sprint(s.Agents),
-		cpuText(s.CPU), s.keptText(),
-		fmt.Sprint(s.Open), fmt.Sprint(s.Lent), fmt.Sprint(s.Conflict), fmt.Sprint(s.Differs), fmt.Sprint(s.Keepers), minute(s.Created), s.Submitter[:8],
+		s.Job.Short(), s.Name, s.State, doneText(s), fmt.Sprint(s.Failed), fmt.Sprint(s.Agents),
+		cpuText(s.CPU), keptText(s),
+		fmt.Sprint(s.Open), fmt.Sprint(s.Lent), fmt.Sprint(s.Conflict), fmt.Sprint(s.Differs), fmt.Sprint(s.Keepers), wording.Minute(s.Created), s.Submitter[:8],
 	}
 }
 
@@ -104,38 +106,40 @@ func cpuText(seconds float64) string {
 	return time.Duration(seconds * float64(time.Second)).Round(time.Second).String()
 }
 
-// kept reports whether the agents keep the results until the job expires. Those of a job that was sealed or
+// keptUntilExpiry reports whether the agents keep the results until the job expires. Those of a job that was sealed or
 // cancelled they forget an hour later, and nobody knows when that was.
-func (s *jobStatus) kept() bool { return s.State != stateSealed && s.State != stateCancelled }
+func keptUntilExpiry(s gridclient.Status) bool {
+	return s.State != gridclient.StateSealed && s.State != gridclient.StateCancelled
+}
 
-func (s *jobStatus) keptText() string {
-	if !s.kept() {
+func keptText(s gridclient.Status) string {
+	if !keptUntilExpiry(s) {
 		return "-"
 	}
 	return untilText(s.Expires)
 }
 
 // doneText returns such as "37/200". How far a job was that ended before its time, its stewards no longer say.
-func (s *jobStatus) doneText() string {
+func doneText(s gridclient.Status) string {
 	done := fmt.Sprint(s.Accepted)
 	switch {
-	case s.State == stateUnknown, s.State == stateCancelled, s.State == stateExpired,
-		s.State == stateSealed && s.Accepted < s.Units: // no steward answers
+	case s.State == gridclient.StateUnknown, s.State == gridclient.StateCancelled, s.State == gridclient.StateExpired,
+		s.State == gridclient.StateSealed && s.Accepted < s.Units: // no steward answers
 		done = "-"
 	}
 	return fmt.Sprintf("%s/%d", done, s.Units)
 }
 
 // note says what a person should know and a table does not show.
-func (a *app) note(s jobStatus) {
+func (a *app) note(s gridclient.Status) {
 	switch s.State {
-	case stateUnknown:
+	case gridclient.StateUnknown:
 		a.say("no steward of this job answers: its state is not known now, and not lost")
-	case stateSealed:
+	case gridclient.StateSealed:
 		a.say("its results were fetched and the job sealed: the agents forget its files an hour later")
-	case stateCancelled:
+	case gridclient.StateCancelled:
 		a.say("it was cancelled: nothing of it runs any more, and the agents forget its files an hour later")
-	case stateExpired:
+	case gridclient.StateExpired:
 		a.say("it expired: the agents forget it")
 	}
 	if s.Keepers == 1 {
@@ -146,6 +150,6 @@ func (a *app) note(s jobStatus) {
 	}
 	if s.Failed > 0 {
 		a.say("%s failed", count(s.Failed, "unit"))
-		a.hint(fmt.Sprintf("gridctl logs %s --failed", s.id.Short()))
+		a.hint(fmt.Sprintf("gridctl logs %s --failed", s.Job.Short()))
 	}
 }

@@ -5,25 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"idlegrid/agent/peer/blobs"
-	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/results"
+	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
-	"idlegrid/jobs/record"
-	gridv1 "idlegrid/proto/grid/v1"
-)
-
-const (
-	// uploadRounds bounds the exchanges of "these are missing" and "here they are": the manifest's own
-	// blobs, what the list of inputs names, and one for a coordinator that restarted meanwhile.
-	uploadRounds = 4
-	uploadTime   = time.Hour
 )
 
 type submitOptions struct {
@@ -118,7 +107,7 @@ func (v *dryRunView) rows(wide bool) [][]string {
 	rows := append(v.jobView.rows(),
 		[]string{"bundles", fmt.Sprintf("%d in %s", v.Bundles, count(int(v.Shards), "shard"))},
 		[]string{"upload", fmt.Sprintf("%s, %s at most", count(len(v.Blobs), "blob"), bytesText(v.UploadBytes))},
-		[]string{"kept until", minute(v.Expires)},
+		[]string{"kept until", wording.Minute(v.Expires)},
 	)
 	if wide {
 		for _, b := range v.Blobs {
@@ -149,10 +138,10 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, g.close()) }()
+	defer func() { err = errors.Join(err, g.Close()) }()
 	var signed *manifest.Build
 	if err := until(ctx, func() (err error) {
-		signed, err = spec.Build(g.id.ID(), time.Now())
+		signed, err = spec.Build(g.ID(), time.Now())
 		return err
 	}); err != nil {
 		return err
@@ -162,7 +151,7 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 		a.say("%s: %s", spec.Program, advice)
 	}
 	a.say("the machines that run this job can read its program and data")
-	reply, err := g.submit(ctx, build)
+	reply, err := g.Submit(ctx, build)
 	if err != nil {
 		return err
 	}
@@ -196,69 +185,4 @@ func submittedData(id jobs.JobID, m *manifest.Manifest) data {
 		narrow: 1,
 		names:  []string{id.String()},
 	}
-}
-
-// submit uploads and hands over a job; it returns the coordinator's last word.
-func (g *grid) submit(ctx context.Context, build *manifest.Build) (*gridv1.SubmitReply, error) {
-	to, err := g.coordinator(ctx)
-	if err != nil {
-		return nil, needsCoordinator("submit", err)
-	}
-	ctx, cancel := context.WithTimeout(ctx, uploadTime)
-	defer cancel()
-	env := record.Sign(record.TypeManifest, build.Payload, g.id.Key)
-	req := &gridv1.SubmitRequest{Manifest: env.ToProto(), Chain: &gridv1.Chain{Certificates: g.id.Chain}}
-	files := map[jobs.Blob]manifest.File{}
-	for _, f := range build.Files {
-		files[f.Blob] = f
-	}
-	for range uploadRounds {
-		reply, err := gridv1.NewCoordinatorClient(to.Conn).Submit(ctx, req)
-		admitted := err == nil && len(reply.GetMissing()) == 0
-		if admitted {
-			err = g.store.Pull(ctx, to.Conn, records.Scope{}, jobs.Digest(build.ID()))
-		}
-		if err != nil && (admitted || jobs.KindOf(err) == jobs.Unavailable || ctx.Err() != nil) {
-			return nil, jobs.WithHint(err, "the coordinator may have admitted it all the same: `gridctl status %s` tells", build.ID())
-		}
-		if err != nil || len(reply.GetMissing()) == 0 {
-			return reply, err
-		}
-		if err := upload(ctx, to, build.ID(), reply.GetMissing(), files); err != nil {
-			return nil, err
-		}
-	}
-	return nil, jobs.Errorf(jobs.Internal, "the coordinator goes on asking for blobs that it was given")
-}
-
-// upload sends the blobs that the coordinator lacks.
-func upload(
-	ctx context.Context, to blobs.Peer, job jobs.JobID, missing []*gridv1.Blob, files map[jobs.Blob]manifest.File,
-) error {
-	for _, p := range missing {
-		b, err := record.BlobFromProto(p)
-		if err != nil {
-			return err
-		}
-		f, ok := files[b]
-		if !ok {
-			return jobs.Errorf(jobs.Internal, "the coordinator asks for blob %s, which the job does not name", b)
-		}
-		r, err := f.Open()
-		if err != nil {
-			return err
-		}
-		if _, err = blobs.Send(ctx, to, job, b, r); err != nil {
-			if _, readErr := io.Copy(io.Discard, r); readErr != nil {
-				err = readErr // The coordinator saw other bytes than were announced; the file knows why.
-			}
-		}
-		if jobs.KindOf(err) == jobs.Unavailable {
-			err = jobs.WithHint(err, "nothing was submitted: submit again when the coordinator runs")
-		}
-		if err := errors.Join(err, r.Close()); err != nil {
-			return fmt.Errorf("upload %s to the coordinator: %w", cmp.Or(f.Path, "the list of inputs"), err)
-		}
-	}
-	return nil
 }

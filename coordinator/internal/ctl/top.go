@@ -15,6 +15,7 @@ import (
 	"golang.org/x/term"
 
 	"idlegrid/agent/peer"
+	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/jobs"
 )
 
@@ -46,19 +47,18 @@ func (a *app) top(ctx context.Context, o topOptions) (err error) {
 	switch {
 	case o.looks < 0:
 		return jobs.Errorf(jobs.Invalid, "-n %d: expected a number above 0", o.looks)
-	case o.interval < pollEvery:
-		return jobs.Errorf(jobs.Invalid, "--interval %s: expected at least %s", o.interval, pollEvery)
+	case o.interval < gridclient.PollEvery:
+		return jobs.Errorf(jobs.Invalid, "--interval %s: expected at least %s", o.interval, gridclient.PollEvery)
 	}
 	g, err := a.openGrid(ctx)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, g.close()) }()
-	if err := g.loadJobs(ctx); err != nil {
+	defer func() { err = errors.Join(err, g.Close()) }()
+	if err := g.LoadJobs(ctx); err != nil {
 		return err
 	}
-	f := newFollower(g, g.store.Jobs(false))
-	f.every = true
+	f := g.FollowAll()
 	if !isTerminal(a.stdout) || !takesEscapes(a.stdout) {
 		return a.printTop(ctx, f, o)
 	}
@@ -66,12 +66,12 @@ func (a *app) top(ctx context.Context, o topOptions) (err error) {
 }
 
 // printTop writes what it sees, one look below the other.
-func (a *app) printTop(ctx context.Context, f *follower, o topOptions) error {
+func (a *app) printTop(ctx context.Context, f *gridclient.Follower, o topOptions) error {
 	s, all := newScreen(a.stdout), &topView{}
 	ticker := time.NewTicker(o.interval)
 	defer ticker.Stop()
 	for n := 1; ; n++ {
-		l := f.topLook(ctx)
+		l := pollTop(ctx, f)
 		if ctx.Err() != nil {
 			return nil // who watches has seen enough
 		}
@@ -87,7 +87,7 @@ func (a *app) printTop(ctx context.Context, f *follower, o topOptions) error {
 }
 
 // drawTop draws what it sees anew in place: at each look, and when a key or another size of the terminal asks for it.
-func (a *app) drawTop(ctx context.Context, f *follower, o topOptions) (err error) {
+func (a *app) drawTop(ctx context.Context, f *gridclient.Follower, o topOptions) (err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var looking sync.WaitGroup
 	defer looking.Wait()
@@ -109,7 +109,7 @@ func (a *app) drawTop(ctx context.Context, f *follower, o topOptions) (err error
 	look := func() {
 		looking.Go(func() {
 			select {
-			case looks <- f.topLook(ctx):
+			case looks <- pollTop(ctx, f):
 			case <-ctx.Done():
 			}
 		})
@@ -147,12 +147,12 @@ func (a *app) drawTop(ctx context.Context, f *follower, o topOptions) (err error
 // topLook is the pool and the jobs at a moment.
 type topLook struct {
 	members []peer.Member
-	jobs    []jobStatus
+	jobs    []gridclient.Status
 }
 
-func (f *follower) topLook(ctx context.Context) topLook {
-	all := f.look(ctx)
-	return topLook{f.g.members, all} // the members are replaced, and never changed
+func pollTop(ctx context.Context, f *gridclient.Follower) topLook {
+	all := f.Poll(ctx)
+	return topLook{f.Members(), all} // the members are replaced, and never changed
 }
 
 // keyboard returns what is typed, where somebody can: nil where nobody can. Only the end of the process ends the reading.
@@ -183,14 +183,14 @@ func (a *app) keyboard(ctx context.Context) (keys <-chan string, leave func() er
 }
 
 // byActivity sorts jobs: those first of which most is lent, then those that are open, then the newest.
-func byActivity(all []jobStatus) {
-	open := func(s jobStatus) int {
-		if s.State == stateRunning || s.State == stateUnknown {
+func byActivity(all []gridclient.Status) {
+	open := func(s gridclient.Status) int {
+		if s.State == gridclient.StateRunning || s.State == gridclient.StateUnknown {
 			return 1
 		}
 		return 0
 	}
-	slices.SortStableFunc(all, func(x, y jobStatus) int {
+	slices.SortStableFunc(all, func(x, y gridclient.Status) int {
 		return cmp.Or(cmp.Compare(open(y), open(x)), cmp.Compare(y.Lent, x.Lent), y.Created.Compare(x.Created))
 	})
 }
@@ -207,11 +207,11 @@ func (s *screen) summary(l topLook) string {
 	rate, useful, spent := 0.0, 0.0, 0.0
 	now := s.now()
 	for _, j := range l.jobs {
-		useful, spent = useful+j.CPU, spent+j.spent
+		useful, spent = useful+j.CPU, spent+j.Spent
 		p := s.pace(j, now)
-		if j.State == stateRunning {
+		if j.State == gridclient.StateRunning {
 			running, lent = running+1, lent+j.Lent
-			rate += p.Rate(now, j.done())
+			rate += p.Rate(now, j.Done())
 		}
 	}
 	parts := []string{
@@ -236,11 +236,11 @@ func (l topLook) used() (cores uint64) {
 	}
 	busy := map[jobs.AgentID]bool{}
 	for _, j := range l.jobs {
-		if j.State != stateRunning {
+		if j.State != gridclient.StateRunning {
 			continue
 		}
 		var most uint64
-		for id := range slices.Chunk([]byte(j.lessees), len(jobs.AgentID{})) {
+		for id := range slices.Chunk([]byte(j.Lessees), len(jobs.AgentID{})) {
 			busy[jobs.AgentID(id)] = true
 			most += offered[jobs.AgentID(id)]
 		}

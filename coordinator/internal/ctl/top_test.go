@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"idlegrid/agent/peer"
+	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/coordinator/internal/pace"
 	"idlegrid/jobs"
 )
@@ -14,12 +15,12 @@ func TestTop(t *testing.T) {
 	now := time.Unix(1000, 0)
 	id := func(n byte) jobs.JobID { return jobs.JobID{n} }
 	agent := jobs.AgentID{1}
-	all := []jobStatus{
-		{id: id(1), Name: "old", State: stateDone, Created: now.Add(-time.Hour), CPU: 10, spent: 10},
-		{id: id(2), Name: "new", State: stateDone, Created: now, CPU: 10, spent: 10},
-		{id: id(3), Name: "waits", State: stateUnknown, Created: now.Add(-time.Hour)},
-		{id: id(4), Name: "idle", State: stateRunning, Created: now},
-		{id: id(5), Name: "busy", State: stateRunning, Created: now.Add(-time.Hour), Lent: 8, Accepted: 30, CPU: 10, spent: 20, lessees: string(agent[:])},
+	all := []gridclient.Status{
+		{Job: id(1), Name: "old", State: gridclient.StateDone, Created: now.Add(-time.Hour), CPU: 10, Spent: 10},
+		{Job: id(2), Name: "new", State: gridclient.StateDone, Created: now, CPU: 10, Spent: 10},
+		{Job: id(3), Name: "waits", State: gridclient.StateUnknown, Created: now.Add(-time.Hour)},
+		{Job: id(4), Name: "idle", State: gridclient.StateRunning, Created: now},
+		{Job: id(5), Name: "busy", State: gridclient.StateRunning, Created: now.Add(-time.Hour), Lent: 8, Accepted: 30, CPU: 10, Spent: 20, Lessees: string(agent[:])},
 	}
 	byActivity(all)
 	got := ""
@@ -45,29 +46,29 @@ func TestTopUsed(t *testing.T) {
 	members := []peer.Member{
 		{ID: ids["a"], Role: peer.Agent, Cores: 2}, {ID: ids["b"], Role: peer.Agent, Cores: 8}, {ID: ids["none"], Role: peer.Agent},
 	}
-	job := func(lent uint64, agents ...string) jobStatus {
-		s := jobStatus{State: stateRunning, Lent: lent}
+	job := func(lent uint64, agents ...string) gridclient.Status {
+		s := gridclient.Status{State: gridclient.StateRunning, Lent: lent}
 		for _, name := range agents {
 			id := ids[name]
-			s.lessees += string(id[:])
+			s.Lessees += string(id[:])
 		}
 		return s
 	}
 	over := job(5, "b")
-	over.State = stateDone
+	over.State = gridclient.StateDone
 	for name, test := range map[string]struct {
-		jobs []jobStatus
+		jobs []gridclient.Status
 		want uint64
 	}{
 		"nothing runs":                                {nil, 0},
-		"what is over uses nothing":                   {[]jobStatus{over}, 0},
-		"fewer units than cores":                      {[]jobStatus{job(3, "b")}, 3},
-		"more units than cores":                       {[]jobStatus{job(100, "a")}, 2},
-		"two agents":                                  {[]jobStatus{job(100, "a", "b")}, 10},
-		"two jobs on different agents":                {[]jobStatus{job(100, "a"), job(1, "b")}, 3},
-		"two jobs share an agent":                     {[]jobStatus{job(100, "a"), job(100, "a")}, 2},
-		"an agent that offers nothing now holds some": {[]jobStatus{job(4, "none")}, 0},
-		"an agent that left":                          {[]jobStatus{job(4, "gone")}, 0},
+		"what is over uses nothing":                   {[]gridclient.Status{over}, 0},
+		"fewer units than cores":                      {[]gridclient.Status{job(3, "b")}, 3},
+		"more units than cores":                       {[]gridclient.Status{job(100, "a")}, 2},
+		"two agents":                                  {[]gridclient.Status{job(100, "a", "b")}, 10},
+		"two jobs on different agents":                {[]gridclient.Status{job(100, "a"), job(1, "b")}, 3},
+		"two jobs share an agent":                     {[]gridclient.Status{job(100, "a"), job(100, "a")}, 2},
+		"an agent that offers nothing now holds some": {[]gridclient.Status{job(4, "none")}, 0},
+		"an agent that left":                          {[]gridclient.Status{job(4, "gone")}, 0},
 	} {
 		if got := (topLook{members, test.jobs}).used(); got != test.want {
 			t.Errorf("%s: %d, expected %d", name, got, test.want)
@@ -78,10 +79,10 @@ func TestTopUsed(t *testing.T) {
 // TestTopKeys: what keys choose, and what the line under the table says of it.
 func TestTopKeys(t *testing.T) {
 	now := time.Unix(1000, 0)
-	all := []jobStatus{
-		{ID: "aaaa", Name: "Tour", State: stateDone, Created: now.Add(-time.Hour), Failed: 1},
-		{ID: "bbbb", Name: "queens", State: stateDone, Created: now},
-		{ID: "cccc", Name: "map", State: stateRunning, Created: now.Add(-2 * time.Hour), Lent: 3},
+	all := []gridclient.Status{
+		{ID: "aaaa", Name: "Tour", State: gridclient.StateDone, Created: now.Add(-time.Hour), Failed: 1},
+		{ID: "bbbb", Name: "queens", State: gridclient.StateDone, Created: now},
+		{ID: "cccc", Name: "map", State: gridclient.StateRunning, Created: now.Add(-2 * time.Hour), Lent: 3},
 	}
 	const keys = "   s: sort, /: filter, q: end"
 	for _, test := range []struct{ typed, jobs, foot string }{

@@ -7,20 +7,22 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"idlegrid/coordinator/internal/gridclient"
 )
 
 // order is a way to sort jobs. Jobs that are equal in it are sorted by activity.
 type order struct {
 	name    string
-	compare func(x, y jobStatus) int
+	compare func(x, y gridclient.Status) int
 }
 
 // orders are those that the key s goes through.
 var orders = []order{
-	{"the busiest first", func(x, y jobStatus) int { return 0 }},
-	{"the newest first", func(x, y jobStatus) int { return y.Created.Compare(x.Created) }},
-	{"most failures first", func(x, y jobStatus) int { return cmp.Compare(y.Failed+y.Conflict, x.Failed+x.Conflict) }},
-	{"by name", func(x, y jobStatus) int { return strings.Compare(x.Name, y.Name) }},
+	{"the busiest first", func(x, y gridclient.Status) int { return 0 }},
+	{"the newest first", func(x, y gridclient.Status) int { return y.Created.Compare(x.Created) }},
+	{"most failures first", func(x, y gridclient.Status) int { return cmp.Compare(y.Failed+y.Conflict, x.Failed+x.Conflict) }},
+	{"by name", func(x, y gridclient.Status) int { return strings.Compare(x.Name, y.Name) }},
 }
 
 // topView is what a person has chosen to see by keys. Its zero value is all jobs, the busiest first.
@@ -100,10 +102,10 @@ func (v *topView) write(r rune) {
 }
 
 // of returns those of some jobs that are to be seen, in their order.
-func (v *topView) of(all []jobStatus) []jobStatus {
+func (v *topView) of(all []gridclient.Status) []gridclient.Status {
 	text := strings.ToLower(v.filter)
 	has := func(s string) bool { return strings.Contains(strings.ToLower(s), text) }
-	seen := slices.DeleteFunc(slices.Clone(all), func(s jobStatus) bool { return !has(s.Name) && !has(s.ID) && !has(s.State) })
+	seen := slices.DeleteFunc(slices.Clone(all), func(s gridclient.Status) bool { return !has(s.Name) && !has(s.ID) && !has(s.State) })
 	byActivity(seen)
 	slices.SortStableFunc(seen, orders[v.order].compare)
 	return seen

@@ -56,8 +56,8 @@ func (a *app) wait(ctx context.Context, names []string, timeout time.Duration) (
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, g.close()) }()
-	list, err := g.findJobs(ctx, names)
+	defer func() { err = errors.Join(err, g.Close()) }()
+	list, err := g.FindJobs(ctx, names)
 	if err != nil {
 		return err
 	}

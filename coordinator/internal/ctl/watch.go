@@ -17,6 +17,7 @@ import (
 	"golang.org/x/term"
 
 	"idlegrid/agent/program"
+	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/coordinator/internal/pace"
 	"idlegrid/jobs"
 )
@@ -51,20 +52,20 @@ func (a *app) watch(ctx context.Context, names []string, timeout time.Duration) 
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, g.close()) }()
-	list, err := g.findJobs(ctx, names)
+	defer func() { err = errors.Join(err, g.Close()) }()
+	list, err := g.FindJobs(ctx, names)
 	if err != nil {
 		return err
 	}
-	f := newFollower(g, list)
+	f := g.Follow(list)
 	if len(names) == 0 {
-		f.every, f.list = true, g.store.Jobs(false)
+		f, list = g.FollowAll(), g.Store.Jobs(false)
 	}
-	if len(f.list) == 0 {
+	if len(list) == 0 {
 		a.noJobs(g)
 		return nil
 	}
-	all, err := f.until(ctx, show)
+	all, err := f.Until(ctx, show)
 	if err := errors.Join(err, end()); err != nil {
 		return a.unwatched(ctx, err)
 	}
@@ -82,7 +83,7 @@ func (a *app) unwatched(ctx context.Context, err error) error {
 }
 
 // watcher returns how the state of jobs is shown, and what ends the showing.
-func (a *app) watcher() (show func([]jobStatus) error, end func() error) {
+func (a *app) watcher() (show func([]gridclient.Status) error, end func() error) {
 	none := func() error { return nil }
 	switch {
 	case a.format == formatJSON:
@@ -100,20 +101,20 @@ func (a *app) watcher() (show func([]jobStatus) error, end func() error) {
 	}
 	w := a.stdout
 	return changes(func(v any) error {
-		_, err := fmt.Fprintln(w, v.(*jobStatus))
+		_, err := fmt.Fprintln(w, statusLine(*v.(*gridclient.Status)))
 		return err
 	}), none
 }
 
 // namesOfOver returns a function that writes the ID of each job once it is over.
-func namesOfOver(w io.Writer) func([]jobStatus) error {
+func namesOfOver(w io.Writer) func([]gridclient.Status) error {
 	written := map[jobs.JobID]bool{}
-	return func(all []jobStatus) error {
+	return func(all []gridclient.Status) error {
 		for _, s := range all {
-			if !s.over() || written[s.id] {
+			if !s.Over() || written[s.Job] {
 				continue
 			}
-			written[s.id] = true
+			written[s.Job] = true
 			if _, err := fmt.Fprintln(w, s.ID); err != nil {
 				return err
 			}
@@ -123,14 +124,14 @@ func namesOfOver(w io.Writer) func([]jobStatus) error {
 }
 
 // changes returns a function that hands on the states which are not what they were.
-func changes(write func(any) error) func([]jobStatus) error {
-	before := map[jobs.JobID]jobStatus{}
-	return func(all []jobStatus) error {
+func changes(write func(any) error) func([]gridclient.Status) error {
+	before := map[jobs.JobID]gridclient.Status{}
+	return func(all []gridclient.Status) error {
 		for _, s := range all {
-			if old, ok := before[s.id]; ok && old.same(s) {
+			if old, ok := before[s.Job]; ok && old.Same(s) {
 				continue
 			}
-			before[s.id] = s
+			before[s.Job] = s
 			if err := write(&s); err != nil {
 				return err
 			}
@@ -139,22 +140,16 @@ func changes(write func(any) error) func([]jobStatus) error {
 	}
 }
 
-// same reports whether two states show the same.
-func (s *jobStatus) same(o jobStatus) bool {
-	o.agreed, o.perhaps, o.told, o.spent, o.lessees = s.agreed, s.perhaps, s.told, s.spent, s.lessees
-	return *s == o
-}
-
-// String returns the state as a line.
-func (s *jobStatus) String() string {
-	text := fmt.Sprintf("%s %s %s: %s units accepted", s.id.Short(), clean(s.Name), s.State, s.doneText())
+// statusLine returns the state as a line.
+func statusLine(s gridclient.Status) string {
+	text := fmt.Sprintf("%s %s %s: %s units accepted", s.Job.Short(), clean(s.Name), s.State, doneText(s))
 	if s.Failed > 0 {
 		text += fmt.Sprintf(", %d failed", s.Failed)
 	}
 	if s.Agents > 0 {
 		text += ", " + count(s.Agents, "agent")
 	}
-	if s.kept() {
+	if keptUntilExpiry(s) {
 		text += ", results kept until " + untilText(s.Expires)
 	}
 	return text
@@ -198,7 +193,7 @@ const (
 
 // show draws in one write, over what is there, so that nothing flickers. What a terminal of another size has made of what
 // was there it erases.
-func (s *screen) show(all []jobStatus) error {
+func (s *screen) show(all []gridclient.Status) error {
 	width, height := s.size()
 	lines, below := s.lines(all, width-1), s.foot(width-1) // in the last column a terminal may go to the next line
 	if most := max(height-1-len(below), 2); len(lines) > most {
@@ -236,7 +231,7 @@ func (s *screen) foot(width int) (lines []string) {
 }
 
 // lines are what is shown, at most so wide.
-func (s *screen) lines(all []jobStatus, width int) []string {
+func (s *screen) lines(all []gridclient.Status, width int) []string {
 	table := s.table(all, width)
 	if s.above == nil {
 		return table
@@ -249,7 +244,7 @@ func (s *screen) lines(all []jobStatus, width int) []string {
 }
 
 // print writes the lines once, as wide as they are.
-func (s *screen) print(all []jobStatus) error {
+func (s *screen) print(all []gridclient.Status) error {
 	_, err := fmt.Fprintln(s.w, strings.Join(s.lines(all, math.MaxInt), "\n"))
 	return err
 }
@@ -270,31 +265,31 @@ const (
 
 // table returns the lines of a table of at most so many columns of text: where it does not fit, what matters
 // least is left out.
-func (s *screen) table(all []jobStatus, width int) []string {
+func (s *screen) table(all []gridclient.Status, width int) []string {
 	rows := [][]string{{"ID", "NAME", "STATE", "DONE", "FAILED", "AGENTS", "UNITS/S", "LEFT", "KEPT UNTIL"}}
 	now := s.now()
 	for _, j := range all {
 		rate, left := "", ""
-		if r := s.pace(j, now).Rate(now, j.done()); r > 0 && j.State == stateRunning {
+		if r := s.pace(j, now).Rate(now, j.Done()); r > 0 && j.State == gridclient.StateRunning {
 			rate = fmt.Sprintf("%.3g", r)
 			left = pace.Left(j.Open, r)
 		}
 		rows = append(rows, []string{
-			j.id.Short(), clean(j.Name), j.State, j.doneText(), fmt.Sprint(j.Failed), fmt.Sprint(j.Agents), rate, left, j.keptText(),
+			j.Job.Short(), clean(j.Name), j.State, doneText(j), fmt.Sprint(j.Failed), fmt.Sprint(j.Agents), rate, left, keptText(j),
 		})
 	}
 	return fit(rows, width)
 }
 
 // pace notes how far a job is, and returns how fast it gets done.
-func (s *screen) pace(j jobStatus, now time.Time) *pace.Pace {
-	p := s.paces[j.id]
+func (s *screen) pace(j gridclient.Status, now time.Time) *pace.Pace {
+	p := s.paces[j.Job]
 	if p == nil {
 		p = &pace.Pace{}
-		s.paces[j.id] = p
+		s.paces[j.Job] = p
 	}
-	if j.State != stateUnknown {
-		p.Add(now, j.done())
+	if j.State != gridclient.StateUnknown {
+		p.Add(now, j.Done())
 	}
 	return p
 }
@@ -302,7 +297,10 @@ func (s *screen) pace(j jobStatus, now time.Time) *pace.Pace {
 // fit aligns a table and makes it as narrow as it must be.
 func fit(rows [][]string, width int) []string {
 	drop := []int{columnRate, columnAgents, columnFailed, columnLeft}
-	shown := indexes(len(rows[0]))
+	shown := make([]int, len(rows[0]))
+	for i := range shown {
+		shown[i] = i
+	}
 	for len(drop) > 0 && tableWidth(rows, shown) > width {
 		shown = slices.DeleteFunc(shown, func(c int) bool { return c == drop[0] })
 		drop = drop[1:]

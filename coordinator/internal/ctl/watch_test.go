@@ -8,15 +8,16 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/coordinator/internal/pace"
 	"idlegrid/jobs"
 )
 
-func watched(n int) []jobStatus {
-	all := make([]jobStatus, n)
+func watched(n int) []gridclient.Status {
+	all := make([]gridclient.Status, n)
 	for i := range all {
-		all[i] = jobStatus{
-			id: jobs.JobID{byte(i + 1)}, Name: "a-job-with-a-rather-long-name", State: stateRunning,
+		all[i] = gridclient.Status{
+			Job: jobs.JobID{byte(i + 1)}, Name: "a-job-with-a-rather-long-name", State: gridclient.StateRunning,
 			Units: 200, Open: 50, Accepted: 148, Failed: 2, Agents: 3, Expires: time.Date(2027, 1, 31, 12, 0, 0, 0, time.UTC),
 		}
 	}
@@ -56,7 +57,7 @@ func TestWatchDrawsInPlace(t *testing.T) {
 		w: &out, now: func() time.Time { return now }, paces: map[jobs.JobID]*pace.Pace{},
 		size: func() (int, int) { return width, 10 },
 	}
-	frame := func(all []jobStatus) string {
+	frame := func(all []gridclient.Status) string {
 		t.Helper()
 		out.Reset()
 		if err := s.show(all); err != nil {
@@ -100,17 +101,17 @@ func TestWatchDrawsInPlace(t *testing.T) {
 func TestChangesAreSaidOnce(t *testing.T) {
 	var said []string
 	show := changes(func(v any) error {
-		said = append(said, v.(*jobStatus).State)
+		said = append(said, v.(*gridclient.Status).State)
 		return nil
 	})
 	all := watched(1)
-	for _, state := range []string{stateRunning, stateRunning, stateDone, stateDone} {
-		all[0].State, all[0].agreed = state, !all[0].agreed
+	for _, state := range []string{gridclient.StateRunning, gridclient.StateRunning, gridclient.StateDone, gridclient.StateDone} {
+		all[0].State, all[0].Spent = state, all[0].Spent+1
 		if err := show(all); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if want := []string{stateRunning, stateDone}; !slices.Equal(said, want) {
+	if want := []string{gridclient.StateRunning, gridclient.StateDone}; !slices.Equal(said, want) {
 		t.Errorf("said %q, expected %q", said, want)
 	}
 }

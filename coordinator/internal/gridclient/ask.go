@@ -1,4 +1,4 @@
-package ctl
+package gridclient
 
 import (
 	"context"
@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// askTimeout bounds one question to one peer, and each wait for the next part of a long answer.
-	askTimeout = 5 * time.Second
-	// hastyTimeout is askTimeout for a peer that did not answer the last question.
+	// CallTimeout bounds one question to one peer, and each wait for the next part of a long answer.
+	CallTimeout = 5 * time.Second
+	// hastyTimeout is CallTimeout for a peer that did not answer the last question.
 	hastyTimeout = time.Second
 	// pullTimeout bounds the fetching of a shard's records from one peer.
 	pullTimeout = 2 * time.Minute
@@ -88,7 +88,7 @@ func (s *silence) patience(id jobs.AgentID) time.Duration {
 	if s.silent[id] {
 		return hastyTimeout
 	}
-	return askTimeout
+	return CallTimeout
 }
 
 func (s *silence) note(id jobs.AgentID, silent bool) {
@@ -103,8 +103,8 @@ func (s *silence) note(id jobs.AgentID, silent bool) {
 	s.silent[id] = silent
 }
 
-// call makes one call to a peer, for a bounded time.
-func (g *grid) call(ctx context.Context, m peer.Member, f func(context.Context, grpc.ClientConnInterface) error) error {
+// Call makes one call to a peer, for a bounded time.
+func (g *Client) Call(ctx context.Context, m peer.Member, f func(context.Context, grpc.ClientConnInterface) error) error {
 	conn, err := g.dialer.Conn(m.Address, m.ID)
 	if err != nil {
 		return err
@@ -175,4 +175,13 @@ func causeOf(ctx context.Context, err error) error {
 		return cause
 	}
 	return err
+}
+
+// CallCoordinator makes one call to the coordinator. If it is unavailable, the error says that purpose needs it.
+func (g *Client) CallCoordinator(ctx context.Context, purpose string, f func(context.Context, grpc.ClientConnInterface) error) error {
+	m, err := g.coordinatorMember()
+	if err == nil {
+		err = g.Call(ctx, m, f)
+	}
+	return needsCoordinator(purpose, err)
 }

@@ -1,4 +1,4 @@
-package ctl
+package gridclient
 
 import (
 	"cmp"
@@ -26,17 +26,17 @@ const (
 
 // The states of a job.
 const (
-	stateRunning    = "running"
-	stateDone       = "done"       // every unit is accepted
-	stateIncomplete = "incomplete" // nothing is open, and not every unit is accepted
-	stateSealed     = "sealed"
-	stateCancelled  = "cancelled"
-	stateExpired    = "expired"
-	stateUnknown    = "unknown" // not all shards have a steward that answers
+	StateRunning    = "running"
+	StateDone       = "done"       // every unit is accepted
+	StateIncomplete = "incomplete" // nothing is open, and not every unit is accepted
+	StateSealed     = "sealed"
+	StateCancelled  = "cancelled"
+	StateExpired    = "expired"
+	StateUnknown    = "unknown" // not all shards have a steward that answers
 )
 
-// jobStatus is what the stewards say of a job, all shards together.
-type jobStatus struct {
+// Status is what the stewards say of a job, all shards together.
+type Status struct {
 	ID        string    `json:"id"`
 	Name      string    `json:"name"`
 	State     string    `json:"state"` // one of the states above
@@ -54,57 +54,58 @@ type jobStatus struct {
 	Expires   time.Time `json:"expires"`
 	Submitter string    `json:"submitter"` // key ID; an operator sees the jobs of all
 
-	id      jobs.JobID
-	agreed  bool    // that nothing is open: by all shards' stewards, see standing
-	perhaps bool    // nothing is open: by one steward of each shard
-	told    bool    // some steward knows what ended the job
-	spent   float64 // CPU seconds of all reports
-	lessees string  // key IDs of the agents, one after the other
+	Job     jobs.JobID `json:"-"`
+	Spent   float64    `json:"-"` // CPU seconds of all reports
+	Lessees string     `json:"-"` // concatenated key IDs of the agents that hold leases
+
+	agreed  bool // that nothing is open: by all shards' stewards, see standing
+	perhaps bool // nothing is open: by one steward of each shard
+	told    bool // some steward knows what ended the job
 }
 
-// done returns how many units will not run any more.
-func (s *jobStatus) done() uint64 { return s.Accepted + s.Failed + s.Conflict }
+// Done returns how many units will not run any more.
+func (s *Status) Done() uint64 { return s.Accepted + s.Failed + s.Conflict }
 
-// over reports whether nothing of the job will run any more.
-func (s *jobStatus) over() bool {
+// Over reports whether nothing of the job will run any more.
+func (s *Status) Over() bool {
 	switch s.State {
-	case stateDone, stateIncomplete:
+	case StateDone, StateIncomplete:
 		return s.agreed
-	case stateSealed, stateCancelled, stateExpired:
+	case StateSealed, StateCancelled, StateExpired:
 		return true
 	}
 	return false
 }
 
-// complete reports whether every unit was accepted.
-func (s *jobStatus) complete() bool { return s.State == stateDone || s.State == stateSealed }
+// Complete reports whether every unit was accepted.
+func (s *Status) Complete() bool { return s.State == StateDone || s.State == StateSealed }
 
-// statuses asks for the state of all jobs.
-func (g *grid) statuses(ctx context.Context, list []records.Job) []jobStatus {
-	all := make([]jobStatus, len(list))
+// Statuses asks for the state of all jobs.
+func (g *Client) Statuses(ctx context.Context, list []records.Job) []Status {
+	all := make([]Status, len(list))
 	var group errgroup.Group
 	group.SetLimit(parallelJobs)
 	for i, job := range list {
 		group.Go(func() error {
-			all[i] = g.jobStatus(ctx, job)
+			all[i] = g.Status(ctx, job)
 			return nil
 		})
 	}
 	_ = group.Wait() // there is no error
-	unheard := func(s jobStatus) bool { return s.told && g.ended(s.id, s.Expires) == "" }
-	if slices.ContainsFunc(all, unheard) && g.loadJobs(ctx) == nil {
+	unheard := func(s Status) bool { return s.told && g.Ended(s.Job, s.Expires) == "" }
+	if slices.ContainsFunc(all, unheard) && g.LoadJobs(ctx) == nil {
 		for i := range all {
-			all[i].State = cmp.Or(g.ended(all[i].id, all[i].Expires), all[i].State)
+			all[i].State = cmp.Or(g.Ended(all[i].Job, all[i].Expires), all[i].State)
 		}
 	}
 	return all
 }
 
-// jobStatus asks the stewards of each shard. What ended the job as a whole is in the records that are here.
-func (g *grid) jobStatus(ctx context.Context, job records.Job) jobStatus {
+// Status asks the stewards of each shard. What ended the job as a whole is in the records that are here.
+func (g *Client) Status(ctx context.Context, job records.Job) Status {
 	m := job.Manifest
-	s := jobStatus{
-		id: job.ID, ID: job.ID.String(), Name: m.Name, State: stateUnknown,
+	s := Status{
+		Job: job.ID, ID: job.ID.String(), Name: m.Name, State: StateUnknown,
 		Units: m.Units, Created: m.Created, Expires: m.Expires, Submitter: m.Submitter.String(),
 	}
 	shards := make([]standing, m.Shards())
@@ -118,12 +119,12 @@ func (g *grid) jobStatus(ctx context.Context, job records.Job) jobStatus {
 	}
 	_ = group.Wait() // there is no error
 	s.add(shards)
-	s.State = cmp.Or(g.ended(job.ID, m.Expires), s.State)
+	s.State = cmp.Or(g.Ended(job.ID, m.Expires), s.State)
 	return s
 }
 
 // add sums up what is known of each shard.
-func (s *jobStatus) add(shards []standing) {
+func (s *Status) add(shards []standing) {
 	agents := map[string]bool{}
 	answered := 0
 	s.agreed, s.perhaps = true, true
@@ -143,7 +144,7 @@ func (s *jobStatus) add(shards []standing) {
 		s.Differs += r.GetDiffers()
 		s.Lent += r.GetLent()
 		s.CPU += float64(r.GetUsefulCpuUs()) / 1e6
-		s.spent += float64(r.GetCpuUs()) / 1e6
+		s.Spent += float64(r.GetCpuUs()) / 1e6
 		s.Keepers = int(r.GetStewards())
 		if r.GetOpen() == 0 {
 			continue // who holds leases has not been told yet
@@ -152,31 +153,31 @@ func (s *jobStatus) add(shards []standing) {
 			agents[string(id)] = true
 		}
 	}
-	s.Agents, s.lessees = len(agents), strings.Join(slices.Collect(maps.Keys(agents)), "")
+	s.Agents, s.Lessees = len(agents), strings.Join(slices.Collect(maps.Keys(agents)), "")
 	switch {
 	case answered < len(shards):
 	case s.Open > 0:
-		s.State = stateRunning
+		s.State = StateRunning
 	case s.Accepted == s.Units:
-		s.State = stateDone
+		s.State = StateDone
 	default:
-		s.State = stateIncomplete
+		s.State = StateIncomplete
 	}
 }
 
-// ended returns what ended a job as a whole: stateExpired, stateCancelled, stateSealed, or "".
-func (g *grid) ended(id jobs.JobID, expires time.Time) (state string) {
+// Ended returns what ended a job as a whole: StateExpired, StateCancelled, StateSealed, or "".
+func (g *Client) Ended(id jobs.JobID, expires time.Time) (state string) {
 	now := time.Now()
 	if now.After(expires) {
-		return stateExpired
+		return StateExpired
 	}
 	// An error means that the job was forgotten, which comes after it expired.
-	_ = g.store.WithLedger(jobs.ShardID{Job: id}, func(l *ledger.Ledger) {
+	_ = g.Store.WithLedger(jobs.ShardID{Job: id}, func(l *ledger.Ledger) {
 		switch c := l.Counts(now); {
 		case c.Dead > 0:
-			state = stateCancelled
+			state = StateCancelled
 		case c.Sealed > 0:
-			state = stateSealed
+			state = StateSealed
 		}
 	})
 	return state
@@ -190,11 +191,11 @@ type standing struct {
 }
 
 // standing asks two stewards, and the others if those do not say the same.
-func (g *grid) standing(ctx context.Context, shard jobs.ShardID) standing {
-	stewards := peer.Stewards(shard, g.members)
+func (g *Client) standing(ctx context.Context, shard jobs.ShardID) standing {
+	stewards := peer.Stewards(shard, g.Members())
 	replies := make([]*gridv1.SummaryReply, len(stewards))
 	ask := func(ctx context.Context, i int) (err error) {
-		replies[i], err = g.askSummary(ctx, shard, stewards[i])
+		replies[i], err = g.Summary(ctx, shard, stewards[i])
 		return err
 	}
 	// Who does not answer is no error here: its reply is missing.
@@ -254,8 +255,8 @@ func unite(replies []*gridv1.SummaryReply) standing {
 	return standing{reply: reply, agreed: closed >= min(2, len(replies)), perhaps: closed > 0}
 }
 
-func (g *grid) askSummary(ctx context.Context, shard jobs.ShardID, m peer.Member) (reply *gridv1.SummaryReply, err error) {
-	err = g.call(ctx, m, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+func (g *Client) Summary(ctx context.Context, shard jobs.ShardID, m peer.Member) (reply *gridv1.SummaryReply, err error) {
+	err = g.Call(ctx, m, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		reply, err = gridv1.NewStewardClient(conn).Summary(ctx, &gridv1.SummaryRequest{Shard: records.ShardToProto(shard)})
 		return err
 	})
@@ -265,13 +266,13 @@ func (g *grid) askSummary(ctx context.Context, shard jobs.ShardID, m peer.Member
 	return reply, nil
 }
 
-// settle looks at the records of a job themselves where one steward says that nothing of it is open and no other
+// Settle looks at the records of a job themselves where one steward says that nothing of it is open and no other
 // says the same. Agents signed those, so that one steward suffices.
-func (g *grid) settle(ctx context.Context, job records.Job, s *jobStatus) {
-	if !s.perhaps || s.agreed || g.ended(job.ID, s.Expires) != "" {
+func (g *Client) Settle(ctx context.Context, job records.Job, s *Status) {
+	if !s.perhaps || s.agreed || g.Ended(job.ID, s.Expires) != "" {
 		return
 	}
-	units, err := g.units(ctx, job)
+	units, err := g.Units(ctx, job)
 	if err != nil {
 		return // it is not known better now
 	}
@@ -283,12 +284,23 @@ func (g *grid) settle(ctx context.Context, job records.Job, s *jobStatus) {
 	s.Failed, s.Conflict = tally[ledger.Failed], tally[ledger.Conflict]
 	switch {
 	case s.Open > 0:
-		s.State = stateRunning
+		s.State = StateRunning
 		return
 	case s.Accepted == s.Units:
-		s.State = stateDone
+		s.State = StateDone
 	default:
-		s.State = stateIncomplete
+		s.State = StateIncomplete
 	}
 	s.agreed = true
+}
+
+// Same reports whether two states show the same.
+func (s *Status) Same(o Status) bool {
+	o.agreed, o.perhaps, o.told, o.Spent, o.Lessees = s.agreed, s.perhaps, s.told, s.Spent, s.Lessees
+	return *s == o
+}
+
+// ShardSummary returns the combined summary of a shard's stewards, or nil if none answers.
+func (g *Client) ShardSummary(ctx context.Context, shard jobs.ShardID) *gridv1.SummaryReply {
+	return g.standing(ctx, shard).reply
 }

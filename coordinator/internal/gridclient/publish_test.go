@@ -1,4 +1,4 @@
-package ctl
+package gridclient
 
 import (
 	"fmt"
@@ -21,19 +21,19 @@ func TestAudience(t *testing.T) {
 		{agents: 3, unreachable: 1, first: 3, others: 1},
 		{agents: 200, first: 9, others: mostOthers},
 	} {
-		g := &grid{members: []peer.Member{{ID: jobs.KeyID{255}, Role: peer.Coordinator}}}
+		members := []peer.Member{{ID: jobs.KeyID{255}, Role: peer.Coordinator}}
 		for n := range c.agents + c.unreachable {
-			g.members = append(g.members, peer.Member{
+			members = append(members, peer.Member{
 				ID: jobs.KeyID(jobs.DigestOf(fmt.Append(nil, n))), Role: peer.Agent, Class: peer.Office, Reachable: n < c.agents,
 			})
 		}
-		first, others := g.audience(job)
+		first, others := audience(job, members)
 		told := map[jobs.KeyID]bool{}
 		for _, m := range first {
 			told[m.ID] = true
 		}
 		for n := range job.Manifest.Shards() {
-			for _, m := range peer.Stewards(jobs.ShardID{Job: job.ID, Shard: n}, g.members) {
+			for _, m := range peer.Stewards(jobs.ShardID{Job: job.ID, Shard: n}, members) {
 				if !told[m.ID] {
 					t.Errorf("%+v: a steward of shard %d is not told", c, n)
 				}

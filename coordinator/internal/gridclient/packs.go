@@ -1,4 +1,4 @@
-package ctl
+package gridclient
 
 import (
 	"context"
@@ -34,7 +34,7 @@ const (
 
 // fetcher fetches the packs of a job and writes the outcomes in them.
 type fetcher struct {
-	g      *grid
+	g      *Client
 	job    records.Job
 	folder *results.Folder
 	units  []ledger.Unit
@@ -42,10 +42,10 @@ type fetcher struct {
 	tried  map[jobs.Digest]bool // reports
 }
 
-// fetchPacks fetches the packs that hold what the folder lacks, and writes their outcomes. A unit whose
-// outcome nobody gives, or that cannot be written here as it is, stays open with the reason in its row: one
+// FetchPacks fetches the packs that hold what the folder lacks, and writes their outcomes. A unit whose
+// Outcome nobody gives, or that cannot be written here as it is, stays open with the reason in its row: one
 // agent's fault costs no other unit. An error means that this machine cannot go on.
-func (g *grid) fetchPacks(ctx context.Context, job records.Job, folder *results.Folder, units []ledger.Unit) error {
+func (g *Client) FetchPacks(ctx context.Context, job records.Job, folder *results.Folder, units []ledger.Unit) error {
 	packs := map[jobs.Blob][]uint64{}
 	for i := range units {
 		u, n := &units[i], uint64(i)
@@ -118,9 +118,9 @@ func (f *fetcher) others(packs map[jobs.Blob][]uint64) (map[jobs.Blob][]uint64, 
 }
 
 // reported returns the first report of a unit's success that is like that.
-func (g *grid) reported(job records.Job, n uint64, is func(ledger.Try) bool) (t ledger.Try, ok bool, err error) {
+func (g *Client) reported(job records.Job, n uint64, is func(ledger.Try) bool) (t ledger.Try, ok bool, err error) {
 	m := job.Manifest
-	err = g.store.WithLedger(jobs.ShardID{Job: job.ID, Shard: m.ShardOf(m.BundleOf(n))}, func(l *ledger.Ledger) {
+	err = g.Store.WithLedger(jobs.ShardID{Job: job.ID, Shard: m.ShardOf(m.BundleOf(n))}, func(l *ledger.Ledger) {
 		for _, try := range l.Tries(n) {
 			if !ok && !try.Failure.Failed() && is(try) {
 				t, ok = try, true
@@ -155,19 +155,19 @@ func (f *fetcher) pack(ctx context.Context, blob jobs.Blob, wanted []uint64) err
 }
 
 // copyPack brings a report's pack here.
-func (g *grid) copyPack(ctx context.Context, job jobs.JobID, report ledger.ReportRef) error {
+func (g *Client) copyPack(ctx context.Context, job jobs.JobID, report ledger.ReportRef) error {
 	if size := report.Pack.Size; size < 0 || size > maxPack {
 		return jobs.Errorf(jobs.Invalid, "pack of %d bytes, expected at most %d", size, maxPack)
 	}
-	if err := g.fetchBlob(ctx, job, report.Pack, report); err != nil {
+	if err := g.FetchBlob(ctx, job, report.Pack, report); err != nil {
 		return fmt.Errorf("fetch its pack: %w", err)
 	}
 	return nil
 }
 
 // readPack opens a pack that was brought here, and removes the working copy.
-func (g *grid) readPack(blob jobs.Blob) (*record.Pack, error) {
-	data, err := g.readBlob(blob)
+func (g *Client) readPack(blob jobs.Blob) (*record.Pack, error) {
+	data, err := g.ReadBlob(blob)
 	if err != nil {
 		return nil, err
 	}
@@ -175,22 +175,22 @@ func (g *grid) readPack(blob jobs.Blob) (*record.Pack, error) {
 }
 
 // fetchPack is both.
-func (g *grid) fetchPack(ctx context.Context, job jobs.JobID, report ledger.ReportRef) (*record.Pack, error) {
+func (g *Client) fetchPack(ctx context.Context, job jobs.JobID, report ledger.ReportRef) (*record.Pack, error) {
 	if err := g.copyPack(ctx, job, report); err != nil {
 		return nil, err
 	}
 	return g.readPack(report.Pack)
 }
 
-// readBlob returns a blob that was fetched, and removes the working copy.
-func (g *grid) readBlob(blob jobs.Blob) ([]byte, error) {
-	r, size, err := g.blobs.Open(blob.Digest)
+// ReadBlob returns a blob that was fetched, and removes the working copy.
+func (g *Client) ReadBlob(blob jobs.Blob) ([]byte, error) {
+	r, size, err := g.Blobs.Open(blob.Digest)
 	if err != nil {
 		return nil, err
 	}
 	data := make([]byte, size)
 	_, err = io.ReadFull(r, data)
-	return data, errors.Join(err, r.Close(), g.blobs.Delete(blob.Digest))
+	return data, errors.Join(err, r.Close(), g.Blobs.Delete(blob.Digest))
 }
 
 func (f *fetcher) put(pack *record.Pack, n uint64) error {
@@ -208,7 +208,7 @@ func (f *fetcher) put(pack *record.Pack, n uint64) error {
 // skip notes why units are not written. It returns the error if it is not about them: this machine's, or that
 // the work is to end.
 func (f *fetcher) skip(ctx context.Context, err error, units []uint64) error {
-	if ctx.Err() != nil || isOurs(err) {
+	if ctx.Err() != nil || IsLocalError(err) {
 		return err
 	}
 	for _, n := range units {
@@ -225,9 +225,9 @@ func (f *fetcher) skip(ctx context.Context, err error, units []uint64) error {
 	return nil
 }
 
-// isOurs reports whether an error is this machine's, such as a full disk. Peers' errors have a kind; a name
+// IsLocalError reports whether an error is this machine's, such as a full disk. Peers' errors have a kind; a name
 // that the file system does not take is the fault of whoever gave it.
-func isOurs(err error) bool {
+func IsLocalError(err error) bool {
 	if errors.Is(err, syscall.ENAMETOOLONG) || errors.Is(err, syscall.EILSEQ) || errors.Is(err, syscall.EINVAL) {
 		return false
 	}
@@ -235,10 +235,10 @@ func isOurs(err error) bool {
 	return kind == jobs.Internal || kind == jobs.Exhausted
 }
 
-// fetchBlob gets a blob from whoever has it. The zero report is for blobs that are no packs.
-func (g *grid) fetchBlob(ctx context.Context, job jobs.JobID, b jobs.Blob, report ledger.ReportRef) error {
+// FetchBlob gets a blob from whoever has it. The zero report is for blobs that are no packs.
+func (g *Client) FetchBlob(ctx context.Context, job jobs.JobID, b jobs.Blob, report ledger.ReportRef) error {
 	likely := append(g.receiptsOf(report.ID), report.Author)
-	return g.client.Fetch(ctx, blobs.Claim{Job: job, Kind: blobs.Cached}, b, sources(b.Digest, g.members, likely))
+	return g.transfers.Fetch(ctx, blobs.Claim{Job: job, Kind: blobs.Cached}, b, sources(b.Digest, g.Members(), likely))
 }
 
 // sources returns whom to ask for a blob: first the agents that placement names, then those likely to have it,
@@ -264,8 +264,8 @@ func sources(d jobs.Digest, members []peer.Member, likely []jobs.AgentID) []peer
 }
 
 // receiptsOf returns who signed for a report's pack. A report that is not kept here has no receipts.
-func (g *grid) receiptsOf(report jobs.Digest) []jobs.AgentID {
-	offer, err := g.store.Get(report)
+func (g *Client) receiptsOf(report jobs.Digest) []jobs.AgentID {
+	offer, err := g.Store.Get(report)
 	if err != nil {
 		return nil
 	}

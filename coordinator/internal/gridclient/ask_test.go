@@ -1,4 +1,4 @@
-package ctl
+package gridclient
 
 import (
 	"context"
@@ -28,8 +28,8 @@ func TestQuestion(t *testing.T) {
 		"two hang":              {peers: []int{hung, hung, good, good}, answers: 2, took: 2 * hedgeAfter},
 		"too few":               {peers: []int{bad, good}, answers: 1},
 		"all fail":              {peers: []int{bad, bad, bad}},
-		"the only other hangs":  {peers: []int{good, hung}, answers: 1, took: askTimeout},
-		"all hang":              {peers: []int{hung, hung}, took: askTimeout},
+		"the only other hangs":  {peers: []int{good, hung}, answers: 1, took: CallTimeout},
+		"all hang":              {peers: []int{hung, hung}, took: CallTimeout},
 		"many hang, then there": {peers: []int{hung, hung, hung, hung, good, good}, answers: 2, took: 4 * hedgeAfter},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -43,7 +43,7 @@ func TestQuestion(t *testing.T) {
 					case bad:
 						return broken
 					}
-					ctx, cancel := context.WithTimeout(ctx, askTimeout)
+					ctx, cancel := context.WithTimeout(ctx, CallTimeout)
 					defer cancel()
 					<-ctx.Done()
 					return ctx.Err()

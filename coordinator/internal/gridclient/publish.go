@@ -1,4 +1,4 @@
-package ctl
+package gridclient
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
+	"idlegrid/agent/program"
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
 )
@@ -27,24 +28,24 @@ const (
 	mostOthers = 32
 )
 
-// told is who keeps what a person said of a job.
-type told struct {
+// Delivery says which peers stored a published record.
+type Delivery struct {
 	agents      int
 	coordinator bool
 	refusal     error // of one that does not
 }
 
-// tell gives a cancel or seal to the job's stewards, to more agents if those are few, and to the coordinator if
+// Publish gives a cancel or seal to the job's stewards, to more agents if those are few, and to the coordinator if
 // it is there. It is an error if fewer agents keep it than make a fact durable, unless the coordinator does, which tells
 // those who come.
-func (g *grid) tell(ctx context.Context, job records.Job, typ string, payload []byte) (told, error) {
+func (g *Client) Publish(ctx context.Context, job records.Job, typ string, payload []byte) (Delivery, error) {
 	ctx, cancel := context.WithTimeout(ctx, tellTimeout)
 	defer cancel()
-	env := record.Sign(typ, payload, g.id.Key)
-	offer := records.Offer{Record: records.Record{Envelope: env}, Chains: [][][]byte{g.id.Chain}}
-	first, others := g.audience(job)
+	env := record.Sign(typ, payload, g.Identity().Key)
+	offer := records.Offer{Record: records.Record{Envelope: env}, Chains: [][][]byte{g.Identity().Chain}}
+	first, others := audience(job, g.Members())
 	t := g.push(ctx, first, offer)
-	need := peer.Needed(g.members)
+	need := peer.Needed(g.Members())
 	if t.agents < need && ctx.Err() == nil {
 		more := g.push(ctx, others, offer)
 		t.agents += more.agents
@@ -60,37 +61,13 @@ func (g *grid) tell(ctx context.Context, job records.Job, typ string, payload []
 	case t.refusal == nil:
 		t.refusal = jobs.Errorf(jobs.Unavailable, "no agent is in the pool")
 	}
-	return t, fmt.Errorf("%d of %s keep it: %w", t.agents, count(need, "agent"), t.refusal)
+	return t, fmt.Errorf("%d of %s keep it: %w", t.agents, program.Count(need, "agent"), t.refusal)
 }
 
 func isAgent(m peer.Member) bool { return m.Role == peer.Agent }
 
-// audience returns whom to tell first, and whom if too few of those listen.
-func (g *grid) audience(job records.Job) (first, others []peer.Member) {
-	chosen := map[jobs.AgentID]bool{}
-	for n := range job.Manifest.Shards() {
-		for _, m := range peer.Stewards(jobs.ShardID{Job: job.ID, Shard: n}, g.members) {
-			chosen[m.ID] = true
-		}
-	}
-	agents := len(chosen)
-	for _, m := range g.members {
-		switch {
-		case m.Role == peer.Coordinator, chosen[m.ID]:
-			first = append(first, m)
-		case m.Role != peer.Agent:
-		case agents < leastTold:
-			agents++
-			first = append(first, m)
-		case len(others) < mostOthers:
-			others = append(others, m)
-		}
-	}
-	return first, others
-}
-
 // push offers a record to peers.
-func (g *grid) push(ctx context.Context, to []peer.Member, offer records.Offer) (t told) {
+func (g *Client) push(ctx context.Context, to []peer.Member, offer records.Offer) (t Delivery) {
 	errs := make([]error, len(to))
 	var group errgroup.Group
 	group.SetLimit(parallelTold)
@@ -114,8 +91,8 @@ func (g *grid) push(ctx context.Context, to []peer.Member, offer records.Offer) 
 	return t
 }
 
-func (g *grid) pushTo(ctx context.Context, m peer.Member, offer records.Offer) error {
-	return g.call(ctx, m, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+func (g *Client) pushTo(ctx context.Context, m peer.Member, offer records.Offer) error {
+	return g.Call(ctx, m, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		refused, err := records.Push(ctx, conn, []records.Offer{offer}, false)
 		if err == nil && len(refused) > 0 {
 			err = jobs.Errorf(jobs.Denied, "%s", refused[0].Reason)
@@ -125,9 +102,9 @@ func (g *grid) pushTo(ctx context.Context, m peer.Member, offer records.Offer) e
 }
 
 // pushRuling gives a ruling to the first agents that take it; the others hear of it from them.
-func (g *grid) pushRuling(ctx context.Context, env record.Envelope) error {
-	offer := records.Offer{Record: records.Record{Envelope: env}, Chains: [][][]byte{g.id.Chain}}
-	agents := slices.DeleteFunc(slices.Clone(g.members), func(m peer.Member) bool { return !isAgent(m) })
+func (g *Client) pushRuling(ctx context.Context, env record.Envelope) error {
+	offer := records.Offer{Record: records.Record{Envelope: env}, Chains: [][][]byte{g.Identity().Chain}}
+	agents := slices.DeleteFunc(slices.Clone(g.Members()), func(m peer.Member) bool { return !isAgent(m) })
 	ask := func(ctx context.Context, i int) error { return g.pushTo(ctx, agents[i], offer) }
 	answers, err := question{enough: peer.Copies, hedge: hedgeAfter, ask: ask}.of(ctx, len(agents))
 	if answers == 0 && err == nil {
@@ -137,10 +114,10 @@ func (g *grid) pushRuling(ctx context.Context, env record.Envelope) error {
 }
 
 // String returns such as "3 agents and the coordinator know".
-func (t told) String() string {
+func (t Delivery) String() string {
 	who, verb := []string{}, "know"
 	if t.agents > 0 {
-		who = append(who, count(t.agents, "agent"))
+		who = append(who, program.Count(t.agents, "agent"))
 	}
 	if t.coordinator {
 		who = append(who, "the coordinator")
@@ -149,4 +126,28 @@ func (t told) String() string {
 		verb = "knows"
 	}
 	return strings.Join(who, " and ") + " " + verb
+}
+
+// audience returns whom to tell first, and whom if too few of those listen.
+func audience(job records.Job, members []peer.Member) (first, others []peer.Member) {
+	chosen := map[jobs.AgentID]bool{}
+	for n := range job.Manifest.Shards() {
+		for _, m := range peer.Stewards(jobs.ShardID{Job: job.ID, Shard: n}, members) {
+			chosen[m.ID] = true
+		}
+	}
+	agents := len(chosen)
+	for _, m := range members {
+		switch {
+		case m.Role == peer.Coordinator, chosen[m.ID]:
+			first = append(first, m)
+		case m.Role != peer.Agent:
+		case agents < leastTold:
+			agents++
+			first = append(first, m)
+		case len(others) < mostOthers:
+			others = append(others, m)
+		}
+	}
+	return first, others
 }

@@ -1,0 +1,216 @@
+package gridclient
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/blobs"
+	"idlegrid/agent/peer/identity"
+	"idlegrid/agent/peer/node"
+	"idlegrid/agent/peer/records"
+	"idlegrid/agent/peer/rpc"
+	"idlegrid/coordinator/internal/wording"
+	"idlegrid/jobs"
+)
+
+// renewAgain is the minimum time between attempts to renew a certificate.
+const renewAgain = 10 * time.Minute
+
+// Options configure a Client.
+type Options struct {
+	// Login is the folder with the user's key, certificate and known peers.
+	Login string
+	// Dial opens connections to peers; nil means TCP.
+	Dial func(ctx context.Context, addr string) (net.Conn, error)
+}
+
+// Client is one user's connection to a grid. Its methods, except Close, may be called concurrently.
+type Client struct {
+	// Store and Blobs are temporary copies of the records and blobs that were fetched. Close deletes them.
+	Store *records.Store
+	Blobs *blobs.Dir
+
+	options   Options
+	config    *os.Root // the login folder
+	temp      string   // folder of Store and Blobs
+	id        atomic.Pointer[identity.Identity]
+	pool      atomic.Pointer[poolView]
+	dialer    *rpc.Dialer
+	transfers *blobs.Client
+	silence   silence
+
+	refreshing sync.Mutex // guards everything below
+	known      node.Grid
+	renewed    time.Time // last attempt to renew the certificate
+}
+
+// poolView is one peer's list of the pool's members. It is replaced, never modified.
+type poolView struct {
+	members []peer.Member
+	source  string // address of that peer
+	seen    time.Time
+}
+
+// NoLoginError means that Options.Login holds no login.
+type NoLoginError struct{ Cause error }
+
+func (e *NoLoginError) Error() string { return "not logged in to a grid: " + e.Cause.Error() }
+func (e *NoLoginError) Unwrap() error { return e.Cause }
+
+// New loads a login without contacting any peer. The pool is empty until Refresh is called.
+func New(o Options) (*Client, error) {
+	g := &Client{options: o}
+	g.pool.Store(&poolView{})
+	err := g.loadLogin()
+	if err == nil {
+		err = g.openCopies()
+	}
+	if err != nil {
+		return nil, errors.Join(err, g.Close())
+	}
+	g.resetDialer()
+	return g, nil
+}
+
+// Open loads a login, renews its certificate if that is due, and finds a peer that answers.
+func Open(ctx context.Context, o Options) (*Client, error) {
+	g, err := New(o)
+	if err != nil {
+		return nil, err
+	}
+	if err = g.renewExpired(ctx); err == nil {
+		err = g.findPeers(ctx)
+	}
+	if err != nil {
+		return nil, errors.Join(err, g.Close())
+	}
+	g.renewIfDue(ctx)
+	return g, nil
+}
+
+// Refresh updates the certificate, the list of members and the user's jobs. A long-lived client calls it periodically.
+func (g *Client) Refresh(ctx context.Context) error {
+	g.refreshing.Lock()
+	defer g.refreshing.Unlock()
+	g.renewIfDue(ctx)
+	if err := g.findPeers(ctx); err != nil {
+		return err
+	}
+	return g.LoadJobs(ctx)
+}
+
+// Identity returns the user's key and current certificate.
+func (g *Client) Identity() *identity.Identity { return g.id.Load() }
+
+// ID returns the user's key ID.
+func (g *Client) ID() jobs.KeyID { return g.Identity().ID() }
+
+// Members returns the pool as last seen. The caller must not modify it.
+func (g *Client) Members() []peer.Member { return g.pool.Load().members }
+
+// MembersSource returns the address of the peer that supplied Members.
+func (g *Client) MembersSource() string { return g.pool.Load().source }
+
+func (g *Client) loadLogin() (err error) {
+	if g.config, err = os.OpenRoot(g.options.Login); err != nil {
+		return &NoLoginError{err}
+	}
+	id, err := identity.Load(g.config)
+	if jobs.KindOf(err) == jobs.NotFound {
+		return &NoLoginError{err}
+	}
+	if err != nil {
+		return err
+	}
+	g.id.Store(id)
+	g.known, err = node.LoadGrid(g.config)
+	return err
+}
+
+func (g *Client) openCopies() (err error) {
+	if g.temp, err = os.MkdirTemp("", "gridctl-"); err != nil {
+		return err
+	}
+	g.Store, err = records.Open(records.Options{
+		Path: filepath.Join(g.temp, "records.db"), Root: g.Identity().Root, Self: g.ID(), Reader: true,
+		Members: g.Members, Log: slog.New(slog.DiscardHandler),
+	})
+	if err != nil {
+		return err
+	}
+	g.Blobs, err = blobs.OpenDir(filepath.Join(g.temp, "blobs"), 0)
+	return err
+}
+
+// resetDialer drops all connections, so that peers see the current certificate.
+func (g *Client) resetDialer() {
+	if g.dialer != nil {
+		g.dialer.Close()
+	}
+	g.dialer = rpc.NewDialer(rpc.DialOptions{Identity: g.Identity, Root: g.Identity().Root, Dial: g.options.Dial})
+	g.transfers = blobs.NewClient(g.Blobs, g.dialer, g.Identity().Key)
+}
+
+// renewExpired renews a certificate that has expired, for example during a long holiday. Only the coordinator accepts one.
+func (g *Client) renewExpired(ctx context.Context) error {
+	ended := g.Identity().Caller().NotAfter
+	if time.Now().Before(ended) {
+		return nil
+	}
+	id, _, err := node.Renew(ctx, g.dialer, g.Identity(), g.known.Coordinators)
+	if err == nil {
+		err = id.Save(g.config)
+	}
+	if err != nil {
+		return jobs.WithHint(fmt.Errorf("the certificate of this login ended at %s, and cannot be renewed now: %w", wording.Minute(ended), err),
+			"the coordinator renews it when it runs; what you submitted goes on meanwhile")
+	}
+	g.id.Store(id)
+	g.resetDialer()
+	return nil
+}
+
+// renewIfDue requests a new certificate when half of the current one's lifetime has passed. If the coordinator is
+// unavailable, the current one stays in use.
+func (g *Client) renewIfDue(ctx context.Context) {
+	if time.Now().Before(g.Identity().RenewAt()) || time.Since(g.renewed) < renewAgain {
+		return
+	}
+	g.renewed = time.Now()
+	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
+	defer cancel()
+	if id, _, err := node.Renew(ctx, g.dialer, g.Identity(), g.known.Coordinators); err == nil {
+		g.id.Store(id)
+		_ = id.Save(g.config) // If the disk is full, the next client renews the old certificate again.
+	}
+}
+
+// Close closes all connections and deletes the temporary copies.
+func (g *Client) Close() error {
+	var err error
+	if g.dialer != nil {
+		g.dialer.Close()
+	}
+	if g.Store != nil {
+		err = errors.Join(err, g.Store.Close())
+	}
+	if g.Blobs != nil {
+		err = errors.Join(err, g.Blobs.Close())
+	}
+	if g.config != nil {
+		err = errors.Join(err, g.config.Close())
+	}
+	if g.temp != "" {
+		err = errors.Join(err, os.RemoveAll(g.temp))
+	}
+	return err
+}

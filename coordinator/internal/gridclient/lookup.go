@@ -1,0 +1,96 @@
+package gridclient
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/wording"
+	"idlegrid/jobs"
+)
+
+// FindJob finds a job by a prefix of its ID, or by name, which means the newest of that name.
+func (g *Client) FindJob(ctx context.Context, name string) (records.Job, error) {
+	if err := g.LoadJobs(ctx); err != nil {
+		return records.Job{}, err
+	}
+	return g.pickJob(name)
+}
+
+// pickJob is pickJob among those that are known here.
+func (g *Client) pickJob(name string) (records.Job, error) {
+	job, err := pickJob(g.Store.Jobs(false), name)
+	if jobs.KindOf(err) == jobs.NotFound && !HasStewards(g.Members()) {
+		err = jobs.WithHint(err, "no agent is here that may know it: try again when one is")
+	}
+	return job, err
+}
+
+// FindJobs finds several jobs, each once.
+func (g *Client) FindJobs(ctx context.Context, names []string) ([]records.Job, error) {
+	if err := g.LoadJobs(ctx); err != nil {
+		return nil, err
+	}
+	var found []records.Job
+	for _, name := range names {
+		job, err := g.pickJob(name)
+		if err != nil {
+			return nil, err
+		}
+		if !slices.ContainsFunc(found, func(j records.Job) bool { return j.ID == job.ID }) {
+			found = append(found, job)
+		}
+	}
+	return found, nil
+}
+
+// minPrefix is how many digits of an ID name a job at least.
+const minPrefix = 6
+
+// pickJob is how every verb finds a job that a person names; all come oldest first.
+func pickJob(all []records.Job, name string) (records.Job, error) {
+	var byID, byName []records.Job
+	for _, j := range all {
+		if len(name) >= minPrefix && strings.HasPrefix(j.ID.String(), strings.ToLower(name)) {
+			byID = append(byID, j)
+		}
+		if j.Manifest.Name == name {
+			byName = append(byName, j)
+		}
+	}
+	switch {
+	case len(byID) > 1:
+		return records.Job{}, ambiguous(name, byID)
+	case len(byID) == 1:
+		return byID[0], nil
+	case len(byName) > 0:
+		return byName[len(byName)-1], nil
+	}
+	err := jobs.Errorf(jobs.NotFound, "no live job %.80q of yours is known", name)
+	var names []string
+	for _, j := range all {
+		names = append(names, j.Manifest.Name)
+	}
+	if near := wording.Suggest(name, unique(names)); name != "" && len(near) > 0 {
+		return records.Job{}, jobs.WithHint(err, "did you mean %s?", wording.Either(near))
+	}
+	return records.Job{}, jobs.WithHint(err,
+		"`gridctl status` lists your jobs; name one by six or more digits of its ID, or by its name; one that has expired is forgotten")
+}
+
+// ambiguous lists the jobs that may have been meant, the newest first.
+func ambiguous(name string, found []records.Job) error {
+	const most = 5
+	var list strings.Builder
+	for i, j := range slices.Backward(found) {
+		if len(found)-i > most {
+			fmt.Fprintf(&list, "\n  and %d more", len(found)-most)
+			break
+		}
+		fmt.Fprintf(&list, "\n  %s  %s  created %s", j.ID.Short(), j.Manifest.Name, wording.Minute(j.Manifest.Created))
+	}
+	return jobs.WithHint(jobs.Errorf(jobs.Invalid, "%q is the beginning of %d job IDs:%s", name, len(found), list.String()),
+		"give more digits")
+}

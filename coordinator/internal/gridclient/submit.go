@@ -1,0 +1,101 @@
+package gridclient
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"idlegrid/agent/peer/blobs"
+	"idlegrid/agent/peer/records"
+	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/record"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+const (
+	// uploadRounds bounds the exchanges of "these are missing" and "here they are": the manifest's own
+	// blobs, what the list of inputs names, and one for a coordinator that restarted meanwhile.
+	uploadRounds = 4
+	uploadTime   = time.Hour
+)
+
+// Source supplies the bytes of a blob for upload.
+type Source struct {
+	Name string // for error messages
+	Open func() (io.ReadCloser, error)
+}
+
+// Submit uploads the files of a job that the coordinator lacks, and returns its reply once it has admitted the job.
+func (g *Client) Submit(ctx context.Context, build *manifest.Build) (*gridv1.SubmitReply, error) {
+	files := make(map[jobs.Blob]Source, len(build.Files))
+	for _, f := range build.Files {
+		files[f.Blob] = Source{Name: cmp.Or(f.Path, "the list of inputs"), Open: f.Open}
+	}
+	return g.SubmitManifest(ctx, build.Payload, files)
+}
+
+// SubmitManifest is Submit for an encoded manifest whose blobs come from anywhere.
+func (g *Client) SubmitManifest(ctx context.Context, payload []byte, files map[jobs.Blob]Source) (*gridv1.SubmitReply, error) {
+	to, err := g.coordinator(ctx)
+	if err != nil {
+		return nil, needsCoordinator("submit", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, uploadTime)
+	defer cancel()
+	env := record.Sign(record.TypeManifest, payload, g.Identity().Key)
+	req := &gridv1.SubmitRequest{Manifest: env.ToProto(), Chain: &gridv1.Chain{Certificates: g.Identity().Chain}}
+	id := jobs.JobID(env.ID())
+	for range uploadRounds {
+		reply, err := gridv1.NewCoordinatorClient(to.Conn).Submit(ctx, req)
+		admitted := err == nil && len(reply.GetMissing()) == 0
+		if admitted {
+			err = g.Store.Pull(ctx, to.Conn, records.Scope{}, jobs.Digest(id))
+		}
+		if err != nil && (admitted || jobs.KindOf(err) == jobs.Unavailable || ctx.Err() != nil) {
+			return nil, jobs.WithHint(err, "the coordinator may have admitted it all the same: `gridctl status %s` tells", id)
+		}
+		if err != nil || len(reply.GetMissing()) == 0 {
+			return reply, err
+		}
+		if err := upload(ctx, to, id, reply.GetMissing(), files); err != nil {
+			return nil, err
+		}
+	}
+	return nil, jobs.Errorf(jobs.Internal, "the coordinator goes on asking for blobs that it was given")
+}
+
+// upload sends the blobs that the coordinator lacks.
+func upload(
+	ctx context.Context, to blobs.Peer, job jobs.JobID, missing []*gridv1.Blob, files map[jobs.Blob]Source,
+) error {
+	for _, p := range missing {
+		b, err := record.BlobFromProto(p)
+		if err != nil {
+			return err
+		}
+		f, ok := files[b]
+		if !ok {
+			return jobs.Errorf(jobs.Internal, "the coordinator asks for blob %s, which the job does not name", b)
+		}
+		r, err := f.Open()
+		if err != nil {
+			return err
+		}
+		if _, err = blobs.Send(ctx, to, job, b, r); err != nil {
+			if _, readErr := io.Copy(io.Discard, r); readErr != nil {
+				err = readErr // The coordinator saw other bytes than were announced; the file knows why.
+			}
+		}
+		if jobs.KindOf(err) == jobs.Unavailable {
+			err = jobs.WithHint(err, "nothing was submitted: submit again when the coordinator runs")
+		}
+		if err := errors.Join(err, r.Close()); err != nil {
+			return fmt.Errorf("upload %s to the coordinator: %w", f.Name, err)
+		}
+	}
+	return nil
+}

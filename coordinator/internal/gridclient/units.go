@@ -1,0 +1,128 @@
+package gridclient
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"idlegrid/agent/peer/records"
+	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/record"
+)
+
+// Units unites what two stewards of each shard know, and returns the status of every unit, and why it failed.
+func (g *Client) Units(ctx context.Context, job records.Job) ([]ledger.Unit, error) {
+	now := time.Now()
+	units := make([]ledger.Unit, 0, job.Manifest.Units)
+	for n := range job.Manifest.Shards() {
+		shard := jobs.ShardID{Job: job.ID, Shard: n}
+		if err := g.pullShard(ctx, shard); err != nil {
+			return nil, err
+		}
+		err := g.Store.WithLedger(shard, func(l *ledger.Ledger) {
+			first, n := l.Units()
+			for u := first; u < first+n; u++ {
+				units = append(units, beforeEnd(l.Unit(u, now)))
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	var why []records.Why
+	for i := range units {
+		if u := &units[i]; u.Failure.Failed() {
+			why = append(why, records.Why{Unit: uint64(i), From: u.From, Failure: &u.Failure})
+		}
+	}
+	return units, g.Store.Explain(why)
+}
+
+// beforeEnd returns a unit as it was before its job ended as a whole, as far as there is more to say than that it
+// is dead.
+func beforeEnd(u ledger.Unit) ledger.Unit {
+	got := !u.From.Pack.IsZero() && !u.Failure.Failed()
+	switch {
+	case u.Status != ledger.Sealed && u.Status != ledger.Dead:
+	case got:
+		u.Status = ledger.Accepted
+	case u.Status == ledger.Sealed && u.Failure.Failed():
+		u.Status = ledger.Failed
+	case u.Status == ledger.Sealed:
+		u.Status = ledger.Open
+	}
+	return u
+}
+
+// Rule makes what the submitter is about to see stay: where two runs of a unit gave different outcomes, the
+// one that is shown gets the submitter's word.
+func (g *Client) Rule(ctx context.Context, job records.Job, units []ledger.Unit) error {
+	var ruled []record.RuledUnit
+	for i, u := range units {
+		if u.Differs && !u.Ruled && u.Status == ledger.Accepted {
+			ruled = append(ruled, record.RuledUnit{Unit: uint64(i), Outcome: u.Outcome})
+		}
+	}
+	if len(ruled) == 0 || job.Manifest.Submitter != g.ID() || g.Ended(job.ID, job.Manifest.Expires) != "" {
+		return nil
+	}
+	for part := range slices.Chunk(ruled, record.MaxRulingUnits) {
+		r := record.Ruling{Job: job.ID, Sequence: uint64(time.Now().UnixMilli()), Units: part}
+		if err := g.pushRuling(ctx, record.Sign(record.TypeRuling, r.Encode(), g.Identity().Key)); err != nil {
+			return fmt.Errorf("rule on units whose outcomes differ: %w", err)
+		}
+	}
+	return nil
+}
+
+// Tries returns what counts of a unit, or all that was reported of it.
+func (g *Client) Tries(ctx context.Context, job records.Job, unit uint64, all bool) (tries []ledger.Try, err error) {
+	shard := ShardOf(job, unit)
+	if err := g.pullShard(ctx, shard); err != nil {
+		return nil, err
+	}
+	err = g.Store.WithLedger(shard, func(l *ledger.Ledger) {
+		if all {
+			tries = l.Tries(unit)
+			return
+		}
+		if u := l.Unit(unit, time.Now()); !u.From.ID.IsZero() {
+			tries = []ledger.Try{{Outcome: u.Outcome, Failure: u.Failure, From: u.From}}
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	var why []records.Why
+	for i := range tries {
+		why = append(why, records.Why{Unit: unit, From: tries[i].From, Failure: &tries[i].Failure})
+	}
+	return tries, g.Store.Explain(why)
+}
+
+func ShardOf(job records.Job, unit uint64) jobs.ShardID {
+	m := job.Manifest
+	return jobs.ShardID{Job: job.ID, Shard: m.ShardOf(m.BundleOf(unit))}
+}
+
+// Outcome fetches the outcome of one run of a unit. A run that ended before it wrote anything may have none.
+func (g *Client) Outcome(ctx context.Context, job records.Job, unit uint64, t ledger.Try) (record.Outcome, error) {
+	if t.Outcome.IsZero() || t.From.Pack.IsZero() {
+		return record.Outcome{}, nil
+	}
+	pack, err := g.fetchPack(ctx, job.ID, t.From)
+	if err != nil {
+		return record.Outcome{}, g.forgotten(job, err)
+	}
+	return pack.Outcome(unit, t.Outcome)
+}
+
+// forgotten explains an error that may come from the job's end.
+func (g *Client) forgotten(job records.Job, err error) error {
+	if state := g.Ended(job.ID, job.Manifest.Expires); state != "" {
+		return fmt.Errorf("the job is %s, and an hour later agents forget what it gave: %w", state, err)
+	}
+	return err
+}

@@ -1,0 +1,33 @@
+// Package wording formats names and times the same way in the messages of gridctl and of the grid client.
+package wording
+
+import (
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+)
+
+// Suggest returns what of the known names somebody may have meant, at most three: cobra's own idea of what is
+// near, which it has for commands.
+func Suggest(typed string, known []string) []string {
+	const most = 3
+	names := &cobra.Command{SuggestionsMinimumDistance: 2}
+	for _, name := range known {
+		names.AddCommand(&cobra.Command{Use: name, Run: func(*cobra.Command, []string) {}})
+	}
+	near := names.SuggestionsFor(typed)
+	return near[:min(len(near), most)]
+}
+
+// Either returns such as "a, b or c".
+func Either(names []string) string {
+	last := len(names) - 1
+	if last < 1 {
+		return strings.Join(names, "")
+	}
+	return strings.Join(names[:last], ", ") + " or " + names[last]
+}
+
+// Minute returns a moment as people's output has it, in their own time zone.
+func Minute(t time.Time) string { return t.Local().Format("2006-01-02 15:04") }
