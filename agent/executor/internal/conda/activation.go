@@ -1,0 +1,97 @@
+package conda
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strings"
+)
+
+const (
+	// variablesFile holds the activated environment's variables, separated by NULs.
+	variablesFile = "conda-meta/activated-variables"
+	maxVariables  = 128 << 10
+
+	// activationScript ignores the status of each script, as conda activate does.
+	activationScript = `grid_output=$1; shift
+for grid_script in "$CONDA_PREFIX"/etc/conda/activate.d/*.sh; do
+	if [ -f "$grid_script" ]; then . "$grid_script"; fi
+done
+/usr/bin/env -0 >"$grid_output"`
+)
+
+// saveActivation activates the environment once and saves the variables, because R's scripts alone take a second.
+func (in *installer) saveActivation(ctx context.Context) error {
+	declared, err := in.declaredVariables()
+	if err != nil {
+		return err
+	}
+	if err := in.makeFolder(path.Dir(variablesFile)); err != nil {
+		return err
+	}
+	args := []string{in.shell(), "-c", activationScript, "activate", path.Join(in.prefix, variablesFile)}
+	if err := in.run(ctx, "activate the environment", args, declared...); err != nil {
+		return err
+	}
+	_, err = Variables(in.prefix) // A script may have exited the shell early.
+	return err
+}
+
+// declaredVariables returns the variables that packages set through JSON files instead of scripts.
+func (in *installer) declaredVariables() ([]string, error) {
+	files, err := fs.Glob(in.root.FS(), "etc/conda/env_vars.d/*.json")
+	if err != nil {
+		return nil, err
+	}
+	var variables []string
+	for _, file := range files {
+		var values map[string]string
+		text, err := readSmallFile(in.root, file)
+		if err == nil {
+			err = json.Unmarshal(text, &values)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read %s: %w", file, err)
+		}
+		for name, value := range values {
+			variables = append(variables, name+"="+value)
+		}
+	}
+	return variables, nil
+}
+
+// Variables returns the sorted NAME=value pairs that activate the environment installed in dir, including PATH and
+// CONDA_PREFIX. It is safe to call outside the sandbox, but the values are untrusted: pass them only to units.
+func Variables(dir string) ([]string, error) {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer root.Close()
+	text, err := readSmallFile(root, variablesFile)
+	if err != nil {
+		return nil, fmt.Errorf("read the environment's activation variables: %w", err)
+	}
+	variables := slices.DeleteFunc(strings.Split(string(text), "\x00"), func(variable string) bool {
+		name, _, ok := strings.Cut(variable, "=")
+		// These describe the activating shell, or are only needed for deactivation.
+		return !ok || strings.HasPrefix(name, "CONDA_BACKUP_") || slices.Contains([]string{"_", "HOME", "LANG", "OLDPWD", "PWD", "SHLVL"}, name)
+	})
+	slices.Sort(variables)
+	return variables, nil
+}
+
+func readSmallFile(root *os.Root, name string) ([]byte, error) {
+	info, err := root.Stat(name)
+	if err != nil {
+		return nil, err
+	}
+	if !info.Mode().IsRegular() || info.Size() > maxVariables {
+		return nil, fmt.Errorf("%s is not a regular file of at most %d bytes", name, maxVariables)
+	}
+	return root.ReadFile(name)
+}

@@ -1,0 +1,158 @@
+// Package envcache keeps installed environments on disk, so that each is installed once per machine.
+//
+// Goroutines and processes may share a cache. Builds and evictions take turns under one file lock. Every lease holds a
+// shared lock on its environment, which prevents eviction and ends if the process dies. Nothing is synced to disk:
+// an environment is verified before use, and one that a crash or a bad disk has damaged is built again.
+package envcache
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gofrs/flock"
+
+	"idlegrid/jobs"
+)
+
+const (
+	lockPollInterval = 50 * time.Millisecond
+	// rehashInterval is how long unchanged file names, sizes and times are accepted as proof of unchanged content.
+	rehashInterval = time.Hour
+)
+
+// Cache is a folder of installed environments.
+type Cache struct {
+	dir      string
+	quota    func() int64
+	building atomic.Int64 // bytes written by this Cache's running build
+
+	mu       sync.Mutex // held while verifying, so that concurrent users hash an environment only once
+	verified map[jobs.Digest]verification
+}
+
+// verification records when an environment's content last matched its receipt.
+type verification struct {
+	metadata jobs.Digest
+	at       time.Time
+}
+
+// New returns the cache in dir, which is created on first use. quota returns the bytes that all environments may
+// occupy; nil means no limit.
+func New(dir string, quota func() int64) *Cache {
+	return &Cache{dir: dir, quota: quota, verified: map[jobs.Digest]verification{}}
+}
+
+// Key identifies the environment made of the given packages in the given order.
+func Key(packages []jobs.Digest) jobs.Digest {
+	return jobs.DigestOf(fmt.Append(nil, "environment 1 ", packages))
+}
+
+// Lease protects an environment from eviction.
+type Lease struct {
+	Dir   string // the installed files, which must not be modified
+	entry entry
+	lock  *flock.Flock
+}
+
+// Release ends the lease. Calling it again is harmless.
+func (l *Lease) Release() {
+	l.entry.markUsed()
+	_ = l.lock.Close() // If unlocking fails, the environment merely stays protected until this process exits.
+}
+
+// Acquire returns a lease on the verified environment with the given key. It calls build if there is no intact copy.
+// The error has the kind jobs.Exhausted if the environment does not fit even after evicting all idle ones.
+func (c *Cache) Acquire(ctx context.Context, key jobs.Digest, build BuildFunc) (*Lease, error) {
+	if lease, err := c.leaseExisting(ctx, key); lease != nil || err != nil {
+		return lease, err
+	}
+	if err := os.MkdirAll(c.dir, 0o700); err != nil {
+		return nil, err
+	}
+	lock := c.writeLock()
+	if _, err := lock.TryLockContext(ctx, lockPollInterval); err != nil {
+		return nil, fmt.Errorf("lock the environment cache: %w", err)
+	}
+	defer lock.Close()
+	if lease, err := c.leaseExisting(ctx, key); lease != nil || err != nil {
+		return lease, err
+	}
+	return c.buildWithEviction(ctx, key, build)
+}
+
+func (c *Cache) writeLock() *flock.Flock { return flock.New(filepath.Join(c.dir, "write.lock")) }
+
+// leaseExisting returns nil if the cache has no intact copy. It retires damaged copies.
+func (c *Cache) leaseExisting(ctx context.Context, key jobs.Digest) (*Lease, error) {
+	entries, err := c.entries()
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range entries {
+		if !e.usable || e.Key != key.String() {
+			continue
+		}
+		lease, err := e.lease()
+		if errors.Is(err, errEvicted) {
+			continue
+		} else if err != nil {
+			return nil, err
+		}
+		if c.isIntact(ctx, key, e) {
+			return lease, nil
+		}
+		if err = context.Cause(ctx); err == nil {
+			err = e.retire()
+		}
+		lease.Release()
+		if err != nil {
+			return nil, err
+		}
+	}
+	return nil, nil
+}
+
+// isIntact reports whether the files match the receipt. A file that cannot be read counts as damaged.
+func (c *Cache) isIntact(ctx context.Context, key jobs.Digest, e entry) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if last := c.verified[key]; time.Since(last.at) < rehashInterval {
+		if tree, err := scan(ctx, e.files(), metadataOnly); err == nil && tree.metadata == last.metadata {
+			return true
+		}
+	}
+	delete(c.verified, key)
+	tree, err := scan(ctx, e.files(), withContent)
+	if err != nil || tree.content.String() != e.Content {
+		return false
+	}
+	c.verified[key] = verification{tree.metadata, time.Now()}
+	return true
+}
+
+// Bytes returns the disk space that the cache occupies, or 0 if its folder cannot be read.
+func (c *Cache) Bytes() int64 {
+	entries, _ := c.entries() // Acquire and Trim report the error.
+	return c.building.Load() + totalBytes(entries)
+}
+
+// Trim removes damaged and unfinished environments, then the least recently used ones until the rest fit the quota.
+// It keeps environments that are in use, and does nothing during a build, which enforces the quota itself.
+func (c *Cache) Trim() error {
+	if entries, err := c.entries(); len(entries) == 0 {
+		return err
+	}
+	lock := c.writeLock()
+	if locked, err := lock.TryLock(); !locked {
+		return err
+	}
+	defer lock.Close()
+	_, err := c.evictDownTo(c.limit())
+	return err
+}

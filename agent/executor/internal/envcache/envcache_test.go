@@ -1,0 +1,162 @@
+package envcache
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"idlegrid/jobs"
+)
+
+const environmentSize = 100_000
+
+// fixture builds environments with one-letter names and records the names it has built.
+type fixture struct {
+	*testing.T
+	dir   string
+	mu    sync.Mutex
+	built string
+}
+
+func newFixture(t *testing.T) *fixture {
+	return &fixture{T: t, dir: filepath.Join(t.TempDir(), "cache")}
+}
+
+func (f *fixture) tryAcquire(c *Cache, name string) (*Lease, error) {
+	return c.Acquire(f.Context(), Key([]jobs.Digest{jobs.DigestOf([]byte(name))}), func(_ context.Context, dir string, maxBytes int64) error {
+		if maxBytes != 0 && maxBytes < environmentSize {
+			return jobs.Errorf(jobs.Exhausted, "too large")
+		}
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.built += name
+		return os.WriteFile(filepath.Join(dir, "data"), []byte(strings.Repeat(name, environmentSize)), 0o644)
+	})
+}
+
+func (f *fixture) acquire(c *Cache, name string) *Lease {
+	f.Helper()
+	lease, err := f.tryAcquire(c, name)
+	if err != nil {
+		f.Fatal(err)
+	}
+	f.Cleanup(lease.Release)
+	if data, err := os.ReadFile(filepath.Join(lease.Dir, "data")); string(data) != strings.Repeat(name, environmentSize) {
+		f.Errorf("environment %s has the wrong content (%v)", name, err)
+	}
+	return lease
+}
+
+func (f *fixture) expect(built string, folders int) {
+	f.Helper()
+	if found, _ := filepath.Glob(filepath.Join(f.dir, entryPrefix+"*")); f.built != built || len(found) != folders {
+		f.Errorf("built %q and kept %d folders, want %q and %d", f.built, len(found), built, folders)
+	}
+}
+
+// Separate Cache values share only the file locks, like separate processes.
+func TestConcurrentUsersInstallOnce(t *testing.T) {
+	f := newFixture(t)
+	var users sync.WaitGroup
+	for range 3 {
+		c := New(f.dir, nil)
+		users.Go(func() { f.acquire(c, "a") })
+		users.Go(func() { f.acquire(c, "a") })
+	}
+	users.Wait()
+	f.expect("a", 1)
+}
+
+func TestEviction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, quota := newFixture(t), int64(2.5*environmentSize)
+		c := New(f.dir, func() int64 { return quota })
+		for _, name := range "abacab" {
+			time.Sleep(time.Minute)
+			f.acquire(c, string(name)).Release()
+		}
+		f.expect("abcb", 2)
+		f.acquire(New(f.dir, nil), "a")
+		b := f.acquire(c, "b")
+		if _, err := f.tryAcquire(c, "c"); jobs.KindOf(err) != jobs.Exhausted {
+			t.Errorf("with every environment in use: got %v", err)
+		}
+		b.Release()
+		quota = 0
+		if err := c.Trim(); err != nil || c.Bytes()/environmentSize != 1 {
+			t.Errorf("%d bytes remain, error %v", c.Bytes(), err)
+		}
+		f.acquire(c, "a")
+		f.expect("abcb", 1)
+	})
+}
+
+func TestDamageIsRepaired(t *testing.T) {
+	for name, damage := range map[string]func(dir string){
+		"truncated":     func(dir string) { os.Truncate(dir+"/data", 10) },
+		"deleted":       func(dir string) { os.RemoveAll(dir) },
+		"added":         func(dir string) { os.WriteFile(dir+"/extra", nil, 0o644) },
+		"mode":          func(dir string) { os.Chmod(dir+"/data", 0o444) },
+		"empty receipt": func(dir string) { os.Truncate(dir+"/../"+receiptFile, 0) },
+		"missing lock":  func(dir string) { os.Remove(dir + "/../" + useLockFile) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			c := New(f.dir, nil)
+			lease := f.acquire(c, "a")
+			lease.Release()
+			damage(lease.Dir)
+			f.acquire(c, "a")
+			f.expect("aa", 1)
+		})
+	}
+}
+
+func TestSilentCorruptionOfALeasedEnvironment(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		corrupt := func(l *Lease) *Lease {
+			info, _ := os.Stat(l.Dir + "/data")
+			os.WriteFile(l.Dir+"/data", make([]byte, environmentSize), 0o644)
+			os.Chtimes(l.Dir+"/data", time.Time{}, info.ModTime())
+			return l
+		}
+		first := corrupt(f.acquire(New(f.dir, nil), "a"))
+		restarted := New(f.dir, nil)
+		corrupt(f.acquire(restarted, "a")).Release()
+		time.Sleep(rehashInterval)
+		f.acquire(restarted, "a")
+		f.expect("aaa", 2)
+		first.Release()
+		restarted.Trim()
+		f.expect("aaa", 1)
+	})
+}
+
+func TestFailedBuildsLeaveNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		c := New(f.dir, func() int64 { return environmentSize })
+		for want, build := range map[string]BuildFunc{
+			"script failed": func(_ context.Context, dir string, _ int64) error {
+				return errors.Join(os.MkdirAll(dir+"/a/b", 0o755), os.Chmod(dir+"/a", 0), errors.New("script failed"))
+			},
+			"disk quota": func(ctx context.Context, dir string, maxBytes int64) error {
+				os.WriteFile(dir+"/large", make([]byte, maxBytes+1), 0o644)
+				<-ctx.Done()
+				return errors.New("killed")
+			},
+		} {
+			if _, err := c.Acquire(t.Context(), Key(nil), build); err == nil || !strings.Contains(err.Error(), want) || c.Bytes() != 0 {
+				t.Errorf("got %v and %d bytes, want %q", err, c.Bytes(), want)
+			}
+			f.expect("", 0)
+		}
+	})
+}
