@@ -36,27 +36,7 @@ func CheckPath(path string) error {
 }
 
 // Check returns an error if the outcome is beyond a bound, and thus would be refused by its readers.
-func (o *Outcome) Check() error {
-	if len(o.Files) > MaxOutcomeFiles {
-		return jobs.Errorf(jobs.Invalid, "outcome: %d files, expected at most %d", len(o.Files), MaxOutcomeFiles)
-	}
-	size := len(o.Stdout) + len(o.Stderr)
-	seen := make(map[string]bool, len(o.Files))
-	for _, f := range o.Files {
-		if err := CheckPath(f.Path); err != nil {
-			return jobs.Errorf(jobs.Invalid, "outcome: %w", err)
-		}
-		if seen[f.Path] {
-			return jobs.Errorf(jobs.Invalid, "outcome: two files %q", f.Path)
-		}
-		seen[f.Path] = true
-		size += len(f.Path) + len(f.Data) + maxFileOverhead
-	}
-	if size+maxFileOverhead > MaxOutcome {
-		return jobs.Errorf(jobs.Invalid, "outcome of %d bytes, expected at most %d", size, MaxOutcome)
-	}
-	return nil
-}
+func (o *Outcome) Check() error { return o.Stream().check(MaxOutcome) }
 
 // maxFileOverhead is at least what a file adds to an encoded outcome beside its path and data: three tags and
 // three lengths.

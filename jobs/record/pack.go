@@ -1,7 +1,9 @@
 package record
 
 import (
+	"bytes"
 	"encoding/binary"
+	"io"
 	"slices"
 
 	"idlegrid/jobs"
@@ -23,7 +25,7 @@ type UnitOutcome struct {
 // Pack is an opened pack. It shares the bytes that it was decoded from.
 type Pack struct {
 	units map[uint64][]packEntry
-	data  []byte
+	data  *io.SectionReader
 }
 
 type packEntry struct {
@@ -32,43 +34,75 @@ type packEntry struct {
 	end    int64
 }
 
+// UnitContent is a UnitOutcome whose bytes need not be in memory.
+type UnitContent struct {
+	Unit    uint64
+	Digest  jobs.Digest // of Encoded
+	Encoded Content     // an encoded outcome
+}
+
 // EncodePack returns a pack of at most MaxPackEntries outcomes. A unit may stand in it more than once.
 func EncodePack(outcomes []UnitOutcome) []byte {
-	index := &gridv1.PackIndex{Entries: make([]*gridv1.PackEntry, len(outcomes))}
-	total := int64(0)
+	entries, parts := make([]UnitContent, len(outcomes)), make([][]byte, 1+len(outcomes))
 	for i, o := range outcomes {
-		digest, length := jobs.DigestOf(o.Bytes), int64(len(o.Bytes))
-		index.Entries[i] = &gridv1.PackEntry{Unit: o.Unit, Offset: total, Length: length, Digest: digest[:]}
-		total += length
+		entries[i] = UnitContent{Unit: o.Unit, Digest: jobs.DigestOf(o.Bytes), Encoded: Content{Size: int64(len(o.Bytes))}}
+		parts[1+i] = o.Bytes
 	}
-	head := marshal(index)
-	b := make([]byte, 0, int64(packHead+len(head))+total)
-	b = binary.BigEndian.AppendUint32(b, uint32(len(head)))
-	b = append(b, head...)
+	parts[0] = packHeader(entries)
+	return slices.Concat(parts...)
+}
+
+// StreamPack returns the same bytes as EncodePack. The outcomes are read when the result is read.
+func StreamPack(outcomes []UnitContent) Content {
+	parts := []Content{BytesContent(packHeader(outcomes))}
 	for _, o := range outcomes {
-		b = append(b, o.Bytes...)
+		parts = append(parts, o.Encoded)
 	}
-	return b
+	return concatenate(parts)
+}
+
+// packHeader returns the bytes that precede the outcomes in a pack.
+func packHeader(outcomes []UnitContent) []byte {
+	index := &gridv1.PackIndex{Entries: make([]*gridv1.PackEntry, len(outcomes))}
+	offset := int64(0)
+	for i := range outcomes {
+		o := &outcomes[i]
+		index.Entries[i] = &gridv1.PackEntry{Unit: o.Unit, Offset: offset, Length: o.Encoded.Size, Digest: o.Digest[:]}
+		offset += o.Encoded.Size
+	}
+	encoded := marshal(index)
+	return append(binary.BigEndian.AppendUint32(nil, uint32(len(encoded))), encoded...)
 }
 
 // DecodePack opens a pack. It reads the index alone: outcomes are verified and decoded one by one, so that one
 // that is broken costs only itself.
-func DecodePack(b []byte) (*Pack, error) {
-	if len(b) < packHead {
-		return nil, jobs.Errorf(jobs.Invalid, "pack of %d bytes", len(b))
+func DecodePack(b []byte) (*Pack, error) { return OpenPack(bytes.NewReader(b), int64(len(b))) }
+
+// OpenPack is DecodePack for a pack of total bytes that stays in r.
+func OpenPack(r io.ReaderAt, total int64) (*Pack, error) {
+	if total < packHead {
+		return nil, jobs.Errorf(jobs.Invalid, "pack of %d bytes", total)
 	}
-	size, rest := int64(binary.BigEndian.Uint32(b)), b[packHead:]
-	if size > maxPackIndex || size > int64(len(rest)) {
-		return nil, jobs.Errorf(jobs.Invalid, "pack: index of %d bytes in %d", size, len(b))
+	head, err := SectionContent(r, 0, packHead).Bytes()
+	if err != nil {
+		return nil, err
+	}
+	size := int64(binary.BigEndian.Uint32(head))
+	if size > maxPackIndex || size > total-packHead {
+		return nil, jobs.Errorf(jobs.Invalid, "pack: index of %d bytes in %d", size, total)
+	}
+	encoded, err := SectionContent(r, packHead, size).Bytes()
+	if err != nil {
+		return nil, err
 	}
 	var index gridv1.PackIndex
-	if err := unmarshal("pack index", rest[:size], &index, maxPackIndex); err != nil {
+	if err := unmarshal("pack index", encoded, &index, maxPackIndex); err != nil {
 		return nil, err
 	}
 	if len(index.GetEntries()) > MaxPackEntries {
 		return nil, jobs.Errorf(jobs.Invalid, "pack: %d outcomes, expected at most %d", len(index.GetEntries()), MaxPackEntries)
 	}
-	p := &Pack{units: make(map[uint64][]packEntry, len(index.GetEntries())), data: rest[size:]}
+	p := &Pack{units: make(map[uint64][]packEntry, len(index.GetEntries())), data: io.NewSectionReader(r, packHead+size, total-packHead-size)}
 	for _, e := range index.GetEntries() {
 		if err := p.add(e); err != nil {
 			return nil, err
@@ -82,7 +116,7 @@ func (p *Pack) add(e *gridv1.PackEntry) error {
 	if err != nil {
 		return jobs.Errorf(jobs.Invalid, "pack: unit %d: %w", e.GetUnit(), err)
 	}
-	begin, length, size := e.GetOffset(), e.GetLength(), int64(len(p.data))
+	begin, length, size := e.GetOffset(), e.GetLength(), p.data.Size()
 	if begin < 0 || length < 0 || begin > size || length > size-begin {
 		return jobs.Errorf(jobs.Invalid, "pack: unit %d: %d bytes at %d of %d", e.GetUnit(), length, begin, size)
 	}
@@ -93,17 +127,32 @@ func (p *Pack) add(e *gridv1.PackEntry) error {
 // Outcome returns the outcome of a unit that has the digest want. The error is of kind jobs.NotFound if the
 // pack does not name it, and jobs.Corrupt if its bytes are others.
 func (p *Pack) Outcome(unit uint64, want jobs.Digest) (Outcome, error) {
+	s, err := p.OpenOutcome(unit, want)
+	if err == nil {
+		err = s.check(MaxOutcome)
+	}
+	if err != nil {
+		return Outcome{}, err
+	}
+	return s.Load()
+}
+
+// OpenOutcome is Outcome without loading the data. It verifies the digest before it returns.
+func (p *Pack) OpenOutcome(unit uint64, want jobs.Digest) (*OutcomeStream, error) {
 	for _, e := range p.units[unit] {
 		if e.digest != want {
 			continue
 		}
-		b := p.data[e.begin:e.end]
-		if jobs.DigestOf(b) != want {
-			return Outcome{}, jobs.Errorf(jobs.Corrupt, "pack: the outcome of unit %d does not match its digest", unit)
+		found, err := SectionContent(p.data, e.begin, e.end-e.begin).Blob()
+		if err != nil {
+			return nil, err
 		}
-		return DecodeOutcome(b)
+		if found.Digest != want {
+			return nil, jobs.Errorf(jobs.Corrupt, "pack: the outcome of unit %d does not match its digest", unit)
+		}
+		return OpenOutcome(io.NewSectionReader(p.data, e.begin, found.Size), found.Size)
 	}
-	return Outcome{}, jobs.Errorf(jobs.NotFound, "pack: no outcome %s of unit %d", want, unit)
+	return nil, jobs.Errorf(jobs.NotFound, "pack: no outcome %s of unit %d", want, unit)
 }
 
 // Units returns the units that the pack holds outcomes of, in ascending order.

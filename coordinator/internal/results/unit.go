@@ -1,7 +1,6 @@
 package results
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -19,13 +18,22 @@ import (
 // Result is what is known of a unit that ended, well or not.
 type Result struct {
 	Status   ledger.Status
-	Outcome  record.Outcome // of a failed unit: what there is of it
+	Outcome  record.Outcome        // of a failed unit: what there is of it
+	Stream   *record.OutcomeStream // if set, it replaces Outcome
 	Failure  jobs.Failure
 	Times    jobs.Times
 	Attempt  uint32
 	Agent    jobs.AgentID // zero: it was run here
 	Runtime  string
 	Platform string
+}
+
+// Data returns the result's outcome, whichever field holds it.
+func (r *Result) Data() *record.OutcomeStream {
+	if r.Stream != nil {
+		return r.Stream
+	}
+	return r.Outcome.Stream()
 }
 
 // Meta is the content of a meta.json.
@@ -54,7 +62,7 @@ const maxMeta = 16 * jobs.MaxFailureText
 
 func (r *Result) meta(unit *uint64, digest jobs.Digest) Meta {
 	m := Meta{
-		Unit: unit, Status: r.Status.String(), ExitCode: r.Outcome.ExitCode,
+		Unit: unit, Status: r.Status.String(), ExitCode: r.Data().ExitCode,
 		CPUSeconds: r.Times.CPU.Seconds(), WallSeconds: r.Times.Wall.Seconds(),
 		Attempt: r.Attempt, Runtime: r.Runtime, Platform: r.Platform, Digest: digest.String(),
 	}
@@ -104,16 +112,20 @@ func (f *Folder) dropCombined() error {
 
 // write makes a folder of the shape that a unit and the combined have.
 func (f *Folder) write(name string, r *Result, unit *uint64) (jobs.Digest, error) {
-	if err := r.Outcome.Check(); err != nil {
+	outcome := r.Data()
+	if err := outcome.Check(); err != nil {
 		return jobs.Digest{}, jobs.Errorf(jobs.Corrupt, "%w", err)
 	}
-	digest := r.Outcome.Digest()
+	digest, err := outcome.Digest()
+	if err != nil {
+		return jobs.Digest{}, err
+	}
 	meta, err := json.MarshalIndent(r.meta(unit, digest), "", "  ")
 	if err != nil {
 		return jobs.Digest{}, fmt.Errorf("encode %s: %w", metaFile, err)
 	}
 	temp := path.Join(path.Dir(name), durable.TempName())
-	err = f.fill(temp, &r.Outcome, append(meta, '\n'))
+	err = f.fill(temp, outcome, append(meta, '\n'))
 	if err == nil && f.root.Rename(temp, name) != nil { // Something is there, as a rule.
 		if err = f.root.RemoveAll(name); err == nil {
 			err = f.root.Rename(temp, name)
@@ -125,7 +137,7 @@ func (f *Folder) write(name string, r *Result, unit *uint64) (jobs.Digest, error
 	return digest, nil
 }
 
-func (f *Folder) fill(name string, o *record.Outcome, meta []byte) (err error) {
+func (f *Folder) fill(name string, o *record.OutcomeStream, meta []byte) (err error) {
 	if err := f.root.Mkdir(name, folderPerm); err != nil {
 		return err
 	}
@@ -134,12 +146,12 @@ func (f *Folder) fill(name string, o *record.Outcome, meta []byte) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, folder.Close()) }()
-	for _, file := range []record.File{
-		{Path: stdoutFile, Data: o.Stdout},
-		{Path: stderrFile, Data: o.Stderr},
-		{Path: metaFile, Data: meta},
+	for _, file := range []record.StreamFile{
+		{Path: stdoutFile, Content: o.Stdout},
+		{Path: stderrFile, Content: o.Stderr},
+		{Path: metaFile, Content: record.BytesContent(meta)},
 	} {
-		if err := folder.WriteFile(file.Path, file.Data, filePerm); err != nil {
+		if err := create(folder, file.Path, file.Content); err != nil {
 			return err
 		}
 	}
@@ -153,7 +165,7 @@ func (f *Folder) fill(name string, o *record.Outcome, meta []byte) (err error) {
 
 // writeOut writes a file of an outcome into a unit's folder. It never replaces one: two names that this system
 // takes for the same are an error.
-func writeOut(folder *os.Root, file record.File) error {
+func writeOut(folder *os.Root, file record.StreamFile) error {
 	if err := checkName(file.Path, onWindows); err != nil {
 		return err
 	}
@@ -161,11 +173,16 @@ func writeOut(folder *os.Root, file record.File) error {
 	if err := folder.MkdirAll(path.Dir(name), folderPerm); err != nil {
 		return clash(file.Path, err)
 	}
+	return clash(file.Path, create(folder, name, file.Content))
+}
+
+// create writes a file that does not exist yet.
+func create(folder *os.Root, name string, c record.Content) error {
 	w, err := folder.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, filePerm)
 	if err != nil {
-		return clash(file.Path, err)
+		return err
 	}
-	_, err = bytes.NewReader(file.Data).WriteTo(w)
+	_, err = c.WriteTo(w)
 	return errors.Join(err, w.Close())
 }
 

@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path"
 	"strings"
 
 	"idlegrid/jobs"
@@ -16,60 +17,61 @@ import (
 // Verified returns the digest of a successful unit whose folder is there and holds exactly what the digest
 // says. It is false for anything else, unreadable or not: such a unit is to be fetched or run again.
 func (f *Folder) Verified(unit uint64) (jobs.Digest, bool) {
+	_, digest, ok := f.ReadUnit(unit)
+	return digest, ok
+}
+
+// ReadUnit is Verified, and also returns the outcome. Its data can be read until the folder is closed.
+func (f *Folder) ReadUnit(unit uint64) (*record.OutcomeStream, jobs.Digest, bool) {
 	o, meta, ok := f.read(unitFolder(unit))
 	if !ok || meta.Unit == nil || *meta.Unit != unit {
-		return jobs.Digest{}, false
+		return nil, jobs.Digest{}, false
 	}
-	return o.Digest(), true
+	digest, err := jobs.ParseDigest(meta.Digest)
+	return o, digest, err == nil
 }
 
 // ReadCombined returns what is in combined/, if it is whole and did not fail.
 func (f *Folder) ReadCombined() (*Result, bool) {
-	o, _, ok := f.read(combinedFolder)
-	return &Result{Status: ledger.Accepted, Outcome: o}, ok
+	s, _, ok := f.read(combinedFolder)
+	if !ok {
+		return nil, false
+	}
+	o, err := s.Load()
+	return &Result{Status: ledger.Accepted, Outcome: o}, err == nil
 }
 
-// read reads back what write made. It is false if that is not whole or did not succeed.
-func (f *Folder) read(name string) (o record.Outcome, meta Meta, ok bool) {
+// read opens a folder that write made. It is false if the folder does not match its digest or records a failure.
+func (f *Folder) read(name string) (o *record.OutcomeStream, meta Meta, ok bool) {
 	folder, err := f.root.OpenRoot(name)
 	if err != nil {
-		return o, meta, false
+		return nil, meta, false
 	}
 	defer folder.Close() // It was only read.
 	text, err := readFile(folder, metaFile, maxMeta)
 	if err != nil || json.Unmarshal(text, &meta) != nil || meta.Failure != nil {
-		return o, meta, false
+		return nil, meta, false
 	}
-	if o, err = readOutcome(folder); err != nil || o.Check() != nil {
-		return o, meta, false
+	content := func(file string, size int64) record.Content {
+		return record.Content{Size: size, Open: func() (io.ReadCloser, error) { return f.root.Open(path.Join(name, file)) }}
 	}
-	o.ExitCode = meta.ExitCode
-	return o, meta, o.Digest().String() == meta.Digest
-}
-
-// readOutcome reads back all of an outcome but its exit code.
-func readOutcome(folder *os.Root) (o record.Outcome, err error) {
-	left := int64(record.MaxOutcome)
-	read := func(name string) []byte {
-		if err != nil {
-			return nil
+	o = &record.OutcomeStream{ExitCode: meta.ExitCode}
+	for file, c := range map[string]*record.Content{stdoutFile: &o.Stdout, stderrFile: &o.Stderr} {
+		info, err := folder.Lstat(file)
+		if err != nil || !info.Mode().IsRegular() {
+			return nil, meta, false
 		}
-		var data []byte
-		data, err = readFile(folder, name, left)
-		left -= int64(len(data))
-		return data
+		*c = content(file, info.Size())
 	}
-	o.Stdout = read(stdoutFile)
-	o.Stderr = read(stderrFile)
-	files, walkErr := list(folder, outFolder)
-	if walkErr != nil {
-		return o, walkErr
-	}
+	files, err := list(folder, outFolder)
 	for _, file := range files {
-		rel := strings.TrimPrefix(file.path, outFolder+"/")
-		o.Files = append(o.Files, record.File{Path: rel, Data: read(file.path)})
+		o.Files = append(o.Files, record.StreamFile{Path: strings.TrimPrefix(file.path, outFolder+"/"), Content: content(file.path, file.size)})
 	}
-	return o, err
+	if err != nil || o.Check() != nil {
+		return nil, meta, false
+	}
+	digest, err := o.Digest()
+	return o, meta, err == nil && digest.String() == meta.Digest
 }
 
 // readFile reads a regular file of at most limit bytes.
