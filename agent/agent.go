@@ -56,10 +56,12 @@ type Options struct {
 	RepairRate int64
 	Lease      steward.Lease // zero: the defaults; the same on all agents of a pool
 	Runner     worker.Runner
-	Runtime    string       // what the Runner is, named in reports
-	Metrics    net.Listener // plain HTTP for Prometheus; nil: none
-	Log        *slog.Logger
-	Owner      Owner
+	Runtime    string // what the Runner is, named in reports
+	// Native returns the result of the Runner's sandbox self-test, without blocking. If it is nil, native jobs are declined.
+	Native  func() error
+	Metrics net.Listener // plain HTTP for Prometheus; nil: none
+	Log     *slog.Logger
+	Owner   Owner
 	// OwnerAway lets an agent of any class work as if its owner never came, and nobody could pause it: for tests.
 	OwnerAway bool
 	Hooks     Hooks
@@ -83,6 +85,8 @@ type Agent struct {
 	owned   bool             // there may be an owner
 	harvest *harvest.Harvest // nil: nothing decides how much may run
 	folder  *os.Root         // the state folder, for that
+
+	disk diskQuota
 
 	registry *prometheus.Registry // nil: no metrics
 
@@ -127,6 +131,7 @@ func New(ctx context.Context, o Options) (*Agent, error) {
 	gridv1.RegisterMachineServer(a.node.Server, &machine{agent: a})
 	if cores > 0 {
 		a.worker = a.newWorker(cores)
+		a.shareQuota()
 		if err := errors.Join(clearScratch(o.State), a.heedOwner(cores)); err != nil {
 			return nil, errors.Join(err, a.Close())
 		}
@@ -167,7 +172,7 @@ func (a *Agent) newWorker(cores int) *worker.Worker {
 		Dial: func(address string, id jobs.AgentID) (grpc.ClientConnInterface, error) {
 			return a.node.Dialer.Conn(address, id)
 		},
-		Steward: a.steward, Lease: a.o.Lease, Runner: a.o.Runner, Log: a.o.Log,
+		Steward: a.steward, Lease: a.o.Lease, Runner: a.o.Runner, CanRun: a.canRun, Log: a.o.Log,
 		Runnable: a.node.Store.Runnable, Ledger: a.node.Store.WithLedger, Disk: a.node.Disk, Room: a.node.Blobs.Room, Mend: a.node.Mend,
 		Scratch: filepath.Join(a.o.State, ScratchFolder), Working: a.working, Ended: a.ended, Moved: a.o.Hooks.Moved,
 		Overhead: a.o.Overhead,

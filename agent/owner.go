@@ -91,7 +91,8 @@ func (a *Agent) Harvest() *harvest.Harvest { return a.harvest }
 // apply makes a decision true, and returns when what has to stop has stopped.
 func (a *Agent) apply(d harvest.Decision) error {
 	a.node.Throttle.Set(d.Network, d.Disk)
-	a.node.Blobs.SetQuota(quotaOf(a.o.Quota, d.Kept))
+	a.disk.total.Store(quotaOf(a.o.Quota, d.Kept))
+	a.updateBlobQuota()
 	o := worker.Offer{Slots: d.Cores, GiveBack: d.GiveBack, Metered: d.Network == 0, Takes: a.takes}
 	if d.Memory != math.MaxInt64 {
 		o.Memory = uint64(max(1, d.Memory))
@@ -148,6 +149,7 @@ func (a *Agent) offersEvery() time.Duration {
 
 // working hears whether units run.
 func (a *Agent) working(yes bool) {
+	a.updateBlobQuota()
 	if a.o.Owner.Working != nil {
 		a.o.Owner.Working(yes)
 	}
@@ -158,6 +160,7 @@ func (a *Agent) working(yes bool) {
 
 // ended hears of a unit that ended here.
 func (a *Agent) ended(e worker.Ended) {
+	a.updateBlobQuota()
 	if a.harvest != nil {
 		a.harvest.Ended(e.Times.CPU, e.Failure.Failed())
 	}

@@ -22,6 +22,20 @@ const (
 	MaxBundle = 16384
 	// MaxMemory is all that a 32-bit WebAssembly module can address.
 	MaxMemory = 4 << 30
+	// MaxNativeMemory bounds the memory of a native unit.
+	MaxNativeMemory = 4 << 40
+	// MaxCores bounds the cores of a native unit.
+	MaxCores = 1024
+	// MaxFirst bounds the first value of ${unit}.
+	MaxFirst = 1_000_000_000_000_000
+	// MaxPriority bounds a job's priority in both directions.
+	MaxPriority = 100
+	// NoFailureLimit is the MaxFailures of a job that is never held for its failures.
+	NoFailureLimit = -1
+	// HoldIfFirstFail is the MaxFailures of a job that is held when FirstFailures units have failed and none has succeeded.
+	HoldIfFirstFail = -2
+	// FirstFailures is the number of failed units at which HoldIfFirstFail applies.
+	FirstFailures = 20
 	// MaxTimeout bounds the running time of one unit.
 	MaxTimeout = 24 * time.Hour
 	// MinCheckpoint and MaxCheckpoint bound how often a unit's state is saved. DefaultCheckpoint is what a job.yaml
@@ -57,7 +71,7 @@ const (
 // check returns the first bound that the manifest breaks.
 func (m *Manifest) check() error {
 	for _, c := range [...]func() string{
-		m.checkWhat, m.checkEnv, m.checkBlobs, m.checkSize, m.checkLimits, m.checkCodes, m.checkTimes,
+		m.checkWhat, m.checkEnv, m.checkBlobs, m.checkSize, m.checkLimits, m.checkCodes, m.checkTimes, m.checkOptions, m.checkRerun,
 	} {
 		if wrong := c(); wrong != "" {
 			return jobs.Errorf(jobs.Invalid, "manifest: %s", wrong)
@@ -127,14 +141,39 @@ func (m *Manifest) checkLimits() string {
 	switch {
 	case m.Quorum < 1 || m.Quorum > MaxQuorum:
 		return "quorum: expected 1 to 16"
-	case m.Memory < page || m.Memory > MaxMemory || m.Memory%page != 0:
-		return "memory: expected a multiple of 64KiB up to 4GiB"
+	case m.Memory < page || m.Memory > m.maxMemory() || m.Memory%page != 0:
+		return "memory: expected a multiple of 64KiB up to 4GiB, or 4TiB for a native job"
 	case m.Timeout < time.Millisecond || m.Timeout > MaxTimeout || m.Timeout%time.Millisecond != 0:
 		return "timeout: expected whole milliseconds up to 24h"
 	case !validCheckpoint(m.Checkpoint):
 		return "checkpoint: expected whole milliseconds from 1s to 24h other than the default, or none"
 	case m.Retries > MaxRetries:
 		return "retries: expected at most 100"
+	}
+	return ""
+}
+
+func (m *Manifest) maxMemory() uint64 {
+	if m.IsNative() {
+		return MaxNativeMemory
+	}
+	return MaxMemory
+}
+
+func (m *Manifest) checkOptions() string {
+	switch {
+	case m.First > MaxFirst:
+		return "first: too large"
+	case m.Cores > MaxCores || m.Cores > 0 && m.Runtime == RuntimeWasm:
+		return "cores: expected at most 1024, and a native job"
+	case !validTexts(m.Outputs) || !validTexts(m.Platforms):
+		return "outputs, platforms: expected UTF-8 text without NUL"
+	case m.Priority < -MaxPriority || m.Priority > MaxPriority:
+		return "priority: expected -100 to 100"
+	case m.MaxFailures < HoldIfFirstFail || m.MaxFailures > MaxUnits:
+		return "max_failures: expected at most 1000000000"
+	case m.Combine != nil && m.Combine.Native && len(m.Combine.Args) == 0:
+		return "combine.command: missing"
 	}
 	return ""
 }

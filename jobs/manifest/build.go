@@ -3,10 +3,13 @@ package manifest
 import (
 	"bytes"
 	"crypto/sha256"
+	"fmt"
 	"hash"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"idlegrid/jobs"
@@ -38,6 +41,20 @@ type File struct {
 	data     []byte // of what was made here
 }
 
+// ReadBlob returns the bytes of one of the job's blobs.
+func (b *Build) ReadBlob(blob jobs.Blob) ([]byte, error) {
+	i := slices.IndexFunc(b.Files, func(f File) bool { return f.Blob == blob })
+	if i < 0 {
+		return nil, jobs.Errorf(jobs.NotFound, "the job has no blob %s", blob)
+	}
+	r, err := b.Files[i].Open()
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	return io.ReadAll(r)
+}
+
 // Build hashes all files and makes the manifest. The job lives from now, cut to the second, for as long
 // as the Spec says. Its error names a file that is gone, or a program that is not the one that was checked.
 func (s *Spec) Build(submitter jobs.KeyID, now time.Time) (*Build, error) {
@@ -54,6 +71,7 @@ func (s *Spec) Build(submitter jobs.KeyID, now time.Time) (*Build, error) {
 	if err := b.files(); err != nil {
 		return nil, err
 	}
+	m.nameFeatures(b.build.Inputs)
 	if b.build.Payload, err = m.Encode(); err != nil {
 		return nil, err
 	}
@@ -69,12 +87,12 @@ type builder struct {
 
 func (b *builder) files() (err error) {
 	m := b.build.Manifest
-	if m.Program, err = b.program(b.spec.Program); err != nil {
+	if m.Program, err = b.program(b.spec.Program, m.Args); err != nil {
 		return err
 	}
 	if m.Combine != nil {
-		m.Combine = &Combine{Args: m.Combine.Args}
-		if m.Combine.Program, err = b.program(b.spec.CombineProgram); err != nil {
+		m.Combine = &Combine{Args: m.Combine.Args, Native: m.Combine.Native}
+		if m.Combine.Program, err = b.program(b.spec.CombineProgram, m.Combine.Args); err != nil {
 			return err
 		}
 	}
@@ -87,27 +105,66 @@ func (b *builder) files() (err error) {
 }
 
 func (b *builder) inputs() error {
-	if len(b.spec.Inputs) == 0 {
-		return nil
-	}
-	for _, name := range b.spec.Inputs {
+	for i, name := range slices.Concat(b.spec.Inputs, b.spec.UnitInputs) {
 		blob, err := b.file(name)
 		if err != nil {
 			return err
 		}
-		b.build.Inputs = append(b.build.Inputs, Input{Path: name, Blob: blob})
+		in := Input{Path: name, Blob: blob, Executable: b.spec.executable[name]}
+		if i >= len(b.spec.Inputs) {
+			in.Role = RolePerUnit
+		}
+		b.build.Inputs = append(b.build.Inputs, in)
 	}
+	if b.spec.Table != nil {
+		table, err := b.spec.Table.Encode()
+		if err != nil {
+			return err
+		}
+		b.build.Inputs = append(b.build.Inputs, Input{Path: ".grid/units", Blob: b.generated(table), Role: RoleTable})
+	}
+	if err := b.packages(); err != nil || len(b.build.Inputs) == 0 {
+		return err
+	}
+	slices.SortFunc(b.build.Inputs, func(x, y Input) int { return strings.Compare(x.Path, y.Path) })
 	list, err := EncodeInputs(b.build.Inputs)
 	if err != nil {
 		return err
 	}
-	blob := jobs.Blob{Digest: jobs.DigestOf(list), Size: int64(len(list))}
-	b.build.Manifest.Inputs = blob
-	b.add(File{Blob: blob, data: list})
+	b.build.Manifest.Inputs = b.generated(list)
 	return nil
 }
 
-func (b *builder) program(name string) (jobs.Blob, error) {
+func (b *builder) packages() error {
+	e := b.spec.environment
+	if e == nil {
+		return nil
+	}
+	if len(e.sets) == 0 {
+		return jobs.Errorf(jobs.Invalid, "job %s has packages: call Spec.ResolvePackages before Build", b.spec.Job.Name)
+	}
+	for _, set := range e.sets {
+		for i, p := range set.Packages {
+			name := fmt.Sprintf("%s%05d/%s", PackageFolder(set.Platform), i, p.Name)
+			b.build.Inputs = append(b.build.Inputs, Input{Path: name, Blob: p.Blob, Role: RolePackage})
+			b.add(File{Blob: p.Blob, Path: p.Path, dir: filepath.Dir(p.Path), name: filepath.Base(p.Path)})
+		}
+	}
+	return nil
+}
+
+func (b *builder) generated(data []byte) jobs.Blob {
+	f := File{Blob: jobs.Blob{Digest: jobs.DigestOf(data), Size: int64(len(data))}, data: data}
+	b.add(f)
+	return f.Blob
+}
+
+// program returns the blob of a WebAssembly module. A native command has no module, but version 1 peers require a blob, so
+// its command line stands in.
+func (b *builder) program(name string, command []string) (jobs.Blob, error) {
+	if name == "" {
+		return b.generated([]byte(JoinWords(command) + "\n")), nil
+	}
 	blob, err := b.file(name)
 	if err == nil && blob.Digest != b.spec.checked[name] {
 		err = changed(b.path(name))
@@ -168,7 +225,7 @@ func (f File) Open() (io.ReadCloser, error) {
 // Unchanged returns an error, of kind jobs.Invalid, if the file was written to since it was hashed, as far as its size and time
 // tell.
 func (f File) Unchanged() error {
-	if f.name == "" {
+	if f.modified.IsZero() { // generated, or a cached package
 		return nil
 	}
 	info, err := os.Stat(f.Path)

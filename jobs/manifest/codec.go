@@ -46,7 +46,7 @@ func Decode(b []byte) (*Manifest, error) {
 }
 
 // sizes returns the size of the encoded manifest and the field of a job.yaml that takes most of it. Only
-// these three can be large.
+// these can be large.
 func (m *Manifest) sizes() (total int, largest string, most int) {
 	p := m.toProto()
 	parts := []struct {
@@ -55,6 +55,7 @@ func (m *Manifest) sizes() (total int, largest string, most int) {
 	}{
 		{"args", &gridv1.Manifest{Args: p.GetArgs()}},
 		{"env", &gridv1.Manifest{Env: p.GetEnv()}},
+		{"outputs", &gridv1.Manifest{Outputs: p.GetOutputs()}},
 		{"combine", &gridv1.Manifest{Combine: p.GetCombine()}},
 	}
 	for _, part := range parts {
@@ -81,7 +82,7 @@ func (m *Manifest) toProto() *gridv1.Manifest {
 		Units:        m.Units,
 		Bundle:       m.Bundle,
 		Quorum:       m.Quorum,
-		MemoryBytes:  m.Memory,
+		MemoryBytes:  min(m.Memory, MaxMemory),
 		TimeoutMs:    m.Timeout.Milliseconds(),
 		CheckpointMs: m.Checkpoint.Milliseconds(),
 		Retries:      m.Retries,
@@ -90,12 +91,23 @@ func (m *Manifest) toProto() *gridv1.Manifest {
 		Expires:      m.Expires.Unix(),
 		MinVersion:   m.MinVersion,
 		Features:     m.Features,
+		First:        m.First,
+		Seed:         m.Seed,
+		Outputs:      m.Outputs,
+		Cores:        m.Cores,
+		Platforms:    m.Platforms,
+		Priority:     m.Priority,
+		MaxFailures:  m.MaxFailures,
+	}
+	p.ExtraMemoryBytes = m.Memory - p.GetMemoryBytes()
+	if r := m.Rerun; r != nil {
+		p.Rerun = &gridv1.Rerun{Of: r.Of[:], Total: r.Total, Units: r.Units}
 	}
 	for _, v := range m.Env {
 		p.Env = append(p.Env, &gridv1.EnvVar{Name: v.Name, Value: v.Value})
 	}
 	if m.Combine != nil {
-		p.Combine = &gridv1.Combine{Program: blobToProto(m.Combine.Program), Args: m.Combine.Args}
+		p.Combine = &gridv1.Combine{Program: blobToProto(m.Combine.Program), Args: m.Combine.Args, Native: m.Combine.Native}
 	}
 	return p
 }
@@ -115,7 +127,18 @@ func fromProto(p *gridv1.Manifest) (*Manifest, error) {
 		Expires:      time.Unix(p.GetExpires(), 0).UTC(),
 		MinVersion:   p.GetMinVersion(),
 		Features:     p.GetFeatures(),
+		First:        p.GetFirst(),
+		Seed:         p.GetSeed(),
+		Outputs:      p.GetOutputs(),
+		Cores:        p.GetCores(),
+		Platforms:    p.GetPlatforms(),
+		Priority:     p.GetPriority(),
+		MaxFailures:  p.GetMaxFailures(),
 	}
+	if m.Memory > MaxMemory || p.GetExtraMemoryBytes() > MaxNativeMemory {
+		return nil, jobs.Errorf(jobs.Invalid, "manifest: memory: too large")
+	}
+	m.Memory += p.GetExtraMemoryBytes()
 	for _, v := range p.GetEnv() {
 		m.Env = append(m.Env, EnvVar{Name: v.GetName(), Value: v.GetValue()})
 	}
@@ -132,12 +155,19 @@ func fromProto(p *gridv1.Manifest) (*Manifest, error) {
 	if m.Submitter, err = jobs.KeyIDFromBytes(p.GetSubmitter()); err != nil {
 		return nil, jobs.Errorf(jobs.Invalid, "manifest: submitter: %w", err)
 	}
+	if r := p.GetRerun(); r != nil {
+		of, err := jobs.DigestFromBytes(r.GetOf())
+		if err != nil {
+			return nil, jobs.Errorf(jobs.Invalid, "manifest: rerun: %w", err)
+		}
+		m.Rerun = &Rerun{Of: jobs.JobID(of), Total: r.GetTotal(), Units: r.GetUnits()}
+	}
 	return m, m.blobsFromProto(p)
 }
 
 func (m *Manifest) blobsFromProto(p *gridv1.Manifest) error {
 	if p.GetCombine() != nil {
-		m.Combine = &Combine{Args: p.GetCombine().GetArgs()}
+		m.Combine = &Combine{Args: p.GetCombine().GetArgs(), Native: p.GetCombine().GetNative()}
 		if err := blobFromProto(&m.Combine.Program, p.GetCombine().GetProgram()); err != nil {
 			return jobs.Errorf(jobs.Invalid, "manifest: combine.program: %w", err)
 		}

@@ -3,6 +3,7 @@ package manifest
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -55,20 +56,54 @@ func fault(message, hint string) error {
 
 // check returns nil if name is a regular file that is not too large.
 func (d *folder) check(name string) error {
+	_, err := d.stat(name)
+	return err
+}
+
+func (d *folder) isFolder(name string) bool {
+	info, err := d.root.Stat(name)
+	return err == nil && info.IsDir()
+}
+
+// read returns the content of a file of at most limit bytes.
+func (d *folder) read(name string, limit int64) ([]byte, error) {
+	data, err := d.head(name, limit+1)
+	if int64(len(data)) > limit {
+		return nil, fault(fmt.Sprintf("has more than %d MiB", limit>>20), "put its data into input files")
+	}
+	return data, err
+}
+
+// head returns the first n bytes of a file.
+func (d *folder) head(name string, n int64) ([]byte, error) {
+	r, err := d.open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	data, err := io.ReadAll(io.LimitReader(r, n))
+	if err != nil {
+		return nil, unreadable(err)
+	}
+	return data, nil
+}
+
+// stat is check that also describes the file.
+func (d *folder) stat(name string) (fs.FileInfo, error) {
 	info, err := d.root.Stat(name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return fault("does not exist", "paths are relative to the folder of job.yaml")
+		return nil, fault("does not exist", "paths are relative to the folder of job.yaml")
 	case err != nil && strings.HasSuffix(err.Error(), "path escapes from parent"):
-		return fault("is a link that leaves the job's folder", "copy the file into the job's folder")
+		return nil, fault("is a link that leaves the job's folder", "copy the file into the job's folder")
 	case err != nil:
-		return unreadable(err)
+		return nil, unreadable(err)
 	case info.IsDir():
-		return fault("is a folder, expected a file", fmt.Sprintf("in inputs, %s names the files in it", path.Join(name, "*")))
+		return nil, fault("is a folder, expected a file", "")
 	case !info.Mode().IsRegular():
-		return fault("is no regular file", "")
+		return nil, fault("is no regular file", "")
 	}
-	return CheckFile(info.Size())
+	return info, CheckFile(info.Size())
 }
 
 // CheckFile refuses a file that is too large for the peers; its error reads as the rest of a sentence about the file.
@@ -105,6 +140,11 @@ func lastCause(err error) string {
 // isGlob reports whether a path names files by pattern.
 func isGlob(p string) bool { return strings.ContainsAny(p, "*?[") }
 
+// escapeGlob returns the pattern that matches exactly name.
+func escapeGlob(name string) string {
+	return strings.NewReplacer("*", "[*]", "?", "[?]", "[", "[[]").Replace(name)
+}
+
 // glob returns the regular files that match, sorted, and at most a little over MaxInputs. * and ? stay
 // within a folder, ** is any number of folders. As in a shell, names that begin with a dot need a pattern
 // that does, and folders that match are passed over, as are folders of results under **, which are returned, too.
@@ -119,7 +159,11 @@ func (d *folder) glob(pattern string) (files, results []string, err error) {
 		}
 	}
 	g := globber{fsys: d.root.FS(), found: make(map[string]bool)}
-	if err := g.expand(".", segments); err != nil {
+	start := "."
+	for len(segments) > 1 && !isGlob(segments[0]) && d.isFolder(path.Join(start, segments[0])) {
+		start, segments = path.Join(start, segments[0]), segments[1:] // Saves listing the parents for each unit's folder.
+	}
+	if err := g.expand(start, segments); err != nil {
 		return nil, nil, unreadable(err)
 	}
 	return slices.Sorted(maps.Keys(g.found)), g.results, nil

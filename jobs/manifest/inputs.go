@@ -24,11 +24,31 @@ const (
 	MaxPath = 1024
 )
 
-// Input is a file that every unit sees at /in.
+// Role is the purpose of an entry in the input list.
+type Role int32
+
+// The roles. Only the first two are files that a unit sees.
+const (
+	RoleShared  = Role(gridv1.InputRole_INPUT_ROLE_SHARED)   // seen by every unit
+	RolePerUnit = Role(gridv1.InputRole_INPUT_ROLE_PER_UNIT) // seen by the units that the Table assigns it to
+	RoleTable   = Role(gridv1.InputRole_INPUT_ROLE_TABLE)    // an encoded Table
+	RolePackage = Role(gridv1.InputRole_INPUT_ROLE_PACKAGE)  // a package below PackageFolder
+
+)
+
+// PackageFolder returns the prefix of the paths of a platform's packages. They sort in link order.
+func PackageFolder(platform string) string { return ".grid/packages/" + platform + "/" }
+
+// Input is an entry of a job's input list.
 type Input struct {
-	Path string // slash-separated, relative to /in
-	Blob jobs.Blob
+	Path       string // slash-separated, relative to /in
+	Blob       jobs.Blob
+	Role       Role
+	Executable bool
 }
+
+// IsUserFile reports whether the entry is a file from the job's folder.
+func (in Input) IsUserFile() bool { return in.Role == RoleShared || in.Role == RolePerUnit }
 
 // EncodeInputs returns the canonical bytes of a list of inputs, in any order. It refuses what DecodeInputs
 // would refuse.
@@ -40,7 +60,7 @@ func EncodeInputs(inputs []Input) ([]byte, error) {
 	}
 	var p gridv1.InputList
 	for _, in := range sorted {
-		p.Inputs = append(p.Inputs, &gridv1.Input{Path: in.Path, Blob: blobToProto(in.Blob)})
+		p.Inputs = append(p.Inputs, &gridv1.Input{Path: in.Path, Blob: blobToProto(in.Blob), Role: gridv1.InputRole(in.Role), Executable: in.Executable})
 	}
 	b, err := marshal(&p)
 	if err != nil {
@@ -69,7 +89,7 @@ func DecodeInputs(b []byte) ([]Input, error) {
 	}
 	var inputs []Input
 	for _, in := range p.GetInputs() {
-		next := Input{Path: in.GetPath()}
+		next := Input{Path: in.GetPath(), Role: Role(in.GetRole()), Executable: in.GetExecutable()}
 		if err := blobFromProto(&next.Blob, in.GetBlob()); err != nil {
 			return nil, jobs.Errorf(jobs.Invalid, "input %q: %w", yamlfile.Clip(in.GetPath()), err)
 		}

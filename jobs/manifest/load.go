@@ -1,7 +1,9 @@
 package manifest
 
 import (
+	"fmt"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"time"
@@ -26,14 +28,32 @@ type Spec struct {
 
 	// Dir is the folder of job.yaml. The paths below are relative to it, with slashes.
 	Dir            string
-	Program        string
+	Program        string   // "" for a native job
 	Stdin          string   // "": none
-	Inputs         []string // sorted
-	CombineProgram string   // "": nothing to combine
+	Inputs         []string // seen by every unit; sorted
+	CombineProgram string   // "": nothing to combine, or a native command
 	Results        []string // folders of results that an input's ** passed over
 
+	// Table has the values and files that differ between units; nil if units differ only by number.
+	Table *Table
+	// UnitInputs are the files that only some units see, sorted.
+	UnitInputs []string
+	// Notes describe decisions that the submitter should know of, such as a skipped title row.
+	Notes []string
+
+	executable  map[string]bool  // inputs that are marked as executable
+	sizes       map[string]int64 // of all files that were checked
+	environment *specEnvironment // nil: no packages
 	// checked has the digest of each program that passed the check.
 	checked map[string]jobs.Digest
+}
+
+// Size returns the total size of the job's own files, without reading them. Files with equal content count separately.
+func (s *Spec) Size() (bytes int64) {
+	for _, size := range s.sizes {
+		bytes += size
+	}
+	return bytes
 }
 
 // Load reads and checks a job.yaml and everything that it names. Its error is of type Problems and tells
@@ -58,7 +78,7 @@ func Read(from io.Reader, name, dir string, check ProgramCheck) (*Spec, error) {
 	}
 	body, problem := yamlfile.Parse(text, "a job.yaml")
 	if problem == nil && body == nil {
-		problem = &Problem{Message: "is empty, expected a job", Hint: "a job has at least a name, a program and units"}
+		problem = &Problem{Message: "is empty, expected a job", Hint: "a job has at least a name, a command or program, and units"}
 	}
 	if problem != nil {
 		r.Add(problem)
@@ -70,7 +90,10 @@ func Read(from io.Reader, name, dir string, check ProgramCheck) (*Spec, error) {
 		return nil, r.Problems
 	}
 	defer d.close()
-	l := loader{Reader: r, dir: d, check: check, spec: &Spec{Dir: d.dir, checked: make(map[string]jobs.Digest)}}
+	l := loader{
+		Reader: r, dir: d, check: check, table: &Table{}, shared: map[string]string{}, perUnit: map[string]bool{},
+		spec: &Spec{Dir: d.dir, checked: map[string]jobs.Digest{}, executable: map[string]bool{}, sizes: map[string]int64{}},
+	}
 	l.job(yamlfile.Field{Node: body})
 	if len(r.Problems) > 0 {
 		return nil, r.Problems.Sorted()
@@ -97,27 +120,44 @@ type loader struct {
 	check ProgramCheck
 	spec  *Spec
 	top   yamlfile.Field // the whole document, where what is missing is reported
+
+	table     *Table
+	hasValues bool              // the units come from files, parameters, a table or lines
+	templates []template        // every text that may have placeholders
+	paths     []pathTemplate    // those of them that name files
+	shared    map[string]string // shared input → the entry that named it
+	perUnit   map[string]bool   // files that some units see
+}
+
+// Keys returns the top-level keys of a job.yaml.
+func Keys() []string {
+	return []string{
+		"name", "command", "program", "args", "env", "stdin", "inputs", "outputs", "units", "seed", "packages", "environment",
+		"wheels", "platforms", "cores", "memory", "timeout", "retries", "checkpoint", "success_codes", "bundle", "keep", "combine",
+		"priority", "max_failures",
+	}
 }
 
 func (l *loader) job(top yamlfile.Field) {
 	l.top = top
-	known := []string{
-		"name", "program", "args", "env", "stdin", "inputs", "units", "memory", "timeout", "retries",
-		"checkpoint", "success_codes", "bundle", "keep", "combine",
-	}
-	f, ok := l.Fields(top, known)
+	f, ok := l.Fields(top, Keys())
 	if !ok {
 		return
 	}
 	j := &l.spec.Job
-	j.Runtime, j.Quorum, j.MinVersion = RuntimeWasm, 1, Version
+	j.Quorum, j.MinVersion = 1, Version
 	j.Name = l.name(f["name"])
-	l.spec.Program = l.program(f["program"])
-	j.Args = l.args(f["args"])
+	l.inputs(f["inputs"])
+	l.programOrCommand(f)
 	j.Env = l.env(f["env"])
 	l.spec.Stdin = l.stdin(f["stdin"])
-	l.spec.Inputs = l.inputs(f["inputs"])
+	j.Outputs = l.outputs(f["outputs"])
+	j.Seed = l.optionalNumber(f["seed"], 0, 1, math.MaxUint64)
 	j.Units = l.units(f["units"])
+	if l.checkTemplates() {
+		l.resolvePaths()
+		l.checkShellScript(f["command"])
+	}
 	j.Bundle = l.bundle(f["bundle"], j.Units)
 	j.Memory = l.memory(f["memory"])
 	j.Timeout = l.timeout(f["timeout"])
@@ -126,7 +166,16 @@ func (l *loader) job(top yamlfile.Field) {
 	j.SuccessCodes = l.successCodes(f["success_codes"])
 	l.spec.Keep = l.keep(f["keep"])
 	l.combine(f["combine"])
+	j.Priority = l.priority(f["priority"])
+	j.MaxFailures = l.maxFailures(f["max_failures"])
+	l.platforms(f)
+	l.packages(f)
+	l.listFiles(f["units"])
 	l.size(f)
+}
+
+func (l *loader) note(format string, args ...any) {
+	l.spec.Notes = append(l.spec.Notes, fmt.Sprintf(format, args...))
 }
 
 // missing reports a required field that is not there.

@@ -60,39 +60,6 @@ func (l *loader) env(f yamlfile.Field) []EnvVar {
 	return env
 }
 
-// template checks the variables in a text.
-func (l *loader) template(f yamlfile.Field, text string) {
-	if _, err := expand(text, 0); err != nil {
-		hint := "did you mean ${unit}? It is the only variable; write $${ for ${ itself"
-		l.Wrong(f, err.Error(), hint)
-	}
-}
-
-func (l *loader) units(f yamlfile.Field) uint64 {
-	const hint = "write units: {count: 100}"
-	if !f.Present() {
-		l.missing("units", hint)
-		return 0
-	}
-	if _, ok := yamlfile.PlainScalar(f.Node); ok {
-		l.Wrong(f, "is "+yamlfile.Describe(f.Node)+", expected a map with count", "write units: {count: "+yamlfile.Describe(f.Node)+"}")
-		return 0
-	}
-	values, ok := l.Fields(f, []string{"count"})
-	if !ok {
-		return 0
-	}
-	count := values["count"]
-	if !count.Present() {
-		p := yamlfile.At(f.Node, "missing")
-		p.Field, p.Hint = "units.count", hint
-		l.Add(p)
-		return 0
-	}
-	n := l.Number(count, 1, MaxUnits)
-	return n
-}
-
 // bundle is by default 1, or what makes the job one shard.
 func (l *loader) bundle(f yamlfile.Field, units uint64) uint32 {
 	if !f.Present() {
@@ -128,9 +95,13 @@ func (l *loader) successCodes(f yamlfile.Field) []uint32 {
 }
 
 func (l *loader) memory(f yamlfile.Field) uint64 {
-	const standard = 256 << 20
-	if !f.Present() {
-		return standard
+	native := l.spec.Job.IsNative()
+	switch {
+	case f.Present():
+	case native:
+		return 1 << 30
+	default:
+		return 256 << 20
 	}
 	text, ok := l.Text(f)
 	if !ok {
@@ -147,7 +118,11 @@ func (l *loader) memory(f yamlfile.Field) uint64 {
 			continue
 		}
 		size := n * u.bytes
-		if size < page || size > MaxMemory || size%page != 0 {
+		switch {
+		case size >= page && size <= l.spec.Job.maxMemory() && size%page == 0:
+		case native:
+			l.Wrong(f, fmt.Sprintf("is %s, expected 64KiB to 4096GiB in steps of 64KiB", yamlfile.Clip(text)), "")
+		default:
 			l.Wrong(f, fmt.Sprintf("is %s, expected 64KiB to 4GiB in steps of 64KiB", yamlfile.Clip(text)),
 				"a WebAssembly module has pages of 64KiB and can address 4GiB")
 		}
@@ -215,30 +190,31 @@ func (l *loader) keep(f yamlfile.Field) time.Duration {
 	return d.Truncate(time.Second)
 }
 
-func (l *loader) combine(f yamlfile.Field) {
+func (l *loader) priority(f yamlfile.Field) int32 {
 	if !f.Present() {
-		return
+		return 0
 	}
-	values, ok := l.Fields(f, []string{"program", "args"})
-	if !ok {
-		return
+	text, ok := l.Text(f)
+	n, err := strconv.ParseInt(text, 10, 32)
+	if ok && (err != nil || n < -MaxPriority || n > MaxPriority) {
+		l.Wrong(f, "is "+yamlfile.Describe(f.Node)+", expected a whole number from -100 to 100", "higher runs first; the default is 0")
 	}
-	c := &Combine{}
-	if args := values["args"]; args.Present() {
-		items, _ := l.List(args)
-		for _, item := range items {
-			arg, _ := l.Text(item)
-			if strings.Contains(arg, "${unit}") {
-				l.Wrong(item, "has ${unit}, but combine runs once and has no unit", "the units' results are at /in")
-			}
-			c.Args = append(c.Args, arg)
-		}
+	return int32(n)
+}
+
+func (l *loader) maxFailures(f yamlfile.Field) int64 {
+	if !f.Present() {
+		return 0
 	}
-	l.spec.Job.Combine = c
-	l.spec.CombineProgram = l.spec.Program
-	if program := values["program"]; program.Present() {
-		l.spec.CombineProgram = l.program(program)
+	text, ok := l.Text(f)
+	if text == "unlimited" {
+		return NoFailureLimit
 	}
+	n, err := strconv.ParseInt(text, 10, 64)
+	if ok && (err != nil || n < 1 || n > MaxUnits) {
+		l.Wrong(f, "is "+yamlfile.Describe(f.Node)+", expected a whole number from 1, or unlimited", "max_failures: 1 holds the job at its first failed unit")
+	}
+	return n
 }
 
 // size reports a manifest that is too large, at its largest field. Blobs and times are not known yet and
@@ -251,6 +227,9 @@ func (l *loader) size(fields map[string]yamlfile.Field) {
 		m.Combine = &Combine{Program: largest, Args: m.Combine.Args}
 	}
 	size, blame, most := m.sizes()
+	if blame == "args" && !fields[blame].Present() {
+		blame = "command"
+	}
 	if f := fields[blame]; f.Present() && size > MaxSize {
 		l.Wrong(f, fmt.Sprintf("takes %d bytes of a manifest of %d, expected at most %d in all", most, size, MaxSize),
 			"put it into an input file and read that from /in")

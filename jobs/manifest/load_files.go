@@ -2,9 +2,13 @@ package manifest
 
 import (
 	"fmt"
-	"io"
 	"maps"
+	"path"
 	"slices"
+	"strings"
+
+	"github.com/bmatcuk/doublestar/v4"
+	"github.com/goccy/go-yaml/ast"
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/yamlfile"
@@ -31,18 +35,19 @@ func (l *loader) path(f yamlfile.Field) (string, bool) {
 
 func (l *loader) program(f yamlfile.Field) string {
 	if !f.Present() {
-		l.missing("program", "write program: my-job.wasm")
+		l.missing("program", "write command: python my-script.py, or program: my-job.wasm")
 		return ""
 	}
 	name, ok := l.path(f)
 	if !ok {
 		return ""
 	}
-	wasm, err := l.readProgram(name)
+	wasm, err := l.dir.read(name, MaxProgram)
 	if err != nil {
 		l.fault(f, name, err)
 		return ""
 	}
+	l.spec.sizes[name] = int64(len(wasm))
 	digest := jobs.DigestOf(wasm)
 	if l.spec.checked[name] == digest {
 		return name
@@ -57,20 +62,20 @@ func (l *loader) program(f yamlfile.Field) string {
 	return name
 }
 
-func (l *loader) readProgram(name string) ([]byte, error) {
-	r, err := l.dir.open(name)
+// checkFile verifies that a file can be sent, and records its size and mode.
+func (l *loader) checkFile(name string) error {
+	info, err := l.dir.stat(name)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	defer r.Close()
-	wasm, err := io.ReadAll(io.LimitReader(r, MaxProgram+1))
-	if err != nil {
-		return nil, unreadable(err)
+	if !validPath(name) {
+		return fault("has a name that does not work everywhere", "rename the file")
 	}
-	if len(wasm) > MaxProgram {
-		return nil, fault(fmt.Sprintf("has more than %d MiB", MaxProgram>>20), "put its data into input files")
+	l.spec.sizes[name] = info.Size()
+	if info.Mode()&0o100 != 0 {
+		l.spec.executable[name] = true
 	}
-	return wasm, nil
+	return nil
 }
 
 func (l *loader) stdin(f yamlfile.Field) string {
@@ -81,43 +86,114 @@ func (l *loader) stdin(f yamlfile.Field) string {
 	if !ok {
 		return ""
 	}
-	if err := l.dir.check(name); err != nil {
+	if l.isPathTemplate(name) {
+		l.table.Stdin = name
+		l.template(f, name)
+		l.paths = append(l.paths, pathTemplate{template: template{f, name}, oneFile: true})
+		return ""
+	}
+	if err := l.checkFile(name); err != nil {
 		l.fault(f, name, err)
 	}
 	return name
 }
 
-// inputs returns the files that the entries name, sorted, each once.
-func (l *loader) inputs(f yamlfile.Field) []string {
-	if !f.Present() {
-		return nil
-	}
-	items, _ := l.List(f)
-	by := make(map[string]string) // file → the entry that named it
-	for _, item := range items {
+// isPathTemplate reports whether a path has placeholders. A file that is really named like that is taken literally.
+func (l *loader) isPathTemplate(name string) bool {
+	return strings.Contains(name, "${") && l.dir.check(name) != nil
+}
+
+// inputs collects the shared inputs, and the templates of the units' own.
+func (l *loader) inputs(f yamlfile.Field) {
+	for _, item := range l.oneOrMany(f) {
 		pattern, ok := l.path(item)
 		if !ok {
 			continue
 		}
+		if l.isPathTemplate(pattern) {
+			l.unitInput(pathTemplate{template: template{item, pattern}})
+			continue
+		}
 		for _, name := range l.match(item, pattern) {
-			if first, seen := by[name]; seen {
+			if first, seen := l.shared[name]; seen {
 				l.Wrong(item, fmt.Sprintf("gives %q, which %s gives already", yamlfile.Clip(name), first), "name each file once")
 				break
 			}
-			by[name] = item.Name
+			l.shared[name] = item.Name
 		}
-		if len(by) > MaxInputs {
-			l.Wrong(item, fmt.Sprintf("makes more than %d files, which is the limit", MaxInputs),
-				"put them into fewer files")
+		if !l.withinFileLimit(item) {
 			break
 		}
 	}
-	return slices.Sorted(maps.Keys(by))
 }
 
-// match returns the files that one entry names, all of them regular.
+func (l *loader) withinFileLimit(f yamlfile.Field) bool {
+	if len(l.shared)+len(l.perUnit) <= MaxInputs {
+		return true
+	}
+	l.Wrong(f, fmt.Sprintf("makes more than %d files, which is the limit", MaxInputs), "put them into fewer files")
+	return false
+}
+
+// oneOrMany returns the items of an optional list. A single text is a list of one.
+func (l *loader) oneOrMany(f yamlfile.Field) []yamlfile.Field {
+	if !f.Present() {
+		return nil
+	}
+	if _, single := f.Node.(*ast.StringNode); single {
+		return []yamlfile.Field{f}
+	}
+	items, _ := l.List(f)
+	return items
+}
+
+func (l *loader) outputs(f yamlfile.Field) (globs []string) {
+	for _, item := range l.oneOrMany(f) {
+		text, ok := l.Text(item)
+		if !ok {
+			continue
+		}
+		glob, err := cleanPath(strings.TrimPrefix(text, "/out/"))
+		switch {
+		case strings.Contains(text, "${"):
+			l.Wrong(item, "has a placeholder, which outputs does not support", "write * in its place: each unit has its own folder")
+		case err != nil || !doublestar.ValidatePattern(glob):
+			l.Wrong(item, fmt.Sprintf("%q is not a glob relative to the working directory", yamlfile.Clip(text)), `write outputs: ["*.csv", "plots/**"]`)
+		default:
+			globs = append(globs, glob)
+		}
+	}
+	return globs
+}
+
+// listFiles moves the collected files and the unit table into the Spec.
+func (l *loader) listFiles(units yamlfile.Field) {
+	s := l.spec
+	maps.DeleteFunc(l.perUnit, func(name string, _ bool) bool { return l.shared[name] != "" })
+	s.Inputs, s.UnitInputs = slices.Sorted(maps.Keys(l.shared)), slices.Sorted(maps.Keys(l.perUnit))
+	if !l.runsNative() {
+		clear(s.executable) // File modes must not change the identity of a WebAssembly job.
+	}
+	if len(l.Problems) > 0 {
+		return
+	}
+	if len(l.table.Columns) > 0 || len(l.paths) > 0 {
+		s.Table = l.table
+		if _, err := s.Table.Encode(); err != nil {
+			l.Wrong(units, err.Error(), "move large values into input files, or split the job")
+		}
+	}
+	if s.Job.IsNative() {
+		l.noteUnlistedFiles()
+	}
+}
+
+// match returns the files that one entry names, all of them regular. A folder names all files below it.
 func (l *loader) match(item yamlfile.Field, pattern string) []string {
 	names := []string{pattern}
+	if l.dir.isFolder(pattern) {
+		pattern = path.Join(escapeGlob(pattern), "**")
+	}
 	if isGlob(pattern) && l.dir.check(pattern) != nil { // a file may have that very name, such as data[1].csv
 		var results []string
 		var err error
@@ -136,11 +212,7 @@ func (l *loader) match(item yamlfile.Field, pattern string) []string {
 		}
 	}
 	for _, name := range names {
-		err := l.dir.check(name)
-		if err == nil && !validPath(name) {
-			err = fault("has a name that does not work everywhere", "rename the file")
-		}
-		if err != nil {
+		if err := l.checkFile(name); err != nil {
 			l.fault(item, name, err)
 			return nil
 		}

@@ -221,8 +221,8 @@ func TestLoadProblems(t *testing.T) {
 		{"nam: x", "4:1: nam: unknown key // did you mean name?"},
 		{"retrys: 3", "4:1: retrys: unknown key // did you mean retries?"},
 		{"Timeout: 3s", "4:1: Timeout: unknown key // did you mean timeout?"},
-		{"<<: {}", "4:1: <<: unknown key // known keys are name, program, args, env, stdin, inputs, units, memory, " +
-			"timeout, retries, checkpoint, success_codes, bundle, keep, combine"},
+		{"<<: {}", "4:1: <<: unknown key // known keys are name, command, program, args, env, stdin, inputs, outputs, units, seed, packages, environment, wheels, platforms, cores, memory, " +
+			"timeout, retries, checkpoint, success_codes, bundle, keep, combine, priority, max_failures"},
 		{"name: other", "4:1: name: duplicate key, the first is on line 1 // remove one of the two"},
 		{"env: {A: 1, A: 2}", "4:13: env.A: duplicate key, the first is on line 4 // remove one of the two"},
 		{"name: ''", `1:7: name: is "", expected 1 to 64 letters from a to z, digits, dots, dashes and underscores, a letter or digit first`},
@@ -231,8 +231,8 @@ func TestLoadProblems(t *testing.T) {
 		{"name:", `1:6: name: is empty, expected text // write "" for an empty text`},
 		{"name: [a]", "1:7: name: is a list, expected text // put it in quotes if it is meant as text"},
 		{"program: no.wasm", `1:10: program: "no.wasm" does not exist // paths are relative to the folder of job.yaml`},
-		{"program: data", `1:10: program: "data" is a folder, expected a file // in inputs, data/* names the files in it`},
-		{"program: .", `1:10: program: "." is a folder, expected a file // in inputs, * names the files in it`},
+		{"program: data", `1:10: program: "data" is a folder, expected a file`},
+		{"program: .", `1:10: program: "." is a folder, expected a file`},
 		{"program: text.wasm", "1:10: program: is no WebAssembly module"},
 		{"program: socket.wasm", "1:10: program: imports env.socket, which nobody provides // build for wasip1"},
 		{"program: ''", `1:10: program: "" is an empty path`},
@@ -254,8 +254,6 @@ func TestLoadProblems(t *testing.T) {
 		{"stdin: no.txt", `4:8: stdin: "no.txt" does not exist // paths are relative to the folder of job.yaml`},
 		{"stdin: large.bin", `4:8: stdin: "large.bin" has 1025 MiB, at most 1024 are allowed // split it into several input files`},
 		{"inputs: ['*.bin']", `4:10: inputs[0]: "large.bin" has 1025 MiB, at most 1024 are allowed // split it into several input files`},
-		{"inputs: in.txt", `4:9: inputs: is the text "in.txt", expected a list // a list is written [one, another]`},
-		{"inputs: [data]", `4:10: inputs[0]: "data" is a folder, expected a file // in inputs, data/* names the files in it`},
 		{"inputs: [data/*.png]", `4:10: inputs[0]: "data/*.png" matches no file // * does not look into folders, ** does`},
 		{"inputs: ['d*']", `4:10: inputs[0]: "d*" matches no file // * does not look into folders, ** does`},
 		{"inputs: [no.csv]", `4:10: inputs[0]: "no.csv" does not exist // paths are relative to the folder of job.yaml`},
@@ -264,9 +262,8 @@ func TestLoadProblems(t *testing.T) {
 		{"inputs: ['../*']", `4:10: inputs[0]: "../*" leaves the job's folder // copy the file into the job's folder, or move job.yaml`},
 		{"inputs: [{from: a}]", "4:10: inputs[0]: is a map, expected text // put it in quotes if it is meant as text"},
 		{"inputs: [data/a.csv, 'data/*']", `4:22: inputs[1]: gives "data/a.csv", which inputs[0] gives already // name each file once`},
-		{"units: 10", "1:8: units: is 10, expected a map with count // write units: {count: 10}"},
-		{"units: {}", "1:8: units.count: missing // write units: {count: 100}"},
-		{"units: {cout: 1}", "1:8: units.count: missing // write units: {count: 100}\n1:9: units.cout: unknown key // did you mean count?"},
+		{"units: {}", "1:8: units: needs exactly one of count, files, parameters, table, lines // write units: 100, or units: {files: data/*.csv}"},
+		{"units: {cout: 1}", "1:8: units: needs exactly one of count, files, parameters, table, lines // write units: 100, or units: {files: data/*.csv}\n1:9: units.cout: unknown key // did you mean count?"},
 		{"units: {count: 0}", "1:16: units.count: is 0, expected a whole number from 1 to 1000000000"},
 		{"units: {count: -1}", "1:16: units.count: is -1, expected a whole number from 1 to 1000000000"},
 		{"units: {count: 1000000001}", "1:16: units.count: is 1000000001, expected a whole number from 1 to 1000000000"},
@@ -359,8 +356,8 @@ func problemsOf(t *testing.T, dir, yaml string) string {
 func TestLoadSyntaxProblems(t *testing.T) {
 	dir := folder(t, nil)
 	tests := []struct{ yaml, want string }{
-		{"", " is empty, expected a job // a job has at least a name, a program and units"},
-		{"# nothing\n---\n", " is empty, expected a job // a job has at least a name, a program and units"},
+		{"", " is empty, expected a job // a job has at least a name, a command or program, and units"},
+		{"# nothing\n---\n", " is empty, expected a job // a job has at least a name, a command or program, and units"},
 		{"- name", "1:1: is a list, expected a map of key: value"},
 		{"tour", `1:1: is the text "tour", expected a map of key: value`},
 		{"name: 'a", "1:7: cannot be read as YAML: could not find end character of single-quoted text"},
@@ -378,9 +375,9 @@ func TestLoadSyntaxProblems(t *testing.T) {
 		{"a: b\n...\nc: d\n...\n", "3:1: a second document starts here, expected one a file"},
 		{"name: é\xff", "1:8: is no UTF-8 text // save the file as UTF-8"},
 		{strings.Repeat("#", 1<<20+1), " has more than 1 MiB // put what is large into an input file"},
-		{"\"a\\nb\": 1", "1:1: a\ufffdb: unknown key // known keys are name, program, args, env, stdin, inputs, units, memory, " +
-			"timeout, retries, checkpoint, success_codes, bundle, keep, combine\n1:1: name: missing // write name: my-job\n" +
-			"1:1: program: missing // write program: my-job.wasm\n1:1: units: missing // write units: {count: 100}"},
+		{"\"a\\nb\": 1", "1:1: a\ufffdb: unknown key // known keys are name, command, program, args, env, stdin, inputs, outputs, units, seed, packages, environment, wheels, platforms, cores, memory, " +
+			"timeout, retries, checkpoint, success_codes, bundle, keep, combine, priority, max_failures\n1:1: name: missing // write name: my-job\n" +
+			"1:1: program: missing // write command: python my-script.py, or program: my-job.wasm\n1:1: units: missing // write units: 100, or units: {files: data/*.csv}"},
 	}
 	for _, test := range tests {
 		if got := problemsOf(t, dir, test.yaml); got != test.want {
@@ -425,7 +422,6 @@ func TestLoadTellsAllAtOnce(t *testing.T) {
 2:10: program: is no WebAssembly module
 3:16: units.count: is 0, expected a whole number from 1 to 1000000000
 4:10: inputs[0]: "no" does not exist // paths are relative to the folder of job.yaml
-4:14: inputs[1]: "data" is a folder, expected a file // in inputs, data/* names the files in it
 5:10: retries: is the text "x", expected a whole number from 0 to 100`
 	if got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)

@@ -1,17 +1,23 @@
 package manifest
 
 import (
+	"slices"
 	"time"
 
 	"idlegrid/jobs"
 )
 
-// Version is the highest Manifest.MinVersion that this build knows how to run. It is the protocol version
-// that an agent of this build speaks.
+// Version is the highest Manifest.MinVersion that this build knows how to run. It is part of every job's random seeds, so
+// additions to the manifest are named in Manifest.Features instead of raising it.
 const Version = 1
 
-// RuntimeWasm runs a WebAssembly module with WASI preview 1. It is the only runtime so far.
-const RuntimeWasm = "wasm"
+// The runtimes.
+const (
+	// RuntimeWasm runs a WebAssembly module with WASI preview 1.
+	RuntimeWasm = "wasm"
+	// RuntimeNative runs a command in an operating system sandbox.
+	RuntimeNative = "native"
+)
 
 // Manifest describes a job. Its encoded bytes are what the submitter signs and their hash is the job's ID,
 // so it never changes once it was built.
@@ -20,7 +26,7 @@ type Manifest struct {
 	Submitter    jobs.KeyID
 	Runtime      string
 	Program      jobs.Blob
-	Args         []string // without the program's own name; templates, see Command
+	Args         []string // templates; for wasm without the program's name, for native the whole command line
 	Env          []EnvVar // sorted by name; values are templates
 	Stdin        jobs.Blob
 	Inputs       jobs.Blob // an encoded list of Input
@@ -36,8 +42,25 @@ type Manifest struct {
 	Created      time.Time
 	Expires      time.Time // after it every peer refuses the job
 	MinVersion   uint32
-	Features     []string
+	Features     []string // an agent that lacks one of them leaves the job alone
+
+	First     uint64   // the value of ${unit} in unit 0
+	Seed      uint64   // selects a batch of random numbers
+	Outputs   []string // globs that narrow the result files; empty: all new files
+	Cores     uint32   // native only; see UnitCores
+	Platforms []string // where native commands run, by conda's names
+	Rerun     *Rerun   // nil unless the job reruns units of another
+	Priority  int32    // orders the jobs of one submitter: higher runs first
+	// MaxFailures is the number of failed units at which the job is held, HoldIfFirstFail or NoFailureLimit. 0 is unset and
+	// holds nothing, because a client that knows no holds would wait for such a job forever.
+	MaxFailures int64
 }
+
+// IsNative reports whether the units are native commands.
+func (m *Manifest) IsNative() bool { return m.Runtime == RuntimeNative }
+
+// UnitCores returns the number of cores that one unit takes.
+func (m *Manifest) UnitCores() int { return max(1, int(m.Cores)) }
 
 // EnvVar is one environment variable.
 type EnvVar struct {
@@ -50,6 +73,7 @@ type EnvVar struct {
 type Combine struct {
 	Program jobs.Blob
 	Args    []string
+	Native  bool // Args is a native command line, run with the job's packages and shared inputs
 }
 
 // Blobs returns the blobs that the manifest names: program, stdin, the list of inputs and the combine
@@ -99,20 +123,18 @@ func (m *Manifest) Supported() error {
 	case m.MinVersion > Version:
 		return jobs.Errorf(jobs.Unsupported, "job %s needs version %d of the grid, this is version %d",
 			m.Name, m.MinVersion, Version)
-	case m.Runtime != RuntimeWasm:
-		return jobs.Errorf(jobs.Unsupported, "job %s needs the runtime %q, there is only %q",
-			m.Name, m.Runtime, RuntimeWasm)
+	case m.Runtime != RuntimeWasm && !m.IsNative():
+		return jobs.Errorf(jobs.Unsupported, "job %s needs the runtime %q, there are only %q and %q",
+			m.Name, m.Runtime, RuntimeWasm, RuntimeNative)
 	case m.Quorum != 1:
 		return jobs.Errorf(jobs.Unsupported, "job %s needs %d equal outcomes a unit: not built yet",
 			m.Name, m.Quorum)
-	case len(m.Features) > 0:
-		return jobs.Errorf(jobs.Unsupported, "job %s needs the feature %q: not in this version",
-			m.Name, m.Features[0])
 	}
-	for _, text := range m.templates() {
-		if _, err := expand(text, 0); err != nil {
-			return jobs.Errorf(jobs.Unsupported, "job %s: %q %w", m.Name, text, err)
-		}
+	if unknown := m.unknownFeatures(); len(unknown) > 0 {
+		return jobs.Errorf(jobs.Unsupported, "job %s needs the feature %q: not in this version", m.Name, unknown[0])
 	}
-	return nil
+	if slices.Contains(m.Features, featureRoles) {
+		return nil // The placeholders depend on the unit table; Table.Check verifies them.
+	}
+	return new(Table).Check(m)
 }

@@ -262,7 +262,7 @@ func TestSupported(t *testing.T) {
 	}
 	tests := map[string]func(*manifest.Manifest){
 		"version 2":    func(m *manifest.Manifest) { m.MinVersion = manifest.Version + 1 },
-		`"native"`:     func(m *manifest.Manifest) { m.Runtime = "native" },
+		`"container"`:  func(m *manifest.Manifest) { m.Runtime = "container" },
 		"outcomes":     func(m *manifest.Manifest) { m.Quorum = 2 },
 		`"checkpoint"`: func(m *manifest.Manifest) { m.Features = []string{"checkpoint"} },
 		"${host}":      func(m *manifest.Manifest) { m.Args = []string{"${host}"} },

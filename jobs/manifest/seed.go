@@ -8,12 +8,14 @@ import (
 )
 
 // Identity returns what two jobs share whose units give the same outcomes: the digest of the program, its
-// arguments, environment and inputs. Who submits a job and when, how many units it has, what it is called,
+// arguments, environment, inputs, outputs and seed. Who submits a job and when, how many units it has, what it is called,
 // how long they may take and how often they are tried is left out.
 func (m *Manifest) Identity() (jobs.Digest, error) {
+	// Known features are left out: they only repeat which fields are set.
 	same := Manifest{
 		Name: "identity", Submitter: jobs.KeyID{1}, Runtime: m.Runtime, Program: m.Program, Args: m.Args, Env: m.Env, Stdin: m.Stdin,
-		Inputs: m.Inputs, SuccessCodes: m.SuccessCodes, MinVersion: m.MinVersion, Features: m.Features,
+		Inputs: m.Inputs, SuccessCodes: m.SuccessCodes, MinVersion: m.MinVersion, Features: m.unknownFeatures(),
+		Seed: m.Seed, Outputs: m.Outputs,
 		Units: 1, Bundle: 1, Quorum: 1, Memory: MaxMemory, Timeout: time.Second,
 		Created: time.Unix(0, 0), Expires: time.Unix(1, 0),
 	}

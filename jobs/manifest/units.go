@@ -1,13 +1,5 @@
 package manifest
 
-import (
-	"fmt"
-	"strconv"
-	"strings"
-
-	"idlegrid/jobs/yamlfile"
-)
-
 // ShardBundles is the number of bundles in every shard of a job but its last, which may have fewer.
 const ShardBundles = 16384
 
@@ -47,62 +39,6 @@ func (m *Manifest) BundleUnits(bundle uint64) (first, n uint64) {
 	}
 	first = bundle * uint64(m.Bundle)
 	return first, min(uint64(m.Bundle), m.Units-first)
-}
-
-// Command returns the args and environment of one unit: ${unit} is replaced by the unit's number in
-// decimal, and $${ by ${. A template that this version cannot read stays as it is; Supported refuses it.
-func (m *Manifest) Command(unit uint64) (args []string, env []EnvVar) {
-	for _, arg := range m.Args {
-		args = append(args, expandOrKeep(arg, unit))
-	}
-	for _, v := range m.Env {
-		env = append(env, EnvVar{Name: v.Name, Value: expandOrKeep(v.Value, unit)})
-	}
-	return args, env
-}
-
-// templates returns all texts in which ${unit} is replaced.
-func (m *Manifest) templates() []string {
-	texts := append([]string(nil), m.Args...)
-	for _, v := range m.Env {
-		texts = append(texts, v.Value)
-	}
-	return texts
-}
-
-func expandOrKeep(text string, unit uint64) string {
-	expanded, err := expand(text, unit)
-	if err != nil {
-		return text
-	}
-	return expanded
-}
-
-// expand replaces the variables in text. Its error reads as the rest of a sentence about text.
-func expand(text string, unit uint64) (string, error) {
-	var out strings.Builder
-	for {
-		before, after, found := strings.Cut(text, "${")
-		if !found {
-			out.WriteString(text)
-			return out.String(), nil
-		}
-		if literal, escaped := strings.CutSuffix(before, "$"); escaped {
-			out.WriteString(literal + "${")
-			text = after
-			continue
-		}
-		name, rest, closed := strings.Cut(after, "}")
-		if !closed {
-			return "", fmt.Errorf("has a ${ without its }")
-		}
-		if name != "unit" {
-			return "", fmt.Errorf("has the unknown variable ${%s}", yamlfile.Clip(name))
-		}
-		out.WriteString(before)
-		out.WriteString(strconv.FormatUint(unit, 10))
-		text = rest
-	}
 }
 
 func ceilDiv(a, b uint64) uint64 {

@@ -24,8 +24,12 @@ import (
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
-// cacheFolder has the compiled programs, in the state folder.
-const cacheFolder = "cache"
+// The executor's folders in the state folder.
+const (
+	cacheFolder        = "cache"        // compiled programs
+	environmentsFolder = "environments" // installed packages
+	workFolder         = "work"         // files of running units
+)
 
 // endTimeout bounds how long an agent may take to end that has handed everything over.
 const endTimeout = 30 * time.Second
@@ -85,7 +89,7 @@ func (f *leaveFlags) leave(ctx context.Context, to io.Writer) error {
 	if err := node.AwaitStopped(ended, f.state); err != nil {
 		return err
 	}
-	files := slices.Concat(harvest.Files(), owner.Files(), []string{cacheFolder, agent.ScratchFolder, panel.SeenFile, policy.OwnerFile})
+	files := slices.Concat(harvest.Files(), owner.Files(), []string{cacheFolder, environmentsFolder, workFolder, agent.ScratchFolder, panel.SeenFile, policy.OwnerFile})
 	if err := node.RemoveAgent(f.state, files...); err != nil {
 		return jobs.WithHint(fmt.Errorf("remove the agent's data: %w", err), "run this again")
 	}

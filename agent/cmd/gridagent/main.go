@@ -95,6 +95,7 @@ type runFlags struct {
 	join                     []string
 	root, bus                string // where signals are looked for
 	cores, diskGiB           int
+	native                   bool
 	repairKiB                int
 	lease                    steward.Lease
 }
@@ -113,7 +114,8 @@ func newRun() *cobra.Command {
 	cmd.Flags().StringVar(&f.metrics, "metrics", "", "host:port of a page for Prometheus, plain HTTP, such as 127.0.0.1:9746 (default: none)")
 	cmd.Flags().IntVar(&f.repairKiB, "repair-kib", node.RepairRate>>10, "KiB a second to repair copies of programs, inputs and results with, at most")
 	cmd.Flags().IntVar(&f.diskGiB, "disk-gib", 20, "GiB of disk for programs, inputs and results, at most")
-	cmd.Flags().IntVar(&f.cores, "cores", runtime.NumCPU(), "units that run at once")
+	cmd.Flags().IntVar(&f.cores, "cores", runtime.NumCPU(), "cores that units may use")
+	cmd.Flags().BoolVar(&f.native, "native", false, "run native jobs in a sandbox, on an always-on agent; PCs use the policy key native")
 	cmd.Flags().DurationVar(&f.lease.Period, "lease-period", steward.DefaultPeriod, "how often a steward hears of leased units; the same on all agents")
 	cmd.Flags().DurationVar(&f.lease.TTL, "lease-ttl", steward.DefaultTTL, "how long leases outlive their holder's last word, at least three periods; the same on all agents")
 	cmd.Flags().StringVar(&f.root, "signals-root", "", "folder with proc, sys and dev to look for signals in, for tests")
@@ -154,6 +156,10 @@ func newRun() *cobra.Command {
 		}
 		if err != nil {
 			return err
+		}
+		if f.native && class != peer.AlwaysOn {
+			return jobs.WithHint(jobs.Errorf(jobs.Invalid, "--native is for always-on agents, and this one has the class %s", class),
+				"set native: true in this PC's policy")
 		}
 		d := &daemon{flags: f, class: class, log: logger}
 		if err := d.start(cmd.Context()); err != nil {
@@ -205,13 +211,14 @@ func (d *daemon) start(ctx context.Context) error {
 	}
 	d.pool = executor.NewPool(executor.Options{
 		Slots: f.cores, Cache: filepath.Join(f.state, cacheFolder), Log: d.log,
+		Environments: filepath.Join(f.state, environmentsFolder), Scratch: filepath.Join(f.state, workFolder),
 		Background: d.class != peer.AlwaysOn, // there is no owner to be noticed by
 	})
 	d.side = newSide(f, d.class != peer.AlwaysOn, d.pool, d.log)
 	d.agent, err = agent.New(ctx, agent.Options{
 		State: f.state, Network: network, Advertise: f.advertise, Join: f.join, Cores: f.cores, Quota: int64(f.diskGiB) << 30, Free: spare(f.state), RepairRate: int64(f.repairKiB) << 10,
 		Lease: f.lease, Runner: d.pool, Runtime: executor.Runtime(), Overhead: d.pool.Overhead, Owner: d.side.sees(d.pool), Hooks: d.side.hooks(func() *agent.Agent { return d.agent }),
-		Metrics: page, Log: d.log,
+		Native: d.testSandbox(ctx), Metrics: page, Log: d.log,
 	})
 	if err == nil {
 		if err = d.side.attach(d.agent, f, d.class, d.pool, d.log); err != nil {
@@ -224,6 +231,24 @@ func (d *daemon) start(ctx context.Context) error {
 		d.agent = nil
 	}
 	return err
+}
+
+// testSandbox runs the sandbox self-test and returns agent.Options.Native. A PC always runs it, because its policy may allow
+// native jobs at any time.
+func (d *daemon) testSandbox(ctx context.Context) func() error {
+	owned := d.class != peer.AlwaysOn
+	if !owned && !d.flags.native {
+		return nil
+	}
+	err := d.pool.CheckNative(ctx, owned)
+	if err != nil {
+		level := slog.LevelError
+		if owned {
+			level = slog.LevelInfo
+		}
+		d.log.Log(ctx, level, "the sandbox self-test failed; native jobs are declined", "err", err, "hint", jobs.HintOf(err))
+	}
+	return func() error { return err }
 }
 
 // listenForMetrics opens the page for Prometheus, if there is to be one.

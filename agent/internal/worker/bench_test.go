@@ -98,7 +98,7 @@ func newScripted(b testing.TB, live int, s *script) *desk {
 	d.o.Store, d.o.Dir, d.o.Members, d.o.Runnable, d.o.Ledger = store, dir, members, store.Runnable, store.WithLedger
 	d.o.Steward, d.o.Runner, d.o.Blobs = s, s, s
 	for _, o := range offers {
-		d.programs[jobs.JobID(o.Envelope.ID())] = &program{ready: &executor.Program{}}
+		d.programs[jobs.JobID(o.Envelope.ID())] = &program{ready: staged(manifest.MaxUnits)}
 	}
 	return d
 }

@@ -91,7 +91,7 @@ func (w *Worker) saver(t task, now time.Time) *saver {
 		sv.past = max(sv.past, n.Sequence)
 	}
 	sv.from = slices.DeleteFunc(sv.from, func(n *records.Note) bool {
-		return n.Attempt != t.bundle.attempt || n.Runtime != w.o.Runtime
+		return n.Attempt != t.bundle.attempt || n.Runtime != w.runtime(sh.job.Manifest)
 	})
 	slices.SortFunc(sv.from, (*records.Note).Newer)
 	sv.from = slices.CompactFunc(sv.from, (*records.Note).Same)
@@ -236,7 +236,7 @@ func (sv *saver) store(c executor.Checkpoint) (*records.Note, error) {
 	ctx, cancel := context.WithTimeout(w.saving, placeTimeout+blobs.Patience(size))
 	defer cancel()
 	said := &record.Checkpoint{
-		Job: sv.unit.Job, Unit: sv.unit.Unit, Attempt: sv.bundle.attempt, Sequence: c.Sequence, CPU: c.CPU, Runtime: w.o.Runtime,
+		Job: sv.unit.Job, Unit: sv.unit.Unit, Attempt: sv.bundle.attempt, Sequence: c.Sequence, CPU: c.CPU, Runtime: w.runtime(sv.bundle.shard.job.Manifest),
 		Lineage: sv.lineage,
 	}
 	fresh := int64(0)

@@ -275,7 +275,7 @@ func (w *Worker) pack(d draft) (*record.Report, error) {
 	s := d.shard
 	report := &record.Report{
 		Job: s.id.Job, Shard: s.id.Shard, Author: w.o.Self, Counter: d.counter,
-		Runtime: w.o.Runtime, Platform: w.o.Platform,
+		Runtime: w.runtime(s.job.Manifest), Platform: w.o.Platform,
 		LostRuns: d.spend.runs, Lost: d.spend.lost, Overhead: d.spend.overhead, Hour: record.HourOf(time.Now()),
 	}
 	if len(d.parts) == 0 {

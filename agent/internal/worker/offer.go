@@ -52,10 +52,25 @@ func (w *Worker) nudge() {
 // slots is how many units may run now.
 func (w *Worker) slots() int { return max(0, min(w.o.Slots, w.offered.Load().Slots)) }
 
+// usedSlots is the number of slots that running and frozen units take.
+func (w *Worker) usedSlots() (n int) {
+	for r := range w.running {
+		n += r.shard.cores()
+	}
+	return n
+}
+
+// cores is the number of slots that one of a shard's units takes.
+func (s *shard) cores() int { return s.job.Manifest.UnitCores() }
+
 // refuses says why a shard's units do not run here; nil: they may.
 func (w *Worker) refuses(s *shard) error {
-	if takes := w.offered.Load().Takes; takes != nil {
-		return takes(s.job.Manifest)
+	for _, takes := range []func(*manifest.Manifest) error{w.offered.Load().Takes, w.o.CanRun} {
+		if takes != nil {
+			if err := takes(s.job.Manifest); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }
@@ -73,6 +88,9 @@ func (w *Worker) heed(now time.Time) {
 				s.askAt = earlier(s.askAt, now) // nobody has told this machine what opened meanwhile
 			}
 		}
+	}
+	if slots := w.slots(); slots > 0 {
+		w.handBackWaiting(func(s *shard) bool { return s.cores() > slots }, now)
 	}
 	if w.slots() == 0 && (o.GiveBack || o.Metered) {
 		w.stopFetching()
@@ -108,7 +126,7 @@ func (w *Worker) stopFetching() {
 		}
 	}
 	for r := range w.running {
-		if r.saver != nil && r.saver.fetching.Load() {
+		if r.staging.Load() || r.saver != nil && r.saver.fetching.Load() {
 			r.cancel(errOwner)
 		}
 	}

@@ -10,10 +10,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"idlegrid/agent/executor"
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/peer/steward"
+	"idlegrid/agent/stage"
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
 )
@@ -153,6 +153,7 @@ type run struct {
 	current atomic.Pointer[task] // begun last
 	saver   *saver               // nil: no checkpoints are made
 	watch   *watch               // nil: brief units, which nobody watches
+	staging atomic.Bool          // the unit's own files are being fetched
 	frozen  atomic.Bool          // the Runner does not let it go on
 }
 
@@ -166,8 +167,8 @@ func (r *run) left() (tasks []task) {
 
 // program is what a job needs on this agent before a unit can start.
 type program struct {
-	ready    *executor.Program
-	identity jobs.Digest  // of the job, for its units' seeds
+	ready    *stage.Job
+	fault    error        // why this agent last failed to load or run it; nil once it is loaded
 	failure  jobs.Failure // of kind input: every unit fails with it
 	loading  bool
 	since    time.Time          // when that began

@@ -96,7 +96,7 @@ func (w *Worker) status(now time.Time) Status {
 			s.Reports++
 		}
 	}
-	if len(s.Running) < s.Slots || s.Offered < s.Slots {
+	if w.usedSlots() < s.Slots || s.Offered < s.Slots {
 		s.Idle = w.idle(now)
 	}
 	return s
@@ -115,7 +115,7 @@ func (w *Worker) idle(now time.Time) []string {
 		return []string{"the blobs kept here leave no room for outcomes"}
 	case w.backlog >= maxBacklog:
 		return []string{fmt.Sprintf("%d MiB of results wait for agents that keep them", w.backlog>>20)}
-	case len(w.running) >= w.slots():
+	case w.usedSlots() >= w.slots():
 		return nil // whoever offers no more knows why
 	case len(w.shards) == 0:
 		return []string{"no live job is known here"}
@@ -145,6 +145,8 @@ func (w *Worker) whyIdle(s *shard, now time.Time) string {
 	switch {
 	case s.refusal != nil:
 		return fmt.Sprintf("job %s is refused here: %s", name, brief(s.refusal))
+	case s.cores() > w.slots()-w.usedSlots():
+		return fmt.Sprintf("a unit of job %s takes %d cores, and %d are free here", name, s.cores(), w.slots()-w.usedSlots())
 	case !w.fits(s) && (len(s.queue) > 0 || s.open > 0 || s.answered.IsZero()):
 		return fmt.Sprintf("memory: a unit of job %s may have %d MiB, and %d MiB are left for units here",
 			name, (s.memory()+1<<20-1)>>20, w.memoryLeft(func(*run) bool { return true })>>20)

@@ -68,7 +68,7 @@ func (w *Worker) step(ctx context.Context, now time.Time) time.Duration {
 	w.takeBack(now)
 	w.letOthers(now)
 	w.startUnits(ctx, now)
-	if len(w.running) >= w.slots() {
+	if w.usedSlots() >= w.slots() {
 		w.full = now
 	}
 	w.tellWorking()
@@ -160,7 +160,11 @@ func (w *Worker) startUnits(ctx context.Context, now time.Time) {
 			continue // it ended just now: whoever says so also wakes
 		}
 		p := w.prepare(ctx, s, now)
-		for w.mayStart(s, now) && len(w.running) < slots && len(s.queue) > 0 && w.backlog < maxBacklog && w.fits(s) {
+		for w.mayStart(s, now) && len(s.queue) > 0 && w.backlog < maxBacklog && w.fits(s) {
+			if w.usedSlots()+s.cores() > slots {
+				slots = 0 // The free slots wait for this unit; otherwise one-core units would keep it out forever.
+				break
+			}
 			n := w.together(s, p)
 			tasks := s.queue[:n]
 			s.queue = s.queue[n:]
@@ -189,7 +193,7 @@ func (w *Worker) takeBack(now time.Time) {
 
 // letOthers gives back what waits for a slot where none gets free soon. This agent asks again when one does.
 func (w *Worker) letOthers(now time.Time) {
-	if slots := w.slots(); slots == 0 || len(w.running) < slots {
+	if slots := w.slots(); slots == 0 || w.usedSlots() < slots && !w.waitsForSlots(now) {
 		return
 	}
 	for r := range w.running {
@@ -198,6 +202,12 @@ func (w *Worker) letOthers(now time.Time) {
 		}
 	}
 	w.handBackWaiting(func(*shard) bool { return true }, now)
+}
+
+// waitsForSlots reports whether a queued unit is ready but takes more slots than are free.
+func (w *Worker) waitsForSlots(now time.Time) bool {
+	free := w.slots() - w.usedSlots()
+	return slices.ContainsFunc(w.actives(), func(s *shard) bool { return len(s.queue) > 0 && s.cores() > free && w.mayStart(s, now) })
 }
 
 // mayStart reports whether the shard's units may start: the job is not past its time, a steward answered
@@ -301,7 +311,7 @@ func (w *Worker) supply(now time.Time) time.Duration {
 		fit, p := w.fitSoon(s, now), w.programs[s.id.Job]
 		if !w.mayStart(s, now) {
 			if p != nil && p.loading && now.Sub(p.since) < queueLong {
-				queued += min(len(s.queue), fit) // a slot is for them soon
+				queued += min(len(s.queue), fit) * s.cores() // a slot is for them soon
 			}
 			continue
 		}
@@ -309,14 +319,14 @@ func (w *Worker) supply(now time.Time) time.Duration {
 			continue
 		}
 		unit := p.unit
-		if queued += min(len(s.queue), fit); unit == 0 {
+		if queued += min(len(s.queue), fit) * s.cores(); unit == 0 {
 			work = forever
 		}
 		if work < forever/2 {
-			work += time.Duration(min(float64(len(s.queue))*float64(unit), float64(forever/4)))
+			work += time.Duration(min(float64(len(s.queue)*s.cores())*float64(unit), float64(forever/4)))
 		}
 	}
-	if queued < slots-len(w.running) {
+	if queued < slots-w.usedSlots() {
 		return 0
 	}
 	soonest := forever
@@ -344,13 +354,13 @@ func (r *run) remains(now time.Time) time.Duration {
 func (w *Worker) wanted(s *shard, p *program, now time.Time) int {
 	fit := w.fitSoon(s, now)
 	if p != nil && p.unit > 0 && p.unit < lowWater {
-		return max(1, min(w.slots(), fit))
+		return max(1, min(w.slots()/s.cores(), fit))
 	}
-	free := w.slots() - len(w.running)
+	free := w.slots() - w.usedSlots()
 	for _, s := range w.actives() {
-		free -= len(s.queue)
+		free -= len(s.queue) * s.cores()
 	}
-	return max(1, min(free, fit-len(s.queue)))
+	return max(1, min(free/s.cores(), fit-len(s.queue)))
 }
 
 // nextLook is when something falls due without an event.

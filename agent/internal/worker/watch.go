@@ -50,9 +50,10 @@ func (w *watch) since() time.Time {
 	return w.at
 }
 
-// stalled reports whether a unit has taken no CPU time and given no checkpoint for a while.
+// stalled reports whether a unit has taken no CPU time and given no checkpoint for a while. A native unit may sleep or
+// deadlock by itself, and would do so on every agent, so its timeout ends it instead.
 func (r *run) stalled(now time.Time) bool {
-	if r.watch == nil || r.frozen.Load() {
+	if r.watch == nil || r.frozen.Load() || r.shard.job.Manifest.IsNative() {
 		return false
 	}
 	last := r.watch.since()

@@ -18,6 +18,7 @@ import (
 	"idlegrid/agent/peer/steward"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -68,7 +69,8 @@ type Options struct {
 	Mend     func(ctx context.Context, report jobs.Digest) ([]record.Envelope, error)
 	Lease    steward.Lease // zero: the defaults
 	Runner   Runner
-	Runnable func(jobs.JobID) error // why no unit of a job may start; nil: they may
+	CanRun   func(*manifest.Manifest) error // why this machine cannot run a job, whatever its owner allows; optional
+	Runnable func(jobs.JobID) error         // why no unit of a job may start; nil: they may
 	// Ledger calls f with what is known here of a shard; f must not block.
 	Ledger func(shard jobs.ShardID, f func(*ledger.Ledger)) error
 	Disk   func() error // why nothing can be written here; nil: it can

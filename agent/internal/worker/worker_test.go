@@ -15,9 +15,11 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/peer/steward"
+	"idlegrid/agent/stage"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/plan"
 	"idlegrid/jobs/record"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -39,8 +41,20 @@ func newDesk(units uint64, size uint32) *desk {
 	id := jobs.ShardID{Job: jobs.JobID{7}}
 	d.s = &shard{id: id, job: records.Job{ID: id.Job, Manifest: m}, bundles: map[uint64]*bundle{}, answered: d.now}
 	d.shards[id] = d.s
-	d.programs[id.Job] = &program{ready: &executor.Program{}}
+	d.programs[id.Job] = &program{ready: staged(units)}
+	d.programs[id.Job].ready.Plan.Manifest = m
 	return d
+}
+
+// staged returns a loaded job without files.
+func staged(units uint64) *stage.Job {
+	p, err := plan.Open(&manifest.Manifest{
+		Runtime: manifest.RuntimeWasm, Program: jobs.Blob{Digest: jobs.Digest{1}}, SuccessCodes: []uint32{0}, Units: units,
+	}, nil)
+	if err != nil {
+		panic(err)
+	}
+	return &stage.Job{Plan: p, Program: &executor.Program{}}
 }
 
 // stuck runs units that end with their context only.

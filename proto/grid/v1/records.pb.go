@@ -26,6 +26,64 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// InputRole is the purpose of an entry in the input list. Every blob of a job is listed there, so that holders of any
+// version keep and repair it.
+type InputRole int32
+
+const (
+	// A file that every unit sees.
+	InputRole_INPUT_ROLE_SHARED InputRole = 0
+	// A file that the UnitTable assigns to some units.
+	InputRole_INPUT_ROLE_PER_UNIT InputRole = 1
+	// A UnitTable.
+	InputRole_INPUT_ROLE_TABLE InputRole = 2
+	// A conda package or wheel, at .grid/packages/PLATFORM/POSITION/FILE.
+	InputRole_INPUT_ROLE_PACKAGE InputRole = 3
+)
+
+// Enum value maps for InputRole.
+var (
+	InputRole_name = map[int32]string{
+		0: "INPUT_ROLE_SHARED",
+		1: "INPUT_ROLE_PER_UNIT",
+		2: "INPUT_ROLE_TABLE",
+		3: "INPUT_ROLE_PACKAGE",
+	}
+	InputRole_value = map[string]int32{
+		"INPUT_ROLE_SHARED":   0,
+		"INPUT_ROLE_PER_UNIT": 1,
+		"INPUT_ROLE_TABLE":    2,
+		"INPUT_ROLE_PACKAGE":  3,
+	}
+)
+
+func (x InputRole) Enum() *InputRole {
+	p := new(InputRole)
+	*p = x
+	return p
+}
+
+func (x InputRole) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (InputRole) Descriptor() protoreflect.EnumDescriptor {
+	return file_grid_v1_records_proto_enumTypes[0].Descriptor()
+}
+
+func (InputRole) Type() protoreflect.EnumType {
+	return &file_grid_v1_records_proto_enumTypes[0]
+}
+
+func (x InputRole) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use InputRole.Descriptor instead.
+func (InputRole) EnumDescriptor() ([]byte, []int) {
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{0}
+}
+
 type FailureKind int32
 
 const (
@@ -71,11 +129,11 @@ func (x FailureKind) String() string {
 }
 
 func (FailureKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_grid_v1_records_proto_enumTypes[0].Descriptor()
+	return file_grid_v1_records_proto_enumTypes[1].Descriptor()
 }
 
 func (FailureKind) Type() protoreflect.EnumType {
-	return &file_grid_v1_records_proto_enumTypes[0]
+	return &file_grid_v1_records_proto_enumTypes[1]
 }
 
 func (x FailureKind) Number() protoreflect.EnumNumber {
@@ -84,7 +142,7 @@ func (x FailureKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use FailureKind.Descriptor instead.
 func (FailureKind) EnumDescriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{0}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{1}
 }
 
 // Envelope carries a payload and its signatures, by the signing scheme of DSSE: what is signed is the
@@ -309,8 +367,10 @@ type Manifest struct {
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Key ID of the submitter.
 	Submitter []byte `protobuf:"bytes,2,opt,name=submitter,proto3" json:"submitter,omitempty"`
-	// "wasm" is the only runtime so far.
-	Runtime string    `protobuf:"bytes,3,opt,name=runtime,proto3" json:"runtime,omitempty"`
+	// "wasm" or "native".
+	Runtime string `protobuf:"bytes,3,opt,name=runtime,proto3" json:"runtime,omitempty"`
+	// A native job has its whole command line in args. Its program is that line as text, because version 1 peers refuse a
+	// manifest without a program.
 	Program *Blob     `protobuf:"bytes,4,opt,name=program,proto3" json:"program,omitempty"`
 	Args    []string  `protobuf:"bytes,5,rep,name=args,proto3" json:"args,omitempty"`
 	Env     []*EnvVar `protobuf:"bytes,6,rep,name=env,proto3" json:"env,omitempty"`
@@ -336,7 +396,25 @@ type Manifest struct {
 	// An agent that lacks one of these leaves the job alone.
 	Features []string `protobuf:"bytes,20,rep,name=features,proto3" json:"features,omitempty"`
 	// How often a unit's state is saved. Absent: two minutes. -1: never.
-	CheckpointMs  int64 `protobuf:"varint,21,opt,name=checkpoint_ms,json=checkpointMs,proto3" json:"checkpoint_ms,omitempty"`
+	CheckpointMs int64 `protobuf:"varint,21,opt,name=checkpoint_ms,json=checkpointMs,proto3" json:"checkpoint_ms,omitempty"`
+	// The value of ${unit} in the first unit. Feature "first".
+	First uint64 `protobuf:"varint,22,opt,name=first,proto3" json:"first,omitempty"`
+	// Selects another batch of random numbers. Feature "seed".
+	Seed uint64 `protobuf:"varint,23,opt,name=seed,proto3" json:"seed,omitempty"`
+	// Globs that narrow the result files. Feature "outputs".
+	Outputs []string `protobuf:"bytes,24,rep,name=outputs,proto3" json:"outputs,omitempty"`
+	// Cores for each unit of a native job. Absent: one.
+	Cores uint32 `protobuf:"varint,25,opt,name=cores,proto3" json:"cores,omitempty"`
+	// Memory of a native unit beyond memory_bytes, which version 1 peers limit to 4 GiB.
+	ExtraMemoryBytes uint64 `protobuf:"varint,26,opt,name=extra_memory_bytes,json=extraMemoryBytes,proto3" json:"extra_memory_bytes,omitempty"`
+	// The platforms that native commands run on, by conda's names, such as "linux-64".
+	Platforms []string `protobuf:"bytes,27,rep,name=platforms,proto3" json:"platforms,omitempty"`
+	// Set in a job that reruns some units of another. Feature "rerun".
+	Rerun *Rerun `protobuf:"bytes,28,opt,name=rerun,proto3" json:"rerun,omitempty"`
+	// Orders the jobs of one submitter: higher runs first.
+	Priority int32 `protobuf:"zigzag32,29,opt,name=priority,proto3" json:"priority,omitempty"`
+	// The job is held when this many units have failed. Absent or -1: never. -2: when its first units all fail.
+	MaxFailures   int64 `protobuf:"zigzag64,30,opt,name=max_failures,json=maxFailures,proto3" json:"max_failures,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -518,6 +596,69 @@ func (x *Manifest) GetCheckpointMs() int64 {
 	return 0
 }
 
+func (x *Manifest) GetFirst() uint64 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
+func (x *Manifest) GetSeed() uint64 {
+	if x != nil {
+		return x.Seed
+	}
+	return 0
+}
+
+func (x *Manifest) GetOutputs() []string {
+	if x != nil {
+		return x.Outputs
+	}
+	return nil
+}
+
+func (x *Manifest) GetCores() uint32 {
+	if x != nil {
+		return x.Cores
+	}
+	return 0
+}
+
+func (x *Manifest) GetExtraMemoryBytes() uint64 {
+	if x != nil {
+		return x.ExtraMemoryBytes
+	}
+	return 0
+}
+
+func (x *Manifest) GetPlatforms() []string {
+	if x != nil {
+		return x.Platforms
+	}
+	return nil
+}
+
+func (x *Manifest) GetRerun() *Rerun {
+	if x != nil {
+		return x.Rerun
+	}
+	return nil
+}
+
+func (x *Manifest) GetPriority() int32 {
+	if x != nil {
+		return x.Priority
+	}
+	return 0
+}
+
+func (x *Manifest) GetMaxFailures() int64 {
+	if x != nil {
+		return x.MaxFailures
+	}
+	return 0
+}
+
 type EnvVar struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -571,9 +712,11 @@ func (x *EnvVar) GetValue() string {
 }
 
 type Combine struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Program       *Blob                  `protobuf:"bytes,1,opt,name=program,proto3" json:"program,omitempty"`
-	Args          []string               `protobuf:"bytes,2,rep,name=args,proto3" json:"args,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Program *Blob                  `protobuf:"bytes,1,opt,name=program,proto3" json:"program,omitempty"`
+	Args    []string               `protobuf:"bytes,2,rep,name=args,proto3" json:"args,omitempty"`
+	// Whether args is a native command line.
+	Native        bool `protobuf:"varint,3,opt,name=native,proto3" json:"native,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -620,6 +763,13 @@ func (x *Combine) GetArgs() []string {
 		return x.Args
 	}
 	return nil
+}
+
+func (x *Combine) GetNative() bool {
+	if x != nil {
+		return x.Native
+	}
+	return false
 }
 
 // InputList is the content of Manifest.inputs, sorted by path.
@@ -670,8 +820,11 @@ func (x *InputList) GetInputs() []*Input {
 type Input struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Slash-separated, relative to /in.
-	Path          string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
-	Blob          *Blob  `protobuf:"bytes,2,opt,name=blob,proto3" json:"blob,omitempty"`
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	Blob *Blob  `protobuf:"bytes,2,opt,name=blob,proto3" json:"blob,omitempty"`
+	// Any role but the default needs the feature "roles".
+	Role          InputRole `protobuf:"varint,3,opt,name=role,proto3,enum=grid.v1.InputRole" json:"role,omitempty"`
+	Executable    bool      `protobuf:"varint,4,opt,name=executable,proto3" json:"executable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -720,6 +873,259 @@ func (x *Input) GetBlob() *Blob {
 	return nil
 }
 
+func (x *Input) GetRole() InputRole {
+	if x != nil {
+		return x.Role
+	}
+	return InputRole_INPUT_ROLE_SHARED
+}
+
+func (x *Input) GetExecutable() bool {
+	if x != nil {
+		return x.Executable
+	}
+	return false
+}
+
+// UnitTable holds the values and files that differ between units.
+type UnitTable struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Columns []*UnitColumn          `protobuf:"bytes,1,rep,name=columns,proto3" json:"columns,omitempty"`
+	// True: the units are all combinations of the columns' values, the first column slowest. False: one unit for each row.
+	Product bool `protobuf:"varint,2,opt,name=product,proto3" json:"product,omitempty"`
+	// Templates that name each unit's own inputs, and its standard input.
+	Inputs []string `protobuf:"bytes,3,rep,name=inputs,proto3" json:"inputs,omitempty"`
+	Stdin  string   `protobuf:"bytes,4,opt,name=stdin,proto3" json:"stdin,omitempty"`
+	// The files behind each expanded template that is a glob or a folder.
+	Groups        map[string]*PathList `protobuf:"bytes,5,rep,name=groups,proto3" json:"groups,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnitTable) Reset() {
+	*x = UnitTable{}
+	mi := &file_grid_v1_records_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnitTable) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnitTable) ProtoMessage() {}
+
+func (x *UnitTable) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_records_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnitTable.ProtoReflect.Descriptor instead.
+func (*UnitTable) Descriptor() ([]byte, []int) {
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *UnitTable) GetColumns() []*UnitColumn {
+	if x != nil {
+		return x.Columns
+	}
+	return nil
+}
+
+func (x *UnitTable) GetProduct() bool {
+	if x != nil {
+		return x.Product
+	}
+	return false
+}
+
+func (x *UnitTable) GetInputs() []string {
+	if x != nil {
+		return x.Inputs
+	}
+	return nil
+}
+
+func (x *UnitTable) GetStdin() string {
+	if x != nil {
+		return x.Stdin
+	}
+	return ""
+}
+
+func (x *UnitTable) GetGroups() map[string]*PathList {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+type UnitColumn struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Values        []string               `protobuf:"bytes,2,rep,name=values,proto3" json:"values,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnitColumn) Reset() {
+	*x = UnitColumn{}
+	mi := &file_grid_v1_records_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnitColumn) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnitColumn) ProtoMessage() {}
+
+func (x *UnitColumn) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_records_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnitColumn.ProtoReflect.Descriptor instead.
+func (*UnitColumn) Descriptor() ([]byte, []int) {
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *UnitColumn) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *UnitColumn) GetValues() []string {
+	if x != nil {
+		return x.Values
+	}
+	return nil
+}
+
+type PathList struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Paths         []string               `protobuf:"bytes,1,rep,name=paths,proto3" json:"paths,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PathList) Reset() {
+	*x = PathList{}
+	mi := &file_grid_v1_records_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PathList) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PathList) ProtoMessage() {}
+
+func (x *PathList) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_records_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PathList.ProtoReflect.Descriptor instead.
+func (*PathList) Descriptor() ([]byte, []int) {
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *PathList) GetPaths() []string {
+	if x != nil {
+		return x.Paths
+	}
+	return nil
+}
+
+// Rerun names the units of an earlier job that a job runs again.
+type Rerun struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Of    []byte                 `protobuf:"bytes,1,opt,name=of,proto3" json:"of,omitempty"`
+	// The number of units in that job.
+	Total uint64 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
+	// For each unit of this job, its number in that one. Ascending.
+	Units         []uint64 `protobuf:"varint,3,rep,packed,name=units,proto3" json:"units,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Rerun) Reset() {
+	*x = Rerun{}
+	mi := &file_grid_v1_records_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Rerun) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Rerun) ProtoMessage() {}
+
+func (x *Rerun) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_records_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Rerun.ProtoReflect.Descriptor instead.
+func (*Rerun) Descriptor() ([]byte, []int) {
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *Rerun) GetOf() []byte {
+	if x != nil {
+		return x.Of
+	}
+	return nil
+}
+
+func (x *Rerun) GetTotal() uint64 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
+func (x *Rerun) GetUnits() []uint64 {
+	if x != nil {
+		return x.Units
+	}
+	return nil
+}
+
 // Report is what one agent signs about units that it finished or failed, and about CPU time that came to nothing.
 type Report struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -753,7 +1159,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_grid_v1_records_proto_msgTypes[9]
+	mi := &file_grid_v1_records_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -765,7 +1171,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[9]
+	mi := &file_grid_v1_records_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -778,7 +1184,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{9}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Report) GetJob() []byte {
@@ -881,7 +1287,7 @@ type LostRun struct {
 
 func (x *LostRun) Reset() {
 	*x = LostRun{}
-	mi := &file_grid_v1_records_proto_msgTypes[10]
+	mi := &file_grid_v1_records_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -893,7 +1299,7 @@ func (x *LostRun) String() string {
 func (*LostRun) ProtoMessage() {}
 
 func (x *LostRun) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[10]
+	mi := &file_grid_v1_records_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -906,7 +1312,7 @@ func (x *LostRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostRun.ProtoReflect.Descriptor instead.
 func (*LostRun) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{10}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *LostRun) GetUnit() uint64 {
@@ -956,7 +1362,7 @@ type BundleReport struct {
 
 func (x *BundleReport) Reset() {
 	*x = BundleReport{}
-	mi := &file_grid_v1_records_proto_msgTypes[11]
+	mi := &file_grid_v1_records_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -968,7 +1374,7 @@ func (x *BundleReport) String() string {
 func (*BundleReport) ProtoMessage() {}
 
 func (x *BundleReport) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[11]
+	mi := &file_grid_v1_records_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -981,7 +1387,7 @@ func (x *BundleReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BundleReport.ProtoReflect.Descriptor instead.
 func (*BundleReport) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{11}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *BundleReport) GetBundle() uint64 {
@@ -1023,7 +1429,7 @@ type UnitReport struct {
 
 func (x *UnitReport) Reset() {
 	*x = UnitReport{}
-	mi := &file_grid_v1_records_proto_msgTypes[12]
+	mi := &file_grid_v1_records_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1035,7 +1441,7 @@ func (x *UnitReport) String() string {
 func (*UnitReport) ProtoMessage() {}
 
 func (x *UnitReport) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[12]
+	mi := &file_grid_v1_records_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1048,7 +1454,7 @@ func (x *UnitReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnitReport.ProtoReflect.Descriptor instead.
 func (*UnitReport) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{12}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *UnitReport) GetUnit() uint64 {
@@ -1106,7 +1512,7 @@ type Origin struct {
 
 func (x *Origin) Reset() {
 	*x = Origin{}
-	mi := &file_grid_v1_records_proto_msgTypes[13]
+	mi := &file_grid_v1_records_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1118,7 +1524,7 @@ func (x *Origin) String() string {
 func (*Origin) ProtoMessage() {}
 
 func (x *Origin) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[13]
+	mi := &file_grid_v1_records_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1131,7 +1537,7 @@ func (x *Origin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Origin.ProtoReflect.Descriptor instead.
 func (*Origin) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{13}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Origin) GetFrom() []byte {
@@ -1159,7 +1565,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_grid_v1_records_proto_msgTypes[14]
+	mi := &file_grid_v1_records_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1171,7 +1577,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[14]
+	mi := &file_grid_v1_records_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1184,7 +1590,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{14}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Failure) GetKind() FailureKind {
@@ -1215,7 +1621,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_grid_v1_records_proto_msgTypes[15]
+	mi := &file_grid_v1_records_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1227,7 +1633,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[15]
+	mi := &file_grid_v1_records_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1240,7 +1646,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{15}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Outcome) GetExitCode() uint32 {
@@ -1282,7 +1688,7 @@ type OutFile struct {
 
 func (x *OutFile) Reset() {
 	*x = OutFile{}
-	mi := &file_grid_v1_records_proto_msgTypes[16]
+	mi := &file_grid_v1_records_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1294,7 +1700,7 @@ func (x *OutFile) String() string {
 func (*OutFile) ProtoMessage() {}
 
 func (x *OutFile) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[16]
+	mi := &file_grid_v1_records_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1307,7 +1713,7 @@ func (x *OutFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutFile.ProtoReflect.Descriptor instead.
 func (*OutFile) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{16}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *OutFile) GetPath() string {
@@ -1334,7 +1740,7 @@ type PackIndex struct {
 
 func (x *PackIndex) Reset() {
 	*x = PackIndex{}
-	mi := &file_grid_v1_records_proto_msgTypes[17]
+	mi := &file_grid_v1_records_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1346,7 +1752,7 @@ func (x *PackIndex) String() string {
 func (*PackIndex) ProtoMessage() {}
 
 func (x *PackIndex) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[17]
+	mi := &file_grid_v1_records_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1359,7 +1765,7 @@ func (x *PackIndex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackIndex.ProtoReflect.Descriptor instead.
 func (*PackIndex) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{17}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *PackIndex) GetEntries() []*PackEntry {
@@ -1382,7 +1788,7 @@ type PackEntry struct {
 
 func (x *PackEntry) Reset() {
 	*x = PackEntry{}
-	mi := &file_grid_v1_records_proto_msgTypes[18]
+	mi := &file_grid_v1_records_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1394,7 +1800,7 @@ func (x *PackEntry) String() string {
 func (*PackEntry) ProtoMessage() {}
 
 func (x *PackEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[18]
+	mi := &file_grid_v1_records_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1407,7 +1813,7 @@ func (x *PackEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackEntry.ProtoReflect.Descriptor instead.
 func (*PackEntry) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{18}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PackEntry) GetUnit() uint64 {
@@ -1450,7 +1856,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_grid_v1_records_proto_msgTypes[19]
+	mi := &file_grid_v1_records_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1462,7 +1868,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[19]
+	mi := &file_grid_v1_records_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1475,7 +1881,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{19}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Receipt) GetHolder() []byte {
@@ -1512,7 +1918,7 @@ type Ruling struct {
 
 func (x *Ruling) Reset() {
 	*x = Ruling{}
-	mi := &file_grid_v1_records_proto_msgTypes[20]
+	mi := &file_grid_v1_records_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1524,7 +1930,7 @@ func (x *Ruling) String() string {
 func (*Ruling) ProtoMessage() {}
 
 func (x *Ruling) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[20]
+	mi := &file_grid_v1_records_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1537,7 +1943,7 @@ func (x *Ruling) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ruling.ProtoReflect.Descriptor instead.
 func (*Ruling) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{20}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Ruling) GetJob() []byte {
@@ -1571,7 +1977,7 @@ type RuledUnit struct {
 
 func (x *RuledUnit) Reset() {
 	*x = RuledUnit{}
-	mi := &file_grid_v1_records_proto_msgTypes[21]
+	mi := &file_grid_v1_records_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1583,7 +1989,7 @@ func (x *RuledUnit) String() string {
 func (*RuledUnit) ProtoMessage() {}
 
 func (x *RuledUnit) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[21]
+	mi := &file_grid_v1_records_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1596,7 +2002,7 @@ func (x *RuledUnit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuledUnit.ProtoReflect.Descriptor instead.
 func (*RuledUnit) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{21}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RuledUnit) GetUnit() uint64 {
@@ -1623,7 +2029,7 @@ type Cancel struct {
 
 func (x *Cancel) Reset() {
 	*x = Cancel{}
-	mi := &file_grid_v1_records_proto_msgTypes[22]
+	mi := &file_grid_v1_records_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1635,7 +2041,7 @@ func (x *Cancel) String() string {
 func (*Cancel) ProtoMessage() {}
 
 func (x *Cancel) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[22]
+	mi := &file_grid_v1_records_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1648,7 +2054,7 @@ func (x *Cancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cancel.ProtoReflect.Descriptor instead.
 func (*Cancel) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{22}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Cancel) GetJob() []byte {
@@ -1668,7 +2074,7 @@ type Seal struct {
 
 func (x *Seal) Reset() {
 	*x = Seal{}
-	mi := &file_grid_v1_records_proto_msgTypes[23]
+	mi := &file_grid_v1_records_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1680,7 +2086,7 @@ func (x *Seal) String() string {
 func (*Seal) ProtoMessage() {}
 
 func (x *Seal) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[23]
+	mi := &file_grid_v1_records_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1693,7 +2099,7 @@ func (x *Seal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Seal.ProtoReflect.Descriptor instead.
 func (*Seal) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{23}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Seal) GetJob() []byte {
@@ -1726,7 +2132,7 @@ type Checkpoint struct {
 
 func (x *Checkpoint) Reset() {
 	*x = Checkpoint{}
-	mi := &file_grid_v1_records_proto_msgTypes[24]
+	mi := &file_grid_v1_records_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1738,7 +2144,7 @@ func (x *Checkpoint) String() string {
 func (*Checkpoint) ProtoMessage() {}
 
 func (x *Checkpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[24]
+	mi := &file_grid_v1_records_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1751,7 +2157,7 @@ func (x *Checkpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checkpoint.ProtoReflect.Descriptor instead.
 func (*Checkpoint) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{24}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Checkpoint) GetJob() []byte {
@@ -1829,7 +2235,7 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\fcertificates\x18\x01 \x03(\fR\fcertificates\"2\n" +
 	"\x04Blob\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x12\n" +
-	"\x04size\x18\x02 \x01(\x03R\x04size\"\x8b\x05\n" +
+	"\x04size\x18\x02 \x01(\x03R\x04size\"\x96\a\n" +
 	"\bManifest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tsubmitter\x18\x02 \x01(\fR\tsubmitter\x12\x18\n" +
@@ -1854,18 +2260,51 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\vmin_version\x18\x13 \x01(\rR\n" +
 	"minVersion\x12\x1a\n" +
 	"\bfeatures\x18\x14 \x03(\tR\bfeatures\x12#\n" +
-	"\rcheckpoint_ms\x18\x15 \x01(\x03R\fcheckpointMs\"2\n" +
+	"\rcheckpoint_ms\x18\x15 \x01(\x03R\fcheckpointMs\x12\x14\n" +
+	"\x05first\x18\x16 \x01(\x04R\x05first\x12\x12\n" +
+	"\x04seed\x18\x17 \x01(\x04R\x04seed\x12\x18\n" +
+	"\aoutputs\x18\x18 \x03(\tR\aoutputs\x12\x14\n" +
+	"\x05cores\x18\x19 \x01(\rR\x05cores\x12,\n" +
+	"\x12extra_memory_bytes\x18\x1a \x01(\x04R\x10extraMemoryBytes\x12\x1c\n" +
+	"\tplatforms\x18\x1b \x03(\tR\tplatforms\x12$\n" +
+	"\x05rerun\x18\x1c \x01(\v2\x0e.grid.v1.RerunR\x05rerun\x12\x1a\n" +
+	"\bpriority\x18\x1d \x01(\x11R\bpriority\x12!\n" +
+	"\fmax_failures\x18\x1e \x01(\x12R\vmaxFailures\"2\n" +
 	"\x06EnvVar\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"F\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"^\n" +
 	"\aCombine\x12'\n" +
 	"\aprogram\x18\x01 \x01(\v2\r.grid.v1.BlobR\aprogram\x12\x12\n" +
-	"\x04args\x18\x02 \x03(\tR\x04args\"3\n" +
+	"\x04args\x18\x02 \x03(\tR\x04args\x12\x16\n" +
+	"\x06native\x18\x03 \x01(\bR\x06native\"3\n" +
 	"\tInputList\x12&\n" +
-	"\x06inputs\x18\x01 \x03(\v2\x0e.grid.v1.InputR\x06inputs\">\n" +
+	"\x06inputs\x18\x01 \x03(\v2\x0e.grid.v1.InputR\x06inputs\"\x86\x01\n" +
 	"\x05Input\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12!\n" +
-	"\x04blob\x18\x02 \x01(\v2\r.grid.v1.BlobR\x04blob\"\xe0\x02\n" +
+	"\x04blob\x18\x02 \x01(\v2\r.grid.v1.BlobR\x04blob\x12&\n" +
+	"\x04role\x18\x03 \x01(\x0e2\x12.grid.v1.InputRoleR\x04role\x12\x1e\n" +
+	"\n" +
+	"executable\x18\x04 \x01(\bR\n" +
+	"executable\"\x88\x02\n" +
+	"\tUnitTable\x12-\n" +
+	"\acolumns\x18\x01 \x03(\v2\x13.grid.v1.UnitColumnR\acolumns\x12\x18\n" +
+	"\aproduct\x18\x02 \x01(\bR\aproduct\x12\x16\n" +
+	"\x06inputs\x18\x03 \x03(\tR\x06inputs\x12\x14\n" +
+	"\x05stdin\x18\x04 \x01(\tR\x05stdin\x126\n" +
+	"\x06groups\x18\x05 \x03(\v2\x1e.grid.v1.UnitTable.GroupsEntryR\x06groups\x1aL\n" +
+	"\vGroupsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
+	"\x05value\x18\x02 \x01(\v2\x11.grid.v1.PathListR\x05value:\x028\x01\"8\n" +
+	"\n" +
+	"UnitColumn\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
+	"\x06values\x18\x02 \x03(\tR\x06values\" \n" +
+	"\bPathList\x12\x14\n" +
+	"\x05paths\x18\x01 \x03(\tR\x05paths\"C\n" +
+	"\x05Rerun\x12\x0e\n" +
+	"\x02of\x18\x01 \x01(\fR\x02of\x12\x14\n" +
+	"\x05total\x18\x02 \x01(\x04R\x05total\x12\x14\n" +
+	"\x05units\x18\x03 \x03(\x04R\x05units\"\xe0\x02\n" +
 	"\x06Report\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\fR\x03job\x12\x14\n" +
 	"\x05shard\x18\x02 \x01(\rR\x05shard\x12\x16\n" +
@@ -1944,7 +2383,12 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\x06cpu_us\x18\x05 \x01(\x04R\x05cpuUs\x12\x18\n" +
 	"\aruntime\x18\x06 \x01(\tR\aruntime\x12#\n" +
 	"\x05parts\x18\a \x03(\v2\r.grid.v1.BlobR\x05parts\x12)\n" +
-	"\alineage\x18\b \x03(\v2\x0f.grid.v1.OriginR\alineage*\xbc\x01\n" +
+	"\alineage\x18\b \x03(\v2\x0f.grid.v1.OriginR\alineage*i\n" +
+	"\tInputRole\x12\x15\n" +
+	"\x11INPUT_ROLE_SHARED\x10\x00\x12\x17\n" +
+	"\x13INPUT_ROLE_PER_UNIT\x10\x01\x12\x14\n" +
+	"\x10INPUT_ROLE_TABLE\x10\x02\x12\x16\n" +
+	"\x12INPUT_ROLE_PACKAGE\x10\x03*\xbc\x01\n" +
 	"\vFailureKind\x12\x1c\n" +
 	"\x18FAILURE_KIND_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11FAILURE_KIND_EXIT\x10\x01\x12\x18\n" +
@@ -1966,65 +2410,76 @@ func file_grid_v1_records_proto_rawDescGZIP() []byte {
 	return file_grid_v1_records_proto_rawDescData
 }
 
-var file_grid_v1_records_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_grid_v1_records_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_grid_v1_records_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_grid_v1_records_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_grid_v1_records_proto_goTypes = []any{
-	(FailureKind)(0),     // 0: grid.v1.FailureKind
-	(*Envelope)(nil),     // 1: grid.v1.Envelope
-	(*Signature)(nil),    // 2: grid.v1.Signature
-	(*Chain)(nil),        // 3: grid.v1.Chain
-	(*Blob)(nil),         // 4: grid.v1.Blob
-	(*Manifest)(nil),     // 5: grid.v1.Manifest
-	(*EnvVar)(nil),       // 6: grid.v1.EnvVar
-	(*Combine)(nil),      // 7: grid.v1.Combine
-	(*InputList)(nil),    // 8: grid.v1.InputList
-	(*Input)(nil),        // 9: grid.v1.Input
-	(*Report)(nil),       // 10: grid.v1.Report
-	(*LostRun)(nil),      // 11: grid.v1.LostRun
-	(*BundleReport)(nil), // 12: grid.v1.BundleReport
-	(*UnitReport)(nil),   // 13: grid.v1.UnitReport
-	(*Origin)(nil),       // 14: grid.v1.Origin
-	(*Failure)(nil),      // 15: grid.v1.Failure
-	(*Outcome)(nil),      // 16: grid.v1.Outcome
-	(*OutFile)(nil),      // 17: grid.v1.OutFile
-	(*PackIndex)(nil),    // 18: grid.v1.PackIndex
-	(*PackEntry)(nil),    // 19: grid.v1.PackEntry
-	(*Receipt)(nil),      // 20: grid.v1.Receipt
-	(*Ruling)(nil),       // 21: grid.v1.Ruling
-	(*RuledUnit)(nil),    // 22: grid.v1.RuledUnit
-	(*Cancel)(nil),       // 23: grid.v1.Cancel
-	(*Seal)(nil),         // 24: grid.v1.Seal
-	(*Checkpoint)(nil),   // 25: grid.v1.Checkpoint
+	(InputRole)(0),       // 0: grid.v1.InputRole
+	(FailureKind)(0),     // 1: grid.v1.FailureKind
+	(*Envelope)(nil),     // 2: grid.v1.Envelope
+	(*Signature)(nil),    // 3: grid.v1.Signature
+	(*Chain)(nil),        // 4: grid.v1.Chain
+	(*Blob)(nil),         // 5: grid.v1.Blob
+	(*Manifest)(nil),     // 6: grid.v1.Manifest
+	(*EnvVar)(nil),       // 7: grid.v1.EnvVar
+	(*Combine)(nil),      // 8: grid.v1.Combine
+	(*InputList)(nil),    // 9: grid.v1.InputList
+	(*Input)(nil),        // 10: grid.v1.Input
+	(*UnitTable)(nil),    // 11: grid.v1.UnitTable
+	(*UnitColumn)(nil),   // 12: grid.v1.UnitColumn
+	(*PathList)(nil),     // 13: grid.v1.PathList
+	(*Rerun)(nil),        // 14: grid.v1.Rerun
+	(*Report)(nil),       // 15: grid.v1.Report
+	(*LostRun)(nil),      // 16: grid.v1.LostRun
+	(*BundleReport)(nil), // 17: grid.v1.BundleReport
+	(*UnitReport)(nil),   // 18: grid.v1.UnitReport
+	(*Origin)(nil),       // 19: grid.v1.Origin
+	(*Failure)(nil),      // 20: grid.v1.Failure
+	(*Outcome)(nil),      // 21: grid.v1.Outcome
+	(*OutFile)(nil),      // 22: grid.v1.OutFile
+	(*PackIndex)(nil),    // 23: grid.v1.PackIndex
+	(*PackEntry)(nil),    // 24: grid.v1.PackEntry
+	(*Receipt)(nil),      // 25: grid.v1.Receipt
+	(*Ruling)(nil),       // 26: grid.v1.Ruling
+	(*RuledUnit)(nil),    // 27: grid.v1.RuledUnit
+	(*Cancel)(nil),       // 28: grid.v1.Cancel
+	(*Seal)(nil),         // 29: grid.v1.Seal
+	(*Checkpoint)(nil),   // 30: grid.v1.Checkpoint
+	nil,                  // 31: grid.v1.UnitTable.GroupsEntry
 }
 var file_grid_v1_records_proto_depIdxs = []int32{
-	2,  // 0: grid.v1.Envelope.signatures:type_name -> grid.v1.Signature
-	4,  // 1: grid.v1.Manifest.program:type_name -> grid.v1.Blob
-	6,  // 2: grid.v1.Manifest.env:type_name -> grid.v1.EnvVar
-	4,  // 3: grid.v1.Manifest.stdin:type_name -> grid.v1.Blob
-	4,  // 4: grid.v1.Manifest.inputs:type_name -> grid.v1.Blob
-	7,  // 5: grid.v1.Manifest.combine:type_name -> grid.v1.Combine
-	4,  // 6: grid.v1.Combine.program:type_name -> grid.v1.Blob
-	9,  // 7: grid.v1.InputList.inputs:type_name -> grid.v1.Input
-	4,  // 8: grid.v1.Input.blob:type_name -> grid.v1.Blob
-	4,  // 9: grid.v1.Report.pack:type_name -> grid.v1.Blob
-	12, // 10: grid.v1.Report.bundles:type_name -> grid.v1.BundleReport
-	11, // 11: grid.v1.Report.lost:type_name -> grid.v1.LostRun
-	14, // 12: grid.v1.LostRun.lineage:type_name -> grid.v1.Origin
-	13, // 13: grid.v1.BundleReport.units:type_name -> grid.v1.UnitReport
-	15, // 14: grid.v1.UnitReport.failure:type_name -> grid.v1.Failure
-	14, // 15: grid.v1.UnitReport.lineage:type_name -> grid.v1.Origin
-	0,  // 16: grid.v1.Failure.kind:type_name -> grid.v1.FailureKind
-	17, // 17: grid.v1.Outcome.files:type_name -> grid.v1.OutFile
-	19, // 18: grid.v1.PackIndex.entries:type_name -> grid.v1.PackEntry
-	4,  // 19: grid.v1.Receipt.blob:type_name -> grid.v1.Blob
-	22, // 20: grid.v1.Ruling.units:type_name -> grid.v1.RuledUnit
-	4,  // 21: grid.v1.Checkpoint.parts:type_name -> grid.v1.Blob
-	14, // 22: grid.v1.Checkpoint.lineage:type_name -> grid.v1.Origin
-	23, // [23:23] is the sub-list for method output_type
-	23, // [23:23] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	3,  // 0: grid.v1.Envelope.signatures:type_name -> grid.v1.Signature
+	5,  // 1: grid.v1.Manifest.program:type_name -> grid.v1.Blob
+	7,  // 2: grid.v1.Manifest.env:type_name -> grid.v1.EnvVar
+	5,  // 3: grid.v1.Manifest.stdin:type_name -> grid.v1.Blob
+	5,  // 4: grid.v1.Manifest.inputs:type_name -> grid.v1.Blob
+	8,  // 5: grid.v1.Manifest.combine:type_name -> grid.v1.Combine
+	14, // 6: grid.v1.Manifest.rerun:type_name -> grid.v1.Rerun
+	5,  // 7: grid.v1.Combine.program:type_name -> grid.v1.Blob
+	10, // 8: grid.v1.InputList.inputs:type_name -> grid.v1.Input
+	5,  // 9: grid.v1.Input.blob:type_name -> grid.v1.Blob
+	0,  // 10: grid.v1.Input.role:type_name -> grid.v1.InputRole
+	12, // 11: grid.v1.UnitTable.columns:type_name -> grid.v1.UnitColumn
+	31, // 12: grid.v1.UnitTable.groups:type_name -> grid.v1.UnitTable.GroupsEntry
+	5,  // 13: grid.v1.Report.pack:type_name -> grid.v1.Blob
+	17, // 14: grid.v1.Report.bundles:type_name -> grid.v1.BundleReport
+	16, // 15: grid.v1.Report.lost:type_name -> grid.v1.LostRun
+	19, // 16: grid.v1.LostRun.lineage:type_name -> grid.v1.Origin
+	18, // 17: grid.v1.BundleReport.units:type_name -> grid.v1.UnitReport
+	20, // 18: grid.v1.UnitReport.failure:type_name -> grid.v1.Failure
+	19, // 19: grid.v1.UnitReport.lineage:type_name -> grid.v1.Origin
+	1,  // 20: grid.v1.Failure.kind:type_name -> grid.v1.FailureKind
+	22, // 21: grid.v1.Outcome.files:type_name -> grid.v1.OutFile
+	24, // 22: grid.v1.PackIndex.entries:type_name -> grid.v1.PackEntry
+	5,  // 23: grid.v1.Receipt.blob:type_name -> grid.v1.Blob
+	27, // 24: grid.v1.Ruling.units:type_name -> grid.v1.RuledUnit
+	5,  // 25: grid.v1.Checkpoint.parts:type_name -> grid.v1.Blob
+	19, // 26: grid.v1.Checkpoint.lineage:type_name -> grid.v1.Origin
+	13, // 27: grid.v1.UnitTable.GroupsEntry.value:type_name -> grid.v1.PathList
+	28, // [28:28] is the sub-list for method output_type
+	28, // [28:28] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_grid_v1_records_proto_init() }
@@ -2037,8 +2492,8 @@ func file_grid_v1_records_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_grid_v1_records_proto_rawDesc), len(file_grid_v1_records_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   25,
+			NumEnums:      2,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

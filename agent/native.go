@@ -1,0 +1,83 @@
+package agent
+
+import (
+	"fmt"
+	"math"
+	"sync"
+	"sync/atomic"
+
+	"idlegrid/agent/stage"
+	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
+)
+
+var errNativeOff = jobs.Errorf(jobs.Denied, "native jobs need gridagent run --native, or native: true in a PC's policy")
+
+// canRun returns why this machine cannot run a job, whatever its owner allows.
+func (a *Agent) canRun(m *manifest.Manifest) error {
+	if !m.IsNative() {
+		return nil
+	}
+	if err := stage.CheckPlatform(m); err != nil {
+		return err
+	}
+	if a.o.Native == nil || a.owned && !a.o.OwnerAway && a.o.Owner.Policy == nil {
+		return errNativeOff
+	}
+	if err := a.o.Native(); err != nil {
+		return fmt.Errorf("no sandbox for native jobs: %w", err)
+	}
+	return nil
+}
+
+// environmentStore is a Runner that installs environments on this agent's disk.
+type environmentStore interface {
+	EnvironmentBytes() int64
+	SetEnvironmentQuota(func() int64)
+}
+
+// diskQuota is the disk space that blobs and installed environments share.
+type diskQuota struct {
+	total atomic.Int64 // bytes; 0: no limit
+
+	mu    sync.Mutex
+	blobs int64 // the quota that the blob store has
+}
+
+// shareQuota lets environments take the space that blobs leave. A tenth of the quota stays free for results.
+func (a *Agent) shareQuota() {
+	a.disk.total.Store(a.o.Quota)
+	a.disk.blobs = a.o.Quota
+	if store, ok := a.o.Runner.(environmentStore); ok {
+		store.SetEnvironmentQuota(func() int64 {
+			total := a.disk.total.Load()
+			if total == 0 {
+				return math.MaxInt64
+			}
+			a.disk.mu.Lock()
+			defer a.disk.mu.Unlock()
+			return max(1, total-a.disk.blobs+min(total, a.node.Blobs.Room())-min(total/10, maxResultReserve))
+		})
+	}
+}
+
+// maxResultReserve bounds the space that environments leave for results.
+const maxResultReserve = 1 << 30
+
+// updateBlobQuota gives blobs the space that environments leave.
+func (a *Agent) updateBlobQuota() {
+	var installed int64
+	if store, ok := a.o.Runner.(environmentStore); ok {
+		installed = store.EnvironmentBytes()
+	}
+	a.disk.mu.Lock()
+	defer a.disk.mu.Unlock()
+	quota := a.disk.total.Load()
+	if quota > 0 {
+		quota = max(1, quota-installed)
+	}
+	if quota != a.disk.blobs {
+		a.disk.blobs = quota
+		a.node.Blobs.SetQuota(quota)
+	}
+}

@@ -1,0 +1,185 @@
+// Package stage prepares a job for the executor: it fetches the blobs that the job's plan names and turns them into an
+// executor.Program and its executor.Units. Agents and gridctl differ only in their Fetch function.
+package stage
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"idlegrid/agent/executor"
+	"idlegrid/jobs"
+	"idlegrid/jobs/environment"
+	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/plan"
+)
+
+// parallelFetches hides the round trips and disk syncs of many small files.
+const parallelFetches = 4
+
+// Fetch makes a blob available on this machine and returns its path. It is called concurrently, for different blobs.
+type Fetch func(context.Context, jobs.Blob) (string, error)
+
+// Job is a job whose shared files are on this machine.
+type Job struct {
+	Plan    *plan.Plan
+	Program *executor.Program
+	fetch   Fetch
+}
+
+// OpenPlan fetches and reads a job's plan. If the job itself is malformed, the error is an *executor.UnusableError.
+func OpenPlan(ctx context.Context, m *manifest.Manifest, fetch Fetch) (*plan.Plan, error) {
+	var readErr error
+	p, err := plan.Open(m, func(b jobs.Blob) (data []byte, _ error) {
+		var source string
+		if source, readErr = fetch(ctx, b); readErr == nil {
+			data, readErr = os.ReadFile(source)
+		}
+		return data, readErr
+	})
+	if err != nil && readErr == nil {
+		return nil, unusable(err)
+	}
+	return p, err
+}
+
+// Load fetches everything that all units of a job share.
+func Load(ctx context.Context, p *plan.Plan, fetch Fetch) (*Job, error) {
+	m := p.Manifest
+	j := &Job{Plan: p, fetch: fetch, Program: &executor.Program{
+		Digest: m.Program.Digest, Memory: m.Memory, Cores: int(m.Cores), Outputs: m.Outputs,
+	}}
+	var err error
+	if m.IsNative() {
+		err = j.loadNative(ctx, m.Args[0])
+	} else {
+		j.Program.Path, err = fetch.named(ctx, "program", m.Program)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if j.Program.Stdin, err = fetch.named(ctx, "stdin", m.Stdin); err != nil {
+		return nil, err
+	}
+	if j.Program.Inputs, err = fetch.files(ctx, p.Shared()); err != nil {
+		return nil, err
+	}
+	return j, nil
+}
+
+// Combine fetches what a job's combine step needs. The caller adds the units' results to the program's inputs. The units'
+// memory limit does not apply to a step that reads the results of all.
+func Combine(ctx context.Context, p *plan.Plan, fetch Fetch) (*executor.Program, *executor.Unit, error) {
+	c := p.Manifest.Combine
+	j := &Job{Plan: p, fetch: fetch, Program: &executor.Program{Digest: c.Program.Digest, Memory: manifest.MaxMemory}}
+	var err error
+	if !c.Native {
+		j.Program.Path, err = fetch.named(ctx, "combine program", c.Program)
+	} else if err = j.loadNative(ctx, c.Args[0]); err == nil {
+		j.Program.Memory = manifest.MaxNativeMemory
+		j.Program.Inputs, err = fetch.files(ctx, p.Shared())
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	return j.Program, &executor.Unit{Args: c.Args, Seed: p.Identity}, nil
+}
+
+// CheckPlatform returns an error unless the job's native commands are meant for this machine's platform.
+func CheckPlatform(m *manifest.Manifest) error {
+	if here := environment.Platform(); !slices.Contains(m.Platforms, here) {
+		return jobs.Errorf(jobs.Unsupported, "job %s runs on %s, and this machine is %s", m.Name, strings.Join(m.Platforms, " and "), here)
+	}
+	return nil
+}
+
+func (j *Job) loadNative(ctx context.Context, command string) error {
+	m := j.Plan.Manifest
+	if err := CheckPlatform(m); err != nil {
+		return err
+	}
+	payload, err := m.Encode()
+	if err != nil {
+		return err
+	}
+	j.Program.Runtime, j.Program.Digest = executor.RuntimeNative, jobs.DigestOf(payload) // Jobs never share a sandbox.
+	if !strings.Contains(command, "${") {
+		j.Program.Command = command
+	}
+	packages := j.Plan.Packages(environment.Platform())
+	files, err := j.fetch.files(ctx, packages)
+	for i, f := range files {
+		j.Program.Packages = append(j.Program.Packages, executor.Package{Name: path.Base(f.Path), Source: f.Source, Blob: packages[i].Blob})
+	}
+	return err
+}
+
+// Unit fetches the files of one unit and describes it for the executor. If the job lacks one of them, the error is an
+// *executor.UnusableError.
+func (j *Job) Unit(ctx context.Context, n uint64) (*executor.Unit, error) {
+	planned, err := j.Plan.Unit(n)
+	if err != nil {
+		return nil, unusable(err)
+	}
+	m := j.Plan.Manifest
+	u := &executor.Unit{Args: planned.Args, Env: planned.Env, Seed: planned.Seed, Timeout: m.Timeout, Succeeded: m.Succeeded}
+	if u.Inputs, err = j.fetch.files(ctx, planned.Inputs); err != nil {
+		return nil, err
+	}
+	if u.Stdin, err = j.fetch.named(ctx, "stdin", planned.Stdin.Blob); err != nil {
+		return nil, err
+	}
+	return u, nil
+}
+
+// named fetches an optional blob and names it in the error.
+func (fetch Fetch) named(ctx context.Context, name string, b jobs.Blob) (string, error) {
+	if b.IsZero() {
+		return "", nil
+	}
+	source, err := fetch(ctx, b)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", name, err)
+	}
+	return source, nil
+}
+
+func (fetch Fetch) files(ctx context.Context, inputs []manifest.Input) ([]executor.File, error) {
+	if len(inputs) == 0 {
+		return nil, nil
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(parallelFetches)
+	sources := make(map[jobs.Blob]*string, len(inputs))
+	for _, in := range inputs {
+		if sources[in.Blob] == nil {
+			source := new(string)
+			sources[in.Blob] = source
+			g.Go(func() (err error) {
+				if err = context.Cause(ctx); err == nil {
+					*source, err = fetch.named(ctx, "input "+in.Path, in.Blob)
+				}
+				return err
+			})
+		}
+	}
+	if err := g.Wait(); err != nil {
+		return nil, err
+	}
+	files := make([]executor.File, len(inputs))
+	for i, in := range inputs {
+		files[i] = executor.File{Path: in.Path, Source: *sources[in.Blob], Size: in.Blob.Size, Executable: in.Executable}
+	}
+	return files, nil
+}
+
+func unusable(err error) error {
+	text := err.Error()
+	text = strings.ToValidUTF8(text[:min(len(text), jobs.MaxFailureText)], "")
+	return &executor.UnusableError{Failure: jobs.Failure{Kind: jobs.FailureInput, Text: text}}
+}

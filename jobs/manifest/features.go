@@ -1,0 +1,47 @@
+package manifest
+
+import "slices"
+
+// An older agent ignores fields that it does not know. Each field that changes what a unit does is therefore named by a
+// feature, which makes such an agent skip the job. Fields of native jobs need none: the runtime has the same effect.
+const (
+	featureFirst   = "first"
+	featureOutputs = "outputs"
+	featureRoles   = "roles"
+	featureSeed    = "seed"
+	featureRerun   = "rerun"
+)
+
+// knownFeatures reports for each feature of this build whether the job uses it.
+func (m *Manifest) knownFeatures(inputs []Input) map[string]bool {
+	return map[string]bool{
+		featureFirst:   m.First != 0,
+		featureOutputs: len(m.Outputs) > 0,
+		featureRoles:   slices.ContainsFunc(inputs, func(in Input) bool { return in.Role != RoleShared }),
+		featureSeed:    m.Seed != 0,
+		featureRerun:   m.Rerun != nil,
+	}
+}
+
+// nameFeatures sets Features from the fields and input roles that the job uses. A job that uses none runs on agents of every
+// version.
+func (m *Manifest) nameFeatures(inputs []Input) {
+	var used []string
+	for name, uses := range m.knownFeatures(inputs) {
+		if uses {
+			used = append(used, name)
+		}
+	}
+	slices.Sort(used)
+	m.Features = append(m.unknownFeatures(), used...)
+}
+
+func (m *Manifest) unknownFeatures() (unknown []string) {
+	known := m.knownFeatures(nil)
+	for _, name := range m.Features {
+		if _, ok := known[name]; !ok {
+			unknown = append(unknown, name)
+		}
+	}
+	return unknown
+}

@@ -1,0 +1,191 @@
+package manifest
+
+import (
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"idlegrid/jobs"
+	"idlegrid/jobs/yamlfile"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+// The bounds of a Table. Every agent that works on a job holds its table in memory.
+const (
+	// MaxTable bounds an encoded Table, and the file that it is read from, in bytes.
+	MaxTable = 16 << 20
+	// MaxColumns bounds the parameters of a job.
+	MaxColumns = 256
+	// MaxValue bounds one value, in bytes: values travel in command lines and environment variables.
+	MaxValue = 32 << 10
+	// maxTableUnits bounds the units that the loader expands, one by one, to check their files.
+	maxTableUnits = 4_000_000
+	// maxCommand bounds the expanded arguments and variables of a unit, in bytes.
+	maxCommand = 1 << 20
+)
+
+// Table holds the values and files that differ between units. The zero Table describes units that differ only by number.
+type Table struct {
+	Columns []Column
+	// Product makes the units all combinations of the columns' values, the first column slowest. Otherwise unit n is row n.
+	Product bool
+	Inputs  []string            // templates of each unit's own inputs
+	Stdin   string              // template of each unit's standard input; "": the job's
+	Groups  map[string][]string // the files behind each expanded template that is a glob or a folder
+}
+
+// Column is a placeholder and its values.
+type Column struct {
+	Name   string
+	Values []string
+}
+
+// Variable returns the name of the environment variable that has the column's value.
+func (c Column) Variable() string {
+	return "GRID_PARAM_" + strings.Map(func(r rune) rune {
+		if r < 0x80 && !isAlphanumeric(r) {
+			return '_'
+		}
+		return r
+	}, c.Name)
+}
+
+// Units returns the number of units that the table has values for. Any number above MaxUnits means "at least".
+func (t *Table) Units() uint64 {
+	switch {
+	case len(t.Columns) == 0:
+		return MaxUnits + 1
+	case !t.Product:
+		return uint64(len(t.Columns[0].Values))
+	}
+	n := uint64(1)
+	for _, c := range t.Columns {
+		n = min(n*uint64(len(c.Values)), MaxUnits+1)
+	}
+	return n
+}
+
+// Row returns a unit's value in each column.
+func (t *Table) Row(unit uint64) []string {
+	row := make([]string, len(t.Columns))
+	for i, c := range slices.Backward(t.Columns) {
+		n := uint64(len(c.Values))
+		row[i] = c.Values[unit%n]
+		if t.Product {
+			unit /= n
+		}
+	}
+	return row
+}
+
+// Values returns all placeholders of a unit; first is Manifest.First.
+func (t *Table) Values(first, unit uint64) Values {
+	v := Values{}
+	for i, value := range t.Row(unit) {
+		v[t.Columns[i].Name] = value
+	}
+	v[unitPlaceholder] = strconv.FormatUint(first+unit, 10)
+	return v
+}
+
+// Files returns the paths that one of the table's templates names for a unit.
+func (t *Table) Files(template string, v Values) []string {
+	name := path.Clean(v.Expand(template))
+	if group, ok := t.Groups[name]; ok {
+		return group
+	}
+	return []string{name}
+}
+
+// Check verifies that the table has every placeholder that the job uses, and that no expansion is excessively long.
+func (t *Table) Check(m *Manifest) error {
+	longest, size := map[string]int{unitPlaceholder: 0}, 0
+	for _, c := range t.Columns {
+		longest[c.Name] = len(slices.MaxFunc(c.Values, func(a, b string) int { return len(a) - len(b) }))
+		size += longest[c.Name]
+	}
+	measure := func(name string) (string, bool) {
+		n, known := longest[name]
+		size += n
+		return "", known
+	}
+	texts := slices.Concat(m.Args, t.Inputs, []string{t.Stdin})
+	for _, e := range m.Env {
+		texts = append(texts, e.Value)
+	}
+	for _, text := range texts {
+		if _, err := expand(text, measure); err != nil {
+			return jobs.Errorf(jobs.Unsupported, "job %s: %q %w", m.Name, text, err)
+		}
+	}
+	if size > maxCommand {
+		return jobs.Errorf(jobs.Invalid, "job %s: the values of one unit take up to %d bytes, at most %d are allowed", m.Name, size, maxCommand)
+	}
+	return nil
+}
+
+// Encode returns the table's canonical bytes. It refuses a table that DecodeTable would refuse.
+func (t *Table) Encode() ([]byte, error) {
+	if err := t.checkColumns(); err != nil {
+		return nil, err
+	}
+	p := &gridv1.UnitTable{Product: t.Product, Inputs: t.Inputs, Stdin: t.Stdin, Groups: map[string]*gridv1.PathList{}}
+	for _, c := range t.Columns {
+		p.Columns = append(p.Columns, &gridv1.UnitColumn{Name: c.Name, Values: c.Values})
+	}
+	for name, paths := range t.Groups {
+		p.Groups[name] = &gridv1.PathList{Paths: paths}
+	}
+	if err := checkTableSize(proto.Size(p)); err != nil {
+		return nil, err
+	}
+	return marshal(p)
+}
+
+// DecodeTable reads a table and checks its bounds.
+func DecodeTable(b []byte) (*Table, error) {
+	if err := checkTableSize(len(b)); err != nil {
+		return nil, err
+	}
+	var p gridv1.UnitTable
+	if err := proto.Unmarshal(b, &p); err != nil {
+		return nil, jobs.Errorf(jobs.Invalid, "decode the unit table: %w", err)
+	}
+	t := &Table{Product: p.GetProduct(), Inputs: p.GetInputs(), Stdin: p.GetStdin(), Groups: map[string][]string{}}
+	for _, c := range p.GetColumns() {
+		t.Columns = append(t.Columns, Column{Name: c.GetName(), Values: c.GetValues()})
+	}
+	for name, list := range p.GetGroups() {
+		t.Groups[name] = list.GetPaths()
+	}
+	if err := t.checkColumns(); err != nil {
+		return nil, err
+	}
+	return t, nil
+}
+
+func checkTableSize(size int) error {
+	if size > MaxTable {
+		return jobs.Errorf(jobs.Invalid, "the units' values take more than the limit of %d MiB", MaxTable>>20)
+	}
+	return nil
+}
+
+func (t *Table) checkColumns() error {
+	if len(t.Columns) > MaxColumns {
+		return jobs.Errorf(jobs.Invalid, "%d parameters, at most %d are allowed", len(t.Columns), MaxColumns)
+	}
+	for _, c := range t.Columns {
+		name := yamlfile.Clip(c.Name)
+		if len(c.Values) == 0 || !t.Product && len(c.Values) != len(t.Columns[0].Values) {
+			return jobs.Errorf(jobs.Invalid, "parameter %q does not have a value for every unit", name)
+		}
+		if i := slices.IndexFunc(c.Values, func(v string) bool { return len(v) > MaxValue || !validText(v) }); i >= 0 {
+			return jobs.Errorf(jobs.Invalid, "value %d of %q is not a text of at most %d KiB", i+1, name, MaxValue>>10)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,84 @@
+package manifest
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"idlegrid/jobs/yamlfile"
+)
+
+// unitPlaceholder is the placeholder that every job has.
+const unitPlaceholder = "unit"
+
+// Values maps the names of placeholders to their values in one unit.
+type Values map[string]string
+
+// Expand replaces ${name} by its value and $${ by ${. Values are inserted as they are and never expanded again. A template
+// that cannot be expanded is returned unchanged; Table.Check refuses such templates beforehand.
+func (v Values) Expand(text string) string {
+	expanded, err := expand(text, v.lookup)
+	if err != nil {
+		return text
+	}
+	return expanded
+}
+
+func (v Values) lookup(name string) (string, bool) {
+	value, ok := v[name]
+	return value, ok
+}
+
+// Command returns the expanded args and environment of a manifest.
+func (v Values) Command(m *Manifest) (args []string, env []EnvVar) {
+	for _, arg := range m.Args {
+		args = append(args, v.Expand(arg))
+	}
+	for _, e := range m.Env {
+		env = append(env, EnvVar{Name: e.Name, Value: v.Expand(e.Value)})
+	}
+	return args, env
+}
+
+// Command returns the args and environment of one unit of a job whose only placeholder is ${unit}. Package plan does the same
+// for every job.
+func (m *Manifest) Command(unit uint64) (args []string, env []EnvVar) {
+	return new(Table).Values(m.First, m.Original(unit)).Command(m)
+}
+
+// placeholders returns the names that a template uses, up to its first syntax error.
+func placeholders(text string) (names []string) {
+	_, _ = expand(text, func(name string) (string, bool) { // The loader reports syntax errors in checkTemplates.
+		names = append(names, name)
+		return "", true
+	})
+	return names
+}
+
+// expand replaces the placeholders in text. Its error reads as the rest of a sentence about text.
+func expand(text string, lookup func(name string) (string, bool)) (string, error) {
+	var out strings.Builder
+	for {
+		before, after, found := strings.Cut(text, "${")
+		if !found {
+			out.WriteString(text)
+			return out.String(), nil
+		}
+		if literal, escaped := strings.CutSuffix(before, "$"); escaped {
+			out.WriteString(literal + "${")
+			text = after
+			continue
+		}
+		name, rest, closed := strings.Cut(after, "}")
+		if !closed {
+			return "", errors.New("has a ${ without its }")
+		}
+		value, known := lookup(name)
+		if !known {
+			return "", fmt.Errorf("has the unknown variable ${%s}", yamlfile.Clip(name))
+		}
+		out.WriteString(before)
+		out.WriteString(value)
+		text = rest
+	}
+}

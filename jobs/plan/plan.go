@@ -1,0 +1,117 @@
+// Package plan resolves a manifest into the blobs that a job needs, and the command line, environment, seed and files of each
+// unit. Agents, gridctl and the coordinator all read jobs through it, so a unit is the same wherever it runs.
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
+)
+
+// ReadBlob returns the bytes of a blob of the job.
+type ReadBlob func(jobs.Blob) ([]byte, error)
+
+// Contents lists a job's files. Unlike a Plan it needs only the input list, and works for jobs that this version cannot run.
+type Contents struct {
+	Manifest *manifest.Manifest
+	Inputs   []manifest.Input // in every role, sorted by path
+}
+
+// List reads a job's input list. It wraps the errors of read; a malformed list is an error of kind jobs.Invalid.
+func List(m *manifest.Manifest, read ReadBlob) (*Contents, error) {
+	c := &Contents{Manifest: m}
+	if m.Inputs.IsZero() {
+		return c, nil
+	}
+	data, err := read(m.Inputs)
+	if err != nil {
+		return nil, fmt.Errorf("list of inputs: %w", err)
+	}
+	if c.Inputs, err = manifest.DecodeInputs(data); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// AllBlobs returns every blob of the job once, those that the manifest itself names first.
+func (c *Contents) AllBlobs() []jobs.Blob {
+	all := c.Manifest.Blobs()
+	for _, in := range c.Inputs {
+		all = append(all, in.Blob)
+	}
+	seen := make(map[jobs.Blob]bool, len(all))
+	return slices.DeleteFunc(all, func(b jobs.Blob) bool {
+		repeated := seen[b]
+		seen[b] = true
+		return repeated
+	})
+}
+
+// Shared returns the files that every unit sees.
+func (c *Contents) Shared() []manifest.Input { return c.withRole(manifest.RoleShared, "") }
+
+// Packages returns the environment of a platform, in link order.
+func (c *Contents) Packages(platform string) []manifest.Input {
+	return c.withRole(manifest.RolePackage, manifest.PackageFolder(platform))
+}
+
+func (c *Contents) withRole(role manifest.Role, prefix string) (found []manifest.Input) {
+	for _, in := range c.Inputs {
+		if in.Role == role && strings.HasPrefix(in.Path, prefix) {
+			found = append(found, in)
+		}
+	}
+	return found
+}
+
+// Plan describes every unit of a job. It is immutable and safe for concurrent use.
+type Plan struct {
+	*Contents
+	Identity jobs.Digest // see manifest.Manifest.Identity
+
+	table *manifest.Table
+}
+
+// Open reads a job's input list and unit table. It wraps the errors of read.
+func Open(m *manifest.Manifest, read ReadBlob) (*Plan, error) {
+	contents, err := List(m, read)
+	if err != nil {
+		return nil, err
+	}
+	p := &Plan{Contents: contents, table: &manifest.Table{}}
+	if p.Identity, err = m.Identity(); err != nil {
+		return nil, err
+	}
+	if err := p.readTable(read); err != nil {
+		return nil, err
+	}
+	switch {
+	case m.Original(m.Units-1) >= p.table.Units():
+		return nil, jobs.Errorf(jobs.Invalid, "job %s has more units than its unit table", m.Name)
+	case m.IsNative() && len(m.Args) == 0:
+		return nil, jobs.Errorf(jobs.Invalid, "job %s has no command", m.Name)
+	}
+	if err := p.table.Check(m); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+func (p *Plan) readTable(read ReadBlob) error {
+	found := p.withRole(manifest.RoleTable, "")
+	if len(found) == 0 {
+		return nil
+	}
+	if len(found) > 1 || found[0].Blob.Size > manifest.MaxTable {
+		return jobs.Errorf(jobs.Invalid, "expected one unit table of at most %d MiB", manifest.MaxTable>>20)
+	}
+	data, err := read(found[0].Blob)
+	if err != nil {
+		return fmt.Errorf("unit table: %w", err)
+	}
+	p.table, err = manifest.DecodeTable(data)
+	return err
+}
