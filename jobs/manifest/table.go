@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"maps"
 	"path"
 	"slices"
 	"strconv"
@@ -132,12 +133,12 @@ func (t *Table) Encode() ([]byte, error) {
 	if err := t.checkColumns(); err != nil {
 		return nil, err
 	}
-	p := &gridv1.UnitTable{Product: t.Product, Inputs: t.Inputs, Stdin: t.Stdin, Groups: map[string]*gridv1.PathList{}}
+	p := &gridv1.UnitTable{Product: t.Product, Inputs: t.Inputs, Stdin: t.Stdin}
 	for _, c := range t.Columns {
 		p.Columns = append(p.Columns, &gridv1.UnitColumn{Name: c.Name, Values: c.Values})
 	}
-	for name, paths := range t.Groups {
-		p.Groups[name] = &gridv1.PathList{Paths: paths}
+	for _, name := range slices.Sorted(maps.Keys(t.Groups)) {
+		p.Groups = append(p.Groups, &gridv1.FileGroup{Name: name, Paths: t.Groups[name]})
 	}
 	if err := checkTableSize(proto.Size(p)); err != nil {
 		return nil, err
@@ -158,8 +159,8 @@ func DecodeTable(b []byte) (*Table, error) {
 	for _, c := range p.GetColumns() {
 		t.Columns = append(t.Columns, Column{Name: c.GetName(), Values: c.GetValues()})
 	}
-	for name, list := range p.GetGroups() {
-		t.Groups[name] = list.GetPaths()
+	for _, group := range p.GetGroups() {
+		t.Groups[group.GetName()] = group.GetPaths()
 	}
 	if err := t.checkColumns(); err != nil {
 		return nil, err

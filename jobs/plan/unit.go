@@ -43,6 +43,13 @@ func (p *Plan) Values(unit uint64) []string {
 	return row
 }
 
+// Args returns the expanded arguments of a unit, without resolving its files.
+func (p *Plan) Args(unit uint64) []string {
+	m := p.Manifest
+	args, _ := p.table.Values(m.First, m.Original(unit)).Command(m)
+	return args
+}
+
 // Unit resolves unit n, counted from 0. An error means that the job has no such unit or lacks one of its files.
 func (p *Plan) Unit(n uint64) (*Unit, error) {
 	m := p.Manifest

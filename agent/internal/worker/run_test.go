@@ -156,13 +156,13 @@ func TestProgramIsReadAgain(t *testing.T) {
 	if _, err := r.Read(make([]byte, 1)); err == nil || dir.Vouches(claim.Job, b.Digest) {
 		t.Errorf("it could be read: %v", err)
 	}
-	if _, err := d.fetch(t.Context(), d.s.job, b); err != nil {
+	if _, err := d.bring(t.Context(), d.s.job, claim, b); err != nil {
 		t.Error(err)
 	}
 	// A stop does not wait until gigabytes of inputs are read, and takes none of them for broken.
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := d.fetch(ctx, d.s.job, b); !errors.Is(err, context.Canceled) || !dir.Vouches(claim.Job, b.Digest) {
+	if _, err := d.bring(ctx, d.s.job, claim, b); !errors.Is(err, context.Canceled) || !dir.Vouches(claim.Job, b.Digest) {
 		t.Errorf("when the agent stops: %v, vouched for: %v", err, dir.Vouches(claim.Job, b.Digest))
 	}
 }

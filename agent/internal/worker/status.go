@@ -145,7 +145,7 @@ func (w *Worker) whyIdle(s *shard, now time.Time) string {
 	switch {
 	case s.refusal != nil:
 		return fmt.Sprintf("job %s is refused here: %s", name, brief(s.refusal))
-	case s.cores() > w.slots()-w.usedSlots():
+	case s.cores() > 1 && s.cores() > w.slots()-w.usedSlots():
 		return fmt.Sprintf("a unit of job %s takes %d cores, and %d are free here", name, s.cores(), w.slots()-w.usedSlots())
 	case !w.fits(s) && (len(s.queue) > 0 || s.open > 0 || s.answered.IsZero()):
 		return fmt.Sprintf("memory: a unit of job %s may have %d MiB, and %d MiB are left for units here",

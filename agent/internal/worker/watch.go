@@ -50,10 +50,9 @@ func (w *watch) since() time.Time {
 	return w.at
 }
 
-// stalled reports whether a unit has taken no CPU time and given no checkpoint for a while. A native unit may sleep or
-// deadlock by itself, and would do so on every agent, so its timeout ends it instead.
+// stalled reports whether a unit has taken no CPU time and given no checkpoint for a while.
 func (r *run) stalled(now time.Time) bool {
-	if r.watch == nil || r.frozen.Load() || r.shard.job.Manifest.IsNative() {
+	if r.watch == nil || r.frozen.Load() {
 		return false
 	}
 	last := r.watch.since()
@@ -68,9 +67,10 @@ func (r *run) stalled(now time.Time) bool {
 }
 
 // stopStalled gives units back that are stuck here. Their job rests here for a while, so that others take them.
+// A native unit may sleep or deadlock by itself, and would do so on every agent, so its timeout ends it instead.
 func (w *Worker) stopStalled(now time.Time) {
 	for r := range w.running {
-		if !r.stalled(now) || r.current.Load().bundle.dropped {
+		if !r.stalled(now) || r.shard.job.Manifest.IsNative() || r.current.Load().bundle.dropped {
 			continue
 		}
 		t := r.current.Load()

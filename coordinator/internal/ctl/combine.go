@@ -4,30 +4,46 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 
-	"idlegrid/agent/executor"
 	"idlegrid/agent/peer/records"
+	"idlegrid/agent/stage"
 	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/coordinator/internal/results"
+	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
-	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/plan"
 )
 
-// combineFetched runs the job's combine program on what was fetched.
-func (a *app) combineFetched(ctx context.Context, g *gridclient.Client, job records.Job, folder *results.Folder) (err error) {
-	c := job.Manifest.Combine
-	if err := g.FetchBlob(ctx, job.ID, c.Program, ledger.ReportRef{}); err != nil {
-		if r, ok := folder.ReadCombined(); ok && g.Ended(job.ID, job.Manifest.Expires) == gridclient.StateSealed {
-			return a.showCombined(folder, r) // The program is forgotten, and what it made of these units is here.
+// combineFetched runs the job's combine step on the fetched results.
+func (a *app) combineFetched(ctx context.Context, g *gridclient.Client, job records.Job, folder *results.Folder) error {
+	var unavailable atomic.Bool
+	fetch := func(ctx context.Context, b jobs.Blob) (string, error) {
+		if err := g.FetchBlob(ctx, job.ID, b, ledger.ReportRef{}); err != nil {
+			unavailable.Store(true)
+			return "", err
 		}
-		return fmt.Errorf("fetch the combine program: %w", err)
+		return g.Blobs.Path(b.Digest)
 	}
-	path, err := g.Blobs.Path(c.Program.Digest)
-	if err != nil {
+	p, err := stage.OpenPlan(ctx, job.Manifest, fetch)
+	if err == nil {
+		err = a.combine(ctx, folder, p, fetch)
+	}
+	if !unavailable.Load() {
 		return err
 	}
-	identity, err := job.Manifest.Identity()
-	if err != nil {
+	if r, ok := folder.ReadCombined(); ok && g.Ended(job.ID, job.Manifest.Expires) == gridclient.StateSealed {
+		return a.showCombined(folder, r) // The grid has deleted the program, but its earlier output is here.
+	}
+	return fmt.Errorf("fetch the %w", err)
+}
+
+// combine runs a job's combine step on a results folder and prints its output.
+func (a *app) combine(ctx context.Context, folder *results.Folder, p *plan.Plan, fetch stage.Fetch) (err error) {
+	program, unit, err := stage.Combine(ctx, p, fetch)
+	if jobs.KindOf(err) == jobs.Unsupported {
+		return jobs.WithHint(fmt.Errorf("combine: %w", err), "the units' results are saved: run the combine script yourself in the results folder")
+	} else if err != nil {
 		return err
 	}
 	pool, end, err := newPool(1, nil)
@@ -35,9 +51,32 @@ func (a *app) combineFetched(ctx context.Context, g *gridclient.Client, job reco
 		return err
 	}
 	defer func() { err = errors.Join(err, end()) }()
-	return a.combine(ctx, pool, folder, results.Combine{
-		Program:  executor.Program{Path: path, Digest: c.Program.Digest, Memory: manifest.MaxMemory},
-		Unit:     executor.Unit{Args: c.Args, Seed: identity},
-		Platform: platform(),
-	})
+	r, err := folder.Combine(ctx, pool, results.Combine{Program: *program, Unit: *unit, Platform: platform()})
+	if err != nil {
+		return err
+	}
+	return a.showCombined(folder, r)
+}
+
+// showCombined prints what was made of the results.
+func (a *app) showCombined(folder *results.Folder, r *results.Result) error {
+	if a.isDocument() {
+		r.Outcome.Stdout = nil
+	}
+	if err := a.printOutput(r); err != nil {
+		return err
+	}
+	if r.Failure.Failed() {
+		return jobs.WithHint(jobs.Errorf(jobs.Internal, "combine failed: %s", r.Failure),
+			"the units' results stay; what it wrote is in %s", folder.Combined())
+	}
+	for i, f := range r.Outcome.Files {
+		if i == maxListed {
+			a.say("and %d more files", len(r.Outcome.Files)-maxListed)
+			break
+		}
+		a.say("wrote %s", clean(folder.CombinedFile(f.Path)))
+	}
+	a.say("combined: %s", folder.Combined())
+	return nil
 }

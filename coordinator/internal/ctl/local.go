@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"idlegrid/agent/executor"
+	"idlegrid/agent/stage"
 	"idlegrid/coordinator/internal/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
@@ -25,48 +26,42 @@ import (
 // localJob is a job that is run on this machine alone.
 type localJob struct {
 	manifest *manifest.Manifest
-	identity jobs.Digest // of all that an outcome depends on
-	program  executor.Program
-	combine  executor.Program // without inputs; of no use if nothing is to be combined
+	staged   *stage.Job
+	fetch    stage.Fetch
 	files    []manifest.File
 }
 
-func newLocalJob(build *manifest.Build) (*localJob, error) {
-	m := build.Manifest
-	identity, err := m.Identity()
-	if err != nil {
+func newLocalJob(ctx context.Context, job *loadedJob) (j *localJob, err error) {
+	j = &localJob{manifest: job.build.Manifest, fetch: localFetch(job.build), files: job.build.Files}
+	if j.staged, err = stage.Load(ctx, job.plan, j.fetch); err != nil {
 		return nil, err
-	}
-	source := make(map[jobs.Digest]string)
-	for _, f := range build.Files {
-		if source[f.Blob.Digest], err = filepath.Abs(f.Path); err != nil {
-			return nil, fmt.Errorf("find %s: %w", f.Path, err)
-		}
-	}
-	j := &localJob{manifest: m, identity: identity, files: build.Files, program: executor.Program{
-		Path: source[m.Program.Digest], Digest: m.Program.Digest, Memory: m.Memory,
-	}}
-	if !m.Stdin.IsZero() {
-		j.program.Stdin = source[m.Stdin.Digest]
-	}
-	for _, in := range build.Inputs {
-		j.program.Inputs = append(j.program.Inputs,
-			executor.File{Path: in.Path, Source: source[in.Blob.Digest], Size: in.Blob.Size})
-	}
-	if c := m.Combine; c != nil {
-		// A unit's limit of memory is none of one that sees the results of all.
-		j.combine = executor.Program{Path: source[c.Program.Digest], Digest: c.Program.Digest, Memory: manifest.MaxMemory}
 	}
 	return j, nil
 }
 
-// unit returns what the executor is told of a unit: the same as an agent's would be.
-func (j *localJob) unit(n uint64) *executor.Unit {
-	args, env := j.manifest.Command(n)
-	return &executor.Unit{
-		Args: args, Env: env, Timeout: j.manifest.Timeout, Succeeded: j.manifest.Succeeded,
-		Seed: manifest.Seed(j.identity, n),
+// localFetch finds a job's blobs among the submitter's own files.
+func localFetch(build *manifest.Build) stage.Fetch {
+	paths := make(map[jobs.Blob]string, len(build.Files))
+	for _, f := range build.Files {
+		paths[f.Blob] = f.Path
 	}
+	return func(_ context.Context, b jobs.Blob) (string, error) { return filepath.Abs(paths[b]) }
+}
+
+// resultsID identifies everything that the contents of a results folder depend on.
+func (j *localJob) resultsID() jobs.Digest {
+	if first := j.manifest.First; first != 0 {
+		return manifest.Seed(j.staged.Plan.Identity, first)
+	}
+	return j.staged.Plan.Identity
+}
+
+// preparation describes the work before the first unit.
+func (j *localJob) preparation() string {
+	if j.manifest.IsNative() {
+		return "preparing the environment"
+	}
+	return "compiling " + filepath.Base(j.staged.Program.Path)
 }
 
 // unchanged returns an error if a file of the job was written to: they are read where they lie, and somebody may work on
@@ -82,7 +77,11 @@ func (j *localJob) unchanged() error {
 
 // try runs a unit once.
 func (j *localJob) try(ctx context.Context, pool results.Pool, n uint64) (*results.Result, error) {
-	ran, err := pool.Run(ctx, &j.program, j.unit(n))
+	unit, err := j.staged.Unit(ctx, n)
+	if err != nil {
+		return nil, err
+	}
+	ran, err := pool.Run(ctx, j.staged.Program, unit)
 	if err == nil && ctx.Err() != nil {
 		err = context.Cause(ctx) // An interrupt may have hit the executor first, which then looks like a crash.
 	}
@@ -91,7 +90,7 @@ func (j *localJob) try(ctx context.Context, pool results.Pool, n uint64) (*resul
 	}
 	r := &results.Result{
 		Status: ledger.Accepted, Outcome: ran.Outcome, Failure: ran.Failure, Times: ran.Times,
-		Runtime: executor.Runtime(), Platform: platform(),
+		Runtime: results.RuntimeOf(j.staged.Program), Platform: platform(),
 	}
 	if r.Failure.Failed() {
 		r.Status = ledger.Failed
@@ -132,14 +131,14 @@ func (r *localRun) units(ctx context.Context, todo []uint64) error {
 	if len(todo) == 0 {
 		return nil
 	}
-	r.show.First("compiling " + filepath.Base(r.program.Path))
-	if err := r.pool.Prepare(ctx, &r.program); err != nil {
+	r.show.First(r.preparation())
+	if err := r.pool.Prepare(ctx, r.staged.Program); err != nil {
 		return err
 	}
 	r.show.Update(r.done, 0, r.manifest.Units, r.cores)
 	var next atomic.Uint64
 	g, ctx := errgroup.WithContext(ctx)
-	for range min(r.cores, len(todo)) {
+	for range min(r.cores/r.manifest.UnitCores(), len(todo)) {
 		g.Go(func() error { return r.slot(ctx, todo, &next) })
 	}
 	return g.Wait()
@@ -219,25 +218,31 @@ func (r *localRun) put(n uint64, result *results.Result) error {
 	return nil
 }
 
+// maxLocalEnvironments bounds the bytes of installed environments in the user's cache folder.
+const maxLocalEnvironments = 20 << 30
+
 // newPool returns executors, and the function that ends them. The log may be nil.
 func newPool(slots int, log *slog.Logger) (*executor.Pool, func() error, error) {
-	dir, cleanup, err := compiledDir()
+	dir, cleanup, err := executorDir()
 	if err != nil {
 		return nil, nil, err
 	}
-	pool := executor.NewPool(executor.Options{Slots: slots, Cache: dir, Log: log})
+	pool := executor.NewPool(executor.Options{
+		Slots: slots, Cache: filepath.Join(dir, "compiled"), Environments: filepath.Join(dir, "environments"), Log: log,
+	})
+	pool.SetEnvironmentQuota(func() int64 { return maxLocalEnvironments })
 	return pool, func() error {
 		pool.Close()
 		return cleanup()
 	}, nil
 }
 
-// compiledDir returns a folder for compiled programs: the user's cache or, where there is none, such as for
+// executorDir returns a folder for compiled programs and environments: the user's cache or, where there is none, such as for
 // a build server's user without a home, one for this time only.
-func compiledDir() (dir string, cleanup func() error, err error) {
+func executorDir() (dir string, cleanup func() error, err error) {
 	base, err := os.UserCacheDir()
 	if err == nil {
-		dir = filepath.Join(base, "idlegrid", "compiled")
+		dir = filepath.Join(base, "idlegrid")
 		err = os.MkdirAll(dir, 0o700)
 	}
 	if err == nil {

@@ -41,9 +41,9 @@ func newTestJob(t *testing.T) (job *localJob, input string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	build, err := spec.Build(jobs.KeyID{1}, time.Now())
-	if err == nil {
-		job, err = newLocalJob(build)
+	loaded := &loadedJob{spec: spec}
+	if err = loaded.hash(); err == nil {
+		job, err = newLocalJob(t.Context(), loaded)
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -13,7 +13,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"idlegrid/agent/executor"
 	"idlegrid/coordinator/internal/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
@@ -60,7 +59,7 @@ func newRunCommand(a *app) *cobra.Command {
 	f := cmd.Flags()
 	f.Uint64Var(&o.unit, "unit", 0, "run this unit only, and print its output")
 	f.StringVarP(&o.dir, "dir", "d", "", "folder for the results (default NAME-results; none with --unit)")
-	f.IntVar(&o.cores, "cores", runtime.NumCPU(), "units that run at the same time")
+	f.IntVar(&o.cores, "cores", runtime.NumCPU(), "cores to use")
 	f.DurationVar(&o.timeout, "timeout", 0, "end after this time, such as 90s, with exit code 124 (default never)")
 	f.BoolVar(&o.replace, "replace", false, "remove results of the job before it changed")
 	f.BoolVar(&o.partial, "partial", false, "combine even if units failed")
@@ -79,7 +78,7 @@ func (a *app) run(ctx context.Context, o runOptions) (err error) {
 	if err := o.check(build.Manifest); err != nil {
 		return err
 	}
-	job, err := newLocalJob(build)
+	job, err := newLocalJob(ctx, loaded)
 	if err != nil {
 		return err
 	}
@@ -109,6 +108,7 @@ func (o *runOptions) check(m *manifest.Manifest) error {
 	case o.interrupt < 0 || o.interrupt > 0 && !o.oneUnit:
 		return jobs.Errorf(jobs.Invalid, "--interrupt %s: expected more than 0, and --unit beside it", o.interrupt)
 	}
+	o.cores = max(o.cores, m.UnitCores())
 	if o.dir == "" && !o.oneUnit {
 		o.dir = defaultDir(m)
 	}
@@ -118,7 +118,7 @@ func (o *runOptions) check(m *manifest.Manifest) error {
 // openResults opens the folder of a job that is run here.
 func (a *app) openResults(job *localJob, o runOptions) (*results.Folder, error) {
 	folder, err := results.Open(o.dir, results.Job{
-		ID: job.identity, Name: job.manifest.Name, Units: job.manifest.Units, Local: true, Replace: o.replace,
+		ID: job.resultsID(), Name: job.manifest.Name, Units: job.manifest.Units, Local: true, Replace: o.replace,
 	})
 	if err == nil && folder.Replaced() {
 		a.say("the job is not what it was: its old results in %s are removed", o.dir)
@@ -136,7 +136,7 @@ func (a *app) runUnit(ctx context.Context, job *localJob, pool results.Pool, o r
 		}
 		defer func() { err = errors.Join(err, folder.Close()) }()
 	}
-	if err := pool.Prepare(ctx, &job.program); err != nil {
+	if err := pool.Prepare(ctx, job.staged.Program); err != nil {
 		return err
 	}
 	often := &interrupting{Pool: pool, after: o.interrupt}
@@ -229,12 +229,7 @@ func (a *app) runAll(ctx context.Context, job *localJob, pool results.Pool, o ru
 		a.say("not combined: with --partial it would be, of what there is")
 	}
 	if job.manifest.Combine != nil && (incomplete == nil || o.partial) {
-		err := a.combine(ctx, pool, folder, results.Combine{
-			Program:  job.combine,
-			Unit:     executor.Unit{Args: job.manifest.Combine.Args, Seed: job.identity},
-			Platform: platform(),
-		})
-		if err != nil {
+		if err := a.combine(ctx, folder, job.staged.Plan, job.fetch); err != nil {
 			return err
 		}
 	}
@@ -290,36 +285,4 @@ func (a *app) sayIfSame(rows []results.Row) {
 		a.say("all units gave the same result")
 		a.hint("only ${unit}, in args or env, tells a unit its number; the clock is the same in all")
 	}
-}
-
-// combine runs a combine program on the results and prints what it made of them.
-func (a *app) combine(ctx context.Context, pool results.Pool, folder *results.Folder, c results.Combine) error {
-	r, err := folder.Combine(ctx, pool, c)
-	if err != nil {
-		return err
-	}
-	return a.showCombined(folder, r)
-}
-
-// showCombined prints what was made of the results.
-func (a *app) showCombined(folder *results.Folder, r *results.Result) error {
-	if a.isDocument() {
-		r.Outcome.Stdout = nil
-	}
-	if err := a.printOutput(r); err != nil {
-		return err
-	}
-	if r.Failure.Failed() {
-		return jobs.WithHint(jobs.Errorf(jobs.Internal, "combine failed: %s", r.Failure),
-			"the units' results stay; what it wrote is in %s", folder.Combined())
-	}
-	for i, f := range r.Outcome.Files {
-		if i == maxListed {
-			a.say("and %d more files", len(r.Outcome.Files)-maxListed)
-			break
-		}
-		a.say("wrote %s", clean(folder.CombinedFile(f.Path)))
-	}
-	a.say("combined: %s", folder.Combined())
-	return nil
 }

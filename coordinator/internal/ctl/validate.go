@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"strconv"
 	"strings"
 	"time"
@@ -12,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"idlegrid/agent/executor"
-	"idlegrid/coordinator/internal/results"
 	"idlegrid/coordinator/internal/terms"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -41,121 +39,16 @@ func (a *app) validate(ctx context.Context, path string) error {
 	return a.show(data{value: v, rows: v.rows(), names: []string{v.Name}})
 }
 
-// checkJob is loadJob, and for programs the problems are data.
+// checkJob is loadJob without downloads, and for programs the problems are data.
 func (a *app) checkJob(ctx context.Context, path string) (*loadedJob, error) {
-	job, err := a.loadJob(ctx, path)
+	job, err := a.readJob(ctx, path, false)
+	if err == nil {
+		err = until(ctx, job.hash)
+	}
 	if problems := manifest.Problems(nil); errors.As(err, &problems) && (a.format == formatJSON || a.format == formatYAML) {
 		err = errors.Join(err, a.show(data{value: invalidView(problems)}))
 	}
 	return job, err
-}
-
-// stdinPath is the job.yaml that comes on standard input.
-const stdinPath = "-"
-
-// fileFlag lets the job.yaml of a verb be its argument, or what -f names.
-func fileFlag(cmd *cobra.Command, path *string) {
-	const name = "file"
-	cmd.Flags().StringVarP(path, name, "f", "", "`FILE` in place of the argument; - is standard input, with paths relative to the current folder")
-	mustComplete(cmd.MarkFlagFilename(name, "yaml", "yml"))
-	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		given := cmd.Flags().Changed(name)
-		switch {
-		case given && len(args) > 0:
-			return jobs.Errorf(jobs.Invalid, "%s: one job.yaml, by -f or as argument, not both", cmd.CommandPath())
-		case given && *path != "":
-			return nil
-		}
-		if err := exactly("job.yaml")(cmd, args); err != nil {
-			return err
-		}
-		*path = args[0]
-		return nil
-	}
-}
-
-// fileArgument returns how a command line names the job.yaml.
-func fileArgument(path string) string {
-	if path == stdinPath {
-		return "-f -"
-	}
-	return argument(path)
-}
-
-// argument returns a path as a command line has it that is to be typed.
-func argument(path string) string {
-	if strings.ContainsAny(path, " \t&;()'*") {
-		return `"` + path + `"`
-	}
-	return path
-}
-
-// loadedJob is a job.yaml that was checked. The manifest is not to be signed: nobody submits it.
-type loadedJob struct {
-	spec    *manifest.Spec
-	build   *manifest.Build
-	support map[string]executor.Support // of each program
-}
-
-// checkProgram is the check of a job's programs that needs no executor process.
-func (j *loadedJob) checkProgram(name string, wasm []byte) (err error) {
-	j.support[name], err = executor.Inspect(wasm)
-	return err
-}
-
-// loadJob checks a job.yaml and hashes its files.
-func (a *app) loadJob(ctx context.Context, path string) (*loadedJob, error) {
-	job := &loadedJob{support: make(map[string]executor.Support)}
-	if err := until(ctx, func() error { return job.load(a.stdin, path) }); err != nil {
-		return nil, err
-	}
-	for _, folder := range job.spec.Results {
-		a.say("the inputs' ** passes over %s, which holds results: name that folder if you mean it", clean(folder))
-	}
-	return job, nil
-}
-
-// until does what reads files, and returns when ctx ends. Nothing ends the reading of a pipe or of a large file: that goes on
-// until the process has ended, and what it makes must not be looked at.
-func until(ctx context.Context, read func() error) error {
-	done := make(chan error, 1)
-	go func() { done <- read() }()
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}
-
-func (j *loadedJob) load(stdin io.Reader, path string) (err error) {
-	if path == stdinPath {
-		path = "<stdin>"
-		j.spec, err = manifest.Read(stdin, path, ".", j.checkProgram)
-	} else {
-		j.spec, err = manifest.Load(path, j.checkProgram)
-	}
-	if err != nil {
-		return err
-	}
-	nobody := jobs.KeyID(jobs.DigestOf(nil))
-	if j.build, err = j.spec.Build(nobody, time.Now()); err != nil {
-		return err
-	}
-	m, problems := j.build.Manifest, manifest.Problems(nil)
-	if err := results.Fits(m.Units, m.Combine != nil); err != nil {
-		problems = append(problems, manifest.Problem{File: path, Field: "units.count", Message: err.Error(), Hint: jobs.HintOf(err)})
-	}
-	if least := j.support[j.spec.Program].Memory; least > m.Memory {
-		problems = append(problems, manifest.Problem{
-			File: path, Field: "memory", Message: fmt.Sprintf("is %s, and the program begins with %s", bytesText(m.Memory), bytesText(least)),
-			Hint: "let units have more, or link the program with less",
-		})
-	}
-	if len(problems) > 0 {
-		return problems
-	}
-	return nil
 }
 
 // problemView is a manifest.Problem as -o json has it.
@@ -203,6 +96,14 @@ type jobView struct {
 	} `json:"checkpoints"`
 	Combine *programView `json:"combine"`
 
+	Runtime string `json:"runtime"`
+	// Commands are the expanded command lines of the first units.
+	Commands  [][]string `json:"commands"`
+	Cores     int        `json:"cores"`
+	Platforms []string   `json:"platforms,omitempty"`
+
+	options [][]string // rows for the keys that only some jobs have
+
 	timeout, keep, checkpoint time.Duration
 }
 
@@ -212,6 +113,9 @@ type programView struct {
 	Digest string   `json:"digest"`
 	Args   []string `json:"args"`
 }
+
+// shownCommands is the number of units whose command lines validate shows.
+const shownCommands = 3
 
 func newJobView(job *loadedJob) *jobView {
 	spec, build := job.spec, job.build
@@ -225,9 +129,25 @@ func newJobView(job *loadedJob) *jobView {
 	}
 	support := job.support[spec.Program]
 	v.Checkpoints.EverySeconds, v.Checkpoints.Way, v.Checkpoints.Advice = v.checkpoint.Seconds(), support.Way, support.Advice
-	v.Inputs.Count = len(build.Inputs)
 	for _, in := range build.Inputs {
-		v.Inputs.Bytes += in.Blob.Size
+		if in.IsUserFile() {
+			v.Inputs.Count++
+			v.Inputs.Bytes += in.Blob.Size
+		}
+	}
+	v.Runtime, v.Cores, v.Platforms, v.options = m.Runtime, m.UnitCores(), m.Platforms, terms.Options(m, build.Inputs)
+	if m.IsNative() {
+		v.Checkpoints.Way = executor.WayFiles
+	}
+	for n := range min(m.Units, shownCommands) {
+		words := job.plan.Args(n)
+		if !m.IsNative() {
+			words = append([]string{spec.Program}, words...)
+		}
+		v.Commands = append(v.Commands, words)
+		if m.IsNative() || len(m.Features) > 0 { // Otherwise the args row says it all.
+			v.options = append(v.options, []string{fmt.Sprintf("unit %d", n), manifest.JoinWords(words)})
+		}
 	}
 	if m.Combine != nil {
 		c := newProgramView(spec.CombineProgram, m.Combine.Program, m.Combine.Args)
@@ -241,6 +161,9 @@ func newProgramView(file string, b jobs.Blob, args []string) programView {
 }
 
 func (p programView) String() string {
+	if p.File == "" {
+		return terms.Words(p.Args)
+	}
 	text := fmt.Sprintf("%s, %s, %s", p.File, bytesText(p.Bytes), p.Digest)
 	if len(p.Args) > 0 {
 		text += ", args"
@@ -259,11 +182,15 @@ func (v *jobView) rows() [][]string {
 	if v.Combine != nil {
 		combine = v.Combine.String()
 	}
-	return [][]string{
+	kind := "program"
+	if v.Runtime == manifest.RuntimeNative {
+		kind = "command"
+	}
+	rows := [][]string{
 		{"name", v.Name},
 		{"units", strconv.FormatUint(v.Units, 10)},
 		{"bundle", strconv.FormatUint(uint64(v.Bundle), 10)},
-		{"program", v.Program.String()},
+		{kind, v.Program.String()},
 		{"inputs", fmt.Sprintf("%s, %s", count(v.Inputs.Count, "file"), bytesText(v.Inputs.Bytes))},
 		{"memory", bytesText(v.MemoryBytes) + " a unit"},
 		{"timeout", v.timeout.String() + " a unit"},
@@ -272,6 +199,7 @@ func (v *jobView) rows() [][]string {
 		{"checkpoints", v.checkpoints()},
 		{"combine", combine},
 	}
+	return append(rows, v.options...)
 }
 
 // checkpoints says in words how the program's checkpoints are made.
@@ -286,6 +214,9 @@ func (v *jobView) checkpoints() string {
 	case executor.WayCall:
 		text = "its memory, at calls of grid.checkpoint"
 	case executor.WayFiles:
+		if v.Runtime == manifest.RuntimeNative {
+			text = "only if it saves into $GRID_CHECKPOINT and exits with 85"
+		}
 	}
 	if v.Checkpoints.Advice != "" {
 		text += "; " + v.Checkpoints.Advice

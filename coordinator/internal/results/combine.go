@@ -29,13 +29,13 @@ type Pool interface {
 
 // Combine is how a job's results become one.
 type Combine struct {
-	Program  executor.Program // Combine sets its inputs
+	Program  executor.Program // Combine adds the results to its inputs
 	Unit     executor.Unit
 	Platform string
 }
 
 // Combine runs a combine program on what the folder holds and Save wrote: at /in it sees units.json and the
-// units' folders, and nothing else. What it gives goes into combined/, in place of what is there, even when
+// units' folders beside its own inputs. What it gives goes into combined/, in place of what is there, even when
 // it failed: see Result.Failure. An error means that it could not be run or its results not be written.
 func (f *Folder) Combine(ctx context.Context, pool Pool, c Combine) (*Result, error) {
 	program := c.Program
@@ -44,6 +44,7 @@ func (f *Folder) Combine(ctx context.Context, pool Pool, c Combine) (*Result, er
 	if program.Inputs, err = f.inputs(); err != nil {
 		return nil, err
 	}
+	program.Inputs = append(program.Inputs, c.Program.Inputs...)
 	if err := pool.Prepare(ctx, &program); err != nil {
 		return nil, fmt.Errorf("combine: %w", err)
 	}
@@ -53,7 +54,7 @@ func (f *Folder) Combine(ctx context.Context, pool Pool, c Combine) (*Result, er
 	}
 	r := &Result{
 		Status: ledger.Accepted, Outcome: ran.Outcome, Failure: ran.Failure, Times: ran.Times,
-		Runtime: executor.Runtime(), Platform: c.Platform,
+		Runtime: RuntimeOf(&program), Platform: c.Platform,
 	}
 	if r.Failure.Failed() {
 		r.Status = ledger.Failed
@@ -65,6 +66,14 @@ func (f *Folder) Combine(ctx context.Context, pool Pool, c Combine) (*Result, er
 	f.combined = true
 	f.mu.Unlock()
 	return r, nil
+}
+
+// RuntimeOf names the runtime of a program, for Result.Runtime.
+func RuntimeOf(p *executor.Program) string {
+	if p.Runtime == executor.RuntimeNative {
+		return executor.NativeRuntime()
+	}
+	return executor.Runtime()
 }
 
 // Combined returns the folder of what was combined.

@@ -3,6 +3,7 @@ package terms
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -19,8 +20,10 @@ const maxNamed = 5
 // not known which the job has.
 func Rows(m *manifest.Manifest, inputs []manifest.Input) [][]string {
 	rows := [][]string{{"program", content(m.Program)}}
-	if len(m.Args) > 0 {
-		rows = append(rows, []string{"args", args(m.Args)})
+	if m.IsNative() {
+		rows = [][]string{{"command", Words(m.Args)}}
+	} else if len(m.Args) > 0 {
+		rows = append(rows, []string{"args", Words(m.Args)})
 	}
 	for _, e := range m.Env {
 		rows = append(rows, []string{"env", e.Name + "=" + e.Value})
@@ -40,23 +43,51 @@ func Rows(m *manifest.Manifest, inputs []manifest.Input) [][]string {
 		[]string{"success codes", strings.Trim(fmt.Sprint(m.SuccessCodes), "[]")},
 		[]string{"keep", Keep(m.Expires.Sub(m.Created))},
 	)
+	rows = append(rows, Options(m, inputs)...)
 	if m.Combine == nil {
 		return append(rows, []string{"combine", "none"})
+	}
+	if m.Combine.Native {
+		return append(rows, []string{"combine", Words(m.Combine.Args)})
 	}
 	what := "the same program"
 	if m.Combine.Program != m.Program {
 		what = content(m.Combine.Program)
 	}
 	if len(m.Combine.Args) > 0 {
-		what += ", args " + args(m.Combine.Args)
+		what += ", args " + Words(m.Combine.Args)
 	}
 	return append(rows, []string{"combine", what})
 }
 
+// Options returns a row for each optional setting that the job uses.
+func Options(m *manifest.Manifest, inputs []manifest.Input) (rows [][]string) {
+	add := func(used bool, name string, value any) {
+		if used {
+			rows = append(rows, []string{name, fmt.Sprint(value)})
+		}
+	}
+	packages, size := 0, int64(0)
+	for _, in := range inputs {
+		if in.Role == manifest.RolePackage {
+			packages, size = packages+1, size+in.Blob.Size
+		}
+	}
+	add(packages > 0, "packages", program.Count(packages, "package")+", "+program.Bytes(uint64(size)))
+	add(len(m.Platforms) > 0, "platforms", strings.Join(m.Platforms, ", "))
+	add(m.Cores > 1, "cores", fmt.Sprint(m.Cores, " a unit"))
+	add(len(m.Outputs) > 0, "outputs", Words(m.Outputs))
+	add(m.First > 0, "first", m.First)
+	add(m.Seed > 0, "seed", m.Seed)
+	add(m.Priority != 0, "priority", m.Priority)
+	add(m.MaxFailures > 0, "max failures", m.MaxFailures)
+	return rows
+}
+
 func content(b jobs.Blob) string { return program.Bytes(uint64(b.Size)) + ", " + b.Digest.String() }
 
-// args quotes the arguments that are not plainly one word.
-func args(list []string) string {
+// Words joins arguments, and quotes those that are not plainly one word.
+func Words(list []string) string {
 	words := make([]string, len(list))
 	for i, arg := range list {
 		if words[i] = arg; arg == "" || strings.ContainsAny(arg, " \t\n\"'") {
@@ -72,6 +103,10 @@ func inputsText(m *manifest.Manifest, inputs []manifest.Input) string {
 		return "none"
 	case inputs == nil:
 		return "not known now"
+	}
+	inputs = slices.DeleteFunc(slices.Clone(inputs), func(in manifest.Input) bool { return !in.IsUserFile() })
+	if len(inputs) == 0 {
+		return "none"
 	}
 	var names []string
 	sum := int64(0)

@@ -897,7 +897,7 @@ type UnitTable struct {
 	Inputs []string `protobuf:"bytes,3,rep,name=inputs,proto3" json:"inputs,omitempty"`
 	Stdin  string   `protobuf:"bytes,4,opt,name=stdin,proto3" json:"stdin,omitempty"`
 	// The files behind each expanded template that is a glob or a folder.
-	Groups        map[string]*PathList `protobuf:"bytes,5,rep,name=groups,proto3" json:"groups,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Groups        []*FileGroup `protobuf:"bytes,5,rep,name=groups,proto3" json:"groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -960,7 +960,7 @@ func (x *UnitTable) GetStdin() string {
 	return ""
 }
 
-func (x *UnitTable) GetGroups() map[string]*PathList {
+func (x *UnitTable) GetGroups() []*FileGroup {
 	if x != nil {
 		return x.Groups
 	}
@@ -1019,27 +1019,28 @@ func (x *UnitColumn) GetValues() []string {
 	return nil
 }
 
-type PathList struct {
+type FileGroup struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Paths         []string               `protobuf:"bytes,1,rep,name=paths,proto3" json:"paths,omitempty"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Paths         []string               `protobuf:"bytes,2,rep,name=paths,proto3" json:"paths,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *PathList) Reset() {
-	*x = PathList{}
+func (x *FileGroup) Reset() {
+	*x = FileGroup{}
 	mi := &file_grid_v1_records_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *PathList) String() string {
+func (x *FileGroup) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*PathList) ProtoMessage() {}
+func (*FileGroup) ProtoMessage() {}
 
-func (x *PathList) ProtoReflect() protoreflect.Message {
+func (x *FileGroup) ProtoReflect() protoreflect.Message {
 	mi := &file_grid_v1_records_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -1051,12 +1052,19 @@ func (x *PathList) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use PathList.ProtoReflect.Descriptor instead.
-func (*PathList) Descriptor() ([]byte, []int) {
+// Deprecated: Use FileGroup.ProtoReflect.Descriptor instead.
+func (*FileGroup) Descriptor() ([]byte, []int) {
 	return file_grid_v1_records_proto_rawDescGZIP(), []int{11}
 }
 
-func (x *PathList) GetPaths() []string {
+func (x *FileGroup) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *FileGroup) GetPaths() []string {
 	if x != nil {
 		return x.Paths
 	}
@@ -2285,22 +2293,20 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\x04role\x18\x03 \x01(\x0e2\x12.grid.v1.InputRoleR\x04role\x12\x1e\n" +
 	"\n" +
 	"executable\x18\x04 \x01(\bR\n" +
-	"executable\"\x88\x02\n" +
+	"executable\"\xae\x01\n" +
 	"\tUnitTable\x12-\n" +
 	"\acolumns\x18\x01 \x03(\v2\x13.grid.v1.UnitColumnR\acolumns\x12\x18\n" +
 	"\aproduct\x18\x02 \x01(\bR\aproduct\x12\x16\n" +
 	"\x06inputs\x18\x03 \x03(\tR\x06inputs\x12\x14\n" +
-	"\x05stdin\x18\x04 \x01(\tR\x05stdin\x126\n" +
-	"\x06groups\x18\x05 \x03(\v2\x1e.grid.v1.UnitTable.GroupsEntryR\x06groups\x1aL\n" +
-	"\vGroupsEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
-	"\x05value\x18\x02 \x01(\v2\x11.grid.v1.PathListR\x05value:\x028\x01\"8\n" +
+	"\x05stdin\x18\x04 \x01(\tR\x05stdin\x12*\n" +
+	"\x06groups\x18\x05 \x03(\v2\x12.grid.v1.FileGroupR\x06groups\"8\n" +
 	"\n" +
 	"UnitColumn\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
-	"\x06values\x18\x02 \x03(\tR\x06values\" \n" +
-	"\bPathList\x12\x14\n" +
-	"\x05paths\x18\x01 \x03(\tR\x05paths\"C\n" +
+	"\x06values\x18\x02 \x03(\tR\x06values\"5\n" +
+	"\tFileGroup\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05paths\x18\x02 \x03(\tR\x05paths\"C\n" +
 	"\x05Rerun\x12\x0e\n" +
 	"\x02of\x18\x01 \x01(\fR\x02of\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\x04R\x05total\x12\x14\n" +
@@ -2411,7 +2417,7 @@ func file_grid_v1_records_proto_rawDescGZIP() []byte {
 }
 
 var file_grid_v1_records_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_grid_v1_records_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_grid_v1_records_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_grid_v1_records_proto_goTypes = []any{
 	(InputRole)(0),       // 0: grid.v1.InputRole
 	(FailureKind)(0),     // 1: grid.v1.FailureKind
@@ -2426,7 +2432,7 @@ var file_grid_v1_records_proto_goTypes = []any{
 	(*Input)(nil),        // 10: grid.v1.Input
 	(*UnitTable)(nil),    // 11: grid.v1.UnitTable
 	(*UnitColumn)(nil),   // 12: grid.v1.UnitColumn
-	(*PathList)(nil),     // 13: grid.v1.PathList
+	(*FileGroup)(nil),    // 13: grid.v1.FileGroup
 	(*Rerun)(nil),        // 14: grid.v1.Rerun
 	(*Report)(nil),       // 15: grid.v1.Report
 	(*LostRun)(nil),      // 16: grid.v1.LostRun
@@ -2444,7 +2450,6 @@ var file_grid_v1_records_proto_goTypes = []any{
 	(*Cancel)(nil),       // 28: grid.v1.Cancel
 	(*Seal)(nil),         // 29: grid.v1.Seal
 	(*Checkpoint)(nil),   // 30: grid.v1.Checkpoint
-	nil,                  // 31: grid.v1.UnitTable.GroupsEntry
 }
 var file_grid_v1_records_proto_depIdxs = []int32{
 	3,  // 0: grid.v1.Envelope.signatures:type_name -> grid.v1.Signature
@@ -2459,7 +2464,7 @@ var file_grid_v1_records_proto_depIdxs = []int32{
 	5,  // 9: grid.v1.Input.blob:type_name -> grid.v1.Blob
 	0,  // 10: grid.v1.Input.role:type_name -> grid.v1.InputRole
 	12, // 11: grid.v1.UnitTable.columns:type_name -> grid.v1.UnitColumn
-	31, // 12: grid.v1.UnitTable.groups:type_name -> grid.v1.UnitTable.GroupsEntry
+	13, // 12: grid.v1.UnitTable.groups:type_name -> grid.v1.FileGroup
 	5,  // 13: grid.v1.Report.pack:type_name -> grid.v1.Blob
 	17, // 14: grid.v1.Report.bundles:type_name -> grid.v1.BundleReport
 	16, // 15: grid.v1.Report.lost:type_name -> grid.v1.LostRun
@@ -2474,12 +2479,11 @@ var file_grid_v1_records_proto_depIdxs = []int32{
 	27, // 24: grid.v1.Ruling.units:type_name -> grid.v1.RuledUnit
 	5,  // 25: grid.v1.Checkpoint.parts:type_name -> grid.v1.Blob
 	19, // 26: grid.v1.Checkpoint.lineage:type_name -> grid.v1.Origin
-	13, // 27: grid.v1.UnitTable.GroupsEntry.value:type_name -> grid.v1.PathList
-	28, // [28:28] is the sub-list for method output_type
-	28, // [28:28] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	27, // [27:27] is the sub-list for method output_type
+	27, // [27:27] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_grid_v1_records_proto_init() }
@@ -2493,7 +2497,7 @@ func file_grid_v1_records_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_grid_v1_records_proto_rawDesc), len(file_grid_v1_records_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   30,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
