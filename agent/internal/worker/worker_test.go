@@ -505,7 +505,7 @@ func TestSilentStewards(t *testing.T) {
 
 func TestHungry(t *testing.T) {
 	run1 := func(d *desk, unit, since time.Duration) {
-		r := &run{program: &program{unit: unit}, since: d.now.Add(-since)}
+		r := &run{shard: d.s, program: &program{unit: unit}, since: d.now.Add(-since)}
 		d.running[r] = struct{}{}
 	}
 	for name, test := range map[string]struct {
