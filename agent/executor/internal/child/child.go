@@ -2,7 +2,7 @@
 // in a fresh instance, one after the other.
 //
 // It promises that the process ends when its standard input does, whatever the guest is doing; that a guest
-// reaches nothing but its arguments, its environment, its three streams, /in, /out and /checkpoint; that the same unit
+// reaches nothing but its arguments, its environment, its three streams, and the files of guestfs; that the same unit
 // sees the same clock and the same random numbers everywhere; and that what it makes the process hold is
 // bounded. It does not bound time: the parent kills the process. It is no second wall against an escape
 // from wazero.

@@ -108,8 +108,8 @@ func (g *guest) savable() bool {
 		why = g.program.exposed.fault.Error()
 	case g.session.Open() > 0:
 		why = fmt.Sprintf("%d files or folders are open", g.session.Open())
-	case g.mute:
-		why = "the program has closed standard output or standard error"
+	case g.streamsChanged:
+		why = "the program has closed standard output or standard error, or redirected a standard stream"
 	default:
 		return true
 	}
@@ -175,8 +175,7 @@ func (g *guest) parts() []part {
 		}
 		parts = append(parts, part{section: &gridv1.ExecutorSection{Key: key, Size: size}, page: page})
 	}
-	files := g.kept
-	if files == nil {
+	if g.kept == nil {
 		memory := g.program.memory.reserved[:g.program.memory.used]
 		parts = append(parts, part{
 			section: &gridv1.ExecutorSection{Key: snapshot.KeyMemory, Size: int64(len(memory))},
@@ -184,12 +183,13 @@ func (g *guest) parts() []part {
 		})
 		add(snapshot.KeyStdout, g.stdout.log.Size(), g.stdout.log.ReadAt)
 		add(snapshot.KeyStderr, g.stderr.log.Size(), g.stderr.log.ReadAt)
-		files = g.out
 	}
-	for _, n := range files.Nodes() {
-		add(snapshot.KeyInode+n.Ino, n.Size, n.ReadAt)
-		last := parts[len(parts)-1].section
-		last.Path, last.Directory = n.Path, n.Dir
+	for _, files := range g.checkpointedFiles() {
+		for _, n := range files.Nodes() {
+			add(snapshot.KeyInode+n.Ino, n.Size, n.ReadAt)
+			last := parts[len(parts)-1].section
+			last.Path, last.Directory = n.Path, n.Dir
+		}
 	}
 	return parts
 }

@@ -53,6 +53,7 @@ func TestStateThatFitsNowhere(t *testing.T) {
 		out:    guestfs.NewOut(guestfs.Quota{}, new(guestfs.Session), &p.chunks),
 		stdout: &stream{log: guestfs.NewLog(&p.chunks)}, stderr: &stream{log: guestfs.NewLog(&p.chunks)},
 	}
+	g.work, g.tmp = guestfs.NewScratch(g.out)
 	g.keep = &keeper{guest: g, out: wire.NewWriter(&out), unit: make([]byte, 32)}
 	g.keep.make(make([]byte, snapshot.MaxState))
 	var reply gridv1.ExecutorReply

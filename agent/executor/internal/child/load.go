@@ -7,17 +7,15 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
-	"slices"
 	"sync/atomic"
 
 	"idlegrid/agent/executor/internal/guestfs"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 
+	"github.com/bmatcuk/doublestar/v4"
 	"github.com/tetratelabs/wazero"
-	"github.com/tetratelabs/wazero/api"
 	"github.com/tetratelabs/wazero/experimental"
-	"github.com/tetratelabs/wazero/imports/wasi_snapshot_preview1"
 )
 
 // compileWorkers is how many functions are compiled at once.
@@ -34,6 +32,8 @@ type program struct {
 	chunks  guestfs.Chunks
 	limits  *gridv1.ExecutorLimits
 	stdin   string
+	outputs []string // globs that select result files
+	layout  layout
 	digest  jobs.Digest
 	exposed exposed
 	way     Way
@@ -67,37 +67,29 @@ func load(ctx context.Context, l *gridv1.ExecutorLoad) (*program, error) {
 	if l.GetCompileOnly() {
 		return nil, nil
 	}
-	in := inputs(l)
+	if ToolchainOf(wasm).Go {
+		p.layout = workFirst
+	}
+	p.outputs = l.GetOutputs()
+	for _, glob := range p.outputs {
+		if !doublestar.ValidatePattern(glob) {
+			return nil, fmt.Errorf("outputs: %q is not a valid pattern", glob)
+		}
+	}
+	in := inputs(l.GetInputs())
 	if p.tree, err = guestfs.NewTree(in); err != nil {
 		return nil, err
 	}
 	if err := guestfs.CheckSources(in); err != nil {
 		return nil, sourceError{err}
 	}
-	if _, err := wasi_snapshot_preview1.Instantiate(p.watchStreams(ctx), p.runtime); err != nil {
+	if err := p.instantiateWASI(ctx); err != nil {
 		return nil, err
 	}
 	if _, err := gridBuilder(p.runtime, p).Instantiate(ctx); err != nil {
 		return nil, err
 	}
 	return p, nil
-}
-
-// watchStreams returns a context for WASI's functions in which a guest is seen to close its output: wazero tells no stream
-// that it was closed.
-func (p *program) watchStreams(ctx context.Context) context.Context {
-	const stdout, stderr = 1, 2
-	before := func(_ context.Context, _ api.Module, _ api.FunctionDefinition, params []uint64, _ experimental.StackIterator) {
-		if fd := uint32(params[0]); fd == stdout || fd == stderr {
-			p.guest.mute = true
-		}
-	}
-	return experimental.WithFunctionListenerFactory(ctx, experimental.FunctionListenerFactoryFunc(func(f api.FunctionDefinition) experimental.FunctionListener {
-		if !slices.Contains(f.ExportNames(), "fd_close") {
-			return nil
-		}
-		return experimental.FunctionListenerFunc(before)
-	}))
 }
 
 // ready settles the heap before the first unit. From here on only heap collects; the explicit collection also
@@ -110,9 +102,9 @@ func (p *program) ready() {
 	p.guard.bound.Store(p.heap.live + uint64(written) + mostOver)
 }
 
-func inputs(l *gridv1.ExecutorLoad) []guestfs.Input {
-	inputs := make([]guestfs.Input, len(l.GetInputs()))
-	for i, f := range l.GetInputs() {
+func inputs(files []*gridv1.ExecutorFile) []guestfs.Input {
+	inputs := make([]guestfs.Input, len(files))
+	for i, f := range files {
 		inputs[i] = guestfs.Input{Path: f.GetPath(), Source: f.GetSource(), Size: f.GetSize()}
 	}
 	return inputs

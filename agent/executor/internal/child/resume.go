@@ -31,21 +31,22 @@ func (g *guest) prepare(r *gridv1.ExecutorRun, out *wire.Writer) (*resume, error
 		g.stdout.log, g.stderr.log = guestfs.NewLog(&g.program.chunks), guestfs.NewLog(&g.program.chunks)
 	}
 	// It is a keeper even where nobody wants checkpoints, for it remembers the base.
-	keep := &keeper{guest: g, out: out, unit: g.identity(r), started: host.CPUTime()}
+	keep := &keeper{guest: g, out: out, unit: g.identity(r, g.layout), started: host.CPUTime()}
 	if len(files) == 0 {
 		g.keep = keep
 		return nil, nil //nolint:nilnil // as above
 	}
-	from, err := openResume(g, keep, files)
+	from, err := openResume(g, keep, r)
 	if err == nil {
 		from.save = r.GetSave()
 	}
 	return from, err
 }
 
-// identity is the digest of what the unit is: the program, its arguments, environment and seed, and the names of
-// the inputs.
-func (g *guest) identity(r *gridv1.ExecutorRun) []byte {
+// identity returns the digest that ties a checkpoint to its unit: the program, arguments, environment and seed. A
+// checkpoint of memory also depends on the layout. Agents that predate workFirst therefore refuse such a checkpoint
+// instead of resuming it with the wrong descriptors.
+func (g *guest) identity(r *gridv1.ExecutorRun, l layout) []byte {
 	h := sha256.New()
 	add := func(b []byte) {
 		h.Write(binary.BigEndian.AppendUint64(nil, uint64(len(b))))
@@ -60,6 +61,9 @@ func (g *guest) identity(r *gridv1.ExecutorRun) []byte {
 	for _, v := range r.GetEnv() {
 		add([]byte(v.GetName()))
 		add([]byte(v.GetValue()))
+	}
+	if l == workFirst && g.kept == nil {
+		add([]byte("/work"))
 	}
 	return h.Sum(nil)
 }
@@ -81,7 +85,8 @@ type resumeFile struct {
 	state  *gridv1.ExecutorState
 }
 
-func openResume(g *guest, k *keeper, files []*gridv1.ExecutorResume) (r *resume, err error) {
+func openResume(g *guest, k *keeper, run *gridv1.ExecutorRun) (r *resume, err error) {
+	files := run.GetResume()
 	r = &resume{guest: g, keep: k}
 	defer func() {
 		if err != nil {
@@ -102,6 +107,10 @@ func openResume(g *guest, k *keeper, files []*gridv1.ExecutorResume) (r *resume,
 		}
 		if f.state.GetChanges() != (i > 0) {
 			return r, errors.New("a whole state and changes are in each other's place")
+		}
+		// A Go program that an older agent started keeps its descriptors, with /in as its working directory.
+		if older := g.identity(run, workAtRoot); i == 0 && g.kept == nil && slices.Equal(f.state.GetUnit(), older) {
+			g.layout, k.unit = workAtRoot, older
 		}
 		if err := g.fits(f.state, k.unit); err != nil {
 			return r, err
@@ -250,10 +259,8 @@ func (r *resume) prepareState() (map[uint64]func(page int, data []byte), error) 
 			}
 		}
 	}
-	files, paths := g.out, make(map[uint64]guestfs.Node)
-	if g.kept != nil {
-		files = g.kept
-	}
+	fileSystems := g.checkpointedFiles()
+	nodes := make([][]guestfs.Node, len(fileSystems))
 	for _, section := range s.GetSections() {
 		key, size := section.GetKey(), section.GetSize()
 		switch key {
@@ -270,19 +277,21 @@ func (r *resume) prepareState() (map[uint64]func(page int, data []byte), error) 
 			target(key, size, g.stderr.log.Write)
 		default:
 			n := guestfs.Node{Path: section.GetPath(), Ino: key - snapshot.KeyInode, Dir: section.GetDirectory(), Size: size}
-			paths[key] = n
+			i := slices.IndexFunc(fileSystems, func(files *guestfs.Out) bool { return files.Owns(n.Ino) })
+			if i < 0 {
+				return nil, fmt.Errorf("inode %d belongs to no file system", n.Ino)
+			}
+			nodes[i] = append(nodes[i], n)
 		}
 	}
-	nodes := make([]guestfs.Node, 0, len(paths))
-	for _, n := range paths {
-		nodes = append(nodes, n)
-	}
-	if err := files.Restore(nodes, s.GetLastInode()); err != nil {
-		return nil, err
-	}
-	for _, n := range files.Nodes() {
-		if !n.Dir {
-			target(snapshot.KeyInode+n.Ino, n.Size, func(data []byte, at int64) { files.Write(n, data, at) })
+	for i, files := range fileSystems {
+		if err := files.Restore(nodes[i], s.GetLastInode()); err != nil {
+			return nil, err
+		}
+		for _, n := range files.Nodes() {
+			if !n.Dir {
+				target(snapshot.KeyInode+n.Ino, n.Size, func(data []byte, at int64) { files.Write(n, data, at) })
+			}
 		}
 	}
 	return targets, nil

@@ -51,7 +51,7 @@ func TestStartedAnew(t *testing.T) {
 	}
 	run()
 	var file bytes.Buffer
-	state := &gridv1.ExecutorState{Unit: (&guest{program: p}).identity(unit), Base: make([]byte, baseName), LastInode: 1 << 40}
+	state := &gridv1.ExecutorState{Unit: (&guest{program: p}).identity(unit, workAtRoot), Base: make([]byte, baseName), LastInode: 1 << 40}
 	w, err := snapshot.NewWriter(&file, state)
 	if err == nil {
 		err = w.End()

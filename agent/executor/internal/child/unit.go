@@ -1,6 +1,7 @@
 package child
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,8 +17,6 @@ import (
 	"github.com/tetratelabs/wazero"
 	"github.com/tetratelabs/wazero/api"
 	"github.com/tetratelabs/wazero/experimental"
-	experimentalsys "github.com/tetratelabs/wazero/experimental/sys"
-	"github.com/tetratelabs/wazero/experimental/sysfs"
 	"github.com/tetratelabs/wazero/sys"
 )
 
@@ -33,13 +32,18 @@ type guest struct {
 	module  api.Module // its instance
 	in      *guestfs.In
 	out     *guestfs.Out
+	work    *guestfs.Out // new files in the working directory
+	tmp     *guestfs.Out
+	layout  layout
 	stdin   *stdin // nil: empty
 	stdout  *stream
 	stderr  *stream
-	mute    bool         // it has closed stdout or stderr, which another instance would find open
 	kept    *guestfs.Out // /checkpoint; nil: the program is checkpointed in another way
 	clock   *clock
 	random  *random
+
+	// streamsChanged is set when the guest closes or redirects a standard stream, which a checkpoint cannot restore.
+	streamsChanged bool
 
 	progress progress
 	keep     *keeper // nil: nobody wants checkpoints
@@ -49,7 +53,15 @@ type guest struct {
 // run runs one unit and sends all that it gave but the last reply, which it returns. An error means that
 // the process is of no more use.
 func (p *program) run(ctx context.Context, r *gridv1.ExecutorRun, out *wire.Writer) (*gridv1.ExecutorDone, error) {
-	g := p.newGuest(out)
+	own := inputs(r.GetInputs())
+	tree, err := p.tree.With(own)
+	if err != nil {
+		return &gridv1.ExecutorDone{Failure: failure(gridv1.FailureKind_FAILURE_KIND_INPUT, jobs.Outside(err))}, nil
+	}
+	if err := guestfs.CheckSources(own); err != nil {
+		return &gridv1.ExecutorDone{Fault: Text(jobs.Outside(err))}, nil
+	}
+	g := p.newGuest(tree, out)
 	p.guest = g
 	defer p.memory.reset()
 	defer g.free()
@@ -66,16 +78,15 @@ func (p *program) run(ctx context.Context, r *gridv1.ExecutorRun, out *wire.Writ
 	if err := errors.Join(g.stdout.err, g.stderr.err, g.progress.err, g.keep.failed()); err != nil {
 		return nil, err
 	}
-	if err := g.out.Walk(func(path string, piece []byte) error {
-		f := &gridv1.OutFile{Path: path, Data: piece}
-		return out.Send(&gridv1.ExecutorReply{Reply: &gridv1.ExecutorReply_File{File: f}})
-	}); err != nil {
-		return nil, err
+	done := g.judge(ending)
+	if err := g.checkResultPaths(); err != nil {
+		done.Failure = cmp.Or(done.GetFailure(), failure(gridv1.FailureKind_FAILURE_KIND_EXIT, err.Error()))
+		return done, nil
 	}
-	return g.judge(ending), nil
+	return done, g.sendResults(out)
 }
 
-func (p *program) newGuest(out *wire.Writer) *guest {
+func (p *program) newGuest(tree *guestfs.Tree, out *wire.Writer) *guest {
 	var g *guest
 	tick := p.heap.tick
 	if p.way == WayFiles {
@@ -89,7 +100,8 @@ func (p *program) newGuest(out *wire.Writer) *guest {
 	g = &guest{
 		program: p,
 		session: s,
-		in:      guestfs.NewIn(p.tree, s),
+		in:      guestfs.NewIn(tree, s),
+		layout:  p.layout,
 		out:     guestfs.NewOut(quota, s, &p.chunks),
 		stdout:  newStdout(out, p.limits.GetStdout(), tick),
 		stderr:  newStderr(out, p.limits.GetStderr(), tick),
@@ -97,6 +109,7 @@ func (p *program) newGuest(out *wire.Writer) *guest {
 		clock:    &clock{tick: tick},
 		progress: progress{out: out},
 	}
+	g.work, g.tmp = guestfs.NewScratch(g.out)
 	if p.way == WayFiles {
 		g.kept = guestfs.NewCheckpoint(quota, s, &p.chunks)
 	}
@@ -106,6 +119,8 @@ func (p *program) newGuest(out *wire.Writer) *guest {
 // free gives the memory of all that was written back.
 func (g *guest) free() {
 	g.out.Free()
+	g.work.Free()
+	g.tmp.Free()
 	if g.kept != nil {
 		g.kept.Free()
 	}
@@ -127,23 +142,23 @@ type ending struct {
 
 // run runs the guest to its end. An error means that the process is of no more use.
 func (g *guest) run(ctx context.Context, r *gridv1.ExecutorRun, out *wire.Writer) (ending, error) {
-	if g.program.stdin != "" {
-		f, err := os.Open(g.program.stdin)
+	if source := cmp.Or(r.GetStdin(), g.program.stdin); source != "" {
+		f, err := os.Open(source)
 		g.stdin = &stdin{file: f, tick: g.session.Tick, err: err}
 		if err != nil {
 			return ending{}, nil // as fault says
 		}
 		defer func() { _ = f.Close() }() // it was only read
 	}
-	conf, err := g.config(r)
-	if err != nil {
-		return ending{}, err
-	}
 	resume, err := g.prepare(r, out)
 	if err != nil {
 		return ending{unfit: err.Error()}, nil
 	}
 	defer resume.close()
+	conf, err := g.config(r)
+	if err != nil {
+		return ending{}, err
+	}
 	return g.instantiate(experimental.WithMemoryAllocator(ctx, g.program.memory), conf, resume), nil
 }
 
@@ -154,28 +169,17 @@ func (g *guest) config(r *gridv1.ExecutorRun) (wazero.ModuleConfig, error) {
 	}
 	c := g.clock
 	g.random = &random{ChaCha8: rand.NewChaCha8([seedSize]byte(r.GetSeed())), tick: g.session.Tick}
-	fs := mount(mount(wazero.NewFSConfig(), g.in, "/in"), g.out, "/out")
-	if g.kept != nil {
-		fs = mount(fs, g.kept, "/checkpoint")
-	}
 	conf := wazero.NewModuleConfig().WithName("").WithStartFunctions().
 		WithArgs(append([]string{programName}, r.GetArgs()...)...).
-		WithStdout(g.stdout).WithStderr(g.stderr).
+		WithStdin(g.standardInput()).WithStdout(g.stdout).WithStderr(g.stderr).
 		WithRandSource(g.random).
 		WithWalltime(c.wall, sys.ClockResolution(millisecond)).WithNanotime(c.mono, sys.ClockResolution(millisecond)).
 		WithNanosleep(c.sleep).WithOsyield(g.session.Tick).
-		WithFSConfig(fs)
-	if g.stdin != nil {
-		conf = conf.WithStdin(g.stdin)
-	}
+		WithFSConfig(g.mounts())
 	for _, v := range r.GetEnv() {
 		conf = conf.WithEnv(v.GetName(), v.GetValue())
 	}
 	return conf, nil
-}
-
-func mount(c wazero.FSConfig, fs experimentalsys.FS, path string) wazero.FSConfig {
-	return c.(sysfs.FSConfig).WithSysFSMount(fs, path)
 }
 
 // random is a guest's source of random numbers.

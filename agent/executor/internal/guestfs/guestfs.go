@@ -1,5 +1,6 @@
-// Package guestfs is the file systems that a guest sees: /in, read-only, over verified files of the host, and
-// /out and /checkpoint, in memory, with quotas.
+// Package guestfs implements the file systems that a guest sees. /in is a read-only view of verified files of the host.
+// /out, /tmp and /checkpoint are in memory and have quotas. The working directory combines the inputs with new files in
+// memory, and /dev has the null device and the standard streams.
 //
 // It promises that no path of a guest names anything but the files given to it, that what a guest can make
 // the host hold is bounded, and that nothing depends on the host: times are fixed, inodes are counted, lists
@@ -33,7 +34,7 @@ type Session struct {
 	Tick func()
 	// Refusal is the first thing that a guest was refused for a limit of ours, for the text of its failure.
 	Refusal string
-	// OutFull is the limit for which /out does not have all that the guest wrote, if there was one.
+	// OutFull is the limit that made a write outside /checkpoint fail, if any.
 	OutFull string
 
 	open      int
@@ -64,6 +65,23 @@ func (s *Session) acquire() experimentalsys.Errno {
 
 func (s *Session) release() { s.open-- }
 
+// openDir opens a directory. A preopen, which wazero opens for a mount, does not count as an open file.
+func (s *Session) openDir(isPreopen bool, status sys.Stat_t, list func() []experimentalsys.Dirent) (experimentalsys.File, experimentalsys.Errno) {
+	if !isPreopen {
+		if errno := s.acquire(); errno != 0 {
+			return nil, errno
+		}
+	}
+	return &dirFile{session: s, root: isPreopen, stat: status, list: list}, 0
+}
+
+// firstTime sets a flag and reports whether it was unset.
+func firstTime(flag *bool) bool {
+	was := *flag
+	*flag = true
+	return !was
+}
+
 // Open returns how many files and directories are open beside the roots, which wazero opens itself when they are
 // used first. A root that the guest has closed counts, too: another instance would find it open.
 func (s *Session) Open() int {
@@ -89,7 +107,7 @@ func stat(dev, ino uint64, mode fs.FileMode, size int64) sys.Stat_t {
 	return sys.Stat_t{Dev: dev, Ino: ino, Mode: mode, Nlink: 1, Size: size, Atim: Epoch, Mtim: Epoch, Ctim: Epoch}
 }
 
-// dirFile is an open directory of either file system. It lists the entries as they were when it was opened
+// dirFile is an open directory. It lists the entries as they were when it was opened
 // or last rewound.
 type dirFile struct {
 	experimentalsys.DirFile

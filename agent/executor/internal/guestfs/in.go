@@ -1,13 +1,11 @@
 package guestfs
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
-	"slices"
 
 	experimentalsys "github.com/tetratelabs/wazero/experimental/sys"
 	"github.com/tetratelabs/wazero/sys"
@@ -21,94 +19,6 @@ const (
 	outFileMode = 0o644
 	outDirMode  = fs.ModeDir | 0o755
 )
-
-// Input is a file that a guest sees in /in.
-type Input struct {
-	Path   string // as the guest sees it, relative to /in
-	Source string // where the bytes lie on the host
-	Size   int64
-}
-
-// Tree is the content of /in. It does not change.
-type Tree struct{ root *inNode }
-
-type inNode struct {
-	stat     sys.Stat_t
-	source   string
-	children map[string]*inNode // nil: a file
-	entries  []experimentalsys.Dirent
-}
-
-// NewTree returns the tree of the inputs; directories are implied. It returns an error unless each path is
-// clean and relative, and no path is both file and directory.
-func NewTree(inputs []Input) (*Tree, error) {
-	t := &Tree{root: newInDir(1)}
-	next := uint64(2)
-	for _, in := range inputs {
-		if err := t.add(in, &next); err != nil {
-			return nil, err
-		}
-	}
-	t.root.seal()
-	return t, nil
-}
-
-// CheckSources returns an error unless the source of each input is there with its size.
-func CheckSources(inputs []Input) error {
-	for _, in := range inputs {
-		info, err := os.Stat(in.Source)
-		if err != nil {
-			return fmt.Errorf("input %s: %w", in.Path, err)
-		}
-		if !info.Mode().IsRegular() || info.Size() != in.Size {
-			return fmt.Errorf("input %s: %d bytes, expected %d", in.Path, info.Size(), in.Size)
-		}
-	}
-	return nil
-}
-
-func newInDir(ino uint64) *inNode {
-	return &inNode{stat: stat(inDev, ino, inDirMode, 0), children: make(map[string]*inNode)}
-}
-
-func (t *Tree) add(in Input, next *uint64) error {
-	if !fs.ValidPath(in.Path) || in.Path == "." {
-		return fmt.Errorf("input %q: expected a clean relative path", in.Path)
-	}
-	parts, _ := split(in.Path)
-	dir := t.root
-	for _, name := range parts[:len(parts)-1] {
-		child := dir.children[name]
-		if child == nil {
-			child = newInDir(*next)
-			*next++
-			dir.children[name] = child
-		}
-		if child.children == nil {
-			return fmt.Errorf("input %s: a part of its path is a file", in.Path)
-		}
-		dir = child
-	}
-	name := parts[len(parts)-1]
-	if dir.children[name] != nil {
-		return fmt.Errorf("input %s: the path is there twice", in.Path)
-	}
-	dir.children[name] = &inNode{stat: stat(inDev, *next, inFileMode, in.Size), source: in.Source}
-	*next++
-	return nil
-}
-
-// seal fixes the lists of the directory and those below.
-func (n *inNode) seal() {
-	n.entries = make([]experimentalsys.Dirent, 0, len(n.children))
-	for name, child := range n.children {
-		n.entries = append(n.entries, experimentalsys.Dirent{Ino: child.stat.Ino, Name: name, Type: child.stat.Mode.Type()})
-		if child.children != nil {
-			child.seal()
-		}
-	}
-	slices.SortFunc(n.entries, func(a, b experimentalsys.Dirent) int { return cmp.Compare(a.Name, b.Name) })
-}
 
 // In is /in of one running guest.
 type In struct {
@@ -136,20 +46,7 @@ func (in *In) fail(err error) experimentalsys.Errno {
 
 func (in *In) find(name string) (*inNode, experimentalsys.Errno) {
 	in.session.tick()
-	parts, wantDir := split(name)
-	node := in.tree.root
-	for _, part := range parts {
-		if node.children == nil {
-			return nil, experimentalsys.ENOTDIR
-		}
-		if node = node.children[part]; node == nil {
-			return nil, experimentalsys.ENOENT
-		}
-	}
-	if wantDir && node.children == nil {
-		return nil, experimentalsys.ENOTDIR
-	}
-	return node, 0
+	return in.tree.find(name)
 }
 
 // OpenFile opens a file or directory for reading. The file of the host is opened here and not before, and
@@ -165,16 +62,11 @@ func (in *In) OpenFile(name string, flag experimentalsys.Oflag, _ fs.FileMode) (
 	if node.children == nil && flag&experimentalsys.O_DIRECTORY != 0 {
 		return nil, experimentalsys.ENOTDIR
 	}
-	list := func() []experimentalsys.Dirent { return node.entries }
-	if node == in.tree.root && !in.opened {
-		in.opened = true
-		return &dirFile{session: in.session, root: true, stat: node.stat, list: list}, 0
+	if node.children != nil {
+		return in.session.openDir(node == in.tree.root && firstTime(&in.opened), node.stat, node.list)
 	}
 	if errno := in.session.acquire(); errno != 0 {
 		return nil, errno
-	}
-	if node.children != nil {
-		return &dirFile{session: in.session, stat: node.stat, list: list}, 0
 	}
 	f, err := openSource(node)
 	if err != nil {

@@ -50,13 +50,17 @@ func (n *outNode) nodes(prefix string, to *[]Node) {
 	}
 }
 
+// Owns reports whether an inode number is in this file system's range.
+func (o *Out) Owns(ino uint64) bool { return ino/inodeRange == o.root.ino/inodeRange }
+
 // Restore fills an empty Out with the nodes of another, whose files have their sizes and hold zeros; Write fills
 // them. lastIno is what LastIno returned there.
 func (o *Out) Restore(nodes []Node, lastIno uint64) error {
+	highest := o.inoOffset + lastIno
 	nodes = slices.SortedFunc(slices.Values(nodes), func(a, b Node) int { return cmp.Compare(a.Path, b.Path) }) // parents first
 	for _, n := range nodes {
-		if n.Ino <= o.root.ino || n.Ino > lastIno {
-			return fmt.Errorf("%s/%s: inode %d of %d to %d", o.name, n.Path, n.Ino, o.root.ino+1, lastIno)
+		if n.Ino <= o.root.ino || n.Ino > highest {
+			return fmt.Errorf("%s/%s: inode %d of %d to %d", o.name, n.Path, n.Ino, o.root.ino+1, highest)
 		}
 		p, errno := o.find(n.Path)
 		if errno != 0 || p.dir == nil || p.node != nil || p.wantDir || path.Clean(n.Path) != n.Path {
@@ -75,7 +79,7 @@ func (o *Out) Restore(nodes []Node, lastIno uint64) error {
 		}
 		node.ino = n.Ino
 	}
-	if lastIno < o.root.ino {
+	if highest < o.root.ino {
 		return fmt.Errorf("%s: inode %d is lower than that of the folder", o.name, lastIno)
 	}
 	o.ino = lastIno

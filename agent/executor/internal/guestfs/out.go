@@ -1,7 +1,6 @@
 package guestfs
 
 import (
-	"cmp"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -29,17 +28,31 @@ type Out struct {
 	quota   Quota
 	name    string
 
-	root    *outNode
-	bytes   int64
-	files   int64
-	ino     uint64    // the highest that was given
-	writing int       // files that are open for writing
-	edits   uint64    // grows with each change
-	made    time.Time // when a new file was closed that no rename has followed
-	opened  bool      // the root, by wazero
+	*usage
+	inoOffset uint64 // added to usage.ino, so that inode numbers identify the file system
+	root      *outNode
+	writing   int       // files that are open for writing
+	edits     uint64    // grows with each change
+	made      time.Time // when a new file was closed that no rename has followed
+	opened    bool      // the root, by wazero
 }
 
-const outName = "/out"
+// usage is shared by the file systems that have one quota.
+type usage struct {
+	bytes int64
+	files int64
+	ino   uint64 // the highest that was assigned
+}
+
+const checkpointName = "/checkpoint"
+
+// Each writable file system has its own range of inode numbers. Checkpoints store these numbers.
+const (
+	inodeRange       = 1 << 40
+	checkpointInodes = 1 * inodeRange
+	workInodes       = 2 * inodeRange
+	tmpInodes        = 3 * inodeRange
+)
 
 // outNode is a file or directory. A file that is deleted while open lives until it is closed, and counts
 // against the quota until then.
@@ -52,16 +65,25 @@ type outNode struct {
 }
 
 // NewOut returns an empty /out.
-func NewOut(q Quota, s *Session, c *Chunks) *Out { return newFS(q, s, c, outName, 1) }
+func NewOut(q Quota, s *Session, c *Chunks) *Out { return newFS(q, s, c, "/out", 1) }
 
 // NewCheckpoint returns an empty /checkpoint.
 func NewCheckpoint(q Quota, s *Session, c *Chunks) *Out {
-	const root = 1 << 40 // beyond the inodes of /out: both say that they are one device
-	return newFS(q, s, c, "/checkpoint", root)
+	return newFS(q, s, c, checkpointName, checkpointInodes)
+}
+
+// NewScratch returns empty file systems for the working directory's new files and for /tmp. They share the quota of out.
+func NewScratch(out *Out) (work, tmp *Out) {
+	sibling := func(name string, offset uint64) *Out {
+		o := newFS(out.quota, out.session, out.chunks, name, offset+out.root.ino)
+		o.usage, o.inoOffset = out.usage, offset
+		return o
+	}
+	return sibling("the working directory", workInodes), sibling("/tmp", tmpInodes)
 }
 
 func newFS(q Quota, s *Session, c *Chunks, name string, root uint64) *Out {
-	o := &Out{session: s, chunks: c, quota: q, name: name, ino: root}
+	o := &Out{session: s, chunks: c, quota: q, name: name, usage: &usage{ino: root}}
 	o.root = &outNode{ino: root, children: make(map[string]*outNode), links: 1}
 	return o
 }
@@ -110,7 +132,7 @@ func (n *outNode) list() []experimentalsys.Dirent {
 	for name, child := range n.children {
 		entries = append(entries, experimentalsys.Dirent{Ino: child.ino, Name: name, Type: child.stat().Mode.Type()})
 	}
-	slices.SortFunc(entries, func(a, b experimentalsys.Dirent) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(entries, compareNames)
 	return entries
 }
 
@@ -161,7 +183,7 @@ func (o *Out) add(p place, path string, children map[string]*outNode) (*outNode,
 	o.files++
 	o.ino++
 	o.edits++
-	node := &outNode{ino: o.ino, children: children, links: 1}
+	node := &outNode{ino: o.inoOffset + o.ino, children: children, links: 1}
 	p.dir.children[p.name] = node
 	return node, 0
 }
@@ -169,7 +191,7 @@ func (o *Out) add(p place, path string, children map[string]*outNode) (*outNode,
 // refuse notes a quota that is used up, and returns what the guest gets.
 func (o *Out) refuse(limit string, most int64) experimentalsys.Errno {
 	text := o.name + " " + fmt.Sprintf(limit, most)
-	if o.name == outName && o.session.OutFull == "" {
+	if o.name != checkpointName && o.session.OutFull == "" {
 		o.session.OutFull = text
 	}
 	return o.session.refuse(text)
@@ -225,9 +247,8 @@ func (o *Out) OpenFile(name string, flag experimentalsys.Oflag, _ fs.FileMode) (
 		return nil, errno
 	}
 	node := p.node
-	if node == o.root && !o.opened {
-		o.opened = true
-		return &dirFile{session: o.session, root: true, stat: node.stat(), list: node.list}, 0
+	if node != nil && node.children != nil {
+		return o.session.openDir(node == o.root && firstTime(&o.opened), node.stat(), node.list)
 	}
 	if errno := o.session.acquire(); errno != 0 {
 		return nil, errno
@@ -238,9 +259,6 @@ func (o *Out) OpenFile(name string, flag experimentalsys.Oflag, _ fs.FileMode) (
 			o.session.release()
 			return nil, errno
 		}
-	}
-	if node.children != nil {
-		return &dirFile{session: o.session, stat: node.stat(), list: node.list}, 0
 	}
 	if flag&experimentalsys.O_TRUNC != 0 && writable(flag) {
 		o.edits++
