@@ -39,7 +39,15 @@ type Support struct {
 	Way    Way
 	Advice string // what its author may have overlooked, in a sentence; empty: nothing
 	Memory uint64 // bytes that it begins with
+
+	// Warning describes a way in which the module may compute wrong results unnoticed, and the fix. It may be empty.
+	Warning string
+	// RedirectsStreams reports that the module may call freopen, which fails on older agents.
+	RedirectsStreams bool
 }
+
+const stackWarning = "its stack (64 KiB by default) is above its static variables, so a stack overflow gives wrong results " +
+	"instead of an error; link it with -Wl,--stack-first,-z,stack-size=1048576"
 
 // asyncifyAdvice is for those who call grid.checkpoint in a module where it has no effect.
 const asyncifyAdvice = "its calls of grid.checkpoint have no effect until it has gone through " + child.Asyncify
@@ -58,7 +66,7 @@ func Inspect(wasm []byte) (s Support, err error) {
 		return Support{}, err
 	}
 	ctx := context.Background()
-	r := wazero.NewRuntimeWithConfig(ctx, wazero.NewRuntimeConfigInterpreter().WithCustomSections(true))
+	r := wazero.NewRuntimeWithConfig(ctx, wazero.NewRuntimeConfigInterpreter())
 	defer func() { err = errors.Join(err, r.Close(ctx)) }()
 	m, err := r.CompileModule(ctx, wasm)
 	if err != nil {
@@ -68,24 +76,23 @@ func Inspect(wasm []byte) (s Support, err error) {
 	if err := child.Check(ctx, r, m); err != nil {
 		return Support{}, explain(err, m)
 	}
-	if way, _ := child.WayOf(m); way == child.WayStep && isGoCommand(m) {
+	toolchain := child.ToolchainOf(wasm)
+	if way, _ := child.WayOf(m); way == child.WayStep && toolchain.Go && m.ExportedFunctions()[child.InitializeFunction] == nil {
 		return Support{}, jobs.WithHint(jobs.Errorf(jobs.Invalid, "exports grid_step, but is built as a command"),
 			"build it with -buildmode=c-shared: Go calls nothing that a command exports before its main has begun")
 	}
 	s = support(m)
+	if toolchain.StackAboveData {
+		s.Warning = stackWarning
+	}
+	s.RedirectsStreams = slices.ContainsFunc(m.ImportedFunctions(), func(f api.FunctionDefinition) bool {
+		_, name, _ := f.Import()
+		return name == "fd_renumber"
+	})
 	for _, memory := range m.ExportedMemories() {
 		s.Memory = uint64(memory.Min()) * child.WasmPage
 	}
 	return s, nil
-}
-
-// isGoCommand reports whether the module is a Go program that begins with its main. Go's linker always writes who made a
-// module, with -ldflags=-s, too.
-func isGoCommand(m wazero.CompiledModule) bool {
-	return m.ExportedFunctions()[child.InitializeFunction] == nil &&
-		slices.ContainsFunc(m.CustomSections(), func(s api.CustomSection) bool {
-			return s.Name() == "producers" && bytes.Contains(s.Data(), []byte("Go cmd/compile"))
-		})
 }
 
 func support(m wazero.CompiledModule) Support {

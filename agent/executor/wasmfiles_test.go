@@ -54,16 +54,25 @@ func TestOrdinaryPathsInC(t *testing.T) {
 		"./data/n data/m data/m ./out/a":         "[a:3 data/m:2]",
 		"data/n /dev/null /dev/null /dev/stdout": "1[]",
 		"/tmp/a b":                               "/tmp/a: No such file",
-		"/dev/null data/n":                       "data/n: Read-only",
-		"/dev/null /in/new":                      "/in/new: Read-only",
-		"data/n a data/n /out/a":                 "the program wrote a both in /out and",
-		"data/n data/m data/n /out/data":         "the program wrote data both in /out and",
+		"/in/data/n data/n data/n a /in/data/n b": "[a:3 b:2 data/n:2]",
+		"/dev/null /in/new":                       "/in/new: Read-only",
+		"data/n a data/n /out/a":                  "the program wrote a both in /out and",
+		"data/n data/m data/n /out/data":          "the program wrote data both in /out and",
 	} {
 		expectFiles(t, p, prog, unit(strings.Fields(args)...), want)
 	}
 	narrowed := *prog
 	narrowed.Outputs = []string{"**/*.txt"}
 	expectFiles(t, p, &narrowed, unit("data/n", "a", "a", "/out/a", "a", "data/b.txt", "a", "/out/c.txt"), "[c.txt:3 data/b.txt:3]")
+}
+
+func TestInspectCProgram(t *testing.T) {
+	for flags, want := range map[string][2]bool{"": {true, true}, "-DSTEPS -mexec-model=reactor -Wl,--stack-first": {false, false}} {
+		wasm, _ := os.ReadFile(pathsProgram(t, strings.Fields(flags)...).Path)
+		if s, err := executor.Inspect(wasm); err != nil || strings.Contains(s.Warning, "--stack-first") != want[0] || s.RedirectsStreams != want[1] {
+			t.Errorf("%q: got %+v, %v", flags, s, err)
+		}
+	}
 }
 
 func TestOrdinaryPathsInGo(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"github.com/tetratelabs/wazero/sys"
 )
 
-// Work is the working directory. It shows the inputs, which are read-only, and lets the guest create files and
-// directories beside them.
+// Work is the working directory. It shows the inputs and lets the guest create files and directories beside them. An
+// input can be replaced as a whole, but not edited, moved or deleted, so it never has to be copied into memory.
 type Work struct {
 	experimentalsys.UnimplementedFS
 
@@ -30,6 +30,9 @@ func NewWork(in *In, created *Out, mounts map[string]experimentalsys.FS) *Work {
 // route returns the file system that is responsible for a path, and the path within it.
 func (w *Work) route(name string) (experimentalsys.FS, string) {
 	if _, errno := w.in.tree.find(name); errno != experimentalsys.ENOENT {
+		if p, errno := w.created.existing(name); errno == 0 && p.node.children == nil {
+			return w.created, name
+		}
 		return w.in, name
 	}
 	first, rest, _ := strings.Cut(clean(name), "/")
@@ -37,6 +40,11 @@ func (w *Work) route(name string) (experimentalsys.FS, string) {
 		return mounted, rest
 	}
 	return w.created, name
+}
+
+func (w *Work) isInputFile(name string) bool {
+	node, _ := w.in.tree.find(name)
+	return node != nil && node.children == nil
 }
 
 // inputDir returns the directory of inputs at a path, or nil.
@@ -69,10 +77,17 @@ func (w *Work) OpenFile(name string, flag experimentalsys.Oflag, mode fs.FileMod
 		isPreopen := dir == w.in.tree.root && firstTime(&w.opened)
 		return w.in.session.openDir(isPreopen, dir.stat, func() []experimentalsys.Dirent { return w.list(name, dir) })
 	}
-	if flag&experimentalsys.O_CREAT != 0 {
+	if flag&experimentalsys.O_EXCL != 0 && w.isInputFile(name) {
+		return nil, experimentalsys.EEXIST
+	}
+	replacesInput := flag&experimentalsys.O_TRUNC != 0 && writable(flag) && w.isInputFile(name)
+	if replacesInput || flag&experimentalsys.O_CREAT != 0 {
 		if errno := w.mirrorParents(name); errno != 0 {
 			return nil, errno
 		}
+	}
+	if replacesInput {
+		return w.created.OpenFile(name, flag|experimentalsys.O_CREAT, mode)
 	}
 	target, name := w.route(name)
 	return target.OpenFile(name, flag, mode)
@@ -114,20 +129,25 @@ func (w *Work) Mkdir(name string, mode fs.FileMode) experimentalsys.Errno {
 	return target.Mkdir(name, mode)
 }
 
-// Rename moves a new file or directory. Inputs can be neither moved nor replaced.
+// Rename moves a new file or directory.
 func (w *Work) Rename(from, to string) experimentalsys.Errno {
 	if errno := w.mirrorParents(to); errno != 0 {
 		return errno
 	}
-	source, from := w.route(from)
-	target, to := w.route(to)
+	source, sourceName := w.route(from)
+	target, targetName := w.route(to)
+	if status, errno := w.Stat(from); errno != 0 {
+		return errno
+	} else if !status.Mode.IsDir() && w.isInputFile(to) {
+		target = w.created
+	}
 	switch {
-	case source == w.in || target == w.in:
+	case source == w.in || target == w.in || w.isInputFile(from):
 		return experimentalsys.EROFS
 	case source != target:
 		return experimentalsys.ENOSYS // wazero's error for a move between mounts
 	}
-	return target.Rename(from, to)
+	return target.Rename(sourceName, targetName)
 }
 
 // Rmdir deletes a new, empty directory.
@@ -138,6 +158,9 @@ func (w *Work) Rmdir(name string) experimentalsys.Errno {
 
 // Unlink deletes a new file.
 func (w *Work) Unlink(name string) experimentalsys.Errno {
+	if w.isInputFile(name) {
+		return experimentalsys.EROFS
+	}
 	target, name := w.route(name)
 	return target.Unlink(name)
 }

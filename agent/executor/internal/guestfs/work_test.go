@@ -14,11 +14,13 @@ func TestWorkCombinesInputsAndNewFiles(t *testing.T) {
 	created, _ := NewScratch(out)
 	w := NewWork(NewIn(tree, out.session), created, nil)
 	put(created, "new", "x")
+	put(created, "edited", "y")
 	for i, step := range []struct{ got, want experimentalsys.Errno }{
 		{w.Mkdir("d", 0), experimentalsys.EEXIST},
 		{w.Mkdir("top/x", 0), experimentalsys.ENOTDIR},
 		{w.Mkdir("none/x", 0), experimentalsys.ENOENT},
-		{w.Rename("new", "top"), experimentalsys.EROFS},
+		{w.Rename("edited", "top"), 0},
+		{w.Rename("top", "moved"), experimentalsys.EROFS},
 		{w.Rename("new", "d/e/a"), 0},
 		{w.Rename("d", "moved"), experimentalsys.EROFS},
 		{w.Unlink("top"), experimentalsys.EROFS},
@@ -41,7 +43,7 @@ func TestWorkCombinesInputsAndNewFiles(t *testing.T) {
 			t.Errorf("%s lists %v, want %s", dir, names, want)
 		}
 	}
-	if got := fmt.Sprint(files(t, created)); got != "map[d/e/a:x]" {
+	if got := fmt.Sprint(files(t, created)); got != "map[d/e/a:x top:y]" {
 		t.Errorf("new files: %s", got)
 	}
 }
