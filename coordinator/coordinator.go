@@ -27,6 +27,7 @@ import (
 	"idlegrid/agent/program/exporter"
 	"idlegrid/coordinator/internal/accounts"
 	"idlegrid/coordinator/internal/admission"
+	"idlegrid/coordinator/internal/relay"
 	"idlegrid/coordinator/internal/seeding"
 	"idlegrid/coordinator/internal/throughput"
 	"idlegrid/coordinator/internal/web"
@@ -116,6 +117,7 @@ type Coordinator struct {
 	node    *node.Node
 	admit   *admission.Service
 	seeder  *seeding.Seeder
+	relay   *relay.Service
 	gather  *throughput.Gatherer
 	book    *accounts.Book
 	metrics *prometheus.Registry // of the page for Prometheus
@@ -180,6 +182,8 @@ func (c *Coordinator) open(ctx context.Context) error {
 	}
 	policy.service = c.admit
 	gridv1.RegisterCoordinatorServer(c.node.Server, c.admit)
+	c.relay = relay.NewService(relay.Options{Members: c.node.Members, Peers: c.node.Dialer, Dial: c.o.Network.Dial})
+	gridv1.RegisterRelayServer(c.node.Server, c.relay)
 	gridv1.RegisterControlServer(c.node.Server, &control{coordinator: c})
 	c.book, err = accounts.New(accounts.Options{
 		Path: filepath.Join(c.o.State, accounts.File), Owner: c.node.Store.Owner, Submitters: config.MetricsSubmitters, Log: c.o.Log,
@@ -258,6 +262,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	defer cancel()
 	var work sync.WaitGroup
 	work.Go(func() { c.seeder.Run(ctx) })
+	work.Go(func() { c.relay.Run(ctx) })
 	work.Go(func() { c.gather.Run(ctx) })
 	work.Go(func() { c.book.Run(ctx) })
 	var metricsErr, pageErr error

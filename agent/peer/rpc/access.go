@@ -41,6 +41,7 @@ func Access() Table {
 			Roles: []peer.Role{agent, coordinator, submitter, operator}, Expired: true,
 		},
 		gridv1.Coordinator_Submit_FullMethodName: roles(submitter),
+		gridv1.Relay_Connect_FullMethodName:      roles(submitter, operator),
 		gridv1.Page_Open_FullMethodName:          roles(submitter, operator),
 		gridv1.Accounts_List_FullMethodName:      roles(submitter, operator), // a submitter: of its own work
 		gridv1.Records_Sync_FullMethodName:       roles(agent, coordinator),

@@ -17,7 +17,9 @@ func (a *app) openGrid(ctx context.Context) (*gridclient.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	g, err := gridclient.Open(ctx, gridclient.Options{Login: l.folder(l.current)})
+	g, err := gridclient.Open(ctx, gridclient.Options{Login: l.folder(l.current), OnRelay: func() {
+		a.say("some agents cannot be reached from this machine: relaying through the coordinator")
+	}})
 	if missing, ok := errors.AsType[*gridclient.NoLoginError](err); ok {
 		return nil, l.notLoggedIn(missing.Cause)
 	}

@@ -8,9 +8,12 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"google.golang.org/grpc"
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
@@ -18,6 +21,7 @@ import (
 	"idlegrid/agent/peer/node"
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/peer/rpc"
+	"idlegrid/coordinator/internal/relay"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 )
@@ -31,6 +35,8 @@ type Options struct {
 	Login string
 	// Dial opens connections to peers; nil means TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
+	// OnRelay, if set, is called once when an agent can be reached only through the coordinator.
+	OnRelay func()
 }
 
 // Client is one user's connection to a grid. Its methods, except Close, may be called concurrently.
@@ -156,8 +162,23 @@ func (g *Client) resetDialer() {
 	if g.dialer != nil {
 		g.dialer.Close()
 	}
-	g.dialer = rpc.NewDialer(rpc.DialOptions{Identity: g.Identity, Root: g.Identity().Root, Dial: g.options.Dial})
+	routes := &relay.Dialer{Direct: g.options.Dial, Via: g.relayFor, OnRelay: g.options.OnRelay}
+	g.dialer = rpc.NewDialer(rpc.DialOptions{Identity: g.Identity, Root: g.Identity().Root, Dial: routes.Dial})
 	g.transfers = blobs.NewClient(g.Blobs, g.dialer, g.Identity().Key)
+}
+
+// relayFor returns the connection to the coordinator if it is in the pool and address is an agent's.
+func (g *Client) relayFor(address string) grpc.ClientConnInterface {
+	via, err := g.coordinatorMember()
+	isTarget := func(m peer.Member) bool { return isAgent(m) && m.Address == address }
+	if err != nil || via.Address == address || !slices.ContainsFunc(g.Members(), isTarget) {
+		return nil
+	}
+	conn, err := g.dialer.Conn(via.Address, via.ID)
+	if err != nil {
+		return nil // The client is closed.
+	}
+	return conn
 }
 
 // renewExpired renews a certificate that has expired, for example during a long holiday. Only the coordinator accepts one.

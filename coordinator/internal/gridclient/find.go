@@ -25,7 +25,7 @@ const nextAddress = 200 * time.Millisecond
 // answers is believed, unless it has just started and sees no steward: then the others get a little time.
 func (g *Client) findPeers(ctx context.Context) error {
 	kept, err := node.LoadPeers(g.config)
-	if err != nil {
+	if err != nil && jobs.KindOf(err) != jobs.Corrupt { // A damaged list is only a cache, and is rewritten below.
 		return err
 	}
 	addresses := unique(append(slices.Clone(g.known.Coordinators), kept...))

@@ -30,9 +30,9 @@ const callTimeout = 5 * time.Second
 type User struct {
 	Identity *identity.Identity
 	Dialer   *rpc.Dialer
+	IP       string
 
 	grid  *Grid
-	ip    string
 	files [][]byte // see AddFile
 }
 
@@ -42,7 +42,7 @@ func (g *Grid) NewUser(role peer.Role, owner string) *User {
 	g.users++
 	id, _ := g.issue(identity.Grant{Role: role, Owner: owner})
 	ip := fmt.Sprintf("10.0.2.%d", g.users)
-	u := &User{grid: g, ip: ip, Identity: id, Dialer: rpc.NewDialer(rpc.DialOptions{
+	u := &User{grid: g, IP: ip, Identity: id, Dialer: rpc.NewDialer(rpc.DialOptions{
 		Identity: func() *identity.Identity { return id }, Root: id.Root, Dial: dialFrom(g.Net.Host(ip)),
 	})}
 	g.T.Cleanup(func() {
@@ -108,7 +108,7 @@ func (u *User) Connect() (*gridclient.Client, error) {
 	if err := errors.Join(u.Identity.Save(login), node.SaveGrid(login, known), node.SavePeers(login, peers), login.Close()); err != nil {
 		return nil, err
 	}
-	return gridclient.Open(context.Background(), gridclient.Options{Login: login.Name(), Dial: dialFrom(g.Net.Host(u.ip))})
+	return gridclient.Open(context.Background(), gridclient.Options{Login: login.Name(), Dial: dialFrom(g.Net.Host(u.IP))})
 }
 
 // AddFile makes data available for upload and returns its blob, for use in a manifest or an input list.

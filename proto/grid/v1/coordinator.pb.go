@@ -21,6 +21,59 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type RelayChunk struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Of an agent, as Members.List shows it.
+	Address       string `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	Data          []byte `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RelayChunk) Reset() {
+	*x = RelayChunk{}
+	mi := &file_grid_v1_coordinator_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RelayChunk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RelayChunk) ProtoMessage() {}
+
+func (x *RelayChunk) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_coordinator_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RelayChunk.ProtoReflect.Descriptor instead.
+func (*RelayChunk) Descriptor() ([]byte, []int) {
+	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *RelayChunk) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *RelayChunk) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
 type EnrolRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The token's text, as `gridcoordinator token` printed it.
@@ -33,7 +86,7 @@ type EnrolRequest struct {
 
 func (x *EnrolRequest) Reset() {
 	*x = EnrolRequest{}
-	mi := &file_grid_v1_coordinator_proto_msgTypes[0]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -45,7 +98,7 @@ func (x *EnrolRequest) String() string {
 func (*EnrolRequest) ProtoMessage() {}
 
 func (x *EnrolRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_coordinator_proto_msgTypes[0]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -58,7 +111,7 @@ func (x *EnrolRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrolRequest.ProtoReflect.Descriptor instead.
 func (*EnrolRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{0}
+	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *EnrolRequest) GetToken() string {
@@ -84,7 +137,7 @@ type RenewRequest struct {
 
 func (x *RenewRequest) Reset() {
 	*x = RenewRequest{}
-	mi := &file_grid_v1_coordinator_proto_msgTypes[1]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -96,7 +149,7 @@ func (x *RenewRequest) String() string {
 func (*RenewRequest) ProtoMessage() {}
 
 func (x *RenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_coordinator_proto_msgTypes[1]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -109,7 +162,7 @@ func (x *RenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRequest.ProtoReflect.Descriptor instead.
 func (*RenewRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{1}
+	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *RenewRequest) GetCsr() []byte {
@@ -136,7 +189,7 @@ type EnrolReply struct {
 
 func (x *EnrolReply) Reset() {
 	*x = EnrolReply{}
-	mi := &file_grid_v1_coordinator_proto_msgTypes[2]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -148,7 +201,7 @@ func (x *EnrolReply) String() string {
 func (*EnrolReply) ProtoMessage() {}
 
 func (x *EnrolReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_coordinator_proto_msgTypes[2]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -161,7 +214,7 @@ func (x *EnrolReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrolReply.ProtoReflect.Descriptor instead.
 func (*EnrolReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{2}
+	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *EnrolReply) GetChain() *Chain {
@@ -204,14 +257,16 @@ type SubmitRequest struct {
 	// The manifest, signed by the submitter.
 	Manifest *Envelope `protobuf:"bytes,1,opt,name=manifest,proto3" json:"manifest,omitempty"`
 	// The submitter's certificate chain, which travels with the manifest.
-	Chain         *Chain `protobuf:"bytes,2,opt,name=chain,proto3" json:"chain,omitempty"`
+	Chain *Chain `protobuf:"bytes,2,opt,name=chain,proto3" json:"chain,omitempty"`
+	// Sent without a manifest: only check whether a job whose files have this many bytes would be too large.
+	CheckBytes    int64 `protobuf:"varint,3,opt,name=check_bytes,json=checkBytes,proto3" json:"check_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SubmitRequest) Reset() {
 	*x = SubmitRequest{}
-	mi := &file_grid_v1_coordinator_proto_msgTypes[3]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -223,7 +278,7 @@ func (x *SubmitRequest) String() string {
 func (*SubmitRequest) ProtoMessage() {}
 
 func (x *SubmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_coordinator_proto_msgTypes[3]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -236,7 +291,7 @@ func (x *SubmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitRequest.ProtoReflect.Descriptor instead.
 func (*SubmitRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{3}
+	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *SubmitRequest) GetManifest() *Envelope {
@@ -251,6 +306,13 @@ func (x *SubmitRequest) GetChain() *Chain {
 		return x.Chain
 	}
 	return nil
+}
+
+func (x *SubmitRequest) GetCheckBytes() int64 {
+	if x != nil {
+		return x.CheckBytes
+	}
+	return 0
 }
 
 type SubmitReply struct {
@@ -269,7 +331,7 @@ type SubmitReply struct {
 
 func (x *SubmitReply) Reset() {
 	*x = SubmitReply{}
-	mi := &file_grid_v1_coordinator_proto_msgTypes[4]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -281,7 +343,7 @@ func (x *SubmitReply) String() string {
 func (*SubmitReply) ProtoMessage() {}
 
 func (x *SubmitReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_coordinator_proto_msgTypes[4]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -294,7 +356,7 @@ func (x *SubmitReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitReply.ProtoReflect.Descriptor instead.
 func (*SubmitReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{4}
+	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *SubmitReply) GetMissing() []*Blob {
@@ -335,7 +397,7 @@ type OpenRequest struct {
 
 func (x *OpenRequest) Reset() {
 	*x = OpenRequest{}
-	mi := &file_grid_v1_coordinator_proto_msgTypes[5]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -347,7 +409,7 @@ func (x *OpenRequest) String() string {
 func (*OpenRequest) ProtoMessage() {}
 
 func (x *OpenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_coordinator_proto_msgTypes[5]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -360,7 +422,7 @@ func (x *OpenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRequest.ProtoReflect.Descriptor instead.
 func (*OpenRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{5}
+	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *OpenRequest) GetJob() []byte {
@@ -383,7 +445,7 @@ type OpenReply struct {
 
 func (x *OpenReply) Reset() {
 	*x = OpenReply{}
-	mi := &file_grid_v1_coordinator_proto_msgTypes[6]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -395,7 +457,7 @@ func (x *OpenReply) String() string {
 func (*OpenReply) ProtoMessage() {}
 
 func (x *OpenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_coordinator_proto_msgTypes[6]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -408,7 +470,7 @@ func (x *OpenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenReply.ProtoReflect.Descriptor instead.
 func (*OpenReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{6}
+	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *OpenReply) GetUrl() string {
@@ -443,7 +505,7 @@ type AccountsRequest struct {
 
 func (x *AccountsRequest) Reset() {
 	*x = AccountsRequest{}
-	mi := &file_grid_v1_coordinator_proto_msgTypes[7]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -455,7 +517,7 @@ func (x *AccountsRequest) String() string {
 func (*AccountsRequest) ProtoMessage() {}
 
 func (x *AccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_coordinator_proto_msgTypes[7]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -468,7 +530,7 @@ func (x *AccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountsRequest.ProtoReflect.Descriptor instead.
 func (*AccountsRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{7}
+	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AccountsRequest) GetSinceMs() int64 {
@@ -499,7 +561,7 @@ type AccountsReply struct {
 
 func (x *AccountsReply) Reset() {
 	*x = AccountsReply{}
-	mi := &file_grid_v1_coordinator_proto_msgTypes[8]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -511,7 +573,7 @@ func (x *AccountsReply) String() string {
 func (*AccountsReply) ProtoMessage() {}
 
 func (x *AccountsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_coordinator_proto_msgTypes[8]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -524,7 +586,7 @@ func (x *AccountsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountsReply.ProtoReflect.Descriptor instead.
 func (*AccountsReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{8}
+	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *AccountsReply) GetRows() []*AccountRow {
@@ -571,7 +633,7 @@ type AccountRow struct {
 
 func (x *AccountRow) Reset() {
 	*x = AccountRow{}
-	mi := &file_grid_v1_coordinator_proto_msgTypes[9]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -583,7 +645,7 @@ func (x *AccountRow) String() string {
 func (*AccountRow) ProtoMessage() {}
 
 func (x *AccountRow) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_coordinator_proto_msgTypes[9]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -596,7 +658,7 @@ func (x *AccountRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountRow.ProtoReflect.Descriptor instead.
 func (*AccountRow) Descriptor() ([]byte, []int) {
-	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{9}
+	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *AccountRow) GetDay() uint32 {
@@ -645,7 +707,7 @@ type OfferedDay struct {
 
 func (x *OfferedDay) Reset() {
 	*x = OfferedDay{}
-	mi := &file_grid_v1_coordinator_proto_msgTypes[10]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -657,7 +719,7 @@ func (x *OfferedDay) String() string {
 func (*OfferedDay) ProtoMessage() {}
 
 func (x *OfferedDay) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_coordinator_proto_msgTypes[10]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -670,7 +732,7 @@ func (x *OfferedDay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfferedDay.ProtoReflect.Descriptor instead.
 func (*OfferedDay) Descriptor() ([]byte, []int) {
-	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{10}
+	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *OfferedDay) GetDay() uint32 {
@@ -704,7 +766,7 @@ type CostSettings struct {
 
 func (x *CostSettings) Reset() {
 	*x = CostSettings{}
-	mi := &file_grid_v1_coordinator_proto_msgTypes[11]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -716,7 +778,7 @@ func (x *CostSettings) String() string {
 func (*CostSettings) ProtoMessage() {}
 
 func (x *CostSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_coordinator_proto_msgTypes[11]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -729,7 +791,7 @@ func (x *CostSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CostSettings.ProtoReflect.Descriptor instead.
 func (*CostSettings) Descriptor() ([]byte, []int) {
-	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{11}
+	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CostSettings) GetWattsPerCore() float64 {
@@ -787,7 +849,7 @@ type CorePrice struct {
 
 func (x *CorePrice) Reset() {
 	*x = CorePrice{}
-	mi := &file_grid_v1_coordinator_proto_msgTypes[12]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -799,7 +861,7 @@ func (x *CorePrice) String() string {
 func (*CorePrice) ProtoMessage() {}
 
 func (x *CorePrice) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_coordinator_proto_msgTypes[12]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -812,7 +874,7 @@ func (x *CorePrice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CorePrice.ProtoReflect.Descriptor instead.
 func (*CorePrice) Descriptor() ([]byte, []int) {
-	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{12}
+	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CorePrice) GetName() string {
@@ -851,7 +913,7 @@ type KeptAccount struct {
 
 func (x *KeptAccount) Reset() {
 	*x = KeptAccount{}
-	mi := &file_grid_v1_coordinator_proto_msgTypes[13]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -863,7 +925,7 @@ func (x *KeptAccount) String() string {
 func (*KeptAccount) ProtoMessage() {}
 
 func (x *KeptAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_coordinator_proto_msgTypes[13]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -876,7 +938,7 @@ func (x *KeptAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptAccount.ProtoReflect.Descriptor instead.
 func (*KeptAccount) Descriptor() ([]byte, []int) {
-	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{13}
+	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *KeptAccount) GetSubmitter() []byte {
@@ -925,7 +987,7 @@ type KeptTotal struct {
 
 func (x *KeptTotal) Reset() {
 	*x = KeptTotal{}
-	mi := &file_grid_v1_coordinator_proto_msgTypes[14]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -937,7 +999,7 @@ func (x *KeptTotal) String() string {
 func (*KeptTotal) ProtoMessage() {}
 
 func (x *KeptTotal) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_coordinator_proto_msgTypes[14]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -950,7 +1012,7 @@ func (x *KeptTotal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptTotal.ProtoReflect.Descriptor instead.
 func (*KeptTotal) Descriptor() ([]byte, []int) {
-	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{14}
+	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *KeptTotal) GetOwner() string {
@@ -971,7 +1033,11 @@ var File_grid_v1_coordinator_proto protoreflect.FileDescriptor
 
 const file_grid_v1_coordinator_proto_rawDesc = "" +
 	"\n" +
-	"\x19grid/v1/coordinator.proto\x12\agrid.v1\x1a\x12grid/v1/peer.proto\x1a\x15grid/v1/records.proto\"6\n" +
+	"\x19grid/v1/coordinator.proto\x12\agrid.v1\x1a\x12grid/v1/peer.proto\x1a\x15grid/v1/records.proto\":\n" +
+	"\n" +
+	"RelayChunk\x12\x18\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x12\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\"6\n" +
 	"\fEnrolRequest\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x10\n" +
 	"\x03csr\x18\x02 \x01(\fR\x03csr\" \n" +
@@ -984,10 +1050,12 @@ const file_grid_v1_coordinator_proto_rawDesc = "" +
 	"\avoucher\x18\x03 \x01(\fR\avoucher\x12\x1f\n" +
 	"\vgossip_keys\x18\x04 \x03(\fR\n" +
 	"gossipKeys\x12\x14\n" +
-	"\x05peers\x18\x05 \x03(\tR\x05peers\"d\n" +
+	"\x05peers\x18\x05 \x03(\tR\x05peers\"\x85\x01\n" +
 	"\rSubmitRequest\x12-\n" +
 	"\bmanifest\x18\x01 \x01(\v2\x11.grid.v1.EnvelopeR\bmanifest\x12$\n" +
-	"\x05chain\x18\x02 \x01(\v2\x0e.grid.v1.ChainR\x05chain\"\x8f\x01\n" +
+	"\x05chain\x18\x02 \x01(\v2\x0e.grid.v1.ChainR\x05chain\x12\x1f\n" +
+	"\vcheck_bytes\x18\x03 \x01(\x03R\n" +
+	"checkBytes\"\x8f\x01\n" +
 	"\vSubmitReply\x12'\n" +
 	"\amissing\x18\x01 \x03(\v2\r.grid.v1.BlobR\amissing\x12-\n" +
 	"\badmitted\x18\x02 \x01(\v2\x11.grid.v1.EnvelopeR\badmitted\x12\x16\n" +
@@ -1045,7 +1113,9 @@ const file_grid_v1_coordinator_proto_rawDesc = "" +
 	"\x04Page\x120\n" +
 	"\x04Open\x12\x14.grid.v1.OpenRequest\x1a\x12.grid.v1.OpenReply2D\n" +
 	"\bAccounts\x128\n" +
-	"\x04List\x12\x18.grid.v1.AccountsRequest\x1a\x16.grid.v1.AccountsReplyB\x1fZ\x1didlegrid/proto/grid/v1;gridv1b\x06proto3"
+	"\x04List\x12\x18.grid.v1.AccountsRequest\x1a\x16.grid.v1.AccountsReply2@\n" +
+	"\x05Relay\x127\n" +
+	"\aConnect\x12\x13.grid.v1.RelayChunk\x1a\x13.grid.v1.RelayChunk(\x010\x01B\x1fZ\x1didlegrid/proto/grid/v1;gridv1b\x06proto3"
 
 var (
 	file_grid_v1_coordinator_proto_rawDescOnce sync.Once
@@ -1059,54 +1129,57 @@ func file_grid_v1_coordinator_proto_rawDescGZIP() []byte {
 	return file_grid_v1_coordinator_proto_rawDescData
 }
 
-var file_grid_v1_coordinator_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_grid_v1_coordinator_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_grid_v1_coordinator_proto_goTypes = []any{
-	(*EnrolRequest)(nil),    // 0: grid.v1.EnrolRequest
-	(*RenewRequest)(nil),    // 1: grid.v1.RenewRequest
-	(*EnrolReply)(nil),      // 2: grid.v1.EnrolReply
-	(*SubmitRequest)(nil),   // 3: grid.v1.SubmitRequest
-	(*SubmitReply)(nil),     // 4: grid.v1.SubmitReply
-	(*OpenRequest)(nil),     // 5: grid.v1.OpenRequest
-	(*OpenReply)(nil),       // 6: grid.v1.OpenReply
-	(*AccountsRequest)(nil), // 7: grid.v1.AccountsRequest
-	(*AccountsReply)(nil),   // 8: grid.v1.AccountsReply
-	(*AccountRow)(nil),      // 9: grid.v1.AccountRow
-	(*OfferedDay)(nil),      // 10: grid.v1.OfferedDay
-	(*CostSettings)(nil),    // 11: grid.v1.CostSettings
-	(*CorePrice)(nil),       // 12: grid.v1.CorePrice
-	(*KeptAccount)(nil),     // 13: grid.v1.KeptAccount
-	(*KeptTotal)(nil),       // 14: grid.v1.KeptTotal
-	(*Chain)(nil),           // 15: grid.v1.Chain
-	(*Envelope)(nil),        // 16: grid.v1.Envelope
-	(*Blob)(nil),            // 17: grid.v1.Blob
-	(*Spend)(nil),           // 18: grid.v1.Spend
-	(*HourlySpend)(nil),     // 19: grid.v1.HourlySpend
+	(*RelayChunk)(nil),      // 0: grid.v1.RelayChunk
+	(*EnrolRequest)(nil),    // 1: grid.v1.EnrolRequest
+	(*RenewRequest)(nil),    // 2: grid.v1.RenewRequest
+	(*EnrolReply)(nil),      // 3: grid.v1.EnrolReply
+	(*SubmitRequest)(nil),   // 4: grid.v1.SubmitRequest
+	(*SubmitReply)(nil),     // 5: grid.v1.SubmitReply
+	(*OpenRequest)(nil),     // 6: grid.v1.OpenRequest
+	(*OpenReply)(nil),       // 7: grid.v1.OpenReply
+	(*AccountsRequest)(nil), // 8: grid.v1.AccountsRequest
+	(*AccountsReply)(nil),   // 9: grid.v1.AccountsReply
+	(*AccountRow)(nil),      // 10: grid.v1.AccountRow
+	(*OfferedDay)(nil),      // 11: grid.v1.OfferedDay
+	(*CostSettings)(nil),    // 12: grid.v1.CostSettings
+	(*CorePrice)(nil),       // 13: grid.v1.CorePrice
+	(*KeptAccount)(nil),     // 14: grid.v1.KeptAccount
+	(*KeptTotal)(nil),       // 15: grid.v1.KeptTotal
+	(*Chain)(nil),           // 16: grid.v1.Chain
+	(*Envelope)(nil),        // 17: grid.v1.Envelope
+	(*Blob)(nil),            // 18: grid.v1.Blob
+	(*Spend)(nil),           // 19: grid.v1.Spend
+	(*HourlySpend)(nil),     // 20: grid.v1.HourlySpend
 }
 var file_grid_v1_coordinator_proto_depIdxs = []int32{
-	15, // 0: grid.v1.EnrolReply.chain:type_name -> grid.v1.Chain
-	16, // 1: grid.v1.SubmitRequest.manifest:type_name -> grid.v1.Envelope
-	15, // 2: grid.v1.SubmitRequest.chain:type_name -> grid.v1.Chain
-	17, // 3: grid.v1.SubmitReply.missing:type_name -> grid.v1.Blob
-	16, // 4: grid.v1.SubmitReply.admitted:type_name -> grid.v1.Envelope
-	9,  // 5: grid.v1.AccountsReply.rows:type_name -> grid.v1.AccountRow
-	10, // 6: grid.v1.AccountsReply.offered:type_name -> grid.v1.OfferedDay
-	11, // 7: grid.v1.AccountsReply.costs:type_name -> grid.v1.CostSettings
-	18, // 8: grid.v1.AccountRow.spend:type_name -> grid.v1.Spend
-	12, // 9: grid.v1.CostSettings.prices:type_name -> grid.v1.CorePrice
-	19, // 10: grid.v1.KeptAccount.account:type_name -> grid.v1.HourlySpend
-	18, // 11: grid.v1.KeptTotal.spend:type_name -> grid.v1.Spend
-	0,  // 12: grid.v1.Coordinator.Enrol:input_type -> grid.v1.EnrolRequest
-	1,  // 13: grid.v1.Coordinator.Renew:input_type -> grid.v1.RenewRequest
-	3,  // 14: grid.v1.Coordinator.Submit:input_type -> grid.v1.SubmitRequest
-	5,  // 15: grid.v1.Page.Open:input_type -> grid.v1.OpenRequest
-	7,  // 16: grid.v1.Accounts.List:input_type -> grid.v1.AccountsRequest
-	2,  // 17: grid.v1.Coordinator.Enrol:output_type -> grid.v1.EnrolReply
-	2,  // 18: grid.v1.Coordinator.Renew:output_type -> grid.v1.EnrolReply
-	4,  // 19: grid.v1.Coordinator.Submit:output_type -> grid.v1.SubmitReply
-	6,  // 20: grid.v1.Page.Open:output_type -> grid.v1.OpenReply
-	8,  // 21: grid.v1.Accounts.List:output_type -> grid.v1.AccountsReply
-	17, // [17:22] is the sub-list for method output_type
-	12, // [12:17] is the sub-list for method input_type
+	16, // 0: grid.v1.EnrolReply.chain:type_name -> grid.v1.Chain
+	17, // 1: grid.v1.SubmitRequest.manifest:type_name -> grid.v1.Envelope
+	16, // 2: grid.v1.SubmitRequest.chain:type_name -> grid.v1.Chain
+	18, // 3: grid.v1.SubmitReply.missing:type_name -> grid.v1.Blob
+	17, // 4: grid.v1.SubmitReply.admitted:type_name -> grid.v1.Envelope
+	10, // 5: grid.v1.AccountsReply.rows:type_name -> grid.v1.AccountRow
+	11, // 6: grid.v1.AccountsReply.offered:type_name -> grid.v1.OfferedDay
+	12, // 7: grid.v1.AccountsReply.costs:type_name -> grid.v1.CostSettings
+	19, // 8: grid.v1.AccountRow.spend:type_name -> grid.v1.Spend
+	13, // 9: grid.v1.CostSettings.prices:type_name -> grid.v1.CorePrice
+	20, // 10: grid.v1.KeptAccount.account:type_name -> grid.v1.HourlySpend
+	19, // 11: grid.v1.KeptTotal.spend:type_name -> grid.v1.Spend
+	1,  // 12: grid.v1.Coordinator.Enrol:input_type -> grid.v1.EnrolRequest
+	2,  // 13: grid.v1.Coordinator.Renew:input_type -> grid.v1.RenewRequest
+	4,  // 14: grid.v1.Coordinator.Submit:input_type -> grid.v1.SubmitRequest
+	6,  // 15: grid.v1.Page.Open:input_type -> grid.v1.OpenRequest
+	8,  // 16: grid.v1.Accounts.List:input_type -> grid.v1.AccountsRequest
+	0,  // 17: grid.v1.Relay.Connect:input_type -> grid.v1.RelayChunk
+	3,  // 18: grid.v1.Coordinator.Enrol:output_type -> grid.v1.EnrolReply
+	3,  // 19: grid.v1.Coordinator.Renew:output_type -> grid.v1.EnrolReply
+	5,  // 20: grid.v1.Coordinator.Submit:output_type -> grid.v1.SubmitReply
+	7,  // 21: grid.v1.Page.Open:output_type -> grid.v1.OpenReply
+	9,  // 22: grid.v1.Accounts.List:output_type -> grid.v1.AccountsReply
+	0,  // 23: grid.v1.Relay.Connect:output_type -> grid.v1.RelayChunk
+	18, // [18:24] is the sub-list for method output_type
+	12, // [12:18] is the sub-list for method input_type
 	12, // [12:12] is the sub-list for extension type_name
 	12, // [12:12] is the sub-list for extension extendee
 	0,  // [0:12] is the sub-list for field type_name
@@ -1125,9 +1198,9 @@ func file_grid_v1_coordinator_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_grid_v1_coordinator_proto_rawDesc), len(file_grid_v1_coordinator_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   15,
+			NumMessages:   16,
 			NumExtensions: 0,
-			NumServices:   3,
+			NumServices:   4,
 		},
 		GoTypes:           file_grid_v1_coordinator_proto_goTypes,
 		DependencyIndexes: file_grid_v1_coordinator_proto_depIdxs,
