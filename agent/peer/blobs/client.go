@@ -83,6 +83,25 @@ func (c *Client) Fetch(ctx context.Context, claim Claim, b jobs.Blob, from []pee
 	return c.read(ctx, wanted{job: claim.Job, blob: b, take: func(r io.Reader) error { return c.store.Put(claim, b, r) }}, from)
 }
 
+// FetchTo is Fetch without storing the blob. For each attempt it calls restart for an empty destination; after a nil error,
+// the last destination has the verified bytes.
+func (c *Client) FetchTo(ctx context.Context, job jobs.JobID, b jobs.Blob, from []peer.Member, restart func() (io.Writer, error)) error {
+	if err := checkName(job, b); err != nil {
+		return err
+	}
+	take := func(r io.Reader) error {
+		w, err := restart()
+		if err != nil {
+			return err
+		}
+		return copyVerified(w, b, r)
+	}
+	if r, _, err := c.store.Open(b.Digest); err == nil && errors.Join(take(r), r.Close()) == nil {
+		return nil
+	}
+	return c.read(ctx, wanted{job: job, blob: b, take: take}, from)
+}
+
 // Pass has one more member keep a blob as the claim says, and returns its receipt. Where the blob is not here it comes
 // from one of the others, and nothing is stored here, where there may be no room: the error is then as that of Fetch,
 // with the one more in place of the local store. Of a checkpoint keep names the other parts.
@@ -284,6 +303,9 @@ func (c *Client) replicate(ctx context.Context, claim Claim, b jobs.Blob, to, ot
 				if receipts = append(receipts, a.receipt); len(receipts) == need {
 					time.AfterFunc(max(minGrace, time.Since(start)), cancel) // harmless once all have answered
 				}
+				if len(receipts) >= max(need, len(to)) {
+					cancel() // Transfers to the substitutes would only add surplus copies.
+				}
 				continue
 			}
 			reasons = errors.Join(reasons, fmt.Errorf("%s: %w", a.from.Short(), a.err))
@@ -323,6 +345,9 @@ func (c *Client) giveTo(ctx context.Context, h header, m peer.Member) (record.En
 	if err != nil {
 		return record.Envelope{}, err
 	}
+	if receipt, sendData, err := c.offer(ctx, Peer{conn, m.ID}, h); !sendData {
+		return receipt, err
+	}
 	r, _, err := c.store.Open(h.blob.Digest)
 	if err != nil {
 		return record.Envelope{}, err
@@ -360,7 +385,7 @@ func send(ctx context.Context, to Peer, h header, r io.Reader, t *Throttle) (rec
 	return e, CheckReceipt(e, record.Receipt{Holder: to.ID, Blob: h.blob, Job: h.claim.Job})
 }
 
-// put runs a Put. The stream ends with ctx.
+// put runs a Put; with a nil r it sends only the header. The stream ends with ctx.
 func put(ctx context.Context, conn grpc.ClientConnInterface, h header, r io.Reader, t *Throttle) (*gridv1.PutReply, error) {
 	p := newPace(ctx, t)
 	var stream gridv1.Blobs_PutClient
@@ -374,7 +399,7 @@ func put(ctx context.Context, conn grpc.ClientConnInterface, h header, r io.Read
 	err = p.do(func() error {
 		return stream.Send(&gridv1.PutRequest{Header: h.toProto()})
 	})
-	if err == nil {
+	if err == nil && r != nil {
 		err = sendChunks(p, r, h.blob.Size, func(data []byte) error { return stream.Send(&gridv1.PutRequest{Data: data}) })
 	}
 	// gRPC's Send says io.EOF when the peer has answered already; the answer is what counts.

@@ -3,6 +3,7 @@ package blobs
 import (
 	"context"
 	"slices"
+	"strings"
 	"sync"
 
 	"idlegrid/jobs"
@@ -19,6 +20,12 @@ const (
 	maxReaders = 2
 	largeBlob  = 4 << 20
 )
+
+// busyText starts the error of a Service without a free place. It is part of the protocol: a full disk has the same error kind.
+const busyText = "too many transfers at once"
+
+// IsBusy reports whether a peer refused a transfer because it has too many, so that a retry may soon succeed.
+func IsBusy(err error) bool { return err != nil && strings.Contains(err.Error(), busyText) }
 
 // limiter counts the transfers of a Service, in all, by caller, and of large blobs by reader, and refuses what is too
 // much.
@@ -64,7 +71,7 @@ func (l *limiter) enter(caller jobs.KeyID, places int) (leave func(), err error)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.total >= places || l.byCaller[caller] >= maxCallerTransfers {
-		return nil, jobs.Errorf(jobs.Exhausted, "too many transfers at once: %d, of which %d are yours; try again",
+		return nil, jobs.Errorf(jobs.Exhausted, busyText+": %d, of which %d are yours; try again",
 			l.total, l.byCaller[caller])
 	}
 	if l.byCaller == nil {

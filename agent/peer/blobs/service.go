@@ -174,6 +174,9 @@ func (s *Service) store(ctx context.Context, h header, r io.Reader) error {
 		// Where it has rotted, or cannot be read, Put below asks for its bytes.
 		_ = s.o.Store.Verify(ctx, h.blob.Digest)
 	}
+	if s.reuse(ctx, h) {
+		return nil
+	}
 	if err := s.o.Store.Put(h.claim, h.blob, r); err != nil || h.claim.Kind != Checkpoint {
 		return err
 	}

@@ -49,6 +49,9 @@ func (s *Service) Submit(ctx context.Context, req *gridv1.SubmitRequest) (*gridv
 	if err != nil {
 		return nil, err
 	}
+	if req.GetManifest() == nil && req.GetCheckBytes() > 0 {
+		return &gridv1.SubmitReply{}, s.checkSize(req.GetCheckBytes())
+	}
 	env, err := record.FromProto(req.GetManifest())
 	if err != nil {
 		return nil, err
@@ -68,7 +71,7 @@ func (s *Service) Submit(ctx context.Context, req *gridv1.SubmitRequest) (*gridv
 	if err != nil {
 		return nil, err
 	}
-	missing, err := s.missing(id, p)
+	missing, err := s.missing(ctx, id, p)
 	if err != nil || len(missing) > 0 {
 		return &gridv1.SubmitReply{Missing: missing}, err
 	}
@@ -175,8 +178,12 @@ func (s *Service) drop(ids ...jobs.JobID) error {
 }
 
 // missing lists the blobs that are not here for the job, and lets them be uploaded.
-func (s *Service) missing(id jobs.JobID, p *pending) ([]*gridv1.Blob, error) {
-	want, err := s.named(id, p.manifest)
+func (s *Service) missing(ctx context.Context, id jobs.JobID, p *pending) ([]*gridv1.Blob, error) {
+	s.reuse(ctx, id, p.manifest.Submitter, []jobs.Blob{p.manifest.Inputs}) // first, because it names the other blobs
+	// A list that arrives during this call still counts as missing. Otherwise the job would be admitted without proof
+	// that the submitter has the files in it.
+	listed := s.o.Blobs.Holds(id, p.manifest.Inputs.Digest)
+	want, err := s.named(p.manifest, listed)
 	if err == nil {
 		err = s.fits(want)
 	}
@@ -186,9 +193,10 @@ func (s *Service) missing(id jobs.JobID, p *pending) ([]*gridv1.Blob, error) {
 	if err != nil {
 		return nil, errors.Join(err, s.drop(id))
 	}
+	s.reuse(ctx, id, p.manifest.Submitter, slices.Collect(maps.Keys(want)))
 	var missing []*gridv1.Blob
 	for b := range want {
-		if !s.o.Blobs.Holds(id, b.Digest) {
+		if !s.o.Blobs.Holds(id, b.Digest) || b == p.manifest.Inputs && !listed {
 			missing = append(missing, record.BlobToProto(b))
 		}
 	}
@@ -197,12 +205,12 @@ func (s *Service) missing(id jobs.JobID, p *pending) ([]*gridv1.Blob, error) {
 
 // named returns the job's blobs and what they are to people: those of its manifest, and those of its list of inputs once
 // that is here.
-func (s *Service) named(id jobs.JobID, m *manifest.Manifest) (map[jobs.Blob]string, error) {
+func (s *Service) named(m *manifest.Manifest, listed bool) (map[jobs.Blob]string, error) {
 	all := map[jobs.Blob]string{}
 	for _, b := range m.Blobs() {
 		all[b] = "standard input" // for the others a manifest has smaller limits
 	}
-	if m.Inputs.IsZero() || !s.o.Blobs.Holds(id, m.Inputs.Digest) {
+	if !listed {
 		return all, nil
 	}
 	inputs, err := s.inputs(m.Inputs)
@@ -220,6 +228,10 @@ func (s *Service) fits(all map[jobs.Blob]string) error {
 		}
 		total += b.Size
 	}
+	return s.checkSize(total)
+}
+
+func (s *Service) checkSize(total int64) error {
 	if total > s.o.Config.MaxJobMiB<<20 {
 		return jobs.WithHint(jobs.Errorf(jobs.Denied, "program and inputs have %d MiB, this grid admits at most %d", (total+1<<20-1)>>20, s.o.Config.MaxJobMiB),
 			"the operator sets max_job_mib in the coordinator's %s", ConfigFile)

@@ -8,8 +8,11 @@ import (
 	"io"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/batch"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
@@ -68,34 +71,49 @@ func (g *Client) SubmitManifest(ctx context.Context, payload []byte, files map[j
 	return nil, jobs.Errorf(jobs.Internal, "the coordinator goes on asking for blobs that it was given")
 }
 
+// CheckSize returns an error if the coordinator would refuse a job whose files have this many bytes. It saves hashing them.
+// An older coordinator rejects the request as invalid, and applies its limit in Submit.
+func (g *Client) CheckSize(ctx context.Context, size int64) error {
+	err := g.CallCoordinator(ctx, "submit", func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		_, err := gridv1.NewCoordinatorClient(conn).Submit(ctx, &gridv1.SubmitRequest{CheckBytes: size})
+		return err
+	})
+	if jobs.KindOf(err) == jobs.Invalid {
+		return nil
+	}
+	return err
+}
+
 // upload sends the blobs that the coordinator lacks.
-func upload(
-	ctx context.Context, to blobs.Peer, job jobs.JobID, missing []*gridv1.Blob, files map[jobs.Blob]Source,
-) error {
-	for _, p := range missing {
-		b, err := record.BlobFromProto(p)
-		if err != nil {
+func upload(ctx context.Context, to blobs.Peer, job jobs.JobID, missing []*gridv1.Blob, files map[jobs.Blob]Source) (err error) {
+	list := make([]jobs.Blob, len(missing))
+	for i, p := range missing {
+		if list[i], err = record.BlobFromProto(p); err != nil {
 			return err
 		}
-		f, ok := files[b]
-		if !ok {
-			return jobs.Errorf(jobs.Internal, "the coordinator asks for blob %s, which the job does not name", b)
+		if _, ok := files[list[i]]; !ok {
+			return jobs.Errorf(jobs.Internal, "the coordinator asks for blob %s, which the job does not name", list[i])
 		}
-		r, err := f.Open()
-		if err != nil {
-			return err
-		}
-		if _, err = blobs.Send(ctx, to, job, b, r); err != nil {
-			if _, readErr := io.Copy(io.Discard, r); readErr != nil {
-				err = readErr // The coordinator saw other bytes than were announced; the file knows why.
-			}
-		}
-		if jobs.KindOf(err) == jobs.Unavailable {
-			err = jobs.WithHint(err, "nothing was submitted: submit again when the coordinator runs")
-		}
-		if err := errors.Join(err, r.Close()); err != nil {
-			return fmt.Errorf("upload %s to the coordinator: %w", f.Name, err)
-		}
+	}
+	_, err = batch.Transfer(ctx, list, func(ctx context.Context, b jobs.Blob) error { return files[b].send(ctx, to, job, b) })
+	return err
+}
+
+func (s Source) send(ctx context.Context, to blobs.Peer, job jobs.JobID, b jobs.Blob) error {
+	r, err := s.Open()
+	if err != nil {
+		return err
+	}
+	_, err = blobs.Send(ctx, to, job, b, r)
+	if jobs.KindOf(err) == jobs.Corrupt {
+		_, readErr := io.Copy(io.Discard, r)
+		err = cmp.Or(readErr, err) // A file that changed reports that at its end.
+	}
+	if jobs.KindOf(err) == jobs.Unavailable {
+		err = jobs.WithHint(err, "nothing was submitted: submit again when the coordinator runs")
+	}
+	if err := errors.Join(err, r.Close()); err != nil {
+		return fmt.Errorf("upload %s to the coordinator: %w", s.Name, err)
 	}
 	return nil
 }

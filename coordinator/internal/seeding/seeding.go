@@ -21,6 +21,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/batch"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
@@ -270,13 +271,12 @@ func (s *Seeder) handOver(ctx context.Context, job records.Job, fresh bool) (age
 	if _, err := s.push(ctx, job, targets, false); err != nil {
 		return 0, len(all), err
 	}
-	for i, b := range all {
-		if _, err := s.o.Place(ctx, blobs.For(job.ID), b, members); err != nil {
-			return 0, len(all) - i, err
-		}
-		if ctx.Err() != nil {
-			return 0, len(all) - i, context.Cause(ctx)
-		}
+	placed, err := batch.Transfer(ctx, all, func(ctx context.Context, b jobs.Blob) error {
+		_, err := s.o.Place(ctx, blobs.For(job.ID), b, members)
+		return err
+	})
+	if err != nil {
+		return 0, len(all) - placed, err
 	}
 	agents, err = s.push(ctx, job, stewards, fresh)
 	return agents, 0, err

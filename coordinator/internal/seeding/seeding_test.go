@@ -132,7 +132,8 @@ func TestOrder(t *testing.T) {
 	s.seed(t, job, peer.Copies)
 	size := job.Manifest.Inputs.Size
 	blob := func(size int64) string { return fmt.Sprintf("blob %d to 3, 2 needed", size) }
-	want := []string{"push", blob(7), blob(size), blob(1), blob(2), "fresh"}
+	want := []string{"push", blob(7), blob(1), blob(size), blob(2), "fresh"}
+	slices.Sort(s.steps[2:5]) // These are sent concurrently.
 	if !slices.Equal(s.steps, want) {
 		t.Errorf("steps %q, expected %q", s.steps, want)
 	}

@@ -1,0 +1,40 @@
+package admission
+
+import (
+	"context"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"idlegrid/agent/peer/blobs"
+	"idlegrid/jobs"
+)
+
+// parallelReuse is how many blobs are claimed at once; concurrent claims share a disk sync.
+const parallelReuse = 32
+
+// reuse keeps for a job those blobs that the same submitter uploaded for another job, admitted or interrupted. Other
+// people's blobs are never reused: knowing a digest must neither give access to them nor reveal that they exist.
+func (s *Service) reuse(ctx context.Context, id jobs.JobID, submitter jobs.KeyID, list []jobs.Blob) {
+	own := func(job jobs.JobID) bool {
+		m, err := s.manifestOf(job)
+		return err == nil && m.Submitter == submitter
+	}
+	var group errgroup.Group
+	group.SetLimit(parallelReuse)
+	for _, b := range list {
+		if s.o.Blobs.Holds(id, b.Digest) || !slices.ContainsFunc(blobs.OtherJobs(s.o.Blobs, id, b.Digest), own) {
+			continue
+		}
+		group.Go(func() error {
+			// After admission, the submitter can no longer replace a damaged copy.
+			if err := s.o.Blobs.Verify(ctx, b.Digest); err != nil {
+				return err
+			}
+			return s.o.Blobs.Keep(blobs.For(id), b)
+		})
+	}
+	if err := group.Wait(); err != nil {
+		s.log.Warn("cannot reuse a stored blob; the submitter uploads it again", "job", id, "err", err)
+	}
+}

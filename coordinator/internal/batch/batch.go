@@ -1,0 +1,67 @@
+// Package batch schedules the transfers of a job's blobs. Small blobs, whose cost is round trips and disk syncs, go
+// concurrently. Large ones go one at a time, because sharing a slow link would make them time out.
+package batch
+
+import (
+	"cmp"
+	"context"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
+
+	"idlegrid/agent/peer/blobs"
+	"idlegrid/jobs"
+)
+
+const (
+	// width is the maximum number of concurrent transfers, which is what a peer allows one caller.
+	width = 8
+	// window is the maximum number of bytes in concurrent transfers.
+	window = 2 << 20
+	// busyTimeout is how long a transfer is retried while the peer has too many others, and busyPause the mean pause.
+	busyTimeout = time.Minute
+	busyPause   = 100 * time.Millisecond
+)
+
+// Transfer calls send for each blob and stops at the first error. It returns the number of blobs that were sent.
+func Transfer(ctx context.Context, list []jobs.Blob, send func(context.Context, jobs.Blob) error) (int, error) {
+	group, running := errgroup.WithContext(ctx)
+	room := semaphore.NewWeighted(window)
+	var sent atomic.Int64
+	for i, b := range list {
+		weight := min(max(b.Size, window/width), window)
+		if i == 0 {
+			weight = window // The first goes alone, so that a peer that refuses everything costs one attempt.
+		}
+		if room.Acquire(running, weight) != nil {
+			break
+		}
+		group.Go(func() error {
+			if err := retryBusy(running, func() error { return send(running, b) }); err != nil {
+				return err // The room stays taken, so that no further transfer starts.
+			}
+			sent.Add(1)
+			room.Release(weight)
+			return nil
+		})
+	}
+	err := cmp.Or(group.Wait(), context.Cause(ctx))
+	return int(sent.Load()), err
+}
+
+func retryBusy(ctx context.Context, send func() error) error {
+	for start := time.Now(); ; {
+		err := send()
+		if !blobs.IsBusy(err) || time.Since(start) > busyTimeout {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(rand.N(2 * busyPause)):
+		}
+	}
+}

@@ -1,0 +1,41 @@
+package batch
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"idlegrid/jobs"
+)
+
+func TestOnlySmallBlobsGoConcurrently(t *testing.T) {
+	for size, want := range map[int64]time.Duration{0: 3 * time.Second, window / 2: 9 * time.Second, 1 << 30: 16 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			start := time.Now()
+			sent, err := Transfer(t.Context(), slices.Repeat([]jobs.Blob{{Size: size}}, 16), func(context.Context, jobs.Blob) error {
+				time.Sleep(time.Second)
+				return nil
+			})
+			if took := time.Since(start); sent != 16 || err != nil || took != want {
+				t.Errorf("blobs of %d bytes: %d sent in %s, expected 16 in %s: %v", size, sent, took, want, err)
+			}
+		})
+	}
+}
+
+func TestOnlyBusyPeersAreRetried(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		busy, full := jobs.Errorf(jobs.Exhausted, "too many transfers at once: 8"), jobs.Errorf(jobs.Exhausted, "the disk is full")
+		replies := []error{busy, busy, nil, full, nil}
+		sent, err := Transfer(t.Context(), slices.Repeat([]jobs.Blob{{Size: window}}, 3), func(context.Context, jobs.Blob) (err error) {
+			err, replies = replies[0], replies[1:]
+			return err
+		})
+		if sent != 1 || !errors.Is(err, full) || len(replies) != 1 {
+			t.Errorf("%d sent, %d replies left: %v", sent, len(replies), err)
+		}
+	})
+}
