@@ -83,7 +83,7 @@ func (c *cache) compile(ctx context.Context, prog *Program, dir string) (err err
 		return err
 	}
 	defer c.end(p)
-	if err := p.load(ctx, prog, loadOptions{cache: tmp, compileOnly: true}); err != nil {
+	if err := p.loadModule(ctx, prog, loadOptions{cache: tmp, compileOnly: true}); err != nil {
 		return err
 	}
 	if err := os.Rename(tmp, dir); err != nil {

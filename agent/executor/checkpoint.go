@@ -63,7 +63,7 @@ type writtenFile struct {
 }
 
 func newSaver(u *Unit, prog *Program, log *slog.Logger) *saver {
-	l := prog.Limits.withDefaults()
+	l := prog.limits()
 	content := int64(prog.Memory) + l.Stdout + l.Stderr + int64(len(child.CutMark(l.Stderr))) + l.OutBytes
 	pages := content/snapshot.Page + 3 + l.OutFiles // each section's last page may be short
 	s := &saver{

@@ -1,24 +1,31 @@
 package executor
 
 import (
+	"cmp"
 	"os"
 	"slices"
 	"time"
 
 	"idlegrid/agent/executor/internal/child"
 	"idlegrid/agent/executor/internal/host"
+	"idlegrid/agent/executor/internal/sandbox"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
 )
 
 // marker is the environment variable that makes this program an executor child. Its value is the child's
-// priority.
+// role and priority.
 const marker = "IDLEGRID_EXECUTOR"
 
 const (
 	markerLow  = "low"
 	markerIdle = "idle"
+	// markerSandbox precedes the priority of a sandbox's first process.
+	markerSandbox = "sandbox-"
+	// The self-test and the package installer run as units in a sandbox.
+	markerProbe   = "probe"
+	markerInstall = "install"
 )
 
 // Main must be called first by the main function of every program that runs units. It returns at once,
@@ -29,6 +36,14 @@ func Main() {
 		child.Serve(host.Input(), os.Stdout, host.Low)
 	case markerIdle:
 		child.Serve(host.Input(), os.Stdout, host.Idle)
+	case markerSandbox + markerLow:
+		sandbox.Serve(host.Low)
+	case markerSandbox + markerIdle:
+		sandbox.Serve(host.Idle)
+	case markerProbe:
+		os.Exit(probeMain(os.Args[1:]))
+	case markerInstall:
+		os.Exit(installMain(os.Args[1:]))
 	}
 }
 
@@ -84,6 +99,7 @@ type Limits struct {
 	Stderr   int64 // bytes
 	OutBytes int64 // of all files in /out
 	OutFiles int64 // files and folders in /out
+	Disk     int64 // bytes of all files that a native unit writes, temporary ones included
 }
 
 // The default limits.
@@ -92,7 +108,21 @@ const (
 	DefaultStderr   = 1 << 20
 	DefaultOutBytes = 64 << 20
 	DefaultOutFiles = 1000
+	DefaultDisk     = 10 << 30
+	// Native units keep their files on disk, so their results may be larger.
+	DefaultNativeOutBytes = 200 << 20
+	DefaultNativeOutFiles = 10_000
 )
+
+// limits returns the program's limits, with the defaults of its runtime.
+func (p *Program) limits() Limits {
+	l := p.Limits
+	if p.Runtime == RuntimeNative {
+		l.OutBytes = cmp.Or(max(l.OutBytes, 0), DefaultNativeOutBytes)
+		l.OutFiles = cmp.Or(max(l.OutFiles, 0), DefaultNativeOutFiles)
+	}
+	return l.withDefaults()
+}
 
 func (l Limits) withDefaults() Limits {
 	set := func(v *int64, to int64) {
@@ -104,6 +134,7 @@ func (l Limits) withDefaults() Limits {
 	set(&l.Stderr, DefaultStderr)
 	set(&l.OutBytes, DefaultOutBytes)
 	set(&l.OutFiles, DefaultOutFiles)
+	set(&l.Disk, DefaultDisk)
 	return l
 }
 
@@ -152,6 +183,9 @@ type Unit struct {
 	// Frozen is told that the unit does not go on, or does: when it starts, and whenever Pool.Allow changes that. It
 	// must return at once and not call the Pool. nil: nobody listens.
 	Frozen func(frozen bool)
+	// Output, if set, receives standard output and standard error as the unit writes them. It must not keep data, and the
+	// unit waits for it.
+	Output func(data []byte, stderr bool)
 }
 
 // Result is what became of a unit. A unit that failed has an outcome too: what it wrote until then. With an error there
@@ -160,7 +194,7 @@ type Result struct {
 	Outcome record.Outcome
 	Failure jobs.Failure // zero: the unit succeeded
 	Times   jobs.Times
-	Memory  uint64 // bytes of linear memory that it came to have; 0: not known, since its executor was lost
+	Memory  uint64 // peak bytes of linear memory, or of all native processes; 0: not known, since its executor was lost
 	// Killed says that the crash was the system's doing, or somebody's at this machine, who killed the executor: mostly
 	// for want of memory, of which the unit need not have had much.
 	Killed bool

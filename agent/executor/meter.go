@@ -24,7 +24,7 @@ func (p *process) meter(every time.Duration, used func(time.Duration)) (end func
 			case <-p.ended:
 				return
 			case <-ticker.C:
-				if cpu, ok := host.CPUOf(p.cmd.Process.Pid); ok && !p.isFrozen() {
+				if cpu, ok := p.cpu(); ok && !p.isFrozen() {
 					used(cpu)
 				}
 			}
@@ -34,4 +34,30 @@ func (p *process) meter(every time.Duration, used func(time.Duration)) (end func
 		close(done)
 		<-ended
 	}
+}
+
+// cpu returns the CPU time of a living child and its descendants, and whether the system reports it.
+func (p *process) cpu() (time.Duration, bool) {
+	if p.tree != nil {
+		return p.tree.CPU(), true
+	}
+	return host.CPUOf(p.cmd.Process.Pid)
+}
+
+// memory returns the memory of a living child and its descendants, and whether the system reports it.
+func (p *process) memory() (uint64, bool) {
+	if p.tree != nil && !p.hasEnded() {
+		return p.tree.Memory(), true
+	}
+	return host.MemoryOf(p.cmd.Process.Pid)
+}
+
+// chargeUnit returns the CPU time of the unit that has just ended, given what the child reports. A cgroup also counts
+// the processes that nobody waited for.
+func (p *process) chargeUnit(reported time.Duration) time.Duration {
+	if p.tree != nil && p.tree.Contained() {
+		reported = max(reported, p.tree.CPU()-p.units-time.Duration(p.besides.Load()))
+	}
+	p.units += reported
+	return reported
 }

@@ -3,22 +3,183 @@ package executor
 import (
 	"context"
 	"errors"
-	"runtime"
+	"fmt"
+	"path"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"idlegrid/agent/executor/internal/child"
+	"idlegrid/agent/executor/internal/envcache"
+	"idlegrid/agent/executor/internal/sandbox"
+	"idlegrid/jobs"
+	"idlegrid/jobs/environment"
+	gridv1 "idlegrid/proto/grid/v1"
 )
 
-// ErrNoCommand is wrapped in the error for a native command that no input, package or program of this machine provides.
+// ErrNoCommand is wrapped in the error for a Program.Command that no input, package or program of this machine provides.
 var ErrNoCommand = errors.New("command not found")
 
-// NativeRuntime names the native runtime of this machine in reports and checkpoints.
-func NativeRuntime() string { return "native " + runtime.GOOS + "-" + runtime.GOARCH }
+var errDiskFull = jobs.Errorf(jobs.Exhausted, "the disk for the units' working files is full")
 
-// CheckNative reports why native programs cannot run here.
-func (p *Pool) CheckNative(ctx context.Context, needCgroup bool) error {
-	return errors.New("this build has no sandbox for native programs")
+const (
+	// sandboxMemory is added to a unit's hard memory limit, for the sandbox's first process and the kernel.
+	sandboxMemory = 48 << 20
+	// sandboxIdleTime is how long a sandbox waits for its next unit.
+	sandboxIdleTime = 30 * time.Second
+)
+
+// NativeRuntime names the native runtime of this machine in reports and checkpoints, such as "native linux-64".
+func NativeRuntime() string { return RuntimeNative + " " + environment.Platform() }
+
+// nativeDriver runs native programs in sandboxes.
+type nativeDriver struct {
+	pool         *Pool
+	environments *envcache.Cache // nil without Options.Environments
+	quota        atomic.Pointer[func() int64]
+	maintenance  sync.Once
+	check        selfTest
 }
 
-// SetEnvironmentQuota sets the function that says how many bytes installed environments may take. This build installs none.
-func (p *Pool) SetEnvironmentQuota(quota func() int64) {}
+func newNativeDriver(p *Pool) *nativeDriver {
+	d := &nativeDriver{pool: p}
+	if p.options.Environments != "" {
+		d.environments = envcache.New(p.options.Environments, d.environmentQuota)
+	}
+	return d
+}
 
-// EnvironmentBytes returns the size of the installed environments. This build installs none.
-func (p *Pool) EnvironmentBytes() int64 { return 0 }
+// prepare starts a sandbox once, which installs the packages and looks for the command.
+func (d *nativeDriver) prepare(ctx context.Context, prog *Program) error {
+	trial := *prog
+	trial.Stdin = ""
+	trial.Inputs = slices.DeleteFunc(slices.Clone(prog.Inputs), func(f File) bool { return !f.Executable && !isCommand(f.Path, prog.Command) })
+	trial.Cores = 1
+	c, err := d.start(ctx, &trial, nil)
+	if err == nil {
+		d.pool.end(c)
+	}
+	return err
+}
+
+func (d *nativeDriver) start(ctx context.Context, prog *Program, frozen func(bool)) (*process, error) {
+	if prog.Memory == 0 {
+		return nil, jobs.Errorf(jobs.Invalid, "a native program needs a memory limit")
+	}
+	d.startMaintenance()
+	cores := d.pool.cores(prog)
+	setup := &gridv1.ExecutorSandbox{Variables: sandbox.Variables(cores), Command: prog.Command}
+	release, err := d.addEnvironment(ctx, prog.Packages, setup)
+	if err != nil {
+		return nil, err
+	}
+	c, err := d.pool.begin(ctx, nil, childKind{sandbox: true, cores: cores}, frozen)
+	if err != nil {
+		release()
+		return nil, err
+	}
+	c.cleanups = append(c.cleanups, release)
+	if err := d.load(ctx, c, prog, setup); err != nil {
+		d.pool.end(c)
+		return nil, err
+	}
+	return c, nil
+}
+
+// load stages the program's files and lets a new child build its sandbox.
+func (d *nativeDriver) load(ctx context.Context, c *process, prog *Program, setup *gridv1.ExecutorSandbox) error {
+	dir, err := d.pool.scratch.dir()
+	if err != nil {
+		return err
+	}
+	if c.stage, err = sandbox.NewStage(dir); err != nil {
+		return fmt.Errorf("create a sandbox's folder: %w", err)
+	}
+	c.cleanups = append(c.cleanups, func() { d.pool.scratch.warn(c.stage.Remove()) })
+	request := loadRequest(prog)
+	request.Sandbox, setup.Folder, setup.DiskBytes = setup, c.stage.Dir(), prog.limits().Disk
+	if request.Stdin, err = stageFiles(c.stage, filesToProto(prog.Inputs), prog.Stdin, prog.Command); err != nil {
+		return err
+	}
+	c.stage.Keep()
+	if err := c.limit(prog.Memory + sandboxMemory); err != nil {
+		return err
+	}
+	return c.load(ctx, prog, request)
+}
+
+func (d *nativeDriver) run(ctx context.Context, c *process, u *Unit) (_ Result, err error) {
+	if len(u.Args) == 0 {
+		return Result{}, inputError("the command is empty")
+	}
+	defer func() {
+		if err := c.stage.Clear(); err != nil { // the next unit would see this one's files
+			d.pool.scratch.warn(err)
+			c.kill(err)
+		}
+	}()
+	request := runRequest(u)
+	request.Restart = u.Succeeded == nil || !u.Succeeded(sandbox.ExitCheckpoint)
+	if request.Stdin, err = stageFiles(c.stage, request.GetInputs(), u.Stdin, u.Args[0]); err != nil {
+		return Result{}, err
+	}
+	for _, f := range request.GetResume() {
+		if f.Source, err = c.stage.AddPrivate(f.GetSource()); err != nil {
+			return Result{}, &ResumeError{Why: err.Error()}
+		}
+	}
+	return c.run(ctx, u, request, d.pool.options.Log)
+}
+
+// stageFiles stages inputs and standard input, and returns the staged name of the latter. The input that is the command
+// becomes executable, because files from Windows have no such permission.
+func stageFiles(stage *sandbox.Stage, inputs []*gridv1.ExecutorFile, stdin, command string) (stagedStdin string, err error) {
+	for _, f := range inputs {
+		f.Executable = f.GetExecutable() || isCommand(f.GetPath(), command)
+	}
+	if err = stage.AddInputs(inputs); err == nil {
+		stagedStdin, err = stage.AddPrivate(stdin)
+	}
+	switch {
+	case err == nil:
+		return stagedStdin, nil
+	case errors.Is(err, sandbox.ErrPath) || errors.Is(err, syscall.ENAMETOOLONG):
+		return "", inputError(jobs.Outside(err))
+	case errors.Is(err, syscall.ENOSPC):
+		return "", errDiskFull
+	}
+	return "", fmt.Errorf("%w: %w", ErrSource, err)
+}
+
+func isCommand(input, command string) bool {
+	command = path.Clean(command)
+	return command == input || command == path.Join(sandbox.InputDir, input)
+}
+
+func inputError(text string) error {
+	return &UnusableError{Failure: jobs.Failure{Kind: jobs.FailureInput, Text: child.Text(text)}}
+}
+
+// startMaintenance starts, once, to free the disk space of idle sandboxes and of environments beyond the quota.
+func (d *nativeDriver) startMaintenance() {
+	d.maintenance.Do(func() {
+		ctx, leave, err := d.pool.enter(context.Background())
+		if err != nil {
+			return // the pool is closed
+		}
+		go func() {
+			defer leave()
+			for tick := time.Tick(sandboxIdleTime); ; {
+				select {
+				case <-ctx.Done():
+					return
+				case <-tick:
+					d.pool.endIdleSandboxes(sandboxIdleTime)
+					d.trimEnvironments()
+				}
+			}
+		}()
+	})
+}

@@ -35,9 +35,12 @@ var errClosed = jobs.Errorf(jobs.Unavailable, "the executors are shut down")
 // Pool runs units in up to Slots child processes. It is safe for concurrent use.
 type Pool struct {
 	options Options
-	cache   *cache
+	wasm    *wasmDriver
+	native  *nativeDriver
+	scratch *scratch
 	group   *host.Group
 	slots   chan struct{} // a token for each slot in use
+	queue   chan struct{} // held while a unit collects its slots
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
 	warned  sync.Once
@@ -66,8 +69,8 @@ func NewPool(o Options) *Pool {
 		options: o, slots: make(chan struct{}, o.Slots), ctx: ctx, cancel: cancel, children: map[*process]struct{}{}, allowed: o.Slots,
 	}
 	p.group = host.OpenGroup(o.Cgroup, p.priority())
-	start := func(ctx context.Context) (*process, error) { return p.begin(ctx, nil, nil) }
-	p.cache = &cache{dir: o.Cache, start: start, end: p.end, turn: make(chan struct{}, 1)}
+	p.queue, p.scratch = make(chan struct{}, 1), &scratch{parent: o.Scratch, log: o.Log}
+	p.wasm, p.native = newWasmDriver(p), newNativeDriver(p)
 	return p
 }
 
@@ -78,7 +81,26 @@ func (p *Pool) priority() host.Priority {
 	return host.Low
 }
 
-// Prepare compiles the program unless that was done before on this machine. Without it the first Run does.
+// driver is what differs between the runtimes. Slots, freezing, timeouts and accounting are the pool's.
+type driver interface {
+	// prepare does the work that is needed once per machine.
+	prepare(ctx context.Context, prog *Program) error
+	// start returns a busy child that is loaded with the program.
+	start(ctx context.Context, prog *Program, frozen func(bool)) (*process, error)
+	run(ctx context.Context, c *process, u *Unit) (Result, error)
+}
+
+func (p *Pool) driver(prog *Program) (driver, error) {
+	switch prog.Runtime {
+	case "", RuntimeWasm:
+		return p.wasm, nil
+	case RuntimeNative:
+		return p.native, nil
+	}
+	return nil, jobs.Errorf(jobs.Invalid, "unknown runtime %q: expected %s or %s", prog.Runtime, RuntimeWasm, RuntimeNative)
+}
+
+// Prepare compiles the program, or installs its packages, unless that was done before on this machine. Without it the first Run does.
 // The error is an *UnusableError if the program is at fault.
 func (p *Pool) Prepare(ctx context.Context, prog *Program) error {
 	ctx, leave, err := p.enter(ctx)
@@ -86,8 +108,11 @@ func (p *Pool) Prepare(ctx context.Context, prog *Program) error {
 		return err
 	}
 	defer leave()
-	_, err = p.cache.compiled(ctx, prog)
-	return err
+	d, err := p.driver(prog)
+	if err != nil {
+		return err
+	}
+	return d.prepare(ctx, prog)
 }
 
 // Run runs a unit as soon as a slot is free. An error is a fault of this machine, or the cause of the
@@ -98,24 +123,60 @@ func (p *Pool) Run(ctx context.Context, prog *Program, u *Unit) (Result, error) 
 		return Result{}, err
 	}
 	defer leave()
-	select {
-	case p.slots <- struct{}{}:
-		defer func() { <-p.slots }()
-	case <-ctx.Done():
-		return Result{}, context.Cause(ctx)
-	}
-	c, err := p.loaded(ctx, prog, u.Frozen)
-	if unusable := (*UnusableError)(nil); errors.As(err, &unusable) {
-		return Result{Failure: unusable.Failure, Killed: unusable.Killed}, nil
-	} else if err != nil {
+	d, err := p.driver(prog)
+	if err != nil {
 		return Result{}, err
 	}
-	result, err := c.run(ctx, u, p.options.Log)
-	p.put(c)
-	if result.Failure.Kind == jobs.FailureCrash {
+	if err := p.takeSlots(ctx, p.cores(prog)); err != nil {
+		return Result{}, err
+	}
+	defer p.freeSlots(p.cores(prog))
+	c, err := p.loaded(ctx, d, prog, u.Frozen)
+	if err != nil {
+		return asResult(Result{}, err)
+	}
+	result, err := d.run(ctx, c, u)
+	if result.Failure.Kind == jobs.FailureCrash && !c.usable() {
 		p.options.Log.Warn("executor died", slog.String("why", result.Failure.Text))
 	}
-	return result, err
+	p.put(c)
+	return asResult(result, err)
+}
+
+// asResult turns an *UnusableError into the result of a failed unit.
+func asResult(r Result, err error) (Result, error) {
+	if unusable, ok := errors.AsType[*UnusableError](err); ok {
+		return Result{Failure: unusable.Failure, Killed: unusable.Killed}, nil
+	}
+	return r, err
+}
+
+// cores returns how many slots a unit of the program takes. One that asks for more than there are gets all of them.
+func (p *Pool) cores(prog *Program) int { return min(max(prog.Cores, 1), p.options.Slots) }
+
+// takeSlots waits for n slots. Units take turns, so that two of them never each hold a part of what they need.
+func (p *Pool) takeSlots(ctx context.Context, n int) error {
+	select {
+	case p.queue <- struct{}{}:
+		defer func() { <-p.queue }()
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	for taken := range n {
+		select {
+		case p.slots <- struct{}{}:
+		case <-ctx.Done():
+			p.freeSlots(taken)
+			return context.Cause(ctx)
+		}
+	}
+	return nil
+}
+
+func (p *Pool) freeSlots(n int) {
+	for range n {
+		<-p.slots
+	}
 }
 
 // Close ends all units and children, and returns when they have ended. Later calls of Run and Prepare, and
@@ -129,6 +190,7 @@ func (p *Pool) Close() {
 	for c := p.take(nil); c != nil; c = p.take(nil) {
 		p.end(c)
 	}
+	p.scratch.remove()
 	if err := p.group.Close(); err != nil {
 		p.options.Log.Info("cannot remove the executors' cgroup", slog.Any("error", err))
 	}
@@ -153,10 +215,10 @@ func (p *Pool) enter(ctx context.Context) (context.Context, func(), error) {
 
 // loaded returns a busy child that can run units of the program. The caller holds a slot. What tell is told is in
 // begin.
-func (p *Pool) loaded(ctx context.Context, prog *Program, tell func(bool)) (*process, error) {
+func (p *Pool) loaded(ctx context.Context, d driver, prog *Program, tell func(bool)) (*process, error) {
 	if c := p.take(prog); c != nil {
 		if c.program.same(prog) && c.usable() {
-			if _, err := p.begin(ctx, c, tell); err != nil {
+			if _, err := p.begin(ctx, c, c.kind, tell); err != nil {
 				return nil, err
 			}
 			if c.usable() { // it may have been killed while it waited
@@ -165,16 +227,8 @@ func (p *Pool) loaded(ctx context.Context, prog *Program, tell func(bool)) (*pro
 		}
 		p.end(c)
 	}
-	dir, err := p.cache.compiled(ctx, prog)
+	c, err := d.start(ctx, prog, tell)
 	if err != nil {
-		return nil, err
-	}
-	c, err := p.begin(ctx, nil, tell)
-	if err != nil {
-		return nil, err
-	}
-	if err := c.load(ctx, prog, loadOptions{cache: dir}); err != nil {
-		p.end(c)
 		return nil, err
 	}
 	if c.warning != "" {
@@ -209,5 +263,22 @@ func (p *Pool) put(c *process) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.rest(c)
-	p.idle = append(p.idle, c)
+	p.idle, c.idleSince = append(p.idle, c), time.Now()
+}
+
+// endIdleSandboxes ends the sandboxes that have run no unit for so long. They hold inputs and environments on the disk.
+func (p *Pool) endIdleSandboxes(idleFor time.Duration) {
+	var expired []*process
+	p.mu.Lock()
+	p.idle = slices.DeleteFunc(p.idle, func(c *process) bool {
+		if !c.kind.sandbox || time.Since(c.idleSince) < idleFor {
+			return false
+		}
+		expired = append(expired, c)
+		return true
+	})
+	p.mu.Unlock()
+	for _, c := range expired {
+		p.end(c)
+	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"idlegrid/agent/executor/internal/child"
 	"idlegrid/agent/executor/internal/host"
+	"idlegrid/agent/executor/internal/sandbox"
 	"idlegrid/agent/executor/internal/wire"
 )
 
@@ -24,19 +25,24 @@ const endWait = 2 * time.Second
 // process is one child, as its parent sees it. One goroutine at a time uses it; only kill may be called
 // from anywhere.
 type process struct {
-	cmd     *exec.Cmd
-	group   *host.Group
-	seat    *host.Seat // in the group
-	out     *wire.Writer
-	in      *wire.Reader
-	pipes   []*os.File // our ends
-	said    *head      // standard error of the child itself
-	ended   chan struct{}
-	born    time.Time
-	program *Program
-	warning string        // what it could not do to step back
-	units   time.Duration // its CPU time that was units', as results have it
-	besides atomic.Int64  // other CPU time that it told of, in nanoseconds: of loading and compiling
+	cmd       *exec.Cmd
+	group     *host.Group
+	kind      childKind
+	seat      host.Member    // in the group
+	tree      host.Tree      // the same seat, if the child is a sandbox
+	stage     *sandbox.Stage // of a sandbox
+	cleanups  []func()       // free what the child used, after its end
+	idleSince time.Time      // guarded by the pool's lock
+	out       *wire.Writer
+	in        *wire.Reader
+	pipes     []*os.File // our ends
+	said      *head      // standard error of the child itself
+	ended     chan struct{}
+	born      time.Time
+	program   *Program
+	warning   string        // what it could not do to step back
+	units     time.Duration // its CPU time that was units', as results have it
+	besides   atomic.Int64  // other CPU time that it told of, in nanoseconds: of loading and compiling
 
 	mu     sync.Mutex          // guards everything below
 	dead   error               // why it was killed; nil: it was not
@@ -47,8 +53,14 @@ type process struct {
 	tell   func(frozen bool)   // nil: nobody is told
 }
 
+// childKind says what kind of child to start.
+type childKind struct {
+	sandbox bool
+	cores   int // the slots that it takes while it is busy
+}
+
 // startProcess starts this program as an executor child. No guest runs in it yet.
-func startProcess(group *host.Group, priority host.Priority) (*process, error) {
+func startProcess(group *host.Group, priority host.Priority, kind childKind) (*process, error) {
 	if os.Getenv(marker) != "" {
 		// Without this a program that forgot Main would start itself without end.
 		return nil, errors.New("start an executor: this process is one, and did not call executor.Main first")
@@ -61,14 +73,21 @@ func startProcess(group *host.Group, priority host.Priority) (*process, error) {
 	if priority == host.Idle {
 		mark = markerIdle
 	}
+	attributes := host.Attributes()
+	if kind.sandbox {
+		mark = markerSandbox + mark
+		if attributes, err = sandbox.Attributes(); err != nil {
+			return nil, err
+		}
+	}
 	p := &process{
 		cmd: exec.Command(self), group: group, said: new(head), born: time.Now(), ended: make(chan struct{}),
-		timers: map[*timer]struct{}{},
+		timers: map[*timer]struct{}{}, kind: kind,
 	}
 	p.cmd.Args = []string{"idlegrid-executor"}
 	p.cmd.Env = []string{marker + "=" + mark} // and nothing that this process knows
 	p.cmd.Stderr = p.said
-	p.cmd.SysProcAttr = host.Attributes()
+	p.cmd.SysProcAttr = attributes
 	p.cmd.WaitDelay = endWait
 	if err := p.start(); err != nil {
 		return nil, fmt.Errorf("start an executor: %w", err)
@@ -111,7 +130,12 @@ func (p *process) live(started chan<- error) {
 		return
 	}
 	var err error
-	p.seat, err = p.group.Join(p.cmd.Process)
+	if p.kind.sandbox {
+		p.tree, err = p.group.JoinTree(p.cmd.Process, host.TreeLimits{Cores: p.kind.cores, Tasks: sandbox.MaxTasks})
+		p.seat = p.tree
+	} else {
+		p.seat, err = p.group.Join(p.cmd.Process)
+	}
 	started <- err
 	// How it ended stands in ProcessState, whatever Wait says of it.
 	_ = p.cmd.Wait()
@@ -139,6 +163,9 @@ func (p *process) kill(why error) {
 func (p *process) killNow(why error) {
 	if p.dead == nil {
 		p.dead = why
+		if p.tree != nil {
+			p.tree.CPU() // records the time of the processes that are about to die
+		}
 	}
 	if p.cmd.Process != nil {
 		_ = p.cmd.Process.Kill() // fails if it has ended already
@@ -173,6 +200,10 @@ func (p *process) end() {
 	for _, f := range p.pipes {
 		_ = f.Close() // nobody reads or writes them any more
 	}
+	for _, cleanup := range p.cleanups {
+		cleanup()
+	}
+	p.cleanups = nil
 }
 
 // limited kills the child when ctx ends or it has gone on for the timeout, if there is one. The returned function
@@ -226,6 +257,9 @@ func (p *process) lostCPU() time.Duration {
 func (p *process) total() time.Duration {
 	<-p.ended
 	s := p.cmd.ProcessState
+	if p.tree != nil {
+		return max(s.UserTime()+s.SystemTime(), p.tree.CPU())
+	}
 	return s.UserTime() + s.SystemTime()
 }
 

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"idlegrid/agent/executor/internal/child"
 	"idlegrid/agent/executor/internal/host"
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
@@ -28,13 +27,13 @@ func loadedProcess(t *testing.T) *process {
 	if err := os.WriteFile(path, []byte(spinning), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p, err := startProcess(host.OpenGroup("", host.Low), host.Low)
+	p, err := startProcess(host.OpenGroup("", host.Low), host.Low, childKind{cores: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(p.end)
 	prog := &Program{Path: path, Digest: jobs.DigestOf([]byte(spinning)), Memory: 1 << 20}
-	if err := p.load(t.Context(), prog, loadOptions{cache: filepath.Join(dir, "cache")}); err != nil {
+	if err := p.loadModule(t.Context(), prog, loadOptions{cache: filepath.Join(dir, "cache")}); err != nil {
 		t.Fatal(err)
 	}
 	return p
@@ -78,7 +77,7 @@ func TestNonsense(t *testing.T) {
 
 func TestMainNotCalled(t *testing.T) {
 	t.Setenv(marker, markerLow)
-	if p, err := startProcess(host.OpenGroup("", host.Low), host.Low); err == nil {
+	if p, err := startProcess(host.OpenGroup("", host.Low), host.Low, childKind{cores: 1}); err == nil {
 		p.end()
 		t.Error("a process that is a child started a child")
 	}
@@ -91,9 +90,6 @@ func TestReceiver(t *testing.T) {
 	stdout := func(n int) *gridv1.ExecutorReply {
 		return &gridv1.ExecutorReply{Reply: &gridv1.ExecutorReply_Stdout{Stdout: text(n)}}
 	}
-	stderr := func(n int) *gridv1.ExecutorReply {
-		return &gridv1.ExecutorReply{Reply: &gridv1.ExecutorReply_Stderr{Stderr: text(n)}}
-	}
 	file := func(path string, n int) *gridv1.ExecutorReply {
 		f := &gridv1.OutFile{Path: path, Data: text(n)}
 		return &gridv1.ExecutorReply{Reply: &gridv1.ExecutorReply_File{File: f}}
@@ -103,7 +99,6 @@ func TestReceiver(t *testing.T) {
 		bad  *gridv1.ExecutorReply
 	}{
 		"stdout":      {[]*gridv1.ExecutorReply{stdout(5), stdout(5)}, stdout(1)},
-		"stderr":      {[]*gridv1.ExecutorReply{stderr(10), stderr(len(child.CutMark(10)))}, stderr(1)},
 		"bytes":       {[]*gridv1.ExecutorReply{file("a", 5), file("a", 1), file("b", 4)}, file("b", 1)},
 		"files":       {[]*gridv1.ExecutorReply{file("a", 0), file("b", 0)}, file("c", 0)},
 		"paths":       {[]*gridv1.ExecutorReply{file(strings.Repeat("a", record.MaxPath), 0)}, file(strings.Repeat("b", record.MaxPath+1), 0)},

@@ -5,13 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
-	"os"
 	"time"
 
 	"idlegrid/agent/executor/internal/child"
+	"idlegrid/agent/executor/internal/sandbox"
 	"idlegrid/jobs"
-	"idlegrid/jobs/record"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -21,24 +19,14 @@ const loadTimeout = 10 * time.Minute
 // errTimeout is why a child is killed whose unit ran too long, or whose program took too long.
 var errTimeout = errors.New("timeout")
 
-// loadOptions say what a child does with a program.
-type loadOptions struct {
-	cache       string // folder of the compiled program
-	compileOnly bool
-}
-
 // ErrSource is in the error of a program or a unit for which a file is not here as it was when it was given to the Pool.
 var ErrSource = jobs.Errorf(jobs.Unavailable, "a file that units need is gone or has changed")
 
 // load gives the child its program. The error is an *UnusableError if the program is at fault.
-func (p *process) load(ctx context.Context, prog *Program, o loadOptions) error {
+func (p *process) load(ctx context.Context, prog *Program, request *gridv1.ExecutorLoad) error {
 	release := p.limited(ctx, loadTimeout)
 	defer release()
-	err := p.limit(prog, o)
-	if err != nil {
-		return err
-	}
-	err = p.out.Send(&gridv1.ExecutorRequest{Request: &gridv1.ExecutorRequest_Load{Load: loadRequest(prog, o)}})
+	err := p.out.Send(&gridv1.ExecutorRequest{Request: &gridv1.ExecutorRequest_Load{Load: request}})
 	var reply gridv1.ExecutorReply
 	if err == nil {
 		err = p.in.Receive(&reply)
@@ -55,6 +43,9 @@ func (p *process) load(ctx context.Context, prog *Program, o loadOptions) error 
 		if why := p.reason(); ownFault(why) || errors.Is(why, errTimeout) {
 			return fmt.Errorf("load a program: %w", why)
 		}
+		if p.kind.sandbox { // no code of the job has run yet
+			return fmt.Errorf("set up the sandbox: %s", p.obituary())
+		}
 		return &UnusableError{
 			Failure: jobs.Failure{Kind: jobs.FailureCrash, Text: child.Text("while compiling, " + p.obituary())}, Killed: p.wasKilled(),
 		}
@@ -64,30 +55,23 @@ func (p *process) load(ctx context.Context, prog *Program, o loadOptions) error 
 	if fault := loaded.GetFault(); fault != "" {
 		return fmt.Errorf("%w: %s", ErrSource, child.Text(fault))
 	}
+	if name := loaded.GetMissingCommand(); name != "" {
+		return fmt.Errorf("%w: no input, package or program in %s provides %q", ErrNoCommand, sandbox.SystemPath, name)
+	}
 	if f := failureOf(loaded.GetFailure()); f.Failed() {
 		return &UnusableError{Failure: f}
 	}
 	return nil
 }
 
-// spareMemory is what a child may take beside its program and what its unit has and has written: Go's heap.
-const spareMemory = 512 << 20
-
 // limit bounds the memory of a child that is to run units, where the system can.
-func (p *process) limit(prog *Program, o loadOptions) error {
-	if o.compileOnly {
-		return nil
-	}
-	l, code := prog.Limits.withDefaults(), uint64(0)
-	if info, err := os.Stat(prog.Path); err == nil { // else the child will say that it is gone
-		code = 6 * uint64(info.Size()) // twice as it is, and compiled, which takes four times as much
-	}
+func (p *process) limit(bytes uint64) error {
 	p.mu.Lock() // who freezes the child waits for it
 	defer p.mu.Unlock()
 	if p.left {
 		return nil // as the reader of its replies will see
 	}
-	if err := p.seat.Limit(prog.Memory + uint64(l.Stdout+l.Stderr+2*l.OutBytes) + code + spareMemory); err != nil {
+	if err := p.seat.Limit(bytes); err != nil {
 		return fmt.Errorf("limit the memory of an executor: %w", err)
 	}
 	return nil
@@ -96,23 +80,13 @@ func (p *process) limit(prog *Program, o loadOptions) error {
 // ownFault reports whether this side killed a child for a reason that is no fault of what ran in it.
 func ownFault(why error) bool { return errors.Is(why, errFreeze) || errors.Is(why, ErrDropped) }
 
-func loadRequest(prog *Program, o loadOptions) *gridv1.ExecutorLoad {
-	limits := prog.Limits.withDefaults()
-	l := &gridv1.ExecutorLoad{
-		Program:     prog.Path,
-		Digest:      prog.Digest[:],
-		Cache:       o.cache,
-		CompileOnly: o.compileOnly,
-		MemoryBytes: prog.Memory,
-		Stdin:       prog.Stdin,
-		Limits: &gridv1.ExecutorLimits{
-			Stdout: limits.Stdout, Stderr: limits.Stderr, OutBytes: limits.OutBytes, OutFiles: limits.OutFiles,
-		},
+// loadRequest returns the part of a load request that both runtimes need.
+func loadRequest(prog *Program) *gridv1.ExecutorLoad {
+	l := prog.limits()
+	return &gridv1.ExecutorLoad{
+		Digest: prog.Digest[:], MemoryBytes: prog.Memory, Outputs: prog.Outputs,
+		Limits: &gridv1.ExecutorLimits{Stdout: l.Stdout, Stderr: l.Stderr, OutBytes: l.OutBytes, OutFiles: l.OutFiles},
 	}
-	if !o.compileOnly {
-		l.Inputs, l.Outputs = filesToProto(prog.Inputs), prog.Outputs
-	}
-	return l
 }
 
 func filesToProto(files []File) []*gridv1.ExecutorFile {
@@ -125,14 +99,14 @@ func filesToProto(files []File) []*gridv1.ExecutorFile {
 
 // run runs a unit on a loaded child. After an error, or a failure by the child's death,
 // the child is not usable.
-func (p *process) run(ctx context.Context, u *Unit, log *slog.Logger) (Result, error) {
+func (p *process) run(ctx context.Context, u *Unit, request *gridv1.ExecutorRun, log *slog.Logger) (Result, error) {
 	if r := u.Resume; r != nil && len(r.Files) > 0 && u.Timeout > 0 && r.CPU >= u.Timeout {
 		return Result{}, &ResumeError{Why: "it claims more CPU time than the unit may take"} // another machine may say anything
 	}
 	start := p.clock()
 	release := p.limited(ctx, u.timeLeft())
 	defer release()
-	r := receiver{limits: p.program.Limits.withDefaults(), progress: u.Progress}
+	r := receiver{limits: p.program.limits(), progress: u.Progress, output: u.Output}
 	if u.Save != nil {
 		r.saver = newSaver(u, p.program, log)
 		defer r.saver.close()
@@ -140,7 +114,7 @@ func (p *process) run(ctx context.Context, u *Unit, log *slog.Logger) (Result, e
 	if u.Used != nil {
 		defer p.meter(meterEvery, u.Used)()
 	}
-	done, err := p.exchange(u, &r)
+	done, err := p.exchange(request, &r)
 	if err != nil {
 		return p.lost(ctx, u, &r, lostBy{start: start, err: err})
 	}
@@ -148,15 +122,22 @@ func (p *process) run(ctx context.Context, u *Unit, log *slog.Logger) (Result, e
 		p.besides.Add(int64(micros(done.GetCpuUs())))
 		return Result{}, &ResumeError{Why: child.Text(unfit)}
 	}
-	p.units += micros(done.GetCpuUs())
+	cpu := p.chargeUnit(micros(done.GetCpuUs()))
+	if done.GetSpent() {
+		p.kill(errEnded)
+	}
+	if done.GetDiskFull() {
+		return Result{Times: jobs.Times{CPU: cpu}}, errDiskFull
+	}
 	if fault := done.GetFault(); fault != "" {
-		return Result{Times: jobs.Times{CPU: micros(done.GetCpuUs())}}, fmt.Errorf("%w: %s", ErrSource, child.Text(fault))
+		return Result{Times: jobs.Times{CPU: cpu}}, fmt.Errorf("%w: %s", ErrSource, child.Text(fault))
 	}
 	r.outcome.ExitCode = done.GetExitCode()
 	return Result{
-		Outcome: r.outcome,
+		Outcome: r.finish(),
 		Failure: verdict(done, u.Succeeded),
-		Times:   jobs.Times{CPU: micros(done.GetCpuUs()), Wall: min(micros(done.GetWallUs()), p.clock()-start)},
+		Times:   jobs.Times{CPU: cpu, Wall: min(micros(done.GetWallUs()), p.clock()-start)},
+		Killed:  done.GetKilled(),
 		Memory:  min(done.GetMemoryBytes(), p.program.Memory), // a guest may have broken out into the child
 	}, nil
 }
@@ -169,8 +150,7 @@ func (u *Unit) timeLeft() time.Duration {
 	return max(1, u.Timeout-u.Resume.CPU)
 }
 
-// exchange sends a unit and receives what it gives, to the end.
-func (p *process) exchange(u *Unit, r *receiver) (*gridv1.ExecutorDone, error) {
+func runRequest(u *Unit) *gridv1.ExecutorRun {
 	run := &gridv1.ExecutorRun{Args: u.Args, Seed: u.Seed[:], Save: u.Save != nil, Inputs: filesToProto(u.Inputs), Stdin: u.Stdin}
 	for _, v := range u.Env {
 		run.Env = append(run.Env, &gridv1.EnvVar{Name: v.Name, Value: v.Value})
@@ -180,6 +160,11 @@ func (p *process) exchange(u *Unit, r *receiver) (*gridv1.ExecutorDone, error) {
 			run.Resume = append(run.Resume, &gridv1.ExecutorResume{Source: f.Path, Size: f.Blob.Size, Digest: f.Blob.Digest[:]})
 		}
 	}
+	return run
+}
+
+// exchange sends a unit and receives what it gives, to the end.
+func (p *process) exchange(run *gridv1.ExecutorRun, r *receiver) (*gridv1.ExecutorDone, error) {
 	if err := p.out.Send(&gridv1.ExecutorRequest{Request: &gridv1.ExecutorRequest_Run{Run: run}}); err != nil {
 		return nil, err
 	}
@@ -210,7 +195,7 @@ type lostBy struct {
 func (p *process) lost(ctx context.Context, u *Unit, r *receiver, by lostBy) (Result, error) {
 	p.kill(by.err)
 	why := p.reason()
-	result := Result{Outcome: r.outcome, Times: jobs.Times{CPU: p.lostCPU(), Wall: p.clock() - by.start}}
+	result := Result{Outcome: r.finish(), Times: jobs.Times{CPU: p.lostCPU(), Wall: p.clock() - by.start}}
 	switch {
 	case errors.Is(why, errTimeout):
 		result.Failure = jobs.Failure{Kind: jobs.FailureTimeout, Text: fmt.Sprintf("ran longer than %v", u.Timeout)}
@@ -218,6 +203,8 @@ func (p *process) lost(ctx context.Context, u *Unit, r *receiver, by lostBy) (Re
 		return Result{Times: result.Times}, context.Cause(ctx)
 	case ownFault(why):
 		return Result{Times: result.Times}, why
+	case p.tree != nil && p.tree.OutOfMemory():
+		result.Failure, result.Memory = jobs.Failure{Kind: jobs.FailureMemory, Text: sandbox.MemoryText(p.program.Memory)}, p.program.Memory
 	default:
 		text := p.obituary()
 		if errors.Is(why, errProtocol) { // then it was killed here
@@ -259,85 +246,4 @@ func failureOf(f *gridv1.Failure) jobs.Failure {
 
 func micros(n uint64) time.Duration {
 	return time.Duration(min(n, uint64(24*time.Hour/time.Microsecond)*366)) * time.Microsecond
-}
-
-// errProtocol is in the error of a child that sends what no child sends.
-var errProtocol = errors.New("the executor broke the protocol")
-
-// receiver gathers what a unit gives. It bounds it by the limits that the child keeps too, since the guest
-// may have broken out into the child.
-type receiver struct {
-	limits   Limits
-	outcome  record.Outcome
-	outBytes int64
-	progress func(float64)
-	told     time.Time // when progress was told last
-	saver    *saver    // nil: no checkpoints
-}
-
-func (r *receiver) take(reply *gridv1.ExecutorReply) error {
-	switch m := reply.GetReply().(type) {
-	case *gridv1.ExecutorReply_Stdout:
-		return gather(&r.outcome.Stdout, m.Stdout, r.limits.Stdout)
-	case *gridv1.ExecutorReply_Stderr:
-		return gather(&r.outcome.Stderr, m.Stderr, r.limits.Stderr+int64(len(child.CutMark(r.limits.Stderr))))
-	case *gridv1.ExecutorReply_File:
-		return r.file(m.File)
-	case *gridv1.ExecutorReply_Progress:
-		r.tell(m.Progress)
-		return nil
-	case *gridv1.ExecutorReply_Checkpoint:
-		if r.saver != nil {
-			return r.saver.take(m.Checkpoint)
-		}
-	}
-	return fmt.Errorf("%w: a reply that does not belong to a unit", errProtocol)
-}
-
-// progressPause is how often Unit.Progress is called at most. A child keeps a longer pause.
-const progressPause = 100 * time.Millisecond
-
-func (r *receiver) tell(fraction float64) {
-	if r.progress == nil || math.IsNaN(fraction) || time.Since(r.told) < progressPause {
-		return
-	}
-	r.told = time.Now()
-	r.progress(min(max(fraction, 0), 1))
-}
-
-func gather(to *[]byte, b []byte, limit int64) error {
-	if int64(len(*to)+len(b)) > limit {
-		return fmt.Errorf("%w: more output than allowed", errProtocol)
-	}
-	*to = append(*to, b...)
-	return nil
-}
-
-// file takes a piece of a file. The pieces of one file follow each other, and files come in order.
-func (r *receiver) file(f *gridv1.OutFile) error {
-	path, n := f.GetPath(), len(r.outcome.Files)
-	if r.outBytes += int64(len(f.GetData())); r.outBytes > r.limits.OutBytes {
-		return fmt.Errorf("%w: more in /out than allowed", errProtocol)
-	}
-	if n > 0 && r.outcome.Files[n-1].Path == path {
-		last := &r.outcome.Files[n-1]
-		last.Data = append(last.Data, f.GetData()...)
-		return nil
-	}
-	if len(path) > record.MaxPath {
-		return fmt.Errorf("%w: a path of %d bytes", errProtocol, len(path))
-	}
-	if int64(n) >= r.limits.OutFiles {
-		return fmt.Errorf("%w: more files in /out than allowed", errProtocol)
-	}
-	r.outcome.Files = append(r.outcome.Files, record.File{Path: path, Data: f.GetData()})
-	return nil
-}
-
-// check looks at the whole: whether others can take it as an outcome.
-func (r *receiver) check() error {
-	if err := r.outcome.Check(); err != nil {
-		return fmt.Errorf("%w: %w", errProtocol, err)
-	}
-	return nil
 }

@@ -17,6 +17,7 @@ var ErrDropped = errors.New("frozen units have too much memory")
 // Allow lets at most n children go on from now on, whatever they do, and freezes the others. Those that have been
 // busy longest go on. With n of Options.Slots or more everything may. It returns when the last one that had to stands
 // still. Until more are allowed, no child is started and no idle one set to work beyond those n: Run and Prepare wait.
+// A unit with several Cores counts that many times.
 //
 // While a unit is frozen, its Timeout and Interval do not run, nor is that time in its Result; and it is never thawed
 // for a checkpoint. Its context ends it as ever.
@@ -73,7 +74,7 @@ func (p *Pool) Used() time.Duration {
 	for c := range p.children {
 		if c.hasEnded() { // something else killed it, and the pool has not missed it yet
 			sum += c.total()
-		} else if cpu, ok := host.CPUOf(c.cmd.Process.Pid); ok {
+		} else if cpu, ok := c.cpu(); ok {
 			sum += cpu
 		}
 	}
@@ -122,7 +123,7 @@ func (p *Pool) frozen() []frozenChild {
 	defer p.mu.Unlock()
 	var out []frozenChild
 	for c := range p.children {
-		if memory, ok := host.MemoryOf(c.cmd.Process.Pid); ok && c.isFrozen() {
+		if memory, ok := c.memory(); ok && c.isFrozen() {
 			out = append(out, frozenChild{c, !slices.Contains(p.busy, c), memory})
 		}
 	}
@@ -151,28 +152,42 @@ func (p *Pool) apply() {
 			c.thaw()
 		}
 	}
-	if p.changed != nil && p.hasRoom() {
+	if p.changed != nil && p.hasRoom(1) {
 		close(p.changed)
 		p.changed = nil
 	}
 }
 
-func (p *Pool) mayGoOn(c *process) bool {
-	i := slices.Index(p.busy, c)
-	return p.allowed >= p.options.Slots || i >= 0 && i < p.allowed
+// allot hands the allowed cores to the busy children, oldest first, skipping those that need more than is left. It returns
+// how many are left when it comes to the child until, or to the end. The caller holds p.mu.
+func (p *Pool) allot(until *process) (left int) {
+	left = p.allowed
+	for _, c := range p.busy {
+		if c == until {
+			break
+		}
+		if c.kind.cores <= left {
+			left -= c.kind.cores
+		}
+	}
+	return left
 }
 
-// hasRoom reports whether one more child may go on. The caller holds p.mu.
-func (p *Pool) hasRoom() bool { return p.allowed >= p.options.Slots || len(p.busy) < p.allowed }
+func (p *Pool) mayGoOn(c *process) bool {
+	return p.allowed >= p.options.Slots || slices.Contains(p.busy, c) && c.kind.cores <= p.allot(c)
+}
+
+// hasRoom reports whether one more child with so many cores may run. The caller holds p.mu.
+func (p *Pool) hasRoom(cores int) bool { return p.allowed >= p.options.Slots || cores <= p.allot(nil) }
 
 // begin makes a child busy as soon as one more may go on: the given idle one, else one that it starts. It says by tell
 // that it waits, and that the child is frozen or goes on, now and later.
-func (p *Pool) begin(ctx context.Context, idle *process, tell func(bool)) (*process, error) {
+func (p *Pool) begin(ctx context.Context, idle *process, kind childKind, tell func(bool)) (*process, error) {
 	if tell == nil {
 		tell = func(bool) {}
 	}
 	for {
-		try := p.starting
+		try := func(tell func(bool)) (*process, <-chan struct{}, error) { return p.starting(kind, tell) }
 		if idle != nil {
 			try = func(tell func(bool)) (*process, <-chan struct{}, error) { return p.reusing(idle, tell) }
 		}
@@ -193,13 +208,13 @@ func (p *Pool) begin(ctx context.Context, idle *process, tell func(bool)) (*proc
 }
 
 // starting starts a busy child, or returns what is closed when it may be time to try again.
-func (p *Pool) starting(tell func(bool)) (*process, <-chan struct{}, error) {
+func (p *Pool) starting(kind childKind, tell func(bool)) (*process, <-chan struct{}, error) {
 	p.starts.Lock()
 	defer p.starts.Unlock()
-	if room := p.awaitRoom(); room != nil {
+	if room := p.awaitRoom(kind.cores); room != nil {
 		return nil, room, nil
 	}
-	c, err := startProcess(p.group, p.priority())
+	c, err := startProcess(p.group, p.priority(), kind)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -214,17 +229,17 @@ func (p *Pool) starting(tell func(bool)) (*process, <-chan struct{}, error) {
 func (p *Pool) reusing(c *process, tell func(bool)) (*process, <-chan struct{}, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.hasRoom() {
+	if !p.hasRoom(c.kind.cores) {
 		return nil, p.roomComes(), nil
 	}
 	p.engage(c, tell)
 	return c, nil, nil
 }
 
-func (p *Pool) awaitRoom() <-chan struct{} {
+func (p *Pool) awaitRoom(cores int) <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.hasRoom() {
+	if p.hasRoom(cores) {
 		return nil
 	}
 	return p.roomComes()

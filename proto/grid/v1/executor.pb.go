@@ -141,7 +141,9 @@ type ExecutorLoad struct {
 	// True: compile into the cache and end.
 	CompileOnly bool `protobuf:"varint,7,opt,name=compile_only,json=compileOnly,proto3" json:"compile_only,omitempty"`
 	// Globs that select the result files, by their paths in the result. None: all new files.
-	Outputs       []string `protobuf:"bytes,9,rep,name=outputs,proto3" json:"outputs,omitempty"`
+	Outputs []string `protobuf:"bytes,9,rep,name=outputs,proto3" json:"outputs,omitempty"`
+	// Only for native programs. Their stdin and checkpoint sources are names of staged files, not paths.
+	Sandbox       *ExecutorSandbox `protobuf:"bytes,10,opt,name=sandbox,proto3" json:"sandbox,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -239,6 +241,103 @@ func (x *ExecutorLoad) GetOutputs() []string {
 	return nil
 }
 
+func (x *ExecutorLoad) GetSandbox() *ExecutorSandbox {
+	if x != nil {
+		return x.Sandbox
+	}
+	return nil
+}
+
+type ExecutorSandbox struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Holds the staged inputs and the units' working files.
+	Folder string `protobuf:"bytes,1,opt,name=folder,proto3" json:"folder,omitempty"`
+	// Folder of the installed packages; empty: none.
+	Environment string `protobuf:"bytes,2,opt,name=environment,proto3" json:"environment,omitempty"`
+	// The environment is writable, for its installer.
+	Install bool `protobuf:"varint,3,opt,name=install,proto3" json:"install,omitempty"`
+	// The default environment variables, as NAME=value.
+	Variables []string `protobuf:"bytes,4,rep,name=variables,proto3" json:"variables,omitempty"`
+	// A command that must exist; empty: none.
+	Command string `protobuf:"bytes,5,opt,name=command,proto3" json:"command,omitempty"`
+	// Limit for all files that one unit writes.
+	DiskBytes     int64 `protobuf:"varint,6,opt,name=disk_bytes,json=diskBytes,proto3" json:"disk_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExecutorSandbox) Reset() {
+	*x = ExecutorSandbox{}
+	mi := &file_grid_v1_executor_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExecutorSandbox) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExecutorSandbox) ProtoMessage() {}
+
+func (x *ExecutorSandbox) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_executor_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExecutorSandbox.ProtoReflect.Descriptor instead.
+func (*ExecutorSandbox) Descriptor() ([]byte, []int) {
+	return file_grid_v1_executor_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ExecutorSandbox) GetFolder() string {
+	if x != nil {
+		return x.Folder
+	}
+	return ""
+}
+
+func (x *ExecutorSandbox) GetEnvironment() string {
+	if x != nil {
+		return x.Environment
+	}
+	return ""
+}
+
+func (x *ExecutorSandbox) GetInstall() bool {
+	if x != nil {
+		return x.Install
+	}
+	return false
+}
+
+func (x *ExecutorSandbox) GetVariables() []string {
+	if x != nil {
+		return x.Variables
+	}
+	return nil
+}
+
+func (x *ExecutorSandbox) GetCommand() string {
+	if x != nil {
+		return x.Command
+	}
+	return ""
+}
+
+func (x *ExecutorSandbox) GetDiskBytes() int64 {
+	if x != nil {
+		return x.DiskBytes
+	}
+	return 0
+}
+
 type ExecutorFile struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// As the guest sees it, relative to /in.
@@ -254,7 +353,7 @@ type ExecutorFile struct {
 
 func (x *ExecutorFile) Reset() {
 	*x = ExecutorFile{}
-	mi := &file_grid_v1_executor_proto_msgTypes[2]
+	mi := &file_grid_v1_executor_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -266,7 +365,7 @@ func (x *ExecutorFile) String() string {
 func (*ExecutorFile) ProtoMessage() {}
 
 func (x *ExecutorFile) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_executor_proto_msgTypes[2]
+	mi := &file_grid_v1_executor_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -279,7 +378,7 @@ func (x *ExecutorFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorFile.ProtoReflect.Descriptor instead.
 func (*ExecutorFile) Descriptor() ([]byte, []int) {
-	return file_grid_v1_executor_proto_rawDescGZIP(), []int{2}
+	return file_grid_v1_executor_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ExecutorFile) GetPath() string {
@@ -323,7 +422,7 @@ type ExecutorLimits struct {
 
 func (x *ExecutorLimits) Reset() {
 	*x = ExecutorLimits{}
-	mi := &file_grid_v1_executor_proto_msgTypes[3]
+	mi := &file_grid_v1_executor_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -335,7 +434,7 @@ func (x *ExecutorLimits) String() string {
 func (*ExecutorLimits) ProtoMessage() {}
 
 func (x *ExecutorLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_executor_proto_msgTypes[3]
+	mi := &file_grid_v1_executor_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -348,7 +447,7 @@ func (x *ExecutorLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorLimits.ProtoReflect.Descriptor instead.
 func (*ExecutorLimits) Descriptor() ([]byte, []int) {
-	return file_grid_v1_executor_proto_rawDescGZIP(), []int{3}
+	return file_grid_v1_executor_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ExecutorLimits) GetStdout() int64 {
@@ -392,14 +491,16 @@ type ExecutorRun struct {
 	// This unit's own files, in addition to those of the load.
 	Inputs []*ExecutorFile `protobuf:"bytes,6,rep,name=inputs,proto3" json:"inputs,omitempty"`
 	// Path of this unit's standard input; empty: that of the load.
-	Stdin         string `protobuf:"bytes,7,opt,name=stdin,proto3" json:"stdin,omitempty"`
+	Stdin string `protobuf:"bytes,7,opt,name=stdin,proto3" json:"stdin,omitempty"`
+	// Exit code 85 means that a native program has saved a checkpoint and is to be restarted.
+	Restart       bool `protobuf:"varint,8,opt,name=restart,proto3" json:"restart,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ExecutorRun) Reset() {
 	*x = ExecutorRun{}
-	mi := &file_grid_v1_executor_proto_msgTypes[4]
+	mi := &file_grid_v1_executor_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -411,7 +512,7 @@ func (x *ExecutorRun) String() string {
 func (*ExecutorRun) ProtoMessage() {}
 
 func (x *ExecutorRun) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_executor_proto_msgTypes[4]
+	mi := &file_grid_v1_executor_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -424,7 +525,7 @@ func (x *ExecutorRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorRun.ProtoReflect.Descriptor instead.
 func (*ExecutorRun) Descriptor() ([]byte, []int) {
-	return file_grid_v1_executor_proto_rawDescGZIP(), []int{4}
+	return file_grid_v1_executor_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ExecutorRun) GetArgs() []string {
@@ -476,6 +577,13 @@ func (x *ExecutorRun) GetStdin() string {
 	return ""
 }
 
+func (x *ExecutorRun) GetRestart() bool {
+	if x != nil {
+		return x.Restart
+	}
+	return false
+}
+
 type ExecutorResume struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Where it lies here.
@@ -489,7 +597,7 @@ type ExecutorResume struct {
 
 func (x *ExecutorResume) Reset() {
 	*x = ExecutorResume{}
-	mi := &file_grid_v1_executor_proto_msgTypes[5]
+	mi := &file_grid_v1_executor_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -501,7 +609,7 @@ func (x *ExecutorResume) String() string {
 func (*ExecutorResume) ProtoMessage() {}
 
 func (x *ExecutorResume) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_executor_proto_msgTypes[5]
+	mi := &file_grid_v1_executor_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -514,7 +622,7 @@ func (x *ExecutorResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorResume.ProtoReflect.Descriptor instead.
 func (*ExecutorResume) Descriptor() ([]byte, []int) {
-	return file_grid_v1_executor_proto_rawDescGZIP(), []int{5}
+	return file_grid_v1_executor_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ExecutorResume) GetSource() string {
@@ -548,7 +656,7 @@ type ExecutorSave struct {
 
 func (x *ExecutorSave) Reset() {
 	*x = ExecutorSave{}
-	mi := &file_grid_v1_executor_proto_msgTypes[6]
+	mi := &file_grid_v1_executor_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -560,7 +668,7 @@ func (x *ExecutorSave) String() string {
 func (*ExecutorSave) ProtoMessage() {}
 
 func (x *ExecutorSave) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_executor_proto_msgTypes[6]
+	mi := &file_grid_v1_executor_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -573,7 +681,7 @@ func (x *ExecutorSave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorSave.ProtoReflect.Descriptor instead.
 func (*ExecutorSave) Descriptor() ([]byte, []int) {
-	return file_grid_v1_executor_proto_rawDescGZIP(), []int{6}
+	return file_grid_v1_executor_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ExecutorSave) GetWhole() bool {
@@ -594,6 +702,7 @@ type ExecutorReply struct {
 	//	*ExecutorReply_Done
 	//	*ExecutorReply_Progress
 	//	*ExecutorReply_Checkpoint
+	//	*ExecutorReply_Restarted
 	Reply         isExecutorReply_Reply `protobuf_oneof:"reply"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -601,7 +710,7 @@ type ExecutorReply struct {
 
 func (x *ExecutorReply) Reset() {
 	*x = ExecutorReply{}
-	mi := &file_grid_v1_executor_proto_msgTypes[7]
+	mi := &file_grid_v1_executor_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -613,7 +722,7 @@ func (x *ExecutorReply) String() string {
 func (*ExecutorReply) ProtoMessage() {}
 
 func (x *ExecutorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_executor_proto_msgTypes[7]
+	mi := &file_grid_v1_executor_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -626,7 +735,7 @@ func (x *ExecutorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorReply.ProtoReflect.Descriptor instead.
 func (*ExecutorReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_executor_proto_rawDescGZIP(), []int{7}
+	return file_grid_v1_executor_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ExecutorReply) GetReply() isExecutorReply_Reply {
@@ -699,6 +808,15 @@ func (x *ExecutorReply) GetCheckpoint() *ExecutorCheckpoint {
 	return nil
 }
 
+func (x *ExecutorReply) GetRestarted() bool {
+	if x != nil {
+		if x, ok := x.Reply.(*ExecutorReply_Restarted); ok {
+			return x.Restarted
+		}
+	}
+	return false
+}
+
 type isExecutorReply_Reply interface {
 	isExecutorReply_Reply()
 }
@@ -736,6 +854,11 @@ type ExecutorReply_Checkpoint struct {
 	Checkpoint *ExecutorCheckpoint `protobuf:"bytes,7,opt,name=checkpoint,proto3,oneof"`
 }
 
+type ExecutorReply_Restarted struct {
+	// A native program restarts from its checkpoint: its output so far is dropped.
+	Restarted bool `protobuf:"varint,8,opt,name=restarted,proto3,oneof"`
+}
+
 func (*ExecutorReply_Loaded) isExecutorReply_Reply() {}
 
 func (*ExecutorReply_Stdout) isExecutorReply_Reply() {}
@@ -750,6 +873,8 @@ func (*ExecutorReply_Progress) isExecutorReply_Reply() {}
 
 func (*ExecutorReply_Checkpoint) isExecutorReply_Reply() {}
 
+func (*ExecutorReply_Restarted) isExecutorReply_Reply() {}
+
 type ExecutorLoaded struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Absent: the program can run.
@@ -759,14 +884,16 @@ type ExecutorLoaded struct {
 	// What this process could not do to step back behind the owner's work; empty: it could do all.
 	Warning string `protobuf:"bytes,3,opt,name=warning,proto3" json:"warning,omitempty"`
 	// What is wrong with this machine's copies of the program and the inputs; empty: nothing. The program is not to blame.
-	Fault         string `protobuf:"bytes,4,opt,name=fault,proto3" json:"fault,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Fault string `protobuf:"bytes,4,opt,name=fault,proto3" json:"fault,omitempty"`
+	// The sandbox's command, or its interpreter, if this machine lacks it.
+	MissingCommand string `protobuf:"bytes,5,opt,name=missing_command,json=missingCommand,proto3" json:"missing_command,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ExecutorLoaded) Reset() {
 	*x = ExecutorLoaded{}
-	mi := &file_grid_v1_executor_proto_msgTypes[8]
+	mi := &file_grid_v1_executor_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -778,7 +905,7 @@ func (x *ExecutorLoaded) String() string {
 func (*ExecutorLoaded) ProtoMessage() {}
 
 func (x *ExecutorLoaded) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_executor_proto_msgTypes[8]
+	mi := &file_grid_v1_executor_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -791,7 +918,7 @@ func (x *ExecutorLoaded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorLoaded.ProtoReflect.Descriptor instead.
 func (*ExecutorLoaded) Descriptor() ([]byte, []int) {
-	return file_grid_v1_executor_proto_rawDescGZIP(), []int{8}
+	return file_grid_v1_executor_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ExecutorLoaded) GetFailure() *Failure {
@@ -822,6 +949,13 @@ func (x *ExecutorLoaded) GetFault() string {
 	return ""
 }
 
+func (x *ExecutorLoaded) GetMissingCommand() string {
+	if x != nil {
+		return x.MissingCommand
+	}
+	return ""
+}
+
 type ExecutorCheckpoint struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Why there is none, and nothing else; one is made as soon as this has passed.
@@ -839,7 +973,7 @@ type ExecutorCheckpoint struct {
 
 func (x *ExecutorCheckpoint) Reset() {
 	*x = ExecutorCheckpoint{}
-	mi := &file_grid_v1_executor_proto_msgTypes[9]
+	mi := &file_grid_v1_executor_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -851,7 +985,7 @@ func (x *ExecutorCheckpoint) String() string {
 func (*ExecutorCheckpoint) ProtoMessage() {}
 
 func (x *ExecutorCheckpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_executor_proto_msgTypes[9]
+	mi := &file_grid_v1_executor_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -864,7 +998,7 @@ func (x *ExecutorCheckpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorCheckpoint.ProtoReflect.Descriptor instead.
 func (*ExecutorCheckpoint) Descriptor() ([]byte, []int) {
-	return file_grid_v1_executor_proto_rawDescGZIP(), []int{9}
+	return file_grid_v1_executor_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ExecutorCheckpoint) GetRefused() string {
@@ -917,14 +1051,20 @@ type ExecutorDone struct {
 	// Of the guest's memory at its end. It never shrinks before.
 	MemoryBytes uint64 `protobuf:"varint,7,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
 	// Which input of this machine could not be read; empty: none. Whatever the guest made of that counts for nothing.
-	Fault         string `protobuf:"bytes,8,opt,name=fault,proto3" json:"fault,omitempty"`
+	Fault string `protobuf:"bytes,8,opt,name=fault,proto3" json:"fault,omitempty"`
+	// The failure was probably caused by the system, which ran out of memory.
+	Killed bool `protobuf:"varint,9,opt,name=killed,proto3" json:"killed,omitempty"`
+	// This machine's disk is full. The unit's result does not count.
+	DiskFull bool `protobuf:"varint,10,opt,name=disk_full,json=diskFull,proto3" json:"disk_full,omitempty"`
+	// The child could not clean up after the unit, and must not run another one.
+	Spent         bool `protobuf:"varint,11,opt,name=spent,proto3" json:"spent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ExecutorDone) Reset() {
 	*x = ExecutorDone{}
-	mi := &file_grid_v1_executor_proto_msgTypes[10]
+	mi := &file_grid_v1_executor_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -936,7 +1076,7 @@ func (x *ExecutorDone) String() string {
 func (*ExecutorDone) ProtoMessage() {}
 
 func (x *ExecutorDone) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_executor_proto_msgTypes[10]
+	mi := &file_grid_v1_executor_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -949,7 +1089,7 @@ func (x *ExecutorDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorDone.ProtoReflect.Descriptor instead.
 func (*ExecutorDone) Descriptor() ([]byte, []int) {
-	return file_grid_v1_executor_proto_rawDescGZIP(), []int{10}
+	return file_grid_v1_executor_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ExecutorDone) GetExitCode() uint32 {
@@ -1008,6 +1148,27 @@ func (x *ExecutorDone) GetFault() string {
 	return ""
 }
 
+func (x *ExecutorDone) GetKilled() bool {
+	if x != nil {
+		return x.Killed
+	}
+	return false
+}
+
+func (x *ExecutorDone) GetDiskFull() bool {
+	if x != nil {
+		return x.DiskFull
+	}
+	return false
+}
+
+func (x *ExecutorDone) GetSpent() bool {
+	if x != nil {
+		return x.Spent
+	}
+	return false
+}
+
 // ExecutorState is how a file of a checkpoint begins: all of a unit's state but what its sections hold.
 type ExecutorState struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1032,15 +1193,17 @@ type ExecutorState struct {
 	// The highest inode number of the file system.
 	LastInode uint64 `protobuf:"varint,13,opt,name=last_inode,json=lastInode,proto3" json:"last_inode,omitempty"`
 	// In the order of their keys.
-	Sections      []*ExecutorSection `protobuf:"bytes,14,rep,name=sections,proto3" json:"sections,omitempty"`
-	OutFull       string             `protobuf:"bytes,15,opt,name=out_full,json=outFull,proto3" json:"out_full,omitempty"`
+	Sections []*ExecutorSection `protobuf:"bytes,14,rep,name=sections,proto3" json:"sections,omitempty"`
+	OutFull  string             `protobuf:"bytes,15,opt,name=out_full,json=outFull,proto3" json:"out_full,omitempty"`
+	// The end of what was written to standard error beyond its limit.
+	StderrTail    []byte `protobuf:"bytes,16,opt,name=stderr_tail,json=stderrTail,proto3" json:"stderr_tail,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ExecutorState) Reset() {
 	*x = ExecutorState{}
-	mi := &file_grid_v1_executor_proto_msgTypes[11]
+	mi := &file_grid_v1_executor_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1052,7 +1215,7 @@ func (x *ExecutorState) String() string {
 func (*ExecutorState) ProtoMessage() {}
 
 func (x *ExecutorState) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_executor_proto_msgTypes[11]
+	mi := &file_grid_v1_executor_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1065,7 +1228,7 @@ func (x *ExecutorState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorState.ProtoReflect.Descriptor instead.
 func (*ExecutorState) Descriptor() ([]byte, []int) {
-	return file_grid_v1_executor_proto_rawDescGZIP(), []int{11}
+	return file_grid_v1_executor_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ExecutorState) GetUnit() []byte {
@@ -1173,6 +1336,13 @@ func (x *ExecutorState) GetOutFull() string {
 	return ""
 }
 
+func (x *ExecutorState) GetStderrTail() []byte {
+	if x != nil {
+		return x.StderrTail
+	}
+	return nil
+}
+
 // ExecutorSection is a run of bytes in a state, in pages of 64 KiB.
 type ExecutorSection struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1188,7 +1358,7 @@ type ExecutorSection struct {
 
 func (x *ExecutorSection) Reset() {
 	*x = ExecutorSection{}
-	mi := &file_grid_v1_executor_proto_msgTypes[12]
+	mi := &file_grid_v1_executor_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1200,7 +1370,7 @@ func (x *ExecutorSection) String() string {
 func (*ExecutorSection) ProtoMessage() {}
 
 func (x *ExecutorSection) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_executor_proto_msgTypes[12]
+	mi := &file_grid_v1_executor_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1213,7 +1383,7 @@ func (x *ExecutorSection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorSection.ProtoReflect.Descriptor instead.
 func (*ExecutorSection) Descriptor() ([]byte, []int) {
-	return file_grid_v1_executor_proto_rawDescGZIP(), []int{12}
+	return file_grid_v1_executor_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ExecutorSection) GetKey() uint64 {
@@ -1253,7 +1423,7 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\x04load\x18\x01 \x01(\v2\x15.grid.v1.ExecutorLoadH\x00R\x04load\x12(\n" +
 	"\x03run\x18\x02 \x01(\v2\x14.grid.v1.ExecutorRunH\x00R\x03run\x12+\n" +
 	"\x04save\x18\x03 \x01(\v2\x15.grid.v1.ExecutorSaveH\x00R\x04saveB\t\n" +
-	"\arequest\"\xac\x02\n" +
+	"\arequest\"\xe0\x02\n" +
 	"\fExecutorLoad\x12\x18\n" +
 	"\aprogram\x18\x01 \x01(\tR\aprogram\x12\x16\n" +
 	"\x06digest\x18\b \x01(\fR\x06digest\x12\x14\n" +
@@ -1263,7 +1433,17 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\x05stdin\x18\x05 \x01(\tR\x05stdin\x12/\n" +
 	"\x06limits\x18\x06 \x01(\v2\x17.grid.v1.ExecutorLimitsR\x06limits\x12!\n" +
 	"\fcompile_only\x18\a \x01(\bR\vcompileOnly\x12\x18\n" +
-	"\aoutputs\x18\t \x03(\tR\aoutputs\"n\n" +
+	"\aoutputs\x18\t \x03(\tR\aoutputs\x122\n" +
+	"\asandbox\x18\n" +
+	" \x01(\v2\x18.grid.v1.ExecutorSandboxR\asandbox\"\xbc\x01\n" +
+	"\x0fExecutorSandbox\x12\x16\n" +
+	"\x06folder\x18\x01 \x01(\tR\x06folder\x12 \n" +
+	"\venvironment\x18\x02 \x01(\tR\venvironment\x12\x18\n" +
+	"\ainstall\x18\x03 \x01(\bR\ainstall\x12\x1c\n" +
+	"\tvariables\x18\x04 \x03(\tR\tvariables\x12\x18\n" +
+	"\acommand\x18\x05 \x01(\tR\acommand\x12\x1d\n" +
+	"\n" +
+	"disk_bytes\x18\x06 \x01(\x03R\tdiskBytes\"n\n" +
 	"\fExecutorFile\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12\x12\n" +
@@ -1275,7 +1455,7 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\x06stdout\x18\x01 \x01(\x03R\x06stdout\x12\x16\n" +
 	"\x06stderr\x18\x02 \x01(\x03R\x06stderr\x12\x1b\n" +
 	"\tout_bytes\x18\x03 \x01(\x03R\boutBytes\x12\x1b\n" +
-	"\tout_files\x18\x04 \x01(\x03R\boutFiles\"\xe2\x01\n" +
+	"\tout_files\x18\x04 \x01(\x03R\boutFiles\"\xfc\x01\n" +
 	"\vExecutorRun\x12\x12\n" +
 	"\x04args\x18\x01 \x03(\tR\x04args\x12!\n" +
 	"\x03env\x18\x02 \x03(\v2\x0f.grid.v1.EnvVarR\x03env\x12\x12\n" +
@@ -1283,13 +1463,14 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\x04save\x18\x04 \x01(\bR\x04save\x12/\n" +
 	"\x06resume\x18\x05 \x03(\v2\x17.grid.v1.ExecutorResumeR\x06resume\x12-\n" +
 	"\x06inputs\x18\x06 \x03(\v2\x15.grid.v1.ExecutorFileR\x06inputs\x12\x14\n" +
-	"\x05stdin\x18\a \x01(\tR\x05stdin\"T\n" +
+	"\x05stdin\x18\a \x01(\tR\x05stdin\x12\x18\n" +
+	"\arestart\x18\b \x01(\bR\arestart\"T\n" +
 	"\x0eExecutorResume\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x16\n" +
 	"\x06digest\x18\x03 \x01(\fR\x06digest\"$\n" +
 	"\fExecutorSave\x12\x14\n" +
-	"\x05whole\x18\x01 \x01(\bR\x05whole\"\xb1\x02\n" +
+	"\x05whole\x18\x01 \x01(\bR\x05whole\"\xd1\x02\n" +
 	"\rExecutorReply\x121\n" +
 	"\x06loaded\x18\x01 \x01(\v2\x17.grid.v1.ExecutorLoadedH\x00R\x06loaded\x12\x18\n" +
 	"\x06stdout\x18\x02 \x01(\fH\x00R\x06stdout\x12\x18\n" +
@@ -1299,19 +1480,21 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\bprogress\x18\x06 \x01(\x01H\x00R\bprogress\x12=\n" +
 	"\n" +
 	"checkpoint\x18\a \x01(\v2\x1b.grid.v1.ExecutorCheckpointH\x00R\n" +
-	"checkpointB\a\n" +
-	"\x05reply\"\x83\x01\n" +
+	"checkpoint\x12\x1e\n" +
+	"\trestarted\x18\b \x01(\bH\x00R\trestartedB\a\n" +
+	"\x05reply\"\xac\x01\n" +
 	"\x0eExecutorLoaded\x12*\n" +
 	"\afailure\x18\x01 \x01(\v2\x10.grid.v1.FailureR\afailure\x12\x15\n" +
 	"\x06cpu_us\x18\x02 \x01(\x04R\x05cpuUs\x12\x18\n" +
 	"\awarning\x18\x03 \x01(\tR\awarning\x12\x14\n" +
-	"\x05fault\x18\x04 \x01(\tR\x05fault\"\x83\x01\n" +
+	"\x05fault\x18\x04 \x01(\tR\x05fault\x12'\n" +
+	"\x0fmissing_command\x18\x05 \x01(\tR\x0emissingCommand\"\x83\x01\n" +
 	"\x12ExecutorCheckpoint\x12\x18\n" +
 	"\arefused\x18\x01 \x01(\tR\arefused\x12\x14\n" +
 	"\x05whole\x18\x02 \x01(\bR\x05whole\x12\x12\n" +
 	"\x04data\x18\x03 \x01(\fR\x04data\x12\x12\n" +
 	"\x04last\x18\x04 \x01(\bR\x04last\x12\x15\n" +
-	"\x06cpu_us\x18\x05 \x01(\x04R\x05cpuUs\"\x86\x02\n" +
+	"\x06cpu_us\x18\x05 \x01(\x04R\x05cpuUs\"\xd1\x02\n" +
 	"\fExecutorDone\x12\x1b\n" +
 	"\texit_code\x18\x01 \x01(\rR\bexitCode\x12*\n" +
 	"\afailure\x18\x02 \x01(\v2\x10.grid.v1.FailureR\afailure\x12.\n" +
@@ -1320,7 +1503,11 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\awall_us\x18\x04 \x01(\x04R\x06wallUs\x12\x14\n" +
 	"\x05unfit\x18\x06 \x01(\tR\x05unfit\x12!\n" +
 	"\fmemory_bytes\x18\a \x01(\x04R\vmemoryBytes\x12\x14\n" +
-	"\x05fault\x18\b \x01(\tR\x05fault\"\xca\x03\n" +
+	"\x05fault\x18\b \x01(\tR\x05fault\x12\x16\n" +
+	"\x06killed\x18\t \x01(\bR\x06killed\x12\x1b\n" +
+	"\tdisk_full\x18\n" +
+	" \x01(\bR\bdiskFull\x12\x14\n" +
+	"\x05spent\x18\v \x01(\bR\x05spent\"\xeb\x03\n" +
 	"\rExecutorState\x12\x12\n" +
 	"\x04unit\x18\x01 \x01(\fR\x04unit\x12\x12\n" +
 	"\x04base\x18\x02 \x01(\fR\x04base\x12\x18\n" +
@@ -1340,7 +1527,9 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\n" +
 	"last_inode\x18\r \x01(\x04R\tlastInode\x124\n" +
 	"\bsections\x18\x0e \x03(\v2\x18.grid.v1.ExecutorSectionR\bsections\x12\x19\n" +
-	"\bout_full\x18\x0f \x01(\tR\aoutFull\"i\n" +
+	"\bout_full\x18\x0f \x01(\tR\aoutFull\x12\x1f\n" +
+	"\vstderr_tail\x18\x10 \x01(\fR\n" +
+	"stderrTail\"i\n" +
 	"\x0fExecutorSection\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x04R\x03key\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x12\n" +
@@ -1359,47 +1548,49 @@ func file_grid_v1_executor_proto_rawDescGZIP() []byte {
 	return file_grid_v1_executor_proto_rawDescData
 }
 
-var file_grid_v1_executor_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_grid_v1_executor_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_grid_v1_executor_proto_goTypes = []any{
 	(*ExecutorRequest)(nil),    // 0: grid.v1.ExecutorRequest
 	(*ExecutorLoad)(nil),       // 1: grid.v1.ExecutorLoad
-	(*ExecutorFile)(nil),       // 2: grid.v1.ExecutorFile
-	(*ExecutorLimits)(nil),     // 3: grid.v1.ExecutorLimits
-	(*ExecutorRun)(nil),        // 4: grid.v1.ExecutorRun
-	(*ExecutorResume)(nil),     // 5: grid.v1.ExecutorResume
-	(*ExecutorSave)(nil),       // 6: grid.v1.ExecutorSave
-	(*ExecutorReply)(nil),      // 7: grid.v1.ExecutorReply
-	(*ExecutorLoaded)(nil),     // 8: grid.v1.ExecutorLoaded
-	(*ExecutorCheckpoint)(nil), // 9: grid.v1.ExecutorCheckpoint
-	(*ExecutorDone)(nil),       // 10: grid.v1.ExecutorDone
-	(*ExecutorState)(nil),      // 11: grid.v1.ExecutorState
-	(*ExecutorSection)(nil),    // 12: grid.v1.ExecutorSection
-	(*EnvVar)(nil),             // 13: grid.v1.EnvVar
-	(*OutFile)(nil),            // 14: grid.v1.OutFile
-	(*Failure)(nil),            // 15: grid.v1.Failure
+	(*ExecutorSandbox)(nil),    // 2: grid.v1.ExecutorSandbox
+	(*ExecutorFile)(nil),       // 3: grid.v1.ExecutorFile
+	(*ExecutorLimits)(nil),     // 4: grid.v1.ExecutorLimits
+	(*ExecutorRun)(nil),        // 5: grid.v1.ExecutorRun
+	(*ExecutorResume)(nil),     // 6: grid.v1.ExecutorResume
+	(*ExecutorSave)(nil),       // 7: grid.v1.ExecutorSave
+	(*ExecutorReply)(nil),      // 8: grid.v1.ExecutorReply
+	(*ExecutorLoaded)(nil),     // 9: grid.v1.ExecutorLoaded
+	(*ExecutorCheckpoint)(nil), // 10: grid.v1.ExecutorCheckpoint
+	(*ExecutorDone)(nil),       // 11: grid.v1.ExecutorDone
+	(*ExecutorState)(nil),      // 12: grid.v1.ExecutorState
+	(*ExecutorSection)(nil),    // 13: grid.v1.ExecutorSection
+	(*EnvVar)(nil),             // 14: grid.v1.EnvVar
+	(*OutFile)(nil),            // 15: grid.v1.OutFile
+	(*Failure)(nil),            // 16: grid.v1.Failure
 }
 var file_grid_v1_executor_proto_depIdxs = []int32{
 	1,  // 0: grid.v1.ExecutorRequest.load:type_name -> grid.v1.ExecutorLoad
-	4,  // 1: grid.v1.ExecutorRequest.run:type_name -> grid.v1.ExecutorRun
-	6,  // 2: grid.v1.ExecutorRequest.save:type_name -> grid.v1.ExecutorSave
-	2,  // 3: grid.v1.ExecutorLoad.inputs:type_name -> grid.v1.ExecutorFile
-	3,  // 4: grid.v1.ExecutorLoad.limits:type_name -> grid.v1.ExecutorLimits
-	13, // 5: grid.v1.ExecutorRun.env:type_name -> grid.v1.EnvVar
-	5,  // 6: grid.v1.ExecutorRun.resume:type_name -> grid.v1.ExecutorResume
-	2,  // 7: grid.v1.ExecutorRun.inputs:type_name -> grid.v1.ExecutorFile
-	8,  // 8: grid.v1.ExecutorReply.loaded:type_name -> grid.v1.ExecutorLoaded
-	14, // 9: grid.v1.ExecutorReply.file:type_name -> grid.v1.OutFile
-	10, // 10: grid.v1.ExecutorReply.done:type_name -> grid.v1.ExecutorDone
-	9,  // 11: grid.v1.ExecutorReply.checkpoint:type_name -> grid.v1.ExecutorCheckpoint
-	15, // 12: grid.v1.ExecutorLoaded.failure:type_name -> grid.v1.Failure
-	15, // 13: grid.v1.ExecutorDone.failure:type_name -> grid.v1.Failure
-	15, // 14: grid.v1.ExecutorDone.otherwise:type_name -> grid.v1.Failure
-	12, // 15: grid.v1.ExecutorState.sections:type_name -> grid.v1.ExecutorSection
-	16, // [16:16] is the sub-list for method output_type
-	16, // [16:16] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	5,  // 1: grid.v1.ExecutorRequest.run:type_name -> grid.v1.ExecutorRun
+	7,  // 2: grid.v1.ExecutorRequest.save:type_name -> grid.v1.ExecutorSave
+	3,  // 3: grid.v1.ExecutorLoad.inputs:type_name -> grid.v1.ExecutorFile
+	4,  // 4: grid.v1.ExecutorLoad.limits:type_name -> grid.v1.ExecutorLimits
+	2,  // 5: grid.v1.ExecutorLoad.sandbox:type_name -> grid.v1.ExecutorSandbox
+	14, // 6: grid.v1.ExecutorRun.env:type_name -> grid.v1.EnvVar
+	6,  // 7: grid.v1.ExecutorRun.resume:type_name -> grid.v1.ExecutorResume
+	3,  // 8: grid.v1.ExecutorRun.inputs:type_name -> grid.v1.ExecutorFile
+	9,  // 9: grid.v1.ExecutorReply.loaded:type_name -> grid.v1.ExecutorLoaded
+	15, // 10: grid.v1.ExecutorReply.file:type_name -> grid.v1.OutFile
+	11, // 11: grid.v1.ExecutorReply.done:type_name -> grid.v1.ExecutorDone
+	10, // 12: grid.v1.ExecutorReply.checkpoint:type_name -> grid.v1.ExecutorCheckpoint
+	16, // 13: grid.v1.ExecutorLoaded.failure:type_name -> grid.v1.Failure
+	16, // 14: grid.v1.ExecutorDone.failure:type_name -> grid.v1.Failure
+	16, // 15: grid.v1.ExecutorDone.otherwise:type_name -> grid.v1.Failure
+	13, // 16: grid.v1.ExecutorState.sections:type_name -> grid.v1.ExecutorSection
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_grid_v1_executor_proto_init() }
@@ -1413,7 +1604,7 @@ func file_grid_v1_executor_proto_init() {
 		(*ExecutorRequest_Run)(nil),
 		(*ExecutorRequest_Save)(nil),
 	}
-	file_grid_v1_executor_proto_msgTypes[7].OneofWrappers = []any{
+	file_grid_v1_executor_proto_msgTypes[8].OneofWrappers = []any{
 		(*ExecutorReply_Loaded)(nil),
 		(*ExecutorReply_Stdout)(nil),
 		(*ExecutorReply_Stderr)(nil),
@@ -1421,6 +1612,7 @@ func file_grid_v1_executor_proto_init() {
 		(*ExecutorReply_Done)(nil),
 		(*ExecutorReply_Progress)(nil),
 		(*ExecutorReply_Checkpoint)(nil),
+		(*ExecutorReply_Restarted)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1428,7 +1620,7 @@ func file_grid_v1_executor_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_grid_v1_executor_proto_rawDesc), len(file_grid_v1_executor_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

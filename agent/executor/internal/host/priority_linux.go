@@ -37,20 +37,26 @@ func StepBack(p Priority) error {
 // which gets as much as any other: the priorities of threads count within one only. Who is not root has to wait for its
 // turn while others do the same, which it does beside all else.
 func stepBackSession(p Priority) error {
-	set := func() error { return os.WriteFile(autogroup, []byte(strconv.Itoa(p.nice())), 0) }
-	err := set()
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
+	f, err := os.OpenFile(autogroup, os.O_WRONLY, 0) // opened once: a sandbox's /proc is read-only by the time of a retry
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil // this kernel knows no such thing
-	case errors.Is(err, unix.EAGAIN):
-		go func() { // which ends with the process at the latest; the kernel checks all else before it says this
-			for errors.Is(set(), unix.EAGAIN) {
-				time.Sleep(autogroupAgain + rand.N(autogroupAgain))
-			}
-		}()
-		return nil
+	} else if err != nil {
+		return err
 	}
-	return err
+	set := func() error {
+		_, err := unix.Write(int(f.Fd()), []byte(strconv.Itoa(p.nice())))
+		return err
+	}
+	if err := set(); !errors.Is(err, unix.EAGAIN) {
+		return errors.Join(err, f.Close())
+	}
+	go func() { // which ends with the process at the latest; the kernel checks all else before it says this
+		defer f.Close()
+		for errors.Is(set(), unix.EAGAIN) {
+			time.Sleep(autogroupAgain + rand.N(autogroupAgain))
+		}
+	}()
+	return nil
 }
 
 // eachThread calls do for every thread. Linux keeps priorities for each thread, and a new thread has those of

@@ -90,3 +90,6 @@ func (r *Reader) Receive(m proto.Message) error {
 	}
 	return nil
 }
+
+// Buffered reports whether the Reader has read ahead, so that polling its source would miss a frame.
+func (r *Reader) Buffered() bool { return r.r.Buffered() > 0 }

@@ -1,0 +1,157 @@
+package executor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"os"
+	"path"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"idlegrid/agent/executor/internal/child"
+	"idlegrid/agent/executor/internal/conda"
+	"idlegrid/agent/executor/internal/envcache"
+	"idlegrid/agent/executor/internal/sandbox"
+	"idlegrid/jobs"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+const (
+	installTimeout = time.Hour
+	installMemory  = 2 << 30
+	// exitNoSpace is the installer's exit code for an environment that exceeds the quota or the disk.
+	exitNoSpace = 73
+)
+
+// SetEnvironmentQuota sets the function that returns how many bytes the installed environments may take. The least
+// recently used ones are deleted to stay within it. Without one there is no limit.
+func (p *Pool) SetEnvironmentQuota(quota func() int64) {
+	p.native.quota.Store(&quota)
+	p.native.startMaintenance()
+}
+
+// EnvironmentBytes returns the size of the installed environments.
+func (p *Pool) EnvironmentBytes() int64 {
+	if p.native.environments == nil {
+		return 0
+	}
+	return p.native.environments.Bytes()
+}
+
+func (d *nativeDriver) environmentQuota() int64 {
+	if quota := d.quota.Load(); quota != nil && *quota != nil {
+		return (*quota)()
+	}
+	return math.MaxInt64
+}
+
+func (d *nativeDriver) trimEnvironments() {
+	if d.environments == nil {
+		return
+	}
+	if err := d.environments.Trim(); err != nil {
+		d.pool.options.Log.Warn("cannot delete installed environments", slog.Any("error", err))
+	}
+}
+
+// addEnvironment adds the installed packages to a sandbox's setup. It installs them if they are missing or damaged. They
+// stay installed at least until release is called.
+func (d *nativeDriver) addEnvironment(ctx context.Context, packages []Package, setup *gridv1.ExecutorSandbox) (release func(), err error) {
+	if len(packages) == 0 {
+		return func() {}, nil
+	}
+	if d.environments == nil {
+		return nil, errors.New("cannot install packages: the pool has no folder for environments")
+	}
+	digests := make([]jobs.Digest, len(packages))
+	for i, p := range packages {
+		digests[i] = p.Blob.Digest
+	}
+	lease, err := d.environments.Acquire(ctx, envcache.Key(digests), func(ctx context.Context, dir string, maxBytes int64) error {
+		return d.install(ctx, packages, dir, maxBytes)
+	})
+	if err != nil {
+		return nil, err
+	}
+	variables, err := conda.Variables(lease.Dir)
+	if err != nil {
+		lease.Release()
+		return nil, err
+	}
+	setup.Environment = lease.Dir
+	for _, v := range variables {
+		setup.Variables = sandbox.SetVariable(setup.GetVariables(), v)
+	}
+	return lease.Release, nil
+}
+
+// install installs packages into dir. Packages contain scripts, so the installer runs like a unit: sandboxed, at low
+// priority, and frozen when the owner returns.
+func (d *nativeDriver) install(ctx context.Context, packages []Package, dir string, maxBytes int64) error {
+	d.pool.endIdleSandboxes(0) // so that the cache can evict their environments if this one does not fit
+	prog := &Program{Runtime: RuntimeNative, Memory: installMemory}
+	args := []string{strconv.FormatInt(maxBytes, 10)}
+	for _, p := range packages {
+		prog.Inputs = append(prog.Inputs, File{Path: p.Name, Source: p.Source, Size: p.Blob.Size})
+		args = append(args, p.Name)
+	}
+	c, err := d.pool.begin(ctx, nil, childKind{sandbox: true, cores: 1}, nil)
+	if err != nil {
+		return err
+	}
+	defer d.pool.end(c)
+	if err := d.load(ctx, c, prog, &gridv1.ExecutorSandbox{Environment: dir, Install: true, Variables: sandbox.Variables(1)}); err != nil {
+		return err
+	}
+	r, err := d.run(ctx, c, ownUnit(markerInstall, args, installTimeout))
+	c.units = 0 // its CPU time is overhead
+	if err != nil {
+		return err
+	}
+	if !r.Failure.Failed() {
+		d.pool.options.Log.Info("installed packages", slog.Int("packages", len(packages)), slog.Duration("took", r.Times.Wall))
+		return nil
+	}
+	return installError(r)
+}
+
+// installError tells the faults of this machine from those of the packages.
+func installError(r Result) error {
+	why := r.Failure.String()
+	if message := strings.TrimSpace(string(r.Outcome.Stderr)); r.Failure.Kind == jobs.FailureExit && message != "" {
+		why = message
+	}
+	text := child.Text("cannot install the packages: " + why)
+	switch {
+	case r.Outcome.ExitCode == exitNoSpace:
+		return jobs.Errorf(jobs.Exhausted, "%s", text)
+	case r.Killed:
+		return &UnusableError{Failure: jobs.Failure{Kind: jobs.FailureCrash, Text: text}, Killed: true}
+	}
+	return inputError(text)
+}
+
+// installMain is the main function of the installer. Its arguments are the size limit and the packages' names.
+func installMain(args []string) (exitCode int) {
+	var packages []conda.Package
+	for _, name := range args[1:] {
+		packages = append(packages, conda.Package{Name: name, Path: path.Join(sandbox.InputDir, name)})
+	}
+	maxBytes, err := strconv.ParseInt(args[0], 10, 64)
+	if err == nil {
+		err = conda.Install(context.Background(), sandbox.EnvironmentDir, packages, conda.Options{MaxBytes: maxBytes})
+	}
+	if err == nil {
+		return 0
+	}
+	fmt.Fprintln(os.Stderr, err)
+	if errors.Is(err, conda.ErrTooLarge) || errors.Is(err, syscall.ENOSPC) {
+		return exitNoSpace
+	}
+	return 1
+}

@@ -1,0 +1,104 @@
+package sandbox
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime"
+
+	"golang.org/x/sys/unix"
+
+	"idlegrid/jobs"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+// savedFile holds the unit's latest checkpoint until the agent asks for one. A program may save far more often than
+// the agent wants to store checkpoints.
+const savedFile = writableDir + "/saved"
+
+// identity returns the digest that ties a checkpoint to this unit and platform.
+func (u *unit) identity() jobs.Digest {
+	return jobs.DigestOf(fmt.Appendf(nil, "native checkpoint 1 %s/%s %x %x %q",
+		runtime.GOOS, runtime.GOARCH, u.load.GetDigest(), u.request.GetSeed(), u.request.GetArgs()))
+}
+
+// resume fills the checkpoint folder from the request. An error means that the checkpoint is unusable.
+func (u *unit) resume() error {
+	files := u.request.GetResume()
+	if len(files) == 0 {
+		return nil
+	}
+	path := filepath.Join(stagedDir, files[0].GetSource())
+	if digest, err := digestFile(path); err != nil {
+		return err
+	} else if len(files) > 1 || !bytes.Equal(digest[:], files[0].GetDigest()) {
+		return errors.New("the checkpoint is damaged")
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if err := readArchive(f, CheckpointDir, u.identity(), u.load.GetLimits()); err != nil {
+		return err
+	}
+	u.content, err = writeArchive(io.Discard, CheckpointDir, u.identity(), u.load.GetLimits())
+	return err
+}
+
+// requestCheckpoint handles the agent's request for a checkpoint.
+func (u *unit) requestCheckpoint() error {
+	if u.unsent {
+		return u.sendCheckpoint()
+	}
+	u.stopping = true
+	return os.WriteFile(writableDir+StopFile, nil, 0o600)
+}
+
+// saveCheckpoint archives the checkpoint folder after the command has exited with ExitCheckpoint.
+func (u *unit) saveCheckpoint() error {
+	f, err := os.Create(savedFile)
+	if err != nil {
+		return err
+	}
+	u.unsent = true
+	content, err := writeArchive(f, CheckpointDir, u.identity(), u.load.GetLimits())
+	switch err = errors.Join(err, f.Close()); {
+	case errors.Is(err, unix.ENOSPC):
+		return err
+	case err != nil:
+		u.fail(exitFailure(fmt.Errorf("cannot save $GRID_CHECKPOINT: %w", err)))
+		return nil
+	case content == emptyContent || content == u.content && !u.stopping: // a request may come before any progress
+		u.fail(exitFailure(fmt.Errorf("exit code %d asks for a restart, but nothing new was saved in $GRID_CHECKPOINT", ExitCheckpoint)))
+		return nil
+	}
+	u.content, u.savedCPU = content, u.unreportedCPU()
+	if u.stopping {
+		return u.sendCheckpoint()
+	}
+	return nil
+}
+
+func (u *unit) sendCheckpoint() error {
+	err := readPieces(savedFile, u.buf, func(piece []byte, last bool) error {
+		c := &gridv1.ExecutorCheckpoint{Whole: true, Data: piece, Last: last, CpuUs: micros(u.savedCPU)}
+		return u.out.Send(&gridv1.ExecutorReply{Reply: &gridv1.ExecutorReply_Checkpoint{Checkpoint: c}})
+	})
+	return errors.Join(err, u.forgetCheckpoint())
+}
+
+// forgetCheckpoint deletes the saved checkpoint and withdraws the request for one.
+func (u *unit) forgetCheckpoint() (err error) {
+	if u.unsent {
+		err = os.Remove(savedFile)
+	}
+	if u.stopping {
+		err = errors.Join(err, os.Remove(writableDir+StopFile))
+	}
+	u.unsent, u.stopping = false, false
+	return err
+}

@@ -1,0 +1,232 @@
+package sandbox
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+const (
+	// lingerTime is how long other processes may keep writing output after the command has exited, as tee does in a script.
+	lingerTime = time.Second
+	// The exit codes that shells use for a command that cannot start, and for one that a signal ended.
+	exitCannotStart = 127
+	exitSignalBase  = 128
+)
+
+// Positions in execution.watched.
+const (
+	watchStdout = iota
+	watchStderr
+	watchExit
+	watchAgent
+	watchCount
+)
+
+// execution is one start of a unit's command, with all the processes that it starts.
+type execution struct {
+	*unit
+	pid         int // of the command; 0 once it is reaped
+	watched     [watchCount]unix.PollFd
+	stdoutBytes int64
+	// writers are this process's write ends of the output pipes. Holding them until the command exits saves a wakeup.
+	writers [2]int32
+}
+
+// execute runs the command once. Afterwards no process of the unit is left.
+func (u *unit) execute() error {
+	e := &execution{unit: u, writers: [2]int32{-1, -1}}
+	for i := range e.watched {
+		e.watched[i] = unix.PollFd{Fd: -1, Events: unix.POLLIN}
+	}
+	e.watched[watchAgent].Fd = int32(unix.Stdin)
+	defer closeAll(&e.writers[0], &e.writers[1], &e.watched[watchStdout].Fd, &e.watched[watchStderr].Fd, &e.watched[watchExit].Fd)
+	if err := e.start(); err != nil || e.pid == 0 {
+		return err
+	}
+	if err := errors.Join(e.supervise(), e.killAll()); err != nil {
+		return err
+	}
+	for e.outputOpen() { // forward what is left in the pipes
+		if ready, err := e.poll(0); err != nil || !ready {
+			return err
+		}
+	}
+	return nil
+}
+
+func closeAll(fds ...*int32) {
+	for _, fd := range fds {
+		if *fd >= 0 {
+			_ = unix.Close(int(*fd)) // this process has written nothing that could be lost
+			*fd = -1
+		}
+	}
+}
+
+func (e *execution) start() error {
+	path := os.DevNull
+	if name := cmp.Or(e.request.GetStdin(), e.load.GetStdin()); name != "" {
+		path = filepath.Join(stagedDir, name)
+	}
+	stdin, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return fmt.Errorf("open standard input: %w", err)
+	}
+	defer closeAll(new(int32(stdin)))
+	for i := range e.writers {
+		var pipe [2]int
+		if err := unix.Pipe2(pipe[:], unix.O_CLOEXEC); err != nil {
+			return fmt.Errorf("create a pipe: %w", err)
+		}
+		e.watched[i].Fd, e.writers[i] = int32(pipe[0]), int32(pipe[1])
+		// A unit could empty the pipe itself between poll and read, and so block the checks of its limits.
+		if _, err := unix.FcntlInt(uintptr(pipe[0]), unix.F_SETFL, unix.O_NONBLOCK); err != nil {
+			return fmt.Errorf("create a pipe: %w", err)
+		}
+	}
+	args, streams := e.request.GetArgs(), []uintptr{uintptr(stdin), uintptr(e.writers[0]), uintptr(e.writers[1])}
+	pid, pidfd, err := startCommand(args, e.environment(e.request.GetEnv()), streams)
+	if err != nil {
+		kind := gridv1.FailureKind_FAILURE_KIND_INPUT
+		if errors.Is(err, unix.ENOMEM) || errors.Is(err, unix.EAGAIN) {
+			kind, e.done.Killed = gridv1.FailureKind_FAILURE_KIND_CRASH, true
+		}
+		e.done.ExitCode = exitCannotStart
+		e.fail(failure(kind, fmt.Sprintf("cannot start %q: %v", args[0], err)))
+		return nil
+	}
+	e.pid, e.watched[watchExit].Fd = pid, int32(pidfd)
+	return nil
+}
+
+func (e *execution) outputOpen() bool {
+	return e.watched[watchStdout].Fd >= 0 || e.watched[watchStderr].Fd >= 0
+}
+
+// supervise forwards output and enforces the limits until the command has ended or the unit has failed.
+func (e *execution) supervise() error {
+	limits := newLimiter(e.unit)
+	for lingered := time.Duration(0); e.done.GetFailure() == nil && (e.pid != 0 || e.outputOpen() && lingered < lingerTime); {
+		start := time.Now()
+		if _, err := e.poll(checkInterval); err != nil {
+			return err
+		}
+		if e.pid == 0 {
+			lingered += min(time.Since(start), checkInterval) // any more was spent frozen
+		}
+		if left, err := e.reap(unix.WNOHANG); err != nil || !left {
+			return err
+		}
+		if err := limits.check(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// poll waits for output, a request or the command's exit, and handles the first two. It reports false if nothing happened.
+func (e *execution) poll(timeout time.Duration) (bool, error) {
+	if e.in.Buffered() {
+		return true, e.receive()
+	}
+	n, err := unix.Poll(e.watched[:], int(timeout.Milliseconds()))
+	if errors.Is(err, unix.EINTR) {
+		return true, nil
+	} else if err != nil {
+		return false, fmt.Errorf("wait for the unit: %w", err)
+	}
+	if e.watched[watchAgent].Revents != 0 {
+		err = e.receive()
+	}
+	return n > 0, errors.Join(err, e.forward(watchStdout, e.sendStdout), e.forward(watchStderr, e.sendStderr))
+}
+
+func (e *execution) receive() error {
+	var request gridv1.ExecutorRequest
+	if err := e.in.Receive(&request); err != nil {
+		return err
+	}
+	if request.GetSave() == nil {
+		return errors.New("unexpected request while a unit runs")
+	}
+	return e.requestCheckpoint()
+}
+
+func (e *execution) forward(stream int, send func([]byte) error) error {
+	pipe := &e.watched[stream]
+	if pipe.Revents&unix.POLLIN == 0 {
+		if pipe.Revents != 0 {
+			closeAll(&pipe.Fd)
+		}
+		return nil
+	}
+	n, err := unix.Read(int(pipe.Fd), e.buf)
+	if errors.Is(err, unix.EAGAIN) {
+		return nil
+	} else if err != nil {
+		return fmt.Errorf("read the unit's output: %w", err)
+	}
+	return send(e.buf[:n])
+}
+
+func (e *execution) sendStdout(b []byte) error {
+	if limit := e.load.GetLimits().GetStdout(); int64(len(b)) > limit-e.stdoutBytes {
+		b = b[:limit-e.stdoutBytes]
+		e.fail(exitFailure(fmt.Errorf("wrote more than %s to standard output; write large results to a file", formatBytes(limit))))
+	}
+	e.stdoutBytes += int64(len(b))
+	return e.out.Send(&gridv1.ExecutorReply{Reply: &gridv1.ExecutorReply_Stdout{Stdout: b}})
+}
+
+// reap collects the processes that have ended, and reports whether others are left.
+func (e *execution) reap(options int) (left bool, err error) {
+	for {
+		var status unix.WaitStatus
+		var usage unix.Rusage
+		pid, err := unix.Wait4(-1, &status, options|unix.WALL, &usage)
+		switch {
+		case errors.Is(err, unix.EINTR):
+			continue
+		case errors.Is(err, unix.ECHILD):
+			return false, nil
+		case err != nil || pid == 0:
+			return true, err
+		case pid == e.pid:
+			e.exited(status)
+		}
+		e.done.MemoryBytes = max(e.done.GetMemoryBytes(), uint64(usage.Maxrss)<<10)
+	}
+}
+
+func (e *execution) exited(status unix.WaitStatus) {
+	e.pid = 0
+	closeAll(&e.writers[0], &e.writers[1], &e.watched[watchExit].Fd)
+	if status.Exited() {
+		e.done.ExitCode = uint32(status.ExitStatus())
+		return
+	}
+	signal := status.Signal()
+	e.done.ExitCode = exitSignalBase + uint32(signal)
+	e.done.Killed = signal == unix.SIGKILL && e.done.GetFailure() == nil
+	e.fail(failure(gridv1.FailureKind_FAILURE_KIND_CRASH, fmt.Sprintf("ended by signal %s (%v)", unix.SignalName(signal), signal)))
+}
+
+// killAll ends every other process of the sandbox's PID namespace.
+func (e *execution) killAll() error {
+	if left, err := e.reap(unix.WNOHANG); err != nil || !left {
+		return err
+	}
+	if err := unix.Kill(-1, unix.SIGKILL); err != nil && !errors.Is(err, unix.ESRCH) {
+		return fmt.Errorf("kill the unit's processes: %w", err)
+	}
+	_, err := e.reap(0)
+	return err
+}

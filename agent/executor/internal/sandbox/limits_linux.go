@@ -1,0 +1,153 @@
+package sandbox
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"idlegrid/agent/executor/internal/host"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+const (
+	// checkInterval is the shortest time between two checks of a limit.
+	checkInterval = 100 * time.Millisecond
+	// checkShare stretches the interval of an expensive check to this multiple of its CPU time, up to maxCheckInterval.
+	checkShare       = 200
+	maxCheckInterval = 5 * time.Second
+
+	maxScratchFiles = 200_000
+	// freeReserve is the disk space that units must leave, unless that is more than a twentieth of the disk.
+	freeReserve = 256 << 20
+)
+
+// limiter enforces a unit's limits by polling. For memory and tasks a cgroup, where there is one, adds hard limits.
+type limiter struct {
+	*unit
+	processesDue, filesDue time.Time
+}
+
+func newLimiter(u *unit) *limiter {
+	now := time.Now()
+	return &limiter{unit: u, processesDue: now.Add(checkInterval), filesDue: now.Add(5 * checkInterval)}
+}
+
+// check runs the checks that are due, and fails the unit if it is over a limit.
+func (l *limiter) check() error {
+	return errors.Join(whenDue(&l.processesDue, checkInterval, l.checkProcesses), whenDue(&l.filesDue, 5*checkInterval, l.checkFiles))
+}
+
+func whenDue(due *time.Time, interval time.Duration, check func() error) error {
+	if time.Now().Before(*due) {
+		return nil
+	}
+	before := host.CPUTime()
+	err := errors.Join(check(), checkFreeSpace())
+	*due = time.Now().Add(min(max(interval, checkShare*(host.CPUTime()-before)), maxCheckInterval))
+	return err
+}
+
+// memoryUse is memory in bytes. Pages of ordinary files do not count, because the kernel can drop them.
+type memoryUse struct{ private, shared uint64 }
+
+func (l *limiter) checkProcesses() error {
+	var shm unix.Statfs_t
+	if err := unix.Statfs(sharedMemoryDir, &shm); err != nil {
+		return err
+	}
+	entries, err := os.ReadDir("/proc")
+	if err != nil {
+		return err
+	}
+	tasks, processes := uint64(0), map[string]memoryUse{}
+	for _, e := range entries {
+		if pid, err := strconv.Atoi(e.Name()); err == nil && pid != 1 {
+			status := readProcFile(e.Name(), "status")
+			tasks += status.number("Threads")
+			processes[e.Name()] = memoryUse{status.bytes("RssAnon") + status.bytes("VmSwap"), status.bytes("RssShmem")}
+		}
+	}
+	total := func() uint64 {
+		var sum memoryUse
+		for _, m := range processes {
+			sum.private, sum.shared = sum.private+m.private, sum.shared+m.shared
+		}
+		return sum.private + max(sum.shared, (shm.Blocks-shm.Bfree)*uint64(shm.Bsize))
+	}
+	limit := l.load.GetMemoryBytes()
+	if total() > limit { // forked processes share pages; counting each page once is expensive
+		for pid := range processes {
+			if maps := readProcFile(pid, "smaps_rollup"); maps != "" {
+				processes[pid] = memoryUse{maps.bytes("Pss_Anon") + maps.bytes("SwapPss"), maps.bytes("Pss_Shmem")}
+			} else if readProcFile(pid, "status").bytes("RssAnon") == 0 {
+				delete(processes, pid) // it has just ended
+			}
+		}
+	}
+	l.done.MemoryBytes = max(l.done.GetMemoryBytes(), total())
+	if total() > limit {
+		l.fail(failure(gridv1.FailureKind_FAILURE_KIND_MEMORY, MemoryText(limit)))
+	} else if tasks > MaxTasks { // RLIMIT_NPROC does not bind root
+		l.fail(exitFailure(fmt.Errorf("started more than %d processes and threads", MaxTasks)))
+	}
+	return nil
+}
+
+// procFile is the text of a file in /proc with lines such as "Name: 123 kB".
+type procFile string
+
+// readProcFile returns an empty text if the process has ended or hides the file.
+func readProcFile(pid, name string) procFile {
+	text, _ := os.ReadFile(filepath.Join("/proc", pid, name))
+	return procFile(text)
+}
+
+// number returns the value of a line, or 0 if there is none, as for the memory of a zombie.
+func (f procFile) number(name string) (n uint64) {
+	_, rest, _ := strings.Cut(string(f), "\n"+name+":")
+	_, _ = fmt.Sscan(rest, &n)
+	return n
+}
+
+func (f procFile) bytes(name string) uint64 { return f.number(name) << 10 }
+
+func (l *limiter) checkFiles() error {
+	limit := l.load.GetSandbox().GetDiskBytes()
+	var files, bytes int64
+	return filepath.WalkDir(writableDir, func(_ string, e fs.DirEntry, err error) error {
+		if errors.Is(err, unix.ENAMETOOLONG) {
+			l.fail(exitFailure(errors.New("nested its folders too deeply")))
+			return fs.SkipAll
+		} else if err != nil {
+			return nil //nolint:nilerr // the unit has just deleted or replaced it
+		}
+		if info, err := e.Info(); err == nil {
+			bytes += info.Sys().(*syscall.Stat_t).Blocks * 512
+		}
+		if files++; files > maxScratchFiles || bytes > limit {
+			l.fail(exitFailure(fmt.Errorf("used more than %s or %d files on disk", formatBytes(limit), maxScratchFiles)))
+			return fs.SkipAll
+		}
+		return nil
+	})
+}
+
+// checkFreeSpace returns ENOSPC if the disk with the units' files is nearly full.
+func checkFreeSpace() error {
+	var s unix.Statfs_t
+	if err := unix.Statfs(writableDir, &s); err != nil {
+		return err
+	}
+	if s.Bavail < s.Blocks/20 && s.Bavail*uint64(s.Bsize) < freeReserve {
+		return unix.ENOSPC
+	}
+	return nil
+}

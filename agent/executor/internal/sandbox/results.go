@@ -1,0 +1,166 @@
+package sandbox
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/bmatcuk/doublestar/v4"
+
+	"idlegrid/agent/executor/internal/wire"
+	"idlegrid/jobs"
+	"idlegrid/jobs/record"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+// results collects the result files of a unit. No process of the unit may be alive, so the files cannot change.
+type results struct {
+	globs   []string
+	limits  *gridv1.ExecutorLimits
+	sources map[string]string // by the path in the result
+	bytes   int64
+	skipped []string // selected paths that are symbolic links
+}
+
+// collect adds the selected regular files below dir. If inputs names a folder, unchanged copies of its files are left out.
+func (r *results) collect(dir, inputs string) error {
+	return filepath.WalkDir(dir, func(source string, e fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case e.IsDir() && e.Name() == "__pycache__":
+			return fs.SkipDir
+		case e.IsDir():
+			return nil
+		}
+		name := filepath.ToSlash(source[len(dir)+1:])
+		if !r.selects(name) {
+			return nil
+		}
+		if e.Type() == fs.ModeSymlink {
+			r.skipped = append(r.skipped, name)
+		}
+		if !e.Type().IsRegular() {
+			return nil
+		}
+		info, err := e.Info()
+		if err != nil {
+			return err
+		}
+		if inputs != "" {
+			if same, err := isCopyOf(source, info.Size(), filepath.Join(inputs, name)); same || err != nil {
+				return err
+			}
+		}
+		return r.add(name, source, info.Size())
+	})
+}
+
+func (r *results) selects(name string) bool {
+	return len(r.globs) == 0 || slices.ContainsFunc(r.globs, func(glob string) bool { return doublestar.MatchUnvalidated(glob, name) })
+}
+
+func (r *results) add(name, source string, size int64) error {
+	const hint = "write temporary files to " + TempDir + ", or select the results with outputs:"
+	if err := record.CheckPath(name); err != nil {
+		return fmt.Errorf("a result file needs a UTF-8 name without backslashes: %w", err)
+	}
+	if r.sources[name] != "" {
+		return collision(name)
+	}
+	if int64(len(r.sources)) >= r.limits.GetOutFiles() {
+		return fmt.Errorf("left more than %d result files; %s", r.limits.GetOutFiles(), hint)
+	}
+	if r.bytes += size; r.bytes > r.limits.GetOutBytes() {
+		return fmt.Errorf("left more than %s of result files; %s", formatBytes(r.limits.GetOutBytes()), hint)
+	}
+	r.sources[name] = source
+	return nil
+}
+
+// check refuses a result in which one path is both a file and a folder.
+func (r *results) check() error {
+	for name := range r.sources {
+		for i, c := range name {
+			if c == '/' && r.sources[name[:i]] != "" {
+				return collision(name[:i])
+			}
+		}
+	}
+	return nil
+}
+
+func collision(name string) error {
+	return fmt.Errorf("wrote %s both to the working directory and to %s; rename one of them", name, OutputDir)
+}
+
+// send sends the files in the order of their paths.
+func (r *results) send(out *wire.Writer, buf []byte) error {
+	for _, name := range slices.Sorted(maps.Keys(r.sources)) {
+		err := readPieces(r.sources[name], buf, func(piece []byte, _ bool) error {
+			return out.Send(&gridv1.ExecutorReply{Reply: &gridv1.ExecutorReply_File{File: &gridv1.OutFile{Path: name, Data: piece}}})
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readPieces passes a file to use in pieces of len(buf). The last piece is shorter, and may be empty.
+func readPieces(path string, buf []byte, use func(piece []byte, last bool) error) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	for {
+		n, err := io.ReadFull(f, buf)
+		last := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+		if err != nil && !last {
+			return err
+		}
+		if err := use(buf[:n], last); err != nil || last {
+			return err
+		}
+	}
+}
+
+// isCopyOf reports whether original exists and has the same content as the file at path, which has the given size.
+func isCopyOf(path string, size int64, original string) (bool, error) {
+	if info, err := os.Lstat(original); err != nil || !info.Mode().IsRegular() || info.Size() != size {
+		return false, nil //nolint:nilerr // there is no such original
+	}
+	a, errA := digestFile(path)
+	b, errB := digestFile(original)
+	return a == b, errors.Join(errA, errB)
+}
+
+func digestFile(path string) (jobs.Digest, error) {
+	sum := sha256.New()
+	err := appendFile(sum, path)
+	return jobs.Digest(sum.Sum(nil)), err
+}
+
+func appendFile(to io.Writer, path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	_, err = io.Copy(to, f)
+	return err
+}
+
+func formatBytes(n int64) string {
+	if n%(1<<20) == 0 {
+		return fmt.Sprintf("%d MiB", n>>20)
+	}
+	return fmt.Sprintf("%d bytes", n)
+}

@@ -1,0 +1,215 @@
+package sandbox
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+// Paths that only PID 1 can open: privateDir has mode 0 on a read-only file system.
+const (
+	privateDir  = "/.sandbox"
+	stagedDir   = privateDir + "/" + stagedPart
+	writableDir = privateDir + "/" + writablePart
+)
+
+const (
+	sharedMemoryDir = "/dev/shm"
+	hostname        = "sandbox"
+)
+
+// Attributes of bind mounts.
+const (
+	writable = unix.MOUNT_ATTR_NOSUID | unix.MOUNT_ATTR_NODEV
+	readOnly = writable | unix.MOUNT_ATTR_RDONLY
+	device   = unix.MOUNT_ATTR_NOSUID | unix.MOUNT_ATTR_RDONLY // the device can be written, but not its mode or owner
+)
+
+// systemPaths are globs of what units see of the machine: installed programs, and the settings without which they do not
+// start.
+var systemPaths = []string{
+	"/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/sys/devices/system/cpu",
+	"/etc/alternatives", "/etc/ld.so.cache", "/etc/ld-musl-*", "/etc/os-release", "/etc/mime.types", "/etc/fonts",
+	"/etc/R", "/etc/java", "/etc/java-*", "/etc/ImageMagick-*", "/etc/matplotlibrc", "/etc/octave.conf", "/etc/crypto-policies",
+}
+
+var generatedFiles = map[string]string{
+	"/etc/passwd":        fmt.Sprintf("grid:x:%d:%d:grid:%s:/bin/sh\n", userID, userID, TempDir),
+	"/etc/group":         fmt.Sprintf("grid:x:%d:\n", userID),
+	"/etc/hosts":         "127.0.0.1 localhost " + hostname + "\n::1 localhost\n",
+	"/etc/nsswitch.conf": "passwd: files\ngroup: files\nhosts: files\n",
+}
+
+var generatedLinks = map[string]string{
+	"/dev/fd": "/proc/self/fd", "/dev/stdin": "fd/0", "/dev/stdout": "fd/1", "/dev/stderr": "fd/2", "/var/tmp": TempDir,
+}
+
+// rootBuilder fills a new root file system. After an error it does nothing more.
+type rootBuilder struct {
+	root string
+	err  error
+}
+
+// enterRoot builds the file system that units see and makes it the root. The machine's other files are unreachable afterwards.
+func enterRoot(l *gridv1.ExecutorLoad) error {
+	unix.Umask(0o022)
+	folder := l.GetSandbox().GetFolder()
+	b := &rootBuilder{root: filepath.Join(folder, "root")}
+	b.mount("tmpfs", "/", 0, "mode=755")
+	b.addSystem()
+	b.addProc()
+	b.mount("tmpfs", sharedMemoryDir, 0, fmt.Sprintf("mode=755,size=%d,nr_inodes=%d", l.GetMemoryBytes(), maxScratchFiles))
+	b.bind(filepath.Join(folder, stagedPart), stagedDir, readOnly)
+	b.bind(filepath.Join(folder, stagedPart, inputsPart), InputDir, readOnly)
+	b.bind(filepath.Join(folder, writablePart), writableDir, writable)
+	for dir, attributes := range map[string]uint64{
+		OutputDir: writable, TempDir: writable, CheckpointDir: writable, filepath.Dir(StopFile): readOnly,
+	} {
+		b.create(writableDir+dir, makeFolder)
+		b.bind(b.root+writableDir+dir, dir, attributes)
+	}
+	if env := l.GetSandbox().GetEnvironment(); l.GetSandbox().GetInstall() {
+		b.bind(env, EnvironmentDir, writable)
+	} else if env != "" {
+		b.bind(env, EnvironmentDir, readOnly)
+	}
+	b.create(WorkDir, makeFolder)
+	b.create(privateDir, func(path string) error { return os.Chmod(path, 0) })
+	if b.err != nil {
+		return b.err
+	}
+	return pivot(b.root)
+}
+
+func (b *rootBuilder) addSystem() {
+	for _, pattern := range systemPaths {
+		paths, err := filepath.Glob(pattern)
+		b.err = errors.Join(b.err, err)
+		for _, path := range paths {
+			if target, err := os.Readlink(path); err == nil {
+				b.link(path, target)
+			} else {
+				b.bind(path, path, readOnly)
+			}
+		}
+	}
+	for _, name := range []string{"/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom"} {
+		b.bind(name, name, device)
+	}
+	for name, text := range generatedFiles {
+		b.create(name, func(path string) error { return os.WriteFile(path, []byte(text), 0o600) })
+	}
+	for name, target := range generatedLinks {
+		b.link(name, target)
+	}
+}
+
+// addProc mounts /proc read-only and hides the files that are not public. Where the agent runs as root, units own them.
+func (b *rootBuilder) addProc() {
+	if b.mount("proc", "/proc", unix.MS_RDONLY|unix.MS_NOEXEC, ""); b.err != nil {
+		return
+	}
+	var entries []fs.DirEntry
+	entries, b.err = os.ReadDir(b.root + "/proc")
+	for _, e := range entries {
+		info, err := e.Info()
+		if err == nil && info.Mode().IsRegular() && (info.Mode()&0o004 == 0 || e.Name() == "keys" || e.Name() == "cmdline") {
+			err = bind(os.DevNull, b.root+"/proc/"+e.Name(), device)
+		}
+		b.err = errors.Join(b.err, err)
+	}
+}
+
+// create calls do with the current path of name, after creating the folders above it.
+func (b *rootBuilder) create(name string, do func(path string) error) {
+	path := filepath.Join(b.root, name)
+	if b.err == nil {
+		b.err = makeFolder(filepath.Dir(path))
+	}
+	if b.err == nil {
+		b.err = do(path)
+	}
+}
+
+func (b *rootBuilder) link(name, target string) {
+	b.create(name, func(path string) error { return os.Symlink(target, path) })
+}
+
+func (b *rootBuilder) mount(kind, name string, flags uintptr, options string) {
+	b.create(name, makeFolder)
+	b.create(name, func(path string) error {
+		return os.NewSyscallError("mount "+name, unix.Mount(kind, path, kind, flags|unix.MS_NOSUID|unix.MS_NODEV, options))
+	})
+}
+
+func (b *rootBuilder) bind(source, name string, attributes uint64) {
+	b.create(name, func(path string) error {
+		info, err := os.Stat(source)
+		if err != nil {
+			return err
+		}
+		if info.IsDir() {
+			err = makeFolder(path)
+		} else {
+			err = os.WriteFile(path, nil, 0o600)
+		}
+		if err != nil {
+			return err
+		}
+		return bind(source, path, attributes)
+	})
+}
+
+// folderMode is the mode of the folders that a unit is given.
+const folderMode = 0o755
+
+func makeFolder(path string) error { return os.MkdirAll(path, folderMode) }
+
+func bind(source, target string, attributes uint64) error {
+	if err := unix.Mount(source, target, "", unix.MS_BIND|unix.MS_REC, ""); err != nil {
+		return fmt.Errorf("mount %s: %w", source, err)
+	}
+	if err := unix.MountSetattr(unix.AT_FDCWD, target, unix.AT_RECURSIVE, &unix.MountAttr{Attr_set: attributes}); err != nil {
+		return fmt.Errorf("restrict the mount of %s: %w", source, err)
+	}
+	return nil
+}
+
+func pivot(root string) error {
+	if err := unix.MountSetattr(unix.AT_FDCWD, root, 0, &unix.MountAttr{Attr_set: readOnly}); err != nil {
+		return fmt.Errorf("make the root read-only: %w", err)
+	}
+	if err := os.Chdir(root); err != nil {
+		return err
+	}
+	if err := unix.PivotRoot(".", "."); err != nil {
+		return fmt.Errorf("change the root: %w", err)
+	}
+	if err := unix.Unmount(".", unix.MNT_DETACH); err != nil {
+		return fmt.Errorf("detach the old root: %w", err)
+	}
+	return os.Chdir("/")
+}
+
+// startLoopback names the sandbox and lets its processes connect to each other.
+func startLoopback() error {
+	if err := unix.Sethostname([]byte(hostname)); err != nil {
+		return fmt.Errorf("set the host name: %w", err)
+	}
+	request, err := unix.NewIfreq("lo")
+	if err != nil {
+		return err
+	}
+	socket, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return fmt.Errorf("open a socket: %w", err)
+	}
+	request.SetUint16(unix.IFF_UP)
+	return errors.Join(os.NewSyscallError("start the loopback interface", unix.IoctlIfreq(socket, unix.SIOCSIFFLAGS, request)), unix.Close(socket))
+}

@@ -1,0 +1,61 @@
+// Package sandbox is the executor child that runs native programs. It speaks the same protocol as the WebAssembly
+// child, so the pool supervises both in the same way.
+//
+// On Linux the child is PID 1 of new user, mount, PID, network, IPC, UTS and cgroup namespaces. It builds a minimal root
+// file system once and then runs the units of one job, one after the other, without capabilities and under a seccomp
+// filter. After each unit it kills the remaining processes and deletes the unit's files. When it dies, the kernel kills
+// every process in the sandbox.
+//
+// Other systems have no sandbox: Attributes returns an error. A port provides Attributes, Serve, Probe and
+// NewCanaries here, and Group.JoinTree in package host. Staging, results and checkpoints are portable.
+package sandbox
+
+import (
+	"time"
+
+	"idlegrid/agent/executor/internal/child"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+// Paths as a unit sees them.
+const (
+	InputDir       = "/in"
+	EnvironmentDir = "/env"
+	WorkDir        = "/work"
+	OutputDir      = "/out"
+	TempDir        = "/tmp"
+	CheckpointDir  = "/checkpoint"
+	// StopFile exists while the agent asks for a checkpoint.
+	StopFile = "/run/grid/stop"
+	// Self is the command that runs this program as a unit, for the self-test and the package installer.
+	Self = "/proc/self/exe"
+	// SystemPath is the search path for programs installed on the machine.
+	SystemPath = "/usr/local/bin:/usr/bin:/bin"
+)
+
+const (
+	// ExitCheckpoint is the exit code of a program that has saved its state and wants to be restarted.
+	ExitCheckpoint = 85
+	// MaxTasks limits the processes and threads of a sandbox.
+	MaxTasks = 1024
+)
+
+func failure(kind gridv1.FailureKind, text string) *gridv1.Failure {
+	return &gridv1.Failure{Kind: kind, Text: child.Text(text)}
+}
+
+// exitFailure is the failure of a unit that exceeded a limit on files or left unusable ones.
+func exitFailure(err error) *gridv1.Failure {
+	return failure(gridv1.FailureKind_FAILURE_KIND_EXIT, err.Error())
+}
+
+func micros(d time.Duration) uint64 { return uint64(max(d, 0).Microseconds()) }
+
+// MemoryText describes the failure of a unit that exceeded its memory limit.
+func MemoryText(limit uint64) string {
+	return "used more than its " + formatBytes(int64(limit)) + " of memory; raise memory: in the job file"
+}
+
+// Requirements is the hint for a machine on which no sandbox can be created.
+const Requirements = "it needs Linux 5.14 or later with user namespaces, the drop-in native.conf in the systemd service, " +
+	"and the AppArmor profile on Ubuntu: see deploy/docs/native.md"

@@ -1,0 +1,42 @@
+package sandbox
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// threadVariables tell common libraries how many threads to start. Without them they start one for each core of the machine.
+var threadVariables = []string{
+	"GRID_CORES", "OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS", "MKL_NUM_THREADS", "BLIS_NUM_THREADS", "NUMEXPR_NUM_THREADS",
+	"NUMBA_NUM_THREADS", "POLARS_MAX_THREADS", "RAYON_NUM_THREADS", "JULIA_NUM_THREADS", "LOKY_MAX_CPU_COUNT",
+	"PYTHON_CPU_COUNT", "MC_CORES", "GOMAXPROCS",
+}
+
+// Variables returns the default environment of a unit that may use so many cores, as NAME=value.
+func Variables(cores int) []string {
+	env := []string{
+		"PATH=" + SystemPath, "PWD=" + WorkDir, "HOME=" + TempDir, "TMPDIR=" + TempDir, "USER=grid", "LANG=C.UTF-8", "TZ=UTC",
+		"GRID_CHECKPOINT=" + CheckpointDir, "GRID_STOP=" + StopFile,
+		"PYTHONUNBUFFERED=1", // output can be followed live, and survives a timeout
+		"PYTHONDONTWRITEBYTECODE=1",
+	}
+	for _, name := range threadVariables {
+		env = append(env, name+"="+strconv.Itoa(cores))
+	}
+	return env
+}
+
+// SetVariable adds an entry NAME=value to env, or replaces the entry with that name.
+func SetVariable(env []string, entry string) []string {
+	name, _, _ := strings.Cut(entry, "=")
+	if i := indexVariable(env, name+"="); i >= 0 {
+		env[i] = entry
+		return env
+	}
+	return append(env, entry)
+}
+
+func indexVariable(env []string, prefix string) int {
+	return slices.IndexFunc(env, func(entry string) bool { return strings.HasPrefix(entry, prefix) })
+}

@@ -1,0 +1,135 @@
+package sandbox
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// changesDir holds the files that a unit has created or changed in its working directory.
+	changesDir = writableDir + "/changes"
+	// overlayStateDir is for the kernel's own use.
+	overlayStateDir = writableDir + "/overlay"
+)
+
+// workspace manages the folders that units write to. The working directory is an overlay on the inputs, so its cost does
+// not depend on their size or number. A mount that a unit has left untouched serves the next unit too.
+type workspace struct {
+	changes, out, temp, sharedMemory, checkpoint folder
+
+	mounted bool
+	copies  bool // the scratch file system cannot hold an overlay, so each unit gets copies of the inputs
+}
+
+func openWorkspace() (*workspace, error) {
+	w := new(workspace)
+	if err := makeFolder(changesDir); err != nil {
+		return nil, err
+	}
+	return w, errors.Join(w.changes.open(changesDir), w.out.open(OutputDir), w.temp.open(TempDir),
+		w.sharedMemory.open(sharedMemoryDir), w.checkpoint.open(CheckpointDir))
+}
+
+// mount provides the working directory, unless it is mounted already.
+func (w *workspace) mount() error {
+	if w.mounted {
+		return nil
+	}
+	w.mounted = true
+	return unconfined(func() error {
+		if !w.copies {
+			if err := makeFolder(overlayStateDir); err != nil {
+				return err
+			}
+			// Without "volatile", unmounting would sync the whole disk.
+			const options = "userxattr,volatile,lowerdir=" + InputDir + ",upperdir=" + changesDir + ",workdir=" + overlayStateDir
+			if unix.Mount("overlay", WorkDir, "overlay", unix.MS_NOSUID|unix.MS_NODEV, options) == nil {
+				return os.NewSyscallError("write to the working directory", unix.Access(WorkDir, unix.W_OK))
+			}
+			w.copies = true
+		}
+		if err := os.CopyFS(changesDir, os.DirFS(InputDir)); err != nil {
+			return fmt.Errorf("copy the inputs: %w", err)
+		}
+		return bind(changesDir, WorkDir, writable)
+	})
+}
+
+// unmount discards the working directory.
+func (w *workspace) unmount() error {
+	if !w.mounted {
+		return nil
+	}
+	w.mounted = false
+	if err := unconfined(func() error { return unix.Unmount(WorkDir, unix.MNT_DETACH) }); err != nil {
+		return fmt.Errorf("unmount the working directory: %w", err)
+	}
+	return errors.Join(os.RemoveAll(overlayStateDir), w.changes.empty())
+}
+
+// reset deletes all files of a unit except its checkpoint.
+func (w *workspace) reset() error {
+	if w.copies || !w.changes.untouched() {
+		if err := w.unmount(); err != nil {
+			return err
+		}
+	}
+	return errors.Join(w.out.empty(), w.temp.empty(), w.sharedMemory.empty())
+}
+
+// folder is a folder that stays open, so that it is cheap to check after every unit.
+type folder struct{ *os.File }
+
+func (f *folder) open(path string) (err error) {
+	f.File, err = os.Open(path)
+	return err
+}
+
+// untouched reports whether the folder is certainly empty and has its original permissions.
+func (f folder) untouched() bool {
+	if info, err := f.Stat(); err != nil || info.Mode().Perm() != folderMode {
+		return false
+	}
+	if _, err := f.Seek(0, io.SeekStart); err != nil {
+		return false
+	}
+	_, err := f.Readdirnames(1)
+	return errors.Is(err, io.EOF)
+}
+
+func (f folder) empty() error {
+	if f.untouched() {
+		return nil
+	}
+	entries, err := os.ReadDir(f.Name())
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if err := os.RemoveAll(filepath.Join(f.Name(), e.Name())); err != nil {
+			return err
+		}
+	}
+	return f.Chmod(folderMode)
+}
+
+// hasIPCObjects reports whether System V shared memory, semaphores or message queues exist. They outlive their processes.
+//
+//nolint:gosec // the system calls take pointers
+func hasIPCObjects() bool {
+	// The commands SHM_INFO, SEM_INFO and MSG_INFO, and where each puts its count: see shmctl(2), semctl(2) and msgctl(2).
+	const shmInfo, semInfo, msgInfo = 14, 19, 12
+	const usedIDs, semusz, msgpool = 0, 7, 0
+	var shm, sem, msg [16]int32
+	// The calls fail only on a kernel without System V IPC, where the counts stay zero.
+	_, _, _ = unix.RawSyscall(unix.SYS_SHMCTL, 0, shmInfo, uintptr(unsafe.Pointer(&shm)))
+	_, _, _ = unix.RawSyscall6(unix.SYS_SEMCTL, 0, 0, semInfo, uintptr(unsafe.Pointer(&sem)), 0, 0)
+	_, _, _ = unix.RawSyscall(unix.SYS_MSGCTL, 0, msgInfo, uintptr(unsafe.Pointer(&msg)))
+	return shm[usedIDs]+sem[semusz]+msg[msgpool] > 0
+}
