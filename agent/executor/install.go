@@ -35,13 +35,9 @@ func (p *Pool) SetEnvironmentQuota(quota func() int64) {
 	p.native.startMaintenance()
 }
 
-// EnvironmentBytes returns the size of the installed environments.
-func (p *Pool) EnvironmentBytes() int64 {
-	if p.native.environments == nil {
-		return 0
-	}
-	return p.native.environments.Bytes()
-}
+// EnvironmentBytes returns the size of the installed environments. It is cheap: the size is measured after each
+// installation and twice a minute.
+func (p *Pool) EnvironmentBytes() int64 { return p.native.environmentBytes.Load() }
 
 func (d *nativeDriver) environmentQuota() int64 {
 	if quota := d.quota.Load(); quota != nil && *quota != nil {
@@ -57,6 +53,7 @@ func (d *nativeDriver) trimEnvironments() {
 	if err := d.environments.Trim(); err != nil {
 		d.pool.options.Log.Warn("cannot delete installed environments", slog.Any("error", err))
 	}
+	d.environmentBytes.Store(d.environments.Bytes())
 }
 
 // addEnvironment adds the installed packages to a sandbox's setup. It installs them if they are missing or damaged. They
@@ -75,6 +72,7 @@ func (d *nativeDriver) addEnvironment(ctx context.Context, packages []Package, s
 	lease, err := d.environments.Acquire(ctx, envcache.Key(digests), func(ctx context.Context, dir string, maxBytes int64) error {
 		return d.install(ctx, packages, dir, maxBytes)
 	})
+	d.environmentBytes.Store(d.environments.Bytes())
 	if err != nil {
 		return nil, err
 	}

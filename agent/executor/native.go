@@ -36,17 +36,19 @@ func NativeRuntime() string { return RuntimeNative + " " + environment.Platform(
 
 // nativeDriver runs native programs in sandboxes.
 type nativeDriver struct {
-	pool         *Pool
-	environments *envcache.Cache // nil without Options.Environments
-	quota        atomic.Pointer[func() int64]
-	maintenance  sync.Once
-	check        selfTest
+	pool             *Pool
+	environments     *envcache.Cache // nil without Options.Environments
+	quota            atomic.Pointer[func() int64]
+	environmentBytes atomic.Int64
+	maintenance      sync.Once
+	check            selfTest
 }
 
 func newNativeDriver(p *Pool) *nativeDriver {
 	d := &nativeDriver{pool: p}
 	if p.options.Environments != "" {
 		d.environments = envcache.New(p.options.Environments, d.environmentQuota)
+		d.environmentBytes.Store(d.environments.Bytes())
 	}
 	return d
 }

@@ -100,11 +100,11 @@ func filesToProto(files []File) []*gridv1.ExecutorFile {
 // run runs a unit on a loaded child. After an error, or a failure by the child's death,
 // the child is not usable.
 func (p *process) run(ctx context.Context, u *Unit, request *gridv1.ExecutorRun, log *slog.Logger) (Result, error) {
-	if r := u.Resume; r != nil && len(r.Files) > 0 && u.Timeout > 0 && r.CPU >= u.Timeout {
+	if r := u.Resume; r != nil && len(r.Files) > 0 && u.Timeout > 0 && u.timeSpent(p.program) >= u.Timeout {
 		return Result{}, &ResumeError{Why: "it claims more CPU time than the unit may take"} // another machine may say anything
 	}
 	start := p.clock()
-	release := p.limited(ctx, u.timeLeft())
+	release := p.limited(ctx, u.timeLeft(p.program))
 	defer release()
 	r := receiver{limits: p.program.limits(), progress: u.Progress, output: u.Output}
 	if u.Save != nil {
@@ -143,11 +143,16 @@ func (p *process) run(ctx context.Context, u *Unit, request *gridv1.ExecutorRun,
 }
 
 // timeLeft returns what is left of a unit's timeout for this run; 0: there is none.
-func (u *Unit) timeLeft() time.Duration {
+func (u *Unit) timeLeft(prog *Program) time.Duration {
 	if u.Timeout <= 0 || u.Resume == nil {
 		return u.Timeout
 	}
-	return max(1, u.Timeout-u.Resume.CPU)
+	return max(1, u.Timeout-u.timeSpent(prog))
+}
+
+// timeSpent estimates how long a resumed unit ran before. Only its CPU time is known.
+func (u *Unit) timeSpent(prog *Program) time.Duration {
+	return u.Resume.CPU / time.Duration(max(prog.Cores, 1))
 }
 
 func runRequest(u *Unit) *gridv1.ExecutorRun {
