@@ -37,6 +37,7 @@ func prepare(root *cobra.Command) {
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.AddCommand(newVersion(root.Name()))
 	root.SetFlagErrorFunc(usage)
+	AcceptQuantities(root)
 	FitHelp(root)
 	prepareArgs(root)
 }
@@ -128,18 +129,6 @@ func HowToStart(daemon, state string) string {
 		return "start it as the administrator: " + daemon + " start"
 	}
 	return "start it with: " + daemon + " run --state " + state
-}
-
-// Token returns the one-time token that a command line has, or for - the one on standard input: every user of a machine
-// sees its command lines.
-func Token(stdin io.Reader, token string) (string, error) {
-	if token != "-" {
-		return token, nil
-	}
-	if _, err := fmt.Fscan(stdin, &token); err != nil {
-		return "", jobs.Errorf(jobs.Invalid, "no token on standard input: %w", err)
-	}
-	return token, nil
 }
 
 // JoinFlag adds --join and returns a function that checks what was said.

@@ -123,6 +123,7 @@ func (d Daemon) describe(state string, args []string) (service.Service, error) {
 // parse reads arguments as those of the run verb, with or without the state folder, which it returns.
 func (d Daemon) parse(args []string, state bool) (string, error) {
 	run := d.Run()
+	AcceptQuantities(run)
 	err := run.ParseFlags(args)
 	switch {
 	case err == nil && run.Flags().NArg() > 0:
@@ -156,6 +157,7 @@ func (d Daemon) serve() *cobra.Command {
 				}
 				run := d.Run()
 				run.SilenceErrors, run.SilenceUsage = true, true
+				AcceptQuantities(run)
 				run.SetArgs(args)
 				return run.ExecuteContext(ctx)
 			})

@@ -11,13 +11,13 @@ import (
 	"idlegrid/jobs"
 )
 
-const exportedFile = `
+const exportedFile = `# made by conda
 name: analysis
 channels:
   - conda-forge
   - defaults
 dependencies:
-  - _openmp_mutex=4.5=2_gnu
+  - _openmp_mutex=4.5=2_gnu # a comment
   - conda-forge::numpy >=1.26,<3
   - pip:
       - tool[fast]==1.0

@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/quantity"
 	"idlegrid/jobs/yamlfile"
 )
 
@@ -107,29 +109,26 @@ func (l *loader) memory(f yamlfile.Field) uint64 {
 	if !ok {
 		return 0
 	}
-	units := []struct {
-		suffix string
-		bytes  uint64
-	}{{"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}}
-	for _, u := range units {
-		digits, found := strings.CutSuffix(text, u.suffix)
-		n, err := strconv.ParseUint(strings.TrimSpace(digits), 10, 32)
-		if !found || err != nil {
-			continue
-		}
-		size := n * u.bytes
-		switch {
-		case size >= page && size <= l.spec.Job.maxMemory() && size%page == 0:
-		case native:
-			l.Wrong(f, fmt.Sprintf("is %s, expected 64KiB to 4096GiB in steps of 64KiB", yamlfile.Clip(text)), "")
-		default:
-			l.Wrong(f, fmt.Sprintf("is %s, expected 64KiB to 4GiB in steps of 64KiB", yamlfile.Clip(text)),
-				"a WebAssembly module has pages of 64KiB and can address 4GiB")
-		}
-		return size
+	size, err := ParseMemory(text)
+	switch {
+	case err != nil:
+		l.Wrong(f, "is "+yamlfile.Describe(f.Node)+", expected a size in KiB, MiB or GiB", cmp.Or(jobs.HintOf(err), "write memory: 256MiB"))
+	case size >= page && size <= l.spec.Job.maxMemory():
+	case native:
+		l.Wrong(f, fmt.Sprintf("is %s, expected 64KiB to 4096GiB", yamlfile.Clip(text)), "")
+	default:
+		l.Wrong(f, fmt.Sprintf("is %s, expected 64KiB to 4GiB", yamlfile.Clip(text)), "a WebAssembly module has pages of 64KiB and can address 4GiB")
 	}
-	l.Wrong(f, "is "+yamlfile.Describe(f.Node)+", expected a size in KiB, MiB or GiB", "write memory: 256MiB")
-	return 0
+	return size
+}
+
+// ParseMemory parses a memory limit such as 1.5GB. A size of at least one page (64 KiB) is rounded up to whole pages.
+func ParseMemory(text string) (uint64, error) {
+	size, err := quantity.ParseSize(text)
+	if size < page {
+		return uint64(size), err
+	}
+	return ceilDiv(uint64(size), page) * page, nil
 }
 
 func (l *loader) timeout(f yamlfile.Field) time.Duration {
@@ -140,9 +139,9 @@ func (l *loader) timeout(f yamlfile.Field) time.Duration {
 	if !ok {
 		return 0
 	}
-	d, err := time.ParseDuration(text)
+	d, err := quantity.ParseDuration(text)
 	if err != nil || d < time.Millisecond || d > MaxTimeout {
-		l.Wrong(f, "is "+yamlfile.Describe(f.Node)+", expected a duration from 1ms to 24h", "write timeout: 10m")
+		l.Wrong(f, "is "+yamlfile.Describe(f.Node)+", expected a duration from 1ms to 24h", cmp.Or(jobs.HintOf(err), "write timeout: 10m"))
 	}
 	return d.Truncate(time.Millisecond)
 }
@@ -156,10 +155,10 @@ func (l *loader) checkpoint(f yamlfile.Field) time.Duration {
 	if !ok {
 		return 0
 	}
-	d, err := time.ParseDuration(text)
+	d, err := quantity.ParseDuration(text)
 	switch d = d.Truncate(time.Millisecond); {
 	case err != nil || d != 0 && d < MinCheckpoint || d > MaxCheckpoint:
-		l.Wrong(f, "is "+yamlfile.Describe(f.Node)+", expected a duration from 1s to 24h, or 0 for no checkpoints", "write checkpoint: 2m")
+		l.Wrong(f, "is "+yamlfile.Describe(f.Node)+", expected a duration from 1s to 24h, or 0 for no checkpoints", cmp.Or(jobs.HintOf(err), "write checkpoint: 2m"))
 		return 0
 	case d == 0:
 		return NoCheckpoint
@@ -178,14 +177,9 @@ func (l *loader) keep(f yamlfile.Field) time.Duration {
 	if !ok {
 		return 0
 	}
-	d, err := time.ParseDuration(text)
-	if days, found := strings.CutSuffix(text, "d"); found {
-		var n uint64
-		n, err = strconv.ParseUint(days, 10, 16)
-		d = time.Duration(n) * day
-	}
+	d, err := quantity.ParseDuration(text)
 	if err != nil || d < minKeep || d > MaxKeep {
-		l.Wrong(f, "is "+yamlfile.Describe(f.Node)+", expected days or a duration from 1m to 30d", "write keep: 14d")
+		l.Wrong(f, "is "+yamlfile.Describe(f.Node)+", expected days or a duration from 1m to 30d", cmp.Or(jobs.HintOf(err), "write keep: 14d"))
 	}
 	return d.Truncate(time.Second)
 }
@@ -210,11 +204,11 @@ func (l *loader) maxFailures(f yamlfile.Field) int64 {
 	if text == "unlimited" {
 		return NoFailureLimit
 	}
-	n, err := strconv.ParseInt(text, 10, 64)
+	n, err := quantity.ParseCount(text)
 	if ok && (err != nil || n < 1 || n > MaxUnits) {
 		l.Wrong(f, "is "+yamlfile.Describe(f.Node)+", expected a whole number from 1, or unlimited", "max_failures: 1 holds the job at its first failed unit")
 	}
-	return n
+	return int64(n)
 }
 
 // size reports a manifest that is too large, at its largest field. Blobs and times are not known yet and

@@ -185,6 +185,17 @@ func TestResultsInTheJobsFolder(t *testing.T) {
 	}
 }
 
+func TestLoadCommonSpellings(t *testing.T) {
+	spec, err := load(t, folder(t, nil), "name: a\nprogram: job.wasm\nunits: {count: 1e3}\nmemory: 0.1GB\ntimeout: 01:30:00\ncheckpoint: 5 min\nkeep: 1 week\n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const want = "1000 107413504 1h30m0s 5m0s 168h0m0s" // The memory is rounded up to whole pages.
+	if got := fmt.Sprint(spec.Job.Units, spec.Job.Memory, spec.Job.Timeout, spec.Job.CheckpointEvery(), spec.Keep); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 func TestLoadBundle(t *testing.T) {
 	dir := folder(t, nil)
 	tests := []struct {
@@ -269,19 +280,19 @@ func TestLoadProblems(t *testing.T) {
 		{"units: {count: 1000000001}", "1:16: units.count: is 1000000001, expected a whole number from 1 to 1000000000"},
 		{"units: {count: 99999999999999999999}", "1:16: units.count: is 99999999999999999999, expected a whole number from 1 to 1000000000"},
 		{"units: {count: 1.5}", "1:16: units.count: is 1.5, expected a whole number from 1 to 1000000000"},
-		{"units: {count: '10'}", `1:16: units.count: is the text "10", expected a whole number from 1 to 1000000000`},
+		{"units: {count: 'ten'}", `1:16: units.count: is the text "ten", expected a whole number from 1 to 1000000000`},
 		{"units: {count: ten}", `1:16: units.count: is the text "ten", expected a whole number from 1 to 1000000000`},
-		{"memory: 256", "4:9: memory: is 256, expected a size in KiB, MiB or GiB // write memory: 256MiB"},
-		{"memory: 256MB", `4:9: memory: is the text "256MB", expected a size in KiB, MiB or GiB // write memory: 256MiB`},
-		{"memory: 5GiB", "4:9: memory: is 5GiB, expected 64KiB to 4GiB in steps of 64KiB // a WebAssembly module has pages of 64KiB and can address 4GiB"},
-		{"memory: 0KiB", "4:9: memory: is 0KiB, expected 64KiB to 4GiB in steps of 64KiB // a WebAssembly module has pages of 64KiB and can address 4GiB"},
-		{"memory: 100KiB", "4:9: memory: is 100KiB, expected 64KiB to 4GiB in steps of 64KiB // a WebAssembly module has pages of 64KiB and can address 4GiB"},
+		{"memory: 256", "4:9: memory: is 256, expected a size in KiB, MiB or GiB // write 256MiB or 256GiB, whichever you mean"},
+		{"memory: 256XB", `4:9: memory: is the text "256XB", expected a size in KiB, MiB or GiB // write memory: 256MiB`},
+		{"memory: 5GiB", "4:9: memory: is 5GiB, expected 64KiB to 4GiB // a WebAssembly module has pages of 64KiB and can address 4GiB"},
+		{"memory: 0KiB", "4:9: memory: is 0KiB, expected 64KiB to 4GiB // a WebAssembly module has pages of 64KiB and can address 4GiB"},
+		{"memory: 63KiB", "4:9: memory: is 63KiB, expected 64KiB to 4GiB // a WebAssembly module has pages of 64KiB and can address 4GiB"},
 		{"memory: 99999999999999999999GiB", `4:9: memory: is the text "99999999999999999999GiB", expected a size in KiB, MiB or GiB // write memory: 256MiB`},
-		{"timeout: 10", "4:10: timeout: is 10, expected a duration from 1ms to 24h // write timeout: 10m"},
+		{"timeout: 10", "4:10: timeout: is 10, expected a duration from 1ms to 24h // write 10s, 10m, 10h or 10d, whichever you mean"},
 		{"timeout: 25h", `4:10: timeout: is the text "25h", expected a duration from 1ms to 24h // write timeout: 10m`},
 		{"timeout: -1s", `4:10: timeout: is the text "-1s", expected a duration from 1ms to 24h // write timeout: 10m`},
-		{"timeout: 1d", `4:10: timeout: is the text "1d", expected a duration from 1ms to 24h // write timeout: 10m`},
-		{"checkpoint: 120", "4:13: checkpoint: is 120, expected a duration from 1s to 24h, or 0 for no checkpoints // write checkpoint: 2m"},
+		{"timeout: 2d", `4:10: timeout: is the text "2d", expected a duration from 1ms to 24h // write timeout: 10m`},
+		{"checkpoint: 120", "4:13: checkpoint: is 120, expected a duration from 1s to 24h, or 0 for no checkpoints // write 120s, 120m, 120h or 120d, whichever you mean"},
 		{"checkpoint: 999ms", `4:13: checkpoint: is the text "999ms", expected a duration from 1s to 24h, or 0 for no checkpoints // write checkpoint: 2m`},
 		{"checkpoint: 25h", `4:13: checkpoint: is the text "25h", expected a duration from 1s to 24h, or 0 for no checkpoints // write checkpoint: 2m`},
 		{"checkpoint: -1ms", `4:13: checkpoint: is the text "-1ms", expected a duration from 1s to 24h, or 0 for no checkpoints // write checkpoint: 2m`},
@@ -293,7 +304,7 @@ func TestLoadProblems(t *testing.T) {
 		{"success_codes: [0, -1]", "4:20: success_codes[1]: is -1, expected a whole number from 0 to 4294967295"},
 		{"bundle: 0", "4:9: bundle: is 0, expected a whole number from 1 to 16384"},
 		{"bundle: 16385", "4:9: bundle: is 16385, expected a whole number from 1 to 16384"},
-		{"keep: 14", "4:7: keep: is 14, expected days or a duration from 1m to 30d // write keep: 14d"},
+		{"keep: 14", "4:7: keep: is 14, expected days or a duration from 1m to 30d // write 14s, 14m, 14h or 14d, whichever you mean"},
 		{"keep: 31d", `4:7: keep: is the text "31d", expected days or a duration from 1m to 30d // write keep: 14d`},
 		{"keep: 99999999999999d", `4:7: keep: is the text "99999999999999d", expected days or a duration from 1m to 30d // write keep: 14d`},
 		{"keep: 0d", `4:7: keep: is the text "0d", expected days or a duration from 1m to 30d // write keep: 14d`},

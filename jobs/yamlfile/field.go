@@ -8,7 +8,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/token"
+
+	"idlegrid/jobs"
+	"idlegrid/jobs/quantity"
 )
 
 // Field is a value in a file and what people call it.
@@ -152,43 +154,48 @@ func PlainScalar(node ast.Node) (string, bool) {
 	return "", false
 }
 
-// Number returns a whole number from lo to hi, written in decimal; 0 for anything else, which it notes.
+// scalarText returns a number, word or quoted text as it is written, and "" for any other node.
+func scalarText(node ast.Node) string {
+	if s, ok := node.(*ast.StringNode); ok {
+		return s.Value
+	}
+	text, _ := PlainScalar(node)
+	return text
+}
+
+// Number returns a whole number from lo to hi (see quantity.ParseCount). Otherwise it records a problem and returns 0.
 func (r *Reader) Number(f Field, lo, hi uint64) uint64 {
-	expected := fmt.Sprintf("expected a whole number from %d to %d", lo, hi)
-	text, plain := PlainScalar(f.Node)
-	if s, ok := f.Node.(*ast.StringNode); ok && s.Token.Type == token.StringType {
-		text, plain = s.Value, true // an integer that is too long for the library
+	text := scalarText(f.Node)
+	n, err := quantity.ParseCount(text)
+	if err == nil && n >= lo && n <= hi {
+		return n
 	}
-	digits, negative := strings.CutPrefix(strings.ReplaceAll(text, "_", ""), "-")
-	if !plain || digits == "" || strings.Trim(digits, "0123456789") != "" {
-		r.Wrong(f, "is "+Describe(f.Node)+", "+expected, "")
-		return 0
+	found := Describe(f.Node)
+	if text != "" && strings.Trim(text, "-_0123456789") == "" {
+		found = Clip(text) // The library takes a very long integer for text.
 	}
-	n, err := strconv.ParseUint(digits, 10, 64)
-	if err != nil || negative && n > 0 || n < lo || n > hi {
-		r.Wrong(f, "is "+Clip(text)+", "+expected, "")
-		return 0
-	}
-	return n
+	r.Wrong(f, fmt.Sprintf("is %s, expected a whole number from %d to %d", found, lo, hi), jobs.HintOf(err))
+	return 0
 }
 
-// Decimal returns a number from lo to hi, written in decimal; 0 for anything else, which it notes.
+// Decimal returns a number from lo to hi (see quantity.ParseDecimal). Otherwise it records a problem and returns 0.
 func (r *Reader) Decimal(f Field, lo, hi float64) float64 {
-	text, plain := PlainScalar(f.Node)
-	n, err := strconv.ParseFloat(text, 64)
-	// ParseFloat knows more than that, such as 0x1p4 and nan.
-	if !plain || err != nil || strings.Trim(text, "0123456789+-.") != "" || n < lo || n > hi {
+	n, err := quantity.ParseDecimal(scalarText(f.Node))
+	if err != nil || n < lo || n > hi {
 		show := func(n float64) string { return strconv.FormatFloat(n, 'f', -1, 64) }
-		r.Wrong(f, fmt.Sprintf("is %s, expected a number from %s to %s", Describe(f.Node), show(lo), show(hi)), "")
+		r.Wrong(f, fmt.Sprintf("is %s, expected a number from %s to %s", Describe(f.Node), show(lo), show(hi)), jobs.HintOf(err))
 		return 0
 	}
 	return n
 }
 
-// Flag returns a value that is true or false.
+// Flag returns a value written as true or false, yes or no, or on or off.
 func (r *Reader) Flag(f Field) (value, ok bool) {
-	if n, ok := f.Node.(*ast.BoolNode); ok {
-		return n.Value, true
+	switch strings.ToLower(scalarText(f.Node)) {
+	case "true", "yes", "on":
+		return true, true
+	case "false", "no", "off":
+		return false, true
 	}
 	r.Wrong(f, "is "+Describe(f.Node)+", expected true or false", "")
 	return false, false

@@ -9,7 +9,6 @@ import (
 
 	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/lexer"
 	"github.com/goccy/go-yaml/parser"
 	"github.com/goccy/go-yaml/token"
 	"golang.org/x/text/encoding/unicode"
@@ -47,7 +46,10 @@ func Parse(text []byte, what string) (body ast.Node, problem *Problem) {
 			body, problem = nil, &Problem{Message: fmt.Sprintf("cannot be read as YAML: %v", Clip(fmt.Sprint(p)))}
 		}
 	}()
-	tokens := lexer.Tokenize(string(bytes.TrimPrefix(text, []byte("\ufeff"))))
+	tokens, problem := tokenize(string(bytes.TrimPrefix(text, []byte("\ufeff"))))
+	if problem != nil {
+		return nil, problem
+	}
 	if problem := checkTokens(tokens, what); problem != nil {
 		return nil, problem
 	}

@@ -77,21 +77,23 @@ func TestScalars(t *testing.T) {
 		fields, _ := r.Fields(yamlfile.Field{Node: body}, []string{"k"})
 		return fields["k"]
 	}
-	for text, want := range map[string]float64{"0": 0, "0.5": 0.5, ".5": 0.5, "7": 7, "1.50": 1.5, "10": 10} {
+	for text, want := range map[string]float64{"0": 0, "0.5": 0.5, ".5": 0.5, "7": 7, "1.50": 1.5, "10": 10, "1,5": 1.5, `"5"`: 5} {
 		if got := r.Decimal(field(text), 0, 10); got != want || len(r.Problems) > 0 {
 			t.Errorf("%s: %v, %v", text, got, r.Problems)
 		}
 	}
-	if on, ok := r.Flag(field("true")); !on || !ok || len(r.Problems) > 0 {
-		t.Errorf("true: %t, %t", on, ok)
+	for text, want := range map[string]bool{"true": true, `"true"`: true, "Yes": true, "on": true, "FALSE": false, "no": false, "off": false} {
+		if on, ok := r.Flag(field(text)); on != want || !ok || len(r.Problems) > 0 {
+			t.Errorf("%s: %t, %t", text, on, ok)
+		}
 	}
-	for i, text := range []string{"-0.1", "10.1", ".nan", ".inf", "-.inf", "0x1", "1,5", `"5"`, "", "[1]", "many", "1e999"} {
+	for i, text := range []string{"-0.1", "10.1", ".nan", ".inf", "-.inf", "0x1", "1,500", "", "[1]", "many", "1e999"} {
 		if got := r.Decimal(field(text), 0, 10); got != 0 || len(r.Problems) != i+1 {
 			t.Errorf("%s: %v, %v", text, got, r.Problems)
 		}
 	}
 	r.Problems = nil
-	for i, text := range []string{"yes", `"true"`, "1", ""} {
+	for i, text := range []string{"maybe", "1", ""} {
 		if on, ok := r.Flag(field(text)); on || ok || len(r.Problems) != i+1 {
 			t.Errorf("%s: %t, %t, %v", text, on, ok, r.Problems)
 		}

@@ -18,6 +18,7 @@ import (
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/agent/program"
 	"idlegrid/jobs"
+	"idlegrid/jobs/quantity"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -148,8 +149,8 @@ func pauseOf(args []string, now time.Time) (*gridv1.PauseRequest, error) {
 			r.UntilMs = day.UnixMilli()
 			return r, nil
 		}
-	case len(args) == 1:
-		if d, err := time.ParseDuration(args[0]); err == nil && d >= time.Second {
+	case !strings.Contains(args[0], ":"): // 17:30:00 is more likely a time of day.
+		if d, err := quantity.ParseDuration(strings.Join(args, " ")); err == nil && d >= time.Second {
 			r.ForMs = uint64(d.Milliseconds())
 			return r, nil
 		}

@@ -180,6 +180,8 @@ func TestPauseOf(t *testing.T) {
 		{[]string{"until", "9:05"}, at(27, 9, 5)},
 		{[]string{"until", "25:00"}, nil},
 		{[]string{"until"}, nil},
+		{[]string{"17:30:00"}, nil},
+		{[]string{"2", "hours"}, &gridv1.PauseRequest{ForMs: 7_200_000}},
 		{[]string{"for", "1h"}, nil},
 		{[]string{"tomorrow"}, nil},
 		{[]string{"-1h"}, nil},

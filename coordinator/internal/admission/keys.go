@@ -6,6 +6,7 @@ import (
 
 	"idlegrid/coordinator/internal/costs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/quantity"
 	"idlegrid/jobs/yamlfile"
 )
 
@@ -20,6 +21,17 @@ func number[N int | int64 | uint64](name string, most uint64, at func(*Config) *
 	return key{name, func(r *yamlfile.Reader, f yamlfile.Field, c *Config) { *at(c) = N(r.Number(f, 1, most)) }}
 }
 
+// measure is a key whose name states a unit. It also takes an amount with its own unit, such as 8GiB, if that converts exactly.
+func measure[N int | int64 | uint64, Q ~int64](name string, parse func(string) (Q, error), unit Q, most uint64, at func(*Config) *N) key {
+	return key{name, func(r *yamlfile.Reader, f yamlfile.Field, c *Config) {
+		if amount, err := parse(f.Node.GetToken().Value); err == nil && amount > 0 && amount%unit == 0 && uint64(amount/unit) <= most {
+			*at(c) = N(amount / unit)
+		} else {
+			*at(c) = N(r.Number(f, 1, most))
+		}
+	}}
+}
+
 // decimal is a key of a number from 0 on.
 func decimal(name string, most float64, at func(*costs.Settings) *float64) key {
 	return key{name, func(r *yamlfile.Reader, f yamlfile.Field, c *Config) { *at(&c.Costs) = r.Decimal(f, 0, most) }}
@@ -32,11 +44,11 @@ func keys() []key {
 		number("max_agents", 1000, func(c *Config) *int { return &c.MaxAgents }),
 		number("max_jobs_per_submitter", maxLive, func(c *Config) *int { return &c.MaxJobsPerSubmitter }),
 		number("max_units", manifest.MaxUnits, func(c *Config) *uint64 { return &c.MaxUnits }),
-		number("max_memory_mib", manifest.MaxMemory>>20, func(c *Config) *uint64 { return &c.MaxMemoryMiB }),
-		number("max_timeout_minutes", uint64(manifest.MaxTimeout/time.Minute), func(c *Config) *int { return &c.MaxTimeoutMinutes }),
-		number("max_keep_days", 30, func(c *Config) *int { return &c.MaxKeepDays }),
-		number("max_job_mib", manifest.MaxBlob>>20, func(c *Config) *int64 { return &c.MaxJobMiB }),
-		number("max_disk_mib", manifest.MaxBlob>>20, func(c *Config) *int64 { return &c.MaxDiskMiB }),
+		measure("max_memory_mib", quantity.ParseSize, 1<<20, manifest.MaxMemory>>20, func(c *Config) *uint64 { return &c.MaxMemoryMiB }),
+		measure("max_timeout_minutes", quantity.ParseDuration, time.Minute, uint64(manifest.MaxTimeout/time.Minute), func(c *Config) *int { return &c.MaxTimeoutMinutes }),
+		measure("max_keep_days", quantity.ParseDuration, 24*time.Hour, 30, func(c *Config) *int { return &c.MaxKeepDays }),
+		measure("max_job_mib", quantity.ParseSize, 1<<20, manifest.MaxBlob>>20, func(c *Config) *int64 { return &c.MaxJobMiB }),
+		measure("max_disk_mib", quantity.ParseSize, 1<<20, manifest.MaxBlob>>20, func(c *Config) *int64 { return &c.MaxDiskMiB }),
 		{"metrics_submitters", func(r *yamlfile.Reader, f yamlfile.Field, c *Config) { c.MetricsSubmitters, _ = r.Flag(f) }},
 		decimal("watts_per_core", costs.MaxWatts, func(s *costs.Settings) *float64 { return &s.WattsPerCore }),
 		decimal("price_per_kwh", costs.MaxPrice, func(s *costs.Settings) *float64 { return &s.PricePerKWh }),

@@ -82,6 +82,7 @@ func newRoot(a *app) *cobra.Command {
 	})
 	root.AddCommand(newEnvironmentTopic(), newExitCodesTopic())
 	a.completeArguments(root)
+	program.AcceptQuantities(root)
 	program.FitHelp(root)
 	return root
 }

@@ -5,7 +5,9 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -94,6 +96,11 @@ func (a *app) readJob(ctx context.Context, path string, download bool) (*loadedJ
 	}
 	for _, note := range job.spec.Notes {
 		a.say("%s", clean(note))
+	}
+	for _, name := range slices.Sorted(maps.Keys(job.support)) {
+		if warning := job.support[name].Warning; warning != "" {
+			a.say("warning: %s: %s", clean(name), warning)
+		}
 	}
 	m := &job.spec.Job
 	m.MaxFailures = cmp.Or(m.MaxFailures, manifest.HoldIfFirstFail)

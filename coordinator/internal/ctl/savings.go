@@ -16,6 +16,7 @@ import (
 	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
+	"idlegrid/jobs/quantity"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -111,12 +112,7 @@ func moment(flag, text string, now time.Time) (time.Time, error) {
 	if t, err := time.ParseInLocation(time.DateOnly, text, time.Local); err == nil {
 		return t, nil
 	}
-	ago, err := time.ParseDuration(text)
-	if days, found := strings.CutSuffix(text, "d"); found {
-		var n uint64
-		n, err = strconv.ParseUint(days, 10, 16)
-		ago = time.Duration(n) * day24
-	}
+	ago, err := quantity.ParseDuration(text)
 	if err != nil || ago < 0 {
 		return now, jobs.Errorf(jobs.Invalid, "%s %s: expected a time ago, such as 30d or 12h, or a day, such as 2026-11-01", flag, clip(text))
 	}

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"path"
@@ -8,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"idlegrid/jobs"
+	"idlegrid/jobs/quantity"
 	"idlegrid/jobs/yamlfile"
 )
 
@@ -58,8 +61,8 @@ func keys() []key {
 			keyOf(g.name+".cores", func(v *Values) *Amount { return &g.use(v).Cores }, readAmount, Amount.String),
 			keyOf(g.name+".others_cpu", func(v *Values) *float64 { return &g.use(v).Others }, share(100), showShare),
 			keyOf(g.name+".memory", func(v *Values) *float64 { return &g.use(v).Memory }, share(90), showShare),
-			keyOf(g.name+".disk_write", func(v *Values) *int64 { return &g.use(v).DiskWrite }, rate("MiB/s"), showRate("MiB/s")),
-			keyOf(g.name+".network", func(v *Values) *int64 { return &g.use(v).Network }, rate("KiB/s"), showRate("KiB/s")),
+			keyOf(g.name+".disk_write", func(v *Values) *int64 { return &g.use(v).DiskWrite }, readRate, showRate("MiB/s")),
+			keyOf(g.name+".network", func(v *Values) *int64 { return &g.use(v).Network }, readRate, showRate("KiB/s")),
 		)
 	}
 	wait := func(name string, least time.Duration, at func(*Values) *time.Duration) key {
@@ -73,7 +76,7 @@ func keys() []key {
 	}
 	return append(
 		all,
-		keyOf("disk", func(v *Values) *int64 { return &v.Disk }, rate("GiB"), showRate("GiB")),
+		keyOf("disk", func(v *Values) *int64 { return &v.Disk }, readSize, showRate("GiB")),
 		keyOf("free_memory", func(v *Values) *float64 { return &v.FreeMemory }, share(90), showShare),
 		wait("idle", 10*time.Second, func(v *Values) *time.Duration { return &v.Idle }),
 		wait("idle_locked", 0, func(v *Values) *time.Duration { return &v.IdleLocked }),
@@ -106,7 +109,7 @@ func Defaults() Values {
 // percent reads 25% as 25.
 func percent(text string) (int, bool) {
 	digits, found := strings.CutSuffix(text, "%")
-	n, err := strconv.ParseUint(digits, 10, 8)
+	n, err := strconv.ParseUint(strings.TrimSpace(digits), 10, 8)
 	return int(n), found && err == nil && n <= 100
 }
 
@@ -147,32 +150,43 @@ var units = map[string]int64{"KiB/s": 1 << 10, "MiB/s": 1 << 20, "GiB": 1 << 30}
 
 const unlimited = "unlimited"
 
-func rate(suffix string) func(*yamlfile.Reader, yamlfile.Field) (int64, bool) {
+var (
+	readSize = byteLimit(quantity.ParseSize, "a size such as 20GiB")
+	readRate = byteLimit(quantity.ParseRate, "a rate such as 20MiB/s")
+)
+
+func byteLimit(parse func(string) (int64, error), expected string) func(*yamlfile.Reader, yamlfile.Field) (int64, bool) {
 	return func(r *yamlfile.Reader, f yamlfile.Field) (int64, bool) {
 		text, ok := r.Text(f)
 		if !ok {
 			return 0, false
 		}
-		if text == unlimited {
+		if strings.EqualFold(text, unlimited) {
 			return Unlimited, true
 		}
-		digits, found := strings.CutSuffix(text, suffix)
-		n, err := strconv.ParseInt(strings.TrimSpace(digits), 10, 64)
-		if !found || err != nil || n < 0 || n > maxBytes/units[suffix] {
-			r.Wrong(f, fmt.Sprintf("is %s, expected a whole number of %s, or %s", yamlfile.Describe(f.Node), suffix, unlimited),
-				"write it like 20"+suffix)
+		n, err := parse(text)
+		if err != nil || n > maxBytes {
+			r.Wrong(f, fmt.Sprintf("is %s, expected %s, or %s", yamlfile.Describe(f.Node), expected, unlimited), jobs.HintOf(err))
 			return 0, false
 		}
-		return n * units[suffix], true
+		return n, true
 	}
 }
 
 func showRate(suffix string) func(int64) string {
+	const maxDecimals = 10 // resolves one byte of a GiB
 	return func(n int64) string {
 		if n == Unlimited {
 			return unlimited
 		}
-		return fmt.Sprintf("%d%s", n/units[suffix], suffix)
+		// Use the fewest decimals that are read back as the same number of bytes.
+		for decimals := 0; ; decimals++ {
+			power := math.Pow10(decimals)
+			shown := math.Floor(float64(n)/float64(units[suffix])*power) / power
+			if int64(math.Ceil(shown*float64(units[suffix]))) >= n || decimals == maxDecimals {
+				return strconv.FormatFloat(shown, 'f', decimals, 64) + suffix
+			}
+		}
 	}
 }
 
@@ -182,9 +196,10 @@ func duration(least time.Duration) func(*yamlfile.Reader, yamlfile.Field) (time.
 		if !ok {
 			return 0, false
 		}
-		d, err := time.ParseDuration(text)
+		d, err := quantity.ParseDuration(text)
 		if err != nil || d < least || d > maxWait {
-			r.Wrong(f, fmt.Sprintf("is %s, expected a duration from %s to 24h", yamlfile.Describe(f.Node), showDuration(least)), "write it like 5m or 90s")
+			r.Wrong(f, fmt.Sprintf("is %s, expected a duration from %s to 24h", yamlfile.Describe(f.Node), showDuration(least)),
+				cmp.Or(jobs.HintOf(err), "write it like 5m or 90s"))
 			return 0, false
 		}
 		return d, true
@@ -211,11 +226,11 @@ func degrees(r *yamlfile.Reader, f yamlfile.Field) (float64, bool) {
 	if !ok {
 		return 0, false
 	}
-	if text == unlimited {
+	if strings.EqualFold(text, unlimited) {
 		return 0, true
 	}
-	n, err := strconv.ParseFloat(text, 64)
-	if err != nil || math.IsNaN(n) || n < 30 || n > 120 {
+	n, err := quantity.ParseDecimal(strings.TrimRight(text, "°º℃Cc "))
+	if err != nil || n < 30 || n > 120 {
 		r.Wrong(f, "is "+yamlfile.Describe(f.Node)+", expected °C from 30 to 120, or "+unlimited, "")
 		return 0, false
 	}

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -69,7 +70,7 @@ type decoder struct {
 
 const lockedKey = "locked"
 
-// top reads a whole file, group by group.
+// top reads a whole file, group by group. A key of a group may also be written with its full name, such as away.cores.
 func (d *decoder) top(f yamlfile.Field) {
 	groups, known := map[string][]key{}, []string{lockedKey}
 	for _, k := range keys() {
@@ -78,10 +79,14 @@ func (d *decoder) top(f yamlfile.Field) {
 			known = append(known, group)
 		}
 		groups[group] = append(groups[group], k)
+		if k.name != group {
+			groups[k.name], known = []key{k}, append(known, k.name)
+		}
 	}
 	fields, _ := d.Fields(f, known)
-	for group, f := range fields {
-		switch ks := groups[group]; {
+	for _, group := range known {
+		switch f, ks := fields[group], groups[group]; {
+		case !f.Present():
 		case group == lockedKey:
 			d.locks(f)
 		case ks[0].name == group:
@@ -106,7 +111,9 @@ func (d *decoder) group(name string, ks []key, f yamlfile.Field) {
 }
 
 func (d *decoder) key(k key, f yamlfile.Field) {
-	if set := k.read(d.Reader, f); set != nil {
+	if other, twice := d.out.from[k.name]; twice {
+		d.Wrong(f, fmt.Sprintf("is also set on line %d", other.line), "remove one of the two")
+	} else if set := k.read(d.Reader, f); set != nil {
 		d.out.set[k.name], d.out.from[k.name] = set, d.at(f.Node)
 	}
 }
