@@ -3,7 +3,7 @@
 //
 // A ledger is a set of records: reports, rulings, revocations, a cancel, a seal. Everything a Ledger answers depends on
 // the set and the time alone. The set only grows, save that whoever bounds what an author may say takes some of it out
-// again, see Forget.
+// again, see Forget. A steward may also discount results that no agent has any more, see SetUnavailable.
 //
 // # Laws
 //

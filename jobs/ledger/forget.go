@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"maps"
 	"slices"
 
 	"idlegrid/jobs"
@@ -9,6 +10,7 @@ import (
 
 // Forget takes a report out again, as if it had never been added. It is for whoever bounds what an author may say.
 func (l *Ledger) Forget(id jobs.Digest, r *record.Report) {
+	l.load()
 	gone := l.reports[id]
 	if gone == nil {
 		return
@@ -66,6 +68,7 @@ func (l *Ledger) forgetUnits(gone *report, units map[uint64]uint64) {
 
 // ForgetRuling takes a ruling out again. Those that it overruled are to be added once more.
 func (l *Ledger) ForgetRuling(id jobs.Digest, r *record.Ruling) {
+	l.load()
 	for _, u := range r.Units {
 		if l.rulings[u.Unit].id != id {
 			continue
@@ -76,4 +79,19 @@ func (l *Ledger) ForgetRuling(id jobs.Digest, r *record.Ruling) {
 		delete(l.rulings, u.Unit)
 		l.count(i, entries, u.Unit, +1)
 	}
+}
+
+// SetUnavailable replaces the set of reports whose packs are lost. Their successes do not count, so their units are open
+// until another report has them. Their failures and CPU time still count. The set is the caller's own observation and not a
+// record: Join does not copy it.
+func (l *Ledger) SetUnavailable(reports map[jobs.Digest]bool) {
+	if maps.Equal(l.unavailable, reports) {
+		return
+	}
+	l.load()
+	l.unavailable = maps.Clone(reports)
+	for id, r := range l.reports {
+		r.unavailable = reports[id]
+	}
+	l.recount()
 }

@@ -25,6 +25,7 @@ func (l *Ledger) rule(unit uint64, r ruling) bool {
 	if old, ruled := l.rulings[unit]; !ok || (ruled && !old.less(r)) {
 		return false
 	}
+	l.load()
 	entries := l.bundles[i].of(unit)
 	l.count(i, entries, unit, -1)
 	l.rulings[unit] = r
@@ -50,6 +51,7 @@ func (l *Ledger) Revoke(id jobs.AgentID) {
 	case a == nil: // it has said nothing yet
 		l.authors[id] = &author{id: id, revoked: true}
 	case !a.revoked:
+		l.load()
 		a.revoked = true
 		l.recount()
 	}
@@ -57,6 +59,8 @@ func (l *Ledger) Revoke(id jobs.AgentID) {
 
 // Join adds all that other knows. Both must be of one shard of one job.
 func (l *Ledger) Join(other *Ledger) {
+	l.load()
+	other.load()
 	l.cancelled = l.cancelled || other.cancelled
 	l.sealed = l.sealed || other.sealed
 	for unit, r := range other.rulings {

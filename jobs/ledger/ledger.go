@@ -25,6 +25,10 @@ type Ledger struct {
 	lineages  map[end]record.Lineage // of entries that did not begin their unit; few did not
 	cancelled bool
 	sealed    bool
+
+	unavailable map[jobs.Digest]bool             // reports, see SetUnavailable
+	read        func(jobs.Digest) *record.Report // set while the ledger is unloaded
+	idleTicks   int
 }
 
 // bundle holds the entries of a bundle's units, sorted by compare: those of one unit lie together. A sorted
@@ -54,6 +58,8 @@ type report struct {
 	lost     uint64     // microseconds
 	overhead uint64
 	said     Said
+
+	unavailable bool // its pack is lost
 }
 
 type author struct {
@@ -120,6 +126,7 @@ func (l *Ledger) AddReport(id jobs.Digest, r *record.Report, owner string) (bool
 	if err != nil {
 		return false, err
 	}
+	l.load()
 	by := l.author(r.Author, owner)
 	if l.reports[id] != nil {
 		return false, nil
@@ -219,6 +226,7 @@ func (l *Ledger) addReport(r report) *report {
 	}
 	l.platforms[*r.platform] = r.platform
 	l.uses[r.platform]++
+	r.unavailable = l.unavailable[r.id]
 	l.reports[r.id] = &r
 	r.account()
 	return &r

@@ -117,8 +117,10 @@ func (t *Terms) isFailed(entries []entry, attempts uint32) bool {
 	return len(owners) >= int(t.Quorum) || !succeeded && uint64(attempts) >= t.MostAttempts()
 }
 
-// success reports whether the entry is one, by an author who is not revoked.
-func (e *entry) success() bool { return e.failure == 0 && !e.report.author.revoked }
+// success reports whether the entry is one, by an author who is not revoked, and its outcome is not lost.
+func (e *entry) success() bool {
+	return e.failure == 0 && !e.report.author.revoked && !e.report.unavailable
+}
 
 func firstSuccess(entries []entry) *entry {
 	for i := range entries {

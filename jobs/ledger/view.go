@@ -65,6 +65,7 @@ func (l *Ledger) Unit(unit uint64, now time.Time) Unit {
 	if !ok {
 		return Unit{}
 	}
+	l.load()
 	v := l.judge(l.bundles[i].of(unit), unit)
 	u := Unit{
 		Status: v.status, Bundle: l.terms.First/uint64(l.terms.Bundle) + i,
@@ -116,7 +117,7 @@ func duration(micros uint64) time.Duration {
 func (l *Ledger) NextOpen(from uint64, now time.Time) (bundle uint64, ok bool) {
 	base := l.terms.First / uint64(l.terms.Bundle)
 	i := max(from, base) - base
-	if !l.live(now) || i >= uint64(len(l.bundles)) {
+	if !l.live(now) || i >= l.terms.bundles() {
 		return 0, false
 	}
 	word := l.openBits[i/wordBits] >> (i % wordBits) << (i % wordBits)
@@ -130,12 +131,16 @@ func (l *Ledger) NextOpen(from uint64, now time.Time) (bundle uint64, ok bool) {
 	}
 }
 
+// hasOpen reports whether the i-th bundle of the shard has open units.
+func (l *Ledger) hasOpen(i uint64) bool { return l.openBits[i/wordBits]>>(i%wordBits)&1 == 1 }
+
 // OpenUnits returns the open units of a bundle in ascending order.
 func (l *Ledger) OpenUnits(bundle uint64, now time.Time) []uint64 {
 	i, ok := l.terms.bundleIndex(bundle)
-	if !ok || !l.live(now) || l.bundles[i].open == 0 {
+	if !ok || !l.live(now) || !l.hasOpen(i) {
 		return nil
 	}
+	l.load()
 	units := make([]uint64, 0, l.bundles[i].open)
 	next, n := l.terms.bundleUnits(i)
 	end := next + n
@@ -186,9 +191,10 @@ func (l *Ledger) FailedBy(bundle uint64) []jobs.AgentID {
 func (l *Ledger) openFailures(bundle uint64) func(yield func(*entry) bool) {
 	return func(yield func(*entry) bool) {
 		i, ok := l.terms.bundleIndex(bundle)
-		if !ok || l.bundles[i].open == 0 {
+		if !ok || !l.hasOpen(i) {
 			return
 		}
+		l.load()
 		for run := range byUnit(l.bundles[i].entries) {
 			if l.judge(run, run[0].unit).status != Open {
 				continue
@@ -215,6 +221,7 @@ func (l *Ledger) Tries(unit uint64) []Try {
 	if !ok {
 		return nil
 	}
+	l.load()
 	var tries []Try
 	for _, e := range l.bundles[i].of(unit) {
 		if e.report.author.revoked {
