@@ -98,13 +98,13 @@ func (s *Dir) Put(c Claim, b jobs.Blob, r io.Reader) error {
 		return err
 	}
 	defer arrived()
-	err = s.reserve(b.Size, s.limit())
+	err = s.reserveFor(c, b.Size, s.limit())
 	if jobs.KindOf(err) == jobs.Exhausted && s.MakeRoom != nil && b.Size <= s.limit() {
-		s.MakeRoom(b.Size)
-		err = s.reserve(b.Size, s.limit())
+		s.MakeRoom(b.Size + s.headroom(c))
+		err = s.reserveFor(c, b.Size, s.limit())
 	}
 	if own := c.Kind == Own || c.Kind == Checkpoint && c.Author == s.Shares.Self; own && jobs.KindOf(err) == jobs.Exhausted {
-		err = s.reserve(b.Size, s.within(s.own.Load()))
+		err = s.reserveFor(c, b.Size, s.within(s.own.Load()))
 	}
 	if err != nil {
 		return err

@@ -24,6 +24,8 @@ type Terms struct {
 	Queued func(jobs.JobID) bool
 	// Over reports whether the job was cancelled or sealed, and Expired whether it is past its time for certain.
 	Over, Expired func(jobs.JobID) bool
+	// Released reports whether a pack may go even if it is the last copy. It may be nil.
+	Released func(jobs.JobID, jobs.Digest) bool
 }
 
 // The order in which blobs go from a disk that gets full.
@@ -31,6 +33,7 @@ const (
 	stays = iota
 	over
 	expired
+	released
 	cached
 	queued
 	othersCheckpoint
@@ -39,8 +42,10 @@ const (
 
 // class returns when a claim lets its blob go.
 func (t Terms) class(c Claim, d jobs.Digest) int {
-	results := c.Kind == Own || c.Kind == Pack
+	results := c.isResult()
 	switch {
+	case results && t.Released != nil && t.Released(c.Job, d):
+		return released
 	case c.Kind == Own || t.Busy(c.Job) && (c.Kind != Checkpoint || c.Author == t.Self):
 		return stays
 	case !results && t.Over(c.Job):
@@ -80,13 +85,13 @@ func newest(list []Entry) map[Claim]time.Time {
 // EvictionOrder returns what may go from a disk that gets full, what goes first in front:
 //
 //  1. programs, inputs and checkpoints of jobs that were cancelled or sealed, whoever asked this peer for them;
-//  2. those of jobs that have expired;
+//  2. those of jobs that have expired, then released packs;
 //  3. copies that no placement asks of this peer, the one whose last use is longest ago first;
 //  4. those among them that are programs and inputs of queued jobs, likewise: they would have to be fetched again;
 //  5. checkpoints of others, the unit first whose newest is oldest, since others are more likely to have gone on from it;
 //  6. this peer's own checkpoints of jobs of which nothing runs here, likewise: their holders have them.
 //
-// A blob with several claims goes with the last of them. This peer's own packs, what placement asks it for of live jobs and
+// A blob with several claims goes with the last of them. Otherwise this peer's own packs, what placement asks it for and
 // what runs here is never among them; that no last copy goes is for the caller to see to.
 func EvictionOrder(list []Entry, t Terms) []Entry {
 	type candidate struct {

@@ -21,8 +21,9 @@ type index struct {
 	used  int64      // bytes of blobs, and of those on their way in
 	blobs map[jobs.Digest]*entry
 
-	coming taken // others' blobs on their way in; no zero counts
-	kept   taken // all that somebody brought; likewise
+	coming  taken                // others' blobs on their way in; no zero counts
+	kept    taken                // all that somebody brought; likewise
+	results map[jobs.JobID]int64 // bytes of packs; likewise
 }
 
 type entry struct {
@@ -40,7 +41,7 @@ type Held struct {
 }
 
 func newIndex(quota int64) *index {
-	x := &index{blobs: make(map[jobs.Digest]*entry), coming: taken{}, kept: taken{}}
+	x := &index{blobs: make(map[jobs.Digest]*entry), coming: taken{}, kept: taken{}, results: map[jobs.JobID]int64{}}
 	x.quota.Store(quota)
 	return x
 }
@@ -108,9 +109,9 @@ func (x *index) add(c Claim, b jobs.Blob, since time.Time) bool {
 		x.blobs[b.Digest] = e
 	}
 	if i := e.find(c); i < 0 {
-		x.kept.count(e, -1)
+		x.count(e, -1)
 		e.claims = append(e.claims, Held{c, since})
-		x.kept.count(e, 1)
+		x.count(e, 1)
 	}
 	return !ok
 }
@@ -344,9 +345,9 @@ func (x *index) drop(c Claim, d jobs.Digest) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if e, ok := x.blobs[d]; ok {
-		x.kept.count(e, -1)
+		x.count(e, -1)
 		e.claims = slices.DeleteFunc(e.claims, func(h Held) bool { return h.Claim == c })
-		x.kept.count(e, 1)
+		x.count(e, 1)
 	}
 }
 
@@ -356,7 +357,7 @@ func (x *index) remove(d jobs.Digest) {
 	defer x.mu.Unlock()
 	if e, ok := x.blobs[d]; ok {
 		x.used -= e.size
-		x.kept.count(e, -1)
+		x.count(e, -1)
 		delete(x.blobs, d)
 	}
 }
