@@ -43,6 +43,7 @@ type grid struct {
 	ctx         context.Context // ends before go test would, so that the daemons end too
 	dir         string
 	submitter   string // the folder of gridctl's login
+	programs    string // the folder of the programs that are started from now on; empty: those of this tree
 	coordinator *daemon
 	agents      []*daemon
 }
@@ -69,6 +70,12 @@ func patientGrid(t testing.TB, patience time.Duration, classes ...string) *grid 
 // emptyGrid makes a grid of which nothing runs yet.
 func emptyGrid(t testing.TB, patience time.Duration) *grid {
 	t.Helper()
+	return emptyGridOf(t, patience, "")
+}
+
+// emptyGridOf is emptyGrid with the programs in a folder.
+func emptyGridOf(t testing.TB, patience time.Duration, programs string) *grid {
+	t.Helper()
 	end := time.Now().Add(patience)
 	if tt, ok := t.(*testing.T); ok {
 		if d, ok := tt.Deadline(); ok && d.Add(-10*time.Second).Before(end) {
@@ -77,7 +84,7 @@ func emptyGrid(t testing.TB, patience time.Duration) *grid {
 	}
 	ctx, cancel := context.WithDeadline(context.Background(), end)
 	t.Cleanup(cancel)
-	g := &grid{t: t, ctx: ctx, dir: t.TempDir(), submitter: alice}
+	g := &grid{t: t, ctx: ctx, dir: t.TempDir(), submitter: alice, programs: programs}
 	g.coordinator = g.daemon("gridcoordinator", "coordinator")
 	g.must("gridcoordinator", "init", "--state", g.coordinator.state)
 	// 200 kills take more jobs than one person has at a time.
@@ -114,6 +121,13 @@ func (g *grid) path(parts ...string) string {
 	return filepath.Join(append([]string{g.dir}, parts...)...)
 }
 
+func (g *grid) program(name string) string {
+	if g.programs == "" {
+		return program(name)
+	}
+	return filepath.Join(g.programs, filepath.Base(program(name)))
+}
+
 // output is what a command wrote and how it ended.
 type output struct {
 	stdout, stderr string
@@ -123,7 +137,7 @@ type output struct {
 // run runs one of the programs to its end. gridctl is the submitter's.
 func (g *grid) run(name string, args ...string) output {
 	g.t.Helper()
-	cmd := exec.CommandContext(g.ctx, program(name), args...)
+	cmd := exec.CommandContext(g.ctx, g.program(name), args...)
 	cmd.Dir = g.dir
 	cmd.Env = append(os.Environ(), "GRID_CONFIG="+g.path(g.submitter), "XDG_CACHE_HOME="+g.path("cache"))
 	var stdout, stderr bytes.Buffer
@@ -229,7 +243,7 @@ func (d *daemon) launch() {
 	}
 	defer log.Close() // The process has a copy.
 	args := append([]string{"run", "--state", d.state, "--listen", "127.0.0.1:0"}, d.flags...)
-	cmd, ended := exec.Command(program(d.program), args...), make(chan struct{})
+	cmd, ended := exec.Command(d.g.program(d.program), args...), make(chan struct{})
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Env = append(os.Environ(), d.env...)
 	if d.on != nil {

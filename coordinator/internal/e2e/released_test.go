@@ -1,0 +1,185 @@
+package e2e_test
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"sync"
+	"testing"
+
+	"idlegrid/jobs"
+	"idlegrid/jobs/testenv"
+)
+
+// releasedCommit is the oldest release whose programs and files must keep working with this tree's.
+const releasedCommit = "e708f600b77732442b37ab70b4b9138df77efa3f"
+
+// buildReleased builds that release from git, once for each user of a machine, and returns the folder of its programs.
+var buildReleased = sync.OnceValues(func() (string, error) {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	programs := filepath.Join(cache, "idlegrid-test", releasedCommit)
+	if _, err := os.Stat(programs); err == nil {
+		return programs, nil
+	}
+	if err := os.MkdirAll(filepath.Dir(programs), 0o700); err != nil {
+		return "", err
+	}
+	source, err := os.MkdirTemp(filepath.Dir(programs), "source-")
+	if err != nil {
+		return "", err
+	}
+	defer os.RemoveAll(source)
+	archive, built := filepath.Join(source, "source.tar"), filepath.Join(source, "bin")
+	for _, args := range [][]string{
+		{"git", "-C", "../../..", "archive", "-o", archive, releasedCommit},
+		{"tar", "-xf", archive, "-C", source},
+		{"go", "-C", source, "build", "-buildvcs=false", "-o", built + string(filepath.Separator), "./agent/cmd/...", "./coordinator/cmd/..."},
+	} {
+		cmd := exec.Command(args[0], args[1:]...)
+		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+		if out, err := cmd.CombinedOutput(); err != nil {
+			return "", fmt.Errorf("%v: %w\n%s", args, err, out)
+		}
+	}
+	if err := os.Rename(built, programs); err != nil && !os.IsExist(err) { // another run may have been faster
+		return "", err
+	}
+	return programs, nil
+})
+
+// releasedGrid starts a grid of released programs. Set its programs to "" to start this tree's from then on.
+func releasedGrid(t *testing.T, agents int) *grid {
+	t.Helper()
+	programs, err := buildReleased()
+	if err != nil {
+		testenv.Missing(t, "cannot build the released programs (a shallow clone needs git fetch --unshallow): %v", err)
+	}
+	g := emptyGridOf(t, patience, programs)
+	g.coordinator.start()
+	g.must("gridctl", "login", g.token("--role", "submitter", "--owner", alice))
+	for range agents {
+		g.addAgent(always)
+	}
+	g.awaitEligible(agents)
+	return g
+}
+
+// upgrade restarts daemons with this tree's programs, and uses this tree's gridctl from now on.
+func (g *grid) upgrade(daemons ...*daemon) {
+	g.t.Helper()
+	g.programs = ""
+	for _, d := range daemons {
+		d.flags = append(d.flags, "--listen", d.addresses().Grid)
+		d.stop()
+		d.start()
+		if damaged, _ := filepath.Glob(filepath.Join(d.state, "*.damaged")); len(damaged) > 0 {
+			g.t.Errorf("the upgrade set files aside: %v", damaged)
+		}
+	}
+	g.awaitEligible(len(g.agents))
+}
+
+// hasRun reports whether an agent has reported units of a job.
+func (g *grid) hasRun(a *daemon, id jobs.JobID) bool {
+	for _, r := range g.reports(a, id) {
+		if r.Author == g.idOf(a) && len(r.Bundles) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// TestUpgrade upgrades a grid one machine at a time, while it has a finished job and a running one.
+func TestUpgrade(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	g := releasedGrid(t, 2)
+	released := g.programs
+	used, unused := g.token("--role", "submitter"), g.token("--role", "submitter")
+	g.as("bob", func() { g.must("gridctl", "login", used) })
+	finished := g.submit(g.job("finished", 40, 1, ""))
+	g.must("gridctl", "results", "finished", "--wait", "-d", "expected")
+	reports := g.allReports(finished)
+	running := g.submit(g.job("running", 40, 300e6, "bundle: 1"))
+	g.until("the job has begun", func() bool { return g.hasRun(g.agents[0], running) || g.hasRun(g.agents[1], running) })
+	g.exits(3, "gridctl", "results", "running", "-d", "continued")
+
+	g.upgrade(g.agents[0])
+	g.must("gridctl", "results", "running", "--wait", "-d", "continued")
+	g.sameUnits("continued", "expected")
+
+	g.upgrade(g.coordinator)
+	g.as("carol", func() {
+		g.exits(1, "gridctl", "login", used).says(t, "used already")
+		g.must("gridctl", "login", unused)
+	})
+	// Either gridctl submits a job that both agents work on, and the other gridctl fetches it.
+	for i, programs := range [][2]string{{released, ""}, {"", released}} {
+		name := fmt.Sprint("mixed-", i)
+		g.programs = programs[0]
+		id := g.submit(g.job(name, 40, 100e6, "bundle: 1"))
+		g.programs = programs[1]
+		g.must("gridctl", "results", id.String(), "--wait", "-d", name+"-results")
+		g.sameUnits(name+"-results", "expected")
+		if slices.ContainsFunc(g.agents, func(a *daemon) bool { return !g.hasRun(a, id) }) {
+			t.Errorf("an agent ran nothing of %s", name)
+		}
+	}
+
+	g.upgrade(g.agents[1])
+	g.must("gridctl", "results", "finished", "-d", "again")
+	g.sameUnits("again", "expected")
+	after := g.allReports(finished)
+	for id := range reports {
+		if after[id] == nil {
+			t.Errorf("report %s is gone", id)
+		}
+	}
+}
+
+// TestReleasedAgentsSkipNewJobs gives a mixed pool jobs with features that the released agent does not know. That agent stewards
+// and stores them, but runs none of their units, even while it is the only one that could.
+func TestReleasedAgentsSkipNewJobs(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	g := releasedGrid(t, 2)
+	old, upgraded := g.agents[0], g.agents[1]
+	const wasm = "program: counter.wasm\n"
+	features := map[string]string{
+		"parameters": wasm + "units: {parameters: {a: [1, 2, 3]}}\nargs: ['${a}', none]",
+		"first":      wasm + "units: {count: 3, first: 1}\nargs: ['${unit}', none]",
+		"files":      wasm + "units: {files: '*.wasm'}\nargs: ['${file}', none]",
+		"seed":       wasm + "units: 3\nseed: 7\nargs: ['${unit}', none]",
+	}
+	if runtime.GOOS == "linux" {
+		features["native"] = "command: echo ${unit}\nunits: 3"
+		upgraded.flags = append(upgraded.flags, "--native")
+	}
+	g.upgrade(g.coordinator, upgraded)
+	g.must("gridagent", "pause", "--state", upgraded.state)
+	ids := map[string]jobs.JobID{}
+	for name, text := range features {
+		job := g.job(name, 1, 1, "")
+		if err := os.WriteFile(job, []byte("name: "+name+"\n"+text+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		g.must("gridctl", "run", job, "-d", name+"-local")
+		ids[name] = g.submit(job)
+	}
+	// The released agent takes the oldest job first, so it has passed over the others when this one is done.
+	g.must("gridctl", "submit", g.job("plain", 3, 1, ""), "--wait")
+	g.must("gridagent", "resume", "--state", upgraded.state)
+	for name, id := range ids {
+		g.must("gridctl", "results", id.String(), "--wait", "-d", name+"-results")
+		g.sameUnits(name+"-results", name+"-local")
+		if g.hasRun(old, id) {
+			t.Errorf("the released agent ran units of %s", name)
+		}
+	}
+}
