@@ -149,9 +149,6 @@ func (c *Coordinator) open(ctx context.Context) error {
 	if err := restore(c.dir, authority, c.log); err != nil {
 		return err
 	}
-	if err := voidTokens(c.dir, c.log); err != nil {
-		return err
-	}
 	c.issuer = authority.Ends()
 	config, err := admission.LoadConfig(c.dir)
 	if err != nil {

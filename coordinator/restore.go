@@ -59,20 +59,6 @@ func restore(dir *os.Root, a *identity.Authority, log *slog.Logger) error {
 	return certify(dir, a, key, grid)
 }
 
-// voidTokens makes all tokens of before void where records.db was lost alone, which has those that were used.
-func voidTokens(dir *os.Root, log *slog.Logger) error {
-	if !node.LostRecords(dir) {
-		return nil
-	}
-	grid, err := node.LoadGrid(dir)
-	if err != nil {
-		return err
-	}
-	log.Warn("no records.db here, which has the tokens that were used: those of before are void", "folder", dir.Name())
-	grid.TokensSince = time.Now().Truncate(time.Second)
-	return node.SaveGrid(dir, grid)
-}
-
 // certify gives the coordinator a new certificate, and its grid.json a gossip key where it has none.
 func certify(dir *os.Root, a *identity.Authority, key ed25519.PrivateKey, grid node.Grid) error {
 	if len(grid.GossipKeys) == 0 {

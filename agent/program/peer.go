@@ -262,6 +262,9 @@ func (o StatusOf) Run(cmd *cobra.Command) error {
 		return err
 	}
 	value, sheet := o.Show(reply, o.Format == FormatWide)
+	for _, path := range node.DamagedFiles(o.State) {
+		sheet.Line("recovered", "a damaged file was set aside as %s: check the disk, then delete the file", path)
+	}
 	return Show(cmd.OutOrStdout(), o.Format, value, sheet)
 }
 

@@ -208,6 +208,9 @@ func (g *Gossip) ID() jobs.AgentID { return g.id }
 // Members returns the live members, this peer among them, ordered by ID. The slice is the caller's.
 func (g *Gossip) Members() []peer.Member { return g.roster.members(time.Now()) }
 
+// Boots returns the boot counter of each member. It changes when the member restarts.
+func (g *Gossip) Boots() map[jobs.AgentID]uint64 { return g.roster.boots() }
+
 // Leave tells the pool that this peer goes, and waits until the word is out or the time is over. Members
 // does not list this peer any more.
 func (g *Gossip) Leave(timeout time.Duration) error {

@@ -189,3 +189,13 @@ func (r *roster) show(now time.Time) {
 	}
 	slices.SortFunc(r.shown, func(a, b peer.Member) int { return a.ID.Compare(b.ID) })
 }
+
+func (r *roster) boots() map[jobs.AgentID]uint64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	boots := make(map[jobs.AgentID]uint64, len(r.seats))
+	for id, seats := range r.seats {
+		boots[id] = seats[len(seats)-1].boot
+	}
+	return boots
+}

@@ -9,6 +9,7 @@ import (
 func (r *repairer) count(to *peer.BlobCounts, c *copies) {
 	online, believed := r.online(c), r.believed(c)
 	switch {
+	case c.lost: // its units run again
 	case online == 0:
 		to.None++
 	case online < min(onlineCopies, len(r.pool)) || believed < min(peer.Copies, len(r.pool)):

@@ -21,7 +21,7 @@ const (
 
 // knownPeers lists addresses to join by: those that it was told, the coordinator's and those seen last.
 func (n *Node) knownPeers() ([]string, error) {
-	peers, err := LoadPeers(n.dir)
+	peers, err := n.loadPeers()
 	if err != nil {
 		return nil, err
 	}
@@ -149,7 +149,7 @@ func (n *Node) savePeers(others []peer.Member) {
 	if n.Disk() != nil {
 		return // later
 	}
-	kept, err := LoadPeers(n.dir)
+	kept, err := n.loadPeers()
 	if err == nil {
 		rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 		rank := func(m peer.Member) int {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"runtime/debug"
 	"slices"
 	"sync"
 	"time"
@@ -125,7 +126,8 @@ func (n *Node) mayBeAway() bool {
 		return false
 	}
 	known, err := LoadPeers(n.dir) // keepJoined tells of an error
-	return err != nil || slices.ContainsFunc(known, func(a string) bool { return !slices.Contains(n.grid.Load().Coordinators, a) })
+	return err != nil || n.hasFile(peersFile+damagedSuffix) ||
+		slices.ContainsFunc(known, func(a string) bool { return !slices.Contains(n.grid.Load().Coordinators, a) })
 }
 
 // reachable asks up to three random peers, and returns what the first said that reached this one; nil: none did. What those
@@ -193,6 +195,21 @@ func (n *Node) keepSwept(ctx context.Context) {
 			call(n.hooks.OnForget, ended)
 		}
 		return sweepEvery
+	})
+}
+
+// keepTrimmed frees the memory of ledgers that are not in use.
+func (n *Node) keepTrimmed(ctx context.Context) {
+	const worthCollecting = 50_000 // ledger entries, about 4 MB
+	every(ctx, func() time.Duration {
+		entries, err := n.Store.Trim()
+		if err != nil {
+			n.log.Warn("cannot check the records", "err", err)
+		}
+		if entries >= worthCollecting {
+			debug.FreeOSMemory() // an idle process would take many minutes to return it
+		}
+		return records.TrimEvery
 	})
 }
 

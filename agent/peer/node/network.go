@@ -151,9 +151,10 @@ func (p place) left(ctx context.Context) bool {
 
 // WhileHere runs something until it ends, or others reach this peer elsewhere than when it was opened: the machine has a
 // network at last, or another one than before; or they take this run for dead. Then it is ended, and moved says that the peer
-// is to begin anew, as after a night: its address is signed, and others have it.
+// is to begin anew, as after a night: its address is signed, and others have it. The same happens when its records are damaged.
 func (n *Node) WhileHere(ctx context.Context, run func(context.Context) error) (moved bool, err error) {
 	here, leave := context.WithCancel(ctx)
+	damaged := false
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		every(here, func() time.Duration {
@@ -172,10 +173,19 @@ func (n *Node) WhileHere(ctx context.Context, run func(context.Context) error) (
 			return placeEvery
 		})
 	})
+	watching.Go(func() {
+		select {
+		case <-here.Done():
+		case <-n.damaged:
+			n.log.Error("restarting to recover from damaged records", "err", n.Store.Damage())
+			damaged = true
+			leave()
+		}
+	})
 	err = run(here)
 	leave()
 	watching.Wait()
-	return moved && ctx.Err() == nil, err
+	return (moved || damaged) && ctx.Err() == nil, err
 }
 
 // ownAddresses returns the addresses that others may reach this machine at, of IPv4 if there are any.

@@ -101,15 +101,19 @@ type Node struct {
 	gossip   *gossip.Gossip
 	place    place
 	wakes    chan gossip.Wake
-	moved    chan struct{} // the pool changed
-	woke     chan struct{} // this machine has slept
-	mends    chan struct{} // one for each report that is mended
+	moved    chan struct{}   // the pool changed
+	woke     chan struct{}   // this machine has slept
+	recheck  chan struct{}   // reports have arrived or the pool has changed, so blobs may lack copies
+	freeable chan struct{}   // a statement has arrived, so more blobs may be evictable
+	damaged  <-chan struct{} // closed when the records turn out to be damaged
+	mends    chan struct{}   // one for each report that is mended
 	disk     *durable.Disk
 	drains   drains
 	repairs  budget
 	counted  sync.Map      // of jobs.ShardID: the peer.BlobCounts of those that this peer is the first steward of
 	evicting chan struct{} // holds a token while room is made for a blob that waits; guards evicted
 	evicted  time.Time     // when that was tried last, and of no use
+	wanted   atomic.Int64  // the most room that a refused blob has needed, until there is that much
 	clocks   clocks
 	started  time.Time
 	// unreachable is what the last peer said that could not dial back; nil: one could.
@@ -155,7 +159,7 @@ func New(ctx context.Context, o Options, hooks Hooks) (*Node, error) {
 		o:       o, hooks: hooks, disk: durable.NewDisk(o.BeforeWrite), log: o.Log.With("component", "node"), started: time.Now(),
 		wakes: make(chan gossip.Wake, 64),
 		moved: make(chan struct{}, 1), woke: make(chan struct{}, 1), mends: make(chan struct{}, maxMends), serving: make(chan struct{}, 1),
-		evicting: make(chan struct{}, 1),
+		evicting: make(chan struct{}, 1), recheck: make(chan struct{}, 1), freeable: make(chan struct{}, 1),
 	}
 	n.life, n.endLife = context.WithCancel(context.Background())
 	if err := n.open(ctx); err != nil {
@@ -181,14 +185,15 @@ func (n *Node) open(ctx context.Context) error {
 	n.revoked.list.Store(&revoked)
 	n.o.Accept.Revoked = n.checkRevoked
 	n.Dialer = n.newDialer()
-	n.Store, err = records.Open(records.Options{
+	err = n.openStore(records.Options{
 		Path: filepath.Join(n.o.State, recordsFile), Root: id.Root, Self: id.ID(), Members: n.Members, Log: n.o.Log, Revoked: revoked,
-		Disk: n.disk, Wall: n.gridTime, Clock: n.o.Wall, OnChange: func(c records.Change) { call(n.hooks.OnChange, c) },
+		Disk: n.disk, Wall: n.gridTime, Clock: n.o.Wall, OnChange: n.recordsChanged,
 		OnStatement: n.statementAdded,
 	})
 	if err != nil {
 		return err
 	}
+	n.damaged = n.Store.Damaged()
 	// The records' lock keeps a second process out; it must not get as far as the blobs. An agent whose data is being
 	// removed has no grid.json any more when the lock is free.
 	grid, err := LoadGrid(n.dir)
@@ -271,6 +276,7 @@ func (n *Node) listen(ctx context.Context, id *identity.Identity) error {
 		Revoked: func(id jobs.AgentID) error { return n.Revocations().Check(id) },
 		OnChange: func() {
 			n.changed()
+			notify(n.recheck)
 			if n.hooks.OnMembers != nil {
 				n.hooks.OnMembers()
 			}
@@ -298,6 +304,21 @@ func (n *Node) newDialer() *rpc.Dialer {
 	return rpc.NewDialer(rpc.DialOptions{
 		Identity: n.Identity, Root: n.Identity().Root, Dial: n.o.Network.Dial, Calls: n.o.Network.Calls, Met: n.met, Revoked: n.checkRevoked,
 	})
+}
+
+func (n *Node) recordsChanged(c records.Change) {
+	if c.Scope.Reports {
+		notify(n.recheck)
+	}
+	call(n.hooks.OnChange, c)
+}
+
+// notify wakes the goroutine that waits on a channel, unless a wake is pending already.
+func notify(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
 }
 
 // call runs a hook that may be nil.
@@ -396,6 +417,7 @@ func (n *Node) Serve(ctx context.Context) error {
 	work.Go(func() { n.keepSpreading(ctx) })
 	work.Go(func() { n.keepRenewed(ctx) })
 	work.Go(func() { n.keepSwept(ctx) })
+	work.Go(func() { n.keepTrimmed(ctx) })
 	work.Go(func() { n.takeWakes(ctx) })
 	work.Go(func() { pprof.Do(ctx, pprof.Labels(DutyLabel, DutyCopies), n.keepBlobs) })
 	work.Go(func() { pprof.Do(ctx, pprof.Labels(DutyLabel, DutyCopies), n.keepCopies) })
@@ -487,6 +509,9 @@ func (n *Node) release() error {
 	}
 	if n.Store != nil { // its lock keeps other processes out of all this
 		err = errors.Join(err, n.Store.Close())
+		if damage := n.Store.Damage(); damage != nil {
+			err = errors.Join(err, n.setRecordsAside(damage))
+		}
 	}
 	if n.dir != nil {
 		err = errors.Join(err, n.dir.Close())

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io"
 	"maps"
 	"slices"
 	"sync"
@@ -13,9 +12,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
-	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
-	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
 )
 
@@ -23,6 +20,8 @@ const (
 	// repairEvery is how often the copies of blobs are counted: with the time until gossip sees that a peer is gone, a
 	// blob that has too few online copies has one more within ten minutes.
 	repairEvery = 4 * time.Minute
+	// recheckAfter is how soon after a report or a change of the pool an extra round replaces copies that do not exist.
+	recheckAfter = 5 * time.Second
 	// repairFor is how long copies are added after one count. What is left then waits for the next, which begins when the
 	// budget allows.
 	repairFor = 2 * time.Minute
@@ -40,18 +39,24 @@ const (
 
 // copies is what is known of who has a blob: a hint, from receipts and from what the holders say.
 type copies struct {
-	claim   blobs.Claim
-	blob    jobs.Blob
-	report  jobs.Digest // of a pack
-	holders []jobs.AgentID
-	asked   time.Time    // when they were last
-	sought  time.Time    // when everybody here was last asked, none of the holders being here
-	next    jobs.AgentID // who is to have a copy
-	coming  chan error   // says what became of it; nil: none is on its way
+	claim      blobs.Claim
+	blob       jobs.Blob
+	report     jobs.Digest // of a pack
+	holders    []jobs.AgentID
+	asked      time.Time    // when they were last
+	sought     time.Time    // when everybody here was last asked, none of the holders being here
+	unanswered bool         // an agent has not answered since
+	next       jobs.AgentID // who is to have a copy
+	coming     chan error   // says what became of it; nil: none is on its way
+	refused    bool         // the last attempt to add a copy failed; the next waits for a full round
+
+	reports      []jobs.Digest // all that have this pack: a unit that runs again may give the same bytes
+	missingSince time.Time     // since when no member has the pack
+	lost         bool          // see reopenLost
 }
 
-// repairer counts the copies of the blobs of shards that this peer is the first steward of, and adds some. It tells
-// nobody what it knows: the next steward learns it anew.
+// repairer counts the copies of the blobs of shards that this peer stewards. The first steward adds copies, and each
+// steward reopens units whose results are lost. It tells nobody what it knows: the next steward learns it anew.
 //
 // A copy counts for 120 h on a PC that is off, so that an evening or a weekend moves nothing. While fewer than two are
 // online one is added at any time of the day; up to the number that there should be, outside of the hours when PCs go off
@@ -66,6 +71,7 @@ type repairer struct {
 	pool    []peer.Member              // eligible, by ID
 	changed time.Time                  // when the pool was last seen to have changed
 	lately  []peer.Member              // those who are or were it, within the time that their copies count
+	boots   map[jobs.AgentID]uint64    // of all members
 	shards  map[jobs.ShardID]*shardCopies
 	saver   saver
 }
@@ -75,7 +81,9 @@ type shardCopies struct {
 	records jobs.Digest // of the reports that were read
 	blobs   map[jobs.Digest]*copies
 	reports map[jobs.Digest]bool
-	listed  bool // the job's program and inputs are among the blobs
+	boots   map[jobs.AgentID]uint64 // of the agents, when they last answered what they hold
+	first   bool                    // this peer was the first steward in the last round
+	listed  bool                    // the job's program and inputs are among the blobs
 }
 
 func (n *Node) keepCopies(ctx context.Context) {
@@ -87,58 +95,64 @@ func (n *Node) keepCopies(ctx context.Context) {
 		saver: saver{node: n, units: map[jobs.UnitID]*saved{}},
 	}
 	defer r.moves.Wait()
-	first := true
-	every(ctx, func() time.Duration {
-		next := jitter(repairEvery)
-		if !first && n.Draining() == "" && !r.round(ctx) {
-			next = min(next, max(n.repairs.rest(), time.Second))
+	full := time.NewTimer(jitter(repairEvery))
+	defer full.Stop()
+	var extra <-chan time.Time // fires when an extra round is due
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-n.recheck:
+			if extra == nil {
+				extra = time.After(recheckAfter)
+			}
+		case <-extra:
+			extra = nil
+			r.round(ctx, false)
+		case <-full.C:
+			next := jitter(repairEvery)
+			if !r.round(ctx, true) {
+				next = min(next, max(n.repairs.rest(), time.Second))
+			}
+			full.Reset(next)
 		}
-		first = false
-		return next
-	})
+	}
 }
 
 // round looks at all blobs once and adds copies where there are too few, first of what fewest have. It reports false where
-// the budget left some of that for later.
-func (r *repairer) round(ctx context.Context) bool {
+// the budget left some of that for later. A round that is not full only completes under-replicated packs: a result is
+// accepted with two copies, and must not wait minutes for its third.
+func (r *repairer) round(ctx context.Context, full bool) bool {
+	if r.node.Draining() != "" || !full && len(r.node.Store.OwnShards()) == 0 {
+		return true
+	}
 	r.see()
-	mine := map[jobs.ShardID]bool{}
+	mine := r.surveyShards(ctx, full)
 	var few []*copies
-	for _, job := range r.node.Store.Jobs(true) {
-		for i := range job.Manifest.Shards() {
-			shard := jobs.ShardID{Job: job.ID, Shard: i}
-			if !r.isFirst(shard) {
-				continue
+	for shard := range mine {
+		for _, c := range r.shards[shard].blobs {
+			select {
+			case err := <-c.coming:
+				r.came(c, err)
+			default:
 			}
-			mine[shard] = true
-			s := r.learn(ctx, job, shard)
-			r.survey(ctx, s)
-			for _, c := range s.blobs {
-				select {
-				case err := <-c.coming:
-					r.came(c, err)
-				default:
-				}
-				if c.coming == nil && r.lacks(c) {
-					few = append(few, c)
-				}
+			if c.coming == nil && (full || r.underReplicated(c) && !c.refused) && r.lacks(c) {
+				few = append(few, c)
 			}
 		}
 	}
 	slices.SortFunc(few, func(a, b *copies) int { return cmp.Compare(r.online(a), r.online(b)) })
 	until := time.Now().Add(repairFor)
 	through := !slices.ContainsFunc(few, func(c *copies) bool { return !r.add(ctx, c, until) })
+	if !full {
+		return through
+	}
 	if r.saver.busy.CompareAndSwap(false, true) {
 		r.moves.Go(func() { r.saver.look(ctx, mine) })
 	}
-	for shard, s := range r.shards {
-		if !mine[shard] {
-			delete(r.shards, shard)
-			r.node.counted.Delete(shard)
-			continue
-		}
+	for shard := range mine {
 		counts := peer.BlobCounts{}
-		for _, c := range s.blobs {
+		for _, c := range r.shards[shard].blobs {
 			r.count(&counts, c)
 		}
 		r.node.counted.Store(shard, counts)
@@ -153,7 +167,7 @@ func (r *repairer) see() {
 	if r.places.See(pool) {
 		r.changed = time.Now()
 	}
-	r.pool, r.hung = pool, map[jobs.AgentID]bool{}
+	r.pool, r.hung, r.boots = pool, map[jobs.AgentID]bool{}, r.node.gossip.Boots()
 	maps.DeleteFunc(r.failed, func(_ jobs.AgentID, at time.Time) bool { return time.Since(at) >= failedTerm })
 	r.lately = r.node.Store.Lately(time.Now())
 	for _, m := range pool {
@@ -175,154 +189,6 @@ func (r *repairer) likely(d jobs.Digest) []jobs.AgentID {
 func (r *repairer) isHere(id jobs.AgentID) bool {
 	_, here := slices.BinarySearchFunc(r.pool, id, func(m peer.Member, id jobs.AgentID) int { return m.ID.Compare(id) })
 	return here
-}
-
-func (r *repairer) isFirst(shard jobs.ShardID) bool {
-	stewards := r.places.Stewards(shard)
-	return len(stewards) > 0 && r.node.isSelf(stewards[0])
-}
-
-// learn reads what is new: the packs of reports, and for the first shard the program and the inputs.
-func (r *repairer) learn(ctx context.Context, job records.Job, shard jobs.ShardID) *shardCopies {
-	n := r.node
-	s, known := r.shards[shard]
-	if !known {
-		s = &shardCopies{blobs: map[jobs.Digest]*copies{}, reports: map[jobs.Digest]bool{}}
-		r.shards[shard] = s
-	}
-	if shard.Shard == 0 && !s.listed {
-		all, err := r.inputs(ctx, job)
-		if s.listed = err == nil; err != nil {
-			n.log.Debug("cannot read a job's list of inputs yet", "job", job.ID, "err", err)
-		}
-		for _, b := range all {
-			if s.blobs[b.Digest] == nil {
-				s.blobs[b.Digest] = &copies{claim: blobs.For(job.ID), blob: b, holders: r.likely(b.Digest)}
-			}
-		}
-	}
-	scope := records.Scope{Shard: shard, Reports: true}
-	digest := n.Store.Digest(scope)
-	if digest == s.records {
-		return s
-	}
-	for _, id := range n.Store.IDs(scope) {
-		if s.reports[id] {
-			continue
-		}
-		report, holders, _, err := n.Store.Holders(id)
-		if err != nil {
-			n.log.Debug("cannot read who has a pack", "report", id, "err", err)
-			continue
-		}
-		s.reports[id] = true
-		if report.Pack.IsZero() {
-			continue
-		}
-		c := &copies{
-			claim: blobs.Claim{Job: job.ID, Kind: blobs.Pack}, blob: report.Pack, report: id, holders: appendID(holders, report.Author),
-		}
-		if known { // the report is new, and its receipts are: those of a shard that was another's may be of days ago
-			c.asked = time.Now()
-		}
-		s.blobs[report.Pack.Digest] = c
-	}
-	s.records = digest
-	return s
-}
-
-// inputs lists the job's program and inputs, those of its list too where that is here or can be fetched.
-func (r *repairer) inputs(ctx context.Context, job records.Job) ([]jobs.Blob, error) {
-	n := r.node
-	all := job.Manifest.Blobs()
-	list := job.Manifest.Inputs
-	if list.IsZero() {
-		return all, nil
-	}
-	err := n.fetchCopy(ctx, blobs.Claim{Job: job.ID, Kind: blobs.Cached}, list)
-	var in io.ReadCloser
-	if err == nil {
-		in, _, err = n.Blobs.Open(list.Digest)
-	}
-	var data []byte
-	if err == nil {
-		data, err = io.ReadAll(in)
-		err = errors.Join(err, in.Close())
-	}
-	if err != nil {
-		return all, err
-	}
-	inputs, err := manifest.DecodeInputs(data)
-	for _, i := range inputs {
-		all = append(all, i.Blob)
-	}
-	return all, err
-}
-
-// survey asks those who are here whether they have what they are thought to have, now and then. Where none of them is
-// here everybody is asked: a copy whose receipt was lost is the only one then.
-func (r *repairer) survey(ctx context.Context, s *shardCopies) {
-	now := time.Now()
-	ask := map[jobs.AgentID][]*copies{}
-	for _, c := range s.blobs {
-		if !slices.ContainsFunc(c.holders, r.isHere) {
-			if c.sought.Before(r.changed) || now.Sub(c.sought) >= surveyEvery {
-				for _, m := range r.pool {
-					ask[m.ID] = append(ask[m.ID], c)
-				}
-				c.asked, c.sought = now, now
-			}
-			continue
-		}
-		if now.Sub(c.asked) < surveyEvery {
-			continue
-		}
-		who := c.holders
-		if c.claim.Kind == blobs.Input || len(who) < peer.Copies { // others may have given it more holders
-			for _, m := range peer.Holders(c.blob.Digest, r.pool, peer.Copies) {
-				who = appendID(who, m.ID)
-			}
-		}
-		for _, id := range who {
-			ask[id] = append(ask[id], c)
-		}
-		c.asked = now
-	}
-	for _, m := range r.pool {
-		for list := ask[m.ID]; len(list) > 0; list = list[min(len(list), blobs.MaxHave):] {
-			r.ask(ctx, m, list[:min(len(list), blobs.MaxHave)])
-		}
-	}
-}
-
-// ask notes what one agent says of blobs of one job. Of one that does not answer all is as before.
-func (r *repairer) ask(ctx context.Context, m peer.Member, list []*copies) {
-	have := make([]bool, len(list))
-	names := make([]jobs.Blob, len(list))
-	for i, c := range list {
-		names[i] = c.blob
-		have[i] = r.node.Blobs.Vouches(c.claim.Job, c.blob.Digest)
-	}
-	if !r.node.isSelf(m) {
-		err := context.DeadlineExceeded
-		if !r.hung[m.ID] {
-			have, err = r.node.Client.Have(ctx, list[0].claim.Job, names, m)
-		}
-		if err != nil {
-			r.hung[m.ID] = errors.Is(err, context.DeadlineExceeded)
-			r.node.log.Debug("cannot ask who has blobs", "peer", m.ID, "err", err)
-			for _, c := range list {
-				c.sought = time.Time{} // it may be the only one that has it
-			}
-			return
-		}
-	}
-	for i, c := range list {
-		c.holders = slices.DeleteFunc(c.holders, func(id jobs.AgentID) bool { return id == m.ID })
-		if have[i] {
-			c.holders = append(c.holders, m.ID)
-		}
-	}
 }
 
 // online is how many agents that can be reached have a blob.
@@ -354,7 +220,12 @@ func (r *repairer) lacks(c *copies) bool {
 	case online < min(onlineCopies, len(r.pool)):
 		return true
 	}
-	return r.believed(c) < min(peer.Copies, len(r.pool)) && !rushHour(time.Now())
+	return r.believed(c) < min(peer.Copies, len(r.pool)) && (r.underReplicated(c) || !rushHour(time.Now()))
+}
+
+// underReplicated reports whether a pack has too few copies even if all machines that are off come back.
+func (r *repairer) underReplicated(c *copies) bool {
+	return c.claim.Kind == blobs.Pack && len(c.holders) < min(peer.Copies, len(r.pool))
 }
 
 // add adds a copy of a blob. It reports false when it is until, or the budget allows nothing before.
@@ -397,7 +268,7 @@ func (r *repairer) send(ctx context.Context, c *copies, to peer.Member, until ti
 
 // came notes what became of a copy that was on its way.
 func (r *repairer) came(c *copies, err error) {
-	c.coming = nil
+	c.coming, c.refused = nil, err != nil
 	switch {
 	case err == nil:
 		c.holders = appendID(c.holders, c.next)

@@ -43,12 +43,16 @@ func LoadRevocations(dir fs.FS, root []byte) (identity.Revocations, error) {
 	if err == nil {
 		err = proto.Unmarshal(data, &p)
 	}
+	if err == nil && len(p.GetRevocations()) == 0 {
+		err = errors.New("it is empty") // the file is written only when a key is revoked
+	}
 	var list identity.Revocations
 	if err == nil {
 		list, err = identity.RevocationsFromProto(&p, root)
 	}
 	if err != nil {
-		return list, jobs.WithHint(jobs.Errorf(jobs.Corrupt, "read %s: %w", revokedFile, err), "remove it: others have it, too")
+		return list, jobs.WithHint(jobs.Errorf(jobs.Corrupt, "read %s: %w", revokedFile, err),
+			"replace it with the same file of another machine of this grid; if you remove it, revoked keys are accepted here until a peer is reached")
 	}
 	return list, nil
 }

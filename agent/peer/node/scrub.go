@@ -74,10 +74,17 @@ func (n *Node) keepBlobs(ctx context.Context) {
 		})
 	})
 	work.Go(func() { // nor for one that is read, also where nothing can be written: room may be all that the disk lacks
-		t.later(ctx, func() {
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-n.freeable:
+				t.full = time.Time{}
+			case <-time.After(jitter(tendEvery)):
+			}
 			t.measure()
 			t.makeRoom(ctx)
-		})
+		}
 	})
 	t.later(ctx, func() {
 		if n.Disk() == nil {
@@ -174,7 +181,7 @@ func (t *tender) restore(ctx context.Context) {
 		left := e
 		left.Claims = nil
 		for _, h := range e.Claims {
-			if n.Store.Runnable(h.Job) != nil {
+			if n.Store.Runnable(h.Job) != nil || n.Store.Fetched(h.Job, e.Blob.Digest) {
 				continue
 			}
 			err := n.repairs.spend(ctx, e.Blob.Size, until, func() error { return n.fetchCopy(ctx, h.Claim, e.Blob) })
@@ -216,7 +223,13 @@ func (t *tender) trim(ctx context.Context, e blobs.Entry) {
 func (t *tender) makeRoom(ctx context.Context) {
 	n := t.node
 	quota := n.Blobs.Usage().Quota
-	from, until := max(1, quota/100*fullFrom), max(1, quota/100*fullUntil)
+	wanted := n.wanted.Load() // the worker does not run a job again until there is room for the result that was refused
+	defer func() {
+		if n.Blobs.Room() >= min(wanted, quota) {
+			n.wanted.CompareAndSwap(wanted, 0)
+		}
+	}()
+	from, until := max(1, wanted, quota/100*fullFrom), max(1, wanted, quota/100*fullUntil)
 	if quota == 0 || n.Blobs.Room() >= from || time.Since(t.full) < fullRest {
 		return
 	}
@@ -241,6 +254,11 @@ func (n *Node) roomFor(size int64) {
 	case <-ctx.Done():
 		return
 	}
+	defer func() {
+		if n.Blobs.Room() < size {
+			n.wanted.Store(max(size, n.wanted.Load()))
+		}
+	}()
 	if n.Blobs.Room() >= size || time.Since(n.evicted) < roomRest {
 		return
 	}
@@ -258,14 +276,16 @@ func (n *Node) evict(ctx context.Context, room int64) {
 	busy := n.o.Busy()
 	expires := !n.Clock().Off && time.Since(n.started) >= clockKnown
 	isAgent := n.Identity().Caller().Role == peer.Agent
+	over := func(job jobs.JobID) bool {
+		cancelled, sealed := n.Store.Over(job)
+		return cancelled || sealed
+	}
 	order := blobs.EvictionOrder(n.Blobs.Entries(), blobs.Terms{
 		Self: n.ID(), Busy: func(job jobs.JobID) bool { return slices.Contains(busy, job) },
-		Queued: func(job jobs.JobID) bool { return n.Store.Runnable(job) == nil },
-		Over: func(job jobs.JobID) bool {
-			cancelled, sealed := n.Store.Over(job)
-			return cancelled || sealed
-		},
-		Expired: func(job jobs.JobID) bool { return expires && n.Store.Expired(job) },
+		Queued:   func(job jobs.JobID) bool { return n.Store.Runnable(job) == nil },
+		Over:     over,
+		Released: func(job jobs.JobID, pack jobs.Digest) bool { return over(job) || n.Store.Fetched(job, pack) },
+		Expired:  func(job jobs.JobID) bool { return expires && n.Store.Expired(job) },
 		Stays: func(_ blobs.Claim, d jobs.Digest) bool {
 			return !isAgent || slices.ContainsFunc(peer.Holders(d, members, peer.Copies), n.isSelf)
 		},
@@ -289,7 +309,7 @@ func (n *Node) letGo(ctx context.Context, e blobs.Entry) error {
 	claims := make([]blobs.Claim, 0, len(e.Claims))
 	for _, h := range e.Claims {
 		claims = append(claims, h.Claim)
-		if h.Kind == blobs.Checkpoint || n.Store.Runnable(h.Job) != nil {
+		if h.Kind == blobs.Checkpoint || n.Store.Runnable(h.Job) != nil || n.Store.Fetched(h.Job, e.Blob.Digest) {
 			continue
 		}
 		others := peer.Sources(n.ID(), e.Blob.Digest, n.Members())

@@ -68,10 +68,7 @@ func newSpreader(n *Node) *spreader {
 // said meanwhile, at once.
 func (n *Node) Woke() {
 	n.caughtUp.Store(false)
-	select {
-	case n.woke <- struct{}{}:
-	default: // it will be anyway
-	}
+	notify(n.woke)
 }
 
 // Behind reports whether this peer waits for another to tell it which jobs ended while it was off or slept (P5). That it has
@@ -152,8 +149,9 @@ func (s *spreader) withRelays(errands map[peer.Member][]errand) map[peer.Member]
 	return errands
 }
 
-// statementAdded has the spreader relay a new statement.
+// statementAdded has the spreader relay a new statement, which may also allow blobs to be evicted.
 func (n *Node) statementAdded() {
+	notify(n.freeable)
 	n.news.Store(true)
 	n.changed()
 }
@@ -312,12 +310,7 @@ func (n *Node) Learn(ctx context.Context, shard jobs.ShardID, from peer.Member) 
 }
 
 // changed tells the spreader that the pool changed, or that there is a statement to relay.
-func (n *Node) changed() {
-	select {
-	case n.moved <- struct{}{}:
-	default: // it will look anyway
-	}
-}
+func (n *Node) changed() { notify(n.moved) }
 
 // see notes who may hold blobs now.
 func (n *Node) see() {

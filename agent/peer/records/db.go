@@ -55,43 +55,13 @@ func keyOf(job jobs.JobID, k kind, shard uint32, id jobs.Digest) key {
 	return out
 }
 
-// batchDelay lets concurrent writers share one fsync. bbolt's own default of 10 ms would be most of the
-// time of a small report.
-const batchDelay = time.Millisecond
-
-// openDB opens the bbolt file. Its lock is what keeps two programs off one state folder.
-func openDB(path string) (*bbolt.DB, error) {
-	_, statErr := os.Stat(path)
-	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: time.Second, FreelistType: bbolt.FreelistMapType})
-	if errors.Is(err, bolterrors.ErrTimeout) {
-		return nil, jobs.WithHint(jobs.Errorf(jobs.Exists, "%s is in use by another process", path),
-			"each agent and coordinator needs a state folder of its own; stop the other one or name another with --state")
-	}
-	if isSystems := new(fs.PathError); errors.As(err, &isSystems) {
-		if errors.Is(statErr, fs.ErrNotExist) {
-			_ = os.Remove(path) // a full disk took a part of it, which no later start could read
+func createBuckets(tx *bbolt.Tx) error {
+	for _, name := range [][]byte{bucketRecords, bucketChains, bucketMeta, bucketSeen, bucketNotes} {
+		if _, err := tx.CreateBucketIfNotExists(name); err != nil {
+			return err
 		}
-		return nil, jobs.WithHint(fmt.Errorf("open records: %w", err), "the state folder must be one that this user may write to")
 	}
-	if err != nil {
-		return nil, damaged(path, err)
-	}
-	db.MaxBatchDelay = batchDelay
-	err = db.Update(func(tx *bbolt.Tx) error {
-		for _, name := range [][]byte{bucketRecords, bucketChains, bucketMeta, bucketSeen, bucketNotes} {
-			if _, err := tx.CreateBucketIfNotExists(name); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-	if err == nil {
-		err = syncName(path)
-	}
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("prepare records %s: %w", path, err), db.Close())
-	}
-	return db, nil
+	return nil
 }
 
 // syncName makes the name of a file last. bbolt syncs only what is in its file.
@@ -113,7 +83,7 @@ func InUse(path string) (bool, error) {
 }
 
 // Hold keeps every process from opening the bbolt file at path until release is called, unless one has it open
-// already. Without a file, and with a damaged one, on which nothing can start, there is nothing to hold.
+// already. Without a file, and with a damaged one, there is nothing to hold.
 func Hold(path string) (release func() error, inUse bool, err error) {
 	nothing := func() error { return nil }
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true, Timeout: time.Millisecond})
@@ -122,7 +92,7 @@ func Hold(path string) (release func() error, inUse bool, err error) {
 		return db.Close, false, nil
 	case errors.Is(err, bolterrors.ErrTimeout):
 		return nil, true, nil
-	case errors.Is(err, fs.ErrNotExist), errors.Is(err, bolterrors.ErrInvalid), errors.Is(err, bolterrors.ErrChecksum):
+	case errors.Is(err, fs.ErrNotExist), !isSystemError(err):
 		return nothing, false, nil // no file, or one that is damaged, which the lock did not keep from being read
 	case isEmpty(path):
 		return nothing, false, nil // made, and killed at once: bbolt, which has the lock here, would write its first pages
@@ -139,7 +109,7 @@ func isEmpty(path string) bool {
 // counters new after each start. It is the time in seconds where that is more than one higher than the last, so
 // that a peer whose folder was lost, or put back from a backup, counts on from where it was. Seconds fit into the
 // upper half of a report counter until 2106.
-func nextBoot(db *bbolt.DB, now time.Time) (uint64, error) {
+func nextBoot(db *database, now time.Time) (uint64, error) {
 	var boot uint64
 	err := db.Update(func(tx *bbolt.Tx) error {
 		b := tx.Bucket(bucketMeta)
@@ -230,9 +200,21 @@ func (s *Store) read(k key) (Record, error) {
 	var r Record
 	err := s.db.View(func(tx *bbolt.Tx) error {
 		var err error
-		r, err = decodeStored(tx.Bucket(bucketRecords).Get(k[:]))
+		r, err = s.readIn(tx.Bucket(bucketRecords), k)
 		return err
 	})
+	return r, err
+}
+
+// readIn reads a record, and checks it against the ID in its key.
+func (s *Store) readIn(records *bbolt.Bucket, k key) (Record, error) {
+	r, err := decodeStored(records.Get(k[:]))
+	if err == nil && r.Envelope.ID() != jobs.Digest(k[37:]) {
+		err = jobs.Errorf(jobs.Corrupt, "record %x has changed", k[37:])
+	}
+	if jobs.KindOf(err) == jobs.Corrupt {
+		return Record{}, s.db.markDamaged(err)
+	}
 	return r, err
 }
 

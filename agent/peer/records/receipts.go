@@ -218,7 +218,7 @@ func (s *Store) AddReceipts(id jobs.Digest, receipts []record.Envelope) ([]recor
 	var kept []record.Envelope
 	err := s.update(s.db.Update, func(tx *bbolt.Tx) error {
 		b := tx.Bucket(bucketRecords)
-		r, err := decodeStored(b.Get(k[:]))
+		r, err := s.readIn(b, k)
 		if err != nil {
 			return err
 		}

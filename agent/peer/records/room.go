@@ -90,7 +90,7 @@ func (s *Store) drop(id jobs.Digest, k key) error {
 	job := s.jobs[a.job]
 	a.charge(job.Manifest)
 	s.release(a)
-	delete(s.index, id)
+	defer delete(s.index, id) // an unloaded ledger reads the record once more
 	scope := s.scopes[a.scope()]
 	delete(scope.ids, id)
 	scope.digest = nil

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"runtime/debug"
 	"slices"
 	"sync"
 	"time"
@@ -79,7 +78,7 @@ type Job struct {
 type Store struct {
 	o    Options
 	log  *slog.Logger
-	db   *bbolt.DB
+	db   *database
 	boot uint64
 
 	mu      sync.Mutex // guards everything below
@@ -127,24 +126,7 @@ type scopeIDs struct {
 }
 
 // Open opens or creates the store and reads what it holds.
-func Open(o Options) (s *Store, err error) {
-	// bbolt panics where a page is not what others say it is, and the system ends who reads behind a file's end.
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
-	defer func() {
-		if p := recover(); p != nil {
-			s, err = nil, damaged(o.Path, fmt.Errorf("%v", p))
-		}
-	}()
-	return open(o)
-}
-
-// damaged says what to do about a file that cannot be read.
-func damaged(path string, err error) error {
-	return jobs.WithHint(jobs.Errorf(jobs.Corrupt, "%s is damaged: %w", path, err),
-		"move it away and start again: what others keep comes back from them")
-}
-
-func open(o Options) (*Store, error) {
+func Open(o Options) (*Store, error) {
 	if o.Wall == nil {
 		o.Wall = time.Now
 	}
@@ -155,7 +137,7 @@ func open(o Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	db.NoSync = o.Reader
+	db.bolt.NoSync = o.Reader
 	s := &Store{
 		o: o, log: o.Log.With("component", "records"), db: db,
 		jobs: map[jobs.JobID]*liveJob{}, authors: map[jobs.KeyID]author{},
@@ -191,7 +173,8 @@ func (s *Store) Close() error {
 func (s *Store) Boot() uint64 { return s.boot }
 
 // DB is the peer's one bbolt file, for the small values of other rooms: each has a bucket of its own.
-func (s *Store) DB() *bbolt.DB { return s.db }
+// Prefer UpdateBucket: transactions of DB panic or block if the file is damaged.
+func (s *Store) DB() *bbolt.DB { return s.db.bolt }
 
 // load reads chains, then records; what is in memory already stays as it is. Signatures were checked when the
 // records came in. A record that no longer decodes ends the start with its key. It returns the records that are for
@@ -222,8 +205,11 @@ func (s *Store) load(now time.Time) (known []Record, err error) {
 			return nil
 		})
 	})
+	if jobs.KindOf(err) == jobs.Corrupt {
+		err = s.db.markDamaged(err)
+	}
 	if err != nil {
-		return nil, damaged(s.o.Path, err)
+		return nil, err
 	}
 	for _, job := range stale {
 		err = errors.Join(err, s.forget(job))

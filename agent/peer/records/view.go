@@ -112,6 +112,24 @@ func (s *Store) WithLedger(shard jobs.ShardID, f func(*ledger.Ledger)) error {
 	return nil
 }
 
+// SetUnavailable replaces the set of a shard's reports whose packs are lost, see ledger.Ledger.SetUnavailable. It returns by
+// how many the open units have grown. The set is neither stored nor sent to peers.
+func (s *Store) SetUnavailable(shard jobs.ShardID, reports map[jobs.Digest]bool) (reopened uint64) {
+	now := s.o.Wall()
+	s.mu.Lock()
+	if j := s.jobs[shard.Job]; j != nil && j.ledgers[shard.Shard] != nil {
+		l := j.ledgers[shard.Shard]
+		before := l.Counts(now).Open
+		l.SetUnavailable(reports)
+		reopened = max(l.Counts(now).Open, before) - before
+	}
+	s.mu.Unlock()
+	if reopened > 0 {
+		s.changed(Change{Job: shard.Job})
+	}
+	return reopened
+}
+
 // OwnShards returns the shards of live jobs that hold at least one record.
 func (s *Store) OwnShards() []jobs.ShardID {
 	s.mu.Lock()

@@ -55,10 +55,7 @@ var bucketTokens = []byte("tokens") // token ID → when it expires, seconds sin
 
 // New returns the service. What was uploaded of jobs that were never admitted, the node forgot when it started.
 func New(o Options) (*Service, error) {
-	err := o.Store.DB().Update(func(tx *bbolt.Tx) error {
-		_, err := tx.CreateBucketIfNotExists(bucketTokens)
-		return err
-	})
+	err := o.Store.UpdateBucket(bucketTokens, func(*bbolt.Bucket) error { return nil })
 	return &Service{o: o, log: o.Log.With("component", "admission"), pending: map[jobs.JobID]*pending{}}, err
 }
 
@@ -89,7 +86,7 @@ func (s *Service) Enrol(ctx context.Context, req *gridv1.EnrolRequest) (*gridv1.
 		return nil, err
 	}
 	// The token is used up last: where the disk is full the newcomer comes again with it.
-	if err := s.o.Store.DB().View(func(tx *bbolt.Tx) error { return s.checkUnused(tx, token) }); err != nil {
+	if err := s.o.Store.UpdateBucket(bucketTokens, func(b *bbolt.Bucket) error { return s.checkUnused(b, token) }); err != nil {
 		return nil, err
 	}
 	if err := s.o.Store.KeepAuthor(chain); err != nil {
@@ -132,12 +129,12 @@ func (s *Service) roomForAgent() error {
 	return nil
 }
 
-func (s *Service) checkUnused(tx *bbolt.Tx, t identity.Token) error {
+func (s *Service) checkUnused(used *bbolt.Bucket, t identity.Token) error {
 	if t.Minted.Before(s.o.TokensSince) {
 		return jobs.WithHint(jobs.Errorf(jobs.Denied, "this token is older than the coordinator's disk, which was restored on %s: "+
 			"whether it was used is not known", s.o.TokensSince.Format(time.DateTime)), "ask the operator for a new one: `gridcoordinator token`")
 	}
-	if tx.Bucket(bucketTokens).Get([]byte(t.ID)) != nil {
+	if used.Get([]byte(t.ID)) != nil {
 		return jobs.WithHint(jobs.Errorf(jobs.Denied, "this token was used already"),
 			"each machine needs a token of its own: `gridcoordinator token`")
 	}
@@ -146,11 +143,10 @@ func (s *Service) checkUnused(tx *bbolt.Tx, t identity.Token) error {
 
 // redeem notes a token as used, once, and forgets those that have expired.
 func (s *Service) redeem(t identity.Token, now time.Time) error {
-	return s.o.Store.DB().Update(func(tx *bbolt.Tx) error {
-		if err := s.checkUnused(tx, t); err != nil {
+	return s.o.Store.UpdateBucket(bucketTokens, func(b *bbolt.Bucket) error {
+		if err := s.checkUnused(b, t); err != nil {
 			return err
 		}
-		b := tx.Bucket(bucketTokens)
 		var old [][]byte
 		err := b.ForEach(func(k, v []byte) error {
 			if len(v) == 8 && int64(binary.BigEndian.Uint64(v)) < now.Unix() {

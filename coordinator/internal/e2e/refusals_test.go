@@ -100,7 +100,7 @@ func TestStateFolders(t *testing.T) {
 }
 
 // TestDamagedFolders starts an agent on state folders in which one thing is wrong. It says what, and what to do,
-// and changes nothing.
+// and changes nothing. TestDamageHeals has the files that an agent recovers by itself.
 func TestDamagedFolders(t *testing.T) {
 	t.Parallel()
 	g := newGrid(t, always)
@@ -117,9 +117,7 @@ func TestDamagedFolders(t *testing.T) {
 		{"key.pem", open, []string{"is open to other users", "hint: chmod 600"}},
 		{"chain.pem", overwrite(junk), []string{"read chain.pem in ", "hint: restore it from a copy, or join the grid again"}},
 		{"grid.json", overwrite(junk), []string{"read grid.json in ", "hint: restore it from a copy, or join the grid again"}},
-		{"peers.json", overwrite(junk), []string{"read peers.json in ", "hint: remove it"}},
-		{"records.db", overwrite(strings.Repeat(junk, 1000)), []string{"records.db is damaged", "hint: move it away and start again"}},
-		{"records.db", func(path string) error { return os.Truncate(path, 3<<12) }, []string{"records.db is damaged", "hint: move it away and start again"}},
+		{"revoked.pb", overwrite(""), []string{"read revoked.pb: it is empty", "hint: replace it"}},
 		{"records.db", folder, []string{"is a directory", "hint: the state folder must be one that this user may write to"}},
 		{"blobs", overwrite(junk), []string{"not a directory", "hint: the state folder must be one that this user may write to"}},
 		{"", overwrite(junk), []string{"not a directory", "hint: name the state folder"}},
@@ -137,7 +135,7 @@ func TestDamagedFolders(t *testing.T) {
 		before := fingerprint(t, dir)
 		g.exits(1, "gridagent", "run", "--state", dir, "--listen", "127.0.0.1:0").says(t, c.says...)
 		after := fingerprint(t, dir)
-		if c.file == "grid.json" || c.file == "peers.json" || c.file == "blobs" { // found after the start was counted
+		if c.file == "grid.json" || c.file == "blobs" { // found after the start was counted
 			delete(before, filepath.Join(dir, "records.db"))
 			delete(after, filepath.Join(dir, "records.db"))
 		}

@@ -36,6 +36,7 @@ type Machine struct {
 	Hooks agent.Hooks
 	Owner *Owner
 	Sends func(method string, m proto.Message)
+	Quota int64 // bytes of blobs, from its next start on; 0: no limit
 
 	grid  *Grid
 	grant identity.Grant // that it enrolled with last
@@ -158,7 +159,7 @@ func (m *Machine) open(network node.Network, log *slog.Logger) (daemon, error) {
 		owner.Signals = m.Owner
 	}
 	m.agent, err = agent.New(m.grid.T.Context(), agent.Options{
-		State: m.State, Network: network, Cores: Slots, Lease: m.grid.Lease, Runner: &runner{m: m, allowed: Slots}, Runtime: "gridtest 1",
+		State: m.State, Network: network, Quota: m.Quota, Cores: Slots, Lease: m.grid.Lease, Runner: &runner{m: m, allowed: Slots}, Runtime: "gridtest 1",
 		Owner: owner, OwnerAway: m.grid.OwnersAway, Hooks: m.Hooks, Overhead: m.Used, BeforeWrite: m.beforeWrite, Wall: m.wall, Log: log,
 	})
 	return m.agent, err

@@ -1,0 +1,17 @@
+package records
+
+import (
+	"os"
+	"syscall"
+
+	"go.etcd.io/bbolt"
+)
+
+// releasePages removes the pages of the mapped file from this process's resident memory. They stay in the page cache. The
+// transaction keeps bbolt from moving the mapping meanwhile.
+func releasePages(tx *bbolt.Tx) error {
+	if _, _, errno := syscall.Syscall(syscall.SYS_MADVISE, tx.DB().Info().Data, uintptr(tx.Size()), syscall.MADV_DONTNEED); errno != 0 {
+		return os.NewSyscallError("madvise", errno)
+	}
+	return nil
+}

@@ -1,0 +1,46 @@
+package records
+
+import (
+	"idlegrid/jobs"
+	"idlegrid/jobs/record"
+	"time"
+)
+
+// The number of calls of Trim for which a ledger must be unused before it is unloaded. One with open units may get more
+// reports, and each would load it again.
+const (
+	unloadFinishedAfter = 1
+	unloadOpenAfter     = 20
+)
+
+// TrimEvery is how often Trim is meant to be called.
+const TrimEvery = 30 * time.Second
+
+// Trim frees the memory of ledgers that are not in use, and returns the number of entries freed. They are read from the file
+// again when they are needed. Trim also notices a file that was truncated or overwritten while the store was idle.
+func (s *Store) Trim() (entries int, err error) {
+	now := s.o.Wall()
+	s.mu.Lock()
+	for _, job := range s.jobs {
+		for _, l := range job.ledgers {
+			if idle := l.Tick(); idle >= unloadOpenAfter || idle >= unloadFinishedAfter && l.Counts(now).Open == 0 {
+				entries += l.Unload(s.reloadReport)
+			}
+		}
+	}
+	s.mu.Unlock()
+	return entries, s.db.View(releasePages)
+}
+
+// reloadReport reads a report for an unloaded ledger. The caller holds the lock.
+func (s *Store) reloadReport(id jobs.Digest) *record.Report {
+	stored, err := s.read(s.index[id])
+	var report *record.Report
+	if err == nil {
+		report, err = record.DecodeReport(stored.Envelope.Payload)
+	}
+	if err != nil && !s.closed {
+		_ = s.db.markDamaged(err) // the store's owner learns of it through Damaged
+	}
+	return report
+}

@@ -1,0 +1,125 @@
+package gridtest_test
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/gridtest"
+	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/manifest"
+)
+
+// packHolders returns the packs of a job of one shard, each with the running agents that have it.
+func packHolders(g *gridtest.Grid, j *gridtest.Job) map[jobs.Digest][]*gridtest.Machine {
+	g.T.Helper()
+	shard := jobs.ShardID{Job: j.ID}
+	store := j.Stewards(shard)[0].Node().Store
+	packs := map[jobs.Digest][]*gridtest.Machine{}
+	for _, id := range store.IDs(records.Scope{Shard: shard, Reports: true}) {
+		report, _, _, err := store.Holders(id)
+		if err != nil {
+			g.T.Fatal(err)
+		}
+		if pack := report.Pack; !pack.IsZero() {
+			packs[pack.Digest] = slices.DeleteFunc(g.On(), func(m *gridtest.Machine) bool { return !m.Node().Blobs.Has(pack.Digest) })
+		}
+	}
+	return packs
+}
+
+// expectAvailable checks that every steward accepts a result for each unit that a running agent has.
+func expectAvailable(g *gridtest.Grid, j *gridtest.Job) {
+	g.T.Helper()
+	shard, holders := jobs.ShardID{Job: j.ID}, packHolders(g, j)
+	for _, m := range j.Stewards(shard) {
+		err := m.Node().Store.WithLedger(shard, func(l *ledger.Ledger) {
+			for n := range j.Manifest.Units {
+				if u := l.Unit(n, time.Now()); u.Status != ledger.Accepted || len(holders[u.From.Pack.Digest]) == 0 {
+					g.T.Errorf("%s: unit %d is %s, and no agent has its result", m.IP, n, u.Status)
+				}
+			}
+		})
+		if err != nil {
+			g.T.Fatal(err)
+		}
+	}
+}
+
+func singleUnits(m *manifest.Manifest) { m.Bundle, m.Expires = 1, m.Created.Add(24*time.Hour) }
+
+func TestLostResultsAreRecomputed(t *testing.T) {
+	gridtest.Run(t, 3, func(g *gridtest.Grid) {
+		j := g.Submit(20, singleUnits)
+		j.Await(time.Minute)
+		time.Sleep(5 * time.Minute)
+		for _, m := range g.Agents {
+			m.Stop()
+			if err := os.RemoveAll(filepath.Join(m.State, "blobs")); err != nil {
+				g.T.Fatal(err)
+			}
+		}
+		for _, m := range g.Agents {
+			m.Start()
+		}
+		g.AwaitPool(3)
+		time.Sleep(2 * time.Minute)
+		expectAvailable(g, j)
+		time.Sleep(20 * time.Minute)
+		j.Each(2, 3)
+	})
+}
+
+// TestResultsOfVanishedServers takes away all holders of one pack. Its units run again, but not during a reboot.
+func TestResultsOfVanishedServers(t *testing.T) {
+	gridtest.Run(t, 6, func(g *gridtest.Grid) {
+		g.Work(gridtest.Takes(2 * time.Second))
+		j := g.Submit(120, singleUnits)
+		j.Await(time.Minute)
+		first := g.Coordinator.Stewards(j)[0]
+		for _, holders := range packHolders(g, j) {
+			if !slices.Contains(holders, first) {
+				for _, m := range holders {
+					g.Net.Stop(m.IP) // all at once, so that none is copied from
+				}
+				for _, m := range holders {
+					m.Cut()
+				}
+				break
+			}
+		}
+		started := g.Started()
+		time.Sleep(10 * time.Minute)
+		if _, err := j.Read(); err == nil || g.Started() != started {
+			g.T.Fatalf("after ten minutes %d units ran again, and reading gives %v", g.Started()-started, err)
+		}
+		time.Sleep(20 * time.Minute)
+		expectAvailable(g, j)
+	})
+}
+
+// TestThirdCopyFollowsSoon runs a job while gossip still lists a dead holder, so that results are accepted with two copies.
+func TestThirdCopyFollowsSoon(t *testing.T) {
+	gridtest.Run(t, 4, func(g *gridtest.Grid) {
+		g.Work(gridtest.Takes(time.Second))
+		j := g.Submit(140, singleUnits)
+		g.Eventually(time.Minute, "the job has begun", func() bool { return j.Accepted() > 0 })
+		dead := g.Coordinator.Stewards(j)[2]
+		dead.Cut()
+		time.Sleep(90 * time.Second)
+		j.Complete()
+		for pack, holders := range packHolders(g, j) {
+			if _, err := os.Stat(filepath.Join(dead.State, "blobs", pack.String())); err == nil {
+				holders = append(holders, dead)
+			}
+			if len(holders) < peer.Copies {
+				g.T.Errorf("pack %s has %d copies", pack, len(holders))
+			}
+		}
+	})
+}
