@@ -224,7 +224,7 @@ func TestOutputLimits(t *testing.T) {
 	}
 	r = mustRun(t, p, guest, unit("floodstderr"))
 	const mark = "\n[cut here: over 1048576 bytes]\n"
-	if r.Failure.Failed() || !strings.HasSuffix(string(r.Outcome.Stderr), "e"+mark) || len(r.Outcome.Stderr) != 1<<20+len(mark) {
+	if r.Failure.Failed() || !strings.HasSuffix(string(r.Outcome.Stderr), "e"+mark+strings.Repeat("e", 64<<10)) || len(r.Outcome.Stderr) != 1<<20+len(mark)+64<<10 {
 		t.Errorf("standard error: %v, %d bytes", r.Failure, len(r.Outcome.Stderr))
 	}
 }

@@ -30,7 +30,7 @@ func pathsProgram(t *testing.T, flags ...string) *executor.Program {
 }
 
 // expectFiles compares a unit's standard output and files, or the beginning of its error output and failure.
-func expectFiles(t *testing.T, p *executor.Pool, prog *executor.Program, u *executor.Unit, want string) {
+func expectFiles(t *testing.T, p *executor.Pool, prog *executor.Program, u *executor.Unit, want string) executor.Result {
 	t.Helper()
 	r := mustRun(t, p, prog, u)
 	files := map[string]string{}
@@ -44,6 +44,7 @@ func expectFiles(t *testing.T, p *executor.Pool, prog *executor.Program, u *exec
 	if !strings.HasPrefix(got, want) {
 		t.Errorf("%v: got %q, want %q", u.Args, got, want)
 	}
+	return r
 }
 
 func TestOrdinaryPathsInC(t *testing.T) {
@@ -96,8 +97,11 @@ func TestWasmUnitsSeeOnlyTheirOwnInputs(t *testing.T) {
 	}
 }
 
-func TestWorkingFilesSurviveACheckpoint(t *testing.T) {
+func TestWorkingFilesAndErrorOutputSurviveACheckpoint(t *testing.T) {
 	prog, u := pathsProgram(t, "-DSTEPS", "-mexec-model=reactor"), unit()
 	u.Resume = evicted(t, prog, *u, 2)
-	expectFiles(t, newPool(t, 1), prog, u, "[data/even:20001 early:2 late:3]")
+	r := expectFiles(t, newPool(t, 1), prog, u, "[data/even:20001 early:2 late:3]")
+	if got := string(r.Outcome.Stderr); !strings.Contains(got, "[cut here") || !strings.HasSuffix(got, " 1499\n") {
+		t.Errorf("standard error has %d bytes and ends in %q", len(got), tail(r.Outcome.Stderr))
+	}
 }

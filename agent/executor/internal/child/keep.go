@@ -213,7 +213,7 @@ func (g *guest) state(stack []byte) *gridv1.ExecutorState {
 	s := &gridv1.ExecutorState{
 		Stack: stack, Random: random, ClockNs: g.clock.now, LastInode: g.out.LastIno(),
 		MemoryRefused: g.program.memory.refused, Refusal: g.session.Refusal,
-		StdoutOver: g.stdout.over, StderrOver: g.stderr.over, OutFull: g.session.OutFull,
+		StdoutOver: g.stdout.over, StderrTail: g.stderr.tail.Bytes(), OutFull: g.session.OutFull,
 	}
 	if g.stdin != nil {
 		s.StdinOffset = g.stdin.offset

@@ -51,7 +51,7 @@ func TestStateThatFitsNowhere(t *testing.T) {
 	g := &guest{
 		program: p, random: &random{ChaCha8: new(rand.ChaCha8)}, clock: new(clock), session: new(guestfs.Session),
 		out:    guestfs.NewOut(guestfs.Quota{}, new(guestfs.Session), &p.chunks),
-		stdout: &stream{log: guestfs.NewLog(&p.chunks)}, stderr: &stream{log: guestfs.NewLog(&p.chunks)},
+		stdout: &stream{log: guestfs.NewLog(&p.chunks)}, stderr: &stream{tail: new(wire.Tail), log: guestfs.NewLog(&p.chunks)},
 	}
 	g.work, g.tmp = guestfs.NewScratch(g.out)
 	g.keep = &keeper{guest: g, out: wire.NewWriter(&out), unit: make([]byte, 32)}

@@ -342,7 +342,8 @@ func (r *resume) finish() error {
 	g.clock.now = s.GetClockNs()
 	g.program.memory.refused, g.session.Refusal, g.session.OutFull = s.GetMemoryRefused(), s.GetRefusal(), s.GetOutFull()
 	g.stdout.restore(s.GetStdoutOver())
-	g.stderr.restore(s.GetStderrOver())
+	g.stderr.restore(false)
+	g.stderr.sendTail(s.GetStderrTail())
 	g.frames.restore(s.GetStack())
 	return nil
 }

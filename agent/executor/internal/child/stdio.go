@@ -19,11 +19,10 @@ type stream struct {
 	wrap func([]byte) *gridv1.ExecutorReply
 	left int64
 	tick func()
-	// atLimit is called with the first bytes beyond the limit.
-	atLimit func()
-	refuse  error // what writes beyond the limit get: an error for the guest, or nil to drop what it writes
-	over    bool
-	log     *guestfs.Log // of all that was sent; nil: none is kept
+	// tail is set for standard error, which is sent beyond the limit, because the parent also keeps its end.
+	tail *wire.Tail
+	over bool         // a write beyond the limit was refused
+	log  *guestfs.Log // of everything up to the limit, for checkpoints; nil: none is kept
 	// err is an error of the pipe to the parent.
 	err error
 }
@@ -37,14 +36,17 @@ func (s *stream) Write(p []byte) (int, error) {
 	if n == int64(len(p)) {
 		return len(p), nil
 	}
-	if !s.over {
+	if s.tail == nil {
 		s.over = true
-		s.atLimit()
+		return 0, syscall.EIO
 	}
-	if s.refuse != nil {
-		return 0, s.refuse
-	}
+	s.sendTail(p[n:])
 	return len(p), nil
+}
+
+func (s *stream) sendTail(p []byte) {
+	s.tail.Append(p)
+	s.emit(p)
 }
 
 func (s *stream) send(p []byte) {
@@ -84,17 +86,15 @@ func stderrReply(p []byte) *gridv1.ExecutorReply {
 
 // newStdout returns a stream that is like a full disk beyond its limit.
 func newStdout(out *wire.Writer, limit int64, tick func()) *stream {
-	return &stream{out: out, wrap: stdoutReply, left: limit, tick: tick, atLimit: func() {}, refuse: syscall.EIO}
+	return &stream{out: out, wrap: stdoutReply, left: limit, tick: tick}
 }
 
-// CutMark is what stands in standard error where the rest was dropped.
+// CutMark replaces the dropped middle of a long standard error.
 func CutMark(limit int64) string { return fmt.Sprintf("\n[cut here: over %d bytes]\n", limit) }
 
-// newStderr returns a stream that keeps the first part, says so, and drops the rest.
+// newStderr returns a stream that never refuses a write.
 func newStderr(out *wire.Writer, limit int64, tick func()) *stream {
-	s := &stream{out: out, wrap: stderrReply, left: limit, tick: tick}
-	s.atLimit = func() { s.send([]byte(CutMark(limit))) }
-	return s
+	return &stream{out: out, wrap: stderrReply, left: limit, tick: tick, tail: new(wire.Tail)}
 }
 
 // stdin is a guest's standard input. It is not an *os.File to wazero, which would let the guest wait on it

@@ -22,6 +22,7 @@ __attribute__((export_name("grid_step"))) int step(void) {
 	static int steps;
 	increment(steps % 2 ? "/tmp/odd" : steps ? "data/even" : "data/n", steps % 2 ? "data/even" : "/tmp/odd");
 	if (++steps == 1) increment("data/n", "/tmp/early"), increment("data/n", "early");
+	for (int i = 0; steps == 1 && i < 1500; i++) fprintf(stderr, "%999d\n", i);
 	if (steps < 20000) return 0;
 	increment("/tmp/early", "/out/late");
 	return 1;
