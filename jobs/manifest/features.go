@@ -5,21 +5,27 @@ import "slices"
 // An older agent ignores fields that it does not know. Each field that changes what a unit does is therefore named by a
 // feature, which makes such an agent skip the job. Fields of native jobs need none: the runtime has the same effect.
 const (
-	featureFirst   = "first"
-	featureOutputs = "outputs"
-	featureRoles   = "roles"
-	featureSeed    = "seed"
-	featureRerun   = "rerun"
+	featureFirst    = "first"
+	featureOutputs  = "outputs"
+	featureRoles    = "roles"
+	featureSeed     = "seed"
+	featureRerun    = "rerun"
+	featureRedirect = "redirect"
 )
+
+// RequireRedirection keeps the job from older agents, on which a WebAssembly program cannot redirect its standard streams.
+// Programs rarely check the result of freopen, so those agents would report wrong results.
+func (m *Manifest) RequireRedirection() { m.Features = append(m.Features, featureRedirect) }
 
 // knownFeatures reports for each feature of this build whether the job uses it.
 func (m *Manifest) knownFeatures(inputs []Input) map[string]bool {
 	return map[string]bool{
-		featureFirst:   m.First != 0,
-		featureOutputs: len(m.Outputs) > 0,
-		featureRoles:   slices.ContainsFunc(inputs, func(in Input) bool { return in.Role != RoleShared }),
-		featureSeed:    m.Seed != 0,
-		featureRerun:   m.Rerun != nil,
+		featureFirst:    m.First != 0,
+		featureOutputs:  len(m.Outputs) > 0,
+		featureRoles:    slices.ContainsFunc(inputs, func(in Input) bool { return in.Role != RoleShared }),
+		featureSeed:     m.Seed != 0,
+		featureRerun:    m.Rerun != nil,
+		featureRedirect: slices.Contains(m.Features, featureRedirect),
 	}
 }
 

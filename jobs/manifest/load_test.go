@@ -275,13 +275,13 @@ func TestLoadProblems(t *testing.T) {
 		{"inputs: [data/a.csv, 'data/*']", `4:22: inputs[1]: gives "data/a.csv", which inputs[0] gives already // name each file once`},
 		{"units: {}", "1:8: units: needs exactly one of count, files, parameters, table, lines // write units: 100, or units: {files: data/*.csv}"},
 		{"units: {cout: 1}", "1:8: units: needs exactly one of count, files, parameters, table, lines // write units: 100, or units: {files: data/*.csv}\n1:9: units.cout: unknown key // did you mean count?"},
-		{"units: {count: 0}", "1:16: units.count: is 0, expected a whole number from 1 to 1000000000"},
-		{"units: {count: -1}", "1:16: units.count: is -1, expected a whole number from 1 to 1000000000"},
-		{"units: {count: 1000000001}", "1:16: units.count: is 1000000001, expected a whole number from 1 to 1000000000"},
-		{"units: {count: 99999999999999999999}", "1:16: units.count: is 99999999999999999999, expected a whole number from 1 to 1000000000"},
-		{"units: {count: 1.5}", "1:16: units.count: is 1.5, expected a whole number from 1 to 1000000000"},
-		{"units: {count: 'ten'}", `1:16: units.count: is the text "ten", expected a whole number from 1 to 1000000000`},
-		{"units: {count: ten}", `1:16: units.count: is the text "ten", expected a whole number from 1 to 1000000000`},
+		{"units: {count: 0}", "1:16: units.count: is 0, expected a whole number from 1 to 4000000"},
+		{"units: {count: -1}", "1:16: units.count: is -1, expected a whole number from 1 to 4000000"},
+		{"units: {count: 1000000001}", "1:16: units.count: is 1000000001, expected a whole number from 1 to 4000000"},
+		{"units: {count: 99999999999999999999}", "1:16: units.count: is 99999999999999999999, expected a whole number from 1 to 4000000"},
+		{"units: {count: 1.5}", "1:16: units.count: is 1.5, expected a whole number from 1 to 4000000"},
+		{"units: {count: 'ten'}", `1:16: units.count: is the text "ten", expected a whole number from 1 to 4000000`},
+		{"units: {count: ten}", `1:16: units.count: is the text "ten", expected a whole number from 1 to 4000000`},
 		{"memory: 256", "4:9: memory: is 256, expected a size in KiB, MiB or GiB // write 256MiB or 256GiB, whichever you mean"},
 		{"memory: 256XB", `4:9: memory: is the text "256XB", expected a size in KiB, MiB or GiB // write memory: 256MiB`},
 		{"memory: 5GiB", "4:9: memory: is 5GiB, expected 64KiB to 4GiB // a WebAssembly module has pages of 64KiB and can address 4GiB"},
@@ -431,7 +431,7 @@ func TestLoadTellsAllAtOnce(t *testing.T) {
 	want := `1:1: memroy: unknown key // did you mean memory?
 1:1: name: missing // write name: my-job
 2:10: program: is no WebAssembly module
-3:16: units.count: is 0, expected a whole number from 1 to 1000000000
+3:16: units.count: is 0, expected a whole number from 1 to 4000000
 4:10: inputs[0]: "no" does not exist // paths are relative to the folder of job.yaml
 5:10: retries: is the text "x", expected a whole number from 0 to 100`
 	if got != want {

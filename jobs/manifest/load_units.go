@@ -12,6 +12,14 @@ import (
 	"idlegrid/jobs/yamlfile"
 )
 
+// unitCount accepts any count that a manifest can hold, but its problems name the lower limit of a results folder.
+func (l *loader) unitCount(f yamlfile.Field) uint64 {
+	if n := new(yamlfile.Reader).Number(f, 1, MaxUnits); n > 0 {
+		return n
+	}
+	return l.Number(f, 1, maxTableUnits)
+}
+
 // units reads the key units into the table and returns the number of units, or 0 after a problem.
 func (l *loader) units(f yamlfile.Field) uint64 {
 	const hint = "write units: 100, or units: {files: data/*.csv}"
@@ -19,8 +27,8 @@ func (l *loader) units(f yamlfile.Field) uint64 {
 		l.missing("units", hint)
 		return 0
 	}
-	if _, ok := yamlfile.PlainScalar(f.Node); ok {
-		return l.Number(f, 1, MaxUnits)
+	if _, isScalar := f.Node.(ast.ScalarNode); isScalar {
+		return l.unitCount(f)
 	}
 	kinds := []string{"count", "files", "parameters", "table", "lines"}
 	values, ok := l.Fields(f, append(kinds, "first"))
@@ -30,7 +38,7 @@ func (l *loader) units(f yamlfile.Field) uint64 {
 	l.spec.Job.First = l.optionalNumber(values["first"], 0, 0, MaxFirst)
 	given := slices.DeleteFunc(slices.Clone(kinds), func(kind string) bool { return !values[kind].Present() })
 	if slices.Equal(given, []string{"count"}) {
-		return l.Number(values["count"], 1, MaxUnits)
+		return l.unitCount(values["count"])
 	}
 	l.hasValues = true
 	if len(given) != 1 {
