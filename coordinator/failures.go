@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -21,6 +20,7 @@ import (
 	"idlegrid/coordinator/internal/web"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/plan"
 	"idlegrid/jobs/record"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -112,11 +112,15 @@ func (r *reader) find(ctx context.Context, job records.Job, failed []uint64) (fi
 		return last, nil // another page asks; what was known before will do
 	}
 	f := finding{at: time.Now(), of: sum, inputs: last.inputs}
-	if list := job.Manifest.Inputs; !list.IsZero() && f.inputs == nil {
-		if text, err := r.read(ctx, job.ID, list, maxPack); err != nil {
-			f.miss("which inputs it has is not known now: %v", err)
-		} else if f.inputs, err = manifest.DecodeInputs(text); err != nil {
+	if f.inputs == nil {
+		read := func(b jobs.Blob) ([]byte, error) { return r.read(ctx, job.ID, b, maxPack) }
+		switch contents, err := plan.List(job.Manifest, read); {
+		case jobs.KindOf(err) == jobs.Invalid:
 			return finding{}, err
+		case err != nil:
+			f.miss("which inputs it has is not known now: %v", err)
+		default:
+			f.inputs = contents.Inputs
 		}
 	}
 	for n, failures := range failed {
@@ -238,11 +242,6 @@ func (r *reader) read(ctx context.Context, job jobs.JobID, b jobs.Blob, most int
 	if err := r.client.Fetch(ctx, blobs.Claim{Job: job, Kind: blobs.Cached}, b, from); err != nil {
 		return nil, jobs.Errorf(jobs.Unavailable, "no machine that has it answers")
 	}
-	in, size, err := r.blobs.Open(b.Digest)
-	if err != nil {
-		return nil, err
-	}
-	data := make([]byte, size)
-	_, err = io.ReadFull(in, data)
-	return data, errors.Join(err, in.Close(), r.blobs.Delete(b.Digest))
+	data, err := blobs.ReadAll(r.blobs, b)
+	return data, errors.Join(err, r.blobs.Delete(b.Digest))
 }

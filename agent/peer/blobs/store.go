@@ -3,6 +3,7 @@ package blobs
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"io"
 	"math"
 	"slices"
@@ -109,3 +110,14 @@ func notHere(d jobs.Digest) error {
 
 // short is what messages show of a digest.
 func short(d jobs.Digest) string { return d.String()[:12] }
+
+// ReadAll returns the bytes of a stored blob, without verifying them again.
+func ReadAll(s Store, b jobs.Blob) ([]byte, error) {
+	r, size, err := s.Open(b.Digest)
+	if err != nil {
+		return nil, err
+	}
+	data := make([]byte, size)
+	_, err = io.ReadFull(r, data)
+	return data, errors.Join(err, r.Close())
+}

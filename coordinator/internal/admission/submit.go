@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"idlegrid/agent/program"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/plan"
 	"idlegrid/jobs/record"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -213,11 +213,14 @@ func (s *Service) named(m *manifest.Manifest, listed bool) (map[jobs.Blob]string
 	if !listed {
 		return all, nil
 	}
-	inputs, err := s.inputs(m.Inputs)
-	for _, i := range inputs {
+	contents, err := plan.List(m, func(b jobs.Blob) ([]byte, error) { return blobs.ReadAll(s.o.Blobs, b) })
+	if err != nil {
+		return nil, err
+	}
+	for _, i := range contents.Inputs {
 		all[i.Blob] = fmt.Sprintf("input %q", i.Path)
 	}
-	return all, err
+	return all, nil
 }
 
 func (s *Service) fits(all map[jobs.Blob]string) error {
@@ -279,18 +282,6 @@ func (s *Service) takenBy(submitter jobs.KeyID) (bytes uint64) {
 		bytes += uint64(b.Size)
 	}
 	return bytes
-}
-
-func (s *Service) inputs(list jobs.Blob) ([]manifest.Input, error) {
-	r, _, err := s.o.Blobs.Open(list.Digest)
-	if err != nil {
-		return nil, err
-	}
-	data, err := io.ReadAll(r)
-	if err := errors.Join(err, r.Close()); err != nil {
-		return nil, err
-	}
-	return manifest.DecodeInputs(data)
 }
 
 // admit countersigns and keeps the manifest.

@@ -313,3 +313,12 @@ func TestMayRead(t *testing.T) {
 		refused(t, may(p.bob.Caller(), id), jobs.Denied, "is another submitter's")
 	}
 }
+
+func TestSizeIsCheckedWithoutAManifest(t *testing.T) {
+	p := newPlace(t)
+	if _, err := p.service.Submit(p.as(p.alice), &gridv1.SubmitRequest{CheckBytes: 1 << 20}); err != nil {
+		t.Error(err)
+	}
+	_, err := p.service.Submit(p.as(p.alice), &gridv1.SubmitRequest{CheckBytes: 11 << 30})
+	refused(t, err, jobs.Denied, "program and inputs have 11264 MiB, this grid admits at most 1")
+}

@@ -9,7 +9,6 @@ package seeding
 import (
 	"context"
 	"errors"
-	"io"
 	"log/slog"
 	"maps"
 	"slices"
@@ -23,7 +22,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/batch"
 	"idlegrid/jobs"
-	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/plan"
 	"idlegrid/jobs/record"
 )
 
@@ -293,26 +292,14 @@ func (s *Seeder) blobsOf(job records.Job, fresh bool) ([]jobs.Blob, error) {
 }
 
 func (s *Seeder) named(job records.Job, fresh bool) ([]jobs.Blob, error) {
-	all := job.Manifest.Blobs()
-	in := job.Manifest.Inputs
-	if in.IsZero() || !fresh && !s.o.Blobs.Holds(job.ID, in.Digest) {
-		return all, nil
+	if !fresh && !s.o.Blobs.Holds(job.ID, job.Manifest.Inputs.Digest) {
+		return job.Manifest.Blobs(), nil
 	}
-	r, _, err := s.o.Blobs.Open(in.Digest)
+	contents, err := plan.List(job.Manifest, func(b jobs.Blob) ([]byte, error) { return blobs.ReadAll(s.o.Blobs, b) })
 	if err != nil {
 		return nil, err
 	}
-	data, err := io.ReadAll(r)
-	if err := errors.Join(err, r.Close()); err != nil {
-		return nil, err
-	}
-	inputs, err := manifest.DecodeInputs(data)
-	for _, i := range inputs {
-		if !slices.Contains(all, i.Blob) {
-			all = append(all, i.Blob)
-		}
-	}
-	return all, err
+	return contents.AllBlobs(), nil
 }
 
 // push gives the manifest to agents and returns how many have it; one is enough, the others hear of it from
