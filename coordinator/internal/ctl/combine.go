@@ -11,15 +11,41 @@ import (
 	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/coordinator/internal/results"
 	"idlegrid/jobs"
-	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/plan"
 )
+
+// combineStep returns the function that combines a job's results, or nil if there is none. It checks the file of --combine now,
+// before the wait and the download.
+func (a *app) combineStep(ctx context.Context, g *gridclient.Client, job records.Job, o resultsOptions) (func(*results.Folder) error, error) {
+	if o.combine != "" {
+		corrected, err := a.loadJob(ctx, o.combine)
+		if err != nil {
+			return nil, err
+		}
+		if corrected.build.Manifest.Combine == nil {
+			return nil, jobs.Errorf(jobs.Invalid, "--combine: %s has no combine step", o.combine)
+		}
+		return func(folder *results.Folder) error {
+			return a.combine(ctx, folder, corrected.plan, localFetch(corrected.build))
+		}, nil
+	}
+	if job.Manifest.Combine == nil {
+		return nil, nil
+	}
+	return func(folder *results.Folder) error {
+		err := a.combineFetched(ctx, g, job, folder)
+		if err != nil && ctx.Err() == nil {
+			a.say("to run a corrected combine step on these results: gridctl results %s%s --combine job.yaml", job.ID.Short(), o.dirArgument(job))
+		}
+		return err
+	}, nil
+}
 
 // combineFetched runs the job's combine step on the fetched results.
 func (a *app) combineFetched(ctx context.Context, g *gridclient.Client, job records.Job, folder *results.Folder) error {
 	var unavailable atomic.Bool
 	fetch := func(ctx context.Context, b jobs.Blob) (string, error) {
-		if err := g.FetchBlob(ctx, job.ID, b, ledger.ReportRef{}); err != nil {
+		if err := g.FetchFile(ctx, job.ID, b); err != nil {
 			unavailable.Store(true)
 			return "", err
 		}

@@ -13,14 +13,11 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/plan"
 )
 
-const (
-	// maxShards bounds the shards that describe shows one by one.
-	maxShards = 64
-	// inputsTimeout bounds the search for the list of inputs, which after a job's end nobody may have.
-	inputsTimeout = 10 * time.Second
-)
+// maxShards bounds the shards that describe shows one by one.
+const maxShards = 64
 
 func newDescribeCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
@@ -164,26 +161,11 @@ func content(b jobs.Blob) contentView { return contentView{Bytes: b.Size, Digest
 
 // addInputs fetches the list of inputs. Its holders forget it some time after the job ended.
 func (v *describeView) addInputs(ctx context.Context, g *gridclient.Client, job records.Job) error {
-	list := job.Manifest.Inputs
-	if list.IsZero() {
-		v.Manifest.Inputs = []contentView{}
-		return nil
-	}
-	if list.Size > manifest.MaxInputList {
-		return jobs.Errorf(jobs.Invalid, "their list has %d bytes, expected at most %d", list.Size, manifest.MaxInputList)
-	}
-	ctx, cancel := context.WithTimeout(ctx, inputsTimeout)
-	defer cancel()
-	if err := g.FetchBlob(ctx, job.ID, list, ledger.ReportRef{}); err != nil {
-		return err
-	}
-	text, err := g.ReadBlob(list)
+	contents, err := plan.List(job.Manifest, g.BlobReader(ctx, job.ID))
 	if err != nil {
 		return err
 	}
-	if v.inputs, err = manifest.DecodeInputs(text); err != nil {
-		return err
-	}
+	v.inputs, v.Manifest.Inputs = contents.Inputs, []contentView{}
 	for _, in := range v.inputs {
 		c := content(in.Blob)
 		c.Path = in.Path

@@ -1,29 +1,21 @@
 package ctl
 
 import (
-	"cmp"
 	"context"
-	"fmt"
-	"io"
-	"maps"
-	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"idlegrid/agent/executor"
-	"idlegrid/agent/stage"
-	"idlegrid/coordinator/internal/results"
+	"idlegrid/coordinator/internal/jobfile"
 	"idlegrid/jobs"
-	"idlegrid/jobs/environment"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
 )
 
 // stdinPath is the job.yaml that comes on standard input.
-const stdinPath = "-"
+const stdinPath = jobfile.Stdin
 
 // fileFlag lets the job.yaml of a verb be its argument, or what -f names.
 func fileFlag(cmd *cobra.Command, path *string) {
@@ -70,12 +62,6 @@ type loadedJob struct {
 	support map[string]executor.Support // of each program
 }
 
-// checkProgram is the check of a job's programs that needs no executor process.
-func (j *loadedJob) checkProgram(name string, wasm []byte) (err error) {
-	j.support[name], err = executor.Inspect(wasm)
-	return err
-}
-
 // loadJob checks a job.yaml, downloads its packages and hashes its files.
 func (a *app) loadJob(ctx context.Context, path string) (*loadedJob, error) {
 	job, err := a.readJob(ctx, path, true)
@@ -87,31 +73,14 @@ func (a *app) loadJob(ctx context.Context, path string) (*loadedJob, error) {
 
 // readJob checks a job.yaml and solves its packages, without reading its input files.
 func (a *app) readJob(ctx context.Context, path string, download bool) (*loadedJob, error) {
-	job := &loadedJob{support: make(map[string]executor.Support)}
-	if err := until(ctx, func() error { return job.read(a.stdin, path) }); err != nil {
+	var file *jobfile.File
+	if err := until(ctx, func() (err error) {
+		file, err = jobfile.Read(a.stdin, path)
+		return err
+	}); err != nil {
 		return nil, err
 	}
-	for _, folder := range job.spec.Results {
-		a.say("the inputs' ** passes over %s, which holds results: name that folder if you mean it", clean(folder))
-	}
-	for _, note := range job.spec.Notes {
-		a.say("%s", clean(note))
-	}
-	for _, name := range slices.Sorted(maps.Keys(job.support)) {
-		if warning := job.support[name].Warning; warning != "" {
-			a.say("warning: %s: %s", clean(name), warning)
-		}
-	}
-	m := &job.spec.Job
-	m.MaxFailures = cmp.Or(m.MaxFailures, manifest.HoldIfFirstFail)
-	if err := stage.CheckPlatform(m); err != nil && m.Combine != nil && m.Combine.Native {
-		a.say("the combine step cannot run here: %v", err)
-	}
-	o := environment.Options{Download: download, Log: func(line string) { a.say("%s", clean(line)) }}
-	if path != stdinPath {
-		o.LockFile = strings.TrimSuffix(path, filepath.Ext(path)) + ".lock"
-	}
-	return job, job.spec.ResolvePackages(ctx, o)
+	return &loadedJob{spec: file.Spec, support: file.Support}, file.Prepare(ctx, download, func(message string) { a.say("%s", clean(message)) })
 }
 
 // hash reads the job's files and builds its manifest and plan.
@@ -135,30 +104,4 @@ func until(ctx context.Context, read func() error) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-}
-
-func (j *loadedJob) read(stdin io.Reader, path string) (err error) {
-	if path == stdinPath {
-		path = "<stdin>"
-		j.spec, err = manifest.Read(stdin, path, ".", j.checkProgram)
-	} else {
-		j.spec, err = manifest.Load(path, j.checkProgram)
-	}
-	if err != nil {
-		return err
-	}
-	m, problems := &j.spec.Job, manifest.Problems(nil)
-	if err := results.Fits(m.Units, m.Combine != nil); err != nil {
-		problems = append(problems, manifest.Problem{File: path, Field: "units.count", Message: err.Error(), Hint: jobs.HintOf(err)})
-	}
-	if least := j.support[j.spec.Program].Memory; least > m.Memory {
-		problems = append(problems, manifest.Problem{
-			File: path, Field: "memory", Message: fmt.Sprintf("is %s, and the program begins with %s", bytesText(m.Memory), bytesText(least)),
-			Hint: "let units have more, or link the program with less",
-		})
-	}
-	if len(problems) > 0 {
-		return problems
-	}
-	return nil
 }

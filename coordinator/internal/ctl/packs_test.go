@@ -119,6 +119,34 @@ func (p *packs) open(dir string) *results.Folder {
 	return folder
 }
 
+func (p *packs) fetchInto(folder *results.Folder) error {
+	sink := gridclient.Sink{Put: folder.Put, Has: folder.Verified, Failures: true}
+	rows, err := p.Fetch(p.t.Context(), &gridclient.Snapshot{Job: p.job, Units: p.units}, sink)
+	for _, row := range rows {
+		folder.Note(row)
+	}
+	return err
+}
+
+// A lost result that was recomputed is used even if it differs, unless the submitter has ruled for the lost one.
+func TestRecomputedOutcomeReplacesALostOne(t *testing.T) {
+	p := newPacks(t)
+	p.report(p.authority.Agent(), record.Outcome{Stdout: []byte("lost")}, []byte("gone"), 0)
+	p.look(1)
+	lost, again := p.units[0], record.Outcome{Stdout: []byte("again")}
+	pack := record.EncodePack([]record.UnitOutcome{{Bytes: again.Encode()}})
+	p.report(p.authority.Agent(), again, pack, 0)
+	p.add(again.Digest(), pack)
+	for ruled, want := range map[bool]jobs.Digest{false: again.Digest(), true: {}} {
+		lost.Ruled = ruled
+		p.units = []ledger.Unit{lost}
+		folder := p.open(t.TempDir())
+		if err := p.fetchInto(folder); err != nil || folder.Rows()[0].Digest != want {
+			t.Errorf("ruled %t: %+v, %v", ruled, folder.Rows(), err)
+		}
+	}
+}
+
 // Whatever is wrong with some packs, everything in the others is written.
 func TestBadPacksCostOnlyThemselves(t *testing.T) {
 	p := newPacks(t)
@@ -139,7 +167,7 @@ func TestBadPacksCostOnlyThemselves(t *testing.T) {
 	bad("expected at most")
 	p.addFiles("good", "too")
 	folder := p.open(t.TempDir())
-	if err := p.FetchPacks(t.Context(), p.job, folder, p.units); err != nil {
+	if err := p.fetchInto(folder); err != nil {
 		t.Fatal(err)
 	}
 	rows := folder.Rows()
@@ -172,7 +200,7 @@ func TestFailedUnitsAreNotMissing(t *testing.T) {
 		p.units[i].Status, p.units[i].Failure = status, jobs.Failure{Kind: jobs.FailureTrap, Text: "unreachable"}
 	}
 	folder := p.open(t.TempDir())
-	if err := p.FetchPacks(t.Context(), p.job, folder, p.units); err != nil {
+	if err := p.fetchInto(folder); err != nil {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
@@ -191,7 +219,7 @@ func TestOwnFaultEndsFetching(t *testing.T) {
 	p.addFiles("good")
 	folder := p.open(filepath.Join(t.TempDir(), "results"))
 	_ = folder.Close() // as if the disk were gone
-	err := p.FetchPacks(t.Context(), p.job, folder, p.units)
+	err := p.fetchInto(folder)
 	if exitCode(err) != exitError {
 		t.Errorf("got %v", err)
 	}
@@ -257,8 +285,9 @@ func TestPackThatGaveAnother(t *testing.T) {
 		p.add(outcome.Digest(), pack)
 		p.look(2)
 		p.units[0].From = gone
-		if err := p.FetchPacks(t.Context(), p.job, p.open(t.TempDir()), p.units); err != nil || p.units[0].From.ID != p.units[1].From.ID {
-			t.Fatalf("unit 0 was last looked for in report %v: %v", p.units[0].From.ID, err)
+		folder := p.open(t.TempDir())
+		if err := p.fetchInto(folder); err != nil || folder.Rows()[0].Status != ledger.Accepted {
+			t.Fatalf("%+v, %v", folder.Rows(), err)
 		}
 	}
 }
@@ -282,7 +311,7 @@ func TestWhatWasSeenStays(t *testing.T) {
 			t.Fatal("the ledger prefers the other one: this shows nothing")
 		}
 		folder := p.open(dir)
-		if err := errors.Join(p.FetchPacks(t.Context(), p.job, folder, p.units), folder.Close()); err != nil {
+		if err := errors.Join(p.fetchInto(folder), folder.Close()); err != nil {
 			t.Fatal(err)
 		}
 		if seen.IsZero() {
@@ -303,13 +332,13 @@ func TestOtherPackWithTheSameOutcome(t *testing.T) {
 	p.report(p.authority.Agent(), outcome, []byte("gone"), 0, 1)
 	p.report(p.authority.Agent(), outcome, []byte("gone, too"), 0)
 	for i := range 2 {
-		p.add(outcome.Digest(), pack) // reading it takes it away
+		p.add(outcome.Digest(), pack)
 		p.look(2)
 		if i == 1 {
 			p.units[0].From = p.units[1].From // whichever the ledger names
 		}
 		folder := p.open(t.TempDir())
-		if err := p.FetchPacks(t.Context(), p.job, folder, p.units); err != nil {
+		if err := p.fetchInto(folder); err != nil {
 			t.Fatal(err)
 		}
 		if rows := folder.Rows(); rows[0].Status != ledger.Accepted || rows[1].Status != ledger.Open || rows[1].Reason == "" {

@@ -1,9 +1,11 @@
 package ctl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -22,6 +24,9 @@ type resultsOptions struct {
 	partial bool
 	wait    bool
 	seal    sealing
+	table   string // file to write instead of a folder
+	concat  bool   // print the units' output instead of writing a folder
+	combine string // job.yaml whose combine step replaces the job's
 }
 
 func (o *resultsOptions) flags(cmd *cobra.Command) {
@@ -35,16 +40,47 @@ func (o *resultsOptions) check() error {
 	if o.partial && o.seal == sealNow {
 		return jobs.Errorf(jobs.Invalid, "--seal and --partial exclude each other: only a complete job is sealed")
 	}
+	if o.outputOnly() && (o.seal == sealNow || o.partial || o.combine != "") {
+		return jobs.Errorf(jobs.Invalid, "--seal, --partial and --combine need a results folder; --table and --concat fetch only standard output")
+	}
 	return checkTimeout(o.timeout)
+}
+
+// outputOnly reports whether the units' standard output is wanted instead of a results folder.
+func (o *resultsOptions) outputOnly() bool { return o.table != "" || o.concat }
+
+// checkWaitFlags refuses, for a command that submits a job, the flags that have no effect without --wait.
+func (o *resultsOptions) checkWaitFlags(cmd *cobra.Command) error {
+	if !o.wait && (cmd.Flags().Changed("dir") || cmd.Flags().Changed(timeoutFlag) || o.partial) {
+		return jobs.Errorf(jobs.Invalid, "-d, --timeout and --partial go with --wait")
+	}
+	if !o.wait && cmd.Flags().Changed(sealFlag) {
+		return jobs.Errorf(jobs.Invalid, "--seal goes with --wait")
+	}
+	return nil
 }
 
 // again is the command that gets the job's results into the same folder.
 func (o *resultsOptions) again(job records.Job) string {
-	command := fmt.Sprintf("gridctl results %s --wait", job.ID.Short())
-	if o.dir != "" && o.dir != defaultDir(job.Manifest) {
-		command += " -d " + argument(o.dir)
+	command := fmt.Sprintf("gridctl results %s --wait", job.ID.Short()) + o.dirArgument(job)
+	if o.table != "" {
+		command += " --table " + argument(o.table)
+	}
+	if o.concat {
+		command += " --concat"
+	}
+	if o.combine != "" {
+		command += " --combine " + argument(o.combine)
 	}
 	return command
+}
+
+// dirArgument returns the flag that another command needs to use the same folder.
+func (o *resultsOptions) dirArgument(job records.Job) string {
+	if o.dir == "" || o.dir == defaultDir(job.Manifest) {
+		return ""
+	}
+	return " -d " + argument(o.dir)
 }
 
 // defaultDir is where results go if nobody says.
@@ -59,10 +95,13 @@ func newResultsCommand(a *app) *cobra.Command {
 		Long: "results fetches what is finished of a job into a folder, and combines it when all units are accepted; what\n" +
 			"was combined is printed. Run again it fetches only what is missing. An incomplete job gives exit code 3,\n" +
 			"and everything that there is.\n\n" +
+			"--table writes one file instead of a folder, with each unit's parameters beside its standard output. --concat\n" +
+			"prints the units' standard output in order. --combine runs the combine step of a corrected job.yaml.\n\n" +
 			"With --seal it tells the agents, once every unit is accepted and written and verified here, that they may\n" +
 			"forget the job; they do an hour later. On a terminal it asks whether to.",
-		Example: "  gridctl results tour -d results\n  gridctl results tour --wait --seal",
-		Args:    exactly("JOB"),
+		Example: "  gridctl results tour -d results\n  gridctl results tour --wait --seal\n" +
+			"  gridctl results tour --table tour.csv\n  gridctl results tour --combine tour/job.yaml",
+		Args: exactly("JOB"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.seal = sealingOf(cmd, seal, sealAsk)
 			return a.results(cmd.Context(), args[0], o)
@@ -71,6 +110,9 @@ func newResultsCommand(a *app) *cobra.Command {
 	o.flags(cmd)
 	cmd.Flags().BoolVar(&seal, sealFlag, false, "seal the job when all of it is here (default: ask on a terminal)")
 	cmd.Flags().BoolVar(&o.wait, "wait", false, "wait until the job is done")
+	cmd.Flags().StringVar(&o.table, "table", "", "write a table to `FILE` (.csv or .jsonl) instead of a folder")
+	cmd.Flags().BoolVar(&o.concat, "concat", false, "print the standard output of all units instead of writing a folder")
+	cmd.Flags().StringVar(&o.combine, "combine", "", "run the combine step of this job.yaml `FILE` instead of the submitted one")
 	return cmd
 }
 
@@ -90,68 +132,89 @@ func (a *app) results(ctx context.Context, name string, o resultsOptions) (err e
 	if err != nil {
 		return err
 	}
-	if o.wait {
-		return a.waitAndFetch(ctx, g, job.ID, o)
+	if job = g.Original(job); o.outputOnly() {
+		return a.fetchOutput(ctx, g, job, o)
 	}
 	return a.fetch(ctx, g, job, o)
 }
 
-// waitAndFetch follows a job until nothing of it is open, then gets its results.
-func (a *app) waitAndFetch(ctx context.Context, g *gridclient.Client, id jobs.JobID, o resultsOptions) error {
-	job, err := g.Store.Job(id)
+// waitForResults follows a job and its retries until no unit is open.
+func (a *app) waitForResults(ctx context.Context, g *gridclient.Client, job records.Job, o resultsOptions) error {
+	if _, err := a.follow(ctx, g, g.WithRetries(job)); err != nil {
+		return jobs.WithHint(err, "the job goes on; get its results with: %s", o.again(job))
+	}
+	return nil
+}
+
+// download fills the results folder and returns it open. With --wait it downloads units as they finish.
+func (a *app) download(ctx context.Context, g *gridclient.Client, job records.Job, o resultsOptions) (*results.Folder, error) {
+	d := &gridclient.Download{
+		Client: g, Job: job, Dir: o.dir, Notify: func(message string) { a.say("%s", clean(message)) },
+		Release: (o.seal == sealSoon || o.seal == sealNow) && !o.partial && job.Manifest.Submitter == g.ID(),
+	}
+	if o.wait {
+		stop := d.Start(ctx)
+		err := a.waitForResults(ctx, g, job, o)
+		if stop(); err != nil {
+			return nil, err
+		}
+	}
+	// The hints keep a user of submit --wait from submitting the job again.
+	folder, err := d.Finish(ctx)
+	if errors.As(err, &gridclient.FolderError{}) {
+		return nil, jobs.WithHint(err, "get the results into another folder: gridctl results %s -d FOLDER", job.ID.Short())
+	} else if err != nil {
+		return nil, jobs.WithHint(err, "get what is missing with: %s", o.again(job))
+	}
+	return folder, nil
+}
+
+// fetch writes the finished units of a job to its folder, combines them, and reports the missing ones.
+func (a *app) fetch(ctx context.Context, g *gridclient.Client, job records.Job, o resultsOptions) (err error) {
+	o.dir = cmp.Or(o.dir, defaultDir(job.Manifest))
+	combine, err := a.combineStep(ctx, g, job, o)
 	if err != nil {
 		return err
 	}
-	if _, err := a.follow(ctx, g, []records.Job{job}); err != nil {
-		return jobs.WithHint(err, "the job goes on; get its results with: %s", o.again(job))
-	}
-	return a.fetch(ctx, g, job, o)
-}
-
-// fetch writes what is finished of a job, combines it, and says what is missing.
-func (a *app) fetch(ctx context.Context, g *gridclient.Client, job records.Job, o resultsOptions) (err error) {
-	if o.dir == "" {
-		o.dir = defaultDir(job.Manifest)
-	}
-	// Whoever submitted with --wait must not take any of these errors for a reason to submit again.
-	units, err := g.Units(ctx, job)
+	folder, err := a.download(ctx, g, job, o)
 	if err != nil {
-		return jobs.WithHint(err, "get what is missing with: %s", o.again(job))
-	}
-	folder, err := results.Open(o.dir, results.Job{ID: jobs.Digest(job.ID), Name: job.Manifest.Name, Units: job.Manifest.Units})
-	if err != nil {
-		return jobs.WithHint(err, "get the results into another folder: gridctl results %s -d FOLDER", job.ID.Short())
+		return err
 	}
 	defer func() { err = errors.Join(err, folder.Close()) }()
-	fetchErr := g.FetchPacks(ctx, job, folder, units)
-	if err := errors.Join(fetchErr, folder.Save(), g.Rule(ctx, job, units)); err != nil {
-		return jobs.WithHint(err, "get what is missing with: %s", o.again(job))
-	}
-	incomplete := a.missingUnits(folder.Rows(), o, job, g.Ended(job.ID, job.Manifest.Expires))
-	if job.Manifest.Combine != nil && incomplete != nil && !o.partial {
+	rows, ended := folder.Rows(), g.Ended(job.ID, job.Manifest.Expires)
+	incomplete := a.missingUnits(rows, o, job, ended)
+	switch {
+	case combine == nil:
+	case incomplete != nil && !o.partial:
 		a.say("not combined: with --partial it would be, of what there is")
-	}
-	if job.Manifest.Combine != nil && (incomplete == nil || o.partial) {
-		if err := a.combineFetched(ctx, g, job, folder); err != nil {
+	default:
+		if err := combine(folder); err != nil {
 			return err
 		}
 	}
-	if incomplete != nil {
-		a.notSealed(g, job, o)
-		return incomplete
+	if incomplete == nil {
+		return a.seal(ctx, g, job, folder, o)
 	}
-	return a.seal(ctx, g, job, folder, o)
+	a.notSealed(g, job, o)
+	if ended == "" && slices.ContainsFunc(rows, func(r results.Row) bool { return r.Status == ledger.Failed }) {
+		a.say("to rerun the failed units: gridctl retry %s --wait%s", job.ID.Short(), o.dirArgument(job))
+	}
+	return incomplete
 }
 
 // missingUnits lists the units that are not accepted, and returns the error that they are. ended is the state of a
 // job that ended as a whole.
 func (a *app) missingUnits(rows []results.Row, o resultsOptions, job records.Job, ended string) error {
+	place, index := o.dir, o.dir+"/units.json"
+	if o.outputOnly() {
+		place, index = cmp.Or(o.table, "standard output"), cmp.Or(o.table, "gridctl logs "+job.ID.Short()+" --failed")
+	}
 	var failed, open, unwritten int
 	for _, row := range rows {
 		switch row.Status {
 		case ledger.Accepted, ledger.Sealed:
 		case ledger.Open:
-			if open++; row.Reason == "" || !row.Digest.IsZero() { // the second: it failed, and is tried again
+			if open++; !row.Unavailable() {
 				continue
 			}
 			if unwritten++; unwritten <= maxListed {
@@ -164,14 +227,14 @@ func (a *app) missingUnits(rows []results.Row, o resultsOptions, job records.Job
 		}
 	}
 	if more := max(0, failed-maxListed) + max(0, unwritten-maxListed); more > 0 {
-		a.say("and %d more: see %s/units.json", more, o.dir)
+		a.say("and %d more: see %s", more, index)
 	}
 	if failed+open == 0 {
-		a.say("%s accepted, results in %s", count(len(rows), "unit"), o.dir)
+		a.say("%s accepted, results in %s", count(len(rows), "unit"), place)
 		a.sayIfSame(rows)
 		return nil
 	}
-	a.say("%d of %s accepted, results in %s", len(rows)-failed-open, count(len(rows), "unit"), o.dir)
+	a.say("%d of %s accepted, results in %s", len(rows)-failed-open, count(len(rows), "unit"), place)
 	err := jobs.Errorf(jobs.Internal, "job %s is not complete: %d of %s failed, %d open", job.ID.Short(), failed, count(len(rows), "unit"), open)
 	switch {
 	case ended != "" && unwritten > 0:

@@ -10,7 +10,6 @@ import (
 	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/coordinator/internal/results"
 	"idlegrid/jobs"
-	"idlegrid/jobs/record"
 )
 
 // sealing is whether a job is sealed once all its results are here.
@@ -53,7 +52,7 @@ func (a *app) seal(ctx context.Context, g *gridclient.Client, job records.Job, f
 	if err := folder.Sync(); err != nil {
 		return err
 	}
-	t, err := g.Publish(ctx, job, record.TypeSeal, (&record.Seal{Job: job.ID}).Encode())
+	t, err := g.Seal(ctx, job)
 	if err != nil {
 		err = jobs.WithHint(fmt.Errorf("seal job %s: %w", job.ID.Short(), err),
 			"the results are in %s; say it again: gridctl results %s --seal -d %s", o.dir, job.ID.Short(), argument(o.dir))

@@ -17,7 +17,6 @@ import (
 
 type submitOptions struct {
 	job     string // path of job.yaml, or stdinPath
-	wait    bool
 	dryRun  bool
 	results resultsOptions
 }
@@ -38,7 +37,7 @@ func newSubmitCommand(a *app) *cobra.Command {
 			"  generate-job | gridctl submit -f -",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o.results.seal = sealingOf(cmd, seal, sealSoon)
-			if err := o.check(cmd); err != nil {
+			if err := o.results.checkWaitFlags(cmd); err != nil {
 				return err
 			}
 			if o.dryRun {
@@ -48,23 +47,12 @@ func newSubmitCommand(a *app) *cobra.Command {
 		},
 	}
 	fileFlag(cmd, &o.job)
-	cmd.Flags().BoolVar(&o.wait, "wait", false, "follow the job and get its results")
+	cmd.Flags().BoolVar(&o.results.wait, "wait", false, "follow the job and get its results")
 	cmd.Flags().BoolVar(&seal, sealFlag, true, "with --wait: seal the job when all its results are here")
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "show what would be submitted; submit nothing, and wait for nothing")
 	o.results.flags(cmd)
 	a.outputFlag(cmd)
 	return cmd
-}
-
-// check refuses flags that have nothing to say.
-func (o *submitOptions) check(cmd *cobra.Command) error {
-	if !o.wait && (cmd.Flags().Changed("dir") || cmd.Flags().Changed(timeoutFlag) || o.results.partial) {
-		return jobs.Errorf(jobs.Invalid, "-d, --timeout and --partial go with --wait")
-	}
-	if !o.wait && cmd.Flags().Changed(sealFlag) {
-		return jobs.Errorf(jobs.Invalid, "--seal goes with --wait")
-	}
-	return nil
 }
 
 // dryRunView is a job that would be submitted, as -o json has it.
@@ -123,13 +111,13 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 	}
 	ctx, cancel := withTimeout(ctx, o.results.timeout)
 	defer cancel()
-	job, err := a.loadJob(ctx, o.job)
+	job, err := a.readJob(ctx, o.job, true)
 	if err != nil {
 		return err
 	}
-	spec, build := job.spec, job.build
-	if o.wait { // Better now than when all of it was computed.
-		if err := results.Free(cmp.Or(o.results.dir, defaultDir(build.Manifest))); err != nil {
+	spec := job.spec
+	if o.results.wait { // Better now than when all of it was computed.
+		if err := results.Free(cmp.Or(o.results.dir, defaultDir(&spec.Job))); err != nil {
 			return err
 		}
 	}
@@ -139,14 +127,16 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, g.Close()) }()
-	var signed *manifest.Build
+	if err := g.CheckSize(ctx, spec.Size()); err != nil {
+		return err
+	}
+	var build *manifest.Build
 	if err := until(ctx, func() (err error) {
-		signed, err = spec.Build(g.ID(), time.Now())
+		build, err = spec.Build(g.ID(), time.Now())
 		return err
 	}); err != nil {
 		return err
 	}
-	build = signed
 	if advice := job.support[spec.Program].Advice; advice != "" && build.Manifest.CheckpointEvery() != 0 {
 		a.say("%s: %s", spec.Program, advice)
 	}
@@ -164,10 +154,14 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 	default:
 		a.say("no agent is here yet: the coordinator hands it over when one is")
 	}
-	if err := a.show(submittedData(id, m)); err != nil || !o.wait {
+	if err := a.show(submittedData(id, m)); err != nil || !o.results.wait {
 		return err
 	}
-	return a.waitAndFetch(ctx, g, id, o.results)
+	admitted, err := g.Store.Job(id)
+	if err != nil {
+		return err
+	}
+	return a.fetch(ctx, g, admitted, o.results)
 }
 
 // submittedView is a job in JSON.

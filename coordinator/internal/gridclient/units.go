@@ -3,7 +3,6 @@ package gridclient
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"idlegrid/agent/peer/records"
@@ -56,27 +55,6 @@ func beforeEnd(u ledger.Unit) ledger.Unit {
 	return u
 }
 
-// Rule makes what the submitter is about to see stay: where two runs of a unit gave different outcomes, the
-// one that is shown gets the submitter's word.
-func (g *Client) Rule(ctx context.Context, job records.Job, units []ledger.Unit) error {
-	var ruled []record.RuledUnit
-	for i, u := range units {
-		if u.Differs && !u.Ruled && u.Status == ledger.Accepted {
-			ruled = append(ruled, record.RuledUnit{Unit: uint64(i), Outcome: u.Outcome})
-		}
-	}
-	if len(ruled) == 0 || job.Manifest.Submitter != g.ID() || g.Ended(job.ID, job.Manifest.Expires) != "" {
-		return nil
-	}
-	for part := range slices.Chunk(ruled, record.MaxRulingUnits) {
-		r := record.Ruling{Job: job.ID, Sequence: uint64(time.Now().UnixMilli()), Units: part}
-		if err := g.pushRuling(ctx, record.Sign(record.TypeRuling, r.Encode(), g.Identity().Key)); err != nil {
-			return fmt.Errorf("rule on units whose outcomes differ: %w", err)
-		}
-	}
-	return nil
-}
-
 // Tries returns what counts of a unit, or all that was reported of it.
 func (g *Client) Tries(ctx context.Context, job records.Job, unit uint64, all bool) (tries []ledger.Try, err error) {
 	shard := ShardOf(job, unit)
@@ -107,16 +85,24 @@ func ShardOf(job records.Job, unit uint64) jobs.ShardID {
 	return jobs.ShardID{Job: job.ID, Shard: m.ShardOf(m.BundleOf(unit))}
 }
 
-// Outcome fetches the outcome of one run of a unit. A run that ended before it wrote anything may have none.
-func (g *Client) Outcome(ctx context.Context, job records.Job, unit uint64, t ledger.Try) (record.Outcome, error) {
+// Outcome fetches the exit code, standard output and standard error of one run of a unit, without its files. A run that
+// ended before it wrote anything may have no outcome.
+func (g *Client) Outcome(ctx context.Context, job records.Job, unit uint64, t ledger.Try) (o record.Outcome, err error) {
 	if t.Outcome.IsZero() || t.From.Pack.IsZero() {
-		return record.Outcome{}, nil
+		return o, nil
 	}
-	pack, err := g.fetchPack(ctx, job.ID, t.From)
+	err = g.withPack(ctx, job.ID, t.From, func(pack *record.Pack) error {
+		s, err := pack.OpenOutcome(unit, t.Outcome)
+		if err == nil {
+			s.Files = nil
+			o, err = s.Load()
+		}
+		return err
+	})
 	if err != nil {
-		return record.Outcome{}, g.forgotten(job, err)
+		return o, g.forgotten(job, err)
 	}
-	return pack.Outcome(unit, t.Outcome)
+	return o, nil
 }
 
 // forgotten explains an error that may come from the job's end.

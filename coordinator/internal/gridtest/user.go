@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc"
@@ -17,8 +18,8 @@ import (
 	"idlegrid/agent/peer/node"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/coordinator/internal/gridclient"
+	"idlegrid/coordinator/internal/results"
 	"idlegrid/jobs"
-	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
 )
@@ -154,21 +155,24 @@ func (r *reader) outcomes(j *Job) (map[uint64]record.Outcome, error) {
 	if err != nil {
 		return nil, err
 	}
-	units, err := r.Units(context.Background(), job)
+	s, err := r.Snapshot(context.Background(), job)
 	if err != nil {
 		return nil, err
 	}
+	var mu sync.Mutex
 	out := map[uint64]record.Outcome{}
-	for i, u := range units {
-		if u.Status != ledger.Accepted {
-			continue
-		}
-		n := uint64(i)
-		if out[n], err = r.outcome(j, n, u); err != nil {
-			return nil, err
+	rows, err := r.Fetch(context.Background(), s, gridclient.Sink{Put: func(unit uint64, result *results.Result) (err error) {
+		mu.Lock()
+		defer mu.Unlock()
+		out[unit], err = result.Stream.Load()
+		return err
+	}})
+	for _, row := range rows {
+		if row.Unavailable() {
+			return nil, errors.Join(err, fmt.Errorf("unit %d: %s", row.Unit, row.Reason))
 		}
 	}
-	return out, nil
+	return out, err
 }
 
 // Fetch has the user ask one machine for a blob of a job.
@@ -181,26 +185,4 @@ func (u *User) Fetch(j *Job, b jobs.Blob, from *Machine) error {
 		u.grid.T.Fatalf("%s is no member in its own eyes", from.IP)
 	}
 	return blobs.NewClient(blobs.NewMemory(0), u.Dialer, u.Identity.Key).Fetch(ctx, blobs.Claim{Job: j.ID, Kind: blobs.Cached}, b, []peer.Member{m})
-}
-
-// outcome fetches the pack of a unit and reads its outcome.
-func (r *reader) outcome(j *Job, number uint64, u ledger.Unit) (record.Outcome, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	if err := r.FetchBlob(ctx, j.ID, u.From.Pack, u.From); err != nil {
-		return record.Outcome{}, err
-	}
-	in, _, err := r.Blobs.Open(u.From.Pack.Digest)
-	if err != nil {
-		return record.Outcome{}, err
-	}
-	data, err := io.ReadAll(in)
-	if err := errors.Join(err, in.Close()); err != nil {
-		return record.Outcome{}, err
-	}
-	pack, err := record.DecodePack(data)
-	if err != nil {
-		return record.Outcome{}, err
-	}
-	return pack.Outcome(number, u.Outcome)
 }

@@ -1,7 +1,7 @@
 // Package results keeps the results of a job in a folder:
 //
 //	DIR/units/000017/{stdout,stderr,meta.json,out/...}   what a unit gave; six digits, more from a million on
-//	DIR/units.json                                       all units: unit, status, reason, digest
+//	DIR/units.json                                       all units: unit, status, reason, digest, parameters
 //	DIR/combined/{stdout,stderr,meta.json,out/...}       what the job's combine program made of it
 //	DIR/job.json                                         which job all this is of
 //
@@ -16,6 +16,9 @@
 //     for something else is an error, and leaves nothing behind.
 //   - The results of one job are never mixed with those of another.
 //   - One program at a time writes to DIR, where its file system has locks.
+//
+// A Spool is the alternative for jobs with many small results: it keeps only the units' standard output, and writes it as
+// one table or stream.
 //
 // What it does not do: it fetches nothing and decides no unit's status.
 package results

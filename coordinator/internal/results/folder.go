@@ -71,11 +71,12 @@ type Job struct {
 
 // Folder is an open results folder. Its methods may be called from several goroutines.
 type Folder struct {
-	root     *os.Root
-	lock     *flock.Flock
-	dir      string
-	job      Job
-	replaced bool
+	root       *os.Root
+	lock       *flock.Flock
+	dir        string
+	job        Job
+	replaced   bool
+	parameters Parameters // nil: none
 
 	mu       sync.Mutex // guards everything below
 	rows     []Row      // one a unit
@@ -97,6 +98,17 @@ func Open(dir string, job Job) (*Folder, error) {
 		return nil, errors.Join(err, f.release())
 	}
 	return f, nil
+}
+
+// Holds reports whether dir is a results folder of the job. It creates nothing.
+func Holds(dir string, job jobs.Digest) bool {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return false
+	}
+	defer root.Close() // It was only read.
+	found, err := (&Folder{root: root}).readLabel()
+	return err == nil && found.Job == job.String()
 }
 
 // Free returns an error if a folder cannot be made or written to and, of kind jobs.Exists, if it holds the results of a job:

@@ -19,18 +19,27 @@ type Row struct {
 	Digest jobs.Digest // of its outcome; zero where its folder has none
 }
 
+// Unavailable reports whether the unit has a result that could not be fetched or written. An open unit with a digest has
+// instead failed and is being retried.
+func (r Row) Unavailable() bool {
+	return r.Status == ledger.Open && r.Reason != "" && r.Digest.IsZero()
+}
+
 // MarshalJSON writes a row as units.json has it.
-func (r Row) MarshalJSON() ([]byte, error) {
+func (r Row) MarshalJSON() ([]byte, error) { return r.marshal(nil) }
+
+func (r Row) marshal(parameters json.RawMessage) ([]byte, error) {
 	digest := ""
 	if !r.Digest.IsZero() {
 		digest = r.Digest.String()
 	}
 	return json.Marshal(struct {
-		Unit   uint64 `json:"unit"`
-		Status string `json:"status"`
-		Reason string `json:"reason"`
-		Digest string `json:"digest"`
-	}{r.Unit, r.Status.String(), r.Reason, digest})
+		Unit       uint64          `json:"unit"`
+		Status     string          `json:"status"`
+		Reason     string          `json:"reason"`
+		Digest     string          `json:"digest"`
+		Parameters json.RawMessage `json:"parameters,omitempty"`
+	}{r.Unit, r.Status.String(), r.Reason, digest, parameters})
 }
 
 // Note sets the row of one of the job's units. Put does it for what it writes; Note is for units whose folder
@@ -52,7 +61,7 @@ func (f *Folder) Rows() []Row {
 func (f *Folder) Save() error {
 	var text bytes.Buffer
 	for i, row := range f.Rows() {
-		line, err := row.MarshalJSON()
+		line, err := row.marshal(parametersJSON(f.parameters, row.Unit))
 		if err != nil {
 			return fmt.Errorf("encode %s: %w", indexFile, err)
 		}

@@ -12,6 +12,7 @@ import (
 	"idlegrid/agent/peer/durable"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
 )
 
@@ -38,17 +39,18 @@ func (r *Result) Data() *record.OutcomeStream {
 
 // Meta is the content of a meta.json.
 type Meta struct {
-	Unit        *uint64      `json:"unit,omitempty"` // not in that of combined/
-	Status      string       `json:"status"`
-	ExitCode    uint32       `json:"exit_code"`
-	Failure     *MetaFailure `json:"failure,omitempty"`
-	CPUSeconds  float64      `json:"cpu_seconds"`  // with that before the checkpoint from which it went on
-	WallSeconds float64      `json:"wall_seconds"` // since it began or went on there
-	Attempt     uint32       `json:"attempt"`
-	Agent       string       `json:"agent"` // empty: it was run here
-	Runtime     string       `json:"runtime"`
-	Platform    string       `json:"platform"`
-	Digest      string       `json:"digest"` // of the outcome: exit code, stdout, stderr, files
+	Unit        *uint64         `json:"unit,omitempty"` // not in that of combined/
+	Status      string          `json:"status"`
+	ExitCode    uint32          `json:"exit_code"`
+	Failure     *MetaFailure    `json:"failure,omitempty"`
+	CPUSeconds  float64         `json:"cpu_seconds"`  // with that before the checkpoint from which it went on
+	WallSeconds float64         `json:"wall_seconds"` // since it began or went on there
+	Attempt     uint32          `json:"attempt"`
+	Agent       string          `json:"agent"` // empty: it was run here
+	Runtime     string          `json:"runtime"`
+	Platform    string          `json:"platform"`
+	Digest      string          `json:"digest"`               // of the outcome: exit code, stdout, stderr, files
+	Parameters  json.RawMessage `json:"parameters,omitempty"` // the unit's file or parameter values, by name
 }
 
 // MetaFailure is why a unit failed.
@@ -57,8 +59,8 @@ type MetaFailure struct {
 	Text string `json:"text"`
 }
 
-// maxMeta bounds a meta.json, in bytes: a failure's text may grow sixfold when it is escaped.
-const maxMeta = 16 * jobs.MaxFailureText
+// maxMeta bounds a meta.json, in bytes: a failure's text and the parameters may grow sixfold when they are escaped.
+const maxMeta = 16*jobs.MaxFailureText + 6*manifest.MaxTable
 
 func (r *Result) meta(unit *uint64, digest jobs.Digest) Meta {
 	m := Meta{
@@ -120,7 +122,11 @@ func (f *Folder) write(name string, r *Result, unit *uint64) (jobs.Digest, error
 	if err != nil {
 		return jobs.Digest{}, err
 	}
-	meta, err := json.MarshalIndent(r.meta(unit, digest), "", "  ")
+	fields := r.meta(unit, digest)
+	if unit != nil {
+		fields.Parameters = parametersJSON(f.parameters, *unit)
+	}
+	meta, err := json.MarshalIndent(fields, "", "  ")
 	if err != nil {
 		return jobs.Digest{}, fmt.Errorf("encode %s: %w", metaFile, err)
 	}

@@ -1,0 +1,247 @@
+package gridclient
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/results"
+	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/plan"
+	"idlegrid/jobs/record"
+)
+
+const (
+	// maxDownloadPause bounds the pause between downloads while a job runs, unless listing its units is slow.
+	maxDownloadPause = 30 * time.Second
+	// pauseFactor limits the cost of downloading during a run. The pause is at least this multiple of the time that listing the
+	// units took, and grows with this fraction of the time waited.
+	pauseFactor = 20
+	// releaseBytes is the least amount of downloaded packs that is worth a disk sync and a record.
+	releaseBytes = 32 << 20
+	// trustWrittenFor is how long units that were written during the run are assumed to be unchanged. After a longer wait the
+	// last download verifies them, because a seal may follow.
+	trustWrittenFor = time.Minute
+)
+
+// Download fetches the results of a job into a folder. The folder is locked only while units are written, so other
+// commands can use it during a long wait.
+type Download struct {
+	Client *Client
+	Job    records.Job
+	Dir    string
+	// Release allows agents to evict large results once they are on disk here, before the job is sealed. A job's
+	// results can then exceed the pool's storage, but the folder may hold the only copy.
+	Release bool
+	// Notify receives warnings and notes for the user. It may be called from another goroutine.
+	Notify func(message string)
+
+	parameters results.Parameters
+	started    time.Time
+	rows       []results.Row // of the last download
+	released   map[jobPack]bool
+}
+
+// FolderError means that the results folder cannot be used for the job.
+type FolderError struct{ error }
+
+func (e FolderError) Unwrap() error { return e.error }
+
+// Start downloads accepted units in the background as they finish. Call stop, which waits for the background work, before
+// Finish.
+func (d *Download) Start(ctx context.Context) (stop func()) {
+	d.started, d.released = time.Now(), map[jobPack]bool{}
+	stopped := make(chan struct{})
+	var work sync.WaitGroup
+	work.Go(func() {
+		var listing time.Duration
+		var warned sync.Once
+		for downloaded := uint64(0); ; {
+			select {
+			case <-stopped:
+				return
+			case <-time.After(max(PollEvery, pauseFactor*listing, min(time.Since(d.started)/pauseFactor, maxDownloadPause))):
+			}
+			accepted := d.countAccepted(ctx)
+			if accepted == downloaded || accepted == 0 {
+				continue
+			}
+			begun := time.Now()
+			s, err := d.Client.Snapshot(ctx, d.Job)
+			if listing = min(time.Since(begun), CallTimeout); err == nil {
+				downloaded, err = d.downloadAccepted(ctx, s)
+			}
+			// Any failure is retried, and Finish returns one that persists. Only a local one needs the user's attention now.
+			if err != nil && ctx.Err() == nil && IsLocalError(err) {
+				warned.Do(func() { d.Notify("cannot save results yet: " + err.Error()) })
+			}
+		}
+	})
+	return func() {
+		close(stopped)
+		work.Wait()
+	}
+}
+
+// countAccepted is much cheaper for the stewards than a snapshot.
+func (d *Download) countAccepted(ctx context.Context) (n uint64) {
+	for _, job := range d.Client.WithRetries(d.Job) {
+		n += d.Client.Status(ctx, job).Accepted
+	}
+	return n
+}
+
+// downloadAccepted returns how many accepted units the folder has, or 0 after an error.
+func (d *Download) downloadAccepted(ctx context.Context, s *Snapshot) (n uint64, err error) {
+	folder, err := d.open()
+	if err != nil {
+		return 0, err
+	}
+	if err = d.loadParameters(ctx, folder); err == nil {
+		err = d.write(ctx, s, folder, false)
+	}
+	if err == nil && d.Release {
+		err = d.release(ctx, s, folder)
+	}
+	if err := errors.Join(err, folder.Close()); err != nil {
+		return 0, err
+	}
+	for _, row := range d.rows {
+		if row.Status == ledger.Accepted {
+			n++
+		}
+	}
+	return n, nil
+}
+
+// Finish downloads everything that the folder lacks, including the output of failed units. The caller closes the folder.
+func (d *Download) Finish(ctx context.Context) (*results.Folder, error) {
+	s, err := d.Client.Snapshot(ctx, d.Job)
+	if err != nil {
+		return nil, err
+	}
+	folder, err := d.open()
+	if err != nil {
+		return nil, err
+	}
+	if err := d.loadParameters(ctx, folder); err != nil {
+		d.Notify(err.Error())
+	}
+	if time.Since(d.started) > trustWrittenFor {
+		d.rows = nil
+	}
+	err = d.write(ctx, s, folder, true)
+	if err := errors.Join(err, d.Client.Rule(ctx, s, d.rows)); err != nil {
+		return nil, errors.Join(err, folder.Close())
+	}
+	return folder, nil
+}
+
+func (d *Download) open() (*results.Folder, error) {
+	if !results.Holds(d.Dir, jobs.Digest(d.Job.ID)) {
+		d.rows = nil // The folder was moved or deleted during the wait.
+	}
+	return OpenFolder(d.Dir, d.Job)
+}
+
+// OpenFolder opens or creates the results folder of a job. Its error is a FolderError.
+func OpenFolder(dir string, job records.Job) (*results.Folder, error) {
+	folder, err := results.Open(dir, results.Job{ID: jobs.Digest(job.ID), Name: job.Manifest.Name, Units: job.Manifest.Units})
+	if err != nil {
+		return nil, FolderError{err}
+	}
+	return folder, nil
+}
+
+func (d *Download) loadParameters(ctx context.Context, folder *results.Folder) (err error) {
+	if d.parameters == nil {
+		d.parameters, err = d.Client.Parameters(ctx, d.Job, folder)
+	}
+	folder.SetParameters(d.parameters)
+	return err
+}
+
+// Parameters returns the file or parameter values of a job's units. If the grid cannot supply them, they come from the
+// folder, which may be nil.
+func (g *Client) Parameters(ctx context.Context, job records.Job, folder *results.Folder) (results.Parameters, error) {
+	if len(job.Manifest.Features) == 0 { // A unit table is a feature.
+		return results.NoParameters{}, nil
+	}
+	p, err := plan.Open(job.Manifest, g.BlobReader(ctx, job.ID))
+	if err == nil {
+		return p, nil
+	}
+	if folder != nil {
+		if saved, err := folder.SavedParameters(); err == nil {
+			return saved, nil
+		}
+	}
+	return nil, fmt.Errorf("the units' parameters are unavailable: %w", g.forgotten(job, err))
+}
+
+// write fetches the missing units and saves units.json, even after an error.
+func (d *Download) write(ctx context.Context, s *Snapshot, folder *results.Folder, failures bool) (err error) {
+	has := func(unit uint64) (jobs.Digest, bool) {
+		if d.rows != nil && d.rows[unit].Status == ledger.Accepted {
+			return d.rows[unit].Digest, true
+		}
+		return folder.Verified(unit)
+	}
+	d.rows, err = d.Client.Fetch(ctx, s, Sink{Put: folder.Put, Has: has, Failures: failures})
+	for _, row := range d.rows {
+		folder.Note(row)
+	}
+	return errors.Join(err, folder.Save())
+}
+
+// release tells the agents which packs they may evict, after their results have been synced to this machine's disk.
+func (d *Download) release(ctx context.Context, s *Snapshot, folder *results.Folder) error {
+	packs, size := d.releasable(s)
+	if size < releaseBytes {
+		return nil
+	}
+	if err := folder.Sync(); err != nil {
+		return err
+	}
+	for _, job := range d.Client.WithRetries(d.Job) {
+		for part := range slices.Chunk(packs[job.ID], record.MaxFetchedPacks) {
+			fetched := record.Fetched{Job: job.ID}
+			for _, p := range part {
+				fetched.Packs = append(fetched.Packs, p.pack.Digest)
+			}
+			// Older agents deny the record and keep the packs.
+			if _, err := d.Client.Publish(ctx, job, record.TypeFetched, fetched.Encode()); err != nil && jobs.KindOf(err) != jobs.Denied {
+				return err
+			}
+			if len(d.released) == 0 {
+				d.Notify("keep " + d.Dir + ": agents that run out of space may now delete results that are saved there")
+			}
+			for _, p := range part {
+				d.released[p] = true
+			}
+		}
+	}
+	return nil
+}
+
+// releasable returns the packs whose units are all accepted and written, and their total size.
+func (d *Download) releasable(s *Snapshot) (packs map[jobs.JobID][]jobPack, size int64) {
+	needed := map[jobPack]bool{}
+	for _, row := range d.rows {
+		if p := s.packOf(row.Unit); !p.pack.IsZero() && !d.released[p] {
+			needed[p] = needed[p] || row.Status != ledger.Accepted
+		}
+	}
+	packs = map[jobs.JobID][]jobPack{}
+	for p, isNeeded := range needed {
+		if !isNeeded {
+			packs[p.job], size = append(packs[p.job], p), size+p.pack.Size
+		}
+	}
+	return packs, size
+}

@@ -1,0 +1,243 @@
+package gridclient
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"syscall"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
+
+	"idlegrid/coordinator/internal/results"
+	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/record"
+)
+
+const (
+	// parallelPacks is how many packs are fetched at the same time.
+	parallelPacks = 4
+	// packSpace bounds the temporary copies of packs, in bytes. A larger pack is fetched alone.
+	packSpace = 256 << 20
+)
+
+// Sink receives the outcomes of a job.
+type Sink struct {
+	// Put stores a verified outcome, whose data can be read only during the call. It is called concurrently.
+	Put func(unit uint64, r *results.Result) error
+	// Has, if set, returns the digest of a successful outcome that the sink already has, which is then not fetched.
+	Has func(unit uint64) (jobs.Digest, bool)
+	// Failures also requests the output of units that failed.
+	Failures bool
+	// Fallback, if set, is a results folder of the job that supplies the outcomes which no peer does.
+	Fallback *results.Folder
+}
+
+// fetcher is one call of Fetch. Each of its goroutines touches only the units of its own pack.
+type fetcher struct {
+	*Snapshot
+	g     *Client
+	sink  Sink
+	rows  []results.Row
+	space *semaphore.Weighted
+	tried map[uint64][]jobs.Digest // by unit, the reports whose pack did not supply it
+}
+
+// jobPack names a pack. A job and its retry may have packs with equal bytes but different holders.
+type jobPack struct {
+	job  jobs.JobID
+	pack jobs.Blob
+}
+
+// Fetch delivers the finished units of a snapshot to a sink and returns a row for every unit. A unit that no peer supplies, or
+// whose file names this system cannot store, stays open with the reason in its row. An error means that ctx ended or that
+// this machine failed; the rows are valid even then. Fetch updates the snapshot where it used another run of a unit.
+func (g *Client) Fetch(ctx context.Context, s *Snapshot, sink Sink) ([]results.Row, error) {
+	f := &fetcher{
+		Snapshot: s, g: g, sink: sink, rows: make([]results.Row, len(s.Units)),
+		space: semaphore.NewWeighted(packSpace), tried: map[uint64][]jobs.Digest{},
+	}
+	var wanted []uint64
+	var err error
+	for n := range uint64(len(s.Units)) {
+		present, checkErr := f.isPresent(n)
+		if err = cmp.Or(err, checkErr); f.startRow(n, present) {
+			wanted = append(wanted, n)
+		}
+	}
+	for err == nil && len(wanted) > 0 {
+		if err = f.fetchUnits(ctx, wanted); err == nil && sink.Fallback != nil {
+			err = f.readFallback(wanted)
+		}
+		if err == nil {
+			wanted, err = f.switchToOtherRuns(wanted)
+		}
+	}
+	return f.rows, err
+}
+
+// isPresent reports whether the sink has an accepted outcome of the unit. If a differing run was reported after the sink got
+// its outcome, the one that the submitter has seen is kept.
+func (f *fetcher) isPresent(n uint64) (bool, error) {
+	u := &f.Units[n]
+	if f.sink.Has == nil || u.From.Pack.IsZero() || u.Failure.Failed() {
+		return false, nil
+	}
+	have, ok := f.sink.Has(n)
+	if !ok || have == u.Outcome || !u.Differs || u.Ruled {
+		return ok && have == u.Outcome, nil
+	}
+	t, ok, err := f.g.findSuccess(f.Snapshot, n, func(t ledger.Try) bool { return t.Outcome == have })
+	if ok {
+		u.Outcome, u.From = t.Outcome, t.From
+	}
+	return ok, err
+}
+
+// startRow sets a unit's row from the ledger and reports whether its outcome has to be fetched.
+func (f *fetcher) startRow(n uint64, present bool) bool {
+	u, row := &f.Units[n], &f.rows[n]
+	*row = results.Row{Unit: n, Status: u.Status}
+	switch {
+	case present:
+		row.Digest = u.Outcome
+	case u.Failure.Failed():
+		if u.Status != ledger.Open {
+			row.Reason = u.Failure.String()
+		}
+		return f.sink.Failures && !u.From.Pack.IsZero()
+	case !u.From.Pack.IsZero():
+		row.Status, row.Reason = ledger.Open, "not fetched"
+		return true
+	case u.Status == ledger.Dead:
+		row.Reason = "it did not get done before the job ended"
+	}
+	return false
+}
+
+func (s *Snapshot) packOf(unit uint64) jobPack {
+	job, _ := s.Origin(unit)
+	return jobPack{job: job.ID, pack: s.Units[unit].From.Pack}
+}
+
+func (f *fetcher) fetchUnits(ctx context.Context, units []uint64) error {
+	packs := map[jobPack][]uint64{}
+	for _, n := range units {
+		p := f.packOf(n)
+		packs[p] = append(packs[p], n)
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(parallelPacks)
+	for p, wanted := range packs {
+		group.Go(func() error { return f.fetchPack(ctx, p, wanted) })
+	}
+	return group.Wait()
+}
+
+func (f *fetcher) fetchPack(ctx context.Context, p jobPack, wanted []uint64) error {
+	weight := min(p.pack.Size, packSpace)
+	if err := f.space.Acquire(ctx, weight); err != nil {
+		return err
+	}
+	defer f.space.Release(weight)
+	err := f.g.withPack(ctx, p.job, f.Units[wanted[0]].From, func(pack *record.Pack) error {
+		for _, n := range wanted {
+			if err := f.skip(ctx, f.put(pack, n), n); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return f.skip(ctx, err, wanted...)
+}
+
+func (f *fetcher) put(pack *record.Pack, n uint64) error {
+	u := &f.Units[n]
+	_, number := f.Origin(n)
+	outcome, err := pack.OpenOutcome(number, u.Outcome)
+	if err != nil {
+		return fmt.Errorf("by agent %s: %w", u.From.Author.Short(), err)
+	}
+	return f.deliver(n, outcome)
+}
+
+func (f *fetcher) readFallback(units []uint64) error {
+	for _, n := range units {
+		if !f.rows[n].Digest.IsZero() {
+			continue
+		}
+		if outcome, digest, ok := f.sink.Fallback.ReadUnit(n); ok && digest == f.Units[n].Outcome {
+			if err := f.deliver(n, outcome); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (f *fetcher) deliver(n uint64, outcome *record.OutcomeStream) error {
+	u := &f.Units[n]
+	err := f.sink.Put(n, &results.Result{
+		Status: u.Status, Stream: outcome, Failure: u.Failure, Times: u.From.Times, Attempt: u.From.Attempt,
+		Agent: u.From.Author, Runtime: u.From.Runtime, Platform: u.From.Platform,
+	})
+	if err != nil {
+		return err
+	}
+	f.rows[n] = results.Row{Unit: n, Status: u.Status, Digest: u.Outcome}
+	if u.Failure.Failed() {
+		f.rows[n].Reason = u.Failure.String()
+	}
+	return nil
+}
+
+// skip records why units were not delivered. It returns the error if it has to end the whole fetch.
+func (f *fetcher) skip(ctx context.Context, err error, units ...uint64) error {
+	if err == nil || ctx.Err() != nil || IsLocalError(err) {
+		return err
+	}
+	for _, n := range units {
+		if !f.Units[n].Failure.Failed() { // A failure is known without its output.
+			f.rows[n].Reason = err.Error()
+		}
+	}
+	return nil
+}
+
+// switchToOtherRuns points the units that are still missing to a run that was not tried yet, and returns them. It prefers the
+// same outcome. A lost result that was recomputed may differ, which is acceptable unless a ruling has fixed the outcome.
+func (f *fetcher) switchToOtherRuns(units []uint64) (next []uint64, err error) {
+	for _, n := range units {
+		u := &f.Units[n]
+		if f.rows[n].Status != ledger.Open || u.Failure.Failed() {
+			continue
+		}
+		f.tried[n] = append(f.tried[n], u.From.ID)
+		untried := func(t ledger.Try) bool { return !slices.Contains(f.tried[n], t.From.ID) }
+		t, ok, err := f.g.findSuccess(f.Snapshot, n, func(t ledger.Try) bool { return untried(t) && t.Outcome == u.Outcome })
+		if err == nil && !ok && !u.Ruled {
+			t, ok, err = f.g.findSuccess(f.Snapshot, n, untried)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if ok {
+			u.Outcome, u.From = t.Outcome, t.From
+			next = append(next, n)
+		}
+	}
+	return next, nil
+}
+
+// IsLocalError reports whether an error is this machine's, such as a full disk. Peers' errors have a kind; a name
+// that the file system does not take is the fault of whoever gave it.
+func IsLocalError(err error) bool {
+	if errors.Is(err, syscall.ENAMETOOLONG) || errors.Is(err, syscall.EILSEQ) || errors.Is(err, syscall.EINVAL) {
+		return false
+	}
+	kind := jobs.KindOf(err)
+	return kind == jobs.Internal || kind == jobs.Exhausted
+}

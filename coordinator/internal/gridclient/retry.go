@@ -1,0 +1,156 @@
+package gridclient
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"slices"
+	"time"
+
+	"idlegrid/agent/peer/records"
+	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/plan"
+	"idlegrid/jobs/record"
+)
+
+// retrySuffix distinguishes the name of a retry, so that the plain name still means the original job.
+const retrySuffix = "-retry"
+
+// Limits are new limits for retried units. A zero value keeps the limit of the previous run.
+type Limits struct {
+	Memory  uint64 // bytes
+	Timeout time.Duration
+}
+
+// WithRetries returns a job followed by its known retries, oldest first.
+func (g *Client) WithRetries(job records.Job) []records.Job {
+	others := slices.DeleteFunc(g.Store.Jobs(false), func(j records.Job) bool { return !isRetryOf(j, job) })
+	return append([]records.Job{job}, others...)
+}
+
+// Original returns the job that job retries, or job itself.
+func (g *Client) Original(job records.Job) records.Job {
+	if r := job.Manifest.Rerun; r != nil {
+		if original, err := g.Store.Job(r.Of); err == nil && isRetryOf(job, original) {
+			return original
+		}
+	}
+	return job
+}
+
+// isRetryOf also compares the submitters: an operator sees everyone's jobs, and anyone can name a job in a manifest.
+func isRetryOf(retry, job records.Job) bool {
+	r, m := retry.Manifest.Rerun, job.Manifest
+	return r != nil && r.Of == job.ID && r.Total == m.Units && retry.Manifest.Submitter == m.Submitter
+}
+
+// Retry submits a job that reruns the failed units of job, or several if the list of units does not fit into one manifest. It
+// returns the jobs that were admitted, even after an error, and none if no unit has failed.
+func (g *Client) Retry(ctx context.Context, job records.Job, limits Limits) (admitted []records.Job, err error) {
+	if job.Manifest.Submitter != g.ID() {
+		return nil, jobs.Errorf(jobs.Denied, "only the submitter of job %s can retry it", job.ID.Short())
+	}
+	if state := g.Ended(job.ID, job.Manifest.Expires); state != "" {
+		return nil, jobs.WithHint(jobs.Errorf(jobs.Expired, "job %s is %s and cannot be retried", job.ID.Short(), state), "submit its job.yaml again")
+	}
+	s, err := g.Snapshot(ctx, job)
+	if err != nil {
+		return nil, err
+	}
+	var failed []uint64
+	for n := range s.Units {
+		if status := s.Units[n].Status; status == ledger.Failed || status == ledger.Conflict {
+			failed = append(failed, uint64(n))
+		}
+	}
+	if len(failed) == 0 {
+		return nil, nil
+	}
+	payloads, err := encodeRetries(retryTemplate(g.WithRetries(job), limits), job.ID, failed)
+	if err != nil {
+		return nil, err
+	}
+	files, err := g.poolSources(ctx, job)
+	if err != nil {
+		return nil, err
+	}
+	for _, payload := range payloads {
+		if _, err := g.SubmitManifest(ctx, payload, files); err != nil {
+			return admitted, err
+		}
+		retry, err := g.Store.Job(jobs.JobID(jobs.DigestOf(payload)))
+		if err != nil {
+			return admitted, err
+		}
+		admitted = append(admitted, retry)
+	}
+	return admitted, nil
+}
+
+// retryTemplate returns the original manifest with the name, time and limits of the next retry. It expires with the original.
+func retryTemplate(family []records.Job, limits Limits) *manifest.Manifest {
+	m, last := *family[0].Manifest, family[len(family)-1].Manifest
+	m.Name = m.Name[:min(len(m.Name), manifest.MaxName-len(retrySuffix))] + retrySuffix
+	m.Memory, m.Timeout = cmp.Or(limits.Memory, last.Memory), cmp.Or(limits.Timeout, last.Timeout)
+	// A strictly later time orders the retries, and gives two otherwise equal ones different IDs.
+	m.Created = time.Unix(max(time.Now().Unix(), last.Created.Unix()+1), 0).UTC()
+	return &m
+}
+
+// encodeRetries halves the list of units until each part fits into a manifest.
+func encodeRetries(m *manifest.Manifest, of jobs.JobID, units []uint64) ([][]byte, error) {
+	payload, err := m.RerunOf(of, units).Encode()
+	if err == nil || len(units) == 1 {
+		return [][]byte{payload}, err
+	}
+	first, err := encodeRetries(m, of, units[:len(units)/2])
+	if err != nil {
+		return nil, err
+	}
+	second, err := encodeRetries(m, of, units[len(units)/2:])
+	return append(first, second...), err
+}
+
+// poolSources supplies a job's files from the agents. They are needed only if the coordinator has lost its copies.
+func (g *Client) poolSources(ctx context.Context, job records.Job) (map[jobs.Blob]Source, error) {
+	contents, err := plan.List(job.Manifest, g.BlobReader(ctx, job.ID))
+	if err != nil {
+		return nil, err
+	}
+	files := map[jobs.Blob]Source{}
+	for _, b := range contents.AllBlobs() {
+		files[b] = Source{Name: "a file of job " + job.ID.Short(), Open: func() (io.ReadCloser, error) {
+			if err := g.FetchFile(ctx, job.ID, b); err != nil {
+				return nil, err
+			}
+			r, _, err := g.Blobs.Open(b.Digest)
+			return r, err
+		}}
+	}
+	return files, nil
+}
+
+// Seal allows the agents to delete a job and its retries.
+func (g *Client) Seal(ctx context.Context, job records.Job) (Delivery, error) {
+	return g.end(ctx, job, record.TypeSeal, func(id jobs.JobID) []byte { return (&record.Seal{Job: id}).Encode() })
+}
+
+// Cancel stops a job and its retries.
+func (g *Client) Cancel(ctx context.Context, job records.Job) (Delivery, error) {
+	return g.end(ctx, job, record.TypeCancel, func(id jobs.JobID) []byte { return (&record.Cancel{Job: id}).Encode() })
+}
+
+// end publishes the record for the job itself last, so that an interrupted command can be repeated.
+func (g *Client) end(ctx context.Context, job records.Job, typ string, payload func(jobs.JobID) []byte) (Delivery, error) {
+	for _, retry := range g.WithRetries(job)[1:] {
+		if g.Ended(retry.ID, retry.Manifest.Expires) != "" {
+			continue
+		}
+		if d, err := g.Publish(ctx, retry, typ, payload(retry.ID)); err != nil {
+			return d, err
+		}
+	}
+	return g.Publish(ctx, job, typ, payload(job.ID))
+}

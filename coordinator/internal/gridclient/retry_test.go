@@ -1,0 +1,42 @@
+package gridclient
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"idlegrid/agent/peer/records"
+	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
+)
+
+func TestManyFailedUnitsAreSplit(t *testing.T) {
+	now := time.Now().Truncate(time.Second)
+	job := records.Job{ID: jobs.JobID{1}, Manifest: &manifest.Manifest{
+		Name: strings.Repeat("n", manifest.MaxName), Submitter: jobs.KeyID{1}, Runtime: manifest.RuntimeWasm, Program: jobs.Blob{Digest: jobs.Digest{1}, Size: 1},
+		Units: 100_000, Bundle: 1, Quorum: 1, Memory: 1 << 20, Timeout: time.Minute, SuccessCodes: []uint32{0},
+		Created: now, Expires: now.Add(time.Hour), MinVersion: 1,
+	}}
+	var failed, retried []uint64
+	for n := range uint64(30_000) {
+		failed = append(failed, 3*n)
+	}
+	payloads, err := encodeRetries(retryTemplate([]records.Job{job}, Limits{}), job.ID, failed)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, payload := range payloads {
+		m, err := manifest.Decode(payload)
+		if err != nil || !isRetryOf(records.Job{Manifest: m}, job) {
+			t.Fatalf("not a retry of the job: %v", err)
+		}
+		if m.Submitter[0]++; isRetryOf(records.Job{Manifest: m}, job) {
+			t.Error("another submitter's job counts as a retry")
+		}
+		retried = append(retried, m.Rerun.Units...)
+	}
+	if !slices.Equal(retried, failed) {
+		t.Errorf("%d jobs retry %d of %d units", len(payloads), len(retried), len(failed))
+	}
+}

@@ -1,0 +1,95 @@
+package gridclient
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/results"
+	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/record"
+)
+
+// Snapshot is the state of every unit of a job at one moment. A unit that was retried has the state of its retry.
+type Snapshot struct {
+	Job   records.Job
+	Units []ledger.Unit
+
+	retried map[uint64]retriedUnit
+}
+
+// retriedUnit is a unit of a retry job.
+type retriedUnit struct {
+	job    records.Job
+	number uint64
+}
+
+// Origin returns the job from which a unit's state comes, and the unit's number in that job.
+func (s *Snapshot) Origin(unit uint64) (records.Job, uint64) {
+	if r, ok := s.retried[unit]; ok {
+		return r.job, r.number
+	}
+	return s.Job, unit
+}
+
+// Snapshot fetches the records of a job and of its retries.
+func (g *Client) Snapshot(ctx context.Context, job records.Job) (*Snapshot, error) {
+	units, err := g.Units(ctx, job)
+	if err != nil {
+		return nil, err
+	}
+	s := &Snapshot{Job: job, Units: units, retried: map[uint64]retriedUnit{}}
+	for _, retry := range g.WithRetries(job)[1:] {
+		if units, err = g.Units(ctx, retry); err != nil {
+			return nil, err
+		}
+		ended := g.Ended(retry.ID, retry.Manifest.Expires) != ""
+		for i, u := range units {
+			n := retry.Manifest.Original(uint64(i))
+			// A retry that was cancelled leaves its unfinished units failed, so that they can be retried again.
+			if s.Units[n].Status != ledger.Accepted && (!ended || u.Status == ledger.Accepted) {
+				s.Units[n], s.retried[n] = u, retriedUnit{job: retry, number: uint64(i)}
+			}
+		}
+	}
+	return s, nil
+}
+
+// findSuccess returns the first successful run of a unit that matches.
+func (g *Client) findSuccess(s *Snapshot, unit uint64, match func(ledger.Try) bool) (t ledger.Try, ok bool, err error) {
+	job, n := s.Origin(unit)
+	err = g.Store.WithLedger(ShardOf(job, n), func(l *ledger.Ledger) {
+		for _, try := range l.Tries(n) {
+			if !ok && !try.Failure.Failed() && match(try) {
+				t, ok = try, true
+			}
+		}
+	})
+	return t, ok, err
+}
+
+// Rule makes fetched outcomes final. Where two runs of a unit differ, the submitter signs a ruling for the one that Fetch
+// delivered, so that every later fetch gives the same.
+func (g *Client) Rule(ctx context.Context, s *Snapshot, rows []results.Row) error {
+	ruled := map[jobs.JobID][]record.RuledUnit{}
+	for _, row := range rows {
+		if u := &s.Units[row.Unit]; !u.Differs || u.Ruled || row.Status != ledger.Accepted {
+			continue
+		}
+		if job, n := s.Origin(row.Unit); job.Manifest.Submitter == g.ID() && g.Ended(job.ID, job.Manifest.Expires) == "" {
+			ruled[job.ID] = append(ruled[job.ID], record.RuledUnit{Unit: n, Outcome: row.Digest})
+		}
+	}
+	for id, units := range ruled {
+		for part := range slices.Chunk(units, record.MaxRulingUnits) {
+			r := record.Ruling{Job: id, Sequence: uint64(time.Now().UnixMilli()), Units: part}
+			if err := g.pushRuling(ctx, record.Sign(record.TypeRuling, r.Encode(), g.Identity().Key)); err != nil {
+				return fmt.Errorf("rule on units whose outcomes differ: %w", err)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,87 @@
+// Package jobfile loads a job.yaml with the checks and defaults that gridctl and the Go client share.
+package jobfile
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"idlegrid/agent/executor"
+	"idlegrid/agent/program"
+	"idlegrid/agent/stage"
+	"idlegrid/coordinator/internal/results"
+	"idlegrid/jobs"
+	"idlegrid/jobs/environment"
+	"idlegrid/jobs/manifest"
+)
+
+// Stdin is the path that stands for standard input.
+const Stdin = "-"
+
+// File is a checked job.yaml.
+type File struct {
+	Spec    *manifest.Spec
+	Support map[string]executor.Support // by WebAssembly program
+
+	lockFile string // empty: none
+}
+
+// Read checks a job.yaml and its programs, without reading its input files. stdin may be nil.
+func Read(stdin io.Reader, path string) (f *File, err error) {
+	f = &File{Support: map[string]executor.Support{}}
+	inspect := func(name string, wasm []byte) (err error) {
+		f.Support[name], err = executor.Inspect(wasm)
+		return err
+	}
+	if path == Stdin && stdin != nil {
+		path = "<stdin>"
+		f.Spec, err = manifest.Read(stdin, path, ".", inspect)
+	} else {
+		f.lockFile = strings.TrimSuffix(path, filepath.Ext(path)) + ".lock"
+		f.Spec, err = manifest.Load(path, inspect)
+	}
+	if err != nil {
+		return nil, err
+	}
+	m, problems := &f.Spec.Job, manifest.Problems(nil)
+	if err := results.Fits(m.Units, m.Combine != nil); err != nil {
+		problems = append(problems, manifest.Problem{File: path, Field: "units.count", Message: err.Error(), Hint: jobs.HintOf(err)})
+	}
+	if least := f.Support[f.Spec.Program].Memory; least > m.Memory {
+		problems = append(problems, manifest.Problem{
+			File: path, Field: "memory", Message: fmt.Sprintf("is %s, and the program begins with %s", program.Bytes(m.Memory), program.Bytes(least)),
+			Hint: "let units have more, or link the program with less",
+		})
+	}
+	if len(problems) > 0 {
+		return nil, problems
+	}
+	return f, nil
+}
+
+// Prepare reports the job's warnings, applies defaults, and solves and optionally downloads its packages.
+func (f *File) Prepare(ctx context.Context, download bool, notify func(message string)) error {
+	for _, folder := range f.Spec.Results {
+		notify(fmt.Sprintf("the inputs' ** passes over %s, which holds results: name that folder if you mean it", folder))
+	}
+	for _, note := range f.Spec.Notes {
+		notify(note)
+	}
+	for _, name := range slices.Sorted(maps.Keys(f.Support)) {
+		if warning := f.Support[name].Warning; warning != "" {
+			notify(fmt.Sprintf("warning: %s: %s", name, warning))
+		}
+	}
+	m := &f.Spec.Job
+	m.MaxFailures = cmp.Or(m.MaxFailures, manifest.HoldIfFirstFail)
+	if err := stage.CheckPlatform(m); err != nil && m.Combine != nil && m.Combine.Native {
+		notify(fmt.Sprintf("the combine step cannot run here: %v", err))
+	}
+	o := environment.Options{LockFile: f.lockFile, Download: download, Log: notify}
+	return f.Spec.ResolvePackages(ctx, o)
+}

@@ -1,0 +1,99 @@
+package results
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"idlegrid/jobs"
+)
+
+// Parameters names the file or parameter values of each unit. *plan.Plan implements it.
+type Parameters interface {
+	Columns() []string
+	// Values returns one value for each column.
+	Values(unit uint64) []string
+}
+
+// NoParameters is for a job whose units differ only by number.
+type NoParameters struct{}
+
+// Columns implements Parameters.
+func (NoParameters) Columns() []string { return nil }
+
+// Values implements Parameters.
+func (NoParameters) Values(uint64) []string { return nil }
+
+// SetParameters makes units.json and each new meta.json show the units' parameters. Call it before Put and Save.
+func (f *Folder) SetParameters(p Parameters) { f.parameters = p }
+
+// parametersJSON returns a unit's parameters as an object with its keys in column order, or nil if there are none.
+func parametersJSON(p Parameters, unit uint64) json.RawMessage {
+	if p == nil {
+		return nil
+	}
+	var object []byte
+	values := p.Values(unit)
+	for i, name := range p.Columns() {
+		key, _ := json.Marshal(name) // Encoding a string cannot fail.
+		value, _ := json.Marshal(values[i])
+		object = fmt.Appendf(object, ",%s:%s", key, value)
+	}
+	if object == nil {
+		return nil
+	}
+	object[0] = '{'
+	return append(object, '}')
+}
+
+// savedParameters are parameters read back from units.json.
+type savedParameters struct {
+	columns []string
+	rows    [][]string
+}
+
+func (p *savedParameters) Columns() []string           { return p.columns }
+func (p *savedParameters) Values(unit uint64) []string { return p.rows[unit] }
+
+// SavedParameters reads the parameters that an earlier Save wrote, for use when the grid no longer has the job's files.
+func (f *Folder) SavedParameters() (Parameters, error) {
+	text, err := f.root.ReadFile(indexFile)
+	if err != nil {
+		return nil, err
+	}
+	var rows []struct{ Parameters orderedObject }
+	if err := json.Unmarshal(text, &rows); err != nil {
+		return nil, fmt.Errorf("read %s: %w", indexFile, err)
+	}
+	p := &savedParameters{}
+	for _, row := range rows {
+		if p.columns = rows[0].Parameters.keys; slices.Equal(row.Parameters.keys, p.columns) {
+			p.rows = append(p.rows, row.Parameters.values)
+		}
+	}
+	if len(p.rows) != len(rows) || uint64(len(rows)) != f.job.Units {
+		return nil, jobs.Errorf(jobs.Corrupt, "%s does not list the parameters of every unit", indexFile)
+	}
+	return p, nil
+}
+
+// orderedObject is a JSON object of strings that keeps the order of its keys.
+type orderedObject struct{ keys, values []string }
+
+func (o *orderedObject) UnmarshalJSON(text []byte) error {
+	d := json.NewDecoder(bytes.NewReader(text))
+	if _, err := d.Token(); err != nil {
+		return err
+	}
+	for d.More() {
+		var value string
+		key, err := d.Token()
+		if err := cmp.Or(err, d.Decode(&value)); err != nil {
+			return err
+		}
+		o.keys, o.values = append(o.keys, fmt.Sprint(key)), append(o.values, value)
+	}
+	return nil
+}

@@ -1,0 +1,81 @@
+package results
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/record"
+)
+
+// tableOf returns the table of one unit, whose parameters z and status have the same value.
+func tableOf(t *testing.T, file, parameter, stdout string) (string, Changes) {
+	t.Helper()
+	file = filepath.Join(t.TempDir(), file)
+	spool, err := NewSpool(1)
+	table, tableErr := CreateTable(file)
+	if err != nil || tableErr != nil {
+		t.Fatal(err, tableErr)
+	}
+	putErr := spool.Put(0, &Result{Outcome: record.Outcome{Stdout: []byte(stdout)}})
+	p := &savedParameters{columns: []string{"z", "status"}, rows: [][]string{{parameter, parameter}}}
+	changes, writeErr := table.Write([]Row{{Status: ledger.Accepted}}, p, spool)
+	text, err := os.ReadFile(file)
+	if err := errors.Join(putErr, writeErr, err, table.Close(), spool.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return string(text), changes
+}
+
+func TestCSVCells(t *testing.T) {
+	for _, c := range []struct {
+		value, cell string
+		mark        bool
+		changes     Changes
+	}{
+		{value: "007", cell: "007"},
+		{value: "-1.5e-3", cell: "-1.5e-3"},
+		{value: "-1,5", cell: `"-1,5"`},
+		{value: "a\n\"b\"", cell: "\"a\n\"\"b\"\"\""},
+		{value: "=1+1", cell: "'=1+1", changes: Changes{Escaped: 3}},
+		{value: "-1+A1", cell: "'-1+A1", changes: Changes{Escaped: 3}},
+		{value: "\t@A1", cell: "'\t@A1", changes: Changes{Escaped: 3}},
+		{value: "Köln", cell: "Köln", mark: true},
+		{value: "K\xf6ln", cell: "K\uFFFDln", mark: true, changes: Changes{Binary: 3}},
+		{value: strings.Repeat("x", 32768), cell: strings.Repeat("x", 32768), changes: Changes{Long: 3}},
+	} {
+		text, changes := tableOf(t, "t.CSV", c.value, c.value+"\r\n")
+		text, mark := strings.CutPrefix(text, "\uFEFF")
+		want := fmt.Sprintf("unit,z,parameter_status,status,reason,stdout\n0,%[1]s,%[1]s,accepted,,%[1]s\n", c.cell)
+		if text != want || mark != c.mark || changes != c.changes {
+			t.Errorf("%.20q: %.200q, byte order mark %t, %+v", c.value, text, mark, changes)
+		}
+	}
+}
+
+func TestJSONLinesAreExact(t *testing.T) {
+	for stdout, fields := range map[string]string{"=1\n": `"stdout":"=1\n"`, "\xff": `"stdout":"\ufffd","stdout_base64":"/w=="`} {
+		text, _ := tableOf(t, "t.jsonl", "007", stdout)
+		if want := `{"unit":0,"parameters":{"z":"007","status":"007"},"status":"accepted","reason":"",` + fields + "}\n"; text != want {
+			t.Errorf("got %s, expected %s", text, want)
+		}
+	}
+}
+
+func TestConcatIsInUnitOrder(t *testing.T) {
+	spool, err := NewSpool(4)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, unit := range []uint64{3, 0, 2} {
+		err = errors.Join(err, spool.Put(unit, &Result{Outcome: record.Outcome{Stdout: fmt.Append(nil, unit)}}))
+	}
+	var out strings.Builder
+	if err := errors.Join(err, spool.Concat(&out), spool.Close()); err != nil || out.String() != "023" {
+		t.Errorf("%q, %v", out.String(), err)
+	}
+}
