@@ -1,0 +1,105 @@
+// Package client submits jobs to an idlegrid pool and reads their results from a Go program. It uses the same logins,
+// job files and results folders as gridctl.
+//
+// Records and results are verified before they are returned. Only Login, Submit and Retry need the coordinator. Errors have
+// a kind and often a hint for the user; see jobs.KindOf and jobs.HintOf.
+package client
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"time"
+
+	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/node"
+	"idlegrid/coordinator/internal/gridclient"
+	"idlegrid/coordinator/internal/jobfile"
+)
+
+// Options configure a Client.
+type Options struct {
+	// Login is a folder written by Login or by gridctl login. Required.
+	Login string
+	// Dial opens connections to the coordinator and the agents; nil means TCP. The client adds TLS.
+	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// Notify receives warnings and notes for the user, possibly from several goroutines; nil discards them.
+	Notify func(message string)
+}
+
+// Client is one user's connection to a grid. Its methods, except Close, may be called concurrently.
+type Client struct {
+	grid   *gridclient.Client
+	notify func(string)
+}
+
+// Login redeems a submitter's or operator's token, and stores the new key and certificate in a folder.
+func Login(ctx context.Context, folder, token string) error {
+	if err := os.MkdirAll(folder, 0o700); err != nil {
+		return err
+	}
+	dir, err := os.OpenRoot(folder)
+	if err != nil {
+		return err
+	}
+	_, _, err = node.Enrol(ctx, dir, token, peer.Submitter, peer.Operator)
+	return errors.Join(err, dir.Close())
+}
+
+// Open connects to the grid of a login. The client renews the login's certificate when that is due.
+func Open(ctx context.Context, o Options) (*Client, error) {
+	if o.Notify == nil {
+		o.Notify = func(string) {}
+	}
+	g, err := gridclient.Open(ctx, gridclient.Options{Login: o.Login, Dial: o.Dial})
+	if err != nil {
+		return nil, err
+	}
+	return &Client{grid: g, notify: o.Notify}, nil
+}
+
+// Close closes the connections and deletes temporary files. Jobs keep running.
+func (c *Client) Close() error { return c.grid.Close() }
+
+// Submit checks a job.yaml, solves its packages, uploads its files and submits it. Mistakes in the file are returned as
+// manifest.Problems.
+func (c *Client) Submit(ctx context.Context, path string) (*Job, error) {
+	file, err := jobfile.Read(nil, path)
+	if err != nil {
+		return nil, err
+	}
+	if err := file.Prepare(ctx, true, c.notify); err != nil {
+		return nil, err
+	}
+	if err := c.grid.Refresh(ctx); err != nil {
+		return nil, err
+	}
+	if err := c.grid.CheckSize(ctx, file.Spec.Size()); err != nil {
+		return nil, err
+	}
+	build, err := file.Spec.Build(c.grid.ID(), time.Now())
+	if err != nil {
+		return nil, err
+	}
+	if _, err := c.grid.Submit(ctx, build); err != nil {
+		return nil, err
+	}
+	job, err := c.grid.Store.Job(build.ID())
+	if err != nil {
+		return nil, err
+	}
+	return &Job{client: c, job: job}, nil
+}
+
+// Job finds a job by six or more digits of its ID, or the newest job with that name. For a retry it returns the original job.
+func (c *Client) Job(ctx context.Context, idOrName string) (*Job, error) {
+	if err := c.grid.Refresh(ctx); err != nil {
+		return nil, err
+	}
+	job, err := c.grid.FindJob(ctx, idOrName)
+	if err != nil {
+		return nil, err
+	}
+	return &Job{client: c, job: c.grid.Original(job)}, nil
+}

@@ -1,0 +1,189 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/gridclient"
+	"idlegrid/coordinator/internal/results"
+	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/record"
+)
+
+// Job is a submitted job together with its retries. It can be used until its Client is closed.
+type Job struct {
+	client *Client
+	job    records.Job
+}
+
+// Progress counts the units of a job. Those that are neither accepted nor failed have no result.
+type Progress struct {
+	Units, Accepted, Failed uint64
+}
+
+// Complete reports whether every unit is accepted.
+func (p Progress) Complete() bool { return p.Accepted == p.Units }
+
+func (p *Progress) add(status ledger.Status) {
+	p.Units++
+	if status == ledger.Accepted {
+		p.Accepted++
+	} else if status == ledger.Failed || status == ledger.Conflict {
+		p.Failed++
+	}
+}
+
+// Result is the result of one finished unit.
+type Result struct {
+	Unit       uint64            // counted from 0
+	Parameters map[string]string // the unit's file or parameter values
+	Failure    jobs.Failure      // zero if the unit is accepted
+	// Outcome has the exit code, output and files. Their data can be read only until the callback returns.
+	Outcome *record.OutcomeStream
+}
+
+// RetryOptions are new limits for retried units. A zero value keeps the previous limit.
+type RetryOptions struct {
+	Memory  uint64 // bytes, a multiple of 64 KiB
+	Timeout time.Duration
+}
+
+// ID returns the job's ID.
+func (j *Job) ID() jobs.JobID { return j.job.ID }
+
+// Progress returns the current counts. It fetches the records of all units, so use Wait instead of polling it quickly.
+func (j *Job) Progress(ctx context.Context) (p Progress, err error) {
+	s, err := j.snapshot(ctx)
+	if err != nil {
+		return p, err
+	}
+	for i := range s.Units {
+		p.add(s.Units[i].Status)
+	}
+	return p, nil
+}
+
+func (j *Job) snapshot(ctx context.Context) (*gridclient.Snapshot, error) {
+	if err := j.client.grid.Refresh(ctx); err != nil {
+		return nil, err
+	}
+	return j.client.grid.Snapshot(ctx, j.job)
+}
+
+// Wait returns when no more units will run. It keeps waiting while the grid is unreachable. Failed units are not an error:
+// check Progress.Complete.
+func (j *Job) Wait(ctx context.Context) (Progress, error) {
+	g := j.client.grid
+	if _, err := g.Follow(g.WithRetries(j.job)).Until(ctx, func([]gridclient.Status) error { return nil }); err != nil {
+		return Progress{}, err
+	}
+	return j.Progress(ctx)
+}
+
+// Results calls visit for each finished unit, one call at a time and in no particular order. An error from visit stops it and
+// is returned. If an accepted result cannot be fetched, the others are visited and the error is of kind jobs.Unavailable.
+func (j *Job) Results(ctx context.Context, visit func(Result) error) error {
+	g := j.client.grid
+	s, err := j.snapshot(ctx)
+	if err != nil {
+		return err
+	}
+	parameters, err := g.Parameters(ctx, j.job, nil)
+	if err != nil {
+		return err
+	}
+	fetching, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	var mu sync.Mutex
+	put := func(unit uint64, r *results.Result) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if fetching.Err() == nil && r.Status != ledger.Open {
+			if err := visit(Result{Unit: unit, Parameters: byName(parameters, unit), Failure: r.Failure, Outcome: r.Data()}); err != nil {
+				stop(err)
+			}
+		}
+		return fetching.Err()
+	}
+	rows, err := g.Fetch(fetching, s, gridclient.Sink{Put: put, Failures: true})
+	for _, row := range rows {
+		if err == nil && row.Status == ledger.Failed && row.Digest.IsZero() { // It left no output.
+			err = put(row.Unit, &results.Result{Status: row.Status, Failure: s.Units[row.Unit].Failure})
+		}
+	}
+	return cmp.Or(context.Cause(fetching), err, g.Rule(ctx, s, rows), unavailable(rows))
+}
+
+func byName(p results.Parameters, unit uint64) map[string]string {
+	named, values := map[string]string{}, p.Values(unit)
+	for i, name := range p.Columns() {
+		named[name] = values[i]
+	}
+	return named
+}
+
+// unavailable returns an error for the first accepted unit that was not fetched.
+func unavailable(rows []results.Row) error {
+	if i := slices.IndexFunc(rows, results.Row.Unavailable); i >= 0 {
+		return jobs.Errorf(jobs.Unavailable, "unit %d: %s", rows[i].Unit, rows[i].Reason)
+	}
+	return nil
+}
+
+// Download adds the finished units to a results folder, syncs it to disk and counts the units in it. It does not run the combine
+// step. If an accepted result cannot be fetched, the others are written and the error is of kind jobs.Unavailable.
+func (j *Job) Download(ctx context.Context, dir string) (p Progress, err error) {
+	if err := j.client.grid.Refresh(ctx); err != nil {
+		return p, err
+	}
+	folder, err := (&gridclient.Download{Client: j.client.grid, Job: j.job, Dir: dir, Notify: j.client.notify}).Finish(ctx)
+	if err != nil {
+		return p, err
+	}
+	rows := folder.Rows()
+	for _, row := range rows {
+		p.add(row.Status)
+	}
+	return p, errors.Join(folder.Sync(), folder.Close(), unavailable(rows))
+}
+
+// Retry reruns the failed units with their original parameters and random seeds, and returns their number.
+func (j *Job) Retry(ctx context.Context, o RetryOptions) (units uint64, err error) {
+	if err := j.client.grid.Refresh(ctx); err != nil {
+		return 0, err
+	}
+	retries, err := j.client.grid.Retry(ctx, j.job, gridclient.Limits(o))
+	for _, r := range retries {
+		units += r.Manifest.Units
+	}
+	return units, err
+}
+
+// Cancel stops the job permanently. Its results can be fetched for another hour.
+func (j *Job) Cancel(ctx context.Context) error {
+	if err := j.client.grid.Refresh(ctx); err != nil {
+		return err
+	}
+	_, err := j.client.grid.Cancel(ctx, j.job)
+	return err
+}
+
+// Seal lets the agents delete a complete job's files and results an hour later. Call it when the results are stored safely.
+func (j *Job) Seal(ctx context.Context) error {
+	p, err := j.Progress(ctx)
+	if err != nil {
+		return err
+	}
+	if !p.Complete() {
+		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "job %s cannot be sealed: %d of %d units are accepted", j.ID().Short(), p.Accepted, p.Units),
+			"wait for it, retry it or cancel it")
+	}
+	_, err = j.client.grid.Seal(ctx, j.job)
+	return err
+}
