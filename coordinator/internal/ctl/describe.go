@@ -1,6 +1,7 @@
 package ctl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -163,7 +164,7 @@ func content(b jobs.Blob) contentView { return contentView{Bytes: b.Size, Digest
 func (v *describeView) addInputs(ctx context.Context, g *gridclient.Client, job records.Job) error {
 	contents, err := plan.List(job.Manifest, g.BlobReader(ctx, job.ID))
 	if err != nil {
-		return err
+		return cmp.Or(errors.Unwrap(err), err) // The caller's message already names the list.
 	}
 	v.inputs, v.Manifest.Inputs = contents.Inputs, []contentView{}
 	for _, in := range v.inputs {

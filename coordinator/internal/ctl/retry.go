@@ -73,6 +73,9 @@ func (a *app) retry(ctx context.Context, name string, limits gridclient.Limits, 
 	if len(retries) == 0 {
 		a.say("job %s has no failed units to retry", job.ID.Short())
 	}
+	if open := g.Status(ctx, job).Open; open > 0 {
+		a.say("job %s also has %s with the original limits; to change those, submit the job again", job.ID.Short(), count(open, "unfinished unit"))
+	}
 	if o.wait {
 		return a.fetch(ctx, g, job, o)
 	}

@@ -94,6 +94,7 @@ func retryTemplate(family []records.Job, limits Limits) *manifest.Manifest {
 	m, last := *family[0].Manifest, family[len(family)-1].Manifest
 	m.Name = m.Name[:min(len(m.Name), manifest.MaxName-len(retrySuffix))] + retrySuffix
 	m.Memory, m.Timeout = cmp.Or(limits.Memory, last.Memory), cmp.Or(limits.Timeout, last.Timeout)
+	m.MaxFailures = 0 // A hold would leave units open, where no further retry could take them.
 	// A strictly later time orders the retries, and gives two otherwise equal ones different IDs.
 	m.Created = time.Unix(max(time.Now().Unix(), last.Created.Unix()+1), 0).UTC()
 	return &m
