@@ -87,6 +87,7 @@ func (w *Worker) work(ctx context.Context, r *run, ready *stage.Job) (ran []resu
 // runUnit fetches a unit's own files and runs it.
 func (w *Worker) runUnit(ctx context.Context, r *run, ready *stage.Job, t task) result {
 	began := time.Now()
+	defer w.pinUnitFiles(r.shard.id.Job, ready.Plan, t.unit)()
 	r.staging.Store(true)
 	u, err := ready.Unit(ctx, t.unit)
 	r.staging.Store(false)

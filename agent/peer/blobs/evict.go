@@ -26,6 +26,8 @@ type Terms struct {
 	Over, Expired func(jobs.JobID) bool
 	// Released reports whether a pack may go even if it is the last copy. It may be nil.
 	Released func(jobs.JobID, jobs.Digest) bool
+	// Unpinned reports whether the blob was needed only by units that have ended. It may be nil.
+	Unpinned func(jobs.JobID, jobs.Digest) bool
 }
 
 // The order in which blobs go from a disk that gets full.
@@ -46,6 +48,8 @@ func (t Terms) class(c Claim, d jobs.Digest) int {
 	switch {
 	case results && t.Released != nil && t.Released(c.Job, d):
 		return released
+	case c.Kind == Cached && t.Unpinned != nil && t.Unpinned(c.Job, d):
+		return cached
 	case c.Kind == Own || t.Busy(c.Job) && (c.Kind != Checkpoint || c.Author == t.Self):
 		return stays
 	case !results && t.Over(c.Job):

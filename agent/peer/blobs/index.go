@@ -16,6 +16,7 @@ type index struct {
 	quota atomic.Int64 // bytes; 0: none
 	disk  atomic.Int64 // bytes that the disk has for blobs, as SetDisk has it
 	own   atomic.Int64 // likewise for this peer's own
+	pins  pins
 
 	mu    sync.Mutex // guards everything below
 	used  int64      // bytes of blobs, and of those on their way in
@@ -359,6 +360,7 @@ func (x *index) remove(d jobs.Digest) {
 		x.used -= e.size
 		x.count(e, -1)
 		delete(x.blobs, d)
+		x.pins.blobRemoved(d)
 	}
 }
 

@@ -113,7 +113,7 @@ type Node struct {
 	counted  sync.Map      // of jobs.ShardID: the peer.BlobCounts of those that this peer is the first steward of
 	evicting chan struct{} // holds a token while room is made for a blob that waits; guards evicted
 	evicted  time.Time     // when that was tried last, and of no use
-	wanted   atomic.Int64  // the most room that a refused blob has needed, until there is that much
+	wanted   atomic.Int64  // the most room that a refused blob has needed
 	clocks   clocks
 	started  time.Time
 	// unreachable is what the last peer said that could not dial back; nil: one could.

@@ -23,6 +23,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 // office is a pool of nodes that share a job whose program some of them hold.
@@ -280,6 +281,7 @@ func TestRestartedStewardAddsNothing(t *testing.T) {
 // TestAttack15EveningAndMorning: in the evening one holder goes off, then all do, in the morning they come back. Nothing
 // moves: a copy counts where its PC is off, and who is off cannot be asked for one.
 func TestAttack15EveningAndMorning(t *testing.T) {
+	testenv.Slow(t)
 	inOffice(t, 4, [2]int{17, 30}, func(o *office) {
 		who := o.place()
 		until(18, 0)
@@ -950,5 +952,30 @@ func TestPacksAreRepaired(t *testing.T) {
 			}
 		}
 		o.within(10*time.Minute, "two copies are online", func() bool { return len(have()) >= 2 })
+	})
+}
+
+// TestUnitInputsAreEvicted: a cached input of a running job may go only after the units that pinned it have ended.
+func TestUnitInputsAreEvicted(t *testing.T) {
+	inOffice(t, 4, [2]int{10, 0}, func(o *office) {
+		holders := o.place()
+		i := slices.IndexFunc(o.nodes, func(n *Node) bool { return !n.Blobs.Has(o.blob.Digest) })
+		o.off(i)
+		o.busy, o.quota = func() []jobs.JobID { return []jobs.JobID{o.job} }, o.blob.Size
+		o.on(i)
+		n := o.nodes[i]
+		o.must(n.Blobs.Put(blobs.Claim{Job: o.job, Kind: blobs.Cached}, o.blob, bytes.NewReader(o.data)))
+		time.Sleep(time.Minute)
+		expect := func(when string, copies int) {
+			if n.evict(o.t.Context(), 1); len(o.holders()) != copies {
+				o.t.Fatalf("%s: %d copies, expected %d", when, len(o.holders()), copies)
+			}
+		}
+		expect("as a shared input", len(holders)+1)
+		first, second := n.Blobs.Pin(o.job, o.blob.Digest), n.Blobs.Pin(o.job, o.blob.Digest)
+		first()
+		expect("while a unit runs", len(holders)+1)
+		second()
+		expect("after both units", len(holders))
 	})
 }

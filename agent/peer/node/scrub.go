@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -23,25 +22,6 @@ const (
 	unreadableRest = time.Hour
 	// abandonEvery is how often checkpoints are looked for that nobody will go on from.
 	abandonEvery = time.Hour
-	// A store whose quota leaves less than a tenth is emptied until it leaves fullUntil hundredths.
-	fullFrom, fullUntil = 10, 15
-	// fullRest is how long a store that stays full is left alone: to see what may go, the pool is ranked for every blob.
-	fullRest = 10 * time.Minute
-	// othersNeeded is how many others must have a blob before one that a live job may need goes from here, and
-	// maxAsked how many are asked.
-	othersNeeded = 2
-	maxAsked     = 16
-	// roomTimeout bounds what a blob waits for others to go, and roomRest is how long there is no other try after one
-	// that was of no use.
-	roomTimeout = 5 * time.Second
-	roomRest    = 10 * time.Second
-	// haveTimeout is how long one of those others may take to answer: one that hangs must not use up all of that time.
-	haveTimeout = time.Second
-	// roomPause is how long a peer waits at most before it makes room. Those who are sent one blob at the same time would
-	// else all be in doubt about what they have at the same time, and keep it.
-	roomPause = 200 * time.Millisecond
-	// clockKnown is how long after its start a peer knows from others whether its clock is right.
-	clockKnown = 10 * time.Minute
 )
 
 // tender looks after the blobs that are here: it reads each within a week and fetches it again where it has rotted,
@@ -217,125 +197,4 @@ func (t *tender) trim(ctx context.Context, e blobs.Entry) {
 			n.log.Warn("cannot remove a blob that belongs elsewhere", "blob", e.Blob, "err", err)
 		}
 	}
-}
-
-// makeRoom lets blobs go when the quota leaves too little.
-func (t *tender) makeRoom(ctx context.Context) {
-	n := t.node
-	quota := n.Blobs.Usage().Quota
-	wanted := n.wanted.Load() // the worker does not run a job again until there is room for the result that was refused
-	defer func() {
-		if n.Blobs.Room() >= min(wanted, quota) {
-			n.wanted.CompareAndSwap(wanted, 0)
-		}
-	}()
-	from, until := max(1, wanted, quota/100*fullFrom), max(1, wanted, quota/100*fullUntil)
-	if quota == 0 || n.Blobs.Room() >= from || time.Since(t.full) < fullRest {
-		return
-	}
-	n.evict(ctx, until)
-	if n.Blobs.Room() < until {
-		t.full = time.Now()
-		n.log.Warn("the blobs kept here leave little room", "bytes_left", n.Blobs.Room(), "hint", "seal or cancel jobs that are done with, free space on the disk, or give this agent more of it: --disk-gib, and disk in the policy")
-	}
-}
-
-// roomFor makes room for a blob that came when there is none. One caller does so at a time, for a while at most, and
-// when that did not do, no other tries before it may be different.
-func (n *Node) roomFor(size int64) {
-	if n.Disk() != nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(n.life, roomTimeout)
-	defer cancel()
-	select {
-	case n.evicting <- struct{}{}:
-		defer func() { <-n.evicting }()
-	case <-ctx.Done():
-		return
-	}
-	defer func() {
-		if n.Blobs.Room() < size {
-			n.wanted.Store(max(size, n.wanted.Load()))
-		}
-	}()
-	if n.Blobs.Room() >= size || time.Since(n.evicted) < roomRest {
-		return
-	}
-	time.Sleep(rand.N(roomPause))
-	n.evict(ctx, size)
-	if n.Blobs.Room() < size {
-		n.evicted = time.Now()
-	}
-}
-
-// evict lets blobs go until the quota leaves so much, as far as it may. A coordinator keeps all that it was given of live
-// jobs.
-func (n *Node) evict(ctx context.Context, room int64) {
-	members := n.Members()
-	busy := n.o.Busy()
-	expires := !n.Clock().Off && time.Since(n.started) >= clockKnown
-	isAgent := n.Identity().Caller().Role == peer.Agent
-	over := func(job jobs.JobID) bool {
-		cancelled, sealed := n.Store.Over(job)
-		return cancelled || sealed
-	}
-	order := blobs.EvictionOrder(n.Blobs.Entries(), blobs.Terms{
-		Self: n.ID(), Busy: func(job jobs.JobID) bool { return slices.Contains(busy, job) },
-		Queued:   func(job jobs.JobID) bool { return n.Store.Runnable(job) == nil },
-		Over:     over,
-		Released: func(job jobs.JobID, pack jobs.Digest) bool { return over(job) || n.Store.Fetched(job, pack) },
-		Expired:  func(job jobs.JobID) bool { return expires && n.Store.Expired(job) },
-		Stays: func(_ blobs.Claim, d jobs.Digest) bool {
-			return !isAgent || slices.ContainsFunc(peer.Holders(d, members, peer.Copies), n.isSelf)
-		},
-	})
-	for _, e := range order {
-		if n.Blobs.Room() >= room || ctx.Err() != nil {
-			return
-		}
-		if err := n.letGo(ctx, e); err != nil {
-			n.log.Debug("keeping a blob on a full disk", "blob", e.Blob, "err", err)
-		}
-	}
-}
-
-func (n *Node) isSelf(m peer.Member) bool { return m.ID == n.ID() }
-
-// letGo removes a blob, unless that might be the last copy of what a live job needs. Whoever claims it meanwhile keeps
-// it.
-func (n *Node) letGo(ctx context.Context, e blobs.Entry) error {
-	defer n.Blobs.Doubt(e.Blob.Digest)()
-	claims := make([]blobs.Claim, 0, len(e.Claims))
-	for _, h := range e.Claims {
-		claims = append(claims, h.Claim)
-		if h.Kind == blobs.Checkpoint || n.Store.Runnable(h.Job) != nil || n.Store.Fetched(h.Job, e.Blob.Digest) {
-			continue
-		}
-		others := peer.Sources(n.ID(), e.Blob.Digest, n.Members())
-		if got := n.countHolders(ctx, h.Job, e.Blob, others[:min(len(others), maxAsked)], othersNeeded); got < othersNeeded {
-			return jobs.Errorf(jobs.Unavailable, "it may be the last copy: %d others have it, %d are needed", got, othersNeeded)
-		}
-	}
-	return n.Blobs.Drop(func(d jobs.Digest, c blobs.Claim) bool { return d == e.Blob.Digest && slices.Contains(claims, c) })
-}
-
-// countHolders asks others, one after the other, until so many say that they keep the blob for the job. Who takes nothing
-// more may be about to leave, or its disk to fail.
-func (n *Node) countHolders(ctx context.Context, job jobs.JobID, b jobs.Blob, others []peer.Member, enough int) int {
-	count := 0
-	for _, m := range others {
-		if count == enough || ctx.Err() != nil {
-			break
-		}
-		if n.isSelf(m) || m.Draining {
-			continue
-		}
-		within, cancel := context.WithTimeout(ctx, haveTimeout)
-		if have, err := n.Client.Have(within, job, []jobs.Blob{b}, m); err == nil && have[0] {
-			count++
-		}
-		cancel()
-	}
-	return count
 }
