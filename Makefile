@@ -116,7 +116,7 @@ race: $(TOOLS)/gotestsum ## run the short tests with the race detector (needs a 
 	@deploy/tools/race.sh $(RACEFLAGS) $$($(GO) list ./... | grep -vE '$(SEQUENTIAL)')
 
 race-office: $(TOOLS)/gotestsum ## simulate two hours of an office with faults, with the race detector
-	@CHAOS_SEEDS=2 deploy/tools/race.sh -run '^TestChaos$$' ./coordinator/internal/gridtest
+	@TEST_SUITE=nightly CHAOS_SEEDS=2 deploy/tools/race.sh -run '^TestChaos$$' ./coordinator/internal/gridtest
 
 FUZZTIME ?= 10s
 fuzz: ## fuzz every decoder for FUZZTIME each

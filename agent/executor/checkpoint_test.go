@@ -19,6 +19,7 @@ import (
 	"idlegrid/agent/executor"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/testenv"
 )
 
 // errEvicted is why the units of these tests end before their time.
@@ -91,6 +92,7 @@ func undisturbed(t testing.TB, p *executor.Pool, prog *executor.Program, u execu
 // TestP3ResumedIsUndisturbed evicts units again and again at random moments, in other processes each time. What they
 // give in the end is what they give undisturbed.
 func TestP3ResumedIsUndisturbed(t *testing.T) {
+	testenv.Slow(t)
 	notShort(t)
 	for _, k := range keptPrograms() {
 		t.Run(k.name, func(t *testing.T) {
@@ -353,6 +355,7 @@ func TestLostState(t *testing.T) {
 
 // TestGrowingState checks that a new whole state is made when the changes have outgrown half of it, and not before.
 func TestGrowingState(t *testing.T) {
+	testenv.Slow(t)
 	notShort(t)
 	u := executor.Unit{Args: []string{"800", "1", "work"}, Timeout: unhurried, Interval: time.Millisecond}
 	whole, changes := 0, 0
@@ -375,6 +378,7 @@ func TestGrowingState(t *testing.T) {
 
 // TestNoFolder checks that a unit does not suffer where its checkpoints cannot be written.
 func TestNoFolder(t *testing.T) {
+	testenv.Slow(t)
 	notShort(t)
 	p, log := loggedPool(t, 1)
 	u := executor.Unit{Args: []string{"800", "1", "work"}, Timeout: unhurried, Interval: time.Millisecond}

@@ -10,8 +10,8 @@ go test -c -o "$tmp/simulate" .
 
 day() {
   dir=$(mktemp -d -p "$1") begun=$SECONDS
-  if TMPDIR=$dir GOMAXPROCS=1 CHAOS_HOURS=24 CHAOS_SEED=$2 CHAOS_SEEDS=1 \
-    "$1/simulate" -test.timeout 60m -test.v -test.run '^TestChaos$' >"$dir/log" 2>&1; then
+  if TMPDIR=$dir TEST_SUITE=nightly GOMAXPROCS=1 CHAOS_HOURS=24 CHAOS_SEED=$2 CHAOS_SEEDS=1 \
+    "$1/simulate" -test.timeout 60m -test.v -test.run '^TestChaos$' >"$dir/log" 2>&1 && grep -q '^--- PASS' "$dir/log"; then
     echo "day $2: $(grep -o 'executed [^;]*' "$dir/log"), in $((SECONDS - begun)) s"
   else
     cat "$dir/log"

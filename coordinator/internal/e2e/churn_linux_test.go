@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/testenv"
 )
 
 const (
@@ -35,6 +36,7 @@ const (
 // every few seconds, the line between the subnets is cut in both directions and then in one, and halfway the
 // coordinator loses all but its keys. In the end every outcome is that of the undisturbed run.
 func TestChurn(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	length := someChurn
 	if text := os.Getenv(churnVariable); text != "" {

@@ -22,6 +22,7 @@ import (
 // TestP1DiskFull: the owner fills the disk of one of three agents to the last byte. The others finish the next job, what the full
 // one acknowledged before is there, and it comes back by itself when there is space.
 func TestP1DiskFull(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	g := newGrid(t, always, always)
 	state := g.path("agent3")

@@ -10,6 +10,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 // TestFailingUnit runs a job of which one unit always fails: it is tried again, by another agent, and the job
@@ -121,6 +122,7 @@ func (g *grid) untilWorked(id jobs.JobID, a *daemon) {
 
 // TestPowerCut kills all agents at once and starts them again: what stewards had acknowledged is there.
 func TestPowerCut(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	g := newGrid(t, always, always, always)
 	job := g.job("powercut", 40, 200e6, "")
@@ -159,6 +161,7 @@ func TestPowerCut(t *testing.T) {
 
 // TestWithoutCoordinator stops the coordinator once a job is seeded.
 func TestWithoutCoordinator(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	g := newGrid(t, always, always, always)
 	job := g.job("alone", 20, 200e6, "")

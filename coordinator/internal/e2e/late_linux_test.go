@@ -1,10 +1,15 @@
 package e2e_test
 
-import "testing"
+import (
+	"testing"
+
+	"idlegrid/jobs/testenv"
+)
 
 // TestNetworkComesLate: a PC whose agent begins before the network is up, with nothing but a bridge of virtual machines, is in
 // the pool once it can be reached.
 func TestNetworkComesLate(t *testing.T) {
+	testenv.Slow(t)
 	n := newInternet(t)
 	g := emptyGrid(t, patience)
 	g.coordinator.flags = append(g.coordinator.flags, "--listen", testHost+":0")

@@ -7,11 +7,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"idlegrid/jobs/testenv"
 )
 
 // TestLeave: three agents run a job; two leave for good, one after the other, and the results can still be read
 // from a newcomer. A folder that was left joins again.
 func TestLeave(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	g := newGrid(t, always, always)
 	job := g.job("leaving", 40, 20e6, "")

@@ -8,11 +8,14 @@ import (
 	"image/png"
 	"math"
 	"testing"
+
+	"idlegrid/jobs/testenv"
 )
 
 // TestMandelbrot runs the example in C, small on a grid and as it is on this machine. What its units draw is compared
 // with what Go finds.
 func TestMandelbrot(t *testing.T) {
+	testenv.Slow(t)
 	program := builtInC(t, "mandelbrot", "clang")
 	t.Parallel()
 	t.Run("on a grid", func(t *testing.T) {
@@ -24,6 +27,7 @@ func TestMandelbrot(t *testing.T) {
 		g.checkPicture("results", picture{tiles: 4, side: 32}, 16)
 	})
 	t.Run("in full", func(t *testing.T) {
+		testenv.Nightly(t)
 		g := emptyGrid(t, patience)
 		g.must("gridctl", "run", g.example("mandelbrot", "job.yaml", program), "-d", "local")
 		g.checkPicture("local", picture{tiles: 8, side: 256}, 1)

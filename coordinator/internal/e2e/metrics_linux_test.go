@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"idlegrid/agent/program/exporter/exportertest"
+	"idlegrid/jobs/testenv"
 )
 
 // scrape returns a daemon's page for Prometheus; nothing while it does not run.
@@ -37,6 +38,7 @@ func metric(page, name string) string {
 // TestAgentMetrics: the page of an agent that works is by Prometheus's conventions, and what it counts goes on after a
 // restart.
 func TestAgentMetrics(t *testing.T) {
+	testenv.Slow(t)
 	const units, cpu = `idlegrid_agent_units_total{result="ok"}`, "idlegrid_agent_useful_cpu_seconds_total"
 	g := newGrid(t)
 	g.addAgent(always, "--cores", "1", "--metrics", "127.0.0.1:0")
@@ -67,6 +69,7 @@ func TestAgentMetrics(t *testing.T) {
 // TestMetricsOfAPC: the page of a PC with an owner is the same before and after that person comes, but for the bytes that
 // are kept, and the cores that are offered, when ten minutes are over.
 func TestMetricsOfAPC(t *testing.T) {
+	testenv.Slow(t)
 	g := newGrid(t)
 	p := g.addPC(office, "--metrics", "127.0.0.1:0")
 	g.awaitEligible(1)

@@ -30,6 +30,7 @@ const deployed = "../../../deploy"
 // Each query of each dashboard, each recording rule and each alert is answered, and CPU-hours are what the coordinator
 // counts.
 func TestMonitoring(t *testing.T) {
+	testenv.Slow(t)
 	for _, name := range []string{"prometheus", "promtool"} {
 		if _, err := exec.LookPath(name); err != nil {
 			testenv.Missing(t, "%v (Debian: apt install prometheus)", err)

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"idlegrid/jobs/testenv"
 )
 
 // nastyUnits are what the units of a job do, and how gridctl tells of them. No reason: the unit succeeds.
@@ -39,6 +41,7 @@ var nastyUnits = []struct{ does, reason string }{
 // TestNastyUnits runs units that do what they should not, next to good ones. Each ends as it should, the same on the
 // grid as on one machine, and no agent ends.
 func TestNastyUnits(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	g := newGrid(t, always, always)
 	job := g.nastyJob()

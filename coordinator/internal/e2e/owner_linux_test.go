@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -216,6 +217,7 @@ func (p *pc) tells(command string, texts ...string) {
 // TestP9OwnerOfAPC has the owner of a PC type, lock the screen and pull the plug, as the agent hears of it from a helper
 // over its socket and from the system's own folders. Work stands still, goes on, goes back, and ends elsewhere.
 func TestP9OwnerOfAPC(t *testing.T) {
+	testenv.Slow(t)
 	g := newGrid(t, always)
 	p := g.addPC(office)
 	g.awaitEligible(2)
@@ -255,6 +257,7 @@ func TestP9OwnerOfAPC(t *testing.T) {
 
 // TestLaptopWorks: a laptop's agent runs a job by itself while its owner is away.
 func TestLaptopWorks(t *testing.T) {
+	testenv.Slow(t)
 	g := newGrid(t)
 	p := g.addPC("laptop")
 	g.awaitEligible(1)

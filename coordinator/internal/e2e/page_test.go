@@ -7,6 +7,8 @@ import (
 	"net/http/cookiejar"
 	"strings"
 	"testing"
+
+	"idlegrid/jobs/testenv"
 )
 
 // newPageGrid is newGrid with a page and an operator, who is logged in in the folder of that name.
@@ -77,6 +79,7 @@ func (g *grid) browse(who string) (get func(path string) (int, string)) {
 
 // TestPage: what a failed unit wrote comes from the agents to the page of who may see it.
 func TestPage(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	g := newPageGrid(t, always, always)
 	const bad = 4

@@ -3,11 +3,14 @@ package e2e_test
 import (
 	"strings"
 	"testing"
+
+	"idlegrid/jobs/testenv"
 )
 
 // TestQueens runs the example in C whose units are checkpointed at calls of grid.checkpoint, on this machine. How many
 // ways there are is known.
 func TestQueens(t *testing.T) {
+	testenv.Slow(t)
 	program := builtInC(t, "queens", "clang", "wasm-opt")
 	t.Parallel()
 	g := emptyGrid(t, patience)

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"idlegrid/jobs/testenv"
 )
 
 // ownHost is a loopback address of which nobody else takes ports meanwhile.
@@ -19,6 +21,7 @@ const back = 2 * time.Minute
 // three keys into an empty folder: the running job does not notice, and two minutes later jobs, states and totals
 // are what they were, a token of before is void, and somebody new can join and submit.
 func TestP7CoordinatorFromItsKeys(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	g := emptyGrid(t, patience)
 	g.coordinator.flags = []string{"--metrics", "127.0.0.1:0", "--listen", ownHost + ":0"}
@@ -111,6 +114,7 @@ func (g *grid) metric(name string) float64 {
 // TestP5CancelStopsUnits cancels a job of which a long unit runs on each of three agents: none runs a few seconds
 // later, and none starts again.
 func TestP5CancelStopsUnits(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	g := newGrid(t, always, always, always)
 	id := g.submit(g.job("endless", 60, 1e12, ""))

@@ -11,11 +11,13 @@ import (
 
 	"idlegrid/agent/executor"
 	"idlegrid/jobs"
+	"idlegrid/jobs/testenv"
 )
 
 // TestP3ExamplesGoOn interrupts a unit of an example again and again, each time after a few checkpoints, and goes on in
 // another process. In the end it has given what it gives undisturbed.
 func TestP3ExamplesGoOn(t *testing.T) {
+	testenv.Slow(t)
 	t.Run("tour, between steps", func(t *testing.T) {
 		tour := exampleProgram(t, filepath.Join(os.Getenv(binVariable), "tour.wasm"), "tour/airports.csv")
 		goOn(t, tour, "solve", "--seed", "3", "--kicks", "6000")

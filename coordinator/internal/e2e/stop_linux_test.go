@@ -3,10 +3,13 @@ package e2e_test
 import (
 	"syscall"
 	"testing"
+
+	"idlegrid/jobs/testenv"
 )
 
 // TestStopAmongTheDead stops agents that run long units while the coordinator is off and another agent hangs.
 func TestStopAmongTheDead(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	g := newGrid(t, always, always, always)
 	id := g.submit(g.job("long", 30, 1e12, ""))

@@ -10,10 +10,12 @@ import (
 	"time"
 
 	"idlegrid/jobs/examples/tour/route"
+	"idlegrid/jobs/testenv"
 )
 
 // TestTour runs the example as the demo does, and gets its results again.
 func TestTour(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	g := newGrid(t, always, always, always)
 	job := g.example("tour", "small.yaml", "../../../jobs/examples/tour/airports.csv", filepath.Join(os.Getenv(binVariable), "tour.wasm"))

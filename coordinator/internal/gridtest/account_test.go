@@ -13,6 +13,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/testenv"
 )
 
 // spends fails the test unless what the coordinator has of somebody's work is what the units of their jobs took.
@@ -60,6 +61,7 @@ func sameEverywhere(t *testing.T, g *gridtest.Grid, when string, all ...*gridtes
 // units fail and run twice, the coordinator is off, and loses its disk. What it says then that the work of each submitter
 // has cost is what their units took, and so is what a coordinator says that has only its keys.
 func TestP7TotalsAreTheTruth(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 4, func(g *gridtest.Grid) {
 		var mu sync.Mutex
 		tried := map[string]bool{}

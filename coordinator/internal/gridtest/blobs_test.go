@@ -7,11 +7,13 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/coordinator/internal/gridtest"
+	"idlegrid/jobs/testenv"
 )
 
 // TestProgramTravelsBetweenAgents: 20 agents run a job with a program of 8 MiB, or of as many as GRID_PROGRAM_MIB says;
 // make nightly says 50. The coordinator sends it to its holders and no more, and nobody has to give it to all the others.
 func TestProgramTravelsBetweenAgents(t *testing.T) {
+	testenv.Slow(t)
 	const agents = 20
 	size := int64(setting(t, "GRID_PROGRAM_MIB", 8)) << 20
 	gridtest.Run(t, agents, func(g *gridtest.Grid) {

@@ -21,6 +21,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 // How many seeds are simulated, unless CHAOS_SEEDS says otherwise, CHAOS_SEED being the first. Each is an hour, or as
@@ -45,6 +46,7 @@ const (
 // are checked, see check. A machine that sleeps is one whose power is cut: a bubble cannot stand still for one of its
 // machines.
 func TestChaos(t *testing.T) {
+	testenv.Nightly(t) // CI simulates a whole day instead
 	if testing.Short() {
 		t.Skip("an office of twenty agents takes too long for -short: see make race-office")
 	}
@@ -173,7 +175,7 @@ func newChaos(t *testing.T, seed uint64, length time.Duration) *chaos {
 func (c *chaos) run() {
 	defer func() {
 		if c.t.Failed() {
-			c.t.Logf("once more, this one alone: CHAOS_SEED=%d CHAOS_SEEDS=1 CHAOS_HOURS=%d go test -run TestChaos ./coordinator/internal/gridtest",
+			c.t.Logf("once more, this one alone: TEST_SUITE=nightly CHAOS_SEED=%d CHAOS_SEEDS=1 CHAOS_HOURS=%d go test -run TestChaos ./coordinator/internal/gridtest",
 				c.seed, c.length/time.Hour)
 		}
 	}()

@@ -8,6 +8,7 @@ import (
 
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/testenv"
 )
 
 // converge is how long ledgers may differ after the last fault (P4).
@@ -16,6 +17,7 @@ const converge = 5 * time.Minute
 // TestP3TwentyAgents: 20 agents run 2,000 units, each exactly once, and the submitter gets what a direct
 // computation gives.
 func TestP3TwentyAgents(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 20, func(g *gridtest.Grid) {
 		g.Work(gridtest.Takes(time.Second))
 		j := g.Submit(2000)
@@ -70,6 +72,7 @@ func halfway(t *testing.T, j *gridtest.Job) {
 // TestP1AllStewardsStopAndReturn: nothing that was acknowledged is missing, and P4: the ledgers are equal within
 // five minutes of the return. The job goes on without them.
 func TestP1AllStewardsStopAndReturn(t *testing.T) {
+	testenv.Slow(t)
 	for name, end := range ends() {
 		t.Run(name, func(t *testing.T) {
 			gridtest.Run(t, 7, func(g *gridtest.Grid) {
@@ -131,6 +134,7 @@ func TestCoordinatorOff(t *testing.T) {
 // TestP4PartitionHeals: both parts of a pool go on, and a few minutes after they found each other all stewards
 // know the same.
 func TestP4PartitionHeals(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 20, func(g *gridtest.Grid) {
 		g.Work(gridtest.Takes(10 * time.Second))
 		j := g.Submit(1000)
@@ -210,6 +214,7 @@ func TestNewAddress(t *testing.T) {
 // TestClone: two machines run with one state folder's identity, started from the same image or from one that
 // runs. Work goes on, what both report is kept, and the clone is noticed.
 func TestClone(t *testing.T) {
+	testenv.Slow(t)
 	for _, twin := range []bool{false, true} {
 		t.Run(fmt.Sprint("same boot counter ", twin), func(t *testing.T) {
 			gridtest.Run(t, 4, func(g *gridtest.Grid) {

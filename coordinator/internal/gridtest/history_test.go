@@ -14,6 +14,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/jobs"
+	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -127,6 +128,7 @@ func TestHistoryHearsOfBytes(t *testing.T) {
 
 // TestHistoryHearsOfEnds: of jobs that are cancelled, sealed or past their time.
 func TestHistoryHearsOfEnds(t *testing.T) {
+	testenv.Nightly(t)
 	if testing.Short() {
 		t.Skip("a day until a job expires takes too long for -short")
 	}

@@ -29,6 +29,7 @@ import (
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -183,6 +184,7 @@ func expectSame(t *testing.T, what string, before, now map[string]string) {
 // have the same answers, byte for byte, to whoever asks whatever; and that it offers some changes no answer but the
 // number of cores.
 func TestOutsideOnlyCores(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Long(t)
 	office(t, func(g *gridtest.Grid, pc *gridtest.Machine) {
 		j := g.Submit(20)
@@ -372,6 +374,7 @@ func TestOutsideNothingFrozen(t *testing.T) {
 // TestOutsideEveryTenMinutes: however wildly an owner comes and goes, others see other numbers of cores of an office PC
 // every ten minutes at most.
 func TestOutsideEveryTenMinutes(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Long(t)
 	hours, least := 12*time.Hour, 5
 	if testing.Short() {

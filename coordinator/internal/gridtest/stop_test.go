@@ -6,6 +6,7 @@ import (
 
 	"idlegrid/agent"
 	"idlegrid/coordinator/internal/gridtest"
+	"idlegrid/jobs/testenv"
 )
 
 // TestStopAmongTheDead: a stop takes no longer than its bounds add up to, with units at work and nobody who answers.
@@ -34,6 +35,7 @@ func TestStopAmongTheDead(t *testing.T) {
 // TestStopOfALongUnitAmongTheDead: the pack that a stop begins while a long unit gives its last checkpoint holds up nothing,
 // and its results are there after the next start.
 func TestStopOfALongUnitAmongTheDead(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Long(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		for _, m := range g.Agents[1:] {

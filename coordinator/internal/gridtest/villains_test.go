@@ -13,6 +13,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -69,6 +70,7 @@ func (b *badBlobs) Get(_ *gridv1.GetRequest, stream gridv1.Blobs_GetServer) erro
 // TestP6WrongBlobs: a holder gives other bytes than those that it took: the program comes from another holder, and
 // packs do, too.
 func TestP6WrongBlobs(t *testing.T) {
+	testenv.Slow(t)
 	const longest = 64 << 20 // that an endless answer may get, of all agents together
 	var sent atomic.Int64
 	send := func(stream gridv1.Blobs_GetServer, data []byte) error {

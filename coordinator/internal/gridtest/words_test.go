@@ -15,6 +15,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 // word is what a person says of a job.
@@ -127,6 +128,7 @@ func holds(m *gridtest.Machine, j *gridtest.Job) bool {
 // TestP5Away switches an agent off for ten minutes in which a job is cancelled, or expires: it starts no unit of
 // that job when it is back, whether it stewards the job or not. Of a job that goes on it does.
 func TestP5Away(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct {
 		name    string
 		ends    string
@@ -177,6 +179,7 @@ func TestP5Away(t *testing.T) {
 // TestP5FewKnow: agents that missed a cancel come back when one machine is on that knows of it. The others have lost their
 // power so lately that gossip still lists them, or were away themselves. Nothing of that job starts, and another one goes on.
 func TestP5FewKnow(t *testing.T) {
+	testenv.Slow(t)
 	const agents, units = 12, 2000
 	for _, c := range []struct {
 		name        string
@@ -253,6 +256,7 @@ var keys = []string{"key.pem", "issuing.pem", "root.pem"}
 // both go on without it, and two minutes after it is back it knows all that the agents know, admits another job,
 // and lets another agent in.
 func TestP7CoordinatorFromItsKeys(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Long(t)
 	for _, c := range []struct {
 		name  string
