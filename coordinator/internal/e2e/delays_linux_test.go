@@ -1,0 +1,78 @@
+package e2e_test
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"idlegrid/agent/executor"
+	"idlegrid/jobs/testenv"
+)
+
+// nativeGrid starts a grid of one-core agents that run native jobs.
+func nativeGrid(t testing.TB, agents int, flags ...string) *grid {
+	t.Helper()
+	g := newGrid(t)
+	if out := g.run("gridctl", "run", g.nativeJob("probe", "true", 1), "--unit", "0"); out.code != 0 {
+		testenv.Missing(t, "%s does not work here: %s", executor.NativeRuntime(), out.stderr)
+	}
+	for range agents {
+		g.addAgent(always, append([]string{"--cores", "1", "--native"}, flags...)...)
+	}
+	g.awaitEligible(agents)
+	return g
+}
+
+func (g *grid) nativeJob(name, command string, units int, more ...string) string {
+	g.t.Helper()
+	text := fmt.Sprintf("name: %s\ncommand: %q\nunits: %d\n%s\n", name, command, units, strings.Join(more, "\n"))
+	if err := os.WriteFile(g.path(name+".yaml"), []byte(text), 0o600); err != nil {
+		g.t.Fatal(err)
+	}
+	return g.path(name + ".yaml")
+}
+
+func needMicromamba(t testing.TB) {
+	t.Helper()
+	if _, err := exec.LookPath("micromamba"); err != nil {
+		testenv.Missing(t, "%v", err)
+	}
+}
+
+// TestDelays runs the Python example while an agent is killed, and compares it with a run that involves no code of the grid.
+func TestDelays(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	needMicromamba(t)
+	g := nativeGrid(t, 3, "--lease-period", "2s", "--lease-ttl", "10s")
+	if err := os.CopyFS(g.path("delays"), os.DirFS(filepath.Join(examples, "delays"))); err != nil {
+		t.Fatal(err)
+	}
+	g.submit(g.path("delays", "job.yaml"))
+	g.until("a unit is accepted", func() bool { return g.status("delays").Accepted > 0 })
+	g.agents[0].kill()
+	if s := g.status("delays"); s.Accepted == 12 {
+		t.Error("the job was over before the agent was killed")
+	}
+	g.must("gridctl", "wait", "delays")
+	g.must("gridctl", "results", "delays", "-d", "results")
+
+	direct := exec.CommandContext(g.ctx, "sh", "-ec", `
+		micromamba create -qy -p "$PWD/env" --no-pyc --override-channels -c conda-forge python=3.12 numpy >&2
+		for file in data/*.csv; do env/bin/python fit.py "$file"; done`)
+	direct.Dir, direct.Stderr = g.path("delays"), t.Output()
+	out, err := direct.Output()
+	rows := strings.Fields(string(out))
+	if err != nil || len(rows) != 12 {
+		t.Fatalf("the direct run: %q, %v", rows, err)
+	}
+	table := g.read("results", "combined", "out", "delays.csv")
+	for n, want := range rows {
+		if got := g.read("results", "units", fmt.Sprintf("%06d", n), "stdout"); got != want+"\n" || !strings.Contains(table, got) {
+			t.Errorf("unit %d printed %q, expected %q, also in:\n%s", n, got, want, table)
+		}
+	}
+}
