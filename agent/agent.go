@@ -49,6 +49,7 @@ type Options struct {
 	Advertise string   // IP:port; empty: where it listens
 	Join      []string // host:port of peers to join by, beside those it knows
 	Cores     int      // units at once, at least 1
+	Memory    uint64   // bytes that the machine has, which bound native units; 0: unknown
 	Quota     int64    // bytes of blobs that are kept at most, if the owner does not say less; 0: no limit
 	// Free returns what blobs may take of the disk, as node.Options has it; nil: the quota is all that counts.
 	Free func() (free, own int64, err error)
@@ -129,6 +130,7 @@ func New(ctx context.Context, o Options) (*Agent, error) {
 	gridv1.RegisterStewardServer(a.node.Server, a.steward)
 	gridv1.RegisterControlServer(a.node.Server, &control{agent: a})
 	gridv1.RegisterMachineServer(a.node.Server, &machine{agent: a})
+	gridv1.RegisterSchedulingServer(a.node.Server, &scheduling{agent: a})
 	if cores > 0 {
 		a.worker = a.newWorker(cores)
 		a.shareQuota()
@@ -166,14 +168,14 @@ func (a *Agent) busy() []jobs.JobID {
 
 func (a *Agent) newWorker(cores int) *worker.Worker {
 	return worker.New(worker.Options{
-		Slots: cores, Key: a.node.Identity().Key, Chain: func() [][]byte { return a.node.Identity().Chain },
+		Slots: cores, Memory: a.o.Memory, Key: a.node.Identity().Key, Chain: func() [][]byte { return a.node.Identity().Chain },
 		Self: a.node.ID(), Runtime: a.o.Runtime, Platform: runtime.GOOS + "/" + runtime.GOARCH,
 		Store: a.node.Store, Dir: a.node.Blobs, Blobs: a.node.Client, Members: a.node.Members,
 		Dial: func(address string, id jobs.AgentID) (grpc.ClientConnInterface, error) {
 			return a.node.Dialer.Conn(address, id)
 		},
 		Steward: a.steward, Lease: a.o.Lease, Runner: a.o.Runner, CanRun: a.canRun, Log: a.o.Log,
-		Runnable: a.node.Store.Runnable, Ledger: a.node.Store.WithLedger, Disk: a.node.Disk, Room: a.node.Blobs.Room, Mend: a.node.Mend,
+		Runnable: a.node.Store.Runnable, Ledger: a.node.Store.WithLedger, Disk: a.node.Disk, Room: a.node.Blobs.Room, RoomFor: a.node.Blobs.RoomFor, Mend: a.node.Mend,
 		Scratch: filepath.Join(a.o.State, ScratchFolder), Working: a.working, Ended: a.ended, Moved: a.o.Hooks.Moved,
 		Overhead: a.o.Overhead,
 	})
@@ -302,6 +304,9 @@ func (a *Agent) onChange(c records.Change) {
 		a.steward.Seeded(c.Job)
 	}
 	a.onWake(c.Job) // the worker looks which jobs live, at once
+	if !c.Control.IsZero() {
+		a.onEnd(c)
+	}
 	if !c.Ended.IsZero() {
 		a.onEnd(c)
 		a.over(c.Job)

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -19,7 +20,7 @@ const (
 	tellTimeout = 5 * time.Second
 )
 
-// onEnd queues a cancel or seal that is new here.
+// onEnd queues a cancel, seal or control record that is new here.
 func (a *Agent) onEnd(c records.Change) {
 	select {
 	case a.ends <- c:
@@ -60,7 +61,7 @@ func (a *Agent) circleOf(c records.Change) (records.Offer, []peer.Member) {
 	if err != nil {
 		return records.Offer{}, nil
 	}
-	offer, err := a.node.Store.Get(c.Ended)
+	offer, err := a.node.Store.Get(cmp.Or(c.Ended, c.Control))
 	if err != nil {
 		return records.Offer{}, nil
 	}

@@ -31,6 +31,7 @@ import (
 	"idlegrid/coordinator/internal/seeding"
 	"idlegrid/coordinator/internal/throughput"
 	"idlegrid/coordinator/internal/web"
+	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -119,6 +120,7 @@ type Coordinator struct {
 	seeder  *seeding.Seeder
 	relay   *relay.Service
 	gather  *throughput.Gatherer
+	why     *why.Service
 	book    *accounts.Book
 	metrics *prometheus.Registry // of the page for Prometheus
 	calls   *prometheus.CounterVec
@@ -201,6 +203,8 @@ func (c *Coordinator) open(ctx context.Context) error {
 		Store: c.node.Store, Members: c.node.Members, Dial: dial, Register: c.metrics, Saw: c.book.Saw, Log: c.o.Log,
 		Watched: func() bool { return c.page != nil && c.page.Followed() },
 	})
+	c.why = why.NewService(why.Options{Store: c.node.Store, Members: c.node.Members, Dial: dial, Leases: c.gather.Leases})
+	gridv1.RegisterSchedulingServer(c.node.Server, c.why)
 	return c.openPage(dial, config.Costs)
 }
 

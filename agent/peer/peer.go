@@ -101,6 +101,7 @@ type Member struct {
 	Draining  bool
 	Cores     int // offered now
 	Version   int
+	Revision  int // see the constant
 }
 
 // Eligible reports whether the member may keep ledgers and blobs.

@@ -13,6 +13,7 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/shirou/gopsutil/v3/mem"
 	"github.com/spf13/cobra"
 
 	"idlegrid/agent"
@@ -201,6 +202,10 @@ func (d *daemon) unlessEnded(ctx context.Context, err error) error {
 // start makes an agent that is ready to run. When ctx ends it waits for no others any more.
 func (d *daemon) start(ctx context.Context) error {
 	f := d.flags
+	memory, err := mem.VirtualMemory()
+	if err != nil {
+		return fmt.Errorf("read the size of this machine's memory: %w", err)
+	}
 	network, err := node.Listen(f.listen)
 	if err != nil {
 		return err
@@ -218,7 +223,7 @@ func (d *daemon) start(ctx context.Context) error {
 	d.agent, err = agent.New(ctx, agent.Options{
 		State: f.state, Network: network, Advertise: f.advertise, Join: f.join, Cores: f.cores, Quota: int64(f.diskGiB) << 30, Free: spare(f.state), RepairRate: int64(f.repairKiB) << 10,
 		Lease: f.lease, Runner: d.pool, Runtime: executor.Runtime(), Overhead: d.pool.Overhead, Owner: d.side.sees(d.pool), Hooks: d.side.hooks(func() *agent.Agent { return d.agent }),
-		Native: d.testSandbox(ctx), Metrics: page, Log: d.log,
+		Memory: memory.Total, Native: d.testSandbox(ctx), Metrics: page, Log: d.log,
 	})
 	if err == nil {
 		if err = d.side.attach(d.agent, f, d.class, d.pool, d.log); err != nil {

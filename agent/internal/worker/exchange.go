@@ -77,7 +77,7 @@ func (w *Worker) request(s *shard, wants bool, now time.Time) *gridv1.ExchangeRe
 	if wants {
 		p := w.programs[s.id.Job]
 		req.Slots = uint32(w.wanted(s, p, now))
-		if p != nil {
+		if p != nil && !s.onProbation() { // Without a time, the steward leases one bundle for each slot.
 			req.UnitUs = uint64(p.unit.Microseconds())
 		}
 	}
@@ -143,7 +143,7 @@ func (s *shard) turnFrom(id jobs.AgentID, until time.Time) {
 
 // answered takes a steward's reply. Its numbers are checked as any peer's are.
 func (w *Worker) answered(s *shard, reply *gridv1.ExchangeReply, wanted bool, now time.Time) {
-	s.open = reply.GetOpen()
+	s.open, s.onHold = reply.GetOpen(), reply.GetOnHold()
 	budget := uint64(maxHeld)
 	for _, r := range reply.GetDrop() {
 		n := min(budget, uint64(r.GetCount()))
@@ -169,7 +169,7 @@ func (w *Worker) answered(s *shard, reply *gridv1.ExchangeReply, wanted bool, no
 		got -= w.passOver(s, waiting)
 	}
 	if got > 0 {
-		s.empty, s.vain = 0, 0
+		s.empty, s.vain, s.leasedAt = 0, 0, now
 	} else if wanted {
 		if len(s.bundles) == 0 {
 			s.vain++

@@ -8,8 +8,8 @@ import (
 
 // memoryLeft is how many bytes the offer leaves beside the runs that count. A run counts with all that its job's manifest
 // lets it have, since it may take that at any time.
-func (w *Worker) memoryLeft(counts func(*run) bool) uint64 {
-	left := w.offered.Load().Memory
+func (w *Worker) memoryLeft(s *shard, counts func(*run) bool) uint64 {
+	left := w.memoryFor(s, w.offered.Load().Memory)
 	if left == 0 {
 		return math.MaxUint64
 	}
@@ -21,17 +21,26 @@ func (w *Worker) memoryLeft(counts func(*run) bool) uint64 {
 	return left
 }
 
+// memoryFor returns the memory limit that applies to a shard's units; 0: none. Native units can ask for more than any machine
+// has, so the machine's memory applies where the offer sets no limit.
+func (w *Worker) memoryFor(s *shard, offered uint64) uint64 {
+	if offered == 0 && s.job.Manifest.IsNative() {
+		return w.o.Memory
+	}
+	return offered
+}
+
 // memory is how many bytes one of a shard's units may have.
 func (s *shard) memory() uint64 { return max(1, s.job.Manifest.Memory) }
 
 // fits reports whether one more unit of a shard fits beside all that runs and stands frozen.
 func (w *Worker) fits(s *shard) bool {
-	return s.memory() <= w.memoryLeft(func(*run) bool { return true })
+	return s.memory() <= w.memoryLeft(s, func(*run) bool { return true })
 }
 
 // fitSoon is how many units of a shard fit beside what does not end at once: what a slot will be free for.
 func (w *Worker) fitSoon(s *shard, now time.Time) int {
-	left := w.memoryLeft(func(r *run) bool { return r.frozen.Load() || r.remains(now) >= lowWater })
+	left := w.memoryLeft(s, func(r *run) bool { return r.frozen.Load() || r.remains(now) >= lowWater })
 	if s.cores() > 1 && s.cores() > w.slotsSoon(now) {
 		return 0
 	}

@@ -80,6 +80,7 @@ func (w *Worker) heed(now time.Time) {
 	o, last := w.offered.Load(), w.heeded
 	if last != o {
 		w.heeded = o
+		w.capacity.observe(o, now)
 		for _, s := range w.shards {
 			if s.refusal = w.refuses(s); s.refusal != nil {
 				w.handBack(s, func(*bundle) bool { return true }, now)

@@ -83,8 +83,7 @@ func (w *Worker) loads(now time.Time) map[jobs.AgentID]*load {
 	w.places.See(members)
 	out := map[jobs.AgentID]*load{}
 	for id, p := range w.reports {
-		s := w.shards[p.shard]
-		if s == nil { // the job has ended
+		if w.reporting(p.shard) == nil { // the job has ended
 			w.release(p)
 			delete(w.reports, id)
 			continue
@@ -122,7 +121,7 @@ func (w *Worker) settled(p *pending, stewards []peer.Member, need int, now time.
 		if !answered {
 			all = false
 			// Bundles that the lender does not see kept are held on, or it would lend them again.
-			lender = lender && m.ID != w.shards[p.shard].lender
+			lender = lender && m.ID != w.reporting(p.shard).lender
 		}
 	}
 	switch {
@@ -142,7 +141,7 @@ func (w *Worker) settled(p *pending, stewards []peer.Member, need int, now time.
 // awaitLender turns from a lender that takes no reports: what is held for it is held in memory, and once that is much no unit
 // starts any more, of whatever job.
 func (w *Worker) awaitLender(p *pending, now time.Time) {
-	s := w.shards[p.shard]
+	s := w.reporting(p.shard)
 	if p.enough.IsZero() {
 		p.enough = now
 	}

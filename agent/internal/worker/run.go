@@ -129,7 +129,7 @@ func (w *Worker) ran(r *run, ran []result, stopped bool, now time.Time) {
 	left := r.left()
 	var fault error
 	for _, got := range ran {
-		w.spent(r.shard.job.Manifest.Submitter, got.Times.CPU, now)
+		w.charge(r, got.Times, now)
 		if got.Killed && !w.blames(r, got.task) {
 			got.err = errKilled
 		}
@@ -186,6 +186,7 @@ func (w *Worker) endedWith(t task, r result, now time.Time) {
 	w.ended(t.bundle, record.UnitReport{
 		Unit: t.unit, Outcome: jobs.DigestOf(r.outcome), Failure: r.Failure, Times: r.Times, Lineage: r.lineage,
 	}, r.outcome, now)
+	w.reportEarly(t.bundle, r.Failure.Failed(), now)
 	if w.o.Ended != nil {
 		w.o.Ended(Ended{Job: t.bundle.shard.job, Unit: t.unit, Times: r.Times, Failure: r.Failure, Memory: r.Memory, Bytes: len(r.outcome)})
 	}

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -217,3 +218,33 @@ func (w *Worker) unsaid(d draft, err error, now time.Time) {
 		w.flushRest = now.Add(flushRetry)
 	}
 }
+
+// close ends the shard of a job that is over. If units were cut off, it is kept until their CPU time is reported.
+func (w *Worker) close(s *shard, now time.Time) {
+	if len(s.bundles) > 0 || s.spend.lost > 0 || len(s.spend.runs) > 0 {
+		w.closing[s.id], s.heldAt = s, now
+	}
+	if p := w.programs[s.id.Job]; p != nil && p.uncharged > 0 {
+		w.spent(s.job.Manifest.Submitter, p.uncharged, now)
+	}
+	w.end(s)
+}
+
+// reportClosing reports the CPU time that a job's end made useless, once its last unit has stopped.
+func (w *Worker) reportClosing(ctx context.Context, now time.Time) {
+	for id, s := range w.closing {
+		running := false
+		for r := range w.running {
+			running = running || r.shard == s
+		}
+		switch {
+		case now.Sub(s.heldAt) > offerOn || now.After(s.job.Manifest.Expires):
+			delete(w.closing, id)
+		case !running && s.spend.worthIt() && w.flushes < maxFlushes && !now.Before(w.flushRest):
+			w.report(ctx, s, nil)
+		}
+	}
+}
+
+// reporting returns the shard whose reports are still offered to stewards, or nil.
+func (w *Worker) reporting(id jobs.ShardID) *shard { return cmp.Or(w.shards[id], w.closing[id]) }

@@ -1,11 +1,9 @@
 package worker
 
 import (
-	"cmp"
 	"context"
 	"hash/maphash"
 	"maps"
-	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -18,30 +16,26 @@ import (
 	"idlegrid/jobs/record"
 )
 
-const (
-	// usageHalfLife is how fast the CPU time that a submitter got here is forgotten in fair share.
-	usageHalfLife = 24 * time.Hour
-	// maxUsage bounds the submitters whose CPU time is remembered.
-	maxUsage = 1000
-)
-
 // state is what the worker's goroutine knows; nobody else touches it.
 type state struct {
-	shards    map[jobs.ShardID]*shard
-	active    []*shard // what actives returns while a step goes on; nil: it has to look
-	programs  map[jobs.JobID]*program
-	running   map[*run]struct{} // units in slots
-	usage     map[jobs.KeyID]usage
-	lot       maphash.Seed
-	places    peer.Places
-	stepped   time.Time // when the last step was, by the wall clock
-	refreshAt time.Time // when to look for live jobs again, unless woken
-	stopping  bool
-	unfit     bool // nothing more can be stored here
-	leaving   bool // this agent leaves the grid
-	heeded    *Offer
-	full      time.Time // when a step last found no slot free, or none offered
-	busy      bool      // units run, as was told
+	shards     map[jobs.ShardID]*shard
+	active     []*shard // what actives returns while a step goes on; nil: it has to look
+	programs   map[jobs.JobID]*program
+	running    map[*run]struct{} // units in slots
+	usage      map[jobs.KeyID]usage
+	closing    map[jobs.ShardID]*shard // of jobs that ended, until their last CPU time is reported
+	overtakeAt time.Time               // see overtakeEvery
+	capacity   capacity
+	lot        maphash.Seed
+	places     peer.Places
+	stepped    time.Time // when the last step was, by the wall clock
+	refreshAt  time.Time // when to look for live jobs again, unless woken
+	stopping   bool
+	unfit      bool // nothing more can be stored here
+	leaving    bool // this agent leaves the grid
+	heeded     *Offer
+	full       time.Time // when a step last found no slot free, or none offered
+	busy       bool      // units run, as was told
 
 	metered time.Time        // when Options.Overhead was read last; zero: nothing is held
 	read    time.Duration    // what it was
@@ -70,7 +64,7 @@ func newState() state {
 		shards: map[jobs.ShardID]*shard{}, programs: map[jobs.JobID]*program{}, running: map[*run]struct{}{},
 		usage: map[jobs.KeyID]usage{}, lot: maphash.MakeSeed(), reports: map[jobs.Digest]*pending{},
 		pushing: map[jobs.AgentID]bool{}, silent: map[jobs.AgentID]time.Time{},
-		own: map[jobs.UnitID]*own{},
+		closing: map[jobs.ShardID]*shard{}, own: map[jobs.UnitID]*own{},
 	}
 }
 
@@ -78,6 +72,7 @@ func newState() state {
 type shard struct {
 	id      jobs.ShardID
 	job     records.Job
+	control record.Control             // the job's current settings
 	bundles map[uint64]*bundle         // held
 	queue   []task                     // units not started, in order
 	hints   map[uint64][]*records.Note // of held units: from where they can go on, by others' word, not verified
@@ -96,21 +91,25 @@ type shard struct {
 	retryAt   time.Time // say nothing before: the last exchange failed
 	// answered is when the last exchange was started that a steward answered, by the wall clock alone: the other
 	// stands still while a PC sleeps, which may be for days.
-	answered time.Time
-	woke     time.Time                  // since when no steward confirmed what is held, the machine having slept; zero: nothing is in doubt
-	empty    int                        // answers in a row that nothing is open
-	vain     int                        // answers in a row that lent nothing, nothing being held
-	open     uint64                     // units that were open then, as the steward counts
-	failures int                        // exchanges in a row that failed
-	silence  string                     // why the last of them did
-	skip     map[jobs.AgentID]time.Time // stewards passed over because they do not answer, until when
-	lender   jobs.AgentID               // spoken to last
-	standing standing
-	spend    spend
-	asides   int            // what was said of it beside results, see maxAsides
-	texts    int            // bytes of why its units failed, see fullTexts
-	kills    map[uint64]int // of units: how often in a row the system killed their executors here, see maxKills
-	heldAt   time.Time      // when anything was held last
+	answered          time.Time
+	woke              time.Time                  // since when no steward confirmed what is held, the machine having slept; zero: nothing is in doubt
+	empty             int                        // answers in a row that nothing is open
+	vain              int                        // answers in a row that lent nothing, nothing being held
+	open              uint64                     // units that were open then, as the steward counts
+	failures          int                        // exchanges in a row that failed
+	silence           string                     // why the last of them did
+	skip              map[jobs.AgentID]time.Time // stewards passed over because they do not answer, until when
+	lender            jobs.AgentID               // spoken to last
+	standing          standing
+	spend             spend
+	asides            int            // what was said of it beside results, see maxAsides
+	texts             int            // bytes of why its units failed, see fullTexts
+	kills             map[uint64]int // of units: how often in a row the system killed their executors here, see maxKills
+	leasedAt          time.Time      // when a steward last granted bundles
+	servedAt          time.Time      // when it last had a slot, or did not wait for one
+	onHold            bool           // the steward's last reply said that the job is on hold
+	succeeded, failed uint64         // runs on this agent
+	heldAt            time.Time      // when anything was held last
 }
 
 // bundle is a bundle that this agent holds.
@@ -119,6 +118,7 @@ type bundle struct {
 	number  uint64
 	attempt uint32
 	open    int  // units not ended
+	failed  int  // units that failed in this lease, while the job has a failure limit
 	dropped bool // no longer held: its units count for nothing
 	ended   part // of the units that ended, those that are in no finished part
 	parts   int  // finished, and neither kept nor discarded yet
@@ -167,20 +167,22 @@ func (r *run) left() (tasks []task) {
 
 // program is what a job needs on this agent before a unit can start.
 type program struct {
-	ready    *stage.Job
-	fault    error        // why this agent last failed to load or run it; nil once it is loaded
-	failure  jobs.Failure // of kind input: every unit fails with it
-	loading  bool
-	since    time.Time          // when that began
-	cancel   context.CancelFunc // ends the loading
-	pause    context.CancelFunc // ends it if it has not come further than to fetch
-	paused   bool               // that was done
-	compiles atomic.Bool        // it has come that far
-	unit     time.Duration      // measured time of one unit, moving average; 0: none has ended
-	gone     time.Time          // when a file of it was last found gone
-	full     int                // how often there was no room for its files
-	kills    int                // how often the system killed what compiles it, see maxKills
-	mixed    bool               // a long unit was among brief ones
+	ready     *stage.Job
+	fault     error        // why this agent last failed to load or run it; nil once it is loaded
+	failure   jobs.Failure // of kind input: every unit fails with it
+	loading   bool
+	since     time.Time          // when that began
+	cancel    context.CancelFunc // ends the loading
+	pause     context.CancelFunc // ends it if it has not come further than to fetch
+	paused    bool               // that was done
+	compiles  atomic.Bool        // it has come that far
+	unit      time.Duration      // measured time of one unit, moving average; 0: none has ended
+	gone      time.Time          // when a file of it was last found gone
+	full      int                // how often there was no room for its files
+	kills     int                // how often the system killed what compiles it, see maxKills
+	uncharged time.Duration      // slot time of its current turn
+	lastTurn  time.Time          // when its last turn ended
+	mixed     bool               // a long unit was among brief ones
 }
 
 // startable reports whether units can start, or fail, at once.
@@ -190,37 +192,6 @@ func (p *program) startable() bool { return p != nil && (p.ready != nil || p.fai
 // that several share the way to a slot. Where one turned out long, or others left checkpoints, they are not.
 func (s *shard) brief(p *program) bool {
 	return p.unit > 0 && p.unit <= sliceWork/2 && !p.mixed && len(s.hints) == 0
-}
-
-// usage is the CPU time that a submitter got here.
-type usage struct {
-	cpu time.Duration
-	at  time.Time
-}
-
-func (u usage) value(now time.Time) float64 {
-	return u.cpu.Seconds() * math.Exp2(-now.Sub(u.at).Seconds()/usageHalfLife.Seconds())
-}
-
-// spent adds CPU time to a submitter's usage.
-func (s *state) spent(by jobs.KeyID, cpu time.Duration, now time.Time) {
-	if _, known := s.usage[by]; !known && len(s.usage) >= maxUsage {
-		s.forgetUsage(now)
-	}
-	had := s.usage[by].value(now)
-	s.usage[by] = usage{cpu: time.Duration(had*float64(time.Second)) + cpu, at: now}
-}
-
-// forgetUsage forgets the submitter who got least.
-func (s *state) forgetUsage(now time.Time) {
-	var least jobs.KeyID
-	value := math.Inf(1)
-	for id, u := range s.usage {
-		if v := u.value(now); v < value {
-			least, value = id, v
-		}
-	}
-	delete(s.usage, least)
 }
 
 // idle reports whether a shard only waits until it is asked for work: nothing of it is held, and nothing to be said.
@@ -240,31 +211,6 @@ func (s *state) actives() []*shard {
 		}
 	}
 	return list
-}
-
-// turn returns which of two shards goes first: the one whose submitter got less CPU time here, then the older job's.
-// Between submitters who got none since the agent was started, as every morning, it is this start's lot.
-func (s *state) turn(now time.Time) func(a, b *shard) int {
-	used := map[jobs.KeyID]float64{}
-	value := func(by jobs.KeyID) float64 {
-		if _, known := used[by]; !known {
-			used[by] = s.usage[by].value(now)
-		}
-		return used[by]
-	}
-	return func(a, b *shard) int {
-		m, n := a.job.Manifest, b.job.Manifest
-		if m.Submitter != n.Submitter {
-			c := cmp.Compare(value(m.Submitter), value(n.Submitter))
-			if c == 0 {
-				c = cmp.Compare(maphash.Comparable(s.lot, m.Submitter), maphash.Comparable(s.lot, n.Submitter))
-			}
-			if c != 0 {
-				return c
-			}
-		}
-		return cmp.Or(m.Created.Compare(n.Created), jobs.Digest(a.id.Job).Compare(jobs.Digest(b.id.Job)), cmp.Compare(a.id.Shard, b.id.Shard))
-	}
 }
 
 // held lists the shard's bundles as runs.
@@ -356,6 +302,7 @@ func (s *state) end(sh *shard) {
 	s.finished = slices.DeleteFunc(s.finished, func(p *part) bool {
 		if p.bundle.shard == sh {
 			s.bytes -= p.bytes
+			p.lose(p.bundle)
 			s.settle(p)
 		}
 		return p.bundle.shard == sh

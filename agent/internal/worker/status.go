@@ -143,13 +143,15 @@ func (w *Worker) whyIdle(s *shard, now time.Time) string {
 	name := s.job.Manifest.Name
 	p := w.programs[s.id.Job]
 	switch {
+	case s.isOnHold():
+		return fmt.Sprintf("job %s is on hold", name)
 	case s.refusal != nil:
 		return fmt.Sprintf("job %s is refused here: %s", name, brief(s.refusal))
 	case s.cores() > 1 && s.cores() > w.slots()-w.usedSlots():
 		return fmt.Sprintf("a unit of job %s takes %d cores, and %d are free here", name, s.cores(), w.slots()-w.usedSlots())
 	case !w.fits(s) && (len(s.queue) > 0 || s.open > 0 || s.answered.IsZero()):
 		return fmt.Sprintf("memory: a unit of job %s may have %d MiB, and %d MiB are left for units here",
-			name, (s.memory()+1<<20-1)>>20, w.memoryLeft(func(*run) bool { return true })>>20)
+			name, (s.memory()+1<<20-1)>>20, w.memoryLeft(s, func(*run) bool { return true })>>20)
 	case now.Before(s.restUntil):
 		return fmt.Sprintf("job %s rests here for %s after a fault: %s", name, s.restUntil.Sub(now).Round(time.Second), s.fault)
 	case len(w.places.Stewards(s.id)) == 0:

@@ -67,7 +67,12 @@ func (w *Worker) step(ctx context.Context, now time.Time) time.Duration {
 	w.heed(now)
 	w.takeBack(now)
 	w.letOthers(now)
+	w.releaseOnHold(now)
+	if s := w.overtaker(now); s != nil && !w.hungry(now) {
+		w.askForWork(ctx, s, now)
+	}
 	w.startUnits(ctx, now)
+	w.releaseOvertaken(now)
 	if w.usedSlots() >= w.slots() {
 		w.full = now
 	}
@@ -82,6 +87,7 @@ func (w *Worker) step(ctx context.Context, now time.Time) time.Duration {
 		w.flush(ctx)
 	}
 	w.leaveShards(ctx, now)
+	w.reportClosing(ctx, now)
 	if !now.Before(w.pushAt) {
 		w.push(ctx, now)
 	}
@@ -125,11 +131,12 @@ func (w *Worker) refresh(now time.Time) {
 				s.asides, s.texts = w.said(id)
 				w.shards[id] = s
 			}
+			w.shards[id].control = j.Control()
 		}
 	}
 	for id, s := range w.shards {
 		if !live[id.Job] {
-			w.end(s)
+			w.close(s, now)
 		}
 	}
 	w.tidy()
@@ -160,6 +167,9 @@ func (w *Worker) startUnits(ctx context.Context, now time.Time) {
 			continue // it ended just now: whoever says so also wakes
 		}
 		p := w.prepare(ctx, s, now)
+		if w.awaitsOvertaker(s, p, now) {
+			continue
+		}
 		for w.mayStart(s, now) && len(s.queue) > 0 && w.backlog < maxBacklog && w.fits(s) {
 			if w.usedSlots()+s.cores() > slots {
 				slots = 0 // The free slots wait for this unit; otherwise one-core units would keep it out forever.
@@ -213,7 +223,7 @@ func (w *Worker) waitsForSlots(now time.Time) bool {
 // mayStart reports whether the shard's units may start: the job is not past its time, a steward answered
 // lately, and the program is here.
 func (w *Worker) mayStart(s *shard, now time.Time) bool {
-	return !now.After(s.job.Manifest.Expires) && w.heardLately(s, now) && w.programs[s.id.Job].startable()
+	return !s.isOnHold() && !now.After(s.job.Manifest.Expires) && w.heardLately(s, now) && w.programs[s.id.Job].startable()
 }
 
 // heardLately reports whether a steward answered within the time that leases live, before now or, where the clock was
@@ -235,13 +245,16 @@ func (w *Worker) ask(ctx context.Context, now time.Time) {
 			w.exchange(ctx, s, false, now)
 		}
 	}
-	if first == nil {
-		return
+	if first != nil {
+		w.askForWork(ctx, first, now)
 	}
-	if w.active != nil && first.idle() {
-		w.active = append(w.active, first)
+}
+
+func (w *Worker) askForWork(ctx context.Context, s *shard, now time.Time) {
+	if w.active != nil && !slices.Contains(w.active, s) {
+		w.active = append(w.active, s)
 	}
-	w.exchange(ctx, first, true, now)
+	w.exchange(ctx, s, true, now)
 }
 
 // firstForWork returns the shard whose turn it is to be asked for work; nil: none may be now.
@@ -275,15 +288,23 @@ func (w *Worker) askDue(s *shard, now time.Time, hungry bool) time.Time {
 
 // workDue returns when the shard may be asked for work. A queue that cannot start gets no longer.
 func (w *Worker) workDue(s *shard, now time.Time) time.Time {
-	if s.asking || s.refusal != nil || len(s.bundles) >= maxHeld || len(s.queue) > 0 && !w.mayStart(s, now) || w.crowded(s, now) ||
-		s.lacks > 0 && w.o.Room() < int64(w.backlog)+s.lacks {
+	if s.asking || s.refusal != nil || s.control.Held || len(s.bundles) >= maxHeld || len(s.queue) > 0 && !w.mayStart(s, now) || w.crowded(s, now) ||
+		w.lacksRoom(s) {
 		return never(now)
 	}
 	return later(s.askAt, later(s.restUntil, later(s.retryAt, s.askedAt.Add(minAsk))))
 }
 
+// lacksRoom reports whether the shard's results did not fit here, and still would not.
+func (w *Worker) lacksRoom(s *shard) bool {
+	return s.lacks > 0 && w.o.RoomFor(s.id.Job) < int64(w.backlog)+s.lacks
+}
+
 // hungry reports whether it is time to ask for work.
-func (w *Worker) hungry(now time.Time) bool {
+func (w *Worker) hungry(now time.Time) bool { return w.mayAsk(now) && w.supply(now) < lowWater }
+
+// mayAsk reports whether this agent can take work and is not waiting for a steward's answer.
+func (w *Worker) mayAsk(now time.Time) bool {
 	if w.backlog >= maxBacklog || w.unfit || w.slots() == 0 {
 		return false
 	}
@@ -292,19 +313,22 @@ func (w *Worker) hungry(now time.Time) bool {
 			return false
 		}
 	}
-	return w.supply(now) < lowWater
+	return true
 }
 
 // supply is how long the slots have work. Work of unknown length lasts for ever: there is time to ask when it
 // has been measured. So does a long unit, until it is nearly over, so that no unit waits here for minutes
 // while another agent has a slot free. What is frozen goes on before anything else starts.
-func (w *Worker) supply(now time.Time) time.Duration {
+func (w *Worker) supply(now time.Time) time.Duration { return w.supplyOf(w.actives(), now) }
+
+// supplyOf is supply, counting only the queues of some shards.
+func (w *Worker) supplyOf(shards []*shard, now time.Time) time.Duration {
 	if w.anyFrozen() {
 		return forever
 	}
 	slots := w.slots()
 	queued, work := 0, time.Duration(0)
-	for _, s := range w.actives() {
+	for _, s := range shards {
 		if len(s.queue) == 0 {
 			continue
 		}
@@ -378,6 +402,9 @@ func (w *Worker) nextLook(now time.Time) time.Duration {
 		next = earlier(next, w.askDue(s, now, hungry))
 		if s.asking && s.wanting && now.Sub(s.askedAt) < patience {
 			next = earlier(next, s.askedAt.Add(patience))
+		}
+		if p := w.programs[s.id.Job]; p != nil && p.loading && now.Sub(p.since) < patience {
+			next = earlier(next, p.since.Add(patience)) // see awaitsOvertaker
 		}
 		if !s.woke.IsZero() {
 			next = earlier(next, now.Add(confirmWithin/4))

@@ -53,7 +53,8 @@ type Local interface {
 
 // Options say what a Worker needs.
 type Options struct {
-	Slots    int // units at once, at least one
+	Slots    int    // units at once, at least one
+	Memory   uint64 // bytes that the machine has; 0: unknown
 	Key      ed25519.PrivateKey
 	Chain    func() [][]byte // this agent's certificate chain
 	Self     jobs.AgentID
@@ -72,9 +73,10 @@ type Options struct {
 	CanRun   func(*manifest.Manifest) error // why this machine cannot run a job, whatever its owner allows; optional
 	Runnable func(jobs.JobID) error         // why no unit of a job may start; nil: they may
 	// Ledger calls f with what is known here of a shard; f must not block.
-	Ledger func(shard jobs.ShardID, f func(*ledger.Ledger)) error
-	Disk   func() error // why nothing can be written here; nil: it can
-	Room   func() int64 // bytes of blobs that Dir still takes
+	Ledger  func(shard jobs.ShardID, f func(*ledger.Ledger)) error
+	Disk    func() error           // why nothing can be written here; nil: it can
+	Room    func() int64           // bytes of blobs that Dir still takes
+	RoomFor func(jobs.JobID) int64 // the part of Room that one job may take
 	// Scratch is a folder for checkpoints until they are in Dir, on the same disk or not; empty: none are made.
 	Scratch string
 	// Working is told when units begin to run here, or their program is compiled, and when none does any more; Ended of

@@ -38,8 +38,10 @@ func newDesk(units uint64, size uint32) *desk {
 		Members: func() []peer.Member { return nil }, Disk: func() error { return nil }, Runnable: func(jobs.JobID) error { return nil },
 		Room: func() int64 { return math.MaxInt64 }, Ledger: func(jobs.ShardID, func(*ledger.Ledger)) error { return nil },
 	})}
+	d.o.RoomFor = func(jobs.JobID) int64 { return d.o.Room() }
 	id := jobs.ShardID{Job: jobs.JobID{7}}
 	d.s = &shard{id: id, job: records.Job{ID: id.Job, Manifest: m}, bundles: map[uint64]*bundle{}, answered: d.now}
+	d.s.succeeded = 1 // The first result is reported ahead of its bundle.
 	d.shards[id] = d.s
 	d.programs[id.Job] = &program{ready: staged(units)}
 	d.programs[id.Job].ready.Plan.Manifest = m

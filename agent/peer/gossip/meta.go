@@ -64,8 +64,8 @@ func (s State) equal(o State) bool {
 // claim is what a meta says, before anybody verified it.
 type claim struct {
 	State
-	key     ed25519.PublicKey
-	version int
+	key               ed25519.PublicKey
+	version, revision int
 }
 
 // encodeMeta returns the signed meta of the member with that name and address.
@@ -76,7 +76,7 @@ func encodeMeta(s State, key ed25519.PrivateKey, name string, addr netip.AddrPor
 	body, err := proto.MarshalOptions{Deterministic: true}.Marshal(&gridv1.NodeMeta{
 		PublicKey: key.Public().(ed25519.PublicKey), Voucher: s.Voucher.Signature,
 		VoucherNotAfter: s.Voucher.NotAfter.Unix(), Role: gridv1.Role(s.Voucher.Role), Class: gridv1.Class(s.Voucher.Class),
-		Version: peer.Version, Reachable: s.Reachable, Draining: s.Draining, Cores: uint32(s.Cores),
+		Version: peer.Version, Revision: peer.Revision, Reachable: s.Reachable, Draining: s.Draining, Cores: uint32(s.Cores),
 	})
 	if err != nil {
 		return nil, jobs.Errorf(jobs.Internal, "encode node meta: %w", err)
@@ -126,7 +126,7 @@ func decodeMeta(meta []byte) (claim, error) {
 	if err := checkMeta(&m); err != nil {
 		return claim{}, jobs.Errorf(jobs.Invalid, "node meta: %w", err)
 	} // checkMeta knows all roles and classes of a member
-	return claim{key: m.GetPublicKey(), version: int(m.GetVersion()), State: State{
+	return claim{key: m.GetPublicKey(), version: int(m.GetVersion()), revision: int(m.GetRevision()), State: State{
 		Voucher: Voucher{
 			Role: peer.Role(m.GetRole()), Class: peer.Class(m.GetClass()),
 			NotAfter: time.Unix(m.GetVoucherNotAfter(), 0), Signature: m.GetVoucher(),

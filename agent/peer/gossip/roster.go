@@ -34,7 +34,7 @@ func seatOf(n *memberlist.Node) (seat, error) {
 	}
 	return seat{boot: boot, expires: c.Voucher.NotAfter, member: peer.Member{
 		ID: id, Address: addr.String(), Role: c.Voucher.Role, Class: c.Voucher.Class,
-		Reachable: c.Reachable, Draining: c.Draining, Cores: c.Cores, Version: c.version,
+		Reachable: c.Reachable, Draining: c.Draining, Cores: c.Cores, Version: c.version, Revision: c.revision,
 	}}, nil
 }
 

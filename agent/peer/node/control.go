@@ -50,7 +50,7 @@ func (n *Node) Status() *gridv1.StatusReply {
 	}
 	if reply.Self == nil { // it has left the pool
 		c := id.Caller()
-		reply.Self = memberToProto(peer.Member{ID: c.ID, Address: n.Address(), Role: c.Role, Class: c.Class, Version: peer.Version})
+		reply.Self = memberToProto(peer.Member{ID: c.ID, Address: n.Address(), Role: c.Role, Class: c.Class, Version: peer.Version, Revision: peer.Revision})
 	}
 	if why := n.unreachable.Load(); why != nil {
 		reply.UnreachableWhy = *why
@@ -134,6 +134,6 @@ func Running(state string) (bool, error) { return records.InUse(filepath.Join(st
 func memberToProto(m peer.Member) *gridv1.Member {
 	return &gridv1.Member{
 		Id: m.ID[:], Address: m.Address, Role: gridv1.Role(m.Role), Class: gridv1.Class(m.Class),
-		Reachable: m.Reachable, Draining: m.Draining, Cores: uint32(m.Cores), Version: uint32(m.Version),
+		Reachable: m.Reachable, Draining: m.Draining, Cores: uint32(m.Cores), Version: uint32(m.Version), Revision: uint32(m.Revision),
 	}
 }

@@ -152,7 +152,7 @@ func MembersFromProto(reply *gridv1.ListReply) ([]peer.Member, error) {
 		}
 		out = append(out, peer.Member{
 			ID: id, Address: m.GetAddress(), Role: peer.Role(m.GetRole()), Class: peer.Class(m.GetClass()),
-			Reachable: m.GetReachable(), Draining: m.GetDraining(), Cores: int(m.GetCores()), Version: int(m.GetVersion()),
+			Reachable: m.GetReachable(), Draining: m.GetDraining(), Cores: int(m.GetCores()), Version: int(m.GetVersion()), Revision: int(m.GetRevision()),
 		})
 	}
 	return out, nil

@@ -57,7 +57,8 @@ type author struct {
 	chain [][]byte
 }
 
-// payload is one of *manifest.Manifest, *record.Report, *record.Ruling, *record.Cancel, *record.Seal, *record.Fetched, later.
+// payload is one of *manifest.Manifest, *record.Report, *record.Ruling, *record.Cancel, *record.Seal, *record.Fetched,
+// *record.Control, later.
 type payload any
 
 // later is a record of a type that this version does not know. It is kept and handed on byte for byte, within a bound
@@ -122,6 +123,11 @@ func decodePayload(r Record) (accepted, error) {
 		var p *record.Fetched
 		if p, err = record.DecodeFetched(r.Envelope.Payload); err == nil {
 			k, a.job, a.payload = kindFetched, p.Job, p
+		}
+	case record.TypeControl:
+		var p *record.Control
+		if p, err = record.DecodeControl(r.Envelope.Payload); err == nil {
+			k, a.job, a.payload = kindControl, p.Job, p
 		}
 	case record.TypeReceipt, record.TypeCheckpoint:
 		err = jobs.Errorf(jobs.Invalid, "%s is no record for a store", r.Envelope.Type)
@@ -273,7 +279,7 @@ func (s *Store) verifyCommon(a *accepted, now time.Time) error {
 	switch p := a.payload.(type) {
 	case later:
 		err = s.verifyLater(a, job.Manifest)
-	case *record.Cancel:
+	case *record.Cancel, *record.Control:
 		err = s.verifyCancel(a, job.Manifest)
 	case *record.Ruling:
 		if last := p.Units[len(p.Units)-1].Unit; last >= job.Manifest.Units {

@@ -66,6 +66,8 @@ func (a *accepted) charge(m *manifest.Manifest) {
 	case *record.Cancel:
 		a.account.author = a.Envelope.Signatures[0].Signer()
 		a.limit = spareLater
+	case *record.Control:
+		a.account.author, a.limit = a.Envelope.Signatures[0].Signer(), maxControls
 	case *record.Seal:
 		a.limit = spareLater
 	}

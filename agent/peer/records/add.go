@@ -131,6 +131,8 @@ func (a accepted) change() Change {
 	switch a.payload.(type) {
 	case *record.Cancel, *record.Seal:
 		c.Ended = a.id
+	case *record.Control:
+		c.Control = a.id
 	}
 	return c
 }
@@ -199,6 +201,10 @@ func (s *Store) apply(a accepted) {
 		}
 	case *record.Ruling, *record.Cancel, *record.Seal:
 		job.addCommon(commonRecord{a.id, p})
+	case *record.Control:
+		if job.control == nil || p.Replaces(job.control) {
+			job.control = p
+		}
 	case *record.Fetched:
 		for _, pack := range p.Packs {
 			job.fetched[pack] = true

@@ -32,6 +32,7 @@ const (
 	kindReport
 	kindLater // of a type that this version does not know
 	kindFetched
+	kindControl
 )
 
 // The buckets of the bbolt file.

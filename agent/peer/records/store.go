@@ -59,6 +59,8 @@ type Change struct {
 	Fresh bool // the coordinator has just handed the job's manifest over
 	// Ended is the cancel or seal that ended the job, or the digest of the list of revoked keys that did, where one did.
 	Ended jobs.Digest
+	// Control is the ID of a new Control record, if there is one.
+	Control jobs.Digest
 }
 
 // Scope is a set of records that is compared as one: what every peer knows, or the reports of a shard.
@@ -72,6 +74,8 @@ type Job struct {
 	ID       jobs.JobID
 	Manifest *manifest.Manifest
 	Fresh    time.Time // when the coordinator itself handed the manifest over; zero: learned otherwise
+
+	control *record.Control // the newest; see Control
 }
 
 // Store is the records of one peer.

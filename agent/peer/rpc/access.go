@@ -40,28 +40,30 @@ func Access() Table {
 		gridv1.Coordinator_Renew_FullMethodName: {
 			Roles: []peer.Role{agent, coordinator, submitter, operator}, Expired: true,
 		},
-		gridv1.Coordinator_Submit_FullMethodName: roles(submitter),
-		gridv1.Relay_Connect_FullMethodName:      roles(submitter, operator),
-		gridv1.Page_Open_FullMethodName:          roles(submitter, operator),
-		gridv1.Accounts_List_FullMethodName:      roles(submitter, operator), // a submitter: of its own work
-		gridv1.Records_Sync_FullMethodName:       roles(agent, coordinator),
-		gridv1.Records_Push_FullMethodName:       roles(agent, coordinator, submitter, operator), // people: their own words only
-		gridv1.Records_Pull_FullMethodName:       roles(agent, coordinator, submitter, operator),
-		gridv1.Steward_Exchange_FullMethodName:   roles(agent),
-		gridv1.Steward_Summary_FullMethodName:    roles(agent, coordinator, submitter, operator),
-		gridv1.Steward_Failures_FullMethodName:   roles(coordinator),
-		gridv1.Steward_Notes_FullMethodName:      roles(agent),
-		gridv1.Blobs_Get_FullMethodName:          roles(agent, coordinator, submitter, operator),
-		gridv1.Blobs_Have_FullMethodName:         roles(agent, coordinator, submitter, operator),
-		gridv1.Blobs_Put_FullMethodName:          roles(agent, coordinator, submitter),
-		gridv1.Blobs_Release_FullMethodName:      roles(agent),
-		gridv1.Members_List_FullMethodName:       roles(agent, coordinator, submitter, operator),
-		gridv1.Members_DialBack_FullMethodName:   roles(agent, coordinator),
-		gridv1.Members_Revoked_FullMethodName:    roles(agent, coordinator),
-		gridv1.Machine_Inspect_FullMethodName:    roles(coordinator),
-		gridv1.Control_Status_FullMethodName:     roles(agent, coordinator), // the peer itself only
-		gridv1.Control_Leave_FullMethodName:      roles(agent, coordinator), // the peer itself only
-		gridv1.Control_Revoke_FullMethodName:     roles(coordinator),        // the peer itself only
+		gridv1.Coordinator_Submit_FullMethodName:   roles(submitter),
+		gridv1.Relay_Connect_FullMethodName:        roles(submitter, operator),
+		gridv1.Page_Open_FullMethodName:            roles(submitter, operator),
+		gridv1.Accounts_List_FullMethodName:        roles(submitter, operator), // a submitter: of its own work
+		gridv1.Records_Sync_FullMethodName:         roles(agent, coordinator),
+		gridv1.Records_Push_FullMethodName:         roles(agent, coordinator, submitter, operator), // people: their own words only
+		gridv1.Records_Pull_FullMethodName:         roles(agent, coordinator, submitter, operator),
+		gridv1.Steward_Exchange_FullMethodName:     roles(agent),
+		gridv1.Steward_Summary_FullMethodName:      roles(agent, coordinator, submitter, operator),
+		gridv1.Steward_Failures_FullMethodName:     roles(coordinator),
+		gridv1.Steward_Notes_FullMethodName:        roles(agent),
+		gridv1.Blobs_Get_FullMethodName:            roles(agent, coordinator, submitter, operator),
+		gridv1.Blobs_Have_FullMethodName:           roles(agent, coordinator, submitter, operator),
+		gridv1.Blobs_Put_FullMethodName:            roles(agent, coordinator, submitter),
+		gridv1.Blobs_Release_FullMethodName:        roles(agent),
+		gridv1.Members_List_FullMethodName:         roles(agent, coordinator, submitter, operator),
+		gridv1.Members_DialBack_FullMethodName:     roles(agent, coordinator),
+		gridv1.Members_Revoked_FullMethodName:      roles(agent, coordinator),
+		gridv1.Machine_Inspect_FullMethodName:      roles(coordinator),
+		gridv1.Scheduling_Why_FullMethodName:       roles(submitter, operator),
+		gridv1.Scheduling_Obstacles_FullMethodName: roles(coordinator),
+		gridv1.Control_Status_FullMethodName:       roles(agent, coordinator), // the peer itself only
+		gridv1.Control_Leave_FullMethodName:        roles(agent, coordinator), // the peer itself only
+		gridv1.Control_Revoke_FullMethodName:       roles(coordinator),        // the peer itself only
 	}
 }
 

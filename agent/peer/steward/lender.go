@@ -55,6 +55,7 @@ type lender struct {
 	lent    map[uint64]jobs.AgentID
 	lessees map[jobs.AgentID]*lessee
 	sole    bool      // nobody lent any of it before this lender
+	onHold  bool      // the job was held at the last exchange
 	asked   time.Time // when an agent last exchanged
 
 	learner

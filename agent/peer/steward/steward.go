@@ -143,7 +143,7 @@ func (s *Steward) wake(job jobs.JobID, members []peer.Member) {
 // wakeForWaiting wakes others if bundles of a shard wait to be lent, at most once in wakePeriod: what falls
 // into that time is done when it is over. The caller holds the lock.
 func (s *Steward) wakeForWaiting(shard jobs.ShardID, l *lender, now time.Time) {
-	if len(l.waiting) == 0 || l.waking {
+	if len(l.waiting) == 0 || l.waking || l.onHold {
 		return
 	}
 	l.waking = true
@@ -314,6 +314,10 @@ func (s *Steward) lend(job records.Job, at place, ask Ask, brought brought, repl
 	l := s.lender(job, at, now)
 	s.learn(at, l, now)
 	err := s.o.Store.WithLedger(at.shard, func(led *ledger.Ledger) {
+		if c := led.Counts(now); job.Control().Held || job.FailureLimitReached(c.Accepted, c.Failed) {
+			reply.OnHold, ask.Slots = true, 0
+		}
+		l.onHold = reply.GetOnHold()
 		lend, drop := l.exchange(ask, led, now)
 		reply.Lend, reply.Drop = runsToProto(lend), runsToProto(drop)
 		brought.lent = lend
@@ -399,6 +403,7 @@ func (s *Steward) Summary(ctx context.Context, req *gridv1.SummaryRequest) (*gri
 	if err != nil {
 		return nil, err
 	}
+	reply.Held, reply.FailureLimitReached = job.Control().Held, job.FailureLimitReached(reply.GetAccepted(), reply.GetFailed())
 	if s.o.Blobs != nil {
 		if b, ok := s.o.Blobs(scope.Shard); ok {
 			reply.Blobs = &gridv1.BlobCounts{Enough: b.Enough, Few: b.Few, None: b.None}

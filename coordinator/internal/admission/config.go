@@ -51,7 +51,7 @@ max_jobs_per_submitter: 100
 max_units: 10000000
 
 # What one unit may ask for.
-max_memory_mib: 4096
+max_memory_mib: 65536
 max_timeout_minutes: 1440
 
 # How long a job and its results may be kept. At most 30.

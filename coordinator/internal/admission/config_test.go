@@ -13,7 +13,7 @@ import (
 func TestConfigDefaults(t *testing.T) {
 	dir := identitytest.Folder(t)
 	want := Config{
-		MaxAgents: 500, MaxJobsPerSubmitter: 100, MaxUnits: 10_000_000, MaxMemoryMiB: 4096, MaxTimeoutMinutes: 1440,
+		MaxAgents: 500, MaxJobsPerSubmitter: 100, MaxUnits: 10_000_000, MaxMemoryMiB: 65536, MaxTimeoutMinutes: 1440,
 		MaxKeepDays: 30, MaxJobMiB: 10240, MaxDiskMiB: 102400,
 		Costs: costs.Settings{
 			WattsPerCore: 8, PricePerKWh: 0.13, CO2PerKWh: 367, Currency: "USD", Prices: []costs.Price{

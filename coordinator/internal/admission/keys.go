@@ -44,7 +44,7 @@ func keys() []key {
 		number("max_agents", 1000, func(c *Config) *int { return &c.MaxAgents }),
 		number("max_jobs_per_submitter", maxLive, func(c *Config) *int { return &c.MaxJobsPerSubmitter }),
 		number("max_units", manifest.MaxUnits, func(c *Config) *uint64 { return &c.MaxUnits }),
-		measure("max_memory_mib", quantity.ParseSize, 1<<20, manifest.MaxMemory>>20, func(c *Config) *uint64 { return &c.MaxMemoryMiB }),
+		measure("max_memory_mib", quantity.ParseSize, 1<<20, manifest.MaxNativeMemory>>20, func(c *Config) *uint64 { return &c.MaxMemoryMiB }),
 		measure("max_timeout_minutes", quantity.ParseDuration, time.Minute, uint64(manifest.MaxTimeout/time.Minute), func(c *Config) *int { return &c.MaxTimeoutMinutes }),
 		measure("max_keep_days", quantity.ParseDuration, 24*time.Hour, 30, func(c *Config) *int { return &c.MaxKeepDays }),
 		measure("max_job_mib", quantity.ParseSize, 1<<20, manifest.MaxBlob>>20, func(c *Config) *int64 { return &c.MaxJobMiB }),

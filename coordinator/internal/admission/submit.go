@@ -102,6 +102,11 @@ func (s *Service) check(env record.Envelope, who identity.Caller, now time.Time)
 	if err := m.Supported(); err != nil {
 		return nil, err
 	}
+	if m.MaxFailures > 0 {
+		if err := peer.RequireStewards(s.o.Members(), peer.RevisionControl, "max_failures"); err != nil {
+			return nil, err
+		}
+	}
 	return m, s.o.Config.admit(m, now)
 }
 

@@ -75,6 +75,7 @@ func newRoot(a *app) *cobra.Command {
 		{"Jobs on the grid", []*cobra.Command{
 			newSubmitCommand(a), newStatusCommand(a), newDescribeCommand(a), newWatchCommand(a), newTopCommand(a), newWaitCommand(a),
 			newResultsCommand(a), newRetryCommand(a), newLogsCommand(a), newCancelCommand(a),
+			newWhyCommand(a), newHoldCommand(a), newReleaseCommand(a), newPriorityCommand(a),
 		}},
 		{"Jobs on this machine", []*cobra.Command{newValidateCommand(a), newRunCommand(a), newEstimateCommand(a)}},
 		{"The grid", []*cobra.Command{newLoginCommand(a), newContextCommand(a), newNodesCommand(a), newOpenCommand(a), newSavingsCommand(a)}},

@@ -2,6 +2,7 @@ package ctl
 
 import (
 	"context"
+	"strings"
 
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/gridclient"
@@ -11,8 +12,14 @@ import (
 // follow waits until no unit of the jobs is open, and shows how far they are.
 func (a *app) follow(ctx context.Context, g *gridclient.Client, list []records.Job) ([]gridclient.Status, error) {
 	show := a.startProgress("agent")
-	defer show.Close()
+	defer func() { show.Close() }()
+	notices := newNotices(g, list)
 	return g.Follow(list).Until(ctx, func(all []gridclient.Status) error {
+		if lines := notices.next(ctx, all); len(lines) > 0 {
+			show.Close()
+			a.say("%s", strings.Join(lines, "\n"))
+			show = a.startProgress("agent")
+		}
 		var done, failed, total uint64
 		agents := 0
 		for _, s := range all {

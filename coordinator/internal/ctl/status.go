@@ -48,11 +48,17 @@ func (a *app) status(ctx context.Context, args []string) (err error) {
 	for i := range all {
 		g.Settle(ctx, list[i], &all[i])
 	}
+	g.Explain(ctx, list, all)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	if len(list) == 0 {
 		a.noJobs(g)
+	}
+	for _, s := range all {
+		if reason := waitReason(s); reason != "" {
+			a.say("%s", reason)
+		}
 	}
 	d := statusData(all)
 	if len(args) == 1 {
@@ -96,7 +102,7 @@ func statusData(all []gridclient.Status) data {
 func statusRow(s gridclient.Status) []string {
 	return []string{
 		s.Job.Short(), s.Name, s.State, doneText(s), fmt.Sprint(s.Failed), fmt.Sprint(s.Agents),
-		cpuText(s.CPU), keptText(s),
+		cpuText(max(s.CPU, s.Spent)), keptText(s),
 		fmt.Sprint(s.Open), fmt.Sprint(s.Lent), fmt.Sprint(s.Conflict), fmt.Sprint(s.Differs), fmt.Sprint(s.Keepers), wording.Minute(s.Created), s.Submitter[:8],
 	}
 }

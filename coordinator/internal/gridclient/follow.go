@@ -36,8 +36,7 @@ func (g *Client) Follow(list []records.Job) *Follower {
 
 // Until calls show after each look, until no unit of the jobs is open. It returns what they came to.
 func (f *Follower) Until(ctx context.Context, show func([]Status) error) ([]Status, error) {
-	ticker := time.NewTicker(PollEvery)
-	defer ticker.Stop()
+	began := time.Now()
 	for {
 		all := f.Poll(ctx)
 		if ctx.Err() != nil {
@@ -52,9 +51,21 @@ func (f *Follower) Until(ctx context.Context, show func([]Status) error) ([]Stat
 		select {
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
-		case <-ticker.C:
+		case <-time.After(pollDelay(time.Since(began), all)):
 		}
 	}
+}
+
+// pollDelay is short while jobs have just started or are about to end, when half a second would be a large part of the wait.
+func pollDelay(waited time.Duration, all []Status) time.Duration {
+	var done, open uint64
+	for _, s := range all {
+		done, open = done+s.Done(), open+s.Open-min(s.Lent, s.Open)
+	}
+	if open == 0 && done > 0 && waited < time.Minute {
+		return PollEvery / 10
+	}
+	return min(PollEvery, max(PollEvery/10, waited/5))
 }
 
 // Poll returns the state of the jobs now. Those that are over are not asked for again.
@@ -76,7 +87,7 @@ func (f *Follower) Poll(ctx context.Context) []Status {
 			f.g.Settle(ctx, ask[i], s)
 			f.settled = time.Now()
 		}
-		if s.Over() {
+		if s.Over() && s.State != StateHeld {
 			f.over[s.Job] = *s
 		}
 		if s.State == StateUnknown {

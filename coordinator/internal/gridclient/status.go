@@ -27,6 +27,7 @@ const (
 // The states of a job.
 const (
 	StateRunning    = "running"
+	StateHeld       = "held"       // units are open, and none starts until the job is released
 	StateDone       = "done"       // every unit is accepted
 	StateIncomplete = "incomplete" // nothing is open, and not every unit is accepted
 	StateSealed     = "sealed"
@@ -54,9 +55,15 @@ type Status struct {
 	Expires   time.Time `json:"expires"`
 	Submitter string    `json:"submitter"` // key ID; an operator sees the jobs of all
 
-	Job     jobs.JobID `json:"-"`
-	Spent   float64    `json:"-"` // CPU seconds of all reports
-	Lessees string     `json:"-"` // concatenated key IDs of the agents that hold leases
+	// FailureLimit is set if the job is held because too many units failed.
+	FailureLimit bool `json:"failure_limit_reached,omitempty"`
+	// Waiting explains why no agent works on a running job. Only Explain sets it.
+	Waiting string `json:"waiting,omitempty"`
+
+	FailedRuns uint64     `json:"-"` // also of units that are retried
+	Job        jobs.JobID `json:"-"`
+	Spent      float64    `json:"-"` // CPU seconds of all reports
+	Lessees    string     `json:"-"` // concatenated key IDs of the agents that hold leases
 
 	agreed  bool // that nothing is open: by all shards' stewards, see standing
 	perhaps bool // nothing is open: by one steward of each shard
@@ -66,11 +73,13 @@ type Status struct {
 // Done returns how many units will not run any more.
 func (s *Status) Done() uint64 { return s.Accepted + s.Failed + s.Conflict }
 
-// Over reports whether nothing of the job will run any more.
+// Over reports whether nothing of the job will run any more, unless a person lifts its failure limit.
 func (s *Status) Over() bool {
 	switch s.State {
 	case StateDone, StateIncomplete:
 		return s.agreed
+	case StateHeld:
+		return s.FailureLimit && s.Lent == 0
 	case StateSealed, StateCancelled, StateExpired:
 		return true
 	}
@@ -126,7 +135,7 @@ func (g *Client) Status(ctx context.Context, job records.Job) Status {
 // add sums up what is known of each shard.
 func (s *Status) add(shards []standing) {
 	agents := map[string]bool{}
-	answered := 0
+	answered, held := 0, true
 	s.agreed, s.perhaps = true, true
 	for _, shard := range shards {
 		s.agreed = s.agreed && shard.agreed
@@ -146,9 +155,14 @@ func (s *Status) add(shards []standing) {
 		s.CPU += float64(r.GetUsefulCpuUs()) / 1e6
 		s.Spent += float64(r.GetCpuUs()) / 1e6
 		s.Keepers = int(r.GetStewards())
+		for _, hour := range r.GetAccount() {
+			s.FailedRuns += hour.GetSpend().GetFailedRuns()
+		}
 		if r.GetOpen() == 0 {
 			continue // who holds leases has not been told yet
 		}
+		held = held && (r.GetHeld() || r.GetFailureLimitReached())
+		s.FailureLimit = s.FailureLimit || r.GetFailureLimitReached()
 		for _, id := range r.GetLessees() {
 			agents[string(id)] = true
 		}
@@ -156,6 +170,8 @@ func (s *Status) add(shards []standing) {
 	s.Agents, s.Lessees = len(agents), strings.Join(slices.Collect(maps.Keys(agents)), "")
 	switch {
 	case answered < len(shards):
+	case s.Open > 0 && held:
+		s.State = StateHeld
 	case s.Open > 0:
 		s.State = StateRunning
 	case s.Accepted == s.Units:
@@ -252,6 +268,7 @@ func unite(replies []*gridv1.SummaryReply) standing {
 	slices.SortStableFunc(answers, func(a, b *gridv1.SummaryReply) int { return cmp.Compare(a.GetOpen(), b.GetOpen()) })
 	reply := answers[(len(answers)-1)/2]
 	reply.Lent, reply.Lessees = lender.GetLent(), lender.GetLessees() // the first one lends
+	reply.Held, reply.FailureLimitReached = lender.GetHeld(), lender.GetFailureLimitReached()
 	return standing{reply: reply, agreed: closed >= min(2, len(replies)), perhaps: closed > 0}
 }
 
@@ -297,6 +314,7 @@ func (g *Client) Settle(ctx context.Context, job records.Job, s *Status) {
 // Same reports whether two states show the same.
 func (s *Status) Same(o Status) bool {
 	o.agreed, o.perhaps, o.told, o.Spent, o.Lessees = s.agreed, s.perhaps, s.told, s.Spent, s.Lessees
+	o.FailedRuns = s.FailedRuns
 	return *s == o
 }
 

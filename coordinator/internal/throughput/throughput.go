@@ -237,6 +237,21 @@ func (g *Gatherer) count(job records.Job) Count {
 	return c
 }
 
+// Leases returns the jobs that each agent held units of when the stewards were last asked.
+func (g *Gatherer) Leases() map[jobs.AgentID][]jobs.JobID {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	leases := map[jobs.AgentID][]jobs.JobID{}
+	for shard, s := range g.last {
+		for _, lessee := range s.GetLessees() {
+			if id, err := jobs.KeyIDFromBytes(lessee); err == nil && s.GetOpen() > 0 {
+				leases[id] = append(leases[id], shard.Job)
+			}
+		}
+	}
+	return leases
+}
+
 // Shards returns what stewards said last of a job's shards, at most so many; nil is one of which none answered yet. The
 // replies must not be changed.
 func (g *Gatherer) Shards(job records.Job, most uint32) []*gridv1.SummaryReply {

@@ -866,7 +866,9 @@ type ExchangeReply struct {
 	// Of units in lend: what others reached of them, newest first.
 	Checkpoints []*Record `protobuf:"bytes,6,rep,name=checkpoints,proto3" json:"checkpoints,omitempty"`
 	// Units of the caller's checkpoints that are open no more.
-	Settled       []uint64 `protobuf:"varint,7,rep,packed,name=settled,proto3" json:"settled,omitempty"`
+	Settled []uint64 `protobuf:"varint,7,rep,packed,name=settled,proto3" json:"settled,omitempty"`
+	// The job is held, by a person or for its failures: start no more of its units.
+	OnHold        bool `protobuf:"varint,8,opt,name=on_hold,json=onHold,proto3" json:"on_hold,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -948,6 +950,13 @@ func (x *ExchangeReply) GetSettled() []uint64 {
 		return x.Settled
 	}
 	return nil
+}
+
+func (x *ExchangeReply) GetOnHold() bool {
+	if x != nil {
+		return x.OnHold
+	}
+	return false
 }
 
 type NotesRequest struct {
@@ -1177,9 +1186,12 @@ type SummaryReply struct {
 	// Absent: this steward has not counted, since it is not the shard's first, or began lately.
 	Blobs *BlobCounts `protobuf:"bytes,14,opt,name=blobs,proto3" json:"blobs,omitempty"`
 	// Of open units, in ascending order.
-	LentUnits     []*LentUnit `protobuf:"bytes,15,rep,name=lent_units,json=lentUnits,proto3" json:"lent_units,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	LentUnits []*LentUnit `protobuf:"bytes,15,rep,name=lent_units,json=lentUnits,proto3" json:"lent_units,omitempty"`
+	// Whether this steward grants no leases, because a person holds the job or because of max_failures.
+	Held                bool `protobuf:"varint,16,opt,name=held,proto3" json:"held,omitempty"`
+	FailureLimitReached bool `protobuf:"varint,17,opt,name=failure_limit_reached,json=failureLimitReached,proto3" json:"failure_limit_reached,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *SummaryReply) Reset() {
@@ -1315,6 +1327,20 @@ func (x *SummaryReply) GetLentUnits() []*LentUnit {
 		return x.LentUnits
 	}
 	return nil
+}
+
+func (x *SummaryReply) GetHeld() bool {
+	if x != nil {
+		return x.Held
+	}
+	return false
+}
+
+func (x *SummaryReply) GetFailureLimitReached() bool {
+	if x != nil {
+		return x.FailureLimitReached
+	}
+	return false
 }
 
 // LentUnit is an open unit that an agent has borrowed.
@@ -2356,6 +2382,7 @@ type Member struct {
 	// Cores offered now.
 	Cores         uint32 `protobuf:"varint,7,opt,name=cores,proto3" json:"cores,omitempty"`
 	Version       uint32 `protobuf:"varint,8,opt,name=version,proto3" json:"version,omitempty"`
+	Revision      uint32 `protobuf:"varint,9,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2442,6 +2469,13 @@ func (x *Member) GetCores() uint32 {
 func (x *Member) GetVersion() uint32 {
 	if x != nil {
 		return x.Version
+	}
+	return 0
+}
+
+func (x *Member) GetRevision() uint32 {
+	if x != nil {
+		return x.Revision
 	}
 	return 0
 }
@@ -2870,6 +2904,8 @@ type NodeMeta struct {
 	Reachable       bool   `protobuf:"varint,7,opt,name=reachable,proto3" json:"reachable,omitempty"`
 	Draining        bool   `protobuf:"varint,8,opt,name=draining,proto3" json:"draining,omitempty"`
 	Cores           uint32 `protobuf:"varint,9,opt,name=cores,proto3" json:"cores,omitempty"`
+	// Counts compatible additions to the version.
+	Revision uint32 `protobuf:"varint,11,opt,name=revision,proto3" json:"revision,omitempty"`
 	// By public_key, over the deterministic bytes of everything above and the member's name and address.
 	Signature     []byte `protobuf:"bytes,10,opt,name=signature,proto3" json:"signature,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2965,6 +3001,13 @@ func (x *NodeMeta) GetDraining() bool {
 func (x *NodeMeta) GetCores() uint32 {
 	if x != nil {
 		return x.Cores
+	}
+	return 0
+}
+
+func (x *NodeMeta) GetRevision() uint32 {
+	if x != nil {
+		return x.Revision
 	}
 	return 0
 }
@@ -3077,7 +3120,7 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\rR\x05count\x12\x18\n" +
 	"\aattempt\x18\x03 \x01(\rR\aattempt\x12\x14\n" +
-	"\x05units\x18\x04 \x03(\x04R\x05units\"\xf0\x01\n" +
+	"\x05units\x18\x04 \x03(\x04R\x05units\"\x89\x02\n" +
 	"\rExchangeReply\x12 \n" +
 	"\x04lend\x18\x01 \x03(\v2\f.grid.v1.RunR\x04lend\x12 \n" +
 	"\x04drop\x18\x02 \x03(\v2\f.grid.v1.RunR\x04drop\x12\x19\n" +
@@ -3086,7 +3129,8 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\vnot_steward\x18\x05 \x01(\bR\n" +
 	"notSteward\x121\n" +
 	"\vcheckpoints\x18\x06 \x03(\v2\x0f.grid.v1.RecordR\vcheckpoints\x12\x18\n" +
-	"\asettled\x18\a \x03(\x04R\asettled\"4\n" +
+	"\asettled\x18\a \x03(\x04R\asettled\x12\x17\n" +
+	"\aon_hold\x18\b \x01(\bR\x06onHold\"4\n" +
 	"\fNotesRequest\x12$\n" +
 	"\x05shard\x18\x01 \x01(\v2\x0e.grid.v1.ScopeR\x05shard\"g\n" +
 	"\n" +
@@ -3099,7 +3143,7 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\x0eSummaryRequest\x12$\n" +
 	"\x05shard\x18\x01 \x01(\v2\x0e.grid.v1.ScopeR\x05shard\x12\x1d\n" +
 	"\n" +
-	"lent_units\x18\x02 \x01(\rR\tlentUnits\"\xca\x03\n" +
+	"lent_units\x18\x02 \x01(\rR\tlentUnits\"\x92\x04\n" +
 	"\fSummaryReply\x12\x12\n" +
 	"\x04open\x18\x01 \x01(\x04R\x04open\x12\x1a\n" +
 	"\baccepted\x18\x02 \x01(\x04R\baccepted\x12\x16\n" +
@@ -3117,7 +3161,9 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\aaccount\x18\r \x03(\v2\x14.grid.v1.HourlySpendR\aaccount\x12)\n" +
 	"\x05blobs\x18\x0e \x01(\v2\x13.grid.v1.BlobCountsR\x05blobs\x120\n" +
 	"\n" +
-	"lent_units\x18\x0f \x03(\v2\x11.grid.v1.LentUnitR\tlentUnits\"\xaf\x01\n" +
+	"lent_units\x18\x0f \x03(\v2\x11.grid.v1.LentUnitR\tlentUnits\x12\x12\n" +
+	"\x04held\x18\x10 \x01(\bR\x04held\x122\n" +
+	"\x15failure_limit_reached\x18\x11 \x01(\bR\x13failureLimitReached\"\xaf\x01\n" +
 	"\bLentUnit\x12\x12\n" +
 	"\x04unit\x18\x01 \x01(\x04R\x04unit\x12\x14\n" +
 	"\x05agent\x18\x02 \x01(\fR\x05agent\x12%\n" +
@@ -3190,7 +3236,7 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\areceipt\x18\x01 \x01(\v2\x11.grid.v1.EnvelopeR\areceipt\"\r\n" +
 	"\vListRequest\"6\n" +
 	"\tListReply\x12)\n" +
-	"\amembers\x18\x01 \x03(\v2\x0f.grid.v1.MemberR\amembers\"\xe5\x01\n" +
+	"\amembers\x18\x01 \x03(\v2\x0f.grid.v1.MemberR\amembers\"\x81\x02\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12!\n" +
@@ -3199,7 +3245,8 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\treachable\x18\x05 \x01(\bR\treachable\x12\x1a\n" +
 	"\bdraining\x18\x06 \x01(\bR\bdraining\x12\x14\n" +
 	"\x05cores\x18\a \x01(\rR\x05cores\x12\x18\n" +
-	"\aversion\x18\b \x01(\rR\aversion\"+\n" +
+	"\aversion\x18\b \x01(\rR\aversion\x12\x1a\n" +
+	"\brevision\x18\t \x01(\rR\brevision\"+\n" +
 	"\x0fDialBackRequest\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\"+\n" +
 	"\rDialBackReply\x12\x1a\n" +
@@ -3226,7 +3273,7 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"blob_bytes\x18\x06 \x01(\x04R\tblobBytes\x12!\n" +
 	"\fdraining_why\x18\a \x01(\tR\vdrainingWhy\x12'\n" +
-	"\x0funreachable_why\x18\b \x01(\tR\x0eunreachableWhy\"\xc0\x02\n" +
+	"\x0funreachable_why\x18\b \x01(\tR\x0eunreachableWhy\"\xdc\x02\n" +
 	"\bNodeMeta\x12\x1d\n" +
 	"\n" +
 	"public_key\x18\x01 \x01(\fR\tpublicKey\x12\x18\n" +
@@ -3237,7 +3284,8 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\aversion\x18\x06 \x01(\rR\aversion\x12\x1c\n" +
 	"\treachable\x18\a \x01(\bR\treachable\x12\x1a\n" +
 	"\bdraining\x18\b \x01(\bR\bdraining\x12\x14\n" +
-	"\x05cores\x18\t \x01(\rR\x05cores\x12\x1c\n" +
+	"\x05cores\x18\t \x01(\rR\x05cores\x12\x1a\n" +
+	"\brevision\x18\v \x01(\rR\brevision\x12\x1c\n" +
 	"\tsignature\x18\n" +
 	" \x01(\fR\tsignature\",\n" +
 	"\x04Wake\x12\x10\n" +

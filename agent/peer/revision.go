@@ -1,0 +1,34 @@
+package peer
+
+import (
+	"fmt"
+	"strings"
+
+	"idlegrid/jobs"
+)
+
+// Revision counts the compatible additions to protocol Version. Peers of all revisions share a pool; the first release has
+// revision 0.
+const Revision = 1
+
+// RevisionControl is the first revision whose stewards hold jobs, and whose agents explain why a job waits.
+const RevisionControl = 1
+
+// RequireStewards returns an error that names the agents to upgrade, if any that could be a steward is older than revision.
+func RequireStewards(members []Member, revision int, feature string) error {
+	const maxNamed = 10
+	var old []string
+	for _, m := range members {
+		if m.Role == Agent && m.Class.weight() > 0 && m.Revision < revision {
+			old = append(old, fmt.Sprintf("%s (%s)", m.ID.Short(), m.Address))
+		}
+	}
+	if len(old) == 0 {
+		return nil
+	}
+	if len(old) > maxNamed {
+		old = append(old[:maxNamed], fmt.Sprintf("and %d more", len(old)-maxNamed))
+	}
+	return jobs.WithHint(jobs.Errorf(jobs.Unsupported, "%s needs a newer gridagent on %s", feature, strings.Join(old, ", ")),
+		"ask the operator to upgrade these agents")
+}

@@ -1,0 +1,105 @@
+package ctl
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/gridclient"
+	"idlegrid/jobs/ledger"
+)
+
+const (
+	// A job without progress is explained after firstExplanation, then less and less often, because the coordinator asks every
+	// agent each time.
+	firstExplanation = 3 * time.Second
+	lastExplanation  = 5 * time.Minute
+	// failureLines is the number of lines shown from the end of a failed unit's error output.
+	failureLines = 15
+)
+
+// notices finds what a person who waits for jobs should see at once: the first failure, and why a job is held up.
+type notices struct {
+	g    *gridclient.Client
+	list []records.Job
+
+	reasons    []string // last shown for each job
+	failedRuns []uint64 // for each job: look for a failure when it has more failed runs than this
+
+	done      uint64 // units of all jobs at the last progress
+	explainAt time.Time
+	backoff   time.Duration
+}
+
+func newNotices(g *gridclient.Client, list []records.Job) *notices {
+	return &notices{g: g, list: list, reasons: make([]string, len(list)), failedRuns: make([]uint64, len(list))}
+}
+
+// next returns the lines to print after a poll.
+func (n *notices) next(ctx context.Context, all []gridclient.Status) (lines []string) {
+	if n.stalled(all) {
+		n.g.Explain(ctx, n.list, all)
+	}
+	for i, s := range all {
+		if s.FailedRuns > n.failedRuns[i] && !s.Complete() {
+			// Reading all of a job's reports is expensive, and the unit may have succeeded meanwhile.
+			n.failedRuns[i] = 2 * s.FailedRuns
+			if failure := n.firstFailure(ctx, n.list[i]); len(failure) > 0 {
+				lines, n.failedRuns[i] = append(lines, failure...), math.MaxUint64
+			}
+		}
+		if reason := waitReason(s); reason != "" && reason != n.reasons[i] {
+			lines, n.reasons[i] = append(lines, reason), reason
+		}
+	}
+	return lines
+}
+
+// stalled reports whether it is time to ask why no unit has finished.
+func (n *notices) stalled(all []gridclient.Status) bool {
+	done := uint64(0)
+	for _, s := range all {
+		done += s.Done()
+	}
+	now := time.Now()
+	if done != n.done || n.backoff == 0 {
+		n.done, n.backoff = done, firstExplanation
+		if done > 0 {
+			n.backoff = 10 * firstExplanation // Long units leave gaps.
+		}
+		n.explainAt = now.Add(n.backoff)
+	}
+	if now.Before(n.explainAt) {
+		return false
+	}
+	n.backoff = min(2*n.backoff, lastExplanation)
+	n.explainAt = now.Add(n.backoff)
+	return true
+}
+
+// firstFailure describes a unit whose last run failed, if there is one.
+func (n *notices) firstFailure(ctx context.Context, job records.Job) []string {
+	units, err := n.g.Units(ctx, job)
+	if err != nil {
+		return []string{"a unit failed, and its report cannot be read now: " + clean(err.Error())}
+	}
+	i := slices.IndexFunc(units, func(u ledger.Unit) bool { return u.Failure.Failed() })
+	if i < 0 {
+		return nil
+	}
+	u := units[i]
+	lines := []string{fmt.Sprintf("first failure: unit %d of job %s: %s", job.Manifest.Original(uint64(i)), job.ID.Short(), brief(u.Failure.String()))}
+	outcome, err := n.g.Outcome(ctx, job, uint64(i), ledger.Try{Outcome: u.Outcome, Failure: u.Failure, From: u.From})
+	if err != nil {
+		return append(lines, "its error output cannot be fetched now: "+clean(err.Error()))
+	}
+	output := slices.Collect(strings.Lines(string(outcome.Stderr)))
+	for _, line := range output[max(0, len(output)-failureLines):] {
+		lines = append(lines, "  | "+brief(strings.TrimRight(line, "\r\n")))
+	}
+	return lines
+}

@@ -1,0 +1,59 @@
+package gridclient
+
+import (
+	"context"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/why"
+	"idlegrid/jobs"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+// explainAfter is the time that a new job gets to reach the agents before it counts as waiting.
+const explainAfter = 3 * time.Second
+
+// Why asks the coordinator what keeps agents from running each of at most records.MaxJobIDs jobs.
+func (g *Client) Why(ctx context.Context, list []records.Job) (reasons [][]why.Reason, err error) {
+	var reply *gridv1.WaitingReply
+	err = g.CallCoordinator(ctx, "why", func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
+		reply, err = gridv1.NewSchedulingClient(conn).Why(ctx, &gridv1.WaitingRequest{Jobs: records.JobIDsToProto(list)})
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	if len(reply.GetJobs()) != len(list) {
+		return nil, jobs.Errorf(jobs.Internal, "the coordinator explained %d of %d jobs", len(reply.GetJobs()), len(list))
+	}
+	for i, counts := range reply.GetJobs() {
+		reasons = append(reasons, why.Reasons(list[i].Manifest, counts))
+	}
+	return reasons, nil
+}
+
+// Explain sets Status.Waiting for the jobs that have open units and are being held up.
+func (g *Client) Explain(ctx context.Context, list []records.Job, all []Status) {
+	var open []records.Job
+	var statuses []*Status
+	for i := range all {
+		s := &all[i]
+		if (s.State == StateRunning || s.State == StateUnknown) && time.Since(s.Created) >= explainAfter && len(open) < records.MaxJobIDs {
+			open, statuses = append(open, list[i]), append(statuses, s)
+		}
+	}
+	if len(open) == 0 {
+		return
+	}
+	reasons, err := g.Why(ctx, open)
+	for i, s := range statuses {
+		switch {
+		case err == nil && (s.Agents == 0 || why.Blocked(reasons[i])):
+			s.Waiting = why.Summary(reasons[i])
+		case err != nil && s.Agents == 0 && s.State == StateRunning:
+			s.Waiting = "no agent has taken it, and the coordinator cannot be asked why"
+		}
+	}
+}

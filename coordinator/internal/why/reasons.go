@@ -1,0 +1,92 @@
+package why
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"idlegrid/agent/program"
+	"idlegrid/jobs/manifest"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+// Reason is an obstacle in words, and the number of agents that have it.
+type Reason struct {
+	Code   string `json:"code"` // such as "memory"; "none" for agents that can run the job
+	Agents int    `json:"agents"`
+	Text   string `json:"text"`
+	Remedy string `json:"remedy,omitempty"`
+}
+
+// Reasons describes a job's obstacles, the most common first.
+func Reasons(m *manifest.Manifest, counts *gridv1.JobObstacles) []Reason {
+	reasons := []Reason{}
+	for _, c := range counts.GetCounts() {
+		r := Reason{Code: strings.ToLower(strings.TrimPrefix(c.GetObstacle().String(), "OBSTACLE_")), Agents: int(c.GetAgents())}
+		r.Text, r.Remedy = describe(c.GetObstacle(), m)
+		reasons = append(reasons, r)
+	}
+	slices.SortStableFunc(reasons, func(a, b Reason) int { return cmp.Compare(b.Agents, a.Agents) })
+	return reasons
+}
+
+// Summary lists the obstacles in one line. It is empty if no agent has one.
+func Summary(reasons []Reason) string {
+	if len(reasons) == 0 {
+		return "no agent is online"
+	}
+	var parts []string
+	for _, r := range reasons {
+		if r.Code != "none" {
+			parts = append(parts, fmt.Sprintf("%s (%s)", r.Text, program.Count(r.Agents, "agent")))
+		}
+	}
+	return strings.Join(parts, "; ")
+}
+
+func describe(o gridv1.Obstacle, m *manifest.Manifest) (text, remedy string) {
+	switch o {
+	case gridv1.Obstacle_OBSTACLE_NONE:
+		return "running the job, or ready to", ""
+	case gridv1.Obstacle_OBSTACLE_VERSION:
+		return "gridagent is too old for this job", "ask the operator to upgrade the agents"
+	case gridv1.Obstacle_OBSTACLE_PLATFORM:
+		return "the platform is not " + strings.Join(m.Platforms, " or "), "add the pool's platform to platforms in job.yaml"
+	case gridv1.Obstacle_OBSTACLE_NATIVE_OFF:
+		return "native programs are not allowed", "ask the operator for native: true in the policy, or gridagent run --native on servers"
+	case gridv1.Obstacle_OBSTACLE_SANDBOX:
+		return "the sandbox for native programs does not work", "the operator finds the cause in gridagent status"
+	case gridv1.Obstacle_OBSTACLE_POLICY:
+		return "the PC's policy refuses this job", ""
+	case gridv1.Obstacle_OBSTACLE_MEMORY:
+		return "less than " + program.Bytes(m.Memory) + " of memory for units", "lower memory in job.yaml"
+	case gridv1.Obstacle_OBSTACLE_CORES:
+		return fmt.Sprintf("fewer than %d cores for units", m.UnitCores()), "lower cores in job.yaml"
+	case gridv1.Obstacle_OBSTACLE_DISK:
+		return "disk space for the grid is full", "fetch and seal finished jobs (gridctl results JOB --seal), or cancel jobs"
+	case gridv1.Obstacle_OBSTACLE_COMMAND:
+		return "the command is not installed", "check its spelling, or add its package to packages in job.yaml"
+	case gridv1.Obstacle_OBSTACLE_FIREWALL:
+		return "connections between agents fail, probably at a firewall", "ask the operator to open the agents' TCP and UDP port"
+	case gridv1.Obstacle_OBSTACLE_FAULT:
+		return "fetching or starting the job failed and will be retried", "the operator finds the cause in gridagent status"
+	case gridv1.Obstacle_OBSTACLE_UNKNOWN_JOB:
+		return "the job has not arrived yet", ""
+	case gridv1.Obstacle_OBSTACLE_NO_CORES_OFFERED:
+		return "no cores offered now: in use by the owner, paused or outside allowed hours", ""
+	case gridv1.Obstacle_OBSTACLE_OTHER_JOB:
+		return "another job has its turn first", "jobs take turns as units end; gridctl priority orders your own"
+	case gridv1.Obstacle_OBSTACLE_NO_ANSWER:
+		return "no answer: an older gridagent, or a firewall", ""
+	}
+	return "a reason that this version does not know", "upgrade gridctl"
+}
+
+// Blocked reports whether the job cannot make progress even though agents may hold leases, as when their disks are full.
+func Blocked(reasons []Reason) bool {
+	has := func(codes ...string) bool {
+		return slices.ContainsFunc(reasons, func(r Reason) bool { return slices.Contains(codes, r.Code) })
+	}
+	return has("disk", "firewall") && !has("none")
+}
