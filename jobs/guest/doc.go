@@ -105,7 +105,7 @@
 // along when the program reads or writes anything, or calls Progress, and none of them is open for writing: one that
 // computes for minutes without any of it had better call Progress now and then, else the state that it kept last may be
 // lost with the machine. Close each file when it is written. The program starts from its beginning and finds them there
-// when its unit goes on, or an empty folder when it begins; what it had printed or written to /out is gone. Whoever
+// when its unit goes on, or an empty folder when it begins; its earlier output and other files are gone. Whoever
 // writes a new file and renames it over the old one always finds a whole one: a new file counts when it is renamed, or a
 // tenth of a second after it was closed.
 //

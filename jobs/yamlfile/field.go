@@ -37,6 +37,9 @@ func (r *Reader) Add(p *Problem) {
 
 // Wrong reports a problem at a field; hint may be empty.
 func (r *Reader) Wrong(f Field, message, hint string) {
+	if hint == "" && strings.ContainsRune(scalarText(f.Node), noBreakSpace) {
+		hint = "replace the no-break space by a plain one"
+	}
 	p := At(f.Node, message)
 	p.Field, p.Hint = f.Name, hint
 	r.Add(p)

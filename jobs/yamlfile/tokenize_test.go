@@ -40,3 +40,11 @@ func TestInvalidEscapesAreRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestNoBreakSpaceIsNamed(t *testing.T) {
+	var r Reader
+	body, _ := Parse([]byte("cores:\u00a02"), "a test")
+	if r.Entries(Field{Node: body}); !strings.Contains(r.Problems.Error(), "no-break space") {
+		t.Errorf("got %v", r.Problems)
+	}
+}

@@ -78,6 +78,9 @@ func (f *File) Prepare(ctx context.Context, download bool, notify func(message s
 		}
 	}
 	m := &f.Spec.Job
+	if f.Support[f.Spec.Program].RedirectsStreams {
+		m.RequireRedirection()
+	}
 	m.MaxFailures = cmp.Or(m.MaxFailures, manifest.HoldIfFirstFail)
 	if err := stage.CheckPlatform(m); err != nil && m.Combine != nil && m.Combine.Native {
 		notify(fmt.Sprintf("the combine step cannot run here: %v", err))

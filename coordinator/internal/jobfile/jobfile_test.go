@@ -1,0 +1,45 @@
+package jobfile
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"idlegrid/jobs"
+)
+
+// cLike imports fd_renumber, as freopen does, and has its stack pointer (32) above its data (16).
+const cLike = "\x00asm\x01\x00\x00\x00" +
+	"\x01\x0a\x02\x60\x02\x7f\x7f\x01\x7f\x60\x00\x00" +
+	"\x02\x26\x01\x16wasi_snapshot_preview1\x0bfd_renumber\x00\x00" +
+	"\x03\x02\x01\x01\x05\x03\x01\x00\x01" +
+	"\x06\x06\x01\x7f\x01\x41\x20\x0b" +
+	"\x07\x0a\x01\x06_start\x00\x01\x0a\x04\x01\x02\x00\x0b" +
+	"\x0b\x07\x01\x00\x41\x10\x0b\x01x"
+
+func TestRisksOfCPrograms(t *testing.T) {
+	t.Chdir(t.TempDir())
+	os.WriteFile("p.wasm", []byte(cLike), 0o600)
+	f, err := Read(strings.NewReader("{name: c, program: p.wasm, units: 1}"), Stdin)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var messages string
+	if err := f.Prepare(t.Context(), false, func(m string) { messages += m }); err != nil || !strings.Contains(messages, "--stack-first") {
+		t.Errorf("got %q, %v", messages, err)
+	}
+	build, err := f.Spec.Build(jobs.KeyID{1}, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := build.Manifest
+	if err := m.Supported(); err != nil || strings.Join(m.Features, " ") != "redirect" {
+		t.Errorf("features %q, %v", m.Features, err)
+	}
+	with, _ := m.Identity()
+	m.Features = nil
+	if without, _ := m.Identity(); with != without {
+		t.Error("the feature changes the job's random seeds")
+	}
+}
