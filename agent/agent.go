@@ -25,6 +25,7 @@ import (
 	"google.golang.org/grpc"
 
 	"idlegrid/agent/internal/harvest"
+	"idlegrid/agent/internal/liveoutput"
 	"idlegrid/agent/internal/worker"
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity"
@@ -79,6 +80,7 @@ type Agent struct {
 	o       Options
 	log     *slog.Logger
 	node    *node.Node
+	output  *liveoutput.Board
 	steward *steward.Steward
 	worker  *worker.Worker // nil: this agent runs no units
 	refusal string         // why it runs none; empty: it does
@@ -129,6 +131,8 @@ func New(ctx context.Context, o Options) (*Agent, error) {
 	})
 	gridv1.RegisterStewardServer(a.node.Server, a.steward)
 	gridv1.RegisterControlServer(a.node.Server, &control{agent: a})
+	a.output = liveoutput.NewBoard(a.Identity().Caller().Class != peer.AlwaysOn)
+	gridv1.RegisterOutputServer(a.node.Server, &outputService{agent: a})
 	gridv1.RegisterMachineServer(a.node.Server, &machine{agent: a})
 	gridv1.RegisterSchedulingServer(a.node.Server, &scheduling{agent: a})
 	if cores > 0 {
@@ -174,7 +178,7 @@ func (a *Agent) newWorker(cores int) *worker.Worker {
 		Dial: func(address string, id jobs.AgentID) (grpc.ClientConnInterface, error) {
 			return a.node.Dialer.Conn(address, id)
 		},
-		Steward: a.steward, Lease: a.o.Lease, Runner: a.o.Runner, CanRun: a.canRun, Log: a.o.Log,
+		Steward: a.steward, Lease: a.o.Lease, Output: a.output, Runner: a.o.Runner, CanRun: a.canRun, Log: a.o.Log,
 		Runnable: a.node.Store.Runnable, Ledger: a.node.Store.WithLedger, Disk: a.node.Disk, Room: a.node.Blobs.Room, RoomFor: a.node.Blobs.RoomFor, Mend: a.node.Mend,
 		Scratch: filepath.Join(a.o.State, ScratchFolder), Working: a.working, Ended: a.ended, Moved: a.o.Hooks.Moved,
 		Overhead: a.o.Overhead,

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -30,12 +31,13 @@ const (
 // is renamed into its place when it is complete, and it does not matter whose wins.
 type cache struct {
 	dir   string
+	log   *slog.Logger
 	start func(context.Context) (*process, error)
 	end   func(*process)
 	turn  chan struct{} // one compilation at a time
 }
 
-// compiled returns the folder with the compiled program, which it makes if need be.
+// compiled returns the folder with the compiled program, verified. It compiles a program that is missing or damaged.
 func (c *cache) compiled(ctx context.Context, prog *Program) (string, error) {
 	// The folder also bears what rewrote and compiled it: after an update everything is compiled again.
 	dir := filepath.Join(c.dir, prog.Digest.String()+"-"+strings.ReplaceAll(Runtime(), " ", "-")+"-"+child.Rewriting)
@@ -51,11 +53,17 @@ func (c *cache) compiled(ctx context.Context, prog *Program) (string, error) {
 	if found, err := touch(dir); found || err != nil {
 		return dir, err
 	}
+	if _, err := os.Lstat(dir); err == nil {
+		c.log.Info("a compiled program does not match its checksums, or has none; compiling it again", slog.Any("program", prog.Digest))
+	}
 	return dir, c.compile(ctx, prog, dir)
 }
 
-// touch reports whether the folder is there, and makes it the last used one.
+// touch reports whether the folder is there and intact, and makes it the last used one.
 func touch(dir string) (bool, error) {
+	if !matchesChecksums(dir) {
+		return false, nil
+	}
 	now := time.Now()
 	err := os.Chtimes(dir, now, now)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -85,6 +93,12 @@ func (c *cache) compile(ctx context.Context, prog *Program, dir string) (err err
 	defer c.end(p)
 	if err := p.loadModule(ctx, prog, loadOptions{cache: tmp, compileOnly: true}); err != nil {
 		return err
+	}
+	if found, err := touch(dir); found || err != nil {
+		return err // another process was faster
+	}
+	if err := errors.Join(writeChecksums(tmp), os.RemoveAll(dir)); err != nil {
+		return fmt.Errorf("keep a compiled program: %w", err)
 	}
 	if err := os.Rename(tmp, dir); err != nil {
 		if found, _ := touch(dir); !found {

@@ -110,7 +110,7 @@ const (
 	DefaultOutFiles = 1000
 	DefaultDisk     = 10 << 30
 	// Native units keep their files on disk, so their results may be larger.
-	DefaultNativeOutBytes = 200 << 20
+	DefaultNativeOutBytes = 960 << 20 // with both streams and the paths, within record.MaxStreamedOutcome
 	DefaultNativeOutFiles = 10_000
 )
 
@@ -186,6 +186,9 @@ type Unit struct {
 	// Output, if set, receives standard output and standard error as the unit writes them. It must not keep data, and the
 	// unit waits for it.
 	Output func(data []byte, stderr bool)
+	// Spool lets a large outcome go to a temporary file, Result.Spooled, instead of Result.Outcome. Without it an outcome is
+	// limited to record.MaxOutcome.
+	Spool bool
 }
 
 // Result is what became of a unit. A unit that failed has an outcome too: what it wrote until then. With an error there
@@ -198,6 +201,8 @@ type Result struct {
 	// Killed says that the crash was the system's doing, or somebody's at this machine, who killed the executor: mostly
 	// for want of memory, of which the unit need not have had much.
 	Killed bool
+	// Spooled, unless nil, holds the outcome, and Outcome has only the exit code. The caller must release it.
+	Spooled *SpooledOutcome
 }
 
 // UnusableError says that no unit of the program can run, here or anywhere, and how each would fail.

@@ -132,7 +132,7 @@ func (d *nativeDriver) run(ctx context.Context, c *process, u *Unit) (_ Result, 
 			return Result{}, &ResumeError{Why: err.Error()}
 		}
 	}
-	return c.run(ctx, u, request, d.pool.options.Log)
+	return c.run(ctx, u, request, d.pool.scratch, d.pool.options.Log)
 }
 
 // stageFiles stages inputs and standard input, and returns the staged name of the latter. The input that is the command

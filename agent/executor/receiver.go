@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"idlegrid/agent/executor/internal/child"
@@ -19,28 +20,37 @@ var errProtocol = errors.New("the executor broke the protocol")
 // may have broken out into the child.
 type receiver struct {
 	limits   Limits
-	outcome  record.Outcome
-	outBytes int64
 	progress func(float64)
 	told     time.Time // when progress was told last
 	saver    *saver    // nil: no checkpoints
 	output   func(data []byte, stderr bool)
 
+	exitCode   uint32
+	spool      spool // standard output, followed by the files
+	stdout     section
+	files      []receivedFile
+	stderrHead []byte
 	stderrTail wire.Tail // beyond the limit
 	flood      int       // cost of receiving that, since the last pause
+}
+
+type receivedFile struct {
+	path string
+	section
 }
 
 func (r *receiver) take(reply *gridv1.ExecutorReply) error {
 	switch m := reply.GetReply().(type) {
 	case *gridv1.ExecutorReply_Stdout:
 		r.show(m.Stdout, false)
-		return gather(&r.outcome.Stdout, m.Stdout, r.limits.Stdout)
+		return r.takeStdout(m.Stdout)
 	case *gridv1.ExecutorReply_Stderr:
 		r.show(m.Stderr, true)
 		r.takeStderr(m.Stderr)
 		return nil
 	case *gridv1.ExecutorReply_Restarted:
-		r.outcome.Stdout, r.outcome.Stderr, r.stderrTail = nil, nil, wire.Tail{}
+		r.spool.discard()
+		r.stdout, r.files, r.stderrHead, r.stderrTail = section{}, nil, nil, wire.Tail{}
 		return nil
 	case *gridv1.ExecutorReply_File:
 		return r.file(m.File)
@@ -70,8 +80,8 @@ const (
 )
 
 func (r *receiver) takeStderr(b []byte) {
-	n := min(len(b), int(r.limits.Stderr)-len(r.outcome.Stderr))
-	r.outcome.Stderr = append(r.outcome.Stderr, b[:n]...)
+	n := min(len(b), int(r.limits.Stderr)-len(r.stderrHead))
+	r.stderrHead = append(r.stderrHead, b[:n]...)
 	if n == len(b) {
 		return
 	}
@@ -93,50 +103,79 @@ func (r *receiver) tell(fraction float64) {
 	r.progress(min(max(fraction, 0), 1))
 }
 
-func gather(to *[]byte, b []byte, limit int64) error {
-	if int64(len(*to)+len(b)) > limit {
+func (r *receiver) takeStdout(b []byte) error {
+	if r.stdout.size+int64(len(b)) > r.limits.Stdout || len(r.files) > 0 {
 		return fmt.Errorf("%w: more output than allowed", errProtocol)
 	}
-	*to = append(*to, b...)
-	return nil
+	r.stdout.size += int64(len(b))
+	return r.spool.append(b)
 }
 
 // file takes a piece of a file. The pieces of one file follow each other, and files come in order.
 func (r *receiver) file(f *gridv1.OutFile) error {
-	path, n := f.GetPath(), len(r.outcome.Files)
-	if r.outBytes += int64(len(f.GetData())); r.outBytes > r.limits.OutBytes {
+	path, size := f.GetPath(), int64(len(f.GetData()))
+	switch n := len(r.files); {
+	case r.spool.size-r.stdout.size+size > r.limits.OutBytes:
 		return fmt.Errorf("%w: more in /out than allowed", errProtocol)
-	}
-	if n > 0 && r.outcome.Files[n-1].Path == path {
-		last := &r.outcome.Files[n-1]
-		last.Data = append(last.Data, f.GetData()...)
-		return nil
-	}
-	if len(path) > record.MaxPath {
+	case n > 0 && r.files[n-1].path == path:
+		r.files[n-1].size += size
+	case len(path) > record.MaxPath:
 		return fmt.Errorf("%w: a path of %d bytes", errProtocol, len(path))
-	}
-	if int64(n) >= r.limits.OutFiles {
+	case int64(n) >= r.limits.OutFiles:
 		return fmt.Errorf("%w: more files in /out than allowed", errProtocol)
+	default:
+		r.files = append(r.files, receivedFile{path, section{r.spool.size, size}})
 	}
-	r.outcome.Files = append(r.outcome.Files, record.File{Path: path, Data: f.GetData()})
-	return nil
+	return r.spool.append(f.GetData())
 }
 
 // check looks at the whole: whether others can take it as an outcome.
-func (r *receiver) check() error {
-	if err := r.outcome.Check(); err != nil {
+func (r *receiver) check() (err error) {
+	if r.spool.path == "" {
+		err = r.inMemory().Check()
+	} else {
+		err = r.onDisk().Check()
+	}
+	if err != nil {
 		return fmt.Errorf("%w: %w", errProtocol, err)
 	}
 	return nil
 }
 
-// finish returns the outcome. Standard error beyond its limit keeps its end, where programs say why they failed.
-func (r *receiver) finish() record.Outcome {
+// complete adds the outcome to a result.
+func (r *receiver) complete(result Result) (Result, error) {
+	if r.spool.path == "" {
+		result.Outcome = *r.inMemory()
+		return result, nil
+	}
+	if err := r.spool.flush(); err != nil {
+		return Result{Times: result.Times}, err
+	}
+	result.Outcome.ExitCode, result.Spooled = r.exitCode, r.spool.handOver(r.onDisk())
+	return result, nil
+}
+
+func (r *receiver) inMemory() *record.Outcome {
+	o := &record.Outcome{ExitCode: r.exitCode, Stdout: r.spool.bytes(r.stdout), Stderr: r.stderr()}
+	for _, f := range r.files {
+		o.Files = append(o.Files, record.File{Path: f.path, Data: r.spool.bytes(f.section)})
+	}
+	return o
+}
+
+func (r *receiver) onDisk() *record.OutcomeStream {
+	o := &record.OutcomeStream{ExitCode: r.exitCode, Stdout: r.spool.content(r.stdout), Stderr: record.BytesContent(r.stderr())}
+	for _, f := range r.files {
+		o.Files = append(o.Files, record.StreamFile{Path: f.path, Content: r.spool.content(f.section)})
+	}
+	return o
+}
+
+// stderr returns standard error up to its limit, and its end, where programs say why they failed.
+func (r *receiver) stderr() []byte {
 	tail := r.stderrTail.Bytes()
 	if len(tail) > wire.TailSize {
-		r.outcome.Stderr = append(r.outcome.Stderr, child.CutMark(r.limits.Stderr)...)
-		tail = tail[len(tail)-wire.TailSize:]
+		return slices.Concat(r.stderrHead, []byte(child.CutMark(r.limits.Stderr)), tail[len(tail)-wire.TailSize:])
 	}
-	r.outcome.Stderr = append(r.outcome.Stderr, tail...)
-	return r.outcome
+	return slices.Concat(r.stderrHead, tail)
 }

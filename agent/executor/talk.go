@@ -78,7 +78,9 @@ func (p *process) limit(bytes uint64) error {
 }
 
 // ownFault reports whether this side killed a child for a reason that is no fault of what ran in it.
-func ownFault(why error) bool { return errors.Is(why, errFreeze) || errors.Is(why, ErrDropped) }
+func ownFault(why error) bool {
+	return errors.Is(why, errFreeze) || errors.Is(why, ErrDropped) || errors.Is(why, errSpool)
+}
 
 // loadRequest returns the part of a load request that both runtimes need.
 func loadRequest(prog *Program) *gridv1.ExecutorLoad {
@@ -99,7 +101,7 @@ func filesToProto(files []File) []*gridv1.ExecutorFile {
 
 // run runs a unit on a loaded child. After an error, or a failure by the child's death,
 // the child is not usable.
-func (p *process) run(ctx context.Context, u *Unit, request *gridv1.ExecutorRun, log *slog.Logger) (Result, error) {
+func (p *process) run(ctx context.Context, u *Unit, request *gridv1.ExecutorRun, scratch *scratch, log *slog.Logger) (Result, error) {
 	if r := u.Resume; r != nil && len(r.Files) > 0 && u.Timeout > 0 && u.timeSpent(p.program) >= u.Timeout {
 		return Result{}, &ResumeError{Why: "it claims more CPU time than the unit may take"} // another machine may say anything
 	}
@@ -107,6 +109,10 @@ func (p *process) run(ctx context.Context, u *Unit, request *gridv1.ExecutorRun,
 	release := p.limited(ctx, u.timeLeft(p.program))
 	defer release()
 	r := receiver{limits: p.program.limits(), progress: u.Progress, output: u.Output}
+	if u.Spool {
+		r.spool.scratch = scratch
+		defer r.spool.discard()
+	}
 	if u.Save != nil {
 		r.saver = newSaver(u, p.program, log)
 		defer r.saver.close()
@@ -132,14 +138,13 @@ func (p *process) run(ctx context.Context, u *Unit, request *gridv1.ExecutorRun,
 	if fault := done.GetFault(); fault != "" {
 		return Result{Times: jobs.Times{CPU: cpu}}, fmt.Errorf("%w: %s", ErrSource, child.Text(fault))
 	}
-	r.outcome.ExitCode = done.GetExitCode()
-	return Result{
-		Outcome: r.finish(),
+	r.exitCode = done.GetExitCode()
+	return r.complete(Result{
 		Failure: verdict(done, u.Succeeded),
 		Times:   jobs.Times{CPU: cpu, Wall: min(micros(done.GetWallUs()), p.clock()-start)},
 		Killed:  done.GetKilled(),
 		Memory:  min(done.GetMemoryBytes(), p.program.Memory), // a guest may have broken out into the child
-	}, nil
+	})
 }
 
 // timeLeft returns what is left of a unit's timeout for this run; 0: there is none.
@@ -200,7 +205,7 @@ type lostBy struct {
 func (p *process) lost(ctx context.Context, u *Unit, r *receiver, by lostBy) (Result, error) {
 	p.kill(by.err)
 	why := p.reason()
-	result := Result{Outcome: r.finish(), Times: jobs.Times{CPU: p.lostCPU(), Wall: p.clock() - by.start}}
+	result := Result{Times: jobs.Times{CPU: p.lostCPU(), Wall: p.clock() - by.start}}
 	switch {
 	case errors.Is(why, errTimeout):
 		result.Failure = jobs.Failure{Kind: jobs.FailureTimeout, Text: fmt.Sprintf("ran longer than %v", u.Timeout)}
@@ -219,7 +224,7 @@ func (p *process) lost(ctx context.Context, u *Unit, r *receiver, by lostBy) (Re
 		}
 		result.Failure = jobs.Failure{Kind: jobs.FailureCrash, Text: child.Text(text)}
 	}
-	return result, nil
+	return r.complete(result)
 }
 
 // verdict is the failure of a unit that came to its end.

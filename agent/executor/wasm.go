@@ -16,7 +16,7 @@ type wasmDriver struct {
 
 func newWasmDriver(p *Pool) *wasmDriver {
 	start := func(ctx context.Context) (*process, error) { return p.begin(ctx, nil, childKind{cores: 1}, nil) }
-	return &wasmDriver{pool: p, cache: &cache{dir: p.options.Cache, start: start, end: p.end, turn: make(chan struct{}, 1)}}
+	return &wasmDriver{pool: p, cache: &cache{dir: p.options.Cache, log: p.options.Log, start: start, end: p.end, turn: make(chan struct{}, 1)}}
 }
 
 func (d *wasmDriver) prepare(ctx context.Context, prog *Program) error {
@@ -41,7 +41,7 @@ func (d *wasmDriver) start(ctx context.Context, prog *Program, frozen func(bool)
 }
 
 func (d *wasmDriver) run(ctx context.Context, c *process, u *Unit) (Result, error) {
-	return c.run(ctx, u, runRequest(u), d.pool.options.Log)
+	return c.run(ctx, u, runRequest(u), d.pool.scratch, d.pool.options.Log)
 }
 
 // loadOptions say what a child does with a program.

@@ -1,7 +1,6 @@
 package worker
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -50,7 +49,7 @@ const (
 var errUnfit = errors.New("own report refused")
 
 // ended takes a unit's result into its bundle.
-func (w *Worker) ended(b *bundle, u record.UnitReport, outcome []byte, now time.Time) {
+func (w *Worker) ended(b *bundle, u record.UnitReport, outcome encodedOutcome, now time.Time) {
 	p := &b.ended
 	if len(p.units) == 0 {
 		p.since = now
@@ -60,12 +59,13 @@ func (w *Worker) ended(b *bundle, u record.UnitReport, outcome []byte, now time.
 		u.Failure.Text = "" // so many units of this bundle failed that their texts do not fit into one report
 	}
 	p.units = append(p.units, u)
-	p.packed = append(p.packed, record.UnitOutcome{Unit: u.Unit, Bytes: outcome})
-	p.bytes += len(outcome)
+	p.packed = append(p.packed, record.UnitContent{Unit: u.Unit, Digest: outcome.digest, Encoded: outcome.content})
+	p.files = append(p.files, outcome.file)
+	p.bytes += outcome.size()
 	p.size += unitBytes + len(u.Failure.Text)
 	p.size += len(u.Lineage) * originBytes
 	b.open--
-	w.backlog += len(outcome)
+	w.backlog += outcome.size()
 	if b.open == 0 || p.bytes >= flushBytes {
 		w.finish(b, now)
 	}
@@ -194,7 +194,7 @@ func (w *Worker) nextCounter() uint64 {
 // journalled takes a report that is in the journal. The outcomes' bytes lie in its pack now.
 func (w *Worker) journalled(p *pending) {
 	for _, part := range p.parts {
-		part.packed = nil
+		part.releaseOutcomes()
 	}
 	w.reports[p.offer.Envelope.ID()] = p
 	w.pushAt = time.Time{}
@@ -281,16 +281,21 @@ func (w *Worker) pack(d draft) (*record.Report, error) {
 	if len(d.parts) == 0 {
 		return report, nil
 	}
-	var outcomes []record.UnitOutcome
+	var outcomes []record.UnitContent
 	for _, p := range d.parts {
 		outcomes = append(outcomes, p.packed...)
 		report.Bundles = append(report.Bundles, record.BundleReport{
 			Bundle: p.bundle.number, Attempt: p.bundle.attempt, Units: p.units,
 		})
 	}
-	pack := record.EncodePack(outcomes)
-	report.Pack = jobs.Blob{Digest: jobs.DigestOf(pack), Size: int64(len(pack))}
-	return report, w.o.Dir.Put(blobs.Claim{Job: report.Job, Kind: blobs.Own}, report.Pack, bytes.NewReader(pack))
+	pack := record.StreamPack(outcomes)
+	var err error
+	if report.Pack, err = pack.Blob(); err != nil {
+		return nil, err
+	}
+	data := pack.Reader()
+	defer data.Close()
+	return report, w.o.Dir.Put(blobs.Claim{Job: report.Job, Kind: blobs.Own}, report.Pack, data)
 }
 
 // packOf is why others keep a report's pack.

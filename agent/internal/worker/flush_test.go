@@ -128,7 +128,7 @@ func TestBacklogIsFreed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			d := newDesk(62*100, 62)
 			d.lend(0, test.bundles)
-			outcome := make([]byte, test.size)
+			outcome := outcomeInMemory(make([]byte, test.size))
 			for _, task := range d.s.queue {
 				if b := task.bundle; 62-b.open < test.units {
 					d.ended(b, record.UnitReport{Unit: task.unit}, outcome, d.now)
@@ -263,7 +263,7 @@ func TestWhyManyUnitsFailed(t *testing.T) {
 		next++
 		b := d.s.queue[0].bundle
 		d.s.queue = d.s.queue[1:]
-		d.ended(b, record.UnitReport{Unit: b.number, Failure: jobs.Failure{Kind: jobs.FailureTrap, Text: long}}, nil, d.now)
+		d.ended(b, record.UnitReport{Unit: b.number, Failure: jobs.Failure{Kind: jobs.FailureTrap, Text: long}}, outcomeInMemory(nil), d.now)
 		text := d.finished[len(d.finished)-1].units[0].Failure.Text
 		all += len(text)
 		return text

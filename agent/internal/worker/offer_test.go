@@ -151,7 +151,7 @@ func TestGiveBackWhatDoesNotGoOn(t *testing.T) {
 			d, _ := newOffice(t, test.size)
 			last := d.s.queue[len(d.s.queue)-1]
 			d.s.queue = d.s.queue[:len(d.s.queue)-1]
-			d.ended(last.bundle, record.UnitReport{Unit: last.unit}, make([]byte, 10), d.now)
+			d.ended(last.bundle, record.UnitReport{Unit: last.unit}, outcomeInMemory(make([]byte, 10)), d.now)
 			d.mustOffer(t, Offer{Slots: test.slots, GiveBack: true})
 			goOn, open := 0, 0
 			for r := range d.running {

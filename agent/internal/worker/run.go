@@ -19,7 +19,7 @@ func (w *Worker) start(ctx context.Context, tasks []task, p *program, now time.T
 	if p.failure.Failed() {
 		for _, t := range tasks {
 			none := record.Outcome{}
-			w.endedWith(t, result{Result: executor.Result{Failure: p.failure}, outcome: none.Encode()}, now)
+			w.endedWith(t, result{Result: executor.Result{Failure: p.failure}, outcome: outcomeInMemory(none.Encode())}, now)
 		}
 		return
 	}
@@ -56,8 +56,8 @@ type result struct {
 	lineage record.Lineage // from where it went on
 	kept    time.Duration  // CPU time of the unit at the newest checkpoint of this run; 0: it left none
 	staging time.Duration  // spent fetching the unit's own files
-	outcome []byte         // encoded
-	err     error          // it was not run, or not to its end
+	outcome encodedOutcome
+	err     error // it was not run, or not to its end
 }
 
 // errLong is why a unit is begun anew.
@@ -72,11 +72,11 @@ func (w *Worker) work(ctx context.Context, r *run, ready *stage.Job) (ran []resu
 		got := w.runUnit(ctx, r, ready, t)
 		if got.err == nil {
 			got.Failure = withInputs(got.Failure, ready.Program)
-			got.outcome = got.Outcome.Encode()
+			got.outcome, got.err = encodeOutcome(&got.Result)
 			got.Outcome = record.Outcome{} // its bytes are in outcome
 		}
 		ran = append(ran, got)
-		size += len(got.outcome)
+		size += got.outcome.size()
 		if got.err != nil || got.Killed || size >= flushBytes || time.Since(began) >= sliceLong || w.o.Runnable(r.shard.id.Job) != nil {
 			break
 		}
@@ -98,6 +98,12 @@ func (w *Worker) runUnit(ctx context.Context, r *run, ready *stage.Job, t task) 
 	if err != nil {
 		return got
 	}
+	u.Spool = true
+	if w.o.Output != nil {
+		var end func()
+		u.Output, end = w.o.Output.Start(jobs.UnitID{Job: r.shard.id.Job, Unit: t.unit})
+		defer end()
+	}
 	u.Frozen = func(frozen bool) { w.told(r, frozen) }
 	if r.watch != nil {
 		u.Used = r.watch.used
@@ -111,6 +117,7 @@ func (w *Worker) runUnit(ctx context.Context, r *run, ready *stage.Job, t task) 
 		got.Result, got.err = w.o.Runner.Run(ctx, ready.Program, u)
 	}
 	if got.Failure.Kind == jobs.FailureTimeout && u.Timeout < r.shard.job.Manifest.Timeout {
+		got.Spooled.Release()
 		got.Result, got.err = executor.Result{Times: got.Times}, errLong
 	}
 	return got
@@ -134,6 +141,7 @@ func (w *Worker) ran(r *run, ran []result, stopped bool, now time.Time) {
 			got.err = errKilled
 		}
 		if got.err != nil || got.bundle.dropped {
+			got.Spooled.Release()
 			w.lose(r, got.Times.CPU)
 		}
 		switch {
@@ -184,11 +192,11 @@ func (w *Worker) endedWith(t task, r result, now time.Time) {
 		t.bundle.ended.kept[t.unit] = r.kept
 	}
 	w.ended(t.bundle, record.UnitReport{
-		Unit: t.unit, Outcome: jobs.DigestOf(r.outcome), Failure: r.Failure, Times: r.Times, Lineage: r.lineage,
+		Unit: t.unit, Outcome: r.outcome.digest, Failure: r.Failure, Times: r.Times, Lineage: r.lineage,
 	}, r.outcome, now)
 	w.reportEarly(t.bundle, r.Failure.Failed(), now)
 	if w.o.Ended != nil {
-		w.o.Ended(Ended{Job: t.bundle.shard.job, Unit: t.unit, Times: r.Times, Failure: r.Failure, Memory: r.Memory, Bytes: len(r.outcome)})
+		w.o.Ended(Ended{Job: t.bundle.shard.job, Unit: t.unit, Times: r.Times, Failure: r.Failure, Memory: r.Memory, Bytes: r.outcome.size()})
 	}
 	if r.Failure.Failed() {
 		w.log.Info("unit failed", "unit", jobs.UnitID{Job: t.bundle.shard.id.Job, Unit: t.unit}, "failure", firstLine(r.Failure.String()))

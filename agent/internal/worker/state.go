@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"idlegrid/agent/executor"
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/peer/steward"
@@ -129,10 +130,11 @@ type bundle struct {
 type part struct {
 	bundle *bundle
 	units  []record.UnitReport
-	packed []record.UnitOutcome
-	since  time.Time // when the first of them ended
-	bytes  int       // of packed, as counted in backlog
-	size   int       // of units in a report, about
+	packed []record.UnitContent
+	files  []*executor.SpooledOutcome // behind packed
+	since  time.Time                  // when the first of them ended
+	bytes  int                        // of packed, as counted in backlog
+	size   int                        // of units in a report, about
 	// kept is the CPU time of those units at their newest checkpoints that left any.
 	kept   map[uint64]time.Duration
 	failed time.Time // when it could not be stored for the first time
@@ -236,6 +238,7 @@ func (s *shard) held() []steward.Run {
 func (s *state) discard(b *bundle) {
 	b.dropped = true
 	s.backlog -= b.ended.bytes
+	b.ended.releaseOutcomes()
 	b.ended.lose(b)
 	delete(b.shard.bundles, b.number)
 	b.shard.changed = true
@@ -247,6 +250,7 @@ func (s *state) discard(b *bundle) {
 // all ended the bundle is no longer held.
 func (s *state) settle(p *part) {
 	s.backlog -= p.bytes
+	p.releaseOutcomes()
 	b := p.bundle
 	if b.parts--; b.parts == 0 && b.open == 0 && !b.dropped {
 		s.discard(b)

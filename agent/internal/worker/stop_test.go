@@ -42,7 +42,7 @@ func TestSleepWhileStopping(t *testing.T) {
 			for _, sh := range d.shards {
 				d.lent(sh, &gridv1.Run{Count: 1}, 1)
 				outcome := (&record.Outcome{}).Encode()
-				d.ended(sh.queue[0].bundle, record.UnitReport{Outcome: jobs.DigestOf(outcome)}, outcome, d.now)
+				d.ended(sh.queue[0].bundle, record.UnitReport{Outcome: jobs.DigestOf(outcome)}, outcomeInMemory(outcome), d.now)
 			}
 			d.flushLast(t.Context(), 0)
 			if len(d.finished) != c.lost || len(d.reports) != 3-c.lost {

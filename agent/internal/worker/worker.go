@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 
 	"idlegrid/agent/executor"
+	"idlegrid/agent/internal/liveoutput"
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/records"
@@ -89,6 +90,8 @@ type Options struct {
 	// called once a second at most, and only while work is held.
 	Overhead func() time.Duration
 	Log      *slog.Logger
+	// Output, if set, receives what running units print.
+	Output *liveoutput.Board
 }
 
 // Ended is a unit that ended here.

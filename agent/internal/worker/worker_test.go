@@ -110,7 +110,7 @@ func (d *desk) finishUnits(n, size int) (took time.Duration) {
 	for range min(n, len(d.s.queue)) {
 		t := d.s.queue[0]
 		d.s.queue = d.s.queue[1:]
-		d.ended(t.bundle, record.UnitReport{Unit: t.unit, Times: jobs.Times{CPU: time.Second}}, make([]byte, size), d.now)
+		d.ended(t.bundle, record.UnitReport{Unit: t.unit, Times: jobs.Times{CPU: time.Second}}, outcomeInMemory(make([]byte, size)), d.now)
 		took += time.Second
 	}
 	return took

@@ -64,6 +64,7 @@ func Access() Table {
 		gridv1.Control_Status_FullMethodName:       roles(agent, coordinator), // the peer itself only
 		gridv1.Control_Leave_FullMethodName:        roles(agent, coordinator), // the peer itself only
 		gridv1.Control_Revoke_FullMethodName:       roles(coordinator),        // the peer itself only
+		gridv1.Output_Read_FullMethodName:          roles(submitter, operator),
 	}
 }
 

@@ -75,12 +75,19 @@ func (j *localJob) unchanged() error {
 	return nil
 }
 
-// try runs a unit once.
-func (j *localJob) try(ctx context.Context, pool results.Pool, n uint64) (*results.Result, error) {
+// localResult is the result of a unit that ran here. Its file, if it has one, stays until it is released or the pool is closed.
+type localResult struct {
+	results.Result
+	file *executor.SpooledOutcome
+}
+
+// try runs a unit once. output, unless nil, receives what it prints.
+func (j *localJob) try(ctx context.Context, pool results.Pool, n uint64, output func([]byte, bool)) (*localResult, error) {
 	unit, err := j.staged.Unit(ctx, n)
 	if err != nil {
 		return nil, err
 	}
+	unit.Spool, unit.Output = true, output
 	ran, err := pool.Run(ctx, j.staged.Program, unit)
 	if err == nil && ctx.Err() != nil {
 		err = context.Cause(ctx) // An interrupt may have hit the executor first, which then looks like a crash.
@@ -88,10 +95,10 @@ func (j *localJob) try(ctx context.Context, pool results.Pool, n uint64) (*resul
 	if err != nil {
 		return nil, fmt.Errorf("run unit %d: %w", n, err)
 	}
-	r := &results.Result{
-		Status: ledger.Accepted, Outcome: ran.Outcome, Failure: ran.Failure, Times: ran.Times,
+	r := &localResult{file: ran.Spooled, Result: results.Result{
+		Status: ledger.Accepted, Stream: ran.Data(), Failure: ran.Failure, Times: ran.Times,
 		Runtime: results.RuntimeOf(j.staged.Program), Platform: platform(),
-	}
+	}}
 	if r.Failure.Failed() {
 		r.Status = ledger.Failed
 	}
@@ -99,9 +106,9 @@ func (j *localJob) try(ctx context.Context, pool results.Pool, n uint64) (*resul
 }
 
 // retry runs a unit as often as the manifest allows, until it succeeds.
-func (j *localJob) retry(ctx context.Context, pool results.Pool, n uint64) (*results.Result, error) {
+func (j *localJob) retry(ctx context.Context, pool results.Pool, n uint64) (*localResult, error) {
 	for attempt := uint32(0); ; attempt++ {
-		r, err := j.try(ctx, pool, n)
+		r, err := j.try(ctx, pool, n, nil)
 		if err != nil {
 			return nil, err
 		}
@@ -109,6 +116,7 @@ func (j *localJob) retry(ctx context.Context, pool results.Pool, n uint64) (*res
 		if !r.Failure.Failed() || attempt >= j.manifest.Retries {
 			return r, nil
 		}
+		r.file.Release()
 	}
 }
 
@@ -153,7 +161,7 @@ const maxUnlooked = time.Second
 
 // slot runs one unit after the other, those at which next points.
 func (r *localRun) slot(ctx context.Context, todo []uint64, next *atomic.Uint64) error {
-	ran := map[uint64]*results.Result{}
+	ran := map[uint64]*localResult{}
 	var due time.Time
 	for i := next.Add(1) - 1; i < uint64(len(todo)); i = next.Add(1) - 1 {
 		result, err := r.retry(ctx, r.pool, todo[i])
@@ -175,16 +183,17 @@ func (r *localRun) slot(ctx context.Context, todo []uint64, next *atomic.Uint64)
 }
 
 // keep moves results into the folder if the job's files are unchanged, and returns how long it took to see that.
-func (r *localRun) keep(ran map[uint64]*results.Result) (looked time.Duration, err error) {
+func (r *localRun) keep(ran map[uint64]*localResult) (looked time.Duration, err error) {
 	begun := time.Now()
 	if err := r.unchanged(); err != nil {
 		return 0, err
 	}
 	looked = time.Since(begun)
 	for n, result := range ran {
-		if err := r.put(n, result); err != nil {
+		if err := r.put(n, &result.Result); err != nil {
 			return 0, err
 		}
+		result.file.Release()
 		delete(ran, n)
 	}
 	return looked, nil
@@ -229,6 +238,7 @@ func newPool(slots int, log *slog.Logger) (*executor.Pool, func() error, error) 
 	}
 	pool := executor.NewPool(executor.Options{
 		Slots: slots, Cache: filepath.Join(dir, "compiled"), Environments: filepath.Join(dir, "environments"), Log: log,
+		Scratch: filepath.Join(dir, "work"), // the system's temporary folder is often in memory
 	})
 	pool.SetEnvironmentQuota(func() int64 { return maxLocalEnvironments })
 	return pool, func() error {

@@ -1,6 +1,7 @@
 package ctl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,7 +19,7 @@ import (
 )
 
 type logsOptions struct {
-	all, failed, stdout, stderr bool
+	all, failed, stdout, stderr, follow bool
 }
 
 func newLogsCommand(a *app) *cobra.Command {
@@ -30,9 +31,10 @@ func newLogsCommand(a *app) *cobra.Command {
 			"was accepted, or of the last one that failed, with the reason. --stdout or --stderr prints that one alone, as\n" +
 			"data to standard output. --all prints each run that an agent reported. Without a unit, --failed lists the\n" +
 			"units that failed.\n\n" +
+			"Of a running unit it prints the latest output. --follow keeps printing until the unit has a result.\n\n" +
 			"Bytes are written as they are, but on a terminal no control characters. A unit of which nothing was reported\n" +
 			"yet gives exit code 3.",
-		Example: "  gridctl logs tour 17\n  gridctl logs tour 17 --all --stderr\n  gridctl logs tour --failed -o json",
+		Example: "  gridctl logs tour 17 --follow\n  gridctl logs tour 17 --all --stderr\n  gridctl logs tour --failed -o json",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if o.failed {
 				return exactly("JOB")(cmd, args)
@@ -52,6 +54,7 @@ func newLogsCommand(a *app) *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.BoolVar(&o.all, "all", false, "each run of the unit that was reported")
+	f.BoolVarP(&o.follow, "follow", "f", false, "print output as the unit writes it, until it has a result")
 	f.BoolVar(&o.stdout, "stdout", false, "standard output alone")
 	f.BoolVar(&o.stderr, "stderr", false, "standard error alone, to standard output")
 	f.BoolVar(&o.failed, "failed", false, "list the units that failed, and why")
@@ -64,6 +67,8 @@ func (o *logsOptions) check(cmd *cobra.Command) error {
 	switch {
 	case o.stdout && o.stderr:
 		return jobs.Errorf(jobs.Invalid, "--stdout and --stderr each mean that one alone")
+	case o.follow && (o.all || o.failed):
+		return jobs.Errorf(jobs.Invalid, "--follow shows one running unit: it cannot be combined with --all or --failed")
 	case o.failed && (o.all || o.stdout || o.stderr):
 		return jobs.Errorf(jobs.Invalid, "--failed lists units, and prints nothing that they wrote")
 	case !o.failed && cmd.Flags().Changed(outputFlagName):
@@ -94,18 +99,27 @@ func (a *app) logs(ctx context.Context, args []string, o logsOptions) (err error
 	if last := job.Manifest.Units - 1; unit > last {
 		return jobs.Errorf(jobs.Invalid, "unit %d: job %s has the units 0 to %d", unit, job.ID.Short(), last)
 	}
+	printer := a.newUnitPrinter(o)
+	if o.follow {
+		if err := followUnit(ctx, g, job, unit, printer); err != nil {
+			return err
+		}
+	}
 	tries, err := g.Tries(ctx, job, unit, o.all)
 	if err != nil {
 		return err
 	}
 	if len(tries) == 0 {
-		return noReport(ctx, g, job, unit)
+		if !o.follow {
+			err = printer.printLive(g.NewOutputReader(job, unit).Next(ctx))
+		}
+		return cmp.Or(err, printer.flush(), noReport(ctx, g, job, unit))
 	}
 	if o.all {
 		return a.printTries(ctx, g, job, unit, tries, o)
 	}
 	t := tries[0]
-	err = a.printTry(ctx, g, job, unit, t, o)
+	err = printTry(ctx, g, job, unit, t, printer)
 	if t.Failure.Failed() { // also where nobody has what it wrote
 		a.say("unit %d failed in attempt %d on agent %s: %s", unit, t.From.Attempt, t.From.Author.Short(), clean(t.Failure.String()))
 	}
@@ -116,7 +130,7 @@ func (a *app) logs(ctx context.Context, args []string, o logsOptions) (err error
 func (a *app) printTries(ctx context.Context, g *gridclient.Client, job records.Job, unit uint64, tries []ledger.Try, o logsOptions) (lost error) {
 	for i, t := range tries {
 		a.say("== run %d of %d: attempt %d on agent %s, %s", i+1, len(tries), t.From.Attempt, t.From.Author.Short(), result(t.Failure))
-		if err := a.printTry(ctx, g, job, unit, t, o); err != nil {
+		if err := printTry(ctx, g, job, unit, t, a.newUnitPrinter(o)); err != nil {
 			if gridclient.IsLocalError(err) || ctx.Err() != nil {
 				return err
 			}
@@ -154,27 +168,12 @@ func noReport(ctx context.Context, g *gridclient.Client, job records.Job, unit u
 }
 
 // printTry fetches what a run of a unit wrote, and prints it.
-func (a *app) printTry(ctx context.Context, g *gridclient.Client, job records.Job, unit uint64, t ledger.Try, o logsOptions) error {
+func printTry(ctx context.Context, g *gridclient.Client, job records.Job, unit uint64, t ledger.Try, p *unitPrinter) error {
 	outcome, err := g.Outcome(ctx, job, unit, t)
 	if err != nil {
 		return fmt.Errorf("unit %d: %w", unit, err)
 	}
-	if !o.stderr {
-		if err := writeTo(a.stdout, outcome.Stdout); err != nil {
-			return fmt.Errorf("write standard output: %w", err)
-		}
-	}
-	if o.stdout {
-		return nil
-	}
-	to := a.stderr
-	if o.stderr {
-		to = a.stdout
-	}
-	if err := writeTo(to, outcome.Stderr); err != nil {
-		return fmt.Errorf("write standard error: %w", err)
-	}
-	return nil
+	return p.printReported(outcome.Stdout, outcome.Stderr)
 }
 
 // writeTo writes what a program wrote; on a terminal, what does no harm there.

@@ -45,7 +45,7 @@ func newRunCommand(a *app) *cobra.Command {
 		Short: "Run a job on this machine, without a grid",
 		Long: "run runs all units of a job on this machine's cores, writes their results into a folder and combines\n" +
 			"them; what was combined is printed. Run it again to go on: units whose results are there and whole\n" +
-			"are not run again. With --unit it runs one unit, once, and prints what it printed when it has ended.\n\n" +
+			"are not run again. With --unit it runs one unit, once, and prints its output as it appears.\n\n" +
 			"--interrupt tries a program's checkpoints: the unit is stopped at one after that time, after twice as long\n" +
 			"again and so on, and goes on from there in a new process, as on a grid whose PCs are needed.",
 		Example: "  gridctl run tour/job.yaml -d results\n  gridctl run tour/job.yaml --unit 3\n" +
@@ -120,10 +120,14 @@ func (a *app) openResults(job *localJob, o runOptions) (*results.Folder, error) 
 	folder, err := results.Open(o.dir, results.Job{
 		ID: job.resultsID(), Name: job.manifest.Name, Units: job.manifest.Units, Local: true, Replace: o.replace,
 	})
-	if err == nil && folder.Replaced() {
+	if err != nil {
+		return nil, err
+	}
+	folder.SetParameters(job.staged.Plan)
+	if folder.Replaced() {
 		a.say("the job is not what it was: its old results in %s are removed", o.dir)
 	}
-	return folder, err
+	return folder, nil
 }
 
 // runUnit runs one unit as a person does who wants to see what it does: once, and its output goes where a
@@ -140,18 +144,20 @@ func (a *app) runUnit(ctx context.Context, job *localJob, pool results.Pool, o r
 		return err
 	}
 	often := &interrupting{Pool: pool, after: o.interrupt}
-	if o.interrupt > 0 {
-		pool = often
+	printer := a.newUnitPrinter(logsOptions{})
+	output := printer.print
+	if o.interrupt > 0 { // only the last run's output counts
+		pool, output = often, nil
 	}
-	r, err := job.try(ctx, pool, o.unit)
-	if err != nil && ctx.Err() != nil {
-		return jobs.WithHint(err, "what it had printed is lost; a timeout in job.yaml ends the unit and shows it")
-	}
-	if err := cmp.Or(job.unchanged(), err); err != nil {
+	ran, err := job.try(ctx, pool, o.unit, output)
+	if err := cmp.Or(printer.flush(), job.unchanged(), err); err != nil {
 		return err
 	}
-	if err := a.printOutput(r); err != nil {
-		return err
+	r := &ran.Result
+	if output == nil {
+		if err := a.printOutput(r); err != nil {
+			return err
+		}
 	}
 	switch {
 	case o.interrupt > 0 && often.stops == 0:
@@ -163,7 +169,7 @@ func (a *app) runUnit(ctx context.Context, job *localJob, pool results.Pool, o r
 		if err := a.keepUnit(folder, job, r, o); err != nil {
 			return err
 		}
-	} else if n := len(r.Outcome.Files); n > 0 {
+	} else if n := len(r.Data().Files); n > 0 {
 		a.say("left %s in /out: %s", count(n, "file"), fileNames(r))
 		a.hint("-d DIR keeps them")
 	}
@@ -174,18 +180,17 @@ func (a *app) runUnit(ctx context.Context, job *localJob, pool results.Pool, o r
 }
 
 func (a *app) printOutput(r *results.Result) error {
-	if err := writeTo(a.stderr, r.Outcome.Stderr); err != nil {
-		return fmt.Errorf("write standard error: %w", err)
-	}
-	if err := writeTo(a.stdout, r.Outcome.Stdout); err != nil {
-		return fmt.Errorf("write standard output: %w", err)
-	}
-	return nil
+	stdout, stdoutErr := r.Data().Stdout.Bytes()
+	stderr, stderrErr := r.Data().Stderr.Bytes()
+	printer := a.newUnitPrinter(logsOptions{})
+	printer.stderr.print(stderr)
+	printer.stdout.print(stdout)
+	return errors.Join(stdoutErr, stderrErr, printer.flush())
 }
 
 func fileNames(r *results.Result) string {
 	var names []string
-	for _, f := range r.Outcome.Files {
+	for _, f := range r.Data().Files {
 		if len(names) == maxListed {
 			names = append(names, "…")
 			break

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -110,19 +111,32 @@ func (b *rootBuilder) addSystem() {
 	}
 }
 
-// addProc mounts /proc read-only and hides the files that are not public. Where the agent runs as root, units own them.
+// publicProc lists the entries of /proc that units see, besides their processes. Of the others, some belong to units where
+// the agent runs as root, and some count interrupts, which would show the owner's keystrokes.
+var publicProc = []string{"1", "cpuinfo", "filesystems", "loadavg", "meminfo", "sys", "sysvipc", "uptime", "version", "vmstat"}
+
+// addProc mounts /proc read-only, and covers the entries that are not public.
 func (b *rootBuilder) addProc() {
-	if b.mount("proc", "/proc", unix.MS_RDONLY|unix.MS_NOEXEC, ""); b.err != nil {
+	const emptyFolder, statCopy = privateDir + "/empty", privateDir + "/stat"
+	b.mount("proc", "/proc", unix.MS_RDONLY|unix.MS_NOEXEC, "")
+	b.create(emptyFolder, makeFolder)
+	// Libraries read the processors and the boot time from stat, which also counts interrupts.
+	if b.create(statCopy, func(path string) error { return copyFile(path, b.root+"/proc/stat", 0o444) }); b.err != nil {
 		return
 	}
 	var entries []fs.DirEntry
 	entries, b.err = os.ReadDir(b.root + "/proc")
 	for _, e := range entries {
-		info, err := e.Info()
-		if err == nil && info.Mode().IsRegular() && (info.Mode()&0o004 == 0 || e.Name() == "keys" || e.Name() == "cmdline") {
-			err = bind(os.DevNull, b.root+"/proc/"+e.Name(), device)
+		cover := os.DevNull
+		switch {
+		case e.Type() == fs.ModeSymlink || slices.Contains(publicProc, e.Name()):
+			continue
+		case e.IsDir():
+			cover = b.root + emptyFolder
+		case e.Name() == "stat":
+			cover = b.root + statCopy
 		}
-		b.err = errors.Join(b.err, err)
+		b.err = errors.Join(b.err, bind(cover, b.root+"/proc/"+e.Name(), device))
 	}
 }
 

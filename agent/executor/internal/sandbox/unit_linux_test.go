@@ -1,10 +1,13 @@
 package sandbox_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -199,5 +202,41 @@ func BenchmarkUnit(b *testing.B) {
 			b.ReportMetric(float64(direct)/float64(sandboxed), "speed/direct")
 			b.ReportMetric(float64(cpu.Microseconds())/float64(b.N), "cpu-µs/unit")
 		})
+	}
+}
+
+func TestLargeOutputGoesThroughDisk(t *testing.T) {
+	scratch := t.TempDir()
+	p := newPool(t, executor.Options{Scratch: scratch})
+	u := shell(`seq 300000; test -e /checkpoint/f || { touch /checkpoint/f; exit 85; }
+		echo e >&2; seq 9 >a; touch b; truncate -s 40M c; seq 5 >d; exit 3`)
+	inMemory := run(t, p, program(), u)
+	u.Spool = true
+	var before, after runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&before)
+	r := run(t, p, program(), u)
+	runtime.GC()
+	runtime.ReadMemStats(&after)
+	if after.HeapAlloc > before.HeapAlloc+4<<20 {
+		t.Errorf("the result holds %d bytes of memory", after.HeapAlloc-before.HeapAlloc)
+	}
+	if digest, err := r.Data().Digest(); err != nil || digest != inMemory.Outcome.Digest() || len(inMemory.Outcome.Files) != 4 {
+		t.Errorf("the outcomes differ: %v", err)
+	}
+	r.Spooled.Release()
+
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	u.Args[2], u.Output = `seq 300000; echo >&2; sleep 600`, func(_ []byte, stderr bool) {
+		if stderr {
+			cancel()
+		}
+	}
+	if _, err := p.Run(ctx, program(), u); !errors.Is(err, context.Canceled) {
+		t.Errorf("error %v", err)
+	}
+	if left, _ := filepath.Glob(scratch + "/*/output-*"); len(left) > 0 {
+		t.Errorf("files are left: %v", left)
 	}
 }
