@@ -1,5 +1,5 @@
 // Package executor runs units of WebAssembly programs in child processes: one child a slot, kept for further
-// units of the same program, and a fresh instance for every unit.
+// units of the same program, and a fresh instance for every unit. On Linux it also runs native programs: see below.
 //
 // It promises:
 //   - A unit that traps, spins, asks for too much or takes its child down fails alone; what it wrote to
@@ -46,6 +46,12 @@
 // To set globals, and to keep a start function from running once more, the child rewrites the module's list of
 // exports in memory, after its digest was verified.
 //
+// # Native programs
+//
+// For a Program with RuntimeNative, the child is the first process of a sandbox and starts each unit's command. Both runtimes
+// share the pool's slots. Freezing, limits and CPU time cover all processes of a unit. Native units see the machine's clock and
+// installed programs, so their outcomes may differ between runs. deploy/docs/native.md describes their files and checkpoints.
+//
 // # Frozen
 //
 // Pool.Allow freezes children, whatever they do, and lets them go on: on Linux by a cgroup v2 that was delegated, else
@@ -69,7 +75,7 @@
 // That a file of the program is not here as it was given, or that the cache of compiled programs cannot be used, is no
 // failure of a unit, but ErrSource.
 //
-// Standard error beyond its limit is dropped, and a line says so; that is no failure.
+// Of standard error beyond its limit only the last 64 KiB are kept, after a line that marks the gap. That is not a failure.
 //
 // # Why not in this process
 //

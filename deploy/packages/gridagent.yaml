@@ -20,6 +20,13 @@ contents:
   - src: deploy/packages/gridagent.sysusers
     dst: /usr/lib/sysusers.d/gridagent.conf
     file_info: {mode: 0644}
+  # Inactive until an operator enables native programs.
+  - src: deploy/systemd/native.conf
+    dst: /usr/share/idlegrid/native.conf
+    file_info: {mode: 0644}
+  - src: deploy/packages/gridagent.apparmor
+    dst: /usr/share/idlegrid/gridagent.apparmor
+    file_info: {mode: 0644}
   # The helper in each desktop's session, by systemd or else by the desktop itself.
   - src: deploy/session/gridagent-session.service
     dst: /usr/lib/systemd/user/gridagent-session.service

@@ -16,6 +16,34 @@ within() {
     sleep 0.1
   done
 }
+# native_job DROP-IN: an agent with --native must refuse native jobs without the drop-in, and run one with it.
+native_job() {
+  local dropins=/etc/systemd/system/gridagent.service.d
+  refused() { journalctl --no-pager "_PID=$(show MainPID gridagent.service)" | grep 'self-test.*native.conf'; }
+  within 30 refused
+  mkdir -p $dropins
+  ln -s "$1" $dropins/
+  systemctl daemon-reload
+  systemctl restart gridagent
+  systemd-analyze security --no-pager --threshold=40 gridagent.service | tail -1
+  rm -rf /tmp/native && mkdir /tmp/native
+  cat >/tmp/native/run.sh <<'END'
+#!/bin/sh -e
+test ! -e /var/lib/idlegrid/agent/key.pem
+test ! -e /run/idlegrid
+awk "BEGIN { print $1 * 7 }" >answer
+END
+  cat >/tmp/native/job.yaml <<'END'
+name: native
+command: ./run.sh ${n}
+inputs: [run.sh]
+units: {parameters: {n: [6]}}
+END
+  within 30 gridctl submit /tmp/native/job.yaml --wait -d /tmp/native/results --timeout 60s
+  grep -rx --include=answer 42 /tmp/native/results || fail "no native result"
+  rm -r $dropins
+  systemctl daemon-reload
+}
 
 systemctl --version | head -1
 uname -r
@@ -86,6 +114,11 @@ check "install again: replaced and restarted"
 gridagent install -- --listen 127.0.0.1:7746 --cores 1
 grep -q -- '--cores 1$' /etc/systemd/system/gridagent.service || fail "not replaced"
 
+check "a native job"
+gridctl cancel tour
+gridagent install -- --listen 127.0.0.1:7746 --native
+native_job /mnt/test/native.conf
+
 check "an agent with an owner divides its cgroup"
 gridagent uninstall >/dev/null
 rm -rf /var/lib/idlegrid/agent
@@ -140,6 +173,16 @@ if ls gridagent_*.deb >/dev/null 2>&1; then
   dpkg -i gridagent_*.deb
   systemctl is-active gridagent
   [ "$(show MainPID gridagent.service)" != "$pid" ] || fail "upgraded, and the old program runs on"
+
+  check "a native job in the packaged service"
+  sed -i '$s/$/ --native/' /run/systemd/system/gridagent.service.d/local.conf
+  systemctl daemon-reload
+  systemctl restart gridagent
+  install gridctl /usr/local/bin/
+  export GRID_CONFIG=/tmp/gridctl-packaged
+  gridctl login "$(setpriv --reuid=idlegrid-coordinator --clear-groups gridcoordinator token --role submitter --owner tester)"
+  native_job /usr/share/idlegrid/native.conf
+  rm /usr/local/bin/gridctl
 
   check "an upgrade leaves a service as it is: disabled, masked, or unable to start"
   systemctl disable --now gridagent

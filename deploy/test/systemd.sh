@@ -8,7 +8,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 folder=${1:-/var/tmp/idlegrid-systemd}
-base=$folder/bookworm
+release=${RELEASE:-trixie} # its systemd hides more of /proc than that of bookworm, which matters to the sandbox
+base=$folder/$release
 packages=systemd,systemd-sysv,dbus,libpam-systemd,polkitd,procps
 
 for tool in debootstrap systemd-nspawn; do
@@ -19,7 +20,7 @@ done
 if [ ! -f "$base/.whole" ]; then
   mkdir -p "$folder"
   rm -rf "$base"
-  debootstrap --variant=minbase --include=$packages bookworm "$base" ${DEBIAN:+"$DEBIAN"}
+  debootstrap --variant=minbase --include=$packages "$release" "$base" ${DEBIAN:+"$DEBIAN"}
   touch "$base/.whole"
 fi
 cat >"$base/etc/systemd/system/gridtest.service" <<'END'
@@ -34,7 +35,7 @@ ln -sf ../gridtest.service "$base/etc/systemd/system/default.target.wants/"
 work=$(mktemp -d "$folder/run.XXXXXX")
 trap 'rm -rf "$work"' EXIT
 chmod 755 "$work" # a user of the container works there too
-cp bin/gridagent bin/gridcoordinator bin/gridctl deploy/test/inside.sh "$work"
+cp bin/gridagent bin/gridcoordinator bin/gridctl deploy/test/inside.sh deploy/systemd/native.conf "$work"
 cp -r jobs/examples/tour "$work/tour"
 cp "bin/packages/"*"_$(dpkg --print-architecture).deb" "$work" 2>/dev/null || echo "systemd.sh: no packages here, not tried: make packages"
 CGO_ENABLED=0 go test -c -o "$work/service.test" ./agent/service

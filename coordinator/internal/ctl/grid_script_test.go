@@ -54,6 +54,7 @@ func gridParams(t *testing.T, grid *ctl.OneGrid, p testscript.Params) testscript
 	}
 	writeFile(t, filepath.Join(dir, "speak.wasm"), speaker("to standard output \x1b[31m\n", "to standard error\n", ""))
 	writeFile(t, filepath.Join(dir, "fail.wasm"), speaker("half a result\n", "oh no\n", "\x00"))
+	writeFile(t, filepath.Join(dir, "long.wasm"), speaker("started\n", "warning\n", "\x03\x40\x0c\x00\x0b")) // then it spins
 	writeFile(t, filepath.Join(dir, "slow.wasm"), slow)
 	writeFile(t, filepath.Join(dir, "large.bin"), strings.Repeat("large ", 1<<18))
 	submitter := identity.Grant{Role: peer.Submitter}

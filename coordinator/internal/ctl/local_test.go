@@ -91,19 +91,18 @@ func TestInputsThatChange(t *testing.T) {
 	}
 }
 
-// TestInputThatChangesUnderOneUnit: with --unit such a result is not shown either.
+// TestInputThatChangesUnderOneUnit: with --unit the output has been printed by then, so the command must fail.
 func TestInputThatChangesUnderOneUnit(t *testing.T) {
 	job, input := newTestJob(t)
-	var shown strings.Builder
-	a := &app{stdout: &shown, stderr: t.Output()}
+	a := &app{stdout: t.Output(), stderr: t.Output()}
 	err := a.runUnit(t.Context(), job, poolFunc(func() executor.Result {
 		if err := os.WriteFile(input, []byte("0.75"), 0o600); err != nil {
 			t.Error(err)
 		}
 		return executor.Result{Outcome: record.Outcome{Stdout: []byte("by which rate?")}}
 	}), runOptions{})
-	if err == nil || !strings.Contains(err.Error(), "rate.txt changed") || shown.Len() > 0 {
-		t.Errorf("it shows %q: %v", shown.String(), err)
+	if err == nil || !strings.Contains(err.Error(), "rate.txt changed") {
+		t.Errorf("error: %v", err)
 	}
 }
 
