@@ -228,7 +228,8 @@ func (r *reader) stderr(ctx context.Context, job jobs.JobID, u *gridv1.FailedUni
 	}
 	text := outcome.Stderr
 	if len(text) > maxStderr {
-		return strings.ToValidUTF8(string(text[:maxStderr]), "") + "\n…", nil
+		// Go names the cause of a failure first, Python and R last.
+		return strings.ToValidUTF8(string(text[:maxStderr/2])+"\n…\n"+string(text[len(text)-maxStderr/2:]), ""), nil
 	}
 	return strings.ToValidUTF8(string(text), "?"), nil
 }

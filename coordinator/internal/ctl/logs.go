@@ -93,44 +93,64 @@ func (a *app) logs(ctx context.Context, args []string, o logsOptions) (err error
 	if err != nil {
 		return err
 	}
+	job = g.Original(job) // units keep their numbers in a retry
 	if o.failed {
 		return a.failedLogs(ctx, g, job)
 	}
 	if last := job.Manifest.Units - 1; unit > last {
 		return jobs.Errorf(jobs.Invalid, "unit %d: job %s has the units 0 to %d", unit, job.ID.Short(), last)
 	}
+	u := loggedUnit{number: unit, job: job, index: unit}
+	if len(g.WithRetries(job)) > 1 {
+		snapshot, err := g.Snapshot(ctx, job)
+		if err != nil {
+			return err
+		}
+		u.job, u.index = snapshot.Origin(unit)
+	}
+	return a.unitLogs(ctx, g, u, o)
+}
+
+// loggedUnit is a unit and the job that ran it last, which may be a retry.
+type loggedUnit struct {
+	number uint64 // in the original job
+	job    records.Job
+	index  uint64 // in job
+}
+
+func (a *app) unitLogs(ctx context.Context, g *gridclient.Client, u loggedUnit, o logsOptions) error {
 	printer := a.newUnitPrinter(o)
 	if o.follow {
-		if err := followUnit(ctx, g, job, unit, printer); err != nil {
+		if err := followUnit(ctx, g, u, printer); err != nil {
 			return err
 		}
 	}
-	tries, err := g.Tries(ctx, job, unit, o.all)
+	tries, err := g.Tries(ctx, u.job, u.index, o.all)
 	if err != nil {
 		return err
 	}
 	if len(tries) == 0 {
 		if !o.follow {
-			err = printer.printLive(g.NewOutputReader(job, unit).Next(ctx))
+			err = printer.printLive(g.NewOutputReader(u.job, u.index).Next(ctx))
 		}
-		return cmp.Or(err, printer.flush(), noReport(ctx, g, job, unit))
+		return cmp.Or(err, printer.flush(), noReport(ctx, g, u))
 	}
 	if o.all {
-		return a.printTries(ctx, g, job, unit, tries, o)
+		return a.printTries(ctx, g, u, tries, o)
 	}
 	t := tries[0]
-	err = printTry(ctx, g, job, unit, t, printer)
+	err = printTry(ctx, g, u, t, printer)
 	if t.Failure.Failed() { // also where nobody has what it wrote
-		a.say("unit %d failed in attempt %d on agent %s: %s", unit, t.From.Attempt, t.From.Author.Short(), clean(t.Failure.String()))
+		a.say("unit %d failed in attempt %d on agent %s: %s", u.number, t.From.Attempt, t.From.Author.Short(), clean(t.Failure.String()))
 	}
 	return err
 }
 
 // printTries prints each run of a unit of which somebody has what it wrote. The error is that of the last of which nobody has.
-func (a *app) printTries(ctx context.Context, g *gridclient.Client, job records.Job, unit uint64, tries []ledger.Try, o logsOptions) (lost error) {
+func (a *app) printTries(ctx context.Context, g *gridclient.Client, u loggedUnit, tries []ledger.Try, o logsOptions) (lost error) {
 	for i, t := range tries {
 		a.say("== run %d of %d: attempt %d on agent %s, %s", i+1, len(tries), t.From.Attempt, t.From.Author.Short(), result(t.Failure))
-		if err := printTry(ctx, g, job, unit, t, a.newUnitPrinter(o)); err != nil {
+		if err := printTry(ctx, g, u, t, a.newUnitPrinter(o)); err != nil {
 			if gridclient.IsLocalError(err) || ctx.Err() != nil {
 				return err
 			}
@@ -150,28 +170,28 @@ func result(f jobs.Failure) string {
 
 // noReport says that there is nothing to print, and why, as far as anybody knows: which units an agent works on
 // is between it and the steward.
-func noReport(ctx context.Context, g *gridclient.Client, job records.Job, unit uint64) error {
-	err := jobs.Errorf(jobs.NotFound, "unit %d has no report yet", unit)
-	if state := g.Ended(job.ID, job.Manifest.Expires); state != "" {
-		return &incompleteError{jobs.Errorf(jobs.NotFound, "unit %d has no report: the job is %s", unit, state)}
+func noReport(ctx context.Context, g *gridclient.Client, u loggedUnit) error {
+	err := jobs.Errorf(jobs.NotFound, "unit %d has no report yet", u.number)
+	if state := g.Ended(u.job.ID, u.job.Manifest.Expires); state != "" {
+		return &incompleteError{jobs.Errorf(jobs.NotFound, "unit %d has no report: the job is %s", u.number, state)}
 	}
-	switch r := g.ShardSummary(ctx, gridclient.ShardOf(job, unit)); {
+	switch r := g.ShardSummary(ctx, gridclient.ShardOf(u.job, u.index)); {
 	case r == nil:
 	case r.GetLent() == 0:
-		err = jobs.Errorf(jobs.NotFound, "unit %d has no report yet, and no agent has it now", unit)
+		err = jobs.Errorf(jobs.NotFound, "unit %d has no report yet, and no agent has it now", u.number)
 	case r.GetLent() >= r.GetOpen():
-		err = jobs.Errorf(jobs.NotFound, "unit %d has no report yet: an agent has it, it runs or is about to", unit)
+		err = jobs.Errorf(jobs.NotFound, "unit %d has no report yet: an agent has it, it runs or is about to", u.number)
 	default:
-		err = jobs.Errorf(jobs.NotFound, "unit %d has no report yet: agents have %d of the %d units that are open", unit, r.GetLent(), r.GetOpen())
+		err = jobs.Errorf(jobs.NotFound, "unit %d has no report yet: agents have %d of the %d units that are open", u.number, r.GetLent(), r.GetOpen())
 	}
-	return &incompleteError{jobs.WithHint(err, "gridctl watch %s", job.ID.Short())}
+	return &incompleteError{jobs.WithHint(err, "gridctl watch %s", u.job.ID.Short())}
 }
 
 // printTry fetches what a run of a unit wrote, and prints it.
-func printTry(ctx context.Context, g *gridclient.Client, job records.Job, unit uint64, t ledger.Try, p *unitPrinter) error {
-	outcome, err := g.Outcome(ctx, job, unit, t)
+func printTry(ctx context.Context, g *gridclient.Client, u loggedUnit, t ledger.Try, p *unitPrinter) error {
+	outcome, err := g.Outcome(ctx, u.job, u.index, t)
 	if err != nil {
-		return fmt.Errorf("unit %d: %w", unit, err)
+		return fmt.Errorf("unit %d: %w", u.number, err)
 	}
 	return p.printReported(outcome.Stdout, outcome.Stderr)
 }
@@ -207,12 +227,12 @@ type failedUnit struct {
 
 // failedLogs lists the units that failed.
 func (a *app) failedLogs(ctx context.Context, g *gridclient.Client, job records.Job) error {
-	units, err := g.Units(ctx, job)
+	snapshot, err := g.Snapshot(ctx, job)
 	if err != nil {
 		return err
 	}
 	d, listed := data{rows: [][]string{{"UNIT", "STATUS", "ATTEMPTS", "AGENT", "REASON"}}}, []failedUnit{}
-	for i, u := range units {
+	for i, u := range snapshot.Units {
 		if u.Status != ledger.Failed && u.Status != ledger.Conflict {
 			continue
 		}

@@ -131,17 +131,17 @@ func (p *unitPrinter) flush() error {
 }
 
 // followUnit prints a unit's live output until the unit is no longer open.
-func followUnit(ctx context.Context, g *gridclient.Client, job records.Job, unit uint64, p *unitPrinter) error {
-	reader, follower := g.NewOutputReader(job, unit), g.Follow([]records.Job{job})
+func followUnit(ctx context.Context, g *gridclient.Client, u loggedUnit, p *unitPrinter) error {
+	reader, follower := g.NewOutputReader(u.job, u.index), g.Follow([]records.Job{u.job})
 	for tick, first := time.Tick(gridclient.PollEvery), true; ; first = false {
 		if reply := reader.Next(ctx); reply != nil {
 			if err := p.printLive(reply); err != nil {
 				return err
 			}
-		} else if status := follower.Poll(ctx)[0]; status.Over() || g.UnitStatus(ctx, job, unit) != ledger.Open {
+		} else if status := follower.Poll(ctx)[0]; status.Over() || g.UnitStatus(ctx, u.job, u.index) != ledger.Open {
 			return context.Cause(ctx)
 		} else if first {
-			p.app.say("waiting for output of unit %d", unit)
+			p.app.say("waiting for output of unit %d", u.number)
 		}
 		select {
 		case <-ctx.Done():

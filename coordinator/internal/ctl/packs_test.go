@@ -361,7 +361,7 @@ func TestLogsOfRunsThatAreGone(t *testing.T) {
 		tries = append(tries, ledger.Try{Outcome: o.Digest(), From: from})
 	}
 	var stdout, stderr bytes.Buffer
-	err := (&app{stdout: &stdout, stderr: &stderr}).printTries(t.Context(), p.Client, p.job, 0, tries, logsOptions{})
+	err := (&app{stdout: &stdout, stderr: &stderr}).printTries(t.Context(), p.Client, loggedUnit{number: 0, job: p.job, index: 0}, tries, logsOptions{})
 	if err == nil || stdout.String() != "first\nthird\n" || strings.Count(stderr.String(), "not to be had") != 1 {
 		t.Errorf("%v, printed %q, said %q", err, &stdout, &stderr)
 	}

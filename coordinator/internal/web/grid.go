@@ -87,7 +87,7 @@ type Failure struct {
 	Kind     string
 	Text     string
 	Attempts uint32
-	Stderr   string // its beginning; empty: it wrote none, or it is not known
+	Stderr   string // its beginning and end; empty: it wrote none, or it is not known
 	Missing  string // why it is not known
 }
 
