@@ -97,7 +97,7 @@ func TestP10EveryMethodHasAnEntry(t *testing.T) {
 	}
 	files := gridv1.File_grid_v1_coordinator_proto.Services().Len() + gridv1.File_grid_v1_peer_proto.Services().Len() +
 		gridv1.File_grid_v1_records_proto.Services().Len() + gridv1.File_grid_v1_control_proto.Services().Len() +
-		gridv1.File_grid_v1_output_proto.Services().Len()
+		gridv1.File_grid_v1_output_proto.Services().Len() + gridv1.File_grid_v1_scheduling_proto.Services().Len()
 	if files != len(services()) {
 		t.Errorf("this test knows %d services, the protocol has %d", len(services()), files)
 	}
