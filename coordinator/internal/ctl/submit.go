@@ -140,6 +140,7 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 	if advice := job.support[spec.Program].Advice; advice != "" && build.Manifest.CheckpointEvery() != 0 {
 		a.say("%s: %s", spec.Program, advice)
 	}
+	a.noteOlderAgents(build.Manifest, g.Members())
 	a.say("the machines that run this job can read its program and data")
 	reply, err := g.Submit(ctx, build)
 	if err != nil {
