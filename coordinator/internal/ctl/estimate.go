@@ -186,7 +186,9 @@ func (s *sampler) measure(ctx context.Context, n uint64) error {
 	if err != nil {
 		return err
 	}
+	unit.Spool = true
 	ran, err := s.pool.Run(ctx, s.local.staged.Program, unit)
+	ran.Spooled.Release()
 	if err != nil {
 		return fmt.Errorf("run unit %d: %w", n, err)
 	}
