@@ -147,7 +147,7 @@ func (t *signalTree) stop() (still bool, err error) {
 			return
 		}
 		// A process in state D stops before it runs its own code again. It may be waiting for a stopped child of vfork.
-		still = still && strings.Contains("DZX", fields[fieldState])
+		still = still && strings.ContainsAny(fields[fieldState], "DZX")
 		err = errors.Join(err, signal(pid, unix.SIGSTOP))
 	})
 	return still, err

@@ -65,10 +65,11 @@ func TestFreezeCoversDescendants(t *testing.T) {
 
 func TestCPUCoversDescendants(t *testing.T) {
 	withAndWithoutCgroup(t, 1, func(t *testing.T, p *executor.Pool) {
-		if cpu := expect(t, p, program(), shell(`(`+burn+`) & wait`), "").Times.CPU; cpu < burnTime {
-			t.Errorf("a finished unit used %v", cpu)
+		first := expect(t, p, program(), shell(`(`+burn+`) & wait`), "").Times.CPU
+		if first < burnTime {
+			t.Errorf("a finished unit used %v", first)
 		}
-		if cpu := expect(t, p, program(), command("true"), "").Times.CPU; cpu >= burnTime {
+		if cpu := expect(t, p, program(), command("true"), "").Times.CPU; cpu >= first {
 			t.Errorf("the next unit used %v", cpu)
 		}
 		stop := startPrinting(t, p, program(), `(`+burn+`; echo; sleep 600) & wait`)

@@ -28,7 +28,8 @@ type workspace struct {
 }
 
 func openWorkspace() (*workspace, error) {
-	w := new(workspace)
+	// Without extended attributes, as on tmpfs before Linux 6.6, an overlay mounts but cannot remove an input's folder.
+	w := &workspace{copies: unix.Setxattr(writableDir, "user.idlegrid", []byte{1}, 0) != nil}
 	if err := makeFolder(changesDir); err != nil {
 		return nil, err
 	}
