@@ -1,9 +1,10 @@
 package records
 
 import (
+	"time"
+
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
-	"time"
 )
 
 // The number of calls of Trim for which a ledger must be unused before it is unloaded. One with open units may get more
