@@ -11,7 +11,6 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/jobs"
-	"idlegrid/jobs/record"
 )
 
 func newCancelCommand(a *app) *cobra.Command {
@@ -43,6 +42,9 @@ func (a *app) cancel(ctx context.Context, names []string, yes bool) (err error) 
 	}
 	all := g.Statuses(ctx, list)
 	for i := range list {
+		if all[i].State == gridclient.StateIncomplete && len(g.WithRetries(list[i])) > 1 && len(activeRuns(ctx, g, list[i])) > 0 {
+			all[i].State = gridclient.StateRunning // A retry is running.
+		}
 		if err := a.cancelJob(ctx, g, list[i:], all[i], yes); err != nil {
 			return err
 		}
@@ -83,7 +85,7 @@ func (a *app) cancelJob(ctx context.Context, g *gridclient.Client, todo []record
 			return nil
 		}
 	}
-	t, err := g.Publish(ctx, job, record.TypeCancel, (&record.Cancel{Job: job.ID}).Encode())
+	t, err := g.Cancel(ctx, job)
 	if err != nil {
 		var again strings.Builder
 		for _, j := range todo {

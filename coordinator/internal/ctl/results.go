@@ -140,14 +140,7 @@ func (a *app) results(ctx context.Context, name string, o resultsOptions) (err e
 
 // waitForResults follows a job and its retries until no unit is open.
 func (a *app) waitForResults(ctx context.Context, g *gridclient.Client, job records.Job, o resultsOptions) error {
-	list := g.WithRetries(job)
-	if len(list) > 1 { // Runs that are over would show their failures again, and count retried units twice.
-		list = slices.DeleteFunc(list, func(j records.Job) bool {
-			s := g.Status(ctx, j)
-			return s.Over()
-		})
-	}
-	if _, err := a.follow(ctx, g, list); err != nil {
+	if _, err := a.follow(ctx, g, activeRuns(ctx, g, job)); err != nil {
 		return jobs.WithHint(err, "the job goes on; get its results with: %s", o.again(job))
 	}
 	return nil

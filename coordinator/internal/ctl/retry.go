@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/spf13/cobra"
 
+	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 )
 
@@ -80,5 +83,40 @@ func (a *app) retry(ctx context.Context, name string, limits gridclient.Limits, 
 		return a.fetch(ctx, g, job, o)
 	}
 	a.hint(o.again(job))
+	return nil
+}
+
+// activeRuns returns the jobs to follow while waiting for job. Once it has been retried, finished runs are left out, because
+// they would show their failures again.
+func activeRuns(ctx context.Context, g *gridclient.Client, job records.Job) []records.Job {
+	runs := g.WithRetries(job)
+	if len(runs) == 1 {
+		return runs
+	}
+	return slices.DeleteFunc(runs, func(j records.Job) bool {
+		s := g.Status(ctx, j)
+		return s.Over()
+	})
+}
+
+// awaitRetries waits for the retries of an incomplete job and adds their results to its status.
+func (a *app) awaitRetries(ctx context.Context, g *gridclient.Client, job records.Job, s *gridclient.Status) error {
+	if s.State != gridclient.StateIncomplete || len(g.WithRetries(job)) == 1 {
+		return nil
+	}
+	if _, err := a.follow(ctx, g, activeRuns(ctx, g, job)); err != nil {
+		return err
+	}
+	merged, err := g.Snapshot(ctx, job)
+	if err != nil {
+		return err
+	}
+	counts := map[ledger.Status]uint64{}
+	for i := range merged.Units {
+		counts[merged.Units[i].Status]++
+	}
+	if s.Accepted, s.Failed = counts[ledger.Accepted], counts[ledger.Failed]; s.Accepted == s.Units {
+		s.State = gridclient.StateDone
+	}
 	return nil
 }

@@ -62,6 +62,9 @@ func (a *app) wait(ctx context.Context, names []string, timeout time.Duration) (
 		return err
 	}
 	all, err := a.follow(ctx, g, list)
+	for i := 0; err == nil && i < len(list); i++ {
+		err = a.awaitRetries(ctx, g, list[i], &all[i])
+	}
 	if err != nil {
 		return jobs.WithHint(err, "the jobs go on: gridctl status")
 	}
