@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 	"slices"
+	"sync"
 
 	"idlegrid/jobs"
 )
@@ -71,15 +72,16 @@ func (k Kept) Jobs() []jobs.JobID {
 	return out
 }
 
-// maxBuffer bounds the memory one copy takes, whatever the size of the blob.
-const maxBuffer = 128 << 10
+// buffers are reused between copies. With one allocation per blob, thousands of small blobs keep the garbage collector busy.
+var buffers = sync.Pool{New: func() any { return new([chunkSize]byte) }}
 
 // copyVerified copies r to w and fails, with kind Corrupt, unless r gave exactly b's bytes. At most one byte
 // more than b.Size is read.
 func copyVerified(w io.Writer, b jobs.Blob, r io.Reader) error {
 	h := sha256.New()
-	buf := make([]byte, min(b.Size+1, maxBuffer))
-	n, err := io.CopyBuffer(io.MultiWriter(w, h), io.LimitReader(r, b.Size+1), buf)
+	buf := buffers.Get().(*[chunkSize]byte)
+	defer buffers.Put(buf)
+	n, err := io.CopyBuffer(io.MultiWriter(w, h), io.LimitReader(r, b.Size+1), buf[:])
 	switch {
 	case err != nil:
 		return err

@@ -152,9 +152,9 @@ func (r *incoming) failed() error {
 
 // sendChunks cuts the size bytes of r into messages. The data of a message is valid until send returns.
 func sendChunks(p *pace, r io.Reader, size int64, send func(data []byte) error) error {
-	buf := make([]byte, min(size, chunkSize))
+	whole := buffers.Get().(*[chunkSize]byte)
 	for left := size; left > 0; left = size - p.moved {
-		buf = buf[:min(left, chunkSize)]
+		buf := whole[:min(left, chunkSize)]
 		_, err := io.ReadFull(r, buf)
 		if errors.Is(err, io.EOF) || err == io.ErrUnexpectedEOF {
 			return jobs.Errorf(jobs.Corrupt, "the blob ends before its %d bytes", size)
@@ -170,5 +170,6 @@ func sendChunks(p *pace, r io.Reader, size int64, send func(data []byte) error) 
 		}
 		p.moved += int64(len(buf))
 	}
+	buffers.Put(whole) // Not after an error: a send that timed out may still read it.
 	return nil
 }
