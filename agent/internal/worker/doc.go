@@ -38,6 +38,9 @@
 //   - the job ends or expires: its units stop, and what waits of it is forgotten;
 //   - the agent stops: long units give a last checkpoint, units end, finished ones of unfinished bundles too are journalled, leases go back.
 //
+// Fair share (share.go) is decided whenever a slot frees up, so a job whose turn has come overtakes units that are already
+// leased. A held job (hold.go) finishes its running units and releases the rest.
+//
 // Checkpoints. Long units are saved now and then (executor.Unit), unless more than one owner has to report them. Each
 // checkpoint goes into the local store and to its holders; a signed note of it, with their receipts, on disk, to the
 // lending steward and to one that does not lend: both PCs and this one may go at once. Nobody waits for a checkpoint:

@@ -77,7 +77,7 @@ func newRoot(a *app) *cobra.Command {
 			newResultsCommand(a), newRetryCommand(a), newLogsCommand(a), newCancelCommand(a),
 			newWhyCommand(a), newHoldCommand(a), newReleaseCommand(a), newPriorityCommand(a),
 		}},
-		{"Jobs on this machine", []*cobra.Command{newValidateCommand(a), newRunCommand(a), newEstimateCommand(a)}},
+		{"Jobs on this machine", []*cobra.Command{newValidateCommand(a), newRunCommand(a), newEstimateCommand(a), newSchemaCommand(a)}},
 		{"The grid", []*cobra.Command{newLoginCommand(a), newContextCommand(a), newNodesCommand(a), newOpenCommand(a), newSavingsCommand(a)}},
 		{"gridctl itself", []*cobra.Command{newVersionCommand(a), newCompletionCommand(), help}},
 	})
