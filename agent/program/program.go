@@ -28,6 +28,7 @@ func Main(root *cobra.Command) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop)
+	cobra.MousetrapHelpText = "" // Otherwise cobra exits when Windows Explorer starts the session helper or a shortcut.
 	prepare(root)
 	return tell(os.Stderr, root.Name(), root.ExecuteContext(ctx))
 }
@@ -36,6 +37,7 @@ func Main(root *cobra.Command) int {
 func prepare(root *cobra.Command) {
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.AddCommand(newVersion(root.Name()))
+	VersionFlag(root)
 	root.SetFlagErrorFunc(usage)
 	AcceptQuantities(root)
 	FitHelp(root)

@@ -32,7 +32,7 @@ type Daemon struct {
 
 // Commands returns the verbs that make a daemon a service of the system.
 func (d Daemon) Commands() []*cobra.Command {
-	s := d.Of("", "", nil)
+	s := d.Of("", filepath.Join(stateRoot(), d.Role), nil)
 	return []*cobra.Command{
 		d.install(),
 		d.verb("uninstall", "Remove the service; the state folder stays", func(cmd *cobra.Command) error {
@@ -103,10 +103,14 @@ func afterDash(cmd *cobra.Command, args []string) error {
 
 // describe describes the service of this very program.
 func (d Daemon) describe(state string, args []string) (service.Service, error) {
-	if _, err := d.parse(args, false); err != nil {
+	flags, err := d.parse(args, false)
+	if err == nil {
+		err = checkServiceConfig(flags, state)
+	}
+	if err != nil {
 		return service.Service{}, err
 	}
-	state, err := filepath.Abs(state)
+	state, err = filepath.Abs(state)
 	if err != nil {
 		return service.Service{}, err
 	}
@@ -120,8 +124,20 @@ func (d Daemon) describe(state string, args []string) (service.Service, error) {
 	return d.Of(path, state, args), nil
 }
 
-// parse reads arguments as those of the run verb, with or without the state folder, which it returns.
-func (d Daemon) parse(args []string, state bool) (string, error) {
+// checkServiceConfig finds mistakes in the config file before a service is installed with it.
+func checkServiceConfig(flags *pflag.FlagSet, state string) error {
+	config := flags.Lookup(configFlag)
+	if config == nil {
+		return nil
+	}
+	if config.Changed && !filepath.IsAbs(config.Value.String()) {
+		return jobs.Errorf(jobs.Invalid, "--config %s: a service needs an absolute path", config.Value)
+	}
+	return loadConfig(flags, state)
+}
+
+// parse parses the flags of the run command. They must include --state exactly if state is true.
+func (d Daemon) parse(args []string, state bool) (*pflag.FlagSet, error) {
 	run := d.Run()
 	AcceptQuantities(run)
 	err := run.ParseFlags(args)
@@ -132,9 +148,9 @@ func (d Daemon) parse(args []string, state bool) (string, error) {
 		err = fmt.Errorf("--state %s", map[bool]string{true: "is missing", false: "stands before the --"}[state])
 	}
 	if err != nil {
-		return "", jobs.WithHint(jobs.Errorf(jobs.Invalid, "flags of run: %w", err), "%s run --help lists them", d.name())
+		return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "flags of run: %w", err), "%s run --help lists them", d.name())
 	}
-	return run.Flags().Lookup("state").Value.String(), nil
+	return run.Flags(), nil
 }
 
 // serve is the verb that the service managers of Windows and macOS call.
@@ -144,10 +160,11 @@ func (d Daemon) serve() *cobra.Command {
 		Short:   "Run as a service of Windows or macOS, called by its service manager",
 		Example: "  " + d.name() + " " + service.ServeVerb + ` --state C:\ProgramData\idlegrid\` + d.Role,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			state, err := d.parse(args, true)
+			flags, err := d.parse(args, true)
 			if err != nil {
 				return err
 			}
+			state := flags.Lookup("state").Value.String()
 			s := d.Of("", state, nil)
 			return service.Serve(cmd.Context(), s, func(ctx context.Context) error {
 				// One that left its grid would be started anew for ever; systemd has a condition for it.

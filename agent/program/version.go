@@ -1,6 +1,7 @@
 package program
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -15,10 +16,20 @@ import (
 	"idlegrid/jobs"
 )
 
+// packageVersion is set by the linker in "make packages".
+var packageVersion string
+
+// VersionFlag adds --version to a program's root command.
+func VersionFlag(root *cobra.Command) {
+	root.Version = VersionOf(root.Name()).Version
+	root.Flags().Bool("version", false, "print the version") // cobra's own flag would also take -v.
+	root.SetVersionTemplate("{{.Name}} {{.Version}}\n")
+}
+
 // Version is what a program was made of.
 type Version struct {
 	Program  string `json:"program"`
-	Version  string `json:"version"`  // of the module; "unknown" where the build says nothing
+	Version  string `json:"version"`  // of the package, else of the module, else "unknown"
 	Revision string `json:"revision"` // commit, if the build knows it
 	Modified bool   `json:"modified"` // whether there was more than that commit has
 	Go       string `json:"go"`
@@ -36,6 +47,7 @@ func VersionOf(name string) Version {
 	if build, ok := debug.ReadBuildInfo(); ok {
 		v.read(build)
 	}
+	v.Version = cmp.Or(packageVersion, v.Version)
 	return v
 }
 
@@ -76,7 +88,7 @@ func (v Version) Rows() [][]string {
 func newVersion(name string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "version",
-		Short:   "Show what this program was made of",
+		Short:   "Show the version and build details",
 		Example: "  " + name + " version -o json",
 		Args:    cobra.NoArgs,
 	}

@@ -110,6 +110,7 @@ func newRun() *cobra.Command {
 		Args:    cobra.NoArgs,
 	}
 	state, log, join := program.StateFlag(cmd, "agent"), program.LogFlags(cmd), program.JoinFlag(cmd)
+	program.ConfigFlag(cmd)
 	cmd.Flags().StringVar(&f.listen, "listen", fmt.Sprintf(":%d", node.DefaultPort), "host:port for TCP and UDP; port 0 lets the system choose")
 	cmd.Flags().StringVar(&f.advertise, "advertise", "", "IP:port that others reach this agent at (default: where it listens)")
 	cmd.Flags().StringVar(&f.metrics, "metrics", "", "host:port of a page for Prometheus, plain HTTP, such as 127.0.0.1:9746 (default: none)")

@@ -83,6 +83,7 @@ func newRun() *cobra.Command {
 	advertise := cmd.Flags().String("advertise", "", "IP:port that others reach the coordinator at (default: where it listens)")
 	metrics := cmd.Flags().String("metrics", "", "host:port of the page for Prometheus, plain HTTP (default: none)")
 	var page web.Settings
+	program.ConfigFlag(cmd)
 	cmd.Flags().StringVar(&page.Address, "page", "", "host:port of the page for browsers (default: none)")
 	cmd.Flags().StringVar(&page.URL, "page-url", "", "how browsers reach the page, where that is through a proxy")
 	cmd.Flags().StringVar(&page.Cert, "page-cert", "", "PEM file with the page's certificate and those above it")

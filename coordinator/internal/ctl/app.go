@@ -84,6 +84,7 @@ func newRoot(a *app) *cobra.Command {
 	root.AddCommand(newEnvironmentTopic(), newExitCodesTopic())
 	a.completeArguments(root)
 	program.AcceptQuantities(root)
+	program.VersionFlag(root)
 	program.FitHelp(root)
 	return root
 }
