@@ -2,6 +2,7 @@ package agent
 
 import (
 	"fmt"
+	"time"
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity"
@@ -14,6 +15,10 @@ import (
 // are called by many at once.
 type Hooks struct {
 	Ran func(Ended) // a unit ended here
+	// Started reports that units of a job start here.
+	Started func(records.Job)
+	// Interrupted reports the CPU time of a run that ended without a result, for example because it was released.
+	Interrupted func(job records.Job, cpu time.Duration)
 	// Moved counts the bytes of a job's blobs that came here to run its units, and of checkpoints that were made of them.
 	Moved func(job records.Job, in, out int64)
 	Over  func(jobs.JobID) // a job was cancelled or sealed, or is past its time; of one it may be told more than once

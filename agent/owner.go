@@ -39,6 +39,8 @@ type Owner struct {
 	Used func() time.Duration
 	// Working is told when units begin to run or stand frozen here, and when there are none any more; nil: nobody is.
 	Working func(bool)
+	// KeepAwake, if set, receives whether the policy key keep_awake forbids sleep now. It must not block.
+	KeepAwake func(bool)
 }
 
 // offered is how many cores the agent may offer: all that it was given, but none where an owner cannot be seen, because
@@ -67,7 +69,7 @@ func (a *Agent) heedOwner(cores int) error {
 		return fmt.Errorf("open the state folder: %w", err)
 	}
 	o := harvest.Options{
-		State: a.folder, Cores: cores, Apply: a.apply, Offered: a.tell, OwnCPU: a.o.Owner.Used,
+		State: a.folder, Cores: cores, Apply: a.apply, Offered: a.tell, OwnCPU: a.o.Owner.Used, KeepAwake: a.o.Owner.KeepAwake,
 		Wrote: a.node.Throttle.Written, Log: a.log.With("component", "harvest"),
 	}
 	if a.o.Metrics != nil {

@@ -80,7 +80,7 @@ func newPolicyShow() *cobra.Command {
 func whereOf(v *gridv1.OwnerSetting) string {
 	where := v.GetLayer()
 	if v.GetFile() != "" {
-		where = fmt.Sprintf("%s, %s:%d", where, v.GetFile(), v.GetLine())
+		where += ", " + policy.Position(v.GetFile(), int(v.GetLine()))
 	}
 	if v.GetLocked() {
 		where += ", locked"

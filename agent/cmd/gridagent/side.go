@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -18,6 +19,7 @@ import (
 	"idlegrid/agent/internal/local"
 	"idlegrid/agent/internal/owner"
 	"idlegrid/agent/internal/panel"
+	"idlegrid/agent/internal/power"
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
@@ -29,6 +31,7 @@ import (
 type side struct {
 	policy  *policy.Store
 	watcher *signals.Watcher // nil: the machine has no owner
+	awake   *power.Keeper    // nil without an owner
 	socket  net.Listener     // nil: it could not be opened
 	server  *grpc.Server
 	serving sync.WaitGroup
@@ -47,6 +50,7 @@ func newSide(f runFlags, owned bool, pool *executor.Pool, log *slog.Logger) *sid
 			Root: f.root, Bus: f.bus, OwnCPU: pool.Used, Programs: s.policy.Exclusive, Log: log.With("component", "signals"),
 		})
 		s.watcher.Start()
+		s.awake = power.NewKeeper(power.System{Bus: f.bus}.Inhibit, log)
 	}
 	var err error
 	if s.socket, err = local.Listen(local.DefaultPath(f.state)); err != nil {
@@ -65,7 +69,7 @@ func newSide(f runFlags, owned bool, pool *executor.Pool, log *slog.Logger) *sid
 func (s *side) sees(pool *executor.Pool) agent.Owner {
 	o := agent.Owner{Policy: s.policy, Used: pool.Used}
 	if s.watcher != nil {
-		o.Signals, o.Working = s.watcher, s.watcher.Working
+		o.Signals, o.Working, o.KeepAwake = s.watcher, s.watcher.Working, s.awake.Set
 	}
 	return o
 }
@@ -82,6 +86,12 @@ func (s *side) hooks(a func() *agent.Agent) agent.Hooks {
 			if e.Failure.Failed() {
 				ran.Failed = 1
 			}
+			s.past.Ran(ran)
+		},
+		Started: func(j records.Job) { s.past.Started(row(j)) },
+		Interrupted: func(j records.Job, cpu time.Duration) {
+			ran := row(j)
+			ran.CPU = cpu
 			s.past.Ran(ran)
 		},
 		Moved: func(j records.Job, in, out int64) {
@@ -163,6 +173,7 @@ func (s *side) close() error {
 	}
 	if s.watcher != nil {
 		s.watcher.Stop()
+		s.awake.Close()
 	}
 	var err error
 	if s.page != nil {

@@ -50,6 +50,8 @@ type Options struct {
 	Apply func(Decision) error
 	// Offered is told how many cores others may know of, when that changes; nil: nobody is.
 	Offered func(cores int)
+	// KeepAwake, if set, receives after each decision whether the PC must not sleep. It must not block.
+	KeepAwake func(bool)
 	// OfferEvery is how often that is at most; 0: OfferEvery where there is an owner.
 	OfferEvery time.Duration
 	// Wrote is how many bytes of blobs were written so far; nil: none ever are.
@@ -80,6 +82,7 @@ type Harvest struct {
 	looked  time.Time      // at the policy's files
 	zone    *time.Location // the PC's, then
 	sampled time.Time
+	worked  time.Time // when units last kept the PC awake
 	disturb disturbances
 	failing bool // Apply failed last
 
@@ -169,6 +172,9 @@ func (h *Harvest) step(now time.Time) time.Duration {
 	h.state = state
 	h.apply(d, in.Policy)
 	h.tell(d, now)
+	if h.o.KeepAwake != nil {
+		h.o.KeepAwake(h.keepsAwake(in, d, working))
+	}
 	if due { // the owner may come back meanwhile
 		h.saving.Go(func() {
 			if err := h.save(now); err != nil {

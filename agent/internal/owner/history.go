@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"time"
 
@@ -29,7 +30,7 @@ const (
 	// maxVisitors bounds who is remembered to have looked, in the same way.
 	maxVisitors = 256
 
-	// writeEvery is how long what happened may wait for the disk, unless a job ends.
+	// writeEvery is how long what happened may wait for the disk, unless a job starts or ends.
 	writeEvery = time.Hour
 	// maxWaiting is how many jobs wait at most before they are written.
 	maxWaiting = 256
@@ -72,6 +73,7 @@ type History struct {
 	visitors map[string]*gridv1.OwnerVisitor
 	timer    *time.Timer // of the next write; nil: nothing waits
 	closed   bool
+	started  []jobs.JobID // recent jobs whose start has been written
 }
 
 // OpenHistory opens the history in a state folder. One that is damaged is put aside, and a new one begins.
@@ -166,6 +168,17 @@ func (h *History) Ran(r Ran) {
 		h.writeIn(0)
 	} else {
 		h.writeIn(writeEvery)
+	}
+}
+
+// Started lists a job whose units start. The first start is written at once, so that the job is listed even after a crash.
+func (h *History) Started(r Ran) {
+	h.Ran(r)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !h.closed && !slices.Contains(h.started, r.Job) {
+		h.started = append(h.started[max(0, len(h.started)-maxWaiting):], r.Job)
+		h.writeIn(0)
 	}
 }
 

@@ -294,3 +294,17 @@ func TestHistoryIsInUse(t *testing.T) {
 		t.Errorf("opened twice: %v", err)
 	}
 }
+
+func TestOnlyTheFirstStartIsWrittenAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h, job := openHistory(t, t.TempDir()), ranOnce(1)
+		for _, want := range []bool{true, false} {
+			before := writes(h)
+			h.Started(Ran{Job: job.Job, Manifest: job.Manifest})
+			time.Sleep(time.Second)
+			if got := list(t, h, 0, 0); (writes(h) > before) != want || got.GetTotal() != 1 {
+				t.Errorf("%d writes, want any: %t; history: %v", writes(h)-before, want, got)
+			}
+		}
+	})
+}

@@ -34,6 +34,9 @@ func (w *Worker) start(ctx context.Context, tasks []task, p *program, now time.T
 	}
 	close(r.ahead)
 	w.running[r] = struct{}{}
+	if w.o.Started != nil {
+		w.o.Started(r.shard.job)
+	}
 	ready := p.ready
 	w.spawn(func() event {
 		defer cancel(nil)
@@ -143,6 +146,9 @@ func (w *Worker) ran(r *run, ran []result, stopped bool, now time.Time) {
 		if got.err != nil || got.bundle.dropped {
 			got.Spooled.Release()
 			w.lose(r, got.Times.CPU)
+			if w.o.Interrupted != nil {
+				w.o.Interrupted(r.shard.job, got.Times.CPU)
+			}
 		}
 		switch {
 		case got.bundle.dropped:

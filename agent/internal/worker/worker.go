@@ -86,6 +86,9 @@ type Options struct {
 	Working func(bool)
 	Ended   func(Ended)
 	Moved   func(job records.Job, in, out int64)
+	// Started reports that units start, and Interrupted a run without a result. Both are optional and must not block.
+	Started     func(records.Job)
+	Interrupted func(job records.Job, cpu time.Duration)
 	// Overhead is the CPU time that this agent has used so far for all that is no unit's; nil: it is not counted. It is
 	// called once a second at most, and only while work is held.
 	Overhead func() time.Duration

@@ -20,6 +20,8 @@ type key struct {
 	// read returns what sets the value, or nil when the field holds none and it has said why.
 	read func(*yamlfile.Reader, yamlfile.Field) func(*Values)
 	show func(*Values) string // as a file has it
+
+	boolean bool
 }
 
 // keyOf makes a key from where its value is, how it is read and how it is written.
@@ -69,7 +71,9 @@ func keys() []key {
 		return keyOf(name, at, duration(least), showDuration)
 	}
 	flag := func(name string, at func(*Values) *bool) key {
-		return keyOf(name, at, (*yamlfile.Reader).Flag, strconv.FormatBool)
+		k := keyOf(name, at, (*yamlfile.Reader).Flag, strconv.FormatBool)
+		k.boolean = true
+		return k
 	}
 	list := func(name string, at func(*Values) *[]string, wrong func(string) string) key {
 		return keyOf(name, at, texts(wrong), showList)
@@ -90,6 +94,7 @@ func keys() []key {
 		keyOf("hours", func(v *Values) *Hours { return &v.Hours }, readHours, Hours.String),
 		list("exclusive", func(v *Values) *[]string { return &v.Exclusive }, noProgram),
 		flag("native", func(v *Values) *bool { return &v.Native }),
+		flag("keep_awake", func(v *Values) *bool { return &v.KeepAwake }),
 		list("refuse.submitters", func(v *Values) *[]string { return &v.Submitters }, noSubmitter),
 		list("refuse.jobs", func(v *Values) *[]string { return &v.Jobs }, noPattern),
 	)

@@ -14,10 +14,11 @@ const (
 
 // Paths are where the layers are.
 type Paths struct {
-	Machine []string // files that end in .yaml, and folders of such files; the later overrule the earlier
-	Local   string
-	Owner   string
-	Zone    string // the PC's time zone, as TZif; empty: it stays what it was when this process began
+	Machine  []string // files that end in .yaml, and folders of such files; the later overrule the earlier
+	Registry string   // Windows only: a key below HKEY_LOCAL_MACHINE, which overrides Machine; optional
+	Local    string
+	Owner    string
+	Zone     string // the PC's time zone, as TZif; empty: it stays what it was when this process began
 }
 
 // DefaultPaths returns where the layers are on this system for an agent with this state folder.
@@ -38,6 +39,6 @@ func DefaultPaths(state string) Paths {
 	}
 	return Paths{
 		Machine: []string{filepath.Join(machine, "policy.yaml"), filepath.Join(machine, "policy.d")},
-		Local:   filepath.Join(state, LocalFile), Owner: filepath.Join(state, OwnerFile), Zone: zone,
+		Local:   filepath.Join(state, LocalFile), Owner: filepath.Join(state, OwnerFile), Zone: zone, Registry: registryKey,
 	}
 }

@@ -44,7 +44,15 @@ func (s Setting) Where() string {
 	if s.File == "" {
 		return string(s.Layer)
 	}
-	return fmt.Sprintf("%s, %s:%d", s.Layer, s.File, s.Line)
+	return fmt.Sprintf("%s, %s", s.Layer, Position(s.File, s.Line))
+}
+
+// Position formats where a value is set: file:line, or a registry key, which has line 0.
+func Position(file string, line int) string {
+	if line == 0 {
+		return file
+	}
+	return fmt.Sprintf("%s:%d", file, line)
 }
 
 // Load reads all layers. Files that are not there say nothing. Its error tells all that is wrong in all files and is of
@@ -83,7 +91,7 @@ func merge(layers []*layer) *Policy {
 	locked := map[string]string{}
 	for _, l := range layers {
 		for name, at := range l.locked {
-			locked[name] = fmt.Sprintf("%s:%d", at.file, at.line)
+			locked[name] = Position(at.file, at.line)
 		}
 	}
 	for _, k := range keys() {
@@ -117,6 +125,8 @@ type file struct {
 	path  string
 	of    Layer
 	wrong error // why its folder could not be read
+
+	registry string // set for a registry value: see registryLine
 }
 
 // files lists all files there may be, the weakest first.
@@ -134,6 +144,9 @@ func (p Paths) files() []file {
 		for _, name := range names {
 			out = append(out, file{path: filepath.Join(path, name), of: Machine})
 		}
+	}
+	if p.Registry != "" {
+		out = append(out, registryValues(p.Registry)...)
 	}
 	return append(out, file{path: p.Local, of: Local}, file{path: p.Owner, of: Owner})
 }
@@ -161,6 +174,9 @@ func folder(path string) ([]string, error) {
 func (f file) read() (*layer, error) {
 	if f.wrong != nil {
 		return nil, f.wrong
+	}
+	if f.registry != "" {
+		return decodeRegistry(f.registry, f.path)
 	}
 	if f.path == "" {
 		return nil, nil

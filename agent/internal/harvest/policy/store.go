@@ -94,7 +94,10 @@ func (p Paths) stamp() string {
 	var b strings.Builder
 	b.WriteString("read\n")
 	for _, f := range p.files() {
-		fmt.Fprintf(&b, "%s %v", f.path, f.wrong)
+		fmt.Fprintf(&b, "%s %v %s", f.path, f.wrong, f.registry)
+		if f.registry != "" {
+			continue
+		}
 		if info, err := os.Stat(f.path); err == nil {
 			fmt.Fprintf(&b, " %d %d %s", info.ModTime().UnixNano(), info.Size(), info.Mode())
 		}

@@ -32,6 +32,7 @@ type Values struct {
 	Hours          Hours
 	Exclusive      []string // programs during which nothing runs
 	Native         bool     // native programs may run
+	KeepAwake      bool     // prevent sleep while units run on mains power
 	Submitters     []string // beginnings of the key IDs of those whose jobs are refused
 	Jobs           []string // patterns of the names of jobs that are refused
 }

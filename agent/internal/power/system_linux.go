@@ -1,0 +1,92 @@
+package power
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/godbus/dbus/v5"
+
+	"idlegrid/jobs"
+)
+
+const (
+	logind        = "org.freedesktop.login1"
+	logindPath    = "/org/freedesktop/login1"
+	logindManager = logind + ".Manager"
+)
+
+func (s System) callLogind(ctx context.Context, result any, method string, args ...any) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	var bus *dbus.Conn
+	if s.Bus == "" {
+		bus, err = dbus.ConnectSystemBus(dbus.WithContext(ctx))
+	} else {
+		bus, err = dbus.Connect(s.Bus, dbus.WithContext(ctx))
+	}
+	if err != nil {
+		return fmt.Errorf("connect to logind: %w", err)
+	}
+	defer bus.Close()
+	return bus.Object(logind, logindPath).CallWithContext(ctx, method, 0, args...).Store(result)
+}
+
+// Inhibit takes a sleep lock from logind. An idle lock needs no polkit rule, but could stop the screen from locking.
+func (s System) Inhibit(ctx context.Context) (release func() error, err error) {
+	var fd dbus.UnixFD
+	// The call is not cancelled: an abandoned reply would leak its descriptor, which is the lock.
+	if err := s.callLogind(context.WithoutCancel(ctx), &fd, logindManager+".Inhibit", "sleep", "gridagent", reason, "block"); err != nil {
+		return nil, jobs.WithHint(err, "check that logind runs and that the polkit rule 60-gridagent.rules is installed")
+	}
+	return os.NewFile(uintptr(fd), "sleep lock").Close, nil
+}
+
+// SleepTimeout returns the idle time after which the PC sleeps on mains power, or zero for never. It reads logind's
+// setting and GNOME's system-wide one. Users' own settings are not visible to the service.
+func (s System) SleepTimeout(ctx context.Context) (time.Duration, error) {
+	var action string
+	var micros uint64
+	for name, into := range map[string]any{"IdleAction": &action, "IdleActionUSec": &micros} {
+		if err := s.callLogind(ctx, into, "org.freedesktop.DBus.Properties.Get", logindManager, name); err != nil {
+			return 0, err
+		}
+	}
+	if action == "ignore" || action == "lock" {
+		micros = 0
+	}
+	desktop, err := gnomeSleepTimeout(ctx)
+	return earlier(time.Duration(micros)*time.Microsecond, desktop), err
+}
+
+func gnomeSleepTimeout(ctx context.Context) (time.Duration, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "gsettings", "list-recursively", "org.gnome.settings-daemon.plugins.power")
+	cmd.Env = append(os.Environ(), "LC_ALL=C")
+	out, err := cmd.CombinedOutput()
+	text := string(out)
+	if errors.Is(err, exec.ErrNotFound) || strings.Contains(text, "No such schema") || strings.Contains(text, "No schemas") {
+		return 0, nil // GNOME is not installed.
+	}
+	if err != nil {
+		return 0, fmt.Errorf("gsettings: %w", err)
+	}
+	settings := map[string]string{}
+	for line := range strings.Lines(text) {
+		if words := strings.Fields(line); len(words) == 3 {
+			settings[words[1]] = words[2]
+		}
+	}
+	switch settings["sleep-inactive-ac-type"] {
+	case "'suspend'", "'hibernate'", "'shutdown'":
+		seconds, err := strconv.Atoi(settings["sleep-inactive-ac-timeout"])
+		return time.Duration(seconds) * time.Second, err
+	}
+	return 0, nil
+}
