@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"idlegrid/agent/executor/internal/child"
+	"idlegrid/agent/peer/durable"
 )
 
 const (
@@ -100,7 +101,7 @@ func (c *cache) compile(ctx context.Context, prog *Program, dir string) (err err
 	if err := errors.Join(writeChecksums(tmp), os.RemoveAll(dir)); err != nil {
 		return fmt.Errorf("keep a compiled program: %w", err)
 	}
-	if err := os.Rename(tmp, dir); err != nil {
+	if err := durable.RetryWhileOpen(func() error { return os.Rename(tmp, dir) }); err != nil {
 		if found, _ := touch(dir); !found {
 			return fmt.Errorf("keep a compiled program: %w", err)
 		}

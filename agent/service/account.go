@@ -42,6 +42,7 @@ when it ends by an error  restart after %s
 before a shutdown         wait for it, %s at most
 state        %s, access %s
 `, s.Name, s.Display, s.Description, s.command(ServeVerb), s.virtualAccount(), restartAfter, stopWithin, s.State, s.access())
+	text += "firewall     allow inbound connections to the program on domain and private networks\n"
 	if s.Helper != "" {
 		text += fmt.Sprintf("in each session           %q\n", s.helperCommand())
 	}

@@ -2,6 +2,7 @@ package service
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"os"
 )
@@ -33,4 +34,25 @@ func keepEnd(from, to string, size int64) error {
 	}
 	_, err = io.CopyN(out, in, size)
 	return errors.Join(err, out.Close())
+}
+
+// lossyLog drops what its file does not accept, and notes the loss once writes succeed again. A full disk, or a reader that
+// prevents rotation, must not block the daemon.
+type lossyLog struct {
+	file  io.Writer
+	lost  int
+	cause error
+}
+
+func (l *lossyLog) Write(p []byte) (int, error) {
+	text := p
+	if l.lost > 0 {
+		text = fmt.Appendf(nil, "\n[%d bytes of this log were lost: %v]\n%s", l.lost, l.cause, p)
+	}
+	if _, l.cause = l.file.Write(text); l.cause != nil {
+		l.lost += len(p)
+	} else {
+		l.lost = 0
+	}
+	return len(p), nil
 }

@@ -48,3 +48,30 @@ func TestCutLogWithoutRoom(t *testing.T) {
 		t.Errorf("%v, %v, %v", err, info, gone)
 	}
 }
+
+// flakyFile fails its first two writes.
+type flakyFile struct {
+	writes int
+	text   string
+}
+
+func (f *flakyFile) Write(p []byte) (int, error) {
+	if f.writes++; f.writes <= 2 {
+		return 0, os.ErrPermission
+	}
+	f.text += string(p)
+	return len(p), nil
+}
+
+func TestLogSurvivesFailedWrites(t *testing.T) {
+	file := new(flakyFile)
+	log := &lossyLog{file: file}
+	for _, line := range []string{"a\n", "b\n", "c\n", "d\n"} {
+		if n, err := log.Write([]byte(line)); n != len(line) || err != nil {
+			t.Fatalf("wrote %d bytes: %v", n, err)
+		}
+	}
+	if want := "\n[4 bytes of this log were lost: permission denied]\nc\nd\n"; file.text != want {
+		t.Errorf("the log is %q, want %q", file.text, want)
+	}
+}

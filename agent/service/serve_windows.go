@@ -81,7 +81,7 @@ func (s Service) openLog() (func() error, error) {
 	file := &lumberjack.Logger{Filename: s.logPath(), MaxSize: logSize, MaxBackups: 1}
 	copied := make(chan error, 1)
 	go func() {
-		_, err := io.Copy(file, r)
+		_, err := io.Copy(&lossyLog{file: file}, r)
 		copied <- err
 	}()
 	before := os.Stderr

@@ -56,6 +56,8 @@ type Service struct {
 	// Helper is the verb by which the program runs in each desktop's session, as its user and without rights; empty: none
 	// does.
 	Helper string
+	// KeepArgs makes Install on Windows ignore Args if the service exists, and keep the flags that it has. It is for upgrades.
+	KeepArgs bool
 }
 
 // Agent describes the service of an agent.

@@ -9,8 +9,6 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"time"
 
 	"idlegrid/agent/internal/local"
@@ -20,9 +18,6 @@ import (
 const (
 	daemonFolder = "/Library/LaunchDaemons"
 	agentFolder  = "/Library/LaunchAgents" // of what each user's session starts
-	// firstRole and lastRole bound the user IDs of roles, which are no people and are not shown as such.
-	firstRole = 200
-	lastRole  = 400
 )
 
 // sources are the files that the service has on this system.
@@ -114,21 +109,18 @@ func (s Service) makeUser(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	taken := map[string]bool{}
-	for line := range strings.Lines(list) {
-		if fields := strings.Fields(line); len(fields) == 2 {
-			taken[fields[1]] = true
+	return createRoleAccount(list, func(id string) error {
+		output, err := call(ctx, "sysadminctl", "-addUser", s.macUser(), "-fullName", s.Display, "-roleAccount",
+			"-UID", id, "-shell", "/usr/bin/false", "-home", "/var/empty")
+		if err != nil {
+			return err
 		}
-	}
-	for id := lastRole; id >= firstRole; id-- {
-		if taken[strconv.Itoa(id)] {
-			continue
+		// sysadminctl can refuse and still exit with 0.
+		if _, err := call(ctx, "dscl", ".", "-read", "/Users/"+s.macUser(), "UniqueID"); err != nil {
+			return fmt.Errorf("sysadminctl did not create user %s (%.*s): %w", id, maxOutput, output, err)
 		}
-		_, err := call(ctx, "sysadminctl", "-addUser", s.macUser(), "-fullName", s.Display, "-roleAccount",
-			"-UID", strconv.Itoa(id), "-shell", "/usr/bin/false", "-home", "/var/empty")
-		return err
-	}
-	return jobs.Errorf(jobs.Exhausted, "no user ID from %d to %d is free", firstRole, lastRole)
+		return nil
+	})
 }
 
 // Uninstall stops the service and removes everything that Install made, less the log. The state folder stays, root's.

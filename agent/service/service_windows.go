@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
+	"path/filepath"
 	"time"
 	"unsafe"
 
@@ -26,8 +26,6 @@ const (
 	look = 100 * time.Millisecond
 	// startWithin bounds the wait for a service to run: as long as the service manager waits for a sign of life.
 	startWithin = 30 * time.Second
-	// runKey lists what every user's session starts.
-	runKey = `SOFTWARE\Microsoft\Windows\CurrentVersion\Run`
 )
 
 func (s Service) definition() ([]file, error) {
@@ -37,38 +35,32 @@ func (s Service) definition() ([]file, error) {
 	return []file{{text: s.settings()}}, nil
 }
 
-// helperLine is the helper's command line: of the program that has no window, gridagentw.exe, where that lies beside the
-// other.
-func (s Service) helperLine() string {
-	command := s.helperCommand()
-	windowless := strings.TrimSuffix(s.Program, ".exe") + "w.exe"
-	if _, err := os.Stat(windowless); err == nil {
-		command[0] = windowless
-	}
-	return windows.ComposeCommandLine(command)
-}
-
-// setHelper has every session start the helper, or none any more.
-func (s Service) setHelper(on bool) error {
-	key, _, err := registry.CreateKey(registry.LOCAL_MACHINE, runKey, registry.SET_VALUE)
-	if err != nil {
-		return fmt.Errorf("registry: %w", err)
-	}
-	if on {
-		err = key.SetStringValue(s.helperName(), s.helperLine())
-	} else if err = key.DeleteValue(s.helperName()); errors.Is(err, registry.ErrNotExist) {
-		err = nil // an older version installed none
-	}
-	return errors.Join(err, key.Close())
-}
-
 // Check returns why the service cannot be installed here, by this caller.
 func (s Service) Check() error {
 	m, err := connect()
 	if err != nil {
 		return err
 	}
-	return m.Disconnect()
+	if err := m.Disconnect(); err != nil {
+		return err
+	}
+	return trusted(s.Program)
+}
+
+// trusted refuses a program outside Program Files. Elsewhere the service may be unable to read it, and a user who replaces
+// it would run code in every other user's session.
+func trusted(program string) error {
+	folder, err := windows.KnownFolderPath(windows.FOLDERID_ProgramFiles, 0)
+	if err != nil {
+		return fmt.Errorf("find the folder Program Files: %w", err)
+	}
+	for _, parent := range []string{folder, folder + " (x86)"} {
+		if rest, err := filepath.Rel(parent, program); err == nil && filepath.IsLocal(rest) {
+			return nil
+		}
+	}
+	return jobs.WithHint(jobs.Errorf(jobs.Denied, "%s is outside %s, so users might be able to replace it", program, folder),
+		"copy it to %s and run it from there", filepath.Join(folder, "idlegrid"))
 }
 
 func connect() (*mgr.Mgr, error) {
@@ -113,11 +105,11 @@ func (s Service) Install(ctx context.Context, to io.Writer) error {
 	}
 	say(to, "access to %s: the system, administrators and the service", s.State)
 	if s.Helper != "" {
-		if err := s.setHelper(true); err != nil {
-			return fmt.Errorf("helper of sessions: %w", err)
+		if err := s.installHelper(ctx, to); err != nil {
+			return fmt.Errorf("install the session helper: %w", err)
 		}
-		say(to, "desktops tell it when they are in use from the next login on: %s", s.helperLine())
 	}
+	s.openFirewall(ctx, to)
 	err := s.with(func(h *mgr.Service) error {
 		s.tune(h, to)
 		return s.start(ctx, h)
@@ -146,7 +138,7 @@ func (s Service) create(ctx context.Context) error {
 		h, err = m.CreateService(s.Name, s.Program, c, command[1:]...)
 	case err == nil:
 		if err = s.stop(ctx, h); err == nil {
-			err = setCommand(h, command)
+			err = s.setCommand(h)
 		}
 	}
 	if h != nil {
@@ -159,13 +151,33 @@ func (s Service) create(ctx context.Context) error {
 }
 
 // setCommand gives a service another command line, and has it start with the system.
-func setCommand(h *mgr.Service, command []string) error {
-	line, err := windows.UTF16PtrFromString(windows.ComposeCommandLine(command))
+func (s Service) setCommand(h *mgr.Service) (err error) {
+	if s.KeepArgs {
+		if s.Args, err = s.installedArgs(); err != nil {
+			return fmt.Errorf("read the installed flags: %w", err)
+		}
+	}
+	line, err := windows.UTF16PtrFromString(windows.ComposeCommandLine(s.command(ServeVerb)))
 	if err != nil {
 		return err
 	}
 	return windows.ChangeServiceConfig(h.Handle, windows.SERVICE_NO_CHANGE, mgr.StartAutomatic, windows.SERVICE_NO_CHANGE, line,
 		nil, nil, nil, nil, nil, nil)
+}
+
+// installedArgs returns the Args with which the service was installed.
+func (s Service) installedArgs() ([]string, error) {
+	key, err := registry.OpenKey(registry.LOCAL_MACHINE, `SYSTEM\CurrentControlSet\Services\`+s.Name, registry.QUERY_VALUE)
+	if err != nil {
+		return nil, err
+	}
+	defer key.Close()
+	line, _, err := key.GetStringValue("ImagePath")
+	if err != nil {
+		return nil, err
+	}
+	command, err := windows.DecomposeCommandLine(line)
+	return command[min(len(command), len(Service{}.command(ServeVerb))):], err
 }
 
 // KeepOwner has nothing to do: who may see a folder of Windows may see what is made in it.
@@ -187,8 +199,13 @@ func (s Service) giveState() error {
 	if err != nil {
 		return err
 	}
+	// A user who created the folder beforehand could otherwise change its access list back.
+	owner, err := windows.CreateWellKnownSid(windows.WinBuiltinAdministratorsSid)
+	if err != nil {
+		return err
+	}
 	return windows.SetNamedSecurityInfo(s.State, windows.SE_FILE_OBJECT,
-		windows.DACL_SECURITY_INFORMATION|windows.PROTECTED_DACL_SECURITY_INFORMATION, nil, nil, list, nil)
+		windows.OWNER_SECURITY_INFORMATION|windows.DACL_SECURITY_INFORMATION|windows.PROTECTED_DACL_SECURITY_INFORMATION, owner, nil, list, nil)
 }
 
 // tune sets what a service can do without, and tells what this system does not take.
@@ -202,12 +219,12 @@ func (s Service) tune(h *mgr.Service, to io.Writer) {
 	}{
 		{"restart after a crash", h.SetRecoveryActions([]mgr.RecoveryAction{restart, restart, restart}, forgetFailures)},
 		{"restart after an error", h.SetRecoveryActionsOnNonCrashFailures(true)},
-		{"start after the others", windows.ChangeServiceConfig2(h.Handle, windows.SERVICE_CONFIG_DELAYED_AUTO_START_INFO, (*byte)(unsafe.Pointer(&delayed)))},
-		{"wait before a shutdown", windows.ChangeServiceConfig2(h.Handle, windows.SERVICE_CONFIG_PRESHUTDOWN_INFO, (*byte)(unsafe.Pointer(&preshutdown)))},
+		{"delayed start", windows.ChangeServiceConfig2(h.Handle, windows.SERVICE_CONFIG_DELAYED_AUTO_START_INFO, (*byte)(unsafe.Pointer(&delayed)))},
+		{"the shutdown timeout", windows.ChangeServiceConfig2(h.Handle, windows.SERVICE_CONFIG_PRESHUTDOWN_INFO, (*byte)(unsafe.Pointer(&preshutdown)))},
 		{"event log", s.registerLog()},
 	} {
 		if one.err != nil {
-			say(to, "not on this system: %s: %v", one.what, one.err)
+			say(to, "warning: cannot configure %s: %v", one.what, one.err)
 		}
 	}
 }
@@ -234,10 +251,11 @@ func (s Service) Uninstall(ctx context.Context, to io.Writer) error {
 		return err
 	}
 	if s.Helper != "" {
-		if err := s.setHelper(false); err != nil {
-			return fmt.Errorf("helper of sessions: %w", err)
+		if err := s.removeHelper(ctx, to); err != nil {
+			return fmt.Errorf("remove the session helper: %w", err)
 		}
 	}
+	s.closeFirewall(ctx, to)
 	if err := eventlog.Remove(s.Name); err != nil && !errors.Is(err, registry.ErrNotExist) {
 		return fmt.Errorf("event log: %w", err)
 	}

@@ -89,6 +89,10 @@ func TestServiceOfWindows(t *testing.T) {
 	if err := testService(program, state, "fail").Install(t.Context(), &out); jobs.KindOf(err) != jobs.Unavailable {
 		t.Errorf("a service that fails was installed: %v", err)
 	}
+	s.KeepArgs = true
+	if err := s.Install(t.Context(), &out); jobs.KindOf(err) != jobs.Unavailable {
+		t.Errorf("an upgrade dropped the flag that makes the service fail: %v", err)
+	}
 	if err := s.Uninstall(t.Context(), &out); err != nil {
 		t.Fatal(err)
 	}

@@ -83,6 +83,11 @@ func TestOwnerComesAndGoes(t *testing.T) {
 	if w.d.Memory != 8<<30 || w.d.Disk != 50<<20 || w.d.Network != 8<<20 || w.d.Mode() != Run {
 		t.Errorf("away: %+v", w.d)
 	}
+	blind := *w
+	blind.see = func(o *signals.Observation) { o.Disk = signals.Reading[float64]{} }
+	if d := blind.look(); d.Cores == 0 || d.Disk != 1<<20 {
+		t.Errorf("without disk counters: %d cores, %d bytes a second", d.Cores, d.Disk)
+	}
 	w.input = w.in.Now.Add(900 * time.Millisecond)
 	w.pass(time.Second)
 	w.expect(t, "back", 0, false, "Paused: keyboard or mouse used 0 s ago; work waits 5 min from then")
@@ -193,12 +198,12 @@ func TestRules(t *testing.T) {
 			why: "the processor has NaN °C, the limit is 90 °C", after: "waits 4 min more after: too hot",
 		},
 		"stale": {
-			see: func(o *signals.Observation) { o.Disk.At = o.Others.At.Add(-6 * time.Second) },
-			why: "cannot see: disk", after: "waits 29 s more after: cannot see all signals",
+			see: func(o *signals.Observation) { o.Memory.At = o.Others.At.Add(-6 * time.Second) },
+			why: "cannot see: memory", after: "waits 29 s more after: cannot see all signals",
 		},
 		"nothing seen": {
 			see:   func(o *signals.Observation) { *o = signals.Observation{} },
-			why:   "cannot see: who is logged in, what other programs use, memory, disk, power, temperature, full screen, network",
+			why:   "cannot see: who is logged in, what other programs use, memory, power, temperature, full screen, network",
 			after: "waits 29 s more after: cannot see all signals",
 		},
 		"nobody says when the last input was": {
@@ -440,7 +445,6 @@ func TestUnknownNeverRuns(t *testing.T) {
 			func() { o.Sessions.At = old },
 			func() { o.Others.At = old },
 			func() { o.Memory.At = old },
-			func() { o.Disk.At = old },
 			func() { o.Power = signals.Reading[signals.Power]{At: old} },
 			func() { o.Temperature.At = old },
 			func() { o.Presenting.At = old },
@@ -513,10 +517,10 @@ func TestNoFlapping(t *testing.T) {
 		"charge": func(o *signals.Observation) {
 			o.Power = read(o.Others.At, signals.Power{Charge: map[bool]float64{true: 1}[on]})
 		},
-		"heat":         func(o *signals.Observation) { o.Temperature.Value = map[bool]float64{true: 99}[on] },
-		"full screen":  func(o *signals.Observation) { o.Presenting.Value = on },
-		"metered":      func(o *signals.Observation) { o.Metered.Value = on },
-		"disk unknown": func(o *signals.Observation) { o.Disk.At = map[bool]time.Time{true: o.Disk.At}[on] },
+		"heat":           func(o *signals.Observation) { o.Temperature.Value = map[bool]float64{true: 99}[on] },
+		"full screen":    func(o *signals.Observation) { o.Presenting.Value = on },
+		"metered":        func(o *signals.Observation) { o.Metered.Value = on },
+		"memory unknown": func(o *signals.Observation) { o.Memory.At = map[bool]time.Time{true: o.Memory.At}[on] },
 		"all unknown": func(o *signals.Observation) {
 			if on {
 				*o = signals.Observation{}

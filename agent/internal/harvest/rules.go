@@ -68,7 +68,7 @@ func policyRule(known bool, who presence, most int) Rule {
 	return Rule{Name: RulePolicy, Holds: true, Text: "the policy allows work"}
 }
 
-// seenRule asks for every reading that a rule of this policy needs.
+// seenRule asks for every reading that a rule of this policy needs. Unknown disk activity only slows down writes.
 func seenRule(in Input, p policy.Values) Rule {
 	var blind []string
 	need := func(name string, known, asked bool) {
@@ -80,7 +80,6 @@ func seenRule(in Input, p policy.Values) Rule {
 	need("who is logged in", o.Sessions.Known(now), true)
 	need("what other programs use", o.Others.Known(now), true)
 	need("memory", o.Memory.Known(now), true)
-	need("disk", o.Disk.Known(now), true)
 	need("power", o.Power.Known(now), !p.OnBattery || p.MinCharge > 0)
 	need("temperature", o.Temperature.Known(now), p.MaxTemperature > 0)
 	need("full screen", o.Presenting.Known(now), !p.Presenting)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/keepalive"
 	grpcpeer "google.golang.org/grpc/peer"
 
@@ -41,6 +42,9 @@ const (
 
 	// openTimeout bounds HTTP/2's greetings.
 	openTimeout = 5 * time.Second
+
+	// maxReconnectDelay replaces gRPC's two minutes, because an agent cannot work until the helpers have reconnected.
+	maxReconnectDelay = 2 * time.Second
 
 	// connectionIdle is how long a connection may have no call.
 	connectionIdle = 5 * time.Minute
@@ -115,6 +119,10 @@ func Dial(path string) (*grpc.ClientConn, error) {
 		grpc.WithTransportCredentials(clientSide{}),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return dial(ctx, path) }),
 		grpc.WithMaxHeaderListSize(maxHeaders),
+		grpc.WithConnectParams(grpc.ConnectParams{
+			Backoff:           backoff.Config{BaseDelay: time.Second, Multiplier: 2, MaxDelay: maxReconnectDelay},
+			MinConnectTimeout: openTimeout,
+		}),
 	)
 	if err != nil {
 		return nil, jobs.Errorf(jobs.Internal, "connect to the agent at %s: %w", path, err)

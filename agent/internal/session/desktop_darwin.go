@@ -1,10 +1,10 @@
 package session
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"log/slog"
+	"os"
 	"os/exec"
 	"regexp"
 	"strconv"
@@ -43,7 +43,7 @@ func (d *macDesktop) look(ctx context.Context) (state, error) {
 	if err != nil {
 		return state{}, fmt.Errorf("ioreg: %w", err)
 	}
-	locked := bytes.Contains(root, []byte(`"CGSSessionScreenIsLocked"=Yes`))
+	locked := isLockedInIoreg(string(root), os.Getuid())
 	d.last, d.at = state{input: ago(idle), locked: &locked}, time.Now()
 	return d.last, nil
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"time"
 	"unsafe"
 
 	"golang.org/x/sys/windows"
@@ -27,6 +26,7 @@ const (
 	stateBusy = iota + 2
 	stateFullScreen
 	statePresentation
+	stateStoreApp = 7 // in full screen
 )
 
 // None of these is in x/sys.
@@ -34,7 +34,6 @@ var (
 	lastInput    = windows.NewLazySystemDLL("user32.dll").NewProc("GetLastInputInfo")
 	tickCount    = windows.NewLazySystemDLL("kernel32.dll").NewProc("GetTickCount")
 	querySession = windows.NewLazySystemDLL("wtsapi32.dll").NewProc("WTSQuerySessionInformationW")
-	freeConsole  = windows.NewLazySystemDLL("kernel32.dll").NewProc("FreeConsole")
 	notification = windows.NewLazySystemDLL("shell32.dll").NewProc("SHQueryUserNotificationState")
 )
 
@@ -42,9 +41,6 @@ var (
 type windowsDesktop struct{}
 
 func openDesktop(context.Context, *slog.Logger) (desktop, error) {
-	// A program with a console gets a window of its own when a session starts it, which goes with the console. One without
-	// has none to leave, which is the only error.
-	_, _, _ = freeConsole.Call()
 	return windowsDesktop{}, nil
 }
 
@@ -54,11 +50,10 @@ func (windowsDesktop) look(context.Context) (state, error) {
 		return state{}, fmt.Errorf("GetLastInputInfo: %w", err)
 	}
 	ticks, _, _ := tickCount.Call() // it cannot fail
-	// Both count milliseconds and start anew after 49 days, which the subtraction allows for.
-	s := state{input: ago(time.Duration(uint32(ticks)-info.tick) * time.Millisecond), locked: lockState()}
+	s := state{input: ago(idleFromTicks(uint32(ticks), info.tick)), locked: lockState()}
 	var shown uint32
 	if failed, _, _ := notification.Call(uintptr(unsafe.Pointer(&shown))); failed == 0 {
-		presenting := shown == stateBusy || shown == stateFullScreen || shown == statePresentation
+		presenting := shown == stateBusy || shown == stateFullScreen || shown == statePresentation || shown == stateStoreApp
 		s.presenting = &presenting
 	}
 	return s, nil

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
 
 	"idlegrid/agent/internal/local"
 	"idlegrid/agent/peer/rpc"
@@ -88,13 +89,22 @@ func run(ctx context.Context, socket string, log *slog.Logger, open func(context
 			said = err.Error()
 			log.Info("does not report now", "error", err, "again_in", wait)
 		}
-		select {
-		case <-ctx.Done():
+		if waitToRetry(ctx, cc, wait); ctx.Err() != nil {
 			return nil
-		case <-time.After(wait):
 		}
 		wait = min(2*wait, lastRetry)
 	}
+}
+
+// waitToRetry waits for the delay, but returns early when an unreachable agent becomes reachable.
+func waitToRetry(ctx context.Context, cc *grpc.ClientConn, delay time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, delay)
+	defer cancel()
+	if cc.GetState() == connectivity.TransientFailure {
+		cc.WaitForStateChange(ctx, connectivity.TransientFailure)
+		return
+	}
+	<-ctx.Done()
 }
 
 // once reports over one stream until something fails.

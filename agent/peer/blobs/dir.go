@@ -170,7 +170,8 @@ func (s *Dir) name(c Claim, b jobs.Blob, temp string) error {
 	if s.readable(b.Digest) {
 		return s.removeFile(temp) // the file there may be open, and some systems cannot replace it then
 	}
-	if err := s.Disk.Do(func() error { return s.root.Rename(temp, b.Digest.String()) }); err != nil {
+	rename := func() error { return s.root.Rename(temp, b.Digest.String()) }
+	if err := s.Disk.Do(func() error { return durable.RetryWhileOpen(rename) }); err != nil {
 		return fmt.Errorf("name blob %s: %w", short(b.Digest), err)
 	}
 	s.saw(b.Digest, time.Now()) // if it took the place of one that could not be read

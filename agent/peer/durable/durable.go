@@ -47,7 +47,7 @@ func WriteFile(dir *os.Root, name string, data []byte, perm fs.FileMode) error {
 	err := writeNew(dir, temp, data, perm)
 	if err == nil {
 		failpoint.Hit("durable.synced")
-		err = dir.Rename(temp, name)
+		err = RetryWhileOpen(func() error { return dir.Rename(temp, name) })
 	}
 	if err != nil {
 		// The file may never have been made; the first error is the one that counts.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path/filepath"
 
 	"idlegrid/agent/executor"
@@ -41,7 +42,7 @@ func (f *Folder) Combine(ctx context.Context, pool Pool, c Combine) (*Result, er
 	program := c.Program
 	program.Limits = combineLimits
 	var err error
-	if program.Inputs, err = f.inputs(); err != nil {
+	if program.Inputs, err = f.inputs(program.Runtime != executor.RuntimeNative); err != nil {
 		return nil, err
 	}
 	program.Inputs = append(program.Inputs, c.Program.Inputs...)
@@ -81,11 +82,15 @@ func (f *Folder) Combined() string { return filepath.Join(f.dir, combinedFolder)
 
 // CombinedFile returns where a file of its outcome is.
 func (f *Folder) CombinedFile(name string) string {
+	if renamed, err := f.readRenames(combinedFolder); err == nil { // otherwise the original name is the best guess
+		name = renamed.apply(name)
+	}
 	return filepath.Join(f.Combined(), outFolder, filepath.FromSlash(name))
 }
 
-// inputs returns what a combine program sees.
-func (f *Folder) inputs() ([]executor.File, error) {
+// inputs returns what a combine program sees. Only a virtual file system can restore the names of renamed files.
+func (f *Folder) inputs(restoreNames bool) ([]executor.File, error) {
+	originals := renames{}
 	var found []foundFile
 	for _, row := range f.Rows() {
 		if row.Digest.IsZero() {
@@ -96,6 +101,13 @@ func (f *Folder) inputs() ([]executor.File, error) {
 			return nil, fmt.Errorf("list the results: %w", err)
 		}
 		found = append(found, files...)
+		if restoreNames {
+			renamed, err := f.readRenames(unitFolder(row.Unit))
+			if err != nil {
+				return nil, fmt.Errorf("read %s of unit %d: %w", renamesFile, row.Unit, err)
+			}
+			maps.Copy(originals, renamed.inverse(unitFolder(row.Unit)+"/"+outFolder))
+		}
 	}
 	index, err := list(f.root, indexFile)
 	if err != nil {
@@ -109,7 +121,7 @@ func (f *Folder) inputs() ([]executor.File, error) {
 	files := make([]executor.File, len(found))
 	for i, file := range found {
 		files[i] = executor.File{
-			Path: file.path, Source: filepath.Join(f.dir, filepath.FromSlash(file.path)), Size: file.size,
+			Path: originals.apply(file.path), Source: filepath.Join(f.dir, filepath.FromSlash(file.path)), Size: file.size,
 		}
 	}
 	return files, nil

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"runtime"
 	"sync"
 
 	"github.com/gofrs/flock"
@@ -71,6 +72,7 @@ type Job struct {
 
 // Folder is an open results folder. Its methods may be called from several goroutines.
 type Folder struct {
+	system     string // the GOOS whose rules for file names apply
 	root       *os.Root
 	lock       *flock.Flock
 	dir        string
@@ -107,7 +109,7 @@ func Holds(dir string, job jobs.Digest) bool {
 		return false
 	}
 	defer root.Close() // It was only read.
-	found, err := (&Folder{root: root}).readLabel()
+	found, err := (&Folder{system: runtime.GOOS, root: root}).readLabel()
 	return err == nil && found.Job == job.String()
 }
 

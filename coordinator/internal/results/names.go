@@ -6,8 +6,6 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
-
-	"idlegrid/jobs"
 )
 
 // unitFolder returns the folder of a unit, relative to DIR. It is the same however many units there are: a job may get more.
@@ -23,25 +21,12 @@ func isNumber(name string) bool {
 	return name != "" && strings.Trim(name, "0123456789") == ""
 }
 
-// checkName returns an error for a file of an outcome that this system would not store under its name. The
-// path has already passed record.CheckPath.
-func checkName(name string, windows bool) error {
-	if !windows {
-		return nil // Whatever record.CheckPath lets through is one file elsewhere.
-	}
-	for segment := range strings.SplitSeq(name, "/") {
-		if !windowsName(segment) {
-			return jobs.WithHint(jobs.Errorf(jobs.Unsupported, "Windows cannot have a file %.80q", name),
-				"let the program name it otherwise, or work on another system")
-		}
-	}
-	return nil
-}
+const forbiddenOnWindows = `<>:"|?*`
 
 // windowsName reports whether Windows takes a name for an ordinary file of that very name: no device, no
 // alternate stream, nothing that it cuts off.
 func windowsName(name string) bool {
-	if strings.ContainsAny(name, `<>:"|?*`) || strings.TrimRight(name, ". ") != name {
+	if strings.ContainsAny(name, forbiddenOnWindows) || strings.TrimRight(name, ". ") != name {
 		return false
 	}
 	for _, c := range []byte(name) {

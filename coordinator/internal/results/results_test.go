@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -396,22 +395,52 @@ func TestNames(t *testing.T) {
 		"con", "NUL", "nul.txt", "a/AUX/b", "com1", "LPT9.dat", "COM¹", "con .txt", "a:b", "a/b:stream", "what?",
 		"*", "a<b", "a|b", `a"b`, "dot.", "blank ", "dots/.../x", "bell\a",
 	}
-	for _, name := range good {
-		if err := checkName(name, true); err != nil {
-			t.Errorf("%q: %v", name, err)
+	for _, name := range slices.Concat(good, bad) {
+		files := []record.StreamFile{{Path: name}}
+		stored := chooseNames(files, "windows").apply(name)
+		if (stored == name) != slices.Contains(good, name) || len(chooseNames(files, "darwin")) > 0 {
+			t.Errorf("%q is stored as %q", name, stored)
+		}
+		for segment := range strings.SplitSeq(stored, "/") {
+			if !windowsName(segment) {
+				t.Errorf("%q is stored as %q, which Windows forbids", name, stored)
+			}
 		}
 	}
-	for _, name := range bad {
-		err := checkName(name, true)
-		if jobs.KindOf(err) != jobs.Unsupported || jobs.HintOf(err) == "" {
-			t.Errorf("%q: error %v", name, err)
-		}
-		if err := checkName(name, false); err != nil {
-			t.Errorf("%q elsewhere: %v", name, err)
-		}
+}
+
+func TestRenamedFilesAreKeptAndVerified(t *testing.T) {
+	f := open(t, t.TempDir(), squares)
+	f.system = "windows"
+	names := [][2]string{
+		{"12:30.log", "12_30-1.log"},
+		{"12_30.log", "12_30.log"},
+		{"A.txt", "A.txt"},
+		{"D/x", "D/x"},
+		{"a.txt", "a-2.txt"},
+		{"aux.csv", "_aux.csv"},
+		{"d/y", "d-3/y"},
 	}
-	if onWindows != (runtime.GOOS == "windows") {
-		t.Error("the wrong system")
+	r := Result{Status: ledger.Accepted, Stream: new(record.Outcome).Stream()}
+	for _, name := range names {
+		r.Stream.Files = append(r.Stream.Files, record.StreamFile{Path: name[0], Content: record.BytesContent([]byte(name[0]))})
+	}
+	if err := f.Put(0, &r); err != nil {
+		t.Fatal(err)
+	}
+	inputs, err := f.inputs(true)
+	if _, ok := f.Verified(0); !ok || err != nil {
+		t.Fatalf("verified: %t; inputs of combine: %v", ok, err)
+	}
+	sources := map[string]string{}
+	for _, input := range inputs {
+		sources[strings.TrimPrefix(input.Path, "units/000000/out/")] = filepath.ToSlash(input.Source)
+	}
+	for _, name := range names {
+		source := sources[name[0]]
+		if text, err := os.ReadFile(source); string(text) != name[0] || !strings.HasSuffix(source, "/out/"+name[1]) {
+			t.Errorf("%q: %s has %q, %v", name, source, text, err)
+		}
 	}
 }
 

@@ -71,7 +71,7 @@ func (t *Table) Write(rows []Row, p Parameters, s *Spool) (changes Changes, err 
 	if err := cmp.Or(err, out.Flush(), t.temp.Sync(), t.temp.Close()); err != nil {
 		return changes, fmt.Errorf("write %s: %w", t.name, err)
 	}
-	if err := os.Rename(t.temp.Name(), t.name); err != nil {
+	if err := durable.RetryWhileOpen(func() error { return os.Rename(t.temp.Name(), t.name) }); err != nil {
 		return changes, jobs.WithHint(fmt.Errorf("replace %s: %w", t.name, errors.Unwrap(err)), "close any program that has it open, or choose another name")
 	}
 	return changes, nil

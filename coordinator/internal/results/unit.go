@@ -133,9 +133,12 @@ func (f *Folder) write(name string, r *Result, unit *uint64) (jobs.Digest, error
 	temp := path.Join(path.Dir(name), durable.TempName())
 	err = f.fill(temp, outcome, append(meta, '\n'))
 	if err == nil && f.root.Rename(temp, name) != nil { // Something is there, as a rule.
-		if err = f.root.RemoveAll(name); err == nil {
-			err = f.root.Rename(temp, name)
-		}
+		err = durable.RetryWhileOpen(func() error {
+			if err := f.root.RemoveAll(name); err != nil {
+				return err
+			}
+			return f.root.Rename(temp, name)
+		})
 	}
 	if err != nil {
 		return jobs.Digest{}, errors.Join(err, f.root.RemoveAll(temp))
@@ -161,20 +164,19 @@ func (f *Folder) fill(name string, o *record.OutcomeStream, meta []byte) (err er
 			return err
 		}
 	}
+	renamed := chooseNames(o.Files, f.system)
 	for _, file := range o.Files {
+		file.Path = renamed.apply(file.Path)
 		if err := writeOut(folder, file); err != nil {
 			return err
 		}
 	}
-	return nil
+	return renamed.write(folder)
 }
 
 // writeOut writes a file of an outcome into a unit's folder. It never replaces one: two names that this system
 // takes for the same are an error.
 func writeOut(folder *os.Root, file record.StreamFile) error {
-	if err := checkName(file.Path, onWindows); err != nil {
-		return err
-	}
 	name := path.Join(outFolder, file.Path)
 	if err := folder.MkdirAll(path.Dir(name), folderPerm); err != nil {
 		return clash(file.Path, err)

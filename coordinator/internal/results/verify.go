@@ -63,9 +63,15 @@ func (f *Folder) read(name string) (o *record.OutcomeStream, meta Meta, ok bool)
 		}
 		*c = content(file, info.Size())
 	}
+	renamed, err := f.readRenames(name)
+	if err != nil {
+		return nil, meta, false
+	}
+	originals := renamed.inverse(outFolder)
 	files, err := list(folder, outFolder)
 	for _, file := range files {
-		o.Files = append(o.Files, record.StreamFile{Path: strings.TrimPrefix(file.path, outFolder+"/"), Content: content(file.path, file.size)})
+		original := strings.TrimPrefix(originals.apply(file.path), outFolder+"/")
+		o.Files = append(o.Files, record.StreamFile{Path: original, Content: content(file.path, file.size)})
 	}
 	if err != nil || o.Check() != nil {
 		return nil, meta, false

@@ -44,9 +44,8 @@ func (g *Group) Join(p *os.Process) (*Seat, error) {
 	s := &Seat{job: job}
 	s.limits.BasicLimitInformation = windows.JOBOBJECT_BASIC_LIMIT_INFORMATION{
 		LimitFlags: windows.JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE | windows.JOB_OBJECT_LIMIT_ACTIVE_PROCESS |
-			windows.JOB_OBJECT_LIMIT_DIE_ON_UNHANDLED_EXCEPTION | windows.JOB_OBJECT_LIMIT_PRIORITY_CLASS,
+			windows.JOB_OBJECT_LIMIT_DIE_ON_UNHANDLED_EXCEPTION,
 		ActiveProcessLimit: 1,
-		PriorityClass:      priorityClass(g.priority),
 	}
 	if err := s.adopt(p); err != nil {
 		return nil, fmt.Errorf("put an executor into a job object: %w", errors.Join(err, s.Leave()))

@@ -2,8 +2,10 @@ package signals
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"strconv"
+	"log/slog"
+	"slices"
 	"sync"
 	"time"
 	"unsafe"
@@ -25,61 +27,68 @@ var querySession = windows.NewLazySystemDLL("wtsapi32.dll").NewProc("WTSQuerySes
 // listsAll: Windows may keep sessions from a service that is no administrator.
 const listsAll = false
 
-// logins are the sessions that Windows lists. Whether one is locked, and its input, its helper tells.
+// logins are the sessions with a logged-in user. Only a session's helper knows its input and whether it is locked.
 type logins struct {
-	mu    sync.Mutex
-	all   []login   // guarded by mu
-	known bool      // guarded by mu
-	read  time.Time // guarded by mu
+	log *slog.Logger
+
+	mu       sync.Mutex // guards everything below
+	sessions gauge[sessionList]
+	programs gauge[sessionPrograms]
 }
 
-func newLogins(Options, func()) *logins { return &logins{} }
+// sessionList is what Windows reveals about its sessions.
+type sessionList struct {
+	logins []login
+	listed map[uint32]bool // includes sessions that are disconnected or have no user
+}
 
-func (*logins) run(context.Context) {} // they are read when they are asked for
+func newLogins(o Options, _ func()) *logins {
+	return &logins{
+		log:      o.Log,
+		sessions: gauge[sessionList]{name: "sessions", every: often, read: listSessions},
+		programs: gauge[sessionPrograms]{name: "programs of sessions", every: slow, read: listSessionPrograms},
+	}
+}
+
+func (*logins) run(context.Context) {} // they are read on demand
 
 func (*logins) missing() bool { return false }
 
-// at returns the sessions that somebody is logged in to. One that is disconnected has no screen and no keys.
+// at completes the list of sessions, which may be partial or denied, from the list of processes, which needs no rights.
 func (l *logins) at(now time.Time) ([]login, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if age := now.Sub(l.read); age >= 0 && age < often {
-		return l.all, l.known
+	sessions, programs := l.sessions.at(now, l.log).Value, l.programs.at(now, l.log)
+	if l.sessions.fails {
+		sessions = sessionList{}
 	}
-	l.read = now
-	all, err := listSessions()
-	l.all, l.known = all, err == nil // not known: nothing is run
-	return l.all, l.known
+	unlisted := programs.Value.unlistedLogins(sessions.listed, windows.WTSGetActiveConsoleSessionId())
+	return slices.Concat(sessions.logins, unlisted), programs.Known(now)
 }
 
-func listSessions() ([]login, error) {
+func listSessions(now time.Time) (Reading[sessionList], error) {
 	var first *windows.WTS_SESSION_INFO
 	var n uint32
 	if err := windows.WTSEnumerateSessions(0, 0, 1, &first, &n); err != nil {
-		return nil, fmt.Errorf("list sessions: %w", err)
+		return Reading[sessionList]{}, fmt.Errorf("list sessions: %w", err)
 	}
 	defer windows.WTSFreeMemory(uintptr(unsafe.Pointer(first)))
-	var all []login
+	list := sessionList{listed: map[uint32]bool{}}
 	for _, s := range unsafe.Slice(first, n) {
+		list.listed[s.SessionID] = true
 		if s.State != windows.WTSActive {
 			continue
 		}
-		user, err := queryString(s.SessionID, infoUser)
-		if err != nil {
-			return nil, err
+		user, userErr := queryString(s.SessionID, infoUser)
+		remote, remoteErr := queryRemote(s.SessionID)
+		if err := errors.Join(userErr, remoteErr); err != nil {
+			return Reading[sessionList]{}, err
 		}
-		if user == "" {
-			continue // the login screen
+		if user != "" { // the login screen has none
+			list.logins = append(list.logins, windowsLogin(s.SessionID, remote))
 		}
-		l := login{Session: Session{ID: strconv.FormatUint(uint64(s.SessionID), 10), Kind: Graphical}, screen: true}
-		if remote, err := queryRemote(s.SessionID); err != nil {
-			return nil, err
-		} else if remote {
-			l.Kind = Remote
-		}
-		all = append(all, l)
 	}
-	return all, nil
+	return Reading[sessionList]{Value: list, At: now}, nil
 }
 
 func queryString(session, info uint32) (string, error) {

@@ -3,26 +3,45 @@ package signals
 import (
 	"errors"
 	"fmt"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/windows"
 )
 
-// processNames returns the plain names of all processes. They are read from a list that the system makes of them: the
-// service may not open what other users run.
+// processNames returns the plain names of all processes.
 func processNames(Options) (map[string]bool, error) {
-	list, err := windows.CreateToolhelp32Snapshot(windows.TH32CS_SNAPPROCESS, 0)
-	if err != nil {
-		return nil, fmt.Errorf("list processes: %w", err)
-	}
-	defer windows.CloseHandle(list) // Nothing is written.
+	programs, err := listSessionPrograms(time.Now())
 	names := map[string]bool{}
-	entry := windows.ProcessEntry32{Size: uint32(unsafe.Sizeof(windows.ProcessEntry32{}))}
-	for err = windows.Process32First(list, &entry); err == nil; err = windows.Process32Next(list, &entry) {
-		names[plain(windows.UTF16ToString(entry.ExeFile[:]))] = true
+	for _, session := range programs.Value {
+		for _, name := range session {
+			names[name] = true
+		}
 	}
-	if !errors.Is(err, windows.ERROR_NO_MORE_FILES) {
-		return nil, fmt.Errorf("list processes: %w", err)
+	return names, err
+}
+
+// listSessionPrograms reads the kernel's process table, because the service may not open other users' processes.
+func listSessionPrograms(now time.Time) (Reading[sessionPrograms], error) {
+	const headroom = 64 << 10 // for processes that start between two calls
+	var table []byte
+	for size := uint32(8 * headroom); ; size += headroom {
+		table = make([]byte, size)
+		err := windows.NtQuerySystemInformation(windows.SystemProcessInformation, unsafe.Pointer(&table[0]), size, &size)
+		if err == nil {
+			break
+		}
+		if !errors.Is(err, windows.STATUS_INFO_LENGTH_MISMATCH) {
+			return Reading[sessionPrograms]{}, fmt.Errorf("list processes: %w", err)
+		}
 	}
-	return names, nil
+	programs := sessionPrograms{}
+	for {
+		p := (*windows.SYSTEM_PROCESS_INFORMATION)(unsafe.Pointer(&table[0]))
+		programs[p.SessionID] = append(programs[p.SessionID], plain(p.ImageName.String()))
+		if p.NextEntryOffset == 0 {
+			return Reading[sessionPrograms]{Value: programs, At: now}, nil
+		}
+		table = table[p.NextEntryOffset:]
+	}
 }

@@ -184,7 +184,7 @@ func (g *gauge[T]) at(now time.Time, log *slog.Logger) Reading[T] {
 	}
 	if (err != nil) != g.fails { // said when it begins and when it ends
 		g.fails = err != nil
-		log.Warn("a signal of this machine", "signal", g.name, "fails", g.fails, "error", err)
+		log.Warn("a signal of this machine has failed or recovered", "signal", g.name, "fails", g.fails, "error", err)
 	}
 	return g.last
 }

@@ -1,0 +1,32 @@
+package durable_test
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"idlegrid/agent/peer/durable"
+)
+
+func TestRenameWaitsForAReader(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "a", "b")
+	from, to := filepath.Join(dir, "new"), filepath.Join(dir, "old")
+	if err := errors.Join(durable.PrivateFolder(dir), durable.PrivateFolder(dir), os.WriteFile(from, nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	reader, err := os.Create(to)
+	if err != nil {
+		t.Fatal(err)
+	}
+	attempts := 0
+	err = durable.RetryWhileOpen(func() error {
+		if attempts++; attempts == 3 {
+			reader.Close()
+		}
+		return os.Rename(from, to)
+	})
+	if err != nil || attempts < 3 {
+		t.Errorf("after %d attempts: %v", attempts, err)
+	}
+}

@@ -1,4 +1,0 @@
-package results
-
-// onWindows is whether names must be ones that Windows keeps as they are.
-const onWindows = true
