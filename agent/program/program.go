@@ -166,7 +166,7 @@ func stateRoot() string {
 func MakeState(path string) (*os.Root, error) {
 	err := durable.SharedFolder(filepath.Dir(path))
 	if err == nil {
-		err = os.MkdirAll(path, 0o700)
+		err = durable.PrivateFolder(path)
 	}
 	if err != nil {
 		return nil, jobs.WithHint(fmt.Errorf("make state folder: %w", err), "name a folder that you may write to with --state")

@@ -29,7 +29,9 @@ func newSessionHelper() *cobra.Command {
 		if *socket == "" {
 			*socket = local.DefaultPath(*state)
 		}
-		return session.Run(cmd.Context(), *socket, logger)
+		return session.Supervise(cmd.Context(), logger, func() error {
+			return session.Run(cmd.Context(), *socket, logger)
+		})
 	}
 	return cmd
 }
