@@ -75,4 +75,5 @@ func TestDelays(t *testing.T) {
 			t.Errorf("unit %d printed %q, expected %q, also in:\n%s", n, got, want, table)
 		}
 	}
+	g.checkQuickStarts() // Here, because the packages are already installed.
 }
