@@ -165,7 +165,7 @@ func (a *Agent) busy() []jobs.JobID {
 	defer cancel()
 	s, err := a.worker.Status(ctx)
 	if err != nil {
-		a.log.Info("cannot ask the worker what runs", "err", err)
+		a.log.Info("cannot read the worker's status", "err", err)
 	}
 	return s.Needs
 }
@@ -239,7 +239,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	if a.o.Metrics != nil {
 		work.Go(func() {
 			if err := exporter.Serve(ctx, a.o.Metrics, a.registry, a.log.With("component", "metrics")); err != nil {
-				a.log.Warn("nobody can scrape this agent any more", "err", err)
+				a.log.Warn("the metrics endpoint has stopped", "err", err)
 			}
 		})
 	}

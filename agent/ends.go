@@ -80,6 +80,6 @@ func (a *Agent) passOn(ctx context.Context, m peer.Member, offer records.Offer) 
 		err = jobs.Errorf(jobs.Denied, "refused: %s", refused[0].Reason)
 	}
 	if err != nil {
-		a.log.Info("an agent hears later that a job has ended", "agent", m.ID, "err", err)
+		a.log.Info("cannot notify an agent of a job's change; it will sync later", "agent", m.ID, "err", err)
 	}
 }

@@ -53,7 +53,7 @@ func (c *control) Leave(req *gridv1.LeaveRequest, stream grpc.ServerStreamingSer
 	a.log.Info("leaving the grid", "timeout", timeout, "force", req.GetForce())
 	err := a.handOver(ctx, stream.Send)
 	if err != nil && (!req.GetForce() || stream.Context().Err() != nil) {
-		a.log.Warn("cannot leave the grid, going on as before", "err", err)
+		a.log.Warn("cannot leave the grid; the agent keeps running", "err", err)
 		return errors.Join(err, a.stay(context.WithoutCancel(ctx)))
 	}
 	if err != nil {
@@ -117,7 +117,7 @@ func notHandedOver(left *gridv1.LeaveProgress, why error) error {
 	if why != nil {
 		err = jobs.Errorf(jobs.Unavailable, "%s: %w", text, why)
 	}
-	return jobs.WithHint(err, "the agent goes on; try again with a longer --timeout, or when more agents are on; --force leaves without them")
+	return jobs.WithHint(err, "the agent keeps running; try again with a longer --timeout, or when more agents are on; --force leaves without them")
 }
 
 // handover is how far an agent is that leaves.

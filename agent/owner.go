@@ -129,7 +129,7 @@ func (a *Agent) takes(m *manifest.Manifest) error {
 // tell lets others know how many cores they may count on.
 func (a *Agent) tell(cores int) {
 	if err := a.node.Offer(cores); err != nil {
-		a.log.Warn("cannot tell others how many cores this agent offers", "cores", cores, "err", err)
+		a.log.Warn("cannot publish the number of offered cores", "cores", cores, "err", err)
 	}
 }
 

@@ -59,7 +59,7 @@ func (s *control) Leave(_ *gridv1.LeaveRequest, stream grpc.ServerStreamingServe
 	if err := s.coordinator.node.AllowSelf(stream.Context(), gridv1.Control_Leave_FullMethodName); err != nil {
 		return err
 	}
-	return jobs.Errorf(jobs.Unsupported, "a coordinator does not leave its grid: stop it, and agents go on without it")
+	return jobs.Errorf(jobs.Unsupported, "a coordinator does not leave its grid: stop it, and agents keep running without it")
 }
 
 // addJobs lists the live jobs, the newest first, and whose they are.

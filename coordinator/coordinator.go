@@ -157,7 +157,7 @@ func (c *Coordinator) open(ctx context.Context) error {
 		return err
 	}
 	if _, err := c.dir.Stat(admission.ConfigFile); errors.Is(err, fs.ErrNotExist) {
-		c.log.Warn("no limits file: what is admitted is as after gridcoordinator init", "file", admission.ConfigFile)
+		c.log.Warn("no limits file: using the default limits", "file", admission.ConfigFile)
 	}
 	policy := &latePolicy{}
 	c.handed = true // node.New closes the network if it fails

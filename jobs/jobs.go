@@ -71,7 +71,7 @@ func ParseDigest(s string) (Digest, error) {
 	var d Digest
 	b, err := hex.DecodeString(s)
 	if err != nil || len(b) != len(d) || hex.EncodeToString(b) != s {
-		return d, Errorf(Invalid, "%q is no digest: expected %d lower-case hex digits", s, 2*hashSize)
+		return d, Errorf(Invalid, "%q is not a digest: expected %d lower-case hex digits", s, 2*hashSize)
 	}
 	copy(d[:], b)
 	return d, nil

@@ -38,7 +38,7 @@ type CheckpointFile struct {
 type ResumeError struct{ Why string }
 
 // Error says so.
-func (e *ResumeError) Error() string { return "go on from a checkpoint: " + e.Why }
+func (e *ResumeError) Error() string { return "resume from a checkpoint: " + e.Why }
 
 // saver takes the checkpoints of one unit. The child is not trusted: the guest may have broken out into it.
 type saver struct {
@@ -129,7 +129,7 @@ func (s *saver) ask(p *process) (end func()) {
 // take takes a piece of a checkpoint. Its error is one of the child.
 func (s *saver) take(c *gridv1.ExecutorCheckpoint) error {
 	if !s.asked.Load() {
-		return fmt.Errorf("%w: a checkpoint that nobody asked for", errProtocol)
+		return fmt.Errorf("%w: an unrequested checkpoint", errProtocol)
 	}
 	if why := c.GetRefused(); why != "" {
 		if !s.refused {

@@ -118,7 +118,7 @@ func (p *process) thaw() {
 		return
 	}
 	if err := p.seat.Thaw(); err != nil {
-		p.killNow(fmt.Errorf("%w: let it go on: %w", errFreeze, err))
+		p.killNow(fmt.Errorf("%w: thaw it: %w", errFreeze, err))
 	}
 	p.stood += time.Since(p.froze)
 	p.froze = time.Time{}

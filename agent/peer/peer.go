@@ -43,7 +43,7 @@ func ParseRole(s string) (Role, error) {
 			return r, nil
 		}
 	}
-	return 0, jobs.Errorf(jobs.Invalid, "%q is no role: expected agent, coordinator, submitter or operator", s)
+	return 0, jobs.Errorf(jobs.Invalid, "%q is not a role: expected agent, coordinator, submitter or operator", s)
 }
 
 // Class is how an agent's machine lives. The zero value belongs to those who are no agents.
@@ -66,7 +66,7 @@ func ParseClass(s string) (Class, error) {
 			return c, nil
 		}
 	}
-	return 0, jobs.Errorf(jobs.Invalid, "%q is no class: expected always-on, office or laptop", s)
+	return 0, jobs.Errorf(jobs.Invalid, "%q is not a class: expected always-on, office or laptop", s)
 }
 
 func name(names []string, i int) string {

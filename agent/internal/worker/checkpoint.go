@@ -116,7 +116,7 @@ func (sv *saver) run(ctx context.Context, ready *executor.Program, u *executor.U
 			c.Sequence = sv.past
 			u.Resume, sv.lineage = c, n.Lineage.After(n.Author, n.CPU)
 			sv.resumed.Store(true)
-			w.log.Info("a unit goes on from a checkpoint", "unit", sv.unit, "cpu", n.CPU, "sequence", n.Sequence, "author", n.Author)
+			w.log.Info("a unit resumes from a checkpoint", "unit", sv.unit, "cpu", n.CPU, "sequence", n.Sequence, "author", n.Author)
 			// Who has that checkpoint, and who knows of it, may be about to leave as the last agent did.
 			soon := time.AfterFunc(worthSaving, sv.ask)
 			var bad *executor.ResumeError
@@ -130,7 +130,7 @@ func (sv *saver) run(ctx context.Context, ready *executor.Program, u *executor.U
 		if ctx.Err() != nil {
 			return executor.Result{}, context.Cause(ctx)
 		}
-		w.log.Warn("a unit cannot go on from a checkpoint, trying the one before", "unit", sv.unit, "sequence", n.Sequence,
+		w.log.Warn("a unit cannot resume from a checkpoint; trying the previous one", "unit", sv.unit, "sequence", n.Sequence,
 			"author", n.Author, "err", err)
 	}
 	u.Resume, sv.lineage, sv.shift = nil, nil, sv.past

@@ -68,7 +68,7 @@ func (w *Worker) doubt(s *shard, reply *gridv1.ExchangeReply, now time.Time) {
 		return
 	}
 	if barren {
-		w.log.Warn("nothing comes of what a steward lends, asking another", "shard", s.id, "steward", s.lender, "since", s.standing.moved)
+		w.log.Warn("a shard makes no progress; failing over to another steward", "shard", s.id, "steward", s.lender, "since", s.standing.moved)
 	}
 	s.turnFrom(s.lender, now.Add(doubtFor))
 }
@@ -99,7 +99,7 @@ func (w *Worker) passOver(s *shard, from int) int {
 		s.queue = s.queue[:from+len(rest)]
 	})
 	if err != nil {
-		w.log.Debug("cannot look up lent units: the job has ended", "shard", s.id, "err", err)
+		w.log.Debug("cannot look up leased units: the job has ended", "shard", s.id, "err", err)
 	}
 	return gone
 }

@@ -161,7 +161,7 @@ func (w *Worker) answered(s *shard, reply *gridv1.ExchangeReply, wanted bool, no
 		got += w.lent(s, r, maxHeld-len(s.bundles))
 	}
 	if strange != nil {
-		w.log.Warn("steward lent what is not in its shard", "shard", s.id, "steward", s.lender,
+		w.log.Warn("steward leased bundles outside its shard", "shard", s.id, "steward", s.lender,
 			"first", strange.GetFirst(), "count", strange.GetCount(), "attempt", strange.GetAttempt())
 	}
 	w.heard(s, reply)

@@ -67,7 +67,7 @@ func (w *Worker) loaded(job records.Job, p *program, ready *stage.Job, err error
 		p.ready, p.full, p.fault = ready, 0, nil
 	case errors.As(err, &unusable) && unusable.Killed && p.kills < maxKills-1:
 		p.kills++
-		w.fault(job.ID, "the system killed what compiles the job's program", err, now)
+		w.fault(job.ID, "the system killed the compiler of the job's program", err, now)
 	case errors.As(err, &unusable):
 		p.failure = unusable.Failure
 		p.unit = time.Microsecond // units fail as fast as they are lent

@@ -89,7 +89,7 @@ func (w *Worker) keepToMemory(most uint64, now time.Time) (left uint64) {
 		case need <= most:
 			most -= need
 		default:
-			w.log.Info("a unit may have more memory than there is for it, giving it back", "job", r.shard.id.Job, "unit", t.unit)
+			w.log.Info("a unit's memory limit exceeds the available memory; releasing its lease", "job", r.shard.id.Job, "unit", t.unit)
 			w.handBack(r.shard, func(b *bundle) bool { return b == t.bundle }, now)
 		}
 	}

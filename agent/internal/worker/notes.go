@@ -150,7 +150,7 @@ func (w *Worker) tellAside(ctx context.Context, now time.Time) {
 			reply, err := w.call(ctx, s.id, to, req)
 			return func(at time.Time) {
 				if err != nil || reply.GetNotSteward() {
-					w.log.Info("a steward hears of checkpoints later", "shard", s.id, "steward", to.ID, "err", err)
+					w.log.Info("cannot send checkpoints to a steward; will retry", "shard", s.id, "steward", to.ID, "err", err)
 					return
 				}
 				told(to.ID, at)

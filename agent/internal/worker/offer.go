@@ -165,7 +165,7 @@ func (w *Worker) handBack(s *shard, pass func(*bundle) bool, now time.Time) {
 
 // dropped gives a unit's bundle back that the Runner ended for its memory.
 func (w *Worker) dropped(t task, now time.Time) {
-	w.log.Info("a frozen unit had too much memory, giving it back", "job", t.bundle.shard.id.Job, "unit", t.unit)
+	w.log.Info("a frozen unit had too much memory; releasing its lease", "job", t.bundle.shard.id.Job, "unit", t.unit)
 	w.handBack(t.bundle.shard, func(b *bundle) bool { return b == t.bundle }, now)
 }
 

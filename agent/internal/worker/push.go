@@ -148,7 +148,7 @@ func (w *Worker) awaitLender(p *pending, now time.Time) {
 	if _, passed := s.skip[s.lender]; passed || now.Sub(p.enough) < lenderWithin {
 		return
 	}
-	w.log.Warn("a steward lends units and takes no reports of them, asking another", "shard", s.id, "steward", s.lender)
+	w.log.Warn("a steward grants leases but accepts no reports; failing over to another", "shard", s.id, "steward", s.lender)
 	s.turnFrom(s.lender, now.Add(doubtFor))
 	p.enough = now // the next one has as much time
 }
@@ -218,7 +218,7 @@ func (w *Worker) pushed(ctx context.Context, l *load, refused []records.Refusal,
 		case !ok:
 			p.answers[l.to.ID], p.refused = true, 0
 		case r.Final:
-			w.log.Error("steward refuses a report for good", "steward", l.to.ID, "shard", p.shard, "reason", r.Reason)
+			w.log.Error("steward refuses a report permanently", "steward", l.to.ID, "shard", p.shard, "reason", r.Reason)
 			p.answers[l.to.ID] = false
 		default:
 			w.log.Info("steward refuses a report for now", "steward", l.to.ID, "shard", p.shard, "reason", r.Reason)

@@ -163,7 +163,7 @@ func (w *Worker) ran(r *run, ran []result, stopped bool, now time.Time) {
 			r.program.measure(got.staging + got.Times.Wall)
 			w.endedWith(got.task, got, now)
 		case errors.Is(got.err, errLong):
-			w.log.Info("beginning a unit anew", "unit", jobs.UnitID{Job: r.shard.id.Job, Unit: got.unit}, "why", got.err)
+			w.log.Info("restarting a unit", "unit", jobs.UnitID{Job: r.shard.id.Job, Unit: got.unit}, "why", got.err)
 			r.program.mixed = true
 			left = slices.Insert(left, 0, got.task)
 		case errors.Is(got.err, executor.ErrDropped):

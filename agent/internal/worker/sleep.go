@@ -9,7 +9,7 @@ import (
 const confirmWithin = 20 * time.Second
 
 // errSlept is the cause with which such units are cancelled.
-var errSlept = errors.New("the machine has slept, and no steward says that the unit is still wanted")
+var errSlept = errors.New("no steward confirmed the unit's lease after the machine resumed")
 
 // wake notices, by the wall clock, that the machine has slept since the last step: steps are never as far apart as
 // leases live. What is held may run elsewhere by now, be done or be of a job that has ended, so its steward is asked at

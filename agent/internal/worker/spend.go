@@ -178,7 +178,7 @@ func (w *Worker) said(id jobs.ShardID) (asides, texts int) {
 		asides, texts = said.Asides, said.Failures*jobs.MaxFailureText
 	})
 	if err != nil {
-		w.log.Debug("cannot look up what was said of a shard: the job has ended", "shard", id, "err", err)
+		w.log.Debug("cannot look up earlier reports of a shard: the job has ended", "shard", id, "err", err)
 	}
 	return asides, texts
 }
@@ -210,7 +210,7 @@ func (w *Worker) leaveShards(ctx context.Context, now time.Time) {
 // unsaid takes back what a report should have said that was not written. What this agent's own store refuses is dropped.
 func (w *Worker) unsaid(d draft, err error, now time.Time) {
 	if errors.Is(err, errUnfit) {
-		w.log.Warn("cannot report what gave no result", "shard", d.shard.id, "runs", len(d.spend.runs), "cpu", d.spend.lost, "err", err)
+		w.log.Warn("cannot report lost CPU time", "shard", d.shard.id, "runs", len(d.spend.runs), "cpu", d.spend.lost, "err", err)
 		return
 	}
 	d.shard.spend.add(d.spend)

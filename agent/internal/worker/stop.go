@@ -159,7 +159,7 @@ func (w *Worker) farewell(ctx context.Context) {
 			req := &gridv1.ExchangeRequest{Shard: records.ShardToProto(id), Aside: true}
 			tell(req, list)
 			if _, err := w.call(ctx, id, to, req); err != nil {
-				w.log.Info("a steward does not hear of the last checkpoints", "shard", id, "steward", to.ID, "err", err)
+				w.log.Info("cannot send the last checkpoints to a steward", "shard", id, "steward", to.ID, "err", err)
 			}
 		})
 	}

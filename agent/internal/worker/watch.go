@@ -74,7 +74,7 @@ func (w *Worker) stopStalled(now time.Time) {
 			continue
 		}
 		t := r.current.Load()
-		w.log.Warn("a unit takes no CPU time, giving it back", "unit", jobs.UnitID{Job: r.shard.id.Job, Unit: t.unit}, "for", stallAfter)
+		w.log.Warn("a unit takes no CPU time; releasing its lease", "unit", jobs.UnitID{Job: r.shard.id.Job, Unit: t.unit}, "for", stallAfter)
 		w.dropFor(r.shard, t.bundle.number, errStalled)
 		r.shard.restUntil = later(r.shard.restUntil, now.Add(restAfterFault))
 		r.shard.fault = fmt.Sprintf("unit %d took no CPU time for %s", t.unit, stallAfter)
@@ -106,7 +106,7 @@ func (w *Worker) blames(r *run, t task) bool {
 // memory.
 func (w *Worker) killed(got result, now time.Time) {
 	s := got.bundle.shard
-	w.log.Warn("the system killed a unit's executor, giving it back", "unit", jobs.UnitID{Job: s.id.Job, Unit: got.unit}, "why", firstLine(got.Failure.Text))
+	w.log.Warn("the system killed a unit's executor; releasing its lease", "unit", jobs.UnitID{Job: s.id.Job, Unit: got.unit}, "why", firstLine(got.Failure.Text))
 	w.handBack(s, func(b *bundle) bool { return b == got.bundle }, now)
 	s.restUntil = later(s.restUntil, now.Add(restAfterFault))
 	s.fault = fmt.Sprintf("the system killed what ran unit %d, mostly for want of memory", got.unit)

@@ -157,7 +157,7 @@ func (c *Client) Have(ctx context.Context, job jobs.JobID, list []jobs.Blob, at 
 		return nil, err
 	}
 	if len(reply.GetHave()) != len(list) {
-		return nil, jobs.Errorf(jobs.Invalid, "%s says of %d blobs whether it has them, was asked of %d", at.ID.Short(), len(reply.GetHave()), len(list))
+		return nil, jobs.Errorf(jobs.Invalid, "%s answered for %d blobs instead of %d", at.ID.Short(), len(reply.GetHave()), len(list))
 	}
 	return reply.GetHave(), nil
 }

@@ -417,7 +417,7 @@ func put(ctx context.Context, conn grpc.ClientConnInterface, h header, r io.Read
 // CheckReceipt returns nil if e is a receipt that says exactly what want says, signed by its holder.
 func CheckReceipt(e record.Envelope, want record.Receipt) error {
 	if e.Type != record.TypeReceipt {
-		return jobs.Errorf(jobs.Invalid, "%q is no receipt", e.Type)
+		return jobs.Errorf(jobs.Invalid, "%q is not a receipt", e.Type)
 	}
 	got, err := record.DecodeReceipt(e.Payload)
 	if err != nil {

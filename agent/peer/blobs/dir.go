@@ -116,7 +116,7 @@ func (s *Dir) Put(c Claim, b jobs.Blob, r io.Reader) error {
 	if isDiskFull(err) {
 		// The folder is where jobs.Outside finds it: it is nothing for those who brought the blob.
 		return jobs.WithHint(jobs.Errorf(jobs.Exhausted, "%w", &fs.PathError{Op: "write to", Path: s.root.Name(), Err: err}),
-			"free space on that disk, or ask whoever runs the machine to")
+			"free space on that disk, or ask the machine's operator to")
 	}
 	return err
 }

@@ -130,7 +130,7 @@ func decodePayload(r Record) (accepted, error) {
 			k, a.job, a.payload = kindControl, p.Job, p
 		}
 	case record.TypeReceipt, record.TypeCheckpoint:
-		err = jobs.Errorf(jobs.Invalid, "%s is no record for a store", r.Envelope.Type)
+		err = jobs.Errorf(jobs.Invalid, "%s cannot be stored as a record", r.Envelope.Type)
 	default:
 		if len(r.Envelope.Payload) > maxLater {
 			err = jobs.Errorf(jobs.Unsupported, "record of %d bytes, of type %.80q, which this version does not know: it keeps such of %d bytes at most",

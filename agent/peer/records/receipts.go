@@ -194,7 +194,7 @@ func (s *Store) Holders(id jobs.Digest) (r *record.Report, holders []jobs.AgentI
 		return nil, nil, false, err
 	}
 	if o.Envelope.Type != record.TypeReport {
-		return nil, nil, false, jobs.Errorf(jobs.Invalid, "%s is no report", id)
+		return nil, nil, false, jobs.Errorf(jobs.Invalid, "%s is not a report", id)
 	}
 	if r, err = record.DecodeReport(o.Envelope.Payload); err != nil {
 		return nil, nil, false, err

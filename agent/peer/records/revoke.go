@@ -70,7 +70,7 @@ func (s *Store) lateCancels(before identity.Revocations) (back []jobs.JobID) {
 		return nil
 	}
 	if _, err := s.load(s.o.Wall()); err != nil {
-		s.log.Error("cannot read jobs again that somebody cancelled who was revoked before", "err", err)
+		s.log.Error("cannot reload jobs that were cancelled by a revoked key", "err", err)
 	}
 	return back
 }

@@ -327,7 +327,7 @@ func (s *Store) loadOne(k, v []byte) (accepted, error) {
 		copy(a.key[32:37], k[32:37]) // where a later version put it, which knew its type
 	}
 	if own := string(a.key[:]) == string(k) || isLater(k) && sameBut(a.key, k); !own {
-		return accepted{}, jobs.Errorf(jobs.Corrupt, "it lies under a key that is not its own")
+		return accepted{}, jobs.Errorf(jobs.Corrupt, "it is stored under the wrong key")
 	}
 	if report, ok := a.payload.(*record.Report); ok {
 		a.owner = s.authors[report.Author].Owner

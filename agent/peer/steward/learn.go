@@ -175,7 +175,7 @@ func (s *Steward) learnNotes(shard jobs.ShardID, from jobs.AgentID, list []*grid
 		})
 		s.mu.Unlock()
 		if err != nil {
-			s.log.Info("cannot keep what another steward knows of checkpoints", "shard", shard, "steward", from, "err", err)
+			s.log.Info("cannot store another steward's checkpoint references", "shard", shard, "steward", from, "err", err)
 			return
 		}
 	}

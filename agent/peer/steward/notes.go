@@ -408,7 +408,7 @@ func (s *Steward) passOn(now time.Time) {
 			list := s.notes.all(shard)
 			s.spawn(func() {
 				if err := s.tell(shard, m, list); err != nil {
-					s.log.Info("another steward hears of checkpoints later", "shard", shard, "steward", m.ID, "err", err)
+					s.log.Info("cannot copy checkpoints to another steward; will retry", "shard", shard, "steward", m.ID, "err", err)
 					return
 				}
 				s.mu.Lock()

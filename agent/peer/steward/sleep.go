@@ -50,7 +50,7 @@ func (s *Steward) look(now time.Time, woke func()) {
 	s.handOver(now)
 	s.wakeAgain(now)
 	if s.slept {
-		s.log.Info("this machine has slept: its leases are void, and it listens before it lends")
+		s.log.Info("this machine has slept: its leases are void, and it syncs before granting new ones")
 		woke()
 	}
 	s.awake, s.slept = now.Round(0), false

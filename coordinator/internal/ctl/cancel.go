@@ -17,11 +17,11 @@ func newCancelCommand(a *app) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "cancel JOB...",
-		Short: "End jobs, for good",
-		Long: "cancel tells the agents that jobs are to end: within seconds nothing of them runs, and no unit starts any\n" +
-			"more. What was accepted until then can be fetched for an hour. There is no way back but to submit a job again.\n\n" +
-			"On a terminal it asks first; --yes answers. Where there is no terminal it does not ask, and cancels what runs; the\n" +
-			"results of a job that is over it drops only with --yes. Who logged in as an operator may cancel anybody's jobs.",
+		Short: "Cancel jobs permanently",
+		Long: "cancel stops jobs permanently, within seconds. Results that were accepted until then can be fetched for an\n" +
+			"hour.\n\n" +
+			"On a terminal it asks for confirmation, unless you pass --yes. Without a terminal it cancels running jobs at\n" +
+			"once, but deletes the results of a finished job only with --yes. Operators may cancel any job.",
 		Example: "  gridctl cancel tour --yes",
 		Args:    someJobs,
 		RunE:    func(cmd *cobra.Command, args []string) error { return a.cancel(cmd.Context(), args, yes) },
@@ -70,7 +70,7 @@ func (a *app) cancelJob(ctx context.Context, g *gridclient.Client, todo []record
 		if yes {
 			break
 		}
-		question, no := "cancel %s, %s units accepted?", "%s goes on"
+		question, no := "cancel %s, %s units accepted?", "%s keeps running"
 		results := s.State == gridclient.StateDone || s.State == gridclient.StateIncomplete // all that is left of it
 		if results {
 			question = "%s is over, %s units accepted: drop its results in an hour?"
@@ -91,12 +91,12 @@ func (a *app) cancelJob(ctx context.Context, g *gridclient.Client, todo []record
 		for _, j := range todo {
 			again.WriteString(" " + j.ID.Short())
 		}
-		return jobs.WithHint(fmt.Errorf("cancel %s: %w", name, err), "say it again: gridctl cancel%s", again.String())
+		return jobs.WithHint(fmt.Errorf("cancel %s: %w", name, err), "try again: gridctl cancel%s", again.String())
 	}
 	if s.State == gridclient.StateCancelled {
 		a.say("%s: %s", name, t)
 		return nil
 	}
-	a.say("cancelled %s: %s units accepted, %s, and what there is can be fetched for an hour", name, doneText(s), t)
+	a.say("cancelled %s: %s units accepted, %s, and these results can be fetched for an hour", name, doneText(s), t)
 	return nil
 }

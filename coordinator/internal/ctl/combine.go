@@ -94,7 +94,7 @@ func (a *app) showCombined(folder *results.Folder, r *results.Result) error {
 	}
 	if r.Failure.Failed() {
 		return jobs.WithHint(jobs.Errorf(jobs.Internal, "combine failed: %s", r.Failure),
-			"the units' results stay; what it wrote is in %s", folder.Combined())
+			"the units' results stay; its output is in %s", folder.Combined())
 	}
 	for i, f := range r.Outcome.Files {
 		if i == maxListed {

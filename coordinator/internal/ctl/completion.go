@@ -21,8 +21,8 @@ func newCompletionCommand() *cobra.Command {
 	shells := []string{"bash", "zsh", "fish", "powershell"}
 	return &cobra.Command{
 		Use:   "completion SHELL",
-		Short: "Print what makes your shell complete gridctl's words",
-		Long: "completion prints a script for bash, zsh, fish or powershell, with which Tab completes verbs, flags, files,\n" +
+		Short: "Print a shell completion script",
+		Long: "completion prints a script for bash, zsh, fish or powershell, with which Tab completes commands, flags, files,\n" +
 			"contexts, and the names and IDs of your jobs. In bash it needs the package bash-completion.",
 		Example: "  source <(gridctl completion bash)                                 # this shell\n" +
 			"  gridctl completion bash >~/.local/share/bash-completion/completions/gridctl\n" +

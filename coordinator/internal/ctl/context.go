@@ -15,8 +15,8 @@ func newContextCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "context",
 		Short: "List your logins, and choose between them",
-		Long: "context lists your logins: one a grid, or several as several people. Each is a context with a name, and\n" +
-			"one of them is the current one, which every verb uses unless --context or GRID_CONTEXT names another.",
+		Long: "context lists your logins. Each is a named context, for one grid and one identity. Commands use the current\n" +
+			"context unless --context or GRID_CONTEXT names another.",
 		Example: "  gridctl context\n" +
 			"  gridctl context use work\n" +
 			"  gridctl status --context work",
@@ -28,7 +28,7 @@ func newContextCommand(a *app) *cobra.Command {
 		&cobra.Command{
 			Use:     "use NAME",
 			Short:   "Make a context the current one",
-			Long:    "use makes a context the one that verbs use if nobody says.",
+			Long:    "use selects the context that commands use by default.",
 			Example: "  gridctl context use work",
 			Args:    exactly("NAME"),
 			RunE:    func(_ *cobra.Command, args []string) error { return a.useContext(args[0]) },
@@ -43,8 +43,8 @@ func newContextRemoveCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove NAME",
 		Short: "Forget a login",
-		Long: "remove deletes a login's key and certificate from this machine. Jobs that were submitted with them go on, but\n" +
-			"only an operator can get their results then. The current context is removed with --force only.",
+		Long: "remove deletes a login's key and certificate from this machine. Its jobs keep running, but only an operator\n" +
+			"can fetch their results. Removing the current context needs --force.",
 		Example: "  gridctl context remove work",
 		Args:    exactly("NAME"),
 		RunE:    func(_ *cobra.Command, args []string) error { return a.removeContext(args[0], force) },
@@ -119,7 +119,7 @@ func (a *app) removeContext(name string, force bool) error {
 	}
 	if v.Current && !force {
 		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s is the current context", name),
-			"`gridctl context use NAME` makes another the current one; --force removes this one all the same")
+			"`gridctl context use NAME` makes another the current one; --force removes this one anyway")
 	}
 	if err := l.remove(name); err != nil {
 		return fmt.Errorf("remove context %s: %w", name, err)

@@ -23,9 +23,9 @@ const maxShards = 64
 func newDescribeCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "describe JOB",
-		Short: "Show all that is known of a job",
-		Long: "describe shows what a job runs, in the words of job.yaml, how far it is, which agents keep its records and\n" +
-			"which of them answer, who works on it now, and why units failed.",
+		Short: "Show a job's settings, agents and failures",
+		Long: "describe shows a job's settings and progress, the agents that store its records or run its units, and why\n" +
+			"units failed.",
 		Example: "  gridctl describe tour\n  gridctl describe tour -o yaml",
 		Args:    exactly("JOB"),
 		RunE:    func(cmd *cobra.Command, args []string) error { return a.describe(cmd.Context(), args[0]) },
@@ -126,12 +126,12 @@ func describeJob(ctx context.Context, g *gridclient.Client, job records.Job) *de
 	g.Settle(ctx, job, &v.Status)
 	v.addShards(ctx, g, job)
 	if err := v.addInputs(ctx, g, job); err != nil {
-		v.Problems = append(v.Problems, fmt.Sprintf("which inputs the job has is not known now: %v", err))
+		v.Problems = append(v.Problems, fmt.Sprintf("cannot read the job's list of inputs: %v", err))
 	}
 	if v.Failed+v.Conflict > 0 {
 		units, err := g.Units(ctx, job)
 		if err != nil {
-			v.Problems = append(v.Problems, fmt.Sprintf("why units failed is not known now: %v", err))
+			v.Problems = append(v.Problems, fmt.Sprintf("cannot read the failure reasons: %v", err))
 		}
 		v.addFailures(units)
 	}

@@ -30,7 +30,7 @@ func newHelpCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "help [VERB]",
 		Short:   "Explain a verb",
-		Long:    "help explains a verb or topic, as --help does.",
+		Long:    "help explains a command or topic, as --help does.",
 		Example: "  gridctl help submit\n  gridctl help environment",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			target, rest, err := cmd.Root().Find(args)

@@ -60,7 +60,7 @@ func testInterrupt(t *testing.T, name string, sig syscall.Signal) {
 	if code := ctl.Main([]string{"run", job, "-d", out}, nil, &stdout, stderr); code != 1 {
 		t.Errorf("exit code %d", code)
 	}
-	for _, want := range []string{name, "; 0 of 3 units done\n", "hint: run it again to go on\n"} {
+	for _, want := range []string{name, "; 0 of 3 units done\n", "hint: run it again to resume\n"} {
 		if !strings.Contains(stderr.String(), want) {
 			t.Errorf("%q is not in %q", want, stderr.String())
 		}

@@ -69,7 +69,7 @@ func (j *localJob) preparation() string {
 func (j *localJob) unchanged() error {
 	for _, f := range j.files {
 		if err := f.Unchanged(); err != nil {
-			return jobs.WithHint(err, "run the job again, with --replace since it is another one now")
+			return jobs.WithHint(err, "run the job again, with --replace because it has changed")
 		}
 	}
 	return nil

@@ -75,7 +75,7 @@ func checkContextName(name string) error {
 	if contextNames.MatchString(name) && filepath.IsLocal(name) {
 		return nil
 	}
-	return jobs.WithHint(jobs.Errorf(jobs.Invalid, "%q is no name for a context", clip(name)),
+	return jobs.WithHint(jobs.Errorf(jobs.Invalid, "%q is not a valid context name", clip(name)),
 		"a name has at most 40 lower-case letters, digits and hyphens, with a letter or digit at both ends")
 }
 

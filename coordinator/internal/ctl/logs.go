@@ -26,14 +26,13 @@ func newLogsCommand(a *app) *cobra.Command {
 	var o logsOptions
 	cmd := &cobra.Command{
 		Use:   "logs JOB [UNIT]",
-		Short: "Print what a unit wrote",
-		Long: "logs prints the standard output and standard error of a unit to where a program's go: of the run whose outcome\n" +
-			"was accepted, or of the last one that failed, with the reason. --stdout or --stderr prints that one alone, as\n" +
-			"data to standard output. --all prints each run that an agent reported. Without a unit, --failed lists the\n" +
-			"units that failed.\n\n" +
-			"Of a running unit it prints the latest output. --follow keeps printing until the unit has a result.\n\n" +
-			"Bytes are written as they are, but on a terminal no control characters. A unit of which nothing was reported\n" +
-			"yet gives exit code 3.",
+		Short: "Print a unit's output",
+		Long: "logs prints the standard output and standard error of a unit's accepted run, or of its last failed run with\n" +
+			"the reason. --stdout or --stderr prints only that stream, to standard output. --all prints every reported run.\n" +
+			"Without a unit, --failed lists the failed units.\n\n" +
+			"For a running unit it prints the latest output, and --follow continues until the unit has a result.\n\n" +
+			"Output is written unchanged, except for control characters on a terminal. A unit without a report gives exit\n" +
+			"code 3.",
 		Example: "  gridctl logs tour 17 --follow\n  gridctl logs tour 17 --all --stderr\n  gridctl logs tour --failed -o json",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if o.failed {
@@ -66,13 +65,13 @@ func newLogsCommand(a *app) *cobra.Command {
 func (o *logsOptions) check(cmd *cobra.Command) error {
 	switch {
 	case o.stdout && o.stderr:
-		return jobs.Errorf(jobs.Invalid, "--stdout and --stderr each mean that one alone")
+		return jobs.Errorf(jobs.Invalid, "--stdout and --stderr cannot be combined")
 	case o.follow && (o.all || o.failed):
 		return jobs.Errorf(jobs.Invalid, "--follow shows one running unit: it cannot be combined with --all or --failed")
 	case o.failed && (o.all || o.stdout || o.stderr):
-		return jobs.Errorf(jobs.Invalid, "--failed lists units, and prints nothing that they wrote")
+		return jobs.Errorf(jobs.Invalid, "--failed lists units, and does not print their output")
 	case !o.failed && cmd.Flags().Changed(outputFlagName):
-		return jobs.Errorf(jobs.Invalid, "-o goes with --failed: what a unit wrote is written as it is")
+		return jobs.Errorf(jobs.Invalid, "-o goes with --failed: a unit's output is printed unchanged")
 	}
 	return nil
 }
@@ -154,7 +153,7 @@ func (a *app) printTries(ctx context.Context, g *gridclient.Client, u loggedUnit
 			if gridclient.IsLocalError(err) || ctx.Err() != nil {
 				return err
 			}
-			a.say("what it wrote is not to be had")
+			a.say("its output is unavailable")
 			lost = err
 		}
 	}

@@ -21,10 +21,10 @@ func newOpenCommand(a *app) *cobra.Command {
 	var show bool
 	cmd := &cobra.Command{
 		Use:   "open [JOB]",
-		Short: "Open the grid's page in a browser",
-		Long: "open has the coordinator make a link to its page, prints it, and opens it in a browser where there is one. The\n" +
-			"link lets in once and for five minutes, as you: a submitter sees their own jobs, what these took, and sums of\n" +
-			"the pool, an operator everything. Give it to nobody. It needs the coordinator, and one that runs with --page.",
+		Short: "Open the web UI in a browser",
+		Long: "open prints a link to the coordinator's web UI and opens it in a browser. The link logs you in once, within\n" +
+			"five minutes, so do not share it. Submitters see their own jobs and the pool's totals; operators see\n" +
+			"everything. The coordinator must be running with --page.",
 		Example: "  gridctl open\n  gridctl open tour\n  ssh -L 7746:127.0.0.1:7746 grid1   # then, here: gridctl open --print",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 1 {
@@ -57,16 +57,16 @@ func (a *app) open(ctx context.Context, args []string, show bool) (err error) {
 		return err
 	}
 	if u, err := url.Parse(reply.GetUrl()); err != nil || u.Scheme != "http" && u.Scheme != "https" { // the system opens anything
-		return jobs.WithHint(jobs.Errorf(jobs.Corrupt, "the coordinator gave %.80q, which is no link to a page", reply.GetUrl()),
-			"tell whoever runs it: its --page-url may be wrong")
+		return jobs.WithHint(jobs.Errorf(jobs.Corrupt, "the coordinator gave %.80q, which is not a web link", reply.GetUrl()),
+			"tell the operator: its --page-url may be wrong")
 	}
 	if _, err := fmt.Fprintln(a.stdout, reply.GetUrl()); err != nil {
 		return err
 	}
-	a.say("the link lets in once, until %s", time.UnixMilli(reply.GetEndsMs()).Format(time.TimeOnly))
+	a.say("the link works once, until %s", time.UnixMilli(reply.GetEndsMs()).Format(time.TimeOnly))
 	if sum := reply.GetCertificate(); len(sum) > 0 {
 		a.say("browsers do not know its certificate, whose SHA-256 is\n  %s", fingerprint(sum))
-		a.hint("compare that before you let the browser go on; deploy/docs/page.md has how browsers come to trust it")
+		a.hint("compare it before you accept the browser's warning; deploy/docs/page.md explains how to trust the certificate")
 	}
 	if show {
 		return nil

@@ -180,7 +180,7 @@ func TestBadPacksCostOnlyThemselves(t *testing.T) {
 	var out bytes.Buffer
 	a := &app{stderr: &out}
 	err := a.missingUnits(rows, resultsOptions{dir: "dir"}, p.job, "")
-	if again := "get what is missing with: gridctl results " + p.job.ID.Short() + " --wait -d dir"; exitCode(err) != exitIncomplete || jobs.HintOf(err) != again {
+	if again := "fetch the missing results with: gridctl results " + p.job.ID.Short() + " --wait -d dir"; exitCode(err) != exitIncomplete || jobs.HintOf(err) != again {
 		t.Errorf("%v with hint %q", err, jobs.HintOf(err))
 	}
 	if !strings.Contains(out.String(), "unit 1 not written: pack: index of") {
@@ -229,7 +229,7 @@ func TestOwnFaultEndsFetching(t *testing.T) {
 func TestNobodyToAskForResults(t *testing.T) {
 	p := newPacks(t)
 	err := (&app{stderr: t.Output()}).fetch(t.Context(), p.Client, p.job, resultsOptions{dir: "my results"})
-	if again := "get what is missing with: gridctl results " + p.job.ID.Short() + ` --wait -d "my results"`; exitCode(err) != exitError || jobs.HintOf(err) != again {
+	if again := "fetch the missing results with: gridctl results " + p.job.ID.Short() + ` --wait -d "my results"`; exitCode(err) != exitError || jobs.HintOf(err) != again {
 		t.Errorf("%v with hint %q", err, jobs.HintOf(err))
 	}
 }
@@ -240,7 +240,7 @@ func TestCancelSeveralAgain(t *testing.T) {
 	other := p.job
 	other.ID[0]++
 	err := (&app{stderr: t.Output()}).cancelJob(t.Context(), p.Client, []records.Job{p.job, other}, gridclient.Status{State: gridclient.StateRunning}, true)
-	if again := "say it again: gridctl cancel " + p.job.ID.Short() + " " + other.ID.Short(); jobs.HintOf(err) != again {
+	if again := "try again: gridctl cancel " + p.job.ID.Short() + " " + other.ID.Short(); jobs.HintOf(err) != again {
 		t.Errorf("%v with hint %q", err, jobs.HintOf(err))
 	}
 }

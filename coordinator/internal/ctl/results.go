@@ -92,13 +92,12 @@ func newResultsCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "results JOB",
 		Short: "Get a job's results from the agents that keep them",
-		Long: "results fetches what is finished of a job into a folder, and combines it when all units are accepted; what\n" +
-			"was combined is printed. Run again it fetches only what is missing. An incomplete job gives exit code 3,\n" +
-			"and everything that there is.\n\n" +
+		Long: "results downloads a job's finished units into a folder. When all are accepted, it runs the combine step and\n" +
+			"prints its output. Running it again downloads only missing units. An incomplete job gives exit code 3.\n\n" +
 			"--table writes one file instead of a folder, with each unit's parameters beside its standard output. --concat\n" +
 			"prints the units' standard output in order. --combine runs the combine step of a corrected job.yaml.\n\n" +
-			"With --seal it tells the agents, once every unit is accepted and written and verified here, that they may\n" +
-			"forget the job; they do an hour later. On a terminal it asks whether to.",
+			"--seal lets the agents delete the job's files an hour after all results are saved and verified. On a terminal,\n" +
+			"results asks whether to seal.",
 		Example: "  gridctl results tour -d results\n  gridctl results tour --wait --seal\n" +
 			"  gridctl results tour --table tour.csv\n  gridctl results tour --combine tour/job.yaml",
 		Args: exactly("JOB"),
@@ -141,7 +140,7 @@ func (a *app) results(ctx context.Context, name string, o resultsOptions) (err e
 // waitForResults follows a job and its retries until no unit is open.
 func (a *app) waitForResults(ctx context.Context, g *gridclient.Client, job records.Job, o resultsOptions) error {
 	if _, err := a.follow(ctx, g, activeRuns(ctx, g, job)); err != nil {
-		return jobs.WithHint(err, "the job goes on; get its results with: %s", o.again(job))
+		return jobs.WithHint(err, "the job keeps running; get its results with: %s", o.again(job))
 	}
 	return nil
 }
@@ -164,7 +163,7 @@ func (a *app) download(ctx context.Context, g *gridclient.Client, job records.Jo
 	if errors.As(err, &gridclient.FolderError{}) {
 		return nil, jobs.WithHint(err, "get the results into another folder: gridctl results %s -d FOLDER", job.ID.Short())
 	} else if err != nil {
-		return nil, jobs.WithHint(err, "get what is missing with: %s", o.again(job))
+		return nil, jobs.WithHint(err, "fetch the missing results with: %s", o.again(job))
 	}
 	return folder, nil
 }
@@ -186,7 +185,7 @@ func (a *app) fetch(ctx context.Context, g *gridclient.Client, job records.Job, 
 	switch {
 	case combine == nil:
 	case incomplete != nil && !o.partial:
-		a.say("not combined: with --partial it would be, of what there is")
+		a.say("not combined: pass --partial to combine the results that exist")
 	default:
 		if err := combine(folder); err != nil {
 			return err
@@ -238,13 +237,13 @@ func (a *app) missingUnits(rows []results.Row, o resultsOptions, job records.Job
 	err := jobs.Errorf(jobs.Internal, "job %s is not complete: %d of %s failed, %d open", job.ID.Short(), failed, count(len(rows), "unit"), open)
 	switch {
 	case ended != "" && unwritten > 0:
-		err = jobs.Errorf(jobs.Internal, "job %s is %s, and an hour later agents forget what it gave: %s cannot be fetched",
+		err = jobs.Errorf(jobs.Internal, "job %s is %s, and agents delete its results an hour later: %s cannot be fetched",
 			job.ID.Short(), ended, count(unwritten, "unit"))
 	case ended != "":
 		err = jobs.Errorf(jobs.Internal, "job %s is %s: %d of %s accepted", job.ID.Short(), ended,
 			len(rows)-failed-open, count(len(rows), "unit"))
 	case unwritten > 0:
-		err = jobs.WithHint(err, "get what is missing with: %s", o.again(job))
+		err = jobs.WithHint(err, "fetch the missing results with: %s", o.again(job))
 	case open > 0:
 		err = jobs.WithHint(err, "%s", o.again(job))
 	}

@@ -43,11 +43,11 @@ func newRunCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run job.yaml",
 		Short: "Run a job on this machine, without a grid",
-		Long: "run runs all units of a job on this machine's cores, writes their results into a folder and combines\n" +
-			"them; what was combined is printed. Run it again to go on: units whose results are there and whole\n" +
-			"are not run again. With --unit it runs one unit, once, and prints its output as it appears.\n\n" +
-			"--interrupt tries a program's checkpoints: the unit is stopped at one after that time, after twice as long\n" +
-			"again and so on, and goes on from there in a new process, as on a grid whose PCs are needed.",
+		Long: "run runs all units of a job on this machine, writes their results into a folder, and prints the output of the\n" +
+			"combine step. Run it again to resume: finished units are skipped. With --unit it runs one unit once and prints\n" +
+			"its output as it appears.\n\n" +
+			"--interrupt tests a program's checkpoints. It stops the unit at a checkpoint after that time and resumes it in\n" +
+			"a new process, doubling the time at each stop.",
 		Example: "  gridctl run tour/job.yaml -d results\n  gridctl run tour/job.yaml --unit 3\n" +
 			"  gridctl run tour/job.yaml --unit 3 --interrupt 1s",
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -63,7 +63,7 @@ func newRunCommand(a *app) *cobra.Command {
 	f.DurationVar(&o.timeout, "timeout", 0, "end after this time, such as 90s, with exit code 124 (default never)")
 	f.BoolVar(&o.replace, "replace", false, "remove results of the job before it changed")
 	f.BoolVar(&o.partial, "partial", false, "combine even if units failed")
-	f.DurationVar(&o.interrupt, "interrupt", 0, "with --unit: stop it at checkpoints, the first after this time, and go on from them")
+	f.DurationVar(&o.interrupt, "interrupt", 0, "with --unit: stop it at checkpoints, the first after this time, and resume from them")
 	return cmd
 }
 
@@ -125,7 +125,7 @@ func (a *app) openResults(job *localJob, o runOptions) (*results.Folder, error) 
 	}
 	folder.SetParameters(job.staged.Plan)
 	if folder.Replaced() {
-		a.say("the job is not what it was: its old results in %s are removed", o.dir)
+		a.say("the job has changed: its old results in %s are removed", o.dir)
 	}
 	return folder, nil
 }
@@ -163,7 +163,7 @@ func (a *app) runUnit(ctx context.Context, job *localJob, pool results.Pool, o r
 	case o.interrupt > 0 && often.stops == 0:
 		a.say("it was never stopped: it made no checkpoint before its end")
 	case o.interrupt > 0:
-		a.say("stopped %s, and it went on from its checkpoint each time", count(often.stops, "time"))
+		a.say("stopped %s, and it resumed from its checkpoint each time", count(often.stops, "time"))
 	}
 	if folder != nil {
 		if err := a.keepUnit(folder, job, r, o); err != nil {
@@ -231,7 +231,7 @@ func (a *app) runAll(ctx context.Context, job *localJob, pool results.Pool, o ru
 	}
 	incomplete := a.failedUnits(folder.Rows(), o)
 	if job.manifest.Combine != nil && incomplete != nil && !o.partial {
-		a.say("not combined: with --partial it would be, of what there is")
+		a.say("not combined: pass --partial to combine the results that exist")
 	}
 	if job.manifest.Combine != nil && (incomplete == nil || o.partial) {
 		if err := a.combine(ctx, folder, job.staged.Plan, job.fetch); err != nil {
@@ -257,7 +257,7 @@ func (a *app) announce(job *localJob, todo uint64, o runOptions) {
 // stopped says how far the run came when it was somebody's wish that it ends.
 func (r *localRun) stopped(cause error) error {
 	units := count(r.manifest.Units, "unit")
-	return jobs.WithHint(fmt.Errorf("%w; %d of %s done", cause, r.done, units), "run it again to go on")
+	return jobs.WithHint(fmt.Errorf("%w; %d of %s done", cause, r.done, units), "run it again to resume")
 }
 
 // failedUnits lists the units that are not accepted, and returns the error that they are.
@@ -288,6 +288,6 @@ func (a *app) failedUnits(rows []results.Row, o runOptions) error {
 func (a *app) sayIfSame(rows []results.Row) {
 	if len(rows) > 1 && !slices.ContainsFunc(rows, func(r results.Row) bool { return r.Digest != rows[0].Digest }) {
 		a.say("all units gave the same result")
-		a.hint("only ${unit}, in args or env, tells a unit its number; the clock is the same in all")
+		a.hint("units differ only through placeholders such as ${unit} or ${file}")
 	}
 }

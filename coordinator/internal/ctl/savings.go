@@ -25,8 +25,8 @@ func newSavingsCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "savings",
 		Short: "Show CPU-hours, energy, and what they would have cost elsewhere",
-		Long: "savings shows what the coordinator has in its accounts of your work, an operator's of everybody's: CPU-hours by\n" +
-			"what became of them, the energy that they took, its cost and CO2, and what the useful ones would have cost\n" +
+		Long: "savings shows the CPU-hours of your jobs, or of all jobs for an operator. It lists them by\n" +
+			"outcome, with the energy that they used, its cost and CO2, and what the useful ones would have cost\n" +
 			"elsewhere.\n\n" +
 			"  useful    of accepted results\n" +
 			"  repeated  of units that ran twice\n" +
@@ -34,7 +34,7 @@ func newSavingsCommand(a *app) *cobra.Command {
 			"  lost      of runs that were evicted, since their last checkpoint\n" +
 			"  overhead  of agents themselves: checkpoints, transfers, records\n" +
 			"  goodput   the useful share of all\n\n" +
-			"Energy is what busy cores take more than idle ones: the PCs are on anyway. What is assumed is set in the\n" +
+			"Energy is the extra power of busy cores, since the PCs are on anyway. The assumptions are set in the\n" +
 			"coordinator's coordinator.yaml, and shown. Formulas, and what is not counted: deploy/docs/accounting.md.\n\n" +
 			"-o csv has a line a submitter. A name that a spreadsheet would take for a formula has a ' before it.",
 		Example: "  gridctl savings\n  gridctl savings --since 2026-10-01 --until 2026-11-01 -o csv >october.csv",
@@ -43,7 +43,7 @@ func newSavingsCommand(a *app) *cobra.Command {
 	}
 	a.outputFlag(cmd, formatCSV)
 	cmd.Flags().StringVar(&since, "since", "30d", "`TIME` ago, such as 30d or 12h, or a day such as 2026-11-01")
-	cmd.Flags().StringVar(&until, "until", "", "`TIME` likewise, of which nothing more counts (default: now)")
+	cmd.Flags().StringVar(&until, "until", "", "`TIME` at which the period ends, written like --since (default: now)")
 	return cmd
 }
 
@@ -185,7 +185,7 @@ func (v *savingsView) assumed() section {
 	add("price_per_kwh", exact(s.PricePerKWh)+" "+s.Currency)
 	add("co2_grams_per_kwh", exact(s.CO2PerKWh)+" g")
 	add("prices", strconv.Itoa(len(s.Prices)))
-	return section{"Assumed, beside that the PCs are on anyway, so that only what busy cores take more counts", rows}
+	return section{"Assumptions; the PCs are on anyway, so only the extra power of busy cores counts", rows}
 }
 
 // rightAligned pads the columns from one on, so that the digits of numbers stand below each other.

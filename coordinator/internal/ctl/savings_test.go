@@ -79,7 +79,7 @@ The useful ones elsewhere: =server, 0.001 EUR a core-hour on 2026-10-31
   physics        1.20      -1.31
   total          1.20      -1.32
 
-Assumed, beside that the PCs are on anyway, so that only what busy cores take more counts
+Assumptions; the PCs are on anyway, so only the extra power of busy cores counts
   watts_per_core     8 W       as in a new grid: nobody has set it
   price_per_kwh      0.25 EUR  coordinator.yaml
   co2_grams_per_kwh  400 g     coordinator.yaml

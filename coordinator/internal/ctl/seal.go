@@ -55,7 +55,7 @@ func (a *app) seal(ctx context.Context, g *gridclient.Client, job records.Job, f
 	t, err := g.Seal(ctx, job)
 	if err != nil {
 		err = jobs.WithHint(fmt.Errorf("seal job %s: %w", job.ID.Short(), err),
-			"the results are in %s; say it again: gridctl results %s --seal -d %s", o.dir, job.ID.Short(), argument(o.dir))
+			"the results are in %s; try again: gridctl results %s --seal -d %s", o.dir, job.ID.Short(), argument(o.dir))
 		if o.seal == sealNow || ctx.Err() != nil {
 			return err
 		}
@@ -63,7 +63,7 @@ func (a *app) seal(ctx context.Context, g *gridclient.Client, job records.Job, f
 		a.hint(jobs.HintOf(err))
 		return nil
 	}
-	a.say("sealed job %s: %s, and the agents forget its files in an hour", job.ID.Short(), t)
+	a.say("sealed job %s: %s, and the agents delete its files in an hour", job.ID.Short(), t)
 	return nil
 }
 
@@ -80,10 +80,10 @@ func (a *app) wantsSeal(ctx context.Context, g *gridclient.Client, job records.J
 	case o.seal == sealNever:
 		return false, nil
 	case o.partial && o.seal != sealAsk:
-		a.say("not sealed: with --partial a job never is")
+		a.say("not sealed: --partial never seals a job")
 		return false, nil
 	case o.seal == sealAsk && !o.partial:
-		return a.ask(ctx, fmt.Sprintf("everything is in %s. Seal the job, so that the agents may forget it?", o.dir), false)
+		return a.ask(ctx, fmt.Sprintf("everything is in %s. Seal the job, so that the agents may delete their copies?", o.dir), false)
 	}
 	return o.seal != sealAsk, nil
 }
@@ -96,5 +96,5 @@ func (a *app) notSealed(g *gridclient.Client, job records.Job, o resultsOptions)
 	if o.seal == sealSoon || o.seal == sealNow {
 		a.say("not sealed: not every unit is accepted and written here")
 	}
-	a.say("the agents keep what there is until %s", untilText(job.Manifest.Expires))
+	a.say("the agents keep the existing results until %s", untilText(job.Manifest.Expires))
 }

@@ -50,17 +50,17 @@ func (a *app) settle(cmd *cobra.Command, _ []string) error {
 func newEnvironmentTopic() *cobra.Command {
 	return &cobra.Command{
 		Use:   "environment",
-		Short: "Variables that gridctl reads, and where it keeps what",
-		Long: "What a flag says counts first, then its variable, then the file, then the default.\n\n" +
+		Short: "Environment variables and files that gridctl uses",
+		Long: "A flag takes precedence, then its variable, then the file, then the default.\n\n" +
 			"  flag       variable      file     default\n" +
 			"  --config   GRID_CONFIG            gridctl in the user's configuration folder\n" +
 			"  --context  GRID_CONTEXT  context  default\n" +
-			"  --output   GRID_OUTPUT            table, of verbs that have -o\n" +
-			"  --timeout  GRID_TIMEOUT           never, of verbs that have --timeout\n\n" +
+			"  --output   GRID_OUTPUT            table, for commands that have -o\n" +
+			"  --timeout  GRID_TIMEOUT           never, for commands that have --timeout\n\n" +
 			"The folder of GRID_CONFIG has the key and certificate of the context default, those of other contexts in\n" +
 			"contexts/NAME, and in the file context the name that `gridctl context use` made the current one. Keys are\n" +
 			"readable for you alone, and are not used where others can read them.\n\n" +
-			"TERM=dumb shows progress in lines, as where standard error is no terminal. There are no colours.\n\n" +
+			"TERM=dumb shows progress in lines, as when standard error is not a terminal. There are no colours.\n\n" +
 			"Examples:\n" +
 			"  GRID_CONTEXT=work GRID_OUTPUT=json gridctl status\n" +
 			"  export GRID_TIMEOUT=10m",
@@ -74,7 +74,7 @@ func newExitCodesTopic() *cobra.Command {
 		Long: "  0    done\n" +
 			"  1    an error\n" +
 			"  2    a wrong command line or job.yaml: the same again gives the same error\n" +
-			"  3    the job is not complete; what there is of it was written\n" +
+			"  3    the job is not complete; the existing results were written\n" +
 			"  124  --timeout ended it\n\n" +
 			"Standard output has data and nothing else. Standard error has messages, the last of a failure as\n" +
 			"\"gridctl: what was wrong\" and, where something can be done about it, \"hint: what to do\".\n\n" +

@@ -15,9 +15,11 @@ import (
 
 func newStatusCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "status [JOB]",
-		Short:   "Show your jobs, or one of them",
-		Long:    "status asks the stewards of your jobs how far they are. A job is named by six or more digits of its ID, or\nby its name, which means the newest of that name. Of one job -o wide also shows the units that agents have, and\nhow old the newest checkpoint of each is, as far as its steward was told: the first 64.",
+		Use:   "status [JOB]",
+		Short: "Show your jobs, or one of them",
+		Long: "status shows the progress of your jobs, and why any of them is waiting. JOB is six or more digits of a job's\n" +
+			"ID, or its name, which means the newest of that name. For one job, -o wide also lists the first 64 leased\n" +
+			"units and the age of their newest checkpoints.",
 		Example: "  gridctl status tour\n  gridctl status tour -o wide",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 1 {
@@ -82,7 +84,7 @@ func (a *app) status(ctx context.Context, args []string) (err error) {
 // them from the agents.
 func (a *app) noJobs(g *gridclient.Client) {
 	if !gridclient.HasStewards(g.Members()) {
-		a.say("the coordinator knows of no live jobs of yours, and no agent is here that may know of more")
+		a.say("the coordinator knows of no live jobs of yours, and no agent is online to ask")
 		return
 	}
 	a.say("you have no live jobs")
@@ -143,13 +145,13 @@ func doneText(s gridclient.Status) string {
 func (a *app) note(s gridclient.Status) {
 	switch s.State {
 	case gridclient.StateUnknown:
-		a.say("no steward of this job answers: its state is not known now, and not lost")
+		a.say("no steward of this job answers: its state is unavailable, but not lost")
 	case gridclient.StateSealed:
-		a.say("its results were fetched and the job sealed: the agents forget its files an hour later")
+		a.say("its results were fetched and the job sealed: the agents delete its files an hour later")
 	case gridclient.StateCancelled:
-		a.say("it was cancelled: nothing of it runs any more, and the agents forget its files an hour later")
+		a.say("it was cancelled: nothing of it runs any more, and the agents delete its files an hour later")
 	case gridclient.StateExpired:
-		a.say("it expired: the agents forget it")
+		a.say("it expired: the agents delete its files")
 	}
 	if s.Keepers == 1 {
 		a.say("results on one machine only")

@@ -27,10 +27,9 @@ func newSubmitCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "submit job.yaml",
 		Short: "Submit a job to the grid",
-		Long: "submit checks a job, uploads its program and inputs, signs it and hands it to the coordinator. It prints\n" +
-			"the job's ID. With --wait it follows the job and gets its results; when all of them are here it seals the job,\n" +
-			"so that the agents forget it an hour later, unless --seal=false. With --dry-run it checks what can be checked\n" +
-			"here, shows what would be submitted, and asks nobody.\n\n" +
+		Long: "submit checks a job, uploads its files, submits it to the coordinator and prints its ID. --wait follows the\n" +
+			"job and downloads its results. It then seals the job, so that the agents delete its files an hour later,\n" +
+			"unless you pass --seal=false. --dry-run checks and shows the job without contacting the grid.\n\n" +
 			"The machines that run a job can read its program and data.",
 		Example: "  gridctl submit tour/job.yaml --wait -d results\n" +
 			"  gridctl submit tour/job.yaml --dry-run\n" +
@@ -151,9 +150,9 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 	switch why := reply.GetWhy(); {
 	case reply.GetSeeded() > 0:
 	case why != "":
-		a.say("no agent has it yet, the coordinator goes on trying: %s", why)
+		a.say("no agent has it yet, the coordinator keeps trying: %s", why)
 	default:
-		a.say("no agent is here yet: the coordinator hands it over when one is")
+		a.say("no agent is online yet: the coordinator delivers the job when one joins")
 	}
 	if err := a.show(submittedData(id, m)); err != nil || !o.results.wait {
 		return err

@@ -29,16 +29,16 @@ func newTopCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "top",
 		Short: "Watch the pool and your jobs, the busiest first",
-		Long: "top shows the pool and your jobs, an operator's those of all, again and again: on a terminal drawn anew in\n" +
-			"place until q or Ctrl-C, else once, or as often as -n says. There s sorts in another way, / shows only jobs with\n" +
-			"a text in their name, ID or state, and Esc all again. Cores used are those of agents that have units of these\n" +
-			"jobs. Speed and time left are as this gridctl sees units end, so that the first look has none. It works with\n" +
-			"the coordinator off.",
+		Long: "top shows the pool and your jobs; operators see all jobs. On a terminal it refreshes until you press q or\n" +
+			"Ctrl-C. Press s to change the order, / to filter by name, ID or state, and Esc to clear the filter. Without a\n" +
+			"terminal it prints once, or -n times.\n\n" +
+			"Cores used are those of the agents that work on these jobs. Speed and time left appear after the first\n" +
+			"refresh. It also works while the coordinator is off.",
 		Example: "  gridctl top\n  gridctl top -n 10 --interval 1m >>grid.log",
 		Args:    nothing,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return a.top(cmd.Context(), o) },
 	}
-	cmd.Flags().IntVarP(&o.looks, "number", "n", 0, "end after so many looks (default: on a terminal never, else 1)")
+	cmd.Flags().IntVarP(&o.looks, "number", "n", 0, "exit after this many refreshes (default: on a terminal never, else 1)")
 	cmd.Flags().DurationVar(&o.interval, "interval", 2*time.Second, "time between two looks")
 	return cmd
 }

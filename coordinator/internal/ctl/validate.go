@@ -19,9 +19,10 @@ import (
 func newValidateCommand(a *app) *cobra.Command {
 	var job string
 	cmd := &cobra.Command{
-		Use:     "validate job.yaml",
-		Short:   "Check a job.yaml, its files and its program",
-		Long:    "validate tells all that is wrong with a job.yaml at once, each with its place, or what the job is.",
+		Use:   "validate job.yaml",
+		Short: "Check a job.yaml, its files and its program",
+		Long: "validate lists every mistake in a job.yaml with its line. For a valid job it solves the packages, and shows\n" +
+			"the settings and the first commands.",
 		Example: "  gridctl validate tour/job.yaml\n  generate-job | gridctl validate -f -",
 		RunE:    func(cmd *cobra.Command, _ []string) error { return a.validate(cmd.Context(), job) },
 	}

@@ -9,9 +9,9 @@ import (
 func newVersionCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "version",
-		Short: "Show what this gridctl was made of",
-		Long: "version shows gridctl's version and commit, the version of the protocol that it speaks, and what runs units\n" +
-			"here. It asks nobody.",
+		Short: "Show gridctl's version",
+		Long: "version shows gridctl's version and commit, its protocol version and its WebAssembly runtime. It does not\n" +
+			"contact the grid.",
 		Example: "  gridctl version\n  gridctl version -o json",
 		Args:    nothing,
 		RunE: func(*cobra.Command, []string) error {

@@ -34,9 +34,9 @@ func newWaitCommand(a *app) *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "wait JOB...",
-		Short: "Wait until no unit of jobs is open",
-		Long: "wait follows jobs until none of their units is open, and fetches nothing. It ends with exit code 0 if every\n" +
-			"unit was accepted, with 3 if any failed or a job was cancelled or expired, and with 124 by --timeout.",
+		Short: "Wait until jobs end",
+		Long: "wait follows jobs until they end, without downloading results. The exit code is 0 if every unit was accepted,\n" +
+			"3 if any failed or a job was cancelled or expired, and 124 after --timeout.",
 		Example: "  gridctl wait tour --timeout 1h && gridctl results tour",
 		Args:    someJobs,
 		RunE:    func(cmd *cobra.Command, args []string) error { return a.wait(cmd.Context(), args, timeout) },
@@ -66,7 +66,7 @@ func (a *app) wait(ctx context.Context, names []string, timeout time.Duration) (
 		err = a.awaitRetries(ctx, g, list[i], &all[i])
 	}
 	if err != nil {
-		return jobs.WithHint(err, "the jobs go on: gridctl status")
+		return jobs.WithHint(err, "the jobs keep running: gridctl status")
 	}
 	return a.verdict(all)
 }

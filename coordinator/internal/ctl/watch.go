@@ -27,11 +27,11 @@ func newWatchCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "watch [JOB...]",
 		Short: "Watch jobs until they are done",
-		Long: "watch shows how far jobs are, all of yours if none is named, until no unit of them is open: on a terminal as\n" +
-			"a table that is drawn anew, else a line whenever something changed. So does -o json, and -o yaml with a\n" +
-			"document each; -o name gives the ID of each job that is over. It ends with exit code 0 if every unit was\n" +
-			"accepted, with 3 if not, and with 124 by --timeout. Ctrl-C ends the watching with exit code 0; the jobs\n" +
-			"go on.",
+		Long: "watch shows the progress of the named jobs, or of all yours, until they end. On a terminal it refreshes a\n" +
+			"table. Otherwise, and with -o json or -o yaml, it prints each change; -o name prints the ID of each job that\n" +
+			"ends.\n\n" +
+			"The exit code is 0 if every unit was accepted, 3 if not, and 124 after --timeout. Ctrl-C stops watching with\n" +
+			"exit code 0; the jobs keep running.",
 		Example: "  gridctl watch tour\n  gridctl watch -o name | xargs -n1 gridctl results",
 		RunE:    func(cmd *cobra.Command, args []string) error { return a.watch(cmd.Context(), args, timeout) },
 	}

@@ -174,7 +174,7 @@ func TestWithoutCoordinator(t *testing.T) {
 	if s := g.status("alone"); s.State != "done" {
 		t.Errorf("status: %+v", s)
 	}
-	g.exits(1, "gridctl", "submit", job).says(t, "submit needs the coordinator", "hint: jobs that were submitted go on without it")
+	g.exits(1, "gridctl", "submit", job).says(t, "submit needs the coordinator", "hint: submitted jobs keep running without it")
 	g.submitter = "newcomer"
 	g.exits(1, "gridctl", "login", spare).says(t, "connection refused", "hint: is the coordinator running")
 	g.submitter = alice
@@ -189,7 +189,7 @@ func TestCoordinatorKilled(t *testing.T) {
 	job := g.job("gone", 1, 1, "")
 	g.must("gridctl", "status") // to learn of the agent
 	g.coordinator.kill()
-	g.exits(1, "gridctl", "submit", job).says(t, "submit needs the coordinator", "hint: jobs that were submitted go on without it")
+	g.exits(1, "gridctl", "submit", job).says(t, "submit needs the coordinator", "hint: submitted jobs keep running without it")
 }
 
 // TestSmallPools submits a job before there is any agent, and runs jobs in pools of one and of two.
@@ -199,7 +199,7 @@ func TestSmallPools(t *testing.T) {
 	g := newGrid(t)
 	job := g.job("small", 6, 20e6, "")
 	g.must("gridctl", "run", job, "-d", "local")
-	g.must("gridctl", "submit", job).says(t, "no agent is here yet: the coordinator hands it over when one is")
+	g.must("gridctl", "submit", job).says(t, "no agent is online yet: the coordinator delivers the job when one joins")
 	g.must("gridctl", "status", "small").says(t, "no steward of this job answers")
 	g.addAgent(always)
 	g.must("gridctl", "results", "small", "--wait", "-d", "one")

@@ -193,7 +193,7 @@ func (g *Client) renewExpired(ctx context.Context) error {
 	}
 	if err != nil {
 		return jobs.WithHint(fmt.Errorf("the certificate of this login ended at %s, and cannot be renewed now: %w", wording.Minute(ended), err),
-			"the coordinator renews it when it runs; what you submitted goes on meanwhile")
+			"the coordinator renews it when it runs; submitted jobs keep running meanwhile")
 	}
 	g.id.Store(id)
 	g.resetDialer()

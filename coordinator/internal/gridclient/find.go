@@ -136,7 +136,7 @@ func needsCoordinator(what string, err error) error {
 		return err
 	}
 	return jobs.WithHint(jobs.Errorf(jobs.Unavailable, "%s needs the coordinator: %w", what, err),
-		"jobs that were submitted go on without it; try again when it runs")
+		"submitted jobs keep running without it; try again when it runs")
 }
 
 // LoadJobs fetches the manifests of this person's live jobs, and what ended any, from two peers: of two one may

@@ -59,7 +59,7 @@ func (g *Client) SubmitManifest(ctx context.Context, payload []byte, files map[j
 			err = g.Store.Pull(ctx, to.Conn, records.Scope{}, jobs.Digest(id))
 		}
 		if err != nil && (admitted || jobs.KindOf(err) == jobs.Unavailable || ctx.Err() != nil) {
-			return nil, jobs.WithHint(err, "the coordinator may have admitted it all the same: `gridctl status %s` tells", id)
+			return nil, jobs.WithHint(err, "the coordinator may have admitted it anyway: check with `gridctl status %s`", id)
 		}
 		if err != nil || len(reply.GetMissing()) == 0 {
 			return reply, err
@@ -68,7 +68,7 @@ func (g *Client) SubmitManifest(ctx context.Context, payload []byte, files map[j
 			return nil, err
 		}
 	}
-	return nil, jobs.Errorf(jobs.Internal, "the coordinator goes on asking for blobs that it was given")
+	return nil, jobs.Errorf(jobs.Internal, "the coordinator keeps asking for blobs that were already uploaded")
 }
 
 // CheckSize returns an error if the coordinator would refuse a job whose files have this many bytes. It saves hashing them.

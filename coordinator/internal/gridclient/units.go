@@ -108,7 +108,7 @@ func (g *Client) Outcome(ctx context.Context, job records.Job, unit uint64, t le
 // forgotten explains an error that may come from the job's end.
 func (g *Client) forgotten(job records.Job, err error) error {
 	if state := g.Ended(job.ID, job.Manifest.Expires); state != "" {
-		return fmt.Errorf("the job is %s, and an hour later agents forget what it gave: %w", state, err)
+		return fmt.Errorf("the job is %s, and agents delete its results an hour later: %w", state, err)
 	}
 	return err
 }

@@ -67,7 +67,7 @@ func Read(stdin io.Reader, path string) (f *File, err error) {
 // Prepare reports the job's warnings, applies defaults, and solves and optionally downloads its packages.
 func (f *File) Prepare(ctx context.Context, download bool, notify func(message string)) error {
 	for _, folder := range f.Spec.Results {
-		notify(fmt.Sprintf("the inputs' ** passes over %s, which holds results: name that folder if you mean it", folder))
+		notify(fmt.Sprintf("the inputs' ** skips %s, which holds results: name that folder if you mean it", folder))
 	}
 	for _, note := range f.Spec.Notes {
 		notify(note)

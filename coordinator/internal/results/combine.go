@@ -61,7 +61,7 @@ func (f *Folder) Combine(ctx context.Context, pool Pool, c Combine) (*Result, er
 		r.Status = ledger.Failed
 	}
 	if _, err := f.write(combinedFolder, r, nil); err != nil {
-		return nil, fmt.Errorf("write what was combined: %w", err)
+		return nil, fmt.Errorf("write the combined result: %w", err)
 	}
 	f.mu.Lock()
 	f.combined = true

@@ -286,7 +286,7 @@ func (f *Folder) sweep(folder string) error {
 			continue
 		}
 		if err := f.root.RemoveAll(path.Join(folder, e.Name())); err != nil {
-			return fmt.Errorf("remove what an earlier run left: %w", err)
+			return fmt.Errorf("remove the files of an earlier run: %w", err)
 		}
 	}
 	return nil

@@ -106,7 +106,7 @@ func (f *Folder) dropCombined() error {
 		return nil
 	}
 	if err := f.root.RemoveAll(combinedFolder); err != nil {
-		return fmt.Errorf("remove what was combined before: %w", err)
+		return fmt.Errorf("remove the previous combined result: %w", err)
 	}
 	f.combined = false
 	return nil

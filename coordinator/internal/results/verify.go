@@ -87,7 +87,7 @@ func readFile(folder *os.Root, name string, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	if !info.Mode().IsRegular() || info.Size() > limit {
-		return nil, jobs.Errorf(jobs.Corrupt, "%s is no file of at most %d bytes", name, limit)
+		return nil, jobs.Errorf(jobs.Corrupt, "%s is not a file of at most %d bytes", name, limit)
 	}
 	r, err := folder.Open(name)
 	if err != nil {

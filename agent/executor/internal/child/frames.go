@@ -94,7 +94,7 @@ func (g *guest) area() []byte {
 func (g *guest) putBack() { copy(g.area(), g.program.stack) }
 
 // errNotLeft is of a program that goes on where it should leave its functions: not even the first wrote a frame.
-var errNotLeft = errors.New("the program does not let itself be left at grid.checkpoint, make it anew: " + Asyncify)
+var errNotLeft = errors.New("the program did not unwind its stack at grid.checkpoint; rebuild it with: " + Asyncify)
 
 // framesEnd is where the frames end that the guest has written.
 func (g *guest) framesEnd() uint32 { return binary.LittleEndian.Uint32(g.area()) }

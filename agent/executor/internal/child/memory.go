@@ -87,7 +87,7 @@ func (m *memory) reset() {
 		clear(m.reserved[:m.used])
 	} else {
 		if err := host.Release(m.reserved); err != nil {
-			fail(fmt.Errorf("give back a guest's memory: %w", err))
+			fail(fmt.Errorf("free a guest's memory: %w", err))
 		}
 		m.reserved, m.committed = nil, 0
 	}

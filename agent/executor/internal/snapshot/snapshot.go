@@ -174,7 +174,7 @@ func (d *Reader) Next() (section, page int, data []byte, err error) {
 	}
 	if index == endMark {
 		if _, err := d.r.ReadByte(); !errors.Is(err, io.EOF) {
-			return 0, 0, nil, errors.Join(broken("it goes on after its end"), err)
+			return 0, 0, nil, errors.Join(broken("it has data after its end"), err)
 		}
 		return 0, 0, nil, io.EOF
 	}
