@@ -2,6 +2,7 @@ package records
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -209,14 +210,40 @@ func (s *Store) read(k key) (Record, error) {
 
 // readIn reads a record, and checks it against the ID in its key.
 func (s *Store) readIn(records *bbolt.Bucket, k key) (Record, error) {
-	r, err := decodeStored(records.Get(k[:]))
-	if err == nil && r.Envelope.ID() != jobs.Digest(k[37:]) {
-		err = jobs.Errorf(jobs.Corrupt, "record %x has changed", k[37:])
+	r, err := decodeEntry(k[:], records.Get(k[:]))
+	if jobs.KindOf(err) == jobs.NotFound {
+		err = cmp.Or(checkNeighbours(records, k), err)
 	}
 	if jobs.KindOf(err) == jobs.Corrupt {
 		return Record{}, s.db.markDamaged(err)
 	}
 	return r, err
+}
+
+// checkNeighbours tells a record that was just deleted from one whose key was overwritten: the search for it then ends beside
+// a damaged entry.
+func checkNeighbours(records *bbolt.Bucket, k key) error {
+	c := records.Cursor()
+	seek := func() ([]byte, []byte) { return c.Seek(k[:]) }
+	for _, move := range []func() ([]byte, []byte){seek, c.Prev} {
+		if near, value := move(); near != nil {
+			if _, err := decodeEntry(near, value); err != nil {
+				return jobs.Errorf(jobs.Corrupt, "the entry beside record %x: %w", k[37:], err)
+			}
+		}
+	}
+	return nil
+}
+
+func decodeEntry(k, value []byte) (Record, error) {
+	r, err := decodeStored(value)
+	if err != nil {
+		return Record{}, err
+	}
+	if id := r.Envelope.ID(); !bytes.HasSuffix(k, id[:]) {
+		return Record{}, jobs.Errorf(jobs.Corrupt, "record %x has changed", k)
+	}
+	return r, nil
 }
 
 func decodeStored(value []byte) (Record, error) {
