@@ -97,6 +97,10 @@ type Agent struct {
 	departed chan struct{} // closed when it has, and ends
 	depart   sync.Once
 
+	poolChanged  chan struct{} // members changed, or keys were revoked
+	checkingIn   chan struct{} // holds a token during a check-in; guards drainPending
+	drainPending bool          // the worker has yet to apply the operator's drain setting
+
 	departures chan struct{}       // members changed
 	ends       chan records.Change // jobs were cancelled or sealed
 }
@@ -105,6 +109,7 @@ type Agent struct {
 func New(ctx context.Context, o Options) (*Agent, error) {
 	a := &Agent{
 		o: o, log: o.Log, leaving: make(chan struct{}, 1), departed: make(chan struct{}),
+		poolChanged: make(chan struct{}, 1), checkingIn: make(chan struct{}, 1),
 		departures: make(chan struct{}, 1), ends: make(chan records.Change, maxEnds),
 	}
 	cores, err := a.offered()
@@ -117,7 +122,7 @@ func New(ctx context.Context, o Options) (*Agent, error) {
 		Saved:   func(shard jobs.ShardID) map[*records.Note]bool { return a.steward.Saved(shard) },
 		Metrics: a.MetricsAddress(), Log: o.Log,
 	}, node.Hooks{
-		OnWake: a.onWake, OnChange: a.onChange, OnMembers: a.onMembers,
+		OnWake: a.onWake, OnChange: a.onChange, OnMembers: a.onMembers, OnRevoked: a.onPoolChange,
 		OnDisk:   func(error) { a.onWake(jobs.JobID{}) },
 		OnForget: a.onForget,
 		OnCall:   a.onCall,
@@ -133,6 +138,7 @@ func New(ctx context.Context, o Options) (*Agent, error) {
 	gridv1.RegisterControlServer(a.node.Server, &control{agent: a})
 	a.output = liveoutput.NewBoard(a.Identity().Caller().Class != peer.AlwaysOn)
 	gridv1.RegisterOutputServer(a.node.Server, &outputService{agent: a})
+	gridv1.RegisterManagedServer(a.node.Server, &managed{agent: a})
 	gridv1.RegisterMachineServer(a.node.Server, &machine{agent: a})
 	gridv1.RegisterSchedulingServer(a.node.Server, &scheduling{agent: a})
 	if cores > 0 {
@@ -243,6 +249,7 @@ func (a *Agent) Run(ctx context.Context) error {
 			}
 		})
 	}
+	work.Go(func() { a.keepCheckingIn(ctx) })
 	work.Go(func() { a.watchLessees(ctx) })
 	defer context.AfterFunc(ctx, a.node.Throttle.Lift)() // the last packs and checkpoints have little time
 	work.Go(func() { a.passEndsOn(ctx) })
@@ -318,6 +325,7 @@ func (a *Agent) onChange(c records.Change) {
 }
 
 func (a *Agent) onMembers() {
+	a.onPoolChange()
 	select {
 	case a.departures <- struct{}{}:
 	default: // a look is due anyway

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"idlegrid/agent/peer/node"
 	"idlegrid/agent/program"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -65,6 +66,9 @@ func (a *Agent) AddWork(ctx context.Context, to *gridv1.AgentStatus) {
 		to.Running = append(to.Running, u)
 	}
 	to.Idle = s.Idle
+	if a.node.Grid().Drained {
+		to.Idle = []string{node.DrainedByOperator}
+	}
 	if a.harvest == nil {
 		return
 	}

@@ -59,6 +59,7 @@ func (c *control) Leave(req *gridv1.LeaveRequest, stream grpc.ServerStreamingSer
 	if err != nil {
 		a.log.Warn("leaving all the same", "err", err)
 	}
+	a.checkOut(stream.Context())
 	err = stream.Send(&gridv1.LeaveProgress{Done: true})
 	a.depart.Do(func() { close(a.departed) })
 	return err
@@ -72,7 +73,7 @@ func (a *Agent) stay(ctx context.Context) error {
 	if a.worker == nil {
 		return nil
 	}
-	return a.worker.SetLeaving(ctx, false)
+	return a.worker.SetLeaving(ctx, a.node.Grid().Drained)
 }
 
 // handOver gives units back, and reports and blobs to those who keep them when this agent is gone, until nothing

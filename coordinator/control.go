@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -131,11 +132,15 @@ type health struct {
 	disk        error // why nothing can be written
 	used        *gridv1.DiskStatus
 	jobs        []*gridv1.SeededJob
+	machines    []*gridv1.EnrolledMachine
+	revoked     bool // the gossip key has been rotated
+	old         int  // agents in the pool that cannot get a rotated key
 }
 
 func (c *Coordinator) health(reply *gridv1.StatusReply) health {
 	h := health{
 		now: time.Now(), issuer: c.issuer, clock: reply.GetClock(), disk: c.node.Disk(), used: reply.GetDisk(), jobs: reply.GetCoordinator().GetJobs(),
+		machines: c.inventory.Machines(), revoked: len(c.node.Revocations().All()) > 0,
 	}
 	for _, m := range c.node.Members() {
 		switch {
@@ -149,6 +154,9 @@ func (c *Coordinator) health(reply *gridv1.StatusReply) health {
 			h.reachable++
 		}
 		h.agents++
+		if m.Revision < peer.RevisionInventory {
+			h.old++
+		}
 	}
 	return h
 }
@@ -171,6 +179,11 @@ func problems(h health) []string {
 	add(!h.now.After(h.issuer) && h.issuer.Sub(h.now) < issuerWarning, "the issuing certificate ends on %s: gridcoordinator reissue", h.issuer.Format(time.DateOnly))
 	quota, bytes := h.used.GetQuota(), h.used.GetBytes()
 	add(quota > 0 && bytes > quota/10*9, "blobs take %s of the %s that max_disk_mib allows", program.Bytes(bytes), program.Bytes(quota))
+	add(h.revoked && h.old > 0, "the gossip key from before the last revocation is still accepted by %s: upgrade gridagent", program.Count(h.old, "old agent"))
+	for _, m := range h.machines {
+		add(len(m.GetClones()) > 0, "the state folder of agent %.4x is cloned on %s: on each copy, stop the agent, delete the folder and join again",
+			m.GetId(), strings.Join(m.GetClones(), ", "))
+	}
 	for _, j := range h.jobs {
 		name := j.GetName()
 		switch {

@@ -27,6 +27,7 @@ import (
 	"idlegrid/agent/program/exporter"
 	"idlegrid/coordinator/internal/accounts"
 	"idlegrid/coordinator/internal/admission"
+	"idlegrid/coordinator/internal/inventory"
 	"idlegrid/coordinator/internal/relay"
 	"idlegrid/coordinator/internal/seeding"
 	"idlegrid/coordinator/internal/throughput"
@@ -68,7 +69,7 @@ func create(dir *os.Root) error {
 	return errors.Join(admission.WriteConfig(dir), certify(dir, authority, key, node.Grid{}))
 }
 
-// Token mints a one-time token. The addresses are where newcomers find the coordinator. A folder with only a
+// Token mints a join token. The addresses are where newcomers find the coordinator. A folder with only a
 // backup's keys is completed first, so that the token counts as made after that.
 func Token(dir *os.Root, spec identity.TokenSpec) (string, error) {
 	authority, err := openAuthority(dir)
@@ -104,6 +105,7 @@ type Options struct {
 	State     string // the state folder, made by Init
 	Network   node.Network
 	Advertise string       // IP:port; empty: where it listens
+	DNSName   string       // given to agents beside the address; optional
 	Join      []string     // host:port of peers to join by, beside those it knows
 	Metrics   net.Listener // plain HTTP for Prometheus; nil: none
 	Page      web.Settings // for browsers
@@ -128,11 +130,14 @@ type Coordinator struct {
 	reader  *reader   // for the page
 	issuer  time.Time // when the issuing certificate ends
 	handed  bool      // the network belongs to the node
+
+	inventory   *inventory.Service
+	poolChanged chan struct{} // wakes the inventory
 }
 
 // New opens a coordinator. It takes over o.Network and o.Metrics. When ctx ends it waits for no others any more, see node.New.
 func New(ctx context.Context, o Options) (*Coordinator, error) {
-	c := &Coordinator{o: o, log: o.Log, calls: newCalls()}
+	c := &Coordinator{o: o, log: o.Log, calls: newCalls(), poolChanged: make(chan struct{}, 1)}
 	if err := c.open(ctx); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
@@ -161,7 +166,7 @@ func (c *Coordinator) open(ctx context.Context) error {
 	}
 	policy := &latePolicy{}
 	c.handed = true // node.New closes the network if it fails
-	if c.node, err = node.New(ctx, c.nodeOptions(authority, config, policy), node.Hooks{OnChange: c.onChange, OnAnswer: c.answered}); err != nil {
+	if c.node, err = node.New(ctx, c.nodeOptions(authority, config, policy), node.Hooks{OnChange: c.onChange, OnMembers: c.onMembers, OnAnswer: c.answered}); err != nil {
 		return err
 	}
 	dial := func(address string, id jobs.AgentID) (grpc.ClientConnInterface, error) {
@@ -171,9 +176,15 @@ func (c *Coordinator) open(ctx context.Context) error {
 		Store: c.node.Store, Blobs: c.node.Blobs, Place: c.node.Client.Place, Dial: dial,
 		Members: c.node.Members, Log: c.o.Log,
 	})
+	if c.inventory, err = inventory.New(c.node, c.log); err != nil {
+		return err
+	}
+	gridv1.RegisterInventoryServer(c.node.Server, c.inventory)
+	gridv1.RegisterTokensServer(c.node.Server, &tokens{coordinator: c})
 	c.admit, err = admission.New(admission.Options{
 		Config: config, Authority: authority, Identity: c.node.Identity, Store: c.node.Store, Blobs: c.node.Blobs,
 		Members: c.node.Members, GossipKeys: c.node.Grid().GossipKeys, TokensSince: c.node.Grid().TokensSince,
+		PacketKey: c.node.PacketKeyFor, Enrolled: c.inventory.Enrolled, Offline: c.inventory.Offline,
 		Seed: c.seeder.Seed, Seeding: c.seeder.Busy, Log: c.o.Log,
 	})
 	if err != nil {
@@ -210,7 +221,7 @@ func (c *Coordinator) open(ctx context.Context) error {
 
 func (c *Coordinator) nodeOptions(authority *identity.Authority, config admission.Config, policy *latePolicy) node.Options {
 	o := node.Options{
-		State: c.o.State, Network: c.o.Network, Advertise: c.o.Advertise, Join: c.o.Join,
+		State: c.o.State, Network: c.o.Network, Advertise: c.o.Advertise, DNSName: c.o.DNSName, Join: c.o.Join,
 		Accept: identity.Accept{Anonymous: true, Expired: true}, Policy: policy, Quota: config.MaxDiskMiB << 20, Log: c.o.Log,
 		Renew: func(_ context.Context, old *identity.Identity) (*identity.Identity, []byte, error) {
 			return selfIssue(authority, old.Key)
@@ -231,6 +242,13 @@ func (c *Coordinator) onChange(change records.Change) {
 	}
 	if !change.Scope.Reports {
 		c.gather.News(change.Job)
+	}
+}
+
+func (c *Coordinator) onMembers() {
+	select {
+	case c.poolChanged <- struct{}{}:
+	default: // a wake-up is pending
 	}
 }
 
@@ -263,6 +281,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	defer cancel()
 	var work sync.WaitGroup
 	work.Go(func() { c.seeder.Run(ctx) })
+	work.Go(func() { c.inventory.Run(ctx, c.poolChanged) })
 	work.Go(func() { c.relay.Run(ctx) })
 	work.Go(func() { c.gather.Run(ctx) })
 	work.Go(func() { c.book.Run(ctx) })
@@ -280,7 +299,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 			}
 		})
 	}
-	c.log.Info("coordinator runs", "id", c.node.ID(), "address", c.Address())
+	c.log.Info("coordinator runs", "id", c.node.ID(), "address", c.Address(), "dns_name", c.o.DNSName)
 	err := c.node.Serve(ctx)
 	cancel()
 	work.Wait()

@@ -56,7 +56,7 @@ func (c *Coordinator) known() map[jobs.KeyID]identity.Caller {
 	for _, r := range c.node.Revocations().All() {
 		all[r.Key] = identity.Caller{ID: r.Key}
 	}
-	for _, m := range c.node.Members() {
+	for _, m := range slices.Concat(c.node.Members(), c.inventory.Offline()) {
 		all[m.ID] = identity.Caller{ID: m.ID, Role: m.Role, Class: m.Class}
 	}
 	for _, who := range c.node.Store.Certified() {
@@ -81,7 +81,7 @@ func pick(known map[jobs.KeyID]identity.Caller, key, owner string) ([]identity.C
 	switch {
 	case len(found) == 0 && owner != "":
 		return nil, jobs.WithHint(jobs.Errorf(jobs.NotFound, "no key of %q is known here", owner),
-			"the name is that of `gridcoordinator token --owner`; name a key instead, as `gridctl nodes` shows it")
+			"the name is that of `gridcoordinator token --owner`; name a key instead, as `gridctl nodes --all` shows it")
 	case len(found) == 0:
 		return nil, jobs.WithHint(jobs.Errorf(jobs.NotFound, "no key is known here that begins with %s", key),
 			"a coordinator that lost its disk learns them again within a week; all 64 digits of a key do always")

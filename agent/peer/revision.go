@@ -1,8 +1,10 @@
 package peer
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
+	"time"
 
 	"idlegrid/jobs"
 )
@@ -14,13 +16,20 @@ const Revision = 1
 // RevisionControl is the first revision whose stewards hold jobs, and whose agents explain why a job waits.
 const RevisionControl = 1
 
+// RevisionInventory is the first revision whose agents check in with the coordinator.
+const RevisionInventory = 1
+
+// CheckInEvery is the longest time between two check-ins of an agent that can reach the coordinator.
+const CheckInEvery = 15 * time.Minute
+
 // RequireStewards returns an error that names the agents to upgrade, if any that could be a steward is older than revision.
+// A member without an address is off.
 func RequireStewards(members []Member, revision int, feature string) error {
 	const maxNamed = 10
 	var old []string
 	for _, m := range members {
 		if m.Role == Agent && m.Class.weight() > 0 && m.Revision < revision {
-			old = append(old, fmt.Sprintf("%s (%s)", m.ID.Short(), m.Address))
+			old = append(old, fmt.Sprintf("%s (%s)", m.ID.Short(), cmp.Or(m.Address, "off")))
 		}
 	}
 	if len(old) == 0 {
@@ -30,5 +39,5 @@ func RequireStewards(members []Member, revision int, feature string) error {
 		old = append(old[:maxNamed], fmt.Sprintf("and %d more", len(old)-maxNamed))
 	}
 	return jobs.WithHint(jobs.Errorf(jobs.Unsupported, "%s needs a newer gridagent on %s", feature, strings.Join(old, ", ")),
-		"ask the operator to upgrade these agents")
+		"ask the operator to upgrade these agents, or to revoke those that no longer exist")
 }

@@ -34,6 +34,7 @@ type Peer struct {
 	Disk        Disk        `json:"disk"`
 	LiveJobs    uint32      `json:"live_jobs"`
 	Members     []Member    `json:"members,omitempty"`
+	Clones      []string    `json:"clones,omitempty"` // the machines that run with this key, if there are several
 }
 
 // Certificate says how long a peer's certificate lasts.
@@ -78,6 +79,7 @@ func PeerOf(r *gridv1.StatusReply) Peer {
 		Clock:       Clock{float64(r.GetClock().GetAheadMs()) / 1000, r.GetClock().GetCompared(), r.GetClock().GetOff()},
 		Disk:        Disk{r.GetDisk().GetBlobs(), r.GetDisk().GetBytes(), r.GetDisk().GetQuota()},
 		LiveJobs:    r.GetLiveJobs(),
+		Clones:      r.GetClones(),
 	}
 	for _, m := range r.GetMembers() {
 		p.Members = append(p.Members, memberOf(m))
@@ -113,6 +115,9 @@ func (p Peer) Foot(s *Sheet, now time.Time) {
 	s.Line("pool", "%s", p.pool())
 	if p.Role == peer.Agent.String() {
 		s.Line("reachable", "%s", p.reach())
+	}
+	if len(p.Clones) > 0 {
+		s.Line("cloned", "this state folder is in use on %s; on each copy, stop the agent, delete the folder and join again", strings.Join(p.Clones, ", "))
 	}
 	if p.Draining != "" {
 		s.Line("draining", "%s", p.Draining)

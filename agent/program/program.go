@@ -44,8 +44,8 @@ func prepare(root *cobra.Command) {
 	prepareArgs(root)
 }
 
-// prepareArgs does so for a command's words and those of the commands below it. One with commands below does nothing
-// but show its help.
+// prepareArgs does so for a command's words and those of the commands below it. One with commands below shows its help,
+// unless it has an action of its own.
 func prepareArgs(cmd *cobra.Command) {
 	switch args := cmd.Args; {
 	case cmd.HasSubCommands():
@@ -55,7 +55,9 @@ func prepareArgs(cmd *cobra.Command) {
 			}
 			return usage(cmd, fmt.Errorf("unknown command %.40q", list[0]))
 		}
-		cmd.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
+		if cmd.RunE == nil {
+			cmd.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
+		}
 	case args != nil:
 		cmd.Args = func(cmd *cobra.Command, list []string) error { return usage(cmd, args(cmd, list)) }
 	}

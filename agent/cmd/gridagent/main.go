@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"net"
 	"os"
@@ -19,7 +18,6 @@ import (
 	"idlegrid/agent"
 	"idlegrid/agent/executor"
 	"idlegrid/agent/peer"
-	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/node"
 	"idlegrid/agent/peer/steward"
 	"idlegrid/agent/program"
@@ -43,51 +41,6 @@ func run() int {
 	root.AddCommand(newService()...)
 	root.AddCommand(newOwner()...)
 	return program.Main(root)
-}
-
-func newJoin() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "join TOKEN",
-		Short: "Join a grid with a one-time token",
-		Long: "join makes a key on this machine and has the coordinator certify it. TOKEN - reads the token from standard input,\n" +
-			"so that other users of this machine do not see it in the list of its processes.",
-		Example: "  gridagent join grid1.eyJ...\n  gridagent join - <token",
-		Args:    cobra.ExactArgs(1),
-	}
-	state := program.StateFlag(cmd, "agent")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		id, err := join(cmd.Context(), *state, args[0])
-		if err != nil {
-			return err
-		}
-		fmt.Fprintf(cmd.OutOrStdout(), "joined as %s agent %s; %s\n", id.Caller().Class, id.ID().Short(), program.HowToStart("gridagent", *state))
-		return nil
-	}
-	return cmd
-}
-
-// join enrols this machine. If that fails, a folder made for it goes again, unless it has a key to try again with.
-func join(ctx context.Context, state, token string) (*identity.Identity, error) {
-	token, err := program.Token(os.Stdin, token)
-	if err != nil {
-		return nil, err
-	}
-	_, missing := os.Stat(state)
-	dir, err := program.MakeState(state)
-	if err != nil {
-		return nil, err
-	}
-	id, _, err := node.Enrol(ctx, dir, token, peer.Agent)
-	if err == nil {
-		err = service.KeepOwner(dir)
-	}
-	if err := errors.Join(err, dir.Close()); err != nil {
-		if errors.Is(missing, fs.ErrNotExist) {
-			_ = os.Remove(state) // fails if there is a key
-		}
-		return nil, err
-	}
-	return id, nil
 }
 
 type runFlags struct {

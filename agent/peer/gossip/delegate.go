@@ -123,6 +123,7 @@ func (d *delegate) NotifyJoin(n *memberlist.Node) {
 	if s.member.ID == d.g.id && s.boot > d.g.opts.Boot {
 		d.warnOfTwin(s.member.Address)
 	}
+	d.g.epochs.joined(s)
 	if d.g.roster.put(s, time.Now()) {
 		signal(d.g.superseded)
 	}
@@ -136,6 +137,7 @@ func (d *delegate) NotifyUpdate(n *memberlist.Node) { d.NotifyJoin(n) }
 func (d *delegate) NotifyLeave(n *memberlist.Node) {
 	if id, boot, err := parseName(n.Name); err == nil {
 		d.g.roster.drop(id, boot)
+		d.g.epochs.departed(id, boot)
 		signal(d.g.changed)
 	}
 }

@@ -16,8 +16,7 @@
 // because a state folder was copied, the lower one is listed again some minutes after the higher one ended: its next
 // push-pull says that it is there.
 //
-// Who is revoked is let in no more, and memberlist is told that it has left. It has the gossip key still, and can disturb
-// as said above.
+// A revoked member is refused, and memberlist is told that it has left. A new PacketKey then shuts out its packets.
 //
 //	New ──> alone ──Join──> member ──Leave──> left ──Close──> closed
 //	          └────────────────┴───────Close─────────────────────^

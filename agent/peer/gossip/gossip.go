@@ -30,6 +30,8 @@ type Options struct {
 	Advertise netip.AddrPort
 	// Secrets are the gossip keys of 32 bytes. The first encrypts, all decrypt.
 	Secrets [][]byte
+	// PacketKey is the initial packet key, if there is one. Rotate replaces it.
+	PacketKey PacketKey
 	// State is what the peer says of itself at first.
 	State State
 	// CoresEvery is how often the cores that others see change at most; 0: as often as the pool's size allows.
@@ -71,6 +73,9 @@ func (o *Options) Validate() error {
 	for _, s := range o.Secrets {
 		want(len(s) == keySize, "gossip key of %d bytes, expected %d", len(s), keySize)
 	}
+	if err := o.PacketKey.validate(); err != nil {
+		errs = append(errs, err)
+	}
 	want(o.Packets != nil, "no packet connection")
 	want(o.Streams != nil, "no streams")
 	want(o.Dial != nil, "no dialer")
@@ -91,6 +96,9 @@ type Gossip struct {
 	list   *memberlist.Memberlist
 	roster *roster
 	stats  counters
+
+	packetKey atomic.Pointer[PacketKey]
+	epochs    epochs
 
 	transport *transport // made by run
 
@@ -152,12 +160,14 @@ func newGossip(o Options) (*Gossip, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
+	o.State.epoch = o.PacketKey.Epoch
 	g := &Gossip{
 		id: jobs.AgentID(jobs.DigestOf(o.Key.Public().(ed25519.PublicKey))), opts: o, log: o.Log, roster: newRoster(),
 		closed: make(chan struct{}), changed: make(chan struct{}, 1), dirty: make(chan struct{}, 1),
 		superseded: make(chan struct{}, 1), wakes: make(chan Wake, maxQueuedWakes),
 		turn: make(chan struct{}, 1), state: o.State.clone(),
 	}
+	g.packetKey.Store(&o.PacketKey)
 	g.name = nameOf(g.id, o.Boot)
 	meta, err := encodeMeta(g.state, o.Key, g.name, o.Advertise)
 	if err != nil {

@@ -48,6 +48,8 @@ type State struct {
 	Reachable bool // a peer has dialled it back
 	Draining  bool
 	Cores     int // offered now
+
+	epoch uint32 // of the packet key
 }
 
 func (s State) clone() State {
@@ -58,7 +60,7 @@ func (s State) clone() State {
 func (s State) equal(o State) bool {
 	v, w := s.Voucher, o.Voucher
 	return v.Role == w.Role && v.Class == w.Class && v.NotAfter.Equal(w.NotAfter) && slices.Equal(v.Signature, w.Signature) &&
-		s.Reachable == o.Reachable && s.Draining == o.Draining && s.Cores == o.Cores
+		s.Reachable == o.Reachable && s.Draining == o.Draining && s.Cores == o.Cores && s.epoch == o.epoch
 }
 
 // claim is what a meta says, before anybody verified it.
@@ -77,6 +79,7 @@ func encodeMeta(s State, key ed25519.PrivateKey, name string, addr netip.AddrPor
 		PublicKey: key.Public().(ed25519.PublicKey), Voucher: s.Voucher.Signature,
 		VoucherNotAfter: s.Voucher.NotAfter.Unix(), Role: gridv1.Role(s.Voucher.Role), Class: gridv1.Class(s.Voucher.Class),
 		Version: peer.Version, Revision: peer.Revision, Reachable: s.Reachable, Draining: s.Draining, Cores: uint32(s.Cores),
+		KeyEpoch: s.epoch,
 	})
 	if err != nil {
 		return nil, jobs.Errorf(jobs.Internal, "encode node meta: %w", err)
@@ -131,7 +134,7 @@ func decodeMeta(meta []byte) (claim, error) {
 			Role: peer.Role(m.GetRole()), Class: peer.Class(m.GetClass()),
 			NotAfter: time.Unix(m.GetVoucherNotAfter(), 0), Signature: m.GetVoucher(),
 		},
-		Reachable: m.GetReachable(), Draining: m.GetDraining(), Cores: int(m.GetCores()),
+		Reachable: m.GetReachable(), Draining: m.GetDraining(), Cores: int(m.GetCores()), epoch: m.GetKeyEpoch(),
 	}}, nil
 }
 

@@ -17,6 +17,7 @@ type seat struct {
 	member  peer.Member
 	boot    uint64
 	expires time.Time
+	epoch   uint32 // of its packet key
 }
 
 func seatOf(n *memberlist.Node) (seat, error) {
@@ -32,7 +33,7 @@ func seatOf(n *memberlist.Node) (seat, error) {
 	if err != nil {
 		return seat{}, err
 	}
-	return seat{boot: boot, expires: c.Voucher.NotAfter, member: peer.Member{
+	return seat{boot: boot, epoch: c.epoch, expires: c.Voucher.NotAfter, member: peer.Member{
 		ID: id, Address: addr.String(), Role: c.Voucher.Role, Class: c.Voucher.Class,
 		Reachable: c.Reachable, Draining: c.Draining, Cores: c.Cores, Version: c.version, Revision: c.revision,
 	}}, nil

@@ -74,10 +74,12 @@ func (t *transport) readPackets() {
 			}
 			continue
 		}
-		if n == 0 {
+		packet, err := t.g.openPacket(buf[:n], from)
+		if err != nil || len(packet) == 0 {
+			t.g.log.Debug("dropped a gossip packet", "from", from, "err", err)
 			continue
 		}
-		p := &memberlist.Packet{Buf: append([]byte(nil), buf[:n]...), From: from, Timestamp: now}
+		p := &memberlist.Packet{Buf: append([]byte(nil), packet...), From: from, Timestamp: now}
 		select {
 		case t.packets <- p:
 		case <-t.g.ctx.Done():
@@ -124,6 +126,9 @@ func (t *transport) acceptStreams() {
 func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
 	to, err := netip.ParseAddrPort(addr)
 	if err != nil {
+		return time.Time{}, err
+	}
+	if b, err = t.g.keyFor(to).Seal(b); err != nil {
 		return time.Time{}, err
 	}
 	_, err = t.g.opts.Packets.WriteTo(b, net.UDPAddrFromAddrPort(to))

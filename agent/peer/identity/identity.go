@@ -57,6 +57,7 @@ type Identity struct {
 	caller Caller
 	issuer ed25519.PublicKey
 	renew  time.Time
+	begins time.Time
 }
 
 // New checks that the chain leads to the root and is for the key. It does not look at dates: a machine that
@@ -74,7 +75,7 @@ func New(key ed25519.PrivateKey, chain [][]byte, root []byte) (*Identity, error)
 	life := v.until.Sub(v.begins) - backdate
 	return &Identity{
 		Key: key, Chain: chain, Root: root,
-		caller: v.caller, issuer: v.issuer, renew: v.until.Add(-life / 2),
+		caller: v.caller, issuer: v.issuer, begins: v.from, renew: v.until.Add(-life / 2),
 	}, nil
 }
 
@@ -94,6 +95,12 @@ func (id *Identity) RenewAt() time.Time { return id.renew }
 // It is that key and not the issuing one because Reissue replaces the latter.
 func GossipKey(coordinator ed25519.PrivateKey) ([]byte, error) {
 	return hkdf.Key(sha256.New, coordinator.Seed(), nil, "idlegrid gossip key v1", 32)
+}
+
+// PacketKey derives the gossip packet key for a list of revocations. A coordinator restored from a backup derives the same.
+func PacketKey(coordinator ed25519.PrivateKey, revoked Revocations) ([]byte, error) {
+	salt := revoked.Digest()
+	return hkdf.Key(sha256.New, coordinator.Seed(), salt[:], "idlegrid packet key v1", 32)
 }
 
 // NewKey makes a key.

@@ -128,6 +128,13 @@ func clientTLS(verify func(tls.ConnectionState) error) *tls.Config {
 // serverOf returns who the server is: an agent or the coordinator, with a valid certificate.
 func serverOf(state tls.ConnectionState, root []byte) (Caller, error) {
 	server, err := Accept{}.Caller(state, root)
+	// With an error, the server is known only if its dates are the problem. A running coordinator renews its own certificate,
+	// and a clock that is right never sees a certificate from the future.
+	if err != nil && (server.Role == peer.Coordinator || server.Role == peer.Agent && jobs.KindOf(err) != jobs.Expired) {
+		if v, invalid := verify(chainOf(state), root); invalid == nil {
+			return server, clockError(time.Now(), v.from, v.until, "the "+server.Role.String()+"'s certificate")
+		}
+	}
 	if err == nil && server.Role != peer.Agent && server.Role != peer.Coordinator {
 		err = jobs.Errorf(jobs.Denied, "the peer there is a mere %s", server.Role)
 	}

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"strconv"
 	"strings"
 	"time"
 
@@ -24,6 +25,13 @@ const (
 	defaultTokenLife = 24 * time.Hour
 	maxTokenLife     = 30 * 24 * time.Hour
 
+	// MaxTokenUses bounds how many keys may join with one token.
+	MaxTokenUses = 1000
+	// MaxTokenID bounds the length of a token's ID. A token's text is always longer.
+	MaxTokenID = 64
+	// usesSeparator precedes the number of uses in a token's ID. The first release rejects tokens with unknown fields.
+	usesSeparator = "-"
+
 	maxToken     = 8 << 10 // characters
 	maxAddresses = 16
 	maxAddress   = 256 // bytes
@@ -34,10 +42,11 @@ type TokenSpec struct {
 	Grant
 	TTL       time.Duration // zero: one day; at most 30 days
 	Addresses []string      // host:port of the coordinator, at most 16
+	Uses      int           // how many keys may join; zero: one
 }
 
-// Token lets one machine or person into the grid, once: the coordinator keeps the IDs that were used. Who
-// holds the text holds the right, so it is shown to nobody else and never logged.
+// Token lets machines or people join the grid. The coordinator counts its uses by its ID. Its text is a secret and is never
+// logged.
 type Token struct {
 	ID string // random; names the token in logs and among those used
 	Grant
@@ -47,6 +56,15 @@ type Token struct {
 	Root      jobs.Digest // of the grid's root certificate: the newcomer trusts no other
 
 	payload, signature []byte
+}
+
+// Uses returns how many keys may join with the token.
+func (t *Token) Uses() int {
+	_, suffix, _ := strings.Cut(t.ID, usesSeparator)
+	if uses, err := strconv.Atoi(suffix); err == nil {
+		return uses
+	}
+	return 1
 }
 
 // tokenPayload is the signed part of a token's text.
@@ -75,9 +93,16 @@ func (a *Authority) Mint(spec TokenSpec) (string, error) {
 	if err := checkAddresses(spec.Addresses); err != nil {
 		return "", err
 	}
+	if spec.Uses < 0 || spec.Uses > MaxTokenUses {
+		return "", jobs.Errorf(jobs.Invalid, "a token with %d uses, expected 1 to %d", spec.Uses, MaxTokenUses)
+	}
+	id := rand.Text()
+	if spec.Uses > 1 {
+		id += usesSeparator + strconv.Itoa(spec.Uses)
+	}
 	now := time.Now()
 	payload, err := json.Marshal(tokenPayload{
-		ID: rand.Text(), Role: spec.Role.String(), Class: spec.Class.String(), Owner: spec.Owner,
+		ID: id, Role: spec.Role.String(), Class: spec.Class.String(), Owner: spec.Owner,
 		Minted: now.Unix(), Expires: now.Add(spec.TTL).Unix(), Addresses: spec.Addresses, Root: jobs.DigestOf(a.root).String(),
 	})
 	if err != nil {
@@ -149,7 +174,7 @@ func (t *Token) read() error {
 			return garbled("its class is none of this version")
 		}
 	}
-	if t.Root, err = jobs.ParseDigest(p.Root); err != nil || len(p.ID) == 0 || len(p.ID) > 64 {
+	if t.Root, err = jobs.ParseDigest(p.Root); err != nil || len(p.ID) == 0 || len(p.ID) > MaxTokenID {
 		return garbled("a part of it is missing or changed")
 	}
 	t.ID, t.Owner, t.Addresses = p.ID, p.Owner, p.Addresses
@@ -160,8 +185,8 @@ func (t *Token) read() error {
 	return nil
 }
 
-// CheckToken reads a token's text and checks that this authority made it and that it has not expired. That
-// it is used only once is the caller's to check, by its ID.
+// CheckToken reads a token's text and checks that this authority made it and that it has not expired. The
+// caller counts its uses.
 func (a *Authority) CheckToken(text string) (Token, error) {
 	t, err := ParseToken(text)
 	if err != nil {

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/records"
@@ -39,16 +41,16 @@ func (n *Node) Status() *gridv1.StatusReply {
 		Disk:  &gridv1.DiskStatus{Blobs: uint64(used.Blobs), Bytes: uint64(used.Bytes), Quota: uint64(used.Quota)},
 
 		CertificateEndsMs: id.Caller().NotAfter.UnixMilli(), CertificateRenewsMs: id.RenewAt().UnixMilli(),
-		LiveJobs: uint32(len(n.Store.Jobs(false))),
+		LiveJobs: uint32(len(n.Store.Jobs(false))), Clones: n.cloneNames(),
 	}
 	members := n.Members()
 	for _, m := range members {
 		reply.Members = append(reply.Members, memberToProto(m))
-		if m.ID == n.ID() {
+		if m.ID == n.ID() && m.Address == n.Address() {
 			reply.Self = memberToProto(m)
 		}
 	}
-	if reply.Self == nil { // it has left the pool
+	if reply.Self == nil { // it has left the pool, or a clone has taken its place
 		c := id.Caller()
 		reply.Self = memberToProto(peer.Member{ID: c.ID, Address: n.Address(), Role: c.Role, Class: c.Class, Version: peer.Version, Revision: peer.Revision})
 	}
@@ -67,6 +69,11 @@ const controlTimeout = 5 * time.Second
 // WithControl calls f with a connection to the peer that runs on a state folder, made with that folder's own
 // key. Where none runs the error is ErrNotRunning.
 func WithControl(ctx context.Context, state string, f func(context.Context, gridv1.ControlClient) error) error {
+	return WithSelf(state, func(conn grpc.ClientConnInterface) error { return f(ctx, gridv1.NewControlClient(conn)) })
+}
+
+// WithSelf is WithControl for any service.
+func WithSelf(state string, f func(grpc.ClientConnInterface) error) error {
 	dir, id, err := openIdentity(state)
 	if err != nil {
 		return err
@@ -88,7 +95,7 @@ func WithControl(ctx context.Context, state string, f func(context.Context, grid
 	if err != nil {
 		return err
 	}
-	return f(ctx, gridv1.NewControlClient(conn))
+	return f(conn)
 }
 
 // AskStatus asks the peer that runs on a state folder how it is.

@@ -4,10 +4,9 @@ import (
 	"context"
 	"crypto/ed25519"
 	"errors"
+	"math/rand/v2"
 	"os"
 	"time"
-
-	"google.golang.org/grpc"
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity"
@@ -16,12 +15,28 @@ import (
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
-const enrolTimeout = 30 * time.Second
+const (
+	// enrolTimeout bounds one pass over the coordinator's addresses. Each address gets its share, but at least minAddressTimeout.
+	enrolTimeout      = 30 * time.Second
+	minAddressTimeout = 2 * time.Second
+	// busyTimeout is how long enrolment is retried while the coordinator is busy, with random waits of at most maxBusyWait.
+	busyTimeout = 2 * time.Minute
+	maxBusyWait = 4 * time.Second
+)
 
-// Enrol turns a one-time token into an identity and what belongs to it, and saves both in the folder. The
+// Enrol turns a token into an identity and what belongs to it, and saves both in the folder. The
 // key is made there and never leaves it. A role other than want is refused before the token is used up.
 func Enrol(ctx context.Context, dir *os.Root, text string, want ...peer.Role) (*identity.Identity, Grid, error) {
-	token, err := identity.ParseToken(text)
+	return enrolFolder(ctx, dir, &gridv1.EnrolRequest{Token: text}, want)
+}
+
+// EnrolAgent is Enrol for an agent. It also sends the machine's details for the inventory.
+func EnrolAgent(ctx context.Context, dir *os.Root, text string, details *gridv1.MachineDetails) (*identity.Identity, Grid, error) {
+	return enrolFolder(ctx, dir, &gridv1.EnrolRequest{Token: text, Details: details}, []peer.Role{peer.Agent})
+}
+
+func enrolFolder(ctx context.Context, dir *os.Root, req *gridv1.EnrolRequest, want []peer.Role) (*identity.Identity, Grid, error) {
+	token, err := identity.ParseToken(req.GetToken())
 	if err != nil {
 		return nil, Grid{}, err
 	}
@@ -30,13 +45,13 @@ func Enrol(ctx context.Context, dir *os.Root, text string, want ...peer.Role) (*
 	}
 	if _, err := identity.Load(dir); err == nil {
 		return nil, Grid{}, jobs.WithHint(jobs.Errorf(jobs.Exists, "%s has joined a grid already", dir.Name()),
-			"remove that folder or name another to join anew")
+			"remove that folder or name another to join again")
 	}
 	key, made, err := identity.EnsureKey(dir)
 	if err != nil {
 		return nil, Grid{}, err
 	}
-	id, reply, err := enrol(ctx, token, text, key)
+	id, reply, err := enrol(ctx, token, req, key)
 	if err != nil {
 		if made && refused(err) {
 			err = errors.Join(err, identity.RemoveKey(dir))
@@ -44,6 +59,7 @@ func Enrol(ctx context.Context, dir *os.Root, text string, want ...peer.Role) (*
 		return nil, Grid{}, err
 	}
 	grid := Grid{GossipKeys: reply.GetGossipKeys(), Voucher: reply.GetVoucher(), Coordinators: token.Addresses}
+	grid.PacketKey = packetKeyFromProto(reply.GetPacketKey())
 	return id, grid, errors.Join(SaveGrid(dir, grid), SavePeers(dir, reply.GetPeers()), id.Save(dir))
 }
 
@@ -58,16 +74,13 @@ func refused(err error) bool {
 }
 
 // enrol shows a token to the coordinator and returns what it gave.
-func enrol(ctx context.Context, token identity.Token, text string, key ed25519.PrivateKey) (*identity.Identity, *gridv1.EnrolReply, error) {
+func enrol(ctx context.Context, token identity.Token, req *gridv1.EnrolRequest, key ed25519.PrivateKey) (*identity.Identity, *gridv1.EnrolReply, error) {
 	csr, err := identity.Request(key)
 	if err != nil {
 		return nil, nil, err
 	}
-	dialer := rpc.NewDialer(rpc.DialOptions{Identity: func() *identity.Identity { return nil }, Pin: token.Root})
-	defer dialer.Close()
-	reply, err := firstAnswer(ctx, dialer, token.Addresses, func(ctx context.Context, c gridv1.CoordinatorClient) (*gridv1.EnrolReply, error) {
-		return c.Enrol(ctx, &gridv1.EnrolRequest{Token: text, Csr: csr})
-	})
+	req.Csr = csr
+	reply, err := enrolWithRetries(ctx, token, req)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -76,6 +89,39 @@ func enrol(ctx context.Context, token identity.Token, text string, key ed25519.P
 	}
 	id, err := identity.New(key, reply.GetChain().GetCertificates(), reply.GetRoot())
 	return id, reply, err
+}
+
+// enrolWithRetries sends the request, and retries while the coordinator drops connections: it serves only a few machines
+// without a certificate at a time.
+func enrolWithRetries(ctx context.Context, token identity.Token, req *gridv1.EnrolRequest) (*gridv1.EnrolReply, error) {
+	started := time.Now()
+	for wait := maxBusyWait / 16; ; wait = min(2*wait, maxBusyWait) {
+		dialer := rpc.NewDialer(rpc.DialOptions{Pin: token.Root})
+		reply, err := firstAnswer(ctx, dialer, token.Addresses, func(ctx context.Context, c gridv1.CoordinatorClient) (*gridv1.EnrolReply, error) {
+			return c.Enrol(ctx, req)
+		})
+		dialer.Close()
+		if !errors.Is(err, rpc.ErrDropped) || time.Since(started) > busyTimeout {
+			return reply, err
+		}
+		select {
+		case <-ctx.Done():
+			return nil, err
+		case <-time.After(rand.N(wait)):
+		}
+	}
+}
+
+// CheckCoordinator makes a TLS handshake with the coordinator of the grid whose root certificate has the given digest.
+// The error is an identity.ErrClock if the two machines disagree about the date.
+func CheckCoordinator(ctx context.Context, root jobs.Digest, address string) error {
+	dialer := rpc.NewDialer(rpc.DialOptions{Pin: root})
+	defer dialer.Close()
+	conn, err := dialer.Stream(ctx, address, jobs.KeyID{})
+	if err == nil {
+		_ = conn.Close() // the coordinator may have closed it first
+	}
+	return err
 }
 
 func checkRole(role peer.Role, want []peer.Role) error {
@@ -96,15 +142,22 @@ func firstAnswer(
 	ctx, cancel := context.WithTimeout(ctx, enrolTimeout)
 	defer cancel()
 	err := jobs.Errorf(jobs.Unavailable, "no address of a coordinator is known")
-	for _, address := range addresses {
-		var conn grpc.ClientConnInterface
-		if conn, err = d.Conn(address, jobs.KeyID{}); err != nil {
-			return nil, err
+	deadline, _ := ctx.Deadline()
+	for i, address := range addresses {
+		conn, failure := d.Conn(address, jobs.KeyID{})
+		if failure != nil {
+			return nil, failure
 		}
-		var reply *gridv1.EnrolReply
-		reply, err = call(ctx, gridv1.NewCoordinatorClient(conn))
-		if kind := jobs.KindOf(err); kind != jobs.Unavailable && kind != jobs.Unsupported { // an agent may be there now
-			return reply, err
+		attempt, cancel := context.WithTimeout(ctx, max(minAddressTimeout, time.Until(deadline)/time.Duration(len(addresses)-i)))
+		reply, failure := call(attempt, gridv1.NewCoordinatorClient(conn))
+		cancel()
+		kind := jobs.KindOf(failure)
+		if kind != jobs.Unavailable && kind != jobs.Unsupported || errors.Is(failure, identity.ErrClock) { // an agent may be there now
+			return reply, failure
+		}
+		// Report the first address, unless a server responded at a later one.
+		if i == 0 || errors.Is(failure, rpc.ErrDropped) || jobs.HintOf(failure) != "" && !errors.Is(err, rpc.ErrDropped) {
+			err = failure
 		}
 	}
 	if jobs.HintOf(err) != "" {

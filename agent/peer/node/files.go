@@ -10,6 +10,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/durable"
+	"idlegrid/agent/peer/gossip"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/jobs"
 )
@@ -34,6 +35,10 @@ type Grid struct {
 	// TokensSince is, at a coordinator that was restored from its keys or lost its records, when: it does not know which
 	// tokens were used before.
 	TokensSince time.Time `json:"tokens_since,omitzero"`
+	// PacketKey is an agent's copy of the gossip key that changes with each revocation.
+	PacketKey gossip.PacketKey `json:"packet_key,omitzero"`
+	// Drained is set while an operator has taken the agent out of service.
+	Drained bool `json:"drained,omitempty"`
 }
 
 // Addresses say where a running peer listens.
@@ -44,6 +49,7 @@ type Addresses struct {
 	ID      jobs.AgentID `json:"-"`
 	IDText  string       `json:"id"`
 	PID     int          `json:"pid"`
+	Name    string       `json:"name,omitempty"` // Grid with the DNS name as its host, if there is one
 }
 
 // SaveGrid writes grid.json, which holds secrets.

@@ -124,7 +124,11 @@ func (n *Node) unseen(others []peer.Member) []string {
 	if err != nil {
 		n.log.Warn("cannot read the addresses of peers", "err", err)
 	}
+	_, coordinatorSeen := n.Coordinator()
 	known = slices.DeleteFunc(known, func(a string) bool {
+		if coordinatorSeen && isName(a) && slices.Contains(n.grid.Load().Coordinators, a) {
+			return true
+		}
 		return a == n.Address() || slices.ContainsFunc(others, func(m peer.Member) bool { return m.Address == a })
 	})
 	rand.Shuffle(len(known), func(i, j int) { known[i], known[j] = known[j], known[i] })

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"regexp"
 	"strconv"
 	"sync"
 	"time"
@@ -115,14 +116,18 @@ func placeOf(ctx context.Context, n Network, advertise string, peers []string) (
 	if len(peers) > 0 {
 		return place{address: at(netip.AddrFrom4([4]byte{127, 0, 0, 1})), by: peers, nowhere: true}, nil
 	}
-	switch own := ownAddresses(); len(own) {
+	own, err := ownAddresses()
+	if err != nil {
+		return place{}, fmt.Errorf("list this machine's addresses: %w", err)
+	}
+	switch len(own) {
 	case 1:
 		return place{address: at(own[0])}, nil
 	case 0:
 		return place{}, jobs.WithHint(jobs.Errorf(jobs.Unavailable, "listening on every interface, and this machine has no network yet"),
 			"try again when it has; for this machine alone name an address of loopback with --listen")
 	}
-	return place{}, jobs.WithHint(jobs.Errorf(jobs.Invalid, "listening on every interface, and this machine has not just one address"),
+	return place{}, jobs.WithHint(jobs.Errorf(jobs.Invalid, "listening on every interface, and this machine has several addresses: %v", own),
 		"name the address that others reach this machine at with --advertise IP:port, or one to listen on with --listen")
 }
 
@@ -188,22 +193,41 @@ func (n *Node) WhileHere(ctx context.Context, run func(context.Context) error) (
 	return (moved || damaged) && ctx.Err() == nil, err
 }
 
-// ownAddresses returns the addresses that others may reach this machine at, of IPv4 if there are any.
-func ownAddresses() []netip.Addr {
-	all, err := net.InterfaceAddrs()
+// hostOnly matches the interfaces that container and VM software creates for guests. Other machines cannot reach them.
+var hostOnly = regexp.MustCompile(`^(docker|br-[0-9a-f]{12}$|podman|cni|flannel|virbr|lx[cd]br|incusbr|vboxnet|vmnet|bridge1\d\d$|` +
+	`vEthernet \((WSL|Default Switch|nat\)|DockerNAT)|VirtualBox Host-Only|VMware Network Adapter)`)
+
+// ownAddresses returns the addresses at which other machines may reach this one.
+func ownAddresses() ([]netip.Addr, error) {
+	interfaces, err := net.Interfaces()
 	if err != nil {
-		return nil
+		return nil, err
 	}
-	var v4, v6 []netip.Addr
-	for _, a := range all {
-		prefix, err := netip.ParsePrefix(a.String())
-		if err != nil || !prefix.Addr().IsGlobalUnicast() {
-			continue
+	byName := map[string][]net.Addr{}
+	for _, i := range interfaces {
+		if i.Flags&net.FlagUp != 0 {
+			if byName[i.Name], err = i.Addrs(); err != nil {
+				return nil, err
+			}
 		}
-		if ip := prefix.Addr().Unmap(); ip.Is4() {
-			v4 = append(v4, ip)
-		} else {
-			v6 = append(v6, ip)
+	}
+	return externalAddresses(byName), nil
+}
+
+// externalAddresses returns the routable addresses of interfaces that are not host-only, preferring IPv4.
+func externalAddresses(byInterface map[string][]net.Addr) []netip.Addr {
+	var v4, v6 []netip.Addr
+	for name, all := range byInterface {
+		for _, a := range all {
+			prefix, err := netip.ParsePrefix(a.String())
+			if err != nil || !prefix.Addr().IsGlobalUnicast() || hostOnly.MatchString(name) {
+				continue
+			}
+			if ip := prefix.Addr().Unmap(); ip.Is4() {
+				v4 = append(v4, ip)
+			} else {
+				v6 = append(v6, ip)
+			}
 		}
 	}
 	if len(v4) > 0 {

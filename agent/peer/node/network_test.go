@@ -113,3 +113,29 @@ func TestWithoutNetwork(t *testing.T) {
 		p.must(n.Close())
 	})
 }
+
+func TestExternalAddresses(t *testing.T) {
+	on := func(ip string) []net.Addr {
+		return []net.Addr{&net.IPNet{IP: net.ParseIP(ip), Mask: net.CIDRMask(24, 32)}}
+	}
+	for name, external := range map[string]bool{
+		"eth0": true, "br0": true, "br-lan": true, "Ethernet 2": true, "vEthernet (Office)": true,
+		"docker0": false, "br-3fa94c21d0e7": false, "virbr0": false, "podman1": false, "vEthernet (WSL)": false, "vEthernet (Default Switch)": false,
+	} {
+		got := externalAddresses(map[string][]net.Addr{"lo": on("127.0.0.1"), name: on("172.17.0.1")})
+		if (len(got) == 1) != external {
+			t.Errorf("%s: got %v", name, got)
+		}
+	}
+}
+
+func TestCoordinatorNameSurvivesManyMoves(t *testing.T) {
+	known := []string{"10.0.0.1:7745", "grid.example:7745"}
+	for i := range byte(3 * maxCoordinators) {
+		moved := netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 1, i}), DefaultPort).String()
+		known = trimCoordinators(append([]string{moved}, known...))
+		if known[0] != moved || known[len(known)-1] != "grid.example:7745" || len(known) > maxCoordinators+1 {
+			t.Fatalf("after move %d: %v", i, known)
+		}
+	}
+}

@@ -8,9 +8,12 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"math/rand/v2"
+	"net"
 	"os"
 	"path/filepath"
 	"runtime/pprof"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -55,6 +58,7 @@ type Hooks struct {
 	OnDisk    func(error)                              // this peer cannot write to its state folder; nil: it can again
 	OnCall    func(who identity.Caller, method string) // somebody calls, and may
 	OnAnswer  rpc.Answered                             // a call has ended
+	OnRevoked func()                                   // the list of revoked keys has grown
 }
 
 // Options say how a node is made.
@@ -62,6 +66,7 @@ type Options struct {
 	State      string // the state folder; it has joined a grid
 	Network    Network
 	Advertise  string   // IP:port; empty: where it listens
+	DNSName    string   // of a coordinator; optional
 	Join       []string // host:port of peers to join by, beside those it knows
 	Metrics    string   // host:port of the metrics page for addresses.json, or empty
 	Accept     identity.Accept
@@ -126,6 +131,8 @@ type Node struct {
 	saving      sync.Mutex  // held while saveSelf writes
 	issuers     issuers
 	revoked     revocations
+	instance    uint64                   // random; see CheckInRequest
+	clones      atomic.Pointer[[]string] // from the last check-in
 
 	Server *grpc.Server // register services before Serve
 	Dialer *rpc.Dialer
@@ -157,7 +164,7 @@ func New(ctx context.Context, o Options, hooks Hooks) (*Node, error) {
 	n := &Node{
 		repairs: budget{rate: cmp.Or(o.RepairRate, RepairRate)},
 		o:       o, hooks: hooks, disk: durable.NewDisk(o.BeforeWrite), log: o.Log.With("component", "node"), started: time.Now(),
-		wakes: make(chan gossip.Wake, 64),
+		wakes: make(chan gossip.Wake, 64), instance: rand.Uint64(), drains: drains{cores: o.Cores},
 		moved: make(chan struct{}, 1), woke: make(chan struct{}, 1), mends: make(chan struct{}, maxMends), serving: make(chan struct{}, 1),
 		evicting: make(chan struct{}, 1), recheck: make(chan struct{}, 1), freeable: make(chan struct{}, 1),
 	}
@@ -201,6 +208,9 @@ func (n *Node) open(ctx context.Context) error {
 		return err
 	}
 	n.grid.Store(&grid)
+	if err := id.CheckClock(time.Now()); err != nil { // not fatal: a time service may correct the clock soon after booting
+		n.log.Error("cannot join the pool until the clock is corrected", "err", err, "hint", jobs.HintOf(err))
+	}
 	if err := n.renewExpired(ctx); err != nil {
 		return err
 	}
@@ -269,7 +279,8 @@ func (n *Node) listen(ctx context.Context, id *identity.Identity) error {
 	n.listener = rpc.Listen(n.o.Network.Listener, rpc.ListenOptions{Identity: n.Identity, Accept: n.o.Accept, Met: n.met, Log: n.o.Log})
 	n.gossip, err = gossip.New(gossip.Options{
 		Key: id.Key, Boot: n.Store.Boot(), Advertise: n.place.address, Secrets: n.grid.Load().GossipKeys,
-		State: gossip.State{Voucher: n.voucher(), Cores: n.o.Cores}, CoresEvery: n.o.CoresEvery,
+		State:      gossip.State{Voucher: n.voucher(), Cores: n.offeredCores(), Draining: n.Grid().Drained},
+		CoresEvery: n.o.CoresEvery, PacketKey: n.Grid().PacketKey,
 		Packets: n.o.Network.Packets, Streams: n.listener.Gossip(), Dial: n.Dialer.Stream,
 		VerifyVoucher: n.verifyVoucher, Log: n.o.Log.With("component", "gossip"),
 		// Not checkRevoked: a machine that is revoked itself must not tell the pool that all others have left.
@@ -286,6 +297,10 @@ func (n *Node) listen(ctx context.Context, id *identity.Identity) error {
 	if err != nil {
 		return err
 	}
+	if err := n.rotatePacketKey(); err != nil {
+		return err
+	}
+	n.applyDrained()
 	n.heedRevoked()
 	n.Server = rpc.NewServer(n.o.Log, rpc.Told{Called: n.hooks.OnCall, Answered: n.hooks.OnAnswer})
 	policy := n.o.Policy
@@ -354,6 +369,14 @@ func (n *Node) ID() jobs.AgentID { return n.Identity().ID() }
 // Address returns where others reach this peer.
 func (n *Node) Address() string { return n.place.address.String() }
 
+// NamedAddress returns Address with Options.DNSName as its host, or "" if there is no name.
+func (n *Node) NamedAddress() string {
+	if n.o.DNSName == "" {
+		return ""
+	}
+	return net.JoinHostPort(n.o.DNSName, strconv.Itoa(int(n.place.address.Port())))
+}
+
 // Grid returns what this peer was told when it enrolled.
 func (n *Node) Grid() Grid { return *n.grid.Load() }
 
@@ -377,7 +400,10 @@ func (n *Node) Member(id jobs.AgentID) (peer.Member, bool) {
 
 // Offer tells others how many cores this peer offers, the newest number before long.
 func (n *Node) Offer(cores int) error {
-	return n.gossip.Update(func(s *gossip.State) { s.Cores = cores })
+	n.drains.mu.Lock()
+	defer n.drains.mu.Unlock()
+	n.drains.cores = cores
+	return n.gossip.Update(func(s *gossip.State) { s.Cores = n.offeredCores() })
 }
 
 // Wake tells members of a job with open units. This peer's own hook is called directly.
@@ -448,6 +474,7 @@ func (n *Node) Serve(ctx context.Context) error {
 func (n *Node) announce() error {
 	return saveJSON(n.dir, addressesFile, Addresses{
 		Grid: n.Address(), Local: local(n.o.Network.Listener.Addr()), Metrics: n.o.Metrics, IDText: n.ID().String(), PID: os.Getpid(),
+		Name: n.NamedAddress(),
 	}, 0o644)
 }
 

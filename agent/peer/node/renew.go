@@ -89,8 +89,7 @@ func (n *Node) learnCoordinator(others []peer.Member) {
 		return
 	}
 	n.changeGrid(func(g *Grid) {
-		known := append([]string{others[i].Address}, g.Coordinators...)
-		g.Coordinators = known[:min(len(known), maxCoordinators)]
+		g.Coordinators = trimCoordinators(append([]string{others[i].Address}, g.Coordinators...))
 	})
 	if err := n.disk.Do(n.saveSelf); err != nil {
 		n.log.Warn("cannot keep the coordinator's address", "err", err)
@@ -103,12 +102,14 @@ func (n *Node) renewExpired(ctx context.Context) error {
 	if time.Now().Before(ends) {
 		return nil
 	}
-	n.log.Info("the certificate ended while this peer was off, renewing it", "ended", ends)
+	n.log.Info("the certificate has expired by this machine's clock; renewing it", "ended", ends)
 	ctx, cancel := context.WithTimeout(ctx, enrolTimeout)
 	defer cancel()
-	if err := n.renew(ctx); err != nil {
+	if err := n.renew(ctx); errors.Is(err, identity.ErrClock) {
+		return err
+	} else if err != nil {
 		return jobs.WithHint(fmt.Errorf("renew the certificate that ended on %s: %w", ends.Format(time.DateTime), err),
-			"start again when the coordinator runs")
+			"if today is not %s, correct this machine's clock; otherwise start again when the coordinator runs", time.Now().Format(time.DateOnly))
 	}
 	return nil
 }

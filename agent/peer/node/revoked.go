@@ -192,6 +192,12 @@ func (n *Node) keepRevoked(list identity.Revocations) error {
 	n.Store.Revoke(list)
 	n.gossip.Expel()
 	n.heedRevoked()
+	if err := n.rotatePacketKey(); err != nil {
+		return err
+	}
+	if n.hooks.OnRevoked != nil {
+		n.hooks.OnRevoked()
+	}
 	data, err := proto.Marshal(list.ToProto())
 	if err != nil {
 		return err

@@ -26,7 +26,7 @@ import (
 func services() []grpc.ServiceDesc {
 	return []grpc.ServiceDesc{
 		gridv1.Coordinator_ServiceDesc, gridv1.Relay_ServiceDesc, gridv1.Scheduling_ServiceDesc, gridv1.Page_ServiceDesc, gridv1.Accounts_ServiceDesc, gridv1.Records_ServiceDesc,
-		gridv1.Output_ServiceDesc,
+		gridv1.Output_ServiceDesc, gridv1.Inventory_ServiceDesc, gridv1.Managed_ServiceDesc, gridv1.Tokens_ServiceDesc,
 		gridv1.Steward_ServiceDesc, gridv1.Blobs_ServiceDesc, gridv1.Members_ServiceDesc, gridv1.Machine_ServiceDesc, gridv1.Control_ServiceDesc,
 	}
 }
@@ -58,6 +58,13 @@ const promised = `
 /grid.v1.Members/Revoked         -      yes     yes         -         -       -
 /grid.v1.Output/Read             -      -       -           yes       yes     -
 /grid.v1.Machine/Inspect         -      -       yes         -         -       -
+/grid.v1.Inventory/CheckIn       -      yes     -           -         -       -
+/grid.v1.Inventory/List          -      -       -           -         yes     -
+/grid.v1.Inventory/Drain         -      -       -           -         yes     -
+/grid.v1.Managed/Refresh         -      -       yes         -         -       -
+/grid.v1.Tokens/Register         -      -       yes         -         -       -
+/grid.v1.Tokens/List             -      -       yes         -         -       -
+/grid.v1.Tokens/Revoke           -      -       yes         -         -       -
 /grid.v1.Control/Status          -      yes     yes         -         -       -
 /grid.v1.Control/Leave           -      yes     yes         -         -       -
 /grid.v1.Control/Revoke          -      -       yes         -         -       -
@@ -97,7 +104,8 @@ func TestP10EveryMethodHasAnEntry(t *testing.T) {
 	}
 	files := gridv1.File_grid_v1_coordinator_proto.Services().Len() + gridv1.File_grid_v1_peer_proto.Services().Len() +
 		gridv1.File_grid_v1_records_proto.Services().Len() + gridv1.File_grid_v1_control_proto.Services().Len() +
-		gridv1.File_grid_v1_output_proto.Services().Len() + gridv1.File_grid_v1_scheduling_proto.Services().Len()
+		gridv1.File_grid_v1_output_proto.Services().Len() + gridv1.File_grid_v1_scheduling_proto.Services().Len() +
+		gridv1.File_grid_v1_fleet_proto.Services().Len()
 	if files != len(services()) {
 		t.Errorf("this test knows %d services, the protocol has %d", len(services()), files)
 	}

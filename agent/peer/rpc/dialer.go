@@ -252,12 +252,16 @@ func (d *Dialer) conf(t target) *tls.Config {
 	return conf
 }
 
+// ErrDropped means that a peer accepted a connection and closed it during the handshake, as it does when it is busy.
+var ErrDropped = errors.New("it closed the connection")
+
 // unreachable says that the peer could not be reached; the hint of the reason stays. Where the peer closed the
 // connection in the middle of the handshake the reason is told but not wrapped: whoever reads a stream takes io.EOF
 // for its good end.
 func unreachable(t target, err error) error {
-	if errors.Is(err, io.EOF) {
-		return jobs.Errorf(jobs.Unavailable, "reach %s: it closed the connection: %s", t.addr, err.Error())
+	op, isOp := errors.AsType[*net.OpError](err)
+	if reset := isOp && (op.Op == "read" || op.Op == "write") && !op.Timeout(); reset || errors.Is(err, io.EOF) {
+		return jobs.Errorf(jobs.Unavailable, "reach %s: %w: %s", t.addr, ErrDropped, err.Error())
 	}
 	return jobs.Errorf(jobs.Unavailable, "reach %s: %w", t.addr, err)
 }

@@ -2,17 +2,16 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"runtime/debug"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"idlegrid/agent/peer"
-	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/node"
 	"idlegrid/agent/program"
 	"idlegrid/agent/program/exporter"
@@ -21,6 +20,8 @@ import (
 	"idlegrid/coordinator/internal/web"
 	"idlegrid/jobs"
 )
+
+var errNotRunning = jobs.Errorf(jobs.Unavailable, "the coordinator is not running")
 
 func main() { os.Exit(run()) }
 
@@ -81,6 +82,7 @@ func newRun() *cobra.Command {
 	state, log, join := program.StateFlag(cmd, "coordinator"), program.LogFlags(cmd), program.JoinFlag(cmd)
 	listen := cmd.Flags().String("listen", fmt.Sprintf(":%d", node.DefaultPort), "host:port for TCP and UDP; port 0 lets the system choose")
 	advertise := cmd.Flags().String("advertise", "", "IP:port that others reach the coordinator at (default: where it listens)")
+	name := cmd.Flags().String("dns-name", "", "DNS name that machines use if the address changes, or none (default: this machine's name)")
 	metrics := cmd.Flags().String("metrics", "", "host:port of the page for Prometheus, plain HTTP (default: none)")
 	var page web.Settings
 	program.ConfigFlag(cmd)
@@ -107,6 +109,9 @@ func newRun() *cobra.Command {
 			return jobs.WithHint(jobs.Errorf(jobs.NotFound, "state folder: %w", err), noGridHint, *state)
 		}
 		if err := service.MayRun(*state); err != nil {
+			return err
+		}
+		if o.DNSName, err = dnsName(cmd.Context(), *name, cmp.Or(*advertise, *listen), net.DefaultResolver.LookupCNAME); err != nil {
 			return err
 		}
 		c, err := open(cmd.Context(), o, *listen, *metrics)
@@ -175,75 +180,4 @@ func openState(path string) (*os.Root, error) {
 		return nil, jobs.WithHint(jobs.Errorf(jobs.NotFound, "state folder: %w", err), "run this where the coordinator's state folder is, or name it with --state")
 	}
 	return dir, nil
-}
-
-type tokenFlags struct {
-	role, class, owner string
-	ttl                time.Duration
-	addresses          []string
-}
-
-func newToken() *cobra.Command {
-	var f tokenFlags
-	cmd := &cobra.Command{
-		Use:   "token",
-		Short: "Print a one-time token for a machine or a person",
-		Example: "  gridcoordinator token --class office\n" +
-			"  gridcoordinator token --role submitter --owner alice",
-		Args: cobra.NoArgs,
-	}
-	state := program.StateFlag(cmd, "coordinator")
-	cmd.Flags().StringVar(&f.role, "role", "agent", "agent, submitter or operator")
-	cmd.Flags().StringVar(&f.class, "class", "", "of an agent: always-on, office or laptop")
-	cmd.Flags().StringVar(&f.owner, "owner", "", "person or department it belongs to (default: each key its own)")
-	cmd.Flags().DurationVar(&f.ttl, "ttl", 24*time.Hour, "how long the token may be used")
-	cmd.Flags().StringSliceVar(&f.addresses, "address", nil, "host:port of the coordinator for the newcomer (default: where it listens)")
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		spec, err := f.spec()
-		if err != nil {
-			return err
-		}
-		dir, err := openState(*state)
-		if err != nil {
-			return err
-		}
-		text, err := f.mint(dir, spec)
-		if err := errors.Join(err, dir.Close()); err != nil {
-			return err
-		}
-		_, err = fmt.Fprintln(cmd.OutOrStdout(), text)
-		return err
-	}
-	return cmd
-}
-
-func (f *tokenFlags) spec() (identity.TokenSpec, error) {
-	spec := identity.TokenSpec{TTL: f.ttl, Addresses: f.addresses}
-	var err error
-	if spec.Role, err = peer.ParseRole(f.role); err != nil {
-		return spec, err
-	}
-	if spec.Role == peer.Coordinator {
-		return spec, jobs.Errorf(jobs.Invalid, "--role coordinator: a coordinator is made with gridcoordinator init")
-	}
-	if f.class != "" {
-		if spec.Class, err = peer.ParseClass(f.class); err != nil {
-			return spec, err
-		}
-	}
-	spec.Owner = f.owner
-	return spec, nil
-}
-
-// mint fills in where the coordinator listens now, unless it was said.
-func (f *tokenFlags) mint(dir *os.Root, spec identity.TokenSpec) (string, error) {
-	if len(spec.Addresses) == 0 {
-		a, err := node.LoadAddresses(dir)
-		if err != nil {
-			return "", jobs.WithHint(jobs.Errorf(jobs.KindOf(err), "the coordinator does not run, and where newcomers will find it was not said: %w", err),
-				"start it with gridcoordinator run, or name where it will listen with --address host:port")
-		}
-		spec.Addresses = []string{a.Grid}
-	}
-	return coordinator.Token(dir, spec)
 }

@@ -2,7 +2,6 @@ package admission
 
 import (
 	"context"
-	"encoding/binary"
 	"log/slog"
 	"sync"
 	"time"
@@ -27,6 +26,11 @@ type Options struct {
 	Blobs      blobs.Store
 	Members    func() []peer.Member
 	GossipKeys [][]byte
+	// PacketKey returns the rotating gossip key for an agent.
+	PacketKey func(jobs.AgentID) (*gridv1.PacketKey, error)
+	// Enrolled adds an agent to the inventory, and Offline returns the agents in it that are off.
+	Enrolled func(jobs.AgentID, *gridv1.MachineDetails) error
+	Offline  func() []peer.Member
 	// TokensSince is when the list of used tokens began to be kept: none of before is taken. Zero: with the grid.
 	TokensSince time.Time
 	// Revoked are the keys that get no certificate.
@@ -50,8 +54,6 @@ type Service struct {
 	mu      sync.Mutex // guards everything below
 	pending map[jobs.JobID]*pending
 }
-
-var bucketTokens = []byte("tokens") // token ID → when it expires, seconds since 1970, big endian
 
 // New returns the service. What was uploaded of jobs that were never admitted, the node forgot when it started.
 func New(o Options) (*Service, error) {
@@ -82,31 +84,40 @@ func (s *Service) Enrol(ctx context.Context, req *gridv1.EnrolRequest) (*gridv1.
 	s.enrolling.Lock()
 	defer s.enrolling.Unlock()
 	chain := reply.GetChain().GetCertificates()
-	if err := s.checkKey(chain); err != nil {
+	who, err := identity.VerifyAuthor(chain, s.o.Authority.Root())
+	if err != nil {
+		return nil, err
+	}
+	if err := s.checkKey(who); err != nil {
 		return nil, err
 	}
 	// The token is used up last: where the disk is full the newcomer comes again with it.
-	if err := s.o.Store.UpdateBucket(bucketTokens, func(b *bbolt.Bucket) error { return s.checkUnused(b, token) }); err != nil {
+	err = s.o.Store.UpdateBucket(bucketTokens, func(b *bbolt.Bucket) error {
+		_, err := s.afterUse(b, token, who.ID)
+		return err
+	})
+	if err != nil {
 		return nil, err
 	}
 	if err := s.o.Store.KeepAuthor(chain); err != nil {
 		return nil, err
 	}
-	if err := s.redeem(token, time.Now()); err != nil {
+	if token.Role == peer.Agent {
+		if err := s.o.Enrolled(who.ID, req.GetDetails()); err != nil {
+			return nil, err
+		}
+	}
+	if err := s.redeem(token, who.ID, time.Now()); err != nil {
 		return nil, err
 	}
-	s.log.Info("enrolled", "token", token.ID, "role", token.Role, "class", token.Class, "owner", token.Owner)
+	s.log.Info("enrolled", "id", who.ID, "token", token.ID, "role", token.Role, "class", token.Class, "owner", token.Owner)
 	return reply, nil
 }
 
-// checkKey refuses a chain whose key has a certificate that says something else. To enrol again with the same is fine: the
+// checkKey refuses a key that has a certificate that says something else. To enrol again with the same is fine: the
 // answer may have been lost. The coordinator knows the keys that it enrolled and those that signed records which it has.
 // After its disk was lost the latter come back from the peers; a key that has signed nothing yet does not.
-func (s *Service) checkKey(chain [][]byte) error {
-	who, err := identity.VerifyAuthor(chain, s.o.Authority.Root())
-	if err != nil {
-		return err
-	}
+func (s *Service) checkKey(who identity.Caller) error {
 	old, known := s.o.Store.Author(who.ID)
 	if !known || old.Role == who.Role && old.Class == who.Class && old.Owner == who.Owner {
 		return nil
@@ -127,43 +138,6 @@ func (s *Service) roomForAgent() error {
 			"max_agents in the coordinator's %s sets the limit, up to 1000", ConfigFile)
 	}
 	return nil
-}
-
-func (s *Service) checkUnused(used *bbolt.Bucket, t identity.Token) error {
-	if t.Minted.Before(s.o.TokensSince) {
-		return jobs.WithHint(jobs.Errorf(jobs.Denied, "this token is older than the coordinator's disk, which was restored on %s: "+
-			"whether it was used is not known", s.o.TokensSince.Format(time.DateTime)), "ask the operator for a new one: `gridcoordinator token`")
-	}
-	if used.Get([]byte(t.ID)) != nil {
-		return jobs.WithHint(jobs.Errorf(jobs.Denied, "this token was used already"),
-			"each machine needs a token of its own: `gridcoordinator token`")
-	}
-	return nil
-}
-
-// redeem notes a token as used, once, and forgets those that have expired.
-func (s *Service) redeem(t identity.Token, now time.Time) error {
-	return s.o.Store.UpdateBucket(bucketTokens, func(b *bbolt.Bucket) error {
-		if err := s.checkUnused(b, t); err != nil {
-			return err
-		}
-		var old [][]byte
-		err := b.ForEach(func(k, v []byte) error {
-			if len(v) == 8 && int64(binary.BigEndian.Uint64(v)) < now.Unix() {
-				old = append(old, k)
-			}
-			return nil
-		})
-		if err != nil {
-			return err
-		}
-		for _, k := range old {
-			if err := b.Delete(k); err != nil {
-				return err
-			}
-		}
-		return b.Put([]byte(t.ID), binary.BigEndian.AppendUint64(nil, uint64(t.Expires.Unix())))
-	})
 }
 
 // Renew issues a new certificate that says what the caller's own says. The key must be the same.
@@ -205,6 +179,9 @@ func (s *Service) issue(csr []byte, g identity.Grant) (*gridv1.EnrolReply, error
 	reply := &gridv1.EnrolReply{Chain: &gridv1.Chain{Certificates: id}, Root: s.o.Authority.Root()}
 	if g.Role == peer.Agent {
 		reply.Voucher, reply.GossipKeys = voucher, s.o.GossipKeys
+		if reply.PacketKey, err = s.o.PacketKey(identity.KeyIDOf(key)); err != nil {
+			return nil, err
+		}
 	}
 	for _, m := range s.o.Members() {
 		reply.Peers = append(reply.Peers, m.Address)

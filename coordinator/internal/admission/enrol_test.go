@@ -141,7 +141,8 @@ func TestTokensAreForgotten(t *testing.T) {
 	p := newPlace(t)
 	now := time.Now()
 	redeem := func(id string, expires, now time.Time) error {
-		return p.service.redeem(identity.Token{ID: id, Expires: expires}, now)
+		_, csr := newRequest(t)
+		return p.service.redeem(identity.Token{ID: id, Expires: expires}, jobs.KeyID(jobs.DigestOf(csr)), now)
 	}
 	if err := redeem("old", now.Add(time.Minute), now); err != nil {
 		t.Fatal(err)

@@ -103,7 +103,7 @@ func (s *Service) check(env record.Envelope, who identity.Caller, now time.Time)
 		return nil, err
 	}
 	if m.MaxFailures > 0 {
-		if err := peer.RequireStewards(s.o.Members(), peer.RevisionControl, "max_failures"); err != nil {
+		if err := peer.RequireStewards(append(s.o.Members(), s.o.Offline()...), peer.RevisionControl, "max_failures"); err != nil {
 			return nil, err
 		}
 	}

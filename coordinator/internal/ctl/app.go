@@ -78,7 +78,10 @@ func newRoot(a *app) *cobra.Command {
 			newWhyCommand(a), newHoldCommand(a), newReleaseCommand(a), newPriorityCommand(a),
 		}},
 		{"Jobs on this machine", []*cobra.Command{newValidateCommand(a), newRunCommand(a), newEstimateCommand(a), newSchemaCommand(a)}},
-		{"The grid", []*cobra.Command{newLoginCommand(a), newContextCommand(a), newNodesCommand(a), newOpenCommand(a), newSavingsCommand(a)}},
+		{"The grid", []*cobra.Command{
+			newLoginCommand(a), newContextCommand(a), newNodesCommand(a), newOpenCommand(a), newSavingsCommand(a),
+			newDrainCommand(a), newUndrainCommand(a),
+		}},
 		{"gridctl itself", []*cobra.Command{newVersionCommand(a), newCompletionCommand(), help}},
 	})
 	root.AddCommand(newEnvironmentTopic(), newExitCodesTopic())

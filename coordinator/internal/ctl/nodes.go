@@ -16,11 +16,18 @@ func newNodesCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "nodes",
 		Short: "List the machines of the grid",
-		Long: "nodes lists the machines as one of them sees the others: the coordinator or, when it is off, any agent. Of a\n" +
-			"machine with an owner nobody learns more than how many cores it offers now, and whether it is there.",
-		Example: "  gridctl nodes\n  gridctl nodes -o wide",
+		Long: "nodes lists the machines that are in the pool now, and how many cores each offers.\n\n" +
+			"With --all, an operator gets every enrolled machine, including those that are off, with its host name, operating\n" +
+			"system, software version and sandbox. That list needs the coordinator. Neither list shows whether an owner is present.",
+		Example: "  gridctl nodes\n  gridctl nodes -o wide\n  gridctl nodes --all",
 		Args:    nothing,
-		RunE:    func(cmd *cobra.Command, _ []string) error { return a.nodes(cmd.Context()) },
+	}
+	all := cmd.Flags().Bool("all", false, "list every enrolled machine (operators)")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if *all {
+			return a.allNodes(cmd.Context())
+		}
+		return a.nodes(cmd.Context())
 	}
 	a.outputFlag(cmd)
 	return cmd

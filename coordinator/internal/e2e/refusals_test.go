@@ -52,7 +52,11 @@ func TestTokens(t *testing.T) {
 		}
 	}
 	before := fingerprint(t, g.path("first"))
-	g.exits(1, "gridagent", "join", "--state", g.path("first"), right).says(t, "has joined a grid already", "hint: remove that folder")
+	for _, token := range []string{used, right} {
+		g.must("gridagent", "join", "--state", g.path("first"), token)
+	}
+	foreign := other.token("--class", always, "--address", g.coordinator.addresses().Grid)
+	g.exits(1, "gridagent", "join", "--state", g.path("first"), foreign).says(t, "has joined a grid already", "for another grid")
 	if after := fingerprint(t, g.path("first")); !maps.Equal(before, after) {
 		t.Errorf("joining twice changed a state folder: %v, before: %v", after, before)
 	}

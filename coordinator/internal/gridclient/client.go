@@ -191,6 +191,9 @@ func (g *Client) renewExpired(ctx context.Context) error {
 	if err == nil {
 		err = id.Save(g.config)
 	}
+	if errors.Is(err, identity.ErrClock) {
+		return err
+	}
 	if err != nil {
 		return jobs.WithHint(fmt.Errorf("the certificate of this login ended at %s, and cannot be renewed now: %w", wording.Minute(ended), err),
 			"the coordinator renews it when it runs; submitted jobs keep running meanwhile")

@@ -77,6 +77,8 @@ type StatusReply struct {
 	CertificateEndsMs   int64        `protobuf:"varint,10,opt,name=certificate_ends_ms,json=certificateEndsMs,proto3" json:"certificate_ends_ms,omitempty"`
 	CertificateRenewsMs int64        `protobuf:"varint,11,opt,name=certificate_renews_ms,json=certificateRenewsMs,proto3" json:"certificate_renews_ms,omitempty"`
 	LiveJobs            uint32       `protobuf:"varint,12,opt,name=live_jobs,json=liveJobs,proto3" json:"live_jobs,omitempty"`
+	// The machines that run with this peer's key, if there are several.
+	Clones []string `protobuf:"bytes,13,rep,name=clones,proto3" json:"clones,omitempty"`
 	// Of an agent.
 	Agent *AgentStatus `protobuf:"bytes,20,opt,name=agent,proto3" json:"agent,omitempty"`
 	// Of the coordinator.
@@ -197,6 +199,13 @@ func (x *StatusReply) GetLiveJobs() uint32 {
 		return x.LiveJobs
 	}
 	return 0
+}
+
+func (x *StatusReply) GetClones() []string {
+	if x != nil {
+		return x.Clones
+	}
+	return nil
 }
 
 func (x *StatusReply) GetAgent() *AgentStatus {
@@ -1281,7 +1290,7 @@ var File_grid_v1_control_proto protoreflect.FileDescriptor
 const file_grid_v1_control_proto_rawDesc = "" +
 	"\n" +
 	"\x15grid/v1/control.proto\x12\agrid.v1\x1a\x12grid/v1/peer.proto\"\x0f\n" +
-	"\rStatusRequest\"\xb2\x04\n" +
+	"\rStatusRequest\"\xca\x04\n" +
 	"\vStatusReply\x12#\n" +
 	"\x04self\x18\x01 \x01(\v2\x0f.grid.v1.MemberR\x04self\x12\x12\n" +
 	"\x04root\x18\x02 \x01(\fR\x04root\x12\x1d\n" +
@@ -1296,7 +1305,8 @@ const file_grid_v1_control_proto_rawDesc = "" +
 	"\x13certificate_ends_ms\x18\n" +
 	" \x01(\x03R\x11certificateEndsMs\x122\n" +
 	"\x15certificate_renews_ms\x18\v \x01(\x03R\x13certificateRenewsMs\x12\x1b\n" +
-	"\tlive_jobs\x18\f \x01(\rR\bliveJobs\x12*\n" +
+	"\tlive_jobs\x18\f \x01(\rR\bliveJobs\x12\x16\n" +
+	"\x06clones\x18\r \x03(\tR\x06clones\x12*\n" +
 	"\x05agent\x18\x14 \x01(\v2\x14.grid.v1.AgentStatusR\x05agent\x12<\n" +
 	"\vcoordinator\x18\x15 \x01(\v2\x1a.grid.v1.CoordinatorStatusR\vcoordinator\"V\n" +
 	"\vClockStatus\x12\x19\n" +

@@ -79,7 +79,9 @@ type EnrolRequest struct {
 	// The token's text, as `gridcoordinator token` printed it.
 	Token string `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
 	// PKCS #10 in DER, signed by the machine's key.
-	Csr           []byte `protobuf:"bytes,2,opt,name=csr,proto3" json:"csr,omitempty"`
+	Csr []byte `protobuf:"bytes,2,opt,name=csr,proto3" json:"csr,omitempty"`
+	// Agents only.
+	Details       *MachineDetails `protobuf:"bytes,3,opt,name=details,proto3" json:"details,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -124,6 +126,13 @@ func (x *EnrolRequest) GetToken() string {
 func (x *EnrolRequest) GetCsr() []byte {
 	if x != nil {
 		return x.Csr
+	}
+	return nil
+}
+
+func (x *EnrolRequest) GetDetails() *MachineDetails {
+	if x != nil {
+		return x.Details
 	}
 	return nil
 }
@@ -182,7 +191,9 @@ type EnrolReply struct {
 	// The gossip keys, the first is used for sending. Agents only.
 	GossipKeys [][]byte `protobuf:"bytes,4,rep,name=gossip_keys,json=gossipKeys,proto3" json:"gossip_keys,omitempty"`
 	// Addresses of peers to start from, host:port.
-	Peers         []string `protobuf:"bytes,5,rep,name=peers,proto3" json:"peers,omitempty"`
+	Peers []string `protobuf:"bytes,5,rep,name=peers,proto3" json:"peers,omitempty"`
+	// Agents only.
+	PacketKey     *PacketKey `protobuf:"bytes,6,opt,name=packet_key,json=packetKey,proto3" json:"packet_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -248,6 +259,13 @@ func (x *EnrolReply) GetGossipKeys() [][]byte {
 func (x *EnrolReply) GetPeers() []string {
 	if x != nil {
 		return x.Peers
+	}
+	return nil
+}
+
+func (x *EnrolReply) GetPacketKey() *PacketKey {
+	if x != nil {
+		return x.PacketKey
 	}
 	return nil
 }
@@ -1033,16 +1051,17 @@ var File_grid_v1_coordinator_proto protoreflect.FileDescriptor
 
 const file_grid_v1_coordinator_proto_rawDesc = "" +
 	"\n" +
-	"\x19grid/v1/coordinator.proto\x12\agrid.v1\x1a\x12grid/v1/peer.proto\x1a\x15grid/v1/records.proto\":\n" +
+	"\x19grid/v1/coordinator.proto\x12\agrid.v1\x1a\x13grid/v1/fleet.proto\x1a\x12grid/v1/peer.proto\x1a\x15grid/v1/records.proto\":\n" +
 	"\n" +
 	"RelayChunk\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x12\n" +
-	"\x04data\x18\x02 \x01(\fR\x04data\"6\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\"i\n" +
 	"\fEnrolRequest\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x10\n" +
-	"\x03csr\x18\x02 \x01(\fR\x03csr\" \n" +
+	"\x03csr\x18\x02 \x01(\fR\x03csr\x121\n" +
+	"\adetails\x18\x03 \x01(\v2\x17.grid.v1.MachineDetailsR\adetails\" \n" +
 	"\fRenewRequest\x12\x10\n" +
-	"\x03csr\x18\x01 \x01(\fR\x03csr\"\x97\x01\n" +
+	"\x03csr\x18\x01 \x01(\fR\x03csr\"\xca\x01\n" +
 	"\n" +
 	"EnrolReply\x12$\n" +
 	"\x05chain\x18\x01 \x01(\v2\x0e.grid.v1.ChainR\x05chain\x12\x12\n" +
@@ -1050,7 +1069,9 @@ const file_grid_v1_coordinator_proto_rawDesc = "" +
 	"\avoucher\x18\x03 \x01(\fR\avoucher\x12\x1f\n" +
 	"\vgossip_keys\x18\x04 \x03(\fR\n" +
 	"gossipKeys\x12\x14\n" +
-	"\x05peers\x18\x05 \x03(\tR\x05peers\"\x85\x01\n" +
+	"\x05peers\x18\x05 \x03(\tR\x05peers\x121\n" +
+	"\n" +
+	"packet_key\x18\x06 \x01(\v2\x12.grid.v1.PacketKeyR\tpacketKey\"\x85\x01\n" +
 	"\rSubmitRequest\x12-\n" +
 	"\bmanifest\x18\x01 \x01(\v2\x11.grid.v1.EnvelopeR\bmanifest\x12$\n" +
 	"\x05chain\x18\x02 \x01(\v2\x0e.grid.v1.ChainR\x05chain\x12\x1f\n" +
@@ -1147,42 +1168,46 @@ var file_grid_v1_coordinator_proto_goTypes = []any{
 	(*CorePrice)(nil),       // 13: grid.v1.CorePrice
 	(*KeptAccount)(nil),     // 14: grid.v1.KeptAccount
 	(*KeptTotal)(nil),       // 15: grid.v1.KeptTotal
-	(*Chain)(nil),           // 16: grid.v1.Chain
-	(*Envelope)(nil),        // 17: grid.v1.Envelope
-	(*Blob)(nil),            // 18: grid.v1.Blob
-	(*Spend)(nil),           // 19: grid.v1.Spend
-	(*HourlySpend)(nil),     // 20: grid.v1.HourlySpend
+	(*MachineDetails)(nil),  // 16: grid.v1.MachineDetails
+	(*Chain)(nil),           // 17: grid.v1.Chain
+	(*PacketKey)(nil),       // 18: grid.v1.PacketKey
+	(*Envelope)(nil),        // 19: grid.v1.Envelope
+	(*Blob)(nil),            // 20: grid.v1.Blob
+	(*Spend)(nil),           // 21: grid.v1.Spend
+	(*HourlySpend)(nil),     // 22: grid.v1.HourlySpend
 }
 var file_grid_v1_coordinator_proto_depIdxs = []int32{
-	16, // 0: grid.v1.EnrolReply.chain:type_name -> grid.v1.Chain
-	17, // 1: grid.v1.SubmitRequest.manifest:type_name -> grid.v1.Envelope
-	16, // 2: grid.v1.SubmitRequest.chain:type_name -> grid.v1.Chain
-	18, // 3: grid.v1.SubmitReply.missing:type_name -> grid.v1.Blob
-	17, // 4: grid.v1.SubmitReply.admitted:type_name -> grid.v1.Envelope
-	10, // 5: grid.v1.AccountsReply.rows:type_name -> grid.v1.AccountRow
-	11, // 6: grid.v1.AccountsReply.offered:type_name -> grid.v1.OfferedDay
-	12, // 7: grid.v1.AccountsReply.costs:type_name -> grid.v1.CostSettings
-	19, // 8: grid.v1.AccountRow.spend:type_name -> grid.v1.Spend
-	13, // 9: grid.v1.CostSettings.prices:type_name -> grid.v1.CorePrice
-	20, // 10: grid.v1.KeptAccount.account:type_name -> grid.v1.HourlySpend
-	19, // 11: grid.v1.KeptTotal.spend:type_name -> grid.v1.Spend
-	1,  // 12: grid.v1.Coordinator.Enrol:input_type -> grid.v1.EnrolRequest
-	2,  // 13: grid.v1.Coordinator.Renew:input_type -> grid.v1.RenewRequest
-	4,  // 14: grid.v1.Coordinator.Submit:input_type -> grid.v1.SubmitRequest
-	6,  // 15: grid.v1.Page.Open:input_type -> grid.v1.OpenRequest
-	8,  // 16: grid.v1.Accounts.List:input_type -> grid.v1.AccountsRequest
-	0,  // 17: grid.v1.Relay.Connect:input_type -> grid.v1.RelayChunk
-	3,  // 18: grid.v1.Coordinator.Enrol:output_type -> grid.v1.EnrolReply
-	3,  // 19: grid.v1.Coordinator.Renew:output_type -> grid.v1.EnrolReply
-	5,  // 20: grid.v1.Coordinator.Submit:output_type -> grid.v1.SubmitReply
-	7,  // 21: grid.v1.Page.Open:output_type -> grid.v1.OpenReply
-	9,  // 22: grid.v1.Accounts.List:output_type -> grid.v1.AccountsReply
-	0,  // 23: grid.v1.Relay.Connect:output_type -> grid.v1.RelayChunk
-	18, // [18:24] is the sub-list for method output_type
-	12, // [12:18] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	16, // 0: grid.v1.EnrolRequest.details:type_name -> grid.v1.MachineDetails
+	17, // 1: grid.v1.EnrolReply.chain:type_name -> grid.v1.Chain
+	18, // 2: grid.v1.EnrolReply.packet_key:type_name -> grid.v1.PacketKey
+	19, // 3: grid.v1.SubmitRequest.manifest:type_name -> grid.v1.Envelope
+	17, // 4: grid.v1.SubmitRequest.chain:type_name -> grid.v1.Chain
+	20, // 5: grid.v1.SubmitReply.missing:type_name -> grid.v1.Blob
+	19, // 6: grid.v1.SubmitReply.admitted:type_name -> grid.v1.Envelope
+	10, // 7: grid.v1.AccountsReply.rows:type_name -> grid.v1.AccountRow
+	11, // 8: grid.v1.AccountsReply.offered:type_name -> grid.v1.OfferedDay
+	12, // 9: grid.v1.AccountsReply.costs:type_name -> grid.v1.CostSettings
+	21, // 10: grid.v1.AccountRow.spend:type_name -> grid.v1.Spend
+	13, // 11: grid.v1.CostSettings.prices:type_name -> grid.v1.CorePrice
+	22, // 12: grid.v1.KeptAccount.account:type_name -> grid.v1.HourlySpend
+	21, // 13: grid.v1.KeptTotal.spend:type_name -> grid.v1.Spend
+	1,  // 14: grid.v1.Coordinator.Enrol:input_type -> grid.v1.EnrolRequest
+	2,  // 15: grid.v1.Coordinator.Renew:input_type -> grid.v1.RenewRequest
+	4,  // 16: grid.v1.Coordinator.Submit:input_type -> grid.v1.SubmitRequest
+	6,  // 17: grid.v1.Page.Open:input_type -> grid.v1.OpenRequest
+	8,  // 18: grid.v1.Accounts.List:input_type -> grid.v1.AccountsRequest
+	0,  // 19: grid.v1.Relay.Connect:input_type -> grid.v1.RelayChunk
+	3,  // 20: grid.v1.Coordinator.Enrol:output_type -> grid.v1.EnrolReply
+	3,  // 21: grid.v1.Coordinator.Renew:output_type -> grid.v1.EnrolReply
+	5,  // 22: grid.v1.Coordinator.Submit:output_type -> grid.v1.SubmitReply
+	7,  // 23: grid.v1.Page.Open:output_type -> grid.v1.OpenReply
+	9,  // 24: grid.v1.Accounts.List:output_type -> grid.v1.AccountsReply
+	0,  // 25: grid.v1.Relay.Connect:output_type -> grid.v1.RelayChunk
+	20, // [20:26] is the sub-list for method output_type
+	14, // [14:20] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_grid_v1_coordinator_proto_init() }
@@ -1190,6 +1215,7 @@ func file_grid_v1_coordinator_proto_init() {
 	if File_grid_v1_coordinator_proto != nil {
 		return
 	}
+	file_grid_v1_fleet_proto_init()
 	file_grid_v1_peer_proto_init()
 	file_grid_v1_records_proto_init()
 	type x struct{}

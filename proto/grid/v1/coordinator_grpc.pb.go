@@ -30,7 +30,7 @@ const (
 //
 // Coordinator is what only the coordinator does: admit jobs and machines.
 type CoordinatorClient interface {
-	// Enrol turns a one-time token and a certificate request into a certificate. Open to the anonymous.
+	// Enrol turns a token and a certificate request into a certificate. Open to the anonymous.
 	Enrol(ctx context.Context, in *EnrolRequest, opts ...grpc.CallOption) (*EnrolReply, error)
 	// Renew turns a certificate, which may have expired, into a new one for the same key.
 	Renew(ctx context.Context, in *RenewRequest, opts ...grpc.CallOption) (*EnrolReply, error)
@@ -83,7 +83,7 @@ func (c *coordinatorClient) Submit(ctx context.Context, in *SubmitRequest, opts 
 //
 // Coordinator is what only the coordinator does: admit jobs and machines.
 type CoordinatorServer interface {
-	// Enrol turns a one-time token and a certificate request into a certificate. Open to the anonymous.
+	// Enrol turns a token and a certificate request into a certificate. Open to the anonymous.
 	Enrol(context.Context, *EnrolRequest) (*EnrolReply, error)
 	// Renew turns a certificate, which may have expired, into a new one for the same key.
 	Renew(context.Context, *RenewRequest) (*EnrolReply, error)

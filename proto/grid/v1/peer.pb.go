@@ -2906,6 +2906,8 @@ type NodeMeta struct {
 	Cores           uint32 `protobuf:"varint,9,opt,name=cores,proto3" json:"cores,omitempty"`
 	// Counts compatible additions to the version.
 	Revision uint32 `protobuf:"varint,11,opt,name=revision,proto3" json:"revision,omitempty"`
+	// Epoch of the member's PacketKey; 0: it has none.
+	KeyEpoch uint32 `protobuf:"varint,12,opt,name=key_epoch,json=keyEpoch,proto3" json:"key_epoch,omitempty"`
 	// By public_key, over the deterministic bytes of everything above and the member's name and address.
 	Signature     []byte `protobuf:"bytes,10,opt,name=signature,proto3" json:"signature,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3008,6 +3010,13 @@ func (x *NodeMeta) GetCores() uint32 {
 func (x *NodeMeta) GetRevision() uint32 {
 	if x != nil {
 		return x.Revision
+	}
+	return 0
+}
+
+func (x *NodeMeta) GetKeyEpoch() uint32 {
+	if x != nil {
+		return x.KeyEpoch
 	}
 	return 0
 }
@@ -3273,7 +3282,7 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"blob_bytes\x18\x06 \x01(\x04R\tblobBytes\x12!\n" +
 	"\fdraining_why\x18\a \x01(\tR\vdrainingWhy\x12'\n" +
-	"\x0funreachable_why\x18\b \x01(\tR\x0eunreachableWhy\"\xdc\x02\n" +
+	"\x0funreachable_why\x18\b \x01(\tR\x0eunreachableWhy\"\xf9\x02\n" +
 	"\bNodeMeta\x12\x1d\n" +
 	"\n" +
 	"public_key\x18\x01 \x01(\fR\tpublicKey\x12\x18\n" +
@@ -3285,7 +3294,8 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\treachable\x18\a \x01(\bR\treachable\x12\x1a\n" +
 	"\bdraining\x18\b \x01(\bR\bdraining\x12\x14\n" +
 	"\x05cores\x18\t \x01(\rR\x05cores\x12\x1a\n" +
-	"\brevision\x18\v \x01(\rR\brevision\x12\x1c\n" +
+	"\brevision\x18\v \x01(\rR\brevision\x12\x1b\n" +
+	"\tkey_epoch\x18\f \x01(\rR\bkeyEpoch\x12\x1c\n" +
 	"\tsignature\x18\n" +
 	" \x01(\fR\tsignature\",\n" +
 	"\x04Wake\x12\x10\n" +

@@ -1,0 +1,146 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"os"
+	"runtime"
+	"strings"
+	"time"
+
+	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/rpc"
+	"idlegrid/agent/program"
+	"idlegrid/jobs"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+const (
+	// checkInRetry is the longest wait after a first failed check-in. It doubles with each further failure.
+	checkInRetry = 10 * time.Second
+	// checkInSpread, per member, spreads the check-ins that one event triggers on all agents.
+	checkInSpread = 20 * time.Millisecond
+)
+
+// Details describes this machine for the coordinator's inventory, without the state of its sandbox.
+func Details() (*gridv1.MachineDetails, error) {
+	host, err := os.Hostname()
+	if err != nil {
+		return nil, err
+	}
+	return &gridv1.MachineDetails{
+		Host: strings.ToValidUTF8(host, "?"), Platform: runtime.GOOS + "/" + runtime.GOARCH,
+		Version: program.VersionOf("gridagent").Version, Revision: peer.Revision,
+	}, nil
+}
+
+func (a *Agent) sandboxState() string {
+	switch {
+	case a.o.Native == nil:
+		return "off"
+	case a.o.Native() != nil:
+		return "unavailable"
+	}
+	return "ready"
+}
+
+// managed lets the coordinator request a check-in.
+type managed struct {
+	gridv1.UnimplementedManagedServer
+	agent *Agent
+}
+
+// Refresh checks in now.
+func (s *managed) Refresh(ctx context.Context, _ *gridv1.RefreshRequest) (*gridv1.RefreshReply, error) {
+	if _, err := rpc.Allow(ctx, gridv1.Managed_Refresh_FullMethodName); err != nil {
+		return nil, err
+	}
+	return &gridv1.RefreshReply{}, s.agent.checkIn(ctx, false)
+}
+
+// keepCheckingIn checks in when the coordinator appears, after a revocation, and periodically. The owner's activity has no
+// influence on these times.
+func (a *Agent) keepCheckingIn(ctx context.Context) {
+	if a.node.Grid().Drained {
+		if err := a.applyDrain(ctx); err != nil && ctx.Err() == nil {
+			a.log.Warn("cannot drain the worker", "err", err)
+		}
+	}
+	var due <-chan time.Time // nil while the coordinator is absent
+	retry, revoked := checkInRetry, 0
+	for {
+		_, present := a.node.Coordinator()
+		if count := len(a.node.Revocations().All()); !present {
+			due = nil
+		} else if due == nil || count > revoked {
+			due, revoked = time.After(rand.N(checkInSpread*time.Duration(1+len(a.node.Members())))), count
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-a.poolChanged:
+		case <-due:
+			err := a.checkIn(ctx, false)
+			if err != nil && ctx.Err() == nil && jobs.KindOf(err) != jobs.Unsupported { // the first release has no inventory
+				a.log.Info("check-in with the coordinator failed", "err", err)
+			}
+			wait := peer.CheckInEvery
+			if err != nil || a.node.PacketKeyOutdated() {
+				wait, retry = retry, min(2*retry, peer.CheckInEvery)
+			} else {
+				retry = checkInRetry
+			}
+			due = time.After(wait - rand.N(wait/4))
+		}
+	}
+}
+
+func (a *Agent) checkIn(ctx context.Context, left bool) error {
+	select {
+	case a.checkingIn <- struct{}{}:
+		defer func() { <-a.checkingIn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	details, err := Details()
+	if err != nil {
+		return err
+	}
+	details.Sandbox = a.sandboxState()
+	drained := a.node.Grid().Drained
+	err = a.node.CheckIn(ctx, details, left)
+	if a.node.Grid().Drained != drained {
+		a.drainPending = true
+	}
+	if !a.drainPending {
+		return err
+	}
+	drainErr := a.applyDrain(ctx)
+	a.drainPending = drainErr != nil
+	return errors.Join(err, drainErr)
+}
+
+// applyDrain makes the worker release its units and take no more while the agent is drained or leaving.
+func (a *Agent) applyDrain(ctx context.Context) error {
+	if a.worker == nil {
+		return nil
+	}
+	return a.worker.SetLeaving(ctx, a.node.Grid().Drained || len(a.leaving) > 0)
+}
+
+// checkOut removes this agent from the inventory, if the coordinator can be reached.
+func (a *Agent) checkOut(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, workerTimeout)
+	defer cancel()
+	if err := a.checkIn(ctx, true); err != nil {
+		a.log.Info("this machine stays in the inventory until its key is revoked", "err", err)
+	}
+}
+
+func (a *Agent) onPoolChange() {
+	select {
+	case a.poolChanged <- struct{}{}:
+	default: // a wake-up is pending
+	}
+}

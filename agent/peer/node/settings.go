@@ -1,0 +1,124 @@
+package node
+
+import (
+	"context"
+	"net/netip"
+	"reflect"
+	"slices"
+
+	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/gossip"
+	"idlegrid/agent/peer/identity"
+	"idlegrid/jobs"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+// Coordinator returns the coordinator, if it is in the pool.
+func (n *Node) Coordinator() (peer.Member, bool) {
+	for _, m := range n.Members() {
+		if m.Role == peer.Coordinator {
+			return m, true
+		}
+	}
+	return peer.Member{}, false
+}
+
+// CheckIn sends this agent's details to the coordinator, and applies and saves the settings in the reply.
+// Calls must not overlap.
+func (n *Node) CheckIn(ctx context.Context, details *gridv1.MachineDetails, left bool) error {
+	coordinator, ok := n.Coordinator()
+	if !ok {
+		return jobs.Errorf(jobs.Unavailable, "the coordinator is not in the pool")
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	dialer := n.newDialer()
+	defer dialer.Close() // an idle connection from every agent would cost the coordinator memory
+	conn, err := dialer.Conn(coordinator.Address, coordinator.ID)
+	if err != nil {
+		return err
+	}
+	reply, err := gridv1.NewInventoryClient(conn).CheckIn(ctx, &gridv1.CheckInRequest{
+		Details: details, Address: n.Address(), Instance: n.instance, Drained: n.Grid().Drained, Left: left,
+	})
+	if err != nil {
+		return err
+	}
+	return n.applySettings(reply)
+}
+
+func (n *Node) applySettings(reply *gridv1.CheckInReply) error {
+	if err := n.gossip.Rotate(packetKeyFromProto(reply.GetPacketKey())); err != nil {
+		return err
+	}
+	n.clones.Store(new(reply.GetClones()))
+	before := n.Grid()
+	n.changeGrid(func(g *Grid) {
+		g.Drained, g.PacketKey = reply.GetDrained(), n.gossip.PacketKey()
+		if name := reply.GetCoordinatorName(); name != "" && !slices.Contains(g.Coordinators, name) {
+			g.Coordinators = trimCoordinators(slices.Concat(g.Coordinators, []string{name}))
+		}
+	})
+	if reflect.DeepEqual(before, n.Grid()) {
+		return nil
+	}
+	n.log.Info("received new settings from the coordinator", "drained", reply.GetDrained(), "gossip_key_epoch", n.Grid().PacketKey.Epoch)
+	n.applyDrained()
+	return n.disk.Do(n.saveSelf)
+}
+
+// trimCoordinators keeps the first IP addresses and the last DNS names, which are the newest of each.
+func trimCoordinators(addresses []string) []string {
+	ips := slices.DeleteFunc(slices.Clone(addresses), isName)
+	names := slices.DeleteFunc(slices.Clone(addresses), func(a string) bool { return !isName(a) })
+	return slices.Concat(ips[:min(len(ips), maxCoordinators)], names[max(0, len(names)-maxCoordinators):])
+}
+
+// isName reports whether the host of a host:port is a DNS name.
+func isName(address string) bool {
+	_, err := netip.ParseAddrPort(address)
+	return err != nil
+}
+
+// cloneNames lists the machines that run with this peer's key, if there are several. Without the coordinator, only the one
+// that started first notices: gossip shows the other in its place.
+func (n *Node) cloneNames() []string {
+	if names := n.clones.Load(); names != nil && len(*names) > 0 {
+		return *names
+	}
+	if m, ok := n.Member(n.ID()); ok && m.Address != n.Address() {
+		return []string{n.Address(), m.Address}
+	}
+	return nil
+}
+
+func packetKeyFromProto(p *gridv1.PacketKey) gossip.PacketKey {
+	return gossip.PacketKey{Epoch: p.GetEpoch(), Secret: p.GetSecret()}
+}
+
+// PacketKeyFor returns the gossip packet key for an agent, unless the agent is revoked.
+func (n *Node) PacketKeyFor(agent jobs.AgentID) (*gridv1.PacketKey, error) {
+	key := n.gossip.PacketKey() // read first: the list below is then at least as new as the key
+	if err := n.Revocations().Check(agent); err != nil {
+		return nil, err
+	}
+	return &gridv1.PacketKey{Epoch: key.Epoch, Secret: key.Secret}, nil
+}
+
+// PacketKeyOutdated reports whether a key was revoked after this peer's gossip packet key was made.
+func (n *Node) PacketKeyOutdated() bool {
+	return int(n.gossip.PacketKey().Epoch) < len(n.Revocations().All())
+}
+
+// rotatePacketKey makes a coordinator use the packet key of the current revocations. Agents get it when they check in.
+func (n *Node) rotatePacketKey() error {
+	if n.Identity().Caller().Role != peer.Coordinator {
+		return nil
+	}
+	list := n.Revocations()
+	secret, err := identity.PacketKey(n.Identity().Key, list)
+	if err != nil {
+		return err
+	}
+	return n.gossip.Rotate(gossip.PacketKey{Epoch: uint32(len(list.All())), Secret: secret})
+}

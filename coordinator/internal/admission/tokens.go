@@ -1,0 +1,168 @@
+package admission
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"slices"
+	"strings"
+	"time"
+
+	"go.etcd.io/bbolt"
+	"google.golang.org/protobuf/proto"
+
+	"idlegrid/agent/peer/identity"
+	"idlegrid/jobs"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+// bucketTokens maps a token's ID to its expiry (seconds since 1970, big endian) followed by its TokenState. The first release
+// wrote only the expiry, for a used token. If the bucket is lost, Options.TokensSince voids every earlier token.
+var bucketTokens = []byte("tokens")
+
+const (
+	expiryBytes = 8
+	// minTokenPrefix is how many characters of its ID name a token.
+	minTokenPrefix = 6
+
+	askForToken = "ask the operator for a new one: `gridcoordinator token`" //nolint:gosec // a hint, not a credential
+)
+
+// decodeToken reads an entry. One without a readable state counts as used.
+func decodeToken(id, value []byte) *gridv1.TokenState {
+	state := &gridv1.TokenState{}
+	if len(value) > expiryBytes && proto.Unmarshal(value[expiryBytes:], state) == nil && state.GetId() == string(id) {
+		return state
+	}
+	state = &gridv1.TokenState{Id: strings.ToValidUTF8(string(id), "?"), Uses: 1, Keys: [][]byte{nil}}
+	if len(value) == expiryBytes {
+		state.Expires = int64(binary.BigEndian.Uint64(value))
+	}
+	return state
+}
+
+// putToken stores a token's state and deletes expired entries. A damaged entry has no expiry and is kept.
+func putToken(b *bbolt.Bucket, state *gridv1.TokenState, now time.Time) error {
+	for _, old := range allTokens(b) {
+		if old.GetExpires() > 0 && old.GetExpires() < now.Unix() {
+			if err := b.Delete([]byte(old.GetId())); err != nil {
+				return err
+			}
+		}
+	}
+	value, err := proto.MarshalOptions{}.MarshalAppend(binary.BigEndian.AppendUint64(nil, uint64(state.GetExpires())), state)
+	if err != nil {
+		return err
+	}
+	return b.Put([]byte(state.GetId()), value)
+}
+
+func allTokens(b *bbolt.Bucket) (all []*gridv1.TokenState) {
+	c := b.Cursor()
+	for id, value := c.First(); id != nil; id, value = c.Next() {
+		all = append(all, decodeToken(id, value))
+	}
+	return all
+}
+
+// tokenState returns a token's stored state, or that of an unused token.
+func (s *Service) tokenState(b *bbolt.Bucket, t identity.Token) (*gridv1.TokenState, error) {
+	if t.Minted.Before(s.o.TokensSince) {
+		return nil, jobs.WithHint(jobs.Errorf(jobs.Denied, "this token is older than the coordinator's disk, which was restored on %s: "+
+			"whether it was used is not known", s.o.TokensSince.Format(time.DateTime)), askForToken)
+	}
+	if value := b.Get([]byte(t.ID)); value != nil {
+		return decodeToken([]byte(t.ID), value), nil
+	}
+	return &gridv1.TokenState{
+		Id: t.ID, Role: gridv1.Role(t.Role), Class: gridv1.Class(t.Class), Owner: t.Owner, Expires: t.Expires.Unix(), Uses: uint32(t.Uses()),
+	}, nil
+}
+
+// afterUse returns the state of a token after a key has joined with it, or why the key may not. A key that retries, because
+// the reply was lost, counts once.
+func (s *Service) afterUse(b *bbolt.Bucket, t identity.Token, key jobs.KeyID) (*gridv1.TokenState, error) {
+	state, err := s.tokenState(b, t)
+	switch {
+	case err != nil:
+		return nil, err
+	case state.GetRevoked():
+		return nil, jobs.WithHint(jobs.Errorf(jobs.Denied, "this token was revoked"), askForToken)
+	case slices.ContainsFunc(state.GetKeys(), func(k []byte) bool { return bytes.Equal(k, key[:]) }):
+		return state, nil
+	case len(state.GetKeys()) < int(state.GetUses()):
+		state.Keys = append(state.Keys, key[:])
+		return state, nil
+	case state.GetUses() == 1:
+		return nil, jobs.WithHint(jobs.Errorf(jobs.Denied, "this token was used already"),
+			"each machine needs a token of its own, or a shared one: `gridcoordinator token --uses N`")
+	}
+	return nil, jobs.WithHint(jobs.Errorf(jobs.Denied, "this token is used up: all of its %d uses are taken", state.GetUses()), askForToken)
+}
+
+// changeToken stores the state that change returns.
+func (s *Service) changeToken(now time.Time, change func(*bbolt.Bucket) (*gridv1.TokenState, error)) (state *gridv1.TokenState, err error) {
+	err = s.o.Store.UpdateBucket(bucketTokens, func(b *bbolt.Bucket) error {
+		if state, err = change(b); err != nil {
+			return err
+		}
+		return putToken(b, state, now)
+	})
+	return state, err
+}
+
+// redeem records that a key has joined with a token.
+func (s *Service) redeem(t identity.Token, key jobs.KeyID, now time.Time) error {
+	_, err := s.changeToken(now, func(b *bbolt.Bucket) (*gridv1.TokenState, error) { return s.afterUse(b, t, key) })
+	return err
+}
+
+// RegisterToken adds a token to the list before its first use.
+func (s *Service) RegisterToken(text string) (*gridv1.TokenState, error) {
+	return s.changeToken(time.Now(), func(b *bbolt.Bucket) (*gridv1.TokenState, error) { return s.findToken(b, text) })
+}
+
+// RevokeToken makes a token unusable. The name is the token's text or the start of its ID.
+func (s *Service) RevokeToken(name string) (*gridv1.TokenState, error) {
+	s.enrolling.Lock()
+	defer s.enrolling.Unlock()
+	return s.changeToken(time.Now(), func(b *bbolt.Bucket) (*gridv1.TokenState, error) {
+		state, err := s.findToken(b, name)
+		if err == nil {
+			state.Revoked = true
+		}
+		return state, err
+	})
+}
+
+func (s *Service) findToken(b *bbolt.Bucket, name string) (*gridv1.TokenState, error) {
+	const hint = "name an ID from `gridcoordinator token list`, or the whole token"
+	if name = strings.TrimSpace(name); len(name) > identity.MaxTokenID {
+		t, err := s.o.Authority.CheckToken(name)
+		if err != nil {
+			return nil, err
+		}
+		return s.tokenState(b, t)
+	}
+	if len(name) < minTokenPrefix {
+		return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "token ID %q: expected at least %d characters", name, minTokenPrefix), hint)
+	}
+	found := slices.DeleteFunc(allTokens(b), func(t *gridv1.TokenState) bool { return !strings.HasPrefix(t.GetId(), strings.ToUpper(name)) })
+	switch len(found) {
+	case 0:
+		return nil, jobs.WithHint(jobs.Errorf(jobs.NotFound, "no token has the ID %q", name), hint)
+	case 1:
+		return found[0], nil
+	}
+	return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "%d token IDs begin with %q", len(found), name), hint)
+}
+
+// Tokens returns the registered or used tokens that have not expired, in order of expiry.
+func (s *Service) Tokens() (list []*gridv1.TokenState, err error) {
+	err = s.o.Store.UpdateBucket(bucketTokens, func(b *bbolt.Bucket) error {
+		list = slices.DeleteFunc(allTokens(b), func(t *gridv1.TokenState) bool { return t.GetExpires() <= time.Now().Unix() })
+		return nil
+	})
+	slices.SortStableFunc(list, func(a, b *gridv1.TokenState) int { return cmp.Compare(a.GetExpires(), b.GetExpires()) })
+	return list, err
+}

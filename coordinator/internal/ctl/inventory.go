@@ -1,0 +1,106 @@
+package ctl
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"strings"
+
+	"google.golang.org/grpc"
+
+	"idlegrid/agent/peer"
+	"idlegrid/coordinator/internal/gridclient"
+	"idlegrid/jobs"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+// machineView is an enrolled machine as -o json has it. Empty strings are unknown.
+type machineView struct {
+	ID      string   `json:"id"`
+	Host    string   `json:"host"`
+	Class   string   `json:"class"`
+	OS      string   `json:"os"`
+	Version string   `json:"software_version"`
+	Sandbox string   `json:"sandbox"` // ready, unavailable, off
+	State   string   `json:"state"`   // on, off
+	Drained bool     `json:"drained"`
+	Owner   string   `json:"owner"`
+	Address string   `json:"address"`
+	Clones  []string `json:"clones,omitempty"`
+
+	id jobs.AgentID
+}
+
+// fetchInventory asks the coordinator for all enrolled machines, on behalf of a command.
+func fetchInventory(ctx context.Context, g *gridclient.Client, command string) ([]machineView, error) {
+	if g.Identity().Caller().Role != peer.Operator {
+		return nil, jobs.WithHint(jobs.Errorf(jobs.Denied, "%s is for operators", command),
+			"log in with a token from `gridcoordinator token --role operator`")
+	}
+	var reply *gridv1.InventoryReply
+	err := g.CallCoordinator(ctx, command, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
+		reply, err = gridv1.NewInventoryClient(conn).List(ctx, &gridv1.InventoryRequest{})
+		return err
+	})
+	if jobs.KindOf(err) == jobs.Unsupported {
+		return nil, jobs.WithHint(jobs.Errorf(jobs.Unsupported, "%s needs a newer coordinator", command), "upgrade gridcoordinator")
+	}
+	if err != nil {
+		return nil, err
+	}
+	views := make([]machineView, 0, len(reply.GetMachines()))
+	for _, m := range reply.GetMachines() {
+		entry, details := m.GetEntry(), m.GetEntry().GetDetails()
+		v := machineView{
+			ID: hex.EncodeToString(m.GetId()), Host: details.GetHost(), Class: peer.Class(m.GetClass()).String(), OS: details.GetPlatform(),
+			Version: details.GetVersion(), Sandbox: details.GetSandbox(), State: "off", Drained: entry.GetDrained(),
+			Owner: m.GetOwner(), Address: entry.GetAddress(), Clones: m.GetClones(),
+		}
+		if v.id, err = jobs.KeyIDFromBytes(m.GetId()); err != nil {
+			return nil, err
+		}
+		if m.GetOn() {
+			v.State = "on"
+		}
+		views = append(views, v)
+	}
+	return views, nil
+}
+
+func (a *app) allNodes(ctx context.Context) (err error) {
+	g, err := a.openGrid(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, g.Close()) }()
+	machines, err := fetchInventory(ctx, g, "nodes --all")
+	if err != nil {
+		return err
+	}
+	a.say("%s enrolled", count(len(machines), "machine"))
+	d := data{value: machines, narrow: 7, rows: [][]string{{"ID", "HOST", "CLASS", "OS", "VERSION", "SANDBOX", "STATE", "OWNER", "ADDRESS"}}}
+	unknown := 0
+	for _, m := range machines {
+		state := m.State
+		if m.Drained {
+			state += ",drained"
+		}
+		if len(m.Clones) > 0 {
+			state += ",cloned"
+			a.say("the state folder of %s is cloned: %s", m.id.Short(), clean(strings.Join(m.Clones, ", ")))
+		}
+		if m.Version == "" {
+			unknown++
+		}
+		row := []string{m.id.Short(), m.Host, m.Class, m.OS, m.Version, m.Sandbox, state, m.Owner, m.Address}
+		for i := range row {
+			row[i] = cmp.Or(row[i], "-")
+		}
+		d.rows, d.names = append(d.rows, row), append(d.names, m.ID)
+	}
+	if unknown > 0 {
+		a.say("no details from %s: older versions of gridagent do not report them", count(unknown, "machine"))
+	}
+	return a.show(d)
+}

@@ -1,0 +1,172 @@
+// Package inventory keeps the coordinator's list of enrolled machines. It stores no times and nothing that depends on an
+// owner's activity.
+package inventory
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"unicode"
+
+	"go.etcd.io/bbolt"
+	"google.golang.org/protobuf/proto"
+
+	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/node"
+	"idlegrid/jobs"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+// maxDetail bounds each text that an agent reports, in bytes. It fits any host name.
+const maxDetail = 255
+
+var bucketMachines = []byte("machines") // agent ID → MachineEntry
+
+// Service is the inventory. It answers Inventory calls.
+type Service struct {
+	gridv1.UnimplementedInventoryServer
+	node      *node.Node
+	name      string
+	log       *slog.Logger
+	instances instances
+
+	mu      sync.Mutex                            // guards entries and orders writes
+	entries map[jobs.AgentID]*gridv1.MachineEntry // values are replaced, never modified
+}
+
+// New loads the inventory from a coordinator's node.
+func New(n *node.Node, log *slog.Logger) (*Service, error) {
+	s := &Service{node: n, name: n.NamedAddress(), log: log.With("component", "inventory"), entries: map[jobs.AgentID]*gridv1.MachineEntry{}}
+	return s, n.Store.UpdateBucket(bucketMachines, func(b *bbolt.Bucket) error {
+		return b.ForEach(func(key, value []byte) error {
+			entry := &gridv1.MachineEntry{}
+			id, err := jobs.KeyIDFromBytes(key)
+			if err == nil {
+				err = proto.Unmarshal(value, entry)
+			}
+			if err == nil {
+				s.entries[id] = entry
+			} else {
+				s.log.Warn("skipping a damaged inventory entry; the machine's next check-in replaces it", "err", err)
+			}
+			return nil
+		})
+	})
+}
+
+// update changes a machine's entry and returns the result. It writes to disk only if something changed.
+func (s *Service) update(id jobs.AgentID, change func(*gridv1.MachineEntry)) (*gridv1.MachineEntry, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	entry := proto.CloneOf(cmp.Or(s.entries[id], &gridv1.MachineEntry{}))
+	if change(entry); proto.Equal(entry, s.entries[id]) {
+		return entry, nil
+	}
+	value, err := proto.Marshal(entry)
+	if err == nil {
+		err = s.node.Store.UpdateBucket(bucketMachines, func(b *bbolt.Bucket) error { return b.Put(id[:], value) })
+	}
+	if err == nil {
+		s.entries[id] = entry
+	}
+	return entry, err
+}
+
+// Enrolled records the details that an agent sent with its token. The first release sends none.
+func (s *Service) Enrolled(id jobs.AgentID, details *gridv1.MachineDetails) error {
+	_, err := s.update(id, func(e *gridv1.MachineEntry) { e.Details, e.Left = sanitize(details), false })
+	return err
+}
+
+// sanitize returns the known fields of details, printable and of bounded length.
+func sanitize(d *gridv1.MachineDetails) *gridv1.MachineDetails {
+	text := func(s string) string {
+		return strings.Map(func(r rune) rune {
+			if !unicode.IsPrint(r) {
+				return '?'
+			}
+			return r
+		}, strings.ToValidUTF8(s[:min(len(s), maxDetail)], ""))
+	}
+	return &gridv1.MachineDetails{
+		Host: text(d.GetHost()), Platform: text(d.GetPlatform()), Version: text(d.GetVersion()), Sandbox: text(d.GetSandbox()),
+		Revision: d.GetRevision(),
+	}
+}
+
+// Run records the addresses of agents that are too old to check in, whenever the pool changes, until ctx ends.
+func (s *Service) Run(ctx context.Context, poolChanged <-chan struct{}) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-poolChanged:
+		}
+		for _, m := range s.node.Members() {
+			if m.Role != peer.Agent || m.Revision >= peer.RevisionInventory {
+				continue
+			}
+			_, err := s.update(m.ID, func(e *gridv1.MachineEntry) { // after a downgrade, only host and platform still hold
+				e.Address, e.Left, e.Drained = m.Address, false, nil
+				e.Details = &gridv1.MachineDetails{Host: e.GetDetails().GetHost(), Platform: e.GetDetails().GetPlatform()}
+			})
+			if err != nil {
+				s.log.Warn("cannot update the inventory", "err", err)
+				break
+			}
+		}
+	}
+}
+
+// Machines returns all agents that have enrolled and have neither left nor been revoked, ordered by host name.
+func (s *Service) Machines() []*gridv1.EnrolledMachine {
+	all := map[jobs.AgentID]*gridv1.EnrolledMachine{}
+	add := func(id jobs.AgentID) *gridv1.EnrolledMachine {
+		if all[id] == nil {
+			all[id] = &gridv1.EnrolledMachine{Id: id[:], Clones: s.instances.clones(id)}
+		}
+		return all[id]
+	}
+	s.mu.Lock()
+	for id, entry := range s.entries {
+		add(id).Entry = entry
+	}
+	s.mu.Unlock()
+	for _, who := range s.node.Store.Certified() {
+		if who.Role == peer.Agent {
+			m := add(who.ID)
+			if m.Class = gridv1.Class(who.Class); who.Owner != who.ID.String() {
+				m.Owner = who.Owner
+			}
+		}
+	}
+	for _, member := range s.node.Members() {
+		if member.Role == peer.Agent {
+			m := add(member.ID)
+			m.Class, m.On = gridv1.Class(member.Class), true
+		}
+	}
+	revoked := s.node.Revocations()
+	maps.DeleteFunc(all, func(id jobs.AgentID, m *gridv1.EnrolledMachine) bool {
+		return revoked.Has(id) || m.GetEntry().GetLeft() && !m.GetOn()
+	})
+	return slices.SortedFunc(maps.Values(all), func(a, b *gridv1.EnrolledMachine) int {
+		return cmp.Or(cmp.Compare(a.GetEntry().GetDetails().GetHost(), b.GetEntry().GetDetails().GetHost()), slices.Compare(a.GetId(), b.GetId()))
+	})
+}
+
+// Offline returns the enrolled agents that are not in the pool. One that has never reported a revision counts as revision 0.
+func (s *Service) Offline() (members []peer.Member) {
+	for _, m := range s.Machines() {
+		if entry := m.GetEntry(); !m.GetOn() {
+			members = append(members, peer.Member{
+				ID: jobs.AgentID(m.GetId()), Role: peer.Agent, Class: peer.Class(m.GetClass()), Revision: int(entry.GetDetails().GetRevision()),
+			})
+		}
+	}
+	return members
+}

@@ -1,0 +1,93 @@
+package inventory
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"time"
+
+	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/rpc"
+	"idlegrid/jobs"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+// refreshTimeout bounds the wait for an agent that was asked to check in.
+const refreshTimeout = 2 * time.Second
+
+// CheckIn records an agent's details and returns its settings.
+func (s *Service) CheckIn(ctx context.Context, req *gridv1.CheckInRequest) (*gridv1.CheckInReply, error) {
+	who, err := rpc.Allow(ctx, gridv1.Inventory_CheckIn_FullMethodName)
+	if err != nil {
+		return nil, err
+	}
+	if address, err := netip.ParseAddrPort(req.GetAddress()); err != nil || address.Addr().Zone() != "" {
+		return nil, jobs.Errorf(jobs.Invalid, "check-in with the address %.80q: expected IP:port", req.GetAddress())
+	}
+	details := sanitize(req.GetDetails())
+	if previous := s.instances.checkIn(who.ID, req.GetInstance(), details.GetHost(), req.GetAddress()); previous != "" {
+		s.refresh(ctx, who.ID, previous) // a clone checks in again; if the machine has only moved, nothing answers
+	}
+	entry, err := s.update(who.ID, func(e *gridv1.MachineEntry) {
+		e.Details, e.Address, e.Left = details, req.GetAddress(), req.GetLeft()
+		if e.Drained == nil {
+			e.Drained = new(req.GetDrained())
+		}
+	})
+	if err != nil { // a full disk must not keep the new gossip key from agents
+		s.log.Warn("cannot update the inventory", "agent", who.ID, "err", err)
+	}
+	key, err := s.node.PacketKeyFor(who.ID)
+	if err != nil {
+		return nil, err
+	}
+	return &gridv1.CheckInReply{Drained: entry.GetDrained(), PacketKey: key, CoordinatorName: s.name, Clones: s.instances.clones(who.ID)}, nil
+}
+
+// List returns all enrolled machines.
+func (s *Service) List(ctx context.Context, _ *gridv1.InventoryRequest) (*gridv1.InventoryReply, error) {
+	if _, err := rpc.Allow(ctx, gridv1.Inventory_List_FullMethodName); err != nil {
+		return nil, err
+	}
+	return &gridv1.InventoryReply{Machines: s.Machines()}, nil
+}
+
+// Drain stores whether a machine is drained, and asks the machine to apply the setting.
+func (s *Service) Drain(ctx context.Context, req *gridv1.DrainRequest) (*gridv1.DrainReply, error) {
+	who, err := rpc.Allow(ctx, gridv1.Inventory_Drain_FullMethodName)
+	if err != nil {
+		return nil, err
+	}
+	id, err := jobs.KeyIDFromBytes(req.GetId())
+	if err != nil {
+		return nil, err
+	}
+	all := slices.Concat(s.node.Members(), s.Offline())
+	i := slices.IndexFunc(all, func(m peer.Member) bool { return m.ID == id && m.Role == peer.Agent })
+	if i < 0 {
+		return nil, jobs.Errorf(jobs.NotFound, "no enrolled machine has the ID %s", id.Short())
+	}
+	if req.GetDrained() && all[i].Revision < peer.RevisionInventory {
+		return nil, jobs.WithHint(jobs.Errorf(jobs.Unsupported, "drain needs a newer gridagent on %s", id.Short()),
+			"upgrade it, or run `gridagent stop` on that machine")
+	}
+	if _, err := s.update(id, func(e *gridv1.MachineEntry) { e.Drained = new(req.GetDrained()) }); err != nil {
+		return nil, err
+	}
+	s.log.Info("drain setting changed", "agent", id, "drained", req.GetDrained(), "operator", who.Owner)
+	return &gridv1.DrainReply{Applied: all[i].Address != "" && s.refresh(ctx, id, all[i].Address)}, nil
+}
+
+// refresh asks the agent at an address to check in, and reports whether it did.
+func (s *Service) refresh(ctx context.Context, id jobs.AgentID, address string) bool {
+	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
+	defer cancel()
+	conn, err := s.node.Dialer.Conn(address, id)
+	if err == nil {
+		_, err = gridv1.NewManagedClient(conn).Refresh(ctx, &gridv1.RefreshRequest{})
+	}
+	if err != nil {
+		s.log.Debug("an agent did not check in on request", "agent", id, "address", address, "err", err)
+	}
+	return err == nil
+}
