@@ -13,6 +13,7 @@ import (
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/agent/program"
 	"idlegrid/jobs"
+	"idlegrid/jobs/environment"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -35,14 +36,15 @@ func Details() (*gridv1.MachineDetails, error) {
 	}, nil
 }
 
-func (a *Agent) sandboxState() string {
-	switch {
-	case a.o.Native == nil:
-		return "off"
-	case a.o.Native() != nil:
-		return "unavailable"
+// sandboxState returns the state of the sandbox and, if it is ready, the platform of native jobs.
+func (a *Agent) sandboxState() (state, platform string) {
+	if a.o.Native != nil && a.o.Native() != nil {
+		return "unavailable", ""
 	}
-	return "ready"
+	if allowed, err := a.NativeState(); !allowed || err != nil {
+		return "off", ""
+	}
+	return "ready", environment.Platform()
 }
 
 // managed lets the coordinator request a check-in.
@@ -107,7 +109,7 @@ func (a *Agent) checkIn(ctx context.Context, left bool) error {
 	if err != nil {
 		return err
 	}
-	details.Sandbox = a.sandboxState()
+	details.Sandbox, details.NativePlatform = a.sandboxState()
 	drained := a.node.Grid().Drained
 	err = a.node.CheckIn(ctx, details, left)
 	if a.node.Grid().Drained != drained {

@@ -60,6 +60,7 @@ const promised = `
 /grid.v1.Machine/Inspect         -      -       yes         -         -       -
 /grid.v1.Inventory/CheckIn       -      yes     -           -         -       -
 /grid.v1.Inventory/List          -      -       -           -         yes     -
+/grid.v1.Inventory/Platforms     -      -       -           yes       yes     -
 /grid.v1.Inventory/Drain         -      -       -           -         yes     -
 /grid.v1.Managed/Refresh         -      -       yes         -         -       -
 /grid.v1.Tokens/Register         -      -       yes         -         -       -

@@ -86,7 +86,7 @@ func TestFleetCommands(t *testing.T) {
 	g.exits(1, "gridctl", "undrain", running, "no-such-pc").says(t, "no machine has")
 	g.must("gridctl", "undrain", running).says(t, "is undrained")
 	g.awaitEligible(1)
-	g.must("gridagent", "leave", "--state", g.agents[0].state, "--yes")
+	g.must("gridagent", "leave", "--state", g.agents[0].state)
 	g.until("the agent has left the inventory", func() bool { return !strings.Contains(g.must("gridctl", "nodes", "--all").stdout, running) })
 }
 

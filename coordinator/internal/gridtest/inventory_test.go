@@ -200,3 +200,23 @@ func TestDamagedRecordsReviveNoToken(t *testing.T) {
 		}
 	})
 }
+
+func TestReportedDetails(t *testing.T) {
+	gridtest.Run(t, 3, func(g *gridtest.Grid) {
+		time.Sleep(time.Second)
+		for _, m := range g.Agents[:2] {
+			details := &gridv1.MachineDetails{Host: "pc\n" + strings.Repeat("ä", 1000), NativePlatform: "win-64"}
+			if err := m.Node().CheckIn(t.Context(), details, false); err != nil {
+				t.Fatal(err)
+			}
+			if host := inventoryEntry(g, m.Node().ID()).GetEntry().GetDetails().GetHost(); host != "pc?"+strings.Repeat("ä", 126) {
+				t.Errorf("host name %q", host)
+			}
+			m.Stop()
+		}
+		reply, err := inventoryClient(g).Platforms(t.Context(), &gridv1.InventoryRequest{})
+		if !slices.Equal(reply.GetNative(), []string{"win-64"}) {
+			t.Errorf("platforms: %v, %v", reply, err)
+		}
+	})
+}

@@ -94,7 +94,7 @@ func sanitize(d *gridv1.MachineDetails) *gridv1.MachineDetails {
 	}
 	return &gridv1.MachineDetails{
 		Host: text(d.GetHost()), Platform: text(d.GetPlatform()), Version: text(d.GetVersion()), Sandbox: text(d.GetSandbox()),
-		Revision: d.GetRevision(),
+		Revision: d.GetRevision(), NativePlatform: text(d.GetNativePlatform()),
 	}
 }
 

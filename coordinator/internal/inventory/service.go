@@ -52,6 +52,21 @@ func (s *Service) List(ctx context.Context, _ *gridv1.InventoryRequest) (*gridv1
 	return &gridv1.InventoryReply{Machines: s.Machines()}, nil
 }
 
+// Platforms returns the platforms of the machines that run native jobs.
+func (s *Service) Platforms(ctx context.Context, _ *gridv1.InventoryRequest) (*gridv1.PlatformsReply, error) {
+	if _, err := rpc.Allow(ctx, gridv1.Inventory_Platforms_FullMethodName); err != nil {
+		return nil, err
+	}
+	var native []string
+	for _, m := range s.Machines() {
+		if platform := m.GetEntry().GetDetails().GetNativePlatform(); platform != "" {
+			native = append(native, platform)
+		}
+	}
+	slices.Sort(native)
+	return &gridv1.PlatformsReply{Native: slices.Compact(native)}, nil
+}
+
 // Drain stores whether a machine is drained, and asks the machine to apply the setting.
 func (s *Service) Drain(ctx context.Context, req *gridv1.DrainRequest) (*gridv1.DrainReply, error) {
 	who, err := rpc.Allow(ctx, gridv1.Inventory_Drain_FullMethodName)

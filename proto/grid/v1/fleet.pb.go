@@ -32,9 +32,11 @@ type MachineDetails struct {
 	// The sandbox for native jobs: ready, unavailable or off. Empty: not tested yet.
 	Sandbox string `protobuf:"bytes,4,opt,name=sandbox,proto3" json:"sandbox,omitempty"`
 	// As in NodeMeta.
-	Revision      uint32 `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Revision uint32 `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"`
+	// Such as win-64, if the sandbox is ready.
+	NativePlatform string `protobuf:"bytes,6,opt,name=native_platform,json=nativePlatform,proto3" json:"native_platform,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *MachineDetails) Reset() {
@@ -100,6 +102,13 @@ func (x *MachineDetails) GetRevision() uint32 {
 		return x.Revision
 	}
 	return 0
+}
+
+func (x *MachineDetails) GetNativePlatform() string {
+	if x != nil {
+		return x.NativePlatform
+	}
+	return ""
 }
 
 // PacketKey encrypts gossip packets after a revocation.
@@ -544,6 +553,50 @@ func (x *InventoryReply) GetMachines() []*EnrolledMachine {
 	return nil
 }
 
+type PlatformsReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Native        []string               `protobuf:"bytes,1,rep,name=native,proto3" json:"native,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PlatformsReply) Reset() {
+	*x = PlatformsReply{}
+	mi := &file_grid_v1_fleet_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PlatformsReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PlatformsReply) ProtoMessage() {}
+
+func (x *PlatformsReply) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_fleet_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PlatformsReply.ProtoReflect.Descriptor instead.
+func (*PlatformsReply) Descriptor() ([]byte, []int) {
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *PlatformsReply) GetNative() []string {
+	if x != nil {
+		return x.Native
+	}
+	return nil
+}
+
 type DrainRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -554,7 +607,7 @@ type DrainRequest struct {
 
 func (x *DrainRequest) Reset() {
 	*x = DrainRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[8]
+	mi := &file_grid_v1_fleet_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -566,7 +619,7 @@ func (x *DrainRequest) String() string {
 func (*DrainRequest) ProtoMessage() {}
 
 func (x *DrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[8]
+	mi := &file_grid_v1_fleet_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -579,7 +632,7 @@ func (x *DrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRequest.ProtoReflect.Descriptor instead.
 func (*DrainRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{8}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DrainRequest) GetId() []byte {
@@ -606,7 +659,7 @@ type DrainReply struct {
 
 func (x *DrainReply) Reset() {
 	*x = DrainReply{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[9]
+	mi := &file_grid_v1_fleet_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -618,7 +671,7 @@ func (x *DrainReply) String() string {
 func (*DrainReply) ProtoMessage() {}
 
 func (x *DrainReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[9]
+	mi := &file_grid_v1_fleet_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -631,7 +684,7 @@ func (x *DrainReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainReply.ProtoReflect.Descriptor instead.
 func (*DrainReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{9}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DrainReply) GetApplied() bool {
@@ -649,7 +702,7 @@ type RefreshRequest struct {
 
 func (x *RefreshRequest) Reset() {
 	*x = RefreshRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[10]
+	mi := &file_grid_v1_fleet_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -661,7 +714,7 @@ func (x *RefreshRequest) String() string {
 func (*RefreshRequest) ProtoMessage() {}
 
 func (x *RefreshRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[10]
+	mi := &file_grid_v1_fleet_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -674,7 +727,7 @@ func (x *RefreshRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefreshRequest.ProtoReflect.Descriptor instead.
 func (*RefreshRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{10}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{11}
 }
 
 type RefreshReply struct {
@@ -685,7 +738,7 @@ type RefreshReply struct {
 
 func (x *RefreshReply) Reset() {
 	*x = RefreshReply{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[11]
+	mi := &file_grid_v1_fleet_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -697,7 +750,7 @@ func (x *RefreshReply) String() string {
 func (*RefreshReply) ProtoMessage() {}
 
 func (x *RefreshReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[11]
+	mi := &file_grid_v1_fleet_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -710,7 +763,7 @@ func (x *RefreshReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefreshReply.ProtoReflect.Descriptor instead.
 func (*RefreshReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{11}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{12}
 }
 
 type TokenRequest struct {
@@ -723,7 +776,7 @@ type TokenRequest struct {
 
 func (x *TokenRequest) Reset() {
 	*x = TokenRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[12]
+	mi := &file_grid_v1_fleet_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -735,7 +788,7 @@ func (x *TokenRequest) String() string {
 func (*TokenRequest) ProtoMessage() {}
 
 func (x *TokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[12]
+	mi := &file_grid_v1_fleet_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -748,7 +801,7 @@ func (x *TokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenRequest.ProtoReflect.Descriptor instead.
 func (*TokenRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{12}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *TokenRequest) GetToken() string {
@@ -766,7 +819,7 @@ type TokenListRequest struct {
 
 func (x *TokenListRequest) Reset() {
 	*x = TokenListRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[13]
+	mi := &file_grid_v1_fleet_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -778,7 +831,7 @@ func (x *TokenListRequest) String() string {
 func (*TokenListRequest) ProtoMessage() {}
 
 func (x *TokenListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[13]
+	mi := &file_grid_v1_fleet_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -791,7 +844,7 @@ func (x *TokenListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenListRequest.ProtoReflect.Descriptor instead.
 func (*TokenListRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{13}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{14}
 }
 
 type TokenListReply struct {
@@ -803,7 +856,7 @@ type TokenListReply struct {
 
 func (x *TokenListReply) Reset() {
 	*x = TokenListReply{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[14]
+	mi := &file_grid_v1_fleet_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -815,7 +868,7 @@ func (x *TokenListReply) String() string {
 func (*TokenListReply) ProtoMessage() {}
 
 func (x *TokenListReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[14]
+	mi := &file_grid_v1_fleet_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -828,7 +881,7 @@ func (x *TokenListReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenListReply.ProtoReflect.Descriptor instead.
 func (*TokenListReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{14}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *TokenListReply) GetTokens() []*TokenState {
@@ -858,7 +911,7 @@ type TokenState struct {
 
 func (x *TokenState) Reset() {
 	*x = TokenState{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[15]
+	mi := &file_grid_v1_fleet_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -870,7 +923,7 @@ func (x *TokenState) String() string {
 func (*TokenState) ProtoMessage() {}
 
 func (x *TokenState) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[15]
+	mi := &file_grid_v1_fleet_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -883,7 +936,7 @@ func (x *TokenState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenState.ProtoReflect.Descriptor instead.
 func (*TokenState) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{15}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *TokenState) GetId() string {
@@ -946,13 +999,14 @@ var File_grid_v1_fleet_proto protoreflect.FileDescriptor
 
 const file_grid_v1_fleet_proto_rawDesc = "" +
 	"\n" +
-	"\x13grid/v1/fleet.proto\x12\agrid.v1\x1a\x12grid/v1/peer.proto\"\x90\x01\n" +
+	"\x13grid/v1/fleet.proto\x12\agrid.v1\x1a\x12grid/v1/peer.proto\"\xb9\x01\n" +
 	"\x0eMachineDetails\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x1a\n" +
 	"\bplatform\x18\x02 \x01(\tR\bplatform\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\tR\aversion\x12\x18\n" +
 	"\asandbox\x18\x04 \x01(\tR\asandbox\x12\x1a\n" +
-	"\brevision\x18\x05 \x01(\rR\brevision\"9\n" +
+	"\brevision\x18\x05 \x01(\rR\brevision\x12'\n" +
+	"\x0fnative_platform\x18\x06 \x01(\tR\x0enativePlatform\"9\n" +
 	"\tPacketKey\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\rR\x05epoch\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\fR\x06secret\"\xa7\x01\n" +
@@ -984,7 +1038,9 @@ const file_grid_v1_fleet_proto_rawDesc = "" +
 	"\x06clones\x18\x06 \x03(\tR\x06clones\"\x12\n" +
 	"\x10InventoryRequest\"F\n" +
 	"\x0eInventoryReply\x124\n" +
-	"\bmachines\x18\x01 \x03(\v2\x18.grid.v1.EnrolledMachineR\bmachines\"8\n" +
+	"\bmachines\x18\x01 \x03(\v2\x18.grid.v1.EnrolledMachineR\bmachines\"(\n" +
+	"\x0ePlatformsReply\x12\x16\n" +
+	"\x06native\x18\x01 \x03(\tR\x06native\"8\n" +
 	"\fDrainRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x18\n" +
 	"\adrained\x18\x02 \x01(\bR\adrained\"&\n" +
@@ -1007,10 +1063,11 @@ const file_grid_v1_fleet_proto_rawDesc = "" +
 	"\aexpires\x18\x05 \x01(\x03R\aexpires\x12\x12\n" +
 	"\x04uses\x18\x06 \x01(\rR\x04uses\x12\x12\n" +
 	"\x04keys\x18\a \x03(\fR\x04keys\x12\x18\n" +
-	"\arevoked\x18\b \x01(\bR\arevoked2\xb7\x01\n" +
+	"\arevoked\x18\b \x01(\bR\arevoked2\xf8\x01\n" +
 	"\tInventory\x129\n" +
 	"\aCheckIn\x12\x17.grid.v1.CheckInRequest\x1a\x15.grid.v1.CheckInReply\x12:\n" +
-	"\x04List\x12\x19.grid.v1.InventoryRequest\x1a\x17.grid.v1.InventoryReply\x123\n" +
+	"\x04List\x12\x19.grid.v1.InventoryRequest\x1a\x17.grid.v1.InventoryReply\x12?\n" +
+	"\tPlatforms\x12\x19.grid.v1.InventoryRequest\x1a\x17.grid.v1.PlatformsReply\x123\n" +
 	"\x05Drain\x12\x15.grid.v1.DrainRequest\x1a\x13.grid.v1.DrainReply2D\n" +
 	"\aManaged\x129\n" +
 	"\aRefresh\x12\x17.grid.v1.RefreshRequest\x1a\x15.grid.v1.RefreshReply2\xb2\x01\n" +
@@ -1031,7 +1088,7 @@ func file_grid_v1_fleet_proto_rawDescGZIP() []byte {
 	return file_grid_v1_fleet_proto_rawDescData
 }
 
-var file_grid_v1_fleet_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_grid_v1_fleet_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_grid_v1_fleet_proto_goTypes = []any{
 	(*MachineDetails)(nil),   // 0: grid.v1.MachineDetails
 	(*PacketKey)(nil),        // 1: grid.v1.PacketKey
@@ -1041,43 +1098,46 @@ var file_grid_v1_fleet_proto_goTypes = []any{
 	(*EnrolledMachine)(nil),  // 5: grid.v1.EnrolledMachine
 	(*InventoryRequest)(nil), // 6: grid.v1.InventoryRequest
 	(*InventoryReply)(nil),   // 7: grid.v1.InventoryReply
-	(*DrainRequest)(nil),     // 8: grid.v1.DrainRequest
-	(*DrainReply)(nil),       // 9: grid.v1.DrainReply
-	(*RefreshRequest)(nil),   // 10: grid.v1.RefreshRequest
-	(*RefreshReply)(nil),     // 11: grid.v1.RefreshReply
-	(*TokenRequest)(nil),     // 12: grid.v1.TokenRequest
-	(*TokenListRequest)(nil), // 13: grid.v1.TokenListRequest
-	(*TokenListReply)(nil),   // 14: grid.v1.TokenListReply
-	(*TokenState)(nil),       // 15: grid.v1.TokenState
-	(Class)(0),               // 16: grid.v1.Class
-	(Role)(0),                // 17: grid.v1.Role
+	(*PlatformsReply)(nil),   // 8: grid.v1.PlatformsReply
+	(*DrainRequest)(nil),     // 9: grid.v1.DrainRequest
+	(*DrainReply)(nil),       // 10: grid.v1.DrainReply
+	(*RefreshRequest)(nil),   // 11: grid.v1.RefreshRequest
+	(*RefreshReply)(nil),     // 12: grid.v1.RefreshReply
+	(*TokenRequest)(nil),     // 13: grid.v1.TokenRequest
+	(*TokenListRequest)(nil), // 14: grid.v1.TokenListRequest
+	(*TokenListReply)(nil),   // 15: grid.v1.TokenListReply
+	(*TokenState)(nil),       // 16: grid.v1.TokenState
+	(Class)(0),               // 17: grid.v1.Class
+	(Role)(0),                // 18: grid.v1.Role
 }
 var file_grid_v1_fleet_proto_depIdxs = []int32{
 	0,  // 0: grid.v1.CheckInRequest.details:type_name -> grid.v1.MachineDetails
 	1,  // 1: grid.v1.CheckInReply.packet_key:type_name -> grid.v1.PacketKey
 	0,  // 2: grid.v1.MachineEntry.details:type_name -> grid.v1.MachineDetails
-	16, // 3: grid.v1.EnrolledMachine.class:type_name -> grid.v1.Class
+	17, // 3: grid.v1.EnrolledMachine.class:type_name -> grid.v1.Class
 	4,  // 4: grid.v1.EnrolledMachine.entry:type_name -> grid.v1.MachineEntry
 	5,  // 5: grid.v1.InventoryReply.machines:type_name -> grid.v1.EnrolledMachine
-	15, // 6: grid.v1.TokenListReply.tokens:type_name -> grid.v1.TokenState
-	17, // 7: grid.v1.TokenState.role:type_name -> grid.v1.Role
-	16, // 8: grid.v1.TokenState.class:type_name -> grid.v1.Class
+	16, // 6: grid.v1.TokenListReply.tokens:type_name -> grid.v1.TokenState
+	18, // 7: grid.v1.TokenState.role:type_name -> grid.v1.Role
+	17, // 8: grid.v1.TokenState.class:type_name -> grid.v1.Class
 	2,  // 9: grid.v1.Inventory.CheckIn:input_type -> grid.v1.CheckInRequest
 	6,  // 10: grid.v1.Inventory.List:input_type -> grid.v1.InventoryRequest
-	8,  // 11: grid.v1.Inventory.Drain:input_type -> grid.v1.DrainRequest
-	10, // 12: grid.v1.Managed.Refresh:input_type -> grid.v1.RefreshRequest
-	12, // 13: grid.v1.Tokens.Register:input_type -> grid.v1.TokenRequest
-	13, // 14: grid.v1.Tokens.List:input_type -> grid.v1.TokenListRequest
-	12, // 15: grid.v1.Tokens.Revoke:input_type -> grid.v1.TokenRequest
-	3,  // 16: grid.v1.Inventory.CheckIn:output_type -> grid.v1.CheckInReply
-	7,  // 17: grid.v1.Inventory.List:output_type -> grid.v1.InventoryReply
-	9,  // 18: grid.v1.Inventory.Drain:output_type -> grid.v1.DrainReply
-	11, // 19: grid.v1.Managed.Refresh:output_type -> grid.v1.RefreshReply
-	15, // 20: grid.v1.Tokens.Register:output_type -> grid.v1.TokenState
-	14, // 21: grid.v1.Tokens.List:output_type -> grid.v1.TokenListReply
-	15, // 22: grid.v1.Tokens.Revoke:output_type -> grid.v1.TokenState
-	16, // [16:23] is the sub-list for method output_type
-	9,  // [9:16] is the sub-list for method input_type
+	6,  // 11: grid.v1.Inventory.Platforms:input_type -> grid.v1.InventoryRequest
+	9,  // 12: grid.v1.Inventory.Drain:input_type -> grid.v1.DrainRequest
+	11, // 13: grid.v1.Managed.Refresh:input_type -> grid.v1.RefreshRequest
+	13, // 14: grid.v1.Tokens.Register:input_type -> grid.v1.TokenRequest
+	14, // 15: grid.v1.Tokens.List:input_type -> grid.v1.TokenListRequest
+	13, // 16: grid.v1.Tokens.Revoke:input_type -> grid.v1.TokenRequest
+	3,  // 17: grid.v1.Inventory.CheckIn:output_type -> grid.v1.CheckInReply
+	7,  // 18: grid.v1.Inventory.List:output_type -> grid.v1.InventoryReply
+	8,  // 19: grid.v1.Inventory.Platforms:output_type -> grid.v1.PlatformsReply
+	10, // 20: grid.v1.Inventory.Drain:output_type -> grid.v1.DrainReply
+	12, // 21: grid.v1.Managed.Refresh:output_type -> grid.v1.RefreshReply
+	16, // 22: grid.v1.Tokens.Register:output_type -> grid.v1.TokenState
+	15, // 23: grid.v1.Tokens.List:output_type -> grid.v1.TokenListReply
+	16, // 24: grid.v1.Tokens.Revoke:output_type -> grid.v1.TokenState
+	17, // [17:25] is the sub-list for method output_type
+	9,  // [9:17] is the sub-list for method input_type
 	9,  // [9:9] is the sub-list for extension type_name
 	9,  // [9:9] is the sub-list for extension extendee
 	0,  // [0:9] is the sub-list for field type_name
@@ -1096,7 +1156,7 @@ func file_grid_v1_fleet_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_grid_v1_fleet_proto_rawDesc), len(file_grid_v1_fleet_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

@@ -19,9 +19,10 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Inventory_CheckIn_FullMethodName = "/grid.v1.Inventory/CheckIn"
-	Inventory_List_FullMethodName    = "/grid.v1.Inventory/List"
-	Inventory_Drain_FullMethodName   = "/grid.v1.Inventory/Drain"
+	Inventory_CheckIn_FullMethodName   = "/grid.v1.Inventory/CheckIn"
+	Inventory_List_FullMethodName      = "/grid.v1.Inventory/List"
+	Inventory_Platforms_FullMethodName = "/grid.v1.Inventory/Platforms"
+	Inventory_Drain_FullMethodName     = "/grid.v1.Inventory/Drain"
 )
 
 // InventoryClient is the client API for Inventory service.
@@ -34,6 +35,8 @@ type InventoryClient interface {
 	CheckIn(ctx context.Context, in *CheckInRequest, opts ...grpc.CallOption) (*CheckInReply, error)
 	// List returns all enrolled machines to an operator, including those that are off.
 	List(ctx context.Context, in *InventoryRequest, opts ...grpc.CallOption) (*InventoryReply, error)
+	// Platforms tells a submitter which platforms run native jobs in this grid.
+	Platforms(ctx context.Context, in *InventoryRequest, opts ...grpc.CallOption) (*PlatformsReply, error)
 	// Drain takes a machine out of service, or puts it back.
 	Drain(ctx context.Context, in *DrainRequest, opts ...grpc.CallOption) (*DrainReply, error)
 }
@@ -66,6 +69,16 @@ func (c *inventoryClient) List(ctx context.Context, in *InventoryRequest, opts .
 	return out, nil
 }
 
+func (c *inventoryClient) Platforms(ctx context.Context, in *InventoryRequest, opts ...grpc.CallOption) (*PlatformsReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PlatformsReply)
+	err := c.cc.Invoke(ctx, Inventory_Platforms_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *inventoryClient) Drain(ctx context.Context, in *DrainRequest, opts ...grpc.CallOption) (*DrainReply, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(DrainReply)
@@ -86,6 +99,8 @@ type InventoryServer interface {
 	CheckIn(context.Context, *CheckInRequest) (*CheckInReply, error)
 	// List returns all enrolled machines to an operator, including those that are off.
 	List(context.Context, *InventoryRequest) (*InventoryReply, error)
+	// Platforms tells a submitter which platforms run native jobs in this grid.
+	Platforms(context.Context, *InventoryRequest) (*PlatformsReply, error)
 	// Drain takes a machine out of service, or puts it back.
 	Drain(context.Context, *DrainRequest) (*DrainReply, error)
 	mustEmbedUnimplementedInventoryServer()
@@ -103,6 +118,9 @@ func (UnimplementedInventoryServer) CheckIn(context.Context, *CheckInRequest) (*
 }
 func (UnimplementedInventoryServer) List(context.Context, *InventoryRequest) (*InventoryReply, error) {
 	return nil, status.Error(codes.Unimplemented, "method List not implemented")
+}
+func (UnimplementedInventoryServer) Platforms(context.Context, *InventoryRequest) (*PlatformsReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method Platforms not implemented")
 }
 func (UnimplementedInventoryServer) Drain(context.Context, *DrainRequest) (*DrainReply, error) {
 	return nil, status.Error(codes.Unimplemented, "method Drain not implemented")
@@ -164,6 +182,24 @@ func _Inventory_List_Handler(srv interface{}, ctx context.Context, dec func(inte
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Inventory_Platforms_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(InventoryRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(InventoryServer).Platforms(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Inventory_Platforms_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(InventoryServer).Platforms(ctx, req.(*InventoryRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Inventory_Drain_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(DrainRequest)
 	if err := dec(in); err != nil {
@@ -196,6 +232,10 @@ var Inventory_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "List",
 			Handler:    _Inventory_List_Handler,
+		},
+		{
+			MethodName: "Platforms",
+			Handler:    _Inventory_Platforms_Handler,
 		},
 		{
 			MethodName: "Drain",
