@@ -21,13 +21,29 @@ func (a *Agent) canRun(m *manifest.Manifest) error {
 	if err := stage.CheckPlatform(m); err != nil {
 		return err
 	}
-	if a.o.Native == nil || a.owned && !a.o.OwnerAway && a.o.Owner.Policy == nil {
+	if !a.offersNative() {
 		return errNativeOff
 	}
 	if err := a.o.Native(); err != nil {
 		return fmt.Errorf("no sandbox for native jobs: %w", err)
 	}
 	return nil
+}
+
+// NativeState reports whether this agent's flags or policy allow native jobs, and why its sandbox cannot run them.
+func (a *Agent) NativeState() (allowed bool, selfTest error) {
+	if !a.offersNative() {
+		return false, errNativeOff
+	}
+	if !a.owned || a.o.Owner.Policy == nil {
+		return true, a.o.Native()
+	}
+	p, _ := a.o.Owner.Policy.Policy() // The last valid policy applies; status shows the error.
+	return p != nil && p.Native, a.o.Native()
+}
+
+func (a *Agent) offersNative() bool {
+	return a.o.Native != nil && (!a.owned || a.o.OwnerAway || a.o.Owner.Policy != nil)
 }
 
 // environmentStore is a Runner that installs environments on this agent's disk.

@@ -22,7 +22,7 @@ func TestJoin(t *testing.T) {
 		for i := range all {
 			want := peer.Member{
 				ID: idOf(p.options(i).Key), Address: address(i), Role: peer.Agent, Class: peer.Office,
-				Reachable: true, Cores: i, Version: peer.Version,
+				Reachable: true, Cores: i, Version: peer.Version, Revision: peer.Revision,
 			}
 			if m, _ := lookup(all[7], want.ID); m != want {
 				t.Errorf("member %d is seen as %+v, want %+v", i, m, want)

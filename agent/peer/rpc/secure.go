@@ -3,11 +3,15 @@ package rpc
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"net"
 	"strings"
 
 	"idlegrid/jobs"
 )
+
+// ErrRefused means that a peer did not accept the caller's certificate.
+var ErrRefused = errors.New("the peer refused this certificate")
 
 // secure makes a client's TLS connection for the one protocol in conf.
 func secure(ctx context.Context, raw net.Conn, conf *tls.Config) (net.Conn, error) {
@@ -39,7 +43,7 @@ func welcome(ctx context.Context, c *tls.Conn) (net.Conn, error) {
 		return w, nil
 	}
 	if strings.Contains(err.Error(), "remote error: tls") {
-		return nil, jobs.WithHint(jobs.Errorf(jobs.Denied, "the peer refused this certificate: %w", err),
+		return nil, jobs.WithHint(jobs.Errorf(jobs.Denied, "%w: %w", ErrRefused, err),
 			"it was revoked, has ended, or is of another grid; or the clocks differ")
 	}
 	return nil, jobs.Errorf(jobs.Unavailable, "the peer closed the connection: %w", err)

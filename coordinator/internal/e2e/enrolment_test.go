@@ -65,6 +65,10 @@ func TestFleetCommands(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.exits(1, "gridctl", "nodes", "--all").says(t, "is for operators")
+	g.must("gridcoordinator", "revoke", "--owner", alice, "--state", state)
+	if out := g.run("gridctl", "nodes"); out.code == 0 || !strings.Contains(out.stderr, "hint: it was revoked") {
+		t.Errorf("a revoked user sees: %+v", out)
+	}
 	g.becomeOperator()
 	g.until("the agent has checked in", func() bool {
 		return strings.Contains(g.must("gridctl", "nodes", "--all", "-o", "json").stdout, `"sandbox": "off"`)

@@ -3,16 +3,20 @@ package gridclient
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
+	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/node"
 	"idlegrid/agent/peer/records"
+	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -32,8 +36,12 @@ func (g *Client) findPeers(ctx context.Context) error {
 	lists := make([][]peer.Member, len(addresses))
 	within, enough := context.WithCancel(ctx)
 	defer enough()
+	var refusal atomic.Pointer[error] // explains more than the silence of other peers
 	ask := func(ctx context.Context, i int) (err error) {
 		if lists[i], err = g.list(ctx, addresses[i]); err != nil {
+			if errors.Is(err, rpc.ErrRefused) || errors.Is(err, identity.ErrClock) {
+				refusal.Store(new(err))
+			}
 			return err
 		}
 		if !HasStewards(lists[i]) {
@@ -51,6 +59,9 @@ func (g *Client) findPeers(ctx context.Context) error {
 		first = slices.IndexFunc(lists, func(l []peer.Member) bool { return l != nil })
 	}
 	if first < 0 {
+		if cause := refusal.Load(); cause != nil {
+			return *cause
+		}
 		if err == nil {
 			err = jobs.Errorf(jobs.Unavailable, "no address of a peer is known")
 		}

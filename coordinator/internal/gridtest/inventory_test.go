@@ -184,7 +184,7 @@ func TestDamagedRecordsReviveNoToken(t *testing.T) {
 		self := g.Coordinator.Node()
 		conn, err := self.Dialer.Conn(self.Address(), self.ID())
 		if err == nil {
-			_, err = gridv1.NewTokensClient(conn).Revoke(t.Context(), &gridv1.TokenRequest{Token: revoked})
+			_, err = gridv1.NewTokensClient(conn).Revoke(g.T.Context(), &gridv1.TokenRequest{Token: revoked})
 		}
 		if err := errors.Join(err, g.Redeem(used), g.Redeem(used)); err != nil {
 			t.Fatal(err)
@@ -206,7 +206,7 @@ func TestReportedDetails(t *testing.T) {
 		time.Sleep(time.Second)
 		for _, m := range g.Agents[:2] {
 			details := &gridv1.MachineDetails{Host: "pc\n" + strings.Repeat("ä", 1000), NativePlatform: "win-64"}
-			if err := m.Node().CheckIn(t.Context(), details, false); err != nil {
+			if err := m.Node().CheckIn(g.T.Context(), details, false); err != nil {
 				t.Fatal(err)
 			}
 			if host := inventoryEntry(g, m.Node().ID()).GetEntry().GetDetails().GetHost(); host != "pc?"+strings.Repeat("ä", 126) {
@@ -214,7 +214,7 @@ func TestReportedDetails(t *testing.T) {
 			}
 			m.Stop()
 		}
-		reply, err := inventoryClient(g).Platforms(t.Context(), &gridv1.InventoryRequest{})
+		reply, err := inventoryClient(g).Platforms(g.T.Context(), &gridv1.InventoryRequest{})
 		if !slices.Equal(reply.GetNative(), []string{"win-64"}) {
 			t.Errorf("platforms: %v, %v", reply, err)
 		}
