@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/node"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -111,7 +112,7 @@ func (s *Service) Run(ctx context.Context, poolChanged <-chan struct{}) {
 				continue
 			}
 			_, err := s.update(m.ID, func(e *gridv1.MachineEntry) { // after a downgrade, only host and platform still hold
-				e.Address, e.Left, e.Drained = m.Address, false, nil
+				e.Address, e.Class, e.Left, e.Drained = m.Address, gridv1.Class(m.Class), false, nil
 				e.Details = &gridv1.MachineDetails{Host: e.GetDetails().GetHost(), Platform: e.GetDetails().GetPlatform()}
 			})
 			if err != nil {
@@ -133,15 +134,14 @@ func (s *Service) Machines() []*gridv1.EnrolledMachine {
 	}
 	s.mu.Lock()
 	for id, entry := range s.entries {
-		add(id).Entry = entry
+		m := add(id)
+		m.Entry, m.Class, m.Owner = entry, entry.GetClass(), entry.GetOwner()
 	}
 	s.mu.Unlock()
 	for _, who := range s.node.Store.Certified() {
 		if who.Role == peer.Agent {
 			m := add(who.ID)
-			if m.Class = gridv1.Class(who.Class); who.Owner != who.ID.String() {
-				m.Owner = who.Owner
-			}
+			m.Class, m.Owner = gridv1.Class(who.Class), ownerOf(who)
 		}
 	}
 	for _, member := range s.node.Members() {
@@ -157,6 +157,14 @@ func (s *Service) Machines() []*gridv1.EnrolledMachine {
 	return slices.SortedFunc(maps.Values(all), func(a, b *gridv1.EnrolledMachine) int {
 		return cmp.Or(cmp.Compare(a.GetEntry().GetDetails().GetHost(), b.GetEntry().GetDetails().GetHost()), slices.Compare(a.GetId(), b.GetId()))
 	})
+}
+
+// ownerOf returns the owner that the token named. Without one, the certificate repeats the key's ID.
+func ownerOf(who identity.Caller) string {
+	if who.Owner == who.ID.String() {
+		return ""
+	}
+	return who.Owner
 }
 
 // Offline returns the enrolled agents that are not in the pool. One that has never reported a revision counts as revision 0.

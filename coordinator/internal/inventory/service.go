@@ -30,6 +30,7 @@ func (s *Service) CheckIn(ctx context.Context, req *gridv1.CheckInRequest) (*gri
 	}
 	entry, err := s.update(who.ID, func(e *gridv1.MachineEntry) {
 		e.Details, e.Address, e.Left = details, req.GetAddress(), req.GetLeft()
+		e.Class, e.Owner = gridv1.Class(who.Class), ownerOf(who)
 		if e.Drained == nil {
 			e.Drained = new(req.GetDrained())
 		}

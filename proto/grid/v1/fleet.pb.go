@@ -322,8 +322,11 @@ type MachineEntry struct {
 	// The last known IP:port.
 	Address string `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
 	// Absent: unknown until the agent checks in.
-	Drained       *bool `protobuf:"varint,3,opt,name=drained,proto3,oneof" json:"drained,omitempty"`
-	Left          bool  `protobuf:"varint,4,opt,name=left,proto3" json:"left,omitempty"`
+	Drained *bool `protobuf:"varint,3,opt,name=drained,proto3,oneof" json:"drained,omitempty"`
+	Left    bool  `protobuf:"varint,4,opt,name=left,proto3" json:"left,omitempty"`
+	// From the certificate, which a restored coordinator may not have.
+	Class         Class  `protobuf:"varint,5,opt,name=class,proto3,enum=grid.v1.Class" json:"class,omitempty"`
+	Owner         string `protobuf:"bytes,6,opt,name=owner,proto3" json:"owner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -384,6 +387,20 @@ func (x *MachineEntry) GetLeft() bool {
 		return x.Left
 	}
 	return false
+}
+
+func (x *MachineEntry) GetClass() Class {
+	if x != nil {
+		return x.Class
+	}
+	return Class_CLASS_UNSPECIFIED
+}
+
+func (x *MachineEntry) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
 }
 
 type EnrolledMachine struct {
@@ -1021,12 +1038,14 @@ const file_grid_v1_fleet_proto_rawDesc = "" +
 	"\n" +
 	"packet_key\x18\x02 \x01(\v2\x12.grid.v1.PacketKeyR\tpacketKey\x12)\n" +
 	"\x10coordinator_name\x18\x03 \x01(\tR\x0fcoordinatorName\x12\x16\n" +
-	"\x06clones\x18\x04 \x03(\tR\x06clones\"\x9a\x01\n" +
+	"\x06clones\x18\x04 \x03(\tR\x06clones\"\xd6\x01\n" +
 	"\fMachineEntry\x121\n" +
 	"\adetails\x18\x01 \x01(\v2\x17.grid.v1.MachineDetailsR\adetails\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1d\n" +
 	"\adrained\x18\x03 \x01(\bH\x00R\adrained\x88\x01\x01\x12\x12\n" +
-	"\x04left\x18\x04 \x01(\bR\x04leftB\n" +
+	"\x04left\x18\x04 \x01(\bR\x04left\x12$\n" +
+	"\x05class\x18\x05 \x01(\x0e2\x0e.grid.v1.ClassR\x05class\x12\x14\n" +
+	"\x05owner\x18\x06 \x01(\tR\x05ownerB\n" +
 	"\n" +
 	"\b_drained\"\xb2\x01\n" +
 	"\x0fEnrolledMachine\x12\x0e\n" +
@@ -1114,33 +1133,34 @@ var file_grid_v1_fleet_proto_depIdxs = []int32{
 	0,  // 0: grid.v1.CheckInRequest.details:type_name -> grid.v1.MachineDetails
 	1,  // 1: grid.v1.CheckInReply.packet_key:type_name -> grid.v1.PacketKey
 	0,  // 2: grid.v1.MachineEntry.details:type_name -> grid.v1.MachineDetails
-	17, // 3: grid.v1.EnrolledMachine.class:type_name -> grid.v1.Class
-	4,  // 4: grid.v1.EnrolledMachine.entry:type_name -> grid.v1.MachineEntry
-	5,  // 5: grid.v1.InventoryReply.machines:type_name -> grid.v1.EnrolledMachine
-	16, // 6: grid.v1.TokenListReply.tokens:type_name -> grid.v1.TokenState
-	18, // 7: grid.v1.TokenState.role:type_name -> grid.v1.Role
-	17, // 8: grid.v1.TokenState.class:type_name -> grid.v1.Class
-	2,  // 9: grid.v1.Inventory.CheckIn:input_type -> grid.v1.CheckInRequest
-	6,  // 10: grid.v1.Inventory.List:input_type -> grid.v1.InventoryRequest
-	6,  // 11: grid.v1.Inventory.Platforms:input_type -> grid.v1.InventoryRequest
-	9,  // 12: grid.v1.Inventory.Drain:input_type -> grid.v1.DrainRequest
-	11, // 13: grid.v1.Managed.Refresh:input_type -> grid.v1.RefreshRequest
-	13, // 14: grid.v1.Tokens.Register:input_type -> grid.v1.TokenRequest
-	14, // 15: grid.v1.Tokens.List:input_type -> grid.v1.TokenListRequest
-	13, // 16: grid.v1.Tokens.Revoke:input_type -> grid.v1.TokenRequest
-	3,  // 17: grid.v1.Inventory.CheckIn:output_type -> grid.v1.CheckInReply
-	7,  // 18: grid.v1.Inventory.List:output_type -> grid.v1.InventoryReply
-	8,  // 19: grid.v1.Inventory.Platforms:output_type -> grid.v1.PlatformsReply
-	10, // 20: grid.v1.Inventory.Drain:output_type -> grid.v1.DrainReply
-	12, // 21: grid.v1.Managed.Refresh:output_type -> grid.v1.RefreshReply
-	16, // 22: grid.v1.Tokens.Register:output_type -> grid.v1.TokenState
-	15, // 23: grid.v1.Tokens.List:output_type -> grid.v1.TokenListReply
-	16, // 24: grid.v1.Tokens.Revoke:output_type -> grid.v1.TokenState
-	17, // [17:25] is the sub-list for method output_type
-	9,  // [9:17] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	17, // 3: grid.v1.MachineEntry.class:type_name -> grid.v1.Class
+	17, // 4: grid.v1.EnrolledMachine.class:type_name -> grid.v1.Class
+	4,  // 5: grid.v1.EnrolledMachine.entry:type_name -> grid.v1.MachineEntry
+	5,  // 6: grid.v1.InventoryReply.machines:type_name -> grid.v1.EnrolledMachine
+	16, // 7: grid.v1.TokenListReply.tokens:type_name -> grid.v1.TokenState
+	18, // 8: grid.v1.TokenState.role:type_name -> grid.v1.Role
+	17, // 9: grid.v1.TokenState.class:type_name -> grid.v1.Class
+	2,  // 10: grid.v1.Inventory.CheckIn:input_type -> grid.v1.CheckInRequest
+	6,  // 11: grid.v1.Inventory.List:input_type -> grid.v1.InventoryRequest
+	6,  // 12: grid.v1.Inventory.Platforms:input_type -> grid.v1.InventoryRequest
+	9,  // 13: grid.v1.Inventory.Drain:input_type -> grid.v1.DrainRequest
+	11, // 14: grid.v1.Managed.Refresh:input_type -> grid.v1.RefreshRequest
+	13, // 15: grid.v1.Tokens.Register:input_type -> grid.v1.TokenRequest
+	14, // 16: grid.v1.Tokens.List:input_type -> grid.v1.TokenListRequest
+	13, // 17: grid.v1.Tokens.Revoke:input_type -> grid.v1.TokenRequest
+	3,  // 18: grid.v1.Inventory.CheckIn:output_type -> grid.v1.CheckInReply
+	7,  // 19: grid.v1.Inventory.List:output_type -> grid.v1.InventoryReply
+	8,  // 20: grid.v1.Inventory.Platforms:output_type -> grid.v1.PlatformsReply
+	10, // 21: grid.v1.Inventory.Drain:output_type -> grid.v1.DrainReply
+	12, // 22: grid.v1.Managed.Refresh:output_type -> grid.v1.RefreshReply
+	16, // 23: grid.v1.Tokens.Register:output_type -> grid.v1.TokenState
+	15, // 24: grid.v1.Tokens.List:output_type -> grid.v1.TokenListReply
+	16, // 25: grid.v1.Tokens.Revoke:output_type -> grid.v1.TokenState
+	18, // [18:26] is the sub-list for method output_type
+	10, // [10:18] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_grid_v1_fleet_proto_init() }
