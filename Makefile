@@ -20,7 +20,7 @@ WASI_SYSROOT ?= $(firstword $(patsubst %/include/wasm32-wasi,%,$(wildcard $(adds
 .PHONY: help build examples examples-c demo test test-slow test-all monitoring page-test vendor-charts systemd packages race race-office fuzz bench microbench cross vet lint fmt proto verify tidy days nightly soak clean
 
 help: ## show this
-	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 build: ## build gridagent, gridcoordinator and gridctl into bin/
 	$(GO) build -trimpath -o bin/ ./agent/cmd/gridagent ./coordinator/cmd/gridcoordinator ./coordinator/cmd/gridctl
@@ -96,18 +96,21 @@ bin/packages/nfpm: deploy/packages/go.mod deploy/packages/go.sum
 # A later commit is a later version.
 ARCH ?= amd64
 VERSION ?= 0.0.$(shell git rev-list --count HEAD)
-BUILT := bin/packages/$(ARCH)
-packages: bin/packages/nfpm ## make deb and rpm packages of the services for ARCH (amd64, arm64) in bin/packages
-	GOOS=linux GOARCH=$(ARCH) $(GO) build -trimpath -o $(BUILT)/ ./agent/cmd/gridagent ./coordinator/cmd/gridcoordinator
-	@for p in 'gridagent agent idlegrid' 'gridcoordinator coordinator idlegrid-coordinator'; do set -e -- $$p; \
-		for f in preinst postinst prerm postrm; do \
-			sed "s/@NAME@/$$1/g; s/@ROLE@/$$2/g; s/@USER@/$$3/g" deploy/packages/$$f.sh >$(BUILT)/$$1.$$f; \
-		done; \
-		sed 's|@BUILT@|$(BUILT)|' deploy/packages/$$1.yaml >$(BUILT)/$$1.yaml; \
-		for f in deb rpm; do \
-			ARCH=$(ARCH) VERSION=$(VERSION) bin/packages/nfpm package -f $(BUILT)/$$1.yaml -p $$f -t bin/packages; \
-		done; \
-	done
+.PHONY: packages-linux packages-windows packages-macos msi-test
+packages: packages-linux packages-windows packages-macos ## build the packages for all systems into bin/packages
+
+packages-linux: bin/packages/nfpm ## build the deb and rpm packages for ARCH (amd64, arm64)
+	deploy/packages/build.sh linux $(ARCH) $(VERSION)
+
+packages-windows: ## build the MSI and the Windows archives (needs wixl, msitools, zip)
+	deploy/packages/build.sh windows amd64 $(VERSION)
+
+packages-macos: ## build the macOS archives
+	deploy/packages/build.sh darwin arm64 $(VERSION)
+	deploy/packages/build.sh darwin amd64 $(VERSION)
+
+msi-test: ## install, upgrade and remove the MSI under wine (needs wine, wixl, msitools, Xvfb, xdotool)
+	deploy/test/msi.sh
 
 # The detector cannot see into the programs that the end-to-end tests start, and has nothing to find in sequential packages.
 SEQUENTIAL := /(deploy|jobs/(examples/.*|ledger|manifest|record|yamlfile)|internal/(e2e|costs|guestfs|snapshot))$$
@@ -179,7 +182,7 @@ nightly: ## run what takes too long for every change (an hour on two cores)
 	GRID_PROGRAM_MIB=50 CHAOS_SEEDS=3 $(MAKE) test-all
 	$(MAKE) race-office
 	$(MAKE) fuzz FUZZTIME=$(NIGHTLY_FUZZTIME)
-	$(MAKE) packages systemd
+	$(MAKE) packages systemd msi-test
 	$(MAKE) days DAYS=$(NIGHTLY_DAYS) FIRST=$$(($$(date +%s) / 86400 * $(NIGHTLY_DAYS)))
 
 # The days come last, because they take the longest. After an interruption, continue with make days FIRST=N.

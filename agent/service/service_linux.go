@@ -20,6 +20,8 @@ const (
 	unitFolder     = "/etc/systemd/system"
 	userUnitFolder = "/etc/systemd/user"
 	desktopFolder  = "/etc/xdg/autostart"
+	menuFolder     = "/usr/local/share/applications"
+	polkitFolder   = "/etc/polkit-1/rules.d"
 
 	slicePath = unitFolder + "/" + sliceName
 )
@@ -40,7 +42,9 @@ func (s Service) sources() []source {
 	}
 	if s.Helper != "" {
 		list = append(list, source{s.helperUnitPath(), func() (string, error) { return s.helperFile("service") }},
-			source{filepath.Join(desktopFolder, s.helperName()+".desktop"), func() (string, error) { return s.helperFile("desktop") }})
+			source{filepath.Join(desktopFolder, s.helperName()+".desktop"), func() (string, error) { return s.helperFile("desktop") }},
+			source{filepath.Join(menuFolder, s.Name+".desktop"), s.menuEntry},
+			source{filepath.Join(polkitFolder, "60-"+s.Name+".rules"), s.sleepRule})
 	}
 	return list
 }

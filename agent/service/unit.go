@@ -47,3 +47,11 @@ func quoteUnit(arg string) string {
 	}
 	return arg
 }
+
+// menuEntry returns the owner's entry in the applications menu.
+func (s Service) menuEntry() (string, error) {
+	return render("menu", map[string]any{"Program": s.Program})
+}
+
+// sleepRule returns the polkit rule that the policy key keep_awake needs.
+func (s Service) sleepRule() (string, error) { return render("polkit", map[string]any{"User": s.User}) }

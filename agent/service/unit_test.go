@@ -29,6 +29,8 @@ func TestDeployed(t *testing.T) {
 		"session/gridagent-session.service":            helper(agent, "service"),
 		"session/gridagent-session.desktop":            helper(agent, "desktop"),
 		"launchd/org.idlegrid.gridagent-session.plist": helper(macAgent, "plist"),
+		"session/gridagent.desktop":                    agent.menuEntry,
+		"packages/60-gridagent.rules":                  agent.sleepRule,
 		"systemd/gridagent.service":                    agent.unit,
 		"systemd/gridcoordinator.service":              coordinator.unit,
 		"launchd/org.idlegrid.gridagent.plist":         macAgent.plist,

@@ -20,6 +20,12 @@ contents:
   - src: deploy/packages/gridagent.sysusers
     dst: /usr/lib/sysusers.d/gridagent.conf
     file_info: {mode: 0644}
+  - src: deploy/session/gridagent.desktop
+    dst: /usr/share/applications/gridagent.desktop
+    file_info: {mode: 0644}
+  - src: deploy/packages/60-gridagent.rules
+    dst: /usr/share/polkit-1/rules.d/60-gridagent.rules
+    file_info: {mode: 0644}
   # Inactive until an operator enables native programs.
   - src: deploy/systemd/native.conf
     dst: /usr/share/idlegrid/native.conf

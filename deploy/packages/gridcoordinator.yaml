@@ -17,6 +17,18 @@ contents:
   - src: deploy/packages/gridcoordinator.sysusers
     dst: /usr/lib/sysusers.d/gridcoordinator.conf
     file_info: {mode: 0644}
+  - src: deploy/prometheus/prometheus.yml
+    dst: /usr/share/idlegrid/prometheus/prometheus.yml
+    file_info: {mode: 0644}
+  - src: deploy/prometheus/rules/
+    dst: /usr/share/idlegrid/prometheus/rules
+    file_info: {mode: 0644}
+  - src: deploy/grafana/dashboards/
+    dst: /usr/share/idlegrid/grafana/dashboards
+    file_info: {mode: 0644}
+  - src: deploy/grafana/provisioning/
+    dst: /usr/share/idlegrid/grafana/provisioning
+    file_info: {mode: 0644}
 scripts:
   preinstall: @BUILT@/gridcoordinator.preinst
   postinstall: @BUILT@/gridcoordinator.postinst

@@ -31,6 +31,7 @@ type look struct {
 	Sum         times              `json:"sum"`
 	Disturbed   map[string]*uint64 `json:"disturbed"` // null: nothing here tells
 	Yields      string             `json:"yields,omitempty"`
+	Sandbox     string             `json:"sandbox,omitempty"`
 	PolicyWrong string             `json:"policy_wrong,omitempty"`
 	Metrics     string             `json:"metrics,omitempty"` // where they can be read
 }
@@ -65,7 +66,7 @@ func lookOf(r *gridv1.LookReply) *look {
 		Cores: r.GetCores(), OfCores: r.GetOfCores(), Rules: []rule{}, Units: unitsOf(r.GetRunning()), Idle: r.GetIdle(),
 		Today: float64(r.GetTodayMs()) / 1000, Month: float64(r.GetMonthMs()) / 1000,
 		Detect: timesOf(r.GetDetect()), Stop: timesOf(r.GetStop()), Sum: timesOf(r.GetSum()), Disturbed: map[string]*uint64{},
-		Yields: r.GetYields(), PolicyWrong: r.GetPolicyWrong(), Metrics: r.GetMetrics(),
+		Yields: r.GetYields(), Sandbox: r.GetSandbox(), PolicyWrong: r.GetPolicyWrong(), Metrics: r.GetMetrics(),
 	}
 	if p := r.GetPause(); p != nil {
 		l.Pause = &ownerPause{Until: moment(p.GetUntilMs()), Stopped: p.GetStopped()}
@@ -132,6 +133,9 @@ func (l *look) head(s *program.Sheet, now time.Time) {
 	s.Line("disturbed", "%s", l.disturbed())
 	if l.Yields != "" {
 		s.Line("yields by", "%s", l.Yields)
+	}
+	if l.Sandbox != "" {
+		s.Line("sandbox", "%s", l.Sandbox)
 	}
 	if l.Metrics != "" {
 		s.Line("metrics", "http://%s/metrics tells how often work made way for somebody here, up to yesterday, to whoever can reach it", l.Metrics)

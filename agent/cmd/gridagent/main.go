@@ -37,9 +37,10 @@ func run() int {
 		Use:   "gridagent",
 		Short: "Run work units of the grid on this machine",
 	}
-	root.AddCommand(newJoin(), newRun(), newStatus(), newLeave(), newSessionHelper())
-	root.AddCommand(newService()...)
+	root.AddCommand(newJoin(), newRun(), newStatus(), newDoctor(), newLeave(), newSessionHelper())
+	root.AddCommand(agentService().Commands()...)
 	root.AddCommand(newOwner()...)
+	root.AddCommand(installerCommands()...)
 	return program.Main(root)
 }
 

@@ -62,7 +62,7 @@ func unreached(state, path string, err error) error {
 
 // newOwner returns the commands of the people at a PC.
 func newOwner() []*cobra.Command {
-	return []*cobra.Command{newWhy(), newPause(), newResume(), newStopJobs(), newHistory(), newPolicy(), newPanel()}
+	return []*cobra.Command{newWhy(), newPause(), newResume(), newStopJobs(), newHistory(), newPolicy(), newPanel(), newDesktop()}
 }
 
 const pauseWhen = "With no time it lasts until `gridagent resume`; else for a time such as 90m or 2h, or until a time of day, or\n" +

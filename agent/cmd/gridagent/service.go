@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"idlegrid/agent/peer/node"
@@ -14,8 +13,8 @@ import (
 	"idlegrid/jobs"
 )
 
-// newService makes the verbs of the agent as a service of the system.
-func newService() []*cobra.Command {
+// agentService describes the agent as a system service.
+func agentService() program.Daemon {
 	token := ""
 	return program.Daemon{
 		Of: service.Agent, Role: "agent", Run: newRun,
@@ -23,7 +22,7 @@ func newService() []*cobra.Command {
 			f.StringVar(&token, "join-token", "", "one-time token to join a grid with, unless this machine has joined; - reads standard input")
 		},
 		Prepare: func(ctx context.Context, to io.Writer, state string) error { return prepare(ctx, to, state, token) },
-	}.Commands()
+	}
 }
 
 // prepare joins a grid, unless the state folder has.

@@ -1,8 +1,12 @@
 package main
 
 import (
+	"context"
+	"sync"
+
 	"github.com/spf13/cobra"
 
+	"idlegrid/agent/internal/desktop"
 	"idlegrid/agent/internal/local"
 	"idlegrid/agent/internal/session"
 	"idlegrid/agent/program"
@@ -30,7 +34,12 @@ func newSessionHelper() *cobra.Command {
 			*socket = local.DefaultPath(*state)
 		}
 		return session.Supervise(cmd.Context(), logger, func() error {
-			return session.Run(cmd.Context(), *socket, logger)
+			ctx, cancel := context.WithCancel(cmd.Context())
+			var tray sync.WaitGroup
+			tray.Go(func() { desktop.Tray(ctx, *socket, logger) })
+			defer tray.Wait()
+			defer cancel()
+			return session.Run(ctx, *socket, logger)
 		})
 	}
 	return cmd

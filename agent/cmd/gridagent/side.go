@@ -14,6 +14,7 @@ import (
 
 	"idlegrid/agent"
 	"idlegrid/agent/executor"
+	"idlegrid/agent/internal/doctor"
 	"idlegrid/agent/internal/harvest/policy"
 	"idlegrid/agent/internal/harvest/signals"
 	"idlegrid/agent/internal/local"
@@ -118,7 +119,7 @@ func (s *side) attach(a *agent.Agent, f runFlags, class peer.Class, pool *execut
 	}
 	o := owner.New(owner.Options{
 		Grid: gridName(a), Class: class, Cores: f.cores, Harvest: a.Harvest(), Work: a.AddWork, History: s.past, Yields: pool.Yielding,
-		Metrics: a.MetricsAddress(),
+		Metrics: a.MetricsAddress(), Sandbox: func() string { return doctor.Sandbox(a.NativeState()).GetDetail() },
 	})
 	url := func() string { return "" }
 	if s.page, err = panel.New(panel.Options{Owner: o, State: s.folder, Zone: s.policy.Zone, Log: log}); err != nil {
@@ -127,6 +128,9 @@ func (s *side) attach(a *agent.Agent, f runFlags, class peer.Class, pool *execut
 		url = s.page.URL
 	}
 	gridv1.RegisterOwnerServer(s.server, owner.NewServer(o, url))
+	gridv1.RegisterDoctorServer(s.server, &doctor.Server{
+		Node: a.Node(), Harvest: a.Harvest(), Signals: s.sees(pool).Signals, Power: power.System{Bus: f.bus}, Native: a.NativeState,
+	})
 	return nil
 }
 

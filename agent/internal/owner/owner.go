@@ -33,6 +33,7 @@ type Options struct {
 	Work    func(ctx context.Context, to *gridv1.AgentStatus)
 	History *History
 	Yields  func() string // how work is stopped and held down here; nil: nobody says
+	Sandbox func() string // which kinds of job can run; optional
 	Metrics string        // address of the page for Prometheus; empty: there is none
 }
 
@@ -71,6 +72,9 @@ func (o *Owner) Look(ctx context.Context) *gridv1.LookReply {
 		r.Disturbances = append(r.Disturbances, &gridv1.OwnerDisturbance{
 			Kind: string(kind), Count: s.Figures.Disturbed[kind], Unknown: s.Unknown(kind),
 		})
+	}
+	if o.o.Sandbox != nil {
+		r.Sandbox = o.o.Sandbox()
 	}
 	if o.o.Yields != nil {
 		r.Yields = o.o.Yields()

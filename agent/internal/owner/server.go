@@ -21,19 +21,26 @@ type Server struct {
 // NewServer serves o. panel gives an address that lets into the owner's page; nil: there is no page.
 func NewServer(o *Owner, panel func() string) *Server { return &Server{owner: o, panel: panel} }
 
-// allow lets in who is logged in at the PC, its administrator and the agent's own user, for every method alike, and
-// notes who it was.
-func (s *Server) allow(ctx context.Context, method string) error {
+// authorize admits logged-in users, administrators and the agent's own user.
+func authorize(ctx context.Context, method string) (local.Caller, error) {
 	c, ok := local.CallerFrom(ctx)
 	if !ok {
-		return jobs.Errorf(jobs.Denied, "%s is for programs on this PC only", method)
+		return c, jobs.Errorf(jobs.Denied, "%s is for programs on this PC only", method)
 	}
 	if !local.Interactive(c) {
-		return jobs.WithHint(jobs.Errorf(jobs.Denied, "%s is for people who are logged in at this PC", method),
-			"call it in a session of a user, or as the administrator")
+		return c, jobs.WithHint(jobs.Errorf(jobs.Denied, "%s is for people who are logged in at this PC", method),
+			"call it in a user's session, or as an administrator")
 	}
-	s.owner.Looked(nameOf(c), path.Base(method))
-	return nil
+	return c, nil
+}
+
+// allow authorizes the caller and lists it in the history.
+func (s *Server) allow(ctx context.Context, method string) error {
+	c, err := authorize(ctx, method)
+	if err == nil {
+		s.owner.Looked(nameOf(c), path.Base(method))
+	}
+	return err
 }
 
 // nameOf says who calls, for people.
@@ -48,7 +55,14 @@ func nameOf(c local.Caller) string {
 }
 
 // Look implements gridv1.OwnerServer.
-func (s *Server) Look(ctx context.Context, _ *gridv1.LookRequest) (*gridv1.LookReply, error) {
+func (s *Server) Look(ctx context.Context, r *gridv1.LookRequest) (*gridv1.LookReply, error) {
+	if r.GetBrief() {
+		if _, err := authorize(ctx, gridv1.Owner_Look_FullMethodName); err != nil {
+			return nil, err
+		}
+		full := s.owner.Look(ctx)
+		return &gridv1.LookReply{State: full.GetState(), Why: full.GetWhy()}, nil
+	}
 	if err := s.allow(ctx, gridv1.Owner_Look_FullMethodName); err != nil {
 		return nil, err
 	}

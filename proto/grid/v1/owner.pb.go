@@ -131,15 +131,185 @@ func (x *SessionAsk) GetClosely() bool {
 	return false
 }
 
-type LookRequest struct {
+type DiagnoseRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiagnoseRequest) Reset() {
+	*x = DiagnoseRequest{}
+	mi := &file_grid_v1_owner_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiagnoseRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiagnoseRequest) ProtoMessage() {}
+
+func (x *DiagnoseRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_owner_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiagnoseRequest.ProtoReflect.Descriptor instead.
+func (*DiagnoseRequest) Descriptor() ([]byte, []int) {
+	return file_grid_v1_owner_proto_rawDescGZIP(), []int{2}
+}
+
+type DiagnoseReply struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Findings []*DoctorFinding       `protobuf:"bytes,1,rep,name=findings,proto3" json:"findings,omitempty"`
+	Clock    *ClockStatus           `protobuf:"bytes,2,opt,name=clock,proto3" json:"clock,omitempty"`
+	// Why the agent cannot write to its state folder; empty if it can.
+	DiskError     string `protobuf:"bytes,3,opt,name=disk_error,json=diskError,proto3" json:"disk_error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiagnoseReply) Reset() {
+	*x = DiagnoseReply{}
+	mi := &file_grid_v1_owner_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiagnoseReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiagnoseReply) ProtoMessage() {}
+
+func (x *DiagnoseReply) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_owner_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiagnoseReply.ProtoReflect.Descriptor instead.
+func (*DiagnoseReply) Descriptor() ([]byte, []int) {
+	return file_grid_v1_owner_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *DiagnoseReply) GetFindings() []*DoctorFinding {
+	if x != nil {
+		return x.Findings
+	}
+	return nil
+}
+
+func (x *DiagnoseReply) GetClock() *ClockStatus {
+	if x != nil {
+		return x.Clock
+	}
+	return nil
+}
+
+func (x *DiagnoseReply) GetDiskError() string {
+	if x != nil {
+		return x.DiskError
+	}
+	return ""
+}
+
+type DoctorFinding struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Check string                 `protobuf:"bytes,1,opt,name=check,proto3" json:"check,omitempty"`
+	// ok, warning, fault or skipped.
+	Result string `protobuf:"bytes,2,opt,name=result,proto3" json:"result,omitempty"`
+	Detail string `protobuf:"bytes,3,opt,name=detail,proto3" json:"detail,omitempty"`
+	// Set for a warning or fault.
+	Remedy        string `protobuf:"bytes,4,opt,name=remedy,proto3" json:"remedy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DoctorFinding) Reset() {
+	*x = DoctorFinding{}
+	mi := &file_grid_v1_owner_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DoctorFinding) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DoctorFinding) ProtoMessage() {}
+
+func (x *DoctorFinding) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_owner_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DoctorFinding.ProtoReflect.Descriptor instead.
+func (*DoctorFinding) Descriptor() ([]byte, []int) {
+	return file_grid_v1_owner_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *DoctorFinding) GetCheck() string {
+	if x != nil {
+		return x.Check
+	}
+	return ""
+}
+
+func (x *DoctorFinding) GetResult() string {
+	if x != nil {
+		return x.Result
+	}
+	return ""
+}
+
+func (x *DoctorFinding) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
+}
+
+func (x *DoctorFinding) GetRemedy() string {
+	if x != nil {
+		return x.Remedy
+	}
+	return ""
+}
+
+type LookRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Return only state and why, and do not list the caller in the history. The tray icon polls this way, so that no file
+	// records when a user was logged in.
+	Brief         bool `protobuf:"varint,1,opt,name=brief,proto3" json:"brief,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LookRequest) Reset() {
 	*x = LookRequest{}
-	mi := &file_grid_v1_owner_proto_msgTypes[2]
+	mi := &file_grid_v1_owner_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -151,7 +321,7 @@ func (x *LookRequest) String() string {
 func (*LookRequest) ProtoMessage() {}
 
 func (x *LookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_owner_proto_msgTypes[2]
+	mi := &file_grid_v1_owner_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -164,7 +334,14 @@ func (x *LookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookRequest.ProtoReflect.Descriptor instead.
 func (*LookRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_owner_proto_rawDescGZIP(), []int{2}
+	return file_grid_v1_owner_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *LookRequest) GetBrief() bool {
+	if x != nil {
+		return x.Brief
+	}
+	return false
 }
 
 type LookReply struct {
@@ -204,14 +381,16 @@ type LookReply struct {
 	// What is wrong with the policy's files; empty: nothing.
 	PolicyWrong string `protobuf:"bytes,20,opt,name=policy_wrong,json=policyWrong,proto3" json:"policy_wrong,omitempty"`
 	// Where the agent's metrics can be read; empty: nowhere.
-	Metrics       string `protobuf:"bytes,21,opt,name=metrics,proto3" json:"metrics,omitempty"`
+	Metrics string `protobuf:"bytes,21,opt,name=metrics,proto3" json:"metrics,omitempty"`
+	// Which kinds of job can run here, and why.
+	Sandbox       string `protobuf:"bytes,22,opt,name=sandbox,proto3" json:"sandbox,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LookReply) Reset() {
 	*x = LookReply{}
-	mi := &file_grid_v1_owner_proto_msgTypes[3]
+	mi := &file_grid_v1_owner_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -223,7 +402,7 @@ func (x *LookReply) String() string {
 func (*LookReply) ProtoMessage() {}
 
 func (x *LookReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_owner_proto_msgTypes[3]
+	mi := &file_grid_v1_owner_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -236,7 +415,7 @@ func (x *LookReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookReply.ProtoReflect.Descriptor instead.
 func (*LookReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_owner_proto_rawDescGZIP(), []int{3}
+	return file_grid_v1_owner_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *LookReply) GetGrid() string {
@@ -386,6 +565,13 @@ func (x *LookReply) GetMetrics() string {
 	return ""
 }
 
+func (x *LookReply) GetSandbox() string {
+	if x != nil {
+		return x.Sandbox
+	}
+	return ""
+}
+
 type OwnerPause struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 0: until the owner resumes.
@@ -398,7 +584,7 @@ type OwnerPause struct {
 
 func (x *OwnerPause) Reset() {
 	*x = OwnerPause{}
-	mi := &file_grid_v1_owner_proto_msgTypes[4]
+	mi := &file_grid_v1_owner_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -410,7 +596,7 @@ func (x *OwnerPause) String() string {
 func (*OwnerPause) ProtoMessage() {}
 
 func (x *OwnerPause) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_owner_proto_msgTypes[4]
+	mi := &file_grid_v1_owner_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -423,7 +609,7 @@ func (x *OwnerPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerPause.ProtoReflect.Descriptor instead.
 func (*OwnerPause) Descriptor() ([]byte, []int) {
-	return file_grid_v1_owner_proto_rawDescGZIP(), []int{4}
+	return file_grid_v1_owner_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *OwnerPause) GetUntilMs() int64 {
@@ -452,7 +638,7 @@ type OwnerRule struct {
 
 func (x *OwnerRule) Reset() {
 	*x = OwnerRule{}
-	mi := &file_grid_v1_owner_proto_msgTypes[5]
+	mi := &file_grid_v1_owner_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -464,7 +650,7 @@ func (x *OwnerRule) String() string {
 func (*OwnerRule) ProtoMessage() {}
 
 func (x *OwnerRule) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_owner_proto_msgTypes[5]
+	mi := &file_grid_v1_owner_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -477,7 +663,7 @@ func (x *OwnerRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerRule.ProtoReflect.Descriptor instead.
 func (*OwnerRule) Descriptor() ([]byte, []int) {
-	return file_grid_v1_owner_proto_rawDescGZIP(), []int{5}
+	return file_grid_v1_owner_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *OwnerRule) GetName() string {
@@ -517,7 +703,7 @@ type OwnerTimes struct {
 
 func (x *OwnerTimes) Reset() {
 	*x = OwnerTimes{}
-	mi := &file_grid_v1_owner_proto_msgTypes[6]
+	mi := &file_grid_v1_owner_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -529,7 +715,7 @@ func (x *OwnerTimes) String() string {
 func (*OwnerTimes) ProtoMessage() {}
 
 func (x *OwnerTimes) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_owner_proto_msgTypes[6]
+	mi := &file_grid_v1_owner_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -542,7 +728,7 @@ func (x *OwnerTimes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerTimes.ProtoReflect.Descriptor instead.
 func (*OwnerTimes) Descriptor() ([]byte, []int) {
-	return file_grid_v1_owner_proto_rawDescGZIP(), []int{6}
+	return file_grid_v1_owner_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *OwnerTimes) GetCount() uint64 {
@@ -591,7 +777,7 @@ type OwnerBucket struct {
 
 func (x *OwnerBucket) Reset() {
 	*x = OwnerBucket{}
-	mi := &file_grid_v1_owner_proto_msgTypes[7]
+	mi := &file_grid_v1_owner_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -603,7 +789,7 @@ func (x *OwnerBucket) String() string {
 func (*OwnerBucket) ProtoMessage() {}
 
 func (x *OwnerBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_owner_proto_msgTypes[7]
+	mi := &file_grid_v1_owner_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -616,7 +802,7 @@ func (x *OwnerBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerBucket.ProtoReflect.Descriptor instead.
 func (*OwnerBucket) Descriptor() ([]byte, []int) {
-	return file_grid_v1_owner_proto_rawDescGZIP(), []int{7}
+	return file_grid_v1_owner_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *OwnerBucket) GetMostUs() uint64 {
@@ -646,7 +832,7 @@ type OwnerDisturbance struct {
 
 func (x *OwnerDisturbance) Reset() {
 	*x = OwnerDisturbance{}
-	mi := &file_grid_v1_owner_proto_msgTypes[8]
+	mi := &file_grid_v1_owner_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -658,7 +844,7 @@ func (x *OwnerDisturbance) String() string {
 func (*OwnerDisturbance) ProtoMessage() {}
 
 func (x *OwnerDisturbance) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_owner_proto_msgTypes[8]
+	mi := &file_grid_v1_owner_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -671,7 +857,7 @@ func (x *OwnerDisturbance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerDisturbance.ProtoReflect.Descriptor instead.
 func (*OwnerDisturbance) Descriptor() ([]byte, []int) {
-	return file_grid_v1_owner_proto_rawDescGZIP(), []int{8}
+	return file_grid_v1_owner_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *OwnerDisturbance) GetKind() string {
@@ -703,7 +889,7 @@ type WhyRequest struct {
 
 func (x *WhyRequest) Reset() {
 	*x = WhyRequest{}
-	mi := &file_grid_v1_owner_proto_msgTypes[9]
+	mi := &file_grid_v1_owner_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -715,7 +901,7 @@ func (x *WhyRequest) String() string {
 func (*WhyRequest) ProtoMessage() {}
 
 func (x *WhyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_owner_proto_msgTypes[9]
+	mi := &file_grid_v1_owner_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -728,7 +914,7 @@ func (x *WhyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WhyRequest.ProtoReflect.Descriptor instead.
 func (*WhyRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_owner_proto_rawDescGZIP(), []int{9}
+	return file_grid_v1_owner_proto_rawDescGZIP(), []int{12}
 }
 
 type WhyReply struct {
@@ -741,7 +927,7 @@ type WhyReply struct {
 
 func (x *WhyReply) Reset() {
 	*x = WhyReply{}
-	mi := &file_grid_v1_owner_proto_msgTypes[10]
+	mi := &file_grid_v1_owner_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -753,7 +939,7 @@ func (x *WhyReply) String() string {
 func (*WhyReply) ProtoMessage() {}
 
 func (x *WhyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_owner_proto_msgTypes[10]
+	mi := &file_grid_v1_owner_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -766,7 +952,7 @@ func (x *WhyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WhyReply.ProtoReflect.Descriptor instead.
 func (*WhyReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_owner_proto_rawDescGZIP(), []int{10}
+	return file_grid_v1_owner_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *WhyReply) GetDecisions() []*OwnerDecision {
@@ -789,7 +975,7 @@ type OwnerDecision struct {
 
 func (x *OwnerDecision) Reset() {
 	*x = OwnerDecision{}
-	mi := &file_grid_v1_owner_proto_msgTypes[11]
+	mi := &file_grid_v1_owner_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -801,7 +987,7 @@ func (x *OwnerDecision) String() string {
 func (*OwnerDecision) ProtoMessage() {}
 
 func (x *OwnerDecision) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_owner_proto_msgTypes[11]
+	mi := &file_grid_v1_owner_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -814,7 +1000,7 @@ func (x *OwnerDecision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerDecision.ProtoReflect.Descriptor instead.
 func (*OwnerDecision) Descriptor() ([]byte, []int) {
-	return file_grid_v1_owner_proto_rawDescGZIP(), []int{11}
+	return file_grid_v1_owner_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *OwnerDecision) GetFromMs() int64 {
@@ -856,7 +1042,7 @@ type PauseRequest struct {
 
 func (x *PauseRequest) Reset() {
 	*x = PauseRequest{}
-	mi := &file_grid_v1_owner_proto_msgTypes[12]
+	mi := &file_grid_v1_owner_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -868,7 +1054,7 @@ func (x *PauseRequest) String() string {
 func (*PauseRequest) ProtoMessage() {}
 
 func (x *PauseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_owner_proto_msgTypes[12]
+	mi := &file_grid_v1_owner_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -881,7 +1067,7 @@ func (x *PauseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseRequest.ProtoReflect.Descriptor instead.
 func (*PauseRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_owner_proto_rawDescGZIP(), []int{12}
+	return file_grid_v1_owner_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PauseRequest) GetUntilMs() int64 {
@@ -908,7 +1094,7 @@ type PauseReply struct {
 
 func (x *PauseReply) Reset() {
 	*x = PauseReply{}
-	mi := &file_grid_v1_owner_proto_msgTypes[13]
+	mi := &file_grid_v1_owner_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -920,7 +1106,7 @@ func (x *PauseReply) String() string {
 func (*PauseReply) ProtoMessage() {}
 
 func (x *PauseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_owner_proto_msgTypes[13]
+	mi := &file_grid_v1_owner_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -933,7 +1119,7 @@ func (x *PauseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseReply.ProtoReflect.Descriptor instead.
 func (*PauseReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_owner_proto_rawDescGZIP(), []int{13}
+	return file_grid_v1_owner_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PauseReply) GetUntilMs() int64 {
@@ -951,7 +1137,7 @@ type ResumeRequest struct {
 
 func (x *ResumeRequest) Reset() {
 	*x = ResumeRequest{}
-	mi := &file_grid_v1_owner_proto_msgTypes[14]
+	mi := &file_grid_v1_owner_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -963,7 +1149,7 @@ func (x *ResumeRequest) String() string {
 func (*ResumeRequest) ProtoMessage() {}
 
 func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_owner_proto_msgTypes[14]
+	mi := &file_grid_v1_owner_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -976,7 +1162,7 @@ func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeRequest.ProtoReflect.Descriptor instead.
 func (*ResumeRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_owner_proto_rawDescGZIP(), []int{14}
+	return file_grid_v1_owner_proto_rawDescGZIP(), []int{17}
 }
 
 type ResumeReply struct {
@@ -989,7 +1175,7 @@ type ResumeReply struct {
 
 func (x *ResumeReply) Reset() {
 	*x = ResumeReply{}
-	mi := &file_grid_v1_owner_proto_msgTypes[15]
+	mi := &file_grid_v1_owner_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1001,7 +1187,7 @@ func (x *ResumeReply) String() string {
 func (*ResumeReply) ProtoMessage() {}
 
 func (x *ResumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_owner_proto_msgTypes[15]
+	mi := &file_grid_v1_owner_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1014,7 +1200,7 @@ func (x *ResumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeReply.ProtoReflect.Descriptor instead.
 func (*ResumeReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_owner_proto_rawDescGZIP(), []int{15}
+	return file_grid_v1_owner_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ResumeReply) GetPaused() bool {
@@ -1036,7 +1222,7 @@ type HistoryRequest struct {
 
 func (x *HistoryRequest) Reset() {
 	*x = HistoryRequest{}
-	mi := &file_grid_v1_owner_proto_msgTypes[16]
+	mi := &file_grid_v1_owner_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1048,7 +1234,7 @@ func (x *HistoryRequest) String() string {
 func (*HistoryRequest) ProtoMessage() {}
 
 func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_owner_proto_msgTypes[16]
+	mi := &file_grid_v1_owner_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1061,7 +1247,7 @@ func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryRequest.ProtoReflect.Descriptor instead.
 func (*HistoryRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_owner_proto_rawDescGZIP(), []int{16}
+	return file_grid_v1_owner_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *HistoryRequest) GetLimit() uint32 {
@@ -1092,7 +1278,7 @@ type HistoryReply struct {
 
 func (x *HistoryReply) Reset() {
 	*x = HistoryReply{}
-	mi := &file_grid_v1_owner_proto_msgTypes[17]
+	mi := &file_grid_v1_owner_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1104,7 +1290,7 @@ func (x *HistoryReply) String() string {
 func (*HistoryReply) ProtoMessage() {}
 
 func (x *HistoryReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_owner_proto_msgTypes[17]
+	mi := &file_grid_v1_owner_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1117,7 +1303,7 @@ func (x *HistoryReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryReply.ProtoReflect.Descriptor instead.
 func (*HistoryReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_owner_proto_rawDescGZIP(), []int{17}
+	return file_grid_v1_owner_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *HistoryReply) GetJobs() []*OwnerJob {
@@ -1169,7 +1355,7 @@ type OwnerJob struct {
 
 func (x *OwnerJob) Reset() {
 	*x = OwnerJob{}
-	mi := &file_grid_v1_owner_proto_msgTypes[18]
+	mi := &file_grid_v1_owner_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1181,7 +1367,7 @@ func (x *OwnerJob) String() string {
 func (*OwnerJob) ProtoMessage() {}
 
 func (x *OwnerJob) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_owner_proto_msgTypes[18]
+	mi := &file_grid_v1_owner_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1194,7 +1380,7 @@ func (x *OwnerJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerJob.ProtoReflect.Descriptor instead.
 func (*OwnerJob) Descriptor() ([]byte, []int) {
-	return file_grid_v1_owner_proto_rawDescGZIP(), []int{18}
+	return file_grid_v1_owner_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *OwnerJob) GetJob() []byte {
@@ -1303,7 +1489,7 @@ type OwnerVisitor struct {
 
 func (x *OwnerVisitor) Reset() {
 	*x = OwnerVisitor{}
-	mi := &file_grid_v1_owner_proto_msgTypes[19]
+	mi := &file_grid_v1_owner_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1315,7 +1501,7 @@ func (x *OwnerVisitor) String() string {
 func (*OwnerVisitor) ProtoMessage() {}
 
 func (x *OwnerVisitor) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_owner_proto_msgTypes[19]
+	mi := &file_grid_v1_owner_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1328,7 +1514,7 @@ func (x *OwnerVisitor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerVisitor.ProtoReflect.Descriptor instead.
 func (*OwnerVisitor) Descriptor() ([]byte, []int) {
-	return file_grid_v1_owner_proto_rawDescGZIP(), []int{19}
+	return file_grid_v1_owner_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *OwnerVisitor) GetWho() string {
@@ -1374,7 +1560,7 @@ type PolicyRequest struct {
 
 func (x *PolicyRequest) Reset() {
 	*x = PolicyRequest{}
-	mi := &file_grid_v1_owner_proto_msgTypes[20]
+	mi := &file_grid_v1_owner_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1386,7 +1572,7 @@ func (x *PolicyRequest) String() string {
 func (*PolicyRequest) ProtoMessage() {}
 
 func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_owner_proto_msgTypes[20]
+	mi := &file_grid_v1_owner_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1399,7 +1585,7 @@ func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRequest.ProtoReflect.Descriptor instead.
 func (*PolicyRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_owner_proto_rawDescGZIP(), []int{20}
+	return file_grid_v1_owner_proto_rawDescGZIP(), []int{23}
 }
 
 type PolicyReply struct {
@@ -1416,7 +1602,7 @@ type PolicyReply struct {
 
 func (x *PolicyReply) Reset() {
 	*x = PolicyReply{}
-	mi := &file_grid_v1_owner_proto_msgTypes[21]
+	mi := &file_grid_v1_owner_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1428,7 +1614,7 @@ func (x *PolicyReply) String() string {
 func (*PolicyReply) ProtoMessage() {}
 
 func (x *PolicyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_owner_proto_msgTypes[21]
+	mi := &file_grid_v1_owner_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1441,7 +1627,7 @@ func (x *PolicyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyReply.ProtoReflect.Descriptor instead.
 func (*PolicyReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_owner_proto_rawDescGZIP(), []int{21}
+	return file_grid_v1_owner_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *PolicyReply) GetSettings() []*OwnerSetting {
@@ -1483,7 +1669,7 @@ type OwnerSetting struct {
 
 func (x *OwnerSetting) Reset() {
 	*x = OwnerSetting{}
-	mi := &file_grid_v1_owner_proto_msgTypes[22]
+	mi := &file_grid_v1_owner_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1495,7 +1681,7 @@ func (x *OwnerSetting) String() string {
 func (*OwnerSetting) ProtoMessage() {}
 
 func (x *OwnerSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_owner_proto_msgTypes[22]
+	mi := &file_grid_v1_owner_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1508,7 +1694,7 @@ func (x *OwnerSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerSetting.ProtoReflect.Descriptor instead.
 func (*OwnerSetting) Descriptor() ([]byte, []int) {
-	return file_grid_v1_owner_proto_rawDescGZIP(), []int{22}
+	return file_grid_v1_owner_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *OwnerSetting) GetKey() string {
@@ -1564,7 +1750,7 @@ type SetPolicyRequest struct {
 
 func (x *SetPolicyRequest) Reset() {
 	*x = SetPolicyRequest{}
-	mi := &file_grid_v1_owner_proto_msgTypes[23]
+	mi := &file_grid_v1_owner_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1576,7 +1762,7 @@ func (x *SetPolicyRequest) String() string {
 func (*SetPolicyRequest) ProtoMessage() {}
 
 func (x *SetPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_owner_proto_msgTypes[23]
+	mi := &file_grid_v1_owner_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1589,7 +1775,7 @@ func (x *SetPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPolicyRequest.ProtoReflect.Descriptor instead.
 func (*SetPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_owner_proto_rawDescGZIP(), []int{23}
+	return file_grid_v1_owner_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SetPolicyRequest) GetKey() string {
@@ -1618,7 +1804,7 @@ type SetPolicyReply struct {
 
 func (x *SetPolicyReply) Reset() {
 	*x = SetPolicyReply{}
-	mi := &file_grid_v1_owner_proto_msgTypes[24]
+	mi := &file_grid_v1_owner_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1630,7 +1816,7 @@ func (x *SetPolicyReply) String() string {
 func (*SetPolicyReply) ProtoMessage() {}
 
 func (x *SetPolicyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_owner_proto_msgTypes[24]
+	mi := &file_grid_v1_owner_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1643,7 +1829,7 @@ func (x *SetPolicyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPolicyReply.ProtoReflect.Descriptor instead.
 func (*SetPolicyReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_owner_proto_rawDescGZIP(), []int{24}
+	return file_grid_v1_owner_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SetPolicyReply) GetSetting() *OwnerSetting {
@@ -1668,7 +1854,7 @@ type PanelRequest struct {
 
 func (x *PanelRequest) Reset() {
 	*x = PanelRequest{}
-	mi := &file_grid_v1_owner_proto_msgTypes[25]
+	mi := &file_grid_v1_owner_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1680,7 +1866,7 @@ func (x *PanelRequest) String() string {
 func (*PanelRequest) ProtoMessage() {}
 
 func (x *PanelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_owner_proto_msgTypes[25]
+	mi := &file_grid_v1_owner_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1693,7 +1879,7 @@ func (x *PanelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PanelRequest.ProtoReflect.Descriptor instead.
 func (*PanelRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_owner_proto_rawDescGZIP(), []int{25}
+	return file_grid_v1_owner_proto_rawDescGZIP(), []int{28}
 }
 
 type PanelReply struct {
@@ -1705,7 +1891,7 @@ type PanelReply struct {
 
 func (x *PanelReply) Reset() {
 	*x = PanelReply{}
-	mi := &file_grid_v1_owner_proto_msgTypes[26]
+	mi := &file_grid_v1_owner_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1717,7 +1903,7 @@ func (x *PanelReply) String() string {
 func (*PanelReply) ProtoMessage() {}
 
 func (x *PanelReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_owner_proto_msgTypes[26]
+	mi := &file_grid_v1_owner_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1730,7 +1916,7 @@ func (x *PanelReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PanelReply.ProtoReflect.Descriptor instead.
 func (*PanelReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_owner_proto_rawDescGZIP(), []int{26}
+	return file_grid_v1_owner_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *PanelReply) GetUrl() string {
@@ -1757,8 +1943,20 @@ const file_grid_v1_owner_proto_rawDesc = "" +
 	"\v_presenting\"&\n" +
 	"\n" +
 	"SessionAsk\x12\x18\n" +
-	"\aclosely\x18\x01 \x01(\bR\aclosely\"\r\n" +
-	"\vLookRequest\"\xa4\x05\n" +
+	"\aclosely\x18\x01 \x01(\bR\aclosely\"\x11\n" +
+	"\x0fDiagnoseRequest\"\x8e\x01\n" +
+	"\rDiagnoseReply\x122\n" +
+	"\bfindings\x18\x01 \x03(\v2\x16.grid.v1.DoctorFindingR\bfindings\x12*\n" +
+	"\x05clock\x18\x02 \x01(\v2\x14.grid.v1.ClockStatusR\x05clock\x12\x1d\n" +
+	"\n" +
+	"disk_error\x18\x03 \x01(\tR\tdiskError\"m\n" +
+	"\rDoctorFinding\x12\x14\n" +
+	"\x05check\x18\x01 \x01(\tR\x05check\x12\x16\n" +
+	"\x06result\x18\x02 \x01(\tR\x06result\x12\x16\n" +
+	"\x06detail\x18\x03 \x01(\tR\x06detail\x12\x16\n" +
+	"\x06remedy\x18\x04 \x01(\tR\x06remedy\"#\n" +
+	"\vLookRequest\x12\x14\n" +
+	"\x05brief\x18\x01 \x01(\bR\x05brief\"\xbe\x05\n" +
 	"\tLookReply\x12\x12\n" +
 	"\x04grid\x18\x01 \x01(\tR\x04grid\x12\x14\n" +
 	"\x05class\x18\x02 \x01(\tR\x05class\x12\x14\n" +
@@ -1781,7 +1979,8 @@ const file_grid_v1_owner_proto_rawDesc = "" +
 	"\fdisturbances\x18\x12 \x03(\v2\x19.grid.v1.OwnerDisturbanceR\fdisturbances\x12\x16\n" +
 	"\x06yields\x18\x13 \x01(\tR\x06yields\x12!\n" +
 	"\fpolicy_wrong\x18\x14 \x01(\tR\vpolicyWrong\x12\x18\n" +
-	"\ametrics\x18\x15 \x01(\tR\ametrics\"A\n" +
+	"\ametrics\x18\x15 \x01(\tR\ametrics\x12\x18\n" +
+	"\asandbox\x18\x16 \x01(\tR\asandbox\"A\n" +
 	"\n" +
 	"OwnerPause\x12\x19\n" +
 	"\buntil_ms\x18\x01 \x01(\x03R\auntilMs\x12\x18\n" +
@@ -1884,7 +2083,9 @@ const file_grid_v1_owner_proto_rawDesc = "" +
 	"\aHistory\x12\x17.grid.v1.HistoryRequest\x1a\x15.grid.v1.HistoryReply\x126\n" +
 	"\x06Policy\x12\x16.grid.v1.PolicyRequest\x1a\x14.grid.v1.PolicyReply\x12?\n" +
 	"\tSetPolicy\x12\x19.grid.v1.SetPolicyRequest\x1a\x17.grid.v1.SetPolicyReply\x123\n" +
-	"\x05Panel\x12\x15.grid.v1.PanelRequest\x1a\x13.grid.v1.PanelReplyB\x1fZ\x1didlegrid/proto/grid/v1;gridv1b\x06proto3"
+	"\x05Panel\x12\x15.grid.v1.PanelRequest\x1a\x13.grid.v1.PanelReply2F\n" +
+	"\x06Doctor\x12<\n" +
+	"\bDiagnose\x12\x18.grid.v1.DiagnoseRequest\x1a\x16.grid.v1.DiagnoseReplyB\x1fZ\x1didlegrid/proto/grid/v1;gridv1b\x06proto3"
 
 var (
 	file_grid_v1_owner_proto_rawDescOnce sync.Once
@@ -1898,76 +2099,84 @@ func file_grid_v1_owner_proto_rawDescGZIP() []byte {
 	return file_grid_v1_owner_proto_rawDescData
 }
 
-var file_grid_v1_owner_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_grid_v1_owner_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_grid_v1_owner_proto_goTypes = []any{
 	(*SessionReport)(nil),    // 0: grid.v1.SessionReport
 	(*SessionAsk)(nil),       // 1: grid.v1.SessionAsk
-	(*LookRequest)(nil),      // 2: grid.v1.LookRequest
-	(*LookReply)(nil),        // 3: grid.v1.LookReply
-	(*OwnerPause)(nil),       // 4: grid.v1.OwnerPause
-	(*OwnerRule)(nil),        // 5: grid.v1.OwnerRule
-	(*OwnerTimes)(nil),       // 6: grid.v1.OwnerTimes
-	(*OwnerBucket)(nil),      // 7: grid.v1.OwnerBucket
-	(*OwnerDisturbance)(nil), // 8: grid.v1.OwnerDisturbance
-	(*WhyRequest)(nil),       // 9: grid.v1.WhyRequest
-	(*WhyReply)(nil),         // 10: grid.v1.WhyReply
-	(*OwnerDecision)(nil),    // 11: grid.v1.OwnerDecision
-	(*PauseRequest)(nil),     // 12: grid.v1.PauseRequest
-	(*PauseReply)(nil),       // 13: grid.v1.PauseReply
-	(*ResumeRequest)(nil),    // 14: grid.v1.ResumeRequest
-	(*ResumeReply)(nil),      // 15: grid.v1.ResumeReply
-	(*HistoryRequest)(nil),   // 16: grid.v1.HistoryRequest
-	(*HistoryReply)(nil),     // 17: grid.v1.HistoryReply
-	(*OwnerJob)(nil),         // 18: grid.v1.OwnerJob
-	(*OwnerVisitor)(nil),     // 19: grid.v1.OwnerVisitor
-	(*PolicyRequest)(nil),    // 20: grid.v1.PolicyRequest
-	(*PolicyReply)(nil),      // 21: grid.v1.PolicyReply
-	(*OwnerSetting)(nil),     // 22: grid.v1.OwnerSetting
-	(*SetPolicyRequest)(nil), // 23: grid.v1.SetPolicyRequest
-	(*SetPolicyReply)(nil),   // 24: grid.v1.SetPolicyReply
-	(*PanelRequest)(nil),     // 25: grid.v1.PanelRequest
-	(*PanelReply)(nil),       // 26: grid.v1.PanelReply
-	(*RunningUnit)(nil),      // 27: grid.v1.RunningUnit
+	(*DiagnoseRequest)(nil),  // 2: grid.v1.DiagnoseRequest
+	(*DiagnoseReply)(nil),    // 3: grid.v1.DiagnoseReply
+	(*DoctorFinding)(nil),    // 4: grid.v1.DoctorFinding
+	(*LookRequest)(nil),      // 5: grid.v1.LookRequest
+	(*LookReply)(nil),        // 6: grid.v1.LookReply
+	(*OwnerPause)(nil),       // 7: grid.v1.OwnerPause
+	(*OwnerRule)(nil),        // 8: grid.v1.OwnerRule
+	(*OwnerTimes)(nil),       // 9: grid.v1.OwnerTimes
+	(*OwnerBucket)(nil),      // 10: grid.v1.OwnerBucket
+	(*OwnerDisturbance)(nil), // 11: grid.v1.OwnerDisturbance
+	(*WhyRequest)(nil),       // 12: grid.v1.WhyRequest
+	(*WhyReply)(nil),         // 13: grid.v1.WhyReply
+	(*OwnerDecision)(nil),    // 14: grid.v1.OwnerDecision
+	(*PauseRequest)(nil),     // 15: grid.v1.PauseRequest
+	(*PauseReply)(nil),       // 16: grid.v1.PauseReply
+	(*ResumeRequest)(nil),    // 17: grid.v1.ResumeRequest
+	(*ResumeReply)(nil),      // 18: grid.v1.ResumeReply
+	(*HistoryRequest)(nil),   // 19: grid.v1.HistoryRequest
+	(*HistoryReply)(nil),     // 20: grid.v1.HistoryReply
+	(*OwnerJob)(nil),         // 21: grid.v1.OwnerJob
+	(*OwnerVisitor)(nil),     // 22: grid.v1.OwnerVisitor
+	(*PolicyRequest)(nil),    // 23: grid.v1.PolicyRequest
+	(*PolicyReply)(nil),      // 24: grid.v1.PolicyReply
+	(*OwnerSetting)(nil),     // 25: grid.v1.OwnerSetting
+	(*SetPolicyRequest)(nil), // 26: grid.v1.SetPolicyRequest
+	(*SetPolicyReply)(nil),   // 27: grid.v1.SetPolicyReply
+	(*PanelRequest)(nil),     // 28: grid.v1.PanelRequest
+	(*PanelReply)(nil),       // 29: grid.v1.PanelReply
+	(*ClockStatus)(nil),      // 30: grid.v1.ClockStatus
+	(*RunningUnit)(nil),      // 31: grid.v1.RunningUnit
 }
 var file_grid_v1_owner_proto_depIdxs = []int32{
-	4,  // 0: grid.v1.LookReply.pause:type_name -> grid.v1.OwnerPause
-	5,  // 1: grid.v1.LookReply.rules:type_name -> grid.v1.OwnerRule
-	27, // 2: grid.v1.LookReply.running:type_name -> grid.v1.RunningUnit
-	6,  // 3: grid.v1.LookReply.detect:type_name -> grid.v1.OwnerTimes
-	6,  // 4: grid.v1.LookReply.stop:type_name -> grid.v1.OwnerTimes
-	6,  // 5: grid.v1.LookReply.sum:type_name -> grid.v1.OwnerTimes
-	8,  // 6: grid.v1.LookReply.disturbances:type_name -> grid.v1.OwnerDisturbance
-	7,  // 7: grid.v1.OwnerTimes.buckets:type_name -> grid.v1.OwnerBucket
-	11, // 8: grid.v1.WhyReply.decisions:type_name -> grid.v1.OwnerDecision
-	18, // 9: grid.v1.HistoryReply.jobs:type_name -> grid.v1.OwnerJob
-	19, // 10: grid.v1.HistoryReply.visitors:type_name -> grid.v1.OwnerVisitor
-	22, // 11: grid.v1.PolicyReply.settings:type_name -> grid.v1.OwnerSetting
-	22, // 12: grid.v1.SetPolicyReply.setting:type_name -> grid.v1.OwnerSetting
-	0,  // 13: grid.v1.Session.Report:input_type -> grid.v1.SessionReport
-	2,  // 14: grid.v1.Owner.Look:input_type -> grid.v1.LookRequest
-	9,  // 15: grid.v1.Owner.Why:input_type -> grid.v1.WhyRequest
-	12, // 16: grid.v1.Owner.Pause:input_type -> grid.v1.PauseRequest
-	14, // 17: grid.v1.Owner.Resume:input_type -> grid.v1.ResumeRequest
-	12, // 18: grid.v1.Owner.StopJobs:input_type -> grid.v1.PauseRequest
-	16, // 19: grid.v1.Owner.History:input_type -> grid.v1.HistoryRequest
-	20, // 20: grid.v1.Owner.Policy:input_type -> grid.v1.PolicyRequest
-	23, // 21: grid.v1.Owner.SetPolicy:input_type -> grid.v1.SetPolicyRequest
-	25, // 22: grid.v1.Owner.Panel:input_type -> grid.v1.PanelRequest
-	1,  // 23: grid.v1.Session.Report:output_type -> grid.v1.SessionAsk
-	3,  // 24: grid.v1.Owner.Look:output_type -> grid.v1.LookReply
-	10, // 25: grid.v1.Owner.Why:output_type -> grid.v1.WhyReply
-	13, // 26: grid.v1.Owner.Pause:output_type -> grid.v1.PauseReply
-	15, // 27: grid.v1.Owner.Resume:output_type -> grid.v1.ResumeReply
-	13, // 28: grid.v1.Owner.StopJobs:output_type -> grid.v1.PauseReply
-	17, // 29: grid.v1.Owner.History:output_type -> grid.v1.HistoryReply
-	21, // 30: grid.v1.Owner.Policy:output_type -> grid.v1.PolicyReply
-	24, // 31: grid.v1.Owner.SetPolicy:output_type -> grid.v1.SetPolicyReply
-	26, // 32: grid.v1.Owner.Panel:output_type -> grid.v1.PanelReply
-	23, // [23:33] is the sub-list for method output_type
-	13, // [13:23] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	4,  // 0: grid.v1.DiagnoseReply.findings:type_name -> grid.v1.DoctorFinding
+	30, // 1: grid.v1.DiagnoseReply.clock:type_name -> grid.v1.ClockStatus
+	7,  // 2: grid.v1.LookReply.pause:type_name -> grid.v1.OwnerPause
+	8,  // 3: grid.v1.LookReply.rules:type_name -> grid.v1.OwnerRule
+	31, // 4: grid.v1.LookReply.running:type_name -> grid.v1.RunningUnit
+	9,  // 5: grid.v1.LookReply.detect:type_name -> grid.v1.OwnerTimes
+	9,  // 6: grid.v1.LookReply.stop:type_name -> grid.v1.OwnerTimes
+	9,  // 7: grid.v1.LookReply.sum:type_name -> grid.v1.OwnerTimes
+	11, // 8: grid.v1.LookReply.disturbances:type_name -> grid.v1.OwnerDisturbance
+	10, // 9: grid.v1.OwnerTimes.buckets:type_name -> grid.v1.OwnerBucket
+	14, // 10: grid.v1.WhyReply.decisions:type_name -> grid.v1.OwnerDecision
+	21, // 11: grid.v1.HistoryReply.jobs:type_name -> grid.v1.OwnerJob
+	22, // 12: grid.v1.HistoryReply.visitors:type_name -> grid.v1.OwnerVisitor
+	25, // 13: grid.v1.PolicyReply.settings:type_name -> grid.v1.OwnerSetting
+	25, // 14: grid.v1.SetPolicyReply.setting:type_name -> grid.v1.OwnerSetting
+	0,  // 15: grid.v1.Session.Report:input_type -> grid.v1.SessionReport
+	5,  // 16: grid.v1.Owner.Look:input_type -> grid.v1.LookRequest
+	12, // 17: grid.v1.Owner.Why:input_type -> grid.v1.WhyRequest
+	15, // 18: grid.v1.Owner.Pause:input_type -> grid.v1.PauseRequest
+	17, // 19: grid.v1.Owner.Resume:input_type -> grid.v1.ResumeRequest
+	15, // 20: grid.v1.Owner.StopJobs:input_type -> grid.v1.PauseRequest
+	19, // 21: grid.v1.Owner.History:input_type -> grid.v1.HistoryRequest
+	23, // 22: grid.v1.Owner.Policy:input_type -> grid.v1.PolicyRequest
+	26, // 23: grid.v1.Owner.SetPolicy:input_type -> grid.v1.SetPolicyRequest
+	28, // 24: grid.v1.Owner.Panel:input_type -> grid.v1.PanelRequest
+	2,  // 25: grid.v1.Doctor.Diagnose:input_type -> grid.v1.DiagnoseRequest
+	1,  // 26: grid.v1.Session.Report:output_type -> grid.v1.SessionAsk
+	6,  // 27: grid.v1.Owner.Look:output_type -> grid.v1.LookReply
+	13, // 28: grid.v1.Owner.Why:output_type -> grid.v1.WhyReply
+	16, // 29: grid.v1.Owner.Pause:output_type -> grid.v1.PauseReply
+	18, // 30: grid.v1.Owner.Resume:output_type -> grid.v1.ResumeReply
+	16, // 31: grid.v1.Owner.StopJobs:output_type -> grid.v1.PauseReply
+	20, // 32: grid.v1.Owner.History:output_type -> grid.v1.HistoryReply
+	24, // 33: grid.v1.Owner.Policy:output_type -> grid.v1.PolicyReply
+	27, // 34: grid.v1.Owner.SetPolicy:output_type -> grid.v1.SetPolicyReply
+	29, // 35: grid.v1.Owner.Panel:output_type -> grid.v1.PanelReply
+	3,  // 36: grid.v1.Doctor.Diagnose:output_type -> grid.v1.DiagnoseReply
+	26, // [26:37] is the sub-list for method output_type
+	15, // [15:26] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_grid_v1_owner_proto_init() }
@@ -1977,16 +2186,16 @@ func file_grid_v1_owner_proto_init() {
 	}
 	file_grid_v1_control_proto_init()
 	file_grid_v1_owner_proto_msgTypes[0].OneofWrappers = []any{}
-	file_grid_v1_owner_proto_msgTypes[23].OneofWrappers = []any{}
+	file_grid_v1_owner_proto_msgTypes[26].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_grid_v1_owner_proto_rawDesc), len(file_grid_v1_owner_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   27,
+			NumMessages:   30,
 			NumExtensions: 0,
-			NumServices:   2,
+			NumServices:   3,
 		},
 		GoTypes:           file_grid_v1_owner_proto_goTypes,
 		DependencyIndexes: file_grid_v1_owner_proto_depIdxs,

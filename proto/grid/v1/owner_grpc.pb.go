@@ -557,3 +557,109 @@ var Owner_ServiceDesc = grpc.ServiceDesc{
 	Streams:  []grpc.StreamDesc{},
 	Metadata: "grid/v1/owner.proto",
 }
+
+const (
+	Doctor_Diagnose_FullMethodName = "/grid.v1.Doctor/Diagnose"
+)
+
+// DoctorClient is the client API for Doctor service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Doctor runs the checks of "gridagent doctor" inside the agent. It has the same callers as Owner.
+type DoctorClient interface {
+	Diagnose(ctx context.Context, in *DiagnoseRequest, opts ...grpc.CallOption) (*DiagnoseReply, error)
+}
+
+type doctorClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewDoctorClient(cc grpc.ClientConnInterface) DoctorClient {
+	return &doctorClient{cc}
+}
+
+func (c *doctorClient) Diagnose(ctx context.Context, in *DiagnoseRequest, opts ...grpc.CallOption) (*DiagnoseReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DiagnoseReply)
+	err := c.cc.Invoke(ctx, Doctor_Diagnose_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// DoctorServer is the server API for Doctor service.
+// All implementations must embed UnimplementedDoctorServer
+// for forward compatibility.
+//
+// Doctor runs the checks of "gridagent doctor" inside the agent. It has the same callers as Owner.
+type DoctorServer interface {
+	Diagnose(context.Context, *DiagnoseRequest) (*DiagnoseReply, error)
+	mustEmbedUnimplementedDoctorServer()
+}
+
+// UnimplementedDoctorServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedDoctorServer struct{}
+
+func (UnimplementedDoctorServer) Diagnose(context.Context, *DiagnoseRequest) (*DiagnoseReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method Diagnose not implemented")
+}
+func (UnimplementedDoctorServer) mustEmbedUnimplementedDoctorServer() {}
+func (UnimplementedDoctorServer) testEmbeddedByValue()                {}
+
+// UnsafeDoctorServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to DoctorServer will
+// result in compilation errors.
+type UnsafeDoctorServer interface {
+	mustEmbedUnimplementedDoctorServer()
+}
+
+func RegisterDoctorServer(s grpc.ServiceRegistrar, srv DoctorServer) {
+	// If the following call panics, it indicates UnimplementedDoctorServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Doctor_ServiceDesc, srv)
+}
+
+func _Doctor_Diagnose_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DiagnoseRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DoctorServer).Diagnose(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Doctor_Diagnose_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DoctorServer).Diagnose(ctx, req.(*DiagnoseRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Doctor_ServiceDesc is the grpc.ServiceDesc for Doctor service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Doctor_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "grid.v1.Doctor",
+	HandlerType: (*DoctorServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Diagnose",
+			Handler:    _Doctor_Diagnose_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "grid/v1/owner.proto",
+}

@@ -1,0 +1,72 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sys/windows"
+
+	"idlegrid/agent/service"
+	"idlegrid/jobs"
+)
+
+// installerCommands returns the command behind the MSI's custom actions. Windows Installer discards their output, so it goes
+// to a log in a folder that only administrators can write to.
+func installerCommands() []*cobra.Command {
+	return []*cobra.Command{{
+		Use: "msi install|stop|remove [TOKEN]", Short: "Run a step of the Windows installer",
+		Hidden: true, DisableFlagParsing: true, Args: cobra.RangeArgs(1, 2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			windir, err := windows.GetSystemWindowsDirectory()
+			if err != nil {
+				return err
+			}
+			log, err := os.OpenFile(filepath.Join(windir, "gridagent-setup.log"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+			if err != nil {
+				return err
+			}
+			step, token := args[0], append(args, "")[1]
+			fmt.Fprintln(log, time.Now().Format(time.DateTime), step, cmd.Root().Version)
+			if err = runInstallerStep(cmd.Context(), log, step, token); err != nil {
+				fmt.Fprintf(log, "error: %v\n%s\n", err, jobs.HintOf(err))
+			}
+			return errors.Join(err, log.Close())
+		},
+	}}
+}
+
+func runInstallerStep(ctx context.Context, log io.Writer, step, token string) (err error) {
+	switch s := service.Agent("", "", nil); step {
+	case "install":
+		root := &cobra.Command{SilenceErrors: true, SilenceUsage: true}
+		daemon := agentService()
+		daemon.Of = func(program, state string, args []string) service.Service {
+			s := service.Agent(program, state, args)
+			s.KeepArgs = true
+			return s
+		}
+		root.AddCommand(daemon.Commands()...)
+		root.SetOut(log)
+		root.SetArgs([]string{"install", "--join-token=" + token})
+		if err = root.ExecuteContext(ctx); token == "" && jobs.KindOf(err) == jobs.NotFound {
+			return fmt.Errorf("JOIN_TOKEN is required, because this PC has not joined a grid: %s", err.Error())
+		}
+		return err
+	case "stop":
+		err = s.StopForUpgrade(ctx, log)
+	case "remove":
+		err = s.Uninstall(ctx, log)
+	default:
+		return jobs.Errorf(jobs.Invalid, "unknown step %.40q", step)
+	}
+	if jobs.KindOf(err) == jobs.NotFound {
+		return nil // The package must stay removable after "gridagent uninstall".
+	}
+	return err
+}

@@ -1,0 +1,58 @@
+// Package doctor checks whether a PC is fit to work for the grid.
+//
+// Examine runs in the doctor command and needs only the state folder. Server runs the other checks inside the agent, because
+// firewall rules, sandbox restrictions and access to sessions apply to the service and not to the administrator.
+package doctor
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"idlegrid/jobs"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+// The results of a check.
+const (
+	OK      = "ok"
+	Warning = "warning" // the PC can work, but less than it could
+	Fault   = "fault"
+	Skipped = "skipped"
+)
+
+// Finding is the result of one check.
+type Finding = gridv1.DoctorFinding
+
+// check is the name of a check.
+type check string
+
+const (
+	certificate check = "certificate"
+	dns         check = "dns"
+	coordinator check = "coordinator"
+	clock       check = "clock"
+	disk        check = "disk"
+	service     check = "service"
+	port        check = "port"
+	udp         check = "udp"
+	policyFiles check = "policy"
+	idle        check = "idle detection"
+	sandbox     check = "sandbox"
+	powerPlan   check = "power plan"
+)
+
+func (c check) finding(result, detail, remedy string) *Finding {
+	return &Finding{Check: string(c), Result: result, Detail: strings.ToValidUTF8(detail, "?"), Remedy: remedy}
+}
+
+func (c check) ok(format string, args ...any) *Finding {
+	return c.finding(OK, fmt.Sprintf(format, args...), "")
+}
+
+func (c check) skipped(why string) *Finding { return c.finding(Skipped, why, "") }
+
+// failed reports an error as a fault. The error's own hint replaces the remedy.
+func (c check) failed(err error, remedy string) *Finding {
+	return c.finding(Fault, err.Error(), cmp.Or(jobs.HintOf(err), remedy))
+}

@@ -1,0 +1,213 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"idlegrid/agent/internal/local"
+	"idlegrid/agent/peer/identity"
+	"idlegrid/agent/peer/node"
+	"idlegrid/agent/peer/rpc"
+	"idlegrid/agent/program"
+	"idlegrid/jobs"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+const (
+	networkTimeout = 5 * time.Second
+	agentTimeout   = time.Minute
+	maxClockOffset = 5 * time.Minute
+	lowDisk        = 1 << 30
+
+	setClock = "set this PC's date, time and time zone, turn on time synchronisation, and restart the agent"
+)
+
+// Options configure Examine.
+type Options struct {
+	State  string
+	Listen string                              // the address to test if the agent is not running
+	Free   func() (free, own int64, err error) // see agent.Options
+}
+
+// Examine runs all checks. It fails only if the state folder has no usable identity.
+func Examine(ctx context.Context, o Options) ([]*Finding, error) {
+	id, err := node.WhoIs(o.State)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := os.OpenRoot(o.State)
+	if err != nil {
+		return nil, err
+	}
+	defer dir.Close()
+	grid, err := node.LoadGrid(dir)
+	if err != nil {
+		return nil, err
+	}
+	address, contactErr := contact(ctx, jobs.DigestOf(id.Root), grid.Coordinators)
+	reply := askAgent(ctx, o)
+	now := time.Now()
+	clockFinding := checkClock(cmp.Or(id.CheckClock(now), contactErr), reply.GetClock())
+	free, _, diskErr := o.Free()
+	if text := reply.GetDiskError(); text != "" {
+		diskErr = errors.New(text)
+	}
+	findings := append([]*Finding{
+		clockFinding,
+		checkCertificate(now, id.RenewAt(), id.Caller().NotAfter),
+		checkDNS(ctx, grid.Coordinators, net.DefaultResolver.LookupHost),
+		checkCoordinator(address, contactErr),
+		checkDisk(free, diskErr),
+	}, reply.GetFindings()...)
+	if clockFinding.GetResult() == Fault {
+		// A wrong date breaks every connection, and the remedies for that would mislead.
+		for i, f := range findings {
+			if c := check(f.GetCheck()); f.GetResult() != OK && slices.Contains([]check{certificate, coordinator, port, udp}, c) {
+				findings[i] = c.skipped("correct the clock first")
+			}
+		}
+	}
+	return findings, ctx.Err()
+}
+
+// contact returns the first address at which the coordinator answers.
+func contact(ctx context.Context, root jobs.Digest, addresses []string) (string, error) {
+	var failures error
+	for _, address := range addresses {
+		ctx, cancel := context.WithTimeout(ctx, networkTimeout)
+		err := node.CheckCoordinator(ctx, root, address)
+		cancel()
+		if err == nil || errors.Is(err, identity.ErrClock) {
+			return address, err
+		}
+		failures = errors.Join(failures, err)
+	}
+	return "", cmp.Or(failures, errors.New("no coordinator address is known"))
+}
+
+// askAgent returns the agent's own findings, or findings that explain why there are none.
+func askAgent(ctx context.Context, o Options) *gridv1.DiagnoseReply {
+	portFinding := port.skipped("needs the agent")
+	running, err := node.Running(o.State)
+	if err == nil && running {
+		var reply *gridv1.DiagnoseReply
+		if reply, err = diagnose(ctx, o.State); err == nil {
+			return reply
+		}
+	} else if err == nil {
+		err = jobs.WithHint(errors.New("the agent is not running"), "%s", program.HowToStart("gridagent", o.State))
+		portFinding = checkPortIsFree(o.Listen)
+	}
+	findings := []*Finding{service.failed(err, "restart the agent and read its log"), portFinding}
+	for _, c := range []check{udp, sandbox, policyFiles, idle, powerPlan} {
+		findings = append(findings, c.skipped("needs the agent"))
+	}
+	return &gridv1.DiagnoseReply{Findings: findings}
+}
+
+func diagnose(ctx context.Context, state string) (*gridv1.DiagnoseReply, error) {
+	conn, err := local.Dial(local.DefaultPath(state))
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	ctx, cancel := context.WithTimeout(ctx, agentTimeout)
+	defer cancel()
+	reply, err := gridv1.NewDoctorClient(conn).Diagnose(ctx, &gridv1.DiagnoseRequest{})
+	return reply, rpc.FromStatus(err)
+}
+
+func checkPortIsFree(address string) *Finding {
+	network, err := node.Listen(address)
+	if err == nil {
+		err = errors.Join(network.Listener.Close(), network.Packets.Close())
+	}
+	if err != nil {
+		return port.failed(err, "stop the program that uses the port, or give the agent another one with --listen")
+	}
+	return port.skipped(address + " is free; testing the firewall needs the agent")
+}
+
+// checkClock uses certificates, which reveal a wrong date, and the agent's comparison with its peers, which is precise.
+func checkClock(certificateErr error, peers *gridv1.ClockStatus) *Finding {
+	offset := (time.Duration(peers.GetAheadMs()) * time.Millisecond).Abs()
+	detail := fmt.Sprintf("differs by %s from %s", program.For(offset), program.Count(peers.GetCompared(), "peer"))
+	switch {
+	case errors.Is(certificateErr, identity.ErrClock):
+		return clock.failed(certificateErr, setClock)
+	case offset > maxClockOffset:
+		return clock.finding(Fault, detail, setClock)
+	case peers.GetCompared() > 0:
+		return clock.ok("%s", detail)
+	case certificateErr == nil:
+		return clock.skipped("the date fits the coordinator's certificate, but no peer's time has been compared")
+	}
+	return clock.skipped("no peer to compare with")
+}
+
+func checkCertificate(now, renews, expires time.Time) *Finding {
+	const remedy = "check this PC's date; the agent renews its certificate when it runs and reaches the coordinator, unless it was revoked"
+	date := expires.Local().Format(time.DateTime)
+	switch {
+	case now.After(expires):
+		return certificate.finding(Fault, "expired "+date, remedy)
+	case now.After(renews):
+		return certificate.finding(Warning, "due for renewal; expires "+date, remedy)
+	}
+	return certificate.ok("valid until %s", date)
+}
+
+func checkDNS(ctx context.Context, addresses []string, lookup func(context.Context, string) ([]string, error)) *Finding {
+	ctx, cancel := context.WithTimeout(ctx, networkTimeout)
+	defer cancel()
+	var failures error
+	severity := Fault
+	for _, address := range addresses {
+		if _, err := netip.ParseAddrPort(address); err == nil {
+			severity = Warning // The agent falls back to this address.
+			continue
+		}
+		var found []string
+		host, _, err := net.SplitHostPort(address)
+		if err == nil {
+			found, err = lookup(ctx, host)
+		}
+		if err == nil {
+			return dns.ok("%s is %s", host, strings.Join(found, ", "))
+		}
+		failures = errors.Join(failures, err)
+	}
+	if failures != nil {
+		return dns.finding(severity, failures.Error(), "add the coordinator's name to DNS, or correct this PC's DNS servers")
+	}
+	return dns.finding(Warning, "this PC knows no DNS name for the coordinator",
+		"keep the coordinator's IP address fixed, or run the coordinator with --dns-name")
+}
+
+func checkCoordinator(address string, err error) *Finding {
+	if err != nil {
+		return coordinator.finding(Fault, err.Error(), "start the coordinator, and allow TCP from this PC to its port")
+	}
+	return coordinator.ok("answers at %s", address)
+}
+
+func checkDisk(free int64, err error) *Finding {
+	const remedy = "free space on the state folder's disk, and make sure that the service can write there"
+	switch {
+	case err != nil:
+		return disk.failed(err, remedy)
+	case free <= 0:
+		return disk.finding(Fault, "only the space reserved for the owner is free", remedy)
+	case free < lowDisk:
+		return disk.finding(Warning, "only "+program.Bytes(uint64(free))+" available", remedy)
+	}
+	return disk.ok("%s available", program.Bytes(uint64(free)))
+}

@@ -1,0 +1,80 @@
+package e2e_test
+
+import (
+	"encoding/json"
+	"testing"
+
+	"idlegrid/jobs/testenv"
+)
+
+// doctor returns the exit code and each check's result.
+func (p *pc) doctor() (int, map[string]string) {
+	out := p.g.run("gridagent", "doctor", "--state", p.agent.state, "--listen", "127.0.0.1:0", "-o", "json")
+	var findings []struct{ Check, Result string }
+	if err := json.Unmarshal([]byte(out.stdout), &findings); err != nil {
+		p.g.t.Fatalf("%v: %s", err, out.stderr)
+	}
+	results := map[string]string{}
+	for _, f := range findings {
+		results[f.Check] = f.Result
+	}
+	return out.code, results
+}
+
+func TestDoctor(t *testing.T) {
+	testenv.Slow(t)
+	g := newGrid(t)
+	p := g.addPC(office)
+	expect := func(wantCode int, want string, checks ...string) {
+		t.Helper()
+		code, results := p.doctor()
+		for _, check := range checks {
+			if code != wantCode || results[check] != want {
+				t.Errorf("want %s %s and exit code %d, got %v and %d", check, want, wantCode, results, code)
+			}
+		}
+	}
+	g.awaitEligible(1)
+	g.until("the agent has read all signals", func() bool {
+		_, results := p.doctor()
+		return results["idle detection"] == "ok"
+	})
+	expect(0, "ok", "clock", "certificate", "coordinator", "service", "port", "udp", "sandbox", "policy")
+	p.tells("status", "native jobs are not allowed")
+
+	// This PC has neither a delegated cgroup nor logind.
+	for _, key := range []string{"native", "keep_awake"} {
+		g.must("gridagent", "policy", "set", key, "true", "--state", p.agent.state)
+	}
+	expect(1, "fault", "sandbox", "power plan")
+	p.tells("status", "native jobs are allowed but cannot run")
+
+	g.coordinator.kill()
+	expect(1, "fault", "coordinator", "port", "udp")
+}
+
+func TestHistoryListsAReleasedUnit(t *testing.T) {
+	testenv.Slow(t)
+	g := newGrid(t, always)
+	state := g.agents[0].state
+	var past struct {
+		Jobs []struct {
+			Units int
+			CPU   float64 `json:"cpu_seconds"`
+		}
+	}
+	listed := func() bool {
+		if err := json.Unmarshal([]byte(g.must("gridagent", "history", "--state", state, "-o", "json").stdout), &past); err != nil {
+			t.Fatal(err)
+		}
+		return len(past.Jobs) == 1
+	}
+	g.submit(g.job("endless", 1, 4_000_000_000_000, ""))
+	(&pc{g: g, agent: g.agents[0]}).works("it has a job")
+	g.until("the running job is listed", listed)
+	g.must("gridagent", "stop-jobs", "--state", state)
+	g.until("the released unit's CPU time is listed", func() bool { return listed() && past.Jobs[0].CPU > 0 })
+	if past.Jobs[0].Units != 0 {
+		t.Errorf("the released unit counts as finished: %+v", past.Jobs)
+	}
+}

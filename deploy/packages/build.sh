@@ -1,0 +1,68 @@
+#!/usr/bin/env bash
+# Usage: build.sh linux|windows|darwin ARCH VERSION
+# Builds one system's packages into bin/packages. "make packages" runs it from the top of the repository.
+set -euo pipefail
+system=$1
+export ARCH=$2 VERSION=$3
+out=$PWD/bin/packages
+built=bin/packages/$system-$ARCH
+max_agent_bytes=20000000
+
+compile() { # OUTPUT LINKER_FLAGS PACKAGE...
+  GOOS=$system GOARCH=$ARCH CGO_ENABLED=0 "${GO:-go}" build -trimpath -o "$built/$1" \
+    -ldflags "-s -w -X idlegrid/agent/program.packageVersion=$VERSION $2" "${@:3}"
+}
+
+archive() { # PROGRAM FILE...
+  local name=$out/$1_${VERSION}_${system}_$ARCH
+  if [ "$system" = windows ]; then
+    rm -f "$name.zip"
+    (cd "$built" && zip -qr "$name.zip" "${@:2}")
+  else
+    tar -czf "$name.tar.gz" --owner=0 --group=0 --mode=755 -C "$built" "${@:2}"
+  fi
+}
+
+service_scripts() { # PROGRAM ROLE USER
+  for script in preinst postinst prerm postrm; do
+    sed "s/@NAME@/$1/g; s/@ROLE@/$2/g; s/@USER@/$3/g" "deploy/packages/$script.sh" >"$built/$1.$script"
+  done
+}
+
+linux() {
+  service_scripts gridagent agent idlegrid
+  service_scripts gridcoordinator coordinator idlegrid-coordinator
+  for name in gridagent gridcoordinator gridctl; do
+    sed "s|@BUILT@|$built|" "deploy/packages/$name.yaml" >"$built/$name.yaml"
+    for format in deb rpm; do
+      "$out/nfpm" package -f "$built/$name.yaml" -p $format -t "$out"
+    done
+  done
+  archive gridctl gridctl
+}
+
+windows() {
+  compile gridagentw.exe -H=windowsgui ./agent/cmd/gridagent
+  deploy/packages/msi.sh "$built" "$VERSION" "$out/gridagent_${VERSION}_windows_$ARCH.msi"
+  archive gridcoordinator gridcoordinator.exe
+  archive gridctl gridctl.exe
+  cp -r deploy/packages/admx "$out"
+}
+
+darwin() {
+  for name in gridagent gridcoordinator gridctl; do
+    archive $name $name
+  done
+}
+
+if [ "$system" = windows ] && ! hash wixl msibuild zip; then
+  echo "the Windows packages need these tools (Debian: apt install wixl msitools zip)" >&2
+  exit 1
+fi
+mkdir -p "$built"
+compile '' '' ./agent/cmd/gridagent ./coordinator/cmd/gridcoordinator ./coordinator/cmd/gridctl
+"$system"
+if find "$out" -maxdepth 1 -name "gridagent[-_]${VERSION}[-_]*" -size +${max_agent_bytes}c | grep .; then
+  echo "an agent package is larger than $max_agent_bytes bytes" >&2
+  exit 1
+fi

@@ -1,0 +1,131 @@
+#!/usr/bin/env bash
+# Installs, upgrades and removes the MSI under wine, against a Linux coordinator on loopback.
+# Needs what wine.sh and ../packages/msi.sh need, and Xvfb and xdotool for the tray icon.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+work=$(mktemp -d)
+prefix=$work/wine
+drive=$prefix/drive_c
+programs="$drive/Program Files/idlegrid"
+shortcut="$drive/ProgramData/Microsoft/Windows/Start Menu/Programs/Idle grid.lnk"
+setup_log=$drive/windows/gridagent-setup.log
+run_key='HKLM\SOFTWARE\Microsoft\Windows\CurrentVersion\Run'
+policy_key='HKLM\SOFTWARE\Policies\idlegrid'
+servers=()
+
+cleanup() {
+  [ $? = 0 ] || tail -n 30 "$work/output" "$setup_log" "$drive/ProgramData/idlegrid/agent/gridagent.log" >&2 || true
+  [ ! -d "$prefix" ] || deploy/test/wine.sh stop "$prefix"
+  [ ${#servers[@]} = 0 ] || kill "${servers[@]}"
+  wait
+  rm -rf "$work"
+}
+trap cleanup EXIT
+
+fail() { echo "FAIL: $*" >&2 && exit 1; }
+wine() { timeout 180 deploy/test/wine.sh run "$prefix" "$@" </dev/null; }
+agent() { wine 'C:\Program Files\idlegrid\gridagent.exe' "$@"; }
+msiexec() { wine msiexec "$1" "C:\\$2.msi" /qn "${@:3}"; }
+prints() { # PATTERN COMMAND...
+  "${@:2}" >"$work/output" 2>&1 || true
+  grep -Eq -- "$1" "$work/output"
+}
+expect() { "$@" || fail "$*"; }
+refute() { ! "$@" || fail "unexpected success: $*"; }
+await() {
+  local deadline=$((SECONDS + 90))
+  until "$@"; do
+    ((SECONDS < deadline)) || fail "timeout: $*"
+    sleep 1
+  done
+}
+expect_installed() { # VERSION
+  expect prints "^gridagent $1" agent --version
+  await prints "^version +$1" agent status
+  expect prints 'gridagentw.exe.* session-helper' wine reg query "$run_key"
+  expect test -f "$shortcut"
+}
+expect_removed() {
+  refute prints ImagePath wine reg query 'HKLM\SYSTEM\CurrentControlSet\Services\gridagent'
+  refute prints session-helper wine reg query "$run_key"
+  refute compgen -G "$programs/*"
+  refute test -e "$shortcut"
+}
+
+echo "== build"
+Xvfb -displayfd 3 -nolisten tcp 3>"$work/display" 2>/dev/null &
+servers+=($!)
+await test -s "$work/display"
+DISPLAY=:$(cat "$work/display")
+export DISPLAY
+deploy/test/wine.sh start "$prefix"
+CGO_ENABLED=0 go build -ldflags '-s -w' -o "$work" ./coordinator/cmd/gridcoordinator
+for version in 1.0.1 1.0.2; do
+  flags="-s -w -X idlegrid/agent/program.packageVersion=$version"
+  deploy/test/wine.sh go build -ldflags "$flags" -o "$work/gridagent.exe" ./agent/cmd/gridagent
+  deploy/test/wine.sh go build -ldflags "$flags -H=windowsgui" -o "$work/gridagentw.exe" ./agent/cmd/gridagent
+  deploy/packages/msi.sh "$work" $version "$drive/$version.msi"
+done
+"$work/gridcoordinator" init --state "$work/grid" >/dev/null
+"$work/gridcoordinator" run --state "$work/grid" --listen 127.0.0.1:0 2>"$work/coordinator.log" &
+servers+=($!)
+await prints 'running since' "$work/gridcoordinator" status --state "$work/grid"
+token=$("$work/gridcoordinator" token --state "$work/grid" --class office)
+
+echo "== a missing or damaged token installs nothing"
+refute msiexec /i 1.0.1
+expect grep -q 'JOIN_TOKEN is required' "$setup_log"
+refute msiexec /i 1.0.1 "JOIN_TOKEN=${token:0:100}"
+expect_removed
+
+echo "== install"
+mkdir -p "$drive/ProgramData/idlegrid/agent"
+printf 'listen: 127.0.0.1:0\r\ncores: 1\r\n' >"$drive/ProgramData/idlegrid/agent/flags.yaml"
+expect msiexec /i 1.0.1 "JOIN_TOKEN=$token"
+expect_installed 1.0.1
+expect prints '^address +127.0.0.1:' agent status
+identity=$(grep -Eo '^agent +[0-9a-f]+' "$work/output")
+expect grep -q '^firewall rule' "$setup_log"
+expect msiexec /i 1.0.1 "JOIN_TOKEN=$token"
+
+echo "== no file or registry value holds the token"
+for hive in HKLM HKCU; do expect wine reg export $hive "C:\\$hive.reg" /y >/dev/null; done
+find "$drive" -type f -newer "$drive/1.0.2.msi" -exec cat {} + | tr -d '\0' >"$work/written" # also reads UTF-16
+expect grep -qF gridagent-session "$work/written"
+refute grep -qF -- "${token: -40}" "$work/written"
+
+echo "== registry policy and doctor"
+wine reg add "$policy_key" /v idle /d 7m /f >/dev/null
+wine reg add "$policy_key" /v keep_awake /t REG_DWORD /d 1 /f >/dev/null
+wine reg add "$policy_key" /v native /t REG_DWORD /d 1 /f >/dev/null
+wine reg add "$policy_key" /v locked /t REG_MULTI_SZ /d 'idle\0hours' /f >/dev/null
+await prints '^idle +7m +machine, HKLM.*idlegrid, locked' agent policy show
+await prints '^udp +ok' agent doctor
+expect grep -Eq '^sandbox +fault' "$work/output" # Wine has no AppContainer.
+refute grep -Eq '^power plan +fault' "$work/output"
+
+echo "== tray icon"
+start_helper() { deploy/test/wine.sh run "$prefix" 'C:\Program Files\idlegrid\gridagentw.exe' session-helper </dev/null >/dev/null 2>&1 & }
+choose() { # KEY...: opens the icon's menu, and selects an item
+  xdotool search --onlyvisible --name 'Wine System Tray' mousemove --window %1 10 10 click 3 sleep 1 && xdotool key "$@" Return
+}
+pauses() { choose Up Up && prints 'Paused by the owner' agent status; }
+resumes() { choose Up && prints '"pause": null' agent status -o json; }
+start_helper
+await pauses
+await resumes
+
+echo "== upgrade without a token, while the helper runs"
+expect msiexec /i 1.0.2
+refute msiexec /i 1.0.1
+expect_installed 1.0.2
+expect cmp "$work/gridagentw.exe" "$programs/gridagentw.exe"
+expect prints "$identity" agent status
+
+echo "== remove"
+start_helper
+await pauses
+expect msiexec /x 1.0.2
+expect_removed
+expect test -f "$drive/ProgramData/idlegrid/agent/key.pem"
+echo PASS
