@@ -103,7 +103,7 @@ func NotRunning(err error) error { return &notRunningError{err} }
 // LogFlags adds --log-level and --log-format and returns a function that makes the log, on standard error.
 func LogFlags(cmd *cobra.Command) func() (*slog.Logger, error) {
 	level := cmd.Flags().String("log-level", "info", "debug, info, warn or error")
-	format := cmd.Flags().String("log-format", "text", "text or json, one line an event")
+	format := cmd.Flags().String("log-format", "text", "text or json")
 	return func() (*slog.Logger, error) {
 		o := &slog.HandlerOptions{}
 		var l slog.Level
@@ -137,7 +137,7 @@ func HowToStart(daemon, state string) string {
 
 // JoinFlag adds --join and returns a function that checks what was said.
 func JoinFlag(cmd *cobra.Command) func() ([]string, error) {
-	join := cmd.Flags().StringSlice("join", nil, "host:port of a peer to find the grid by, beside those it knows; may be repeated")
+	join := cmd.Flags().StringSlice("join", nil, "host:port of an additional peer to connect to; may be repeated")
 	return func() ([]string, error) {
 		for _, address := range *join {
 			if host, port, err := net.SplitHostPort(address); err != nil || host == "" || port == "" {

@@ -57,15 +57,15 @@ func (d Daemon) install() *cobra.Command {
 	name := d.name()
 	cmd := &cobra.Command{
 		Use:   "install [flags] [-- run's flags]",
-		Short: "Install and start it as a service of this system",
-		Long: "install makes this program a service: with a user of its own, started with the system and after a crash. What\n" +
-			"stands after -- is passed to the run verb. Once more, it replaces what is installed and restarts it. It needs\n" +
-			"an administrator; --dry-run does not, and prints what the system would be told.",
+		Short: "Install and start this program as a system service",
+		Long: "Install this program as a service that has its own user, starts with the system, and restarts after a crash.\n" +
+			"Arguments after -- are passed to the run command. Installing again replaces and restarts the service. Requires\n" +
+			"an administrator, except with --dry-run.",
 		Example: "  " + name + " install --dry-run\n  " + name + " install -- --listen :7745",
 		Args:    afterDash,
 	}
 	state := StateFlag(cmd, d.Role)
-	dry := cmd.Flags().Bool("dry-run", false, "print what the system would be told, and change nothing")
+	dry := cmd.Flags().Bool("dry-run", false, "print the service definition and change nothing")
 	if d.Flags != nil {
 		d.Flags(cmd.Flags())
 	}
@@ -145,7 +145,7 @@ func (d Daemon) parse(args []string, state bool) (*pflag.FlagSet, error) {
 	case err == nil && run.Flags().NArg() > 0:
 		err = fmt.Errorf("unknown argument %.40q", run.Flags().Arg(0))
 	case err == nil && run.Flags().Changed("state") != state:
-		err = fmt.Errorf("--state %s", map[bool]string{true: "is missing", false: "stands before the --"}[state])
+		err = fmt.Errorf("--state %s", map[bool]string{true: "is missing", false: "must come before the --"}[state])
 	}
 	if err != nil {
 		return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "flags of run: %w", err), "%s run --help lists them", d.name())

@@ -18,7 +18,7 @@ func spare(state string) func() (free, own int64, err error) {
 	return func() (free, own int64, err error) {
 		now, err := disk.Usage(state)
 		if err != nil {
-			return 0, 0, fmt.Errorf("look at the disk with %s: %w", state, err)
+			return 0, 0, fmt.Errorf("read the free space of %s: %w", state, err)
 		}
 		least := int64(min(spareBytes, now.Total/spareShare))
 		return int64(now.Free) - least, int64(now.Free) - least/2, nil

@@ -44,12 +44,11 @@ func newLeave() *cobra.Command {
 	var f leaveFlags
 	cmd := &cobra.Command{
 		Use:   "leave",
-		Short: "Leave the grid for good: hand over what is needed, remove the rest",
-		Long: "leave has the agent on this machine give its units back, hand its reports to the stewards and its blobs to\n" +
-			"agents that keep them, say goodbye and end. Then it removes identity and data from the state folder, where\n" +
-			"`gridagent join` works again; policy.yaml there is the administrator's, and stays. If something cannot be\n" +
-			"handed over in time, nothing is removed and the agent goes on. To stop an agent for a while, stop its service:\n" +
-			"nothing needs to be handed over for that.",
+		Short: "Leave the grid permanently, after handing over this machine's data",
+		Long: "Release this agent's units, hand over its reports and blobs, stop it, and delete its identity and data.\n" +
+			"policy.yaml and flags.yaml are kept. If the handover does not finish in time, nothing is deleted and the agent\n" +
+			"keeps running.\n" +
+			"To stop an agent temporarily, stop its service instead.",
 		Example: "  gridagent leave --timeout 10m",
 		Args:    cobra.NoArgs,
 	}
@@ -78,7 +77,7 @@ func (f *leaveFlags) leave(ctx context.Context, to io.Writer) error {
 		err := node.WithControl(ctx, f.state, func(ctx context.Context, c gridv1.ControlClient) error { return f.handOver(ctx, to, c) })
 		switch {
 		case errors.Is(err, node.ErrNotRunning) && !f.force:
-			return jobs.WithHint(jobs.Errorf(jobs.Unavailable, "the agent does not run, so that it cannot hand over what others need"),
+			return jobs.WithHint(jobs.Errorf(jobs.Unavailable, "the agent does not run, so it cannot hand over its data"),
 				"%s; or --force removes its data as it is: what only this agent keeps is lost", program.HowToStart("gridagent", f.state))
 		case err != nil && !errors.Is(err, node.ErrNotRunning):
 			return err
@@ -96,9 +95,9 @@ func (f *leaveFlags) leave(ctx context.Context, to io.Writer) error {
 	fmt.Fprintf(to, "left the grid; %s can join again\n", f.state)
 	rules := filepath.Join(f.state, policy.LocalFile)
 	if _, err := os.Lstat(rules); err == nil {
-		fmt.Fprintf(to, "kept %s: it is the policy of this PC's administrator, and counts again after the next join\n", rules)
+		fmt.Fprintf(to, "kept %s: it is the policy of this PC's administrator, and applies again after the next join\n", rules)
 	} else if !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("look whether a policy is kept: %w", err)
+		return fmt.Errorf("check for a remaining policy file: %w", err)
 	}
 	return nil
 }

@@ -138,10 +138,10 @@ func (l *look) head(s *program.Sheet, now time.Time) {
 		s.Line("sandbox", "%s", l.Sandbox)
 	}
 	if l.Metrics != "" {
-		s.Line("metrics", "http://%s/metrics tells how often work made way for somebody here, up to yesterday, to whoever can reach it", l.Metrics)
+		s.Line("metrics", "http://%s/metrics shows how often work yielded to this PC's users, up to yesterday, and needs no login", l.Metrics)
 	}
 	if l.PolicyWrong != "" {
-		s.Line("policy", "has errors, the last good one stands: %s", program.Brief(l.PolicyWrong, 300))
+		s.Line("policy", "has errors; the last valid one applies: %s", program.Brief(l.PolicyWrong, 300))
 	}
 }
 

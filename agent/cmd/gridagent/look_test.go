@@ -43,12 +43,12 @@ harvest    1h02m of CPU time today, 1d01h this month
 reaction   work stopped within 12 ms of an input, measured 3 times (to notice it 1 ms, to stop 20 ms; longest 12 ms)
 disturbed  work stopped later than 250 ms after an input (1 time); others waited for the disk while the grid wrote (2 times); not known here: whether others waited for memory while work was here
 yields by  cgroup2 freeze, cpu.idle
-metrics    http://10.0.0.7:9746/metrics tells how often work made way for somebody here, up to yesterday, to whoever can reach it
+metrics    http://10.0.0.7:9746/metrics shows how often work yielded to this PC's users, up to yesterday, and needs no login
 agent      office
 grid       testgrid
 
-WORK  UNIT  FOR   SINCE  NOW           DONE  SAVED  JOB
-tour  7     anna  1h00m  stands still  -     -      000000000000
+WORK  UNIT  FOR   SINCE  NOW     DONE  SAVED  JOB
+tour  7     anna  1h00m  frozen  -     -      000000000000
 
 slots are free because
   no live job is known here

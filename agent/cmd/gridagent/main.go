@@ -67,13 +67,13 @@ func newRun() *cobra.Command {
 	program.ConfigFlag(cmd)
 	cmd.Flags().StringVar(&f.listen, "listen", fmt.Sprintf(":%d", node.DefaultPort), "host:port for TCP and UDP; port 0 lets the system choose")
 	cmd.Flags().StringVar(&f.advertise, "advertise", "", "IP:port that others reach this agent at (default: where it listens)")
-	cmd.Flags().StringVar(&f.metrics, "metrics", "", "host:port of a page for Prometheus, plain HTTP, such as 127.0.0.1:9746 (default: none)")
-	cmd.Flags().IntVar(&f.repairKiB, "repair-kib", node.RepairRate>>10, "KiB a second to repair copies of programs, inputs and results with, at most")
-	cmd.Flags().IntVar(&f.diskGiB, "disk-gib", 20, "GiB of disk for programs, inputs and results, at most")
+	cmd.Flags().StringVar(&f.metrics, "metrics", "", "host:port for Prometheus metrics over plain HTTP, such as 127.0.0.1:9746 (default: none)")
+	cmd.Flags().IntVar(&f.repairKiB, "repair-kib", node.RepairRate>>10, "maximum KiB/s for repairing replicas")
+	cmd.Flags().IntVar(&f.diskGiB, "disk-gib", 20, "maximum GiB of disk for programs, inputs and results")
 	cmd.Flags().IntVar(&f.cores, "cores", runtime.NumCPU(), "cores that units may use")
 	cmd.Flags().BoolVar(&f.native, "native", false, "run native jobs in a sandbox, on an always-on agent; PCs use the policy key native")
-	cmd.Flags().DurationVar(&f.lease.Period, "lease-period", steward.DefaultPeriod, "how often a steward hears of leased units; the same on all agents")
-	cmd.Flags().DurationVar(&f.lease.TTL, "lease-ttl", steward.DefaultTTL, "how long leases outlive their holder's last word, at least three periods; the same on all agents")
+	cmd.Flags().DurationVar(&f.lease.Period, "lease-period", steward.DefaultPeriod, "heartbeat interval for leases; the same on all agents")
+	cmd.Flags().DurationVar(&f.lease.TTL, "lease-ttl", steward.DefaultTTL, "how long a lease lasts after its last heartbeat, at least three periods; the same on all agents")
 	cmd.Flags().StringVar(&f.root, "signals-root", "", "folder with proc, sys and dev to look for signals in, for tests")
 	cmd.Flags().StringVar(&f.bus, "signals-bus", "", "address of the system's D-Bus, for tests")
 	for _, hidden := range []string{"signals-root", "signals-bus"} {
@@ -150,7 +150,7 @@ func (d *daemon) unlessEnded(ctx context.Context, err error) error {
 	if ctx.Err() == nil {
 		return err
 	}
-	d.log.Info("the start was given up", "err", err)
+	d.log.Info("startup was cancelled", "err", err)
 	return nil
 }
 
@@ -219,7 +219,7 @@ func (d *daemon) listenForMetrics() (net.Listener, error) {
 	l, err := exporter.Listen(d.flags.metrics)
 	if err == nil && d.class != peer.AlwaysOn && !l.Addr().(*net.TCPAddr).IP.IsLoopback() {
 		d.log.Warn("other machines can read this agent's metrics, which tell on which days this PC was used", "address", l.Addr(),
-			"hint", "give --metrics an address of loopback, or let a firewall allow only who collects them")
+			"hint", "use a loopback address for --metrics, or restrict it to Prometheus with a firewall")
 	}
 	return l, err
 }
@@ -244,7 +244,7 @@ func (d *daemon) once(ctx context.Context) error {
 			if ctx.Err() != nil || jobs.KindOf(err) != jobs.Unavailable {
 				return d.unlessEnded(ctx, err)
 			}
-			d.log.Warn("cannot begin anew yet", "err", err, "again_in", wait)
+			d.log.Warn("cannot restart yet", "err", err, "again_in", wait)
 			select {
 			case <-ctx.Done():
 			case <-time.After(wait):

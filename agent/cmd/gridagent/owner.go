@@ -49,12 +49,12 @@ func askOwner(ctx context.Context, state string, f func(context.Context, gridv1.
 // unreached says why nobody answered.
 func unreached(state, path string, err error) error {
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrPermission) {
-		return jobs.WithHint(jobs.Errorf(jobs.Denied, "reach the agent: %w", err), "run this as the user whom the agent runs as")
+		return jobs.WithHint(jobs.Errorf(jobs.Denied, "reach the agent: %w", err), "run this as the agent's user")
 	}
 	// Who may not look into the folder cannot tell, and learns that nobody listens.
 	if runs, e := node.Running(state); e == nil && runs {
 		return jobs.WithHint(jobs.Errorf(jobs.Unavailable, "the agent runs but does not listen at %s: %w", path, err),
-			"it starts or stops just now, or its log says why it cannot listen there")
+			"it may be starting or stopping; otherwise read its log")
 	}
 	return program.NotRunning(jobs.WithHint(jobs.Errorf(jobs.Unavailable, "the agent does not run"),
 		"%s", program.HowToStart("gridagent", state)))
@@ -65,15 +65,15 @@ func newOwner() []*cobra.Command {
 	return []*cobra.Command{newWhy(), newPause(), newResume(), newStopJobs(), newHistory(), newPolicy(), newPanel(), newDesktop()}
 }
 
-const pauseWhen = "With no time it lasts until `gridagent resume`; else for a time such as 90m or 2h, or until a time of day, or\n" +
-	"until tomorrow, which begins at 06:00. "
+const pauseWhen = "Without a time, the pause lasts until `gridagent resume`. Otherwise give a duration such as 90m, a time of day, or\n" +
+	"`until tomorrow`, which means 06:00."
 
 func newPause() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "pause [DURATION | until HH:MM | until tomorrow]",
 		Short: "Freeze all work on this machine",
-		Long: "pause freezes all work at once, whatever the policy says. " + pauseWhen + "Whoever is logged in\n" +
-			"at this machine may pause and resume.",
+		Long: "Freeze all work at once. Any logged-in user can pause, whatever the policy says.\n" +
+			pauseWhen,
 		Example: "  gridagent pause 1h\n  gridagent pause until tomorrow",
 		Args:    cobra.MaximumNArgs(2),
 	}
@@ -89,15 +89,15 @@ func newPause() *cobra.Command {
 func newStopJobs() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "stop-jobs [DURATION | until HH:MM | until tomorrow]",
-		Short: "Give all work on this machine back at once, and pause",
-		Long: "stop-jobs gives all work back with its newest checkpoint, so that it ends on other machines, frees its memory\n" +
-			"and pauses. " + pauseWhen,
+		Short: "Release all work on this machine at once, and pause",
+		Long: "Release all work to other machines with its latest checkpoints, free its memory, and pause.\n" +
+			pauseWhen,
 		Example: "  gridagent stop-jobs\n  gridagent stop-jobs until 17:30",
 		Args:    cobra.MaximumNArgs(2),
 	}
 	state := program.StateFlag(cmd, "agent")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return pause(cmd, *state, args, "all work goes back; paused",
+		return pause(cmd, *state, args, "all work is released; paused",
 			func(ctx context.Context, c gridv1.OwnerClient, r *gridv1.PauseRequest) (*gridv1.PauseReply, error) {
 				return c.StopJobs(ctx, r)
 			})
@@ -155,6 +155,6 @@ func pauseOf(args []string, now time.Time) (*gridv1.PauseRequest, error) {
 			return r, nil
 		}
 	}
-	return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "%.80q is no time to pause", strings.Join(args, " ")),
+	return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "%.80q is not a valid pause time", strings.Join(args, " ")),
 		"such as: 90m, 2h, until 17:30, until tomorrow, or nothing to pause until you resume")
 }

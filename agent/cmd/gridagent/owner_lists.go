@@ -24,8 +24,8 @@ func newWhy() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "why",
 		Short: "Show the last day's decisions",
-		Long: "why lists what the agent decided in the last day, and why, the oldest first. The list is in memory only: it\n" +
-			"begins when the agent starts, and no file tells when somebody used the machine.",
+		Long: "List the agent's decisions of the last day with their reasons, oldest first. The list is kept only in memory, so\n" +
+			"no file records when the machine was in use.",
 		Example: "  gridagent why\n  gridagent why -o json",
 		Args:    cobra.NoArgs,
 	}
@@ -94,9 +94,8 @@ func newHistory() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "history",
 		Short: "List the jobs that ever ran on this machine, and who looked at it",
-		Long: "history lists the jobs of which units ran here, the newest first: whose they are, their programs, CPU time,\n" +
-			"memory and bytes. Below are those who asked this agent anything: people at this PC, and submitters and\n" +
-			"operators over the network. 10,000 jobs of at most two years are kept.",
+		Long: "List the jobs that started units here, newest first, with their submitter, program and resource use. Then list\n" +
+			"the local users, submitters and operators who queried this agent. Up to 10,000 jobs are kept for two years.",
 		Example: "  gridagent history\n  gridagent history --all -o json",
 		Args:    cobra.NoArgs,
 	}

@@ -14,9 +14,9 @@ func newPanel() *cobra.Command {
 	var show bool
 	cmd := &cobra.Command{
 		Use:   "panel",
-		Short: "Open the page about this machine in a browser",
-		Long: "panel opens the owner's page: what runs here and why, buttons to pause and stop it, the last day, history\n" +
-			"and policy. The page is on this machine only; its address lets in once, within a few minutes.",
+		Short: "Open this machine's panel in a browser",
+		Long: "Open the owner's panel, which shows current work, history and policy, and has buttons to pause and stop work.\n" +
+			"The panel is only reachable from this machine. Each link works once, for five minutes.",
 		Example: "  gridagent panel\n  gridagent panel --print",
 		Args:    cobra.NoArgs,
 	}

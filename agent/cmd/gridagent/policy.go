@@ -42,7 +42,7 @@ func newPolicy() *cobra.Command {
 func newPolicyShow() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "show",
-		Short:   "Show each value, who says it and where",
+		Short:   "Show each value and its source",
 		Example: "  gridagent policy show",
 		Args:    cobra.NoArgs,
 	}
@@ -59,7 +59,7 @@ func newPolicyShow() *cobra.Command {
 		p := &policyShown{Settings: []setting{}, Warnings: r.GetWarnings(), Wrong: r.GetWrong()}
 		s := &program.Sheet{}
 		if p.Wrong != "" {
-			s.List("the policy has errors, the last good one stands", strings.Split(p.Wrong, "\n"))
+			s.List("the policy has errors; the last valid one applies", strings.Split(p.Wrong, "\n"))
 		}
 		var rows [][]string
 		for _, v := range r.GetSettings() {
@@ -92,10 +92,9 @@ func newPolicySet() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "set KEY VALUE",
 		Short: "Set a value of the owner's policy",
-		Long: "set writes a value into the owner's policy of this machine, as a policy file has it, and it counts at once.\n" +
-			"`gridagent policy show` lists all keys. Whoever is logged in at this machine may set what the machine's policy\n" +
-			"does not lock.\n" +
-			"Exit codes: 0 it counts, 2 no such key or a bad value, 3 the agent does not run, 1 it is locked, or another error.",
+		Long: "Set a key in the owner's policy, with immediate effect. Write the value as in a policy file. Any logged-in user\n" +
+			"can set keys that IT has not locked. `gridagent policy show` lists all keys.\n" +
+			"Exit codes: 0 set, 2 unknown key or invalid value, 3 the agent is not running, 1 locked key or another error.",
 		Example:           "  gridagent policy set idle 10m\n  gridagent policy set hours '{mon-fri: 18:00-24:00}'",
 		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: completeKeys,
@@ -108,9 +107,9 @@ func newPolicySet() *cobra.Command {
 func newPolicyUnset() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "unset KEY",
-		Short: "Take a value out of the owner's policy",
-		Long: "unset takes a key out of the owner's policy of this machine: what the other layers say counts again, at once.\n" +
-			"Exit codes: 0 it is done, 2 no such key, 3 the agent does not run, 1 another error.",
+		Short: "Remove a value from the owner's policy",
+		Long: "Remove a key from the owner's policy, so that IT's value or the default applies again.\n" +
+			"Exit codes: 0 removed, 2 unknown key, 3 the agent is not running, 1 another error.",
 		Example:           "  gridagent policy unset idle",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completeKeys,
@@ -134,8 +133,8 @@ func setPolicy(cmd *cobra.Command, state, key string, value *string) error {
 		return err
 	}
 	if wrong := reply.GetWrong(); wrong != "" {
-		return jobs.WithHint(jobs.Errorf(jobs.Unavailable, "it is written, and does not count yet, since the policy has errors:\n%s", wrong),
-			"mend these files; the last good policy stands until then")
+		return jobs.WithHint(jobs.Errorf(jobs.Unavailable, "the value is saved but not in effect, because the policy has errors:\n%s", wrong),
+			"correct these files; the last valid policy applies until then")
 	}
 	v := reply.GetSetting()
 	fmt.Fprintf(cmd.OutOrStdout(), "%s is %s (%s)\n", v.GetKey(), v.GetValue(), whereOf(v))
@@ -154,8 +153,8 @@ func newPolicyCheck() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check FILE",
 		Short: "Check a policy file",
-		Long: "check reads a policy file and tells all that is wrong in it, with file, line and column. It needs no agent.\n" +
-			"Exit codes: 0 it is good, 2 it is not, 1 it cannot be read.",
+		Long: "Report every error in a policy file, with line and column. The agent need not be running.\n" +
+			"Exit codes: 0 valid, 2 invalid, 1 unreadable.",
 		Example: "  gridagent policy check /etc/idlegrid/policy.yaml",
 		Args:    cobra.ExactArgs(1),
 	}
@@ -182,7 +181,7 @@ func newPolicyCheck() *cobra.Command {
 		if _, err := policy.Load(p); err != nil {
 			return err
 		}
-		fmt.Fprintf(cmd.OutOrStdout(), "%s is good as a policy of layer %s\n", file, *layer)
+		fmt.Fprintf(cmd.OutOrStdout(), "%s is a valid policy for the layer %s\n", file, *layer)
 		return nil
 	}
 	return cmd

@@ -18,8 +18,8 @@ func newResume() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "resume",
 		Short: "End the pause",
-		Long: "resume ends what `gridagent pause` and `gridagent stop-jobs` began, and nothing else that keeps work from\n" +
-			"running: it says what does, and which of that IT has locked, so that you cannot change it.",
+		Long: "End a pause made with `gridagent pause` or `gridagent stop-jobs`. If other conditions still prevent work, list\n" +
+			"them and the related policy keys that IT has locked.",
 		Example: "  gridagent resume",
 		Args:    cobra.NoArgs,
 	}

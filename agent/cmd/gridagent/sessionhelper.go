@@ -16,10 +16,10 @@ import (
 func newSessionHelper() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "session-helper",
-		Short: "Tell the agent on this machine when this session is in use",
-		Long: "session-helper runs in a user's session, started with it and by the user. It tells the agent how long ago a\n" +
-			"key or the pointer was used, whether the screen is locked, and whether something is shown to others. It tells\n" +
-			"no keys, windows or names, and nothing of it leaves this machine. It ends with the session.",
+		Short: "Report to the agent when this session is in use",
+		Long: "Report this session's idle time, screen lock and presentation state to the local agent, until the session ends.\n" +
+			"The helper reports no keys, windows or names, and its reports stay on this machine. On Windows it also shows the\n" +
+			"tray icon.",
 		Hidden: true,
 		Args:   cobra.NoArgs,
 	}

@@ -56,7 +56,7 @@ func newSide(f runFlags, owned bool, pool *executor.Pool, log *slog.Logger) *sid
 	var err error
 	if s.socket, err = local.Listen(local.DefaultPath(f.state)); err != nil {
 		s.socket = nil
-		log.Warn("the people at this PC cannot reach the agent", "err", err)
+		log.Warn("cannot open the local socket; owner commands are unavailable", "err", err)
 		return s
 	}
 	s.server = local.NewServer(log)
@@ -152,7 +152,7 @@ func (s *side) serve(log *slog.Logger) {
 	ctx, s.end = context.WithCancel(context.Background())
 	s.serving.Go(func() {
 		if err := s.server.Serve(s.socket); err != nil && !errors.Is(err, grpc.ErrServerStopped) {
-			log.Warn("the people at this PC cannot reach the agent any more", "err", err)
+			log.Warn("the local socket failed; owner commands are unavailable", "err", err)
 		}
 	})
 	if s.page == nil {
@@ -160,7 +160,7 @@ func (s *side) serve(log *slog.Logger) {
 	}
 	s.serving.Go(func() {
 		if err := s.page.Run(ctx); err != nil {
-			log.Warn("the page for the people at this PC has ended", "err", err)
+			log.Warn("the owner's panel stopped", "err", err)
 		}
 	})
 }

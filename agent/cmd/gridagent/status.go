@@ -20,15 +20,14 @@ func newStatus() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show what the agent on this machine does, and why it is idle",
-		Long: "status asks the agent that runs on the state folder what it does: why work may run or not, how fast it stops,\n" +
-			"the harvest, and for who may read the folder also shards whose ledger it keeps, blobs, peers, certificate,\n" +
-			"clock, and why slots are free.\n" +
-			"Exit codes: 0 it runs, 3 it does not, 1 error, 2 wrong command line.",
+		Long: "Show whether work may run and why, how fast it stops, and the CPU time contributed. Users who can read the state\n" +
+			"folder also see shards, blobs, peers, the certificate and the clock.\n" +
+			"Exit codes: 0 running, 3 not running, 1 error, 2 wrong usage.",
 		Example: "  gridagent status\n  gridagent status -o wide   # all rules, times and peers\n  gridagent status --watch",
 		Args:    cobra.NoArgs,
 	}
 	state, format := program.StateFlag(cmd, "agent"), program.OutputFlag(cmd)
-	watch := cmd.Flags().BoolP("watch", "w", false, "show it anew every two seconds, until Ctrl-C")
+	watch := cmd.Flags().BoolP("watch", "w", false, "refresh every two seconds, until Ctrl-C")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *watch {
 			return watchStatus(cmd, *state, *format)
@@ -181,7 +180,7 @@ func (s *status) sheet(now time.Time, wide bool) *program.Sheet {
 	if s.More {
 		shards = append(shards, []string{"… and more"})
 	}
-	out.Table([]string{"STEWARDS", "SHARD", "RANK", "OPEN UNITS", "LENT BUNDLES", "TO AGENTS", "JOB"}, shards)
+	out.Table([]string{"STEWARDS", "SHARD", "RANK", "OPEN UNITS", "LEASED BUNDLES", "TO AGENTS", "JOB"}, shards)
 	out.List(s.idleHeading(), s.Idle)
 	if wide && s.ForOwner != nil {
 		s.ForOwner.tables(out)
@@ -195,7 +194,7 @@ func (s *status) sheet(now time.Time, wide bool) *program.Sheet {
 // doing says whether it goes on.
 func (u *unit) doing() string {
 	if u.Frozen {
-		return "stands still"
+		return "frozen"
 	}
 	return "runs"
 }
@@ -235,9 +234,9 @@ func (s *status) state() string {
 	}
 	switch {
 	case frozen == 1:
-		text += "; 1 stands still"
+		text += "; 1 is frozen"
 	case frozen > 1:
-		text += fmt.Sprintf("; %d stand still", frozen)
+		text += fmt.Sprintf("; %d are frozen", frozen)
 	}
 	if s.Queued > 0 {
 		text += fmt.Sprintf("; %s for a slot", waits(s.Queued, "unit"))

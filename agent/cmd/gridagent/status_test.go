@@ -64,8 +64,8 @@ clock          off: 6m40s behind the median of 3 peers; nothing is expired or de
 WORK  UNIT  FOR     SINCE  NOW   DONE  SAVED           JOB
 tour  7     ali?ce  1m15s  runs  42 %  15s ago, 3 MiB  010101010101
 
-STEWARDS  SHARD  RANK  OPEN UNITS  LENT BUNDLES  TO AGENTS  JOB
-tour      0      1     100         20            3          010101010101
+STEWARDS  SHARD  RANK  OPEN UNITS  LEASED BUNDLES  TO AGENTS  JOB
+tour      0      1     100         20              3          010101010101
 
 2 slots are free because
   no open units in any live job
@@ -88,8 +88,8 @@ func TestState(t *testing.T) {
 		"runs 1 unit":                            {Slots: 1, Running: []*gridv1.RunningUnit{unit}},
 		"runs 2 units in 3 slots":                {Slots: 3, Running: []*gridv1.RunningUnit{unit, unit}},
 		"idle, 2 slots; 2 units wait for a slot": {Slots: 2, Queued: 2},
-		"runs 0 units; 2 stand still":            {Slots: 3, Running: []*gridv1.RunningUnit{frozen, frozen}},
-		"runs 1 unit; 1 stands still":            {Slots: 2, Running: []*gridv1.RunningUnit{unit, frozen}},
+		"runs 0 units; 2 are frozen":             {Slots: 3, Running: []*gridv1.RunningUnit{frozen, frozen}},
+		"runs 1 unit; 1 is frozen":               {Slots: 2, Running: []*gridv1.RunningUnit{unit, frozen}},
 	} {
 		if got := statusOf(&gridv1.StatusReply{Agent: a}).state(); got != want {
 			t.Errorf("got %q, expected %q", got, want)

@@ -119,11 +119,11 @@ func New(o Options) (*Harvest, error) {
 		h.unseen = !known
 	}
 	if err := load(o.State, pauseFile, &h.command); err != nil {
-		o.Log.Warn("paused, because the last pause cannot be read", "err", err, "hint", "resume, and it is written anew")
+		o.Log.Warn("paused, because the last pause cannot be read", "err", err, "hint", "run gridagent resume")
 		h.command = Command{Paused: true}
 	}
 	if err := load(o.State, figuresFile, &h.figures); jobs.KindOf(err) == jobs.Corrupt {
-		o.Log.Warn("figures begin anew", "err", err)
+		o.Log.Warn("the statistics file is damaged; resetting it", "err", err)
 		h.figures = Figures{}
 	} else if err != nil {
 		return nil, err
@@ -178,7 +178,7 @@ func (h *Harvest) step(now time.Time) time.Duration {
 	if due { // the owner may come back meanwhile
 		h.saving.Go(func() {
 			if err := h.save(now); err != nil {
-				h.o.Log.Warn("cannot save the figures of the owner's side", "err", err)
+				h.o.Log.Warn("cannot save the owner's statistics", "err", err)
 			}
 			h.mu.Lock()
 			defer h.mu.Unlock()
@@ -221,7 +221,7 @@ func (h *Harvest) policy(now time.Time) *policy.Values {
 	h.wrong = err
 	h.mu.Unlock()
 	if news {
-		h.o.Log.Warn("the policy has errors, the last good one stands", "err", err)
+		h.o.Log.Warn("the policy has errors; the last valid one applies", "err", err)
 	}
 	if p == nil {
 		return nil
@@ -243,7 +243,7 @@ func (h *Harvest) apply(d Decision, p *policy.Values) {
 	if err != nil {
 		h.applied = nil
 		if !h.failing {
-			h.o.Log.Error("cannot do what was decided", "cores", d.Cores, "why", d.Reason, "err", err)
+			h.o.Log.Error("cannot apply the resource limits", "cores", d.Cores, "why", d.Reason, "err", err)
 		}
 		h.failing = true
 		return
@@ -358,7 +358,7 @@ func (h *Harvest) say(c Command) error {
 // errors are those of policy.Store.SetOwner; without an owner it is one of kind jobs.Unsupported.
 func (h *Harvest) SetPolicy(key string, value *string) error {
 	if h.o.Policy == nil {
-		return jobs.WithHint(jobs.Errorf(jobs.Unsupported, "this machine has no owner whose policy could count"),
+		return jobs.WithHint(jobs.Errorf(jobs.Unsupported, "this machine has no owner, so no policy applies"),
 			"an agent of class always-on works unless it is paused: gridagent pause")
 	}
 	if err := h.o.Policy.SetOwner(h.o.State, key, value); err != nil {

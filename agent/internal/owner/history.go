@@ -82,7 +82,7 @@ func OpenHistory(state string, log *slog.Logger) (*History, error) {
 	db, err := openDB(path)
 	if errors.Is(err, bolterrors.ErrInvalid) || errors.Is(err, bolterrors.ErrChecksum) || errors.Is(err, bolterrors.ErrVersionMismatch) ||
 		jobs.KindOf(err) == jobs.Corrupt {
-		log.Warn("the history is damaged, a new one begins", "err", err, "kept_as", aside)
+		log.Warn("the history is damaged; starting a new one", "err", err, "kept_as", aside)
 		if err := os.Rename(path, aside); err != nil {
 			return nil, fmt.Errorf("put the damaged history aside: %w", err)
 		}

@@ -154,7 +154,7 @@ func (d *decoder) locks(f yamlfile.Field) {
 }
 
 func (d *decoder) unknownLock(item yamlfile.Field, name string) {
-	d.Wrong(item, "is "+yamlfile.Describe(item.Node)+", which is no key", keyHint(name))
+	d.Wrong(item, "is "+yamlfile.Describe(item.Node)+", which is not a policy key", keyHint(name))
 }
 
 // keyHint says what may be meant by a name that is no key's.

@@ -29,7 +29,7 @@ func Keys() []string {
 // value, and a file that is bad already are of kind jobs.Invalid, and change nothing.
 func SetOwner(state *os.Root, name string, value *string) error {
 	if !slices.Contains(Keys(), name) {
-		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "%q is no key of a policy", yamlfile.Clip(name)), "%s", keyHint(name))
+		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "%q is not a policy key", yamlfile.Clip(name)), "%s", keyHint(name))
 	}
 	text, err := state.ReadFile(OwnerFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -37,7 +37,7 @@ func SetOwner(state *os.Root, name string, value *string) error {
 	}
 	had, err := decode(text, OwnerFile, Owner)
 	if err != nil {
-		return jobs.WithHint(err, "mend %s in %s or delete it", OwnerFile, state.Name())
+		return jobs.WithHint(err, "correct %s in %s or delete it", OwnerFile, state.Name())
 	}
 	if value == nil {
 		delete(had.set, name)
@@ -54,7 +54,7 @@ func SetOwner(state *os.Root, name string, value *string) error {
 // put sets the value of one key as it is written in a file.
 func (l *layer) put(name, value string) error {
 	if strings.ContainsFunc(value, unicode.IsControl) {
-		return jobs.Errorf(jobs.Invalid, "%s: %q is no value on one line", name, yamlfile.Clip(value))
+		return jobs.Errorf(jobs.Invalid, "%s: %q must be on one line", name, yamlfile.Clip(value))
 	}
 	text := fmt.Sprintf("%s: %s\n", name, value)
 	if group, short, grouped := strings.Cut(name, "."); grouped {
@@ -66,7 +66,7 @@ func (l *layer) put(name, value string) error {
 		return valueProblem(name, wrong)
 	}
 	if err == nil && one.set[name] == nil {
-		err = jobs.Errorf(jobs.Invalid, "%s: %q is no value", name, yamlfile.Clip(value))
+		err = jobs.Errorf(jobs.Invalid, "%s: %q is not a value", name, yamlfile.Clip(value))
 	}
 	if err != nil {
 		return err

@@ -190,7 +190,7 @@ func (f file) read() (*layer, error) {
 		return nil, err
 	}
 	if !info.Mode().IsRegular() {
-		return nil, jobs.Errorf(jobs.Invalid, "%s: is no regular file", f.path)
+		return nil, jobs.Errorf(jobs.Invalid, "%s: is not a regular file", f.path)
 	}
 	from, err := os.Open(f.path)
 	if err != nil {

@@ -151,7 +151,7 @@ func TestProblems(t *testing.T) {
 		"exclusive: [bin/obs]":             `p.yaml:1:13: exclusive[0]: is "bin/obs", expected the name of a program other than gridagent, without its folder`,
 		"refuse: {submitters: [1234]}":     `p.yaml:1:23: refuse.submitters[0]: is "1234", expected the first 8 or more hex digits of a submitter's key ID`,
 		"refuse: {jobs: ['[']}":            `p.yaml:1:17: refuse.jobs[0]: is "[", expected a job's name; * ? and [a-z] stand for any`,
-		"locked: [idel]":                   `p.yaml:1:10: locked[0]: is the text "idel", which is no key // did you mean idle?`,
+		"locked: [idel]":                   `p.yaml:1:10: locked[0]: is the text "idel", which is not a policy key // did you mean idle?`,
 		"locked: [pause]":                  "p.yaml:1:10: locked[0]: is pause, which belongs to the owner and cannot be locked",
 		"locked: [resume]":                 "p.yaml:1:10: locked[0]: is resume, which belongs to the owner and cannot be locked",
 		"locked: [stop-jobs]":              "p.yaml:1:10: locked[0]: is stop-jobs, which belongs to the owner and cannot be locked",
@@ -263,7 +263,7 @@ func TestStore(t *testing.T) {
 	if !s.Refresh() {
 		t.Error("a folder was not noticed")
 	}
-	expect("a folder for a file", 8*time.Minute+3*time.Second, "is no regular file")
+	expect("a folder for a file", 8*time.Minute+3*time.Second, "is not a regular file")
 	if p, err := Open(write(t, map[string]string{"owner.yaml": "idle: x"})).Policy(); p != nil || err == nil {
 		t.Errorf("a bad file at the start: %v, %v", p, err)
 	}
@@ -304,13 +304,13 @@ refuse:
 	}
 	long := "[" + strings.Repeat("0123456789abcdef, ", 256) + "0123456789abcdef]"
 	for _, c := range []struct{ key, value, says, hint string }{
-		{"idel", "5m", `"idel" is no key of a policy`, "did you mean idle?"},
-		{"xyz", "5m", `"xyz" is no key of a policy`, "`gridagent policy show` lists all keys"},
-		{"away", "{cores: 1}", `"away" is no key of a policy`, ""},
-		{"locked", "[idle]", `"locked" is no key of a policy`, ""},
+		{"idel", "5m", `"idel" is not a policy key`, "did you mean idle?"},
+		{"xyz", "5m", `"xyz" is not a policy key`, "`gridagent policy show` lists all keys"},
+		{"away", "{cores: 1}", `"away" is not a policy key`, ""},
+		{"locked", "[idle]", `"locked" is not a policy key`, ""},
 		{"idle", "5", `idle: is 5, expected a duration from 10s to 24h`, "write 5s, 5m, 5h or 5d, whichever you mean"},
 		{"away.memory", "95%", `away.memory: is the text "95%", expected a share from 0% to 90%`, ""},
-		{"native", "true\nidle: 1m", `native: "true�idle: 1m" is no value on one line`, ""},
+		{"native", "true\nidle: 1m", `native: "true�idle: 1m" must be on one line`, ""},
 		{"idle", "", `idle: `, ""},
 		{"idle", "[", `idle: `, ""},
 		{"idle", "5m, on_battery: true", `idle: `, ""},
@@ -374,7 +374,7 @@ func TestSetOwnerOfAStore(t *testing.T) {
 	if err := os.WriteFile(paths.Owner, []byte("idle: never\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.SetOwner(state, "idle", &value); jobs.KindOf(err) != jobs.Invalid || !strings.HasPrefix(jobs.HintOf(err), "mend owner.yaml in ") {
+	if err := s.SetOwner(state, "idle", &value); jobs.KindOf(err) != jobs.Invalid || !strings.HasPrefix(jobs.HintOf(err), "correct owner.yaml in ") {
 		t.Errorf("a bad file of the owner's: %v, hint %q", err, jobs.HintOf(err))
 	}
 }

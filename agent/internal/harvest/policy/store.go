@@ -67,7 +67,7 @@ func (s *Store) SetOwner(state *os.Root, key string, value *string) error {
 	defer s.writing.Unlock()
 	if p, _ := s.Policy(); p != nil && value != nil { // what is wrong with a newer policy is told elsewhere
 		if had, _ := p.Setting(key); had.Lock != "" {
-			return jobs.WithHint(jobs.Errorf(jobs.Denied, "%s: %s locks it", key, had.Lock), "it is %s; ask who runs the grid here", had.Value)
+			return jobs.WithHint(jobs.Errorf(jobs.Denied, "%s: %s locks it", key, had.Lock), "it is %s; ask the grid's operator", had.Value)
 		}
 	}
 	if err := SetOwner(state, key, value); err != nil {
