@@ -91,10 +91,11 @@ func terminate(pid uint32) error {
 
 // runningHelpers returns the processes that run program as a helper. Those that cannot be inspected are left out.
 func (s Service) runningHelpers(ctx context.Context, program string) (helpers []uint32, err error) {
+	launched := filepath.Join(filepath.Dir(program), s.Name+".exe") // by gridagentw.exe
 	pids, err := process.PidsWithContext(ctx)
 	for _, pid := range pids {
 		p := process.Process{Pid: pid}
-		if path, err := p.ExeWithContext(ctx); err != nil || !strings.EqualFold(path, program) {
+		if path, err := p.ExeWithContext(ctx); err != nil || !strings.EqualFold(path, program) && !strings.EqualFold(path, launched) {
 			continue
 		}
 		if line, err := p.CmdlineWithContext(ctx); err == nil && strings.Contains(line, " "+s.Helper) {

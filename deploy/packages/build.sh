@@ -42,7 +42,7 @@ linux() {
 }
 
 windows() {
-  compile gridagentw.exe -H=windowsgui ./agent/cmd/gridagent
+  compile gridagentw.exe -H=windowsgui ./agent/cmd/gridagentw
   deploy/packages/msi.sh "$built" "$VERSION" "$out/gridagent_${VERSION}_windows_$ARCH.msi"
   archive gridcoordinator gridcoordinator.exe
   archive gridctl gridctl.exe

@@ -20,7 +20,7 @@ schedule() { # ACTION SEQUENCE [CONDITION]
   sql "INSERT INTO InstallExecuteSequence (Action, Sequence, Condition) VALUES ('$1', $2, '${3:-}')"
 }
 action() { # NAME SEQUENCE TYPE ARGUMENTS CONDITION
-  sql "INSERT INTO CustomAction (Action, Type, Source, Target) VALUES ('$1', $3, 'INSTALLDIR', '\"[INSTALLDIR]gridagentw.exe\" msi $4')"
+  sql "INSERT INTO CustomAction (Action, Type, Source, Target) VALUES ('$1', $3, 'INSTALLDIR', '\"[INSTALLDIR]gridagent.exe\" msi $4')"
   schedule "$1" "$2" "$5"
 }
 deferred=$((34 + 1024 + 2048)) # a program, run by the installation script as SYSTEM

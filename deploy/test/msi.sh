@@ -7,7 +7,6 @@ work=$(mktemp -d)
 prefix=$work/wine
 drive=$prefix/drive_c
 programs="$drive/Program Files/idlegrid"
-shortcut="$drive/ProgramData/Microsoft/Windows/Start Menu/Programs/Idle grid.lnk"
 setup_log=$drive/windows/gridagent-setup.log
 run_key='HKLM\SOFTWARE\Microsoft\Windows\CurrentVersion\Run'
 policy_key='HKLM\SOFTWARE\Policies\idlegrid'
@@ -39,17 +38,18 @@ await() {
     sleep 1
   done
 }
+has_shortcut() { prints 'Start Menu' find "$drive" -name 'Idle grid.lnk'; }
 expect_installed() { # VERSION
   expect prints "^gridagent $1" agent --version
   await prints "^version +$1" agent status
   expect prints 'gridagentw.exe.* session-helper' wine reg query "$run_key"
-  expect test -f "$shortcut"
+  expect has_shortcut
 }
 expect_removed() {
   refute prints ImagePath wine reg query 'HKLM\SYSTEM\CurrentControlSet\Services\gridagent'
   refute prints session-helper wine reg query "$run_key"
   refute compgen -G "$programs/*"
-  refute test -e "$shortcut"
+  refute has_shortcut
 }
 
 echo "== build"
@@ -60,10 +60,10 @@ DISPLAY=:$(cat "$work/display")
 export DISPLAY
 deploy/test/wine.sh start "$prefix"
 CGO_ENABLED=0 go build -ldflags '-s -w' -o "$work" ./coordinator/cmd/gridcoordinator
+deploy/test/wine.sh go build -ldflags '-s -w -H=windowsgui' -o "$work" ./agent/cmd/gridagentw
 for version in 1.0.1 1.0.2; do
   flags="-s -w -X idlegrid/agent/program.packageVersion=$version"
   deploy/test/wine.sh go build -ldflags "$flags" -o "$work/gridagent.exe" ./agent/cmd/gridagent
-  deploy/test/wine.sh go build -ldflags "$flags -H=windowsgui" -o "$work/gridagentw.exe" ./agent/cmd/gridagent
   deploy/packages/msi.sh "$work" $version "$drive/$version.msi"
 done
 "$work/gridcoordinator" init --state "$work/grid" >/dev/null
@@ -95,6 +95,7 @@ expect grep -qF gridagent-session "$work/written"
 refute grep -qF -- "${token: -40}" "$work/written"
 
 echo "== registry policy and doctor"
+expect prints '^power plan +warning' agent doctor
 wine reg add "$policy_key" /v idle /d 7m /f >/dev/null
 wine reg add "$policy_key" /v keep_awake /t REG_DWORD /d 1 /f >/dev/null
 wine reg add "$policy_key" /v native /t REG_DWORD /d 1 /f >/dev/null
@@ -102,10 +103,11 @@ wine reg add "$policy_key" /v locked /t REG_MULTI_SZ /d 'idle\0hours' /f >/dev/n
 await prints '^idle +7m +machine, HKLM.*idlegrid, locked' agent policy show
 await prints '^udp +ok' agent doctor
 expect grep -Eq '^sandbox +fault' "$work/output" # Wine has no AppContainer.
-refute grep -Eq '^power plan +fault' "$work/output"
+expect grep -Eq '^idle detection +fault' "$work/output"
+expect grep -Eq '^power plan +(fault|warning)' "$work/output" # Wine has no power management.
 
 echo "== tray icon"
-start_helper() { deploy/test/wine.sh run "$prefix" 'C:\Program Files\idlegrid\gridagentw.exe' session-helper </dev/null >/dev/null 2>&1 & }
+start_helper() { wine 'C:\Program Files\idlegrid\gridagentw.exe' session-helper; }
 choose() { # KEY...: opens the icon's menu, and selects an item
   xdotool search --onlyvisible --name 'Wine System Tray' mousemove --window %1 10 10 click 3 sleep 1 && xdotool key "$@" Return
 }
@@ -114,12 +116,12 @@ resumes() { choose Up && prints '"pause": null' agent status -o json; }
 start_helper
 await pauses
 await resumes
+await prints '^idle detection +ok' agent doctor
 
 echo "== upgrade without a token, while the helper runs"
 expect msiexec /i 1.0.2
 refute msiexec /i 1.0.1
 expect_installed 1.0.2
-expect cmp "$work/gridagentw.exe" "$programs/gridagentw.exe"
 expect prints "$identity" agent status
 
 echo "== remove"
