@@ -72,7 +72,7 @@ func (c *chaos) sample() {
 		for id := range w.Acknowledged() {
 			w.acked[id] = true
 		}
-		if w.ignored++; len(w.acked) > 0 || len(w.on(c)) > 0 || len(c.busy()) == len(c.free()) {
+		if w.ignored++; len(w.acked) > 0 || len(w.on(c)) > 0 || !c.hasIdleAgent() {
 			w.ignored = 0
 		}
 		for _, m := range c.On() {
@@ -164,6 +164,7 @@ func (c *chaos) check() {
 	for _, w := range c.jobs {
 		c.checkJob(w)
 	}
+	c.checkOwners()
 	c.checkRuns()
 	c.checkResumed()
 	c.checkTotals()

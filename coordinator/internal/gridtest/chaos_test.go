@@ -111,6 +111,7 @@ type chaos struct {
 	hit     []hit                      // runs that faults ended
 	spells  []*spell                   // of all faults
 	turned  []time.Time                // when owners started machines or shut them down
+	visits  int                        // times that an owner returned to a working PC
 	once    onceThere
 	bait    *work             // that an agent is to lie about
 	said    []record.Envelope // by submitters: cancels, seals, and what only a later version knows
@@ -155,7 +156,7 @@ func newChaos(t *testing.T, seed uint64, length time.Duration) *chaos {
 		on: map[*gridtest.Machine]bool{}, struck: map[*gridtest.Machine]bool{}, pending: map[string]bool{}, active: map[string]func(){},
 		byProgram: map[jobs.Digest]*work{}, knew: map[knowing]bool{}, once: onceThere{},
 	}
-	c.OwnersAway = true
+	c.OwnersAway = true // except for ownedPCs
 	c.Work(c.work)
 	for i := range servers + desktops + laptops {
 		class := peer.AlwaysOn
@@ -184,6 +185,7 @@ func (c *chaos) run() {
 		m.Start()
 	}
 	c.AwaitPool(servers)
+	c.planOwners()
 	c.schedule()
 	c.submissions()
 	c.drawFaults()

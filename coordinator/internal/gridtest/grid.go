@@ -40,7 +40,7 @@ type Grid struct {
 	User        *User         // who submits unless another does
 	Lease       steward.Lease // of agents that start from now on
 	Rand        *rand.Rand    // of the seed that the test prints
-	OwnersAway  bool          // agents of every class that start from now on work
+	OwnersAway  bool          // agents without an Owner that start from now on work, whatever their class
 
 	log   *slog.Logger
 	users int

@@ -51,6 +51,7 @@ type Machine struct {
 	agent    *agent.Agent         // nil: it is off, or the coordinator
 	book     *accounts.Book       // nil: it is off, or an agent
 	node     *node.Node           // nil: it is off
+	runner   *runner              // of the agent that started last
 	end      func() error
 }
 
@@ -158,9 +159,10 @@ func (m *Machine) open(network node.Network, log *slog.Logger) (daemon, error) {
 	if m.Owner != nil {
 		owner.Signals = m.Owner
 	}
+	m.runner = &runner{m: m, allowed: Slots}
 	m.agent, err = agent.New(m.grid.T.Context(), agent.Options{
-		State: m.State, Network: network, Quota: m.Quota, Cores: Slots, Lease: m.grid.Lease, Runner: &runner{m: m, allowed: Slots}, Runtime: "gridtest 1",
-		Owner: owner, OwnerAway: m.grid.OwnersAway, Hooks: m.Hooks, Overhead: m.Used, BeforeWrite: m.beforeWrite, Wall: m.wall, Log: log,
+		State: m.State, Network: network, Quota: m.Quota, Cores: Slots, Lease: m.grid.Lease, Runner: m.runner, Runtime: "gridtest 1",
+		Owner: owner, OwnerAway: m.grid.OwnersAway && m.Owner == nil, Hooks: m.Hooks, Overhead: m.Used, BeforeWrite: m.beforeWrite, Wall: m.wall, Log: log,
 	})
 	return m.agent, err
 }

@@ -120,9 +120,10 @@ func (g *Grid) Started() int {
 type runner struct {
 	m *Machine
 
-	mu      sync.Mutex // guards everything below and the paces
-	allowed int
-	paces   []*pace // of all units that run or wait to, in the order in which they began
+	mu       sync.Mutex // guards everything below and the paces
+	allowed  int
+	computed time.Duration // by units that have ended
+	paces    []*pace       // of all units that run or wait to, in the order in which they began
 }
 
 // pace is how far a unit is, and whether it goes on.
@@ -185,6 +186,7 @@ func (p *pace) end() {
 	r := p.runner
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.computed += p.elapsed()
 	r.paces = slices.DeleteFunc(r.paces, func(o *pace) bool { return o == p })
 	r.apply()
 }
@@ -193,10 +195,27 @@ func (p *pace) end() {
 func (p *pace) so() (far time.Duration, going bool) {
 	p.runner.mu.Lock()
 	defer p.runner.mu.Unlock()
+	return p.elapsed(), !p.since.IsZero()
+}
+
+// elapsed returns how long the unit has run. The caller holds the runner's mutex.
+func (p *pace) elapsed() time.Duration {
 	if p.since.IsZero() {
-		return p.went, false
+		return p.went
 	}
-	return p.went + time.Since(p.since), true
+	return p.went + time.Since(p.since)
+}
+
+// Computed returns how long units have run, not counting frozen time, since the machine's agent started.
+func (m *Machine) Computed() time.Duration {
+	r := m.runner
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	sum := r.computed
+	for _, p := range r.paces {
+		sum += p.elapsed()
+	}
+	return sum
 }
 
 // Prepare implements the worker's Runner.
