@@ -13,7 +13,6 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
-	"idlegrid/agent/peer/failpoint"
 	"idlegrid/agent/peer/gossip"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
@@ -176,11 +175,6 @@ func (n *Node) keepSwept(ctx context.Context) {
 			return sweepEvery
 		}
 		ended, free, err := n.Store.Sweep(n.o.Wall())
-		if failpoint.Planted("node.last") { // every holder thinks that the others have it
-			for _, kept := range n.Blobs.List() {
-				err = errors.Join(err, n.Blobs.Delete(kept.Blob.Digest))
-			}
-		}
 		todo := slices.Concat(late, free)
 		late = nil
 		for _, job := range todo {

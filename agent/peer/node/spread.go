@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"idlegrid/agent/peer"
-	"idlegrid/agent/peer/failpoint"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 )
@@ -199,9 +198,6 @@ func (s *spreader) errands(all bool) map[peer.Member][]errand {
 			self = self || m.ID == n.ID()
 		}
 		s.given[shard] = given
-		if failpoint.Planted("node.offer") && !self { // what was acknowledged once is not offered again
-			continue
-		}
 		e := errand{records.Scope{Shard: shard, Reports: true}, records.Offering}
 		if self {
 			e.dir = records.Both

@@ -189,9 +189,6 @@ func (s *Store) apply(a accepted) {
 	case *record.Report:
 		l := job.ledger(p.Shard)
 		job.ledgers[p.Shard] = l
-		if failpoint.Planted("records.first") && isSettled(l, p) { // who comes first wins for good
-			return
-		}
 		if s.revoked.Has(p.Author) {
 			l.Revoke(p.Author)
 		}
@@ -210,18 +207,6 @@ func (s *Store) apply(a accepted) {
 			job.fetched[pack] = true
 		}
 	}
-}
-
-// isSettled reports whether units of a report are accepted already: for a planted bug.
-func isSettled(l *ledger.Ledger, r *record.Report) bool {
-	for _, b := range r.Bundles {
-		for _, u := range b.Units {
-			if l.Unit(u.Unit, time.Now()).Status == ledger.Accepted {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 func (j *liveJob) addCommon(c commonRecord) {

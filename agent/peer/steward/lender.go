@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"idlegrid/agent/peer/failpoint"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
@@ -176,10 +175,6 @@ func (l *lender) take(b uint64, id jobs.AgentID, who *lessee, since time.Time) {
 
 // release ends the lease of a bundle. The next exchange finds out whether it is open still.
 func (l *lender) release(b uint64, who *lessee, id jobs.AgentID, now time.Time) {
-	if failpoint.Planted("steward.lease") { // what is lent counts as done
-		delete(who.bundles, b)
-		return
-	}
 	l.waiting[b] = wait{since: now, from: id, lent: who.bundles[b]}
 	delete(who.bundles, b)
 	delete(l.lent, b)
