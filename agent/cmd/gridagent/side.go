@@ -122,7 +122,8 @@ func (s *side) attach(a *agent.Agent, f runFlags, class peer.Class, pool *execut
 		Metrics: a.MetricsAddress(), Sandbox: func() string { return doctor.Sandbox(a.NativeState()).GetDetail() },
 	})
 	url := func() string { return "" }
-	if s.page, err = panel.New(panel.Options{Owner: o, State: s.folder, Zone: s.policy.Zone, Log: log}); err != nil {
+	organisation := func() string { return a.Identity().Organisation() }
+	if s.page, err = panel.New(panel.Options{Owner: o, Organisation: organisation, State: s.folder, Zone: s.policy.Zone, Log: log}); err != nil {
 		log.Warn("there is no page for the people at this PC", "err", err)
 	} else {
 		url = s.page.URL

@@ -66,6 +66,8 @@ type Options struct {
 	Port  int      // 0: the system chooses
 	Zone  func() *time.Location
 	Log   *slog.Logger
+	// Organisation returns who runs the grid, or "" if that is unknown.
+	Organisation func() string
 }
 
 // Panel is the page.
@@ -161,6 +163,7 @@ func (p *Panel) handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /{$}", p.enter)
 	mux.HandleFunc("GET /style.css", func(w http.ResponseWriter, r *http.Request) { http.ServeFileFS(w, r, files, "style.css") })
+	mux.HandleFunc("GET /refresh.js", func(w http.ResponseWriter, r *http.Request) { http.ServeFileFS(w, r, files, "refresh.js") })
 	for name, do := range map[string]func(*http.Request) error{
 		"pause": p.pause, "resume": p.resume, "stop": p.stop, "seen": p.seen,
 	} {
@@ -173,7 +176,7 @@ func (p *Panel) handler() http.Handler {
 func (p *Panel) guard(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
-		h.Set("Content-Security-Policy", "default-src 'none'; style-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'")
+		h.Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; connect-src 'self'; style-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'")
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("Referrer-Policy", "no-referrer")
 		h.Set("Cross-Origin-Resource-Policy", "same-origin")
@@ -227,7 +230,7 @@ func (p *Panel) change(do func(*http.Request) error) http.HandlerFunc {
 		case err != nil:
 			http.Error(w, "the form cannot be read", http.StatusBadRequest)
 		case !same(r.PostForm.Get("form"), p.form):
-			http.Error(w, "The page was from before the agent started anew: go back, load it again and press the button once more.", http.StatusForbidden)
+			http.Error(w, "The agent has restarted. Go back, reload the page and try again.", http.StatusForbidden)
 		default:
 			if err := do(r); err != nil {
 				p.o.Log.Warn("cannot do what the owner asked for on the page", "err", err)

@@ -141,7 +141,7 @@ func newPanel(t *testing.T, o Owner) *Panel {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { dir.Close() })
-	p, err := New(Options{Owner: o, State: dir, Zone: func() *time.Location { return time.Local }, Log: slog.New(slog.DiscardHandler)})
+	p, err := New(Options{Organisation: func() string { return "Example & Co" }, Owner: o, State: dir, Zone: func() *time.Location { return time.Local }, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ import (
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
-//go:embed style.css page.html
+//go:embed style.css refresh.js page.html
 var files embed.FS
 
 var page = template.Must(template.New("page.html").Funcs(template.FuncMap{
@@ -49,6 +49,8 @@ type view struct {
 	History  *gridv1.HistoryReply
 	Missing  string // why there is no history
 	Policy   *gridv1.PolicyReply
+
+	Organisation string
 }
 
 // Clock and When say when something was or will be, this week and ever.
@@ -72,7 +74,7 @@ func (p *Panel) show(w http.ResponseWriter, r *http.Request, status int, problem
 	var out bytes.Buffer
 	if err := page.Execute(&out, v); err != nil {
 		p.o.Log.Error("cannot render the owner's page", "err", err)
-		http.Error(w, "the page failed by a fault of the program; `gridagent status` tells the same", http.StatusInternalServerError)
+		http.Error(w, "internal error while rendering the page; `gridagent status` shows the same information", http.StatusInternalServerError)
 		return
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
@@ -84,10 +86,10 @@ func (p *Panel) view(r *http.Request, problem string) *view {
 	now := p.now()
 	look := p.o.Owner.Look(r.Context())
 	v := &view{
-		Now: now, Form: p.form, First: p.first(), Update: r.URL.Query().Get("update") == "yes", Problem: problem, Look: look,
+		Now: now, Form: p.form, First: p.first(), Update: r.URL.Query().Get("update") != "no", Problem: problem, Look: look,
 		Title: strings.ToUpper(look.GetState()[:1]) + look.GetState()[1:], Why: whyOf(look),
 		Today: program.For(time.Duration(look.GetTodayMs()) * time.Millisecond), Month: program.For(time.Duration(look.GetMonthMs()) * time.Millisecond),
-		Tomorrow: owner.Tomorrow(now), Reaction: reaction(look), Policy: p.o.Owner.Policy(),
+		Tomorrow: owner.Tomorrow(now), Reaction: reaction(look), Policy: p.o.Owner.Policy(), Organisation: p.o.Organisation(),
 	}
 	for _, u := range look.GetRunning() {
 		one := unitView{
@@ -126,9 +128,9 @@ func modeOf(mode string) string {
 	case harvest.Run:
 		return "work may run"
 	case harvest.Freeze:
-		return "work stands still"
+		return "work is frozen"
 	case harvest.GiveBack:
-		return "work goes back"
+		return "work is released to other PCs"
 	}
 	return mode
 }
@@ -140,7 +142,7 @@ func millis(us uint64) string { return strings.ReplaceAll(program.Millis(float64
 func reaction(look *gridv1.LookReply) string {
 	sum := look.GetSum()
 	if sum.GetCount() == 0 {
-		return "No input came yet while work ran, so there is nothing to measure."
+		return "You have not interrupted any work yet, so there is nothing to measure."
 	}
 	return fmt.Sprintf("Work stopped within %s of your input 99 %% of the time, and within %s half of the time; measured %s. The longest took %s.",
 		millis(sum.GetP99Us()), millis(sum.GetP50Us()), program.Count(sum.GetCount(), "time"), millis(sum.GetMaxUs()))

@@ -36,6 +36,8 @@ type Authority struct {
 	issuing []byte
 	cert    *x509.Certificate // of issuing
 	key     ed25519.PrivateKey
+
+	organisation []string // for the subject of issued certificates
 }
 
 // Create makes a new grid's root and issuing certificates in a folder that has none. The root's key lies in
@@ -217,7 +219,7 @@ func (a *Authority) leafTemplate(g Grant, id jobs.KeyID, ttl time.Duration) (*x5
 			"bring root-key.pem back and run: gridcoordinator reissue")
 	}
 	t := &x509.Certificate{
-		Subject:               pkix.Name{CommonName: id.String()},
+		Subject:               pkix.Name{CommonName: id.String(), Organization: a.organisation},
 		NotBefore:             now.Add(-backdate),
 		NotAfter:              until,
 		KeyUsage:              x509.KeyUsageDigitalSignature,

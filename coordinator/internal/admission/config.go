@@ -33,12 +33,17 @@ type Config struct {
 	MaxKeepDays         int
 	MaxJobMiB           int64
 	MaxDiskMiB          int64
+	Organisation        string
 	MetricsSubmitters   bool
 	Costs               costs.Settings
 }
 
 // configText is what init writes; what it says are the defaults.
 const configText = `# What the coordinator admits, and what it reckons with. Read when it starts.
+
+# Who runs this grid, as the owners of PCs see it on their panel. A PC learns the name when it joins or renews its
+# certificate, which it does every week.
+organisation: ""
 
 # Agents in the pool. At most 1000; gossip is measured for 500.
 max_agents: 500

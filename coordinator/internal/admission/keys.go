@@ -57,6 +57,7 @@ func keys() []key {
 			c.Costs.Currency = word(r, f, costs.CheckCurrency)
 		}},
 		{"prices", readPrices},
+		{"organisation", func(r *yamlfile.Reader, f yamlfile.Field, c *Config) { c.Organisation = word(r, f, checkOptionalName) }},
 	}
 }
 
@@ -87,6 +88,13 @@ func (c *Config) readKeys(r *yamlfile.Reader, f yamlfile.Field) {
 			k.read(r, f, c)
 		}
 	}
+}
+
+func checkOptionalName(name string) error {
+	if name == "" {
+		return nil
+	}
+	return costs.CheckName(name)
 }
 
 // word reads a text that has to pass a check.
