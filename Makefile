@@ -69,11 +69,11 @@ monitoring: ## check rules and alerts for Prometheus (needs promtool) and dashbo
 		promtool check rules --lint=all --lint-fatal deploy/prometheus/rules/*.yml && \
 		promtool test rules deploy/prometheus/tests/*.yml; \
 	else \
-		echo "NOT CHECKED: no promtool here (Debian: apt install prometheus)"; \
+		echo "NOT CHECKED: no promtool here (Debian: apt install prometheus)"; [ -z "$$CI" ]; \
 	fi
 	deploy/grafana/check/check.sh
 
-page-test: ## look at the coordinator's page in a browser (needs node, npm, chromium); PAGE_PICTURES=FOLDER keeps pictures
+page-test: ## test the web UI and the owner's panel in a browser (needs node, npm, chromium); PAGE_PICTURES=FOLDER keeps pictures
 	PAGE_TEST=1 $(GO) test -count 1 -timeout 10m -v -run '^TestBrowser$$' ./coordinator/internal/e2e
 
 # uPlot draws the charts of the page. Its files are in the tree as they come from npm; to renew them change the version, make

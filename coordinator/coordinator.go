@@ -66,7 +66,7 @@ func create(dir *os.Root) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(admission.WriteConfig(dir), certify(dir, authority, key, node.Grid{}))
+	return errors.Join(admission.WriteConfig(dir), accounts.Create(dir), certify(dir, authority, key, node.Grid{}))
 }
 
 // Token mints a join token. The addresses are where newcomers find the coordinator. A folder with only a
@@ -182,7 +182,7 @@ func (c *Coordinator) open(ctx context.Context) error {
 	gridv1.RegisterInventoryServer(c.node.Server, c.inventory)
 	gridv1.RegisterTokensServer(c.node.Server, &tokens{coordinator: c})
 	c.admit, err = admission.New(admission.Options{
-		Config: config, Authority: authority, Identity: c.node.Identity, Store: c.node.Store, Blobs: c.node.Blobs,
+		Config: config, Authority: authority.WithOrganisation(config.Organisation), Identity: c.node.Identity, Store: c.node.Store, Blobs: c.node.Blobs,
 		Members: c.node.Members, GossipKeys: c.node.Grid().GossipKeys, TokensSince: c.node.Grid().TokensSince,
 		PacketKey: c.node.PacketKeyFor, Enrolled: c.inventory.Enrolled, Offline: c.inventory.Offline,
 		Seed: c.seeder.Seed, Seeding: c.seeder.Busy, Log: c.o.Log,

@@ -20,17 +20,17 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 
 // What the coordinator knows of itself.
 var (
-	certificate = desc("certificate_expiry_timestamp_seconds", "When a certificate of the coordinator ends. Its own renews itself at half of "+
-		"its life; of the issuing one gridcoordinator reissue makes a new one; with the root the grid ends.", "certificate")
-	diskFree  = desc("state_disk_free_bytes", "What the disk with the coordinator's state folder has left for it.")
+	certificate = desc("certificate_expiry_timestamp_seconds", "When a coordinator certificate expires. Its own is renewed automatically; "+
+		"gridcoordinator reissue replaces the issuing one; the root cannot be renewed.", "certificate")
+	diskFree  = desc("state_disk_free_bytes", "Free space on the disk with the coordinator's state folder.")
 	diskSize  = desc("state_disk_size_bytes", "Size of the disk with the coordinator's state folder.")
 	blobBytes = desc("coordinator_blob_bytes", "Programs, inputs and results that the coordinator keeps.")
-	blobQuota = desc("coordinator_blob_quota_bytes", "What the coordinator may keep of them: max_disk_mib of coordinator.yaml.")
+	blobQuota = desc("coordinator_blob_quota_bytes", "The coordinator's quota for blobs: max_disk_mib of coordinator.yaml.")
 )
 
 // What the accounts are to be reckoned with, as coordinator.yaml has it.
 var (
-	coreWatts   = desc("core_watts", "Watts that a busy core is taken to need more than an idle one: watts_per_core of coordinator.yaml.")
+	coreWatts   = desc("core_watts", "Assumed extra power of a busy core: watts_per_core of coordinator.yaml.")
 	energyPrice = desc("energy_price_per_kwh", "What a kWh costs, by price_per_kwh of coordinator.yaml.", "currency")
 	energyCO2   = desc("energy_co2_grams_per_kwh", "CO2 of a kWh: co2_grams_per_kwh of coordinator.yaml.")
 	elsewhere   = desc("elsewhere_core_hour_price", "What an hour of a core costs elsewhere: at most 20 prices of coordinator.yaml.", "name", "currency")
@@ -78,7 +78,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 // newCalls counts the calls that others made here. Both labels are bounded: by what the server offers, and by gRPC.
 func newCalls() *prometheus.CounterVec {
 	return prometheus.NewCounterVec(prometheus.CounterOpts{
-		Namespace: "idlegrid", Name: "rpc_calls_total", Help: "Calls that the coordinator answered, by how they ended in gRPC's words.",
+		Namespace: "idlegrid", Name: "rpc_calls_total", Help: "Calls that the coordinator answered, by gRPC status code.",
 	}, []string{"method", "code"})
 }
 
@@ -101,6 +101,6 @@ func (c *Coordinator) export(set costs.Settings) error {
 		}
 	}
 	c.metrics = exporter.NewRegistry(true)
-	c.metrics.MustRegister(c.calls, collector{c, root.NotAfter, set})
+	c.metrics.MustRegister(c.calls, c.book.Recent(), collector{c, root.NotAfter, set})
 	return nil
 }

@@ -71,7 +71,7 @@ func TestDocumented(t *testing.T) {
 		}
 	})
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(book)
+	registry.MustRegister(book, book.Recent())
 	exportertest.Documented(t, prometheus.Gatherers{open(t).metrics, registry}, "coordinator", "../deploy/docs/metrics.md", *update)
 }
 

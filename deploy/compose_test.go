@@ -43,6 +43,9 @@ func TestCompose(t *testing.T) {
 	if !strings.Contains(strings.Join(prometheus.Command, " "), "--web.listen-address=127.0.0.1:9090 ") {
 		t.Errorf("Prometheus runs %v", prometheus.Command)
 	}
+	if grafana.Environment["GF_PLUGINS_PREINSTALL_DISABLED"] != "true" {
+		t.Error("Grafana downloads plugins when it starts")
+	}
 	if grafana.Environment["GF_SERVER_HTTP_ADDR"] != "127.0.0.1" {
 		t.Errorf("Grafana listens at %q", grafana.Environment["GF_SERVER_HTTP_ADDR"])
 	}

@@ -105,6 +105,9 @@ func TestDashboards(t *testing.T) {
 				if target.Datasource != ours {
 					t.Errorf("%s: asks %v", where, target.Datasource)
 				}
+				if strings.Contains(target.Expr, "idlegrid:") {
+					t.Errorf("%s needs a recording rule, so the dashboard cannot be imported alone", where)
+				}
 				checkNames(t, where, target.Expr, known)
 				checkVariables(t, where, target.Expr, variables)
 			}
@@ -212,10 +215,10 @@ func TestRules(t *testing.T) {
 	paragraphs := regexp.MustCompile(`(?m)^## (\w+)\n\n\S`).FindAllStringSubmatch(string(read(t, "docs/runbook.md")), -1)
 	var alerts []string
 	for _, r := range rules(t) {
+		checkNames(t, r.Alert+r.Record, r.Expr, known)
 		if r.Alert == "" {
-			continue // the counters that these add up are not exported yet
+			continue
 		}
-		checkNames(t, r.Alert, r.Expr, known)
 		alerts = append(alerts, r.Alert)
 		if !slices.Contains([]string{"critical", "warning"}, r.Labels["severity"]) || r.For == "" {
 			t.Errorf("%s: severity %q for %q", r.Alert, r.Labels["severity"], r.For)

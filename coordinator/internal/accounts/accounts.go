@@ -52,6 +52,8 @@ type Book struct {
 	db   *bbolt.DB
 	made bool // the file is new
 	born time.Time
+	// becameReady makes Run publish the first counters at once.
+	becameReady chan struct{}
 
 	mu sync.Mutex // guards everything below, and writing
 	kept
@@ -98,7 +100,7 @@ type job struct {
 
 // New opens the file, or makes one.
 func New(o Options) (*Book, error) {
-	b := &Book{o: o, log: o.Log.With("component", "accounts"), born: time.Now(), pending: map[uint32]uint64{}}
+	b := &Book{o: o, log: o.Log.With("component", "accounts"), born: time.Now(), becameReady: make(chan struct{}, 1), pending: map[uint32]uint64{}}
 	if err := b.open(); err != nil {
 		return nil, err
 	}
@@ -117,6 +119,8 @@ func (b *Book) Run(ctx context.Context) {
 		case <-ctx.Done():
 			b.save(time.Now())
 			return
+		case <-b.becameReady:
+			b.save(time.Now())
 		case <-ticker.C:
 			b.save(time.Now())
 		}
@@ -146,7 +150,13 @@ func (b *Book) Saw(l Look, now time.Time) {
 		whole = whole && j.account != nil
 	}
 	age := now.Sub(b.born)
-	b.ready = b.ready || whole && (!b.made || age >= settleNew) || age >= settleMost
+	if !b.ready && (whole && (!b.made || age >= settleNew) || age >= settleMost) {
+		b.ready = true
+		select {
+		case b.becameReady <- struct{}{}:
+		default:
+		}
+	}
 }
 
 // jobOf returns the account of a live job; nil: it was folded, and lives again by some clock.

@@ -37,6 +37,16 @@ var (
 	buckets = [][]byte{bucketLive, bucketFolded, bucketRows, bucketTotals, bucketOffered, bucketCounters}
 )
 
+// Create marks the accounts of a new grid as complete, by making an empty file that New initialises. A coordinator without
+// the file assumes that it lost its state, and delays its metrics until agents have returned the live jobs.
+func Create(dir *os.Root) error {
+	f, err := dir.OpenFile(File, os.O_CREATE|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	return f.Close()
+}
+
 // open opens the file. One that is damaged is put aside, and another made.
 func (b *Book) open() error {
 	err := b.tryOpen()
@@ -47,7 +57,7 @@ func (b *Book) open() error {
 	for n := 2; exists(to); n++ { // the first may be the only one with a year in it
 		to = fmt.Sprintf("%s%s.%d", b.o.Path, aside, n)
 	}
-	b.log.Warn("the accounts cannot be read and begin anew; live jobs come back from the agents", "put_aside", to, "err", err)
+	b.log.Warn("the accounts file is damaged; starting a new one and recovering live jobs from the agents", "put_aside", to, "err", err)
 	if err := os.Rename(b.o.Path, to); err != nil {
 		return fmt.Errorf("put the damaged accounts aside: %w", err)
 	}
@@ -152,7 +162,7 @@ func (b *Book) load(tx *bbolt.Tx) error {
 	return nil
 }
 
-var errUnreadable = errors.New("it is none of this program's")
+var errUnreadable = errors.New("unrecognised entry")
 
 func readable(err error, ok bool) error {
 	if err == nil && !ok {

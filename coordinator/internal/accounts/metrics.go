@@ -45,13 +45,13 @@ type exported struct {
 
 var exports = map[string]exported{
 	metricCPU: {prometheus.NewDesc("idlegrid_cpu_seconds_total",
-		"CPU time that reports tell of, by what became of it.", []string{"use", "runtime"}, nil), micro},
+		"CPU time reported by agents, by use.", []string{"use", "runtime"}, nil), micro},
 	metricUnits: {prometheus.NewDesc("idlegrid_units_total",
-		"Runs of units that ended, by what became of them.", []string{"result"}, nil), 1},
+		"Finished runs of units, by result.", []string{"result"}, nil), 1},
 	metricOffered: {prometheus.NewDesc("idlegrid_offered_core_seconds_total",
-		"Time of cores that agents offered while the coordinator was on.", nil, nil), micro},
+		"Core time that agents offered while the coordinator was running.", nil, nil), micro},
 	metricSubmitter: {prometheus.NewDesc("idlegrid_submitter_cpu_seconds_total",
-		"CPU time by submitter, with metrics_submitters only: of the hundred with most, and of all others.", []string{"submitter", "use"}, nil), micro},
+		"CPU time of the top 100 submitters, and of all others together. Needs metrics_submitters.", []string{"submitter", "use"}, nil), micro},
 }
 
 // results are the words for runs of units.
@@ -107,10 +107,7 @@ func (b *Book) count(totals map[whose]total, folding map[jobs.JobID]*job) map[se
 		for u, word := range results {
 			now[seriesOf(metricUnits, word)] += t.Runs[u]
 		}
-		name := Name(w.submitter, t.owner)
-		sum := people[name]
-		sum.Add(t.Spend)
-		people[name] = sum
+		addSpend(people, Name(w.submitter, t.owner), t.Spend)
 	}
 	bySubmitter(people, now)
 	for s, n := range now {

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"math"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -26,9 +28,12 @@ import (
 // deployed is where what IT gets for monitoring lies.
 const deployed = "../../../deploy"
 
-// TestMonitoring: a real Prometheus, set up as deploy/ says, scrapes a grid that runs a job while its coordinator restarts.
-// Each query of each dashboard, each recording rule and each alert is answered, and CPU-hours are what the coordinator
-// counts.
+// shippedTarget is the coordinator's address in the shipped prometheus.yml.
+const shippedTarget = "127.0.0.1:9745"
+
+// TestMonitoring has a real Prometheus scrape a new grid, with the shipped configuration unaltered. The first job must be on
+// the dashboard within two minutes, and agree with gridctl savings across a restart and a wipe. Every panel, rule and alert
+// must evaluate. Most of the test's time is spent waiting for scrapes.
 func TestMonitoring(t *testing.T) {
 	testenv.Slow(t)
 	for _, name := range []string{"prometheus", "promtool"} {
@@ -42,7 +47,14 @@ func TestMonitoring(t *testing.T) {
 	if err := os.WriteFile(limits, []byte("metrics_submitters: true\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	g.coordinator.flags = []string{"--metrics", ownHost + ":0"}
+	port, err := net.Listen("tcp", shippedTarget)
+	if err != nil {
+		testenv.Missing(t, "the shipped configuration needs this port: %v", err)
+	}
+	if err := port.Close(); err != nil {
+		t.Fatal(err)
+	}
+	g.coordinator.flags = []string{"--metrics", shippedTarget, "--listen", ownHost + ":0"}
 	g.coordinator.start()
 	token := g.token("--role", "submitter", "--owner", alice)
 	g.must("gridctl", "login", token)
@@ -50,31 +62,20 @@ func TestMonitoring(t *testing.T) {
 	g.addAgent(always)
 	g.awaitEligible(2)
 
-	// A new coordinator waits for what agents may tell it before it counts; one that was there before does not.
-	at := g.coordinator.addresses()
-	page := at.Metrics
-	g.coordinator.flags = []string{"--metrics", page, "--listen", at.Grid}
-	g.again()
-	p := g.prometheus(page, g.agents[0].addresses().Metrics)
-	p.until("counters are seen", `idlegrid:counters:total{of="cpu", use="useful"} == 0`)
-	for n := range 2 { // of a counter that is there for the first time no increase is known
-		g.exits(1, "gridctl", "login", "--context", "again", token)
-		p.until("a failed call is seen", fmt.Sprintf(`sum(idlegrid_rpc_calls_total{code!="OK"}) > %d`, n))
-	}
+	g.coordinator.flags = []string{"--metrics", shippedTarget, "--listen", g.coordinator.addresses().Grid}
+	g.exits(1, "gridctl", "login", "--context", "again", token) // for the panel of failed calls
+	p := g.prometheus(g.agents[0].addresses().Metrics)
 
-	id := g.submit(g.job("work", 10, 200_000_000, "")).String()
-	g.until("the job is done", func() bool {
-		s := g.status(id)
-		return s.Accepted == s.Units
-	})
-	g.until("the coordinator knows", func() bool { return g.metric(`live_job_units{status="accepted"}`) == 10 })
-	g.again() // what is on disk is shown
-	const useful = `cpu_seconds_total{runtime="wasm",use="useful"}`
-	g.until("the work is counted", func() bool { return g.metric(useful) > 0 })
-	p.until("the work is harvested", `sum(idlegrid:cpu_hours:increase1d{use="useful"}) > 0`)
-	if got, want := p.value(`sum(idlegrid:cpu_hours:increase1d{use="useful"}) * 3600`), g.metric(useful); got < want*0.999 || got > want*1.001 {
-		t.Errorf("%v CPU seconds were harvested, the coordinator counts %v", got, want)
+	g.must("gridctl", "wait", g.submit(g.job("work", 10, 200_000_000, "")).String())
+	done := time.Now()
+	g.awaitAccounted()
+	p.awaitSavings("the first job", p.query("harvest", "CPU-hours, 24 hours"))
+	if took := time.Since(done); took > 2*time.Minute {
+		t.Errorf("the first job reached the dashboard after %s", took)
 	}
+	t.Logf("the first job reached the dashboard after %s", time.Since(done))
+	g.exits(1, "gridctl", "login", "--context", "again", token)
+	p.until("failed calls increase", `increase(idlegrid_rpc_calls_total{code!="OK"}[1h]) > 0`)
 	for _, d := range []*daemon{g.coordinator, g.agents[0]} {
 		check := exec.Command("promtool", "check", "metrics")
 		check.Stdin = strings.NewReader(d.scrape())
@@ -82,9 +83,66 @@ func TestMonitoring(t *testing.T) {
 			t.Errorf("the page of %s: %v\n%s", d.name, err, out)
 		}
 	}
-	p.checkRules()
 	p.checkDashboards()
 	p.checkMoney()
+
+	want := g.harvested()
+	g.coordinator.stop()
+	g.onlyKeys()
+	g.put(limits, "metrics_submitters: true\n")
+	g.coordinator.flags = append(g.coordinator.flags, "--join", g.agents[0].addresses().Grid)
+	g.coordinator.start()
+	p.checkHarvest("after a wipe", want)
+	g.awaitAccounted()
+	g.again() // ends the three minutes in which a wiped coordinator exports no accounts
+	g.until("accounts are exported", func() bool { return g.metric(`recent_cpu_seconds{runtime="wasm",use="useful",window="1d"}`) > 0 })
+	p.checkHarvest("after a restart", want)
+	p.awaitSavings("the recording rule", `sum(idlegrid:cpu_hours:increase1d{use="useful"})`)
+	p.checkRules()
+}
+
+// awaitAccounted waits until the coordinator has seen all units of the test's job accepted.
+func (g *grid) awaitAccounted() {
+	g.t.Helper()
+	g.until("the coordinator knows the job's result", func() bool {
+		time.Sleep(time.Second / 2) // It polls the stewards every ten seconds.
+		return g.metric(`live_job_units{status="accepted"}`) == 10
+	})
+}
+
+// harvested returns the useful CPU-hours of gridctl savings.
+func (g *grid) harvested() float64 {
+	g.t.Helper()
+	var savings struct {
+		Total struct {
+			Useful float64 `json:"useful_cpu_hours"`
+		}
+	}
+	if err := json.Unmarshal([]byte(g.must("gridctl", "savings", "-o", "json").stdout), &savings); err != nil {
+		g.t.Fatal(err)
+	}
+	return savings.Total.Useful
+}
+
+// awaitSavings waits until a query is within 1 % of gridctl savings.
+func (p *prometheus) awaitSavings(what, query string) {
+	p.t.Helper()
+	p.until(what+" has CPU time", query+" > 0")
+	p.g.until(what+" agrees with gridctl savings", func() bool {
+		time.Sleep(time.Second) // Each try starts a process.
+		return math.Abs(p.value(query)/p.g.harvested()-1) <= 0.01
+	})
+}
+
+// checkHarvest waits for the next scrape, and compares the dashboard's CPU-hours with want.
+func (p *prometheus) checkHarvest(when string, want float64) {
+	p.t.Helper()
+	p.until("a scrape "+when, fmt.Sprintf("timestamp(idlegrid_core_watts) > %d", time.Now().Unix()+1))
+	for _, title := range []string{"CPU-hours, 24 hours", "CPU-hours, 7 days", "CPU-hours, 30 days"} {
+		if got := p.value(p.query("harvest", title)); math.Abs(got/want-1) > 0.01 {
+			p.t.Errorf("%s: %s shows %v, expected %v", when, title, got, want)
+		}
+	}
 }
 
 // again stops and starts the coordinator.
@@ -101,28 +159,12 @@ type prometheus struct {
 	base string
 }
 
-// hurry replaces what would take a quarter of an hour.
-var hurry = strings.NewReplacer(
-	"scrape_interval: 15s", "scrape_interval: 1s", "evaluation_interval: 1m", "evaluation_interval: 1s", "interval: 2m", "interval: 1s",
-	"process_start_time_seconds > 900", "process_start_time_seconds > 2",
-)
-
-// prometheus starts one as deploy/ sets it up, with these targets.
-func (g *grid) prometheus(coordinator, agent string) *prometheus {
+// prometheus starts one with the shipped configuration, and adds an agent as monitoring.md describes.
+func (g *grid) prometheus(agent string) *prometheus {
 	g.t.Helper()
 	config := g.path("prometheus")
-	for name, change := range map[string]*strings.Replacer{
-		"prometheus.yml": strings.NewReplacer("127.0.0.1:9745", coordinator), "rules/recording.yml": hurry, "rules/alerts.yml": hurry,
-	} {
-		text, err := os.ReadFile(filepath.Join(deployed, "prometheus", name))
-		if err != nil {
-			g.t.Fatal(err)
-		}
-		changed := hurry.Replace(change.Replace(string(text)))
-		if name != "rules/alerts.yml" && changed == string(text) {
-			g.t.Fatalf("%s is not what it was: nothing could be replaced in it", name)
-		}
-		g.put(filepath.Join(config, name), changed)
+	if err := os.CopyFS(config, os.DirFS(filepath.Join(deployed, "prometheus"))); err != nil {
+		g.t.Fatal(err)
 	}
 	g.put(filepath.Join(config, "agents", "one.yml"), "- targets: ["+strconv.Quote(agent)+"]\n")
 
@@ -225,7 +267,13 @@ func (p *prometheus) ask(query string, span bool) (values []string) {
 
 func (p *prometheus) until(what, query string) {
 	p.t.Helper()
-	p.g.until(what, func() bool { return len(p.ask(query, false)) > 0 })
+	p.g.until(what, func() bool {
+		if len(p.ask(query, false)) > 0 {
+			return true
+		}
+		time.Sleep(time.Second / 2) // The answer changes only with a scrape.
+		return false
+	})
 }
 
 // value returns what a query of one series gives.
@@ -297,10 +345,10 @@ func (p *prometheus) checkRules() {
 // checkMoney: what the dashboard says of energy, CO2 and money is the CPU-hours by the settings of a new grid.
 func (p *prometheus) checkMoney() {
 	p.t.Helper()
-	hours, useful := p.value("sum(idlegrid:cpu_hours:increase30d)"), p.value(`sum(idlegrid:cpu_hours:increase30d{use="useful"})`)
+	hours, useful := p.value(`sum(idlegrid_recent_cpu_seconds{window="30d"}) / 3600`), p.value(p.query("harvest", "CPU-hours, 30 days"))
 	cost := hours * 8 / 1000 * 0.13
 	for title, want := range map[string]float64{
-		"Energy cost, 30 days": cost, "CO2, 30 days": hours * 8 / 1000 * 367 / 1000,
+		"Energy cost, 30 days": cost, "CO2, 30 days": hours * 8 / 1000 * 367,
 		"Saved against elsewhere, 30 days": useful*(0.04048+0.017) - 2*cost, // by two prices
 	} {
 		if got := p.value("sum(" + p.query("harvest", title) + ")"); got < want*0.999 || got > want*1.001 {
@@ -340,8 +388,7 @@ var ofOwners = regexp.MustCompile(` unless on \(instance\) last_over_time\(idleg
 // checkDashboards asks for what each panel of each dashboard shows, as Grafana does.
 func (p *prometheus) checkDashboards() {
 	p.t.Helper()
-	// Stewards are asked every ten seconds: in a shorter time nothing may have happened, and its rate is not a number.
-	variables := map[string]string{"$__rate_interval": "30s", "$__range": "1h"}
+	variables := map[string]string{"$__rate_interval": "1m", "$__range": "1h"}
 	files, err := filepath.Glob(filepath.Join(deployed, "grafana/dashboards/*.json"))
 	if err != nil || len(files) != 3 {
 		p.t.Fatalf("%v, %v", files, err)

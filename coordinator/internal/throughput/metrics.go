@@ -31,9 +31,9 @@ func newMetrics(r prometheus.Registerer) metrics {
 	m := metrics{
 		jobs:      gauge("live_jobs", "Jobs that have not expired."),
 		cores:     gauge("offered_cores", "Cores that agents offer now."),
-		lent:      gauge("live_job_lent_units", "Units of live jobs that agents have borrowed to run them."),
+		lent:      gauge("live_job_lent_units", "Units of live jobs that are leased to agents."),
 		agents:    vec("agents", "Agents in the pool.", "class"),
-		reachable: vec("reachable_agents", "Agents that keep ledgers and blobs: another could reach them, and they are not about to leave.", "class"),
+		reachable: vec("reachable_agents", "Agents that can store ledgers and blobs: reachable by peers, and not draining.", "class"),
 		units:     vec("live_job_units", "Units of live jobs.", "status"),
 		blobs: vec("live_job_blobs", "Programs, inputs and results of live jobs, as their stewards last counted the copies: enough, few, or none "+
 			"on an agent that can be reached.", "copies"),
@@ -42,7 +42,7 @@ func newMetrics(r prometheus.Registerer) metrics {
 			Buckets: []float64{.01, .05, .1, .5, 1, 5, 10, 30, 60},
 		}),
 		silent: f.NewCounter(prometheus.CounterOpts{
-			Namespace: "idlegrid", Name: "gather_failures_total", Help: "Parts of jobs that no steward answered for when it was asked.",
+			Namespace: "idlegrid", Name: "gather_failures_total", Help: "Polls of a shard that no steward answered.",
 		}),
 	}
 	m.show(0, nil, nil)

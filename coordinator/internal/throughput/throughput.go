@@ -193,6 +193,8 @@ type Count struct {
 	Lent                             uint64
 	Agents                           int           // that have units of it
 	CPU                              time.Duration // of accepted outcomes
+	Held                             bool          // no shard with open units starts any
+	FailureLimit                     bool          // a shard has reached max_failures
 	Known                            bool          // of all shards
 	Rate                             float64       // units a second; 0: not known, or nothing is open
 }
@@ -212,7 +214,7 @@ func (g *Gatherer) Job(job records.Job) Count {
 
 // count adds up the shards of a job. The caller holds mu.
 func (g *Gatherer) count(job records.Job) Count {
-	c := Count{Known: true}
+	c := Count{Known: true, Held: true}
 	var lessees map[string]bool
 	for n := range job.Manifest.Shards() {
 		s := g.last[jobs.ShardID{Job: job.ID, Shard: n}]
@@ -226,6 +228,8 @@ func (g *Gatherer) count(job records.Job) Count {
 			continue // who holds leases of what is done has not been told yet
 		}
 		c.Lent += s.GetLent()
+		c.Held = c.Held && (s.GetHeld() || s.GetFailureLimitReached())
+		c.FailureLimit = c.FailureLimit || s.GetFailureLimitReached()
 		for _, id := range s.GetLessees() {
 			if lessees == nil {
 				lessees = map[string]bool{}
@@ -233,7 +237,7 @@ func (g *Gatherer) count(job records.Job) Count {
 			lessees[string(id)] = true
 		}
 	}
-	c.Agents = len(lessees)
+	c.Agents, c.Held = len(lessees), c.Held && c.Open > 0
 	return c
 }
 

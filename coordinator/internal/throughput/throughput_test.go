@@ -40,7 +40,7 @@ idlegrid_agents{class="office"} 0
 idlegrid_live_job_blobs{copies="enough"} 0
 idlegrid_live_job_blobs{copies="few"} 0
 idlegrid_live_job_blobs{copies="none"} 0
-# HELP idlegrid_live_job_lent_units Units of live jobs that agents have borrowed to run them.
+# HELP idlegrid_live_job_lent_units Units of live jobs that are leased to agents.
 # TYPE idlegrid_live_job_lent_units gauge
 idlegrid_live_job_lent_units 0
 # HELP idlegrid_live_job_units Units of live jobs.
@@ -57,7 +57,7 @@ idlegrid_live_jobs 0
 # HELP idlegrid_offered_cores Cores that agents offer now.
 # TYPE idlegrid_offered_cores gauge
 idlegrid_offered_cores 0
-# HELP idlegrid_reachable_agents Agents that keep ledgers and blobs: another could reach them, and they are not about to leave.
+# HELP idlegrid_reachable_agents Agents that can store ledgers and blobs: reachable by peers, and not draining.
 # TYPE idlegrid_reachable_agents gauge
 idlegrid_reachable_agents{class="always-on"} 0
 idlegrid_reachable_agents{class="laptop"} 0

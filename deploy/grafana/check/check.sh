@@ -6,6 +6,7 @@ cd "$(dirname "$0")/../../.."
 work=bin/grafana-check
 if ! command -v npm >/dev/null; then
   echo "NOT CHECKED: no npm here (Debian: apt install npm)"
+  [ -z "${CI:-}" ] || exit 1
   exit 0
 fi
 mkdir -p "$work"

@@ -8,7 +8,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The coordinator cannot be scraped.
-          description: Jobs go on without it, but nobody can submit or join, and machines that cannot renew their certificates drop out within two weeks.
+          description: Jobs keep running without it, but submitting and joining fail, and machines that cannot renew their certificates drop out within two weeks.
           runbook_url: deploy/docs/runbook.md#idlegridcoordinatorgone
 
       - alert: IdlegridFewAlwaysOnAgents
@@ -17,7 +17,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'Always-on agents that can be reached: {{ $value }}, expected two or more.'
-          description: Records and results are only on PCs that people switch off. When they do, jobs stand still and results cannot be fetched.
+          description: Records and results are only on PCs that people switch off. When they do, jobs stall and results cannot be fetched.
           runbook_url: deploy/docs/runbook.md#idlegridfewalwaysonagents
 
       - alert: IdlegridBlobsWithoutCopy
@@ -36,7 +36,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Blobs with too few copies: {{ $value }}.'
-          description: Agents make up for missing copies by themselves, and for three hours they did not.
+          description: Automatic re-replication has not restored them in three hours.
           runbook_url: deploy/docs/runbook.md#idlegridblobsbelowtarget
 
       # The own certificate lasts 14 days and is renewed after 7.
@@ -81,8 +81,8 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $value }} units wait, cores are offered, and nobody runs anything.'
-          description: Agents cannot get the work, or not its program and inputs, or refuse it.
+          summary: '{{ $value }} units wait, cores are offered, and no agent runs them.'
+          description: Jobs are held, or agents cannot fetch or run them. gridctl why shows the reasons.
           runbook_url: deploy/docs/runbook.md#idlegridnothingharvested
 
       - alert: IdlegridGoodputLow
@@ -102,7 +102,7 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: For parts of live jobs no steward answers.
+          summary: No steward answers for some shards.
           description: States and totals of these jobs are as they were last seen, and their submitters cannot fetch results.
           runbook_url: deploy/docs/runbook.md#idlegridstewardssilent
 

@@ -1,25 +1,23 @@
-# CPU-hours from the coordinator's counters.
+# CPU-hours for alerts and for your own queries. The dashboards do not need these rules.
 #
-# increase() would count twice: a coordinator whose disk was wiped learns from the agents again what live jobs have cost,
-# and of expired ones it knows nothing more. For increase() that is a counter that began from zero and came so far. So
-# there is a counter here that goes on from what was last seen and adds what is more. It starts from zero with this
-# Prometheus, and bridges sixty days in which the coordinator, or Prometheus itself, was off.
+# A wiped coordinator recovers the CPU time of live jobs from the agents, and loses that of expired jobs. increase() would
+# take that for a counter reset and count the live jobs twice. idlegrid:counters:total adds up only the rises instead. It
+# bridges up to 60 days in which the coordinator or Prometheus was down.
 groups:
   - name: idlegrid-counters
-    interval: 2m
     rules:
-      # Not in the first quarter of an hour of a coordinator, in which agents may yet tell a wiped one what it knew. There is
-      # one at a time, but it may move.
+      # In a coordinator's first 15 minutes a lower value is ignored, because agents may still be returning its jobs. The
+      # instance is dropped, because the coordinator may move.
       - record: idlegrid:counters:seen
         expr: |
           max without (instance) (
-            (
-              label_replace(idlegrid_cpu_seconds_total, "of", "cpu", "", "")
-              or label_replace(idlegrid_units_total, "of", "units", "", "")
-              or label_replace(idlegrid_submitter_cpu_seconds_total{use="useful"}, "of", "submitters", "", "")
-            ) and on (job, instance) time() - process_start_time_seconds > 900
+            label_replace(idlegrid_cpu_seconds_total, "of", "cpu", "", "")
+            or label_replace(idlegrid_units_total, "of", "units", "", "")
+            or label_replace(idlegrid_submitter_cpu_seconds_total{use="useful"}, "of", "submitters", "", "")
+            or last_over_time(idlegrid:counters:seen[60d] offset 1ms) and on (job) time() - process_start_time_seconds <= 900
           )
-      # A series that is new among others of its kind began from zero; the first of its kind began before this Prometheus.
+      # A first sample counts in full if others of its kind were seen before, or if the grid is new: the coordinator has
+      # just started, and all its CPU time is from the last day. Otherwise it predates this Prometheus, and is the baseline.
       - record: idlegrid:counters:more
         expr: |
           clamp_min(
@@ -27,8 +25,12 @@ groups:
               last_over_time(idlegrid:counters:seen[60d] offset 1ms)
               or idlegrid:counters:seen * 0
                 and on (of) count by (of) (last_over_time(idlegrid:counters:seen[60d] offset 1ms))
+              or idlegrid:counters:seen * 0
+                and on (job) time() - process_start_time_seconds <= 900
+                and on (job) sum by (job) (idlegrid_cpu_seconds_total) <= 1.01 * sum by (job) (idlegrid_recent_cpu_seconds{window="1d"})
+              or idlegrid:counters:seen
             ), 0)
-      # What nobody has counted for sixty days ends, such as the name of a submitter who left.
+      # A series ends after 60 days without a sample, for example that of a submitter who left.
       - record: idlegrid:counters:total
         expr: |
           (
@@ -36,39 +38,54 @@ groups:
             + (idlegrid:counters:more or last_over_time(idlegrid:counters:total[60d] offset 1ms) * 0)
           ) and last_over_time(idlegrid:counters:seen[60d])
 
-  # Of less than the time in a name since Prometheus was set up, they tell what there is.
+  # Each rule takes the larger of two sources. The coordinator's gauge includes the time before Prometheus was set up, and
+  # idlegrid:counters:total includes expired jobs that a wiped coordinator has lost.
   - name: idlegrid-hours
-    interval: 2m
     rules:
       - record: idlegrid:cpu_hours:increase1h
         expr: |
-          sum without (of) (idlegrid:counters:total{of="cpu"}
-            - (last_over_time(idlegrid:counters:total{of="cpu"}[60d] offset 1h) or idlegrid:counters:total{of="cpu"} * 0)) / 3600
+          max without (of, instance, window) (
+            idlegrid_recent_cpu_seconds{window="1h"}
+            or idlegrid:counters:total{of="cpu"}
+              - (last_over_time(idlegrid:counters:total{of="cpu"}[60d] offset 1h) or idlegrid:counters:total{of="cpu"} * 0)
+          ) / 3600
       - record: idlegrid:cpu_hours:increase1d
         expr: |
-          sum without (of) (idlegrid:counters:total{of="cpu"}
-            - (last_over_time(idlegrid:counters:total{of="cpu"}[60d] offset 1d) or idlegrid:counters:total{of="cpu"} * 0)) / 3600
+          max without (of, instance, window) (
+            last_over_time(idlegrid_recent_cpu_seconds{window="1d"}[15m])
+            or idlegrid:counters:total{of="cpu"}
+              - (last_over_time(idlegrid:counters:total{of="cpu"}[60d] offset 1d) or idlegrid:counters:total{of="cpu"} * 0)
+          ) / 3600
       - record: idlegrid:cpu_hours:increase7d
         expr: |
-          sum without (of) (idlegrid:counters:total{of="cpu"}
-            - (last_over_time(idlegrid:counters:total{of="cpu"}[60d] offset 7d) or idlegrid:counters:total{of="cpu"} * 0)) / 3600
+          max without (of, instance, window) (
+            last_over_time(idlegrid_recent_cpu_seconds{window="7d"}[15m])
+            or idlegrid:counters:total{of="cpu"}
+              - (last_over_time(idlegrid:counters:total{of="cpu"}[60d] offset 7d) or idlegrid:counters:total{of="cpu"} * 0)
+          ) / 3600
       - record: idlegrid:cpu_hours:increase30d
         expr: |
-          sum without (of) (idlegrid:counters:total{of="cpu"}
-            - (last_over_time(idlegrid:counters:total{of="cpu"}[60d] offset 30d) or idlegrid:counters:total{of="cpu"} * 0)) / 3600
-      # There are some with metrics_submitters in coordinator.yaml only.
+          max without (of, instance, window) (
+            last_over_time(idlegrid_recent_cpu_seconds{window="30d"}[15m])
+            or idlegrid:counters:total{of="cpu"}
+              - (last_over_time(idlegrid:counters:total{of="cpu"}[60d] offset 30d) or idlegrid:counters:total{of="cpu"} * 0)
+          ) / 3600
+      # Needs metrics_submitters in coordinator.yaml.
       - record: idlegrid:submitter_cpu_hours:increase30d
         expr: |
-          sum without (of, use) (idlegrid:counters:total{of="submitters"}
-            - (last_over_time(idlegrid:counters:total{of="submitters"}[60d] offset 30d) or idlegrid:counters:total{of="submitters"} * 0)) / 3600
-      # What was offered is the coordinator's own observation: a wiped one begins from zero, as increase() expects.
+          max without (of, instance, window, use) (
+            last_over_time(idlegrid_recent_submitter_cpu_seconds{use="useful"}[15m])
+            or idlegrid:counters:total{of="submitters"}
+              - (last_over_time(idlegrid:counters:total{of="submitters"}[60d] offset 30d) or idlegrid:counters:total{of="submitters"} * 0)
+          ) / 3600
+      # A wiped coordinator counts offered time from zero, as increase() expects.
       - record: idlegrid:offered_core_hours:increase1d
-        expr: sum(increase(idlegrid_offered_core_seconds_total[1d])) / 3600
+        expr: max(idlegrid_recent_offered_core_seconds{window="1d"} or sum(increase(idlegrid_offered_core_seconds_total[1d]))) / 3600
       - record: idlegrid:offered_core_hours:increase7d
-        expr: sum(increase(idlegrid_offered_core_seconds_total[7d])) / 3600
+        expr: max(idlegrid_recent_offered_core_seconds{window="7d"} or sum(increase(idlegrid_offered_core_seconds_total[7d]))) / 3600
       - record: idlegrid:offered_core_hours:increase30d
-        expr: sum(increase(idlegrid_offered_core_seconds_total[30d])) / 3600
-      # Useful of all CPU time; nothing while there was none.
+        expr: max(idlegrid_recent_offered_core_seconds{window="30d"} or sum(increase(idlegrid_offered_core_seconds_total[30d]))) / 3600
+      # The useful share of all CPU time; absent if nothing ran.
       - record: idlegrid:goodput:ratio1d
         expr: |
           sum(idlegrid:cpu_hours:increase1d{use="useful"}) / (sum(idlegrid:cpu_hours:increase1d) > 0)

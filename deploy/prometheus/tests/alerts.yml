@@ -70,7 +70,7 @@ tests:
           - exp_labels: {severity: critical, job: idlegrid-coordinator}
             exp_annotations:
               summary: 'Always-on agents that can be reached: 1, expected two or more.'
-              description: Records and results are only on PCs that people switch off. When they do, jobs stand still and results cannot be fetched.
+              description: Records and results are only on PCs that people switch off. When they do, jobs stall and results cannot be fetched.
               runbook_url: deploy/docs/runbook.md#idlegridfewalwaysonagents
       - {alertname: IdlegridBlobsWithoutCopy, eval_time: 58m, exp_alerts: []}
       - alertname: IdlegridBlobsWithoutCopy
@@ -88,7 +88,7 @@ tests:
           - exp_labels: {severity: warning, job: idlegrid-coordinator}
             exp_annotations:
               summary: 'Blobs with too few copies: 2.'
-              description: Agents make up for missing copies by themselves, and for three hours they did not.
+              description: Automatic re-replication has not restored them in three hours.
               runbook_url: deploy/docs/runbook.md#idlegridblobsbelowtarget
       - {alertname: IdlegridCertificateEnds, eval_time: 58m, exp_alerts: []}
       - alertname: IdlegridCertificateEnds
@@ -138,8 +138,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: idlegrid-coordinator}
             exp_annotations:
-              summary: 5 units wait, cores are offered, and nobody runs anything.
-              description: Agents cannot get the work, or not its program and inputs, or refuse it.
+              summary: 5 units wait, cores are offered, and no agent runs them.
+              description: Jobs are held, or agents cannot fetch or run them. gridctl why shows the reasons.
               runbook_url: deploy/docs/runbook.md#idlegridnothingharvested
       - {alertname: IdlegridGoodputLow, eval_time: 1h, exp_alerts: []}
       - alertname: IdlegridGoodputLow
@@ -156,7 +156,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: idlegrid-coordinator, instance: c}
             exp_annotations:
-              summary: For parts of live jobs no steward answers.
+              summary: No steward answers for some shards.
               description: States and totals of these jobs are as they were last seen, and their submitters cannot fetch results.
               runbook_url: deploy/docs/runbook.md#idlegridstewardssilent
       - {alertname: IdlegridOwnersDisturbed, eval_time: 58m, exp_alerts: []}
@@ -181,7 +181,7 @@ tests:
           - exp_labels: {severity: critical, job: idlegrid-coordinator, instance: c}
             exp_annotations: &gone
               summary: The coordinator cannot be scraped.
-              description: Jobs go on without it, but nobody can submit or join, and machines that cannot renew their certificates drop out within two weeks.
+              description: Jobs keep running without it, but submitting and joining fail, and machines that cannot renew their certificates drop out within two weeks.
               runbook_url: deploy/docs/runbook.md#idlegridcoordinatorgone
 
   - name: nobody says where the coordinator is

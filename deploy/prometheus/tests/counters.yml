@@ -97,3 +97,26 @@ tests:
       - expr: idlegrid:goodput:ratio1d
         eval_time: 4h
         exp_samples: [{labels: 'idlegrid:goodput:ratio1d', value: 0.75}]
+
+  - name: a new grid's first job ends before the first scrape; then a restart, a second job and a wipe
+    interval: 2m
+    input_series:
+      - {series: 'process_start_time_seconds{job="c", instance="a"}', values: '-60 -60 200 200 450x20'}
+      - {series: 'idlegrid_cpu_seconds_total{job="c", instance="a", use="useful", runtime="wasm"}', values: &first '45 45 45 90 stale 45 90x18'}
+      - {series: 'idlegrid_recent_cpu_seconds{job="c", instance="a", use="useful", runtime="wasm", window="1d"}', values: *first}
+    promql_expr_test:
+      - {eval_time: 0m, expr: sum(idlegrid:counters:total), exp_samples: [{value: 45}]}
+      - {eval_time: 0m, expr: sum(idlegrid:cpu_hours:increase1d), exp_samples: [{value: 0.0125}]}
+      - {eval_time: 6m, expr: sum(idlegrid:counters:total), exp_samples: [{value: 90}]}
+      - {eval_time: 10m, expr: sum(idlegrid:cpu_hours:increase1d), exp_samples: [{value: 0.025}]}
+      - {eval_time: 40m, expr: sum(idlegrid:cpu_hours:increase1d), exp_samples: [{value: 0.025}]}
+
+  - name: an old grid is restarted with --metrics
+    interval: 2m
+    input_series:
+      - {series: 'process_start_time_seconds{job="c", instance="a"}', values: '-60x5'}
+      - {series: 'idlegrid_cpu_seconds_total{job="c", instance="a", use="useful", runtime="wasm"}', values: '360000x5'}
+      - {series: 'idlegrid_recent_cpu_seconds{job="c", instance="a", use="useful", runtime="wasm", window="1d"}', values: '7200x5'}
+    promql_expr_test:
+      - {eval_time: 0m, expr: sum(idlegrid:cpu_hours:increase1d), exp_samples: [{value: 2}]}
+      - {eval_time: 8m, expr: sum(idlegrid:cpu_hours:increase1d), exp_samples: [{value: 2}]}

@@ -44,7 +44,7 @@ tests:
         eval_time: 40d
         exp_samples: [{labels: '{__name__="idlegrid:counters:total", of="cpu", job="c", use="useful", runtime="wasm"}', value: 3456000}]
 
-  # As the dashboard shows the hours of a day, under its own date: it asks at the day's beginning.
+  # The hours of a day under its own date, as earlier dashboards query them.
   - name: the coordinator is off from the second day to the fourth
     interval: 30m
     input_series:

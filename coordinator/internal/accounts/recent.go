@@ -1,0 +1,108 @@
+package accounts
+
+import (
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/record"
+)
+
+var (
+	recentCPU = prometheus.NewDesc("idlegrid_recent_cpu_seconds",
+		"CPU time in a window that ends now, as gridctl savings --since reports it. The window today starts at midnight UTC.",
+		[]string{"window", "use", "runtime"}, nil)
+	recentOffered = prometheus.NewDesc("idlegrid_recent_offered_core_seconds",
+		"Core time that agents offered in the window, while the coordinator was running.", []string{"window"}, nil)
+	recentSubmitter = prometheus.NewDesc("idlegrid_recent_submitter_cpu_seconds",
+		"CPU time in the window for the top 100 submitters, and for all others together. Needs metrics_submitters.",
+		[]string{"window", "submitter", "use"}, nil)
+)
+
+// longestWindow is the only window that is also exported by submitter.
+const longestWindow = "30d"
+
+// windowStarts returns the start of each window by its label.
+func windowStarts(now time.Time) map[string]time.Time {
+	const oneDay = day * time.Hour
+	return map[string]time.Time{
+		"1h": now.Add(-time.Hour), "today": now.Truncate(oneDay), "1d": now.Add(-oneDay), "7d": now.Add(-7 * oneDay),
+		longestWindow: now.Add(-30 * oneDay),
+	}
+}
+
+// Recent returns a collector of gauges that sum the book over recent windows. Unlike counters they need no earlier sample,
+// so they are right from the first scrape.
+func (b *Book) Recent() prometheus.Collector { return recent{b, time.Now} }
+
+type recent struct {
+	book *Book
+	now  func() time.Time
+}
+
+// Describe implements prometheus.Collector.
+func (recent) Describe(ch chan<- *prometheus.Desc) {
+	ch <- recentCPU
+	ch <- recentOffered
+	ch <- recentSubmitter
+}
+
+// Collect implements prometheus.Collector. It exports nothing while live jobs may still be missing from the book.
+func (r recent) Collect(ch chan<- prometheus.Metric) {
+	r.book.mu.Lock()
+	defer r.book.mu.Unlock()
+	if !r.book.ready {
+		return
+	}
+	now := r.now()
+	for window, since := range windowStarts(now) {
+		if err := r.collectWindow(ch, window, since, momentOf(record.HourOf(now)+1)); err != nil {
+			ch <- prometheus.NewInvalidMetric(recentCPU, err)
+		}
+	}
+}
+
+func (r recent) collectWindow(ch chan<- prometheus.Metric, window string, since, until time.Time) error {
+	// An idle runtime reports zero: a series that disappeared would look like a coordinator that is down.
+	runtimes := map[string]ledger.Spend{manifest.RuntimeWasm: {}, manifest.RuntimeNative: {}}
+	people := map[string]ledger.Spend{}
+	err := r.book.spent(since, until, func(jobs.KeyID, string) bool { return true }, func(_ uint32, w whose, owner string, s ledger.Spend) error {
+		addSpend(runtimes, w.runtime, s)
+		addSpend(people, Name(w.submitter, owner), s)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	var offered uint64
+	if err := r.book.offered(since, until, func(_ uint32, us uint64) { offered += us }); err != nil {
+		return err
+	}
+	gauge := func(desc *prometheus.Desc, us uint64, labels ...string) {
+		ch <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(us)/micro, append([]string{window}, labels...)...)
+	}
+	gauge(recentOffered, offered)
+	for runtime, spend := range runtimes {
+		for use, us := range spend.CPU {
+			gauge(recentCPU, us, ledger.Use(use).String(), runtime)
+		}
+	}
+	if window == longestWindow && r.book.o.Submitters {
+		top := map[series]uint64{}
+		bySubmitter(people, top)
+		for s, us := range top {
+			gauge(recentSubmitter, us, strings.Split(string(s), "\x00")[1:]...)
+		}
+	}
+	return nil
+}
+
+func addSpend(sums map[string]ledger.Spend, key string, s ledger.Spend) {
+	sum := sums[key]
+	sum.Add(s)
+	sums[key] = sum
+}
