@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A throw-away grid on this machine: a coordinator and three agents on loopback, each a process with a state
-# folder of its own, joined by one-time tokens over mutual TLS; a real job; its results. Everything that this
-# script starts it stops, also on Ctrl-C and on failure, unless KEEP=1 leaves the grid running.
+# folder of its own, joined by one-time tokens over mutual TLS; the web UI and metrics; a real job and its results.
+# The script stops all of it, also on Ctrl-C and on failure, unless KEEP=1 leaves the grid running.
 #
 # usage: demo.sh [job.yaml]     with bin/ and the job's program built (see make demo)
 set -euo pipefail
@@ -48,22 +48,32 @@ start() {
     if ! kill -0 "$pid" 2>/dev/null; then break; fi
     sleep 0.1
   done
+  kill -0 "$pid" 2>/dev/null || unset 'pids[-1]'
   echo "demo: $name does not start:" >&2
   tail -n 20 "$log" >&2
-  exit 1
+  return 1
 }
+
+# field KEY: prints the value of a key of the JSON on standard input, or fails.
+field() { grep -o "\"$1\": *\"\?[^\",}]*" | sed -n '1s/^[^:]*: *"\?//p'; }
 
 export GRID_CONFIG=$grid/gridctl
 
 echo "== a grid in $grid"
 bin/gridcoordinator init --state "$grid/coordinator"
-start coordinator "$grid/coordinator" bin/gridcoordinator run
+coordinator() { start coordinator "$grid/coordinator" bin/gridcoordinator run --page 127.0.0.1:0 --metrics "127.0.0.1:$1"; }
+# A grid that is kept prefers the port that deploy/prometheus/prometheus.yml scrapes.
+if [ "${KEEP:-}" != 1 ] || ! coordinator 9745 2>/dev/null; then coordinator 0; fi
 for i in $(seq $agents); do
   bin/gridagent join --state "$grid/agent$i" \
     "$(bin/gridcoordinator token --state "$grid/coordinator" --class always-on)"
-  start "agent$i" "$grid/agent$i" bin/gridagent run --cores 1
+  start "agent$i" "$grid/agent$i" bin/gridagent run --cores 1 --native
 done
 bin/gridctl login "$(bin/gridcoordinator token --state "$grid/coordinator" --role submitter --owner "${USER:-you}")"
+
+link=$(bin/gridctl open --print)
+metrics=$(field metrics <"$grid/coordinator/addresses.json")
+printf '\n== watch the job\nweb UI:  %s\nmetrics: http://%s/metrics\n' "$link" "$metrics"
 
 echo
 echo "== gridctl submit $job --wait"
@@ -74,17 +84,27 @@ wait $!
 unset 'pids[-1]'
 pictures=$(find "$dir/results/combined/out" -name '*.png' 2>/dev/null || true)
 [ -z "$pictures" ] || printf '\n== the picture\n%s\n' "$pictures"
+harvested=$(bin/gridctl status -o json | field useful_cpu_seconds)
 
 if [ "${KEEP:-}" = 1 ]; then
   keep=1
+  native="bin/gridctl submit jobs/examples/delays/job.yaml --wait    # Python; needs micromamba"
+  if grep -q 'sandbox self-test failed' "$grid/agent1.log"; then
+    native="# Native jobs cannot run, because the sandbox is not available. The log has the reason:"
+  fi
   cat <<END
 
-== the grid is still running; play with it:
+== the grid is still running; try:
 export GRID_CONFIG=$GRID_CONFIG
+bin/gridctl open
 bin/gridctl status
 bin/gridctl submit jobs/examples/tour/small.yaml --wait
+$native
 tail -f $grid/agent1.log
 # and stop it:
 kill ${pids[*]}; rm -rf $dir
 END
+else
+  printf '\nThe grid and its web UI stop now; make demo KEEP=1 leaves them running.\n'
 fi
+LC_ALL=C printf '\n== harvested %.1f seconds of CPU time on %d agents\n' "$harvested" "$agents"
