@@ -118,7 +118,7 @@ func (r *reader) find(ctx context.Context, job records.Job, failed []uint64) (fi
 		case jobs.KindOf(err) == jobs.Invalid:
 			return finding{}, err
 		case err != nil:
-			f.miss("which inputs it has is not known now: %v", err)
+			f.miss("cannot read the job's input list: %v", err)
 		default:
 			f.inputs = contents.Inputs
 		}
@@ -153,7 +153,7 @@ func (r *reader) addFailures(ctx context.Context, job records.Job, n uint32, f *
 	for _, m := range peer.Stewards(shard, r.members()) {
 		reply, err := r.ask(ctx, m, &gridv1.FailuresRequest{Shard: records.ShardToProto(shard), Most: uint32(maxFailures - len(f.failures))})
 		if err != nil {
-			r.log.Debug("a steward does not say which units failed", "shard", shard, "steward", m.ID, "err", err)
+			r.log.Debug("a steward did not list the failed units", "shard", shard, "steward", m.ID, "err", err)
 			continue
 		}
 		var open openPack
@@ -164,7 +164,7 @@ func (r *reader) addFailures(ctx context.Context, job records.Job, n uint32, f *
 		}
 		return
 	}
-	f.miss("why units of shard %d failed is not known now: no steward of it answers", n)
+	f.miss("cannot list the failures of shard %d: no steward answers", n)
 }
 
 func (r *reader) ask(ctx context.Context, m peer.Member, req *gridv1.FailuresRequest) (*gridv1.FailuresReply, error) {
@@ -184,7 +184,7 @@ func (f *finding) miss(format string, args ...any) {
 func (r *reader) failure(ctx context.Context, job jobs.JobID, u *gridv1.FailedUnit, open *openPack) web.Failure {
 	out := web.Failure{Unit: u.GetUnit(), Attempts: u.GetAttempts(), Conflict: u.GetFailure() == nil}
 	if why, err := record.FailureFromProto(u.GetFailure()); err != nil {
-		out.Text = "a steward tells of it what cannot be read"
+		out.Text = "the steward's description of this failure is unreadable"
 	} else if !out.Conflict {
 		out.Kind, out.Text = why.Kind.String(), why.Text
 	}
@@ -193,7 +193,7 @@ func (r *reader) failure(ctx context.Context, job jobs.JobID, u *gridv1.FailedUn
 	}
 	stderr, err := r.stderr(ctx, job, u, open)
 	if err != nil {
-		out.Missing = fmt.Sprintf("What it wrote is not shown: %v. gridctl logs %s %d", err, job.Short(), out.Unit)
+		out.Missing = fmt.Sprintf("Its output is not shown: %v. gridctl logs %s %d", err, job.Short(), out.Unit)
 	}
 	out.Stderr = stderr
 	return out
@@ -237,7 +237,7 @@ func (r *reader) stderr(ctx context.Context, job jobs.JobID, u *gridv1.FailedUni
 // read fetches a blob of a job. Its errors name no agent: readers of the page are not told who lends a machine.
 func (r *reader) read(ctx context.Context, job jobs.JobID, b jobs.Blob, most int64, known ...jobs.AgentID) ([]byte, error) {
 	if b.Size > most {
-		return nil, jobs.Errorf(jobs.Exhausted, "it lies in a pack of %s", program.Bytes(uint64(b.Size)))
+		return nil, jobs.Errorf(jobs.Exhausted, "it is stored in a pack of %s", program.Bytes(uint64(b.Size)))
 	}
 	from := peer.Sources(r.self, b.Digest, r.members(), known...)
 	if err := r.client.Fetch(ctx, blobs.Claim{Job: job, Kind: blobs.Cached}, b, from); err != nil {

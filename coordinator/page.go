@@ -14,6 +14,7 @@ import (
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/costs"
 	"idlegrid/coordinator/internal/web"
+	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -35,6 +36,7 @@ func (c *Coordinator) openPage(dial func(string, jobs.AgentID) (grpc.ClientConnI
 			Settings: c.o.Page, State: c.dir, Own: at.Addr(), Log: c.o.Log, Grid: web.Grid{
 				ID: program.ShortJob(identity.GridID(c.node.Identity().Root)), Jobs: c.pageJobs, Job: c.pageJob, Details: c.details,
 				Members: c.node.Members, Revoked: func(id jobs.KeyID) bool { return c.node.Revocations().Has(id) }, Harvest: c.book.Harvest, Costs: prices,
+				Working: c.working, Problems: c.pageProblems,
 				Inspect: func(ctx context.Context, m peer.Member, viewer string) (web.Machine, error) {
 					conn, err := dial(m.Address, m.ID)
 					if err != nil {
@@ -61,6 +63,25 @@ func machineFromProto(r *gridv1.InspectReply) web.Machine {
 	}
 }
 
+// working counts the agents that hold leases and offer cores. Agents do not report their load, so the cores are an
+// estimate: those that these agents offer, up to what the leased units need.
+func (c *Coordinator) working() (machines, cores int) {
+	leases := c.gather.Leases()
+	for _, m := range c.node.Members() {
+		if m.Cores > 0 && len(leases[m.ID]) > 0 {
+			machines, cores = machines+1, cores+m.Cores
+		}
+	}
+	var needed uint64
+	for _, j := range c.node.Store.Jobs(false) {
+		needed += c.gather.Job(j).Lent * uint64(j.Manifest.UnitCores())
+	}
+	return machines, int(min(uint64(cores), needed))
+}
+
+// pageProblems returns the problems of gridcoordinator status, except those of single jobs.
+func (c *Coordinator) pageProblems() []string { return problems(c.health(c.node.Status())) }
+
 func (c *Coordinator) pageJobs() []web.Job {
 	live := c.node.Store.Jobs(false)
 	slices.Reverse(live)
@@ -84,7 +105,10 @@ func (c *Coordinator) webJob(j records.Job) web.Job {
 	out := web.Job{
 		ID: j.ID, Name: m.Name, Submitter: m.Submitter, Owner: c.node.Store.Owner(m.Submitter), State: c.stateOf(j, n),
 		Units: m.Units, Open: n.Open, Accepted: n.Accepted, Failed: n.Failed, Conflict: n.Conflict, Lent: n.Lent, Agents: n.Agents,
-		CPU: n.CPU, Rate: n.Rate, Created: m.Created, Expires: m.Expires,
+		CPU: n.CPU, Rate: n.Rate, Created: m.Created, Expires: m.Expires, FailureLimit: n.FailureLimit,
+	}
+	if out.State == web.Running && n.Held {
+		out.State = web.Held
 	}
 	if s := c.seeder.Progress(j.ID); s.Agents == 0 && s.Why != nil {
 		out.Waits = program.Brief(s.Why.Error(), maxText)
@@ -98,6 +122,13 @@ func (c *Coordinator) details(ctx context.Context, id jobs.JobID) (*web.Details,
 		return nil, err
 	}
 	d := &web.Details{Job: c.webJob(j), Manifest: j.Manifest}
+	if d.State == web.Running || d.State == web.Unknown {
+		counts, err := c.why.Count(ctx, []records.Job{j})
+		if err != nil {
+			return nil, err
+		}
+		d.Reasons = why.Reasons(j.Manifest, counts[0])
+	}
 	var failed []uint64
 	for n, s := range c.gather.Shards(j, maxShards) {
 		d.Shards = append(d.Shards, web.Shard{

@@ -15,6 +15,7 @@ import (
 
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/accounts"
+	"idlegrid/coordinator/internal/admission"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
@@ -36,6 +37,7 @@ func TestBrowser(t *testing.T) {
 	chromium := browserTools(t, dir)
 	g := emptyGrid(t, patience)
 	plantHarvest(t, filepath.Join(g.coordinator.state, accounts.File))
+	g.put(filepath.Join(g.coordinator.state, admission.ConfigFile), "organisation: Müller & Co\n")
 	g.openPage(always, always)
 	id := g.submit(g.job("failing", 40, 1e6, "args: [\"${unit}\", \"4\"]\nretries: 0"))
 	g.exits(3, "gridctl", "wait", id.String())
@@ -44,10 +46,8 @@ func TestBrowser(t *testing.T) {
 		_, text := get("/jobs/" + id.String())
 		return strings.Contains(text, "incomplete") && strings.Contains(text, "<pre")
 	})
-	pictures := os.Getenv("PAGE_PICTURES")
-	if pictures == "" {
-		pictures = dir
-	}
+	g.put(g.path("native", "job.yaml"), "name: needs-native\ncommand: echo ${unit}\nunits: 4\n")
+	waiting := g.submit(g.path("native", "job.yaml"))
 	link := func(who string, job ...string) (link string) {
 		g.as(who, func() {
 			link = strings.TrimSpace(g.must("gridctl", append([]string{"open", "--print"}, job...)...).stdout)
@@ -55,8 +55,9 @@ func TestBrowser(t *testing.T) {
 		return link
 	}
 	settings, err := json.Marshal(map[string]string{
-		"chromium": chromium, "pictures": pictures, "job": id.String(), "later": "spoken-of-later",
-		"submitter": link(alice, id.String()), "operator": link(operator), "plain": link(alice),
+		"chromium": chromium, "pictures": os.Getenv("PAGE_PICTURES"), "job": id.String(), "later": "spoken-of-later",
+		"submitter": link(alice, id.String()), "operator": link(operator), "plain": link(alice), "waiting": waiting.String(),
+		"panel": strings.TrimSpace(g.must("gridagent", "panel", "--print", "--state", g.agents[0].state).stdout),
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -77,11 +78,11 @@ func TestBrowser(t *testing.T) {
 		t.Fatal(err)
 	}
 	for lines := bufio.NewScanner(out); lines.Scan(); {
-		switch what, rest, _ := strings.Cut(lines.Text(), " "); what {
+		switch lines.Text() {
 		case "READY":
 			g.submit(g.job("spoken-of-later", 2, 1e6, ""))
-		case "FIGURE":
-			t.Log(rest)
+		case "PAUSE":
+			g.must("gridagent", "pause", "--state", g.agents[0].state)
 		default:
 			t.Error(lines.Text())
 		}
@@ -138,7 +139,7 @@ func plantHarvest(t *testing.T, path string) {
 }
 
 // browserTools installs what the test needs into a folder, and returns Chromium's path. Where that cannot be had the test
-// is skipped.
+// is skipped, or fails in CI.
 func browserTools(t *testing.T, dir string) string {
 	t.Helper()
 	chromium, err := exec.LookPath("chromium")
@@ -148,7 +149,7 @@ func browserTools(t *testing.T, dir string) string {
 		}
 	}
 	if err != nil {
-		t.Skipf("PAGE TEST SKIPPED: %v (Debian: apt install chromium nodejs npm)", err)
+		testenv.Missing(t, "%v (Debian: apt install chromium nodejs npm)", err)
 	}
 	script, err := os.ReadFile(filepath.FromSlash("../web/testdata/browser.mjs"))
 	if err == nil {

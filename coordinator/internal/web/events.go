@@ -25,13 +25,13 @@ const (
 func (p *Page) events(w http.ResponseWriter, r *http.Request, l *login) {
 	of, err := url.Parse(r.URL.Query().Get("of"))
 	if err != nil {
-		p.refuse(w, http.StatusBadRequest, "That is no address of a page.")
+		p.refuse(w, http.StatusBadRequest, "The page address is not valid.")
 		return
 	}
 	leave, ok := p.logins.enter(l)
 	if !ok {
 		w.Header().Set("Retry-After", "60")
-		p.refuse(w, http.StatusServiceUnavailable, "Too many pages are live; this one has to be loaded anew.")
+		p.refuse(w, http.StatusServiceUnavailable, "Too many pages are updating automatically. Reload this one to update it.")
 		return
 	}
 	defer leave()

@@ -7,6 +7,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/coordinator/internal/accounts"
 	"idlegrid/coordinator/internal/costs"
+	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 )
@@ -26,12 +27,17 @@ type Grid struct {
 	// Harvest returns what was spent in the hours that begin at since or later and before until, on work of those
 	// submitters that pass, and what agents offered in them.
 	Harvest func(since, until time.Time, pass func(by jobs.KeyID, owner string) bool) (accounts.Harvest, error)
-	Costs   costs.Settings // of energy and money, for operators
+	Costs   costs.Settings // of energy and money
+	// Working estimates how much of the pool is running units.
+	Working func() (machines, cores int)
+	// Problems returns the grid's problems for operators, the worst first.
+	Problems func() []string
 }
 
 // The states of a job.
 const (
 	Running    = "running"
+	Held       = "held"       // units are open, and none starts until the job is released
 	Done       = "done"       // every unit is accepted
 	Incomplete = "incomplete" // nothing is open, and not every unit is accepted
 	Sealed     = "sealed"
@@ -40,7 +46,7 @@ const (
 )
 
 // States are all of them, in the order in which people look for them.
-func States() []string { return []string{Running, Unknown, Incomplete, Done, Sealed, Cancelled} }
+func States() []string { return []string{Running, Held, Unknown, Incomplete, Done, Sealed, Cancelled} }
 
 // Job is a live job as its stewards told of it last.
 type Job struct {
@@ -61,6 +67,8 @@ type Job struct {
 	Created   time.Time
 	Expires   time.Time
 	Waits     string // why it was not handed over to agents yet; empty: it was
+
+	FailureLimit bool // it has reached max_failures
 }
 
 // Details are what there is to know of one job.
@@ -70,6 +78,7 @@ type Details struct {
 	Inputs   []manifest.Input // nil: there are none, or which they are is not known
 	Shards   []Shard          // the first few
 	Failures []Failure        // the first few
+	Reasons  []why.Reason     // why agents do not run it, unless it is held or over
 	Problems []string         // what could not be found out
 }
 

@@ -13,14 +13,14 @@ import (
 )
 
 const (
-	// harvestDays is how many days are shown, today among them.
+	// harvestDays is how many days are shown at most, today among them.
 	harvestDays = 28
 	// sharesShown is how many submitters have a line of their own.
 	sharesShown = 20
 	// heatLevels is how many colours there are for an hour in which something was harvested.
 	heatLevels = 5
-	// harvestLife is how old what pages show of accounts may be, which are written once a minute themselves.
-	harvestLife = 30 * time.Second
+	// harvestLife is how long a reading of the accounts is cached.
+	harvestLife = 5 * time.Second
 )
 
 // harvests are what was shown of the accounts lately, by who may see it: those who look often cost no more than one.
@@ -62,10 +62,13 @@ type harvestView struct {
 	Zone     string // of the days and hours
 	Saved    string // against the first of the operator's prices; empty: there is none, or nothing was saved
 	period
-	Uses   []useRow
-	Days   []harvestDay // the newest first
-	Most   uint64       // of all hours
-	Shares []shareRow   // who has most first, the others last
+	Month   period // the part of this calendar month that was read
+	Bars    []bar
+	BarUnit string
+	Uses    []useRow
+	Days    []harvestDay // from today back to the first day with accounts
+	Most    uint64       // of all hours
+	Shares  []shareRow   // who has most first, the others last
 }
 
 // period is what was spent and offered in some time. It is in microseconds.
@@ -103,8 +106,8 @@ var uses = [ledger.Uses]struct {
 	means string
 }{
 	{ledger.UsefulCPU, "accepted results"},
-	{ledger.LostCPU, "evicted: since the last checkpoint, when a PC was needed or went off"},
-	{ledger.RepeatedCPU, "run twice: further results of a unit that had one"},
+	{ledger.LostCPU, "work since the last checkpoint, when an owner returned or a PC shut down"},
+	{ledger.RepeatedCPU, "extra runs of units that already had a result"},
 	{ledger.FailedCPU, "units that failed"},
 	{ledger.OverheadCPU, "agents themselves: checkpoints, transfers, the grid's own work"},
 }
@@ -117,10 +120,11 @@ type shareRow struct {
 	Of uint64 // all that was spent
 }
 
-func (p *Page) harvest(l *login) (*harvestView, error) {
+// readHarvest returns the viewer's harvest of so many days, through a cache.
+func (p *Page) readHarvest(cache *harvests, l *login, days int) (*harvestView, error) {
 	now := time.Now()
-	return p.harvests.get(l, now, func() (*harvestView, error) {
-		h, err := p.o.Grid.Harvest(dayOf(now, harvestDays-1), now, func(by jobs.KeyID, _ string) bool { return l.may(by) })
+	return cache.get(l, now, func() (*harvestView, error) {
+		h, err := p.o.Grid.Harvest(dayOf(now, days-1), now, func(by jobs.KeyID, _ string) bool { return l.may(by) })
 		if err != nil {
 			return nil, err
 		}
@@ -138,6 +142,15 @@ func dayOf(now time.Time, ago int) time.Time {
 	return time.Date(year, month, day-ago, 0, 0, 0, 0, now.Location())
 }
 
+// daysShown counts the days from the first accounted hour until today.
+func daysShown(hours []accounts.Hour, now time.Time) int {
+	n := 1
+	for n < harvestDays && len(hours) > 0 && hours[0].Begin.Before(dayOf(now, n-1)) {
+		n++
+	}
+	return n
+}
+
 // harvestOf returns what is to be seen of a harvest, in days and hours of the time zone of now. An hour that is there twice
 // a year, when clocks are set back, is one; of an hour that a time zone cuts the one counts in which it begins.
 func harvestOf(h accounts.Harvest, now time.Time, everyone bool) *harvestView {
@@ -146,7 +159,7 @@ func harvestOf(h accounts.Harvest, now time.Time, everyone bool) *harvestView {
 		v.Zone = "UTC"
 	}
 	days := map[string]*harvestDay{}
-	v.Days = make([]harvestDay, harvestDays)
+	v.Days = make([]harvestDay, daysShown(h.Hours, now))
 	for ago := range v.Days {
 		d := &v.Days[ago]
 		d.Begin = dayOf(now, ago).Add(12 * time.Hour) // in some zones midnight is left out once a year, and is the day before
@@ -157,6 +170,9 @@ func harvestOf(h accounts.Harvest, now time.Time, everyone bool) *harvestView {
 	}
 	for _, hour := range h.Hours {
 		begin := hour.Begin.In(now.Location())
+		if begin.Month() == now.Month() {
+			v.Month.Add(hour.Spend)
+		}
 		d := days[begin.Format(time.DateOnly)]
 		if d == nil {
 			continue // of another time
@@ -177,6 +193,7 @@ func harvestOf(h accounts.Harvest, now time.Time, everyone bool) *harvestView {
 			cell.Level = levelOf(cell.Useful, v.Most)
 		}
 	}
+	v.Bars, v.BarUnit = chartOf(h.Hours, v.Days, now)
 	for _, u := range uses {
 		v.Uses = append(v.Uses, useRow{u.use.String(), u.means, v.CPU[u.use], v.Total()})
 	}
@@ -195,7 +212,7 @@ func savedBy(s costs.Settings, spent ledger.Spend) string {
 	if saved < 0.5 {
 		return ""
 	}
-	return fmt.Sprintf("Saved about %s %s against %s, whose price is of %s", number(uint64(math.Round(saved))), s.Currency, price.Name, price.Date)
+	return fmt.Sprintf("Saved about %s %s against %s, at its price of %s", number(uint64(math.Round(saved))), s.Currency, price.Name, price.Date)
 }
 
 // levelOf returns which colour an hour has, the most being that of the hour with most.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -36,6 +37,7 @@ func (f *fakeGrid) harvest(since, until time.Time, pass func(jobs.KeyID, string)
 			h.Hours = append(h.Hours, hour)
 		}
 	}
+	slices.Reverse(h.Hours)
 	return h, f.fails
 }
 
@@ -51,19 +53,19 @@ func TestHarvest(t *testing.T) {
 			}
 		})
 		logIn(t, p, submitter()).sees("/harvest", []string{
-			"<dd>10 CPU-hours</dd>", "76 %", "Your jobs", `title="Sat 1 Jan, 12:00: 10"`, `<td class="heat0"><span>0</span></td><td class="heat5" title`, "UTC.",
-			"lost <span", `value="7200000000" aria-label="lost`, `<th scope="row">Fri 31<span`,
-		}, "Offered", "offered", "By submitter", "alert(1)", "core-hours", "30 CPU-hours", "EUR")
+			"<dd>10.00 CPU-hours</dd>", "76 %", "Your jobs", `title="Sat 1 Jan, 12:00: 10"`, `<td class="heat0"><span>0</span></td><td class="heat5" title`, "UTC.",
+			"lost <span", `value="7200000000" aria-label="lost`, `<th scope="row">Sat 1<span`,
+		}, "Offered", "offered", "By submitter", "alert(1)", "core-hours", "30.00 CPU-hours", "Fri 31", "EUR")
 		o := logIn(t, p, operator())
 		text := o.sees("/harvest", []string{
-			"<dd>30 CPU-hours</dd>", "<dd>300 core-hours</dd>", "13 %", "By submitter", "&lt;script&gt;alert(1)&lt;/script&gt;", "33 %", "Of offered", ">300</td>", "<p>Saved about 30 EUR against &lt;script&gt;",
+			"<dd>30.00 CPU-hours</dd>", "<dd>300 core-hours</dd>", "13 %", "By submitter", "&lt;script&gt;alert(1)&lt;/script&gt;", "33 %", "Utilisation", ">300</td>", "<p>Saved about 30 EUR against &lt;script&gt;",
 			"of 2026-11-01; <code>gridctl savings",
 		}, "<script>alert", "of yours")
-		if n := strings.Count(text, `<td class="heat`); n != 27*24+13 || strings.Count(text, "<td></td>") != 11 {
+		if n := strings.Count(text, `<td class="heat`); n != 13 || strings.Count(text, "<td></td>") != 11 {
 			t.Errorf("%d hours are shown", n)
 		}
 		check(t, "what the chart is drawn from", text, []string{
-			`<figure id="chart" hidden>`, `src="/static/harvest.js?v=`, `data-use="offered" data-us="1080000000000"`, `data-use="used" data-us="140400000000"`,
+			`<figure id="chart" hidden>`, `src="/static/harvest.js?v=`, `data-offered="360000000000" data-used="46800000000"`,
 		})
 		for range 10 {
 			o.sees("/harvest", nil)
@@ -140,7 +142,7 @@ func TestHarvestByTheClockOnTheWall(t *testing.T) {
 				}
 			}
 		}
-		if want := fmt.Sprintf("[%s %d]", c.day, c.hour); fmt.Sprint(got) != want || v.Zone != c.said || len(v.Days) != harvestDays {
+		if want := fmt.Sprintf("[%s %d]", c.day, c.hour); fmt.Sprint(got) != want || v.Zone != c.said || v.Days[len(v.Days)-1].Useful() == 0 {
 			t.Errorf("%s, %s: %v in %q, expected %s in %q", c.zone, c.begin, got, v.Zone, want, c.said)
 		}
 	}
@@ -201,7 +203,7 @@ func TestSaved(t *testing.T) {
 		perKWh float64
 		prices int
 		want   string
-	}{{0.2, 1, "Saved about 98 EUR against a cloud, whose price is of 2026-11-01"}, {2, 1, ""}, {0.2, 0, ""}} {
+	}{{0.2, 1, "Saved about 98 EUR against a cloud, at its price of 2026-11-01"}, {2, 1, ""}, {0.2, 0, ""}} {
 		s.PricePerKWh = c.perKWh
 		with := s
 		with.Prices = s.Prices[:c.prices]

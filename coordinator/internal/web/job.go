@@ -2,10 +2,12 @@ package web
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/terms"
+	"idlegrid/coordinator/internal/why"
 )
 
 // detailTimeout bounds what a page waits for a job's stewards.
@@ -37,6 +39,16 @@ func (p *Page) job(ctx context.Context, name string, l *login) (*jobView, error)
 	}, nil
 }
 
+// Waiting reports whether the job has open units and makes no progress.
+func (v *jobView) Waiting() bool {
+	return v.State == Held || v.active() && (v.Agents == 0 || why.Blocked(v.Reasons))
+}
+
+// Hindered reports whether some agent cannot run the job.
+func (v *jobView) Hindered() bool {
+	return slices.ContainsFunc(v.Reasons, func(r why.Reason) bool { return r.Code != "none" })
+}
+
 // Failing is how many units have no accepted outcome, and none to come.
 func (v *jobView) Failing() uint64 { return v.Failed + v.Conflict }
 
@@ -48,13 +60,13 @@ func (v *jobView) Commands() [][2]string {
 	id := v.ID.Short()
 	all := [][2]string{{"gridctl watch " + id, "follow it in a terminal"}}
 	if v.Accepted > 0 && v.State != Cancelled {
-		all = append(all, [2]string{"gridctl results " + id, "get what is done"})
+		all = append(all, [2]string{"gridctl results " + id, "download the finished results"})
 	}
 	if v.Failed > 0 {
-		all = append(all, [2]string{"gridctl logs " + id + " --failed", "why units failed"})
+		all = append(all, [2]string{"gridctl logs " + id + " --failed", "show why units failed"}, [2]string{"gridctl retry " + id, "run the failed units again"})
 	}
-	if v.State == Running || v.State == Unknown {
-		all = append(all, [2]string{"gridctl cancel " + id, "end it"})
+	if !v.over() {
+		all = append(all, [2]string{"gridctl cancel " + id, "cancel the job"})
 	}
 	return all
 }

@@ -47,7 +47,10 @@ func (s *snapshot) get(jobs func() []Job) []Job {
 	return s.jobs
 }
 
-func (j *Job) over() bool { return j.State != Running && j.State != Unknown }
+func (j *Job) over() bool { return !j.active() && j.State != Held }
+
+// active reports whether agents should be running the job.
+func (j *Job) active() bool { return j.State == Running || j.State == Unknown }
 
 // jobsView is a list of jobs.
 type jobsView struct {
@@ -165,7 +168,7 @@ func matches(j *Job, text string) bool {
 func (p *Page) findJob(name string, l *login) (Job, error) {
 	const least = 6
 	missing := jobs.WithHint(jobs.Errorf(jobs.NotFound, "no live job %.80q of yours is known here", name),
-		"One that has expired is forgotten.")
+		"Expired jobs are deleted.")
 	if len(name) < least {
 		return Job{}, missing
 	}

@@ -15,13 +15,13 @@ func TestJobs(t *testing.T) {
 	p := newPage(t, some(), nil)
 	a := logIn(t, p, submitter())
 	text := a.sees("/jobs", []string{
-		"finished", "&lt;script&gt;alert(1)", `<progress max="100" value="40"`, "40 %", "5m0s", "2/s", "390<span", "1\u202f000", `<noscript>; load the page again`,
+		"finished", "&lt;script&gt;alert(1)", `<progress max="100" value="40"`, "40 %", "5m0s", "2/s", "390<span", "1\u202f000", `<noscript>; reload the page`,
 	}, "bobs", "<script>alert", "Submitter</th>")
 	if strings.Index(text, "alert(1)") > strings.Index(text, "finished") {
 		t.Error("a job that is done stands above one that runs")
 	}
 	a.sees("/jobs?q=FINISH", []string{"finished"}, "alert")
-	a.sees("/jobs?q=bobs", []string{"No job is like that."}, "o-bobs")
+	a.sees("/jobs?q=bobs", []string{"No job matches."}, "o-bobs")
 	a.sees("/jobs?q=0202", []string{"alert"}, "finished")
 	a.sees("/jobs?state=done", []string{"finished"}, "alert")
 	a.sees("/jobs?state="+hostileQuery, []string{"finished"}, "<script>alert")
@@ -58,7 +58,7 @@ func TestJob(t *testing.T) {
 	p := newPage(t, some(), nil)
 	a := logIn(t, p, submitter())
 	a.sees("/jobs/020202", []string{
-		"&lt;script&gt;alert(1)", "&amp;, you", "40 %", "3 agents", "16 lent", "Unit 7", "exit, 3 attempts", "its outcomes differ", "its pack", "gridctl cancel 020202000000",
+		"&lt;script&gt;alert(1)", "&amp;, you", "40 %", "3 agents", "16 leased", "Unit 7", "exit, 3 attempts", "its outcomes differ", "its pack", "gridctl cancel 020202000000",
 	}, "<script>alert")
 	for path, want := range map[string]int{
 		"/jobs/030303": http.StatusNotFound, "/jobs/0202": http.StatusNotFound, "/jobs/ffffff": http.StatusNotFound, "/jobs/020202/x": http.StatusNotFound, "/nowhere": http.StatusNotFound,

@@ -78,7 +78,7 @@ func put(to map[[sha256.Size]byte]*login, most int, l *login, now time.Time) (st
 		delete(to, oldest)
 	}
 	if len(to) >= most {
-		return "", jobs.Errorf(jobs.Exhausted, "%d people are logged in at the page, or about to be", most)
+		return "", jobs.Errorf(jobs.Exhausted, "the web UI has reached its limit of %d logins", most)
 	}
 	secret := rand.Text()
 	to[keyOf(secret)] = l
@@ -112,7 +112,7 @@ func (s *logins) redeem(ticket string, now time.Time) (secret string, l *login, 
 	return secret, l, err
 }
 
-// session returns who a browser was let in as, or nil.
+// session returns who web UI login as, or nil.
 func (s *logins) session(secret string, now time.Time) *login {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -170,8 +170,8 @@ func (s *Service) Open(ctx context.Context, req *gridv1.OpenRequest) (*gridv1.Op
 		return nil, err
 	}
 	if s.Page == nil {
-		return nil, jobs.WithHint(jobs.Errorf(jobs.Unsupported, "this coordinator has no page for browsers"),
-			"whoever runs it starts it with such as `gridcoordinator run --page 127.0.0.1:7746`; `gridctl top` shows the same in a terminal")
+		return nil, jobs.WithHint(jobs.Errorf(jobs.Unsupported, "this coordinator has no web UI"),
+			"the operator turns it on with `gridcoordinator run --page 127.0.0.1:7746`; `gridctl top` shows the same in a terminal")
 	}
 	return s.Page.open(who, req)
 }
@@ -191,7 +191,7 @@ func (p *Page) open(who identity.Caller, req *gridv1.OpenRequest) (*gridv1.OpenR
 	if err != nil {
 		return nil, err
 	}
-	p.log.Info("a link to the page was given", "to", who.ID, "role", who.Role)
+	p.log.Info("issued a web UI login link", "to", who.ID, "role", who.Role)
 	reply := &gridv1.OpenReply{Url: p.names.base + "/enter?ticket=" + ticket, EndsMs: ends.UnixMilli()}
 	if p.cert.own {
 		c, err := p.cert.get(nil)
@@ -226,10 +226,10 @@ func (p *Page) enter(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	p.setCookie(w, secret, l.ends)
-	p.log.Info("a browser was let in", "as", l.who.ID, "role", l.who.Role)
-	to := "/jobs"
+	p.log.Info("web UI login", "as", l.who.ID, "role", l.who.Role)
+	to := "/"
 	if !l.job.IsZero() {
-		to += "/" + l.job.String()
+		to = "/jobs/" + l.job.String()
 	}
 	http.Redirect(w, r, to, http.StatusSeeOther)
 }

@@ -200,7 +200,7 @@ func (p *Page) machine(ctx context.Context, id string, l *login) (*machineView, 
 	m := members[i]
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	p.log.Info("an operator looks at a machine", "operator", l.who.ID, "machine", m.ID)
+	p.log.Info("an operator inspected a machine", "operator", l.who.ID, "machine", m.ID)
 	told, err := p.o.Grid.Inspect(ctx, m, fmt.Sprintf("%s %s, key %s", l.who.Role, l.name, l.who.ID.Short()))
 	if err != nil {
 		return nil, jobs.Errorf(jobs.KindOf(err), "ask machine %s: %w", m.ID.Short(), err)

@@ -120,18 +120,18 @@ func TestPool(t *testing.T) {
 	f := poolGrid()
 	p := newPage(t, f, nil)
 	one := f.members[0]
-	logIn(t, p, submitter()).sees("/pool", []string{"10.0.1.0/24", "2 of 6", "others", "not told"}, one.ID.Short(), "10.0.1.1", "10.0.9", "Machines</h2>", "/machines")
+	logIn(t, p, submitter()).sees("/pool", []string{"10.0.1.0/24", "2 of 6", "others", "hidden: fewer"}, one.ID.Short(), "10.0.1.1", "10.0.9", "Machines</h2>", "/machines")
 	o := logIn(t, p, operator())
 	o.sees("/pool", []string{"2 of 6", one.ID.Short(), "10.0.1.1:7745", "draining", "unreachable", "10.0.9.1:7745", "7 machines"}, "10.0.0.1:7745")
 	o.sees("/pool?q=10.0.9", []string{"10.0.9.1:7745", "1 machine<"}, "10.0.1.1:7745")
 	o.sees("/pool?q=laptop", []string{"10.0.9.1:7745"}, "10.0.1.1:7745")
 	o.sees("/pool?q="+one.ID.String()[:10], []string{"10.0.1.1:7745"}, "10.0.9.1:7745")
-	o.sees("/pool?q=%3Cscript%3E", []string{"No machine is like that", "&lt;script&gt;"}, "<script>\"")
+	o.sees("/pool?q=%3Cscript%3E", []string{"No machine matches", "&lt;script&gt;"}, "<script>\"")
 	if len(f.looked) > 0 {
 		t.Errorf("the list alone asked %q", f.looked)
 	}
 	f.members = nil
-	logIn(t, p, operator()).sees("/pool", []string{"No agent is here."})
+	logIn(t, p, operator()).sees("/pool", []string{"No agent is online."})
 }
 
 // TestMachine: an operator, with a button, and by name.
@@ -149,7 +149,7 @@ func TestMachine(t *testing.T) {
 		t.Errorf("%d, looked %q", w.Code, f.looked)
 	}
 	check(t, "the machine", w.Body.String(), []string{
-		"operator olga looked", "v1 &lt;script&gt;", "1 Dec 2026 12:00", "1m30s behind others", "12 blobs, 3 MiB", "It takes nothing: &lt;script&gt;", "Nobody can dial it: &lt;",
+		"operator olga looked", "v1 &lt;script&gt;", "1 Dec 2026 12:00", "1m30s behind others", "12 blobs, 3 MiB", "Draining: &lt;script&gt;", "Unreachable: &lt;",
 	}, "<script>alert")
 
 	f.looked = nil

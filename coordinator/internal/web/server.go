@@ -78,7 +78,7 @@ func (p *Page) change(f func(http.ResponseWriter, *http.Request, *login)) http.H
 		case err != nil:
 			p.refuse(w, http.StatusBadRequest, "The form cannot be read.")
 		case subtle.ConstantTimeCompare([]byte(r.PostForm.Get("form")), []byte(l.form)) != 1:
-			p.refuse(w, http.StatusForbidden, "The page was from before you logged in: go back, load it again and press the button once more.")
+			p.refuse(w, http.StatusForbidden, "The form has expired. Go back, reload the page and try again.")
 		default:
 			f(w, r, l)
 		}
@@ -103,7 +103,7 @@ func serveStatic() http.HandlerFunc {
 // view is a page that is about to be rendered.
 type view struct {
 	Title string // of the window and the page
-	Room  string // jobs, pool or harvest
+	Room  string // overview, jobs, pool or harvest
 	Grid  string
 	Who   string
 	Role  string
@@ -121,6 +121,9 @@ func (p *Page) find(ctx context.Context, u *url.URL, l *login) (*view, error) {
 	v := &view{Room: room, Live: true}
 	var err error
 	switch {
+	case u.Path == "/":
+		v.page, v.Title, v.Room = "overview", "Overview", "overview"
+		v.Data, err = p.overview(l)
 	case room == "jobs" && !deep:
 		v.page, v.Title = "jobs", "Jobs"
 		v.Data = p.jobs(u.Query(), l)
@@ -135,7 +138,7 @@ func (p *Page) find(ctx context.Context, u *url.URL, l *login) (*view, error) {
 		v.Data = p.pool(u.Query(), l)
 	case room == "harvest" && !deep:
 		v.page, v.Title = "harvest", "Harvest"
-		v.Data, err = p.harvest(l)
+		v.Data, err = p.readHarvest(&p.harvests, l, harvestDays)
 	default:
 		err = jobs.Errorf(jobs.NotFound, "there is no page %.80q here", u.Path)
 	}
@@ -152,10 +155,6 @@ func (p *Page) address(v *view, l *login) {
 }
 
 func (p *Page) show(w http.ResponseWriter, r *http.Request, l *login) {
-	if r.URL.Path == "/" {
-		http.Redirect(w, r, "/jobs", http.StatusSeeOther)
-		return
-	}
 	v, err := p.find(r.Context(), r.URL, l)
 	if err != nil {
 		p.tell(w, l, err)
@@ -186,7 +185,7 @@ func (p *Page) tell(w http.ResponseWriter, l *login, err error) {
 
 // refuse says something to a browser that is not, or no longer, let in.
 func (p *Page) refuse(w http.ResponseWriter, status int, text string) {
-	v := &view{Title: "The grid's page", Data: text, page: "message"}
+	v := &view{Title: "Log in", Data: text, page: "message"}
 	p.address(v, nil)
 	p.render(w, status, v)
 }
@@ -196,7 +195,7 @@ func sentence(err error) string {
 	text := err.Error()
 	first, n := utf8.DecodeRuneInString(text)
 	if n == 0 {
-		return "It failed, and nothing says why."
+		return "An unknown error occurred."
 	}
 	return string(unicode.ToUpper(first)) + text[n:] + "."
 }
@@ -205,7 +204,7 @@ func (p *Page) render(w http.ResponseWriter, status int, v *view) {
 	var out bytes.Buffer
 	if err := pages()[v.page].Execute(&out, v); err != nil {
 		p.log.Error("cannot render a page", "page", v.page, "err", err)
-		http.Error(w, "the page failed by a fault of the program; gridctl tells the same", http.StatusInternalServerError)
+		http.Error(w, "internal error while rendering the page; gridctl shows the same information", http.StatusInternalServerError)
 		return
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")

@@ -8,7 +8,7 @@ import (
 // TestSentence: whatever an error says, it is shown as a sentence.
 func TestSentence(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                   "It failed, and nothing says why.",
+		"":                   "An unknown error occurred.",
 		"x":                  "X.",
 		"no steward answers": "No steward answers.",
 		"Already large":      "Already large.",

@@ -1,4 +1,4 @@
-// Package web is the operators' page: jobs, the pool and what it harvested, for operators and, as far as it is theirs,
+// Package web is the web UI: an overview, jobs, the pool and what it harvested, for operators and, as far as it is theirs,
 // for submitters. It is rendered here; with a script in the browser it is live and has charts, without one it says the
 // same in words and tables.
 //
@@ -50,16 +50,17 @@ type Options struct {
 
 // Page serves browsers. New opens it, Run serves, Close releases it.
 type Page struct {
-	o        Options
-	log      *slog.Logger
-	listener net.Listener
-	names    names
-	cert     certificate // its get is nil: plain HTTP
-	logins   logins
-	snapshot snapshot
-	harvests harvests
-	ended    context.Context // ends with Run, and with it the streams
-	end      context.CancelFunc
+	o         Options
+	log       *slog.Logger
+	listener  net.Listener
+	names     names
+	cert      certificate // its get is nil: plain HTTP
+	logins    logins
+	snapshot  snapshot
+	harvests  harvests
+	overviews harvests        // reach back further, to the start of the month
+	ended     context.Context // ends with Run, and with it the streams
+	end       context.CancelFunc
 }
 
 // New listens.
@@ -69,7 +70,7 @@ func New(o Options) (*Page, error) {
 		return nil, fmt.Errorf("listen for browsers: %w", err)
 	}
 	p := &Page{o: o, log: o.Log.With("component", "page"), listener: l, logins: newLogins()}
-	p.harvests.by = map[jobs.KeyID]harvestAsOf{}
+	p.harvests.by, p.overviews.by = map[jobs.KeyID]harvestAsOf{}, map[jobs.KeyID]harvestAsOf{}
 	p.ended, p.end = context.WithCancel(context.Background())
 	if p.names, err = namesOf(o.Settings, l.Addr().(*net.TCPAddr).AddrPort(), o.Own); err == nil && p.names.tls {
 		p.cert, err = p.openCertificate()
@@ -77,7 +78,7 @@ func New(o Options) (*Page, error) {
 	if err != nil {
 		return nil, errors.Join(err, p.Close())
 	}
-	p.log.Info("there is a page for browsers", "url", p.names.base)
+	p.log.Info("serving the web UI", "url", p.names.base)
 	return p, nil
 }
 

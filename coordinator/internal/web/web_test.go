@@ -85,6 +85,7 @@ func (f *fakeGrid) grid() Grid {
 		},
 		Details: func(context.Context, jobs.JobID) (*Details, error) { return f.details, f.fails },
 		Members: func() []peer.Member { return f.members }, Revoked: func(id jobs.KeyID) bool { return id == f.revoked }, Inspect: f.inspect, Harvest: f.harvest,
+		Working: func() (int, int) { return 3, 16 }, Problems: func() []string { return []string{"the disk is full"} },
 	}
 }
 
@@ -142,7 +143,7 @@ func logIn(t testing.TB, p *Page, who identity.Caller) *browser {
 	}
 	b := &browser{t: t, page: p}
 	w := b.get(strings.TrimPrefix(reply.GetUrl(), p.URL()))
-	if w.Code != http.StatusSeeOther || w.Header().Get("Location") != "/jobs" || len(w.Result().Cookies()) != 1 {
+	if w.Code != http.StatusSeeOther || w.Header().Get("Location") != "/" || len(w.Result().Cookies()) != 1 {
 		t.Fatalf("opened a link: %d, %v", w.Code, w.Header())
 	}
 	b.cookie = w.Result().Cookies()[0]

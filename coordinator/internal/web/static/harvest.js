@@ -1,4 +1,4 @@
-// Draws the table by day as a chart, and again when the table changes. Without it the table says the same.
+// Draws #chart-data as a bar chart, and redraws it when the page changes.
 "use strict";
 (() => {
   const figure = document.getElementById("chart");
@@ -6,23 +6,23 @@
   const place = figure.querySelector("div"), told = figure.querySelector("p");
   const hint = told.textContent;
   const uses = ["offered", "used", "useful"]; // each is drawn over the one before it
-  let days = [], plot = null;
+  let bars = [], plot = null;
 
   const color = (name) => getComputedStyle(figure).getPropertyValue(name).trim();
   const paint = (name) => () => color(name);
 
-  // The days in the table, the oldest first, with what each has of a use in the table's own words, and in CPU-hours.
-  const read = () => [...document.querySelectorAll("#days tbody tr")].reverse().map((row) => {
-    const day = { name: row.cells[0].textContent };
-    for (const cell of row.querySelectorAll("[data-use]")) {
-      day[cell.dataset.use] = { text: cell.textContent, hours: Number(cell.dataset.us) / 3600e6 };
-    }
-    return day;
+  const format = (n) => n.toLocaleString("en", n < 100 ? { maximumSignificantDigits: 3 } : { maximumFractionDigits: 0 }).replaceAll(",", "\u202f");
+
+  // The bars, the oldest first, in CPU-hours.
+  const read = () => [...document.querySelectorAll("#chart-data li")].map((item) => {
+    const bar = { name: item.textContent };
+    for (const [use, us] of Object.entries(item.dataset)) bar[use] = { text: format(us / 3600e6), hours: us / 3600e6 };
+    return bar;
   });
 
   const say = (at) => {
-    const day = days[at];
-    told.textContent = day ? day.name + ": " + uses.filter((u) => day[u]).map((u) => u + " " + day[u].text).join(", ") : hint;
+    const bar = bars[at];
+    told.textContent = bar ? bar.name + ": " + uses.filter((u) => bar[u]).map((u) => u + " " + bar[u].text).join(", ") : hint;
   };
 
   const size = () => ({ width: place.clientWidth, height: place.clientHeight });
@@ -31,15 +31,15 @@
     ...size(),
     legend: { show: false },
     cursor: { y: false, points: { show: false }, drag: { setScale: false } },
-    scales: { x: { time: false, range: (u, from, to) => [from - 0.6, to + 0.6] }, y: { range: (u, from, to) => [0, Math.max(to * 1.05, 0.01)] } },
+    scales: { x: { time: false, range: () => [-0.6, Math.max(bars.length, 8) - 0.4] }, y: { range: (u, from, to) => [0, to * 1.05 || 1] } },
     axes: [
       {
         stroke: paint("--soft"), font: "12px system-ui, sans-serif", grid: { show: false }, ticks: { show: false }, space: 64, size: 28,
-        incrs: [1, 2, 7, 14], values: (u, at) => at.map((n) => days[n] ? days[n].name.replace(/^\S+ /, "") : ""),
+        incrs: [1, 2, 7, 14], values: (u, at) => at.map((n) => bars[n] ? bars[n].name.replace(/^\S+ /, "") : ""),
       },
       {
-        stroke: paint("--soft"), font: "12px system-ui, sans-serif", grid: { stroke: paint("--line"), width: 1 }, ticks: { show: false }, size: 56,
-        values: (u, at) => at.map((n) => n.toLocaleString("en").replaceAll(",", "\u202f")),
+        stroke: paint("--soft"), font: "12px system-ui, sans-serif", grid: { stroke: paint("--line"), width: 1 }, ticks: { show: false }, size: 64,
+        values: (u, at) => at.map(format),
       },
     ],
     series: [{}, ...shown.map((use) => ({
@@ -50,16 +50,17 @@
 
   let shown = [];
   const show = () => {
-    days = read();
-    figure.hidden = days.length === 0;
+    bars = read();
+    figure.hidden = bars.length === 0;
     if (figure.hidden) return;
-    const now = uses.filter((u) => days[0][u]);
+    document.getElementById("chart-unit").textContent = document.getElementById("chart-data").dataset.unit;
+    const now = uses.filter((u) => bars[0][u]);
     if (!plot || now.join() !== shown.join()) {
       if (plot) plot.destroy();
       shown = now;
       plot = draw(shown);
     }
-    plot.setData([days.map((_, n) => n), ...shown.map((u) => days.map((d) => d[u].hours))]);
+    plot.setData([bars.map((_, n) => n), ...shown.map((u) => bars.map((d) => d[u].hours))]);
     say(plot.cursor.idx);
   };
 

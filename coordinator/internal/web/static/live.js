@@ -24,6 +24,7 @@
         return;
       }
       if (now === live) now.replaceChildren(...next.childNodes);
+      else if (now.open) now.replaceChildren(...next.childNodes); // open details stay open
       else now.replaceWith(next);
       return;
     }
@@ -87,7 +88,7 @@
     source.addEventListener("show", (e) => { show(e.data); say("Live, last changed at " + new Date().toLocaleTimeString() + "."); });
     source.addEventListener("end", (e) => { stop(); say(e.data); });
     source.onerror = () => say(source && source.readyState === EventSource.CLOSED ?
-      "Not live: load the page again, or log in anew." : "Not live now: the coordinator does not answer.");
+      "Not live: reload the page, or log in again." : "Not live now: the coordinator does not answer.");
   };
   const stop = () => { if (source) source.close(); source = null; };
 

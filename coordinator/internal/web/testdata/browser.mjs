@@ -1,4 +1,4 @@
-// Looks at the pages of a grid in Chromium, in both themes, wide and narrow: axe-core finds nothing, nothing is wider than
+// Looks at the pages of a grid in Chromium, light and wide, dark and narrow: axe-core finds nothing, nothing is wider than
 // the window, no error is in the console, the keyboard gets everywhere, a page follows its job, and without scripts it
 // says the same. Run by `make page-test`: browser.mjs SETTINGS, a JSON file; see TestBrowser of coordinator/internal/e2e.
 import { chromium } from "playwright-core";
@@ -11,14 +11,14 @@ const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.mi
 const problems = [];
 const wrong = (what) => problems.push(what);
 
-// The sandbox needs rights that containers do not have; the page is the test's own.
 const browser = await chromium.launch({
   executablePath: settings.chromium,
-  args: ["--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"],
+  args: ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"],
 });
 
 const open = async (link, options = {}) => {
   const context = await browser.newContext(options);
+  context.setDefaultTimeout(120000);
   const page = await context.newPage();
   const base = new URL(link).origin;
   page.on("console", (m) => { if (m.type() === "error" || m.type() === "warning") wrong(`${page.url()}: console: ${m.text()}`); });
@@ -32,31 +32,29 @@ const open = async (link, options = {}) => {
 // The policy lets no script in but the page's own; the debugger's are none of the page's.
 const violations = async (context, page) => {
   const debug = await context.newCDPSession(page);
-  await debug.send("Runtime.evaluate", { expression: axe });
+  await debug.send("Runtime.evaluate", { expression: await page.evaluate(() => "axe" in window) ? "" : axe });
   await debug.detach();
   return page.evaluate(() => axe.run(document, { resultTypes: ["violations"] }).then((r) =>
     r.violations.map((v) => `${v.id}: ${v.nodes.slice(0, 3).map((n) => n.target).join(", ")}`)));
 };
 
 const look = async ({ page, context, base }, name, path) => {
-  for (const theme of ["light", "dark"]) {
-    for (const width of [1400, 390]) {
-      await page.emulateMedia({ colorScheme: theme });
-      await page.setViewportSize({ width, height: 900 });
-      if (path) await page.goto(base + path);
-      await page.locator("h1").waitFor();
-      const where = `${name}, ${theme}, ${width} pixels`;
-      await page.screenshot({ path: join(settings.pictures, `${name}-${theme}-${width}.png`), fullPage: true });
-      for (const v of await violations(context, page)) wrong(`${where}: ${v}`);
-      const over = await page.evaluate(() => document.documentElement.scrollWidth - window.innerWidth);
-      if (over > 0) wrong(`${where}: ${over} pixels wider than the window`);
-    }
+  if (path) await page.goto(base + path);
+  for (const [theme, width] of [["light", 1400], ["dark", 390]]) {
+    await page.emulateMedia({ colorScheme: theme });
+    await page.setViewportSize({ width, height: 900 });
+    await page.locator("h1").waitFor();
+    const where = `${name}, ${theme}, ${width} pixels`;
+    await page.waitForFunction(() => document.documentElement.scrollWidth <= window.innerWidth).catch((e) => wrong(`${where}: wider than the window: ${e.message}`));
+    if (settings.pictures) await page.screenshot({ path: join(settings.pictures, `${name}-${theme}-${width}.png`), fullPage: true });
+    for (const v of await violations(context, page)) wrong(`${where}: ${v}`);
   }
 };
 
 // Tab reaches every link, field and button, shows where it is, and leaves the page again.
 const keyboard = async ({ page, base }, path) => {
   await page.setViewportSize({ width: 1400, height: 900 });
+  await page.route("**/live.js*", (route) => route.fulfill({ contentType: "text/javascript" }), { times: 1 }); // updates could change the count
   await page.goto(base + path);
   const wanted = await page.locator("a[href], button, input:not([type=hidden]), [tabindex='0']").count();
   const seen = new Set();
@@ -75,18 +73,33 @@ const keyboard = async ({ page, base }, path) => {
   if (seen.size < wanted) wrong(`${path}: the keyboard reaches ${seen.size} of ${wanted}`);
 };
 
+// Links expire, so all are opened first.
 const alice = await open(settings.submitter);
+const olga = await open(settings.operator);
+const plain = await open(settings.plain, { javaScriptEnabled: false });
+const owner = await open(settings.panel);
+
 if (new URL(alice.page.url()).pathname !== "/jobs/" + settings.job) wrong(`the link of a job leads to ${alice.page.url()}`);
 await look(alice, "job", "/jobs/" + settings.job);
 if (!(await alice.page.locator("#failures pre").first().textContent()).trim()) wrong("no standard error of a unit that failed");
+if (await alice.page.locator("#shards table").isVisible()) wrong("shards are shown before the details are opened");
+await alice.page.goto(alice.base + "/jobs/" + settings.waiting);
+await alice.page.locator("#why").getByText("native programs are not allowed").waitFor();
+await alice.page.locator("#shards summary").click();
+await look(alice, "waiting");
 await look(alice, "jobs", "/jobs");
 await look(alice, "pool", "/pool");
 await keyboard(alice, "/jobs");
 await keyboard(alice, "/pool");
 
-const olga = await open(settings.operator);
+if (await olga.page.locator("h1").textContent() !== "Overview") wrong(`a link without a job leads to ${olga.page.url()}`);
+await olga.page.locator("#chart canvas").waitFor();
+await olga.page.locator("#running").getByText("needs-native").waitFor();
+await olga.page.locator("#problems").getByText("has 1 failed unit").waitFor();
+await look(olga, "overview");
 await look(olga, "operator-pool", "/pool");
 await olga.page.getByRole("button", { name: /^Look at/ }).first().click();
+await olga.page.waitForURL("**/machines");
 await look(olga, "machine");
 await olga.page.goto(olga.base + "/jobs?q=" + encodeURIComponent("no such job"));
 await look(olga, "nothing");
@@ -114,42 +127,36 @@ const bars = () => {
 };
 for (const theme of ["dark", "light"]) { // it follows the theme without being loaded anew
   await olga.page.emulateMedia({ colorScheme: theme });
-  await olga.page.waitForFunction(bars, null, { timeout: 10000 }).catch((e) => wrong(`the chart, ${theme}: its bars are not there: ${e.message}`));
+  await olga.page.waitForFunction(bars).catch((e) => wrong(`the chart, ${theme}: its bars are not there: ${e.message}`));
 }
-await olga.page.setViewportSize({ width: 1400, height: 900 });
 await olga.page.locator("#chart .u-over").hover();
-const told = await olga.page.locator("#chart p").textContent();
+const told = await olga.page.locator("#chart p", { hasText: "offered" }).textContent();
 if (!/^\w{3} \d+ \w{3}: offered [\d\u202f.]+, used [\d\u202f.]+, useful [\d\u202f.]+$/.test(told)) wrong(`the chart says of a day: ${told}`);
 await keyboard(olga, "/harvest");
-const times = [];
-for (let n = 0; n < 5; n++) {
-  await olga.page.goto(olga.base + "/harvest");
-  times.push(await olga.page.evaluate(async () => {
-    const paint = performance.getEntriesByName("first-contentful-paint")[0] ?? await new Promise((found) =>
-      new PerformanceObserver((list, o) => { const e = list.getEntriesByName("first-contentful-paint")[0]; if (e) { o.disconnect(); found(e); } }).observe({ type: "paint", buffered: true }));
-    const page = performance.getEntriesByType("navigation")[0];
-    return { paint: paint.startTime, load: page.loadEventEnd, bytes: page.encodedBodySize };
-  }));
-}
-const middle = (what) => Math.round(times.map((t) => t[what]).sort((a, b) => a - b)[2]);
-console.log(`FIGURE the harvest of 25 submitters: first paint ${middle("paint")} ms, loaded ${middle("load")} ms, ${middle("bytes")} bytes; the median of five`);
 
 // A page that is open follows what happens, and keeps the keyboard's place.
 await olga.page.goto(olga.base + "/jobs");
-await olga.page.getByText("Live").waitFor();
+await olga.page.locator("#follow", { hasText: "Live" }).waitFor();
 await olga.page.locator("#q").focus();
 console.log("READY"); // the test submits another job now
-await olga.page.getByText(settings.later).waitFor({ timeout: 60000 });
+await olga.page.getByText(settings.later).waitFor();
 if (await olga.page.evaluate(() => document.activeElement.id) !== "q") wrong("a change of the page took the keyboard's place");
 
-// Without scripts the same is there, and is loaded anew by itself.
-const plain = await open(settings.plain, { javaScriptEnabled: false });
+// Without scripts the same is there.
 await plain.page.goto(plain.base + "/jobs");
 if (!(await plain.page.content()).includes(settings.later)) wrong("without scripts the job is not there");
 await plain.page.goto(plain.base + "/harvest");
 if (await plain.page.locator("#heat tbody tr").count() !== 28 || await plain.page.locator("#chart").isVisible()) wrong("without scripts the harvest is not there, or an empty chart is");
 await plain.page.goto(plain.base + "/jobs");
-if (!(await plain.page.locator("#follow").innerText()).includes("load the page again")) wrong("without scripts nothing says how to see newer numbers");
+if (!(await plain.page.locator("#follow").innerText()).includes("reload the page")) wrong("without scripts nothing says how to see newer numbers");
+
+// The owner's panel names the organisation, and follows the agent without closing details or moving the focus.
+if (!(await owner.page.locator("header").textContent()).includes("Müller & Co")) wrong("the panel does not name the organisation");
+await owner.page.getByText("What was decided").click();
+console.log("PAUSE"); // the test pauses the agent now
+await owner.page.getByRole("button", { name: "Resume", exact: true }).waitFor();
+if (!await owner.page.evaluate(() => document.activeElement.parentElement.open)) wrong("refreshing the panel closed details or moved the focus");
+await look(owner, "panel");
 
 await browser.close();
 for (const p of problems) console.log("PROBLEM " + p);

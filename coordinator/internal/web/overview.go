@@ -1,0 +1,112 @@
+package web
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"time"
+
+	"idlegrid/agent/program"
+	"idlegrid/coordinator/internal/costs"
+)
+
+const (
+	// overviewRows bounds the jobs and the problems that the overview lists.
+	overviewRows = 8
+	// monthDays is the length of the longest month.
+	monthDays = 31
+)
+
+// overviewView is the first page. Jobs, CPU time and money are the viewer's own, or everyone's for an operator.
+type overviewView struct {
+	Harvest                       *harvestView
+	Saved, Currency, Against      string // this month; Saved is empty if no price is configured
+	Pool                          group
+	WorkingMachines, WorkingCores int
+	Rows                          []jobRow // unfinished jobs
+	Problems                      []problem
+	MoreJobs, MoreProblems        int
+	Everyone                      bool
+}
+
+// problem is something that needs attention.
+type problem struct {
+	Job  *Job // nil for a problem of the grid
+	Text string
+}
+
+func (p *Page) overview(l *login) (*overviewView, error) {
+	h, err := p.readHarvest(&p.overviews, l, monthDays)
+	if err != nil {
+		return nil, err
+	}
+	grid := p.o.Grid
+	v := &overviewView{Harvest: h, Everyone: l.operator()}
+	if c := grid.Costs; len(c.Prices) > 0 {
+		v.Saved, v.Currency, v.Against = amount(c.Bill(h.Month.Spend).Saved(0)), c.Currency, c.Prices[0].Name
+	}
+	v.Pool, _, _ = groupsOf(grid.Members())
+	v.WorkingMachines, v.WorkingCores = grid.Working()
+	if l.operator() {
+		for _, text := range grid.Problems() {
+			v.Problems = append(v.Problems, problem{Text: text})
+		}
+	}
+	for _, j := range p.snapshot.get(grid.Jobs) {
+		if !l.may(j.Submitter) {
+			continue
+		}
+		if !j.over() {
+			v.Rows = append(v.Rows, rowOf(j))
+		}
+		if text := jobProblem(j); text != "" {
+			v.Problems = append(v.Problems, problem{&j, text})
+		}
+	}
+	v.Rows, v.MoreJobs = firstRows(v.Rows)
+	v.Problems, v.MoreProblems = firstRows(v.Problems)
+	return v, nil
+}
+
+func firstRows[T any](all []T) (first []T, more int) {
+	n := min(len(all), overviewRows)
+	return all[:n], len(all) - n
+}
+
+// jobProblem completes a sentence that starts with the job's name. It is empty for a healthy job.
+func jobProblem(j Job) string {
+	switch {
+	case j.State == Cancelled || j.State == Sealed:
+	case j.State == Held && j.FailureLimit:
+		return "is held because too many units failed"
+	case j.Failed+j.Conflict > 0:
+		return "has " + program.Count(j.Failed+j.Conflict, "failed unit")
+	case j.active() && j.Agents == 0 && time.Since(j.Created) > time.Minute:
+		return "is waiting: no agent is running it"
+	}
+	return ""
+}
+
+// amount formats money or hours with at least two significant digits, so that a grid's first job does not round to zero.
+func amount(n float64) string {
+	switch {
+	case n < 0:
+		return "−" + amount(-n)
+	case n == 0:
+		return "0"
+	case n >= 99.995:
+		return number(uint64(math.Round(n)))
+	}
+	return strconv.FormatFloat(n, 'f', max(2, 1-int(math.Floor(math.Log10(n)))), 64)
+}
+
+// Harvested returns the useful CPU-hours.
+func (p period) Harvested() string { return amount(costs.Hours(p.Useful())) }
+
+// Caption explains Harvested, in smaller units if it is less than an hour.
+func (p period) Caption() string {
+	if hours := costs.Hours(p.Useful()); hours > 0 && hours < 1 {
+		return fmt.Sprint(cpu(time.Duration(p.Useful())*time.Microsecond), " of accepted results")
+	}
+	return "of accepted results"
+}
