@@ -274,6 +274,7 @@ func (g *Gatherer) Shards(job records.Job, most uint32) []*gridv1.SummaryReply {
 func (g *Gatherer) ask(ctx context.Context, shard jobs.ShardID, members []peer.Member, hung map[jobs.AgentID]bool) (first *gridv1.SummaryReply, spent []ledger.HourSpend) {
 	before, known := g.spent[shard]
 	var said [][]ledger.HourSpend
+	var firstTotal uint64
 	for _, m := range peer.Stewards(shard, members) {
 		if hung[m.ID] {
 			continue
@@ -290,7 +291,7 @@ func (g *Gatherer) ask(ctx context.Context, shard jobs.ShardID, members []peer.M
 		}
 		if first == nil {
 			reply.Account = nil
-			first = reply
+			first, firstTotal = reply, totalOf(account)
 		}
 		said = append(said, account)
 		if known && totalOf(account) == before || len(said) == 2 && totalOf(said[0]) == totalOf(account) {
@@ -301,7 +302,20 @@ func (g *Gatherer) ask(ctx context.Context, shard jobs.ShardID, members []peer.M
 	if spent = between(said, before, known); spent != nil {
 		g.spent[shard] = totalOf(spent)
 	}
+	if firstTotal > g.spent[shard] {
+		g.awaitLaggards(shard)
+	}
 	return first, spent
+}
+
+// awaitLaggards keeps polling a shard whose latest reports have reached only its first steward. If the shard has just
+// finished, their CPU time would otherwise be missing until its next turn.
+func (g *Gatherer) awaitLaggards(shard jobs.ShardID) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if last := g.last[shard]; last == nil || last.GetOpen() > 0 {
+		g.news[shard.Job] = time.Now()
+	}
 }
 
 // between returns the account in the middle of three. Of two it is the one nearer to what was before, or the smaller one

@@ -342,3 +342,30 @@ func TestDoneJobsAreAskedAboutLess(t *testing.T) {
 		}
 	})
 }
+
+// The last reports of a job are accounted promptly, even if only the first steward had them when the job finished.
+func TestLaggingStewardsAreAskedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, start := newPool(t), time.Now()
+		shard := jobs.ShardID{Job: p.Admit("one", nil).ID}
+		first := peer.Stewards(shard, p.Members())[0].ID
+		p.Answer = func(to jobs.AgentID, _ string, _ any) (proto.Message, error) {
+			spend := &gridv1.Spend{UsefulUs: 5}
+			if to == first || time.Since(start) > 15*time.Second {
+				spend.UsefulUs = 9
+			}
+			return &gridv1.SummaryReply{Accepted: 1, Account: []*gridv1.HourlySpend{{Hour: 9, Spend: spend}}}, nil
+		}
+		var got uint64
+		stop := p.start(func(l accounts.Look, _ time.Time) {
+			if account := l.Accounts[shard]; account != nil {
+				got = account[0].Total()
+			}
+		})
+		time.Sleep(25 * time.Second)
+		stop()
+		if got != 9 {
+			t.Errorf("%d µs are accounted, expected 9", got)
+		}
+	})
+}
