@@ -67,7 +67,7 @@ monitoring: ## check rules and alerts for Prometheus (needs promtool) and dashbo
 	@if command -v promtool >/dev/null; then \
 		promtool check config deploy/prometheus/prometheus.yml && \
 		promtool check rules --lint=all --lint-fatal deploy/prometheus/rules/*.yml && \
-		promtool test rules deploy/prometheus/tests/*.yml; \
+		GOGC=400 GOMAXPROCS=1 promtool test rules deploy/prometheus/tests/*.yml; \
 	else \
 		echo "NOT CHECKED: no promtool here (Debian: apt install prometheus)"; [ -z "$$CI" ]; \
 	fi

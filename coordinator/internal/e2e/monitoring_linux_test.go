@@ -423,15 +423,11 @@ func (p *prometheus) checkDashboards() {
 					}
 					query = ofOwners.ReplaceAllString(query, "")
 				}
-				var values []string
 				p.g.until(what, func() bool {
-					values = p.ask(query, target.Range)
-					return len(values) > 0
+					values := p.ask(query, target.Range)
+					// No owner typed here, so there is no quantile of the reaction time.
+					return len(values) > 0 && (!slices.Contains(values, "NaN") || strings.Contains(query, "idlegrid_owner_"))
 				})
-				// Nobody typed here, so there is no quantile of how fast work stopped.
-				if slices.Contains(values, "NaN") && !strings.Contains(query, "idlegrid_owner_") {
-					p.t.Errorf("%s: %v", what, values)
-				}
 			}
 		}
 	}

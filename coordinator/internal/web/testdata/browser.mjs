@@ -40,6 +40,7 @@ const violations = async (context, page) => {
 
 const look = async ({ page, context, base }, name, path) => {
   if (path) await page.goto(base + path);
+  await page.evaluate(() => dispatchEvent(new Event("pagehide"))); // stops live updates, which would race with axe
   for (const [theme, width] of [["light", 1400], ["dark", 390]]) {
     await page.emulateMedia({ colorScheme: theme });
     await page.setViewportSize({ width, height: 900 });
@@ -156,7 +157,7 @@ await owner.page.getByText("What was decided").click();
 console.log("PAUSE"); // the test pauses the agent now
 await owner.page.getByRole("button", { name: "Resume", exact: true }).waitFor();
 if (!await owner.page.evaluate(() => document.activeElement.parentElement.open)) wrong("refreshing the panel closed details or moved the focus");
-await look(owner, "panel");
+await look(owner, "panel", "/?update=no");
 
 await browser.close();
 for (const p of problems) console.log("PROBLEM " + p);
