@@ -84,7 +84,7 @@ func pick(known map[jobs.KeyID]identity.Caller, key, owner string) ([]identity.C
 			"the name is that of `gridcoordinator token --owner`; name a key instead, as `gridctl nodes --all` shows it")
 	case len(found) == 0:
 		return nil, jobs.WithHint(jobs.Errorf(jobs.NotFound, "no key is known here that begins with %s", key),
-			"a coordinator that lost its disk learns them again within a week; all 64 digits of a key do always")
+			"a restored coordinator relearns keys within a week; the full 64-digit ID always works")
 	case len(found) > 1 && owner == "":
 		return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "%d keys begin with %s", len(found), key), "name more digits")
 	}

@@ -47,7 +47,7 @@ func (g *Gossip) bury() {
 			}
 			packet, err := leaveOf(name, g.opts.Secrets[0])
 			if err != nil {
-				g.log.Error("tell memberlist that a run is over", "name", name, "err", err)
+				g.log.Error("cannot remove a former member", "name", name, "err", err)
 				continue
 			}
 			select {

@@ -39,7 +39,7 @@ func (r Revocation) err() error {
 		why = ": " + r.Reason
 	}
 	return jobs.WithHint(jobs.Errorf(jobs.Denied, "the key %s was revoked on %s%s", r.Key.Short(), r.Since.UTC().Format(time.DateOnly), why),
-		"nothing brings it back: a machine or person that may join again needs a new token, and an empty state folder")
+		"revocation is permanent; to join again, use a new token and an empty state folder")
 }
 
 // Revocations are all keys that a grid has revoked, signed as one. The list only grows: of two that stands which has

@@ -150,7 +150,7 @@ func ParseToken(text string) (Token, error) {
 
 // garbled says what is wrong with a token's text without repeating it.
 func garbled(format string, args ...any) error {
-	return jobs.WithHint(jobs.Errorf(jobs.Invalid, "this is no join token: "+format, args...),
+	return jobs.WithHint(jobs.Errorf(jobs.Invalid, "this is not a join token: "+format, args...),
 		"copy the whole line that `gridcoordinator token` printed")
 }
 
@@ -167,11 +167,11 @@ func (t *Token) read() error {
 	}
 	var err error
 	if t.Role, err = peer.ParseRole(p.Role); err != nil {
-		return garbled("its role is none of this version")
+		return garbled("its role is unknown to this version")
 	}
 	if p.Class != "" {
 		if t.Class, err = peer.ParseClass(p.Class); err != nil {
-			return garbled("its class is none of this version")
+			return garbled("its class is unknown to this version")
 		}
 	}
 	if t.Root, err = jobs.ParseDigest(p.Root); err != nil || len(p.ID) == 0 || len(p.ID) > MaxTokenID {

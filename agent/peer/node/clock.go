@@ -127,7 +127,7 @@ func (c withClock) Invoke(ctx context.Context, method string, args, reply any, o
 		c.node.compared(c.peer, sent, time.UnixMilli(r.GetNowMs()), c.node.o.Wall())
 	}
 	if err := c.node.compareRevoked(ctx, c.ClientConnInterface, r.GetRevoked()); err != nil {
-		c.node.log.Info("cannot compare who is revoked", "peer", c.peer, "err", err)
+		c.node.log.Info("cannot sync the revocation list", "peer", c.peer, "err", err)
 	}
 	return nil
 }

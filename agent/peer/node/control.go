@@ -87,7 +87,7 @@ func WithSelf(state string, f func(grpc.ClientConnInterface) error) error {
 	case !runs:
 		return ErrNotRunning
 	case err != nil:
-		return jobs.WithHint(err, "it starts or stops just now, try again")
+		return jobs.WithHint(err, "it is starting or stopping; try again")
 	}
 	dialer := rpc.NewDialer(rpc.DialOptions{Identity: func() *identity.Identity { return id }, Root: id.Root})
 	defer dialer.Close()

@@ -25,7 +25,7 @@ func (n *Node) keepDisk(ctx context.Context) {
 		if err == nil {
 			continue // it works again
 		}
-		n.log.Error("cannot write to the state folder, taking nothing until that works", "folder", n.o.State, "err", err,
+		n.log.Error("cannot write to the state folder, draining until writes succeed", "folder", n.o.State, "err", err,
 			"hint", "free space on its disk, and make sure that the agent may write there")
 		n.Drain("disk", "cannot write to "+n.o.State+": "+err.Error())
 		call(n.hooks.OnDisk, err)

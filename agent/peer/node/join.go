@@ -180,7 +180,7 @@ func (n *Node) savePeers(others []peer.Member) {
 		}
 	}
 	if err != nil {
-		n.log.Warn("cannot keep the addresses of peers", "err", err)
+		n.log.Warn("cannot save peer addresses", "err", err)
 	}
 }
 

@@ -108,7 +108,7 @@ func (n *Node) keepReachable(ctx context.Context) {
 		} else if unlisted++; unlisted < maxUnlisted || time.Since(begun) < outcastEvery {
 			return jitter(listedAgain)
 		} else if !n.outcast.Swap(true) {
-			n.log.Warn("others reach this peer and do not see it in the pool: it begins anew", "asked", unlisted)
+			n.log.Warn("peers can reach this node but do not list it as a member; rejoining", "asked", unlisted)
 		}
 		if reply != nil {
 			return jitter(reachAgain)
@@ -160,7 +160,7 @@ func (n *Node) askDialBack(ctx context.Context, m peer.Member) (*gridv1.DialBack
 
 func (n *Node) update(change func(*gossip.State)) {
 	if err := n.gossip.Update(change); err != nil && !errors.Is(err, net.ErrClosed) {
-		n.log.Warn("cannot update what this peer says of itself", "err", err)
+		n.log.Warn("cannot update this node's gossip metadata", "err", err)
 	}
 }
 
@@ -183,7 +183,7 @@ func (n *Node) keepSwept(ctx context.Context) {
 			}
 		}
 		if err != nil {
-			n.log.Warn("cannot forget jobs that have ended", "err", err)
+			n.log.Warn("cannot delete finished jobs", "err", err)
 		}
 		if len(ended) > 0 {
 			call(n.hooks.OnForget, ended)

@@ -30,7 +30,7 @@ func (n *Node) mendAll(ctx context.Context, ids []jobs.Digest) {
 	for _, id := range ids[:min(len(ids), maxMended)] {
 		work.Go(func() {
 			if _, err := n.Mend(ctx, id); err != nil {
-				n.log.Info("cannot give a report's pack to others yet", "report", id, "err", err)
+				n.log.Info("cannot replicate a report's pack yet", "report", id, "err", err)
 			}
 		})
 	}

@@ -164,7 +164,7 @@ func (n *Node) WhileHere(ctx context.Context, run func(context.Context) error) (
 	watching.Go(func() {
 		every(here, func() time.Duration {
 			if n.place.left(here) {
-				n.log.Info("others reach this machine at another address now, beginning anew", "was", n.place.address)
+				n.log.Info("this machine's address has changed; restarting", "was", n.place.address)
 				moved = true
 				leave()
 			}

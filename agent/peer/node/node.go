@@ -273,7 +273,7 @@ func (n *Node) listen(ctx context.Context, id *identity.Identity) error {
 	if n.place.nowhere {
 		why := fmt.Sprintf("this machine has no network yet: there is no way to any of the peers that it knows (%d)", len(peers))
 		n.unreachable.Store(&why)
-		n.log.Warn("alone until this machine has a network: there is no way to any known peer", "peers", len(peers),
+		n.log.Warn("alone until this machine has a network: no route to any known peer", "peers", len(peers),
 			"hint", "where others reach it all the same, say at which address with --advertise IP:port")
 	}
 	n.listener = rpc.Listen(n.o.Network.Listener, rpc.ListenOptions{Identity: n.Identity, Accept: n.o.Accept, Met: n.met, Log: n.o.Log})

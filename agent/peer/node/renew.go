@@ -56,7 +56,7 @@ func (n *Node) renew(ctx context.Context) error {
 		n.update(func(s *gossip.State) { s.Voucher = n.voucher() })
 	}
 	if err := n.disk.Do(n.saveSelf); err != nil {
-		n.log.Warn("cannot keep the new certificate yet", "err", err)
+		n.log.Warn("cannot save the new certificate yet", "err", err)
 	}
 	return nil
 }
@@ -92,7 +92,7 @@ func (n *Node) learnCoordinator(others []peer.Member) {
 		g.Coordinators = trimCoordinators(append([]string{others[i].Address}, g.Coordinators...))
 	})
 	if err := n.disk.Do(n.saveSelf); err != nil {
-		n.log.Warn("cannot keep the coordinator's address", "err", err)
+		n.log.Warn("cannot save the coordinator's address", "err", err)
 	}
 }
 

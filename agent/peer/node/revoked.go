@@ -106,7 +106,7 @@ func (n *Node) tell(ctx context.Context, list identity.Revocations, to func(peer
 				_, err = gridv1.NewMembersClient(conn).Revoked(ctx, list.ToProto())
 			}
 			if err != nil {
-				n.log.Info("a peer hears later who was revoked", "peer", m.ID, "err", err)
+				n.log.Info("cannot send the revocation list; the peer gets it at its next sync", "peer", m.ID, "err", err)
 				return nil
 			}
 			count.Add(1)

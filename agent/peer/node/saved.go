@@ -159,6 +159,6 @@ func (s *saver) release(ctx context.Context, unit jobs.UnitID, given []jobs.Agen
 	defer cancel()
 	at := slices.DeleteFunc(s.node.Members(), func(m peer.Member) bool { return !slices.Contains(given, m.ID) })
 	if err := s.node.Client.Release(ctx, unit.Job, []uint64{unit.Unit}, at); err != nil {
-		s.node.log.Info("a holder keeps a checkpoint longer than it need", "unit", unit, "err", err)
+		s.node.log.Info("cannot release a checkpoint at a holder", "unit", unit, "err", err)
 	}
 }

@@ -105,7 +105,7 @@ func (t *tender) round(ctx context.Context) {
 	if now := time.Now(); now.Sub(t.abandoned) >= abandonEvery && !t.node.Clock().Off {
 		t.abandoned = now
 		if err := t.node.Blobs.Drop(blobs.Abandoned(t.node.Blobs.Entries(), now)); err != nil {
-			t.node.log.Warn("cannot remove checkpoints that nobody goes on from", "err", err)
+			t.node.log.Warn("cannot delete obsolete checkpoints", "err", err)
 		}
 	}
 }
@@ -135,7 +135,7 @@ func (t *tender) scrub(ctx context.Context) {
 		case ctx.Err() != nil:
 			return
 		case jobs.KindOf(err) != jobs.NotFound: // gone meanwhile
-			n.log.Warn("a blob has rotted on this disk, or cannot be read: fetching it again", "blob", b, "err", err)
+			n.log.Warn("a blob is corrupt or unreadable: fetching it again", "blob", b, "err", err)
 			t.lost(e)
 		}
 	}

@@ -160,7 +160,7 @@ func (s *spreader) insist() bool {
 	if s.unanswered++; s.unanswered < maxUnanswered || s.node.roams.Load() {
 		return true
 	}
-	s.node.log.Warn("no peer says what happened while this one was away: it goes on by what it knows")
+	s.node.log.Warn("catch-up sync failed: no peer responded; continuing with local job state, which may be stale")
 	s.node.caughtUp.Store(true)
 	return false
 }
@@ -311,6 +311,6 @@ func (n *Node) changed() { notify(n.moved) }
 // see notes who may hold blobs now.
 func (n *Node) see() {
 	if err := n.Store.See(time.Now()); err != nil {
-		n.log.Info("cannot write down who was here", "err", err)
+		n.log.Info("cannot save the list of recent members", "err", err)
 	}
 }

@@ -40,9 +40,8 @@ func newInit() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "init",
 		Short: "Make a new grid: its keys, certificates and limits file",
-		Long: "Make a new grid in the state folder. Back up key.pem, issuing.pem and root.pem of it: in an empty folder\n" +
-			"gridcoordinator run puts the coordinator back from these three. Move root-key.pem to a safe place: only\n" +
-			"gridcoordinator reissue needs it.",
+		Long: "Create a grid in the state folder. Back up key.pem, issuing.pem and root.pem: gridcoordinator run can restore the\n" +
+			"coordinator from these three files. Move root-key.pem to a safe place; only gridcoordinator reissue needs it.",
 		Example: "  gridcoordinator init --state /var/lib/idlegrid/coordinator",
 		Args:    cobra.NoArgs,
 	}
@@ -72,9 +71,8 @@ func newRun() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run",
 		Short: "Run the coordinator until it is stopped",
-		Long: "Run the coordinator until it is stopped. With --page it has a page for browsers, which `gridctl open` opens:\n" +
-			"on loopback in plain HTTP, for browsers on this machine, a tunnel or a proxy; at any other address by TLS, with\n" +
-			"the certificate of --page-cert or one that the coordinator makes and keeps in its state folder.",
+		Long: "Run the coordinator until it is stopped. --page enables the web UI, which `gridctl open` opens. It uses plain HTTP\n" +
+			"on loopback and TLS on other addresses, with the certificate of --page-cert or a self-signed one.",
 		Example: "  gridcoordinator run --listen :7745 --metrics 127.0.0.1:9745\n" +
 			"  gridcoordinator run --page grid1.example:7746 --page-cert cert.pem --page-key key.pem",
 		Args: cobra.NoArgs,
@@ -83,12 +81,12 @@ func newRun() *cobra.Command {
 	listen := cmd.Flags().String("listen", fmt.Sprintf(":%d", node.DefaultPort), "host:port for TCP and UDP; port 0 lets the system choose")
 	advertise := cmd.Flags().String("advertise", "", "IP:port that others reach the coordinator at (default: where it listens)")
 	name := cmd.Flags().String("dns-name", "", "DNS name that machines use if the address changes, or none (default: this machine's name)")
-	metrics := cmd.Flags().String("metrics", "", "host:port of the page for Prometheus, plain HTTP (default: none)")
+	metrics := cmd.Flags().String("metrics", "", "host:port of the Prometheus metrics, plain HTTP (default: none)")
 	var page web.Settings
 	program.ConfigFlag(cmd)
-	cmd.Flags().StringVar(&page.Address, "page", "", "host:port of the page for browsers (default: none)")
-	cmd.Flags().StringVar(&page.URL, "page-url", "", "how browsers reach the page, where that is through a proxy")
-	cmd.Flags().StringVar(&page.Cert, "page-cert", "", "PEM file with the page's certificate and those above it")
+	cmd.Flags().StringVar(&page.Address, "page", "", "host:port of the web UI (default: none)")
+	cmd.Flags().StringVar(&page.URL, "page-url", "", "public URL of the web UI, if it is behind a proxy")
+	cmd.Flags().StringVar(&page.Cert, "page-cert", "", "PEM file with the web UI's certificate chain")
 	cmd.Flags().StringVar(&page.Key, "page-key", "", "PEM file with the certificate's key")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		logger, err := log()
@@ -150,11 +148,11 @@ func open(ctx context.Context, o coordinator.Options, listen, metrics string) (*
 func newReissue() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "reissue",
-		Short: "Replace the issuing key before it ends",
+		Short: "Replace the issuing key before it expires",
 		Long: "Make a new issuing key and certificate, signed by the root's key, and a certificate of the coordinator by it.\n" +
 			"root-key.pem must be in the state folder for the time of this command. Machines and people keep their\n" +
 			"certificates until they renew them; tokens that were not used are void. Back up issuing.pem again.\n\n" +
-			"The old key stays good until its certificate ends. If others have it, only a new grid shuts them out.",
+			"The old key stays valid until it expires. If it was stolen, create a new grid.",
 		Example: "  gridcoordinator reissue --state /var/lib/idlegrid/coordinator",
 		Args:    cobra.NoArgs,
 	}

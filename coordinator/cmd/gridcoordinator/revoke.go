@@ -23,11 +23,11 @@ const revokeTimeout = 30 * time.Second
 func newRevoke() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "revoke [KEY]",
-		Short: "Expel a machine or a person, for good",
-		Long: "Expel a stolen machine, or somebody who left. KEY are six or more digits of its ID, as gridctl nodes and\n" +
-			"gridcoordinator status show it. The agents that are on refuse it at once, others as soon as they are back; what it\n" +
-			"reported of jobs that are not done with counts no more and is run again, and its jobs end. There is no way back but a\n" +
-			"new key: a machine that is found again joins with a new token. The coordinator must run.",
+		Short: "Permanently revoke the key of a machine or person",
+		Long: "Permanently revoke the key of a machine or person, and rotate the gossip key. The coordinator must be running.\n" +
+			"KEY is at least six digits of an ID from gridctl nodes --all or gridcoordinator status.\n\n" +
+			"Online agents reject the key immediately, others when they reconnect. Jobs submitted with the key are stopped, and its\n" +
+			"results for active jobs are recomputed. A revoked machine needs an empty state folder and a token to join again.",
 		Example: "  gridcoordinator revoke 3fa94c21 --reason \"stolen on the train\"\n" +
 			"  gridcoordinator revoke --owner alice\n" +
 			"  gridcoordinator revoke --list",
@@ -35,9 +35,9 @@ func newRevoke() *cobra.Command {
 	}
 	state := program.StateFlag(cmd, "coordinator")
 	var req gridv1.RevokeRequest
-	cmd.Flags().StringVar(&req.Owner, "owner", "", "all keys of this person or department, as far as the coordinator knows them")
-	cmd.Flags().StringVar(&req.Reason, "reason", "", "a few words for people; every machine of the grid gets them")
-	list := cmd.Flags().Bool("list", false, "show what was revoked, and nothing else")
+	cmd.Flags().StringVar(&req.Owner, "owner", "", "revoke all known keys of this person or department")
+	cmd.Flags().StringVar(&req.Reason, "reason", "", "short explanation, which every machine receives")
+	list := cmd.Flags().Bool("list", false, "list the revoked keys")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 0 {
 			req.Key = args[0]
@@ -67,8 +67,8 @@ func checkRevoke(req *gridv1.RevokeRequest, keys int, list bool) error {
 	case said != 1:
 		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "expected one of KEY, --owner NAME and --list"), "gridcoordinator revoke --help shows how it is called")
 	case keys > 0 && !keyDigits.MatchString(req.GetKey()):
-		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "%.80q is no key: expected 6 to 64 digits of 0-9 and a-f", req.GetKey()),
-			"`gridctl nodes` shows those of machines, `gridcoordinator status` those of submitters")
+		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "%.80q is not a key ID: expected 6 to 64 digits of 0-9 and a-f", req.GetKey()),
+			"`gridctl nodes --all` shows the IDs of machines, `gridcoordinator status` those of submitters")
 	}
 	return nil
 }
@@ -83,7 +83,7 @@ func revoke(cmd *cobra.Command, state string, req *gridv1.RevokeRequest) error {
 		return err
 	})
 	if errors.Is(err, node.ErrNotRunning) {
-		return jobs.WithHint(jobs.Errorf(jobs.Unavailable, "the coordinator does not run"), "it tells the agents; %s", program.HowToStart("gridcoordinator", state))
+		return jobs.WithHint(errNotRunning, "it tells the agents; %s", program.HowToStart("gridcoordinator", state))
 	}
 	if err != nil {
 		return err
@@ -92,7 +92,7 @@ func revoke(cmd *cobra.Command, state string, req *gridv1.RevokeRequest) error {
 	for _, r := range reply.GetRevoked() {
 		fmt.Fprintln(out, revokedLine(r))
 	}
-	fmt.Fprintf(out, "told %d of %d agents that are on; others hear it when they are back\n", reply.GetTold(), reply.GetAgents())
+	fmt.Fprintf(out, "told %d of %d agents that are on; the others are notified when they reconnect\n", reply.GetTold(), reply.GetAgents())
 	return nil
 }
 

@@ -30,8 +30,8 @@ func newStatus() *cobra.Command {
 				s := statusOf(r)
 				return s, s.sheet(time.Now(), wide)
 			},
-			Stopped: jobs.WithHint(jobs.Errorf(jobs.Unavailable, "the coordinator does not run"),
-				"%s; what was submitted goes on without it", program.HowToStart("gridcoordinator", *state)),
+			Stopped: jobs.WithHint(errNotRunning,
+				"%s; submitted jobs keep running without it", program.HowToStart("gridcoordinator", *state)),
 		}.Run(cmd)
 		if jobs.KindOf(err) == jobs.NotFound {
 			return jobs.WithHint(err, "name the coordinator's folder with --state, or make a grid first: gridcoordinator init")

@@ -119,7 +119,7 @@ func TestEnrolRefused(t *testing.T) {
 	}
 	for _, text := range []string{"", "grid1.nonsense"} {
 		_, _, err := p.enrol(t.Context(), text)
-		refused(t, err, jobs.Invalid, "no join token")
+		refused(t, err, jobs.Invalid, "not a join token")
 	}
 	_, _, err := p.enrol(t.Context(), newPlace(t).token(office))
 	refused(t, err, jobs.Denied, "of another grid")

@@ -33,9 +33,9 @@ func TestTokens(t *testing.T) {
 			[]string{"the server is not of the grid that the token is for", "hint: ask the operator for a new token"},
 		},
 		{"for a person", g.token("--role", "submitter"), 2, []string{"for the role submitter, expected agent", "hint: agents join with"}},
-		{"cut short", right[:len(right)/2], 2, []string{"this is no join token", "hint: copy the whole line"}},
-		{"without its end", right[:len(right)-1], 2, []string{"this is no join token", "hint: copy the whole line"}},
-		{"nonsense", "grid1.nonsense", 2, []string{"this is no join token", "hint: copy the whole line"}},
+		{"cut short", right[:len(right)/2], 2, []string{"this is not a join token", "hint: copy the whole line"}},
+		{"without its end", right[:len(right)-1], 2, []string{"this is not a join token", "hint: copy the whole line"}},
+		{"nonsense", "grid1.nonsense", 2, []string{"this is not a join token", "hint: copy the whole line"}},
 	} {
 		fresh, there := g.path("fresh"), g.path("there")
 		if err := os.MkdirAll(there, 0o700); err != nil {
