@@ -22,7 +22,7 @@ const loginTimeout = 10 * time.Second
 func newLoginCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "login TOKEN",
-		Short: "Become a submitter of a grid with a one-time token",
+		Short: "Become a submitter of a grid with a token",
 		Long: "login makes a key on this machine and has the coordinator certify it. The login is a context, named by\n" +
 			"--context or else default, and becomes the current one. See gridctl help environment for where it is kept.\n" +
 			"TOKEN - reads the token from standard input, so that other users of this machine do not see it.",
