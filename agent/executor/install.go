@@ -7,10 +7,9 @@ import (
 	"log/slog"
 	"math"
 	"os"
-	"path"
+	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"idlegrid/agent/executor/internal/child"
@@ -136,19 +135,20 @@ func installError(r Result) error {
 
 // installMain is the main function of the installer. Its arguments are the size limit and the packages' names.
 func installMain(args []string) (exitCode int) {
+	source, prefix := sandbox.InstallerFolders()
 	var packages []conda.Package
 	for _, name := range args[1:] {
-		packages = append(packages, conda.Package{Name: name, Path: path.Join(sandbox.InputDir, name)})
+		packages = append(packages, conda.Package{Name: name, Path: filepath.Join(source, name)})
 	}
 	maxBytes, err := strconv.ParseInt(args[0], 10, 64)
 	if err == nil {
-		err = conda.Install(context.Background(), sandbox.EnvironmentDir, packages, conda.Options{MaxBytes: maxBytes})
+		err = conda.Install(context.Background(), prefix, packages, conda.Options{MaxBytes: maxBytes})
 	}
 	if err == nil {
 		return 0
 	}
 	fmt.Fprintln(os.Stderr, err)
-	if errors.Is(err, conda.ErrTooLarge) || errors.Is(err, syscall.ENOSPC) {
+	if errors.Is(err, conda.ErrTooLarge) || sandbox.IsDiskFull(err) {
 		return exitNoSpace
 	}
 	return 1

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -97,9 +98,14 @@ func (d *nativeDriver) load(ctx context.Context, c *process, prog *Program, setu
 		return err
 	}
 	if c.stage, err = sandbox.NewStage(dir); err != nil {
-		return fmt.Errorf("create a sandbox's folder: %w", err)
+		return fmt.Errorf("create a sandbox: %w", err)
 	}
 	c.cleanups = append(c.cleanups, func() { d.pool.scratch.warn(c.stage.Remove()) })
+	if setup.GetEnvironment() != "" { // units run in another folder
+		if setup.Environment, err = filepath.Abs(setup.GetEnvironment()); err != nil {
+			return err
+		}
+	}
 	request := loadRequest(prog)
 	request.Sandbox, setup.Folder, setup.DiskBytes = setup, c.stage.Dir(), prog.limits().Disk
 	if request.Stdin, err = stageFiles(c.stage, filesToProto(prog.Inputs), prog.Stdin, prog.Command); err != nil {
@@ -149,7 +155,7 @@ func stageFiles(stage *sandbox.Stage, inputs []*gridv1.ExecutorFile, stdin, comm
 		return stagedStdin, nil
 	case errors.Is(err, sandbox.ErrPath) || errors.Is(err, syscall.ENAMETOOLONG):
 		return "", inputError(jobs.Outside(err))
-	case errors.Is(err, syscall.ENOSPC):
+	case sandbox.IsDiskFull(err):
 		return "", errDiskFull
 	}
 	return "", fmt.Errorf("%w: %w", ErrSource, err)

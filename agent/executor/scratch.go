@@ -83,7 +83,7 @@ func sweepScratch(parent string) error {
 		lock := flock.New(filepath.Join(parent, e.Name(), scratchLock))
 		abandoned, lockErr := lock.TryLock()
 		if err = errors.Join(err, lockErr, lock.Close()); abandoned {
-			err = errors.Join(err, sandbox.RemoveTree(filepath.Join(parent, e.Name())))
+			err = errors.Join(err, sandbox.RemoveAbandoned(filepath.Join(parent, e.Name())))
 		}
 	}
 	return err

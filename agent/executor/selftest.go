@@ -36,7 +36,8 @@ type selfTest struct {
 // probe in a real sandbox, which must fail to reach a file, sockets and the process of this program. With needCgroup,
 // sandboxes must also get a cgroup, without which a hostile unit can evade freezing.
 //
-// The test takes a few hundredths of a second and does not wait for Allow. A success is remembered, a failure for a minute.
+// The test takes a few hundredths of a second (two seconds on Windows) and does not wait for Allow.
+// A success is remembered, a failure for a minute.
 func (p *Pool) CheckNative(ctx context.Context, needCgroup bool) error {
 	if _, err := sandbox.Attributes(); err != nil {
 		return err
@@ -79,7 +80,7 @@ func (d *nativeDriver) runProbe(ctx context.Context) (contained bool, err error)
 	c, err := startProcess(d.pool.group, host.Low, childKind{sandbox: true, cores: 1})
 	if err == nil {
 		defer c.end()
-		err = d.load(ctx, c, &Program{Runtime: RuntimeNative, Memory: selfTestMemory}, &gridv1.ExecutorSandbox{})
+		err = d.load(ctx, c, &Program{Runtime: RuntimeNative, Memory: selfTestMemory}, &gridv1.ExecutorSandbox{Variables: sandbox.Variables(1)})
 	}
 	if err != nil {
 		return false, fmt.Errorf("%s; %s", strings.ReplaceAll(err.Error(), "\n", ": "), sandbox.Requirements)
@@ -100,7 +101,7 @@ func ownUnit(role string, args []string, timeout time.Duration) *Unit {
 func probeMain(canaries []string) (exitCode int) {
 	reached, err := sandbox.Probe(canaries)
 	if len(reached) > 0 {
-		err = fmt.Errorf("a unit could reach %s; note that the state folder must not be under /usr", strings.Join(reached, ", "))
+		err = fmt.Errorf("a unit could reach %s; note that the state folder must not be under /usr or Program Files", strings.Join(reached, ", "))
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

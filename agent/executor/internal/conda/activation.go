@@ -15,13 +15,6 @@ const (
 	// variablesFile holds the activated environment's variables, separated by NULs.
 	variablesFile = "conda-meta/activated-variables"
 	maxVariables  = 128 << 10
-
-	// activationScript ignores the status of each script, as conda activate does.
-	activationScript = `grid_output=$1; shift
-for grid_script in "$CONDA_PREFIX"/etc/conda/activate.d/*.sh; do
-	if [ -f "$grid_script" ]; then . "$grid_script"; fi
-done
-/usr/bin/env -0 >"$grid_output"`
 )
 
 // saveActivation activates the environment once and saves the variables, because R's scripts alone take a second.
@@ -33,8 +26,7 @@ func (in *installer) saveActivation(ctx context.Context) error {
 	if err := in.makeFolder(path.Dir(variablesFile)); err != nil {
 		return err
 	}
-	args := []string{in.shell(), "-c", activationScript, "activate", path.Join(in.prefix, variablesFile)}
-	if err := in.run(ctx, "activate the environment", args, declared...); err != nil {
+	if err := in.activate(ctx, declared); err != nil {
 		return err
 	}
 	_, err = Variables(in.prefix) // A script may have exited the shell early.

@@ -1,7 +1,7 @@
 // Package conda installs conda packages and Python wheels into an empty folder, without conda or a network.
 //
 // Packages are untrusted. Unpacking cannot write outside the folder or beyond a size limit, but post-link scripts, pip
-// and activation scripts run the packages' own code: call Install inside the sandbox. Windows packages are refused.
+// and activation scripts run the packages' own code: call Install inside the sandbox.
 package conda
 
 import (
@@ -66,6 +66,9 @@ func Install(ctx context.Context, prefix string, packages []Package, options Opt
 		if err := in.unpack(ctx, m); err != nil {
 			return fmt.Errorf("unpack %s: %w", m.source.Name, err)
 		}
+	}
+	if err := in.adaptPython(); err != nil {
+		return err
 	}
 	for _, m := range archives {
 		if err := in.runPostLink(ctx, m); err != nil {

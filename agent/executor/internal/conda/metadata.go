@@ -49,8 +49,8 @@ func readMetadata(ctx context.Context, p Package) (*metadata, error) {
 		return nil, err
 	case m.Name == "":
 		return nil, errors.New("info/index.json is missing or has no package name")
-	case strings.HasPrefix(m.Subdir, "win-"):
-		return nil, errors.New("packages for Windows are not supported")
+	case strings.HasPrefix(m.Subdir, "win-") && !onWindows:
+		return nil, errors.New("packages for Windows cannot be installed on this system")
 	}
 	return m, nil
 }

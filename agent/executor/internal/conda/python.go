@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"path"
 	"path/filepath"
 	"regexp"
@@ -21,6 +20,9 @@ func (in *installer) sitePackages() string {
 	if in.python.SitePackages != "" {
 		return in.python.SitePackages
 	}
+	if onWindows {
+		return "Lib/site-packages"
+	}
 	version := strings.Split(in.python.Version, ".")
 	return "lib/python" + strings.Join(version[:min(2, len(version))], ".") + "/site-packages"
 }
@@ -32,7 +34,7 @@ func (in *installer) destination(m *metadata, name string) string {
 		case "site-packages":
 			return path.Join(in.sitePackages(), rest)
 		case "python-scripts":
-			return path.Join("bin", rest)
+			return path.Join(scriptsFolder, rest)
 		}
 	}
 	return name
@@ -48,12 +50,9 @@ func (in *installer) writeEntryPoints(m *metadata) error {
 			return fmt.Errorf("invalid entry point %q", definition)
 		}
 		command, module, object, attributes := parts[1], parts[2], parts[3], parts[4]
-		script := fmt.Sprintf("#!%s/bin/python\nimport sys\nfrom %s import %s\nif __name__ == '__main__':\n    sys.exit(%s())\n",
-			in.prefix, module, object, object+attributes)
-		if err := in.writeFile("bin/"+command, int64(len(script)), 0o755, func(w io.Writer) error {
-			_, err := io.WriteString(w, script)
-			return err
-		}); err != nil {
+		script := fmt.Sprintf("#!%s\nimport sys\nfrom %s import %s\nif __name__ == '__main__':\n    sys.exit(%s())\n",
+			in.path(pythonFile), module, object, object+attributes)
+		if err := in.writeScript(scriptsFolder+"/"+command+entryPointSuffix, script); err != nil {
 			return err
 		}
 	}
@@ -82,16 +81,20 @@ func (in *installer) installWheels(ctx context.Context, wheels []Package) error 
 	if in.python == nil {
 		return fmt.Errorf("install %s: %w", wheels[0].Name, errNoPython)
 	}
-	// pip reads the version and tags from the file name, so each wheel is linked under its original name.
+	// pip reads the version and tags from the file name, so a renamed wheel is linked under its original name.
 	const folder = ".wheels"
 	args := []string{
-		in.prefix + "/bin/python", "-m", "pip", "install", "--isolated", "--no-index", "--no-cache-dir", "--no-compile",
+		in.path(pythonFile), "-m", "pip", "install", "--isolated", "--no-index", "--no-cache-dir", "--no-compile",
 		"--disable-pip-version-check", "--quiet",
 	}
 	for _, w := range wheels {
 		source, err := filepath.Abs(w.Path)
 		if err != nil {
 			return err
+		}
+		if filepath.Base(source) == w.Name {
+			args = append(args, source)
+			continue
 		}
 		link := path.Join(folder, w.Name)
 		if err := in.create(link, 0, func() error { return in.root.Symlink(source, link) }); err != nil {
@@ -107,13 +110,13 @@ func (in *installer) installWheels(ctx context.Context, wheels []Package) error 
 
 // compileScript skips test suites, which jobs rarely import. It tolerates files that do not compile, such as templates.
 const compileScript = `import compileall, re, sys
-compileall.compile_dir(sys.argv[1], maxlevels=50, quiet=2, rx=re.compile("/(tests?|idlelib)/"))`
+compileall.compile_dir(sys.argv[1], maxlevels=50, quiet=2, rx=re.compile(r"[\\/](tests?|idlelib)[\\/]"))`
 
 // compilePython writes the bytecode that units cannot cache themselves, because their environment is read-only.
 func (in *installer) compilePython(ctx context.Context) error {
 	if in.python == nil {
 		return nil
 	}
-	library := path.Join(in.prefix, path.Dir(in.sitePackages()))
-	return in.run(ctx, "compile Python modules", []string{in.prefix + "/bin/python", "-Wignore", "-c", compileScript, library})
+	library := in.path(path.Dir(in.sitePackages()))
+	return in.run(ctx, "compile Python modules", []string{in.path(pythonFile), "-Wignore", "-c", compileScript, library})
 }

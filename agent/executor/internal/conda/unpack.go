@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"path/filepath"
 	"strings"
 )
 
@@ -36,6 +37,9 @@ func (in *installer) unpackEntry(m *metadata, header *tar.Header, content io.Rea
 	case tar.TypeDir:
 		return in.makeFolder(name)
 	case tar.TypeSymlink:
+		if onWindows {
+			return fmt.Errorf("%s is a symbolic link, which units cannot create on Windows", header.Name)
+		}
 		// The target is resolved in the sandbox. os.Root refuses to write through a link that leaves the prefix.
 		return in.create(name, 0, func() error { return in.root.Symlink(header.Linkname, name) })
 	case tar.TypeLink:
@@ -49,8 +53,8 @@ func (in *installer) unpackEntry(m *metadata, header *tar.Header, content io.Rea
 		mode = 0o755
 	}
 	err := in.writeFile(name, header.Size, mode, func(w io.Writer) error {
-		if p, ok := m.placeholders[header.Name]; ok {
-			return p.replace(w, content, in.prefix)
+		if p, ok := m.placeholders[header.Name]; ok && (!p.binary || !onWindows) { // Windows binaries are relocatable
+			return p.replace(w, content, filepath.ToSlash(in.prefix))
 		}
 		_, err := io.Copy(w, content)
 		return err
@@ -102,3 +106,13 @@ func (in *installer) makeFolder(name string) error {
 	}
 	return in.root.MkdirAll(name, 0o755)
 }
+
+func (in *installer) writeScript(name, text string) error {
+	return in.writeFile(name, int64(len(text)), 0o755, func(w io.Writer) error {
+		_, err := io.WriteString(w, text)
+		return err
+	})
+}
+
+// path returns the absolute path of a file in the environment.
+func (in *installer) path(name string) string { return filepath.Join(in.prefix, name) }

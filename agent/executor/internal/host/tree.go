@@ -19,7 +19,7 @@ type Tree interface {
 	CPU() time.Duration
 	// Memory returns the bytes of memory that its processes hold.
 	Memory() uint64
-	// Contained reports whether the kernel itself freezes the tree and counts its CPU time, so that no process can evade either.
+	// Contained reports whether the kernel tracks the tree, so that no process can evade freezing or the count of CPU time.
 	Contained() bool
 	// OutOfMemory reports, after Leave, whether the kernel killed the tree for exceeding its Limit.
 	OutOfMemory() bool

@@ -7,21 +7,9 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
-
-	gridv1 "idlegrid/proto/grid/v1"
 )
-
-// environment returns the sandbox's variables, overridden by a unit's.
-func (s *server) environment(overrides []*gridv1.EnvVar) []string {
-	env := slices.Clone(s.load.GetSandbox().GetVariables())
-	for _, v := range overrides {
-		env = SetVariable(env, v.GetName()+"="+v.GetValue())
-	}
-	return env
-}
 
 // findCommand returns the path of a command in a fresh working directory, or "" if there is none. A bare name is looked up
 // among the inputs first, and then in PATH.
@@ -53,7 +41,7 @@ func asInput(path string) string {
 }
 
 // missingCommand returns the name of the command, or of its interpreter, if the sandbox lacks it.
-func missingCommand(name string, env []string) string {
+func (*server) missingCommand(name string, env []string) string {
 	path := findCommand(name, env)
 	if path == "" {
 		return name

@@ -13,13 +13,8 @@ import (
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
-const (
-	// lingerTime is how long other processes may keep writing output after the command has exited, as tee does in a script.
-	lingerTime = time.Second
-	// The exit codes that shells use for a command that cannot start, and for one that a signal ended.
-	exitCannotStart = 127
-	exitSignalBase  = 128
-)
+// exitSignalBase is what shells add to the number of the signal that ended a command.
+const exitSignalBase = 128
 
 // Positions in execution.watched.
 const (
@@ -33,9 +28,8 @@ const (
 // execution is one start of a unit's command, with all the processes that it starts.
 type execution struct {
 	*unit
-	pid         int // of the command; 0 once it is reaped
-	watched     [watchCount]unix.PollFd
-	stdoutBytes int64
+	pid     int // of the command; 0 once it is reaped
+	watched [watchCount]unix.PollFd
 	// writers are this process's write ends of the output pipes. Holding them until the command exits saves a wakeup.
 	writers [2]int32
 }
@@ -150,14 +144,11 @@ func (e *execution) poll(timeout time.Duration) (bool, error) {
 }
 
 func (e *execution) receive() error {
-	var request gridv1.ExecutorRequest
-	if err := e.in.Receive(&request); err != nil {
+	request, err := e.nextRequest()
+	if err != nil {
 		return err
 	}
-	if request.GetSave() == nil {
-		return errors.New("unexpected request while a unit runs")
-	}
-	return e.requestCheckpoint()
+	return e.handleRequest(request)
 }
 
 func (e *execution) forward(stream int, send func([]byte) error) error {
@@ -175,15 +166,6 @@ func (e *execution) forward(stream int, send func([]byte) error) error {
 		return fmt.Errorf("read the unit's output: %w", err)
 	}
 	return send(e.buf[:n])
-}
-
-func (e *execution) sendStdout(b []byte) error {
-	if limit := e.load.GetLimits().GetStdout(); int64(len(b)) > limit-e.stdoutBytes {
-		b = b[:limit-e.stdoutBytes]
-		e.fail(exitFailure(fmt.Errorf("wrote more than %s to standard output; write large results to a file", formatBytes(limit))))
-	}
-	e.stdoutBytes += int64(len(b))
-	return e.out.Send(&gridv1.ExecutorReply{Reply: &gridv1.ExecutorReply_Stdout{Stdout: b}})
 }
 
 // reap collects the processes that have ended, and reports whether others are left.

@@ -1,7 +1,6 @@
 package sandbox
 
 import (
-	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -9,51 +8,11 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
-	"time"
 
 	"golang.org/x/sys/unix"
 
-	"idlegrid/agent/executor/internal/host"
 	gridv1 "idlegrid/proto/grid/v1"
 )
-
-const (
-	// checkInterval is the shortest time between two checks of a limit.
-	checkInterval = 100 * time.Millisecond
-	// checkShare stretches the interval of an expensive check to this multiple of its CPU time, up to maxCheckInterval.
-	checkShare       = 200
-	maxCheckInterval = 5 * time.Second
-
-	maxScratchFiles = 200_000
-	// freeReserve is the disk space that units must leave, unless that is more than a twentieth of the disk.
-	freeReserve = 256 << 20
-)
-
-// limiter enforces a unit's limits by polling. For memory and tasks a cgroup, where there is one, adds hard limits.
-type limiter struct {
-	*unit
-	processesDue, filesDue time.Time
-}
-
-func newLimiter(u *unit) *limiter {
-	now := time.Now()
-	return &limiter{unit: u, processesDue: now.Add(checkInterval), filesDue: now.Add(5 * checkInterval)}
-}
-
-// check runs the checks that are due, and fails the unit if it is over a limit.
-func (l *limiter) check() error {
-	return errors.Join(whenDue(&l.processesDue, checkInterval, l.checkProcesses), whenDue(&l.filesDue, 5*checkInterval, l.checkFiles))
-}
-
-func whenDue(due *time.Time, interval time.Duration, check func() error) error {
-	if time.Now().Before(*due) {
-		return nil
-	}
-	before := host.CPUTime()
-	err := errors.Join(check(), checkFreeSpace())
-	*due = time.Now().Add(min(max(interval, checkShare*(host.CPUTime()-before)), maxCheckInterval))
-	return err
-}
 
 // memoryUse is memory in bytes. Pages of ordinary files do not count, because the kernel can drop them.
 type memoryUse struct{ private, shared uint64 }
@@ -119,29 +78,10 @@ func (f procFile) number(name string) (n uint64) {
 
 func (f procFile) bytes(name string) uint64 { return f.number(name) << 10 }
 
-func (l *limiter) checkFiles() error {
-	limit := l.load.GetSandbox().GetDiskBytes()
-	var files, bytes int64
-	return filepath.WalkDir(writableDir, func(_ string, e fs.DirEntry, err error) error {
-		if errors.Is(err, unix.ENAMETOOLONG) {
-			l.fail(exitFailure(errors.New("nested its folders too deeply")))
-			return fs.SkipAll
-		} else if err != nil {
-			return nil //nolint:nilerr // the unit has just deleted or replaced it
-		}
-		if info, err := e.Info(); err == nil {
-			bytes += info.Sys().(*syscall.Stat_t).Blocks * 512
-		}
-		if files++; files > maxScratchFiles || bytes > limit {
-			l.fail(exitFailure(fmt.Errorf("used more than %s or %d files on disk", formatBytes(limit), maxScratchFiles)))
-			return fs.SkipAll
-		}
-		return nil
-	})
-}
+func diskUsage(info fs.FileInfo) int64 { return info.Sys().(*syscall.Stat_t).Blocks * 512 }
 
 // checkFreeSpace returns ENOSPC if the disk with the units' files is nearly full.
-func checkFreeSpace() error {
+func (*workspace) checkFreeSpace() error {
 	var s unix.Statfs_t
 	if err := unix.Statfs(writableDir, &s); err != nil {
 		return err

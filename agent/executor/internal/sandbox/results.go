@@ -67,7 +67,7 @@ func (r *results) selects(name string) bool {
 }
 
 func (r *results) add(name, source string, size int64) error {
-	const hint = "write temporary files to " + TempDir + ", or select the results with outputs:"
+	const hint = "write temporary files to $TMPDIR, or select the results with outputs:"
 	if err := record.CheckPath(name); err != nil {
 		return fmt.Errorf("a result file needs a UTF-8 name without backslashes: %w", err)
 	}

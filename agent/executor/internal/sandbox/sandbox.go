@@ -6,8 +6,10 @@
 // filter. After each unit it kills the remaining processes and deletes the unit's files. When it dies, the kernel kills
 // every process in the sandbox.
 //
-// Other systems have no sandbox: Attributes returns an error. A port provides Attributes, Serve, Probe and
-// NewCanaries here, and Group.JoinTree in package host. Staging, results and checkpoints are portable.
+// On Windows the child stays outside the sandbox. It starts each unit in an AppContainer without network access and in a Job
+// Object. There are no mounts, so a unit works on copies of its inputs.
+//
+// Other systems have no sandbox: Attributes returns an error.
 package sandbox
 
 import (
@@ -17,7 +19,7 @@ import (
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
-// Paths as a unit sees them.
+// Paths as a unit sees them on Linux. Only Self also applies on Windows.
 const (
 	InputDir       = "/in"
 	EnvironmentDir = "/env"
@@ -55,7 +57,3 @@ func micros(d time.Duration) uint64 { return uint64(max(d, 0).Microseconds()) }
 func MemoryText(limit uint64) string {
 	return "used more than its " + formatBytes(int64(limit)) + " of memory; raise memory: in the job file"
 }
-
-// Requirements is the hint for a machine on which no sandbox can be created.
-const Requirements = "it needs Linux 5.14 or later with user namespaces, the drop-in native.conf in the systemd service, " +
-	"and the AppArmor profile on Ubuntu: see deploy/docs/native.md"

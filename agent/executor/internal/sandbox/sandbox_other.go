@@ -1,4 +1,4 @@
-//go:build !linux
+//go:build !linux && !windows
 
 package sandbox
 
@@ -12,7 +12,7 @@ import (
 	"idlegrid/agent/executor/internal/host"
 )
 
-var errUnsupported = fmt.Errorf("native programs run only on Linux: there is no sandbox for %s; WebAssembly jobs run here", runtime.GOOS)
+var errUnsupported = fmt.Errorf("native programs run only on Linux and Windows: there is no sandbox for %s; WebAssembly jobs run here", runtime.GOOS)
 
 // Attributes refuses: this system has no sandbox.
 func Attributes() (*syscall.SysProcAttr, error) { return nil, errUnsupported }

@@ -9,6 +9,7 @@ import (
 	"path"
 	"path/filepath"
 
+	"idlegrid/agent/peer/durable"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -20,6 +21,8 @@ const (
 	// inputsPart is the folder in the staged part that units see as InputDir.
 	inputsPart = "in"
 )
+
+const stagePrefix = "sandbox-"
 
 // copyBudget is how many bytes of a unit's own files are copied. All other files are hard links where possible, which
 // cost nothing. Copies are preferred because gzip, bzip2 and xz refuse to replace a file that has several links.
@@ -38,13 +41,16 @@ type Stage struct {
 
 // NewStage creates a sandbox's folder in parent.
 func NewStage(parent string) (*Stage, error) {
-	dir, err := os.MkdirTemp(parent, "sandbox-")
+	dir, err := os.MkdirTemp(parent, stagePrefix)
 	if err != nil {
 		return nil, err
 	}
 	s := &Stage{dir: dir, files: map[string]string{".": "", inputsPart: ""}}
-	if err := errors.Join(os.MkdirAll(s.path(inputsPart), 0o700), os.Mkdir(filepath.Join(dir, writablePart), 0o700)); err != nil {
-		return nil, errors.Join(err, s.Remove())
+	if err = errors.Join(os.MkdirAll(s.path(inputsPart), 0o700), os.Mkdir(filepath.Join(dir, writablePart), 0o700)); err == nil {
+		err = createProfile(dir)
+	}
+	if err != nil {
+		return nil, errors.Join(err, RemoveTree(dir))
 	}
 	return s, nil
 }
@@ -59,10 +65,13 @@ func (s *Stage) path(name string) string {
 // AddInputs makes files appear in InputDir.
 func (s *Stage) AddInputs(files []*gridv1.ExecutorFile) error {
 	for _, f := range files {
-		if !fs.ValidPath(f.GetPath()) || f.GetPath() == "." {
-			return fmt.Errorf("%w: %q is not a clean relative path", ErrPath, f.GetPath())
+		if _, err := filepath.Localize(f.GetPath()); err != nil || f.GetPath() == "." {
+			return fmt.Errorf("%w: %q is not a clean relative path on this system", ErrPath, f.GetPath())
 		}
 		size, err := s.add(path.Join(inputsPart, f.GetPath()), f.GetSource(), f.GetExecutable())
+		if errors.Is(err, fs.ErrExist) {
+			err = fmt.Errorf("%w: this system cannot tell its name from another", ErrPath)
+		}
 		if err == nil && size != f.GetSize() {
 			err = fmt.Errorf("it has %d bytes, expected %d", size, f.GetSize())
 		}
@@ -142,7 +151,16 @@ func (s *Stage) Clear() error {
 }
 
 // Remove deletes the sandbox's folder. The sandbox must have ended.
-func (s *Stage) Remove() error { return RemoveTree(s.dir) }
+func (s *Stage) Remove() error { return errors.Join(deleteProfile(s.dir), RemoveTree(s.dir)) }
+
+// RemoveAbandoned deletes the parent folder of a killed process's stages.
+func RemoveAbandoned(parent string) error {
+	names, err := fs.Glob(os.DirFS(parent), stagePrefix+"*")
+	for _, name := range names {
+		err = errors.Join(err, deleteProfile(filepath.Join(parent, name)))
+	}
+	return errors.Join(err, RemoveTree(parent))
+}
 
 func copyFile(target, source string, mode fs.FileMode) error {
 	in, err := os.Open(source)
@@ -160,7 +178,7 @@ func copyFile(target, source string, mode fs.FileMode) error {
 
 // RemoveTree is os.RemoveAll for a folder in which a unit may have taken away its own permissions.
 func RemoveTree(dir string) error {
-	if err := os.RemoveAll(dir); !errors.Is(err, fs.ErrPermission) {
+	if err := durable.RetryWhileOpen(func() error { return os.RemoveAll(dir) }); !errors.Is(err, fs.ErrPermission) {
 		return err
 	}
 	root, err := os.OpenRoot(dir)

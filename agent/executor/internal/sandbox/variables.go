@@ -1,6 +1,7 @@
 package sandbox
 
 import (
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,12 +16,11 @@ var threadVariables = []string{
 
 // Variables returns the default environment of a unit that may use so many cores, as NAME=value.
 func Variables(cores int) []string {
-	env := []string{
-		"PATH=" + SystemPath, "PWD=" + WorkDir, "HOME=" + TempDir, "TMPDIR=" + TempDir, "USER=grid", "LANG=C.UTF-8", "TZ=UTC",
-		"GRID_CHECKPOINT=" + CheckpointDir, "GRID_STOP=" + StopFile,
+	env := append(systemVariables(),
+		"TZ=UTC",
 		"PYTHONUNBUFFERED=1", // output can be followed live, and survives a timeout
 		"PYTHONDONTWRITEBYTECODE=1",
-	}
+	)
 	for _, name := range threadVariables {
 		env = append(env, name+"="+strconv.Itoa(cores))
 	}
@@ -38,5 +38,8 @@ func SetVariable(env []string, entry string) []string {
 }
 
 func indexVariable(env []string, prefix string) int {
-	return slices.IndexFunc(env, func(entry string) bool { return strings.HasPrefix(entry, prefix) })
+	return slices.IndexFunc(env, func(entry string) bool {
+		start := entry[:min(len(entry), len(prefix))]
+		return start == prefix || runtime.GOOS == "windows" && strings.EqualFold(start, prefix)
+	})
 }

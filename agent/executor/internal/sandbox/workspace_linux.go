@@ -1,6 +1,7 @@
 package sandbox
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -84,6 +85,14 @@ func (w *workspace) reset() error {
 	return errors.Join(w.out.empty(), w.temp.empty(), w.sharedMemory.empty())
 }
 
+// collect finds the unit's result files.
+func (w *workspace) collect(r *results) error {
+	if w.changes.untouched() && w.out.untouched() {
+		return nil
+	}
+	return cmp.Or(r.collect(changesDir, InputDir), r.collect(OutputDir, ""))
+}
+
 // folder is a folder that stays open, so that it is cheap to check after every unit.
 type folder struct{ *os.File }
 
@@ -120,10 +129,10 @@ func (f folder) empty() error {
 	return f.Chmod(folderMode)
 }
 
-// hasIPCObjects reports whether System V shared memory, semaphores or message queues exist. They outlive their processes.
+// spent reports whether System V shared memory, semaphores or message queues exist. They outlive their processes.
 //
 //nolint:gosec // the system calls take pointers
-func hasIPCObjects() bool {
+func (*workspace) spent() bool {
 	// The commands SHM_INFO, SEM_INFO and MSG_INFO, and where each puts its count: see shmctl(2), semctl(2) and msgctl(2).
 	const shmInfo, semInfo, msgInfo = 14, 19, 12
 	const usedIDs, semusz, msgpool = 0, 7, 0

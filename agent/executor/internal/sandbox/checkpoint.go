@@ -1,3 +1,5 @@
+//go:build linux || windows
+
 package sandbox
 
 import (
@@ -9,15 +11,9 @@ import (
 	"path/filepath"
 	"runtime"
 
-	"golang.org/x/sys/unix"
-
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
-
-// savedFile holds the unit's latest checkpoint until the agent asks for one. A program may save far more often than
-// the agent wants to store checkpoints.
-const savedFile = writableDir + "/saved"
 
 // identity returns the digest that ties a checkpoint to this unit and platform.
 func (u *unit) identity() jobs.Digest {
@@ -31,7 +27,7 @@ func (u *unit) resume() error {
 	if len(files) == 0 {
 		return nil
 	}
-	path := filepath.Join(stagedDir, files[0].GetSource())
+	path := filepath.Join(u.paths.staged, files[0].GetSource())
 	if digest, err := digestFile(path); err != nil {
 		return err
 	} else if len(files) > 1 || !bytes.Equal(digest[:], files[0].GetDigest()) {
@@ -42,10 +38,10 @@ func (u *unit) resume() error {
 		return err
 	}
 	defer f.Close()
-	if err := readArchive(f, CheckpointDir, u.identity(), u.load.GetLimits()); err != nil {
+	if err := readArchive(f, u.paths.checkpoint, u.identity(), u.load.GetLimits()); err != nil {
 		return err
 	}
-	u.content, err = writeArchive(io.Discard, CheckpointDir, u.identity(), u.load.GetLimits())
+	u.content, err = writeArchive(io.Discard, u.paths.checkpoint, u.identity(), u.load.GetLimits())
 	return err
 }
 
@@ -55,19 +51,19 @@ func (u *unit) requestCheckpoint() error {
 		return u.sendCheckpoint()
 	}
 	u.stopping = true
-	return os.WriteFile(writableDir+StopFile, nil, 0o600)
+	return os.WriteFile(u.paths.stop, nil, 0o600)
 }
 
 // saveCheckpoint archives the checkpoint folder after the command has exited with ExitCheckpoint.
 func (u *unit) saveCheckpoint() error {
-	f, err := os.Create(savedFile)
+	f, err := os.Create(u.paths.saved)
 	if err != nil {
 		return err
 	}
 	u.unsent = true
-	content, err := writeArchive(f, CheckpointDir, u.identity(), u.load.GetLimits())
+	content, err := writeArchive(f, u.paths.checkpoint, u.identity(), u.load.GetLimits())
 	switch err = errors.Join(err, f.Close()); {
-	case errors.Is(err, unix.ENOSPC):
+	case IsDiskFull(err):
 		return err
 	case err != nil:
 		u.fail(exitFailure(fmt.Errorf("cannot save $GRID_CHECKPOINT: %w", err)))
@@ -84,7 +80,7 @@ func (u *unit) saveCheckpoint() error {
 }
 
 func (u *unit) sendCheckpoint() error {
-	err := readPieces(savedFile, u.buf, func(piece []byte, last bool) error {
+	err := readPieces(u.paths.saved, u.buf, func(piece []byte, last bool) error {
 		c := &gridv1.ExecutorCheckpoint{Whole: true, Data: piece, Last: last, CpuUs: micros(u.savedCPU)}
 		return u.out.Send(&gridv1.ExecutorReply{Reply: &gridv1.ExecutorReply_Checkpoint{Checkpoint: c}})
 	})
@@ -94,10 +90,10 @@ func (u *unit) sendCheckpoint() error {
 // forgetCheckpoint deletes the saved checkpoint and withdraws the request for one.
 func (u *unit) forgetCheckpoint() (err error) {
 	if u.unsent {
-		err = os.Remove(savedFile)
+		err = os.Remove(u.paths.saved)
 	}
 	if u.stopping {
-		err = errors.Join(err, os.Remove(writableDir+StopFile))
+		err = errors.Join(err, os.Remove(u.paths.stop))
 	}
 	u.unsent, u.stopping = false, false
 	return err

@@ -1,3 +1,5 @@
+//go:build linux || windows
+
 package sandbox
 
 import (
@@ -11,6 +13,13 @@ import (
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
+const (
+	// lingerTime is how long other processes may keep writing output after the command has exited, as tee does in a script.
+	lingerTime = time.Second
+	// exitCannotStart is the exit code that shells use for a command that cannot start.
+	exitCannotStart = 127
+)
+
 // unit is one run request. Its command is started again after each checkpoint. The errors of its methods are faults of the
 // sandbox; whatever the unit did wrong goes into done.
 type unit struct {
@@ -18,10 +27,11 @@ type unit struct {
 	request *gridv1.ExecutorRun
 	done    *gridv1.ExecutorDone
 
-	content  jobs.Digest   // of the checkpoint folder when the command started
-	stopping bool          // StopFile exists: the agent waits for a checkpoint
-	unsent   bool          // savedFile holds a checkpoint that the agent has not asked for yet
-	savedCPU time.Duration // of this run, at that checkpoint
+	stdoutBytes int64         // since the command started
+	content     jobs.Digest   // of the checkpoint folder when the command started
+	stopping    bool          // StopFile exists: the agent waits for a checkpoint
+	unsent      bool          // paths.saved holds a checkpoint that the agent has not asked for yet
+	savedCPU    time.Duration // of this run, at that checkpoint
 }
 
 // fail records the unit's first failure.
@@ -39,7 +49,7 @@ func (u *unit) run() error {
 			return err
 		}
 	}
-	if err := checkFreeSpace(); err != nil {
+	if err := u.workspace.checkFreeSpace(); err != nil {
 		return err
 	}
 	if err := u.resume(); err != nil {
@@ -57,7 +67,7 @@ func (u *unit) run() error {
 			return err
 		}
 	}
-	u.done.Spent = hasIPCObjects()
+	u.done.Spent = u.workspace.spent()
 	return errors.Join(u.workspace.reset(), u.workspace.checkpoint.empty(), u.forgetCheckpoint())
 }
 
@@ -66,11 +76,12 @@ func (u *unit) runToEnd() error {
 		if err := u.workspace.mount(); err != nil {
 			return err
 		}
+		u.stdoutBytes = 0
 		if err := u.execute(); err != nil {
 			return err
 		}
 		// Few programs notice a full disk, and half a result must not count as one.
-		if err := checkFreeSpace(); err != nil {
+		if err := u.workspace.checkFreeSpace(); err != nil {
 			return err
 		}
 		if u.done.GetFailure() != nil || u.done.GetExitCode() != ExitCheckpoint || !u.request.GetRestart() {
@@ -90,11 +101,8 @@ func (u *unit) runToEnd() error {
 }
 
 func (u *unit) sendResults() error {
-	if u.workspace.changes.untouched() && u.workspace.out.untouched() {
-		return nil
-	}
 	r := results{globs: u.load.GetOutputs(), limits: u.load.GetLimits(), sources: map[string]string{}}
-	if err := cmp.Or(r.collect(changesDir, InputDir), r.collect(OutputDir, ""), r.check()); err != nil {
+	if err := cmp.Or(u.workspace.collect(&r), r.check()); err != nil {
 		u.fail(exitFailure(err))
 		return nil
 	}
@@ -109,4 +117,21 @@ func (u *unit) sendResults() error {
 
 func (u *unit) sendStderr(b []byte) error {
 	return u.out.Send(&gridv1.ExecutorReply{Reply: &gridv1.ExecutorReply_Stderr{Stderr: b}})
+}
+
+func (u *unit) sendStdout(b []byte) error {
+	if limit := u.load.GetLimits().GetStdout(); int64(len(b)) > limit-u.stdoutBytes {
+		b = b[:limit-u.stdoutBytes]
+		u.fail(exitFailure(fmt.Errorf("wrote more than %s to standard output; write large results to a file", formatBytes(limit))))
+	}
+	u.stdoutBytes += int64(len(b))
+	return u.out.Send(&gridv1.ExecutorReply{Reply: &gridv1.ExecutorReply_Stdout{Stdout: b}})
+}
+
+// handleRequest handles a request that arrives while the command runs.
+func (u *unit) handleRequest(request *gridv1.ExecutorRequest) error {
+	if request.GetSave() == nil {
+		return errors.New("unexpected request while a unit runs")
+	}
+	return u.requestCheckpoint()
 }

@@ -1,0 +1,49 @@
+//go:build !windows
+
+package conda
+
+import (
+	"context"
+	"os"
+)
+
+const (
+	onWindows        = false
+	pythonFile       = "bin/python"
+	scriptsFolder    = "bin"
+	scriptExtension  = ".sh"
+	entryPointSuffix = ""
+
+	// activationScript ignores the status of each script, as conda activate does.
+	activationScript = `grid_output=$1; shift
+for grid_script in "$CONDA_PREFIX"/etc/conda/activate.d/*.sh; do
+	if [ -f "$grid_script" ]; then . "$grid_script"; fi
+done
+/usr/bin/env -0 >"$grid_output"`
+)
+
+func (in *installer) baseVariables() []string {
+	return []string{"PATH=" + in.prefix + "/bin:/usr/local/bin:/usr/bin:/bin", "CONDA_PREFIX=" + in.prefix, "HOME=/tmp", "LANG=C.UTF-8"}
+}
+
+func (in *installer) scriptCommand(script string) []string {
+	return []string{in.shell(), in.path(script)}
+}
+
+// shell prefers bash, which most packages' scripts assume.
+func (in *installer) shell() string {
+	for _, candidate := range []string{in.prefix + "/bin/bash", "/bin/bash"} {
+		if _, err := os.Stat(candidate); err == nil {
+			return candidate
+		}
+	}
+	return "/bin/sh"
+}
+
+// activate runs the activation scripts and writes variablesFile.
+func (in *installer) activate(ctx context.Context, declared []string) error {
+	return in.run(ctx, "activate the environment", []string{in.shell(), "-c", activationScript, "activate", in.path(variablesFile)}, declared...)
+}
+
+// adaptPython does nothing: Python works unchanged in the Linux sandbox.
+func (*installer) adaptPython() error { return nil }

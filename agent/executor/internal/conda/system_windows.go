@@ -1,0 +1,89 @@
+package conda
+
+import (
+	"context"
+	_ "embed" // for appContainerModule
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/text/encoding/unicode"
+)
+
+const (
+	onWindows       = true
+	pythonFile      = "python.exe"
+	scriptsFolder   = "Scripts"
+	scriptExtension = ".bat"
+	// entryPointSuffix marks the scripts that the sandbox starts with Python. They get no .exe launcher.
+	entryPointSuffix = "-script.py"
+)
+
+//go:embed appcontainer.py
+var appContainerModule string
+
+// inheritedNames are the variables that scripts get from the sandbox. Units get their own values.
+var inheritedNames = []string{"SYSTEMROOT", "COMSPEC", "PATHEXT", "TEMP", "TMP", "USERPROFILE", "APPDATA", "LOCALAPPDATA", "USERNAME"}
+
+func (in *installer) baseVariables() []string {
+	search := ""
+	for _, folder := range []string{".", "Library/mingw-w64/bin", "Library/usr/bin", "Library/bin", scriptsFolder, "bin"} {
+		search += in.path(folder) + ";"
+	}
+	variables := []string{"PATH=" + search + os.Getenv("PATH"), "CONDA_PREFIX=" + in.prefix}
+	for _, name := range inheritedNames {
+		variables = append(variables, name+"="+os.Getenv(name))
+	}
+	return variables
+}
+
+func (in *installer) scriptCommand(script string, options ...string) []string {
+	return slices.Concat([]string{os.Getenv("ComSpec"), "/d"}, options, []string{"/c", "call", in.path(script)})
+}
+
+// activate runs the activation scripts and writes variablesFile. Like conda, it ignores the status of each script.
+func (in *installer) activate(ctx context.Context, declared []string) error {
+	const script, output = "conda-meta/activate.bat", "conda-meta/activate.out"
+	quoted := func(name string) string { return `"%CONDA_PREFIX%\` + filepath.FromSlash(name) + "\"\r\n" }
+	names, err := fs.Glob(in.root.FS(), "etc/conda/activate.d/*.bat")
+	if err != nil {
+		return err
+	}
+	text := "@echo off\r\n"
+	for _, name := range names {
+		text += "call " + quoted(name)
+	}
+	if err := in.writeScript(script, text+"set >"+quoted(output)+"exit /b 0\r\n"); err != nil {
+		return err
+	}
+	// With /u, set writes UTF-16 instead of the PC's code page.
+	if err := in.run(ctx, "activate the environment", in.scriptCommand(script, "/u"), declared...); err != nil {
+		return err
+	}
+	lines, err := readSmallFile(in.root, output)
+	if err == nil {
+		lines, err = unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewDecoder().Bytes(lines)
+	}
+	if err != nil {
+		return fmt.Errorf("read the activated variables: %w", err)
+	}
+	variables := slices.DeleteFunc(strings.FieldsFunc(string(lines), func(c rune) bool { return c == '\r' || c == '\n' }), func(line string) bool {
+		name, _, _ := strings.Cut(strings.ToUpper(line), "=")
+		return name == "" || slices.Contains(inheritedNames, name)
+	})
+	return in.root.WriteFile(variablesFile, []byte(strings.Join(variables, "\x00")), 0o600)
+}
+
+// adaptPython makes every Python process of the environment import appcontainer.py.
+func (in *installer) adaptPython() error {
+	if in.python == nil {
+		return nil
+	}
+	const module = "_idlegrid_appcontainer"
+	stem := in.sitePackages() + "/" + module
+	return errors.Join(in.writeScript(stem+".py", appContainerModule), in.writeScript(stem+".pth", "import "+module+"\n"))
+}

@@ -1,0 +1,73 @@
+//go:build linux || windows
+
+package sandbox
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"idlegrid/agent/executor/internal/host"
+)
+
+const (
+	// checkInterval is the shortest time between two checks of a limit.
+	checkInterval = 100 * time.Millisecond
+	// checkShare stretches the interval of an expensive check to this multiple of its CPU time, up to maxCheckInterval.
+	checkShare       = 200
+	maxCheckInterval = 5 * time.Second
+
+	maxScratchFiles = 200_000
+	// freeReserve is the disk space that units must leave, unless that is more than a twentieth of the disk.
+	freeReserve = 256 << 20
+)
+
+// limiter enforces a unit's limits by polling. For memory and tasks a cgroup or Job Object adds hard limits.
+type limiter struct {
+	*unit
+	processesDue, filesDue time.Time
+}
+
+func newLimiter(u *unit) *limiter {
+	now := time.Now()
+	return &limiter{unit: u, processesDue: now.Add(checkInterval), filesDue: now.Add(5 * checkInterval)}
+}
+
+// check runs the checks that are due, and fails the unit if it is over a limit.
+func (l *limiter) check() error {
+	return errors.Join(l.whenDue(&l.processesDue, checkInterval, l.checkProcesses), l.whenDue(&l.filesDue, 5*checkInterval, l.checkFiles))
+}
+
+func (l *limiter) whenDue(due *time.Time, interval time.Duration, check func() error) error {
+	if time.Now().Before(*due) {
+		return nil
+	}
+	before := host.CPUTime()
+	err := errors.Join(check(), l.workspace.checkFreeSpace())
+	*due = time.Now().Add(min(max(interval, checkShare*(host.CPUTime()-before)), maxCheckInterval))
+	return err
+}
+
+func (l *limiter) checkFiles() error {
+	limit := l.load.GetSandbox().GetDiskBytes()
+	var files, bytes int64
+	return filepath.WalkDir(l.paths.writable, func(_ string, e fs.DirEntry, err error) error {
+		if errors.Is(err, syscall.ENAMETOOLONG) {
+			l.fail(exitFailure(errors.New("nested its folders too deeply")))
+			return fs.SkipAll
+		} else if err != nil {
+			return nil //nolint:nilerr // the unit has just deleted or replaced it
+		}
+		if info, err := e.Info(); err == nil {
+			bytes += diskUsage(info)
+		}
+		if files++; files > maxScratchFiles || bytes > limit {
+			l.fail(exitFailure(fmt.Errorf("used more than %s or %d files on disk", formatBytes(limit), maxScratchFiles)))
+			return fs.SkipAll
+		}
+		return nil
+	})
+}

@@ -1,0 +1,31 @@
+//go:build !windows
+
+package sandbox
+
+import (
+	"errors"
+	"syscall"
+)
+
+// Requirements is the hint for a machine on which no sandbox can be created.
+const Requirements = "it needs Linux 5.14 or later with user namespaces, the drop-in native.conf in the systemd service, " +
+	"and the AppArmor profile on Ubuntu: see deploy/docs/native.md"
+
+// IsDiskFull reports whether an error means that the disk or a quota is exhausted.
+func IsDiskFull(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+}
+
+// InstallerFolders returns where the package installer, running as a unit, finds the packages and installs them.
+func InstallerFolders() (packages, prefix string) { return InputDir, EnvironmentDir }
+
+func systemVariables() []string {
+	return []string{
+		"PATH=" + SystemPath, "PWD=" + WorkDir, "HOME=" + TempDir, "TMPDIR=" + TempDir, "USER=grid", "LANG=C.UTF-8",
+		"GRID_CHECKPOINT=" + CheckpointDir, "GRID_STOP=" + StopFile,
+	}
+}
+
+// Only Windows keeps a profile for each sandbox.
+func createProfile(string) error { return nil }
+func deleteProfile(string) error { return nil }

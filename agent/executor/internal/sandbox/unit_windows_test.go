@@ -1,0 +1,182 @@
+package sandbox_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"idlegrid/agent/executor"
+	"idlegrid/jobs"
+)
+
+// These tests ship their own executable as a job's program. Under wine they need the build tag unconfined.
+
+func TestMain(m *testing.M) {
+	executor.Main()
+	if len(os.Args) > 2 && os.Args[1] == "helper" {
+		if err := helperMain(os.Args[2], os.Args[3:]); err != nil {
+			panic(err)
+		}
+		return
+	}
+	os.Exit(m.Run())
+}
+
+func helperMain(action string, args []string) error {
+	switch action {
+	case "files":
+		names, _ := filepath.Glob("*")
+		text, _ := os.ReadFile("data/a.txt")
+		stdin, _ := io.ReadAll(os.Stdin)
+		fmt.Printf("%q %s %s %s", args, names, text, stdin)
+		return errors.Join(os.WriteFile("data/a.txt", []byte("changed"), 0o600), os.WriteFile("new", []byte("result"), 0o400))
+	case "checkpoint":
+		state := filepath.Join(os.Getenv("GRID_CHECKPOINT"), "state")
+		text, _ := os.ReadFile(state)
+		if fmt.Printf("%s", text); len(text) < 2 && os.WriteFile(state, append(text, 'x'), 0o600) == nil {
+			os.Exit(85)
+		}
+	case "crash":
+		os.Exit(0xc0000005)
+	case "vandal":
+		return os.Remove(os.Getenv("GRID_CHECKPOINT"))
+	case "parent", "orphan":
+		child := exec.Command(os.Args[0], "helper", "tick")
+		child.Stdin, child.Stdout, child.Stderr = os.Stdin, os.Stdout, os.Stderr
+		if action == "orphan" {
+			return child.Start()
+		}
+		return child.Run()
+	case "tick":
+		f, err := os.Create(filepath.Join(os.Getenv("TMPDIR"), "ticks"))
+		for ; err == nil; time.Sleep(5 * time.Millisecond) {
+			_, err = f.WriteString("x")
+		}
+		return err
+	}
+	return nil
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// setUp fails the test if files are left at its end, as they are if a process survives.
+func setUp(t *testing.T) (pool *executor.Pool, prog *executor.Program, scratch string) {
+	scratch = t.TempDir()
+	pool = executor.NewPool(executor.Options{Slots: 1, Scratch: scratch, Log: slog.New(slog.NewTextHandler(t.Output(), nil))})
+	t.Cleanup(func() {
+		pool.Close()
+		if left, _ := filepath.Glob(scratch + "/idlegrid-units-*"); len(left) > 0 {
+			t.Errorf("working files are left: %v", left)
+		}
+	})
+	self, err := os.Executable()
+	must(t, err)
+	code, err := os.ReadFile(self)
+	must(t, err)
+	self = filepath.Join(t.TempDir(), "blob")
+	must(t, os.WriteFile(self, code, 0o600))
+	data := filepath.Join(t.TempDir(), "blob")
+	must(t, os.WriteFile(data, []byte("input"), 0o600))
+	return pool, &executor.Program{
+		Runtime: executor.RuntimeNative, Memory: 512 << 20, Command: "./sim.exe", Stdin: data,
+		Inputs: []executor.File{{Path: "sim.exe", Source: self, Size: int64(len(code))}, {Path: "data/a.txt", Source: data, Size: 5}},
+	}, scratch
+}
+
+func helper(args ...string) *executor.Unit {
+	return &executor.Unit{Args: append([]string{"./sim.exe", "helper"}, args...), Timeout: 2 * time.Minute}
+}
+
+func TestUnits(t *testing.T) {
+	pool, prog, _ := setUp(t)
+	must(t, pool.CheckNative(t.Context(), true))
+	for _, c := range []struct {
+		args            []string
+		result, failure string
+	}{
+		{[]string{"files", `a "b" & ü\`}, `["a \"b\" & ü\\"] [data sim.exe] input input data/a.txt=changed new=result`, ""},
+		{[]string{"crash"}, "", "0xc0000005"},
+		{[]string{"vandal"}, "", "deleted or replaced its checkpoint folder"},
+		{[]string{"checkpoint"}, "xx", ""},
+		{[]string{"orphan"}, "", ""},
+		{[]string{"files"}, "[] [data sim.exe] input input data/a.txt=changed new=result", ""},
+	} {
+		r, err := pool.Run(t.Context(), prog, helper(c.args...))
+		must(t, err)
+		result := string(r.Outcome.Stdout)
+		for _, f := range r.Outcome.Files {
+			result += fmt.Sprintf(" %s=%s", f.Path, f.Data)
+		}
+		if result != c.result || r.Failure.Failed() != (c.failure != "") || !strings.Contains(r.Failure.Text, c.failure) {
+			t.Errorf("%q: result %q, stderr %q, failure %v", c.args, result, r.Outcome.Stderr, r.Failure)
+		}
+	}
+	for _, name := range []string{`..\x`, "a:b", "SIM.exe"} {
+		u := helper("files")
+		u.Inputs = []executor.File{{Path: name, Source: prog.Stdin, Size: 5}}
+		if r, err := pool.Run(t.Context(), prog, u); r.Failure.Kind != jobs.FailureInput {
+			t.Errorf("input %q: failure %v, error %v", name, r.Failure, err)
+		}
+	}
+	missing := &executor.Program{Runtime: executor.RuntimeNative, Memory: prog.Memory, Command: "no-such-program"}
+	if err := pool.Prepare(t.Context(), missing); !errors.Is(err, executor.ErrNoCommand) {
+		t.Errorf("a missing command: %v", err)
+	}
+}
+
+func TestSubprocessesAreFrozenAndKilled(t *testing.T) {
+	pool, prog, scratch := setUp(t)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	ended := make(chan error, 1)
+	go func() {
+		_, err := pool.Run(ctx, prog, helper("parent"))
+		ended <- err
+	}()
+	ticks := func() (n int) {
+		files, _ := filepath.Glob(scratch + "/*/*/writable/tmp/ticks")
+		for _, file := range files {
+			text, err := os.ReadFile(file)
+			must(t, err)
+			n += len(text)
+		}
+		return n
+	}
+	await := func(what string, ticking bool) {
+		for {
+			before := ticks()
+			select {
+			case err := <-ended:
+				t.Fatalf("the unit ended before %s: %v", what, err)
+			case <-time.After(500 * time.Millisecond):
+			}
+			if ticks() > before == ticking {
+				return
+			}
+		}
+	}
+	await("its subprocess ran", true)
+	must(t, pool.Allow(0))
+	deadline := time.AfterFunc(10*time.Second, cancel)
+	await("its subprocess was frozen", false)
+	deadline.Stop()
+	must(t, pool.Allow(1))
+	await("its subprocess resumed", true)
+	cancel()
+	if err := <-ended; !errors.Is(err, context.Canceled) {
+		t.Errorf("after cancelling: %v", err)
+	}
+}

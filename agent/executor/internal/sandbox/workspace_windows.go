@@ -1,0 +1,88 @@
+package sandbox
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/windows"
+)
+
+// workspace manages the folders that units write to. The server touches them only while no process of a unit is alive.
+type workspace struct {
+	work, temp, checkpoint folder
+
+	inputs string // the staged originals, which units cannot open
+	// containerTemp is the folder below LOCALAPPDATA to which Windows redirects an AppContainer's TEMP.
+	containerTemp string
+}
+
+func newWorkspace(dir string) *workspace {
+	writable := func(name string) folder { return folder(filepath.Join(dir, writablePart, name)) }
+	w := &workspace{
+		work: writable("work"), temp: writable("tmp"), checkpoint: writable("checkpoint"),
+		inputs: filepath.Join(dir, stagedPart, inputsPart),
+	}
+	w.containerTemp = filepath.Join(string(w.temp), "Packages", profileName(dir), "AC", "Temp")
+	return w
+}
+
+// mount fills the empty working directory.
+func (w *workspace) mount() error {
+	if err := os.CopyFS(string(w.work), os.DirFS(w.inputs)); err != nil {
+		return fmt.Errorf("copy the inputs: %w", err)
+	}
+	return os.MkdirAll(w.containerTemp, 0o700)
+}
+
+// unmount has nothing to do, because no working directory serves two units.
+func (*workspace) unmount() error { return nil }
+
+// spent is always false, because Windows frees shared memory and semaphores with their processes.
+func (*workspace) spent() bool { return false }
+
+// reset deletes all files of a unit except its checkpoint.
+func (w *workspace) reset() error { return errors.Join(w.work.empty(), w.temp.empty()) }
+
+// checkFolders refuses folders that a unit has deleted or turned into junctions, which could lead to the agent's files.
+func (w *workspace) checkFolders() error {
+	for _, f := range []folder{w.work, w.checkpoint} {
+		if info, err := os.Lstat(string(f)); err != nil || info.Mode().Type() != fs.ModeDir {
+			return fmt.Errorf("deleted or replaced its %s folder", filepath.Base(string(f)))
+		}
+	}
+	return nil
+}
+
+// collect finds the unit's result files.
+func (w *workspace) collect(r *results) error {
+	if err := w.checkFolders(); err != nil {
+		return err
+	}
+	return r.collect(string(w.work), w.inputs)
+}
+
+// checkFreeSpace returns ERROR_DISK_FULL if the disk with the units' files is nearly full.
+func (w *workspace) checkFreeSpace() error {
+	var available, total uint64
+	if err := windows.GetDiskFreeSpaceEx(windows.StringToUTF16Ptr(w.inputs), &available, &total, nil); err != nil {
+		return err
+	}
+	if available < min(total/20, freeReserve) {
+		return windows.ERROR_DISK_FULL
+	}
+	return nil
+}
+
+func diskUsage(info fs.FileInfo) int64 { return info.Size() }
+
+type folder string
+
+func (f folder) empty() error {
+	if err := RemoveTree(string(f)); err != nil {
+		return err
+	}
+	return os.Mkdir(string(f), 0o700)
+}
