@@ -78,6 +78,9 @@ func (c *Client) Submit(ctx context.Context, path string) (*Job, error) {
 	if err := c.grid.CheckSize(ctx, file.Spec.Size()); err != nil {
 		return nil, err
 	}
+	if err := file.CoverPlatforms(ctx, c.grid.NativePlatforms); err != nil {
+		return nil, err
+	}
 	build, err := file.Spec.Build(c.grid.ID(), time.Now())
 	if err != nil {
 		return nil, err

@@ -182,12 +182,18 @@ func (l *loader) checkRunnable(name string, executable bool) error {
 	switch {
 	case bytes.HasPrefix(head, []byte("\x7fELF")):
 		return nil
+	case bytes.HasPrefix(head, []byte("MZ")) && hasExeSuffix(name):
+		return nil
+	case bytes.HasPrefix(head, []byte("MZ")):
+		return fault("is a Windows executable without the extension .exe", "rename it")
+	case slices.Contains([]string{".bat", ".cmd"}, strings.ToLower(path.Ext(name))):
+		return fault("is a batch file", "write command: cmd.exe /c "+name+", and add the file to inputs")
 	case bytes.HasPrefix(head, []byte("\x00asm")):
 		return fault("is a WebAssembly module", "write program: instead of command:")
-	case bytes.HasSuffix(firstLine, []byte("\r")) && !bytes.HasPrefix(head, []byte("MZ")):
+	case bytes.HasSuffix(firstLine, []byte("\r")):
 		return fault("has Windows line endings, which Linux cannot run", "save it with LF line endings")
 	case executable && !bytes.HasPrefix(head, []byte("#!")):
-		return fault("is neither a Linux executable nor a script that starts with #!", "build it for Linux, or name its interpreter first: python fit.py")
+		return fault("is neither a Linux or Windows executable nor a script that starts with #!", "build it for one of these, or name its interpreter first: python fit.py")
 	}
 	return nil
 }
@@ -246,7 +252,7 @@ func isShell(program string) bool {
 }
 
 func isInterpreter(program string) bool {
-	name := strings.TrimRight(path.Base(program), "0123456789.")
+	name := strings.TrimRight(strings.TrimSuffix(path.Base(program), ".exe"), "0123456789.")
 	return isShell(program) || slices.Contains([]string{"python", "pypy", "Rscript", "R", "perl", "ruby", "julia", "node", "octave", "lua"}, name)
 }
 

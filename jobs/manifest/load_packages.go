@@ -2,13 +2,8 @@ package manifest
 
 import (
 	"context"
-	"debug/elf"
 	"errors"
-	"fmt"
-	"maps"
-	"path"
 	"slices"
-	"strings"
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/environment"
@@ -17,9 +12,10 @@ import (
 
 // specEnvironment is a job's package requirements and, once resolved, its packages.
 type specEnvironment struct {
-	request environment.Request
-	places  map[string]Problem // where each requirement is written; "": the requirements as a whole
-	sets    []environment.Set
+	request  environment.Request
+	places   map[string]Problem // where each requirement is written; "": the requirements as a whole
+	sets     []environment.Set
+	portable bool // see Spec.MayAddWindows
 }
 
 // ResolvePackages solves the job's package requirements, if it has any, and must precede Build. A requirement that cannot be
@@ -70,6 +66,7 @@ func (l *loader) packages(f map[string]yamlfile.Field) {
 	}
 	if len(e.request.Packages)+len(e.request.Wheels)+len(e.request.Pip) > 0 {
 		e.request.Platforms = l.spec.Job.Platforms
+		e.portable = !f["platforms"].Present() && l.looksPortable()
 		l.spec.environment = e
 	}
 }
@@ -102,53 +99,4 @@ func (l *loader) requireNative(f yamlfile.Field) bool {
 		l.Wrong(f, "applies only to native commands", "use command: instead of program:, or remove this key")
 	}
 	return l.runsNative()
-}
-
-// nativePlatforms maps the platforms with a native runtime to the machine type of their executables.
-func nativePlatforms() map[string]elf.Machine {
-	return map[string]elf.Machine{"linux-64": elf.EM_X86_64, "linux-aarch64": elf.EM_AARCH64}
-}
-
-// platforms decides where native commands run: where job.yaml says, else where the shipped executable or the packages do,
-// else on any Linux.
-func (l *loader) platforms(f map[string]yamlfile.Field) {
-	j, known := &l.spec.Job, slices.Sorted(maps.Keys(nativePlatforms()))
-	if given := f["platforms"]; given.Present() && l.requireNative(given) {
-		j.Platforms = slices.Compact(slices.Sorted(slices.Values(l.texts(given))))
-		for _, name := range j.Platforms {
-			if !slices.Contains(known, name) {
-				l.Wrong(given, fmt.Sprintf("has %q, where native commands cannot run", yamlfile.Clip(name)), "choose from "+strings.Join(known, ", "))
-			}
-		}
-	}
-	if len(j.Platforms) > 0 || !l.runsNative() {
-		return
-	}
-	j.Platforms = known
-	if machine, ok := l.shippedMachine(); ok {
-		j.Platforms = slices.DeleteFunc(known, func(name string) bool { return nativePlatforms()[name] != machine })
-		if len(j.Platforms) == 0 {
-			l.Wrong(f["command"], fmt.Sprintf("is built for the processor %s", machine), "build it for x86-64 or 64-bit Arm")
-		}
-	} else if len(packageKeys(f)) > 0 {
-		j.Platforms = []string{environment.DefaultPlatform}
-	}
-}
-
-// shippedMachine returns the processor of the units' executable, if the job ships one.
-func (l *loader) shippedMachine() (elf.Machine, bool) {
-	j := &l.spec.Job
-	if !j.IsNative() || len(j.Args) == 0 {
-		return 0, false
-	}
-	r, err := l.dir.open(path.Clean(j.Args[0]))
-	if err != nil {
-		return 0, false
-	}
-	defer r.Close()
-	header, err := elf.NewFile(r)
-	if err != nil {
-		return 0, false
-	}
-	return header.Machine, true
 }

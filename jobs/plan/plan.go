@@ -82,7 +82,7 @@ func Open(m *manifest.Manifest, read ReadBlob) (*Plan, error) {
 		return nil, err
 	}
 	p := &Plan{Contents: contents, table: &manifest.Table{}}
-	if p.Identity, err = m.Identity(); err != nil {
+	if p.Identity, err = contents.identity(); err != nil {
 		return nil, err
 	}
 	if err := p.readTable(read); err != nil {

@@ -56,6 +56,7 @@ func argument(path string) string {
 
 // loadedJob is a job.yaml that was checked. The manifest is not to be signed: nobody submits it.
 type loadedJob struct {
+	file    *jobfile.File
 	spec    *manifest.Spec
 	build   *manifest.Build
 	plan    *plan.Plan
@@ -66,6 +67,9 @@ type loadedJob struct {
 func (a *app) loadJob(ctx context.Context, path string) (*loadedJob, error) {
 	job, err := a.readJob(ctx, path, true)
 	if err != nil {
+		return nil, err
+	}
+	if err := job.file.CoverPlatforms(ctx, jobfile.ThisMachine); err != nil {
 		return nil, err
 	}
 	return job, until(ctx, job.hash)
@@ -80,7 +84,8 @@ func (a *app) readJob(ctx context.Context, path string, download bool) (*loadedJ
 	}); err != nil {
 		return nil, err
 	}
-	return &loadedJob{spec: file.Spec, support: file.Support}, file.Prepare(ctx, download, func(message string) { a.say("%s", clean(message)) })
+	job := &loadedJob{file: file, spec: file.Spec, support: file.Support}
+	return job, file.Prepare(ctx, download, func(message string) { a.say("%s", clean(message)) })
 }
 
 // hash reads the job's files and builds its manifest and plan.

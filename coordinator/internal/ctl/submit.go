@@ -129,6 +129,9 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 	if err := g.CheckSize(ctx, spec.Size()); err != nil {
 		return err
 	}
+	if err := job.file.CoverPlatforms(ctx, g.NativePlatforms); err != nil {
+		return err
+	}
 	var build *manifest.Build
 	if err := until(ctx, func() (err error) {
 		build, err = spec.Build(g.ID(), time.Now())

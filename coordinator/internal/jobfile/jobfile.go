@@ -28,7 +28,7 @@ type File struct {
 	Spec    *manifest.Spec
 	Support map[string]executor.Support // by WebAssembly program
 
-	lockFile string // empty: none
+	packages environment.Options
 }
 
 // Read checks a job.yaml and its programs, without reading its input files. stdin may be nil.
@@ -42,7 +42,7 @@ func Read(stdin io.Reader, path string) (f *File, err error) {
 		path = "<stdin>"
 		f.Spec, err = manifest.Read(stdin, path, ".", inspect)
 	} else {
-		f.lockFile = strings.TrimSuffix(path, filepath.Ext(path)) + ".lock"
+		f.packages.LockFile = strings.TrimSuffix(path, filepath.Ext(path)) + ".lock"
 		f.Spec, err = manifest.Load(path, inspect)
 	}
 	if err != nil {
@@ -82,9 +82,15 @@ func (f *File) Prepare(ctx context.Context, download bool, notify func(message s
 		m.RequireRedirection()
 	}
 	m.MaxFailures = cmp.Or(m.MaxFailures, manifest.HoldIfFirstFail)
-	if err := stage.CheckPlatform(m); err != nil && m.Combine != nil && m.Combine.Native {
+	f.packages.Download, f.packages.Log = download, notify
+	if err := f.Spec.ResolvePackages(ctx, f.packages); err != nil || m.Combine == nil || !m.Combine.Native {
+		return err
+	}
+	if err := f.CoverPlatforms(ctx, ThisMachine); err != nil {
+		return err
+	}
+	if err := stage.CheckPlatform(m); err != nil {
 		notify(fmt.Sprintf("the combine step cannot run here: %v", err))
 	}
-	o := environment.Options{LockFile: f.lockFile, Download: download, Log: notify}
-	return f.Spec.ResolvePackages(ctx, o)
+	return nil
 }

@@ -1,0 +1,34 @@
+package jobfile
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"idlegrid/jobs/environment"
+	"idlegrid/jobs/manifest"
+)
+
+// ThisMachine lists the platform of this machine, for CoverPlatforms.
+func ThisMachine(context.Context) ([]string, error) { return []string{environment.Platform()}, nil }
+
+// CoverPlatforms extends a prepared job that names no platforms to Windows, if list includes it. Windows packages are
+// large, so they are not sent to a pool that cannot use them. If they are unavailable, the job stays on Linux.
+func (f *File) CoverPlatforms(ctx context.Context, list func(context.Context) ([]string, error)) error {
+	if !f.Spec.MayAddWindows() {
+		return nil
+	}
+	platforms, err := list(ctx)
+	if err != nil || !slices.Contains(platforms, manifest.WindowsPlatform) {
+		return err
+	}
+	switch err := f.Spec.AddWindows(ctx, f.packages); {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case err != nil:
+		f.packages.Log(fmt.Sprintf("warning: this job runs only on Linux, because its packages for Windows are unavailable: %v", err))
+	default:
+		f.packages.Log("this job also runs on Windows (experimental); to prevent that, add platforms: linux-64")
+	}
+	return nil
+}
