@@ -70,8 +70,8 @@ func MayRun(state string) error {
 		return err
 	}
 	if stat, ok := info.Sys().(*syscall.Stat_t); ok && stat.Uid != 0 {
-		return jobs.WithHint(jobs.Errorf(jobs.Denied, "state folder %s is not root's: its user (%d) could not go on with what root writes there", state, stat.Uid),
-			"where it is a service's, have the system start that: the start verb; else run this as that user: sudo -u '#%d' …", stat.Uid)
+		return jobs.WithHint(jobs.Errorf(jobs.Denied, "state folder %s belongs to user %d, who could not use files that root writes there", state, stat.Uid),
+			"use the start command for a service, or run this as that user: sudo -u '#%d' …", stat.Uid)
 	}
 	return nil
 }
@@ -96,7 +96,7 @@ func trusted(program string) error {
 		}
 		stat, ok := info.Sys().(*syscall.Stat_t)
 		if !ok || stat.Uid != 0 || info.Mode()&0o002 != 0 || info.Mode()&0o001 == 0 {
-			return jobs.WithHint(jobs.Errorf(jobs.Denied, "%s must be root's, open to all and not theirs to write: the service runs what is there", path),
+			return jobs.WithHint(jobs.Errorf(jobs.Denied, "%s must be owned by root, accessible to all users and not writable by them", path),
 				"install -m 755 %s /usr/local/bin/, and run it from there", program)
 		}
 		if path == filepath.Dir(path) {
@@ -116,7 +116,7 @@ func passable(folder string) error {
 			return err
 		}
 		if info.Mode()&0o001 == 0 {
-			return jobs.WithHint(jobs.Errorf(jobs.Denied, "the service's user cannot get through %s (mode %#o)", path, info.Mode().Perm()),
+			return jobs.WithHint(jobs.Errorf(jobs.Denied, "the service's user cannot enter %s (mode %#o)", path, info.Mode().Perm()),
 				"chmod o+x %s", path)
 		}
 	}

@@ -190,7 +190,7 @@ func Announce(ctx context.Context, run func(context.Context) error) error {
 func Watch(ctx context.Context, _ *slog.Logger, handle Handler) error {
 	m, ok := ctx.Value(managerKey{}).(*manager)
 	if !ok {
-		return jobs.Errorf(jobs.Unsupported, "sleep and shutdown are told to services only: this program was started by hand")
+		return jobs.Errorf(jobs.Unsupported, "Windows reports sleep and shutdown only to services, and this program was started by hand")
 	}
 	for {
 		select {

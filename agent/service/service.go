@@ -124,7 +124,7 @@ func (s Service) Definition() (string, error) {
 
 // notPrivileged is the error of a caller who may not change services.
 func notPrivileged(hint string) error {
-	return jobs.WithHint(jobs.Errorf(jobs.Denied, "services are the administrator's to change"), "%s", hint)
+	return jobs.WithHint(jobs.Errorf(jobs.Denied, "only an administrator can change services"), "%s", hint)
 }
 
 // notInstalled is the error where there is no such service.

@@ -86,7 +86,7 @@ func (s Service) Install(ctx context.Context, to io.Writer) error {
 	}
 	say(to, "started; it starts with the system from now on; its log: %s/%s.log", s.macLogs(), s.Name)
 	if s.Helper != "" {
-		say(to, "desktops tell it when they are in use from the next login on")
+		say(to, "the session helper starts at each user's next login")
 	}
 	return nil
 }
@@ -159,7 +159,7 @@ func (s Service) Uninstall(ctx context.Context, to io.Writer) error {
 		}
 		say(to, "removed user %s", s.macUser())
 	}
-	say(to, "left: %s, which is root's now, and %s", state, s.macLogs())
+	say(to, "kept %s, now owned by root, and %s", state, s.macLogs())
 	return nil
 }
 

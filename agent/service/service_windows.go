@@ -260,7 +260,7 @@ func (s Service) Uninstall(ctx context.Context, to io.Writer) error {
 		return fmt.Errorf("event log: %w", err)
 	}
 	say(to, "removed service %s", s.Name)
-	say(to, "left: its state folder")
+	say(to, "kept the state folder")
 	return nil
 }
 
