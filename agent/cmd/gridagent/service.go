@@ -19,7 +19,7 @@ func agentService() program.Daemon {
 	return program.Daemon{
 		Of: service.Agent, Role: "agent", Run: newRun,
 		Flags: func(f *pflag.FlagSet) {
-			f.StringVar(&token, "join-token", "", "one-time token to join a grid with, unless this machine has joined; - reads standard input")
+			f.StringVar(&token, "join-token", "", "token to join a grid with, unless this machine has joined; - reads standard input")
 		},
 		Prepare: func(ctx context.Context, to io.Writer, state string) error { return prepare(ctx, to, state, token) },
 	}
