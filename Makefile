@@ -76,6 +76,10 @@ monitoring: ## check rules and alerts for Prometheus (needs promtool) and dashbo
 page-test: ## test the web UI and the owner's panel in a browser (needs node, npm, chromium); PAGE_PICTURES=FOLDER keeps pictures
 	PAGE_TEST=1 $(GO) test -count 1 -timeout 10m -v -run '^TestBrowser$$' ./coordinator/internal/e2e
 
+.PHONY: windows-test
+windows-test: ## run the Windows programs under wine (needs wine, wine64, xvfb, xdotool, binutils); SHORT=1 for the form in CI
+	WINDOWS_TEST=1 $(GO) test $(if $(SHORT),-short) -count 1 -vet off -timeout 45m -v -run '^TestWindows' $(E2E)
+
 # uPlot draws the charts of the page. Its files are in the tree as they come from npm; to renew them change the version, make
 # this, and look at the charts with page-test.
 UPLOT := 1.6.32
@@ -182,7 +186,7 @@ nightly: ## run what takes too long for every change (an hour on two cores)
 	GRID_PROGRAM_MIB=50 CHAOS_SEEDS=3 $(MAKE) test-all
 	$(MAKE) race-office
 	$(MAKE) fuzz FUZZTIME=$(NIGHTLY_FUZZTIME)
-	$(MAKE) packages systemd msi-test
+	$(MAKE) packages systemd msi-test windows-test
 	$(MAKE) days DAYS=$(NIGHTLY_DAYS) FIRST=$$(($$(date +%s) / 86400 * $(NIGHTLY_DAYS)))
 
 # The days come last, because they take the longest. After an interruption, continue with make days FIRST=N.
