@@ -50,7 +50,7 @@ var plantedBugs = []plantedBug{
 				if l.Unit(u.Unit, job.Manifest.Created).Status.String() == "accepted" { return }
 			}
 		}`,
-		fault: "lying agent", finds: []string{"two stewards show"},
+		fault: "lying agent", finds: []string{"two stewards show", "does not see that outcomes differ"},
 	},
 }
 
