@@ -46,9 +46,9 @@ func (c *chaos) returnOwner(m *gridtest.Machine, absence func() time.Duration) {
 	}
 	stay := []time.Duration{longVisit, shortVisit}[c.visits%2]
 	c.visits++
-	name, visit := "owner of "+m.IP, &spell{from: time.Now()}
+	name, returned := "owner of "+m.IP, time.Now()
 	c.t.Logf("%s %s returns for %s", c.clock(), name, stay)
-	c.spells, c.struck[m] = append(c.spells, visit), true
+	c.turned, c.struck[m] = append(c.turned, returned), true
 	m.Owner.Types(true)
 	frozenAt := make(chan time.Duration, 1)
 	time.AfterFunc(freezeWithin, func() { frozenAt <- m.Computed() })
@@ -57,11 +57,10 @@ func (c *chaos) returnOwner(m *gridtest.Machine, absence func() time.Duration) {
 		if more := m.Computed() - before; more > 0 {
 			c.t.Errorf("P9: %s: units ran for %s while the %s was typing", c.clock(), more, name)
 		}
-		if n := len(c.InHand(m)); n > 0 && time.Since(visit.from) >= longVisit {
+		if n := len(c.InHand(m)); n > 0 && time.Since(returned) >= longVisit {
 			c.t.Errorf("P9: %s: %d units are still loaded %s after the %s returned", c.clock(), n, longVisit, name)
 		}
 		m.Owner.Types(false)
-		visit.to = time.Now()
 		delete(c.struck, m)
 		c.bring(m)
 		c.in(absence(), again)

@@ -110,7 +110,7 @@ type chaos struct {
 	active  map[string]func()          // faults that last, and what ends them
 	hit     []hit                      // runs that faults ended
 	spells  []*spell                   // of all faults
-	turned  []time.Time                // when owners started machines or shut them down
+	turned  []time.Time                // when owners started machines, returned to them or shut them down
 	visits  int                        // times that an owner returned to a working PC
 	once    onceThere
 	bait    *work             // that an agent is to lie about
