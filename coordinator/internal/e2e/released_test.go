@@ -56,9 +56,12 @@ var buildReleased = sync.OnceValues(func() (string, error) {
 // releasedGrid starts a grid of released programs. Set its programs to "" to start this tree's from then on.
 func releasedGrid(t *testing.T, agents int) *grid {
 	t.Helper()
+	if err := exec.Command("git", "cat-file", "-e", releasedCommit).Run(); err != nil {
+		t.Skipf("this checkout lacks the released commit (a shallow clone needs git fetch --unshallow): %v", err)
+	}
 	programs, err := buildReleased()
 	if err != nil {
-		testenv.Missing(t, "cannot build the released programs (a shallow clone needs git fetch --unshallow): %v", err)
+		t.Fatalf("build the released programs: %v", err)
 	}
 	g := emptyGridOf(t, patience, programs)
 	g.coordinator.start()
