@@ -57,7 +57,7 @@ func (c *control) Leave(req *gridv1.LeaveRequest, stream grpc.ServerStreamingSer
 		return errors.Join(err, a.stay(context.WithoutCancel(ctx)))
 	}
 	if err != nil {
-		a.log.Warn("leaving all the same", "err", err)
+		a.log.Warn("leaving anyway", "err", err)
 	}
 	a.checkOut(stream.Context())
 	err = stream.Send(&gridv1.LeaveProgress{Done: true})

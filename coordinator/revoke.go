@@ -37,7 +37,7 @@ func (s *control) Revoke(ctx context.Context, req *gridv1.RevokeRequest) (*gridv
 	counts := func(r identity.Revocation) bool { return !before.Has(r.Key) && c.node.Revocations().Has(r.Key) }
 	if err != nil && slices.ContainsFunc(list, counts) {
 		return nil, jobs.WithHint(fmt.Errorf("it is revoked, and %d of %d agents that are on know, but this coordinator cannot keep it: %w", told, of, err),
-			"free space on its disk; after a restart it hears of it from them")
+			"free space on its disk; after a restart it gets the revocation from the agents")
 	}
 	if err != nil {
 		return nil, err

@@ -10,5 +10,5 @@ import (
 
 // Serve refuses: only the service managers of Windows and macOS want more of a daemon than to run.
 func Serve(context.Context, Service, func(context.Context) error) error {
-	return jobs.WithHint(jobs.Errorf(jobs.Unsupported, "only the service managers of Windows and macOS call this"), "use the run verb")
+	return jobs.WithHint(jobs.Errorf(jobs.Unsupported, "only the service managers of Windows and macOS call this"), "use the run command")
 }

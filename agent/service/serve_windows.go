@@ -56,7 +56,7 @@ func Serve(ctx context.Context, s Service, run func(context.Context) error) erro
 	signal.Notify(make(chan os.Signal, 1), os.Interrupt, syscall.SIGTERM)
 	h := &manager{run: run, parent: context.WithoutCancel(ctx), ready: make(chan struct{}), events: make(chan Event, maxEvents), log: events}
 	if err := svc.Run(s.Name, h); err != nil {
-		h.err = jobs.WithHint(fmt.Errorf("not called by the service manager: %w", err), "use the run verb")
+		h.err = jobs.WithHint(fmt.Errorf("not called by the service manager: %w", err), "use the run command")
 	}
 	if h.err != nil {
 		fmt.Fprintln(os.Stderr, h.err)

@@ -56,7 +56,7 @@ func privileged() error {
 	}
 	if _, err := os.Stat("/run/systemd/system"); err != nil {
 		return jobs.WithHint(jobs.Errorf(jobs.Unsupported, "this machine is not run by systemd"),
-			"have the system's own means start the program's run verb")
+			"start the program's run command from the system's service manager")
 	}
 	return nil
 }

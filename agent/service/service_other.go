@@ -14,7 +14,7 @@ import (
 // unsupported is the error on a system whose services are not known here.
 func unsupported() error {
 	return jobs.WithHint(jobs.Errorf(jobs.Unsupported, "services of %s are not supported", runtime.GOOS),
-		"have the system's own means start the program's run verb")
+		"start the program's run command from the system's service manager")
 }
 
 func (s Service) definition() ([]file, error) { return nil, unsupported() }

@@ -32,10 +32,12 @@ func (p Progress) Complete() bool { return p.Accepted == p.Units }
 
 func (p *Progress) add(status ledger.Status) {
 	p.Units++
-	if status == ledger.Accepted {
+	switch status {
+	case ledger.Accepted:
 		p.Accepted++
-	} else if status == ledger.Failed || status == ledger.Conflict {
+	case ledger.Failed, ledger.Conflict:
 		p.Failed++
+	default: // still open, or ended with its job
 	}
 }
 

@@ -26,7 +26,7 @@ func (l *loader) programOrCommand(f map[string]yamlfile.Field) {
 	for _, word := range words {
 		l.template(f["command"], word)
 	}
-	j.Runtime, j.Args = RuntimeNative, append(words, l.args(f["args"])...)
+	j.Runtime, j.Args = RuntimeNative, slices.Concat(words, l.args(f["args"]))
 	if len(words) > 0 {
 		l.shipCommand(f["command"], j.Args)
 	}

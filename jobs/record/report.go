@@ -172,7 +172,7 @@ func (u *UnitReport) check() error {
 		return jobs.Errorf(jobs.Invalid, "report: unit %d: neither an outcome nor a failure", u.Unit)
 	}
 	if u.Failure.Kind > jobs.FailureInput || (!u.Failure.Failed() && u.Failure.Text != "") {
-		return jobs.Errorf(jobs.Invalid, "report: unit %d: %s is no failure that this version knows", u.Unit, u.Failure.Kind)
+		return jobs.Errorf(jobs.Invalid, "report: unit %d: %s is a failure kind that this version does not know", u.Unit, u.Failure.Kind)
 	}
 	if len(u.Failure.Text) > jobs.MaxFailureText || !utf8.ValidString(u.Failure.Text) {
 		return jobs.Errorf(jobs.Invalid, "report: unit %d: failure text of %d bytes, expected at most %d of UTF-8",

@@ -75,7 +75,7 @@ func clearStale(path string) error {
 		return jobs.Errorf(jobs.Unavailable, "look for an older socket: %w", err)
 	}
 	if info.Mode().Type() != fs.ModeSocket {
-		return jobs.WithHint(jobs.Errorf(jobs.Exists, "%s is there and is no socket", path), "move it away, or name another path")
+		return jobs.WithHint(jobs.Errorf(jobs.Exists, "%s exists and is not a socket", path), "move it away, or name another path")
 	}
 	c, err := net.DialTimeout("unix", path, probeTimeout)
 	if err == nil {
@@ -109,7 +109,7 @@ func DefaultPath(state string) string {
 func onConn(c net.Conn, f func(fd int) error) error {
 	u, ok := c.(*net.UnixConn)
 	if !ok {
-		return fmt.Errorf("%T is no connection of Listen", c)
+		return fmt.Errorf("%T is not a connection from Listen", c)
 	}
 	raw, err := u.SyscallConn()
 	if err != nil {

@@ -59,7 +59,7 @@ func dial(ctx context.Context, path string) (net.Conn, error) {
 		err = windows.ProcessIdToSessionId(windows.GetCurrentProcessId(), &own)
 	}
 	if err == nil && session != services && session != own {
-		err = jobs.Errorf(jobs.Denied, "a program of session %d listens at %s, which is no service", session, path)
+		err = jobs.Errorf(jobs.Denied, "a program of session %d listens at %s, and is not a service", session, path)
 	}
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
@@ -137,7 +137,7 @@ func (c *Caller) readToken(pid uint32) error {
 func pipeHandle(c net.Conn) (windows.Handle, error) {
 	f, ok := c.(interface{ Fd() uintptr })
 	if !ok {
-		return 0, fmt.Errorf("%T is no connection of Listen", c)
+		return 0, fmt.Errorf("%T is not a connection from Listen", c)
 	}
 	return windows.Handle(f.Fd()), nil
 }

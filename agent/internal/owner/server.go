@@ -143,7 +143,7 @@ func (s *Server) Panel(ctx context.Context, _ *gridv1.PanelRequest) (*gridv1.Pan
 		return nil, err
 	}
 	if s.panel == nil {
-		return nil, jobs.WithHint(jobs.Errorf(jobs.Unsupported, "this agent has no page"), "`gridagent status` tells the same")
+		return nil, jobs.WithHint(jobs.Errorf(jobs.Unsupported, "this agent has no page"), "`gridagent status` shows the same information")
 	}
 	return &gridv1.PanelReply{Url: s.panel()}, nil
 }

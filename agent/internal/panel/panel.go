@@ -233,7 +233,7 @@ func (p *Panel) change(do func(*http.Request) error) http.HandlerFunc {
 			http.Error(w, "The agent has restarted. Go back, reload the page and try again.", http.StatusForbidden)
 		default:
 			if err := do(r); err != nil {
-				p.o.Log.Warn("cannot do what the owner asked for on the page", "err", err)
+				p.o.Log.Warn("cannot carry out the owner's request from the panel", "err", err)
 				p.show(w, r, http.StatusInternalServerError, err.Error())
 				return
 			}

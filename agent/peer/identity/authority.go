@@ -46,7 +46,7 @@ func Create(dir *os.Root) (*Authority, error) {
 	for _, name := range []string{rootFile, rootKeyFile, issuingFile, keyFile, chainFile} {
 		if _, err := dir.Stat(name); !errors.Is(err, fs.ErrNotExist) {
 			return nil, jobs.WithHint(jobs.Errorf(jobs.Exists, "%s has a %s already", dir.Name(), name),
-				"a new grid needs a folder of its own; what is there may be the only copy of a grid's keys")
+				"a new grid needs a folder of its own; this one may hold the only copy of a grid's keys")
 		}
 	}
 	key, err := NewKey()

@@ -29,7 +29,7 @@ type Grant struct {
 func (g Grant) check() error {
 	switch {
 	case g.Role < peer.Agent || g.Role > peer.Operator:
-		return jobs.Errorf(jobs.Invalid, "%s is no role to give away", g.Role)
+		return jobs.Errorf(jobs.Invalid, "%s is not a role that can be granted", g.Role)
 	case g.Role == peer.Agent && (g.Class < peer.AlwaysOn || g.Class > peer.Laptop):
 		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "an agent without a class"),
 			"name one of always-on, office and laptop")

@@ -163,7 +163,7 @@ func pathToRoot(certs []*x509.Certificate, at time.Time) ([]*x509.Certificate, e
 		return nil, jobs.Errorf(jobs.Denied, "verify certificate: %w", err)
 	}
 	if len(paths[0]) < 2 {
-		return nil, jobs.Errorf(jobs.Denied, "the root certificate is nobody's own")
+		return nil, jobs.Errorf(jobs.Denied, "the root certificate cannot identify a peer")
 	}
 	return paths[0], nil
 }

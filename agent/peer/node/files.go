@@ -74,7 +74,7 @@ func SavePeers(dir *os.Root, addresses []string) error {
 func LoadPeers(dir *os.Root) ([]string, error) {
 	var addresses []string
 	if err := loadJSON(dir, peersFile, &addresses); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, withHint(err, "remove it: it is made anew, the coordinator's address is kept elsewhere")
+		return nil, withHint(err, "remove it: it is recreated, and the coordinator's address is kept elsewhere")
 	}
 	return slices.Clip(addresses[:min(len(addresses), MaxPeers)]), nil
 }

@@ -81,7 +81,7 @@ func (n *Node) keepReachable(ctx context.Context) {
 			}
 			if n.Behind() {
 				n.update(func(s *gossip.State) { s.Reachable = false })
-				n.unreachable.Store(new("this laptop has found nobody of its pool, and runs nothing until it does"))
+				n.unreachable.Store(new("this laptop has reached no peer, and runs nothing until it does"))
 				return reachEvery
 			}
 			n.update(func(s *gossip.State) { s.Reachable = true })

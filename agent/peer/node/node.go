@@ -271,10 +271,10 @@ func (n *Node) listen(ctx context.Context, id *identity.Identity) error {
 		return err
 	}
 	if n.place.nowhere {
-		why := fmt.Sprintf("this machine has no network yet: there is no way to any of the peers that it knows (%d)", len(peers))
+		why := fmt.Sprintf("this machine has no network yet: there is no route to any known peer (%d)", len(peers))
 		n.unreachable.Store(&why)
 		n.log.Warn("alone until this machine has a network: no route to any known peer", "peers", len(peers),
-			"hint", "where others reach it all the same, say at which address with --advertise IP:port")
+			"hint", "if peers can reach it anyway, give its address with --advertise IP:port")
 	}
 	n.listener = rpc.Listen(n.o.Network.Listener, rpc.ListenOptions{Identity: n.Identity, Accept: n.o.Accept, Met: n.met, Log: n.o.Log})
 	n.gossip, err = gossip.New(gossip.Options{

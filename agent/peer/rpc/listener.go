@@ -146,7 +146,7 @@ func (l *Listener) serve(raw net.Conn) {
 	case to <- c:
 	case <-ctx.Done():
 		c.release()
-		l.drop(raw, jobs.Errorf(jobs.Unavailable, "nobody takes connections: %w", ctx.Err()))
+		l.drop(raw, jobs.Errorf(jobs.Unavailable, "the listener accepts no connections: %w", ctx.Err()))
 	}
 }
 

@@ -39,7 +39,7 @@ type Config struct {
 }
 
 // configText is what init writes; what it says are the defaults.
-const configText = `# What the coordinator admits, and what it reckons with. Read when it starts.
+const configText = `# The coordinator's limits and prices. Read at start.
 
 # Who runs this grid, as the owners of PCs see it on their panel. A PC learns the name when it joins or renews its
 # certificate, which it does every week.

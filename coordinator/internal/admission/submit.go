@@ -87,7 +87,7 @@ func (s *Service) Submit(ctx context.Context, req *gridv1.SubmitRequest) (*gridv
 
 func (s *Service) check(env record.Envelope, who identity.Caller, now time.Time) (*manifest.Manifest, error) {
 	if env.Type != record.TypeManifest {
-		return nil, jobs.Errorf(jobs.Invalid, "%.80q is no manifest", env.Type)
+		return nil, jobs.Errorf(jobs.Invalid, "%.80q is not a manifest", env.Type)
 	}
 	if err := env.Verify(who.ID); err != nil {
 		return nil, err

@@ -25,7 +25,7 @@ const (
 	// minTokenPrefix is how many characters of its ID name a token.
 	minTokenPrefix = 6
 
-	askForToken = "ask the operator for a new one: `gridcoordinator token`" //nolint:gosec // a hint, not a credential
+	askForToken = "ask the operator for a new one: `gridcoordinator token`"
 )
 
 // decodeToken reads an entry. One without a readable state counts as used.

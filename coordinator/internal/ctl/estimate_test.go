@@ -13,8 +13,9 @@ import (
 
 func TestEstimateArithmetic(t *testing.T) {
 	s := &estimate.Sample{Units: 1000}
-	for _, d := range []time.Duration{5, 7, 6} {
-		s.Add(jobs.Times{CPU: d * time.Minute, Wall: d * time.Minute}, uint64(d)<<20)
+	for _, n := range []uint64{5, 7, 6} {
+		d := time.Duration(n) * time.Minute
+		s.Add(jobs.Times{CPU: d, Wall: d}, n<<20)
 	}
 	prices := costs.Settings{WattsPerCore: 10, PricePerKWh: 0.3, Currency: "EUR", Prices: []costs.Price{{Name: "cloud", PerCoreHour: 0.05}}}
 	v := newEstimateView(&manifest.Manifest{Units: 1000, Bundle: 1, Memory: 64 << 20}, s, poolFacts{slots: 40, prices: prices})

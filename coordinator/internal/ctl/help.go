@@ -29,7 +29,7 @@ func addGroups(root *cobra.Command, groups []group) {
 func newHelpCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "help [VERB]",
-		Short:   "Explain a verb",
+		Short:   "Explain a command",
 		Long:    "help explains a command or topic, as --help does.",
 		Example: "  gridctl help submit\n  gridctl help environment",
 		RunE: func(cmd *cobra.Command, args []string) error {

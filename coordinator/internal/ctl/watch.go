@@ -78,7 +78,7 @@ func (a *app) unwatched(ctx context.Context, err error) error {
 	if ctx.Err() == nil || errors.As(err, &timeout) {
 		return err
 	}
-	a.say("the jobs go on")
+	a.say("the jobs keep running")
 	return nil
 }
 

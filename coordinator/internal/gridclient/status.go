@@ -272,6 +272,7 @@ func unite(replies []*gridv1.SummaryReply) standing {
 	return standing{reply: reply, agreed: closed >= min(2, len(replies)), perhaps: closed > 0}
 }
 
+// Summary asks one steward for the counts of a shard.
 func (g *Client) Summary(ctx context.Context, shard jobs.ShardID, m peer.Member) (reply *gridv1.SummaryReply, err error) {
 	err = g.Call(ctx, m, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		reply, err = gridv1.NewStewardClient(conn).Summary(ctx, &gridv1.SummaryRequest{Shard: records.ShardToProto(shard)})

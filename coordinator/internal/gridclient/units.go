@@ -80,6 +80,7 @@ func (g *Client) Tries(ctx context.Context, job records.Job, unit uint64, all bo
 	return tries, g.Store.Explain(why)
 }
 
+// ShardOf returns the shard that a unit belongs to.
 func ShardOf(job records.Job, unit uint64) jobs.ShardID {
 	m := job.Manifest
 	return jobs.ShardID{Job: job.ID, Shard: m.ShardOf(m.BundleOf(unit))}

@@ -138,7 +138,7 @@ func (l *layout) read() (*Table, *yamlfile.Problem) {
 		if bad, ok := errors.AsType[*csv.ParseError](err); ok {
 			return nil, problemAt(l.line+bad.StartLine-1, bad.Err.Error(), `put the cell in quotes, and write a " inside it as ""`)
 		}
-		if err != nil { // A string has no other error than its end.
+		if errors.Is(err, io.EOF) { // A string has no other error than its end.
 			return t, nil
 		}
 		if isHeader || isBlank(strings.Join(row, "")) {
