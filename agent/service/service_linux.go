@@ -124,7 +124,7 @@ func (s Service) Check() error {
 func (s Service) unpackaged() error {
 	if _, err := os.Stat("/usr/lib/systemd/system/" + s.unitName()); err == nil {
 		return jobs.WithHint(jobs.Errorf(jobs.Exists, "%s is installed by a package", s.Name),
-			"flags belong into a drop-in: systemctl edit %s; to be rid of it, remove the package, and %s if it is there", s.Name, s.unitPath())
+			"put flags into flags.yaml in %s; to uninstall, remove the package, and %s if it exists", s.State, s.unitPath())
 	}
 	return nil
 }
