@@ -111,6 +111,9 @@ func placeOf(ctx context.Context, n Network, advertise string, peers []string) (
 		return place{address: at(a.Addr())}, nil
 	}
 	if ip, by, ok := wayTo(ctx, peers); ok {
+		if ip.IsLoopback() { // A host name may resolve to loopback while the network is down, so keep watching all peers.
+			return place{address: at(ip), by: peers}, nil
+		}
 		return place{address: at(ip), by: []string{by}}, nil
 	}
 	if len(peers) > 0 {
