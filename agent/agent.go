@@ -59,7 +59,8 @@ type Options struct {
 	Lease      steward.Lease // zero: the defaults; the same on all agents of a pool
 	Runner     worker.Runner
 	Runtime    string // what the Runner is, named in reports
-	// Native returns the result of the Runner's sandbox self-test, without blocking. If it is nil, native jobs are declined.
+	// Native returns the result of the Runner's sandbox self-test. It is called only while native jobs are allowed, and
+	// only the first call may take time. If it is nil, native jobs are declined.
 	Native  func() error
 	Metrics net.Listener // plain HTTP for Prometheus; nil: none
 	Log     *slog.Logger

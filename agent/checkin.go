@@ -38,11 +38,11 @@ func Details() (*gridv1.MachineDetails, error) {
 
 // sandboxState returns the state of the sandbox and, if it is ready, the platform of native jobs.
 func (a *Agent) sandboxState() (state, platform string) {
-	if a.o.Native != nil && a.o.Native() != nil {
-		return "unavailable", ""
-	}
-	if allowed, err := a.NativeState(); !allowed || err != nil {
+	switch allowed, err := a.NativeState(); {
+	case !allowed:
 		return "off", ""
+	case err != nil:
+		return "unavailable", ""
 	}
 	return "ready", environment.Platform()
 }

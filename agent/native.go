@@ -35,15 +35,18 @@ func (a *Agent) NativeState() (allowed bool, selfTest error) {
 	if !a.offersNative() {
 		return false, errNativeOff
 	}
-	if !a.owned || a.o.Owner.Policy == nil {
-		return true, a.o.Native()
-	}
-	p, _ := a.o.Owner.Policy.Policy() // The last valid policy applies; status shows the error.
-	return p != nil && p.Native, a.o.Native()
+	return true, a.o.Native()
 }
 
 func (a *Agent) offersNative() bool {
-	return a.o.Native != nil && (!a.owned || a.o.OwnerAway || a.o.Owner.Policy != nil)
+	switch {
+	case a.o.Native == nil:
+		return false
+	case !a.owned || a.o.Owner.Policy == nil:
+		return !a.owned || a.o.OwnerAway
+	}
+	p, _ := a.o.Owner.Policy.Policy() // The last valid policy applies; status shows the error.
+	return p != nil && p.Native
 }
 
 // environmentStore is a Runner that installs environments on this agent's disk.

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"sync"
 	"time"
 
 	"github.com/shirou/gopsutil/v3/mem"
@@ -193,22 +194,20 @@ func (d *daemon) start(ctx context.Context) error {
 	return err
 }
 
-// testSandbox runs the sandbox self-test and returns agent.Options.Native. A PC always runs it, because its policy may allow
-// native jobs at any time.
+// testSandbox returns agent.Options.Native. The self-test runs once: now if native jobs are allowed, else when a PC's policy
+// first allows them.
 func (d *daemon) testSandbox(ctx context.Context) func() error {
-	owned := d.class != peer.AlwaysOn
+	owned, pool := d.class != peer.AlwaysOn, d.pool
 	if !owned && !d.flags.native {
 		return nil
 	}
-	err := d.pool.CheckNative(ctx, owned)
-	if err != nil {
-		level := slog.LevelError
-		if owned {
-			level = slog.LevelInfo
+	selfTest := sync.OnceValue(func() error { return pool.CheckNative(context.WithoutCancel(ctx), owned) })
+	if p, _ := d.side.policy.Policy(); !owned || p != nil && p.Native { // Status shows an invalid policy.
+		if err := selfTest(); err != nil {
+			d.log.Error("the sandbox self-test failed; native jobs are declined", "err", err, "hint", jobs.HintOf(err))
 		}
-		d.log.Log(ctx, level, "the sandbox self-test failed; native jobs are declined", "err", err, "hint", jobs.HintOf(err))
 	}
-	return func() error { return err }
+	return selfTest
 }
 
 // listenForMetrics opens the page for Prometheus, if there is to be one.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -32,9 +33,10 @@ away: {cores: 100%, memory: 90%}
 // pc is an agent's PC as far as the owner's side sees it: what the helper in the owner's session reports over the agent's
 // socket, and the folders of the system.
 type pc struct {
-	g     *grid
-	agent *daemon
-	root  string
+	g          *grid
+	agent      *daemon
+	root       string
+	stopHelper func()
 
 	mu     sync.Mutex // guards everything below
 	input  time.Time
@@ -44,6 +46,12 @@ type pc struct {
 
 // addPC starts an agent of a class whose owner is away, on mains.
 func (g *grid) addPC(class string, flags ...string) *pc {
+	g.t.Helper()
+	return g.addPCWith(class, "", nil, flags...)
+}
+
+// addPCWith is addPC with more lines of policy, and a change to how the agent is started.
+func (g *grid) addPCWith(class, policy string, on func(*exec.Cmd) error, flags ...string) *pc {
 	g.t.Helper()
 	p := &pc{g: g, root: g.path("system"), input: time.Now().Add(-time.Hour), said: make(chan struct{}, 1)}
 	for _, file := range []string{"stat", "meminfo", "diskstats"} { // as they are: nobody else uses this PC
@@ -57,18 +65,20 @@ func (g *grid) addPC(class string, flags ...string) *pc {
 	p.agent = g.daemon("gridagent", "pc", append(flags, "--cores", "1", "--lease-period", "2s", "--lease-ttl", "10s",
 		"--signals-root", p.root, "--signals-bus", "unix:path="+filepath.Join(p.root, "none"))...)
 	g.must("gridagent", "join", "--state", p.agent.state, g.token("--class", class))
-	if err := os.WriteFile(filepath.Join(p.agent.state, "policy.yaml"), []byte(quick), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(p.agent.state, "policy.yaml"), []byte(quick+policy), 0o600); err != nil {
 		g.t.Fatal(err)
 	}
+	p.agent.on = on
 	p.agent.start()
 	g.agents = append(g.agents, p.agent)
 	ctx, cancel := context.WithCancel(g.ctx)
 	var helping sync.WaitGroup
 	helping.Go(func() { p.help(ctx) })
-	g.t.Cleanup(func() {
+	p.stopHelper = func() {
 		cancel()
 		helping.Wait()
-	})
+	}
+	g.t.Cleanup(p.stopHelper)
 	return p
 }
 
