@@ -59,7 +59,7 @@ func TestListenRefuses(t *testing.T) {
 		text string
 	}{
 		"a living agent":          {living, jobs.Exists, "listens at"},
-		"a file":                  {file, jobs.Exists, "is no socket"},
+		"a file":                  {file, jobs.Exists, "is not a socket"},
 		"a folder open to all":    {open, jobs.Denied, "can be written by others"},
 		"a path that is too long": {"/" + strings.Repeat("x", 200), jobs.Invalid, "has 201 bytes"},
 	} {

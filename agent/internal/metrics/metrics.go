@@ -51,7 +51,7 @@ var (
 	offered = desc("agent_offered_cores", "Cores that the agent offers in the pool; of a PC with an owner it changes at most every ten minutes.")
 	useful  = desc("agent_useful_cpu_seconds_total", "CPU time of units that ended well here.")
 	units   = desc("agent_units_total", "Units that ended here.", "result")
-	running = desc("agent_executors", "Executors that have a unit now, by whether they run or are frozen; not exported on a PC with an owner.", "state")
+	running = desc("agent_executors", "Executors that have a unit now, by whether they go on; not of a PC with an owner.", "state")
 
 	blobBytes   = desc("agent_blob_bytes", "Programs, inputs, results and checkpoints that are kept here.")
 	blobQuota   = desc("agent_blob_quota_bytes", "What may be kept here; 0: there is no limit.")

@@ -127,8 +127,8 @@ func TestUnknownTypesRefused(t *testing.T) {
 		{"by somebody unknown", without(j.later("x", w.agents[0]), 0), "no certificate of signer", false},
 		{"forged", forge(j.later("x", w.operator), w.operator.Key), "does not match", true},
 		{"with two signatures", two, "expected one", true},
-		{"a receipt", w.signed(record.TypeReceipt, []byte{1}, w.agents[0]), "no record for a store", true},
-		{"a checkpoint's note", w.signed(record.TypeCheckpoint, []byte{1}, w.agents[0]), "no record for a store", true},
+		{"a receipt", w.signed(record.TypeReceipt, []byte{1}, w.agents[0]), "cannot be stored as a record", true},
+		{"a checkpoint's note", w.signed(record.TypeCheckpoint, []byte{1}, w.agents[0]), "cannot be stored as a record", true},
 	})
 }
 

@@ -128,7 +128,7 @@ func TestSubmitForged(t *testing.T) {
 	}
 	payload := j.envelope(t).Payload
 	refused(t, send(record.Sign(record.TypeManifest, payload, p.bob.Key)), jobs.Denied, "has not signed")
-	refused(t, send(record.Sign(record.TypeReport, payload, p.alice.Key)), jobs.Invalid, "is no manifest")
+	refused(t, send(record.Sign(record.TypeReport, payload, p.alice.Key)), jobs.Invalid, "is not a manifest")
 	refused(t, send(record.Sign(record.TypeManifest, []byte("nonsense"), p.alice.Key)), jobs.Invalid, "manifest")
 	changed := j.envelope(t)
 	changed.Payload = bytes.Replace(changed.Payload, []byte("forged"), []byte("FORGED"), 1)

@@ -362,7 +362,7 @@ func TestLogsOfRunsThatAreGone(t *testing.T) {
 	}
 	var stdout, stderr bytes.Buffer
 	err := (&app{stdout: &stdout, stderr: &stderr}).printTries(t.Context(), p.Client, loggedUnit{number: 0, job: p.job, index: 0}, tries, logsOptions{})
-	if err == nil || stdout.String() != "first\nthird\n" || strings.Count(stderr.String(), "not to be had") != 1 {
+	if err == nil || stdout.String() != "first\nthird\n" || strings.Count(stderr.String(), "output is unavailable") != 1 {
 		t.Errorf("%v, printed %q, said %q", err, &stdout, &stderr)
 	}
 }

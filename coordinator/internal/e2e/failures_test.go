@@ -223,7 +223,7 @@ func TestOffice(t *testing.T) {
 	g := newGrid(t, office)
 	job := g.job("office", 4, 1, "")
 	g.must("gridctl", "run", job, "-d", "local")
-	g.exits(124, "gridctl", "submit", job, "--wait", "--timeout", "3s").says(t, "the job goes on")
+	g.exits(124, "gridctl", "submit", job, "--wait", "--timeout", "3s").says(t, "the job keeps running")
 	if s := g.status("office"); s.Open != 4 || s.Stewards != 1 {
 		t.Errorf("status with an office agent only: %+v", s)
 	}

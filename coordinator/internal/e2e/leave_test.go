@@ -43,7 +43,7 @@ func TestLeave(t *testing.T) {
 	// The last one has nobody to hand over to.
 	last := g.agents[2]
 	g.exits(1, "gridagent", "leave", "--state", last.state, "--timeout", "2s").
-		says(t, "to hand over: ", "not handed over in time: ", "hint: the agent goes on; ")
+		says(t, "to hand over: ", "not handed over in time: ", "hint: the agent keeps running; ")
 	if s := g.agentStatus(last); !s.Running || s.Draining != "" {
 		t.Errorf("status after a leave that did not work: %+v", s)
 	}

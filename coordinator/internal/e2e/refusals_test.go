@@ -100,7 +100,7 @@ func TestStateFolders(t *testing.T) {
 		t.Error("a folder was made by a command that failed")
 	}
 	g.exits(2, "gridcoordinator", "token", "--state", g.coordinator.state).says(t, "an agent without a class", "hint: name one of")
-	g.exits(2, "gridcoordinator", "token", "--state", g.coordinator.state, "--role", "king").says(t, `"king" is no role`)
+	g.exits(2, "gridcoordinator", "token", "--state", g.coordinator.state, "--role", "king").says(t, `"king" is not a role`)
 }
 
 // TestDamagedFolders starts an agent on state folders in which one thing is wrong. It says what, and what to do,
