@@ -17,7 +17,7 @@ WASI_SYSROOT ?= $(firstword $(patsubst %/include/wasm32-wasi,%,$(wildcard $(adds
 	/usr /usr/share/wasi-sysroot /usr/local /opt/wasi-sdk/share/wasi-sysroot))) /usr)
 
 .DELETE_ON_ERROR:
-.PHONY: help build examples examples-c demo test test-slow test-all monitoring page-test vendor-charts systemd packages race race-office fuzz bench microbench cross vet lint fmt proto verify tidy days nightly soak clean
+.PHONY: help build examples examples-c demo test test-slow test-all monitoring page-test vendor-charts systemd packages race race-core race-office fuzz bench microbench cross vet lint fmt proto verify tidy days nightly soak clean
 
 help: ## show this
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -122,6 +122,9 @@ RACEFLAGS ?= -short
 race: $(TOOLS)/gotestsum ## run the short tests with the race detector (needs a C compiler)
 	@deploy/tools/race.sh $(RACEFLAGS) $$($(GO) list ./... | grep -vE '$(SEQUENTIAL)')
 
+race-core: $(TOOLS)/gotestsum ## run the race detector on scheduling, gossip and blob transfer, as CI does
+	@deploy/tools/race.sh $(RACEFLAGS) ./agent/internal/worker ./agent/peer/steward ./agent/peer/gossip ./agent/peer/blobs ./agent/peer/rpc
+
 race-office: $(TOOLS)/gotestsum ## simulate two hours of an office with faults, with the race detector
 	@TEST_SUITE=nightly CHAOS_SEEDS=2 deploy/tools/race.sh -run '^TestChaos$$' ./coordinator/internal/gridtest
 
@@ -180,11 +183,11 @@ days: ## simulate DAYS days of an office with faults, in virtual time
 	deploy/tools/days.sh $(FIRST) $(DAYS)
 
 # Each night simulates two days with new seeds.
-NIGHTLY_FUZZTIME ?= 10s
+NIGHTLY_FUZZTIME ?= 5s
 NIGHTLY_DAYS ?= 2
 nightly: ## run what takes too long for every change (an hour on two cores)
 	GRID_PROGRAM_MIB=50 CHAOS_SEEDS=3 $(MAKE) test-all
-	$(MAKE) race-office
+	$(MAKE) race race-office
 	$(MAKE) fuzz FUZZTIME=$(NIGHTLY_FUZZTIME)
 	$(MAKE) packages systemd msi-test windows-test
 	$(MAKE) days DAYS=$(NIGHTLY_DAYS) FIRST=$$(($$(date +%s) / 86400 * $(NIGHTLY_DAYS)))

@@ -36,7 +36,7 @@ const (
 // every few seconds, the line between the subnets is cut in both directions and then in one, and halfway the
 // coordinator loses all but its keys. In the end every outcome is that of the undisturbed run.
 func TestChurn(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Nightly(t)
 	t.Parallel()
 	length := someChurn
 	if text := os.Getenv(churnVariable); text != "" {

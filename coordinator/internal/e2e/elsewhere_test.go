@@ -26,7 +26,7 @@ checkpoint: 1s
 // TestP3GoesOnElsewhere: the agent that runs a real program is killed, or stopped. Another one goes on from its checkpoint,
 // and the unit gives what it gives undisturbed.
 func TestP3GoesOnElsewhere(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Nightly(t)
 	t.Parallel()
 	g := newGrid(t, always, always, always)
 	job := g.example("tour", "small.yaml", filepath.Join(examples, "tour", "airports.csv"), filepath.Join(os.Getenv(binVariable), "tour.wasm"))

@@ -46,7 +46,7 @@ const (
 // keeps records and blobs of others. Whatever it acknowledged, and whatever others acknowledged of its own, is
 // on its disk after each kill.
 func TestP12Kills(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Nightly(t)
 	t.Parallel()
 	kills, seed := number(t, killsVariable, someKills), number(t, seedVariable, int(time.Now().UnixNano()&0xffffff))
 	points := failPoints(t)
@@ -337,7 +337,7 @@ func (k *killer) finish() {
 
 // TestOrdinaryBuild looks for fail points in a program as make builds it.
 func TestOrdinaryBuild(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Nightly(t)
 	t.Parallel()
 	ordinary := filepath.Join(t.TempDir(), "gridagent")
 	if err := goBuild(nil, "-o", ordinary, "./agent/cmd/gridagent"); err != nil {

@@ -227,7 +227,7 @@ func (p *pc) tells(command string, texts ...string) {
 // TestP9OwnerOfAPC has the owner of a PC type, lock the screen and pull the plug, as the agent hears of it from a helper
 // over its socket and from the system's own folders. Work stands still, goes on, goes back, and ends elsewhere.
 func TestP9OwnerOfAPC(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Nightly(t)
 	g := newGrid(t, always)
 	p := g.addPC(office)
 	g.awaitEligible(2)

@@ -87,7 +87,7 @@ func (b plantedBug) build(t *testing.T, command string, args ...string) {
 
 // TestPlantedBugsCompile fails when a change to the product outdates an overlay.
 func TestPlantedBugsCompile(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Nightly(t)
 	t.Parallel()
 	for _, bug := range plantedBugs {
 		bug.build(t, "build", "./agent/peer/"+filepath.Dir(bug.file))
