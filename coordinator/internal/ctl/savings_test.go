@@ -97,7 +97,7 @@ Assumptions; the PCs are on anyway, so only the extra power of busy cores counts
 func TestSavingsOfNothing(t *testing.T) {
 	r := reply()
 	r.Rows = nil
-	if got := show(t, formatTable, r); !strings.HasPrefix(got, "Core-hours") || !strings.Contains(got, "  5034.00  0.00    0 %\n\nAssumed") {
+	if got := show(t, formatTable, r); !strings.HasPrefix(got, "Core-hours") || !strings.Contains(got, "  5034.00  0.00    0 %\n\nAssumptions") {
 		t.Errorf("got\n%s", got)
 	}
 	r.Offered = nil
