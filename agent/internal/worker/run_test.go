@@ -412,3 +412,17 @@ func TestWakeIsFollowedAtOnce(t *testing.T) {
 	d.answered(d.s, reply, true, d.now)
 	asksAt("a wake before the answer", 0)
 }
+
+// TestOverdueUnitsCauseNoBusyLoop has exactly lowWater of work queued behind units that should have ended already.
+func TestOverdueUnitsCauseNoBusyLoop(t *testing.T) {
+	d := newDesk(10, 1)
+	p := d.programs[d.s.id.Job]
+	p.unit, d.s.askedAt = lowWater, d.now
+	d.lend(0, 2)
+	for range 2 {
+		d.running[&run{shard: d.s, program: p, since: d.now.Add(-time.Second)}] = struct{}{}
+	}
+	if wait := d.nextLook(d.now); wait != minAsk {
+		t.Errorf("the next step is in %s, expected %s", wait, minAsk)
+	}
+}

@@ -285,7 +285,7 @@ func (s *state) dropFor(sh *shard, number uint64, cause error) {
 // requeue puts units that a slot did not run before those that wait, unless they are no longer held.
 func (s *state) requeue(sh *shard, tasks []task) {
 	tasks = slices.DeleteFunc(tasks, func(t task) bool { return t.bundle.dropped })
-	sh.queue = append(tasks, sh.queue...)
+	sh.queue = slices.Insert(sh.queue, 0, tasks...)
 }
 
 // cancelDropped stops the units whose bundles are no longer held, and lets none of them begin.

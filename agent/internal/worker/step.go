@@ -418,7 +418,8 @@ func (w *Worker) nextLook(now time.Time) time.Duration {
 		next = earlier(next, w.metered.Add(meterEvery))
 	}
 	if supply := w.supply(now); !hungry && supply >= lowWater && supply-lowWater < askEvery {
-		next = earlier(next, now.Add(supply-lowWater+1))
+		// The supply does not shrink while a unit is overdue. Without a floor, one just above lowWater would be a busy loop.
+		next = earlier(next, now.Add(max(supply-lowWater+1, minAsk)))
 	}
 	for r := range w.running {
 		if len(r.ahead) > 0 {
