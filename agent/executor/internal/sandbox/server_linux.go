@@ -13,7 +13,7 @@ import (
 )
 
 // systemState is empty on Linux, where the namespaces hold the state.
-type systemState = struct{}
+type systemState = struct{} //nolint:unused // the server embeds it, and only Windows has fields in it
 
 func protectSelf() error {
 	if err := protectExecutable(); err != nil {
