@@ -25,11 +25,11 @@ def _use_local_pipes(function: str) -> None:
     def call(name: str, *args: int) -> "int | None":
         if name.startswith(_PIPES) and not name.startswith(_LOCAL_PIPES):
             name = _LOCAL_PIPES + name[len(_PIPES):]
-        return original(name, *args)
+        return original(name, *args)  # type: ignore[no-any-return]
 
     setattr(_winapi, function, call)
 
 
-os.mkdir = _Mkdir()
+os.mkdir = _Mkdir()  # type: ignore[assignment]
 for _function in ("CreateNamedPipe", "CreateFile", "WaitNamedPipe"):
     _use_local_pipes(_function)
