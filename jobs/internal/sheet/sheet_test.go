@@ -64,6 +64,22 @@ func TestAmbiguousTablesAreRefused(t *testing.T) {
 	}
 }
 
+func TestSuspectRowsAreKeptWithANote(t *testing.T) {
+	for text, want := range map[string]string{
+		"a,b\n,kg\nx,1\ny,2\n":     `the first row has "kg"`,
+		"a,b\nx,1\ny,2\nTotal,3\n": `the last row has "Total"`,
+		"a,b\nx,1\ny,2\nz,3\n":     "",
+	} {
+		got, problem := sheet.ReadTable([]byte(text), []string{"a"})
+		if problem != nil {
+			t.Fatal(problem)
+		}
+		if notes := strings.Join(got.Notes, ""); len(got.Columns[0]) != 3 || !strings.Contains(notes, want) || want == "" && notes != "" {
+			t.Errorf("%q: %q", text, got)
+		}
+	}
+}
+
 func FuzzReadTable(f *testing.F) {
 	f.Add([]byte("Title\n;a;b\n1;\"x\ny\";3\n"))
 	f.Add([]byte("sep=\"\na,b\n1,2\n"))

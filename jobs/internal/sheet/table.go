@@ -25,7 +25,7 @@ const (
 type Table struct {
 	Names   []string
 	Columns [][]string
-	Notes   []string // about content that was skipped
+	Notes   []string // about content that was skipped or may not be data
 }
 
 // ReadTable reads a table whose cells are separated by commas, semicolons, tabs or bars. It skips empty rows, empty columns
@@ -139,6 +139,7 @@ func (l *layout) read() (*Table, *yamlfile.Problem) {
 			return nil, problemAt(l.line+bad.StartLine-1, bad.Err.Error(), `put the cell in quotes, and write a " inside it as ""`)
 		}
 		if errors.Is(err, io.EOF) { // A string has no other error than its end.
+			t.noteSuspectRows()
 			return t, nil
 		}
 		if isHeader || isBlank(strings.Join(row, "")) {
