@@ -22,7 +22,7 @@ import (
 // TestP1DiskFull: the owner fills the disk of one of three agents to the last byte. The others finish the next job, what the full
 // one acknowledged before is there, and it comes back by itself when there is space.
 func TestP1DiskFull(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Nightly(t) // It waits for two checks of the disk, a minute apart.
 	t.Parallel()
 	g := newGrid(t, always, always)
 	state := g.path("agent3")
@@ -63,6 +63,9 @@ func TestP1DiskFull(t *testing.T) {
 	g.until("the agent takes part again", func() bool { return !draining() })
 	more := g.job("more", 40, 200e6, "")
 	g.must("gridctl", "run", more, "-d", "more-local")
+	for _, other := range g.agents[:2] { // They could finish the job before the small agent measures its free space again.
+		g.must("gridagent", "pause", "--state", other.state)
+	}
 	again := g.submit(more)
 	g.untilWorked(again, small)
 	g.must("gridctl", "results", again.String(), "--wait", "-d", "more-results")
