@@ -20,6 +20,8 @@ const (
 	// flushAfter and flushParts: everything that finished within it goes into one report.
 	flushAfter = time.Second
 	flushParts = 256
+	// maxFlushAfter replaces flushAfter in the middle of a long job; see flushDelay.
+	maxFlushAfter = 5 * time.Second
 	// partAfter is how long units that ended wait for the rest of their bundle: a kill loses no more of them than of a unit
 	// that is saved.
 	partAfter = manifest.DefaultCheckpoint
@@ -109,11 +111,30 @@ func (w *Worker) flushDue(now time.Time) bool {
 
 // flushTime is when what is finished shall be packed: at once where nothing is at hand that could go with it.
 func (w *Worker) flushTime() time.Time {
-	at := w.oldest.Add(flushAfter)
+	at := w.oldest.Add(w.flushDelay())
 	if len(w.finished) >= flushParts || w.bytes >= flushBytes || w.outOfWork() {
 		at = w.oldest
 	}
 	return later(at, w.flushRest)
+}
+
+// flushDelay is how long results wait to share a report. Each report is signed, synced and replicated, which is most of an
+// agent's overhead. The delay is short while a job is new or has no units queued here, because its submitter may be waiting.
+func (w *Worker) flushDelay() time.Duration {
+	delay := maxFlushAfter
+	var last *shard
+	for _, finished := range w.finished {
+		s := finished.bundle.shard
+		if s == last {
+			continue
+		}
+		p := w.programs[s.id.Job]
+		if p == nil || len(s.queue) == 0 || s.failed > 0 && s.failuresAreUrgent() {
+			return flushAfter
+		}
+		delay, last = min(delay, w.oldest.Sub(p.since)/2), s
+	}
+	return max(flushAfter, delay)
 }
 
 // outOfWork reports whether nothing runs, waits for a slot, or is on its way from a steward.

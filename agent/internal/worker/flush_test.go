@@ -296,3 +296,27 @@ func TestWhyManyUnitsFailed(t *testing.T) {
 		t.Error("after a restart texts are told in full again")
 	}
 }
+
+func TestFlushDelay(t *testing.T) {
+	for name, test := range map[string]struct {
+		age    time.Duration
+		leased uint32
+		failed uint64
+		want   time.Duration
+	}{
+		"new job":         {0, 2, 0, flushAfter},
+		"young job":       {6 * time.Second, 2, 0, 3 * time.Second},
+		"old job":         {time.Hour, 2, 0, maxFlushAfter},
+		"last unit":       {time.Hour, 1, 0, flushAfter},
+		"failure counted": {time.Hour, 2, 1, flushAfter},
+	} {
+		d := newDesk(2, 1)
+		d.programs[d.s.id.Job].since = d.now.Add(-test.age)
+		d.s.job.Manifest.MaxFailures, d.s.failed = 3, test.failed
+		d.lend(0, test.leased)
+		d.finishUnits(1, 1)
+		if got := d.flushDelay(); got != test.want {
+			t.Errorf("%s: results wait for %s, expected %s", name, got, test.want)
+		}
+	}
+}

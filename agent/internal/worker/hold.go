@@ -35,7 +35,7 @@ func (w *Worker) reportEarly(b *bundle, failed bool, now time.Time) {
 		w.finish(b, now)
 	}
 	if *first == 1 || s.onProbation() {
-		w.oldest = earlier(w.oldest, now.Add(-flushAfter))
+		w.oldest = earlier(w.oldest, now.Add(-maxFlushAfter))
 	}
 	if failed && s.failuresAreUrgent() {
 		b.failed++

@@ -365,7 +365,7 @@ func TestFlushAtTheEnd(t *testing.T) {
 	d := newDesk(3, 1)
 	d.lend(0, 2)
 	d.finishUnits(1, 1)
-	if d.flushDue(d.now) || !d.flushDue(d.now.Add(flushAfter)) {
+	if d.flushDue(d.now) || !d.flushDue(d.now.Add(maxFlushAfter)) {
 		t.Error("with units at hand, what is finished does not wait for them")
 	}
 	d.finishUnits(1, 1)
