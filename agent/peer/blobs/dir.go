@@ -1,7 +1,6 @@
 package blobs
 
 import (
-	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -9,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -253,105 +251,6 @@ func (s *Dir) mark(c Claim, d jobs.Digest) error {
 	return nil
 }
 
-// bytesOf is the file of a blob, which nobody relies on any more once it cannot be read.
-type bytesOf struct {
-	file *os.File
-	dir  *Dir
-	blob jobs.Digest
-}
-
-// Read implements io.Reader.
-func (r bytesOf) Read(p []byte) (int, error) {
-	n, err := r.file.Read(p)
-	if err != nil && !errors.Is(err, io.EOF) {
-		r.dir.saw(r.blob, time.Time{})
-	}
-	return n, err
-}
-
-// Close implements io.Closer.
-func (r bytesOf) Close() error { return r.file.Close() }
-
-// Open implements Store. The caller may read on while the blob is deleted.
-func (s *Dir) Open(d jobs.Digest) (io.ReadCloser, int64, error) {
-	size, err := s.use(d)
-	if err != nil {
-		return nil, 0, err
-	}
-	f, err := s.root.Open(d.String())
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, 0, notHere(d)
-	}
-	if err != nil {
-		s.saw(d, time.Time{})
-		return nil, 0, fmt.Errorf("open blob %s: %w", short(d), err)
-	}
-	return bytesOf{f, s, d}, size, nil
-}
-
-// Verify implements Store. A file that somebody removed counts as changed, so that the blob is fetched again. One that
-// cannot be read stays, for it may be read another time, or be the last copy.
-func (s *Dir) Verify(ctx context.Context, d jobs.Digest) error {
-	size, err := s.size(d)
-	if err != nil {
-		return err
-	}
-	err = s.reread(ctx, jobs.Blob{Digest: d, Size: size})
-	if err == nil {
-		s.saw(d, time.Now())
-		return nil
-	}
-	if ctx.Err() != nil {
-		return fmt.Errorf("verify blob %s: %w", short(d), context.Cause(ctx))
-	}
-	if jobs.KindOf(err) != jobs.Corrupt {
-		s.saw(d, time.Time{})
-		return err
-	}
-	return errors.Join(err, s.Delete(d))
-}
-
-// Scrub is Verify by whoever goes through all blobs: when a blob was right is written down, as the time of its
-// file, for a PC that is seldom on for long.
-func (s *Dir) Scrub(ctx context.Context, d jobs.Digest) error {
-	if err := s.Verify(ctx, d); err != nil {
-		return err
-	}
-	now := time.Now()
-	err := s.Disk.Do(func() error { return s.root.Chtimes(d.String(), now, now) })
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil // deleted meanwhile
-	}
-	return err
-}
-
-// Until returns a reader of r that gives nothing more when ctx has ended.
-func Until(ctx context.Context, r io.Reader) io.Reader { return until{r, ctx} }
-
-type until struct {
-	io.Reader
-	ctx context.Context
-}
-
-// Read implements io.Reader.
-func (u until) Read(p []byte) (int, error) {
-	if err := u.ctx.Err(); err != nil {
-		return 0, err
-	}
-	return u.Reader.Read(p)
-}
-
-func (s *Dir) reread(ctx context.Context, b jobs.Blob) error {
-	f, err := s.root.Open(b.Digest.String())
-	if errors.Is(err, fs.ErrNotExist) {
-		return jobs.Errorf(jobs.Corrupt, "the file of blob %s is gone", short(b.Digest))
-	}
-	if err != nil {
-		return fmt.Errorf("verify blob %s: %w", short(b.Digest), err)
-	}
-	return errors.Join(copyVerified(io.Discard, b, Until(ctx, paced{f, s.Throttle, true})), f.Close())
-}
-
 // Delete implements Store. It syncs nothing: a blob that a crash brings back does no harm.
 func (s *Dir) Delete(d jobs.Digest) error {
 	s.names.Lock()
@@ -416,87 +315,4 @@ func (s *Dir) removeFile(name string) error {
 		return err
 	}
 	return nil
-}
-
-// load reads the folder into the index and removes what a crash left.
-func (s *Dir) load() error {
-	files, err := s.loadBlobs()
-	if err != nil {
-		return err
-	}
-	failpoint.Hit("blobs.loading")
-	entries, err := fs.ReadDir(s.root.FS(), refs)
-	if err != nil {
-		return err
-	}
-	for _, e := range entries {
-		c, d, ok := parseRef(e.Name())
-		file, here := files[d]
-		if ok && !here {
-			err = errors.Join(err, s.removeFile(refName(c, d)))
-		}
-		if ok && here && s.add(c, jobs.Blob{Digest: d, Size: file.bytes}, since(c, e)) {
-			s.used += file.bytes
-			s.saw(d, file.at)
-		}
-	}
-	for d := range files {
-		if !s.Has(d) {
-			err = errors.Join(err, s.removeFile(d.String()))
-		}
-	}
-	return err
-}
-
-// blobFile is what a file says of its blob.
-type blobFile struct {
-	bytes int64
-	at    time.Time // when it was right last
-}
-
-// loadBlobs returns the blobs' files and removes temporary ones. Files with other names are not
-// ours and stay.
-func (s *Dir) loadBlobs() (map[jobs.Digest]blobFile, error) {
-	entries, err := fs.ReadDir(s.root.FS(), ".")
-	if err != nil {
-		return nil, err
-	}
-	files := make(map[jobs.Digest]blobFile)
-	for _, e := range entries {
-		if strings.HasSuffix(e.Name(), tempSuffix) || durable.IsLeftOver(e.Name()) {
-			err = errors.Join(err, s.removeFile(e.Name()))
-			continue
-		}
-		d, notBlob := jobs.ParseDigest(e.Name())
-		if notBlob != nil || !e.Type().IsRegular() {
-			continue
-		}
-		info, ierr := e.Info()
-		if ierr != nil {
-			err = errors.Join(err, ierr)
-			continue
-		}
-		files[d] = blobFile{info.Size(), earlier(info.ModTime(), time.Now())}
-	}
-	return files, err
-}
-
-// since is when a ref was written. It matters for checkpoints only, and is now where it is not known.
-func since(c Claim, e fs.DirEntry) time.Time {
-	now := time.Now()
-	if c.Kind != Checkpoint {
-		return now
-	}
-	info, err := e.Info()
-	if err != nil {
-		return now
-	}
-	return earlier(info.ModTime(), now)
-}
-
-func earlier(a, b time.Time) time.Time {
-	if a.Before(b) {
-		return a
-	}
-	return b
 }

@@ -6,13 +6,11 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
-	"runtime/pprof"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -23,7 +21,6 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/durable"
-	"idlegrid/agent/peer/failpoint"
 	"idlegrid/agent/peer/gossip"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/records"
@@ -416,132 +413,4 @@ func (n *Node) Wake(to []jobs.AgentID, job jobs.JobID) {
 		}
 	}
 	n.gossip.Wake(to, job)
-}
-
-// Serve runs the node until ctx ends, then says goodbye to the pool. It writes addresses.json when it takes
-// calls and removes it at the end. It is called at most once; after Close it does nothing.
-func (n *Node) Serve(ctx context.Context) error {
-	n.serving <- struct{}{}
-	defer func() { <-n.serving }()
-	if n.life.Err() != nil {
-		return nil
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(n.life, cancel)()
-	var work sync.WaitGroup
-	served := make(chan error, 1)
-	work.Go(func() {
-		served <- n.Server.Serve(n.listener.GRPC())
-		cancel()
-	})
-	n.roams.Store(n.mayBeAway())
-	if !n.place.nowhere { // else others would hear of an address that leads nowhere
-		work.Go(func() { n.keepJoined(ctx) })
-		work.Go(func() { n.keepReachable(ctx) })
-	}
-	work.Go(func() { n.keepSpreading(ctx) })
-	work.Go(func() { n.keepRenewed(ctx) })
-	work.Go(func() { n.keepSwept(ctx) })
-	work.Go(func() { n.keepTrimmed(ctx) })
-	work.Go(func() { n.takeWakes(ctx) })
-	work.Go(func() { pprof.Do(ctx, pprof.Labels(DutyLabel, DutyCopies), n.keepBlobs) })
-	work.Go(func() { pprof.Do(ctx, pprof.Labels(DutyLabel, DutyCopies), n.keepCopies) })
-	failpoint.Hit("node.serving")
-	work.Go(func() { n.keepDisk(ctx) })
-	err := n.disk.Do(n.announce)
-	if n.Disk() != nil {
-		err = nil // what is here can be had all the same; it is announced when the disk works
-	}
-	if err != nil {
-		cancel()
-	}
-	<-ctx.Done()
-	err = errors.Join(err, n.withdraw())
-	work.Go(func() {
-		// Its error says that the time was over before the word was sent as often as gossip does, which is so in most
-		// pools: those who have heard it pass it on.
-		_ = n.gossip.Leave(leaveTimeout)
-	})
-	n.stopServer()
-	work.Wait()
-	if serveErr := <-served; serveErr != nil && !errors.Is(serveErr, grpc.ErrServerStopped) {
-		err = errors.Join(err, fmt.Errorf("serve: %w", serveErr))
-	}
-	return err
-}
-
-func (n *Node) announce() error {
-	return saveJSON(n.dir, addressesFile, Addresses{
-		Grid: n.Address(), Local: local(n.o.Network.Listener.Addr()), Metrics: n.o.Metrics, IDText: n.ID().String(), PID: os.Getpid(),
-		Name: n.NamedAddress(),
-	}, 0o644)
-}
-
-func (n *Node) withdraw() error {
-	if err := n.dir.Remove(addressesFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
-}
-
-// stopServer lets running calls end, within a bound.
-func (n *Node) stopServer() {
-	done := make(chan struct{})
-	go func() {
-		n.Server.GracefulStop()
-		close(done)
-	}()
-	select {
-	case <-done:
-	case <-time.After(stopTimeout):
-		n.Server.Stop()
-		<-done
-	}
-}
-
-// Close releases everything, last opened first. It ends a Serve that still runs and waits for it. Twice is
-// harmless, and so is without Serve; after Serve it must be called too.
-func (n *Node) Close() error {
-	var err error
-	n.stop.Do(func() {
-		n.endLife()
-		n.serving <- struct{}{} // Serve has ended
-		err = n.release()
-		<-n.serving
-	})
-	return err
-}
-
-// release closes what open has opened so far.
-func (n *Node) release() error {
-	var err error
-	if n.gossip != nil {
-		err = errors.Join(err, n.gossip.Close())
-	}
-	switch {
-	case n.listener != nil:
-		err = errors.Join(err, n.listener.Close())
-	case n.o.Network.Listener != nil:
-		err = errors.Join(err, n.o.Network.Listener.Close())
-	}
-	if n.gossip == nil && n.o.Network.Packets != nil {
-		err = errors.Join(err, ignoreClosed(n.o.Network.Packets.Close()))
-	}
-	if n.Dialer != nil {
-		n.Dialer.Close()
-	}
-	if n.Blobs != nil {
-		err = errors.Join(err, n.Blobs.Close())
-	}
-	if n.Store != nil { // its lock keeps other processes out of all this
-		err = errors.Join(err, n.Store.Close())
-		if damage := n.Store.Damage(); damage != nil {
-			err = errors.Join(err, n.setRecordsAside(damage))
-		}
-	}
-	if n.dir != nil {
-		err = errors.Join(err, n.dir.Close())
-	}
-	return err
 }

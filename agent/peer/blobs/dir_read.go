@@ -1,0 +1,112 @@
+package blobs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"time"
+
+	"idlegrid/jobs"
+)
+
+// bytesOf is the file of a blob, which nobody relies on any more once it cannot be read.
+type bytesOf struct {
+	file *os.File
+	dir  *Dir
+	blob jobs.Digest
+}
+
+// Read implements io.Reader.
+func (r bytesOf) Read(p []byte) (int, error) {
+	n, err := r.file.Read(p)
+	if err != nil && !errors.Is(err, io.EOF) {
+		r.dir.saw(r.blob, time.Time{})
+	}
+	return n, err
+}
+
+// Close implements io.Closer.
+func (r bytesOf) Close() error { return r.file.Close() }
+
+// Open implements Store. The caller may read on while the blob is deleted.
+func (s *Dir) Open(d jobs.Digest) (io.ReadCloser, int64, error) {
+	size, err := s.use(d)
+	if err != nil {
+		return nil, 0, err
+	}
+	f, err := s.root.Open(d.String())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, 0, notHere(d)
+	}
+	if err != nil {
+		s.saw(d, time.Time{})
+		return nil, 0, fmt.Errorf("open blob %s: %w", short(d), err)
+	}
+	return bytesOf{f, s, d}, size, nil
+}
+
+// Verify implements Store. A file that somebody removed counts as changed, so that the blob is fetched again. One that
+// cannot be read stays, for it may be read another time, or be the last copy.
+func (s *Dir) Verify(ctx context.Context, d jobs.Digest) error {
+	size, err := s.size(d)
+	if err != nil {
+		return err
+	}
+	err = s.reread(ctx, jobs.Blob{Digest: d, Size: size})
+	if err == nil {
+		s.saw(d, time.Now())
+		return nil
+	}
+	if ctx.Err() != nil {
+		return fmt.Errorf("verify blob %s: %w", short(d), context.Cause(ctx))
+	}
+	if jobs.KindOf(err) != jobs.Corrupt {
+		s.saw(d, time.Time{})
+		return err
+	}
+	return errors.Join(err, s.Delete(d))
+}
+
+// Scrub is Verify by whoever goes through all blobs: when a blob was right is written down, as the time of its
+// file, for a PC that is seldom on for long.
+func (s *Dir) Scrub(ctx context.Context, d jobs.Digest) error {
+	if err := s.Verify(ctx, d); err != nil {
+		return err
+	}
+	now := time.Now()
+	err := s.Disk.Do(func() error { return s.root.Chtimes(d.String(), now, now) })
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil // deleted meanwhile
+	}
+	return err
+}
+
+// Until returns a reader of r that gives nothing more when ctx has ended.
+func Until(ctx context.Context, r io.Reader) io.Reader { return until{r, ctx} }
+
+type until struct {
+	io.Reader
+	ctx context.Context
+}
+
+// Read implements io.Reader.
+func (u until) Read(p []byte) (int, error) {
+	if err := u.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return u.Reader.Read(p)
+}
+
+func (s *Dir) reread(ctx context.Context, b jobs.Blob) error {
+	f, err := s.root.Open(b.Digest.String())
+	if errors.Is(err, fs.ErrNotExist) {
+		return jobs.Errorf(jobs.Corrupt, "the file of blob %s is gone", short(b.Digest))
+	}
+	if err != nil {
+		return fmt.Errorf("verify blob %s: %w", short(b.Digest), err)
+	}
+	return errors.Join(copyVerified(io.Discard, b, Until(ctx, paced{f, s.Throttle, true})), f.Close())
+}
