@@ -75,7 +75,7 @@ func (c *Client) Submit(ctx context.Context, path string) (*Job, error) {
 	if err := c.grid.Refresh(ctx); err != nil {
 		return nil, err
 	}
-	if err := c.grid.CheckSize(ctx, file.Spec.Size()); err != nil {
+	if err := c.grid.CheckSize(ctx, file.Spec); err != nil {
 		return nil, err
 	}
 	if err := file.CoverPlatforms(ctx, c.grid.NativePlatforms); err != nil {

@@ -230,3 +230,17 @@ func TestUnreadableFile(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 }
+
+func TestMinSizeCountsEqualFilesOnce(t *testing.T) {
+	half := strings.Repeat("x", 50_000)
+	spec, err := load(t, folder(t, map[string]string{
+		"big/one": half + "x" + half, "big/copy": half + "x" + half,
+		"big/start": "y" + half + half, "big/middle": half + "y" + half, "big/end": half + half + "y", "big/shorter": half,
+	}), minimal+"inputs: [big/*]\n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if size, err := spec.MinSize(); err != nil || size != spec.Size()-100_001 {
+		t.Errorf("%d of %d bytes count: %v", size, spec.Size(), err)
+	}
+}

@@ -48,14 +48,6 @@ type Spec struct {
 	checked map[string]jobs.Digest
 }
 
-// Size returns the total size of the job's own files, without reading them. Files with equal content count separately.
-func (s *Spec) Size() (bytes int64) {
-	for _, size := range s.sizes {
-		bytes += size
-	}
-	return bytes
-}
-
 // Load reads and checks a job.yaml and everything that it names. Its error is of type Problems and tells
 // all that is wrong at once. Load reads nothing outside the file's folder. A nil check accepts any program.
 func Load(path string, check ProgramCheck) (*Spec, error) {

@@ -57,6 +57,7 @@ func gridParams(t *testing.T, grid *ctl.OneGrid, p testscript.Params) testscript
 	writeFile(t, filepath.Join(dir, "long.wasm"), speaker("started\n", "warning\n", "\x03\x40\x0c\x00\x0b")) // then it spins
 	writeFile(t, filepath.Join(dir, "slow.wasm"), slow)
 	writeFile(t, filepath.Join(dir, "large.bin"), strings.Repeat("large ", 1<<18))
+	writeFile(t, filepath.Join(dir, "half.bin"), strings.Repeat("large ", 1<<17))
 	submitter := identity.Grant{Role: peer.Submitter}
 	p.RequireExplicitExec, p.RequireUniqueNames = true, true
 	p.Cmds = map[string]func(*testscript.TestScript, bool, []string){

@@ -126,7 +126,7 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, g.Close()) }()
-	if err := g.CheckSize(ctx, spec.Size()); err != nil {
+	if err := g.CheckSize(ctx, spec); err != nil {
 		return err
 	}
 	if err := job.file.CoverPlatforms(ctx, g.NativePlatforms); err != nil {

@@ -71,9 +71,21 @@ func (g *Client) SubmitManifest(ctx context.Context, payload []byte, files map[j
 	return nil, jobs.Errorf(jobs.Internal, "the coordinator keeps asking for blobs that were already uploaded")
 }
 
-// CheckSize returns an error if the coordinator would refuse a job whose files have this many bytes. It saves hashing them.
-// An older coordinator rejects the request as invalid, and applies its limit in Submit.
-func (g *Client) CheckSize(ctx context.Context, size int64) error {
+// CheckSize returns an error if the coordinator is certain to refuse a job for the size of its files. It saves hashing them.
+func (g *Client) CheckSize(ctx context.Context, spec *manifest.Spec) error {
+	if err := g.checkBytes(ctx, spec.Size()); jobs.KindOf(err) != jobs.Denied {
+		return err
+	}
+	size, err := spec.MinSize() // The limit counts equal files once.
+	if err != nil {
+		return err
+	}
+	return g.checkBytes(ctx, size)
+}
+
+// checkBytes asks the coordinator whether it admits so many bytes. An older one rejects the request as invalid, and applies its
+// limit in Submit.
+func (g *Client) checkBytes(ctx context.Context, size int64) error {
 	err := g.CallCoordinator(ctx, "submit", func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		_, err := gridv1.NewCoordinatorClient(conn).Submit(ctx, &gridv1.SubmitRequest{CheckBytes: size})
 		return err
