@@ -45,7 +45,7 @@ func (w *Worker) prepare(ctx context.Context, s *shard, now time.Time) *program 
 		if err == nil {
 			p.compiles.Store(true)
 			w.nudge() // whoever looks for the owner has to know
-			err = w.o.Runner.Prepare(ctx, ready.Program)
+			err = w.install(ctx, ready.Program)
 			p.compiles.Store(false)
 		}
 		return func(now time.Time) {
@@ -55,6 +55,30 @@ func (w *Worker) prepare(ctx context.Context, s *shard, now time.Time) *program 
 		}
 	})
 	return p
+}
+
+// unpackRatio is a generous estimate of an installed environment's size, relative to its packages.
+const unpackRatio = 6
+
+// install compiles a program or installs its packages. Environments share the disk quota with blobs, so if one does not fit,
+// blobs are evicted for a second attempt.
+func (w *Worker) install(ctx context.Context, program *executor.Program) error {
+	err := w.o.Runner.Prepare(ctx, program)
+	if jobs.KindOf(err) != jobs.Exhausted || w.o.Dir.MakeRoom == nil {
+		return err
+	}
+	var needed int64
+	for _, p := range program.Packages {
+		needed += unpackRatio * p.Blob.Size
+	}
+	room, quota := w.o.Dir.Room(), w.o.Dir.Usage().Quota
+	if needed == 0 || room >= quota {
+		return err
+	}
+	if w.o.Dir.MakeRoom(min(room+needed, quota)); w.o.Dir.Room() <= room {
+		return err
+	}
+	return w.o.Runner.Prepare(ctx, program)
 }
 
 // loaded takes what became of loading a program.
@@ -114,10 +138,18 @@ func (w *Worker) fault(job jobs.JobID, what string, err error, now time.Time) {
 	}
 }
 
+// reverifyAfter is how long a verified file is used without hashing it again. Many short units may name the same large file.
+const reverifyAfter = time.Minute
+
 // load fetches and verifies the files that all units of a job share.
 func (w *Worker) load(ctx context.Context, job records.Job) (*stage.Job, error) {
+	began := time.Now() // A job is loaded again after a fault, so no earlier verification counts.
 	fetch := func(ctx context.Context, b jobs.Blob) (string, error) {
-		return w.bring(ctx, job, blobs.Claim{Job: job.ID, Kind: blobs.Cached}, b)
+		claim := blobs.Claim{Job: job.ID, Kind: blobs.Cached}
+		if w.o.Dir.VerifiedAfter(b.Digest, later(began, time.Now().Add(-reverifyAfter))) && w.o.Dir.Keep(claim, b) == nil {
+			return w.o.Dir.Path(b.Digest)
+		}
+		return w.bring(ctx, job, claim, b)
 	}
 	p, err := stage.OpenPlan(ctx, job.Manifest, fetch)
 	if err != nil {

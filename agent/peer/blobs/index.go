@@ -182,6 +182,14 @@ func (x *index) saw(d jobs.Digest, at time.Time) {
 	}
 }
 
+// VerifiedAfter reports whether the blob's bytes were received or verified after a time.
+func (x *index) VerifiedAfter(d jobs.Digest, t time.Time) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	e, ok := x.blobs[d]
+	return ok && e.verified.After(t)
+}
+
 // Has reports whether the blob is here for any job.
 func (x *index) Has(d jobs.Digest) bool {
 	x.mu.Lock()

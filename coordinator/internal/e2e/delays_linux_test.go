@@ -1,6 +1,7 @@
 package e2e_test
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -76,4 +77,20 @@ func TestDelays(t *testing.T) {
 		}
 	}
 	g.checkQuickStarts() // Here, because the packages are already installed.
+}
+
+func TestPackagesReplaceFilesOfSealedJobs(t *testing.T) {
+	testenv.Nightly(t)
+	needMicromamba(t)
+	t.Parallel()
+	g := nativeGrid(t, 1, "--disk-gib", "1")
+	for n := range 4 {
+		name := fmt.Sprint("old", n)
+		if err := errors.Join(os.WriteFile(g.path(name), []byte(name), 0o600), os.Truncate(g.path(name), 190<<20)); err != nil {
+			t.Fatal(err)
+		}
+		g.must("gridctl", "submit", g.nativeJob(name, "true", 1, "inputs: ["+name+"]"), "--wait")
+	}
+	job := g.nativeJob("numpy", "python -c 'import numpy'", 1, "packages: [python=3.12, numpy]")
+	g.must("gridctl", "submit", job, "--wait", "--timeout", "3m").says(t, "1 unit accepted")
 }
