@@ -21,9 +21,11 @@ const (
 	maxCheckInterval = 5 * time.Second
 
 	maxScratchFiles = 200_000
-	// freeReserve is the disk space that units must leave, unless that is more than a twentieth of the disk.
-	freeReserve = 256 << 20
 )
+
+// freeReserve returns the bytes that units leave free of a disk, for the owner's programs and the system's updates. The agent
+// stops storing results at the same level.
+func freeReserve(diskBytes uint64) uint64 { return min(2560<<20, diskBytes/40) }
 
 // limiter enforces a unit's limits by polling. For memory and tasks a cgroup or Job Object adds hard limits.
 type limiter struct {

@@ -86,7 +86,7 @@ func (*workspace) checkFreeSpace() error {
 	if err := unix.Statfs(writableDir, &s); err != nil {
 		return err
 	}
-	if s.Bavail < s.Blocks/20 && s.Bavail*uint64(s.Bsize) < freeReserve {
+	if s.Bavail*uint64(s.Bsize) < freeReserve(s.Blocks*uint64(s.Bsize)) {
 		return unix.ENOSPC
 	}
 	return nil

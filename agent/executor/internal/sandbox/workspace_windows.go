@@ -70,7 +70,7 @@ func (w *workspace) checkFreeSpace() error {
 	if err := windows.GetDiskFreeSpaceEx(windows.StringToUTF16Ptr(w.inputs), &available, &total, nil); err != nil {
 		return err
 	}
-	if available < min(total/20, freeReserve) {
+	if available < freeReserve(total) {
 		return windows.ERROR_DISK_FULL
 	}
 	return nil
