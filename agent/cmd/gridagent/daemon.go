@@ -1,0 +1,138 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"path/filepath"
+	"time"
+
+	"github.com/shirou/gopsutil/v3/mem"
+
+	"idlegrid/agent"
+	"idlegrid/agent/executor"
+	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/node"
+	"idlegrid/agent/program/exporter"
+	"idlegrid/agent/service"
+	"idlegrid/jobs"
+)
+
+// An agent that could not begin anew for want of others, such as at home weeks after its certificate has ended, waits for
+// startSoon, and longer each time, up to startLate: to try is work, and may be on battery.
+const (
+	startSoon = 10 * time.Second
+	startLate = 10 * time.Minute
+)
+
+// daemon is an agent that begins anew after each night, and when the machine has another address.
+type daemon struct {
+	flags runFlags
+	class peer.Class
+	log   *slog.Logger
+
+	pool  *executor.Pool
+	side  *side
+	agent *agent.Agent // nil: none is ready
+}
+
+// unlessEnded returns why a start failed, which is for the log alone where it was given up: the agent is to stop, or the
+// machine to sleep.
+func (d *daemon) unlessEnded(ctx context.Context, err error) error {
+	if ctx.Err() == nil {
+		return err
+	}
+	d.log.Info("startup was cancelled", "err", err)
+	return nil
+}
+
+// start makes an agent that is ready to run. When ctx ends it waits for no others any more.
+func (d *daemon) start(ctx context.Context) error {
+	f := d.flags
+	memory, err := mem.VirtualMemory()
+	if err != nil {
+		return fmt.Errorf("read the size of this machine's memory: %w", err)
+	}
+	network, err := node.Listen(f.listen)
+	if err != nil {
+		return err
+	}
+	page, err := d.listenForMetrics()
+	if err != nil {
+		return errors.Join(err, network.Listener.Close(), network.Packets.Close())
+	}
+	d.pool = executor.NewPool(executor.Options{
+		Slots: f.cores, Cache: filepath.Join(f.state, cacheFolder), Log: d.log,
+		Environments: filepath.Join(f.state, environmentsFolder), Scratch: filepath.Join(f.state, workFolder),
+		Background: d.class != peer.AlwaysOn, // there is no owner to be noticed by
+	})
+	d.side = newSide(f, d.class != peer.AlwaysOn, d.pool, d.log)
+	d.agent, err = agent.New(ctx, agent.Options{
+		State: f.state, Network: network, Advertise: f.advertise, Join: f.join, Cores: f.cores, Quota: int64(f.diskGiB) << 30, Free: spare(f.state), RepairRate: int64(f.repairKiB) << 10,
+		Lease: f.lease, Runner: d.pool, Runtime: executor.Runtime(), Overhead: d.pool.Overhead, Owner: d.side.sees(d.pool), Hooks: d.side.hooks(func() *agent.Agent { return d.agent }),
+		Memory: memory.Total, Native: d.testSandbox(ctx), Metrics: page, Log: d.log,
+	})
+	if err == nil {
+		if err = d.side.attach(d.agent, f, d.class, d.pool, d.log); err != nil {
+			err = errors.Join(err, d.agent.Close())
+		}
+	}
+	if err != nil {
+		err = errors.Join(err, d.side.close())
+		d.pool.Close()
+		d.agent = nil
+	}
+	return err
+}
+
+// listenForMetrics opens the page for Prometheus, if there is to be one.
+func (d *daemon) listenForMetrics() (net.Listener, error) {
+	if d.flags.metrics == "" {
+		return nil, nil
+	}
+	l, err := exporter.Listen(d.flags.metrics)
+	if err == nil && d.class != peer.AlwaysOn && !l.Addr().(*net.TCPAddr).IP.IsLoopback() {
+		d.log.Warn("other machines can read this agent's metrics, which tell on which days this PC was used", "address", l.Addr(),
+			"hint", "use a loopback address for --metrics, or restrict it to Prometheus with a firewall")
+	}
+	return l, err
+}
+
+// run runs the agent until ctx ends, through the nights of a PC; a server has none.
+func (d *daemon) run(ctx context.Context) error {
+	if d.class == peer.AlwaysOn {
+		return d.once(ctx)
+	}
+	watch := func(ctx context.Context, handle service.Handler) error { return service.Watch(ctx, d.log, handle) }
+	return throughSleep(ctx, d.log, watch, d.once)
+}
+
+// once runs the agent until ctx ends, and anew wherever the machine's network moves it.
+func (d *daemon) once(ctx context.Context) error {
+	for {
+		for wait := startSoon; d.agent == nil; wait = min(2*wait, startLate) {
+			err := d.start(ctx)
+			if err == nil {
+				break
+			}
+			if ctx.Err() != nil || jobs.KindOf(err) != jobs.Unavailable {
+				return d.unlessEnded(ctx, err)
+			}
+			d.log.Warn("cannot restart yet", "err", err, "again_in", wait)
+			select {
+			case <-ctx.Done():
+			case <-time.After(wait):
+			}
+		}
+		d.side.serve(d.log)
+		moved, err := d.agent.Node().WhileHere(ctx, d.agent.Run)
+		err = errors.Join(err, d.side.close(), d.agent.Close())
+		d.pool.Close()
+		d.agent = nil
+		if err != nil || !moved {
+			return err
+		}
+	}
+}
