@@ -173,6 +173,7 @@ func (w *Worker) answered(s *shard, reply *gridv1.ExchangeReply, wanted bool, no
 	} else if wanted {
 		if len(s.bundles) == 0 {
 			s.vain++
+			s.waitingSince = now
 		}
 		s.askAt = now.Add(max(s.pause(reply), w.pauseOfMany(s)))
 		if s.wokenAt.After(s.askedAt) {

@@ -38,24 +38,13 @@ func (w *Worker) fits(s *shard) bool {
 	return s.memory() <= w.memoryLeft(s, func(*run) bool { return true })
 }
 
-// fitSoon is how many units of a shard fit beside what does not end at once: what a slot will be free for.
+// fitSoon is how many units of a shard fit once the runs that it would wait for have ended.
 func (w *Worker) fitSoon(s *shard, now time.Time) int {
-	left := w.memoryLeft(s, func(r *run) bool { return r.frozen.Load() || r.remains(now) >= lowWater })
-	if s.cores() > 1 && s.cores() > w.slotsSoon(now) {
+	left := w.memoryLeft(s, func(r *run) bool { return !s.waitsFor(r, lowWater, now) })
+	if s.cores() > 1 && s.cores() > w.slotsSoon(s, now) {
 		return 0
 	}
 	return int(min(left/s.memory(), math.MaxInt32))
-}
-
-// slotsSoon is the number of slots that are free, or will be within queueLong.
-func (w *Worker) slotsSoon(now time.Time) int {
-	free := w.slots()
-	for r := range w.running {
-		if r.frozen.Load() || r.remains(now) >= queueLong {
-			free -= r.shard.cores()
-		}
-	}
-	return free
 }
 
 // crowded reports whether memory keeps a shard from more slots, and it has units enough for those that it leaves. Others

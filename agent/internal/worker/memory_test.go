@@ -140,7 +140,7 @@ func TestMemoryStarvesNobody(t *testing.T) {
 			other := &shard{
 				id:      jobs.ShardID{Job: jobs.JobID{8}},
 				job:     records.Job{ID: jobs.JobID{8}, Manifest: &manifest.Manifest{Units: 9, Bundle: 1, Memory: 10 * mib, Expires: d.now.Add(time.Hour)}},
-				bundles: map[uint64]*bundle{}, answered: d.now,
+				bundles: map[uint64]*bundle{}, answered: d.now, waitingSince: d.now,
 			}
 			d.shards[other.id] = other
 			d.mustOffer(t, Offer{Slots: 2, Memory: test.memory * mib})

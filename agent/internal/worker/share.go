@@ -128,7 +128,7 @@ func (w *Worker) awaitsOvertaker(s *shard, p *program, now time.Time) bool {
 // releaseOvertaken releases the bundles of shards that have had no slot for a while, since other agents may be free.
 func (w *Worker) releaseOvertaken(now time.Time) {
 	for r := range w.running {
-		r.shard.servedAt = now
+		r.shard.servedAt, r.shard.waitingSince = now, now
 	}
 	paused := w.slots() == 0 || w.anyFrozen() || len(w.running) == 0
 	for _, s := range w.actives() {

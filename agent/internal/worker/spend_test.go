@@ -25,7 +25,7 @@ func (c *clock) read() time.Duration {
 // another adds a second shard to a desk.
 func (d *desk) another() *shard {
 	id := jobs.ShardID{Job: jobs.JobID{8}}
-	s := &shard{id: id, job: records.Job{ID: id.Job, Manifest: d.s.job.Manifest}, bundles: map[uint64]*bundle{}, answered: d.now}
+	s := &shard{id: id, job: records.Job{ID: id.Job, Manifest: d.s.job.Manifest}, bundles: map[uint64]*bundle{}, answered: d.now, waitingSince: d.now}
 	d.shards[id] = s
 	return s
 }

@@ -108,6 +108,7 @@ type shard struct {
 	kills             map[uint64]int // of units: how often in a row the system killed their executors here, see maxKills
 	leasedAt          time.Time      // when a steward last granted bundles
 	servedAt          time.Time      // when it last had a slot, or did not wait for one
+	waitingSince      time.Time      // when it last ran here, was new, or had no units to lease; see reserve.go
 	onHold            bool           // the steward's last reply said that the job is on hold
 	succeeded, failed uint64         // runs on this agent
 	heldAt            time.Time      // when anything was held last

@@ -125,13 +125,17 @@ func (w *Worker) refresh(now time.Time) {
 		for n := range j.Manifest.Shards() {
 			id := jobs.ShardID{Job: j.ID, Shard: n}
 			if w.shards[id] == nil {
-				s := &shard{id: id, job: j, bundles: map[uint64]*bundle{}}
+				s := &shard{id: id, job: j, bundles: map[uint64]*bundle{}, waitingSince: now}
 				s.changed = len(w.untold(s, jobs.AgentID{}, now)) > 0
 				s.refusal = w.refuses(s)
 				s.asides, s.texts = w.said(id)
 				w.shards[id] = s
 			}
-			w.shards[id].control = j.Control()
+			s := w.shards[id]
+			s.control = j.Control()
+			if s.refusal != nil { // A sandbox may have passed its self-test since.
+				s.refusal = w.refuses(s)
+			}
 		}
 	}
 	for id, s := range w.shards {
@@ -170,15 +174,14 @@ func (w *Worker) startUnits(ctx context.Context, now time.Time) {
 		if w.awaitsOvertaker(s, p, now) {
 			continue
 		}
-		for w.mayStart(s, now) && len(s.queue) > 0 && w.backlog < maxBacklog && w.fits(s) {
-			if w.usedSlots()+s.cores() > slots {
-				slots = 0 // The free slots wait for this unit; otherwise one-core units would keep it out forever.
-				break
-			}
+		for w.mayStart(s, now) && len(s.queue) > 0 && w.backlog < maxBacklog && w.fits(s) && w.usedSlots()+s.cores() <= slots {
 			n := w.together(s, p)
 			tasks := s.queue[:n]
 			s.queue = s.queue[n:]
 			w.start(ctx, tasks, p, now)
+		}
+		if slots > 0 && w.reserves(s, now) {
+			slots, s.servedAt = 0, now
 		}
 	}
 }
@@ -211,7 +214,7 @@ func (w *Worker) letOthers(now time.Time) {
 			return
 		}
 	}
-	w.handBackWaiting(func(*shard) bool { return true }, now)
+	w.handBackWaiting(func(s *shard) bool { return !w.reserves(s, now) }, now)
 }
 
 // waitsForSlots reports whether a queued unit is ready but takes more slots than are free.
@@ -341,6 +344,9 @@ func (w *Worker) supplyOf(shards []*shard, now time.Time) time.Duration {
 		}
 		if fit == 0 {
 			continue
+		}
+		if w.reserves(s, now) {
+			queued += slots
 		}
 		unit := p.unit
 		if queued += min(len(s.queue), fit) * s.cores(); unit == 0 {

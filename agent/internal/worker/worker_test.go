@@ -40,7 +40,7 @@ func newDesk(units uint64, size uint32) *desk {
 	})}
 	d.o.RoomFor = func(jobs.JobID) int64 { return d.o.Room() }
 	id := jobs.ShardID{Job: jobs.JobID{7}}
-	d.s = &shard{id: id, job: records.Job{ID: id.Job, Manifest: m}, bundles: map[uint64]*bundle{}, answered: d.now}
+	d.s = &shard{id: id, job: records.Job{ID: id.Job, Manifest: m}, bundles: map[uint64]*bundle{}, answered: d.now, waitingSince: d.now}
 	d.s.succeeded = 1 // The first result is reported ahead of its bundle.
 	d.shards[id] = d.s
 	d.programs[id.Job] = &program{ready: staged(units)}

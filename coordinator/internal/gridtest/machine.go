@@ -37,6 +37,8 @@ type Machine struct {
 	Owner *Owner
 	Sends func(method string, m proto.Message)
 	Quota int64 // bytes of blobs, from its next start on; 0: no limit
+	// Native is agent.Options.Native, from its next start on.
+	Native func() error
 
 	grid  *Grid
 	grant identity.Grant // that it enrolled with last
@@ -162,7 +164,7 @@ func (m *Machine) open(network node.Network, log *slog.Logger) (daemon, error) {
 	m.runner = &runner{m: m, allowed: Slots}
 	m.agent, err = agent.New(m.grid.T.Context(), agent.Options{
 		State: m.State, Network: network, Quota: m.Quota, Cores: Slots, Lease: m.grid.Lease, Runner: m.runner, Runtime: "gridtest 1",
-		Owner: owner, OwnerAway: m.grid.OwnersAway && m.Owner == nil, Hooks: m.Hooks, Overhead: m.Used, BeforeWrite: m.beforeWrite, Wall: m.wall, Log: log,
+		Owner: owner, OwnerAway: m.grid.OwnersAway && m.Owner == nil, Hooks: m.Hooks, Native: m.Native, Overhead: m.Used, BeforeWrite: m.beforeWrite, Wall: m.wall, Log: log,
 	})
 	return m.agent, err
 }

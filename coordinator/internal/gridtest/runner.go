@@ -299,8 +299,12 @@ func (j *Job) Runs(unit uint64) []UnitRun {
 	r := &j.grid.runs
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	program := j.Manifest.Program.Digest
+	if j.Manifest.IsNative() {
+		program = jobs.Digest(j.ID)
+	}
 	var out []UnitRun
-	for _, run := range r.all[j.Manifest.Program.Digest][unit] {
+	for _, run := range r.all[program][unit] {
 		out = append(out, *run)
 	}
 	return out
