@@ -43,6 +43,7 @@ func (c calls) missing(stewards []peer.Member) bool {
 type learner struct {
 	heard calls     // compared with
 	busy  bool      // some are asked now
+	began time.Time // when they were last asked
 	until time.Time // while busy nothing is lent before
 	// waited is when it was last waited for others, who were there for the first time or were back.
 	waited map[jobs.AgentID]time.Time
@@ -85,7 +86,7 @@ func (s *Steward) learn(at place, l *lender, now time.Time) {
 	if now.Before(l.opens) {
 		patience = s.o.Lease.listen()
 	}
-	l.busy, l.until = true, now
+	l.busy, l.began, l.until = true, now, now
 	if never {
 		l.until = now.Add(patience)
 	}

@@ -65,6 +65,7 @@ type lender struct {
 
 type lessee struct {
 	seen    time.Time
+	spoke   time.Time            // its last exchange here; zero if its leases are known only from another steward
 	bundles map[uint64]time.Time // since when they are lent
 }
 
@@ -97,7 +98,7 @@ func (l *lender) exchange(a Ask, led *ledger.Ledger, now time.Time) (lend, drop 
 		who = &lessee{bundles: map[uint64]time.Time{}}
 		l.lessees[a.Agent] = who
 	}
-	who.seen = now
+	who.seen, who.spoke = now, now
 	claimed, drop := l.settle(a, who, led, now)
 	maps.DeleteFunc(l.waiting, func(b uint64, _ wait) bool { return !isOpen(led, b, now) })
 	if a.Slots > 0 && l.wait(now) <= 0 {
@@ -206,6 +207,9 @@ func (l *lender) adopt(id jobs.AgentID, held []Run, led *ledger.Ledger, now time
 	if who == nil {
 		who = &lessee{seen: now, bundles: map[uint64]time.Time{}}
 		l.lessees[id] = who
+	}
+	if !who.spoke.IsZero() && !who.spoke.Before(l.began) {
+		return // The agent's own list is newer: it may have released a bundle that the other steward still counts as leased.
 	}
 	for _, r := range held {
 		for b := r.First; b-r.First < uint64(r.Count) && len(who.bundles) < MaxLease; b++ {

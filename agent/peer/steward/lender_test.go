@@ -402,3 +402,13 @@ func TestHostileHeld(t *testing.T) {
 	}
 	b.check()
 }
+
+func TestAgentsOwnListBeatsAnotherStewards(t *testing.T) {
+	for spokeBefore, next := range map[time.Duration]uint64{0: 0, time.Second: 1} {
+		b := newTable(t, 2, 1)
+		b.ask(1, 0) // It has released bundle 0.
+		b.l.began = b.after(spokeBefore).now
+		b.l.adopt(agent(1), runs(0), b.led, b.after(time.Millisecond).now)
+		b.lends(2, 1, nil, next)
+	}
+}
