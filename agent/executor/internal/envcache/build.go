@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"idlegrid/agent/executor/internal/sandbox"
 	"idlegrid/jobs"
 )
 
@@ -78,7 +79,7 @@ func (c *Cache) buildEntry(ctx context.Context, key jobs.Digest, build BuildFunc
 	}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, removeTree(e.dir))
+			err = errors.Join(err, sandbox.RemoveTree(e.dir))
 		}
 		c.building.Store(0)
 	}()

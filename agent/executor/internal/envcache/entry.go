@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"idlegrid/agent/executor/internal/sandbox"
+
 	"github.com/gofrs/flock"
 )
 
@@ -110,7 +112,7 @@ func (e entry) removeIfIdle() (removed bool, err error) {
 	if err := errors.Join(e.retire(), lock.Close()); err != nil {
 		return false, err
 	}
-	return true, removeTree(e.dir)
+	return true, sandbox.RemoveTree(e.dir)
 }
 
 func ignoreMissing(err error) error {
