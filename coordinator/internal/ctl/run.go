@@ -170,7 +170,7 @@ func (a *app) runUnit(ctx context.Context, job *localJob, pool results.Pool, o r
 			return err
 		}
 	} else if n := len(r.Data().Files); n > 0 {
-		a.say("left %s in /out: %s", count(n, "file"), fileNames(r))
+		a.say("left %s: %s", count(n, "result file"), fileNames(r))
 		a.hint("-d DIR keeps them")
 	}
 	if r.Failure.Failed() {

@@ -5,7 +5,7 @@
 //	DIR/combined/{stdout,stderr,meta.json,out/...}       what the job's combine program made of it
 //	DIR/job.json                                         which job all this is of
 //
-// out/ is there when the unit left files in /out. The folder of a unit that failed has what its last attempt
+// out/ is there when the unit left result files. The folder of a unit that failed has what its last attempt
 // wrote before it failed.
 //
 // What it promises:
