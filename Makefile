@@ -49,11 +49,12 @@ demo: build examples ## run a real job on a throw-away grid on this machine; KEE
 	deploy/demo/demo.sh
 
 # The end-to-end tests run after the others, because their real processes have deadlines. Package jobs/testenv defines the suites.
+# GOGC trades memory for CPU time in the compiler and the simulations.
 E2E := ./coordinator/internal/e2e
 PACKAGES = $$($(GO) list ./... | grep -v /e2e$$)
 test: $(TOOLS)/gotestsum ## run the fast tests (five minutes on two cores)
 	@echo "testing packages, scripts and simulations"
-	@deploy/tools/test.sh packages $(PACKAGES)
+	@GOGC=400 deploy/tools/test.sh packages $(PACKAGES)
 	@echo "testing real processes"
 	@deploy/tools/test.sh e2e $(E2E)
 

@@ -135,6 +135,9 @@ func evictAndResume(t *testing.T, rt *rapid.T, prog *executor.Program, u executo
 		u.Interval = time.Duration(rapid.IntRange(1, 20_000).Draw(rt, "interval")) * time.Microsecond
 		after, seen := rapid.IntRange(1, 4).Draw(rt, "checkpoints"), 0
 		stay := evictions >= 4
+		if stay { // The rest of the run would otherwise spend most of its time on checkpoints that nothing resumes from.
+			u.Interval += 50 * time.Millisecond
+		}
 		c, r, err := runKept(t, p, prog, u, func(executor.Checkpoint) bool {
 			seen++
 			return !stay && seen == after

@@ -2,7 +2,7 @@
 # Runs tests with the race detector. Arguments are those of go test.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-export CGO_ENABLED=1
+export CGO_ENABLED=1 GOGC=400
 log=bin/test-logs/race.json
 if deploy/tools/test.sh race -race "$@"; then exit; fi
 

@@ -35,6 +35,7 @@ func TestScriptsWithAGridEach(t *testing.T) {
 	}
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txtar"), func(t *testing.T) {
+			t.Parallel()
 			testscript.Run(t, gridParams(t, ctl.NewGrid(t), testscript.Params{Files: []string{file}}))
 		})
 	}

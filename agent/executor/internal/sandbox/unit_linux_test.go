@@ -152,13 +152,15 @@ func TestFailures(t *testing.T) {
 
 func TestFullDiskIsNoResult(t *testing.T) {
 	dir := t.TempDir()
-	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=1m"); err != nil {
+	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=10m"); err != nil {
 		t.Skip("needs the right to mount: ", err)
 	}
 	t.Cleanup(func() { must(t, unix.Unmount(dir, unix.MNT_DETACH)) })
 	p := newPool(t, executor.Options{Scratch: dir})
-	if _, err := p.Run(t.Context(), program(), shell(`head -c 2M /dev/zero >f || true`)); jobs.KindOf(err) != jobs.Exhausted {
-		t.Errorf("error %v", err)
+	for _, size := range []string{"11M", "10100K"} { // more than the disk, and into its reserve
+		if _, err := p.Run(t.Context(), program(), shell("head -c "+size+" /dev/zero >f || true")); jobs.KindOf(err) != jobs.Exhausted {
+			t.Errorf("%s: error %v", size, err)
+		}
 	}
 	expect(t, p, program(), command("ls"), "")
 }

@@ -72,7 +72,7 @@ func keep() error {
 		}
 	}
 	for n = begun; n < 100; {
-		for range 10_000_000 { // some milliseconds
+		for range 3_000_000 { // a millisecond or more
 			work++
 		}
 		n++
