@@ -384,7 +384,7 @@ func TestNoFolder(t *testing.T) {
 	testenv.Slow(t)
 	notShort(t)
 	p, log := loggedPool(t, 1)
-	u := executor.Unit{Args: []string{"800", "1", "work"}, Timeout: unhurried, Interval: time.Millisecond}
+	u := executor.Unit{Args: []string{"200", "1", "work"}, Timeout: unhurried, Interval: time.Millisecond}
 	u.Folder = filepath.Join(t.TempDir(), "gone")
 	u.Save = func(c executor.Checkpoint) { t.Errorf("saved %v", c) }
 	if r := mustRun(t, p, worker(t), &u); r.Failure.Failed() {

@@ -268,6 +268,7 @@ func TestP9OwnerOfAPC(t *testing.T) {
 // TestLaptopWorks: a laptop's agent runs a job by itself while its owner is away.
 func TestLaptopWorks(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	g := newGrid(t)
 	p := g.addPC("laptop")
 	g.awaitEligible(1)

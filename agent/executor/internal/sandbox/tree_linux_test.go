@@ -12,9 +12,9 @@ import (
 	"idlegrid/jobs"
 )
 
-// burn uses at least burnTime of CPU time.
+// burn uses half as much again as burnTime. The margin covers the difference between /proc and a cgroup.
 const (
-	burn     = `while read -a s </proc/self/stat; ((s[13] + s[14] < 10)); do :; done`
+	burn     = `while read -a s </proc/self/stat; ((s[13] + s[14] < 15)); do :; done`
 	burnTime = 100 * time.Millisecond
 )
 
