@@ -1,7 +1,6 @@
 package manifest
 
 import (
-	"fmt"
 	"io"
 	"math"
 	"os"
@@ -164,10 +163,6 @@ func (l *loader) job(top yamlfile.Field) {
 	l.packages(f)
 	l.listFiles(f["units"])
 	l.size(f)
-}
-
-func (l *loader) note(format string, args ...any) {
-	l.spec.Notes = append(l.spec.Notes, fmt.Sprintf(format, args...))
 }
 
 // missing reports a required field that is not there.

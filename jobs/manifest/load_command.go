@@ -137,17 +137,25 @@ func (l *loader) shipCommand(f yamlfile.Field, words []string) {
 	if !isInterpreter(words[0]) {
 		return
 	}
-	for _, word := range words[1:] {
-		if word == "-m" || word == "-e" && !isShell(words[0]) || isCommandOption(word) {
-			return // The code is not in a file.
-		}
-		if !strings.HasPrefix(word, "-") {
-			if isScript(word) && !path.IsAbs(word) {
-				l.ship(f, word, false)
-			}
-			return
+	if script := interpretedScript(words); script != "" && !path.IsAbs(script) {
+		l.ship(f, script, false)
+	}
+}
+
+// interpretedScript returns the script in an interpreter's command line, or "" if the code is not in a file.
+func interpretedScript(words []string) string {
+	for i := 1; i < len(words); i++ {
+		switch word := words[i]; {
+		case word == "-m" || word == "-e" && !isShell(words[0]) || isCommandOption(word):
+			return ""
+		case strings.HasPrefix(word, "-"):
+		case isScript(word):
+			return word
+		case !strings.HasPrefix(words[i-1], "-"): // After an option it may be that option's value, as in python -W ignore.
+			return ""
 		}
 	}
+	return ""
 }
 
 func (l *loader) ship(f yamlfile.Field, word string, executable bool) {
@@ -228,19 +236,6 @@ func shellScript(words []string) string {
 		return words[i]
 	}
 	return ""
-}
-
-// noteUnlistedFiles points out arguments that name a file which units will not see. That is no error: it may be an output.
-func (l *loader) noteUnlistedFiles() {
-	args, _ := l.table.Values(l.spec.Job.First, 0).Command(&l.spec.Job)
-	for _, arg := range args[1:] {
-		if _, value, isOption := strings.Cut(arg, "="); isOption {
-			arg = value
-		}
-		if name := path.Clean(arg); l.shared[name] == "" && !l.perUnit[name] && l.dir.check(name) == nil {
-			l.note("the command names %s, which is not sent with the job: add it to inputs if units read it", name)
-		}
-	}
 }
 
 func isScript(name string) bool {

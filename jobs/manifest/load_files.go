@@ -183,6 +183,7 @@ func (l *loader) listFiles(units yamlfile.Field) {
 			l.Wrong(units, err.Error(), "move large values into input files, or split the job")
 		}
 	}
+	l.noteForeignPlaceholders()
 	if s.Job.IsNative() {
 		l.noteUnlistedFiles()
 	}

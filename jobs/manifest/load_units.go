@@ -144,6 +144,7 @@ func (l *loader) unitLines(f yamlfile.Field) {
 		l.problemIn(name, problem)
 		return
 	}
+	l.notePaddedLines(name, lines)
 	l.table.Columns = []Column{{Name: "line", Values: lines}}
 }
 

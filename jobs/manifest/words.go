@@ -1,8 +1,11 @@
 package manifest
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 )
 
 const shellHint = `no shell runs the command: put it into a script, or write command: [sh, -c, "…"]; quote the character to pass it on`
@@ -52,9 +55,25 @@ func (s *wordSplitter) next(text string) (int, error) {
 	case strings.HasPrefix(text, "${"):
 		return s.add(text[:max(1, strings.IndexByte(text, '}'))]), nil
 	default:
-		return s.add(text[:1]), nil
+		return s.literal(text)
 	}
 	return 1, nil
+}
+
+// literal consumes an unquoted character. It refuses those that word processors and web pages put in place of a space, a quote
+// or a hyphen: they look right, but would give the program other arguments than the author sees.
+func (s *wordSplitter) literal(text string) (int, error) {
+	const keep = ", or put the word in plain quotes to pass it on"
+	r, size := utf8.DecodeRuneInString(text)
+	switch {
+	case unicode.Is(unicode.Zs, r):
+		return 0, fault(fmt.Sprintf("has a no-break or other special space (%U)", r), "replace it by a plain space"+keep)
+	case strings.ContainsRune("“„‘‚", r) && (!s.inWord || bytes.HasSuffix(s.word, []byte("="))):
+		return 0, fault(fmt.Sprintf("has the typographic quote %c", r), `replace it by " or '`+keep)
+	case strings.ContainsRune("–—−", r) && !s.inWord:
+		return 0, fault(fmt.Sprintf("has a word that starts with the dash %c (%U)", r, r), "replace it by - or --"+keep)
+	}
+	return s.add(text[:size]), nil
 }
 
 func (s *wordSplitter) escape(text string) (int, error) {
@@ -87,11 +106,17 @@ func (s *wordSplitter) endWord() {
 func JoinWords(words []string) string {
 	quoted := make([]string, len(words))
 	for i, word := range words {
-		if quoted[i] = word; !isPlainWord(word) {
+		if quoted[i] = word; !isPlainWord(word) || !splitsIntoItself(word) {
 			quoted[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 		}
 	}
 	return strings.Join(quoted, " ")
+}
+
+// splitsIntoItself reports whether splitWords accepts the word without quotes.
+func splitsIntoItself(word string) bool {
+	words, err := splitWords(word)
+	return err == nil && len(words) == 1 && words[0] == word
 }
 
 // isPlainWord reports whether a shell reads the text as one literal word.

@@ -22,6 +22,7 @@ func load(t *testing.T, yaml string) (*manifest.Spec, error) {
 		"p.wasm": "\x00asm", "fit.py": "", "sim": "#!/bin/sh\n", "dos.sh": "#!/bin/sh\r\n", "part0.txt": "0", "part1.txt": "1",
 		"data/a b.csv": "a", "data/c[1].csv": "c", "sets/x/1.txt": "", "sets/x/2.dat": "", "sets/y/3.txt": "",
 		"runs.csv": "Runs\nset;run id\nx;007\ny;$(reboot) ${unit}\n", "lines.txt": "\ufeffone two\r\n\r\n three\r\n", "ragged.csv": "a,b\n1,2\n3\n",
+		"padded.txt": "one\r\ntwo \r\n",
 	} {
 		path := filepath.Join(dir, name)
 		check(t, os.MkdirAll(filepath.Dir(path), 0o700))
@@ -68,6 +69,9 @@ func TestUnits(t *testing.T) {
 		"command: echo ${unit}\nunits: 2\nmemory: 64GiB\ncores: 4":                    {"echo|0", "echo|1"},
 		"command: [echo, '${unit}']\nunits: {count: 2, first: 1}":                     {"echo|1", "echo|2"},
 		"command: python -u fit.py ${file}\nunits: {files: data/*.csv}":               {"python|-u|fit.py|data/a b.csv +fit.py +data/a b.csv", "python|-u|fit.py|data/c[1].csv +fit.py +data/c[1].csv"},
+		"command: python -W ignore -u fit.py gone.py\nunits: 1":                       {"python|-W|ignore|-u|fit.py|gone.py +fit.py"},
+		"command: python -m tool gone.py\nunits: 1":                                   {"python|-m|tool|gone.py"},
+		"command: e it’s 1–2 '–a' \"“b”\u00a0c\"\nunits: 1":                           {"e|it’s|1–2|–a|“b”\u00a0c"},
 		"command: sim \"a b\" '' c\\ d $${x}\nargs: [e]\nunits: 1":                    {"./sim|a b||c d|${x}|e +sim"},
 		"command: e ${b}${a}\nunits: {parameters: {b: [x, y], a: [01, 2.0]}}":         {"e|x01", "e|x2.0", "e|y01", "e|y2.0"},
 		"command: e ${a}\nunits: {parameters: {a: {from: 0, to: 0.3, step: 0.1}}}":    {"e|0", "e|0.1", "e|0.2", "e|0.3"},
@@ -106,6 +110,11 @@ func TestMistakesNameFileAndLine(t *testing.T) {
 		"command: e\ninputs: ['${a}']\nunits: {parameters: {a: ../x}}":    "leaves the job's folder",
 		"command: e\ninputs: ['sets/${a}']\nunits: {parameters: {a: ''}}": "${a} is empty",
 		"command: e ${a}\nunits: {table: ragged.csv}":                     `ragged.csv:3:1: has no cell for the column "b"`,
+		"command: bash -euo pipefail gone.sh\nunits: 1":                   `job.yaml:2:10: command: "gone.sh" does not exist`,
+		"command: e a\u00a0b\nunits: 1":                                   "has a no-break or other special space (U+00A0)",
+		"command: e “a b”\nunits: 1":                                      "has the typographic quote “",
+		"command: e --title=‘a b’\nunits: 1":                              "has the typographic quote ‘",
+		"command: e –n 5\nunits: 1":                                       "starts with the dash –",
 		"command: e > out\nunits: 1":                                      "has the shell operator >",
 		"command: e data\\a.csv\nunits: 1":                                "has a backslash",
 		"command: sh -ec 'echo ${run id}'\nunits: {table: runs.csv}":      `write "$GRID_PARAM_run_id" instead`,
@@ -123,6 +132,27 @@ func TestMistakesNameFileAndLine(t *testing.T) {
 	} {
 		if _, err := load(t, yaml); err == nil || !strings.Contains(err.Error(), want) || len(err.(manifest.Problems)) != 1 { //nolint:errorlint // Read promises this type
 			t.Errorf("%s\n got %v\nwant %s", yaml, err, want)
+		}
+	}
+}
+
+func TestNotesPointOutLikelyMistakes(t *testing.T) {
+	const literal = " is passed as it is written: for each unit's value, write "
+	for yaml, want := range map[string]string{
+		"command: e $file\nunits: {files: data}":                                    "$file" + literal + "${file}",
+		"command: e {}\nunits: {files: data}":                                       "{}" + literal + "${file}",
+		"command: e ${a} --b={b}\nunits: {parameters: {a: 1, b: 2}}":                "{b}" + literal + "${b}",
+		"program: p.wasm\nargs: ['%unit%']\nunits: 2":                               "%unit%" + literal + "${unit}",
+		"command: e ${line}\nunits: {lines: padded.txt}":                            `padded.txt: spaces at the end of a line are part of ${line}, as in "two "`,
+		"command: e part0.txt\nunits: 1":                                            "the command names part0.txt, which is not sent with the job: add it to inputs if units read it",
+		"command: e ${line}\nunits: {lines: lines.txt}":                             "",
+		"command: find ${file} -exec e {} +\nunits: {files: data}":                  "",
+		"command: [sh, -c, 'file=$GRID_PARAM_file; e $file']\nunits: {files: data}": "",
+	} {
+		spec, err := load(t, yaml)
+		check(t, err)
+		if got := strings.Join(spec.Notes, "\n"); got != want {
+			t.Errorf("%s\n got %s\nwant %s", yaml, got, want)
 		}
 	}
 }
