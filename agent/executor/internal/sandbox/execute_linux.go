@@ -109,11 +109,14 @@ func (e *execution) outputOpen() bool {
 func (e *execution) supervise() error {
 	limits := newLimiter(e.unit)
 	for lingered := time.Duration(0); e.done.GetFailure() == nil && (e.pid != 0 || e.outputOpen() && lingered < lingerTime); {
-		start := time.Now()
-		if _, err := e.poll(checkInterval); err != nil {
+		start, timeout, lingers := time.Now(), limits.untilDue()+time.Millisecond, e.pid == 0 // poll rounds down
+		if lingers {
+			timeout = checkInterval
+		}
+		if _, err := e.poll(timeout); err != nil {
 			return err
 		}
-		if e.pid == 0 {
+		if lingers {
 			lingered += min(time.Since(start), checkInterval) // any more was spent frozen
 		}
 		if left, err := e.reap(unix.WNOHANG); err != nil || !left {

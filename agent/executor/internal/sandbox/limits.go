@@ -20,6 +20,12 @@ const (
 	checkShare       = 200
 	maxCheckInterval = 5 * time.Second
 
+	// filesInterval is the shortest time between two checks of the files, and the longest that spare memory delays a check of
+	// the processes.
+	filesInterval = 5 * checkInterval
+	// fillRate is a generous estimate of the bytes of new memory that a unit can fill per second.
+	fillRate = 4 << 30
+
 	maxScratchFiles = 200_000
 )
 
@@ -35,21 +41,29 @@ type limiter struct {
 
 func newLimiter(u *unit) *limiter {
 	now := time.Now()
-	return &limiter{unit: u, processesDue: now.Add(checkInterval), filesDue: now.Add(5 * checkInterval)}
+	return &limiter{unit: u, processesDue: now.Add(memoryInterval(u.load.GetMemoryBytes(), 0)), filesDue: now.Add(filesInterval)}
+}
+
+// memoryInterval returns the time until the next check of a unit's memory: about as long as it needs to reach the limit.
+func memoryInterval(limit, used uint64) time.Duration {
+	seconds := float64(limit-min(used, limit)) / fillRate
+	return min(max(checkInterval, time.Duration(seconds*float64(time.Second))), filesInterval)
 }
 
 // check runs the checks that are due, and fails the unit if it is over a limit.
 func (l *limiter) check() error {
-	return errors.Join(l.whenDue(&l.processesDue, checkInterval, l.checkProcesses), l.whenDue(&l.filesDue, 5*checkInterval, l.checkFiles))
+	processesInterval := func() time.Duration { return memoryInterval(l.load.GetMemoryBytes(), l.done.GetMemoryBytes()) }
+	return errors.Join(l.whenDue(&l.processesDue, l.checkProcesses, processesInterval),
+		l.whenDue(&l.filesDue, l.checkFiles, func() time.Duration { return filesInterval }))
 }
 
-func (l *limiter) whenDue(due *time.Time, interval time.Duration, check func() error) error {
+func (l *limiter) whenDue(due *time.Time, check func() error, interval func() time.Duration) error {
 	if time.Now().Before(*due) {
 		return nil
 	}
 	before := host.CPUTime()
 	err := errors.Join(check(), l.workspace.checkFreeSpace())
-	*due = time.Now().Add(min(max(interval, checkShare*(host.CPUTime()-before)), maxCheckInterval))
+	*due = time.Now().Add(min(max(interval(), checkShare*(host.CPUTime()-before)), maxCheckInterval))
 	return err
 }
 

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -16,6 +17,11 @@ import (
 
 // memoryUse is memory in bytes. Pages of ordinary files do not count, because the kernel can drop them.
 type memoryUse struct{ private, shared uint64 }
+
+// untilDue returns the time until check has something to do.
+func (l *limiter) untilDue() time.Duration {
+	return max(0, min(time.Until(l.processesDue), time.Until(l.filesDue)))
+}
 
 func (l *limiter) checkProcesses() error {
 	var shm unix.Statfs_t
