@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// maxDownloadPause bounds the pause between downloads while a job runs, unless listing its units is slow.
+	// minDownloadPause and maxDownloadPause bound the pause between downloads while a job runs, unless listing its units is slow.
+	minDownloadPause = 2 * time.Second
 	maxDownloadPause = 30 * time.Second
 	// pauseFactor limits the cost of downloading during a run. The pause is at least this multiple of the time that listing the
 	// units took, and grows with this fraction of the time waited.
@@ -65,7 +66,7 @@ func (d *Download) Start(ctx context.Context) (stop func()) {
 			select {
 			case <-stopped:
 				return
-			case <-time.After(max(PollEvery, pauseFactor*listing, min(time.Since(d.started)/pauseFactor, maxDownloadPause))):
+			case <-time.After(max(minDownloadPause, pauseFactor*listing, min(time.Since(d.started)/pauseFactor, maxDownloadPause))):
 			}
 			accepted := d.countAccepted(ctx)
 			if accepted == downloaded || accepted == 0 {

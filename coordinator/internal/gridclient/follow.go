@@ -12,8 +12,12 @@ import (
 )
 
 const (
-	// PollEvery is how often a job that is waited for is looked at.
-	PollEvery = 500 * time.Millisecond
+	// PollEvery is the usual time between two polls of a job. See pollDelay.
+	PollEvery    = 500 * time.Millisecond
+	minPollDelay = 50 * time.Millisecond
+	maxPollDelay = 2 * time.Second
+	// pollsPerWait limits the delay to this fraction of the time that a job has taken, and of the time that it still needs.
+	pollsPerWait = 5
 	// refreshEvery is how often the pool is looked at meanwhile, since stewards come and go, and the records of
 	// a job of which stewards do not say the same.
 	refreshEvery = 10 * time.Second
@@ -56,16 +60,23 @@ func (f *Follower) Until(ctx context.Context, show func([]Status) error) ([]Stat
 	}
 }
 
-// pollDelay is short while jobs have just started or are about to end, when half a second would be a large part of the wait.
+// pollDelay is short while jobs have just started or are about to end, when half a second would be a large part of the wait. It
+// is long in between, because every poll takes CPU time from units on the stewards.
 func pollDelay(waited time.Duration, all []Status) time.Duration {
-	var done, open uint64
+	var done, unleased uint64
 	for _, s := range all {
-		done, open = done+s.Done(), open+s.Open-min(s.Lent, s.Open)
+		done, unleased = done+s.Done(), unleased+s.Open-min(s.Lent, s.Open)
 	}
-	if open == 0 && done > 0 && waited < time.Minute {
-		return PollEvery / 10
+	longest := PollEvery
+	switch {
+	case done == 0:
+	case unleased == 0 && waited < time.Minute:
+		return minPollDelay
+	default:
+		remaining := float64(waited) * float64(unleased) / float64(done) // at the rate so far
+		longest = max(PollEvery, time.Duration(min(remaining/pollsPerWait, float64(maxPollDelay))))
 	}
-	return min(PollEvery, max(PollEvery/10, waited/5))
+	return min(longest, max(minPollDelay, waited/pollsPerWait))
 }
 
 // Poll returns the state of the jobs now. Those that are over are not asked for again.
