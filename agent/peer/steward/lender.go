@@ -66,6 +66,7 @@ type lender struct {
 type lessee struct {
 	seen    time.Time
 	spoke   time.Time            // its last exchange here; zero if its leases are known only from another steward
+	claimed map[uint64]bool      // the open bundles that it held in that exchange, leased here or not
 	bundles map[uint64]time.Time // since when they are lent
 }
 
@@ -99,10 +100,10 @@ func (l *lender) exchange(a Ask, led *ledger.Ledger, now time.Time) (lend, drop 
 		l.lessees[a.Agent] = who
 	}
 	who.seen, who.spoke = now, now
-	claimed, drop := l.settle(a, who, led, now)
+	who.claimed, drop = l.settle(a, who, led, now)
 	maps.DeleteFunc(l.waiting, func(b uint64, _ wait) bool { return !isOpen(led, b, now) })
 	if a.Slots > 0 && l.wait(now) <= 0 {
-		lend = l.lend(a, who, claimed, led, now)
+		lend = l.lend(a, who, led, now)
 	}
 	return lend, drop
 }
@@ -208,11 +209,13 @@ func (l *lender) adopt(id jobs.AgentID, held []Run, led *ledger.Ledger, now time
 		who = &lessee{seen: now, bundles: map[uint64]time.Time{}}
 		l.lessees[id] = who
 	}
-	if !who.spoke.IsZero() && !who.spoke.Before(l.began) {
-		return // The agent's own list is newer: it may have released a bundle that the other steward still counts as leased.
-	}
+	// If the agent's own list is newer, it may have released a bundle that the other steward still counts as leased.
+	ownListIsNewer := !who.spoke.IsZero() && !who.spoke.Before(l.began)
 	for _, r := range held {
 		for b := r.First; b-r.First < uint64(r.Count) && len(who.bundles) < MaxLease; b++ {
+			if ownListIsNewer && !who.claimed[b] {
+				continue
+			}
 			since := now
 			if w := l.waiting[b]; !w.lent.IsZero() {
 				since = w.again(now)
@@ -258,10 +261,10 @@ func (l *lender) holders() []jobs.AgentID {
 }
 
 // lend lends what waits, the longest first, then what is new, and nothing that the agent claims to hold.
-func (l *lender) lend(a Ask, who *lessee, claimed map[uint64]bool, led *ledger.Ledger, now time.Time) (lend []Run) {
+func (l *lender) lend(a Ask, who *lessee, led *ledger.Ledger, now time.Time) (lend []Run) {
 	want := min(l.size(a, led, now), MaxLease-len(who.bundles))
 	offer := func(b uint64) {
-		if claimed[b] || now.Sub(l.waiting[b].since) < otherFirst && l.isForOthers(b, a, led, now) {
+		if who.claimed[b] || now.Sub(l.waiting[b].since) < otherFirst && l.isForOthers(b, a, led, now) {
 			return
 		}
 		since := now

@@ -412,3 +412,13 @@ func TestAgentsOwnListBeatsAnotherStewards(t *testing.T) {
 		b.lends(2, 1, nil, next)
 	}
 }
+
+// After a partition, an agent may reach its first steward before that one has learned the leases of the second.
+func TestLeaseIsAdoptedForAnAgentThatStillHoldsIt(t *testing.T) {
+	b := newTable(t, 3, 1)
+	b.l.began = b.after(2 * DefaultTTL).now // An agent's claim alone no longer counts.
+	b.ask(1, 0, 0)
+	b.l.adopt(agent(1), runs(0, 1), b.led, b.after(time.Millisecond).now)
+	b.lends(2, 3, nil, 1, 2)
+	b.lends(1, 0, held(0))
+}
