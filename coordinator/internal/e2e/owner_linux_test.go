@@ -233,7 +233,7 @@ func TestP9OwnerOfAPC(t *testing.T) {
 	g.awaitEligible(2)
 	server := g.agents[0]
 	g.must("gridagent", "pause", "--state", server.state)
-	id := g.submit(g.job("stream", 15, 4_000_000_000, "")).String()
+	id := g.submit(g.job("stream", 4, 4_000_000_000, "")).String()
 	p.works("the owner is away")
 	p.types()
 	p.stands("the owner types")
