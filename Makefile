@@ -126,8 +126,8 @@ race: $(TOOLS)/gotestsum ## run the short tests with the race detector (needs a 
 race-core: $(TOOLS)/gotestsum ## run the race detector on scheduling, gossip and blob transfer, as CI does
 	@deploy/tools/race.sh $(RACEFLAGS) ./agent/internal/worker ./agent/peer/steward ./agent/peer/gossip ./agent/peer/blobs ./agent/peer/rpc
 
-race-office: $(TOOLS)/gotestsum ## simulate two hours of an office with faults, with the race detector
-	@TEST_SUITE=nightly CHAOS_SEEDS=2 deploy/tools/race.sh -run '^TestChaos$$' ./coordinator/internal/gridtest
+race-office: $(TOOLS)/gotestsum ## simulate an hour of an office with faults, with the race detector
+	@TEST_SUITE=nightly CHAOS_SEED=$(FIRST) CHAOS_SEEDS=1 deploy/tools/race.sh -run '^TestChaos$$' ./coordinator/internal/gridtest
 
 FUZZTIME ?= 10s
 fuzz: ## fuzz every decoder for FUZZTIME each
@@ -177,21 +177,19 @@ tidy: ## tidy all modules
 	cd deploy/tools && $(GO) mod tidy
 	cd deploy/packages && $(GO) mod tidy
 
-# FIRST is the seed of the first day.
+# FIRST is the seed of the first day, and of race-office.
 DAYS ?= 2
 FIRST ?= 1
 days: ## simulate DAYS days of an office with faults, in virtual time
 	deploy/tools/days.sh $(FIRST) $(DAYS)
 
-# Each night simulates two days with new seeds.
+# Each night simulates two days with new seeds. The last three targets have no deadlines, so they share the cores.
 NIGHTLY_FUZZTIME ?= 5s
 NIGHTLY_DAYS ?= 2
 nightly: ## run what takes too long for every change (an hour on two cores)
 	GRID_PROGRAM_MIB=50 CHAOS_SEEDS=3 $(MAKE) test-all
-	$(MAKE) race race-office
-	$(MAKE) fuzz FUZZTIME=$(NIGHTLY_FUZZTIME)
-	$(MAKE) packages systemd msi-test windows-test
-	$(MAKE) days DAYS=$(NIGHTLY_DAYS) FIRST=$$(($$(date +%s) / 86400 * $(NIGHTLY_DAYS)))
+	$(MAKE) race packages systemd msi-test windows-test
+	$(MAKE) -j2 race-office fuzz days FUZZTIME=$(NIGHTLY_FUZZTIME) DAYS=$(NIGHTLY_DAYS) FIRST=$$(($$(date +%s) / 86400 * $(NIGHTLY_DAYS)))
 
 # The days come last, because they take the longest. After an interruption, continue with make days FIRST=N.
 soak: $(TOOLS)/gotestsum ## run the long versions of the fault tests, before a release (seven hours on two cores)
