@@ -94,6 +94,8 @@ func TestMetaOfALaterVersion(t *testing.T) {
 
 func FuzzMeta(f *testing.F) {
 	o := (&pool{}).options(1)
+	// Each fuzzing worker is a process that runs this again, and must get the same meta.
+	o.State.Voucher = vouch(o.Key, peer.Agent, peer.Office, time.Unix(maxSeconds, 0))
 	name := nameOf(idOf(o.Key), o.Boot)
 	meta, err := encodeMeta(o.State, o.Key, name, o.Advertise)
 	if err != nil {
