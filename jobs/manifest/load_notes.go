@@ -30,7 +30,7 @@ func (l *loader) noteUnlistedFiles() {
 // noteForeignPlaceholders points out a placeholder that is spelled as in a shell, Python or GNU parallel, if the job does not
 // also use the right spelling. Every unit would get the same literal text.
 func (l *loader) noteForeignPlaceholders() {
-	var used []string
+	var used []string // Paths do not count: ${file} is always in one, and that does not pass it to the command.
 	for _, t := range l.templates {
 		if !slices.ContainsFunc(l.paths, func(p pathTemplate) bool { return p.template == t }) {
 			used = append(used, placeholders(t.text)...)
@@ -42,7 +42,7 @@ func (l *loader) noteForeignPlaceholders() {
 			continue
 		}
 		spellings := []string{"$" + name, "{" + name + "}", "%" + name + "%"}
-		if i == 0 && len(used) == 0 {
+		if i == 0 && len(used) == 0 { // {} has no name, so the note suggests the first one.
 			spellings = append(spellings, "{}")
 		}
 		for _, spelling := range spellings {
