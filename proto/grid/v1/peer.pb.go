@@ -21,6 +21,58 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// AgentHealth is a steward's judgement of whether an agent can run a job.
+type AgentHealth int32
+
+const (
+	AgentHealth_AGENT_HEALTH_GOOD AgentHealth = 0
+	// Its recent units failed, and other agents have yet to show whether the job or the agent is at fault.
+	AgentHealth_AGENT_HEALTH_SUSPECT AgentHealth = 1
+	// Units that failed on it succeeded elsewhere. It gets an occasional unit, until one succeeds.
+	AgentHealth_AGENT_HEALTH_FAULTY AgentHealth = 2
+)
+
+// Enum value maps for AgentHealth.
+var (
+	AgentHealth_name = map[int32]string{
+		0: "AGENT_HEALTH_GOOD",
+		1: "AGENT_HEALTH_SUSPECT",
+		2: "AGENT_HEALTH_FAULTY",
+	}
+	AgentHealth_value = map[string]int32{
+		"AGENT_HEALTH_GOOD":    0,
+		"AGENT_HEALTH_SUSPECT": 1,
+		"AGENT_HEALTH_FAULTY":  2,
+	}
+)
+
+func (x AgentHealth) Enum() *AgentHealth {
+	p := new(AgentHealth)
+	*p = x
+	return p
+}
+
+func (x AgentHealth) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (AgentHealth) Descriptor() protoreflect.EnumDescriptor {
+	return file_grid_v1_peer_proto_enumTypes[0].Descriptor()
+}
+
+func (AgentHealth) Type() protoreflect.EnumType {
+	return &file_grid_v1_peer_proto_enumTypes[0]
+}
+
+func (x AgentHealth) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use AgentHealth.Descriptor instead.
+func (AgentHealth) EnumDescriptor() ([]byte, []int) {
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{0}
+}
+
 type BlobKind int32
 
 const (
@@ -55,11 +107,11 @@ func (x BlobKind) String() string {
 }
 
 func (BlobKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_grid_v1_peer_proto_enumTypes[0].Descriptor()
+	return file_grid_v1_peer_proto_enumTypes[1].Descriptor()
 }
 
 func (BlobKind) Type() protoreflect.EnumType {
-	return &file_grid_v1_peer_proto_enumTypes[0]
+	return &file_grid_v1_peer_proto_enumTypes[1]
 }
 
 func (x BlobKind) Number() protoreflect.EnumNumber {
@@ -68,7 +120,7 @@ func (x BlobKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BlobKind.Descriptor instead.
 func (BlobKind) EnumDescriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{0}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{1}
 }
 
 type Role int32
@@ -110,11 +162,11 @@ func (x Role) String() string {
 }
 
 func (Role) Descriptor() protoreflect.EnumDescriptor {
-	return file_grid_v1_peer_proto_enumTypes[1].Descriptor()
+	return file_grid_v1_peer_proto_enumTypes[2].Descriptor()
 }
 
 func (Role) Type() protoreflect.EnumType {
-	return &file_grid_v1_peer_proto_enumTypes[1]
+	return &file_grid_v1_peer_proto_enumTypes[2]
 }
 
 func (x Role) Number() protoreflect.EnumNumber {
@@ -123,7 +175,7 @@ func (x Role) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Role.Descriptor instead.
 func (Role) EnumDescriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{1}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{2}
 }
 
 type Class int32
@@ -162,11 +214,11 @@ func (x Class) String() string {
 }
 
 func (Class) Descriptor() protoreflect.EnumDescriptor {
-	return file_grid_v1_peer_proto_enumTypes[2].Descriptor()
+	return file_grid_v1_peer_proto_enumTypes[3].Descriptor()
 }
 
 func (Class) Type() protoreflect.EnumType {
-	return &file_grid_v1_peer_proto_enumTypes[2]
+	return &file_grid_v1_peer_proto_enumTypes[3]
 }
 
 func (x Class) Number() protoreflect.EnumNumber {
@@ -175,7 +227,7 @@ func (x Class) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Class.Descriptor instead.
 func (Class) EnumDescriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{2}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{3}
 }
 
 // Scope is what Sync and Pull speak of: without a job, what every peer knows (manifests, rulings, cancels,
@@ -706,7 +758,15 @@ type ExchangeRequest struct {
 	// The newest checkpoints of units that it holds, gives back, or held before it was restarted.
 	Checkpoints []*Record `protobuf:"bytes,5,rep,name=checkpoints,proto3" json:"checkpoints,omitempty"`
 	// True: the caller speaks to another steward of the shard, and only the checkpoints are for this one.
-	Aside         bool `protobuf:"varint,6,opt,name=aside,proto3" json:"aside,omitempty"`
+	Aside bool `protobuf:"varint,6,opt,name=aside,proto3" json:"aside,omitempty"`
+	// The speed of one of the agent's cores, measured once in CPU time. 1000 is a typical office PC; 0: unknown.
+	Speed uint32 `protobuf:"varint,7,opt,name=speed,proto3" json:"speed,omitempty"`
+	// The job's program or environment is installed on the agent, so its units start without delay.
+	Prepared bool `protobuf:"varint,8,opt,name=prepared,proto3" json:"prepared,omitempty"`
+	// How many of the slots may get copies of late units, because no other job has work for them.
+	CopySlots uint32 `protobuf:"varint,9,opt,name=copy_slots,json=copySlots,proto3" json:"copy_slots,omitempty"`
+	// Bundles in which a unit failed under a trial lease, since the last exchange that was answered.
+	FailedTrials  []uint64 `protobuf:"varint,10,rep,packed,name=failed_trials,json=failedTrials,proto3" json:"failed_trials,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -783,6 +843,34 @@ func (x *ExchangeRequest) GetAside() bool {
 	return false
 }
 
+func (x *ExchangeRequest) GetSpeed() uint32 {
+	if x != nil {
+		return x.Speed
+	}
+	return 0
+}
+
+func (x *ExchangeRequest) GetPrepared() bool {
+	if x != nil {
+		return x.Prepared
+	}
+	return false
+}
+
+func (x *ExchangeRequest) GetCopySlots() uint32 {
+	if x != nil {
+		return x.CopySlots
+	}
+	return 0
+}
+
+func (x *ExchangeRequest) GetFailedTrials() []uint64 {
+	if x != nil {
+		return x.FailedTrials
+	}
+	return nil
+}
+
 // Run is a run of consecutive bundles of one attempt.
 type Run struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -790,7 +878,10 @@ type Run struct {
 	Count   uint32                 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
 	Attempt uint32                 `protobuf:"varint,3,opt,name=attempt,proto3" json:"attempt,omitempty"`
 	// Only with count 1: the units to run; empty means all of the bundle.
-	Units         []uint64 `protobuf:"varint,4,rep,packed,name=units,proto3" json:"units,omitempty"`
+	Units []uint64 `protobuf:"varint,4,rep,packed,name=units,proto3" json:"units,omitempty"`
+	// Only in lend. A failure would be final, and the agent has not shown that it can run the job. So if a unit fails, the
+	// agent releases the bundle and names it in failed_trials, instead of reporting the failure.
+	Trial         bool `protobuf:"varint,5,opt,name=trial,proto3" json:"trial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -853,6 +944,13 @@ func (x *Run) GetUnits() []uint64 {
 	return nil
 }
 
+func (x *Run) GetTrial() bool {
+	if x != nil {
+		return x.Trial
+	}
+	return false
+}
+
 type ExchangeReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Lend  []*Run                 `protobuf:"bytes,1,rep,name=lend,proto3" json:"lend,omitempty"`
@@ -868,7 +966,12 @@ type ExchangeReply struct {
 	// Units of the caller's checkpoints that are open no more.
 	Settled []uint64 `protobuf:"varint,7,rep,packed,name=settled,proto3" json:"settled,omitempty"`
 	// The job is held, by a person or for its failures: start no more of its units.
-	OnHold        bool `protobuf:"varint,8,opt,name=on_hold,json=onHold,proto3" json:"on_hold,omitempty"`
+	OnHold bool `protobuf:"varint,8,opt,name=on_hold,json=onHold,proto3" json:"on_hold,omitempty"`
+	// The caller's bundles, held or in lend, that are copies: another agent has an earlier lease. The caller gives them up
+	// when another job needs the slots.
+	Copies []*Run `protobuf:"bytes,9,rep,name=copies,proto3" json:"copies,omitempty"`
+	// Whether the steward withholds units because of the caller's failures.
+	Health        AgentHealth `protobuf:"varint,10,opt,name=health,proto3,enum=grid.v1.AgentHealth" json:"health,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -959,6 +1062,92 @@ func (x *ExchangeReply) GetOnHold() bool {
 	return false
 }
 
+func (x *ExchangeReply) GetCopies() []*Run {
+	if x != nil {
+		return x.Copies
+	}
+	return nil
+}
+
+func (x *ExchangeReply) GetHealth() AgentHealth {
+	if x != nil {
+		return x.Health
+	}
+	return AgentHealth_AGENT_HEALTH_GOOD
+}
+
+// UnhealthyAgent is an agent from which a steward withholds a job's units.
+type UnhealthyAgent struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its key ID.
+	Agent  []byte      `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
+	Health AgentHealth `protobuf:"varint,2,opt,name=health,proto3,enum=grid.v1.AgentHealth" json:"health,omitempty"`
+	// How many bundles failed on it and succeeded elsewhere.
+	Failures uint32 `protobuf:"varint,3,opt,name=failures,proto3" json:"failures,omitempty"`
+	// The first line of one of those failures; empty if none was reported.
+	Example       string `protobuf:"bytes,4,opt,name=example,proto3" json:"example,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnhealthyAgent) Reset() {
+	*x = UnhealthyAgent{}
+	mi := &file_grid_v1_peer_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnhealthyAgent) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnhealthyAgent) ProtoMessage() {}
+
+func (x *UnhealthyAgent) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_peer_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnhealthyAgent.ProtoReflect.Descriptor instead.
+func (*UnhealthyAgent) Descriptor() ([]byte, []int) {
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *UnhealthyAgent) GetAgent() []byte {
+	if x != nil {
+		return x.Agent
+	}
+	return nil
+}
+
+func (x *UnhealthyAgent) GetHealth() AgentHealth {
+	if x != nil {
+		return x.Health
+	}
+	return AgentHealth_AGENT_HEALTH_GOOD
+}
+
+func (x *UnhealthyAgent) GetFailures() uint32 {
+	if x != nil {
+		return x.Failures
+	}
+	return 0
+}
+
+func (x *UnhealthyAgent) GetExample() string {
+	if x != nil {
+		return x.Example
+	}
+	return ""
+}
+
 type NotesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Shard         *Scope                 `protobuf:"bytes,1,opt,name=shard,proto3" json:"shard,omitempty"`
@@ -968,7 +1157,7 @@ type NotesRequest struct {
 
 func (x *NotesRequest) Reset() {
 	*x = NotesRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[12]
+	mi := &file_grid_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -980,7 +1169,7 @@ func (x *NotesRequest) String() string {
 func (*NotesRequest) ProtoMessage() {}
 
 func (x *NotesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[12]
+	mi := &file_grid_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -993,7 +1182,7 @@ func (x *NotesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotesRequest.ProtoReflect.Descriptor instead.
 func (*NotesRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{12}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *NotesRequest) GetShard() *Scope {
@@ -1013,7 +1202,7 @@ type NotesReply struct {
 
 func (x *NotesReply) Reset() {
 	*x = NotesReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[13]
+	mi := &file_grid_v1_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1025,7 +1214,7 @@ func (x *NotesReply) String() string {
 func (*NotesReply) ProtoMessage() {}
 
 func (x *NotesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[13]
+	mi := &file_grid_v1_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1038,7 +1227,7 @@ func (x *NotesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotesReply.ProtoReflect.Descriptor instead.
 func (*NotesReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{13}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *NotesReply) GetCheckpoints() []*Record {
@@ -1066,7 +1255,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_grid_v1_peer_proto_msgTypes[14]
+	mi := &file_grid_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1078,7 +1267,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[14]
+	mi := &file_grid_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1091,7 +1280,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Lease) GetAgent() []byte {
@@ -1119,7 +1308,7 @@ type SummaryRequest struct {
 
 func (x *SummaryRequest) Reset() {
 	*x = SummaryRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[15]
+	mi := &file_grid_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1131,7 +1320,7 @@ func (x *SummaryRequest) String() string {
 func (*SummaryRequest) ProtoMessage() {}
 
 func (x *SummaryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[15]
+	mi := &file_grid_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1144,7 +1333,7 @@ func (x *SummaryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SummaryRequest.ProtoReflect.Descriptor instead.
 func (*SummaryRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SummaryRequest) GetShard() *Scope {
@@ -1190,13 +1379,15 @@ type SummaryReply struct {
 	// Whether this steward grants no leases, because a person holds the job or because of max_failures.
 	Held                bool `protobuf:"varint,16,opt,name=held,proto3" json:"held,omitempty"`
 	FailureLimitReached bool `protobuf:"varint,17,opt,name=failure_limit_reached,json=failureLimitReached,proto3" json:"failure_limit_reached,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// At most 1000, in the order of their IDs. The list outlasts the job's last unit.
+	Unhealthy     []*UnhealthyAgent `protobuf:"bytes,18,rep,name=unhealthy,proto3" json:"unhealthy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SummaryReply) Reset() {
 	*x = SummaryReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[16]
+	mi := &file_grid_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1208,7 +1399,7 @@ func (x *SummaryReply) String() string {
 func (*SummaryReply) ProtoMessage() {}
 
 func (x *SummaryReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[16]
+	mi := &file_grid_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1221,7 +1412,7 @@ func (x *SummaryReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SummaryReply.ProtoReflect.Descriptor instead.
 func (*SummaryReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{16}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SummaryReply) GetOpen() uint64 {
@@ -1343,6 +1534,13 @@ func (x *SummaryReply) GetFailureLimitReached() bool {
 	return false
 }
 
+func (x *SummaryReply) GetUnhealthy() []*UnhealthyAgent {
+	if x != nil {
+		return x.Unhealthy
+	}
+	return nil
+}
+
 // LentUnit is an open unit that an agent has borrowed.
 type LentUnit struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1360,7 +1558,7 @@ type LentUnit struct {
 
 func (x *LentUnit) Reset() {
 	*x = LentUnit{}
-	mi := &file_grid_v1_peer_proto_msgTypes[17]
+	mi := &file_grid_v1_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1372,7 +1570,7 @@ func (x *LentUnit) String() string {
 func (*LentUnit) ProtoMessage() {}
 
 func (x *LentUnit) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[17]
+	mi := &file_grid_v1_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1385,7 +1583,7 @@ func (x *LentUnit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LentUnit.ProtoReflect.Descriptor instead.
 func (*LentUnit) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{17}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *LentUnit) GetUnit() uint64 {
@@ -1436,7 +1634,7 @@ type HourlySpend struct {
 
 func (x *HourlySpend) Reset() {
 	*x = HourlySpend{}
-	mi := &file_grid_v1_peer_proto_msgTypes[18]
+	mi := &file_grid_v1_peer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1448,7 +1646,7 @@ func (x *HourlySpend) String() string {
 func (*HourlySpend) ProtoMessage() {}
 
 func (x *HourlySpend) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[18]
+	mi := &file_grid_v1_peer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1461,7 +1659,7 @@ func (x *HourlySpend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HourlySpend.ProtoReflect.Descriptor instead.
 func (*HourlySpend) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{18}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *HourlySpend) GetHour() uint32 {
@@ -1500,7 +1698,7 @@ type Spend struct {
 
 func (x *Spend) Reset() {
 	*x = Spend{}
-	mi := &file_grid_v1_peer_proto_msgTypes[19]
+	mi := &file_grid_v1_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1512,7 +1710,7 @@ func (x *Spend) String() string {
 func (*Spend) ProtoMessage() {}
 
 func (x *Spend) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[19]
+	mi := &file_grid_v1_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1525,7 +1723,7 @@ func (x *Spend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spend.ProtoReflect.Descriptor instead.
 func (*Spend) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{19}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Spend) GetUsefulUs() uint64 {
@@ -1599,7 +1797,7 @@ type BlobCounts struct {
 
 func (x *BlobCounts) Reset() {
 	*x = BlobCounts{}
-	mi := &file_grid_v1_peer_proto_msgTypes[20]
+	mi := &file_grid_v1_peer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1611,7 +1809,7 @@ func (x *BlobCounts) String() string {
 func (*BlobCounts) ProtoMessage() {}
 
 func (x *BlobCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[20]
+	mi := &file_grid_v1_peer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1624,7 +1822,7 @@ func (x *BlobCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobCounts.ProtoReflect.Descriptor instead.
 func (*BlobCounts) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{20}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *BlobCounts) GetEnough() uint64 {
@@ -1659,7 +1857,7 @@ type FailuresRequest struct {
 
 func (x *FailuresRequest) Reset() {
 	*x = FailuresRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[21]
+	mi := &file_grid_v1_peer_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1671,7 +1869,7 @@ func (x *FailuresRequest) String() string {
 func (*FailuresRequest) ProtoMessage() {}
 
 func (x *FailuresRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[21]
+	mi := &file_grid_v1_peer_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1684,7 +1882,7 @@ func (x *FailuresRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailuresRequest.ProtoReflect.Descriptor instead.
 func (*FailuresRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{21}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *FailuresRequest) GetShard() *Scope {
@@ -1710,7 +1908,7 @@ type FailuresReply struct {
 
 func (x *FailuresReply) Reset() {
 	*x = FailuresReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[22]
+	mi := &file_grid_v1_peer_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1722,7 +1920,7 @@ func (x *FailuresReply) String() string {
 func (*FailuresReply) ProtoMessage() {}
 
 func (x *FailuresReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[22]
+	mi := &file_grid_v1_peer_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1735,7 +1933,7 @@ func (x *FailuresReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailuresReply.ProtoReflect.Descriptor instead.
 func (*FailuresReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{22}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *FailuresReply) GetUnits() []*FailedUnit {
@@ -1762,7 +1960,7 @@ type FailedUnit struct {
 
 func (x *FailedUnit) Reset() {
 	*x = FailedUnit{}
-	mi := &file_grid_v1_peer_proto_msgTypes[23]
+	mi := &file_grid_v1_peer_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1774,7 +1972,7 @@ func (x *FailedUnit) String() string {
 func (*FailedUnit) ProtoMessage() {}
 
 func (x *FailedUnit) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[23]
+	mi := &file_grid_v1_peer_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1787,7 +1985,7 @@ func (x *FailedUnit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedUnit.ProtoReflect.Descriptor instead.
 func (*FailedUnit) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{23}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *FailedUnit) GetUnit() uint64 {
@@ -1842,7 +2040,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[24]
+	mi := &file_grid_v1_peer_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1854,7 +2052,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[24]
+	mi := &file_grid_v1_peer_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1867,7 +2065,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{24}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *GetRequest) GetJob() []byte {
@@ -1893,7 +2091,7 @@ type GetReply struct {
 
 func (x *GetReply) Reset() {
 	*x = GetReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[25]
+	mi := &file_grid_v1_peer_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1905,7 +2103,7 @@ func (x *GetReply) String() string {
 func (*GetReply) ProtoMessage() {}
 
 func (x *GetReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[25]
+	mi := &file_grid_v1_peer_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1918,7 +2116,7 @@ func (x *GetReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReply.ProtoReflect.Descriptor instead.
 func (*GetReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{25}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *GetReply) GetData() []byte {
@@ -1938,7 +2136,7 @@ type HaveRequest struct {
 
 func (x *HaveRequest) Reset() {
 	*x = HaveRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[26]
+	mi := &file_grid_v1_peer_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1950,7 +2148,7 @@ func (x *HaveRequest) String() string {
 func (*HaveRequest) ProtoMessage() {}
 
 func (x *HaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[26]
+	mi := &file_grid_v1_peer_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1963,7 +2161,7 @@ func (x *HaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HaveRequest.ProtoReflect.Descriptor instead.
 func (*HaveRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{26}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *HaveRequest) GetJob() []byte {
@@ -1990,7 +2188,7 @@ type HaveReply struct {
 
 func (x *HaveReply) Reset() {
 	*x = HaveReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[27]
+	mi := &file_grid_v1_peer_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2002,7 +2200,7 @@ func (x *HaveReply) String() string {
 func (*HaveReply) ProtoMessage() {}
 
 func (x *HaveReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[27]
+	mi := &file_grid_v1_peer_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2015,7 +2213,7 @@ func (x *HaveReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HaveReply.ProtoReflect.Descriptor instead.
 func (*HaveReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{27}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *HaveReply) GetHave() []bool {
@@ -2036,7 +2234,7 @@ type PutRequest struct {
 
 func (x *PutRequest) Reset() {
 	*x = PutRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[28]
+	mi := &file_grid_v1_peer_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2048,7 +2246,7 @@ func (x *PutRequest) String() string {
 func (*PutRequest) ProtoMessage() {}
 
 func (x *PutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[28]
+	mi := &file_grid_v1_peer_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2061,7 +2259,7 @@ func (x *PutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutRequest.ProtoReflect.Descriptor instead.
 func (*PutRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{28}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *PutRequest) GetHeader() *PutHeader {
@@ -2093,7 +2291,7 @@ type PutHeader struct {
 
 func (x *PutHeader) Reset() {
 	*x = PutHeader{}
-	mi := &file_grid_v1_peer_proto_msgTypes[29]
+	mi := &file_grid_v1_peer_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2105,7 +2303,7 @@ func (x *PutHeader) String() string {
 func (*PutHeader) ProtoMessage() {}
 
 func (x *PutHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[29]
+	mi := &file_grid_v1_peer_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2118,7 +2316,7 @@ func (x *PutHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutHeader.ProtoReflect.Descriptor instead.
 func (*PutHeader) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{29}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *PutHeader) GetJob() []byte {
@@ -2166,7 +2364,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[30]
+	mi := &file_grid_v1_peer_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2178,7 +2376,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[30]
+	mi := &file_grid_v1_peer_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2191,7 +2389,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{30}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ReleaseRequest) GetJob() []byte {
@@ -2216,7 +2414,7 @@ type ReleaseReply struct {
 
 func (x *ReleaseReply) Reset() {
 	*x = ReleaseReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[31]
+	mi := &file_grid_v1_peer_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2228,7 +2426,7 @@ func (x *ReleaseReply) String() string {
 func (*ReleaseReply) ProtoMessage() {}
 
 func (x *ReleaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[31]
+	mi := &file_grid_v1_peer_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2241,7 +2439,7 @@ func (x *ReleaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseReply.ProtoReflect.Descriptor instead.
 func (*ReleaseReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{31}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{32}
 }
 
 type PutReply struct {
@@ -2254,7 +2452,7 @@ type PutReply struct {
 
 func (x *PutReply) Reset() {
 	*x = PutReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[32]
+	mi := &file_grid_v1_peer_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2266,7 +2464,7 @@ func (x *PutReply) String() string {
 func (*PutReply) ProtoMessage() {}
 
 func (x *PutReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[32]
+	mi := &file_grid_v1_peer_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2279,7 +2477,7 @@ func (x *PutReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutReply.ProtoReflect.Descriptor instead.
 func (*PutReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{32}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *PutReply) GetReceipt() *Envelope {
@@ -2297,7 +2495,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[33]
+	mi := &file_grid_v1_peer_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2309,7 +2507,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[33]
+	mi := &file_grid_v1_peer_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2322,7 +2520,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{33}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{34}
 }
 
 type ListReply struct {
@@ -2334,7 +2532,7 @@ type ListReply struct {
 
 func (x *ListReply) Reset() {
 	*x = ListReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[34]
+	mi := &file_grid_v1_peer_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2346,7 +2544,7 @@ func (x *ListReply) String() string {
 func (*ListReply) ProtoMessage() {}
 
 func (x *ListReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[34]
+	mi := &file_grid_v1_peer_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2359,7 +2557,7 @@ func (x *ListReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReply.ProtoReflect.Descriptor instead.
 func (*ListReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{34}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ListReply) GetMembers() []*Member {
@@ -2389,7 +2587,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_grid_v1_peer_proto_msgTypes[35]
+	mi := &file_grid_v1_peer_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2401,7 +2599,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[35]
+	mi := &file_grid_v1_peer_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2414,7 +2612,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{35}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Member) GetId() []byte {
@@ -2489,7 +2687,7 @@ type DialBackRequest struct {
 
 func (x *DialBackRequest) Reset() {
 	*x = DialBackRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[36]
+	mi := &file_grid_v1_peer_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2501,7 +2699,7 @@ func (x *DialBackRequest) String() string {
 func (*DialBackRequest) ProtoMessage() {}
 
 func (x *DialBackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[36]
+	mi := &file_grid_v1_peer_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2514,7 +2712,7 @@ func (x *DialBackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DialBackRequest.ProtoReflect.Descriptor instead.
 func (*DialBackRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{36}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *DialBackRequest) GetAddress() string {
@@ -2534,7 +2732,7 @@ type DialBackReply struct {
 
 func (x *DialBackReply) Reset() {
 	*x = DialBackReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[37]
+	mi := &file_grid_v1_peer_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2546,7 +2744,7 @@ func (x *DialBackReply) String() string {
 func (*DialBackReply) ProtoMessage() {}
 
 func (x *DialBackReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[37]
+	mi := &file_grid_v1_peer_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2559,7 +2757,7 @@ func (x *DialBackReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DialBackReply.ProtoReflect.Descriptor instead.
 func (*DialBackReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{37}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *DialBackReply) GetUnlisted() bool {
@@ -2584,7 +2782,7 @@ type RevocationList struct {
 
 func (x *RevocationList) Reset() {
 	*x = RevocationList{}
-	mi := &file_grid_v1_peer_proto_msgTypes[38]
+	mi := &file_grid_v1_peer_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2596,7 +2794,7 @@ func (x *RevocationList) String() string {
 func (*RevocationList) ProtoMessage() {}
 
 func (x *RevocationList) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[38]
+	mi := &file_grid_v1_peer_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2609,7 +2807,7 @@ func (x *RevocationList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevocationList.ProtoReflect.Descriptor instead.
 func (*RevocationList) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{38}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *RevocationList) GetRevocations() []byte {
@@ -2643,7 +2841,7 @@ type Revocations struct {
 
 func (x *Revocations) Reset() {
 	*x = Revocations{}
-	mi := &file_grid_v1_peer_proto_msgTypes[39]
+	mi := &file_grid_v1_peer_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2655,7 +2853,7 @@ func (x *Revocations) String() string {
 func (*Revocations) ProtoMessage() {}
 
 func (x *Revocations) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[39]
+	mi := &file_grid_v1_peer_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2668,7 +2866,7 @@ func (x *Revocations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocations.ProtoReflect.Descriptor instead.
 func (*Revocations) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{39}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Revocations) GetRevoked() []*Revocation {
@@ -2692,7 +2890,7 @@ type Revocation struct {
 
 func (x *Revocation) Reset() {
 	*x = Revocation{}
-	mi := &file_grid_v1_peer_proto_msgTypes[40]
+	mi := &file_grid_v1_peer_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2704,7 +2902,7 @@ func (x *Revocation) String() string {
 func (*Revocation) ProtoMessage() {}
 
 func (x *Revocation) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[40]
+	mi := &file_grid_v1_peer_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2717,7 +2915,7 @@ func (x *Revocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocation.ProtoReflect.Descriptor instead.
 func (*Revocation) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{40}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Revocation) GetKey() []byte {
@@ -2751,7 +2949,7 @@ type InspectRequest struct {
 
 func (x *InspectRequest) Reset() {
 	*x = InspectRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[41]
+	mi := &file_grid_v1_peer_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2763,7 +2961,7 @@ func (x *InspectRequest) String() string {
 func (*InspectRequest) ProtoMessage() {}
 
 func (x *InspectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[41]
+	mi := &file_grid_v1_peer_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2776,7 +2974,7 @@ func (x *InspectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectRequest.ProtoReflect.Descriptor instead.
 func (*InspectRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{41}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *InspectRequest) GetViewer() string {
@@ -2805,7 +3003,7 @@ type InspectReply struct {
 
 func (x *InspectReply) Reset() {
 	*x = InspectReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[42]
+	mi := &file_grid_v1_peer_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2817,7 +3015,7 @@ func (x *InspectReply) String() string {
 func (*InspectReply) ProtoMessage() {}
 
 func (x *InspectReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[42]
+	mi := &file_grid_v1_peer_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2830,7 +3028,7 @@ func (x *InspectReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectReply.ProtoReflect.Descriptor instead.
 func (*InspectReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{42}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *InspectReply) GetBuild() string {
@@ -2916,7 +3114,7 @@ type NodeMeta struct {
 
 func (x *NodeMeta) Reset() {
 	*x = NodeMeta{}
-	mi := &file_grid_v1_peer_proto_msgTypes[43]
+	mi := &file_grid_v1_peer_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2928,7 +3126,7 @@ func (x *NodeMeta) String() string {
 func (*NodeMeta) ProtoMessage() {}
 
 func (x *NodeMeta) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[43]
+	mi := &file_grid_v1_peer_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2941,7 +3139,7 @@ func (x *NodeMeta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeMeta.ProtoReflect.Descriptor instead.
 func (*NodeMeta) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{43}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *NodeMeta) GetPublicKey() []byte {
@@ -3040,7 +3238,7 @@ type Wake struct {
 
 func (x *Wake) Reset() {
 	*x = Wake{}
-	mi := &file_grid_v1_peer_proto_msgTypes[44]
+	mi := &file_grid_v1_peer_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3052,7 +3250,7 @@ func (x *Wake) String() string {
 func (*Wake) ProtoMessage() {}
 
 func (x *Wake) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[44]
+	mi := &file_grid_v1_peer_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3065,7 +3263,7 @@ func (x *Wake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wake.ProtoReflect.Descriptor instead.
 func (*Wake) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{44}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Wake) GetJob() []byte {
@@ -3117,19 +3315,26 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\x05scope\x18\x01 \x01(\v2\x0e.grid.v1.ScopeR\x05scope\x12\x10\n" +
 	"\x03ids\x18\x02 \x03(\fR\x03ids\"6\n" +
 	"\tPullReply\x12)\n" +
-	"\arecords\x18\x01 \x03(\v2\x0f.grid.v1.RecordR\arecords\"\xd1\x01\n" +
+	"\arecords\x18\x01 \x03(\v2\x0f.grid.v1.RecordR\arecords\"\xc7\x02\n" +
 	"\x0fExchangeRequest\x12$\n" +
 	"\x05shard\x18\x01 \x01(\v2\x0e.grid.v1.ScopeR\x05shard\x12 \n" +
 	"\x04held\x18\x02 \x03(\v2\f.grid.v1.RunR\x04held\x12\x14\n" +
 	"\x05slots\x18\x03 \x01(\rR\x05slots\x12\x17\n" +
 	"\aunit_us\x18\x04 \x01(\x04R\x06unitUs\x121\n" +
 	"\vcheckpoints\x18\x05 \x03(\v2\x0f.grid.v1.RecordR\vcheckpoints\x12\x14\n" +
-	"\x05aside\x18\x06 \x01(\bR\x05aside\"a\n" +
+	"\x05aside\x18\x06 \x01(\bR\x05aside\x12\x14\n" +
+	"\x05speed\x18\a \x01(\rR\x05speed\x12\x1a\n" +
+	"\bprepared\x18\b \x01(\bR\bprepared\x12\x1d\n" +
+	"\n" +
+	"copy_slots\x18\t \x01(\rR\tcopySlots\x12#\n" +
+	"\rfailed_trials\x18\n" +
+	" \x03(\x04R\ffailedTrials\"w\n" +
 	"\x03Run\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\rR\x05count\x12\x18\n" +
 	"\aattempt\x18\x03 \x01(\rR\aattempt\x12\x14\n" +
-	"\x05units\x18\x04 \x03(\x04R\x05units\"\x89\x02\n" +
+	"\x05units\x18\x04 \x03(\x04R\x05units\x12\x14\n" +
+	"\x05trial\x18\x05 \x01(\bR\x05trial\"\xdd\x02\n" +
 	"\rExchangeReply\x12 \n" +
 	"\x04lend\x18\x01 \x03(\v2\f.grid.v1.RunR\x04lend\x12 \n" +
 	"\x04drop\x18\x02 \x03(\v2\f.grid.v1.RunR\x04drop\x12\x19\n" +
@@ -3139,7 +3344,15 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"notSteward\x121\n" +
 	"\vcheckpoints\x18\x06 \x03(\v2\x0f.grid.v1.RecordR\vcheckpoints\x12\x18\n" +
 	"\asettled\x18\a \x03(\x04R\asettled\x12\x17\n" +
-	"\aon_hold\x18\b \x01(\bR\x06onHold\"4\n" +
+	"\aon_hold\x18\b \x01(\bR\x06onHold\x12$\n" +
+	"\x06copies\x18\t \x03(\v2\f.grid.v1.RunR\x06copies\x12,\n" +
+	"\x06health\x18\n" +
+	" \x01(\x0e2\x14.grid.v1.AgentHealthR\x06health\"\x8a\x01\n" +
+	"\x0eUnhealthyAgent\x12\x14\n" +
+	"\x05agent\x18\x01 \x01(\fR\x05agent\x12,\n" +
+	"\x06health\x18\x02 \x01(\x0e2\x14.grid.v1.AgentHealthR\x06health\x12\x1a\n" +
+	"\bfailures\x18\x03 \x01(\rR\bfailures\x12\x18\n" +
+	"\aexample\x18\x04 \x01(\tR\aexample\"4\n" +
 	"\fNotesRequest\x12$\n" +
 	"\x05shard\x18\x01 \x01(\v2\x0e.grid.v1.ScopeR\x05shard\"g\n" +
 	"\n" +
@@ -3152,7 +3365,7 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\x0eSummaryRequest\x12$\n" +
 	"\x05shard\x18\x01 \x01(\v2\x0e.grid.v1.ScopeR\x05shard\x12\x1d\n" +
 	"\n" +
-	"lent_units\x18\x02 \x01(\rR\tlentUnits\"\x92\x04\n" +
+	"lent_units\x18\x02 \x01(\rR\tlentUnits\"\xc9\x04\n" +
 	"\fSummaryReply\x12\x12\n" +
 	"\x04open\x18\x01 \x01(\x04R\x04open\x12\x1a\n" +
 	"\baccepted\x18\x02 \x01(\x04R\baccepted\x12\x16\n" +
@@ -3172,7 +3385,8 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"lent_units\x18\x0f \x03(\v2\x11.grid.v1.LentUnitR\tlentUnits\x12\x12\n" +
 	"\x04held\x18\x10 \x01(\bR\x04held\x122\n" +
-	"\x15failure_limit_reached\x18\x11 \x01(\bR\x13failureLimitReached\"\xaf\x01\n" +
+	"\x15failure_limit_reached\x18\x11 \x01(\bR\x13failureLimitReached\x125\n" +
+	"\tunhealthy\x18\x12 \x03(\v2\x17.grid.v1.UnhealthyAgentR\tunhealthy\"\xaf\x01\n" +
 	"\bLentUnit\x12\x12\n" +
 	"\x04unit\x18\x01 \x01(\x04R\x04unit\x12\x14\n" +
 	"\x05agent\x18\x02 \x01(\fR\x05agent\x12%\n" +
@@ -3300,7 +3514,11 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	" \x01(\fR\tsignature\",\n" +
 	"\x04Wake\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\fR\x03job\x12\x12\n" +
-	"\x04from\x18\x02 \x01(\fR\x04from*S\n" +
+	"\x04from\x18\x02 \x01(\fR\x04from*W\n" +
+	"\vAgentHealth\x12\x15\n" +
+	"\x11AGENT_HEALTH_GOOD\x10\x00\x12\x18\n" +
+	"\x14AGENT_HEALTH_SUSPECT\x10\x01\x12\x17\n" +
+	"\x13AGENT_HEALTH_FAULTY\x10\x02*S\n" +
 	"\bBlobKind\x12\x19\n" +
 	"\x15BLOB_KIND_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eBLOB_KIND_PACK\x10\x01\x12\x18\n" +
@@ -3350,135 +3568,141 @@ func file_grid_v1_peer_proto_rawDescGZIP() []byte {
 	return file_grid_v1_peer_proto_rawDescData
 }
 
-var file_grid_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_grid_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
+var file_grid_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_grid_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
 var file_grid_v1_peer_proto_goTypes = []any{
-	(BlobKind)(0),           // 0: grid.v1.BlobKind
-	(Role)(0),               // 1: grid.v1.Role
-	(Class)(0),              // 2: grid.v1.Class
-	(*Scope)(nil),           // 3: grid.v1.Scope
-	(*SyncRequest)(nil),     // 4: grid.v1.SyncRequest
-	(*SyncReply)(nil),       // 5: grid.v1.SyncReply
-	(*PushRequest)(nil),     // 6: grid.v1.PushRequest
-	(*Record)(nil),          // 7: grid.v1.Record
-	(*PushReply)(nil),       // 8: grid.v1.PushReply
-	(*Refusal)(nil),         // 9: grid.v1.Refusal
-	(*PullRequest)(nil),     // 10: grid.v1.PullRequest
-	(*PullReply)(nil),       // 11: grid.v1.PullReply
-	(*ExchangeRequest)(nil), // 12: grid.v1.ExchangeRequest
-	(*Run)(nil),             // 13: grid.v1.Run
-	(*ExchangeReply)(nil),   // 14: grid.v1.ExchangeReply
-	(*NotesRequest)(nil),    // 15: grid.v1.NotesRequest
-	(*NotesReply)(nil),      // 16: grid.v1.NotesReply
-	(*Lease)(nil),           // 17: grid.v1.Lease
-	(*SummaryRequest)(nil),  // 18: grid.v1.SummaryRequest
-	(*SummaryReply)(nil),    // 19: grid.v1.SummaryReply
-	(*LentUnit)(nil),        // 20: grid.v1.LentUnit
-	(*HourlySpend)(nil),     // 21: grid.v1.HourlySpend
-	(*Spend)(nil),           // 22: grid.v1.Spend
-	(*BlobCounts)(nil),      // 23: grid.v1.BlobCounts
-	(*FailuresRequest)(nil), // 24: grid.v1.FailuresRequest
-	(*FailuresReply)(nil),   // 25: grid.v1.FailuresReply
-	(*FailedUnit)(nil),      // 26: grid.v1.FailedUnit
-	(*GetRequest)(nil),      // 27: grid.v1.GetRequest
-	(*GetReply)(nil),        // 28: grid.v1.GetReply
-	(*HaveRequest)(nil),     // 29: grid.v1.HaveRequest
-	(*HaveReply)(nil),       // 30: grid.v1.HaveReply
-	(*PutRequest)(nil),      // 31: grid.v1.PutRequest
-	(*PutHeader)(nil),       // 32: grid.v1.PutHeader
-	(*ReleaseRequest)(nil),  // 33: grid.v1.ReleaseRequest
-	(*ReleaseReply)(nil),    // 34: grid.v1.ReleaseReply
-	(*PutReply)(nil),        // 35: grid.v1.PutReply
-	(*ListRequest)(nil),     // 36: grid.v1.ListRequest
-	(*ListReply)(nil),       // 37: grid.v1.ListReply
-	(*Member)(nil),          // 38: grid.v1.Member
-	(*DialBackRequest)(nil), // 39: grid.v1.DialBackRequest
-	(*DialBackReply)(nil),   // 40: grid.v1.DialBackReply
-	(*RevocationList)(nil),  // 41: grid.v1.RevocationList
-	(*Revocations)(nil),     // 42: grid.v1.Revocations
-	(*Revocation)(nil),      // 43: grid.v1.Revocation
-	(*InspectRequest)(nil),  // 44: grid.v1.InspectRequest
-	(*InspectReply)(nil),    // 45: grid.v1.InspectReply
-	(*NodeMeta)(nil),        // 46: grid.v1.NodeMeta
-	(*Wake)(nil),            // 47: grid.v1.Wake
-	(*Envelope)(nil),        // 48: grid.v1.Envelope
-	(*Chain)(nil),           // 49: grid.v1.Chain
-	(*Failure)(nil),         // 50: grid.v1.Failure
-	(*Blob)(nil),            // 51: grid.v1.Blob
+	(AgentHealth)(0),        // 0: grid.v1.AgentHealth
+	(BlobKind)(0),           // 1: grid.v1.BlobKind
+	(Role)(0),               // 2: grid.v1.Role
+	(Class)(0),              // 3: grid.v1.Class
+	(*Scope)(nil),           // 4: grid.v1.Scope
+	(*SyncRequest)(nil),     // 5: grid.v1.SyncRequest
+	(*SyncReply)(nil),       // 6: grid.v1.SyncReply
+	(*PushRequest)(nil),     // 7: grid.v1.PushRequest
+	(*Record)(nil),          // 8: grid.v1.Record
+	(*PushReply)(nil),       // 9: grid.v1.PushReply
+	(*Refusal)(nil),         // 10: grid.v1.Refusal
+	(*PullRequest)(nil),     // 11: grid.v1.PullRequest
+	(*PullReply)(nil),       // 12: grid.v1.PullReply
+	(*ExchangeRequest)(nil), // 13: grid.v1.ExchangeRequest
+	(*Run)(nil),             // 14: grid.v1.Run
+	(*ExchangeReply)(nil),   // 15: grid.v1.ExchangeReply
+	(*UnhealthyAgent)(nil),  // 16: grid.v1.UnhealthyAgent
+	(*NotesRequest)(nil),    // 17: grid.v1.NotesRequest
+	(*NotesReply)(nil),      // 18: grid.v1.NotesReply
+	(*Lease)(nil),           // 19: grid.v1.Lease
+	(*SummaryRequest)(nil),  // 20: grid.v1.SummaryRequest
+	(*SummaryReply)(nil),    // 21: grid.v1.SummaryReply
+	(*LentUnit)(nil),        // 22: grid.v1.LentUnit
+	(*HourlySpend)(nil),     // 23: grid.v1.HourlySpend
+	(*Spend)(nil),           // 24: grid.v1.Spend
+	(*BlobCounts)(nil),      // 25: grid.v1.BlobCounts
+	(*FailuresRequest)(nil), // 26: grid.v1.FailuresRequest
+	(*FailuresReply)(nil),   // 27: grid.v1.FailuresReply
+	(*FailedUnit)(nil),      // 28: grid.v1.FailedUnit
+	(*GetRequest)(nil),      // 29: grid.v1.GetRequest
+	(*GetReply)(nil),        // 30: grid.v1.GetReply
+	(*HaveRequest)(nil),     // 31: grid.v1.HaveRequest
+	(*HaveReply)(nil),       // 32: grid.v1.HaveReply
+	(*PutRequest)(nil),      // 33: grid.v1.PutRequest
+	(*PutHeader)(nil),       // 34: grid.v1.PutHeader
+	(*ReleaseRequest)(nil),  // 35: grid.v1.ReleaseRequest
+	(*ReleaseReply)(nil),    // 36: grid.v1.ReleaseReply
+	(*PutReply)(nil),        // 37: grid.v1.PutReply
+	(*ListRequest)(nil),     // 38: grid.v1.ListRequest
+	(*ListReply)(nil),       // 39: grid.v1.ListReply
+	(*Member)(nil),          // 40: grid.v1.Member
+	(*DialBackRequest)(nil), // 41: grid.v1.DialBackRequest
+	(*DialBackReply)(nil),   // 42: grid.v1.DialBackReply
+	(*RevocationList)(nil),  // 43: grid.v1.RevocationList
+	(*Revocations)(nil),     // 44: grid.v1.Revocations
+	(*Revocation)(nil),      // 45: grid.v1.Revocation
+	(*InspectRequest)(nil),  // 46: grid.v1.InspectRequest
+	(*InspectReply)(nil),    // 47: grid.v1.InspectReply
+	(*NodeMeta)(nil),        // 48: grid.v1.NodeMeta
+	(*Wake)(nil),            // 49: grid.v1.Wake
+	(*Envelope)(nil),        // 50: grid.v1.Envelope
+	(*Chain)(nil),           // 51: grid.v1.Chain
+	(*Failure)(nil),         // 52: grid.v1.Failure
+	(*Blob)(nil),            // 53: grid.v1.Blob
 }
 var file_grid_v1_peer_proto_depIdxs = []int32{
-	3,  // 0: grid.v1.SyncRequest.scope:type_name -> grid.v1.Scope
-	7,  // 1: grid.v1.PushRequest.records:type_name -> grid.v1.Record
-	48, // 2: grid.v1.Record.envelope:type_name -> grid.v1.Envelope
-	49, // 3: grid.v1.Record.chains:type_name -> grid.v1.Chain
-	48, // 4: grid.v1.Record.receipts:type_name -> grid.v1.Envelope
-	9,  // 5: grid.v1.PushReply.refused:type_name -> grid.v1.Refusal
-	3,  // 6: grid.v1.PullRequest.scope:type_name -> grid.v1.Scope
-	7,  // 7: grid.v1.PullReply.records:type_name -> grid.v1.Record
-	3,  // 8: grid.v1.ExchangeRequest.shard:type_name -> grid.v1.Scope
-	13, // 9: grid.v1.ExchangeRequest.held:type_name -> grid.v1.Run
-	7,  // 10: grid.v1.ExchangeRequest.checkpoints:type_name -> grid.v1.Record
-	13, // 11: grid.v1.ExchangeReply.lend:type_name -> grid.v1.Run
-	13, // 12: grid.v1.ExchangeReply.drop:type_name -> grid.v1.Run
-	7,  // 13: grid.v1.ExchangeReply.checkpoints:type_name -> grid.v1.Record
-	3,  // 14: grid.v1.NotesRequest.shard:type_name -> grid.v1.Scope
-	7,  // 15: grid.v1.NotesReply.checkpoints:type_name -> grid.v1.Record
-	17, // 16: grid.v1.NotesReply.leases:type_name -> grid.v1.Lease
-	13, // 17: grid.v1.Lease.runs:type_name -> grid.v1.Run
-	3,  // 18: grid.v1.SummaryRequest.shard:type_name -> grid.v1.Scope
-	21, // 19: grid.v1.SummaryReply.account:type_name -> grid.v1.HourlySpend
-	23, // 20: grid.v1.SummaryReply.blobs:type_name -> grid.v1.BlobCounts
-	20, // 21: grid.v1.SummaryReply.lent_units:type_name -> grid.v1.LentUnit
-	22, // 22: grid.v1.HourlySpend.spend:type_name -> grid.v1.Spend
-	3,  // 23: grid.v1.FailuresRequest.shard:type_name -> grid.v1.Scope
-	26, // 24: grid.v1.FailuresReply.units:type_name -> grid.v1.FailedUnit
-	50, // 25: grid.v1.FailedUnit.failure:type_name -> grid.v1.Failure
-	51, // 26: grid.v1.FailedUnit.pack:type_name -> grid.v1.Blob
-	32, // 27: grid.v1.PutRequest.header:type_name -> grid.v1.PutHeader
-	51, // 28: grid.v1.PutHeader.blob:type_name -> grid.v1.Blob
-	0,  // 29: grid.v1.PutHeader.kind:type_name -> grid.v1.BlobKind
-	48, // 30: grid.v1.PutReply.receipt:type_name -> grid.v1.Envelope
-	38, // 31: grid.v1.ListReply.members:type_name -> grid.v1.Member
-	1,  // 32: grid.v1.Member.role:type_name -> grid.v1.Role
-	2,  // 33: grid.v1.Member.class:type_name -> grid.v1.Class
-	43, // 34: grid.v1.Revocations.revoked:type_name -> grid.v1.Revocation
-	1,  // 35: grid.v1.NodeMeta.role:type_name -> grid.v1.Role
-	2,  // 36: grid.v1.NodeMeta.class:type_name -> grid.v1.Class
-	4,  // 37: grid.v1.Records.Sync:input_type -> grid.v1.SyncRequest
-	6,  // 38: grid.v1.Records.Push:input_type -> grid.v1.PushRequest
-	10, // 39: grid.v1.Records.Pull:input_type -> grid.v1.PullRequest
-	12, // 40: grid.v1.Steward.Exchange:input_type -> grid.v1.ExchangeRequest
-	18, // 41: grid.v1.Steward.Summary:input_type -> grid.v1.SummaryRequest
-	24, // 42: grid.v1.Steward.Failures:input_type -> grid.v1.FailuresRequest
-	15, // 43: grid.v1.Steward.Notes:input_type -> grid.v1.NotesRequest
-	27, // 44: grid.v1.Blobs.Get:input_type -> grid.v1.GetRequest
-	29, // 45: grid.v1.Blobs.Have:input_type -> grid.v1.HaveRequest
-	31, // 46: grid.v1.Blobs.Put:input_type -> grid.v1.PutRequest
-	33, // 47: grid.v1.Blobs.Release:input_type -> grid.v1.ReleaseRequest
-	36, // 48: grid.v1.Members.List:input_type -> grid.v1.ListRequest
-	39, // 49: grid.v1.Members.DialBack:input_type -> grid.v1.DialBackRequest
-	41, // 50: grid.v1.Members.Revoked:input_type -> grid.v1.RevocationList
-	44, // 51: grid.v1.Machine.Inspect:input_type -> grid.v1.InspectRequest
-	5,  // 52: grid.v1.Records.Sync:output_type -> grid.v1.SyncReply
-	8,  // 53: grid.v1.Records.Push:output_type -> grid.v1.PushReply
-	11, // 54: grid.v1.Records.Pull:output_type -> grid.v1.PullReply
-	14, // 55: grid.v1.Steward.Exchange:output_type -> grid.v1.ExchangeReply
-	19, // 56: grid.v1.Steward.Summary:output_type -> grid.v1.SummaryReply
-	25, // 57: grid.v1.Steward.Failures:output_type -> grid.v1.FailuresReply
-	16, // 58: grid.v1.Steward.Notes:output_type -> grid.v1.NotesReply
-	28, // 59: grid.v1.Blobs.Get:output_type -> grid.v1.GetReply
-	30, // 60: grid.v1.Blobs.Have:output_type -> grid.v1.HaveReply
-	35, // 61: grid.v1.Blobs.Put:output_type -> grid.v1.PutReply
-	34, // 62: grid.v1.Blobs.Release:output_type -> grid.v1.ReleaseReply
-	37, // 63: grid.v1.Members.List:output_type -> grid.v1.ListReply
-	40, // 64: grid.v1.Members.DialBack:output_type -> grid.v1.DialBackReply
-	41, // 65: grid.v1.Members.Revoked:output_type -> grid.v1.RevocationList
-	45, // 66: grid.v1.Machine.Inspect:output_type -> grid.v1.InspectReply
-	52, // [52:67] is the sub-list for method output_type
-	37, // [37:52] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	4,  // 0: grid.v1.SyncRequest.scope:type_name -> grid.v1.Scope
+	8,  // 1: grid.v1.PushRequest.records:type_name -> grid.v1.Record
+	50, // 2: grid.v1.Record.envelope:type_name -> grid.v1.Envelope
+	51, // 3: grid.v1.Record.chains:type_name -> grid.v1.Chain
+	50, // 4: grid.v1.Record.receipts:type_name -> grid.v1.Envelope
+	10, // 5: grid.v1.PushReply.refused:type_name -> grid.v1.Refusal
+	4,  // 6: grid.v1.PullRequest.scope:type_name -> grid.v1.Scope
+	8,  // 7: grid.v1.PullReply.records:type_name -> grid.v1.Record
+	4,  // 8: grid.v1.ExchangeRequest.shard:type_name -> grid.v1.Scope
+	14, // 9: grid.v1.ExchangeRequest.held:type_name -> grid.v1.Run
+	8,  // 10: grid.v1.ExchangeRequest.checkpoints:type_name -> grid.v1.Record
+	14, // 11: grid.v1.ExchangeReply.lend:type_name -> grid.v1.Run
+	14, // 12: grid.v1.ExchangeReply.drop:type_name -> grid.v1.Run
+	8,  // 13: grid.v1.ExchangeReply.checkpoints:type_name -> grid.v1.Record
+	14, // 14: grid.v1.ExchangeReply.copies:type_name -> grid.v1.Run
+	0,  // 15: grid.v1.ExchangeReply.health:type_name -> grid.v1.AgentHealth
+	0,  // 16: grid.v1.UnhealthyAgent.health:type_name -> grid.v1.AgentHealth
+	4,  // 17: grid.v1.NotesRequest.shard:type_name -> grid.v1.Scope
+	8,  // 18: grid.v1.NotesReply.checkpoints:type_name -> grid.v1.Record
+	19, // 19: grid.v1.NotesReply.leases:type_name -> grid.v1.Lease
+	14, // 20: grid.v1.Lease.runs:type_name -> grid.v1.Run
+	4,  // 21: grid.v1.SummaryRequest.shard:type_name -> grid.v1.Scope
+	23, // 22: grid.v1.SummaryReply.account:type_name -> grid.v1.HourlySpend
+	25, // 23: grid.v1.SummaryReply.blobs:type_name -> grid.v1.BlobCounts
+	22, // 24: grid.v1.SummaryReply.lent_units:type_name -> grid.v1.LentUnit
+	16, // 25: grid.v1.SummaryReply.unhealthy:type_name -> grid.v1.UnhealthyAgent
+	24, // 26: grid.v1.HourlySpend.spend:type_name -> grid.v1.Spend
+	4,  // 27: grid.v1.FailuresRequest.shard:type_name -> grid.v1.Scope
+	28, // 28: grid.v1.FailuresReply.units:type_name -> grid.v1.FailedUnit
+	52, // 29: grid.v1.FailedUnit.failure:type_name -> grid.v1.Failure
+	53, // 30: grid.v1.FailedUnit.pack:type_name -> grid.v1.Blob
+	34, // 31: grid.v1.PutRequest.header:type_name -> grid.v1.PutHeader
+	53, // 32: grid.v1.PutHeader.blob:type_name -> grid.v1.Blob
+	1,  // 33: grid.v1.PutHeader.kind:type_name -> grid.v1.BlobKind
+	50, // 34: grid.v1.PutReply.receipt:type_name -> grid.v1.Envelope
+	40, // 35: grid.v1.ListReply.members:type_name -> grid.v1.Member
+	2,  // 36: grid.v1.Member.role:type_name -> grid.v1.Role
+	3,  // 37: grid.v1.Member.class:type_name -> grid.v1.Class
+	45, // 38: grid.v1.Revocations.revoked:type_name -> grid.v1.Revocation
+	2,  // 39: grid.v1.NodeMeta.role:type_name -> grid.v1.Role
+	3,  // 40: grid.v1.NodeMeta.class:type_name -> grid.v1.Class
+	5,  // 41: grid.v1.Records.Sync:input_type -> grid.v1.SyncRequest
+	7,  // 42: grid.v1.Records.Push:input_type -> grid.v1.PushRequest
+	11, // 43: grid.v1.Records.Pull:input_type -> grid.v1.PullRequest
+	13, // 44: grid.v1.Steward.Exchange:input_type -> grid.v1.ExchangeRequest
+	20, // 45: grid.v1.Steward.Summary:input_type -> grid.v1.SummaryRequest
+	26, // 46: grid.v1.Steward.Failures:input_type -> grid.v1.FailuresRequest
+	17, // 47: grid.v1.Steward.Notes:input_type -> grid.v1.NotesRequest
+	29, // 48: grid.v1.Blobs.Get:input_type -> grid.v1.GetRequest
+	31, // 49: grid.v1.Blobs.Have:input_type -> grid.v1.HaveRequest
+	33, // 50: grid.v1.Blobs.Put:input_type -> grid.v1.PutRequest
+	35, // 51: grid.v1.Blobs.Release:input_type -> grid.v1.ReleaseRequest
+	38, // 52: grid.v1.Members.List:input_type -> grid.v1.ListRequest
+	41, // 53: grid.v1.Members.DialBack:input_type -> grid.v1.DialBackRequest
+	43, // 54: grid.v1.Members.Revoked:input_type -> grid.v1.RevocationList
+	46, // 55: grid.v1.Machine.Inspect:input_type -> grid.v1.InspectRequest
+	6,  // 56: grid.v1.Records.Sync:output_type -> grid.v1.SyncReply
+	9,  // 57: grid.v1.Records.Push:output_type -> grid.v1.PushReply
+	12, // 58: grid.v1.Records.Pull:output_type -> grid.v1.PullReply
+	15, // 59: grid.v1.Steward.Exchange:output_type -> grid.v1.ExchangeReply
+	21, // 60: grid.v1.Steward.Summary:output_type -> grid.v1.SummaryReply
+	27, // 61: grid.v1.Steward.Failures:output_type -> grid.v1.FailuresReply
+	18, // 62: grid.v1.Steward.Notes:output_type -> grid.v1.NotesReply
+	30, // 63: grid.v1.Blobs.Get:output_type -> grid.v1.GetReply
+	32, // 64: grid.v1.Blobs.Have:output_type -> grid.v1.HaveReply
+	37, // 65: grid.v1.Blobs.Put:output_type -> grid.v1.PutReply
+	36, // 66: grid.v1.Blobs.Release:output_type -> grid.v1.ReleaseReply
+	39, // 67: grid.v1.Members.List:output_type -> grid.v1.ListReply
+	42, // 68: grid.v1.Members.DialBack:output_type -> grid.v1.DialBackReply
+	43, // 69: grid.v1.Members.Revoked:output_type -> grid.v1.RevocationList
+	47, // 70: grid.v1.Machine.Inspect:output_type -> grid.v1.InspectReply
+	56, // [56:71] is the sub-list for method output_type
+	41, // [41:56] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_grid_v1_peer_proto_init() }
@@ -3487,14 +3711,14 @@ func file_grid_v1_peer_proto_init() {
 		return
 	}
 	file_grid_v1_records_proto_init()
-	file_grid_v1_peer_proto_msgTypes[17].OneofWrappers = []any{}
+	file_grid_v1_peer_proto_msgTypes[18].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_grid_v1_peer_proto_rawDesc), len(file_grid_v1_peer_proto_rawDesc)),
-			NumEnums:      3,
-			NumMessages:   45,
+			NumEnums:      4,
+			NumMessages:   46,
 			NumExtensions: 0,
 			NumServices:   5,
 		},

@@ -39,9 +39,14 @@ const (
 	Obstacle_OBSTACLE_FAULT       Obstacle = 11
 	Obstacle_OBSTACLE_UNKNOWN_JOB Obstacle = 12
 	// The coordinator derives the rest from gossip and the stewards' summaries.
-	Obstacle_OBSTACLE_NO_CORES_OFFERED Obstacle = 13
-	Obstacle_OBSTACLE_OTHER_JOB        Obstacle = 14
-	Obstacle_OBSTACLE_NO_ANSWER        Obstacle = 15
+	Obstacle_OBSTACLE_NO_CORES_OFFERED     Obstacle = 13
+	Obstacle_OBSTACLE_OTHER_JOB            Obstacle = 14
+	Obstacle_OBSTACLE_NO_ANSWER            Obstacle = 15
+	Obstacle_OBSTACLE_UNITS_FAIL           Obstacle = 16
+	Obstacle_OBSTACLE_FAILURES_UNEXPLAINED Obstacle = 17
+	// Agents report these while they prepare the job.
+	Obstacle_OBSTACLE_FETCHING   Obstacle = 18
+	Obstacle_OBSTACLE_INSTALLING Obstacle = 19
 )
 
 // Enum value maps for Obstacle.
@@ -63,24 +68,32 @@ var (
 		13: "OBSTACLE_NO_CORES_OFFERED",
 		14: "OBSTACLE_OTHER_JOB",
 		15: "OBSTACLE_NO_ANSWER",
+		16: "OBSTACLE_UNITS_FAIL",
+		17: "OBSTACLE_FAILURES_UNEXPLAINED",
+		18: "OBSTACLE_FETCHING",
+		19: "OBSTACLE_INSTALLING",
 	}
 	Obstacle_value = map[string]int32{
-		"OBSTACLE_NONE":             0,
-		"OBSTACLE_VERSION":          1,
-		"OBSTACLE_PLATFORM":         2,
-		"OBSTACLE_NATIVE_OFF":       3,
-		"OBSTACLE_SANDBOX":          4,
-		"OBSTACLE_POLICY":           5,
-		"OBSTACLE_MEMORY":           6,
-		"OBSTACLE_CORES":            7,
-		"OBSTACLE_DISK":             8,
-		"OBSTACLE_COMMAND":          9,
-		"OBSTACLE_FIREWALL":         10,
-		"OBSTACLE_FAULT":            11,
-		"OBSTACLE_UNKNOWN_JOB":      12,
-		"OBSTACLE_NO_CORES_OFFERED": 13,
-		"OBSTACLE_OTHER_JOB":        14,
-		"OBSTACLE_NO_ANSWER":        15,
+		"OBSTACLE_NONE":                 0,
+		"OBSTACLE_VERSION":              1,
+		"OBSTACLE_PLATFORM":             2,
+		"OBSTACLE_NATIVE_OFF":           3,
+		"OBSTACLE_SANDBOX":              4,
+		"OBSTACLE_POLICY":               5,
+		"OBSTACLE_MEMORY":               6,
+		"OBSTACLE_CORES":                7,
+		"OBSTACLE_DISK":                 8,
+		"OBSTACLE_COMMAND":              9,
+		"OBSTACLE_FIREWALL":             10,
+		"OBSTACLE_FAULT":                11,
+		"OBSTACLE_UNKNOWN_JOB":          12,
+		"OBSTACLE_NO_CORES_OFFERED":     13,
+		"OBSTACLE_OTHER_JOB":            14,
+		"OBSTACLE_NO_ANSWER":            15,
+		"OBSTACLE_UNITS_FAIL":           16,
+		"OBSTACLE_FAILURES_UNEXPLAINED": 17,
+		"OBSTACLE_FETCHING":             18,
+		"OBSTACLE_INSTALLING":           19,
 	}
 )
 
@@ -444,7 +457,7 @@ const file_grid_v1_scheduling_proto_rawDesc = "" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x12\n" +
 	"\x04held\x18\x03 \x01(\bR\x04held\x12'\n" +
 	"\x0fignore_failures\x18\x04 \x01(\bR\x0eignoreFailures\x12\x1a\n" +
-	"\bpriority\x18\x05 \x01(\x11R\bpriority*\xf4\x02\n" +
+	"\bpriority\x18\x05 \x01(\x11R\bpriority*\xe0\x03\n" +
 	"\bObstacle\x12\x11\n" +
 	"\rOBSTACLE_NONE\x10\x00\x12\x14\n" +
 	"\x10OBSTACLE_VERSION\x10\x01\x12\x15\n" +
@@ -462,7 +475,11 @@ const file_grid_v1_scheduling_proto_rawDesc = "" +
 	"\x14OBSTACLE_UNKNOWN_JOB\x10\f\x12\x1d\n" +
 	"\x19OBSTACLE_NO_CORES_OFFERED\x10\r\x12\x16\n" +
 	"\x12OBSTACLE_OTHER_JOB\x10\x0e\x12\x16\n" +
-	"\x12OBSTACLE_NO_ANSWER\x10\x0f2\x82\x01\n" +
+	"\x12OBSTACLE_NO_ANSWER\x10\x0f\x12\x17\n" +
+	"\x13OBSTACLE_UNITS_FAIL\x10\x10\x12!\n" +
+	"\x1dOBSTACLE_FAILURES_UNEXPLAINED\x10\x11\x12\x15\n" +
+	"\x11OBSTACLE_FETCHING\x10\x12\x12\x17\n" +
+	"\x13OBSTACLE_INSTALLING\x10\x132\x82\x01\n" +
 	"\n" +
 	"Scheduling\x125\n" +
 	"\x03Why\x12\x17.grid.v1.WaitingRequest\x1a\x15.grid.v1.WaitingReply\x12=\n" +
