@@ -107,7 +107,9 @@ func (d *nativeDriver) install(ctx context.Context, packages []Package, dir stri
 	}
 	r, err := d.run(ctx, c, ownUnit(markerInstall, args, installTimeout))
 	c.units = 0 // its CPU time is overhead
-	if err != nil {
+	if errors.Is(err, ErrScratchFull) {
+		return errDiskFull // the installer is not one of the job's units
+	} else if err != nil {
 		return err
 	}
 	if !r.Failure.Failed() {

@@ -23,7 +23,22 @@ import (
 // ErrNoCommand is wrapped in the error for a Program.Command that no input, package or program of this machine provides.
 var ErrNoCommand = errors.New("command not found")
 
+// ErrScratchFull is wrapped in the error of Run if the unit itself filled the scratch space that this machine could give it.
+// Other units may still fit. Its kind is jobs.Exhausted.
+var ErrScratchFull = jobs.Errorf(jobs.Exhausted, "the unit ran out of scratch space")
+
+// errDiskFull means that the disk was full before a unit started, or that something else filled it.
 var errDiskFull = jobs.Errorf(jobs.Exhausted, "the disk for the units' working files is full")
+
+// diskFullError returns the error of a unit that was stopped by a full disk. Other units and the owner's programs write to
+// the same disk, so the unit is the cause only if it took more than half of the space that was available at its start.
+func diskFullError(used, available int64) error {
+	if available <= 0 || used <= available/2 {
+		return errDiskFull
+	}
+	const mebibyte = 1 << 20
+	return fmt.Errorf("%w: it wrote %.1f MiB, and %.1f MiB were available", ErrScratchFull, float64(used)/mebibyte, float64(available)/mebibyte)
+}
 
 const (
 	// sandboxMemory is added to a unit's hard memory limit, for the sandbox's first process and the kernel.

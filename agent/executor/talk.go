@@ -133,7 +133,7 @@ func (p *process) run(ctx context.Context, u *Unit, request *gridv1.ExecutorRun,
 		p.kill(errEnded)
 	}
 	if done.GetDiskFull() {
-		return Result{Times: jobs.Times{CPU: cpu}}, errDiskFull
+		return Result{Times: jobs.Times{CPU: cpu}}, diskFullError(done.GetScratchUsedBytes(), done.GetScratchAvailableBytes())
 	}
 	if fault := done.GetFault(); fault != "" {
 		return Result{Times: jobs.Times{CPU: cpu}}, fmt.Errorf("%w: %s", ErrSource, child.Text(fault))

@@ -1057,9 +1057,13 @@ type ExecutorDone struct {
 	// This machine's disk is full. The unit's result does not count.
 	DiskFull bool `protobuf:"varint,10,opt,name=disk_full,json=diskFull,proto3" json:"disk_full,omitempty"`
 	// The child could not clean up after the unit, and must not run another one.
-	Spent         bool `protobuf:"varint,11,opt,name=spent,proto3" json:"spent,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Spent bool `protobuf:"varint,11,opt,name=spent,proto3" json:"spent,omitempty"`
+	// With disk_full: the bytes that the unit's files took when the disk became full.
+	ScratchUsedBytes int64 `protobuf:"varint,12,opt,name=scratch_used_bytes,json=scratchUsedBytes,proto3" json:"scratch_used_bytes,omitempty"`
+	// With disk_full: the bytes that were available to the unit when it started.
+	ScratchAvailableBytes int64 `protobuf:"varint,13,opt,name=scratch_available_bytes,json=scratchAvailableBytes,proto3" json:"scratch_available_bytes,omitempty"`
+	unknownFields         protoimpl.UnknownFields
+	sizeCache             protoimpl.SizeCache
 }
 
 func (x *ExecutorDone) Reset() {
@@ -1167,6 +1171,20 @@ func (x *ExecutorDone) GetSpent() bool {
 		return x.Spent
 	}
 	return false
+}
+
+func (x *ExecutorDone) GetScratchUsedBytes() int64 {
+	if x != nil {
+		return x.ScratchUsedBytes
+	}
+	return 0
+}
+
+func (x *ExecutorDone) GetScratchAvailableBytes() int64 {
+	if x != nil {
+		return x.ScratchAvailableBytes
+	}
+	return 0
 }
 
 // ExecutorState is how a file of a checkpoint begins: all of a unit's state but what its sections hold.
@@ -1494,7 +1512,7 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\x05whole\x18\x02 \x01(\bR\x05whole\x12\x12\n" +
 	"\x04data\x18\x03 \x01(\fR\x04data\x12\x12\n" +
 	"\x04last\x18\x04 \x01(\bR\x04last\x12\x15\n" +
-	"\x06cpu_us\x18\x05 \x01(\x04R\x05cpuUs\"\xd1\x02\n" +
+	"\x06cpu_us\x18\x05 \x01(\x04R\x05cpuUs\"\xb7\x03\n" +
 	"\fExecutorDone\x12\x1b\n" +
 	"\texit_code\x18\x01 \x01(\rR\bexitCode\x12*\n" +
 	"\afailure\x18\x02 \x01(\v2\x10.grid.v1.FailureR\afailure\x12.\n" +
@@ -1507,7 +1525,9 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\x06killed\x18\t \x01(\bR\x06killed\x12\x1b\n" +
 	"\tdisk_full\x18\n" +
 	" \x01(\bR\bdiskFull\x12\x14\n" +
-	"\x05spent\x18\v \x01(\bR\x05spent\"\xeb\x03\n" +
+	"\x05spent\x18\v \x01(\bR\x05spent\x12,\n" +
+	"\x12scratch_used_bytes\x18\f \x01(\x03R\x10scratchUsedBytes\x126\n" +
+	"\x17scratch_available_bytes\x18\r \x01(\x03R\x15scratchAvailableBytes\"\xeb\x03\n" +
 	"\rExecutorState\x12\x12\n" +
 	"\x04unit\x18\x01 \x01(\fR\x04unit\x12\x12\n" +
 	"\x04base\x18\x02 \x01(\fR\x04base\x12\x18\n" +

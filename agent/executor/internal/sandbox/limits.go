@@ -62,18 +62,25 @@ func (l *limiter) whenDue(due *time.Time, check func() error, interval func() ti
 		return nil
 	}
 	before := host.CPUTime()
-	err := errors.Join(check(), l.workspace.checkFreeSpace())
+	err := errors.Join(check(), l.checkFreeSpace())
 	*due = time.Now().Add(min(max(interval(), checkShare*(host.CPUTime()-before)), maxCheckInterval))
 	return err
 }
 
 func (l *limiter) checkFiles() error {
 	limit := l.load.GetSandbox().GetDiskBytes()
-	var files, bytes int64
-	return filepath.WalkDir(l.paths.writable, func(_ string, e fs.DirEntry, err error) error {
+	if _, err := l.measureFiles(limit); err != nil {
+		l.fail(exitFailure(err))
+	}
+	return nil
+}
+
+// measureFiles returns the disk usage of the unit's files. It stops counting, with an error, once they exceed a limit.
+func (u *unit) measureFiles(limit int64) (bytes int64, err error) {
+	files := 0
+	err = filepath.WalkDir(u.paths.writable, func(_ string, e fs.DirEntry, err error) error {
 		if errors.Is(err, syscall.ENAMETOOLONG) {
-			l.fail(exitFailure(errors.New("nested its folders too deeply")))
-			return fs.SkipAll
+			return errors.New("nested its folders too deeply")
 		} else if err != nil {
 			return nil //nolint:nilerr // the unit has just deleted or replaced it
 		}
@@ -81,9 +88,43 @@ func (l *limiter) checkFiles() error {
 			bytes += diskUsage(info)
 		}
 		if files++; files > maxScratchFiles || bytes > limit {
-			l.fail(exitFailure(fmt.Errorf("used more than %s or %d files on disk", formatBytes(limit), maxScratchFiles)))
-			return fs.SkipAll
+			return fmt.Errorf("used more than %s or %d files on disk", formatBytes(limit), maxScratchFiles)
 		}
 		return nil
 	})
+	return bytes, err
+}
+
+// availableSpace returns how many more bytes units may write to the disk. It returns errDiskFull if there are none.
+func (u *unit) availableSpace() (int64, error) {
+	free, total, err := u.workspace.diskSpace()
+	if err != nil {
+		return 0, err
+	}
+	if free < freeReserve(total) {
+		return 0, errDiskFull
+	}
+	return int64(free - freeReserve(total)), nil
+}
+
+// checkFreeSpace returns errDiskFull if the disk with the units' files is nearly full.
+func (u *unit) checkFreeSpace() error {
+	_, err := u.availableSpace()
+	if IsDiskFull(err) {
+		u.recordDiskFull() // now, because ending the unit's processes frees their temporary files
+	}
+	return err
+}
+
+// recordDiskFull reports a full disk to the agent, with the unit's share in it.
+func (u *unit) recordDiskFull() {
+	if u.done.GetDiskFull() {
+		return
+	}
+	bytes, err := u.measureFiles(u.load.GetSandbox().GetDiskBytes())
+	if err != nil {
+		u.fail(exitFailure(err))
+	}
+	u.done.DiskFull, u.done.Spent = true, true
+	u.done.ScratchUsedBytes, u.done.ScratchAvailableBytes = bytes+unlinkedBytes(), u.spaceAtStart
 }

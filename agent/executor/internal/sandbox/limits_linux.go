@@ -86,14 +86,30 @@ func (f procFile) bytes(name string) uint64 { return f.number(name) << 10 }
 
 func diskUsage(info fs.FileInfo) int64 { return info.Sys().(*syscall.Stat_t).Blocks * 512 }
 
-// checkFreeSpace returns ENOSPC if the disk with the units' files is nearly full.
-func (*workspace) checkFreeSpace() error {
+// errDiskFull is the system's error for a full disk.
+const errDiskFull = unix.ENOSPC
+
+// diskSpace returns the free bytes and the size of the disk with the units' files.
+func (*workspace) diskSpace() (free, total uint64, err error) {
 	var s unix.Statfs_t
-	if err := unix.Statfs(writableDir, &s); err != nil {
-		return err
+	err = unix.Statfs(writableDir, &s)
+	return s.Bavail * uint64(s.Bsize), s.Blocks * uint64(s.Bsize), err
+}
+
+// unlinkedBytes returns the disk usage of the deleted files that the unit holds open, such as those of tmpfile(3).
+func unlinkedBytes() (bytes int64) {
+	descriptors, _ := filepath.Glob("/proc/[0-9]*/fd/*") // fails only for an invalid pattern
+	counted := map[uint64]bool{}
+	for _, path := range descriptors {
+		var file unix.Stat_t
+		if unix.Stat(path, &file) != nil || file.Nlink != 0 || counted[file.Ino] {
+			continue // A descriptor that cannot be examined has just been closed.
+		}
+		target, err := os.Readlink(path)
+		if inMemory := strings.HasPrefix(target, sharedMemoryDir+"/") || strings.HasPrefix(target, "/memfd:"); err == nil && !inMemory {
+			counted[file.Ino] = true
+			bytes += file.Blocks * 512
+		}
 	}
-	if s.Bavail*uint64(s.Bsize) < freeReserve(s.Blocks*uint64(s.Bsize)) {
-		return unix.ENOSPC
-	}
-	return nil
+	return bytes
 }

@@ -93,7 +93,7 @@ func (s *server) serveRequest() error {
 	start := time.Now()
 	u := &unit{server: s, request: request.GetRun(), done: new(gridv1.ExecutorDone), content: emptyContent}
 	if err := u.run(); IsDiskFull(err) {
-		u.done.DiskFull, u.done.Spent = true, true
+		u.recordDiskFull()
 	} else if err != nil {
 		return err
 	}

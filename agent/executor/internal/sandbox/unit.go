@@ -27,11 +27,12 @@ type unit struct {
 	request *gridv1.ExecutorRun
 	done    *gridv1.ExecutorDone
 
-	stdoutBytes int64         // since the command started
-	content     jobs.Digest   // of the checkpoint folder when the command started
-	stopping    bool          // StopFile exists: the agent waits for a checkpoint
-	unsent      bool          // paths.saved holds a checkpoint that the agent has not asked for yet
-	savedCPU    time.Duration // of this run, at that checkpoint
+	spaceAtStart int64         // bytes of the disk that were available to the unit
+	stdoutBytes  int64         // since the command started
+	content      jobs.Digest   // of the checkpoint folder when the command started
+	stopping     bool          // StopFile exists: the agent waits for a checkpoint
+	unsent       bool          // paths.saved holds a checkpoint that the agent has not asked for yet
+	savedCPU     time.Duration // of this run, at that checkpoint
 }
 
 // fail records the unit's first failure.
@@ -49,7 +50,8 @@ func (u *unit) run() error {
 			return err
 		}
 	}
-	if err := u.workspace.checkFreeSpace(); err != nil {
+	var err error
+	if u.spaceAtStart, err = u.availableSpace(); err != nil {
 		return err
 	}
 	if err := u.resume(); err != nil {
@@ -81,7 +83,7 @@ func (u *unit) runToEnd() error {
 			return err
 		}
 		// Few programs notice a full disk, and half a result must not count as one.
-		if err := u.workspace.checkFreeSpace(); err != nil {
+		if err := u.checkFreeSpace(); err != nil {
 			return err
 		}
 		if u.done.GetFailure() != nil || u.done.GetExitCode() != ExitCheckpoint || !u.request.GetRestart() {

@@ -64,17 +64,17 @@ func (w *workspace) collect(r *results) error {
 	return r.collect(string(w.work), w.inputs)
 }
 
-// checkFreeSpace returns ERROR_DISK_FULL if the disk with the units' files is nearly full.
-func (w *workspace) checkFreeSpace() error {
-	var available, total uint64
-	if err := windows.GetDiskFreeSpaceEx(windows.StringToUTF16Ptr(w.inputs), &available, &total, nil); err != nil {
-		return err
-	}
-	if available < freeReserve(total) {
-		return windows.ERROR_DISK_FULL
-	}
-	return nil
+// errDiskFull is the system's error for a full disk.
+const errDiskFull = windows.ERROR_DISK_FULL
+
+// diskSpace returns the free bytes and the size of the disk with the units' files.
+func (w *workspace) diskSpace() (free, total uint64, err error) {
+	err = windows.GetDiskFreeSpaceEx(windows.StringToUTF16Ptr(w.inputs), &free, &total, nil)
+	return free, total, err
 }
+
+// unlinkedBytes is zero, because temporary files on Windows keep their names while they are open.
+func unlinkedBytes() int64 { return 0 }
 
 func diskUsage(info fs.FileInfo) int64 { return info.Size() }
 
