@@ -2,6 +2,7 @@ package e2e_test
 
 import (
 	"encoding/json"
+	"path/filepath"
 	"testing"
 
 	"idlegrid/jobs/testenv"
@@ -43,9 +44,8 @@ func TestDoctor(t *testing.T) {
 	p.tells("status", "native jobs are not allowed")
 
 	// This PC has neither a delegated cgroup nor logind.
-	for _, key := range []string{"native", "keep_awake"} {
-		g.must("gridagent", "policy", "set", key, "true", "--state", p.agent.state)
-	}
+	g.put(filepath.Join(p.agent.state, "policy.yaml"), quick+"native: true\n")
+	g.must("gridagent", "policy", "set", "keep_awake", "true", "--state", p.agent.state) // also reloads the policy
 	expect(1, "fault", "sandbox", "power plan")
 	p.tells("status", "native jobs are allowed but cannot run")
 

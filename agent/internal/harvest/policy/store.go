@@ -6,8 +6,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"idlegrid/jobs"
 )
 
 // Store has the policy that counts and notices when a file changes.
@@ -60,14 +58,14 @@ func (s *Store) Zone() *time.Location {
 	return time.Local
 }
 
-// SetOwner changes the owner's layer in the state folder, like the function of that name, and reads the policy again. A key
-// that is locked may be taken out and not set: the error is of kind jobs.Denied and says who locks it.
+// SetOwner changes the owner's layer in the state folder, like the function of that name, and reads the policy again. A value
+// that would be ignored is refused with an error of kind jobs.Denied, which names the lock or limit. Any key can be removed.
 func (s *Store) SetOwner(state *os.Root, key string, value *string) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	if p, _ := s.Policy(); p != nil && value != nil { // what is wrong with a newer policy is told elsewhere
-		if had, _ := p.Setting(key); had.Lock != "" {
-			return jobs.WithHint(jobs.Errorf(jobs.Denied, "%s: %s locks it", key, had.Lock), "it is %s; ask the grid's operator", had.Value)
+		if err := p.checkOwnerValue(key, *value); err != nil {
+			return err
 		}
 	}
 	if err := SetOwner(state, key, value); err != nil {
