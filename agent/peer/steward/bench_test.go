@@ -28,7 +28,7 @@ func BenchmarkLook(b *testing.B) {
 			now := time.Now()
 			for n := range uint32(10_000) {
 				l := newLender(m, 0, now, s.o.Lease.TTL)
-				l.asked = now
+				l.lastExchange = now
 				s.shards[jobs.ShardID{Shard: n}] = l
 			}
 			s.look(now, func() {})

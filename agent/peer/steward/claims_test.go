@@ -11,7 +11,7 @@ import (
 // claim is an exchange of agent 1, which says that it holds the first so many bundles.
 func (b *table) claim(count uint32) (drop []Run) {
 	b.t.Helper()
-	lend, drop := b.l.exchange(Ask{Agent: agent(1), Held: []Run{{Count: count}}, Others: others(5)}, b.led, b.now)
+	lend, drop := b.send(Ask{Agent: agent(1), Held: []Run{{Count: count}}, Others: others(5)})
 	if b.check(); len(lend) > 0 {
 		b.t.Fatalf("no slots, and is lent %v", lend)
 	}
@@ -23,18 +23,18 @@ func TestClaimOfAShard(t *testing.T) {
 	b := newTable(t, manifest.ShardBundles, 1)
 	b.m.Timeout = time.Hour
 	b.claim(maxHeld)
-	if n := len(b.l.lent); n != MaxLease {
+	if n := len(b.l.leases.grants); n != MaxLease {
 		t.Fatalf("%d bundles are taken for lent to one agent, expected %d", n, MaxLease)
 	}
 	for range 4 * 60 * 2 {
 		b.after(DefaultPeriod).claim(maxHeld)
 	}
 	b.after(DefaultPeriod).claim(maxHeld)
-	if n := len(b.l.lent); n != MaxLease {
+	if n := len(b.l.leases.grants); n != MaxLease {
 		t.Fatalf("%d bundles are lent after two hours, expected %d still", n, MaxLease)
 	}
 	b.after(leaseMargin).claim(maxHeld)
-	if n := len(b.l.lent); n != 0 {
+	if n := len(b.l.leases.grants); n != 0 {
 		t.Fatalf("%d bundles are lent after all units' time is over", n)
 	}
 	lend, _ := b.ask(2, MaxLease)
@@ -85,7 +85,7 @@ func TestOverdueLease(t *testing.T) {
 	b.m.Timeout = time.Minute
 	b.lends(1, 0, held(0))
 	b.lends(1, 1, nil)
-	b.after(otherFirst-1).lends(1, 1, nil)
+	b.after(otherAgentsFirst-1).lends(1, 1, nil)
 	b.lends(2, 1, nil, 0)
 }
 

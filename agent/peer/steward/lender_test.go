@@ -63,7 +63,7 @@ func (b *table) after(d time.Duration) *table {
 // ask is an exchange of an agent that holds these bundles and wants as many as it has slots.
 func (b *table) ask(who int, slots uint32, held ...uint64) (lend, drop []Run) {
 	b.t.Helper()
-	lend, drop = b.l.exchange(Ask{Agent: agent(who), Held: runs(held...), Slots: slots, Others: others(b.others)}, b.led, b.now)
+	lend, drop = b.send(Ask{Agent: agent(who), Held: runs(held...), Slots: slots, Others: others(b.others)})
 	b.check()
 	return lend, drop
 }
@@ -77,28 +77,35 @@ func (b *table) lends(who int, slots uint32, held []uint64, want ...uint64) {
 	}
 }
 
-// check looks at what must hold after every call.
+// send runs an exchange at the current time.
+func (b *table) send(ask Ask) (lend, drop []Run) {
+	answer := b.l.exchange(ask, b.led, b.now)
+	return answer.lend, answer.drop
+}
+
+// check verifies the invariants of the lease table.
 func (b *table) check() {
 	b.t.Helper()
-	lent := 0
-	for id, who := range b.l.lessees {
-		lent += len(who.bundles)
-		for n := range who.bundles {
-			if b.l.lent[n] != id {
-				b.t.Fatalf("bundle %d is of %s and lent to %s", n, id.Short(), b.l.lent[n].Short())
-			}
-			if _, waits := b.l.waiting[n]; waits {
-				b.t.Fatalf("bundle %d is lent and waits", n)
+	leases, unmatched := &b.l.leases, 0
+	for _, s := range leases.sessions {
+		unmatched += len(s.leased)
+	}
+	for n, grants := range leases.grants {
+		if _, waits := leases.backlog[n]; waits || len(grants) != 1 {
+			b.t.Fatalf("bundle %d has %d leases; in the backlog: %v", n, len(grants), waits)
+		}
+		for _, g := range grants {
+			if unmatched--; !leases.sessions[g.agent].leased[n] {
+				b.t.Fatalf("bundle %d is missing from the session of %s", n, g.agent.Short())
 			}
 		}
 	}
-	if lent != len(b.l.lent) {
-		b.t.Fatalf("%d bundles are lent, lessees hold %d", len(b.l.lent), lent)
+	if unmatched != 0 {
+		b.t.Fatalf("sessions list %d bundles without a grant", unmatched)
 	}
-	for n, ok := b.led.NextOpen(0, b.now); ok; n, ok = b.led.NextOpen(n+1, b.now) {
-		_, lent := b.l.lent[n]
-		if _, waits := b.l.waiting[n]; !lent && !waits && n < b.l.cursor {
-			b.t.Fatalf("bundle %d is open, not lent, and would not be again", n)
+	for n := range openBundles(b.led, 0, b.now) {
+		if _, waits := leases.backlog[n]; !leases.isLeased(n) && !waits && n < b.l.nextNew {
+			b.t.Fatalf("bundle %d is open, but neither leased nor in the backlog", n)
 		}
 	}
 }
@@ -191,8 +198,8 @@ func TestLeaseEnds(t *testing.T) {
 func TestLostAgent(t *testing.T) {
 	b := newTable(t, 4, 1)
 	b.lends(1, 2, nil, 0, 1)
-	b.l.lost(agent(1), b.now)
-	b.l.lost(agent(7), b.now)
+	b.l.leases.endSession(agent(1), b.now)
+	b.l.leases.endSession(agent(7), b.now)
 	b.lends(2, 4, nil, 0, 1, 2, 3)
 }
 
@@ -201,7 +208,7 @@ func TestWhoeverFailedGetsItLast(t *testing.T) {
 	b.lends(1, 2, nil, 0, 1)
 	b.report(1, 0, true)
 	b.lends(1, 1, held(1))
-	b.after(otherFirst-1).lends(1, 1, held(1))
+	b.after(otherAgentsFirst-1).lends(1, 1, held(1))
 	b.after(1).lends(1, 1, held(1), 0)
 	b.report(1, 0, true)
 	b.lends(1, 1, held(1))
@@ -262,7 +269,7 @@ func TestAcceptedMeanwhileIsDropped(t *testing.T) {
 	}
 	b.lends(1, 1, held(1, 2), 3)
 	b.led.Cancel()
-	if lend, drop := b.ask(1, 9, 1, 2, 3); len(bundles(drop)) != 3 || len(lend) > 0 || len(b.l.lent) > 0 {
+	if lend, drop := b.ask(1, 9, 1, 2, 3); len(bundles(drop)) != 3 || len(lend) > 0 || len(b.l.leases.grants) > 0 {
 		t.Errorf("of a cancelled job: drops %v and is lent %v", drop, lend)
 	}
 }
@@ -284,7 +291,7 @@ func TestAdoption(t *testing.T) {
 func TestAdoptedAgain(t *testing.T) {
 	b := newTable(t, 1, 1)
 	begun := b.now
-	for !b.l.overdue(0, begun, b.now) {
+	for !b.l.isOverdue(0, begun, b.now) {
 		b.l.adopt(agent(1), runs(0), b.led, b.now)
 		b.lends(2, 1, nil)
 		b.after(DefaultTTL)
@@ -297,7 +304,7 @@ func TestAdoptedAgain(t *testing.T) {
 func TestAdoptedForOthers(t *testing.T) {
 	b := newTable(t, 1, 1)
 	begun := b.now
-	for n := 3; !b.l.overdue(0, begun, b.now); n++ {
+	for n := 3; !b.l.isOverdue(0, begun, b.now); n++ {
 		b.l.adopt(agent(n), runs(0), b.led, b.now)
 		b.lends(2, 1, nil)
 		b.after(DefaultTTL)
@@ -345,7 +352,7 @@ func TestLeaseSizes(t *testing.T) {
 		for i := range c.others {
 			b.ask(100+i, 0)
 		}
-		lend, _ := b.l.exchange(Ask{Agent: agent(1), Slots: c.slots, UnitTime: c.unitTime}, b.led, b.now)
+		lend, _ := b.send(Ask{Agent: agent(1), Slots: c.slots, UnitTime: c.unitTime})
 		if got := len(bundles(lend)); got != c.want {
 			t.Errorf("%s: lent %d bundles, expected %d", c.name, got, c.want)
 		}
@@ -353,7 +360,7 @@ func TestLeaseSizes(t *testing.T) {
 	}
 	b := newTable(t, 100, 1)
 	b.ask(1, 60)
-	if lend, _ := b.l.exchange(Ask{Agent: agent(2), Slots: 1, UnitTime: time.Millisecond}, b.led, b.now); len(bundles(lend)) != 10 {
+	if lend, _ := b.send(Ask{Agent: agent(2), Slots: 1, UnitTime: time.Millisecond}); len(bundles(lend)) != 10 {
 		t.Errorf("of 40 that are not lent one of two is lent %d, expected 10", len(bundles(lend)))
 	}
 }
@@ -383,21 +390,21 @@ func TestHostileHeld(t *testing.T) {
 	}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	_, drop := b.l.exchange(Ask{Agent: agent(1), Held: all}, b.led, b.now)
-	if n := len(b.l.lent); n != 7 || len(drop) != 3+7+1 { // 0, 1, 2 to 5 and 3999 are in the shard
+	_, drop := b.send(Ask{Agent: agent(1), Held: all})
+	if n := len(b.l.leases.grants); n != 7 || len(drop) != 3+7+1 { // 0, 1, 2 to 5 and 3999 are in the shard
 		t.Errorf("%d bundles are taken for lent, and %d to be dropped: %v", n, len(drop), drop)
 	}
 	b.check()
 	for i := range 50 {
-		b.l.exchange(Ask{Agent: agent(1), Held: []Run{{Count: maxHeld}}}, b.led, b.now)
-		b.l.exchange(Ask{Agent: agent(i)}, b.led, b.now)
-		b.l.exchange(Ask{Agent: agent(1)}, b.led, b.now)
+		b.send(Ask{Agent: agent(1), Held: []Run{{Count: maxHeld}}})
+		b.send(Ask{Agent: agent(i)})
+		b.send(Ask{Agent: agent(1)})
 	}
 	runtime.ReadMemStats(&after)
 	if mib := (after.TotalAlloc - before.TotalAlloc) >> 20; mib > 256 {
 		t.Errorf("hostile agents cost %d MiB", mib)
 	}
-	if n := len(b.l.waiting); n != 4000 {
+	if n := len(b.l.leases.backlog); n != 4000 {
 		t.Errorf("%d bundles wait", n)
 	}
 	b.check()
@@ -407,7 +414,7 @@ func TestAgentsOwnListBeatsAnotherStewards(t *testing.T) {
 	for spokeBefore, next := range map[time.Duration]uint64{0: 0, time.Second: 1} {
 		b := newTable(t, 2, 1)
 		b.ask(1, 0) // It has released bundle 0.
-		b.l.began = b.after(spokeBefore).now
+		b.l.sync.startedAt = b.after(spokeBefore).now
 		b.l.adopt(agent(1), runs(0), b.led, b.after(time.Millisecond).now)
 		b.lends(2, 1, nil, next)
 	}
@@ -416,7 +423,7 @@ func TestAgentsOwnListBeatsAnotherStewards(t *testing.T) {
 // After a partition, an agent may reach its first steward before that one has learned the leases of the second.
 func TestLeaseIsAdoptedForAnAgentThatStillHoldsIt(t *testing.T) {
 	b := newTable(t, 3, 1)
-	b.l.began = b.after(2 * DefaultTTL).now // An agent's claim alone no longer counts.
+	b.l.sync.startedAt = b.after(2 * DefaultTTL).now // An agent's claim alone no longer counts.
 	b.ask(1, 0, 0)
 	b.l.adopt(agent(1), runs(0, 1), b.led, b.after(time.Millisecond).now)
 	b.lends(2, 3, nil, 1, 2)

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"idlegrid/jobs"
 )
 
 // model is a shard's lender with agents as they see themselves: each holds what it was lent and has not
@@ -27,9 +29,12 @@ func newModel(t *rapid.T) *model {
 // exchange lets an agent ask, and checks the answer against what was known before.
 func (m *model) exchange(who int, slots uint32, unit time.Duration, answered bool) {
 	mine := slices.Sorted(maps.Keys(m.holds[who]))
-	m.l.expire(m.now)
-	lentBefore, waited := maps.Clone(m.l.lent), maps.Clone(m.l.waiting)
-	lend, drop := m.l.exchange(Ask{Agent: agent(who), Held: runs(mine...), Slots: slots, UnitTime: unit, Others: others(5)}, m.led, m.now)
+	m.l.leases.expire(m.now)
+	lentBefore, waited := map[uint64]jobs.AgentID{}, maps.Clone(m.l.leases.backlog)
+	for b, grants := range m.l.leases.grants {
+		lentBefore[b] = grants[0].agent
+	}
+	lend, drop := m.send(Ask{Agent: agent(who), Held: runs(mine...), Slots: slots, UnitTime: unit, Others: others(5)})
 	m.check()
 	dropped := bundles(drop)
 	for _, b := range mine {
@@ -40,7 +45,7 @@ func (m *model) exchange(who int, slots uint32, unit time.Duration, answered boo
 		}
 	}
 	got := bundles(lend)
-	if len(got) > 0 && (m.now.Before(m.l.opens) || slots == 0) {
+	if len(got) > 0 && (m.now.Before(m.l.opensAt) || slots == 0) {
 		m.t.Fatalf("lent %v while it should not", got)
 	}
 	for _, b := range got {
@@ -60,12 +65,12 @@ func (m *model) exchange(who int, slots uint32, unit time.Duration, answered boo
 	}
 }
 
-func (m *model) checkLent(who int, b uint64, mine []uint64, before bool, waited map[uint64]wait) {
+func (m *model) checkLent(who int, b uint64, mine []uint64, before bool, waited map[uint64]backlogEntry) {
 	if slices.Contains(mine, b) || len(m.led.OpenUnits(b, m.now)) == 0 {
 		m.t.Fatalf("bundle %d is lent, and is held or done", b)
 	}
 	w, again := waited[b]
-	if again && m.now.Sub(w.since) >= otherFirst {
+	if again && m.now.Sub(w.since) >= otherAgentsFirst {
 		return
 	}
 	if slices.Contains(m.led.FailedBy(b), agent(who)) {
@@ -116,7 +121,7 @@ func TestLenderModel(t *testing.T) {
 				}
 			},
 			"wait":    func(t *rapid.T) { m.after(time.Duration(rapid.IntRange(1, 40).Draw(t, "seconds")) * time.Second) },
-			"lose":    func(t *rapid.T) { m.l.lost(agent(who(t)), m.now) },
+			"lose":    func(t *rapid.T) { m.l.leases.endSession(agent(who(t)), m.now) },
 			"forget":  func(t *rapid.T) { clear(m.holds[who(t)]) },
 			"restart": func(*rapid.T) { m.l = newLender(m.m, 0, m.now.Add(DefaultPeriod), DefaultTTL) },
 			"":        func(t *rapid.T) { m.t = t; m.check() },

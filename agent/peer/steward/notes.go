@@ -311,10 +311,7 @@ func (l *lender) lentTo(bundle uint64, who jobs.AgentID) bool {
 	if l == nil {
 		return false
 	}
-	if holder, lent := l.lent[bundle]; lent {
-		return holder == who
-	}
-	return l.waiting[bundle].from == who
+	return l.leases.grantOf(bundle, who) != nil || l.leases.backlog[bundle].last.agent == who
 }
 
 // mayBeElsewhere reports whether another steward may have lent a bundle that never failed: anyone may say then from where
@@ -325,8 +322,8 @@ func (l *lender) mayBeElsewhere(bundle uint64, aside bool) bool {
 	if l == nil {
 		return true
 	}
-	_, lent := l.lent[bundle]
-	return !lent && l.waiting[bundle].from == (jobs.AgentID{}) && (aside || !l.sole)
+	leasedHere := l.leases.isLeased(bundle) || l.leases.backlog[bundle].last.agent != (jobs.AgentID{})
+	return !leasedHere && (aside || !l.original)
 }
 
 // prune forgets the notes of a shard's units that are open no more, now and then.
@@ -372,7 +369,7 @@ func (s *Steward) Saved(shard jobs.ShardID) map[*records.Note]bool {
 			}
 			lent := false
 			if l := s.shards[shard]; l != nil {
-				_, lent = l.lent[l.m.BundleOf(unit)]
+				lent = l.leases.isLeased(l.job.BundleOf(unit))
 			}
 			out[list[0].Note] = !lent
 		}
@@ -397,7 +394,7 @@ func (s *Steward) passOn(now time.Time) {
 			}
 			s.notes.told[shard] = told
 		}
-		if told.missing(stewards) {
+		if told.forgetDeparted(stewards) {
 			clear(told)
 		}
 		for _, m := range stewards {
@@ -447,7 +444,7 @@ func (s *Steward) Notes(req *gridv1.NotesRequest, stream grpc.ServerStreamingSer
 	s.mu.Lock()
 	list := s.notes.all(scope.Shard)
 	if l := s.shards[scope.Shard]; l != nil {
-		leases = l.leases(time.Now())
+		leases = l.exportLeases(time.Now())
 	}
 	s.mu.Unlock()
 	for _, l := range leases {

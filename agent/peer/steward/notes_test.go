@@ -185,7 +185,7 @@ func TestNotesOfAStewardThatSlept(t *testing.T) {
 		time.Sleep(time.Hour)
 		b.looked(time.Now())
 		b.ask(2, shard, 1)
-		b.learnNotes(shard, b.agents[2].ID(), []*gridv1.Record{b.note(b.agents[2], j, 0, 7)})
+		b.adoptNotes(shard, b.agents[2].ID(), []*gridv1.Record{b.note(b.agents[2], j, 0, 7)})
 		time.Sleep(DefaultTTL)
 		b.looked(time.Now())
 		if reply := b.ask(3, shard, 1); !slices.Equal(given(t, reply), []uint64{7, 3}) {

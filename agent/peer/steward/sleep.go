@@ -12,13 +12,9 @@ import (
 // a lender listens before it lends.
 const beatEvery = 5 * time.Second
 
-const (
-	// maxAgain bounds the shards for which others are woken again with one look: where all are at work, much may wait.
-	maxAgain = 16
-	// takeOverEvery is how often a steward looks for shards that nobody lends, unless the pool has changed: it may have heard
-	// of their jobs since.
-	takeOverEvery = time.Minute
-)
+// takeOverEvery is how often a steward checks for shards without a lender while the pool is unchanged. It may have learned of
+// new jobs since the last check.
+const takeOverEvery = time.Minute
 
 // Watch notices, until ctx ends, that this machine has slept, and calls woke then, which must neither block nor call the
 // steward. It also forgets the leases of shards that another steward lends now, takes over those that nobody lends any more,
@@ -48,7 +44,7 @@ func (s *Steward) look(now time.Time, woke func()) {
 	}
 	s.passOn(now)
 	s.handOver(now)
-	s.wakeAgain(now)
+	s.repeatWakes(now)
 	if s.slept {
 		s.log.Info("this machine has slept: its leases are void, and it syncs before granting new ones")
 		woke()
@@ -62,8 +58,8 @@ func (s *Steward) look(now time.Time, woke func()) {
 func (s *Steward) handOver(now time.Time) {
 	for shard, l := range s.shards {
 		stewards := s.places.Stewards(shard)
-		l.heard.missing(stewards)
-		silent := now.Sub(l.asked) >= 2*s.o.Lease.Period // those who do not reach the other speak to this one, once a period
+		l.sync.calls.forgetDeparted(stewards)
+		silent := now.Sub(l.lastExchange) >= 2*s.o.Lease.Period // those who do not reach the other speak to this one, once a period
 		if silent && len(stewards) > 0 && stewards[0].ID != s.o.Self {
 			delete(s.shards, shard)
 		}
@@ -93,24 +89,6 @@ func (s *Steward) takeOver(now time.Time) {
 			if err == nil && open { // else the job has ended just now
 				s.lender(job, at, now)
 			}
-		}
-	}
-}
-
-// wakeAgain ends the leases of who is silent, and wakes others for what waits, once a period: agents seldom ask of
-// themselves for jobs that had nothing for them, and whoever was woken before may have had no slot free. The caller holds
-// the lock.
-func (s *Steward) wakeAgain(now time.Time) {
-	left := maxAgain
-	for shard, l := range s.shards {
-		l.expire(now)
-		if left == 0 || !l.anew && len(l.waiting) == 0 || l.wait(now) > 0 || now.Sub(l.woke) < s.o.Lease.Period {
-			continue
-		}
-		err := s.o.Store.WithLedger(shard, func(led *ledger.Ledger) { l.look(led, now) })
-		if err == nil && len(l.waiting) > 0 { // else the job has ended just now
-			s.wakeForWaiting(shard, l, now)
-			left--
 		}
 	}
 }

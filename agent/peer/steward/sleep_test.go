@@ -87,7 +87,7 @@ func TestClockSetBack(t *testing.T) {
 		for by, waits := range map[time.Duration]bool{0: false, time.Hour: true} {
 			clear(b.shards)
 			now := time.Now().Add(-by)
-			if wait := b.lender(job, place{shard: shardOf(j, 0)}, now).wait(now); (wait > 0) != waits {
+			if wait := b.lender(job, place{shard: shardOf(j, 0)}, now).opensIn(now); (wait > 0) != waits {
 				t.Errorf("set back by %s it lends after %s", by, wait)
 			}
 		}

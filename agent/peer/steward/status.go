@@ -62,8 +62,8 @@ func (s *Steward) lent(shard jobs.ShardID, now time.Time) (bundles, agents int) 
 	if l == nil {
 		return 0, 0
 	}
-	l.expire(now)
-	return len(l.lent), len(l.holders())
+	l.leases.expire(now)
+	return len(l.leases.grants), len(l.leases.lessees())
 }
 
 // MaxLentUnits bounds the lent units that a summary tells of one by one.
@@ -71,9 +71,9 @@ const MaxLentUnits = 64
 
 // lentUnits tells of the first open units that are lent, and of their newest checkpoints. The caller holds the lock.
 func (s *Steward) lentUnits(l *lender, led *ledger.Ledger, shard jobs.ShardID, most int, now time.Time) (list []*gridv1.LentUnit) {
-	for _, bundle := range slices.Sorted(maps.Keys(l.lent)) {
-		agent := l.lent[bundle]
-		first, n := l.m.BundleUnits(bundle)
+	for _, bundle := range slices.Sorted(maps.Keys(l.leases.grants)) {
+		agent := l.leases.grants[bundle][0].agent
+		first, n := l.job.BundleUnits(bundle)
 		for unit := first; unit < first+n; unit++ {
 			if len(list) == most {
 				return list

@@ -3,30 +3,15 @@ package steward
 import (
 	"context"
 	"log/slog"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
 
 	"idlegrid/agent/peer"
-	"idlegrid/agent/peer/failpoint"
 	"idlegrid/agent/peer/records"
-	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
-	"idlegrid/jobs/manifest"
 	gridv1 "idlegrid/proto/grid/v1"
-)
-
-const (
-	// maxWake bounds the members woken for one job at once.
-	maxWake = 32
-	// wakePeriod is how often bundles that came back wake others at most.
-	wakePeriod = time.Second
-	// maxHeld bounds the bundles, and the runs, that one agent may hold of a shard.
-	maxHeld = 4 * MaxLease
-	// maxUnitUs bounds what an agent says of the time of a unit, in microseconds: the longest timeout.
-	maxUnitUs = uint64(manifest.MaxTimeout / time.Microsecond)
 )
 
 // Options say what a Steward needs.
@@ -103,7 +88,7 @@ func (s *Steward) Seeded(job jobs.JobID) {
 	s.mu.Lock()
 	for shard, l := range s.shards {
 		if shard.Job == job {
-			l.opens, l.until = time.Time{}, time.Time{}
+			l.opensAt, l.sync.blocksUntil = time.Time{}, time.Time{}
 		}
 	}
 	s.mu.Unlock()
@@ -120,51 +105,12 @@ func (s *Steward) Seeded(job jobs.JobID) {
 		}
 		first = true
 		s.mu.Lock()
-		s.lender(j, at, time.Now()).anew = true // where many are in the pool, not all hear of it at once
+		s.lender(j, at, time.Now()).wake.initial = true
 		s.mu.Unlock()
 	}
 	if first {
-		s.wake(job, members)
+		s.wakeAgents(job, members)
 	}
-}
-
-// wake tells members that could run units, a random choice of them where there are many.
-func (s *Steward) wake(job jobs.JobID, members []peer.Member) {
-	var to []jobs.AgentID
-	for _, m := range members {
-		if m.Role == peer.Agent && m.Cores > 0 {
-			to = append(to, m.ID)
-		}
-	}
-	rand.Shuffle(len(to), func(i, j int) { to[i], to[j] = to[j], to[i] })
-	s.o.Wake(to[:min(len(to), maxWake)], job)
-}
-
-// wakeForWaiting wakes others if bundles of a shard wait to be lent, at most once in wakePeriod: what falls
-// into that time is done when it is over. The caller holds the lock.
-func (s *Steward) wakeForWaiting(shard jobs.ShardID, l *lender, now time.Time) {
-	if len(l.waiting) == 0 || l.waking || l.onHold {
-		return
-	}
-	l.waking = true
-	wait := l.woke.Add(wakePeriod).Sub(now)
-	s.spawn(func() {
-		select {
-		case <-s.life.Done():
-			return
-		case <-time.After(wait):
-		}
-		s.mu.Lock()
-		l.waking = false
-		waits := len(l.waiting) > 0 && s.shards[shard] == l
-		if waits {
-			l.woke = time.Now()
-		}
-		s.mu.Unlock()
-		if waits {
-			s.wake(shard.Job, s.o.Members())
-		}
-	})
 }
 
 // Lost ends the leases of an agent that left the pool or no longer answers.
@@ -173,8 +119,8 @@ func (s *Steward) Lost(id jobs.AgentID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for shard, l := range s.shards {
-		l.lost(id, now)
-		s.wakeForWaiting(shard, l, now)
+		l.leases.endSession(id, now)
+		s.wakeForBacklog(shard, l, now)
 	}
 }
 
@@ -185,8 +131,8 @@ func (s *Steward) Lessees() map[jobs.AgentID]bool {
 	defer s.mu.Unlock()
 	out := map[jobs.AgentID]bool{}
 	for _, l := range s.shards {
-		l.expire(now)
-		for _, id := range l.holders() {
+		l.leases.expire(now)
+		for _, id := range l.leases.lessees() {
 			out[id] = true
 		}
 	}
@@ -209,7 +155,7 @@ func (s *Steward) Circle(job records.Job) []peer.Member {
 		}
 		s.mu.Lock()
 		if l := s.shards[shard]; l != nil {
-			for id := range l.lessees {
+			for id := range l.leases.sessions {
 				told[id] = true
 			}
 		}
@@ -236,58 +182,6 @@ func (s *Steward) Sweep() {
 	s.notes.dropAll(func(shard jobs.ShardID) bool { return s.o.Store.Runnable(shard.Job) != nil })
 }
 
-// Exchange renews and ends the caller's leases and lends it more.
-func (s *Steward) Exchange(ctx context.Context, req *gridv1.ExchangeRequest) (*gridv1.ExchangeReply, error) {
-	who, err := rpc.Allow(ctx, gridv1.Steward_Exchange_FullMethodName)
-	if err != nil {
-		return nil, err
-	}
-	return s.exchange(who.ID, req)
-}
-
-// Local is Exchange for this agent itself, without a network.
-func (s *Steward) Local(req *gridv1.ExchangeRequest) (*gridv1.ExchangeReply, error) {
-	return s.exchange(s.o.Self, req)
-}
-
-func (s *Steward) exchange(who jobs.AgentID, req *gridv1.ExchangeRequest) (*gridv1.ExchangeReply, error) {
-	scope, err := records.ScopeFromProto(req.GetShard())
-	if err != nil {
-		return nil, err
-	}
-	job, err := s.o.Store.Job(scope.Shard.Job)
-	if err != nil {
-		return nil, err
-	}
-	if n := job.Manifest.Shards(); scope.Shard.Shard >= n {
-		return nil, jobs.Errorf(jobs.Invalid, "exchange about shard %d, the job has %d", scope.Shard.Shard, n)
-	}
-	ask := Ask{Agent: who, Slots: req.GetSlots(), UnitTime: time.Duration(min(req.GetUnitUs(), maxUnitUs)) * time.Microsecond}
-	if ask.Held, err = heldFromProto(req.GetHeld()); err != nil {
-		return nil, err
-	}
-	reply := &gridv1.ExchangeReply{AgainMs: uint32(s.o.Lease.Period.Milliseconds())}
-	members := s.o.Members()
-	at := place{scope.Shard, peer.Stewards(scope.Shard, members)}
-	if !at.keptBy(s.o.Self) {
-		s.forget(scope.Shard)
-		reply.NotSteward = true
-		return reply, nil
-	}
-	ask.Others = func(but []jobs.AgentID) bool { return othersWork(members, who, but) }
-	b := s.vet(at.shard, job.Manifest, who, req.GetCheckpoints())
-	if req.GetAside() {
-		return reply, s.aside(job, at, who, b, reply)
-	}
-	if s.behind(time.Now()) {
-		reply.NotSteward = true // the caller asks the next one, and this one again soon
-		return reply, nil
-	}
-	err = s.lend(job, at, ask, b, reply)
-	failpoint.Hit("steward.lent")
-	return reply, err
-}
-
 // forget drops the leases of a shard that others steward now: should it come back, they may have lent it.
 func (s *Steward) forget(shard jobs.ShardID) {
 	s.mu.Lock()
@@ -306,56 +200,23 @@ func (p place) keptBy(id jobs.AgentID) bool {
 	return slices.ContainsFunc(p.stewards, func(m peer.Member) bool { return m.ID == id })
 }
 
-// lend runs the exchange on the shard's lender and writes what comes of it into the reply.
-func (s *Steward) lend(job records.Job, at place, ask Ask, brought brought, reply *gridv1.ExchangeReply) error {
-	now := time.Now()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	l := s.lender(job, at, now)
-	s.learn(at, l, now)
-	err := s.o.Store.WithLedger(at.shard, func(led *ledger.Ledger) {
-		if c := led.Counts(now); job.Control().Held || job.FailureLimitReached(c.Accepted, c.Failed) {
-			reply.OnHold, ask.Slots = true, 0
-		}
-		l.onHold = reply.GetOnHold()
-		lend, drop := l.exchange(ask, led, now)
-		reply.Lend, reply.Drop = runsToProto(lend), runsToProto(drop)
-		brought.lent = lend
-		reply.Open = led.Counts(now).Open
-		s.notes.prune(at.shard, led, now)
-		reply.Settled = s.takeNotes(l, job.Manifest, led, ask.Agent, brought, false, now)
-		reply.Checkpoints = s.notes.of(at.shard, job.Manifest, lend)
-	})
-	if wait := l.wait(now); wait > 0 {
-		reply.AgainMs = uint32(wait.Milliseconds()) + 1
-		if ask.Slots > 0 {
-			l.woke = time.Time{} // of no use: who was woken was lent nothing yet
-		}
-		return err
-	}
-	s.wakeForWaiting(at.shard, l, now)
-	return err
-}
-
-// lender returns the shard's lender. One that is new listens first, unless the coordinator has just handed the job
-// over, and no steward before this one can have lent much of it: then there is nothing to hear. The caller holds the lock.
+// lender returns a shard's lender, and creates it if needed. A new lender first listens for leases of other stewards, unless the
+// coordinator has only just handed the job over. The caller holds the lock.
 func (s *Steward) lender(job records.Job, at place, now time.Time) *lender {
-	l := s.shards[at.shard]
-	if l != nil {
+	if l := s.shards[at.shard]; l != nil {
 		return l
 	}
-	opens := now.Add(s.o.Lease.listen())
-	since := now.Round(0).Sub(job.Fresh).Abs() // by the wall clock: the machine may have slept
-	fresh := since < s.o.Lease.Period && s.untouched(at.shard, now)
-	if fresh {
-		opens = now
-	}
-	l = newLender(job.Manifest, at.shard.Shard, opens, s.o.Lease.TTL)
-	l.sole, l.anew = fresh, !fresh
-	for _, m := range at.stewards {
-		if fresh {
-			l.heard[m.ID] = time.Time{}
+	age := now.Round(0).Sub(job.Fresh).Abs() // by the wall clock, because the machine may have been suspended
+	var l *lender
+	if age < s.o.Lease.Period && s.untouched(at.shard, now) {
+		l = newLender(job.Manifest, at.shard.Shard, now, s.o.Lease.TTL)
+		l.original = true
+		for _, m := range at.stewards {
+			l.sync.calls[m.ID] = time.Time{} // They have nothing to sync yet.
 		}
+	} else {
+		l = newLender(job.Manifest, at.shard.Shard, now.Add(s.o.Lease.listen()), s.o.Lease.TTL)
+		l.wake.initial = true
 	}
 	s.shards[at.shard] = l
 	return l
@@ -368,85 +229,4 @@ func (s *Steward) untouched(shard jobs.ShardID, now time.Time) (so bool) {
 		so = led.Counts(now).Open == units
 	})
 	return err == nil && so
-}
-
-// othersWork reports whether an agent other than who, and than some others, offers cores.
-func othersWork(members []peer.Member, who jobs.AgentID, but []jobs.AgentID) bool {
-	return slices.ContainsFunc(members, func(m peer.Member) bool {
-		return m.Role == peer.Agent && m.Cores > 0 && m.ID != who && !slices.Contains(but, m.ID)
-	})
-}
-
-// Summary counts a shard, its blobs and what it has cost, as this agent's records have it.
-func (s *Steward) Summary(ctx context.Context, req *gridv1.SummaryRequest) (*gridv1.SummaryReply, error) {
-	who, err := rpc.Allow(ctx, gridv1.Steward_Summary_FullMethodName)
-	if err != nil {
-		return nil, err
-	}
-	scope, err := records.ScopeFromProto(req.GetShard())
-	if err != nil {
-		return nil, err
-	}
-	job, err := s.o.Store.Job(scope.Shard.Job)
-	if err != nil {
-		return nil, err
-	}
-	if who.Role == peer.Submitter && who.ID != job.Manifest.Submitter {
-		return nil, jobs.Errorf(jobs.Denied, "job %s is another submitter's", job.ID.Short())
-	}
-	now := time.Now()
-	reply := &gridv1.SummaryReply{Stewards: uint32(len(peer.Stewards(scope.Shard, s.o.Members())))}
-	err = s.o.Store.WithLedger(scope.Shard, func(led *ledger.Ledger) {
-		countsToProto(led.Counts(now), reply)
-		reply.Account = AccountToProto(led.Account())
-	})
-	if err != nil {
-		return nil, err
-	}
-	reply.Held, reply.FailureLimitReached = job.Control().Held, job.FailureLimitReached(reply.GetAccepted(), reply.GetFailed())
-	if s.o.Blobs != nil {
-		if b, ok := s.o.Blobs(scope.Shard); ok {
-			reply.Blobs = &gridv1.BlobCounts{Enough: b.Enough, Few: b.Few, None: b.None}
-		}
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if l := s.shards[scope.Shard]; l != nil {
-		l.expire(now)
-		reply.Lent = min(reply.Open, uint64(len(l.lent))*uint64(job.Manifest.Bundle))
-		for _, id := range l.holders() {
-			reply.Lessees = append(reply.Lessees, id[:])
-		}
-		if most := min(int(req.GetLentUnits()), MaxLentUnits); most > 0 {
-			err = s.o.Store.WithLedger(scope.Shard, func(led *ledger.Ledger) { reply.LentUnits = s.lentUnits(l, led, scope.Shard, most, now) })
-		}
-	}
-	return reply, err
-}
-
-func countsToProto(c ledger.Counts, r *gridv1.SummaryReply) {
-	r.Open, r.Accepted, r.Failed, r.Conflict = c.Open, c.Accepted, c.Failed, c.Conflict
-	r.Differs, r.Sealed, r.Dead = c.Differs, c.Sealed, c.Dead
-	r.UsefulCpuUs, r.CpuUs = uint64(c.UsefulCPU.Microseconds()), uint64(c.CPU.Microseconds())
-}
-
-// heldFromProto reads what an agent says it holds, bounded.
-func heldFromProto(list []*gridv1.Run) ([]Run, error) {
-	var held []Run
-	total := uint64(0)
-	for _, p := range list {
-		if total += max(1, uint64(p.GetCount())); total > maxHeld {
-			return nil, jobs.Errorf(jobs.Invalid, "agent holds more than %d bundles of a shard", maxHeld)
-		}
-		held = append(held, Run{First: p.GetFirst(), Count: p.GetCount(), Attempt: p.GetAttempt()})
-	}
-	return held, nil
-}
-
-func runsToProto(runs []Run) []*gridv1.Run {
-	var out []*gridv1.Run
-	for _, r := range runs {
-		out = append(out, &gridv1.Run{First: r.First, Count: r.Count, Attempt: r.Attempt, Units: r.Units})
-	}
-	return out
 }

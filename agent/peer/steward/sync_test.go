@@ -43,7 +43,7 @@ func TestLearns(t *testing.T) {
 	}{
 		"the other answers": {nil, false, 1, DefaultPeriod + third, 0},
 		"the other hangs":   {hangs, false, 1, DefaultPeriod + third, third},
-		"the other fails":   {fails, false, 2 * learnTries, DefaultPeriod + third, learnAgain},
+		"the other fails":   {fails, false, 2 * syncTries, DefaultPeriod + third, syncRetryAfter},
 		"the job is fresh":  {hangs, true, 0, 0, third},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -112,15 +112,15 @@ func TestUnheard(t *testing.T) {
 	l := newLender(newTable(t, 1, 1).m, 0, epoch, DefaultTTL)
 	expect := func(what string, want int, never bool, stewards ...int) {
 		t.Helper()
-		ask, first := l.unheard(members(stewards...), agent(0), now)
+		ask, first := l.stewardsToSync(members(stewards...), agent(0), now)
 		if len(ask) != want || first != never {
 			t.Errorf("%s: %d are to be asked, some for the first time: %v", what, len(ask), first)
 		}
 	}
 	expect("alone", 0, false, 0)
 	expect("two others", 2, true, 0, 1, 2)
-	l.heard[agent(1)] = time.Time{}
-	l.heard[agent(2)] = now.Add(time.Minute)
+	l.sync.calls[agent(1)] = time.Time{}
+	l.sync.calls[agent(2)] = now.Add(time.Minute)
 	expect("one answered, one did not", 0, false, 0, 1, 2)
 	now = now.Add(time.Minute)
 	expect("one did not answer a minute ago", 1, false, 0, 1, 2)
@@ -194,5 +194,5 @@ func TestLeasesAreLearned(t *testing.T) {
 func (b *bench) leasesOf(shard jobs.ShardID) []*gridv1.Lease {
 	b.Steward.mu.Lock()
 	defer b.Steward.mu.Unlock()
-	return b.shards[shard].leases(time.Now())
+	return b.shards[shard].exportLeases(time.Now())
 }

@@ -1,0 +1,119 @@
+package steward
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/failpoint"
+	"idlegrid/agent/peer/records"
+	"idlegrid/agent/peer/rpc"
+	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/manifest"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+// maxUnitUs caps the unit time that an agent reports, in microseconds.
+const maxUnitUs = uint64(manifest.MaxTimeout / time.Microsecond)
+
+// Exchange renews and releases the caller's leases, and grants it new ones.
+func (s *Steward) Exchange(ctx context.Context, req *gridv1.ExchangeRequest) (*gridv1.ExchangeReply, error) {
+	caller, err := rpc.Allow(ctx, gridv1.Steward_Exchange_FullMethodName)
+	if err != nil {
+		return nil, err
+	}
+	return s.exchange(caller.ID, req)
+}
+
+// Local is Exchange for this agent's own worker, without the network.
+func (s *Steward) Local(req *gridv1.ExchangeRequest) (*gridv1.ExchangeReply, error) {
+	return s.exchange(s.o.Self, req)
+}
+
+func (s *Steward) exchange(agent jobs.AgentID, req *gridv1.ExchangeRequest) (*gridv1.ExchangeReply, error) {
+	scope, err := records.ScopeFromProto(req.GetShard())
+	if err != nil {
+		return nil, err
+	}
+	job, err := s.o.Store.Job(scope.Shard.Job)
+	if err != nil {
+		return nil, err
+	}
+	if n := job.Manifest.Shards(); scope.Shard.Shard >= n {
+		return nil, jobs.Errorf(jobs.Invalid, "exchange about shard %d, the job has %d", scope.Shard.Shard, n)
+	}
+	members := s.o.Members()
+	ask, err := askFromProto(agent, req, members)
+	if err != nil {
+		return nil, err
+	}
+	reply := &gridv1.ExchangeReply{AgainMs: uint32(s.o.Lease.Period.Milliseconds())}
+	at := place{scope.Shard, peer.Stewards(scope.Shard, members)}
+	if !at.keptBy(s.o.Self) {
+		s.forget(scope.Shard)
+		reply.NotSteward = true
+		return reply, nil
+	}
+	checkpoints := s.vet(at.shard, job.Manifest, agent, req.GetCheckpoints())
+	if req.GetAside() {
+		return reply, s.aside(job, at, agent, checkpoints, reply)
+	}
+	if s.behind(time.Now()) {
+		reply.NotSteward = true // The caller tries the next steward, and soon this one again.
+		return reply, nil
+	}
+	err = s.lend(job, at, ask, checkpoints, reply)
+	failpoint.Hit("steward.lent")
+	return reply, err
+}
+
+func askFromProto(agent jobs.AgentID, req *gridv1.ExchangeRequest, members []peer.Member) (Ask, error) {
+	held, err := heldFromProto(req.GetHeld())
+	if err != nil {
+		return Ask{}, err
+	}
+	return Ask{
+		Agent: agent, Held: held, Slots: req.GetSlots(),
+		UnitTime: time.Duration(min(req.GetUnitUs(), maxUnitUs)) * time.Microsecond,
+		Others: func(but []jobs.AgentID) bool {
+			return slices.ContainsFunc(members, func(m peer.Member) bool {
+				return offersCores(m) && m.ID != agent && !slices.Contains(but, m.ID)
+			})
+		},
+	}, nil
+}
+
+// lend passes a request to the shard's lender and fills in the reply.
+func (s *Steward) lend(job records.Job, at place, ask Ask, checkpoints brought, reply *gridv1.ExchangeReply) error {
+	now := time.Now()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	l := s.lender(job, at, now)
+	s.startSync(at, l, now)
+	err := s.o.Store.WithLedger(at.shard, func(led *ledger.Ledger) {
+		counts := led.Counts(now)
+		l.onHold = job.Control().Held || job.FailureLimitReached(counts.Accepted, counts.Failed)
+		if l.onHold {
+			ask.Slots = 0
+		}
+		answer := l.exchange(ask, led, now)
+		reply.Lend, reply.Drop = runsToProto(answer.lend), runsToProto(answer.drop)
+		reply.Open, reply.OnHold = counts.Open, l.onHold
+
+		checkpoints.lent = answer.lend
+		s.notes.prune(at.shard, led, now)
+		reply.Settled = s.takeNotes(l, job.Manifest, led, ask.Agent, checkpoints, false, now)
+		reply.Checkpoints = s.notes.of(at.shard, job.Manifest, answer.lend)
+	})
+	if wait := l.opensIn(now); wait > 0 {
+		reply.AgainMs = uint32(wait.Milliseconds()) + 1
+		if ask.Slots > 0 {
+			l.wake.sentAt = time.Time{} // The last wake-up came too early, so the next one need not wait.
+		}
+		return err
+	}
+	s.wakeForBacklog(at.shard, l, now)
+	return err
+}

@@ -1,0 +1,66 @@
+package steward
+
+import (
+	"context"
+	"time"
+
+	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/records"
+	"idlegrid/agent/peer/rpc"
+	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+// Summary counts a shard, its blobs and what it has cost, as this agent's records have it.
+func (s *Steward) Summary(ctx context.Context, req *gridv1.SummaryRequest) (*gridv1.SummaryReply, error) {
+	who, err := rpc.Allow(ctx, gridv1.Steward_Summary_FullMethodName)
+	if err != nil {
+		return nil, err
+	}
+	scope, err := records.ScopeFromProto(req.GetShard())
+	if err != nil {
+		return nil, err
+	}
+	job, err := s.o.Store.Job(scope.Shard.Job)
+	if err != nil {
+		return nil, err
+	}
+	if who.Role == peer.Submitter && who.ID != job.Manifest.Submitter {
+		return nil, jobs.Errorf(jobs.Denied, "job %s is another submitter's", job.ID.Short())
+	}
+	now := time.Now()
+	reply := &gridv1.SummaryReply{Stewards: uint32(len(peer.Stewards(scope.Shard, s.o.Members())))}
+	err = s.o.Store.WithLedger(scope.Shard, func(led *ledger.Ledger) {
+		countsToProto(led.Counts(now), reply)
+		reply.Account = AccountToProto(led.Account())
+	})
+	if err != nil {
+		return nil, err
+	}
+	reply.Held, reply.FailureLimitReached = job.Control().Held, job.FailureLimitReached(reply.GetAccepted(), reply.GetFailed())
+	if s.o.Blobs != nil {
+		if b, ok := s.o.Blobs(scope.Shard); ok {
+			reply.Blobs = &gridv1.BlobCounts{Enough: b.Enough, Few: b.Few, None: b.None}
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if l := s.shards[scope.Shard]; l != nil {
+		l.leases.expire(now)
+		reply.Lent = min(reply.Open, l.leasedUnits())
+		for _, id := range l.leases.lessees() {
+			reply.Lessees = append(reply.Lessees, id[:])
+		}
+		if most := min(int(req.GetLentUnits()), MaxLentUnits); most > 0 {
+			err = s.o.Store.WithLedger(scope.Shard, func(led *ledger.Ledger) { reply.LentUnits = s.lentUnits(l, led, scope.Shard, most, now) })
+		}
+	}
+	return reply, err
+}
+
+func countsToProto(c ledger.Counts, r *gridv1.SummaryReply) {
+	r.Open, r.Accepted, r.Failed, r.Conflict = c.Open, c.Accepted, c.Failed, c.Conflict
+	r.Differs, r.Sealed, r.Dead = c.Differs, c.Sealed, c.Dead
+	r.UsefulCpuUs, r.CpuUs = uint64(c.UsefulCPU.Microseconds()), uint64(c.CPU.Microseconds())
+}

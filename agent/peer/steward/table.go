@@ -1,0 +1,145 @@
+package steward
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"idlegrid/jobs"
+)
+
+// leaseTable records which agents hold which bundles of a shard. It makes no scheduling decisions.
+//
+// A bundle is leased, in the backlog, or neither: it is then new or closed.
+type leaseTable struct {
+	ttl      time.Duration      // how long a lease outlives its lessee's last exchange
+	grants   map[uint64][]grant // by bundle; no list is empty
+	backlog  map[uint64]backlogEntry
+	sessions map[jobs.AgentID]*session
+}
+
+// grant is one agent's lease on one bundle.
+type grant struct {
+	agent jobs.AgentID
+	since time.Time
+}
+
+// backlogEntry describes a bundle that is waiting for a lessee.
+type backlogEntry struct {
+	since time.Time
+	last  grant // the lease that ended at that time; zero if the bundle was never leased here
+}
+
+// resumedSince returns the start time for a lease that continues the last one. The earlier time still counts; otherwise an
+// agent could keep a bundle forever by releasing it and taking it again.
+func (e backlogEntry) resumedSince(now time.Time) time.Time {
+	return now.Add(-e.since.Sub(e.last.since))
+}
+
+// session is an agent that has exchanged within the TTL, or whose leases were adopted within it.
+type session struct {
+	renewedAt   time.Time
+	exchangedAt time.Time       // zero if its leases are known only from another steward
+	claimed     map[uint64]bool // the open bundles that it held at that exchange, leased here or not
+	leased      map[uint64]bool // the bundles that have a grant for it
+}
+
+func newLeaseTable(ttl time.Duration) leaseTable {
+	return leaseTable{
+		ttl: ttl, grants: map[uint64][]grant{}, backlog: map[uint64]backlogEntry{}, sessions: map[jobs.AgentID]*session{},
+	}
+}
+
+// session returns an agent's session, and starts one if it has none.
+func (t *leaseTable) session(agent jobs.AgentID, now time.Time) *session {
+	if t.sessions[agent] == nil {
+		t.sessions[agent] = &session{renewedAt: now, leased: map[uint64]bool{}}
+	}
+	return t.sessions[agent]
+}
+
+func (t *leaseTable) isLeased(bundle uint64) bool { return len(t.grants[bundle]) > 0 }
+
+// enqueue adds a bundle to the backlog. It returns false if the bundle is leased or already there.
+func (t *leaseTable) enqueue(bundle uint64, now time.Time) bool {
+	if _, waiting := t.backlog[bundle]; waiting || t.isLeased(bundle) {
+		return false
+	}
+	t.backlog[bundle] = backlogEntry{since: now}
+	return true
+}
+
+// grantOf returns an agent's lease on a bundle, or nil.
+func (t *leaseTable) grantOf(bundle uint64, agent jobs.AgentID) *grant {
+	grants := t.grants[bundle]
+	if i := slices.IndexFunc(grants, func(g grant) bool { return g.agent == agent }); i >= 0 {
+		return &grants[i]
+	}
+	return nil
+}
+
+// add leases a bundle. The agent must have a session.
+func (t *leaseTable) add(bundle uint64, g grant) {
+	delete(t.backlog, bundle)
+	t.grants[bundle] = append(t.grants[bundle], g)
+	t.sessions[g.agent].leased[bundle] = true
+}
+
+// release ends an agent's lease. A bundle without lessees moves to the backlog, whether or not it is still open.
+func (t *leaseTable) release(bundle uint64, agent jobs.AgentID, now time.Time) {
+	ended := *t.grantOf(bundle, agent)
+	delete(t.sessions[agent].leased, bundle)
+	t.grants[bundle] = slices.DeleteFunc(t.grants[bundle], func(g grant) bool { return g.agent == agent })
+	if !t.isLeased(bundle) {
+		delete(t.grants, bundle)
+		t.backlog[bundle] = backlogEntry{since: now, last: ended}
+	}
+}
+
+// endSession releases all leases of an agent and forgets it.
+func (t *leaseTable) endSession(agent jobs.AgentID, now time.Time) {
+	if s := t.sessions[agent]; s != nil {
+		for bundle := range s.leased {
+			t.release(bundle, agent, now)
+		}
+		delete(t.sessions, agent)
+	}
+}
+
+// expire ends the sessions that were not renewed within the TTL.
+func (t *leaseTable) expire(now time.Time) {
+	for agent, s := range t.sessions {
+		if now.Sub(s.renewedAt) >= t.ttl {
+			t.endSession(agent, now)
+		}
+	}
+}
+
+// lessees returns the agents that hold leases, in ascending order.
+func (t *leaseTable) lessees() []jobs.AgentID {
+	var agents []jobs.AgentID
+	for agent, s := range t.sessions {
+		if len(s.leased) > 0 {
+			agents = append(agents, agent)
+		}
+	}
+	slices.SortFunc(agents, jobs.AgentID.Compare)
+	return agents
+}
+
+// runsOf returns the bundles that are leased to an agent, in ascending order.
+func (t *leaseTable) runsOf(agent jobs.AgentID) []Run {
+	var runs []Run
+	for _, bundle := range slices.Sorted(maps.Keys(t.sessions[agent].leased)) {
+		runs = appendRun(runs, Run{First: bundle, Count: 1})
+	}
+	return runs
+}
+
+// backlogByAge returns the bundles of the backlog, starting with the one that has waited longest.
+func (t *leaseTable) backlogByAge() []uint64 {
+	return slices.SortedFunc(maps.Keys(t.backlog), func(a, b uint64) int {
+		return cmp.Or(t.backlog[a].since.Compare(t.backlog[b].since), cmp.Compare(a, b))
+	})
+}
