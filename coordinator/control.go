@@ -15,6 +15,7 @@ import (
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/throughput"
 	"idlegrid/coordinator/internal/web"
+	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -24,6 +25,8 @@ const (
 	maxListed = 200
 	// maxText bounds a reason in status, in bytes.
 	maxText = 300
+	// maxFaultyListed bounds the faulty machines among the problems, so that they do not hide the others.
+	maxFaultyListed = 3
 	// issuerWarning is how long before its end the issuing certificate should be replaced: machines that are off
 	// for long must find the new one too.
 	issuerWarning = 90 * 24 * time.Hour
@@ -184,6 +187,11 @@ func problems(h health) []string {
 		add(len(m.GetClones()) > 0, "the state folder of agent %.4x is cloned on %s: on each copy, stop the agent, delete the folder and join again",
 			m.GetId(), strings.Join(m.GetClones(), ", "))
 	}
+	faulty := slices.DeleteFunc(slices.Clone(h.machines), func(m *gridv1.EnrolledMachine) bool { return len(m.GetEntry().GetFaults()) == 0 })
+	for _, m := range faulty[:min(len(faulty), maxFaultyListed)] {
+		add(true, "%s", why.DescribeFault(m, m.GetEntry().GetFaults()[0]))
+	}
+	add(len(faulty) > maxFaultyListed, "%d machines are faulty in all: gridctl nodes --all lists them", len(faulty))
 	for _, j := range h.jobs {
 		name := j.GetName()
 		switch {

@@ -7,11 +7,14 @@ import (
 	"time"
 
 	"idlegrid/coordinator/internal/throughput"
+	"idlegrid/coordinator/internal/why"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
 func TestProblems(t *testing.T) {
 	now := time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
+	faulty := &gridv1.EnrolledMachine{Entry: &gridv1.MachineEntry{Faults: []*gridv1.MachineFault{{JobName: "new"}, {JobName: "old"}}}}
+	fault := why.DescribeFault(faulty, faulty.GetEntry().GetFaults()[0])
 	for name, test := range map[string]struct {
 		is   func(*health)
 		want []string
@@ -29,6 +32,11 @@ func TestProblems(t *testing.T) {
 		"clock":              {func(h *health) { h.clock.Off = true }, []string{"this machine's clock is off: nothing is expired or deleted here until it is right"}},
 		"disk":               {func(h *health) { h.disk = errors.New("no space left") }, []string{"this coordinator cannot write to its state folder: no space left"}},
 		"quota":              {func(h *health) { h.used.Bytes = 95 << 20 }, []string{"blobs take 95 MiB of the 100 MiB that max_disk_mib allows"}},
+		"a faulty machine":   {func(h *health) { h.machines = []*gridv1.EnrolledMachine{{}, faulty} }, []string{fault}},
+		"many faulty machines": {
+			func(h *health) { h.machines = slices.Repeat([]*gridv1.EnrolledMachine{faulty}, 5) },
+			[]string{fault, fault, fault, "5 machines are faulty in all: gridctl nodes --all lists them"},
+		},
 		"a job that waits": {
 			func(h *health) { h.jobs = []*gridv1.SeededJob{{Name: "j", State: "unknown", Why: "no holders"}} },
 			[]string{"job j cannot be handed over: no holders"},

@@ -6,30 +6,44 @@ import (
 	"encoding/hex"
 	"errors"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc"
 
 	"idlegrid/agent/peer"
 	"idlegrid/coordinator/internal/gridclient"
+	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
 // machineView is an enrolled machine as -o json has it. Empty strings are unknown.
 type machineView struct {
-	ID      string   `json:"id"`
-	Host    string   `json:"host"`
-	Class   string   `json:"class"`
-	OS      string   `json:"os"`
-	Version string   `json:"software_version"`
-	Sandbox string   `json:"sandbox"` // ready, unavailable, off
-	State   string   `json:"state"`   // on, off
-	Drained bool     `json:"drained"`
-	Owner   string   `json:"owner"`
-	Address string   `json:"address"`
-	Clones  []string `json:"clones,omitempty"`
+	ID      string      `json:"id"`
+	Host    string      `json:"host"`
+	Class   string      `json:"class"`
+	OS      string      `json:"os"`
+	Version string      `json:"software_version"`
+	Sandbox string      `json:"sandbox"` // ready, unavailable, off
+	State   string      `json:"state"`   // on, off
+	Drained bool        `json:"drained"`
+	Owner   string      `json:"owner"`
+	Address string      `json:"address"`
+	Clones  []string    `json:"clones,omitempty"`
+	Faults  []faultView `json:"faults,omitempty"` // the most recent first
 
 	id jobs.AgentID
+}
+
+// faultView is a job whose units failed on a machine and succeeded elsewhere.
+type faultView struct {
+	Job     string    `json:"job"`
+	JobName string    `json:"job_name"`
+	Since   time.Time `json:"since"` // rounded down to the hour
+	Units   uint32    `json:"units"` // at least this many
+	Example string    `json:"example"`
+
+	description string
 }
 
 // fetchInventory asks the coordinator for all enrolled machines, on behalf of a command.
@@ -63,6 +77,12 @@ func fetchInventory(ctx context.Context, g *gridclient.Client, command string) (
 		if m.GetOn() {
 			v.State = "on"
 		}
+		for _, f := range entry.GetFaults() {
+			v.Faults = append(v.Faults, faultView{
+				Job: hex.EncodeToString(f.GetJob()), JobName: f.GetJobName(), Since: time.Unix(f.GetSince(), 0).UTC(),
+				Units: f.GetFailures(), Example: f.GetExample(), description: why.DescribeFault(m, f),
+			})
+		}
 		views = append(views, v)
 	}
 	return views, nil
@@ -89,6 +109,12 @@ func (a *app) allNodes(ctx context.Context) (err error) {
 		if len(m.Clones) > 0 {
 			state += ",cloned"
 			a.say("the state folder of %s is cloned: %s", m.id.Short(), clean(strings.Join(m.Clones, ", ")))
+		}
+		if len(m.Faults) > 0 {
+			state += ",faulty"
+		}
+		for _, f := range m.Faults {
+			a.say("%s", clean(f.description))
 		}
 		if m.Version == "" {
 			unknown++

@@ -16,7 +16,8 @@ func newWhyCommand(a *app) *cobra.Command {
 		Use:   "why JOB",
 		Short: "Explain why a job is waiting",
 		Long: "why counts the agents by what keeps them from running a job: memory, platform, native programs not allowed,\n" +
-			"disk space, firewalls, owners at their PCs, or another job. It never names a PC. The coordinator must be running.",
+			"disk space, firewalls, owners at their PCs, another job, packages that are being installed, or units that fail on\n" +
+			"some PCs only. It never names a PC. The coordinator must be running.",
 		Example: "  gridctl why delays",
 		Args:    exactly("JOB"),
 		RunE:    func(cmd *cobra.Command, args []string) error { return a.why(cmd.Context(), args) },
@@ -58,9 +59,17 @@ func (a *app) why(ctx context.Context, names []string) (err error) {
 			break
 		}
 		a.say("job %s (%s): %s units done, %d leased to %s", s.Job.Short(), clean(s.Name), doneText(s), s.Lent, count(s.Agents, "agent"))
+		if s.State == gridclient.StateUnknown {
+			a.say("not all of its stewards answer: gridctl describe %s names them", s.Job.Short())
+		} else if text := why.Unleased(v.Reasons, s.Agents); text != "" {
+			a.say("%s", text)
+		}
 		d.rows = [][]string{{"AGENTS", "REASON", "REMEDY"}}
 	default:
 		a.say("nothing is waiting; job %s %s", s.Job.Short(), sentence(s))
+		if runs := g.WithRetries(list[0]); len(runs) > 1 {
+			a.say("failed units were retried as a separate job, which may be waiting: gridctl why %s", runs[len(runs)-1].ID.Short())
+		}
 	}
 	for _, r := range v.Reasons {
 		d.rows, d.names = append(d.rows, []string{fmt.Sprint(r.Agents), r.Text, r.Remedy}), append(d.names, r.Code)

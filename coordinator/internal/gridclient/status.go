@@ -57,7 +57,7 @@ type Status struct {
 
 	// FailureLimit is set if the job is held because too many units failed.
 	FailureLimit bool `json:"failure_limit_reached,omitempty"`
-	// Waiting explains why no agent works on a running job. Only Explain sets it.
+	// Waiting explains why no unit of a running job runs. Only Explain sets it.
 	Waiting string `json:"waiting,omitempty"`
 
 	FailedRuns uint64     `json:"-"` // also of units that are retried

@@ -50,7 +50,7 @@ func (g *Client) Explain(ctx context.Context, list []records.Job, all []Status) 
 	reasons, err := g.Why(ctx, open)
 	for i, s := range statuses {
 		switch {
-		case err == nil && (s.Agents == 0 || why.Blocked(reasons[i])):
+		case err == nil && why.Waiting(reasons[i], s.Agents):
 			s.Waiting = why.Summary(reasons[i])
 		case err != nil && s.Agents == 0 && s.State == StateRunning:
 			s.Waiting = "no agent has taken it, and the coordinator cannot be asked why"

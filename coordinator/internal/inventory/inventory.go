@@ -1,5 +1,5 @@
-// Package inventory keeps the coordinator's list of enrolled machines. It stores no times and nothing that depends on an
-// owner's activity.
+// Package inventory keeps the coordinator's list of enrolled machines. It does not store when a machine was on or
+// whether its owner was present.
 package inventory
 
 import (
@@ -18,6 +18,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/node"
+	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -31,6 +32,7 @@ var bucketMachines = []byte("machines") // agent ID → MachineEntry
 type Service struct {
 	gridv1.UnimplementedInventoryServer
 	node      *node.Node
+	store     *records.Store
 	name      string
 	log       *slog.Logger
 	instances instances
@@ -41,8 +43,13 @@ type Service struct {
 
 // New loads the inventory from a coordinator's node.
 func New(n *node.Node, log *slog.Logger) (*Service, error) {
-	s := &Service{node: n, name: n.NamedAddress(), log: log.With("component", "inventory"), entries: map[jobs.AgentID]*gridv1.MachineEntry{}}
-	return s, n.Store.UpdateBucket(bucketMachines, func(b *bbolt.Bucket) error {
+	s := &Service{node: n, store: n.Store, name: n.NamedAddress(), log: log.With("component", "inventory")}
+	return s, s.load()
+}
+
+func (s *Service) load() error {
+	s.entries = map[jobs.AgentID]*gridv1.MachineEntry{}
+	return s.store.UpdateBucket(bucketMachines, func(b *bbolt.Bucket) error {
 		return b.ForEach(func(key, value []byte) error {
 			entry := &gridv1.MachineEntry{}
 			id, err := jobs.KeyIDFromBytes(key)
@@ -69,7 +76,7 @@ func (s *Service) update(id jobs.AgentID, change func(*gridv1.MachineEntry)) (*g
 	}
 	value, err := proto.Marshal(entry)
 	if err == nil {
-		err = s.node.Store.UpdateBucket(bucketMachines, func(b *bbolt.Bucket) error { return b.Put(id[:], value) })
+		err = s.store.UpdateBucket(bucketMachines, func(b *bbolt.Bucket) error { return b.Put(id[:], value) })
 	}
 	if err == nil {
 		s.entries[id] = entry
@@ -85,18 +92,20 @@ func (s *Service) Enrolled(id jobs.AgentID, details *gridv1.MachineDetails) erro
 
 // sanitize returns the known fields of details, printable and of bounded length.
 func sanitize(d *gridv1.MachineDetails) *gridv1.MachineDetails {
-	text := func(s string) string {
-		return strings.Map(func(r rune) rune {
-			if !unicode.IsPrint(r) {
-				return '?'
-			}
-			return r
-		}, strings.ToValidUTF8(s[:min(len(s), maxDetail)], ""))
-	}
 	return &gridv1.MachineDetails{
-		Host: text(d.GetHost()), Platform: text(d.GetPlatform()), Version: text(d.GetVersion()), Sandbox: text(d.GetSandbox()),
-		Revision: d.GetRevision(), NativePlatform: text(d.GetNativePlatform()),
+		Host: printable(d.GetHost()), Platform: printable(d.GetPlatform()), Version: printable(d.GetVersion()), Sandbox: printable(d.GetSandbox()),
+		Revision: d.GetRevision(), NativePlatform: printable(d.GetNativePlatform()),
 	}
+}
+
+// printable cuts an untrusted text to maxDetail bytes and replaces the characters that are not printable.
+func printable(s string) string {
+	return strings.Map(func(r rune) rune {
+		if !unicode.IsPrint(r) {
+			return '?'
+		}
+		return r
+	}, strings.ToValidUTF8(s[:min(len(s), maxDetail)], ""))
 }
 
 // Run records the addresses of agents that are too old to check in, whenever the pool changes, until ctx ends.
@@ -138,7 +147,7 @@ func (s *Service) Machines() []*gridv1.EnrolledMachine {
 		m.Entry, m.Class, m.Owner = entry, entry.GetClass(), entry.GetOwner()
 	}
 	s.mu.Unlock()
-	for _, who := range s.node.Store.Certified() {
+	for _, who := range s.store.Certified() {
 		if who.Role == peer.Agent {
 			m := add(who.ID)
 			m.Class, m.Owner = gridv1.Class(who.Class), ownerOf(who)

@@ -53,7 +53,9 @@ type Options struct {
 	Watched func() bool
 	// Saw is told what each look saw; nil: nobody is.
 	Saw func(accounts.Look, time.Time)
-	Log *slog.Logger
+	// Health receives the health of the live jobs after each round. It is optional.
+	Health func([]JobHealth)
+	Log    *slog.Logger
 }
 
 // Gatherer asks stewards and keeps the last answers.
@@ -143,6 +145,14 @@ func (g *Gatherer) gather(ctx context.Context, round int) {
 	if g.o.Saw != nil && ctx.Err() == nil {
 		g.o.Saw(look, time.Now())
 	}
+	health := g.finishRound(live, members, shards, began)
+	if g.o.Health != nil && ctx.Err() == nil {
+		g.o.Health(health)
+	}
+}
+
+// finishRound stores the summaries of a round that started at began, and returns the health of the live jobs.
+func (g *Gatherer) finishRound(live []records.Job, members []peer.Member, shards map[jobs.ShardID]*gridv1.SummaryReply, began time.Time) []JobHealth {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	maps.DeleteFunc(g.spent, func(shard jobs.ShardID, _ uint64) bool {
@@ -154,10 +164,15 @@ func (g *Gatherer) gather(ctx context.Context, round int) {
 			shards[shard] = old // nobody answered this time, or was asked
 		}
 	}
+	health := make([]JobHealth, len(live))
+	for i, job := range live {
+		health[i] = healthOf(job, g.last, shards, began)
+	}
 	g.last = shards
 	maps.DeleteFunc(g.news, func(_ jobs.JobID, came time.Time) bool { return came.Before(began.Add(-newsFor)) })
 	g.keepPace(live, time.Now())
 	g.metrics.show(len(live), members, shards)
+	return health
 }
 
 // keepPace notes how far the jobs are that are not done. The caller holds mu.

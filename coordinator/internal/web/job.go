@@ -41,8 +41,11 @@ func (p *Page) job(ctx context.Context, name string, l *login) (*jobView, error)
 
 // Waiting reports whether the job has open units and makes no progress.
 func (v *jobView) Waiting() bool {
-	return v.State == Held || v.active() && (v.Agents == 0 || why.Blocked(v.Reasons))
+	return v.State == Held || v.active() && why.Waiting(v.Reasons, v.Agents)
 }
+
+// Unleased explains why agents without an obstacle have not taken the job, if that is so.
+func (v *jobView) Unleased() string { return why.Unleased(v.Reasons, v.Agents) }
 
 // Hindered reports whether some agent cannot run the job.
 func (v *jobView) Hindered() bool {

@@ -31,6 +31,12 @@ func TestOverview(t *testing.T) {
 	})
 }
 
+func TestOverviewShowsProblemsAsText(t *testing.T) {
+	p := newPage(t, &fakeGrid{}, func(o *Options) { o.Grid.Problems = func() []string { return []string{"pc-7 is faulty: " + hostile} } })
+	logIn(t, p, operator()).sees("/", []string{"pc-7 is faulty", "&lt;script&gt;"}, "<script>alert")
+	logIn(t, p, submitter()).sees("/", []string{"None."}, "pc-7")
+}
+
 func TestOverviewOfANewGrid(t *testing.T) {
 	logIn(t, newPage(t, &fakeGrid{}, nil), submitter()).sees("/", []string{"today</dt><dd>0<", "has no prices", "No job of yours is running", "None."}, "data-used")
 }
@@ -67,7 +73,10 @@ func TestJobPageExplainsWaiting(t *testing.T) {
 	d.Reasons = append(d.Reasons, why.Reason{Code: "memory", Agents: 7, Text: hostile, Remedy: "lower memory"})
 	b.sees(path, []string{"Why not all agents run it", "7 agents", "lower memory"}, "<script>alert")
 	d.Agents = 0
-	b.sees(path, []string{"Why it is waiting", "7 agents"})
+	b.sees(path, []string{"Why it is waiting", "7 agents", "none has taken a unit"})
+	d.Agents, d.Reasons = 2, []why.Reason{{Code: "none", Agents: 3}, {Code: "installing", Agents: 2, Text: "installing packages"}}
+	b.sees(path, []string{"Why it is waiting", "installing packages"}, "Running on", "none has taken a unit")
+	d.Agents = 0
 	d.Reasons = nil
 	b.sees(path, []string{"No agent is online"})
 	d.State, d.FailureLimit = Held, true

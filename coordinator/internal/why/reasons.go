@@ -74,19 +74,48 @@ func describe(o gridv1.Obstacle, m *manifest.Manifest) (text, remedy string) {
 	case gridv1.Obstacle_OBSTACLE_UNKNOWN_JOB:
 		return "the job has not arrived yet", ""
 	case gridv1.Obstacle_OBSTACLE_NO_CORES_OFFERED:
-		return "no cores offered now: in use by the owner, paused or outside allowed hours", ""
+		return "no cores offered now: for example in use by the owner, paused or drained", ""
 	case gridv1.Obstacle_OBSTACLE_OTHER_JOB:
 		return "another job has its turn first", "jobs take turns as units end; gridctl priority orders your own"
 	case gridv1.Obstacle_OBSTACLE_NO_ANSWER:
 		return "no answer: an older gridagent, or a firewall", ""
+	case gridv1.Obstacle_OBSTACLE_UNITS_FAIL:
+		return "units fail there that succeed on other PCs", "other PCs run them; the operator finds the faulty ones in gridctl nodes --all"
+	case gridv1.Obstacle_OBSTACLE_FAILURES_UNEXPLAINED:
+		return "units failed there, and have yet to succeed on another PC", "if they fail everywhere, gridctl logs JOB --failed shows why"
+	case gridv1.Obstacle_OBSTACLE_FETCHING:
+		return "fetching the job's files", ""
+	case gridv1.Obstacle_OBSTACLE_INSTALLING:
+		if m.IsNative() {
+			return "installing packages", ""
+		}
+		return "compiling the program", ""
 	}
 	return "a reason that this version does not know", "upgrade gridctl"
 }
 
-// Blocked reports whether the job cannot make progress even though agents may hold leases, as when their disks are full.
-func Blocked(reasons []Reason) bool {
-	has := func(codes ...string) bool {
-		return slices.ContainsFunc(reasons, func(r Reason) bool { return slices.Contains(codes, r.Code) })
+// Waiting reports whether no unit of a job can be running, given the number of agents that hold leases. Those agents may
+// still be preparing the job, or have full disks.
+func Waiting(reasons []Reason, lessees int) bool {
+	preparing := agentsWith(reasons, "fetching", "installing")
+	return lessees <= preparing || agentsWith(reasons, "none") == 0 && preparing+agentsWith(reasons, "disk", "firewall") > 0
+}
+
+// Unleased explains why no agent holds a lease although some have no obstacle. It is empty in any other case. The causes are
+// not told apart, because the first would show that an owner has just returned.
+func Unleased(reasons []Reason, lessees int) string {
+	if lessees > 0 || agentsWith(reasons, "none") == 0 {
+		return ""
 	}
-	return has("disk", "firewall") && !has("none")
+	return "Some agents seem ready, but none has taken a unit. A PC that stops offering cores still seems ready for up to ten minutes. " +
+		"After a failure or a change of steward, units can also wait for about a minute."
+}
+
+func agentsWith(reasons []Reason, codes ...string) (agents int) {
+	for _, r := range reasons {
+		if slices.Contains(codes, r.Code) {
+			agents += r.Agents
+		}
+	}
+	return agents
 }

@@ -33,6 +33,8 @@ type Options struct {
 	Members func() []peer.Member
 	Dial    func(address string, id jobs.AgentID) (grpc.ClientConnInterface, error)
 	Leases  func() map[jobs.AgentID][]jobs.JobID // the jobs that each agent works on
+	// Excluded returns the agents from which stewards withhold a job's open units.
+	Excluded func(records.Job) map[jobs.AgentID]gridv1.AgentHealth
 }
 
 // Service answers Scheduling.Why on the coordinator.
@@ -111,9 +113,9 @@ func (s *Service) survey(ctx context.Context, list []records.Job) {
 	asks.Wait()
 	leases := s.o.Leases()
 	for j, job := range list {
-		tally := map[gridv1.Obstacle]uint32{}
+		tally, excluded := map[gridv1.Obstacle]uint32{}, s.o.Excluded(job)
 		for i, m := range agents {
-			tally[classify(answers[i][j], m, job.ID, leases[m.ID])]++
+			tally[classify(answers[i][j], m, job.ID, leases[m.ID], excluded[m.ID])]++
 		}
 		counts := &gridv1.JobObstacles{}
 		for _, o := range slices.Sorted(maps.Keys(tally)) {
@@ -147,13 +149,20 @@ func (s *Service) ask(ctx context.Context, m peer.Member, list []records.Job) []
 	return answers
 }
 
-// classify completes an agent's answer with what gossip and leases show anyway.
-func classify(answer gridv1.Obstacle, m peer.Member, job jobs.JobID, leases []jobs.JobID) gridv1.Obstacle {
+// classify completes an agent's answer with what gossip and the stewards' summaries show anyway.
+func classify(answer gridv1.Obstacle, m peer.Member, job jobs.JobID, leases []jobs.JobID, health gridv1.AgentHealth) gridv1.Obstacle {
+	preparing := answer == gridv1.Obstacle_OBSTACLE_FETCHING || answer == gridv1.Obstacle_OBSTACLE_INSTALLING
 	switch {
-	case answer != gridv1.Obstacle_OBSTACLE_NONE && answer != gridv1.Obstacle_OBSTACLE_NO_ANSWER:
+	case answer != gridv1.Obstacle_OBSTACLE_NONE && answer != gridv1.Obstacle_OBSTACLE_NO_ANSWER && !preparing:
 		return answer
-	case m.Cores == 0 || m.Draining:
+	case health == gridv1.AgentHealth_AGENT_HEALTH_FAULTY:
+		return gridv1.Obstacle_OBSTACLE_UNITS_FAIL
+	case m.Cores == 0 || m.Draining: // An installation is frozen too.
 		return gridv1.Obstacle_OBSTACLE_NO_CORES_OFFERED
+	case preparing:
+		return answer
+	case health == gridv1.AgentHealth_AGENT_HEALTH_SUSPECT:
+		return gridv1.Obstacle_OBSTACLE_FAILURES_UNEXPLAINED
 	case slices.Contains(leases, job):
 		return gridv1.Obstacle_OBSTACLE_NONE
 	case len(leases) > 0:

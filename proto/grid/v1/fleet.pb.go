@@ -315,7 +315,7 @@ func (x *CheckInReply) GetClones() []string {
 	return nil
 }
 
-// MachineEntry is what the coordinator stores of a machine. It contains no times.
+// MachineEntry is what the coordinator stores of a machine. It does not show when the machine was last on.
 type MachineEntry struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Details *MachineDetails        `protobuf:"bytes,1,opt,name=details,proto3" json:"details,omitempty"`
@@ -325,8 +325,10 @@ type MachineEntry struct {
 	Drained *bool `protobuf:"varint,3,opt,name=drained,proto3,oneof" json:"drained,omitempty"`
 	Left    bool  `protobuf:"varint,4,opt,name=left,proto3" json:"left,omitempty"`
 	// From the certificate, which a restored coordinator may not have.
-	Class         Class  `protobuf:"varint,5,opt,name=class,proto3,enum=grid.v1.Class" json:"class,omitempty"`
-	Owner         string `protobuf:"bytes,6,opt,name=owner,proto3" json:"owner,omitempty"`
+	Class Class  `protobuf:"varint,5,opt,name=class,proto3,enum=grid.v1.Class" json:"class,omitempty"`
+	Owner string `protobuf:"bytes,6,opt,name=owner,proto3" json:"owner,omitempty"`
+	// The most recent first.
+	Faults        []*MachineFault `protobuf:"bytes,7,rep,name=faults,proto3" json:"faults,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -403,6 +405,101 @@ func (x *MachineEntry) GetOwner() string {
 	return ""
 }
 
+func (x *MachineEntry) GetFaults() []*MachineFault {
+	if x != nil {
+		return x.Faults
+	}
+	return nil
+}
+
+// MachineFault records that units of a job failed on a machine and succeeded elsewhere, according to the job's stewards.
+type MachineFault struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Job     []byte                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	JobName string                 `protobuf:"bytes,2,opt,name=job_name,json=jobName,proto3" json:"job_name,omitempty"`
+	// When the fault was first and last seen while the job ran, in seconds since 1970. Both are rounded down to the hour, as in
+	// reports, so that they do not show when the owner left.
+	Since    int64 `protobuf:"varint,3,opt,name=since,proto3" json:"since,omitempty"`
+	LastSeen int64 `protobuf:"varint,4,opt,name=last_seen,json=lastSeen,proto3" json:"last_seen,omitempty"`
+	// As in UnhealthyAgent, for all shards together. The example is printable and at most 255 bytes long.
+	Failures      uint32 `protobuf:"varint,5,opt,name=failures,proto3" json:"failures,omitempty"`
+	Example       string `protobuf:"bytes,6,opt,name=example,proto3" json:"example,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MachineFault) Reset() {
+	*x = MachineFault{}
+	mi := &file_grid_v1_fleet_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MachineFault) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MachineFault) ProtoMessage() {}
+
+func (x *MachineFault) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_fleet_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MachineFault.ProtoReflect.Descriptor instead.
+func (*MachineFault) Descriptor() ([]byte, []int) {
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *MachineFault) GetJob() []byte {
+	if x != nil {
+		return x.Job
+	}
+	return nil
+}
+
+func (x *MachineFault) GetJobName() string {
+	if x != nil {
+		return x.JobName
+	}
+	return ""
+}
+
+func (x *MachineFault) GetSince() int64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
+}
+
+func (x *MachineFault) GetLastSeen() int64 {
+	if x != nil {
+		return x.LastSeen
+	}
+	return 0
+}
+
+func (x *MachineFault) GetFailures() uint32 {
+	if x != nil {
+		return x.Failures
+	}
+	return 0
+}
+
+func (x *MachineFault) GetExample() string {
+	if x != nil {
+		return x.Example
+	}
+	return ""
+}
+
 type EnrolledMachine struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -420,7 +517,7 @@ type EnrolledMachine struct {
 
 func (x *EnrolledMachine) Reset() {
 	*x = EnrolledMachine{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[5]
+	mi := &file_grid_v1_fleet_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -432,7 +529,7 @@ func (x *EnrolledMachine) String() string {
 func (*EnrolledMachine) ProtoMessage() {}
 
 func (x *EnrolledMachine) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[5]
+	mi := &file_grid_v1_fleet_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -445,7 +542,7 @@ func (x *EnrolledMachine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrolledMachine.ProtoReflect.Descriptor instead.
 func (*EnrolledMachine) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{5}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *EnrolledMachine) GetId() []byte {
@@ -498,7 +595,7 @@ type InventoryRequest struct {
 
 func (x *InventoryRequest) Reset() {
 	*x = InventoryRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[6]
+	mi := &file_grid_v1_fleet_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -510,7 +607,7 @@ func (x *InventoryRequest) String() string {
 func (*InventoryRequest) ProtoMessage() {}
 
 func (x *InventoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[6]
+	mi := &file_grid_v1_fleet_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -523,7 +620,7 @@ func (x *InventoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryRequest.ProtoReflect.Descriptor instead.
 func (*InventoryRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{6}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{7}
 }
 
 type InventoryReply struct {
@@ -535,7 +632,7 @@ type InventoryReply struct {
 
 func (x *InventoryReply) Reset() {
 	*x = InventoryReply{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[7]
+	mi := &file_grid_v1_fleet_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -547,7 +644,7 @@ func (x *InventoryReply) String() string {
 func (*InventoryReply) ProtoMessage() {}
 
 func (x *InventoryReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[7]
+	mi := &file_grid_v1_fleet_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -560,7 +657,7 @@ func (x *InventoryReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryReply.ProtoReflect.Descriptor instead.
 func (*InventoryReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{7}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *InventoryReply) GetMachines() []*EnrolledMachine {
@@ -579,7 +676,7 @@ type PlatformsReply struct {
 
 func (x *PlatformsReply) Reset() {
 	*x = PlatformsReply{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[8]
+	mi := &file_grid_v1_fleet_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -591,7 +688,7 @@ func (x *PlatformsReply) String() string {
 func (*PlatformsReply) ProtoMessage() {}
 
 func (x *PlatformsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[8]
+	mi := &file_grid_v1_fleet_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -604,7 +701,7 @@ func (x *PlatformsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlatformsReply.ProtoReflect.Descriptor instead.
 func (*PlatformsReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{8}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PlatformsReply) GetNative() []string {
@@ -624,7 +721,7 @@ type DrainRequest struct {
 
 func (x *DrainRequest) Reset() {
 	*x = DrainRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[9]
+	mi := &file_grid_v1_fleet_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -636,7 +733,7 @@ func (x *DrainRequest) String() string {
 func (*DrainRequest) ProtoMessage() {}
 
 func (x *DrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[9]
+	mi := &file_grid_v1_fleet_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -649,7 +746,7 @@ func (x *DrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRequest.ProtoReflect.Descriptor instead.
 func (*DrainRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{9}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DrainRequest) GetId() []byte {
@@ -676,7 +773,7 @@ type DrainReply struct {
 
 func (x *DrainReply) Reset() {
 	*x = DrainReply{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[10]
+	mi := &file_grid_v1_fleet_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -688,7 +785,7 @@ func (x *DrainReply) String() string {
 func (*DrainReply) ProtoMessage() {}
 
 func (x *DrainReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[10]
+	mi := &file_grid_v1_fleet_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -701,7 +798,7 @@ func (x *DrainReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainReply.ProtoReflect.Descriptor instead.
 func (*DrainReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{10}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DrainReply) GetApplied() bool {
@@ -719,7 +816,7 @@ type RefreshRequest struct {
 
 func (x *RefreshRequest) Reset() {
 	*x = RefreshRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[11]
+	mi := &file_grid_v1_fleet_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -731,7 +828,7 @@ func (x *RefreshRequest) String() string {
 func (*RefreshRequest) ProtoMessage() {}
 
 func (x *RefreshRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[11]
+	mi := &file_grid_v1_fleet_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -744,7 +841,7 @@ func (x *RefreshRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefreshRequest.ProtoReflect.Descriptor instead.
 func (*RefreshRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{11}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{12}
 }
 
 type RefreshReply struct {
@@ -755,7 +852,7 @@ type RefreshReply struct {
 
 func (x *RefreshReply) Reset() {
 	*x = RefreshReply{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[12]
+	mi := &file_grid_v1_fleet_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -767,7 +864,7 @@ func (x *RefreshReply) String() string {
 func (*RefreshReply) ProtoMessage() {}
 
 func (x *RefreshReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[12]
+	mi := &file_grid_v1_fleet_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -780,7 +877,7 @@ func (x *RefreshReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefreshReply.ProtoReflect.Descriptor instead.
 func (*RefreshReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{12}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{13}
 }
 
 type TokenRequest struct {
@@ -793,7 +890,7 @@ type TokenRequest struct {
 
 func (x *TokenRequest) Reset() {
 	*x = TokenRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[13]
+	mi := &file_grid_v1_fleet_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -805,7 +902,7 @@ func (x *TokenRequest) String() string {
 func (*TokenRequest) ProtoMessage() {}
 
 func (x *TokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[13]
+	mi := &file_grid_v1_fleet_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -818,7 +915,7 @@ func (x *TokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenRequest.ProtoReflect.Descriptor instead.
 func (*TokenRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{13}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *TokenRequest) GetToken() string {
@@ -836,7 +933,7 @@ type TokenListRequest struct {
 
 func (x *TokenListRequest) Reset() {
 	*x = TokenListRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[14]
+	mi := &file_grid_v1_fleet_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -848,7 +945,7 @@ func (x *TokenListRequest) String() string {
 func (*TokenListRequest) ProtoMessage() {}
 
 func (x *TokenListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[14]
+	mi := &file_grid_v1_fleet_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -861,7 +958,7 @@ func (x *TokenListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenListRequest.ProtoReflect.Descriptor instead.
 func (*TokenListRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{14}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{15}
 }
 
 type TokenListReply struct {
@@ -873,7 +970,7 @@ type TokenListReply struct {
 
 func (x *TokenListReply) Reset() {
 	*x = TokenListReply{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[15]
+	mi := &file_grid_v1_fleet_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -885,7 +982,7 @@ func (x *TokenListReply) String() string {
 func (*TokenListReply) ProtoMessage() {}
 
 func (x *TokenListReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[15]
+	mi := &file_grid_v1_fleet_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -898,7 +995,7 @@ func (x *TokenListReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenListReply.ProtoReflect.Descriptor instead.
 func (*TokenListReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{15}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *TokenListReply) GetTokens() []*TokenState {
@@ -928,7 +1025,7 @@ type TokenState struct {
 
 func (x *TokenState) Reset() {
 	*x = TokenState{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[16]
+	mi := &file_grid_v1_fleet_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -940,7 +1037,7 @@ func (x *TokenState) String() string {
 func (*TokenState) ProtoMessage() {}
 
 func (x *TokenState) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[16]
+	mi := &file_grid_v1_fleet_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -953,7 +1050,7 @@ func (x *TokenState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenState.ProtoReflect.Descriptor instead.
 func (*TokenState) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{16}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *TokenState) GetId() string {
@@ -1038,16 +1135,24 @@ const file_grid_v1_fleet_proto_rawDesc = "" +
 	"\n" +
 	"packet_key\x18\x02 \x01(\v2\x12.grid.v1.PacketKeyR\tpacketKey\x12)\n" +
 	"\x10coordinator_name\x18\x03 \x01(\tR\x0fcoordinatorName\x12\x16\n" +
-	"\x06clones\x18\x04 \x03(\tR\x06clones\"\xd6\x01\n" +
+	"\x06clones\x18\x04 \x03(\tR\x06clones\"\x85\x02\n" +
 	"\fMachineEntry\x121\n" +
 	"\adetails\x18\x01 \x01(\v2\x17.grid.v1.MachineDetailsR\adetails\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1d\n" +
 	"\adrained\x18\x03 \x01(\bH\x00R\adrained\x88\x01\x01\x12\x12\n" +
 	"\x04left\x18\x04 \x01(\bR\x04left\x12$\n" +
 	"\x05class\x18\x05 \x01(\x0e2\x0e.grid.v1.ClassR\x05class\x12\x14\n" +
-	"\x05owner\x18\x06 \x01(\tR\x05ownerB\n" +
+	"\x05owner\x18\x06 \x01(\tR\x05owner\x12-\n" +
+	"\x06faults\x18\a \x03(\v2\x15.grid.v1.MachineFaultR\x06faultsB\n" +
 	"\n" +
-	"\b_drained\"\xb2\x01\n" +
+	"\b_drained\"\xa4\x01\n" +
+	"\fMachineFault\x12\x10\n" +
+	"\x03job\x18\x01 \x01(\fR\x03job\x12\x19\n" +
+	"\bjob_name\x18\x02 \x01(\tR\ajobName\x12\x14\n" +
+	"\x05since\x18\x03 \x01(\x03R\x05since\x12\x1b\n" +
+	"\tlast_seen\x18\x04 \x01(\x03R\blastSeen\x12\x1a\n" +
+	"\bfailures\x18\x05 \x01(\rR\bfailures\x12\x18\n" +
+	"\aexample\x18\x06 \x01(\tR\aexample\"\xb2\x01\n" +
 	"\x0fEnrolledMachine\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12$\n" +
 	"\x05class\x18\x02 \x01(\x0e2\x0e.grid.v1.ClassR\x05class\x12\x14\n" +
@@ -1107,60 +1212,62 @@ func file_grid_v1_fleet_proto_rawDescGZIP() []byte {
 	return file_grid_v1_fleet_proto_rawDescData
 }
 
-var file_grid_v1_fleet_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_grid_v1_fleet_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_grid_v1_fleet_proto_goTypes = []any{
 	(*MachineDetails)(nil),   // 0: grid.v1.MachineDetails
 	(*PacketKey)(nil),        // 1: grid.v1.PacketKey
 	(*CheckInRequest)(nil),   // 2: grid.v1.CheckInRequest
 	(*CheckInReply)(nil),     // 3: grid.v1.CheckInReply
 	(*MachineEntry)(nil),     // 4: grid.v1.MachineEntry
-	(*EnrolledMachine)(nil),  // 5: grid.v1.EnrolledMachine
-	(*InventoryRequest)(nil), // 6: grid.v1.InventoryRequest
-	(*InventoryReply)(nil),   // 7: grid.v1.InventoryReply
-	(*PlatformsReply)(nil),   // 8: grid.v1.PlatformsReply
-	(*DrainRequest)(nil),     // 9: grid.v1.DrainRequest
-	(*DrainReply)(nil),       // 10: grid.v1.DrainReply
-	(*RefreshRequest)(nil),   // 11: grid.v1.RefreshRequest
-	(*RefreshReply)(nil),     // 12: grid.v1.RefreshReply
-	(*TokenRequest)(nil),     // 13: grid.v1.TokenRequest
-	(*TokenListRequest)(nil), // 14: grid.v1.TokenListRequest
-	(*TokenListReply)(nil),   // 15: grid.v1.TokenListReply
-	(*TokenState)(nil),       // 16: grid.v1.TokenState
-	(Class)(0),               // 17: grid.v1.Class
-	(Role)(0),                // 18: grid.v1.Role
+	(*MachineFault)(nil),     // 5: grid.v1.MachineFault
+	(*EnrolledMachine)(nil),  // 6: grid.v1.EnrolledMachine
+	(*InventoryRequest)(nil), // 7: grid.v1.InventoryRequest
+	(*InventoryReply)(nil),   // 8: grid.v1.InventoryReply
+	(*PlatformsReply)(nil),   // 9: grid.v1.PlatformsReply
+	(*DrainRequest)(nil),     // 10: grid.v1.DrainRequest
+	(*DrainReply)(nil),       // 11: grid.v1.DrainReply
+	(*RefreshRequest)(nil),   // 12: grid.v1.RefreshRequest
+	(*RefreshReply)(nil),     // 13: grid.v1.RefreshReply
+	(*TokenRequest)(nil),     // 14: grid.v1.TokenRequest
+	(*TokenListRequest)(nil), // 15: grid.v1.TokenListRequest
+	(*TokenListReply)(nil),   // 16: grid.v1.TokenListReply
+	(*TokenState)(nil),       // 17: grid.v1.TokenState
+	(Class)(0),               // 18: grid.v1.Class
+	(Role)(0),                // 19: grid.v1.Role
 }
 var file_grid_v1_fleet_proto_depIdxs = []int32{
 	0,  // 0: grid.v1.CheckInRequest.details:type_name -> grid.v1.MachineDetails
 	1,  // 1: grid.v1.CheckInReply.packet_key:type_name -> grid.v1.PacketKey
 	0,  // 2: grid.v1.MachineEntry.details:type_name -> grid.v1.MachineDetails
-	17, // 3: grid.v1.MachineEntry.class:type_name -> grid.v1.Class
-	17, // 4: grid.v1.EnrolledMachine.class:type_name -> grid.v1.Class
-	4,  // 5: grid.v1.EnrolledMachine.entry:type_name -> grid.v1.MachineEntry
-	5,  // 6: grid.v1.InventoryReply.machines:type_name -> grid.v1.EnrolledMachine
-	16, // 7: grid.v1.TokenListReply.tokens:type_name -> grid.v1.TokenState
-	18, // 8: grid.v1.TokenState.role:type_name -> grid.v1.Role
-	17, // 9: grid.v1.TokenState.class:type_name -> grid.v1.Class
-	2,  // 10: grid.v1.Inventory.CheckIn:input_type -> grid.v1.CheckInRequest
-	6,  // 11: grid.v1.Inventory.List:input_type -> grid.v1.InventoryRequest
-	6,  // 12: grid.v1.Inventory.Platforms:input_type -> grid.v1.InventoryRequest
-	9,  // 13: grid.v1.Inventory.Drain:input_type -> grid.v1.DrainRequest
-	11, // 14: grid.v1.Managed.Refresh:input_type -> grid.v1.RefreshRequest
-	13, // 15: grid.v1.Tokens.Register:input_type -> grid.v1.TokenRequest
-	14, // 16: grid.v1.Tokens.List:input_type -> grid.v1.TokenListRequest
-	13, // 17: grid.v1.Tokens.Revoke:input_type -> grid.v1.TokenRequest
-	3,  // 18: grid.v1.Inventory.CheckIn:output_type -> grid.v1.CheckInReply
-	7,  // 19: grid.v1.Inventory.List:output_type -> grid.v1.InventoryReply
-	8,  // 20: grid.v1.Inventory.Platforms:output_type -> grid.v1.PlatformsReply
-	10, // 21: grid.v1.Inventory.Drain:output_type -> grid.v1.DrainReply
-	12, // 22: grid.v1.Managed.Refresh:output_type -> grid.v1.RefreshReply
-	16, // 23: grid.v1.Tokens.Register:output_type -> grid.v1.TokenState
-	15, // 24: grid.v1.Tokens.List:output_type -> grid.v1.TokenListReply
-	16, // 25: grid.v1.Tokens.Revoke:output_type -> grid.v1.TokenState
-	18, // [18:26] is the sub-list for method output_type
-	10, // [10:18] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	18, // 3: grid.v1.MachineEntry.class:type_name -> grid.v1.Class
+	5,  // 4: grid.v1.MachineEntry.faults:type_name -> grid.v1.MachineFault
+	18, // 5: grid.v1.EnrolledMachine.class:type_name -> grid.v1.Class
+	4,  // 6: grid.v1.EnrolledMachine.entry:type_name -> grid.v1.MachineEntry
+	6,  // 7: grid.v1.InventoryReply.machines:type_name -> grid.v1.EnrolledMachine
+	17, // 8: grid.v1.TokenListReply.tokens:type_name -> grid.v1.TokenState
+	19, // 9: grid.v1.TokenState.role:type_name -> grid.v1.Role
+	18, // 10: grid.v1.TokenState.class:type_name -> grid.v1.Class
+	2,  // 11: grid.v1.Inventory.CheckIn:input_type -> grid.v1.CheckInRequest
+	7,  // 12: grid.v1.Inventory.List:input_type -> grid.v1.InventoryRequest
+	7,  // 13: grid.v1.Inventory.Platforms:input_type -> grid.v1.InventoryRequest
+	10, // 14: grid.v1.Inventory.Drain:input_type -> grid.v1.DrainRequest
+	12, // 15: grid.v1.Managed.Refresh:input_type -> grid.v1.RefreshRequest
+	14, // 16: grid.v1.Tokens.Register:input_type -> grid.v1.TokenRequest
+	15, // 17: grid.v1.Tokens.List:input_type -> grid.v1.TokenListRequest
+	14, // 18: grid.v1.Tokens.Revoke:input_type -> grid.v1.TokenRequest
+	3,  // 19: grid.v1.Inventory.CheckIn:output_type -> grid.v1.CheckInReply
+	8,  // 20: grid.v1.Inventory.List:output_type -> grid.v1.InventoryReply
+	9,  // 21: grid.v1.Inventory.Platforms:output_type -> grid.v1.PlatformsReply
+	11, // 22: grid.v1.Inventory.Drain:output_type -> grid.v1.DrainReply
+	13, // 23: grid.v1.Managed.Refresh:output_type -> grid.v1.RefreshReply
+	17, // 24: grid.v1.Tokens.Register:output_type -> grid.v1.TokenState
+	16, // 25: grid.v1.Tokens.List:output_type -> grid.v1.TokenListReply
+	17, // 26: grid.v1.Tokens.Revoke:output_type -> grid.v1.TokenState
+	19, // [19:27] is the sub-list for method output_type
+	11, // [11:19] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_grid_v1_fleet_proto_init() }
@@ -1176,7 +1283,7 @@ func file_grid_v1_fleet_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_grid_v1_fleet_proto_rawDesc), len(file_grid_v1_fleet_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   17,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   3,
 		},
