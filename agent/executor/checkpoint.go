@@ -42,6 +42,9 @@ func (e *ResumeError) Error() string { return "resume from a checkpoint: " + e.W
 
 // saver takes the checkpoints of one unit. The child is not trusted: the guest may have broken out into it.
 type saver struct {
+	// verify returns an error if the unit may have read damaged files. Its state must not be resumed then.
+	verify func() error
+
 	unit     *Unit
 	log      *slog.Logger
 	most     int64 // bytes of a file
@@ -67,7 +70,7 @@ func newSaver(u *Unit, prog *Program, log *slog.Logger) *saver {
 	content := int64(prog.Memory) + l.Stdout + l.Stderr + int64(len(child.CutMark(l.Stderr))) + l.OutBytes
 	pages := content/snapshot.Page + 3 + l.OutFiles // each section's last page may be short
 	s := &saver{
-		unit: u, log: log, answered: make(chan bool, 1),
+		unit: u, log: log, answered: make(chan bool, 1), verify: func() error { return nil },
 		most: content + int64(snapshot.Overhead+snapshot.MaxState) + pages*snapshot.PageOverhead,
 	}
 	if u.Resume != nil {
@@ -151,9 +154,13 @@ func (s *saver) take(c *gridv1.ExecutorCheckpoint) error {
 	if s.file.size > s.most {
 		return fmt.Errorf("%w: a checkpoint of more than %d bytes", errProtocol, s.most)
 	}
-	if c.GetLast() {
-		s.finish(micros(c.GetCpuUs()))
+	if !c.GetLast() {
+		return nil
 	}
+	if err := s.verify(); err != nil {
+		return err
+	}
+	s.finish(micros(c.GetCpuUs()))
 	return nil
 }
 

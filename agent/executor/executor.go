@@ -56,6 +56,8 @@ type Program struct {
 	Inputs []File      // what /in shows
 	Stdin  string      // path of the file that is standard input; empty: none
 	Limits Limits
+	// StdinDigest is to Stdin what File.Digest is to an input.
+	StdinDigest jobs.Digest
 
 	// Runtime is RuntimeWasm (or empty) or RuntimeNative. A native program has no Path, its Digest identifies the job,
 	// and its Memory covers all processes of a unit. No sandbox is shared between digests.
@@ -91,6 +93,8 @@ type File struct {
 	Size   int64
 	// Executable lets native units execute the file. Source needs no execute permission.
 	Executable bool
+	// Digest, unless zero, lets the pool detect damage to the file. Run then returns ErrSource instead of a result.
+	Digest jobs.Digest
 }
 
 // Limits bound what one unit may write. A zero field means the default.
@@ -143,7 +147,7 @@ func (p *Program) same(q *Program) bool {
 	if p == nil || q == nil || p == q {
 		return p == q
 	}
-	return p.Path == q.Path && p.Digest == q.Digest && p.Memory == q.Memory && p.Stdin == q.Stdin &&
+	return p.Path == q.Path && p.Digest == q.Digest && p.Memory == q.Memory && p.Stdin == q.Stdin && p.StdinDigest == q.StdinDigest &&
 		p.Limits == q.Limits && slices.Equal(p.Inputs, q.Inputs) && p.Runtime == q.Runtime && p.Cores == q.Cores &&
 		p.Command == q.Command && slices.Equal(p.Outputs, q.Outputs) && slices.Equal(p.Packages, q.Packages)
 }
@@ -157,6 +161,8 @@ type Unit struct {
 	Inputs []File
 	// Stdin, unless empty, replaces Program.Stdin.
 	Stdin string
+	// StdinDigest is to Stdin what File.Digest is to an input.
+	StdinDigest jobs.Digest
 	// Timeout ends the unit, 0: never. Starting a child is no part of it, nor is the time in which it is frozen. Of the runs
 	// before, from whose checkpoint it goes on, their CPU time counts: more is not known of them.
 	Timeout time.Duration

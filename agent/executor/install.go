@@ -56,10 +56,10 @@ func (d *nativeDriver) trimEnvironments() {
 }
 
 // addEnvironment adds the installed packages to a sandbox's setup. It installs them if they are missing or damaged. They
-// stay installed at least until release is called.
-func (d *nativeDriver) addEnvironment(ctx context.Context, packages []Package, setup *gridv1.ExecutorSandbox) (release func(), err error) {
+// stay installed at least until the lease is released. Without packages the lease is nil.
+func (d *nativeDriver) addEnvironment(ctx context.Context, packages []Package, setup *gridv1.ExecutorSandbox) (*envcache.Lease, error) {
 	if len(packages) == 0 {
-		return func() {}, nil
+		return nil, nil
 	}
 	if d.environments == nil {
 		return nil, errors.New("cannot install packages: the pool has no folder for environments")
@@ -84,7 +84,7 @@ func (d *nativeDriver) addEnvironment(ctx context.Context, packages []Package, s
 	for _, v := range variables {
 		setup.Variables = sandbox.SetVariable(setup.GetVariables(), v)
 	}
-	return lease.Release, nil
+	return lease, nil
 }
 
 // install installs packages into dir. Packages contain scripts, so the installer runs like a unit: sandboxed, at low
@@ -94,7 +94,7 @@ func (d *nativeDriver) install(ctx context.Context, packages []Package, dir stri
 	prog := &Program{Runtime: RuntimeNative, Memory: installMemory}
 	args := []string{strconv.FormatInt(maxBytes, 10)}
 	for _, p := range packages {
-		prog.Inputs = append(prog.Inputs, File{Path: p.Name, Source: p.Source, Size: p.Blob.Size})
+		prog.Inputs = append(prog.Inputs, File{Path: p.Name, Source: p.Source, Size: p.Blob.Size, Digest: p.Blob.Digest})
 		args = append(args, p.Name)
 	}
 	c, err := d.pool.begin(ctx, nil, childKind{sandbox: true, cores: 1}, nil)

@@ -72,7 +72,7 @@ func newNativeDriver(p *Pool) *nativeDriver {
 // prepare starts a sandbox once, which installs the packages and looks for the command.
 func (d *nativeDriver) prepare(ctx context.Context, prog *Program) error {
 	trial := *prog
-	trial.Stdin = ""
+	trial.Stdin, trial.StdinDigest = "", jobs.Digest{}
 	trial.Inputs = slices.DeleteFunc(slices.Clone(prog.Inputs), func(f File) bool { return !f.Executable && !isCommand(f.Path, prog.Command) })
 	trial.Cores = 1
 	c, err := d.start(ctx, &trial, nil)
@@ -89,16 +89,16 @@ func (d *nativeDriver) start(ctx context.Context, prog *Program, frozen func(boo
 	d.startMaintenance()
 	cores := d.pool.cores(prog)
 	setup := &gridv1.ExecutorSandbox{Variables: sandbox.Variables(cores), Command: prog.Command}
-	release, err := d.addEnvironment(ctx, prog.Packages, setup)
+	environment, err := d.addEnvironment(ctx, prog.Packages, setup)
 	if err != nil {
 		return nil, err
 	}
 	c, err := d.pool.begin(ctx, nil, childKind{sandbox: true, cores: cores}, frozen)
 	if err != nil {
-		release()
+		environment.Release()
 		return nil, err
 	}
-	c.cleanups = append(c.cleanups, release)
+	c.environment, c.cleanups = environment, append(c.cleanups, environment.Release)
 	if err := d.load(ctx, c, prog, setup); err != nil {
 		d.pool.end(c)
 		return nil, err
@@ -112,7 +112,7 @@ func (d *nativeDriver) load(ctx context.Context, c *process, prog *Program, setu
 	if err != nil {
 		return err
 	}
-	if c.stage, err = sandbox.NewStage(dir); err != nil {
+	if c.stage, err = sandbox.NewStage(dir, &d.pool.verifier); err != nil {
 		return fmt.Errorf("create a sandbox: %w", err)
 	}
 	c.cleanups = append(c.cleanups, func() { d.pool.scratch.warn(c.stage.Remove()) })
@@ -123,7 +123,8 @@ func (d *nativeDriver) load(ctx context.Context, c *process, prog *Program, setu
 	}
 	request := loadRequest(prog)
 	request.Sandbox, setup.Folder, setup.DiskBytes = setup, c.stage.Dir(), prog.limits().Disk
-	if request.Stdin, err = stageFiles(c.stage, filesToProto(prog.Inputs), prog.Stdin, prog.Command); err != nil {
+	stdin := sandbox.Source{Path: prog.Stdin, Digest: prog.StdinDigest}
+	if request.Stdin, err = stageFiles(c.stage, prog.Inputs, stdin, prog.Command); err != nil {
 		return err
 	}
 	c.stage.Keep()
@@ -145,35 +146,58 @@ func (d *nativeDriver) run(ctx context.Context, c *process, u *Unit) (_ Result, 
 	}()
 	request := runRequest(u)
 	request.Restart = u.Succeeded == nil || !u.Succeeded(sandbox.ExitCheckpoint)
-	if request.Stdin, err = stageFiles(c.stage, request.GetInputs(), u.Stdin, u.Args[0]); err != nil {
+	request.Inputs = filesToProto(u.Inputs)
+	stdin := sandbox.Source{Path: u.Stdin, Digest: u.StdinDigest}
+	if request.Stdin, err = stageFiles(c.stage, u.Inputs, stdin, u.Args[0]); err != nil {
 		return Result{}, err
 	}
 	for _, f := range request.GetResume() {
-		if f.Source, err = c.stage.AddPrivate(f.GetSource()); err != nil {
+		if f.Source, err = c.stage.AddPrivate("checkpoint", sandbox.Source{Path: f.GetSource()}); err != nil { // the sandbox verifies it
 			return Result{}, &ResumeError{Why: err.Error()}
 		}
 	}
-	return c.run(ctx, u, request, d.pool.scratch, d.pool.options.Log)
+	result, err := c.run(ctx, u, request, d.pool.scratch, d.pool.options.Log)
+	if err == nil {
+		err = c.verifyFiles(ctx, result.Times.Wall, result.Failure.Failed())
+	}
+	if errors.Is(err, ErrSource) {
+		// Sandboxes keep the damaged files, even after the caller has replaced them.
+		c.kill(err)
+		d.pool.endIdleSandboxes(0)
+	}
+	if err != nil {
+		result.Spooled.Release()
+		return Result{Times: result.Times}, err
+	}
+	return result, nil
 }
 
 // stageFiles stages inputs and standard input, and returns the staged name of the latter. The input that is the command
 // becomes executable, because files from Windows have no such permission.
-func stageFiles(stage *sandbox.Stage, inputs []*gridv1.ExecutorFile, stdin, command string) (stagedStdin string, err error) {
+func stageFiles(stage *sandbox.Stage, inputs []File, stdin sandbox.Source, command string) (stagedStdin string, err error) {
 	for _, f := range inputs {
-		f.Executable = f.GetExecutable() || isCommand(f.GetPath(), command)
+		err := stage.AddInput(sandbox.Input{
+			Source: sandbox.Source{Path: f.Source, Digest: f.Digest}, Name: f.Path, Size: f.Size, Executable: f.Executable || isCommand(f.Path, command),
+		})
+		if err != nil {
+			return "", stagingError(err)
+		}
 	}
-	if err = stage.AddInputs(inputs); err == nil {
-		stagedStdin, err = stage.AddPrivate(stdin)
+	if stagedStdin, err = stage.AddPrivate("standard input", stdin); err != nil {
+		return "", stagingError(err)
 	}
+	return stagedStdin, nil
+}
+
+// stagingError tells the faults of the job from those of this machine.
+func stagingError(err error) error {
 	switch {
-	case err == nil:
-		return stagedStdin, nil
 	case errors.Is(err, sandbox.ErrPath) || errors.Is(err, syscall.ENAMETOOLONG):
-		return "", inputError(jobs.Outside(err))
+		return inputError(jobs.Outside(err))
 	case sandbox.IsDiskFull(err):
-		return "", errDiskFull
+		return errDiskFull
 	}
-	return "", fmt.Errorf("%w: %w", ErrSource, err)
+	return fmt.Errorf("%w: %w", ErrSource, err)
 }
 
 func isCommand(input, command string) bool {

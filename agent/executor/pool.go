@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"idlegrid/agent/executor/internal/host"
+	"idlegrid/agent/executor/internal/integrity"
 	"idlegrid/jobs"
 )
 
@@ -45,6 +46,8 @@ type Pool struct {
 	cancel  context.CancelCauseFunc
 	warned  sync.Once
 	starts  sync.Mutex // held while a child starts, by who does not hold mu
+
+	verifier integrity.Verifier // of the units' inputs
 
 	mu       sync.Mutex // guards everything below
 	closed   bool

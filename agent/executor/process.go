@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"idlegrid/agent/executor/internal/child"
+	"idlegrid/agent/executor/internal/envcache"
 	"idlegrid/agent/executor/internal/host"
 	"idlegrid/agent/executor/internal/sandbox"
 	"idlegrid/agent/executor/internal/wire"
@@ -25,24 +26,25 @@ const endWait = 2 * time.Second
 // process is one child, as its parent sees it. One goroutine at a time uses it; only kill may be called
 // from anywhere.
 type process struct {
-	cmd       *exec.Cmd
-	group     *host.Group
-	kind      childKind
-	seat      host.Member    // in the group
-	tree      host.Tree      // the same seat, if the child is a sandbox
-	stage     *sandbox.Stage // of a sandbox
-	cleanups  []func()       // free what the child used, after its end
-	idleSince time.Time      // guarded by the pool's lock
-	out       *wire.Writer
-	in        *wire.Reader
-	pipes     []*os.File // our ends
-	said      *head      // standard error of the child itself
-	ended     chan struct{}
-	born      time.Time
-	program   *Program
-	warning   string        // what it could not do to step back
-	units     time.Duration // its CPU time that was units', as results have it
-	besides   atomic.Int64  // other CPU time that it told of, in nanoseconds: of loading and compiling
+	cmd         *exec.Cmd
+	group       *host.Group
+	kind        childKind
+	seat        host.Member     // in the group
+	tree        host.Tree       // the same seat, if the child is a sandbox
+	stage       *sandbox.Stage  // of a sandbox
+	environment *envcache.Lease // of a sandbox with packages
+	cleanups    []func()        // free what the child used, after its end
+	idleSince   time.Time       // guarded by the pool's lock
+	out         *wire.Writer
+	in          *wire.Reader
+	pipes       []*os.File // our ends
+	said        *head      // standard error of the child itself
+	ended       chan struct{}
+	born        time.Time
+	program     *Program
+	warning     string        // what it could not do to step back
+	units       time.Duration // its CPU time that was units', as results have it
+	besides     atomic.Int64  // other CPU time that it told of, in nanoseconds: of loading and compiling
 
 	mu     sync.Mutex          // guards everything below
 	dead   error               // why it was killed; nil: it was not

@@ -79,7 +79,7 @@ func (p *process) limit(bytes uint64) error {
 
 // ownFault reports whether this side killed a child for a reason that is no fault of what ran in it.
 func ownFault(why error) bool {
-	return errors.Is(why, errFreeze) || errors.Is(why, ErrDropped) || errors.Is(why, errSpool)
+	return errors.Is(why, errFreeze) || errors.Is(why, ErrDropped) || errors.Is(why, errSpool) || errors.Is(why, ErrSource)
 }
 
 // loadRequest returns the part of a load request that both runtimes need.
@@ -115,6 +115,7 @@ func (p *process) run(ctx context.Context, u *Unit, request *gridv1.ExecutorRun,
 	}
 	if u.Save != nil {
 		r.saver = newSaver(u, p.program, log)
+		r.saver.verify = func() error { return p.verifyFiles(ctx, p.clock()-start, false) }
 		defer r.saver.close()
 	}
 	if u.Used != nil {
@@ -161,7 +162,7 @@ func (u *Unit) timeSpent(prog *Program) time.Duration {
 }
 
 func runRequest(u *Unit) *gridv1.ExecutorRun {
-	run := &gridv1.ExecutorRun{Args: u.Args, Seed: u.Seed[:], Save: u.Save != nil, Inputs: filesToProto(u.Inputs), Stdin: u.Stdin}
+	run := &gridv1.ExecutorRun{Args: u.Args, Seed: u.Seed[:], Save: u.Save != nil, Stdin: u.Stdin}
 	for _, v := range u.Env {
 		run.Env = append(run.Env, &gridv1.EnvVar{Name: v.Name, Value: v.Value})
 	}

@@ -3,6 +3,8 @@ package executor
 import (
 	"context"
 	"os"
+
+	gridv1 "idlegrid/proto/grid/v1"
 )
 
 // spareMemory is what a child may take beside its program and what its unit has and has written: Go's heap.
@@ -29,25 +31,41 @@ func (d *wasmDriver) start(ctx context.Context, prog *Program, frozen func(bool)
 	if err != nil {
 		return nil, err
 	}
+	o := loadOptions{cache: dir}
+	if o.inputs, err = d.verifiedInputs(ctx, prog.Inputs); err != nil {
+		return nil, err
+	}
+	if o.stdinChecksums, err = d.checksums(ctx, "standard input", prog.Stdin, prog.StdinDigest); err != nil {
+		return nil, err
+	}
 	c, err := d.pool.begin(ctx, nil, childKind{cores: d.pool.cores(prog)}, frozen)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.loadModule(ctx, prog, loadOptions{cache: dir}); err != nil {
+	if err := c.loadModule(ctx, prog, o); err != nil {
 		d.pool.end(c)
 		return nil, err
 	}
 	return c, nil
 }
 
-func (d *wasmDriver) run(ctx context.Context, c *process, u *Unit) (Result, error) {
-	return c.run(ctx, u, runRequest(u), d.pool.scratch, d.pool.options.Log)
+func (d *wasmDriver) run(ctx context.Context, c *process, u *Unit) (_ Result, err error) {
+	request := runRequest(u)
+	if request.Inputs, err = d.verifiedInputs(ctx, u.Inputs); err != nil {
+		return Result{}, err
+	}
+	if request.StdinChecksums, err = d.checksums(ctx, "standard input", u.Stdin, u.StdinDigest); err != nil {
+		return Result{}, err
+	}
+	return c.run(ctx, u, request, d.pool.scratch, d.pool.options.Log)
 }
 
 // loadOptions say what a child does with a program.
 type loadOptions struct {
-	cache       string // folder of the compiled program
-	compileOnly bool
+	cache          string // folder of the compiled program
+	compileOnly    bool
+	inputs         []*gridv1.ExecutorFile
+	stdinChecksums []byte
 }
 
 // loadModule gives the child a WebAssembly program.
@@ -57,7 +75,7 @@ func (p *process) loadModule(ctx context.Context, prog *Program, o loadOptions) 
 	if o.compileOnly {
 		return p.load(ctx, prog, request)
 	}
-	request.Inputs = filesToProto(prog.Inputs)
+	request.Inputs, request.StdinChecksums = o.inputs, o.stdinChecksums
 	l, code := prog.limits(), uint64(0)
 	if info, err := os.Stat(prog.Path); err == nil { // else the child will say that it is gone
 		code = 6 * uint64(info.Size()) // twice as it is, and compiled, which takes four times as much

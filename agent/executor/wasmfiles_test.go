@@ -12,7 +12,7 @@ import (
 	"idlegrid/jobs/testenv"
 )
 
-func textInput(t *testing.T, path, text string) executor.File {
+func textInput(t testing.TB, path, text string) executor.File {
 	source := filepath.Join(t.TempDir(), "source")
 	if err := os.WriteFile(source, []byte(text), 0o600); err != nil {
 		t.Fatal(err)

@@ -52,7 +52,7 @@ func OpenPlan(ctx context.Context, m *manifest.Manifest, fetch Fetch) (*plan.Pla
 func Load(ctx context.Context, p *plan.Plan, fetch Fetch) (*Job, error) {
 	m := p.Manifest
 	j := &Job{Plan: p, fetch: fetch, Program: &executor.Program{
-		Digest: m.Program.Digest, Memory: m.Memory, Cores: int(m.Cores), Outputs: m.Outputs,
+		Digest: m.Program.Digest, Memory: m.Memory, Cores: int(m.Cores), Outputs: m.Outputs, StdinDigest: m.Stdin.Digest,
 	}}
 	var err error
 	if m.IsNative() {
@@ -127,7 +127,9 @@ func (j *Job) Unit(ctx context.Context, n uint64) (*executor.Unit, error) {
 		return nil, unusable(err)
 	}
 	m := j.Plan.Manifest
-	u := &executor.Unit{Args: planned.Args, Env: planned.Env, Seed: planned.Seed, Timeout: m.Timeout, Succeeded: m.Succeeded}
+	u := &executor.Unit{
+		Args: planned.Args, Env: planned.Env, Seed: planned.Seed, Timeout: m.Timeout, Succeeded: m.Succeeded, StdinDigest: planned.Stdin.Blob.Digest,
+	}
 	if u.Inputs, err = j.fetch.files(ctx, planned.Inputs); err != nil {
 		return nil, err
 	}
@@ -173,7 +175,7 @@ func (fetch Fetch) files(ctx context.Context, inputs []manifest.Input) ([]execut
 	}
 	files := make([]executor.File, len(inputs))
 	for i, in := range inputs {
-		files[i] = executor.File{Path: in.Path, Source: *sources[in.Blob], Size: in.Blob.Size, Executable: in.Executable}
+		files[i] = executor.File{Path: in.Path, Source: *sources[in.Blob], Size: in.Blob.Size, Executable: in.Executable, Digest: in.Blob.Digest}
 	}
 	return files, nil
 }

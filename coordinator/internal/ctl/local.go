@@ -92,6 +92,11 @@ func (j *localJob) try(ctx context.Context, pool results.Pool, n uint64, output 
 	if err == nil && ctx.Err() != nil {
 		err = context.Cause(ctx) // An interrupt may have hit the executor first, which then looks like a crash.
 	}
+	if errors.Is(err, executor.ErrSource) {
+		if err := j.unchanged(); err != nil {
+			return nil, err // It explains an edited file better.
+		}
+	}
 	if err != nil {
 		return nil, fmt.Errorf("run unit %d: %w", n, err)
 	}

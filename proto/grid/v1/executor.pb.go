@@ -143,9 +143,11 @@ type ExecutorLoad struct {
 	// Globs that select the result files, by their paths in the result. None: all new files.
 	Outputs []string `protobuf:"bytes,9,rep,name=outputs,proto3" json:"outputs,omitempty"`
 	// Only for native programs. Their stdin and checkpoint sources are names of staged files, not paths.
-	Sandbox       *ExecutorSandbox `protobuf:"bytes,10,opt,name=sandbox,proto3" json:"sandbox,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Sandbox *ExecutorSandbox `protobuf:"bytes,10,opt,name=sandbox,proto3" json:"sandbox,omitempty"`
+	// Like ExecutorFile.checksums, for stdin.
+	StdinChecksums []byte `protobuf:"bytes,11,opt,name=stdin_checksums,json=stdinChecksums,proto3" json:"stdin_checksums,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ExecutorLoad) Reset() {
@@ -248,6 +250,13 @@ func (x *ExecutorLoad) GetSandbox() *ExecutorSandbox {
 	return nil
 }
 
+func (x *ExecutorLoad) GetStdinChecksums() []byte {
+	if x != nil {
+		return x.StdinChecksums
+	}
+	return nil
+}
+
 type ExecutorSandbox struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Holds the staged inputs and the units' working files.
@@ -346,7 +355,9 @@ type ExecutorFile struct {
 	Source string `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
 	Size   int64  `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
 	// A native unit may execute the file.
-	Executable    bool `protobuf:"varint,4,opt,name=executable,proto3" json:"executable,omitempty"`
+	Executable bool `protobuf:"varint,4,opt,name=executable,proto3" json:"executable,omitempty"`
+	// A WebAssembly child verifies every read against these block checksums; empty: reads are not verified.
+	Checksums     []byte `protobuf:"bytes,5,opt,name=checksums,proto3" json:"checksums,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -407,6 +418,13 @@ func (x *ExecutorFile) GetExecutable() bool {
 		return x.Executable
 	}
 	return false
+}
+
+func (x *ExecutorFile) GetChecksums() []byte {
+	if x != nil {
+		return x.Checksums
+	}
+	return nil
 }
 
 // ExecutorLimits bound what one unit may write, in bytes and files.
@@ -493,9 +511,11 @@ type ExecutorRun struct {
 	// Path of this unit's standard input; empty: that of the load.
 	Stdin string `protobuf:"bytes,7,opt,name=stdin,proto3" json:"stdin,omitempty"`
 	// Exit code 85 means that a native program has saved a checkpoint and is to be restarted.
-	Restart       bool `protobuf:"varint,8,opt,name=restart,proto3" json:"restart,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Restart bool `protobuf:"varint,8,opt,name=restart,proto3" json:"restart,omitempty"`
+	// Like ExecutorFile.checksums, for stdin.
+	StdinChecksums []byte `protobuf:"bytes,9,opt,name=stdin_checksums,json=stdinChecksums,proto3" json:"stdin_checksums,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ExecutorRun) Reset() {
@@ -582,6 +602,13 @@ func (x *ExecutorRun) GetRestart() bool {
 		return x.Restart
 	}
 	return false
+}
+
+func (x *ExecutorRun) GetStdinChecksums() []byte {
+	if x != nil {
+		return x.StdinChecksums
+	}
+	return nil
 }
 
 type ExecutorResume struct {
@@ -1441,7 +1468,7 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\x04load\x18\x01 \x01(\v2\x15.grid.v1.ExecutorLoadH\x00R\x04load\x12(\n" +
 	"\x03run\x18\x02 \x01(\v2\x14.grid.v1.ExecutorRunH\x00R\x03run\x12+\n" +
 	"\x04save\x18\x03 \x01(\v2\x15.grid.v1.ExecutorSaveH\x00R\x04saveB\t\n" +
-	"\arequest\"\xe0\x02\n" +
+	"\arequest\"\x89\x03\n" +
 	"\fExecutorLoad\x12\x18\n" +
 	"\aprogram\x18\x01 \x01(\tR\aprogram\x12\x16\n" +
 	"\x06digest\x18\b \x01(\fR\x06digest\x12\x14\n" +
@@ -1453,7 +1480,8 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\fcompile_only\x18\a \x01(\bR\vcompileOnly\x12\x18\n" +
 	"\aoutputs\x18\t \x03(\tR\aoutputs\x122\n" +
 	"\asandbox\x18\n" +
-	" \x01(\v2\x18.grid.v1.ExecutorSandboxR\asandbox\"\xbc\x01\n" +
+	" \x01(\v2\x18.grid.v1.ExecutorSandboxR\asandbox\x12'\n" +
+	"\x0fstdin_checksums\x18\v \x01(\fR\x0estdinChecksums\"\xbc\x01\n" +
 	"\x0fExecutorSandbox\x12\x16\n" +
 	"\x06folder\x18\x01 \x01(\tR\x06folder\x12 \n" +
 	"\venvironment\x18\x02 \x01(\tR\venvironment\x12\x18\n" +
@@ -1461,19 +1489,20 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\tvariables\x18\x04 \x03(\tR\tvariables\x12\x18\n" +
 	"\acommand\x18\x05 \x01(\tR\acommand\x12\x1d\n" +
 	"\n" +
-	"disk_bytes\x18\x06 \x01(\x03R\tdiskBytes\"n\n" +
+	"disk_bytes\x18\x06 \x01(\x03R\tdiskBytes\"\x8c\x01\n" +
 	"\fExecutorFile\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12\x12\n" +
 	"\x04size\x18\x03 \x01(\x03R\x04size\x12\x1e\n" +
 	"\n" +
 	"executable\x18\x04 \x01(\bR\n" +
-	"executable\"z\n" +
+	"executable\x12\x1c\n" +
+	"\tchecksums\x18\x05 \x01(\fR\tchecksums\"z\n" +
 	"\x0eExecutorLimits\x12\x16\n" +
 	"\x06stdout\x18\x01 \x01(\x03R\x06stdout\x12\x16\n" +
 	"\x06stderr\x18\x02 \x01(\x03R\x06stderr\x12\x1b\n" +
 	"\tout_bytes\x18\x03 \x01(\x03R\boutBytes\x12\x1b\n" +
-	"\tout_files\x18\x04 \x01(\x03R\boutFiles\"\xfc\x01\n" +
+	"\tout_files\x18\x04 \x01(\x03R\boutFiles\"\xa5\x02\n" +
 	"\vExecutorRun\x12\x12\n" +
 	"\x04args\x18\x01 \x03(\tR\x04args\x12!\n" +
 	"\x03env\x18\x02 \x03(\v2\x0f.grid.v1.EnvVarR\x03env\x12\x12\n" +
@@ -1482,7 +1511,8 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\x06resume\x18\x05 \x03(\v2\x17.grid.v1.ExecutorResumeR\x06resume\x12-\n" +
 	"\x06inputs\x18\x06 \x03(\v2\x15.grid.v1.ExecutorFileR\x06inputs\x12\x14\n" +
 	"\x05stdin\x18\a \x01(\tR\x05stdin\x12\x18\n" +
-	"\arestart\x18\b \x01(\bR\arestart\"T\n" +
+	"\arestart\x18\b \x01(\bR\arestart\x12'\n" +
+	"\x0fstdin_checksums\x18\t \x01(\fR\x0estdinChecksums\"T\n" +
 	"\x0eExecutorResume\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x16\n" +

@@ -31,7 +31,7 @@ type program struct {
 	tree    *guestfs.Tree
 	chunks  guestfs.Chunks
 	limits  *gridv1.ExecutorLimits
-	stdin   string
+	stdin   stdinSource
 	outputs []string // globs that select result files
 	layout  layout
 	digest  jobs.Digest
@@ -58,7 +58,8 @@ func load(ctx context.Context, l *gridv1.ExecutorLoad) (*program, error) {
 	if want, err := jobs.DigestFromBytes(l.GetDigest()); err != nil || digest != want {
 		return nil, sourceError{fmt.Errorf("program: its bytes are not those of digest %x", l.GetDigest())}
 	}
-	p := &program{limits: l.GetLimits(), stdin: l.GetStdin(), digest: digest, heap: newHeap(), memory: newMemory(l.GetMemoryBytes())}
+	p := &program{limits: l.GetLimits(), digest: digest, heap: newHeap(), memory: newMemory(l.GetMemoryBytes())}
+	p.stdin = stdinSource{l.GetStdin(), l.GetStdinChecksums()}
 	p.guard = startGuard(compileBase + compileFactor*uint64(len(wasm)))
 	ctx = experimental.WithCompilationWorkers(ctx, compileWorkers)
 	if err := p.compile(ctx, wasm, l.GetCache()); err != nil {
@@ -105,7 +106,7 @@ func (p *program) ready() {
 func inputs(files []*gridv1.ExecutorFile) []guestfs.Input {
 	inputs := make([]guestfs.Input, len(files))
 	for i, f := range files {
-		inputs[i] = guestfs.Input{Path: f.GetPath(), Source: f.GetSource(), Size: f.GetSize()}
+		inputs[i] = guestfs.Input{Path: f.GetPath(), Source: f.GetSource(), Size: f.GetSize(), Checksums: f.GetChecksums()}
 	}
 	return inputs
 }

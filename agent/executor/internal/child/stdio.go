@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"idlegrid/agent/executor/internal/guestfs"
+	"idlegrid/agent/executor/internal/integrity"
 	"idlegrid/agent/executor/internal/wire"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -97,10 +98,25 @@ func newStderr(out *wire.Writer, limit int64, tick func()) *stream {
 	return &stream{out: out, wrap: stderrReply, left: limit, tick: tick, tail: new(wire.Tail)}
 }
 
+// stdinSource is the file behind a guest's standard input.
+type stdinSource struct {
+	path      string // empty: there is none
+	checksums integrity.Checksums
+}
+
+// verified returns a reader of the opened file that checks every read, if the checksums are known.
+func (s stdinSource) verified(f *os.File) io.ReadSeeker {
+	if len(s.checksums) == 0 {
+		return f
+	}
+	r := integrity.NewReader(f, s.checksums)
+	return io.NewSectionReader(r, 0, r.Size())
+}
+
 // stdin is a guest's standard input. It is not an *os.File to wazero, which would let the guest wait on it
 // in ways of the operating system.
 type stdin struct {
-	file *os.File
+	file io.ReadSeeker
 	tick func()
 	err  error
 

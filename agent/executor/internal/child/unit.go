@@ -142,9 +142,13 @@ type ending struct {
 
 // run runs the guest to its end. An error means that the process is of no more use.
 func (g *guest) run(ctx context.Context, r *gridv1.ExecutorRun, out *wire.Writer) (ending, error) {
-	if source := cmp.Or(r.GetStdin(), g.program.stdin); source != "" {
-		f, err := os.Open(source)
-		g.stdin = &stdin{file: f, tick: g.session.Tick, err: err}
+	source := g.program.stdin
+	if r.GetStdin() != "" {
+		source = stdinSource{r.GetStdin(), r.GetStdinChecksums()}
+	}
+	if source.path != "" {
+		f, err := os.Open(source.path)
+		g.stdin = &stdin{file: source.verified(f), tick: g.session.Tick, err: err}
 		if err != nil {
 			return ending{}, nil // as fault says
 		}

@@ -93,17 +93,17 @@ func (c *Cache) buildEntry(ctx context.Context, key jobs.Digest, build BuildFunc
 	if err != nil {
 		return nil, err
 	}
-	c.mu.Lock()
-	c.verified[key] = verification{tree.metadata, time.Now()}
-	c.mu.Unlock()
-	text, err := json.Marshal(receipt{Key: key.String(), Content: tree.content.String(), Bytes: tree.bytes})
+	v := c.verificationOf(e) // not shared until the receipt is written
+	v.metadata, v.hashedAt = tree.metadata, time.Now()
+	e.receipt = receipt{Key: key.String(), Content: tree.content.String(), Bytes: tree.bytes}
+	text, err := json.Marshal(e.receipt)
 	if err != nil {
 		return nil, err
 	}
 	if err := os.WriteFile(e.path(receiptFile), text, 0o600); err != nil {
 		return nil, err
 	}
-	return e.lease()
+	return c.lease(e)
 }
 
 // buildWithin runs build, and cancels it if dir grows beyond room.

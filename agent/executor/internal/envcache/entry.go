@@ -80,7 +80,7 @@ func totalBytes(entries []entry) (total int64) {
 	return total
 }
 
-func (e entry) lease() (*Lease, error) {
+func (c *Cache) lease(e entry) (*Lease, error) {
 	lock := e.useLock()
 	locked, err := lock.TryRLock()
 	if ignoreMissing(err) != nil {
@@ -90,7 +90,7 @@ func (e entry) lease() (*Lease, error) {
 		return nil, errors.Join(errEvicted, lock.Close())
 	}
 	e.markUsed()
-	return &Lease{Dir: e.files(), entry: e, lock: lock}, nil
+	return &Lease{Dir: e.files(), entry: e, lock: lock, verification: c.verificationOf(e)}, nil
 }
 
 func (e entry) markUsed() {

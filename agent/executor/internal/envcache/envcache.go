@@ -20,11 +20,7 @@ import (
 	"idlegrid/jobs"
 )
 
-const (
-	lockPollInterval = 50 * time.Millisecond
-	// rehashInterval is how long unchanged file names, sizes and times are accepted as proof of unchanged content.
-	rehashInterval = time.Hour
-)
+const lockPollInterval = 50 * time.Millisecond
 
 // Cache is a folder of installed environments.
 type Cache struct {
@@ -32,20 +28,14 @@ type Cache struct {
 	quota    func() int64
 	building atomic.Int64 // bytes written by this Cache's running build
 
-	mu       sync.Mutex // held while verifying, so that concurrent users hash an environment only once
-	verified map[jobs.Digest]verification
-}
-
-// verification records when an environment's content last matched its receipt.
-type verification struct {
-	metadata jobs.Digest
-	at       time.Time
+	mu            sync.Mutex
+	verifications map[string]*verification // by the entry's folder
 }
 
 // New returns the cache in dir, which is created on first use. quota returns the bytes that all environments may
 // occupy; nil means no limit.
 func New(dir string, quota func() int64) *Cache {
-	return &Cache{dir: dir, quota: quota, verified: map[jobs.Digest]verification{}}
+	return &Cache{dir: dir, quota: quota, verifications: map[string]*verification{}}
 }
 
 // Key identifies the environment made of the given packages in the given order.
@@ -55,13 +45,17 @@ func Key(packages []jobs.Digest) jobs.Digest {
 
 // Lease protects an environment from eviction.
 type Lease struct {
-	Dir   string // the installed files, which must not be modified
-	entry entry
-	lock  *flock.Flock
+	Dir          string // the installed files, which must not be modified
+	entry        entry
+	lock         *flock.Flock
+	verification *verification
 }
 
-// Release ends the lease. Calling it again is harmless.
+// Release ends the lease. It may be called on nil, and more than once.
 func (l *Lease) Release() {
+	if l == nil {
+		return
+	}
 	l.entry.markUsed()
 	_ = l.lock.Close() // If unlocking fails, the environment merely stays protected until this process exits.
 }
@@ -98,17 +92,15 @@ func (c *Cache) leaseExisting(ctx context.Context, key jobs.Digest) (*Lease, err
 		if !e.usable || e.Key != key.String() {
 			continue
 		}
-		lease, err := e.lease()
+		lease, err := c.lease(e)
 		if errors.Is(err, errEvicted) {
 			continue
 		} else if err != nil {
 			return nil, err
 		}
-		if c.isIntact(ctx, key, e) {
+		intact, err := lease.check(ctx, false)
+		if intact {
 			return lease, nil
-		}
-		if err = context.Cause(ctx); err == nil {
-			err = e.retire()
 		}
 		lease.Release()
 		if err != nil {
@@ -116,24 +108,6 @@ func (c *Cache) leaseExisting(ctx context.Context, key jobs.Digest) (*Lease, err
 		}
 	}
 	return nil, nil
-}
-
-// isIntact reports whether the files match the receipt. A file that cannot be read counts as damaged.
-func (c *Cache) isIntact(ctx context.Context, key jobs.Digest, e entry) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if last := c.verified[key]; time.Since(last.at) < rehashInterval {
-		if tree, err := scan(ctx, e.files(), metadataOnly); err == nil && tree.metadata == last.metadata {
-			return true
-		}
-	}
-	delete(c.verified, key)
-	tree, err := scan(ctx, e.files(), withContent)
-	if err != nil || tree.content.String() != e.Content {
-		return false
-	}
-	c.verified[key] = verification{tree.metadata, time.Now()}
-	return true
 }
 
 // Bytes returns the disk space that the cache occupies, or 0 if its folder cannot be read.

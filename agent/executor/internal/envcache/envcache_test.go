@@ -160,3 +160,32 @@ func TestFailedBuildsLeaveNothing(t *testing.T) {
 		}
 	})
 }
+
+func TestVerifyAfterUnits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		c := New(f.dir, nil)
+		lease, other := f.acquire(c, "a"), f.acquire(c, "a")
+		verify := func(when string, l *Lease, unitFailed bool, want error) {
+			if err := l.Verify(t.Context(), time.Second, unitFailed); !errors.Is(err, want) {
+				t.Errorf("%s: error %v, want %v", when, err, want)
+			}
+		}
+		verify("intact", lease, true, nil)
+		info, err := os.Stat(lease.Dir + "/data")
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = errors.Join(os.WriteFile(lease.Dir+"/data", make([]byte, environmentSize), 0o644), os.Chtimes(lease.Dir+"/data", time.Time{}, info.ModTime()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		verify("right after another failure", lease, true, nil)
+		time.Sleep(failureRehashInterval)
+		verify("after a success", lease, false, nil)
+		verify("after a failure", lease, true, ErrDamaged)
+		verify("through another lease", other, false, ErrDamaged)
+		verify("reinstalled", f.acquire(c, "a"), true, nil)
+		f.expect("aa", 2)
+	})
+}

@@ -9,6 +9,8 @@ import (
 
 	experimentalsys "github.com/tetratelabs/wazero/experimental/sys"
 	"github.com/tetratelabs/wazero/sys"
+
+	"idlegrid/agent/executor/internal/integrity"
 )
 
 const (
@@ -73,7 +75,11 @@ func (in *In) OpenFile(name string, flag experimentalsys.Oflag, _ fs.FileMode) (
 		in.session.release()
 		return nil, in.fail(err)
 	}
-	return &inFile{in: in, node: node, f: f}, 0
+	file := &inFile{in: in, node: node, f: f, content: f}
+	if len(node.checksums) > 0 {
+		file.content = integrity.NewReader(f, node.checksums)
+	}
+	return file, 0
 }
 
 func openSource(n *inNode) (*os.File, error) {
@@ -125,10 +131,11 @@ func (in *In) Utimens(string, int64, int64) experimentalsys.Errno { return exper
 type inFile struct {
 	experimentalsys.UnimplementedFile
 
-	in   *In
-	node *inNode
-	f    *os.File // nil: closed
-	pos  int64
+	in      *In
+	node    *inNode
+	f       *os.File    // nil: closed
+	content io.ReaderAt // of f
+	pos     int64
 }
 
 // Dev returns the number of the file system.
@@ -153,7 +160,7 @@ func (f *inFile) Read(buf []byte) (int, experimentalsys.Errno) {
 	return n, errno
 }
 
-// Pread reads at off. A file that is shorter than it was is a fault.
+// Pread reads at off. A file that is shorter than it was, or damaged, is a fault.
 func (f *inFile) Pread(buf []byte, off int64) (int, experimentalsys.Errno) {
 	f.in.session.tick()
 	if f.f == nil {
@@ -167,10 +174,12 @@ func (f *inFile) Pread(buf []byte, off int64) (int, experimentalsys.Errno) {
 		return 0, 0
 	}
 	buf = buf[:min(int64(len(buf)), rest)]
-	n, err := f.f.ReadAt(buf, off)
+	n, err := f.content.ReadAt(buf, off)
 	if n < len(buf) {
 		if errors.Is(err, io.EOF) {
 			err = fmt.Errorf("%s: ends at byte %d of %d", f.node.source, off+int64(n), f.node.stat.Size)
+		} else if errors.Is(err, integrity.ErrDamaged) {
+			err = &fs.PathError{Op: "read", Path: f.node.source, Err: err}
 		}
 		return 0, f.in.fail(err)
 	}

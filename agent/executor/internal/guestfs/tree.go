@@ -10,6 +10,8 @@ import (
 
 	experimentalsys "github.com/tetratelabs/wazero/experimental/sys"
 	"github.com/tetratelabs/wazero/sys"
+
+	"idlegrid/agent/executor/internal/integrity"
 )
 
 // Input is a file that a guest sees in /in and in its working directory.
@@ -17,6 +19,8 @@ type Input struct {
 	Path   string // as the guest sees it, relative to /in
 	Source string // the file on the host
 	Size   int64
+	// Checksums, unless empty, verify every read.
+	Checksums integrity.Checksums
 }
 
 // Tree is an immutable set of inputs.
@@ -26,11 +30,12 @@ type Tree struct {
 }
 
 type inNode struct {
-	stat     sys.Stat_t
-	source   string
-	children map[string]*inNode       // nil: a file
-	owner    *Tree                    // the only tree that may add children
-	entries  []experimentalsys.Dirent // cached by list
+	stat      sys.Stat_t
+	source    string
+	checksums integrity.Checksums
+	children  map[string]*inNode       // nil: a file
+	owner     *Tree                    // the only tree that may add children
+	entries   []experimentalsys.Dirent // cached by list
 }
 
 // NewTree returns the tree of the inputs; directories are implied. It returns an error unless each path is
@@ -98,7 +103,7 @@ func (t *Tree) add(in Input) error {
 		return fmt.Errorf("input %s: the path is there twice", in.Path)
 	}
 	t.lastIno++
-	dir.children[name] = &inNode{stat: stat(inDev, t.lastIno, inFileMode, in.Size), source: in.Source}
+	dir.children[name] = &inNode{stat: stat(inDev, t.lastIno, inFileMode, in.Size), source: in.Source, checksums: in.Checksums}
 	return nil
 }
 

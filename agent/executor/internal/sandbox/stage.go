@@ -1,6 +1,7 @@
 package sandbox
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -8,9 +9,12 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
+	"time"
 
+	"idlegrid/agent/executor/internal/integrity"
 	"idlegrid/agent/peer/durable"
-	gridv1 "idlegrid/proto/grid/v1"
+	"idlegrid/jobs"
 )
 
 // The two parts of a sandbox's folder. Only the agent writes to the staged part, which is mounted read-only, so the
@@ -31,21 +35,39 @@ const copyBudget = 64 << 20
 // ErrPath is wrapped in the error for inputs whose paths are invalid or collide.
 var ErrPath = errors.New("the inputs do not fit together")
 
+// Source is a file of this machine that is to be staged.
+type Source struct {
+	Path   string
+	Digest jobs.Digest // zero: the file is not verified
+}
+
+// Input is a file that units see in InputDir.
+type Input struct {
+	Source
+	Name       string // slash-separated, relative to InputDir
+	Size       int64
+	Executable bool
+}
+
 // Stage is the agent's side of a sandbox's folder. It makes files of this machine visible in the sandbox.
 type Stage struct {
 	dir     string
 	files   map[string]string // the source of each staged file; empty for a folder
 	current []string          // files and folders that Clear removes, in the order of creation
 	budget  int64             // what is left of copyBudget
+
+	verifier *integrity.Verifier
+	// The staged files that have digests: those that stay for all units, and those that Clear removes.
+	shared, own integrity.Set
 }
 
 // NewStage creates a sandbox's folder in parent.
-func NewStage(parent string) (*Stage, error) {
+func NewStage(parent string, verifier *integrity.Verifier) (*Stage, error) {
 	dir, err := os.MkdirTemp(parent, stagePrefix)
 	if err != nil {
 		return nil, err
 	}
-	s := &Stage{dir: dir, files: map[string]string{".": "", inputsPart: ""}}
+	s := &Stage{dir: dir, files: map[string]string{".": "", inputsPart: ""}, verifier: verifier}
 	if err = errors.Join(os.MkdirAll(s.path(inputsPart), 0o700), os.Mkdir(filepath.Join(dir, writablePart), 0o700)); err == nil {
 		err = createProfile(dir)
 	}
@@ -62,46 +84,45 @@ func (s *Stage) path(name string) string {
 	return filepath.Join(s.dir, stagedPart, filepath.FromSlash(name))
 }
 
-// AddInputs makes files appear in InputDir.
-func (s *Stage) AddInputs(files []*gridv1.ExecutorFile) error {
-	for _, f := range files {
-		if _, err := filepath.Localize(f.GetPath()); err != nil || f.GetPath() == "." {
-			return fmt.Errorf("%w: %q is not a clean relative path on this system", ErrPath, f.GetPath())
-		}
-		size, err := s.add(path.Join(inputsPart, f.GetPath()), f.GetSource(), f.GetExecutable())
-		if errors.Is(err, fs.ErrExist) {
-			err = fmt.Errorf("%w: this system cannot tell its name from another", ErrPath)
-		}
-		if err == nil && size != f.GetSize() {
-			err = fmt.Errorf("it has %d bytes, expected %d", size, f.GetSize())
-		}
-		if err != nil {
-			return fmt.Errorf("input %s: %w", f.GetPath(), err)
-		}
+// AddInput makes a file appear in InputDir.
+func (s *Stage) AddInput(in Input) error {
+	if _, err := filepath.Localize(in.Name); err != nil || in.Name == "." {
+		return fmt.Errorf("%w: %q is not a clean relative path on this system", ErrPath, in.Name)
+	}
+	label := "input " + in.Name
+	size, err := s.add(path.Join(inputsPart, in.Name), label, in.Source, in.Executable)
+	if errors.Is(err, fs.ErrExist) {
+		err = fmt.Errorf("%w: this system cannot tell its name from another", ErrPath)
+	}
+	if err == nil && size != in.Size {
+		err = fmt.Errorf("it has %d bytes, expected %d", size, in.Size)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", label, err)
 	}
 	return nil
 }
 
 // AddPrivate stages a file that units cannot open by name, such as standard input, and returns its name for requests
-// to the sandbox. An empty source gives an empty name.
-func (s *Stage) AddPrivate(source string) (string, error) {
-	if source == "" {
+// to the sandbox. An empty source gives an empty name. label describes the file in the errors of Verify.
+func (s *Stage) AddPrivate(label string, source Source) (string, error) {
+	if source.Path == "" {
 		return "", nil
 	}
 	name := fmt.Sprint("file-", len(s.files))
-	_, err := s.add(name, source, false)
+	_, err := s.add(name, label, source, false)
 	return name, err
 }
 
-func (s *Stage) add(name, source string, executable bool) (size int64, err error) {
-	if source, err = filepath.EvalSymlinks(source); err != nil {
+func (s *Stage) add(name, label string, source Source, executable bool) (size int64, err error) {
+	if source.Path, err = filepath.EvalSymlinks(source.Path); err != nil {
 		return 0, err
 	}
-	info, err := os.Stat(source)
+	info, err := os.Stat(source.Path)
 	if err != nil {
 		return 0, err
 	}
-	if other, taken := s.files[name]; other == source {
+	if other, taken := s.files[name]; other == source.Path {
 		return info.Size(), nil
 	} else if taken {
 		return 0, fmt.Errorf("%w: another input has this path", ErrPath)
@@ -109,17 +130,29 @@ func (s *Stage) add(name, source string, executable bool) (size int64, err error
 	if err := s.addFolder(path.Dir(name)); err != nil {
 		return 0, err
 	}
-	s.files[name], s.current = source, append(s.current, name)
+	s.files[name], s.current = source.Path, append(s.current, name)
+	file, err := s.linkOrCopy(s.path(name), source, info, executable)
+	if err == nil && source.Digest != (jobs.Digest{}) {
+		s.own.Members = append(s.own.Members, integrity.Member{File: file, Name: label, Path: s.path(name), Size: info.Size()})
+	}
+	return info.Size(), err
+}
+
+// linkOrCopy creates target, and returns the state by which it is verified.
+func (s *Stage) linkOrCopy(target string, source Source, info fs.FileInfo, executable bool) (*integrity.File, error) {
 	mode := fs.FileMode(0o600)
 	if executable {
 		mode = 0o700
 	}
 	// A link shares its owner and mode with the source, which must not change.
-	if info.Size() >= s.budget && info.Mode()&0o700 == mode && isOwn(info) && os.Link(source, s.path(name)) == nil {
-		return info.Size(), nil
+	if info.Size() >= s.budget && info.Mode()&0o700 == mode && isOwn(info) {
+		original := s.verifier.Original(source.Path, source.Digest)
+		if original.ChangeLinks(func() error { return os.Link(source.Path, target) }) == nil {
+			return original, nil
+		}
 	}
 	s.budget -= info.Size()
-	return info.Size(), copyFile(s.path(name), source, mode)
+	return s.verifier.Copy(source.Digest), copyFile(target, source.Path, mode)
 }
 
 func (s *Stage) addFolder(name string) error {
@@ -136,22 +169,55 @@ func (s *Stage) addFolder(name string) error {
 }
 
 // Keep makes the files added so far stay for all units.
-func (s *Stage) Keep() { s.current, s.budget = nil, copyBudget }
+func (s *Stage) Keep() {
+	s.shared.Members = append(s.shared.Members, s.own.Members...)
+	s.current, s.budget, s.own = nil, copyBudget, integrity.Set{}
+}
+
+// Verify checks the staged files after a unit has used them, as integrity.Set.Check does. The staged files matter, not their
+// sources: a link keeps a damaged file even after its source has been replaced.
+func (s *Stage) Verify(ctx context.Context, ran time.Duration, thorough bool) error {
+	if err := s.shared.Check(ctx, ran, thorough); err != nil {
+		return err
+	}
+	return s.own.Check(ctx, ran, thorough)
+}
 
 // Clear removes the files added since Keep.
 func (s *Stage) Clear() error {
-	for i := len(s.current) - 1; i >= 0; i-- {
-		if err := os.Remove(s.path(s.current[i])); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := removeMembers(&s.own); err != nil {
+		return err
+	}
+	for _, name := range slices.Backward(s.current) {
+		if err := removeIfPresent(s.path(name)); err != nil {
 			return err
 		}
-		delete(s.files, s.current[i])
+		delete(s.files, name)
 	}
 	s.Keep()
 	return nil
 }
 
 // Remove deletes the sandbox's folder. The sandbox must have ended.
-func (s *Stage) Remove() error { return errors.Join(deleteProfile(s.dir), RemoveTree(s.dir)) }
+func (s *Stage) Remove() error {
+	return errors.Join(removeMembers(&s.own), removeMembers(&s.shared), deleteProfile(s.dir), RemoveTree(s.dir))
+}
+
+// removeMembers deletes the files of a set, in a way that does not make other links to them look changed.
+func removeMembers(set *integrity.Set) (err error) {
+	for _, m := range set.Members {
+		err = errors.Join(err, m.ChangeLinks(func() error { return removeIfPresent(m.Path) }))
+	}
+	set.Members = nil
+	return err
+}
+
+func removeIfPresent(path string) error {
+	if err := durable.RetryWhileOpen(func() error { return os.Remove(path) }); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
 
 // RemoveAbandoned deletes the parent folder of a killed process's stages.
 func RemoveAbandoned(parent string) error {

@@ -1,0 +1,60 @@
+package stage_test
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"idlegrid/agent/stage"
+	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/plan"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// The executor can detect damage only in files whose digests it knows.
+func TestEveryFileHasItsDigest(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{"p.wasm", "shared.txt", "own.csv", "stdin.txt"} {
+		must(t, os.WriteFile(filepath.Join(dir, name), []byte("\x00asm"+name), 0o600))
+	}
+	for _, stdin := range []string{"stdin.txt", "${file}"} {
+		yaml := "name: j\nprogram: p.wasm\ninputs: [shared.txt]\nunits: {files: '*.csv'}\nargs: ['${file}']\nstdin: " + stdin
+		spec, err := manifest.Read(strings.NewReader(yaml), "job.yaml", dir, nil)
+		must(t, err)
+		build, err := spec.Build(jobs.KeyID{1}, time.Now())
+		must(t, err)
+		p, err := plan.Open(build.Manifest, build.ReadBlob)
+		must(t, err)
+		job, err := stage.Load(t.Context(), p, func(_ context.Context, b jobs.Blob) (string, error) { return b.Digest.String(), nil })
+		must(t, err)
+		unit, err := job.Unit(t.Context(), 0)
+		must(t, err)
+
+		digests := map[string]jobs.Digest{job.Program.Stdin: job.Program.StdinDigest, unit.Stdin: unit.StdinDigest}
+		delete(digests, "")
+		if len(digests) != 1 || len(job.Program.Inputs) != 1 || len(unit.Inputs) != 1 {
+			t.Fatalf("stdin %s: program %+v, unit %+v", stdin, job.Program, unit)
+		}
+		check := func(source string, digest jobs.Digest) {
+			if source != digest.String() {
+				t.Errorf("stdin %s: blob %s has the digest %s", stdin, source, digest)
+			}
+		}
+		for source, digest := range digests {
+			check(source, digest)
+		}
+		for _, f := range append(unit.Inputs, job.Program.Inputs...) {
+			check(f.Source, f.Digest)
+		}
+	}
+}
