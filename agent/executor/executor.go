@@ -204,8 +204,8 @@ type Result struct {
 	Failure jobs.Failure // zero: the unit succeeded
 	Times   jobs.Times
 	Memory  uint64 // peak bytes of linear memory, or of all native processes; 0: not known, since its executor was lost
-	// Killed says that the crash was the system's doing, or somebody's at this machine, who killed the executor: mostly
-	// for want of memory, of which the unit need not have had much.
+	// Killed reports that the system or a user of this machine caused the crash, by killing the executor or a process of the
+	// unit. Usually the machine ran out of memory, of which the unit need not have used much.
 	Killed bool
 	// Spooled, unless nil, holds the outcome, and Outcome has only the exit code. The caller must release it.
 	Spooled *SpooledOutcome

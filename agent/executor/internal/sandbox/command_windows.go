@@ -107,7 +107,7 @@ func (s *server) startCommand(args, env []string, streams [3]*os.File) (*os.Proc
 	defer windows.CloseHandle(started.Thread)
 	defer windows.CloseHandle(started.Process)
 	if err := s.job.Add(started.Process); err != nil {
-		return nil, errors.Join(err, windows.TerminateProcess(started.Process, exitCannotStart))
+		return nil, errors.Join(err, windows.TerminateProcess(started.Process, ExitCannotStart))
 	}
 	if _, err := windows.ResumeThread(started.Thread); err != nil {
 		return nil, err

@@ -32,11 +32,13 @@ type execution struct {
 	watched [watchCount]unix.PollFd
 	// writers are this process's write ends of the output pipes. Holding them until the command exits saves a wakeup.
 	writers [2]int32
+	kills   *killWatcher
 }
 
 // execute runs the command once. Afterwards no process of the unit is left.
 func (u *unit) execute() error {
-	e := &execution{unit: u, writers: [2]int32{-1, -1}}
+	e := &execution{unit: u, writers: [2]int32{-1, -1}, kills: newKillWatcher()}
+	defer e.kills.close()
 	for i := range e.watched {
 		e.watched[i] = unix.PollFd{Fd: -1, Events: unix.POLLIN}
 	}
@@ -45,7 +47,9 @@ func (u *unit) execute() error {
 	if err := e.start(); err != nil || e.pid == 0 {
 		return err
 	}
-	if err := errors.Join(e.supervise(), e.killAll()); err != nil {
+	err := e.supervise()
+	e.checkKills() // before this process kills the rest
+	if err := errors.Join(err, e.killAll()); err != nil {
 		return err
 	}
 	for e.outputOpen() { // forward what is left in the pipes
@@ -93,7 +97,7 @@ func (e *execution) start() error {
 		if errors.Is(err, unix.ENOMEM) || errors.Is(err, unix.EAGAIN) {
 			kind, e.done.Killed = gridv1.FailureKind_FAILURE_KIND_CRASH, true
 		}
-		e.done.ExitCode = exitCannotStart
+		e.done.ExitCode = ExitCannotStart
 		e.fail(failure(kind, fmt.Sprintf("cannot start %q: %v", args[0], err)))
 		return nil
 	}
@@ -107,7 +111,7 @@ func (e *execution) outputOpen() bool {
 
 // supervise forwards output and enforces the limits until the command has ended or the unit has failed.
 func (e *execution) supervise() error {
-	limits := newLimiter(e.unit)
+	limits := newLimiter(e)
 	for lingered := time.Duration(0); e.done.GetFailure() == nil && (e.pid != 0 || e.outputOpen() && lingered < lingerTime); {
 		start, timeout, lingers := time.Now(), limits.untilDue()+time.Millisecond, e.pid == 0 // poll rounds down
 		if lingers {
@@ -200,7 +204,9 @@ func (e *execution) exited(status unix.WaitStatus) {
 	}
 	signal := status.Signal()
 	e.done.ExitCode = exitSignalBase + uint32(signal)
-	e.done.Killed = signal == unix.SIGKILL && e.done.GetFailure() == nil
+	if signal == unix.SIGKILL && e.done.GetFailure() == nil { // else this process has sent it
+		e.done.Killed = true
+	}
 	e.fail(failure(gridv1.FailureKind_FAILURE_KIND_CRASH, fmt.Sprintf("ended by signal %s (%v)", unix.SignalName(signal), signal)))
 }
 

@@ -43,7 +43,7 @@ func (u *unit) execute() (err error) {
 		e.sources.Wait()
 		close(e.events)
 	}()
-	limits := newLimiter(u)
+	limits := newLimiter(e)
 	if err := errors.Join(e.supervise(limits), u.job.Kill()); err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func (e *execution) start() error {
 		if errors.Is(err, windows.ERROR_BAD_EXE_FORMAT) {
 			kind = gridv1.FailureKind_FAILURE_KIND_INPUT
 		}
-		e.done.ExitCode = exitCannotStart
+		e.done.ExitCode = ExitCannotStart
 		e.fail(failure(kind, fmt.Sprintf("cannot start %q: %v", args[0], err)))
 		return nil
 	}

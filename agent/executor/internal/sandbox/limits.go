@@ -35,13 +35,13 @@ func freeReserve(diskBytes uint64) uint64 { return min(2560<<20, diskBytes/40) }
 
 // limiter enforces a unit's limits by polling. For memory and tasks a cgroup or Job Object adds hard limits.
 type limiter struct {
-	*unit
+	*execution
 	processesDue, filesDue time.Time
 }
 
-func newLimiter(u *unit) *limiter {
+func newLimiter(e *execution) *limiter {
 	now := time.Now()
-	return &limiter{unit: u, processesDue: now.Add(memoryInterval(u.load.GetMemoryBytes(), 0)), filesDue: now.Add(filesInterval)}
+	return &limiter{execution: e, processesDue: now.Add(memoryInterval(e.load.GetMemoryBytes(), 0)), filesDue: now.Add(filesInterval)}
 }
 
 // memoryInterval returns the time until the next check of a unit's memory: about as long as it needs to reach the limit.

@@ -23,7 +23,8 @@ func (l *limiter) untilDue() time.Duration {
 	return max(0, min(time.Until(l.processesDue), time.Until(l.filesDue)))
 }
 
-func (l *limiter) checkProcesses() error {
+func (e *execution) checkProcesses() error {
+	e.checkKills()
 	var shm unix.Statfs_t
 	if err := unix.Statfs(sharedMemoryDir, &shm); err != nil {
 		return err
@@ -33,13 +34,16 @@ func (l *limiter) checkProcesses() error {
 		return err
 	}
 	tasks, processes := uint64(0), map[string]memoryUse{}
-	for _, e := range entries {
-		if pid, err := strconv.Atoi(e.Name()); err == nil && pid != 1 {
-			status := readProcFile(e.Name(), "status")
+	statuses := map[int]procFile{}
+	for _, entry := range entries {
+		if pid, err := strconv.Atoi(entry.Name()); err == nil && pid != 1 {
+			status := readProcFile(entry.Name(), "status")
+			statuses[pid] = status
 			tasks += status.number("Threads")
-			processes[e.Name()] = memoryUse{status.bytes("RssAnon") + status.bytes("VmSwap"), status.bytes("RssShmem")}
+			processes[entry.Name()] = memoryUse{status.bytes("RssAnon") + status.bytes("VmSwap"), status.bytes("RssShmem")}
 		}
 	}
+	e.kills.watch(statuses, e.pid)
 	total := func() uint64 {
 		var sum memoryUse
 		for _, m := range processes {
@@ -47,7 +51,7 @@ func (l *limiter) checkProcesses() error {
 		}
 		return sum.private + max(sum.shared, (shm.Blocks-shm.Bfree)*uint64(shm.Bsize))
 	}
-	limit := l.load.GetMemoryBytes()
+	limit := e.load.GetMemoryBytes()
 	if total() > limit { // forked processes share pages; counting each page once is expensive
 		for pid := range processes {
 			if maps := readProcFile(pid, "smaps_rollup"); maps != "" {
@@ -57,13 +61,21 @@ func (l *limiter) checkProcesses() error {
 			}
 		}
 	}
-	l.done.MemoryBytes = max(l.done.GetMemoryBytes(), total())
+	e.done.MemoryBytes = max(e.done.GetMemoryBytes(), total())
 	if total() > limit {
-		l.fail(failure(gridv1.FailureKind_FAILURE_KIND_MEMORY, MemoryText(limit)))
+		e.fail(failure(gridv1.FailureKind_FAILURE_KIND_MEMORY, MemoryText(limit)))
 	} else if tasks > MaxTasks { // RLIMIT_NPROC does not bind root
-		l.fail(exitFailure(fmt.Errorf("started more than %d processes and threads", MaxTasks)))
+		e.fail(exitFailure(fmt.Errorf("started more than %d processes and threads", MaxTasks)))
 	}
 	return nil
+}
+
+// checkKills fails the unit if one of its processes was killed from outside.
+func (e *execution) checkKills() {
+	if name, found := e.kills.victim(); found && e.done.GetFailure() == nil {
+		e.done.Killed = true
+		e.fail(failure(gridv1.FailureKind_FAILURE_KIND_CRASH, fmt.Sprintf("its process %q was killed by the system or a user (SIGKILL)", name)))
+	}
 }
 
 // procFile is the text of a file in /proc with lines such as "Name: 123 kB".
@@ -76,10 +88,28 @@ func readProcFile(pid, name string) procFile {
 }
 
 // number returns the value of a line, or 0 if there is none, as for the memory of a zombie.
-func (f procFile) number(name string) (n uint64) {
-	_, rest, _ := strings.Cut(string(f), "\n"+name+":")
-	_, _ = fmt.Sscan(rest, &n)
+func (f procFile) number(name string) uint64 { return f.numberAfter(name + ":") }
+
+func (f procFile) numberAfter(prefix string) (n uint64) {
+	_, _ = fmt.Sscan(f.line(prefix), &n)
 	return n
+}
+
+// line returns the rest of the line that starts with prefix.
+func (f procFile) line(prefix string) string {
+	rest, found := strings.CutPrefix(string(f), prefix)
+	if !found {
+		_, rest, _ = strings.Cut(string(f), "\n"+prefix)
+	}
+	rest, _, _ = strings.Cut(rest, "\n")
+	return strings.TrimSpace(rest)
+}
+
+func (f procFile) name() string { return f.line("Name:") }
+
+func (f procFile) ignores(signal unix.Signal) bool {
+	mask, err := strconv.ParseUint(f.line("SigIgn:"), 16, 64)
+	return err == nil && mask&(1<<(signal-1)) != 0
 }
 
 func (f procFile) bytes(name string) uint64 { return f.number(name) << 10 }

@@ -38,6 +38,8 @@ const (
 const (
 	// ExitCheckpoint is the exit code of a program that has saved its state and wants to be restarted.
 	ExitCheckpoint = 85
+	// ExitCannotStart is the exit code of a command that cannot start, as in shells.
+	ExitCannotStart = 127
 	// MaxTasks limits the processes and threads of a sandbox.
 	MaxTasks = 1024
 )

@@ -13,12 +13,8 @@ import (
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
-const (
-	// lingerTime is how long other processes may keep writing output after the command has exited, as tee does in a script.
-	lingerTime = time.Second
-	// exitCannotStart is the exit code that shells use for a command that cannot start.
-	exitCannotStart = 127
-)
+// lingerTime is how long other processes may keep writing output after the command has exited, as tee does in a script.
+const lingerTime = time.Second
 
 // unit is one run request. Its command is started again after each checkpoint. The errors of its methods are faults of the
 // sandbox; whatever the unit did wrong goes into done.
