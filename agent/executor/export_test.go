@@ -59,3 +59,6 @@ func (p *Pool) Memory() (all []uint64) {
 	}
 	return all
 }
+
+// SetScriptTimeout shortens the time that an install script may take.
+func (p *Pool) SetScriptTimeout(d time.Duration) { p.native.scriptTimeout = d }

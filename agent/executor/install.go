@@ -22,9 +22,15 @@ import (
 
 const (
 	installTimeout = time.Hour
-	installMemory  = 2 << 30
-	// exitNoSpace is the installer's exit code for an environment that exceeds the quota or the disk.
-	exitNoSpace = 73
+	// defaultScriptTimeout bounds each post-link script, and the activation. They have no network and usually take seconds.
+	defaultScriptTimeout = 5 * time.Minute
+	installMemory        = 2 << 30
+)
+
+// The installer's exit codes, besides 1 for a failure that may be the packages' fault.
+const (
+	exitNoSpace      = 73 // the environment exceeds the quota or the disk
+	exitMachineFault = 74
 )
 
 // SetEnvironmentQuota sets the function that returns how many bytes the installed environments may take. The least
@@ -105,7 +111,12 @@ func (d *nativeDriver) install(ctx context.Context, packages []Package, dir stri
 	if err := d.load(ctx, c, prog, &gridv1.ExecutorSandbox{Environment: dir, Install: true, Variables: sandbox.Variables(1)}); err != nil {
 		return err
 	}
-	r, err := d.run(ctx, c, ownUnit(markerInstall, args, installTimeout))
+	installer, scripts := ownUnit(markerInstall, args, installTimeout), &scriptTimer{child: c, timeout: d.scriptTimeout}
+	installer.Output = scripts.receive
+	r, err := d.run(ctx, c, installer)
+	if scripts.stop(); scripts.expired {
+		r.Failure.Text = fmt.Sprintf("%s: timed out after %v", scripts.action, scripts.timeout)
+	}
 	c.units = 0 // its CPU time is overhead
 	if errors.Is(err, ErrScratchFull) {
 		return errDiskFull // the installer is not one of the job's units
@@ -119,7 +130,43 @@ func (d *nativeDriver) install(ctx context.Context, packages []Package, dir stri
 	return installError(r)
 }
 
-// installError tells the faults of this machine from those of the packages.
+// scriptTimer ends an installer one of whose scripts hangs. The installer prints a line with the action when a script starts,
+// and an empty line when it ends. It cannot keep the time itself, because it does not know when it is frozen.
+type scriptTimer struct {
+	child   *process
+	timeout time.Duration
+
+	pending   string      // the start of a line
+	action    string      // of the latest script
+	stopTimer func() bool // nil unless a script runs
+	expired   bool
+}
+
+// maxActionLine bounds a line from the installer, in whose sandbox the packages' code runs.
+const maxActionLine = 1 << 10
+
+func (t *scriptTimer) receive(data []byte, stderr bool) {
+	if stderr {
+		return
+	}
+	lines := strings.Split(t.pending+string(data), "\n")
+	last := lines[len(lines)-1]
+	t.pending = last[:min(len(last), maxActionLine)]
+	for _, line := range lines[:len(lines)-1] {
+		if t.stop(); line != "" && !t.expired {
+			t.action, t.stopTimer = line, t.child.after(t.timeout, func() { t.child.kill(errTimeout) })
+		}
+	}
+}
+
+func (t *scriptTimer) stop() {
+	if t.stopTimer != nil {
+		t.expired, t.stopTimer = !t.stopTimer(), nil
+	}
+}
+
+// installError returns an *UnusableError for a failure that may be the fault of the packages, and a plain error for one that is
+// clearly this machine's.
 func installError(r Result) error {
 	why := r.Failure.String()
 	if message := strings.TrimSpace(string(r.Outcome.Stderr)); r.Failure.Kind == jobs.FailureExit && message != "" {
@@ -129,8 +176,10 @@ func installError(r Result) error {
 	switch {
 	case r.Outcome.ExitCode == exitNoSpace:
 		return jobs.Errorf(jobs.Exhausted, "%s", text)
-	case r.Killed:
+	case r.Killed && r.Outcome.ExitCode != sandbox.ExitCannotStart:
 		return &UnusableError{Failure: jobs.Failure{Kind: jobs.FailureCrash, Text: text}, Killed: true}
+	case r.Outcome.ExitCode == exitMachineFault, r.Outcome.ExitCode == sandbox.ExitCannotStart, r.Failure.Kind == jobs.FailureCrash:
+		return errors.New(text) // The installer is this program, so the packages cannot keep it from starting.
 	}
 	return inputError(text)
 }
@@ -144,14 +193,23 @@ func installMain(args []string) (exitCode int) {
 	}
 	maxBytes, err := strconv.ParseInt(args[0], 10, 64)
 	if err == nil {
-		err = conda.Install(context.Background(), prefix, packages, conda.Options{MaxBytes: maxBytes})
+		err = conda.Install(context.Background(), prefix, packages, conda.Options{MaxBytes: maxBytes, OnScript: announceScript})
 	}
 	if err == nil {
 		return 0
 	}
 	fmt.Fprintln(os.Stderr, err)
-	if errors.Is(err, conda.ErrTooLarge) || sandbox.IsDiskFull(err) {
+	switch {
+	case conda.IsOutOfSpace(err) || sandbox.IsDiskFull(err):
 		return exitNoSpace
+	case conda.IsMachineFault(err):
+		return exitMachineFault
 	}
 	return 1
+}
+
+// announceScript prints the lines that scriptTimer reads.
+func announceScript(action string) (ended func()) {
+	fmt.Fprintln(os.Stdout, action)
+	return func() { fmt.Fprintln(os.Stdout) }
 }

@@ -56,12 +56,13 @@ type nativeDriver struct {
 	environments     *envcache.Cache // nil without Options.Environments
 	quota            atomic.Pointer[func() int64]
 	environmentBytes atomic.Int64
+	scriptTimeout    time.Duration
 	maintenance      sync.Once
 	check            selfTest
 }
 
 func newNativeDriver(p *Pool) *nativeDriver {
-	d := &nativeDriver{pool: p}
+	d := &nativeDriver{pool: p, scriptTimeout: defaultScriptTimeout}
 	if p.options.Environments != "" {
 		d.environments = envcache.New(p.options.Environments, d.environmentQuota)
 		d.environmentBytes.Store(d.environments.Bytes())

@@ -104,7 +104,7 @@ func (p *Pool) driver(prog *Program) (driver, error) {
 }
 
 // Prepare compiles the program, or installs its packages, unless that was done before on this machine. Without it the first Run does.
-// The error is an *UnusableError if the program is at fault.
+// The error is an *UnusableError if the program may be at fault. Clear faults of this machine are other errors.
 func (p *Pool) Prepare(ctx context.Context, prog *Program) error {
 	ctx, leave, err := p.enter(ctx)
 	if err != nil {

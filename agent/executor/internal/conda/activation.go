@@ -3,6 +3,7 @@ package conda
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -29,7 +30,15 @@ func (in *installer) saveActivation(ctx context.Context) error {
 	if err := in.activate(ctx, declared); err != nil {
 		return err
 	}
-	_, err = Variables(in.prefix) // A script may have exited the shell early.
+	_, err = Variables(in.prefix)
+	return explainEarlyExit(err)
+}
+
+// explainEarlyExit replaces the error for a missing file of variables, which is no fault of this machine.
+func explainEarlyExit(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return errors.New("a script exited the shell before the activation variables were saved")
+	}
 	return err
 }
 

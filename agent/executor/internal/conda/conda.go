@@ -31,6 +31,9 @@ type Options struct {
 	// Run runs a command with exactly the given variables and returns its combined output. args[0] is an absolute
 	// path, and a non-zero exit code is an error. If Run is nil, commands run as children of this process.
 	Run func(ctx context.Context, args, env []string) (output []byte, err error)
+	// OnScript, if set, is called before one of the packages' scripts starts. The function that it returns is called when the
+	// script has ended.
+	OnScript func(action string) (ended func())
 }
 
 type installer struct {
@@ -39,6 +42,7 @@ type installer struct {
 	root      *os.Root
 	remaining int64           // bytes left of MaxBytes
 	folders   map[string]bool // already created
+	files     map[string]bool // already created
 	python    *metadata       // nil if the environment has no Python
 }
 
@@ -52,6 +56,7 @@ func Install(ctx context.Context, prefix string, packages []Package, options Opt
 	}
 	defer root.Close()
 	in := &installer{Options: options, prefix: prefix, root: root, remaining: options.MaxBytes, folders: map[string]bool{".": true}}
+	in.files = map[string]bool{}
 	if in.remaining == 0 {
 		in.remaining = math.MaxInt64
 	}

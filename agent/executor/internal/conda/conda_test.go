@@ -195,3 +195,25 @@ const oldPackage = `
 QlpoOTFBWSZTWb7SUb0AAMDbgcqAUAH/kCAg93feSgAAiAgwALkwyUaeigyG0ygxNA0bTUMaNGgGTIaMRpoGmA2lJqB6gBiDR6gGTTTDvdboIt
 Nu+yCQRyCQKmmq0rNKKsde01EgQmkNLP1nfzo3tYK5Q4kkJSGgJzVAE4tqxQSL4G4082MVxcqBuDDJDjE/M/I/EVaZRdhUGt1FE75fa8Siypew
 qKPWUNHGaT4H2VLbBITNkIhH8byCBEXckU4UJC+0lG9A`
+
+func TestFaultsOfTheMachine(t *testing.T) {
+	const python = `{"name": "python", "version": "3.12.4"}`
+	for name, c := range map[string]struct {
+		p       Package
+		machine bool
+	}{
+		"package vanished":        {Package{Name: "x.conda", Path: filepath.Join(t.TempDir(), "gone")}, true},
+		"installed file vanished": {build(t, python, "bin/python", "#!/bin/sh", "bin/.python-post-link.sh", "rm $PREFIX/bin/python"), true},
+		"missing tool":            {build(t, plain, "bin/.a-post-link.sh", "no-such-tool"), true},
+		"failing script":          {build(t, plain, "bin/.a-post-link.sh", "cat /no/such/file"), false},
+		"early exit":              {build(t, plain, "etc/conda/activate.d/a.sh", "exit 0"), false},
+		"link to nothing":         {build(t, plain, "l", "=>gone"), false},
+		"Python without Python":   {build(t, python), false},
+		"file used as a folder":   {build(t, plain, "a", "", "a/b", ""), false},
+		"not a package":           {save(t, "x.conda", []byte("<html>")), false},
+	} {
+		if err := Install(t.Context(), t.TempDir(), []Package{c.p}, Options{}); err == nil || IsMachineFault(err) != c.machine {
+			t.Errorf("%s: got %v, want a fault of the machine: %v", name, err, c.machine)
+		}
+	}
+}

@@ -103,7 +103,7 @@ func (in *installer) installWheels(ctx context.Context, wheels []Package) error 
 		args = append(args, path.Join(in.prefix, link))
 	}
 	if err := in.run(ctx, "install wheels (their dependencies must be listed in packages or wheels)", args); err != nil {
-		return err
+		return in.blameIfNeverCreated(pythonFile, err)
 	}
 	return in.root.RemoveAll(folder)
 }
@@ -118,5 +118,6 @@ func (in *installer) compilePython(ctx context.Context) error {
 		return nil
 	}
 	library := in.path(path.Dir(in.sitePackages()))
-	return in.run(ctx, "compile Python modules", []string{in.path(pythonFile), "-Wignore", "-c", compileScript, library})
+	err := in.run(ctx, "compile Python modules", []string{in.path(pythonFile), "-Wignore", "-c", compileScript, library})
+	return in.blameIfNeverCreated(pythonFile, err)
 }

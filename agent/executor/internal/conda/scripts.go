@@ -20,15 +20,23 @@ func (in *installer) runPostLink(ctx context.Context, m *metadata) error {
 	} else if err != nil {
 		return err
 	}
-	return in.run(ctx, "run the post-link script of "+m.source.Name, in.scriptCommand(script),
+	return in.runScript(ctx, "run the post-link script of "+m.source.Name, in.scriptCommand(script),
 		"PREFIX="+in.prefix, "PKG_NAME="+m.Name, "PKG_VERSION="+m.Version, fmt.Sprint("PKG_BUILDNUM=", m.BuildNumber))
+}
+
+// runScript is run for the packages' own scripts.
+func (in *installer) runScript(ctx context.Context, action string, args []string, variables ...string) error {
+	if in.OnScript != nil {
+		defer in.OnScript(action)()
+	}
+	return in.run(ctx, action, args, variables...)
 }
 
 // run runs a command with the environment on PATH. action describes the command in errors.
 func (in *installer) run(ctx context.Context, action string, args []string, variables ...string) error {
 	output, err := in.Run(ctx, args, append(in.baseVariables(), variables...))
 	if err != nil {
-		return fmt.Errorf("%s: %w\n%s", action, err, strings.ToValidUTF8(strings.TrimSpace(string(tail(output))), ""))
+		return fmt.Errorf("%s: %w", action, &commandError{err: err, output: tail(output)})
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ package conda
 import (
 	"context"
 	"os"
+	"syscall"
 )
 
 const (
@@ -13,6 +14,8 @@ const (
 	scriptsFolder    = "bin"
 	scriptExtension  = ".sh"
 	entryPointSuffix = ""
+	// exitNotFound is the exit code of a shell that cannot find a command.
+	exitNotFound = 127
 
 	// activationScript ignores the status of each script, as conda activate does.
 	activationScript = `grid_output=$1; shift
@@ -21,6 +24,11 @@ for grid_script in "$CONDA_PREFIX"/etc/conda/activate.d/*.sh; do
 done
 /usr/bin/env -0 >"$grid_output"`
 )
+
+// machineErrnos are the errors of system calls that the content of a package cannot cause.
+var machineErrnos = []syscall.Errno{
+	syscall.EIO, syscall.EROFS, syscall.ESTALE, syscall.EBUSY, syscall.ETXTBSY, syscall.ENOMEM, syscall.EAGAIN, syscall.EMFILE, syscall.ENFILE,
+}
 
 func (in *installer) baseVariables() []string {
 	return []string{"PATH=" + in.prefix + "/bin:/usr/local/bin:/usr/bin:/bin", "CONDA_PREFIX=" + in.prefix, "HOME=/tmp", "LANG=C.UTF-8"}
@@ -42,7 +50,7 @@ func (in *installer) shell() string {
 
 // activate runs the activation scripts and writes variablesFile.
 func (in *installer) activate(ctx context.Context, declared []string) error {
-	return in.run(ctx, "activate the environment", []string{in.shell(), "-c", activationScript, "activate", in.path(variablesFile)}, declared...)
+	return in.runScript(ctx, "activate the environment", []string{in.shell(), "-c", activationScript, "activate", in.path(variablesFile)}, declared...)
 }
 
 // adaptPython does nothing: Python works unchanged in the Linux sandbox.

@@ -10,7 +10,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
+	"golang.org/x/sys/windows"
 	"golang.org/x/text/encoding/unicode"
 )
 
@@ -21,7 +23,16 @@ const (
 	scriptExtension = ".bat"
 	// entryPointSuffix marks the scripts that the sandbox starts with Python. They get no .exe launcher.
 	entryPointSuffix = "-script.py"
+	// exitNotFound is the exit code of a shell that cannot find a command.
+	exitNotFound = 9009
 )
+
+// machineErrnos are the errors of system calls that the content of a package cannot cause.
+var machineErrnos = []syscall.Errno{
+	windows.ERROR_CRC, windows.ERROR_IO_DEVICE, windows.ERROR_FILE_CORRUPT, windows.ERROR_DISK_CORRUPT, windows.ERROR_WRITE_PROTECT,
+	windows.ERROR_SHARING_VIOLATION, windows.ERROR_LOCK_VIOLATION, windows.ERROR_VIRUS_INFECTED, windows.ERROR_VIRUS_DELETED,
+	windows.ERROR_ACCESS_DISABLED_BY_POLICY, windows.ERROR_NOT_ENOUGH_MEMORY, windows.ERROR_COMMITMENT_LIMIT, windows.ERROR_NO_SYSTEM_RESOURCES,
+}
 
 //go:embed appcontainer.py
 var appContainerModule string
@@ -61,7 +72,7 @@ func (in *installer) activate(ctx context.Context, declared []string) error {
 		return err
 	}
 	// With /u, set writes UTF-16 instead of the PC's code page.
-	if err := in.run(ctx, "activate the environment", in.scriptCommand(script, "/u"), declared...); err != nil {
+	if err := in.runScript(ctx, "activate the environment", in.scriptCommand(script, "/u"), declared...); err != nil {
 		return err
 	}
 	lines, err := readSmallFile(in.root, output)
@@ -69,7 +80,7 @@ func (in *installer) activate(ctx context.Context, declared []string) error {
 		lines, err = unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewDecoder().Bytes(lines)
 	}
 	if err != nil {
-		return fmt.Errorf("read the activated variables: %w", err)
+		return fmt.Errorf("read the activated variables: %w", explainEarlyExit(err))
 	}
 	variables := slices.DeleteFunc(strings.FieldsFunc(string(lines), func(c rune) bool { return c == '\r' || c == '\n' }), func(line string) bool {
 		name, _, _ := strings.Cut(strings.ToUpper(line), "=")

@@ -43,7 +43,7 @@ func (in *installer) unpackEntry(m *metadata, header *tar.Header, content io.Rea
 		// The target is resolved in the sandbox. os.Root refuses to write through a link that leaves the prefix.
 		return in.create(name, 0, func() error { return in.root.Symlink(header.Linkname, name) })
 	case tar.TypeLink:
-		return in.create(name, 0, func() error { return in.root.Link(in.destination(m, path.Clean(header.Linkname)), name) })
+		return in.link(in.destination(m, path.Clean(header.Linkname)), name)
 	case tar.TypeReg, tar.TypeGNUSparse:
 	default:
 		return fmt.Errorf("unsupported file type %q", header.Typeflag)
@@ -66,6 +66,20 @@ func (in *installer) unpackEntry(m *metadata, header *tar.Header, content io.Rea
 	return in.root.Chtimes(name, header.ModTime, header.ModTime)
 }
 
+func (in *installer) link(target, name string) error {
+	err := in.create(name, 0, func() error { return in.root.Link(target, name) })
+	return in.blameIfNeverCreated(target, err)
+}
+
+// blameIfNeverCreated marks an error that is caused by a file that no package contains. Any other missing file has vanished
+// from this machine.
+func (in *installer) blameIfNeverCreated(name string, err error) error {
+	if IsMachineFault(err) && !in.files[name] {
+		return fmt.Errorf("%w: %w", errNotInPackages, err)
+	}
+	return err
+}
+
 func (in *installer) writeFile(name string, size int64, mode fs.FileMode, write func(io.Writer) error) error {
 	return in.create(name, size, func() error {
 		f, err := in.root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
@@ -85,6 +99,7 @@ func (in *installer) create(name string, size int64, createNew func() error) err
 	if err := in.makeFolder(path.Dir(name)); err != nil {
 		return err
 	}
+	in.files[name] = true
 	if err := createNew(); !errors.Is(err, fs.ErrExist) {
 		return err
 	}

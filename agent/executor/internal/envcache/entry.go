@@ -11,17 +11,19 @@ import (
 	"time"
 
 	"idlegrid/agent/executor/internal/sandbox"
+	"idlegrid/jobs"
 
 	"github.com/gofrs/flock"
 )
 
 // Each build gets its own folder, so a damaged environment can be replaced while it is still leased.
 const (
-	entryPrefix = "env-"
-	filesFolder = "files"
-	useLockFile = "use.lock"     // locked by leases; its modification time is the last use
-	receiptFile = "receipt.json" // written last; marks the entry as usable
-	retiredFile = "retired.json" // the renamed receipt of an entry that awaits removal
+	entryPrefix   = "env-"
+	filesFolder   = "files"
+	useLockFile   = "use.lock"     // locked by leases; its modification time is the last use
+	buildLockFile = "build.lock"   // locked while the entry is being built
+	receiptFile   = "receipt.json" // written last; marks the entry as usable
+	retiredFile   = "retired.json" // the renamed receipt of an entry that awaits removal
 )
 
 var errEvicted = errors.New("the environment was evicted")
@@ -73,11 +75,23 @@ func readEntry(dir string) entry {
 	return e
 }
 
-func totalBytes(entries []entry) (total int64) {
-	for _, e := range entries {
-		total += e.Bytes
+// folderPrefix is how the names of an environment's entries start.
+func folderPrefix(key jobs.Digest) string { return entryPrefix + key.String()[:12] + "-" }
+
+// provides reports whether the entry holds the environment with the given key, or will when its build ends.
+func (e entry) provides(key jobs.Digest) (bool, error) {
+	if !strings.HasPrefix(filepath.Base(e.dir), folderPrefix(key)) {
+		return false, nil
 	}
-	return total
+	lock := flock.New(e.path(buildLockFile), flock.SetFlag(os.O_RDWR))
+	free, err := lock.TryRLock()
+	if ignoreMissing(err) != nil {
+		return false, err
+	} else if err == nil && !free {
+		return true, nil
+	}
+	current := readEntry(e.dir) // Its build may have just ended.
+	return current.usable && current.Key == key.String(), lock.Close()
 }
 
 func (c *Cache) lease(e entry) (*Lease, error) {

@@ -1,18 +1,17 @@
 // Package envcache keeps installed environments on disk, so that each is installed once per machine.
 //
-// Goroutines and processes may share a cache. Builds and evictions take turns under one file lock. Every lease holds a
-// shared lock on its environment, which prevents eviction and ends if the process dies. Nothing is synced to disk:
-// an environment is verified before use, and one that a crash or a bad disk has damaged is built again.
+// Goroutines and processes may share a cache. Entries are created and evicted under one file lock, and different
+// environments are built concurrently. Every lease holds a shared lock on its environment, which prevents eviction and ends if
+// the process dies. Nothing is synced to disk: an environment is verified before use, and one that a crash or a bad disk
+// has damaged is built again.
 package envcache
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/gofrs/flock"
@@ -20,22 +19,26 @@ import (
 	"idlegrid/jobs"
 )
 
-const lockPollInterval = 50 * time.Millisecond
+const (
+	lockPollInterval = 50 * time.Millisecond
+	// buildPollInterval is how often Acquire checks whether another build of the same environment has ended.
+	buildPollInterval = 4 * lockPollInterval
+)
 
 // Cache is a folder of installed environments.
 type Cache struct {
-	dir      string
-	quota    func() int64
-	building atomic.Int64 // bytes written by this Cache's running build
+	dir   string
+	quota func() int64
 
 	mu            sync.Mutex
 	verifications map[string]*verification // by the entry's folder
+	building      map[string]int64         // bytes written by this Cache's running builds, by the entry's folder
 }
 
 // New returns the cache in dir, which is created on first use. quota returns the bytes that all environments may
 // occupy; nil means no limit.
 func New(dir string, quota func() int64) *Cache {
-	return &Cache{dir: dir, quota: quota, verifications: map[string]*verification{}}
+	return &Cache{dir: dir, quota: quota, verifications: map[string]*verification{}, building: map[string]int64{}}
 }
 
 // Key identifies the environment made of the given packages in the given order.
@@ -63,21 +66,21 @@ func (l *Lease) Release() {
 // Acquire returns a lease on the verified environment with the given key. It calls build if there is no intact copy.
 // The error has the kind jobs.Exhausted if the environment does not fit even after evicting all idle ones.
 func (c *Cache) Acquire(ctx context.Context, key jobs.Digest, build BuildFunc) (*Lease, error) {
-	if lease, err := c.leaseExisting(ctx, key); lease != nil || err != nil {
-		return lease, err
+	for {
+		if lease, err := c.leaseExisting(ctx, key); lease != nil || err != nil {
+			return lease, err
+		}
+		if r, err := c.reserve(ctx, key); err != nil {
+			return nil, err
+		} else if r != nil {
+			return c.buildReserved(ctx, r, build)
+		}
+		select {
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		case <-time.After(buildPollInterval):
+		}
 	}
-	if err := os.MkdirAll(c.dir, 0o700); err != nil {
-		return nil, err
-	}
-	lock := c.writeLock()
-	if _, err := lock.TryLockContext(ctx, lockPollInterval); err != nil {
-		return nil, fmt.Errorf("lock the environment cache: %w", err)
-	}
-	defer lock.Close()
-	if lease, err := c.leaseExisting(ctx, key); lease != nil || err != nil {
-		return lease, err
-	}
-	return c.buildWithEviction(ctx, key, build)
 }
 
 func (c *Cache) writeLock() *flock.Flock { return flock.New(filepath.Join(c.dir, "write.lock")) }
@@ -113,11 +116,32 @@ func (c *Cache) leaseExisting(ctx context.Context, key jobs.Digest) (*Lease, err
 // Bytes returns the disk space that the cache occupies, or 0 if its folder cannot be read.
 func (c *Cache) Bytes() int64 {
 	entries, _ := c.entries() // Acquire and Trim report the error.
-	return c.building.Load() + totalBytes(entries)
+	return c.usedBytes(entries, "")
+}
+
+// usedBytes returns the size of all entries but the one in the folder except. Builds of other processes count once complete.
+func (c *Cache) usedBytes(entries []entry, except string) (total int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, e := range entries {
+		if e.dir != except {
+			total += max(e.Bytes, c.building[e.dir])
+		}
+	}
+	return total
+}
+
+// setBuilding records the size of an entry that is being built. Zero ends that.
+func (c *Cache) setBuilding(e entry, bytes int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.building[e.dir] = bytes; bytes == 0 {
+		delete(c.building, e.dir)
+	}
 }
 
 // Trim removes damaged and unfinished environments, then the least recently used ones until the rest fit the quota.
-// It keeps environments that are in use, and does nothing during a build, which enforces the quota itself.
+// It keeps environments that are in use or being built.
 func (c *Cache) Trim() error {
 	if entries, err := c.entries(); len(entries) == 0 {
 		return err

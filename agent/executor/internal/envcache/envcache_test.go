@@ -1,6 +1,7 @@
 package envcache
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -187,5 +188,40 @@ func TestVerifyAfterUnits(t *testing.T) {
 		verify("through another lease", other, false, ErrDamaged)
 		verify("reinstalled", f.acquire(c, "a"), true, nil)
 		f.expect("aa", 2)
+	})
+}
+
+func TestSlowBuildDelaysOnlyItsOwnEnvironment(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		c := New(f.dir, func() int64 { return 2.5 * environmentSize })
+		var slow sync.WaitGroup
+		slow.Go(func() {
+			_, err := c.Acquire(t.Context(), Key([]jobs.Digest{jobs.DigestOf([]byte("a"))}), func(_ context.Context, dir string, _ int64) error {
+				err := os.WriteFile(dir+"/data", make([]byte, environmentSize), 0o644)
+				time.Sleep(time.Hour)
+				_, statErr := os.Stat(dir + "/data")
+				return cmp.Or(err, statErr, errors.New("timeout"))
+			})
+			if err == nil || err.Error() != "timeout" {
+				t.Errorf("the slow build ended with %v", err)
+			}
+		})
+		time.Sleep(time.Minute)
+		start := time.Now()
+		b := f.acquire(c, "b")
+		if _, err := f.tryAcquire(c, "c"); jobs.KindOf(err) != jobs.Exhausted {
+			t.Errorf("the slow build does not count towards the quota: %v", err)
+		}
+		b.Release()
+		if err := c.Trim(); err != nil || time.Since(start) > time.Second {
+			t.Errorf("other work took %v, error %v", time.Since(start), err)
+		}
+		f.acquire(New(f.dir, nil), "a")
+		if waited := time.Since(start); waited < 59*time.Minute {
+			t.Errorf("the same environment was built again after %v", waited)
+		}
+		slow.Wait()
+		f.expect("ba", 2)
 	})
 }

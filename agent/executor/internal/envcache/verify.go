@@ -41,6 +41,13 @@ func (c *Cache) verificationOf(e entry) *verification {
 	return c.verifications[e.dir]
 }
 
+// forget drops the verification of a removed entry.
+func (c *Cache) forget(e entry) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.verifications, e.dir)
+}
+
 // Verify checks the environment after a unit has used it for the given time. It always checks after a failed unit, and
 // otherwise as often as the units' running time pays for. A damaged environment is retired, so that Acquire builds a new one.
 func (l *Lease) Verify(ctx context.Context, ran time.Duration, unitFailed bool) error {

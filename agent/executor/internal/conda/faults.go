@@ -1,0 +1,58 @@
+package conda
+
+import (
+	"bytes"
+	"errors"
+	"io/fs"
+	"os/exec"
+	"slices"
+	"syscall"
+)
+
+// errNotInPackages marks a missing file that the packages should have contained.
+var errNotInPackages = errors.New("the packages lack a file")
+
+// commandError is the failure of a script or of Python.
+type commandError struct {
+	err    error
+	output []byte // its end
+}
+
+func (e *commandError) Error() string {
+	return e.err.Error() + "\n" + string(bytes.ToValidUTF8(bytes.TrimSpace(e.output), nil))
+}
+
+func (e *commandError) Unwrap() error { return e.err }
+
+// printed reports whether the command's output has one of the texts. Commands run in the C locale, and this is all that they
+// reveal of their failed system calls.
+func (e *commandError) printed(texts ...string) bool {
+	return slices.ContainsFunc(texts, func(text string) bool { return bytes.Contains(e.output, []byte(text)) })
+}
+
+// IsOutOfSpace reports whether Install failed because the packages exceed Options.MaxBytes, or a command found the disk full.
+func IsOutOfSpace(err error) bool {
+	if command, ok := errors.AsType[*commandError](err); ok && command.printed(
+		"No space left on device", "Disk quota exceeded", "There is not enough space on the disk") {
+		return true
+	}
+	return errors.Is(err, ErrTooLarge)
+}
+
+// IsMachineFault reports whether Install clearly failed because of this machine, so that the same packages may install
+// elsewhere. Other errors, such as a script's failure for its own reasons, may be the fault of the packages.
+func IsMachineFault(err error) bool {
+	if errors.Is(err, errNotInPackages) {
+		return false
+	}
+	if command, ok := errors.AsType[*commandError](err); ok {
+		if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+			return exit.ExitCode() == exitNotFound || command.printed("Input/output error", "Cannot allocate memory")
+		}
+	}
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, exec.ErrNotFound) {
+		return true
+	}
+	errno, ok := errors.AsType[syscall.Errno](err)
+	return ok && slices.Contains(machineErrnos, errno)
+}
