@@ -122,17 +122,22 @@ func WhoIs(state string) (*identity.Identity, error) {
 
 func openIdentity(state string) (*os.Root, *identity.Identity, error) {
 	dir, err := os.OpenRoot(state)
-	if errors.Is(err, fs.ErrPermission) {
-		return nil, nil, jobs.WithHint(jobs.Errorf(jobs.Denied, "open state folder: %w", err), "run this as the user whom the service runs as")
-	}
 	if err != nil {
-		return nil, nil, notJoined(err)
+		return nil, nil, identityError(err)
 	}
 	id, err := identity.Load(dir)
 	if err != nil {
-		return nil, nil, errors.Join(notJoined(err), dir.Close())
+		return nil, nil, errors.Join(identityError(err), dir.Close())
 	}
 	return dir, id, nil
+}
+
+// identityError gives a kind and a hint to an error from opening a state folder or reading its identity.
+func identityError(err error) error {
+	if errors.Is(err, fs.ErrPermission) {
+		return jobs.WithHint(jobs.Errorf(jobs.Denied, "open state folder: %w", err), "run this as the user whom the service runs as")
+	}
+	return notJoined(err)
 }
 
 // Running reports whether a process has a state folder in use.

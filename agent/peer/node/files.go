@@ -137,15 +137,12 @@ func loadJSON(dir *os.Root, name string, v any) error {
 	return nil
 }
 
-// ClassOf returns the class in the certificate of a state folder, before a node is opened on it.
+// ClassOf returns the class in the certificate of a state folder, before a node is opened on it. If the caller may not
+// read the folder, the error is of kind jobs.Denied.
 func ClassOf(state string) (peer.Class, error) {
-	dir, err := os.OpenRoot(state)
+	id, err := WhoIs(state)
 	if err != nil {
-		return 0, notJoined(err)
-	}
-	id, err := identity.Load(dir)
-	if err := errors.Join(err, dir.Close()); err != nil {
-		return 0, notJoined(err)
+		return 0, err
 	}
 	if c := id.Caller(); c.Role != peer.Agent {
 		return 0, jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s is the state folder of a %s, not of an agent", state, c.Role),
