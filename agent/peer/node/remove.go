@@ -50,7 +50,7 @@ func RemoveAgent(state string, folders ...string) (err error) {
 		return err
 	}
 	for _, name := range append([]string{blobsFolder}, folders...) {
-		if err := dir.RemoveAll(name); err != nil {
+		if err := removeTree(dir, name); err != nil {
 			return err
 		}
 	}
@@ -70,6 +70,21 @@ func RemoveAgent(state string, folders ...string) (err error) {
 		}
 	}
 	return nil
+}
+
+// removeTree is RemoveAll for a tree with read-only folders, such as installed packages and the files that units leave.
+func removeTree(dir *os.Root, name string) error {
+	if err := dir.RemoveAll(name); !errors.Is(err, fs.ErrPermission) {
+		return err
+	}
+	// WalkDir visits a folder before it reads it, and does not follow links.
+	err := fs.WalkDir(dir.FS(), name, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || !entry.IsDir() {
+			return err
+		}
+		return dir.Chmod(path, 0o700)
+	})
+	return errors.Join(err, dir.RemoveAll(name))
 }
 
 // disown removes the identity. Meanwhile nothing can start, and what starts later finds none: a service manager may

@@ -1,8 +1,10 @@
 package node
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
 
 	"idlegrid/agent/peer/durable"
@@ -34,6 +36,29 @@ func TestRemoveAgentInUse(t *testing.T) {
 		}
 		if _, err := p.open(1, state); jobs.KindOf(err) != jobs.NotFound {
 			t.Errorf("started on nothing: %v", err)
+		}
+	})
+}
+
+// Root ignores permissions, so this test is only effective for other users.
+func TestRemoveAgentWithReadOnlyFolders(t *testing.T) {
+	inPool(t, func(p *pool) {
+		state, outside := p.folder(), p.t.TempDir()
+		packages := filepath.Join(state, "environments", "python")
+		hidden := filepath.Join(packages, "hidden")
+		p.must(os.MkdirAll(hidden, 0o700))
+		p.must(os.WriteFile(filepath.Join(hidden, "module.py"), nil, 0o400))
+		if runtime.GOOS != "windows" {
+			p.must(os.Symlink(outside, filepath.Join(packages, "link")))
+		}
+		p.must(errors.Join(os.Chmod(hidden, 0), os.Chmod(packages, 0o555)))
+
+		p.must(RemoveAgent(state, "environments"))
+		if left, err := os.ReadDir(state); err != nil || len(left) > 0 {
+			t.Errorf("left %v (%v)", left, err)
+		}
+		if _, err := os.Stat(outside); err != nil {
+			t.Errorf("the target of a link was removed: %v", err)
 		}
 	})
 }
