@@ -6,7 +6,9 @@ import (
 	"io/fs"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"strconv"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -21,6 +23,8 @@ const (
 	// autogroupAgain.
 	autogroup      = "/proc/self/autogroup"
 	autogroupAgain = 100 * time.Millisecond
+
+	taskFolder = "/proc/self/task"
 )
 
 // StepBack lowers the priority of this whole process, which has a session of its own, as far as the system lets it, and
@@ -59,23 +63,28 @@ func stepBackSession(p Priority) error {
 	return nil
 }
 
-// eachThread calls do for every thread. Linux keeps priorities for each thread, and a new thread has those of
-// the one that started it; so it goes over the threads until there is none left that it has not seen.
+// eachThread calls do for every thread of this process. Linux keeps a priority for each thread, and a new thread inherits
+// its creator's, so the list is read again until it has no new threads.
 func eachThread(do func(tid int) error) error {
-	seen := make(map[int]bool)
+	seen := make(map[string]bool)
 	var failed error
 	for fresh := true; fresh; {
-		tids, err := threads()
+		threads, err := os.ReadDir(taskFolder)
 		if err != nil {
 			return err
 		}
 		fresh = false
-		for _, tid := range tids {
-			if seen[tid] {
+		for _, thread := range threads {
+			folder := filepath.Join(taskFolder, thread.Name())
+			if seen[folder] {
 				continue
 			}
-			seen[tid], fresh = true, true
-			if err := do(tid); err != nil && !errors.Is(err, unix.ESRCH) {
+			seen[folder], fresh = true, true
+			tid, err := threadID(folder)
+			if err == nil {
+				err = do(tid)
+			}
+			if err != nil && !hasExited(folder) {
 				failed = err
 			}
 		}
@@ -83,19 +92,25 @@ func eachThread(do func(tid int) error) error {
 	return failed
 }
 
-// threads returns the IDs of this process's threads.
-func threads() ([]int, error) {
-	entries, err := os.ReadDir("/proc/self/task")
+// threadID returns the ID that system calls expect for the thread with this folder in /proc. The folder's name is the ID in
+// the PID namespace that mounted /proc, which differs in a sandbox. The last field of NSpid is the ID in the thread's own.
+func threadID(folder string) (int, error) {
+	status, err := os.ReadFile(filepath.Join(folder, "status"))
 	if err != nil {
-		return nil, err
+		return 0, err
 	}
-	var tids []int
-	for _, e := range entries {
-		if tid, err := strconv.Atoi(e.Name()); err == nil {
-			tids = append(tids, tid)
+	id := filepath.Base(folder) // a kernel without PID namespaces has no NSpid line
+	for line := range strings.Lines(string(status)) {
+		if fields := strings.Fields(line); len(fields) > 1 && fields[0] == "NSpid:" {
+			id = fields[len(fields)-1]
 		}
 	}
-	return tids, nil
+	return strconv.Atoi(id)
+}
+
+func hasExited(threadFolder string) bool {
+	_, err := os.Stat(threadFolder)
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 func stepBackThread(tid int, p Priority) error {
