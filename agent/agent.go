@@ -188,7 +188,7 @@ func (a *Agent) newWorker(cores int) *worker.Worker {
 		Steward: a.steward, Lease: a.o.Lease, Output: a.output, Runner: a.o.Runner, CanRun: a.canRun, Log: a.o.Log,
 		Runnable: a.node.Store.Runnable, Ledger: a.node.Store.WithLedger, Disk: a.node.Disk, Room: a.node.Blobs.Room, RoomFor: a.node.Blobs.RoomFor, Mend: a.node.Mend,
 		Scratch: filepath.Join(a.o.State, ScratchFolder), Working: a.working, Ended: a.ended, Moved: a.o.Hooks.Moved,
-		Overhead: a.o.Overhead, Started: a.o.Hooks.Started, Interrupted: a.o.Hooks.Interrupted,
+		Overhead: a.o.Overhead, Started: a.o.Hooks.Started, Interrupted: a.o.Hooks.interrupted,
 	})
 }
 

@@ -19,11 +19,23 @@ type Hooks struct {
 	Started func(records.Job)
 	// Interrupted reports the CPU time of a run that ended without a result, for example because it was released.
 	Interrupted func(job records.Job, cpu time.Duration)
+	// InterruptedMemory reports the bytes of memory that such a run had when it ended, if they are known.
+	InterruptedMemory func(job records.Job, bytes uint64)
 	// Moved counts the bytes of a job's blobs that came here to run its units, and of checkpoints that were made of them.
 	Moved func(job records.Job, in, out int64)
 	Over  func(jobs.JobID) // a job was cancelled or sealed, or is past its time; of one it may be told more than once
 	// Looked: a submitter or an operator reads something of this agent. Who says role, owner and key, and what is in words.
 	Looked func(who, what string)
+}
+
+// interrupted reports a run that ended without a result.
+func (h Hooks) interrupted(job records.Job, cpu time.Duration, memory uint64) {
+	if h.InterruptedMemory != nil && memory > 0 {
+		h.InterruptedMemory(job, memory)
+	}
+	if h.Interrupted != nil {
+		h.Interrupted(job, cpu)
+	}
 }
 
 // readings are the methods by which people read something of an agent, in words for its owner. What they only give it

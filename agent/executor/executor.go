@@ -203,7 +203,9 @@ type Result struct {
 	Outcome record.Outcome
 	Failure jobs.Failure // zero: the unit succeeded
 	Times   jobs.Times
-	Memory  uint64 // peak bytes of linear memory, or of all native processes; 0: not known, since its executor was lost
+	// Memory is the peak bytes of linear memory, or of all native processes; 0 if the executor was lost. For a run that was
+	// cancelled or dropped, it is the memory of the executor's processes at that moment.
+	Memory uint64
 	// Killed reports that the system or a user of this machine caused the crash, by killing the executor or a process of the
 	// unit. Usually the machine ran out of memory, of which the unit need not have used much.
 	Killed bool

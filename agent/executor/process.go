@@ -48,6 +48,7 @@ type process struct {
 
 	mu     sync.Mutex          // guards everything below
 	dead   error               // why it was killed; nil: it was not
+	held   uint64              // bytes of memory that it had when it was killed; 0: not known
 	left   bool                // it has ended, and its seat is not to be used any more
 	froze  time.Time           // when it was frozen; zero: it is not
 	stood  time.Duration       // how long it was frozen before
@@ -168,6 +169,9 @@ func (p *process) killNow(why error) {
 		if p.tree != nil {
 			p.tree.CPU() // records the time of the processes that are about to die
 		}
+		if p.cmd.Process != nil && !p.hasEnded() {
+			p.held, _ = p.memory() // 0 if the system does not report it
+		}
 	}
 	if p.cmd.Process != nil {
 		_ = p.cmd.Process.Kill() // fails if it has ended already
@@ -190,6 +194,13 @@ func (p *process) reason() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.dead
+}
+
+// memoryAtKill returns the bytes of memory that the child had when it was killed, or 0 if that is not known.
+func (p *process) memoryAtKill() uint64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.held
 }
 
 // errEnded is why end kills.

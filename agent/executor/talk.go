@@ -211,9 +211,9 @@ func (p *process) lost(ctx context.Context, u *Unit, r *receiver, by lostBy) (Re
 	case errors.Is(why, errTimeout):
 		result.Failure = jobs.Failure{Kind: jobs.FailureTimeout, Text: fmt.Sprintf("ran longer than %v", u.Timeout)}
 	case ctx.Err() != nil:
-		return Result{Times: result.Times}, context.Cause(ctx)
+		return Result{Times: result.Times, Memory: p.memoryAtKill()}, context.Cause(ctx)
 	case ownFault(why):
-		return Result{Times: result.Times}, why
+		return Result{Times: result.Times, Memory: p.memoryAtKill()}, why
 	case p.tree != nil && p.tree.OutOfMemory():
 		result.Failure, result.Memory = jobs.Failure{Kind: jobs.FailureMemory, Text: sandbox.MemoryText(p.program.Memory)}, p.program.Memory
 	default:

@@ -371,6 +371,9 @@ func TestDropFrozen(t *testing.T) {
 		p.DropFrozen(all)
 		p.DropFrozen(all - 1)
 		large.mustEnd(t, executor.ErrDropped)
+		if got := large.res.Memory; got < has || got > all {
+			t.Errorf("the dropped unit reports %d bytes of memory, want %d to %d", got, has, all)
+		}
 		if left := p.FrozenMemory(); left == 0 || left > all-has {
 			t.Errorf("of %d bytes %d are left", all, left)
 		}

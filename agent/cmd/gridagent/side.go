@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -22,6 +23,7 @@ import (
 	"idlegrid/agent/internal/panel"
 	"idlegrid/agent/internal/power"
 	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -89,10 +91,17 @@ func (s *side) hooks(a func() *agent.Agent) agent.Hooks {
 			}
 			s.past.Ran(ran)
 		},
-		Started: func(j records.Job) { s.past.Started(row(j)) },
+		Started: func(j records.Job) {
+			s.past.Started(row(j), func() int64 { return storedInputs(a().Node().Blobs.Entries(), j.ID) })
+		},
 		Interrupted: func(j records.Job, cpu time.Duration) {
 			ran := row(j)
 			ran.CPU = cpu
+			s.past.Ran(ran)
+		},
+		InterruptedMemory: func(j records.Job, bytes uint64) {
+			ran := row(j)
+			ran.Memory = int64(bytes)
 			s.past.Ran(ran)
 		},
 		Moved: func(j records.Job, in, out int64) {
@@ -103,6 +112,17 @@ func (s *side) hooks(a func() *agent.Agent) agent.Hooks {
 		Over:   func(id jobs.JobID) { s.past.Ended(id) },
 		Looked: func(who, what string) { s.past.Looked(who, what) },
 	}
+}
+
+// storedInputs returns the total size of a job's program, packages and inputs among the stored blobs.
+func storedInputs(stored []blobs.Entry, job jobs.JobID) (bytes int64) {
+	isInput := func(h blobs.Held) bool { return h.Job == job && (h.Kind == blobs.Input || h.Kind == blobs.Cached) }
+	for _, entry := range stored {
+		if slices.ContainsFunc(entry.Claims, isInput) {
+			bytes += entry.Blob.Size
+		}
+	}
+	return bytes
 }
 
 // attach lets the people at this PC ask the agent, and tell it what to do.
@@ -119,7 +139,7 @@ func (s *side) attach(a *agent.Agent, f runFlags, class peer.Class, pool *execut
 	}
 	o := owner.New(owner.Options{
 		Grid: gridName(a), Class: class, Cores: f.cores, Harvest: a.Harvest(), Work: a.AddWork, History: s.past, Yields: pool.Yielding,
-		Metrics: a.MetricsAddress(), Sandbox: func() string { return doctor.Sandbox(a.NativeState()).GetDetail() },
+		FrozenMemory: pool.FrozenMemory, Metrics: a.MetricsAddress(), Sandbox: func() string { return doctor.Sandbox(a.NativeState()).GetDetail() },
 	})
 	url := func() string { return "" }
 	organisation := func() string { return a.Identity().Organisation() }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime/debug"
@@ -73,7 +74,8 @@ type History struct {
 	visitors map[string]*gridv1.OwnerVisitor
 	timer    *time.Timer // of the next write; nil: nothing waits
 	closed   bool
-	started  []jobs.JobID // recent jobs whose start has been written
+	started  []jobs.JobID                // recent jobs whose start has been written
+	stored   map[jobs.JobID]func() int64 // see Started; of the jobs whose start is still to be written
 }
 
 // OpenHistory opens the history in a state folder. One that is damaged is put aside, and a new one begins.
@@ -91,7 +93,10 @@ func OpenHistory(state string, log *slog.Logger) (*History, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the history %s: %w", path, err)
 	}
-	return &History{log: log, db: db, jobs: map[jobs.JobID]*gridv1.OwnerJob{}, visitors: map[string]*gridv1.OwnerVisitor{}}, nil
+	return &History{
+		log: log, db: db, jobs: map[jobs.JobID]*gridv1.OwnerJob{}, visitors: map[string]*gridv1.OwnerVisitor{},
+		stored: map[jobs.JobID]func() int64{},
+	}, nil
 }
 
 // openDB opens the file and reads all of it, so that what is damaged is found now.
@@ -172,12 +177,16 @@ func (h *History) Ran(r Ran) {
 }
 
 // Started lists a job whose units start. The first start is written at once, so that the job is listed even after a crash.
-func (h *History) Started(r Ran) {
+//
+// stored returns the size of the job's files on this PC, and is called when the first start is written. The job's received
+// bytes are raised to that size, because files that arrived as replicas are never fetched by a unit.
+func (h *History) Started(r Ran, stored func() int64) {
 	h.Ran(r)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !h.closed && !slices.Contains(h.started, r.Job) {
 		h.started = append(h.started[max(0, len(h.started)-maxWaiting):], r.Job)
+		h.stored[r.Job] = stored
 		h.writeIn(0)
 	}
 }
@@ -224,13 +233,14 @@ func (h *History) write() error {
 	h.writing.Lock()
 	defer h.writing.Unlock()
 	h.mu.Lock()
-	ran, visits := h.jobs, h.visitors
+	ran, visits, stored := h.jobs, h.visitors, h.stored
+	h.stored = map[jobs.JobID]func() int64{}
 	h.jobs, h.visitors, h.timer = map[jobs.JobID]*gridv1.OwnerJob{}, map[string]*gridv1.OwnerVisitor{}, nil
 	h.mu.Unlock()
-	if len(ran) == 0 && len(visits) == 0 {
+	if len(ran) == 0 && len(visits) == 0 && len(stored) == 0 {
 		return nil
 	}
-	err := carefully(func() error { return h.db.Update(func(tx *bbolt.Tx) error { return addAll(tx, ran, visits) }) })
+	err := carefully(func() error { return h.db.Update(func(tx *bbolt.Tx) error { return addAll(tx, ran, visits, stored) }) })
 	if err == nil {
 		return nil
 	}
@@ -239,6 +249,7 @@ func (h *History) write() error {
 	for id, j := range ran {
 		h.jobs[id] = addJobs(j, h.jobs[id])
 	}
+	maps.Copy(h.stored, stored)
 	for who, v := range visits {
 		h.visitors[who] = addVisits(v, h.visitors[who])
 	}
@@ -249,9 +260,15 @@ func (h *History) write() error {
 }
 
 // addAll adds rows to the file's, and removes those that are too old or too many.
-func addAll(tx *bbolt.Tx, ran map[jobs.JobID]*gridv1.OwnerJob, visits map[string]*gridv1.OwnerVisitor) error {
+func addAll(tx *bbolt.Tx, ran map[jobs.JobID]*gridv1.OwnerJob, visits map[string]*gridv1.OwnerVisitor, stored map[jobs.JobID]func() int64) error {
 	for id, j := range ran {
 		if err := addTo(tx.Bucket(bucketJobs), id[:], j, addJobs); err != nil {
+			return err
+		}
+	}
+	for id, size := range stored {
+		// If the job has no row, this one has no time and is trimmed below.
+		if err := addTo(tx.Bucket(bucketJobs), id[:], &gridv1.OwnerJob{InBytes: uint64(size())}, raiseReceived); err != nil {
 			return err
 		}
 	}

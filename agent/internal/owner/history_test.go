@@ -300,10 +300,37 @@ func TestOnlyTheFirstStartIsWrittenAtOnce(t *testing.T) {
 		h, job := openHistory(t, t.TempDir()), ranOnce(1)
 		for _, want := range []bool{true, false} {
 			before := writes(h)
-			h.Started(Ran{Job: job.Job, Manifest: job.Manifest})
+			h.Started(Ran{Job: job.Job, Manifest: job.Manifest}, func() int64 { return 0 })
 			time.Sleep(time.Second)
 			if got := list(t, h, 0, 0); (writes(h) > before) != want || got.GetTotal() != 1 {
 				t.Errorf("%d writes, want any: %t; history: %v", writes(h)-before, want, got)
+			}
+		}
+	})
+}
+
+func TestStoredFilesCountAsReceivedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		state := t.TempDir()
+		start := ranOnce(1)
+		start.In = 0
+		// Each step is one run of the agent.
+		for _, step := range []struct{ fetched, stored, want int64 }{
+			{fetched: 19, stored: 69, want: 69}, // 50 bytes came as a replica
+			{fetched: 0, stored: 69, want: 69},
+			{fetched: 5, stored: 69, want: 74}, // a checkpoint
+		} {
+			h := openHistory(t, state)
+			fetch := start
+			fetch.In = step.fetched
+			h.Ran(fetch)
+			h.Started(start, func() int64 { return step.stored })
+			synctest.Wait()
+			if rows := list(t, h, 0, 0).GetJobs(); len(rows) != 1 || rows[0].GetInBytes() != uint64(step.want) {
+				t.Errorf("%+v: got %v", step, rows)
+			}
+			if err := h.Close(); err != nil {
+				t.Fatal(err)
 			}
 		}
 	})

@@ -35,6 +35,8 @@ type Options struct {
 	Yields  func() string // how work is stopped and held down here; nil: nobody says
 	Sandbox func() string // which kinds of job can run; optional
 	Metrics string        // address of the page for Prometheus; empty: there is none
+	// FrozenMemory returns the bytes of memory that frozen work holds; optional.
+	FrozenMemory func() uint64
 }
 
 // Owner answers the owner's questions. Its methods ask nobody who calls.
@@ -83,6 +85,14 @@ func (o *Owner) Look(ctx context.Context) *gridv1.LookReply {
 		r.PolicyWrong = cut(s.Wrong.Error())
 	}
 	return r
+}
+
+// FrozenMemory returns the bytes of memory that frozen work holds.
+func (o *Owner) FrozenMemory() uint64 {
+	if o.o.FrozenMemory == nil {
+		return 0
+	}
+	return o.o.FrozenMemory()
 }
 
 // The states that Look tells.

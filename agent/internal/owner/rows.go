@@ -114,7 +114,14 @@ func addJobs(a, b *gridv1.OwnerJob) *gridv1.OwnerJob {
 	return sum
 }
 
-// addVisits does the same for somebody's visits.
+// raiseReceived returns row with at least the received bytes of least.
+func raiseReceived(row, least *gridv1.OwnerJob) *gridv1.OwnerJob {
+	raised := proto.CloneOf(row)
+	raised.InBytes = max(row.GetInBytes(), least.GetInBytes())
+	return raised
+}
+
+// addVisits is addJobs for somebody's visits.
 func addVisits(a, b *gridv1.OwnerVisitor) *gridv1.OwnerVisitor {
 	if a == nil || b == nil {
 		return cmp.Or(a, b)

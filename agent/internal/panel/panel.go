@@ -49,6 +49,7 @@ const (
 // Owner is what the page asks and tells; see owner.Owner.
 type Owner interface {
 	Look(ctx context.Context) *gridv1.LookReply
+	FrozenMemory() uint64
 	Why() *gridv1.WhyReply
 	Samples() ([]harvest.Sample, int)
 	History(limit, skip int) (*gridv1.HistoryReply, error)

@@ -34,12 +34,14 @@ type fakeOwner struct {
 	samples []harvest.Sample
 	history *gridv1.HistoryReply
 	policy  *gridv1.PolicyReply
+	frozen  uint64
 	fails   error
 
 	told []string
 }
 
 func (f *fakeOwner) Look(context.Context) *gridv1.LookReply { return f.look }
+func (f *fakeOwner) FrozenMemory() uint64                   { return f.frozen }
 func (f *fakeOwner) Why() *gridv1.WhyReply                  { return &gridv1.WhyReply{Decisions: decisions()} }
 func (f *fakeOwner) Samples() ([]harvest.Sample, int)       { return f.samples, 8 }
 func (f *fakeOwner) Policy() *gridv1.PolicyReply            { return f.policy }
@@ -118,7 +120,7 @@ func sampleOf(at time.Time) harvest.Sample {
 func paused(now time.Time) *fakeOwner {
 	f := working(now)
 	f.look.State, f.look.Why, f.look.Cores, f.look.Running = "paused", "Paused by the owner until 22:42", 0, nil
-	f.look.Metrics = "10.0.0.7:9746"
+	f.look.Metrics, f.frozen = "10.0.0.7:9746", 331<<20
 	f.look.Pause, f.look.UntilMs = &gridv1.OwnerPause{UntilMs: now.Add(3 * time.Hour).UnixMilli()}, now.Add(3*time.Hour).UnixMilli()
 	return f
 }

@@ -51,6 +51,7 @@ type view struct {
 	Policy   *gridv1.PolicyReply
 
 	Organisation string
+	FrozenMemory uint64 // bytes
 }
 
 // Clock and When say when something was or will be, this week and ever.
@@ -90,6 +91,7 @@ func (p *Panel) view(r *http.Request, problem string) *view {
 		Title: strings.ToUpper(look.GetState()[:1]) + look.GetState()[1:], Why: whyOf(look),
 		Today: program.For(time.Duration(look.GetTodayMs()) * time.Millisecond), Month: program.For(time.Duration(look.GetMonthMs()) * time.Millisecond),
 		Tomorrow: owner.Tomorrow(now), Reaction: reaction(look), Policy: p.o.Owner.Policy(), Organisation: p.o.Organisation(),
+		FrozenMemory: p.o.Owner.FrozenMemory(),
 	}
 	for _, u := range look.GetRunning() {
 		one := unitView{

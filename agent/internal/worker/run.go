@@ -147,7 +147,7 @@ func (w *Worker) ran(r *run, ran []result, stopped bool, now time.Time) {
 			got.Spooled.Release()
 			w.lose(r, got.Times.CPU)
 			if w.o.Interrupted != nil {
-				w.o.Interrupted(r.shard.job, got.Times.CPU)
+				w.o.Interrupted(r.shard.job, got.Times.CPU, got.Memory)
 			}
 		}
 		switch {

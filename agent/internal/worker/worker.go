@@ -88,7 +88,7 @@ type Options struct {
 	Moved   func(job records.Job, in, out int64)
 	// Started reports that units start, and Interrupted a run without a result. Both are optional and must not block.
 	Started     func(records.Job)
-	Interrupted func(job records.Job, cpu time.Duration)
+	Interrupted func(job records.Job, cpu time.Duration, memory uint64)
 	// Overhead is the CPU time that this agent has used so far for all that is no unit's; nil: it is not counted. It is
 	// called once a second at most, and only while work is held.
 	Overhead func() time.Duration

@@ -59,8 +59,10 @@ func TestHistoryListsAReleasedUnit(t *testing.T) {
 	state := g.agents[0].state
 	var past struct {
 		Jobs []struct {
-			Units int
-			CPU   float64 `json:"cpu_seconds"`
+			Units  int
+			CPU    float64 `json:"cpu_seconds"`
+			Memory uint64  `json:"memory_bytes"`
+			In     uint64  `json:"in_bytes"`
 		}
 	}
 	listed := func() bool {
@@ -76,5 +78,9 @@ func TestHistoryListsAReleasedUnit(t *testing.T) {
 	g.until("the released unit's CPU time is listed", func() bool { return listed() && past.Jobs[0].CPU > 0 })
 	if past.Jobs[0].Units != 0 {
 		t.Errorf("the released unit counts as finished: %+v", past.Jobs)
+	}
+	// The only agent received the program as a replica, and did not have to fetch it.
+	if past.Jobs[0].Memory == 0 || past.Jobs[0].In == 0 {
+		t.Errorf("the released unit's memory or the received bytes are missing: %+v", past.Jobs)
 	}
 }
