@@ -8,6 +8,8 @@ PROTOS  := $(wildcard proto/grid/v1/*.proto)
 GOFILES := $(shell git ls-files --cached --others --exclude-standard '*.go' 2>/dev/null | grep -v '\.pb\.go$$')
 
 export CGO_ENABLED ?= 0
+# Every target, and every program that a test builds, uses -trimpath. They then share compiled packages, also between checkouts.
+export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS)) -trimpath
 
 # Debian installs wasi-libc into /usr, others into a folder of its own; newer versions call it wasip1.
 CLANG ?= clang
@@ -17,16 +19,16 @@ WASI_SYSROOT ?= $(firstword $(patsubst %/include/wasm32-wasi,%,$(wildcard $(adds
 	/usr /usr/share/wasi-sysroot /usr/local /opt/wasi-sdk/share/wasi-sysroot))) /usr)
 
 .DELETE_ON_ERROR:
-.PHONY: help build examples examples-c demo test test-slow test-all monitoring page-test vendor-charts systemd packages race race-core race-office fuzz bench microbench cross vet lint fmt proto verify tidy days nightly soak clean
+.PHONY: help build examples examples-c demo test test-root test-slow test-all monitoring page-test vendor-charts systemd packages race race-core race-office fuzz bench microbench cross cross-main vet lint fmt proto verify tidy days nightly soak clean
 
 help: ## show this
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 build: ## build gridagent, gridcoordinator and gridctl into bin/
-	$(GO) build -trimpath -o bin/ ./agent/cmd/gridagent ./coordinator/cmd/gridcoordinator ./coordinator/cmd/gridctl
+	$(GO) build -o bin/ ./agent/cmd/gridagent ./coordinator/cmd/gridcoordinator ./coordinator/cmd/gridctl
 
 examples: ## build the examples' programs to WebAssembly
-	GOOS=wasip1 GOARCH=wasm $(GO) build -trimpath -buildmode=c-shared -ldflags='-s -w' -o $(EXAMPLE) ./jobs/examples/tour
+	GOOS=wasip1 GOARCH=wasm $(GO) build -buildmode=c-shared -ldflags='-s -w' -o $(EXAMPLE) ./jobs/examples/tour
 
 # No contraction: each operation is rounded by itself, so that every compiler gives the same picture. Not --strip-all:
 # wasm-opt has to see which features a module uses.
@@ -52,11 +54,18 @@ demo: build examples ## run a real job on a throw-away grid on this machine; KEE
 # GOGC trades memory for CPU time in the compiler and the simulations.
 E2E := ./coordinator/internal/e2e
 PACKAGES = $$($(GO) list ./... | grep -v /e2e$$)
+# The tests of these packages build programs. go test does not know the programs' sources, so it must not cache the results.
+BUILDERS := idlegrid/agent/executor idlegrid/coordinator/internal/ctl
 test: $(TOOLS)/gotestsum ## run the fast tests (five minutes on two cores)
-	@echo "testing packages, scripts and simulations"
-	@GOGC=400 deploy/tools/test.sh packages $(PACKAGES)
+	@echo "testing packages and simulations"
+	@GOGC=400 deploy/tools/test.sh packages $$($(GO) list ./... | grep -v /e2e$$ | grep -vxF $(addprefix -e ,$(BUILDERS)))
+	@echo "testing the executor and gridctl's scripts"
+	@GOGC=400 deploy/tools/test.sh builders -count 1 $(BUILDERS)
 	@echo "testing real processes"
-	@deploy/tools/test.sh e2e $(E2E)
+	@deploy/tools/test.sh e2e -count 1 $(E2E)
+
+test-root: $(TOOLS)/gotestsum ## as root, run the tests that the last make test skipped because they need root
+	@deploy/tools/test-root.sh packages builders e2e
 
 test-slow: ## run the fast and the slow tests, as CI does
 	@TEST_SUITE=slow $(MAKE) --no-print-directory test
@@ -141,13 +150,19 @@ bench: ## print the figures of deploy/docs/measured.md, measured on a quiet mach
 microbench: ## run the benchmarks of all packages once
 	$(GO) test -run '^$$' -bench . -benchtime 1s $(PACKAGES)
 
+# Each platform is one more compilation of all dependencies, so CI checks one for each system.
+MAIN_PLATFORMS := linux/amd64 windows/amd64 darwin/arm64
+PLATFORMS := $(MAIN_PLATFORMS) linux/arm64 windows/arm64 darwin/amd64
 cross: ## build for every system and processor
-	@for os in linux windows darwin; do for arch in amd64 arm64; do \
-		echo "build $$os/$$arch"; CGO_ENABLED=0 GOOS=$$os GOARCH=$$arch $(GO) build -o /dev/null ./... || exit 1; \
-	done; done
+	@for p in $(PLATFORMS); do \
+		echo "build $$p"; CGO_ENABLED=0 GOOS=$${p%/*} GOARCH=$${p#*/} $(GO) build -o /dev/null ./... || exit 1; \
+	done
+
+cross-main: ## build for the main processor of every system, as CI does
+	@$(MAKE) --no-print-directory cross PLATFORMS='$(MAIN_PLATFORMS)'
 
 vet: ## go vet for every system
-	@for os in linux windows darwin; do echo "vet $$os"; GOOS=$$os $(GO) vet ./... || exit 1; done
+	@for p in $(MAIN_PLATFORMS); do echo "vet $$p"; GOOS=$${p%/*} GOARCH=$${p#*/} $(GO) vet ./... || exit 1; done
 	$(GO) vet -tags failpoints ./agent/peer/failpoint
 
 # Pinned tools have a module of their own.
@@ -188,7 +203,7 @@ NIGHTLY_FUZZTIME ?= 5s
 NIGHTLY_DAYS ?= 2
 nightly: ## run what takes too long for every change (an hour on two cores)
 	GRID_PROGRAM_MIB=50 CHAOS_SEEDS=3 $(MAKE) test-all
-	$(MAKE) race packages systemd msi-test windows-test
+	$(MAKE) cross race packages systemd msi-test windows-test
 	$(MAKE) -j2 race-office fuzz days FUZZTIME=$(NIGHTLY_FUZZTIME) DAYS=$(NIGHTLY_DAYS) FIRST=$$(($$(date +%s) / 86400 * $(NIGHTLY_DAYS)))
 
 # The days come last, because they take the longest. After an interruption, continue with make days FIRST=N.

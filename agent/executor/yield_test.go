@@ -16,6 +16,7 @@ import (
 
 	"idlegrid/agent/executor"
 	"idlegrid/jobs"
+	"idlegrid/jobs/testenv"
 )
 
 // yields runs a test with each way to freeze children that there is here.
@@ -27,7 +28,8 @@ func yields(t *testing.T, slots int, test func(t *testing.T, p *executor.Pool)) 
 	for name, folder := range ways {
 		t.Run(name, func(t *testing.T) {
 			if name == "cgroup" && folder == "" {
-				t.Skip("SKIPPED: needs a cgroup v2 that this user may divide")
+				testenv.Root(t)
+				testenv.Missing(t, "cannot create a cgroup v2")
 			}
 			p := executor.NewPool(executor.Options{
 				Slots: slots, Cache: cacheDir(), Cgroup: folder, Log: slog.New(slog.NewTextHandler(t.Output(), nil)),

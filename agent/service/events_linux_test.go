@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/godbus/dbus/v5"
+
+	"idlegrid/jobs/testenv"
 )
 
 // busConfig is a bus on which everybody may do everything.
@@ -30,7 +32,7 @@ func newBus(t *testing.T) string {
 	t.Helper()
 	program, err := exec.LookPath("dbus-daemon")
 	if err != nil {
-		t.Skip("SKIPPED: no dbus-daemon here (Debian: apt install dbus-daemon): sleep and shutdown are not tested")
+		testenv.Missing(t, "%v (Debian: apt install dbus-daemon)", err)
 	}
 	dir := t.TempDir()
 	config := filepath.Join(dir, "bus.conf")

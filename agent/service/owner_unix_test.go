@@ -9,13 +9,12 @@ import (
 	"testing"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/testenv"
 )
 
 // TestKeepOwner has root write into the state folder of a service's user, where it must not run the daemon.
 func TestKeepOwner(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("SKIPPED: only root can write as another user than the folder's")
-	}
+	testenv.Root(t)
 	const user, group = 1234, 5678
 	path := t.TempDir()
 	if err := os.Chown(path, user, group); err != nil {

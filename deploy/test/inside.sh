@@ -45,6 +45,59 @@ END
   systemctl daemon-reload
 }
 
+# as_owner COMMAND...: runs a command as an ordinary user in a login session.
+as_owner() {
+  systemd-run --quiet --wait --pipe --collect --uid=anna --property=PAMName=login -- "$@" </dev/null
+}
+# owner_sees PATTERN ARGUMENT...: gridagent must succeed for the owner, and print a line that matches.
+owner_sees() {
+  local out
+  out=$(as_owner gridagent "${@:2}") || fail "the owner cannot run: gridagent ${*:2}"
+  grep -E -- "$1" <<<"$out" || fail "gridagent ${*:2} did not print $1: $out"
+}
+# owner_gets CODE PATTERN ARGUMENT...: gridagent must fail for the owner with this exit code and message.
+owner_gets() {
+  local out code=0
+  out=$(as_owner gridagent "${@:3}" 2>&1) || code=$?
+  [ $code = "$1" ] && grep -E -- "$2" <<<"$out" || fail "gridagent ${*:3} ended with $code: $out"
+}
+# owner_commands: every command of the owner's manual must work on the running office agent without administrator rights.
+owner_commands() {
+  useradd --no-create-home anna
+  mkdir -p /etc/idlegrid/policy.d
+  printf 'away: {cores: 50%%}\n' >/etc/idlegrid/policy.d/test.yaml
+  if as_owner ls /var/lib/idlegrid/agent; then fail "the owner reads the state folder"; fi
+  has_policy() { gridagent policy show | grep -q test.yaml; }
+  within 30 has_policy
+
+  owner_sees '^cores ' status
+  owner_sees '"class": "office"' status -o json
+  owner_sees . why
+  owner_sees '^paused until ' pause 1h
+  owner_sees 'Paused by the owner' status
+  owner_sees '^resumed' resume
+  owner_sees '^all work is released' stop-jobs
+  owner_sees '^resumed' resume
+  owner_sees '^away.cores is 25% ' policy set away.cores 25%
+  owner_sees '^away.cores +25% +owner' policy show
+  owner_sees '^away.cores is 50% ' policy unset away.cores
+  owner_sees 'is a valid policy' policy check /etc/idlegrid/policy.d/test.yaml
+  owner_gets 1 'only make it stricter' policy set away.cores 100%
+  owner_gets 1 'only an administrator' policy set native true
+  owner_sees '^http://127.0.0.1:' panel --print
+  owner_sees anna history
+  as_owner gridagent desktop status
+  owner_gets 1 'permission denied' leave --force
+  if setpriv --reuid=65534 --clear-groups gridagent pause; then fail "paused by a user who is not logged in"; fi
+
+  gridagent stop
+  owner_gets 3 'the agent does not run' status
+  gridagent start
+  systemctl stop "user-$(id -u anna).slice"
+  userdel anna
+  rm /etc/idlegrid/policy.d/test.yaml
+}
+
 systemctl --version | head -1
 uname -r
 install -m 755 gridagent gridcoordinator gridctl /usr/local/bin/
@@ -129,6 +182,9 @@ group=/sys/fs/cgroup$(show ControlGroup gridagent.service)
 (cd "$group" && for d in . agent units; do echo "$d: controllers '$(cat $d/cgroup.controllers)', $(wc -l <$d/cgroup.procs) processes"; done)
 grep -qx "$(show MainPID gridagent.service)" "$group/agent/cgroup.procs" || fail "the agent is not in a cgroup of its own"
 
+check "the owner's commands"
+owner_commands
+
 check "warnings of systemd about the units"
 journalctl --no-pager -b _PID=1 | grep -E 'grid(agent|coordinator).*(Unknown|Invalid|deprecated)' || echo none
 
@@ -163,11 +219,15 @@ if ls gridagent_*.deb >/dev/null 2>&1; then
   systemctl daemon-reload
   (umask 077 && gridcoordinator init) # the folder above is the services' way, too
   systemctl start gridcoordinator
-  join() { setpriv --reuid=idlegrid-coordinator --clear-groups gridcoordinator token --class always-on | gridagent join -; }
-  join
+  join() { setpriv --reuid=idlegrid-coordinator --clear-groups gridcoordinator token --class "$1" | gridagent join -; }
+  join office
   systemctl start gridagent
+  owner_commands
+  installed=/var/lib/idlegrid/agent/environments/test # read-only, like a job's packages
+  setpriv --reuid=idlegrid --clear-groups sh -c "mkdir -p $installed && touch $installed/file && chmod 555 $installed"
   setpriv --reuid=idlegrid --clear-groups gridagent leave --force
-  join # in a folder that is the service's by now
+  [ ! -e $installed ] || fail "left the grid, and kept a job's packages"
+  join always-on # in a folder that is the service's by now
   systemctl start gridagent
   pid=$(show MainPID gridagent.service)
   dpkg -i gridagent_*.deb

@@ -1,24 +1,37 @@
 #!/usr/bin/env bash
 # Runs go test. Prints the output of failed tests, the totals, and the tests that were
-# skipped for a reason other than their suite. The full log, with timings, goes to bin/test-logs/NAME.json.
+# skipped for a reason other than their suite. The full log, with timings, goes to bin/test-logs/NAME.json, and the
+# tests that need root are listed in NAME.root for test-root.sh.
 # usage: test.sh NAME [arguments of go test]
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 log=bin/test-logs/$1.json
+root_tests=bin/test-logs/$1.root
 shift
 mkdir -p bin/test-logs
 TMPDIR=$(deploy/tools/scratch.sh)
 export TMPDIR
 
-# No cached results: go test does not know the sources of the programs that tests build.
+# go test caches results regardless of the user, but -skip is part of the cache key. This pattern matches no test.
+flags=(-vet off -timeout 30m -skip "^user-$(id -u)\$")
+# The nightly suite repeats unchanged tests, because many of them choose their inputs at random.
+[ "${TEST_SUITE:-}" != nightly ] || flags+=(-count 1)
 status=0
-bin/tools/gotestsum --format none --hide-summary skipped --jsonfile "$log" -- -count 1 -vet off -timeout 30m "$@" || status=$?
+bin/tools/gotestsum --format none --hide-summary skipped --jsonfile "$log" -- "${flags[@]}" "$@" || status=$?
 
 # The reason for a skip is the last message that the test logged.
-awk '
+: >"$root_tests"
+awk -v root_tests="$root_tests" '
+  /"Output":"ok .*\(cached\)/ { cached++ }
   match($0, /"Package":"[^"]*","Test":"[^"]*"/) { split(substr($0, RSTART, RLENGTH), field, "\""); test = field[4] " " field[8] }
   !RSTART { next }
   sub(/.*"Output":" +[a-z0-9_]+\.go:[0-9]+: /, "") { sub(/\\n".*/, ""); reason[test] = $0; next }
-  /"Action":"skip"/ && reason[test] !~ /TEST_SUITE=|-short/ { print "skipped " test ": " reason[test] }
+  !/"Action":"skip"/ { next }
+  reason[test] == "needs root: make test-root" { print test >root_tests; need_root++; next }
+  reason[test] !~ /TEST_SUITE=|-short/ { print "skipped " test ": " reason[test] }
+  END {
+    if (cached) print cached " unchanged packages had cached results"
+    if (need_root) print "skipped " need_root " tests that need root: make test-root runs them"
+  }
 ' "$log"
 exit "$status"

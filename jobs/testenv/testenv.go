@@ -40,7 +40,15 @@ func require(t testing.TB, suite string) {
 	}
 }
 
-// Missing ends a test that lacks a tool or a privilege. The test is skipped on a developer's machine. It fails when the
+// Root skips a test unless it runs as root. make test lists such tests, and make test-root runs that list. CI does both.
+func Root(t testing.TB) {
+	t.Helper()
+	if os.Geteuid() != 0 {
+		t.Skipf("needs root: make test-root") // deploy/tools/test.sh looks for this text
+	}
+}
+
+// Missing ends a test that lacks a tool or a kernel feature. The test is skipped on a developer's machine. It fails when the
 // variable CI is set, because CI has to provide what the tests need.
 func Missing(t testing.TB, format string, args ...any) {
 	t.Helper()

@@ -1,6 +1,7 @@
 package testenv_test
 
 import (
+	"os"
 	"testing"
 
 	"idlegrid/jobs/testenv"
@@ -38,5 +39,17 @@ func TestSelection(t *testing.T) {
 		if got != c.want {
 			t.Errorf("TEST_SUITE=%q CI=%q: %v, expected %v", c.suite, c.ci, got, c.want)
 		}
+	}
+}
+
+func TestRootSkipsForOtherUsersEvenInCI(t *testing.T) {
+	t.Setenv("CI", "true")
+	want := "skip"
+	if os.Geteuid() == 0 {
+		want = "run"
+	}
+	r := &recorder{t, "run"}
+	if testenv.Root(r); r.result != want {
+		t.Errorf("user %d: got %s, want %s", os.Geteuid(), r.result, want)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/testenv"
 )
 
 func TestSocketOfDeadAgentIsReplaced(t *testing.T) {
@@ -92,9 +93,7 @@ func TestHelperCalls(t *testing.T) {
 }
 
 func TestCallerOfAnotherUser(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("SKIPPED: only root can run a program as another user")
-	}
+	testenv.Root(t)
 	dir := shortDir(t)
 	if err := os.Chmod(dir, 0o755); err != nil {
 		t.Fatal(err)

@@ -23,6 +23,7 @@ import (
 
 	"idlegrid/agent/internal/harvest/signals"
 	"idlegrid/agent/internal/harvest/signals/signalstest"
+	"idlegrid/jobs/testenv"
 )
 
 // screenSaverService is the screen saver of KDE and others.
@@ -87,7 +88,7 @@ func startX(t *testing.T) {
 	t.Helper()
 	program, err := exec.LookPath("Xvfb")
 	if err != nil {
-		t.Skip("SKIPPED: no Xvfb here (Debian: apt install xvfb)")
+		testenv.Missing(t, "%v (Debian: apt install xvfb)", err)
 	}
 	r, w, err := os.Pipe()
 	if err != nil {

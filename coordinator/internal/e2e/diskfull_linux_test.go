@@ -100,15 +100,15 @@ func fill(t *testing.T, path string) {
 	}
 }
 
-// mountTmpfs mounts a file system of so many MiB until the test ends. Where that is not allowed the test is skipped,
-// but never in CI.
+// mountTmpfs mounts a file system of so many MiB until the test ends.
 func mountTmpfs(t *testing.T, path string, mib int) {
 	t.Helper()
+	testenv.Root(t)
 	if err := os.Mkdir(path, 0o700); err != nil {
 		t.Fatal(err)
 	}
 	if err := syscall.Mount("none", path, "tmpfs", 0, fmt.Sprintf("size=%dm,mode=700", mib)); err != nil {
-		testenv.Missing(t, "cannot mount a small disk (needs root): %v", err)
+		testenv.Missing(t, "cannot mount a small disk: %v", err)
 	}
 	t.Cleanup(func() {
 		if err := syscall.Unmount(path, syscall.MNT_DETACH); err != nil {

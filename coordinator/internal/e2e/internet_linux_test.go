@@ -58,9 +58,7 @@ func newInternet(t testing.TB) *internet {
 		cut: func(_, _ netip.Addr) bool { return false },
 	}
 	t.Cleanup(n.reader.Wait)
-	if os.Geteuid() != 0 {
-		testenv.Missing(t, "network namespaces need root")
-	}
+	testenv.Root(t)
 	n.add(testHost, "")
 	return n
 }

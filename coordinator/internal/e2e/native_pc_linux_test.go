@@ -18,13 +18,14 @@ import (
 // delegateCgroup creates a cgroup v2 as systemd does for a service with Delegate=yes.
 func delegateCgroup(t *testing.T) *os.File {
 	t.Helper()
+	testenv.Root(t)
 	root := "/sys/fs/cgroup"
 	if _, err := os.Stat(root + "/cgroup.controllers"); err != nil {
 		root += "/unified"
 	}
 	dir, err := os.MkdirTemp(root, "idlegrid-test-")
 	if err != nil {
-		testenv.Missing(t, "cannot create a cgroup (needs root): %v", err)
+		testenv.Missing(t, "cannot create a cgroup: %v", err)
 	}
 	group, err := os.Open(dir)
 	if err := errors.Join(err, unix.Setxattr(dir, "trusted.delegate", []byte("1"), 0)); err != nil {

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"idlegrid/agent/internal/cgroup"
+	"idlegrid/jobs/testenv"
 )
 
 // TestGroupSaysWhy: where a cgroup cannot be had, signals do, and the reason is told.
@@ -29,14 +30,17 @@ func TestGroupSaysWhy(t *testing.T) {
 // TestGroupOfEachDay: an agent that begins anew after a night, in the same process, divides the cgroup that it was given,
 // and not the part of it that it has been in since the first day.
 func TestGroupOfEachDay(t *testing.T) {
-	const skip = "SKIPPED: needs a cgroup v2 that this user may divide"
+	noCgroup := func(err error) {
+		testenv.Root(t)
+		testenv.Missing(t, "cannot create and enter a cgroup v2: %v", err)
+	}
 	home, _, err := cgroup.Own("/")
 	if err != nil {
-		t.Skip(skip)
+		noCgroup(err)
 	}
 	given, err := os.MkdirTemp(home, "idlegrid-test-")
 	if err != nil {
-		t.Skip(skip)
+		noCgroup(err)
 	}
 	enter := func(folder string) error { return write(folder, "cgroup.procs", strconv.Itoa(os.Getpid())) }
 	t.Cleanup(func() {
@@ -50,10 +54,10 @@ func TestGroupOfEachDay(t *testing.T) {
 		}
 	})
 	if err := enter(given); err != nil {
-		t.Skip(skip)
+		noCgroup(err)
 	}
 	if err := unix.Setxattr(given, "user.delegate", []byte{'1'}, 0); err != nil && os.Getuid() == 0 {
-		t.Skip(skip)
+		noCgroup(err)
 	}
 	for day := range 3 {
 		g := OpenGroup("", Idle)

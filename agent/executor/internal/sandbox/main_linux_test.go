@@ -74,7 +74,8 @@ func newCgroup(t *testing.T) string {
 			return dir
 		}
 	}
-	t.Skip("needs a cgroup v2 that this user may divide")
+	testenv.Root(t)
+	testenv.Missing(t, "cannot create a cgroup v2")
 	return ""
 }
 
@@ -137,23 +138,23 @@ func eventually(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-// TestUnprivileged repeats this package's tests as an ordinary user.
+// TestUnprivileged repeats this package's tests as an ordinary user with the working files on a disk. The other tests
+// usually keep them in memory.
 func TestUnprivileged(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("the other tests already run unprivileged")
-	}
 	testenv.Slow(t)
-	const nobody = 65534
 	dir, err := os.MkdirTemp("/var/tmp", "idlegrid-test-") // a real disk, as agents have
 	must(t, err)
 	defer os.RemoveAll(dir)
 	self, err := os.Executable()
 	must(t, err)
 	must(t, exec.Command("install", self, dir+"/test").Run())
-	must(t, os.Chown(dir, nobody, nobody))
-	cmd := exec.Command(dir+"/test", "-test.run=^Test")
+	cmd := exec.Command(dir+"/test", "-test.run=^Test", "-test.skip=^TestUnprivileged$")
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), "TMPDIR="+dir, "GOTMPDIR=")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
+	if os.Geteuid() == 0 {
+		const nobody = 65534
+		must(t, os.Chown(dir, nobody, nobody))
+		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
+	}
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}

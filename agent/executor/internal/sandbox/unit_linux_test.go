@@ -17,6 +17,7 @@ import (
 	"idlegrid/agent/executor"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/testenv"
 )
 
 func listFiles(r executor.Result) string {
@@ -30,9 +31,10 @@ func listFiles(r executor.Result) string {
 func TestWorkingDirectory(t *testing.T) {
 	t.Run("overlay", func(t *testing.T) { testWorkingDirectory(t, t.TempDir()) })
 	t.Run("copies", func(t *testing.T) { // as in a container, whose files are an overlay already
+		testenv.Root(t)
 		dir := t.TempDir()
 		if err := unix.Mount("overlay", dir, "overlay", 0, fmt.Sprintf("lowerdir=%s,upperdir=%s,workdir=%s", t.TempDir(), t.TempDir(), t.TempDir())); err != nil {
-			t.Skip("needs the right to mount: ", err)
+			testenv.Missing(t, "cannot mount: %v", err)
 		}
 		t.Cleanup(func() { must(t, unix.Unmount(dir, unix.MNT_DETACH)) })
 		testWorkingDirectory(t, dir)
@@ -151,9 +153,10 @@ func TestFailures(t *testing.T) {
 }
 
 func TestFullDiskIsNoResult(t *testing.T) {
+	testenv.Root(t)
 	dir := t.TempDir()
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=10m"); err != nil {
-		t.Skip("needs the right to mount: ", err)
+		testenv.Missing(t, "cannot mount: %v", err)
 	}
 	t.Cleanup(func() { must(t, unix.Unmount(dir, unix.MNT_DETACH)) })
 	p := newPool(t, executor.Options{Scratch: dir})

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"idlegrid/jobs/testenv"
 )
 
 const (
@@ -31,7 +33,7 @@ func Synced(t *testing.T, write func(t *testing.T, dir string)) {
 		return
 	}
 	if out, err := exec.CommandContext(t.Context(), "strace", "-o", os.DevNull, "true").CombinedOutput(); err != nil {
-		t.Skipf("SKIPPED, WHAT A POWER CUT TAKES IS NOT TESTED: %v (Debian: apt install strace)\n%s", err, out)
+		testenv.Missing(t, "strace does not work: %v (Debian: apt install strace)\n%s", err, out)
 	}
 	program, err := os.Executable()
 	if err != nil {

@@ -15,6 +15,8 @@ import (
 
 	"github.com/godbus/dbus/v5"
 	"github.com/godbus/dbus/v5/prop"
+
+	"idlegrid/jobs/testenv"
 )
 
 const busConfig = `<busconfig>
@@ -36,7 +38,7 @@ func StartBus(t testing.TB) (address string, stop func()) {
 	t.Helper()
 	program, err := exec.LookPath("dbus-daemon")
 	if err != nil {
-		t.Skip("SKIPPED: no dbus-daemon here (Debian: apt install dbus)")
+		testenv.Missing(t, "%v (Debian: apt install dbus-daemon)", err)
 	}
 	dir, err := os.MkdirTemp("", "bus") // short: systems bound the paths of sockets
 	if err != nil {
