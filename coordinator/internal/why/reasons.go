@@ -84,12 +84,12 @@ func describe(o gridv1.Obstacle, m *manifest.Manifest) (text, remedy string) {
 	case gridv1.Obstacle_OBSTACLE_FAILURES_UNEXPLAINED:
 		return "units failed there, and have yet to succeed on another PC", "if they fail everywhere, gridctl logs JOB --failed shows why"
 	case gridv1.Obstacle_OBSTACLE_FETCHING:
-		return "fetching the job's files", ""
-	case gridv1.Obstacle_OBSTACLE_INSTALLING:
 		if m.IsNative() {
-			return "installing packages", ""
+			return "fetching the job's files", ""
 		}
-		return "compiling the program", ""
+		return "fetching the job's files or compiling its program", ""
+	case gridv1.Obstacle_OBSTACLE_INSTALLING:
+		return "installing packages", ""
 	}
 	return "a reason that this version does not know", "upgrade gridctl"
 }

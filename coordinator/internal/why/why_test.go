@@ -77,9 +77,9 @@ func TestEveryObstacleIsDescribed(t *testing.T) {
 			t.Errorf("%s has no description", name)
 		}
 	}
-	for runtime, want := range map[string]string{manifest.RuntimeNative: "installing packages", manifest.RuntimeWasm: "compiling the program"} {
-		if got := describe(gridv1.Obstacle_OBSTACLE_INSTALLING, runtime); got != want {
-			t.Errorf("%s: got %q, expected %q", runtime, got, want)
+	for runtime, compiles := range map[string]bool{manifest.RuntimeNative: false, manifest.RuntimeWasm: true} {
+		if got := describe(gridv1.Obstacle_OBSTACLE_FETCHING, runtime); strings.Contains(got, "compiling") != compiles {
+			t.Errorf("%s: got %q", runtime, got)
 		}
 	}
 }
