@@ -1,0 +1,32 @@
+// Package when compares the deadlines of the worker's components.
+package when
+
+import "time"
+
+// Never returns a deadline that does not fall due. The zero time is the opposite: it is always due.
+func Never() time.Time { return time.Unix(1<<40, 0) }
+
+// Earlier returns the earlier of two times.
+func Earlier(a, b time.Time) time.Time {
+	if a.Before(b) {
+		return a
+	}
+	return b
+}
+
+// Later returns the later of two times.
+func Later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// Backoff returns the delay after a number of earlier failures in a row: first, doubled for each of them, up to limit.
+func Backoff(first, limit time.Duration, earlierFailures int) time.Duration {
+	delay := first
+	for ; earlierFailures > 0 && delay < limit; earlierFailures-- {
+		delay *= 2
+	}
+	return min(delay, limit)
+}
