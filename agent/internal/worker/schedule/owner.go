@@ -1,0 +1,115 @@
+package schedule
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"idlegrid/agent/internal/worker/lease"
+	"idlegrid/jobs/manifest"
+)
+
+const (
+	// NoLimit is the value of Plan.FrozenMemory if frozen processes may use any amount.
+	NoLimit = math.MaxUint64
+	// minWorkToKeep is the least work for which a frozen unit is kept in the owner's memory.
+	minWorkToKeep = 10 * time.Second
+	// recentCheckpoint is the age up to which another agent should resume from a checkpoint instead.
+	recentCheckpoint = manifest.DefaultCheckpoint + time.Minute
+)
+
+// yieldToOwner releases the work that no longer fits into the owner's offer.
+func (p *planner) yieldToOwner() {
+	m := &p.Machine
+	paused := m.Offered.Slots == 0
+	p.plan.StopFetching = paused && (m.GiveBack || m.Metered)
+	for i := range p.Shards {
+		switch s := &p.Shards[i]; {
+		case s.Queued == 0:
+		case paused && m.GiveBack:
+			p.release(s, lease.Waiting, lease.OwnerReturned)
+		case !paused && s.Cores > m.Offered.Slots:
+			p.release(s, lease.Waiting, lease.CoresNeeded)
+		case m.Offered.Memory > 0 && s.Memory > m.Offered.Memory:
+			p.release(s, lease.Waiting, lease.MemoryNeeded)
+		}
+	}
+	for i := range p.Runs {
+		if r := &p.Runs[i]; r.frozen() && !r.Stopping {
+			p.releaseFrozen(r)
+		}
+	}
+	p.plan.FrozenMemory = min(p.releaseBeyondMemory(), p.keptMemory())
+}
+
+// releaseFrozen releases a frozen unit's lease once the owner has stayed for a while, and ends a kept unit when its time is up.
+func (p *planner) releaseFrozen(r *Run) {
+	m := &p.Machine
+	anyOfBundle := func(matches func(*Run) bool) bool {
+		return slices.ContainsFunc(p.Runs, func(other Run) bool {
+			return other.Shard == r.Shard && other.Bundle == r.Bundle && !other.Stopping && matches(&other)
+		})
+	}
+	switch {
+	case r.parked():
+		// The wall clock counts here, because the monotonic clock stops while the machine is suspended.
+		if p.Now.Round(0).Sub(r.ParkedAt) >= m.KeepFrozen || m.KeepFrozen == 0 {
+			p.releaseRun(r, lease.KeptTooLong)
+		}
+	case !m.GiveBack || anyOfBundle(func(other *Run) bool { return !other.frozen() }):
+	case anyOfBundle(p.worthKeeping):
+		p.releaseRun(r, lease.OwnerReturnedKeep)
+	default:
+		p.releaseRun(r, lease.OwnerReturned)
+	}
+}
+
+// worthKeeping reports whether a frozen unit should stay in memory after its lease is released.
+func (p *planner) worthKeeping(r *Run) bool {
+	slots := p.Machine.Offered.Slots
+	switch {
+	case p.Machine.KeepFrozen == 0:
+		return false
+	case slots > 0 && r.Cores > slots:
+		return false // It would keep other units out of the slots that are still offered.
+	case !r.CheckpointedAt.IsZero():
+		return r.FrozenAt.Sub(r.CheckpointedAt) > recentCheckpoint
+	}
+	return r.FrozenAt.Sub(r.Started) >= minWorkToKeep
+}
+
+// releaseBeyondMemory releases running units whose limits exceed the offered memory, the youngest first. It returns the memory
+// that is left for frozen units, which count with their actual use because they cannot grow.
+func (p *planner) releaseBeyondMemory() (left uint64) {
+	if left = p.Machine.Offered.Memory; left == 0 {
+		return NoLimit
+	}
+	slots := p.Machine.Offered.Slots // Runs beyond these are about to be frozen.
+	for i := 0; i < len(p.Runs) && slots > 0; i++ {
+		r := &p.Runs[i]
+		if r.frozen() {
+			continue
+		}
+		slots--
+		switch {
+		case r.Stopping:
+		case r.Memory <= left:
+			left -= r.Memory
+		default:
+			p.releaseRun(r, lease.MemoryNeeded)
+		}
+	}
+	return left
+}
+
+// keptMemory returns the limit for frozen processes that follows from giving work back.
+func (p *planner) keptMemory() uint64 {
+	m := &p.Machine
+	switch anyParked := slices.ContainsFunc(p.Runs, func(r Run) bool { return r.parked() }); {
+	case anyParked && m.KeptMemory > 0:
+		return m.KeptMemory
+	case !anyParked && m.GiveBack && m.Offered.Slots == 0:
+		return 0 // Idle executors end too: they are not needed before the owner leaves.
+	}
+	return NoLimit
+}
