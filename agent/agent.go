@@ -178,17 +178,23 @@ func (a *Agent) busy() []jobs.JobID {
 }
 
 func (a *Agent) newWorker(cores int) *worker.Worker {
+	n, hooks := a.node, a.o.Hooks
 	return worker.New(worker.Options{
-		Slots: cores, Memory: a.o.Memory, Key: a.node.Identity().Key, Chain: func() [][]byte { return a.node.Identity().Chain },
-		Self: a.node.ID(), Runtime: a.o.Runtime, Platform: runtime.GOOS + "/" + runtime.GOARCH,
-		Store: a.node.Store, Dir: a.node.Blobs, Blobs: a.node.Client, Members: a.node.Members,
-		Dial: func(address string, id jobs.AgentID) (grpc.ClientConnInterface, error) {
-			return a.node.Dialer.Conn(address, id)
+		Slots: cores, Memory: a.o.Memory,
+		Author: worker.Author{
+			ID: n.ID(), Key: n.Identity().Key, Chain: func() [][]byte { return n.Identity().Chain }, Platform: runtime.GOOS + "/" + runtime.GOARCH,
 		},
-		Steward: a.steward, Lease: a.o.Lease, Output: a.output, Runner: a.o.Runner, CanRun: a.canRun, Log: a.o.Log,
-		Runnable: a.node.Store.Runnable, Ledger: a.node.Store.WithLedger, Disk: a.node.Disk, Room: a.node.Blobs.Room, RoomFor: a.node.Blobs.RoomFor, Mend: a.node.Mend,
-		Scratch: filepath.Join(a.o.State, ScratchFolder), Working: a.working, Ended: a.ended, Moved: a.o.Hooks.Moved,
-		Overhead: a.o.Overhead, Started: a.o.Hooks.Started, Interrupted: a.o.Hooks.interrupted,
+		Storage: worker.Storage{
+			Store: n.Store, Dir: n.Blobs, Blobs: n.Client, Rereplicate: n.Mend, Disk: n.Disk, Scratch: filepath.Join(a.o.State, ScratchFolder),
+		},
+		Pool: worker.Pool{
+			Members: n.Members, Steward: a.steward, Lease: a.o.Lease,
+			Dial: func(address string, id jobs.AgentID) (grpc.ClientConnInterface, error) {
+				return n.Dialer.Conn(address, id)
+			},
+		},
+		Runner: a.o.Runner, Runtime: a.o.Runtime, CanRun: a.canRun, Overhead: a.o.Overhead, Output: a.output, Log: a.o.Log,
+		Hooks: worker.Hooks{Working: a.working, Started: hooks.Started, Ended: a.ended, Interrupted: hooks.interrupted, Moved: hooks.Moved},
 	})
 }
 

@@ -64,6 +64,10 @@ func (a *Agent) mainObstacle(id jobs.JobID, o worker.Obstacles) gridv1.Obstacle 
 		return gridv1.Obstacle_OBSTACLE_FIREWALL
 	case o.Fault != nil:
 		return gridv1.Obstacle_OBSTACLE_FAULT
+	case o.Installing:
+		return gridv1.Obstacle_OBSTACLE_INSTALLING
+	case o.Fetching:
+		return gridv1.Obstacle_OBSTACLE_FETCHING
 	}
 	return gridv1.Obstacle_OBSTACLE_NONE
 }

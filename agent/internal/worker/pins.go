@@ -18,7 +18,7 @@ func (w *Worker) pinUnitFiles(job jobs.JobID, p *plan.Plan, unit uint64) (unpin 
 	if planned, err := p.Unit(unit); err == nil { // staging reports the error
 		for _, file := range append(slices.Clip(planned.Inputs), planned.Stdin) {
 			if !file.Blob.IsZero() && !isShared(p, file.Blob) {
-				unpins = append(unpins, w.o.Dir.Pin(job, file.Blob.Digest))
+				unpins = append(unpins, w.o.Storage.Dir.Pin(job, file.Blob.Digest))
 			}
 		}
 	}

@@ -3,29 +3,28 @@ package worker
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
 	"time"
 
+	"idlegrid/agent/internal/worker/schedule"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 )
 
-// maxReasons bounds the reasons that are told.
-const maxReasons = 20
+// maxIdleReasons bounds Status.Idle.
+const maxIdleReasons = 20
 
-// Status is what a worker does at one moment.
+// Status is a snapshot of a worker.
 type Status struct {
 	Slots   int
-	Offered int // how many of them may be used now
+	Offered int // slots that may be used now
 	Running []Running
 	Queued  int          // units that wait for a slot
-	Held    int          // bundles
-	Needs   []jobs.JobID // of which bundles are held: their programs and inputs are in use
+	Held    int          // leased bundles
+	Needs   []jobs.JobID // jobs whose programs and inputs are in use
 	Unkept  int          // bytes of outcomes that are in no durable report
-	Reports int          // that not enough stewards have kept
-	Idle    []string     // why slots that may be used are free, a sentence each
+	Reports int          // reports that too few stewards have accepted
+	Idle    []string     // why offered slots are free, one sentence each
 }
 
 // Running is a unit in a slot.
@@ -33,144 +32,140 @@ type Running struct {
 	Job   records.Job
 	Unit  uint64
 	Since time.Time
-	// Done is what the program says it has done, from 0 to 1; nil: nothing.
+	// Done is the program's own estimate of its progress, from 0 to 1; nil: it gives none.
 	Done       *float64
-	Saved      time.Time // when the last checkpoint of this run came; zero: none did
+	Saved      time.Time // when this run stored its last checkpoint; zero: it stored none
 	SavedBytes int64
-	Resumed    bool // it went on from a checkpoint
-	Frozen     bool // it does not go on now, and may later
+	Resumed    bool // it resumed from a checkpoint
+	Frozen     bool
 }
 
-// Status asks the worker what it does. It waits for the worker's next step, until ctx ends.
+// Status returns the worker's status. It waits for the worker's goroutine, until ctx ends.
 func (w *Worker) Status(ctx context.Context) (Status, error) {
 	var s Status
-	err := w.do(ctx, func(now time.Time) { s = w.status(now) })
+	err := w.call(ctx, func(now time.Time) { s = w.status(now) })
 	return s, err
 }
 
-// do has the worker's goroutine call f, and returns when it has. Where that has ended it fails at once: the agent is
-// stopping, and has no time to wait.
-func (w *Worker) do(ctx context.Context, f event) error {
-	done := make(chan struct{})
-	select {
-	case w.events <- func(now time.Time) {
-		defer close(done)
-		f(now)
-	}:
-		<-done
-		return nil
-	case <-w.over:
-		return jobs.Errorf(jobs.Unavailable, "the worker has ended")
-	case <-w.saving.Done(): // its goroutine may be the one that asks, by a store that makes room for a last pack
-		return jobs.Errorf(jobs.Unavailable, "the worker is stopping")
-	case <-ctx.Done():
-		return jobs.Errorf(jobs.Unavailable, "the worker takes no questions: %w", context.Cause(ctx))
-	}
-}
-
-// SetLeaving makes the worker give its units back and take no more, or take work again. What is finished is
-// reported in either case.
-func (w *Worker) SetLeaving(ctx context.Context, leaving bool) error {
-	return w.do(ctx, func(time.Time) { w.leaving = leaving }) // the step that follows does the rest
-}
-
 func (w *Worker) status(now time.Time) Status {
-	s := Status{Slots: w.o.Slots, Offered: w.slots(), Unkept: w.backlog}
-	for r := range w.running {
-		u := Running{Job: r.shard.job, Unit: r.current.Load().unit, Since: r.since, Frozen: r.frozen.Load()}
-		if r.saver != nil {
-			r.saver.describe(&u)
+	s := Status{Slots: w.o.Slots, Offered: w.offeredSlots(), Unkept: w.outbox.Backlog(), Reports: w.outbox.Undelivered()}
+	for _, sl := range w.slots {
+		saved := sl.saver.Status()
+		r := Running{
+			Job: sl.shard.job.Job, Unit: sl.Current().Number, Since: sl.Started, Frozen: sl.Frozen(),
+			Saved: saved.StoredAt, SavedBytes: saved.Bytes, Resumed: saved.Resumed,
 		}
-		s.Running = append(s.Running, u)
+		if saved.Progress >= 0 { // This is false for NaN.
+			r.Done = &saved.Progress
+		}
+		s.Running = append(s.Running, r)
 	}
-	slices.SortFunc(s.Running, func(a, b Running) int { return a.Since.Compare(b.Since) })
-	for _, sh := range w.shards {
-		s.Queued += len(sh.queue)
-		s.Held += len(sh.bundles)
-		if len(sh.bundles) > 0 && !slices.Contains(s.Needs, sh.id.Job) {
+	for _, sh := range w.busyShards(now) {
+		s.Queued += sh.leases.Queued()
+		s.Held += sh.leases.Held()
+		if !sh.leases.Empty() && !slices.Contains(s.Needs, sh.id.Job) {
 			s.Needs = append(s.Needs, sh.id.Job)
 		}
 	}
-	for _, p := range w.reports {
-		if p.until.IsZero() {
-			s.Reports++
-		}
-	}
-	if w.usedSlots() < s.Slots || s.Offered < s.Slots {
-		s.Idle = w.idle(now)
+	if v := w.view(nil, now); v.FreeSlots() > 0 || s.Offered < s.Slots {
+		s.Idle = w.idleReasons(&v)
 	}
 	return s
 }
 
-// idle says why slots are free.
-func (w *Worker) idle(now time.Time) []string {
-	switch {
-	case w.stopping:
+// idleReasons explains why offered slots are free.
+func (w *Worker) idleReasons(v *schedule.View) (reasons []string) {
+	switch v.AgentBlockers().First() {
+	case schedule.Stopping:
 		return []string{"the agent is stopping"}
-	case w.leaving:
+	case schedule.Leaving:
 		return []string{"the agent leaves the grid"}
-	case w.o.Disk() != nil:
-		return []string{"cannot write to the state folder: " + brief(w.o.Disk())}
-	case w.unfit:
+	case schedule.DiskFailed:
+		return []string{"cannot write to the state folder: " + firstLine(fmt.Sprint(w.o.Storage.Disk()))}
+	case schedule.StoreFull:
 		return []string{"the blobs kept here leave no room for outcomes"}
-	case w.backlog >= maxBacklog:
-		return []string{fmt.Sprintf("%d MiB of results wait for agents that keep them", w.backlog>>20)}
-	case w.usedSlots() >= w.slots():
-		return nil // whoever offers no more knows why
-	case len(w.shards) == 0:
+	case schedule.BacklogFull:
+		return []string{fmt.Sprintf("%d MiB of results wait for agents that keep them", w.outbox.Backlog()>>20)}
+	default:
+	}
+	switch {
+	case v.FreeSlots() <= 0:
+		return nil // The owner's side explains why it offers no more.
+	case len(w.jobs.byID) == 0:
 		return []string{"no live job is known here"}
 	}
-	w.places.See(w.o.Members())
-	var reasons []string
-	done := 0
-	for _, s := range slices.SortedFunc(maps.Values(w.shards), w.turn(now)) {
-		why := w.whyIdle(s, now)
-		switch {
-		case why == "":
-			done++
-		case !slices.Contains(reasons, why) && len(reasons) < maxReasons:
-			reasons = append(reasons, why)
+	for _, j := range w.jobs.sorted(v.Now) {
+		for _, s := range j.shards {
+			if why := w.idleReason(v, s); why != "" && !slices.Contains(reasons, why) {
+				reasons = append(reasons, why)
+			}
+			if len(reasons) == maxIdleReasons {
+				return reasons
+			}
 		}
 	}
-	if len(reasons) == 0 && done > 0 {
-		reasons = append(reasons, "no open units in any live job")
+	if len(reasons) == 0 {
+		return []string{"no open units in any live job"}
 	}
 	return reasons
 }
 
-// whyIdle says why a shard gives no unit to a free slot; empty: it has no open units.
-func (w *Worker) whyIdle(s *shard, now time.Time) string {
-	name := s.job.Manifest.Name
-	p := w.programs[s.id.Job]
-	switch {
-	case s.isOnHold():
+// blockersOf returns a shard's view and all its blockers, including NoSteward, which is too costly to check in every step.
+func (w *Worker) blockersOf(v *schedule.View, s *shard) (schedule.Shard, schedule.Blockers) {
+	sv := w.shardView(s, v.Now)
+	sv.Conditions |= schedule.NoSteward.If(len(w.stewards.Of(s.id)) == 0)
+	return sv, v.Blockers(&sv)
+}
+
+// idleReason explains why a shard gives no unit to a free slot. It is empty if the shard has no open units.
+func (w *Worker) idleReason(v *schedule.View, s *shard) string {
+	sv, blockers := w.blockersOf(v, s)
+	j, name := s.job, s.job.Manifest.Name
+	if sv.Queued == 0 && sv.Link.Answered && sv.Link.Open == 0 {
+		blockers &^= schedule.CoresInUse | schedule.MemoryInUse | schedule.NoRoom | schedule.Faulty | schedule.Suspect
+	}
+	switch blockers.First() {
+	case schedule.Held, schedule.HeldBySteward:
 		return fmt.Sprintf("job %s is on hold", name)
-	case s.refusal != nil:
-		return fmt.Sprintf("job %s is refused here: %s", name, brief(s.refusal))
-	case s.cores() > 1 && s.cores() > w.slots()-w.usedSlots():
-		return fmt.Sprintf("a unit of job %s takes %d cores, and %d are free here", name, s.cores(), w.slots()-w.usedSlots())
-	case !w.fits(s) && (len(s.queue) > 0 || s.open > 0 || s.answered.IsZero()):
+	case schedule.Refused:
+		return fmt.Sprintf("job %s is refused here: %s", name, firstLine(j.refusal.Error()))
+	case schedule.NoRoom:
+		return fmt.Sprintf("disk: the results of job %s do not fit here", name)
+	case schedule.CoresInUse:
+		return fmt.Sprintf("a unit of job %s takes %d cores, and %d are free here", name, sv.Cores, v.FreeSlots())
+	case schedule.MemoryInUse:
 		return fmt.Sprintf("memory: a unit of job %s may have %d MiB, and %d MiB are left for units here",
-			name, (s.memory()+1<<20-1)>>20, w.memoryLeft(s, func(*run) bool { return true })>>20)
-	case now.Before(s.restUntil):
-		return fmt.Sprintf("job %s rests here for %s after a fault: %s", name, s.restUntil.Sub(now).Round(time.Second), s.fault)
-	case len(w.places.Stewards(s.id)) == 0:
+			name, (sv.Memory+1<<20-1)>>20, v.FreeMemory(&sv)>>20)
+	case schedule.BackingOff:
+		return fmt.Sprintf("job %s rests here for %s after a fault: %s: %s",
+			name, sv.BackoffUntil.Sub(v.Now).Round(time.Second), j.backoff.cause.action, firstLine(j.backoff.cause.err.Error()))
+	case schedule.NoSteward:
 		return "no agent here can be a steward"
-	case s.failures > 0:
-		return fmt.Sprintf("no steward of job %s answers: %s", name, s.silence)
-	case len(s.queue) > 0 && p != nil && p.loading:
+	case schedule.Unreachable:
+		return fmt.Sprintf("no steward of job %s answers: %s", name, firstLine(s.link.LastError().Error()))
+	case schedule.Faulty:
+		return fmt.Sprintf("units of job %s fail here but succeed on other PCs, so this PC gets only an occasional one as a test", name)
+	case schedule.Suspect:
+		return fmt.Sprintf("units of job %s failed here, and other PCs are trying them first", name)
+	case schedule.InstallingPackages:
+		return fmt.Sprintf("installing packages for job %s", name)
+	case schedule.ProgramMissing:
 		return fmt.Sprintf("the program of job %s is being fetched and compiled", name)
-	case len(s.queue) > 0 && !w.heardLately(s, now):
+	case schedule.LeaseStale:
 		return fmt.Sprintf("no steward of job %s answered lately", name)
-	case len(s.queue) > 0:
+	default:
+		return unblockedReason(&sv, name)
+	}
+}
+
+func unblockedReason(s *schedule.Shard, name string) string {
+	switch {
+	case s.Queued > 0:
 		return fmt.Sprintf("units of job %s start now", name)
-	case s.answered.IsZero() || s.asking:
+	case !s.Link.Answered || !s.Link.RequestSentAt.IsZero():
 		return fmt.Sprintf("asking for units of job %s", name)
-	case s.open > 0:
-		return fmt.Sprintf("the steward of job %s lends none of its %d open units now", name, s.open)
+	case s.Link.Open > 0:
+		return fmt.Sprintf("the steward of job %s lends none of its %d open units now", name, s.Link.Open)
 	}
 	return ""
 }
-
-// brief is what is kept of an error's text for people.
-func brief(err error) string { return strings.ToValidUTF8(firstLine(err.Error()), "?") }

@@ -1,0 +1,95 @@
+package worker
+
+import (
+	"errors"
+	"time"
+
+	"idlegrid/agent/executor"
+	"idlegrid/agent/internal/worker/lease"
+	"idlegrid/agent/internal/worker/outbox"
+	"idlegrid/agent/internal/worker/when"
+	"idlegrid/jobs"
+)
+
+const (
+	// faultBackoff is how long an agent requests no units of a job after a fault of its own. Wake-ups do not shorten it.
+	faultBackoff = 30 * time.Second
+	// missingCommandBackoff applies if the job's command is not installed. Checking again takes a lease away from other agents.
+	missingCommandBackoff = 2 * time.Minute
+	// maxDiskBackoff bounds the doubling for a job whose files do not fit. Each attempt downloads them again.
+	maxDiskBackoff = 30 * time.Minute
+	// lostFileBackoff applies if a file of the job was evicted or damaged, unless that also happened within lostFileWindow.
+	lostFileBackoff = time.Second
+	lostFileWindow  = 10 * time.Minute
+)
+
+// fault is a failure of this agent, as opposed to one of a unit.
+type fault struct {
+	action string // what failed, for people
+	err    error
+	// room is how many bytes of the job's blobs could be stored when the failed action began.
+	room int64
+}
+
+func (f *fault) isDiskFull() bool { return jobs.KindOf(f.err) == jobs.Exhausted }
+
+// backoff keeps an agent from requesting a job's units for a while after a fault, so that other agents get them.
+type backoff struct {
+	cause      fault
+	until      time.Time
+	diskFaults int // since the program last loaded
+	lostFileAt time.Time
+}
+
+// begin starts a back-off. Further faults during it count as the same one, because several runs or packs often fail together.
+func (b *backoff) begin(f fault, now time.Time) {
+	if now.Before(b.until) {
+		return
+	}
+	delay := faultBackoff
+	switch {
+	case f.isDiskFull():
+		delay = when.Backoff(faultBackoff, maxDiskBackoff, b.diskFaults)
+		b.diskFaults++
+	case errors.Is(f.err, executor.ErrNoCommand):
+		delay = missingCommandBackoff
+	case errors.Is(f.err, executor.ErrSource):
+		if now.Sub(b.lostFileAt) >= lostFileWindow {
+			delay = lostFileBackoff
+		}
+		b.lostFileAt = now
+	}
+	b.cause, b.until = f, now.Add(delay)
+}
+
+// deadline returns when the back-off ends. One for a full disk ends as soon as there is clearly more room than at the fault.
+func (b *backoff) deadline(now time.Time, room func() int64) time.Time {
+	if now.Before(b.until) && b.cause.isDiskFull() && room()-b.cause.room >= outbox.PackBytes {
+		b.until = time.Time{}
+	}
+	return b.until
+}
+
+// agentFault releases all of a job's leases and backs off. The job's files are verified again before it continues here.
+func (w *Worker) agentFault(j *job, f fault, now time.Time) {
+	j.program.ready = nil
+	w.backOff(j, f, now)
+	for _, s := range j.shards {
+		w.release(s, lease.In(lease.All), lease.AgentFault, now)
+	}
+}
+
+func (w *Worker) backOff(j *job, f fault, now time.Time) {
+	f.room = max(f.room, w.roomFor(j))
+	j.backoff.begin(f, now)
+	w.log.Warn(f.action, "job", j.ID, "err", f.err, "backoff", j.backoff.until.Sub(now))
+}
+
+// resultsDiscarded handles results that this agent could not store.
+func (w *Worker) resultsDiscarded(shard jobs.ShardID, bytes int, err error, now time.Time) {
+	j, f := w.jobs.byID[shard.Job], fault{action: "cannot store a pack", err: err}
+	if f.isDiskFull() {
+		j.discardedBytes = max(j.discardedBytes, int64(bytes))
+	}
+	w.agentFault(j, f, now)
+}

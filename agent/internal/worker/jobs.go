@@ -1,0 +1,191 @@
+package worker
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"idlegrid/agent/executor"
+	"idlegrid/agent/internal/worker/checkpoints"
+	"idlegrid/agent/internal/worker/lease"
+	"idlegrid/agent/internal/worker/link"
+	"idlegrid/agent/internal/worker/outbox"
+	"idlegrid/agent/internal/worker/schedule"
+	"idlegrid/agent/internal/worker/when"
+	"idlegrid/agent/peer/records"
+	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
+)
+
+const (
+	// refreshInterval is how often the worker lists the live jobs if nothing wakes it.
+	refreshInterval = 15 * time.Second
+	// expiredRefreshInterval applies while the store lists a job that has expired by this machine's clock.
+	expiredRefreshInterval = time.Second
+)
+
+// jobList holds the live jobs, in the order in which they get slots.
+type jobList struct {
+	byID      map[jobs.JobID]*job
+	inTurn    []*job
+	share     *schedule.Share
+	unsorted  bool // a turn has changed since inTurn was sorted
+	refreshAt time.Time
+}
+
+func newJobList() jobList { return jobList{byID: map[jobs.JobID]*job{}, share: schedule.NewShare()} }
+
+// job is a live job and its state on this agent.
+type job struct {
+	records.Job
+	shards  []*shard
+	program program
+	backoff backoff
+
+	refusal error // why the job does not run here; nil: it may
+	// discardedBytes is the size of results for which the store had no room. No work is requested until they would fit.
+	discardedBytes int64
+	kills          map[uint64]int // for each unit, how often in a row the system killed its executor
+
+	person    string // the account in fair share
+	turn      schedule.Turn
+	uncharged time.Duration // slot time of the current turn
+	ended     bool
+}
+
+// shard ties together the state that each component has for one shard.
+type shard struct {
+	id          jobs.ShardID
+	job         *job
+	leases      *lease.Table
+	link        *link.Link
+	outbox      *outbox.Shard
+	checkpoints *checkpoints.Shard
+
+	succeeded, failed uint64   // runs on this agent
+	failedTrials      []uint64 // bundles; the steward has not acknowledged them yet
+
+	waitingSince, starvedSince time.Time // see schedule.Shard
+}
+
+func (l *jobList) shard(id jobs.ShardID) *shard {
+	if j := l.byID[id.Job]; j != nil {
+		return j.shards[id.Shard]
+	}
+	return nil
+}
+
+// sorted returns the jobs in the order of their turns.
+func (l *jobList) sorted(now time.Time) []*job {
+	if l.unsorted {
+		for _, j := range l.inTurn {
+			j.turn.Standing = l.share.Standing(j.person, now)
+		}
+		slices.SortFunc(l.inTurn, func(a, b *job) int { return a.turn.Compare(&b.turn) })
+		l.unsorted = false
+	}
+	return l.inTurn
+}
+
+// endTurn charges a job's slot time to its submitter.
+func (l *jobList) endTurn(j *job, now time.Time) {
+	l.share.Charge(j.person, j.uncharged, now)
+	j.uncharged, j.turn.LastTurn, l.unsorted = 0, now, true
+}
+
+// charge counts the time for which a unit held its slots. A job's turn ends when that adds up to a time slice for each slot.
+func (w *Worker) charge(j *job, t jobs.Times, now time.Time) {
+	j.uncharged += max(t.CPU, t.Wall*time.Duration(j.Manifest.UnitCores()))
+	if j.uncharged >= schedule.TimeSlice*time.Duration(max(1, w.offeredSlots())) {
+		w.jobs.endTurn(j, now)
+	}
+}
+
+func (w *Worker) wakeJob(id jobs.JobID, now time.Time) {
+	w.jobs.refreshAt = time.Time{}
+	if j := w.jobs.byID[id]; j != nil {
+		for _, s := range j.shards {
+			s.link.Wake(now)
+		}
+	}
+}
+
+// refreshJobs brings the list in line with the store's live jobs.
+func (w *Worker) refreshJobs(now time.Time) {
+	l := &w.jobs
+	l.refreshAt, l.unsorted = now.Add(refreshInterval), true
+	live := map[jobs.JobID]bool{}
+	for _, stored := range w.o.Storage.Store.Jobs(true) {
+		if stored.Manifest.Supported() != nil {
+			continue // A newer agent will run it.
+		}
+		live[stored.ID] = true
+		l.refreshAt = when.Earlier(l.refreshAt, when.Later(stored.Manifest.Expires.Add(1), now.Add(expiredRefreshInterval)))
+		j := l.byID[stored.ID]
+		if j == nil {
+			j = w.openJob(stored, now)
+		} else if j.refusal != nil {
+			j.refusal = w.refusal(j.Manifest) // The sandbox may have passed its self-test since.
+		}
+		j.Job, j.turn.Priority = stored, stored.Control().Priority
+	}
+	l.inTurn = slices.DeleteFunc(l.inTurn, func(j *job) bool {
+		if !live[j.ID] {
+			w.closeJob(j, now)
+		}
+		return j.ended
+	})
+	w.checkpoints.RetryDeletions()
+}
+
+func (w *Worker) openJob(stored records.Job, now time.Time) *job {
+	m := stored.Manifest
+	j := &job{
+		Job: stored, refusal: w.refusal(m), turn: schedule.Turn{Created: m.Created, Job: stored.ID},
+		person: cmp.Or(w.o.Storage.Store.Owner(m.Submitter), m.Submitter.String()),
+	}
+	for number := range m.Shards() {
+		j.shards = append(j.shards, w.openShard(j, number, now))
+	}
+	w.jobs.byID[j.ID], w.jobs.inTurn = j, append(w.jobs.inTurn, j)
+	return j
+}
+
+func (w *Worker) openShard(j *job, number uint32, now time.Time) *shard {
+	s := &shard{id: jobs.ShardID{Job: j.ID, Shard: number}, job: j, waitingSince: now}
+	s.link = w.stewards.New(s.id, j.Manifest)
+	s.leases = lease.NewTable(j.Manifest, number, func(bundle uint64) {
+		s.link.MarkChanged()
+		s.checkpoints.ForgetOffers(bundle)
+	})
+	runtime := w.runtime(j.Manifest)
+	s.outbox = &outbox.Shard{ID: s.id, Job: j.Job, Runtime: runtime, Leases: s.leases, Link: s.link}
+	s.checkpoints = &checkpoints.Shard{ID: s.id, Job: j.Job, Runtime: runtime, Leases: s.leases, Link: s.link}
+	w.outbox.OpenShard(s.outbox)
+	w.checkpoints.OpenShard(s.checkpoints, now)
+	return s
+}
+
+// closeJob stops everything of a job that has ended. Events of its background tasks may still arrive, and check job.ended.
+func (w *Worker) closeJob(j *job, now time.Time) {
+	j.ended = true
+	delete(w.jobs.byID, j.ID)
+	if j.uncharged > 0 {
+		w.jobs.endTurn(j, now)
+	}
+	j.program.cancelLoading()
+	for _, s := range j.shards {
+		w.outbox.CloseShard(s.outbox, now)
+		w.release(s, lease.In(lease.All), lease.JobEnded, now)
+		w.checkpoints.CloseShard(s.checkpoints)
+		s.link.Close()
+	}
+}
+
+// runtime names the runtime of a job's units, for reports and checkpoints.
+func (w *Worker) runtime(m *manifest.Manifest) string {
+	if m.IsNative() {
+		return executor.NativeRuntime()
+	}
+	return w.o.Runtime
+}

@@ -1,0 +1,72 @@
+package worker
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"idlegrid/agent/internal/worker/lease"
+	"idlegrid/agent/internal/worker/schedule"
+	"idlegrid/agent/internal/worker/when"
+)
+
+const (
+	// stallTimeout is how long a unit may use no CPU time before it is moved to another agent.
+	stallTimeout = 2 * time.Minute
+	// minActiveCPU is the least CPU time that counts as activity. Even a blocked process uses a little.
+	minActiveCPU = 100 * time.Millisecond
+)
+
+// superviseSlots updates the lease tables with what has happened inside the slots.
+func (w *Worker) superviseSlots(now time.Time) {
+	for _, sl := range w.slots {
+		leases := sl.shard.leases
+		leases.UnparkIfThawed(sl.Run)
+		if now.Sub(sl.Started) >= schedule.BatchTimeout {
+			leases.Reclaim(sl.Run) // Other slots can run the units that wait behind a long one.
+		}
+		if u := sl.Current(); sl.stalled(now) && !u.Bundle.Ended() {
+			w.release(sl.shard, lease.Bundles(u.Bundle.Number), lease.Stalled, now)
+			w.backOff(sl.shard.job, fault{action: "cannot run a unit", err: fmt.Errorf("unit %d used no CPU time for %s", u.Number, stallTimeout)}, now)
+		}
+	}
+}
+
+// stalled reports whether a unit has used no CPU time and stored no checkpoint for a while. A native unit never counts as
+// stalled: it may sleep or deadlock by itself, and would do so on every agent, so its timeout ends it instead.
+func (sl *slot) stalled(now time.Time) bool {
+	activeAt := sl.activity.last()
+	if activeAt.IsZero() || sl.Frozen() || sl.shard.job.Manifest.IsNative() {
+		return false
+	}
+	return now.Sub(when.Later(activeAt, sl.saver.Status().StoredAt)) >= stallTimeout
+}
+
+// activity tracks when a unit last used CPU time. It is safe for concurrent use.
+type activity struct {
+	mu  sync.Mutex
+	cpu time.Duration
+	at  time.Time // zero: the Runner has not reported since the last reset
+}
+
+// observe takes the total CPU time of the unit's process.
+func (a *activity) observe(cpu time.Duration) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.at.IsZero() || cpu-a.cpu >= minActiveCPU {
+		a.cpu, a.at = cpu, time.Now()
+	}
+}
+
+// reset forgets the past, after a time in which the unit could not run.
+func (a *activity) reset() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.at = time.Time{}
+}
+
+func (a *activity) last() time.Time {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.at
+}

@@ -1,0 +1,92 @@
+package worker
+
+import (
+	"time"
+
+	"idlegrid/agent/internal/worker/link"
+	"idlegrid/agent/internal/worker/outbox"
+	"idlegrid/agent/internal/worker/schedule"
+)
+
+// busyShards returns the shards that may need attention before the next regular step, in the order of their turns. Thousands
+// of others may be waiting for their next poll.
+func (w *Worker) busyShards(now time.Time) (shards []*shard) {
+	horizon := now.Add(link.PollInterval)
+	for _, j := range w.jobs.sorted(now) {
+		for _, s := range j.shards {
+			if !s.leases.Empty() || !s.link.QuietUntil(horizon) || j.program.loading != nil {
+				shards = append(shards, s)
+			}
+		}
+	}
+	return shards
+}
+
+// view describes the agent and some of its shards to the scheduler.
+func (w *Worker) view(shards []*shard, now time.Time) schedule.View {
+	v := schedule.View{
+		Now: now, Machine: w.machineView(), Runs: make([]schedule.Run, len(w.slots)), Shards: make([]schedule.Shard, len(shards)),
+	}
+	for i, sl := range w.slots {
+		bundle := sl.Current().Bundle
+		v.Runs[i] = schedule.Run{
+			Shard: sl.shard.id, Bundle: bundle.Number, Demand: sl.shard.job.demand(), Pending: sl.Pending(),
+			Started: sl.Started, FrozenAt: sl.FrozenAt(), ParkedAt: bundle.ParkedAt(), CheckpointedAt: sl.saver.Status().StoredAt,
+			IsCopy: bundle.IsCopy(), Stopping: bundle.Ended(),
+		}
+	}
+	for i, s := range shards {
+		v.Shards[i] = w.shardView(s, now)
+	}
+	return v
+}
+
+func (w *Worker) machineView() schedule.Machine {
+	offer, c := w.offers.current.Load(), &w.condition
+	return schedule.Machine{
+		Offered:  schedule.Resources{Slots: max(0, min(w.o.Slots, offer.Slots)), Memory: offer.Memory},
+		Capacity: w.capacity(), TotalMemory: w.o.Memory,
+		GiveBack: offer.GiveBack, Metered: offer.Metered, KeepFrozen: offer.KeepFrozen, KeptMemory: offer.KeptMemory,
+		Conditions: schedule.Stopping.If(c.stopping) |
+			schedule.Leaving.If(c.leaving) |
+			schedule.DiskFailed.If(w.o.Storage.Disk() != nil) |
+			schedule.StoreFull.If(c.storeFull) |
+			schedule.BacklogFull.If(w.outbox.Backlog() >= outbox.MaxBacklog),
+	}
+}
+
+func (w *Worker) shardView(s *shard, now time.Time) schedule.Shard {
+	j, held, queued := s.job, s.leases.Held(), s.leases.Queued()
+	v := schedule.Shard{
+		ID: s.id, Link: s.link.Status(held > 0, now), Held: held, Queued: queued, NextIsCopy: s.leases.NextIsCopy(),
+		WaitingSince: s.waitingSince, StarvedSince: s.starvedSince,
+	}
+	v.Job = schedule.Job{
+		Demand: j.demand(), Native: j.Manifest.IsNative(), Batched: s.batched(),
+		Program: j.program.state(), LoadingSince: j.program.loadStarted,
+		BackoffUntil: j.backoff.deadline(now, func() int64 { return w.roomFor(j) }),
+		Conditions: schedule.Held.If(j.Control().Held) |
+			schedule.Refused.If(j.refusal != nil) |
+			schedule.NoRoom.If(j.discardedBytes > 0 && w.roomFor(j) < int64(w.outbox.Backlog())+j.discardedBytes) |
+			schedule.Ended.If(queued > 0 && (now.After(j.Manifest.Expires) || w.o.Storage.Store.Runnable(j.ID) != nil)),
+	}
+	return v
+}
+
+func (j *job) demand() schedule.Demand {
+	return schedule.Demand{Cores: j.Manifest.UnitCores(), Memory: max(1, j.Manifest.Memory), Time: j.program.unitTime}
+}
+
+// batched reports whether a shard's units are so short that they share a slot, without checkpoints or a check for stalls.
+func (s *shard) batched() bool {
+	p := &s.job.program
+	return p.unitTime > 0 && p.unitTime <= schedule.BatchedUnitTime && !p.hasLongUnits && !s.checkpoints.HasOffers()
+}
+
+// roomFor returns how many more bytes of a job's blobs can be stored.
+func (w *Worker) roomFor(j *job) int64 {
+	if w.o.Storage.Disk() != nil {
+		return 0
+	}
+	return w.o.Storage.Dir.RoomFor(j.ID)
+}
