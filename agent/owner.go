@@ -95,7 +95,10 @@ func (a *Agent) apply(d harvest.Decision) error {
 	a.node.Throttle.Set(d.Network, d.Disk)
 	a.disk.total.Store(quotaOf(a.o.Quota, d.Kept))
 	a.updateBlobQuota()
-	o := worker.Offer{Slots: d.Cores, GiveBack: d.GiveBack, Metered: d.Network == 0, Takes: a.takes}
+	o := worker.Offer{
+		Slots: d.Cores, GiveBack: d.GiveBack, Metered: d.Network == 0, Takes: a.takes,
+		KeepFrozen: d.KeepFrozen, KeptMemory: uint64(d.KeptMemory),
+	}
 	if d.Memory != math.MaxInt64 {
 		o.Memory = uint64(max(1, d.Memory))
 	}

@@ -24,6 +24,9 @@ const (
 	leastWrite = 1 << 20
 	// pressed is the share of time in which somebody waits for memory from which on memory is short.
 	pressed = 0.1
+	// Kept units use at most keptShare of the machine's memory, and end when less than keptNeedsAvailable of it is available.
+	keptShare          = 0.1
+	keptNeedsAvailable = 0.25
 )
 
 // Command is what the owner said last.
@@ -82,6 +85,9 @@ type Decision struct {
 	Disk     int64 // bytes of blobs written a second; policy.Unlimited: no limit, 0: as few as can be
 	Network  int64 // bytes of blobs a second, both ways together; likewise
 	Kept     int64 // bytes of blobs that stay here; policy.Unlimited: as many as the agent was given
+
+	KeepFrozen time.Duration // how long frozen units stay in memory after GiveBack; 0: they end, as do those kept earlier
+	KeptMemory int64         // bytes for those units together
 
 	Why    string // for people
 	Reason string // Why without what changes all the time, for a list of decisions
@@ -164,7 +170,16 @@ func Decide(in Input, s State) (Decision, State) {
 	}
 	drop := in.Command.holds(in.Now) && in.Command.Drop || !ruleHolds(rules, RuleMemory)
 	d.GiveBack = s.keep(d.Cores, drop, p.GiveBack, in.Now)
+	if known && !drop && hasMemoryToSpare(in) {
+		d.KeepFrozen, d.KeptMemory = p.KeepFrozen, int64(keptShare*float64(s.total))
+	}
 	return d, s
+}
+
+// hasMemoryToSpare reports whether the machine is known to have enough available memory to keep frozen units.
+func hasMemoryToSpare(in Input) bool {
+	m := in.Seen.Memory
+	return m.Known(in.Now) && !m.None && m.Value.Total > 0 && float64(m.Value.Available) >= keptNeedsAvailable*float64(m.Value.Total)
 }
 
 // decideAlone decides for a machine without an owner.

@@ -95,6 +95,7 @@ func keys() []key {
 		wait("idle_locked", 0, func(v *Values) *time.Duration { return &v.IdleLocked }, higher),
 		wait("resume_after", 10*time.Second, func(v *Values) *time.Duration { return &v.Resume }, higher),
 		wait("give_back_after", 0, func(v *Values) *time.Duration { return &v.GiveBack }, lower),
+		wait("keep_frozen", 0, func(v *Values) *time.Duration { return &v.KeepFrozen }, lower),
 		flag("on_battery", func(v *Values) *bool { return &v.OnBattery }),
 		keyOf("min_charge", func(v *Values) *float64 { return &v.MinCharge }, share(100), showShare, higher),
 		keyOf("max_temperature", func(v *Values) *float64 { return &v.MaxTemperature }, degrees, showDegrees, cooler),
@@ -116,7 +117,7 @@ func Defaults() Values {
 		Away:  Use{Cores: Amount{N: 100, Percent: true}, Others: 0.25, Memory: 0.5, DiskWrite: 50 << 20, Network: 8 << 20},
 		Disk:  Unlimited, FreeMemory: 0.1,
 		Idle: 5 * time.Minute, IdleLocked: time.Minute, Resume: 5 * time.Minute, GiveBack: 10 * time.Minute,
-		MinCharge: 0.5, MaxTemperature: 90,
+		KeepFrozen: 12 * time.Hour, MinCharge: 0.5, MaxTemperature: 90,
 	}
 }
 

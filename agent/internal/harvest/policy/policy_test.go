@@ -51,7 +51,7 @@ func TestDefaults(t *testing.T) {
 	}
 	for name, want := range map[string]string{
 		"in_use.cores": "0", "away.cores": "100%", "idle": "5m", "idle_locked": "1m", "resume_after": "5m",
-		"give_back_after": "10m", "on_battery": "false", "native": "false", "metered": "false", "disk": "unlimited",
+		"give_back_after": "10m", "keep_frozen": "12h", "on_battery": "false", "native": "false", "metered": "false", "disk": "unlimited",
 	} {
 		if s, _ := p.Setting(name); s.Value != want {
 			t.Errorf("%s is %s by default, expected %s", name, s.Value, want)

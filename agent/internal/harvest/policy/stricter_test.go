@@ -32,7 +32,7 @@ func TestOwnerCanOnlyTighten(t *testing.T) {
 		"cores": {"1", "2"}, "others_cpu": {"5%", "50%"}, "memory": {"5%", "80%"}, "disk_write": {"1MiB/s", "unlimited"},
 		"network": {"1KiB/s", "unlimited"}, "disk": {"1GiB", "unlimited"}, "free_memory": {"50%", "5%"},
 		"idle": {"1h", "10s"}, "idle_locked": {"1h", "0s"}, "resume_after": {"1h", "10s"}, "give_back_after": {"1m", "1h"},
-		"on_battery": {"false", "true"}, "min_charge": {"90%", "5%"}, "max_temperature": {"60", "unlimited"},
+		"keep_frozen": {"0s", "20h"}, "on_battery": {"false", "true"}, "min_charge": {"90%", "5%"}, "max_temperature": {"60", "unlimited"},
 		"metered": {"false", "true"}, "presenting": {"false", "true"}, "hours": {"{mon: 18:00-24:00}", "{}"},
 		"exclusive": {`["zoom"]`, "[]"}, "native": {"false", "true"}, "keep_awake": {"false", "true"},
 		"submitters": {`["0123abcd"]`, "[]"}, "jobs": {`["render-*"]`, "[]"},

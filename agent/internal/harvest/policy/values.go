@@ -23,6 +23,7 @@ type Values struct {
 	IdleLocked time.Duration // the same while all sessions are locked
 	Resume     time.Duration // without input and other reasons, until frozen work goes on
 	GiveBack   time.Duration // frozen, until work goes back
+	KeepFrozen time.Duration // how long a frozen unit stays in memory after that; 0: not at all
 
 	OnBattery      bool
 	MinCharge      float64 // of the battery, 0 to 1
