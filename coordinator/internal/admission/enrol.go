@@ -49,7 +49,8 @@ type Service struct {
 	o   Options
 	log *slog.Logger
 
-	enrolling sync.Mutex // held from the look at a key's certificate until a new one is kept
+	enrolling sync.Mutex    // held from the look at a key's certificate until a new one is kept
+	retrying  chan struct{} // held from checking a retry against the others until it is stored
 
 	mu      sync.Mutex // guards everything below
 	pending map[jobs.JobID]*pending
@@ -58,7 +59,9 @@ type Service struct {
 // New returns the service. What was uploaded of jobs that were never admitted, the node forgot when it started.
 func New(o Options) (*Service, error) {
 	err := o.Store.UpdateBucket(bucketTokens, func(*bbolt.Bucket) error { return nil })
-	return &Service{o: o, log: o.Log.With("component", "admission"), pending: map[jobs.JobID]*pending{}}, err
+	return &Service{
+		o: o, log: o.Log.With("component", "admission"), retrying: make(chan struct{}, 1), pending: map[jobs.JobID]*pending{},
+	}, err
 }
 
 // Enrol redeems a token. A key gets one role, class and owner for good: peers go by the first certificate that they see of

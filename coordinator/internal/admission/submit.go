@@ -75,7 +75,7 @@ func (s *Service) Submit(ctx context.Context, req *gridv1.SubmitRequest) (*gridv
 	if err != nil || len(missing) > 0 {
 		return &gridv1.SubmitReply{Missing: missing}, err
 	}
-	if err := s.admit(ctx, env, req.GetChain().GetCertificates()); err != nil {
+	if err := s.admit(ctx, env, m, req); err != nil {
 		return nil, err
 	}
 	s.mu.Lock()
@@ -290,10 +290,22 @@ func (s *Service) takenBy(submitter jobs.KeyID) (bytes uint64) {
 }
 
 // admit countersigns and keeps the manifest.
-func (s *Service) admit(ctx context.Context, env record.Envelope, chain [][]byte) error {
+func (s *Service) admit(ctx context.Context, env record.Envelope, m *manifest.Manifest, req *gridv1.SubmitRequest) error {
+	if m.Rerun != nil {
+		select {
+		case s.retrying <- struct{}{}:
+			defer func() { <-s.retrying }()
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+		id := jobs.JobID(env.ID())
+		if err := s.checkRetry(id, m, req.GetKnownRuns()); err != nil {
+			return errors.Join(err, s.drop(id))
+		}
+	}
 	own := s.o.Identity()
 	env.Countersign(own.Key)
-	offer := records.Offer{Record: records.Record{Envelope: env}, Chains: [][][]byte{chain, own.Chain}}
+	offer := records.Offer{Record: records.Record{Envelope: env}, Chains: [][][]byte{req.GetChain().GetCertificates(), own.Chain}}
 	_, refused, err := s.o.Store.Add(ctx, []records.Offer{offer}, false)
 	if err == nil && len(refused) > 0 {
 		err = jobs.Errorf(jobs.Denied, "%s", refused[0].Reason)

@@ -15,9 +15,10 @@ import (
 
 func newHoldCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:     "hold JOB...",
-		Short:   "Start no more units of jobs",
-		Long:    "hold lets running units finish and starts no others until the job is released. A held job still expires.",
+		Use:   "hold JOB...",
+		Short: "Start no more units of jobs",
+		Long: "hold lets running units finish and starts no others until the job is released. It also holds the job's\n" +
+			"retries. A held job still expires.",
 		Example: "  gridctl hold delays",
 		Args:    someJobs,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -28,9 +29,10 @@ func newHoldCommand(a *app) *cobra.Command {
 
 func newReleaseCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:     "release JOB...",
-		Short:   "Resume held jobs",
-		Long:    "release resumes jobs. A job that was held because units failed then runs to its end, however many more fail.",
+		Use:   "release JOB...",
+		Short: "Resume held jobs",
+		Long: "release resumes jobs and their retries. A job that was held because units failed then runs to its end, however\n" +
+			"many more fail.",
 		Example: "  gridctl release delays",
 		Args:    someJobs,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -46,7 +48,8 @@ func newPriorityCommand(a *app) *cobra.Command {
 		Use:   "priority JOB N",
 		Short: "Change the order of your jobs",
 		Long: "priority sets a job's priority, from -100 to 100; the default is 0. Your job with the highest priority runs first,\n" +
-			"and equal ones take turns. It does not change your share of the pool. Flags go before JOB.",
+			"and equal ones take turns. It also applies to the job's retries. It does not change your share of the pool.\n" +
+			"Flags go before JOB.",
 		Example: "  gridctl priority delays 10",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 2 {

@@ -2,6 +2,8 @@ package gridclient
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"time"
 
 	"idlegrid/agent/peer"
@@ -10,21 +12,129 @@ import (
 	"idlegrid/jobs/record"
 )
 
-// ChangeControl changes the settings of a live job and publishes them.
+const (
+	// maxControlAttempts bounds how often a change is applied again because others changed the job at the same time.
+	maxControlAttempts = 8
+	// holdLead is the least by which a hold or release advances the sequence, so that it outranks simultaneous other changes.
+	holdLead = 2 * maxControlAttempts
+)
+
+// ChangeControl changes the settings of a live job and of its live retries. It calls change several times, which must only
+// set fields. Simultaneous changes of different settings all take effect.
 func (g *Client) ChangeControl(ctx context.Context, job records.Job, change func(*record.Control)) error {
 	if state := g.Ended(job.ID, job.Manifest.Expires); state != "" {
 		return jobs.Errorf(jobs.Denied, "job %s is %s", job.ID.Short(), state)
 	}
-	before := job.Control()
-	c := before
-	change(&c)
-	if c.Held && !before.Held {
-		if err := peer.RequireStewards(g.Members(), peer.RevisionControl, "hold"); err != nil {
-			return err
+	// The job itself comes first: a simultaneous Retry then either copies its new settings or is listed below.
+	if err := g.changeOneControl(ctx, job.ID, change); err != nil {
+		return err
+	}
+	for _, retry := range g.WithRetries(job)[1:] {
+		if g.Ended(retry.ID, retry.Manifest.Expires) != "" {
+			continue
+		}
+		if err := g.changeOneControl(ctx, retry.ID, change); err != nil {
+			return fmt.Errorf("change its retry %s: %w", retry.ID.Short(), err)
 		}
 	}
-	// The time orders this change after one that the peers asked by this client had not received yet.
-	c.Sequence = max(c.Sequence+1, uint64(time.Now().UnixMilli()))
-	_, err := g.Publish(ctx, job, record.TypeControl, c.Encode())
-	return err
+	return nil
+}
+
+// changeOneControl publishes a Control record. Such a record replaces all settings, and peers have no compare-and-swap. So it
+// reads the records back, and applies the change again on top of any that another command has published meanwhile.
+func (g *Client) changeOneControl(ctx context.Context, id jobs.JobID, change func(*record.Control)) error {
+	seen := map[jobs.Digest]bool{}
+	for _, known := range g.Store.IDs(records.Scope{}) {
+		seen[known] = true
+	}
+	job, err := g.Store.Job(id)
+	if err != nil {
+		return err
+	}
+	base := job.Control() // the newest settings that are not from this call
+	for range maxControlAttempts {
+		next := nextControl(base, job.Control().Sequence, change)
+		if next.Held && !base.Held {
+			if err := peer.RequireStewards(g.Members(), peer.RevisionControl, "hold"); err != nil {
+				return err
+			}
+		}
+		if _, err := g.Publish(ctx, job, record.TypeControl, next.Encode()); err != nil {
+			return err
+		}
+		if job, err = g.reloadJob(ctx, job); err != nil {
+			return fmt.Errorf("confirm the change: %w", err)
+		}
+		others, err := g.newControls(id, seen)
+		if err != nil {
+			return err
+		}
+		for _, other := range others {
+			if other != next && other.Replaces(&base) {
+				base = other
+			}
+		}
+		want, current := base, job.Control()
+		if next.Replaces(&current) { // the peers that answered have not received it yet
+			current = next
+		}
+		change(&want)
+		if want.Sequence = current.Sequence; want == current {
+			return nil
+		}
+	}
+	return jobs.WithHint(jobs.Errorf(jobs.Unavailable, "other commands keep changing job %s", id.Short()), "try again")
+}
+
+// nextControl applies a change to base, with a sequence above the newest known one.
+//
+// A hold or release uses the time, which orders it after changes that this client has not received. Other changes add only one,
+// so that they lose against a hold that they have missed, instead of lifting it even for a moment.
+func nextControl(base record.Control, newest uint64, change func(*record.Control)) record.Control {
+	next, opposite := base, base
+	opposite.Held = !base.Held
+	change(&next)
+	change(&opposite)
+	next.Sequence = newest + 1
+	if setsHeld := next.Held == opposite.Held; setsHeld {
+		next.Sequence = max(newest+holdLead, uint64(time.Now().UnixMilli()))
+	}
+	return next
+}
+
+// reloadJob fetches a job's settings and retries from peers to which Publish sends its records, starting with the coordinator.
+func (g *Client) reloadJob(ctx context.Context, job records.Job) (records.Job, error) {
+	first, others := audience(job, g.Members())
+	if i := slices.IndexFunc(first, func(m peer.Member) bool { return m.Role == peer.Coordinator }); i > 0 {
+		first[0], first[i] = first[i], first[0]
+	}
+	if err := g.loadJobsFrom(ctx, append(first, others...)); err != nil {
+		return job, err
+	}
+	return g.Store.Job(job.ID)
+}
+
+// newControls returns a job's Control records that are not in seen, and adds all new records to seen.
+func (g *Client) newControls(job jobs.JobID, seen map[jobs.Digest]bool) (controls []record.Control, err error) {
+	for _, id := range g.Store.IDs(records.Scope{}) {
+		if seen[id] {
+			continue
+		}
+		seen[id] = true
+		offer, err := g.Store.Get(id)
+		if err != nil {
+			return nil, err
+		}
+		if offer.Envelope.Type != record.TypeControl {
+			continue
+		}
+		c, err := record.DecodeControl(offer.Envelope.Payload)
+		if err != nil {
+			return nil, err
+		}
+		if c.Job == job {
+			controls = append(controls, *c)
+		}
+	}
+	return controls, nil
 }

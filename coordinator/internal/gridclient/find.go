@@ -152,8 +152,10 @@ func needsCoordinator(what string, err error) error {
 
 // LoadJobs fetches the manifests of this person's live jobs, and what ended any, from two peers: of two one may
 // be behind.
-func (g *Client) LoadJobs(ctx context.Context) error {
-	members := g.Members()
+func (g *Client) LoadJobs(ctx context.Context) error { return g.loadJobsFrom(ctx, g.Members()) }
+
+// loadJobsFrom is LoadJobs from the first two of the given peers that answer.
+func (g *Client) loadJobsFrom(ctx context.Context, members []peer.Member) error {
 	ask := func(ctx context.Context, i int) error { return g.pull(ctx, members[i], records.Scope{}) }
 	answers, err := question{enough: 2, hedge: hedgeAfter, ask: ask}.of(ctx, len(members))
 	if ctx.Err() != nil {

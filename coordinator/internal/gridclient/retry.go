@@ -3,6 +3,7 @@ package gridclient
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"slices"
 	"time"
@@ -17,6 +18,9 @@ import (
 
 // retrySuffix distinguishes the name of a retry, so that the plain name still means the original job.
 const retrySuffix = "-retry"
+
+// maxRetryAttempts bounds how often Retry starts over because another retry of the job was admitted first.
+const maxRetryAttempts = 4
 
 // Limits are new limits for retried units. A zero value keeps the limit of the previous run.
 type Limits struct {
@@ -47,7 +51,7 @@ func isRetryOf(retry, job records.Job) bool {
 }
 
 // Retry submits a job that reruns the failed units of job, or several if the list of units does not fit into one manifest. It
-// returns the jobs that were admitted, even after an error, and none if no unit has failed.
+// returns the jobs that were admitted, even after an error, and none if no unit has failed or another retry has them all.
 func (g *Client) Retry(ctx context.Context, job records.Job, limits Limits) (admitted []records.Job, err error) {
 	if job.Manifest.Submitter != g.ID() {
 		return nil, jobs.Errorf(jobs.Denied, "only the submitter of job %s can retry it", job.ID.Short())
@@ -55,6 +59,39 @@ func (g *Client) Retry(ctx context.Context, job records.Job, limits Limits) (adm
 	if state := g.Ended(job.ID, job.Manifest.Expires); state != "" {
 		return nil, jobs.WithHint(jobs.Errorf(jobs.Expired, "job %s is %s and cannot be retried", job.ID.Short(), state), "submit its job.yaml again")
 	}
+	for range maxRetryAttempts {
+		more, submitErr := g.submitRetries(ctx, job, limits)
+		admitted = append(admitted, more...)
+		if len(more) == 0 && jobs.KindOf(submitErr) != jobs.Exists {
+			return admitted, submitErr
+		}
+		if job, err = g.reloadJob(ctx, job); err == nil {
+			err = g.inheritControl(ctx, job, more)
+		}
+		if err != nil || jobs.KindOf(submitErr) != jobs.Exists {
+			return admitted, errors.Join(submitErr, err)
+		}
+	}
+	return admitted, jobs.WithHint(jobs.Errorf(jobs.Unavailable, "other commands keep retrying job %s", job.ID.Short()), "try again")
+}
+
+// inheritControl passes on a hold or priority that a job was given while its retries were being submitted.
+func (g *Client) inheritControl(ctx context.Context, job records.Job, retries []records.Job) error {
+	want := job.Control()
+	for _, retry := range retries {
+		if have := retry.Control(); have.Held == want.Held && have.Priority == want.Priority {
+			continue
+		}
+		if err := g.changeOneControl(ctx, retry.ID, func(c *record.Control) { c.Held, c.Priority = want.Held, want.Priority }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// submitRetries returns an error of kind jobs.Exists if the coordinator knows another retry of the same units.
+func (g *Client) submitRetries(ctx context.Context, job records.Job, limits Limits) (admitted []records.Job, err error) {
+	family := g.WithRetries(job) // before the snapshot, which then covers all of them
 	s, err := g.Snapshot(ctx, job)
 	if err != nil {
 		return nil, err
@@ -68,7 +105,10 @@ func (g *Client) Retry(ctx context.Context, job records.Job, limits Limits) (adm
 	if len(failed) == 0 {
 		return nil, nil
 	}
-	payloads, err := encodeRetries(retryTemplate(g.WithRetries(job), limits), job.ID, failed)
+	if job.Control().Held { // A new job cannot be held before its first units start.
+		return nil, jobs.WithHint(jobs.Errorf(jobs.Denied, "job %s is held and cannot be retried", job.ID.Short()), "gridctl release %s", job.ID.Short())
+	}
+	payloads, err := encodeRetries(retryTemplate(family, limits), job.ID, failed)
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +117,7 @@ func (g *Client) Retry(ctx context.Context, job records.Job, limits Limits) (adm
 		return nil, err
 	}
 	for _, payload := range payloads {
-		if _, err := g.SubmitManifest(ctx, payload, files); err != nil {
+		if _, err := g.submit(ctx, payload, files, family); err != nil {
 			return admitted, err
 		}
 		retry, err := g.Store.Job(jobs.JobID(jobs.DigestOf(payload)))
@@ -89,11 +129,12 @@ func (g *Client) Retry(ctx context.Context, job records.Job, limits Limits) (adm
 	return admitted, nil
 }
 
-// retryTemplate returns the original manifest with the name, time and limits of the next retry. It expires with the original.
+// retryTemplate returns the original manifest with the name, time, priority and limits of the next retry. It expires with the original.
 func retryTemplate(family []records.Job, limits Limits) *manifest.Manifest {
 	m, last := *family[0].Manifest, family[len(family)-1].Manifest
 	m.Name = m.Name[:min(len(m.Name), manifest.MaxName-len(retrySuffix))] + retrySuffix
 	m.Memory, m.Timeout = cmp.Or(limits.Memory, last.Memory), cmp.Or(limits.Timeout, last.Timeout)
+	m.Priority = family[0].Control().Priority
 	m.MaxFailures = 0 // A hold would leave units open, where no further retry could take them.
 	// A strictly later time orders the retries, and gives two otherwise equal ones different IDs.
 	m.Created = time.Unix(max(time.Now().Unix(), last.Created.Unix()+1), 0).UTC()

@@ -43,6 +43,11 @@ func (g *Client) Submit(ctx context.Context, build *manifest.Build) (*gridv1.Sub
 
 // SubmitManifest is Submit for an encoded manifest whose blobs come from anywhere.
 func (g *Client) SubmitManifest(ctx context.Context, payload []byte, files map[jobs.Blob]Source) (*gridv1.SubmitReply, error) {
+	return g.submit(ctx, payload, files, nil)
+}
+
+// submit also takes the runs that a retry is based on: see SubmitRequest.known_runs.
+func (g *Client) submit(ctx context.Context, payload []byte, files map[jobs.Blob]Source, knownRuns []records.Job) (*gridv1.SubmitReply, error) {
 	to, err := g.coordinator(ctx)
 	if err != nil {
 		return nil, needsCoordinator("submit", err)
@@ -51,6 +56,9 @@ func (g *Client) SubmitManifest(ctx context.Context, payload []byte, files map[j
 	defer cancel()
 	env := record.Sign(record.TypeManifest, payload, g.Identity().Key)
 	req := &gridv1.SubmitRequest{Manifest: env.ToProto(), Chain: &gridv1.Chain{Certificates: g.Identity().Chain}}
+	for _, run := range knownRuns {
+		req.KnownRuns = append(req.KnownRuns, run.ID[:])
+	}
 	id := jobs.JobID(env.ID())
 	for range uploadRounds {
 		reply, err := gridv1.NewCoordinatorClient(to.Conn).Submit(ctx, req)

@@ -277,7 +277,10 @@ type SubmitRequest struct {
 	// The submitter's certificate chain, which travels with the manifest.
 	Chain *Chain `protobuf:"bytes,2,opt,name=chain,proto3" json:"chain,omitempty"`
 	// Sent without a manifest: only check whether a job whose files have this many bytes would be too large.
-	CheckBytes    int64 `protobuf:"varint,3,opt,name=check_bytes,json=checkBytes,proto3" json:"check_bytes,omitempty"`
+	CheckBytes int64 `protobuf:"varint,3,opt,name=check_bytes,json=checkBytes,proto3" json:"check_bytes,omitempty"`
+	// For a retry: the IDs of the original job and of the retries that the submitter took into account. If another live retry has
+	// some of the same units, the coordinator refuses this one as already existing. Empty: no such check.
+	KnownRuns     [][]byte `protobuf:"bytes,4,rep,name=known_runs,json=knownRuns,proto3" json:"known_runs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -331,6 +334,13 @@ func (x *SubmitRequest) GetCheckBytes() int64 {
 		return x.CheckBytes
 	}
 	return 0
+}
+
+func (x *SubmitRequest) GetKnownRuns() [][]byte {
+	if x != nil {
+		return x.KnownRuns
+	}
+	return nil
 }
 
 type SubmitReply struct {
@@ -1071,12 +1081,14 @@ const file_grid_v1_coordinator_proto_rawDesc = "" +
 	"gossipKeys\x12\x14\n" +
 	"\x05peers\x18\x05 \x03(\tR\x05peers\x121\n" +
 	"\n" +
-	"packet_key\x18\x06 \x01(\v2\x12.grid.v1.PacketKeyR\tpacketKey\"\x85\x01\n" +
+	"packet_key\x18\x06 \x01(\v2\x12.grid.v1.PacketKeyR\tpacketKey\"\xa4\x01\n" +
 	"\rSubmitRequest\x12-\n" +
 	"\bmanifest\x18\x01 \x01(\v2\x11.grid.v1.EnvelopeR\bmanifest\x12$\n" +
 	"\x05chain\x18\x02 \x01(\v2\x0e.grid.v1.ChainR\x05chain\x12\x1f\n" +
 	"\vcheck_bytes\x18\x03 \x01(\x03R\n" +
-	"checkBytes\"\x8f\x01\n" +
+	"checkBytes\x12\x1d\n" +
+	"\n" +
+	"known_runs\x18\x04 \x03(\fR\tknownRuns\"\x8f\x01\n" +
 	"\vSubmitReply\x12'\n" +
 	"\amissing\x18\x01 \x03(\v2\r.grid.v1.BlobR\amissing\x12-\n" +
 	"\badmitted\x18\x02 \x01(\v2\x11.grid.v1.EnvelopeR\badmitted\x12\x16\n" +

@@ -1,0 +1,32 @@
+package admission
+
+import (
+	"bytes"
+	"slices"
+
+	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
+)
+
+// checkRetry refuses a retry if a live retry that its submitter did not know of has some of the same units. known lists the IDs
+// of the original job and its retries; older clients send none. The caller holds s.retrying.
+func (s *Service) checkRetry(id jobs.JobID, m *manifest.Manifest, known [][]byte) error {
+	if len(known) == 0 {
+		return nil
+	}
+	units := make(map[uint64]bool, len(m.Rerun.Units))
+	for _, n := range m.Rerun.Units {
+		units[n] = true
+	}
+	for _, other := range s.o.Store.Jobs(true) {
+		rerun := other.Manifest.Rerun
+		if rerun == nil || rerun.Of != m.Rerun.Of || other.Manifest.Submitter != m.Submitter || other.ID == id {
+			continue
+		}
+		isKnown := slices.ContainsFunc(known, func(k []byte) bool { return bytes.Equal(k, other.ID[:]) })
+		if !isKnown && slices.ContainsFunc(rerun.Units, func(n uint64) bool { return units[n] }) {
+			return jobs.Errorf(jobs.Exists, "job %s already retries these units", other.ID.Short())
+		}
+	}
+	return nil
+}
