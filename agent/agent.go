@@ -133,7 +133,7 @@ func New(ctx context.Context, o Options) (*Agent, error) {
 	}
 	a.steward = steward.New(steward.Options{
 		Store: a.node.Store, Self: a.node.ID(), Members: a.node.Members, Wake: a.node.Wake, Behind: a.node.Behind,
-		Lease: o.Lease, Learn: a.learn, Tell: a.tellSteward, Blobs: a.node.CountedBlobs, Log: o.Log,
+		Lease: o.Lease, Learn: a.learn, Tell: a.tellSteward, Summarize: a.askForSummary, Blobs: a.node.CountedBlobs, Log: o.Log,
 	})
 	gridv1.RegisterStewardServer(a.node.Server, a.steward)
 	gridv1.RegisterControlServer(a.node.Server, &control{agent: a})
@@ -296,6 +296,14 @@ func (a *Agent) tellSteward(ctx context.Context, to peer.Member, req *gridv1.Exc
 		return nil, err
 	}
 	return gridv1.NewStewardClient(conn).Exchange(ctx, req)
+}
+
+func (a *Agent) askForSummary(ctx context.Context, from peer.Member, req *gridv1.SummaryRequest) (*gridv1.SummaryReply, error) {
+	conn, err := a.node.Dialer.Conn(from.Address, from.ID)
+	if err != nil {
+		return nil, err
+	}
+	return gridv1.NewStewardClient(conn).Summary(ctx, req)
 }
 
 // Close releases everything. Twice is harmless.

@@ -61,7 +61,8 @@
 // The next attempt of a bundle is the lowest number that no failure of its open units has. It is neither the
 // number of failed attempts nor one more than the highest: where units of a bundle fail in different
 // attempts the first may have been used, so that the unit would fail for ever in that attempt, and the second
-// can be driven beyond all bounds by one false report.
+// can be driven beyond all bounds by one false report. Failures with the same attempt number count as one attempt, so a
+// steward keeps a faulty agent's failure from counting by leasing the retry under the same number; see History.
 //
 // # What it cost
 //

@@ -26,6 +26,7 @@ func (l *Ledger) Forget(id jobs.Digest, r *record.Report) {
 		gone.hour.CPU[OverheadCPU] -= gone.overhead
 	}
 	delete(l.reports, id)
+	l.removeFromHistory(gone)
 	if l.uses[gone.platform]--; l.uses[gone.platform] == 0 {
 		delete(l.uses, gone.platform)
 		delete(l.platforms, *gone.platform)

@@ -23,6 +23,7 @@ type Ledger struct {
 	hours     map[uint32]*HourSpend  // a part of the tally
 	lost      map[uint64][]lostRun   // by unit, sorted; few have any
 	lineages  map[end]record.Lineage // of entries that did not begin their unit; few did not
+	histories map[*author]*history
 	cancelled bool
 	sealed    bool
 
@@ -58,6 +59,7 @@ type report struct {
 	lost     uint64     // microseconds
 	overhead uint64
 	said     Said
+	results  results
 
 	unavailable bool // its pack is lost
 }
@@ -101,6 +103,7 @@ func New(terms Terms) *Ledger {
 		hours:     map[uint32]*HourSpend{},
 		lost:      map[uint64][]lostRun{},
 		lineages:  map[end]record.Lineage{},
+		histories: map[*author]*history{},
 		bundles:   make([]bundle, terms.bundles()),
 	}
 	l.openBits = make([]uint64, (len(l.bundles)+wordBits-1)/wordBits)
@@ -133,7 +136,7 @@ func (l *Ledger) AddReport(id jobs.Digest, r *record.Report, owner string) (bool
 	}
 	added := l.addReport(report{
 		id: id, author: by, platform: &platform{r.Runtime, r.Platform}, pack: r.Pack, hour: l.hour(r.Hour),
-		lost: micros(r.Lost), overhead: micros(r.Overhead), said: saidIn(r),
+		lost: micros(r.Lost), overhead: micros(r.Overhead), said: saidIn(r), results: resultsOf(entries, r.Hour, r.Counter),
 	})
 	l.addLineages(added, r)
 	l.insert(added, entries)
@@ -227,7 +230,9 @@ func (l *Ledger) addReport(r report) *report {
 	l.platforms[*r.platform] = r.platform
 	l.uses[r.platform]++
 	r.unavailable = l.unavailable[r.id]
+	r.results.unconfirmed, r.results.refuted = 0, 0
 	l.reports[r.id] = &r
+	l.addToHistory(&r)
 	r.account()
 	return &r
 }
@@ -373,6 +378,7 @@ func (l *Ledger) count(i uint64, entries []entry, unit uint64, by int) {
 		l.tally.cpu += n * micros(entries[i].times.CPU)
 	}
 	l.account(entries, unit, &v, n)
+	countFailures(entries, &v, n)
 	if v.status == Open {
 		l.setOpen(i, l.bundles[i].open+n)
 	}
@@ -396,6 +402,7 @@ func (l *Ledger) recount() {
 	}
 	for _, r := range l.reports {
 		r.account()
+		r.results.unconfirmed, r.results.refuted = 0, 0
 	}
 	for unit := range l.lost { // as if nothing else were known of them
 		l.account(nil, unit, &verdict{status: Open}, 1)

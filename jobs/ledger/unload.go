@@ -6,7 +6,7 @@ import (
 )
 
 // Unload frees what the ledger holds for each unit, which is nearly all of its memory, and returns the number of entries
-// freed. The ledger's answers do not change. Counts, Account, Said and NextOpen work without the entries. A method that needs
+// freed. The ledger's answers do not change. Counts, Account, Said, History and NextOpen work without the entries. A method that needs
 // them first calls read for each report. If read returns nil, the ledger continues without that report.
 func (l *Ledger) Unload(read func(id jobs.Digest) *record.Report) (entries int) {
 	for i := range l.bundles {

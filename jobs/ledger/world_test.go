@@ -2,6 +2,7 @@ package ledger_test
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"testing"
 	"time"
@@ -216,10 +217,11 @@ type view struct {
 	failedBy [][]jobs.AgentID
 	account  []ledger.HourSpend
 	next     []string
+	history  map[jobs.AgentID]ledger.History
 }
 
 func viewOf(l *ledger.Ledger) view {
-	v := view{account: l.Account()}
+	v := view{account: l.Account(), history: maps.Collect(l.Histories())}
 	for _, now := range []time.Time{before, expires.Add(1)} {
 		for unit := uint64(firstUnit); unit < firstUnit+nUnits; unit++ {
 			v.units = append(v.units, l.Unit(unit, now))

@@ -2,6 +2,7 @@ package steward
 
 import (
 	"iter"
+	"maps"
 	"slices"
 	"time"
 )
@@ -14,17 +15,14 @@ const (
 	otherAgentsFirst = time.Minute
 )
 
-// assign leases bundles to the agent.
+// assign fills the agent's free slots.
 func (r *round) assign() {
 	wanted := r.leaseSize()
 	if wanted == 0 {
 		return
 	}
 	for bundle := range r.candidates() {
-		if r.session.claimed[bundle] || r.isReservedForOthers(bundle) {
-			continue
-		}
-		r.lease(bundle)
+		r.lease(bundle, int(r.job.Bundle))
 		if wanted--; wanted == 0 {
 			return
 		}
@@ -36,7 +34,8 @@ func (r *round) assign() {
 func (r *round) leaseSize() int {
 	slots, bundleSize := uint64(min(r.ask.Slots, MaxLease)), uint64(r.job.Bundle)
 	units := slots
-	if r.ask.UnitTime > 0 {
+	onlyFailed := r.standing.RecentFailures > 0 && r.blame.excuses(r.ask.Agent) // Its unit time is that of failures.
+	if r.ask.UnitTime > 0 && !onlyFailed {
 		units *= max(1, uint64(leaseWork/r.ask.UnitTime))
 	}
 	halfShare := r.unleasedUnits(r.ledger, r.now) / (2 * uint64(len(r.leases.sessions)))
@@ -44,15 +43,35 @@ func (r *round) leaseSize() int {
 	return min(int((units+bundleSize-1)/bundleSize), MaxLease-len(r.session.leased))
 }
 
-// candidates iterates over the open bundles without a lessee, in the order in which they are leased. A candidate stays in the
-// backlog unless the caller leases it.
+// candidates iterates over the bundles without a lessee that the agent may get, in the order in which it should get them.
+//
+// Failed bundles normally come first, because their retries show whether the job or an agent is at fault. An agent that is in
+// doubt itself gets them last: it needs units that are likely to succeed.
 func (r *round) candidates() iter.Seq[uint64] {
+	backlog := r.leases.backlogByAge()
+	hasFailed := func(bundle uint64) bool { return len(r.failedRuns(bundle)) > 0 }
+	failed := filter(backlog, hasFailed)
+	released := filter(backlog, func(bundle uint64) bool { return !hasFailed(bundle) })
+
+	order := []iter.Seq[uint64]{failed, released, r.newBundles()}
+	if r.blame.excuses(r.ask.Agent) || r.standing.RecentFailures > 0 && r.blame.hopeful {
+		order = []iter.Seq[uint64]{released, r.newBundles(), failed}
+	}
 	return func(yield func(uint64) bool) {
-		for _, bundle := range r.leases.backlogByAge() {
-			if !yield(bundle) {
-				return
+		for _, group := range order {
+			for bundle := range group {
+				available := !r.leases.isLeased(bundle) && !r.session.claimed[bundle] && !r.isReservedForOthers(bundle)
+				if available && !yield(bundle) {
+					return
+				}
 			}
 		}
+	}
+}
+
+// newBundles iterates over the open bundles that are neither leased nor in the backlog, and moves each to the backlog.
+func (r *round) newBundles() iter.Seq[uint64] {
+	return func(yield func(uint64) bool) {
 		// The second pass finds bundles that were closed and have reopened, as after a revocation.
 		for _, from := range []uint64{r.nextNew, 0} {
 			for bundle := range openBundles(r.ledger, from, r.now) {
@@ -60,6 +79,16 @@ func (r *round) candidates() iter.Seq[uint64] {
 				if r.leases.enqueue(bundle, r.now) && !yield(bundle) {
 					return
 				}
+			}
+		}
+	}
+}
+
+func filter(bundles []uint64, keep func(uint64) bool) iter.Seq[uint64] {
+	return func(yield func(uint64) bool) {
+		for _, bundle := range bundles {
+			if keep(bundle) && !yield(bundle) {
+				return
 			}
 		}
 	}
@@ -75,22 +104,32 @@ func (r *round) isReservedForOthers(bundle uint64) bool {
 	if entry.last.agent == r.ask.Agent && r.isOverdue(bundle, entry.last.since, r.now) {
 		return r.ask.Others(nil)
 	}
-	failedBy := r.ledger.FailedBy(bundle)
-	return slices.Contains(failedBy, r.ask.Agent) && r.ask.Others(failedBy)
+	failures := r.failedRuns(bundle)
+	if failures[r.ask.Agent] == 0 {
+		return false
+	}
+	return r.blame.excuses(r.ask.Agent) || r.ask.Others(slices.AppendSeq(r.blame.withheldAgents(), maps.Keys(failures)))
 }
 
-// lease grants the agent a bundle of the backlog.
-func (r *round) lease(bundle uint64) {
-	g := grant{agent: r.ask.Agent, since: r.now}
-	if entry := r.leases.backlog[bundle]; entry.last.agent == g.agent && !slices.Contains(r.ledger.FailedBy(bundle), g.agent) {
+// lease grants the agent a bundle of the backlog, to run at most maxUnits of its open units.
+func (r *round) lease(bundle uint64, maxUnits int) {
+	entry, failures := r.leases.backlog[bundle], r.failedRuns(bundle)
+	g := grant{agent: r.ask.Agent, since: r.now, attempt: r.nextAttempt(bundle, failures)}
+	for _, runs := range failures {
+		g.failures += runs
+	}
+	if g.failures > 0 && g.failures == entry.last.failures {
+		g.attempt = entry.last.attempt // The last run was interrupted, and its checkpoints are valid only under its number.
+	}
+	if entry.last.agent == g.agent && failures[g.agent] == 0 {
 		g.since = entry.resumedSince(r.now)
 	}
 	r.leases.add(bundle, g)
 
-	run := Run{First: bundle, Count: 1, Attempt: r.ledger.Attempt(bundle)}
-	_, size := r.job.BundleUnits(bundle)
-	if open := r.ledger.OpenUnits(bundle, r.now); uint64(len(open)) < size {
-		run.Units = open
+	run := Run{First: bundle, Count: 1, Attempt: g.attempt, Trial: r.needsTrial(g.attempt, failures)}
+	open := r.ledger.OpenUnits(bundle, r.now)
+	if _, size := r.job.BundleUnits(bundle); uint64(min(len(open), maxUnits)) < size {
+		run.Units = open[:min(len(open), maxUnits)]
 	}
 	r.answer.lend = appendRun(r.answer.lend, run)
 }

@@ -76,13 +76,18 @@ func askFromProto(agent jobs.AgentID, req *gridv1.ExchangeRequest, members []pee
 	}
 	return Ask{
 		Agent: agent, Held: held, Slots: req.GetSlots(),
-		UnitTime: time.Duration(min(req.GetUnitUs(), maxUnitUs)) * time.Microsecond,
-		Others: func(but []jobs.AgentID) bool {
-			return slices.ContainsFunc(members, func(m peer.Member) bool {
-				return offersCores(m) && m.ID != agent && !slices.Contains(but, m.ID)
-			})
-		},
+		UnitTime:     time.Duration(min(req.GetUnitUs(), maxUnitUs)) * time.Microsecond,
+		FailedTrials: req.GetFailedTrials(), Others: othersIn(members, agent),
 	}, nil
+}
+
+// othersIn returns the Ask.Others function for an agent.
+func othersIn(members []peer.Member, agent jobs.AgentID) func([]jobs.AgentID) bool {
+	return func(but []jobs.AgentID) bool {
+		return slices.ContainsFunc(members, func(m peer.Member) bool {
+			return offersCores(m) && m.ID != agent && !slices.Contains(but, m.ID)
+		})
+	}
 }
 
 // lend passes a request to the shard's lender and fills in the reply.
@@ -100,12 +105,15 @@ func (s *Steward) lend(job records.Job, at place, ask Ask, checkpoints brought, 
 		}
 		answer := l.exchange(ask, led, now)
 		reply.Lend, reply.Drop = runsToProto(answer.lend), runsToProto(answer.drop)
-		reply.Open, reply.OnHold = counts.Open, l.onHold
+		reply.Open, reply.OnHold, reply.Health = counts.Open, l.onHold, answer.health
+		if answer.askAgainIn > 0 {
+			reply.AgainMs = min(reply.GetAgainMs(), uint32(answer.askAgainIn.Milliseconds())+1)
+		}
 
 		checkpoints.lent = answer.lend
-		s.notes.prune(at.shard, led, now)
+		s.notes.prune(at.shard, job.Manifest, led, now)
 		reply.Settled = s.takeNotes(l, job.Manifest, led, ask.Agent, checkpoints, false, now)
-		reply.Checkpoints = s.notes.of(at.shard, job.Manifest, answer.lend)
+		reply.Checkpoints = s.notes.of(at.shard, job.Manifest, led, answer.lend)
 	})
 	if wait := l.opensIn(now); wait > 0 {
 		reply.AgainMs = uint32(wait.Milliseconds()) + 1

@@ -8,6 +8,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
+	gridv1 "idlegrid/proto/grid/v1"
 )
 
 const (
@@ -24,6 +25,8 @@ type Ask struct {
 	Held     []Run
 	Slots    uint32
 	UnitTime time.Duration // measured on the agent; 0 if not known yet
+	// FailedTrials lists the bundles in which a unit failed under a trial lease.
+	FailedTrials []uint64
 	// Others reports whether the pool has an agent that offers cores, apart from this one and the listed ones.
 	Others func(but []jobs.AgentID) bool
 }
@@ -32,6 +35,9 @@ type Ask struct {
 type answer struct {
 	lend []Run // new leases
 	drop []Run // held bundles that the agent must stop running
+
+	health     gridv1.AgentHealth
+	askAgainIn time.Duration // when the agent may get work that it was refused now; 0 if unknown
 }
 
 // lender decides which agent runs which bundle of one shard. It reads no clock and does no I/O, and it is not safe for
@@ -45,6 +51,10 @@ type lender struct {
 	claimsUntil time.Time // until then such leases may be alive, so agents may claim them
 	original    bool      // no other lender has leased any of the shard
 
+	trials *trialLog
+	doubt  doubt
+	probes map[jobs.AgentID]*probeSchedule // of the agents from which work is withheld
+
 	onHold       bool // the job was held at the last exchange
 	lastExchange time.Time
 	sync         syncState
@@ -54,7 +64,8 @@ type lender struct {
 func newLender(job *manifest.Manifest, shard uint32, opensAt time.Time, ttl time.Duration) *lender {
 	first, _ := job.ShardRange(shard)
 	return &lender{
-		job: job, leases: newLeaseTable(ttl), nextNew: first, opensAt: opensAt, claimsUntil: opensAt.Add(ttl), sync: newSyncState(),
+		job: job, leases: newLeaseTable(ttl), nextNew: first, opensAt: opensAt, claimsUntil: opensAt.Add(ttl),
+		trials: newTrialLog(), probes: map[jobs.AgentID]*probeSchedule{}, sync: newSyncState(),
 	}
 }
 
@@ -65,7 +76,10 @@ type round struct {
 	session *session
 	ledger  *ledger.Ledger
 	now     time.Time
-	answer  answer
+
+	blame    *blame
+	standing standing // of the asking agent
+	answer   answer
 }
 
 // exchange renews the leases that an agent still holds, releases its others, and fills its free slots.
@@ -73,9 +87,22 @@ func (l *lender) exchange(ask Ask, led *ledger.Ledger, now time.Time) answer {
 	l.lastExchange = now
 	l.leases.expire(now)
 	r := round{lender: l, ask: ask, session: l.leases.session(ask.Agent, now), ledger: led, now: now}
+	r.recordFailedTrials()
 	r.renew()
 	l.pruneBacklog(led, now)
-	if ask.Slots > 0 && l.opensIn(now) <= 0 {
+
+	r.blame = l.assessBlame(led, ask.Agent, ask.Others, now)
+	r.standing, r.answer.health = r.blame.standings[ask.Agent], r.blame.health(ask.Agent)
+	withheld := r.blame.withholds(ask.Agent)
+	if !withheld {
+		delete(l.probes, ask.Agent)
+	}
+
+	switch {
+	case ask.Slots == 0 || l.opensIn(now) > 0:
+	case withheld:
+		r.probe()
+	default:
 		r.assign()
 	}
 	return r.answer
@@ -122,6 +149,19 @@ func openBundles(led *ledger.Ledger, from uint64, now time.Time) iter.Seq[uint64
 		bundle, ok := led.NextOpen(from, now)
 		for ok && yield(bundle) {
 			bundle, ok = led.NextOpen(bundle+1, now)
+		}
+	}
+}
+
+// eachUnit iterates over the units of one of the shard's bundles.
+func eachUnit(led *ledger.Ledger, bundle uint64) iter.Seq[uint64] {
+	return func(yield func(uint64) bool) {
+		terms := led.Terms()
+		first := bundle * uint64(terms.Bundle)
+		for unit := first; unit < min(first+uint64(terms.Bundle), terms.First+terms.Units); unit++ {
+			if !yield(unit) {
+				return
+			}
 		}
 	}
 }

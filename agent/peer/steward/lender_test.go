@@ -79,6 +79,9 @@ func (b *table) lends(who int, slots uint32, held []uint64, want ...uint64) {
 
 // send runs an exchange at the current time.
 func (b *table) send(ask Ask) (lend, drop []Run) {
+	if ask.Others == nil {
+		ask.Others = others(b.others)
+	}
 	answer := b.l.exchange(ask, b.led, b.now)
 	return answer.lend, answer.drop
 }
@@ -113,6 +116,11 @@ func (b *table) check() {
 // report adds a report about some units of a bundle, all of them where none is named.
 func (b *table) report(who int, bundle uint64, failed bool, units ...uint64) {
 	b.t.Helper()
+	b.reportAttempt(who, bundle, b.led.Attempt(bundle), failed, units...)
+}
+
+func (b *table) reportAttempt(who int, bundle uint64, attempt uint32, failed bool, units ...uint64) {
+	b.t.Helper()
 	if len(units) == 0 {
 		first, n := b.m.BundleUnits(bundle)
 		for u := first; u < first+n; u++ {
@@ -120,7 +128,7 @@ func (b *table) report(who int, bundle uint64, failed bool, units ...uint64) {
 		}
 	}
 	b.counter++
-	br := record.BundleReport{Bundle: bundle, Attempt: b.led.Attempt(bundle)}
+	br := record.BundleReport{Bundle: bundle, Attempt: attempt}
 	for _, u := range units {
 		r := record.UnitReport{Unit: u, Outcome: jobs.DigestOf([]byte("outcome"))}
 		if failed {
@@ -239,8 +247,9 @@ func TestWhatAllFailed(t *testing.T) {
 
 // A steward that took over knows from the records who failed what.
 func TestWhoeverFailedUnderAnotherSteward(t *testing.T) {
-	b := newTable(t, 3, 1)
+	b := newTable(t, 4, 1)
 	b.report(1, 0, true)
+	b.done(2, 3)
 	b.lends(1, 1, nil, 1)
 	b.lends(2, 1, nil, 0)
 }
@@ -249,9 +258,9 @@ func TestWhoeverFailedUnderAnotherSteward(t *testing.T) {
 func TestOpenUnitsOnly(t *testing.T) {
 	b := newTable(t, 8, 4)
 	b.lends(1, 8, nil, 0, 1)
-	b.report(1, 0, false, 0, 2)
 	b.report(1, 0, true, 3)
 	b.report(1, 1, true, 4, 5, 6, 7)
+	b.report(1, 0, false, 0, 2)
 	b.lends(1, 8, nil)
 	lend, _ := b.ask(2, 8)
 	want := []Run{{First: 0, Count: 1, Attempt: 1, Units: []uint64{1, 3}}, {First: 1, Count: 1, Attempt: 1}}
@@ -369,6 +378,7 @@ func TestLeaseSizes(t *testing.T) {
 func TestRuns(t *testing.T) {
 	b := newTable(t, 9, 2)
 	b.report(3, 1, true)
+	b.others = 0
 	lend, _ := b.ask(1, 99)
 	want := []Run{{First: 0, Count: 1}, {First: 1, Count: 1, Attempt: 1}, {First: 2, Count: 3}}
 	if fmt.Sprint(lend) != fmt.Sprint(want) {

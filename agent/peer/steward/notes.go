@@ -67,6 +67,8 @@ type notebook struct {
 
 	pruned map[jobs.ShardID]time.Time // when those of units that are open no more were last forgotten
 	told   map[jobs.ShardID]calls     // other stewards
+
+	warnedAt time.Time // when a refused note was last logged
 }
 
 func newNotebook() notebook {
@@ -159,12 +161,14 @@ func (b *notebook) drop(n *note) {
 	b.total--
 }
 
-// dropShard forgets the notes of a shard, all or those of units that pass.
-func (b *notebook) dropShard(shard jobs.ShardID, pass func(unit uint64) bool) {
+// dropShard forgets the notes of a shard that match.
+func (b *notebook) dropShard(shard jobs.ShardID, match func(*note) bool) {
 	var gone []*note
-	for unit, list := range b.units[shard] {
-		if pass(unit) {
-			gone = append(gone, list...)
+	for _, list := range b.units[shard] {
+		for _, n := range list {
+			if match(n) {
+				gone = append(gone, n)
+			}
 		}
 	}
 	for _, n := range gone {
@@ -176,7 +180,7 @@ func (b *notebook) dropShard(shard jobs.ShardID, pass func(unit uint64) bool) {
 func (b *notebook) dropAll(pass func(jobs.ShardID) bool) {
 	for shard := range b.units {
 		if pass(shard) {
-			b.dropShard(shard, func(uint64) bool { return true })
+			b.dropShard(shard, func(*note) bool { return true })
 		}
 	}
 }
@@ -193,7 +197,7 @@ func (b *notebook) all(shard jobs.ShardID) (out []*gridv1.Record) {
 
 // of returns the notes that go with a lease, the newest first: those of the attempt that is lent. Where a unit failed
 // its checkpoint may be why, so the next attempt begins anew. Where lessees brought some there are no others.
-func (b *notebook) of(shard jobs.ShardID, m *manifest.Manifest, lent []Run) (out []*gridv1.Record) {
+func (b *notebook) of(shard jobs.ShardID, m *manifest.Manifest, led *ledger.Ledger, lent []Run) (out []*gridv1.Record) {
 	if len(b.units[shard]) == 0 {
 		return nil
 	}
@@ -206,14 +210,26 @@ func (b *notebook) of(shard jobs.ShardID, m *manifest.Manifest, lent []Run) (out
 	bytes := 0
 	for unit, list := range b.units[shard] {
 		attempt, ok := attempts[m.BundleOf(unit)]
+		if !ok {
+			continue
+		}
+		list = slices.DeleteFunc(slices.Clone(list), func(n *note) bool { return !isUsable(n, m, led) })
 		for _, n := range list {
-			if ok && n.Attempt == attempt && n.lessee == list[0].lessee && bytes+n.Size() <= maxGiven {
+			if n.Attempt == attempt && n.lessee == list[0].lessee && bytes+n.Size() <= maxGiven {
 				bytes += n.Size()
 				out = append(out, n.ToProto())
 			}
 		}
 	}
 	return out
+}
+
+// isUsable reports whether a run may resume from a checkpoint. An attempt number is reused after an excused failure, but the
+// checkpoints of the agent that failed are not: one of them may be the cause.
+func isUsable(n *note, m *manifest.Manifest, led *ledger.Ledger) bool {
+	bundle := m.BundleOf(n.Unit)
+	next := led.Attempt(bundle)
+	return n.Attempt == next || n.Attempt < next && led.FailedRuns(bundle)[n.Author] == 0
 }
 
 // brought is what an agent brings of checkpoints.
@@ -263,9 +279,9 @@ func (s *Steward) vet(shard jobs.ShardID, m *manifest.Manifest, who jobs.AgentID
 func (s *Steward) refused(shard jobs.ShardID, who jobs.AgentID, why error) {
 	now := time.Now()
 	s.mu.Lock()
-	again := !s.warned.IsZero() && now.Sub(s.warned) < refusedEvery
+	again := !s.notes.warnedAt.IsZero() && now.Sub(s.notes.warnedAt) < refusedEvery
 	if !again {
-		s.warned = now
+		s.notes.warnedAt = now
 	}
 	s.mu.Unlock()
 	if !again {
@@ -287,7 +303,7 @@ func (s *Steward) takeNotes(l *lender, m *manifest.Manifest, led *ledger.Ledger,
 	for _, n := range b.fresh {
 		bundle := m.BundleOf(n.Unit)
 		lessee := b.had(l, bundle, who)
-		if open[n.Unit] && n.Attempt == led.Attempt(bundle) && (lessee || n.Attempt == 0 && l.mayBeElsewhere(bundle, aside)) {
+		if open[n.Unit] && isUsable(n, m, led) && (lessee || n.Attempt == 0 && l.mayBeElsewhere(bundle, aside)) {
 			n.lessee = lessee || b.elsewhere || s.notes.believes(b.shard, n.Unit, who)
 			s.notes.add(n)
 		}
@@ -326,13 +342,13 @@ func (l *lender) mayBeElsewhere(bundle uint64, aside bool) bool {
 	return !leasedHere && (aside || !l.original)
 }
 
-// prune forgets the notes of a shard's units that are open no more, now and then.
-func (b *notebook) prune(shard jobs.ShardID, led *ledger.Ledger, now time.Time) {
+// prune forgets, at most once a second, the notes of a shard's closed units and failed runs.
+func (b *notebook) prune(shard jobs.ShardID, m *manifest.Manifest, led *ledger.Ledger, now time.Time) {
 	if len(b.units[shard]) == 0 || now.Sub(b.pruned[shard]) < wakePeriod {
 		return
 	}
 	b.pruned[shard] = now
-	b.dropShard(shard, func(unit uint64) bool { return led.Unit(unit, now).Status != ledger.Open })
+	b.dropShard(shard, func(n *note) bool { return led.Unit(n.Unit, now).Status != ledger.Open || !isUsable(n, m, led) })
 }
 
 // aside takes the notes of an agent that another steward of the shard lends to: should both be gone at once, this one
@@ -346,7 +362,7 @@ func (s *Steward) aside(job records.Job, at place, who jobs.AgentID, b brought, 
 		l = nil
 	}
 	return s.o.Store.WithLedger(at.shard, func(led *ledger.Ledger) {
-		s.notes.prune(at.shard, led, now)
+		s.notes.prune(at.shard, job.Manifest, led, now)
 		reply.Settled = s.takeNotes(l, job.Manifest, led, who, b, true, now)
 	})
 }

@@ -200,6 +200,8 @@ func TestNotesOfAFailedAttempt(t *testing.T) {
 		j, shard := b.lentJob()
 		b.bring(1, shard, &gridv1.ExchangeRequest{Held: holds(0)}, b.note(b.agents[1], j, 0, 1))
 		b.report(1, j, true, 0)
+		b.report(1, j, false, 8) // Both agents are proven, so the failure counts.
+		b.report(2, j, false, 9)
 		b.bring(1, shard, &gridv1.ExchangeRequest{})
 		reply := b.ask(2, shard, 1)
 		if runs := reply.GetLend(); len(runs) != 1 || runs[0].GetFirst() != 0 || runs[0].GetAttempt() != 1 || len(given(t, reply)) != 0 {
@@ -213,6 +215,26 @@ func TestNotesOfAFailedAttempt(t *testing.T) {
 		b.bring(3, shard, &gridv1.ExchangeRequest{}, b.note(b.agents[3], j, 0, 11, second))
 		if reply := b.ask(3, shard, 10); !slices.Equal(given(t, reply), []uint64{2}) {
 			t.Errorf("the next agent is lent it with %v: only who ran the second attempt may say how far it came", given(t, reply))
+		}
+	})
+}
+
+// After an excused failure the attempt number stays, but only the new run's checkpoints are passed on.
+func TestNotesOfAnExcusedFailure(t *testing.T) {
+	inBench(t, func(t *testing.T, b *bench) {
+		j, shard := b.lentJob()
+		b.report(2, j, false, 1, 2, 3, 4, 5, 6, 7, 8, 9)
+		b.bring(1, shard, &gridv1.ExchangeRequest{Held: holds(0)}, b.note(b.agents[1], j, 0, 7), b.note(b.agents[1], j, 0, 8))
+		b.report(1, j, true, 0)
+		b.ask(1, shard, 0)
+		reply := b.ask(2, shard, 1)
+		if runs := reply.GetLend(); len(runs) != 1 || runs[0].GetAttempt() != 0 || len(given(t, reply)) != 0 {
+			t.Fatalf("leased %v with %v", runs, given(t, reply))
+		}
+		time.Sleep(time.Second)
+		b.bring(2, shard, &gridv1.ExchangeRequest{}, b.note(b.agents[2], j, 0, 1))
+		if reply := b.ask(3, shard, 1); !slices.Equal(given(t, reply), []uint64{1}) {
+			t.Errorf("the next agent gets the checkpoints %v", given(t, reply))
 		}
 	})
 }

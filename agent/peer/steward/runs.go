@@ -16,6 +16,7 @@ type Run struct {
 	Count   uint32
 	Attempt uint32
 	Units   []uint64 // only with Count 1: the units to run; empty means the whole bundle
+	Trial   bool     // only in new leases: the agent names the bundle in Ask.FailedTrials instead of reporting a failure
 }
 
 // eachBundle iterates over the bundles of runs, each with its attempt number.
@@ -42,7 +43,7 @@ func appendRun(runs []Run, next Run) []Run {
 
 func (r Run) isContinuedBy(next Run) bool {
 	wholeBundles := r.Units == nil && next.Units == nil
-	return wholeBundles && r.First+uint64(r.Count) == next.First && r.Attempt == next.Attempt
+	return wholeBundles && r.First+uint64(r.Count) == next.First && r.Attempt == next.Attempt && r.Trial == next.Trial
 }
 
 // heldFromProto decodes the list of bundles that an agent holds, and rejects one that is too long.
@@ -61,7 +62,7 @@ func heldFromProto(list []*gridv1.Run) ([]Run, error) {
 func runsToProto(runs []Run) []*gridv1.Run {
 	var list []*gridv1.Run
 	for _, run := range runs {
-		list = append(list, &gridv1.Run{First: run.First, Count: run.Count, Attempt: run.Attempt, Units: run.Units})
+		list = append(list, &gridv1.Run{First: run.First, Count: run.Count, Attempt: run.Attempt, Units: run.Units, Trial: run.Trial})
 	}
 	return list
 }

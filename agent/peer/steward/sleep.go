@@ -16,6 +16,13 @@ const beatEvery = 5 * time.Second
 // new jobs since the last check.
 const takeOverEvery = time.Minute
 
+// watchState is what Watch remembers between its checks.
+type watchState struct {
+	tookOverAt time.Time // of the last check for shards without a lender; zero if the pool has changed since
+	awakeAt    time.Time // of the last check, by the wall clock; zero before the first
+	slept      bool      // the machine was suspended since then
+}
+
 // Watch notices, until ctx ends, that this machine has slept, and calls woke then, which must neither block nor call the
 // steward. It also forgets the leases of shards that another steward lends now, takes over those that nobody lends any more,
 // and wakes others for what waits.
@@ -39,17 +46,18 @@ func (s *Steward) look(now time.Time, woke func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.beat(now)
-	if s.places.See(s.o.Members()) || s.slept {
-		s.tookOver = time.Time{}
+	if s.places.See(s.o.Members()) || s.watch.slept {
+		s.watch.tookOverAt = time.Time{}
 	}
 	s.passOn(now)
 	s.handOver(now)
 	s.repeatWakes(now)
-	if s.slept {
+	s.surveyBusyAgents(now)
+	if s.watch.slept {
 		s.log.Info("this machine has slept: its leases are void, and it syncs before granting new ones")
 		woke()
 	}
-	s.awake, s.slept = now.Round(0), false
+	s.watch.awakeAt, s.watch.slept = now.Round(0), false
 }
 
 // handOver forgets lenders that nobody speaks to since another steward goes before this one: should the shard come back,
@@ -71,10 +79,10 @@ func (s *Steward) handOver(now time.Time) {
 func (s *Steward) takeOver(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.tookOver.IsZero() && now.Sub(s.tookOver) < takeOverEvery {
+	if !s.watch.tookOverAt.IsZero() && now.Sub(s.watch.tookOverAt) < takeOverEvery {
 		return
 	}
-	s.tookOver = now
+	s.watch.tookOverAt = now
 	for _, job := range s.o.Store.Jobs(true) {
 		for n := range job.Manifest.Shards() {
 			at := place{shard: jobs.ShardID{Job: job.ID, Shard: n}}
@@ -99,17 +107,17 @@ func (s *Steward) behind(now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.beat(now)
-	return s.slept || s.o.Behind()
+	return s.watch.slept || s.o.Behind()
 }
 
 // beat notices whether the machine has slept since Watch last looked, by the wall clock, since the other stands
 // still meanwhile; one that was set back far may hide a sleep. Jobs may have ended and others may lend its shards by
 // now: whoever has slept begins anew, as after a restart. Without Watch it does nothing. The caller holds the lock.
 func (s *Steward) beat(now time.Time) {
-	if s.awake.IsZero() || now.Round(0).Sub(s.awake).Abs() <= s.o.Lease.TTL {
+	if s.watch.awakeAt.IsZero() || now.Round(0).Sub(s.watch.awakeAt).Abs() <= s.o.Lease.TTL {
 		return
 	}
-	s.awake, s.slept = now.Round(0), true
+	s.watch.awakeAt, s.watch.slept = now.Round(0), true
 	clear(s.shards)
 	s.notes.doubt()
 }

@@ -82,7 +82,7 @@ func (s *Steward) lentUnits(l *lender, led *ledger.Ledger, shard jobs.ShardID, m
 				continue
 			}
 			u := &gridv1.LentUnit{Unit: unit, Agent: agent[:]}
-			if notes := s.notes.units[shard][unit]; len(notes) > 0 && notes[0].Attempt == led.Attempt(bundle) {
+			if notes := s.notes.units[shard][unit]; len(notes) > 0 && isUsable(notes[0], l.job, led) {
 				age := uint64(max(0, now.Sub(notes[0].came).Milliseconds()))
 				u.SavedAgeMs, u.SavedCpuUs, u.SavedBytes = &age, uint64(notes[0].CPU.Microseconds()), uint64(notes[0].Bytes())
 			}

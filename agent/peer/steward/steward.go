@@ -28,6 +28,9 @@ type Options struct {
 	Learn func(ctx context.Context, shard jobs.ShardID, from peer.Member) (*gridv1.NotesReply, error)
 	// Tell has an exchange with another steward of a shard.
 	Tell func(ctx context.Context, to peer.Member, req *gridv1.ExchangeRequest) (*gridv1.ExchangeReply, error)
+	// Summarize requests a summary from the steward of another shard. It is optional: without it, a failing job does not wait for
+	// agents that are busy elsewhere.
+	Summarize func(ctx context.Context, from peer.Member, req *gridv1.SummaryRequest) (*gridv1.SummaryReply, error)
 	// Blobs returns the copies of a shard's blobs as this agent last counted them; false: it did not. nil: it never does.
 	Blobs func(jobs.ShardID) (peer.BlobCounts, bool)
 	Log   *slog.Logger
@@ -41,14 +44,13 @@ type Steward struct {
 
 	mu     sync.Mutex // guards the lenders; taken before the store's own lock
 	shards map[jobs.ShardID]*lender
-	notes  notebook
-	warned time.Time   // when it was last said that a note is refused
-	places peer.Places // as Watch last looked
-	// tookOver is when this agent last looked for shards that nobody lends; zero: some may have come to it since.
-	tookOver time.Time
-	closed   bool
-	awake    time.Time // when Watch last looked, by the wall clock; zero: it did not
-	slept    bool      // since then
+	// pastTrials keeps the failed trials of jobs that are over, until they expire.
+	pastTrials map[jobs.ShardID]*trialLog
+	examples   exampleCache
+	notes      notebook
+	places     peer.Places // as Watch last looked
+	watch      watchState
+	closed     bool
 
 	life  context.Context // ends with Close
 	end   context.CancelFunc
@@ -60,6 +62,7 @@ func New(o Options) *Steward {
 	o.Lease = o.Lease.OrDefault()
 	s := &Steward{
 		o: o, log: o.Log.With("component", "steward"), shards: map[jobs.ShardID]*lender{}, notes: newNotebook(),
+		pastTrials: map[jobs.ShardID]*trialLog{}, examples: exampleCache{},
 	}
 	s.life, s.end = context.WithCancel(context.Background())
 	return s
@@ -174,6 +177,7 @@ func (s *Steward) Circle(job records.Job) []peer.Member {
 func (s *Steward) Sweep() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.retireTrials()
 	for shard := range s.shards {
 		if s.o.Store.Runnable(shard.Job) != nil {
 			delete(s.shards, shard)
@@ -187,7 +191,7 @@ func (s *Steward) forget(shard jobs.ShardID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.shards, shard)
-	s.notes.dropShard(shard, func(uint64) bool { return true })
+	s.notes.dropShard(shard, func(*note) bool { return true })
 }
 
 // place is a shard and who stewards it now.

@@ -227,6 +227,11 @@ func (b *bench) as(id *identity.Identity) context.Context {
 // report adds a report about all units of bundles.
 func (b *bench) report(who int, j records.Job, failed bool, bundles ...uint64) {
 	b.t.Helper()
+	b.reportAttempt(who, j, 0, failed, bundles...)
+}
+
+func (b *bench) reportAttempt(who int, j records.Job, attempt uint32, failed bool, bundles ...uint64) {
+	b.t.Helper()
 	b.counter++
 	r := &record.Report{
 		Job: j.ID, Shard: j.Manifest.ShardOf(bundles[0]), Author: b.agents[who].ID(), Counter: b.counter,
@@ -234,7 +239,7 @@ func (b *bench) report(who int, j records.Job, failed bool, bundles ...uint64) {
 	}
 	for _, n := range bundles {
 		first, count := j.Manifest.BundleUnits(n)
-		br := record.BundleReport{Bundle: n}
+		br := record.BundleReport{Bundle: n, Attempt: attempt}
 		for u := first; u < first+count; u++ {
 			unit := record.UnitReport{Unit: u, Outcome: jobs.DigestOf([]byte("outcome")), Times: jobs.Times{CPU: time.Second}}
 			if failed {

@@ -18,6 +18,15 @@ func (s *Steward) Summary(ctx context.Context, req *gridv1.SummaryRequest) (*gri
 	if err != nil {
 		return nil, err
 	}
+	var submitter jobs.KeyID
+	if who.Role == peer.Submitter {
+		submitter = who.ID
+	}
+	return s.summary(req, submitter)
+}
+
+// summary answers a request. If submitter is not zero, the job must belong to it.
+func (s *Steward) summary(req *gridv1.SummaryRequest, submitter jobs.KeyID) (*gridv1.SummaryReply, error) {
 	scope, err := records.ScopeFromProto(req.GetShard())
 	if err != nil {
 		return nil, err
@@ -26,11 +35,11 @@ func (s *Steward) Summary(ctx context.Context, req *gridv1.SummaryRequest) (*gri
 	if err != nil {
 		return nil, err
 	}
-	if who.Role == peer.Submitter && who.ID != job.Manifest.Submitter {
+	if submitter != (jobs.KeyID{}) && submitter != job.Manifest.Submitter {
 		return nil, jobs.Errorf(jobs.Denied, "job %s is another submitter's", job.ID.Short())
 	}
-	now := time.Now()
-	reply := &gridv1.SummaryReply{Stewards: uint32(len(peer.Stewards(scope.Shard, s.o.Members())))}
+	members, now := s.o.Members(), time.Now()
+	reply := &gridv1.SummaryReply{Stewards: uint32(len(peer.Stewards(scope.Shard, members)))}
 	err = s.o.Store.WithLedger(scope.Shard, func(led *ledger.Ledger) {
 		countsToProto(led.Counts(now), reply)
 		reply.Account = AccountToProto(led.Account())
@@ -56,6 +65,10 @@ func (s *Steward) Summary(ctx context.Context, req *gridv1.SummaryRequest) (*gri
 			err = s.o.Store.WithLedger(scope.Shard, func(led *ledger.Ledger) { reply.LentUnits = s.lentUnits(l, led, scope.Shard, most, now) })
 		}
 	}
+	if err != nil {
+		return nil, err
+	}
+	reply.Unhealthy, err = s.unhealthyAgents(scope.Shard, members, now)
 	return reply, err
 }
 

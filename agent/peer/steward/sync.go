@@ -164,7 +164,7 @@ func (s *Steward) adoptNotes(shard jobs.ShardID, from jobs.AgentID, list []*grid
 		s.mu.Lock()
 		err := s.o.Store.WithLedger(shard, func(led *ledger.Ledger) {
 			for _, n := range b.fresh {
-				if led.Unit(n.Unit, now).Status == ledger.Open && n.Attempt == led.Attempt(job.Manifest.BundleOf(n.Unit)) {
+				if led.Unit(n.Unit, now).Status == ledger.Open && isUsable(n, job.Manifest, led) {
 					s.notes.add(n)
 				}
 			}

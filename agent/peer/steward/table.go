@@ -21,8 +21,11 @@ type leaseTable struct {
 
 // grant is one agent's lease on one bundle.
 type grant struct {
-	agent jobs.AgentID
-	since time.Time
+	agent   jobs.AgentID
+	since   time.Time
+	attempt uint32
+	// failures is the number of failed runs that the bundle had when the lease began. It is 0 for an adopted lease.
+	failures int
 }
 
 // backlogEntry describes a bundle that is waiting for a lessee.

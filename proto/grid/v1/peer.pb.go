@@ -1082,7 +1082,7 @@ type UnhealthyAgent struct {
 	// Its key ID.
 	Agent  []byte      `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
 	Health AgentHealth `protobuf:"varint,2,opt,name=health,proto3,enum=grid.v1.AgentHealth" json:"health,omitempty"`
-	// How many bundles failed on it and succeeded elsewhere.
+	// How many units failed on it and succeeded elsewhere, since its last success. A failed trial counts as one.
 	Failures uint32 `protobuf:"varint,3,opt,name=failures,proto3" json:"failures,omitempty"`
 	// The first line of one of those failures; empty if none was reported.
 	Example       string `protobuf:"bytes,4,opt,name=example,proto3" json:"example,omitempty"`

@@ -1,0 +1,117 @@
+package steward
+
+import (
+	"time"
+
+	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+const (
+	// awaitIdleAgents is how long after a failure the agents that have not tried the job get to ask for it. The wait must be
+	// short, because some agents cannot run the job and never ask.
+	awaitIdleAgents = time.Minute
+	// maxDoubt is how long a shard may go without a success before every failure counts. It outlasts a long weekend during which
+	// the healthy PCs are off.
+	maxDoubt = 4 * 24 * time.Hour
+)
+
+// doubt is the period from a shard's first failure after a success until its next success. During it, the lender does not know
+// whether the job or the failing agents are at fault.
+type doubt struct {
+	accepted    uint64    // the number of accepted units, to notice the next success
+	since       time.Time // zero if there is no doubt
+	awaitsUntil time.Time // until then, agents that have not tried the job are awaited
+	surveyed    bool      // a survey has started to check whether awaitsUntil should be extended
+}
+
+// update starts or ends the doubt. Time on hold does not count, because no agent can try the job then.
+func (d *doubt) update(accepted uint64, failing, onHold bool, now time.Time) {
+	if accepted != d.accepted || onHold {
+		*d = doubt{accepted: accepted}
+	}
+	if failing && !onHold && d.since.IsZero() {
+		d.since, d.awaitsUntil = now, now.Add(awaitIdleAgents)
+	}
+}
+
+// awaits reports whether an agent that starts on the job at the given time is awaited.
+func (d *doubt) awaits(start time.Time) bool { return d.since.IsZero() || start.Before(d.awaitsUntil) }
+
+func (d *doubt) expired(now time.Time) bool {
+	return !d.since.IsZero() && now.Sub(d.since) > maxDoubt
+}
+
+// blame decides, at one moment, whose failures are attributed to the agent instead of the job.
+type blame struct {
+	standings
+	jobWorks bool // many of its units have succeeded
+	hopeful  bool // an available agent can run the job, or may turn out to
+	expired  bool // the shard has waited long enough, so no agent is blamed
+}
+
+// assessBlame rates the agents. others is as in Ask, and asker is the agent that it leaves out, or zero.
+func (l *lender) assessBlame(led *ledger.Ledger, asker jobs.AgentID, others func([]jobs.AgentID) bool, now time.Time) *blame {
+	all, accepted := rateAgents(led, l.trials), led.Counts(now).Accepted
+	l.doubt.update(accepted, len(all.failing()) > 0, l.onHold, now)
+	return &blame{
+		standings: all,
+		jobWorks:  accepted >= provenJobSuccesses,
+		hopeful:   all[asker].proven() || l.anotherMaySucceed(all, asker, others, now),
+		expired:   l.doubt.expired(now),
+	}
+}
+
+// anotherMaySucceed reports whether an agent other than the asker is proven, is running its first units, or has yet to ask.
+func (l *lender) anotherMaySucceed(all standings, asker jobs.AgentID, others func([]jobs.AgentID) bool, now time.Time) bool {
+	for agent, s := range l.leases.sessions {
+		if agent == asker || all[agent].suspect {
+			continue
+		}
+		if all[agent].proven() {
+			return true
+		}
+		for bundle := range s.leased {
+			// Later leases do not count. Otherwise a job that fails everywhere would visit every agent in turn.
+			if l.doubt.awaits(l.leases.grantOf(bundle, agent).since) {
+				return true
+			}
+		}
+	}
+	return l.doubt.awaits(now) && others(all.failing())
+}
+
+// withholds reports whether an agent gets only probes. Strong evidence against it holds even while no other agent is available.
+func (b *blame) withholds(agent jobs.AgentID) bool {
+	s := b.standings[agent]
+	strongEvidence := s.faulty || b.jobWorks && s.Successes == 0
+	return s.suspect && (b.hopeful || strongEvidence) && !b.expired
+}
+
+// excuses reports whether an agent's failures do not count as attempts.
+func (b *blame) excuses(agent jobs.AgentID) bool {
+	return b.withholds(agent) || b.hopeful && !b.expired && !b.standings[agent].proven()
+}
+
+// withheldAgents returns the agents that get only probes.
+func (b *blame) withheldAgents() []jobs.AgentID {
+	var agents []jobs.AgentID
+	for agent := range b.standings {
+		if b.withholds(agent) {
+			agents = append(agents, agent)
+		}
+	}
+	return agents
+}
+
+func (b *blame) health(agent jobs.AgentID) gridv1.AgentHealth {
+	switch {
+	case !b.withholds(agent):
+		return gridv1.AgentHealth_AGENT_HEALTH_GOOD
+	case b.standings[agent].faulty:
+		return gridv1.AgentHealth_AGENT_HEALTH_FAULTY
+	default:
+		return gridv1.AgentHealth_AGENT_HEALTH_SUSPECT
+	}
+}

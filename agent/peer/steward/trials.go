@@ -1,0 +1,94 @@
+package steward
+
+import (
+	"slices"
+	"time"
+
+	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
+)
+
+// trialLog records failures under trial leases. Agents do not report these, so only the steward that granted the leases knows
+// them. A bundle's entries are removed when it closes.
+type trialLog struct {
+	failedBy map[uint64][]jobs.AgentID // by open bundle
+	streaks  map[jobs.AgentID]*trialStreak
+}
+
+// trialStreak is the trials that an agent has failed since its latest success.
+type trialStreak struct {
+	successes uint64          // the agent's count at that time; a higher count ends the streak
+	open      map[uint64]bool // bundles without a verdict yet
+	refuted   uint64          // bundles that succeeded elsewhere
+}
+
+func newTrialLog() *trialLog {
+	return &trialLog{failedBy: map[uint64][]jobs.AgentID{}, streaks: map[jobs.AgentID]*trialStreak{}}
+}
+
+// recordFailedTrials logs the agent's failed trials. It must run before renew ends their leases.
+func (r *round) recordFailedTrials() {
+	for _, bundle := range r.ask.FailedTrials {
+		if r.session.leased[bundle] {
+			r.trials.add(bundle, r.ask.Agent, r.ledger)
+		}
+	}
+	r.trials.resolve(r.ledger, r.now)
+}
+
+// add records a failed trial.
+func (t *trialLog) add(bundle uint64, agent jobs.AgentID, led *ledger.Ledger) {
+	if !slices.Contains(t.failedBy[bundle], agent) {
+		t.failedBy[bundle] = append(t.failedBy[bundle], agent)
+	}
+	successes := led.History(agent).Successes
+	if streak := t.streaks[agent]; streak == nil || streak.successes != successes {
+		t.streaks[agent] = &trialStreak{successes: successes, open: map[uint64]bool{}}
+	}
+	t.streaks[agent].open[bundle] = true
+}
+
+// resolve applies the verdicts of the bundles that have closed. The log may be nil.
+func (t *trialLog) resolve(led *ledger.Ledger, now time.Time) {
+	if t == nil {
+		return
+	}
+	for bundle, agents := range t.failedBy {
+		if isOpen(led, bundle, now) {
+			continue
+		}
+		delete(t.failedBy, bundle)
+		succeeded := hasSucceeded(led, bundle, now)
+		for _, agent := range agents {
+			streak := t.streaks[agent]
+			if streak.open[bundle] && succeeded {
+				streak.refuted++
+			}
+			delete(streak.open, bundle)
+		}
+	}
+}
+
+// addTo adds the current streaks to the agents' histories. Each bundle counts as one unit. The log may be nil.
+func (t *trialLog) addTo(all standings) {
+	if t == nil {
+		return
+	}
+	for agent, streak := range t.streaks {
+		if s := all[agent]; s.Successes == streak.successes {
+			s.RecentFailures += uint64(len(streak.open)) + streak.refuted
+			s.Refuted += streak.refuted
+			all[agent] = s
+		}
+	}
+}
+
+// hasSucceeded reports whether every unit of a bundle has an accepted outcome. It stays true after the job is sealed.
+func hasSucceeded(led *ledger.Ledger, bundle uint64, now time.Time) bool {
+	for unit := range eachUnit(led, bundle) {
+		if u := led.Unit(unit, now); u.Attempts == 0 || u.Failure.Failed() {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,110 @@
+package steward
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"idlegrid/agent/peer"
+	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/record"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+const (
+	// maxUnhealthy limits the agents that a summary lists.
+	maxUnhealthy = 1000
+	// maxExample limits the length of an example failure, in bytes.
+	maxExample = 200
+	// maxCachedExamples limits the example failures in memory.
+	maxCachedExamples = 4 * maxUnhealthy
+)
+
+// exampleCache maps the ID of a report to the example failure from it.
+type exampleCache map[jobs.Digest]string
+
+// unhealthyAgents lists the agents from which a shard's units are withheld, for a summary. Faulty agents follow from the ledger,
+// so every steward of the shard can name them until the job expires. The caller holds the lock.
+func (s *Steward) unhealthyAgents(shard jobs.ShardID, members []peer.Member, now time.Time) ([]*gridv1.UnhealthyAgent, error) {
+	var b *blame
+	err := s.o.Store.WithLedger(shard, func(led *ledger.Ledger) {
+		l, trials := s.shards[shard], s.pastTrials[shard]
+		if l != nil {
+			trials = l.trials
+		}
+		trials.resolve(led, now)
+		if l != nil && led.Counts(now).Open > 0 {
+			b = l.assessBlame(led, jobs.AgentID{}, othersIn(members, jobs.AgentID{}), now)
+		} else {
+			b = &blame{standings: rateAgents(led, trials)}
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	agents := b.withheldAgents()
+	slices.SortFunc(agents, jobs.AgentID.Compare)
+	var list []*gridv1.UnhealthyAgent
+	for _, agent := range agents[:min(len(agents), maxUnhealthy)] {
+		history := b.standings[agent].History
+		list = append(list, &gridv1.UnhealthyAgent{
+			Agent: agent[:], Health: b.health(agent), Failures: uint32(min(history.Refuted, math.MaxUint32)), Example: s.example(history.Example),
+		})
+	}
+	return list, nil
+}
+
+// example returns the first line of a report's last failure. Summaries are polled, so the result is cached. The caller holds the
+// lock.
+func (s *Steward) example(report jobs.Digest) string {
+	if line, cached := s.examples[report]; cached || report.IsZero() {
+		return line
+	}
+	failure, err := s.lastFailureIn(report)
+	if err != nil {
+		s.log.Info("cannot read an example of an agent's failures", "report", report, "err", err)
+	}
+	line, _, _ := strings.Cut(failure, "\n")
+	line = strings.Clone(strings.ToValidUTF8(line[:min(len(line), maxExample)], ""))
+	if len(s.examples) >= maxCachedExamples {
+		clear(s.examples)
+	}
+	s.examples[report] = line
+	return line
+}
+
+func (s *Steward) lastFailureIn(id jobs.Digest) (string, error) {
+	stored, err := s.o.Store.Get(id)
+	if err != nil {
+		return "", err
+	}
+	report, err := record.DecodeReport(stored.Envelope.Payload)
+	if err != nil {
+		return "", fmt.Errorf("decode report: %w", err)
+	}
+	for _, bundle := range slices.Backward(report.Bundles) {
+		for _, unit := range slices.Backward(bundle.Units) {
+			if unit.Failure.Failed() {
+				return unit.Failure.String(), nil
+			}
+		}
+	}
+	return "", nil
+}
+
+// retireTrials keeps the failed trials of a job that is over, and forgets those of expired jobs. The caller holds the lock.
+func (s *Steward) retireTrials() {
+	for shard, l := range s.shards {
+		if len(l.trials.streaks) > 0 && s.o.Store.Runnable(shard.Job) != nil {
+			s.pastTrials[shard] = l.trials
+		}
+	}
+	maps.DeleteFunc(s.pastTrials, func(shard jobs.ShardID, _ *trialLog) bool {
+		_, err := s.o.Store.Job(shard.Job)
+		return err != nil
+	})
+}

@@ -1,0 +1,78 @@
+package ledger_test
+
+import (
+	"maps"
+	"testing"
+
+	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/record"
+)
+
+func TestHistory(t *testing.T) {
+	fail := func(by string, unit uint64, attempt uint32) *record.Report { return reportOf(by, u0+unit, attempt, "") }
+	succeed := func(by string, unit uint64) *record.Report { return reportOf(by, u0+unit, 0, "x") }
+	together := func(first *record.Report, more ...*record.Report) *record.Report {
+		for _, r := range more {
+			first.Bundles = append(first.Bundles, r.Bundles...)
+		}
+		return first
+	}
+	type reports = []*record.Report
+	const none = -1
+	for name, c := range map[string]struct {
+		reports reports
+		want    ledger.History // of agent a
+		example int            // index into reports
+	}{
+		"another agent's results": {reports{fail("b", 0, 0)}, ledger.History{}, none},
+		"open failures":           {reports{fail("a", 0, 0), fail("a", 1, 0)}, ledger.History{RecentFailures: 2}, 0},
+		"one is refuted": {
+			reports{fail("a", 0, 0), fail("a", 1, 0), succeed("b", 1)}, ledger.History{RecentFailures: 2, Refuted: 1}, 1,
+		},
+		"a success clears earlier failures": {
+			reports{fail("a", 0, 0), succeed("b", 0), succeed("a", 1), fail("a", 2, 0)},
+			ledger.History{Successes: 1, EarlierFailures: 1, RecentFailures: 1},
+			3,
+		},
+		"within a report, units are in order": {
+			reports{together(fail("a", 0, 0), succeed("a", 3), fail("a", 6, 0))},
+			ledger.History{Successes: 1, EarlierFailures: 1, RecentFailures: 1},
+			0,
+		},
+		"failed permanently on two agents": {reports{fail("a", 0, 0), fail("b", 0, 1)}, ledger.History{}, none},
+		"failed permanently on one agent":  {reports{fail("a", 0, 0), fail("a", 0, 1)}, ledger.History{RecentFailures: 2}, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var all []said
+			for i, r := range c.reports {
+				r.Counter = uint64(i)
+				all = append(all, by("", r))
+			}
+			if c.example != none {
+				c.want.Example = reportID(c.reports[c.example])
+			}
+			l := told(t, terms(1, 1), all)
+			l.Seal()
+			l.Unload(func(jobs.Digest) *record.Report {
+				t.Error("the ledger was loaded")
+				return nil
+			})
+			if got := l.History(agent("a")); got != c.want {
+				t.Errorf("got %+v, expected %+v", got, c.want)
+			}
+		})
+	}
+}
+
+func TestFailedRuns(t *testing.T) {
+	again := reportOf("a", u0, 0, "")
+	again.Counter++
+	l := told(t, terms(1, 1), []said{
+		by("", reportOf("a", u0, 0, "")), by("", again), by("", reportOf("a", u0+1, 0, "")), by("", reportOf("b", u0+1, 0, "")),
+		by("", reportOf("c", u0+2, 0, "")), by("", reportOf("b", u0+2, 0, "x")),
+	})
+	if got, want := l.FailedRuns(u0/bundleSize), map[jobs.AgentID]int{agent("a"): 2, agent("b"): 1}; !maps.Equal(got, want) {
+		t.Errorf("got %v, expected %v", got, want)
+	}
+}
