@@ -168,7 +168,7 @@ func (d *nativeDriver) run(ctx context.Context, c *process, u *Unit) (_ Result, 
 	}
 	if err != nil {
 		result.Spooled.Release()
-		return Result{Times: result.Times}, err
+		return Result{Times: result.Times, Memory: result.Memory}, err
 	}
 	return result, nil
 }

@@ -34,6 +34,7 @@ type run struct {
 	id                       uint64
 	started, nextStep        time.Time
 	latest, waiting, visible streams
+	hidden                   bool
 }
 
 type streams struct{ stdout, stderr tail }
@@ -77,6 +78,15 @@ func (b *Board) Start(unit jobs.UnitID) (write func(data []byte, stderr bool), e
 	}
 }
 
+// SetHidden makes a run look as if it had ended, or shows it again.
+func (b *Board) SetHidden(unit jobs.UnitID, hidden bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if r := b.runs[unit]; r != nil {
+		r.hidden = hidden
+	}
+}
+
 func (b *Board) write(r *run, data []byte, stderr bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -97,7 +107,7 @@ func (b *Board) Read(unit jobs.UnitID, seen *gridv1.OutputRequest) (*gridv1.Outp
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	r := b.runs[unit]
-	if r == nil {
+	if r == nil || r.hidden {
 		return nil, jobs.Errorf(jobs.NotFound, "unit %d does not run on this agent", unit.Unit)
 	}
 	if seen.GetRun() != r.id {

@@ -46,6 +46,7 @@ type offers struct {
 
 	// The worker's goroutine owns the remaining fields.
 	observed   *Offer // the offer of this step
+	slotsSince time.Time
 	capacity   schedule.Resources
 	capacityAt time.Time
 	enforced   frozenLimit
@@ -78,6 +79,9 @@ func (w *Worker) observeOffer(now time.Time) {
 		return
 	}
 	o.observed = offer
+	if previous == nil || offer.Slots != previous.Slots {
+		o.slotsSince = now
+	}
 	if offer.Slots > 0 && (offer.Slots >= o.capacity.Slots || now.Sub(o.capacityAt) > capacityLifetime) {
 		o.capacity, o.capacityAt = schedule.Resources{Slots: min(offer.Slots, w.o.Slots), Memory: offer.Memory}, now
 	}

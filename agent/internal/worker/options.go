@@ -88,7 +88,7 @@ type Pool struct {
 
 // Hooks report the worker's activity. All are optional, and none may block.
 type Hooks struct {
-	// Working reports when the first unit or installation starts, and when the last one ends.
+	// Working reports when the first unit or installation starts, and when the last one ends. Kept units do not count.
 	Working func(bool)
 	// Started reports that units of a job start.
 	Started func(records.Job)

@@ -111,6 +111,7 @@ func (w *Worker) startLoading(ctx context.Context, j *job, now time.Time) {
 // loaded applies the result of a load.
 func (w *Worker) loaded(j *job, ready *stage.Job, err error, roomBefore int64, now time.Time) {
 	p := &j.program
+	inRunner := p.usesCPU()
 	p.loading = nil
 	w.log.Debug("program loaded", "job", j.ID, "name", j.Manifest.Name, "took", now.Sub(p.loadStarted), "err", err)
 	unusable, isUnusable := errors.AsType[*executor.UnusableError](err)
@@ -121,7 +122,7 @@ func (w *Worker) loaded(j *job, ready *stage.Job, err error, roomBefore int64, n
 	case errors.Is(err, errFetchStopped) || errors.Is(err, executor.ErrDropped):
 		// The owner needed the machine. The load starts over when a unit may run.
 	case !isUnusable:
-		w.agentFault(j, fault{action: "cannot prepare the job's program", err: err, room: roomBefore}, now)
+		w.agentFault(j, fault{action: "cannot prepare the job's program", err: err, room: roomBefore, inRunner: inRunner}, now)
 	case unusable.Killed && p.compilerKills < maxKills-1:
 		p.compilerKills++
 		w.agentFault(j, fault{action: "the system killed the compiler of the job's program", err: err}, now)

@@ -66,6 +66,9 @@ func (j *job) countKill(unit uint64, saver *checkpoints.Saver) int {
 func (w *Worker) unitInterrupted(sl *slot, r *result, cancelled bool, now time.Time) {
 	s, bundle := sl.shard, r.unit.Bundle
 	alreadyReleased := bundle.Ended()
+	if bundle.Kept() {
+		s.outbox.WithholdCosts()
+	}
 	w.discardRun(s, sl.saver, r, now)
 	switch {
 	case alreadyReleased:
@@ -80,7 +83,7 @@ func (w *Worker) unitInterrupted(sl *slot, r *result, cancelled bool, now time.T
 	case cancelled:
 		// The cancellation was meant for the batch's previous unit, or for a download. This unit waits in the queue again.
 	default:
-		w.agentFault(s.job, fault{action: "cannot run a unit", err: r.err}, now)
+		w.agentFault(s.job, fault{action: "cannot run a unit", err: r.err, inRunner: r.executed}, now)
 	}
 }
 

@@ -25,6 +25,7 @@ type slot struct {
 	shard   *shard
 	program *stage.Job
 	batched bool
+	hidden  bool // its output cannot be read, because it is parked
 
 	saver    *checkpoints.Saver // nil: the unit gets no checkpoints
 	activity activity
@@ -36,10 +37,11 @@ func (sl *slot) parked() bool { return !sl.Current().Bundle.ParkedAt().IsZero() 
 // result is the end of one unit's run.
 type result struct {
 	executor.Result
-	unit    lease.Unit
-	outcome outbox.Outcome
-	staging time.Duration // spent fetching the unit's own files
-	err     error         // the unit has no result
+	unit     lease.Unit
+	outcome  outbox.Outcome
+	staging  time.Duration // spent fetching the unit's own files
+	executed bool          // it got as far as the Runner
+	err      error         // the unit has no result
 }
 
 // startUnits starts the first units of a shard's queue in one slot.
@@ -97,6 +99,7 @@ func (w *Worker) runUnit(ctx context.Context, sl *slot) result {
 	if unusable, ok := errors.AsType[*executor.UnusableError](err); ok {
 		r.Failure = unusable.Failure
 	} else if r.err = err; err == nil {
+		r.executed = true
 		r.Result, r.err = w.execute(ctx, sl, id, u)
 	}
 	return r

@@ -27,6 +27,7 @@ func (w *Worker) step(ctx context.Context, now time.Time) time.Time {
 	shards, plan := w.decide(now)
 	w.carryOut(ctx, &plan, now)
 	w.recordDecision(shards, &plan, now)
+	w.hideParkedOutput()
 
 	// Last, start the background work that depends on the decision and changes nothing that it saw.
 	meterAt := w.meterOverhead(shards, now)
@@ -88,8 +89,9 @@ func (w *Worker) recordDecision(shards []*shard, plan *schedule.Plan, now time.T
 	if plan.SlotsFull {
 		c.slotsFullAt = now
 	}
-	c.outOfWork = !slices.ContainsFunc(w.slots, func(sl *slot) bool { return !sl.parked() })
+	running := slices.ContainsFunc(w.slots, func(sl *slot) bool { return !sl.parked() })
 	preparing := false
+	c.outOfWork = !running
 	for _, s := range shards {
 		if s.leases.Running() > 0 {
 			s.waitingSince = now
@@ -102,7 +104,7 @@ func (w *Worker) recordDecision(shards []*shard, plan *schedule.Plan, now time.T
 		c.outOfWork = c.outOfWork && s.leases.Queued() == 0 && !s.link.Requesting()
 		preparing = preparing || s.job.program.usesCPU()
 	}
-	if working := len(w.slots) > 0 || preparing && w.offeredSlots() > 0; working != c.working {
+	if working := running || preparing && w.offeredSlots() > 0; working != c.working {
 		c.working = working
 		w.o.Hooks.Working(working)
 	}

@@ -8,6 +8,7 @@ import (
 	"idlegrid/agent/internal/worker/lease"
 	"idlegrid/agent/internal/worker/schedule"
 	"idlegrid/agent/internal/worker/when"
+	"idlegrid/jobs"
 )
 
 const (
@@ -28,6 +29,16 @@ func (w *Worker) superviseSlots(now time.Time) {
 		if u := sl.Current(); sl.stalled(now) && !u.Bundle.Ended() {
 			w.release(sl.shard, lease.Bundles(u.Bundle.Number), lease.Stalled, now)
 			w.backOff(sl.shard.job, fault{action: "cannot run a unit", err: fmt.Errorf("unit %d used no CPU time for %s", u.Number, stallTimeout)}, now)
+		}
+	}
+}
+
+// hideParkedOutput makes a kept unit look to its submitter like any other released unit.
+func (w *Worker) hideParkedOutput() {
+	for _, sl := range w.slots {
+		if hide := sl.Current().Bundle.Kept(); hide != sl.hidden && w.o.Output != nil {
+			sl.hidden = hide
+			w.o.Output.SetHidden(jobs.UnitID{Job: sl.shard.id.Job, Unit: sl.Current().Number}, hide)
 		}
 	}
 }

@@ -8,14 +8,24 @@ import (
 	"idlegrid/agent/internal/worker/schedule"
 )
 
+// maxCandidates bounds the shards without leases that the scheduler could ask for work now. It asks only the first.
+const maxCandidates = 8
+
 // busyShards returns the shards that may need attention before the next regular step, in the order of their turns. Thousands
 // of others may be waiting for their next poll.
 func (w *Worker) busyShards(now time.Time) (shards []*shard) {
-	horizon := now.Add(link.PollInterval)
+	horizon, candidates := now.Add(link.PollInterval), 0
+	agent := w.view(nil, now)
 	for _, j := range w.jobs.sorted(now) {
 		for _, s := range j.shards {
-			if !s.leases.Empty() || !s.link.QuietUntil(horizon) || j.program.loading != nil {
+			switch {
+			case !s.leases.Empty() || s.link.Busy() || j.program.loading != nil:
 				shards = append(shards, s)
+			case candidates < maxCandidates && s.link.PollAt().Before(horizon):
+				shards = append(shards, s)
+				if sv := w.shardView(s, now); agent.Pollable(&sv) {
+					candidates++
+				}
 			}
 		}
 	}
@@ -45,7 +55,7 @@ func (w *Worker) machineView() schedule.Machine {
 	offer, c := w.offers.current.Load(), &w.condition
 	return schedule.Machine{
 		Offered:  schedule.Resources{Slots: max(0, min(w.o.Slots, offer.Slots)), Memory: offer.Memory},
-		Capacity: w.capacity(), TotalMemory: w.o.Memory,
+		Capacity: w.capacity(), TotalMemory: w.o.Memory, SlotsSince: w.offers.slotsSince,
 		GiveBack: offer.GiveBack, Metered: offer.Metered, KeepFrozen: offer.KeepFrozen, KeptMemory: offer.KeptMemory,
 		Conditions: schedule.Stopping.If(c.stopping) |
 			schedule.Leaving.If(c.leaving) |

@@ -759,13 +759,13 @@ type ExchangeRequest struct {
 	Checkpoints []*Record `protobuf:"bytes,5,rep,name=checkpoints,proto3" json:"checkpoints,omitempty"`
 	// True: the caller speaks to another steward of the shard, and only the checkpoints are for this one.
 	Aside bool `protobuf:"varint,6,opt,name=aside,proto3" json:"aside,omitempty"`
-	// The speed of one of the agent's cores, measured once in CPU time. 1000 is a typical office PC; 0: unknown.
+	// The speed of one of the agent's cores, measured once. 1000 is a typical office PC; 0: unknown.
 	Speed uint32 `protobuf:"varint,7,opt,name=speed,proto3" json:"speed,omitempty"`
 	// The job's program or environment is installed on the agent, so its units start without delay.
 	Prepared bool `protobuf:"varint,8,opt,name=prepared,proto3" json:"prepared,omitempty"`
 	// How many of the slots may get copies of late units, because no other job has work for them.
 	CopySlots uint32 `protobuf:"varint,9,opt,name=copy_slots,json=copySlots,proto3" json:"copy_slots,omitempty"`
-	// Bundles in which a unit failed under a trial lease, since the last exchange that was answered.
+	// Bundles that failed without a report since the last answered exchange: under a trial lease, or by a fault of the agent.
 	FailedTrials  []uint64 `protobuf:"varint,10,rep,packed,name=failed_trials,json=failedTrials,proto3" json:"failed_trials,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

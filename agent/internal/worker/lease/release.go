@@ -103,7 +103,9 @@ func (t *Table) Release(selector Selector, reason Reason, now time.Time) (releas
 		if b.Complete() || b.state == rule.next || b.state == parked && rule.next == draining {
 			continue
 		}
-		b.parkedAt = now
+		if rule.next == parked {
+			b.parkedAt = now
+		}
 		t.setState(b, rule.next)
 		released++
 	}

@@ -110,6 +110,7 @@ func (t *Table) UnparkIfThawed(r *Run) {
 
 func (t *Table) unpark(b *Bundle) {
 	if b.state == parked {
+		b.parkedAt = time.Time{}
 		t.setState(b, draining)
 	}
 }

@@ -69,6 +69,9 @@ func (b *Bundle) ParkedAt() time.Time {
 	return b.parkedAt
 }
 
+// Kept reports whether the bundle is parked, or was when it ended. The steward knows nothing of its units then.
+func (b *Bundle) Kept() bool { return !b.parkedAt.IsZero() }
+
 // Unit is a unit under a lease.
 type Unit struct {
 	Bundle *Bundle

@@ -111,11 +111,12 @@ func (l *Link) Status(holding bool, now time.Time) Status {
 	return s
 }
 
-// QuietUntil reports whether a link without leases has nothing to do before a time. It is much cheaper than Status, which
-// matters when thousands of jobs are live.
-func (l *Link) QuietUntil(t time.Time) bool {
-	return !l.inFlight && !l.Changed() && l.polling.nextAt.After(t)
-}
+// Busy reports whether an exchange is in flight, or is needed even without leases.
+func (l *Link) Busy() bool { return l.inFlight || l.Changed() }
+
+// PollAt returns a time before which no work is requested. It is much cheaper than Status, which matters when thousands of jobs
+// are live.
+func (l *Link) PollAt() time.Time { return l.polling.nextAt }
 
 // MarkChanged schedules a heartbeat soon, because the steward's view of this agent is out of date.
 func (l *Link) MarkChanged() { l.changes++ }

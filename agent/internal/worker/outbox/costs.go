@@ -84,6 +84,10 @@ func (o *Outbox) AddLostRun(s *Shard, r record.LostRun, now time.Time) {
 	o.addCosts(s, costs{runs: []record.LostRun{r}}, now)
 }
 
+// WithholdCosts delays the report of a shard's costs until the agent has leases of it again, or the job or the agent ends.
+// Otherwise the report would show the moment at which the owner ended a kept unit.
+func (s *Shard) WithholdCosts() { s.costsWithheld = true }
+
 // reportCosts reports the costs of shards that have no results to carry them. It returns when the next such report is due.
 func (o *Outbox) reportCosts(ctx context.Context, leaving bool, now time.Time) time.Time {
 	next := when.Never()
@@ -93,7 +97,7 @@ func (o *Outbox) reportCosts(ctx context.Context, leaving bool, now time.Time) t
 			continue
 		}
 		if s.Leases.Held() > 0 {
-			s.lastHeld = now
+			s.lastHeld, s.costsWithheld = now, false
 		}
 		if due := o.costsDueAt(s, leaving); now.Before(due) {
 			next = when.Earlier(next, due)
@@ -111,7 +115,7 @@ func (o *Outbox) costsDueAt(s *Shard, leaving bool) time.Time {
 		return when.Never()
 	case s.closed && s.Leases.Running() == 0: // The time of its last run is known.
 		return o.retryAt
-	case s.Leases.Held() > 0 || !o.mayReportCosts(s):
+	case s.Leases.Held() > 0 || s.costsWithheld || !o.mayReportCosts(s):
 		return when.Never()
 	case leaving:
 		return o.retryAt

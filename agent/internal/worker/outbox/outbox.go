@@ -6,8 +6,8 @@
 // worker expedites it. Ready parts of a shard share one pack and one report.
 //
 // A result counts in the backlog from Add until its report is durable or the result is discarded. Then the outbox informs the
-// lease table, which ends the bundle's lease after its last unit. A result is discarded only if its job has ended or this agent
-// cannot store it.
+// lease table, which ends the bundle's lease after its last unit. A result is discarded only if its job has ended, this agent
+// cannot store it, or it may come from damaged files.
 //
 // Reports also carry the CPU time that produced no result: interrupted runs, and the agent's own overhead.
 //
@@ -164,7 +164,7 @@ func (o *Outbox) expediteAll(now time.Time) {
 func (o *Outbox) Flush(ctx context.Context, leaving bool, now time.Time) (next time.Time) {
 	for b, p := range o.open {
 		// With a full backlog, no unit starts that could complete a bundle.
-		if b.Complete() || now.Sub(p.openedAt) >= maxPartAge || o.backlog >= MaxBacklog {
+		if b.Complete() || b.Kept() || now.Sub(p.openedAt) >= maxPartAge || o.backlog >= MaxBacklog {
 			o.Expedite(b, now)
 		}
 	}
@@ -200,6 +200,17 @@ func (o *Outbox) CloseShard(s *Shard, now time.Time) {
 	if !s.Leases.Empty() || s.costs.lost > 0 || len(s.costs.runs) > 0 {
 		s.lingerUntil = when.Earlier(now.Add(lingerPeriod), s.Job.Manifest.Expires)
 	}
+	o.DiscardUnpacked(s, now)
+	for id, r := range o.reports {
+		if r.shard == s {
+			o.settleReport(r)
+			delete(o.reports, id)
+		}
+	}
+}
+
+// DiscardUnpacked discards the results of a shard that are not on their way into a pack yet.
+func (o *Outbox) DiscardUnpacked(s *Shard, now time.Time) {
 	for b, p := range o.open {
 		if p.shard == s {
 			o.Expedite(b, now)
@@ -211,10 +222,4 @@ func (o *Outbox) CloseShard(s *Shard, now time.Time) {
 		}
 		return p.shard == s
 	})
-	for id, r := range o.reports {
-		if r.shard == s {
-			o.settleReport(r)
-			delete(o.reports, id)
-		}
-	}
 }

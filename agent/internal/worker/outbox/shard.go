@@ -33,6 +33,8 @@ type Shard struct {
 	failureBytes      int       // of failure messages
 	lastHeld          time.Time // when a lease was last seen, while there were costs to report
 
+	costsWithheld bool // see WithholdCosts
+
 	closed      bool
 	lingerUntil time.Time // until when a closed shard's costs are reported
 }

@@ -83,6 +83,11 @@ func (v *View) AgentBlockers() Blockers {
 // CouldRun reports whether a shard's units would run here if its steward granted any.
 func (v *View) CouldRun(s *Shard) bool { return !v.Blockers(s).Any(excuseSteward) }
 
+// Pollable reports whether a shard could be asked for work now, if the agent wanted any.
+func (v *View) Pollable(s *Shard) bool {
+	return !v.Now.Before(s.Link.RequestAt) && !v.Blockers(s).Any(preventRequest&^AgentWide|BackingOff)
+}
+
 // jobBlockers returns the blockers that do not depend on other runs.
 func (v *View) jobBlockers(s *Shard) Blockers {
 	b := s.Conditions |

@@ -16,6 +16,8 @@ const (
 	minWorkToKeep = 10 * time.Second
 	// recentCheckpoint is the age up to which another agent should resume from a checkpoint instead.
 	recentCheckpoint = manifest.DefaultCheckpoint + time.Minute
+	// offerRampTime is how long a kept unit waits for a small offer to grow. Cores come back one by one after other programs.
+	offerRampTime = 10 * time.Minute
 )
 
 // yieldToOwner releases the work that no longer fits into the owner's offer.
@@ -55,6 +57,8 @@ func (p *planner) releaseFrozen(r *Run) {
 		// The wall clock counts here, because the monotonic clock stops while the machine is suspended.
 		if p.Now.Round(0).Sub(r.ParkedAt) >= m.KeepFrozen || m.KeepFrozen == 0 {
 			p.releaseRun(r, lease.KeptTooLong)
+		} else if p.exceedsOffer(r) && p.Now.Sub(m.SlotsSince) >= offerRampTime {
+			p.releaseRun(r, lease.CoresNeeded)
 		}
 	case !m.GiveBack || anyOfBundle(func(other *Run) bool { return !other.frozen() }):
 	case anyOfBundle(p.worthKeeping):
@@ -66,16 +70,18 @@ func (p *planner) releaseFrozen(r *Run) {
 
 // worthKeeping reports whether a frozen unit should stay in memory after its lease is released.
 func (p *planner) worthKeeping(r *Run) bool {
-	slots := p.Machine.Offered.Slots
 	switch {
-	case p.Machine.KeepFrozen == 0:
+	case p.Machine.KeepFrozen == 0 || p.exceedsOffer(r):
 		return false
-	case slots > 0 && r.Cores > slots:
-		return false // It would keep other units out of the slots that are still offered.
 	case !r.CheckpointedAt.IsZero():
 		return r.FrozenAt.Sub(r.CheckpointedAt) > recentCheckpoint
 	}
 	return r.FrozenAt.Sub(r.Started) >= minWorkToKeep
+}
+
+// exceedsOffer reports whether a frozen unit cannot thaw with the offered slots, and so keeps other units out of them.
+func (p *planner) exceedsOffer(r *Run) bool {
+	return p.Machine.Offered.Slots > 0 && r.Cores > p.Machine.Offered.Slots
 }
 
 // releaseBeyondMemory releases running units whose limits exceed the offered memory, the youngest first. It returns the memory

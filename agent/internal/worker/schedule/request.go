@@ -62,14 +62,10 @@ func (p *planner) requestAt(s *Shard) time.Time {
 	return when.Later(s.Link.RequestAt, s.BackoffUntil)
 }
 
-func (p *planner) requestIsDue(s *Shard) bool {
-	return !p.Now.Before(s.Link.RequestAt) && !p.Now.Before(p.requestAt(s)) // The first check is the cheap one.
-}
-
 // firstDue returns the index of the first shard that may be asked to meet a demand, or -1.
 func (p *planner) firstDue(d demand) int {
 	for i := 0; d != noWork && i < len(p.Shards); i++ {
-		if s := &p.Shards[i]; p.wantsWorkFrom(s, d) && p.requestIsDue(s) {
+		if s := &p.Shards[i]; p.wantsWorkFrom(s, d) && p.Pollable(s) {
 			return i
 		}
 	}
@@ -125,7 +121,7 @@ func (p *planner) slotsToRequest(s *Shard) int {
 func (p *planner) slotsForCopies(s *Shard) int {
 	for i := range p.Shards {
 		other := &p.Shards[i]
-		if other.Queued > 0 || other != s && !other.Link.Exhausted && p.requestIsDue(other) {
+		if other.Queued > 0 || other != s && !other.Link.Exhausted && p.Pollable(other) {
 			return 0
 		}
 	}
