@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -84,7 +85,7 @@ func emptyGridOf(t testing.TB, patience time.Duration, programs string) *grid {
 	}
 	ctx, cancel := context.WithDeadline(context.Background(), end)
 	t.Cleanup(cancel)
-	g := &grid{t: t, ctx: ctx, dir: t.TempDir(), submitter: alice, programs: programs}
+	g := &grid{t: t, ctx: ctx, dir: gridFolder(t), submitter: alice, programs: programs}
 	g.coordinator = g.daemon("gridcoordinator", "coordinator")
 	g.must("gridcoordinator", "init", "--state", g.coordinator.state)
 	// 200 kills take more jobs than one person has at a time.
@@ -92,6 +93,27 @@ func emptyGridOf(t testing.TB, patience time.Duration, programs string) *grid {
 		t.Fatal(err)
 	}
 	return g
+}
+
+// gridFolder is t.TempDir for a grid. Agents are killed at the end of a test and leave folders without permissions, such as a
+// sandbox's. Only root could remove those as they are.
+func gridFolder(t testing.TB) string {
+	dir := t.TempDir()
+	t.Cleanup(func() {
+		err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+			if err == nil && entry.IsDir() {
+				err = os.Chmod(path, 0o700)
+			}
+			if errors.Is(err, fs.ErrNotExist) { // a unit that is still ending removed it
+				return nil
+			}
+			return err
+		})
+		if err != nil {
+			t.Errorf("make the grid's folder removable: %v", err)
+		}
+	})
+	return dir
 }
 
 // addAgent joins and starts an agent, with one slot and short leases if no flags are given.
