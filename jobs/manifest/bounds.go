@@ -30,6 +30,10 @@ const (
 	MaxFirst = 1_000_000_000_000_000
 	// MaxPriority bounds a job's priority in both directions.
 	MaxPriority = 100
+	// MaxCopies is the most extra runs that a late unit gets.
+	MaxCopies = 2
+	// NoCopies is the Copies of a job whose late units are not copied.
+	NoCopies = -1
 	// NoFailureLimit is the MaxFailures of a job that is never held for its failures.
 	NoFailureLimit = -1
 	// HoldIfFirstFail is the MaxFailures of a job that is held when FirstFailures units have failed and none has succeeded.
@@ -170,6 +174,8 @@ func (m *Manifest) checkOptions() string {
 		return "outputs, platforms: expected UTF-8 text without NUL"
 	case m.Priority < -MaxPriority || m.Priority > MaxPriority:
 		return "priority: expected -100 to 100"
+	case m.Copies < NoCopies || m.Copies > MaxCopies:
+		return "copies: expected 0 to 2"
 	case m.MaxFailures < HoldIfFirstFail || m.MaxFailures > MaxUnits:
 		return "max_failures: expected at most 1000000000"
 	case m.Combine != nil && m.Combine.Native && len(m.Combine.Args) == 0:

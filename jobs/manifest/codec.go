@@ -98,6 +98,7 @@ func (m *Manifest) toProto() *gridv1.Manifest {
 		Platforms:    m.Platforms,
 		Priority:     m.Priority,
 		MaxFailures:  m.MaxFailures,
+		Copies:       m.Copies,
 	}
 	p.ExtraMemoryBytes = m.Memory - p.GetMemoryBytes()
 	if r := m.Rerun; r != nil {
@@ -134,6 +135,7 @@ func fromProto(p *gridv1.Manifest) (*Manifest, error) {
 		Platforms:    p.GetPlatforms(),
 		Priority:     p.GetPriority(),
 		MaxFailures:  p.GetMaxFailures(),
+		Copies:       p.GetCopies(),
 	}
 	if m.Memory > MaxMemory || p.GetExtraMemoryBytes() > MaxNativeMemory {
 		return nil, jobs.Errorf(jobs.Invalid, "manifest: memory: too large")

@@ -125,7 +125,7 @@ func Keys() []string {
 	return []string{
 		"name", "command", "program", "args", "env", "stdin", "inputs", "outputs", "units", "seed", "packages", "environment",
 		"wheels", "platforms", "cores", "memory", "timeout", "retries", "checkpoint", "success_codes", "bundle", "keep", "combine",
-		"priority", "max_failures",
+		"priority", "max_failures", "copies",
 	}
 }
 
@@ -159,6 +159,7 @@ func (l *loader) job(top yamlfile.Field) {
 	l.combine(f["combine"])
 	j.Priority = l.priority(f["priority"])
 	j.MaxFailures = l.maxFailures(f["max_failures"])
+	j.Copies = l.copies(f["copies"])
 	l.platforms(f)
 	l.packages(f)
 	l.listFiles(f["units"])

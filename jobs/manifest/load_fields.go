@@ -211,6 +211,16 @@ func (l *loader) maxFailures(f yamlfile.Field) int64 {
 	return int64(n)
 }
 
+func (l *loader) copies(f yamlfile.Field) int32 {
+	if !f.Present() {
+		return 0
+	}
+	if n := l.optionalNumber(f, MaxCopies, 0, MaxCopies); n > 0 {
+		return int32(n)
+	}
+	return NoCopies
+}
+
 // size reports a manifest that is too large, at its largest field. Blobs and times are not known yet and
 // count as the largest that they can be.
 func (l *loader) size(fields map[string]yamlfile.Field) {

@@ -54,6 +54,16 @@ type Manifest struct {
 	// MaxFailures is the number of failed units at which the job is held, HoldIfFirstFail or NoFailureLimit. 0 is unset and
 	// holds nothing, because a client that knows no holds would wait for such a job forever.
 	MaxFailures int64
+	// Copies limits the extra runs of a late unit: 1 to MaxCopies, or NoCopies. 0 is the default, MaxCopies.
+	Copies int32
+}
+
+// MaxRuns returns how many agents a steward may set to run one unit at the same time.
+func (m *Manifest) MaxRuns() int {
+	if m.Copies == 0 {
+		return 1 + MaxCopies
+	}
+	return 1 + int(min(max(m.Copies, 0), MaxCopies))
 }
 
 // IsNative reports whether the units are native commands.

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -412,5 +413,7 @@ func (n *Node) Wake(to []jobs.AgentID, job jobs.JobID) {
 			break
 		}
 	}
-	n.gossip.Wake(to, job)
+	for batch := range slices.Chunk(to, gossip.MaxWoken) {
+		n.gossip.Wake(batch, job)
+	}
 }

@@ -34,8 +34,8 @@ func (l *lender) adopt(agent jobs.AgentID, runs []Run, led *ledger.Ledger, now t
 			continue
 		}
 		g := grant{agent: agent, since: now}
-		if entry := l.leases.backlog[bundle]; !entry.last.since.IsZero() {
-			g.since = entry.resumedSince(now)
+		if last := l.leases.lastEnded(bundle); !last.since.IsZero() {
+			g.since = last.resumedSince(now)
 		}
 		if !l.isOverdue(bundle, g.since, now) {
 			l.leases.add(bundle, g)

@@ -15,18 +15,38 @@ const (
 	otherAgentsFirst = time.Minute
 )
 
-// assign fills the agent's free slots.
+// assign fills the agent's free slots: with bundles that have no lessee if possible, and otherwise with copies.
 func (r *round) assign() {
-	wanted := r.leaseSize()
+	before := len(r.session.leased)
+	idleSlots := func() int {
+		return max(0, int(min(r.ask.Slots, MaxLease))-(len(r.session.leased)-before)*int(r.job.Bundle))
+	}
+	if exhausted := r.assignUnleased(); exhausted {
+		r.assignCopies(min(idleSlots(), int(min(r.ask.CopySlots, MaxLease))))
+	}
+	r.session.capability.idleSlots = idleSlots()
+	if !r.yielded || idleSlots() == 0 {
+		r.session.yieldingSince = time.Time{}
+	}
+}
+
+// assignUnleased leases bundles that have no lessee. It reports whether the agent would have got more if there were any.
+func (r *round) assignUnleased() (exhausted bool) {
+	wanted, bundleSize := r.leaseSize(), uint64(r.job.Bundle)
+	unleased := max(len(r.leases.backlog), int((r.unleasedUnits(r.ledger, r.now)+bundleSize-1)/bundleSize))
+	if share := r.share(unleased); share < unleased {
+		wanted = min(wanted, share)
+	}
 	if wanted == 0 {
-		return
+		return false
 	}
 	for bundle := range r.candidates() {
 		r.lease(bundle, int(r.job.Bundle))
 		if wanted--; wanted == 0 {
-			return
+			return false
 		}
 	}
+	return true
 }
 
 // leaseSize returns how many bundles the agent should get: leaseWork for each slot, but at most half of an equal share of the
@@ -46,16 +66,21 @@ func (r *round) leaseSize() int {
 // candidates iterates over the bundles without a lessee that the agent may get, in the order in which it should get them.
 //
 // Failed bundles normally come first, because their retries show whether the job or an agent is at fault. An agent that is in
-// doubt itself gets them last: it needs units that are likely to succeed.
+// doubt itself gets them last: it needs units that are likely to succeed. Released bundles without a checkpoint come after new
+// ones, because their last lessee may have kept them frozen and may yet resume them.
 func (r *round) candidates() iter.Seq[uint64] {
 	backlog := r.leases.backlogByAge()
 	hasFailed := func(bundle uint64) bool { return len(r.failedRuns(bundle)) > 0 }
 	failed := filter(backlog, hasFailed)
-	released := filter(backlog, func(bundle uint64) bool { return !hasFailed(bundle) })
+	mayBeFrozen := func(bundle uint64) bool {
+		return r.leases.lastEnded(bundle).voluntary && (r.ask.hasCheckpoint == nil || !r.ask.hasCheckpoint(bundle))
+	}
+	interrupted := filter(backlog, func(bundle uint64) bool { return !mayBeFrozen(bundle) && !hasFailed(bundle) })
+	released := filter(backlog, func(bundle uint64) bool { return mayBeFrozen(bundle) && !hasFailed(bundle) })
 
-	order := []iter.Seq[uint64]{failed, released, r.newBundles()}
+	order := []iter.Seq[uint64]{failed, interrupted, r.newBundles(), released}
 	if r.blame.excuses(r.ask.Agent) || r.standing.RecentFailures > 0 && r.blame.hopeful {
-		order = []iter.Seq[uint64]{released, r.newBundles(), failed}
+		order = append(order[1:], failed)
 	}
 	return func(yield func(uint64) bool) {
 		for _, group := range order {
@@ -97,11 +122,10 @@ func filter(bundles []uint64, keep func(uint64) bool) iter.Seq[uint64] {
 // isReservedForOthers reports whether the agent failed a bundle of the backlog or held it for too long, and another agent should
 // have the chance to take it.
 func (r *round) isReservedForOthers(bundle uint64) bool {
-	entry := r.leases.backlog[bundle]
-	if r.now.Sub(entry.since) >= otherAgentsFirst {
+	if r.now.Sub(r.leases.backlog[bundle]) >= otherAgentsFirst {
 		return false
 	}
-	if entry.last.agent == r.ask.Agent && r.isOverdue(bundle, entry.last.since, r.now) {
+	if last := r.leases.lastEnded(bundle); last.agent == r.ask.Agent && r.isOverdue(bundle, last.since, r.now) {
 		return r.ask.Others(nil)
 	}
 	failures := r.failedRuns(bundle)
@@ -113,20 +137,24 @@ func (r *round) isReservedForOthers(bundle uint64) bool {
 
 // lease grants the agent a bundle of the backlog, to run at most maxUnits of its open units.
 func (r *round) lease(bundle uint64, maxUnits int) {
-	entry, failures := r.leases.backlog[bundle], r.failedRuns(bundle)
+	last, failures := r.leases.lastEnded(bundle), r.failedRuns(bundle)
 	g := grant{agent: r.ask.Agent, since: r.now, attempt: r.nextAttempt(bundle, failures)}
 	for _, runs := range failures {
 		g.failures += runs
 	}
-	if g.failures > 0 && g.failures == entry.last.failures {
-		g.attempt = entry.last.attempt // The last run was interrupted, and its checkpoints are valid only under its number.
+	if g.failures > 0 && g.failures == last.failures {
+		g.attempt = min(last.attempt, r.ledger.Attempt(bundle)) // The last run was interrupted, and its checkpoints are valid only under its number.
 	}
-	if entry.last.agent == g.agent && failures[g.agent] == 0 {
-		g.since = entry.resumedSince(r.now)
+	if last.agent == g.agent && failures[g.agent] == 0 {
+		g.since = last.resumedSince(r.now)
 	}
 	r.leases.add(bundle, g)
+	r.announce(bundle, g.attempt, r.needsTrial(g.attempt, failures), maxUnits)
+}
 
-	run := Run{First: bundle, Count: 1, Attempt: g.attempt, Trial: r.needsTrial(g.attempt, failures)}
+// announce adds a new lease to the answer.
+func (r *round) announce(bundle uint64, attempt uint32, trial bool, maxUnits int) {
+	run := Run{First: bundle, Count: 1, Attempt: attempt, Trial: trial}
 	open := r.ledger.OpenUnits(bundle, r.now)
 	if _, size := r.job.BundleUnits(bundle); uint64(min(len(open), maxUnits)) < size {
 		run.Units = open[:min(len(open), maxUnits)]

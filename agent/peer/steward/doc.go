@@ -29,7 +29,15 @@
 //
 // An agent that was off or has slept sends all to the next steward until it has heard which jobs ended meanwhile.
 //
-// Whoever failed a bundle gets it again only when no other agent took it for ten seconds, or no other agent works.
+// Whoever failed a bundle gets it again only when no other agent took it for a minute, or no other agent works.
+//
+// The scheduling rules each have a file:
+//
+//   - standing.go and blame.go decide whether an agent or the job causes failures, and busy.go waits for healthy agents that
+//     are occupied elsewhere;
+//   - attempts.go and trials.go keep an agent's failures from counting, and probe.go lets it recover;
+//   - copies.go gives late bundles further lessees, and renew.go lets a former lessee resume beside them;
+//   - ranking.go leaves the last bundles to the best agents, and wake.go notifies agents of work.
 //
 // An agent cannot keep a shard from the others by claiming it. Of what this lender did not lend it, it gets
 // leases only while the leases of another steward may live on, all its leases are at most MaxLease bundles, and

@@ -74,11 +74,17 @@ func askFromProto(agent jobs.AgentID, req *gridv1.ExchangeRequest, members []pee
 	if err != nil {
 		return Ask{}, err
 	}
-	return Ask{
-		Agent: agent, Held: held, Slots: req.GetSlots(),
-		UnitTime:     time.Duration(min(req.GetUnitUs(), maxUnitUs)) * time.Microsecond,
+	ask := Ask{
+		Agent: agent, Held: held, Slots: req.GetSlots(), CopySlots: req.GetCopySlots(),
+		UnitTime: time.Duration(min(req.GetUnitUs(), maxUnitUs)) * time.Microsecond,
+		Speed:    req.GetSpeed(), Prepared: req.GetPrepared(),
 		FailedTrials: req.GetFailedTrials(), Others: othersIn(members, agent),
-	}, nil
+	}
+	// An agent whose class is not known yet cannot be compared with the other members.
+	if i := slices.IndexFunc(members, func(m peer.Member) bool { return m.ID == agent }); i >= 0 {
+		ask.Server, ask.Pool = members[i].Class == peer.AlwaysOn, members
+	}
+	return ask, nil
 }
 
 // othersIn returns the Ask.Others function for an agent.
@@ -103,8 +109,12 @@ func (s *Steward) lend(job records.Job, at place, ask Ask, checkpoints brought, 
 		if l.onHold {
 			ask.Slots = 0
 		}
+		ask.hasCheckpoint = s.notes.checkpointed(at.shard, job.Manifest)
 		answer := l.exchange(ask, led, now)
-		reply.Lend, reply.Drop = runsToProto(answer.lend), runsToProto(answer.drop)
+		if len(answer.wake) > 0 {
+			s.spawn(func() { s.o.Wake(answer.wake, job.ID) })
+		}
+		reply.Lend, reply.Drop, reply.Copies = runsToProto(answer.lend), runsToProto(answer.drop), runsToProto(answer.copies)
 		reply.Open, reply.OnHold, reply.Health = counts.Open, l.onHold, answer.health
 		if answer.askAgainIn > 0 {
 			reply.AgainMs = min(reply.GetAgainMs(), uint32(answer.askAgainIn.Milliseconds())+1)
@@ -122,6 +132,8 @@ func (s *Steward) lend(job records.Job, at place, ask Ask, checkpoints brought, 
 		}
 		return err
 	}
-	s.wakeForBacklog(at.shard, l, now)
+	if l.backlogHasGrown() {
+		s.wakeForBacklog(at.shard, l, now)
+	}
 	return err
 }

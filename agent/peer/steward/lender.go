@@ -2,9 +2,9 @@ package steward
 
 import (
 	"iter"
-	"maps"
 	"time"
 
+	"idlegrid/agent/peer"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
@@ -21,20 +21,29 @@ const (
 
 // Ask is an agent's request in an exchange.
 type Ask struct {
-	Agent    jobs.AgentID
-	Held     []Run
-	Slots    uint32
-	UnitTime time.Duration // measured on the agent; 0 if not known yet
+	Agent     jobs.AgentID
+	Held      []Run
+	Slots     uint32
+	UnitTime  time.Duration // measured on the agent; 0 if not known yet
+	CopySlots uint32        // how many of the slots may get copies of late bundles
+	Speed     uint32        // of one core; 1000 is a typical office PC, and 0 is unknown
+	Prepared  bool          // the job is installed on the agent
+	Server    bool          // the agent has no owner
+	Pool      []peer.Member // the current members; optional
 	// FailedTrials lists the bundles in which a unit failed under a trial lease.
 	FailedTrials []uint64
 	// Others reports whether the pool has an agent that offers cores, apart from this one and the listed ones.
 	Others func(but []jobs.AgentID) bool
+
+	hasCheckpoint func(bundle uint64) bool // optional
 }
 
 // answer is the lender's reply to an Ask.
 type answer struct {
-	lend []Run // new leases
-	drop []Run // held bundles that the agent must stop running
+	lend   []Run          // new leases
+	drop   []Run          // held bundles that the agent must stop running
+	copies []Run          // leased bundles on which another agent has an earlier lease
+	wake   []jobs.AgentID // better agents for which work was left
 
 	health     gridv1.AgentHealth
 	askAgainIn time.Duration // when the agent may get work that it was refused now; 0 if unknown
@@ -53,6 +62,7 @@ type lender struct {
 
 	trials *trialLog
 	doubt  doubt
+	pace   pace
 	probes map[jobs.AgentID]*probeSchedule // of the agents from which work is withheld
 
 	onHold       bool // the job was held at the last exchange
@@ -79,6 +89,7 @@ type round struct {
 
 	blame    *blame
 	standing standing // of the asking agent
+	yielded  bool     // it was asked to leave work to better agents
 	answer   answer
 }
 
@@ -98,6 +109,7 @@ func (l *lender) exchange(ask Ask, led *ledger.Ledger, now time.Time) answer {
 		delete(l.probes, ask.Agent)
 	}
 
+	r.updateCapability()
 	switch {
 	case ask.Slots == 0 || l.opensIn(now) > 0:
 	case withheld:
@@ -105,6 +117,7 @@ func (l *lender) exchange(ask Ask, led *ledger.Ledger, now time.Time) answer {
 	default:
 		r.assign()
 	}
+	r.listCopies()
 	return r.answer
 }
 
@@ -119,7 +132,7 @@ func (l *lender) opensIn(now time.Time) time.Duration {
 
 // pruneBacklog removes closed bundles from the backlog.
 func (l *lender) pruneBacklog(led *ledger.Ledger, now time.Time) {
-	maps.DeleteFunc(l.leases.backlog, func(bundle uint64, _ backlogEntry) bool { return !isOpen(led, bundle, now) })
+	l.leases.forgetClosed(func(bundle uint64) bool { return isOpen(led, bundle, now) })
 }
 
 // unleasedUnits estimates the open units that no agent holds. It counts every leased bundle as fully open.

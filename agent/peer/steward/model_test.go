@@ -34,13 +34,23 @@ func (m *model) exchange(who int, slots uint32, unit time.Duration, answered boo
 	for b, grants := range m.l.leases.grants {
 		lentBefore[b] = grants[0].agent
 	}
+	entitled := map[uint64]bool{}
+	for _, b := range mine {
+		_, former := m.l.leases.endedLeaseOf(b, agent(who))
+		entitled[b] = former || m.l.leases.grantOf(b, agent(who)) != nil
+	}
 	lend, drop := m.send(Ask{Agent: agent(who), Held: runs(mine...), Slots: slots, UnitTime: unit, Others: others(5)})
 	m.check()
 	dropped := bundles(drop)
 	for _, b := range mine {
-		other, lent := lentBefore[b]
-		want := lent && other != agent(who) || len(m.led.OpenUnits(b, m.now)) == 0
-		if want != slices.Contains(dropped, b) {
+		_, lent := lentBefore[b]
+		open := isOpen(m.led, b, m.now)
+		want := lent && !entitled[b] || !open
+		// An overdue lease is not restored, and a closed bundle is kept only if its run may override a failure.
+		former, _ := m.l.leases.endedLeaseOf(b, agent(who))
+		overdue := lent && entitled[b] && m.l.isOverdue(b, former.resumedSince(m.now), m.now) && m.l.leases.grantOf(b, agent(who)) == nil
+		mayOverride := !open && entitled[b] && m.led.Counts(m.now).Failed > 0
+		if !overdue && !mayOverride && want != slices.Contains(dropped, b) {
 			m.t.Fatalf("bundle %d of agent %d: dropped %v, expected %v", b, who, !want, want)
 		}
 	}
@@ -65,21 +75,21 @@ func (m *model) exchange(who int, slots uint32, unit time.Duration, answered boo
 	}
 }
 
-func (m *model) checkLent(who int, b uint64, mine []uint64, before bool, waited map[uint64]backlogEntry) {
+func (m *model) checkLent(who int, b uint64, mine []uint64, before bool, waited map[uint64]time.Time) {
 	if slices.Contains(mine, b) || len(m.led.OpenUnits(b, m.now)) == 0 {
 		m.t.Fatalf("bundle %d is lent, and is held or done", b)
 	}
 	w, again := waited[b]
-	if again && m.now.Sub(w.since) >= otherAgentsFirst {
+	if again && m.now.Sub(w) >= otherAgentsFirst {
 		return
 	}
 	if slices.Contains(m.led.FailedBy(b), agent(who)) {
 		m.t.Fatalf("bundle %d is lent to agent %d, which failed it, though it waits since %s only (lent to it before: %v)",
-			b, who, w.since, before)
+			b, who, w, before)
 	}
 }
 
-// Whatever agents do, no bundle is lent to two of them, none is forgotten, and at the end all are done.
+// Whatever agents do, only its current and former lessees keep a leased bundle, none is forgotten, and at the end all are done.
 func TestLenderModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newModel(t)

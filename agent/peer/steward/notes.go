@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc"
@@ -185,6 +186,18 @@ func (b *notebook) dropAll(pass func(jobs.ShardID) bool) {
 	}
 }
 
+// checkpointed returns a test for whether a bundle of a shard has a checkpoint.
+func (b *notebook) checkpointed(shard jobs.ShardID, m *manifest.Manifest) func(bundle uint64) bool {
+	bundles := sync.OnceValue(func() map[uint64]bool {
+		set := map[uint64]bool{}
+		for unit := range b.units[shard] {
+			set[m.BundleOf(unit)] = true
+		}
+		return set
+	})
+	return func(bundle uint64) bool { return bundles()[bundle] }
+}
+
 // all returns the notes of a shard.
 func (b *notebook) all(shard jobs.ShardID) (out []*gridv1.Record) {
 	for _, unit := range b.units[shard] {
@@ -327,7 +340,7 @@ func (l *lender) lentTo(bundle uint64, who jobs.AgentID) bool {
 	if l == nil {
 		return false
 	}
-	return l.leases.grantOf(bundle, who) != nil || l.leases.backlog[bundle].last.agent == who
+	return l.leases.grantOf(bundle, who) != nil || !l.leases.isLeased(bundle) && l.leases.lastEnded(bundle).agent == who
 }
 
 // mayBeElsewhere reports whether another steward may have lent a bundle that never failed: anyone may say then from where
@@ -338,7 +351,7 @@ func (l *lender) mayBeElsewhere(bundle uint64, aside bool) bool {
 	if l == nil {
 		return true
 	}
-	leasedHere := l.leases.isLeased(bundle) || l.leases.backlog[bundle].last.agent != (jobs.AgentID{})
+	leasedHere := l.leases.isLeased(bundle) || l.leases.lastEnded(bundle).agent != (jobs.AgentID{})
 	return !leasedHere && (aside || !l.original)
 }
 

@@ -209,7 +209,7 @@ func TestNotesOfAFailedAttempt(t *testing.T) {
 		}
 		second := func(c *record.Checkpoint) { c.Attempt = 1 }
 		b.bring(3, shard, &gridv1.ExchangeRequest{}, b.note(b.agents[3], j, 0, 9, second))
-		b.bring(2, shard, &gridv1.ExchangeRequest{Held: holds(0)}, b.note(b.agents[2], j, 0, 2, second))
+		b.bring(2, shard, &gridv1.ExchangeRequest{Held: reply.GetLend()}, b.note(b.agents[2], j, 0, 2, second))
 		b.bring(3, shard, &gridv1.ExchangeRequest{}, b.note(b.agents[3], j, 0, 10, second))
 		b.bring(2, shard, &gridv1.ExchangeRequest{})
 		b.bring(3, shard, &gridv1.ExchangeRequest{}, b.note(b.agents[3], j, 0, 11, second))

@@ -2,42 +2,56 @@ package steward
 
 // renew brings the agent's leases in line with the bundles that it holds.
 func (r *round) renew() {
-	r.session.renewedAt, r.session.exchangedAt = r.now, r.now
-	r.session.claimed = map[uint64]bool{}
-	for bundle := range eachBundle(r.ask.Held) {
-		if r.acceptClaim(bundle) {
-			r.session.claimed[bundle] = true
+	claimed := map[uint64]bool{}
+	for bundle, attempt := range eachBundle(r.ask.Held) {
+		if r.acceptClaim(bundle, attempt) {
+			claimed[bundle] = true
 		} else {
 			r.answer.drop = append(r.answer.drop, Run{First: bundle, Count: 1})
 		}
 	}
+	r.session.renewedAt, r.session.exchangedAt, r.session.claimed = r.now, r.now, claimed
 	for bundle := range r.session.leased {
-		if !r.session.claimed[bundle] || r.isOverdue(bundle, r.leases.grantOf(bundle, r.ask.Agent).since, r.now) {
-			r.leases.release(bundle, r.ask.Agent, r.now)
+		switch {
+		case !claimed[bundle]:
+			r.leases.release(bundle, r.ask.Agent, true, r.now)
+		case r.isOverdue(bundle, r.leases.grantOf(bundle, r.ask.Agent).since, r.now):
+			r.leases.release(bundle, r.ask.Agent, false, r.now)
 		}
 	}
 }
 
 // acceptClaim reports whether the agent may keep running a bundle that it holds, and restores its lease if it is entitled to
 // one. Without a lease it may run the bundle until another agent gets one.
-func (r *round) acceptClaim(bundle uint64) bool {
+func (r *round) acceptClaim(bundle uint64, attempt uint32) bool {
 	if !isOpen(r.ledger, bundle, r.now) {
-		return false
+		return r.session.leased[bundle] && r.mayOverrideFailure(bundle)
 	}
-	if r.leases.isLeased(bundle) {
-		return r.session.leased[bundle]
+	if r.session.leased[bundle] {
+		r.leases.grantOf(bundle, r.ask.Agent).attempt = attempt // An adopted lease lacks it.
+		return true
 	}
-	if g, ok := r.restorableGrant(bundle); ok && len(r.session.leased) < MaxLease {
+	if g, ok := r.restorableGrant(bundle, attempt); ok && len(r.session.leased) < MaxLease {
 		r.leases.add(bundle, g)
+		return true
 	}
-	return true
+	return !r.leases.isLeased(bundle)
 }
 
-// restorableGrant returns the lease that the agent may have on a bundle which is not leased here. This lender may have lost
-// contact with the agent, or the lease may come from another steward or from before a restart.
-func (r *round) restorableGrant(bundle uint64) (g grant, ok bool) {
-	if last := r.leases.backlog[bundle].last; last.agent == r.ask.Agent {
-		return last, !r.isOverdue(bundle, last.since, r.now)
+// restorableGrant returns the lease that the agent may have on a bundle which is not leased to it here.
+//
+// A former lessee has resumed a frozen unit or regained contact, and keeps the bundle even beside another lessee. Its lease starts
+// afresh only if other agents had a TTL in which to take the bundle. Any other claim is accepted only while leases from another
+// steward, or from before a restart, may be alive.
+func (r *round) restorableGrant(bundle uint64, attempt uint32) (g grant, ok bool) {
+	former, wasLessee := r.leases.endedLeaseOf(bundle, r.ask.Agent)
+	if !wasLessee {
+		return grant{agent: r.ask.Agent, since: r.now, attempt: attempt}, r.now.Before(r.claimsUntil) && !r.leases.isLeased(bundle)
 	}
-	return grant{agent: r.ask.Agent, since: r.now}, r.now.Before(r.claimsUntil)
+	g = former.grant
+	g.since = former.resumedSince(r.now)
+	if heldThroughout := r.session.claimed[bundle]; !heldThroughout && r.now.Sub(former.endedAt) >= r.leases.ttl {
+		g.since = r.now
+	}
+	return g, !r.isOverdue(bundle, g.since, r.now)
 }

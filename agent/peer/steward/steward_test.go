@@ -369,7 +369,7 @@ func TestWakesAreSpacedAndNotLost(t *testing.T) {
 func TestWakeForNothing(t *testing.T) {
 	inBench(t, func(t *testing.T, b *bench) {
 		b.only(0, 1, 2)
-		j := b.job(true, 10, 1)
+		j := b.job(true, 1, 1)
 		shard := shardOf(j, 0)
 		comeBack := func() {
 			b.ask(1, shard, 1)
@@ -385,7 +385,7 @@ func TestWakeForNothing(t *testing.T) {
 		if n := b.wakings(); n != 0 {
 			t.Errorf("another took it, and others are woken %d times", n)
 		}
-		comeBack()
+		b.ask(2, shard, 0)
 		if n := b.wakings(); n != 1 {
 			t.Fatalf("others are woken %d times", n)
 		}

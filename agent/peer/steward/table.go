@@ -9,13 +9,17 @@ import (
 	"idlegrid/jobs"
 )
 
+// maxEndedLeases limits the former lessees that are remembered for a bundle.
+const maxEndedLeases = 4
+
 // leaseTable records which agents hold which bundles of a shard. It makes no scheduling decisions.
 //
 // A bundle is leased, in the backlog, or neither: it is then new or closed.
 type leaseTable struct {
-	ttl      time.Duration      // how long a lease outlives its lessee's last exchange
-	grants   map[uint64][]grant // by bundle; no list is empty
-	backlog  map[uint64]backlogEntry
+	ttl      time.Duration           // how long a lease outlives its lessee's last exchange
+	grants   map[uint64][]grant      // by bundle; oldest first, and never empty
+	backlog  map[uint64]time.Time    // since when each bundle has been waiting for a lessee
+	ended    map[uint64][]endedLease // by open bundle, oldest first
 	sessions map[jobs.AgentID]*session
 }
 
@@ -28,17 +32,16 @@ type grant struct {
 	failures int
 }
 
-// backlogEntry describes a bundle that is waiting for a lessee.
-type backlogEntry struct {
-	since time.Time
-	last  grant // the lease that ended at that time; zero if the bundle was never leased here
+// endedLease is a lease that was released or has expired.
+type endedLease struct {
+	grant
+	endedAt   time.Time
+	voluntary bool // the lessee released it, and may still have its units frozen
 }
 
-// resumedSince returns the start time for a lease that continues the last one. The earlier time still counts; otherwise an
-// agent could keep a bundle forever by releasing it and taking it again.
-func (e backlogEntry) resumedSince(now time.Time) time.Time {
-	return now.Add(-e.since.Sub(e.last.since))
-}
+// resumedSince returns the start time for a lease that continues this one. The earlier time still counts; otherwise an agent
+// could keep a bundle forever by releasing it and taking it again.
+func (e endedLease) resumedSince(now time.Time) time.Time { return now.Add(-e.endedAt.Sub(e.since)) }
 
 // session is an agent that has exchanged within the TTL, or whose leases were adopted within it.
 type session struct {
@@ -46,11 +49,15 @@ type session struct {
 	exchangedAt time.Time       // zero if its leases are known only from another steward
 	claimed     map[uint64]bool // the open bundles that it held at that exchange, leased here or not
 	leased      map[uint64]bool // the bundles that have a grant for it
+
+	capability    capability
+	yieldingSince time.Time // since when it has been leaving work to better agents; zero if it is not
 }
 
 func newLeaseTable(ttl time.Duration) leaseTable {
 	return leaseTable{
-		ttl: ttl, grants: map[uint64][]grant{}, backlog: map[uint64]backlogEntry{}, sessions: map[jobs.AgentID]*session{},
+		ttl: ttl, grants: map[uint64][]grant{}, backlog: map[uint64]time.Time{}, ended: map[uint64][]endedLease{},
+		sessions: map[jobs.AgentID]*session{},
 	}
 }
 
@@ -69,7 +76,7 @@ func (t *leaseTable) enqueue(bundle uint64, now time.Time) bool {
 	if _, waiting := t.backlog[bundle]; waiting || t.isLeased(bundle) {
 		return false
 	}
-	t.backlog[bundle] = backlogEntry{since: now}
+	t.backlog[bundle] = now
 	return true
 }
 
@@ -90,21 +97,46 @@ func (t *leaseTable) add(bundle uint64, g grant) {
 }
 
 // release ends an agent's lease. A bundle without lessees moves to the backlog, whether or not it is still open.
-func (t *leaseTable) release(bundle uint64, agent jobs.AgentID, now time.Time) {
-	ended := *t.grantOf(bundle, agent)
+func (t *leaseTable) release(bundle uint64, agent jobs.AgentID, voluntary bool, now time.Time) {
+	ended := slices.DeleteFunc(t.ended[bundle], func(e endedLease) bool { return e.agent == agent })
+	ended = append(ended, endedLease{grant: *t.grantOf(bundle, agent), endedAt: now, voluntary: voluntary})
+	t.ended[bundle] = ended[max(0, len(ended)-maxEndedLeases):]
+
 	delete(t.sessions[agent].leased, bundle)
 	t.grants[bundle] = slices.DeleteFunc(t.grants[bundle], func(g grant) bool { return g.agent == agent })
 	if !t.isLeased(bundle) {
 		delete(t.grants, bundle)
-		t.backlog[bundle] = backlogEntry{since: now, last: ended}
+		t.backlog[bundle] = now
 	}
+}
+
+// endedLeaseOf returns an agent's last lease on a bundle.
+func (t *leaseTable) endedLeaseOf(bundle uint64, agent jobs.AgentID) (lease endedLease, ok bool) {
+	if i := slices.IndexFunc(t.ended[bundle], func(e endedLease) bool { return e.agent == agent }); i >= 0 {
+		return t.ended[bundle][i], true
+	}
+	return endedLease{}, false
+}
+
+// lastEnded returns the lease on a bundle that ended last. It is zero if there is none.
+func (t *leaseTable) lastEnded(bundle uint64) endedLease {
+	if ended := t.ended[bundle]; len(ended) > 0 {
+		return ended[len(ended)-1]
+	}
+	return endedLease{}
+}
+
+// forgetClosed removes closed bundles from the backlog and forgets their former lessees.
+func (t *leaseTable) forgetClosed(isOpen func(bundle uint64) bool) {
+	maps.DeleteFunc(t.backlog, func(bundle uint64, _ time.Time) bool { return !isOpen(bundle) })
+	maps.DeleteFunc(t.ended, func(bundle uint64, _ []endedLease) bool { return !isOpen(bundle) })
 }
 
 // endSession releases all leases of an agent and forgets it.
 func (t *leaseTable) endSession(agent jobs.AgentID, now time.Time) {
 	if s := t.sessions[agent]; s != nil {
 		for bundle := range s.leased {
-			t.release(bundle, agent, now)
+			t.release(bundle, agent, false, now)
 		}
 		delete(t.sessions, agent)
 	}
@@ -143,6 +175,6 @@ func (t *leaseTable) runsOf(agent jobs.AgentID) []Run {
 // backlogByAge returns the bundles of the backlog, starting with the one that has waited longest.
 func (t *leaseTable) backlogByAge() []uint64 {
 	return slices.SortedFunc(maps.Keys(t.backlog), func(a, b uint64) int {
-		return cmp.Or(t.backlog[a].since.Compare(t.backlog[b].since), cmp.Compare(a, b))
+		return cmp.Or(t.backlog[a].Compare(t.backlog[b]), cmp.Compare(a, b))
 	})
 }

@@ -1,7 +1,9 @@
 package steward
 
 import (
+	"cmp"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"idlegrid/agent/peer"
@@ -10,8 +12,8 @@ import (
 )
 
 const (
-	// maxWake limits the agents that are woken for one job at once.
-	maxWake = 32
+	// minWake is how many agents are woken even for a single unit.
+	minWake = 32
 	// wakePeriod is the shortest time between two wake-ups for a shard's backlog.
 	wakePeriod = time.Second
 	// maxRepeatedWakes limits the shards for which one check repeats a wake-up. In a busy pool, many have a backlog.
@@ -25,16 +27,33 @@ type wakeState struct {
 	initial   bool // the lender has yet to check for open bundles that no agent holds
 }
 
-// wakeAgents notifies a random choice of the agents that offer cores.
-func (s *Steward) wakeAgents(job jobs.JobID, members []peer.Member) {
+// wakeAgents notifies agents that a job needs about so many cores. It wakes enough for twice that, because some are busy.
+//
+// Gossip shows a PC's cores up to ten minutes late, to hide its owner's presence. PCs that seem to offer none may therefore be
+// free, and are woken too if the others are not enough.
+func (s *Steward) wakeAgents(job jobs.JobID, members []peer.Member, cores uint64) {
+	candidates := slices.DeleteFunc(slices.Clone(members), func(m peer.Member) bool {
+		return m.Role != peer.Agent || m.Cores == 0 && (m.Class == peer.AlwaysOn || m.Draining)
+	})
+	rand.Shuffle(len(candidates), func(i, j int) { candidates[i], candidates[j] = candidates[j], candidates[i] })
+	slices.SortStableFunc(candidates, func(a, b peer.Member) int { return cmp.Compare(wakeOrder(a), wakeOrder(b)) })
 	var agents []jobs.AgentID
-	for _, m := range members {
-		if offersCores(m) {
-			agents = append(agents, m.ID)
+	var covered uint64
+	for _, m := range candidates {
+		if len(agents) >= minWake && covered >= 2*cores {
+			break
 		}
+		agents, covered = append(agents, m.ID), covered+uint64(max(1, m.Cores))
 	}
-	rand.Shuffle(len(agents), func(i, j int) { agents[i], agents[j] = agents[j], agents[i] })
-	s.o.Wake(agents[:min(len(agents), maxWake)], job)
+	s.o.Wake(agents, job)
+}
+
+// wakeOrder sorts the agents that offer cores before the others. Servers get no precedence, because they are often busy.
+func wakeOrder(m peer.Member) int {
+	if offersCores(m) {
+		return 0
+	}
+	return 1
 }
 
 func offersCores(m peer.Member) bool { return m.Role == peer.Agent && m.Cores > 0 }
@@ -55,14 +74,38 @@ func (s *Steward) wakeForBacklog(shard jobs.ShardID, l *lender, now time.Time) {
 		s.mu.Lock()
 		l.wake.scheduled = false
 		needed := len(l.leases.backlog) > 0 && s.shards[shard] == l
+		var cores uint64
 		if needed {
 			l.wake.sentAt = time.Now()
+			cores = s.coresWanted(shard, l)
 		}
 		s.mu.Unlock()
 		if needed {
-			s.wakeAgents(shard.Job, s.o.Members())
+			s.wakeAgents(shard.Job, s.o.Members(), cores)
 		}
 	})
+}
+
+// coresWanted returns the cores that a wake-up for a shard should find. While agents are at work on it, they will take its new
+// bundles, so only the backlog counts. The caller holds the lock.
+func (s *Steward) coresWanted(shard jobs.ShardID, l *lender) uint64 {
+	units := uint64(len(l.leases.backlog))
+	if len(l.leases.grants) == 0 {
+		if err := s.o.Store.WithLedger(shard, func(led *ledger.Ledger) { units = led.Counts(time.Now()).Open }); err != nil {
+			return 0 // The job has just ended.
+		}
+	}
+	return units * uint64(l.job.UnitCores())
+}
+
+// backlogHasGrown reports whether a bundle has entered the backlog since the last wake-up.
+func (l *lender) backlogHasGrown() bool {
+	for _, since := range l.leases.backlog {
+		if !since.Before(l.wake.sentAt) {
+			return true
+		}
+	}
+	return false
 }
 
 // repeatWakes expires silent lessees, and wakes agents once a lease period while a shard has a backlog. Agents rarely poll a

@@ -157,7 +157,7 @@ func (a *app) note(s gridclient.Status) {
 		a.say("results on one machine only")
 	}
 	if s.Differs > 0 {
-		a.say("%s gave different outcomes when run twice: the first counts", count(s.Differs, "unit"))
+		a.say("%s gave different outcomes when run twice: one outcome of each is kept", count(s.Differs, "unit"))
 	}
 	if s.Failed > 0 {
 		a.say("%s failed", count(s.Failed, "unit"))

@@ -414,7 +414,9 @@ type Manifest struct {
 	// Orders the jobs of one submitter: higher runs first.
 	Priority int32 `protobuf:"zigzag32,29,opt,name=priority,proto3" json:"priority,omitempty"`
 	// The job is held when this many units have failed. Absent or -1: never. -2: when its first units all fail.
-	MaxFailures   int64 `protobuf:"zigzag64,30,opt,name=max_failures,json=maxFailures,proto3" json:"max_failures,omitempty"`
+	MaxFailures int64 `protobuf:"zigzag64,30,opt,name=max_failures,json=maxFailures,proto3" json:"max_failures,omitempty"`
+	// The most extra runs of a late unit. Absent: two. -1: none.
+	Copies        int32 `protobuf:"zigzag32,31,opt,name=copies,proto3" json:"copies,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -655,6 +657,13 @@ func (x *Manifest) GetPriority() int32 {
 func (x *Manifest) GetMaxFailures() int64 {
 	if x != nil {
 		return x.MaxFailures
+	}
+	return 0
+}
+
+func (x *Manifest) GetCopies() int32 {
+	if x != nil {
+		return x.Copies
 	}
 	return 0
 }
@@ -2243,7 +2252,7 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\fcertificates\x18\x01 \x03(\fR\fcertificates\"2\n" +
 	"\x04Blob\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x12\n" +
-	"\x04size\x18\x02 \x01(\x03R\x04size\"\x96\a\n" +
+	"\x04size\x18\x02 \x01(\x03R\x04size\"\xae\a\n" +
 	"\bManifest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tsubmitter\x18\x02 \x01(\fR\tsubmitter\x12\x18\n" +
@@ -2277,7 +2286,8 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\tplatforms\x18\x1b \x03(\tR\tplatforms\x12$\n" +
 	"\x05rerun\x18\x1c \x01(\v2\x0e.grid.v1.RerunR\x05rerun\x12\x1a\n" +
 	"\bpriority\x18\x1d \x01(\x11R\bpriority\x12!\n" +
-	"\fmax_failures\x18\x1e \x01(\x12R\vmaxFailures\"2\n" +
+	"\fmax_failures\x18\x1e \x01(\x12R\vmaxFailures\x12\x16\n" +
+	"\x06copies\x18\x1f \x01(\x11R\x06copies\"2\n" +
 	"\x06EnvVar\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\"^\n" +

@@ -1,0 +1,97 @@
+package steward
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"idlegrid/jobs/ledger"
+)
+
+const (
+	// minLateAge is the age below which no lease is copied. It covers the work that a lessee has queued.
+	minLateAge = 3 * leaseWork
+	// lateFactor is how much longer than expected a lease must last before it is late.
+	lateFactor = 1.25
+	// muchFaster is the ratio of speeds at which a copy starts before a lease is late.
+	muchFaster = 2
+)
+
+// assignCopies gives otherwise idle slots copies of the bundles that their lessees are unlikely to finish first.
+func (r *round) assignCopies(slots int) {
+	if slots <= 0 || r.job.MaxRuns() == 1 {
+		return
+	}
+	late := r.lateBundles()
+	for _, bundle := range late[:min(slots, r.share(len(late)), MaxLease-len(r.session.leased))] {
+		// All runs of a bundle share an attempt number, so that their failures cost one retry.
+		g := r.leases.grants[bundle][0]
+		g.agent, g.since, g.attempt = r.ask.Agent, r.now, min(g.attempt, r.ledger.Attempt(bundle))
+		r.leases.add(bundle, g)
+		// A copy must not fail a unit permanently while the original may still succeed.
+		r.announce(bundle, g.attempt, g.attempt >= r.job.Retries, int(r.job.Bundle))
+	}
+}
+
+// lateBundles returns the bundles that the agent may copy, starting with the one whose newest lease is oldest.
+func (r *round) lateBundles() []uint64 {
+	usual := r.pace.usualTime(r.leases.sessions)
+	var late []uint64
+	for bundle, grants := range r.leases.grants {
+		if len(grants) >= r.job.MaxRuns() || r.session.claimed[bundle] || r.session.leased[bundle] || !isOpen(r.ledger, bundle, r.now) {
+			continue
+		}
+		_, units := r.job.BundleUnits(bundle)
+		onTime := func(g grant) bool { return !r.isLate(g, usual.Seconds()*float64(units)) }
+		if !slices.ContainsFunc(grants, onTime) && r.failedRuns(bundle)[r.ask.Agent] == 0 {
+			late = append(late, bundle)
+		}
+	}
+	newest := func(bundle uint64) time.Time { return r.leases.grants[bundle][len(r.leases.grants[bundle])-1].since }
+	slices.SortFunc(late, func(a, b uint64) int { return cmp.Or(newest(a).Compare(newest(b)), cmp.Compare(a, b)) })
+	return late
+}
+
+// isLate reports whether a lease has lasted longer than expected, or a copy on the asking agent would finish well before it.
+// work is the seconds that the bundle takes at the typical speed, or 0 if that is not known yet.
+func (r *round) isLate(g grant, work float64) bool {
+	if r.now.Sub(g.since) <= minLateAge {
+		return false
+	}
+	age := r.now.Sub(g.since).Seconds()
+	theirs, ours := r.leases.sessions[g.agent].capability.speed(), r.session.capability.speed()
+	if work == 0 {
+		return ours >= muchFaster*theirs
+	}
+	expected := work / theirs
+	return age > lateFactor*expected || expected-age > lateFactor*work/ours
+}
+
+// listCopies tells the agent which of its bundles another agent has an earlier lease on.
+func (r *round) listCopies() {
+	copies := map[uint64]uint32{}
+	for bundle := range r.session.leased {
+		if r.leases.grants[bundle][0].agent != r.ask.Agent {
+			copies[bundle] = r.leases.grantOf(bundle, r.ask.Agent).attempt
+		}
+	}
+	for _, bundle := range slices.Sorted(maps.Keys(copies)) {
+		r.answer.copies = appendRun(r.answer.copies, Run{First: bundle, Count: 1, Attempt: copies[bundle]})
+	}
+}
+
+// mayOverrideFailure reports whether a closed bundle has a unit that failed permanently, but not on the asking agent. Its run
+// may still succeed, and a success overrides failures.
+func (r *round) mayOverrideFailure(bundle uint64) bool {
+	if r.ledger.Counts(r.now).Failed == 0 {
+		return false
+	}
+	byAsker := func(try ledger.Try) bool { return try.From.Author == r.ask.Agent }
+	for unit := range eachUnit(r.ledger, bundle) {
+		if r.ledger.Unit(unit, r.now).Status == ledger.Failed && !slices.ContainsFunc(r.ledger.Tries(unit), byAsker) {
+			return true
+		}
+	}
+	return false
+}
