@@ -46,12 +46,18 @@ type OneGrid struct {
 // NewGrid starts a grid that ends with the test, which shows its log if it failed.
 func NewGrid(t testing.TB) *OneGrid {
 	t.Helper()
+	return NewGridWith(t, func(_ int, pool *executor.Pool, o *agent.Options) { o.Runner = pool })
+}
+
+// NewGridWith is NewGrid with a function that sets the Runner of each agent.
+func NewGridWith(t testing.TB, setRunner func(n int, pool *executor.Pool, o *agent.Options)) *OneGrid {
+	t.Helper()
 	g := newGrid(t, web.Settings{Address: "127.0.0.1:0"})
 	pool := executor.NewPool(executor.Options{Slots: 2, Cache: filepath.Join(g.dir, "cache"), Log: g.log})
 	t.Cleanup(pool.Close)
 	const agents = 2
 	for n := range agents {
-		a := g.addAgent("agent"+strconv.Itoa(n), pool)
+		a := g.addAgent("agent"+strconv.Itoa(n), func(o *agent.Options) { setRunner(n, pool, o) })
 		if n == agents-1 {
 			g.await(a, agents)
 		}
@@ -201,16 +207,16 @@ func (g *OneGrid) run(d interface {
 	return stop
 }
 
-func (g *OneGrid) addAgent(name string, pool *executor.Pool) *agent.Agent {
+func (g *OneGrid) addAgent(name string, setRunner func(*agent.Options)) *agent.Agent {
 	g.t.Helper()
 	state := g.folder(name)
 	token := g.Token(identity.Grant{Role: peer.Agent, Class: peer.AlwaysOn}, time.Hour)
 	if _, _, err := node.Enrol(g.t.Context(), state, token, peer.Agent); err != nil {
 		g.t.Fatal(err)
 	}
-	a, err := agent.New(g.t.Context(), agent.Options{
-		State: state.Name(), Network: g.listen("127.0.0.1:0"), Cores: 1, Runner: pool, Runtime: executor.Runtime(), Log: g.log,
-	})
+	o := agent.Options{State: state.Name(), Network: g.listen("127.0.0.1:0"), Cores: 1, Runtime: executor.Runtime(), Log: g.log}
+	setRunner(&o)
+	a, err := agent.New(g.t.Context(), o)
 	if err != nil {
 		g.t.Fatal(err)
 	}
