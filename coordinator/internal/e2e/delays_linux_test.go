@@ -1,12 +1,14 @@
 package e2e_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"idlegrid/agent/executor"
@@ -17,14 +19,19 @@ import (
 func nativeGrid(t testing.TB, agents int, flags ...string) *grid {
 	t.Helper()
 	g := newGrid(t)
-	if out := g.run("gridctl", "run", g.nativeJob("probe", "true", 1), "--unit", "0"); out.code != 0 {
-		testenv.Missing(t, "%s does not work here: %s", executor.NativeRuntime(), out.stderr)
-	}
+	g.needSandbox()
 	for range agents {
 		g.addAgent(always, append([]string{"--cores", "1", "--native"}, flags...)...)
 	}
 	g.awaitEligible(agents)
 	return g
+}
+
+func (g *grid) needSandbox() {
+	g.t.Helper()
+	if out := g.run("gridctl", "run", g.nativeJob("probe", "true", 1), "--unit", "0"); out.code != 0 {
+		testenv.Missing(g.t, "%s does not work here: %s", executor.NativeRuntime(), out.stderr)
+	}
 }
 
 func (g *grid) nativeJob(name, command string, units int, more ...string) string {
@@ -40,6 +47,45 @@ func needMicromamba(t testing.TB) {
 	t.Helper()
 	if _, err := exec.LookPath("micromamba"); err != nil {
 		testenv.Missing(t, "%v", err)
+	}
+}
+
+// directDelays runs the Python example without any code of the grid, once for all tests. It returns the output of the units
+// followed by the table.
+var directDelays = sync.OnceValues(func() (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	dir := filepath.Join(os.Getenv(binVariable), "delays") // TestMain removes it.
+	if err := os.CopyFS(dir, os.DirFS(filepath.Join(examples, "delays"))); err != nil {
+		return "", err
+	}
+	var stderr strings.Builder
+	direct := exec.CommandContext(ctx, "sh", "-ec", `
+		micromamba create -qy -p "$PWD/env" --no-pyc --override-channels -c conda-forge python=3.12 numpy >&2
+		for file in data/*.csv; do mkdir -p "units/${file#*/}"; env/bin/python fit.py "$file" >"units/${file#*/}/stdout"; done
+		cat units/*/stdout
+		env/bin/python rank.py`)
+	direct.Dir, direct.Stderr = dir, &stderr
+	out, err := direct.Output()
+	if err != nil {
+		return "", fmt.Errorf("%w: %s", err, &stderr)
+	}
+	return string(out), nil
+})
+
+// checkDelays compares a results folder of the Python example with the direct run.
+func (g *grid) checkDelays(results string) {
+	g.t.Helper()
+	want, err := directDelays()
+	if err != nil {
+		g.t.Fatalf("the direct run: %v", err)
+	}
+	var got strings.Builder
+	for n := range 12 {
+		got.WriteString(g.read(results, "units", fmt.Sprintf("%06d", n), "stdout"))
+	}
+	if got.WriteString(g.read(results, "combined", "out", "delays.csv")); got.String() != want {
+		g.t.Errorf("the units and the table:\n%s\nexpected:\n%s", &got, want)
 	}
 }
 
@@ -60,22 +106,7 @@ func TestDelays(t *testing.T) {
 	}
 	g.must("gridctl", "wait", "delays")
 	g.must("gridctl", "results", "delays", "-d", "results")
-
-	direct := exec.CommandContext(g.ctx, "sh", "-ec", `
-		micromamba create -qy -p "$PWD/env" --no-pyc --override-channels -c conda-forge python=3.12 numpy >&2
-		for file in data/*.csv; do env/bin/python fit.py "$file"; done`)
-	direct.Dir, direct.Stderr = g.path("delays"), t.Output()
-	out, err := direct.Output()
-	rows := strings.Fields(string(out))
-	if err != nil || len(rows) != 12 {
-		t.Fatalf("the direct run: %q, %v", rows, err)
-	}
-	table := g.read("results", "combined", "out", "delays.csv")
-	for n, want := range rows {
-		if got := g.read("results", "units", fmt.Sprintf("%06d", n), "stdout"); got != want+"\n" || !strings.Contains(table, got) {
-			t.Errorf("unit %d printed %q, expected %q, also in:\n%s", n, got, want, table)
-		}
-	}
+	g.checkDelays("results")
 	g.checkQuickStarts() // Here, because the packages are already installed.
 }
 

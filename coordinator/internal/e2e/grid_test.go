@@ -119,6 +119,12 @@ func gridFolder(t testing.TB) string {
 // addAgent joins and starts an agent, with one slot and short leases if no flags are given.
 func (g *grid) addAgent(class string, flags ...string) {
 	g.t.Helper()
+	g.joinAgent(class, flags...).start()
+}
+
+// joinAgent is addAgent without starting the agent.
+func (g *grid) joinAgent(class string, flags ...string) *daemon {
+	g.t.Helper()
 	if len(flags) == 0 {
 		// Short leases: what a dead agent held is lent again soon.
 		flags = []string{"--cores", "1", "--lease-period", "2s", "--lease-ttl", "10s"}
@@ -128,8 +134,8 @@ func (g *grid) addAgent(class string, flags ...string) {
 	}
 	a := g.daemon("gridagent", "agent"+strconv.Itoa(len(g.agents)+1), flags...)
 	g.must("gridagent", "join", "--state", a.state, g.token("--class", class))
-	a.start()
 	g.agents = append(g.agents, a)
+	return a
 }
 
 func (g *grid) token(args ...string) string {
