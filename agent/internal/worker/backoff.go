@@ -29,16 +29,14 @@ type fault struct {
 	err    error
 	// room is how many bytes of the job's blobs could be stored when the failed action began.
 	room int64
-	// inRunner means that the Runner failed, and not a download or the outbox.
-	inRunner bool
 }
 
 func (f *fault) isDiskFull() bool { return jobs.KindOf(f.err) == jobs.Exhausted }
 
-// namesAgent reports whether the steward should count the fault, so that the operator learns of a machine that cannot run
-// what others can. Full disks and lost files are left out: they pass, and have their own remedies.
-func (f *fault) namesAgent() bool {
-	return f.inRunner && !f.isDiskFull() && !errors.Is(f.err, executor.ErrSource) && !errors.Is(f.err, executor.ErrNoCommand)
+// countsAsFailedTrial reports whether the steward should learn of an error of the Runner, so that the operator learns of a
+// machine that cannot run what others can. Full disks, lost files and missing commands have their own remedies.
+func countsAsFailedTrial(err error) bool {
+	return jobs.KindOf(err) != jobs.Exhausted && !errors.Is(err, executor.ErrSource) && !errors.Is(err, executor.ErrNoCommand)
 }
 
 // backoff keeps an agent from requesting a job's units for a while after a fault, so that other agents get them.
@@ -83,9 +81,6 @@ func (w *Worker) agentFault(j *job, f fault, now time.Time) {
 	j.program.ready = nil
 	w.backOff(j, f, now)
 	for _, s := range j.shards {
-		if f.namesAgent() {
-			s.failedTrials = append(s.failedTrials, lease.Numbers(s.leases.HeldRuns())...)
-		}
 		w.release(s, lease.In(lease.All), lease.AgentFault, now)
 		if errors.Is(f.err, executor.ErrSource) && j.Manifest.IsNative() {
 			w.outbox.DiscardUnpacked(s.outbox, now) // Native units read their files unchecked, so recent results may be wrong.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"idlegrid/agent/executor"
+	"idlegrid/agent/internal/worker/lease"
 	"idlegrid/agent/internal/worker/loop"
 	"idlegrid/agent/internal/worker/schedule"
 	"idlegrid/agent/internal/worker/when"
@@ -122,7 +123,12 @@ func (w *Worker) loaded(j *job, ready *stage.Job, err error, roomBefore int64, n
 	case errors.Is(err, errFetchStopped) || errors.Is(err, executor.ErrDropped):
 		// The owner needed the machine. The load starts over when a unit may run.
 	case !isUnusable:
-		w.agentFault(j, fault{action: "cannot prepare the job's program", err: err, room: roomBefore, inRunner: inRunner}, now)
+		if inRunner && countsAsFailedTrial(err) {
+			for _, s := range j.shards {
+				s.failedTrials = append(s.failedTrials, lease.Numbers(s.leases.HeldRuns())...)
+			}
+		}
+		w.agentFault(j, fault{action: "cannot prepare the job's program", err: err, room: roomBefore}, now)
 	case unusable.Killed && p.compilerKills < maxKills-1:
 		p.compilerKills++
 		w.agentFault(j, fault{action: "the system killed the compiler of the job's program", err: err}, now)

@@ -83,7 +83,10 @@ func (w *Worker) unitInterrupted(sl *slot, r *result, cancelled bool, now time.T
 	case cancelled:
 		// The cancellation was meant for the batch's previous unit, or for a download. This unit waits in the queue again.
 	default:
-		w.agentFault(s.job, fault{action: "cannot run a unit", err: r.err, inRunner: r.executed}, now)
+		if r.executed && countsAsFailedTrial(r.err) {
+			s.failedTrials = append(s.failedTrials, bundle.Number)
+		}
+		w.agentFault(s.job, fault{action: "cannot run a unit", err: r.err}, now)
 	}
 }
 

@@ -119,8 +119,8 @@ func filter(bundles []uint64, keep func(uint64) bool) iter.Seq[uint64] {
 	}
 }
 
-// isReservedForOthers reports whether the agent failed a bundle of the backlog or held it for too long, and another agent should
-// have the chance to take it.
+// isReservedForOthers reports whether another agent should have the chance to take a bundle of the backlog, because it has failed
+// or the asking agent held it for too long.
 func (r *round) isReservedForOthers(bundle uint64) bool {
 	if r.now.Sub(r.leases.backlog[bundle]) >= otherAgentsFirst {
 		return false
@@ -130,7 +130,7 @@ func (r *round) isReservedForOthers(bundle uint64) bool {
 	}
 	failures := r.failedRuns(bundle)
 	if failures[r.ask.Agent] == 0 {
-		return false
+		return r.awaitsProvenAgent(failures)
 	}
 	return r.blame.excuses(r.ask.Agent) || r.ask.Others(slices.AppendSeq(r.blame.withheldAgents(), maps.Keys(failures)))
 }

@@ -4,9 +4,10 @@ import (
 	"idlegrid/jobs"
 )
 
-// maxExcusedRelapses limits a bundle's uncounted failures on suspects that have run the job successfully before. A series of bad
-// inputs makes healthy agents suspect too, and must not be tried on every agent of the pool.
-const maxExcusedRelapses = 3
+// maxDoubtfulExcuses limits a bundle's uncounted failures when its input is the likely cause, so that it is not tried on every
+// agent of the pool. That applies to suspects that have run the job before, because a series of bad inputs makes healthy agents
+// suspect too, and to all agents that are not faulty once a proven one has failed the bundle.
+const maxDoubtfulExcuses = 3
 
 // failedRuns returns how often each agent has failed a bundle, including trials.
 func (r *round) failedRuns(bundle uint64) map[jobs.AgentID]int {
@@ -25,17 +26,40 @@ func (r *round) failedRuns(bundle uint64) map[jobs.AgentID]int {
 // The ledger fails a unit permanently when it has failures under retries + 1 different numbers. The number therefore advances
 // only for failures that count; an excused failure is retried under the same number.
 func (r *round) nextAttempt(bundle uint64, failures map[jobs.AgentID]int) uint32 {
-	counted, relapses := 0, 0
+	counted, doubtful, failedOnProven := 0, 0, r.failedOnProven(failures)
 	for agent, runs := range failures {
 		switch s := r.blame.standings[agent]; {
 		case !r.blame.excuses(agent):
 			counted += runs
-		case s.Successes > 0 && !s.faulty:
-			relapses += runs
+		case !s.faulty && (s.Successes > 0 || failedOnProven):
+			doubtful += runs
 		}
 	}
-	counted += max(0, relapses-maxExcusedRelapses)
+	counted += max(0, doubtful-maxDoubtfulExcuses)
 	return min(r.ledger.Attempt(bundle), uint32(counted))
+}
+
+func (r *round) failedOnProven(failures map[jobs.AgentID]int) bool {
+	for agent := range failures {
+		if r.blame.standings[agent].proven() {
+			return true
+		}
+	}
+	return false
+}
+
+// awaitsProvenAgent reports whether a failed bundle should go to an idle agent that can run the job, and not to the asking one.
+// Only a failure there shows that the bundle's input is the cause.
+func (r *round) awaitsProvenAgent(failures map[jobs.AgentID]int) bool {
+	if len(failures) == 0 || r.standing.proven() {
+		return false
+	}
+	for agent, s := range r.leases.sessions {
+		if s.capability.idleSlots > 0 && failures[agent] == 0 && r.blame.standings[agent].proven() {
+			return true
+		}
+	}
+	return false
 }
 
 // needsTrial reports whether a failure under this lease would be final although the agent may be its cause.
@@ -44,9 +68,10 @@ func (r *round) needsTrial(attempt uint32, failures map[jobs.AgentID]int) bool {
 		return false
 	}
 	if r.blame.excuses(r.ask.Agent) {
-		return true
+		return r.standing.faulty || !r.failedOnProven(failures) || len(failures) <= maxDoubtfulExcuses
 	}
-	// Without retries, a PC that has just broken could fail many units before it becomes suspect.
-	mayHaveBroken := len(failures) == 0 && r.standing.proven() && r.standing.RecentFailures > 0
+	// A PC that has just broken must not use up a unit's attempts alone before it becomes suspect.
+	failedOnlyHere := len(failures) == min(1, failures[r.ask.Agent])
+	mayHaveBroken := failedOnlyHere && r.standing.proven() && r.standing.RecentFailures > 0
 	return mayHaveBroken && r.anotherMaySucceed(r.blame.standings, r.ask.Agent, r.ask.Others, r.now)
 }

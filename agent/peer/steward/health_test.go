@@ -161,6 +161,12 @@ func TestFaultyAgentsFailNoUnit(t *testing.T) {
 }
 
 func TestFaultyJobsEndPromptly(t *testing.T) {
+	secondFailsLate := func(unit uint64, at time.Duration) (time.Duration, bool) {
+		if unit == 1 {
+			return failsAfter(2*time.Minute)(unit, at)
+		}
+		return badInputs(1, 1, time.Minute)(unit, at)
+	}
 	for name, c := range map[string]struct {
 		units   uint64
 		retries uint32
@@ -176,6 +182,7 @@ func TestFaultyJobsEndPromptly(t *testing.T) {
 		"ten PCs without retries":   {100, 0, times(10, failsAfter(0)), 0, 100, 30 * time.Second, 140},
 		"some agents never ask":     {100, 2, times(3, failsAfter(0)), 5, 100, 3 * time.Minute, 330},
 		"slow failures in a pool":   {2, 2, times(30, failsAfter(10*time.Minute)), 0, 2, 61 * time.Minute, 12},
+		"one of few inputs is bad":  {2, 2, times(12, secondFailsLate), 0, 1, 18 * time.Minute, 8},
 		"the last inputs are bad":   {104, 2, times(20, badInputs(100, 103, 10*time.Second)), 5, 4, 2 * time.Minute, 130},
 		"the second half is bad":    {200, 2, times(5, badInputs(100, 199, 10*time.Second)), 5, 100, 5 * time.Minute, 450},
 		"a series of inputs is bad": {100, 2, times(3, badInputs(20, 29, time.Minute)), 0, 10, 17 * time.Minute, 135},

@@ -26,7 +26,7 @@ func (r *round) probe() {
 		r.answer.askAgainIn = schedule.dueAt.Sub(r.now)
 		return
 	}
-	if r.standing.faulty && len(r.session.leased) > 0 {
+	if leased := len(r.session.leased); r.standing.faulty && leased > 0 || leased >= MaxLease {
 		return
 	}
 	for bundle := range r.candidates() {

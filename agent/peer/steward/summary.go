@@ -22,7 +22,11 @@ func (s *Steward) Summary(ctx context.Context, req *gridv1.SummaryRequest) (*gri
 	if who.Role == peer.Submitter {
 		submitter = who.ID
 	}
-	return s.summary(req, submitter)
+	reply, err := s.summary(req, submitter)
+	if err == nil && who.Role != peer.Coordinator && who.Role != peer.Operator {
+		reply.Unhealthy = nil // Only the operator may learn which PC has a problem.
+	}
+	return reply, err
 }
 
 // summary answers a request. If submitter is not zero, the job must belong to it.

@@ -89,13 +89,14 @@ func (t *Table) SkipClosed(accepted []*Bundle, openUnits func(bundle uint64) []u
 	})
 }
 
-// SetCopies records which bundles are copies. All others are not, or no longer.
+// SetCopies records which bundles are copies. All others are not, or no longer. A unit that resumes after being parked never
+// counts as a copy, because it is usually further along than the other run.
 func (t *Table) SetCopies(copies []*gridv1.Run) {
 	for _, b := range t.bundles {
 		b.isCopy = false
 	}
 	for _, number := range Numbers(copies) {
-		if b := t.bundles[number]; b != nil {
+		if b := t.bundles[number]; b != nil && b.state == active {
 			b.isCopy = true
 		}
 	}

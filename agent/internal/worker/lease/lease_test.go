@@ -115,6 +115,9 @@ func TestParkedUnitIsHeldAgainWhenItThaws(t *testing.T) {
 	if f.UnparkIfThawed(r); len(f.held()) != 1 || f.changes != 2 || ctx.Err() != nil {
 		t.Fatalf("after the thaw, %v are held, with %d changes", f.held(), f.changes)
 	}
+	if f.SetCopies([]*gridv1.Run{{Count: 1}}); b.IsCopy() {
+		t.Error("the resumed unit can be displaced")
+	}
 	f.End(r)
 	if f.Finish(r.Current(), false); f.Held() != 1 {
 		t.Error("the lease ended before the result was reported")
