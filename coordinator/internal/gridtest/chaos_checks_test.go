@@ -376,7 +376,7 @@ func (c *chaos) checkRuns() {
 			ended := 0
 			for _, r := range w.Runs(unit) {
 				spent += r.Reached - r.From
-				if !r.Ended.IsZero() {
+				if !r.Ended.IsZero() && !r.Failed {
 					if ended++; ended == 1 {
 						least += r.Reached
 					}

@@ -2,9 +2,12 @@ package gridtest_test
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"idlegrid/coordinator/internal/gridtest"
+	"idlegrid/jobs/manifest"
+	gridv1 "idlegrid/proto/grid/v1"
 )
 
 const (
@@ -34,7 +37,7 @@ func (c *chaos) planOwners() {
 }
 
 // returnOwner waits until the PC has units, and then has its owner type for a while. No unit may make progress meanwhile,
-// and after a long visit the PC must have released its units.
+// and after a long visit the PC must have released its work.
 func (c *chaos) returnOwner(m *gridtest.Machine, absence func() time.Duration) {
 	again := func() { c.returnOwner(m, absence) }
 	if time.Since(c.begun) > lastVisit {
@@ -57,8 +60,8 @@ func (c *chaos) returnOwner(m *gridtest.Machine, absence func() time.Duration) {
 		if more := m.Computed() - before; more > 0 {
 			c.t.Errorf("P9: %s: units ran for %s while the %s was typing", c.clock(), more, name)
 		}
-		if n := len(c.InHand(m)); n > 0 && time.Since(returned) >= longVisit {
-			c.t.Errorf("P9: %s: %d units are still loaded %s after the %s returned", c.clock(), n, longVisit, name)
+		if time.Since(returned) >= longVisit && m.On() {
+			c.checkKept(m, returned)
 		}
 		m.Owner.Types(false)
 		delete(c.struck, m)
@@ -66,6 +69,16 @@ func (c *chaos) returnOwner(m *gridtest.Machine, absence func() time.Duration) {
 		c.in(absence(), again)
 	}
 	c.in(stay, func() { c.finish(name) })
+}
+
+// checkKept checks a PC whose owner has stayed for long: it has no queued units, and keeps only units without a recent checkpoint.
+func (c *chaos) checkKept(m *gridtest.Machine, ownerReturned time.Time) {
+	var status gridv1.AgentStatus
+	m.Agent().AddWork(c.t.Context(), &status)
+	recent := ownerReturned.Add(-manifest.DefaultCheckpoint).UnixMilli()
+	if status.GetQueued() > 0 || slices.ContainsFunc(status.GetRunning(), func(u *gridv1.RunningUnit) bool { return u.GetSavedMs() > recent }) {
+		c.t.Errorf("P9: %s: %s has not released its work: %v", c.clock(), m.IP, &status)
+	}
 }
 
 // checkOwners fails a simulation in which too few owners interrupted work. In a day, some PC must be interrupted twice.
@@ -82,7 +95,7 @@ func (c *chaos) checkOwners() {
 // hasIdleAgent reports whether an agent without an owner could run units and runs none.
 func (c *chaos) hasIdleAgent() bool {
 	for _, m := range c.free() {
-		if m.Owner == nil && len(c.InHand(m)) == 0 {
+		if m.Owner == nil && m != c.brokenPC() && len(c.InHand(m)) == 0 {
 			return true
 		}
 	}

@@ -381,8 +381,23 @@ func (c *chaos) work(u gridtest.Unit) gridtest.Result {
 		c.wrong = append(c.wrong, fmt.Sprintf("I8: %s starts unit %d of a job that it knows has ended", u.On.IP, u.Number))
 	}
 	takes := w.takes + time.Duration(u.Number%7)*w.takes/20 // so that not all end at once
+	switch u.On {
+	case c.brokenPC():
+		return gridtest.Result{Failure: jobs.Failure{Kind: jobs.FailureTrap, Text: "illegal instruction"}}
+	case c.slowPC():
+		takes *= slowdown
+	}
 	return gridtest.Result{Takes: takes, Outcome: gridtest.Compute(u.Program, u.Number), Saves: true}
 }
+
+// slowdown is how many times longer units take on the slow PC.
+const slowdown = 10
+
+// brokenPC returns the desktop on which every unit fails at once.
+func (c *chaos) brokenPC() *gridtest.Machine { return c.Agents[servers] }
+
+// slowPC returns the desktop that is much slower than the others.
+func (c *chaos) slowPC() *gridtest.Machine { return c.Agents[servers+1] }
 
 // running returns the live jobs with units at work on some machines, or on any.
 func (c *chaos) running(on ...*gridtest.Machine) []*work {

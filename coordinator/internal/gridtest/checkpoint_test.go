@@ -359,7 +359,7 @@ func TestLongUnitAmongShortOnes(t *testing.T) {
 			}
 			return saves(time.Millisecond)(u)
 		})
-		j := g.Submit(units, saved)
+		j := g.Submit(units, saved, withoutCopies) // The long one is late.
 		g.Eventually(time.Minute, "all others are done", func() bool { return j.Accepted() == units-1 })
 		time.Sleep(5 * time.Minute)
 		began := running(t, j, long)

@@ -118,7 +118,8 @@ func (g *Grid) Started() int {
 
 // runner stands for the executor of a machine: units take time and nothing else.
 type runner struct {
-	m *Machine
+	m     *Machine
+	speed uint32
 
 	mu       sync.Mutex // guards everything below and the paces
 	allowed  int
@@ -134,6 +135,9 @@ type pace struct {
 	changed chan struct{}
 	tell    func(frozen bool)
 }
+
+// Speed implements an optional method of the worker's Runner.
+func (r *runner) Speed() uint32 { return r.speed }
 
 // Allow implements the worker's Runner.
 func (r *runner) Allow(n int) error {

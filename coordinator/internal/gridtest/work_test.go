@@ -153,7 +153,7 @@ func TestShortUnitsBehindLongOnes(t *testing.T) {
 					}
 					return r
 				})
-				j := g.Submit(units)
+				j := g.Submit(units, withoutCopies) // The long ones are late.
 				if agents > 1 {
 					took := g.Eventually(2*time.Minute, "all short ones are done", func() bool { return j.Accepted() == units-gridtest.Slots })
 					t.Logf("short ones are done after %s", took)
