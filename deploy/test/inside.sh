@@ -82,7 +82,6 @@ owner_commands() {
   owner_sees '^away.cores +25% +owner' policy show
   owner_sees '^away.cores is 50% ' policy unset away.cores
   owner_sees 'is a valid policy' policy check /etc/idlegrid/policy.d/test.yaml
-  owner_gets 1 'only make it stricter' policy set away.cores 100%
   owner_gets 1 'only an administrator' policy set native true
   owner_sees '^http://127.0.0.1:' panel --print
   owner_sees anna history

@@ -93,9 +93,8 @@ func newPolicySet() *cobra.Command {
 		Use:   "set KEY VALUE",
 		Short: "Set a value of the owner's policy",
 		Long: "Set a key in the owner's policy, with immediate effect. Write the value as in a policy file. Any logged-in user\n" +
-			"can change a default or make IT's value stricter, unless IT has locked the key. Only IT can turn on native jobs.\n" +
-			"`gridagent policy show` lists all keys.\n" +
-			"Exit codes: 0 set, 2 unknown key or invalid value, 3 the agent is not running, 1 refused or another error.",
+			"can set keys that IT has not locked, but cannot turn on native jobs. `gridagent policy show` lists all keys.\n" +
+			"Exit codes: 0 set, 2 unknown key or invalid value, 3 the agent is not running, 1 locked key or another error.",
 		Example:           "  gridagent policy set idle 10m\n  gridagent policy set hours '{mon-fri: 18:00-24:00}'",
 		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: completeKeys,

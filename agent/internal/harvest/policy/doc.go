@@ -7,9 +7,6 @@
 //	local      policy.yaml in the state folder: whoever administers this one PC
 //	owner      owner.yaml in the state folder: what the owner set, on the page or with the command line
 //
-// The owner's layer can replace a default, but can only tighten a value from the machine or local layer. It can never
-// turn on native jobs.
-//
 // deploy/docs/policy.md has all keys, what they do and which preferences of other systems are left out on purpose.
 //
 // It promises: whatever is wrong in a file is told with file, line and column, all at once. A file that is bad changes

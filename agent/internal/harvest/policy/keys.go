@@ -20,18 +20,12 @@ type key struct {
 	// read returns what sets the value, or nil when the field holds none and it has said why.
 	read func(*yamlfile.Reader, yamlfile.Field) func(*Values)
 	show func(*Values) string // as a file has it
-	// tighten replaces the key's value in v with one that allows only what both v and other allow.
-	tighten func(v, other *Values)
 
 	boolean bool
-	// adminOptIn makes the default a limit too: the owner cannot loosen the key even if no administrator has set it.
-	adminOptIn bool
 }
 
-// keyOf makes a key from the location of its value and the functions that read it, format it and choose the stricter of two.
-func keyOf[T any](
-	name string, at func(*Values) *T, read func(*yamlfile.Reader, yamlfile.Field) (T, bool), show func(T) string, stricter func(T, T) T,
-) key {
+// keyOf makes a key from where its value is, how it is read and how it is written.
+func keyOf[T any](name string, at func(*Values) *T, read func(*yamlfile.Reader, yamlfile.Field) (T, bool), show func(T) string) key {
 	return key{
 		name: name,
 		read: func(r *yamlfile.Reader, f yamlfile.Field) func(*Values) {
@@ -41,8 +35,7 @@ func keyOf[T any](
 			}
 			return func(v *Values) { *at(v) = value }
 		},
-		show:    func(v *Values) string { return show(*at(v)) },
-		tighten: func(v, other *Values) { *at(v) = stricter(*at(v), *at(other)) },
+		show: func(v *Values) string { return show(*at(v)) },
 	}
 }
 
@@ -67,43 +60,41 @@ func keys() []key {
 	} {
 		all = append(
 			all,
-			keyOf(g.name+".cores", func(v *Values) *Amount { return &g.use(v).Cores }, readAmount, Amount.String, fewerCores),
-			keyOf(g.name+".others_cpu", func(v *Values) *float64 { return &g.use(v).Others }, share(100), showShare, lower),
-			keyOf(g.name+".memory", func(v *Values) *float64 { return &g.use(v).Memory }, share(90), showShare, lower),
-			keyOf(g.name+".disk_write", func(v *Values) *int64 { return &g.use(v).DiskWrite }, readRate, showRate("MiB/s"), lower),
-			keyOf(g.name+".network", func(v *Values) *int64 { return &g.use(v).Network }, readRate, showRate("KiB/s"), lower),
+			keyOf(g.name+".cores", func(v *Values) *Amount { return &g.use(v).Cores }, readAmount, Amount.String),
+			keyOf(g.name+".others_cpu", func(v *Values) *float64 { return &g.use(v).Others }, share(100), showShare),
+			keyOf(g.name+".memory", func(v *Values) *float64 { return &g.use(v).Memory }, share(90), showShare),
+			keyOf(g.name+".disk_write", func(v *Values) *int64 { return &g.use(v).DiskWrite }, readRate, showRate("MiB/s")),
+			keyOf(g.name+".network", func(v *Values) *int64 { return &g.use(v).Network }, readRate, showRate("KiB/s")),
 		)
 	}
-	wait := func(name string, least time.Duration, at func(*Values) *time.Duration, stricter func(a, b time.Duration) time.Duration) key {
-		return keyOf(name, at, duration(least), showDuration, stricter)
+	wait := func(name string, least time.Duration, at func(*Values) *time.Duration) key {
+		return keyOf(name, at, duration(least), showDuration)
 	}
 	flag := func(name string, at func(*Values) *bool) key {
-		k := keyOf(name, at, (*yamlfile.Reader).Flag, strconv.FormatBool, both)
+		k := keyOf(name, at, (*yamlfile.Reader).Flag, strconv.FormatBool)
 		k.boolean = true
 		return k
 	}
 	list := func(name string, at func(*Values) *[]string, wrong func(string) string) key {
-		return keyOf(name, at, texts(wrong), showList, union)
+		return keyOf(name, at, texts(wrong), showList)
 	}
-	native := flag("native", func(v *Values) *bool { return &v.Native })
-	native.adminOptIn = true
 	return append(
 		all,
-		keyOf("disk", func(v *Values) *int64 { return &v.Disk }, readSize, showRate("GiB"), lower),
-		keyOf("free_memory", func(v *Values) *float64 { return &v.FreeMemory }, share(90), showShare, higher),
-		wait("idle", 10*time.Second, func(v *Values) *time.Duration { return &v.Idle }, higher),
-		wait("idle_locked", 0, func(v *Values) *time.Duration { return &v.IdleLocked }, higher),
-		wait("resume_after", 10*time.Second, func(v *Values) *time.Duration { return &v.Resume }, higher),
-		wait("give_back_after", 0, func(v *Values) *time.Duration { return &v.GiveBack }, lower),
-		wait("keep_frozen", 0, func(v *Values) *time.Duration { return &v.KeepFrozen }, lower),
+		keyOf("disk", func(v *Values) *int64 { return &v.Disk }, readSize, showRate("GiB")),
+		keyOf("free_memory", func(v *Values) *float64 { return &v.FreeMemory }, share(90), showShare),
+		wait("idle", 10*time.Second, func(v *Values) *time.Duration { return &v.Idle }),
+		wait("idle_locked", 0, func(v *Values) *time.Duration { return &v.IdleLocked }),
+		wait("resume_after", 10*time.Second, func(v *Values) *time.Duration { return &v.Resume }),
+		wait("give_back_after", 0, func(v *Values) *time.Duration { return &v.GiveBack }),
+		wait("keep_frozen", 0, func(v *Values) *time.Duration { return &v.KeepFrozen }),
 		flag("on_battery", func(v *Values) *bool { return &v.OnBattery }),
-		keyOf("min_charge", func(v *Values) *float64 { return &v.MinCharge }, share(100), showShare, higher),
-		keyOf("max_temperature", func(v *Values) *float64 { return &v.MaxTemperature }, degrees, showDegrees, cooler),
+		keyOf("min_charge", func(v *Values) *float64 { return &v.MinCharge }, share(100), showShare),
+		keyOf("max_temperature", func(v *Values) *float64 { return &v.MaxTemperature }, degrees, showDegrees),
 		flag("metered", func(v *Values) *bool { return &v.Metered }),
 		flag("presenting", func(v *Values) *bool { return &v.Presenting }),
-		keyOf("hours", func(v *Values) *Hours { return &v.Hours }, readHours, Hours.String, commonHours),
+		keyOf("hours", func(v *Values) *Hours { return &v.Hours }, readHours, Hours.String),
 		list("exclusive", func(v *Values) *[]string { return &v.Exclusive }, noProgram),
-		native,
+		flag("native", func(v *Values) *bool { return &v.Native }),
 		flag("keep_awake", func(v *Values) *bool { return &v.KeepAwake }),
 		list("refuse.submitters", func(v *Values) *[]string { return &v.Submitters }, noSubmitter),
 		list("refuse.jobs", func(v *Values) *[]string { return &v.Jobs }, noPattern),

@@ -33,7 +33,6 @@ type source struct {
 
 // layer is what one file says.
 type layer struct {
-	of     Layer
 	set    map[string]func(*Values) // by the names of keys
 	from   map[string]source        // of those
 	locked map[string]source        // keys that this file locks
@@ -43,7 +42,7 @@ type layer struct {
 func decode(text []byte, name string, of Layer) (*layer, error) {
 	d := decoder{
 		Reader: &yamlfile.Reader{File: name}, of: of,
-		out: &layer{of: of, set: map[string]func(*Values){}, from: map[string]source{}, locked: map[string]source{}},
+		out: &layer{set: map[string]func(*Values){}, from: map[string]source{}, locked: map[string]source{}},
 	}
 	if len(text) > maxFile {
 		d.Add(&yamlfile.Problem{Message: "has more than 64 KiB", Hint: "a policy has a few dozen lines"})

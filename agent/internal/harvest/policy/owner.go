@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -23,22 +24,12 @@ func Keys() []string {
 	return names
 }
 
-// findKey returns the key with this name, or an error of kind jobs.Invalid.
-func findKey(name string) (key, error) {
-	for _, k := range keys() {
-		if k.name == name {
-			return k, nil
-		}
-	}
-	return key{}, jobs.WithHint(jobs.Errorf(jobs.Invalid, "%q is not a policy key", yamlfile.Clip(name)), "%s", keyHint(name))
-}
-
 // SetOwner writes a value of the owner's layer into the state folder, as a file has it; nil takes the key out. The caller
 // looks first whether the key is locked: a locked one may be set and is ignored. One call at a time. An unknown key, a bad
 // value, and a file that is bad already are of kind jobs.Invalid, and change nothing.
 func SetOwner(state *os.Root, name string, value *string) error {
-	if _, err := findKey(name); err != nil {
-		return err
+	if !slices.Contains(Keys(), name) {
+		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "%q is not a policy key", yamlfile.Clip(name)), "%s", keyHint(name))
 	}
 	text, err := state.ReadFile(OwnerFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -50,7 +41,7 @@ func SetOwner(state *os.Root, name string, value *string) error {
 	}
 	if value == nil {
 		delete(had.set, name)
-	} else if had.set[name], err = parseValue(name, *value); err != nil {
+	} else if err := had.put(name, *value); err != nil {
 		return err
 	}
 	now := had.text()
@@ -60,10 +51,10 @@ func SetOwner(state *os.Root, name string, value *string) error {
 	return durable.WriteFile(state, OwnerFile, []byte(now), 0o600)
 }
 
-// parseValue reads the value of one key as it is written in a file, and returns a function that sets it.
-func parseValue(name, value string) (func(*Values), error) {
+// put sets the value of one key as it is written in a file.
+func (l *layer) put(name, value string) error {
 	if strings.ContainsFunc(value, unicode.IsControl) {
-		return nil, jobs.Errorf(jobs.Invalid, "%s: %q must be on one line", name, yamlfile.Clip(value))
+		return jobs.Errorf(jobs.Invalid, "%s: %q must be on one line", name, yamlfile.Clip(value))
 	}
 	text := fmt.Sprintf("%s: %s\n", name, value)
 	if group, short, grouped := strings.Cut(name, "."); grouped {
@@ -72,15 +63,16 @@ func parseValue(name, value string) (func(*Values), error) {
 	one, err := decode([]byte(text), "", Owner)
 	var wrong yamlfile.Problems
 	if errors.As(err, &wrong) {
-		return nil, valueProblem(name, wrong)
+		return valueProblem(name, wrong)
 	}
 	if err == nil && one.set[name] == nil {
 		err = jobs.Errorf(jobs.Invalid, "%s: %q is not a value", name, yamlfile.Clip(value))
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return one.set[name], nil
+	l.set[name] = one.set[name]
+	return nil
 }
 
 // valueProblem says what is wrong with a value that stands in no file.

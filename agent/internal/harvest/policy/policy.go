@@ -18,9 +18,9 @@ import (
 type Policy struct {
 	Values
 	Settings []Setting // all keys, in the order of the docs
-	Warnings []string  // values that are ignored, because the key is locked or the owner tried to loosen it
+	Warnings []string  // values that are ignored, and why
 
-	layers []*layer
+	nativeAllowed bool // by the layers that only an administrator can change
 }
 
 // Setting is the value of one key and who says it.
@@ -87,9 +87,9 @@ func Load(p Paths) (*Policy, error) {
 	return merge(layers), nil
 }
 
-// merge combines the layers, which are ordered from the weakest to the strongest.
+// merge lets each layer overrule those before it, locked keys aside.
 func merge(layers []*layer) *Policy {
-	p := &Policy{Values: Defaults(), layers: layers}
+	p := &Policy{Values: Defaults()}
 	locked := map[string]string{}
 	for _, l := range layers {
 		for name, at := range l.locked {
@@ -100,13 +100,21 @@ func merge(layers []*layer) *Policy {
 		at := source{layer: BuiltIn}
 		lock := locked[k.name]
 		for _, l := range layers {
-			set, from := l.set[k.name], l.from[k.name]
+			set := l.set[k.name]
 			if set == nil {
 				continue
 			}
-			if reason := k.apply(&p.Values, set, from.layer, at, lock); reason != "" {
-				p.Warnings = append(p.Warnings, fmt.Sprintf("%s:%d: %s is ignored: %s", from.file, from.line, k.name, reason))
+			from := l.from[k.name]
+			if lock != "" && from.layer != Machine {
+				p.Warnings = append(p.Warnings, fmt.Sprintf("%s:%d: %s is ignored: %s locks it", from.file, from.line, k.name, lock))
 				continue
+			}
+			if from.layer == Owner && p.forbidsOwner(set) {
+				p.Warnings = append(p.Warnings, fmt.Sprintf("%s:%d: %s is ignored: %s", from.file, from.line, k.name, onlyAdministrators))
+				continue
+			}
+			if set(&p.Values); from.layer != Owner && k.name == "native" {
+				p.nativeAllowed = p.Native
 			}
 			at = from
 		}
@@ -117,50 +125,14 @@ func merge(layers []*layer) *Policy {
 	return p
 }
 
-// apply sets the key in v on behalf of a layer, or returns the reason why that layer's value is ignored. current is the
-// source of the value in v, and lock is the position of the key's lock, if any.
-//
-// An administrator's value replaces the current one. The owner's value may replace a default, but can only tighten a
-// value that an administrator has set.
-func (k key) apply(v *Values, set func(*Values), by Layer, current source, lock string) (ignored string) {
-	if lock != "" && by != Machine {
-		return lock + " locks it"
-	}
-	if by != Owner || current.layer == BuiltIn && !k.adminOptIn {
-		set(v)
-		return ""
-	}
-	var wanted Values
-	set(&wanted)
-	limit := k.show(v)
-	k.tighten(v, &wanted)
-	switch {
-	case k.show(v) != limit || k.show(&wanted) == limit:
-		return ""
-	case current.layer == BuiltIn:
-		return "only an administrator can turn it on"
-	}
-	return fmt.Sprintf("%s sets it to %s, and the owner can only make it stricter", Position(current.file, current.line), limit)
-}
+const onlyAdministrators = "only an administrator can turn it on"
 
-// checkOwnerValue returns an error of kind jobs.Denied if the key would be ignored with this value in the owner's layer,
-// and one of kind jobs.Invalid for a bad key or value.
-func (p *Policy) checkOwnerValue(name, value string) error {
-	k, err := findKey(name)
-	if err != nil {
-		return err
-	}
-	set, err := parseValue(name, value)
-	admin := merge(slices.DeleteFunc(slices.Clone(p.layers), func(l *layer) bool { return l.of == Owner }))
-	current, _ := admin.Setting(name)
-	if err != nil && current.Lock == "" { // a lock refuses every value, valid or not
-		return err
-	}
-	if reason := k.apply(&admin.Values, set, Owner, source{current.Layer, current.File, current.Line}, current.Lock); reason != "" {
-		inEffect, _ := p.Setting(name)
-		return jobs.WithHint(jobs.Errorf(jobs.Denied, "%s: %s", name, reason), "it is %s; ask the grid's operator", inEffect.Value)
-	}
-	return nil
+// forbidsOwner reports whether a setting would turn on native jobs that no administrator has allowed. Unlike the other keys,
+// this one affects the security of the machine and not only the owner's comfort.
+func (p *Policy) forbidsOwner(set func(*Values)) bool {
+	var v Values
+	set(&v)
+	return v.Native && !p.nativeAllowed
 }
 
 // maxFiles bounds the files of the machine's layer.

@@ -66,7 +66,7 @@ func TestLayers(t *testing.T) {
 		"etc/policy.d/10-all.yaml": "idle: 11m\n",
 		"etc/policy.d/README":      "no: policy\n",
 		"policy.yaml":              "idle: 3m\non_battery: true\nexclusive: [game]\n",
-		"owner.yaml":               "away:\n  cores: 100%\n  memory: 10%\nexclusive: [zoom]\n",
+		"owner.yaml":               "away:\n  cores: 100%\n  memory: 10%\nexclusive: []\n",
 	})
 	p, err := Load(paths)
 	if err != nil {
@@ -85,7 +85,7 @@ func TestLayers(t *testing.T) {
 		{"on_battery", "false", BuiltIn, "", 0, true},
 		{"native", "false", BuiltIn, "", 0, true},
 		{"refuse.jobs", "[]", BuiltIn, "", 0, true},
-		{"exclusive", `["game", "zoom"]`, Owner, "owner.yaml", 4, false},
+		{"exclusive", "[]", Owner, "owner.yaml", 4, false},
 	} {
 		s, _ := p.Setting(test.key)
 		base := ""

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"idlegrid/jobs"
 )
 
 // Store has the policy that counts and notices when a file changes.
@@ -58,14 +60,19 @@ func (s *Store) Zone() *time.Location {
 	return time.Local
 }
 
-// SetOwner changes the owner's layer in the state folder, like the function of that name, and reads the policy again. A value
-// that would be ignored is refused with an error of kind jobs.Denied, which names the lock or limit. Any key can be removed.
+// SetOwner changes the owner's layer in the state folder, like the function of that name, and reads the policy again. A key
+// that is locked may be taken out and not set: the error is of kind jobs.Denied and says who locks it. So is the error for
+// turning on native jobs.
 func (s *Store) SetOwner(state *os.Root, key string, value *string) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	if p, _ := s.Policy(); p != nil && value != nil { // what is wrong with a newer policy is told elsewhere
-		if err := p.checkOwnerValue(key, *value); err != nil {
-			return err
+		if had, _ := p.Setting(key); had.Lock != "" {
+			return jobs.WithHint(jobs.Errorf(jobs.Denied, "%s: %s locks it", key, had.Lock), "it is %s; ask the grid's operator", had.Value)
+		}
+		wanted := layer{set: map[string]func(*Values){}}
+		if wanted.put(key, *value) == nil && p.forbidsOwner(wanted.set[key]) { // SetOwner reports a bad key or value.
+			return jobs.WithHint(jobs.Errorf(jobs.Denied, "%s: %s", key, onlyAdministrators), "ask the grid's operator")
 		}
 	}
 	if err := SetOwner(state, key, value); err != nil {

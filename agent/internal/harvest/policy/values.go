@@ -60,8 +60,6 @@ func (u Use) Least(other Use, cores int) Use {
 type Amount struct {
 	N       int
 	Percent bool
-	// AtMost caps a percentage at a number of cores; 0 means no cap. It results from layers that use different units.
-	AtMost int
 }
 
 // Of returns the cores that are meant on a machine with so many: of a share above zero at least one.
@@ -69,8 +67,6 @@ func (a Amount) Of(cores int) int {
 	switch {
 	case !a.Percent:
 		return min(a.N, cores)
-	case a.AtMost > 0:
-		return min(a.AtMost, Amount{N: a.N, Percent: true}.Of(cores))
 	case a.N > 0:
 		return max(1, cores*a.N/100)
 	}
@@ -78,9 +74,6 @@ func (a Amount) Of(cores int) int {
 }
 
 func (a Amount) String() string {
-	if a.AtMost > 0 {
-		return fmt.Sprintf("%d%%, at most %d", a.N, a.AtMost)
-	}
 	if a.Percent {
 		return fmt.Sprintf("%d%%", a.N)
 	}
