@@ -184,9 +184,12 @@ func (g *grid) excludesAndLeases(job jobs.JobID, excluded, lessee *daemon) bool 
 	g.t.Helper()
 	for _, steward := range peer.Stewards(jobs.ShardID{Job: job}, g.members(g.coordinator)) {
 		var summary *gridv1.SummaryReply
-		err := g.call(steward.Address, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
-			summary, err = gridv1.NewStewardClient(conn).Summary(ctx, &gridv1.SummaryRequest{Shard: records.ShardToProto(jobs.ShardID{Job: job})})
-			return err
+		var err error
+		g.as(operator, func() { // A submitter does not learn which agents are unhealthy.
+			err = g.call(steward.Address, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
+				summary, err = gridv1.NewStewardClient(conn).Summary(ctx, &gridv1.SummaryRequest{Shard: records.ShardToProto(jobs.ShardID{Job: job})})
+				return err
+			})
 		})
 		if err != nil {
 			g.t.Logf("a steward does not answer now: %v", err)
