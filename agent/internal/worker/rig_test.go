@@ -65,7 +65,7 @@ func withRig(t *testing.T, test func(*rig)) {
 		})
 		ctx, stop := context.WithCancel(t.Context())
 		var running sync.WaitGroup
-		running.Go(func() { r.Worker.Run(ctx) })
+		running.Go(func() { r.Run(ctx) })
 		defer running.Wait()
 		defer stop()
 		test(r)

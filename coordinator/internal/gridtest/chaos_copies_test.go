@@ -87,7 +87,7 @@ func (c *chaos) checkResumed() {
 		runs := c.runsOf(h.UnitRun)
 		was := slices.IndexFunc(runs, func(r gridtest.UnitRun) bool { return r.On == h.On && r.Started.Equal(h.Started) })
 		next := slices.IndexFunc(runs, func(r gridtest.UnitRun) bool { return r.Started.After(h.at) })
-		if next < 0 || !h.held || !c.calm(h, runs[next].Started) {
+		if next < 0 || !h.held || h.On == c.slowPC() || !c.calm(h, runs[next].Started) {
 			continue
 		}
 		calm++

@@ -385,7 +385,8 @@ func (c *chaos) work(u gridtest.Unit) gridtest.Result {
 	case c.brokenPC():
 		return gridtest.Result{Failure: jobs.Failure{Kind: jobs.FailureTrap, Text: "illegal instruction"}}
 	case c.slowPC():
-		takes *= slowdown
+		// It saves no checkpoints: they count progress in time, and so would be ahead of the whole unit on other PCs.
+		return gridtest.Result{Takes: slowdown * takes, Outcome: gridtest.Compute(u.Program, u.Number)}
 	}
 	return gridtest.Result{Takes: takes, Outcome: gridtest.Compute(u.Program, u.Number), Saves: true}
 }

@@ -76,7 +76,7 @@ func (s *saves) runFor(ctx context.Context, p *pace, from time.Duration, res Res
 	for {
 		far, going := p.so()
 		if going && from+far >= res.Takes {
-			return res.Takes, res.Err
+			return max(res.Takes, from), res.Err // A unit may fail at once after it has resumed.
 		}
 		if far >= s.unit.Timeout {
 			return at(), errTimeout

@@ -135,6 +135,12 @@ func (m *Manager) Load() {
 
 // Step starts the announcements and deletions that are due.
 func (m *Manager) Step(now time.Time) {
+	for unit, own := range m.own {
+		// No steward hears of superseded checkpoints, so none would ever say that their unit is closed.
+		if s := m.shards[own.shard]; own.superseded && s != nil && !s.Leases.Has(s.Job.Manifest.BundleOf(unit.Unit)) {
+			m.Delete(unit)
+		}
+	}
 	m.announceToBackups(now)
 	m.startDeletions()
 }

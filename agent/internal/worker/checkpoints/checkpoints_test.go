@@ -173,6 +173,20 @@ func TestCandidatesAreTriedNewestFirst(t *testing.T) {
 	}
 }
 
+func TestSupersededCheckpointsEndWithTheLease(t *testing.T) {
+	f := newFixture(t)
+	f.shard.offered = map[uint64][]*records.Note{0: {f.note(0, 5)}}
+	f.setOwn(0, f.note(0, 4))
+	f.NewSaver(f.shard, f.unit)
+	f.Step(time.Now())
+	whileLeased := len(f.own)
+	f.shard.Leases.Release(lease.In(lease.All), lease.Revoked, time.Now())
+	f.Step(time.Now())
+	if f.o.Loop.Drain(); whileLeased != 1 || len(f.own) != 0 {
+		t.Errorf("%d units have checkpoints under the lease, and %d after it", whileLeased, len(f.own))
+	}
+}
+
 func TestCheckpointAfterTheResultIsIgnored(t *testing.T) {
 	f := newFixture(t)
 	sv, first := f.NewSaver(f.shard, f.unit), f.note(0, 1)

@@ -16,7 +16,7 @@ func TestBackoff(t *testing.T) {
 
 func TestNeverIsAfterEveryDeadline(t *testing.T) {
 	far := time.Now().AddDate(100, 0, 0)
-	if Earlier(Never(), far) != far || Later(Never(), far) != Never() || Never().Sub(time.Now()) <= 0 {
+	if Earlier(Never(), far) != far || Later(Never(), far) != Never() || time.Until(Never()) <= 0 {
 		t.Errorf("%s is not after %s", Never(), far)
 	}
 }
