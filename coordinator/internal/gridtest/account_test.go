@@ -89,7 +89,8 @@ func TestP7TotalsAreTheTruth(t *testing.T) {
 			j.Complete()
 		}
 		g.Eventually(converge, "ledgers are equal", func() bool { return all[0].LedgersEqual() && all[1].LedgersEqual() })
-		time.Sleep(2 * time.Minute) // agents say what came to nothing, and the coordinator looks
+		// Copies report their lost time after the last result, and the coordinator polls a finished job every ten minutes.
+		time.Sleep(12 * time.Minute)
 		var sum ledger.Spend
 		for _, by := range []*gridtest.User{g.User, bob} {
 			sum.Add(spends(t, g, "at the end", by, all...))
