@@ -31,6 +31,7 @@ type rig struct {
 	Blobs
 	t     *testing.T
 	agent *workertest.Agent
+	stop  func() // shuts the worker down, and waits for that
 
 	// A test sets these before it submits a job.
 	unit    func(number uint64, u *executor.Unit) (time.Duration, executor.Result, error)
@@ -66,8 +67,11 @@ func withRig(t *testing.T, test func(*rig)) {
 		ctx, stop := context.WithCancel(t.Context())
 		var running sync.WaitGroup
 		running.Go(func() { r.Run(ctx) })
-		defer running.Wait()
-		defer stop()
+		r.stop = func() {
+			stop()
+			running.Wait()
+		}
+		defer r.stop()
 		test(r)
 	})
 }
@@ -117,6 +121,16 @@ func (r *rig) obstaclesOf(job records.Job) Obstacles {
 func (r *rig) counts(job records.Job) (c ledger.Counts) {
 	r.agent.Must(r.agent.Store.WithLedger(jobs.ShardID{Job: job.ID}, func(l *ledger.Ledger) { c = l.Counts(time.Now()) }))
 	return c
+}
+
+// reportedCPU returns the CPU time that the job's ledger has for a use.
+func (r *rig) reportedCPU(job records.Job, use ledger.Use) (cpu time.Duration) {
+	r.agent.Must(r.agent.Store.WithLedger(jobs.ShardID{Job: job.ID}, func(l *ledger.Ledger) {
+		for _, hour := range l.Account() {
+			cpu += time.Duration(hour.CPU[use]) * time.Microsecond
+		}
+	}))
+	return cpu
 }
 
 func (r *rig) starts() (units []uint64) {

@@ -41,3 +41,30 @@ func BenchmarkLook(b *testing.B) {
 		})
 	}
 }
+
+// BenchmarkExchange measures one exchange of a lender whose 500 agents each have a result and a lease. At the end of a job, each
+// request also searches the leases for late ones.
+func BenchmarkExchange(b *testing.B) {
+	const agents = 500
+	for name, c := range map[string]struct {
+		units uint64
+		slots uint32
+	}{"heartbeat": {4 * agents, 0}, "request at the end of a job": {2 * agents, 1}} {
+		b.Run(name, func(b *testing.B) {
+			t := newTable(b, c.units, 1)
+			asks := make([]Ask, agents)
+			for n := range asks {
+				t.done(n, uint64(n))
+			}
+			for n := range asks {
+				asks[n] = Ask{Agent: agent(n), Slots: 1, CopySlots: 1, UnitTime: time.Minute, Others: others(agents)}
+				asks[n].Held, _ = t.send(asks[n])
+				asks[n].Slots = c.slots
+			}
+			t.after(2 * minLateAge)
+			for n := 0; b.Loop(); n++ {
+				t.send(asks[n%agents])
+			}
+		})
+	}
+}

@@ -2,6 +2,7 @@ package steward
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -95,4 +96,32 @@ func TestStewardIsGoneWithItsUnits(t *testing.T) {
 			t.Errorf("others are woken %d times for a unit that is lost, and %d times for one that runs", times(lost), times(held))
 		}
 	})
+}
+
+func TestWakeUpGrowsWithTheWork(t *testing.T) {
+	var pool []peer.Member // 100 PCs offer two cores each, and 100 seem to offer none
+	for n := range 200 {
+		pool = append(pool, peer.Member{ID: agent(n), Role: peer.Agent, Class: peer.Office, Cores: 2 * (n % 2)})
+	}
+	pool = append(pool,
+		peer.Member{ID: agent(200), Role: peer.Agent, Class: peer.AlwaysOn},
+		peer.Member{ID: agent(201), Role: peer.Agent, Class: peer.Office, Draining: true},
+		peer.Member{ID: agent(202), Role: peer.Coordinator, Cores: 2})
+	for _, c := range []struct {
+		cores            uint64
+		offering, others int
+	}{{1, minWake, 0}, {60, 60, 0}, {110, 100, 20}, {10_000, 100, 100}} {
+		var woken []jobs.AgentID
+		s := &Steward{o: Options{Wake: func(agents []jobs.AgentID, _ jobs.JobID) { woken = agents }}}
+		s.wakeAgents(jobs.JobID{}, pool, c.cores)
+		offering := 0
+		for _, m := range pool {
+			if m.Cores > 0 && slices.Contains(woken, m.ID) {
+				offering++
+			}
+		}
+		if others := len(woken) - offering; offering != c.offering || others != c.others {
+			t.Errorf("%+v: woke %d agents that offer cores, and %d others", c, offering, others)
+		}
+	}
 }
