@@ -1,6 +1,7 @@
 package steward
 
 import (
+	"cmp"
 	"iter"
 	"maps"
 	"slices"
@@ -67,7 +68,7 @@ func (r *round) leaseSize() int {
 //
 // Failed bundles normally come first, because their retries show whether the job or an agent is at fault. An agent that is in
 // doubt itself gets them last: it needs units that are likely to succeed. Released bundles without a checkpoint come after new
-// ones, because their last lessee may have kept them frozen and may yet resume them.
+// ones, because their last lessee may have kept them frozen and may yet resume them. Those with the least progress come first.
 func (r *round) candidates() iter.Seq[uint64] {
 	backlog := r.leases.backlogByAge()
 	hasFailed := func(bundle uint64) bool { return len(r.failedRuns(bundle)) > 0 }
@@ -76,7 +77,11 @@ func (r *round) candidates() iter.Seq[uint64] {
 		return r.leases.lastEnded(bundle).voluntary && (r.ask.hasCheckpoint == nil || !r.ask.hasCheckpoint(bundle))
 	}
 	interrupted := filter(backlog, func(bundle uint64) bool { return !mayBeFrozen(bundle) && !hasFailed(bundle) })
-	released := filter(backlog, func(bundle uint64) bool { return mayBeFrozen(bundle) && !hasFailed(bundle) })
+	released := func(yield func(uint64) bool) {
+		bundles := filter(backlog, func(bundle uint64) bool { return mayBeFrozen(bundle) && !hasFailed(bundle) })
+		byProgress := func(a, b uint64) int { return cmp.Compare(r.leases.keptWork(a), r.leases.keptWork(b)) }
+		slices.Values(slices.SortedStableFunc(bundles, byProgress))(yield)
+	}
 
 	order := []iter.Seq[uint64]{failed, interrupted, r.newBundles(), released}
 	if r.blame.excuses(r.ask.Agent) || r.standing.RecentFailures > 0 && r.blame.hopeful {

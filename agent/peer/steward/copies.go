@@ -27,7 +27,7 @@ func (r *round) assignCopies(slots int) {
 	for _, bundle := range late[:min(slots, r.share(len(late)), MaxLease-len(r.session.leased))] {
 		// All runs of a bundle share an attempt number, so that their failures cost one retry.
 		g := r.leases.grants[bundle][0]
-		g.agent, g.since, g.attempt = r.ask.Agent, r.now, min(g.attempt, r.ledger.Attempt(bundle))
+		g.agent, g.since, g.headStart, g.attempt = r.ask.Agent, r.now, 0, min(g.attempt, r.ledger.Attempt(bundle))
 		r.leases.add(bundle, g)
 		// A copy must not fail a unit permanently while the original may still succeed.
 		r.announce(bundle, g.attempt, g.attempt >= r.job.Retries, int(r.job.Bundle))
@@ -59,7 +59,7 @@ func (r *round) isLate(g grant, work float64) bool {
 	if r.now.Sub(g.since) <= minLateAge {
 		return false
 	}
-	age := r.now.Sub(g.since).Seconds()
+	age := g.heldFor(r.now).Seconds()
 	theirs, ours := r.leases.sessions[g.agent].capability.speed(), r.session.capability.speed()
 	if work == 0 {
 		return ours >= muchFaster*theirs

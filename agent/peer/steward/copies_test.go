@@ -84,6 +84,40 @@ func TestParkedUnitResumesBesideAnotherLessee(t *testing.T) {
 	}
 }
 
+func TestReleasedBundleWithTheLeastProgressIsLeasedFirst(t *testing.T) {
+	for name, c := range map[string]struct {
+		speed uint32 // of the second lessee, which holds its bundle half as long as the first
+		want  uint64
+	}{"equal PCs": {1000, 1}, "a much faster PC": {3000, 0}} {
+		b := newTable(t, 2, 1).withRetries(2)
+		b.lends(1, 1, nil, 0)
+		b.holdFor(40*time.Second, 1)
+		b.send(Ask{Agent: agent(2), Slots: 1, Speed: c.speed})
+		b.after(30*time.Second).lends(1, 0, nil)
+		b.after(5 * time.Second).send(Ask{Agent: agent(2), Speed: c.speed})
+		if lend, _ := b.ask(3, 1); !slices.Equal(bundles(lend), []uint64{c.want}) {
+			t.Errorf("%s: leased %v", name, lend)
+		}
+	}
+}
+
+func TestResumedUnitIsNotCopiedAsIfItHadJustStarted(t *testing.T) {
+	for name, c := range map[string]struct {
+		ranBefore time.Duration
+		want      bool
+	}{"barely started": {time.Minute, true}, "nearly done": {50 * time.Minute, false}} {
+		b := newTable(t, 1, 1).withRetries(2)
+		b.lends(1, 1, nil, 0)
+		b.holdFor(c.ranBefore, 1)
+		b.lends(1, 0, nil)
+		b.after(time.Hour).holdFor(time.Minute, 1)
+		twiceAsFast := Ask{Agent: agent(2), Slots: 1, CopySlots: 1, Speed: 2000, UnitTime: 30 * time.Minute}
+		if lend, _ := b.send(twiceAsFast); (len(lend) == 1) != c.want {
+			t.Errorf("%s: leased %v", name, lend)
+		}
+	}
+}
+
 func TestLastUnitGoesToABetterAgent(t *testing.T) {
 	for name, c := range map[string]struct {
 		other  Ask

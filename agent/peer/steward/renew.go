@@ -51,7 +51,7 @@ func (r *round) restorableGrant(bundle uint64, attempt uint32) (g grant, ok bool
 	g = former.grant
 	g.since = former.resumedSince(r.now)
 	if heldThroughout := r.session.claimed[bundle]; !heldThroughout && r.now.Sub(former.endedAt) >= r.leases.ttl {
-		g.since = r.now
+		g.since, g.headStart = r.now, former.heldFor(former.endedAt)
 	}
 	return g, !r.isOverdue(bundle, g.since, r.now)
 }

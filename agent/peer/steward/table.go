@@ -30,13 +30,19 @@ type grant struct {
 	attempt uint32
 	// failures is the number of failed runs that the bundle had when the lease began. It is 0 for an adopted lease.
 	failures int
+	// headStart is how long the lessee had held the bundle before since, if it has resumed a unit that it kept frozen.
+	headStart time.Duration
 }
+
+// heldFor returns how long the lessee may have worked on the bundle.
+func (g grant) heldFor(now time.Time) time.Duration { return g.headStart + now.Sub(g.since) }
 
 // endedLease is a lease that was released or has expired.
 type endedLease struct {
 	grant
 	endedAt   time.Time
-	voluntary bool // the lessee released it, and may still have its units frozen
+	voluntary bool    // the lessee released it, and may still have its units frozen
+	speed     float64 // of the lessee
 }
 
 // resumedSince returns the start time for a lease that continues this one. The earlier time still counts; otherwise an agent
@@ -99,7 +105,8 @@ func (t *leaseTable) add(bundle uint64, g grant) {
 // release ends an agent's lease. A bundle without lessees moves to the backlog, whether or not it is still open.
 func (t *leaseTable) release(bundle uint64, agent jobs.AgentID, voluntary bool, now time.Time) {
 	ended := slices.DeleteFunc(t.ended[bundle], func(e endedLease) bool { return e.agent == agent })
-	ended = append(ended, endedLease{grant: *t.grantOf(bundle, agent), endedAt: now, voluntary: voluntary})
+	speed := t.sessions[agent].capability.speed()
+	ended = append(ended, endedLease{grant: *t.grantOf(bundle, agent), endedAt: now, voluntary: voluntary, speed: speed})
 	t.ended[bundle] = ended[max(0, len(ended)-maxEndedLeases):]
 
 	delete(t.sessions[agent].leased, bundle)
@@ -124,6 +131,16 @@ func (t *leaseTable) lastEnded(bundle uint64) endedLease {
 		return ended[len(ended)-1]
 	}
 	return endedLease{}
+}
+
+// keptWork estimates the progress of a bundle's furthest frozen run, in seconds at the typical speed.
+func (t *leaseTable) keptWork(bundle uint64) (work float64) {
+	for _, e := range t.ended[bundle] {
+		if e.voluntary {
+			work = max(work, e.heldFor(e.endedAt).Seconds()*e.speed)
+		}
+	}
+	return work
 }
 
 // forgetClosed removes closed bundles from the backlog and forgets their former lessees.

@@ -151,23 +151,40 @@ func replay(t *testing.T, path string) (slowdown, waste float64) {
 	return slowdown, waste
 }
 
+// Replays of one scenario differ by up to 30 %, because the order in which agents get units is random.
+const replaysPerScenario = 8
+
 func TestOfficeReplays(t *testing.T) {
 	needFigures(t)
 	for _, name := range []string{"small", "bench-120"} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			paths, err := filepath.Glob(filepath.Join("testdata", "offices", name+"*.txt"))
 			if err != nil || len(paths) == 0 {
 				t.Fatalf("no scenarios: %v", err)
 			}
-			product := 1.0
-			for _, path := range paths {
-				slowdown, waste := replay(t, path)
-				t.Logf("figure: %s took %.2f times the bound, and wasted %.0f %%", filepath.Base(path), slowdown, 100*waste)
-				product *= slowdown
+			var rounds []float64 // the geometric mean of each round's slowdowns
+			var totalWaste float64
+			for range replaysPerScenario {
+				var slowdowns []float64
+				for _, path := range paths {
+					slowdown, waste := replay(t, path)
+					slowdowns, totalWaste = append(slowdowns, slowdown), totalWaste+waste
+				}
+				rounds = append(rounds, geometricMean(slowdowns))
 			}
-			t.Logf("figure: the geometric mean is %.2f", math.Pow(product, 1/float64(len(paths))))
+			t.Logf("figure: %s took %.2f times the bound (%.2f to %.2f), and wasted %.1f %%", name, geometricMean(rounds),
+				slices.Min(rounds), slices.Max(rounds), 100*totalWaste/float64(replaysPerScenario*len(paths)))
 		})
 	}
+}
+
+func geometricMean(values []float64) float64 {
+	product := 1.0
+	for _, v := range values {
+		product *= v
+	}
+	return math.Pow(product, 1/float64(len(values)))
 }
 
 // A hundred idle office PCs get a job of six units of 10 s for each slot.
