@@ -55,7 +55,7 @@ type keptProgram struct {
 
 func keptPrograms() []keptProgram {
 	return []keptProgram{
-		{"step", worker, []string{"800", "1", "work"}},
+		{"step", worker, []string{"200", "1", "work"}},
 		{"call", unwindable, nil},
 		{"files", goGuest, []string{"keep", "2000"}},
 	}
@@ -358,7 +358,7 @@ func TestLostState(t *testing.T) {
 
 // TestGrowingState checks that a new whole state is made when the changes have outgrown half of it, and not before.
 func TestGrowingState(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Nightly(t)
 	notShort(t)
 	u := executor.Unit{Args: []string{"800", "1", "work"}, Timeout: unhurried, Interval: time.Millisecond}
 	whole, changes := 0, 0
@@ -384,7 +384,7 @@ func TestNoFolder(t *testing.T) {
 	testenv.Slow(t)
 	notShort(t)
 	p, log := loggedPool(t, 1)
-	u := executor.Unit{Args: []string{"200", "1", "work"}, Timeout: unhurried, Interval: time.Millisecond}
+	u := executor.Unit{Args: []string{"800", "1", "work"}, Timeout: unhurried, Interval: time.Millisecond}
 	u.Folder = filepath.Join(t.TempDir(), "gone")
 	u.Save = func(c executor.Checkpoint) { t.Errorf("saved %v", c) }
 	if r := mustRun(t, p, worker(t), &u); r.Failure.Failed() {

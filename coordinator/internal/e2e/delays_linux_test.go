@@ -91,7 +91,7 @@ func (g *grid) checkDelays(results string) {
 
 // TestDelays runs the Python example while an agent is killed, and compares it with a run that involves no code of the grid.
 func TestDelays(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Nightly(t) // CI runs this example in TestDelaysInAnOffice.
 	t.Parallel()
 	needMicromamba(t)
 	g := nativeGrid(t, 3, "--lease-period", "2s", "--lease-ttl", "10s")

@@ -17,7 +17,7 @@ import (
 // TestP3ExamplesGoOn interrupts a unit of an example again and again, each time after a few checkpoints, and goes on in
 // another process. In the end it has given what it gives undisturbed.
 func TestP3ExamplesGoOn(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Nightly(t) // CI runs the executor's TestP3ResumedIsUndisturbed.
 	t.Run("tour, between steps", func(t *testing.T) {
 		tour := exampleProgram(t, filepath.Join(os.Getenv(binVariable), "tour.wasm"), "tour/airports.csv")
 		goOn(t, tour, "solve", "--seed", "3", "--kicks", "6000")

@@ -15,7 +15,7 @@ import (
 
 // TestTour runs the example as the demo does, and gets its results again.
 func TestTour(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Nightly(t) // CI runs this example in the demo.
 	t.Parallel()
 	g := newGrid(t, always, always, always)
 	job := g.example("tour", "small.yaml", "../../../jobs/examples/tour/airports.csv", filepath.Join(os.Getenv(binVariable), "tour.wasm"))

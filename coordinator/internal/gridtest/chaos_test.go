@@ -25,8 +25,7 @@ import (
 )
 
 // How many seeds are simulated, unless CHAOS_SEEDS says otherwise, CHAOS_SEED being the first. Each is an hour, or as
-// many as CHAOS_HOURS says: the whole day, 24, is what `make days` asks for. A day took 166 to 183 CPU seconds, of seeds
-// 1 to 3, on 2 cores at a load of 20 to 35, 135 of seed 1 at another time, with the state folders in memory (2026-11-26).
+// many as CHAOS_HOURS says: the whole day, 24, is what `make days` asks for.
 const (
 	firstSeed = 1
 	seeds     = 1
@@ -46,7 +45,7 @@ const (
 // are checked, see check. A machine that sleeps is one whose power is cut: a bubble cannot stand still for one of its
 // machines.
 func TestChaos(t *testing.T) {
-	testenv.Nightly(t) // CI simulates a whole day instead
+	testenv.Slow(t)
 	if testing.Short() {
 		t.Skip("an office of twenty agents takes too long for -short: see make race-office")
 	}

@@ -17,7 +17,7 @@ const converge = 5 * time.Minute
 // TestP3TwentyAgents: 20 agents run 2,000 units, each exactly once, and the submitter gets what a direct
 // computation gives.
 func TestP3TwentyAgents(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Nightly(t) // CI runs twenty agents in TestChaos.
 	gridtest.Run(t, 20, func(g *gridtest.Grid) {
 		g.Work(gridtest.Takes(time.Second))
 		j := g.Submit(2000)
