@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -74,6 +75,26 @@ func TestShutdownReportsFinishedUnitsAndReleasesLeases(t *testing.T) {
 		}
 		if took := time.Since(began); took > maxSpareTime+farewellTimeout {
 			t.Errorf("the shutdown took %s", took)
+		}
+	})
+}
+
+func TestQuickFailuresDoNotMakeUnitsSeemShort(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.unit = func(number uint64, _ *executor.Unit) (time.Duration, executor.Result, error) {
+			if number < 5 {
+				return time.Millisecond, executor.Result{Failure: jobs.Failure{Kind: jobs.FailureTrap}}, nil
+			}
+			return time.Minute, executor.Result{}, nil
+		}
+		r.submit(8, func(m *manifest.Manifest) { m.MaxFailures = manifest.HoldIfFirstFail })
+		r.pass(3 * time.Minute)
+		var got []time.Duration
+		for _, request := range r.sent() {
+			got = append(got, time.Duration(request.GetUnitUs())*time.Microsecond)
+		}
+		if slices.Sort(got); !slices.Equal(slices.Compact(got), []time.Duration{0, time.Minute}) {
+			t.Errorf("the steward was told unit times of %v", got)
 		}
 	})
 }

@@ -45,7 +45,10 @@ func (w *Worker) slotEnded(sl *slot, results []result, cancelled bool, now time.
 			w.unitInterrupted(sl, r, cancelled, now)
 			continue
 		}
-		s.job.program.measure(r.staging + r.Times.Wall)
+		// Quick failures would get this agent far too many units once their cause is repaired.
+		if !r.Failure.Failed() || !s.failuresAreUrgent() {
+			s.job.program.measure(r.staging + r.Times.Wall)
+		}
 		w.finishUnit(s, sl.saver, r, now)
 	}
 }

@@ -1,6 +1,8 @@
 package steward
 
 import (
+	"maps"
+	"slices"
 	"time"
 
 	"idlegrid/jobs"
@@ -15,6 +17,8 @@ const (
 	// maxDoubt is how long a shard may go without a success before every failure counts. It outlasts a long weekend during which
 	// the healthy PCs are off.
 	maxDoubt = 4 * 24 * time.Hour
+	// manyFailingAgents is the number of agents whose failures suggest that the job is at fault.
+	manyFailingAgents = 3
 )
 
 // doubt is the period from a shard's first failure after a success until its next success. During it, the lender does not know
@@ -58,7 +62,7 @@ func (l *lender) assessBlame(led *ledger.Ledger, asker jobs.AgentID, others func
 	return &blame{
 		standings: all,
 		jobWorks:  accepted >= provenJobSuccesses,
-		hopeful:   all[asker].proven() || l.anotherMaySucceed(all, asker, others, now),
+		hopeful:   all[asker].proven() || l.anotherMaySucceed(all, asker, others, now) || l.absentAgentMaySucceed(all),
 		expired:   l.doubt.expired(now),
 	}
 }
@@ -80,6 +84,30 @@ func (l *lender) anotherMaySucceed(all standings, asker jobs.AgentID, others fun
 		}
 	}
 	return l.doubt.awaits(now) && others(all.failing())
+}
+
+// absentAgentMaySucceed reports whether the job has only failed on agents that never ran it successfully, and did better on one
+// that may have no cores now, for example because its owner has returned. Doing better means a success, or a run that lasted much
+// longer than the failed ones before it was interrupted.
+func (l *lender) absentAgentMaySucceed(all standings) bool {
+	failing := all.failing()
+	if len(failing) == 0 || slices.ContainsFunc(failing, func(agent jobs.AgentID) bool { return all[agent].Successes > 0 }) {
+		return false
+	}
+	muchLonger, anySuspect := leaseWork, false
+	for _, agent := range failing {
+		muchLonger, anySuspect = max(muchLonger, 2*l.leases.longest[agent]), anySuspect || all[agent].suspect
+	}
+	if len(failing) >= manyFailingAgents {
+		muchLonger += leaseMargin // The run may have been frozen, and not have got further than the others.
+	}
+	for agent, lease := range l.leases.longest {
+		if s := all[agent]; s.Successes == 0 && s.RecentFailures == 0 && lease > muchLonger {
+			return true
+		}
+	}
+	// A success says little about one or two other units, whose inputs may be bad.
+	return anySuspect && slices.ContainsFunc(slices.Collect(maps.Values(all)), standing.proven)
 }
 
 // withholds reports whether an agent gets only probes. Strong evidence against it holds even while no other agent is available.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
@@ -86,7 +87,11 @@ func (b *table) runPool(behaviours []behaviour, silent int, limit time.Duration)
 }
 
 func (b *table) step(p *pc, poolSize int) {
-	ask := Ask{Agent: agent(p.id), Others: func(but []jobs.AgentID) bool { return others(poolSize)(append(but, agent(p.id))) }}
+	b.stepAmong(p, func(but []jobs.AgentID) bool { return others(poolSize)(append(but, agent(p.id))) })
+}
+
+func (b *table) stepAmong(p *pc, others func([]jobs.AgentID) bool) {
+	ask := Ask{Agent: agent(p.id), Others: others}
 	for bundle, run := range p.running {
 		switch {
 		case b.now.Before(run.ends):
@@ -341,6 +346,12 @@ func TestSummaryNamesUnhealthyAgentsAfterTheSeal(t *testing.T) {
 				b.add(false, b.offer(record.TypeSeal, (&record.Seal{Job: j.ID}).Encode(), b.submitter))
 				b.Sweep()
 				expect(faulty, 3)
+				for _, who := range []*identity.Identity{b.submitter, b.agents[2]} {
+					reply, err := b.Summary(b.as(who), &gridv1.SummaryRequest{Shard: records.ShardToProto(shard)})
+					if err != nil || len(reply.GetUnhealthy()) > 0 {
+						t.Errorf("a caller who is no operator got %v, %v", reply.GetUnhealthy(), err)
+					}
+				}
 				time.Sleep(25 * time.Hour)
 				if b.Sweep(); len(b.pastTrials) > 0 {
 					t.Error("the trials of an expired job are kept")

@@ -21,6 +21,7 @@ type leaseTable struct {
 	backlog  map[uint64]time.Time    // since when each bundle has been waiting for a lessee
 	ended    map[uint64][]endedLease // by open bundle, oldest first
 	sessions map[jobs.AgentID]*session
+	longest  map[jobs.AgentID]time.Duration // the duration of each agent's longest lease that has ended
 }
 
 // grant is one agent's lease on one bundle.
@@ -63,7 +64,7 @@ type session struct {
 func newLeaseTable(ttl time.Duration) leaseTable {
 	return leaseTable{
 		ttl: ttl, grants: map[uint64][]grant{}, backlog: map[uint64]time.Time{}, ended: map[uint64][]endedLease{},
-		sessions: map[jobs.AgentID]*session{},
+		sessions: map[jobs.AgentID]*session{}, longest: map[jobs.AgentID]time.Duration{},
 	}
 }
 
@@ -105,11 +106,12 @@ func (t *leaseTable) add(bundle uint64, g grant) {
 // release ends an agent's lease. A bundle without lessees moves to the backlog, whether or not it is still open.
 func (t *leaseTable) release(bundle uint64, agent jobs.AgentID, voluntary bool, now time.Time) {
 	ended := slices.DeleteFunc(t.ended[bundle], func(e endedLease) bool { return e.agent == agent })
-	speed := t.sessions[agent].capability.speed()
-	ended = append(ended, endedLease{grant: *t.grantOf(bundle, agent), endedAt: now, voluntary: voluntary, speed: speed})
+	g, s := *t.grantOf(bundle, agent), t.sessions[agent]
+	ended = append(ended, endedLease{grant: g, endedAt: now, voluntary: voluntary, speed: s.capability.speed()})
 	t.ended[bundle] = ended[max(0, len(ended)-maxEndedLeases):]
+	t.longest[agent] = max(t.longest[agent], g.heldFor(s.renewedAt)) // An agent may have failed at any time since it fell silent.
 
-	delete(t.sessions[agent].leased, bundle)
+	delete(s.leased, bundle)
 	t.grants[bundle] = slices.DeleteFunc(t.grants[bundle], func(g grant) bool { return g.agent == agent })
 	if !t.isLeased(bundle) {
 		delete(t.grants, bundle)

@@ -93,6 +93,9 @@ func (n *notices) firstFailure(ctx context.Context, job records.Job) []string {
 	}
 	u := units[i]
 	lines := []string{fmt.Sprintf("first failure: unit %d of job %s: %s", job.Manifest.Original(uint64(i)), job.ID.Short(), brief(u.Failure.String()))}
+	if u.Status == ledger.Open {
+		lines[0] += " (it will run again)"
+	}
 	outcome, err := n.g.Outcome(ctx, job, uint64(i), ledger.Try{Outcome: u.Outcome, Failure: u.Failure, From: u.From})
 	if err != nil {
 		return append(lines, "its error output cannot be fetched now: "+clean(err.Error()))

@@ -133,7 +133,9 @@ func replay(t *testing.T, path string) (slowdown, waste float64) {
 		})
 		began := time.Now()
 		for ; !j.Done(); time.Sleep(5 * time.Second) {
-			s.advance(g, time.Since(began))
+			if s.advance(g, time.Since(began)); time.Since(began) > 5*s.bound {
+				t.Fatal("the job does not finish")
+			}
 		}
 		slowdown = float64(time.Since(began)) / float64(s.bound)
 		for _, m := range g.Agents {

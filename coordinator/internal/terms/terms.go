@@ -80,6 +80,7 @@ func Options(m *manifest.Manifest, inputs []manifest.Input) (rows [][]string) {
 	add(m.First > 0, "first", m.First)
 	add(m.Seed > 0, "seed", m.Seed)
 	add(m.Priority != 0, "priority", m.Priority)
+	add(m.Copies != 0, "copies", m.MaxRuns()-1)
 	add(m.MaxFailures > 0, "max failures", m.MaxFailures)
 	return rows
 }

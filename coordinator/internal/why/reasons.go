@@ -74,11 +74,11 @@ func describe(o gridv1.Obstacle, m *manifest.Manifest) (text, remedy string) {
 	case gridv1.Obstacle_OBSTACLE_UNKNOWN_JOB:
 		return "the job has not arrived yet", ""
 	case gridv1.Obstacle_OBSTACLE_NO_CORES_OFFERED:
-		return "no cores offered now: for example in use by the owner, paused or drained", ""
+		return "no cores offered, as of up to ten minutes ago: for example in use by the owner, paused or drained", ""
 	case gridv1.Obstacle_OBSTACLE_OTHER_JOB:
 		return "another job has its turn first", "jobs take turns as units end; gridctl priority orders your own"
 	case gridv1.Obstacle_OBSTACLE_NO_ANSWER:
-		return "no answer: an older gridagent, or a firewall", ""
+		return "no answer: a PC that hangs, an older gridagent, or a firewall", ""
 	case gridv1.Obstacle_OBSTACLE_UNITS_FAIL:
 		return "units fail there that succeed on other PCs", "other PCs run them; the operator finds the faulty ones in gridctl nodes --all"
 	case gridv1.Obstacle_OBSTACLE_FAILURES_UNEXPLAINED:
@@ -108,7 +108,7 @@ func Unleased(reasons []Reason, lessees int) string {
 		return ""
 	}
 	return "Some agents seem ready, but none has taken a unit. A PC that stops offering cores still seems ready for up to ten minutes. " +
-		"After a failure or a change of steward, units can also wait for about a minute."
+		"After a failure, or when a steward stops answering, units can also wait for about a minute."
 }
 
 func agentsWith(reasons []Reason, codes ...string) (agents int) {

@@ -163,6 +163,8 @@ func classify(answer gridv1.Obstacle, m peer.Member, job jobs.JobID, leases []jo
 		return answer
 	case health == gridv1.AgentHealth_AGENT_HEALTH_SUSPECT:
 		return gridv1.Obstacle_OBSTACLE_FAILURES_UNEXPLAINED
+	case answer == gridv1.Obstacle_OBSTACLE_NO_ANSWER && m.Reachable && m.Revision >= peer.RevisionControl:
+		return answer // It could answer, so its leases do not show that it is working.
 	case slices.Contains(leases, job):
 		return gridv1.Obstacle_OBSTACLE_NONE
 	case len(leases) > 0:

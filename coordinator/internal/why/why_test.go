@@ -25,6 +25,8 @@ func TestCountCombinesAnswersAndSummaries(t *testing.T) {
 		want         string
 	}{
 		"healthy":               {want: "none"},
+		"old agent":             {old: true, want: "none"},
+		"hangs with a lease":    {answer: gridv1.Obstacle_OBSTACLE_NO_ANSWER, want: "no_answer"},
 		"faulty":                {health: faulty, want: "units_fail"},
 		"faulty, old agent":     {health: faulty, old: true, want: "units_fail"},
 		"faulty, owner present": {health: faulty, noCores: true, want: "units_fail"},
