@@ -56,16 +56,26 @@ E2E := ./coordinator/internal/e2e
 PACKAGES = $$($(GO) list ./... | grep -v /e2e$$)
 # The tests of these packages build programs. go test does not know the programs' sources, so it must not cache the results.
 BUILDERS := idlegrid/agent/executor idlegrid/coordinator/internal/ctl
+SIMULATIONS := idlegrid/coordinator/internal/gridtest
 test: $(TOOLS)/gotestsum ## run the fast tests (five minutes on two cores)
-	@echo "testing packages and simulations"
-	@GOGC=400 deploy/tools/test.sh packages $$($(GO) list ./... | grep -v /e2e$$ | grep -vxF $(addprefix -e ,$(BUILDERS)))
+	@$(MAKE) --no-print-directory -j2 test-simulations test-programs
+
+# Virtual time has no deadlines, so the simulations use the CPU time that the other tests leave.
+.PHONY: test-simulations test-programs
+test-simulations:
+	@echo "testing simulations, in the background"
+	@GOGC=400 nice -n 19 deploy/tools/test.sh simulations $(SIMULATIONS)
+
+test-programs:
+	@echo "testing packages"
+	@GOGC=400 deploy/tools/test.sh packages $$($(GO) list ./... | grep -v /e2e$$ | grep -vxF $(addprefix -e ,$(BUILDERS) $(SIMULATIONS)))
 	@echo "testing the executor and gridctl's scripts"
 	@GOGC=400 deploy/tools/test.sh builders -count 1 $(BUILDERS)
 	@echo "testing real processes"
 	@deploy/tools/test.sh e2e -count 1 $(E2E)
 
 test-root: $(TOOLS)/gotestsum ## as root, run the tests that the last make test skipped because they need root
-	@deploy/tools/test-root.sh packages builders e2e
+	@deploy/tools/test-root.sh simulations packages builders e2e
 
 test-slow: ## run the fast and the slow tests, as CI does
 	@TEST_SUITE=slow $(MAKE) --no-print-directory test
