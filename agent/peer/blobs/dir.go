@@ -18,12 +18,16 @@ import (
 )
 
 const (
-	// refs is the folder with an empty file for each claim: "<job>.<digest>", and what else refName says.
+	// refs is the folder with an empty file for each claim: "<job>.<digest>", and what else refName says. The
+	// time of a ref is when it was written or, unless it is a checkpoint's, when Scrub last found the blob intact.
 	refs = "refs"
 	// tempSuffix marks what a crash left half written.
 	tempSuffix = ".tmp"
 	// syncEvery is how many bytes of a blob may wait for the disk.
 	syncEvery = 32 << 20
+	// fileTime is the modification time of every blob's file, in Unix seconds: the start of 2022, as in WebAssembly units. Native
+	// units get hard links to these files, and must not find one input newer than another because it arrived later.
+	fileTime = 1640995200
 )
 
 // Dir is a Store in one folder: a file for each blob, named by its digest, and refs beside them. At most one
@@ -194,10 +198,17 @@ func (s *Dir) write(temp string, b jobs.Blob, r io.Reader) error {
 	if cerr := f.Close(); err == nil {
 		err = cerr
 	}
+	if err == nil {
+		err = s.Disk.Do(func() error { return s.setFileTime(temp) })
+	}
 	if err != nil {
 		return fmt.Errorf("store blob %s: %w", short(b.Digest), err)
 	}
 	return nil
+}
+
+func (s *Dir) setFileTime(name string) error {
+	return s.root.Chtimes(name, time.Time{}, time.Unix(fileTime, 0))
 }
 
 // settle waits until the names are durable, and only then lets the index know the blob. It reports whether

@@ -13,7 +13,7 @@ import (
 
 // load reads the folder into the index and removes what a crash left.
 func (s *Dir) load() error {
-	files, err := s.loadBlobs()
+	sizes, err := s.loadBlobs()
 	if err != nil {
 		return err
 	}
@@ -22,18 +22,29 @@ func (s *Dir) load() error {
 	if err != nil {
 		return err
 	}
+	now := time.Now()
 	for _, e := range entries {
 		c, d, ok := parseRef(e.Name())
-		file, here := files[d]
-		if ok && !here {
-			err = errors.Join(err, s.removeFile(refName(c, d)))
+		if !ok {
+			continue
 		}
-		if ok && here && s.add(c, jobs.Blob{Digest: d, Size: file.bytes}, since(c, e)) {
-			s.used += file.bytes
-			s.saw(d, file.at)
+		size, here := sizes[d]
+		if !here {
+			err = errors.Join(err, s.removeFile(refName(c, d)))
+			continue
+		}
+		written, since := refTime(e, now), now
+		if c.Kind == Checkpoint { // the age of a claim matters only for these
+			since = written
+		}
+		if s.add(c, jobs.Blob{Digest: d, Size: size}, since) {
+			s.used += size
+		}
+		if s.VerifiedAfter(d, written) { // The oldest ref counts, because adding one does not verify the blob.
+			s.saw(d, written)
 		}
 	}
-	for d := range files {
+	for d := range sizes {
 		if !s.Has(d) {
 			err = errors.Join(err, s.removeFile(d.String()))
 		}
@@ -41,20 +52,14 @@ func (s *Dir) load() error {
 	return err
 }
 
-// blobFile is what a file says of its blob.
-type blobFile struct {
-	bytes int64
-	at    time.Time // when it was right last
-}
-
-// loadBlobs returns the blobs' files and removes temporary ones. Files with other names are not
+// loadBlobs returns the sizes of the blobs' files and removes temporary ones. Files with other names are not
 // ours and stay.
-func (s *Dir) loadBlobs() (map[jobs.Digest]blobFile, error) {
+func (s *Dir) loadBlobs() (map[jobs.Digest]int64, error) {
 	entries, err := fs.ReadDir(s.root.FS(), ".")
 	if err != nil {
 		return nil, err
 	}
-	files := make(map[jobs.Digest]blobFile)
+	sizes := make(map[jobs.Digest]int64)
 	for _, e := range entries {
 		if strings.HasSuffix(e.Name(), tempSuffix) || durable.IsLeftOver(e.Name()) {
 			err = errors.Join(err, s.removeFile(e.Name()))
@@ -69,17 +74,16 @@ func (s *Dir) loadBlobs() (map[jobs.Digest]blobFile, error) {
 			err = errors.Join(err, ierr)
 			continue
 		}
-		files[d] = blobFile{info.Size(), earlier(info.ModTime(), time.Now())}
+		sizes[d] = info.Size()
+		if info.ModTime().Unix() != fileTime { // stored by an earlier release, or restored from a backup
+			err = errors.Join(err, s.setFileTime(e.Name()))
+		}
 	}
-	return files, err
+	return sizes, err
 }
 
-// since is when a ref was written. It matters for checkpoints only, and is now where it is not known.
-func since(c Claim, e fs.DirEntry) time.Time {
-	now := time.Now()
-	if c.Kind != Checkpoint {
-		return now
-	}
+// refTime returns the modification time of a ref, or now if that is unknown or in the future.
+func refTime(e fs.DirEntry, now time.Time) time.Time {
 	info, err := e.Info()
 	if err != nil {
 		return now

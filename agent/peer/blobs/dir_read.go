@@ -71,17 +71,22 @@ func (s *Dir) Verify(ctx context.Context, d jobs.Digest) error {
 }
 
 // Scrub is Verify by whoever goes through all blobs: when a blob was right is written down, as the time of its
-// file, for a PC that is seldom on for long.
+// refs, for a PC that is seldom on for long.
 func (s *Dir) Scrub(ctx context.Context, d jobs.Digest) error {
 	if err := s.Verify(ctx, d); err != nil {
 		return err
 	}
 	now := time.Now()
-	err := s.Disk.Do(func() error { return s.root.Chtimes(d.String(), now, now) })
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil // deleted meanwhile
+	for _, c := range s.claimsOf(d) {
+		if c.Kind == Checkpoint {
+			continue // the time of its ref decides when it is abandoned
+		}
+		err := s.Disk.Do(func() error { return s.root.Chtimes(refName(c, d), now, now) })
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // else it was deleted meanwhile
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 // Until returns a reader of r that gives nothing more when ctx has ended.

@@ -122,7 +122,11 @@ func (o *office) neglect(who []int) {
 	for _, i := range who {
 		o.off(i)
 		old := time.Now().Add(-scrubAfter - time.Hour)
-		o.must(os.Chtimes(o.path(i), old, old))
+		refs, err := filepath.Glob(filepath.Join(o.states[i], blobsFolder, "refs", "*"+o.blob.Digest.String()+"*"))
+		o.must(err)
+		for _, name := range refs {
+			o.must(os.Chtimes(name, old, old))
+		}
 		o.on(i)
 	}
 }

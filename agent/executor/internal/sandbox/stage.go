@@ -138,7 +138,8 @@ func (s *Stage) add(name, label string, source Source, executable bool) (size in
 	return info.Size(), err
 }
 
-// linkOrCopy creates target, and returns the state by which it is verified.
+// linkOrCopy creates target, and returns the state by which it is verified. Either way, target has the modification time of its
+// source. Setting another time on a link would change the source, which may be a user's own file.
 func (s *Stage) linkOrCopy(target string, source Source, info fs.FileInfo, executable bool) (*integrity.File, error) {
 	mode := fs.FileMode(0o600)
 	if executable {
@@ -152,7 +153,10 @@ func (s *Stage) linkOrCopy(target string, source Source, info fs.FileInfo, execu
 		}
 	}
 	s.budget -= info.Size()
-	return s.verifier.Copy(source.Digest), copyFile(target, source.Path, mode)
+	if err := copyFile(target, source.Path, mode); err != nil {
+		return nil, err
+	}
+	return s.verifier.Copy(source.Digest), copyTime(target, info)
 }
 
 func (s *Stage) addFolder(name string) error {
@@ -240,6 +244,30 @@ func copyFile(target, source string, mode fs.FileMode) error {
 	}
 	_, err = io.Copy(out, in)
 	return errors.Join(err, out.Close())
+}
+
+// copyTime gives a copy the modification time of its original. Otherwise the order of copying would decide which input is newer,
+// and programs compare these times, for example of a file and its index.
+func copyTime(target string, original fs.FileInfo) error {
+	return os.Chtimes(target, time.Time{}, original.ModTime())
+}
+
+// copyInputs copies a folder of staged inputs with their modification times.
+func copyInputs(target, source string) error {
+	inputs := os.DirFS(source)
+	if err := os.CopyFS(target, inputs); err != nil {
+		return err
+	}
+	return fs.WalkDir(inputs, ".", func(name string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() {
+			return err
+		}
+		info, err := e.Info()
+		if err != nil {
+			return err
+		}
+		return copyTime(filepath.Join(target, filepath.FromSlash(name)), info)
+	})
 }
 
 // RemoveTree is os.RemoveAll for a folder in which a unit may have taken away its own permissions.

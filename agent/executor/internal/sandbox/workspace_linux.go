@@ -56,7 +56,7 @@ func (w *workspace) mount() error {
 			}
 			w.copies = true
 		}
-		if err := os.CopyFS(changesDir, os.DirFS(InputDir)); err != nil {
+		if err := copyInputs(changesDir, InputDir); err != nil {
 			return fmt.Errorf("copy the inputs: %w", err)
 		}
 		return bind(changesDir, WorkDir, writable)

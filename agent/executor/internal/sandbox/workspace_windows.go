@@ -31,7 +31,7 @@ func newWorkspace(dir string) *workspace {
 
 // mount fills the empty working directory.
 func (w *workspace) mount() error {
-	if err := os.CopyFS(string(w.work), os.DirFS(w.inputs)); err != nil {
+	if err := copyInputs(string(w.work), w.inputs); err != nil {
 		return fmt.Errorf("copy the inputs: %w", err)
 	}
 	return os.MkdirAll(w.containerTemp, 0o700)
