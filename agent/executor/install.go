@@ -108,7 +108,7 @@ func (d *nativeDriver) install(ctx context.Context, packages []Package, dir stri
 		return err
 	}
 	defer d.pool.end(c)
-	if err := d.load(ctx, c, prog, &gridv1.ExecutorSandbox{Environment: dir, Install: true, Variables: sandbox.Variables(1)}); err != nil {
+	if err := d.load(ctx, c, prog, &gridv1.ExecutorSandbox{Environment: dir, Install: true, Variables: sandbox.Variables(1, prog.Memory)}); err != nil {
 		return err
 	}
 	installer, scripts := ownUnit(markerInstall, args, installTimeout), &scriptTimer{child: c, timeout: d.scriptTimeout}

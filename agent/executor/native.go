@@ -89,7 +89,7 @@ func (d *nativeDriver) start(ctx context.Context, prog *Program, frozen func(boo
 	}
 	d.startMaintenance()
 	cores := d.pool.cores(prog)
-	setup := &gridv1.ExecutorSandbox{Variables: sandbox.Variables(cores), Command: prog.Command}
+	setup := &gridv1.ExecutorSandbox{Variables: sandbox.Variables(cores, prog.Memory), Command: prog.Command}
 	environment, err := d.addEnvironment(ctx, prog.Packages, setup)
 	if err != nil {
 		return nil, err

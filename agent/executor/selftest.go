@@ -80,7 +80,8 @@ func (d *nativeDriver) runProbe(ctx context.Context) (contained bool, err error)
 	c, err := startProcess(d.pool.group, host.Low, childKind{sandbox: true, cores: 1})
 	if err == nil {
 		defer c.end()
-		err = d.load(ctx, c, &Program{Runtime: RuntimeNative, Memory: selfTestMemory}, &gridv1.ExecutorSandbox{Variables: sandbox.Variables(1)})
+		prog := &Program{Runtime: RuntimeNative, Memory: selfTestMemory}
+		err = d.load(ctx, c, prog, &gridv1.ExecutorSandbox{Variables: sandbox.Variables(1, prog.Memory)})
 	}
 	if err != nil {
 		return false, fmt.Errorf("%s; %s", strings.ReplaceAll(err.Error(), "\n", ": "), sandbox.Requirements)

@@ -114,6 +114,7 @@ func (u *unit) sendResults() error {
 }
 
 func (u *unit) sendStderr(b []byte) error {
+	b = withoutJavaNotice(b, u.load.GetSandbox().GetVariables())
 	return u.out.Send(&gridv1.ExecutorReply{Reply: &gridv1.ExecutorReply_Stderr{Stderr: b}})
 }
 

@@ -14,12 +14,13 @@ var threadVariables = []string{
 	"PYTHON_CPU_COUNT", "MC_CORES", "GOMAXPROCS",
 }
 
-// Variables returns the default environment of a unit that may use so many cores, as NAME=value.
-func Variables(cores int) []string {
+// Variables returns the default environment of a unit that may use so many cores and bytes of memory, as NAME=value.
+func Variables(cores int, memory uint64) []string {
 	env := append(systemVariables(),
 		"TZ=UTC",
 		"PYTHONUNBUFFERED=1", // output can be followed live, and survives a timeout
 		"PYTHONDONTWRITEBYTECODE=1",
+		javaVariable+"="+javaOptions(cores, memory),
 	)
 	for _, name := range threadVariables {
 		env = append(env, name+"="+strconv.Itoa(cores))

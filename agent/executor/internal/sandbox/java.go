@@ -1,0 +1,35 @@
+package sandbox
+
+import (
+	"bytes"
+	"fmt"
+)
+
+// javaVariable holds options that every Java virtual machine reads before those of its command line.
+const javaVariable = "JAVA_TOOL_OPTIONS"
+
+// javaOverhead is the least memory that is left for Java's classes, compiled code and stacks, unless that is over half.
+const javaOverhead = 128 << 20
+
+// javaOptions tells Java a unit's share of the machine. Java looks for it in cgroup files, which units cannot see, and would
+// otherwise let its heap grow to a quarter of the machine's memory before it collects garbage in earnest.
+func javaOptions(cores int, memory uint64) string {
+	heap := memory - min(max(memory/4, javaOverhead), memory/2)
+	return fmt.Sprintf("-Xmx%dm -XX:ActiveProcessorCount=%d", heap>>20, cores)
+}
+
+// withoutJavaNotice removes from a piece of standard error the line with which Java announces the options in the sandbox's
+// default variables. It has no switch for that. Java writes the line at once, so a piece has all of it or none.
+func withoutJavaNotice(stderr []byte, defaults []string) []byte {
+	const prefix = "Picked up " + javaVariable + ": "
+	if !bytes.Contains(stderr, []byte(prefix)) {
+		return stderr
+	}
+	if i := indexVariable(defaults, javaVariable+"="); i >= 0 {
+		notice := prefix + defaults[i][len(javaVariable+"="):]
+		for _, lineEnd := range []string{"\n", "\r\n"} {
+			stderr = bytes.ReplaceAll(stderr, []byte(notice+lineEnd), nil)
+		}
+	}
+	return stderr
+}

@@ -1,0 +1,47 @@
+package sandbox_test
+
+import (
+	"errors"
+	"testing"
+
+	"idlegrid/agent/executor"
+	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/testenv"
+)
+
+func TestJobOverridesJavaOptions(t *testing.T) {
+	p, prog := newPool(t, executor.Options{}), program()
+	u := shell(`echo $JAVA_TOOL_OPTIONS; echo "Picked up JAVA_TOOL_OPTIONS: $JAVA_TOOL_OPTIONS" >&2`)
+	if r := expect(t, p, prog, u, "-Xmx128m -XX:ActiveProcessorCount=1\n"); len(r.Outcome.Stderr) > 0 {
+		t.Errorf("stderr %q", r.Outcome.Stderr)
+	}
+	u.Env = []manifest.EnvVar{{Name: "JAVA_TOOL_OPTIONS", Value: "-Xss4m"}}
+	if r := expect(t, p, prog, u, "-Xss4m\n"); string(r.Outcome.Stderr) != "Picked up JAVA_TOOL_OPTIONS: -Xss4m\n" {
+		t.Errorf("with the job's own options: stderr %q", r.Outcome.Stderr)
+	}
+}
+
+// garbageProgram keeps 64 MB alive while it allocates 4 GB.
+const garbageProgram = `public class Garbage {
+	public static void main(String[] args) {
+		byte[][] recent = new byte[160][];
+		for (int i = 0; i < 10_000; i++) recent[i % recent.length] = new byte[400_000];
+		System.out.println(Runtime.getRuntime().availableProcessors() + " " + (Runtime.getRuntime().maxMemory() > 150 << 20));
+	}
+}`
+
+func TestJavaStaysWithinItsLimits(t *testing.T) {
+	testenv.Nightly(t)
+	p, prog := newPool(t, executor.Options{}), program(input(t, "Garbage.java", garbageProgram))
+	prog.Command = "java"
+	if err := p.Prepare(t.Context(), prog); errors.Is(err, executor.ErrNoCommand) {
+		testenv.Missing(t, "a JDK: %v", err)
+	}
+	if r := expect(t, p, prog, command("java", "Garbage.java"), "1 false\n"); len(r.Outcome.Stderr) > 0 {
+		t.Errorf("stderr %q", r.Outcome.Stderr)
+	}
+	prog = program(prog.Inputs...)
+	prog.Memory = 512 << 20
+	expect(t, p, prog, command("java", "-Xmx140m", "Garbage.java"), "1 false\n") // the command line overrides the default
+	expect(t, p, prog, command("java", "Garbage.java"), "1 true\n")
+}
