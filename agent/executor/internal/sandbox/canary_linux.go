@@ -26,6 +26,10 @@ func NewCanaries(dir string) (args []string, remove func() error, err error) {
 	if _, err := os.Stat("/proc/thread-self/children"); err != nil {
 		return nil, nil, fmt.Errorf("the kernel lacks CONFIG_PROC_CHILDREN: %w", err)
 	}
+	terminals, err := terminalsDevice()
+	if err != nil {
+		return nil, nil, err
+	}
 	socket, err := net.Listen("unix", "@"+name)
 	if err != nil {
 		return nil, nil, err
@@ -38,15 +42,19 @@ func NewCanaries(dir string) (args []string, remove func() error, err error) {
 	if err := os.WriteFile(secret, nil, 0o600); err != nil {
 		return nil, nil, errors.Join(err, remove())
 	}
-	return []string{secret, socket.Addr().String(), port.Addr().String(), processes}, remove, nil
+	return []string{secret, socket.Addr().String(), port.Addr().String(), processes, terminals}, remove, nil
 }
 
 // Probe runs as a unit and returns the names of the canaries and privileges that it can reach.
 func Probe(args []string) (reached []string, err error) {
-	if len(args) != 4 {
-		return nil, fmt.Errorf("expected 4 canaries, got %d", len(args))
+	if len(args) != 5 {
+		return nil, fmt.Errorf("expected 5 canaries, got %d", len(args))
 	}
 	processes, err := os.Readlink("/proc/self/ns/pid")
+	if err != nil {
+		return nil, err
+	}
+	terminals, err := terminalsDevice()
 	if err != nil {
 		return nil, err
 	}
@@ -59,6 +67,7 @@ func Probe(args []string) (reached []string, err error) {
 		"local sockets":           connects("unix", args[1]),
 		"the network":             connects("tcp", args[2]),
 		"the agent's process":     processes == args[3],
+		"the machine's terminals": terminals == args[4] || opens("/dev/tty"),
 		"the sandbox's own files": unix.Access(writableDir, unix.F_OK) == nil,
 		"capabilities":            capabilities != [2]unix.CapUserData{},
 		"unfiltered system calls": unix.Unshare(0) == nil,
@@ -70,6 +79,26 @@ func Probe(args []string) (reached []string, err error) {
 	}
 	slices.Sort(reached)
 	return reached, nil
+}
+
+// terminalsDevice identifies the file system with the pseudo-terminals that this process sees. It is empty if there is none.
+func terminalsDevice() (string, error) {
+	var s unix.Stat_t
+	if err := unix.Stat(terminalsDir, &s); errors.Is(err, unix.ENOENT) {
+		return "", nil
+	} else if err != nil {
+		return "", fmt.Errorf("examine %s: %w", terminalsDir, err)
+	}
+	return fmt.Sprint(s.Dev), nil
+}
+
+func opens(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	return true
 }
 
 func connects(network, address string) bool {

@@ -1,6 +1,7 @@
 package sandbox_test
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -49,7 +50,22 @@ func helperMain(action string, args []string) int {
 	case "renice":
 		err = unix.Setpriority(unix.PRIO_PROCESS, number(0), 19)
 	case "socket":
-		_, err = unix.Socket(number(0), unix.SOCK_DGRAM, 0)
+		_, err = unix.Socket(number(0), unix.SOCK_DGRAM, number(1))
+	case "ioctl": // on something that is no terminal: ENOTTY shows that the request got past the filter
+		if err = unix.IoctlSetPointerInt(unix.Stdin, uint(number(0)), 0); errors.Is(err, unix.ENOTTY) {
+			err = nil
+		}
+	case "addresses":
+		err = printAddresses()
+	case "setlink":
+		err = setLoopbackLink()
+	case "terminals": // opens args[0] pseudo-terminals
+		for i := 0; i < number(0) && err == nil; i++ {
+			_, err = unix.Open("/dev/ptmx", unix.O_RDWR|unix.O_NOCTTY, 0)
+		}
+	case "memfd", "segment": // fills args[0] MiB that are not mapped, and waits args[1] ms
+		err = map[string]func(int) error{"memfd": fillMemfd, "segment": fillSegments}[action](number(0))
+		time.Sleep(time.Duration(number(1)) * time.Millisecond)
 	case "namespace":
 		cmd := exec.Command("true")
 		cmd.SysProcAttr = &unix.SysProcAttr{Cloneflags: unix.CLONE_NEWUSER}
@@ -116,7 +132,11 @@ func TestCanaries(t *testing.T) {
 		{"dial", "unix", listen("unix", state+"/socket")},
 		{"dial", "unix", listen("unix", "@"+state)},
 		{"dial", "tcp", listen("tcp", "127.0.0.1:0")},
-		{"socket", strconv.Itoa(unix.AF_NETLINK)},
+		{"socket", strconv.Itoa(unix.AF_NETLINK), strconv.Itoa(unix.NETLINK_KOBJECT_UEVENT)},
+		{"socket", strconv.Itoa(unix.AF_NETLINK), strconv.Itoa(unix.NETLINK_GENERIC)},
+		{"stat", newTerminal(t).Name()},
+		{"ioctl", strconv.Itoa(unix.TIOCSETD)},
+		{"ioctl", strconv.Itoa(unix.TIOCSTI)},
 		{"namespace"},
 	} {
 		u := helper(access...)
@@ -139,6 +159,22 @@ func TestUnitSeesLittle(t *testing.T) {
 		echo $AGENT_SECRET $(whoami) $(uname -n) $(ls /proc/self/fd) $(awk '/^Cap/ && $2 !~ /^0+$/' /proc/self/status)`), "grid sandbox 0 1 2 3\n")
 }
 
+// Later units inherit the limits and priorities of PID 1, which can be addressed by the ID of any of its threads.
+func TestUnitCannotRestrictLaterUnits(t *testing.T) {
+	p, prog := newPool(t, executor.Options{}), program()
+	settings := shell(`prlimit --pid 1; cat /proc/self/limits; nice; taskset -p 1; stat -c %a /dev/pts /dev/pts/ptmx /dev/tty`)
+	before := run(t, p, prog, settings)
+	expect(t, p, prog, shell(`
+		for id in $(ls /proc/1/task); do
+			for change in "prlimit --fsize=10 --pid" "renice -n 19 -p" "taskset -p 1"; do
+				if $change $id >&2; then echo $change $id; fi
+			done
+		done
+		for f in /dev/pts /dev/pts/ptmx; do if chmod 0 $f; then echo chmod $f; fi; done
+		ulimit -n 99; ulimit -n; prlimit --nofile=98 sh -c 'ulimit -n'`), "99\n98\n")
+	expect(t, p, prog, settings, string(before.Outcome.Stdout))
+}
+
 func TestSelfTest(t *testing.T) {
 	withAndWithoutCgroup(t, 1, func(t *testing.T, p *executor.Pool) {
 		must(t, p.Allow(0))
@@ -155,7 +191,10 @@ func TestProbeFailsWithoutSandbox(t *testing.T) {
 	defer remove()
 	reached, err := sandbox.Probe(canaries)
 	must(t, err)
-	for _, want := range []string{"the agent's files", "the agent's process", "local sockets", "the network", "writable system files"} {
+	for _, want := range []string{
+		"the agent's files", "the agent's process", "local sockets", "the network", "writable system files",
+		"the machine's terminals",
+	} {
 		if !slices.Contains(reached, want) {
 			t.Errorf("the probe reached %q, but not %s", reached, want)
 		}

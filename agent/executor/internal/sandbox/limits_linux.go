@@ -3,6 +3,7 @@ package sandbox
 import (
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -25,10 +26,6 @@ func (l *limiter) untilDue() time.Duration {
 
 func (e *execution) checkProcesses() error {
 	e.checkKills()
-	var shm unix.Statfs_t
-	if err := unix.Statfs(sharedMemoryDir, &shm); err != nil {
-		return err
-	}
 	entries, err := os.ReadDir("/proc")
 	if err != nil {
 		return err
@@ -44,18 +41,22 @@ func (e *execution) checkProcesses() error {
 		}
 	}
 	e.kills.watch(statuses, e.pid)
+	inFiles, err := memoryInFiles(maps.Keys(processes))
+	if err != nil {
+		return err
+	}
 	total := func() uint64 {
 		var sum memoryUse
 		for _, m := range processes {
 			sum.private, sum.shared = sum.private+m.private, sum.shared+m.shared
 		}
-		return sum.private + max(sum.shared, (shm.Blocks-shm.Bfree)*uint64(shm.Bsize))
+		return sum.private + max(sum.shared, inFiles) // the two overlap where files are mapped
 	}
 	limit := e.load.GetMemoryBytes()
 	if total() > limit { // forked processes share pages; counting each page once is expensive
 		for pid := range processes {
-			if maps := readProcFile(pid, "smaps_rollup"); maps != "" {
-				processes[pid] = memoryUse{maps.bytes("Pss_Anon") + maps.bytes("SwapPss"), maps.bytes("Pss_Shmem")}
+			if rollup := readProcFile(pid, "smaps_rollup"); rollup != "" {
+				processes[pid] = memoryUse{rollup.bytes("Pss_Anon") + rollup.bytes("SwapPss"), rollup.bytes("Pss_Shmem")}
 			} else if readProcFile(pid, "status").bytes("RssAnon") == 0 {
 				delete(processes, pid) // it has just ended
 			}
@@ -136,7 +137,7 @@ func unlinkedBytes() (bytes int64) {
 			continue // A descriptor that cannot be examined has just been closed.
 		}
 		target, err := os.Readlink(path)
-		if inMemory := strings.HasPrefix(target, sharedMemoryDir+"/") || strings.HasPrefix(target, "/memfd:"); err == nil && !inMemory {
+		if inMemory := strings.HasPrefix(target, sharedMemoryDir+"/") || strings.HasPrefix(target, memfdPrefix); err == nil && !inMemory {
 			counted[file.Ino] = true
 			bytes += file.Blocks * 512
 		}

@@ -22,8 +22,12 @@ const (
 
 const (
 	sharedMemoryDir = "/dev/shm"
+	terminalsDir    = "/dev/pts"
 	hostname        = "sandbox"
 )
+
+// maxTerminals limits the pseudo-terminals of a sandbox. All sandboxes and containers of a machine share about 3,000.
+const maxTerminals = 64
 
 // Attributes of bind mounts.
 const (
@@ -49,6 +53,7 @@ var generatedFiles = map[string]string{
 
 var generatedLinks = map[string]string{
 	"/dev/fd": "/proc/self/fd", "/dev/stdin": "fd/0", "/dev/stdout": "fd/1", "/dev/stderr": "fd/2", "/var/tmp": TempDir,
+	"/dev/ptmx": "pts/ptmx",
 }
 
 // rootBuilder fills a new root file system. After an error it does nothing more.
@@ -62,10 +67,12 @@ func enterRoot(l *gridv1.ExecutorLoad) error {
 	unix.Umask(0o022)
 	folder := l.GetSandbox().GetFolder()
 	b := &rootBuilder{root: filepath.Join(folder, "root")}
-	b.mount("tmpfs", "/", 0, "mode=755")
+	b.mount("tmpfs", "/", unix.MS_NODEV, "mode=755")
 	b.addSystem()
 	b.addProc()
-	b.mount("tmpfs", sharedMemoryDir, 0, fmt.Sprintf("mode=755,size=%d,nr_inodes=%d", l.GetMemoryBytes(), maxScratchFiles))
+	b.mount("tmpfs", sharedMemoryDir, unix.MS_NODEV, fmt.Sprintf("mode=755,size=%d,nr_inodes=%d", l.GetMemoryBytes(), maxScratchFiles))
+	// A new devpts has none of the machine's terminals. It is read-only so that a unit cannot change its modes for later units.
+	b.mount("devpts", terminalsDir, unix.MS_RDONLY|unix.MS_NOEXEC, fmt.Sprintf("mode=600,ptmxmode=666,max=%d", maxTerminals))
 	b.bind(filepath.Join(folder, stagedPart), stagedDir, readOnly)
 	b.bind(filepath.Join(folder, stagedPart, inputsPart), InputDir, readOnly)
 	b.bind(filepath.Join(folder, writablePart), writableDir, writable)
@@ -100,7 +107,8 @@ func (b *rootBuilder) addSystem() {
 			}
 		}
 	}
-	for _, name := range []string{"/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom"} {
+	// /dev/tty is the controlling terminal of the process that opens it. A sandbox starts in a new session, which has none.
+	for _, name := range []string{"/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom", "/dev/tty"} {
 		b.bind(name, name, device)
 	}
 	for name, text := range generatedFiles {
@@ -118,7 +126,7 @@ var publicProc = []string{"1", "cpuinfo", "filesystems", "loadavg", "meminfo", "
 // addProc mounts /proc read-only, and covers the entries that are not public.
 func (b *rootBuilder) addProc() {
 	const emptyFolder, statCopy = privateDir + "/empty", privateDir + "/stat"
-	b.mount("proc", "/proc", unix.MS_RDONLY|unix.MS_NOEXEC, "")
+	b.mount("proc", "/proc", unix.MS_RDONLY|unix.MS_NOEXEC|unix.MS_NODEV, "")
 	b.create(emptyFolder, makeFolder)
 	// Libraries read the processors and the boot time from stat, which also counts interrupts.
 	if b.create(statCopy, func(path string) error { return copyFile(path, b.root+"/proc/stat", 0o444) }); b.err != nil {
@@ -158,7 +166,7 @@ func (b *rootBuilder) link(name, target string) {
 func (b *rootBuilder) mount(kind, name string, flags uintptr, options string) {
 	b.create(name, makeFolder)
 	b.create(name, func(path string) error {
-		return os.NewSyscallError("mount "+name, unix.Mount(kind, path, kind, flags|unix.MS_NOSUID|unix.MS_NODEV, options))
+		return os.NewSyscallError("mount "+name, unix.Mount(kind, path, kind, flags|unix.MS_NOSUID, options))
 	})
 }
 

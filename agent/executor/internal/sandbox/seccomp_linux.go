@@ -32,17 +32,20 @@ var refusedCalls = []struct {
 	// Libraries fall back to older calls on ENOSYS. A filter cannot read the flags of clone3.
 	{unix.ENOSYS, []uint32{
 		unix.SYS_CLONE3, unix.SYS_IO_URING_SETUP, unix.SYS_IO_URING_ENTER, unix.SYS_IO_URING_REGISTER, unix.SYS_MQ_OPEN,
+		unix.SYS_MEMFD_SECRET,
 	}},
 	// fallocate could fill a disk between two checks. The C library falls back to writing.
 	{unix.EOPNOTSUPP, []uint32{unix.SYS_FALLOCATE}},
 }
 
-// Offsets in struct seccomp_data. Those of arguments are of their lower halves.
+// Offsets in struct seccomp_data. Those of arguments are of their lower halves, unless the name says otherwise.
 const (
-	offsetCall = 0
-	offsetArch = 4
-	offsetArg0 = 16
-	offsetArg2 = 32
+	offsetCall      = 0
+	offsetArch      = 4
+	offsetArg0      = 16
+	offsetArg1      = 24
+	offsetArg2      = 32
+	offsetArg2Upper = 36
 )
 
 func filterProgram() []bpf.Instruction {
@@ -56,13 +59,24 @@ func filterProgram() []bpf.Instruction {
 	}
 	internet := slices.Concat(load(offsetArg2), when(bpf.JumpEqual, 0, allow), when(bpf.JumpEqual, unix.IPPROTO_TCP, allow),
 		when(bpf.JumpEqual, unix.IPPROTO_UDP, allow), refuse(unix.EPROTONOSUPPORT))
+	// The C library lists network interfaces through NETLINK_ROUTE, and ZeroMQ aborts if that fails. Without capabilities, a unit
+	// can only read the settings of its own network namespace.
+	netlink := slices.Concat(load(offsetArg2), when(bpf.JumpEqual, unix.NETLINK_ROUTE, allow), refuse(unix.EPROTONOSUPPORT))
 	socket := slices.Concat(load(offsetArg0), when(bpf.JumpEqual, unix.AF_UNIX, allow), when(bpf.JumpEqual, unix.AF_INET, internet),
-		when(bpf.JumpEqual, unix.AF_INET6, internet), refuse(unix.EAFNOSUPPORT))
+		when(bpf.JumpEqual, unix.AF_INET6, internet), when(bpf.JumpEqual, unix.AF_NETLINK, netlink), refuse(unix.EAFNOSUPPORT))
+	// TIOCSETD loads rarely used terminal drivers into the kernel, and TIOCSTI fakes a terminal's input.
+	ioctl := slices.Concat(load(offsetArg1), when(bpf.JumpEqual, unix.TIOCSETD, refuse(unix.EPERM)),
+		when(bpf.JumpEqual, unix.TIOCSTI, refuse(unix.EPERM)), allow)
+	// A process may set only its own resource limits, because later units inherit those of PID 1. Refusing that ID alone would
+	// not do: the ID of any of its threads has the same effect. A call without new limits only reads.
+	prlimit := slices.Concat(load(offsetArg0), when(bpf.JumpEqual, 0, allow),
+		load(offsetArg2), when(bpf.JumpEqual, 0, load(offsetArg2Upper), when(bpf.JumpEqual, 0, allow)), refuse(unix.EPERM))
 	program := slices.Concat(
 		load(offsetArch), when(bpf.JumpNotEqual, auditArch[runtime.GOARCH], refuse(unix.ENOSYS)),
 		load(offsetCall), when(bpf.JumpGreaterThan, unix.SYS_MSEAL, refuse(unix.ENOSYS)), // newer than this list, or x32
 		when(bpf.JumpEqual, unix.SYS_CLONE, load(offsetArg0), when(bpf.JumpBitsSet, namespaceFlags, refuse(unix.EPERM)), allow),
 		when(bpf.JumpEqual, unix.SYS_SOCKET, socket), when(bpf.JumpEqual, unix.SYS_SOCKETPAIR, socket),
+		when(bpf.JumpEqual, unix.SYS_IOCTL, ioctl), when(bpf.JumpEqual, unix.SYS_PRLIMIT64, prlimit),
 	)
 	for _, group := range refusedCalls {
 		for _, call := range group.calls {
