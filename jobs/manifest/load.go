@@ -49,18 +49,26 @@ type Spec struct {
 
 // Load reads and checks a job.yaml and everything that it names. Its error is of type Problems and tells
 // all that is wrong at once. Load reads nothing outside the file's folder. A nil check accepts any program.
-func Load(path string, check ProgramCheck) (*Spec, error) {
+func Load(path string, check ProgramCheck) (*Spec, error) { return Options{Check: check}.Load(path) }
+
+// Load is the function Load with these options.
+func (o Options) Load(path string) (*Spec, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, Problems{{File: path, Message: lastCause(err), Hint: jobs.HintOf(err)}}
 	}
 	defer f.Close() // Nothing is written.
-	return Read(f, path, filepath.Dir(path), check)
+	return o.Read(f, path, filepath.Dir(path))
 }
 
 // Read is Load of a job.yaml that lies in no folder, such as standard input. Problems call it name, and its
 // paths are relative to dir.
 func Read(from io.Reader, name, dir string, check ProgramCheck) (*Spec, error) {
+	return Options{Check: check}.Read(from, name, dir)
+}
+
+// Read is the function Read with these options.
+func (o Options) Read(from io.Reader, name, dir string) (*Spec, error) {
 	r := &yamlfile.Reader{File: name}
 	text, err := readText(from)
 	if err != nil {
@@ -82,7 +90,7 @@ func Read(from io.Reader, name, dir string, check ProgramCheck) (*Spec, error) {
 	}
 	defer d.close()
 	l := loader{
-		Reader: r, dir: d, check: check, table: &Table{}, shared: map[string]string{}, perUnit: map[string]bool{},
+		Reader: r, dir: d, check: o.Check, readWorkbook: o.ReadWorkbook, table: &Table{}, shared: map[string]string{}, perUnit: map[string]bool{},
 		spec: &Spec{Dir: d.dir, checked: map[string]jobs.Digest{}, executable: map[string]bool{}, sizes: map[string]int64{}},
 	}
 	l.job(yamlfile.Field{Node: body})
@@ -118,6 +126,9 @@ type loader struct {
 	paths     []pathTemplate    // those of them that name files
 	shared    map[string]string // shared input → the entry that named it
 	perUnit   map[string]bool   // files that some units see
+
+	readWorkbook WorkbookReader    // may be nil
+	origins      map[string]origin // by column
 }
 
 // Keys returns the top-level keys of a job.yaml.

@@ -206,23 +206,6 @@ func (l *loader) checkRunnable(name string, executable bool) error {
 	return nil
 }
 
-// checkShellScript refuses a placeholder in the script of sh -c if the shell would interpret one of its values.
-func (l *loader) checkShellScript(f yamlfile.Field) {
-	if !l.spec.Job.IsNative() {
-		return
-	}
-	used := placeholders(shellScript(l.spec.Job.Args))
-	for _, c := range l.table.Columns {
-		if !slices.Contains(used, c.Name) {
-			continue
-		}
-		if i := slices.IndexFunc(c.Values, func(v string) bool { return !isPlainWord(v) }); i >= 0 {
-			l.Wrong(f, fmt.Sprintf("puts ${%s} into a shell script, where its value %q would be shell syntax", c.Name, yamlfile.Clip(c.Values[i])),
-				fmt.Sprintf(`write "$%s" instead`, c.Variable()))
-		}
-	}
-}
-
 // shellScript returns the script in a command line such as sh -c SCRIPT, or "".
 func shellScript(words []string) string {
 	for _, next := range []func(string) bool{isShell, isCommandOption} {

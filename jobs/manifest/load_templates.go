@@ -2,7 +2,6 @@ package manifest
 
 import (
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
@@ -33,10 +32,13 @@ func (l *loader) unitInput(p pathTemplate) {
 	l.table.Inputs = append(l.table.Inputs, p.text)
 }
 
-// usedColumns returns the placeholders in job.yaml, other than ${unit}.
+// usedColumns returns the placeholders in job.yaml, other than ${unit}. ${a.stem} counts as a use of ${a} too.
 func (l *loader) usedColumns() (names []string) {
 	for _, t := range l.templates {
-		names = append(names, placeholders(t.text)...)
+		for _, name := range placeholders(t.text) {
+			column, _ := cutPathPart(name)
+			names = append(names, name, column)
+		}
 	}
 	slices.Sort(names)
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return name == unitPlaceholder })
@@ -56,14 +58,10 @@ func (l *loader) checkTemplates() bool {
 		return false // The units were reported as wrong, so their placeholders are unknown.
 	}
 	names, problems := l.placeholderNames(), len(l.Problems)
-	hint := "did you mean ${unit}? It is the only variable; write $${ for ${ itself"
-	if len(names) > 1 {
-		hint = "this job has ${" + yamlfile.OneLine(strings.Join(names, "}, ${")) + "}; write $${ for ${ itself"
-	}
 	values := l.table.Values(0, 0)
 	for _, t := range l.templates {
 		if _, err := expand(t.text, values.lookup); err != nil {
-			l.Wrong(t.field, err.Error(), hint)
+			l.Wrong(t.field, err.Error(), placeholderHint(t.text, names))
 		} else if slices.Index(names, unitPlaceholder) < len(names)-1 && slices.Contains(placeholders(t.text), unitPlaceholder) {
 			l.Wrong(t.field, "has ${unit}, which is both the unit's number and one of its parameters", "rename the parameter or column")
 		}
@@ -71,59 +69,20 @@ func (l *loader) checkTemplates() bool {
 	return len(l.Problems) == problems
 }
 
-// resolvePaths finds the files of every unit. It reports the first problem of each template.
-func (l *loader) resolvePaths() {
-	l.table.Groups = map[string][]string{}
-	for _, p := range l.paths {
-		seen := map[string]bool{}
-		for unit := range min(l.spec.Job.Units, maxTableUnits) {
-			values := l.table.Values(l.spec.Job.First, unit)
-			if text := values.Expand(p.text); !seen[text] {
-				seen[text] = true
-				if !l.resolvePath(p, values) || !l.withinFileLimit(p.field) {
-					break
-				}
+// placeholderHint says how to correct the first unknown placeholder in text. names are the known ones.
+func placeholderHint(text string, names []string) string {
+	if len(names) == 1 {
+		return "did you mean ${unit}? It is the only variable; write $${ for ${ itself"
+	}
+	used := placeholders(text)
+	if i := slices.IndexFunc(used, func(name string) bool { return !slices.Contains(names, name) }); i >= 0 {
+		unknown := used[i]
+		if end := strings.IndexAny(unknown, "./%#"); end > 0 && slices.Contains(names[:len(names)-1], unknown[:end]) {
+			if unknown[end] == '/' { // a shell's replacement, as in ${file/_R1/_R2}
+				return `name the common part, as in files: "reads/{sample}_R1.fq", and add "reads/${sample}_R2.fq" to inputs`
 			}
+			return fmt.Sprintf("the parts of a path are ${%[1]s.name}, ${%[1]s.stem} and ${%[1]s.dir}", yamlfile.Clip(unknown[:end]))
 		}
 	}
-}
-
-func (l *loader) resolvePath(p pathTemplate, values Values) bool {
-	f := p.field
-	f.Name = fmt.Sprintf("%s of unit %s", f.Name, values[unitPlaceholder])
-	text := values.Expand(p.text)
-	name, err := cleanPath(text)
-	for _, used := range placeholders(p.text) {
-		if values[used] == "" && (err != nil || l.dir.isFolder(name)) { // Otherwise data/${id} would send all of data.
-			err = fault(fmt.Sprintf("names no file, because ${%s} is empty", used), "")
-		}
-	}
-	files := []string{name}
-	switch {
-	case err != nil:
-	case !p.oneFile && l.dir.isFolder(name):
-		files = l.match(f, name)
-		l.table.Groups[name] = files
-	case !p.oneFile && isGlob(p.text):
-		literal := Values{} // Only the template is a pattern; values are not.
-		for key, value := range values {
-			literal[key] = escapeGlob(value)
-		}
-		files = l.match(f, path.Clean(literal.Expand(p.text)))
-		l.table.Groups[name] = files
-	default:
-		if err = l.checkFile(name); err == nil && p.executable {
-			err = l.checkRunnable(name, true)
-		}
-	}
-	if err != nil {
-		l.fault(f, text, err)
-		return false
-	}
-	for _, file := range files {
-		if l.shared[file] == "" {
-			l.perUnit[file] = true
-		}
-	}
-	return len(files) > 0
+	return "this job has ${" + yamlfile.OneLine(strings.Join(names, "}, ${")) + "}; write $${ for ${ itself"
 }

@@ -1,13 +1,14 @@
 package manifest
 
 import (
-	"fmt"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/goccy/go-yaml/ast"
 
+	"idlegrid/jobs"
 	"idlegrid/jobs/internal/sheet"
 	"idlegrid/jobs/yamlfile"
 )
@@ -20,6 +21,11 @@ func (l *loader) unitCount(f yamlfile.Field) uint64 {
 	return l.Number(f, 1, maxTableUnits)
 }
 
+// unitSources are the keys of units that make units. Several of them multiply, and the first changes slowest.
+func unitSources() []string {
+	return []string{"files", "folders", "table", "lines", "parameters", "count"}
+}
+
 // units reads the key units into the table and returns the number of units, or 0 after a problem.
 func (l *loader) units(f yamlfile.Field) uint64 {
 	const hint = "write units: 100, or units: {files: data/*.csv}"
@@ -30,25 +36,29 @@ func (l *loader) units(f yamlfile.Field) uint64 {
 	if _, isScalar := f.Node.(ast.ScalarNode); isScalar {
 		return l.unitCount(f)
 	}
-	kinds := []string{"count", "files", "parameters", "table", "lines"}
-	values, ok := l.Fields(f, append(kinds, "first"))
+	keys, ok := l.Fields(f, append(unitSources(), "first", "sheet"))
 	if !ok {
 		return 0
 	}
-	l.spec.Job.First = l.optionalNumber(values["first"], 0, 0, MaxFirst)
-	given := slices.DeleteFunc(slices.Clone(kinds), func(kind string) bool { return !values[kind].Present() })
+	l.spec.Job.First = l.optionalNumber(keys["first"], 0, 0, MaxFirst)
+	if keys["sheet"].Present() && !keys["table"].Present() {
+		l.Wrong(keys["sheet"], "needs a table", "write units: {table: runs.xlsx, sheet: March}")
+	}
+	given := slices.DeleteFunc(unitSources(), func(source string) bool { return !keys[source].Present() })
 	if slices.Equal(given, []string{"count"}) {
-		return l.unitCount(values["count"])
+		return l.unitCount(keys["count"])
 	}
-	l.hasValues = true
-	if len(given) != 1 {
-		l.Wrong(f, "needs exactly one of "+strings.Join(kinds, ", "), hint)
+	l.hasValues, l.origins = true, map[string]origin{}
+	switch len(given) {
+	case 0:
+		l.Wrong(f, "needs one of "+strings.Join(unitSources(), ", "), hint)
 		return 0
+	case 1:
+		f = keys[given[0]]
 	}
-	read := map[string]func(yamlfile.Field){"files": l.unitFiles, "parameters": l.unitParameters, "table": l.unitTable, "lines": l.unitLines}
-	source, problems := values[given[0]], len(l.Problems)
-	if read[given[0]](source); len(l.Problems) == problems {
-		l.checkColumns(source)
+	problems := len(l.Problems)
+	if dimensions := l.dimensions(keys); len(l.Problems) == problems {
+		l.fillTable(f, dimensions, keys["parameters"].Present())
 	}
 	if len(l.Problems) > problems {
 		return 0
@@ -56,43 +66,40 @@ func (l *loader) units(f yamlfile.Field) uint64 {
 	return l.table.Units()
 }
 
-func (l *loader) checkColumns(f yamlfile.Field) {
-	switch n := l.table.Units(); {
-	case n == 0 || len(l.table.Columns) == 0:
-		l.Wrong(f, "gives no units", "")
-	case n > maxTableUnits:
-		l.Wrong(f, fmt.Sprintf("gives more than %d units, which is the limit", maxTableUnits), "let each unit do more of the work")
-	}
-	variables := map[string]string{}
-	for _, c := range l.table.Columns {
-		if other, taken := variables[c.Variable()]; taken {
-			l.Wrong(f, fmt.Sprintf("has %q and %q, which would both be the variable %s", yamlfile.Clip(other), yamlfile.Clip(c.Name), yamlfile.Clip(c.Variable())),
-				"rename one of them")
+// dimensions reads the sources that are present, in the order of unitSources.
+func (l *loader) dimensions(keys map[string]yamlfile.Field) []dimension {
+	read := func(key string, reader func(yamlfile.Field) []dimension) []dimension {
+		f := keys[key]
+		if !f.Present() {
+			return nil
 		}
-		variables[c.Variable()] = c.Name
+		problems := len(l.Problems)
+		found := reader(f)
+		if len(l.Problems) == problems && (len(found) == 0 || countUnits(found) == 0) {
+			l.Wrong(f, "gives no units", "")
+		}
+		for _, c := range slices.Concat(found...) {
+			l.origins[c.Name] = origin{isPath: key == "files" || key == "folders"}
+		}
+		return found
 	}
+	files, folders := read("files", l.unitFiles), read("folders", l.unitFolders)
+	lines, parameters, repeats := read("lines", l.unitLines), read("parameters", l.unitParameters), read("count", l.unitRepeats)
+	// The table is read last, because its header is found by the placeholders that no other source defines.
+	table := read("table", func(f yamlfile.Field) []dimension { return l.unitTable(f, keys["sheet"]) })
+	return slices.Concat(files, folders, table, lines, parameters, repeats)
 }
 
-func (l *loader) unitFiles(f yamlfile.Field) {
-	var files []string
-	for _, item := range l.oneOrMany(f) {
-		if pattern, ok := l.path(item); ok {
-			files = append(files, l.match(item, pattern)...)
-		}
+// unitRepeats reads a count beside other sources.
+func (l *loader) unitRepeats(f yamlfile.Field) []dimension {
+	values := make([]string, l.Number(f, 1, maxRange))
+	for i := range values {
+		values[i] = strconv.Itoa(i)
 	}
-	slices.Sort(files)
-	files = slices.Compact(files)
-	for i, name := range files {
-		if strings.HasPrefix(name, "-") {
-			files[i] = "./" + name // Programs would take it for an option.
-		}
-	}
-	l.table.Columns = []Column{{Name: "file", Values: files}}
-	l.unitInput(pathTemplate{template: template{f, "${file}"}, oneFile: true})
+	return []dimension{{{Name: "repeat", Values: values}}}
 }
 
-func (l *loader) unitParameters(f yamlfile.Field) {
-	l.table.Product = true
+func (l *loader) unitParameters(f yamlfile.Field) (dimensions []dimension) {
 	entries, _ := l.Entries(f)
 	for _, e := range entries {
 		c := Column{Name: e.Key}
@@ -103,49 +110,88 @@ func (l *loader) unitParameters(f yamlfile.Field) {
 			if c.Values = l.texts(e.Field); len(c.Values) == 0 {
 				l.Wrong(e.Field, "is an empty list, expected at least one value", "")
 			}
+			l.noteParameter(e.Name, c)
 		default:
 			value, _ := l.Text(e.Field)
 			c.Values = []string{value}
+			l.noteParameter(e.Name, c)
 		}
 		if len(c.Values) > 0 {
-			l.table.Columns = append(l.table.Columns, c)
-			if l.table.Units() > maxTableUnits {
-				return // checkColumns reports it
-			}
+			dimensions = append(dimensions, dimension{c})
+		}
+		if countUnits(dimensions) > maxTableUnits {
+			break // fillTable reports it.
 		}
 	}
+	return dimensions
 }
 
-func (l *loader) unitTable(f yamlfile.Field) {
+func (l *loader) unitTable(f, sheetName yamlfile.Field) []dimension {
 	name, data, ok := l.readFile(f, MaxTable)
 	if !ok {
-		return
+		return nil
 	}
-	t, problem := sheet.ReadTable(data, l.usedColumns())
+	t, problem := l.parseTable(data, sheetName)
 	if problem != nil {
 		l.problemIn(name, problem)
-		return
+		return nil
 	}
-	for _, note := range t.Notes {
-		l.note("%s: %s", name, note)
-	}
+	var columns dimension
 	for i, column := range t.Names {
-		l.table.Columns = append(l.table.Columns, Column{Name: column, Values: t.Columns[i]})
+		columns = append(columns, Column{Name: column, Values: t.Columns[i]})
 	}
+	l.noteAbout(name, t.Notes)
+	l.noteTable(name, columns)
+	return []dimension{columns}
 }
 
-func (l *loader) unitLines(f yamlfile.Field) {
+// parseTable reads a text table or a workbook, whichever the data is.
+func (l *loader) parseTable(data []byte, sheetName yamlfile.Field) (*sheet.Table, *Problem) {
+	wanted := slices.DeleteFunc(l.usedColumns(), func(name string) bool {
+		column, _ := cutPathPart(name)
+		_, defined := l.origins[column]
+		return defined
+	})
+	if !sheet.IsWorkbook(data) || l.readWorkbook == nil {
+		t, problem := sheet.ReadTable(data, wanted)
+		if problem == nil && sheetName.Present() {
+			l.Wrong(sheetName, "applies only to an .xlsx workbook, and the table is a text file", "remove this key")
+		}
+		return t, problem
+	}
+	var name string
+	if sheetName.Present() {
+		name, _ = l.Text(sheetName)
+	}
+	rows, notes, err := l.readWorkbook(data, name)
+	if err != nil {
+		return nil, &Problem{Message: yamlfile.OneLine(err.Error()), Hint: jobs.HintOf(err)}
+	}
+	t, problem := sheet.FromRows(rows, wanted)
+	if problem != nil {
+		problem.Message = strings.Join(append([]string{problem.Message}, notes...), "; ") // It may be the wrong sheet.
+		return nil, problem
+	}
+	t.Notes = append(notes, t.Notes...)
+	return t, nil
+}
+
+func (l *loader) unitLines(f yamlfile.Field) []dimension {
 	name, data, ok := l.readFile(f, MaxTable)
 	if !ok {
-		return
+		return nil
 	}
 	lines, problem := sheet.ReadLines(data)
 	if problem != nil {
+		if sheet.IsWorkbook(data) {
+			problem.Hint = "write table: instead of lines:"
+		}
 		l.problemIn(name, problem)
-		return
+		return nil
 	}
-	l.notePaddedLines(name, lines)
-	l.table.Columns = []Column{{Name: "line", Values: lines}}
+	column := Column{Name: "line", Values: lines}
+	l.noteLines(name, column)
+	return []dimension{{column}}
 }
 
 // readFile reads the file that a field names.

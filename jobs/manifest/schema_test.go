@@ -50,13 +50,14 @@ func TestSchemaAgreesWithTheParser(t *testing.T) {
 		true: {
 			"command: [a, 1]", "command: true", "args: [a, 1.5]", "env: {A: 1}", "stdin: in.txt", "inputs: data", "outputs: ['*']",
 			"units: 1e3", "units: {count: 2, first: 1}", "units: {files: [data]}", "units: {table: t.csv}", "units: {lines: t.csv}",
+			"units: {count: 2, table: t.csv}", "units: {folders: data, parameters: {a: 1}}",
 			"units: {parameters: {a: [1], b: x, c: {from: 0, to: 1, step: 0.5}}}", "seed: 1", "packages: [numpy]", "environment: e.yml",
 			"platforms: [linux-64]", "cores: 1024", "memory: 2GB", "timeout: 1h", "retries: 100", "checkpoint: 0", "success_codes: [0, 3]",
 			"bundle: 16384", "keep: 1d", "combine: cat", "combine: {program: job.wasm, args: [a]}", "priority: -100", "max_failures: unlimited",
 		},
 		false: {
 			"name: a b", "command: []", "program: job.wasm", "args: {a: b}", "env: [A]", "units: 0", "units: {}", "units: many",
-			"units: {count: 1, table: t.csv}", "units: {parameters: {a: []}}", "units: {parameters: {a: {from: 1}}}", "seed: 0", "cores: 1025",
+			"units: {count: 1, sheet: a}", "units: {parameters: {a: []}}", "units: {parameters: {a: {from: 1}}}", "seed: 0", "cores: 1025",
 			"memory: 512", "timeout: 600", "retries: 101", "success_codes: []", "bundle: 16385", "combine: {run: a}", "priority: 101",
 			"max_failures: 0", "memroy: 1GiB",
 		},

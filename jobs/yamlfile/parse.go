@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"unicode/utf8"
 
@@ -171,6 +172,8 @@ func syntaxProblem(err error, text []byte) *Problem {
 		problem.Hint = `write plain quotes, ", and not the curly ones of text editors`
 	case strings.Contains(line, "${"):
 		problem.Hint = "put text with ${ in quotes when it stands between [ and ], or { and }"
+	case bracedName.MatchString(line):
+		problem.Hint = "put text with {name} in quotes"
 	case strings.Contains(line, "\t"):
 		problem.Hint = "YAML is indented by spaces, not tabs"
 	case bytes.ContainsRune(text, noBreakSpace): // it makes a key part of a text, which the parser notices later
@@ -179,6 +182,9 @@ func syntaxProblem(err error, text []byte) *Problem {
 	}
 	return problem
 }
+
+// bracedName matches a named part of a pattern, as in reads/{sample}.fq.
+var bracedName = regexp.MustCompile(`\{\w+\}`)
 
 const noBreakSpace = '\u00a0'
 

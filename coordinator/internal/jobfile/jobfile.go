@@ -15,6 +15,7 @@ import (
 	"idlegrid/agent/program"
 	"idlegrid/agent/stage"
 	"idlegrid/coordinator/internal/results"
+	"idlegrid/coordinator/internal/workbook"
 	"idlegrid/jobs"
 	"idlegrid/jobs/environment"
 	"idlegrid/jobs/manifest"
@@ -38,12 +39,13 @@ func Read(stdin io.Reader, path string) (f *File, err error) {
 		f.Support[name], err = executor.Inspect(wasm)
 		return err
 	}
+	options := manifest.Options{Check: inspect, ReadWorkbook: workbook.Read}
 	if path == Stdin && stdin != nil {
 		path = "<stdin>"
-		f.Spec, err = manifest.Read(stdin, path, ".", inspect)
+		f.Spec, err = options.Read(stdin, path, ".")
 	} else {
 		f.packages.LockFile = strings.TrimSuffix(path, filepath.Ext(path)) + ".lock"
-		f.Spec, err = manifest.Load(path, inspect)
+		f.Spec, err = options.Load(path)
 	}
 	if err != nil {
 		return nil, err

@@ -83,6 +83,7 @@ func TestSuspectRowsAreKeptWithANote(t *testing.T) {
 func FuzzReadTable(f *testing.F) {
 	f.Add([]byte("Title\n;a;b\n1;\"x\ny\";3\n"))
 	f.Add([]byte("sep=\"\na,b\n1,2\n"))
+	f.Add([]byte("Title a\n# a  b\n1 \"x y\"\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		got, problem := sheet.ReadTable(data, []string{"a"})
 		if (got == nil) == (problem == nil) {

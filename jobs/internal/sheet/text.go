@@ -26,9 +26,14 @@ func ReadLines(data []byte) (lines []string, problem *yamlfile.Problem) {
 	return lines, problem
 }
 
+// IsWorkbook reports whether data starts like a spreadsheet program's own file: a zip archive or an OLE container.
+func IsWorkbook(data []byte) bool {
+	return bytes.HasPrefix(data, []byte("PK\x03\x04")) || bytes.HasPrefix(data, []byte("\xd0\xcf\x11\xe0"))
+}
+
 // decode returns UTF-8 with \n line endings. It refuses legacy code pages, because the bytes do not tell which one is meant.
 func decode(data []byte) (string, *yamlfile.Problem) {
-	if bytes.HasPrefix(data, []byte("PK\x03\x04")) || bytes.HasPrefix(data, []byte("\xd0\xcf\x11\xe0")) {
+	if IsWorkbook(data) {
 		return "", &yamlfile.Problem{Message: "is a workbook, not a text file", Hint: saveHint}
 	}
 	data, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), data)

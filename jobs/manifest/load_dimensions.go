@@ -1,0 +1,145 @@
+package manifest
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"idlegrid/jobs/yamlfile"
+)
+
+// dimension is a set of equally long columns that change together, such as a table, or files and their stems. A job's units
+// are all combinations of one row from each dimension.
+type dimension []Column
+
+func (d dimension) rows() uint64 {
+	if len(d) == 0 {
+		return 0
+	}
+	return uint64(len(d[0].Values))
+}
+
+// origin says where the values of a column come from.
+type origin struct {
+	isPath  bool // names of the job's files or folders, or parts of them
+	derived bool // the name, stem or dir of another column
+}
+
+// countUnits returns the number of combinations. Any number above maxTableUnits means "at least".
+func countUnits(dimensions []dimension) uint64 {
+	n := uint64(1)
+	for _, d := range dimensions {
+		n = min(n*d.rows(), maxTableUnits+1)
+	}
+	return n
+}
+
+// fillTable stores the combinations in one of the two forms of Table that all agents read. A product holds each value once,
+// but only of single columns; otherwise there is a row for each unit. The form is part of a job's identity, and parameters are
+// a product even if there is only one.
+func (l *loader) fillTable(f yamlfile.Field, dimensions []dimension, hasParameters bool) {
+	l.addPathParts(dimensions)
+	columns, units := slices.Concat(dimensions...), countUnits(dimensions)
+	l.checkColumnNames(f, columns)
+	switch {
+	case units > maxTableUnits:
+		l.Wrong(f, fmt.Sprintf("gives more than %d units, which is the limit", maxTableUnits), "let each unit do more of the work")
+	case len(columns) == len(dimensions):
+		l.table.Columns, l.table.Product = columns, hasParameters || len(dimensions) > 1
+	case len(dimensions) == 1:
+		l.table.Columns = columns
+	case rowBytes(dimensions, units) > MaxTable:
+		l.Wrong(f, fmt.Sprintf("gives %d units whose values take more than the limit of %d MiB", units, MaxTable>>20),
+			"split the job, or remove columns and placeholders such as ${file.stem}: their values are stored for every unit")
+	default:
+		l.table.Columns = asRows(dimensions, units)
+	}
+}
+
+// rowBytes returns a lower bound of the encoded size of asRows.
+func rowBytes(dimensions []dimension, units uint64) (size uint64) {
+	const overhead = 2 // a protobuf tag and length
+	for _, c := range slices.Concat(dimensions...) {
+		for _, value := range c.Values {
+			size += uint64(len(value)+overhead) * (units / uint64(len(c.Values)))
+		}
+	}
+	return size
+}
+
+// asRows writes out every combination, the first dimension slowest.
+func asRows(dimensions []dimension, units uint64) (columns []Column) {
+	stride := units
+	for _, d := range dimensions {
+		stride /= d.rows()
+		for _, c := range d {
+			values := make([]string, units)
+			for unit := range units {
+				values[unit] = c.Values[unit/stride%d.rows()]
+			}
+			columns = append(columns, Column{Name: c.Name, Values: values})
+		}
+	}
+	return columns
+}
+
+func (l *loader) checkColumnNames(f yamlfile.Field, columns []Column) {
+	variables := map[string]string{}
+	for _, c := range columns {
+		switch other, taken := variables[c.Variable()]; {
+		case taken && other == c.Name:
+			l.Wrong(f, fmt.Sprintf("defines ${%s} twice", yamlfile.Clip(c.Name)), "rename the parameter, the column or the part of the pattern")
+		case taken:
+			l.Wrong(f, fmt.Sprintf("has %q and %q, which would both be the variable %s", yamlfile.Clip(other), yamlfile.Clip(c.Name), yamlfile.Clip(c.Variable())),
+				"rename one of them")
+		}
+		variables[c.Variable()] = c.Name
+	}
+}
+
+// pathParts are the suffixes of placeholders such as ${file.stem}.
+var pathParts = map[string]func(string) string{".name": path.Base, ".stem": stem, ".dir": parent}
+
+func parent(name string) string { return path.Dir(path.Clean(name)) }
+
+// stem returns a path's last element without its last extension. A leading dot does not start an extension.
+func stem(name string) string {
+	base := path.Base(name)
+	return strings.TrimSuffix(base, path.Ext(strings.TrimLeft(base, ".")))
+}
+
+// cutPathPart splits a placeholder such as file.stem into its column and the function that derives it. Any other placeholder
+// is returned whole, with nil.
+func cutPathPart(placeholder string) (column string, part func(string) string) {
+	suffix := path.Ext(placeholder)
+	if part = pathParts[suffix]; part == nil {
+		return placeholder, nil
+	}
+	return strings.TrimSuffix(placeholder, suffix), part
+}
+
+// addPathParts adds a column for each placeholder such as ${file.stem} that the job uses and that is not a column already.
+func (l *loader) addPathParts(dimensions []dimension) {
+	for _, name := range l.usedColumns() {
+		column, part := cutPathPart(name)
+		if _, exists := l.origins[name]; exists || part == nil {
+			continue
+		}
+		for i, d := range dimensions {
+			source := slices.IndexFunc(d, func(c Column) bool { return c.Name == column })
+			if source < 0 {
+				continue
+			}
+			values := slices.Clone(d[source].Values)
+			for row, value := range values {
+				if value != "" {
+					values[row] = part(value)
+				}
+			}
+			dimensions[i] = append(d, Column{Name: name, Values: values})
+			l.origins[name] = origin{isPath: l.origins[column].isPath, derived: true}
+			break
+		}
+	}
+}

@@ -1,0 +1,134 @@
+package manifest
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"idlegrid/jobs/internal/sheet"
+	"idlegrid/jobs/yamlfile"
+)
+
+// resolvePaths finds the files of every unit. It reports the first problem of each template.
+func (l *loader) resolvePaths() {
+	l.table.Groups = map[string][]string{}
+	for _, p := range l.paths {
+		seen, problems, noted := map[string]bool{}, len(l.Problems), false
+		for unit := range min(l.spec.Job.Units, maxTableUnits) {
+			values := l.table.Values(l.spec.Job.First, unit)
+			text := values.Expand(p.text)
+			if seen[text] {
+				continue
+			}
+			seen[text] = true
+			if empty := l.omittedBy(p, values); empty == "" {
+				l.resolvePath(p, values)
+			} else if l.setGroup(p.field, path.Clean(text), nil); !noted {
+				noted = true
+				l.noteOmittedInput(p, empty, values)
+			}
+			if len(l.Problems) > problems || !l.withinFileLimit(p.field) {
+				break
+			}
+		}
+	}
+}
+
+// omittedBy returns the empty placeholder because of which an entry of inputs sends no file to a unit, or "". That is so if the
+// last path element with placeholders has only empty ones, and what is left of the entry is not a file or a glob.
+func (l *loader) omittedBy(p pathTemplate, values Values) string {
+	var last []string
+	for element := range strings.SplitSeq(p.text, "/") {
+		if used := placeholders(element); len(used) > 0 {
+			last = used
+		}
+	}
+	if p.oneFile || len(last) == 0 || slices.ContainsFunc(last, func(name string) bool { return values[name] != "" }) {
+		return ""
+	}
+	name, err := cleanPath(values.Expand(p.text))
+	if err == nil && !l.dir.isFolder(name) && (isGlob(p.text) || l.dir.check(name) == nil) {
+		return ""
+	}
+	return last[0]
+}
+
+func (l *loader) noteOmittedInput(p pathTemplate, empty string, values Values) {
+	var argument string
+	if slices.Contains(l.spec.Job.Args, "${"+empty+"}") {
+		argument = "; the command gets an empty argument there"
+	}
+	l.note("%s sends no file where ${%s} is empty, as in unit %s%s", p.field.Name, yamlfile.Clip(empty), values[unitPlaceholder], argument)
+}
+
+// setGroup records the files behind an expanded template. Agents look groups up by that text alone, so it cannot stand for
+// files in one place and for none in another.
+func (l *loader) setGroup(f yamlfile.Field, name string, files []string) {
+	if earlier, ok := l.table.Groups[name]; ok && (len(earlier) == 0) != (len(files) == 0) {
+		l.Wrong(f, fmt.Sprintf("gives %q both as a path and as what is left of an entry with an empty value", yamlfile.Clip(name)),
+			`put the whole path into the value, and write only "${column}" in inputs`)
+	}
+	l.table.Groups[name] = files
+}
+
+func (l *loader) resolvePath(p pathTemplate, values Values) {
+	f := p.field
+	f.Name = fmt.Sprintf("%s of unit %s", f.Name, values[unitPlaceholder])
+	text := values.Expand(p.text)
+	name, err := cleanPath(text)
+	for _, used := range placeholders(p.text) {
+		if values[used] == "" && (err != nil || l.dir.isFolder(name)) { // Otherwise data/${id} would send all of data.
+			err = fault(fmt.Sprintf("names no file, because ${%s} is empty", used), "fill in the value, or remove its row")
+		}
+	}
+	files := []string{name}
+	switch {
+	case err != nil:
+	case !p.oneFile && l.dir.isFolder(name):
+		files = l.match(f, name)
+		l.setGroup(f, name, files)
+	case !p.oneFile && isGlob(p.text):
+		literal := Values{} // Only the template is a pattern; values are not.
+		for key, value := range values {
+			literal[key] = escapeGlob(value)
+		}
+		files = l.match(f, path.Clean(literal.Expand(p.text)))
+		l.setGroup(f, name, files)
+	default:
+		if err = l.checkFile(name); err != nil {
+			err = l.explainMissingFile(err, p, values)
+		} else if p.executable {
+			err = l.checkRunnable(name, true)
+		}
+	}
+	if err != nil {
+		l.fault(f, text, err)
+		return
+	}
+	for _, file := range files {
+		if l.shared[file] == "" {
+			l.perUnit[file] = true
+		}
+	}
+}
+
+// explainMissingFile replaces the hint of an error about a file that does not exist, if a unit's values are the likely cause.
+func (l *loader) explainMissingFile(err error, p pathTemplate, values Values) error {
+	if _, statErr := l.dir.root.Lstat(path.Clean(values.Expand(p.text))); statErr == nil {
+		return err
+	}
+	for _, name := range placeholders(p.text) {
+		switch value := values[name]; {
+		case sheet.IsPadded(value):
+			return fault(err.Error(), fmt.Sprintf("remove the spaces around the value of ${%s}", yamlfile.Clip(name)))
+		case !p.oneFile && slices.Contains([]string{"na", "n/a", "nan", "none", "null", "-"}, strings.ToLower(value)):
+			return fault(err.Error(), "leave the value empty to send no file")
+		case strings.Contains(value, "*"):
+			return fault(err.Error(), "a value is never a glob: write the * in inputs, or use units: {files: …}")
+		case !p.oneFile && l.origins[name].isPath:
+			return fault(err.Error(), "add the missing partner file, or list the files in a table, where an empty cell sends none")
+		}
+	}
+	return err
+}

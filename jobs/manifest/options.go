@@ -1,0 +1,12 @@
+package manifest
+
+// Options are the parts of loading a job.yaml that the caller supplies, so that programs which only decode manifests do not
+// link them.
+type Options struct {
+	Check        ProgramCheck   // nil accepts any program
+	ReadWorkbook WorkbookReader // nil refuses a table that is a workbook
+}
+
+// WorkbookReader returns the cells of a workbook's sheet as text, with row 1 first, and notes for the submitter. An empty sheet
+// name selects the default. The error reads as the rest of a sentence about the file, and may have a hint.
+type WorkbookReader func(data []byte, sheet string) (rows [][]string, notes []string, err error)
