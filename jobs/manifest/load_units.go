@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -168,6 +169,10 @@ func (l *loader) parseTable(data []byte, sheetName yamlfile.Field) (*sheet.Table
 		return nil, &Problem{Message: yamlfile.OneLine(err.Error()), Hint: jobs.HintOf(err)}
 	}
 	t, problem := sheet.FromRows(rows, wanted)
+	isWanted := func(name string) bool { return slices.Contains(wanted, name) }
+	if problem == nil && len(notes) > 0 && len(wanted) > 0 && !slices.ContainsFunc(t.Names, isWanted) {
+		problem = &Problem{Message: fmt.Sprintf("has no column %q", yamlfile.Clip(wanted[0])), Hint: "its columns are " + yamlfile.OneLine(strings.Join(t.Names, ", "))}
+	}
 	if problem != nil {
 		problem.Message = strings.Join(append([]string{problem.Message}, notes...), "; ") // It may be the wrong sheet.
 		return nil, problem

@@ -137,6 +137,12 @@ func TestJobReadsASheet(t *testing.T) {
 	if _, err := load("{table: runs.xlsx, sheet: May}"); err == nil || !strings.Contains(err.Error(), "its sheets are March, April") {
 		t.Errorf("an unknown sheet: %v", err)
 	}
+	if _, err := load("{table: runs.xlsx, sheet: Sheet1}"); err == nil || !strings.Contains(err.Error(), "has no header row") {
+		t.Errorf("an empty sheet: %v", err)
+	}
+	if _, err := load("{table: runs.xlsx, parameters: {rate: 1}}\nargs: ['${dose}']"); err == nil || !strings.Contains(err.Error(), `has no column "dose"; only the first sheet`) {
+		t.Errorf("the table is on a later sheet: %v", err)
+	}
 }
 
 func TestBadWorkbooksAreRefused(t *testing.T) {

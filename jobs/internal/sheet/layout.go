@@ -69,11 +69,18 @@ func delimitedLayouts(text string) (layouts []*layout) {
 	return layouts
 }
 
-// spacedLayouts tries each of the first lines as the header of cells that are separated by runs of spaces and tabs.
+// spacedLayouts tries each of the first lines as the header of cells that are separated by runs of white space.
 func spacedLayouts(text string) (layouts []*layout) {
 	var plain strings.Builder
 	for line := range strings.Lines(text) {
-		plain.WriteString(strings.ReplaceAll(strings.TrimSpace(line), "\t", " ") + "\n")
+		quoted := false
+		for _, r := range strings.TrimSpace(line) {
+			if quoted = quoted != (r == '"'); !quoted && unicode.IsSpace(r) {
+				r = ' '
+			}
+			plain.WriteRune(r)
+		}
+		plain.WriteByte('\n')
 	}
 	for _, line := range headerLines(plain.String(), 1, "") {
 		line.text = strings.TrimPrefix(line.text, "#") // NumPy and gnuplot write the header as a comment.

@@ -13,6 +13,7 @@ func TestTablesSeparatedBySpaces(t *testing.T) {
 	for name, text := range map[string]string{
 		"aligned":          "  id   dose \n   1     10\n\"a b\"  0,5  \n",
 		"tabs and spaces":  "id  dose\n1\t\t10\n\"a b\" 0,5\n",
+		"no-break spaces":  "id\u00a0dose\n1\u00a010\n\"a b\" 0,5\n",
 		"commented header": "# id dose\n1 10\n\"a b\" 0,5\n",
 		"title":            "dose table\n\nid dose\n1 10\n\n\"a b\" 0,5\n",
 	} {
@@ -78,7 +79,7 @@ func TestSuspectValues(t *testing.T) {
 		"error":         {"#DIV/0!", "#NAME?", "Err:502", "####"},
 		"rounded":       {"1.23457E+11"},
 		"into a date":   {"1-Mar"},
-		"plain number":  {"25%", "$1,200.00", "−1"},
+		"plain number":  {"25%", "$1,200.00", "−1", "０.２５"},
 		"formula":       {"=SUM(A1:A3)"},
 		"series":        {"..."},
 		"invisible":     {"a\u200b"},

@@ -16,7 +16,7 @@ var (
 	decimalComma     = regexp.MustCompile(`^[-+]?\d+,\d+([eE][-+]?\d+)?$`)
 	shortenedNumber  = regexp.MustCompile(`^\d[.,]\d{2,5}E\+(1[1-9]|[2-9]\d)$`)
 	guessedDate      = regexp.MustCompile(`^\d\d?-(Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)$`)
-	formattedNumber  = regexp.MustCompile(`^(-?[$€£] ?\d[\d,]*\.\d\d|-?\d[\d.,]*[ \x{a0}]?[%€]|−\d[\d.,]*)$`)
+	formattedNumber  = regexp.MustCompile(`^(-?[$€£] ?\d[\d,]*\.\d\d|-?\d[\d.,]*[ \x{a0}]?[%€]|−\d[\d.,]*|[０-９][０-９.．]*)$`)
 	formula          = regexp.MustCompile(`^=([A-Z]+\(|\$?[A-Z]+\$?\d|")`)
 )
 
