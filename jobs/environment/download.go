@@ -27,8 +27,14 @@ const (
 	stallTimeout      = time.Minute // without receiving a byte
 )
 
+// pendingDownload is a package that is not in the cache.
+type pendingDownload struct {
+	Package
+	locked lockedPackage
+}
+
 // fetchAll verifies the cached copy of each package and downloads those that are missing or damaged.
-func (r *resolver) fetchAll(ctx context.Context, locked []lockedPackage) ([]Package, error) {
+func (r *resolver) fetchAll(ctx context.Context, platform string, locked []lockedPackage) ([]Package, error) {
 	packages := make([]Package, len(locked))
 	var total int64
 	for i, p := range locked {
@@ -42,31 +48,58 @@ func (r *resolver) fetchAll(ctx context.Context, locked []lockedPackage) ([]Pack
 		return packages, nil
 	}
 	announce := sync.OnceFunc(func() { r.logf("downloading packages (up to %d MiB)", total>>20+1) })
-	group, ctx := errgroup.WithContext(ctx)
+	stored := make([]bool, len(packages))
+	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(parallelDownloads)
 	for i := range packages {
 		p := &packages[i]
 		p.Path = filepath.Join(r.Cache, "downloads", p.Blob.Digest.String()[:16], p.Name)
 		group.Go(func() error {
-			if cached, err := hashFile(p.Path); err == nil && cached == p.Blob {
-				return nil
+			if cached, err := hashFile(p.Path); err != nil || cached != p.Blob {
+				announce()
+				if err := r.downloadWithRetries(groupCtx, locked[i].URL, *p); err != nil {
+					return fmt.Errorf("download %s: %w", redact(locked[i].URL), err)
+				}
 			}
-			announce()
-			return r.downloadWithRetries(ctx, locked[i].URL, *p)
+			stored[i] = true
+			return nil
 		})
 	}
-	return packages, group.Wait()
+	err := group.Wait()
+	if err == nil || ctx.Err() != nil {
+		return packages, err
+	}
+	var pending []pendingDownload
+	for i, p := range packages {
+		if !stored[i] {
+			pending = append(pending, pendingDownload{p, locked[i]})
+		}
+	}
+	return packages, r.recoverDownloads(ctx, platform, pending, err)
+}
+
+// recoverDownloads hands the pending downloads to micromamba after one of them has failed with cause.
+func (r *resolver) recoverDownloads(ctx context.Context, platform string, pending []pendingDownload, cause error) error {
+	r.logf("downloading through micromamba, with its settings for mirrors, logins and proxies")
+	err := r.downloadWithMicromamba(ctx, platform, pending)
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+	failure := jobs.Errorf(jobs.KindOf(cause), "%w; through micromamba: %w", cause, err)
+	// Without a usable micromamba, the server's first answer is all that is known.
+	unusable := jobs.KindOf(err) == jobs.NotFound || jobs.KindOf(err) == jobs.Unsupported
+	if jobs.KindOf(err) == jobs.Denied || unusable && jobs.KindOf(cause) == jobs.Denied {
+		return jobs.WithHint(failure, loginHint)
+	}
+	return jobs.WithHint(failure,
+		"check the network and HTTPS_PROXY; if the channel no longer has this file, delete the lock file and %s", filepath.Join(r.Cache, "solutions"))
 }
 
 func (r *resolver) downloadWithRetries(ctx context.Context, address string, p Package) error {
 	for attempt := 1; ; attempt++ {
 		err := download(ctx, r.withCredentials(address), p)
-		if err == nil {
-			return nil
-		}
-		if attempt == downloadAttempts || jobs.KindOf(err) != jobs.Unavailable {
-			return jobs.WithHint(fmt.Errorf("download %s: %w", address, err),
-				"check the network and HTTPS_PROXY; if the channel no longer has this file, delete the lock file and %s", filepath.Join(r.Cache, "solutions"))
+		if err == nil || attempt == downloadAttempts || jobs.KindOf(err) != jobs.Unavailable {
+			return err
 		}
 		select {
 		case <-time.After(time.Duration(attempt) * retryDelay):
@@ -74,17 +107,6 @@ func (r *resolver) downloadWithRetries(ctx context.Context, address string, p Pa
 			return context.Cause(ctx)
 		}
 	}
-}
-
-// withCredentials restores the credentials of the requested channel that address belongs to.
-func (r *resolver) withCredentials(address string) string {
-	for _, channel := range r.channels {
-		channel = strings.TrimSuffix(channel, "/") + "/"
-		if rest, ok := strings.CutPrefix(address, redact(channel)); ok {
-			return channel + rest
-		}
-	}
-	return address
 }
 
 // download stores the package at p.Path. Errors that are worth retrying have the kind jobs.Unavailable.
@@ -98,8 +120,13 @@ func download(ctx context.Context, address string, p Package) error {
 		return err
 	}
 	defer body.Close()
+	return store(watchedBody{body, stall}, p)
+}
+
+// store writes content to p.Path if it has the locked size and digest.
+func store(content io.Reader, p Package) error {
 	return writeAtomically(p.Path, func(w io.Writer) error {
-		got, err := hashAll(io.TeeReader(io.LimitReader(watchedBody{body, stall}, p.Blob.Size+1), w))
+		got, err := hashAll(io.TeeReader(io.LimitReader(content, p.Blob.Size+1), w))
 		if err == nil && got != p.Blob {
 			return jobs.Errorf(jobs.Corrupt, "the file does not match its locked size and SHA-256")
 		}
@@ -139,8 +166,11 @@ func openURL(ctx context.Context, address string) (io.ReadCloser, error) {
 	}
 	defer response.Body.Close()
 	kind := jobs.NotFound
-	if response.StatusCode >= http.StatusInternalServerError || response.StatusCode == http.StatusTooManyRequests {
+	switch status := response.StatusCode; {
+	case status >= http.StatusInternalServerError, status == http.StatusTooManyRequests:
 		kind = jobs.Unavailable
+	case status == http.StatusUnauthorized, status == http.StatusForbidden:
+		kind = jobs.Denied
 	}
 	return nil, jobs.Errorf(kind, "the server responded with %s", response.Status)
 }

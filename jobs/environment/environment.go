@@ -16,22 +16,31 @@ import (
 	"strings"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/environment/internal/pypi"
 )
 
 // Request lists what a job needs.
 type Request struct {
 	Packages  []string // conda match specs, such as python=3.12
 	Channels  []string // in order of priority; conda-forge is added unless "nodefaults" is listed
-	Pip       []string // pip requirements; a wheel or a conda package must satisfy each
+	Pip       []string // pip requirements; each is met by a wheel of the project, or else by a conda package
 	Wheels    []string // paths of local .whl files
 	Platforms []string // conda platform names; empty means DefaultPlatform
 
-	// Positions locates the entries above in the file that ParseFile read. Resolve does not use it.
+	// Constraints are pip requirements that limit the versions of projects without asking for them.
+	Constraints []string
+
+	// Positions locates the entries above in the files that ParseFiles read, and Notes describe what it passed over. Resolve uses
+	// neither.
 	Positions map[string]Position
+	Notes     []string
 }
 
 // Position is a place in a file. Both numbers start at 1.
-type Position struct{ Line, Column int }
+type Position struct {
+	Line, Column int
+	File         string
+}
 
 // Options configures Resolve.
 type Options struct {
@@ -91,10 +100,10 @@ func Resolve(ctx context.Context, request Request, options Options) ([]Set, erro
 		if err != nil {
 			return nil, err
 		}
-		if err := checkPip(request.Pip, wheels, platform, packages); err != nil {
+		if err := r.checkWheelVersions(wheels, pypi.Target{Platform: platform, Python: versionOf(packages, "python")}); err != nil {
 			return nil, err
 		}
-		files, err := r.fetchAll(ctx, packages)
+		files, err := r.fetchAll(ctx, platform, packages)
 		if err != nil {
 			return nil, err
 		}
@@ -113,6 +122,7 @@ type resolver struct {
 	channels  []string
 	platforms []string // sorted
 	wheels    []wheel
+	pip       []pipEntry
 }
 
 func newResolver(request Request, options Options) (*resolver, error) {
@@ -136,12 +146,20 @@ func newResolver(request Request, options Options) (*resolver, error) {
 	if r.specs, err = condaSpecs(request); err != nil {
 		return nil, err
 	}
+	if r.pip, err = parsePip(request); err != nil {
+		return nil, err
+	}
 	for _, path := range sortedSet(request.Wheels) {
 		w, err := readWheel(path)
 		if err != nil {
 			return nil, err
 		}
 		r.wheels = append(r.wheels, w)
+	}
+	for _, channel := range request.Channels {
+		if err := checkChannel(channel); err != nil {
+			return nil, err
+		}
 	}
 	if slices.Contains(request.Channels, "defaults") {
 		r.logf("using %s for the channel \"defaults\"", defaultChannel)
@@ -153,6 +171,13 @@ func newResolver(request Request, options Options) (*resolver, error) {
 func (r *resolver) logf(format string, args ...any) {
 	if r.Log != nil {
 		r.Log(fmt.Sprintf(format, args...))
+	}
+}
+
+// logList reports items after a heading, unless there are none.
+func (r *resolver) logList(heading string, items []string) {
+	if len(items) > 0 {
+		r.logf("%s: %s", heading, strings.Join(sortedSet(items), ", "))
 	}
 }
 

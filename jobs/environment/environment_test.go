@@ -3,7 +3,6 @@ package environment
 import (
 	"archive/zip"
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -12,49 +11,13 @@ import (
 	"path"
 	"path/filepath"
 	"reflect"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/rogpeppe/go-internal/testscript"
-
 	"idlegrid/jobs"
 )
-
-func TestMain(m *testing.M) {
-	testscript.Main(m, map[string]func(){"micromamba": fakeMicromamba})
-}
-
-// fakeMicromamba knows Python, pip and numpy, but no Windows builds. The content of each package is its file name.
-func fakeMicromamba() {
-	var output solverOutput
-	var channel string
-	for _, arg := range os.Args[2:] {
-		if value, ok := strings.CutPrefix(arg, "--channel="); ok {
-			channel = value
-		}
-		if strings.HasPrefix(arg, "--") {
-			continue
-		}
-		name := specName(arg)
-		version := map[string]string{"python": "3.12.4", "pip": "24.0", "numpy": "2.1.0"}[name]
-		if name == "offline" {
-			fmt.Fprintln(os.Stderr, "Download error", channel)
-			os.Exit(1)
-		}
-		if version == "" || strings.HasSuffix(arg, "=win_0") || os.Getenv("CONDA_OVERRIDE_GLIBC") != "2.28" {
-			fmt.Printf(`{"solver_problems": ["unsupported request"], "log_history": [{"level": "error",
-				"message": "├─ python =3.12 * is installable and it requires\n└─ %s =* * does not exist"}]}`, name)
-			os.Exit(1)
-		}
-		file := name + "-" + version + "-0.conda"
-		output.Actions.Link = slices.Insert(output.Actions.Link, 0,
-			lockedPackage{name, version, file, channel + "/" + file, jobs.DigestOf([]byte(file)).String(), int64(len(file))})
-	}
-	json.NewEncoder(os.Stdout).Encode(output)
-}
 
 // fixture is a job folder, a cache and a channel that requires a password.
 type fixture struct {
@@ -182,18 +145,6 @@ func TestErrorsNameTheEntry(t *testing.T) {
 	f.fails(t, jobs.Unavailable, "HTTPS_PROXY")
 	f.Platforms = []string{"linux"}
 	f.fails(t, jobs.Invalid, "linux-64, linux-aarch64")
-}
-
-func TestExportFromWindows(t *testing.T) {
-	f := newFixture(t, "python=3.12.4=win_0", "vc=14.3=win_0")
-	if got := f.resolve(t); len(got) != 1 || !strings.Contains(f.log, "without the pins for vc") {
-		t.Errorf("got %v, log:\n%s", got, f.log)
-	}
-	f.Packages = append(f.Packages, "other=1=win_0")
-	if got := f.fails(t, jobs.Invalid, "--from-history"); got != "other=1=win_0" {
-		t.Errorf("blamed %q", got)
-	}
-	newFixture(t, "python=3.12.4=win_0").fails(t, jobs.Invalid, "cannot install") // A hand-written pin is never relaxed.
 }
 
 func TestPipRequirementsNeedWheels(t *testing.T) {

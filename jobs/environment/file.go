@@ -1,106 +1,128 @@
 package environment
 
 import (
+	"errors"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 
-	"github.com/goccy/go-yaml/ast"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 
 	"idlegrid/jobs/yamlfile"
 )
 
-// MaxFileSize bounds an environment.yml, in bytes.
+// MaxFileSize bounds a file that lists packages, in bytes.
 const MaxFileSize = 1 << 20
 
-// ParseFile reads a conda environment.yml. name is the file's path: it appears in problems, and wheels in the pip section
-// are relative to its folder. The error is a yamlfile.Problems.
+// otherFormats maps the files of other Python tools to a command that converts them.
+var otherFormats = map[string]string{
+	"pipfile":      "pipenv requirements > requirements.txt",
+	"pipfile.lock": "pipenv requirements > requirements.txt",
+	"poetry.lock":  poetryExport,
+	"uv.lock":      "uv export --no-emit-project -o requirements.txt",
+	"pdm.lock":     "pdm export -o requirements.txt",
+	"setup.py":     "pip-compile setup.py",
+	"setup.cfg":    "pip-compile setup.cfg",
+}
+
+const poetryExport = "poetry export -o requirements.txt"
+
+// condaKey recognizes an environment.yml whose name does not tell.
+var condaKey = regexp.MustCompile(`(?m)^[^#\n]*\bdependencies["']? *:`)
+
+// ParseFile is ParseFiles for a file that includes no others.
 func ParseFile(name string, text []byte) (Request, error) {
-	p := fileParser{Reader: yamlfile.Reader{File: name}, request: Request{Positions: map[string]Position{}}}
-	if len(text) > MaxFileSize {
-		p.Add(&yamlfile.Problem{Message: "is larger than 1 MiB"})
-	} else if body, problem := yamlfile.Parse(text, "an environment.yml"); problem != nil {
-		p.Add(problem)
-	} else if body != nil {
-		p.document(yamlfile.Field{Node: body})
+	return ParseFiles(name, text, func(string) ([]byte, error) { return nil, errors.New("cannot be included here") })
+}
+
+// ParseFiles reads a conda environment.yml, a pyproject.toml or a pip requirements file. name is the file's path: it appears in
+// problems, and wheels are relative to its folder. include returns the content of a file that is named by -r or -c; its errors
+// continue a sentence about that file. The error of ParseFiles is a yamlfile.Problems.
+func ParseFiles(name string, text []byte, include func(path string) ([]byte, error)) (Request, error) {
+	p := fileParser{
+		folder: filepath.Dir(name), readFile: include, included: map[inclusion]bool{},
+		request: Request{Positions: map[string]Position{}},
 	}
-	if len(p.Problems)+len(p.request.Packages)+len(p.request.Pip)+len(p.request.Wheels) == 0 {
-		p.Add(&yamlfile.Problem{Message: "lists no packages", Hint: "add a line such as dependencies: [python=3.12, numpy]"})
-	}
-	if len(p.Problems) > 0 {
-		return Request{}, p.Problems.Sorted()
+	p.anyFile(name, text)
+	if len(p.problems) > 0 {
+		return Request{}, p.problems.Sorted()
 	}
 	return p.request, nil
 }
 
+// fileParser collects the entries and problems of a file and of the files that it includes.
 type fileParser struct {
-	yamlfile.Reader
-	request Request
+	folder   string
+	readFile func(path string) ([]byte, error)
+	included map[inclusion]bool
+	request  Request
+	problems yamlfile.Problems
 }
 
-func (p *fileParser) document(body yamlfile.Field) {
-	// name and prefix locate the environment on the author's machine and do not affect its content.
-	fields, ok := p.Fields(body, []string{"name", "prefix", "channels", "dependencies", "platforms", "variables"})
+func (p *fileParser) anyFile(name string, data []byte) {
+	text, ok := p.decode(name, data)
 	if !ok {
 		return
 	}
-	if f := fields["variables"]; !isEmpty(f) {
-		p.Wrong(f, "variables are not read from an environment.yml", "move them to env: in job.yaml")
-	}
-	for _, f := range p.items(fields["channels"]) {
-		p.addText(&p.request.Channels, f)
-	}
-	for _, f := range p.items(fields["platforms"]) {
-		p.addText(&p.request.Platforms, f)
-	}
-	for _, f := range p.items(fields["dependencies"]) {
-		if _, isMap := f.Node.(ast.MapNode); !isMap {
-			p.addText(&p.request.Packages, f)
-		} else if section, ok := p.Fields(f, []string{"pip"}); ok {
-			for _, item := range p.items(section["pip"]) {
-				p.pipItem(item)
-			}
-		}
-	}
-}
-
-func (p *fileParser) pipItem(f yamlfile.Field) {
-	text, ok := p.Text(f)
-	if !ok {
-		return
-	}
-	switch text = strings.TrimSpace(text); {
-	case strings.HasSuffix(text, ".whl") && !strings.Contains(text, "://"):
-		path := filepath.FromSlash(strings.ReplaceAll(text, `\`, "/"))
-		if !filepath.IsAbs(path) {
-			path = filepath.Join(filepath.Dir(p.File), path)
-		}
-		p.add(&p.request.Wheels, f, path)
-	case pipRequirement.MatchString(text):
-		p.add(&p.request.Pip, f, text)
+	base := strings.ToLower(filepath.Base(name))
+	example := "dependencies: [python=3.12, numpy]"
+	switch extension := filepath.Ext(base); {
+	case otherFormats[base] != "":
+		p.refuse(Position{File: name}, "is not an environment.yml, a requirements.txt or a pyproject.toml",
+			"convert it with "+otherFormats[base]+", and name requirements.txt instead")
+	case extension == ".toml":
+		example = `dependencies = ["numpy"] under [project]`
+		p.pyprojectFile(name, text)
+	case extension == ".yml", extension == ".yaml", condaKey.MatchString(text):
+		p.condaFile(name, data)
 	default:
-		p.Wrong(f, "pip options, URLs and source folders are not supported: "+yamlfile.Clip(redact(text)), buildWheelHint)
+		example = "numpy>=2"
+		p.requirementsFile(name, text, &p.request.Pip)
+	}
+	if len(p.problems)+len(p.request.Packages)+len(p.request.Pip)+len(p.request.Wheels) == 0 {
+		p.refuse(Position{File: name}, "lists no packages", "add a line such as "+example)
 	}
 }
 
-func isEmpty(f yamlfile.Field) bool { return !f.Present() || f.Node.Type() == ast.NullType }
-
-// items returns the items of an optional list.
-func (p *fileParser) items(f yamlfile.Field) []yamlfile.Field {
-	if isEmpty(f) {
-		return nil
+// decode returns text with \n line endings. It follows a byte-order mark, because PowerShell's > writes UTF-16.
+func (p *fileParser) decode(name string, data []byte) (string, bool) {
+	if len(data) > MaxFileSize {
+		p.refuse(Position{File: name}, "is larger than 1 MiB", "")
+		return "", false
 	}
-	items, _ := p.List(f) // List records the problem.
-	return items
+	data, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), data)
+	if err != nil {
+		p.refuse(Position{File: name}, "cannot be decoded: "+err.Error(), "save it as UTF-8")
+		return "", false
+	}
+	// Joined files have byte-order marks in the middle, and DOS tools end a file with Ctrl-Z.
+	text := strings.NewReplacer("\r\r\n", "\n", "\r\n", "\n", "\r", "\n", "\ufeff", "", "\x1a", "", "\u00a0", " ").Replace(string(data))
+	if at := strings.IndexByte(text, 0); at >= 0 {
+		p.refuse(positionAt(name, text, at), "is not UTF-8 text", "save it as UTF-8")
+		return "", false
+	}
+	return text, true
 }
 
-func (p *fileParser) addText(list *[]string, f yamlfile.Field) {
-	if text, ok := p.Text(f); ok {
-		p.add(list, f, strings.TrimSpace(text))
-	}
+func positionAt(name, text string, offset int) Position {
+	before := text[:offset]
+	return Position{File: name, Line: 1 + strings.Count(before, "\n"), Column: 1 + len([]rune(before[strings.LastIndexByte(before, '\n')+1:]))}
 }
 
-func (p *fileParser) add(list *[]string, f yamlfile.Field, entry string) {
+func (p *fileParser) add(list *[]string, at Position, entry string) {
 	*list = append(*list, entry)
-	at := yamlfile.At(f.Node, "")
-	p.request.Positions[entry] = Position{Line: at.Line, Column: at.Column}
+	p.request.Positions[entry] = at
+}
+
+func (p *fileParser) refuse(at Position, message, hint string) {
+	p.problems = append(p.problems, yamlfile.Problem{File: at.File, Line: at.Line, Column: at.Column, Message: message, Hint: hint})
+}
+
+// note records a message once for each file.
+func (p *fileParser) note(at Position, message string) {
+	if message = at.File + ": " + message; !slices.Contains(p.request.Notes, message) {
+		p.request.Notes = append(p.request.Notes, message)
+	}
 }

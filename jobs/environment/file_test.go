@@ -35,7 +35,7 @@ func TestParseFileInEveryEncoding(t *testing.T) {
 	}
 	for name, text := range map[string]string{"plain": exportedFile, "CRLF": crlf, "BOM": "\ufeff" + crlf, "UTF-16": utf16} {
 		got, err := ParseFile("job/environment.yml", []byte(text))
-		if at := got.Positions["tool[fast]==1.0"]; at != (Position{10, 9}) {
+		if at := got.Positions["tool[fast]==1.0"]; at != (Position{10, 9, "job/environment.yml"}) {
 			t.Errorf("%s: the pip requirement is at %v, want 10:9", name, at)
 		}
 		if got.Positions = nil; err != nil || !reflect.DeepEqual(got, want) {
@@ -52,7 +52,7 @@ func TestParseFileProblems(t *testing.T) {
 		"dependencies: numpy":                   "e.yml:1:15: dependencies: is the text",
 		"dependencies: [a]\nvariables: {A: b}":  "env: in job.yaml",
 		"dependencies:\n- pip:\n  - -e .":       "e.yml:3:5",
-		"dependencies:\n- pip:\n  - -r req.txt": "pip wheel",
+		"dependencies:\n- pip:\n  - -r req.txt": "req.txt cannot be included",
 		"dependencies:\n- numpy: 1.2":           "e.yml:2:3",
 		strings.Repeat("#", MaxFileSize+1):      "larger than",
 	} {

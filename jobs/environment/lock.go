@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/environment/internal/pypi"
 )
 
 const (
@@ -29,6 +30,7 @@ type lockFile struct {
 	Version   int                        `json:"version"`
 	Packages  []string                   `json:"packages"`
 	Channels  []string                   `json:"channels"`
+	Pip       []string                   `json:"pip"` // the entries that conda packages meet; nil in older files
 	Platforms map[string][]lockedPackage `json:"platforms"`
 }
 
@@ -67,28 +69,47 @@ func checkPackages(packages []lockedPackage) error {
 
 // versionOf returns the version of the named package, or "" if it is absent.
 func versionOf(packages []lockedPackage, name string) string {
+	name = pypi.Normalize(name)
 	for _, p := range packages {
-		if normalizeName(p.Name) == name {
+		if pypi.Normalize(p.Name) == name {
 			return p.Version
 		}
 	}
 	return ""
 }
 
-func (r *resolver) emptyLock() *lockFile {
-	return &lockFile{Version: lockVersion, Packages: redactAll(r.specs), Channels: redactAll(r.channels), Platforms: map[string][]lockedPackage{}}
+func (r *resolver) emptyLock(pip []string) *lockFile {
+	return &lockFile{
+		Version: lockVersion, Packages: redactAll(r.specs), Channels: redactAll(r.channels), Pip: pip, Platforms: map[string][]lockedPackage{},
+	}
+}
+
+// matches reports whether a lock file was written for this request.
+func (r *resolver) matches(lock *lockFile) bool {
+	if !slices.Equal(redactAll(lock.Packages), redactAll(r.specs)) || !slices.Equal(redactAll(lock.Channels), redactAll(r.channels)) {
+		return false
+	}
+	if lock.Pip != nil {
+		return slices.Equal(lock.Pip, r.pipIdentity())
+	}
+	for platform, packages := range lock.Platforms {
+		if !r.meetsPipByName(platform, packages) {
+			return false
+		}
+	}
+	return true
 }
 
 // lock returns a solution for every requested platform and updates the lock file. Platforms already locked keep their versions.
 func (r *resolver) lock(ctx context.Context) (*lockFile, error) {
-	lock := r.emptyLock()
+	lock := r.emptyLock(r.pipIdentity())
 	switch existing, err := readLock(r.LockFile); {
 	case r.LockFile == "", errors.Is(err, fs.ErrNotExist):
 	case err != nil:
 		return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "cannot read the lock file %s: %w", r.LockFile, err),
 			"restore it, or delete it to choose package versions again")
-	case slices.Equal(existing.Packages, lock.Packages) && slices.Equal(existing.Channels, lock.Channels):
-		lock = existing
+	case r.matches(existing):
+		lock.Platforms = existing.Platforms
 	default:
 		r.logf("the packages or channels have changed since %s was written", r.LockFile)
 	}
@@ -97,10 +118,15 @@ func (r *resolver) lock(ctx context.Context) (*lockFile, error) {
 		if lock.Platforms[platform] != nil {
 			continue
 		}
-		packages, err := r.solveCached(ctx, platform)
+		packages, err := r.solve(ctx, platform)
 		if err != nil {
 			return nil, err
 		}
+		if err := r.checkExportIsComplete(platform, packages, lock.Platforms[DefaultPlatform]); err != nil {
+			return nil, err
+		}
+		r.reportExport(platform, packages)
+		r.reportPip(platform, packages)
 		lock.Platforms[platform], changed = packages, true
 	}
 	if changed && r.LockFile != "" {
@@ -114,17 +140,21 @@ func (r *resolver) lock(ctx context.Context) (*lockFile, error) {
 	return lock, nil
 }
 
-// solveCached returns a recent solution of the same request, or solves it. A damaged cache entry is replaced.
-func (r *resolver) solveCached(ctx context.Context, platform string) ([]lockedPackage, error) {
-	lock := r.emptyLock()
-	key := jobs.DigestOf(fmt.Appendf(nil, "%q %q %s %q", lock.Packages, lock.Channels, platform, baselineVariables(platform)))
-	path := filepath.Join(r.Cache, "solutions", key.String()+".json")
+// cachedSolution returns a recent solution of the conda specs and the given pip entries, or calls solve. A damaged cache entry is
+// replaced.
+func (r *resolver) cachedSolution(platform string, pip []string, solve func() ([]lockedPackage, error)) ([]lockedPackage, error) {
+	lock := r.emptyLock(pip)
+	key := fmt.Appendf(nil, "%q %q %s %q", lock.Packages, lock.Channels, platform, baselineVariables(platform))
+	for _, entry := range pip {
+		key = fmt.Appendf(key, " %q", entry)
+	}
+	path := filepath.Join(r.Cache, "solutions", jobs.DigestOf(key).String()+".json")
 	if info, err := os.Stat(path); err == nil && time.Since(info.ModTime()) < solutionLifetime {
 		if cached, err := readLock(path); err == nil && cached.Platforms[platform] != nil {
 			return cached.Platforms[platform], nil
 		}
 	}
-	packages, err := r.solve(ctx, platform)
+	packages, err := solve()
 	if err != nil {
 		return nil, err
 	}

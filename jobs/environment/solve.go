@@ -1,126 +1,146 @@
 package environment
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
-	"idlegrid/jobs"
+	"idlegrid/jobs/environment/internal/pypi"
 )
 
-// solve returns the packages for one platform in link order.
+// maxPipRounds bounds how often markers and constraints may change the requirements.
+const maxPipRounds = 8
+
+// solver finds the packages for one platform.
+type solver struct {
+	*resolver
+	platform string
+	export   export         // nil unless the conda specs are an export
+	spelling map[string]int // by pip entry: the index of the conda name that is being tried
+	python   string         // the version in the latest solution
+}
+
+// solve returns the packages for one platform in link order. The conda specs are solved alone first. Pip requirements join them
+// only if that solution does not meet them.
 func (r *resolver) solve(ctx context.Context, platform string) ([]lockedPackage, error) {
-	packages, err := r.runMicromamba(ctx, platform, r.specs)
-	var unsolvable *SolveError
-	portable, omitted := portableSpecs(r.specs)
-	if !errors.As(err, &unsolvable) || portable == nil {
+	s := solver{resolver: r, platform: platform, export: parseExport(r.specs), spelling: map[string]int{}}
+	packages, err := r.cachedSolution(platform, nil, func() ([]lockedPackage, error) { return s.solveWith(ctx, nil, nil) })
+	if err != nil || r.meetsPip(platform, packages) {
 		return packages, err
 	}
-	r.logf("the exported builds are not available for %s: trying the same versions in any build, without the pins for %s",
-		platform, strings.Join(omitted, ", "))
-	packages, err = r.runMicromamba(ctx, platform, portable)
-	if errors.As(err, &unsolvable) {
-		unsolvable.Hint = "list only the packages that the job uses: conda env export --from-history"
-	}
-	return packages, err
+	return r.cachedSolution(platform, r.pipIdentity(), func() ([]lockedPackage, error) { return s.addPip(ctx, packages) })
 }
 
-// solverOutput is the part of micromamba's JSON output that the grid uses.
-type solverOutput struct {
-	Actions struct {
-		Link []lockedPackage `json:"LINK"`
-	} `json:"actions"`
-	Problems []string `json:"solver_problems"`
-	Log      []struct {
-		Level   string `json:"level"`
-		Message string `json:"message"`
-	} `json:"log_history"`
+// addPip solves until the pip entries that apply to a solution are those that it was solved for. Markers depend on the Python
+// version and constraints on the packages, and both depend on the entries.
+func (s *solver) addPip(ctx context.Context, packages []lockedPackage) ([]lockedPackage, error) {
+	var solved []pipEntry
+	for round := range maxPipRounds {
+		entries := s.pipFor(s.platform, packages)
+		if slices.EqualFunc(entries, solved, func(a, b pipEntry) bool { return a.Text == b.Text }) {
+			return packages, nil
+		}
+		s.python = versionOf(packages, "python")
+		var keepPython []string
+		if round > 1 {
+			keepPython = []string{"python=" + minorVersion(s.python)}
+		}
+		var err error
+		if packages, err = s.solveWith(ctx, entries, keepPython); err != nil {
+			return nil, err
+		}
+		solved = entries
+	}
+	return nil, &SolveError{Message: "the markers and constraints lead to no stable choice of versions", Hint: "pin the versions, as pip freeze does"}
 }
 
-func (r *resolver) runMicromamba(ctx context.Context, platform string, specs []string) ([]lockedPackage, error) {
-	program, err := exec.LookPath("micromamba")
-	if err != nil {
-		return nil, jobs.WithHint(jobs.Errorf(jobs.NotFound, "micromamba is needed to choose package versions, but it is not on PATH"),
-			"install it on this machine only, with conda install -c conda-forge micromamba, or as described at "+
-				"https://mamba.readthedocs.io/en/latest/installation/micromamba-installation.html")
-	}
-	r.logf("solving packages for %s", platform)
-	args := []string{
-		"create", "--dry-run", "--json", "--yes", "--name=idlegrid", "--root-prefix=" + filepath.Join(r.Cache, "micromamba"),
-		"--platform=" + platform, "--override-channels",
-	}
-	for _, channel := range r.channels {
-		args = append(args, "--channel="+channel)
-	}
-	var stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, program, append(args, specs...)...)
-	cmd.Env, cmd.Stderr = append(os.Environ(), baselineVariables(platform)...), &stderr
-	stdout, runErr := cmd.Output()
-	if ctx.Err() != nil {
-		return nil, context.Cause(ctx)
-	}
-	var output solverOutput
-	jsonErr := json.Unmarshal(stdout, &output)
-	if runErr != nil {
-		return nil, r.solverFailure(platform, output, stderr.String(), runErr)
-	}
-	packages := output.Actions.Link
-	for i := range packages {
-		packages[i].URL = redact(packages[i].URL)
-	}
-	if err := errors.Join(jsonErr, checkPackages(packages)); err != nil {
-		return nil, fmt.Errorf("read the output of %s: %w", program, err)
-	}
-	return packages, nil
-}
-
-// solverFailure distinguishes requirements that cannot be met from other failures, such as an unreachable channel.
-func (r *resolver) solverFailure(platform string, output solverOutput, stderr string, runErr error) error {
-	text := stderr // Older versions log here instead of in the JSON output.
-	for _, entry := range output.Log {
-		if entry.Level == "error" || entry.Level == "critical" {
-			text += "\n" + entry.Message
+// solveWith solves the conda specs together with pip entries and further specs. After a conflict it tries other spellings of the
+// pip projects, or looser pins of an export.
+func (s *solver) solveWith(ctx context.Context, entries []pipEntry, further []string) ([]lockedPackage, error) {
+	s.logf("solving packages for %s", s.platform)
+	for {
+		specs := slices.Clone(s.specs)
+		if s.export != nil {
+			specs = s.export.specs()
+		}
+		for _, e := range entries {
+			specs = append(specs, e.CondaSpec(s.condaName(e)))
+		}
+		packages, err := s.runSolver(ctx, s.platform, append(specs, further...))
+		c, isConflict := errors.AsType[*conflict](err)
+		if !isConflict {
+			return packages, err
+		}
+		missing := slices.DeleteFunc(slices.Clone(entries), func(e pipEntry) bool { return !c.isMissing(s.condaName(e)) })
+		switch {
+		case s.respell(missing):
+		case s.export != nil && s.loosenExport(c, missing):
+		case len(missing) > 0:
+			return nil, s.unavailablePip(missing, pypi.Target{Platform: s.platform, Python: s.python})
+		default:
+			return nil, s.explain(c, entries)
 		}
 	}
-	text = strings.TrimSpace(strings.ReplaceAll(redact(text), "Could not solve for environment specs", ""))
-	if text == "" {
-		text = strings.Join(output.Problems, "\n")
+}
+
+func (s *solver) condaName(e pipEntry) string {
+	names := e.CondaNames()
+	return names[min(s.spelling[e.Text], len(names)-1)]
+}
+
+// respell moves each entry on to its next conda name, and reports whether any had one.
+func (s *solver) respell(entries []pipEntry) (changed bool) {
+	for _, e := range entries {
+		if s.spelling[e.Text]+1 < len(e.CondaNames()) {
+			s.spelling[e.Text]++
+			changed = true
+		}
 	}
-	if len(output.Problems) == 0 && !strings.Contains(text, "MatchSpec") {
-		return jobs.WithHint(jobs.Errorf(jobs.Unavailable, "micromamba failed (%w): %s", runErr, text),
-			"check that this machine can reach %s; behind a proxy, set HTTPS_PROXY", redact(strings.Join(r.channels, ", ")))
+	return changed
+}
+
+// loosenExport reports whether another attempt can succeed.
+func (s *solver) loosenExport(c *conflict, missing []pipEntry) bool {
+	if s.export.isExact() {
+		s.logf("the exported builds are not available for %s: trying the same versions in any build, without system libraries", s.platform)
+		return s.export.loosen(c)
 	}
-	e := &SolveError{Spec: blamedSpec(r.specs, text), Hint: "loosen the version constraints"}
+	// If the export pins a project that pip also asks for, it may be the pin that is missing.
+	onlyPip := slices.ContainsFunc(missing, func(e pipEntry) bool { return specNamed(s.export.specs(), s.condaName(e)) == "" })
+	if onlyPip || !s.export.loosen(c) {
+		return false
+	}
+	s.logf("the exported versions cannot be installed together on %s: trying looser ones", s.platform)
+	return true
+}
+
+// explain attributes a conflict to the first entry of the request that the solver blames.
+func (s *solver) explain(c *conflict, entries []pipEntry) error {
+	e := &SolveError{Hint: "loosen the version constraints"}
 	subject := "the packages"
-	if e.Spec != "" {
-		subject = redact(e.Spec)
-		e.Hint = fmt.Sprintf("check the name and version with: micromamba search -c %s --platform %s %s",
-			redact(strings.Join(r.channels, " -c ")), platform, specName(e.Spec))
+	for _, name := range c.blamed {
+		e.Spec = specNamed(s.specs, name)
+		if i := slices.IndexFunc(entries, func(e pipEntry) bool { return s.condaName(e) == name }); i >= 0 {
+			e.Spec = entries[i].Text
+		}
+		if e.Spec != "" {
+			subject, e.Hint = redact(e.Spec), s.hintFor(c, name)
+			break
+		}
 	}
-	e.Message = fmt.Sprintf("cannot install %s on %s: %s", subject, platform, text)
+	if s.export != nil {
+		e.Hint = exportHint
+	}
+	e.Message = fmt.Sprintf("cannot install %s on %s: %s", subject, s.platform, c.explanation)
 	return e
 }
 
-// blamedPackage captures a package name that the solver's explanation describes as the cause of a failure.
-var blamedPackage = regexp.MustCompile(`(?:─ |MatchSpec "|nothing provides requested )(?:\S*::)?([\w.+-]+)(.*)`)
-
-// blamedSpec returns the first requested spec that the explanation names without calling it installable.
-func blamedSpec(specs []string, explanation string) string {
-	for _, m := range blamedPackage.FindAllStringSubmatch(explanation, -1) {
-		if strings.Contains(m[2], "is installable") || strings.Contains(m[2], "can be installed") || strings.Contains(m[2], "would require") {
-			continue
-		}
-		if i := slices.IndexFunc(specs, func(spec string) bool { return specName(spec) == strings.ToLower(m[1]) }); i >= 0 {
-			return specs[i]
-		}
+func (s *solver) hintFor(c *conflict, name string) string {
+	if hint := pypi.NameHint(name, true); hint != "" && c.isMissing(name) {
+		return hint
 	}
-	return ""
+	return fmt.Sprintf("check the name and version with: micromamba search -c %s --platform %s %s",
+		redact(strings.Join(s.channels, " -c ")), s.platform, name)
 }

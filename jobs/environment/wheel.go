@@ -9,26 +9,16 @@ import (
 	"strconv"
 	"strings"
 
-	pep440 "github.com/aquasecurity/go-pep440-version"
+	"idlegrid/jobs/environment/internal/pypi"
 )
 
-var (
-	// wheelFileName captures the project, the version and the Python, ABI and platform tags.
-	wheelFileName = regexp.MustCompile(`^(\w[\w.]*)-(\d[\w.+!]*)(?:-\d[\w.]*)?-([\w.]+)-([\w.]+)-([\w.]+)\.whl$`)
-	// pipRequirement captures the project and the version constraint of project[extras] constraint ; marker.
-	pipRequirement = regexp.MustCompile(`^(\w[\w.-]*) *(?:\[[^\]]*\])? *([=<>!~][^;]*)?(?:;.*)?$`)
-	nameSeparators = regexp.MustCompile(`[-_.]+`)
-)
+// wheelFileName captures the project, the version and the Python, ABI and platform tags.
+var wheelFileName = regexp.MustCompile(`^(\w[\w.]*)-(\d[\w.+!]*)(?:-\d[\w.]*)?-([\w.]+)-([\w.]+)-([\w.]+)\.whl$`)
 
 type wheel struct {
 	Package
 	project, version         string
 	pythons, abis, platforms []string // compatibility tags
-}
-
-// normalizeName returns the form in which Python compares project names.
-func normalizeName(name string) string {
-	return nameSeparators.ReplaceAllString(strings.ToLower(name), "-")
 }
 
 func readWheel(path string) (wheel, error) {
@@ -40,7 +30,7 @@ func readWheel(path string) (wheel, error) {
 		}
 	}
 	w := wheel{
-		Package: Package{Name: m[0], Path: path}, project: normalizeName(m[1]), version: m[2],
+		Package: Package{Name: m[0], Path: path}, project: pypi.Normalize(m[1]), version: m[2],
 		pythons: strings.Split(m[3], "."), abis: strings.Split(m[4], "."), platforms: strings.Split(m[5], "."),
 	}
 	archive, err := zip.OpenReader(path)
@@ -104,61 +94,6 @@ func wheelOf(wheels []wheel, project string) *wheel {
 		}
 	}
 	return nil
-}
-
-const buildWheelHint = `list projects by name, or build wheels with pip wheel -w wheels and add wheels: ["wheels/*.whl"] to job.yaml`
-
-// checkPip verifies that a wheel or a conda package satisfies every pip requirement.
-func checkPip(requirements []string, wheels []wheel, platform string, packages []lockedPackage) error {
-	var first string
-	var missing, described []string
-	for _, requirement := range requirements {
-		m := pipRequirement.FindStringSubmatch(requirement)
-		if m == nil {
-			return &SolveError{Spec: requirement, Message: fmt.Sprintf("unsupported pip requirement %q", redact(requirement)), Hint: buildWheelHint}
-		}
-		version := versionOf(packages, normalizeName(m[1]))
-		if w := wheelOf(wheels, normalizeName(m[1])); w != nil {
-			version = w.version
-		}
-		ok, err := satisfies(version, strings.TrimSpace(m[2]))
-		if err != nil {
-			return &SolveError{Spec: requirement, Message: fmt.Sprintf("pip requirement %q: %v", requirement, err), Hint: "write it like tool==1.2"}
-		}
-		if ok {
-			continue
-		}
-		if first == "" {
-			first = requirement
-		}
-		withoutMarker, _, _ := strings.Cut(requirement, ";")
-		missing = append(missing, strconv.Quote(strings.TrimSpace(withoutMarker)))
-		if version != "" {
-			requirement += " (found " + version + ")"
-		}
-		described = append(described, requirement)
-	}
-	if first == "" {
-		return nil
-	}
-	return &SolveError{
-		Spec: first, Message: "agents cannot download from PyPI, and no wheel provides " + strings.Join(described, ", "),
-		Hint: `use the conda package if there is one, or add wheels: ["wheels/*.whl"] to job.yaml and run: ` +
-			pipDownloadCommand(strings.Join(missing, " "), platform, versionOf(packages, "python")),
-	}
-}
-
-// satisfies reports whether version meets a pip constraint. An empty version means that the project is absent.
-func satisfies(version, constraint string) (bool, error) {
-	if version == "" || constraint == "" {
-		return version != "", nil
-	}
-	specifiers, err := pep440.NewSpecifiers(constraint)
-	if err != nil {
-		return false, err
-	}
-	parsed, err := pep440.Parse(version)
-	return err == nil && specifiers.Check(parsed), err
 }
 
 func pipDownloadCommand(requirements, platform, python string) string {

@@ -3,6 +3,7 @@ package manifest
 import (
 	"context"
 	"errors"
+	"path/filepath"
 	"slices"
 
 	"idlegrid/jobs"
@@ -77,15 +78,35 @@ func (l *loader) environmentFile(f yamlfile.Field, e *specEnvironment) {
 		return
 	}
 	var err error
-	e.request, err = environment.ParseFile(l.localPath(name), text)
+	e.request, err = environment.ParseFiles(l.localPath(name), text, l.includedFile)
 	if problems, ok := errors.AsType[Problems](err); ok {
 		l.Problems = append(l.Problems, problems...)
 	} else if err != nil {
 		l.Wrong(f, err.Error(), jobs.HintOf(err))
 	}
 	for spec, at := range e.request.Positions {
-		e.places[spec] = Problem{File: l.localPath(name), Line: at.Line, Column: at.Column}
+		e.places[spec] = Problem{File: at.File, Line: at.Line, Column: at.Column}
 	}
+	l.spec.Notes = append(l.spec.Notes, e.request.Notes...)
+	if l.shared[name] != "" && e.request.HasCredentials() {
+		l.note("warning: %s holds a login and is sent to the PCs as an input: move the login to micromamba auth login", name)
+	}
+}
+
+// includedFile reads a file that the environment file names. Like that, it must be in the job's folder.
+func (l *loader) includedFile(local string) ([]byte, error) {
+	if relative, err := filepath.Rel(l.dir.dir, local); err == nil {
+		local = relative
+	}
+	name, err := cleanPath(filepath.ToSlash(local))
+	if err != nil {
+		return nil, err
+	}
+	data, err := l.dir.read(name, environment.MaxFileSize)
+	if err != nil {
+		return nil, jobs.WithHint(err, "the path is relative to the file that names it, and must stay in the job's folder")
+	}
+	return data, nil
 }
 
 func (l *loader) placeOf(f yamlfile.Field) Problem {

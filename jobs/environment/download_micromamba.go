@@ -1,0 +1,66 @@
+package environment
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// downloadWithMicromamba fetches packages that a plain request cannot get. micromamba knows the user's mirrors, logins, proxies and
+// certificates. The files are verified like any other download. It returns without an error only if all have been stored.
+func (r *resolver) downloadWithMicromamba(ctx context.Context, platform string, wanted []pendingDownload) (err error) {
+	if err := os.MkdirAll(r.Cache, 0o750); err != nil {
+		return err
+	}
+	// micromamba also unpacks the packages and records their URLs with the login, so its folder is not kept.
+	folder, err := os.MkdirTemp(r.Cache, ".partial-*")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(folder)) }()
+	arguments := []string{"--json", "--download-only", "--no-deps"}
+	for _, d := range wanted {
+		arguments = append(arguments, d.locked.exactSpec())
+	}
+	if _, err := r.create(ctx, platform, []string{"CONDA_PKGS_DIRS=" + folder}, arguments); err != nil {
+		return err
+	}
+	paths := map[string]string{} // by file name; the layout of the folder depends on micromamba's version
+	err = filepath.WalkDir(folder, func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.Type().IsRegular() && packageFileName.MatchString(entry.Name()) {
+			paths[entry.Name()] = path
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	for _, d := range wanted {
+		if err := storeFile(paths[d.Name], d.Package); err != nil {
+			return fmt.Errorf("%s: %w", d.Name, err)
+		}
+	}
+	return nil
+}
+
+// exactSpec returns the match spec of this very build, which the file name ends with.
+func (p lockedPackage) exactSpec() string {
+	stem := strings.TrimSuffix(strings.TrimSuffix(p.File, ".conda"), ".tar.bz2")
+	return p.Name + "==" + p.Version + "=" + stem[strings.LastIndex(stem, "-")+1:]
+}
+
+func storeFile(path string, p Package) error {
+	if path == "" {
+		return errors.New("the channels offer another file for this build")
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return store(f, p)
+}

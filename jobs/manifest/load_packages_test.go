@@ -1,0 +1,49 @@
+package manifest
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// loadEnvironmentJob loads a job in the folder job, with the given further keys and the given files, as name and content in turn.
+func loadEnvironmentJob(t *testing.T, keys string, files ...string) (*Spec, error) {
+	t.Chdir(t.TempDir())
+	files = append(files, "job/job.yaml", "name: a\ncommand: python -V\nunits: 1\n"+keys)
+	for i := 0; i < len(files); i += 2 {
+		os.MkdirAll(filepath.Dir(files[i]), 0o755)
+		os.WriteFile(files[i], []byte(files[i+1]), 0o644)
+	}
+	return Load(filepath.Join("job", "job.yaml"), nil)
+}
+
+func TestRequirementsIncludeFilesOfTheJob(t *testing.T) {
+	spec, err := loadEnvironmentJob(t, "environment: req/all.txt", "job/req/all.txt", "-r ../base.txt", "job/base.txt", "\nnumpy --hash=sha256:00")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if at := spec.environment.places["numpy"]; at.File != filepath.Join("job", "base.txt") || at.Line != 2 {
+		t.Errorf("numpy is at %+v", at)
+	}
+	if !strings.Contains(fmt.Sprint(spec.Notes), "--hash is ignored") {
+		t.Errorf("the notes are %q", spec.Notes)
+	}
+	_, err = loadEnvironmentJob(t, "environment: r.txt", "job/r.txt", "-r ../outside.txt", "outside.txt", "numpy")
+	if !strings.Contains(fmt.Sprint(err), "r.txt:1:1: ../outside.txt leaves the job's folder") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestWarningAboutLoginAmongInputs(t *testing.T) {
+	for keys, want := range map[string]bool{"": false, "inputs: [e.yml]": true} {
+		spec, err := loadEnvironmentJob(t, "environment: e.yml\n"+keys, "job/e.yml", "channels: [https://u:secret@host/main]\ndependencies: [a]")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if strings.Contains(fmt.Sprint(spec.Notes), "e.yml holds a login") != want {
+			t.Errorf("%q: the notes are %q", keys, spec.Notes)
+		}
+	}
+}
