@@ -81,8 +81,8 @@ func (e export) isExact() bool {
 }
 
 // loosen gives up as little as it can to get past a conflict, and reports whether anything was left to give up. Builds and system
-// libraries go first, then pins that do not exist and the versions of libraries. The packages that scripts import are loosened only
-// if the solver names them, and the language itself last.
+// libraries go first, then pins that do not exist and those of native software. The packages that scripts import are loosened only
+// if the solver names them.
 func (e export) loosen(c *conflict) bool {
 	if e.isExact() {
 		e.loosenTo(leftOut, func(p pin) bool { return systemPackage.MatchString(p.name) })
@@ -91,14 +91,16 @@ func (e export) loosen(c *conflict) bool {
 	}
 	changed := e.loosenOneStep(func(p pin) bool { return c.isMissing(p.name) })
 	if len(c.blamed) > len(c.missing) {
-		// The solver reveals only a few conflicts at a time, and most are between libraries, so they all go at once.
-		changed = e.loosenTo(anyVersion, pin.isLibrary) || changed
+		// The solver is slow to find conflicts and reveals only a few at a time. Most are between libraries, so those all go at once.
+		changed = e.loosenTo(leftOut, pin.isLibrary) || changed
+		changed = e.loosenTo(anyVersion, pin.isNative) || changed
+		changed = e.loosenTo(sameMinorVersion, pin.isLanguage) || changed
 	}
 	isPinnedPackage := func(p pin) bool { return !p.isLanguage() && p.strictness < anyVersion }
 	return changed ||
 		e.loosenOneStep(func(p pin) bool { return c.blames(p.name) && isPinnedPackage(p) }) ||
 		e.loosenOneStep(func(p pin) bool { return c.mentions(p.name) && isPinnedPackage(p) }) ||
-		e.loosenOneStep(func(p pin) bool { return c.mentions(p.name) && (p.isLanguage() || p.isLibrary()) }) ||
+		e.loosenOneStep(func(p pin) bool { return c.mentions(p.name) && p.isNative() }) ||
 		e.loosenOneStep(func(p pin) bool { return c.blames(p.name) })
 }
 
@@ -143,9 +145,14 @@ func (p pin) specAt(s strictness) string {
 
 func (p pin) isLanguage() bool { return p.name == "python" || p.name == "r-base" }
 
-// isLibrary reports whether scripts use the package only through others. An export without builds leaves only the name to go by.
+// isNative reports whether the package is a program or library that is not built for Python or R. Only its build tells.
+func (p pin) isNative() bool {
+	return p.build != "" && !p.isLanguage() && !languageBuild.MatchString(p.build)
+}
+
+// isLibrary reports whether scripts use the package only through others, which bring it back if it is left out.
 func (p pin) isLibrary() bool {
-	return libraryName.MatchString(p.name) || p.build != "" && !p.isLanguage() && !languageBuild.MatchString(p.build)
+	return libraryName.MatchString(p.name) || p.isNative() && strings.HasPrefix(p.name, "lib")
 }
 
 // reportExport says how a solution differs from the export that was asked for.
@@ -160,7 +167,7 @@ func (r *resolver) reportExport(platform string, packages []lockedPackage) {
 			changed = append(changed, fmt.Sprintf("%s %s (exported %s)", p.name, version, p.version))
 		}
 	}
-	r.logList("warning: exported packages that are not available for "+platform+" are left out", omitted)
+	r.logList("warning: on "+platform+", these exported packages are left out", omitted)
 	r.logList("warning: other versions than the exported ones are used on "+platform, changed)
 }
 

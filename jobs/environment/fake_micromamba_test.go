@@ -32,7 +32,7 @@ func TestMain(m *testing.M) {
 // fakeChannel lists versions, newest first. legacy needs Python 3.11 and Linux.
 var fakeChannel = map[string][]string{
 	"python": {"3.12.4", "3.11.9"}, "pip": {"24.0"}, "numpy": {"2.1.0", "1.26.4"}, "graphviz": {"12.0"}, "python-graphviz": {"0.20"},
-	"ruamel.yaml": {"0.18"}, "legacy": {"1.0"},
+	"zope.event": {"0.18"}, "legacy": {"1.0"},
 }
 
 // fakeMicromamba solves against fakeChannel, which has no build called win_0. The content of each package is its file name.

@@ -138,6 +138,9 @@ func (s *solver) explain(c *conflict, entries []pipEntry) error {
 }
 
 func (s *solver) hintFor(c *conflict, name string) string {
+	if !c.isMissing(name) && len(s.pip) > 0 {
+		return "loosen the version constraints, or choose a Python that suits them with packages: [python=3.12] in job.yaml"
+	}
 	if hint := pypi.NameHint(name, true); hint != "" && c.isMissing(name) {
 		return hint
 	}

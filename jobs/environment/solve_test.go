@@ -31,8 +31,8 @@ func (f *fixture) expect(t *testing.T, want string, logged ...string) {
 
 func TestPipRequirementsComeFromConda(t *testing.T) {
 	f := newFixture(t)
-	f.Pip = []string{"NumPy[x]<2", "ruamel-yaml", "graphviz", "pywin32==306", `absent; sys_platform == "win32"`}
-	f.expect(t, "numpy-1.26.4 python-3.12.4 python-graphviz-0.20 ruamel.yaml-0.18",
+	f.Pip = []string{"NumPy[x]<2", "zope-event", "graphviz", "pywin32==306", `absent; sys_platform == "win32"`}
+	f.expect(t, "numpy-1.26.4 python-3.12.4 python-graphviz-0.20 zope.event-0.18",
 		"graphviz (as python-graphviz)", "do not need them: pywin32", "from these: numpy[x]")
 	f.Pip = f.Pip[:1]
 	f.expect(t, "numpy-1.26.4 python-3.12.4", "have changed")
@@ -95,13 +95,16 @@ func TestExportFromAnaconda(t *testing.T) {
 }
 
 func TestExportGivesUpLibrariesFirst(t *testing.T) {
-	e := parseExport([]string{"icu=73.1.0=h1_0", "pyqt=5.15.9=py311_0", "python=3.11.8=h1_0", "six=1.16.0=py_0", "vc=14=h1_0"})
-	c := parseConflict("├─ icu =73.1 * is requested and can be installed;\n└─ pyqt =5.15.9 * is not installable because it requires")
+	e := parseExport([]string{"libpq=16.2=h1_0", "pyqt=5.15.9=py311_0", "qt=5.15.8=h1_0", "python=3.11.8=h1_0", "six=1.16.0=py_0", "vc=14=h1_0"})
+	c := parseConflict("├─ qt =5.15.8 * is requested and can be installed;\n└─ pyqt =5.15.9 * is not installable because it requires")
 	var steps []string
 	for e.loosen(c) {
-		steps = append(steps, strings.TrimSuffix(strings.Join(e.specs(), " "), " python=3.11.8 six=1.16.0"))
+		steps = append(steps, strings.Join(e.specs(), " "))
 	}
-	want := []string{"icu=73.1.0 pyqt=5.15.9", "icu pyqt=5.15.9", "icu pyqt=5.15", "icu pyqt", "pyqt", "python=3.11.8 six=1.16.0"}
+	want := []string{
+		"libpq=16.2 pyqt=5.15.9 qt=5.15.8 python=3.11.8 six=1.16.0", "pyqt=5.15.9 qt python=3.11 six=1.16.0",
+		"pyqt=5.15 qt python=3.11 six=1.16.0", "pyqt qt python=3.11 six=1.16.0", "pyqt python=3.11 six=1.16.0", "python=3.11 six=1.16.0",
+	}
 	if !slices.Equal(steps, want) {
 		t.Errorf("got %q", steps)
 	}

@@ -17,9 +17,9 @@ var condaNames = map[string]string{
 	"lmdb": "python-lmdb", "msgpack": "msgpack-python", "mujoco": "mujoco-python", "neo4j": "neo4j-python-driver",
 	"opencv-contrib-python": "opencv", "opencv-contrib-python-headless": "opencv", "opencv-python": "opencv",
 	"opencv-python-headless": "opencv", "ortools": "ortools-python", "psycopg-binary": "psycopg-c", "psycopg2-binary": "psycopg2",
-	"pyqt5": "pyqt", "rdkit-pypi": "rdkit", "redis": "redis-py", "soundfile": "pysoundfile", "symengine": "python-symengine",
-	"tables": "pytables", "tiledb": "tiledb-py", "torch": "pytorch", "tzdata": "python-tzdata", "wget": "python-wget",
-	"xxhash": "python-xxhash", "zlib-ng": "python-zlib-ng", "zstd": "python-zstd",
+	"pyqt5": "pyqt", "rdkit-pypi": "rdkit", "redis": "redis-py", "ruamel-yaml": "ruamel.yaml", "soundfile": "pysoundfile",
+	"symengine": "python-symengine", "tables": "pytables", "tiledb": "tiledb-py", "torch": "pytorch", "tzdata": "python-tzdata",
+	"wget": "python-wget", "xxhash": "python-xxhash", "zlib-ng": "python-zlib-ng", "zstd": "python-zstd",
 }
 
 // CondaNames returns the names that the project may have on conda-forge, the most likely one first. Unlike pip, conda tells

@@ -33,7 +33,7 @@ func TestCondaSpec(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", text, got, want)
 		}
 	}
-	if got := strings.Join(mustParse(t, "Ruamel_Yaml").CondaNames(), " "); got != "ruamel_yaml ruamel-yaml ruamel.yaml" {
+	if got := strings.Join(mustParse(t, "Zope_Event").CondaNames(), " "); got != "zope_event zope-event zope.event" {
 		t.Errorf("the spellings are %s", got)
 	}
 }
