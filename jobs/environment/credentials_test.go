@@ -118,6 +118,9 @@ func TestMirrorWithRealMicromamba(t *testing.T) {
 	if lock, _ := os.ReadFile(f.LockFile); !bytes.Equal(got, content) || strings.Contains(string(lock)+f.log, "secret") {
 		t.Errorf("got %d bytes, lock file and log:\n%s%s", len(got), lock, f.log)
 	}
+	if list, _ := os.ReadFile(filepath.Join(os.Getenv("HOME"), ".conda", "environments.txt")); len(list) > 0 {
+		t.Errorf("the user's list of environments now has %s", list)
+	}
 	f.Packages = []string{"my_tool", "sklearn"}
 	f.fails(t, jobs.Invalid, "write scikit-learn")
 }

@@ -22,11 +22,16 @@ func (r *resolver) downloadWithMicromamba(ctx context.Context, platform string, 
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(folder)) }()
-	arguments := []string{"--json", "--download-only", "--no-deps"}
+	// Unlike create, install does not add the empty environment to the user's conda env list.
+	prefix := filepath.Join(folder, "empty")
+	if err := os.MkdirAll(filepath.Join(prefix, "conda-meta"), 0o700); err != nil {
+		return err
+	}
+	arguments := []string{"install", "--json", "--download-only", "--no-deps", "--prefix=" + prefix}
 	for _, d := range wanted {
 		arguments = append(arguments, d.locked.exactSpec())
 	}
-	if _, err := r.create(ctx, platform, []string{"CONDA_PKGS_DIRS=" + folder}, arguments); err != nil {
+	if _, err := r.runMicromamba(ctx, platform, []string{"CONDA_PKGS_DIRS=" + folder}, arguments); err != nil {
 		return err
 	}
 	paths := map[string]string{} // by file name; the layout of the folder depends on micromamba's version

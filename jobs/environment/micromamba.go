@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"idlegrid/jobs"
@@ -60,11 +61,11 @@ type solverOutput struct {
 
 // runSolver returns the packages that meet specs, in link order. If there are none, the error is a *conflict.
 func (r *resolver) runSolver(ctx context.Context, platform string, specs []string) ([]lockedPackage, error) {
-	arguments := append([]string{"--dry-run"}, specs...)
-	stdout, err := r.create(ctx, platform, nil, append([]string{"--json"}, arguments...))
+	arguments := append([]string{"create", "--dry-run", "--name=idlegrid"}, specs...)
+	stdout, err := r.runMicromamba(ctx, platform, nil, append(arguments, "--json"))
 	if c, ok := errors.AsType[*conflict](err); ok && len(c.mentioned) == 0 {
 		// Earlier 2.x versions explain a conflict only without --json.
-		_, plainErr := r.create(ctx, platform, nil, arguments)
+		_, plainErr := r.runMicromamba(ctx, platform, nil, arguments)
 		err = cmp.Or(plainErr, err)
 	}
 	if err != nil {
@@ -82,8 +83,8 @@ func (r *resolver) runSolver(ctx context.Context, platform string, specs []strin
 	return packages, nil
 }
 
-// create runs micromamba create with the request's channels and the user's settings for mirrors, logins and proxies.
-func (r *resolver) create(ctx context.Context, platform string, variables, arguments []string) ([]byte, error) {
+// runMicromamba runs a subcommand with the request's channels and the user's settings for mirrors, logins and proxies.
+func (r *resolver) runMicromamba(ctx context.Context, platform string, variables, arguments []string) ([]byte, error) {
 	program, err := findMicromamba(ctx)
 	if err != nil {
 		return nil, err
@@ -93,15 +94,12 @@ func (r *resolver) create(ctx context.Context, platform string, variables, argum
 	if err := os.MkdirAll(root, 0o700); err != nil {
 		return nil, err
 	}
-	args := []string{
-		"create", "--yes", "--name=idlegrid", "--root-prefix=" + root,
-		"--platform=" + platform, "--override-channels",
-	}
+	args := slices.Concat(arguments, []string{"--yes", "--root-prefix=" + root, "--platform=" + platform, "--override-channels"})
 	for _, channel := range r.channels {
 		args = append(args, "--channel="+channel)
 	}
 	var stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, program, append(args, arguments...)...)
+	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Env, cmd.Stderr = append(append(os.Environ(), baselineVariables(platform)...), variables...), &stderr
 	stdout, err := cmd.Output()
 	switch {
