@@ -64,8 +64,12 @@ type Program struct {
 	Runtime string
 	// Cores is how many slots one unit takes; 0 means 1. It also sets the thread variables of native units.
 	Cores int
-	// Outputs are globs, with **, that select the result files. Empty: all new files.
+	// Outputs are folders, or globs with **, that select the result files. Empty: all new files.
 	Outputs []string
+	// RequiredOutputs select result files too. A unit fails unless each of them matches a file.
+	RequiredOutputs []string
+	// Folders exist in the working directory of a native unit, even if no input is in them.
+	Folders []string
 	// Packages are the environment of a native program, in link order, with wheels last.
 	Packages []Package
 	// Command is the first word of a native program's command line, if it is the same for all units. Prepare checks
@@ -149,7 +153,8 @@ func (p *Program) same(q *Program) bool {
 	}
 	return p.Path == q.Path && p.Digest == q.Digest && p.Memory == q.Memory && p.Stdin == q.Stdin && p.StdinDigest == q.StdinDigest &&
 		p.Limits == q.Limits && slices.Equal(p.Inputs, q.Inputs) && p.Runtime == q.Runtime && p.Cores == q.Cores &&
-		p.Command == q.Command && slices.Equal(p.Outputs, q.Outputs) && slices.Equal(p.Packages, q.Packages)
+		p.Command == q.Command && slices.Equal(p.Outputs, q.Outputs) && slices.Equal(p.Packages, q.Packages) &&
+		slices.Equal(p.RequiredOutputs, q.RequiredOutputs) && slices.Equal(p.Folders, q.Folders)
 }
 
 // Unit is one run of a program.

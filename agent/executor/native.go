@@ -128,6 +128,11 @@ func (d *nativeDriver) load(ctx context.Context, c *process, prog *Program, setu
 	if request.Stdin, err = stageFiles(c.stage, prog.Inputs, stdin, prog.Command); err != nil {
 		return err
 	}
+	for _, folder := range prog.Folders {
+		if err := c.stage.AddFolder(folder); err != nil {
+			return stagingError(err)
+		}
+	}
 	c.stage.Keep()
 	if err := c.limit(prog.Memory + sandboxMemory); err != nil {
 		return err

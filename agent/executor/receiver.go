@@ -9,6 +9,7 @@ import (
 
 	"idlegrid/agent/executor/internal/child"
 	"idlegrid/agent/executor/internal/wire"
+	"idlegrid/jobs"
 	"idlegrid/jobs/record"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -90,6 +91,19 @@ func (r *receiver) takeStderr(b []byte) {
 		r.flood = 0
 		time.Sleep(floodPause)
 	}
+}
+
+// appendOmission ends standard error with a line about files that the result lacks, unless the message is empty.
+func (r *receiver) appendOmission(message string) {
+	if message == "" {
+		return
+	}
+	line := jobs.OmissionLine(child.Text(message))
+	if stderr := r.stderr(); len(stderr) > 0 && stderr[len(stderr)-1] != '\n' {
+		line = "\n" + line
+	}
+	r.show([]byte(line), true)
+	r.takeStderr([]byte(line))
 }
 
 // progressPause is how often Unit.Progress is called at most. A child keeps a longer pause.

@@ -86,7 +86,7 @@ func ownFault(why error) bool {
 func loadRequest(prog *Program) *gridv1.ExecutorLoad {
 	l := prog.limits()
 	return &gridv1.ExecutorLoad{
-		Digest: prog.Digest[:], MemoryBytes: prog.Memory, Outputs: prog.Outputs,
+		Digest: prog.Digest[:], MemoryBytes: prog.Memory, Outputs: prog.Outputs, RequiredOutputs: prog.RequiredOutputs,
 		Limits: &gridv1.ExecutorLimits{Stdout: l.Stdout, Stderr: l.Stderr, OutBytes: l.OutBytes, OutFiles: l.OutFiles},
 	}
 }
@@ -140,8 +140,15 @@ func (p *process) run(ctx context.Context, u *Unit, request *gridv1.ExecutorRun,
 		return Result{Times: jobs.Times{CPU: cpu}}, fmt.Errorf("%w: %s", ErrSource, child.Text(fault))
 	}
 	r.exitCode = done.GetExitCode()
+	failure := verdict(done, u.Succeeded)
+	if !failure.Failed() { // A failed unit is not expected to have its files.
+		r.appendOmission(done.GetOmission())
+		if missing := done.GetMissingOutput(); missing != "" {
+			failure = jobs.Failure{Kind: jobs.FailureExit, Text: child.Text(missing)}
+		}
+	}
 	return r.complete(Result{
-		Failure: verdict(done, u.Succeeded),
+		Failure: failure,
 		Times:   jobs.Times{CPU: cpu, Wall: min(micros(done.GetWallUs()), p.clock()-start)},
 		Killed:  done.GetKilled(),
 		Memory:  min(done.GetMemoryBytes(), p.program.Memory), // a guest may have broken out into the child

@@ -53,6 +53,7 @@ func Load(ctx context.Context, p *plan.Plan, fetch Fetch) (*Job, error) {
 	m := p.Manifest
 	j := &Job{Plan: p, fetch: fetch, Program: &executor.Program{
 		Digest: m.Program.Digest, Memory: m.Memory, Cores: int(m.Cores), Outputs: m.Outputs, StdinDigest: m.Stdin.Digest,
+		RequiredOutputs: m.RequiredOutputs, Folders: m.Folders,
 	}}
 	var err error
 	if m.IsNative() {
@@ -81,7 +82,7 @@ func Combine(ctx context.Context, p *plan.Plan, fetch Fetch) (*executor.Program,
 	if !c.Native {
 		j.Program.Path, err = fetch.named(ctx, "combine program", c.Program)
 	} else if err = j.loadNative(ctx, c.Args[0]); err == nil {
-		j.Program.Memory = manifest.MaxNativeMemory
+		j.Program.Memory, j.Program.Folders = manifest.MaxNativeMemory, p.Manifest.Folders
 		j.Program.Inputs, err = fetch.files(ctx, p.Shared())
 	}
 	if err != nil {

@@ -110,7 +110,7 @@ func (b *builder) inputs() error {
 		if err != nil {
 			return err
 		}
-		in := Input{Path: name, Blob: blob, Executable: b.spec.executable[name]}
+		in := Input{Path: name, Blob: blob, Executable: b.spec.executable[name], Imported: slices.Contains(b.spec.Imports, name)}
 		if i >= len(b.spec.Inputs) {
 			in.Role = RolePerUnit
 		}

@@ -56,6 +56,8 @@ func (m *Manifest) sizes() (total int, largest string, most int) {
 		{"args", &gridv1.Manifest{Args: p.GetArgs()}},
 		{"env", &gridv1.Manifest{Env: p.GetEnv()}},
 		{"outputs", &gridv1.Manifest{Outputs: p.GetOutputs()}},
+		{"required_outputs", &gridv1.Manifest{RequiredOutputs: p.GetRequiredOutputs()}},
+		{"folders", &gridv1.Manifest{Folders: p.GetFolders()}},
 		{"combine", &gridv1.Manifest{Combine: p.GetCombine()}},
 	}
 	for _, part := range parts {
@@ -99,6 +101,9 @@ func (m *Manifest) toProto() *gridv1.Manifest {
 		Priority:     m.Priority,
 		MaxFailures:  m.MaxFailures,
 		Copies:       m.Copies,
+		Folders:      m.Folders,
+
+		RequiredOutputs: m.RequiredOutputs,
 	}
 	p.ExtraMemoryBytes = m.Memory - p.GetMemoryBytes()
 	if r := m.Rerun; r != nil {
@@ -136,6 +141,9 @@ func fromProto(p *gridv1.Manifest) (*Manifest, error) {
 		Priority:     p.GetPriority(),
 		MaxFailures:  p.GetMaxFailures(),
 		Copies:       p.GetCopies(),
+		Folders:      p.GetFolders(),
+
+		RequiredOutputs: p.GetRequiredOutputs(),
 	}
 	if m.Memory > MaxMemory || p.GetExtraMemoryBytes() > MaxNativeMemory {
 		return nil, jobs.Errorf(jobs.Invalid, "manifest: memory: too large")

@@ -3,7 +3,7 @@ package manifest
 import "slices"
 
 // An older agent ignores fields that it does not know. Each field that changes what a unit does is therefore named by a
-// feature, which makes such an agent skip the job. Fields of native jobs need none: the runtime has the same effect.
+// feature, which makes such an agent skip the job.
 const (
 	featureFirst    = "first"
 	featureOutputs  = "outputs"
@@ -11,6 +11,11 @@ const (
 	featureSeed     = "seed"
 	featureRerun    = "rerun"
 	featureRedirect = "redirect"
+
+	featureRequiredOutputs = "required-outputs"
+	featureOutputFolders   = "output-folders" // an entry of outputs may be a folder
+	featureFolders         = "folders"
+	featureImports         = "imports"
 )
 
 // RequireRedirection keeps the job from older agents, on which a WebAssembly program cannot redirect its standard streams.
@@ -26,6 +31,11 @@ func (m *Manifest) knownFeatures(inputs []Input) map[string]bool {
 		featureSeed:     m.Seed != 0,
 		featureRerun:    m.Rerun != nil,
 		featureRedirect: slices.Contains(m.Features, featureRedirect),
+
+		featureRequiredOutputs: len(m.RequiredOutputs) > 0,
+		featureOutputFolders:   slices.Contains(m.Features, featureOutputFolders),
+		featureFolders:         slices.Contains(m.Features, featureFolders),
+		featureImports:         slices.ContainsFunc(inputs, func(in Input) bool { return in.Imported }),
 	}
 }
 

@@ -5,10 +5,8 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"maps"
 	"os"
 	"path"
-	"slices"
 	"strings"
 
 	"idlegrid/jobs"
@@ -135,109 +133,4 @@ func lastCause(err error) string {
 		err = e.Err
 	}
 	return err.Error()
-}
-
-// isGlob reports whether a path names files by pattern.
-func isGlob(p string) bool { return strings.ContainsAny(p, "*?[") }
-
-// escapeGlob returns the pattern that matches exactly name.
-func escapeGlob(name string) string {
-	return strings.NewReplacer("*", "[*]", "?", "[?]", "[", "[[]").Replace(name)
-}
-
-// glob returns the regular files that match, sorted, and at most a little over MaxInputs. * and ? stay
-// within a folder, ** is any number of folders. As in a shell, names that begin with a dot need a pattern
-// that does, and folders that match are passed over, as are folders of results under **, which are returned, too.
-func (d *folder) glob(pattern string) (files, results []string, err error) {
-	segments := strings.Split(pattern, "/")
-	if strings.Count(pattern, "**") > 1 {
-		return nil, nil, fault("has ** more than once", "")
-	}
-	for _, s := range segments {
-		if _, err := path.Match(s, ""); err != nil {
-			return nil, nil, fault("is no glob: "+err.Error(), "")
-		}
-	}
-	g := globber{fsys: d.root.FS(), found: make(map[string]bool)}
-	start := "."
-	for len(segments) > 1 && !isGlob(segments[0]) && d.isFolder(path.Join(start, segments[0])) {
-		start, segments = path.Join(start, segments[0]), segments[1:] // Saves listing the parents for each unit's folder.
-	}
-	if err := g.expand(start, segments); err != nil {
-		return nil, nil, unreadable(err)
-	}
-	return slices.Sorted(maps.Keys(g.found)), g.results, nil
-}
-
-type globber struct {
-	fsys    fs.FS
-	found   map[string]bool
-	results []string // folders that were passed over
-}
-
-// expand matches what is in dir against the segments of a pattern that are left.
-func (g *globber) expand(dir string, segments []string) error {
-	if len(g.found) > MaxInputs {
-		return nil
-	}
-	if segments[0] == "**" && len(segments) > 1 {
-		if err := g.expand(dir, segments[1:]); err != nil {
-			return err
-		}
-	}
-	entries, err := fs.ReadDir(g.fsys, dir)
-	if err != nil {
-		return err
-	}
-	for _, e := range entries {
-		if err := g.entry(path.Join(dir, e.Name()), e, segments); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (g *globber) entry(name string, e fs.DirEntry, segments []string) error {
-	pattern, rest := segments[0], segments[1:]
-	if strings.HasPrefix(e.Name(), ".") && !strings.HasPrefix(pattern, ".") {
-		return nil
-	}
-	if pattern == "**" && e.IsDir() { // Not through links: they may go round in circles.
-		if g.holdsResults(name) || (name == "units" || name == "combined") && g.holdsResults(".") {
-			g.results = append(g.results, name)
-			return nil
-		}
-		return g.expand(name, segments)
-	}
-	if ok, err := path.Match(pattern, e.Name()); err != nil || !ok {
-		return err
-	}
-	switch isDir := g.isDir(name, e); {
-	case isDir && len(rest) > 0 && pattern != "**":
-		return g.expand(name, rest)
-	case !isDir && len(rest) == 0:
-		g.found[name] = true
-	}
-	return nil
-}
-
-// holdsResults reports whether a folder is what gridctl writes results to. What an earlier run gave is no input of the next
-// unless it is named.
-func (g *globber) holdsResults(dir string) bool {
-	job, err := fs.Stat(g.fsys, path.Join(dir, "job.json"))
-	if err != nil || !job.Mode().IsRegular() {
-		return false
-	}
-	units, err := fs.Stat(g.fsys, path.Join(dir, "units"))
-	return err == nil && units.IsDir()
-}
-
-// isDir looks through a link. One that is broken or leads out is taken for a file, so that it is reported
-// when the files are checked.
-func (g *globber) isDir(name string, e fs.DirEntry) bool {
-	if e.Type()&fs.ModeSymlink == 0 {
-		return e.IsDir()
-	}
-	info, err := fs.Stat(g.fsys, name)
-	return err == nil && info.IsDir()
 }

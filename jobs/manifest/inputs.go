@@ -45,6 +45,8 @@ type Input struct {
 	Blob       jobs.Blob
 	Role       Role
 	Executable bool
+	// Imported marks a module that was found by reading the job's script. It does not affect the units' seeds.
+	Imported bool
 }
 
 // IsUserFile reports whether the entry is a file from the job's folder.
@@ -60,7 +62,9 @@ func EncodeInputs(inputs []Input) ([]byte, error) {
 	}
 	var p gridv1.InputList
 	for _, in := range sorted {
-		p.Inputs = append(p.Inputs, &gridv1.Input{Path: in.Path, Blob: blobToProto(in.Blob), Role: gridv1.InputRole(in.Role), Executable: in.Executable})
+		p.Inputs = append(p.Inputs, &gridv1.Input{
+			Path: in.Path, Blob: blobToProto(in.Blob), Role: gridv1.InputRole(in.Role), Executable: in.Executable, Imported: in.Imported,
+		})
 	}
 	b, err := marshal(&p)
 	if err != nil {
@@ -89,7 +93,7 @@ func DecodeInputs(b []byte) ([]Input, error) {
 	}
 	var inputs []Input
 	for _, in := range p.GetInputs() {
-		next := Input{Path: in.GetPath(), Role: Role(in.GetRole()), Executable: in.GetExecutable()}
+		next := Input{Path: in.GetPath(), Role: Role(in.GetRole()), Executable: in.GetExecutable(), Imported: in.GetImported()}
 		if err := blobFromProto(&next.Blob, in.GetBlob()); err != nil {
 			return nil, jobs.Errorf(jobs.Invalid, "input %q: %w", yamlfile.Clip(in.GetPath()), err)
 		}

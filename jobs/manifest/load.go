@@ -37,6 +37,8 @@ type Spec struct {
 	Table *Table
 	// UnitInputs are the files that only some units see, sorted.
 	UnitInputs []string
+	// Imports are those of Inputs that job.yaml does not name, but that its scripts import; sorted.
+	Imports []string
 	// Notes describe decisions that the submitter should know of, such as a skipped title row.
 	Notes []string
 
@@ -129,6 +131,10 @@ type loader struct {
 
 	readWorkbook WorkbookReader    // may be nil
 	origins      map[string]origin // by column
+
+	emptyFolders []emptyFolder // that inputs names
+	scriptText   string        // of the scripts that the job runs or imports
+	skipped      []skippedFiles
 }
 
 // Keys returns the top-level keys of a job.yaml.
@@ -136,7 +142,7 @@ func Keys() []string {
 	return []string{
 		"name", "command", "program", "args", "env", "stdin", "inputs", "outputs", "units", "seed", "packages", "environment",
 		"wheels", "platforms", "cores", "memory", "timeout", "retries", "checkpoint", "success_codes", "bundle", "keep", "combine",
-		"priority", "max_failures", "copies",
+		"priority", "max_failures", "copies", "required_outputs", "folders",
 	}
 }
 
@@ -153,7 +159,7 @@ func (l *loader) job(top yamlfile.Field) {
 	l.programOrCommand(f)
 	j.Env = l.env(f["env"])
 	l.spec.Stdin = l.stdin(f["stdin"])
-	j.Outputs = l.outputs(f["outputs"])
+	j.Outputs, j.RequiredOutputs = l.outputs(f["outputs"]), l.outputs(f["required_outputs"])
 	j.Seed = l.optionalNumber(f["seed"], 0, 1, math.MaxUint64)
 	j.Units = l.units(f["units"])
 	if l.checkTemplates() {
@@ -173,6 +179,8 @@ func (l *loader) job(top yamlfile.Field) {
 	j.Copies = l.copies(f["copies"])
 	l.platforms(f)
 	l.packages(f)
+	l.imports()
+	l.folders(f["folders"])
 	l.listFiles(f["units"])
 	l.size(f)
 }

@@ -3,11 +3,9 @@ package manifest
 import (
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 
-	"github.com/bmatcuk/doublestar/v4"
 	"github.com/goccy/go-yaml/ast"
 
 	"idlegrid/jobs"
@@ -114,7 +112,7 @@ func (l *loader) inputs(f yamlfile.Field) {
 			l.unitInput(pathTemplate{template: template{item, pattern}})
 			continue
 		}
-		for _, name := range l.match(item, pattern) {
+		for _, name := range l.matchShared(item, pattern) {
 			if first, seen := l.shared[name]; seen {
 				l.Wrong(item, fmt.Sprintf("gives %q, which %s gives already", yamlfile.Clip(name), first), "name each file once")
 				break
@@ -147,25 +145,6 @@ func (l *loader) oneOrMany(f yamlfile.Field) []yamlfile.Field {
 	return items
 }
 
-func (l *loader) outputs(f yamlfile.Field) (globs []string) {
-	for _, item := range l.oneOrMany(f) {
-		text, ok := l.Text(item)
-		if !ok {
-			continue
-		}
-		glob, err := cleanPath(strings.TrimPrefix(text, "/out/"))
-		switch {
-		case strings.Contains(text, "${"):
-			l.Wrong(item, "has a placeholder, which outputs does not support", "write * in its place: each unit has its own folder")
-		case err != nil || !doublestar.ValidatePattern(glob):
-			l.Wrong(item, fmt.Sprintf("%q is not a glob relative to the working directory", yamlfile.Clip(text)), `write outputs: ["*.csv", "plots/**"]`)
-		default:
-			globs = append(globs, glob)
-		}
-	}
-	return globs
-}
-
 // listFiles moves the collected files and the unit table into the Spec.
 func (l *loader) listFiles(units yamlfile.Field) {
 	s := l.spec
@@ -183,40 +162,9 @@ func (l *loader) listFiles(units yamlfile.Field) {
 			l.Wrong(units, err.Error(), "move large values into input files, or split the job")
 		}
 	}
+	l.reportSkipped()
 	l.noteForeignPlaceholders()
 	if s.Job.IsNative() {
 		l.noteUnlistedFiles()
 	}
-}
-
-// match returns the files that one entry names, all of them regular. A folder names all files below it.
-func (l *loader) match(item yamlfile.Field, pattern string) []string {
-	names := []string{pattern}
-	if l.dir.isFolder(pattern) {
-		pattern = path.Join(escapeGlob(pattern), "**")
-	}
-	if isGlob(pattern) && l.dir.check(pattern) != nil { // a file may have that very name, such as data[1].csv
-		var results []string
-		var err error
-		if names, results, err = l.dir.glob(pattern); err != nil {
-			l.fault(item, pattern, err)
-			return nil
-		}
-		l.spec.Results = append(l.spec.Results, results...)
-		if len(names) == 0 {
-			hint := "* does not look into folders, ** does"
-			if len(results) > 0 {
-				hint = fmt.Sprintf("%s holds results of gridctl, which ** passes over: name it", results[0])
-			}
-			l.Wrong(item, fmt.Sprintf("%q matches no file", yamlfile.Clip(pattern)), hint)
-			return nil
-		}
-	}
-	for _, name := range names {
-		if err := l.checkFile(name); err != nil {
-			l.fault(item, name, err)
-			return nil
-		}
-	}
-	return names
 }

@@ -46,7 +46,7 @@ type Manifest struct {
 
 	First     uint64   // the value of ${unit} in unit 0
 	Seed      uint64   // selects a batch of random numbers
-	Outputs   []string // globs that narrow the result files; empty: all new files
+	Outputs   []string // globs and folders that narrow the result files; empty: all new files
 	Cores     uint32   // native only; see UnitCores
 	Platforms []string // where native commands run, by conda's names
 	Rerun     *Rerun   // nil unless the job reruns units of another
@@ -56,6 +56,10 @@ type Manifest struct {
 	MaxFailures int64
 	// Copies limits the extra runs of a late unit: 1 to MaxCopies, or NoCopies. 0 is the default, MaxCopies.
 	Copies int32
+	// RequiredOutputs select result files as Outputs do. A unit fails unless each of them matches a file.
+	RequiredOutputs []string
+	// Folders exist in the working directory of a native unit, even if no input is in them.
+	Folders []string
 }
 
 // MaxRuns returns how many agents a steward may set to run one unit at the same time.

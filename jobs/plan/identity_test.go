@@ -32,3 +32,27 @@ func TestAddingWindowsKeepsTheSeeds(t *testing.T) {
 		t.Error("the packages of a job for Windows alone do not count")
 	}
 }
+
+func TestImportedModulesKeepTheSeeds(t *testing.T) {
+	identity := func(inputs ...manifest.Input) jobs.Digest {
+		blob := jobs.Blob{Digest: jobs.DigestOf([]byte("a")), Size: 1}
+		c := Contents{Manifest: &manifest.Manifest{Runtime: manifest.RuntimeNative, Program: blob, MinVersion: 1, SuccessCodes: []uint32{0}}}
+		for _, in := range inputs {
+			in.Blob = blob
+			c.Inputs = append(c.Inputs, in)
+		}
+		list, err := manifest.EncodeInputs(c.Inputs)
+		if len(inputs) > 0 {
+			c.Manifest.Inputs = jobs.Blob{Digest: jobs.DigestOf(list), Size: int64(len(list))}
+		}
+		digest, identityErr := c.identity()
+		if err != nil || identityErr != nil {
+			t.Fatal(err, identityErr)
+		}
+		return digest
+	}
+	script, module := manifest.Input{Path: "fit.py"}, manifest.Input{Path: "helpers.py", Imported: true}
+	if identity(script, module) != identity(script) || identity(module) != identity() || identity(script) == identity() {
+		t.Error("only the inputs that job.yaml names should count")
+	}
+}

@@ -25,6 +25,7 @@ import (
 
 // localJob is a job that is run on this machine alone.
 type localJob struct {
+	spec     *manifest.Spec
 	manifest *manifest.Manifest
 	staged   *stage.Job
 	fetch    stage.Fetch
@@ -32,7 +33,7 @@ type localJob struct {
 }
 
 func newLocalJob(ctx context.Context, job *loadedJob) (j *localJob, err error) {
-	j = &localJob{manifest: job.build.Manifest, fetch: localFetch(job.build), files: job.build.Files}
+	j = &localJob{spec: job.spec, manifest: job.build.Manifest, fetch: localFetch(job.build), files: job.build.Files}
 	if j.staged, err = stage.Load(ctx, job.plan, j.fetch); err != nil {
 		return nil, err
 	}
@@ -50,10 +51,16 @@ func localFetch(build *manifest.Build) stage.Fetch {
 
 // resultsID identifies everything that the contents of a results folder depend on.
 func (j *localJob) resultsID() jobs.Digest {
-	if first := j.manifest.First; first != 0 {
-		return manifest.Seed(j.staged.Plan.Identity, first)
+	id := j.staged.Plan.Identity
+	for _, in := range j.staged.Plan.Inputs {
+		if in.Imported {
+			id = jobs.DigestOf(fmt.Appendf(id[:], "%s\x00%s", in.Path, in.Blob.Digest))
+		}
 	}
-	return j.staged.Plan.Identity
+	if first := j.manifest.First; first != 0 {
+		return manifest.Seed(id, first)
+	}
+	return id
 }
 
 // preparation describes the work before the first unit.

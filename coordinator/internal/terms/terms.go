@@ -68,7 +68,11 @@ func Options(m *manifest.Manifest, inputs []manifest.Input) (rows [][]string) {
 		}
 	}
 	packages, size := 0, int64(0)
+	var imports []string
 	for _, in := range inputs {
+		if in.Imported {
+			imports = append(imports, in.Path)
+		}
 		if in.Role == manifest.RolePackage {
 			packages, size = packages+1, size+in.Blob.Size
 		}
@@ -77,6 +81,9 @@ func Options(m *manifest.Manifest, inputs []manifest.Input) (rows [][]string) {
 	add(len(m.Platforms) > 0, "platforms", strings.Join(m.Platforms, ", "))
 	add(m.Cores > 1, "cores", fmt.Sprint(m.Cores, " a unit"))
 	add(len(m.Outputs) > 0, "outputs", Words(m.Outputs))
+	add(len(m.RequiredOutputs) > 0, "required outputs", Words(m.RequiredOutputs))
+	add(len(imports) > 0, "imports", Words(imports))
+	add(len(m.Folders) > 0, "folders", Words(m.Folders))
 	add(m.First > 0, "first", m.First)
 	add(m.Seed > 0, "seed", m.Seed)
 	add(m.Priority != 0, "priority", m.Priority)

@@ -146,8 +146,10 @@ type ExecutorLoad struct {
 	Sandbox *ExecutorSandbox `protobuf:"bytes,10,opt,name=sandbox,proto3" json:"sandbox,omitempty"`
 	// Like ExecutorFile.checksums, for stdin.
 	StdinChecksums []byte `protobuf:"bytes,11,opt,name=stdin_checksums,json=stdinChecksums,proto3" json:"stdin_checksums,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Like outputs, but a unit fails unless each of them selects a file.
+	RequiredOutputs []string `protobuf:"bytes,12,rep,name=required_outputs,json=requiredOutputs,proto3" json:"required_outputs,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ExecutorLoad) Reset() {
@@ -253,6 +255,13 @@ func (x *ExecutorLoad) GetSandbox() *ExecutorSandbox {
 func (x *ExecutorLoad) GetStdinChecksums() []byte {
 	if x != nil {
 		return x.StdinChecksums
+	}
+	return nil
+}
+
+func (x *ExecutorLoad) GetRequiredOutputs() []string {
+	if x != nil {
+		return x.RequiredOutputs
 	}
 	return nil
 }
@@ -1089,8 +1098,12 @@ type ExecutorDone struct {
 	ScratchUsedBytes int64 `protobuf:"varint,12,opt,name=scratch_used_bytes,json=scratchUsedBytes,proto3" json:"scratch_used_bytes,omitempty"`
 	// With disk_full: the bytes that were available to the unit when it started.
 	ScratchAvailableBytes int64 `protobuf:"varint,13,opt,name=scratch_available_bytes,json=scratchAvailableBytes,proto3" json:"scratch_available_bytes,omitempty"`
-	unknownFields         protoimpl.UnknownFields
-	sizeCache             protoimpl.SizeCache
+	// Describes files that the submitter probably expects, but that are not in the result.
+	Omission string `protobuf:"bytes,14,opt,name=omission,proto3" json:"omission,omitempty"`
+	// Why the unit fails even if its exit code is a success: it lacks a required output.
+	MissingOutput string `protobuf:"bytes,15,opt,name=missing_output,json=missingOutput,proto3" json:"missing_output,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ExecutorDone) Reset() {
@@ -1212,6 +1225,20 @@ func (x *ExecutorDone) GetScratchAvailableBytes() int64 {
 		return x.ScratchAvailableBytes
 	}
 	return 0
+}
+
+func (x *ExecutorDone) GetOmission() string {
+	if x != nil {
+		return x.Omission
+	}
+	return ""
+}
+
+func (x *ExecutorDone) GetMissingOutput() string {
+	if x != nil {
+		return x.MissingOutput
+	}
+	return ""
 }
 
 // ExecutorState is how a file of a checkpoint begins: all of a unit's state but what its sections hold.
@@ -1468,7 +1495,7 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\x04load\x18\x01 \x01(\v2\x15.grid.v1.ExecutorLoadH\x00R\x04load\x12(\n" +
 	"\x03run\x18\x02 \x01(\v2\x14.grid.v1.ExecutorRunH\x00R\x03run\x12+\n" +
 	"\x04save\x18\x03 \x01(\v2\x15.grid.v1.ExecutorSaveH\x00R\x04saveB\t\n" +
-	"\arequest\"\x89\x03\n" +
+	"\arequest\"\xb4\x03\n" +
 	"\fExecutorLoad\x12\x18\n" +
 	"\aprogram\x18\x01 \x01(\tR\aprogram\x12\x16\n" +
 	"\x06digest\x18\b \x01(\fR\x06digest\x12\x14\n" +
@@ -1481,7 +1508,8 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\aoutputs\x18\t \x03(\tR\aoutputs\x122\n" +
 	"\asandbox\x18\n" +
 	" \x01(\v2\x18.grid.v1.ExecutorSandboxR\asandbox\x12'\n" +
-	"\x0fstdin_checksums\x18\v \x01(\fR\x0estdinChecksums\"\xbc\x01\n" +
+	"\x0fstdin_checksums\x18\v \x01(\fR\x0estdinChecksums\x12)\n" +
+	"\x10required_outputs\x18\f \x03(\tR\x0frequiredOutputs\"\xbc\x01\n" +
 	"\x0fExecutorSandbox\x12\x16\n" +
 	"\x06folder\x18\x01 \x01(\tR\x06folder\x12 \n" +
 	"\venvironment\x18\x02 \x01(\tR\venvironment\x12\x18\n" +
@@ -1542,7 +1570,7 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\x05whole\x18\x02 \x01(\bR\x05whole\x12\x12\n" +
 	"\x04data\x18\x03 \x01(\fR\x04data\x12\x12\n" +
 	"\x04last\x18\x04 \x01(\bR\x04last\x12\x15\n" +
-	"\x06cpu_us\x18\x05 \x01(\x04R\x05cpuUs\"\xb7\x03\n" +
+	"\x06cpu_us\x18\x05 \x01(\x04R\x05cpuUs\"\xfa\x03\n" +
 	"\fExecutorDone\x12\x1b\n" +
 	"\texit_code\x18\x01 \x01(\rR\bexitCode\x12*\n" +
 	"\afailure\x18\x02 \x01(\v2\x10.grid.v1.FailureR\afailure\x12.\n" +
@@ -1557,7 +1585,9 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	" \x01(\bR\bdiskFull\x12\x14\n" +
 	"\x05spent\x18\v \x01(\bR\x05spent\x12,\n" +
 	"\x12scratch_used_bytes\x18\f \x01(\x03R\x10scratchUsedBytes\x126\n" +
-	"\x17scratch_available_bytes\x18\r \x01(\x03R\x15scratchAvailableBytes\"\xeb\x03\n" +
+	"\x17scratch_available_bytes\x18\r \x01(\x03R\x15scratchAvailableBytes\x12\x1a\n" +
+	"\bomission\x18\x0e \x01(\tR\bomission\x12%\n" +
+	"\x0emissing_output\x18\x0f \x01(\tR\rmissingOutput\"\xeb\x03\n" +
 	"\rExecutorState\x12\x12\n" +
 	"\x04unit\x18\x01 \x01(\fR\x04unit\x12\x12\n" +
 	"\x04base\x18\x02 \x01(\fR\x04base\x12\x18\n" +

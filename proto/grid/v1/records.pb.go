@@ -416,7 +416,11 @@ type Manifest struct {
 	// The job is held when this many units have failed. Absent or -1: never. -2: when its first units all fail.
 	MaxFailures int64 `protobuf:"zigzag64,30,opt,name=max_failures,json=maxFailures,proto3" json:"max_failures,omitempty"`
 	// The most extra runs of a late unit. Absent: two. -1: none.
-	Copies        int32 `protobuf:"zigzag32,31,opt,name=copies,proto3" json:"copies,omitempty"`
+	Copies int32 `protobuf:"zigzag32,31,opt,name=copies,proto3" json:"copies,omitempty"`
+	// Like outputs, but a unit fails unless each of them selects a file. Feature "required-outputs".
+	RequiredOutputs []string `protobuf:"bytes,32,rep,name=required_outputs,json=requiredOutputs,proto3" json:"required_outputs,omitempty"`
+	// Folders that exist in a native unit's working directory without any input. Feature "folders", if the job refers to one.
+	Folders       []string `protobuf:"bytes,33,rep,name=folders,proto3" json:"folders,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -668,6 +672,20 @@ func (x *Manifest) GetCopies() int32 {
 	return 0
 }
 
+func (x *Manifest) GetRequiredOutputs() []string {
+	if x != nil {
+		return x.RequiredOutputs
+	}
+	return nil
+}
+
+func (x *Manifest) GetFolders() []string {
+	if x != nil {
+		return x.Folders
+	}
+	return nil
+}
+
 type EnvVar struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -832,8 +850,10 @@ type Input struct {
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
 	Blob *Blob  `protobuf:"bytes,2,opt,name=blob,proto3" json:"blob,omitempty"`
 	// Any role but the default needs the feature "roles".
-	Role          InputRole `protobuf:"varint,3,opt,name=role,proto3,enum=grid.v1.InputRole" json:"role,omitempty"`
-	Executable    bool      `protobuf:"varint,4,opt,name=executable,proto3" json:"executable,omitempty"`
+	Role       InputRole `protobuf:"varint,3,opt,name=role,proto3,enum=grid.v1.InputRole" json:"role,omitempty"`
+	Executable bool      `protobuf:"varint,4,opt,name=executable,proto3" json:"executable,omitempty"`
+	// A module that the job's script imports, and that job.yaml does not name. It does not affect the seeds. Feature "imports".
+	Imported      bool `protobuf:"varint,5,opt,name=imported,proto3" json:"imported,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -892,6 +912,13 @@ func (x *Input) GetRole() InputRole {
 func (x *Input) GetExecutable() bool {
 	if x != nil {
 		return x.Executable
+	}
+	return false
+}
+
+func (x *Input) GetImported() bool {
+	if x != nil {
+		return x.Imported
 	}
 	return false
 }
@@ -2252,7 +2279,7 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\fcertificates\x18\x01 \x03(\fR\fcertificates\"2\n" +
 	"\x04Blob\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x12\n" +
-	"\x04size\x18\x02 \x01(\x03R\x04size\"\xae\a\n" +
+	"\x04size\x18\x02 \x01(\x03R\x04size\"\xf3\a\n" +
 	"\bManifest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tsubmitter\x18\x02 \x01(\fR\tsubmitter\x12\x18\n" +
@@ -2287,7 +2314,9 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\x05rerun\x18\x1c \x01(\v2\x0e.grid.v1.RerunR\x05rerun\x12\x1a\n" +
 	"\bpriority\x18\x1d \x01(\x11R\bpriority\x12!\n" +
 	"\fmax_failures\x18\x1e \x01(\x12R\vmaxFailures\x12\x16\n" +
-	"\x06copies\x18\x1f \x01(\x11R\x06copies\"2\n" +
+	"\x06copies\x18\x1f \x01(\x11R\x06copies\x12)\n" +
+	"\x10required_outputs\x18  \x03(\tR\x0frequiredOutputs\x12\x18\n" +
+	"\afolders\x18! \x03(\tR\afolders\"2\n" +
 	"\x06EnvVar\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\"^\n" +
@@ -2296,14 +2325,15 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\x04args\x18\x02 \x03(\tR\x04args\x12\x16\n" +
 	"\x06native\x18\x03 \x01(\bR\x06native\"3\n" +
 	"\tInputList\x12&\n" +
-	"\x06inputs\x18\x01 \x03(\v2\x0e.grid.v1.InputR\x06inputs\"\x86\x01\n" +
+	"\x06inputs\x18\x01 \x03(\v2\x0e.grid.v1.InputR\x06inputs\"\xa2\x01\n" +
 	"\x05Input\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12!\n" +
 	"\x04blob\x18\x02 \x01(\v2\r.grid.v1.BlobR\x04blob\x12&\n" +
 	"\x04role\x18\x03 \x01(\x0e2\x12.grid.v1.InputRoleR\x04role\x12\x1e\n" +
 	"\n" +
 	"executable\x18\x04 \x01(\bR\n" +
-	"executable\"\xae\x01\n" +
+	"executable\x12\x1a\n" +
+	"\bimported\x18\x05 \x01(\bR\bimported\"\xae\x01\n" +
 	"\tUnitTable\x12-\n" +
 	"\acolumns\x18\x01 \x03(\v2\x13.grid.v1.UnitColumnR\acolumns\x12\x18\n" +
 	"\aproduct\x18\x02 \x01(\bR\aproduct\x12\x16\n" +

@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"idlegrid/agent/executor/internal/guestfs"
+	"idlegrid/agent/executor/internal/outputs"
 	"idlegrid/agent/executor/internal/wire"
 	gridv1 "idlegrid/proto/grid/v1"
 
-	"github.com/bmatcuk/doublestar/v4"
 	"github.com/tetratelabs/wazero"
 	experimentalsys "github.com/tetratelabs/wazero/experimental/sys"
 	"github.com/tetratelabs/wazero/experimental/sysfs"
@@ -66,16 +66,27 @@ func (g *guest) checkpointedFiles() []*guestfs.Out {
 	return []*guestfs.Out{g.out, g.work, g.tmp}
 }
 
-// isResult reports whether the job's output globs select a file.
-func (p *program) isResult(name string) bool {
-	return len(p.outputs) == 0 || slices.ContainsFunc(p.outputs, func(glob string) bool { return doublestar.MatchUnvalidated(glob, name) })
+// selectResults applies the job's outputs to the guest's files.
+func (g *guest) selectResults() *outputs.Selection {
+	s := outputs.New(g.program.load)
+	for _, n := range slices.Concat(g.out.Nodes(), g.work.Nodes()) {
+		if !n.Dir {
+			s.Add(n.Path)
+		}
+	}
+	for _, n := range g.tmp.Nodes() {
+		if s.IsEmpty() && !n.Dir && !outputs.IsScratch(n.Path) {
+			s.AddTemporary("/tmp/" + n.Path)
+		}
+	}
+	return s
 }
 
 // checkResultPaths returns an error if the results of /out and of the working directory cannot share one folder.
-func (g *guest) checkResultPaths() error {
+func (g *guest) checkResultPaths(results *outputs.Selection) error {
 	isFile := map[string]bool{} // false for the parents of results
 	for _, n := range slices.Concat(g.out.Nodes(), g.work.Nodes()) {
-		if n.Dir || !g.program.isResult(n.Path) {
+		if n.Dir || !results.Selects(n.Path) {
 			continue
 		}
 		for name := n.Path; name != "."; name = path.Dir(name) {
@@ -88,9 +99,9 @@ func (g *guest) checkResultPaths() error {
 	return nil
 }
 
-func (g *guest) sendResults(out *wire.Writer) error {
+func (g *guest) sendResults(results *outputs.Selection, out *wire.Writer) error {
 	send := func(name string, piece []byte) error {
-		if !g.program.isResult(name) {
+		if !results.Selects(name) {
 			return nil
 		}
 		return out.Send(&gridv1.ExecutorReply{Reply: &gridv1.ExecutorReply_File{File: &gridv1.OutFile{Path: name, Data: piece}}})

@@ -7,6 +7,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"sync/atomic"
 
 	"idlegrid/agent/executor/internal/guestfs"
@@ -32,7 +33,7 @@ type program struct {
 	chunks  guestfs.Chunks
 	limits  *gridv1.ExecutorLimits
 	stdin   stdinSource
-	outputs []string // globs that select result files
+	load    *gridv1.ExecutorLoad
 	layout  layout
 	digest  jobs.Digest
 	exposed exposed
@@ -71,8 +72,8 @@ func load(ctx context.Context, l *gridv1.ExecutorLoad) (*program, error) {
 	if ToolchainOf(wasm).Go {
 		p.layout = workFirst
 	}
-	p.outputs = l.GetOutputs()
-	for _, glob := range p.outputs {
+	p.load = l
+	for _, glob := range slices.Concat(l.GetOutputs(), l.GetRequiredOutputs()) {
 		if !doublestar.ValidatePattern(glob) {
 			return nil, fmt.Errorf("outputs: %q is not a valid pattern", glob)
 		}

@@ -79,11 +79,13 @@ func (p *program) run(ctx context.Context, r *gridv1.ExecutorRun, out *wire.Writ
 		return nil, err
 	}
 	done := g.judge(ending)
-	if err := g.checkResultPaths(); err != nil {
+	results := g.selectResults()
+	if err := g.checkResultPaths(results); err != nil {
 		done.Failure = cmp.Or(done.GetFailure(), failure(gridv1.FailureKind_FAILURE_KIND_EXIT, err.Error()))
 		return done, nil
 	}
-	return done, g.sendResults(out)
+	results.Report(done)
+	return done, g.sendResults(results, out)
 }
 
 func (p *program) newGuest(tree *guestfs.Tree, out *wire.Writer) *guest {

@@ -10,9 +10,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
-	"github.com/bmatcuk/doublestar/v4"
-
+	"idlegrid/agent/executor/internal/outputs"
 	"idlegrid/agent/executor/internal/wire"
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
@@ -21,49 +21,63 @@ import (
 
 // results collects the result files of a unit. No process of the unit may be alive, so the files cannot change.
 type results struct {
-	globs   []string
-	limits  *gridv1.ExecutorLimits
-	sources map[string]string // by the path in the result
-	bytes   int64
-	skipped []string // selected paths that are symbolic links
+	selection *outputs.Selection
+	limits    *gridv1.ExecutorLimits
+	sources   map[string]string // by the path in the result
+	bytes     int64
 }
 
 // collect adds the selected regular files below dir. If inputs names a folder, unchanged copies of its files are left out.
 func (r *results) collect(dir, inputs string) error {
 	return filepath.WalkDir(dir, func(source string, e fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
+		if err != nil || e.IsDir() {
 			return err
-		case e.IsDir() && e.Name() == "__pycache__":
-			return fs.SkipDir
-		case e.IsDir():
-			return nil
 		}
 		name := filepath.ToSlash(source[len(dir)+1:])
-		if !r.selects(name) {
-			return nil
+		switch {
+		case strings.Contains("/"+name, "/__pycache__/"):
+		case e.Type() == fs.ModeSymlink:
+			r.selection.AddLink(name)
+		case e.Type().IsRegular():
+			return r.collectFile(name, source, inputs)
 		}
-		if e.Type() == fs.ModeSymlink {
-			r.skipped = append(r.skipped, name)
-		}
-		if !e.Type().IsRegular() {
-			return nil
-		}
-		info, err := e.Info()
-		if err != nil {
-			return err
-		}
-		if inputs != "" {
-			if same, err := isCopyOf(source, info.Size(), filepath.Join(inputs, name)); same || err != nil {
-				return err
-			}
-		}
-		return r.add(name, source, info.Size())
+		return nil
 	})
 }
 
-func (r *results) selects(name string) bool {
-	return len(r.globs) == 0 || slices.ContainsFunc(r.globs, func(glob string) bool { return doublestar.MatchUnvalidated(glob, name) })
+func (r *results) collectFile(name, source, inputs string) error {
+	info, err := os.Lstat(source)
+	if err != nil {
+		return err
+	}
+	if inputs != "" {
+		if same, err := isCopyOf(source, info.Size(), filepath.Join(inputs, name)); same || err != nil {
+			r.selection.AddUnchanged(name)
+			return err
+		}
+	}
+	if !r.selection.Add(name) {
+		return nil
+	}
+	return r.add(name, source, info.Size())
+}
+
+// findStrays looks for results that a unit without any has left in a temporary folder, which it knows by the given name.
+func (r *results) findStrays(dir, name string) {
+	if !r.selection.IsEmpty() {
+		return
+	}
+	// The callback ignores errors, because an unreadable temporary folder must not fail the unit.
+	_ = fs.WalkDir(os.DirFS(dir), ".", func(path string, e fs.DirEntry, err error) error {
+		switch {
+		case err != nil || path == ".":
+		case outputs.IsScratch(e.Name()) && e.IsDir():
+			return fs.SkipDir
+		case !outputs.IsScratch(e.Name()) && e.Type().IsRegular():
+			r.selection.AddTemporary(name + "/" + path)
+		}
+		return nil
+	})
 }
 
 func (r *results) add(name, source string, size int64) error {

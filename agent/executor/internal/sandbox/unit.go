@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"idlegrid/agent/executor/internal/child"
+	"idlegrid/agent/executor/internal/outputs"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -99,17 +100,12 @@ func (u *unit) runToEnd() error {
 }
 
 func (u *unit) sendResults() error {
-	r := results{globs: u.load.GetOutputs(), limits: u.load.GetLimits(), sources: map[string]string{}}
+	r := results{selection: outputs.New(u.load), limits: u.load.GetLimits(), sources: map[string]string{}}
 	if err := cmp.Or(u.workspace.collect(&r), r.check()); err != nil {
 		u.fail(exitFailure(err))
 		return nil
 	}
-	if n := len(r.skipped); n > 0 {
-		note := fmt.Appendf(nil, "[symbolic links are not results: left out %d, the first is %q]\n", n, r.skipped[0])
-		if err := u.sendStderr(note); err != nil {
-			return err
-		}
-	}
+	r.selection.Report(u.done)
 	return r.send(u.out, u.buf)
 }
 

@@ -87,10 +87,15 @@ func (w *workspace) reset() error {
 
 // collect finds the unit's result files.
 func (w *workspace) collect(r *results) error {
-	if w.changes.untouched() && w.out.untouched() {
-		return nil
+	if !w.changes.untouched() || !w.out.untouched() {
+		if err := cmp.Or(r.collect(changesDir, InputDir), r.collect(OutputDir, "")); err != nil {
+			return err
+		}
 	}
-	return cmp.Or(r.collect(changesDir, InputDir), r.collect(OutputDir, ""))
+	if !w.temp.untouched() {
+		r.findStrays(TempDir, TempDir)
+	}
+	return nil
 }
 
 // folder is a folder that stays open, so that it is cheap to check after every unit.

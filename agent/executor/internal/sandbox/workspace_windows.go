@@ -61,7 +61,13 @@ func (w *workspace) collect(r *results) error {
 	if err := w.checkFolders(); err != nil {
 		return err
 	}
-	return r.collect(string(w.work), w.inputs)
+	if err := r.collect(string(w.work), w.inputs); err != nil {
+		return err
+	}
+	if info, err := os.Lstat(string(w.temp)); err == nil && info.Mode().Type() == fs.ModeDir { // A junction could lead anywhere.
+		r.findStrays(string(w.temp), "%USERPROFILE%")
+	}
+	return nil
 }
 
 // errDiskFull is the system's error for a full disk.

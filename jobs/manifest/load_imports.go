@@ -1,0 +1,67 @@
+package manifest
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"idlegrid/jobs/internal/imports"
+)
+
+// maxScript is how much of a script is searched for imports and for the names of folders.
+const maxScript = 4 << 20
+
+// imports adds the local modules that the job's commands load.
+func (l *loader) imports() {
+	j := &l.spec.Job
+	if len(l.Problems) > 0 {
+		return
+	}
+	var commands [][]string
+	if j.IsNative() {
+		args, _ := l.table.Values(j.First, 0).Command(j)
+		commands = append(commands, args)
+	}
+	if j.Combine != nil && j.Combine.Native {
+		commands = append(commands, j.Combine.Args)
+	}
+	var text strings.Builder
+	project := imports.Project{
+		IsFile: func(name string) bool { return l.dir.check(name) == nil },
+		Read: func(name string) []byte {
+			source, err := l.dir.head(name, maxScript)
+			if err != nil {
+				l.note("%s %v, so the modules that it imports are not sent", name, err)
+			}
+			text.Write(source)
+			return source
+		},
+	}
+	for _, words := range commands {
+		for _, name := range project.LoadedBy(words, scriptOf(words)) {
+			if l.shared[name] != "" || l.perUnit[name] {
+				continue
+			}
+			if err := l.checkFile(name); err != nil {
+				l.note("the imported module %s %v, so it is not sent", name, err)
+				continue
+			}
+			l.shared[name], l.spec.Imports = "an import", append(l.spec.Imports, name)
+		}
+	}
+	slices.Sort(l.spec.Imports)
+	l.scriptText = text.String()
+	l.withinFileLimit(l.top)
+}
+
+// scriptOf returns the script that a command line starts, or "".
+func scriptOf(words []string) string {
+	script := words[0]
+	if isInterpreter(script) {
+		script = interpretedScript(words)
+	}
+	if script == "" || path.IsAbs(script) {
+		return ""
+	}
+	return path.Clean(script)
+}

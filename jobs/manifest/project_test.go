@@ -1,0 +1,99 @@
+package manifest
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+	"time"
+
+	"idlegrid/jobs"
+)
+
+// loadProject reads a job in a small project, whose script fit.py has the given text.
+func loadProject(t *testing.T, script, keys string) (*Spec, error) {
+	t.Helper()
+	dir, empty := t.TempDir(), &fstest.MapFile{Mode: os.ModeDir}
+	err := os.CopyFS(dir, fstest.MapFS{
+		"fit.py": {Data: []byte(script)}, "helpers.py": {}, "figures": empty, "logs/.gitkeep": {}, "out/tables": empty,
+		"data/a.csv": {}, "data/B.TXT": {}, "data/.secret": {}, "data/.DS_Store": {}, "data/2020/c.tsv": {}, "more/b.csv": {},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Symlink("../more", filepath.Join(dir, "data", "link")); err != nil {
+		t.Skip("no symbolic links here:", err)
+	}
+	return Read(strings.NewReader("name: a\nunits: 1\ncommand: python fit.py\n"+keys), "job.yaml", dir, nil)
+}
+
+func TestProjectFoldersImportsAndFeatures(t *testing.T) {
+	for name, c := range map[string]struct{ script, keys, folders, imports, features string }{
+		"beside empty folders":   {folders: "figures logs"},
+		"the script uses one":    {script: "save('figures/a.png')", folders: "figures logs", features: "folders"},
+		"a deeper one":           {script: "save('out/tables/a')", folders: "figures logs out/tables", features: "folders"},
+		"an input":               {keys: "inputs: out", folders: "figures logs out/tables", features: "folders"},
+		"named":                  {keys: "folders: [more, new/a]", folders: "figures logs more new/a", features: "folders"},
+		"an import":              {script: "import helpers", folders: "figures logs", imports: "helpers.py", features: "imports"},
+		"an import in inputs":    {script: "import helpers", keys: "inputs: helpers.py", folders: "figures logs"},
+		"outputs that are files": {keys: `outputs: [a.csv, "run*"]`, folders: "figures logs", features: "outputs"},
+		"a folder in outputs":    {keys: "outputs: [results]", folders: "figures logs", features: "output-folders outputs"},
+		"required outputs":       {keys: "required_outputs: a.csv", folders: "figures logs", features: "required-outputs"},
+	} {
+		spec, err := loadProject(t, c.script, c.keys)
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		build, err := spec.Build(jobs.KeyID{1}, time.Now())
+		if err != nil {
+			t.Fatal(err)
+		}
+		m, err := Decode(build.Payload)
+		if err != nil || m.Supported() != nil {
+			t.Fatal(err, m.Supported())
+		}
+		got := []string{strings.Join(m.Folders, " "), strings.Join(spec.Imports, " "), strings.Join(m.Features, " ")}
+		if !slices.Equal(got, []string{c.folders, c.imports, c.features}) {
+			t.Errorf("%s: got %q", name, got)
+		}
+	}
+}
+
+func TestSkippedInputsAreNoted(t *testing.T) {
+	for inputs, want := range map[string][]string{
+		"data":                               {"skips data/link; ** does not follow links", "skips data/.secret; a name that starts with a dot"},
+		"[data, data/link, data/.secret]":    nil,
+		"[data/*, data/.secret]":             {"skips data/2020 and 1 more; * matches only files"},
+		"[data/*.csv, data/**/*.tsv, more/]": {"skips data/link"},
+	} {
+		spec, err := loadProject(t, "", "inputs: "+inputs)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !slices.EqualFunc(spec.Notes, want, strings.Contains) {
+			t.Errorf("%s: the notes are %q", inputs, spec.Notes)
+		}
+	}
+}
+
+func TestHintFitsWhyNothingMatches(t *testing.T) {
+	for pattern, want := range map[string]string{
+		"data/*.tsv":       "data/2020/c.tsv is in another folder",
+		"data/2*":          "data/2020 is a folder",
+		"data/*.txt":       "data/B.TXT differs in upper and lower case",
+		"data/*.png":       "the folder has, for example, data/B.TXT",
+		"data/*.{csv,tsv}": "{a,b} is not expanded",
+		"data/{a,b}.csv":   "{a,b} is not expanded",
+		"data/**/b.csv":    "data/link is a link to a folder",
+		"data/*secret":     "data/.secret starts with a dot",
+		"figures/*.png":    "figures is an empty folder",
+		"dta/*.csv":        "dta does not exist",
+	} {
+		_, err := loadProject(t, "", `inputs: "`+pattern+`"`)
+		if problems, ok := err.(Problems); !ok || !strings.HasPrefix(problems[0].Hint, want) { //nolint:errorlint // Read returns them as they are.
+			t.Errorf("%s: %v", pattern, err)
+		}
+	}
+}
