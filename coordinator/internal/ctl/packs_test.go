@@ -179,7 +179,7 @@ func TestBadPacksCostOnlyThemselves(t *testing.T) {
 	}
 	var out bytes.Buffer
 	a := &app{stderr: &out}
-	err := a.missingUnits(rows, resultsOptions{dir: "dir"}, p.job, "")
+	err := a.missingUnits(rows, "dir", resultsOptions{dir: "dir"}, p.job, "")
 	if again := "fetch the missing results with: gridctl results " + p.job.ID.Short() + " --wait -d dir"; exitCode(err) != exitIncomplete || jobs.HintOf(err) != again {
 		t.Errorf("%v with hint %q", err, jobs.HintOf(err))
 	}
@@ -204,7 +204,7 @@ func TestFailedUnitsAreNotMissing(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
-	err := (&app{stderr: &out}).missingUnits(folder.Rows(), resultsOptions{dir: "dir"}, p.job, "")
+	err := (&app{stderr: &out}).missingUnits(folder.Rows(), "dir", resultsOptions{dir: "dir"}, p.job, "")
 	if err == nil || !strings.HasSuffix(err.Error(), "2 of 4 units failed, 2 open") {
 		t.Errorf("got %v", err)
 	}

@@ -24,9 +24,12 @@ type resultsOptions struct {
 	partial bool
 	wait    bool
 	seal    sealing
-	table   string // file to write instead of a folder
-	concat  bool   // print the units' output instead of writing a folder
+	replace bool   // the results of another job in dir, and files in the way of collect
 	combine string // job.yaml whose combine step replaces the job's
+	exportOptions
+
+	outputOnly bool           // only a table or the concatenated output is wanted, and no results folder
+	spec       *manifest.Spec // nil unless the job has just been submitted
 }
 
 func (o *resultsOptions) flags(cmd *cobra.Command) {
@@ -34,25 +37,27 @@ func (o *resultsOptions) flags(cmd *cobra.Command) {
 	f.StringVarP(&o.dir, "dir", "d", "", "folder for the results (default NAME-results)")
 	addTimeout(cmd, &o.timeout)
 	f.BoolVar(&o.partial, "partial", false, "combine even if units are missing or failed")
+	f.BoolVar(&o.replace, "replace", false, "replace another job's results in the folder once these are complete, and let --collect overwrite files")
+	o.exportOptions.flags(cmd)
 }
 
 func (o *resultsOptions) check() error {
 	if o.partial && o.seal == sealNow {
 		return jobs.Errorf(jobs.Invalid, "--seal and --partial exclude each other: only a complete job is sealed")
 	}
-	if o.outputOnly() && (o.seal == sealNow || o.partial || o.combine != "") {
+	if o.outputOnly && (o.seal == sealNow || o.partial || o.combine != "") {
 		return jobs.Errorf(jobs.Invalid, "--seal, --partial and --combine need a results folder; --table and --concat fetch only standard output")
 	}
-	return checkTimeout(o.timeout)
+	return cmp.Or(checkTimeout(o.timeout), o.exportOptions.check())
 }
-
-// outputOnly reports whether the units' standard output is wanted instead of a results folder.
-func (o *resultsOptions) outputOnly() bool { return o.table != "" || o.concat }
 
 // checkWaitFlags refuses, for a command that submits a job, the flags that have no effect without --wait.
 func (o *resultsOptions) checkWaitFlags(cmd *cobra.Command) error {
 	if !o.wait && (cmd.Flags().Changed("dir") || cmd.Flags().Changed(timeoutFlag) || o.partial) {
 		return jobs.Errorf(jobs.Invalid, "-d, --timeout and --partial go with --wait")
+	}
+	if !o.wait && (o.replace || o.exportOptions != exportOptions{}) {
+		return jobs.Errorf(jobs.Invalid, "--replace, --collect and --table go with --wait")
 	}
 	if !o.wait && cmd.Flags().Changed(sealFlag) {
 		return jobs.Errorf(jobs.Invalid, "--seal goes with --wait")
@@ -62,25 +67,22 @@ func (o *resultsOptions) checkWaitFlags(cmd *cobra.Command) error {
 
 // again is the command that gets the job's results into the same folder.
 func (o *resultsOptions) again(job records.Job) string {
-	command := fmt.Sprintf("gridctl results %s --wait", job.ID.Short()) + o.dirArgument(job)
-	if o.table != "" {
-		command += " --table " + argument(o.table)
-	}
-	if o.concat {
-		command += " --concat"
-	}
+	command := fmt.Sprintf("gridctl results %s --wait", job.ID.Short()) + o.dirArgument(job) + o.arguments()
 	if o.combine != "" {
 		command += " --combine " + argument(o.combine)
 	}
 	return command
 }
 
-// dirArgument returns the flag that another command needs to use the same folder.
-func (o *resultsOptions) dirArgument(job records.Job) string {
-	if o.dir == "" || o.dir == defaultDir(job.Manifest) {
-		return ""
+// dirArgument returns the flags that another command needs to use the same folder.
+func (o *resultsOptions) dirArgument(job records.Job) (flags string) {
+	if o.dir != "" && o.dir != defaultDir(job.Manifest) {
+		flags = " -d " + argument(o.dir)
 	}
-	return " -d " + argument(o.dir)
+	if o.replace {
+		flags += " --replace"
+	}
+	return flags
 }
 
 // defaultDir is where results go if nobody says.
@@ -94,8 +96,9 @@ func newResultsCommand(a *app) *cobra.Command {
 		Short: "Get a job's results from the agents that keep them",
 		Long: "results downloads a job's finished units into a folder. When all are accepted, it runs the combine step and\n" +
 			"prints its output. Running it again downloads only missing units. An incomplete job gives exit code 3.\n\n" +
-			"--table writes one file instead of a folder, with each unit's parameters beside its standard output. --concat\n" +
-			"prints the units' standard output in order. --combine runs the combine step of a corrected job.yaml.\n\n" +
+			"--table writes one file instead of a folder, with each unit's parameters beside its standard output or, with\n" +
+			"--rows, beside the rows of its CSV or JSON. --concat prints the units' standard output in order. --collect also\n" +
+			"copies all units' files into one folder. --combine runs the combine step of a corrected job.yaml.\n\n" +
 			"--seal lets the agents delete the job's files an hour after all results are saved and verified. On a terminal,\n" +
 			"results asks whether to seal.",
 		Example: "  gridctl results tour -d results\n  gridctl results tour --wait --seal\n" +
@@ -103,13 +106,13 @@ func newResultsCommand(a *app) *cobra.Command {
 		Args: exactly("JOB"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.seal = sealingOf(cmd, seal, sealAsk)
+			o.outputOnly = (o.table != "" || o.concat) && o.collect == ""
 			return a.results(cmd.Context(), args[0], o)
 		},
 	}
 	o.flags(cmd)
 	cmd.Flags().BoolVar(&seal, sealFlag, false, "seal the job when all of it is here (default: ask on a terminal)")
 	cmd.Flags().BoolVar(&o.wait, "wait", false, "wait until the job is done")
-	cmd.Flags().StringVar(&o.table, "table", "", "write a table to `FILE` (.csv or .jsonl) instead of a folder")
 	cmd.Flags().BoolVar(&o.concat, "concat", false, "print the standard output of all units instead of writing a folder")
 	cmd.Flags().StringVar(&o.combine, "combine", "", "run the combine step of this job.yaml `FILE` instead of the submitted one")
 	return cmd
@@ -131,7 +134,7 @@ func (a *app) results(ctx context.Context, name string, o resultsOptions) (err e
 	if err != nil {
 		return err
 	}
-	if job = g.Original(job); o.outputOnly() {
+	if job = g.Original(job); o.outputOnly {
 		return a.fetchOutput(ctx, g, job, o)
 	}
 	return a.fetch(ctx, g, job, o)
@@ -146,9 +149,9 @@ func (a *app) waitForResults(ctx context.Context, g *gridclient.Client, job reco
 }
 
 // download fills the results folder and returns it open. With --wait it downloads units as they finish.
-func (a *app) download(ctx context.Context, g *gridclient.Client, job records.Job, o resultsOptions) (*results.Folder, error) {
+func (a *app) download(ctx context.Context, g *gridclient.Client, job records.Job, dir string, o resultsOptions) (*results.Folder, error) {
 	d := &gridclient.Download{
-		Client: g, Job: job, Dir: o.dir, Notify: func(message string) { a.say("%s", clean(message)) },
+		Client: g, Job: job, Dir: dir, Notify: func(message string) { a.say("%s", clean(message)) },
 		Release: (o.seal == sealSoon || o.seal == sealNow) && !o.partial && job.Manifest.Submitter == g.ID(),
 	}
 	if o.wait {
@@ -175,13 +178,32 @@ func (a *app) fetch(ctx context.Context, g *gridclient.Client, job records.Job, 
 	if err != nil {
 		return err
 	}
-	folder, err := a.download(ctx, g, job, o)
+	staging := o.dir
+	if o.replace {
+		if staging, err = results.Staging(o.dir, job.ID); err != nil {
+			return err
+		}
+	}
+	folder, err := a.download(ctx, g, job, staging, o)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, folder.Close()) }()
 	rows, ended := folder.Rows(), g.Ended(job.ID, job.Manifest.Expires)
-	incomplete := a.missingUnits(rows, o, job, ended)
+	if staging != o.dir {
+		if staging, err = a.replaceIfComplete(folder, o.dir); err != nil {
+			return err
+		}
+	}
+	incomplete := a.missingUnits(rows, staging, o, job, ended)
+	needsChange, err := a.reviewResults(folder, o.spec)
+	if err != nil {
+		return err
+	}
+	if err := a.export(folder, o.exportOptions, o.replace); err != nil {
+		a.say("no unit has to run again: gridctl results %s%s exports these results", job.ID.Short(), o.dirArgument(job))
+		return err
+	}
 	switch {
 	case combine == nil:
 	case incomplete != nil && !o.partial:
@@ -195,17 +217,26 @@ func (a *app) fetch(ctx context.Context, g *gridclient.Client, job records.Job, 
 		return a.seal(ctx, g, job, folder, o)
 	}
 	a.notSealed(g, job, o)
-	if ended == "" && slices.ContainsFunc(rows, func(r results.Row) bool { return r.Status == ledger.Failed }) {
-		a.say("to rerun the failed units: gridctl retry %s --wait%s", job.ID.Short(), o.dirArgument(job))
+	if ended == "" && !needsChange && slices.ContainsFunc(rows, func(r results.Row) bool { return r.Status == ledger.Failed }) {
+		a.say("to rerun the failed units: gridctl retry %s --wait%s", job.ID.Short(), o.dirArgument(job)+o.arguments())
 	}
 	return incomplete
 }
 
+// replaceIfComplete lets the results in a staging folder replace those in dir. It returns where the new results are.
+func (a *app) replaceIfComplete(staging *results.Folder, dir string) (string, error) {
+	if slices.ContainsFunc(staging.Rows(), func(r results.Row) bool { return r.Status != ledger.Accepted }) {
+		a.say("the old results stay in %s until the new ones are complete", dir)
+		return staging.Dir(), nil
+	}
+	return dir, staging.ReplaceParent()
+}
+
 // missingUnits lists the units that are not accepted, and returns the error that they are. ended is the state of a
 // job that ended as a whole.
-func (a *app) missingUnits(rows []results.Row, o resultsOptions, job records.Job, ended string) error {
-	place, index := o.dir, o.dir+"/units.json"
-	if o.outputOnly() {
+func (a *app) missingUnits(rows []results.Row, dir string, o resultsOptions, job records.Job, ended string) error {
+	place, index := dir, dir+"/units.json"
+	if o.outputOnly {
 		place, index = cmp.Or(o.table, "standard output"), cmp.Or(o.table, "gridctl logs "+job.ID.Short()+" --failed")
 	}
 	var failed, open, unwritten int
@@ -230,7 +261,6 @@ func (a *app) missingUnits(rows []results.Row, o resultsOptions, job records.Job
 	}
 	if failed+open == 0 {
 		a.say("%s accepted, results in %s", count(len(rows), "unit"), place)
-		a.sayIfSame(rows)
 		return nil
 	}
 	a.say("%d of %s accepted, results in %s", len(rows)-failed-open, count(len(rows), "unit"), place)

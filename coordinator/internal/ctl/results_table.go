@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 
 	"idlegrid/agent/peer/records"
@@ -13,21 +12,14 @@ import (
 	"idlegrid/jobs"
 )
 
-// fetchOutput implements --table and --concat.
+// fetchOutput implements --table and --concat without a results folder.
 func (a *app) fetchOutput(ctx context.Context, g *gridclient.Client, job records.Job, o resultsOptions) (err error) {
-	var table *results.Table
-	if o.table != "" { // A wrong file name is reported before the wait.
-		if table, err = results.CreateTable(o.table); err != nil {
-			return err
-		}
-		defer func() { err = errors.Join(err, table.Close()) }()
-	}
 	if o.wait {
 		if err := a.waitForResults(ctx, g, job, o); err != nil {
 			return err
 		}
 	}
-	spool, err := results.NewSpool(job.Manifest.Units)
+	spool, err := results.NewSpool(job.Manifest.Units, o.from)
 	if err != nil {
 		return err
 	}
@@ -40,23 +32,13 @@ func (a *app) fetchOutput(ctx context.Context, g *gridclient.Client, job records
 	if err != nil {
 		return err
 	}
-	if table != nil {
-		parameters, err := g.Parameters(ctx, job, saved)
-		if err != nil {
-			return err
-		}
-		changes, err := table.Write(rows, parameters, spool)
-		if err != nil {
-			return err
-		}
-		a.reportChanges(changes)
+	parameters := func() (results.Parameters, error) { return g.Parameters(ctx, job, saved) }
+	if err := a.exportOutput(spool, rows, parameters, o.exportOptions); err != nil {
+		return err
 	}
-	if o.concat {
-		if err := spool.Concat(programOutput{a.stdout}); err != nil {
-			return fmt.Errorf("write standard output: %w", err)
-		}
-	}
-	return a.missingUnits(rows, o, job, g.Ended(job.ID, job.Manifest.Expires))
+	err = a.missingUnits(rows, o.dir, o, job, g.Ended(job.ID, job.Manifest.Expires))
+	a.sayIfSame(rows)
+	return err
 }
 
 // savedResults opens the job's results folder. It returns nil if there is none or it is in use: the folder is only a fallback.
@@ -80,21 +62,6 @@ func spoolOutput(ctx context.Context, g *gridclient.Client, job records.Job, sav
 		return nil, err
 	}
 	return rows, g.Rule(ctx, s, rows)
-}
-
-func (a *app) reportChanges(c results.Changes) {
-	if c.Escaped > 0 {
-		a.say("added a leading ' to %s that a spreadsheet would run as a formula", count(c.Escaped, "cell"))
-	}
-	if c.Binary > 0 {
-		a.say("replaced bytes that are not UTF-8 text in %s", count(c.Binary, "cell"))
-	}
-	if c.Long > 0 {
-		a.say("a spreadsheet may truncate %s of more than 32,767 characters", count(c.Long, "cell"))
-	}
-	if c != (results.Changes{}) {
-		a.hint("a .jsonl table has the exact output")
-	}
 }
 
 // programOutput passes a program's output on, without control characters if it goes to a terminal.

@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"idlegrid/coordinator/internal/jobfile"
 	"idlegrid/coordinator/internal/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
@@ -34,6 +34,7 @@ type runOptions struct {
 	timeout time.Duration
 	partial bool
 	replace bool
+	exportOptions
 	// interrupt is after how long one unit is stopped and goes on elsewhere, see interrupting; 0: it is not.
 	interrupt time.Duration
 }
@@ -61,7 +62,8 @@ func newRunCommand(a *app) *cobra.Command {
 	f.StringVarP(&o.dir, "dir", "d", "", "folder for the results (default NAME-results; none with --unit)")
 	f.IntVar(&o.cores, "cores", runtime.NumCPU(), "cores to use")
 	f.DurationVar(&o.timeout, "timeout", 0, "end after this time, such as 90s, with exit code 124 (default never)")
-	f.BoolVar(&o.replace, "replace", false, "remove results of the job before it changed")
+	f.BoolVar(&o.replace, "replace", false, "remove results of the job before it changed, and let --collect overwrite files")
+	o.exportOptions.flags(cmd)
 	f.BoolVar(&o.partial, "partial", false, "combine even if units failed")
 	f.DurationVar(&o.interrupt, "interrupt", 0, "with --unit: stop it at checkpoints, the first after this time, and resume from them")
 	return cmd
@@ -107,12 +109,14 @@ func (o *runOptions) check(m *manifest.Manifest) error {
 		return jobs.Errorf(jobs.Invalid, "--timeout %s: expected more than 0", o.timeout)
 	case o.interrupt < 0 || o.interrupt > 0 && !o.oneUnit:
 		return jobs.Errorf(jobs.Invalid, "--interrupt %s: expected more than 0, and --unit beside it", o.interrupt)
+	case o.oneUnit && o.exportOptions != exportOptions{}:
+		return jobs.Errorf(jobs.Invalid, "--collect and --table need all units, so they do not go with --unit")
 	}
 	o.cores = max(o.cores, m.UnitCores())
 	if o.dir == "" && !o.oneUnit {
 		o.dir = defaultDir(m)
 	}
-	return m.Supported()
+	return cmp.Or(o.exportOptions.check(), m.Supported())
 }
 
 // openResults opens the folder of a job that is run here.
@@ -173,10 +177,15 @@ func (a *app) runUnit(ctx context.Context, job *localJob, pool results.Pool, o r
 		a.say("left %s: %s", count(n, "result file"), fileNames(r))
 		a.hint("-d DIR keeps them")
 	}
-	if r.Failure.Failed() {
-		return &incompleteError{jobs.Errorf(jobs.Internal, "unit %d failed: %s", o.unit, r.Failure)}
+	if !r.Failure.Failed() {
+		return nil
 	}
-	return nil
+	stderr, err := r.Data().Stderr.Bytes()
+	if err != nil {
+		return err
+	}
+	failure := jobs.Errorf(jobs.Internal, "unit %d failed: %s", o.unit, r.Failure)
+	return &incompleteError{jobs.WithHint(failure, "%s", jobfile.ExplainFailure(job.spec, stderr))}
 }
 
 func (a *app) printOutput(r *results.Result) error {
@@ -230,6 +239,12 @@ func (a *app) runAll(ctx context.Context, job *localJob, pool results.Pool, o ru
 		return err
 	}
 	incomplete := a.failedUnits(folder.Rows(), o)
+	if _, err := a.reviewResults(folder, job.spec); err != nil {
+		return err
+	}
+	if err := a.export(folder, o.exportOptions, o.replace); err != nil {
+		return err
+	}
 	if job.manifest.Combine != nil && incomplete != nil && !o.partial {
 		a.say("not combined: pass --partial to combine the results that exist")
 	}
@@ -270,7 +285,6 @@ func (a *app) failedUnits(rows []results.Row, o runOptions) error {
 	}
 	if len(failed) == 0 {
 		a.say("%s accepted", count(len(rows), "unit"))
-		a.sayIfSame(rows)
 		return nil
 	}
 	for i, row := range failed {
@@ -282,12 +296,4 @@ func (a *app) failedUnits(rows []results.Row, o runOptions) error {
 	}
 	err := jobs.Errorf(jobs.Internal, "%d of %s failed", len(failed), count(len(rows), "unit"))
 	return &incompleteError{jobs.WithHint(err, "gridctl run --unit %d %s", failed[0].Unit, fileArgument(o.job))}
-}
-
-// sayIfSame tells a submitter whose units all gave the same: most have forgotten to tell them apart.
-func (a *app) sayIfSame(rows []results.Row) {
-	if len(rows) > 1 && !slices.ContainsFunc(rows, func(r results.Row) bool { return r.Digest != rows[0].Digest }) {
-		a.say("all units gave the same result")
-		a.hint("units differ only through placeholders such as ${unit} or ${file}")
-	}
 }

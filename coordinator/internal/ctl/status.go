@@ -65,6 +65,9 @@ func (a *app) status(ctx context.Context, args []string) (err error) {
 	d := statusData(all)
 	if len(args) == 1 {
 		a.note(all[0])
+		if all[0].Accepted > 0 {
+			a.warnOfSampledOmission(ctx, g, list[0])
+		}
 		if runs := g.WithRetries(list[0]); len(runs) > 1 {
 			a.say("failed units were retried, which these counts do not include: gridctl status %s", runs[len(runs)-1].ID.Short())
 		}

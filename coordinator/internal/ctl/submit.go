@@ -115,8 +115,12 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 		return err
 	}
 	spec := job.spec
-	if o.results.wait { // Better now than when all of it was computed.
-		if err := results.Free(cmp.Or(o.results.dir, defaultDir(&spec.Job))); err != nil {
+	if o.results.spec = spec; o.results.wait { // Better now than when all of it was computed.
+		check := results.Free
+		if o.results.replace {
+			check = results.Replaceable
+		}
+		if err := check(cmp.Or(o.results.dir, defaultDir(&spec.Job))); err != nil {
 			return err
 		}
 	}

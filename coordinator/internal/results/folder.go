@@ -103,15 +103,7 @@ func Open(dir string, job Job) (*Folder, error) {
 }
 
 // Holds reports whether dir is a results folder of the job. It creates nothing.
-func Holds(dir string, job jobs.Digest) bool {
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return false
-	}
-	defer root.Close() // It was only read.
-	found, err := (&Folder{system: runtime.GOOS, root: root}).readLabel()
-	return err == nil && found.Job == job.String()
-}
+func Holds(dir string, job jobs.Digest) bool { return labelOf(dir).Job == job.String() }
 
 // Free returns an error if a folder cannot be made or written to and, of kind jobs.Exists, if it holds the results of a job:
 // it can take those of no new one.
@@ -125,7 +117,8 @@ func Free(dir string) error {
 	switch {
 	case err != nil:
 	case old != label{}:
-		err = f.taken(fmt.Sprintf("holds the results of another job, %.64q", old.Name))
+		err = jobs.WithHint(f.taken(fmt.Sprintf("holds the results of another job, %.64q", old.Name)),
+			"choose another folder with -d, or pass --replace to replace them when the new results are complete")
 	default:
 		err = f.refuseStrangers()
 	}
@@ -149,7 +142,7 @@ func lock(dir string) (*Folder, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the results folder: %w", err)
 	}
-	f := &Folder{root: root, dir: dir, lock: flock.New(filepath.Join(dir, lockFile), flock.SetPermissions(filePerm))}
+	f := &Folder{system: runtime.GOOS, root: root, dir: dir, lock: flock.New(filepath.Join(dir, lockFile), flock.SetPermissions(filePerm))}
 	file, err := root.OpenFile(lockFile, os.O_CREATE|os.O_RDWR, filePerm)
 	if err == nil {
 		err = file.Close()

@@ -29,6 +29,14 @@ func (NoParameters) Values(uint64) []string { return nil }
 // SetParameters makes units.json and each new meta.json show the units' parameters. Call it before Put and Save.
 func (f *Folder) SetParameters(p Parameters) { f.parameters = p }
 
+// Parameters returns those of SetParameters. The error is for a folder whose job's parameters could not be read.
+func (f *Folder) Parameters() (Parameters, error) {
+	if f.parameters == nil {
+		return nil, jobs.Errorf(jobs.Unavailable, "the units' parameters are unavailable")
+	}
+	return f.parameters, nil
+}
+
 // parametersJSON returns a unit's parameters as an object with its keys in column order, or nil if there are none.
 func parametersJSON(p Parameters, unit uint64) json.RawMessage {
 	if p == nil {

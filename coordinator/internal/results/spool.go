@@ -2,13 +2,20 @@ package results
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
+	"fmt"
 	"io"
 	"os"
+	"path"
 	"slices"
 	"sync"
 	"unicode/utf8"
 
+	"github.com/bmatcuk/doublestar/v4"
+
+	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
 )
 
@@ -16,6 +23,7 @@ import (
 // several goroutines; the methods that write the output are called after the last Put.
 type Spool struct {
 	file *os.File
+	from string // the result file that stands in for standard output; a glob
 
 	mu     sync.Mutex // guards everything below
 	buffer *bufio.Writer
@@ -25,15 +33,19 @@ type Spool struct {
 }
 
 // extent is the place of a unit's output in the file.
-type extent struct{ offset, size int64 }
+type extent struct {
+	offset, size int64
+	present      bool
+}
 
-// NewSpool returns an empty spool for a job of so many units.
-func NewSpool(units uint64) (*Spool, error) {
+// NewSpool returns an empty spool for a job of so many units. If from is not empty, the spool takes the result file with that
+// name, or the one that matches that glob, instead of standard output.
+func NewSpool(units uint64, from string) (*Spool, error) {
 	file, err := os.CreateTemp("", "gridctl-output-")
 	if err != nil {
 		return nil, err
 	}
-	return &Spool{file: file, buffer: bufio.NewWriter(file), spans: make([]extent, units), ascii: true}, nil
+	return &Spool{file: file, from: from, buffer: bufio.NewWriter(file), spans: make([]extent, units), ascii: true}, nil
 }
 
 // Close deletes the temporary file.
@@ -41,14 +53,83 @@ func (s *Spool) Close() error { return errors.Join(s.file.Close(), os.Remove(s.f
 
 // Put stores a unit's standard output.
 func (s *Spool) Put(unit uint64, r *Result) error {
+	output, err := s.choose(unit, r.Data())
+	if err != nil {
+		return err
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	n, err := r.Data().Stdout.WriteTo(spoolWriter{s})
+	n, err := output.WriteTo(spoolWriter{s})
 	if err == nil {
-		s.spans[unit] = extent{offset: s.size, size: n}
+		s.spans[unit] = extent{offset: s.size, size: n, present: true}
 	}
 	s.size += n
 	return err
+}
+
+// PutFolder stores the output of a folder's accepted units.
+func (s *Spool) PutFolder(f *Folder) error {
+	for _, row := range f.Rows() {
+		if row.Status != ledger.Accepted {
+			continue
+		}
+		outcome, _, ok := f.ReadUnit(row.Unit)
+		if !ok {
+			return jobs.Errorf(jobs.Corrupt, "the result of unit %d in %s has changed", row.Unit, f.dir)
+		}
+		if err := s.Put(row.Unit, &Result{Stream: outcome}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *Spool) choose(unit uint64, o *record.OutcomeStream) (record.Content, error) {
+	if s.from == "" {
+		return o.Stdout, nil
+	}
+	matches := slices.DeleteFunc(slices.Clone(o.Files), func(f record.StreamFile) bool {
+		return f.Path != path.Clean(s.from) && !doublestar.MatchUnvalidated(path.Clean(s.from), f.Path)
+	})
+	var problem string
+	switch {
+	case len(matches) == 1:
+		return matches[0].Content, nil
+	case len(matches) > 1:
+		problem = fmt.Sprintf("both %.80q and %.80q", matches[0].Path, matches[1].Path)
+	case len(o.Files) > 0:
+		problem = fmt.Sprintf("no such file, but has %.80q", o.Files[0].Path)
+	default:
+		problem = "no result files"
+	}
+	return record.Content{}, jobs.Errorf(jobs.Invalid, "--from %s: unit %d has %s", s.from, unit, problem)
+}
+
+// source names the output that the spool holds.
+func (s *Spool) source() string { return cmp.Or(s.from, "standard output") }
+
+func (s *Spool) has(unit uint64) bool { return s.spans[unit].present }
+
+// eachOutput calls visit with each row and its unit's output, which may have at most limit bytes.
+func (s *Spool) eachOutput(rows []Row, limit int64, visit func(Row, []byte) error) error {
+	if err := s.buffer.Flush(); err != nil {
+		return err
+	}
+	for _, row := range rows {
+		output := s.output(row.Unit)
+		if output.Size > limit {
+			return jobs.WithHint(jobs.Errorf(jobs.Exhausted, "unit %d gave %d bytes, a table takes at most %d MiB from each", row.Unit, output.Size, limit>>20),
+				"use --concat, or fetch a results folder")
+		}
+		text, err := output.Bytes()
+		if err == nil {
+			err = visit(row, text)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 type spoolWriter struct{ *Spool }

@@ -3,14 +3,12 @@ package results
 import (
 	"bufio"
 	"cmp"
-	"encoding/csv"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,12 +18,8 @@ import (
 	"idlegrid/jobs"
 )
 
-const (
-	// maxCell bounds the output of one unit in a table, in bytes.
-	maxCell = 16 << 20
-	// maxSpreadsheetCell is the number of characters that a cell holds in Excel.
-	maxSpreadsheetCell = 32767
-)
+// maxCell bounds the output of one unit in a table, in bytes.
+const maxCell = 16 << 20
 
 // Table is a table file that is being written. It replaces an existing file only when it is complete.
 type Table struct {
@@ -39,6 +33,8 @@ type Changes struct {
 	Escaped int // prefixed with an apostrophe, because a spreadsheet would evaluate them
 	Binary  int // not UTF-8 text; the invalid bytes are replaced
 	Long    int // complete in the file, but longer than a spreadsheet cell
+
+	WithoutRows int // accepted units that gave WriteRows no row
 }
 
 // CreateTable starts a table whose format is given by the file name's extension.
@@ -62,39 +58,22 @@ func (t *Table) Close() error {
 
 // Write writes one row per unit and gives the file its name.
 func (t *Table) Write(rows []Row, p Parameters, s *Spool) (changes Changes, err error) {
-	out := bufio.NewWriter(t.temp)
-	if t.csv {
-		err = writeCSV(out, rows, p, s, &changes)
-	} else {
-		err = writeJSONLines(out, rows, p, s)
-	}
-	if err := cmp.Or(err, out.Flush(), t.temp.Sync(), t.temp.Close()); err != nil {
-		return changes, fmt.Errorf("write %s: %w", t.name, err)
-	}
-	if err := durable.RetryWhileOpen(func() error { return os.Rename(t.temp.Name(), t.name) }); err != nil {
-		return changes, jobs.WithHint(fmt.Errorf("replace %s: %w", t.name, errors.Unwrap(err)), "close any program that has it open, or choose another name")
-	}
-	return changes, nil
+	err = t.commit(func(w io.Writer) error {
+		if t.csv {
+			return writeCSV(w, rows, p, s, &changes)
+		}
+		return writeJSONLines(w, rows, p, s)
+	})
+	return changes, err
 }
 
-// eachCell calls write with each row and its unit's output.
-func (s *Spool) eachCell(rows []Row, write func(Row, []byte) error) error {
-	if err := s.buffer.Flush(); err != nil {
-		return err
+func (t *Table) commit(write func(io.Writer) error) error {
+	out := bufio.NewWriter(t.temp)
+	if err := cmp.Or(write(out), out.Flush(), t.temp.Sync(), t.temp.Close()); err != nil {
+		return fmt.Errorf("write %s: %w", t.name, err)
 	}
-	for _, row := range rows {
-		output := s.output(row.Unit)
-		if output.Size > maxCell {
-			return jobs.WithHint(jobs.Errorf(jobs.Exhausted, "unit %d printed %d bytes, a table cell holds at most %d MiB", row.Unit, output.Size, maxCell>>20),
-				"use --concat, or fetch a results folder")
-		}
-		text, err := output.Bytes()
-		if err == nil {
-			err = write(row, text)
-		}
-		if err != nil {
-			return err
-		}
+	if err := durable.RetryWhileOpen(func() error { return os.Rename(t.temp.Name(), t.name) }); err != nil {
+		return jobs.WithHint(fmt.Errorf("replace %s: %w", t.name, errors.Unwrap(err)), "close any program that has it open, or choose another name")
 	}
 	return nil
 }
@@ -110,7 +89,7 @@ func writeJSONLines(w io.Writer, rows []Row, p Parameters, s *Spool) error {
 	}
 	encoder := json.NewEncoder(w)
 	encoder.SetEscapeHTML(false)
-	return s.eachCell(rows, func(row Row, text []byte) error {
+	return s.eachOutput(rows, maxCell, func(row Row, text []byte) error {
 		l := line{Unit: row.Unit, Parameters: parametersJSON(p, row.Unit), Status: row.Status.String(), Reason: row.Reason, Stdout: string(text)}
 		if !utf8.Valid(text) {
 			l.Exact = text
@@ -120,67 +99,22 @@ func writeJSONLines(w io.Writer, rows []Row, p Parameters, s *Spool) error {
 }
 
 func writeCSV(w io.Writer, rows []Row, p Parameters, s *Spool, changes *Changes) error {
-	// Excel reads UTF-8 only after a byte order mark. Some other programs stumble over one, so ASCII tables have none.
-	accented := func(cells ...string) bool { return !isASCII([]byte(strings.Join(cells, ""))) }
-	if !s.ascii || accented(p.Columns()...) || slices.ContainsFunc(rows, func(r Row) bool { return accented(r.Reason) || accented(p.Values(r.Unit)...) }) {
-		if _, err := io.WriteString(w, "\uFEFF"); err != nil {
-			return err
-		}
-	}
-	out := csv.NewWriter(w)
-	write := func(cells []string) error {
-		for i, cell := range cells {
-			cells[i] = changes.safeCell(cell)
-		}
-		return out.Write(cells)
-	}
-	if err := write(csvHeader(p.Columns())); err != nil {
+	ascii := s.ascii && isASCIIText(p.Columns()...) &&
+		!slices.ContainsFunc(rows, func(r Row) bool { return !isASCIIText(r.Reason) || !isASCIIText(p.Values(r.Unit)...) })
+	fixed := []string{"unit", "status", "reason", "stdout"}
+	out, err := startCSV(w, ascii, slices.Concat(fixed[:1], prefixClashes(p.Columns(), fixed), fixed[1:]), changes)
+	if err != nil {
 		return err
 	}
 	var cells []string
-	err := s.eachCell(rows, func(row Row, text []byte) error {
+	err = s.eachOutput(rows, maxCell, func(row Row, text []byte) error {
 		output, endsLine := strings.CutSuffix(string(text), "\n")
 		if endsLine {
 			output = strings.TrimSuffix(output, "\r")
 		}
 		cells = append(append(cells[:0], strconv.FormatUint(row.Unit, 10)), p.Values(row.Unit)...)
 		cells = append(cells, row.Status.String(), row.Reason, output)
-		return write(cells)
+		return out.write(cells)
 	})
-	out.Flush()
-	return cmp.Or(err, out.Error())
-}
-
-// csvHeader returns unique column names. A parameter with the name of a fixed column gets a prefix.
-func csvHeader(parameters []string) []string {
-	fixed := []string{"unit", "status", "reason", "stdout"}
-	names := slices.Clone(parameters)
-	for i, name := range names {
-		if slices.Contains(fixed, name) {
-			for slices.Contains(names, name) {
-				name = "parameter_" + name
-			}
-			names[i] = name
-		}
-	}
-	return slices.Concat(fixed[:1], names, fixed[1:])
-}
-
-// signedNumber matches the cells that start like a formula but are numbers, with a decimal point or comma.
-var signedNumber = regexp.MustCompile(`^[-+](\d+[.,]?\d*|[.,]\d+)([eE][-+]?\d+)?$`)
-
-// safeCell returns valid text that a spreadsheet does not evaluate as a formula.
-func (c *Changes) safeCell(cell string) string {
-	if !utf8.ValidString(cell) || strings.Contains(cell, "\x00") {
-		cell = strings.ReplaceAll(strings.ToValidUTF8(cell, "\uFFFD"), "\x00", "\uFFFD")
-		c.Binary++
-	}
-	if utf8.RuneCountInString(cell) > maxSpreadsheetCell {
-		c.Long++
-	}
-	if text := strings.TrimSpace(cell); text != "" && strings.ContainsAny(text[:1], "=+-@") && !signedNumber.MatchString(text) {
-		c.Escaped++
-		return "'" + cell
-	}
-	return cell
+	return cmp.Or(err, out.flush())
 }

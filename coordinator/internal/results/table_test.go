@@ -16,7 +16,7 @@ import (
 func tableOf(t *testing.T, file, parameter, stdout string) (string, Changes) {
 	t.Helper()
 	file = filepath.Join(t.TempDir(), file)
-	spool, err := NewSpool(1)
+	spool, err := NewSpool(1, "")
 	table, tableErr := CreateTable(file)
 	if err != nil || tableErr != nil {
 		t.Fatal(err, tableErr)
@@ -43,7 +43,7 @@ func TestCSVCells(t *testing.T) {
 		{value: "a\n\"b\"", cell: "\"a\n\"\"b\"\"\""},
 		{value: "=1+1", cell: "'=1+1", changes: Changes{Escaped: 3}},
 		{value: "-1+A1", cell: "'-1+A1", changes: Changes{Escaped: 3}},
-		{value: "\t@A1", cell: "'\t@A1", changes: Changes{Escaped: 3}},
+		{value: "\t@A1", cell: "\"\t'@A1\"", changes: Changes{Escaped: 3}},
 		{value: "Köln", cell: "Köln", mark: true},
 		{value: "K\xf6ln", cell: "K\uFFFDln", mark: true, changes: Changes{Binary: 3}},
 		{value: strings.Repeat("x", 32768), cell: strings.Repeat("x", 32768), changes: Changes{Long: 3}},
@@ -67,7 +67,7 @@ func TestJSONLinesAreExact(t *testing.T) {
 }
 
 func TestConcatIsInUnitOrder(t *testing.T) {
-	spool, err := NewSpool(4)
+	spool, err := NewSpool(4, "")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,77 @@
+package jobfile
+
+import (
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"idlegrid/jobs/manifest"
+)
+
+var (
+	// missingFileError matches the lines in which common languages and tools report a missing file, folder or module.
+	missingFileError = regexp.MustCompile(`(?im)^.*(no such file|not found|not ?exist|non-?existent|no module named|(cannot|can't|could not|couldn't|unable to) (open|find|access|stat|create|read)).*$`)
+	// pathInMessage matches a quoted text or a word.
+	pathInMessage = regexp.MustCompile(`['"‘“\x60]([^'"’”]+)['"’”]|([^\s'"‘“\x60:,()\[\]]+)`)
+)
+
+// ExplainFailure returns advice if a failed unit's standard error says that it lacks a file or folder which is in the job's
+// folder. Otherwise it returns "".
+func ExplainFailure(spec *manifest.Spec, stderr []byte) string {
+	sent := map[string]bool{".": true}
+	for _, name := range slices.Concat(spec.Inputs, spec.UnitInputs, spec.Job.Folders) {
+		for ; !sent[name]; name = path.Dir(name) {
+			sent[name] = true
+		}
+	}
+	for _, line := range slices.Backward(missingFileError.FindAllString(string(stderr), -1)) {
+		for _, name := range pathsIn(line) {
+			if advice := adviceFor(spec, sent, name); advice != "" {
+				return advice
+			}
+		}
+	}
+	return ""
+}
+
+// pathsIn returns the relative paths that a message may mean.
+func pathsIn(line string) (paths []string) {
+	for _, match := range pathInMessage.FindAllStringSubmatch(line, -1) {
+		name := path.Clean(strings.TrimPrefix(strings.ReplaceAll(match[1]+match[2], `\`, "/"), "/work/"))
+		if strings.Contains(line, "No module named") && match[1] != "" {
+			name = strings.ReplaceAll(name, ".", "/")
+			paths = append(paths, name+".py")
+		}
+		// A bare word of the message, such as "file", is no path even if the job's folder has one of that name.
+		if match[1] != "" || strings.ContainsAny(name, "./") {
+			paths = append(paths, name)
+		}
+	}
+	return slices.DeleteFunc(paths, func(name string) bool { return !filepath.IsLocal(name) })
+}
+
+func adviceFor(spec *manifest.Spec, sent map[string]bool, name string) string {
+	exists := func(name string) (found, isFolder bool) {
+		info, err := os.Stat(filepath.Join(spec.Dir, filepath.FromSlash(name)))
+		return err == nil, err == nil && info.IsDir()
+	}
+	const orFolders = "if units only write into %q, add it to folders"
+	dir := path.Dir(name)
+	_, dirExists := exists(dir)
+	switch found, isFolder := exists(name); {
+	case sent[name]:
+	case isFolder:
+		return fmt.Sprintf("the folder %q is not sent with the job: add it to inputs; "+orFolders, name, name)
+	case found && !sent[dir] && spec.Job.IsNative():
+		return fmt.Sprintf("%q is in the job's folder but is not sent: add it to inputs; "+orFolders, name, dir)
+	case found:
+		return fmt.Sprintf("%q is in the job's folder but is not sent: add it to inputs", name)
+	case dirExists && !sent[dir] && spec.Job.IsNative():
+		return fmt.Sprintf("the folder %q does not exist in the unit: add it to folders", dir)
+	}
+	return ""
+}

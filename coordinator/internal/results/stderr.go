@@ -1,0 +1,54 @@
+package results
+
+import (
+	"errors"
+	"io"
+	"path"
+
+	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
+)
+
+// maxStderrTail is more than the longest jobs.OmissionLine.
+const maxStderrTail = 2 * jobs.MaxFailureText
+
+// StderrTail returns the end of a unit's standard error, or nothing if the folder does not have the unit.
+func (f *Folder) StderrTail(unit uint64) (tail []byte, err error) {
+	name := path.Join(unitFolder(unit), stderrFile)
+	info, err := f.root.Stat(name)
+	if err != nil || info.Size() == 0 {
+		return nil, ignoreMissing(err)
+	}
+	r, err := f.root.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	tail, err = io.ReadAll(io.NewSectionReader(r, max(0, info.Size()-maxStderrTail), maxStderrTail))
+	return tail, errors.Join(err, r.Close())
+}
+
+// Omissions describes the accepted units whose results lack files that the submitter probably expects.
+type Omissions struct {
+	Units     int
+	FirstUnit uint64
+	Message   string // of that unit; untrusted
+}
+
+// Omissions finds the accepted units that report missing files.
+func (f *Folder) Omissions() (o Omissions, err error) {
+	for _, row := range f.Rows() {
+		if row.Status != ledger.Accepted {
+			continue
+		}
+		tail, err := f.StderrTail(row.Unit)
+		if err != nil {
+			return o, err
+		}
+		if message := jobs.OmissionIn(tail); message != "" {
+			if o.Units++; o.Units == 1 {
+				o.FirstUnit, o.Message = row.Unit, message
+			}
+		}
+	}
+	return o, nil
+}
