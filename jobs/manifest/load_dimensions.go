@@ -2,6 +2,7 @@ package manifest
 
 import (
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -99,14 +100,31 @@ func (l *loader) checkColumnNames(f yamlfile.Field, columns []Column) {
 }
 
 // pathParts are the suffixes of placeholders such as ${file.stem}.
-var pathParts = map[string]func(string) string{".name": path.Base, ".stem": stem, ".dir": parent}
+var pathParts = map[string]func(string) string{".name": path.Base, ".stem": stem, ".dir": parent, ".noext": withoutExtension}
 
 func parent(name string) string { return path.Dir(path.Clean(name)) }
 
 // stem returns a path's last element without its last extension. A leading dot does not start an extension.
 func stem(name string) string {
-	base := path.Base(name)
-	return strings.TrimSuffix(base, path.Ext(strings.TrimLeft(base, ".")))
+	return withoutExtension(path.Base(name))
+}
+
+func withoutExtension(name string) string {
+	return strings.TrimSuffix(name, path.Ext(strings.TrimLeft(path.Base(name), ".")))
+}
+
+// WithPathParts returns the values together with all placeholders such as ${file.stem}.
+func (v Values) WithPathParts() Values {
+	all := Values{}
+	for name, value := range v {
+		for suffix, part := range pathParts {
+			if all[name+suffix] = ""; value != "" {
+				all[name+suffix] = part(value)
+			}
+		}
+	}
+	maps.Copy(all, v)
+	return all
 }
 
 // cutPathPart splits a placeholder such as file.stem into its column and the function that derives it. Any other placeholder

@@ -4,6 +4,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"unicode"
 
 	"idlegrid/jobs/internal/imports"
 )
@@ -38,7 +39,13 @@ func (l *loader) imports() {
 		},
 	}
 	for _, words := range commands {
-		for _, name := range project.LoadedBy(words, scriptOf(words)) {
+		loaded := project.LoadedBy(words, scriptOf(words))
+		for _, script := range l.scriptsNamedIn(shellScript(words) + "\n" + text.String()) {
+			if script != scriptOf(words) {
+				loaded = append(loaded, project.LoadedBy(nil, script)...)
+			}
+		}
+		for _, name := range loaded {
 			if l.shared[name] != "" || l.perUnit[name] {
 				continue
 			}
@@ -52,6 +59,17 @@ func (l *loader) imports() {
 	slices.Sort(l.spec.Imports)
 	l.scriptText = text.String()
 	l.withinFileLimit(l.top)
+}
+
+// scriptsNamedIn returns the scripts among the inputs that a text names, such as a shell script that starts Python.
+func (l *loader) scriptsNamedIn(text string) (scripts []string) {
+	isSeparator := func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune(`|&;<>()[]"',`, r) }
+	for word := range strings.FieldsFuncSeq(text, isSeparator) {
+		if name := path.Clean(word); isScript(name) && l.shared[name] != "" && !slices.Contains(scripts, name) {
+			scripts = append(scripts, name)
+		}
+	}
+	return scripts
 }
 
 // scriptOf returns the script that a command line starts, or "".

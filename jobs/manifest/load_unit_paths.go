@@ -79,8 +79,8 @@ func (l *loader) pathEntry(item yamlfile.Field) (pathEntry, bool) {
 
 // matchesNoFile reports whether a pattern is valid and matches no file.
 func (l *loader) matchesNoFile(pattern string) bool {
-	files, _, err := l.dir.glob(pattern)
-	return err == nil && len(files) == 0 && l.dir.check(pattern) != nil
+	found, err := l.dir.glob(pattern)
+	return err == nil && len(found.files) == 0 && l.dir.check(pattern) != nil
 }
 
 // findFiles returns the files of an entry, or its folders if it is a glob that ends in / and matches no file.

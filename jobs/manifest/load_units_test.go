@@ -162,7 +162,7 @@ func TestUnitNotes(t *testing.T) {
 		"e ${r2}\ninputs: reads/${r2}\nunits: {table: samples.csv}":        {"sends no file where ${r2} is empty, as in unit 1; the command gets an empty argument"},
 		"e ${line}\nunits: {lines: list.txt}":                              {`names the folder subjects/s1, which is not sent with the job: add "${line}"`},
 		"e ${line}\ninputs: ${line}\nunits: {lines: list.txt}":             nil,
-		"e\nunits: {files: data/*/}":                                       {"its folders are left out"},
+		"e\nunits: {files: data/*/}":                                       {"its folders are left out", "skips data/.hidden.csv", "skips data/deep"},
 		"e\nunits: {folders: subjects/*}":                                  {"subjects/old holds results"},
 		"e\nunits: {files: 'reads/{a}_{b}.fq'}":                            {`reads/b_x_R1.fq fits the pattern in several ways; ${a} is "b_x"`},
 		"e {s}.bam\nunits: {files: 'reads/{s}_R1.fq'}":                     {"{s} is passed as it is written"},
@@ -170,7 +170,7 @@ func TestUnitNotes(t *testing.T) {
 		"sh -c ${c}\nunits: {parameters: {c: 'wc <in.txt'}}":               {"names in.txt, which is not sent"},
 		"${line}\nunits: {lines: commands.txt}":                            {"write command: sh -c ${line}"},
 		"sh -c '\"$GRID_PARAM_line\"'\nunits: {lines: commands.txt}":       {"write command: sh -c ${line}"},
-		"sh -c 'e $GRID_PARAM_file_stem'\nunits: {files: data}":            {"GRID_PARAM_file_stem is set only if"},
+		"sh -c 'e $GRID_PARAM_file_stem'\nunits: {files: data}":            {"GRID_PARAM_file_stem is set only if", "skips data/.hidden.csv"},
 	} {
 		spec, err := load(t, dir, "name: j\ncommand: "+yaml)
 		if err != nil {

@@ -22,7 +22,7 @@ func (l *loader) noteValues(source string, c Column) {
 		if !strings.Contains(value, "*") {
 			continue
 		}
-		if files, _, err := l.dir.glob(path.Clean(value)); err == nil && len(files) > 0 { // Any other value is just text.
+		if found, err := l.dir.glob(path.Clean(value)); err == nil && len(found.files) > 0 { // Any other value is just text.
 			notes = append(notes, fmt.Sprintf("has %q, which is passed as text; for a unit per file, write files: %[1]q in units", yamlfile.Clip(value)))
 			break
 		}

@@ -17,7 +17,6 @@ func (d *folder) globFolders(pattern string) (folders, results []string, err err
 	if strings.Contains(pattern, "**") {
 		return nil, nil, fault("has **, which would match folders inside each other", "write one * for each level, as in subjects/*/*")
 	}
-	g := globber{fsys: d.root.FS()}
 	folders = []string{"."}
 	for segment := range strings.SplitSeq(pattern, "/") {
 		parents := folders
@@ -28,7 +27,7 @@ func (d *folder) globFolders(pattern string) (folders, results []string, err err
 				return nil, nil, err
 			}
 			for _, name := range children {
-				if isGlob(segment) && g.holdsResults(name) {
+				if isGlob(segment) && holdsResults(d.root.FS(), name) {
 					results = append(results, name)
 				} else {
 					folders = append(folders, name)

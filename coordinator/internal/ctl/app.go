@@ -73,7 +73,7 @@ func newRoot(a *app) *cobra.Command {
 	root.CompletionOptions.DisableDefaultCmd = true // There is one with examples.
 	addGroups(root, []group{
 		{"Jobs on the grid", []*cobra.Command{
-			newSubmitCommand(a), newStatusCommand(a), newDescribeCommand(a), newWatchCommand(a), newTopCommand(a), newWaitCommand(a),
+			newSubmitCommand(a), newParallelCommand(a), newStatusCommand(a), newDescribeCommand(a), newWatchCommand(a), newTopCommand(a), newWaitCommand(a),
 			newResultsCommand(a), newRetryCommand(a), newLogsCommand(a), newCancelCommand(a),
 			newWhyCommand(a), newHoldCommand(a), newReleaseCommand(a), newPriorityCommand(a),
 		}},

@@ -17,6 +17,10 @@ type exportOptions struct {
 	rows    bool   // the table joins the units' own rows
 	from    string // the result file that the table or concat reads instead of standard output
 	concat  bool   // print the units' output
+
+	replay bool // print the standard output and error of all units, also of failed ones
+	// generated is set if gridctl has written the job itself. Its results folder is temporary, and standard output is the units'.
+	generated bool
 }
 
 func (o *exportOptions) flags(cmd *cobra.Command) {
@@ -64,16 +68,27 @@ func (o *exportOptions) arguments() (text string) {
 	return text
 }
 
+// resultsIn returns the end of a message that says where the results are, unless that place is temporary.
+func (o *exportOptions) resultsIn(place string) string {
+	if o.generated {
+		return ""
+	}
+	return ", results in " + place
+}
+
 // export writes the accepted units of a folder in the wanted forms. If one form fails, the others are still written.
 func (a *app) export(folder *results.Folder, o exportOptions, replace bool) (err error) {
+	if o.replay {
+		err = a.replay(folder)
+	}
 	if o.table != "" || o.concat {
-		err = a.exportOutputOf(folder, o)
+		err = errors.Join(err, a.exportOutputOf(folder, o))
 	}
 	if o.collect == "" {
 		return err
 	}
 	files, collectErr := folder.Collect(o.collect, replace)
-	if collectErr == nil {
+	if collectErr == nil && (files > 0 || !o.generated) {
 		a.say("collected %s in %s", count(files, "file"), o.collect)
 	}
 	return errors.Join(err, collectErr)

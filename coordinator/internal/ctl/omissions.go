@@ -3,6 +3,7 @@ package ctl
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"idlegrid/agent/peer/records"
@@ -68,15 +69,18 @@ func adviceOnFailure(folder *results.Folder, spec *manifest.Spec) (string, error
 
 // reviewResults prints what the submitter should know about the units of a folder beyond their status. It reports whether the
 // failures need a change of the job.
-func (a *app) reviewResults(folder *results.Folder, spec *manifest.Spec) (needsChange bool, err error) {
+func (a *app) reviewResults(folder *results.Folder, spec *manifest.Spec, o exportOptions) (needsChange bool, err error) {
 	omitted, err := a.warnOfOmissions(folder)
 	if err != nil {
 		return false, err
 	}
-	if !omitted {
+	if !omitted && !o.generated {
 		a.sayIfSame(folder.Rows())
 	}
 	advice, err := adviceOnFailure(folder, spec)
+	if o.generated { // There is no job.yaml to edit.
+		advice = strings.ReplaceAll(strings.Split(advice, ";")[0], "add it to inputs", "send it with --input")
+	}
 	if advice != "" {
 		a.hint(clean(advice))
 	}

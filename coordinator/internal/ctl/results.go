@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -196,7 +197,7 @@ func (a *app) fetch(ctx context.Context, g *gridclient.Client, job records.Job, 
 		}
 	}
 	incomplete := a.missingUnits(rows, staging, o, job, ended)
-	needsChange, err := a.reviewResults(folder, o.spec)
+	needsChange, err := a.reviewResults(folder, o.spec, o.exportOptions)
 	if err != nil {
 		return err
 	}
@@ -227,7 +228,7 @@ func (a *app) fetch(ctx context.Context, g *gridclient.Client, job records.Job, 
 func (a *app) replaceIfComplete(staging *results.Folder, dir string) (string, error) {
 	if slices.ContainsFunc(staging.Rows(), func(r results.Row) bool { return r.Status != ledger.Accepted }) {
 		a.say("the old results stay in %s until the new ones are complete", dir)
-		return staging.Dir(), nil
+		return filepath.Join(dir, filepath.Base(staging.Dir())), nil
 	}
 	return dir, staging.ReplaceParent()
 }
@@ -260,7 +261,7 @@ func (a *app) missingUnits(rows []results.Row, dir string, o resultsOptions, job
 		a.say("and %d more: see %s", more, index)
 	}
 	if failed+open == 0 {
-		a.say("%s accepted, results in %s", count(len(rows), "unit"), place)
+		a.say("%s accepted%s", count(len(rows), "unit"), o.resultsIn(place))
 		return nil
 	}
 	a.say("%d of %s accepted, results in %s", len(rows)-failed-open, count(len(rows), "unit"), place)

@@ -239,7 +239,7 @@ func (a *app) runAll(ctx context.Context, job *localJob, pool results.Pool, o ru
 		return err
 	}
 	incomplete := a.failedUnits(folder.Rows(), o)
-	if _, err := a.reviewResults(folder, job.spec); err != nil {
+	if _, err := a.reviewResults(folder, job.spec, o.exportOptions); err != nil {
 		return err
 	}
 	if err := a.export(folder, o.exportOptions, o.replace); err != nil {
@@ -266,7 +266,7 @@ func (a *app) announce(job *localJob, todo uint64, o runOptions) {
 	case todo < job.manifest.Units:
 		units = fmt.Sprintf("%d of %s, the others are there,", todo, units)
 	}
-	a.say("running %s on %s, results in %s", units, count(o.cores, "core"), o.dir)
+	a.say("running %s on %s%s", units, count(o.cores, "core"), o.resultsIn(o.dir))
 }
 
 // stopped says how far the run came when it was somebody's wish that it ends.
@@ -295,5 +295,8 @@ func (a *app) failedUnits(rows []results.Row, o runOptions) error {
 		a.say("unit %d %s: %s", row.Unit, row.Status, brief(row.Reason))
 	}
 	err := jobs.Errorf(jobs.Internal, "%d of %s failed", len(failed), count(len(rows), "unit"))
+	if o.generated {
+		return &incompleteError{err}
+	}
 	return &incompleteError{jobs.WithHint(err, "gridctl run --unit %d %s", failed[0].Unit, fileArgument(o.job))}
 }

@@ -161,8 +161,10 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 	default:
 		a.say("no agent is online yet: the coordinator delivers the job when one joins")
 	}
-	if err := a.show(submittedData(id, m)); err != nil || !o.results.wait {
-		return err
+	if !o.results.generated {
+		if err := a.show(submittedData(id, m)); err != nil || !o.results.wait {
+			return err
+		}
 	}
 	admitted, err := g.Store.Job(id)
 	if err != nil {

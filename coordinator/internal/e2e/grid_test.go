@@ -165,8 +165,13 @@ type output struct {
 // run runs one of the programs to its end. gridctl is the submitter's.
 func (g *grid) run(name string, args ...string) output {
 	g.t.Helper()
+	return g.runIn(g.dir, name, args...)
+}
+
+func (g *grid) runIn(dir, name string, args ...string) output {
+	g.t.Helper()
 	cmd := exec.CommandContext(g.ctx, g.program(name), args...)
-	cmd.Dir = g.dir
+	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "GRID_CONFIG="+g.path(g.submitter), "XDG_CACHE_HOME="+g.path("cache"))
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr

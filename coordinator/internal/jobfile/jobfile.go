@@ -24,6 +24,9 @@ import (
 // Stdin is the path that stands for standard input.
 const Stdin = "-"
 
+// StdinName is the file name in the problems of a job that comes from standard input.
+const StdinName = "<stdin>"
+
 // File is a checked job.yaml.
 type File struct {
 	Spec    *manifest.Spec
@@ -41,7 +44,7 @@ func Read(stdin io.Reader, path string) (f *File, err error) {
 	}
 	options := manifest.Options{Check: inspect, ReadWorkbook: workbook.Read}
 	if path == Stdin && stdin != nil {
-		path = "<stdin>"
+		path = StdinName
 		f.Spec, err = options.Read(stdin, path, ".")
 	} else {
 		f.packages.LockFile = strings.TrimSuffix(path, filepath.Ext(path)) + ".lock"

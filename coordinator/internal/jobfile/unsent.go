@@ -47,7 +47,7 @@ func pathsIn(line string) (paths []string) {
 			paths = append(paths, name+".py")
 		}
 		// A bare word of the message, such as "file", is no path even if the job's folder has one of that name.
-		if match[1] != "" || strings.ContainsAny(name, "./") {
+		if match[1] != "" || strings.ContainsAny(match[2], "./") || strings.Contains(line, " "+match[2]+": No such") {
 			paths = append(paths, name)
 		}
 	}

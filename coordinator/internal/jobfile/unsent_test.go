@@ -23,6 +23,7 @@ func TestExplainFailure(t *testing.T) {
 		"ModuleNotFoundError: No module named 'plugin.x'":                            `"plugin/x.py" is in the job's folder`,
 		"run.sh: 1: cannot create plots/a.png: Directory nonexistent":                `the folder "plots" does not exist in the unit`,
 		"OSError: Cannot save file into a non-existent directory: 'plots'":           `the folder "plots" is not sent`,
+		"cat: file: No such file or directory":                                       `"file" is in the job's folder`,
 		"ModuleNotFoundError: No module named 'numpy'":                               "",
 		"fit.py: data/b.csv: No such file or directory":                              "",
 		"cat: ../my.ini: No such file or directory":                                  "",

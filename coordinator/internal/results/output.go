@@ -27,6 +27,19 @@ func (f *Folder) StderrTail(unit uint64) (tail []byte, err error) {
 	return tail, errors.Join(err, r.Close())
 }
 
+// CopyOutput writes a unit's standard output and error, if the folder has the unit.
+func (f *Folder) CopyOutput(unit uint64, stdout, stderr io.Writer) error {
+	copyFile := func(name string, w io.Writer) error {
+		r, err := f.root.Open(path.Join(unitFolder(unit), name))
+		if err != nil {
+			return ignoreMissing(err)
+		}
+		_, err = io.Copy(w, r)
+		return errors.Join(err, r.Close())
+	}
+	return errors.Join(copyFile(stdoutFile, stdout), copyFile(stderrFile, stderr))
+}
+
 // Omissions describes the accepted units whose results lack files that the submitter probably expects.
 type Omissions struct {
 	Units     int

@@ -1,0 +1,141 @@
+package parallel
+
+import (
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/bmatcuk/doublestar/v4"
+
+	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
+)
+
+const (
+	// maxFolders bounds the folders that units get without their files.
+	maxFolders = 100
+	// maxExpansions bounds the search for the files that one word names. No job has more files.
+	maxExpansions = 4 * manifest.MaxInputs
+)
+
+// systemPath matches the files that every PC has itself.
+var systemPath = regexp.MustCompile(`^/(usr|bin|sbin|lib\w*|etc|dev|proc)/`)
+
+// findFiles returns the entries for the keys inputs and folders. Words that name files or folders are sent. The other folders of
+// the project exist too, so that units can write into them as a direct run does.
+func (c *command) findFiles(sources []source) (inputs, folders []string, err error) {
+	for _, word := range c.words {
+		if option, value, found := strings.Cut(word, "="); found && !strings.Contains(option, "/") {
+			word = value
+		}
+		names := expansions(word, sources)
+		var existing []string
+		for _, name := range names {
+			if dir := path.Dir(filepath.ToSlash(name)); isProjectFolder(dir) {
+				folders = append(folders, dir)
+			}
+			send, err := shouldSend(name)
+			if err != nil {
+				return nil, nil, err
+			}
+			if send {
+				existing = append(existing, path.Clean(filepath.ToSlash(name)))
+			}
+		}
+		if len(existing) == len(names) && len(names) > 1 {
+			existing = []string{word} // Each unit gets only its own.
+		}
+		inputs = append(inputs, existing...)
+	}
+	entries, err := os.ReadDir(".")
+	for _, e := range entries {
+		if e.IsDir() && !strings.HasPrefix(e.Name(), ".") {
+			folders = append(folders, e.Name())
+		}
+	}
+	slices.Sort(inputs)
+	return withoutCovered(slices.Compact(inputs), nil), firstDistinct(folders, maxFolders), err
+}
+
+func isProjectFolder(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && info.IsDir() && name != "." && filepath.IsLocal(name)
+}
+
+// shouldSend reports whether a word names a file or folder of the project.
+func shouldSend(name string) (bool, error) {
+	info, err := os.Stat(name)
+	switch {
+	case err != nil || path.Clean(name) == "." || systemPath.MatchString(name):
+		return false, nil //nolint:nilerr // Most words are no paths.
+	case filepath.IsLocal(name):
+		return true, nil
+	case info.IsDir(): // It may be plain text, such as "/" or "..".
+		return false, nil
+	}
+	return false, jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s cannot be sent: units see only paths that are relative to the current folder and below it", name),
+		"run gridctl in a folder that contains all files, and use relative paths")
+}
+
+// expansions returns the distinct texts that a word has in the units, or none if there are too many.
+func expansions(word string, sources []source) []string {
+	table := &manifest.Table{Product: true}
+	for _, s := range sources {
+		if strings.Contains(word, "${"+s.name+"}") || strings.Contains(word, "${"+s.name+".") {
+			table.Columns = append(table.Columns, manifest.Column{Name: s.name, Values: s.values})
+		}
+	}
+	if len(table.Columns) == 0 {
+		return []string{manifest.Values{}.Expand(word)}
+	}
+	if table.Units() > maxExpansions {
+		return nil
+	}
+	var texts []string
+	for unit := range table.Units() {
+		texts = append(texts, table.Values(0, unit).WithPathParts().Expand(word))
+	}
+	slices.Sort(texts)
+	return slices.Compact(texts)
+}
+
+// withoutCovered removes the entries that another entry or one of the patterns includes, because job.yaml may name a file only once.
+func withoutCovered(entries, patterns []string) []string {
+	named := map[string]bool{}
+	for _, entry := range slices.Concat(entries, patterns) {
+		named[path.Clean(entry)] = true
+	}
+	return slices.DeleteFunc(entries, func(entry string) bool {
+		for dir := entry; dir != "." && dir != "/"; {
+			if dir = path.Dir(dir); named[dir] {
+				return true
+			}
+		}
+		return slices.ContainsFunc(patterns, func(pattern string) bool { return doublestar.MatchUnvalidated(path.Clean(pattern), entry) })
+	})
+}
+
+func firstDistinct(names []string, most int) (first []string) {
+	for _, name := range names {
+		if len(first) < most && !slices.Contains(first, name) {
+			first = append(first, name)
+		}
+	}
+	return first
+}
+
+// findEnvironment returns the project's file of requirements, if the command runs Python.
+func (c *command) findEnvironment() string {
+	runsPython := slices.ContainsFunc(c.words, func(word string) bool {
+		return strings.HasPrefix(word, "python") || word == "papermill" || strings.HasSuffix(word, ".py")
+	})
+	for _, name := range []string{"environment.yml", "environment.yaml", "requirements.txt", "pyproject.toml"} {
+		if _, err := os.Stat(name); err == nil && runsPython {
+			return name
+		}
+	}
+	return ""
+}

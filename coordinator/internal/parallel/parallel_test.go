@@ -1,0 +1,179 @@
+package parallel
+
+import (
+	"bytes"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+	"testing/fstest"
+	"time"
+
+	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/plan"
+	"idlegrid/jobs/testenv"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func inProject(t *testing.T) {
+	t.Chdir(t.TempDir())
+	must(t, os.CopyFS(".", fstest.MapFS{
+		"fit.py": {Data: []byte("import helpers")}, "helpers.py": {}, "data/a.csv": {}, "data/a.idx": {}, "data/b c.csv": {}, "data/b c.idx": {},
+		"out/2020/a.txt": {}, "list.txt": {Data: []byte("one\ntwo words\n")}, "windows.txt": {Data: []byte("\xff\xfea\x00\r\x00\n\x00")},
+	}))
+}
+
+// planOf translates a command line, whose arguments are separated by "¦".
+func planOf(t *testing.T, line string, o Options) *plan.Plan {
+	t.Helper()
+	yaml, _, err := Translate(strings.Split(line, "¦"), strings.NewReader("x\ny z\n"), o)
+	must(t, err)
+	spec, err := manifest.Read(bytes.NewReader(yaml), "job.yaml", ".", nil)
+	if err != nil {
+		t.Fatalf("%v\n%s", err, yaml)
+	}
+	build, err := spec.Build(jobs.KeyID{1}, time.Now())
+	must(t, err)
+	p, err := plan.Open(build.Manifest, build.ReadBlob)
+	must(t, err)
+	return p
+}
+
+func TestUnitsRunWhatGNUParallelRuns(t *testing.T) {
+	if _, err := exec.LookPath("parallel"); err != nil {
+		testenv.Missing(t, "%v (Debian: apt install parallel)", err)
+	}
+	inProject(t)
+	const paths = ":::¦data/a.csv¦b c.tar.gz¦v1.2/plain¦it's $HOME;`id` *¦007¦-n¦Köln\\"
+	for _, line := range []string{
+		"echo¦x¦" + paths,
+		"echo¦x¦{.}¦{/}¦{//}¦out/{/.}.csv¦{#}¦" + paths,
+		`printf '<%s>' {} {/.}x; echo {#} | tr 0-9 a-j¦` + paths,
+		`V=v; printf '<%s>' "${V}" {1} {2/.} {} a{.}b¦:::¦1¦2 3¦:::¦d/x.y¦z`,
+		"echo¦{2}¦{1}¦::::¦list.txt¦:::¦1¦2",
+		"echo¦::::¦list.txt¦-",
+		"echo¦got¦{}",
+		`echo {} | awk '{print NF}'`,
+		":::¦echo a | tr a b¦echo c",
+	} {
+		gnu := exec.CommandContext(t.Context(), "parallel", append([]string{"--plain", "--keep-order"}, strings.Split(line, "¦")...)...)
+		gnu.Stdin, gnu.Env = strings.NewReader("x\ny z\n"), append(os.Environ(), "HOME="+t.TempDir(), "PARALLEL_SHELL=/bin/bash")
+		want, err := gnu.Output()
+		must(t, err)
+		if got := runUnits(t, planOf(t, line, Options{})); got != string(want) {
+			t.Errorf("%s:\ngot  %q\nwant %q", line, got, want)
+		}
+	}
+}
+
+func runUnits(t *testing.T, p *plan.Plan) string {
+	t.Helper()
+	var out strings.Builder
+	for n := range p.Manifest.Units {
+		u, err := p.Unit(n)
+		must(t, err)
+		cmd := exec.CommandContext(t.Context(), u.Args[0], u.Args[1:]...)
+		cmd.Stdout, cmd.Env = &out, os.Environ()
+		for _, v := range u.Env {
+			cmd.Env = append(cmd.Env, v.Name+"="+v.Value)
+		}
+		must(t, cmd.Run())
+	}
+	return out.String()
+}
+
+// GNU parallel inserts a quoted value there, which then breaks out of the quotes.
+func TestValueWithinQuotesStaysText(t *testing.T) {
+	if _, err := exec.LookPath("bash"); err != nil {
+		testenv.Missing(t, "%v", err)
+	}
+	inProject(t)
+	const value = `a  '"; $(echo b)`
+	if got := runUnits(t, planOf(t, `printf '<%s>' "{}x" 'y{}'¦:::¦`+value, Options{})); got != "<"+value+"x><y"+value+">" {
+		t.Errorf("got %s", got)
+	}
+}
+
+func TestFilesOfTheFirstUnit(t *testing.T) {
+	inProject(t)
+	const files = "¦:::¦data/a.csv¦data/b c.csv"
+	for line, want := range map[string]string{
+		"python¦fit.py¦{}¦new/{/.}.csv" + files:         "fit.py helpers.py | data/a.csv | data out",
+		"cat¦--index={.}.idx¦list.txt" + files:          "list.txt | data/a.idx | data out",
+		"python fit.py <{} >out/2020/{/.}.txt" + files:  "fit.py helpers.py | data/a.csv | data out out/2020",
+		"ls¦data¦data/a.csv¦.¦/dev/null¦{#}" + files:    "data/a.csv data/a.idx data/b c.csv data/b c.idx |  | data out",
+		"echo¦:::¦not-a-file¦list.txt¦::::¦windows.txt": "list.txt |  | data out",
+	} {
+		p := planOf(t, line, Options{})
+		u, err := p.Unit(0)
+		must(t, err)
+		paths := func(inputs []manifest.Input) string {
+			var names []string
+			for _, in := range inputs {
+				names = append(names, in.Path)
+			}
+			return strings.Join(names, " ")
+		}
+		if got := paths(p.Shared()) + " | " + paths(u.Inputs) + " | " + strings.Join(p.Manifest.Folders, " "); got != want {
+			t.Errorf("%s:\ngot  %s\nwant %s", line, got, want)
+		}
+	}
+}
+
+func TestJobFile(t *testing.T) {
+	inProject(t)
+	yaml, _, err := Translate([]string{"python", "fit.py", "::::", "windows.txt"}, nil,
+		Options{Packages: []string{"python=3.12,numpy>=1,<3", "pandas"}, Inputs: []string{"*.py"}, Memory: "2GiB", Timeout: time.Hour})
+	const want = `name: "parallel"
+command: ["python", "fit.py", "${arg}"]
+packages: ["python=3.12", "numpy>=1,<3", "pandas"]
+inputs: ["*.py"]
+folders: ["data", "out"]
+memory: "2GiB"
+timeout: "1h0m0s"
+units:
+  parameters:
+    arg: ["a"]
+`
+	if string(yaml) != want || err != nil {
+		t.Errorf("%v\n%s", err, yaml)
+	}
+}
+
+func TestRefusals(t *testing.T) {
+	inProject(t)
+	t.Chdir("data")
+	for line, want := range map[string]string{
+		"echo ::: a :::+ b":     "GNU parallel's :::+ is not supported",
+		"echo {%} ::: a":        "GNU parallel's {%} is not supported",
+		"echo {=s/a/b/=} ::: a": "GNU parallel's {=s/a/b/=} is not supported",
+		"echo {2} ::: a":        "numbered from 1 to 1",
+		"echo :::":              "nothing follows :::",
+		"echo":                  "standard input has no values",
+		"echo :::: missing":     "missing",
+		"::: a ::: b":           "there is no command",
+		"echo ::: \xff":         "not UTF-8",
+		"cat ::: ../list.txt":   "../list.txt cannot be sent",
+	} {
+		_, _, err := Translate(strings.Fields(line), strings.NewReader(""), Options{})
+		if jobs.KindOf(err) != jobs.Invalid || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", line, err)
+		}
+	}
+}
+
+func FuzzParseCommand(f *testing.F) {
+	f.Add(`echo "{1/.}" '{}' ${x} {#} >{//}/a`)
+	f.Fuzz(func(t *testing.T, line string) {
+		if c, err := parseCommand(line, []source{{"arg", []string{"a"}}}); err == nil && len(c.argv) == 0 {
+			t.Error("no command")
+		}
+	})
+}

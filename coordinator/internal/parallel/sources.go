@@ -1,0 +1,97 @@
+package parallel
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
+	"idlegrid/jobs"
+)
+
+// maxValueBytes bounds the values of one source. They become part of a job.yaml, which has the same limit.
+const maxValueBytes = 1 << 20
+
+// source is one list of values. The units are all combinations of the sources' values.
+type source struct {
+	name   string // of its parameter in job.yaml
+	values []string
+}
+
+func isSeparator(word string) bool {
+	return slices.Contains([]string{":::", "::::", ":::+", "::::+"}, word)
+}
+
+// splitSources separates the command's words from the sources after them.
+func splitSources(args []string, stdin io.Reader) (command []string, sources []source, err error) {
+	if !slices.ContainsFunc(args, isSeparator) {
+		args = append(slices.Clone(args), "::::", "-")
+	}
+	end := slices.IndexFunc(args, isSeparator)
+	for command, args = args[:end], args[end:]; len(args) > 0; args = args[end:] {
+		if end = 1 + slices.IndexFunc(args[1:], isSeparator); end == 0 {
+			end = len(args)
+		}
+		switch separator, words := args[0], args[1:end]; {
+		case strings.HasSuffix(separator, "+"):
+			return nil, nil, unsupported(separator, "put the linked values into the columns of a table, and use units: {table: FILE} in a job.yaml")
+		case len(words) == 0:
+			return nil, nil, jobs.Errorf(jobs.Invalid, "nothing follows %s", separator)
+		case separator == ":::":
+			sources = append(sources, source{values: words})
+		default:
+			for _, file := range words {
+				lines, err := readLines(file, stdin)
+				if err != nil {
+					return nil, nil, err
+				}
+				sources = append(sources, source{values: lines})
+			}
+		}
+	}
+	for i := range sources {
+		if sources[i].name = "arg"; len(sources) > 1 {
+			sources[i].name = fmt.Sprint("arg", i+1)
+		}
+		if n := slices.IndexFunc(sources[i].values, func(v string) bool { return !utf8.ValidString(v) || strings.Contains(v, "\x00") }); n >= 0 {
+			return nil, nil, jobs.Errorf(jobs.Invalid, "value %d of source %d is not UTF-8 text: %.60q", n+1, i+1, sources[i].values[n])
+		}
+	}
+	return command, sources, nil
+}
+
+// readLines reads a file, or stdin for "-". As in GNU parallel, an empty line is a value. Unlike there, Windows' line endings
+// and byte order marks are not part of one.
+func readLines(file string, stdin io.Reader) (lines []string, err error) {
+	r, name := stdin, "standard input"
+	if file != "-" {
+		f, err := os.Open(file)
+		if err != nil {
+			return nil, jobs.Errorf(jobs.Invalid, "read the values: %w", err)
+		}
+		defer f.Close() // It is only read.
+		r, name = f, file
+	}
+	text, err := io.ReadAll(io.LimitReader(transform.NewReader(r, unicode.BOMOverride(transform.Nop)), maxValueBytes+1))
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("read %s: %w", name, err)
+	case len(text) > maxValueBytes:
+		return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s has more than 1 MiB", name), "write a job.yaml with units: {lines: FILE}")
+	case len(text) == 0:
+		return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s has no values", name), "put one value on each line, or list them after :::")
+	}
+	for line := range strings.Lines(string(text)) {
+		lines = append(lines, strings.TrimSuffix(strings.TrimSuffix(line, "\n"), "\r"))
+	}
+	return lines, nil
+}
+
+func unsupported(feature, hint string) error {
+	return jobs.WithHint(jobs.Errorf(jobs.Invalid, "GNU parallel's %s is not supported", feature), "%s", hint)
+}
