@@ -75,8 +75,12 @@ func (s *Dir) loadBlobs() (map[jobs.Digest]int64, error) {
 			continue
 		}
 		sizes[d] = info.Size()
-		if info.ModTime().Unix() != fileTime { // stored by an earlier release, or restored from a backup
-			err = errors.Join(err, s.setFileTime(e.Name()))
+		if info.ModTime().Unix() == fileTime {
+			continue
+		}
+		// An earlier release stored it, or it was restored from a backup. If another user owns it, units get a copy anyway.
+		if timeErr := s.setFileTime(e.Name()); !errors.Is(timeErr, fs.ErrPermission) {
+			err = errors.Join(err, timeErr)
 		}
 	}
 	return sizes, err
