@@ -63,7 +63,7 @@ func newRunCommand(a *app) *cobra.Command {
 	f.IntVar(&o.cores, "cores", runtime.NumCPU(), "cores to use")
 	f.DurationVar(&o.timeout, "timeout", 0, "end after this time, such as 90s, with exit code 124 (default never)")
 	f.BoolVar(&o.replace, "replace", false, "remove results of the job before it changed, and let --collect overwrite files")
-	o.exportOptions.flags(cmd)
+	o.flags(cmd)
 	f.BoolVar(&o.partial, "partial", false, "combine even if units failed")
 	f.DurationVar(&o.interrupt, "interrupt", 0, "with --unit: stop it at checkpoints, the first after this time, and resume from them")
 	return cmd

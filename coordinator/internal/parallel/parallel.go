@@ -64,7 +64,7 @@ func Translate(args []string, stdin io.Reader, o Options) (yaml []byte, notes []
 	}
 	w.section("units", true)
 	if c.numbered {
-		w.WriteString("  first: 1\n")
+		fmt.Fprintln(w, "  first: 1")
 	}
 	w.section("  parameters", true)
 	for _, s := range sources {

@@ -44,6 +44,14 @@ func (v *jobView) Waiting() bool {
 	return v.State == Held || v.active() && why.Waiting(v.Reasons, v.Agents)
 }
 
+// ShownState is the job's state. Unlike the list, it knows of agents that hold leases but cannot run the job yet.
+func (v *jobView) ShownState() string {
+	if v.State == Running && v.Waiting() {
+		return stateWaiting
+	}
+	return v.State
+}
+
 // Unleased explains why agents without an obstacle have not taken the job, if that is so.
 func (v *jobView) Unleased() string { return why.Unleased(v.Reasons, v.Agents) }
 

@@ -83,6 +83,17 @@ type progress struct {
 	Speed   string // units a second or, where they are long, an hour
 }
 
+// stateWaiting is shown in place of Running while no agent works on a job. It is no state of its own in filters.
+const stateWaiting = "waiting"
+
+// ShownState is the job's state, as far as the list knows it.
+func (r jobRow) ShownState() string {
+	if r.State == Running && r.Agents == 0 {
+		return stateWaiting
+	}
+	return r.State
+}
+
 func rowOf(j Job) jobRow {
 	return jobRow{Job: j, progress: progressOf(j), For: program.OwnerOr(j.Owner, j.Submitter.String())}
 }

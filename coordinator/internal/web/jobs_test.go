@@ -88,3 +88,26 @@ func TestSealedBeforeAnybodyWasAsked(t *testing.T) {
 		t.Errorf("got %+v", p)
 	}
 }
+
+func TestJobThatFailsOrWaitsDoesNotLookWell(t *testing.T) {
+	const failing, waiting = `class="failing"`, `<span class="state waiting">waiting</span>`
+	for name, c := range map[string]struct {
+		change    func(*Job)
+		sees, not []string
+	}{
+		"healthy":  {func(*Job) {}, nil, []string{failing, waiting}},
+		"failed":   {func(j *Job) { j.Failed = 1 }, []string{failing}, []string{waiting}},
+		"no agent": {func(j *Job) { j.Agents = 0 }, []string{waiting}, []string{failing}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := some()
+			j := &f.details.Job
+			j.Failed = 0
+			c.change(j)
+			f.jobs = []Job{*j}
+			b := logIn(t, newPage(t, f, nil), submitter())
+			b.sees("/jobs", c.sees, c.not...)
+			b.sees("/jobs/"+j.ID.String(), c.sees, c.not...)
+		})
+	}
+}

@@ -76,7 +76,7 @@ func (r *results) findStrays(dir, name string) {
 		case !outputs.IsScratch(e.Name()) && e.Type().IsRegular():
 			r.selection.AddTemporary(name + "/" + path)
 		}
-		return nil
+		return nil //nolint:nilerr // See above.
 	})
 }
 
