@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -18,6 +19,9 @@ const (
 	// maxFolderDepth bounds the search for empty folders.
 	maxFolderDepth = 4
 )
+
+// createsFolder matches a statement that creates a folder, in a shell, Python or R.
+var createsFolder = regexp.MustCompile(`[^;&\n]*(mkdir|makedirs|dir\.create)[^;&\n]*`)
 
 // emptyFolder is an empty folder that an entry of inputs names or contains.
 type emptyFolder struct {
@@ -50,7 +54,10 @@ func (l *loader) folders(f yamlfile.Field) {
 	}
 	text := strings.Join(slices.Concat(j.Args, j.Outputs, j.RequiredOutputs, []string{l.scriptText}), "\n")
 	isMentioned := func(name string) bool { return strings.Contains(text, path.Base(name)) }
-	found = l.limitFolders(append(found, l.dir.findEmptyFolders(".", isMentioned, maxFolderDepth)...), isMentioned)
+	creations := strings.Join(createsFolder.FindAllString(text, -1), "\n")
+	isCreated := func(name string) bool { return strings.Contains(creations, path.Base(name)) } // mkdir would fail on it.
+	found = append(found, l.dir.findEmptyFolders(".", isMentioned, maxFolderDepth)...)
+	found = l.limitFolders(slices.DeleteFunc(found, isCreated), isMentioned)
 
 	// Older agents create no folders. They can still run a job that merely lies beside one.
 	if len(named) > 0 || slices.ContainsFunc(found, isMentioned) {

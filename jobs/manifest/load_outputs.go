@@ -26,11 +26,7 @@ func (l *loader) outputs(f yamlfile.Field) (entries []string) {
 		case err != nil || !doublestar.ValidatePattern(entry):
 			l.Wrong(item, fmt.Sprintf("%q is not a glob relative to the working directory", yamlfile.Clip(text)), `write outputs: ["*.csv", "plots/**"]`)
 			continue
-		case isGlob(entry):
-			if endsInSlash && !strings.HasSuffix(entry, "**") {
-				entry += "/**"
-			}
-		case endsInSlash || path.Ext(entry) == "" || l.dir.isFolder(entry):
+		case !isGlob(entry) && (endsInSlash || path.Ext(entry) == "" || l.dir.isFolder(entry)):
 			// Older agents would return none of a folder's files. They can still run jobs that name only files.
 			l.spec.Job.Features = append(l.spec.Job.Features, featureOutputFolders)
 		}

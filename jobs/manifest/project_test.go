@@ -33,6 +33,7 @@ func TestProjectFoldersImportsAndFeatures(t *testing.T) {
 	for name, c := range map[string]struct{ script, keys, folders, imports, features string }{
 		"beside empty folders":   {folders: "figures logs"},
 		"the script uses one":    {script: "save('figures/a.png')", folders: "figures logs", features: "folders"},
+		"the script creates one": {script: "os.mkdir('figures'); save('logs/a')", folders: "logs", features: "folders"},
 		"a deeper one":           {script: "save('out/tables/a')", folders: "figures logs out/tables", features: "folders"},
 		"an input":               {keys: "inputs: out", folders: "figures logs out/tables", features: "folders"},
 		"named":                  {keys: "folders: [more, new/a]", folders: "figures logs more new/a", features: "folders"},

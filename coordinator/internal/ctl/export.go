@@ -3,6 +3,8 @@ package ctl
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path"
 
 	"github.com/spf13/cobra"
 
@@ -52,6 +54,15 @@ func (o *exportOptions) check() error {
 	return table.Close()
 }
 
+// checkOverwrite refuses a table in place of one of the user's files, such as an input of the job. An earlier table may be
+// replaced, so that a command can be repeated, except by gridctl parallel, which overwrites nothing.
+func (o *exportOptions) checkOverwrite(replace bool) error {
+	if _, err := os.Lstat(o.table); err != nil || replace || !o.generated && !results.IsOtherFile(o.table) {
+		return nil //nolint:nilerr // There is no such file.
+	}
+	return jobs.WithHint(jobs.Errorf(jobs.Exists, "--table: %s exists", o.table), "choose another name, or pass --replace to overwrite it")
+}
+
 // arguments returns the options as flags, for a command in a hint.
 func (o *exportOptions) arguments() (text string) {
 	for _, flag := range [][2]string{{"collect", o.collect}, {"table", o.table}, {"from", o.from}} {
@@ -87,7 +98,11 @@ func (a *app) export(folder *results.Folder, o exportOptions, replace bool) (err
 	if o.collect == "" {
 		return err
 	}
-	files, collectErr := folder.Collect(o.collect, replace)
+	var except []string
+	if o.generated && o.from != "" { // Every unit has a file of that name, and the table has their contents.
+		except = append(except, path.Clean(o.from))
+	}
+	files, collectErr := folder.Collect(o.collect, replace, except...)
 	if collectErr == nil && (files > 0 || !o.generated) {
 		a.say("collected %s in %s", count(files, "file"), o.collect)
 	}

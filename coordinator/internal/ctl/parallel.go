@@ -76,6 +76,7 @@ func (a *app) parallel(ctx context.Context, args []string, o parallelOptions) er
 	if in, isFile := a.stdin.(*os.File); len(args) == 0 && isFile && isTerminal(in) {
 		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "gridctl parallel: expected a command and values"), "gridctl parallel --help has examples")
 	}
+	o.job.Result = o.export.from
 	var yaml []byte
 	var notes []string
 	if err := until(ctx, func() (err error) {

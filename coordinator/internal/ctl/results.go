@@ -201,7 +201,11 @@ func (a *app) fetch(ctx context.Context, g *gridclient.Client, job records.Job, 
 	if err != nil {
 		return err
 	}
-	if err := a.export(folder, o.exportOptions, o.replace); err != nil {
+	export := o.exportOptions
+	if staging != o.dir {
+		export = exportOptions{} // The old table and collected files stay too.
+	}
+	if err := a.export(folder, export, o.replace); err != nil {
 		a.say("no unit has to run again: gridctl results %s%s exports these results", job.ID.Short(), o.dirArgument(job))
 		return err
 	}

@@ -116,7 +116,7 @@ func (o *runOptions) check(m *manifest.Manifest) error {
 	if o.dir == "" && !o.oneUnit {
 		o.dir = defaultDir(m)
 	}
-	return cmp.Or(o.exportOptions.check(), m.Supported())
+	return cmp.Or(o.exportOptions.check(), o.checkOverwrite(o.replace), m.Supported())
 }
 
 // openResults opens the folder of a job that is run here.

@@ -105,7 +105,7 @@ func (v *dryRunView) rows(wide bool) [][]string {
 }
 
 func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
-	if err := o.results.check(); err != nil {
+	if err := cmp.Or(o.results.check(), o.results.checkOverwrite(o.results.replace)); err != nil {
 		return err
 	}
 	ctx, cancel := withTimeout(ctx, o.results.timeout)

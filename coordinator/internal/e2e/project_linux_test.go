@@ -88,8 +88,8 @@ func TestProjectIsSubmittedAgain(t *testing.T) {
 	write("run.sh", "cat ./header")
 	g.inProject(3, "submit", "job.yaml", "--wait", "--replace").says(t, `"header" is in the job's folder but is not sent`, "the old results stay")
 	write("run.sh", "true")
-	g.inProject(3, "submit", "job.yaml", "--wait", "--replace").says(t, `did not write "counts/*.csv", which is in required_outputs`)
-	if got := g.read("project", "count-results", "units", "000000", "out", "counts", "a.csv"); got != "lines\n1\n" {
+	g.inProject(3, "submit", "job.yaml", "--wait", "--replace", "--table", "t.csv").says(t, `did not write "counts/*.csv", which is in required_outputs`)
+	if got := g.read("project", "count-results", "units", "000000", "out", "counts", "a.csv"); got != "lines\n1\n" || !strings.Contains(g.read("project", "t.csv"), "b,2") {
 		t.Errorf("the old result is %q", got)
 	}
 }
@@ -99,6 +99,7 @@ func TestParallelDeliversOutputAndFiles(t *testing.T) {
 	g := nativeGrid(t, 1)
 	g.put(g.path("project", "data", "a b.txt"), "2\n1\n")
 	g.put(g.path("project", "data", "c.txt"), "4\n3\n")
+	g.put(g.path("project", "data", "c.csv"), "a\n")
 	g.put(g.path("project", "sorted", "c"), "mine")
 	args := []string{"sort {} >sorted/{/.}; echo {#}", ":::", "data/a b.txt", "data/c.txt"}
 
@@ -115,6 +116,11 @@ func TestParallelDeliversOutputAndFiles(t *testing.T) {
 	}
 
 	g.inProject(3, "parallel", "--local", "echo on {} >&2; exit {}", ":::", "0", "7").says(t, "on 0\non 7\n", "exit code 7")
+	g.inProject(1, "parallel", "--local", "--table", "data/c.csv", "cat", ":::", "data/c.csv").says(t, "data/c.csv exists")
+	g.inProject(0, "parallel", "--local", "--table", "t.csv", "--rows", "--from", "r", `printf 'n\n%s\n' {} >r`, ":::", "5", "6")
+	if got := g.read("project", "t.csv"); got != "unit,arg,n\n0,5,5\n1,6,6\n" {
+		t.Errorf("the table is %q", got)
+	}
 	g.inProject(2, "parallel", "-j", "4", "echo", ":::", "a").says(t, "does not support the option -j")
 	g.inProject(0, append([]string{"parallel", "--save", "job.yaml"}, args...)...)
 	g.inProject(1, append([]string{"parallel", "--save", "job.yaml"}, args...)...).says(t, "job.yaml exists")

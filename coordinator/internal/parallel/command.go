@@ -15,7 +15,12 @@ var (
 	// otherReplacement matches GNU parallel's other replacement strings.
 	otherReplacement = regexp.MustCompile(`\{%\}|\{-\d+[./]*\}|\{\d*=.*=\}`)
 	// shellSyntax matches the characters that keep a line from simply being split at its spaces.
-	shellSyntax = regexp.MustCompile("[][|&;<>()$`\\\\\"'*?#~!{}\n]|^\\s*\\w+=")
+	shellSyntax = regexp.MustCompile("[][|&;<>()$`\\\\\"'*?#~!{}\n]|^\\s*(\\w+=|(cd|exit|exec|eval|export|source|time|type|ulimit|\\.) )")
+
+	// innerShell and arithmetic match the constructs that evaluate text a second time.
+	innerShell   = regexp.MustCompile(`\b(ba|da|k|z)?sh +-\w*c\b|\beval\b`)
+	arithmetic   = regexp.MustCompile(`\(\(|\[\[`)
+	hereDocument = regexp.MustCompile(`(^|[^<])<<-? *['"]?[A-Za-z].*\n`)
 
 	// pathParts maps the suffix of a replacement string to that of a placeholder.
 	pathParts = map[string]string{".": ".noext", "/": ".name", "//": ".dir", "/.": ".stem"}
@@ -48,8 +53,8 @@ func parseCommand(line string, sources []source) (*command, error) {
 	}
 	c := &command{numbered: strings.Contains(line, "{#}")}
 	var template, script strings.Builder
-	var quote shellQuote
-	literals := replacement.Split(line, -1)
+	var quote shellContext
+	literals := replacement.Split(" "+line, -1) // The space shows that a leading # starts a comment.
 	for i, match := range append(replacement.FindAllStringSubmatch(line, -1), nil) {
 		literal := strings.ReplaceAll(literals[i], "${", "$${")
 		template.WriteString(literal)
@@ -66,11 +71,11 @@ func parseCommand(line string, sources []source) (*command, error) {
 		}
 	}
 	if shellSyntax.MatchString(strings.Join(literals, "x")) {
-		c.argv, c.words = []string{"bash", "-c", script.String()}, shellWords(template.String())
-	} else {
-		c.argv, c.env = strings.Fields(template.String()), nil
-		c.words = c.argv
+		c.argv, c.words = []string{"bash", "-c", script.String()[1:]}, shellWords(template.String())
+		return c, checkEvaluation(line, sources)
 	}
+	c.argv, c.env = strings.Fields(template.String()), nil
+	c.words = c.argv
 	return c, nil
 }
 
@@ -104,25 +109,37 @@ func (c *command) variableFor(placeholder string) string {
 	return v.name
 }
 
-// shellQuote is the quote character that is open at some point of a shell script, or 0.
-type shellQuote byte
+// shellContext is the quotes, parentheses and comment that are open at some point of a shell script, by their first characters.
+type shellContext []byte
 
-func (q *shellQuote) advance(script string) {
+func (s shellContext) innermost() byte {
+	if len(s) == 0 {
+		return 0
+	}
+	return s[len(s)-1]
+}
+
+func (s *shellContext) advance(script string) {
+	closers := map[byte]byte{'\'': '\'', '"': '"', '`': '`', '(': ')', '#': '\n'}
 	for i := 0; i < len(script); i++ {
-		switch c := shellQuote(script[i]); {
-		case c == '\\' && *q != '\'':
+		switch c, open := script[i], s.innermost(); {
+		case open != 0 && c == closers[open]:
+			*s = (*s)[:len(*s)-1]
+		case open == '\'' || open == '#':
+		case c == '\\':
 			i++
-		case c == *q:
-			*q = 0
-		case *q == 0 && (c == '\'' || c == '"'):
-			*q = c
+		case c == '`' || c == '(' && i > 0 && script[i-1] == '$':
+			*s = append(*s, c)
+		case open == '"':
+		case c == '\'' || c == '"' || c == '(', c == '#' && i > 0 && strings.IndexByte(" \t\n;", script[i-1]) >= 0:
+			*s = append(*s, c)
 		}
 	}
 }
 
 // expand returns the syntax that inserts a variable as part of one word.
-func (q shellQuote) expand(name string) string {
-	switch q {
+func (s shellContext) expand(name string) string {
+	switch s.innermost() {
 	case '\'':
 		return `'"$` + name + `"'`
 	case '"':
@@ -131,14 +148,31 @@ func (q shellQuote) expand(name string) string {
 	return `"$` + name + `"`
 }
 
-// shellWord matches a word of a shell script, with the redirection of output that may precede it.
-var shellWord = regexp.MustCompile(`(>\s*)?((?:"[^"]*"|'[^']*'|[^\s|&;<>()"'])+)`)
+// checkEvaluation refuses a script in which a value would not stay one piece of text.
+func checkEvaluation(script string, sources []source) error {
+	if hereDocument.MatchString(script) {
+		return unsupported("here-document", "put the command into a script")
+	}
+	for pattern, syntax := range map[*regexp.Regexp]string{innerShell: " \t\n|&;<>()$`\\\"'*?[", arithmetic: "$`"} {
+		found := pattern.FindString(script)
+		for _, s := range sources {
+			if i := slices.IndexFunc(s.values, func(v string) bool { return strings.ContainsAny(v, syntax) }); i >= 0 && found != "" {
+				return jobs.WithHint(jobs.Errorf(jobs.Invalid, "with %q in the command, the value %.60q could become shell syntax", found, s.values[i]),
+					"put the command into a script, and pass {} as its argument")
+			}
+		}
+	}
+	return nil
+}
 
-// shellWords returns the words of a script without their quotes. Of a file that receives output, only the folder is returned.
+// shellWord matches a word of a shell script, with the redirection of output that may precede it.
+var shellWord = regexp.MustCompile(`(>>?\s*)?((?:"[^"]*"|'[^']*'|[^\s|&;<>()"'])+)`)
+
+// shellWords returns the words of a script without their quotes. Of a file that is overwritten, only the folder is returned.
 func shellWords(script string) (words []string) {
 	for _, match := range shellWord.FindAllStringSubmatch(script, -1) {
 		word := strings.NewReplacer(`"`, "", "'", "").Replace(match[2])
-		if match[1] != "" {
+		if strings.TrimSpace(match[1]) == ">" { // A file that is appended to is an input too.
 			word = word[:strings.LastIndex(word, "/")+1] + outputMark
 		}
 		words = append(words, word)

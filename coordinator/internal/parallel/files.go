@@ -26,26 +26,26 @@ var systemPath = regexp.MustCompile(`^/(usr|bin|sbin|lib\w*|etc|dev|proc)/`)
 
 // findFiles returns the entries for the keys inputs and folders. Words that name files or folders are sent. The other folders of
 // the project exist too, so that units can write into them as a direct run does.
-func (c *command) findFiles(sources []source) (inputs, folders []string, err error) {
+// result is the glob of files that the units write, and that must not be sent although an earlier run has left them here.
+func (c *command) findFiles(sources []source, result string) (inputs, folders []string, err error) {
 	for _, word := range c.words {
-		if option, value, found := strings.Cut(word, "="); found && !strings.Contains(option, "/") {
+		if option, value, found := strings.Cut(word, "="); found && !strings.Contains(option, "/") && !exists(word) {
 			word = value
 		}
 		names := expansions(word, sources)
-		var existing []string
+		existing, everyUnitHasFiles := []string(nil), len(names) > 0
 		for _, name := range names {
 			if dir := path.Dir(filepath.ToSlash(name)); isProjectFolder(dir) {
 				folders = append(folders, dir)
 			}
-			send, err := shouldSend(name)
+			files, err := filesNamedBy(name, strings.ContainsAny(word, "*?["))
 			if err != nil {
 				return nil, nil, err
 			}
-			if send {
-				existing = append(existing, path.Clean(filepath.ToSlash(name)))
-			}
+			files = slices.DeleteFunc(files, func(file string) bool { return doublestar.MatchUnvalidated(result, file) })
+			existing, everyUnitHasFiles = append(existing, files...), everyUnitHasFiles && len(files) > 0
 		}
-		if len(existing) == len(names) && len(names) > 1 {
+		if everyUnitHasFiles && strings.Contains(word, "${arg") {
 			existing = []string{word} // Each unit gets only its own.
 		}
 		inputs = append(inputs, existing...)
@@ -58,6 +58,30 @@ func (c *command) findFiles(sources []source) (inputs, folders []string, err err
 	}
 	slices.Sort(inputs)
 	return withoutCovered(slices.Compact(inputs), nil), firstDistinct(folders, maxFolders), err
+}
+
+func exists(name string) bool {
+	_, err := os.Stat(name)
+	return err == nil
+}
+
+// filesNamedBy returns the files and folders of the project that a word names.
+func filesNamedBy(word string, isGlob bool) (files []string, err error) {
+	names := []string{word}
+	if isGlob && !exists(word) && filepath.IsLocal(word) {
+		names, _ = filepath.Glob(word) // A word that is no valid pattern names nothing.
+		names = slices.DeleteFunc(names, func(name string) bool { return strings.HasPrefix(filepath.Base(name), ".") })
+	}
+	for _, name := range names {
+		send, err := shouldSend(name)
+		if err != nil {
+			return nil, err
+		}
+		if send {
+			files = append(files, path.Clean(filepath.ToSlash(name)))
+		}
+	}
+	return files, nil
 }
 
 func isProjectFolder(name string) bool {
@@ -127,13 +151,25 @@ func firstDistinct(names []string, most int) (first []string) {
 	return first
 }
 
+// emptiedFolders returns the folders that have files here, but of which no word or pattern names any.
+func emptiedFolders(folders, named []string) []string {
+	return slices.DeleteFunc(slices.Clone(folders), func(folder string) bool {
+		isNamed := func(name string) bool {
+			return strings.HasPrefix(path.Clean(name)+"/", folder+"/") || strings.HasPrefix(folder, path.Clean(name)+"/")
+		}
+		entries, err := os.ReadDir(folder)
+		hasFiles := err != nil || slices.ContainsFunc(entries, func(e os.DirEntry) bool { return !strings.HasPrefix(e.Name(), ".") })
+		return !hasFiles || slices.ContainsFunc(named, isNamed)
+	})
+}
+
 // findEnvironment returns the project's file of requirements, if the command runs Python.
 func (c *command) findEnvironment() string {
 	runsPython := slices.ContainsFunc(c.words, func(word string) bool {
 		return strings.HasPrefix(word, "python") || word == "papermill" || strings.HasSuffix(word, ".py")
 	})
 	for _, name := range []string{"environment.yml", "environment.yaml", "requirements.txt", "pyproject.toml"} {
-		if _, err := os.Stat(name); err == nil && runsPython {
+		if runsPython && exists(name) {
 			return name
 		}
 	}

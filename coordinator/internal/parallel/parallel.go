@@ -21,6 +21,7 @@ type Options struct {
 	Packages    []string // each may list several, separated by commas
 	Environment string
 	Inputs      []string
+	Result      string // a glob of files that the units write
 	Memory      string
 	Timeout     time.Duration
 }
@@ -38,9 +39,16 @@ func Translate(args []string, stdin io.Reader, o Options) (yaml []byte, notes []
 	if err != nil {
 		return nil, nil, err
 	}
-	inputs, folders, err := c.findFiles(sources)
+	inputs, folders, err := c.findFiles(sources, o.Result)
 	if err != nil {
 		return nil, nil, err
+	}
+	named := slices.Concat(c.words, o.Inputs)
+	for _, s := range sources {
+		named = append(named, s.values...)
+	}
+	if emptied := emptiedFolders(folders, named); len(emptied) > 0 {
+		notes = append(notes, fmt.Sprintf("these folders are empty in the units; if the command reads one, send it with --input: %.200s", strings.Join(emptied, ", ")))
 	}
 	if len(o.Packages) == 0 && o.Environment == "" {
 		if o.Environment = c.findEnvironment(); o.Environment != "" {

@@ -60,6 +60,9 @@ func TestUnitsRunWhatGNUParallelRuns(t *testing.T) {
 		"echo¦{2}¦{1}¦::::¦list.txt¦:::¦1¦2",
 		"echo¦::::¦list.txt¦-",
 		"echo¦got¦{}",
+		`echo "$(basename {}) $(echo '<'{}) ($(echo x))" {}¦:::¦d/my  file.txt`,
+		"# don't\necho {}¦:::¦a  b",
+		"cd¦data¦&&¦echo¦{}#¦{}",
 		`echo {} | awk '{print NF}'`,
 		":::¦echo a | tr a b¦echo c",
 	} {
@@ -108,6 +111,8 @@ func TestFilesOfTheFirstUnit(t *testing.T) {
 		"python¦fit.py¦{}¦new/{/.}.csv" + files:         "fit.py helpers.py | data/a.csv | data out",
 		"cat¦--index={.}.idx¦list.txt" + files:          "list.txt | data/a.idx | data out",
 		"python fit.py <{} >out/2020/{/.}.txt" + files:  "fit.py helpers.py | data/a.csv | data out out/2020",
+		"echo x >>{}¦:::¦list.txt":                      " | list.txt | data out",
+		"cat {}/*.idx¦:::¦data":                         " | data/a.idx data/b c.idx | data out",
 		"ls¦data¦data/a.csv¦.¦/dev/null¦{#}" + files:    "data/a.csv data/a.idx data/b c.csv data/b c.idx |  | data out",
 		"echo¦:::¦not-a-file¦list.txt¦::::¦windows.txt": "list.txt |  | data out",
 	} {
@@ -129,7 +134,7 @@ func TestFilesOfTheFirstUnit(t *testing.T) {
 
 func TestJobFile(t *testing.T) {
 	inProject(t)
-	yaml, _, err := Translate([]string{"python", "fit.py", "::::", "windows.txt"}, nil,
+	yaml, notes, err := Translate([]string{"python", "fit.py", "::::", "windows.txt"}, nil,
 		Options{Packages: []string{"python=3.12,numpy>=1,<3", "pandas"}, Inputs: []string{"*.py"}, Memory: "2GiB", Timeout: time.Hour})
 	const want = `name: "parallel"
 command: ["python", "fit.py", "${arg}"]
@@ -142,8 +147,8 @@ units:
   parameters:
     arg: ["a"]
 `
-	if string(yaml) != want || err != nil {
-		t.Errorf("%v\n%s", err, yaml)
+	if string(yaml) != want || err != nil || len(notes) != 1 || !strings.HasSuffix(notes[0], "--input: data, out") {
+		t.Errorf("%v, %q\n%s", err, notes, yaml)
 	}
 }
 
@@ -151,16 +156,18 @@ func TestRefusals(t *testing.T) {
 	inProject(t)
 	t.Chdir("data")
 	for line, want := range map[string]string{
-		"echo ::: a :::+ b":     "GNU parallel's :::+ is not supported",
-		"echo {%} ::: a":        "GNU parallel's {%} is not supported",
-		"echo {=s/a/b/=} ::: a": "GNU parallel's {=s/a/b/=} is not supported",
-		"echo {2} ::: a":        "numbered from 1 to 1",
-		"echo :::":              "nothing follows :::",
-		"echo":                  "standard input has no values",
-		"echo :::: missing":     "missing",
-		"::: a ::: b":           "there is no command",
-		"echo ::: \xff":         "not UTF-8",
-		"cat ::: ../list.txt":   "../list.txt cannot be sent",
+		"echo ::: a :::+ b":          "GNU parallel's :::+ is not supported",
+		"echo {%} ::: a":             "GNU parallel's {%} is not supported",
+		"echo {=s/a/b/=} ::: a":      "GNU parallel's {=s/a/b/=} is not supported",
+		"echo {2} ::: a":             "numbered from 1 to 1",
+		"eval echo {} ::: a;b":       "could become shell syntax",
+		"echo $(({}+1)) ::: a[$(b)]": "could become shell syntax",
+		"echo :::":                   "nothing follows :::",
+		"echo":                       "standard input has no values",
+		"echo :::: missing":          "missing",
+		"::: a ::: b":                "there is no command",
+		"echo ::: \xff":              "not UTF-8",
+		"cat ::: ../list.txt":        "../list.txt cannot be sent",
 	} {
 		_, _, err := Translate(strings.Fields(line), strings.NewReader(""), Options{})
 		if jobs.KindOf(err) != jobs.Invalid || !strings.Contains(err.Error(), want) {

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"slices"
 	"strings"
 
 	"golang.org/x/text/unicode/norm"
@@ -26,13 +27,15 @@ type unitFile struct {
 
 // Collect copies the files of all accepted units into one folder, and returns their number. It writes nothing if two units
 // have the same path, or if a file with other content exists there and replace is not set. It follows no link out of dir.
-func (f *Folder) Collect(dir string, replace bool) (int, error) {
+// Files with the paths in except are left out.
+func (f *Folder) Collect(dir string, replace bool, except ...string) (int, error) {
 	files, err := f.listUnitFiles()
 	if err != nil {
 		return 0, err
 	}
+	files = slices.DeleteFunc(files, func(file unitFile) bool { return slices.Contains(except, file.path) })
 	if err := f.checkClashes(files); err != nil {
-		return 0, jobs.WithHint(err, "give each unit's files their own names, for example with ${unit}; all results are in %s", f.dir)
+		return 0, jobs.WithHint(err, "give each unit's files their own names; all results are in %s", f.dir)
 	}
 	if err := os.MkdirAll(dir, folderPerm); err != nil {
 		return 0, fmt.Errorf("collect the results: %w", err)
@@ -143,13 +146,16 @@ func digestOf(root *os.Root, name string) (jobs.Digest, error) {
 	return jobs.Digest(sum.Sum(nil)), errors.Join(err, r.Close())
 }
 
-// copyTo gives a file its name only when it is complete.
+// copyTo gives a file its name only when it is complete. It keeps the permissions of a file that it replaces.
 func (f *Folder) copyTo(target *os.Root, file unitFile) error {
 	if err := target.MkdirAll(path.Dir(file.path), folderPerm); err != nil {
 		return err
 	}
 	temp := path.Join(path.Dir(file.path), durable.TempName())
 	err := create(target, temp, record.Content{Size: file.size, Open: func() (io.ReadCloser, error) { return f.root.Open(file.source()) }})
+	if old, missing := target.Lstat(file.path); err == nil && missing == nil {
+		err = target.Chmod(temp, old.Mode().Perm())
+	}
 	if err == nil {
 		err = durable.RetryWhileOpen(func() error { return target.Rename(temp, file.path) })
 	}

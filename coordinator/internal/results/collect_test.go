@@ -61,6 +61,9 @@ func TestCollect(t *testing.T) {
 			if c.problem == "" && (err != nil || n != 2 || first != "new" || second != "new") {
 				t.Errorf("%d files, %v: %s and %s", n, err, first, second)
 			}
+			if info, err := os.Stat(filepath.Join(target, "b")); c.existing != "" && runtime.GOOS != "windows" && (err != nil || info.Mode() != 0o600) {
+				t.Errorf("the file's permissions have changed: %v, %v", info, err)
+			}
 			if c.problem != "" && (err == nil || !strings.Contains(err.Error(), c.problem) || first != "missing" || second == "new") {
 				t.Errorf("%v: %s and %s", err, first, second)
 			}

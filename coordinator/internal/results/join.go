@@ -105,8 +105,7 @@ func (j *join) checkHeader(unit uint64, header []string) error {
 		return nil
 	}
 	isShared := func(name string) bool { return slices.Contains(j.header, name) }
-	isNumber := func(name string) bool { _, err := strconv.ParseFloat(strings.TrimSpace(name), 64); return err == nil }
-	if slices.ContainsFunc(header, isShared) && !slices.ContainsFunc(header, isNumber) {
+	if slices.ContainsFunc(header, isShared) && !slices.ContainsFunc(header, isNumeric) {
 		return nil
 	}
 	return fmt.Errorf("starts with %.60q, and that of unit %d with %.60q", strings.Join(header, ","), j.headerUnit, strings.Join(j.header, ","))

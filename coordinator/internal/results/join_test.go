@@ -41,6 +41,7 @@ func TestJoinedRows(t *testing.T) {
 	}{
 		"CSV":                 {[]string{"a,b\n1,2\n3,4\n", "a,b\n5,6"}, "unit,k,a,b\n0,0,1,2\n0,0,3,4\n1,10,5,6\n"},
 		"as Excel writes it":  {[]string{"\uFEFFa;b\r\n1,5;2\r\n\r\n"}, "unit,k,a,b\n0,0,\"1,5\",2\n"},
+		"a comma in a name":   {[]string{"m, kg;b\n1,5;2\n"}, "unit,k,\"m, kg\",b\n0,0,\"1,5\",2\n"},
 		"tabs":                {[]string{"a\tb\n1\t2\n"}, "unit,k,a,b\n0,0,1,2\n"},
 		"quotes":              {[]string{"\"a\";\"b,c\"\n1;\"x\ny\"\n"}, "unit,k,a,\"b,c\"\n0,0,1,\"x\ny\"\n"},
 		"other columns":       {[]string{"a,b\n1,2\n", "c,a\n3,4\n"}, "unit,k,a,b,c\n0,0,1,2,\n1,10,4,,3\n"},
@@ -70,7 +71,8 @@ func TestJoinedJSONLinesKeepTheirTypes(t *testing.T) {
 func TestOutputsThatAreNoRows(t *testing.T) {
 	for want, outputs := range map[string][]string{
 		`unit 1 starts with "june,3", and that of unit 0 with "may,3"`: {"may,3\nx,1\n", "june,3\nx,1\n"},
-		"no unit has a row below a header":                             {"41.7\n", "41.7\n"},
+		"no unit has a row below a header":                             {"ok\n", "ok\n"},
+		`unit 0 has no header: its first line is "0,0"`:                {"0,0\n1,5\n"},
 		"unit 0 has 2 cells in line 2, but 1 in its header":            {"loading\na,b\n1,2\n"},
 		"unit 0 starts like JSON, but is not":                          {"{'a': 1}"},
 		"a row must be an object":                                      {"[1] 0.5\n"},

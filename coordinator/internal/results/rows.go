@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // field is one value in a row of a unit's output.
@@ -33,16 +34,19 @@ func readRows(output []byte, visit func([]field) error) (header []string, err er
 
 func readCSVRows(output []byte, visit func([]field) error) (header []string, err error) {
 	var r *csv.Reader
-	for _, separator := range ",\t;" { // The separator is the one that splits the header into the most names.
+	for _, separator := range ",;\t" { // The separator splits the header into the most names. In a tie, a comma is part of a name.
 		candidate := csv.NewReader(bytes.NewReader(output))
 		candidate.Comma = separator
 		names, readErr := candidate.Read()
-		if err = cmp.Or(err, readErr); readErr == nil && len(names) > len(header) {
+		if err = cmp.Or(err, readErr); readErr == nil && (r == nil || len(names) > 1 && len(names) >= len(header)) {
 			r, header = candidate, names
 		}
 	}
 	if r == nil {
 		return nil, fmt.Errorf("is neither CSV nor JSON: %w", err)
+	}
+	if !slices.ContainsFunc(header, func(name string) bool { return !isNumeric(name) }) {
+		return nil, fmt.Errorf("has no header: its first line is %.60q", strings.Join(header, ","))
 	}
 	header = distinctNames(header)
 	for {
@@ -64,6 +68,11 @@ func readCSVRows(output []byte, visit func([]field) error) (header []string, err
 			return nil, err
 		}
 	}
+}
+
+func isNumeric(text string) bool {
+	_, err := strconv.ParseFloat(strings.TrimSpace(text), 64)
+	return err == nil
 }
 
 // distinctNames names the columns that have no name, such as a data frame's index, and numbers those with equal names.

@@ -7,8 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -49,6 +51,19 @@ func CreateTable(name string) (*Table, error) {
 	}
 	return &Table{name: name, temp: temp, csv: extension == ".csv"}, nil
 }
+
+// IsOtherFile reports whether a file exists and does not start as a table of this package does.
+func IsOtherFile(name string) bool {
+	f, err := os.Open(name)
+	if err != nil {
+		return !errors.Is(err, fs.ErrNotExist)
+	}
+	defer f.Close() // It is only read.
+	start, err := io.ReadAll(io.LimitReader(f, 64))
+	return err != nil || !tableStart.Match(start)
+}
+
+var tableStart = regexp.MustCompile(`^\x{FEFF}?(\{")?(parameter_)*unit(,|":|\n)`)
 
 // Close discards the table unless Write has succeeded.
 func (t *Table) Close() error {

@@ -3,6 +3,8 @@ package outputs
 
 import (
 	"fmt"
+	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -21,6 +23,8 @@ type Selection struct {
 	matched                      map[string]bool // by entry
 	returned                     bool            // at least one file
 	unselected, links, temporary fileList
+	// inMatchedFolder is the unselected files whose folder a glob matches, as res/* matches that of res/2020/a.
+	inMatchedFolder fileList
 }
 
 // New returns an empty selection for the job that a child has loaded.
@@ -43,6 +47,12 @@ func (s *Selection) Selects(name string) bool {
 func (s *Selection) Add(name string) bool {
 	if !s.Selects(name) {
 		s.unselected.add(name)
+		for dir := path.Dir(name); dir != "."; dir = path.Dir(dir) {
+			if s.Selects(dir) {
+				s.inMatchedFolder.add(name)
+				break
+			}
+		}
 		return false
 	}
 	s.AddUnchanged(name)
@@ -69,13 +79,12 @@ func (s *Selection) IsEmpty() bool { return !s.returned }
 
 // IsScratch reports whether an entry of the home or temporary folder is a cache or has a generated name. Libraries leave many of
 // those, and they are never what a program meant to return.
-func IsScratch(entry string) bool {
-	prefixes := []string{".", "tmp", "Rtmp", "hsperfdata_", "pymp-", "matplotlib-", "joblib_", "jl_", "torchinductor_", "Packages"}
-	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(entry, prefix) })
-}
+func IsScratch(entry string) bool { return scratchName.MatchString(entry) }
+
+var scratchName = regexp.MustCompile(`^(\.|tmp\.|tmp\w{8}\b|Rtmp|hsperfdata_|pymp-|matplotlib-|joblib_|jl_|torchinductor_|Packages$)`)
 
 // AddTemporary records a file that the unit left in its home or temporary folder, by the path that the unit used.
-func (s *Selection) AddTemporary(path string) { s.temporary.add(path) }
+func (s *Selection) AddTemporary(name string) { s.temporary.add(name) }
 
 // Report describes the missing files in the reply that ends the unit.
 func (s *Selection) Report(done *gridv1.ExecutorDone) {
@@ -86,6 +95,8 @@ func (s *Selection) Report(done *gridv1.ExecutorDone) {
 	}
 	if s.unselected.count > 0 && (!s.returned || unmatched != "" || missing != "") {
 		parts = append(parts, "not in outputs: "+s.unselected.String())
+	} else if s.inMatchedFolder.count > 0 {
+		parts = append(parts, "* does not look into folders, ** does: "+s.inMatchedFolder.String())
 	}
 	if s.links.count > 0 {
 		parts = append(parts, "symbolic links are not returned: "+s.links.String())

@@ -18,7 +18,7 @@ func TestSelection(t *testing.T) {
 		"a folder":             {outputs: "res", files: "res/a res/b/c result", returned: "res/a res/b/c"},
 		"the working folder":   {outputs: ".", files: "a b/c", returned: "a b/c"},
 		"a name like a glob":   {outputs: "a[1]", files: "a[1]", returned: "a[1]"},
-		"a glob stays shallow": {outputs: "*", files: "a b/c", returned: "a"},
+		"a glob stays shallow": {outputs: "*", files: "a b/c", returned: "a", omission: `* does not look into folders, ** does: "b/c"`},
 		"an optional output":   {outputs: "a *.log", files: "a", returned: "a"},
 		"nothing was written":  {outputs: "a", omission: `outputs "a" matches no file`},
 		"one folder too deep": {
@@ -41,6 +41,14 @@ func TestSelection(t *testing.T) {
 		s.Report(&done)
 		if strings.Join(returned, " ") != c.returned || done.GetOmission() != c.omission || done.GetMissingOutput() != c.missing {
 			t.Errorf("%s: returned %q, with %v", name, returned, &done)
+		}
+	}
+}
+
+func TestIsScratch(t *testing.T) {
+	for name, want := range map[string]bool{".cache": true, "tmp.Xk3": true, "tmpa_c4efg8.png": true, "tmp_result.csv": false, "results": false} {
+		if IsScratch(name) != want {
+			t.Errorf("%s: want %t", name, want)
 		}
 	}
 }
