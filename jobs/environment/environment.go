@@ -30,7 +30,7 @@ type Request struct {
 	// Constraints are pip requirements that limit the versions of projects without asking for them.
 	Constraints []string
 
-	// Positions locates the entries above in the files that ParseFiles read, and Notes describe what it passed over. Resolve uses
+	// Positions locates the entries above in the files that ParseFiles read, and Notes describe skipped entries. Resolve uses
 	// neither.
 	Positions map[string]Position
 	Notes     []string

@@ -9,7 +9,7 @@ import (
 	"idlegrid/jobs/internal/imports"
 )
 
-// maxScript is how much of a script is searched for imports and for the names of folders.
+// maxScript is how much of each script is searched for imports, and how much of all scripts for the names of folders.
 const maxScript = 4 << 20
 
 // imports adds the local modules that the job's commands load.
@@ -34,7 +34,7 @@ func (l *loader) imports() {
 			if err != nil {
 				l.note("%s %v, so the modules that it imports are not sent", name, err)
 			}
-			text.Write(source)
+			text.Write(source[:min(len(source), maxScript-text.Len())])
 			return source
 		},
 	}

@@ -130,7 +130,7 @@ func (l *loader) whyNoMatch(pattern string, found *globResult) string {
 	hidden := slices.DeleteFunc(found.hidden, isClutter)
 	switch {
 	case len(found.results) > 0:
-		return fmt.Sprintf("%s holds results of gridctl, which ** passes over: name it", found.results[0])
+		return fmt.Sprintf("%s holds results of gridctl, which ** skips: name it", found.results[0])
 	case len(found.links) > 0:
 		return fmt.Sprintf("%s is a link to a folder, which ** does not follow: name the link", found.links[0])
 	case len(hidden) > 0:

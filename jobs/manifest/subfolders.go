@@ -8,7 +8,7 @@ import (
 	"idlegrid/jobs/yamlfile"
 )
 
-// globFolders returns the folders that match a pattern, and the folders of results that it passed over. As in a shell, names
+// globFolders returns the folders that match a pattern, and the folders of results that it skipped. As in a shell, names
 // that begin with a dot need a pattern that does.
 func (d *folder) globFolders(pattern string) (folders, results []string, err error) {
 	if d.isFolder(pattern) {

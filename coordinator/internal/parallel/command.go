@@ -151,15 +151,19 @@ func (s shellContext) expand(name string) string {
 // checkEvaluation refuses a script in which a value would not stay one piece of text.
 func checkEvaluation(script string, sources []source) error {
 	if hereDocument.MatchString(script) {
-		return unsupported("here-document", "put the command into a script")
+		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "the command has a here-document, which is not supported"), "put the command into a script")
 	}
-	for pattern, syntax := range map[*regexp.Regexp]string{innerShell: " \t\n|&;<>()$`\\\"'*?[", arithmetic: "$`"} {
-		found := pattern.FindString(script)
-		for _, s := range sources {
-			if i := slices.IndexFunc(s.values, func(v string) bool { return strings.ContainsAny(v, syntax) }); i >= 0 && found != "" {
-				return jobs.WithHint(jobs.Errorf(jobs.Invalid, "with %q in the command, the value %.60q could become shell syntax", found, s.values[i]),
-					"put the command into a script, and pass {} as its argument")
-			}
+	found, syntax := innerShell.FindString(script), " \t\n|&;<>()$`\\\"'*?["
+	if found == "" {
+		found, syntax = arithmetic.FindString(script), "$`"
+	}
+	if found == "" {
+		return nil
+	}
+	for _, s := range sources {
+		if i := slices.IndexFunc(s.values, func(v string) bool { return strings.ContainsAny(v, syntax) }); i >= 0 {
+			return jobs.WithHint(jobs.Errorf(jobs.Invalid, "with %q in the command, the value %.60q could become shell syntax", found, s.values[i]),
+				"put the command into a script, and pass {} as its argument")
 		}
 	}
 	return nil

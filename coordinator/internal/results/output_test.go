@@ -1,0 +1,60 @@
+package results
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/record"
+)
+
+func TestOmissionsAreThoseOfAcceptedUnits(t *testing.T) {
+	f := open(t, t.TempDir(), squares)
+	for unit, status := range []ledger.Status{ledger.Failed, ledger.Accepted, ledger.Accepted} {
+		stderr := strings.Repeat("log\n", maxStderrTail) + jobs.OmissionLine(fmt.Sprint("file ", unit))
+		put(t, f, uint64(unit), Result{Status: status, Outcome: record.Outcome{Stderr: []byte(stderr)}})
+	}
+	put(t, f, 3, Result{Status: ledger.Accepted})
+	if got, err := f.Omissions(); got != (Omissions{Units: 2, FirstUnit: 1, Message: "file 1"}) || err != nil {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
+func TestSpoolReadsAResultFile(t *testing.T) {
+	outcome := record.Outcome{Files: []record.File{{Path: "out/a.csv", Data: []byte("first")}, {Path: "out/b[1].txt", Data: []byte("second")}}}
+	for from, want := range map[string]string{
+		"./out/a.csv": "first", "out/*.csv": "first", "out/b[1].txt": "second",
+		"out/*": `--from out/*: unit 0 has both "out/a.csv" and "out/b[1].txt"`,
+		"a.csv": `--from a.csv: unit 0 has no such file, but has "out/a.csv"`,
+	} {
+		spool, err := NewSpool(1, from)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got strings.Builder
+		if err := spool.Put(0, &Result{Outcome: outcome}); err != nil {
+			got.WriteString(err.Error())
+		}
+		if err := joined(spool.Concat(&got), spool.Close()); got.String() != want || err != nil {
+			t.Errorf("%s: got %s, %v", from, &got, err)
+		}
+	}
+}
+
+func TestEarlierTablesAreToldFromOtherFiles(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "t.csv")
+	if IsOtherFile(name) {
+		t.Error("a missing file is in the way")
+	}
+	for text, want := range map[string]bool{
+		"unit,status\n": false, "\uFEFFparameter_unit,unit\n": false, `{"unit":0}`: false, "units,price\n": true, "sample,unit\n": true, "": true,
+	} {
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil || IsOtherFile(name) != want {
+			t.Errorf("%q: want %t, %v", text, want, err)
+		}
+	}
+}
