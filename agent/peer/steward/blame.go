@@ -19,6 +19,10 @@ const (
 	maxDoubt = 4 * 24 * time.Hour
 	// manyFailingAgents is the number of agents whose failures suggest that the job is at fault.
 	manyFailingAgents = 3
+	// conclusiveFailingAgents is the number of failing agents at which no absent agent is awaited.
+	conclusiveFailingAgents = 10
+	// maxLeaseWithoutProgress is how long a lease may plausibly last while its agent installs the job or is frozen.
+	maxLeaseWithoutProgress = 2 * leaseMargin
 )
 
 // doubt is the period from a shard's first failure after a success until its next success. During it, the lender does not know
@@ -57,12 +61,12 @@ type blame struct {
 
 // assessBlame rates the agents. others is as in Ask, and asker is the agent that it leaves out, or zero.
 func (l *lender) assessBlame(led *ledger.Ledger, asker jobs.AgentID, others func([]jobs.AgentID) bool, now time.Time) *blame {
-	all, accepted := rateAgents(led, l.trials), led.Counts(now).Accepted
-	l.doubt.update(accepted, len(all.failing()) > 0, l.onHold, now)
+	all, counts := rateAgents(led, l.trials), led.Counts(now)
+	l.doubt.update(counts.Accepted, len(all.failing()) > 0, l.onHold, now)
 	return &blame{
 		standings: all,
-		jobWorks:  accepted >= provenJobSuccesses,
-		hopeful:   all[asker].proven() || l.anotherMaySucceed(all, asker, others, now) || l.absentAgentMaySucceed(all),
+		jobWorks:  counts.Accepted >= provenJobSuccesses,
+		hopeful:   all[asker].proven() || l.anotherMaySucceed(all, asker, others, now) || counts.Failed == 0 && l.absentAgentMaySucceed(all, now),
 		expired:   l.doubt.expired(now),
 	}
 }
@@ -88,18 +92,20 @@ func (l *lender) anotherMaySucceed(all standings, asker jobs.AgentID, others fun
 
 // absentAgentMaySucceed reports whether the job has only failed on agents that never ran it successfully, and did better on one
 // that may have no cores now, for example because its owner has returned. Doing better means a success, or a run that lasted much
-// longer than the failed ones before it was interrupted.
-func (l *lender) absentAgentMaySucceed(all standings) bool {
+// longer than the failed ones before it was interrupted. A lease that may have passed without progress counts only for an hour,
+// and only against few failing agents.
+func (l *lender) absentAgentMaySucceed(all standings, now time.Time) bool {
 	failing := all.failing()
-	if len(failing) == 0 || slices.ContainsFunc(failing, func(agent jobs.AgentID) bool { return all[agent].Successes > 0 }) {
+	hasSucceeded := func(agent jobs.AgentID) bool { return all[agent].Successes > 0 }
+	if len(failing) == 0 || len(failing) >= conclusiveFailingAgents || slices.ContainsFunc(failing, hasSucceeded) {
 		return false
 	}
 	muchLonger, anySuspect := leaseWork, false
 	for _, agent := range failing {
 		muchLonger, anySuspect = max(muchLonger, 2*l.leases.longest[agent]), anySuspect || all[agent].suspect
 	}
-	if len(failing) >= manyFailingAgents {
-		muchLonger += leaseMargin // The run may have been frozen, and not have got further than the others.
+	if len(failing) >= manyFailingAgents || now.Sub(l.doubt.since) > awaitBusyAgents {
+		muchLonger += maxLeaseWithoutProgress
 	}
 	for agent, lease := range l.leases.longest {
 		if s := all[agent]; s.Successes == 0 && s.RecentFailures == 0 && lease > muchLonger {
