@@ -121,11 +121,19 @@ func (b *builder) inputs() error {
 		if err != nil {
 			return err
 		}
-		b.build.Inputs = append(b.build.Inputs, Input{Path: ".grid/units", Blob: b.generated(table), Role: RoleTable})
+		b.addTable(table)
 	}
 	if err := b.packages(); err != nil || len(b.build.Inputs) == 0 {
 		return err
 	}
+	return b.listInputs()
+}
+
+func (b *builder) addTable(encoded []byte) {
+	b.build.Inputs = append(b.build.Inputs, Input{Path: ".grid/units", Blob: b.generated(encoded), Role: RoleTable})
+}
+
+func (b *builder) listInputs() error {
 	slices.SortFunc(b.build.Inputs, func(x, y Input) int { return strings.Compare(x.Path, y.Path) })
 	list, err := EncodeInputs(b.build.Inputs)
 	if err != nil {

@@ -16,6 +16,8 @@ const (
 	featureOutputFolders   = "output-folders" // an entry of outputs may be a folder
 	featureFolders         = "folders"
 	featureImports         = "imports"
+	featureReuse           = "reuse"  // a unit's seed derives from its own command and files
+	featureSubset          = "subset" // see Table.Subset
 )
 
 // RequireRedirection keeps the job from older agents, on which a WebAssembly program cannot redirect its standard streams.
@@ -36,6 +38,8 @@ func (m *Manifest) knownFeatures(inputs []Input) map[string]bool {
 		featureOutputFolders:   slices.Contains(m.Features, featureOutputFolders),
 		featureFolders:         slices.Contains(m.Features, featureFolders),
 		featureImports:         slices.ContainsFunc(inputs, func(in Input) bool { return in.Imported }),
+		featureReuse:           m.Reuses(),
+		featureSubset:          m.IsSubset(),
 	}
 }
 

@@ -142,7 +142,7 @@ func Keys() []string {
 	return []string{
 		"name", "command", "program", "args", "env", "stdin", "inputs", "outputs", "units", "seed", "packages", "environment",
 		"wheels", "platforms", "cores", "memory", "timeout", "retries", "checkpoint", "success_codes", "bundle", "keep", "combine",
-		"priority", "max_failures", "copies", "required_outputs", "folders",
+		"priority", "max_failures", "copies", "required_outputs", "folders", "reuse",
 	}
 }
 
@@ -181,6 +181,7 @@ func (l *loader) job(top yamlfile.Field) {
 	l.packages(f)
 	l.imports()
 	l.folders(f["folders"])
+	l.reuse(f["reuse"])
 	l.listFiles(f["units"])
 	l.size(f)
 }

@@ -36,6 +36,8 @@ type Table struct {
 	Inputs  []string            // templates of each unit's own inputs
 	Stdin   string              // template of each unit's standard input; "": the job's
 	Groups  map[string][]string // the files behind each expanded template that is a glob or a folder
+	// Subset, if set, lists the units that the job runs, in ascending order. The methods take these numbers, not the job's.
+	Subset []uint64
 }
 
 // Column is a placeholder and its values.
@@ -130,10 +132,10 @@ func (t *Table) Check(m *Manifest) error {
 
 // Encode returns the table's canonical bytes. It refuses a table that DecodeTable would refuse.
 func (t *Table) Encode() ([]byte, error) {
-	if err := t.checkColumns(); err != nil {
+	if err := t.check(); err != nil {
 		return nil, err
 	}
-	p := &gridv1.UnitTable{Product: t.Product, Inputs: t.Inputs, Stdin: t.Stdin}
+	p := &gridv1.UnitTable{Product: t.Product, Inputs: t.Inputs, Stdin: t.Stdin, Skips: skipsOf(t.Subset)}
 	for _, c := range t.Columns {
 		p.Columns = append(p.Columns, &gridv1.UnitColumn{Name: c.Name, Values: c.Values})
 	}
@@ -156,13 +158,14 @@ func DecodeTable(b []byte) (*Table, error) {
 		return nil, jobs.Errorf(jobs.Invalid, "decode the unit table: %w", err)
 	}
 	t := &Table{Product: p.GetProduct(), Inputs: p.GetInputs(), Stdin: p.GetStdin(), Groups: map[string][]string{}}
+	t.Subset = subsetOf(p.GetSkips())
 	for _, c := range p.GetColumns() {
 		t.Columns = append(t.Columns, Column{Name: c.GetName(), Values: c.GetValues()})
 	}
 	for _, group := range p.GetGroups() {
 		t.Groups[group.GetName()] = group.GetPaths()
 	}
-	if err := t.checkColumns(); err != nil {
+	if err := t.check(); err != nil {
 		return nil, err
 	}
 	return t, nil
@@ -175,7 +178,7 @@ func checkTableSize(size int) error {
 	return nil
 }
 
-func (t *Table) checkColumns() error {
+func (t *Table) check() error {
 	if len(t.Columns) > MaxColumns {
 		return jobs.Errorf(jobs.Invalid, "%d parameters, at most %d are allowed", len(t.Columns), MaxColumns)
 	}
@@ -188,5 +191,5 @@ func (t *Table) checkColumns() error {
 			return jobs.Errorf(jobs.Invalid, "value %d of %q is not a text of at most %d KiB", i+1, name, MaxValue>>10)
 		}
 	}
-	return nil
+	return t.checkSubset()
 }

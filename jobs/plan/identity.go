@@ -10,11 +10,26 @@ import (
 
 // identity is the manifest's Identity without the inputs that gridctl adds by itself, which must not change the units' seeds:
 // imported modules, and the Windows packages of a job that also runs elsewhere.
+//
+// In a job that reuses results it covers only what all units share, including imported modules. Unit.Key adds the rest.
 func (c *Contents) identity() (jobs.Digest, error) {
 	m := *c.Manifest
 	named := slices.DeleteFunc(slices.Clone(c.Inputs), func(in manifest.Input) bool {
-		return in.Imported || len(m.Platforms) > 1 && in.Role == manifest.RolePackage && strings.HasPrefix(in.Path, manifest.PackageFolder(manifest.WindowsPlatform))
+		switch in.Role {
+		case manifest.RolePackage:
+			return len(m.Platforms) > 1 && strings.HasPrefix(in.Path, manifest.PackageFolder(manifest.WindowsPlatform))
+		case manifest.RoleShared:
+			return in.Imported && !m.Reuses()
+		default:
+			return m.Reuses()
+		}
 	})
+	if m.Reuses() {
+		m.Args, m.Env = nil, nil
+		if m.IsNative() { // Its program is the command line with placeholders.
+			m.Program = jobs.Blob{Digest: jobs.DigestOf(nil)}
+		}
+	}
 	switch len(named) {
 	case len(c.Inputs):
 	case 0:

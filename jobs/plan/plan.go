@@ -89,7 +89,7 @@ func Open(m *manifest.Manifest, read ReadBlob) (*Plan, error) {
 		return nil, err
 	}
 	switch {
-	case m.Original(m.Units-1) >= p.table.Units():
+	case m.Original(m.Units-1) >= p.table.Units(), m.IsSubset() && m.Original(m.Units-1) >= uint64(len(p.table.Subset)):
 		return nil, jobs.Errorf(jobs.Invalid, "job %s has more units than its unit table", m.Name)
 	case m.IsNative() && len(m.Args) == 0:
 		return nil, jobs.Errorf(jobs.Invalid, "job %s has no command", m.Name)

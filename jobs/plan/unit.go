@@ -2,6 +2,7 @@ package plan
 
 import (
 	"encoding/binary"
+	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -19,6 +20,16 @@ type Unit struct {
 	Seed   [32]byte
 	Inputs []manifest.Input // its own files, beside the shared ones
 	Stdin  manifest.Input   // zero: the job's standard input
+	// Key is the digest of everything that the unit's result depends on. It is set only if the job reuses results.
+	Key jobs.Digest
+}
+
+// position returns the place of one of the job's units among all units of its job.yaml. The two differ in a retry and in a subset.
+func (p *Plan) position(unit uint64) uint64 {
+	if unit = p.Manifest.Original(unit); p.Manifest.IsSubset() {
+		return p.table.Subset[unit]
+	}
+	return unit
 }
 
 // Columns returns the names of the job's parameters, such as "file". If ${unit} does not count from 0, its value is the
@@ -35,7 +46,7 @@ func (p *Plan) Columns() (names []string) {
 
 // Values returns a unit's value for each of Columns.
 func (p *Plan) Values(unit uint64) []string {
-	unit = p.Manifest.Original(unit)
+	unit = p.position(unit)
 	row := p.table.Row(unit)
 	if first := p.Manifest.First; first != 0 {
 		row = append(row, strconv.FormatUint(first+unit, 10))
@@ -46,7 +57,7 @@ func (p *Plan) Values(unit uint64) []string {
 // Args returns the expanded arguments of a unit, without resolving its files.
 func (p *Plan) Args(unit uint64) []string {
 	m := p.Manifest
-	args, _ := p.table.Values(m.First, m.Original(unit)).Command(m)
+	args, _ := p.table.Values(m.First, p.position(unit)).Command(m)
 	return args
 }
 
@@ -56,16 +67,12 @@ func (p *Plan) Unit(n uint64) (*Unit, error) {
 	if n >= m.Units {
 		return nil, jobs.Errorf(jobs.Invalid, "job %s has no unit %d", m.Name, n)
 	}
-	n = m.Original(n)
+	n = p.position(n)
 	values := p.table.Values(m.First, n)
-	u := &Unit{Seed: manifest.Seed(p.Identity, m.First+n)}
+	u := &Unit{}
 	u.Args, u.Env = values.Command(m)
 	for i, value := range p.table.Row(n) {
 		u.setDefault(p.table.Columns[i].Variable(), value)
-	}
-	if m.IsNative() {
-		u.setDefault("GRID_UNIT", strconv.FormatUint(m.First+n, 10))
-		u.setDefault("GRID_SEED", strconv.FormatUint(shortSeed(p.Identity, m.First+n), 10))
 	}
 	inputs, err := p.files(values, p.table.Inputs...)
 	if err != nil {
@@ -82,7 +89,47 @@ func (p *Plan) Unit(n uint64) (*Unit, error) {
 		}
 		u.Stdin = stdin[0]
 	}
+	p.seed(u, m.First+n)
 	return u, nil
+}
+
+// seed gives a unit its seed and, if it is native, the variables GRID_UNIT and GRID_SEED.
+func (p *Plan) seed(u *Unit, number uint64) {
+	m, origin := p.Manifest, p.Identity
+	// Adding a file or a row renumbers the units after it, so their results are reusable only if they do not know their numbers.
+	numbered := !m.Reuses() || len(p.table.Columns) == 0
+	if !numbered {
+		number = 0
+	}
+	u.Seed = manifest.Seed(origin, number)
+	if m.Reuses() {
+		u.Key = u.digest(u.Seed)
+		u.Seed = u.Key
+	}
+	if !m.IsNative() {
+		return
+	}
+	if numbered {
+		u.setDefault("GRID_UNIT", strconv.FormatUint(number, 10))
+	} else {
+		origin = u.Key
+	}
+	u.setDefault("GRID_SEED", strconv.FormatUint(shortSeed(origin, number), 10))
+}
+
+// digest covers a prefix and the unit's command, variables and files. Seeds depend on this encoding, so it must never change.
+func (u *Unit) digest(prefix [32]byte) jobs.Digest {
+	text := fmt.Appendf(prefix[:], "%d %d %d\x00", len(u.Args), len(u.Env), len(u.Inputs))
+	for _, arg := range u.Args { // None of these texts contains NUL.
+		text = fmt.Appendf(text, "%s\x00", arg)
+	}
+	for _, v := range u.Env {
+		text = fmt.Appendf(text, "%s=%s\x00", v.Name, v.Value)
+	}
+	for _, in := range append(slices.Clip(u.Inputs), u.Stdin) {
+		text = fmt.Appendf(text, "%s\x00%x %t\x00", in.Path, in.Blob.Digest[:], in.Executable)
+	}
+	return jobs.DigestOf(text)
 }
 
 // files returns the inputs that templates name, sorted and each once.

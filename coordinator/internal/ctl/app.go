@@ -117,3 +117,6 @@ func nothing(cmd *cobra.Command, args []string) error {
 func (a *app) say(format string, args ...any) {
 	_, _ = fmt.Fprintf(a.stderr, format+"\n", args...)
 }
+
+// notify writes a message from another package, which may contain text of a job.
+func (a *app) notify(message string) { a.say("%s", clean(message)) }

@@ -89,7 +89,7 @@ func (a *app) showCombined(folder *results.Folder, r *results.Result) error {
 	if a.isDocument() {
 		r.Outcome.Stdout = nil
 	}
-	if err := a.printOutput(r); err != nil {
+	if err := a.printOutput(r, logsOptions{}); err != nil {
 		return err
 	}
 	if r.Failure.Failed() {

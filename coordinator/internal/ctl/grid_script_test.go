@@ -57,6 +57,7 @@ func gridParams(t *testing.T, grid *ctl.OneGrid, p testscript.Params) testscript
 	writeFile(t, filepath.Join(dir, "fail.wasm"), speaker("half a result\n", "oh no\n", "\x00"))
 	writeFile(t, filepath.Join(dir, "long.wasm"), speaker("started\n", "warning\n", "\x03\x40\x0c\x00\x0b")) // then it spins
 	writeFile(t, filepath.Join(dir, "slow.wasm"), slow)
+	writeFile(t, filepath.Join(dir, "echo.wasm"), echo())
 	writeFile(t, filepath.Join(dir, "large.bin"), strings.Repeat("large ", 1<<18))
 	writeFile(t, filepath.Join(dir, "half.bin"), strings.Repeat("large ", 1<<17))
 	submitter := identity.Grant{Role: peer.Submitter}
@@ -173,4 +174,22 @@ func speaker(stdout, stderr, code string) string {
 		wasmMemory + wasmExports("\x01") +
 		section(10, "\x01"+string([]byte{byte(len(body))})+body) +
 		section(11, "\x01\x00\x41\x00\x0b"+string([]byte{byte(len(data))})+data)
+}
+
+// echo returns a module that copies up to 32 bytes from standard input to standard output, and traps if there are none.
+func echo() string {
+	section := func(id byte, content string) string { return string([]byte{id, byte(len(content))}) + content }
+	const (
+		read        = "\x41\x00\x41\x00\x41\x01\x41\x04\x10\x00\x1a" // sets the length of the iovec at 0 to the bytes read
+		trapIfEmpty = "\x41\x04\x28\x02\x00\x45\x04\x40\x00\x0b"
+		write       = "\x41\x01\x41\x00\x41\x01\x41\x08\x10\x01\x1a"
+		body        = "\x00" + read + trapIfEmpty + write + "\x0b"
+	)
+	return "\x00asm\x01\x00\x00\x00" +
+		section(1, "\x02\x60\x00\x00\x60\x04\x7f\x7f\x7f\x7f\x01\x7f") +
+		section(2, "\x02\x16wasi_snapshot_preview1\x07fd_read\x00\x01\x16wasi_snapshot_preview1\x08fd_write\x00\x01") +
+		section(3, "\x01\x00") +
+		wasmMemory + wasmExports("\x02") +
+		section(10, "\x01"+string([]byte{byte(len(body))})+body) +
+		section(11, "\x01\x00\x41\x00\x0b\x08\x20\x00\x00\x00\x20\x00\x00\x00")
 }

@@ -85,7 +85,7 @@ func (a *app) readJob(ctx context.Context, path string, download bool) (*loadedJ
 		return nil, err
 	}
 	job := &loadedJob{file: file, spec: file.Spec, support: file.Support}
-	return job, file.Prepare(ctx, download, func(message string) { a.say("%s", clean(message)) })
+	return job, file.Prepare(ctx, download, a.notify)
 }
 
 // hash reads the job's files and builds its manifest and plan.

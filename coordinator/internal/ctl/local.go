@@ -18,6 +18,7 @@ import (
 	"idlegrid/agent/executor"
 	"idlegrid/agent/stage"
 	"idlegrid/coordinator/internal/results"
+	"idlegrid/coordinator/internal/reuse"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
@@ -25,16 +26,14 @@ import (
 
 // localJob is a job that is run on this machine alone.
 type localJob struct {
-	spec     *manifest.Spec
+	*loadedJob
 	manifest *manifest.Manifest
 	staged   *stage.Job
-	fetch    stage.Fetch
-	files    []manifest.File
 }
 
 func newLocalJob(ctx context.Context, job *loadedJob) (j *localJob, err error) {
-	j = &localJob{spec: job.spec, manifest: job.build.Manifest, fetch: localFetch(job.build), files: job.build.Files}
-	if j.staged, err = stage.Load(ctx, job.plan, j.fetch); err != nil {
+	j = &localJob{loadedJob: job, manifest: job.build.Manifest}
+	if j.staged, err = stage.Load(ctx, job.plan, localFetch(job.build)); err != nil {
 		return nil, err
 	}
 	return j, nil
@@ -50,17 +49,27 @@ func localFetch(build *manifest.Build) stage.Fetch {
 }
 
 // resultsID identifies everything that the contents of a results folder depend on.
-func (j *localJob) resultsID() jobs.Digest {
-	id := j.staged.Plan.Identity
-	for _, in := range j.staged.Plan.Inputs {
+func (j *localJob) resultsID() (jobs.Digest, error) {
+	id := j.plan.Identity
+	if j.manifest.Reuses() { // Its identity covers only what all units share.
+		for n := range j.manifest.Units {
+			unit, err := j.plan.Unit(n)
+			if err != nil {
+				return id, err
+			}
+			id = jobs.DigestOf(append(id[:], unit.Key[:]...))
+		}
+		return id, nil
+	}
+	for _, in := range j.plan.Inputs {
 		if in.Imported {
 			id = jobs.DigestOf(fmt.Appendf(id[:], "%s\x00%s", in.Path, in.Blob.Digest))
 		}
 	}
 	if first := j.manifest.First; first != 0 {
-		return manifest.Seed(id, first)
+		return manifest.Seed(id, first), nil
 	}
-	return id
+	return id, nil
 }
 
 // preparation describes the work before the first unit.
@@ -74,7 +83,7 @@ func (j *localJob) preparation() string {
 // unchanged returns an error if a file of the job was written to: they are read where they lie, and somebody may work on
 // them. No result counts before this was asked after its run.
 func (j *localJob) unchanged() error {
-	for _, f := range j.files {
+	for _, f := range j.build.Files {
 		if err := f.Unchanged(); err != nil {
 			return jobs.WithHint(err, "run the job again, with --replace because it has changed")
 		}
@@ -137,6 +146,7 @@ type localRun struct {
 	*localJob
 	pool   results.Pool
 	folder *results.Folder
+	whole  *reuse.Job // nil unless the job reuses results
 	cores  int
 	show   *progress
 
@@ -228,6 +238,9 @@ func missing(folder *results.Folder, units uint64) []uint64 {
 func (r *localRun) put(n uint64, result *results.Result) error {
 	if err := r.folder.Put(n, result); err != nil {
 		return err
+	}
+	if r.whole != nil {
+		r.whole.Save(n, result)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

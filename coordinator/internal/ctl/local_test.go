@@ -56,7 +56,7 @@ func newTestJob(t *testing.T) (job *localJob, input string) {
 func runTestJob(ctx context.Context, t *testing.T, during func(unit int, input string)) ([]uint64, error) {
 	t.Helper()
 	job, input := newTestJob(t)
-	job.files = slices.Repeat(job.files, 5000)
+	job.build.Files = slices.Repeat(job.build.Files, 5000)
 	a, unit := &app{stderr: t.Output()}, 0
 	folder, err := a.openResults(job, runOptions{dir: t.TempDir()})
 	if err != nil {

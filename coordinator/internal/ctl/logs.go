@@ -14,6 +14,7 @@ import (
 
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/gridclient"
+	"idlegrid/coordinator/internal/reuse"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 )
@@ -93,15 +94,26 @@ func (a *app) logs(ctx context.Context, args []string, o logsOptions) (err error
 		return err
 	}
 	job = g.Original(job) // units keep their numbers in a retry
-	if o.failed {
-		return a.failedLogs(ctx, g, job)
+	whole, err := a.wholeJob(job)
+	if err != nil {
+		return err
 	}
-	if last := job.Manifest.Units - 1; unit > last {
-		return jobs.Errorf(jobs.Invalid, "unit %d: job %s has the units 0 to %d", unit, job.ID.Short(), last)
+	if o.failed {
+		return a.failedLogs(ctx, g, job, whole)
+	}
+	units := job.Manifest.Units
+	if whole != nil {
+		units = whole.Units()
+	}
+	if unit >= units {
+		return jobs.Errorf(jobs.Invalid, "unit %d: job %s has the units 0 to %d", unit, job.ID.Short(), units-1)
+	}
+	if whole != nil && whole.IsReused(unit) {
+		return a.reusedLogs(whole, unit, o)
 	}
 	u := loggedUnit{number: unit, job: job, index: unit}
-	if len(g.WithRetries(job)) > 1 {
-		snapshot, err := g.Snapshot(ctx, job)
+	if len(g.WithRetries(job)) > 1 || whole != nil {
+		snapshot, err := g.WholeSnapshot(ctx, job, whole)
 		if err != nil {
 			return err
 		}
@@ -225,8 +237,8 @@ type failedUnit struct {
 }
 
 // failedLogs lists the units that failed.
-func (a *app) failedLogs(ctx context.Context, g *gridclient.Client, job records.Job) error {
-	snapshot, err := g.Snapshot(ctx, job)
+func (a *app) failedLogs(ctx context.Context, g *gridclient.Client, job records.Job, whole *reuse.Job) error {
+	snapshot, err := g.WholeSnapshot(ctx, job, whole)
 	if err != nil {
 		return err
 	}

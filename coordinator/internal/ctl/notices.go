@@ -92,7 +92,7 @@ func (n *notices) firstFailure(ctx context.Context, job records.Job) []string {
 		return nil
 	}
 	u := units[i]
-	lines := []string{fmt.Sprintf("first failure: unit %d of job %s: %s", job.Manifest.Original(uint64(i)), job.ID.Short(), brief(u.Failure.String()))}
+	lines := []string{fmt.Sprintf("first failure: unit %d of job %s: %s", shownNumber(n.g, job, uint64(i)), job.ID.Short(), brief(u.Failure.String()))}
 	if u.Status == ledger.Open {
 		lines[0] += " (it will run again)"
 	}

@@ -49,7 +49,7 @@ func (a *app) warnOfSampledOmission(ctx context.Context, g *gridclient.Client, j
 		}
 		outcome, err := g.Outcome(ctx, job, unit, tries[0])
 		if message := jobs.OmissionIn(outcome.Stderr); err == nil && message != "" {
-			a.say("warning: files are missing from the result of unit %d: %s", job.Manifest.Original(unit), clean(message))
+			a.say("warning: files are missing from the result of unit %d: %s", shownNumber(g, job, unit), clean(message))
 			a.hint(omissionHint)
 		}
 		return

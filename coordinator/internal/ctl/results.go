@@ -14,6 +14,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/coordinator/internal/results"
+	"idlegrid/coordinator/internal/reuse"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
@@ -31,6 +32,7 @@ type resultsOptions struct {
 
 	outputOnly bool           // only a table or the concatenated output is wanted, and no results folder
 	spec       *manifest.Spec // nil unless the job has just been submitted
+	whole      *reuse.Job     // nil unless the job reuses results
 }
 
 func (o *resultsOptions) flags(cmd *cobra.Command) {
@@ -135,10 +137,7 @@ func (a *app) results(ctx context.Context, name string, o resultsOptions) (err e
 	if err != nil {
 		return err
 	}
-	if job = g.Original(job); o.outputOnly {
-		return a.fetchOutput(ctx, g, job, o)
-	}
-	return a.fetch(ctx, g, job, o)
+	return a.fetch(ctx, g, g.Original(job), o)
 }
 
 // waitForResults follows a job and its retries until no unit is open.
@@ -152,7 +151,7 @@ func (a *app) waitForResults(ctx context.Context, g *gridclient.Client, job reco
 // download fills the results folder and returns it open. With --wait it downloads units as they finish.
 func (a *app) download(ctx context.Context, g *gridclient.Client, job records.Job, dir string, o resultsOptions) (*results.Folder, error) {
 	d := &gridclient.Download{
-		Client: g, Job: job, Dir: dir, Notify: func(message string) { a.say("%s", clean(message)) },
+		Client: g, Job: job, Dir: dir, Whole: o.whole, Notify: a.notify,
 		Release: (o.seal == sealSoon || o.seal == sealNow) && !o.partial && job.Manifest.Submitter == g.ID(),
 	}
 	if o.wait {
@@ -174,6 +173,15 @@ func (a *app) download(ctx context.Context, g *gridclient.Client, job records.Jo
 
 // fetch writes the finished units of a job to its folder, combines them, and reports the missing ones.
 func (a *app) fetch(ctx context.Context, g *gridclient.Client, job records.Job, o resultsOptions) (err error) {
+	if o.whole, err = a.wholeJob(job); err != nil {
+		return err
+	}
+	if o.whole == nil && job.Manifest.IsSubset() && !o.partial {
+		return onlyChangedUnits(job)
+	}
+	if o.outputOnly {
+		return a.fetchOutput(ctx, g, job, o)
+	}
 	o.dir = cmp.Or(o.dir, defaultDir(job.Manifest))
 	combine, err := a.combineStep(ctx, g, job, o)
 	if err != nil {

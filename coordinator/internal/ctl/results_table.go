@@ -9,6 +9,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/coordinator/internal/results"
+	"idlegrid/coordinator/internal/reuse"
 	"idlegrid/jobs"
 )
 
@@ -19,20 +20,29 @@ func (a *app) fetchOutput(ctx context.Context, g *gridclient.Client, job records
 			return err
 		}
 	}
-	spool, err := results.NewSpool(job.Manifest.Units, o.from)
+	snapshot, err := g.WholeSnapshot(ctx, job, o.whole)
+	if err != nil {
+		return err
+	}
+	spool, err := results.NewSpool(uint64(len(snapshot.Units)), o.from)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, spool.Close()) }()
-	saved := savedResults(cmp.Or(o.dir, defaultDir(job.Manifest)), job)
+	saved := savedResults(cmp.Or(o.dir, defaultDir(job.Manifest)), job, o.whole)
 	if saved != nil {
 		defer func() { err = errors.Join(err, saved.Close()) }()
 	}
-	rows, err := spoolOutput(ctx, g, job, saved, spool)
+	rows, err := spoolOutput(ctx, g, snapshot, saved, spool)
 	if err != nil {
 		return err
 	}
-	parameters := func() (results.Parameters, error) { return g.Parameters(ctx, job, saved) }
+	parameters := func() (results.Parameters, error) {
+		if o.whole != nil {
+			return o.whole.Plan, nil
+		}
+		return g.Parameters(ctx, job, saved)
+	}
 	if err := a.exportOutput(spool, rows, parameters, o.exportOptions); err != nil {
 		return err
 	}
@@ -42,21 +52,17 @@ func (a *app) fetchOutput(ctx context.Context, g *gridclient.Client, job records
 }
 
 // savedResults opens the job's results folder. It returns nil if there is none or it is in use: the folder is only a fallback.
-func savedResults(dir string, job records.Job) *results.Folder {
+func savedResults(dir string, job records.Job, whole *reuse.Job) *results.Folder {
 	if !results.Holds(dir, jobs.Digest(job.ID)) {
 		return nil
 	}
-	folder, _ := gridclient.OpenFolder(dir, job)
+	folder, _ := gridclient.OpenFolder(dir, job, whole)
 	return folder
 }
 
 // spoolOutput fetches the standard output of the accepted units. Units that the grid has deleted, for example after a seal,
 // come from saved, which may be nil.
-func spoolOutput(ctx context.Context, g *gridclient.Client, job records.Job, saved *results.Folder, spool *results.Spool) ([]results.Row, error) {
-	s, err := g.Snapshot(ctx, job)
-	if err != nil {
-		return nil, err
-	}
+func spoolOutput(ctx context.Context, g *gridclient.Client, s *gridclient.Snapshot, saved *results.Folder, spool *results.Spool) ([]results.Row, error) {
 	rows, err := g.Fetch(ctx, s, gridclient.Sink{Put: spool.Put, Fallback: saved})
 	if err != nil {
 		return nil, err

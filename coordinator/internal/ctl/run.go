@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 
 	"idlegrid/coordinator/internal/jobfile"
 	"idlegrid/coordinator/internal/results"
+	"idlegrid/coordinator/internal/reuse"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
@@ -34,6 +36,7 @@ type runOptions struct {
 	timeout time.Duration
 	partial bool
 	replace bool
+	fresh   bool // reuse no result
 	exportOptions
 	// interrupt is after how long one unit is stopped and goes on elsewhere, see interrupting; 0: it is not.
 	interrupt time.Duration
@@ -63,6 +66,7 @@ func newRunCommand(a *app) *cobra.Command {
 	f.IntVar(&o.cores, "cores", runtime.NumCPU(), "cores to use")
 	f.DurationVar(&o.timeout, "timeout", 0, "end after this time, such as 90s, with exit code 124 (default never)")
 	f.BoolVar(&o.replace, "replace", false, "remove results of the job before it changed, and let --collect overwrite files")
+	freshFlag(cmd, &o.fresh)
 	o.flags(cmd)
 	f.BoolVar(&o.partial, "partial", false, "combine even if units failed")
 	f.DurationVar(&o.interrupt, "interrupt", 0, "with --unit: stop it at checkpoints, the first after this time, and resume from them")
@@ -121,8 +125,12 @@ func (o *runOptions) check(m *manifest.Manifest) error {
 
 // openResults opens the folder of a job that is run here.
 func (a *app) openResults(job *localJob, o runOptions) (*results.Folder, error) {
+	id, err := job.resultsID()
+	if err != nil {
+		return nil, err
+	}
 	folder, err := results.Open(o.dir, results.Job{
-		ID: job.resultsID(), Name: job.manifest.Name, Units: job.manifest.Units, Local: true, Replace: o.replace,
+		ID: id, Name: job.manifest.Name, Units: job.manifest.Units, Local: true, Replace: o.replace,
 	})
 	if err != nil {
 		return nil, err
@@ -159,7 +167,7 @@ func (a *app) runUnit(ctx context.Context, job *localJob, pool results.Pool, o r
 	}
 	r := &ran.Result
 	if output == nil {
-		if err := a.printOutput(r); err != nil {
+		if err := a.printOutput(r, logsOptions{}); err != nil {
 			return err
 		}
 	}
@@ -188,10 +196,10 @@ func (a *app) runUnit(ctx context.Context, job *localJob, pool results.Pool, o r
 	return &incompleteError{jobs.WithHint(failure, "%s", jobfile.ExplainFailure(job.spec, stderr))}
 }
 
-func (a *app) printOutput(r *results.Result) error {
+func (a *app) printOutput(r *results.Result, o logsOptions) error {
 	stdout, stdoutErr := r.Data().Stdout.Bytes()
 	stderr, stderrErr := r.Data().Stderr.Bytes()
-	printer := a.newUnitPrinter(logsOptions{})
+	printer := a.newUnitPrinter(o)
 	printer.stderr.print(stderr)
 	printer.stdout.print(stdout)
 	return errors.Join(stdoutErr, stderrErr, printer.flush())
@@ -228,8 +236,21 @@ func (a *app) runAll(ctx context.Context, job *localJob, pool results.Pool, o ru
 	}
 	defer func() { err = errors.Join(err, folder.Close()) }()
 	todo := missing(folder, job.manifest.Units)
+	whole, err := a.selectUnits(ctx, job.build, reuse.Options{Fresh: o.fresh})
+	switch {
+	case err != nil:
+		return err
+	case whole != nil && o.fresh:
+		todo = whole.Missing
+	case whole != nil:
+		if err := whole.Fill(ctx, folder); err != nil {
+			return err
+		}
+		rows := folder.Rows()
+		todo = slices.DeleteFunc(todo, func(n uint64) bool { return rows[n].Status == ledger.Accepted })
+	}
 	a.announce(job, uint64(len(todo)), o)
-	r := &localRun{localJob: job, pool: pool, folder: folder, cores: o.cores, show: a.startProgress("core")}
+	r := &localRun{localJob: job, pool: pool, folder: folder, whole: whole, cores: o.cores, show: a.startProgress("core")}
 	err = r.units(ctx, todo)
 	r.show.Close()
 	if err != nil && ctx.Err() != nil {
@@ -238,18 +259,23 @@ func (a *app) runAll(ctx context.Context, job *localJob, pool results.Pool, o ru
 	if err := errors.Join(err, folder.Save()); err != nil {
 		return err
 	}
-	incomplete := a.failedUnits(folder.Rows(), o)
+	return a.deliverLocal(ctx, folder, job.loadedJob, o)
+}
+
+// deliverLocal reports on a folder that was filled without a grid, exports it and combines it.
+func (a *app) deliverLocal(ctx context.Context, folder *results.Folder, job *loadedJob, o runOptions) error {
+	incomplete, combines := a.failedUnits(folder.Rows(), o), job.build.Manifest.Combine != nil
 	if _, err := a.reviewResults(folder, job.spec, o.exportOptions); err != nil {
 		return err
 	}
 	if err := a.export(folder, o.exportOptions, o.replace); err != nil {
 		return err
 	}
-	if job.manifest.Combine != nil && incomplete != nil && !o.partial {
+	if combines && incomplete != nil && !o.partial {
 		a.say("not combined: pass --partial to combine the results that exist")
 	}
-	if job.manifest.Combine != nil && (incomplete == nil || o.partial) {
-		if err := a.combine(ctx, folder, job.staged.Plan, job.fetch); err != nil {
+	if combines && (incomplete == nil || o.partial) {
+		if err := a.combine(ctx, folder, job.plan, localFetch(job.build)); err != nil {
 			return err
 		}
 	}

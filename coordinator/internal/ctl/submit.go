@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"idlegrid/coordinator/internal/results"
+	"idlegrid/coordinator/internal/reuse"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -18,6 +19,7 @@ import (
 type submitOptions struct {
 	job     string // path of job.yaml, or stdinPath
 	dryRun  bool
+	fresh   bool // reuse no result
 	results resultsOptions
 }
 
@@ -40,7 +42,7 @@ func newSubmitCommand(a *app) *cobra.Command {
 				return err
 			}
 			if o.dryRun {
-				return a.dryRun(cmd.Context(), o.job)
+				return a.dryRun(cmd.Context(), o)
 			}
 			return a.submit(cmd.Context(), o)
 		},
@@ -49,6 +51,7 @@ func newSubmitCommand(a *app) *cobra.Command {
 	cmd.Flags().BoolVar(&o.results.wait, "wait", false, "follow the job and get its results")
 	cmd.Flags().BoolVar(&seal, sealFlag, true, "with --wait: seal the job when all its results are here")
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "show what would be submitted; submit nothing, and wait for nothing")
+	freshFlag(cmd, &o.fresh)
 	o.results.flags(cmd)
 	a.outputFlag(cmd)
 	return cmd
@@ -71,16 +74,18 @@ type blobView struct {
 }
 
 // dryRun shows what submit would submit.
-func (a *app) dryRun(ctx context.Context, path string) error {
-	job, err := a.checkJob(ctx, path)
+func (a *app) dryRun(ctx context.Context, o submitOptions) error {
+	job, err := a.checkJob(ctx, o.job)
 	if err != nil {
 		return err
 	}
-	build := job.build
-	m := build.Manifest
-	if err := m.Supported(); err != nil {
+	if err := job.build.Manifest.Supported(); err != nil {
 		return err
 	}
+	if err := a.narrowToChanged(ctx, job, o.fresh); err != nil {
+		return err
+	}
+	build, m := job.build, job.build.Manifest
 	v := dryRunView{jobView: newJobView(job), Bundles: m.Bundles(), Shards: m.Shards(), Expires: m.Expires}
 	for _, f := range build.Files {
 		v.Blobs = append(v.Blobs, blobView{File: f.Path, Bytes: f.Blob.Size, Digest: f.Blob.Digest.String()})
@@ -130,8 +135,10 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, g.Close()) }()
-	if err := g.CheckSize(ctx, spec); err != nil {
-		return err
+	if !spec.Job.Reuses() { // Otherwise only some of the files may be sent.
+		if err := g.CheckSize(ctx, spec); err != nil {
+			return err
+		}
 	}
 	if err := job.file.CoverPlatforms(ctx, g.NativePlatforms); err != nil {
 		return err
@@ -142,6 +149,18 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 		return err
 	}); err != nil {
 		return err
+	}
+	whole, err := a.selectUnits(ctx, build, reuse.Options{Fresh: o.fresh})
+	switch {
+	case err != nil:
+		return err
+	case whole == nil:
+	case len(whole.Missing) == 0:
+		return a.deliverReused(ctx, whole, build, o)
+	default:
+		if build, err = recordSubset(whole, build); err != nil {
+			return err
+		}
 	}
 	if advice := job.support[spec.Program].Advice; advice != "" && build.Manifest.CheckpointEvery() != 0 {
 		a.say("%s: %s", spec.Program, advice)

@@ -10,6 +10,7 @@ import (
 
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/results"
+	"idlegrid/coordinator/internal/reuse"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/plan"
@@ -36,6 +37,8 @@ type Download struct {
 	Client *Client
 	Job    records.Job
 	Dir    string
+	// Whole, if set, adds the results that the job reuses.
+	Whole *reuse.Job
 	// Release allows agents to evict large results once they are on disk here, before the job is sealed. A job's
 	// results can then exceed the pool's storage, but the folder may hold the only copy.
 	Release bool
@@ -73,7 +76,7 @@ func (d *Download) Start(ctx context.Context) (stop func()) {
 				continue
 			}
 			begun := time.Now()
-			s, err := d.Client.Snapshot(ctx, d.Job)
+			s, err := d.Client.WholeSnapshot(ctx, d.Job, d.Whole)
 			if listing = min(time.Since(begun), CallTimeout); err == nil {
 				downloaded, err = d.downloadAccepted(ctx, s)
 			}
@@ -93,6 +96,9 @@ func (d *Download) Start(ctx context.Context) (stop func()) {
 func (d *Download) countAccepted(ctx context.Context) (n uint64) {
 	for _, job := range d.Client.WithRetries(d.Job) {
 		n += d.Client.Status(ctx, job).Accepted
+	}
+	if d.Whole != nil {
+		n += d.Whole.Reused()
 	}
 	return n
 }
@@ -122,7 +128,7 @@ func (d *Download) downloadAccepted(ctx context.Context, s *Snapshot) (n uint64,
 
 // Finish downloads everything that the folder lacks, including the output of failed units. The caller closes the folder.
 func (d *Download) Finish(ctx context.Context) (*results.Folder, error) {
-	s, err := d.Client.Snapshot(ctx, d.Job)
+	s, err := d.Client.WholeSnapshot(ctx, d.Job, d.Whole)
 	if err != nil {
 		return nil, err
 	}
@@ -147,12 +153,16 @@ func (d *Download) open() (*results.Folder, error) {
 	if !results.Holds(d.Dir, jobs.Digest(d.Job.ID)) {
 		d.rows = nil // The folder was moved or deleted during the wait.
 	}
-	return OpenFolder(d.Dir, d.Job)
+	return OpenFolder(d.Dir, d.Job, d.Whole)
 }
 
-// OpenFolder opens or creates the results folder of a job. Its error is a FolderError.
-func OpenFolder(dir string, job records.Job) (*results.Folder, error) {
-	folder, err := results.Open(dir, results.Job{ID: jobs.Digest(job.ID), Name: job.Manifest.Name, Units: job.Manifest.Units})
+// OpenFolder opens or creates the results folder of a job. whole may be nil. Its error is a FolderError.
+func OpenFolder(dir string, job records.Job, whole *reuse.Job) (*results.Folder, error) {
+	label := results.Job{ID: jobs.Digest(job.ID), Name: job.Manifest.Name, Units: job.Manifest.Units}
+	if whole != nil {
+		label.Units = whole.Units()
+	}
+	folder, err := results.Open(dir, label)
 	if err != nil {
 		return nil, FolderError{err}
 	}
@@ -160,7 +170,9 @@ func OpenFolder(dir string, job records.Job) (*results.Folder, error) {
 }
 
 func (d *Download) loadParameters(ctx context.Context, folder *results.Folder) (err error) {
-	if d.parameters == nil {
+	if d.Whole != nil {
+		d.parameters = d.Whole.Plan
+	} else if d.parameters == nil {
 		d.parameters, err = d.Client.Parameters(ctx, d.Job, folder)
 	}
 	folder.SetParameters(d.parameters)

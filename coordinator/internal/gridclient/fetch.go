@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"idlegrid/coordinator/internal/results"
+	"idlegrid/coordinator/internal/reuse"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
@@ -63,6 +64,12 @@ func (g *Client) Fetch(ctx context.Context, s *Snapshot, sink Sink) ([]results.R
 	var wanted []uint64
 	var err error
 	for n := range uint64(len(s.Units)) {
+		if s.reuse != nil && s.reuse.IsReused(n) {
+			if f.rows[n] = (results.Row{Unit: n, Status: ledger.Open}); err == nil {
+				err = f.restore(ctx, n)
+			}
+			continue
+		}
 		present, checkErr := f.isPresent(n)
 		if err = cmp.Or(err, checkErr); f.startRow(n, present) {
 			wanted = append(wanted, n)
@@ -77,6 +84,12 @@ func (g *Client) Fetch(ctx context.Context, s *Snapshot, sink Sink) ([]results.R
 		}
 	}
 	return f.rows, err
+}
+
+// restore delivers a reused result.
+func (f *fetcher) restore(ctx context.Context, n uint64) (err error) {
+	f.rows[n], err = f.reuse.Restore(n, reuse.Destination{Put: f.sink.Put, Has: f.sink.Has, Fallback: f.sink.Fallback})
+	return cmp.Or(f.skip(ctx, err, n), context.Cause(ctx))
 }
 
 // isPresent reports whether the sink has an accepted outcome of the unit. If a differing run was reported after the sink got
@@ -180,12 +193,15 @@ func (f *fetcher) readFallback(units []uint64) error {
 
 func (f *fetcher) deliver(n uint64, outcome *record.OutcomeStream) error {
 	u := &f.Units[n]
-	err := f.sink.Put(n, &results.Result{
+	result := &results.Result{
 		Status: u.Status, Stream: outcome, Failure: u.Failure, Times: u.From.Times, Attempt: u.From.Attempt,
 		Agent: u.From.Author, Runtime: u.From.Runtime, Platform: u.From.Platform,
-	})
-	if err != nil {
+	}
+	if err := f.sink.Put(n, result); err != nil {
 		return err
+	}
+	if f.reuse != nil {
+		f.reuse.Save(n, result)
 	}
 	f.rows[n] = results.Row{Unit: n, Status: u.Status, Digest: u.Outcome}
 	if u.Failure.Failed() {

@@ -8,6 +8,7 @@ import (
 
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/results"
+	"idlegrid/coordinator/internal/reuse"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
@@ -18,18 +19,19 @@ type Snapshot struct {
 	Job   records.Job
 	Units []ledger.Unit
 
-	retried map[uint64]retriedUnit
+	origins map[uint64]origin // of units that ran in another job or under another number
+	reuse   *reuse.Job        // see WholeSnapshot
 }
 
-// retriedUnit is a unit of a retry job.
-type retriedUnit struct {
+// origin is a unit of a submitted job.
+type origin struct {
 	job    records.Job
 	number uint64
 }
 
 // Origin returns the job from which a unit's state comes, and the unit's number in that job.
 func (s *Snapshot) Origin(unit uint64) (records.Job, uint64) {
-	if r, ok := s.retried[unit]; ok {
+	if r, ok := s.origins[unit]; ok {
 		return r.job, r.number
 	}
 	return s.Job, unit
@@ -41,7 +43,7 @@ func (g *Client) Snapshot(ctx context.Context, job records.Job) (*Snapshot, erro
 	if err != nil {
 		return nil, err
 	}
-	s := &Snapshot{Job: job, Units: units, retried: map[uint64]retriedUnit{}}
+	s := &Snapshot{Job: job, Units: units, origins: map[uint64]origin{}}
 	for _, retry := range g.WithRetries(job)[1:] {
 		if units, err = g.Units(ctx, retry); err != nil {
 			return nil, err
@@ -51,9 +53,27 @@ func (g *Client) Snapshot(ctx context.Context, job records.Job) (*Snapshot, erro
 			n := retry.Manifest.Original(uint64(i))
 			// A retry that was cancelled leaves its unfinished units failed, so that they can be retried again.
 			if s.Units[n].Status != ledger.Accepted && (!ended || u.Status == ledger.Accepted) {
-				s.Units[n], s.retried[n] = u, retriedUnit{job: retry, number: uint64(i)}
+				s.Units[n], s.origins[n] = u, origin{job: retry, number: uint64(i)}
 			}
 		}
+	}
+	return s, nil
+}
+
+// WholeSnapshot is Snapshot for a job that may reuse results. Unless whole is nil, the snapshot has all units of the job.yaml under
+// their own numbers, and Fetch both delivers the reused results and saves the new ones.
+func (g *Client) WholeSnapshot(ctx context.Context, job records.Job, whole *reuse.Job) (*Snapshot, error) {
+	submitted, err := g.Snapshot(ctx, job)
+	if err != nil || whole == nil {
+		return submitted, err
+	}
+	s := &Snapshot{Job: job, Units: make([]ledger.Unit, whole.Units()), origins: map[uint64]origin{}, reuse: whole}
+	for n := range s.Units {
+		s.Units[n].Status = ledger.Accepted
+	}
+	for i, n := range whole.Missing {
+		from, number := submitted.Origin(uint64(i))
+		s.Units[n], s.origins[n] = submitted.Units[i], origin{job: from, number: number}
 	}
 	return s, nil
 }

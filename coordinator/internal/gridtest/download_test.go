@@ -35,7 +35,7 @@ func TestDownloadWhileRunning(t *testing.T) {
 			time.Sleep(5 * time.Minute)
 			stop()
 			units, err := c.Units(ctx, job)
-			folder, openErr := gridclient.OpenFolder(dir, job)
+			folder, openErr := gridclient.OpenFolder(dir, job, nil)
 			if err != nil || openErr != nil {
 				t.Fatal(err, openErr)
 			}

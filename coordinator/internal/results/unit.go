@@ -27,6 +27,7 @@ type Result struct {
 	Agent    jobs.AgentID // zero: it was run here
 	Runtime  string
 	Platform string
+	Reused   bool // an earlier job gave it
 }
 
 // Data returns the result's outcome, whichever field holds it.
@@ -51,6 +52,7 @@ type Meta struct {
 	Platform    string          `json:"platform"`
 	Digest      string          `json:"digest"`               // of the outcome: exit code, stdout, stderr, files
 	Parameters  json.RawMessage `json:"parameters,omitempty"` // the unit's file or parameter values, by name
+	Reused      bool            `json:"reused,omitempty"`
 }
 
 // MetaFailure is why a unit failed.
@@ -66,7 +68,7 @@ func (r *Result) meta(unit *uint64, digest jobs.Digest) Meta {
 	m := Meta{
 		Unit: unit, Status: r.Status.String(), ExitCode: r.Data().ExitCode,
 		CPUSeconds: r.Times.CPU.Seconds(), WallSeconds: r.Times.Wall.Seconds(),
-		Attempt: r.Attempt, Runtime: r.Runtime, Platform: r.Platform, Digest: digest.String(),
+		Attempt: r.Attempt, Runtime: r.Runtime, Platform: r.Platform, Digest: digest.String(), Reused: r.Reused,
 	}
 	if r.Failure.Failed() {
 		m.Failure = &MetaFailure{Kind: r.Failure.Kind.String(), Text: r.Failure.Text}

@@ -84,6 +84,8 @@ func Options(m *manifest.Manifest, inputs []manifest.Input) (rows [][]string) {
 	add(len(m.RequiredOutputs) > 0, "required outputs", Words(m.RequiredOutputs))
 	add(len(imports) > 0, "imports", Words(imports))
 	add(len(m.Folders) > 0, "folders", Words(m.Folders))
+	add(m.Reuses() && !m.IsSubset(), "reuse", "yes")
+	add(m.IsSubset(), "reuse", "yes; the job has only the changed units")
 	add(m.First > 0, "first", m.First)
 	add(m.Seed > 0, "seed", m.Seed)
 	add(m.Priority != 0, "priority", m.Priority)

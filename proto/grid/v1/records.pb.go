@@ -933,7 +933,9 @@ type UnitTable struct {
 	Inputs []string `protobuf:"bytes,3,rep,name=inputs,proto3" json:"inputs,omitempty"`
 	Stdin  string   `protobuf:"bytes,4,opt,name=stdin,proto3" json:"stdin,omitempty"`
 	// The files behind each expanded template that is a glob or a folder.
-	Groups        []*FileGroup `protobuf:"bytes,5,rep,name=groups,proto3" json:"groups,omitempty"`
+	Groups []*FileGroup `protobuf:"bytes,5,rep,name=groups,proto3" json:"groups,omitempty"`
+	// Present in a job that runs only some of these units: for each, how many units are left out before it. Feature "subset".
+	Skips         []uint64 `protobuf:"varint,6,rep,packed,name=skips,proto3" json:"skips,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -999,6 +1001,13 @@ func (x *UnitTable) GetStdin() string {
 func (x *UnitTable) GetGroups() []*FileGroup {
 	if x != nil {
 		return x.Groups
+	}
+	return nil
+}
+
+func (x *UnitTable) GetSkips() []uint64 {
+	if x != nil {
+		return x.Skips
 	}
 	return nil
 }
@@ -2333,13 +2342,14 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\n" +
 	"executable\x18\x04 \x01(\bR\n" +
 	"executable\x12\x1a\n" +
-	"\bimported\x18\x05 \x01(\bR\bimported\"\xae\x01\n" +
+	"\bimported\x18\x05 \x01(\bR\bimported\"\xc4\x01\n" +
 	"\tUnitTable\x12-\n" +
 	"\acolumns\x18\x01 \x03(\v2\x13.grid.v1.UnitColumnR\acolumns\x12\x18\n" +
 	"\aproduct\x18\x02 \x01(\bR\aproduct\x12\x16\n" +
 	"\x06inputs\x18\x03 \x03(\tR\x06inputs\x12\x14\n" +
 	"\x05stdin\x18\x04 \x01(\tR\x05stdin\x12*\n" +
-	"\x06groups\x18\x05 \x03(\v2\x12.grid.v1.FileGroupR\x06groups\"8\n" +
+	"\x06groups\x18\x05 \x03(\v2\x12.grid.v1.FileGroupR\x06groups\x12\x14\n" +
+	"\x05skips\x18\x06 \x03(\x04R\x05skips\"8\n" +
 	"\n" +
 	"UnitColumn\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +

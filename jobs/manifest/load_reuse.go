@@ -1,0 +1,45 @@
+package manifest
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"idlegrid/jobs/yamlfile"
+)
+
+// unitVariable has a native unit's number. With reuse, a unit that has parameters gets it only if the job mentions it.
+const unitVariable = "GRID_UNIT"
+
+func (l *loader) reuse(f yamlfile.Field) {
+	if !f.Present() {
+		return
+	}
+	if wanted, _ := l.Flag(f); !wanted {
+		return
+	}
+	j := &l.spec.Job
+	if j.Units > MaxReusedUnits {
+		l.Wrong(f, fmt.Sprintf("works for at most %d units, and the job has %d", MaxReusedUnits, j.Units), "let each unit do more of the work")
+	}
+	j.Features = append(j.Features, featureReuse)
+	if len(l.table.Columns) == 0 {
+		return
+	}
+	texts := slices.Clone(j.Args)
+	for _, v := range j.Env {
+		texts = append(texts, v.Value)
+	}
+	numbered := slices.ContainsFunc(texts, func(text string) bool { return slices.Contains(placeholders(text), unitPlaceholder) })
+	for _, c := range l.table.Columns { // A value may be a whole command.
+		texts = append(texts, c.Values...)
+	}
+	mentioned := slices.ContainsFunc(append(texts, l.scriptText), func(text string) bool { return strings.Contains(text, unitVariable) })
+	i, set := slices.BinarySearchFunc(j.Env, unitVariable, func(v EnvVar, name string) int { return strings.Compare(v.Name, name) })
+	if mentioned && !set && l.runsNative() {
+		j.Env, numbered = slices.Insert(j.Env, i, EnvVar{Name: unitVariable, Value: "${unit}"}), true
+	}
+	if numbered {
+		l.note("the units use their numbers, so adding or removing one runs all later units again despite reuse")
+	}
+}

@@ -1,0 +1,105 @@
+package manifest
+
+import (
+	"slices"
+
+	"idlegrid/jobs"
+)
+
+// MaxReusedUnits bounds the units of a job that reuses results: the submitter's PC keeps a file for each.
+const MaxReusedUnits = 1_000_000
+
+// Reuses reports whether the job was written with "reuse: true".
+func (m *Manifest) Reuses() bool { return slices.Contains(m.Features, featureReuse) }
+
+// IsSubset reports whether the job runs only the units in Table.Subset, because the submitter has the results of the others.
+func (m *Manifest) IsSubset() bool { return slices.Contains(m.Features, featureSubset) }
+
+// Subset returns a job that runs some units of b, which must reuse results. units are in ascending order. Of the per-unit inputs
+// it keeps only those whose paths are in needed.
+func (b *Build) Subset(units []uint64, needed map[string]bool) (*Build, error) {
+	m := *b.Manifest
+	if !m.Reuses() || m.IsSubset() || len(units) == 0 || units[len(units)-1] >= m.Units {
+		return nil, jobs.Errorf(jobs.Invalid, "job %s: a subset needs reuse, and at least one of the job's units", m.Name)
+	}
+	table, err := b.table()
+	if err != nil {
+		return nil, err
+	}
+	table.Subset = units
+	encoded, err := table.Encode()
+	if err != nil {
+		return nil, err
+	}
+	m.Bundle = uint32(ceilDiv(uint64(m.Bundle)*uint64(len(units)), m.Units))
+	m.Units, m.Features = uint64(len(units)), append(slices.Clone(m.Features), featureSubset)
+
+	subset := builder{build: &Build{Manifest: &m}, seen: map[jobs.Digest]bool{}}
+	subset.build.Inputs = slices.DeleteFunc(slices.Clone(b.Inputs), func(in Input) bool {
+		return in.Role == RoleTable || in.Role == RolePerUnit && !needed[in.Path]
+	})
+	subset.addTable(encoded)
+	if err := subset.listInputs(); err != nil {
+		return nil, err
+	}
+	subset.addFilesFrom(b)
+	m.nameFeatures(subset.build.Inputs)
+	subset.build.Payload, err = m.Encode()
+	return subset.build, err
+}
+
+// table returns a copy of the job's unit table, or an empty one.
+func (b *Build) table() (*Table, error) {
+	i := slices.IndexFunc(b.Inputs, func(in Input) bool { return in.Role == RoleTable })
+	if i < 0 {
+		return &Table{}, nil
+	}
+	data, err := b.ReadBlob(b.Inputs[i].Blob)
+	if err != nil {
+		return nil, err
+	}
+	return DecodeTable(data)
+}
+
+// addFilesFrom adds those files of another build that this one names.
+func (b *builder) addFilesFrom(other *Build) {
+	named := map[jobs.Blob]bool{}
+	for _, blob := range b.build.Manifest.Blobs() {
+		named[blob] = true
+	}
+	for _, in := range b.build.Inputs {
+		named[in.Blob] = true
+	}
+	for _, f := range other.Files {
+		if named[f.Blob] {
+			b.add(f)
+		}
+	}
+}
+
+// skipsOf encodes ascending numbers as the gaps between them, most of which take one byte.
+func skipsOf(subset []uint64) (skips []uint64) {
+	next := uint64(0)
+	for _, unit := range subset {
+		skips, next = append(skips, unit-next), unit+1
+	}
+	return skips
+}
+
+func subsetOf(skips []uint64) (subset []uint64) {
+	next := uint64(0)
+	for _, skip := range skips[:min(len(skips), MaxReusedUnits+1)] { // checkSubset refuses more, and sums that overflow.
+		subset, next = append(subset, next+skip), next+skip+1
+	}
+	return subset
+}
+
+func (t *Table) checkSubset() error {
+	limit := min(t.Units(), MaxReusedUnits)
+	for i, unit := range t.Subset {
+		if unit >= limit || i > 0 && unit <= t.Subset[i-1] {
+			return jobs.Errorf(jobs.Invalid, "the subset of the unit table is not an ascending list of its units")
+		}
+	}
+	return nil
+}

@@ -1,0 +1,132 @@
+package plan_test
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/plan"
+)
+
+const reusingJob = "name: j\nplatforms: [linux-64]\nreuse: true\ncommand: python fit.py ${file}\nunits: {files: '*.csv'}\n"
+
+// buildReusing builds a small project in which changes replace or add files.
+func buildReusing(t *testing.T, changes map[string]string) (*manifest.Build, *plan.Plan) {
+	t.Helper()
+	files := map[string]string{"job.yaml": reusingJob, "fit.py": "import helper", "helper.py": "", "b.csv": "b", "c.csv": "c", "d.csv": "d"}
+	maps.Copy(files, changes)
+	dir := t.TempDir()
+	for name, text := range files {
+		noError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+	}
+	spec, err := manifest.Load(filepath.Join(dir, "job.yaml"), nil)
+	noError(t, err)
+	build, err := spec.Build(jobs.KeyID{1}, time.Now())
+	noError(t, err)
+	p, err := plan.Open(build.Manifest, build.ReadBlob)
+	noError(t, err)
+	return build, p
+}
+
+func noError(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func allUnits(t *testing.T, p *plan.Plan) (units []*plan.Unit) {
+	t.Helper()
+	for n := range p.Manifest.Units {
+		u, err := p.Unit(n)
+		noError(t, err)
+		units = append(units, u)
+	}
+	return units
+}
+
+func TestWhichUnitsAChangeAffects(t *testing.T) {
+	type files = map[string]string
+	edit := func(old, replacement string) files {
+		return files{"job.yaml": strings.Replace(reusingJob, old, replacement, 1)}
+	}
+	adding := func(line string) files { return files{"job.yaml": reusingJob + line} }
+	counted := func(n string) files {
+		return edit("python fit.py ${file}\nunits: {files: '*.csv'}", "python fit.py\nunits: {count: "+n+"}")
+	}
+	numbered := files{"fit.py": "os.environ['GRID_UNIT']"}
+	for name, c := range map[string]struct {
+		before, after files
+		changed       int
+	}{
+		"name and limits":     {nil, edit("name: j", "name: other\nmemory: 2GiB\ntimeout: 1h\nretries: 0"), 0},
+		"an unrelated file":   {nil, files{"notes.txt": "x"}, 0},
+		"one file":            {nil, files{"c.csv": "edited"}, 1},
+		"a new first file":    {nil, files{"a.csv": "b"}, 1},
+		"more counted units":  {counted("3"), counted("5"), 2},
+		"a used unit number":  {numbered, files{"fit.py": numbered["fit.py"], "bb.csv": ""}, 3},
+		"the script":          {nil, files{"fit.py": "import helper "}, 3},
+		"an imported module":  {nil, files{"helper.py": "x = 1"}, 3},
+		"an argument":         {nil, edit("${file}", "${file} -v"), 3},
+		"a variable":          {nil, adding("env: {A: b}"), 3},
+		"the seed":            {nil, adding("seed: 1"), 3},
+		"the outputs":         {nil, adding("outputs: [a.txt]"), 3},
+		"the exit codes":      {nil, adding("success_codes: [0, 1]"), 3},
+		"the standard input":  {nil, adding("stdin: ${file}"), 3},
+		"a shared input file": {files{"job.yaml": reusingJob + "inputs: m", "m": "1"}, files{"job.yaml": reusingJob + "inputs: m", "m": "2"}, 3},
+	} {
+		_, before := buildReusing(t, c.before)
+		_, after := buildReusing(t, c.after)
+		old, changed := allUnits(t, before), 0
+		for _, u := range allUnits(t, after) {
+			if i := slices.IndexFunc(old, func(o *plan.Unit) bool { return o.Key == u.Key }); i < 0 {
+				changed++
+			} else if !reflect.DeepEqual(old[i], u) {
+				t.Errorf("%s: equal keys for %+v and %+v", name, old[i], u)
+			}
+		}
+		if changed != c.changed {
+			t.Errorf("%s changes %d units, expected %d", name, changed, c.changed)
+		}
+	}
+}
+
+func TestSubsetAndItsRetryKeepTheirUnits(t *testing.T) {
+	build, whole := buildReusing(t, nil)
+	all := allUnits(t, whole)
+	subset, err := build.Subset([]uint64{0, 2}, map[string]bool{"b.csv": true, "d.csv": true})
+	noError(t, err)
+	decoded, err := manifest.Decode(subset.Payload)
+	noError(t, err)
+	if !slices.Contains(decoded.Features, "reuse") || !slices.Contains(decoded.Features, "subset") {
+		t.Errorf("older agents would run a job with the features %v", decoded.Features)
+	}
+	for m, want := range map[*manifest.Manifest][]*plan.Unit{decoded: {all[0], all[2]}, decoded.RerunOf(subset.ID(), []uint64{1}): {all[2]}} {
+		p, err := plan.Open(m, subset.ReadBlob)
+		noError(t, err)
+		if got := allUnits(t, p); !reflect.DeepEqual(got, want) || p.Identity != whole.Identity || p.Values(m.Units - 1)[0] != "d.csv" {
+			t.Errorf("got %+v, expected %+v", got, want)
+		}
+	}
+	decoded.Units = 3
+	if _, err := plan.Open(decoded, subset.ReadBlob); jobs.KindOf(err) != jobs.Invalid {
+		t.Errorf("more units than the subset has: %v", err)
+	}
+}
+
+// Agents of different versions must give a unit the same seed, and saved results must stay usable after an upgrade.
+func TestKeysNeverChange(t *testing.T) {
+	_, p := buildReusing(t, nil)
+	u := allUnits(t, p)[1]
+	want := []manifest.EnvVar{{Name: "GRID_PARAM_file", Value: "c.csv"}, {Name: "GRID_SEED", Value: "936619877"}}
+	if u.Key.String() != "c9d657eb37d3af65694c3cf22f37105631f1e0f02426c7154a8a5045e91074a4" || u.Seed != u.Key || !slices.Equal(u.Env, want) {
+		t.Errorf("key %s, variables %v", u.Key, u.Env)
+	}
+}
