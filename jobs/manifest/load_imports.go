@@ -20,8 +20,7 @@ func (l *loader) imports() {
 	}
 	var commands [][]string
 	if j.IsNative() {
-		args, _ := l.table.Values(j.First, 0).Command(j)
-		commands = append(commands, args)
+		commands = l.distinctCommands()
 	}
 	if j.Combine != nil && j.Combine.Native {
 		commands = append(commands, j.Combine.Args)
@@ -38,27 +37,53 @@ func (l *loader) imports() {
 			return source
 		},
 	}
+	var loaded []string
+	var lines strings.Builder
+	searched := map[string]bool{}
 	for _, words := range commands {
-		loaded := project.LoadedBy(words, scriptOf(words))
-		for _, script := range l.scriptsNamedIn(shellScript(words) + "\n" + text.String()) {
-			if script != scriptOf(words) {
-				loaded = append(loaded, project.LoadedBy(nil, script)...)
-			}
-		}
-		for _, name := range loaded {
-			if l.shared[name] != "" || l.perUnit[name] {
-				continue
-			}
-			if err := l.checkFile(name); err != nil {
-				l.note("the imported module %s %v, so it is not sent", name, err)
-				continue
-			}
-			l.shared[name], l.spec.Imports = "an import", append(l.spec.Imports, name)
+		loaded, searched[scriptOf(words)] = append(loaded, project.LoadedBy(words, scriptOf(words))...), true
+		lines.WriteString(shellScript(words) + "\n")
+	}
+	for _, script := range l.scriptsNamedIn(lines.String() + text.String()) {
+		if !searched[script] {
+			loaded = append(loaded, project.LoadedBy(nil, script)...)
 		}
 	}
-	slices.Sort(l.spec.Imports)
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(loaded))) {
+		if l.shared[name] != "" || l.perUnit[name] {
+			continue
+		}
+		if err := l.checkFile(name); err != nil {
+			l.note("the imported module %s %v, so it is not sent", name, err)
+			continue
+		}
+		l.shared[name], l.spec.Imports = "an import", append(l.spec.Imports, name)
+	}
 	l.scriptText = text.String()
 	l.withinFileLimit(l.top)
+}
+
+// distinctCommands returns the command of the first unit, and of each unit that starts other scripts than those before it.
+func (l *loader) distinctCommands() (commands [][]string) {
+	j, units := &l.spec.Job, uint64(1)
+	mayNameScripts := func(c Column) bool {
+		return strings.Contains(scriptOf(j.Args)+shellScript(j.Args), "${"+c.Name+"}") || slices.ContainsFunc(c.Values, isScript)
+	}
+	if slices.ContainsFunc(l.table.Columns, mayNameScripts) {
+		units = j.Units
+	}
+	seen := map[string]bool{}
+	for n := range units {
+		words, _ := l.table.Values(j.First, n).Command(j)
+		scripts := l.scriptsNamedIn(shellScript(words))
+		if script := scriptOf(words); l.shared[script] != "" || l.perUnit[script] {
+			scripts = append(scripts, script)
+		}
+		if key := strings.Join(scripts, "\n"); !seen[key] {
+			commands, seen[key] = append(commands, words), true
+		}
+	}
+	return commands
 }
 
 // scriptsNamedIn returns the scripts among the inputs that a text names, such as a shell script that starts Python.
