@@ -51,6 +51,7 @@ type Client struct {
 	id        atomic.Pointer[identity.Identity]
 	pool      atomic.Pointer[poolView]
 	dialer    *rpc.Dialer
+	borrowed  bool // the dialer belongs to a peer, so Close leaves it open
 	transfers *blobs.Client
 	silence   silence
 
@@ -221,7 +222,7 @@ func (g *Client) renewIfDue(ctx context.Context) {
 // Close closes all connections and deletes the temporary copies.
 func (g *Client) Close() error {
 	var err error
-	if g.dialer != nil {
+	if g.dialer != nil && !g.borrowed {
 		g.dialer.Close()
 	}
 	if g.Store != nil {

@@ -15,8 +15,11 @@ import (
 )
 
 // Snapshot is the state of every unit of a job at one moment. A unit that was retried has the state of its retry.
+//
+// A snapshot from SnapshotRange covers only the units from First on. Origin, Fetch and its Sink then count units from First.
 type Snapshot struct {
 	Job   records.Job
+	First uint64
 	Units []ledger.Unit
 
 	origins map[uint64]origin // of units that ran in another job or under another number
@@ -34,26 +37,57 @@ func (s *Snapshot) Origin(unit uint64) (records.Job, uint64) {
 	if r, ok := s.origins[unit]; ok {
 		return r.job, r.number
 	}
-	return s.Job, unit
+	return s.Job, s.First + unit
 }
 
 // Snapshot fetches the records of a job and of its retries.
 func (g *Client) Snapshot(ctx context.Context, job records.Job) (*Snapshot, error) {
-	units, err := g.Units(ctx, job)
+	if err := g.PullRange(ctx, job, 0, job.Manifest.Units); err != nil {
+		return nil, err
+	}
+	return g.SnapshotRange(job, 0, job.Manifest.Units)
+}
+
+// PullRange fetches the reports that cover a job's units in [first, end), including those of its retries.
+func (g *Client) PullRange(ctx context.Context, job records.Job, first, end uint64) error {
+	if err := g.pullUnits(ctx, job, first, end); err != nil {
+		return err
+	}
+	for _, retry := range g.WithRetries(job)[1:] {
+		from, to := retriedRange(retry, first, end)
+		if err := g.pullUnits(ctx, retry, from, to); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// retriedRange returns the units of a retry that rerun the original job's units in [first, end).
+func retriedRange(retry records.Job, first, end uint64) (from, to uint64) {
+	i, _ := slices.BinarySearch(retry.Manifest.Rerun.Units, first)
+	j, _ := slices.BinarySearch(retry.Manifest.Rerun.Units, end)
+	return uint64(i), uint64(j)
+}
+
+// SnapshotRange returns a snapshot of the units in [first, end). It contacts no peer: call PullRange first.
+func (g *Client) SnapshotRange(job records.Job, first, end uint64) (*Snapshot, error) {
+	units, err := g.knownUnits(job, first, end)
 	if err != nil {
 		return nil, err
 	}
-	s := &Snapshot{Job: job, Units: units, origins: map[uint64]origin{}}
+	s := &Snapshot{Job: job, First: first, Units: units, origins: map[uint64]origin{}}
 	for _, retry := range g.WithRetries(job)[1:] {
-		if units, err = g.Units(ctx, retry); err != nil {
+		from, to := retriedRange(retry, first, end)
+		if units, err = g.knownUnits(retry, from, to); err != nil {
 			return nil, err
 		}
 		ended := g.Ended(retry.ID, retry.Manifest.Expires) != ""
 		for i, u := range units {
-			n := retry.Manifest.Original(uint64(i))
+			number := from + uint64(i)
+			n := retry.Manifest.Original(number) - first
 			// A retry that was cancelled leaves its unfinished units failed, so that they can be retried again.
 			if s.Units[n].Status != ledger.Accepted && (!ended || u.Status == ledger.Accepted) {
-				s.Units[n], s.origins[n] = u, origin{job: retry, number: uint64(i)}
+				s.Units[n], s.origins[n] = u, origin{job: retry, number: number}
 			}
 		}
 	}

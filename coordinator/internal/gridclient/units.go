@@ -13,16 +13,41 @@ import (
 
 // Units unites what two stewards of each shard know, and returns the status of every unit, and why it failed.
 func (g *Client) Units(ctx context.Context, job records.Job) ([]ledger.Unit, error) {
-	now := time.Now()
-	units := make([]ledger.Unit, 0, job.Manifest.Units)
-	for n := range job.Manifest.Shards() {
-		shard := jobs.ShardID{Job: job.ID, Shard: n}
+	if err := g.pullUnits(ctx, job, 0, job.Manifest.Units); err != nil {
+		return nil, err
+	}
+	return g.knownUnits(job, 0, job.Manifest.Units)
+}
+
+// shardsOf returns the shards that contain the units in [first, end).
+func shardsOf(job records.Job, first, end uint64) (shards []jobs.ShardID) {
+	if first >= end {
+		return nil
+	}
+	for shard, last := ShardOf(job, first), ShardOf(job, end-1); shard.Shard <= last.Shard; shard.Shard++ {
+		shards = append(shards, shard)
+	}
+	return shards
+}
+
+// pullUnits fetches the reports that cover the units in [first, end).
+func (g *Client) pullUnits(ctx context.Context, job records.Job, first, end uint64) error {
+	for _, shard := range shardsOf(job, first, end) {
 		if err := g.pullShard(ctx, shard); err != nil {
-			return nil, err
+			return err
 		}
+	}
+	return nil
+}
+
+// knownUnits returns the units in [first, end) according to the reports that were already pulled.
+func (g *Client) knownUnits(job records.Job, first, end uint64) ([]ledger.Unit, error) {
+	now := time.Now()
+	units := make([]ledger.Unit, 0, end-first)
+	for _, shard := range shardsOf(job, first, end) {
 		err := g.Store.WithLedger(shard, func(l *ledger.Ledger) {
-			first, n := l.Units()
-			for u := first; u < first+n; u++ {
+			start, n := l.Units()
+			for u := max(first, start); u < min(end, start+n); u++ {
 				units = append(units, beforeEnd(l.Unit(u, now)))
 			}
 		})
@@ -33,7 +58,7 @@ func (g *Client) Units(ctx context.Context, job records.Job) ([]ledger.Unit, err
 	var why []records.Why
 	for i := range units {
 		if u := &units[i]; u.Failure.Failed() {
-			why = append(why, records.Why{Unit: uint64(i), From: u.From, Failure: &u.Failure})
+			why = append(why, records.Why{Unit: first + uint64(i), From: u.From, Failure: &u.Failure})
 		}
 	}
 	return units, g.Store.Explain(why)

@@ -1,0 +1,30 @@
+package gridclient
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/blobs"
+	"idlegrid/agent/peer/node"
+)
+
+// ForNode returns a short-lived client that reads jobs and results with the identity and connections of a running peer. It has
+// no login, so it cannot submit, publish or Refresh. The coordinator may read every job: the caller must check on whose behalf
+// it does so.
+func ForNode(n *node.Node) (*Client, error) {
+	g := &Client{dialer: n.Dialer, borrowed: true, transfers: blobs.NewClient(n.Blobs, n.Dialer, n.Identity().Key)}
+	g.id.Store(n.Identity())
+	// LoadJobs asks the first members. The node itself comes first, because agents may not have the newest jobs yet.
+	members := slices.Clone(n.Members())
+	if i := slices.IndexFunc(members, func(m peer.Member) bool { return m.ID == n.ID() }); i > 0 {
+		members[0], members[i] = members[i], members[0]
+	}
+	g.pool.Store(&poolView{members: members, seen: time.Now()})
+	if err := g.openCopies(); err != nil {
+		return nil, errors.Join(err, g.Close())
+	}
+	g.Store.Revoke(n.Store.Revoked()) // Stewards withhold the reports of revoked agents from users, but not from peers.
+	return g, nil
+}
