@@ -18,7 +18,7 @@
 //   - One program at a time writes to DIR, where its file system has locks.
 //
 // A Spool is the alternative for jobs with many small results: it keeps only the units' standard output, and writes it as
-// one table or stream.
+// one table or stream. An Archive writes the folder's layout as a zip stream.
 //
 // What it does not do: it fetches nothing and decides no unit's status.
 package results

@@ -190,9 +190,13 @@ type label struct {
 	Local bool   `json:"local"`
 }
 
+func (j Job) label() label {
+	return label{Job: j.ID.String(), Name: j.Name, Units: j.Units, Local: j.Local}
+}
+
 // claim checks that the folder is the job's or nobody's, and writes so into it.
 func (f *Folder) claim() error {
-	mine := label{Job: f.job.ID.String(), Name: f.job.Name, Units: f.job.Units, Local: f.job.Local}
+	mine := f.job.label()
 	old, err := f.readLabel()
 	switch {
 	case err != nil:
@@ -217,11 +221,11 @@ func (f *Folder) claim() error {
 			return err
 		}
 	}
-	text, err := json.MarshalIndent(mine, "", "  ")
+	text, err := indentedJSON(jobFile, mine)
 	if err != nil {
-		return fmt.Errorf("encode %s: %w", jobFile, err)
+		return err
 	}
-	return durable.WriteFile(f.root, jobFile, append(text, '\n'), filePerm&^0o022)
+	return durable.WriteFile(f.root, jobFile, text, filePerm&^0o022)
 }
 
 // readLabel returns the zero label where there is none.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"io"
 	"slices"
 
 	"idlegrid/agent/peer/durable"
@@ -60,14 +61,23 @@ func (f *Folder) Rows() []Row {
 // Save writes units.json. Call it before Combine, and however the work ended.
 func (f *Folder) Save() error {
 	var text bytes.Buffer
-	for i, row := range f.Rows() {
-		line, err := row.marshal(parametersJSON(f.parameters, row.Unit))
+	if err := writeIndex(&text, f.Rows(), f.parameters); err != nil {
+		return err
+	}
+	return durable.WriteFile(f.root, indexFile, text.Bytes(), filePerm&^0o022)
+}
+
+// writeIndex writes the content of units.json.
+func writeIndex(w io.Writer, rows []Row, p Parameters) error {
+	for i, row := range rows {
+		line, err := row.marshal(parametersJSON(p, row.Unit))
 		if err != nil {
 			return fmt.Errorf("encode %s: %w", indexFile, err)
 		}
-		text.WriteString([]string{"[\n", ",\n"}[min(i, 1)])
-		text.Write(line)
+		if _, err := fmt.Fprintf(w, "%s\n%s", []string{"[", ","}[min(i, 1)], line); err != nil {
+			return err
+		}
 	}
-	text.WriteString("\n]\n")
-	return durable.WriteFile(f.root, indexFile, text.Bytes(), filePerm&^0o022)
+	_, err := io.WriteString(w, "\n]\n")
+	return err
 }

@@ -39,11 +39,11 @@ func (r renames) write(unit *os.Root) error {
 	if len(r) == 0 {
 		return nil
 	}
-	text, err := json.MarshalIndent(r, "", "  ")
+	text, err := indentedJSON(renamesFile, r)
 	if err != nil {
 		return err
 	}
-	return create(unit, renamesFile, record.BytesContent(append(text, '\n')))
+	return create(unit, renamesFile, record.BytesContent(text))
 }
 
 func (f *Folder) readRenames(unitFolder string) (r renames, err error) {

@@ -116,18 +116,24 @@ func (s *Spool) eachOutput(rows []Row, limit int64, visit func(Row, []byte) erro
 		return err
 	}
 	for _, row := range rows {
-		output := s.output(row.Unit)
-		if output.Size > limit {
-			return jobs.WithHint(jobs.Errorf(jobs.Exhausted, "unit %d gave %d bytes, a table takes at most %d MiB from each", row.Unit, output.Size, limit>>20),
-				"use --concat, or fetch a results folder")
+		if err := s.checkSize(row.Unit, limit); err != nil {
+			return err
 		}
-		text, err := output.Bytes()
+		text, err := s.output(row.Unit).Bytes()
 		if err == nil {
 			err = visit(row, text)
 		}
 		if err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+func (s *Spool) checkSize(unit uint64, limit int64) error {
+	if size := s.spans[unit].size; size > limit {
+		return jobs.WithHint(jobs.Errorf(jobs.Exhausted, "unit %d gave %d bytes, a table takes at most %d MiB from each", unit, size, limit>>20),
+			"use --concat, or fetch a results folder")
 	}
 	return nil
 }

@@ -82,6 +82,16 @@ func (t *Table) Write(rows []Row, p Parameters, s *Spool) (changes Changes, err 
 	return changes, err
 }
 
+// WriteCSV writes the same bytes as Table.Write does to a .csv file. If a unit's output is too long, it writes nothing.
+func WriteCSV(w io.Writer, rows []Row, p Parameters, s *Spool) error {
+	for _, row := range rows {
+		if err := s.checkSize(row.Unit, maxCell); err != nil {
+			return err
+		}
+	}
+	return writeCSV(w, rows, p, s, &Changes{})
+}
+
 func (t *Table) commit(write func(io.Writer) error) error {
 	out := bufio.NewWriter(t.temp)
 	if err := cmp.Or(write(out), out.Flush(), t.temp.Sync(), t.temp.Close()); err != nil {

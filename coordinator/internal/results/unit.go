@@ -79,6 +79,41 @@ func (r *Result) meta(unit *uint64, digest jobs.Digest) Meta {
 	return m
 }
 
+// describe checks the outcome, and returns its digest and the content of its meta.json.
+func (r *Result) describe(unit *uint64, p Parameters) (digest jobs.Digest, meta []byte, err error) {
+	outcome := r.Data()
+	if err := outcome.Check(); err != nil {
+		return digest, nil, jobs.Errorf(jobs.Corrupt, "%w", err)
+	}
+	if digest, err = outcome.Digest(); err != nil {
+		return digest, nil, err
+	}
+	fields := r.meta(unit, digest)
+	if unit != nil {
+		fields.Parameters = parametersJSON(p, *unit)
+	}
+	meta, err = indentedJSON(metaFile, fields)
+	return digest, meta, err
+}
+
+// indentedJSON returns the content of the JSON file with the given name.
+func indentedJSON(name string, value any) ([]byte, error) {
+	text, err := json.MarshalIndent(value, "", "  ")
+	if err != nil {
+		return nil, fmt.Errorf("encode %s: %w", name, err)
+	}
+	return append(text, '\n'), nil
+}
+
+// standardFiles returns the files that every unit's folder has.
+func standardFiles(o *record.OutcomeStream, meta []byte) []record.StreamFile {
+	return []record.StreamFile{
+		{Path: stdoutFile, Content: o.Stdout},
+		{Path: stderrFile, Content: o.Stderr},
+		{Path: metaFile, Content: record.BytesContent(meta)},
+	}
+}
+
 // Put writes a unit's folder, in place of what is there, and its row. After an error the unit has no new
 // folder and its old row.
 func (f *Folder) Put(unit uint64, r *Result) error {
@@ -116,24 +151,12 @@ func (f *Folder) dropCombined() error {
 
 // write makes a folder of the shape that a unit and the combined have.
 func (f *Folder) write(name string, r *Result, unit *uint64) (jobs.Digest, error) {
-	outcome := r.Data()
-	if err := outcome.Check(); err != nil {
-		return jobs.Digest{}, jobs.Errorf(jobs.Corrupt, "%w", err)
-	}
-	digest, err := outcome.Digest()
+	digest, meta, err := r.describe(unit, f.parameters)
 	if err != nil {
 		return jobs.Digest{}, err
 	}
-	fields := r.meta(unit, digest)
-	if unit != nil {
-		fields.Parameters = parametersJSON(f.parameters, *unit)
-	}
-	meta, err := json.MarshalIndent(fields, "", "  ")
-	if err != nil {
-		return jobs.Digest{}, fmt.Errorf("encode %s: %w", metaFile, err)
-	}
 	temp := path.Join(path.Dir(name), durable.TempName())
-	err = f.fill(temp, outcome, append(meta, '\n'))
+	err = f.fill(temp, r.Data(), meta)
 	if err == nil && f.root.Rename(temp, name) != nil { // Something is there, as a rule.
 		err = durable.RetryWhileOpen(func() error {
 			if err := f.root.RemoveAll(name); err != nil {
@@ -157,11 +180,7 @@ func (f *Folder) fill(name string, o *record.OutcomeStream, meta []byte) (err er
 		return err
 	}
 	defer func() { err = errors.Join(err, folder.Close()) }()
-	for _, file := range []record.StreamFile{
-		{Path: stdoutFile, Content: o.Stdout},
-		{Path: stderrFile, Content: o.Stderr},
-		{Path: metaFile, Content: record.BytesContent(meta)},
-	} {
+	for _, file := range standardFiles(o, meta) {
 		if err := create(folder, file.Path, file.Content); err != nil {
 			return err
 		}
