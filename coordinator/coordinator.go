@@ -27,6 +27,7 @@ import (
 	"idlegrid/agent/program/exporter"
 	"idlegrid/coordinator/internal/accounts"
 	"idlegrid/coordinator/internal/admission"
+	"idlegrid/coordinator/internal/browse"
 	"idlegrid/coordinator/internal/inventory"
 	"idlegrid/coordinator/internal/relay"
 	"idlegrid/coordinator/internal/seeding"
@@ -126,10 +127,11 @@ type Coordinator struct {
 	book    *accounts.Book
 	metrics *prometheus.Registry // of the page for Prometheus
 	calls   *prometheus.CounterVec
-	page    *web.Page // nil: none
-	reader  *reader   // for the page
-	issuer  time.Time // when the issuing certificate ends
-	handed  bool      // the network belongs to the node
+	page    *web.Page      // nil: none
+	reader  *reader        // for the page
+	results *browse.Reader // for the page
+	issuer  time.Time      // when the issuing certificate ends
+	handed  bool           // the network belongs to the node
 
 	inventory   *inventory.Service
 	poolChanged chan struct{} // wakes the inventory
@@ -318,6 +320,9 @@ func (c *Coordinator) Close() error {
 	err = errors.Join(err, exporter.Close(c.o.Metrics))
 	if c.page != nil {
 		err = errors.Join(err, c.page.Close())
+	}
+	if c.results != nil {
+		c.results.Close()
 	}
 	if c.reader != nil {
 		err = errors.Join(err, c.reader.close())

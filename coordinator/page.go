@@ -12,7 +12,9 @@ import (
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/program"
+	"idlegrid/coordinator/internal/browse"
 	"idlegrid/coordinator/internal/costs"
+	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/coordinator/internal/web"
 	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs"
@@ -32,11 +34,12 @@ func (c *Coordinator) openPage(dial func(string, jobs.AgentID) (grpc.ClientConnI
 		if err != nil {
 			return err
 		}
+		c.results = browse.New(func() (*gridclient.Client, error) { return gridclient.ForNode(c.node) }, c.log.With("component", "page"))
 		c.page, err = web.New(web.Options{
 			Settings: c.o.Page, State: c.dir, Own: at.Addr(), Log: c.o.Log, Grid: web.Grid{
 				ID: program.ShortJob(identity.GridID(c.node.Identity().Root)), Jobs: c.pageJobs, Job: c.pageJob, Details: c.details,
 				Members: c.node.Members, Revoked: func(id jobs.KeyID) bool { return c.node.Revocations().Has(id) }, Harvest: c.book.Harvest, Costs: prices,
-				Working: c.working, Problems: c.pageProblems,
+				Working: c.working, Problems: c.pageProblems, Results: c.results,
 				Inspect: func(ctx context.Context, m peer.Member, viewer string) (web.Machine, error) {
 					conn, err := dial(m.Address, m.ID)
 					if err != nil {

@@ -46,6 +46,12 @@ func TestBrowser(t *testing.T) {
 		_, text := get("/jobs/" + id.String())
 		return strings.Contains(text, "incomplete") && strings.Contains(text, "<pre")
 	})
+	g.put(g.path("plots", "job.yaml"), "name: plots\nprogram: plot.wasm\nargs: [\"${size}\"]\nunits: {parameters: {size: [small, large]}}\n")
+	if err := goBuild([]string{"GOOS=wasip1", "GOARCH=wasm"}, "-o", g.path("plots", "plot.wasm"), "./coordinator/internal/web/testdata/plot"); err != nil {
+		t.Fatal(err)
+	}
+	plots := g.submit(g.path("plots", "job.yaml"))
+	g.must("gridctl", "wait", plots.String())
 	g.put(g.path("native", "job.yaml"), "name: needs-native\ncommand: echo ${unit}\nunits: 4\n")
 	waiting := g.submit(g.path("native", "job.yaml"))
 	link := func(who string, job ...string) (link string) {
@@ -55,7 +61,7 @@ func TestBrowser(t *testing.T) {
 		return link
 	}
 	settings, err := json.Marshal(map[string]string{
-		"chromium": chromium, "pictures": os.Getenv("PAGE_PICTURES"), "job": id.String(), "later": "spoken-of-later",
+		"chromium": chromium, "pictures": os.Getenv("PAGE_PICTURES"), "job": id.String(), "later": "spoken-of-later", "plots": plots.String(),
 		"submitter": link(alice, id.String()), "operator": link(operator), "plain": link(alice), "waiting": waiting.String(),
 		"panel": strings.TrimSpace(g.must("gridagent", "panel", "--print", "--state", g.agents[0].state).stdout),
 	})

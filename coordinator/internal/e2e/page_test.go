@@ -110,4 +110,5 @@ func TestPage(t *testing.T) {
 	if _, text := get("/jobs"); strings.Contains(text, "failing") {
 		t.Errorf("another submitter's list: %s", text)
 	}
+	g.checkPageResults()
 }

@@ -32,6 +32,7 @@ type Grid struct {
 	Working func() (machines, cores int)
 	// Problems returns the grid's problems for operators, the worst first.
 	Problems func() []string
+	Results  Results
 }
 
 // The states of a job.

@@ -32,6 +32,11 @@ func (p *Page) handler() http.Handler {
 	mux.HandleFunc("GET /events", p.known(p.events))
 	mux.HandleFunc("POST /leave", p.change(p.leave))
 	mux.HandleFunc("POST /machines", p.change(p.inspect))
+	mux.HandleFunc("GET /jobs/{job}/units", p.withResults(p.reads, p.showUnits))
+	mux.HandleFunc("GET /jobs/{job}/units/{unit}", p.withResults(p.reads, p.showUnit))
+	mux.HandleFunc("GET /jobs/{job}/units/{unit}/{part}", p.withResults(p.reads, p.sendUnitPart))
+	mux.HandleFunc("GET /jobs/{job}/table.csv", p.withResults(p.exports, p.sendTable))
+	mux.HandleFunc("GET /jobs/{job}/results.zip", p.withResults(p.exports, p.sendArchive))
 	mux.HandleFunc("GET /", p.known(p.show))
 	return p.guard(mux)
 }
@@ -169,6 +174,8 @@ func (p *Page) tell(w http.ResponseWriter, l *login, err error) {
 	switch jobs.KindOf(err) {
 	case jobs.NotFound:
 		status = http.StatusNotFound
+	case jobs.Expired:
+		status = http.StatusGone
 	case jobs.Denied:
 		status = http.StatusForbidden
 	case jobs.Invalid:
@@ -178,7 +185,7 @@ func (p *Page) tell(w http.ResponseWriter, l *login, err error) {
 	default:
 		p.log.Warn("a page cannot be shown", "err", err)
 	}
-	v := &view{Title: "That did not work", Data: strings.TrimSpace(sentence(err) + " " + jobs.HintOf(err)), page: "message"}
+	v := &view{Title: "That did not work", Data: explanation(err), page: "message"}
 	p.address(v, l)
 	p.render(w, status, v)
 }

@@ -45,6 +45,7 @@ var pages = sync.OnceValue(func() map[string]*template.Template {
 		"ago":      func(t, now time.Time) string { return program.For(max(0, now.Sub(t))) },
 		"cpu":      cpu,
 		"bytes":    program.Bytes,
+		"size":     func(n int64) string { return program.Bytes(uint64(n)) },
 		"short":    func(id jobs.JobID) string { return id.Short() },
 		"count":    counted,
 		"number":   number,
@@ -54,7 +55,7 @@ var pages = sync.OnceValue(func() map[string]*template.Template {
 		"number64": func(n int) string { return number(uint64(max(0, n))) },
 	}).ParseFS(templates, "templates/frame.html", "templates/shared.html"))
 	all := map[string]*template.Template{}
-	for _, name := range []string{"overview", "jobs", "job", "pool", "machine", "harvest", "message"} {
+	for _, name := range []string{"overview", "jobs", "job", "units", "unit", "pool", "machine", "harvest", "message"} {
 		all[name] = template.Must(template.Must(frame.Clone()).ParseFS(templates, "templates/"+name+".html"))
 	}
 	return all

@@ -6,9 +6,9 @@
 // lets in once and for a few minutes, as who asked for it and with no more rights; a request whose Host is no name of
 // the page is refused, so that no site's name can be pointed here; nothing is loaded from elsewhere, and nothing on the
 // page changes the grid. Away from loopback it speaks TLS only. Logins, streams and connections are bounded, those of
-// one person too.
+// one person too. A job's results are readable only by its submitter and by operators, and are never served as active content.
 //
-// What it does not do: it keeps nothing on disk but the certificate that it makes, so that all log in again after a
+// What it does not do: it keeps no state on disk but the certificate that it makes, so that all log in again after a
 // restart; and it names machines to operators only.
 package web
 
@@ -59,6 +59,8 @@ type Page struct {
 	snapshot  snapshot
 	harvests  harvests
 	overviews harvests        // reach back further, to the start of the month
+	reads     *limiter        // of requests for a page of units, or for one unit
+	exports   *limiter        // of downloads of a whole job
 	ended     context.Context // ends with Run, and with it the streams
 	end       context.CancelFunc
 }
@@ -71,6 +73,7 @@ func New(o Options) (*Page, error) {
 	}
 	p := &Page{o: o, log: o.Log.With("component", "page"), listener: l, logins: newLogins()}
 	p.harvests.by, p.overviews.by = map[jobs.KeyID]harvestAsOf{}, map[jobs.KeyID]harvestAsOf{}
+	p.reads, p.exports = newLimiter(maxReads, maxReadsPerUser), newLimiter(maxExports, maxExportsPerUser)
 	p.ended, p.end = context.WithCancel(context.Background())
 	if p.names, err = namesOf(o.Settings, l.Addr().(*net.TCPAddr).AddrPort(), o.Own); err == nil && p.names.tls {
 		p.cert, err = p.openCertificate()

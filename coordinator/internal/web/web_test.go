@@ -65,6 +65,7 @@ type fakeGrid struct {
 	machine Machine
 	fails   error
 	revoked jobs.KeyID
+	results Results
 
 	spenders []jobs.KeyID // see harvest
 	asked    int          // how often for that
@@ -85,7 +86,7 @@ func (f *fakeGrid) grid() Grid {
 		},
 		Details: func(context.Context, jobs.JobID) (*Details, error) { return f.details, f.fails },
 		Members: func() []peer.Member { return f.members }, Revoked: func(id jobs.KeyID) bool { return id == f.revoked }, Inspect: f.inspect, Harvest: f.harvest,
-		Working: func() (int, int) { return 3, 16 }, Problems: func() []string { return []string{"the disk is full"} },
+		Working: func() (int, int) { return 3, 16 }, Problems: func() []string { return []string{"the disk is full"} }, Results: f.results,
 	}
 }
 

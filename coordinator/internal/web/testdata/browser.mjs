@@ -88,6 +88,26 @@ await alice.page.goto(alice.base + "/jobs/" + settings.waiting);
 await alice.page.locator("#why").getByText("native programs are not allowed").waitFor();
 await alice.page.locator("#shards summary").click();
 await look(alice, "waiting");
+
+// Results: a unit's image is shown, its HTML stays text or is downloaded, and so are the job's table and files.
+await alice.page.goto(alice.base + "/jobs/" + settings.plots);
+await alice.page.getByRole("link", { name: "Browse the units" }).click();
+await alice.page.waitForURL("**/units");
+await look(alice, "units");
+const downloads = async (start, name) => {
+  const [download] = await Promise.all([alice.page.waitForEvent("download"), start()]);
+  if (await download.failure() || !name.test(download.suggestedFilename())) wrong(`the download of ${download.suggestedFilename()} failed, or is not ${name}`);
+};
+await downloads(() => alice.page.getByRole("link", { name: "Download the table" }).click(), /^plots-\w{12}\.csv$/);
+await downloads(() => alice.page.getByRole("link", { name: "Download all files" }).click(), /^plots-\w{12}\.zip$/);
+await alice.page.getByLabel("Unit number").fill("1");
+await alice.page.keyboard.press("Enter");
+await alice.page.waitForFunction(() => document.querySelector("#images img")?.naturalWidth === 256);
+if (!(await alice.page.locator("#stdout pre").textContent()).startsWith("<script>")) wrong("a unit's output is not shown as text");
+await look(alice, "unit");
+// Navigating ignores the link's download attribute, so only the response's headers keep the browser from rendering the file.
+await downloads(() => alice.page.getByRole("link", { name: "report.html" }).evaluate((a) => { location.href = a.href; }), /^report\.html$/);
+
 await look(alice, "jobs", "/jobs");
 await look(alice, "pool", "/pool");
 await keyboard(alice, "/jobs");

@@ -1,0 +1,135 @@
+package browse
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"sync/atomic"
+
+	"idlegrid/coordinator/internal/gridclient"
+	"idlegrid/coordinator/internal/results"
+	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
+)
+
+const (
+	// windowUnits is how many units of a job are examined at a time.
+	windowUnits = 16384
+	// maxTableUnits bounds the memory for a table, whose rows take about 100 bytes each.
+	maxTableUnits = 2_000_000
+	// maxTableBytes bounds the temporary file that holds the standard output for a table.
+	maxTableBytes = 1 << 30
+)
+
+// Destination returns the writer for a job's download. partial reports that some units have not finished. If the export then
+// returns an error, the bytes written so far are incomplete and must not be presented as a file.
+type Destination func(partial bool) io.Writer
+
+// Table writes the same CSV as gridctl results --table. The table's first bytes depend on whether all output is ASCII, so the
+// output is collected in a temporary file before anything is written.
+func (r *Reader) Table(ctx context.Context, job jobs.JobID, to Destination) error {
+	return r.withJob(ctx, job, func(s *session) (err error) {
+		if s.job.Manifest.Units > maxTableUnits {
+			return errTableTooLarge()
+		}
+		parameters, partial, err := s.prepareExport(ctx)
+		if err != nil {
+			return err
+		}
+		spool, err := results.NewSpool(s.job.Manifest.Units, "")
+		if err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, spool.Close()) }()
+		var size atomic.Int64
+		rows, err := s.fetchAll(ctx, false, func(unit uint64, r *results.Result) error {
+			if size.Add(r.Data().Stdout.Size) > maxTableBytes {
+				return errTableTooLarge()
+			}
+			return spool.Put(unit, r)
+		})
+		if err != nil {
+			return err
+		}
+		err = results.WriteCSV(to(partial), rows, parameters, spool)
+		if jobs.KindOf(err) == jobs.Exhausted { // A unit's output is too long for a cell.
+			return jobs.WithHint(err, "Download all files instead.")
+		}
+		return err
+	})
+}
+
+func errTableTooLarge() error {
+	return jobs.WithHint(jobs.Errorf(jobs.Exhausted, "the web UI makes tables of at most %d units and %d GiB", maxTableUnits, maxTableBytes>>30),
+		"Fetch this one with gridctl results --table.")
+}
+
+// Archive writes a job's results folder as a zip file, while the results arrive from the agents.
+func (r *Reader) Archive(ctx context.Context, job jobs.JobID, to Destination) error {
+	return r.withJob(ctx, job, func(s *session) error {
+		m := s.job.Manifest
+		if err := results.FitsArchive(m.Units); err != nil {
+			return err
+		}
+		parameters, partial, err := s.prepareExport(ctx)
+		if err != nil {
+			return err
+		}
+		archive := results.NewArchive(to(partial), results.Job{ID: jobs.Digest(job), Name: m.Name, Units: m.Units}, parameters)
+		rows, err := s.fetchAll(ctx, true, archive.Put)
+		if err != nil {
+			return err
+		}
+		return archive.Finish(rows)
+	})
+}
+
+// prepareExport pulls all reports of the job and its parameters, and reports whether some units have not finished.
+func (s *session) prepareExport(ctx context.Context) (parameters results.Parameters, partial bool, err error) {
+	if err := s.pull(ctx, 0, s.job.Manifest.Units); err != nil {
+		return nil, false, err
+	}
+	var unfinished uint64
+	err = s.eachWindow(func(window *gridclient.Snapshot) error {
+		for i := range window.Units {
+			if status := window.Units[i].Status; status == ledger.Open || status == ledger.Dead {
+				unfinished++
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, false, err
+	}
+	if state := s.ended(); state != "" && unfinished == s.job.Manifest.Units {
+		return nil, false, errGone("any results of this job", state)
+	}
+	parameters, err = s.loadParameters(ctx)
+	return parameters, unfinished > 0, err
+}
+
+// eachWindow visits all units in order, according to the reports that were already pulled.
+func (s *session) eachWindow(visit func(*gridclient.Snapshot) error) error {
+	for first, units := uint64(0), s.job.Manifest.Units; first < units; first += windowUnits {
+		window, err := s.client.SnapshotRange(s.job, first, min(first+windowUnits, units))
+		if err != nil {
+			return err
+		}
+		if err := visit(window); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// fetchAll is fetch for the whole job. A missing outcome is an error.
+func (s *session) fetchAll(ctx context.Context, failures bool, put func(uint64, *results.Result) error) ([]results.Row, error) {
+	all := make([]results.Row, 0, s.job.Manifest.Units)
+	err := s.eachWindow(func(window *gridclient.Snapshot) error {
+		rows, missing, err := s.fetch(ctx, window, failures, put)
+		all = append(all, rows...)
+		return cmp.Or(err, missing)
+	})
+	return all, err
+}

@@ -1,0 +1,150 @@
+// Package browse reads the results of jobs for the web UI: pages of units, single units, and whole jobs as a table or a zip
+// file. It uses the same client code as gridctl, with the coordinator's identity.
+//
+// It checks no permissions, so the caller must. It never seals a job or rules on its outcomes. Its errors name no agent,
+// because the web UI does not show which machine ran a unit; the details go to the log.
+package browse
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+
+	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/gridclient"
+	"idlegrid/coordinator/internal/results"
+	"idlegrid/jobs"
+)
+
+const (
+	// sessionLife is how long a job's verified reports and its parameters are reused. Every request still pulls new reports.
+	sessionLife = time.Minute
+	// unitLife is how long a fetched unit is reused, so that a page and its images need only one transfer.
+	unitLife = 10 * time.Second
+	// maxCached bounds the sessions, and the units, that are kept for reuse.
+	maxCached = 4
+)
+
+// Reader reads results from the agents. Its methods may be called concurrently.
+type Reader struct {
+	connect  func() (*gridclient.Client, error)
+	log      *slog.Logger
+	sessions *cache[jobs.JobID, *session]
+	units    *cache[jobs.UnitID, *Unit]
+}
+
+// New returns a reader that calls connect whenever it needs a client with an empty store.
+func New(connect func() (*gridclient.Client, error), log *slog.Logger) *Reader {
+	return &Reader{
+		connect: connect, log: log,
+		sessions: newCache[jobs.JobID, *session](sessionLife, maxCached, log),
+		units:    newCache[jobs.UnitID, *Unit](unitLife, maxCached, log),
+	}
+}
+
+// Close waits for running calls, whose contexts must have been cancelled, and deletes all temporary files.
+func (r *Reader) Close() {
+	r.units.close()
+	r.sessions.close()
+}
+
+// session is a client that is used for one job.
+type session struct {
+	client *gridclient.Client
+	job    records.Job
+	log    *slog.Logger
+
+	mu         sync.Mutex // guards parameters
+	parameters results.Parameters
+}
+
+func (s *session) Close() error { return s.client.Close() }
+
+// withJob calls use with the job's session, after the job's retries and rulings have been updated.
+func (r *Reader) withJob(ctx context.Context, id jobs.JobID, use func(*session) error) error {
+	opened := false
+	open := func() (*session, error) {
+		opened = true
+		return r.openSession(ctx, id)
+	}
+	return r.sessions.with(ctx, id, open, func(s *session) error {
+		if !opened {
+			if err := s.loadJobs(ctx); err != nil {
+				return err
+			}
+		}
+		return use(s)
+	})
+}
+
+func (r *Reader) openSession(ctx context.Context, id jobs.JobID) (*session, error) {
+	client, err := r.connect()
+	if err != nil {
+		return nil, err
+	}
+	s := &session{client: client, job: records.Job{ID: id}, log: r.log.With("job", id.Short())}
+	if err = s.loadJobs(ctx); err == nil {
+		s.job, err = client.Store.Job(id)
+	}
+	if err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, nil
+}
+
+func (s *session) loadJobs(ctx context.Context) error {
+	return s.unavailable(ctx, "the job's records", s.client.LoadJobs(ctx))
+}
+
+// pull fetches the reports that cover the units in [first, end).
+func (s *session) pull(ctx context.Context, first, end uint64) error {
+	return s.unavailable(ctx, "the job's records", s.client.PullRange(ctx, s.job, first, end))
+}
+
+// snapshot returns the current state of the units in [first, end), which must start at a unit of the job.
+func (s *session) snapshot(ctx context.Context, first, end uint64) (*gridclient.Snapshot, error) {
+	if first >= s.job.Manifest.Units {
+		return nil, jobs.Errorf(jobs.NotFound, "the job has no unit %d: its units are numbered from 0 to %d", first, s.job.Manifest.Units-1)
+	}
+	end = min(end, s.job.Manifest.Units)
+	if err := s.pull(ctx, first, end); err != nil {
+		return nil, err
+	}
+	return s.client.SnapshotRange(s.job, first, end)
+}
+
+func (s *session) loadParameters(ctx context.Context) (_ results.Parameters, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.parameters == nil {
+		s.parameters, err = s.client.Parameters(ctx, s.job, nil)
+	}
+	return s.parameters, s.unavailable(ctx, "the units' parameters", err)
+}
+
+// ended returns "sealed", "cancelled" or "expired", or "" for a job whose results the agents still have to keep.
+func (s *session) ended() string { return s.client.Ended(s.job.ID, s.job.Manifest.Expires) }
+
+// unavailable logs why something could not be fetched, and returns an error for the user. It returns nil if cause is nil.
+func (s *session) unavailable(ctx context.Context, subject string, cause error) error {
+	switch {
+	case cause == nil:
+		return nil
+	case errors.Is(ctx.Err(), context.Canceled): // The browser has disconnected.
+		return context.Cause(ctx)
+	}
+	s.log.Info("cannot fetch results for the web UI", "subject", subject, "err", cause)
+	if state := s.ended(); state != "" {
+		return errGone(subject, state)
+	}
+	return jobs.WithHint(jobs.Errorf(jobs.Unavailable, "cannot fetch %s from the agents", subject),
+		"The machines with a copy may be offline: try again later. Agents may also delete results that gridctl has already saved.")
+}
+
+// errGone is the error for data of a job that has ended.
+func errGone(subject, state string) error {
+	return jobs.WithHint(jobs.Errorf(jobs.Expired, "the grid no longer has %s: the job is %s, and agents delete its results an hour later", subject, state),
+		"If gridctl fetched the results, they are in its results folder.")
+}

@@ -1,0 +1,99 @@
+package e2e_test
+
+import (
+	"archive/zip"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// checkPageResults compares the results in the web UI with those of gridctl, for a job with parameters and a retried unit.
+func (g *grid) checkPageResults() {
+	g.t.Helper()
+	g.job("sweep", 1, 1, "")
+	g.put(g.path("sweep", "job.yaml"), "name: sweep\nprogram: counter.wasm\nretries: 0\nargs: [\"${text}\", fails]\n"+
+		"units: {parameters: {text: [\"=A1\", grün, failure, last]}}\n")
+	id := g.submit(g.path("sweep", "job.yaml")).String()
+	g.exits(3, "gridctl", "wait", id)
+	g.exits(3, "gridctl", "retry", id, "--wait", "-d", g.path("sweep-folder"))
+	g.run("gridctl", "results", id, "--table", g.path("sweep.csv"))
+
+	get := g.browse(alice)
+	expect := func(path string, status int, texts ...string) string {
+		g.t.Helper()
+		code, body := get("/jobs/" + id + path)
+		for _, text := range texts {
+			if !strings.Contains(body, text) {
+				g.t.Errorf("%s lacks %q: %s", path, text, body)
+			}
+		}
+		if code != status || !strings.HasSuffix(path, ".zip") && strings.Contains(body, g.agents[0].addresses().ID[:8]) {
+			g.t.Fatalf("%s: status %d, want %d and no agent's ID: %s", path, code, status, body)
+		}
+		return body
+	}
+	g.until("the web UI lists the job", func() bool { code, _ := get("/jobs/" + id); return code == http.StatusOK })
+	expect("/units", http.StatusOK, "grün", "exit code 3")
+	expect("/units/1", http.StatusOK, ">accepted<", "grün\ufffdfails")
+	expect("/units/2", http.StatusOK, ">failed<", "<dd>3</dd>", "failure\ufffdfails")
+	if got, want := expect("/table.csv", http.StatusOK, "'=A1"), g.read("sweep.csv"); got != want {
+		g.t.Errorf("the table is %q, but gridctl wrote %q", got, want)
+	}
+	g.compareZip(expect("/results.zip", http.StatusOK), g.path("sweep-folder"))
+	if _, text := get("/jobs/" + id); strings.Contains(text, "sealed") {
+		g.t.Errorf("a download sealed the job: %s", text)
+	}
+
+	g.must("gridctl", "cancel", "--yes", id)
+	for _, a := range g.agents {
+		g.eachFile(os.DirFS(filepath.Join(a.state, "blobs")), func(name string) error {
+			if len(filepath.Base(name)) < 60 { // not named by a digest
+				return nil
+			}
+			return os.RemoveAll(filepath.Join(a.state, "blobs", name))
+		})
+	}
+	const gone = "the job is cancelled, and agents delete its results"
+	expect("/units/3", http.StatusOK, gone)
+	expect("/table.csv", http.StatusGone, gone)
+	expect("/results.zip", http.StatusGone, gone)
+}
+
+// compareZip checks that a zip file has all files of a results folder, with the same content.
+func (g *grid) compareZip(zipped, folder string) {
+	g.t.Helper()
+	archive, err := zip.NewReader(strings.NewReader(zipped), int64(len(zipped)))
+	if err != nil {
+		g.t.Fatal(err)
+	}
+	g.eachFile(os.DirFS(folder), func(name string) error {
+		if name == ".gridctl.lock" {
+			return nil
+		}
+		want, err := os.ReadFile(filepath.Join(folder, name))
+		if err != nil {
+			return err
+		}
+		got, err := fs.ReadFile(archive, name)
+		if err == nil && string(got) != string(want) {
+			return fmt.Errorf("%s is %q in the zip file, but %q in the folder", name, got, want)
+		}
+		return err
+	})
+}
+
+func (g *grid) eachFile(files fs.FS, visit func(name string) error) {
+	g.t.Helper()
+	err := fs.WalkDir(files, ".", func(name string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() {
+			return err
+		}
+		return visit(name)
+	})
+	if err != nil {
+		g.t.Fatal(err)
+	}
+}

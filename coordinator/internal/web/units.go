@@ -1,0 +1,100 @@
+package web
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+
+	"idlegrid/agent/program"
+	"idlegrid/coordinator/internal/browse"
+	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
+)
+
+const (
+	unitsPerPage = 100
+	// maxListedColumns and maxListedText bound the parameters and failure messages in the list. A unit's page has them in full.
+	maxListedColumns = 8
+	maxListedText    = 120
+)
+
+// unitsView is one page of a job's units.
+type unitsView struct {
+	Job
+	Columns     []string
+	MoreColumns int // parameters that are not listed
+	Rows        []unitRow
+	Problem     string // why the parameters are missing
+	pager
+}
+
+// unitRow is a unit's state as shown to the user.
+type unitRow struct {
+	browse.Summary
+	State  string
+	Reason string // why it failed
+}
+
+func unitRowOf(u browse.Summary, job Job) unitRow {
+	row := unitRow{Summary: u, State: u.Status.String()}
+	switch {
+	case u.Status == ledger.Dead || u.Status == ledger.Open && job.Ended():
+		row.State = "no result"
+	case u.Status == ledger.Open:
+		row.State = "unfinished"
+	}
+	if u.Failure.Failed() {
+		row.Reason = u.Failure.String()
+	}
+	return row
+}
+
+func unitsPath(job Job) string { return "/jobs/" + job.ID.String() + "/units" }
+
+func unitPath(job Job, number uint64) string { return fmt.Sprint(unitsPath(job), "/", number) }
+
+// showUnits lists a page of units, or redirects to the unit whose number was entered in the form.
+func (p *Page) showUnits(r *resultsRequest) error {
+	query := r.URL.Query()
+	if text := strings.TrimSpace(query.Get("unit")); text != "" {
+		number, err := unitNumber(text, r.job)
+		if err == nil {
+			http.Redirect(r.out, r.Request, unitPath(r.job, number), http.StatusSeeOther)
+		}
+		return err
+	}
+	v := &unitsView{Job: r.job, pager: pager{Noun: "unit"}}
+	first, end := v.page(int(r.job.Units), unitsPerPage, query, unitsPath(r.job), nil)
+	list, err := p.o.Grid.Results.Units(r.Context(), r.job.ID, uint64(first), uint64(end))
+	if err != nil {
+		return err
+	}
+	v.Columns = list.Columns[:min(len(list.Columns), maxListedColumns)]
+	v.MoreColumns, v.Problem = len(list.Columns)-len(v.Columns), explanation(list.NoParameters)
+	for _, u := range list.Units {
+		row := unitRowOf(u, r.job)
+		row.Reason, row.Values = shorten(row.Reason), nil
+		for _, value := range u.Values[:len(v.Columns)] {
+			row.Values = append(row.Values, shorten(value))
+		}
+		v.Rows = append(v.Rows, row)
+	}
+	p.renderResults(r, "units", "Units of "+r.job.Name, v)
+	return nil
+}
+
+// shorten returns the start of a text's first line, with an ellipsis if that is not the whole text.
+func shorten(text string) string {
+	if start := program.Brief(text, maxListedText); start != text {
+		return start + "…"
+	}
+	return text
+}
+
+// explanation returns an error and its hint as sentences, or "" for nil.
+func explanation(err error) string {
+	if err == nil {
+		return ""
+	}
+	return strings.TrimSpace(sentence(err) + " " + jobs.HintOf(err))
+}
