@@ -22,8 +22,9 @@ const (
 	maxTableBytes = 1 << 30
 )
 
-// Destination returns the writer for a job's download. partial reports that some units have not finished. If the export then
-// returns an error, the bytes written so far are incomplete and must not be presented as a file.
+// Destination returns the writer for a job's download. partial reports that some units have not finished, or that their results
+// are reused and exist only on the submitter's PC. If the export then returns an error, the bytes written so far are incomplete and
+// must not be presented as a file.
 type Destination func(partial bool) io.Writer
 
 // Table writes the same CSV as gridctl results --table. The table's first bytes depend on whether all output is ASCII, so the
@@ -85,7 +86,7 @@ func (r *Reader) Archive(ctx context.Context, job jobs.JobID, to Destination) er
 	})
 }
 
-// prepareExport pulls all reports of the job and its parameters, and reports whether some units have not finished.
+// prepareExport pulls all reports of the job and its parameters, and reports whether the download will be partial.
 func (s *session) prepareExport(ctx context.Context) (parameters results.Parameters, partial bool, err error) {
 	if err := s.pull(ctx, 0, s.job.Manifest.Units); err != nil {
 		return nil, false, err
@@ -106,7 +107,7 @@ func (s *session) prepareExport(ctx context.Context) (parameters results.Paramet
 		return nil, false, errGone("any results of this job", state)
 	}
 	parameters, err = s.loadParameters(ctx)
-	return parameters, unfinished > 0, err
+	return parameters, unfinished > 0 || s.job.Manifest.IsSubset(), err
 }
 
 // eachWindow visits all units in order, according to the reports that were already pulled.

@@ -5,9 +5,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"io/fs"
 	"maps"
-	"os"
 	"testing"
 
 	"idlegrid/jobs"
@@ -30,27 +28,11 @@ func TestArchiveEqualsFolder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, want := contentsOf(t, unzipped), contentsOf(t, os.DirFS(folder.Dir()))
+	got, want := contentsOf(t, unzipped), tree(t, folder.Dir())
+	delete(want, lockFile)
 	if !maps.Equal(got, want) || got["units/000007/out/c_/_nul"] != "renamed" {
 		t.Errorf("the archive has\n%q\nbut the folder has\n%q", got, want)
 	}
-}
-
-func contentsOf(t *testing.T, files fs.FS) map[string]string {
-	t.Helper()
-	contents := map[string]string{}
-	err := fs.WalkDir(files, ".", func(name string, e fs.DirEntry, err error) error {
-		if err != nil || e.IsDir() || name == lockFile {
-			return err
-		}
-		data, err := fs.ReadFile(files, name)
-		contents[name] = string(data)
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return contents
 }
 
 func TestArchiveLimit(t *testing.T) {

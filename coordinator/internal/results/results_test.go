@@ -71,8 +71,12 @@ func success() Result {
 // tree returns all files under dir with their content.
 func tree(t *testing.T, dir string) map[string]string {
 	t.Helper()
+	return contentsOf(t, os.DirFS(dir))
+}
+
+func contentsOf(t *testing.T, folder fs.FS) map[string]string {
+	t.Helper()
 	files := make(map[string]string)
-	folder := os.DirFS(dir)
 	err := fs.WalkDir(folder, ".", func(name string, e fs.DirEntry, err error) error {
 		if err != nil || e.IsDir() {
 			return err

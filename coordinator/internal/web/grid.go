@@ -70,6 +70,7 @@ type Job struct {
 	Waits     string // why it was not handed over to agents yet; empty: it was
 
 	FailureLimit bool // it has reached max_failures
+	Subset       bool // it reuses results, and has only the units that changed
 }
 
 // Details are what there is to know of one job.

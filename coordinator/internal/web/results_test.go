@@ -74,6 +74,7 @@ func browseResults(t *testing.T, results *fakeResults) *browser {
 	t.Helper()
 	grid := some()
 	grid.results, grid.jobs[0].Units = results, 1_000_000
+	grid.jobs[1].Subset = true
 	return logIn(t, newPage(t, grid, nil), submitter())
 }
 
@@ -104,7 +105,7 @@ func TestUnitList(t *testing.T) {
 	b.sees(finishedJob+"/units", []string{"value-99&lt;script", "reason &lt;script", "column &lt;script", "page 1 of 10000", "/table.csv", "/results.zip"},
 		"value-100&", "<script", "partial")
 	b.sees(finishedJob+"/units?page=99999", []string{"value-999900&", "value-999999&"}, "value-999899&", `rel="next"`)
-	b.sees("/jobs/020202/units", []string{"a download is partial"}, "<script")
+	b.sees("/jobs/020202/units", []string{"has not finished, so a download is partial", "only the units that changed"}, "<script")
 	b.sees("/jobs/020202", []string{"a download is partial", `/units">`, `/units/7">`, "/table.csv", "/results.zip"})
 	if w := b.get(finishedJob + "/units?unit=765432"); w.Code != http.StatusSeeOther || !strings.HasSuffix(w.Header().Get("Location"), "/units/765432") {
 		t.Errorf("opening a unit by its number: %d, %v", w.Code, w.Header())
