@@ -30,17 +30,15 @@ type Request struct {
 	// Constraints are pip requirements that limit the versions of projects without asking for them.
 	Constraints []string
 
-	// Positions locates the entries above in the files that ParseFiles read, and Notes describe skipped entries. Resolve uses
-	// neither.
-	Positions map[string]Position
-	Notes     []string
+	// Positions locates the entries above in the files that ParseFiles read. IncludedFrom names the file of each entry that is not
+	// in the main one. Notes describe skipped entries. Resolve uses none of them.
+	Positions    map[string]Position
+	IncludedFrom map[string]string
+	Notes        []string
 }
 
 // Position is a place in a file. Both numbers start at 1.
-type Position struct {
-	Line, Column int
-	File         string
-}
+type Position struct{ Line, Column int }
 
 // Options configures Resolve.
 type Options struct {

@@ -42,7 +42,7 @@ func ParseFile(name string, text []byte) (Request, error) {
 // continue a sentence about that file. The error of ParseFiles is a yamlfile.Problems.
 func ParseFiles(name string, text []byte, include func(path string) ([]byte, error)) (Request, error) {
 	p := fileParser{
-		folder: filepath.Dir(name), readFile: include, included: map[inclusion]bool{},
+		name: name, folder: filepath.Dir(name), readFile: include, included: map[inclusion]bool{},
 		request: Request{Positions: map[string]Position{}},
 	}
 	p.anyFile(name, text)
@@ -52,13 +52,19 @@ func ParseFiles(name string, text []byte, include func(path string) ([]byte, err
 	return p.request, nil
 }
 
+// place is a Position in a named file.
+type place struct {
+	File         string
+	Line, Column int
+}
+
 // fileParser collects the entries and problems of a file and of the files that it includes.
 type fileParser struct {
-	folder   string
-	readFile func(path string) ([]byte, error)
-	included map[inclusion]bool
-	request  Request
-	problems yamlfile.Problems
+	name, folder string // of the main file
+	readFile     func(path string) ([]byte, error)
+	included     map[inclusion]bool
+	request      Request
+	problems     yamlfile.Problems
 }
 
 func (p *fileParser) anyFile(name string, data []byte) {
@@ -70,7 +76,7 @@ func (p *fileParser) anyFile(name string, data []byte) {
 	example := "dependencies: [python=3.12, numpy]"
 	switch extension := filepath.Ext(base); {
 	case otherFormats[base] != "":
-		p.refuse(Position{File: name}, "is not an environment.yml, a requirements.txt or a pyproject.toml",
+		p.refuse(place{File: name}, "is not an environment.yml, a requirements.txt or a pyproject.toml",
 			"convert it with "+otherFormats[base]+", and name requirements.txt instead")
 	case extension == ".toml":
 		example = `dependencies = ["numpy"] under [project]`
@@ -82,46 +88,53 @@ func (p *fileParser) anyFile(name string, data []byte) {
 		p.requirementsFile(name, text, &p.request.Pip)
 	}
 	if len(p.problems)+len(p.request.Packages)+len(p.request.Pip)+len(p.request.Wheels) == 0 {
-		p.refuse(Position{File: name}, "lists no packages", "add a line such as "+example)
+		p.refuse(place{File: name}, "lists no packages", "add a line such as "+example)
 	}
 }
 
 // decode returns text with \n line endings. It follows a byte-order mark, because PowerShell's > writes UTF-16.
 func (p *fileParser) decode(name string, data []byte) (string, bool) {
 	if len(data) > MaxFileSize {
-		p.refuse(Position{File: name}, "is larger than 1 MiB", "")
+		p.refuse(place{File: name}, "is larger than 1 MiB", "")
 		return "", false
 	}
 	data, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), data)
 	if err != nil {
-		p.refuse(Position{File: name}, "cannot be decoded: "+err.Error(), "save it as UTF-8")
+		p.refuse(place{File: name}, "cannot be decoded: "+err.Error(), "save it as UTF-8")
 		return "", false
 	}
 	// Joined files have byte-order marks in the middle, and DOS tools end a file with Ctrl-Z.
 	text := strings.NewReplacer("\r\r\n", "\n", "\r\n", "\n", "\r", "\n", "\ufeff", "", "\x1a", "", "\u00a0", " ").Replace(string(data))
 	if at := strings.IndexByte(text, 0); at >= 0 {
-		p.refuse(positionAt(name, text, at), "is not UTF-8 text", "save it as UTF-8")
+		p.refuse(placeAt(name, text, at), "is not UTF-8 text", "save it as UTF-8")
 		return "", false
 	}
 	return text, true
 }
 
-func positionAt(name, text string, offset int) Position {
+func placeAt(name, text string, offset int) place {
 	before := text[:offset]
-	return Position{File: name, Line: 1 + strings.Count(before, "\n"), Column: 1 + len([]rune(before[strings.LastIndexByte(before, '\n')+1:]))}
+	return place{File: name, Line: 1 + strings.Count(before, "\n"), Column: 1 + len([]rune(before[strings.LastIndexByte(before, '\n')+1:]))}
 }
 
-func (p *fileParser) add(list *[]string, at Position, entry string) {
+func (p *fileParser) add(list *[]string, at place, entry string) {
 	*list = append(*list, entry)
-	p.request.Positions[entry] = at
+	p.request.Positions[entry] = Position{at.Line, at.Column}
+	delete(p.request.IncludedFrom, entry)
+	if at.File != p.name {
+		if p.request.IncludedFrom == nil {
+			p.request.IncludedFrom = map[string]string{}
+		}
+		p.request.IncludedFrom[entry] = at.File
+	}
 }
 
-func (p *fileParser) refuse(at Position, message, hint string) {
+func (p *fileParser) refuse(at place, message, hint string) {
 	p.problems = append(p.problems, yamlfile.Problem{File: at.File, Line: at.Line, Column: at.Column, Message: message, Hint: hint})
 }
 
 // note records a message once for each file.
-func (p *fileParser) note(at Position, message string) {
+func (p *fileParser) note(at place, message string) {
 	if message = at.File + ": " + message; !slices.Contains(p.request.Notes, message) {
 		p.request.Notes = append(p.request.Notes, message)
 	}

@@ -72,7 +72,7 @@ func (p *condaParser) addText(list *[]string, f yamlfile.Field) {
 	}
 }
 
-func (p *condaParser) position(f yamlfile.Field) Position {
+func (p *condaParser) position(f yamlfile.Field) place {
 	at := yamlfile.At(f.Node, "")
-	return Position{File: p.File, Line: at.Line, Column: at.Column}
+	return place{File: p.File, Line: at.Line, Column: at.Column}
 }

@@ -22,7 +22,7 @@ type pyproject struct {
 func (p *fileParser) pyprojectFile(name, text string) {
 	file := pyproject{name: name, text: text}
 	if err := toml.Unmarshal([]byte(text), &file.tables); err != nil {
-		at := Position{File: name}
+		at := place{File: name}
 		if syntax, ok := errors.AsType[*toml.DecodeError](err); ok {
 			at.Line, at.Column = syntax.Position()
 		}
@@ -50,14 +50,14 @@ func (p *fileParser) pyprojectFile(name, text string) {
 			p.include(path.at, path.text, &p.request.Pip)
 		}
 	case file.value("tool.poetry.dependencies") != nil:
-		p.refuse(positionAt(name, text, max(0, strings.Index(text, "[tool.poetry.dependencies"))), "Poetry's own dependency table is not supported",
+		p.refuse(placeAt(name, text, max(0, strings.Index(text, "[tool.poetry.dependencies"))), "Poetry's own dependency table is not supported",
 			"move the list to dependencies under [project], or name the output of "+poetryExport)
 	case isDynamic:
-		p.refuse(positionAt(name, text, file.offsetOf("project.dynamic")), "the dependencies are computed by a build tool",
+		p.refuse(placeAt(name, text, file.offsetOf("project.dynamic")), "the dependencies are computed by a build tool",
 			"list them under [project], or name a requirements.txt instead")
 	}
 	if len(p.request.Pip) == 0 {
-		p.note(Position{File: name}, "[project] has no dependencies; optional dependencies and groups are not installed")
+		p.note(place{File: name}, "[project] has no dependencies; optional dependencies and groups are not installed")
 	}
 }
 
@@ -100,7 +100,7 @@ func (f pyproject) offsetOf(key string) int {
 
 type tomlText struct {
 	text string
-	at   Position
+	at   place
 }
 
 // tomlTexts returns the string or the list of strings at a dotted key.
@@ -114,7 +114,7 @@ func (p *fileParser) tomlTexts(f pyproject, key string) []tomlText {
 	for _, item := range items {
 		text, ok := item.(string)
 		if !ok {
-			p.refuse(positionAt(f.name, f.text, offset), key+" must be text in quotes, or a list of such texts",
+			p.refuse(placeAt(f.name, f.text, offset), key+" must be text in quotes, or a list of such texts",
 				`write it like dependencies = ["numpy>=2", "scipy"] or requires-python = ">=3.11"`)
 			return nil
 		}
@@ -122,7 +122,7 @@ func (p *fileParser) tomlTexts(f pyproject, key string) []tomlText {
 		if found := regexp.MustCompile(`(?m)^[^#\n]*?["'](` + regexp.QuoteMeta(unescaped) + `)`).FindStringSubmatchIndex(f.text[offset:]); found != nil {
 			offset += found[2]
 		}
-		texts = append(texts, tomlText{text, positionAt(f.name, f.text, offset)})
+		texts = append(texts, tomlText{text, placeAt(f.name, f.text, offset)})
 	}
 	return texts
 }

@@ -42,7 +42,7 @@ func (p *fileParser) requirementsFile(name, text string, list *[]string) {
 	p.included[inclusion{filepath.Clean(name), list}] = true
 	lines := strings.Split(text, "\n")
 	for i := 0; i < len(lines); i++ {
-		at := Position{File: name, Line: i + 1, Column: 1}
+		at := place{File: name, Line: i + 1, Column: 1}
 		var joined strings.Builder
 		for ; ; i++ {
 			part, continues := strings.CutSuffix(strings.TrimRight(pipComment.ReplaceAllString(lines[i], ""), " \t"), `\`)
@@ -68,7 +68,7 @@ func (p *fileParser) requirementsFile(name, text string, list *[]string) {
 
 // pipLine reads a line of a requirements file, or an entry of another file that has the same syntax. Its problems never repeat
 // a URL, which may hold a password or a token.
-func (p *fileParser) pipLine(at Position, line string, list *[]string) {
+func (p *fileParser) pipLine(at place, line string, list *[]string) {
 	if pipHash.MatchString(line) {
 		p.note(at, "--hash is ignored, because it describes files on PyPI; the lock file has the SHA-256 of each conda package")
 	}
@@ -95,7 +95,7 @@ func (p *fileParser) pipLine(at Position, line string, list *[]string) {
 	}
 }
 
-func (p *fileParser) pipOption(at Position, option, value string, list *[]string) {
+func (p *fileParser) pipOption(at place, option, value string, list *[]string) {
 	switch option {
 	case "-r", "--requirement":
 		p.include(at, value, list)
@@ -117,7 +117,7 @@ func (p *fileParser) pipOption(at Position, option, value string, list *[]string
 }
 
 // include reads the requirements file that another file names. A file that has been read already is skipped.
-func (p *fileParser) include(at Position, name string, list *[]string) {
+func (p *fileParser) include(at place, name string, list *[]string) {
 	path := relativeTo(filepath.Dir(at.File), name)
 	switch {
 	case name == "" || strings.Contains(name, "://"):

@@ -53,13 +53,14 @@ func TestRequirementsInEveryEncoding(t *testing.T) {
 		"plain": requirementsText, "CRLF": crlf, "BOM": "\ufeff" + crlf, "UTF-16": utf16, "Latin-1": strings.ReplaceAll(crlf, "é", "\xe9"),
 	} {
 		got, err := parseWith("requirements.txt", text, "sub/more.txt", "-r ../requirements.txt\nscipy~=1.11", "limits.txt", "pytz<2025")
-		if got.Positions["six"] != (Position{10, 1, "requirements.txt"}) || got.Positions["scipy~=1.11"] != (Position{2, 1, filepath.FromSlash("sub/more.txt")}) {
-			t.Errorf("%s: the positions are %v", name, got.Positions)
+		if got.Positions["six"] != (Position{10, 1}) || got.Positions["scipy~=1.11"] != (Position{2, 1}) ||
+			got.IncludedFrom["six"] != "" || got.IncludedFrom["scipy~=1.11"] != filepath.FromSlash("sub/more.txt") {
+			t.Errorf("%s: the positions are %v in %v", name, got.Positions, got.IncludedFrom)
 		}
 		if len(got.Notes) != 2 {
 			t.Errorf("%s: got %q, want notes about the hashes and the missing version", name, got.Notes)
 		}
-		if got.Positions, got.Notes = nil, nil; err != nil || !reflect.DeepEqual(got, want) {
+		if got.Positions, got.IncludedFrom, got.Notes = nil, nil, nil; err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %+v, %v", name, got, err)
 		}
 	}
@@ -82,7 +83,7 @@ func TestPyproject(t *testing.T) {
 	got, err := parseWith("pyproject.toml", pyprojectText)
 	const tomli = `tomli; python_version < "3.11"`
 	want := Request{Packages: []string{"python >=3.10"}, Pip: []string{"numpy", tomli}, Positions: map[string]Position{
-		"python >=3.10": {5, 20, "pyproject.toml"}, "numpy": {8, 4, "pyproject.toml"}, tomli: {9, 4, "pyproject.toml"},
+		"python >=3.10": {5, 20}, "numpy": {8, 4}, tomli: {9, 4},
 	}}
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v", got, err)

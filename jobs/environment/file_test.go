@@ -35,7 +35,7 @@ func TestParseFileInEveryEncoding(t *testing.T) {
 	}
 	for name, text := range map[string]string{"plain": exportedFile, "CRLF": crlf, "BOM": "\ufeff" + crlf, "UTF-16": utf16} {
 		got, err := ParseFile("job/environment.yml", []byte(text))
-		if at := got.Positions["tool[fast]==1.0"]; at != (Position{10, 9, "job/environment.yml"}) {
+		if at := got.Positions["tool[fast]==1.0"]; at != (Position{10, 9}) {
 			t.Errorf("%s: the pip requirement is at %v, want 10:9", name, at)
 		}
 		if got.Positions = nil; err != nil || !reflect.DeepEqual(got, want) {

@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"path/filepath"
@@ -85,7 +86,7 @@ func (l *loader) environmentFile(f yamlfile.Field, e *specEnvironment) {
 		l.Wrong(f, err.Error(), jobs.HintOf(err))
 	}
 	for spec, at := range e.request.Positions {
-		e.places[spec] = Problem{File: at.File, Line: at.Line, Column: at.Column}
+		e.places[spec] = Problem{File: cmp.Or(e.request.IncludedFrom[spec], l.localPath(name)), Line: at.Line, Column: at.Column}
 	}
 	l.spec.Notes = append(l.spec.Notes, e.request.Notes...)
 	if l.shared[name] != "" && e.request.HasCredentials() {
