@@ -42,6 +42,22 @@ func TestMalformedLoginIsNotRepeated(t *testing.T) {
 	f.fails(t, jobs.Invalid, "percent-encode")
 }
 
+func TestTokenDoesNotFollowARedirect(t *testing.T) {
+	storage := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if headers := fmt.Sprint(r.Header); strings.Contains(headers, "secret") {
+			t.Errorf("the second server got %s", headers)
+		}
+	}))
+	defer storage.Close()
+	mirror := httptest.NewServer(http.RedirectHandler(storage.URL, http.StatusFound))
+	defer mirror.Close()
+	body, err := openURL(t.Context(), mirror.URL+"/t/secret/main/a.conda")
+	if err != nil {
+		t.Fatal(err)
+	}
+	body.Close()
+}
+
 func TestLoginThatOnlyMicromambaKnows(t *testing.T) {
 	f := newFixture(t, "python", "numpy")
 	f.Channels[0] = redact(f.Channels[0])

@@ -23,6 +23,7 @@ import (
 const (
 	parallelDownloads = 4
 	downloadAttempts  = 3
+	maxRedirects      = 10
 	retryDelay        = 250 * time.Millisecond
 	stallTimeout      = time.Minute // without receiving a byte
 )
@@ -149,6 +150,15 @@ func (b watchedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// downloadClient sends no Referer after a redirect, because that would give the token in a mirror's URL to the next server.
+var downloadClient = &http.Client{CheckRedirect: func(next *http.Request, earlier []*http.Request) error {
+	next.Header.Del("Referer")
+	if len(earlier) >= maxRedirects {
+		return fmt.Errorf("stopped after %d redirects", maxRedirects)
+	}
+	return nil
+}}
+
 func openURL(ctx context.Context, address string) (io.ReadCloser, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
@@ -157,7 +167,7 @@ func openURL(ctx context.Context, address string) (io.ReadCloser, error) {
 	if request.URL.Scheme == "file" {
 		return os.Open(localPath(request.URL))
 	}
-	response, err := http.DefaultClient.Do(request)
+	response, err := downloadClient.Do(request)
 	if err != nil {
 		return nil, jobs.Errorf(jobs.Unavailable, "%s", redact(err.Error()))
 	}
