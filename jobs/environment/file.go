@@ -34,22 +34,34 @@ var condaKey = regexp.MustCompile(`(?m)^[^#\n]*\bdependencies["']? *:`)
 
 // ParseFile is ParseFiles for a file that includes no others.
 func ParseFile(name string, text []byte) (Request, error) {
-	return ParseFiles(name, text, func(string) ([]byte, error) { return nil, errors.New("cannot be included here") })
+	return ParseFiles(name, text, refuseInclude)
 }
+
+func refuseInclude(string) ([]byte, error) { return nil, errors.New("cannot be included here") }
 
 // ParseFiles reads a conda environment.yml, a pyproject.toml or a pip requirements file. name is the file's path: it appears in
 // problems, and wheels are relative to its folder. include returns the content of a file that is named by -r or -c; its errors
 // continue a sentence about that file. The error of ParseFiles is a yamlfile.Problems.
 func ParseFiles(name string, text []byte, include func(path string) ([]byte, error)) (Request, error) {
-	p := fileParser{
-		name: name, folder: filepath.Dir(name), readFile: include, included: map[inclusion]bool{},
-		request: Request{Positions: map[string]Position{}},
+	p := newFileParser(name, include)
+	if example := p.anyFile(name, text); p.isEmpty() {
+		p.refuse(place{File: name}, "lists no packages", "add a line such as "+example)
 	}
-	p.anyFile(name, text)
 	if len(p.problems) > 0 {
 		return Request{}, p.problems.Sorted()
 	}
 	return p.request, nil
+}
+
+// ListsNothing reports whether a file is valid but has no dependencies, like a pyproject.toml that only configures tools.
+// The Python version in a pyproject.toml is not a dependency.
+func ListsNothing(name string, text []byte) bool {
+	p := newFileParser(name, refuseInclude)
+	p.anyFile(name, text)
+	if strings.EqualFold(filepath.Ext(name), ".toml") {
+		p.request.Packages = nil
+	}
+	return p.isEmpty()
 }
 
 // place is a Position in a named file.
@@ -67,13 +79,25 @@ type fileParser struct {
 	problems     yamlfile.Problems
 }
 
-func (p *fileParser) anyFile(name string, data []byte) {
+func newFileParser(name string, include func(path string) ([]byte, error)) *fileParser {
+	return &fileParser{
+		name: name, folder: filepath.Dir(name), readFile: include, included: map[inclusion]bool{},
+		request: Request{Positions: map[string]Position{}},
+	}
+}
+
+func (p *fileParser) isEmpty() bool {
+	return len(p.problems)+len(p.request.Packages)+len(p.request.Pip)+len(p.request.Wheels) == 0
+}
+
+// anyFile reads a file of any supported format, and returns an example of an entry in that format.
+func (p *fileParser) anyFile(name string, data []byte) (example string) {
 	text, ok := p.decode(name, data)
 	if !ok {
-		return
+		return ""
 	}
 	base := strings.ToLower(filepath.Base(name))
-	example := "dependencies: [python=3.12, numpy]"
+	example = "dependencies: [python=3.12, numpy]"
 	switch extension := filepath.Ext(base); {
 	case otherFormats[base] != "":
 		p.refuse(place{File: name}, "is not an environment.yml, a requirements.txt or a pyproject.toml",
@@ -87,9 +111,7 @@ func (p *fileParser) anyFile(name string, data []byte) {
 		example = "numpy>=2"
 		p.requirementsFile(name, text, &p.request.Pip)
 	}
-	if len(p.problems)+len(p.request.Packages)+len(p.request.Pip)+len(p.request.Wheels) == 0 {
-		p.refuse(place{File: name}, "lists no packages", "add a line such as "+example)
-	}
+	return example
 }
 
 // decode returns text with \n line endings. It follows a byte-order mark, because PowerShell's > writes UTF-16.

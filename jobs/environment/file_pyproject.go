@@ -49,7 +49,7 @@ func (p *fileParser) pyprojectFile(name, text string) {
 		for _, path := range p.tomlTexts(file, requirementsFiles) {
 			p.include(path.at, path.text, &p.request.Pip)
 		}
-	case file.value("tool.poetry.dependencies") != nil:
+	case file.hasPoetryDependencies():
 		p.refuse(placeAt(name, text, max(0, strings.Index(text, "[tool.poetry.dependencies"))), "Poetry's own dependency table is not supported",
 			"move the list to dependencies under [project], or name the output of "+poetryExport)
 	case isDynamic:
@@ -72,6 +72,12 @@ func (p *fileParser) refuseOtherSource(file pyproject, dependency tomlText) {
 				`name a requirements.txt instead, and add the project's wheel to job.yaml: wheels: ["wheels/*.whl"]`)
 		}
 	}
+}
+
+// hasPoetryDependencies reports whether Poetry's own table lists more than the version of Python.
+func (f pyproject) hasPoetryDependencies() bool {
+	table, _ := f.value("tool.poetry.dependencies").(map[string]any)
+	return len(table) > 1 || len(table) == 1 && table["python"] == nil
 }
 
 // value returns the value of a dotted key, or nil.

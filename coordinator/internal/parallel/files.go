@@ -11,6 +11,7 @@ import (
 	"github.com/bmatcuk/doublestar/v4"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/environment"
 	"idlegrid/jobs/manifest"
 )
 
@@ -163,13 +164,17 @@ func emptiedFolders(folders, named []string) []string {
 	})
 }
 
-// findEnvironment returns the project's file of requirements, if the command runs Python.
+// findEnvironment returns the project's first file that lists packages, if the command runs Python.
 func (c *command) findEnvironment() string {
 	runsPython := slices.ContainsFunc(c.words, func(word string) bool {
 		return strings.HasPrefix(word, "python") || word == "papermill" || strings.HasSuffix(word, ".py")
 	})
+	if !runsPython {
+		return ""
+	}
 	for _, name := range []string{"environment.yml", "environment.yaml", "requirements.txt", "pyproject.toml"} {
-		if runsPython && exists(name) {
+		// If the file cannot be read, loading the job reports why.
+		if text, err := os.ReadFile(name); exists(name) && (err != nil || !environment.ListsNothing(name, text)) {
 			return name
 		}
 	}

@@ -152,6 +152,24 @@ units:
 	}
 }
 
+func TestEnvironmentOfTheProject(t *testing.T) {
+	for _, c := range []struct{ requirements, pyproject, want string }{
+		{"", "[tool.ruff]\nline-length = 100", ""},
+		{"# none", "[project]\nrequires-python = '>=3.9'\ndependencies = []", ""},
+		{"", "[tool.poetry.dependencies]\npython = '^3.9'", ""},
+		{"", "[tool.poetry.dependencies]\nnumpy = '^2'", "pyproject.toml"},
+		{"", "[project]\ndependencies = ['numpy']", "pyproject.toml"},
+		{"", "[project", "pyproject.toml"},
+		{"-r base.txt", "", "requirements.txt"},
+	} {
+		t.Chdir(t.TempDir())
+		must(t, os.CopyFS(".", fstest.MapFS{"requirements.txt": {Data: []byte(c.requirements)}, "pyproject.toml": {Data: []byte(c.pyproject)}}))
+		if got := (&command{words: []string{"python3"}}).findEnvironment(); got != c.want {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
+
 func TestRefusals(t *testing.T) {
 	inProject(t)
 	t.Chdir("data")
