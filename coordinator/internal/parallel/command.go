@@ -1,6 +1,7 @@
 package parallel
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
@@ -16,11 +17,6 @@ var (
 	otherReplacement = regexp.MustCompile(`\{%\}|\{-\d+[./]*\}|\{\d*=.*=\}`)
 	// shellSyntax matches the characters that keep a line from simply being split at its spaces.
 	shellSyntax = regexp.MustCompile("[][|&;<>()$`\\\\\"'*?#~!{}\n]|^\\s*(\\w+=|(cd|exit|exec|eval|export|source|time|type|ulimit|\\.) )")
-
-	// innerShell and arithmetic match the constructs that evaluate text a second time.
-	innerShell   = regexp.MustCompile(`\b(ba|da|k|z)?sh +-\w*c\b|\beval\b`)
-	arithmetic   = regexp.MustCompile(`\(\(|\[\[`)
-	hereDocument = regexp.MustCompile(`(^|[^<])<<-? *['"]?[A-Za-z].*\n`)
 
 	// pathParts maps the suffix of a replacement string to that of a placeholder.
 	pathParts = map[string]string{".": ".noext", "/": ".name", "//": ".dir", "/.": ".stem"}
@@ -53,13 +49,10 @@ func parseCommand(line string, sources []source) (*command, error) {
 	}
 	c := &command{numbered: strings.Contains(line, "{#}")}
 	var template, script strings.Builder
-	var quote shellContext
-	literals := replacement.Split(" "+line, -1) // The space shows that a leading # starts a comment.
+	literals := replacement.Split(line, -1)
 	for i, match := range append(replacement.FindAllStringSubmatch(line, -1), nil) {
-		literal := strings.ReplaceAll(literals[i], "${", "$${")
-		template.WriteString(literal)
-		script.WriteString(literal)
-		quote.advance(literals[i])
+		template.WriteString(escapePlaceholders(literals[i]))
+		script.WriteString(literals[i])
 		names, err := placeholdersFor(match, sources)
 		if err != nil {
 			return nil, err
@@ -67,17 +60,21 @@ func parseCommand(line string, sources []source) (*command, error) {
 		for n, name := range names {
 			separator := strings.Repeat(" ", min(n, 1))
 			template.WriteString(separator + "${" + name + "}")
-			script.WriteString(separator + quote.expand(c.variableFor(name)))
+			script.WriteString(separator + newMarker(script.Len(), c.variableFor(name)))
 		}
 	}
 	if shellSyntax.MatchString(strings.Join(literals, "x")) {
-		c.argv, c.words = []string{"bash", "-c", script.String()[1:]}, shellWords(template.String())
-		return c, checkEvaluation(line, sources)
+		text, err := insertVariables(script.String())
+		c.argv, c.words = []string{"bash", "-c", escapePlaceholders(text)}, shellWords(template.String())
+		return c, cmp.Or(err, checkEvaluation(line, sources))
 	}
 	c.argv, c.env = strings.Fields(template.String()), nil
 	c.words = c.argv
 	return c, nil
 }
+
+// escapePlaceholders returns the template in job.yaml that expands to text.
+func escapePlaceholders(text string) string { return strings.ReplaceAll(text, "${", "$${") }
 
 // placeholdersFor returns the names of the placeholders that a match of replacement stands for.
 func placeholdersFor(match []string, sources []source) (names []string, err error) {
@@ -107,66 +104,6 @@ func (c *command) variableFor(placeholder string) string {
 		c.env = append(c.env, v)
 	}
 	return v.name
-}
-
-// shellContext is the quotes, parentheses and comment that are open at some point of a shell script, by their first characters.
-type shellContext []byte
-
-func (s shellContext) innermost() byte {
-	if len(s) == 0 {
-		return 0
-	}
-	return s[len(s)-1]
-}
-
-func (s *shellContext) advance(script string) {
-	closers := map[byte]byte{'\'': '\'', '"': '"', '`': '`', '(': ')', '#': '\n'}
-	for i := 0; i < len(script); i++ {
-		switch c, open := script[i], s.innermost(); {
-		case open != 0 && c == closers[open]:
-			*s = (*s)[:len(*s)-1]
-		case open == '\'' || open == '#':
-		case c == '\\':
-			i++
-		case c == '`' || c == '(' && i > 0 && script[i-1] == '$':
-			*s = append(*s, c)
-		case open == '"':
-		case c == '\'' || c == '"' || c == '(', c == '#' && i > 0 && strings.IndexByte(" \t\n;", script[i-1]) >= 0:
-			*s = append(*s, c)
-		}
-	}
-}
-
-// expand returns the syntax that inserts a variable as part of one word.
-func (s shellContext) expand(name string) string {
-	switch s.innermost() {
-	case '\'':
-		return `'"$` + name + `"'`
-	case '"':
-		return "$${" + name + "}"
-	}
-	return `"$` + name + `"`
-}
-
-// checkEvaluation refuses a script in which a value would not stay one piece of text.
-func checkEvaluation(script string, sources []source) error {
-	if hereDocument.MatchString(script) {
-		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "the command has a here-document, which is not supported"), "put the command into a script")
-	}
-	found, syntax := innerShell.FindString(script), " \t\n|&;<>()$`\\\"'*?["
-	if found == "" {
-		found, syntax = arithmetic.FindString(script), "$`"
-	}
-	if found == "" {
-		return nil
-	}
-	for _, s := range sources {
-		if i := slices.IndexFunc(s.values, func(v string) bool { return strings.ContainsAny(v, syntax) }); i >= 0 {
-			return jobs.WithHint(jobs.Errorf(jobs.Invalid, "with %q in the command, the value %.60q could become shell syntax", found, s.values[i]),
-				"put the command into a script, and pass {} as its argument")
-		}
-	}
-	return nil
 }
 
 // shellWord matches a word of a shell script, with the redirection of output that may precede it.

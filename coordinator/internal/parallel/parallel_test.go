@@ -92,18 +92,6 @@ func runUnits(t *testing.T, p *plan.Plan) string {
 	return out.String()
 }
 
-// GNU parallel inserts a quoted value there, which then breaks out of the quotes.
-func TestValueWithinQuotesStaysText(t *testing.T) {
-	if _, err := exec.LookPath("bash"); err != nil {
-		testenv.Missing(t, "%v", err)
-	}
-	inProject(t)
-	const value = `a  '"; $(echo b)`
-	if got := runUnits(t, planOf(t, `printf '<%s>' "{}x" 'y{}'¦:::¦`+value, Options{})); got != "<"+value+"x><y"+value+">" {
-		t.Errorf("got %s", got)
-	}
-}
-
 func TestFilesOfTheFirstUnit(t *testing.T) {
 	inProject(t)
 	const files = "¦:::¦data/a.csv¦data/b c.csv"

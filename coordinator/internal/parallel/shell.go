@@ -1,0 +1,116 @@
+package parallel
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"mvdan.cc/sh/v3/syntax"
+
+	"idlegrid/jobs"
+)
+
+// markerEdge is a private-use character. The shell's parser takes it for part of a word.
+const markerEdge = "\uE000"
+
+var (
+	// marker stands for one use of a value while a script is parsed. It captures the name of the value's variable.
+	marker = regexp.MustCompile(markerEdge + `\d+_(\w+)` + markerEdge)
+
+	// innerShell matches the commands that run text as a script.
+	innerShell = regexp.MustCompile(`(^|[^\w.-])(ba|da|k|z)?sh( +[-+]\S+| +pipefail)*( +-\w*[cs]\w*\b| *($|[<>;|&)\n]))|\b(eval|trap)\b`)
+	// arithmetic matches the constructs that may expand text a second time.
+	arithmetic = regexp.MustCompile(`\(\(|\[\[|\$\[|\b(let|declare|typeset|local|readonly)\b`)
+	// subscript matches a value such as a[$(b)]. Bash runs b wherever it expects a number or the name of a variable.
+	subscript = regexp.MustCompile("(?s)\\w\\[.*(\\$[({]|`).*\\]")
+)
+
+// newMarker returns a marker that is unique for each position in a script.
+func newMarker(position int, variable string) string {
+	return fmt.Sprintf("%s%d_%s%[1]s", markerEdge, position, variable)
+}
+
+// insertVariables replaces each marker with its variable, quoted so that the value becomes part of one word.
+func insertVariables(script string) (string, error) {
+	file, err := syntax.NewParser().Parse(strings.NewReader(script), "")
+	if err != nil {
+		return "", refuseScript("the command is not valid shell syntax: %s", marker.ReplaceAllString(err.Error(), "{}"))
+	}
+	formats := map[string]string{} // by marker; those in comments have none
+	var path []syntax.Node
+	syntax.Walk(file, func(node syntax.Node) bool {
+		if node == nil {
+			path = path[:len(path)-1]
+			return true
+		}
+		path = append(path, node)
+		for _, found := range marker.FindAllString(textOf(node), -1) {
+			before, _, _ := strings.Cut(script, found)
+			format, formatErr := variableFormat(path, before)
+			formats[found], err = format, cmp.Or(err, formatErr)
+		}
+		return true
+	})
+	return marker.ReplaceAllStringFunc(script, func(found string) string {
+		return fmt.Sprintf(cmp.Or(formats[found], `"$%s"`), marker.FindStringSubmatch(found)[1])
+	}), err
+}
+
+func textOf(node syntax.Node) string {
+	switch node := node.(type) {
+	case *syntax.Lit:
+		return node.Value
+	case *syntax.SglQuoted:
+		return node.Value
+	}
+	return ""
+}
+
+// variableFormat returns how a variable is written in the last node of path. before is the script up to that place.
+func variableFormat(path []syntax.Node, before string) (string, error) {
+	for _, node := range path {
+		switch node := node.(type) {
+		case *syntax.ParamExp, *syntax.ExtGlob:
+			return "", refuseScript("a value cannot be inserted into ${…} or an extended glob")
+		case *syntax.Redirect:
+			if slices.Contains([]syntax.RedirOperator{syntax.Hdoc, syntax.DashHdoc, syntax.DplOut}, node.Op) {
+				return "", refuseScript("a value cannot be inserted into a here-document or after >&")
+			}
+		}
+	}
+	single, isSingle := path[len(path)-1].(*syntax.SglQuoted)
+	_, isDouble := path[len(path)-2].(*syntax.DblQuoted)
+	switch {
+	case isSingle && !single.Dollar:
+		return `'"$%s"'`, nil
+	case strings.HasSuffix(before, `\`), strings.HasSuffix(before, "$"):
+		return "", refuseScript(`a value cannot be inserted directly after $ or \`)
+	case isSingle:
+		return `'"$%s"$'`, nil
+	case isDouble:
+		return "${%s}", nil
+	}
+	return `"$%s"`, nil
+}
+
+// checkEvaluation refuses values that a script would evaluate after they have been inserted.
+func checkEvaluation(script string, sources []source) error {
+	special := ""
+	if innerShell.MatchString(script) {
+		special = " \t\n|&;<>()$`\\\"'*?[#{~"
+	} else if arithmetic.MatchString(script) {
+		special = "$`"
+	}
+	for _, s := range sources {
+		if i := slices.IndexFunc(s.values, func(v string) bool { return strings.ContainsAny(v, special) || subscript.MatchString(v) }); i >= 0 {
+			return refuseScript("the command may evaluate text a second time, so the value %.60q could become shell syntax", s.values[i])
+		}
+	}
+	return nil
+}
+
+func refuseScript(format string, args ...any) error {
+	return jobs.WithHint(jobs.Errorf(jobs.Invalid, format, args...), "put the command into a script, and pass {} as its argument")
+}
