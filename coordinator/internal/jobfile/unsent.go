@@ -15,13 +15,18 @@ import (
 var (
 	// missingFileError matches the lines in which common languages and tools report a missing file, folder or module.
 	missingFileError = regexp.MustCompile(`(?im)^.*(no such file|not found|not ?exist|non-?existent|no module named|(cannot|can't|could not|couldn't|unable to) (open|find|access|stat|create|read)).*$`)
+	// hardLinkError matches the refusals of gzip, bzip2 and xz to replace a file that has several links.
+	hardLinkError = regexp.MustCompile(`(?m)^(gzip|gunzip|bzip2|bunzip2|xz|unxz): .* has (\d+ other link|more than one hard link)`)
 	// pathInMessage matches a quoted text or a word.
 	pathInMessage = regexp.MustCompile(`['"‘“\x60]([^'"’”]+)['"’”]|([^\s'"‘“\x60:,()\[\]]+)`)
 )
 
 // ExplainFailure returns advice if a failed unit's standard error says that it lacks a file or folder which is in the job's
-// folder. Otherwise it returns "".
+// folder, or that a program refused an input because it is a hard link. Otherwise it returns "".
 func ExplainFailure(spec *manifest.Spec, stderr []byte) string {
+	if match := hardLinkError.FindSubmatch(stderr); match != nil {
+		return fmt.Sprintf("shared and large inputs are hard links in a unit: write %s -f, which is safe there", match[1])
+	}
 	sent := map[string]bool{".": true}
 	for _, name := range slices.Concat(spec.Inputs, spec.UnitInputs, spec.Job.Folders) {
 		for ; !sent[name]; name = path.Dir(name) {

@@ -24,6 +24,8 @@ func TestExplainFailure(t *testing.T) {
 		"run.sh: 1: cannot create plots/a.png: Directory nonexistent":                `the folder "plots" does not exist in the unit`,
 		"OSError: Cannot save file into a non-existent directory: 'plots'":           `the folder "plots" is not sent`,
 		"cat: file: No such file or directory":                                       `"file" is in the job's folder`,
+		"gzip: a.txt has 2 other links -- file ignored":                              "shared and large inputs are hard links in a unit: write gzip -f",
+		"xz: a: Input file has more than one hard link, skipping":                    "shared and large inputs are hard links in a unit: write xz -f",
 		"ModuleNotFoundError: No module named 'numpy'":                               "",
 		"fit.py: data/b.csv: No such file or directory":                              "",
 		"cat: ../my.ini: No such file or directory":                                  "",
