@@ -32,6 +32,7 @@ type emptyFolder struct {
 
 // folders decides which folders exist in a unit without any input: those that job.yaml names, and the project's empty ones.
 func (l *loader) folders(f yamlfile.Field) {
+	l.detectOutputFolders()
 	var named, found []string
 	for _, item := range l.oneOrMany(f) {
 		if name, ok := l.path(item); ok && l.requireNative(item) && l.checkFolderName(item, name) {

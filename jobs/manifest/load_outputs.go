@@ -3,12 +3,17 @@ package manifest
 import (
 	"fmt"
 	"path"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/bmatcuk/doublestar/v4"
 
 	"idlegrid/jobs/yamlfile"
 )
+
+// folderExtension matches no extension, the end of a number as in alpha0.5, and the data formats that are folders.
+var folderExtension = regexp.MustCompile(`^(|\.\d+|\.(?i:d|dir|zarr|n5|gdb|ms|bp|lance|feat))$`)
 
 // outputs reads the key outputs or required_outputs.
 func (l *loader) outputs(f yamlfile.Field) (entries []string) {
@@ -18,7 +23,6 @@ func (l *loader) outputs(f yamlfile.Field) (entries []string) {
 			continue
 		}
 		entry, err := cleanPath(strings.TrimPrefix(text, "/out/"))
-		endsInSlash := strings.HasSuffix(text, "/")
 		switch {
 		case strings.Contains(text, "${"):
 			l.Wrong(item, fmt.Sprintf("has a placeholder, which %s does not support", f.Name), "write * in its place: each unit has its own folder")
@@ -26,11 +30,24 @@ func (l *loader) outputs(f yamlfile.Field) (entries []string) {
 		case err != nil || !doublestar.ValidatePattern(entry):
 			l.Wrong(item, fmt.Sprintf("%q is not a glob relative to the working directory", yamlfile.Clip(text)), `write outputs: ["*.csv", "plots/**"]`)
 			continue
-		case !isGlob(entry) && (endsInSlash || path.Ext(entry) == "" || l.dir.isFolder(entry)):
+		case !isGlob(entry) && (strings.HasSuffix(text, "/") || folderExtension.MatchString(path.Ext(entry)) || l.dir.isFolder(entry)):
 			// Older agents would return none of a folder's files. They can still run jobs that name only files.
 			l.spec.Job.Features = append(l.spec.Job.Features, featureOutputFolders)
 		}
 		entries = append(entries, entry)
 	}
 	return entries
+}
+
+// detectOutputFolders keeps the job from older agents if its command or scripts create an entry of outputs as a folder, or write
+// into it.
+func (l *loader) detectOutputFolders() {
+	j := &l.spec.Job
+	text := strings.Join(j.Args, " ") + "\n" + l.scriptText
+	creations := strings.Join(createsFolder.FindAllString(text, -1), "\n")
+	if slices.ContainsFunc(j.Outputs, func(entry string) bool {
+		return !isGlob(entry) && (strings.Contains(text, entry+"/") || strings.Contains(creations, entry))
+	}) {
+		j.Features = append(j.Features, featureOutputFolders)
+	}
 }

@@ -41,6 +41,9 @@ func TestProjectFoldersImportsAndFeatures(t *testing.T) {
 		"an import in inputs":    {script: "import helpers", keys: "inputs: helpers.py", folders: "figures logs"},
 		"outputs that are files": {keys: `outputs: [a.csv, "run*"]`, folders: "figures logs", features: "outputs"},
 		"a folder in outputs":    {keys: "outputs: [results]", folders: "figures logs", features: "output-folders outputs"},
+		"a format that is one":   {keys: "outputs: [a.zarr]", folders: "figures logs", features: "output-folders outputs"},
+		"one with a number":      {keys: "outputs: [alpha0.5]", folders: "figures logs", features: "output-folders outputs"},
+		"one that is written to": {script: "save('a.run/b')", keys: "outputs: [a.run]", folders: "figures logs", features: "output-folders outputs"},
 		"required outputs":       {keys: "required_outputs: a.csv", folders: "figures logs", features: "required-outputs"},
 	} {
 		spec, err := loadProject(t, c.script, c.keys)
