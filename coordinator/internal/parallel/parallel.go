@@ -46,6 +46,9 @@ func Translate(args []string, stdin io.Reader, o Options) (yaml []byte, notes []
 	named := slices.Concat(c.words, o.Inputs)
 	for _, s := range sources {
 		named = append(named, s.values...)
+		if note := s.invisibleText(); note != "" {
+			notes = append(notes, note)
+		}
 	}
 	if emptied := emptiedFolders(folders, named); len(emptied) > 0 {
 		notes = append(notes, fmt.Sprintf("these folders are empty in the units; if the command reads one, send it with --input: %.200s", strings.Join(emptied, ", ")))

@@ -140,6 +140,21 @@ units:
 	}
 }
 
+func TestLinesOfValues(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for text, want := range map[string]struct{ values, note string }{
+		"a\rb\r":   {`["a", "b"]`, ""},
+		"a\r\nb":   {`["a", "b"]`, ""},
+		"a\nb \n":  {`["a", "b "]`, `line 2 of standard input is passed as it is: "b "`},
+		"a\nb\n\n": {`["a", "b", ""]`, `line 3 of standard input is passed as it is: ""`},
+	} {
+		yaml, notes, err := Translate([]string{"echo"}, strings.NewReader(text), Options{})
+		if err != nil || !strings.Contains(string(yaml), want.values) || strings.Join(notes, "") != want.note {
+			t.Errorf("%q: %v, %q\n%s", text, err, notes, yaml)
+		}
+	}
+}
+
 func TestEnvironmentOfTheProject(t *testing.T) {
 	for _, c := range []struct{ requirements, pyproject, want string }{
 		{"", "[tool.ruff]\nline-length = 100", ""},
@@ -185,7 +200,7 @@ func TestRefusals(t *testing.T) {
 func FuzzParseCommand(f *testing.F) {
 	f.Add(`echo "{1/.}" '{}' ${x} {#} >{//}/a`)
 	f.Fuzz(func(t *testing.T, line string) {
-		if c, err := parseCommand(line, []source{{"arg", []string{"a"}}}); err == nil && len(c.argv) == 0 {
+		if c, err := parseCommand(line, []source{{name: "arg", values: []string{"a"}}}); err == nil && len(c.argv) == 0 {
 			t.Error("no command")
 		}
 	})

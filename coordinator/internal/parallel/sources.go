@@ -1,6 +1,7 @@
 package parallel
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"os"
@@ -21,6 +22,16 @@ const maxValueBytes = 1 << 20
 type source struct {
 	name   string // of its parameter in job.yaml
 	values []string
+	file   string // that the values are the lines of, if any
+}
+
+// invisibleText returns a note about the first line that is blank or has spaces at its end, or "".
+func (s source) invisibleText() string {
+	i := slices.IndexFunc(s.values, func(v string) bool { return v == "" || strings.TrimRight(v, " \t\r\u00a0") != v })
+	if s.file == "" || i < 0 {
+		return ""
+	}
+	return fmt.Sprintf("line %d of %s is passed as it is: %.60q", i+1, s.file, s.values[i])
 }
 
 func isSeparator(word string) bool {
@@ -50,7 +61,7 @@ func splitSources(args []string, stdin io.Reader) (command []string, sources []s
 				if err != nil {
 					return nil, nil, err
 				}
-				sources = append(sources, source{values: lines})
+				sources = append(sources, source{values: lines, file: describeFile(file)})
 			}
 		}
 	}
@@ -68,14 +79,14 @@ func splitSources(args []string, stdin io.Reader) (command []string, sources []s
 // readLines reads a file, or stdin for "-". As in GNU parallel, an empty line is a value. Unlike there, Windows' line endings
 // and byte order marks are not part of one.
 func readLines(file string, stdin io.Reader) (lines []string, err error) {
-	r, name := stdin, "standard input"
+	r, name := stdin, describeFile(file)
 	if file != "-" {
 		f, err := os.Open(file)
 		if err != nil {
 			return nil, jobs.Errorf(jobs.Invalid, "read the values: %w", err)
 		}
 		defer f.Close() // It is only read.
-		r, name = f, file
+		r = f
 	}
 	text, err := io.ReadAll(io.LimitReader(transform.NewReader(r, unicode.BOMOverride(transform.Nop)), maxValueBytes+1))
 	switch {
@@ -86,10 +97,20 @@ func readLines(file string, stdin io.Reader) (lines []string, err error) {
 	case len(text) == 0:
 		return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s has no values", name), "put one value on each line, or list them after :::")
 	}
+	if !bytes.Contains(text, []byte("\n")) { // Excel for Mac ends lines with a carriage return alone.
+		text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
+	}
 	for line := range strings.Lines(string(text)) {
 		lines = append(lines, strings.TrimSuffix(strings.TrimSuffix(line, "\n"), "\r"))
 	}
 	return lines, nil
+}
+
+func describeFile(file string) string {
+	if file == "-" {
+		return "standard input"
+	}
+	return file
 }
 
 func unsupported(feature, hint string) error {
