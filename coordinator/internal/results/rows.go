@@ -3,7 +3,6 @@ package results
 import (
 	"bytes"
 	"cmp"
-	"encoding/csv"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,7 +10,10 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // field is one value in a row of a unit's output.
@@ -22,7 +24,9 @@ type field struct {
 
 // readRows parses a unit's output as JSON or CSV, and calls visit with each row. It returns the header of a CSV output.
 func readRows(output []byte, visit func([]field) error) (header []string, err error) {
-	output = bytes.TrimPrefix(output, []byte("\uFEFF"))
+	if output, err = decodeText(output); err != nil {
+		return nil, err
+	}
 	switch text := bytes.TrimSpace(output); {
 	case len(text) == 0:
 		return nil, nil
@@ -32,59 +36,25 @@ func readRows(output []byte, visit func([]field) error) (header []string, err er
 	return readCSVRows(output, visit)
 }
 
-func readCSVRows(output []byte, visit func([]field) error) (header []string, err error) {
-	var r *csv.Reader
-	for _, separator := range ",;\t" { // The separator splits the header into the most names. In a tie, a comma is part of a name.
-		candidate := csv.NewReader(bytes.NewReader(output))
-		candidate.Comma = separator
-		names, readErr := candidate.Read()
-		if err = cmp.Or(err, readErr); readErr == nil && (r == nil || len(names) > 1 && len(names) >= len(header)) {
-			r, header = candidate, names
+// decodeText returns UTF-8 text. It follows a byte order mark, because PowerShell writes UTF-16, and refuses other encodings,
+// because the bytes do not tell which one is meant.
+func decodeText(output []byte) ([]byte, error) {
+	if output = bytes.TrimPrefix(output, []byte("\uFEFF")); !utf8.Valid(output) {
+		var err error
+		if output, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), output); err != nil {
+			return nil, fmt.Errorf("cannot be decoded: %w", err)
+		}
+		number := 0
+		for line := range bytes.Lines(output) {
+			if number++; !utf8.Valid(line) {
+				return nil, fmt.Errorf("is not UTF-8 text in line %d: %.60q", number, line)
+			}
 		}
 	}
-	if r == nil {
-		return nil, fmt.Errorf("is neither CSV nor JSON: %w", err)
+	if !bytes.Contains(output, []byte("\n")) { // Excel for Mac ends lines with a carriage return alone.
+		output = bytes.ReplaceAll(output, []byte("\r"), []byte("\n"))
 	}
-	if !slices.ContainsFunc(header, func(name string) bool { return !isNumeric(name) }) {
-		return nil, fmt.Errorf("has no header: its first line is %.60q", strings.Join(header, ","))
-	}
-	header = distinctNames(header)
-	for {
-		cells, err := r.Read()
-		switch {
-		case errors.Is(err, io.EOF):
-			return header, nil
-		case errors.Is(err, csv.ErrFieldCount):
-			line, _ := r.FieldPos(0)
-			return nil, fmt.Errorf("has %d cells in line %d, but %d in its header", len(cells), line, len(header))
-		case err != nil:
-			return nil, fmt.Errorf("is neither CSV nor JSON: %w", err)
-		}
-		row := make([]field, len(cells))
-		for i, cell := range cells {
-			row[i] = field{name: header[i], text: cell}
-		}
-		if err := visit(row); err != nil {
-			return nil, err
-		}
-	}
-}
-
-func isNumeric(text string) bool {
-	_, err := strconv.ParseFloat(strings.TrimSpace(text), 64)
-	return err == nil
-}
-
-// distinctNames names the columns that have no name, such as a data frame's index, and numbers those with equal names.
-func distinctNames(header []string) []string {
-	names, taken := make([]string, len(header)), map[string]bool{}
-	for i, name := range header {
-		for name = cmp.Or(name, "column_"+strconv.Itoa(i+1)); taken[name]; {
-			name += "_" + strconv.Itoa(i+1)
-		}
-		names[i], taken[name] = name, true
-	}
-	return names
+	return output, nil
 }
 
 // stringOrNonNumber matches a JSON string, or one of the words that Python writes although JSON lacks them.
