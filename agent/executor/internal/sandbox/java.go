@@ -13,9 +13,10 @@ const javaOverhead = 128 << 20
 
 // javaOptions tells Java a unit's share of the machine. Java looks for it in cgroup files, which units cannot see, and would
 // otherwise let its heap grow to a quarter of the machine's memory before it collects garbage in earnest.
+// The options change only Java's default. With -Xmx, Java would refuse to start if a job passed a larger -Xms.
 func javaOptions(cores int, memory uint64) string {
 	heap := memory - min(max(memory/4, javaOverhead), memory/2)
-	return fmt.Sprintf("-Xmx%dm -XX:ActiveProcessorCount=%d", heap>>20, cores)
+	return fmt.Sprintf("-XX:MaxRAMPercentage=100.0 -XX:ErgoHeapSizeLimit=%dm -XX:ActiveProcessorCount=%d", heap>>20, cores)
 }
 
 // withoutJavaNotice removes from a piece of standard error the line with which Java announces the options in the sandbox's

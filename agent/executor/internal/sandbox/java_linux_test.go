@@ -12,7 +12,7 @@ import (
 func TestJobOverridesJavaOptions(t *testing.T) {
 	p, prog := newPool(t, executor.Options{}), program()
 	u := shell(`echo $JAVA_TOOL_OPTIONS; echo "Picked up JAVA_TOOL_OPTIONS: $JAVA_TOOL_OPTIONS" >&2`)
-	if r := expect(t, p, prog, u, "-Xmx128m -XX:ActiveProcessorCount=1\n"); len(r.Outcome.Stderr) > 0 {
+	if r := expect(t, p, prog, u, "-XX:MaxRAMPercentage=100.0 -XX:ErgoHeapSizeLimit=128m -XX:ActiveProcessorCount=1\n"); len(r.Outcome.Stderr) > 0 {
 		t.Errorf("stderr %q", r.Outcome.Stderr)
 	}
 	u.Env = []manifest.EnvVar{{Name: "JAVA_TOOL_OPTIONS", Value: "-Xss4m"}}
@@ -44,4 +44,5 @@ func TestJavaStaysWithinItsLimits(t *testing.T) {
 	prog.Memory = 512 << 20
 	expect(t, p, prog, command("java", "-Xmx140m", "Garbage.java"), "1 false\n") // the command line overrides the default
 	expect(t, p, prog, command("java", "Garbage.java"), "1 true\n")
+	expect(t, p, prog, command("java", "-Xms400m", "-version"), "") // more than the default maximum
 }

@@ -4,14 +4,14 @@ import "testing"
 
 func TestJavaOptions(t *testing.T) {
 	for memory, heap := range map[uint64]string{64 << 20: "32m", 256 << 20: "128m", 384 << 20: "256m", 1 << 30: "768m", 64 << 30: "49152m"} {
-		if got, want := javaOptions(3, memory), "-Xmx"+heap+" -XX:ActiveProcessorCount=3"; got != want {
+		if got, want := javaOptions(3, memory), "-XX:MaxRAMPercentage=100.0 -XX:ErgoHeapSizeLimit="+heap+" -XX:ActiveProcessorCount=3"; got != want {
 			t.Errorf("%d MiB: %q, want %q", memory>>20, got, want)
 		}
 	}
 }
 
 func TestOnlyTheNoticeOfTheDefaultJavaOptionsIsRemoved(t *testing.T) {
-	const notice = "Picked up JAVA_TOOL_OPTIONS: -Xmx768m -XX:ActiveProcessorCount=1"
+	const notice = "Picked up JAVA_TOOL_OPTIONS: -XX:MaxRAMPercentage=100.0 -XX:ErgoHeapSizeLimit=768m -XX:ActiveProcessorCount=1"
 	for stderr, want := range map[string]string{
 		notice + "\n": "",
 		"a\n" + notice + "\r\nb\n" + notice + "\n": "a\nb\n",
