@@ -93,7 +93,7 @@ func (a *app) parallel(ctx context.Context, args []string, o parallelOptions) er
 	}
 	export := o.export
 	export.collect, export.replay, export.generated = ".", export.table == "" || export.from != "", true
-	dir := "parallel-results-" + strings.ToLower(rand.Text()[:6])
+	dir := parallel.ResultsPrefix + strings.ToLower(rand.Text()[:6])
 	job := *a
 	job.stdin = bytes.NewReader(yaml)
 	var err error

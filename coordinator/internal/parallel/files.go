@@ -53,7 +53,7 @@ func (c *command) findFiles(sources []source, result string) (inputs, folders []
 	}
 	entries, err := os.ReadDir(".")
 	for _, e := range entries {
-		if e.IsDir() && !strings.HasPrefix(e.Name(), ".") {
+		if e.IsDir() && !strings.HasPrefix(e.Name(), ".") && !strings.HasPrefix(e.Name(), ResultsPrefix) {
 			folders = append(folders, e.Name())
 		}
 	}

@@ -15,6 +15,9 @@ import (
 	"idlegrid/jobs"
 )
 
+// ResultsPrefix starts the name of the results folder that stays after a failed run. Such a folder is not part of the project.
+const ResultsPrefix = "parallel-results-"
+
 // Options are the settings of the job that the command itself does not give.
 type Options struct {
 	Name        string
