@@ -20,7 +20,6 @@ type exportOptions struct {
 	from    string // the result file that the table or concat reads instead of standard output
 	concat  bool   // print the units' output
 
-	replay bool // print the standard output and error of all units, also of failed ones
 	// generated is set if gridctl has written the job itself. Its results folder is temporary, and standard output is the units'.
 	generated bool
 }
@@ -89,8 +88,8 @@ func (o *exportOptions) resultsIn(place string) string {
 
 // export writes the accepted units of a folder in the wanted forms. If one form fails, the others are still written.
 func (a *app) export(folder *results.Folder, o exportOptions, replace bool) (err error) {
-	if o.replay {
-		err = a.replay(folder)
+	if o.generated {
+		err = a.replay(folder, o.table == "" || o.from != "")
 	}
 	if o.table != "" || o.concat {
 		err = errors.Join(err, a.exportOutputOf(folder, o))
@@ -157,6 +156,9 @@ func (a *app) writeTable(spool *results.Spool, rows []results.Row, p results.Par
 	changes, err := write(rows, p, spool)
 	if err == nil {
 		a.reportChanges(changes)
+	}
+	if err == nil && o.generated && changes.Binary > 0 { // An error keeps the temporary results folder.
+		err = jobs.Errorf(jobs.Invalid, "%s lacks some bytes of the units' output", o.table)
 	}
 	return errors.Join(err, table.Close())
 }

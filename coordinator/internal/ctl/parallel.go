@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -19,6 +20,7 @@ import (
 	"idlegrid/coordinator/internal/parallel"
 	"idlegrid/coordinator/internal/results"
 	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 )
 
@@ -92,7 +94,7 @@ func (a *app) parallel(ctx context.Context, args []string, o parallelOptions) er
 		return a.saveJob(yaml, o)
 	}
 	export := o.export
-	export.collect, export.replay, export.generated = ".", export.table == "" || export.from != "", true
+	export.collect, export.generated = ".", true
 	dir := parallel.ResultsPrefix + strings.ToLower(rand.Text()[:6])
 	job := *a
 	job.stdin = bytes.NewReader(yaml)
@@ -148,10 +150,15 @@ func (a *app) saveJob(yaml []byte, o parallelOptions) error {
 	return nil
 }
 
-// replay prints the standard output and error of all units that have ended, in order.
-func (a *app) replay(folder *results.Folder) error {
+// replay prints the standard output and error of all units that have ended, in order. Without withStdout it leaves out the
+// standard output of accepted units, which a table has.
+func (a *app) replay(folder *results.Folder, withStdout bool) error {
 	for _, row := range folder.Rows() {
-		if err := folder.CopyOutput(row.Unit, programOutput{a.stdout}, programOutput{a.stderr}); err != nil {
+		stdout := programOutput{a.stdout}
+		if !withStdout && row.Status == ledger.Accepted {
+			stdout.to = io.Discard
+		}
+		if err := folder.CopyOutput(row.Unit, stdout, programOutput{a.stderr}); err != nil {
 			return err
 		}
 	}
