@@ -121,7 +121,7 @@ func TestParallelDeliversOutputAndFiles(t *testing.T) {
 	if got := g.read("project", "t.csv"); got != "unit,arg,n\n0,5,5\n1,6,6\n" {
 		t.Errorf("the table is %q", got)
 	}
-	g.inProject(1, "parallel", "--local", "--table", "bytes.csv", `echo note {} >&2; printf '\377'`, ":::", "1").
+	g.inProject(2, "parallel", "--local", "--table", "bytes.csv", `echo note {} >&2; printf '\377'`, ":::", "1").
 		says(t, "note 1\n", "bytes.csv lacks some bytes", "results stay in parallel-results-")
 	g.inProject(2, "parallel", "-j", "4", "echo", ":::", "a").says(t, "does not support the option -j")
 	g.inProject(0, append([]string{"parallel", "--save", "job.yaml"}, args...)...)
