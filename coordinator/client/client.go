@@ -10,7 +10,6 @@ import (
 	"errors"
 	"net"
 	"os"
-	"time"
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/node"
@@ -81,7 +80,11 @@ func (c *Client) Submit(ctx context.Context, path string) (*Job, error) {
 	if err := file.CoverPlatforms(ctx, c.grid.NativePlatforms); err != nil {
 		return nil, err
 	}
-	build, err := file.Spec.Build(c.grid.ID(), time.Now())
+	created, err := c.grid.CreationTime(ctx, file.Spec.Job.Name)
+	if err != nil {
+		return nil, err
+	}
+	build, err := file.Spec.Build(c.grid.ID(), created)
 	if err != nil {
 		return nil, err
 	}

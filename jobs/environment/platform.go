@@ -27,8 +27,11 @@ var platforms = map[string]struct {
 }
 
 // Platform returns conda's name for this machine, such as linux-64, or GOOS-GOARCH if it is not one of Platforms.
-func Platform() string {
-	goName := runtime.GOOS + "-" + runtime.GOARCH
+func Platform() string { return PlatformOf(runtime.GOOS + "/" + runtime.GOARCH) }
+
+// PlatformOf is Platform for a machine that is described as GOOS/GOARCH.
+func PlatformOf(machine string) string {
+	goName := strings.ReplaceAll(machine, "/", "-")
 	for name, p := range platforms {
 		if p.goName == goName {
 			return name

@@ -1,7 +1,10 @@
 package manifest
 
 import (
+	"bytes"
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -10,6 +13,9 @@ import (
 
 // unitVariable has a native unit's number. With reuse, a unit that has parameters gets it only if the job mentions it.
 const unitVariable = "GRID_UNIT"
+
+// maxSearchedInputs bounds the bytes of shared inputs that are searched for unitVariable.
+const maxSearchedInputs = 64 << 20
 
 func (l *loader) reuse(f yamlfile.Field) {
 	if !f.Present() {
@@ -34,7 +40,8 @@ func (l *loader) reuse(f yamlfile.Field) {
 	for _, c := range l.table.Columns { // A value may be a whole command.
 		texts = append(texts, c.Values...)
 	}
-	mentioned := slices.ContainsFunc(append(texts, l.scriptText), func(text string) bool { return strings.Contains(text, unitVariable) })
+	mentioned := slices.ContainsFunc(append(texts, l.scriptText), func(text string) bool { return strings.Contains(text, unitVariable) }) ||
+		l.runsNative() && l.sharedInputContains(unitVariable)
 	i, set := slices.BinarySearchFunc(j.Env, unitVariable, func(v EnvVar, name string) int { return strings.Compare(v.Name, name) })
 	if mentioned && !set && l.runsNative() {
 		j.Env, numbered = slices.Insert(j.Env, i, EnvVar{Name: unitVariable, Value: "${unit}"}), true
@@ -42,4 +49,19 @@ func (l *loader) reuse(f yamlfile.Field) {
 	if numbered {
 		l.note("the units use their numbers, so adding or removing one runs all later units again despite reuse")
 	}
+}
+
+// sharedInputContains searches the smallest shared inputs, which include scripts in any language and most compiled programs.
+func (l *loader) sharedInputContains(text string) bool {
+	sizes, left := l.spec.sizes, int64(maxSearchedInputs)
+	for _, name := range slices.SortedFunc(maps.Keys(l.shared), func(a, b string) int { return cmp.Or(cmp.Compare(sizes[a], sizes[b]), strings.Compare(a, b)) }) {
+		if left -= sizes[name]; left < 0 {
+			break
+		}
+		data, _ := l.dir.head(name, sizes[name]) // Build reports a file that cannot be read.
+		if bytes.Contains(data, []byte(text)) {
+			return true
+		}
+	}
+	return false
 }

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -41,5 +42,9 @@ func (c *Contents) identity() (jobs.Digest, error) {
 		}
 		m.Inputs = jobs.Blob{Digest: jobs.DigestOf(list), Size: int64(len(list))}
 	}
-	return m.Identity()
+	id, err := m.Identity()
+	if m.Reuses() { // A program may behave differently with them, so they must change its key.
+		id = jobs.DigestOf(fmt.Appendf(id[:], "%d\x00%s", m.UnitCores(), strings.Join(m.Folders, "\x00")))
+	}
+	return id, err
 }

@@ -62,25 +62,29 @@ func TestWhichUnitsAChangeAffects(t *testing.T) {
 		return edit("python fit.py ${file}\nunits: {files: '*.csv'}", "python fit.py\nunits: {count: "+n+"}")
 	}
 	numbered := files{"fit.py": "os.environ['GRID_UNIT']"}
+	numberedByAwk := files{"job.yaml": reusingJob + "inputs: u.awk", "u.awk": `ENVIRON["GRID_UNIT"]`}
 	for name, c := range map[string]struct {
 		before, after files
 		changed       int
 	}{
-		"name and limits":     {nil, edit("name: j", "name: other\nmemory: 2GiB\ntimeout: 1h\nretries: 0"), 0},
-		"an unrelated file":   {nil, files{"notes.txt": "x"}, 0},
-		"one file":            {nil, files{"c.csv": "edited"}, 1},
-		"a new first file":    {nil, files{"a.csv": "b"}, 1},
-		"more counted units":  {counted("3"), counted("5"), 2},
-		"a used unit number":  {numbered, files{"fit.py": numbered["fit.py"], "bb.csv": ""}, 3},
-		"the script":          {nil, files{"fit.py": "import helper "}, 3},
-		"an imported module":  {nil, files{"helper.py": "x = 1"}, 3},
-		"an argument":         {nil, edit("${file}", "${file} -v"), 3},
-		"a variable":          {nil, adding("env: {A: b}"), 3},
-		"the seed":            {nil, adding("seed: 1"), 3},
-		"the outputs":         {nil, adding("outputs: [a.txt]"), 3},
-		"the exit codes":      {nil, adding("success_codes: [0, 1]"), 3},
-		"the standard input":  {nil, adding("stdin: ${file}"), 3},
-		"a shared input file": {files{"job.yaml": reusingJob + "inputs: m", "m": "1"}, files{"job.yaml": reusingJob + "inputs: m", "m": "2"}, 3},
+		"name and limits":       {nil, edit("name: j", "name: other\nmemory: 2GiB\ntimeout: 1h\nretries: 0"), 0},
+		"an unrelated file":     {nil, files{"notes.txt": "x"}, 0},
+		"one file":              {nil, files{"c.csv": "edited"}, 1},
+		"a new first file":      {nil, files{"a.csv": "b"}, 1},
+		"more counted units":    {counted("3"), counted("5"), 2},
+		"a used unit number":    {numbered, files{"fit.py": numbered["fit.py"], "bb.csv": ""}, 3},
+		"the script":            {nil, files{"fit.py": "import helper "}, 3},
+		"an imported module":    {nil, files{"helper.py": "x = 1"}, 3},
+		"an argument":           {nil, edit("${file}", "${file} -v"), 3},
+		"a variable":            {nil, adding("env: {A: b}"), 3},
+		"the cores":             {nil, adding("cores: 2"), 3},
+		"a folder":              {nil, adding("folders: [figures]"), 3},
+		"a number in any input": {numberedByAwk, files{"job.yaml": numberedByAwk["job.yaml"], "u.awk": numberedByAwk["u.awk"], "bb.csv": ""}, 3},
+		"the seed":              {nil, adding("seed: 1"), 3},
+		"the outputs":           {nil, adding("outputs: [a.txt]"), 3},
+		"the exit codes":        {nil, adding("success_codes: [0, 1]"), 3},
+		"the standard input":    {nil, adding("stdin: ${file}"), 3},
+		"a shared input file":   {files{"job.yaml": reusingJob + "inputs: m", "m": "1"}, files{"job.yaml": reusingJob + "inputs: m", "m": "2"}, 3},
 	} {
 		_, before := buildReusing(t, c.before)
 		_, after := buildReusing(t, c.after)
@@ -125,8 +129,8 @@ func TestSubsetAndItsRetryKeepTheirUnits(t *testing.T) {
 func TestKeysNeverChange(t *testing.T) {
 	_, p := buildReusing(t, nil)
 	u := allUnits(t, p)[1]
-	want := []manifest.EnvVar{{Name: "GRID_PARAM_file", Value: "c.csv"}, {Name: "GRID_SEED", Value: "936619877"}}
-	if u.Key.String() != "c9d657eb37d3af65694c3cf22f37105631f1e0f02426c7154a8a5045e91074a4" || u.Seed != u.Key || !slices.Equal(u.Env, want) {
+	want := []manifest.EnvVar{{Name: "GRID_PARAM_file", Value: "c.csv"}, {Name: "GRID_SEED", Value: "1917646733"}}
+	if u.Key.String() != "05f16cf8f24cf78da3a23add8157f33be277d08f12504644e94fd22e9d46f638" || u.Seed != u.Key || !slices.Equal(u.Env, want) {
 		t.Errorf("key %s, variables %v", u.Key, u.Env)
 	}
 }

@@ -134,6 +134,11 @@ func describeJob(ctx context.Context, g *gridclient.Client, job records.Job) *de
 			v.Problems = append(v.Problems, fmt.Sprintf("cannot read the failure reasons: %v", err))
 		}
 		v.addFailures(units)
+		if m.IsSubset() {
+			for i, f := range v.Failures {
+				v.Failures[i].Unit = shownNumber(g, job, f.Unit)
+			}
+		}
 	}
 	return v
 }

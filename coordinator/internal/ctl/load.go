@@ -61,6 +61,7 @@ type loadedJob struct {
 	build   *manifest.Build
 	plan    *plan.Plan
 	support map[string]executor.Support // of each program
+	numbers []uint64                    // if set, the job is a subset, and these are the numbers of its units in job.yaml
 }
 
 // loadJob checks a job.yaml, downloads its packages and hashes its files.

@@ -52,14 +52,7 @@ func localFetch(build *manifest.Build) stage.Fetch {
 func (j *localJob) resultsID() (jobs.Digest, error) {
 	id := j.plan.Identity
 	if j.manifest.Reuses() { // Its identity covers only what all units share.
-		for n := range j.manifest.Units {
-			unit, err := j.plan.Unit(n)
-			if err != nil {
-				return id, err
-			}
-			id = jobs.DigestOf(append(id[:], unit.Key[:]...))
-		}
-		return id, nil
+		return reuse.Fingerprint(j.plan)
 	}
 	for _, in := range j.plan.Inputs {
 		if in.Imported {

@@ -104,6 +104,8 @@ func (a *app) logs(ctx context.Context, args []string, o logsOptions) (err error
 	units := job.Manifest.Units
 	if whole != nil {
 		units = whole.Units()
+	} else if job.Manifest.IsSubset() {
+		a.say("job %s has only the units that changed, and here they are numbered from 0", job.ID.Short())
 	}
 	if unit >= units {
 		return jobs.Errorf(jobs.Invalid, "unit %d: job %s has the units 0 to %d", unit, job.ID.Short(), units-1)

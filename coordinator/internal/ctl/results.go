@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"path/filepath"
 	"slices"
 	"time"
@@ -70,11 +69,21 @@ func (o *resultsOptions) checkWaitFlags(cmd *cobra.Command) error {
 
 // again is the command that gets the job's results into the same folder.
 func (o *resultsOptions) again(job records.Job) string {
-	command := fmt.Sprintf("gridctl results %s --wait", job.ID.Short()) + o.dirArgument(job) + o.arguments()
+	results := "gridctl results " + job.ID.Short()
+	command := results + " --wait" + o.dirArgument(job)
+	if o.outputOnly {
+		return command + o.arguments()
+	}
 	if o.combine != "" {
 		command += " --combine " + argument(o.combine)
 	}
-	return command
+	if (o.seal == sealSoon || o.seal == sealNow) && !o.partial { // Agents may evict downloaded results only if it is going to seal.
+		command += " --seal"
+	}
+	if o.table != "" && o.collect == "" { // With --table alone, results writes no folder.
+		return command + ", and then: " + results + o.dirArgument(job) + o.arguments()
+	}
+	return command + o.arguments()
 }
 
 // dirArgument returns the flags that another command needs to use the same folder.
@@ -137,6 +146,9 @@ func (a *app) results(ctx context.Context, name string, o resultsOptions) (err e
 	if err != nil {
 		return err
 	}
+	if err := checkNotOutdated(job, name); err != nil {
+		return err
+	}
 	return a.fetch(ctx, g, g.Original(job), o)
 }
 
@@ -176,7 +188,7 @@ func (a *app) fetch(ctx context.Context, g *gridclient.Client, job records.Job, 
 	if o.whole, err = a.wholeJob(job); err != nil {
 		return err
 	}
-	if o.whole == nil && job.Manifest.IsSubset() && !o.partial {
+	if o.whole == nil && job.Manifest.IsSubset() && (!o.partial || o.replace) {
 		return onlyChangedUnits(job)
 	}
 	if o.outputOnly {
@@ -285,6 +297,8 @@ func (a *app) missingUnits(rows []results.Row, dir string, o resultsOptions, job
 	case ended != "":
 		err = jobs.Errorf(jobs.Internal, "job %s is %s: %d of %s accepted", job.ID.Short(), ended,
 			len(rows)-failed-open, count(len(rows), "unit"))
+	case slices.ContainsFunc(rows, func(r results.Row) bool { return r.Reason == reuse.Gone }):
+		err = jobs.WithHint(err, "submit the job again to run the units whose reused results are gone")
 	case unwritten > 0:
 		err = jobs.WithHint(err, "fetch the missing results with: %s", o.again(job))
 	case open > 0:

@@ -50,12 +50,13 @@ func (a *app) narrowToChanged(ctx context.Context, job *loadedJob, fresh bool) e
 		return err
 	}
 	if len(whole.Missing) == 0 {
-		a.say("no unit has changed; this is the job that --fresh would submit")
+		a.say("no unit has to run; this is the job that --fresh would submit")
 		return nil
 	}
 	if job.build, err = whole.Subset(job.build); err != nil {
 		return err
 	}
+	job.numbers = whole.Missing
 	job.plan, err = plan.Open(job.build.Manifest, job.build.ReadBlob)
 	return err
 }
@@ -87,7 +88,17 @@ func recordedJob(job records.Job, notify func(string)) (whole *reuse.Job, err er
 func onlyChangedUnits(job records.Job) error {
 	return jobs.WithHint(
 		jobs.Errorf(jobs.NotFound, "job %s ran only the units that changed, and this PC does not have the results that it reuses", job.ID.Short()),
-		"get the results where the job was submitted, submit it again, or pass --partial for a folder with only the changed units")
+		"get the results where the job was submitted, submit it again, or get only the changed units with: gridctl results %s --partial -d FOLDER", job.ID.Short())
+}
+
+// checkNotOutdated refuses a name that leads to an earlier job than the user's last submission.
+func checkNotOutdated(job records.Job, name string) error {
+	store, err := reuse.UserStore()
+	if err != nil || name != job.Manifest.Name || !store.IsOutdated(job.ID) {
+		return nil //nolint:nilerr // Without a cache folder, nothing was ever reused.
+	}
+	return jobs.WithHint(jobs.Errorf(jobs.NotFound, "the last submission of %s reused all its results, so it is not a job on the grid", name),
+		"gridctl submit --wait writes these results; to get those of the earlier job, use its ID: %s", job.ID.Short())
 }
 
 // shownNumber returns the number that a unit of a submitted job has in the results folder.
@@ -102,9 +113,16 @@ func shownNumber(g *gridclient.Client, job records.Job, unit uint64) uint64 {
 }
 
 // deliverReused ends a submission in which no unit has to run.
-func (a *app) deliverReused(ctx context.Context, whole *reuse.Job, build *manifest.Build, o submitOptions) (err error) {
+func (a *app) deliverReused(ctx context.Context, g *gridclient.Client, whole *reuse.Job, build *manifest.Build, o submitOptions) (err error) {
 	m, wanted := build.Manifest, o.results
-	a.say("nothing was submitted, because no unit has changed")
+	if earlier, err := g.FindJob(ctx, m.Name); err == nil {
+		if err := whole.Supersede(earlier.ID, earlier.Manifest); err != nil {
+			return err
+		}
+	} else if jobs.KindOf(err) != jobs.NotFound {
+		return err
+	}
+	a.say("nothing was submitted, because no unit has to run")
 	if a.isDocument() {
 		if err := a.show(data{value: submittedView{Name: m.Name, Expires: m.Expires}}); err != nil {
 			return err

@@ -143,9 +143,13 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 	if err := job.file.CoverPlatforms(ctx, g.NativePlatforms); err != nil {
 		return err
 	}
+	created, err := g.CreationTime(ctx, spec.Job.Name)
+	if err != nil {
+		return err
+	}
 	var build *manifest.Build
 	if err := until(ctx, func() (err error) {
-		build, err = spec.Build(g.ID(), time.Now())
+		build, err = spec.Build(g.ID(), created)
 		return err
 	}); err != nil {
 		return err
@@ -156,7 +160,7 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 		return err
 	case whole == nil:
 	case len(whole.Missing) == 0:
-		return a.deliverReused(ctx, whole, build, o)
+		return a.deliverReused(ctx, g, whole, build, o)
 	default:
 		if build, err = recordSubset(whole, build); err != nil {
 			return err

@@ -146,6 +146,9 @@ func newJobView(job *loadedJob) *jobView {
 			words = append([]string{spec.Program}, words...)
 		}
 		v.Commands = append(v.Commands, words)
+		if job.numbers != nil {
+			n = job.numbers[n]
+		}
 		if m.IsNative() || len(m.Features) > 0 { // Otherwise the args row says it all.
 			v.options = append(v.options, []string{fmt.Sprintf("unit %d", n), manifest.JoinWords(words)})
 		}

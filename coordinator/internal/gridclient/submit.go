@@ -79,6 +79,24 @@ func (g *Client) submit(ctx context.Context, payload []byte, files map[jobs.Blob
 	return nil, jobs.Errorf(jobs.Internal, "the coordinator keeps asking for blobs that were already uploaded")
 }
 
+// CreationTime returns the time to write into a new job. It is later than that of the submitter's other jobs with that name, because
+// a name means the newest job and these times have whole seconds.
+func (g *Client) CreationTime(ctx context.Context, name string) (time.Time, error) {
+	const maxAhead = 30 * time.Second // well within the clock difference that the coordinator allows
+	err := g.CallCoordinator(ctx, "submit", func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		return g.Store.Pull(ctx, conn, records.Scope{})
+	})
+	now := time.Now()
+	created := now
+	for _, job := range g.Store.Jobs(false) {
+		m := job.Manifest
+		if next := m.Created.Add(time.Second); m.Name == name && m.Submitter == g.ID() && next.After(created) && next.Sub(now) <= maxAhead {
+			created = next
+		}
+	}
+	return created, err
+}
+
 // CheckSize returns an error if the coordinator is certain to refuse a job for the size of its files. It saves hashing them.
 func (g *Client) CheckSize(ctx context.Context, spec *manifest.Spec) error {
 	if err := g.checkBytes(ctx, spec.Size()); jobs.KindOf(err) != jobs.Denied {

@@ -203,6 +203,8 @@ func (f *Folder) claim() error {
 		return err
 	case old == mine:
 		return nil
+	case old.Job == mine.Job && !old.Local && !mine.Local && old.Units != mine.Units: // One of them lacks the reused results.
+		return f.taken(fmt.Sprintf("holds %d units of this job, and this command would write %d", old.Units, mine.Units))
 	case old.Job == mine.Job && old.Local == mine.Local: // A local job may get more units.
 	case old.Local && mine.Local && !f.job.Replace:
 		return jobs.WithHint(jobs.Errorf(jobs.Exists, "%s holds the results of a run of %.64q with another program, input or arguments", f.dir, old.Name),

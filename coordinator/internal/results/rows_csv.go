@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"idlegrid/agent/program"
 )
 
 // readCSVRows calls visit with each row below the header, and returns the header.
@@ -36,7 +38,7 @@ func readCSVRows(output []byte, visit func([]field) error) ([]string, error) {
 			continue
 		case errors.Is(err, csv.ErrFieldCount):
 			line, _ := r.FieldPos(0)
-			return nil, fmt.Errorf("has %d cells in line %d, but %d in its header, %.60q", len(cells), line, len(written), firstLine)
+			return nil, fmt.Errorf("has %s in line %d, but %d in its header, %.60q", program.Count(len(cells), "cell"), line, len(written), firstLine)
 		case err != nil:
 			return nil, fmt.Errorf("is neither CSV nor JSON: %w", err)
 		case !isBlank(strings.Join(cells[width:], "")):

@@ -4,15 +4,20 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
 	"idlegrid/coordinator/internal/results"
 	"idlegrid/jobs"
+	"idlegrid/jobs/environment"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
 )
+
+// Gone is the reason in the row of a reused unit whose result has been deleted since the job was submitted.
+const Gone = "its reused result is no longer on this PC"
 
 // timeResolution allows for file systems that round modification times down.
 const timeResolution = 2 * time.Second
@@ -26,12 +31,13 @@ type Job struct {
 	store    Store
 	notify   func(string)
 	reused   []jobs.Digest // by unit, the digest of its saved outcome; zero if it runs
+	selected time.Time
 	warnOnce sync.Once
 }
 
 // Options control Store.Select.
 type Options struct {
-	// Fresh runs every unit. The new results replace the saved ones.
+	// Fresh runs every unit. Their saved results are deleted.
 	Fresh bool
 	// DryRun leaves the store as it is.
 	DryRun bool
@@ -58,16 +64,9 @@ func (s Store) Select(ctx context.Context, p *plan.Plan, o Options) (*Job, error
 				o.Notify(fmt.Sprintf("warning: units %d and %d are the same, so with reuse they get the same random seed; add a parameter that tells them apart", twin, n))
 			})
 		}
-		if first[unit.Key] = n; o.Fresh {
-			continue
-		}
-		if reused[n], err = s.load(unit.Key, func(*results.Result) error { return nil }); err != nil {
+		first[unit.Key] = n
+		if reused[n], err = s.claim(p.Manifest, unit.Key, now, o); err != nil {
 			return nil, err
-		}
-		if !reused[n].IsZero() && !o.DryRun {
-			if err := os.Chtimes(s.resultPath(unit.Key), now, now); err != nil {
-				return nil, fmt.Errorf("mark a saved result as used: %w", err)
-			}
 		}
 	}
 	if !o.DryRun {
@@ -75,11 +74,44 @@ func (s Store) Select(ctx context.Context, p *plan.Plan, o Options) (*Job, error
 			o.Notify("warning: cannot delete old saved results: " + err.Error())
 		}
 	}
-	return s.newJob(p, reused, o.Notify), nil
+	return s.newJob(p, reused, now, o.Notify), nil
 }
 
-func (s Store) newJob(p *plan.Plan, reused []jobs.Digest, notify func(string)) *Job {
-	j := &Job{Plan: p, store: s, notify: notify, reused: reused}
+// claim returns the digest of the saved result that a unit of job m can reuse, or zero, and marks the result as used.
+func (s Store) claim(m *manifest.Manifest, key jobs.Digest, now time.Time, o Options) (jobs.Digest, error) {
+	if o.Fresh && o.DryRun {
+		return jobs.Digest{}, nil
+	} else if o.Fresh {
+		return jobs.Digest{}, s.invalidate(key, now)
+	}
+	var suitable bool
+	digest, err := s.load(key, func(r *results.Result) error {
+		suitable = !m.IsNative() || slices.Contains(m.Platforms, environment.PlatformOf(r.Platform))
+		return nil
+	})
+	if err != nil || !suitable {
+		return jobs.Digest{}, err
+	}
+	if !o.DryRun {
+		err = os.Chtimes(s.resultPath(key), now, now)
+	}
+	return digest, err
+}
+
+// Fingerprint returns a digest of the keys of all units of a job that reuses results, in their order.
+func Fingerprint(p *plan.Plan) (id jobs.Digest, err error) {
+	for n := range p.Manifest.Units {
+		unit, err := p.Unit(n)
+		if err != nil {
+			return id, err
+		}
+		id = jobs.DigestOf(append(id[:], unit.Key[:]...))
+	}
+	return id, nil
+}
+
+func (s Store) newJob(p *plan.Plan, reused []jobs.Digest, selected time.Time, notify func(string)) *Job {
+	j := &Job{Plan: p, store: s, notify: notify, reused: reused, selected: selected}
 	for n, digest := range reused {
 		if digest.IsZero() {
 			j.Missing = append(j.Missing, uint64(n))
@@ -122,7 +154,7 @@ func (j *Job) Save(n uint64, r *results.Result) {
 	}
 	unit, err := j.Plan.Unit(n)
 	if err == nil {
-		err = j.store.save(unit.Key, r)
+		err = j.store.save(unit.Key, r, j.selected)
 	}
 	if err != nil {
 		j.warnOnce.Do(func() { j.notify("warning: cannot save results for reuse: " + err.Error()) })
@@ -142,7 +174,7 @@ type Destination struct {
 // Restore delivers the result of a reused unit and returns its row. If the result is gone, the row is open and says so.
 func (j *Job) Restore(n uint64, to Destination) (results.Row, error) {
 	accepted := results.Row{Unit: n, Status: ledger.Accepted, Digest: j.reused[n]}
-	gone := results.Row{Unit: n, Status: ledger.Open, Reason: "its reused result is no longer on this PC: submit the job again to run it"}
+	gone := results.Row{Unit: n, Status: ledger.Open, Reason: Gone}
 	if to.Has != nil {
 		if digest, ok := to.Has(n); ok && digest == j.reused[n] {
 			return accepted, nil

@@ -30,6 +30,7 @@ type project struct {
 	store    Store
 	build    *manifest.Build
 	warnings []string
+	fresh    bool
 }
 
 func newProject(t *testing.T, files int) *project {
@@ -58,13 +59,13 @@ func (p *project) selectUnits(units string) *Job {
 	must(p.t, err)
 	planned, err := plan.Open(p.build.Manifest, p.build.ReadBlob)
 	must(p.t, err)
-	j, err := p.store.Select(p.t.Context(), planned, Options{Notify: func(m string) { p.warnings = append(p.warnings, m) }})
+	j, err := p.store.Select(p.t.Context(), planned, Options{Fresh: p.fresh, Notify: func(m string) { p.warnings = append(p.warnings, m) }})
 	must(p.t, err)
 	return j
 }
 
 func resultOf(unit uint64) *results.Result {
-	return &results.Result{Status: ledger.Accepted, Times: jobs.Times{CPU: time.Second}, Outcome: record.Outcome{
+	return &results.Result{Status: ledger.Accepted, Platform: "linux/amd64", Times: jobs.Times{CPU: time.Second}, Outcome: record.Outcome{
 		Stdout: fmt.Append(nil, unit), Files: []record.File{{Path: "out/a.txt", Data: []byte("a")}},
 	}}
 }
@@ -121,6 +122,29 @@ func TestFailuresAreNotSaved(t *testing.T) {
 	p.selectUnits(perFile).Save(0, &results.Result{Status: ledger.Failed, Failure: jobs.Failure{Kind: jobs.FailureInput}})
 	if j := p.selectUnits(perFile); j.Reused() != 0 {
 		t.Error("a failure is reused")
+	}
+}
+
+func TestResultOfAnotherPlatformRunsAgain(t *testing.T) {
+	p, r := newProject(t, 1), resultOf(0)
+	r.Platform = "windows/amd64"
+	p.selectUnits(perFile).Save(0, r)
+	if j := p.selectUnits(perFile); j.Reused() != 0 {
+		t.Error("a job for Linux reuses a result from Windows")
+	}
+}
+
+func TestAnEarlierJobDoesNotUndoFresh(t *testing.T) {
+	p := newProject(t, 2)
+	earlier := p.selectUnits(perFile)
+	runMissing(earlier)
+	earlier.selected = earlier.selected.Add(-time.Second)
+	p.fresh = true
+	p.selectUnits(perFile).Save(0, resultOf(7)) // Unit 1 fails.
+	runMissing(earlier)
+	p.fresh = false
+	if got, want := p.selectUnits(perFile).reused, []jobs.Digest{resultOf(7).Outcome.Digest(), {}}; !slices.Equal(got, want) {
+		t.Errorf("reuses %v, expected %v", got, want)
 	}
 }
 

@@ -3,6 +3,7 @@
 //
 //	DIR/results/ab/KEY   an encoded outcome, a trailer in JSON, and the trailer's length in four bytes
 //	DIR/jobs/ID          which results a submitted job reuses
+//	DIR/jobs/ID.outdated marks a job whose job.yaml was submitted again, with other units, without any having to run
 //
 // Results are a cache. They are not synced to disk and are verified whenever they are read, and a damaged one counts as absent.
 package reuse
@@ -61,6 +62,8 @@ type trailer struct {
 	Agent    jobs.AgentID
 	Runtime  string
 	Platform string
+	// Selected is when the job that gave the result was prepared. The result of an earlier job never replaces it.
+	Selected time.Time
 }
 
 func (s Store) resultPath(key jobs.Digest) string {
@@ -68,21 +71,37 @@ func (s Store) resultPath(key jobs.Digest) string {
 	return filepath.Join(s.Dir, "results", name[:2], name)
 }
 
-// save keeps a successful result, in place of an earlier one with that key.
-func (s Store) save(key jobs.Digest, r *results.Result) error {
+// save keeps a successful result, unless a job that was selected later has saved or invalidated one with that key.
+func (s Store) save(key jobs.Digest, r *results.Result, selected time.Time) error {
+	if f, err := os.Open(s.resultPath(key)); err == nil { // Otherwise there is nothing usable to protect.
+		old, _, ok := readTrailer(f)
+		if err := f.Close(); err != nil || ok && old.Selected.After(selected) {
+			return err
+		}
+	}
 	return replaceFile(s.resultPath(key), func(w io.Writer) error {
 		hash := sha256.New()
 		if _, err := r.Data().Encoded().WriteTo(io.MultiWriter(w, hash)); err != nil {
 			return err
 		}
-		text, err := json.Marshal(trailer{
-			Digest: jobs.Digest(hash.Sum(nil)), Times: r.Times, Attempt: r.Attempt, Agent: r.Agent, Runtime: r.Runtime, Platform: r.Platform,
-		})
-		if err == nil {
-			_, err = w.Write(binary.BigEndian.AppendUint32(text, uint32(len(text))))
-		}
-		return err
+		return trailer{
+			Digest: jobs.Digest(hash.Sum(nil)), Selected: selected,
+			Times: r.Times, Attempt: r.Attempt, Agent: r.Agent, Runtime: r.Runtime, Platform: r.Platform,
+		}.write(w)
 	})
+}
+
+// invalidate replaces a result with a trailer that matches no outcome, so that fetching an earlier job does not bring it back.
+func (s Store) invalidate(key jobs.Digest, selected time.Time) error {
+	return replaceFile(s.resultPath(key), trailer{Selected: selected}.write)
+}
+
+func (t trailer) write(w io.Writer) error {
+	text, err := json.Marshal(t)
+	if err == nil {
+		_, err = w.Write(binary.BigEndian.AppendUint32(text, uint32(len(text))))
+	}
+	return err
 }
 
 // replaceFile makes a file appear whole. Only its owner can read it.
@@ -125,25 +144,33 @@ func (s Store) load(key jobs.Digest, use func(*results.Result) error) (jobs.Dige
 	})
 }
 
-func parseResult(f *os.File) (t trailer, outcome *record.OutcomeStream, ok bool) {
-	size, err := f.Seek(0, io.SeekEnd)
-	tail := make([]byte, min(size, maxTrailer))
-	if err != nil || size < lengthSize {
+func parseResult(f *os.File) (trailer, *record.OutcomeStream, bool) {
+	t, size, ok := readTrailer(f)
+	if !ok {
 		return t, nil, false
 	}
-	if _, err := f.ReadAt(tail, size-int64(len(tail))); err != nil {
-		return t, nil, false
-	}
-	end := int64(len(tail) - lengthSize)
-	length := int64(binary.BigEndian.Uint32(tail[end:]))
-	if length > end || json.Unmarshal(tail[end-length:end], &t) != nil {
-		return t, nil, false
-	}
-	if outcome, err = record.OpenOutcome(f, size-lengthSize-length); err != nil {
+	outcome, err := record.OpenOutcome(f, size)
+	if err != nil {
 		return t, nil, false
 	}
 	digest, err := outcome.Digest()
 	return t, outcome, err == nil && digest == t.Digest
+}
+
+// readTrailer also returns the size of the outcome before the trailer.
+func readTrailer(f *os.File) (t trailer, outcomeSize int64, ok bool) {
+	size, err := f.Seek(0, io.SeekEnd)
+	if err != nil || size < lengthSize {
+		return t, 0, false
+	}
+	tail := make([]byte, min(size, maxTrailer))
+	if _, err := f.ReadAt(tail, size-int64(len(tail))); err != nil {
+		return t, 0, false
+	}
+	end := int64(len(tail) - lengthSize)
+	length := int64(binary.BigEndian.Uint32(tail[end:]))
+	ok = length <= end && json.Unmarshal(tail[end-length:end], &t) == nil
+	return t, size - lengthSize - length, ok
 }
 
 // prune deletes files that were not used for MaxIdle, and then the least recently used until the store fits into limit bytes.

@@ -5,9 +5,11 @@ import (
 	"encoding/gob"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 
 	"idlegrid/agent/peer/durable"
 	"idlegrid/jobs"
@@ -20,13 +22,14 @@ type submission struct {
 	Manifest []byte
 	Blobs    map[jobs.Digest][]byte // the input list and the unit table
 	Reused   []jobs.Digest
+	Selected time.Time
 }
 
 func (s Store) jobsDir() string { return filepath.Join(s.Dir, "jobs") }
 
 // Record remembers on disk that the job id runs the missing units of whole, the build of j.Plan. Call it before submitting.
 func (j *Job) Record(id jobs.JobID, whole *manifest.Build) (err error) {
-	record := submission{Manifest: whole.Payload, Blobs: map[jobs.Digest][]byte{}, Reused: j.reused}
+	record := submission{Manifest: whole.Payload, Blobs: map[jobs.Digest][]byte{}, Reused: j.reused, Selected: j.selected}
 	if _, err := plan.Open(whole.Manifest, func(b jobs.Blob) (_ []byte, err error) {
 		record.Blobs[b.Digest], err = whole.ReadBlob(b)
 		return record.Blobs[b.Digest], err
@@ -87,5 +90,35 @@ func (s Store) decodeSubmission(data []byte, notify func(string)) (*Job, error) 
 	if err != nil {
 		return nil, err
 	}
-	return s.newJob(p, record.Reused, notify), nil
+	return s.newJob(p, record.Reused, record.Selected, notify), nil
+}
+
+func (s Store) outdatedMark(id jobs.JobID) string {
+	return filepath.Join(s.jobsDir(), id.String()+".outdated")
+}
+
+// Supersede is for a job in which no unit has to run, so that its name still leads to an earlier job. It marks that job as
+// outdated, unless it has the same units.
+func (j *Job) Supersede(id jobs.JobID, earlier *manifest.Manifest) error {
+	recorded, err := j.store.Recorded(id, earlier, j.notify)
+	if err != nil && jobs.KindOf(err) != jobs.Corrupt {
+		return err
+	}
+	if recorded != nil {
+		before, beforeErr := Fingerprint(recorded.Plan)
+		now, nowErr := Fingerprint(j.Plan)
+		if err := errors.Join(beforeErr, nowErr); err != nil {
+			return err
+		}
+		if before == now {
+			return ignoreMissing(os.Remove(j.store.outdatedMark(id)))
+		}
+	}
+	return replaceFile(j.store.outdatedMark(id), func(io.Writer) error { return nil })
+}
+
+// IsOutdated reports whether Supersede has marked a job.
+func (s Store) IsOutdated(id jobs.JobID) bool {
+	_, err := os.Lstat(s.outdatedMark(id))
+	return err == nil
 }
