@@ -18,7 +18,12 @@ import (
 // nativeGrid starts a grid of one-core agents that run native jobs.
 func nativeGrid(t testing.TB, agents int, flags ...string) *grid {
 	t.Helper()
-	g := newGrid(t)
+	return nativeGridOf(newGrid(t), agents, flags...)
+}
+
+// nativeGridOf adds one-core agents that run native jobs to a grid without agents.
+func nativeGridOf(g *grid, agents int, flags ...string) *grid {
+	g.t.Helper()
 	g.needSandbox()
 	for range agents {
 		g.addAgent(always, append([]string{"--cores", "1", "--native"}, flags...)...)

@@ -3,22 +3,23 @@ package e2e_test
 import (
 	"fmt"
 	"os/exec"
-	"slices"
 	"testing"
 	"time"
 )
 
 // BenchmarkFiguresCommands compares native jobs on two one-core agents, from submit to results on disk, with xargs -P2.
+// It takes the same environment variables as BenchmarkFiguresFiles.
 func BenchmarkFiguresCommands(b *testing.B) {
 	f := &figures{}
-	b.Run("true", func(b *testing.B) { f.againstXargs(b, nativeGrid(b, 2), "true", 5000, "0.6") })
+	b.Run("true", func(b *testing.B) { f.againstXargs(b, nativeGrid(b, 2), "true", scaled(b, 3000), "0.8") })
 	b.Run("gzip", func(b *testing.B) {
 		g := nativeGrid(b, 2)
 		const line = "sh -c 'gzip -7 <sample | cksum'"
 		writeSample(b, g, line, 300*time.Millisecond)
-		f.againstXargs(b, g, line, 200, "0.95", "inputs: [sample]")
+		f.againstXargs(b, g, line, scaled(b, 200), "0.95", "inputs: [sample]")
 	})
 	b.Run("numpy", f.numpy)
+	b.Run("packages", f.secondPythonJob)
 	f.print()
 }
 
@@ -49,17 +50,13 @@ func timed(do func()) float64 {
 
 // againstXargs compares each job with the mean of the xargs runs before and after it, because a machine's speed drifts.
 func (f *figures) againstXargs(b *testing.B, g *grid, line string, units int, reach string, more ...string) {
-	const comparisons = 7
-	var ratios []float64
+	var runs []jobUsage
 	direct := []float64{timeXargs(b, g, line, units)}
-	for round := range comparisons {
-		job := g.nativeJob(fmt.Sprint("round", round), line, units, more...)
-		onGrid := timed(func() { g.must("gridctl", "submit", job, "--wait") })
+	for round := range benchRounds(b, 7) {
+		runs = append(runs, g.measureJob(g.nativeJob(fmt.Sprint("round", round), line, units, more...)))
 		direct = append(direct, timeXargs(b, g, line, units))
-		ratios = append(ratios, (direct[round]+direct[round+1])/2/onGrid)
 	}
-	f.add(fmt.Sprintf("%d units of `%s`: speed relative to xargs", units, line), reach, "%.3f (%.2f to %.2f; xargs: %.1f s)",
-		middle(ratios), slices.Min(ratios), slices.Max(ratios), middle(direct))
+	f.addComparison(fmt.Sprintf("%d units of `%s`", units, line), reach, direct, runs)
 }
 
 func (f *figures) numpy(b *testing.B) {
@@ -72,4 +69,27 @@ func (f *figures) numpy(b *testing.B) {
 	first := timed(func() { g.must("gridctl", "submit", job("first"), "--wait") })
 	second := timed(func() { g.must("gridctl", "submit", job("second"), "--wait") })
 	f.add("Python with numpy, submit to results: first job / second", "20 s / 2 s", "%.1f s / %.1f s", first, second)
+}
+
+// secondPythonJob measures one-unit jobs whose large environment is already installed on both agents.
+func (f *figures) secondPythonJob(b *testing.B) {
+	needMicromamba(b)
+	g := nativeGridOf(patientGrid(b, time.Hour), 2)
+	const packages = "packages: [python=3.12, numpy, scipy, pandas, matplotlib-base, scikit-learn]"
+	for installed := 0; installed < len(g.agents); {
+		g.must("gridctl", "submit", g.nativeJob("install", "python -c 'import time; time.sleep(1)'", 8, packages), "--wait", "-d", b.TempDir())
+		installed = 0
+		for _, a := range g.agents {
+			if _, ok := a.logged("installed packages"); ok {
+				installed++
+			}
+		}
+	}
+	var runs []jobUsage
+	for round := range benchRounds(b, 7) {
+		runs = append(runs, g.measureJob(g.nativeJob(fmt.Sprint("round", round), "python -c pass", 1, packages)))
+	}
+	f.add("A second one-unit Python job, SciPy, pandas, Matplotlib and scikit-learn installed: CPU time of all processes / elapsed",
+		"0.3 s / 0.7 s", "%.2f s / %.2f s", medianOf(runs, jobUsage.totalCPU), medianOf(runs, func(u jobUsage) float64 { return u.seconds }))
+	f.addUsage(runs)
 }
