@@ -25,12 +25,15 @@ type Options struct {
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// Notify receives warnings and notes for the user, possibly from several goroutines; nil discards them.
 	Notify func(message string)
+	// Allow lists folders outside a job's folder, such as a network drive, into which the job's links may lead.
+	Allow []string
 }
 
 // Client is one user's connection to a grid. Its methods, except Close, may be called concurrently.
 type Client struct {
 	grid   *gridclient.Client
 	notify func(string)
+	allow  []string
 }
 
 // Login redeems a submitter's or operator's token, and stores the new key and certificate in a folder.
@@ -55,7 +58,7 @@ func Open(ctx context.Context, o Options) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Client{grid: g, notify: o.Notify}, nil
+	return &Client{grid: g, notify: o.Notify, allow: o.Allow}, nil
 }
 
 // Close closes the connections and deletes temporary files. Jobs keep running.
@@ -64,7 +67,7 @@ func (c *Client) Close() error { return c.grid.Close() }
 // Submit checks a job.yaml, solves its packages, uploads its files and submits it. Mistakes in the file are returned as
 // manifest.Problems.
 func (c *Client) Submit(ctx context.Context, path string) (*Job, error) {
-	file, err := jobfile.Read(nil, path)
+	file, err := jobfile.Read(nil, path, c.allow...)
 	if err != nil {
 		return nil, err
 	}

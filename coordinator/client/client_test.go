@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -126,5 +127,22 @@ func TestRetryKeepsNumberParametersAndSeed(t *testing.T) {
 	check(job.Cancel(ctx))
 	if _, err := job.Retry(ctx, client.RetryOptions{}); jobs.KindOf(err) != jobs.Expired {
 		t.Errorf("retrying a cancelled job: %v", err)
+	}
+}
+
+func TestLinksNeedTheOptionAllow(t *testing.T) {
+	dir, drive := t.TempDir(), t.TempDir()
+	file := filepath.Join(dir, "job.yaml")
+	writeJob(file, "far", "${city}", "a")
+	check(os.WriteFile(filepath.Join(drive, "echo.wasm"), []byte(emptyModule), 0o600))
+	if err := os.Symlink(filepath.Join(drive, "echo.wasm"), filepath.Join(dir, "echo.wasm")); err != nil {
+		t.Skip("no symbolic links here: ", err)
+	}
+	for _, allow := range [][]string{nil, {drive}} {
+		grid := must(client.Open(t.Context(), client.Options{Login: "login", Allow: allow}))
+		if _, err := grid.Submit(t.Context(), file); (err == nil) != (allow != nil) {
+			t.Errorf("with %q allowed: %v", allow, err)
+		}
+		check(grid.Close())
 	}
 }

@@ -37,6 +37,7 @@ type File struct {
 
 	dir      string // the job's folder, and
 	name     string // the file in it
+	allowed  []allowedFolder
 	modified time.Time
 	data     []byte // of what was made here
 }
@@ -58,7 +59,7 @@ func (b *Build) ReadBlob(blob jobs.Blob) ([]byte, error) {
 // Build hashes all files and makes the manifest. The job lives from now, cut to the second, for as long
 // as the Spec says. Its error names a file that is gone, or a program that is not the one that was checked.
 func (s *Spec) Build(submitter jobs.KeyID, now time.Time) (*Build, error) {
-	dir, err := openFolder(s.Dir)
+	dir, err := openFolder(s.Dir, s.allowed)
 	if err != nil {
 		return nil, err
 	}
@@ -197,7 +198,7 @@ func (b *builder) file(name string) (jobs.Blob, error) {
 		return jobs.Blob{}, jobs.Errorf(jobs.Invalid, "read %s: %w", b.path(name), err)
 	}
 	blob := jobs.Blob{Digest: jobs.Digest(h.Sum(nil)), Size: size}
-	b.add(File{Blob: blob, Path: b.path(name), dir: b.dir.dir, name: name, modified: info.ModTime()})
+	b.add(File{Blob: blob, Path: b.path(name), dir: b.dir.dir, name: name, allowed: b.spec.allowed, modified: info.ModTime()})
 	return blob, nil
 }
 
@@ -218,7 +219,7 @@ func (f File) Open() (io.ReadCloser, error) {
 	if f.name == "" {
 		return io.NopCloser(bytes.NewReader(f.data)), nil
 	}
-	dir, err := openFolder(f.dir)
+	dir, err := openFolder(f.dir, f.allowed)
 	if err != nil {
 		return nil, err
 	}

@@ -12,14 +12,14 @@ import (
 	"idlegrid/jobs"
 )
 
-// folder is the folder of a job.yaml. Nothing outside it can be reached, not through links either.
+// folder is the folder of a job.yaml. Nothing outside it can be reached, except through links into the allowed folders.
 type folder struct {
-	root *os.Root
+	root *linkRoot
 	dir  string
 }
 
-func openFolder(dir string) (*folder, error) {
-	root, err := os.OpenRoot(dir)
+func openFolder(dir string, allowed []allowedFolder) (*folder, error) {
+	root, err := openLinkRoot(dir, allowed)
 	if err != nil {
 		return nil, jobs.Errorf(jobs.Invalid, "open the job's folder: %w", err)
 	}
@@ -29,18 +29,22 @@ func openFolder(dir string) (*folder, error) {
 // close has no error to return: nothing was written.
 func (d *folder) close() { _ = d.root.Close() }
 
+// outsideHint is for a path outside the job's folder. Windows users can make a junction without administrator rights.
+const outsideHint = "name it through a link in the job's folder (ln -s DIR data; on Windows, mklink /J data DIR) and pass --allow DIR, " +
+	"or move job.yaml to the files"
+
 // cleanPath checks how a path is written, not what is there.
 func cleanPath(p string) (string, error) {
 	clean := path.Clean(p)
 	switch {
 	case p == "":
 		return "", fault("is an empty path", "")
+	case path.IsAbs(p) || strings.HasPrefix(p, `\\`) || len(p) > 2 && (p[1:3] == ":/" || p[1:3] == `:\`):
+		return "", fault("is an absolute path", outsideHint)
 	case strings.ContainsRune(p, '\\'):
 		return "", fault("has a backslash", "separate folders by /")
-	case path.IsAbs(p) || len(p) > 2 && p[1:3] == ":/":
-		return "", fault("is an absolute path", "copy the file into the job's folder, or move job.yaml")
 	case clean == ".." || strings.HasPrefix(clean, "../"):
-		return "", fault("leaves the job's folder", "copy the file into the job's folder, or move job.yaml")
+		return "", fault("leaves the job's folder", outsideHint)
 	case clean != "." && !validPath(clean):
 		return "", fault(fmt.Sprintf("is no path that works everywhere: at most %d bytes, none invisible", MaxPath), "")
 	}
@@ -92,8 +96,6 @@ func (d *folder) stat(name string) (fs.FileInfo, error) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, fault("does not exist", "paths are relative to the folder of job.yaml")
-	case err != nil && strings.HasSuffix(err.Error(), "path escapes from parent"):
-		return nil, fault("is a link that leaves the job's folder", "copy the file into the job's folder")
 	case err != nil:
 		return nil, unreadable(err)
 	case info.IsDir():
@@ -124,7 +126,12 @@ func (d *folder) open(name string) (*os.File, error) {
 	return f, nil
 }
 
-func unreadable(err error) error { return fault("cannot be read: "+lastCause(err), "") }
+func unreadable(err error) error {
+	if outside, ok := errors.AsType[*outsideLinkError](err); ok {
+		return outside.fault()
+	}
+	return fault("cannot be read: "+lastCause(err), "")
+}
 
 // lastCause drops the operation and path that a message about a file already has.
 func lastCause(err error) string {

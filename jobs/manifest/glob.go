@@ -22,6 +22,7 @@ type globResult struct {
 
 	results      []string // folders of results, below **
 	links        []string // links to folders, below **
+	outside      []string // links that may be folders, but lead outside the allowed folders
 	hidden       []string // names that start with a dot
 	folders      []string // folders that match the last segment
 	emptyFolders []string // below a final **
@@ -89,7 +90,7 @@ func (g *globber) entry(name string, e fs.DirEntry, segments []string) error {
 	if ok, err := path.Match(pattern, e.Name()); err != nil || !ok {
 		return err
 	}
-	switch isDir := g.isDir(name, e); {
+	switch isDir, isOutside := g.follow(name, e); {
 	case !isVisible(e) && !strings.HasPrefix(pattern, "."):
 		if isDir || len(rest) == 0 {
 			g.hidden = append(g.hidden, name)
@@ -97,6 +98,8 @@ func (g *globber) entry(name string, e fs.DirEntry, segments []string) error {
 	case !isDir:
 		if len(rest) == 0 {
 			g.found[name] = true
+		} else if isOutside {
+			g.outside = append(g.outside, name)
 		}
 	case pattern != "**" && len(rest) == 0:
 		g.folders = append(g.folders, name)
@@ -122,11 +125,11 @@ func holdsResults(fsys fs.FS, dir string) bool {
 	return err == nil && units.IsDir()
 }
 
-// isDir follows a link. One that is broken or leads outside counts as a file, so that it is reported when the files are checked.
-func (g *globber) isDir(name string, e fs.DirEntry) bool {
-	if e.Type()&fs.ModeSymlink == 0 {
-		return e.IsDir()
+// follow follows a link. One that is broken or leads outside counts as a file, so that it is reported when the files are checked.
+func (g *globber) follow(name string, e fs.DirEntry) (isDir, isOutside bool) {
+	if !mayBeLink(e) {
+		return e.IsDir(), false
 	}
 	info, err := fs.Stat(g.fsys, name)
-	return err == nil && info.IsDir()
+	return err == nil && info.IsDir(), isOutsideLink(err)
 }

@@ -42,6 +42,7 @@ type Spec struct {
 	// Notes describe decisions that the submitter should know of, such as a skipped title row.
 	Notes []string
 
+	allowed     []allowedFolder  // see Options.Allow
 	executable  map[string]bool  // inputs that are marked as executable
 	sizes       map[string]int64 // of all files that were checked
 	environment *specEnvironment // nil: no packages
@@ -85,7 +86,12 @@ func (o Options) Read(from io.Reader, name, dir string) (*Spec, error) {
 		r.Add(problem)
 		return nil, r.Problems
 	}
-	d, err := openFolder(dir)
+	allowed, err := resolveAllowed(o.Allow)
+	if err != nil {
+		r.Add(&Problem{Message: err.Error()})
+		return nil, r.Problems
+	}
+	d, err := openFolder(dir, allowed)
 	if err != nil {
 		r.Add(&Problem{Message: err.Error()})
 		return nil, r.Problems
@@ -93,7 +99,7 @@ func (o Options) Read(from io.Reader, name, dir string) (*Spec, error) {
 	defer d.close()
 	l := loader{
 		Reader: r, dir: d, check: o.Check, readWorkbook: o.ReadWorkbook, table: &Table{}, shared: map[string]string{}, perUnit: map[string]bool{},
-		spec: &Spec{Dir: d.dir, checked: map[string]jobs.Digest{}, executable: map[string]bool{}, sizes: map[string]int64{}},
+		spec: &Spec{Dir: d.dir, allowed: allowed, checked: map[string]jobs.Digest{}, executable: map[string]bool{}, sizes: map[string]int64{}},
 	}
 	l.job(yamlfile.Field{Node: body})
 	if len(r.Problems) > 0 {

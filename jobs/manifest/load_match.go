@@ -46,6 +46,7 @@ func (l *loader) find(item yamlfile.Field, pattern string) *globResult {
 	l.spec.Results = append(l.spec.Results, found.results...)
 	if len(found.files) > 0 {
 		l.noteSkipped(item, found.links, "** does not follow links to folders: name the link")
+		l.noteSkipped(item, found.outside, "a link that leaves the job's folder needs --allow")
 		l.noteSkipped(item, slices.DeleteFunc(found.hidden, isClutter), "a name that starts with a dot needs a pattern that does")
 		l.noteSkipped(item, found.folders, "* matches only files: name the folder, or use **")
 	}
@@ -54,6 +55,10 @@ func (l *loader) find(item yamlfile.Field, pattern string) *globResult {
 
 func (l *loader) checkMatches(item yamlfile.Field, pattern string, found *globResult) []string {
 	if found == nil {
+		return nil
+	}
+	if len(found.files) == 0 && len(found.outside) > 0 {
+		l.fault(item, pattern, l.dir.check(found.outside[0]))
 		return nil
 	}
 	if len(found.files) == 0 {

@@ -104,10 +104,10 @@ func (l *loader) includedFile(local string) ([]byte, error) {
 		return nil, err
 	}
 	data, err := l.dir.read(name, environment.MaxFileSize)
-	if err != nil {
+	if err != nil && !isOutsideLink(err) {
 		return nil, jobs.WithHint(err, "the path is relative to the file that names it, and must stay in the job's folder")
 	}
-	return data, nil
+	return data, err
 }
 
 func (l *loader) placeOf(f yamlfile.Field) Problem {

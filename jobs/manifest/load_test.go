@@ -247,10 +247,12 @@ func TestLoadProblems(t *testing.T) {
 		{"program: text.wasm", "1:10: program: is no WebAssembly module"},
 		{"program: socket.wasm", "1:10: program: imports env.socket, which nobody provides // build for wasip1"},
 		{"program: ''", `1:10: program: "" is an empty path`},
-		{"program: ../job.wasm", `1:10: program: "../job.wasm" leaves the job's folder // copy the file into the job's folder, or move job.yaml`},
-		{"program: data/../../x", `1:10: program: "data/../../x" leaves the job's folder // copy the file into the job's folder, or move job.yaml`},
-		{"program: /bin/sh", `1:10: program: "/bin/sh" is an absolute path // copy the file into the job's folder, or move job.yaml`},
-		{"program: C:/x.wasm", `1:10: program: "C:/x.wasm" is an absolute path // copy the file into the job's folder, or move job.yaml`},
+		{"program: ../job.wasm", `1:10: program: "../job.wasm" leaves the job's folder // ` + outsideHint},
+		{"program: data/../../x", `1:10: program: "data/../../x" leaves the job's folder // ` + outsideHint},
+		{"program: /bin/sh", `1:10: program: "/bin/sh" is an absolute path // ` + outsideHint},
+		{`program: C:\x.wasm`, `1:10: program: "C:\\x.wasm" is an absolute path // ` + outsideHint},
+		{`program: \\nas\x`, `1:10: program: "\\\\nas\\x" is an absolute path // ` + outsideHint},
+		{"program: C:/x.wasm", `1:10: program: "C:/x.wasm" is an absolute path // ` + outsideHint},
 		{`program: data\x`, `1:10: program: "data\\x" has a backslash // separate folders by /`},
 		{`program: "a\u0007b"`, `1:10: program: "a` + "\ufffd" + `b" is no path that works everywhere: at most 1024 bytes, none invisible`},
 		{"args: solve", `4:7: args: is the text "solve", expected a list // a list is written [one, another]`},
@@ -270,7 +272,7 @@ func TestLoadProblems(t *testing.T) {
 		{"inputs: [no.csv]", `4:10: inputs[0]: "no.csv" does not exist // paths are relative to the folder of job.yaml`},
 		{"inputs: ['data/[a']", `4:10: inputs[0]: "data/[a" is no glob: syntax error in pattern`},
 		{"inputs: ['**/a/**']", `4:10: inputs[0]: "**/a/**" has ** more than once`},
-		{"inputs: ['../*']", `4:10: inputs[0]: "../*" leaves the job's folder // copy the file into the job's folder, or move job.yaml`},
+		{"inputs: ['../*']", `4:10: inputs[0]: "../*" leaves the job's folder // ` + outsideHint},
 		{"inputs: [{from: a}]", "4:10: inputs[0]: is a map, expected text // put it in quotes if it is meant as text"},
 		{"inputs: [data/a.csv, 'data/*']", `4:22: inputs[1]: gives "data/a.csv", which inputs[0] gives already // name each file once`},
 		{"units: {}", "1:8: units: needs one of files, folders, table, lines, parameters, count // write units: 100, or units: {files: data/*.csv}"},
@@ -482,12 +484,21 @@ func TestLoadRefusesWaysOut(t *testing.T) {
 			t.Skip("no symbolic links here: ", err)
 		}
 	}
-	const leaves = "is a link that leaves the job's folder // copy the file into the job's folder"
+	leaves := func(link, target string) string {
+		return "needs the link " + link + ", which leaves the job's folder // " +
+			"to send files from there, pass --allow with a folder that is or contains " + target
+	}
+	secret := filepath.Join(outside, "secret")
+	resolved, err := filepath.EvalSymlinks(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
 	tests := []struct{ yaml, want string }{
-		{"stdin: out", `4:8: stdin: "out" ` + leaves},
-		{"stdin: dirout/secret", `4:8: stdin: "dirout/secret" ` + leaves},
-		{"inputs: ['ou*']", `4:10: inputs[0]: "out" ` + leaves},
-		{"inputs: [up]", `4:10: inputs[0]: "up" ` + leaves},
+		{"stdin: out", `4:8: stdin: "out" ` + leaves("out", secret)},
+		{"stdin: dirout/secret", `4:8: stdin: "dirout/secret" ` + leaves("dirout", outside)},
+		{"inputs: [dirout/*]", `4:10: inputs[0]: "dirout/*" ` + leaves("dirout", outside)},
+		{"inputs: ['ou*']", `4:10: inputs[0]: "out" ` + leaves("out", secret)},
+		{"inputs: [up]", `4:10: inputs[0]: "up" ` + leaves("up", filepath.Join(resolved, "..", "x"))},
 		{"inputs: ['bro*']", `4:10: inputs[0]: "broken" does not exist // paths are relative to the folder of job.yaml`},
 	}
 	for _, test := range tests {

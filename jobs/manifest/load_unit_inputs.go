@@ -115,7 +115,7 @@ func (l *loader) resolvePath(p pathTemplate, values Values) {
 
 // explainMissingFile replaces the hint of an error about a file that does not exist, if a unit's values are the likely cause.
 func (l *loader) explainMissingFile(err error, p pathTemplate, values Values) error {
-	if _, statErr := l.dir.root.Lstat(path.Clean(values.Expand(p.text))); statErr == nil {
+	if _, statErr := l.dir.root.Stat(path.Clean(values.Expand(p.text))); statErr == nil || isOutsideLink(statErr) {
 		return err
 	}
 	for _, name := range placeholders(p.text) {

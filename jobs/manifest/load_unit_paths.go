@@ -101,7 +101,7 @@ func (l *loader) findFiles(e pathEntry) []string {
 	case hasFolders:
 		l.Wrong(e.field, fmt.Sprintf("%q matches only folders", yamlfile.Clip(e.text)), asFolders+"; for a unit per file in them, add /**")
 		return nil
-	case len(e.names) > 0:
+	case len(e.names) > 0 && !isOutsideLink(err):
 		l.Wrong(e.field, fmt.Sprintf("%q matches no file", yamlfile.Clip(e.text)), fmt.Sprintf("{%s} stands for one or more characters within a folder", yamlfile.Clip(e.names[0])))
 		return nil
 	}

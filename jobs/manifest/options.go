@@ -1,10 +1,13 @@
 package manifest
 
-// Options are the parts of loading a job.yaml that the caller supplies, so that programs which only decode manifests do not
-// link them.
+// Options are the parts of loading a job.yaml that the caller supplies. The functions are among them so that programs which only
+// decode manifests do not link them.
 type Options struct {
 	Check        ProgramCheck   // nil accepts any program
 	ReadWorkbook WorkbookReader // nil refuses a table that is a workbook
+	// Allow lists the folders into which links in the job's folder may lead. It must come from the submitter, never from a job's
+	// files. Relative paths start at the current folder.
+	Allow []string
 }
 
 // WorkbookReader returns the cells of a workbook's sheet as text, with row 1 first, and notes for the submitter. An empty sheet

@@ -21,7 +21,7 @@ func (s *Spec) Size() (bytes int64) {
 // MinSize returns a lower bound of the size of the job's own files, where files with equal content count once. It reads only
 // samples, and only of files that have the same size.
 func (s *Spec) MinSize() (bytes int64, err error) {
-	dir, err := openFolder(s.Dir)
+	dir, err := openFolder(s.Dir, s.allowed)
 	if err != nil {
 		return 0, err
 	}

@@ -56,9 +56,11 @@ func (d *folder) matchFolders(parent, pattern string) (folders []string, err err
 		case !matches, strings.HasPrefix(e.Name(), ".") && !strings.HasPrefix(pattern, "."):
 		case d.isFolder(name):
 			folders = append(folders, name)
-		case e.Type()&fs.ModeSymlink != 0:
-			if _, err := d.root.Stat(name); err != nil {
-				return nil, fault("matches "+yamlfile.Clip(name)+", a link that is broken or leaves the job's folder", "copy what it stands for into the job's folder, or remove it")
+		case mayBeLink(e):
+			if _, err := d.root.Stat(name); isOutsideLink(err) {
+				return nil, unreadable(err)
+			} else if err != nil {
+				return nil, fault("matches "+yamlfile.Clip(name)+", a broken link", "repair or remove it")
 			}
 		}
 	}

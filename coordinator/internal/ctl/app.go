@@ -25,6 +25,8 @@ type app struct {
 	format  string // of data
 	context string // name of a login; empty: the current one
 	config  string // folder with the logins; empty: the user's own
+
+	allow []string // see allowFlag
 }
 
 // Main runs gridctl with the arguments after its name, and returns its exit code. An interrupt, or the

@@ -35,7 +35,8 @@ func (a *app) combineStep(ctx context.Context, g *gridclient.Client, job records
 	return func(folder *results.Folder) error {
 		err := a.combineFetched(ctx, g, job, folder)
 		if err != nil && ctx.Err() == nil {
-			a.say("to run a corrected combine step on these results: gridctl results %s%s --combine job.yaml", job.ID.Short(), o.dirArgument(job))
+			a.say("to run a corrected combine step on these results: gridctl results %s%s --combine job.yaml%s",
+				job.ID.Short(), o.dirArgument(job), allowArguments(a.allow))
 		}
 		return err
 	}, nil

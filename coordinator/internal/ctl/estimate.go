@@ -20,6 +20,7 @@ import (
 )
 
 type estimateOptions struct {
+	allow     []string // for hints
 	job       string
 	samples   uint64 // 0: as many as the estimate needs
 	budget    time.Duration
@@ -40,6 +41,7 @@ func newEstimateCommand(a *app) *cobra.Command {
 		RunE:    func(cmd *cobra.Command, _ []string) error { return a.estimate(cmd.Context(), o) },
 	}
 	fileFlag(cmd, &o.job)
+	a.allowFlag(cmd)
 	a.outputFlag(cmd)
 	f := cmd.Flags()
 	f.Uint64Var(&o.samples, "samples", 0, "run exactly this many units (default: as many as needed)")
@@ -63,6 +65,7 @@ func (o *estimateOptions) check(m *manifest.Manifest) error {
 }
 
 func (a *app) estimate(ctx context.Context, o estimateOptions) error {
+	o.allow = a.allow
 	loaded, err := a.loadJob(ctx, o.job)
 	if err != nil {
 		return err
@@ -194,7 +197,7 @@ func (s *sampler) measure(ctx context.Context, n uint64) error {
 	}
 	if ran.Failure.Failed() {
 		return jobs.WithHint(&incompleteError{fmt.Errorf("unit %d failed: %s", n, ran.Failure)},
-			"gridctl run %s --unit %d shows its output", fileArgument(s.job), n)
+			"gridctl run %s --unit %d shows its output", fileArgument(s.job)+allowArguments(s.allow), n)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

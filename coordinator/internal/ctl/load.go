@@ -38,6 +38,20 @@ func fileFlag(cmd *cobra.Command, path *string) {
 	}
 }
 
+// allowFlag lets the submitter name folders into which a job's links may lead.
+func (a *app) allowFlag(cmd *cobra.Command) {
+	cmd.Flags().StringArrayVar(&a.allow, "allow", nil, "let links in the job's folder lead into `DIR`, such as a network drive; may be repeated")
+	mustComplete(cmd.MarkFlagDirname("allow"))
+}
+
+// allowArguments returns the flags with which another command can load the same job.
+func allowArguments(dirs []string) (flags string) {
+	for _, dir := range dirs {
+		flags += " --allow " + argument(dir)
+	}
+	return flags
+}
+
 // fileArgument returns how a command line names the job.yaml.
 func fileArgument(path string) string {
 	if path == stdinPath {
@@ -80,7 +94,7 @@ func (a *app) loadJob(ctx context.Context, path string) (*loadedJob, error) {
 func (a *app) readJob(ctx context.Context, path string, download bool) (*loadedJob, error) {
 	var file *jobfile.File
 	if err := until(ctx, func() (err error) {
-		file, err = jobfile.Read(a.stdin, path)
+		file, err = jobfile.Read(a.stdin, path, a.allow...)
 		return err
 	}); err != nil {
 		return nil, err

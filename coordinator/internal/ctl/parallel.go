@@ -64,6 +64,7 @@ func newParallelCommand(a *app) *cobra.Command {
 	f.StringVar(&o.save, "save", "", "write the job to `FILE` instead of running it")
 	f.BoolP("keep-order", "k", true, "has no effect: the output is always in order")
 	o.export.tableFlags(cmd)
+	a.allowFlag(cmd)
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		if words := strings.Fields(err.Error()); strings.HasPrefix(err.Error(), "unknown") {
 			return jobs.WithHint(jobs.Errorf(jobs.Invalid, "gridctl parallel does not support the option %s", words[len(words)-1]),
@@ -146,7 +147,7 @@ func (a *app) saveJob(yaml []byte, o parallelOptions) error {
 		return fmt.Errorf("write %s: %w", o.save, err)
 	}
 	o.export.collect = "."
-	a.say("wrote %s; to run it: gridctl submit %[1]s --wait%s", argument(o.save), o.export.arguments())
+	a.say("wrote %s; to run it: gridctl submit %[1]s --wait%s", argument(o.save), allowArguments(a.allow)+o.export.arguments())
 	return nil
 }
 

@@ -25,8 +25,9 @@ type resultsOptions struct {
 	partial bool
 	wait    bool
 	seal    sealing
-	replace bool   // the results of another job in dir, and files in the way of collect
-	combine string // job.yaml whose combine step replaces the job's
+	replace bool     // the results of another job in dir, and files in the way of collect
+	combine string   // job.yaml whose combine step replaces the job's
+	allow   []string // for that job.yaml
 	exportOptions
 
 	outputOnly bool           // only a table or the concatenated output is wanted, and no results folder
@@ -75,7 +76,7 @@ func (o *resultsOptions) again(job records.Job) string {
 		return command + o.arguments()
 	}
 	if o.combine != "" {
-		command += " --combine " + argument(o.combine)
+		command += " --combine " + argument(o.combine) + allowArguments(o.allow)
 	}
 	if (o.seal == sealSoon || o.seal == sealNow) && !o.partial { // Agents may evict downloaded results only if it is going to seal.
 		command += " --seal"
@@ -118,6 +119,9 @@ func newResultsCommand(a *app) *cobra.Command {
 		Args: exactly("JOB"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.seal = sealingOf(cmd, seal, sealAsk)
+			if o.allow = a.allow; len(o.allow) > 0 && o.combine == "" {
+				return jobs.Errorf(jobs.Invalid, "--allow goes with --combine")
+			}
 			o.outputOnly = (o.table != "" || o.concat) && o.collect == ""
 			return a.results(cmd.Context(), args[0], o)
 		},
@@ -127,6 +131,7 @@ func newResultsCommand(a *app) *cobra.Command {
 	cmd.Flags().BoolVar(&o.wait, "wait", false, "wait until the job is done")
 	cmd.Flags().BoolVar(&o.concat, "concat", false, "print the standard output of all units instead of writing a folder")
 	cmd.Flags().StringVar(&o.combine, "combine", "", "run the combine step of this job.yaml `FILE` instead of the submitted one")
+	a.allowFlag(cmd)
 	return cmd
 }
 

@@ -60,6 +60,7 @@ func newRunCommand(a *app) *cobra.Command {
 		},
 	}
 	fileFlag(cmd, &o.job)
+	a.allowFlag(cmd)
 	f := cmd.Flags()
 	f.Uint64Var(&o.unit, "unit", 0, "run this unit only, and print its output")
 	f.StringVarP(&o.dir, "dir", "d", "", "folder for the results (default NAME-results; none with --unit)")
@@ -324,5 +325,5 @@ func (a *app) failedUnits(rows []results.Row, o runOptions) error {
 	if o.generated {
 		return &incompleteError{err}
 	}
-	return &incompleteError{jobs.WithHint(err, "gridctl run --unit %d %s", failed[0].Unit, fileArgument(o.job))}
+	return &incompleteError{jobs.WithHint(err, "gridctl run --unit %d %s", failed[0].Unit, fileArgument(o.job)+allowArguments(a.allow))}
 }

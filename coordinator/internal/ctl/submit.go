@@ -48,6 +48,7 @@ func newSubmitCommand(a *app) *cobra.Command {
 		},
 	}
 	fileFlag(cmd, &o.job)
+	a.allowFlag(cmd)
 	cmd.Flags().BoolVar(&o.results.wait, "wait", false, "follow the job and get its results")
 	cmd.Flags().BoolVar(&seal, sealFlag, true, "with --wait: seal the job when all its results are here")
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "show what would be submitted; submit nothing, and wait for nothing")

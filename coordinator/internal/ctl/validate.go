@@ -27,6 +27,7 @@ func newValidateCommand(a *app) *cobra.Command {
 		RunE:    func(cmd *cobra.Command, _ []string) error { return a.validate(cmd.Context(), job) },
 	}
 	fileFlag(cmd, &job)
+	a.allowFlag(cmd)
 	a.outputFlag(cmd)
 	return cmd
 }

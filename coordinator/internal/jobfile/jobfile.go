@@ -35,14 +35,15 @@ type File struct {
 	packages environment.Options
 }
 
-// Read checks a job.yaml and its programs, without reading its input files. stdin may be nil.
-func Read(stdin io.Reader, path string) (f *File, err error) {
+// Read checks a job.yaml and its programs, without reading its input files. stdin may be nil. Links in the job's folder may lead
+// into the folders in allow.
+func Read(stdin io.Reader, path string, allow ...string) (f *File, err error) {
 	f = &File{Support: map[string]executor.Support{}}
 	inspect := func(name string, wasm []byte) (err error) {
 		f.Support[name], err = executor.Inspect(wasm)
 		return err
 	}
-	options := manifest.Options{Check: inspect, ReadWorkbook: workbook.Read}
+	options := manifest.Options{Check: inspect, ReadWorkbook: workbook.Read, Allow: allow}
 	if path == Stdin && stdin != nil {
 		path = StdinName
 		f.Spec, err = options.Read(stdin, path, ".")

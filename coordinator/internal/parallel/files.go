@@ -102,7 +102,8 @@ func shouldSend(name string) (bool, error) {
 		return false, nil
 	}
 	return false, jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s cannot be sent: units see only paths that are relative to the current folder and below it", name),
-		"run gridctl in a folder that contains all files, and use relative paths")
+		"run gridctl in a folder that contains all files, and use relative paths; "+
+			"or link their folder here (ln -s DIR data; on Windows, mklink /J data DIR) and pass --allow DIR")
 }
 
 // expansions returns the distinct texts that a word has in the units, or none if there are too many.

@@ -1,0 +1,179 @@
+package manifest
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"idlegrid/jobs"
+	"idlegrid/jobs/yamlfile"
+)
+
+// maxLinks bounds the links in one path, which may form a cycle.
+const maxLinks = 40
+
+// allowedFolder is a folder from which a job may send files. Both paths are absolute.
+type allowedFolder struct {
+	named    string // as the submitter wrote it
+	resolved string // without symbolic links
+}
+
+func resolveFolder(dir string) (f allowedFolder, err error) {
+	if f.named, err = filepath.Abs(dir); err != nil {
+		return f, err
+	}
+	if f.resolved, err = filepath.EvalSymlinks(f.named); err != nil {
+		return f, err
+	}
+	info, err := os.Stat(f.resolved)
+	if err == nil && !info.IsDir() {
+		err = errors.New("it is not a folder")
+	}
+	return f, err
+}
+
+// resolveAllowed checks the folders of Options.Allow.
+func resolveAllowed(dirs []string) (allowed []allowedFolder, err error) {
+	for _, dir := range dirs {
+		if dir == "" { // An unset shell variable must not allow the current folder.
+			return nil, errors.New("cannot allow a folder with an empty name")
+		}
+		f, err := resolveFolder(dir)
+		if err != nil {
+			return nil, fmt.Errorf("cannot allow the folder %s: %s", dir, lastCause(err))
+		}
+		allowed = append(allowed, f)
+	}
+	return allowed, nil
+}
+
+// linkRoot is an os.Root of a job's folder whose links may also lead into the allowed folders. It accesses no other path, not even
+// to see whether it exists: on Windows, that would log in to any server that a link names.
+type linkRoot struct {
+	job     *os.Root
+	folders func() ([]allowedFolder, error) // the job's folder first
+}
+
+func openLinkRoot(dir string, allowed []allowedFolder) (*linkRoot, error) {
+	job, err := os.OpenRoot(dir)
+	if err != nil {
+		return nil, err
+	}
+	return &linkRoot{job: job, folders: sync.OnceValues(func() ([]allowedFolder, error) {
+		own, err := resolveFolder(dir)
+		return append([]allowedFolder{own}, allowed...), err
+	})}, nil
+}
+
+func (r *linkRoot) Close() error { return r.job.Close() }
+
+func (r *linkRoot) Open(name string) (*os.File, error) { return inRoot(r, name, (*os.Root).Open) }
+
+func (r *linkRoot) Stat(name string) (fs.FileInfo, error) { return inRoot(r, name, (*os.Root).Stat) }
+
+func (r *linkRoot) FS() fs.FS { return linkFS{r} }
+
+type linkFS struct{ *linkRoot }
+
+func (f linkFS) Open(name string) (fs.File, error) {
+	return inRoot(f.linkRoot, name, func(root *os.Root, name string) (fs.File, error) { return root.FS().Open(name) })
+}
+
+// inRoot applies an operation to a path in the folder to which its links lead. The operation always goes through an os.Root, so a
+// link that changes meanwhile cannot lead anywhere else.
+func inRoot[T any](r *linkRoot, name string, operation func(*os.Root, string) (T, error)) (T, error) {
+	result, err := operation(r.job, name)
+	if err == nil || !strings.HasSuffix(err.Error(), "path escapes from parent") { // Package os does not export this error.
+		return result, err
+	}
+	folders, err := r.folders()
+	if err != nil {
+		return result, err
+	}
+	dir, inside, err := followLinks(folders, name)
+	if err != nil {
+		return result, err
+	}
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return result, err
+	}
+	defer root.Close() // An open file outlives its root.
+	return operation(root, inside)
+}
+
+// followLinks returns the folder to which a path in folders[0] leads, and the path inside it. filepath.EvalSymlinks would access
+// other folders, and does not follow Windows junctions.
+func followLinks(folders []allowedFolder, name string) (dir, inside string, err error) {
+	current, elements, links := folders[0].resolved, strings.Split(name, "/"), 0
+	for i, element := range elements {
+		for pending := []string{element}; len(pending) > 0; {
+			current, pending = filepath.Join(current, pending[0]), pending[1:]
+			if k := slices.IndexFunc(folders, func(f allowedFolder) bool { return relativeTo(f.named, current) == "." }); k >= 0 {
+				current = folders[k].resolved
+			}
+			if dir, inside = innermost(folders, current); dir == "" || inside == "." {
+				continue
+			}
+			target, err := os.Readlink(current)
+			if err != nil {
+				continue // It is not a link. Any other error recurs when the file is opened.
+			}
+			if links++; links > maxLinks {
+				return "", "", errors.New("too many levels of links")
+			}
+			current = filepath.Dir(current)
+			if volume := filepath.VolumeName(target); filepath.IsAbs(target) {
+				current, target = volume+string(filepath.Separator), target[len(volume):]
+			}
+			pending = append(strings.Split(filepath.ToSlash(target), "/"), pending...)
+		}
+		if dir == "" {
+			return "", "", &outsideLinkError{link: strings.Join(elements[:i+1], "/"), target: current}
+		}
+	}
+	return dir, filepath.ToSlash(inside), nil
+}
+
+// innermost returns the deepest folder that contains a path, or "", and the path inside it.
+func innermost(folders []allowedFolder, path string) (dir, inside string) {
+	for _, f := range folders {
+		if relative := relativeTo(f.resolved, path); relative != "" && len(f.resolved) > len(dir) {
+			dir, inside = f.resolved, relative
+		}
+	}
+	return dir, inside
+}
+
+// relativeTo returns a path relative to dir, or "" if it is outside.
+func relativeTo(dir, path string) string {
+	if relative, err := filepath.Rel(dir, path); err == nil && filepath.IsLocal(relative) {
+		return relative
+	}
+	return ""
+}
+
+// mayBeLink reports whether an entry is a symbolic link or, like a Windows junction, irregular.
+func mayBeLink(e fs.DirEntry) bool { return e.Type()&(fs.ModeSymlink|fs.ModeIrregular) != 0 }
+
+// outsideLinkError is a link that leads neither into the job's folder nor into an allowed one.
+type outsideLinkError struct{ link, target string }
+
+func (e *outsideLinkError) Error() string {
+	return fmt.Sprintf("needs the link %s, which leaves the job's folder", yamlfile.Clip(e.link))
+}
+
+func (e *outsideLinkError) fault() error {
+	return jobs.WithHint(jobs.Errorf(jobs.Invalid, "%w", e),
+		"to send files from there, pass --allow with a folder that is or contains %s", yamlfile.OneLine(e.target))
+}
+
+func isOutsideLink(err error) bool {
+	_, ok := errors.AsType[*outsideLinkError](err)
+	return ok
+}
