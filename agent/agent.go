@@ -37,7 +37,7 @@ import (
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
-// ScratchFolder is the folder in the state folder that has checkpoints on their way.
+// ScratchFolder is the folder in the state folder that has checkpoints on their way, and the packed inputs of running units.
 const ScratchFolder = "checkpoints"
 
 // lostDial bounds the dial that decides whether a lessee that left gossip still lives.

@@ -114,7 +114,7 @@ func (r *reader) find(ctx context.Context, job records.Job, failed []uint64) (fi
 	f := finding{at: time.Now(), of: sum, inputs: last.inputs}
 	if f.inputs == nil {
 		read := func(b jobs.Blob) ([]byte, error) { return r.read(ctx, job.ID, b, maxPack) }
-		switch contents, err := plan.List(job.Manifest, read); {
+		switch contents, err := plan.ListFiles(job.Manifest, read); {
 		case jobs.KindOf(err) == jobs.Invalid:
 			return finding{}, err
 		case err != nil:

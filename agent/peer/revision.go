@@ -11,7 +11,10 @@ import (
 
 // Revision counts the compatible additions to protocol Version. Peers of all revisions share a pool; the first release has
 // revision 0.
-const Revision = 1
+const Revision = 2
+
+// RevisionRanges is the first revision whose peers serve ranges of blobs, and admit and run jobs with packed inputs.
+const RevisionRanges = 2
 
 // RevisionControl is the first revision whose stewards hold jobs, and whose agents explain why a job waits.
 const RevisionControl = 1

@@ -123,6 +123,15 @@ func (j *Job) loadNative(ctx context.Context, command string) error {
 // Unit fetches the files of one unit and describes it for the executor. If the job lacks one of them, the error is an
 // *executor.UnusableError.
 func (j *Job) Unit(ctx context.Context, n uint64) (*executor.Unit, error) {
+	return j.UnitFrom(ctx, n, nil)
+}
+
+// UnitFrom is Unit, but gets the unit's own files from wrap(fetch) unless wrap is nil. fetch is the function that Load was given.
+func (j *Job) UnitFrom(ctx context.Context, n uint64, wrap func(fetch Fetch) Fetch) (*executor.Unit, error) {
+	fetch := j.fetch
+	if wrap != nil {
+		fetch = wrap(fetch)
+	}
 	planned, err := j.Plan.Unit(n)
 	if err != nil {
 		return nil, unusable(err)
@@ -131,10 +140,10 @@ func (j *Job) Unit(ctx context.Context, n uint64) (*executor.Unit, error) {
 	u := &executor.Unit{
 		Args: planned.Args, Env: planned.Env, Seed: planned.Seed, Timeout: m.Timeout, Succeeded: m.Succeeded, StdinDigest: planned.Stdin.Blob.Digest,
 	}
-	if u.Inputs, err = j.fetch.files(ctx, planned.Inputs); err != nil {
+	if u.Inputs, err = fetch.files(ctx, planned.Inputs); err != nil {
 		return nil, err
 	}
-	if u.Stdin, err = j.fetch.named(ctx, "stdin", planned.Stdin.Blob); err != nil {
+	if u.Stdin, err = fetch.named(ctx, "stdin", planned.Stdin.Blob); err != nil {
 		return nil, err
 	}
 	return u, nil

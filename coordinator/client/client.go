@@ -88,6 +88,9 @@ func (c *Client) Submit(ctx context.Context, path string) (*Job, error) {
 		return nil, err
 	}
 	build, err := file.Spec.Build(c.grid.ID(), created)
+	if err == nil {
+		build, err = c.grid.Packed(build)
+	}
 	if err != nil {
 		return nil, err
 	}

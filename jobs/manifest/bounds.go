@@ -59,8 +59,13 @@ const (
 	MaxKeep = 30 * 24 * time.Hour
 	// MaxProgram bounds a program, in bytes: it is checked and compiled in memory.
 	MaxProgram = 128 << 20
-	// MaxFile bounds each file of a job, in bytes: no peer takes a larger blob.
+	// MaxFile bounds each blob of a job, in bytes: no peer takes a larger one. Larger inputs are split.
 	MaxFile = 1 << 30
+	// MaxSplitFile bounds each input of a job, in bytes.
+	MaxSplitFile = 8 << 30
+	// MaxFiles bounds the inputs of a job, and MaxSharedFiles those among them that all units see.
+	MaxFiles       = 1_000_000
+	MaxSharedFiles = 100_000
 	// MaxBlob bounds every other blob, in bytes. It keeps sums of sizes far from overflow; what a grid
 	// really takes is for its admission to say.
 	MaxBlob = 1 << 40

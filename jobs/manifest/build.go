@@ -2,6 +2,7 @@ package manifest
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"hash"
@@ -20,10 +21,12 @@ type Build struct {
 	Manifest *Manifest
 	// Payload is the manifest's canonical bytes: what is signed.
 	Payload []byte
-	// Inputs is the content of the blob Manifest.Inputs, sorted by path.
+	// Inputs is the content of the blob Manifest.Inputs or, if the job has one, of its Index; sorted by path.
 	Inputs []Input
 	// Files are all blobs of the job, each once, the inputs too.
 	Files []File
+	// Packed are the inputs that travel as ranges of other blobs, and are therefore not in Files.
+	Packed []File
 }
 
 // ID returns the job's ID.
@@ -35,11 +38,13 @@ type File struct {
 	// Path is the local file, "" for what was made here. To read it, use Open, which notices changes.
 	Path string
 
-	dir      string // the job's folder, and
-	name     string // the file in it
-	allowed  []allowedFolder
-	modified time.Time
-	data     []byte // of what was made here
+	dir              string // the job's folder, and
+	name             string // the file in it
+	allowed          []allowedFolder
+	modified         time.Time
+	data             []byte // of what was made here
+	members          []File // of a pack: its bytes are theirs
+	offset, fileSize int64  // of a part of a split file; otherwise fileSize is 0
 }
 
 // ReadBlob returns the bytes of one of the job's blobs.
@@ -72,11 +77,52 @@ func (s *Spec) Build(submitter jobs.KeyID, now time.Time) (*Build, error) {
 	if err := b.files(); err != nil {
 		return nil, err
 	}
+	return b.finish(false)
+}
+
+// finish lists the inputs and encodes the manifest. It packs the inputs if that is wanted, or if a plain list cannot hold them.
+func (b *builder) finish(pack bool) (_ *Build, err error) {
+	m, inputs := b.build.Manifest, b.build.Inputs
+	slices.SortFunc(inputs, func(x, y Input) int { return strings.Compare(x.Path, y.Path) })
+	if pack || needsPacking(inputs) {
+		if inputs, err = b.pack(); err != nil {
+			return nil, err
+		}
+	}
+	if len(inputs) > 0 {
+		list, err := EncodeInputs(inputs)
+		if err != nil {
+			return nil, err
+		}
+		m.Inputs = b.generated(list)
+	}
 	m.nameFeatures(b.build.Inputs)
 	if b.build.Payload, err = m.Encode(); err != nil {
 		return nil, err
 	}
 	return b.build, nil
+}
+
+// derive starts a build of the same job with these inputs. It takes their files from b, unpacked.
+func (b *Build) derive(inputs []Input) *builder {
+	m := *b.Manifest
+	m.Inputs, m.Features = jobs.Blob{}, slices.DeleteFunc(slices.Clone(m.Features), func(name string) bool { return name == featurePacked })
+	derived := &builder{build: &Build{Manifest: &m, Inputs: inputs}, seen: map[jobs.Digest]bool{}}
+	named := make(map[jobs.Blob]bool, len(inputs))
+	for _, blob := range m.Blobs() {
+		named[blob] = true
+	}
+	for _, in := range inputs {
+		named[in.Blob] = true
+	}
+	for _, files := range [][]File{b.Packed, b.Files} {
+		for _, f := range files {
+			if named[f.Blob] {
+				derived.add(f)
+			}
+		}
+	}
+	return derived
 }
 
 type builder struct {
@@ -124,24 +170,11 @@ func (b *builder) inputs() error {
 		}
 		b.addTable(table)
 	}
-	if err := b.packages(); err != nil || len(b.build.Inputs) == 0 {
-		return err
-	}
-	return b.listInputs()
+	return b.packages()
 }
 
 func (b *builder) addTable(encoded []byte) {
 	b.build.Inputs = append(b.build.Inputs, Input{Path: ".grid/units", Blob: b.generated(encoded), Role: RoleTable})
-}
-
-func (b *builder) listInputs() error {
-	slices.SortFunc(b.build.Inputs, func(x, y Input) int { return strings.Compare(x.Path, y.Path) })
-	list, err := EncodeInputs(b.build.Inputs)
-	if err != nil {
-		return err
-	}
-	b.build.Manifest.Inputs = b.generated(list)
-	return nil
 }
 
 func (b *builder) packages() error {
@@ -216,9 +249,21 @@ func (b *builder) add(f File) {
 // Open returns the blob's bytes. When they are no longer those that were hashed, reading ends in an error
 // of kind jobs.Invalid instead of io.EOF; never trust what was read before io.EOF.
 func (f File) Open() (io.ReadCloser, error) {
+	if f.members != nil {
+		return &chainReader{files: f.members, open: File.Open}, nil
+	}
 	if f.name == "" {
 		return io.NopCloser(bytes.NewReader(f.data)), nil
 	}
+	r, err := f.openUnverified()
+	if err != nil {
+		return nil, err
+	}
+	return &verifier{ReadCloser: r, file: f, hash: sha256.New()}, nil
+}
+
+// openUnverified opens a file of the submitter, or a part of one.
+func (f File) openUnverified() (io.ReadCloser, error) {
 	dir, err := openFolder(f.dir, f.allowed)
 	if err != nil {
 		return nil, err
@@ -228,7 +273,13 @@ func (f File) Open() (io.ReadCloser, error) {
 	if err != nil {
 		return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s: %w", f.Path, err), "%s", jobs.HintOf(err))
 	}
-	return &verifier{ReadCloser: r, file: f, hash: sha256.New()}, nil
+	if f.fileSize == 0 {
+		return r, nil
+	}
+	return struct {
+		io.Reader
+		io.Closer
+	}{io.NewSectionReader(r, f.offset, f.Blob.Size), r}, nil
 }
 
 // Unchanged returns an error, of kind jobs.Invalid, if the file was written to since it was hashed, as far as its size and time
@@ -238,7 +289,7 @@ func (f File) Unchanged() error {
 		return nil
 	}
 	info, err := os.Stat(f.Path)
-	if err != nil || info.Size() != f.Blob.Size || !info.ModTime().Equal(f.modified) {
+	if err != nil || info.Size() != cmp.Or(f.fileSize, f.Blob.Size) || !info.ModTime().Equal(f.modified) {
 		return changed(f.Path)
 	}
 	return nil

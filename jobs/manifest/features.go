@@ -18,6 +18,7 @@ const (
 	featureImports         = "imports"
 	featureReuse           = "reuse"  // a unit's seed derives from its own command and files
 	featureSubset          = "subset" // see Table.Subset
+	featurePacked          = "packed" // see Index
 )
 
 // RequireRedirection keeps the job from older agents, on which a WebAssembly program cannot redirect its standard streams.
@@ -40,6 +41,7 @@ func (m *Manifest) knownFeatures(inputs []Input) map[string]bool {
 		featureImports:         slices.ContainsFunc(inputs, func(in Input) bool { return in.Imported }),
 		featureReuse:           m.Reuses(),
 		featureSubset:          m.IsSubset(),
+		featurePacked:          m.IsPacked(),
 	}
 }
 

@@ -103,15 +103,17 @@ func (d *folder) stat(name string) (fs.FileInfo, error) {
 	case !info.Mode().IsRegular():
 		return nil, fault("is no regular file", "")
 	}
-	return info, CheckFile(info.Size())
+	return info, checkSize(info.Size(), MaxSplitFile)
 }
 
 // CheckFile refuses a file that is too large for the peers; its error reads as the rest of a sentence about the file.
-func CheckFile(size int64) error {
-	if size <= MaxFile {
+func CheckFile(size int64) error { return checkSize(size, MaxFile) }
+
+func checkSize(size, limit int64) error {
+	if size <= limit {
 		return nil
 	}
-	return fault(fmt.Sprintf("has %d MiB, at most %d are allowed", (size+1<<20-1)>>20, MaxFile>>20), "split it into several input files")
+	return fault(fmt.Sprintf("has %d MiB, at most %d are allowed", (size+1<<20-1)>>20, limit>>20), "split it into several input files")
 }
 
 // open opens a regular file.

@@ -28,7 +28,7 @@ type globResult struct {
 	emptyFolders []string // below a final **
 }
 
-// glob returns the files that match, at most a little over MaxInputs. * and ? stay within a folder, and ** is any number of
+// glob returns the files that match, at most a little over MaxFiles. * and ? stay within a folder, and ** is any number of
 // folders. As in a shell, names that start with a dot need a pattern that does.
 func (d *folder) glob(pattern string) (*globResult, error) {
 	segments := strings.Split(pattern, "/")
@@ -60,7 +60,7 @@ type globber struct {
 
 // expand matches the entries of dir against the remaining segments of a pattern.
 func (g *globber) expand(dir string, segments []string) error {
-	if len(g.found) > MaxInputs {
+	if len(g.found) > MaxFiles {
 		return nil
 	}
 	if segments[0] == "**" && len(segments) > 1 {

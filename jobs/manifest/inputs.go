@@ -16,7 +16,7 @@ import (
 
 // The bounds of a list of inputs.
 const (
-	// MaxInputs bounds the files that a unit sees at /in.
+	// MaxInputs bounds the entries of the list. A job with more files has an Index.
 	MaxInputs = 16384
 	// MaxInputList bounds the encoded list, in bytes.
 	MaxInputList = 4 << 20
@@ -33,7 +33,8 @@ const (
 	RolePerUnit = Role(gridv1.InputRole_INPUT_ROLE_PER_UNIT) // seen by the units that the Table assigns it to
 	RoleTable   = Role(gridv1.InputRole_INPUT_ROLE_TABLE)    // an encoded Table
 	RolePackage = Role(gridv1.InputRole_INPUT_ROLE_PACKAGE)  // a package below PackageFolder
-
+	RoleIndex   = Role(gridv1.InputRole_INPUT_ROLE_INDEX)    // an encoded Index
+	RoleData    = Role(gridv1.InputRole_INPUT_ROLE_DATA)     // a blob that holds files of the Index
 )
 
 // PackageFolder returns the prefix of the paths of a platform's packages. They sort in link order.
@@ -62,9 +63,7 @@ func EncodeInputs(inputs []Input) ([]byte, error) {
 	}
 	var p gridv1.InputList
 	for _, in := range sorted {
-		p.Inputs = append(p.Inputs, &gridv1.Input{
-			Path: in.Path, Blob: blobToProto(in.Blob), Role: gridv1.InputRole(in.Role), Executable: in.Executable, Imported: in.Imported,
-		})
+		p.Inputs = append(p.Inputs, in.toProto())
 	}
 	b, err := marshal(&p)
 	if err != nil {
@@ -93,9 +92,9 @@ func DecodeInputs(b []byte) ([]Input, error) {
 	}
 	var inputs []Input
 	for _, in := range p.GetInputs() {
-		next := Input{Path: in.GetPath(), Role: Role(in.GetRole()), Executable: in.GetExecutable(), Imported: in.GetImported()}
-		if err := blobFromProto(&next.Blob, in.GetBlob()); err != nil {
-			return nil, jobs.Errorf(jobs.Invalid, "input %q: %w", yamlfile.Clip(in.GetPath()), err)
+		next, err := inputFromProto(in)
+		if err != nil {
+			return nil, err
 		}
 		inputs = append(inputs, next)
 	}
@@ -105,11 +104,27 @@ func DecodeInputs(b []byte) ([]Input, error) {
 	return inputs, nil
 }
 
+func (in Input) toProto() *gridv1.Input {
+	return &gridv1.Input{Path: in.Path, Blob: blobToProto(in.Blob), Role: gridv1.InputRole(in.Role), Executable: in.Executable, Imported: in.Imported}
+}
+
+func inputFromProto(p *gridv1.Input) (Input, error) {
+	in := Input{Path: p.GetPath(), Role: Role(p.GetRole()), Executable: p.GetExecutable(), Imported: p.GetImported()}
+	if err := blobFromProto(&in.Blob, p.GetBlob()); err != nil {
+		return in, jobs.Errorf(jobs.Invalid, "input %q: %w", yamlfile.Clip(in.Path), err)
+	}
+	return in, nil
+}
+
 func checkInputs(sorted []Input) error {
 	if len(sorted) > MaxInputs {
 		return tooManyInputs(len(sorted))
 	}
-	files := make(map[string]bool, len(sorted))
+	return checkEntries(sorted)
+}
+
+func checkEntries(sorted []Input) error {
+	var prefixes []string // the earlier paths that the current one starts with
 	for i, in := range sorted {
 		switch {
 		case !validPath(in.Path):
@@ -119,14 +134,13 @@ func checkInputs(sorted []Input) error {
 		case !validBlob(in.Blob, MaxBlob):
 			return jobs.Errorf(jobs.Invalid, "input %q: blob missing or too large", yamlfile.Clip(in.Path))
 		}
-		files[in.Path] = true
-		for at, c := range in.Path {
-			// A folder sorts before what is in it, so it is in files by now.
-			if c == '/' && files[in.Path[:at]] {
-				return jobs.Errorf(jobs.Invalid, "input %q: %q is a file and a folder",
-					yamlfile.Clip(in.Path), yamlfile.Clip(in.Path[:at]))
+		prefixes = slices.DeleteFunc(prefixes, func(p string) bool { return !strings.HasPrefix(in.Path, p) })
+		for _, p := range prefixes {
+			if in.Path[len(p)] == '/' {
+				return jobs.Errorf(jobs.Invalid, "input %q: %q is a file and a folder", yamlfile.Clip(in.Path), yamlfile.Clip(p))
 			}
 		}
+		prefixes = append(prefixes, in.Path)
 	}
 	return nil
 }

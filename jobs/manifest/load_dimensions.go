@@ -43,6 +43,12 @@ func (l *loader) fillTable(f yamlfile.Field, dimensions []dimension, hasParamete
 	l.addPathParts(dimensions)
 	columns, units := slices.Concat(dimensions...), countUnits(dimensions)
 	l.checkColumnNames(f, columns)
+	paths := 0
+	for _, c := range columns {
+		if l.origins[c.Name].isPath {
+			paths = max(paths, len(c.Values))
+		}
+	}
 	switch {
 	case units > maxTableUnits:
 		l.Wrong(f, fmt.Sprintf("gives more than %d units, which is the limit", maxTableUnits), "let each unit do more of the work")
@@ -50,8 +56,8 @@ func (l *loader) fillTable(f yamlfile.Field, dimensions []dimension, hasParamete
 		l.table.Columns, l.table.Product = columns, hasParameters || len(dimensions) > 1
 	case len(dimensions) == 1:
 		l.table.Columns = columns
-	case rowBytes(dimensions, units) > MaxTable:
-		l.Wrong(f, fmt.Sprintf("gives %d units whose values take more than the limit of %d MiB", units, MaxTable>>20),
+	case rowBytes(dimensions, units) > uint64(tableLimit(paths)):
+		l.Wrong(f, fmt.Sprintf("gives %d units whose values take more than the limit of %d MiB", units, tableLimit(paths)>>20),
 			"split the job, or remove columns and placeholders such as ${file.stem}: their values are stored for every unit")
 	default:
 		l.table.Columns = asRows(dimensions, units)

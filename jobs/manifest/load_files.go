@@ -92,6 +92,8 @@ func (l *loader) stdin(f yamlfile.Field) string {
 	}
 	if err := l.checkFile(name); err != nil {
 		l.fault(f, name, err)
+	} else if err := CheckFile(l.spec.sizes[name]); err != nil {
+		l.fault(f, name, jobs.WithHint(err, "list it in inputs, and let the command read it"))
 	}
 	return name
 }
@@ -126,10 +128,15 @@ func (l *loader) inputs(f yamlfile.Field) {
 }
 
 func (l *loader) withinFileLimit(f yamlfile.Field) bool {
-	if len(l.shared)+len(l.perUnit) <= MaxInputs {
+	switch {
+	case len(l.shared) > MaxSharedFiles:
+		l.Wrong(f, fmt.Sprintf("gives every unit more than %d files, which is the limit", MaxSharedFiles),
+			"give each unit only its own files, with units: {files: …} or {folders: …}")
+	case len(l.shared)+len(l.perUnit) > MaxFiles:
+		l.Wrong(f, fmt.Sprintf("makes more than %d files, which is the limit", MaxFiles), "split the job, or put them into fewer files")
+	default:
 		return true
 	}
-	l.Wrong(f, fmt.Sprintf("makes more than %d files, which is the limit", MaxInputs), "put them into fewer files")
 	return false
 }
 
@@ -158,7 +165,7 @@ func (l *loader) listFiles(units yamlfile.Field) {
 	}
 	if len(l.table.Columns) > 0 || len(l.paths) > 0 {
 		s.Table = l.table
-		if _, err := s.Table.Encode(); err != nil {
+		if _, err := s.Table.encode(tableLimit(len(s.UnitInputs))); err != nil {
 			l.Wrong(units, err.Error(), "move large values into input files, or split the job")
 		}
 	}

@@ -223,9 +223,11 @@ func TestLoadBundle(t *testing.T) {
 // TestLoadProblems has a line for every way in which one field can be wrong. A line of YAML replaces the
 // field of the minimal job, so that nothing else is wrong.
 func TestLoadProblems(t *testing.T) {
-	dir := folder(t, map[string]string{"large.bin": ""})
-	if err := os.Truncate(filepath.Join(dir, "large.bin"), manifest.MaxFile+1); err != nil { // it has a hole and no bytes
-		t.Fatal(err)
+	dir := folder(t, map[string]string{"large.bin": "", "huge.bin": ""})
+	for name, limit := range map[string]int64{"large.bin": manifest.MaxFile, "huge.bin": manifest.MaxSplitFile} {
+		if err := os.Truncate(filepath.Join(dir, name), limit+1); err != nil { // it has a hole and no bytes
+			t.Fatal(err)
+		}
 	}
 	big := strings.Repeat("x", 9000)
 	tests := []struct{ yaml, want string }{
@@ -265,8 +267,8 @@ func TestLoadProblems(t *testing.T) {
 		{"env: [A=b]", "4:6: env: is a list, expected a map of key: value"},
 		{"env: {'A=': b}", "4:13: env.A=: is no name of a variable, expected text without = and NUL"},
 		{"stdin: no.txt", `4:8: stdin: "no.txt" does not exist // paths are relative to the folder of job.yaml`},
-		{"stdin: large.bin", `4:8: stdin: "large.bin" has 1025 MiB, at most 1024 are allowed // split it into several input files`},
-		{"inputs: ['*.bin']", `4:10: inputs[0]: "large.bin" has 1025 MiB, at most 1024 are allowed // split it into several input files`},
+		{"stdin: large.bin", `4:8: stdin: "large.bin" has 1025 MiB, at most 1024 are allowed // list it in inputs, and let the command read it`},
+		{"inputs: ['*.bin']", `4:10: inputs[0]: "huge.bin" has 8193 MiB, at most 8192 are allowed // split it into several input files`},
 		{"inputs: [data/*.png]", `4:10: inputs[0]: "data/*.png" matches no file // the folder has, for example, data/a.csv`},
 		{"inputs: ['d*']", `4:10: inputs[0]: "d*" matches no file // data is a folder: * does not look into folders, ** does`},
 		{"inputs: [no.csv]", `4:10: inputs[0]: "no.csv" does not exist // paths are relative to the folder of job.yaml`},
@@ -534,24 +536,6 @@ func TestLoadIsBounded(t *testing.T) {
 		if !strings.Contains(got, want) || len(got) > 200 {
 			t.Errorf("%.20q: got %.300s, want %s", yaml, got, want)
 		}
-	}
-}
-
-// TestLoadTakesManyInputs stands on both sides of the limit, within what the YAML bounds allow.
-func TestLoadTakesManyInputs(t *testing.T) {
-	dir := folder(t, nil)
-	for i := range manifest.MaxInputs {
-		if err := os.Link(filepath.Join(dir, "in.txt"), filepath.Join(dir, "data", fmt.Sprintf("%05d.n", i))); err != nil {
-			t.Skip("no hard links here: ", err)
-		}
-	}
-	spec, err := load(t, dir, minimal+"inputs: [data/*.n]")
-	if err != nil || len(spec.Inputs) != manifest.MaxInputs {
-		t.Fatal(err)
-	}
-	want := "4:20: inputs[1]: makes more than 16384 files, which is the limit // put them into fewer files"
-	if got := problemsOf(t, dir, minimal+"inputs: [data/*.n, in.txt]"); got != want {
-		t.Errorf("got %s", got)
 	}
 }
 

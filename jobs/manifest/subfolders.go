@@ -33,7 +33,7 @@ func (d *folder) globFolders(pattern string) (folders, results []string, err err
 					folders = append(folders, name)
 				}
 			}
-			if len(folders) > MaxInputs {
+			if len(folders) > MaxFiles {
 				return nil, nil, fault("matches more folders than a job may have files", "split the job")
 			}
 		}

@@ -18,7 +18,7 @@ func (m *Manifest) IsSubset() bool { return slices.Contains(m.Features, featureS
 // Subset returns a job that runs some units of b, which must reuse results. units are in ascending order. Of the per-unit inputs
 // it keeps only those whose paths are in needed.
 func (b *Build) Subset(units []uint64, needed map[string]bool) (*Build, error) {
-	m := *b.Manifest
+	m := b.Manifest
 	if !m.Reuses() || m.IsSubset() || len(units) == 0 || units[len(units)-1] >= m.Units {
 		return nil, jobs.Errorf(jobs.Invalid, "job %s: a subset needs reuse, and at least one of the job's units", m.Name)
 	}
@@ -31,21 +31,14 @@ func (b *Build) Subset(units []uint64, needed map[string]bool) (*Build, error) {
 	if err != nil {
 		return nil, err
 	}
-	m.Bundle = uint32(ceilDiv(uint64(m.Bundle)*uint64(len(units)), m.Units))
-	m.Units, m.Features = uint64(len(units)), append(slices.Clone(m.Features), featureSubset)
-
-	subset := builder{build: &Build{Manifest: &m}, seen: map[jobs.Digest]bool{}}
-	subset.build.Inputs = slices.DeleteFunc(slices.Clone(b.Inputs), func(in Input) bool {
+	subset := b.derive(slices.DeleteFunc(slices.Clone(b.Inputs), func(in Input) bool {
 		return in.Role == RoleTable || in.Role == RolePerUnit && !needed[in.Path]
-	})
+	}))
 	subset.addTable(encoded)
-	if err := subset.listInputs(); err != nil {
-		return nil, err
-	}
-	subset.addFilesFrom(b)
-	m.nameFeatures(subset.build.Inputs)
-	subset.build.Payload, err = m.Encode()
-	return subset.build, err
+	changed := subset.build.Manifest
+	changed.Bundle = uint32(ceilDiv(uint64(m.Bundle)*uint64(len(units)), m.Units))
+	changed.Units, changed.Features = uint64(len(units)), append(changed.Features, featureSubset)
+	return subset.finish(false)
 }
 
 // table returns a copy of the job's unit table, or an empty one.
@@ -59,22 +52,6 @@ func (b *Build) table() (*Table, error) {
 		return nil, err
 	}
 	return DecodeTable(data)
-}
-
-// addFilesFrom adds those files of another build that this one names.
-func (b *builder) addFilesFrom(other *Build) {
-	named := map[jobs.Blob]bool{}
-	for _, blob := range b.build.Manifest.Blobs() {
-		named[blob] = true
-	}
-	for _, in := range b.build.Inputs {
-		named[in.Blob] = true
-	}
-	for _, f := range other.Files {
-		if named[f.Blob] {
-			b.add(f)
-		}
-	}
 }
 
 // skipsOf encodes ascending numbers as the gaps between them, most of which take one byte.

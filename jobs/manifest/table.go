@@ -16,8 +16,10 @@ import (
 
 // The bounds of a Table. Every agent that works on a job holds its table in memory.
 const (
-	// MaxTable bounds an encoded Table, and the file that it is read from, in bytes.
+	// MaxTable bounds the file that a Table is read from, in bytes, and the encoded Table of a job whose inputs are not packed.
 	MaxTable = 16 << 20
+	// MaxPackedTable bounds every encoded Table, in bytes. It has room for the paths of MaxFiles files.
+	MaxPackedTable = 96 << 20
 	// MaxColumns bounds the parameters of a job.
 	MaxColumns = 256
 	// MaxValue bounds one value, in bytes: values travel in command lines and environment variables.
@@ -131,7 +133,9 @@ func (t *Table) Check(m *Manifest) error {
 }
 
 // Encode returns the table's canonical bytes. It refuses a table that DecodeTable would refuse.
-func (t *Table) Encode() ([]byte, error) {
+func (t *Table) Encode() ([]byte, error) { return t.encode(MaxPackedTable) }
+
+func (t *Table) encode(limit int) ([]byte, error) {
 	if err := t.check(); err != nil {
 		return nil, err
 	}
@@ -142,7 +146,7 @@ func (t *Table) Encode() ([]byte, error) {
 	for _, name := range slices.Sorted(maps.Keys(t.Groups)) {
 		p.Groups = append(p.Groups, &gridv1.FileGroup{Name: name, Paths: t.Groups[name]})
 	}
-	if err := checkTableSize(proto.Size(p)); err != nil {
+	if err := checkTableSize(proto.Size(p), limit); err != nil {
 		return nil, err
 	}
 	return marshal(p)
@@ -150,7 +154,7 @@ func (t *Table) Encode() ([]byte, error) {
 
 // DecodeTable reads a table and checks its bounds.
 func DecodeTable(b []byte) (*Table, error) {
-	if err := checkTableSize(len(b)); err != nil {
+	if err := checkTableSize(len(b), MaxPackedTable); err != nil {
 		return nil, err
 	}
 	var p gridv1.UnitTable
@@ -171,9 +175,17 @@ func DecodeTable(b []byte) (*Table, error) {
 	return t, nil
 }
 
-func checkTableSize(size int) error {
-	if size > MaxTable {
-		return jobs.Errorf(jobs.Invalid, "the units' values take more than the limit of %d MiB", MaxTable>>20)
+// tableLimit returns the bytes that the table of a job with so many files may take.
+func tableLimit(files int) int {
+	if files > MaxInputs {
+		return MaxPackedTable
+	}
+	return MaxTable
+}
+
+func checkTableSize(size, limit int) error {
+	if size > limit {
+		return jobs.Errorf(jobs.Invalid, "the units' values take more than the limit of %d MiB", limit>>20)
 	}
 	return nil
 }

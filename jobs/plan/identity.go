@@ -15,7 +15,7 @@ import (
 // In a job that reuses results it covers only what all units share, including imported modules. Unit.Key adds the rest.
 func (c *Contents) identity() (jobs.Digest, error) {
 	m := *c.Manifest
-	named := slices.DeleteFunc(slices.Clone(c.Inputs), func(in manifest.Input) bool {
+	ignored := func(in manifest.Input) bool {
 		switch in.Role {
 		case manifest.RolePackage:
 			return len(m.Platforms) > 1 && strings.HasPrefix(in.Path, manifest.PackageFolder(manifest.WindowsPlatform))
@@ -24,23 +24,18 @@ func (c *Contents) identity() (jobs.Digest, error) {
 		default:
 			return m.Reuses()
 		}
-	})
+	}
 	if m.Reuses() {
 		m.Args, m.Env = nil, nil
 		if m.IsNative() { // Its program is the command line with placeholders.
 			m.Program = jobs.Blob{Digest: jobs.DigestOf(nil)}
 		}
 	}
-	switch len(named) {
-	case len(c.Inputs):
-	case 0:
-		m.Inputs = jobs.Blob{}
-	default:
-		list, err := manifest.EncodeInputs(named)
-		if err != nil {
+	if m.IsPacked() || slices.ContainsFunc(c.Inputs, ignored) {
+		var err error
+		if m.Inputs, err = manifest.ListIdentity(c.Inputs, ignored); err != nil {
 			return jobs.Digest{}, err
 		}
-		m.Inputs = jobs.Blob{Digest: jobs.DigestOf(list), Size: int64(len(list))}
 	}
 	id, err := m.Identity()
 	if m.Reuses() { // A program may behave differently with them, so they must change its key.

@@ -18,9 +18,12 @@ type ReadBlob func(jobs.Blob) ([]byte, error)
 type Contents struct {
 	Manifest *manifest.Manifest
 	Inputs   []manifest.Input // in every role, sorted by path
+
+	stored []manifest.Input // the input list, which differs from Inputs if they come from index
+	index  *manifest.Index  // nil: every input is a blob
 }
 
-// List reads a job's input list. It wraps the errors of read; a malformed list is an error of kind jobs.Invalid.
+// List reads a job's input list, which for a job with packed inputs names blobs rather than files. It wraps the errors of read; a malformed list is an error of kind jobs.Invalid.
 func List(m *manifest.Manifest, read ReadBlob) (*Contents, error) {
 	c := &Contents{Manifest: m}
 	if m.Inputs.IsZero() {
@@ -33,13 +36,47 @@ func List(m *manifest.Manifest, read ReadBlob) (*Contents, error) {
 	if c.Inputs, err = manifest.DecodeInputs(data); err != nil {
 		return nil, err
 	}
+	c.stored = c.Inputs
 	return c, nil
+}
+
+// ListFiles is List, but gives the job's files even if they are packed.
+func ListFiles(m *manifest.Manifest, read ReadBlob) (*Contents, error) {
+	c, err := List(m, read)
+	if err != nil || !m.IsPacked() {
+		return c, err
+	}
+	found := c.withRole(manifest.RoleIndex, "")
+	if len(found) != 1 || found[0].Blob.Size > manifest.MaxIndex {
+		return nil, jobs.Errorf(jobs.Invalid, "expected one index of at most %d MiB", manifest.MaxIndex>>20)
+	}
+	data, err := read(found[0].Blob)
+	if err != nil {
+		return nil, fmt.Errorf("index of inputs: %w", err)
+	}
+	if c.index, err = manifest.DecodeIndex(data, c.stored); err != nil {
+		return nil, err
+	}
+	c.Inputs = c.index.Inputs
+	return c, nil
+}
+
+// Ranges returns where the bytes of a packed or split input are. It returns nil for a blob that is stored as it is.
+func (c *Contents) Ranges(file jobs.Blob) []manifest.Range {
+	if c.index == nil {
+		return nil
+	}
+	return c.index.Ranges(file)
 }
 
 // AllBlobs returns every blob of the job once, those that the manifest itself names first.
 func (c *Contents) AllBlobs() []jobs.Blob {
 	all := c.Manifest.Blobs()
-	for _, in := range c.Inputs {
+	listed := c.Inputs
+	if c.index != nil {
+		listed = c.stored
+	}
+	for _, in := range listed {
 		all = append(all, in.Blob)
 	}
 	seen := make(map[jobs.Blob]bool, len(all))
@@ -72,16 +109,28 @@ type Plan struct {
 	*Contents
 	Identity jobs.Digest // see manifest.Manifest.Identity
 
-	table *manifest.Table
+	table  *manifest.Table
+	shared map[jobs.Blob]bool
 }
+
+// IsShared reports whether every unit needs a blob.
+func (p *Plan) IsShared(b jobs.Blob) bool { return p.shared[b] }
 
 // Open reads a job's input list and unit table. It wraps the errors of read.
 func Open(m *manifest.Manifest, read ReadBlob) (*Plan, error) {
-	contents, err := List(m, read)
+	contents, err := ListFiles(m, read)
 	if err != nil {
 		return nil, err
 	}
-	p := &Plan{Contents: contents, table: &manifest.Table{}}
+	p := &Plan{Contents: contents, table: &manifest.Table{}, shared: map[jobs.Blob]bool{}}
+	for _, b := range m.Blobs() {
+		p.shared[b] = true
+	}
+	for _, in := range p.Inputs {
+		if in.Role != manifest.RolePerUnit {
+			p.shared[in.Blob] = true
+		}
+	}
 	if p.Identity, err = contents.identity(); err != nil {
 		return nil, err
 	}
@@ -105,8 +154,8 @@ func (p *Plan) readTable(read ReadBlob) error {
 	if len(found) == 0 {
 		return nil
 	}
-	if len(found) > 1 || found[0].Blob.Size > manifest.MaxTable {
-		return jobs.Errorf(jobs.Invalid, "expected one unit table of at most %d MiB", manifest.MaxTable>>20)
+	if len(found) > 1 || found[0].Blob.Size > manifest.MaxPackedTable {
+		return jobs.Errorf(jobs.Invalid, "expected one unit table of at most %d MiB", manifest.MaxPackedTable>>20)
 	}
 	data, err := read(found[0].Blob)
 	if err != nil {

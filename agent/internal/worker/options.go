@@ -2,6 +2,7 @@ package worker
 
 import (
 	"context"
+	"io"
 	"log/slog"
 	"time"
 
@@ -66,7 +67,8 @@ type Storage struct {
 	Rereplicate func(ctx context.Context, report jobs.Digest) ([]record.Envelope, error)
 	// Disk returns why nothing can be written, or nil.
 	Disk func() error
-	// Scratch is a folder for checkpoints until they are in Dir; empty: none are made.
+	// Scratch is a folder for checkpoints until they are in Dir, and for the packed inputs of running units. If it is empty, no
+	// checkpoints are made.
 	Scratch string
 }
 
@@ -74,6 +76,8 @@ type Storage struct {
 type Blobs interface {
 	// Fetch copies a blob into the local store from one of the members.
 	Fetch(ctx context.Context, claim blobs.Claim, blob jobs.Blob, from []peer.Member) error
+	// CopyRange writes a range of a blob, which is here or at one of the members, without storing it.
+	CopyRange(ctx context.Context, job jobs.JobID, r blobs.Range, from func() []peer.Member, restart func() (io.Writer, error)) (remote bool, err error)
 	outbox.Replicator
 	checkpoints.Replicator
 }

@@ -152,7 +152,7 @@ func (w *Worker) fetchProgram(ctx context.Context, job records.Job) (*stage.Job,
 	if err != nil {
 		return nil, err
 	}
-	return stage.Load(ctx, plan, fetch)
+	return stage.Load(ctx, plan, stage.Unpacking(plan, dir, job.ID, fetch))
 }
 
 // fetchBlob downloads a blob unless it is here, verifies it, and returns its path. sources may have it, besides its holders.

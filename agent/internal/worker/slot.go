@@ -12,6 +12,7 @@ import (
 	"idlegrid/agent/internal/worker/loop"
 	"idlegrid/agent/internal/worker/outbox"
 	"idlegrid/agent/internal/worker/schedule"
+	"idlegrid/agent/peer/records"
 	"idlegrid/agent/stage"
 	"idlegrid/jobs"
 )
@@ -23,6 +24,7 @@ var errLongUnit = errors.New("it takes much longer than the job's other units")
 type slot struct {
 	*lease.Run
 	shard   *shard
+	job     records.Job // a copy, because the loop updates the shard's
 	program *stage.Job
 	batched bool
 	hidden  bool // its output cannot be read, because it is parked
@@ -54,7 +56,7 @@ func (w *Worker) startUnits(ctx context.Context, s *shard, count int, now time.T
 		return
 	}
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(ctx)) // A shutdown asks for checkpoints before it cancels.
-	sl := &slot{Run: s.leases.Start(count, cancel, now), shard: s, program: s.job.program.ready, batched: s.batched()}
+	sl := &slot{Run: s.leases.Start(count, cancel, now), shard: s, job: s.job.Job, program: s.job.program.ready, batched: s.batched()}
 	if !sl.batched {
 		sl.saver = w.checkpoints.NewSaver(s.checkpoints, sl.Current())
 	}
@@ -91,9 +93,10 @@ func (w *Worker) runBatch(ctx context.Context, sl *slot) (results []result) {
 func (w *Worker) runUnit(ctx context.Context, sl *slot) result {
 	r := result{unit: sl.Current()}
 	id, began := jobs.UnitID{Job: sl.shard.id.Job, Unit: r.unit.Number}, time.Now()
-	defer w.pinUnitFiles(id.Job, sl.program.Plan, id.Unit)()
+	files := &unitFiles{worker: w, job: sl.job, plan: sl.program.Plan}
+	defer files.release()
 	sl.staging.Store(true)
-	u, err := sl.program.Unit(ctx, id.Unit)
+	u, err := sl.program.UnitFrom(ctx, id.Unit, files.before)
 	sl.staging.Store(false)
 	r.staging = time.Since(began)
 	if unusable, ok := errors.AsType[*executor.UnusableError](err); ok {

@@ -129,10 +129,13 @@ func (c *Client) Pass(ctx context.Context, claim Claim, b jobs.Blob, from []peer
 // wanted is a blob to be read from a peer, and who takes its bytes: with an error of kind Corrupt if they are not the
 // blob's.
 type wanted struct {
-	job   jobs.JobID
-	blob  jobs.Blob
-	take  func(io.Reader) error
-	begun time.Time // set by read
+	job  jobs.JobID
+	blob jobs.Blob
+	take func(io.Reader) error
+	// within, unless zero, is the stored blob in which the wanted bytes start at offset.
+	within jobs.Digest
+	offset int64
+	begun  time.Time // set by read
 }
 
 // read asks the members until one gives the blob. Who has too many readers, or is slow, is asked again.
@@ -221,7 +224,7 @@ func receive(ctx context.Context, conn grpc.ClientConnInterface, w wanted, t *Th
 	next := func() ([]byte, error) {
 		if stream == nil {
 			var err error
-			stream, err = gridv1.NewBlobsClient(conn).Get(ctx, &gridv1.GetRequest{Job: w.job[:], Digest: w.blob.Digest[:]})
+			stream, err = gridv1.NewBlobsClient(conn).Get(ctx, w.request())
 			if err != nil {
 				return nil, err
 			}

@@ -28,6 +28,9 @@ func (r bytesOf) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// Seek implements io.Seeker.
+func (r bytesOf) Seek(offset int64, whence int) (int64, error) { return r.file.Seek(offset, whence) }
+
 // Close implements io.Closer.
 func (r bytesOf) Close() error { return r.file.Close() }
 

@@ -85,6 +85,9 @@ func (s *Service) Get(req *gridv1.GetRequest, stream gridv1.Blobs_GetServer) err
 		return err
 	}
 	defer leave()
+	if req.GetRange() != nil {
+		return s.sendRange(d, req, stream)
+	}
 	return s.send(caller.ID, d, stream)
 }
 

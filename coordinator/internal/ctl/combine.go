@@ -54,7 +54,7 @@ func (a *app) combineFetched(ctx context.Context, g *gridclient.Client, job reco
 	}
 	p, err := stage.OpenPlan(ctx, job.Manifest, fetch)
 	if err == nil {
-		err = a.combine(ctx, folder, p, fetch)
+		err = a.combine(ctx, folder, p, stage.Unpacking(p, g.Blobs, job.ID, fetch))
 	}
 	if !unavailable.Load() {
 		return err

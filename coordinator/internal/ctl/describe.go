@@ -167,7 +167,7 @@ func content(b jobs.Blob) contentView { return contentView{Bytes: b.Size, Digest
 
 // addInputs fetches the list of inputs. Its holders forget it some time after the job ended.
 func (v *describeView) addInputs(ctx context.Context, g *gridclient.Client, job records.Job) error {
-	contents, err := plan.List(job.Manifest, g.BlobReader(ctx, job.ID))
+	contents, err := plan.ListFiles(job.Manifest, g.BlobReader(ctx, job.ID))
 	if err != nil {
 		return cmp.Or(errors.Unwrap(err), err) // The caller's message already names the list.
 	}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -42,7 +43,7 @@ func newLocalJob(ctx context.Context, job *loadedJob) (j *localJob, err error) {
 // localFetch finds a job's blobs among the submitter's own files.
 func localFetch(build *manifest.Build) stage.Fetch {
 	paths := make(map[jobs.Blob]string, len(build.Files))
-	for _, f := range build.Files {
+	for _, f := range slices.Concat(build.Files, build.Packed) {
 		paths[f.Blob] = f.Path
 	}
 	return func(_ context.Context, b jobs.Blob) (string, error) { return filepath.Abs(paths[b]) }
@@ -76,9 +77,11 @@ func (j *localJob) preparation() string {
 // unchanged returns an error if a file of the job was written to: they are read where they lie, and somebody may work on
 // them. No result counts before this was asked after its run.
 func (j *localJob) unchanged() error {
-	for _, f := range j.build.Files {
-		if err := f.Unchanged(); err != nil {
-			return jobs.WithHint(err, "run the job again, with --replace because it has changed")
+	for _, files := range [][]manifest.File{j.build.Files, j.build.Packed} {
+		for _, f := range files {
+			if err := f.Unchanged(); err != nil {
+				return jobs.WithHint(err, "run the job again, with --replace because it has changed")
+			}
 		}
 	}
 	return nil

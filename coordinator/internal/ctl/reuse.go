@@ -61,15 +61,6 @@ func (a *app) narrowToChanged(ctx context.Context, job *loadedJob, fresh bool) e
 	return err
 }
 
-// recordSubset returns the job to submit, and records how its results complete the reused ones.
-func recordSubset(whole *reuse.Job, build *manifest.Build) (*manifest.Build, error) {
-	subset, err := whole.Subset(build)
-	if err != nil {
-		return nil, err
-	}
-	return subset, whole.Record(subset.ID(), build)
-}
-
 // wholeJob returns all units of a submitted job that reuses results. It returns nil for other jobs, and for a job that was
 // submitted from another PC.
 func (a *app) wholeJob(job records.Job) (*reuse.Job, error) { return recordedJob(job, a.notify) }

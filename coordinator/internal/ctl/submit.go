@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/coordinator/internal/results"
 	"idlegrid/coordinator/internal/reuse"
 	"idlegrid/coordinator/internal/wording"
@@ -156,16 +157,17 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 		return err
 	}
 	whole, err := a.selectUnits(ctx, build, reuse.Options{Fresh: o.fresh})
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case whole == nil:
-	case len(whole.Missing) == 0:
+	}
+	if whole != nil && len(whole.Missing) == 0 {
 		return a.deliverReused(ctx, g, whole, build, o)
-	default:
-		if build, err = recordSubset(whole, build); err != nil {
-			return err
-		}
+	}
+	if err := until(ctx, func() (err error) {
+		build, err = finalBuild(g, whole, build)
+		return err
+	}); err != nil {
+		return err
 	}
 	if advice := job.support[spec.Program].Advice; advice != "" && build.Manifest.CheckpointEvery() != 0 {
 		a.say("%s: %s", spec.Program, advice)
@@ -195,6 +197,21 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 		return err
 	}
 	return a.fetch(ctx, g, admitted, o.results)
+}
+
+// finalBuild returns the job to submit. If it reuses results, finalBuild records how the new ones complete them.
+func finalBuild(g *gridclient.Client, whole *reuse.Job, build *manifest.Build) (*manifest.Build, error) {
+	if whole == nil {
+		return g.Packed(build)
+	}
+	subset, err := whole.Subset(build)
+	if err == nil {
+		subset, err = g.Packed(subset)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return subset, whole.Record(subset.ID(), build)
 }
 
 // submittedView is a job in JSON.

@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
 
+	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/batch"
@@ -77,6 +79,15 @@ func (g *Client) submit(ctx context.Context, payload []byte, files map[jobs.Blob
 		}
 	}
 	return nil, jobs.Errorf(jobs.Internal, "the coordinator keeps asking for blobs that were already uploaded")
+}
+
+// Packed packs a job's small files, if agents are online and they and the coordinator are all new enough for that.
+func (g *Client) Packed(build *manifest.Build) (*manifest.Build, error) {
+	members := g.Members()
+	if !HasStewards(members) || slices.ContainsFunc(members, func(m peer.Member) bool { return m.Revision < peer.RevisionRanges }) {
+		return build, nil
+	}
+	return build.Pack()
 }
 
 // CreationTime returns the time to write into a new job. It is later than that of the submitter's other jobs with that name, because

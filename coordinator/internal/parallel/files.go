@@ -19,7 +19,7 @@ const (
 	// maxFolders bounds the folders that units get without their files.
 	maxFolders = 100
 	// maxExpansions bounds the search for the files that one word names. No job has more files.
-	maxExpansions = 4 * manifest.MaxInputs
+	maxExpansions = manifest.MaxFiles
 )
 
 // systemPath matches the files that every PC has itself.

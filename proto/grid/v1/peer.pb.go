@@ -2031,9 +2031,12 @@ func (x *FailedUnit) GetAuthor() []byte {
 }
 
 type GetRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Job           []byte                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
-	Digest        []byte                 `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Job    []byte                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Digest []byte                 `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"`
+	// If present, only the bytes from offset on that have this size and digest are wanted. Peers before revision 2 ignore it.
+	Range         *Blob `protobuf:"bytes,3,opt,name=range,proto3" json:"range,omitempty"`
+	Offset        int64 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2080,6 +2083,20 @@ func (x *GetRequest) GetDigest() []byte {
 		return x.Digest
 	}
 	return nil
+}
+
+func (x *GetRequest) GetRange() *Blob {
+	if x != nil {
+		return x.Range
+	}
+	return nil
+}
+
+func (x *GetRequest) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
 }
 
 type GetReply struct {
@@ -3429,11 +3446,13 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\battempts\x18\x03 \x01(\rR\battempts\x12\x18\n" +
 	"\aoutcome\x18\x04 \x01(\fR\aoutcome\x12!\n" +
 	"\x04pack\x18\x05 \x01(\v2\r.grid.v1.BlobR\x04pack\x12\x16\n" +
-	"\x06author\x18\x06 \x01(\fR\x06author\"6\n" +
+	"\x06author\x18\x06 \x01(\fR\x06author\"s\n" +
 	"\n" +
 	"GetRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\fR\x03job\x12\x16\n" +
-	"\x06digest\x18\x02 \x01(\fR\x06digest\"\x1e\n" +
+	"\x06digest\x18\x02 \x01(\fR\x06digest\x12#\n" +
+	"\x05range\x18\x03 \x01(\v2\r.grid.v1.BlobR\x05range\x12\x16\n" +
+	"\x06offset\x18\x04 \x01(\x03R\x06offset\"\x1e\n" +
 	"\bGetReply\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\"9\n" +
 	"\vHaveRequest\x12\x10\n" +
@@ -3658,51 +3677,52 @@ var file_grid_v1_peer_proto_depIdxs = []int32{
 	28, // 28: grid.v1.FailuresReply.units:type_name -> grid.v1.FailedUnit
 	52, // 29: grid.v1.FailedUnit.failure:type_name -> grid.v1.Failure
 	53, // 30: grid.v1.FailedUnit.pack:type_name -> grid.v1.Blob
-	34, // 31: grid.v1.PutRequest.header:type_name -> grid.v1.PutHeader
-	53, // 32: grid.v1.PutHeader.blob:type_name -> grid.v1.Blob
-	1,  // 33: grid.v1.PutHeader.kind:type_name -> grid.v1.BlobKind
-	50, // 34: grid.v1.PutReply.receipt:type_name -> grid.v1.Envelope
-	40, // 35: grid.v1.ListReply.members:type_name -> grid.v1.Member
-	2,  // 36: grid.v1.Member.role:type_name -> grid.v1.Role
-	3,  // 37: grid.v1.Member.class:type_name -> grid.v1.Class
-	45, // 38: grid.v1.Revocations.revoked:type_name -> grid.v1.Revocation
-	2,  // 39: grid.v1.NodeMeta.role:type_name -> grid.v1.Role
-	3,  // 40: grid.v1.NodeMeta.class:type_name -> grid.v1.Class
-	5,  // 41: grid.v1.Records.Sync:input_type -> grid.v1.SyncRequest
-	7,  // 42: grid.v1.Records.Push:input_type -> grid.v1.PushRequest
-	11, // 43: grid.v1.Records.Pull:input_type -> grid.v1.PullRequest
-	13, // 44: grid.v1.Steward.Exchange:input_type -> grid.v1.ExchangeRequest
-	20, // 45: grid.v1.Steward.Summary:input_type -> grid.v1.SummaryRequest
-	26, // 46: grid.v1.Steward.Failures:input_type -> grid.v1.FailuresRequest
-	17, // 47: grid.v1.Steward.Notes:input_type -> grid.v1.NotesRequest
-	29, // 48: grid.v1.Blobs.Get:input_type -> grid.v1.GetRequest
-	31, // 49: grid.v1.Blobs.Have:input_type -> grid.v1.HaveRequest
-	33, // 50: grid.v1.Blobs.Put:input_type -> grid.v1.PutRequest
-	35, // 51: grid.v1.Blobs.Release:input_type -> grid.v1.ReleaseRequest
-	38, // 52: grid.v1.Members.List:input_type -> grid.v1.ListRequest
-	41, // 53: grid.v1.Members.DialBack:input_type -> grid.v1.DialBackRequest
-	43, // 54: grid.v1.Members.Revoked:input_type -> grid.v1.RevocationList
-	46, // 55: grid.v1.Machine.Inspect:input_type -> grid.v1.InspectRequest
-	6,  // 56: grid.v1.Records.Sync:output_type -> grid.v1.SyncReply
-	9,  // 57: grid.v1.Records.Push:output_type -> grid.v1.PushReply
-	12, // 58: grid.v1.Records.Pull:output_type -> grid.v1.PullReply
-	15, // 59: grid.v1.Steward.Exchange:output_type -> grid.v1.ExchangeReply
-	21, // 60: grid.v1.Steward.Summary:output_type -> grid.v1.SummaryReply
-	27, // 61: grid.v1.Steward.Failures:output_type -> grid.v1.FailuresReply
-	18, // 62: grid.v1.Steward.Notes:output_type -> grid.v1.NotesReply
-	30, // 63: grid.v1.Blobs.Get:output_type -> grid.v1.GetReply
-	32, // 64: grid.v1.Blobs.Have:output_type -> grid.v1.HaveReply
-	37, // 65: grid.v1.Blobs.Put:output_type -> grid.v1.PutReply
-	36, // 66: grid.v1.Blobs.Release:output_type -> grid.v1.ReleaseReply
-	39, // 67: grid.v1.Members.List:output_type -> grid.v1.ListReply
-	42, // 68: grid.v1.Members.DialBack:output_type -> grid.v1.DialBackReply
-	43, // 69: grid.v1.Members.Revoked:output_type -> grid.v1.RevocationList
-	47, // 70: grid.v1.Machine.Inspect:output_type -> grid.v1.InspectReply
-	56, // [56:71] is the sub-list for method output_type
-	41, // [41:56] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	53, // 31: grid.v1.GetRequest.range:type_name -> grid.v1.Blob
+	34, // 32: grid.v1.PutRequest.header:type_name -> grid.v1.PutHeader
+	53, // 33: grid.v1.PutHeader.blob:type_name -> grid.v1.Blob
+	1,  // 34: grid.v1.PutHeader.kind:type_name -> grid.v1.BlobKind
+	50, // 35: grid.v1.PutReply.receipt:type_name -> grid.v1.Envelope
+	40, // 36: grid.v1.ListReply.members:type_name -> grid.v1.Member
+	2,  // 37: grid.v1.Member.role:type_name -> grid.v1.Role
+	3,  // 38: grid.v1.Member.class:type_name -> grid.v1.Class
+	45, // 39: grid.v1.Revocations.revoked:type_name -> grid.v1.Revocation
+	2,  // 40: grid.v1.NodeMeta.role:type_name -> grid.v1.Role
+	3,  // 41: grid.v1.NodeMeta.class:type_name -> grid.v1.Class
+	5,  // 42: grid.v1.Records.Sync:input_type -> grid.v1.SyncRequest
+	7,  // 43: grid.v1.Records.Push:input_type -> grid.v1.PushRequest
+	11, // 44: grid.v1.Records.Pull:input_type -> grid.v1.PullRequest
+	13, // 45: grid.v1.Steward.Exchange:input_type -> grid.v1.ExchangeRequest
+	20, // 46: grid.v1.Steward.Summary:input_type -> grid.v1.SummaryRequest
+	26, // 47: grid.v1.Steward.Failures:input_type -> grid.v1.FailuresRequest
+	17, // 48: grid.v1.Steward.Notes:input_type -> grid.v1.NotesRequest
+	29, // 49: grid.v1.Blobs.Get:input_type -> grid.v1.GetRequest
+	31, // 50: grid.v1.Blobs.Have:input_type -> grid.v1.HaveRequest
+	33, // 51: grid.v1.Blobs.Put:input_type -> grid.v1.PutRequest
+	35, // 52: grid.v1.Blobs.Release:input_type -> grid.v1.ReleaseRequest
+	38, // 53: grid.v1.Members.List:input_type -> grid.v1.ListRequest
+	41, // 54: grid.v1.Members.DialBack:input_type -> grid.v1.DialBackRequest
+	43, // 55: grid.v1.Members.Revoked:input_type -> grid.v1.RevocationList
+	46, // 56: grid.v1.Machine.Inspect:input_type -> grid.v1.InspectRequest
+	6,  // 57: grid.v1.Records.Sync:output_type -> grid.v1.SyncReply
+	9,  // 58: grid.v1.Records.Push:output_type -> grid.v1.PushReply
+	12, // 59: grid.v1.Records.Pull:output_type -> grid.v1.PullReply
+	15, // 60: grid.v1.Steward.Exchange:output_type -> grid.v1.ExchangeReply
+	21, // 61: grid.v1.Steward.Summary:output_type -> grid.v1.SummaryReply
+	27, // 62: grid.v1.Steward.Failures:output_type -> grid.v1.FailuresReply
+	18, // 63: grid.v1.Steward.Notes:output_type -> grid.v1.NotesReply
+	30, // 64: grid.v1.Blobs.Get:output_type -> grid.v1.GetReply
+	32, // 65: grid.v1.Blobs.Have:output_type -> grid.v1.HaveReply
+	37, // 66: grid.v1.Blobs.Put:output_type -> grid.v1.PutReply
+	36, // 67: grid.v1.Blobs.Release:output_type -> grid.v1.ReleaseReply
+	39, // 68: grid.v1.Members.List:output_type -> grid.v1.ListReply
+	42, // 69: grid.v1.Members.DialBack:output_type -> grid.v1.DialBackReply
+	43, // 70: grid.v1.Members.Revoked:output_type -> grid.v1.RevocationList
+	47, // 71: grid.v1.Machine.Inspect:output_type -> grid.v1.InspectReply
+	57, // [57:72] is the sub-list for method output_type
+	42, // [42:57] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_grid_v1_peer_proto_init() }

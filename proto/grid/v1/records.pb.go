@@ -39,6 +39,11 @@ const (
 	InputRole_INPUT_ROLE_TABLE InputRole = 2
 	// A conda package or wheel, at .grid/packages/PLATFORM/POSITION/FILE.
 	InputRole_INPUT_ROLE_PACKAGE InputRole = 3
+	// An InputList that replaces this one for everything but storage. It may be longer, and its files may be ranges of blobs.
+	// Feature "packed".
+	InputRole_INPUT_ROLE_INDEX InputRole = 4
+	// A blob that holds files of the index, or a part of one.
+	InputRole_INPUT_ROLE_DATA InputRole = 5
 )
 
 // Enum value maps for InputRole.
@@ -48,12 +53,16 @@ var (
 		1: "INPUT_ROLE_PER_UNIT",
 		2: "INPUT_ROLE_TABLE",
 		3: "INPUT_ROLE_PACKAGE",
+		4: "INPUT_ROLE_INDEX",
+		5: "INPUT_ROLE_DATA",
 	}
 	InputRole_value = map[string]int32{
 		"INPUT_ROLE_SHARED":   0,
 		"INPUT_ROLE_PER_UNIT": 1,
 		"INPUT_ROLE_TABLE":    2,
 		"INPUT_ROLE_PACKAGE":  3,
+		"INPUT_ROLE_INDEX":    4,
+		"INPUT_ROLE_DATA":     5,
 	}
 )
 
@@ -853,7 +862,12 @@ type Input struct {
 	Role       InputRole `protobuf:"varint,3,opt,name=role,proto3,enum=grid.v1.InputRole" json:"role,omitempty"`
 	Executable bool      `protobuf:"varint,4,opt,name=executable,proto3" json:"executable,omitempty"`
 	// A module that the job's script imports, and that job.yaml does not name. It does not affect the seeds. Feature "imports".
-	Imported      bool `protobuf:"varint,5,opt,name=imported,proto3" json:"imported,omitempty"`
+	Imported bool `protobuf:"varint,5,opt,name=imported,proto3" json:"imported,omitempty"`
+	// Only in an index. The blobs whose concatenation holds this file, by their positions among the input list's entries with
+	// INPUT_ROLE_DATA. Absent: the file is a blob of its own.
+	Parts []uint32 `protobuf:"varint,6,rep,packed,name=parts,proto3" json:"parts,omitempty"`
+	// Only in an index. Where the file starts in its first part.
+	Offset        uint32 `protobuf:"varint,7,opt,name=offset,proto3" json:"offset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -921,6 +935,20 @@ func (x *Input) GetImported() bool {
 		return x.Imported
 	}
 	return false
+}
+
+func (x *Input) GetParts() []uint32 {
+	if x != nil {
+		return x.Parts
+	}
+	return nil
+}
+
+func (x *Input) GetOffset() uint32 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
 }
 
 // UnitTable holds the values and files that differ between units.
@@ -2334,7 +2362,7 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\x04args\x18\x02 \x03(\tR\x04args\x12\x16\n" +
 	"\x06native\x18\x03 \x01(\bR\x06native\"3\n" +
 	"\tInputList\x12&\n" +
-	"\x06inputs\x18\x01 \x03(\v2\x0e.grid.v1.InputR\x06inputs\"\xa2\x01\n" +
+	"\x06inputs\x18\x01 \x03(\v2\x0e.grid.v1.InputR\x06inputs\"\xd0\x01\n" +
 	"\x05Input\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12!\n" +
 	"\x04blob\x18\x02 \x01(\v2\r.grid.v1.BlobR\x04blob\x12&\n" +
@@ -2342,7 +2370,9 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\n" +
 	"executable\x18\x04 \x01(\bR\n" +
 	"executable\x12\x1a\n" +
-	"\bimported\x18\x05 \x01(\bR\bimported\"\xc4\x01\n" +
+	"\bimported\x18\x05 \x01(\bR\bimported\x12\x14\n" +
+	"\x05parts\x18\x06 \x03(\rR\x05parts\x12\x16\n" +
+	"\x06offset\x18\a \x01(\rR\x06offset\"\xc4\x01\n" +
 	"\tUnitTable\x12-\n" +
 	"\acolumns\x18\x01 \x03(\v2\x13.grid.v1.UnitColumnR\acolumns\x12\x18\n" +
 	"\aproduct\x18\x02 \x01(\bR\aproduct\x12\x16\n" +
@@ -2439,12 +2469,14 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\x06cpu_us\x18\x05 \x01(\x04R\x05cpuUs\x12\x18\n" +
 	"\aruntime\x18\x06 \x01(\tR\aruntime\x12#\n" +
 	"\x05parts\x18\a \x03(\v2\r.grid.v1.BlobR\x05parts\x12)\n" +
-	"\alineage\x18\b \x03(\v2\x0f.grid.v1.OriginR\alineage*i\n" +
+	"\alineage\x18\b \x03(\v2\x0f.grid.v1.OriginR\alineage*\x94\x01\n" +
 	"\tInputRole\x12\x15\n" +
 	"\x11INPUT_ROLE_SHARED\x10\x00\x12\x17\n" +
 	"\x13INPUT_ROLE_PER_UNIT\x10\x01\x12\x14\n" +
 	"\x10INPUT_ROLE_TABLE\x10\x02\x12\x16\n" +
-	"\x12INPUT_ROLE_PACKAGE\x10\x03*\xbc\x01\n" +
+	"\x12INPUT_ROLE_PACKAGE\x10\x03\x12\x14\n" +
+	"\x10INPUT_ROLE_INDEX\x10\x04\x12\x13\n" +
+	"\x0fINPUT_ROLE_DATA\x10\x05*\xbc\x01\n" +
 	"\vFailureKind\x12\x1c\n" +
 	"\x18FAILURE_KIND_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11FAILURE_KIND_EXIT\x10\x01\x12\x18\n" +
