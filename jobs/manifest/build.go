@@ -1,19 +1,23 @@
 package manifest
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"fmt"
-	"hash"
 	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"idlegrid/jobs"
+)
+
+const (
+	hashWorkers = 4
+	hashBatch   = 4096
 )
 
 // Build is a job that is ready to be signed and uploaded.
@@ -31,21 +35,6 @@ type Build struct {
 
 // ID returns the job's ID.
 func (b *Build) ID() jobs.JobID { return jobs.JobID(jobs.DigestOf(b.Payload)) }
-
-// File is where the bytes of a blob are: in a file of the submitter or in memory.
-type File struct {
-	Blob jobs.Blob
-	// Path is the local file, "" for what was made here. To read it, use Open, which notices changes.
-	Path string
-
-	dir              string // the job's folder, and
-	name             string // the file in it
-	allowed          []allowedFolder
-	modified         time.Time
-	data             []byte // of what was made here
-	members          []File // of a pack: its bytes are theirs
-	offset, fileSize int64  // of a part of a split file; otherwise fileSize is 0
-}
 
 // ReadBlob returns the bytes of one of the job's blobs.
 func (b *Build) ReadBlob(blob jobs.Blob) ([]byte, error) {
@@ -152,16 +141,20 @@ func (b *builder) files() (err error) {
 }
 
 func (b *builder) inputs() error {
-	for i, name := range slices.Concat(b.spec.Inputs, b.spec.UnitInputs) {
-		blob, err := b.file(name)
+	names := slices.Concat(b.spec.Inputs, b.spec.UnitInputs)
+	for batch := range slices.Chunk(names, hashBatch) {
+		files, err := b.hashAll(batch)
 		if err != nil {
 			return err
 		}
-		in := Input{Path: name, Blob: blob, Executable: b.spec.executable[name], Imported: slices.Contains(b.spec.Imports, name)}
-		if i >= len(b.spec.Inputs) {
-			in.Role = RolePerUnit
+		for _, f := range files {
+			in := Input{Path: f.name, Blob: f.Blob, Executable: b.spec.executable[f.name], Imported: slices.Contains(b.spec.Imports, f.name)}
+			if len(b.build.Inputs) >= len(b.spec.Inputs) {
+				in.Role = RolePerUnit
+			}
+			b.add(f)
+			b.build.Inputs = append(b.build.Inputs, in)
 		}
-		b.build.Inputs = append(b.build.Inputs, in)
 	}
 	if b.spec.Table != nil {
 		table, err := b.spec.Table.Encode()
@@ -214,25 +207,59 @@ func (b *builder) program(name string, command []string) (jobs.Blob, error) {
 	return blob, err
 }
 
-// file hashes a file as it is now.
+// file adds a file as it is now.
 func (b *builder) file(name string) (jobs.Blob, error) {
+	f, err := b.hash(name)
+	if err == nil {
+		b.add(f)
+	}
+	return f.Blob, err
+}
+
+// hashAll hashes several files at a time, which uses more cores and hides the delays of a network drive.
+func (b *builder) hashAll(names []string) ([]File, error) {
+	files, errs := make([]File, len(names)), make([]error, len(names))
+	var next atomic.Int64
+	var workers sync.WaitGroup
+	for range hashWorkers {
+		workers.Go(func() {
+			for i := next.Add(1) - 1; i < int64(len(names)); i = next.Add(1) - 1 {
+				if files[i], errs[i] = b.hash(names[i]); errs[i] != nil {
+					next.Store(int64(len(names)))
+				}
+			}
+		})
+	}
+	workers.Wait()
+	return files, cmp.Or(errs...)
+}
+
+func (b *builder) hash(name string) (File, error) {
 	r, err := b.dir.open(name)
 	if err != nil {
-		return jobs.Blob{}, jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s: %w", b.path(name), err), "%s", jobs.HintOf(err))
+		return File{}, jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s: %w", b.path(name), err), "%s", jobs.HintOf(err))
 	}
 	defer r.Close()
 	info, err := r.Stat()
 	if err != nil {
-		return jobs.Blob{}, jobs.Errorf(jobs.Invalid, "%s: %w", b.path(name), err)
+		return File{}, jobs.Errorf(jobs.Invalid, "%s: %w", b.path(name), err)
 	}
-	h := sha256.New()
-	size, err := io.Copy(h, r)
+	blob, err := blobOf(r)
 	if err != nil {
-		return jobs.Blob{}, jobs.Errorf(jobs.Invalid, "read %s: %w", b.path(name), err)
+		return File{}, jobs.Errorf(jobs.Invalid, "read %s: %w", b.path(name), err)
 	}
-	blob := jobs.Blob{Digest: jobs.Digest(h.Sum(nil)), Size: size}
-	b.add(File{Blob: blob, Path: b.path(name), dir: b.dir.dir, name: name, allowed: b.spec.allowed, modified: info.ModTime()})
-	return blob, nil
+	return File{Blob: blob, Path: b.path(name), dir: b.dir.dir, name: name, allowed: b.spec.allowed, modified: info.ModTime()}, nil
+}
+
+// hashBuffers saves an allocation for each of many small files.
+var hashBuffers = sync.Pool{New: func() any { return new([256 << 10]byte) }}
+
+func blobOf(r io.Reader) (jobs.Blob, error) {
+	buffer := hashBuffers.Get().(*[256 << 10]byte)
+	defer hashBuffers.Put(buffer)
+	h := sha256.New()
+	size, err := io.CopyBuffer(h, struct{ io.Reader }{r}, buffer[:]) // The wrapper hides os.File's WriteTo, which has its own buffer.
+	return jobs.Blob{Digest: jobs.Digest(h.Sum(nil)), Size: size}, err
 }
 
 func (b *builder) path(name string) string {
@@ -244,77 +271,4 @@ func (b *builder) add(f File) {
 		b.seen[f.Blob.Digest] = true
 		b.build.Files = append(b.build.Files, f)
 	}
-}
-
-// Open returns the blob's bytes. When they are no longer those that were hashed, reading ends in an error
-// of kind jobs.Invalid instead of io.EOF; never trust what was read before io.EOF.
-func (f File) Open() (io.ReadCloser, error) {
-	if f.members != nil {
-		return &chainReader{files: f.members, open: File.Open}, nil
-	}
-	if f.name == "" {
-		return io.NopCloser(bytes.NewReader(f.data)), nil
-	}
-	r, err := f.openUnverified()
-	if err != nil {
-		return nil, err
-	}
-	return &verifier{ReadCloser: r, file: f, hash: sha256.New()}, nil
-}
-
-// openUnverified opens a file of the submitter, or a part of one.
-func (f File) openUnverified() (io.ReadCloser, error) {
-	dir, err := openFolder(f.dir, f.allowed)
-	if err != nil {
-		return nil, err
-	}
-	defer dir.close() // An open file outlives its root.
-	r, err := dir.open(f.name)
-	if err != nil {
-		return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s: %w", f.Path, err), "%s", jobs.HintOf(err))
-	}
-	if f.fileSize == 0 {
-		return r, nil
-	}
-	return struct {
-		io.Reader
-		io.Closer
-	}{io.NewSectionReader(r, f.offset, f.Blob.Size), r}, nil
-}
-
-// Unchanged returns an error, of kind jobs.Invalid, if the file was written to since it was hashed, as far as its size and time
-// tell.
-func (f File) Unchanged() error {
-	if f.modified.IsZero() { // generated, or a cached package
-		return nil
-	}
-	info, err := os.Stat(f.Path)
-	if err != nil || info.Size() != cmp.Or(f.fileSize, f.Blob.Size) || !info.ModTime().Equal(f.modified) {
-		return changed(f.Path)
-	}
-	return nil
-}
-
-// verifier passes a file on and compares it at its end with what was hashed before.
-type verifier struct {
-	io.ReadCloser
-	file File
-	hash hash.Hash
-	size int64
-}
-
-func (v *verifier) Read(p []byte) (int, error) {
-	n, err := v.ReadCloser.Read(p)
-	v.hash.Write(p[:n]) // A hash's Write never fails.
-	v.size += int64(n)
-	grown := v.size > v.file.Blob.Size
-	ended := err == io.EOF
-	if grown || ended && jobs.Digest(v.hash.Sum(nil)) != v.file.Blob.Digest {
-		return 0, changed(v.file.Path)
-	}
-	return n, err
-}
-
-func changed(path string) error {
-	return jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s changed since it was checked", path), "submit again")
 }

@@ -2,11 +2,9 @@ package manifest
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -204,13 +202,13 @@ func (p *packer) split(f File) (err error) {
 
 // hashFiles returns the blob of the files' concatenation. It is an error if one of them has changed since it was first hashed.
 func hashFiles(files ...File) (jobs.Blob, error) {
-	r, hash := &chainReader{files: files, open: File.openUnverified}, sha256.New()
-	size, err := io.Copy(hash, r)
+	r := &chainReader{files: files, open: File.openUnverified}
+	blob, err := blobOf(r)
 	err = errors.Join(err, r.Close())
 	for _, f := range files {
 		err = cmp.Or(err, f.Unchanged())
 	}
-	return jobs.Blob{Digest: jobs.Digest(hash.Sum(nil)), Size: size}, err
+	return blob, err
 }
 
 func (p *packer) encodeIndex(inputs []Input) (encoded []byte, err error) {
@@ -232,37 +230,4 @@ func (p *packer) encodeIndex(inputs []Input) (encoded []byte, err error) {
 			"split the job, or shorten the files' paths")
 	}
 	return encoded, nil
-}
-
-// chainReader reads files one after another, and has at most one of them open.
-type chainReader struct {
-	files   []File
-	open    func(File) (io.ReadCloser, error)
-	current io.ReadCloser
-}
-
-func (c *chainReader) Read(p []byte) (n int, err error) {
-	for n == 0 && err == nil && len(p) > 0 {
-		if c.current == nil {
-			if len(c.files) == 0 {
-				return 0, io.EOF
-			}
-			if c.current, err = c.open(c.files[0]); err != nil {
-				return 0, err
-			}
-			c.files = c.files[1:]
-		}
-		if n, err = c.current.Read(p); errors.Is(err, io.EOF) {
-			err = c.Close()
-		}
-	}
-	return n, err
-}
-
-func (c *chainReader) Close() error {
-	current := c.current
-	if c.current = nil; current == nil {
-		return nil
-	}
-	return current.Close()
 }
