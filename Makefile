@@ -143,7 +143,7 @@ race: $(TOOLS)/gotestsum ## run the short tests with the race detector (needs a 
 	@deploy/tools/race.sh $(RACEFLAGS) $$($(GO) list ./... | grep -vE '$(SEQUENTIAL)')
 
 race-core: $(TOOLS)/gotestsum ## run the race detector on scheduling, gossip and blob transfer, as CI does
-	@deploy/tools/race.sh $(RACEFLAGS) ./agent/internal/worker/... ./agent/peer/steward ./agent/peer/gossip ./agent/peer/blobs ./agent/peer/rpc
+	@deploy/tools/race.sh $(RACEFLAGS) ./agent/internal/worker/... ./agent/internal/replica ./agent/peer/steward ./agent/peer/gossip ./agent/peer/blobs ./agent/peer/rpc
 
 race-office: $(TOOLS)/gotestsum ## simulate an hour of an office with faults, with the race detector
 	@TEST_SUITE=nightly CHAOS_SEED=$(FIRST) CHAOS_SEEDS=1 deploy/tools/race.sh -run '^TestChaos$$' ./coordinator/internal/gridtest

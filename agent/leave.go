@@ -6,13 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc"
 
+	"idlegrid/agent/internal/replica"
 	"idlegrid/agent/peer"
-	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
@@ -27,11 +26,8 @@ const (
 	leaveMost  = 24 * time.Hour
 	// leaveEvery spaces attempts to hand over what could not be.
 	leaveEvery = time.Second
-	// leaveCall bounds one comparison with a steward, and leaveBlob one blob.
+	// leaveCall bounds one comparison with a steward.
 	leaveCall = 30 * time.Second
-	leaveBlob = 10 * time.Minute
-	// maxPlacing bounds the blobs that are handed over at once.
-	maxPlacing = 4
 )
 
 // Leave hands over what others need of this agent and ends it. Where that cannot be done in time, or whoever asked
@@ -85,9 +81,7 @@ func (a *Agent) handOver(ctx context.Context, tell func(*gridv1.LeaveProgress) e
 			return err
 		}
 	}
-	h := &handover{
-		agent: a, placed: map[placing][]record.Envelope{}, saved: map[jobs.UnitID][]jobs.Blob{}, offered: map[jobs.ShardID]jobs.Digest{},
-	}
+	h := &handover{agent: a, blobs: a.node.NewHandover(), offered: map[jobs.ShardID]jobs.Digest{}}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	left, err := &gridv1.LeaveProgress{}, error(nil)
@@ -121,21 +115,12 @@ func notHandedOver(left *gridv1.LeaveProgress, why error) error {
 	return jobs.WithHint(err, "the agent keeps running; try again with a longer --timeout, or when more agents are on; --force leaves without them")
 }
 
-// handover is how far an agent is that leaves.
+// handover is the progress of an agent that is leaving.
 type handover struct {
-	agent *Agent
-
-	mu      sync.Mutex // guards placed, saved and err
-	placed  map[placing][]record.Envelope
-	saved   map[jobs.UnitID][]jobs.Blob  // the parts of checkpoints that others have
-	err     error                        // one of those that this round met
-	offered map[jobs.ShardID]jobs.Digest // what enough stewards had of a shard
-}
-
-// placing is a blob of a job.
-type placing struct {
-	job    jobs.JobID
-	digest jobs.Digest
+	agent   *Agent
+	blobs   *replica.Handover
+	offered map[jobs.ShardID]jobs.Digest // the digest of each shard's reports when enough stewards had them
+	err     error                        // the last error of this round
 }
 
 // round hands over what can be now, and returns what is left and one reason why.
@@ -144,8 +129,10 @@ func (h *handover) round(ctx context.Context) (*gridv1.LeaveProgress, error) {
 	h.err = nil
 	h.units(ctx, left)
 	members := h.others()
-	h.blobs(ctx, members, left)
-	h.checkpoints(ctx, members, left)
+	remaining, err := h.blobs.Round(ctx, members)
+	if left.Blobs = uint32(remaining); err != nil {
+		h.err = err
+	}
 	h.reports(ctx, members, left)
 	return left, h.err
 }
@@ -161,12 +148,6 @@ func (h *handover) others() []peer.Member {
 	return members
 }
 
-func (h *handover) failed(err error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.err = err
-}
-
 // units counts the bundles that are neither given back nor reported.
 func (h *handover) units(ctx context.Context, left *gridv1.LeaveProgress) {
 	if h.agent.worker == nil {
@@ -174,7 +155,7 @@ func (h *handover) units(ctx context.Context, left *gridv1.LeaveProgress) {
 	}
 	s, err := h.agent.worker.Status(ctx)
 	if err != nil {
-		h.failed(err)
+		h.err = err
 		left.Bundles = 1 // not known
 		return
 	}
@@ -182,148 +163,6 @@ func (h *handover) units(ctx context.Context, left *gridv1.LeaveProgress) {
 	if s.Held == 0 && len(s.Running)+s.Unkept > 0 {
 		left.Bundles = 1
 	}
-}
-
-// blobs makes sure that enough others hold each blob of a job that may still be wanted.
-func (h *handover) blobs(ctx context.Context, members []peer.Member, left *gridv1.LeaveProgress) {
-	var work sync.WaitGroup
-	slots := make(chan struct{}, maxPlacing)
-	for _, kept := range h.agent.node.Blobs.List() {
-		for _, claim := range h.wanted(kept) {
-			slots <- struct{}{}
-			work.Go(func() {
-				h.place(ctx, claim, kept.Blob, members)
-				<-slots
-			})
-		}
-	}
-	work.Wait()
-	for _, kept := range h.agent.node.Blobs.List() {
-		left.Blobs += uint32(len(h.wanted(kept)))
-	}
-}
-
-// wanted returns for which live jobs others must still be given a blob, and as what. Checkpoints are handed
-// over by unit.
-func (h *handover) wanted(kept blobs.Kept) []blobs.Claim {
-	kinds := map[jobs.JobID]blobs.Kind{}
-	for _, c := range kept.Claims {
-		switch c.Kind {
-		case blobs.Checkpoint:
-		case blobs.Pack, blobs.Own:
-			kinds[c.Job] = blobs.Pack
-		default:
-			if _, known := kinds[c.Job]; !known {
-				kinds[c.Job] = blobs.Input
-			}
-		}
-	}
-	var out []blobs.Claim
-	for job, kind := range kinds {
-		if h.agent.node.Store.Runnable(job) == nil && !h.isPlaced(placing{job, kept.Blob.Digest}) {
-			out = append(out, blobs.Claim{Job: job, Kind: kind})
-		}
-	}
-	return out
-}
-
-// checkpoints gives those of other agents to others: their authors may be off, and so may who has the other copy. Those that
-// this agent made are at others already.
-func (h *handover) checkpoints(ctx context.Context, members []peer.Member, left *gridv1.LeaveProgress) {
-	var work sync.WaitGroup
-	slots := make(chan struct{}, maxPlacing)
-	for unit, parts := range h.unsaved() {
-		slots <- struct{}{}
-		work.Go(func() {
-			h.save(ctx, unit, parts, members)
-			<-slots
-		})
-	}
-	work.Wait()
-	for _, parts := range h.unsaved() {
-		left.Blobs += uint32(len(parts))
-	}
-}
-
-// unsaved returns the parts of checkpoints that others must still be given, for each unit those of the agent that came
-// with one last.
-func (h *handover) unsaved() map[jobs.UnitID][]jobs.Blob {
-	type author struct {
-		newest time.Time
-		parts  []jobs.Blob
-	}
-	notes, err := h.agent.node.Store.Notes()
-	if err != nil {
-		h.failed(err)
-	}
-	made := map[jobs.UnitID]bool{} // by this agent
-	for _, n := range notes {
-		made[n.UnitID()] = true
-	}
-	units := map[jobs.UnitID]map[jobs.AgentID]author{}
-	for _, e := range h.agent.node.Blobs.Entries() {
-		for _, c := range e.Claims {
-			unit := jobs.UnitID{Job: c.Job, Unit: c.Unit}
-			if c.Kind != blobs.Checkpoint || c.Author == h.agent.node.ID() && made[unit] || h.agent.node.Store.Runnable(c.Job) != nil {
-				continue
-			}
-			if units[unit] == nil {
-				units[unit] = map[jobs.AgentID]author{}
-			}
-			a := units[unit][c.Author]
-			if a.parts = append(a.parts, e.Blob); c.Since.After(a.newest) {
-				a.newest = c.Since
-			}
-			units[unit][c.Author] = a
-		}
-	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	out := map[jobs.UnitID][]jobs.Blob{}
-	for unit, authors := range units {
-		var last author
-		for _, a := range authors {
-			if a.newest.After(last.newest) {
-				last = a
-			}
-		}
-		if slices.ContainsFunc(last.parts, func(b jobs.Blob) bool { return !slices.Contains(h.saved[unit], b) }) {
-			out[unit] = last.parts
-		}
-	}
-	return out
-}
-
-func (h *handover) save(ctx context.Context, unit jobs.UnitID, parts []jobs.Blob, members []peer.Member) {
-	ctx, cancel := context.WithTimeout(ctx, leaveBlob)
-	defer cancel()
-	if _, err := h.agent.node.Client.PlaceCheckpoint(ctx, blobs.Parts{Unit: unit, Blobs: parts}, members); err != nil {
-		h.failed(err)
-		return
-	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.saved[unit] = parts
-}
-
-func (h *handover) isPlaced(p placing) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	_, ok := h.placed[p]
-	return ok
-}
-
-func (h *handover) place(ctx context.Context, claim blobs.Claim, b jobs.Blob, members []peer.Member) {
-	ctx, cancel := context.WithTimeout(ctx, leaveBlob)
-	defer cancel()
-	receipts, err := h.agent.node.Client.Place(ctx, claim, b, members)
-	if err != nil {
-		h.failed(err)
-		return
-	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.placed[placing{claim.Job, b.Digest}] = receipts
 }
 
 // reports offers all reports of live jobs to the stewards that will keep them. Those count that do not leave
@@ -351,7 +190,7 @@ func (h *handover) reports(ctx context.Context, members []peer.Member, left *gri
 				takers[shard] = append(takers[shard], m)
 				continue
 			}
-			h.failed(err)
+			h.err = err
 		}
 	}
 	stays := map[jobs.AgentID]bool{}
@@ -383,14 +222,14 @@ func (h *handover) stays(ctx context.Context, m peer.Member) bool {
 		reply, err = gridv1.NewMembersClient(conn).List(ctx, &gridv1.ListRequest{})
 	}
 	if err != nil {
-		h.failed(err)
+		h.err = err
 		return false
 	}
 	ok := slices.ContainsFunc(reply.GetMembers(), func(self *gridv1.Member) bool {
 		return bytes.Equal(self.GetId(), m.ID[:]) && !self.GetDraining()
 	})
 	if !ok {
-		h.failed(jobs.Errorf(jobs.Unavailable, "steward %s takes nothing any more", m.ID.Short()))
+		h.err = jobs.Errorf(jobs.Unavailable, "steward %s takes nothing any more", m.ID.Short())
 	}
 	return ok
 }
@@ -430,9 +269,10 @@ func (h *handover) mend(ctx context.Context, conn grpc.ClientConnInterface, r re
 	if err != nil {
 		return err
 	}
-	h.mu.Lock()
-	receipts := h.placed[placing{report.Job, report.Pack.Digest}]
-	h.mu.Unlock()
+	receipts, err := h.blobs.Receipts(ctx, report.Job, report.Pack, h.others())
+	if err != nil {
+		return err
+	}
 	if receipts == nil && report.Author != h.agent.node.ID() {
 		return nil
 	}

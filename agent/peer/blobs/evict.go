@@ -9,11 +9,11 @@ import (
 	"idlegrid/jobs"
 )
 
-// CheckpointTerm is for how long a checkpoint is kept after which its author has put no newer one of the unit: longer than an
-// office is closed between two years. Those of units that are done are released long before.
+// CheckpointTerm is how long a unit's checkpoint is kept after its author stored the last part. It is longer than an office closes
+// at the turn of the year. Checkpoints of finished units are released much earlier.
 const CheckpointTerm = 16 * 24 * time.Hour
 
-// Terms say what EvictionOrder may let go of.
+// Terms are the facts by which EvictionOrder ranks blobs. In the product, only replica.Policy supplies them.
 type Terms struct {
 	Self jobs.AgentID
 	// Stays reports whether an input or pack must stay for that claim: placement asks this peer for it.
@@ -30,7 +30,7 @@ type Terms struct {
 	Unpinned func(jobs.JobID, jobs.Digest) bool
 }
 
-// The order in which blobs go from a disk that gets full.
+// The eviction classes, in the order of eviction. A blob of class stays is never evicted.
 const (
 	stays = iota
 	over
@@ -42,7 +42,7 @@ const (
 	ownCheckpoint
 )
 
-// class returns when a claim lets its blob go.
+// class returns the eviction class of one claim.
 func (t Terms) class(c Claim, d jobs.Digest) int {
 	results := c.isResult()
 	switch {
@@ -68,12 +68,12 @@ func (t Terms) class(c Claim, d jobs.Digest) int {
 	return cached
 }
 
-// unitOf is whose checkpoint a claim is part of.
+// unitOf identifies the checkpoint that a claim belongs to.
 func unitOf(c Claim) Claim {
 	return Claim{Job: c.Job, Kind: Checkpoint, Author: c.Author, Unit: c.Unit}
 }
 
-// newest returns when the newest part of each checkpoint came.
+// newest returns when the newest part of each checkpoint was stored.
 func newest(list []Entry) map[Claim]time.Time {
 	out := map[Claim]time.Time{}
 	for _, e := range list {
@@ -86,17 +86,17 @@ func newest(list []Entry) map[Claim]time.Time {
 	return out
 }
 
-// EvictionOrder returns what may go from a disk that gets full, what goes first in front:
+// EvictionOrder returns the blobs that a full store may evict, in this order:
 //
-//  1. programs, inputs and checkpoints of jobs that were cancelled or sealed, whoever asked this peer for them;
-//  2. those of jobs that have expired, then released packs;
-//  3. copies that no placement asks of this peer, the one whose last use is longest ago first;
-//  4. those among them that are programs and inputs of queued jobs, likewise: they would have to be fetched again;
-//  5. checkpoints of others, the unit first whose newest is oldest, since others are more likely to have gone on from it;
-//  6. this peer's own checkpoints of jobs of which nothing runs here, likewise: their holders have them.
+//  1. programs, inputs and checkpoints of cancelled or sealed jobs, even if placement assigns them to this peer;
+//  2. those of expired jobs, then released packs;
+//  3. copies that placement does not assign to this peer, the least recently used first;
+//  4. among those, the programs and inputs of queued jobs, which would have to be fetched again;
+//  5. checkpoints of other agents, starting with the unit whose newest part is oldest;
+//  6. this peer's own checkpoints of jobs that do not run here.
 //
-// A blob with several claims goes with the last of them. Otherwise this peer's own packs, what placement asks it for and
-// what runs here is never among them; that no last copy goes is for the caller to see to.
+// A blob with several claims is ranked by the one that comes last. This peer's own packs, its assigned replicas and the blobs of
+// running jobs are otherwise never returned. The caller must make sure that it does not delete a last copy.
 func EvictionOrder(list []Entry, t Terms) []Entry {
 	type candidate struct {
 		Entry
@@ -135,7 +135,7 @@ func EvictionOrder(list []Entry, t Terms) []Entry {
 	return out
 }
 
-// Abandoned matches the claims of checkpoints that nobody will go on from: the author has put no newer one for long.
+// Abandoned matches the claims of checkpoints whose author has stored no new part for CheckpointTerm.
 func Abandoned(list []Entry, now time.Time) func(jobs.Digest, Claim) bool {
 	checkpoints := newest(list)
 	return func(_ jobs.Digest, c Claim) bool {

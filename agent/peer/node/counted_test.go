@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"idlegrid/agent/internal/replica"
 	"idlegrid/agent/peer"
 	"idlegrid/jobs"
 )
@@ -36,7 +37,7 @@ func TestCountedBlobs(t *testing.T) {
 		want("nobody has it", peer.BlobCounts{None: 1})
 		who := o.place()
 		o.must(o.nodes[who[2]].Blobs.Delete(o.blob.Digest))
-		time.Sleep(surveyEvery)
+		time.Sleep(replica.SurveyEvery)
 		want("two have it", peer.BlobCounts{Few: 1})
 		until(19, 30)
 		o.within(time.Hour, "three copies", func() bool { return len(o.holders()) == 3 })

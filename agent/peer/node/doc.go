@@ -11,10 +11,7 @@
 //	addresses.json               where the running peer listens; there only while it runs
 //	grid.left                    what grid.json becomes when an agent leaves, until the rest of this is gone
 //
-// It looks after the blobs that are here (tender: read again within a week, fetched again where they have rotted, let go
-// where a disk gets full or they belong elsewhere) and, as the first steward of a shard, after how many agents have each
-// of its blobs (repairer) and the checkpoints of units that wait (saver). What of a live job two others have not said that
-// they keep is never let go of, checkpoints aside, and what repair moves keeps to a budget.
+// It runs the janitor and the repairer of package replica, which decides which copies of blobs exist.
 //
 // A peer begins without a network, too: a PC is often up before its Wi-Fi is. It is alone then, at an address that others
 // never hear of, and WhileHere has it begin anew once there is a way to one of them, or the way begins elsewhere than before.

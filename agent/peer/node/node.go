@@ -109,16 +109,11 @@ type Node struct {
 	recheck  chan struct{}   // reports have arrived or the pool has changed, so blobs may lack copies
 	freeable chan struct{}   // a statement has arrived, so more blobs may be evictable
 	damaged  <-chan struct{} // closed when the records turn out to be damaged
-	mends    chan struct{}   // one for each report that is mended
 	disk     *durable.Disk
 	drains   drains
-	repairs  budget
-	counted  sync.Map      // of jobs.ShardID: the peer.BlobCounts of those that this peer is the first steward of
-	evicting chan struct{} // holds a token while room is made for a blob that waits; guards evicted
-	evicted  time.Time     // when that was tried last, and of no use
-	wanted   atomic.Int64  // the most room that a refused blob has needed
-	clocks   clocks
-	started  time.Time
+	replicas
+	clocks  clocks
+	started time.Time
 	// unreachable is what the last peer said that could not dial back; nil: one could.
 	unreachable atomic.Pointer[string]
 	outcast     atomic.Bool // others take this run of the peer for dead, and will for ever
@@ -160,11 +155,10 @@ func New(ctx context.Context, o Options, hooks Hooks) (*Node, error) {
 		o.Saved = func(jobs.ShardID) map[*records.Note]bool { return nil }
 	}
 	n := &Node{
-		repairs: budget{rate: cmp.Or(o.RepairRate, RepairRate)},
-		o:       o, hooks: hooks, disk: durable.NewDisk(o.BeforeWrite), log: o.Log.With("component", "node"), started: time.Now(),
+		o: o, hooks: hooks, disk: durable.NewDisk(o.BeforeWrite), log: o.Log.With("component", "node"), started: time.Now(),
 		wakes: make(chan gossip.Wake, 64), instance: rand.Uint64(), drains: drains{cores: o.Cores},
-		moved: make(chan struct{}, 1), woke: make(chan struct{}, 1), mends: make(chan struct{}, maxMends), serving: make(chan struct{}, 1),
-		evicting: make(chan struct{}, 1), recheck: make(chan struct{}, 1), freeable: make(chan struct{}, 1),
+		moved: make(chan struct{}, 1), woke: make(chan struct{}, 1), serving: make(chan struct{}, 1),
+		recheck: make(chan struct{}, 1), freeable: make(chan struct{}, 1),
 	}
 	n.life, n.endLife = context.WithCancel(context.Background())
 	if err := n.open(ctx); err != nil {
@@ -216,13 +210,13 @@ func (n *Node) open(ctx context.Context) error {
 		return err
 	}
 	n.Blobs.Disk, n.Blobs.Throttle = n.disk, &n.Throttle
-	n.Blobs.MakeRoom = n.roomFor
 	n.Blobs.Shares = blobs.Shares{Self: id.ID(), Submitter: n.submitter}
 	if err := n.forgetOrphans(); err != nil {
 		return err
 	}
 	n.Client = blobs.NewClient(n.Blobs, n.Dialer, id.Key)
 	n.Client.Throttle = &n.Throttle
+	n.openReplicas()
 	return n.listen(ctx, id)
 }
 

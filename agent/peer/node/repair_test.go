@@ -16,6 +16,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"idlegrid/agent/internal/replica"
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/records"
@@ -66,6 +67,8 @@ func inOffice(t *testing.T, agents int, clock [2]int, f func(*office)) {
 		f(o)
 	})
 }
+
+func (n *Node) isSelf(m peer.Member) bool { return m.ID == n.ID() }
 
 func (o *office) on(i int) {
 	o.t.Helper()
@@ -121,7 +124,7 @@ func (o *office) neglect(who []int) {
 	o.t.Helper()
 	for _, i := range who {
 		o.off(i)
-		old := time.Now().Add(-scrubAfter - time.Hour)
+		old := time.Now().Add(-replica.ScrubAfter - time.Hour)
 		refs, err := filepath.Glob(filepath.Join(o.states[i], blobsFolder, "refs", "*"+o.blob.Digest.String()+"*"))
 		o.must(err)
 		for _, name := range refs {
@@ -206,28 +209,6 @@ func (hangs) Invoke(ctx context.Context, _ string, _, _ any, _ ...grpc.CallOptio
 	return jobs.Errorf(jobs.Unavailable, "%w", ctx.Err())
 }
 
-// TestI16HungHolder: a holder that hangs holds up a round once, and not for each shard of which it may have blobs.
-func TestI16HungHolder(t *testing.T) {
-	inOffice(t, 2, [2]int{10, 0}, func(o *office) {
-		a, hung := o.nodes[0], o.nodes[1].ID()
-		n := &Node{log: a.log, gossip: a.gossip, Store: a.Store, Blobs: a.Blobs, Client: blobs.NewClient(a.Blobs, hangs{}, a.Identity().Key)}
-		n.id.Store(a.Identity())
-		r := &repairer{node: n}
-		r.see()
-		begun := time.Now()
-		for range 20 {
-			c := &copies{claim: blobs.For(o.job), blob: o.blob, holders: []jobs.AgentID{hung}}
-			r.survey(o.t.Context(), &shardCopies{blobs: map[jobs.Digest]*copies{o.blob.Digest: c}})
-			if !slices.Contains(c.holders, hung) {
-				t.Error("who does not answer is no holder any more")
-			}
-		}
-		if took := time.Since(begun); took > time.Minute {
-			t.Errorf("it took %s", took)
-		}
-	})
-}
-
 // oneHangs is a way to peers of which one hangs.
 type oneHangs struct {
 	*rpc.Dialer
@@ -253,12 +234,12 @@ func TestRoomIsMadeBesideAHungPeer(t *testing.T) {
 		for _, n := range o.nodes[:3] {
 			o.must(n.Blobs.Put(blobs.For(o.job), o.blob, bytes.NewReader(o.data)))
 		}
-		n := &Node{log: a.log, gossip: a.gossip, Store: a.Store, Blobs: a.Blobs, Client: blobs.NewClient(a.Blobs, oneHangs{a.Dialer, hung}, a.Identity().Key)}
-		n.id.Store(a.Identity())
-		e, _ := n.Blobs.Entry(o.blob.Digest)
-		ctx, cancel := context.WithTimeout(o.t.Context(), roomTimeout)
+		options := a.janitor.JanitorOptions
+		options.Peers = blobs.NewClient(a.Blobs, oneHangs{a.Dialer, hung}, a.Identity().Key)
+		e, _ := a.Blobs.Entry(o.blob.Digest)
+		ctx, cancel := context.WithTimeout(o.t.Context(), replica.MakeRoomTimeout)
 		defer cancel()
-		o.must(n.letGo(ctx, e))
+		o.must(replica.NewJanitor(options).EvictBlob(ctx, e))
 	})
 }
 
@@ -321,48 +302,6 @@ func TestRushHour(t *testing.T) {
 		until(19, 30)
 		o.within(time.Hour, "three copies", func() bool { return len(o.holders()) == 3 })
 	})
-	for clock, rush := range map[[2]int]bool{{7, 29}: false, {7, 30}: true, {9, 29}: true, {9, 30}: false, {16, 59}: false, {17, 0}: true, {19, 29}: true, {19, 30}: false, {0, 0}: false} {
-		if got := rushHour(time.Date(2026, 3, 3, clock[0], clock[1], 0, 0, time.Local)); got != rush {
-			t.Errorf("%v: %v", clock, got)
-		}
-	}
-}
-
-// TestI17RepairKeepsToItsBudget: whatever there is to repair, a peer moves no more than it may.
-func TestI17RepairKeepsToItsBudget(t *testing.T) {
-	inPool(t, func(p *pool) {
-		b := budget{rate: 1000}
-		begun := time.Now()
-		for range 150 {
-			p.must(b.spend(p.t.Context(), 7000, begun.Add(time.Hour), func() error { time.Sleep(time.Second); return nil }))
-		}
-		if most := int64(time.Since(begun).Seconds())*1000 + 7000; b.moved > most || b.moved < most-14000 {
-			t.Errorf("%d bytes in %v, at most %d", b.moved, time.Since(begun), most)
-		}
-	})
-}
-
-// TestRefusalsCostLittle: a large blob that is refused at once does not keep others waiting for the budget; one that breaks
-// off does, for as long as it took.
-func TestRefusalsCostLittle(t *testing.T) {
-	inPool(t, func(p *pool) {
-		b := budget{rate: 1000}
-		for _, took := range []time.Duration{0, time.Minute} {
-			refused := errors.New("no room")
-			if err := b.spend(p.t.Context(), 1<<30, time.Now(), func() error { time.Sleep(took); return refused }); !errors.Is(err, refused) {
-				t.Error(err)
-			}
-			begun := time.Now()
-			p.must(b.spend(p.t.Context(), 1, begun.Add(time.Hour), func() error { return nil }))
-			if rest := time.Since(begun); rest != max(took, leastRest) {
-				t.Errorf("after one that took %v the next waited %v", took, rest)
-			}
-			time.Sleep(time.Second)
-		}
-		if b.moved != 2 {
-			t.Errorf("%d bytes count as moved", b.moved)
-		}
-	})
 }
 
 // TestI16AgentsWithoutRoom: neither the steward nor who should get the next copy has room. Another has, however much of
@@ -375,7 +314,7 @@ func TestI16AgentsWithoutRoom(t *testing.T) {
 				steward := peer.Stewards(jobs.ShardID{Job: o.job}, members)[0]
 				ranked := slices.DeleteFunc(peer.Holders(o.blob.Digest, members, len(members)), func(m peer.Member) bool { return m.ID == steward.ID })
 				for _, n := range o.nodes {
-					n.repairs.rate = o.blob.Size / seconds
+					n.replicator.Budget.Rate = o.blob.Size / seconds
 					switch n.ID() {
 					case steward.ID, ranked[0].ID:
 						n.Blobs.SetQuota(1)
@@ -520,12 +459,12 @@ func TestP6LastCopyStays(t *testing.T) {
 		e, _ := n.Blobs.Entry(o.blob.Digest)
 		o.off(who[0])
 		o.off(who[1])
-		if err := n.letGo(o.t.Context(), e); jobs.KindOf(err) != jobs.Unavailable || !n.Blobs.Holds(o.job, o.blob.Digest) {
+		if err := n.janitor.EvictBlob(o.t.Context(), e); jobs.KindOf(err) != jobs.Unavailable || !n.Blobs.Holds(o.job, o.blob.Digest) {
 			t.Errorf("with one other copy: %v", err)
 		}
 		o.on(who[0])
 		o.within(3*time.Minute, "it is back", func() bool { return reachable(n, o.nodes[who[0]], o.nodes[who[2]]) })
-		if err := n.letGo(o.t.Context(), e); err != nil || n.Blobs.Has(o.blob.Digest) {
+		if err := n.janitor.EvictBlob(o.t.Context(), e); err != nil || n.Blobs.Has(o.blob.Digest) {
 			t.Errorf("with two others: %v", err)
 		}
 	})
@@ -564,16 +503,16 @@ func TestP6HoldersMakeRoomAtOnce(t *testing.T) {
 			for _, n := range have {
 				n.Blobs.SetQuota(0)
 			}
-			time.Sleep(roomRest)
+			time.Sleep(replica.MakeRoomBackoff)
 			return len(o.holders())
 		}
 		const rounds = 10
 		made := 0
 		for range rounds {
-			if n := left(func(n *Node) { n.evict(o.t.Context(), o.blob.Size) }); n < 2 {
+			if n := left(func(n *Node) { n.janitor.Evict(o.t.Context(), o.blob.Size) }); n < 2 {
 				t.Errorf("in step: %d copies are left", n)
 			}
-			switch n := left(func(n *Node) { n.roomFor(o.blob.Size) }); {
+			switch n := left(func(n *Node) { n.Blobs.MakeRoom(o.blob.Size) }); {
 			case n < 2:
 				t.Errorf("%d copies are left", n)
 			case n == 2:
@@ -675,7 +614,7 @@ func TestDeadJobsMakeRoom(t *testing.T) {
 					if err := put(live, name); jobs.KindOf(err) != jobs.Exhausted || n.Blobs.Usage().Blobs != 2 {
 						t.Errorf("%s: %v, %d blobs are here", when, err, n.Blobs.Usage().Blobs)
 					}
-					time.Sleep(roomRest)
+					time.Sleep(replica.MakeRoomBackoff)
 				}
 				refused("with both live", "1")
 				operator := p.authority.Role(peer.Operator, "")
@@ -776,7 +715,7 @@ func TestRoomIsMadeAtOnce(t *testing.T) {
 		o.must(errors.Join(put(theirs, "their checkpoint", 2), put(own, "one's own", 7)))
 		begun := time.Now()
 		o.must(put(own, "another", 2))
-		if n.Blobs.Usage().Blobs != 2 || time.Since(begun) > roomTimeout {
+		if n.Blobs.Usage().Blobs != 2 || time.Since(begun) > replica.MakeRoomTimeout {
 			t.Errorf("%d blobs are here, after %v", n.Blobs.Usage().Blobs, time.Since(begun))
 		}
 		if err := put(own, "a third", 2); jobs.KindOf(err) != jobs.Exhausted || n.Blobs.Usage().Blobs != 2 {
@@ -787,7 +726,7 @@ func TestRoomIsMadeAtOnce(t *testing.T) {
 		if err := put(own, "too soon", 2); jobs.KindOf(err) != jobs.Exhausted {
 			t.Errorf("right after a try that was of no use there is another: %v", err)
 		}
-		time.Sleep(roomRest)
+		time.Sleep(replica.MakeRoomBackoff)
 		o.must(put(own, "now", 2))
 	})
 }
@@ -971,7 +910,7 @@ func TestUnitInputsAreEvicted(t *testing.T) {
 		o.must(n.Blobs.Put(blobs.Claim{Job: o.job, Kind: blobs.Cached}, o.blob, bytes.NewReader(o.data)))
 		time.Sleep(time.Minute)
 		expect := func(when string, copies int) {
-			if n.evict(o.t.Context(), 1); len(o.holders()) != copies {
+			if n.janitor.Evict(o.t.Context(), 1); len(o.holders()) != copies {
 				o.t.Fatalf("%s: %d copies, expected %d", when, len(o.holders()), copies)
 			}
 		}

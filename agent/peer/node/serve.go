@@ -42,8 +42,12 @@ func (n *Node) Serve(ctx context.Context) error {
 	work.Go(func() { n.keepSwept(ctx) })
 	work.Go(func() { n.keepTrimmed(ctx) })
 	work.Go(func() { n.takeWakes(ctx) })
-	work.Go(func() { pprof.Do(ctx, pprof.Labels(DutyLabel, DutyCopies), n.keepBlobs) })
-	work.Go(func() { pprof.Do(ctx, pprof.Labels(DutyLabel, DutyCopies), n.keepCopies) })
+	if n.isAgent() { // A coordinator repairs nothing, and evicts only for an arriving blob.
+		pprof.Do(ctx, pprof.Labels(DutyLabel, DutyCopies), func(ctx context.Context) {
+			work.Go(func() { n.janitor.Run(ctx, n.freeable) })
+			work.Go(func() { n.repairer.Run(ctx, n.recheck) })
+		})
+	}
 	failpoint.Hit("node.serving")
 	work.Go(func() { n.keepDisk(ctx) })
 	err := n.disk.Do(n.announce)

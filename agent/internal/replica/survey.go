@@ -1,0 +1,246 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"slices"
+	"time"
+
+	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/blobs"
+	"idlegrid/agent/peer/records"
+	"idlegrid/jobs"
+	"idlegrid/jobs/plan"
+)
+
+// SurveyEvery is how often a steward asks the holders of a blob whether they still have it.
+const SurveyEvery = time.Hour
+
+// shardState is what a steward knows about the blobs of a shard.
+type shardState struct {
+	job           jobs.JobID
+	blobs         map[jobs.Digest]*blobState
+	reports       map[jobs.Digest]bool    // the reports that were read
+	reportsDigest jobs.Digest             // of all reports, when they were last read
+	boots         map[jobs.AgentID]uint64 // each agent's boot counter at its last answer
+	isLeader      bool                    // this agent was the first steward in the last round
+	inputsListed  bool                    // blobs includes the job's program and all its inputs
+}
+
+// blobState is what a steward knows about one program, input or pack.
+type blobState struct {
+	Set
+	reports []jobs.Digest // all that name this pack; a unit that runs again may produce the same bytes
+
+	holders    agents    // according to receipts and to the agents' answers
+	surveyedAt time.Time // when the holders were last asked
+	searchedAt time.Time // when all online agents were last asked
+	unanswered bool      // an agent has failed to answer since the last search began
+
+	pending          chan repairResult // nil: no repair is in progress
+	lastRepairFailed bool
+
+	missingSince time.Time // since when no member has the pack
+	lost         bool      // see reopenLost
+}
+
+// surveyShards updates the state of all shards that this agent stewards, and returns those of which it is the first steward.
+func (r *Repairer) surveyShards(ctx context.Context, withInputs bool) (led []jobs.ShardID) {
+	r.pool.update(r.eligible(), r.Records.Lately(time.Now()), r.Boots())
+	ranks := map[jobs.ShardID]int{}
+	for _, job := range r.Records.Jobs(true) {
+		for i := range job.Manifest.Shards() {
+			shard := jobs.ShardID{Job: job.ID, Shard: i}
+			rank := slices.IndexFunc(r.pool.places.Stewards(shard), r.isSelf)
+			if rank < 0 {
+				continue
+			}
+			if ranks[shard] = rank; rank == 0 {
+				led = append(led, shard)
+			}
+			s := r.trackShard(shard, rank == 0)
+			if withInputs && rank == 0 && i == 0 && !s.inputsListed {
+				r.trackInputs(ctx, job, s)
+			}
+			r.surveyShard(ctx, shard, s)
+		}
+	}
+	for shard := range r.shards {
+		rank, stewarded := ranks[shard]
+		if !stewarded || rank > 0 {
+			r.counts.Delete(shard)
+		}
+		if !stewarded {
+			delete(r.shards, shard)
+			r.Records.SetUnavailable(shard, nil)
+		}
+	}
+	return led
+}
+
+func (r *Repairer) surveyShard(ctx context.Context, shard jobs.ShardID, s *shardState) {
+	maps.DeleteFunc(s.blobs, func(d jobs.Digest, b *blobState) bool { return !r.Policy.Need(b.Claim, d).Any() })
+	r.askHolders(ctx, s)
+	r.searchPool(ctx, s)
+	r.reopenLost(shard, s)
+}
+
+// trackShard returns a shard's state, with the packs of all its reports.
+func (r *Repairer) trackShard(shard jobs.ShardID, isLeader bool) *shardState {
+	s, tracked := r.shards[shard]
+	if !tracked {
+		s = &shardState{job: shard.Job, blobs: map[jobs.Digest]*blobState{}, reports: map[jobs.Digest]bool{}}
+		r.shards[shard] = s
+	}
+	scope := records.Scope{Shard: shard, Reports: true}
+	if digest := r.Records.Digest(scope); digest != s.reportsDigest {
+		for _, id := range r.Records.IDs(scope) {
+			if !s.reports[id] {
+				r.trackPack(s, id, tracked) // The receipts of a shard that was taken over may be days old.
+			}
+		}
+		s.reportsDigest = digest
+	}
+	if isLeader && !s.isLeader { // The previous first steward may have added replicas.
+		for _, b := range s.blobs {
+			b.surveyedAt = time.Time{}
+		}
+	}
+	s.isLeader = isLeader
+	return s
+}
+
+func (r *Repairer) trackPack(s *shardState, id jobs.Digest, receiptsAreFresh bool) {
+	report, holders, _, err := r.Records.Holders(id)
+	if err != nil {
+		r.Log.Debug("cannot read the holders of a pack", "report", id, "err", err)
+		return
+	}
+	s.reports[id] = true
+	if report.Pack.IsZero() {
+		return
+	}
+	b := s.blobs[report.Pack.Digest]
+	if b == nil {
+		b = &blobState{Set: setOf(s.job, blobs.Pack, report.Pack)}
+		s.blobs[report.Pack.Digest] = b
+	}
+	b.reports = append(b.reports, id)
+	b.holders = b.holders.with(holders...).with(report.Author)
+	if receiptsAreFresh {
+		b.surveyedAt = time.Now()
+	}
+}
+
+// trackInputs adds a job's program and inputs. They have no stored receipts, so their holders are first guessed from placement.
+// The guess includes agents that are off and cannot be asked.
+func (r *Repairer) trackInputs(ctx context.Context, job records.Job, s *shardState) {
+	list := job.Manifest.Blobs()
+	contents, err := plan.List(job.Manifest, func(b jobs.Blob) ([]byte, error) { return r.read(ctx, job.ID, b) })
+	if err != nil {
+		r.Log.Debug("cannot read a job's list of inputs yet", "job", job.ID, "err", err)
+	} else {
+		list, s.inputsListed = contents.AllBlobs(), true
+	}
+	for _, b := range list {
+		if s.blobs[b.Digest] == nil {
+			set := setOf(job.ID, blobs.Input, b)
+			s.blobs[b.Digest] = &blobState{Set: set, holders: agents{}.withMembers(set.placement(r.pool.recent, peer.Copies))}
+		}
+	}
+}
+
+func (r *Repairer) read(ctx context.Context, job jobs.JobID, b jobs.Blob) ([]byte, error) {
+	if err := r.fetch(ctx, blobs.Claim{Job: job, Kind: blobs.Cached}, b); err != nil {
+		return nil, err
+	}
+	in, _, err := r.Local.Open(b.Digest)
+	if err != nil {
+		return nil, err
+	}
+	defer in.Close()
+	return io.ReadAll(in)
+}
+
+// askHolders asks the online holders whether they still have their blobs: periodically, and after a holder has restarted,
+// perhaps with an empty disk.
+func (r *Repairer) askHolders(ctx context.Context, s *shardState) {
+	now := time.Now()
+	questions := map[jobs.AgentID][]*blobState{}
+	for _, b := range s.blobs {
+		if !slices.ContainsFunc(b.holders, r.pool.isOnline) {
+			continue
+		}
+		asked, isDue := b.holders, now.Sub(b.surveyedAt) >= SurveyEvery
+		if isDue {
+			b.surveyedAt = now
+			if b.Claim.Kind == blobs.Input || len(asked) < peer.Copies { // Other peers may have added replicas.
+				asked = asked.withMembers(b.placement(r.pool.online, peer.Copies))
+			}
+		}
+		for _, id := range asked {
+			if isDue || s.boots[id] != r.pool.boots[id] {
+				questions[id] = append(questions[id], b)
+			}
+		}
+	}
+	s.boots = make(map[jobs.AgentID]uint64, len(r.pool.online))
+	for _, m := range r.pool.online {
+		s.boots[m.ID] = r.pool.boots[m.ID]
+	}
+	for _, m := range r.pool.online {
+		r.ask(ctx, s, m, questions[m.ID])
+	}
+}
+
+// searchPool asks every agent for the blobs that have no online holder, since a receipt may have been lost. It searches again
+// when an agent did not answer or the pool has changed, but at most about once in a full round.
+func (r *Repairer) searchPool(ctx context.Context, s *shardState) {
+	now := time.Now()
+	var missing []*blobState
+	for _, b := range s.blobs {
+		age := now.Sub(b.searchedAt)
+		isStale := b.unanswered || !b.lost && b.searchedAt.Before(r.pool.changedAt)
+		isDue := age >= SurveyEvery || isStale && age >= fullRoundEvery*9/10
+		if isDue && !slices.ContainsFunc(b.holders, r.pool.isOnline) {
+			missing = append(missing, b)
+			b.surveyedAt, b.searchedAt, b.unanswered = now, now, false
+		}
+	}
+	for _, m := range r.pool.online {
+		r.ask(ctx, s, m, missing)
+	}
+}
+
+// ask records which of the blobs an agent has. An agent that does not answer keeps its status as a holder.
+func (r *Repairer) ask(ctx context.Context, s *shardState, m peer.Member, list []*blobState) {
+	if len(list) == 0 {
+		return
+	}
+	names := make([]jobs.Blob, len(list))
+	for i, b := range list {
+		names[i] = b.Blobs[0]
+	}
+	var have []bool
+	err := context.DeadlineExceeded
+	if !r.pool.hung[m.ID] {
+		have, err = r.holds(ctx, m, s.job, names)
+	}
+	if err != nil {
+		r.Log.Debug("cannot ask a peer for its replicas", "peer", m.ID, "err", err)
+		r.pool.hung[m.ID] = errors.Is(err, context.DeadlineExceeded)
+		delete(s.boots, m.ID) // The next round asks again.
+	}
+	for i, b := range list {
+		switch {
+		case err != nil:
+			b.unanswered = true // It may have the only copy.
+		case have[i]:
+			b.holders = b.holders.with(m.ID)
+		default:
+			b.holders = b.holders.without(m.ID)
+		}
+	}
+}

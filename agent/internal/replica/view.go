@@ -1,0 +1,43 @@
+package replica
+
+import (
+	"slices"
+	"time"
+
+	"idlegrid/agent/peer"
+	"idlegrid/jobs"
+)
+
+// poolView is the pool as one round of repair sees it.
+type poolView struct {
+	online    []peer.Member           // agents that accept blobs, sorted by ID
+	recent    []peer.Member           // those, and the agents that are off and whose replicas still count
+	boots     map[jobs.AgentID]uint64 // the boot counter of every member, including draining ones
+	changedAt time.Time               // when online last changed
+	places    peer.Places
+	hung      map[jobs.AgentID]bool // agents that timed out in this round; they are not asked again for other shards
+}
+
+func (v *poolView) update(online, recent []peer.Member, boots map[jobs.AgentID]uint64) {
+	slices.SortFunc(online, func(a, b peer.Member) int { return a.ID.Compare(b.ID) })
+	if v.places.See(online) {
+		v.changedAt = time.Now()
+	}
+	for _, m := range online {
+		if !slices.ContainsFunc(recent, func(seen peer.Member) bool { return seen.ID == m.ID }) {
+			recent = append(recent, m)
+		}
+	}
+	v.online, v.recent, v.boots, v.hung = online, recent, boots, map[jobs.AgentID]bool{}
+}
+
+func (v *poolView) isOnline(id jobs.AgentID) bool {
+	_, found := slices.BinarySearchFunc(v.online, id, func(m peer.Member, id jobs.AgentID) int { return m.ID.Compare(id) })
+	return found
+}
+
+// isMember is like isOnline, but includes draining agents, which still serve blobs.
+func (v *poolView) isMember(id jobs.AgentID) bool {
+	_, found := v.boots[id]
+	return found
+}

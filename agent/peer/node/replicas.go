@@ -1,0 +1,62 @@
+package node
+
+import (
+	"cmp"
+	"context"
+
+	"idlegrid/agent/internal/replica"
+	"idlegrid/agent/peer"
+	"idlegrid/jobs"
+	"idlegrid/jobs/record"
+)
+
+// RepairRate is the default limit on the average rate of repair, in bytes a second: a tenth of 100 Mbit/s.
+const RepairRate = 5 << 18
+
+// replicas holds the parts of package replica that run on a node.
+type replicas struct {
+	replicator replica.Replicator
+	janitor    *replica.Janitor
+	repairer   *replica.Repairer
+	mender     *replica.Mender
+}
+
+// openReplicas requires the record store, the blob store and the blob client.
+func (n *Node) openReplicas() {
+	n.replicator = replica.Replicator{
+		Env:    replica.Env{Self: n.ID(), Members: n.Members, Policy: replica.Policy{Jobs: n.Store}, Local: n.Blobs, Peers: n.Client, Log: n.log},
+		Budget: &replica.Budget{Rate: cmp.Or(n.o.RepairRate, RepairRate)},
+	}
+	n.janitor = replica.NewJanitor(replica.JanitorOptions{
+		Replicator: n.replicator, Store: n.Blobs, IsCoordinator: !n.isAgent(), Busy: n.o.Busy, Free: n.o.Free, DiskError: n.Disk,
+		ClockIsWrong: func() bool { return n.Clock().Off },
+	})
+	n.repairer = replica.NewRepairer(replica.RepairerOptions{
+		Replicator: n.replicator, Records: n.Store, Checkpoints: n.o.Saved,
+		Boots:      func() map[jobs.AgentID]uint64 { return n.gossip.Boots() },
+		IsDraining: func() bool { return n.Draining() != "" },
+		IsRevoked:  func(id jobs.AgentID) bool { return n.Revocations().Has(id) },
+	})
+	n.mender = replica.NewMender(n.replicator, n.Store)
+	n.Blobs.MakeRoom = func(size int64) { n.janitor.MakeRoom(n.life, size) }
+}
+
+func (n *Node) isAgent() bool { return n.Identity().Caller().Role == peer.Agent }
+
+// Mend replicates the pack of a stored report unless it has enough receipts, and returns all the report's receipts.
+func (n *Node) Mend(ctx context.Context, id jobs.Digest) ([]record.Envelope, error) {
+	return n.mender.Mend(ctx, id)
+}
+
+// CountedBlobs returns how well a shard's blobs were replicated at the last count. Only the shard's first steward has counts.
+func (n *Node) CountedBlobs(shard jobs.ShardID) (peer.BlobCounts, bool) {
+	return n.repairer.Counts(shard)
+}
+
+// Repaired returns how many bytes this peer has moved for repair since it started.
+func (n *Node) Repaired() int64 { return n.replicator.Budget.Moved() }
+
+// NewHandover starts to hand this agent's blobs over to the rest of the pool. It is for package agent.
+func (n *Node) NewHandover() *replica.Handover {
+	return replica.NewHandover(n.replicator, n.Store.Notes)
+}
