@@ -47,6 +47,8 @@ type Dir struct {
 	root  *os.Root
 	temps atomic.Uint64 // numbers the temporary files
 
+	arrivals sync.Map // arrivalKey to *arrival
+
 	names sync.Mutex // guards the names in the folder; the index has a lock of its own
 	sync  *rounds    // of the names
 }
@@ -127,7 +129,9 @@ func (s *Dir) Put(c Claim, b jobs.Blob, r io.Reader) error {
 // new to the store.
 func (s *Dir) receive(c Claim, b jobs.Blob, r io.Reader) (fresh bool, err error) {
 	temp := fmt.Sprintf("%d%s", s.temps.Add(1), tempSuffix)
-	if err := s.write(temp, b, r); err != nil {
+	relay, end := s.beginArrival(c, b, temp)
+	defer end()
+	if err := s.write(temp, b, r, relay); err != nil {
 		return false, errors.Join(err, s.removeFile(temp))
 	}
 	failpoint.Hit("blob.synced")
@@ -181,7 +185,7 @@ func (s *Dir) name(c Claim, b jobs.Blob, temp string) error {
 }
 
 // write leaves a synced file with exactly b's bytes, or an error and perhaps a file.
-func (s *Dir) write(temp string, b jobs.Blob, r io.Reader) error {
+func (s *Dir) write(temp string, b jobs.Blob, r io.Reader, relay *arrival) error {
 	var f *os.File
 	err := s.Disk.Do(func() (err error) {
 		f, err = s.root.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
@@ -190,8 +194,9 @@ func (s *Dir) write(temp string, b jobs.Blob, r io.Reader) error {
 	if err != nil {
 		return fmt.Errorf("store blob %s: %w", short(b.Digest), err)
 	}
-	err = copyVerified(&steadyFile{File: f, disk: s.Disk}, b, paced{Reader: r, throttle: s.Throttle})
+	err = copyVerified(io.MultiWriter(&steadyFile{File: f, disk: s.Disk}, relay), b, paced{Reader: r, throttle: s.Throttle})
 	if err == nil {
+		relay.verified()
 		failpoint.Hit("blob.written")
 		err = s.Disk.Do(f.Sync)
 	}

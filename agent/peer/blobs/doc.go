@@ -13,7 +13,8 @@
 //     nothing that another does.
 //   - A digest is a name, not a key: a Service hands a blob out only for a job that it keeps it for, and a
 //     blob comes to be kept for a job only when its bytes are sent for that job, by someone who may, or when
-//     it is already kept for a job with the same readers (ReusePolicy).
+//     it is already kept for a job with the same readers (ReusePolicy). A large blob that is being downloaded for a
+//     job is relayed to that job's readers as it arrives.
 //   - Nothing that a peer sends is believed before it is verified, and no peer holds up another: sizes are
 //     checked before the first byte, transfers are bounded in number and must keep moving.
 //

@@ -59,8 +59,8 @@ type Service struct {
 // NewService returns a service on a store, which the caller closes after the server has stopped.
 func NewService(o ServiceOptions) *Service { return &Service{o: o} }
 
-// Get streams a blob that is kept for the job. It hashes what it sends: bytes that have changed on the disk
-// end in an error of kind Corrupt, and the blob is gone from the store.
+// Get streams a blob that is kept for the job, or is arriving for it. It hashes what it sends: bytes that have changed on the
+// disk end in an error of kind Corrupt, and the blob is gone from the store.
 func (s *Service) Get(req *gridv1.GetRequest, stream gridv1.Blobs_GetServer) error {
 	caller, err := s.o.Allow(stream.Context(), gridv1.Blobs_Get_FullMethodName)
 	if err != nil {
@@ -77,8 +77,13 @@ func (s *Service) Get(req *gridv1.GetRequest, stream gridv1.Blobs_GetServer) err
 	if err := s.o.Policy.MayRead(caller, job); err != nil {
 		return err
 	}
+	open := func(context.Context) (io.ReadCloser, int64, error) { return s.o.Store.Open(d) }
 	if !s.o.Store.Holds(job, d) {
-		return notHere(d)
+		arriving := arrivalIn(s.o.Store, job, d)
+		if arriving == nil {
+			return notHere(d)
+		}
+		open = arriving.open
 	}
 	leave, err := s.limit.enter(caller.ID, s.o.Throttle.places())
 	if err != nil {
@@ -88,11 +93,11 @@ func (s *Service) Get(req *gridv1.GetRequest, stream gridv1.Blobs_GetServer) err
 	if req.GetRange() != nil {
 		return s.sendRange(d, req, stream)
 	}
-	return s.send(caller.ID, d, stream)
+	return s.send(caller.ID, d, open, stream)
 }
 
-func (s *Service) send(caller jobs.KeyID, d jobs.Digest, stream gridv1.Blobs_GetServer) error {
-	r, size, err := s.o.Store.Open(d)
+func (s *Service) send(caller jobs.KeyID, d jobs.Digest, open func(context.Context) (io.ReadCloser, int64, error), stream gridv1.Blobs_GetServer) error {
+	r, size, err := open(stream.Context())
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,99 @@
+package blobs_test
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"testing"
+	"testing/synctest"
+
+	"idlegrid/agent/peer/blobs"
+	"idlegrid/agent/peer/blobs/blobstest"
+	"idlegrid/jobs"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+// download is a peer that has received the beginning of a large blob.
+type download struct {
+	*node
+	blob   jobs.Blob
+	data   []byte
+	source *io.PipeWriter
+}
+
+func startDownload(t *testing.T, n *network, kind blobs.Kind, received int) download {
+	dir, err := blobs.OpenDir(t.TempDir(), 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := download{node: n.node("relay"), data: bytes.Repeat([]byte("relayed "), blobs.LargeBlob/8)}
+	d.blob = blobstest.BlobOf(d.data)
+	n.serve("relay", blobs.NewService(blobs.ServiceOptions{Store: dir, Policy: &d.rules, Key: d.key, Allow: d.rules.check}))
+	r, w := io.Pipe()
+	d.source = w
+	done := make(chan error)
+	go func() { done <- dir.Put(blobs.Claim{Job: job, Kind: kind}, d.blob, r) }()
+	t.Cleanup(func() {
+		w.Close()
+		<-done
+		dir.Close()
+	})
+	if _, err := w.Write(d.data[:received]); err != nil {
+		t.Fatal(err)
+	}
+	synctest.Wait()
+	return d
+}
+
+func TestRelay(t *testing.T) {
+	const half = blobs.LargeBlob / 2
+	for name, test := range map[string]struct {
+		finish   func(download)
+		complete bool
+	}{
+		"the download completes": {func(d download) { d.source.Write(d.data[half:]); d.source.Close() }, true},
+		"its source fails":       {func(d download) { d.source.CloseWithError(errors.New("gone")) }, false},
+		"its source is corrupt":  {func(d download) { d.source.Write(make([]byte, half)); synctest.Wait(); d.source.Close() }, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, n *network) {
+				d := startDownload(t, n, blobs.Cached, half)
+				stream, err := n.raw(d.node).Get(t.Context(), &gridv1.GetRequest{Job: job[:], Digest: d.blob.Digest[:]})
+				var got []byte
+				for err == nil {
+					var reply *gridv1.GetReply
+					reply, err = stream.Recv()
+					if got = append(got, reply.GetData()...); err == nil && len(got) == half {
+						go test.finish(d)
+					}
+				}
+				if test.complete && (!errors.Is(err, io.EOF) || !bytes.Equal(got, d.data)) {
+					t.Errorf("got %d bytes and %v", len(got), err)
+				}
+				if !test.complete && (jobs.KindOf(err) != jobs.Unavailable || len(got) < half || len(got) >= len(d.data)) {
+					t.Errorf("got %d bytes and %v, expected a part of the blob and an error of kind Unavailable", len(got), err)
+				}
+			})
+		})
+	}
+}
+
+func TestWhatIsNotRelayed(t *testing.T) {
+	for name, test := range map[string]struct {
+		kind     blobs.Kind
+		received int
+		job      jobs.JobID
+	}{
+		"a replica":             {blobs.Input, blobs.ChunkSize, job},
+		"to another job":        {blobs.Cached, blobs.ChunkSize, otherJob},
+		"before the first byte": {blobs.Cached, 0, job},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, n *network) {
+				d := startDownload(t, n, test.kind, test.received)
+				_, c := n.client(0)
+				expectKind(t, c.Fetch(t.Context(), blobs.For(test.job), d.blob, members(d.node)), jobs.NotFound)
+			})
+		})
+	}
+}
