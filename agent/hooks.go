@@ -42,12 +42,13 @@ func (h Hooks) interrupted(job records.Job, cpu time.Duration, memory uint64) {
 // is none.
 func readings() map[string]string {
 	return map[string]string{
-		gridv1.Members_List_FullMethodName:    "who is in the pool",
-		gridv1.Records_Pull_FullMethodName:    "what is reported of jobs",
-		gridv1.Steward_Summary_FullMethodName: "how far a job is, and who runs it",
-		gridv1.Output_Read_FullMethodName:     "what a running unit has printed",
-		gridv1.Blobs_Get_FullMethodName:       "files of a job that are kept here",
-		gridv1.Blobs_Have_FullMethodName:      "which files of a job are kept here",
+		gridv1.Members_List_FullMethodName:     "who is in the pool",
+		gridv1.Records_Pull_FullMethodName:     "what is reported of jobs",
+		gridv1.Steward_Summary_FullMethodName:  "how far a job is, and who runs it",
+		gridv1.Output_Read_FullMethodName:      "what a running unit has printed",
+		gridv1.Replicas_Recheck_FullMethodName: "which results of a job are lost",
+		gridv1.Blobs_Get_FullMethodName:        "files of a job that are kept here",
+		gridv1.Blobs_Have_FullMethodName:       "which files of a job are kept here",
 	}
 }
 

@@ -71,6 +71,7 @@ type Repairer struct {
 	failedAt    map[jobs.AgentID]time.Time // when an agent last failed to store a blob
 	checkpoints checkpointRepairer
 
+	rechecks   chan recheck
 	background sync.WaitGroup
 	transfers  atomic.Int32
 	counts     sync.Map // jobs.ShardID to peer.BlobCounts
@@ -80,6 +81,7 @@ type Repairer struct {
 func NewRepairer(o RepairerOptions) *Repairer {
 	return &Repairer{
 		RepairerOptions: o, shards: map[jobs.ShardID]*shardState{}, failedAt: map[jobs.AgentID]time.Time{},
+		rechecks:    make(chan recheck, maxQueuedRechecks),
 		checkpoints: checkpointRepairer{Replicator: o.Replicator, newest: o.Checkpoints, units: map[jobs.UnitID]*checkpointState{}},
 	}
 }
@@ -107,6 +109,8 @@ func (r *Repairer) Run(ctx context.Context, changed <-chan struct{}) {
 			if quick == nil {
 				quick = time.After(quickRoundDelay)
 			}
+		case request := <-r.rechecks:
+			request.lost <- r.recheck(ctx, request)
 		case <-quick:
 			quick = nil
 			r.quickRound(ctx)

@@ -48,12 +48,12 @@ type blobState struct {
 
 // surveyShards updates the state of all shards that this agent stewards, and returns those of which it is the first steward.
 func (r *Repairer) surveyShards(ctx context.Context, withInputs bool) (led []jobs.ShardID) {
-	r.pool.update(r.eligible(), r.Records.Lately(time.Now()), r.Boots())
+	r.updatePool()
 	ranks := map[jobs.ShardID]int{}
 	for _, job := range r.Records.Jobs(true) {
 		for i := range job.Manifest.Shards() {
 			shard := jobs.ShardID{Job: job.ID, Shard: i}
-			rank := slices.IndexFunc(r.pool.places.Stewards(shard), r.isSelf)
+			rank := r.stewardRank(shard)
 			if rank < 0 {
 				continue
 			}
@@ -78,6 +78,13 @@ func (r *Repairer) surveyShards(ctx context.Context, withInputs bool) (led []job
 		}
 	}
 	return led
+}
+
+func (r *Repairer) updatePool() { r.pool.update(r.eligible(), r.Records.Lately(time.Now()), r.Boots()) }
+
+// stewardRank returns this agent's position among the stewards of a shard, or -1.
+func (r *Repairer) stewardRank(shard jobs.ShardID) int {
+	return slices.IndexFunc(r.pool.places.Stewards(shard), r.isSelf)
 }
 
 func (r *Repairer) surveyShard(ctx context.Context, shard jobs.ShardID, s *shardState) {

@@ -301,6 +301,9 @@ func (n *Node) listen(ctx context.Context, id *identity.Identity) error {
 	}
 	gridv1.RegisterRecordsServer(n.Server, records.NewService(n.Store))
 	gridv1.RegisterMembersServer(n.Server, newMembers(n))
+	if n.isAgent() {
+		gridv1.RegisterReplicasServer(n.Server, recheckService{node: n, policy: policy})
+	}
 	gridv1.RegisterBlobsServer(n.Server, blobs.NewService(blobs.ServiceOptions{
 		Store: n.Blobs, Policy: policy, Key: id.Key, Throttle: &n.Throttle, Allow: rpc.Allow,
 	}))

@@ -165,10 +165,21 @@ func (a *app) waitForResults(ctx context.Context, g *gridclient.Client, job reco
 	return nil
 }
 
+// awaitRecomputed returns the function that waits for lost results with --wait, and otherwise nil.
+func (a *app) awaitRecomputed(g *gridclient.Client, job records.Job, o resultsOptions) func(context.Context, int) error {
+	if !o.wait {
+		return nil
+	}
+	return func(ctx context.Context, units int) error {
+		a.say("recomputing %s: all copies of the results are damaged or lost", count(units, "unit"))
+		return a.waitForResults(ctx, g, job, o)
+	}
+}
+
 // download fills the results folder and returns it open. With --wait it downloads units as they finish.
 func (a *app) download(ctx context.Context, g *gridclient.Client, job records.Job, dir string, o resultsOptions) (*results.Folder, error) {
 	d := &gridclient.Download{
-		Client: g, Job: job, Dir: dir, Whole: o.whole, Notify: a.notify,
+		Client: g, Job: job, Dir: dir, Whole: o.whole, Notify: a.notify, AwaitRecomputed: a.awaitRecomputed(g, job, o),
 		Release: (o.seal == sealSoon || o.seal == sealNow) && !o.partial && job.Manifest.Submitter == g.ID(),
 	}
 	if o.wait {

@@ -33,7 +33,7 @@ func (a *app) fetchOutput(ctx context.Context, g *gridclient.Client, job records
 	if saved != nil {
 		defer func() { err = errors.Join(err, saved.Close()) }()
 	}
-	rows, err := spoolOutput(ctx, g, snapshot, saved, spool)
+	rows, err := spoolOutput(ctx, g, snapshot, gridclient.Sink{Put: spool.Put, Fallback: saved, AwaitRecomputed: a.awaitRecomputed(g, job, o)})
 	if err != nil {
 		return err
 	}
@@ -61,9 +61,9 @@ func savedResults(dir string, job records.Job, whole *reuse.Job) *results.Folder
 }
 
 // spoolOutput fetches the standard output of the accepted units. Units that the grid has deleted, for example after a seal,
-// come from saved, which may be nil.
-func spoolOutput(ctx context.Context, g *gridclient.Client, s *gridclient.Snapshot, saved *results.Folder, spool *results.Spool) ([]results.Row, error) {
-	rows, err := g.Fetch(ctx, s, gridclient.Sink{Put: spool.Put, Fallback: saved})
+// come from the sink's fallback.
+func spoolOutput(ctx context.Context, g *gridclient.Client, s *gridclient.Snapshot, sink gridclient.Sink) ([]results.Row, error) {
+	rows, err := g.Fetch(ctx, s, sink)
 	if err != nil {
 		return nil, err
 	}

@@ -109,3 +109,24 @@ func TestLostResults(t *testing.T) {
 	g.until("the results are back", func() bool { return g.run("gridctl", "results", id.String(), "--wait", "-d", "second").code == 0 })
 	g.sameUnits("second", "first")
 }
+
+// TestWaitRecomputesDamagedResults damages all copies of a job's results, before a table and again before a folder is fetched.
+func TestWaitRecomputesDamagedResults(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	g := newGrid(t, always, always)
+	id := g.submit(g.job("damaged", 4, 1, ""))
+	g.must("gridctl", "results", "damaged", "--wait", "-d", "expected")
+	for _, output := range [][]string{{"--table", "table.csv"}, {"-d", "recomputed"}} {
+		for _, report := range g.allReports(id) {
+			for _, a := range g.agents {
+				err := os.Truncate(filepath.Join(a.state, "blobs", report.Pack.Digest.String()), 1)
+				if err != nil && !errors.Is(err, os.ErrNotExist) {
+					t.Fatal(err)
+				}
+			}
+		}
+		g.must("gridctl", append([]string{"results", "damaged", "--wait"}, output...)...).says(t, "recomputing 4 units")
+	}
+	g.sameUnits("recomputed", "expected")
+}

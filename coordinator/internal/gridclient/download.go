@@ -44,6 +44,8 @@ type Download struct {
 	Release bool
 	// Notify receives warnings and notes for the user. It may be called from another goroutine.
 	Notify func(message string)
+	// AwaitRecomputed is used by Finish; see Sink. Optional.
+	AwaitRecomputed func(ctx context.Context, units int) error
 
 	parameters results.Parameters
 	started    time.Time
@@ -110,7 +112,7 @@ func (d *Download) downloadAccepted(ctx context.Context, s *Snapshot) (n uint64,
 		return 0, err
 	}
 	if err = d.loadParameters(ctx, folder); err == nil {
-		err = d.write(ctx, s, folder, false)
+		err = d.write(ctx, s, folder, Sink{})
 	}
 	if err == nil && d.Release {
 		err = d.release(ctx, s, folder)
@@ -142,7 +144,7 @@ func (d *Download) Finish(ctx context.Context) (*results.Folder, error) {
 	if time.Since(d.started) > trustWrittenFor {
 		d.rows = nil
 	}
-	err = d.write(ctx, s, folder, true)
+	err = d.write(ctx, s, folder, Sink{Failures: true, AwaitRecomputed: d.AwaitRecomputed})
 	if err := errors.Join(err, d.Client.Rule(ctx, s, d.rows)); err != nil {
 		return nil, errors.Join(err, folder.Close())
 	}
@@ -198,14 +200,15 @@ func (g *Client) Parameters(ctx context.Context, job records.Job, folder *result
 }
 
 // write fetches the missing units and saves units.json, even after an error.
-func (d *Download) write(ctx context.Context, s *Snapshot, folder *results.Folder, failures bool) (err error) {
-	has := func(unit uint64) (jobs.Digest, bool) {
+func (d *Download) write(ctx context.Context, s *Snapshot, folder *results.Folder, sink Sink) (err error) {
+	sink.Put = folder.Put
+	sink.Has = func(unit uint64) (jobs.Digest, bool) {
 		if d.rows != nil && d.rows[unit].Status == ledger.Accepted {
 			return d.rows[unit].Digest, true
 		}
 		return folder.Verified(unit)
 	}
-	d.rows, err = d.Client.Fetch(ctx, s, Sink{Put: folder.Put, Has: has, Failures: failures})
+	d.rows, err = d.Client.Fetch(ctx, s, sink)
 	for _, row := range d.rows {
 		folder.Note(row)
 	}

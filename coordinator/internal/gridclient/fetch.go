@@ -35,6 +35,8 @@ type Sink struct {
 	Failures bool
 	// Fallback, if set, is a results folder of the job that supplies the outcomes which no peer does.
 	Fallback *results.Folder
+	// AwaitRecomputed, if set, waits until units whose results were found lost have run again. Their new results are then fetched.
+	AwaitRecomputed func(ctx context.Context, units int) error
 }
 
 // fetcher is one call of Fetch. Each of its goroutines touches only the units of its own pack.
@@ -81,6 +83,9 @@ func (g *Client) Fetch(ctx context.Context, s *Snapshot, sink Sink) ([]results.R
 		}
 		if err == nil {
 			wanted, err = f.switchToOtherRuns(wanted)
+		}
+		if err == nil && len(wanted) == 0 {
+			wanted, err = f.recoverLost(ctx)
 		}
 	}
 	return f.rows, err

@@ -1,14 +1,17 @@
 package gridtest_test
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
@@ -119,6 +122,59 @@ func TestThirdCopyFollowsSoon(t *testing.T) {
 			}
 			if len(holders) < peer.Copies {
 				g.T.Errorf("pack %s has %d copies", pack, len(holders))
+			}
+		}
+	})
+}
+
+// The download that finds all copies of some results damaged starts their recomputation, and can wait for it.
+func TestReaderOfDamagedResultsStartsRecomputation(t *testing.T) {
+	gridtest.Run(t, 4, func(g *gridtest.Grid) {
+		for _, waits := range []bool{false, true} {
+			g.Work(gridtest.Takes(2 * time.Second))
+			j := g.Submit(8, singleUnits)
+			j.Await(time.Minute)
+			time.Sleep(5 * time.Minute)
+			for pack, holders := range packHolders(g, j) {
+				for _, m := range holders {
+					if err := os.WriteFile(filepath.Join(m.State, "blobs", pack.String()), []byte("damaged"), 0o600); err != nil {
+						g.T.Fatal(err)
+					}
+				}
+			}
+			c, err := g.User.Connect()
+			if err != nil {
+				g.T.Fatal(err)
+			}
+			defer c.Close()
+			job, err := c.FindJob(g.T.Context(), j.ID.String())
+			if err != nil {
+				g.T.Fatal(err)
+			}
+			d := &gridclient.Download{Client: c, Job: job, Dir: g.T.TempDir(), Notify: func(string) {}}
+			status, reason := ledger.Open, "being recomputed"
+			if waits {
+				status, reason = ledger.Accepted, ""
+				d.AwaitRecomputed = func(ctx context.Context, _ int) error {
+					_, err := c.Follow([]records.Job{job}).Until(ctx, func([]gridclient.Status) error { return nil })
+					return err
+				}
+			}
+			began := time.Now()
+			folder, err := d.Finish(g.T.Context())
+			if err != nil {
+				g.T.Fatal(err)
+			}
+			defer folder.Close()
+			for _, row := range folder.Rows() {
+				if row.Status != status || !strings.Contains(row.Reason, reason) {
+					g.T.Errorf("waits %t: %+v", waits, row)
+				}
+			}
+			time.Sleep(time.Until(began.Add(30 * time.Second)))
+			expectAvailable(g, j)
+			if took := time.Since(began); took > 30*time.Second {
+				g.T.Errorf("the download took %s", took)
 			}
 		}
 	})

@@ -85,6 +85,7 @@ func requests(j *gridtest.Job) map[string]proto.Message {
 		gridv1.Blobs_Get_FullMethodName:            &gridv1.GetRequest{Job: j.ID[:], Digest: program.Digest[:]},
 		gridv1.Blobs_Have_FullMethodName:           &gridv1.HaveRequest{Job: j.ID[:], Digests: [][]byte{program.Digest[:]}},
 		gridv1.Blobs_Release_FullMethodName:        &gridv1.ReleaseRequest{Job: j.ID[:]},
+		gridv1.Replicas_Recheck_FullMethodName:     &gridv1.RecheckRequest{Shard: shard},
 		gridv1.Blobs_Put_FullMethodName: &gridv1.PutRequest{Header: &gridv1.PutHeader{
 			Job: j.ID[:], Blob: record.BlobToProto(program),
 		}},
