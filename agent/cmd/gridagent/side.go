@@ -116,7 +116,7 @@ func (s *side) hooks(a func() *agent.Agent) agent.Hooks {
 
 // storedInputs returns the total size of a job's program, packages and inputs among the stored blobs.
 func storedInputs(stored []blobs.Entry, job jobs.JobID) (bytes int64) {
-	isInput := func(h blobs.Held) bool { return h.Job == job && (h.Kind == blobs.Input || h.Kind == blobs.Cached) }
+	isInput := func(h blobs.Held) bool { return h.Job == job && (h.Kind == blobs.Input || h.Kind.IsCache()) }
 	for _, entry := range stored {
 		if slices.ContainsFunc(entry.Claims, isInput) {
 			bytes += entry.Blob.Size

@@ -97,7 +97,7 @@ func (h *Handover) place(ctx context.Context, s Set, members []peer.Member) erro
 func (h *Handover) remaining(ownCheckpoints map[jobs.UnitID]bool) []Set {
 	r := h.replicator
 	entries := r.Local.Entries()
-	sets := append(blobSets(entries), newestCheckpoints(entries, r.Self, ownCheckpoints)...)
+	sets := append(blobSets(entries, r.Policy), newestCheckpoints(entries, r.Self, ownCheckpoints)...)
 	return slices.DeleteFunc(sets, func(s Set) bool { return !r.Policy.Need(s.Claim, s.digest()).Any() || h.isPlaced(s) })
 }
 
@@ -112,14 +112,16 @@ func (h *Handover) isPlaced(s Set) bool {
 	return true
 }
 
-// blobSets returns one set for each blob and job, except for checkpoints. Cached blobs are included: they may be the last copy.
-func blobSets(entries []blobs.Entry) (sets []Set) {
+// blobSets returns one set for each needed blob and job, except for checkpoints. A cached blob may be the last copy.
+func blobSets(entries []blobs.Entry, policy Policy) (sets []Set) {
 	for _, e := range entries {
 		kinds := map[jobs.JobID]blobs.Kind{}
 		for _, h := range e.Claims {
-			if h.Kind == blobs.Pack || h.Kind == blobs.Own {
+			switch {
+			case h.Kind == blobs.Checkpoint || !policy.Need(h.Claim, e.Blob.Digest).Any():
+			case h.Kind == blobs.Pack || h.Kind == blobs.Own:
 				kinds[h.Job] = blobs.Pack
-			} else if h.Kind != blobs.Checkpoint && kinds[h.Job] != blobs.Pack {
+			case kinds[h.Job] != blobs.Pack:
 				kinds[h.Job] = blobs.Input
 			}
 		}

@@ -26,6 +26,7 @@ func TestHandover(t *testing.T) {
 		}{
 			{"own pack", blobs.Claim{Job: liveJob, Kind: blobs.Own}, 3},
 			{"cached input", blobs.Claim{Job: liveJob, Kind: blobs.Cached}, 3},
+			{"unpacked input", blobs.Claim{Job: liveJob, Kind: blobs.Unpacked}, 0},
 			{"downloaded pack", blobs.Claim{Job: fetchedJob, Kind: blobs.Own}, 0},
 			{"input of a cancelled job", blobs.For(cancelledJob), 0},
 			{"own checkpoint", checkpoint(leaver.id, 0), 0},

@@ -36,7 +36,7 @@ func (n Need) Any() bool { return n.Replicas > 0 }
 // Need returns what the claim's job requires of a blob.
 func (p Policy) Need(c blobs.Claim, d jobs.Digest) Need {
 	switch {
-	case p.Jobs.Runnable(c.Job) != nil || p.Jobs.Fetched(c.Job, d):
+	case c.Kind == blobs.Unpacked || p.Jobs.Runnable(c.Job) != nil || p.Jobs.Fetched(c.Job, d):
 		return Need{}
 	case c.Kind == blobs.Checkpoint:
 		return Need{Replicas: peer.CheckpointCopies}
@@ -90,7 +90,7 @@ func (p Policy) EvictionOrder(entries []blobs.Entry, s Situation) []blobs.Entry 
 // InUse reports whether a unit on this peer may be reading a cached blob.
 func (Policy) InUse(e blobs.Entry, s Situation) bool {
 	return slices.ContainsFunc(e.Claims, func(h blobs.Held) bool {
-		return h.Kind == blobs.Cached && s.isBusy(h.Job) && !s.Unpinned(h.Job, e.Blob.Digest)
+		return h.Kind.IsCache() && s.isBusy(h.Job) && !s.Unpinned(h.Job, e.Blob.Digest)
 	})
 }
 

@@ -10,11 +10,10 @@ import (
 )
 
 func TestNeed(t *testing.T) {
-	for _, kind := range []blobs.Kind{blobs.Input, blobs.Pack, blobs.Own, blobs.Cached, blobs.Checkpoint} {
-		whileLive := Need{Replicas: 3, Confirmations: 2}
-		if kind == blobs.Checkpoint {
-			whileLive = Need{Replicas: 2}
-		}
+	durable := Need{Replicas: 3, Confirmations: 2}
+	for kind, whileLive := range map[blobs.Kind]Need{
+		blobs.Input: durable, blobs.Pack: durable, blobs.Own: durable, blobs.Cached: durable, blobs.Checkpoint: {Replicas: 2}, blobs.Unpacked: {},
+	} {
 		for job, want := range map[jobs.JobID]Need{liveJob: whileLive, cancelledJob: {}, sealedJob: {}, expiredJob: {}, fetchedJob: {}} {
 			if got := policy.Need(blobs.Claim{Job: job, Kind: kind}, jobs.Digest{1}); got != want {
 				t.Errorf("kind %d of job %d: %+v, expected %+v", kind, job[0], got, want)
@@ -38,6 +37,8 @@ func TestWhichCopiesMayBeDeleted(t *testing.T) {
 		"unassigned pack":         {liveJob, blobs.Pack, Situation{Self: other}, true, true},
 		"input of a running job":  {liveJob, blobs.Input, Situation{Self: other, Busy: []jobs.JobID{liveJob}}, false, false},
 		"cached input":            {liveJob, blobs.Cached, Situation{Self: other}, true, false},
+		"unpacked input":          {liveJob, blobs.Unpacked, Situation{Self: assigned}, true, false},
+		"unpacked, job runs":      {liveJob, blobs.Unpacked, Situation{Self: other, Busy: []jobs.JobID{liveJob}}, false, false},
 		"own pack":                {liveJob, blobs.Own, Situation{Self: other}, false, false},
 		"own pack, downloaded":    {fetchedJob, blobs.Own, Situation{Self: assigned}, true, false},
 		"pack of a sealed job":    {sealedJob, blobs.Pack, Situation{Self: assigned}, true, false},

@@ -19,7 +19,11 @@ const (
 	Checkpoint             // a part of a unit's checkpoint, by its author
 	Own                    // this peer's own pack: durable here until the job is sealed or expired
 	Cached                 // needed here only; nobody has a receipt for it
+	Unpacked               // a file that was rebuilt here from ranges of other blobs; it has no replicas and needs none
 )
+
+// IsCache reports whether a blob of this kind is stored only for this peer's own use.
+func (k Kind) IsCache() bool { return k == Cached || k == Unpacked }
 
 // Claim is why a blob is kept. It is kept as long as there is one.
 type Claim struct {
@@ -35,9 +39,9 @@ func For(job jobs.JobID) Claim { return Claim{Job: job} }
 // covers reports whether the claim does what another would.
 func (c Claim) covers(o Claim) bool {
 	if c.Kind == Checkpoint || o.Kind == Checkpoint {
-		return c == o || c.Job == o.Job && o.Kind == Cached
+		return c == o || c.Job == o.Job && o.Kind.IsCache()
 	}
-	return c.Job == o.Job && (o.Kind == Cached || c.Kind == o.Kind || c.Kind == Own && o.Kind == Pack)
+	return c.Job == o.Job && (o.Kind.IsCache() || c.Kind == o.Kind || c.Kind == Own && o.Kind == Pack)
 }
 
 func (c Claim) compare(o Claim) int {
@@ -47,9 +51,10 @@ func (c Claim) compare(o Claim) int {
 // The ends of refs' names. A ref without any is of an input; that of a checkpoint has its unit. Before them is the author,
 // if there is one.
 const (
-	packSuffix   = ".pack"
-	ownSuffix    = ".own"
-	cachedSuffix = ".cached"
+	packSuffix     = ".pack"
+	ownSuffix      = ".own"
+	cachedSuffix   = ".cached"
+	unpackedSuffix = ".unpacked"
 )
 
 // refName is the file that stands for a claim.
@@ -65,6 +70,8 @@ func refName(c Claim, d jobs.Digest) string {
 		return name + ownSuffix
 	case Cached:
 		return name + cachedSuffix
+	case Unpacked:
+		return name + unpackedSuffix
 	case Checkpoint:
 		return name + "." + strconv.FormatUint(c.Unit, 10)
 	default:
@@ -90,6 +97,8 @@ func parseRef(name string) (Claim, jobs.Digest, bool) {
 		c.Kind = Own
 	case strings.HasSuffix(name, cachedSuffix):
 		c.Kind = Cached
+	case strings.HasSuffix(name, unpackedSuffix):
+		c.Kind = Unpacked
 	case len(rest) == 2:
 		c.Kind = Checkpoint
 		c.Unit, errs[2] = strconv.ParseUint(rest[1], 10, 64)

@@ -18,7 +18,7 @@ import (
 func TestRefs(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		id := rapid.SliceOfN(rapid.Byte(), 32, 32)
-		c := blobs.Claim{Job: jobs.JobID(id.Draw(t, "job")), Kind: blobs.Kind(rapid.IntRange(0, int(blobs.Cached)).Draw(t, "kind"))}
+		c := blobs.Claim{Job: jobs.JobID(id.Draw(t, "job")), Kind: blobs.Kind(rapid.IntRange(0, int(blobs.Unpacked)).Draw(t, "kind"))}
 		if c.Kind == blobs.Checkpoint {
 			c.Unit = rapid.Uint64().Draw(t, "unit")
 		}

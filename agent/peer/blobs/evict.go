@@ -48,7 +48,7 @@ func (t Terms) class(c Claim, d jobs.Digest) int {
 	switch {
 	case results && t.Released != nil && t.Released(c.Job, d):
 		return released
-	case c.Kind == Cached && t.Unpinned != nil && t.Unpinned(c.Job, d):
+	case c.Kind.IsCache() && t.Unpinned != nil && t.Unpinned(c.Job, d):
 		return cached
 	case c.Kind == Own || t.Busy(c.Job) && (c.Kind != Checkpoint || c.Author == t.Self):
 		return stays
@@ -60,7 +60,7 @@ func (t Terms) class(c Claim, d jobs.Digest) int {
 		return ownCheckpoint
 	case c.Kind == Checkpoint:
 		return othersCheckpoint
-	case c.Kind != Cached && t.Stays(c, d):
+	case !c.Kind.IsCache() && t.Stays(c, d):
 		return stays
 	case !results && t.Queued(c.Job):
 		return queued

@@ -23,7 +23,7 @@ func drawEntries(t *rapid.T) []blobs.Entry {
 	for i := range rapid.IntRange(0, 12).Draw(t, "blobs") {
 		e := blobs.Entry{Blob: jobs.Blob{Digest: jobs.Digest{byte(i)}, Size: 1}, Used: at("used")}
 		for range rapid.IntRange(1, 3).Draw(t, "claims") {
-			c := blobs.Claim{Job: blobstest.Job(rapid.IntRange(0, 2).Draw(t, "job")), Kind: blobs.Kind(rapid.IntRange(0, int(blobs.Cached)).Draw(t, "kind"))}
+			c := blobs.Claim{Job: blobstest.Job(rapid.IntRange(0, 2).Draw(t, "job")), Kind: blobs.Kind(rapid.IntRange(0, int(blobs.Unpacked)).Draw(t, "kind"))}
 			if c.Kind == blobs.Checkpoint {
 				c.Author, c.Unit = jobs.AgentID{byte(rapid.IntRange(0, 2).Draw(t, "author"))}, uint64(rapid.IntRange(0, 1).Draw(t, "unit"))
 			}
@@ -66,7 +66,7 @@ func TestEvictionOrder(t *testing.T) {
 					worst = 4
 				case h.Kind == blobs.Checkpoint:
 					worst = max(worst, 3)
-				case h.Kind != blobs.Cached && terms.Stays(h.Claim, e.Blob.Digest):
+				case !h.Kind.IsCache() && terms.Stays(h.Claim, e.Blob.Digest):
 					return 9
 				case h.Kind != blobs.Pack && h.Job == waits:
 					worst = max(worst, 2)
