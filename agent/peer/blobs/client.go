@@ -220,6 +220,7 @@ func (c *Client) fetchFrom(ctx context.Context, w wanted, m peer.Member) (peerEr
 // receive reads a blob from a peer, not verified. The stream ends with ctx.
 func receive(ctx context.Context, conn grpc.ClientConnInterface, w wanted, t *Throttle) *incoming {
 	var stream gridv1.Blobs_GetClient
+	var m gridv1.GetReply // reused, with its buffer
 	came := speed{begun: w.begun, left: w.blob.Size}
 	next := func() ([]byte, error) {
 		if stream == nil {
@@ -230,7 +231,7 @@ func receive(ctx context.Context, conn grpc.ClientConnInterface, w wanted, t *Th
 			}
 		}
 		asked := time.Now()
-		m, err := stream.Recv()
+		err := stream.RecvMsg(&m)
 		if err == nil {
 			err = came.gave(len(m.GetData()), time.Since(asked))
 		}

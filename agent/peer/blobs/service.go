@@ -158,7 +158,8 @@ func (s *Service) Put(stream gridv1.Blobs_PutServer) error {
 		return err
 	}
 	defer leave()
-	in := &incoming{pace: newPace(stream.Context(), s.o.Throttle), next: func() ([]byte, error) { return nextData(stream) }}
+	var chunk gridv1.PutRequest
+	in := &incoming{pace: newPace(stream.Context(), s.o.Throttle), next: func() ([]byte, error) { return nextData(stream, &chunk) }}
 	h, err := readHeader(in.pace, stream, caller.ID)
 	if err != nil {
 		return err
@@ -287,9 +288,9 @@ func readHeader(p *pace, stream gridv1.Blobs_PutServer, author jobs.KeyID) (head
 	return h, nil
 }
 
-func nextData(stream gridv1.Blobs_PutServer) ([]byte, error) {
-	m, err := stream.Recv()
-	if err != nil {
+// nextData receives a chunk into m, whose buffer it may reuse.
+func nextData(stream gridv1.Blobs_PutServer, m *gridv1.PutRequest) ([]byte, error) {
+	if err := stream.RecvMsg(m); err != nil {
 		return nil, err
 	}
 	if m.GetHeader() != nil {

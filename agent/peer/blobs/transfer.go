@@ -107,7 +107,7 @@ func (p *pace) left() time.Duration {
 // incoming reads a stream of data messages as bytes.
 type incoming struct {
 	pace *pace
-	next func() ([]byte, error) // blocks on the stream; io.EOF after the last message
+	next func() ([]byte, error) // blocks on the stream; io.EOF after the last message; the next call may overwrite the data
 	rest []byte
 	err  error // why the stream ended, io.EOF included
 }

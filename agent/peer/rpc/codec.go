@@ -20,10 +20,13 @@ const (
 	smallMessage = 2 * maxParts
 )
 
-// codec is gRPC's own for protocol buffers, with a bound of what a message takes in memory.
+// codec is gRPC's own for protocol buffers, with a bound of what a message takes in memory and with fewer copies of blobs.
 type codec struct{ encoding.CodecV2 }
 
 func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
+	if unmarshalChunk(data, v) {
+		return nil
+	}
 	m, ok := v.(proto.Message)
 	if !ok || data.Len() <= smallMessage {
 		return c.CodecV2.Unmarshal(data, v)

@@ -175,10 +175,11 @@ func (d *Dialer) callOptions(t target, p *pooled) []grpc.DialOption {
 			// gRPC takes five seconds to say goodbye to a peer that was sent much and has gone. The dialer's end has no time
 			// for that.
 			stop := context.AfterFunc(d.ctx, func() { _ = raw.Close() })
-			return &secured{Conn: c, release: func() { stop() }}, nil
+			return &secured{Conn: c, below: raw, release: func() { stop() }}, nil
 		}),
 		grpc.WithIdleTimeout(idleTimeout),
 		grpc.WithReadBufferSize(readBuffer),
+		grpc.WithWriteBufferSize(writeBuffer),
 		grpc.WithDisableServiceConfig(),
 		grpc.WithMaxHeaderListSize(maxHeaders),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage), grpc.MaxCallSendMsgSize(maxMessage),
@@ -198,7 +199,7 @@ func (d *Dialer) callOptions(t target, p *pooled) []grpc.DialOption {
 }
 
 // dial returns a TLS connection to the target, for one protocol, and what it is on.
-func (d *Dialer) dial(ctx context.Context, t target, protocol string) (c, raw net.Conn, err error) {
+func (d *Dialer) dial(ctx context.Context, t target, protocol string) (c net.Conn, raw *coalescer, err error) {
 	if !d.begin() {
 		return nil, nil, errClosed()
 	}
@@ -206,7 +207,8 @@ func (d *Dialer) dial(ctx context.Context, t target, protocol string) (c, raw ne
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	defer context.AfterFunc(d.ctx, cancel)()
-	if raw, err = d.o.Dial(ctx, t.addr); err != nil {
+	raw = &coalescer{}
+	if raw.Conn, err = d.o.Dial(ctx, t.addr); err != nil {
 		return nil, nil, unreachable(t, err)
 	}
 	conf := d.conf(t)

@@ -164,7 +164,8 @@ func (l *Listener) handshake(ctx context.Context, raw net.Conn) (*secured, chan<
 		return nil, nil, jobs.Errorf(jobs.Exhausted, "too many %s", full)
 	}
 	defer done()
-	c := tls.Server(raw, l.conf)
+	below := &coalescer{Conn: raw}
+	c := tls.Server(below, l.conf)
 	if err := c.HandshakeContext(ctx); err != nil {
 		return nil, nil, jobs.Errorf(jobs.Denied, "TLS handshake: %w", err)
 	}
@@ -195,7 +196,11 @@ func (l *Listener) handshake(ctx context.Context, raw net.Conn) (*secured, chan<
 	}
 	calls := callLimits(caller, host)
 	begun := func(call context.Context) { l.begun(call, raw, calls) }
-	return &secured{Conn: c, caller: caller, revoked: l.o.Accept.Revoked, begun: begun, release: release}, to, nil
+	s := &secured{Conn: c, caller: caller, revoked: l.o.Accept.Revoked, begun: begun, release: release}
+	if state.NegotiatedProtocol == protocolGRPC { // It has a single writer.
+		s.below = below
+	}
+	return s, to, nil
 }
 
 // begun counts a call until its context ends. The connection with one too many is dropped: of a call that is refused alone

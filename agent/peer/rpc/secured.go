@@ -15,6 +15,7 @@ import (
 // secured is a connection after its TLS handshake.
 type secured struct {
 	net.Conn
+	below   *coalescer      // what the TLS connection writes to; optional
 	caller  identity.Caller // on the server's side, as the next
 	revoked func(jobs.KeyID) error
 	begun   func(call context.Context) // told of each call before anything of it is read
@@ -28,6 +29,9 @@ const drainTimeout = 100 * time.Millisecond
 // Write makes reads fail soon after a failed write. gRPC replaces a connection only when a read fails. Until then it retries
 // every call on the broken connection, without a pause.
 func (s *secured) Write(p []byte) (int, error) {
+	if s.below != nil {
+		s.below.expect(len(p))
+	}
 	n, err := s.Conn.Write(p)
 	if err != nil {
 		_ = s.SetReadDeadline(time.Now().Add(drainTimeout)) // fails only if the connection is closed, and then so do reads

@@ -48,6 +48,7 @@ func NewServer(log *slog.Logger, told Told) *grpc.Server {
 		grpc.Creds(handshaken{told.Called}),
 		grpc.ConnectionTimeout(handshakeTimeout),
 		grpc.ReadBufferSize(readBuffer),
+		grpc.WriteBufferSize(writeBuffer),
 		grpc.MaxConcurrentStreams(maxStreams),
 		grpc.InTapHandle(func(ctx context.Context, _ *tap.Info) (context.Context, error) {
 			infoOf(ctx).begun(ctx)
