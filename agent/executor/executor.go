@@ -2,6 +2,7 @@ package executor
 
 import (
 	"cmp"
+	"context"
 	"os"
 	"slices"
 	"time"
@@ -72,6 +73,9 @@ type Program struct {
 	Folders []string
 	// Packages are the environment of a native program, in link order, with wheels last.
 	Packages []Package
+	// FetchPackages, if set, returns Packages with their sources. It is called only if they have to be installed, so Packages
+	// need none.
+	FetchPackages func(context.Context) ([]Package, error)
 	// Command is the first word of a native program's command line, if it is the same for all units. Prepare checks
 	// that it exists.
 	Command string

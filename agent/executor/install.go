@@ -61,20 +61,38 @@ func (d *nativeDriver) trimEnvironments() {
 	d.environmentBytes.Store(d.environments.Bytes())
 }
 
+// IsInstalled reports whether the packages were installed on this machine. The environment may still turn out to be damaged.
+func (p *Pool) IsInstalled(packages []Package) bool {
+	return p.native.environments != nil && p.native.environments.Has(environmentKey(packages))
+}
+
+func environmentKey(packages []Package) jobs.Digest {
+	digests := make([]jobs.Digest, len(packages))
+	for i, p := range packages {
+		digests[i] = p.Blob.Digest
+	}
+	return envcache.Key(digests)
+}
+
+// acquireFunc is Acquire or AcquireForTrial of envcache.Cache.
+type acquireFunc func(*envcache.Cache, context.Context, jobs.Digest, envcache.BuildFunc) (*envcache.Lease, error)
+
 // addEnvironment adds the installed packages to a sandbox's setup. It installs them if they are missing or damaged. They
 // stay installed at least until the lease is released. Without packages the lease is nil.
-func (d *nativeDriver) addEnvironment(ctx context.Context, packages []Package, setup *gridv1.ExecutorSandbox) (*envcache.Lease, error) {
-	if len(packages) == 0 {
+func (d *nativeDriver) addEnvironment(ctx context.Context, prog *Program, setup *gridv1.ExecutorSandbox, acquire acquireFunc) (*envcache.Lease, error) {
+	if len(prog.Packages) == 0 {
 		return nil, nil
 	}
 	if d.environments == nil {
 		return nil, errors.New("cannot install packages: the pool has no folder for environments")
 	}
-	digests := make([]jobs.Digest, len(packages))
-	for i, p := range packages {
-		digests[i] = p.Blob.Digest
-	}
-	lease, err := d.environments.Acquire(ctx, envcache.Key(digests), func(ctx context.Context, dir string, maxBytes int64) error {
+	lease, err := acquire(d.environments, ctx, environmentKey(prog.Packages), func(ctx context.Context, dir string, maxBytes int64) (err error) {
+		packages := prog.Packages
+		if prog.FetchPackages != nil {
+			if packages, err = prog.FetchPackages(ctx); err != nil {
+				return sourceError(ctx, err)
+			}
+		}
 		return d.install(ctx, packages, dir, maxBytes)
 	})
 	d.environmentBytes.Store(d.environments.Bytes())

@@ -76,7 +76,11 @@ func (d *nativeDriver) prepare(ctx context.Context, prog *Program) error {
 	trial.Stdin, trial.StdinDigest = "", jobs.Digest{}
 	trial.Inputs = slices.DeleteFunc(slices.Clone(prog.Inputs), func(f File) bool { return !f.Executable && !isCommand(f.Path, prog.Command) })
 	trial.Cores = 1
-	c, err := d.start(ctx, &trial, nil)
+	wasInstalled := d.pool.IsInstalled(prog.Packages)
+	c, err := d.startWith(ctx, &trial, nil, (*envcache.Cache).AcquireForTrial)
+	if err != nil && wasInstalled && !errors.Is(err, ErrDropped) { // A damaged environment may be the cause.
+		c, err = d.start(ctx, &trial, nil)
+	}
 	if err == nil {
 		d.pool.end(c)
 	}
@@ -84,13 +88,17 @@ func (d *nativeDriver) prepare(ctx context.Context, prog *Program) error {
 }
 
 func (d *nativeDriver) start(ctx context.Context, prog *Program, frozen func(bool)) (*process, error) {
+	return d.startWith(ctx, prog, frozen, (*envcache.Cache).Acquire)
+}
+
+func (d *nativeDriver) startWith(ctx context.Context, prog *Program, frozen func(bool), acquire acquireFunc) (*process, error) {
 	if prog.Memory == 0 {
 		return nil, jobs.Errorf(jobs.Invalid, "a native program needs a memory limit")
 	}
 	d.startMaintenance()
 	cores := d.pool.cores(prog)
 	setup := &gridv1.ExecutorSandbox{Variables: sandbox.Variables(cores, prog.Memory), Command: prog.Command}
-	environment, err := d.addEnvironment(ctx, prog.Packages, setup)
+	environment, err := d.addEnvironment(ctx, prog, setup, acquire)
 	if err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"archive/zip"
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"log/slog"
@@ -147,4 +148,28 @@ func TestDamagedPackageIsNotTheJobsFault(t *testing.T) {
 	if err := p.Prepare(t.Context(), prog); !errors.Is(err, executor.ErrSource) {
 		t.Errorf("error %v", err)
 	}
+}
+
+func TestPackagesAreFetchedOnlyForAnInstallation(t *testing.T) {
+	p, environments := newNativePool(t)
+	prog, fetches := programWithPackage(t, map[string]string{"bin/tool": "#!/bin/sh\n"}), 0
+	packages := prog.Packages
+	prog.Command, prog.Packages = "tool", []executor.Package{{Name: packages[0].Name, Blob: packages[0].Blob}}
+	prog.FetchPackages = func(context.Context) ([]executor.Package, error) {
+		fetches++
+		return packages, nil
+	}
+	prepare := func(when string, wasInstalled bool, wantFetches int) {
+		t.Helper()
+		installed := p.IsInstalled(prog.Packages)
+		if err := p.Prepare(t.Context(), prog); err != nil || installed != wasInstalled || fetches != wantFetches {
+			t.Fatalf("%s: installed before: %v, %d fetches, error %v", when, installed, fetches, err)
+		}
+	}
+	prepare("first job", false, 1)
+	prepare("second job", true, 1)
+	files, err := filepath.Glob(environments + "/*/*/bin/tool")
+	must(t, err)
+	must(t, os.Remove(files[0]))
+	prepare("after damage", true, 2)
 }

@@ -30,6 +30,13 @@ type Job struct {
 	Plan    *plan.Plan
 	Program *executor.Program
 	fetch   Fetch
+
+	environments Environments // optional
+}
+
+// Environments knows which packages are installed on this machine. An executor.Pool does.
+type Environments interface {
+	IsInstalled(packages []executor.Package) bool
 }
 
 // OpenPlan fetches and reads a job's plan. If the job itself is malformed, the error is an *executor.UnusableError.
@@ -50,8 +57,14 @@ func OpenPlan(ctx context.Context, m *manifest.Manifest, fetch Fetch) (*plan.Pla
 
 // Load fetches everything that all units of a job share.
 func Load(ctx context.Context, p *plan.Plan, fetch Fetch) (*Job, error) {
+	return LoadFor(ctx, nil, p, fetch)
+}
+
+// LoadFor is Load, but leaves out the packages of an installed environment. They are fetched later if that has to be installed
+// again. environments may be nil.
+func LoadFor(ctx context.Context, environments Environments, p *plan.Plan, fetch Fetch) (*Job, error) {
 	m := p.Manifest
-	j := &Job{Plan: p, fetch: fetch, Program: &executor.Program{
+	j := &Job{Plan: p, fetch: fetch, environments: environments, Program: &executor.Program{
 		Digest: m.Program.Digest, Memory: m.Memory, Cores: int(m.Cores), Outputs: m.Outputs, StdinDigest: m.Stdin.Digest,
 		RequiredOutputs: m.RequiredOutputs, Folders: m.Folders,
 	}}
@@ -113,10 +126,22 @@ func (j *Job) loadNative(ctx context.Context, command string) error {
 		j.Program.Command = command
 	}
 	packages := j.Plan.Packages(environment.Platform())
-	files, err := j.fetch.files(ctx, packages)
-	for i, f := range files {
-		j.Program.Packages = append(j.Program.Packages, executor.Package{Name: path.Base(f.Path), Source: f.Source, Blob: packages[i].Blob})
+	for _, p := range packages {
+		j.Program.Packages = append(j.Program.Packages, executor.Package{Name: path.Base(p.Path), Blob: p.Blob})
 	}
+	fetchPackages := func(ctx context.Context) ([]executor.Package, error) {
+		files, err := j.fetch.files(ctx, packages)
+		fetched := slices.Clone(j.Program.Packages)
+		for i, f := range files {
+			fetched[i].Source = f.Source
+		}
+		return fetched, err
+	}
+	if j.environments != nil && j.environments.IsInstalled(j.Program.Packages) {
+		j.Program.FetchPackages = fetchPackages
+		return nil
+	}
+	j.Program.Packages, err = fetchPackages(ctx)
 	return err
 }
 

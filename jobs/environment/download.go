@@ -34,7 +34,7 @@ type pendingDownload struct {
 	locked lockedPackage
 }
 
-// fetchAll verifies the cached copy of each package and downloads those that are missing or damaged.
+// fetchAll downloads the packages that are missing from the cache or were changed there.
 func (r *resolver) fetchAll(ctx context.Context, platform string, locked []lockedPackage) ([]Package, error) {
 	packages := make([]Package, len(locked))
 	var total int64
@@ -56,7 +56,7 @@ func (r *resolver) fetchAll(ctx context.Context, platform string, locked []locke
 		p := &packages[i]
 		p.Path = filepath.Join(r.Cache, "downloads", p.Blob.Digest.String()[:16], p.Name)
 		group.Go(func() error {
-			if cached, err := hashFile(p.Path); err != nil || cached != p.Blob {
+			if !isCached(*p) {
 				announce()
 				if err := r.downloadWithRetries(groupCtx, locked[i].URL, *p); err != nil {
 					return fmt.Errorf("download %s: %w", redact(locked[i].URL), err)
@@ -126,13 +126,17 @@ func download(ctx context.Context, address string, p Package) error {
 
 // store writes content to p.Path if it has the locked size and digest.
 func store(content io.Reader, p Package) error {
-	return writeAtomically(p.Path, func(w io.Writer) error {
+	err := writeAtomically(p.Path, func(w io.Writer) error {
 		got, err := hashAll(io.TeeReader(io.LimitReader(content, p.Blob.Size+1), w))
 		if err == nil && got != p.Blob {
 			return jobs.Errorf(jobs.Corrupt, "the file does not match its locked size and SHA-256")
 		}
 		return err
 	})
+	if err == nil {
+		markVerified(p.Path)
+	}
+	return err
 }
 
 // watchedBody restarts the stall timer after every read.

@@ -93,11 +93,15 @@ func (w *Worker) startLoading(ctx context.Context, j *job, now time.Time) {
 	ctx, l.cancel = context.WithCancel(ctx)
 	fetching, stopFetching := context.WithCancelCause(ctx)
 	l.stopFetching = stopFetching
+	var distrustBefore time.Time
+	if !j.program.loadStarted.IsZero() {
+		distrustBefore = time.Now() // A job is loaded again after a fault, so no earlier verification counts.
+	}
 	j.program.loading, j.program.loadStarted = l, now
 	stored, roomBefore := j.Job, w.roomFor(j)
 	w.loop.Go(func() loop.Event {
 		defer l.cancel()
-		ready, err := w.fetchProgram(fetching, stored)
+		ready, err := w.fetchProgram(fetching, stored, distrustBefore)
 		if err == nil {
 			l.preparing.Store(ready.Program)
 			w.loop.Nudge() // The owner's side must learn that the machine is busy.
@@ -138,12 +142,11 @@ func (w *Worker) loaded(j *job, ready *stage.Job, err error, roomBefore int64, n
 	}
 }
 
-// fetchProgram fetches and verifies the files that all units of a job share.
-func (w *Worker) fetchProgram(ctx context.Context, job records.Job) (*stage.Job, error) {
+// fetchProgram fetches and verifies the files that all units of a job share. Verifications before distrustBefore are repeated.
+func (w *Worker) fetchProgram(ctx context.Context, job records.Job, distrustBefore time.Time) (*stage.Job, error) {
 	dir, claim := w.o.Storage.Dir, blobs.Claim{Job: job.ID, Kind: blobs.Cached}
-	began := time.Now() // A job is loaded again after a fault, so no earlier verification counts.
 	fetch := func(ctx context.Context, b jobs.Blob) (string, error) {
-		if dir.VerifiedAfter(b.Digest, when.Later(began, time.Now().Add(-reverifyAfter))) && dir.Keep(claim, b) == nil {
+		if dir.IntactSince(b.Digest, when.Later(distrustBefore, time.Now().Add(-reverifyAfter))) && dir.Keep(claim, b) == nil {
 			return dir.Path(b.Digest)
 		}
 		return w.fetchBlob(ctx, job, claim, b)
@@ -152,12 +155,13 @@ func (w *Worker) fetchProgram(ctx context.Context, job records.Job) (*stage.Job,
 	if err != nil {
 		return nil, err
 	}
-	return stage.Load(ctx, plan, stage.Unpacking(plan, dir, job.ID, fetch))
+	environments, _ := w.o.Runner.(stage.Environments)
+	return stage.LoadFor(ctx, environments, plan, stage.Unpacking(plan, dir, job.ID, fetch))
 }
 
 // fetchBlob downloads a blob unless it is here, verifies it, and returns its path. sources may have it, besides its holders.
 func (w *Worker) fetchBlob(ctx context.Context, job records.Job, claim blobs.Claim, b jobs.Blob, sources ...jobs.AgentID) (string, error) {
-	dir := w.o.Storage.Dir
+	dir, began := w.o.Storage.Dir, time.Now()
 	err := dir.Keep(claim, b)
 	if jobs.KindOf(err) == jobs.NotFound && dir.Verify(ctx, b.Digest) == nil {
 		err = dir.Keep(claim, b) // It was unreadable for a while, and may be the last copy.
@@ -167,7 +171,7 @@ func (w *Worker) fetchBlob(ctx context.Context, job records.Job, claim blobs.Cla
 			w.o.Hooks.Moved(job, b.Size, 0)
 		}
 	}
-	if err == nil {
+	if err == nil && !dir.IntactSince(b.Digest, began) { // A download is verified as it arrives.
 		err = dir.Verify(ctx, b.Digest)
 	}
 	if err != nil {

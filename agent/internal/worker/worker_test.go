@@ -361,7 +361,7 @@ func TestUnitFileIsNotHashedForEachUnit(t *testing.T) {
 		m.Inputs = put(manifest.EncodeInputs([]manifest.Input{
 			{Path: "model10", Role: manifest.RolePerUnit, Blob: model}, {Path: "table", Role: manifest.RoleTable, Blob: put(table.Encode())},
 		}))
-		staged, err := r.fetchProgram(r.t.Context(), job)
+		staged, err := r.fetchProgram(r.t.Context(), job, time.Now())
 		r.agent.Must(err)
 		for unit, step := range []struct {
 			wait   time.Duration

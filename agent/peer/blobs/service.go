@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/failpoint"
@@ -28,6 +29,8 @@ const (
 	// maxReread is how large a blob may be that is read again when it comes once more: on a busy disk that takes as long as
 	// the sender waits for. Larger ones are taken to be as they were; they are read once a week.
 	maxReread = 16 << 20
+	// trustedForSending is how long a verified blob is sent without hashing it again. The receiver verifies it in any case.
+	trustedForSending = time.Minute
 )
 
 // Policy says who may do what with a job's blobs. Its errors go to the caller as they are. It is asked with
@@ -59,8 +62,8 @@ type Service struct {
 // NewService returns a service on a store, which the caller closes after the server has stopped.
 func NewService(o ServiceOptions) *Service { return &Service{o: o} }
 
-// Get streams a blob that is kept for the job, or is arriving for it. It hashes what it sends: bytes that have changed on the
-// disk end in an error of kind Corrupt, and the blob is gone from the store.
+// Get streams a blob that is kept for the job, or is arriving for it. Unless it has just verified the blob, it hashes what it
+// sends: bytes that have changed on the disk end in an error of kind Corrupt, and the blob is gone from the store.
 func (s *Service) Get(req *gridv1.GetRequest, stream gridv1.Blobs_GetServer) error {
 	caller, err := s.o.Allow(stream.Context(), gridv1.Blobs_Get_FullMethodName)
 	if err != nil {
@@ -106,14 +109,17 @@ func (s *Service) send(caller jobs.KeyID, d jobs.Digest, open func(context.Conte
 		return errors.Join(err, r.Close())
 	}
 	defer leave()
-	h := sha256.New()
-	err = sendChunks(newPace(stream.Context(), s.o.Throttle), io.TeeReader(r, h), size, func(data []byte) error {
+	h, source, trusted := sha256.New(), io.Reader(r), isRecentlyVerified(s.o.Store, d, trustedForSending)
+	if !trusted {
+		source = io.TeeReader(r, h)
+	}
+	err = sendChunks(newPace(stream.Context(), s.o.Throttle), source, size, func(data []byte) error {
 		return stream.Send(&gridv1.GetReply{Data: data})
 	})
 	if cerr := r.Close(); err == nil {
 		err = cerr
 	}
-	if err == nil && jobs.Digest(h.Sum(nil)) != d || jobs.KindOf(err) == jobs.Corrupt {
+	if err == nil && !trusted && jobs.Digest(h.Sum(nil)) != d || jobs.KindOf(err) == jobs.Corrupt {
 		return s.o.Store.Verify(context.WithoutCancel(stream.Context()), d) // reads it again, and deletes it if the disk was at fault
 	}
 	return err

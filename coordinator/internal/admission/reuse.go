@@ -3,6 +3,7 @@ package admission
 import (
 	"context"
 	"slices"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -12,6 +13,10 @@ import (
 
 // parallelReuse is how many blobs are claimed at once; concurrent claims share a disk sync.
 const parallelReuse = 32
+
+// reverifyAfter is how long an unchanged file is reused without hashing it again. Agents verify whatever they receive, so silent
+// damage within this time cannot change a result.
+const reverifyAfter = 24 * time.Hour
 
 // reuse keeps for a job those blobs that the same submitter uploaded for another job, admitted or interrupted. Other
 // people's blobs are never reused: knowing a digest must neither give access to them nor reveal that they exist.
@@ -28,7 +33,7 @@ func (s *Service) reuse(ctx context.Context, id jobs.JobID, submitter jobs.KeyID
 		}
 		group.Go(func() error {
 			// After admission, the submitter can no longer replace a damaged copy.
-			if err := s.o.Blobs.Verify(ctx, b.Digest); err != nil {
+			if err := blobs.VerifyUnlessRecent(ctx, s.o.Blobs, b.Digest, reverifyAfter); err != nil {
 				return err
 			}
 			return s.o.Blobs.Keep(blobs.For(id), b)

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -66,8 +67,24 @@ func (l *Lease) Release() {
 // Acquire returns a lease on the verified environment with the given key. It calls build if there is no intact copy.
 // The error has the kind jobs.Exhausted if the environment does not fit even after evicting all idle ones.
 func (c *Cache) Acquire(ctx context.Context, key jobs.Digest, build BuildFunc) (*Lease, error) {
+	return c.acquire(ctx, key, build, false)
+}
+
+// AcquireForTrial is Acquire for a sandbox that runs no unit. It does not check the files of an environment whose content was
+// verified within the last hour, because that takes time for each file, and the next Acquire does it anyway.
+func (c *Cache) AcquireForTrial(ctx context.Context, key jobs.Digest, build BuildFunc) (*Lease, error) {
+	return c.acquire(ctx, key, build, true)
+}
+
+// Has reports whether an environment is installed, without verifying it.
+func (c *Cache) Has(key jobs.Digest) bool {
+	entries, _ := c.entries() // Acquire reports the error.
+	return slices.ContainsFunc(entries, func(e entry) bool { return e.usable && e.Key == key.String() })
+}
+
+func (c *Cache) acquire(ctx context.Context, key jobs.Digest, build BuildFunc, trial bool) (*Lease, error) {
 	for {
-		if lease, err := c.leaseExisting(ctx, key); lease != nil || err != nil {
+		if lease, err := c.leaseExisting(ctx, key, trial); lease != nil || err != nil {
 			return lease, err
 		}
 		if r, err := c.reserve(ctx, key); err != nil {
@@ -86,7 +103,7 @@ func (c *Cache) Acquire(ctx context.Context, key jobs.Digest, build BuildFunc) (
 func (c *Cache) writeLock() *flock.Flock { return flock.New(filepath.Join(c.dir, "write.lock")) }
 
 // leaseExisting returns nil if the cache has no intact copy. It retires damaged copies.
-func (c *Cache) leaseExisting(ctx context.Context, key jobs.Digest) (*Lease, error) {
+func (c *Cache) leaseExisting(ctx context.Context, key jobs.Digest, trial bool) (*Lease, error) {
 	entries, err := c.entries()
 	if err != nil {
 		return nil, err
@@ -100,6 +117,9 @@ func (c *Cache) leaseExisting(ctx context.Context, key jobs.Digest) (*Lease, err
 			continue
 		} else if err != nil {
 			return nil, err
+		}
+		if trial && lease.verification.isRecent() {
+			return lease, nil
 		}
 		intact, err := lease.check(ctx, false)
 		if intact {

@@ -3,11 +3,16 @@ package envcache
 import (
 	"context"
 	"crypto/sha256"
+	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
 
 	"idlegrid/jobs"
 )
@@ -36,13 +41,14 @@ type treeSummary struct {
 func scan(ctx context.Context, dir string, depth scanDepth) (treeSummary, error) {
 	var bytes int64
 	metadata, content, buffer := sha256.New(), sha256.New(), make([]byte, 128<<10)
-	err := filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
-		if err != nil {
-			return ignoreMissing(err)
-		}
+	visit := func(path string, info fs.FileInfo) error {
 		blocks := max(min(info.Size(), maxCounted)-1, 0)/blockSize + 1
 		bytes = min(bytes+blocks*blockSize, maxCounted)
-		fmt.Fprintf(metadata, "%s\x00%d %d %d\n", path, info.Mode(), info.Size(), info.ModTime().UnixNano())
+		line := append(append(buffer[:0], path...), 0)
+		for _, number := range [...]int64{int64(info.Mode()), info.Size(), info.ModTime().UnixNano()} {
+			line = binary.LittleEndian.AppendUint64(line, uint64(number))
+		}
+		metadata.Write(line)
 		if depth == withContent {
 			fmt.Fprintf(content, "%s\x00%d\n", path[len(dir):], info.Mode())
 			if err := writeContent(content, path, info, buffer); err != nil {
@@ -50,8 +56,48 @@ func scan(ctx context.Context, dir string, depth scanDepth) (treeSummary, error)
 			}
 		}
 		return context.Cause(ctx)
-	})
+	}
+	root, err := os.Lstat(dir)
+	if err == nil {
+		err = walk(dir, root, visit)
+	} else {
+		err = ignoreMissing(err)
+	}
 	return treeSummary{bytes, jobs.Digest(metadata.Sum(nil)), jobs.Digest(content.Sum(nil))}, err
+}
+
+// walk visits files in the order of filepath.Walk, on which receipts depend. It is faster, because it lets the system look up each
+// file relative to its open folder.
+func walk(path string, info fs.FileInfo, visit func(string, fs.FileInfo) error) error {
+	if !info.IsDir() {
+		return visit(path, info)
+	}
+	folder, err := os.Open(path)
+	if err != nil {
+		return ignoreMissing(err)
+	}
+	children, err := folder.Readdir(-1)
+	if err := errors.Join(err, folder.Close()); err != nil {
+		return ignoreMissing(err)
+	}
+	if err := visit(path, info); err != nil {
+		return err
+	}
+	slices.SortFunc(children, func(a, b fs.FileInfo) int { return strings.Compare(a.Name(), b.Name()) })
+	for _, child := range children {
+		childPath := path + string(filepath.Separator) + child.Name()
+		if runtime.GOOS == "windows" { // The sizes and times in its folder listings can be out of date.
+			if child, err = os.Lstat(childPath); errors.Is(err, fs.ErrNotExist) {
+				continue
+			} else if err != nil {
+				return err
+			}
+		}
+		if err := walk(childPath, child, visit); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func writeContent(w io.Writer, path string, info fs.FileInfo, buffer []byte) error {

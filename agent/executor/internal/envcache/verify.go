@@ -73,6 +73,13 @@ func (l *Lease) check(ctx context.Context, unitFailed bool) (intact bool, err er
 	return false, l.entry.retire()
 }
 
+// isRecent reports whether the content matched the receipt within rehashInterval, and no damage was found since.
+func (v *verification) isRecent() bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return !v.damaged.Load() && time.Since(v.hashedAt) < rehashInterval
+}
+
 // matches compares an entry's files with its receipt. A file that cannot be read counts as damaged.
 func (v *verification) matches(ctx context.Context, e entry, unitFailed bool) bool {
 	v.mu.Lock()
