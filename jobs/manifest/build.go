@@ -244,11 +244,25 @@ func (b *builder) hash(name string) (File, error) {
 	if err != nil {
 		return File{}, jobs.Errorf(jobs.Invalid, "%s: %w", b.path(name), err)
 	}
-	blob, err := blobOf(r)
+	blob, err := blobOf(observedReader{r, b.spec.OnRead})
 	if err != nil {
 		return File{}, jobs.Errorf(jobs.Invalid, "read %s: %w", b.path(name), err)
 	}
 	return File{Blob: blob, Path: b.path(name), dir: b.dir.dir, name: name, allowed: b.spec.allowed, modified: info.ModTime()}, nil
+}
+
+// observedReader reports how many bytes each read returns.
+type observedReader struct {
+	io.Reader
+	onRead func(bytes int64) // optional
+}
+
+func (o observedReader) Read(p []byte) (int, error) {
+	n, err := o.Reader.Read(p)
+	if o.onRead != nil {
+		o.onRead(int64(n))
+	}
+	return n, err
 }
 
 // hashBuffers saves an allocation for each of many small files.

@@ -44,6 +44,17 @@ func (f File) Open() (io.ReadCloser, error) {
 	return &verifier{ReadCloser: r, file: f, hash: sha256.New()}, nil
 }
 
+// OpenUnverified is Open without the hashing, for a reader that verifies the blob itself.
+func (f File) OpenUnverified() (io.ReadCloser, error) {
+	switch {
+	case f.members != nil:
+		return &chainReader{files: f.members, open: File.OpenUnverified}, nil
+	case f.name == "":
+		return f.Open()
+	}
+	return f.openUnverified()
+}
+
 // openUnverified opens a file of the submitter, or a part of one.
 func (f File) openUnverified() (io.ReadCloser, error) {
 	dir, err := openFolder(f.dir, f.allowed)
@@ -92,6 +103,9 @@ func (v *verifier) Read(p []byte) (int, error) {
 	grown := v.size > v.file.Blob.Size
 	ended := err == io.EOF
 	if grown || ended && jobs.Digest(v.hash.Sum(nil)) != v.file.Blob.Digest {
+		if v.file.modified.IsZero() {
+			return 0, jobs.WithHint(jobs.Errorf(jobs.Invalid, "the cached package %s is damaged", v.file.Path), "delete it, and submit again")
+		}
 		return 0, changed(v.file.Path)
 	}
 	return n, err

@@ -48,6 +48,9 @@ type Spec struct {
 	environment *specEnvironment // nil: no packages
 	// checked has the digest of each program that passed the check.
 	checked map[string]jobs.Digest
+
+	// OnRead, if set, receives the progress of Build as it hashes the files. It is called concurrently.
+	OnRead func(bytes int64)
 }
 
 // Load reads and checks a job.yaml and everything that it names. Its error is of type Problems and tells

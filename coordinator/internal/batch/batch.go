@@ -1,5 +1,6 @@
 // Package batch schedules the transfers of a job's blobs. Small blobs, whose cost is round trips and disk syncs, go
-// concurrently. Large ones go one at a time, because sharing a slow link would make them time out.
+// concurrently. Large ones go one at a time, because sharing a slow link would make them time out, until the link has proved
+// to be fast.
 package batch
 
 import (
@@ -21,6 +22,10 @@ const (
 	width = 8
 	// window is the maximum number of bytes in concurrent transfers.
 	window = 2 << 20
+	// fastRate, in bytes a second, is the speed of a large transfer after which fastWidth of them run concurrently. One then
+	// travels while another waits for the disk.
+	fastRate  = 4 << 20
+	fastWidth = 3
 	// busyTimeout is how long a transfer is retried while the peer has too many others, and busyPause the mean pause.
 	busyTimeout = time.Minute
 	busyPause   = 100 * time.Millisecond
@@ -31,8 +36,12 @@ func Transfer(ctx context.Context, list []jobs.Blob, send func(context.Context, 
 	group, running := errgroup.WithContext(ctx)
 	room := semaphore.NewWeighted(window)
 	var sent atomic.Int64
+	var fast atomic.Bool
 	for i, b := range list {
 		weight := min(max(b.Size, window/width), window)
+		if fast.Load() {
+			weight = min(weight, window/fastWidth)
+		}
 		if i == 0 {
 			weight = window // The first goes alone, so that a peer that refuses everything costs one attempt.
 		}
@@ -40,8 +49,12 @@ func Transfer(ctx context.Context, list []jobs.Blob, send func(context.Context, 
 			break
 		}
 		group.Go(func() error {
+			start := time.Now()
 			if err := retryBusy(running, func() error { return send(running, b) }); err != nil {
 				return err // The room stays taken, so that no further transfer starts.
+			}
+			if b.Size > window/fastWidth {
+				fast.Store(float64(b.Size) >= fastRate*time.Since(start).Seconds())
 			}
 			sent.Add(1)
 			room.Release(weight)

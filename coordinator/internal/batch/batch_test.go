@@ -11,8 +11,8 @@ import (
 	"idlegrid/jobs"
 )
 
-func TestOnlySmallBlobsGoConcurrently(t *testing.T) {
-	for size, want := range map[int64]time.Duration{0: 3 * time.Second, window / 2: 9 * time.Second, 1 << 30: 16 * time.Second} {
+func TestLargeBlobsShareOnlyAFastLink(t *testing.T) {
+	for size, want := range map[int64]time.Duration{0: 3 * time.Second, window / 2: 9 * time.Second, window: 16 * time.Second, fastRate: 7 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			start := time.Now()
 			sent, err := Transfer(t.Context(), slices.Repeat([]jobs.Blob{{Size: size}}, 16), func(context.Context, jobs.Blob) error {

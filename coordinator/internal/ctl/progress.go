@@ -18,6 +18,9 @@ import (
 // lineEvery is how often progress is written where there is no terminal, if there was any.
 const lineEvery = 5 * time.Second
 
+// barEvery is how often a bar is updated.
+const barEvery = 200 * time.Millisecond
+
 // progress shows how far a job is: a bar on a terminal, else a line every few seconds. Write no message
 // between its start and Close.
 type progress struct {
@@ -75,7 +78,7 @@ func (p *progress) showBar(options ...mpb.ContainerOption) {
 	screen := mpb.New(append(options, mpb.WithWidth(80))...)
 	bar := screen.New(0, mpb.BarStyle().Rbound("]").Lbound("["),
 		mpb.AppendDecorators(decor.Any(func(decor.Statistics) string { return p.text(time.Now()) })))
-	p.every(200*time.Millisecond, func(last bool) {
+	p.close = every(barEvery, func(last bool) {
 		s := p.snapshot()
 		bar.SetTotal(int64(s.total), last && s.done == s.total) // at most manifest.MaxUnits
 		bar.SetCurrent(int64(s.done))                           // at most manifest.MaxUnits
@@ -89,7 +92,7 @@ func (p *progress) showBar(options ...mpb.ContainerOption) {
 // showLines writes a line at intervals, if there is anything new.
 func (p *progress) showLines(w io.Writer, interval time.Duration) {
 	before := p.snapshot()
-	p.every(interval, func(last bool) {
+	p.close = every(interval, func(last bool) {
 		if s := p.snapshot(); s != before && !last {
 			before = s
 			_, _ = fmt.Fprintln(w, p.text(time.Now())) // Where standard error is closed nobody reads it.
@@ -97,13 +100,9 @@ func (p *progress) showLines(w io.Writer, interval time.Duration) {
 	})
 }
 
-// every sets close, and calls show at intervals until then and once more.
-func (p *progress) every(interval time.Duration, show func(last bool)) {
+// every calls show at intervals, and once more when end is called.
+func every(interval time.Duration, show func(last bool)) (end func()) {
 	stop, stopped := make(chan struct{}), make(chan struct{})
-	p.close = sync.OnceFunc(func() {
-		close(stop)
-		<-stopped
-	})
 	go func() {
 		defer close(stopped)
 		ticks := time.NewTicker(interval)
@@ -118,6 +117,10 @@ func (p *progress) every(interval time.Duration, show func(last bool)) {
 			}
 		}
 	}()
+	return sync.OnceFunc(func() {
+		close(stop)
+		<-stopped
+	})
 }
 
 func (p *progress) snapshot() progressState {

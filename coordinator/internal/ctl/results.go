@@ -182,13 +182,16 @@ func (a *app) download(ctx context.Context, g *gridclient.Client, job records.Jo
 		Client: g, Job: job, Dir: dir, Whole: o.whole, Notify: a.notify, AwaitRecomputed: a.awaitRecomputed(g, job, o),
 		Release: (o.seal == sealSoon || o.seal == sealNow) && !o.partial && job.Manifest.Submitter == g.ID(),
 	}
+	stopBackground := func() {}
 	if o.wait {
-		stop := d.Start(ctx)
-		err := a.waitForResults(ctx, g, job, o)
-		if stop(); err != nil {
+		stopBackground = d.Start(ctx)
+		if err := a.waitForResults(ctx, g, job, o); err != nil {
+			stopBackground()
 			return nil, err
 		}
 	}
+	defer a.showBytes("downloading", g.Downloads.Bytes)()
+	stopBackground()
 	// The hints keep a user of submit --wait from submitting the job again.
 	folder, err := d.Finish(ctx)
 	if errors.As(err, &gridclient.FolderError{}) {

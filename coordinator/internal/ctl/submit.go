@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -149,11 +150,8 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 	if err != nil {
 		return err
 	}
-	var build *manifest.Build
-	if err := until(ctx, func() (err error) {
-		build, err = spec.Build(g.ID(), created)
-		return err
-	}); err != nil {
+	build, err := a.buildWithProgress(ctx, spec, g.ID(), created)
+	if err != nil {
 		return err
 	}
 	whole, err := a.selectUnits(ctx, build, reuse.Options{Fresh: o.fresh})
@@ -174,8 +172,9 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 	}
 	a.noteOlderAgents(build.Manifest, g.Members())
 	a.say("the machines that run this job can read its program and data")
+	stopProgress := a.showBytes("uploading", g.Uploads.Bytes)
 	reply, err := g.Submit(ctx, build)
-	if err != nil {
+	if stopProgress(); err != nil {
 		return err
 	}
 	id, m := build.ID(), build.Manifest
@@ -197,6 +196,22 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 		return err
 	}
 	return a.fetch(ctx, g, admitted, o.results)
+}
+
+// buildWithProgress hashes a job's files.
+func (a *app) buildWithProgress(ctx context.Context, spec *manifest.Spec, submitter jobs.KeyID, created time.Time) (*manifest.Build, error) {
+	var read atomic.Int64
+	spec.OnRead = func(bytes int64) { read.Add(bytes) }
+	size := spec.Size()
+	defer a.showBytes("reading the job's files", func() (done, total int64) { return read.Load(), size })()
+	var build *manifest.Build
+	if err := until(ctx, func() (err error) {
+		build, err = spec.Build(submitter, created)
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	return build, nil
 }
 
 // finalBuild returns the job to submit. If it reuses results, finalBuild records how the new ones complete them.

@@ -44,6 +44,8 @@ type Client struct {
 	// Store and Blobs are temporary copies of the records and blobs that were fetched. Close deletes them.
 	Store *records.Store
 	Blobs *blobs.Dir
+	// Uploads counts the files of submitted jobs, and Downloads the packs of results.
+	Uploads, Downloads Meter
 
 	options   Options
 	config    *os.Root // the login folder

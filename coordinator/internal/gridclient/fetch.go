@@ -147,21 +147,26 @@ func (f *fetcher) fetchUnits(ctx context.Context, units []uint64) error {
 		p := f.packOf(n)
 		packs[p] = append(packs[p], n)
 	}
+	transfers := make(map[jobPack]*transfer, len(packs))
+	for p := range packs {
+		transfers[p] = f.g.Downloads.expect(p.pack.Size)
+		defer transfers[p].end()
+	}
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(parallelPacks)
 	for p, wanted := range packs {
-		group.Go(func() error { return f.fetchPack(ctx, p, wanted) })
+		group.Go(func() error { return f.fetchPack(ctx, p, wanted, transfers[p]) })
 	}
 	return group.Wait()
 }
 
-func (f *fetcher) fetchPack(ctx context.Context, p jobPack, wanted []uint64) error {
+func (f *fetcher) fetchPack(ctx context.Context, p jobPack, wanted []uint64, counted *transfer) error {
 	weight := min(p.pack.Size, packSpace)
 	if err := f.space.Acquire(ctx, weight); err != nil {
 		return err
 	}
 	defer f.space.Release(weight)
-	err := f.g.withPack(ctx, p.job, f.Units[wanted[0]].From, func(pack *record.Pack) error {
+	err := f.g.withPack(ctx, p.job, f.Units[wanted[0]].From, counted, func(pack *record.Pack) error {
 		for _, n := range wanted {
 			if err := f.skip(ctx, f.put(pack, n), n); err != nil {
 				return err
@@ -199,7 +204,7 @@ func (f *fetcher) readFallback(units []uint64) error {
 func (f *fetcher) deliver(n uint64, outcome *record.OutcomeStream) error {
 	u := &f.Units[n]
 	result := &results.Result{
-		Status: u.Status, Stream: outcome, Failure: u.Failure, Times: u.From.Times, Attempt: u.From.Attempt,
+		Status: u.Status, Stream: outcome, Digest: u.Outcome, Failure: u.Failure, Times: u.From.Times, Attempt: u.From.Attempt,
 		Agent: u.From.Author, Runtime: u.From.Runtime, Platform: u.From.Platform,
 	}
 	if err := f.sink.Put(n, result); err != nil {

@@ -57,7 +57,8 @@ func (g *Client) readBlob(ctx context.Context, job jobs.JobID, b jobs.Blob, repo
 }
 
 // withPack fetches a report's pack and calls use with it. The pack can be read only until use returns.
-func (g *Client) withPack(ctx context.Context, job jobs.JobID, report ledger.ReportRef, use func(*record.Pack) error) (err error) {
+func (g *Client) withPack(ctx context.Context, job jobs.JobID, report ledger.ReportRef, counted *transfer, use func(*record.Pack) error) (err error) {
+	defer counted.end()
 	b := report.Pack
 	var content io.ReaderAt
 	switch {
@@ -73,7 +74,9 @@ func (g *Client) withPack(ctx context.Context, job jobs.JobID, report ledger.Rep
 			return err
 		}
 		defer func() { err = errors.Join(err, file.Close(), os.Remove(file.Name())) }()
-		err = g.transfers.FetchTo(ctx, job, b, g.sourcesOf(b, report), func() (io.Writer, error) { return io.NewOffsetWriter(file, 0), nil })
+		err = g.transfers.FetchTo(ctx, job, b, g.sourcesOf(b, report), func() (io.Writer, error) {
+			return io.MultiWriter(io.NewOffsetWriter(file, 0), counted.restart()), nil
+		})
 		content = file
 	}
 	if err != nil {

@@ -32,13 +32,15 @@ const (
 type Source struct {
 	Name string // for error messages
 	Open func() (io.ReadCloser, error)
+	// OpenUnverified, if set, is a cheaper Open that does not notice changed bytes. The coordinator does.
+	OpenUnverified func() (io.ReadCloser, error)
 }
 
 // Submit uploads the files of a job that the coordinator lacks, and returns its reply once it has admitted the job.
 func (g *Client) Submit(ctx context.Context, build *manifest.Build) (*gridv1.SubmitReply, error) {
 	files := make(map[jobs.Blob]Source, len(build.Files))
 	for _, f := range build.Files {
-		files[f.Blob] = Source{Name: cmp.Or(f.Path, "the list of inputs"), Open: f.Open}
+		files[f.Blob] = Source{Name: cmp.Or(f.Path, "the list of inputs"), Open: f.Open, OpenUnverified: f.OpenUnverified}
 	}
 	return g.SubmitManifest(ctx, build.Payload, files)
 }
@@ -74,7 +76,7 @@ func (g *Client) submit(ctx context.Context, payload []byte, files map[jobs.Blob
 		if err != nil || len(reply.GetMissing()) == 0 {
 			return reply, err
 		}
-		if err := upload(ctx, to, id, reply.GetMissing(), files); err != nil {
+		if err := g.upload(ctx, to, id, reply.GetMissing(), files); err != nil {
 			return nil, err
 		}
 	}
@@ -134,7 +136,7 @@ func (g *Client) checkBytes(ctx context.Context, size int64) error {
 }
 
 // upload sends the blobs that the coordinator lacks.
-func upload(ctx context.Context, to blobs.Peer, job jobs.JobID, missing []*gridv1.Blob, files map[jobs.Blob]Source) (err error) {
+func (g *Client) upload(ctx context.Context, to blobs.Peer, job jobs.JobID, missing []*gridv1.Blob, files map[jobs.Blob]Source) (err error) {
 	list := make([]jobs.Blob, len(missing))
 	for i, p := range missing {
 		if list[i], err = record.BlobFromProto(p); err != nil {
@@ -144,19 +146,29 @@ func upload(ctx context.Context, to blobs.Peer, job jobs.JobID, missing []*gridv
 			return jobs.Errorf(jobs.Internal, "the coordinator asks for blob %s, which the job does not name", list[i])
 		}
 	}
-	_, err = batch.Transfer(ctx, list, func(ctx context.Context, b jobs.Blob) error { return files[b].send(ctx, to, job, b) })
+	transfers := make(map[jobs.Blob]*transfer, len(list))
+	for _, b := range list {
+		transfers[b] = g.Uploads.expect(b.Size)
+		defer transfers[b].end()
+	}
+	_, err = batch.Transfer(ctx, list, func(ctx context.Context, b jobs.Blob) error {
+		return files[b].send(ctx, to, job, b, transfers[b].restart())
+	})
 	return err
 }
 
-func (s Source) send(ctx context.Context, to blobs.Peer, job jobs.JobID, b jobs.Blob) error {
-	r, err := s.Open()
+func (s Source) send(ctx context.Context, to blobs.Peer, job jobs.JobID, b jobs.Blob, sent io.Writer) error {
+	open := s.OpenUnverified
+	if open == nil {
+		open = s.Open
+	}
+	r, err := open()
 	if err != nil {
 		return err
 	}
-	_, err = blobs.Send(ctx, to, job, b, r)
+	_, err = blobs.Send(ctx, to, job, b, io.TeeReader(r, sent))
 	if jobs.KindOf(err) == jobs.Corrupt {
-		_, readErr := io.Copy(io.Discard, r)
-		err = cmp.Or(readErr, err) // A file that changed reports that at its end.
+		err = cmp.Or(s.verify(), err)
 	}
 	if jobs.KindOf(err) == jobs.Unavailable {
 		err = jobs.WithHint(err, "nothing was submitted: submit again when the coordinator runs")
@@ -165,4 +177,14 @@ func (s Source) send(ctx context.Context, to blobs.Peer, job jobs.JobID, b jobs.
 		return fmt.Errorf("upload %s to the coordinator: %w", s.Name, err)
 	}
 	return nil
+}
+
+// verify reads the source to its end, where a file reports that it has changed.
+func (s Source) verify() error {
+	r, err := s.Open()
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(io.Discard, r)
+	return errors.Join(err, r.Close())
 }

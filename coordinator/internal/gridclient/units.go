@@ -117,7 +117,7 @@ func (g *Client) Outcome(ctx context.Context, job records.Job, unit uint64, t le
 	if t.Outcome.IsZero() || t.From.Pack.IsZero() {
 		return o, nil
 	}
-	err = g.withPack(ctx, job.ID, t.From, func(pack *record.Pack) error {
+	err = g.withPack(ctx, job.ID, t.From, g.Downloads.expect(t.From.Pack.Size), func(pack *record.Pack) error {
 		s, err := pack.OpenOutcome(unit, t.Outcome)
 		if err == nil {
 			s.Files = nil

@@ -21,6 +21,7 @@ type Result struct {
 	Status   ledger.Status
 	Outcome  record.Outcome        // of a failed unit: what there is of it
 	Stream   *record.OutcomeStream // if set, it replaces Outcome
+	Digest   jobs.Digest           // of the outcome, if the caller has just verified it; zero: it is computed
 	Failure  jobs.Failure
 	Times    jobs.Times
 	Attempt  uint32
@@ -85,8 +86,10 @@ func (r *Result) describe(unit *uint64, p Parameters) (digest jobs.Digest, meta 
 	if err := outcome.Check(); err != nil {
 		return digest, nil, jobs.Errorf(jobs.Corrupt, "%w", err)
 	}
-	if digest, err = outcome.Digest(); err != nil {
-		return digest, nil, err
+	if digest = r.Digest; digest.IsZero() {
+		if digest, err = outcome.Digest(); err != nil {
+			return digest, nil, err
+		}
 	}
 	fields := r.meta(unit, digest)
 	if unit != nil {

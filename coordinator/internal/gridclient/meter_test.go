@@ -1,0 +1,26 @@
+package gridclient
+
+import (
+	"fmt"
+	"testing"
+)
+
+func TestMeterCountsEachBlobOnce(t *testing.T) {
+	var m Meter
+	first, second := m.expect(10), m.expect(5)
+	expect := func(when string, want int64) {
+		t.Helper()
+		if done, total := m.Bytes(); done != want || total != 15 {
+			t.Errorf("%s: %d of %d bytes, want %d of 15", when, done, total, want)
+		}
+	}
+	fmt.Fprint(first.restart(), "1234")
+	expect("first attempt", 4)
+	fmt.Fprint(first.restart(), "12")
+	expect("second attempt", 2)
+	fmt.Fprint(second.restart(), "too long")
+	expect("a peer sends too much", 7)
+	first.end()
+	second.end()
+	expect("ended", 15)
+}
