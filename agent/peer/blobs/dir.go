@@ -222,6 +222,11 @@ func (s *Dir) settle(c Claim, b jobs.Blob) (fresh bool, err error) {
 	if err := s.Disk.Do(s.sync.join); err != nil {
 		return false, err
 	}
+	return s.addSynced(c, b)
+}
+
+// addSynced adds a claim whose names are durable to the index.
+func (s *Dir) addSynced(c Claim, b jobs.Blob) (fresh bool, err error) {
 	s.names.Lock()
 	defer s.names.Unlock()
 	if _, err := s.root.Lstat(b.Digest.String()); err != nil {
@@ -233,23 +238,33 @@ func (s *Dir) settle(c Claim, b jobs.Blob) (fresh bool, err error) {
 
 // Keep implements Store.
 func (s *Dir) Keep(c Claim, b jobs.Blob) error {
-	f, err := s.find(c, b)
-	if err != nil || f.claimed {
-		return err
-	}
-	if !f.here {
-		return notHere(b.Digest)
-	}
-	arrived, err := s.admit(s.Shares, c, b)
-	if err != nil {
+	arrived, err := s.beginKeep(c, b)
+	if arrived == nil {
 		return err
 	}
 	defer arrived()
-	if err := s.mark(c, b.Digest); err != nil {
-		return err
-	}
 	_, err = s.settle(c, b)
 	return err
+}
+
+// beginKeep writes the ref for a new claim. The caller settles it and then calls arrived, which is nil after an error or if the
+// claim exists.
+func (s *Dir) beginKeep(c Claim, b jobs.Blob) (arrived func(), err error) {
+	f, err := s.find(c, b)
+	if err != nil || f.claimed {
+		return nil, err
+	}
+	if !f.here {
+		return nil, notHere(b.Digest)
+	}
+	if arrived, err = s.admit(s.Shares, c, b); err != nil {
+		return nil, err
+	}
+	if err := s.mark(c, b.Digest); err != nil {
+		arrived()
+		return nil, err
+	}
+	return arrived, nil
 }
 
 // mark writes a ref.

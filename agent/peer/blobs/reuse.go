@@ -4,8 +4,13 @@ import (
 	"context"
 	"slices"
 
+	"google.golang.org/grpc"
+
+	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/identity"
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
+	gridv1 "idlegrid/proto/grid/v1"
 )
 
 // ReusePolicy is an optional extension of Policy. With it, a Service accepts an input without its bytes if it already
@@ -27,12 +32,7 @@ func OtherJobs(s Store, job jobs.JobID, d jobs.Digest) []jobs.JobID {
 
 // reuse adds the claim to an input that is stored for a related job, and reports whether it did.
 func (s *Service) reuse(ctx context.Context, h header) bool {
-	policy, ok := s.o.Policy.(ReusePolicy)
-	if !ok || h.claim.Kind != Input {
-		return false
-	}
-	related := func(earlier jobs.JobID) bool { return policy.MayReuse(h.claim.Job, earlier) }
-	if !slices.ContainsFunc(OtherJobs(s.o.Store, h.claim.Job, h.blob.Digest), related) {
+	if h.claim.Kind != Input || !s.isStoredForRelatedJob(h.claim.Job, h.blob.Digest) {
 		return false
 	}
 	if s.o.Store.Keep(h.claim, h.blob) != nil {
@@ -40,6 +40,60 @@ func (s *Service) reuse(ctx context.Context, h header) bool {
 		return false
 	}
 	return true
+}
+
+func (s *Service) isStoredForRelatedJob(job jobs.JobID, d jobs.Digest) bool {
+	policy, ok := s.o.Policy.(ReusePolicy)
+	return ok && slices.ContainsFunc(OtherJobs(s.o.Store, job, d), func(earlier jobs.JobID) bool { return policy.MayReuse(job, earlier) })
+}
+
+// reuseAll is reuse for many inputs, at the request of the coordinator.
+func (s *Service) reuseAll(caller identity.Caller, job jobs.JobID, digests []jobs.Digest) error {
+	if caller.Role != peer.Coordinator {
+		return jobs.Errorf(jobs.Denied, "only the coordinator may ask to reuse blobs")
+	}
+	indexed, ok := s.o.Store.(interface {
+		Entry(jobs.Digest) (Entry, bool)
+	})
+	if !ok {
+		return nil
+	}
+	var list []jobs.Blob
+	for _, d := range digests {
+		entry, here := indexed.Entry(d)
+		if !here || entry.Verified.IsZero() || !s.isStoredForRelatedJob(job, d) {
+			continue
+		}
+		if err := s.o.Policy.MayWrite(caller, For(job), entry.Blob); err != nil {
+			return err
+		}
+		list = append(list, entry.Blob)
+	}
+	return KeepAll(s.o.Store, For(job), list)
+}
+
+// Reuse asks a peer to keep for a job those inputs that it stores for a related job, and returns the ones that it now keeps for
+// the job. That list is valid even with an error. Older peers add nothing.
+func Reuse(ctx context.Context, conn grpc.ClientConnInterface, job jobs.JobID, digests []jobs.Digest) (kept []jobs.Digest, err error) {
+	for part := range slices.Chunk(digests, MaxHave) {
+		request := &gridv1.HaveRequest{Job: job[:], Reuse: true}
+		for _, d := range part {
+			request.Digests = append(request.Digests, d[:])
+		}
+		reply, err := gridv1.NewBlobsClient(conn).Have(ctx, request)
+		if err != nil {
+			return kept, err
+		}
+		if len(reply.GetHave()) != len(part) {
+			return kept, jobs.Errorf(jobs.Invalid, "%d answers for %d blobs", len(reply.GetHave()), len(part))
+		}
+		for i, has := range reply.GetHave() {
+			if has {
+				kept = append(kept, part[i])
+			}
+		}
+	}
+	return kept, nil
 }
 
 // offer sends a Put without data for an input that other jobs use too, so the peer may already have it. If sendData is

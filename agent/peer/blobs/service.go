@@ -141,12 +141,19 @@ func (s *Service) Have(ctx context.Context, req *gridv1.HaveRequest) (*gridv1.Ha
 	if err := s.o.Policy.MayRead(caller, job); err != nil {
 		return nil, err
 	}
-	have := make([]bool, len(req.GetDigests()))
+	digests := make([]jobs.Digest, len(req.GetDigests()))
 	for i, raw := range req.GetDigests() {
-		d, err := jobs.DigestFromBytes(raw)
-		if err != nil {
+		if digests[i], err = jobs.DigestFromBytes(raw); err != nil {
 			return nil, jobs.Errorf(jobs.Invalid, "have: entry %d: %w", i, err)
 		}
+	}
+	if req.GetReuse() {
+		if err := s.reuseAll(caller, job, digests); err != nil {
+			return nil, err
+		}
+	}
+	have := make([]bool, len(digests))
+	for i, d := range digests {
 		have[i] = s.o.Store.Vouches(job, d)
 	}
 	return &gridv1.HaveReply{Have: have}, nil

@@ -2,6 +2,7 @@ package admission
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -11,8 +12,8 @@ import (
 	"idlegrid/jobs"
 )
 
-// parallelReuse is how many blobs are claimed at once; concurrent claims share a disk sync.
-const parallelReuse = 32
+// parallelReuse is how many blobs are verified at once.
+const parallelReuse = 4
 
 // reverifyAfter is how long an unchanged file is reused without hashing it again. Agents verify whatever they receive, so silent
 // damage within this time cannot change a result.
@@ -27,7 +28,8 @@ func (s *Service) reuse(ctx context.Context, id jobs.JobID, submitter jobs.KeyID
 	}
 	var group errgroup.Group
 	group.SetLimit(parallelReuse)
-	for _, b := range list {
+	intact := make([]jobs.Blob, len(list))
+	for i, b := range list {
 		if s.o.Blobs.Holds(id, b.Digest) || !slices.ContainsFunc(blobs.OtherJobs(s.o.Blobs, id, b.Digest), own) {
 			continue
 		}
@@ -36,10 +38,12 @@ func (s *Service) reuse(ctx context.Context, id jobs.JobID, submitter jobs.KeyID
 			if err := blobs.VerifyUnlessRecent(ctx, s.o.Blobs, b.Digest, reverifyAfter); err != nil {
 				return err
 			}
-			return s.o.Blobs.Keep(blobs.For(id), b)
+			intact[i] = b
+			return nil
 		})
 	}
-	if err := group.Wait(); err != nil {
+	err := group.Wait()
+	if err := errors.Join(err, blobs.KeepAll(s.o.Blobs, blobs.For(id), slices.DeleteFunc(intact, jobs.Blob.IsZero))); err != nil {
 		s.log.Warn("cannot reuse a stored blob; the submitter uploads it again", "job", id, "err", err)
 	}
 }

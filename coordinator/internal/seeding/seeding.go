@@ -270,12 +270,13 @@ func (s *Seeder) handOver(ctx context.Context, job records.Job, fresh bool) (age
 	if _, err := s.push(ctx, job, targets, false); err != nil {
 		return 0, len(all), err
 	}
-	placed, err := batch.Transfer(ctx, all, func(ctx context.Context, b jobs.Blob) error {
+	missing := s.withoutReused(ctx, job.ID, all, members)
+	placed, err := batch.Transfer(ctx, missing, func(ctx context.Context, b jobs.Blob) error {
 		_, err := s.o.Place(ctx, blobs.For(job.ID), b, members)
 		return err
 	})
 	if err != nil {
-		return 0, len(all) - placed, err
+		return 0, len(missing) - placed, err
 	}
 	agents, err = s.push(ctx, job, stewards, fresh)
 	return agents, 0, err

@@ -323,3 +323,24 @@ func (s *scene) start() (stop func()) {
 		<-done
 	}
 }
+
+func TestReusedBlobsAreNotPlacedAgain(t *testing.T) {
+	for _, oneLacksThem := range []bool{false, true} {
+		s := newScene(t, 3)
+		job, a := s.withInputs(t), jobs.Blob{Digest: jobs.DigestOf([]byte("a")), Size: 1}
+		if err := s.blobs.Put(blobs.For(jobs.JobID{1}), a, strings.NewReader("a")); err != nil {
+			t.Fatal(err)
+		}
+		first := s.Agents()[0].ID
+		s.Answer = func(to jobs.AgentID, method string, request any) (proto.Message, error) {
+			if have, ok := request.(*gridv1.HaveRequest); ok && have.GetReuse() {
+				return &gridv1.HaveReply{Have: []bool{!oneLacksThem || to != first}}, nil
+			}
+			return s.answer(to, method, request)
+		}
+		s.seed(t, job, 3)
+		if slices.Contains(s.steps, "blob 1 to 3, 2 needed") != oneLacksThem || !slices.Contains(s.steps, "blob 2 to 3, 2 needed") {
+			t.Errorf("one holder lacks the blob: %v; steps: %q", oneLacksThem, s.steps)
+		}
+	}
+}

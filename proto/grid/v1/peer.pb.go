@@ -2144,9 +2144,11 @@ func (x *GetReply) GetData() []byte {
 }
 
 type HaveRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Job           []byte                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
-	Digests       [][]byte               `protobuf:"bytes,2,rep,name=digests,proto3" json:"digests,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Job     []byte                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Digests [][]byte               `protobuf:"bytes,2,rep,name=digests,proto3" json:"digests,omitempty"`
+	// From the coordinator: first keep for the job those blobs that are stored for another job of its submitter.
+	Reuse         bool `protobuf:"varint,3,opt,name=reuse,proto3" json:"reuse,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2193,6 +2195,13 @@ func (x *HaveRequest) GetDigests() [][]byte {
 		return x.Digests
 	}
 	return nil
+}
+
+func (x *HaveRequest) GetReuse() bool {
+	if x != nil {
+		return x.Reuse
+	}
+	return false
 }
 
 type HaveReply struct {
@@ -3454,10 +3463,11 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\x05range\x18\x03 \x01(\v2\r.grid.v1.BlobR\x05range\x12\x16\n" +
 	"\x06offset\x18\x04 \x01(\x03R\x06offset\"\x1e\n" +
 	"\bGetReply\x12\x12\n" +
-	"\x04data\x18\x01 \x01(\fR\x04data\"9\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\"O\n" +
 	"\vHaveRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\fR\x03job\x12\x18\n" +
-	"\adigests\x18\x02 \x03(\fR\adigests\"\x1f\n" +
+	"\adigests\x18\x02 \x03(\fR\adigests\x12\x14\n" +
+	"\x05reuse\x18\x03 \x01(\bR\x05reuse\"\x1f\n" +
 	"\tHaveReply\x12\x12\n" +
 	"\x04have\x18\x01 \x03(\bR\x04have\"L\n" +
 	"\n" +
