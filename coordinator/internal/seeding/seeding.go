@@ -1,5 +1,6 @@
 // Package seeding hands admitted jobs to the pool: the manifest and the blobs to their holders, then the
-// word to the stewards that lending may begin. After that the coordinator is out of the way.
+// word to the stewards that lending may begin. After that the coordinator is out of the way. A job whose units have many large
+// files of their own starts while those are still being placed.
 //
 // A job that cannot be handed over yet, because no agent is here, is tried again until it can or has ended. A restart of
 // the coordinator hands all live jobs over again, as if they were known: what is there already costs one
@@ -22,6 +23,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/batch"
 	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
 	"idlegrid/jobs/record"
 )
@@ -63,13 +65,14 @@ type Seeder struct {
 
 // handOver is how far a job is.
 type handOver struct {
-	fresh  bool // admitted by this run of the coordinator: nobody else can have lent its units
-	busy   bool
-	began  time.Time               // when it was first to be handed over
-	stop   context.CancelCauseFunc // while it is busy
-	agents int                     // that it was handed to; 0: not yet
-	waits  int                     // blobs that had no holders yet in the last attempt
-	why    error                   // what kept the last attempt from its end
+	fresh   bool // admitted by this run of the coordinator: nobody else can have lent its units
+	busy    bool
+	started bool                    // the stewards were told to lease units before all blobs were placed
+	began   time.Time               // when it was first to be handed over
+	stop    context.CancelCauseFunc // while it is busy
+	agents  int                     // that it was handed to; 0: not yet
+	waits   int                     // blobs that had no holders yet in the last attempt
+	why     error                   // what kept the last attempt from its end
 }
 
 // errNobody is why a job waits that nobody can take, and errUnderWay why nothing is known yet.
@@ -97,11 +100,12 @@ func (s *Seeder) Progress(id jobs.JobID) Progress {
 }
 
 // Busy reports whether a job is being handed over now, and has been for so short that its holders will soon be there.
+// It is false once the job has started early, because units may then need any blob.
 func (s *Seeder) Busy(id jobs.JobID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	h := s.state[id]
-	return h != nil && h.busy && time.Since(h.began) < soon
+	return h != nil && h.busy && !h.started && time.Since(h.began) < soon
 }
 
 // errEnded is the cause with which a hand-over stops whose job was cancelled or sealed.
@@ -175,7 +179,7 @@ func (s *Seeder) seed(ctx context.Context, job records.Job, fresh bool) (agents 
 	slots := s.slotsOf(job.Manifest.Submitter)
 	select {
 	case slots <- struct{}{}:
-		agents, waits, err = s.handOver(ctx, job, fresh)
+		agents, waits, err = s.handOver(ctx, job, h, fresh)
 		<-slots
 	case <-ctx.Done():
 		err = context.Cause(ctx)
@@ -247,11 +251,11 @@ func (s *Seeder) forget(live []records.Job) {
 }
 
 // handOver returns to how many agents the job went, and how many of its blobs have too few holders still.
-func (s *Seeder) handOver(ctx context.Context, job records.Job, fresh bool) (agents, waits int, err error) {
+func (s *Seeder) handOver(ctx context.Context, job records.Job, h *handOver, fresh bool) (agents, waits int, err error) {
 	if ctx.Err() != nil {
 		return 0, 0, context.Cause(ctx)
 	}
-	all, err := s.blobsOf(job, fresh)
+	all, inputs, err := s.blobsOf(job, fresh)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -270,37 +274,46 @@ func (s *Seeder) handOver(ctx context.Context, job records.Job, fresh bool) (age
 	if _, err := s.push(ctx, job, targets, false); err != nil {
 		return 0, len(all), err
 	}
-	missing := s.withoutReused(ctx, job.ID, all, members)
-	placed, err := batch.Transfer(ctx, missing, func(ctx context.Context, b jobs.Blob) error {
+	place := func(ctx context.Context, b jobs.Blob) error {
 		_, err := s.o.Place(ctx, blobs.For(job.ID), b, members)
 		return err
-	})
-	if err != nil {
-		return 0, len(missing) - placed, err
 	}
-	agents, err = s.push(ctx, job, stewards, fresh)
-	return agents, 0, err
+	before, after := splitForEarlyStart(s.withoutReused(ctx, job.ID, all, members), job.Manifest, inputs, len(members))
+	if placed, err := batch.Transfer(ctx, before, place); err != nil {
+		return 0, len(before) + len(after) - placed, err
+	}
+	// Only this goroutine writes h.started. A job whose units may be leased already is not fresh.
+	if agents, err = s.push(ctx, job, stewards, fresh && !h.started); err != nil || len(after) == 0 {
+		return agents, len(after), err
+	}
+	s.mu.Lock()
+	h.started = true
+	s.mu.Unlock()
+	if placed, err := batch.Transfer(ctx, after, place); err != nil {
+		return 0, len(after) - placed, err
+	}
+	return agents, 0, nil
 }
 
 // blobsOf lists the blobs of a job that are to be handed over, the files of its input list included: all, or those
 // that are here, where this coordinator has lost its disk and knows the job from the pool, which has its blobs.
-func (s *Seeder) blobsOf(job records.Job, fresh bool) ([]jobs.Blob, error) {
-	all, err := s.named(job, fresh)
+func (s *Seeder) blobsOf(job records.Job, fresh bool) ([]jobs.Blob, []manifest.Input, error) {
+	all, inputs, err := s.named(job, fresh)
 	if fresh {
-		return all, err
+		return all, inputs, err
 	}
-	return slices.DeleteFunc(all, func(b jobs.Blob) bool { return !s.o.Blobs.Holds(job.ID, b.Digest) }), err
+	return slices.DeleteFunc(all, func(b jobs.Blob) bool { return !s.o.Blobs.Holds(job.ID, b.Digest) }), inputs, err
 }
 
-func (s *Seeder) named(job records.Job, fresh bool) ([]jobs.Blob, error) {
+func (s *Seeder) named(job records.Job, fresh bool) ([]jobs.Blob, []manifest.Input, error) {
 	if !fresh && !s.o.Blobs.Holds(job.ID, job.Manifest.Inputs.Digest) {
-		return job.Manifest.Blobs(), nil
+		return job.Manifest.Blobs(), nil, nil
 	}
 	contents, err := plan.List(job.Manifest, func(b jobs.Blob) ([]byte, error) { return blobs.ReadAll(s.o.Blobs, b) })
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return contents.AllBlobs(), nil
+	return contents.AllBlobs(), contents.Inputs, nil
 }
 
 // push gives the manifest to agents and returns how many have it; one is enough, the others hear of it from

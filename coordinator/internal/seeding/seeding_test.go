@@ -3,6 +3,7 @@ package seeding_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -342,5 +343,37 @@ func TestReusedBlobsAreNotPlacedAgain(t *testing.T) {
 		if slices.Contains(s.steps, "blob 1 to 3, 2 needed") != oneLacksThem || !slices.Contains(s.steps, "blob 2 to 3, 2 needed") {
 			t.Errorf("one holder lacks the blob: %v; steps: %q", oneLacksThem, s.steps)
 		}
+	}
+}
+
+func TestUnitsStartWhileLargeFilesArePlaced(t *testing.T) {
+	const files, size = 20, 20 << 20
+	s := newScene(t, 1)
+	inputs := []manifest.Input{{Path: "shared", Blob: jobs.Blob{Digest: jobs.Digest{1}, Size: 1}}}
+	for n := range files {
+		blob := jobs.Blob{Digest: jobs.Digest{2, byte(n)}, Size: size}
+		inputs = slices.Insert(inputs, n, manifest.Input{Path: fmt.Sprintf("data/%02d", n), Role: manifest.RolePerUnit, Blob: blob})
+	}
+	list, err := manifest.EncodeInputs(inputs)
+	in := jobs.Blob{Digest: jobs.DigestOf(list), Size: int64(len(list))}
+	job := s.Admit("large", func(m *manifest.Manifest) { m.Inputs = in })
+	if err := errors.Join(err, s.blobs.Put(blobs.For(job.ID), in, bytes.NewReader(list))); err != nil {
+		t.Fatal(err)
+	}
+	s.placing = func(context.Context) { // The holders fail after the start, when the coordinator serves the files itself.
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.noHolder = !s.seeder.Busy(job.ID)
+	}
+	s.seed(t, job, 0)
+	if last := len(s.steps) - 1; s.steps[last] != "fresh" || !slices.Contains(s.steps, "blob 1 to 1, 1 needed") {
+		t.Errorf("the job did not start after its shared file: %q", s.steps)
+	}
+	if waits, want := s.seeder.Progress(job.ID).Waits, files-2*len(s.Members()); waits != want {
+		t.Errorf("%d files are left, want %d", waits, want)
+	}
+	s.placing, s.noHolder, s.steps = nil, false, nil
+	if s.seed(t, job, 1); slices.Contains(s.steps, "fresh") {
+		t.Errorf("a job that has started is announced as fresh again: %q", s.steps)
 	}
 }
