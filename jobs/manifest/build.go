@@ -142,6 +142,7 @@ func (b *builder) files() (err error) {
 
 func (b *builder) inputs() error {
 	names := slices.Concat(b.spec.Inputs, b.spec.UnitInputs)
+	b.build.Files, b.build.Inputs = slices.Grow(b.build.Files, len(names)+1), slices.Grow(b.build.Inputs, len(names)+1)
 	for batch := range slices.Chunk(names, hashBatch) {
 		files, err := b.hashAll(batch)
 		if err != nil {

@@ -215,6 +215,12 @@ func (p *packer) encodeIndex(inputs []Input) (encoded []byte, err error) {
 	if err := checkEntries(inputs); err != nil {
 		return nil, err
 	}
+	const entryBytes = 56 // about, beside the path
+	size := 0
+	for _, in := range inputs {
+		size += len(in.Path) + entryBytes
+	}
+	encoded = make([]byte, 0, size)
 	for _, in := range inputs {
 		entry, at := in.toProto(), p.places[in.Blob.Digest]
 		entry.Offset = at.offset
