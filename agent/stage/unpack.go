@@ -13,7 +13,7 @@ import (
 )
 
 // Unpacking extends a Fetch that stores a job's blobs in dir, so that it also supplies packed and split files. It fetches the
-// blobs that hold such a file, and stores the file beside them as a cached blob.
+// blobs that hold such a file, and stores the file beside them.
 func Unpacking(p *plan.Plan, dir *blobs.Dir, job jobs.JobID, fetch Fetch) Fetch {
 	return func(ctx context.Context, file jobs.Blob) (string, error) {
 		ranges := p.Ranges(file)
@@ -29,7 +29,7 @@ func Unpacking(p *plan.Plan, dir *blobs.Dir, job jobs.JobID, fetch Fetch) Fetch 
 			}
 			return os.Open(path)
 		}}
-		err := dir.Put(blobs.Claim{Job: job, Kind: blobs.Cached}, file, blobs.Until(ctx, r))
+		err := dir.Put(blobs.Claim{Job: job, Kind: blobs.Unpacked}, file, blobs.Until(ctx, r))
 		if jobs.KindOf(err) == jobs.Corrupt && r.err == nil {
 			err = explainMismatch(ctx, dir, ranges, err)
 		}
