@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"iter"
 	"slices"
 	"sync"
 	"time"
@@ -61,21 +62,11 @@ func (j *Job) ID() jobs.JobID { return j.job.ID }
 
 // Progress returns the current counts. It fetches the records of all units, so use Wait instead of polling it quickly.
 func (j *Job) Progress(ctx context.Context) (p Progress, err error) {
-	s, err := j.snapshot(ctx)
-	if err != nil {
+	if err := j.client.grid.Refresh(ctx); err != nil {
 		return p, err
 	}
-	for i := range s.Units {
-		p.add(s.Units[i].Status)
-	}
-	return p, nil
-}
-
-func (j *Job) snapshot(ctx context.Context) (*gridclient.Snapshot, error) {
-	if err := j.client.grid.Refresh(ctx); err != nil {
-		return nil, err
-	}
-	return j.client.grid.Snapshot(ctx, j.job)
+	err = j.client.grid.EachUnit(ctx, j.job, nil, func(_ uint64, u ledger.Unit) { p.add(u.Status) })
+	return p, err
 }
 
 // Wait returns when no more units will run. It keeps waiting while the grid is unreachable. Failed units are not an error:
@@ -92,8 +83,10 @@ func (j *Job) Wait(ctx context.Context) (Progress, error) {
 // is returned. If an accepted result cannot be fetched, the others are visited and the error is of kind jobs.Unavailable.
 func (j *Job) Results(ctx context.Context, visit func(Result) error) error {
 	g := j.client.grid
-	s, err := j.snapshot(ctx)
-	if err != nil {
+	if err := g.Refresh(ctx); err != nil {
+		return err
+	}
+	if err := g.Pull(ctx, j.job); err != nil {
 		return err
 	}
 	parameters, err := g.Parameters(ctx, j.job, nil)
@@ -113,13 +106,18 @@ func (j *Job) Results(ctx context.Context, visit func(Result) error) error {
 		}
 		return fetching.Err()
 	}
-	rows, err := g.Fetch(fetching, s, gridclient.Sink{Put: put, Failures: true})
-	for _, row := range rows {
-		if err == nil && row.Status == ledger.Failed && row.Digest.IsZero() { // It left no output.
-			err = put(row.Unit, &results.Result{Status: row.Status, Failure: s.Units[row.Unit].Failure})
+	var missing error
+	err = g.EachWindow(j.job, nil, func(s *gridclient.Snapshot) error {
+		rows, err := g.Fetch(fetching, s, gridclient.Sink{Put: put, Failures: true})
+		for i, row := range rows {
+			if err == nil && row.Status == ledger.Failed && row.Digest.IsZero() { // It left no output.
+				err = put(row.Unit, &results.Result{Status: row.Status, Failure: s.Units[i].Failure})
+			}
 		}
-	}
-	return cmp.Or(context.Cause(fetching), err, g.Rule(ctx, s, rows), unavailable(rows))
+		missing = cmp.Or(missing, unavailable(slices.Values(rows)))
+		return cmp.Or(context.Cause(fetching), err, g.Rule(ctx, s, rows))
+	})
+	return cmp.Or(err, missing)
 }
 
 func byName(p results.Parameters, unit uint64) map[string]string {
@@ -131,9 +129,11 @@ func byName(p results.Parameters, unit uint64) map[string]string {
 }
 
 // unavailable returns an error for the first accepted unit that was not fetched.
-func unavailable(rows []results.Row) error {
-	if i := slices.IndexFunc(rows, results.Row.Unavailable); i >= 0 {
-		return jobs.Errorf(jobs.Unavailable, "unit %d: %s", rows[i].Unit, rows[i].Reason)
+func unavailable(rows iter.Seq[results.Row]) error {
+	for row := range rows {
+		if row.Unavailable() {
+			return jobs.Errorf(jobs.Unavailable, "unit %d: %s", row.Unit, row.Reason)
+		}
 	}
 	return nil
 }
@@ -148,8 +148,8 @@ func (j *Job) Download(ctx context.Context, dir string) (p Progress, err error) 
 	if err != nil {
 		return p, err
 	}
-	rows := folder.Rows()
-	for _, row := range rows {
+	rows := folder.Rows().All()
+	for row := range rows {
 		p.add(row.Status)
 	}
 	return p, errors.Join(folder.Sync(), folder.Close(), unavailable(rows))

@@ -139,7 +139,7 @@ func (r lostRun) compare(o lostRun) int {
 func (l *Ledger) lose(r *report, runs map[uint64][]lostRun) {
 	for unit, add := range runs {
 		i, _ := l.terms.index(unit) // lostOf has seen that it is there
-		entries := l.bundles[i].of(unit)
+		entries := l.load(i).of(unit)
 		l.count(i, entries, unit, -1)
 		for _, run := range add {
 			run.report = r

@@ -10,12 +10,18 @@ import (
 
 // Forget takes a report out again, as if it had never been added. It is for whoever bounds what an author may say.
 func (l *Ledger) Forget(id jobs.Digest, r *record.Report) {
-	l.load()
-	gone := l.reports[id]
-	if gone == nil {
+	if l.reports[id] == nil {
 		return
 	}
-	l.forgetUnits(gone, l.unitsOf(r))
+	units := l.unitsOf(r)
+	for _, i := range units {
+		l.load(i)
+	}
+	gone := l.reports[id]
+	if gone == nil { // It could not be read.
+		return
+	}
+	l.forgetUnits(gone, units)
 	for _, b := range r.Bundles {
 		for _, u := range b.Units {
 			delete(l.lineages, end{gone, u.Unit, b.Attempt})
@@ -25,7 +31,16 @@ func (l *Ledger) Forget(id jobs.Digest, r *record.Report) {
 		gone.hour.CPU[LostCPU] -= gone.lost
 		gone.hour.CPU[OverheadCPU] -= gone.overhead
 	}
-	delete(l.reports, id)
+	l.removeReport(gone)
+}
+
+// removeReport undoes addReport, except for the tally.
+func (l *Ledger) removeReport(gone *report) {
+	delete(l.reports, gone.id)
+	for k := range l.pages {
+		p := &l.pages[k]
+		p.reports = slices.DeleteFunc(p.reports, func(r *report) bool { return r == gone })
+	}
 	l.removeFromHistory(gone)
 	if l.uses[gone.platform]--; l.uses[gone.platform] == 0 {
 		delete(l.uses, gone.platform)
@@ -51,31 +66,35 @@ func (l *Ledger) unitsOf(r *record.Report) map[uint64]uint64 {
 func (l *Ledger) forgetUnits(gone *report, units map[uint64]uint64) {
 	bundles := map[uint64]bool{}
 	for unit, i := range units {
-		l.count(i, l.bundles[i].of(unit), unit, -1)
+		l.count(i, l.bundle(i).of(unit), unit, -1)
 		bundles[i] = true
 	}
 	for i := range bundles {
-		b := &l.bundles[i]
-		b.entries = slices.DeleteFunc(b.entries, func(e entry) bool { return e.report == gone })
+		l.removeEntries(l.bundle(i), gone)
 	}
 	for unit, i := range units {
 		l.lost[unit] = slices.DeleteFunc(l.lost[unit], func(r lostRun) bool { return r.report == gone })
 		if len(l.lost[unit]) == 0 {
 			delete(l.lost, unit)
 		}
-		l.count(i, l.bundles[i].of(unit), unit, +1)
+		l.count(i, l.bundle(i).of(unit), unit, +1)
 	}
+}
+
+func (l *Ledger) removeEntries(b *bundle, gone *report) {
+	l.loaded -= len(b.entries)
+	b.entries = slices.DeleteFunc(b.entries, func(e entry) bool { return e.report == gone })
+	l.loaded += len(b.entries)
 }
 
 // ForgetRuling takes a ruling out again. Those that it overruled are to be added once more.
 func (l *Ledger) ForgetRuling(id jobs.Digest, r *record.Ruling) {
-	l.load()
 	for _, u := range r.Units {
 		if l.rulings[u.Unit].id != id {
 			continue
 		}
 		i, _ := l.terms.index(u.Unit)
-		entries := l.bundles[i].of(u.Unit)
+		entries := l.load(i).of(u.Unit)
 		l.count(i, entries, u.Unit, -1)
 		delete(l.rulings, u.Unit)
 		l.count(i, entries, u.Unit, +1)
@@ -89,7 +108,6 @@ func (l *Ledger) SetUnavailable(reports map[jobs.Digest]bool) {
 	if maps.Equal(l.unavailable, reports) {
 		return
 	}
-	l.load()
 	l.unavailable = maps.Clone(reports)
 	for id, r := range l.reports {
 		r.unavailable = reports[id]

@@ -25,8 +25,7 @@ func (l *Ledger) rule(unit uint64, r ruling) bool {
 	if old, ruled := l.rulings[unit]; !ok || (ruled && !old.less(r)) {
 		return false
 	}
-	l.load()
-	entries := l.bundles[i].of(unit)
+	entries := l.load(i).of(unit)
 	l.count(i, entries, unit, -1)
 	l.rulings[unit] = r
 	l.count(i, entries, unit, +1)
@@ -51,7 +50,6 @@ func (l *Ledger) Revoke(id jobs.AgentID) {
 	case a == nil: // it has said nothing yet
 		l.authors[id] = &author{id: id, revoked: true}
 	case !a.revoked:
-		l.load()
 		a.revoked = true
 		l.recount()
 	}
@@ -59,8 +57,8 @@ func (l *Ledger) Revoke(id jobs.AgentID) {
 
 // Join adds all that other knows. Both must be of one shard of one job.
 func (l *Ledger) Join(other *Ledger) {
-	l.load()
-	other.load()
+	l.loadAll()
+	other.loadAll()
 	l.cancelled = l.cancelled || other.cancelled
 	l.sealed = l.sealed || other.sealed
 	for unit, r := range other.rulings {
@@ -84,8 +82,8 @@ func (l *Ledger) joinReports(other *Ledger) {
 			fresh[r] = nil // some have no entries
 		}
 	}
-	for i := range other.bundles {
-		for _, e := range other.bundles[i].entries {
+	for i := range other.terms.bundles() {
+		for _, e := range other.bundle(i).entries {
 			if l.reports[e.report.id] == nil {
 				fresh[e.report] = append(fresh[e.report], e)
 			}

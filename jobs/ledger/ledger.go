@@ -11,25 +11,27 @@ import (
 
 // Ledger is what is known of a shard. Make one with New. It is not safe for concurrent use.
 type Ledger struct {
-	terms     Terms
-	reports   map[jobs.Digest]*report
-	authors   map[jobs.AgentID]*author
-	platforms map[platform]*platform
-	uses      map[*platform]int // how many reports each has
-	rulings   map[uint64]ruling
-	bundles   []bundle
-	openBits  []uint64 // a bit for each bundle that has open units
-	tally     tally
-	hours     map[uint32]*HourSpend  // a part of the tally
-	lost      map[uint64][]lostRun   // by unit, sorted; few have any
-	lineages  map[end]record.Lineage // of entries that did not begin their unit; few did not
-	histories map[*author]*history
-	cancelled bool
-	sealed    bool
+	terms       Terms
+	reports     map[jobs.Digest]*report
+	authors     map[jobs.AgentID]*author
+	platforms   map[platform]*platform
+	uses        map[*platform]int // how many reports each has
+	rulings     map[uint64]ruling
+	pages       []page
+	pageBundles uint64   // bundles per page
+	openBits    []uint64 // a bit for each bundle that has open units
+	tally       tally
+	hours       map[uint32]*HourSpend  // a part of the tally
+	lost        map[uint64][]lostRun   // by unit, sorted; few have any
+	lineages    map[end]record.Lineage // of entries that did not begin their unit; few did not
+	histories   map[*author]*history
+	cancelled   bool
+	sealed      bool
 
 	unavailable map[jobs.Digest]bool             // reports, see SetUnavailable
-	read        func(jobs.Digest) *record.Report // set while the ledger is unloaded
+	read        func(jobs.Digest) *record.Report // set once entries were unloaded
 	idleTicks   int
+	loaded      int // entries in memory
 }
 
 // bundle holds the entries of a bundle's units, sorted by compare: those of one unit lie together. A sorted
@@ -104,9 +106,9 @@ func New(terms Terms) *Ledger {
 		lost:      map[uint64][]lostRun{},
 		lineages:  map[end]record.Lineage{},
 		histories: map[*author]*history{},
-		bundles:   make([]bundle, terms.bundles()),
+		openBits:  make([]uint64, (terms.bundles()+wordBits-1)/wordBits),
 	}
-	l.openBits = make([]uint64, (len(l.bundles)+wordBits-1)/wordBits)
+	l.makePages(max(1, pageUnits/uint64(terms.Bundle)))
 	l.recount()
 	return l
 }
@@ -129,7 +131,6 @@ func (l *Ledger) AddReport(id jobs.Digest, r *record.Report, owner string) (bool
 	if err != nil {
 		return false, err
 	}
-	l.load()
 	by := l.author(r.Author, owner)
 	if l.reports[id] != nil {
 		return false, nil
@@ -243,14 +244,31 @@ func (l *Ledger) insert(r *report, entries []entry) {
 		entries[i].report = r
 	}
 	slices.SortFunc(entries, compare)
-	for len(entries) > 0 {
-		i, _ := l.terms.index(entries[0].unit) // entriesOf has seen that it is there
-		n := 1
-		for n < len(entries) && l.inBundle(i, entries[n].unit) {
-			n++
+	for i := range l.byBundle(entries) { // first, because a page that lists the report would be loaded with all of it
+		l.load(i)
+	}
+	for i, add := range l.byBundle(entries) {
+		if p := l.pageOf(i); len(p.reports) == 0 || p.reports[len(p.reports)-1] != r {
+			p.reports = append(p.reports, r)
 		}
-		l.insertInto(i, entries[:n:n])
-		entries = entries[n:]
+		l.insertInto(i, add)
+	}
+}
+
+// byBundle iterates over sorted entries, those of one bundle at a time.
+func (l *Ledger) byBundle(all []entry) func(yield func(uint64, []entry) bool) {
+	return func(yield func(uint64, []entry) bool) {
+		for entries := all; len(entries) > 0; {
+			i, _ := l.terms.index(entries[0].unit) // entriesOf has seen that it is there
+			n := 1
+			for n < len(entries) && l.inBundle(i, entries[n].unit) {
+				n++
+			}
+			if !yield(i, entries[:n:n]) {
+				return
+			}
+			entries = entries[n:]
+		}
 	}
 }
 
@@ -261,21 +279,19 @@ func (l *Ledger) inBundle(i, unit uint64) bool {
 
 // insertInto adds sorted entries to a bundle and counts anew the units that they are about.
 func (l *Ledger) insertInto(i uint64, add []entry) {
-	b := &l.bundles[i]
+	b := l.bundle(i)
 	for e := range byUnit(add) {
 		l.count(i, b.of(e[0].unit), e[0].unit, -1)
 	}
 	last := len(b.entries)
-	switch {
-	case last == 0:
-		b.entries = add // shares the report's one allocation
-	case compare(b.entries[last-1], add[0]) < 0:
-		b.entries = append(b.entries, add...)
-	default:
-		b.entries = append(b.entries, add...)
+	b.entries = append(b.entries, add...)
+	if last > 0 && compare(b.entries[last-1], add[0]) > 0 {
 		slices.SortFunc(b.entries, compare)
 	}
-	l.trim(b, add)
+	if l.trim(b, add); len(b.entries) < last+len(add) {
+		l.pageOf(i).trimmed = true
+	}
+	l.loaded += len(b.entries) - last
 	for e := range byUnit(add) {
 		l.count(i, b.of(e[0].unit), e[0].unit, +1)
 	}
@@ -307,8 +323,7 @@ func (l *Ledger) trim(b *bundle, added []entry) {
 	if len(lasts) == 0 {
 		return
 	}
-	// A copy, since what is being added may be these very entries.
-	b.entries = slices.DeleteFunc(slices.Clone(b.entries), func(e entry) bool {
+	b.entries = slices.DeleteFunc(b.entries, func(e entry) bool {
 		if e.report.author != by {
 			return false
 		}
@@ -380,12 +395,12 @@ func (l *Ledger) count(i uint64, entries []entry, unit uint64, by int) {
 	l.account(entries, unit, &v, n)
 	countFailures(entries, &v, n)
 	if v.status == Open {
-		l.setOpen(i, l.bundles[i].open+n)
+		l.setOpen(i, l.bundle(i).open+n)
 	}
 }
 
 func (l *Ledger) setOpen(i, n uint64) {
-	l.bundles[i].open = n
+	l.bundle(i).open = n
 	if bit := uint64(1) << (i % wordBits); n > 0 {
 		l.openBits[i/wordBits] |= bit
 	} else {
@@ -407,12 +422,23 @@ func (l *Ledger) recount() {
 	for unit := range l.lost { // as if nothing else were known of them
 		l.account(nil, unit, &verdict{status: Open}, 1)
 	}
-	for i := range uint64(len(l.bundles)) {
-		_, n := l.terms.bundleUnits(i)
-		l.setOpen(i, n)
-		for e := range byUnit(l.bundles[i].entries) {
-			l.count(i, nil, e[0].unit, -1)
-			l.count(i, e, e[0].unit, +1)
+	for k := range l.pages {
+		p := &l.pages[k]
+		wasPartial := p.partial
+		if wasPartial && !l.reload(p) {
+			l.recount()
+			return
+		}
+		for i := p.first; i < p.end; i++ {
+			_, n := l.terms.bundleUnits(i)
+			l.setOpen(i, n)
+			for e := range byUnit(l.bundle(i).entries) {
+				l.count(i, nil, e[0].unit, -1)
+				l.count(i, e, e[0].unit, +1)
+			}
+		}
+		if wasPartial {
+			l.unloadFinished(p)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package ledger_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -15,7 +16,7 @@ func TestUnloadingChangesNoAnswer(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		terms, all := drawTerms(t), drawSaid(t)
 		reports := map[jobs.Digest]*record.Report{}
-		l := ledger.New(terms)
+		l := ledger.NewWithPages(terms, rapid.Uint64Range(1, 4).Draw(t, "bundles per page"))
 		for _, s := range all {
 			if s.report != nil {
 				reports[reportID(s.report)] = s.report
@@ -23,11 +24,54 @@ func TestUnloadingChangesNoAnswer(t *testing.T) {
 			if err := s.tell(l); err != nil {
 				t.Fatal(err)
 			}
-			if rapid.Bool().Draw(t, "unload") {
-				l.Unload(func(id jobs.Digest) *record.Report { return reports[id] })
-			}
+			drawUnload(t, l, reports)
 		}
 		equal(t, "unloaded", l, told(t, terms, all))
+	})
+}
+
+func drawUnload(t *rapid.T, l *ledger.Ledger, reports map[jobs.Digest]*record.Report) {
+	read := func(id jobs.Digest) *record.Report { return reports[id] }
+	switch rapid.SampledFrom([]string{"nothing", "finished", "all"}).Draw(t, "unload") {
+	case "finished":
+		l.UnloadFinished(read)
+	case "all":
+		if l.Unload(read); l.Loaded() != 0 {
+			t.Fatalf("%d entries are still loaded", l.Loaded())
+		}
+	}
+}
+
+func TestUnloadedLedgerContinuesWithoutForgottenOrUnreadableReports(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		terms, all := drawTerms(t), drawSaid(t)
+		reports := map[jobs.Digest]*record.Report{}
+		l := ledger.NewWithPages(terms, rapid.Uint64Range(1, 4).Draw(t, "bundles per page"))
+		for i := range all {
+			if all[i].owner = ""; all[i].report != nil {
+				reports[reportID(all[i].report)] = all[i].report
+			}
+			if err := all[i].tell(l); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for _, s := range all {
+			if s.report == nil || reports[reportID(s.report)] == nil || !rapid.Bool().Draw(t, "remove") {
+				continue
+			}
+			drawUnload(t, l, reports)
+			id := reportID(s.report)
+			if len(s.report.Bundles) == 0 || rapid.Bool().Draw(t, "forget") {
+				l.Forget(id, s.report)
+				delete(reports, id)
+				continue
+			}
+			delete(reports, id)
+			l.Unload(func(id jobs.Digest) *record.Report { return reports[id] })
+			l.Unit(s.report.Bundles[0].Units[0].Unit, time.Time{})
+		}
+		stay := slices.DeleteFunc(all, func(s said) bool { return s.report != nil && reports[reportID(s.report)] == nil })
+		equal(t, "without them", l, told(t, terms, stay))
 	})
 }
 

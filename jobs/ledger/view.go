@@ -65,8 +65,7 @@ func (l *Ledger) Unit(unit uint64, now time.Time) Unit {
 	if !ok {
 		return Unit{}
 	}
-	l.load()
-	v := l.judge(l.bundles[i].of(unit), unit)
+	v := l.judge(l.load(i).of(unit), unit)
 	u := Unit{
 		Status: v.status, Bundle: l.terms.First/uint64(l.terms.Bundle) + i,
 		Differs: v.differs, Ruled: v.ruled, Attempts: v.attempts,
@@ -140,11 +139,11 @@ func (l *Ledger) OpenUnits(bundle uint64, now time.Time) []uint64 {
 	if !ok || !l.live(now) || !l.hasOpen(i) {
 		return nil
 	}
-	l.load()
-	units := make([]uint64, 0, l.bundles[i].open)
+	b := l.load(i)
+	units := make([]uint64, 0, b.open)
 	next, n := l.terms.bundleUnits(i)
 	end := next + n
-	for e := range byUnit(l.bundles[i].entries) {
+	for e := range byUnit(b.entries) {
 		for ; next < e[0].unit; next++ {
 			units = append(units, next)
 		}
@@ -194,8 +193,7 @@ func (l *Ledger) openFailures(bundle uint64) func(yield func(*entry) bool) {
 		if !ok || !l.hasOpen(i) {
 			return
 		}
-		l.load()
-		for run := range byUnit(l.bundles[i].entries) {
+		for run := range byUnit(l.load(i).entries) {
 			if l.judge(run, run[0].unit).status != Open {
 				continue
 			}
@@ -221,9 +219,8 @@ func (l *Ledger) Tries(unit uint64) []Try {
 	if !ok {
 		return nil
 	}
-	l.load()
 	var tries []Try
-	for _, e := range l.bundles[i].of(unit) {
+	for _, e := range l.load(i).of(unit) {
 		if e.report.author.revoked {
 			continue
 		}

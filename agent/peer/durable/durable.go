@@ -9,6 +9,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -42,9 +43,17 @@ func SharedFolder(path string) error {
 // for a replaced one alike. After an error the old content stands and no temporary file is left; only a crash
 // leaves one behind, named ".tmp-" and a random word, which may be deleted.
 func WriteFile(dir *os.Root, name string, data []byte, perm fs.FileMode) error {
+	return WriteStream(dir, name, perm, func(w io.Writer) error {
+		_, err := w.Write(data)
+		return err
+	})
+}
+
+// WriteStream is WriteFile for content that is too large to hold in memory. The writer is not buffered.
+func WriteStream(dir *os.Root, name string, perm fs.FileMode, write func(io.Writer) error) error {
 	folder := path.Dir(name)
 	temp := path.Join(folder, TempName())
-	err := writeNew(dir, temp, data, perm)
+	err := writeNew(dir, temp, perm, write)
 	if err == nil {
 		failpoint.Hit("durable.synced")
 		err = RetryWhileOpen(func() error { return dir.Rename(temp, name) })
@@ -63,13 +72,13 @@ func WriteFile(dir *os.Root, name string, data []byte, perm fs.FileMode) error {
 	return nil
 }
 
-// writeNew makes a file with data in it and returns once the disk has it.
-func writeNew(dir *os.Root, name string, data []byte, perm fs.FileMode) error {
+// writeNew makes a file and returns once the disk has it.
+func writeNew(dir *os.Root, name string, perm fs.FileMode, write func(io.Writer) error) error {
 	f, err := dir.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, perm)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(data)
+	err = write(f)
 	if err == nil {
 		failpoint.Hit("durable.written")
 		err = f.Sync()

@@ -192,10 +192,12 @@ func (s *Store) apply(a accepted) {
 		if s.revoked.Has(p.Author) {
 			l.Revoke(p.Author)
 		}
-		if _, err := l.AddReport(a.id, p, a.owner); err != nil {
-			// unitsExist let through what the ledger does not take: a mistake of this program.
-			s.log.Error("ledger refuses a verified report", "id", a.id, "err", err)
-		}
+		s.useLedger(l, func(l *ledger.Ledger) {
+			if _, err := l.AddReport(a.id, p, a.owner); err != nil {
+				// unitsExist let through what the ledger does not take: a mistake of this program.
+				s.log.Error("ledger refuses a verified report", "id", a.id, "err", err)
+			}
+		})
 	case *record.Ruling, *record.Cancel, *record.Seal:
 		job.addCommon(commonRecord{a.id, p})
 	case *record.Control:

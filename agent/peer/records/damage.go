@@ -2,6 +2,7 @@ package records
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -40,8 +41,8 @@ func (s *Store) UpdateBucket(name []byte, change func(*bbolt.Bucket) error) erro
 		if err != nil {
 			return err
 		}
-		if err := checkEntries(name, b); err != nil {
-			return s.db.markDamaged(err)
+		if err := s.db.checkEntries(name, b); err != nil {
+			return err
 		}
 		return change(b)
 	})
@@ -98,10 +99,7 @@ func (d *database) verify(tx *bbolt.Tx) error {
 			return d.markDamaged(fmt.Errorf("page %d has a wrong checksum", page))
 		}
 	}
-	if err := tx.ForEach(checkEntries); err != nil {
-		return d.markDamaged(err)
-	}
-	return nil
+	return tx.ForEach(d.checkEntries)
 }
 
 // checkBucketHeader detects a bucket whose header was zeroed. A cursor in such a bucket would loop until memory runs out.
@@ -114,13 +112,18 @@ func checkBucketHeader(name []byte, b *bbolt.Bucket) error {
 
 // checkEntries detects zeroed entries, which bbolt has no checksums for. Their keys are out of order, or zeros run from the
 // end of a key through its value.
-func checkEntries(name []byte, b *bbolt.Bucket) error {
+func (d *database) checkEntries(name []byte, b *bbolt.Bucket) error {
 	var previous []byte
-	return b.ForEach(func(k, v []byte) error {
+	var releaseErr error
+	err := b.ForEach(func(k, v []byte) error {
 		if bytes.Compare(previous, k) >= 0 || k[len(k)-1] == 0 && len(v) > 0 && len(bytes.TrimLeft(v, "\x00")) == 0 {
 			return fmt.Errorf("bucket %.40q has an overwritten entry", name)
 		}
-		previous = k
+		previous, releaseErr = k, cmp.Or(releaseErr, d.countMapped(b.Tx(), len(v)))
 		return nil
 	})
+	if err != nil {
+		return d.markDamaged(err)
+	}
+	return releaseErr
 }

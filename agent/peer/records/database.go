@@ -27,6 +27,7 @@ type database struct {
 	file     *os.File // bbolt's own
 	pageSize int64
 	size     atomic.Int64  // of the file when it was last checked
+	mapped   atomic.Int64  // see countMapped
 	writer   chan struct{} // holds a token during a write, so that other writers wait here and not inside bbolt
 	panicked atomic.Bool   // bbolt may still hold a lock
 	broken   chan struct{} // closed when damage is set
@@ -136,6 +137,17 @@ func (d *database) transact(run func(func(*bbolt.Tx) error) error, f func(*bbolt
 			return f(tx)
 		})
 	})
+}
+
+// countMapped counts an access to a value, and releases the file's mapped pages when they may have grown large. Otherwise reading
+// all records would leave the whole file in this process's resident memory.
+func (d *database) countMapped(tx *bbolt.Tx, bytes int) error {
+	const most = 4 << 20
+	if d.mapped.Add(int64(bytes)) < most {
+		return nil
+	}
+	d.mapped.Store(0)
+	return releasePages(tx)
 }
 
 // View runs a transaction that reads.

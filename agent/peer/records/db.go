@@ -136,7 +136,7 @@ func (s *Store) write(accepted []accepted) error {
 			if err != nil {
 				return err
 			}
-			if err := records.Put(a.key[:], value); err != nil {
+			if err := cmp.Or(records.Put(a.key[:], value), s.db.countMapped(tx, len(value))); err != nil {
 				return err
 			}
 			for id, chain := range a.newChains {
@@ -210,7 +210,9 @@ func (s *Store) read(k key) (Record, error) {
 
 // readIn reads a record, and checks it against the ID in its key.
 func (s *Store) readIn(records *bbolt.Bucket, k key) (Record, error) {
-	r, err := decodeEntry(k[:], records.Get(k[:]))
+	value := records.Get(k[:])
+	r, err := decodeEntry(k[:], value)
+	err = cmp.Or(err, s.db.countMapped(records.Tx(), len(value)))
 	if jobs.KindOf(err) == jobs.NotFound {
 		err = cmp.Or(checkNeighbours(records, k), err)
 	}

@@ -102,6 +102,9 @@ func (s *Store) Ledgers(job jobs.JobID) int {
 	return len(s.jobs[job].ledgers)
 }
 
+// MaxLoadedEntries bounds the entries of finished bundles in memory.
+const MaxLoadedEntries = maxLoadedEntries
+
 // MaxSeen is how many agents are remembered that may hold blobs.
 const MaxSeen = maxSeen
 

@@ -1,6 +1,8 @@
 package records
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -97,6 +99,8 @@ type Store struct {
 	holders   holders
 	revoked   identity.Revocations
 	closed    bool
+
+	loadedEntries int // see useLedger
 }
 
 type liveJob struct {
@@ -185,11 +189,15 @@ func (s *Store) DB() *bbolt.DB { return s.db.bolt }
 // learn. The caller holds the lock or is alone.
 func (s *Store) load(now time.Time) (known []Record, err error) {
 	var stale []jobs.JobID
+	var reports []storedReport
 	err = s.db.View(func(tx *bbolt.Tx) error {
 		if err := tx.Bucket(bucketChains).ForEach(s.loadChain); err != nil {
 			return err
 		}
 		return tx.Bucket(bucketRecords).ForEach(func(k, v []byte) error {
+			if err := s.db.countMapped(tx, len(v)); err != nil {
+				return err
+			}
 			a, err := s.loadOne(k, v)
 			if err != nil && isLater(k) { // nobody has looked yet whether it is a record of its type at all
 				s.log.Info("a record that was kept before its type was known makes no sense", "key", fmt.Sprintf("%x", k), "err", err)
@@ -202,6 +210,10 @@ func (s *Store) load(now time.Time) (known []Record, err error) {
 				known = append(known, a.Record)
 				return nil
 			}
+			if r, ok := a.payload.(*record.Report); ok && s.jobs[a.job] != nil {
+				reports = append(reports, storedReport{a.key, firstBundle(r)})
+				return nil
+			}
 			s.applyStored(a, now)
 			if !s.known(a.job) && !slices.Contains(stale, a.job) {
 				stale = append(stale, a.job)
@@ -209,6 +221,9 @@ func (s *Store) load(now time.Time) (known []Record, err error) {
 			return nil
 		})
 	})
+	if err == nil {
+		err = s.loadReports(reports, now)
+	}
 	if jobs.KindOf(err) == jobs.Corrupt {
 		err = s.db.markDamaged(err)
 	}
@@ -225,6 +240,44 @@ func (s *Store) load(now time.Time) (known []Record, err error) {
 		err = errors.Join(err, e)
 	}
 	return known, errors.Join(err, s.erase(displaced))
+}
+
+// storedReport is a report of a live job that is not in memory yet.
+type storedReport struct {
+	key         key
+	firstBundle uint64
+}
+
+func firstBundle(r *record.Report) uint64 {
+	if len(r.Bundles) == 0 {
+		return 0
+	}
+	return r.Bundles[0].Bundle
+}
+
+// loadReports applies reports in the order of their units, so that bundles are finished, and can be unloaded, one after another.
+// No transaction may be open, because a ledger may read earlier reports again.
+func (s *Store) loadReports(reports []storedReport, now time.Time) error {
+	slices.SortFunc(reports, func(a, b storedReport) int {
+		return cmp.Or(bytes.Compare(a.key[:32], b.key[:32]), cmp.Compare(a.firstBundle, b.firstBundle))
+	})
+	for _, r := range reports {
+		var a accepted
+		err := s.db.View(func(tx *bbolt.Tx) (err error) {
+			value := tx.Bucket(bucketRecords).Get(r.key[:])
+			if a, err = s.loadOne(r.key[:], value); err != nil {
+				return err
+			}
+			return s.db.countMapped(tx, len(value))
+		})
+		if jobs.KindOf(err) == jobs.NotFound { // It was displaced while Sweep was loading.
+			continue
+		} else if err != nil {
+			return err
+		}
+		s.applyStored(a, now)
+	}
+	return nil
 }
 
 // learn takes in what was kept when its type was not known, and is now. Nobody has looked yet whether its author may

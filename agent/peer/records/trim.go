@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
 )
 
@@ -13,6 +14,26 @@ const (
 	unloadFinishedAfter = 1
 	unloadOpenAfter     = 20
 )
+
+// maxLoadedEntries is how many ledger entries, about 5 MB, may be added or loaded before those of finished bundles are freed.
+const maxLoadedEntries = 1 << 16
+
+// useLedger calls use, and keeps the memory of all ledgers' finished bundles bounded. The caller holds the lock or is alone.
+func (s *Store) useLedger(l *ledger.Ledger, use func(*ledger.Ledger)) {
+	before := l.Loaded()
+	use(l)
+	if s.loadedEntries += max(0, l.Loaded()-before); s.loadedEntries < maxLoadedEntries {
+		return
+	}
+	s.loadedEntries = 0
+	for _, job := range s.jobs {
+		for _, l := range job.ledgers {
+			if l.Loaded() > 0 {
+				l.UnloadFinished(s.reloadReport)
+			}
+		}
+	}
+}
 
 // TrimEvery is how often Trim is meant to be called.
 const TrimEvery = 30 * time.Second

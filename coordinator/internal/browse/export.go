@@ -14,9 +14,7 @@ import (
 )
 
 const (
-	// windowUnits is how many units of a job are examined at a time.
-	windowUnits = 16384
-	// maxTableUnits bounds the memory for a table, whose rows take about 100 bytes each.
+	// maxTableUnits bounds the memory for a table, whose rows take about 55 bytes each.
 	maxTableUnits = 2_000_000
 	// maxTableBytes bounds the temporary file that holds the standard output for a table.
 	maxTableBytes = 1 << 30
@@ -92,7 +90,7 @@ func (s *session) prepareExport(ctx context.Context) (parameters results.Paramet
 		return nil, false, err
 	}
 	var unfinished uint64
-	err = s.eachWindow(func(window *gridclient.Snapshot) error {
+	err = s.client.EachWindow(s.job, nil, func(window *gridclient.Snapshot) error {
 		for i := range window.Units {
 			if status := window.Units[i].Status; status == ledger.Open || status == ledger.Dead {
 				unfinished++
@@ -110,26 +108,12 @@ func (s *session) prepareExport(ctx context.Context) (parameters results.Paramet
 	return parameters, unfinished > 0 || s.job.Manifest.IsSubset(), err
 }
 
-// eachWindow visits all units in order, according to the reports that were already pulled.
-func (s *session) eachWindow(visit func(*gridclient.Snapshot) error) error {
-	for first, units := uint64(0), s.job.Manifest.Units; first < units; first += windowUnits {
-		window, err := s.client.SnapshotRange(s.job, first, min(first+windowUnits, units))
-		if err != nil {
-			return err
-		}
-		if err := visit(window); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // fetchAll is fetch for the whole job. A missing outcome is an error.
-func (s *session) fetchAll(ctx context.Context, failures bool, put func(uint64, *results.Result) error) ([]results.Row, error) {
-	all := make([]results.Row, 0, s.job.Manifest.Units)
-	err := s.eachWindow(func(window *gridclient.Snapshot) error {
+func (s *session) fetchAll(ctx context.Context, failures bool, put func(uint64, *results.Result) error) (*results.Rows, error) {
+	all := results.NewRows(s.job.Manifest.Units)
+	err := s.client.EachWindow(s.job, nil, func(window *gridclient.Snapshot) error {
 		rows, missing, err := s.fetch(ctx, window, failures, put)
-		all = append(all, rows...)
+		all.Set(rows...)
 		return cmp.Or(err, missing)
 	})
 	return all, err

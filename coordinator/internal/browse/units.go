@@ -126,7 +126,7 @@ func (s *session) fetch(
 	fetching, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	rows, err = s.client.Fetch(fetching, snapshot, gridclient.Sink{Failures: failures, Put: func(n uint64, r *results.Result) error {
-		err := put(snapshot.First+n, r)
+		err := put(n, r)
 		if err != nil {
 			stop(err)
 		}
@@ -140,7 +140,6 @@ func (s *session) fetch(
 	}
 	for i := range rows {
 		row, u := &rows[i], &snapshot.Units[i]
-		row.Unit += snapshot.First
 		wanted := !u.Outcome.IsZero() && !u.From.Pack.IsZero() && (failures || !u.Failure.Failed())
 		if missing == nil && wanted && row.Digest.IsZero() {
 			missing = s.unavailable(ctx, fmt.Sprint("the output of unit ", row.Unit), errors.New(row.Reason))

@@ -129,11 +129,9 @@ func describeJob(ctx context.Context, g *gridclient.Client, job records.Job) *de
 		v.Problems = append(v.Problems, fmt.Sprintf("cannot read the job's list of inputs: %v", err))
 	}
 	if v.Failed+v.Conflict > 0 {
-		units, err := g.Units(ctx, job)
-		if err != nil {
+		if err := g.EachOwnUnit(ctx, job, v.addFailure); err != nil {
 			v.Problems = append(v.Problems, fmt.Sprintf("cannot read the failure reasons: %v", err))
 		}
-		v.addFailures(units)
 		if m.IsSubset() {
 			for i, f := range v.Failures {
 				v.Failures[i].Unit = shownNumber(g, job, f.Unit)
@@ -181,20 +179,15 @@ func (v *describeView) addInputs(ctx context.Context, g *gridclient.Client, job 
 	return nil
 }
 
-func (v *describeView) addFailures(units []ledger.Unit) {
-	for n, u := range units {
-		if u.Status != ledger.Failed && u.Status != ledger.Conflict {
-			continue
-		}
-		if len(v.Failures) == maxListed {
-			return
-		}
-		f := failureView{Unit: uint64(n), Status: u.Status.String(), Attempts: u.Attempts}
-		if u.Failure.Failed() {
-			f.Kind, f.Text, f.Agent = u.Failure.Kind.String(), u.Failure.Text, u.From.Author.String()
-		}
-		v.Failures = append(v.Failures, f)
+func (v *describeView) addFailure(n uint64, u ledger.Unit) {
+	if u.Status != ledger.Failed && u.Status != ledger.Conflict || len(v.Failures) == maxListed {
+		return
 	}
+	f := failureView{Unit: n, Status: u.Status.String(), Attempts: u.Attempts}
+	if u.Failure.Failed() {
+		f.Kind, f.Text, f.Agent = u.Failure.Kind.String(), u.Failure.Text, u.From.Author.String()
+	}
+	v.Failures = append(v.Failures, f)
 }
 
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }

@@ -110,7 +110,7 @@ func (a *app) export(folder *results.Folder, o exportOptions, replace bool) (err
 
 func (a *app) exportOutputOf(folder *results.Folder, o exportOptions) (err error) {
 	rows := folder.Rows()
-	spool, err := results.NewSpool(uint64(len(rows)), o.from)
+	spool, err := results.NewSpool(rows.Len(), o.from)
 	if err != nil {
 		return err
 	}
@@ -126,7 +126,7 @@ func (a *app) exportOutputOf(folder *results.Folder, o exportOptions) (err error
 }
 
 // exportOutput implements --table and --concat.
-func (a *app) exportOutput(spool *results.Spool, rows []results.Row, parameters func() (results.Parameters, error), o exportOptions) error {
+func (a *app) exportOutput(spool *results.Spool, rows *results.Rows, parameters func() (results.Parameters, error), o exportOptions) error {
 	if o.table != "" {
 		p, err := parameters()
 		if err != nil {
@@ -144,7 +144,7 @@ func (a *app) exportOutput(spool *results.Spool, rows []results.Row, parameters 
 	return nil
 }
 
-func (a *app) writeTable(spool *results.Spool, rows []results.Row, p results.Parameters, o exportOptions) error {
+func (a *app) writeTable(spool *results.Spool, rows *results.Rows, p results.Parameters, o exportOptions) error {
 	table, err := results.CreateTable(o.table)
 	if err != nil {
 		return err

@@ -115,11 +115,14 @@ func (a *app) logs(ctx context.Context, args []string, o logsOptions) (err error
 	}
 	u := loggedUnit{number: unit, job: job, index: unit}
 	if len(g.WithRetries(job)) > 1 || whole != nil {
-		snapshot, err := g.WholeSnapshot(ctx, job, whole)
+		if err := g.Pull(ctx, job); err != nil {
+			return err
+		}
+		snapshot, err := g.WholeRange(job, whole, unit, unit+1)
 		if err != nil {
 			return err
 		}
-		u.job, u.index = snapshot.Origin(unit)
+		u.job, u.index = snapshot.Origin(0)
 	}
 	return a.unitLogs(ctx, g, u, o)
 }
@@ -240,16 +243,12 @@ type failedUnit struct {
 
 // failedLogs lists the units that failed.
 func (a *app) failedLogs(ctx context.Context, g *gridclient.Client, job records.Job, whole *reuse.Job) error {
-	snapshot, err := g.WholeSnapshot(ctx, job, whole)
-	if err != nil {
-		return err
-	}
 	d, listed := data{rows: [][]string{{"UNIT", "STATUS", "ATTEMPTS", "AGENT", "REASON"}}}, []failedUnit{}
-	for i, u := range snapshot.Units {
+	err := g.EachUnit(ctx, job, whole, func(i uint64, u ledger.Unit) {
 		if u.Status != ledger.Failed && u.Status != ledger.Conflict {
-			continue
+			return
 		}
-		f := failedUnit{Unit: uint64(i), Status: u.Status.String(), Attempts: u.Attempts}
+		f := failedUnit{Unit: i, Status: u.Status.String(), Attempts: u.Attempts}
 		agent, reason := "-", "its outcomes differ"
 		if u.Failure.Failed() {
 			f.Agent, f.Kind, f.Reason = u.From.Author.String(), u.Failure.Kind.String(), u.Failure.Text
@@ -258,6 +257,9 @@ func (a *app) failedLogs(ctx context.Context, g *gridclient.Client, job records.
 		listed = append(listed, f)
 		d.rows = append(d.rows, []string{fmt.Sprint(i), f.Status, fmt.Sprint(f.Attempts), agent, reason})
 		d.names = append(d.names, fmt.Sprint(i))
+	})
+	if err != nil {
+		return err
 	}
 	d.value = listed
 	if len(listed) == 0 {

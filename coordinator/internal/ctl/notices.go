@@ -83,20 +83,24 @@ func (n *notices) stalled(all []gridclient.Status) bool {
 
 // firstFailure describes a unit whose last run failed, if there is one.
 func (n *notices) firstFailure(ctx context.Context, job records.Job) []string {
-	units, err := n.g.Units(ctx, job)
+	var i uint64
+	var u ledger.Unit
+	err := n.g.EachOwnUnit(ctx, job, func(number uint64, unit ledger.Unit) {
+		if !u.Failure.Failed() {
+			i, u = number, unit
+		}
+	})
 	if err != nil {
 		return []string{"a unit failed, and its report cannot be read now: " + clean(err.Error())}
 	}
-	i := slices.IndexFunc(units, func(u ledger.Unit) bool { return u.Failure.Failed() })
-	if i < 0 {
+	if !u.Failure.Failed() {
 		return nil
 	}
-	u := units[i]
-	lines := []string{fmt.Sprintf("first failure: unit %d of job %s: %s", shownNumber(n.g, job, uint64(i)), job.ID.Short(), brief(u.Failure.String()))}
+	lines := []string{fmt.Sprintf("first failure: unit %d of job %s: %s", shownNumber(n.g, job, i), job.ID.Short(), brief(u.Failure.String()))}
 	if u.Status == ledger.Open {
 		lines[0] += " (it will run again)"
 	}
-	outcome, err := n.g.Outcome(ctx, job, uint64(i), ledger.Try{Outcome: u.Outcome, Failure: u.Failure, From: u.From})
+	outcome, err := n.g.Outcome(ctx, job, i, ledger.Try{Outcome: u.Outcome, Failure: u.Failure, From: u.From})
 	if err != nil {
 		return append(lines, "its error output cannot be fetched now: "+clean(err.Error()))
 	}

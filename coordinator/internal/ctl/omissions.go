@@ -2,7 +2,6 @@ package ctl
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"time"
 
@@ -58,12 +57,11 @@ func (a *app) warnOfSampledOmission(ctx context.Context, g *gridclient.Client, j
 
 // adviceOnFailure returns advice if the first failed unit lacked a file of the job's folder. spec may be nil.
 func adviceOnFailure(folder *results.Folder, spec *manifest.Spec) (string, error) {
-	rows := folder.Rows()
-	i := slices.IndexFunc(rows, func(r results.Row) bool { return r.Status == ledger.Failed })
-	if i < 0 || spec == nil {
+	row, found := folder.Rows().Find(func(r results.Row) bool { return r.Status == ledger.Failed })
+	if !found || spec == nil {
 		return "", nil
 	}
-	stderr, err := folder.StderrTail(rows[i].Unit)
+	stderr, err := folder.StderrTail(row.Unit)
 	return jobfile.ExplainFailure(spec, stderr), err
 }
 
@@ -88,9 +86,10 @@ func (a *app) reviewResults(folder *results.Folder, spec *manifest.Spec, o expor
 }
 
 // sayIfSame tells a submitter whose units all succeeded with the same result: most have forgotten to tell them apart.
-func (a *app) sayIfSame(rows []results.Row) {
-	differs := func(r results.Row) bool { return r.Status != ledger.Accepted || r.Digest != rows[0].Digest }
-	if len(rows) > 1 && !slices.ContainsFunc(rows, differs) {
+func (a *app) sayIfSame(rows *results.Rows) {
+	first := rows.At(0).Digest
+	differs := func(r results.Row) bool { return r.Status != ledger.Accepted || r.Digest != first }
+	if rows.Len() > 1 && !rows.Any(differs) {
 		a.say("all units gave the same result")
 		a.hint("units differ only through placeholders such as ${unit} or ${file}")
 	}

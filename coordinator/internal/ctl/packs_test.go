@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -141,7 +142,7 @@ func TestRecomputedOutcomeReplacesALostOne(t *testing.T) {
 		lost.Ruled = ruled
 		p.units = []ledger.Unit{lost}
 		folder := p.open(t.TempDir())
-		if err := p.fetchInto(folder); err != nil || folder.Rows()[0].Digest != want {
+		if err := p.fetchInto(folder); err != nil || folder.Rows().At(0).Digest != want {
 			t.Errorf("ruled %t: %+v, %v", ruled, folder.Rows(), err)
 		}
 	}
@@ -171,7 +172,7 @@ func TestBadPacksCostOnlyThemselves(t *testing.T) {
 		t.Fatal(err)
 	}
 	rows := folder.Rows()
-	for i, row := range rows {
+	for i, row := range slices.Collect(rows.All()) {
 		reason, isBad := want[i]
 		if isBad != (row.Status == ledger.Open) || !strings.Contains(row.Reason, reason) || !isBad && row.Reason != "" {
 			t.Errorf("unit %d: %s %q, expected %q", i, row.Status, row.Reason, reason)
@@ -286,7 +287,7 @@ func TestPackThatGaveAnother(t *testing.T) {
 		p.look(2)
 		p.units[0].From = gone
 		folder := p.open(t.TempDir())
-		if err := p.fetchInto(folder); err != nil || folder.Rows()[0].Status != ledger.Accepted {
+		if err := p.fetchInto(folder); err != nil || folder.Rows().At(0).Status != ledger.Accepted {
 			t.Fatalf("%+v, %v", folder.Rows(), err)
 		}
 	}
@@ -317,7 +318,7 @@ func TestWhatWasSeenStays(t *testing.T) {
 		if seen.IsZero() {
 			seen = outcome.Digest()
 		}
-		if row := folder.Rows()[0]; row.Digest != seen || p.units[0].Outcome != seen {
+		if row := folder.Rows().At(0); row.Digest != seen || p.units[0].Outcome != seen {
 			t.Errorf("%+v, ruled is %s, and the submitter saw %s", row, p.units[0].Outcome, seen)
 		}
 	}
@@ -341,7 +342,7 @@ func TestOtherPackWithTheSameOutcome(t *testing.T) {
 		if err := p.fetchInto(folder); err != nil {
 			t.Fatal(err)
 		}
-		if rows := folder.Rows(); rows[0].Status != ledger.Accepted || rows[1].Status != ledger.Open || rows[1].Reason == "" {
+		if rows := folder.Rows(); rows.At(0).Status != ledger.Accepted || rows.At(1).Status != ledger.Open || rows.At(1).Reason == "" {
 			t.Errorf("%+v", rows)
 		}
 	}

@@ -154,7 +154,7 @@ func (a *app) saveJob(yaml []byte, o parallelOptions) error {
 // replay prints the standard output and error of all units that have ended, in order. Without withStdout it leaves out the
 // standard output of accepted units, which a table has.
 func (a *app) replay(folder *results.Folder, withStdout bool) error {
-	for _, row := range folder.Rows() {
+	for row := range folder.Rows().All() {
 		stdout := programOutput{a.stdout}
 		if !withStdout && row.Status == ledger.Accepted {
 			stdout.to = io.Discard

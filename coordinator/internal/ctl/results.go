@@ -4,8 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"os"
 	"path/filepath"
-	"slices"
+	"runtime/debug"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,6 +18,13 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
+)
+
+// With more than manyUnits, the heap may grow only by manyUnitsGCPercent between collections instead of doubling. That costs
+// little, because most of it is the units' rows, which have no pointers.
+const (
+	manyUnits          = 250_000
+	manyUnitsGCPercent = 40
 )
 
 type resultsOptions struct {
@@ -210,6 +218,9 @@ func (a *app) fetch(ctx context.Context, g *gridclient.Client, job records.Job, 
 	if o.whole == nil && job.Manifest.IsSubset() && (!o.partial || o.replace) {
 		return onlyChangedUnits(job)
 	}
+	if gridclient.UnitsOf(job, o.whole) > manyUnits && os.Getenv("GOGC") == "" {
+		defer debug.SetGCPercent(debug.SetGCPercent(manyUnitsGCPercent))
+	}
 	if o.outputOnly {
 		return a.fetchOutput(ctx, g, job, o)
 	}
@@ -261,7 +272,7 @@ func (a *app) fetch(ctx context.Context, g *gridclient.Client, job records.Job, 
 		return a.seal(ctx, g, job, folder, o)
 	}
 	a.notSealed(g, job, o)
-	if ended == "" && !needsChange && slices.ContainsFunc(rows, func(r results.Row) bool { return r.Status == ledger.Failed }) {
+	if ended == "" && !needsChange && rows.Any(func(r results.Row) bool { return r.Status == ledger.Failed }) {
 		a.say("to rerun the failed units: gridctl retry %s --wait%s", job.ID.Short(), o.dirArgument(job)+o.arguments())
 	}
 	return incomplete
@@ -269,7 +280,7 @@ func (a *app) fetch(ctx context.Context, g *gridclient.Client, job records.Job, 
 
 // replaceIfComplete lets the results in a staging folder replace those in dir. It returns where the new results are.
 func (a *app) replaceIfComplete(staging *results.Folder, dir string) (string, error) {
-	if slices.ContainsFunc(staging.Rows(), func(r results.Row) bool { return r.Status != ledger.Accepted }) {
+	if staging.Rows().Any(func(r results.Row) bool { return r.Status != ledger.Accepted }) {
 		a.say("the old results stay in %s until the new ones are complete", dir)
 		return filepath.Join(dir, filepath.Base(staging.Dir())), nil
 	}
@@ -278,13 +289,14 @@ func (a *app) replaceIfComplete(staging *results.Folder, dir string) (string, er
 
 // missingUnits lists the units that are not accepted, and returns the error that they are. ended is the state of a
 // job that ended as a whole.
-func (a *app) missingUnits(rows []results.Row, dir string, o resultsOptions, job records.Job, ended string) error {
+func (a *app) missingUnits(rows *results.Rows, dir string, o resultsOptions, job records.Job, ended string) error {
 	place, index := dir, dir+"/units.json"
 	if o.outputOnly {
 		place, index = cmp.Or(o.table, "standard output"), cmp.Or(o.table, "gridctl logs "+job.ID.Short()+" --failed")
 	}
+	units := int(rows.Len())
 	var failed, open, unwritten int
-	for _, row := range rows {
+	for row := range rows.All() {
 		switch row.Status {
 		case ledger.Accepted, ledger.Sealed:
 		case ledger.Open:
@@ -304,19 +316,19 @@ func (a *app) missingUnits(rows []results.Row, dir string, o resultsOptions, job
 		a.say("and %d more: see %s", more, index)
 	}
 	if failed+open == 0 {
-		a.say("%s accepted%s", count(len(rows), "unit"), o.resultsIn(place))
+		a.say("%s accepted%s", count(units, "unit"), o.resultsIn(place))
 		return nil
 	}
-	a.say("%d of %s accepted, results in %s", len(rows)-failed-open, count(len(rows), "unit"), place)
-	err := jobs.Errorf(jobs.Internal, "job %s is not complete: %d of %s failed, %d open", job.ID.Short(), failed, count(len(rows), "unit"), open)
+	a.say("%d of %s accepted, results in %s", units-failed-open, count(units, "unit"), place)
+	err := jobs.Errorf(jobs.Internal, "job %s is not complete: %d of %s failed, %d open", job.ID.Short(), failed, count(units, "unit"), open)
 	switch {
 	case ended != "" && unwritten > 0:
 		err = jobs.Errorf(jobs.Internal, "job %s is %s, and agents delete its results an hour later: %s cannot be fetched",
 			job.ID.Short(), ended, count(unwritten, "unit"))
 	case ended != "":
 		err = jobs.Errorf(jobs.Internal, "job %s is %s: %d of %s accepted", job.ID.Short(), ended,
-			len(rows)-failed-open, count(len(rows), "unit"))
-	case slices.ContainsFunc(rows, func(r results.Row) bool { return r.Reason == reuse.Gone }):
+			units-failed-open, count(units, "unit"))
+	case rows.Any(func(r results.Row) bool { return r.Reason == reuse.Gone }):
 		err = jobs.WithHint(err, "submit the job again to run the units whose reused results are gone")
 	case unwritten > 0:
 		err = jobs.WithHint(err, "fetch the missing results with: %s", o.again(job))

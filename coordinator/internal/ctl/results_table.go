@@ -20,11 +20,10 @@ func (a *app) fetchOutput(ctx context.Context, g *gridclient.Client, job records
 			return err
 		}
 	}
-	snapshot, err := g.WholeSnapshot(ctx, job, o.whole)
-	if err != nil {
+	if err := g.Pull(ctx, job); err != nil {
 		return err
 	}
-	spool, err := results.NewSpool(uint64(len(snapshot.Units)), o.from)
+	spool, err := results.NewSpool(gridclient.UnitsOf(job, o.whole), o.from)
 	if err != nil {
 		return err
 	}
@@ -33,7 +32,17 @@ func (a *app) fetchOutput(ctx context.Context, g *gridclient.Client, job records
 	if saved != nil {
 		defer func() { err = errors.Join(err, saved.Close()) }()
 	}
-	rows, err := spoolOutput(ctx, g, snapshot, gridclient.Sink{Put: spool.Put, Fallback: saved, AwaitRecomputed: a.awaitRecomputed(g, job, o)})
+	// Units that the grid has deleted, for example after a seal, come from the results folder.
+	sink := gridclient.Sink{Put: spool.Put, Fallback: saved, AwaitRecomputed: a.awaitRecomputed(g, job, o)}
+	rows := results.NewRows(gridclient.UnitsOf(job, o.whole))
+	err = g.EachWindow(job, o.whole, func(s *gridclient.Snapshot) error {
+		fetched, err := g.Fetch(ctx, s, sink)
+		if err != nil {
+			return err
+		}
+		rows.Set(fetched...)
+		return g.Rule(ctx, s, fetched)
+	})
 	if err != nil {
 		return err
 	}
@@ -58,16 +67,6 @@ func savedResults(dir string, job records.Job, whole *reuse.Job) *results.Folder
 	}
 	folder, _ := gridclient.OpenFolder(dir, job, whole)
 	return folder
-}
-
-// spoolOutput fetches the standard output of the accepted units. Units that the grid has deleted, for example after a seal,
-// come from the sink's fallback.
-func spoolOutput(ctx context.Context, g *gridclient.Client, s *gridclient.Snapshot, sink gridclient.Sink) ([]results.Row, error) {
-	rows, err := g.Fetch(ctx, s, sink)
-	if err != nil {
-		return nil, err
-	}
-	return rows, g.Rule(ctx, s, rows)
 }
 
 // programOutput passes a program's output on, without control characters if it goes to a terminal.

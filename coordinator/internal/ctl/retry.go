@@ -107,13 +107,9 @@ func (a *app) awaitRetries(ctx context.Context, g *gridclient.Client, job record
 	if _, err := a.follow(ctx, g, activeRuns(ctx, g, job)); err != nil {
 		return err
 	}
-	merged, err := g.Snapshot(ctx, job)
-	if err != nil {
-		return err
-	}
 	counts := map[ledger.Status]uint64{}
-	for i := range merged.Units {
-		counts[merged.Units[i].Status]++
+	if err := g.EachUnit(ctx, job, nil, func(_ uint64, u ledger.Unit) { counts[u.Status]++ }); err != nil {
+		return err
 	}
 	if s.Accepted, s.Failed = counts[ledger.Accepted], counts[ledger.Failed]; s.Accepted == s.Units {
 		s.State = gridclient.StateDone

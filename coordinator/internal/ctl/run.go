@@ -248,7 +248,7 @@ func (a *app) runAll(ctx context.Context, job *localJob, pool results.Pool, o ru
 			return err
 		}
 		rows := folder.Rows()
-		todo = slices.DeleteFunc(todo, func(n uint64) bool { return rows[n].Status == ledger.Accepted })
+		todo = slices.DeleteFunc(todo, func(n uint64) bool { return rows.At(n).Status == ledger.Accepted })
 	}
 	a.announce(job, uint64(len(todo)), o)
 	r := &localRun{localJob: job, pool: pool, folder: folder, whole: whole, cores: o.cores, show: a.startProgress("core")}
@@ -303,15 +303,15 @@ func (r *localRun) stopped(cause error) error {
 }
 
 // failedUnits lists the units that are not accepted, and returns the error that they are.
-func (a *app) failedUnits(rows []results.Row, o runOptions) error {
+func (a *app) failedUnits(rows *results.Rows, o runOptions) error {
 	var failed []results.Row
-	for _, row := range rows {
+	for row := range rows.All() {
 		if row.Status != ledger.Accepted {
 			failed = append(failed, row)
 		}
 	}
 	if len(failed) == 0 {
-		a.say("%s accepted", count(len(rows), "unit"))
+		a.say("%s accepted", count(rows.Len(), "unit"))
 		return nil
 	}
 	for i, row := range failed {
@@ -321,7 +321,7 @@ func (a *app) failedUnits(rows []results.Row, o runOptions) error {
 		}
 		a.say("unit %d %s: %s", row.Unit, row.Status, brief(row.Reason))
 	}
-	err := jobs.Errorf(jobs.Internal, "%d of %s failed", len(failed), count(len(rows), "unit"))
+	err := jobs.Errorf(jobs.Internal, "%d of %s failed", len(failed), count(rows.Len(), "unit"))
 	if o.generated {
 		return &incompleteError{err}
 	}

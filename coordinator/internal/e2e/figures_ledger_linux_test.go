@@ -19,3 +19,32 @@ func BenchmarkFiguresIdleAfterMillion(b *testing.B) {
 	g.wait(4 * records.TrimEvery)
 	report("MiB-idle")
 }
+
+// BenchmarkFiguresMillionResults measures the peak memory of gridctl results for a million units, and of an agent that restarts
+// with them. TMPDIR needs room for four million files and folders.
+func BenchmarkFiguresMillionResults(b *testing.B) {
+	const agentLimit, gridctlLimit = 120, 150
+	g := patientGrid(b, time.Hour, always)
+	agent := g.agents[0]
+	report := func(metric string, mib, limit float64) {
+		if b.ReportMetric(mib, metric+"-MiB"); mib > limit {
+			b.Errorf("%s: %.0f MiB, expected at most %.0f", metric, mib, limit)
+		}
+	}
+	reportAgent := func(metric string) { report(metric, float64(peakOf(agent.cmd.Process.Pid)), agentLimit) }
+	reportResults := func(metric string, flags ...string) {
+		seconds, peak := g.timeGridctl(append([]string{"results", "million"}, flags...)...)
+		b.ReportMetric(seconds, metric+"-s")
+		report(metric, peak, gridctlLimit)
+	}
+	g.must("gridctl", "wait", g.submit(g.job("million", 1_000_000, 1, "")).String())
+	b.ReportMetric(float64(peakOf(agent.cmd.Process.Pid)), "running-agent-MiB")
+	agent.stop()
+	agent.start()
+	g.awaitEligible(1)
+	g.wait(2 * records.TrimEvery)
+	reportAgent("restarted-agent")
+	reportResults("table", "--table", "million.csv")
+	reportResults("folder", "-d", "results")
+	reportAgent("serving-agent")
+}

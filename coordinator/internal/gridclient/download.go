@@ -49,7 +49,7 @@ type Download struct {
 
 	parameters results.Parameters
 	started    time.Time
-	rows       []results.Row // of the last download
+	rows       *results.Rows // of the last download; nil: the folder's units must be verified
 	released   map[jobPack]bool
 }
 
@@ -78,9 +78,9 @@ func (d *Download) Start(ctx context.Context) (stop func()) {
 				continue
 			}
 			begun := time.Now()
-			s, err := d.Client.WholeSnapshot(ctx, d.Job, d.Whole)
+			err := d.Client.Pull(ctx, d.Job)
 			if listing = min(time.Since(begun), CallTimeout); err == nil {
-				downloaded, err = d.downloadAccepted(ctx, s)
+				downloaded, err = d.downloadAccepted(ctx)
 			}
 			// Any failure is retried, and Finish returns one that persists. Only a local one needs the user's attention now.
 			if err != nil && ctx.Err() == nil && IsLocalError(err) {
@@ -106,21 +106,28 @@ func (d *Download) countAccepted(ctx context.Context) (n uint64) {
 }
 
 // downloadAccepted returns how many accepted units the folder has, or 0 after an error.
-func (d *Download) downloadAccepted(ctx context.Context, s *Snapshot) (n uint64, err error) {
+func (d *Download) downloadAccepted(ctx context.Context) (n uint64, err error) {
 	folder, err := d.open()
 	if err != nil {
 		return 0, err
 	}
+	needed := map[jobPack]bool{} // false if all units of the pack are accepted and written
 	if err = d.loadParameters(ctx, folder); err == nil {
-		err = d.write(ctx, s, folder, Sink{})
+		err = d.write(ctx, folder, Sink{}, func(s *Snapshot, rows []results.Row) {
+			for i, row := range rows {
+				if p := s.packOf(uint64(i)); !p.pack.IsZero() && !d.released[p] {
+					needed[p] = needed[p] || row.Status != ledger.Accepted
+				}
+			}
+		})
 	}
 	if err == nil && d.Release {
-		err = d.release(ctx, s, folder)
+		err = d.release(ctx, needed, folder)
 	}
 	if err := errors.Join(err, folder.Close()); err != nil {
 		return 0, err
 	}
-	for _, row := range d.rows {
+	for row := range d.rows.All() {
 		if row.Status == ledger.Accepted {
 			n++
 		}
@@ -130,8 +137,7 @@ func (d *Download) downloadAccepted(ctx context.Context, s *Snapshot) (n uint64,
 
 // Finish downloads everything that the folder lacks, including the output of failed units. The caller closes the folder.
 func (d *Download) Finish(ctx context.Context) (*results.Folder, error) {
-	s, err := d.Client.WholeSnapshot(ctx, d.Job, d.Whole)
-	if err != nil {
+	if err := d.Client.Pull(ctx, d.Job); err != nil {
 		return nil, err
 	}
 	folder, err := d.open()
@@ -144,8 +150,13 @@ func (d *Download) Finish(ctx context.Context) (*results.Folder, error) {
 	if time.Since(d.started) > trustWrittenFor {
 		d.rows = nil
 	}
-	err = d.write(ctx, s, folder, Sink{Failures: true, AwaitRecomputed: d.AwaitRecomputed})
-	if err := errors.Join(err, d.Client.Rule(ctx, s, d.rows)); err != nil {
+	var ruleErr error // It must not keep the other units from being saved.
+	err = d.write(ctx, folder, Sink{Failures: true, AwaitRecomputed: d.AwaitRecomputed}, func(s *Snapshot, rows []results.Row) {
+		if ruleErr == nil {
+			ruleErr = d.Client.Rule(ctx, s, rows)
+		}
+	})
+	if err := errors.Join(err, ruleErr); err != nil {
 		return nil, errors.Join(err, folder.Close())
 	}
 	return folder, nil
@@ -160,10 +171,7 @@ func (d *Download) open() (*results.Folder, error) {
 
 // OpenFolder opens or creates the results folder of a job. whole may be nil. Its error is a FolderError.
 func OpenFolder(dir string, job records.Job, whole *reuse.Job) (*results.Folder, error) {
-	label := results.Job{ID: jobs.Digest(job.ID), Name: job.Manifest.Name, Units: job.Manifest.Units}
-	if whole != nil {
-		label.Units = whole.Units()
-	}
+	label := results.Job{ID: jobs.Digest(job.ID), Name: job.Manifest.Name, Units: UnitsOf(job, whole)}
 	folder, err := results.Open(dir, label)
 	if err != nil {
 		return nil, FolderError{err}
@@ -199,25 +207,38 @@ func (g *Client) Parameters(ctx context.Context, job records.Job, folder *result
 	return nil, fmt.Errorf("the units' parameters are unavailable: %w", g.forgotten(job, err))
 }
 
-// write fetches the missing units and saves units.json, even after an error.
-func (d *Download) write(ctx context.Context, s *Snapshot, folder *results.Folder, sink Sink) (err error) {
+// write fetches the missing units and saves units.json, even after an error. It passes each window to inspect.
+func (d *Download) write(ctx context.Context, folder *results.Folder, sink Sink, inspect func(*Snapshot, []results.Row)) error {
+	if d.rows != nil {
+		folder.SetRows(d.rows)
+	}
+	d.rows = folder.Rows()
 	sink.Put = folder.Put
 	sink.Has = func(unit uint64) (jobs.Digest, bool) {
-		if d.rows != nil && d.rows[unit].Status == ledger.Accepted {
-			return d.rows[unit].Digest, true
+		if row := d.rows.At(unit); row.Status == ledger.Accepted {
+			return row.Digest, true
 		}
 		return folder.Verified(unit)
 	}
-	d.rows, err = d.Client.Fetch(ctx, s, sink)
-	for _, row := range d.rows {
-		folder.Note(row)
-	}
-	return errors.Join(err, folder.Save())
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	var fetchErr error
+	err := d.Client.EachWindow(d.Job, d.Whole, func(s *Snapshot) error {
+		rows, err := d.Client.Fetch(ctx, s, sink)
+		if fetchErr == nil && err != nil {
+			fetchErr = err
+			stop(err) // The remaining windows download nothing, but their saved units must stay accepted in units.json.
+		}
+		d.rows.Set(rows...)
+		inspect(s, rows)
+		return nil
+	})
+	return errors.Join(fetchErr, err, folder.Save())
 }
 
 // release tells the agents which packs they may evict, after their results have been synced to this machine's disk.
-func (d *Download) release(ctx context.Context, s *Snapshot, folder *results.Folder) error {
-	packs, size := d.releasable(s)
+func (d *Download) release(ctx context.Context, needed map[jobPack]bool, folder *results.Folder) error {
+	packs, size := releasable(needed)
 	if size < releaseBytes {
 		return nil
 	}
@@ -245,14 +266,8 @@ func (d *Download) release(ctx context.Context, s *Snapshot, folder *results.Fol
 	return nil
 }
 
-// releasable returns the packs whose units are all accepted and written, and their total size.
-func (d *Download) releasable(s *Snapshot) (packs map[jobs.JobID][]jobPack, size int64) {
-	needed := map[jobPack]bool{}
-	for _, row := range d.rows {
-		if p := s.packOf(row.Unit); !p.pack.IsZero() && !d.released[p] {
-			needed[p] = needed[p] || row.Status != ledger.Accepted
-		}
-	}
+// releasable returns the packs that are not needed, and their total size.
+func releasable(needed map[jobPack]bool) (packs map[jobs.JobID][]jobPack, size int64) {
 	packs = map[jobs.JobID][]jobPack{}
 	for p, isNeeded := range needed {
 		if !isNeeded {

@@ -66,8 +66,8 @@ func (g *Client) Fetch(ctx context.Context, s *Snapshot, sink Sink) ([]results.R
 	var wanted []uint64
 	var err error
 	for n := range uint64(len(s.Units)) {
-		if s.reuse != nil && s.reuse.IsReused(n) {
-			if f.rows[n] = (results.Row{Unit: n, Status: ledger.Open}); err == nil {
+		if s.reuse != nil && s.reuse.IsReused(s.First+n) {
+			if f.rows[n] = (results.Row{Unit: f.First + n, Status: ledger.Open}); err == nil {
 				err = f.restore(ctx, n)
 			}
 			continue
@@ -93,7 +93,7 @@ func (g *Client) Fetch(ctx context.Context, s *Snapshot, sink Sink) ([]results.R
 
 // restore delivers a reused result.
 func (f *fetcher) restore(ctx context.Context, n uint64) (err error) {
-	f.rows[n], err = f.reuse.Restore(n, reuse.Destination{Put: f.sink.Put, Has: f.sink.Has, Fallback: f.sink.Fallback})
+	f.rows[n], err = f.reuse.Restore(f.First+n, reuse.Destination{Put: f.sink.Put, Has: f.sink.Has, Fallback: f.sink.Fallback})
 	return cmp.Or(f.skip(ctx, err, n), context.Cause(ctx))
 }
 
@@ -104,7 +104,7 @@ func (f *fetcher) isPresent(n uint64) (bool, error) {
 	if f.sink.Has == nil || u.From.Pack.IsZero() || u.Failure.Failed() {
 		return false, nil
 	}
-	have, ok := f.sink.Has(n)
+	have, ok := f.sink.Has(f.First + n)
 	if !ok || have == u.Outcome || !u.Differs || u.Ruled {
 		return ok && have == u.Outcome, nil
 	}
@@ -118,7 +118,7 @@ func (f *fetcher) isPresent(n uint64) (bool, error) {
 // startRow sets a unit's row from the ledger and reports whether its outcome has to be fetched.
 func (f *fetcher) startRow(n uint64, present bool) bool {
 	u, row := &f.Units[n], &f.rows[n]
-	*row = results.Row{Unit: n, Status: u.Status}
+	*row = results.Row{Unit: f.First + n, Status: u.Status}
 	switch {
 	case present:
 		row.Digest = u.Outcome
@@ -192,7 +192,7 @@ func (f *fetcher) readFallback(units []uint64) error {
 		if !f.rows[n].Digest.IsZero() {
 			continue
 		}
-		if outcome, digest, ok := f.sink.Fallback.ReadUnit(n); ok && digest == f.Units[n].Outcome {
+		if outcome, digest, ok := f.sink.Fallback.ReadUnit(f.First + n); ok && digest == f.Units[n].Outcome {
 			if err := f.deliver(n, outcome); err != nil {
 				return err
 			}
@@ -207,13 +207,13 @@ func (f *fetcher) deliver(n uint64, outcome *record.OutcomeStream) error {
 		Status: u.Status, Stream: outcome, Digest: u.Outcome, Failure: u.Failure, Times: u.From.Times, Attempt: u.From.Attempt,
 		Agent: u.From.Author, Runtime: u.From.Runtime, Platform: u.From.Platform,
 	}
-	if err := f.sink.Put(n, result); err != nil {
+	if err := f.sink.Put(f.First+n, result); err != nil {
 		return err
 	}
 	if f.reuse != nil {
-		f.reuse.Save(n, result)
+		f.reuse.Save(f.First+n, result)
 	}
-	f.rows[n] = results.Row{Unit: n, Status: u.Status, Digest: u.Outcome}
+	f.rows[n] = results.Row{Unit: f.First + n, Status: u.Status, Digest: u.Outcome}
 	if u.Failure.Failed() {
 		f.rows[n].Reason = u.Failure.String()
 	}

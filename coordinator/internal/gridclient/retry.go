@@ -92,18 +92,14 @@ func (g *Client) inheritControl(ctx context.Context, job records.Job, retries []
 // submitRetries returns an error of kind jobs.Exists if the coordinator knows another retry of the same units.
 func (g *Client) submitRetries(ctx context.Context, job records.Job, limits Limits) (admitted []records.Job, err error) {
 	family := g.WithRetries(job) // before the snapshot, which then covers all of them
-	s, err := g.Snapshot(ctx, job)
-	if err != nil {
-		return nil, err
-	}
 	var failed []uint64
-	for n := range s.Units {
-		if status := s.Units[n].Status; status == ledger.Failed || status == ledger.Conflict {
-			failed = append(failed, uint64(n))
+	err = g.EachUnit(ctx, job, nil, func(n uint64, u ledger.Unit) {
+		if u.Status == ledger.Failed || u.Status == ledger.Conflict {
+			failed = append(failed, n)
 		}
-	}
-	if len(failed) == 0 {
-		return nil, nil
+	})
+	if err != nil || len(failed) == 0 {
+		return nil, err
 	}
 	if job.Control().Held { // A new job cannot be held before its first units start.
 		return nil, jobs.WithHint(jobs.Errorf(jobs.Denied, "job %s is held and cannot be retried", job.ID.Short()), "gridctl release %s", job.ID.Short())

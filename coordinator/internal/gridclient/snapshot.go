@@ -14,16 +14,16 @@ import (
 	"idlegrid/jobs/record"
 )
 
-// Snapshot is the state of every unit of a job at one moment. A unit that was retried has the state of its retry.
+// Snapshot is the state of a range of a job's units at one moment. A unit that was retried has the state of its retry.
 //
-// A snapshot from SnapshotRange covers only the units from First on. Origin, Fetch and its Sink then count units from First.
+// Units and Origin count from First. The rows of Fetch and its Sink have the units' numbers in the job.
 type Snapshot struct {
 	Job   records.Job
 	First uint64
 	Units []ledger.Unit
 
 	origins map[uint64]origin // of units that ran in another job or under another number
-	reuse   *reuse.Job        // see WholeSnapshot
+	reuse   *reuse.Job        // see WholeRange
 }
 
 // origin is a unit of a submitted job.
@@ -38,14 +38,6 @@ func (s *Snapshot) Origin(unit uint64) (records.Job, uint64) {
 		return r.job, r.number
 	}
 	return s.Job, s.First + unit
-}
-
-// Snapshot fetches the records of a job and of its retries.
-func (g *Client) Snapshot(ctx context.Context, job records.Job) (*Snapshot, error) {
-	if err := g.PullRange(ctx, job, 0, job.Manifest.Units); err != nil {
-		return nil, err
-	}
-	return g.SnapshotRange(job, 0, job.Manifest.Units)
 }
 
 // PullRange fetches the reports that cover a job's units in [first, end), including those of its retries.
@@ -94,20 +86,25 @@ func (g *Client) SnapshotRange(job records.Job, first, end uint64) (*Snapshot, e
 	return s, nil
 }
 
-// WholeSnapshot is Snapshot for a job that may reuse results. Unless whole is nil, the snapshot has all units of the job.yaml under
+// WholeRange is SnapshotRange for a job that may reuse results. Unless whole is nil, the range is of all units of the job.yaml under
 // their own numbers, and Fetch both delivers the reused results and saves the new ones.
-func (g *Client) WholeSnapshot(ctx context.Context, job records.Job, whole *reuse.Job) (*Snapshot, error) {
-	submitted, err := g.Snapshot(ctx, job)
-	if err != nil || whole == nil {
-		return submitted, err
+func (g *Client) WholeRange(job records.Job, whole *reuse.Job, first, end uint64) (*Snapshot, error) {
+	if whole == nil {
+		return g.SnapshotRange(job, first, end)
 	}
-	s := &Snapshot{Job: job, Units: make([]ledger.Unit, whole.Units()), origins: map[uint64]origin{}, reuse: whole}
+	from, _ := slices.BinarySearch(whole.Missing, first)
+	to, _ := slices.BinarySearch(whole.Missing, end)
+	submitted, err := g.SnapshotRange(job, uint64(from), uint64(to))
+	if err != nil {
+		return nil, err
+	}
+	s := &Snapshot{Job: job, First: first, Units: make([]ledger.Unit, end-first), origins: map[uint64]origin{}, reuse: whole}
 	for n := range s.Units {
 		s.Units[n].Status = ledger.Accepted
 	}
-	for i, n := range whole.Missing {
-		from, number := submitted.Origin(uint64(i))
-		s.Units[n], s.origins[n] = submitted.Units[i], origin{job: from, number: number}
+	for i, n := range whole.Missing[from:to] {
+		ranIn, number := submitted.Origin(uint64(i))
+		s.Units[n-first], s.origins[n-first] = submitted.Units[i], origin{job: ranIn, number: number}
 	}
 	return s, nil
 }
@@ -129,11 +126,11 @@ func (g *Client) findSuccess(s *Snapshot, unit uint64, match func(ledger.Try) bo
 // delivered, so that every later fetch gives the same.
 func (g *Client) Rule(ctx context.Context, s *Snapshot, rows []results.Row) error {
 	ruled := map[jobs.JobID][]record.RuledUnit{}
-	for _, row := range rows {
-		if u := &s.Units[row.Unit]; !u.Differs || u.Ruled || row.Status != ledger.Accepted {
+	for i, row := range rows {
+		if u := &s.Units[i]; !u.Differs || u.Ruled || row.Status != ledger.Accepted {
 			continue
 		}
-		if job, n := s.Origin(row.Unit); job.Manifest.Submitter == g.ID() && g.Ended(job.ID, job.Manifest.Expires) == "" {
+		if job, n := s.Origin(uint64(i)); job.Manifest.Submitter == g.ID() && g.Ended(job.ID, job.Manifest.Expires) == "" {
 			ruled[job.ID] = append(ruled[job.ID], record.RuledUnit{Unit: n, Outcome: row.Digest})
 		}
 	}

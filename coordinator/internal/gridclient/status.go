@@ -290,13 +290,9 @@ func (g *Client) Settle(ctx context.Context, job records.Job, s *Status) {
 	if !s.perhaps || s.agreed || g.Ended(job.ID, s.Expires) != "" {
 		return
 	}
-	units, err := g.Units(ctx, job)
-	if err != nil {
-		return // it is not known better now
-	}
 	tally := map[ledger.Status]uint64{}
-	for _, u := range units {
-		tally[u.Status]++
+	if err := g.EachOwnUnit(ctx, job, func(_ uint64, u ledger.Unit) { tally[u.Status]++ }); err != nil {
+		return // it is not known better now
 	}
 	s.Open, s.Accepted = tally[ledger.Open], tally[ledger.Accepted]
 	s.Failed, s.Conflict = tally[ledger.Failed], tally[ledger.Conflict]

@@ -11,12 +11,22 @@ import (
 	"idlegrid/jobs/record"
 )
 
-// Units unites what two stewards of each shard know, and returns the status of every unit, and why it failed.
-func (g *Client) Units(ctx context.Context, job records.Job) ([]ledger.Unit, error) {
-	if err := g.pullUnits(ctx, job, 0, job.Manifest.Units); err != nil {
-		return nil, err
+// EachOwnUnit is EachUnit without the job's retries.
+func (g *Client) EachOwnUnit(ctx context.Context, job records.Job, visit func(number uint64, u ledger.Unit)) error {
+	all := job.Manifest.Units
+	if err := g.pullUnits(ctx, job, 0, all); err != nil {
+		return err
 	}
-	return g.knownUnits(job, 0, job.Manifest.Units)
+	for first := uint64(0); first < all; first += windowUnits {
+		units, err := g.knownUnits(job, first, min(first+windowUnits, all))
+		if err != nil {
+			return err
+		}
+		for i, u := range units {
+			visit(first+uint64(i), u)
+		}
+	}
+	return nil
 }
 
 // shardsOf returns the shards that contain the units in [first, end).

@@ -7,6 +7,7 @@ import (
 
 	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/coordinator/internal/gridtest"
+	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
 )
 
@@ -34,7 +35,8 @@ func TestDownloadWhileRunning(t *testing.T) {
 			stop := (&gridclient.Download{Client: c, Job: job, Dir: dir, Release: release, Notify: func(string) {}}).Start(ctx)
 			time.Sleep(5 * time.Minute)
 			stop()
-			units, err := c.Units(ctx, job)
+			var units []ledger.Unit
+			err := c.EachOwnUnit(ctx, job, func(_ uint64, u ledger.Unit) { units = append(units, u) })
 			folder, openErr := gridclient.OpenFolder(dir, job, nil)
 			if err != nil || openErr != nil {
 				t.Fatal(err, openErr)

@@ -155,7 +155,10 @@ func (r *reader) outcomes(j *Job) (map[uint64]record.Outcome, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := r.Snapshot(context.Background(), job)
+	if err := r.Pull(context.Background(), job); err != nil {
+		return nil, err
+	}
+	s, err := r.SnapshotRange(job, 0, job.Manifest.Units)
 	if err != nil {
 		return nil, err
 	}

@@ -82,7 +82,7 @@ func (a *Archive) filesOf(unit uint64, r *Result) ([]record.StreamFile, error) {
 }
 
 // Finish adds job.json and units.json, and completes the zip file. Call it after the last Put has returned.
-func (a *Archive) Finish(rows []Row) error {
+func (a *Archive) Finish(rows *Rows) error {
 	text, err := indentedJSON(jobFile, a.job.label())
 	if err != nil {
 		return err

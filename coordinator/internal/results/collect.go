@@ -64,7 +64,7 @@ func (f *Folder) Collect(dir string, replace bool, except ...string) (int, error
 }
 
 func (f *Folder) listUnitFiles() (files []unitFile, err error) {
-	for _, row := range f.Rows() {
+	for row := range f.Rows().All() {
 		if row.Status != ledger.Accepted {
 			continue
 		}

@@ -92,7 +92,7 @@ func (f *Folder) CombinedFile(name string) string {
 func (f *Folder) inputs(restoreNames bool) ([]executor.File, error) {
 	originals := renames{}
 	var found []foundFile
-	for _, row := range f.Rows() {
+	for row := range f.Rows().All() {
 		if row.Digest.IsZero() {
 			continue // What lies there may be what a revoked agent made of the unit.
 		}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -15,7 +16,6 @@ import (
 
 	"idlegrid/agent/peer/durable"
 	"idlegrid/jobs"
-	"idlegrid/jobs/ledger"
 )
 
 // The names in a results folder.
@@ -79,9 +79,9 @@ type Folder struct {
 	job        Job
 	replaced   bool
 	parameters Parameters // nil: none
+	rows       *Rows
 
 	mu       sync.Mutex // guards everything below
-	rows     []Row      // one a unit
 	combined bool       // whether there may be a combined/
 }
 
@@ -175,10 +175,7 @@ func (f *Folder) prepare() error {
 	if err := f.root.MkdirAll(unitsFolder, folderPerm); err != nil {
 		return fmt.Errorf("make the units' folder: %w", err)
 	}
-	f.rows = make([]Row, f.job.Units)
-	for unit := range f.rows {
-		f.rows[unit] = Row{Unit: uint64(unit), Status: ledger.Open}
-	}
+	f.rows = NewRows(f.job.Units)
 	return errors.Join(f.sweep("."), f.sweep(unitsFolder))
 }
 
@@ -271,24 +268,49 @@ func (f *Folder) clear() error {
 
 // sweep removes what was left half-made and, if that is wanted, the folders of units that the job does not have any more.
 func (f *Folder) sweep(folder string) error {
-	entries, err := fs.ReadDir(f.root.FS(), folder)
-	if err != nil {
-		return fmt.Errorf("list the results: %w", err)
-	}
-	for _, e := range entries {
+	var unwanted []string
+	err := f.eachEntry(folder, func(e fs.DirEntry) error {
 		stale := folder == unitsFolder && isNumber(e.Name()) && !f.isUnit(e.Name())
 		if stale && !f.job.Replace {
 			return jobs.WithHint(jobs.Errorf(jobs.Exists, "%s has results of unit %s, and the job has only %d units", f.dir, e.Name(), f.job.Units),
 				"choose another folder with -d, or remove the old results with --replace")
 		}
-		if !stale && !durable.IsLeftOver(e.Name()) {
-			continue
+		if stale || durable.IsLeftOver(e.Name()) {
+			unwanted = append(unwanted, e.Name())
 		}
-		if err := f.root.RemoveAll(path.Join(folder, e.Name())); err != nil {
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for _, name := range unwanted {
+		if err := f.root.RemoveAll(path.Join(folder, name)); err != nil {
 			return fmt.Errorf("remove the files of an earlier run: %w", err)
 		}
 	}
 	return nil
+}
+
+// eachEntry visits the entries of a folder in no particular order, without holding all of them in memory.
+func (f *Folder) eachEntry(folder string, visit func(fs.DirEntry) error) error {
+	dir, err := f.root.Open(folder)
+	if err != nil {
+		return fmt.Errorf("list the results: %w", err)
+	}
+	defer dir.Close() // It is only read.
+	for {
+		entries, err := dir.ReadDir(1024)
+		if errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return fmt.Errorf("list the results: %w", err)
+		}
+		for _, e := range entries {
+			if err := visit(e); err != nil {
+				return err
+			}
+		}
+	}
 }
 
 // Replaced reports whether Open removed the results of the job as it was before it changed.

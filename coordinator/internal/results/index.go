@@ -1,11 +1,11 @@
 package results
 
 import (
-	"bytes"
+	"bufio"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
-	"slices"
 
 	"idlegrid/agent/peer/durable"
 	"idlegrid/jobs"
@@ -45,39 +45,31 @@ func (r Row) marshal(parameters json.RawMessage) ([]byte, error) {
 
 // Note sets the row of one of the job's units. Put does it for what it writes; Note is for units whose folder
 // is there already, or that have none. A unit without either is open.
-func (f *Folder) Note(row Row) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.rows[row.Unit] = row
-}
+func (f *Folder) Note(row Row) { f.rows.Set(row) }
 
-// Rows returns the rows of all units.
-func (f *Folder) Rows() []Row {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return slices.Clone(f.rows)
-}
+// Rows returns the folder's own rows, not a copy.
+func (f *Folder) Rows() *Rows { return f.rows }
+
+// SetRows continues with the rows that the folder had when it was last open. Call it before Put and Save.
+func (f *Folder) SetRows(rows *Rows) { f.rows = rows }
 
 // Save writes units.json. Call it before Combine, and however the work ended.
 func (f *Folder) Save() error {
-	var text bytes.Buffer
-	if err := writeIndex(&text, f.Rows(), f.parameters); err != nil {
-		return err
-	}
-	return durable.WriteFile(f.root, indexFile, text.Bytes(), filePerm&^0o022)
+	return durable.WriteStream(f.root, indexFile, filePerm&^0o022, func(w io.Writer) error { return writeIndex(w, f.rows, f.parameters) })
 }
 
 // writeIndex writes the content of units.json.
-func writeIndex(w io.Writer, rows []Row, p Parameters) error {
-	for i, row := range rows {
+func writeIndex(to io.Writer, rows *Rows, p Parameters) error {
+	w := bufio.NewWriter(to)
+	for row := range rows.All() {
 		line, err := row.marshal(parametersJSON(p, row.Unit))
 		if err != nil {
 			return fmt.Errorf("encode %s: %w", indexFile, err)
 		}
-		if _, err := fmt.Fprintf(w, "%s\n%s", []string{"[", ","}[min(i, 1)], line); err != nil {
+		if _, err := fmt.Fprintf(w, "%s\n%s", []string{"[", ","}[min(row.Unit, 1)], line); err != nil {
 			return err
 		}
 	}
 	_, err := io.WriteString(w, "\n]\n")
-	return err
+	return cmp.Or(err, w.Flush())
 }

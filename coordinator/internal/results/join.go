@@ -22,7 +22,7 @@ const (
 // join combines the rows of all units' outputs under one header.
 type join struct {
 	spool      *Spool
-	units      []Row
+	units      *Rows
 	parameters Parameters
 
 	columns   []string       // of the outputs, in the order in which they first appear
@@ -35,7 +35,7 @@ type join struct {
 }
 
 // WriteRows writes the rows that the units' outputs contain, each beside its unit's parameters, and gives the file its name.
-func (t *Table) WriteRows(units []Row, p Parameters, s *Spool) (Changes, error) {
+func (t *Table) WriteRows(units *Rows, p Parameters, s *Spool) (Changes, error) {
 	j := &join{spool: s, units: units, parameters: p, positions: map[string]int{}, ascii: isASCIIText(p.Columns()...)}
 	if err := j.findColumns(); err != nil {
 		return Changes{}, err

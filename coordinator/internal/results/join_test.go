@@ -21,9 +21,10 @@ func joinedTable(t *testing.T, file string, outputs ...string) (string, error) {
 	if err := errors.Join(err, tableErr); err != nil {
 		t.Fatal(err)
 	}
-	p, rows := &savedParameters{columns: []string{"k"}}, []Row{}
+	p, rows := &savedParameters{columns: []string{"k"}}, NewRows(uint64(len(outputs)))
 	for unit, output := range outputs {
-		p.rows, rows = append(p.rows, []string{strconv.Itoa(10 * unit)}), append(rows, Row{Unit: uint64(unit), Status: ledger.Accepted})
+		p.rows = append(p.rows, []string{strconv.Itoa(10 * unit)})
+		rows.Set(Row{Unit: uint64(unit), Status: ledger.Accepted})
 		err = errors.Join(err, spool.Put(uint64(unit), &Result{Outcome: record.Outcome{Stdout: []byte(output)}}))
 	}
 	_, joinErr := table.WriteRows(rows, p, spool)

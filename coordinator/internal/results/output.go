@@ -49,7 +49,7 @@ type Omissions struct {
 
 // Omissions finds the accepted units that report missing files.
 func (f *Folder) Omissions() (o Omissions, err error) {
-	for _, row := range f.Rows() {
+	for row := range f.Rows().All() {
 		if row.Status != ledger.Accepted {
 			continue
 		}

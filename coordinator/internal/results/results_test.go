@@ -224,7 +224,7 @@ func TestPutLeavesNothingBehind(t *testing.T) {
 			if len(after) != len(before) {
 				t.Errorf("files %q, expected %q", after, before)
 			}
-			if f.Rows()[1].Digest != good.Outcome.Digest() {
+			if f.Rows().At(1).Digest != good.Outcome.Digest() {
 				t.Error("the row changed")
 			}
 		})
@@ -460,7 +460,7 @@ func TestPutInParallel(t *testing.T) {
 		})
 	}
 	group.Wait()
-	for unit, row := range f.Rows() {
+	for unit, row := range slices.Collect(f.Rows().All()) {
 		if _, ok := f.Verified(uint64(unit)); !ok || row.Status != ledger.Accepted || row.Unit != uint64(unit) {
 			t.Errorf("unit %d: verified %t, row %+v", unit, ok, row)
 		}

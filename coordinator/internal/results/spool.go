@@ -25,18 +25,16 @@ type Spool struct {
 	file *os.File
 	from string // the result file that stands in for standard output; a glob
 
-	mu     sync.Mutex // guards everything below
-	buffer *bufio.Writer
-	size   int64
-	spans  []extent // by unit
-	ascii  bool     // all output so far
+	mu      sync.Mutex // guards everything below
+	buffer  *bufio.Writer
+	size    int64
+	spans   []extent // by unit
+	present []bool   // by unit
+	ascii   bool     // all output so far
 }
 
 // extent is the place of a unit's output in the file.
-type extent struct {
-	offset, size int64
-	present      bool
-}
+type extent struct{ offset, size int64 }
 
 // NewSpool returns an empty spool for a job of so many units. If from is not empty, the spool takes the result file with that
 // name, or the one that matches that glob, instead of standard output.
@@ -45,7 +43,7 @@ func NewSpool(units uint64, from string) (*Spool, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Spool{file: file, from: from, buffer: bufio.NewWriter(file), spans: make([]extent, units), ascii: true}, nil
+	return &Spool{file: file, from: from, buffer: bufio.NewWriter(file), spans: make([]extent, units), present: make([]bool, units), ascii: true}, nil
 }
 
 // Close deletes the temporary file.
@@ -61,7 +59,7 @@ func (s *Spool) Put(unit uint64, r *Result) error {
 	defer s.mu.Unlock()
 	n, err := output.WriteTo(spoolWriter{s})
 	if err == nil {
-		s.spans[unit] = extent{offset: s.size, size: n, present: true}
+		s.spans[unit], s.present[unit] = extent{offset: s.size, size: n}, true
 	}
 	s.size += n
 	return err
@@ -69,7 +67,7 @@ func (s *Spool) Put(unit uint64, r *Result) error {
 
 // PutFolder stores the output of a folder's accepted units.
 func (s *Spool) PutFolder(f *Folder) error {
-	for _, row := range f.Rows() {
+	for row := range f.Rows().All() {
 		if row.Status != ledger.Accepted {
 			continue
 		}
@@ -108,14 +106,14 @@ func (s *Spool) choose(unit uint64, o *record.OutcomeStream) (record.Content, er
 // source names the output that the spool holds.
 func (s *Spool) source() string { return cmp.Or(s.from, "standard output") }
 
-func (s *Spool) has(unit uint64) bool { return s.spans[unit].present }
+func (s *Spool) has(unit uint64) bool { return s.present[unit] }
 
 // eachOutput calls visit with each row and its unit's output, which may have at most limit bytes.
-func (s *Spool) eachOutput(rows []Row, limit int64, visit func(Row, []byte) error) error {
+func (s *Spool) eachOutput(rows *Rows, limit int64, visit func(Row, []byte) error) error {
 	if err := s.buffer.Flush(); err != nil {
 		return err
 	}
-	for _, row := range rows {
+	for row := range rows.All() {
 		if err := s.checkSize(row.Unit, limit); err != nil {
 			return err
 		}

@@ -7,13 +7,24 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path"
 )
 
 // Sync returns when everything in the folder is on disk.
 func (f *Folder) Sync() error {
-	err := fs.WalkDir(f.root.FS(), ".", func(name string, e fs.DirEntry, err error) error {
-		if err != nil || !e.Type().IsRegular() {
-			return err
+	if err := f.syncTree("."); err != nil {
+		return fmt.Errorf("write the results to the disk: %w", err)
+	}
+	return nil
+}
+
+func (f *Folder) syncTree(folder string) error {
+	return f.eachEntry(folder, func(e fs.DirEntry) error {
+		name := path.Join(folder, e.Name())
+		if e.IsDir() {
+			return f.syncTree(name)
+		} else if !e.Type().IsRegular() {
+			return nil
 		}
 		file, err := f.root.OpenFile(name, os.O_RDWR, 0) // Windows syncs no file that is open to be read alone.
 		if err != nil {
@@ -21,8 +32,4 @@ func (f *Folder) Sync() error {
 		}
 		return errors.Join(file.Sync(), file.Close())
 	})
-	if err != nil {
-		return fmt.Errorf("write the results to the disk: %w", err)
-	}
-	return nil
 }

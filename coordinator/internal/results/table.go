@@ -72,7 +72,7 @@ func (t *Table) Close() error {
 }
 
 // Write writes one row per unit and gives the file its name.
-func (t *Table) Write(rows []Row, p Parameters, s *Spool) (changes Changes, err error) {
+func (t *Table) Write(rows *Rows, p Parameters, s *Spool) (changes Changes, err error) {
 	err = t.commit(func(w io.Writer) error {
 		if t.csv {
 			return writeCSV(w, rows, p, s, &changes)
@@ -83,8 +83,8 @@ func (t *Table) Write(rows []Row, p Parameters, s *Spool) (changes Changes, err 
 }
 
 // WriteCSV writes the same bytes as Table.Write does to a .csv file. If a unit's output is too long, it writes nothing.
-func WriteCSV(w io.Writer, rows []Row, p Parameters, s *Spool) error {
-	for _, row := range rows {
+func WriteCSV(w io.Writer, rows *Rows, p Parameters, s *Spool) error {
+	for row := range rows.All() {
 		if err := s.checkSize(row.Unit, maxCell); err != nil {
 			return err
 		}
@@ -103,7 +103,7 @@ func (t *Table) commit(write func(io.Writer) error) error {
 	return nil
 }
 
-func writeJSONLines(w io.Writer, rows []Row, p Parameters, s *Spool) error {
+func writeJSONLines(w io.Writer, rows *Rows, p Parameters, s *Spool) error {
 	type line struct {
 		Unit       uint64          `json:"unit"`
 		Parameters json.RawMessage `json:"parameters,omitempty"`
@@ -123,9 +123,9 @@ func writeJSONLines(w io.Writer, rows []Row, p Parameters, s *Spool) error {
 	})
 }
 
-func writeCSV(w io.Writer, rows []Row, p Parameters, s *Spool, changes *Changes) error {
+func writeCSV(w io.Writer, rows *Rows, p Parameters, s *Spool, changes *Changes) error {
 	ascii := s.ascii && isASCIIText(p.Columns()...) &&
-		!slices.ContainsFunc(rows, func(r Row) bool { return !isASCIIText(r.Reason) || !isASCIIText(p.Values(r.Unit)...) })
+		!rows.Any(func(r Row) bool { return !isASCIIText(r.Reason) || !isASCIIText(p.Values(r.Unit)...) })
 	fixed := []string{"unit", "status", "reason", "stdout"}
 	out, err := startCSV(w, ascii, slices.Concat(fixed[:1], prefixClashes(p.Columns(), fixed), fixed[1:]), changes)
 	if err != nil {

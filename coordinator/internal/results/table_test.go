@@ -23,7 +23,9 @@ func tableOf(t *testing.T, file, parameter, stdout string) (string, Changes) {
 	}
 	putErr := spool.Put(0, &Result{Outcome: record.Outcome{Stdout: []byte(stdout)}})
 	p := &savedParameters{columns: []string{"z", "status"}, rows: [][]string{{parameter, parameter}}}
-	changes, writeErr := table.Write([]Row{{Status: ledger.Accepted}}, p, spool)
+	rows := NewRows(1)
+	rows.Set(Row{Status: ledger.Accepted})
+	changes, writeErr := table.Write(rows, p, spool)
 	text, err := os.ReadFile(file)
 	if err := errors.Join(putErr, writeErr, err, table.Close(), spool.Close()); err != nil {
 		t.Fatal(err)
