@@ -191,7 +191,9 @@ func installError(r Result) error {
 		why = message
 	}
 	text := child.Text("cannot install the packages: " + why)
-	switch {
+	switch needed, tooLarge := conda.NeededBytes(why); {
+	case r.Outcome.ExitCode == exitNoSpace && tooLarge:
+		return envcache.TooLarge(needed, text)
 	case r.Outcome.ExitCode == exitNoSpace:
 		return jobs.Errorf(jobs.Exhausted, "%s", text)
 	case r.Killed && r.Outcome.ExitCode != sandbox.ExitCannotStart:

@@ -92,6 +92,8 @@ func Install(ctx context.Context, prefix string, packages []Package, options Opt
 // inspect reads all metadata first, so that an environment that is too large is refused before anything is written.
 func (in *installer) inspect(ctx context.Context, packages []Package) (archives []*metadata, wheels []Package, err error) {
 	var declared int64
+	limit := in.remaining
+	in.remaining = math.MaxInt64 // The error should have the size of all wheels.
 	for _, p := range packages {
 		if p.Name != filepath.Base(p.Name) {
 			return nil, nil, fmt.Errorf("invalid package file name %q", p.Name)
@@ -112,8 +114,9 @@ func (in *installer) inspect(ctx context.Context, packages []Package) (archives 
 		}
 		archives, declared = append(archives, m), declared+m.declaredBytes
 	}
-	if declared > in.remaining {
-		return nil, nil, fmt.Errorf("%w: they need at least %d MiB, and %d MiB are available", ErrTooLarge, declared>>20, in.remaining>>20)
+	wheelBytes := math.MaxInt64 - in.remaining
+	if in.remaining = limit - wheelBytes; in.remaining < 0 || declared > in.remaining {
+		return nil, nil, tooLarge(wheelBytes+min(declared, math.MaxInt64-wheelBytes), limit)
 	}
 	return archives, wheels, nil
 }
@@ -123,7 +126,7 @@ func (in *installer) reserve(size int64) error {
 	const block = 4096
 	blocks := max(size-1, 0)/block + 1
 	if size < 0 || blocks > in.remaining/block {
-		return ErrTooLarge
+		return tooLarge(in.MaxBytes, in.MaxBytes)
 	}
 	in.remaining -= blocks * block
 	return nil

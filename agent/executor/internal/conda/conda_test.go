@@ -9,6 +9,7 @@ import (
 	"context"
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -215,5 +216,13 @@ func TestFaultsOfTheMachine(t *testing.T) {
 		if err := Install(t.Context(), t.TempDir(), []Package{c.p}, Options{}); err == nil || IsMachineFault(err) != c.machine {
 			t.Errorf("%s: got %v, want a fault of the machine: %v", name, err, c.machine)
 		}
+	}
+}
+
+func TestErrorHasTheSizeOfAllPackages(t *testing.T) {
+	declared := build(t, `{"name": "a"}`, "info/paths.json", `{"paths": [{"size_in_bytes": 5242880}]}`)
+	err := Install(t.Context(), t.TempDir(), []Package{buildWheel(t, 1<<20), buildWheel(t, 1<<20), declared}, Options{MaxBytes: 1 << 16})
+	if needed, ok := NeededBytes(fmt.Sprint(err)); !ok || needed != 7<<20 {
+		t.Errorf("got %d bytes from %v", needed, err)
 	}
 }

@@ -3,9 +3,12 @@ package conda
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os/exec"
+	"regexp"
 	"slices"
+	"strconv"
 	"syscall"
 )
 
@@ -28,6 +31,22 @@ func (e *commandError) Unwrap() error { return e.err }
 // reveal of their failed system calls.
 func (e *commandError) printed(texts ...string) bool {
 	return slices.ContainsFunc(texts, func(text string) bool { return bytes.Contains(e.output, []byte(text)) })
+}
+
+func tooLarge(needed, available int64) error {
+	return fmt.Errorf("%w: they need at least %d MiB, and %d MiB are available", ErrTooLarge, needed>>20, available>>20)
+}
+
+var tooLargeMessage = regexp.MustCompile(`: they need at least (\d{1,12}) MiB, and`)
+
+// NeededBytes returns the size in the message of an ErrTooLarge, for a caller in another process. ok is false for other messages.
+func NeededBytes(message string) (bytes int64, ok bool) {
+	match := tooLargeMessage.FindStringSubmatch(message)
+	if match == nil {
+		return 0, false
+	}
+	mib, err := strconv.ParseInt(match[1], 10, 64)
+	return mib << 20, err == nil
 }
 
 // IsOutOfSpace reports whether Install failed because the packages exceed Options.MaxBytes, or a command found the disk full.

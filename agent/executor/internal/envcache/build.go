@@ -20,8 +20,8 @@ import (
 const sizePollInterval = 2 * time.Second
 
 // BuildFunc installs an environment into the empty folder dir, using at most maxBytes (0 means no limit). If it returns
-// an error of kind jobs.Exhausted, the cache evicts an idle environment and calls it again. It must stop when ctx is
-// cancelled, and leave no process behind that can write to dir.
+// an error of kind jobs.Exhausted, the cache evicts idle environments and calls it again; see TooLarge. It must stop when ctx
+// is cancelled, and leave no process behind that can write to dir.
 type BuildFunc func(ctx context.Context, dir string, maxBytes int64) error
 
 // reservation is an entry that is being built. Its locks keep others from removing it or building the same environment.
@@ -137,7 +137,7 @@ func (c *Cache) buildWithEviction(ctx context.Context, e entry, build BuildFunc)
 		c.setBuilding(e, 0)
 		var freed int64
 		err := c.withWriteLock(ctx, func() (err error) {
-			freed, err = c.evictDownTo(c.Bytes() - 1)
+			freed, err = c.evictFor(c.neededBytes(e, buildErr), limit)
 			return err
 		})
 		if err != nil {
@@ -146,10 +146,6 @@ func (c *Cache) buildWithEviction(ctx context.Context, e entry, build BuildFunc)
 			return nil, buildErr
 		}
 	}
-}
-
-func quotaError(room int64) error {
-	return jobs.Errorf(jobs.Exhausted, "the environment needs more than the %d MiB left of the disk quota", max(0, room)>>20)
 }
 
 func (c *Cache) buildEntry(ctx context.Context, e entry, build BuildFunc, limit int64) (*Lease, error) {
@@ -188,7 +184,7 @@ func (c *Cache) buildWithin(ctx context.Context, e entry, build BuildFunc, limit
 	if err != nil {
 		return err
 	} else if room <= 0 {
-		return quotaError(room)
+		return quotaError(1, room)
 	}
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
@@ -202,7 +198,7 @@ func (c *Cache) buildWithin(ctx context.Context, e entry, build BuildFunc, limit
 		c.setBuilding(e, tree.bytes)
 		room, err := c.roomFor(e, limit)
 		if err == nil && tree.bytes > room {
-			return quotaError(room)
+			return quotaError(tree.bytes, room)
 		}
 		return err
 	}
@@ -215,6 +211,9 @@ func (c *Cache) buildWithin(ctx context.Context, e entry, build BuildFunc, limit
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	} else if err != nil {
+		if tooLarge, ok := errors.AsType[*tooLargeError](err); ok {
+			tooLarge.needed = max(tooLarge.needed, maxBytes+1)
+		}
 		return err
 	}
 	return checkSize()

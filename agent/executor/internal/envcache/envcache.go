@@ -34,12 +34,13 @@ type Cache struct {
 	mu            sync.Mutex
 	verifications map[string]*verification // by the entry's folder
 	building      map[string]int64         // bytes written by this Cache's running builds, by the entry's folder
+	needed        map[string]int64         // see neededBytes; by key
 }
 
 // New returns the cache in dir, which is created on first use. quota returns the bytes that all environments may
 // occupy; nil means no limit.
 func New(dir string, quota func() int64) *Cache {
-	return &Cache{dir: dir, quota: quota, verifications: map[string]*verification{}, building: map[string]int64{}}
+	return &Cache{dir: dir, quota: quota, verifications: map[string]*verification{}, building: map[string]int64{}, needed: map[string]int64{}}
 }
 
 // Key identifies the environment made of the given packages in the given order.

@@ -225,3 +225,46 @@ func TestSlowBuildDelaysOnlyItsOwnEnvironment(t *testing.T) {
 		f.expect("ba", 2)
 	})
 }
+
+func TestEvictsOnlyIfTheEnvironmentCanFit(t *testing.T) {
+	f := newFixture(t)
+	c := New(f.dir, func() int64 { return 4.5 * environmentSize })
+	fill := func() {
+		for _, name := range "abc" {
+			f.acquire(c, string(name)).Release()
+		}
+	}
+	// install builds an environment that declares one size and needs another, in multiples of environmentSize.
+	install := func(declared, size int64) (attempts int, err error) {
+		lease, err := c.Acquire(t.Context(), jobs.Digest{byte(declared), byte(size)}, func(_ context.Context, _ string, maxBytes int64) error {
+			if attempts++; maxBytes < size*environmentSize {
+				return TooLarge(declared*environmentSize, "too large")
+			}
+			return nil
+		})
+		lease.Release()
+		return attempts, err
+	}
+	refused := func(declared, size int64) {
+		t.Helper()
+		if _, err := install(declared, size); jobs.KindOf(err) != jobs.Exhausted {
+			t.Errorf("size %d: got %v", size, err)
+		}
+	}
+	fill()
+	refused(5, 5)
+	inUse := f.acquire(c, "a")
+	refused(4, 4)
+	inUse.Release()
+	f.expect("abc", 3)
+
+	refused(1, 5) // Only the first attempt evicts.
+	fill()
+	refused(1, 5)
+	f.expect("abcabc", 3)
+
+	if attempts, err := install(3, 3); err != nil || attempts != 2 {
+		t.Errorf("an environment that fits: %d attempts, %v", attempts, err)
+	}
+	f.expect("abcabc", 2)
+}
