@@ -20,6 +20,8 @@ import (
 
 const (
 	lockVersion = 1
+	// maxLockSize bounds a lock file, in bytes. A package takes about 400.
+	maxLockSize = 16 << 20
 	// solutionLifetime is how long a job without a lock file reuses another job's solution. Reuse also saves the
 	// upload and the installation, because the packages are the same.
 	solutionLifetime = 7 * 24 * time.Hour
@@ -162,8 +164,27 @@ func (r *resolver) cachedSolution(platform string, pip []string, solve func() ([
 	return packages, lock.write(path)
 }
 
+// readLockText reads a lock file, which may come from a project of someone else.
+func readLockText(path string) ([]byte, error) {
+	if info, err := os.Stat(path); err != nil {
+		return nil, err
+	} else if !info.Mode().IsRegular() { // Opening a pipe would block.
+		return nil, errors.New("it is not a regular file")
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close() // It is only read.
+	text, err := io.ReadAll(io.LimitReader(f, maxLockSize+1))
+	if len(text) > maxLockSize {
+		return nil, fmt.Errorf("it has more than %d MiB", maxLockSize>>20)
+	}
+	return text, err
+}
+
 func readLock(path string) (*lockFile, error) {
-	text, err := os.ReadFile(path)
+	text, err := readLockText(path)
 	if err != nil {
 		return nil, err
 	}

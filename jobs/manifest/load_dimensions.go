@@ -51,7 +51,7 @@ func (l *loader) fillTable(f yamlfile.Field, dimensions []dimension, hasParamete
 	}
 	switch {
 	case units > maxTableUnits:
-		l.Wrong(f, fmt.Sprintf("gives more than %d units, which is the limit", maxTableUnits), "let each unit do more of the work")
+		l.tooManyUnits(f)
 	case len(columns) == len(dimensions):
 		l.table.Columns, l.table.Product = columns, hasParameters || len(dimensions) > 1
 	case len(dimensions) == 1:
@@ -62,6 +62,10 @@ func (l *loader) fillTable(f yamlfile.Field, dimensions []dimension, hasParamete
 	default:
 		l.table.Columns = asRows(dimensions, units)
 	}
+}
+
+func (l *loader) tooManyUnits(f yamlfile.Field) {
+	l.Wrong(f, fmt.Sprintf("gives more than %d units, which is the limit", maxTableUnits), "let each unit do more of the work")
 }
 
 // rowBytes returns a lower bound of the encoded size of asRows.

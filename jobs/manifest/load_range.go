@@ -13,8 +13,24 @@ const maxRange = 1_000_000
 
 var decimalNumber = regexp.MustCompile(`^[-+]?(\d{1,20}(\.\d{0,20})?|\.\d{1,20})([eE][-+]?\d{1,2})?$`)
 
-// numberRange expands {from, to, step}, both ends included. The arithmetic is exact, so three steps of 0.1 are 0.3.
-func (l *loader) numberRange(f yamlfile.Field) []string {
+// numberRange is count numbers. The arithmetic is exact, so three steps of 0.1 are 0.3.
+type numberRange struct {
+	from, step *big.Rat
+	count      uint64
+}
+
+func (r *numberRange) expand() []string {
+	values, next := make([]string, r.count), new(big.Rat).Set(r.from)
+	for i := range values {
+		digits, _ := next.FloatPrec() // Sums of decimals are always exact.
+		values[i] = next.FloatString(digits)
+		next.Add(next, r.step)
+	}
+	return values
+}
+
+// numberRange reads {from, to, step}, both ends included. It returns nil after a problem.
+func (l *loader) numberRange(f yamlfile.Field) *numberRange {
 	fields, ok := l.Fields(f, []string{"from", "to", "step"})
 	if !ok {
 		return nil
@@ -42,13 +58,7 @@ func (l *loader) numberRange(f yamlfile.Field) []string {
 		l.Wrong(f, fmt.Sprintf("has more than %d values, which is the limit", maxRange), "use a larger step")
 		return nil
 	}
-	values := make([]string, new(big.Int).Quo(steps.Num(), steps.Denom()).Int64()+1)
-	for i := range values {
-		digits, _ := from.FloatPrec() // Sums of decimals are always exact.
-		values[i] = from.FloatString(digits)
-		from.Add(from, step)
-	}
-	return values
+	return &numberRange{from: from, step: step, count: new(big.Int).Quo(steps.Num(), steps.Denom()).Uint64() + 1}
 }
 
 // exactNumber reads a decimal number. It returns nil after a problem.

@@ -102,11 +102,14 @@ func (l *loader) unitRepeats(f yamlfile.Field) []dimension {
 
 func (l *loader) unitParameters(f yamlfile.Field) (dimensions []dimension) {
 	entries, _ := l.Entries(f)
+	ranges, units := map[int]*numberRange{}, uint64(1) // by dimension; expanded once their product is known
 	for _, e := range entries {
-		c := Column{Name: e.Key}
+		c, count := Column{Name: e.Key}, uint64(0)
 		switch e.Node.(type) {
 		case *ast.MappingNode, *ast.MappingValueNode:
-			c.Values = l.numberRange(e.Field)
+			if r := l.numberRange(e.Field); r != nil {
+				ranges[len(dimensions)], count = r, r.count
+			}
 		case *ast.SequenceNode:
 			if c.Values = l.texts(e.Field); len(c.Values) == 0 {
 				l.Wrong(e.Field, "is an empty list, expected at least one value", "")
@@ -117,12 +120,16 @@ func (l *loader) unitParameters(f yamlfile.Field) (dimensions []dimension) {
 			c.Values = []string{value}
 			l.noteParameter(e.Name, c)
 		}
-		if len(c.Values) > 0 {
-			dimensions = append(dimensions, dimension{c})
+		if count += uint64(len(c.Values)); count > 0 {
+			dimensions, units = append(dimensions, dimension{c}), units*count
 		}
-		if countUnits(dimensions) > maxTableUnits {
-			break // fillTable reports it.
+		if units > maxTableUnits {
+			l.tooManyUnits(f)
+			return nil
 		}
+	}
+	for i, r := range ranges {
+		dimensions[i][0].Values = r.expand()
 	}
 	return dimensions
 }

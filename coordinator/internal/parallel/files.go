@@ -174,8 +174,13 @@ func (c *command) findEnvironment() string {
 		return ""
 	}
 	for _, name := range []string{"environment.yml", "environment.yaml", "requirements.txt", "pyproject.toml"} {
-		// If the file cannot be read, loading the job reports why.
-		if text, err := os.ReadFile(name); exists(name) && (err != nil || !environment.ListsNothing(name, text)) {
+		// If the file is too large or cannot be read, loading the job reports why.
+		if info, err := os.Stat(name); err != nil {
+			continue
+		} else if !info.Mode().IsRegular() || info.Size() > environment.MaxFileSize {
+			return name
+		}
+		if text, err := os.ReadFile(name); err != nil || !environment.ListsNothing(name, text) {
 			return name
 		}
 	}
