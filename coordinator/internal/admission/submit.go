@@ -22,8 +22,6 @@ import (
 )
 
 const (
-	// maxKnown bounds one submitter's jobs that have not expired, ended or not: peers know of records.MaxJobs together.
-	maxKnown = records.MaxJobs / 2
 	// maxPending bounds the jobs whose blobs are being uploaded, in all and of one submitter.
 	maxPending            = 1000
 	maxPendingBySubmitter = 20
@@ -112,18 +110,14 @@ func (s *Service) check(env record.Envelope, who identity.Caller, now time.Time)
 
 // expect notes a job whose blobs may be uploaded from now on.
 func (s *Service) expect(id jobs.JobID, m *manifest.Manifest) (*pending, error) {
-	live, known := 0, 0
-	for _, j := range s.o.Store.Jobs(false) {
-		if j.Manifest.Submitter != m.Submitter {
-			continue
-		}
-		if known++; s.o.Store.Runnable(j.ID) == nil {
+	if err := checkJobShare(m, s.o.Store.Jobs(false), s.o.Config.MaxJobsPerSubmitter); err != nil {
+		return nil, err
+	}
+	live := 0
+	for _, j := range s.o.Store.Jobs(true) {
+		if j.Manifest.Submitter == m.Submitter {
 			live++
 		}
-	}
-	if known >= max(maxKnown, s.o.Config.MaxJobsPerSubmitter) {
-		return nil, jobs.WithHint(jobs.Errorf(jobs.Exhausted, "this submitter has %d jobs that have not expired; those that have ended count until then", known),
-			"submit fewer jobs of more units, or let them expire sooner, by keep in job.yaml")
 	}
 	if live >= s.o.Config.MaxJobsPerSubmitter {
 		return nil, jobs.WithHint(jobs.Errorf(jobs.Exhausted, "this submitter has %d live jobs, the limit", live),
