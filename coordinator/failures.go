@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -22,6 +21,7 @@ import (
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/tempdir"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -45,7 +45,7 @@ type reader struct {
 	members func() []peer.Member
 	dial    func(address string, id jobs.AgentID) (grpc.ClientConnInterface, error)
 	self    jobs.AgentID
-	folder  string // of the working copies
+	folder  *tempdir.Dir // of the working copies
 	blobs   *blobs.Dir
 	client  *blobs.Client
 	log     *slog.Logger
@@ -75,10 +75,10 @@ type openPack struct {
 func (c *Coordinator) newReader(dial func(string, jobs.AgentID) (grpc.ClientConnInterface, error)) (*reader, error) {
 	r := &reader{members: c.node.Members, dial: dial, self: c.node.ID(), log: c.log.With("component", "page"), busy: make(chan struct{}, 1), found: map[jobs.JobID]finding{}}
 	var err error
-	if r.folder, err = os.MkdirTemp("", "gridcoordinator-page-"); err != nil {
+	if r.folder, err = tempdir.New("", "page"); err != nil {
 		return nil, err
 	}
-	if r.blobs, err = blobs.OpenDir(filepath.Join(r.folder, "blobs"), 0); err != nil {
+	if r.blobs, err = blobs.OpenDir(filepath.Join(r.folder.Path, "blobs"), 0); err != nil {
 		return nil, errors.Join(err, r.close())
 	}
 	r.client = blobs.NewClient(r.blobs, c.node.Dialer, c.node.Identity().Key)
@@ -90,7 +90,7 @@ func (r *reader) close() error {
 	if r.blobs != nil {
 		err = r.blobs.Close()
 	}
-	return errors.Join(err, os.RemoveAll(r.folder))
+	return errors.Join(err, r.folder.Remove())
 }
 
 // find returns what is known of a job, asked anew if that is old. failed is how many units failed, by shard.

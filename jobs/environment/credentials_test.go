@@ -70,7 +70,7 @@ func TestLoginThatOnlyMicromambaKnows(t *testing.T) {
 			t.Errorf("the cache holds %q", content)
 		}
 	}
-	if left, _ := filepath.Glob(filepath.Join(f.Cache, ".partial-*")); len(left) > 0 {
+	if left, _ := filepath.Glob(filepath.Join(f.Cache, "*-download-*")); len(left) > 0 {
 		t.Errorf("%s is left behind", left)
 	}
 	f.Cache = t.TempDir()

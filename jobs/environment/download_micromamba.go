@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"idlegrid/jobs/tempdir"
 )
 
 // downloadWithMicromamba fetches packages that a plain request cannot get. micromamba knows the user's mirrors, logins, proxies and
@@ -17,11 +19,12 @@ func (r *resolver) downloadWithMicromamba(ctx context.Context, platform string, 
 		return err
 	}
 	// micromamba also unpacks the packages and records their URLs with the login, so its folder is not kept.
-	folder, err := os.MkdirTemp(r.Cache, ".partial-*")
+	temp, err := tempdir.New(r.Cache, "download")
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(folder)) }()
+	defer func() { err = errors.Join(err, temp.Remove()) }()
+	folder := temp.Path
 	// Unlike create, install does not add the empty environment to the user's conda env list.
 	prefix := filepath.Join(folder, "empty")
 	if err := os.MkdirAll(filepath.Join(prefix, "conda-meta"), 0o700); err != nil {

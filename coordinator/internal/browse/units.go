@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 
 	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/coordinator/internal/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/tempdir"
 )
 
 // Summary is what a job's records contain about one unit. A unit that was retried has the state of its retry.
@@ -38,7 +38,7 @@ type Unit struct {
 	Outcome   *record.OutcomeStream
 	NoOutcome error
 
-	file *os.File // holds the data of Outcome
+	file *tempdir.File // holds the data of Outcome
 }
 
 // Close deletes the unit's temporary file. The Reader calls it.
@@ -46,7 +46,7 @@ func (u *Unit) Close() error {
 	if u.file == nil {
 		return nil
 	}
-	return errors.Join(u.file.Close(), os.Remove(u.file.Name()))
+	return u.file.Close()
 }
 
 // Units lists the units in [first, end).
@@ -106,7 +106,7 @@ func (s *session) loadUnit(ctx context.Context, number uint64, u *Unit) error {
 
 // store copies an outcome to a temporary file, because its pack can be read only during the fetch.
 func (u *Unit) store(outcome *record.OutcomeStream) (err error) {
-	if u.file, err = os.CreateTemp("", "gridcoordinator-unit-"); err != nil {
+	if u.file, err = tempdir.NewFile("unit"); err != nil {
 		return err
 	}
 	size, err := outcome.Encoded().WriteTo(u.file)

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"idlegrid/agent/executor"
 	"idlegrid/coordinator/internal/results"
+	"idlegrid/jobs/tempdir"
 )
 
 // interrupting is a pool that stops a unit at a checkpoint and lets it go on from there in a new process, as other machines
@@ -21,10 +21,12 @@ type interrupting struct {
 
 // Run runs a unit to its end.
 func (p *interrupting) Run(ctx context.Context, prog *executor.Program, u *executor.Unit) (r executor.Result, err error) {
-	if u.Folder, err = os.MkdirTemp("", "gridctl-checkpoints-"); err != nil {
+	folder, err := tempdir.New("", "checkpoints")
+	if err != nil {
 		return r, fmt.Errorf("make a folder for checkpoints: %w", err)
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(u.Folder)) }()
+	defer func() { err = errors.Join(err, folder.Remove()) }()
+	u.Folder = folder.Path
 	for u.Interval = p.after; ; u.Interval *= 2 {
 		run, stop := context.WithCancel(ctx)
 		var last *executor.Checkpoint

@@ -23,6 +23,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/tempdir"
 )
 
 // localJob is a job that is run on this machine alone.
@@ -279,11 +280,11 @@ func executorDir() (dir string, cleanup func() error, err error) {
 	if err == nil {
 		return dir, func() error { return nil }, nil
 	}
-	temp, tempErr := os.MkdirTemp("", "gridctl-compiled-")
+	temp, tempErr := tempdir.New("", "compiled")
 	if tempErr != nil {
 		return "", nil, fmt.Errorf("make a folder for compiled programs: %w", errors.Join(err, tempErr))
 	}
-	return temp, func() error { return os.RemoveAll(temp) }, nil
+	return temp.Path, temp.Remove, nil
 }
 
 // platform returns what this machine is, as reports name it.

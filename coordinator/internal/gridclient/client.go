@@ -24,6 +24,7 @@ import (
 	"idlegrid/coordinator/internal/relay"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
+	"idlegrid/jobs/tempdir"
 )
 
 // renewAgain is the minimum time between attempts to renew a certificate.
@@ -48,8 +49,8 @@ type Client struct {
 	Uploads, Downloads Meter
 
 	options   Options
-	config    *os.Root // the login folder
-	temp      string   // folder of Store and Blobs
+	config    *os.Root     // the login folder
+	temp      *tempdir.Dir // folder of Store and Blobs
 	id        atomic.Pointer[identity.Identity]
 	pool      atomic.Pointer[poolView]
 	dialer    *rpc.Dialer
@@ -146,17 +147,17 @@ func (g *Client) loadLogin() (err error) {
 }
 
 func (g *Client) openCopies() (err error) {
-	if g.temp, err = os.MkdirTemp("", "gridctl-"); err != nil {
+	if g.temp, err = tempdir.New("", "client"); err != nil {
 		return err
 	}
 	g.Store, err = records.Open(records.Options{
-		Path: filepath.Join(g.temp, "records.db"), Root: g.Identity().Root, Self: g.ID(), Reader: true,
+		Path: filepath.Join(g.temp.Path, "records.db"), Root: g.Identity().Root, Self: g.ID(), Reader: true,
 		Members: g.Members, Log: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		return err
 	}
-	g.Blobs, err = blobs.OpenDir(filepath.Join(g.temp, "blobs"), 0)
+	g.Blobs, err = blobs.OpenDir(filepath.Join(g.temp.Path, "blobs"), 0)
 	return err
 }
 
@@ -236,8 +237,8 @@ func (g *Client) Close() error {
 	if g.config != nil {
 		err = errors.Join(err, g.config.Close())
 	}
-	if g.temp != "" {
-		err = errors.Join(err, os.RemoveAll(g.temp))
+	if g.temp != nil {
+		err = errors.Join(err, g.temp.Remove())
 	}
 	return err
 }

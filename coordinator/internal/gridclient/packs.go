@@ -70,7 +70,7 @@ func (g *Client) withPack(ctx context.Context, job jobs.JobID, report ledger.Rep
 		content = bytes.NewReader(data)
 	default:
 		var file *os.File
-		if file, err = os.CreateTemp(g.temp, "pack-"); err != nil {
+		if file, err = os.CreateTemp(g.temp.Path, "pack-"); err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, file.Close(), os.Remove(file.Name())) }()

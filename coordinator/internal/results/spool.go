@@ -3,10 +3,8 @@ package results
 import (
 	"bufio"
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path"
 	"slices"
 	"sync"
@@ -17,12 +15,13 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/tempdir"
 )
 
 // Spool collects the standard output of units, which arrive in any order, in one temporary file. Put may be called from
 // several goroutines; the methods that write the output are called after the last Put.
 type Spool struct {
-	file *os.File
+	file *tempdir.File
 	from string // the result file that stands in for standard output; a glob
 
 	mu      sync.Mutex // guards everything below
@@ -39,7 +38,7 @@ type extent struct{ offset, size int64 }
 // NewSpool returns an empty spool for a job of so many units. If from is not empty, the spool takes the result file with that
 // name, or the one that matches that glob, instead of standard output.
 func NewSpool(units uint64, from string) (*Spool, error) {
-	file, err := os.CreateTemp("", "gridctl-output-")
+	file, err := tempdir.NewFile("output")
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +46,7 @@ func NewSpool(units uint64, from string) (*Spool, error) {
 }
 
 // Close deletes the temporary file.
-func (s *Spool) Close() error { return errors.Join(s.file.Close(), os.Remove(s.file.Name())) }
+func (s *Spool) Close() error { return s.file.Close() }
 
 // Put stores a unit's standard output.
 func (s *Spool) Put(unit uint64, r *Result) error {

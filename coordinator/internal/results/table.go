@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"idlegrid/agent/peer/durable"
@@ -45,11 +46,26 @@ func CreateTable(name string) (*Table, error) {
 	if extension != ".csv" && extension != ".jsonl" {
 		return nil, jobs.Errorf(jobs.Invalid, "table %q: expected a file name that ends in .csv or .jsonl", name)
 	}
+	removeAbandonedTables(name)
 	temp, err := os.OpenFile(name+durable.TempName(), os.O_WRONLY|os.O_CREATE|os.O_EXCL, filePerm)
 	if err != nil {
 		return nil, fmt.Errorf("create %s: %w", name, errors.Unwrap(err))
 	}
 	return &Table{name: name, temp: temp, csv: extension == ".csv"}, nil
+}
+
+// removeAbandonedTables deletes the partial tables of this name that killed processes have left. It ignores errors, which do not
+// affect the new table.
+func removeAbandonedTables(name string) {
+	const abandonedAfter = time.Hour // without a write
+	entries, _ := os.ReadDir(filepath.Dir(name))
+	for _, e := range entries {
+		if suffix, ok := strings.CutPrefix(e.Name(), filepath.Base(name)); ok && durable.IsLeftOver(suffix) {
+			if info, err := e.Info(); err == nil && time.Since(info.ModTime()) > abandonedAfter {
+				_ = os.Remove(name + suffix)
+			}
+		}
+	}
 }
 
 // IsOtherFile reports whether a file exists and does not start as a table of this package does.
