@@ -367,3 +367,23 @@ func TestLogsOfRunsThatAreGone(t *testing.T) {
 		t.Errorf("%v, printed %q, said %q", err, &stdout, &stderr)
 	}
 }
+
+func TestEvictedResultsPointToTheEarlierDownload(t *testing.T) {
+	p := newPacks(t)
+	p.addFiles("kept")
+	evicted, lost := jobs.Blob{Digest: jobs.Digest{1}, Size: 9}, jobs.Blob{Digest: jobs.Digest{2}, Size: 9}
+	for _, pack := range []jobs.Blob{evicted, lost} {
+		p.units = append(p.units, ledger.Unit{Status: ledger.Accepted, Outcome: pack.Digest, From: ledger.ReportRef{Pack: pack}})
+	}
+	p.record(record.TypeFetched, (&record.Fetched{Job: p.job.ID, Packs: []jobs.Digest{evicted.Digest}}).Encode(), p.Identity())
+	folder := p.open(t.TempDir())
+	if err := p.fetchInto(folder); err != nil {
+		t.Fatal(err)
+	}
+	var out bytes.Buffer
+	err := (&app{stderr: &out}).missingUnits(folder.Rows(), "dir", resultsOptions{dir: "dir"}, p.job, "")
+	if err == nil || !strings.HasSuffix(err.Error(), "an earlier download has 1 unit, which the agents have deleted; 0 failed, 1 open") ||
+		!strings.Contains(jobs.HintOf(err), "-d FOLDER") || !strings.Contains(out.String(), "unit 1 not written: "+gridclient.Evicted) {
+		t.Errorf("%v\n%s", err, &out)
+	}
+}

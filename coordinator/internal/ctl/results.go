@@ -295,13 +295,16 @@ func (a *app) missingUnits(rows *results.Rows, dir string, o resultsOptions, job
 		place, index = cmp.Or(o.table, "standard output"), cmp.Or(o.table, "gridctl logs "+job.ID.Short()+" --failed")
 	}
 	units := int(rows.Len())
-	var failed, open, unwritten int
+	var failed, open, unwritten, evicted int
 	for row := range rows.All() {
 		switch row.Status {
 		case ledger.Accepted, ledger.Sealed:
 		case ledger.Open:
 			if open++; !row.Unavailable() {
 				continue
+			}
+			if row.Reason == gridclient.Evicted {
+				evicted++
 			}
 			if unwritten++; unwritten <= maxListed {
 				a.say("unit %d not written: %s", row.Unit, brief(row.Reason))
@@ -322,6 +325,10 @@ func (a *app) missingUnits(rows *results.Rows, dir string, o resultsOptions, job
 	a.say("%d of %s accepted, results in %s", units-failed-open, count(units, "unit"), place)
 	err := jobs.Errorf(jobs.Internal, "job %s is not complete: %d of %s failed, %d open", job.ID.Short(), failed, count(units, "unit"), open)
 	switch {
+	case evicted > 0:
+		err = jobs.WithHint(jobs.Errorf(jobs.Internal, "job %s is not complete here: an earlier download has %s, which the agents have deleted; %d failed, %d open",
+			job.ID.Short(), count(evicted, "unit"), failed, open-evicted),
+			"name the folder of that download, by default %s: gridctl results %s -d FOLDER%s", defaultDir(job.Manifest), job.ID.Short(), o.arguments())
 	case ended != "" && unwritten > 0:
 		err = jobs.Errorf(jobs.Internal, "job %s is %s, and agents delete its results an hour later: %s cannot be fetched",
 			job.ID.Short(), ended, count(unwritten, "unit"))

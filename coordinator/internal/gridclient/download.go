@@ -53,6 +53,17 @@ type Download struct {
 	released   map[jobPack]bool
 }
 
+// Evicted is the reason in the row of a unit that agents no longer have because of Download.Release.
+const Evicted = "it is in the folder of an earlier download, which allowed the agents to delete it"
+
+// explainMissingPack returns the error for a pack that could not be fetched.
+func (g *Client) explainMissingPack(job jobs.JobID, pack jobs.Blob, err error) error {
+	if g.Store.Fetched(job, pack.Digest) && !IsLocalError(err) {
+		return jobs.Errorf(jobs.NotFound, "%s", Evicted)
+	}
+	return fmt.Errorf("fetch its pack: %w", err)
+}
+
 // FolderError means that the results folder cannot be used for the job.
 type FolderError struct{ error }
 

@@ -181,13 +181,13 @@ func (g *Client) pull(ctx context.Context, from peer.Member, scope records.Scope
 	return g.Store.Pull(ctx, impatient{conn, g.silence.patience(from.ID), errSilent(from)}, scope)
 }
 
-// pullShard fetches the reports of a shard from two of its stewards.
+// pullShard fetches the reports of a shard from its recordSources.
 func (g *Client) pullShard(ctx context.Context, shard jobs.ShardID) error {
-	stewards := peer.Stewards(shard, g.Members())
+	stewards, enough := recordSources(shard, g.Members())
 	ask := func(ctx context.Context, i int) error {
 		return g.pull(ctx, stewards[i], records.Scope{Shard: shard, Reports: true})
 	}
-	answers, err := question{enough: 2, hedge: hedgeAfter, ask: ask}.of(ctx, len(stewards))
+	answers, err := question{enough: enough, hedge: hedgeAfter, ask: ask}.of(ctx, len(stewards))
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}

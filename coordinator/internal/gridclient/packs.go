@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"slices"
@@ -80,7 +79,7 @@ func (g *Client) withPack(ctx context.Context, job jobs.JobID, report ledger.Rep
 		content = file
 	}
 	if err != nil {
-		return fmt.Errorf("fetch its pack: %w", err)
+		return g.explainMissingPack(job, b, err)
 	}
 	pack, err := record.OpenPack(content, b.Size)
 	if err != nil {
@@ -96,7 +95,7 @@ func (g *Client) sourcesOf(b jobs.Blob, report ledger.ReportRef) []peer.Member {
 // sources returns whom to ask for a blob: first the agents that placement names, then those likely to have it,
 // who reported it or signed for it, and then, for the pool may have changed since, all others within a bound.
 func sources(d jobs.Digest, members []peer.Member, likely []jobs.AgentID) []peer.Member {
-	ranked := peer.Holders(d, members, len(members))
+	ranked := append(peer.Holders(d, members, len(members)), drainedAgents(d[:], members)...)
 	n := min(2*peer.Copies, len(ranked))
 	from := slices.Clone(ranked[:n])
 	for _, m := range members {

@@ -208,14 +208,18 @@ type standing struct {
 
 // standing asks two stewards, and the others if those do not say the same.
 func (g *Client) standing(ctx context.Context, shard jobs.ShardID) standing {
-	stewards := peer.Stewards(shard, g.Members())
+	members := g.Members()
+	stewards, enough := recordSources(shard, members)
 	replies := make([]*gridv1.SummaryReply, len(stewards))
 	ask := func(ctx context.Context, i int) (err error) {
 		replies[i], err = g.Summary(ctx, shard, stewards[i])
 		return err
 	}
 	// Who does not answer is no error here: its reply is missing.
-	_, _ = question{enough: 2, hedge: hedgeAfter, ask: ask}.of(ctx, len(stewards))
+	_, _ = question{enough: enough, hedge: hedgeAfter, ask: ask}.of(ctx, len(stewards))
+	if !HasStewards(members) {
+		return mostComplete(replies)
+	}
 	if differ(replies) {
 		rest := slices.DeleteFunc(indexes(len(replies)), func(i int) bool { return replies[i] != nil })
 		askRest := func(ctx context.Context, i int) error { return ask(ctx, rest[i]) }
@@ -270,6 +274,16 @@ func unite(replies []*gridv1.SummaryReply) standing {
 	reply.Lent, reply.Lessees = lender.GetLent(), lender.GetLessees() // the first one lends
 	reply.Held, reply.FailureLimitReached = lender.GetHeld(), lender.GetFailureLimitReached()
 	return standing{reply: reply, agreed: closed >= min(2, len(replies)), perhaps: closed > 0}
+}
+
+// mostComplete is unite for drained agents, of which most have only some of the records. Settle checks the reply.
+func mostComplete(replies []*gridv1.SummaryReply) (best standing) {
+	for _, r := range replies {
+		if r != nil && (best.reply == nil || r.GetOpen() < best.reply.GetOpen()) {
+			best = standing{reply: r, perhaps: r.GetOpen() == 0}
+		}
+	}
+	return best
 }
 
 // Summary asks one steward for the counts of a shard.

@@ -2,12 +2,17 @@ package gridtest_test
 
 import (
 	"context"
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
+	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/coordinator/internal/gridtest"
+	"idlegrid/coordinator/internal/results"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
 )
 
@@ -22,15 +27,8 @@ func TestDownloadWhileRunning(t *testing.T) {
 			return gridtest.Result{Takes: time.Hour}
 		})
 		j, ctx, dir := g.Submit(2), context.Background(), g.T.TempDir()
-		c, err := g.User.Connect()
-		if err != nil {
-			t.Fatal(err)
-		}
+		c, job := connect(g, j)
 		defer c.Close()
-		job, err := c.FindJob(ctx, j.ID.String())
-		if err != nil {
-			t.Fatal(err)
-		}
 		for _, release := range []bool{false, true} {
 			stop := (&gridclient.Download{Client: c, Job: job, Dir: dir, Release: release, Notify: func(string) {}}).Start(ctx)
 			time.Sleep(5 * time.Minute)
@@ -47,6 +45,86 @@ func TestDownloadWhileRunning(t *testing.T) {
 			if evictable := g.Agents[0].Node().Store.Fetched(j.ID, units[0].From.Pack.Digest); evictable != release {
 				t.Errorf("release %t, evictable %t", release, evictable)
 			}
+		}
+	})
+}
+
+// connect returns the user's client and a job as it sees it.
+func connect(g *gridtest.Grid, j *gridtest.Job) (*gridclient.Client, records.Job) {
+	g.T.Helper()
+	c, err := g.User.Connect()
+	if err != nil {
+		g.T.Fatal(err)
+	}
+	job, err := c.FindJob(context.Background(), j.ID.String())
+	if err != nil {
+		g.T.Fatal(err, c.Close())
+	}
+	return c, job
+}
+
+// The first agents are drained before the last one has run any unit, so only that one has all records.
+func TestResultsOfADrainedPool(t *testing.T) {
+	gridtest.Run(t, 3, func(g *gridtest.Grid) {
+		for _, m := range g.Agents[:2] {
+			setDrained(g, m.Node().ID(), true, true)
+		}
+		time.Sleep(time.Minute)
+		done := g.Submit(4)
+		done.Await(time.Hour)
+		g.Work(func(gridtest.Unit) gridtest.Result { return gridtest.Result{Takes: time.Hour} })
+		waiting := g.Submit(1)
+		time.Sleep(time.Minute)
+		setDrained(g, g.Agents[2].Node().ID(), true, true)
+		time.Sleep(time.Minute)
+
+		if outcomes, err := done.Read(); err != nil || len(outcomes) != 4 {
+			t.Errorf("%d results: %v", len(outcomes), err)
+		}
+		c, job := connect(g, done)
+		defer c.Close()
+		s := c.Status(g.T.Context(), job)
+		if c.Settle(g.T.Context(), job, &s); s.State != gridclient.StateDone || !s.Over() {
+			t.Errorf("status: %+v", s)
+		}
+		if err := c.FetchFile(g.T.Context(), job.ID, job.Manifest.Program); err != nil {
+			t.Error(err)
+		}
+		job, err := c.Store.Job(waiting.ID)
+		if err != nil {
+			t.Fatal(err)
+		}
+		reasons, err := c.Why(g.T.Context(), []records.Job{job})
+		if err != nil || len(reasons[0]) != 1 || reasons[0][0].Code != "no_cores_offered" {
+			t.Errorf("why the other job waits: %+v, %v", reasons, err)
+		}
+	})
+}
+
+func TestDownloadOfSeveralWindows(t *testing.T) {
+	gridtest.Long(t)
+	const units = 16384 + 100
+	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+		g.Work(func(u gridtest.Unit) gridtest.Result {
+			return gridtest.Result{Outcome: record.Outcome{Stdout: fmt.Append(nil, u.Number)}}
+		})
+		j := g.Submit(units, func(m *manifest.Manifest) { m.Bundle = 1000 })
+		j.Await(time.Hour)
+		c, job := connect(g, j)
+		defer c.Close()
+		folder, err := (&gridclient.Download{Client: c, Job: job, Dir: g.T.TempDir()}).Finish(g.T.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer folder.Close()
+		for _, unit := range []uint64{0, 16383, 16384, units - 1} {
+			var stdout strings.Builder
+			if err := folder.CopyOutput(unit, &stdout, &stdout); err != nil || stdout.String() != fmt.Sprint(unit) {
+				t.Errorf("unit %d printed %q: %v", unit, &stdout, err)
+			}
+		}
+		if row, found := folder.Rows().Find(func(r results.Row) bool { return r.Status != ledger.Accepted }); found {
+			t.Errorf("%+v", row)
 		}
 	})
 }

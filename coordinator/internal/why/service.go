@@ -153,6 +153,8 @@ func (s *Service) ask(ctx context.Context, m peer.Member, list []records.Job) []
 func classify(answer gridv1.Obstacle, m peer.Member, job jobs.JobID, leases []jobs.JobID, health gridv1.AgentHealth) gridv1.Obstacle {
 	preparing := answer == gridv1.Obstacle_OBSTACLE_FETCHING || answer == gridv1.Obstacle_OBSTACLE_INSTALLING
 	switch {
+	case answer == gridv1.Obstacle_OBSTACLE_FIREWALL && m.Draining: // It finds no steward if all others are drained too.
+		return gridv1.Obstacle_OBSTACLE_NO_CORES_OFFERED
 	case answer != gridv1.Obstacle_OBSTACLE_NONE && answer != gridv1.Obstacle_OBSTACLE_NO_ANSWER && !preparing:
 		return answer
 	case health == gridv1.AgentHealth_AGENT_HEALTH_FAULTY:
