@@ -21,7 +21,7 @@ func joinedTable(t *testing.T, file string, outputs ...string) (string, error) {
 	if err := errors.Join(err, tableErr); err != nil {
 		t.Fatal(err)
 	}
-	p, rows := &savedParameters{columns: []string{"k"}}, NewRows(uint64(len(outputs)))
+	p, rows := &fixedParameters{columns: []string{"k"}}, NewRows(uint64(len(outputs)))
 	for unit, output := range outputs {
 		p.rows = append(p.rows, []string{strconv.Itoa(10 * unit)})
 		rows.Set(Row{Unit: uint64(unit), Status: ledger.Accepted})

@@ -1,6 +1,7 @@
 package results
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"encoding/json"
@@ -56,33 +57,55 @@ func parametersJSON(p Parameters, unit uint64) json.RawMessage {
 	return append(object, '}')
 }
 
-// savedParameters are parameters read back from units.json.
+// savedParameters are parameters read back from units.json. Each distinct value is stored once.
 type savedParameters struct {
-	columns []string
-	rows    [][]string
+	columns  []string
+	distinct []string
+	cells    []uint32 // indexes into distinct, unit by unit
 }
 
-func (p *savedParameters) Columns() []string           { return p.columns }
-func (p *savedParameters) Values(unit uint64) []string { return p.rows[unit] }
+func (p *savedParameters) Columns() []string { return p.columns }
+
+func (p *savedParameters) Values(unit uint64) []string {
+	values := make([]string, len(p.columns))
+	for i, cell := range p.cells[unit*uint64(len(values)):][:len(values)] {
+		values[i] = p.distinct[cell]
+	}
+	return values
+}
 
 // SavedParameters reads the parameters that an earlier Save wrote, for use when the grid no longer has the job's files.
 func (f *Folder) SavedParameters() (Parameters, error) {
-	text, err := f.root.ReadFile(indexFile)
+	file, err := f.root.Open(indexFile)
 	if err != nil {
 		return nil, err
 	}
-	var rows []struct{ Parameters orderedObject }
-	if err := json.Unmarshal(text, &rows); err != nil {
-		return nil, fmt.Errorf("read %s: %w", indexFile, err)
-	}
-	p := &savedParameters{}
-	for _, row := range rows {
-		if p.columns = rows[0].Parameters.keys; slices.Equal(row.Parameters.keys, p.columns) {
-			p.rows = append(p.rows, row.Parameters.values)
+	defer file.Close() // It is only read.
+	incomplete := jobs.Errorf(jobs.Corrupt, "%s does not list the parameters of every unit", indexFile)
+	p, indexOf, units := &savedParameters{}, map[string]uint32{}, uint64(0)
+	d := json.NewDecoder(bufio.NewReader(file))
+	for _, err = d.Token(); err == nil && d.More(); units++ {
+		var row struct{ Parameters orderedObject }
+		if err = d.Decode(&row); err != nil {
+			break
+		}
+		if units == 0 {
+			p.columns = row.Parameters.keys
+		} else if !slices.Equal(row.Parameters.keys, p.columns) {
+			return nil, incomplete
+		}
+		for _, value := range row.Parameters.values {
+			if _, known := indexOf[value]; !known {
+				indexOf[value], p.distinct = uint32(len(p.distinct)), append(p.distinct, value)
+			}
+			p.cells = append(p.cells, indexOf[value])
 		}
 	}
-	if len(p.rows) != len(rows) || uint64(len(rows)) != f.job.Units {
-		return nil, jobs.Errorf(jobs.Corrupt, "%s does not list the parameters of every unit", indexFile)
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", indexFile, err)
+	}
+	if units != f.job.Units {
+		return nil, incomplete
 	}
 	return p, nil
 }

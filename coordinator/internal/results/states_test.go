@@ -30,3 +30,37 @@ func TestRowsKeepWhatWasSetLast(t *testing.T) {
 		t.Errorf("found %+v", row)
 	}
 }
+
+type fixedParameters struct {
+	columns []string
+	rows    [][]string
+}
+
+func (p *fixedParameters) Columns() []string           { return p.columns }
+func (p *fixedParameters) Values(unit uint64) []string { return p.rows[unit] }
+
+func TestSavedParametersAreThoseThatWereSaved(t *testing.T) {
+	want := &fixedParameters{columns: []string{"z", "a"}, rows: [][]string{{"1", "2"}, {"2", ""}, {"1", "1"}}}
+	f, err := Open(t.TempDir(), Job{ID: jobs.Digest{1}, Units: 3})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	f.SetParameters(want)
+	if err := f.Save(); err != nil {
+		t.Fatal(err)
+	}
+	got, err := f.SavedParameters()
+	if err != nil || !slices.Equal(got.Columns(), want.columns) {
+		t.Fatal(got, err)
+	}
+	for unit, values := range want.rows {
+		if !slices.Equal(got.Values(uint64(unit)), values) {
+			t.Errorf("unit %d has %q", unit, got.Values(uint64(unit)))
+		}
+	}
+	f.job.Units++
+	if _, err := f.SavedParameters(); jobs.KindOf(err) != jobs.Corrupt {
+		t.Errorf("with a unit missing: %v", err)
+	}
+}

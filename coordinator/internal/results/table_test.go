@@ -22,7 +22,7 @@ func tableOf(t *testing.T, file, parameter, stdout string) (string, Changes) {
 		t.Fatal(err, tableErr)
 	}
 	putErr := spool.Put(0, &Result{Outcome: record.Outcome{Stdout: []byte(stdout)}})
-	p := &savedParameters{columns: []string{"z", "status"}, rows: [][]string{{parameter, parameter}}}
+	p := &fixedParameters{columns: []string{"z", "status"}, rows: [][]string{{parameter, parameter}}}
 	rows := NewRows(1)
 	rows.Set(Row{Status: ledger.Accepted})
 	changes, writeErr := table.Write(rows, p, spool)
