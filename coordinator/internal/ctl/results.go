@@ -20,11 +20,11 @@ import (
 	"idlegrid/jobs/manifest"
 )
 
-// With more than manyUnits, the heap may grow only by manyUnitsGCPercent between collections instead of doubling. That costs
-// little, because most of it is the units' rows, which have no pointers.
+// With more than manyUnits, the heap may grow only by manyUnitsGCPercent between collections instead of doubling. Most of it is
+// the units' rows, which have no pointers and so do not slow a collection.
 const (
 	manyUnits          = 250_000
-	manyUnitsGCPercent = 40
+	manyUnitsGCPercent = 20
 )
 
 type resultsOptions struct {
