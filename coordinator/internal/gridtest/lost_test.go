@@ -166,7 +166,7 @@ func TestReaderOfDamagedResultsStartsRecomputation(t *testing.T) {
 				g.T.Fatal(err)
 			}
 			defer folder.Close()
-			for _, row := range folder.Rows() {
+			for row := range folder.Rows().All() {
 				if row.Status != status || !strings.Contains(row.Reason, reason) {
 					g.T.Errorf("waits %t: %+v", waits, row)
 				}
