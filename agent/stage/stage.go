@@ -89,8 +89,13 @@ func LoadFor(ctx context.Context, environments Environments, p *plan.Plan, fetch
 // Combine fetches what a job's combine step needs. The caller adds the units' results to the program's inputs. The units'
 // memory limit does not apply to a step that reads the results of all.
 func Combine(ctx context.Context, p *plan.Plan, fetch Fetch) (*executor.Program, *executor.Unit, error) {
+	return CombineFor(ctx, nil, p, fetch)
+}
+
+// CombineFor is Combine, but leaves out the packages of an installed environment, as LoadFor does.
+func CombineFor(ctx context.Context, environments Environments, p *plan.Plan, fetch Fetch) (*executor.Program, *executor.Unit, error) {
 	c := p.Manifest.Combine
-	j := &Job{Plan: p, fetch: fetch, Program: &executor.Program{Digest: c.Program.Digest, Memory: manifest.MaxMemory}}
+	j := &Job{Plan: p, fetch: fetch, environments: environments, Program: &executor.Program{Digest: c.Program.Digest, Memory: manifest.MaxMemory}}
 	var err error
 	if !c.Native {
 		j.Program.Path, err = fetch.named(ctx, "combine program", c.Program)

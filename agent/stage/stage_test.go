@@ -8,8 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"idlegrid/agent/executor"
 	"idlegrid/agent/stage"
 	"idlegrid/jobs"
+	"idlegrid/jobs/environment"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
 )
@@ -55,6 +57,40 @@ func TestEveryFileHasItsDigest(t *testing.T) {
 		}
 		for _, f := range append(unit.Inputs, job.Program.Inputs...) {
 			check(f.Source, f.Digest)
+		}
+	}
+}
+
+type installed bool
+
+func (i installed) IsInstalled([]executor.Package) bool { return bool(i) }
+
+func TestInstalledPackagesAreFetchedOnDemand(t *testing.T) {
+	spec, err := manifest.Read(strings.NewReader("name: j\ncommand: tool\nunits: 1"), "job.yaml", t.TempDir(), nil)
+	must(t, err)
+	build, err := spec.Build(jobs.KeyID{1}, time.Now())
+	must(t, err)
+	m := build.Manifest
+	m.Platforms = []string{environment.Platform()}
+	p := &plan.Plan{Contents: &plan.Contents{Manifest: m, Inputs: []manifest.Input{{
+		Path: manifest.PackageFolder(environment.Platform()) + "00000/tool.conda", Role: manifest.RolePackage, Blob: jobs.Blob{Digest: jobs.Digest{1}, Size: 1},
+	}}}}
+	for _, isInstalled := range []installed{false, true} {
+		fetched := false
+		job, err := stage.LoadFor(t.Context(), isInstalled, p, func(context.Context, jobs.Blob) (string, error) {
+			fetched = true
+			return "source", nil
+		})
+		must(t, err)
+		if fetched == bool(isInstalled) {
+			t.Fatalf("installed: %v, fetched: %v", isInstalled, fetched)
+		}
+		packages := job.Program.Packages
+		if isInstalled {
+			packages, err = job.Program.FetchPackages(t.Context())
+		}
+		if err != nil || len(packages) != 1 || packages[0].Name != "tool.conda" || packages[0].Source != "source" {
+			t.Errorf("installed: %v: packages %v, error %v", isInstalled, packages, err)
 		}
 	}
 }

@@ -67,17 +67,17 @@ func (a *app) combineFetched(ctx context.Context, g *gridclient.Client, job reco
 
 // combine runs a job's combine step on a results folder and prints its output.
 func (a *app) combine(ctx context.Context, folder *results.Folder, p *plan.Plan, fetch stage.Fetch) (err error) {
-	program, unit, err := stage.Combine(ctx, p, fetch)
-	if jobs.KindOf(err) == jobs.Unsupported {
-		return jobs.WithHint(fmt.Errorf("combine: %w", err), "the units' results are saved: run the combine script yourself in the results folder")
-	} else if err != nil {
-		return err
-	}
 	pool, end, err := newPool(1, nil)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, end()) }()
+	program, unit, err := stage.CombineFor(ctx, pool, p, fetch)
+	if jobs.KindOf(err) == jobs.Unsupported {
+		return jobs.WithHint(fmt.Errorf("combine: %w", err), "the units' results are saved: run the combine script yourself in the results folder")
+	} else if err != nil {
+		return err
+	}
 	r, err := folder.Combine(ctx, pool, results.Combine{Program: *program, Unit: *unit, Platform: platform()})
 	if err != nil {
 		return err
