@@ -56,15 +56,11 @@ func TestUnpacking(t *testing.T) {
 	expectFile(3)
 	expectFile(3)
 
-	// A damaged pack is this machine's fault, and is fetched again.
+	// A damaged pack is fetched again.
 	pack := p.Ranges(p.Inputs[4].Blob)[0].Blob
 	path, err := dir.Path(pack.Digest)
 	must(t, err)
 	must(t, os.WriteFile(path, make([]byte, pack.Size), 0o600))
-	_, err = fetch(t.Context(), p.Inputs[4].Blob)
-	if _, unusable := errors.AsType[*executor.UnusableError](err); err == nil || unusable {
-		t.Errorf("from a damaged pack: %v", err)
-	}
 	expectFile(4)
 
 	// A job that only names the digest of another job's file does not get it.

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -174,7 +175,7 @@ func (p *packer) closePack() (err error) {
 		return nil
 	}
 	pack := File{members: members}
-	if pack.Blob, err = hashFiles(members...); err != nil {
+	if pack.Blob, err = hashFiles(File.Open, members...); err != nil {
 		return err
 	}
 	var offset int64
@@ -191,7 +192,7 @@ func (p *packer) split(f File) (err error) {
 	for offset := int64(0); offset < f.Blob.Size; offset += splitSize {
 		part := f
 		part.offset, part.fileSize, part.Blob.Size = offset, f.Blob.Size, min(splitSize, f.Blob.Size-offset)
-		if part.Blob, err = hashFiles(part); err != nil {
+		if part.Blob, err = hashFiles(File.openUnverified, part); err != nil {
 			return err
 		}
 		p.data = append(p.data, part)
@@ -201,8 +202,8 @@ func (p *packer) split(f File) (err error) {
 }
 
 // hashFiles returns the blob of the files' concatenation. It is an error if one of them has changed since it was first hashed.
-func hashFiles(files ...File) (jobs.Blob, error) {
-	r := &chainReader{files: files, open: File.openUnverified}
+func hashFiles(open func(File) (io.ReadCloser, error), files ...File) (jobs.Blob, error) {
+	r := &chainReader{files: files, open: open}
 	blob, err := blobOf(r)
 	err = errors.Join(err, r.Close())
 	for _, f := range files {

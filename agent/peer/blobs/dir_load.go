@@ -13,7 +13,8 @@ import (
 
 // load reads the folder into the index and removes what a crash left.
 func (s *Dir) load() error {
-	sizes, err := s.loadBlobs()
+	touched := map[jobs.Digest]bool{}
+	sizes, err := s.loadBlobs(touched)
 	if err != nil {
 		return err
 	}
@@ -47,14 +48,16 @@ func (s *Dir) load() error {
 	for d := range sizes {
 		if !s.Has(d) {
 			err = errors.Join(err, s.removeFile(d.String()))
+		} else if touched[d] {
+			s.saw(d, FileTime()) // It may have been overwritten, so no recent verification counts.
 		}
 	}
 	return err
 }
 
 // loadBlobs returns the sizes of the blobs' files and removes temporary ones. Files with other names are not
-// ours and stay.
-func (s *Dir) loadBlobs() (map[jobs.Digest]int64, error) {
+// ours and stay. It adds to touched the blobs whose modification time it had to reset.
+func (s *Dir) loadBlobs(touched map[jobs.Digest]bool) (map[jobs.Digest]int64, error) {
 	entries, err := fs.ReadDir(s.root.FS(), ".")
 	if err != nil {
 		return nil, err
@@ -78,6 +81,7 @@ func (s *Dir) loadBlobs() (map[jobs.Digest]int64, error) {
 		if info.ModTime().Unix() == fileTime {
 			continue
 		}
+		touched[d] = true
 		// An earlier release stored it, or it was restored from a backup. If another user owns it, units get a copy anyway.
 		if timeErr := s.setFileTime(e.Name()); !errors.Is(timeErr, fs.ErrPermission) {
 			err = errors.Join(err, timeErr)

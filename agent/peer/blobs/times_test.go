@@ -28,7 +28,9 @@ func TestFilesHaveOneTime(t *testing.T) {
 	expect("after Put", nil)
 	expect("after Scrub", s.Scrub(t.Context(), b.Digest))
 	err := os.Chtimes(name, time.Time{}, time.Now()) // as an earlier release left it
-	openDir(t, folder, 0)
+	if openDir(t, folder, 0).VerifiedAfter(b.Digest, time.Now().Add(-time.Hour)) {
+		t.Error("a file that was written to counts as verified")
+	}
 	expect("after an upgrade", err)
 }
 

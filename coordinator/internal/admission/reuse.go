@@ -21,7 +21,7 @@ const reverifyAfter = 24 * time.Hour
 
 // reuse keeps for a job those blobs that the same submitter uploaded for another job, admitted or interrupted. Other
 // people's blobs are never reused: knowing a digest must neither give access to them nor reveal that they exist.
-func (s *Service) reuse(ctx context.Context, id jobs.JobID, submitter jobs.KeyID, list []jobs.Blob) {
+func (s *Service) reuse(ctx context.Context, id jobs.JobID, submitter jobs.KeyID, list []jobs.Blob, trustedFor time.Duration) {
 	own := func(job jobs.JobID) bool {
 		m, err := s.manifestOf(job)
 		return err == nil && m.Submitter == submitter
@@ -35,7 +35,7 @@ func (s *Service) reuse(ctx context.Context, id jobs.JobID, submitter jobs.KeyID
 		}
 		group.Go(func() error {
 			// After admission, the submitter can no longer replace a damaged copy.
-			if err := blobs.VerifyUnlessRecent(ctx, s.o.Blobs, b.Digest, reverifyAfter); err != nil {
+			if err := blobs.VerifyUnlessRecent(ctx, s.o.Blobs, b.Digest, trustedFor); err != nil {
 				return err
 			}
 			intact[i] = b

@@ -178,7 +178,7 @@ func (s *Service) drop(ids ...jobs.JobID) error {
 
 // missing lists the blobs that are not here for the job, and lets them be uploaded.
 func (s *Service) missing(ctx context.Context, id jobs.JobID, p *pending) ([]*gridv1.Blob, error) {
-	s.reuse(ctx, id, p.manifest.Submitter, []jobs.Blob{p.manifest.Inputs}) // first, because it names the other blobs
+	s.reuse(ctx, id, p.manifest.Submitter, []jobs.Blob{p.manifest.Inputs}, 0) // first, because it names the other blobs
 	// A list that arrives during this call still counts as missing. Otherwise the job would be admitted without proof
 	// that the submitter has the files in it.
 	listed := s.o.Blobs.Holds(id, p.manifest.Inputs.Digest)
@@ -192,7 +192,7 @@ func (s *Service) missing(ctx context.Context, id jobs.JobID, p *pending) ([]*gr
 	if err != nil {
 		return nil, errors.Join(err, s.drop(id))
 	}
-	s.reuse(ctx, id, p.manifest.Submitter, slices.Collect(maps.Keys(want)))
+	s.reuse(ctx, id, p.manifest.Submitter, slices.Collect(maps.Keys(want)), reverifyAfter)
 	var missing []*gridv1.Blob
 	for b := range want {
 		if !s.o.Blobs.Holds(id, b.Digest) || b == p.manifest.Inputs && !listed {

@@ -133,6 +133,9 @@ func (d *Download) downloadAccepted(ctx context.Context) (n uint64, err error) {
 		})
 	}
 	if err == nil && d.Release {
+		err = d.keepUnwritten(needed)
+	}
+	if err == nil && d.Release {
 		err = d.release(ctx, needed, folder)
 	}
 	if err := errors.Join(err, folder.Close()); err != nil {
@@ -144,6 +147,22 @@ func (d *Download) downloadAccepted(ctx context.Context) (n uint64, err error) {
 		}
 	}
 	return n, nil
+}
+
+// keepUnwritten marks the packs that have a unit which is not in the folder. A report that arrived between two windows of the
+// download may have units in a window that was already passed.
+func (d *Download) keepUnwritten(needed map[jobPack]bool) error {
+	if _, size := releasable(needed); size < releaseBytes {
+		return nil
+	}
+	return d.Client.EachWindow(d.Job, d.Whole, func(s *Snapshot) error {
+		for i := range uint64(len(s.Units)) {
+			if d.rows.At(s.First+i).Status != ledger.Accepted {
+				needed[s.packOf(i)] = true
+			}
+		}
+		return nil
+	})
 }
 
 // Finish downloads everything that the folder lacks, including the output of failed units. The caller closes the folder.

@@ -40,7 +40,7 @@ type Source struct {
 func (g *Client) Submit(ctx context.Context, build *manifest.Build) (*gridv1.SubmitReply, error) {
 	files := make(map[jobs.Blob]Source, len(build.Files))
 	for _, f := range build.Files {
-		files[f.Blob] = Source{Name: cmp.Or(f.Path, "the list of inputs"), Open: f.Open, OpenUnverified: f.OpenUnverified}
+		files[f.Blob] = Source{Name: cmp.Or(f.Path, "the packed files or the list of inputs"), Open: f.Open, OpenUnverified: f.OpenUnverified}
 	}
 	return g.SubmitManifest(ctx, build.Payload, files)
 }

@@ -113,6 +113,8 @@ func inputsText(m *manifest.Manifest, inputs []manifest.Input) string {
 		return "none"
 	case inputs == nil:
 		return "not known now"
+	case slices.ContainsFunc(inputs, func(in manifest.Input) bool { return in.Role == manifest.RoleIndex }):
+		return "too many to list here; gridctl describe lists them"
 	}
 	inputs = slices.DeleteFunc(slices.Clone(inputs), func(in manifest.Input) bool { return !in.IsUserFile() })
 	if len(inputs) == 0 {
