@@ -49,7 +49,7 @@ func (s *Dir) load() error {
 		if !s.Has(d) {
 			err = errors.Join(err, s.removeFile(d.String()))
 		} else if touched[d] {
-			s.saw(d, FileTime()) // It may have been overwritten, so no recent verification counts.
+			s.saw(d, time.Unix(0, 0)) // It may have been overwritten, so no recent verification counts.
 		}
 	}
 	return err

@@ -62,12 +62,14 @@ func unmarshalChunk(encoded mem.BufferSlice, v any) bool {
 	switch m := v.(type) {
 	case *gridv1.GetReply:
 		if data, ok := onlyField(encoded, getReplyData, m.GetData()); ok {
-			*m = gridv1.GetReply{Data: data}
+			m.Reset()
+			m.Data = data
 			return true
 		}
 	case *gridv1.PutRequest:
 		if data, ok := onlyField(encoded, putRequestData, m.GetData()); ok {
-			*m = gridv1.PutRequest{Data: data}
+			m.Reset()
+			m.Data = data
 			return true
 		}
 	}
