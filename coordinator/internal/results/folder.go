@@ -269,19 +269,24 @@ func (f *Folder) clear() error {
 // sweep removes what was left half-made and, if that is wanted, the folders of units that the job does not have any more.
 func (f *Folder) sweep(folder string) error {
 	var unwanted []string
+	var firstStale string
 	err := f.eachEntry(folder, func(e fs.DirEntry) error {
 		stale := folder == unitsFolder && isNumber(e.Name()) && !f.isUnit(e.Name())
 		if stale && !f.job.Replace {
-			return jobs.WithHint(jobs.Errorf(jobs.Exists, "%s has results of unit %s, and the job has only %d units", f.dir, e.Name(), f.job.Units),
-				"choose another folder with -d, or remove the old results with --replace")
-		}
-		if stale || durable.IsLeftOver(e.Name()) {
+			if firstStale == "" || e.Name() < firstStale {
+				firstStale = e.Name()
+			}
+		} else if stale || durable.IsLeftOver(e.Name()) {
 			unwanted = append(unwanted, e.Name())
 		}
 		return nil
 	})
 	if err != nil {
 		return err
+	}
+	if firstStale != "" {
+		return jobs.WithHint(jobs.Errorf(jobs.Exists, "%s has results of unit %s, and the job has only %d units", f.dir, firstStale, f.job.Units),
+			"choose another folder with -d, or remove the old results with --replace")
 	}
 	for _, name := range unwanted {
 		if err := f.root.RemoveAll(path.Join(folder, name)); err != nil {
