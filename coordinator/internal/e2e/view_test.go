@@ -42,6 +42,10 @@ func dialer(id *identity.Identity) *rpc.Dialer {
 
 // call gives f a connection to a peer, as the submitter.
 func (g *grid) call(address string, f func(context.Context, grpc.ClientConnInterface) error) error {
+	return g.callWithin(5*time.Second, address, f)
+}
+
+func (g *grid) callWithin(timeout time.Duration, address string, f func(context.Context, grpc.ClientConnInterface) error) error {
 	id, err := g.login()
 	if err != nil {
 		return err
@@ -52,7 +56,7 @@ func (g *grid) call(address string, f func(context.Context, grpc.ClientConnInter
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(g.ctx, 5*time.Second)
+	ctx, cancel := context.WithTimeout(g.ctx, timeout)
 	defer cancel()
 	return f(ctx, conn)
 }
@@ -139,7 +143,8 @@ func decoded(t testing.TB, offers []records.Offer) map[jobs.Digest]*record.Repor
 // offers returns those of any shard as they came.
 func (g *grid) offers(of *daemon, shard jobs.ShardID) (found []records.Offer) {
 	g.t.Helper()
-	err := g.call(of.addresses().Grid, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+	// A timeout fails the test, and another test may be starting a hundred agents.
+	err := g.callWithin(time.Minute, of.addresses().Grid, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		stream, err := gridv1.NewRecordsClient(conn).Pull(ctx, &gridv1.PullRequest{
 			Scope: records.ShardToProto(shard),
 		})
