@@ -368,3 +368,14 @@ func (d *daemon) log() string {
 	}
 	return string(text)
 }
+
+// put writes a file and its folders.
+func (g *grid) put(path, text string) {
+	g.t.Helper()
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		g.t.Fatal(err)
+	}
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		g.t.Fatal(err)
+	}
+}

@@ -199,16 +199,6 @@ func (g *grid) prometheus(agent string) *prometheus {
 	return p
 }
 
-func (g *grid) put(path, text string) {
-	g.t.Helper()
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		g.t.Fatal(err)
-	}
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		g.t.Fatal(err)
-	}
-}
-
 // get asks Prometheus's interface; false: it has not loaded its data yet.
 func (p *prometheus) get(path string, parameters url.Values, to any) bool {
 	p.t.Helper()
