@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// TestI17RepairKeepsToItsBudget: whatever there is to repair, a peer moves no more than it may.
-func TestI17RepairKeepsToItsBudget(t *testing.T) {
+func TestI17RepairStaysWithinItsBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := Budget{Rate: 1000}
 		begun := time.Now()

@@ -7,10 +7,11 @@
 // Only the Janitor deletes copies of programs, inputs and results, and only the Policy reads a job's state for that purpose.
 //
 // Three callers use the Replicator. The Repairer runs on every agent and replaces lost replicas in the shards that the agent
-// stewards. The Mender replicates the pack of a report that a steward refused for lack of receipts. A Handover replicates
+// stewards. The Rereplicator replicates the pack of a report that a steward refused for lack of receipts. A Handover replicates
 // everything that a leaving agent holds.
 //
-// Eviction and repair do not work against each other. While a blob is needed, eviction leaves two online replicas, and never
-// deletes a replica from an agent that placement has chosen for it. Checkpoints are the exception: a full agent may evict any of
-// them, because a lost checkpoint costs only time.
+// Eviction and repair do not work against each other. While a blob is needed, eviction never deletes a replica from an agent
+// that placement has chosen for it, and from another agent only if three others have one. A cached copy
+// may go if two others have one. Checkpoints are the exception: a full agent may evict any of them, because a lost checkpoint
+// costs only time.
 package replica

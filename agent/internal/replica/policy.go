@@ -40,9 +40,15 @@ func (p Policy) Need(c blobs.Claim, d jobs.Digest) Need {
 		return Need{}
 	case c.Kind == blobs.Checkpoint:
 		return Need{Replicas: peer.CheckpointCopies}
+	case isReplica(c):
+		// It may stand in for a full agent. With fewer other copies, repair would bring it back.
+		return Need{Replicas: peer.Copies, Confirmations: peer.Copies}
 	}
 	return Need{Replicas: peer.Copies, Confirmations: minOnline}
 }
+
+// isReplica reports whether a copy was placed for its durability, rather than made or fetched for this peer's own use.
+func isReplica(c blobs.Claim) bool { return c.Kind == blobs.Input || c.Kind == blobs.Pack }
 
 // Released reports whether the submitter has given up a blob, by ending its job or by downloading it.
 func (p Policy) Released(job jobs.JobID, d jobs.Digest) bool {
@@ -102,8 +108,7 @@ func (p Policy) Surplus(e blobs.Entry, s Situation) (claims []blobs.Claim, holde
 		return nil, nil
 	}
 	for _, h := range e.Claims {
-		isReplica := h.Kind == blobs.Input || h.Kind == blobs.Pack
-		if isReplica && !s.isBusy(h.Job) && p.Need(h.Claim, e.Blob.Digest).Any() {
+		if isReplica(h.Claim) && !s.isBusy(h.Job) && p.Need(h.Claim, e.Blob.Digest).Any() {
 			claims = append(claims, h.Claim)
 		}
 	}

@@ -10,9 +10,9 @@ import (
 )
 
 func TestNeed(t *testing.T) {
-	durable := Need{Replicas: 3, Confirmations: 2}
+	replica, local := Need{Replicas: 3, Confirmations: 3}, Need{Replicas: 3, Confirmations: 2}
 	for kind, whileLive := range map[blobs.Kind]Need{
-		blobs.Input: durable, blobs.Pack: durable, blobs.Own: durable, blobs.Cached: durable, blobs.Checkpoint: {Replicas: 2}, blobs.Unpacked: {},
+		blobs.Input: replica, blobs.Pack: replica, blobs.Own: local, blobs.Cached: local, blobs.Checkpoint: {Replicas: 2}, blobs.Unpacked: {},
 	} {
 		for job, want := range map[jobs.JobID]Need{liveJob: whileLive, cancelledJob: {}, sealedJob: {}, expiredJob: {}, fetchedJob: {}} {
 			if got := policy.Need(blobs.Claim{Job: job, Kind: kind}, jobs.Digest{1}); got != want {

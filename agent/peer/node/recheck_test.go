@@ -11,7 +11,7 @@ import (
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
-// A steward believes the holders of a pack, and not the reader that reports it.
+// A steward trusts the holders of a pack, and not the reader that reports it.
 func TestRecheck(t *testing.T) {
 	inOffice(t, 3, [2]int{11, 0}, func(o *office) {
 		have, pack := o.report(1, []byte("pack")), jobs.DigestOf([]byte("pack"))

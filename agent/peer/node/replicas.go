@@ -15,10 +15,10 @@ const RepairRate = 5 << 18
 
 // replicas holds the parts of package replica that run on a node.
 type replicas struct {
-	replicator replica.Replicator
-	janitor    *replica.Janitor
-	repairer   *replica.Repairer
-	mender     *replica.Mender
+	replicator   replica.Replicator
+	janitor      *replica.Janitor
+	repairer     *replica.Repairer
+	rereplicator *replica.Rereplicator
 }
 
 // openReplicas requires the record store, the blob store and the blob client.
@@ -37,7 +37,7 @@ func (n *Node) openReplicas() {
 		IsDraining: func() bool { return n.Draining() != "" },
 		IsRevoked:  func(id jobs.AgentID) bool { return n.Revocations().Has(id) },
 	})
-	n.mender = replica.NewMender(n.replicator, n.Store)
+	n.rereplicator = replica.NewRereplicator(n.replicator, n.Store)
 	n.Blobs.MakeRoom = func(size int64) { n.janitor.MakeRoom(n.life, size) }
 }
 
@@ -45,7 +45,7 @@ func (n *Node) isAgent() bool { return n.Identity().Caller().Role == peer.Agent 
 
 // Mend replicates the pack of a stored report unless it has enough receipts, and returns all the report's receipts.
 func (n *Node) Mend(ctx context.Context, id jobs.Digest) ([]record.Envelope, error) {
-	return n.mender.Mend(ctx, id)
+	return n.rereplicator.Rereplicate(ctx, id)
 }
 
 // CountedBlobs returns how well a shard's blobs were replicated at the last count. Only the shard's first steward has counts.

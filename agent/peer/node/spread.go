@@ -276,7 +276,7 @@ func (s *spreader) compare(ctx context.Context, with peer.Member, e errand) (don
 	if _, err := s.node.sync(ctx, with, errand{dir: records.Offering}); err != nil { // manifests that it lacks
 		return false, err
 	}
-	s.node.mender.MendAll(ctx, again)
+	s.node.rereplicator.RereplicateAll(ctx, again)
 	again, err = s.node.sync(ctx, with, e)
 	return len(again) == 0, err
 }
