@@ -11,6 +11,9 @@ import (
 	"idlegrid/jobs"
 )
 
+// neverVerified is the verification time of a readable blob that may have changed.
+var neverVerified = time.Unix(0, 0)
+
 // load reads the folder into the index and removes what a crash left.
 func (s *Dir) load() error {
 	touched := map[jobs.Digest]bool{}
@@ -37,6 +40,8 @@ func (s *Dir) load() error {
 		written, since := refTime(e, now), now
 		if c.Kind == Checkpoint { // the age of a claim matters only for these
 			since = written
+		} else if touched[d] { // The blob's own time no longer tells the next start.
+			err = errors.Join(err, ignorePermission(s.root.Chtimes(refName(c, d), neverVerified, neverVerified)))
 		}
 		if s.add(c, jobs.Blob{Digest: d, Size: size}, since) {
 			s.used += size
@@ -49,7 +54,7 @@ func (s *Dir) load() error {
 		if !s.Has(d) {
 			err = errors.Join(err, s.removeFile(d.String()))
 		} else if touched[d] {
-			s.saw(d, time.Unix(0, 0)) // It may have been overwritten, so no recent verification counts.
+			s.saw(d, neverVerified) // It may have been overwritten, so no recent verification counts.
 		}
 	}
 	return err
@@ -83,11 +88,16 @@ func (s *Dir) loadBlobs(touched map[jobs.Digest]bool) (map[jobs.Digest]int64, er
 		}
 		touched[d] = true
 		// An earlier release stored it, or it was restored from a backup. If another user owns it, units get a copy anyway.
-		if timeErr := s.setFileTime(e.Name()); !errors.Is(timeErr, fs.ErrPermission) {
-			err = errors.Join(err, timeErr)
-		}
+		err = errors.Join(err, ignorePermission(s.setFileTime(e.Name())))
 	}
 	return sizes, err
+}
+
+func ignorePermission(err error) error {
+	if errors.Is(err, fs.ErrPermission) {
+		return nil
+	}
+	return err
 }
 
 // refTime returns the modification time of a ref, or now if that is unknown or in the future.

@@ -66,8 +66,8 @@ func (s *Dir) Verify(ctx context.Context, d jobs.Digest) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("verify blob %s: %w", short(d), context.Cause(ctx))
 	}
+	s.saw(d, time.Time{}) // also of a damaged blob, which Windows cannot delete while it is open
 	if jobs.KindOf(err) != jobs.Corrupt {
-		s.saw(d, time.Time{})
 		return err
 	}
 	return errors.Join(err, s.Delete(d))
