@@ -115,7 +115,7 @@ func (r *reader) find(ctx context.Context, job records.Job, failed []uint64) (fi
 	f := finding{at: time.Now(), of: sum, inputs: last.inputs}
 	if f.inputs == nil {
 		read := func(b jobs.Blob) ([]byte, error) { return r.read(ctx, job.ID, b, maxPack) }
-		switch contents, err := listForPage(job.Manifest, read); {
+		switch contents, err := listForWebUI(job.Manifest, read); {
 		case jobs.KindOf(err) == jobs.Invalid:
 			return finding{}, err
 		case err != nil:
@@ -133,8 +133,8 @@ func (r *reader) find(ctx context.Context, job records.Job, failed []uint64) (fi
 	return f, nil
 }
 
-// listForPage returns a job's files or, if they are too many to keep in memory for each job, the blobs that hold them.
-func listForPage(m *manifest.Manifest, read plan.ReadBlob) (*plan.Contents, error) {
+// listForWebUI returns a job's files or, if they are too many to keep in memory for each job, the blobs that hold them.
+func listForWebUI(m *manifest.Manifest, read plan.ReadBlob) (*plan.Contents, error) {
 	isLargeIndex := func(in manifest.Input) bool {
 		return in.Role == manifest.RoleIndex && in.Blob.Size > manifest.MaxInputList/2
 	}

@@ -12,6 +12,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
+	"idlegrid/jobs/record"
 )
 
 // Unpacking extends a Fetch that stores a job's blobs in dir, so that it also supplies packed and split files. It fetches the
@@ -58,55 +59,36 @@ func (u *unpacker) file(ctx context.Context, file jobs.Blob) (string, error) {
 	return u.dir.Path(file.Digest)
 }
 
-// store rebuilds a file. It reports a mismatch if the ranges were read but have another digest.
+// store rebuilds a file. It reports a mismatch if the ranges were fetched but have another digest.
 func (u *unpacker) store(ctx context.Context, file jobs.Blob, ranges []manifest.Range) (mismatch bool, err error) {
-	r := &rangeReader{ranges: ranges, open: func(b jobs.Blob) (*os.File, error) {
-		if !u.plan.IsShared(b) {
-			defer u.dir.Pin(u.job, b.Digest)() // Afterwards the blob may be evicted, so a split file needs little extra space.
-		}
-		path, err := u.fetch(ctx, b)
-		if err != nil {
-			return nil, err
-		}
-		return os.Open(path)
-	}}
+	var openErr error
+	parts := make([]record.Content, len(ranges))
+	for i, r := range ranges {
+		parts[i] = record.Content{Size: r.Size, Open: func() (part io.ReadCloser, _ error) {
+			part, openErr = u.open(ctx, r)
+			return part, openErr
+		}}
+	}
+	r := record.Concatenate(parts).Reader()
 	// If another job has this file, Put still reads the ranges: naming a digest must not give access to it.
 	err = u.dir.Put(blobs.Claim{Job: u.job, Kind: blobs.Unpacked}, file, blobs.Until(ctx, r))
-	return jobs.KindOf(err) == jobs.Corrupt && r.err == nil, errors.Join(err, r.Close())
+	return jobs.KindOf(err) == jobs.Corrupt && openErr == nil, errors.Join(err, r.Close())
 }
 
-// rangeReader reads ranges one after another, and has at most one blob open.
-type rangeReader struct {
-	ranges []manifest.Range
-	open   func(jobs.Blob) (*os.File, error)
-	file   *os.File
-	rest   io.Reader // of the current range
-	err    error     // of open
-}
-
-func (r *rangeReader) Read(p []byte) (n int, err error) {
-	for n == 0 && err == nil && len(p) > 0 {
-		if r.file == nil {
-			if len(r.ranges) == 0 {
-				return 0, io.EOF
-			}
-			next := r.ranges[0]
-			if r.file, r.err = r.open(next.Blob); r.err != nil {
-				return 0, r.err
-			}
-			r.ranges, r.rest = r.ranges[1:], io.NewSectionReader(r.file, next.Offset, next.Size)
-		}
-		if n, err = r.rest.Read(p); errors.Is(err, io.EOF) {
-			err = r.Close()
-		}
+func (u *unpacker) open(ctx context.Context, r manifest.Range) (io.ReadCloser, error) {
+	if !u.plan.IsShared(r.Blob) {
+		defer u.dir.Pin(u.job, r.Blob.Digest)() // Afterwards the blob may be evicted, so a split file needs little extra space.
 	}
-	return n, err
-}
-
-func (r *rangeReader) Close() error {
-	file := r.file
-	if r.file = nil; file == nil {
-		return nil
+	path, err := u.fetch(ctx, r.Blob)
+	if err != nil {
+		return nil, err
 	}
-	return file.Close()
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	return struct {
+		io.Reader
+		io.Closer
+	}{io.NewSectionReader(file, r.Offset, r.Size), file}, nil
 }

@@ -4,26 +4,26 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/sha256"
-	"errors"
 	"hash"
 	"io"
 	"os"
 	"time"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/record"
 )
 
-// File is where the bytes of a blob are: in a file of the submitter or in memory.
+// File is the source of a blob's bytes: a file of the submitter, a part of one, several of them, or memory.
 type File struct {
 	Blob jobs.Blob
-	// Path is the local file, "" for what was made here. To read it, use Open, which notices changes.
+	// Path is the local file. It is empty for packs and generated blobs. To read it, use Open, which notices changes.
 	Path string
 
 	dir              string // the job's folder, and
 	name             string // the file in it
 	allowed          []allowedFolder
 	modified         time.Time
-	data             []byte // of what was made here
+	data             []byte // of a generated blob
 	members          []File // of a pack: its bytes are theirs
 	offset, fileSize int64  // of a part of a split file; otherwise fileSize is 0
 }
@@ -32,14 +32,11 @@ type File struct {
 // of kind jobs.Invalid instead of io.EOF; never trust what was read before io.EOF.
 func (f File) Open() (io.ReadCloser, error) {
 	if f.members != nil {
-		return &chainReader{files: f.members, open: File.Open}, nil
+		return concatenate(f.members, File.Open), nil
 	}
-	if f.name == "" {
-		return io.NopCloser(bytes.NewReader(f.data)), nil
-	}
-	r, err := f.openUnverified()
-	if err != nil {
-		return nil, err
+	r, err := f.OpenUnverified()
+	if err != nil || f.name == "" {
+		return r, err
 	}
 	return &verifier{ReadCloser: r, file: f, hash: sha256.New()}, nil
 }
@@ -48,15 +45,10 @@ func (f File) Open() (io.ReadCloser, error) {
 func (f File) OpenUnverified() (io.ReadCloser, error) {
 	switch {
 	case f.members != nil:
-		return &chainReader{files: f.members, open: File.OpenUnverified}, nil
+		return concatenate(f.members, File.OpenUnverified), nil
 	case f.name == "":
-		return f.Open()
+		return io.NopCloser(bytes.NewReader(f.data)), nil
 	}
-	return f.openUnverified()
-}
-
-// openUnverified opens a file of the submitter, or a part of one.
-func (f File) openUnverified() (io.ReadCloser, error) {
 	dir, err := openFolder(f.dir, f.allowed)
 	if err != nil {
 		return nil, err
@@ -73,6 +65,14 @@ func (f File) openUnverified() (io.ReadCloser, error) {
 		io.Reader
 		io.Closer
 	}{io.NewSectionReader(r, f.offset, f.Blob.Size), r}, nil
+}
+
+func concatenate(files []File, open func(File) (io.ReadCloser, error)) io.ReadCloser {
+	parts := make([]record.Content, len(files))
+	for i := range files {
+		parts[i] = record.Content{Size: files[i].Blob.Size, Open: func() (io.ReadCloser, error) { return open(files[i]) }}
+	}
+	return record.Concatenate(parts).Reader()
 }
 
 // Unchanged returns an error, of kind jobs.Invalid, if the file was written to since it was hashed, as far as its size and time
@@ -113,37 +113,4 @@ func (v *verifier) Read(p []byte) (int, error) {
 
 func changed(path string) error {
 	return jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s changed since it was checked", path), "submit again")
-}
-
-// chainReader reads files one after another, and has at most one of them open.
-type chainReader struct {
-	files   []File
-	open    func(File) (io.ReadCloser, error)
-	current io.ReadCloser
-}
-
-func (c *chainReader) Read(p []byte) (n int, err error) {
-	for n == 0 && err == nil && len(p) > 0 {
-		if c.current == nil {
-			if len(c.files) == 0 {
-				return 0, io.EOF
-			}
-			if c.current, err = c.open(c.files[0]); err != nil {
-				return 0, err
-			}
-			c.files = c.files[1:]
-		}
-		if n, err = c.current.Read(p); errors.Is(err, io.EOF) {
-			err = c.Close()
-		}
-	}
-	return n, err
-}
-
-func (c *chainReader) Close() error {
-	current := c.current
-	if c.current = nil; current == nil {
-		return nil
-	}
-	return current.Close()
 }

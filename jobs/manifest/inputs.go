@@ -53,6 +53,11 @@ type Input struct {
 // IsUserFile reports whether the entry is a file from the job's folder.
 func (in Input) IsUserFile() bool { return in.Role == RoleShared || in.Role == RolePerUnit }
 
+// IsPerUnit reports whether the entry is a file that only some units need, or a blob that holds only such files.
+func (in Input) IsPerUnit() bool {
+	return in.Role == RolePerUnit || in.Role == RoleData && strings.HasPrefix(in.Path, perUnitDataFolder)
+}
+
 // EncodeInputs returns the canonical bytes of a list of inputs, in any order. It refuses what DecodeInputs
 // would refuse.
 func EncodeInputs(inputs []Input) ([]byte, error) {

@@ -1,7 +1,6 @@
 package manifest
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -11,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"idlegrid/jobs"
+	gridv1 "idlegrid/proto/grid/v1"
 )
 
 const (
@@ -25,6 +25,10 @@ const (
 	splitSize = 128 << 20
 	// worthPacking is the number of small files from which packing saves time.
 	worthPacking = 64
+
+	// The paths of the blobs with RoleData start with one of these. They sort in the order of packing.
+	sharedDataFolder  = ".grid/data/shared/"
+	perUnitDataFolder = ".grid/data/units/"
 )
 
 // needsPacking reports whether a plain input list cannot describe the inputs, or older agents would refuse it.
@@ -65,9 +69,11 @@ func (b *Build) Pack() (*Build, error) {
 type packer struct {
 	meanSize int64
 	data     []File                   // the blobs with RoleData
+	shared   int                      // how many of those, from the start, hold shared files
 	places   map[jobs.Digest]location // of files that are not blobs of their own
-	open     []File                   // the pack that is being filled
-	weight   int64                    // of open
+	packed   []File                   // the same files; the members of each pack are a slice of it
+	open     int                      // how many of those, from the end, are in the pack that is being filled
+	weight   int64                    // of that pack
 }
 
 // location is a file's parts, by their positions in packer.data, and its offset in the first.
@@ -85,7 +91,7 @@ func (b *builder) pack() (list []Input, err error) {
 			list, isOwnBlob[in.Blob.Digest] = append(list, in), true
 		}
 	}
-	p := &packer{meanSize: meanPackSize(build.Files), places: map[jobs.Digest]location{}}
+	p := &packer{meanSize: meanPackSize(build.Files), places: map[jobs.Digest]location{}, packed: make([]File, 0, len(build.Files))}
 	if err := p.addAll(build, isOwnBlob); err != nil {
 		return nil, err
 	}
@@ -94,20 +100,44 @@ func (b *builder) pack() (list []Input, err error) {
 		return nil, err
 	}
 	files := build.Files
-	build.Files, b.seen = nil, map[jobs.Digest]bool{}
-	build.Packed = slices.DeleteFunc(files, func(f File) bool {
+	build.Files, build.Packed, b.seen = nil, p.packed, map[jobs.Digest]bool{}
+	for _, f := range files {
 		if isOwnBlob[f.Blob.Digest] {
 			b.add(f)
 		}
-		_, packed := p.places[f.Blob.Digest]
-		return !packed
-	})
+	}
 	for i, f := range p.data {
+		folder := sharedDataFolder
+		if i >= p.shared {
+			folder = perUnitDataFolder
+		}
 		b.add(f)
-		list = append(list, Input{Path: fmt.Sprintf(".grid/data/%05d", i), Blob: f.Blob, Role: RoleData})
+		list = append(list, Input{Path: fmt.Sprintf("%s%05d", folder, i), Blob: f.Blob, Role: RoleData})
+	}
+	if build.Manifest.Combine != nil {
+		if list, err = b.refuseOlderCombine(list); err != nil {
+			return nil, err
+		}
 	}
 	build.Manifest.Features = append(slices.Clone(build.Manifest.Features), featurePacked)
 	return append(list, Input{Path: ".grid/index", Blob: b.generated(index), Role: RoleIndex}), nil
+}
+
+// refuseOlderCombine replaces the unit table in the input list with one that no version accepts. Release cd536ab runs a combine
+// step without looking at the job's features, and would give it neither the packed files nor the right seed. Newer versions take
+// the table from the index. Peers that only store the job do not read it.
+func (b *builder) refuseOlderCombine(list []Input) ([]Input, error) {
+	for i := range list {
+		if list[i].Role == RoleTable {
+			list[i].Role = RoleData // Its path sorts after the others, whose positions therefore stay.
+		}
+	}
+	// The older release prints the name of a column that has no values.
+	invalid, err := marshal(&gridv1.UnitTable{Columns: []*gridv1.UnitColumn{{Name: "(upgrade gridctl to read this job)"}}})
+	if err != nil {
+		return nil, err
+	}
+	return append(list, Input{Path: ".grid/upgrade", Blob: b.generated(invalid), Role: RoleTable}), nil
 }
 
 func meanPackSize(files []File) int64 {
@@ -151,6 +181,9 @@ func (p *packer) addAll(build *Build, isOwnBlob map[jobs.Digest]bool) error {
 		if err := p.closePack(); err != nil {
 			return err
 		}
+		if role == RoleShared {
+			p.shared = len(p.data)
+		}
 	}
 	return nil
 }
@@ -159,7 +192,7 @@ func (p *packer) addAll(build *Build, isOwnBlob map[jobs.Digest]bool) error {
 // editing a file thus changes its own pack, and rarely the next, while the others keep their digests and are not uploaded again.
 func (p *packer) addSmall(f File, path string) error {
 	weight := max(f.Blob.Size, minWeight)
-	p.open, p.weight = append(p.open, f), p.weight+weight
+	p.packed, p.open, p.weight = append(p.packed, f), p.open+1, p.weight+weight
 	hash := jobs.DigestOf([]byte(path))
 	if int64(binary.BigEndian.Uint32(hash[:]))%p.meanSize < weight || p.weight >= packOvershoot*p.meanSize {
 		return p.closePack()
@@ -168,10 +201,11 @@ func (p *packer) addSmall(f File, path string) error {
 }
 
 func (p *packer) closePack() (err error) {
-	members := slices.Clip(p.open)
-	p.open, p.weight = nil, 0
+	first := len(p.packed) - p.open
+	members := slices.Clip(p.packed[first:])
+	p.open, p.weight = 0, 0
 	if len(members) <= 1 {
-		p.data = append(p.data, members...)
+		p.data, p.packed = append(p.data, members...), p.packed[:first]
 		return nil
 	}
 	pack := File{members: members}
@@ -192,22 +226,25 @@ func (p *packer) split(f File) (err error) {
 	for offset := int64(0); offset < f.Blob.Size; offset += splitSize {
 		part := f
 		part.offset, part.fileSize, part.Blob.Size = offset, f.Blob.Size, min(splitSize, f.Blob.Size-offset)
-		if part.Blob, err = hashFiles(File.openUnverified, part); err != nil {
+		if part.Blob, err = hashFiles(File.OpenUnverified, part); err != nil {
 			return err
 		}
 		p.data = append(p.data, part)
 	}
 	p.places[f.Blob.Digest] = location{first: uint32(first), count: uint32(len(p.data) - first)}
+	p.packed = slices.Insert(p.packed, len(p.packed)-p.open, f) // before the open pack
 	return nil
 }
 
 // hashFiles returns the blob of the files' concatenation. It is an error if one of them has changed since it was first hashed.
 func hashFiles(open func(File) (io.ReadCloser, error), files ...File) (jobs.Blob, error) {
-	r := &chainReader{files: files, open: open}
+	r := concatenate(files, open)
 	blob, err := blobOf(r)
 	err = errors.Join(err, r.Close())
 	for _, f := range files {
-		err = cmp.Or(err, f.Unchanged())
+		if changed := f.Unchanged(); changed != nil {
+			return jobs.Blob{}, changed
+		}
 	}
 	return blob, err
 }

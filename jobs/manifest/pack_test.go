@@ -265,3 +265,39 @@ func FuzzDecodeIndex(f *testing.F) {
 		}
 	})
 }
+
+// The coordinator starts a job before the per-unit blobs have their replicas.
+func TestPacksOfPerUnitFilesAreMarked(t *testing.T) {
+	packed, err := buildIn(t, smallProject(t), filesAndShared+"\ncombine: {command: [env]}").Pack()
+	require(t, err)
+	_, list, index := indexOf(t, packed)
+	for _, in := range index.Inputs {
+		holder := in.Blob
+		if ranges := index.Ranges(in.Blob); ranges != nil {
+			holder = ranges[0].Blob
+		}
+		entry := list[slices.IndexFunc(list, func(e Input) bool { return e.Blob == holder })]
+		if entry.IsPerUnit() != (in.Role == RolePerUnit) {
+			t.Errorf("%s is in %s", in.Path, entry.Path)
+		}
+	}
+}
+
+func TestOlderCombineStepsFindNoUnitTable(t *testing.T) {
+	dir := smallProject(t)
+	for keys, readable := range map[string]bool{filesAndShared: true, filesAndShared + "\ncombine: {command: [env]}": false} {
+		packed, err := buildIn(t, dir, keys).Pack()
+		require(t, err)
+		_, list, index := indexOf(t, packed)
+		decodeTable := func(inputs []Input) error {
+			data, err := packed.ReadBlob(inputs[slices.IndexFunc(inputs, func(in Input) bool { return in.Role == RoleTable })].Blob)
+			require(t, err)
+			_, err = DecodeTable(data)
+			return err
+		}
+		require(t, decodeTable(index.Inputs))
+		if err := decodeTable(list); (err == nil) != readable || err != nil && !strings.Contains(err.Error(), "upgrade gridctl") {
+			t.Errorf("%s: %v", keys, err)
+		}
+	}
+}

@@ -63,7 +63,8 @@ func (c Content) Blob() (jobs.Blob, error) {
 	return jobs.Blob{Digest: jobs.Digest(h.Sum(nil)), Size: c.Size}, nil
 }
 
-func concatenate(parts []Content) Content {
+// Concatenate returns the parts as one Content. A reader opens each part when it reaches it, and skips empty ones.
+func Concatenate(parts []Content) Content {
 	c := Content{Open: func() (io.ReadCloser, error) { return &partsReader{parts: parts}, nil }}
 	for _, p := range parts {
 		c.Size += p.Size

@@ -121,7 +121,7 @@ func (s *OutcomeStream) Encoded() Content {
 		framing = append(appendLength(framing, fieldFile, size), name...)
 		addData(fieldData, f.Content)
 	}
-	return concatenate(append(parts, BytesContent(framing)))
+	return Concatenate(append(parts, BytesContent(framing)))
 }
 
 func appendLength(b []byte, field protowire.Number, size int64) []byte {

@@ -58,7 +58,7 @@ func StreamPack(outcomes []UnitContent) Content {
 	for _, o := range outcomes {
 		parts = append(parts, o.Encoded)
 	}
-	return concatenate(parts)
+	return Concatenate(parts)
 }
 
 // packHeader returns the bytes that precede the outcomes in a pack.

@@ -182,7 +182,7 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 	switch why := reply.GetWhy(); {
 	case reply.GetSeeded() > 0:
 	case why != "":
-		a.say("no agent has it yet, the coordinator keeps trying: %s", why)
+		a.say("the job is not fully delivered to the agents yet; the coordinator keeps trying: %s", why)
 	default:
 		a.say("no agent is online yet: the coordinator delivers the job when one joins")
 	}

@@ -130,7 +130,7 @@ func TestRenumberedCoordinator(t *testing.T) {
 func TestReleasedAgentsAcrossRotation(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	g := releasedGrid(t, 3)
+	g := releasedGrid(t, firstRelease, 3)
 	released, upgraded, on, off := g.programs, g.agents[0], g.agents[1], g.agents[2]
 	g.coordinator.flags = []string{"--dns-name", "localhost"}
 	g.upgrade(g.coordinator, upgraded)

@@ -48,7 +48,7 @@ func (g *grid) writeNoopJob(keys string) {
 
 // benchmarkUpload submits 2,000 files of 100 KiB to three agents twice, with the released programs and with this tree's.
 func benchmarkUpload(b *testing.B) {
-	released, err := buildReleased()
+	released, err := buildReleased(firstRelease)
 	if err != nil {
 		b.Skip(err)
 	}

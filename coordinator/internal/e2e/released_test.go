@@ -14,16 +14,24 @@ import (
 	"idlegrid/jobs/testenv"
 )
 
-// releasedCommit is the oldest release whose programs and files must keep working with this tree's.
-const releasedCommit = "e708f600b77732442b37ab70b4b9138df77efa3f"
+// The releases whose programs and files must keep working with this tree's.
+const (
+	firstRelease  = "e708f600b77732442b37ab70b4b9138df77efa3f"
+	secondRelease = "cd536ab336b297fc59e481c82ff5afe95ebc2971"
+)
 
-// buildReleased builds that release from git, once for each user of a machine, and returns the folder of its programs.
-var buildReleased = sync.OnceValues(func() (string, error) {
+// buildingRelease keeps parallel tests from building a release twice.
+var buildingRelease sync.Mutex
+
+// buildReleased builds a release from git, once for each user of a machine, and returns the folder of its programs.
+func buildReleased(commit string) (string, error) {
+	buildingRelease.Lock()
+	defer buildingRelease.Unlock()
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return "", err
 	}
-	programs := filepath.Join(cache, "idlegrid-test", releasedCommit)
+	programs := filepath.Join(cache, "idlegrid-test", commit)
 	if _, err := os.Stat(programs); err == nil {
 		return programs, nil
 	}
@@ -37,7 +45,7 @@ var buildReleased = sync.OnceValues(func() (string, error) {
 	defer os.RemoveAll(source)
 	archive, built := filepath.Join(source, "source.tar"), filepath.Join(source, "bin")
 	for _, args := range [][]string{
-		{"git", "-C", "../../..", "archive", "-o", archive, releasedCommit},
+		{"git", "-C", "../../..", "archive", "-o", archive, commit},
 		{"tar", "-xf", archive, "-C", source},
 		{"go", "-C", source, "build", "-buildvcs=false", "-o", built + string(filepath.Separator), "./agent/cmd/...", "./coordinator/cmd/..."},
 	} {
@@ -51,19 +59,25 @@ var buildReleased = sync.OnceValues(func() (string, error) {
 		return "", err
 	}
 	return programs, nil
-})
+}
 
-// releasedGrid starts a grid of released programs. Set its programs to "" to start this tree's from then on.
-func releasedGrid(t *testing.T, agents int) *grid {
+// releasedPrograms returns the folder of a release's programs.
+func releasedPrograms(t *testing.T, commit string) string {
 	t.Helper()
-	if err := exec.Command("git", "cat-file", "-e", releasedCommit).Run(); err != nil {
+	if err := exec.Command("git", "cat-file", "-e", commit).Run(); err != nil {
 		t.Skipf("this checkout lacks the released commit (a shallow clone needs git fetch --unshallow): %v", err)
 	}
-	programs, err := buildReleased()
+	programs, err := buildReleased(commit)
 	if err != nil {
 		t.Fatalf("build the released programs: %v", err)
 	}
-	g := emptyGridOf(t, patience, programs)
+	return programs
+}
+
+// releasedGrid starts a grid of released programs. Set its programs to "" to start this tree's from then on.
+func releasedGrid(t *testing.T, commit string, agents int) *grid {
+	t.Helper()
+	g := emptyGridOf(t, patience, releasedPrograms(t, commit))
 	g.coordinator.start()
 	g.must("gridctl", "login", g.token("--role", "submitter", "--owner", alice))
 	for range agents {
@@ -102,7 +116,15 @@ func (g *grid) hasRun(a *daemon, id jobs.JobID) bool {
 func TestUpgrade(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	g := releasedGrid(t, 2)
+	for _, commit := range []string{firstRelease, secondRelease} {
+		t.Run(commit[:7], func(t *testing.T) {
+			t.Parallel()
+			testUpgrade(t, releasedGrid(t, commit, 2))
+		})
+	}
+}
+
+func testUpgrade(t *testing.T, g *grid) {
 	released := g.programs
 	used, unused := g.token("--role", "submitter"), g.token("--role", "submitter")
 	g.as("bob", func() { g.must("gridctl", "login", used) })
@@ -151,7 +173,7 @@ func TestUpgrade(t *testing.T) {
 func TestReleasedAgentsSkipNewJobs(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	g := releasedGrid(t, 2)
+	g := releasedGrid(t, firstRelease, 2)
 	old, upgraded := g.agents[0], g.agents[1]
 	const wasm = "program: counter.wasm\n"
 	features := map[string]string{

@@ -19,7 +19,7 @@ import (
 
 const (
 	// minDownloadPause and maxDownloadPause bound the pause between downloads while a job runs, unless listing its units is slow.
-	minDownloadPause = 2 * time.Second
+	minDownloadPause = 500 * time.Millisecond
 	maxDownloadPause = 30 * time.Second
 	// pauseFactor limits the cost of downloading during a run. The pause is at least this multiple of the time that listing the
 	// units took, and grows with this fraction of the time waited.
@@ -31,8 +31,8 @@ const (
 	trustWrittenFor = time.Minute
 )
 
-// Download fetches the results of a job into a folder. The folder is locked only while units are written, so other
-// commands can use it during a long wait.
+// Download fetches the results of a job into a folder. Until Finish, the folder is locked only while units are written,
+// so other commands can use it during a long wait.
 type Download struct {
 	Client *Client
 	Job    records.Job
@@ -58,10 +58,13 @@ const Evicted = "it is in the folder of an earlier download, which allowed the a
 
 // explainMissingPack returns the error for a pack that could not be fetched.
 func (g *Client) explainMissingPack(job jobs.JobID, pack jobs.Blob, err error) error {
-	if g.Store.Fetched(job, pack.Digest) && !IsLocalError(err) {
+	switch {
+	case !g.Store.Fetched(job, pack.Digest) || IsLocalError(err):
+		return fmt.Errorf("fetch its pack: %w", err)
+	case jobs.KindOf(err) == jobs.NotFound:
 		return jobs.Errorf(jobs.NotFound, "%s", Evicted)
 	}
-	return fmt.Errorf("fetch its pack: %w", err)
+	return fmt.Errorf("it is in the folder of an earlier download, and agents that cannot be reached may still have it: %w", err)
 }
 
 // FolderError means that the results folder cannot be used for the job.

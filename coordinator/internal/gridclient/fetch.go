@@ -23,6 +23,8 @@ const (
 	parallelPacks = 4
 	// packSpace bounds the temporary copies of packs, in bytes. A larger pack is fetched alone.
 	packSpace = 256 << 20
+	// parallelUnits is how many units are delivered at the same time. Most of that time goes into creating files.
+	parallelUnits = 4
 )
 
 // Sink receives the outcomes of a job.
@@ -39,14 +41,15 @@ type Sink struct {
 	AwaitRecomputed func(ctx context.Context, units int) error
 }
 
-// fetcher is one call of Fetch. Each of its goroutines touches only the units of its own pack.
+// fetcher is one call of Fetch. No two of its goroutines touch the same unit.
 type fetcher struct {
 	*Snapshot
 	g     *Client
 	sink  Sink
 	rows  []results.Row
-	space *semaphore.Weighted
 	tried map[uint64][]jobs.Digest // by unit, the reports whose pack did not supply it
+
+	space, deliveries *semaphore.Weighted
 }
 
 // jobPack names a pack. A job and its retry may have packs with equal bytes but different holders.
@@ -60,8 +63,8 @@ type jobPack struct {
 // this machine failed; the rows are valid even then. Fetch updates the snapshot where it used another run of a unit.
 func (g *Client) Fetch(ctx context.Context, s *Snapshot, sink Sink) ([]results.Row, error) {
 	f := &fetcher{
-		Snapshot: s, g: g, sink: sink, rows: make([]results.Row, len(s.Units)),
-		space: semaphore.NewWeighted(packSpace), tried: map[uint64][]jobs.Digest{},
+		Snapshot: s, g: g, sink: sink, rows: make([]results.Row, len(s.Units)), tried: map[uint64][]jobs.Digest{},
+		space: semaphore.NewWeighted(packSpace), deliveries: semaphore.NewWeighted(parallelUnits),
 	}
 	var wanted []uint64
 	var err error
@@ -166,15 +169,28 @@ func (f *fetcher) fetchPack(ctx context.Context, p jobPack, wanted []uint64, cou
 		return err
 	}
 	defer f.space.Release(weight)
-	err := f.g.withPack(ctx, p.job, f.Units[wanted[0]].From, counted, func(pack *record.Pack) error {
-		for _, n := range wanted {
-			if err := f.skip(ctx, f.put(pack, n), n); err != nil {
+	err := f.g.withPack(ctx, p.job, f.Units[wanted[0]].From, counted, func(pack *record.Pack) error { return f.putAll(ctx, pack, wanted) })
+	return f.skip(ctx, err, wanted...)
+}
+
+// putAll delivers the units of a pack. One pack may hold thousands, so several goroutines share them.
+func (f *fetcher) putAll(ctx context.Context, pack *record.Pack, wanted []uint64) error {
+	var group errgroup.Group
+	for units := range slices.Chunk(wanted, (len(wanted)+parallelUnits-1)/parallelUnits) {
+		group.Go(func() error {
+			if err := f.deliveries.Acquire(ctx, 1); err != nil {
 				return err
 			}
-		}
-		return nil
-	})
-	return f.skip(ctx, err, wanted...)
+			defer f.deliveries.Release(1)
+			for _, n := range units {
+				if err := f.skip(ctx, f.put(pack, n), n); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	return group.Wait()
 }
 
 func (f *fetcher) put(pack *record.Pack, n uint64) error {

@@ -10,6 +10,7 @@ package seeding
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -65,14 +66,14 @@ type Seeder struct {
 
 // handOver is how far a job is.
 type handOver struct {
-	fresh   bool // admitted by this run of the coordinator: nobody else can have lent its units
+	fresh   bool // admitted by this run of the coordinator: no steward has leased its units
 	busy    bool
 	started bool                    // the stewards were told to lease units before all blobs were placed
 	began   time.Time               // when it was first to be handed over
 	stop    context.CancelCauseFunc // while it is busy
 	agents  int                     // that it was handed to; 0: not yet
 	waits   int                     // blobs that had no holders yet in the last attempt
-	why     error                   // what kept the last attempt from its end
+	why     error                   // the error of the last attempt
 }
 
 // errNobody is why a job waits that nobody can take, and errUnderWay why nothing is known yet.
@@ -85,7 +86,7 @@ var (
 type Progress struct {
 	Agents int   // that it was handed to; 0: not yet
 	Waits  int   // blobs that have too few holders still
-	Why    error // what kept the last attempt from its end; nil: it is under way, or done
+	Why    error // the error of the last attempt; nil: it is under way, or done
 }
 
 // Progress returns how far the hand-over of a job is.
@@ -290,7 +291,7 @@ func (s *Seeder) handOver(ctx context.Context, job records.Job, h *handOver, fre
 	h.started = true
 	s.mu.Unlock()
 	if placed, err := batch.Transfer(ctx, after, place); err != nil {
-		return 0, len(after) - placed, err
+		return 0, len(after) - placed, fmt.Errorf("its units have started, but some of their files lack replicas: %w", err)
 	}
 	return agents, 0, nil
 }

@@ -369,8 +369,8 @@ func TestUnitsStartWhileLargeFilesArePlaced(t *testing.T) {
 	if last := len(s.steps) - 1; s.steps[last] != "fresh" || !slices.Contains(s.steps, "blob 1 to 1, 1 needed") {
 		t.Errorf("the job did not start after its shared file: %q", s.steps)
 	}
-	if waits, want := s.seeder.Progress(job.ID).Waits, files-2*len(s.Members()); waits != want {
-		t.Errorf("%d files are left, want %d", waits, want)
+	if p, want := s.seeder.Progress(job.ID), files-2*len(s.Members()); p.Waits != want || !strings.Contains(fmt.Sprint(p.Why), "units have started") {
+		t.Errorf("%d files are left, want %d: %v", p.Waits, want, p.Why)
 	}
 	s.placing, s.noHolder, s.steps = nil, false, nil
 	if s.seed(t, job, 1); slices.Contains(s.steps, "fresh") {
