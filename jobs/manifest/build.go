@@ -1,24 +1,17 @@
 package manifest
 
 import (
-	"cmp"
-	"crypto/sha256"
 	"fmt"
 	"io"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"idlegrid/jobs"
 )
 
-const (
-	hashWorkers = 4
-	hashBatch   = 4096
-)
+const hashBatch = 4096
 
 // Build is a job that is ready to be signed and uploaded.
 type Build struct {
@@ -31,6 +24,8 @@ type Build struct {
 	Files []File
 	// Packed are the inputs that travel as ranges of other blobs, and are therefore not in Files.
 	Packed []File
+
+	progress Progress
 }
 
 // ID returns the job's ID.
@@ -62,7 +57,7 @@ func (s *Spec) Build(submitter jobs.KeyID, now time.Time) (*Build, error) {
 	m.Submitter = submitter
 	m.Created = time.Unix(now.Unix(), 0).UTC()
 	m.Expires = m.Created.Add(s.Keep)
-	b := builder{spec: s, dir: dir, build: &Build{Manifest: &m}, seen: make(map[jobs.Digest]bool)}
+	b := builder{spec: s, dir: dir, build: &Build{Manifest: &m, progress: s.Progress}, seen: make(map[jobs.Digest]bool)}
 	if err := b.files(); err != nil {
 		return nil, err
 	}
@@ -96,7 +91,7 @@ func (b *builder) finish(pack bool) (_ *Build, err error) {
 func (b *Build) derive(inputs []Input) *builder {
 	m := *b.Manifest
 	m.Inputs, m.Features = jobs.Blob{}, slices.DeleteFunc(slices.Clone(m.Features), func(name string) bool { return name == featurePacked })
-	derived := &builder{build: &Build{Manifest: &m, Inputs: inputs}, seen: map[jobs.Digest]bool{}}
+	derived := &builder{build: &Build{Manifest: &m, Inputs: inputs, progress: b.progress}, seen: map[jobs.Digest]bool{}}
 	named := make(map[jobs.Blob]bool, len(inputs))
 	for _, blob := range m.Blobs() {
 		named[blob] = true
@@ -122,6 +117,7 @@ type builder struct {
 }
 
 func (b *builder) files() (err error) {
+	b.build.progress.expect(b.spec.Size())
 	m := b.build.Manifest
 	if m.Program, err = b.program(b.spec.Program, m.Args); err != nil {
 		return err
@@ -217,22 +213,12 @@ func (b *builder) file(name string) (jobs.Blob, error) {
 	return f.Blob, err
 }
 
-// hashAll hashes several files at a time, which uses more cores and hides the delays of a network drive.
 func (b *builder) hashAll(names []string) ([]File, error) {
-	files, errs := make([]File, len(names)), make([]error, len(names))
-	var next atomic.Int64
-	var workers sync.WaitGroup
-	for range hashWorkers {
-		workers.Go(func() {
-			for i := next.Add(1) - 1; i < int64(len(names)); i = next.Add(1) - 1 {
-				if files[i], errs[i] = b.hash(names[i]); errs[i] != nil {
-					next.Store(int64(len(names)))
-				}
-			}
-		})
-	}
-	workers.Wait()
-	return files, cmp.Or(errs...)
+	files := make([]File, len(names))
+	return files, hashConcurrently(len(names), func(i int) (err error) {
+		files[i], err = b.hash(names[i])
+		return err
+	})
 }
 
 func (b *builder) hash(name string) (File, error) {
@@ -245,36 +231,11 @@ func (b *builder) hash(name string) (File, error) {
 	if err != nil {
 		return File{}, jobs.Errorf(jobs.Invalid, "%s: %w", b.path(name), err)
 	}
-	blob, err := blobOf(observedReader{r, b.spec.OnRead})
+	blob, err := blobOf(r, b.build.progress)
 	if err != nil {
 		return File{}, jobs.Errorf(jobs.Invalid, "read %s: %w", b.path(name), err)
 	}
 	return File{Blob: blob, Path: b.path(name), dir: b.dir.dir, name: name, allowed: b.spec.allowed, modified: info.ModTime()}, nil
-}
-
-// observedReader reports how many bytes each read returns.
-type observedReader struct {
-	io.Reader
-	onRead func(bytes int64) // optional
-}
-
-func (o observedReader) Read(p []byte) (int, error) {
-	n, err := o.Reader.Read(p)
-	if o.onRead != nil {
-		o.onRead(int64(n))
-	}
-	return n, err
-}
-
-// hashBuffers saves an allocation for each of many small files.
-var hashBuffers = sync.Pool{New: func() any { return new([256 << 10]byte) }}
-
-func blobOf(r io.Reader) (jobs.Blob, error) {
-	buffer := hashBuffers.Get().(*[256 << 10]byte)
-	defer hashBuffers.Put(buffer)
-	h := sha256.New()
-	size, err := io.CopyBuffer(h, struct{ io.Reader }{r}, buffer[:]) // The wrapper hides os.File's WriteTo, which has its own buffer.
-	return jobs.Blob{Digest: jobs.Digest(h.Sum(nil)), Size: size}, err
 }
 
 func (b *builder) path(name string) string {

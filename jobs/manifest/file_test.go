@@ -22,7 +22,7 @@ func TestOnlyOpenNoticesAChange(t *testing.T) {
 		t.Fatal(err)
 	}
 	var hashed atomic.Int64
-	spec.OnRead = func(bytes int64) { hashed.Add(bytes) }
+	spec.Progress.OnRead = func(bytes int64) { hashed.Add(bytes) }
 	build, err := spec.Build(jobs.KeyID{1}, time.Now())
 	if err := errors.Join(err, os.WriteFile(path, []byte("after!"), 0o600)); err != nil || hashed.Load() != spec.Size() {
 		t.Fatalf("%d of %d bytes were reported: %v", hashed.Load(), spec.Size(), err)

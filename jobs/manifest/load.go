@@ -49,8 +49,8 @@ type Spec struct {
 	// checked has the digest of each program that passed the check.
 	checked map[string]jobs.Digest
 
-	// OnRead, if set, receives the progress of Build as it hashes the files. It is called concurrently.
-	OnRead func(bytes int64)
+	// Progress observes how Build, and a later Build.Pack, read the files.
+	Progress Progress
 }
 
 // Load reads and checks a job.yaml and everything that it names. Its error is of type Problems and tells

@@ -1,10 +1,10 @@
 package manifest
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -92,7 +92,8 @@ func (b *builder) pack() (list []Input, err error) {
 		}
 	}
 	p := &packer{meanSize: meanPackSize(build.Files), places: map[jobs.Digest]location{}, packed: make([]File, 0, len(build.Files))}
-	if err := p.addAll(build, isOwnBlob); err != nil {
+	p.addAll(build, isOwnBlob)
+	if err := p.hashData(build.progress); err != nil {
 		return nil, err
 	}
 	index, err := p.encodeIndex(build.Inputs)
@@ -153,7 +154,7 @@ func meanPackSize(files []File) int64 {
 }
 
 // addAll places each distinct file. Shared files get packs of their own, because every agent needs all of those.
-func (p *packer) addAll(build *Build, isOwnBlob map[jobs.Digest]bool) error {
+func (p *packer) addAll(build *Build, isOwnBlob map[jobs.Digest]bool) {
 	unplaced := make(map[jobs.Digest]*File, len(build.Files))
 	for i, f := range build.Files {
 		unplaced[f.Blob.Digest] = &build.Files[i]
@@ -165,88 +166,84 @@ func (p *packer) addAll(build *Build, isOwnBlob map[jobs.Digest]bool) error {
 				continue
 			}
 			delete(unplaced, in.Blob.Digest)
-			var err error
 			switch {
 			case f.Blob.Size > MaxFile:
-				err = p.split(*f)
+				p.split(*f)
 			case f.Blob.Size >= p.meanSize/2 || isOwnBlob[f.Blob.Digest]:
 				p.data = append(p.data, *f)
 			default:
-				err = p.addSmall(*f, in.Path)
-			}
-			if err != nil {
-				return err
+				p.addSmall(*f, in.Path)
 			}
 		}
-		if err := p.closePack(); err != nil {
-			return err
-		}
-		if role == RoleShared {
+		if p.closePack(); role == RoleShared {
 			p.shared = len(p.data)
 		}
 	}
-	return nil
 }
 
 // addSmall ends a pack after a file with a probability that depends only on that file's path and size. Adding, removing or
 // editing a file thus changes its own pack, and rarely the next, while the others keep their digests and are not uploaded again.
-func (p *packer) addSmall(f File, path string) error {
+func (p *packer) addSmall(f File, path string) {
 	weight := max(f.Blob.Size, minWeight)
 	p.packed, p.open, p.weight = append(p.packed, f), p.open+1, p.weight+weight
 	hash := jobs.DigestOf([]byte(path))
 	if int64(binary.BigEndian.Uint32(hash[:]))%p.meanSize < weight || p.weight >= packOvershoot*p.meanSize {
-		return p.closePack()
+		p.closePack()
 	}
-	return nil
 }
 
-func (p *packer) closePack() (err error) {
+func (p *packer) closePack() {
 	first := len(p.packed) - p.open
 	members := slices.Clip(p.packed[first:])
 	p.open, p.weight = 0, 0
 	if len(members) <= 1 {
 		p.data, p.packed = append(p.data, members...), p.packed[:first]
-		return nil
+		return
 	}
 	pack := File{members: members}
-	if pack.Blob, err = hashFiles(File.Open, members...); err != nil {
-		return err
-	}
-	var offset int64
 	for _, f := range members {
-		p.places[f.Blob.Digest] = location{first: uint32(len(p.data)), count: 1, offset: uint32(offset)}
-		offset += f.Blob.Size
+		p.places[f.Blob.Digest] = location{first: uint32(len(p.data)), count: 1, offset: uint32(pack.Blob.Size)}
+		pack.Blob.Size += f.Blob.Size
 	}
 	p.data = append(p.data, pack)
-	return nil
 }
 
-func (p *packer) split(f File) (err error) {
+func (p *packer) split(f File) {
 	first := len(p.data)
 	for offset := int64(0); offset < f.Blob.Size; offset += splitSize {
 		part := f
-		part.offset, part.fileSize, part.Blob.Size = offset, f.Blob.Size, min(splitSize, f.Blob.Size-offset)
-		if part.Blob, err = hashFiles(File.OpenUnverified, part); err != nil {
-			return err
-		}
+		part.offset, part.fileSize, part.Blob = offset, f.Blob.Size, jobs.Blob{Size: min(splitSize, f.Blob.Size-offset)}
 		p.data = append(p.data, part)
 	}
 	p.places[f.Blob.Digest] = location{first: uint32(first), count: uint32(len(p.data) - first)}
 	p.packed = slices.Insert(p.packed, len(p.packed)-p.open, f) // before the open pack
-	return nil
 }
 
-// hashFiles returns the blob of the files' concatenation. It is an error if one of them has changed since it was first hashed.
-func hashFiles(open func(File) (io.ReadCloser, error), files ...File) (jobs.Blob, error) {
-	r := concatenate(files, open)
-	blob, err := blobOf(r)
-	err = errors.Join(err, r.Close())
-	for _, f := range files {
-		if changed := f.Unchanged(); changed != nil {
-			return jobs.Blob{}, changed
+// hashData gives the packs and parts their digests. It is an error if a file has changed since it was first hashed.
+func (p *packer) hashData(progress Progress) error {
+	var pending []*File
+	for i := range p.data {
+		if f := &p.data[i]; f.Blob.Digest.IsZero() {
+			pending = append(pending, f)
+			progress.expect(f.Blob.Size)
 		}
 	}
-	return blob, err
+	return hashConcurrently(len(pending), func(i int) error {
+		f := pending[i]
+		open := f.Open // It verifies the members of a pack.
+		if f.members == nil {
+			open = f.OpenUnverified
+		}
+		r, err := open()
+		if err != nil {
+			return err
+		}
+		blob, err := blobOf(r, progress)
+		if err = errors.Join(cmp.Or(f.Unchanged(), err), r.Close()); err == nil {
+			f.Blob = blob
+		}
+		return err
+	})
 }
 
 func (p *packer) encodeIndex(inputs []Input) (encoded []byte, err error) {

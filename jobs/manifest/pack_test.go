@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -298,6 +299,22 @@ func TestOlderCombineStepsFindNoUnitTable(t *testing.T) {
 		require(t, decodeTable(index.Inputs))
 		if err := decodeTable(list); (err == nil) != readable || err != nil && !strings.Contains(err.Error(), "upgrade gridctl") {
 			t.Errorf("%s: %v", keys, err)
+		}
+	}
+}
+
+func TestPackingReportsProgressAndChangedFiles(t *testing.T) {
+	dir := smallProject(t)
+	build := buildIn(t, dir, filesAndShared)
+	var expected, read atomic.Int64
+	build.progress = Progress{OnExpect: func(n int64) { expected.Add(n) }, OnRead: func(n int64) { read.Add(n) }}
+	if _, err := build.Pack(); err != nil || read.Load() == 0 || read.Load() != expected.Load() {
+		t.Errorf("%d of %d bytes: %v", read.Load(), expected.Load(), err)
+	}
+	for _, size := range []int{150_000, 1, 200_000} {
+		writeRandom(t, dir, "002.csv", 3000, size)
+		if _, err := build.Pack(); err == nil || !strings.Contains(err.Error(), "002.csv changed") {
+			t.Errorf("a file was edited to %d bytes: %v", size, err)
 		}
 	}
 }

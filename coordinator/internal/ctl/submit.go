@@ -150,8 +150,12 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 	if err != nil {
 		return err
 	}
-	build, err := a.buildWithProgress(ctx, spec, g.ID(), created)
-	if err != nil {
+	var build *manifest.Build
+	whileReading := a.readingProgress(ctx, spec)
+	if err := whileReading("reading the job's files", func() (err error) {
+		build, err = spec.Build(g.ID(), created)
+		return err
+	}); err != nil {
 		return err
 	}
 	whole, err := a.selectUnits(ctx, build, reuse.Options{Fresh: o.fresh})
@@ -161,7 +165,7 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 	if whole != nil && len(whole.Missing) == 0 {
 		return a.deliverReused(ctx, g, whole, build, o)
 	}
-	if err := until(ctx, func() (err error) {
+	if err := whileReading("packing small files", func() (err error) {
 		build, err = finalBuild(g, whole, build)
 		return err
 	}); err != nil {
@@ -198,20 +202,16 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 	return a.fetch(ctx, g, admitted, o.results)
 }
 
-// buildWithProgress hashes a job's files.
-func (a *app) buildWithProgress(ctx context.Context, spec *manifest.Spec, submitter jobs.KeyID, created time.Time) (*manifest.Build, error) {
-	var read atomic.Int64
-	spec.OnRead = func(bytes int64) { read.Add(bytes) }
-	size := spec.Size()
-	defer a.showBytes("reading the job's files", func() (done, total int64) { return read.Load(), size })()
-	var build *manifest.Build
-	if err := until(ctx, func() (err error) {
-		build, err = spec.Build(submitter, created)
-		return err
-	}); err != nil {
-		return nil, err
+// readingProgress returns a function that runs a step which reads the job's files, and shows its progress.
+func (a *app) readingProgress(ctx context.Context, spec *manifest.Spec) func(action string, step func() error) error {
+	var read, expected atomic.Int64
+	spec.Progress = manifest.Progress{OnExpect: func(bytes int64) { expected.Add(bytes) }, OnRead: func(bytes int64) { read.Add(bytes) }}
+	return func(action string, step func() error) error {
+		read.Store(0)
+		expected.Store(0)
+		defer a.showBytes(action, func() (done, total int64) { return read.Load(), expected.Load() })()
+		return until(ctx, step)
 	}
-	return build, nil
 }
 
 // finalBuild returns the job to submit. If it reuses results, finalBuild records how the new ones complete them.
