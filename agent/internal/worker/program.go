@@ -159,8 +159,20 @@ func (w *Worker) fetchProgram(ctx context.Context, job records.Job, distrustBefo
 	return stage.LoadFor(ctx, environments, plan, stage.Unpacking(plan, dir, job.ID, fetch))
 }
 
-// fetchBlob downloads a blob unless it is here, verifies it, and returns its path. sources may have it, besides its holders.
+// fetchBlob downloads a blob unless an intact copy is here, and returns its path. sources may have it, besides its holders.
 func (w *Worker) fetchBlob(ctx context.Context, job records.Job, claim blobs.Claim, b jobs.Blob, sources ...jobs.AgentID) (string, error) {
+	err := w.storeBlob(ctx, job, claim, b, sources)
+	if jobs.KindOf(err) == jobs.Corrupt { // Verifying has deleted the damaged copy.
+		w.log.Warn("downloading a damaged file again", "job", job.ID, "err", err)
+		err = w.storeBlob(ctx, job, claim, b, sources)
+	}
+	if err != nil {
+		return "", err
+	}
+	return w.o.Storage.Dir.Path(b.Digest)
+}
+
+func (w *Worker) storeBlob(ctx context.Context, job records.Job, claim blobs.Claim, b jobs.Blob, sources []jobs.AgentID) error {
 	dir, began := w.o.Storage.Dir, time.Now()
 	err := dir.Keep(claim, b)
 	if jobs.KindOf(err) == jobs.NotFound && dir.Verify(ctx, b.Digest) == nil {
@@ -174,10 +186,7 @@ func (w *Worker) fetchBlob(ctx context.Context, job records.Job, claim blobs.Cla
 	if err == nil && !dir.IntactSince(b.Digest, began) { // A download is verified as it arrives.
 		err = dir.Verify(ctx, b.Digest)
 	}
-	if err != nil {
-		return "", err
-	}
-	return dir.Path(b.Digest)
+	return err
 }
 
 // prepare compiles a program or installs its packages. Environments share the disk quota with blobs, so if one does not fit,

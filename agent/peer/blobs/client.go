@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -162,7 +163,7 @@ func (c *Client) read(ctx context.Context, w wanted, from []peer.Member) error {
 // coordinator, which is light, is not asked then unless that has lasted for long.
 func (c *Client) fetchAny(ctx context.Context, w wanted, from []peer.Member) (busy bool, err error) {
 	kind, reasons, long := jobs.NotFound, []error(nil), time.Since(w.begun) > busyLong
-	for _, m := range from {
+	for _, m := range c.late.last(slices.Clone(from)) {
 		if m.ID == c.self || busy && !long && m.Role == peer.Coordinator {
 			continue
 		}
@@ -172,6 +173,9 @@ func (c *Client) fetchAny(ctx context.Context, w wanted, from []peer.Member) (bu
 		}
 		if ctx.Err() != nil {
 			return false, context.Cause(ctx)
+		}
+		if errors.Is(peerErr, errStalled) {
+			c.late.add(m.ID)
 		}
 		busy = busy || jobs.KindOf(peerErr) == jobs.Exhausted
 		if jobs.KindOf(peerErr) != jobs.NotFound {

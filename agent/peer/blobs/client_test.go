@@ -100,6 +100,22 @@ func TestFetchLeavesABadPeerAlone(t *testing.T) {
 	})
 }
 
+func TestHungPeerDelaysOnlyOneOfManyFetches(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		f := &fake{get: sends(true)}
+		hung, good := n.fake("hung", f), n.honest("good")
+		_, c := n.client(0)
+		for i := range 5 {
+			if err := c.Fetch(t.Context(), blobs.For(job), blobstest.Put(t, good.store, job, []byte{byte(i)}), members(hung, good)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if f.gets != 1 {
+			t.Errorf("the hung peer was asked %d times", f.gets)
+		}
+	})
+}
+
 func TestFetchAsksOnce(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *network) {
 		f := &fake{get: func(s gridv1.Blobs_GetServer) error {

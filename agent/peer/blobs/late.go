@@ -10,10 +10,11 @@ import (
 	"idlegrid/jobs"
 )
 
-// lateTerm is for how long others are preferred to a peer that was given up.
+// lateTerm is how long other peers are preferred to a late one.
 const lateTerm = time.Minute
 
-// late is who was given up, since others had a blob long before it, and when: else it would hold up each of many blobs.
+// late records the peers whose transfers timed out or took far longer than the others'. Each would otherwise delay every one of
+// many blobs.
 type late struct {
 	mu sync.Mutex // guards at
 	at map[jobs.AgentID]time.Time
@@ -28,7 +29,7 @@ func (l *late) add(id jobs.AgentID) {
 	l.at[id] = time.Now()
 }
 
-// last puts those at the end who are late, and returns the list.
+// last moves the late peers to the end of a list, and returns it.
 func (l *late) last(list []peer.Member) []peer.Member {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -3,6 +3,7 @@ package blobs
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"time"
 
@@ -33,6 +34,9 @@ const (
 	// is lost with those who are slow is then about a tenth of it at most, also where nobody is faster.
 	worthLeaving = 10
 )
+
+// errStalled ends a transfer that stands still or trickles.
+var errStalled = jobs.Errorf(jobs.Unavailable, "the peer is too slow")
 
 // errSlow is why a peer is left before it has given all: another may be faster.
 var errSlow = jobs.Errorf(jobs.Exhausted, "it gives the blob slowly")
@@ -94,8 +98,7 @@ func (p *pace) do(step func() error) error {
 	case err := <-done:
 		return err
 	case <-timer.C:
-		return jobs.Errorf(jobs.Unavailable, "the peer is too slow: %d bytes in %v",
-			p.moved, time.Since(p.start).Round(time.Second))
+		return fmt.Errorf("%w: %d bytes in %v", errStalled, p.moved, time.Since(p.start).Round(time.Second))
 	}
 }
 

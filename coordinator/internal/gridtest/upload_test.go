@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"idlegrid/agent"
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/coordinator/internal/gridtest"
@@ -74,5 +75,30 @@ func TestDamagedFileIsUploadedAgain(t *testing.T) {
 		if text, err := os.ReadFile(file); string(text) != "program" {
 			t.Errorf("the coordinator has %q: %v", text, err)
 		}
+	})
+}
+
+// The only agent that may run the job finds all its files damaged. It must not back off once for each.
+func TestAgentReplacesManyDamagedFilesAtOnce(t *testing.T) {
+	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+		var inputs []manifest.Input
+		for i := range 20 {
+			inputs = append(inputs, manifest.Input{Path: fmt.Sprint(i), Blob: g.User.AddFile(fmt.Append(nil, "input ", i))})
+		}
+		list, err := manifest.EncodeInputs(inputs)
+		if err != nil {
+			t.Fatal(err)
+		}
+		listed, pc := g.User.AddFile(list), g.Agents[0]
+		pc.Offer(agent.Offer{})
+		j := g.Submit(1, func(m *manifest.Manifest) { m.Inputs = listed })
+		for _, in := range inputs {
+			file, err := pc.Node().Blobs.Path(in.Blob.Digest)
+			if err := errors.Join(err, os.WriteFile(file, []byte("damaged"), 0o600)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		pc.Offer(agent.Offer{Slots: gridtest.Slots})
+		j.Await(20 * time.Second)
 	})
 }
