@@ -56,7 +56,7 @@ func (f File) OpenUnverified() (io.ReadCloser, error) {
 	defer dir.close() // An open file outlives its root.
 	r, err := dir.open(f.name)
 	if err != nil {
-		return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s: %w", f.Path, err), "%s", jobs.HintOf(err))
+		return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s: %w", f.Path, err), "it has changed since it was checked: submit again")
 	}
 	if f.fileSize == 0 {
 		return r, nil

@@ -10,7 +10,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"idlegrid/jobs"
-	gridv1 "idlegrid/proto/grid/v1"
 )
 
 const (
@@ -29,6 +28,11 @@ const (
 	// The paths of the blobs with RoleData start with one of these. They sort in the order of packing.
 	sharedDataFolder  = ".grid/data/shared/"
 	perUnitDataFolder = ".grid/data/units/"
+
+	// olderCombineGuard is a shared file that is in the input list but not in the index, so only older versions see it. Release
+	// cd536ab runs a combine step without checking the job's features, and would give it none of the packed files. This path
+	// collides with the results' units.json, so that release refuses, and prints the path.
+	olderCombineGuard = "units.json/(upgrade gridctl to combine this job)"
 )
 
 // needsPacking reports whether a plain input list cannot describe the inputs, or older agents would refuse it.
@@ -115,30 +119,12 @@ func (b *builder) pack() (list []Input, err error) {
 		b.add(f)
 		list = append(list, Input{Path: fmt.Sprintf("%s%05d", folder, i), Blob: f.Blob, Role: RoleData})
 	}
-	if build.Manifest.Combine != nil {
-		if list, err = b.refuseOlderCombine(list); err != nil {
-			return nil, err
-		}
+	isShared := func(in Input) bool { return in.Role == RoleShared }
+	if c := build.Manifest.Combine; c != nil && c.Native && slices.ContainsFunc(build.Inputs, isShared) {
+		list = append(list, Input{Path: olderCombineGuard, Blob: b.generated([]byte(olderCombineGuard))})
 	}
 	build.Manifest.Features = append(slices.Clone(build.Manifest.Features), featurePacked)
 	return append(list, Input{Path: ".grid/index", Blob: b.generated(index), Role: RoleIndex}), nil
-}
-
-// refuseOlderCombine replaces the unit table in the input list with one that no version accepts. Release cd536ab runs a combine
-// step without looking at the job's features, and would give it neither the packed files nor the right seed. Newer versions take
-// the table from the index. Peers that only store the job do not read it.
-func (b *builder) refuseOlderCombine(list []Input) ([]Input, error) {
-	for i := range list {
-		if list[i].Role == RoleTable {
-			list[i].Role = RoleData // Its path sorts after the others, whose positions therefore stay.
-		}
-	}
-	// The older release prints the name of a column that has no values.
-	invalid, err := marshal(&gridv1.UnitTable{Columns: []*gridv1.UnitColumn{{Name: "(upgrade gridctl to read this job)"}}})
-	if err != nil {
-		return nil, err
-	}
-	return append(list, Input{Path: ".grid/upgrade", Blob: b.generated(invalid), Role: RoleTable}), nil
 }
 
 func meanPackSize(files []File) int64 {

@@ -269,7 +269,7 @@ func FuzzDecodeIndex(f *testing.F) {
 
 // The coordinator starts a job before the per-unit blobs have their replicas.
 func TestPacksOfPerUnitFilesAreMarked(t *testing.T) {
-	packed, err := buildIn(t, smallProject(t), filesAndShared+"\ncombine: {command: [env]}").Pack()
+	packed, err := buildIn(t, smallProject(t), filesAndShared).Pack()
 	require(t, err)
 	_, list, index := indexOf(t, packed)
 	for _, in := range index.Inputs {
@@ -284,21 +284,16 @@ func TestPacksOfPerUnitFilesAreMarked(t *testing.T) {
 	}
 }
 
-func TestOlderCombineStepsFindNoUnitTable(t *testing.T) {
+func TestOnlyCombineStepsWithSharedFilesAreKeptFromOlderVersions(t *testing.T) {
+	const combine = "\ncombine: {command: [env]}"
 	dir := smallProject(t)
-	for keys, readable := range map[string]bool{filesAndShared: true, filesAndShared + "\ncombine: {command: [env]}": false} {
+	for keys, wantGuard := range map[string]bool{filesAndShared: false, "units: {files: '*.csv'}" + combine: false, filesAndShared + combine: true} {
 		packed, err := buildIn(t, dir, keys).Pack()
 		require(t, err)
 		_, list, index := indexOf(t, packed)
-		decodeTable := func(inputs []Input) error {
-			data, err := packed.ReadBlob(inputs[slices.IndexFunc(inputs, func(in Input) bool { return in.Role == RoleTable })].Blob)
-			require(t, err)
-			_, err = DecodeTable(data)
-			return err
-		}
-		require(t, decodeTable(index.Inputs))
-		if err := decodeTable(list); (err == nil) != readable || err != nil && !strings.Contains(err.Error(), "upgrade gridctl") {
-			t.Errorf("%s: %v", keys, err)
+		isGuard := func(in Input) bool { return in.Path == olderCombineGuard }
+		if slices.ContainsFunc(list, isGuard) != wantGuard || slices.ContainsFunc(index.Inputs, isGuard) {
+			t.Errorf("%s: the list is %v", keys, list)
 		}
 	}
 }

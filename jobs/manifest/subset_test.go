@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -22,6 +24,19 @@ func TestDecodeSubset(t *testing.T) {
 		table, err := DecodeTable(data)
 		if (err != nil) != (c.want == nil) || err == nil && (!slices.Equal(table.Subset, c.want) || !slices.Equal(skipsOf(c.want), c.skips)) {
 			t.Errorf("skips %v: %+v, %v", c.skips, table, err)
+		}
+	}
+}
+
+func TestOlderVersionsCannotReadASubset(t *testing.T) {
+	for _, subset := range [][]uint64{nil, {1}} {
+		data, err := (&Table{Columns: []Column{{Name: "a", Values: []string{"x", "y"}}}, Subset: subset}).Encode()
+		require(t, err)
+		var older gridv1.UnitTable
+		require(t, proto.Unmarshal(data, &older))
+		refused := slices.ContainsFunc(older.GetColumns(), func(c *gridv1.UnitColumn) bool { return len(c.GetValues()) == 0 })
+		if table, err := DecodeTable(data); err != nil || len(table.Columns) != 1 || refused != (subset != nil) {
+			t.Errorf("subset %v: %+v, %v; refused by older versions: %t", subset, table, err, refused)
 		}
 	}
 }

@@ -30,6 +30,10 @@ const (
 	maxCommand = 1 << 20
 )
 
+// olderSubsetGuard names a column without values in the encoding of a table with a Subset. Release cd536ab ignores the subset, and
+// would label results with other units' values. It refuses such a column, and prints the name.
+const olderSubsetGuard = "(upgrade gridctl to read this job)"
+
 // Table holds the values and files that differ between units. The zero Table describes units that differ only by number.
 type Table struct {
 	Columns []Column
@@ -143,6 +147,9 @@ func (t *Table) encode(limit int) ([]byte, error) {
 	for _, c := range t.Columns {
 		p.Columns = append(p.Columns, &gridv1.UnitColumn{Name: c.Name, Values: c.Values})
 	}
+	if len(p.GetSkips()) > 0 {
+		p.Columns = append(p.Columns, &gridv1.UnitColumn{Name: olderSubsetGuard})
+	}
 	for _, name := range slices.Sorted(maps.Keys(t.Groups)) {
 		p.Groups = append(p.Groups, &gridv1.FileGroup{Name: name, Paths: t.Groups[name]})
 	}
@@ -164,7 +171,9 @@ func DecodeTable(b []byte) (*Table, error) {
 	t := &Table{Product: p.GetProduct(), Inputs: p.GetInputs(), Stdin: p.GetStdin(), Groups: map[string][]string{}}
 	t.Subset = subsetOf(p.GetSkips())
 	for _, c := range p.GetColumns() {
-		t.Columns = append(t.Columns, Column{Name: c.GetName(), Values: c.GetValues()})
+		if c.GetName() != olderSubsetGuard || len(c.GetValues()) > 0 {
+			t.Columns = append(t.Columns, Column{Name: c.GetName(), Values: c.GetValues()})
+		}
 	}
 	for _, group := range p.GetGroups() {
 		t.Groups[group.GetName()] = group.GetPaths()

@@ -73,3 +73,21 @@ combine: {command: [sh, -c, 'cat units/*/stdout shared | xargs']}
 		t.Errorf("the older gridctl: %+v", out)
 	}
 }
+
+// The last release does not know that a job may run only some of its units.
+func TestLastReleaseDoesNotMislabelChangedUnits(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	g := nativeGrid(t, 1)
+	g.put(g.path("project", "job.yaml"), "name: changed\ncommand: cat ${file}\nunits: {files: data/*}\nreuse: true\n")
+	g.put(g.path("project", "data", "kept"), "1")
+	for _, text := range []string{"2", "3"} {
+		g.put(g.path("project", "data", "rewritten"), text)
+		g.inProject(0, "submit", "job.yaml", "--wait", "--replace")
+	}
+	g.programs = releasedPrograms(t, secondRelease)
+	out := g.runIn(g.path("project"), "gridctl", "results", "changed", "-d", "older")
+	if index := g.read("project", "older", "units.json"); !strings.Contains(out.stderr, "upgrade gridctl") || strings.Contains(index, "data/kept") {
+		t.Errorf("the older gridctl: %+v\n%s", out, index)
+	}
+}

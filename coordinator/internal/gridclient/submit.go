@@ -40,7 +40,7 @@ type Source struct {
 func (g *Client) Submit(ctx context.Context, build *manifest.Build) (*gridv1.SubmitReply, error) {
 	files := make(map[jobs.Blob]Source, len(build.Files))
 	for _, f := range build.Files {
-		files[f.Blob] = Source{Name: cmp.Or(f.Path, "the packed files or the list of inputs"), Open: f.Open, OpenUnverified: f.OpenUnverified}
+		files[f.Blob] = Source{Name: cmp.Or(f.Path, "the job's files"), Open: f.Open, OpenUnverified: f.OpenUnverified}
 	}
 	return g.SubmitManifest(ctx, build.Payload, files)
 }
@@ -71,7 +71,8 @@ func (g *Client) submit(ctx context.Context, payload []byte, files map[jobs.Blob
 			err = g.Store.Pull(ctx, to.Conn, records.Scope{}, jobs.Digest(id))
 		}
 		if err != nil && (admitted || jobs.KindOf(err) == jobs.Unavailable || ctx.Err() != nil) {
-			return nil, jobs.WithHint(err, "the coordinator may have admitted it anyway: check with `gridctl status %s`", id)
+			return nil, jobs.WithHint(err, "the coordinator may have admitted it anyway: check with `gridctl status %s`, "+
+				"and if so continue with `gridctl results %s --wait`", id, id.Short())
 		}
 		if err != nil || len(reply.GetMissing()) == 0 {
 			return reply, err
@@ -170,7 +171,9 @@ func (s Source) send(ctx context.Context, to blobs.Peer, job jobs.JobID, b jobs.
 	if jobs.KindOf(err) == jobs.Corrupt {
 		err = cmp.Or(s.verify(), err)
 	}
-	if jobs.KindOf(err) == jobs.Unavailable {
+	if ctx.Err() != nil && err != nil {
+		err = jobs.WithHint(err, "nothing was submitted: submit again to continue the upload")
+	} else if jobs.KindOf(err) == jobs.Unavailable {
 		err = jobs.WithHint(err, "nothing was submitted: submit again when the coordinator runs")
 	}
 	if err := errors.Join(err, r.Close()); err != nil {

@@ -64,7 +64,7 @@ func describe(o gridv1.Obstacle, m *manifest.Manifest) (text, remedy string) {
 	case gridv1.Obstacle_OBSTACLE_CORES:
 		return fmt.Sprintf("fewer than %d cores for units", m.UnitCores()), "lower cores in job.yaml"
 	case gridv1.Obstacle_OBSTACLE_DISK:
-		return "disk space for the grid is full", "fetch and seal finished jobs (gridctl results JOB --seal), or cancel jobs"
+		return "disk space for the grid is full", "fetch and seal finished jobs (gridctl results JOB --seal), cancel jobs, or raise the agents' --disk-gib so that this job's files fit"
 	case gridv1.Obstacle_OBSTACLE_COMMAND:
 		return "the command is not installed", "check its spelling, or add its package to packages in job.yaml"
 	case gridv1.Obstacle_OBSTACLE_FIREWALL:
