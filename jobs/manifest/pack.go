@@ -31,7 +31,7 @@ const (
 
 	// olderCombineGuard is a shared file that is in the input list but not in the index, so only older versions see it. Release
 	// cd536ab runs a combine step without checking the job's features, and would give it none of the packed files. This path
-	// collides with the results' units.json, so that release refuses, and prints the path.
+	// collides with the results' units.json, so that release refuses, and prints the path. Its describe lists the path too.
 	olderCombineGuard = "units.json/(upgrade gridctl to combine this job)"
 )
 
@@ -219,6 +219,14 @@ func (p *packer) hashData(progress Progress) error {
 		open := f.Open // It verifies the members of a pack.
 		if f.members == nil {
 			open = f.OpenUnverified
+		}
+		for _, member := range f.members {
+			if member.Blob.Size > 0 { // Reading a pack skips the empty ones.
+				continue
+			}
+			if err := member.Unchanged(); err != nil {
+				return err
+			}
 		}
 		r, err := open()
 		if err != nil {

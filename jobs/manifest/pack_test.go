@@ -306,10 +306,13 @@ func TestPackingReportsProgressAndChangedFiles(t *testing.T) {
 	if _, err := build.Pack(); err != nil || read.Load() == 0 || read.Load() != expected.Load() {
 		t.Errorf("%d of %d bytes: %v", read.Load(), expected.Load(), err)
 	}
-	for _, size := range []int{150_000, 1, 200_000} {
-		writeRandom(t, dir, "002.csv", 3000, size)
-		if _, err := build.Pack(); err == nil || !strings.Contains(err.Error(), "002.csv changed") {
-			t.Errorf("a file was edited to %d bytes: %v", size, err)
+	for _, edit := range []struct {
+		name string
+		size int
+	}{{"002.csv", 150_000}, {"002.csv", 1}, {"002.csv", 200_000}, {"000.csv", 1}} { // The last was empty.
+		writeRandom(t, dir, edit.name, 3000, edit.size)
+		if _, err := build.Pack(); err == nil || !strings.Contains(err.Error(), edit.name+" changed") {
+			t.Errorf("%+v: %v", edit, err)
 		}
 	}
 }

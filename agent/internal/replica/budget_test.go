@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestI17RepairStaysWithinItsBudget(t *testing.T) {
+func TestRepairStaysWithinItsBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := Budget{Rate: 1000}
 		begun := time.Now()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -34,6 +35,7 @@ type eviction struct {
 	turn           chan struct{} // holds a token while MakeRoom runs; guards lastFailure
 	lastFailure    time.Time
 	largestRefused atomic.Int64 // bytes
+	timedOut       sync.Map     // jobs.AgentID to the time.Time at which a confirmation last timed out
 }
 
 // keepHeadroom evicts in the background, so that arriving blobs seldom wait.
@@ -147,4 +149,30 @@ func (j *Janitor) dropIfConfirmed(ctx context.Context, b jobs.Blob, claims []blo
 		}
 	}
 	return j.Store.Drop(func(d jobs.Digest, c blobs.Claim) bool { return d == b.Digest && slices.Contains(claims, c) })
+}
+
+// confirmations asks other agents in turn until enough have confirmed a replica, and returns how many did. Draining agents do
+// not count: they may be about to leave, or their disk may be failing. An agent that has just timed out is skipped, because
+// waiting for it again for every blob would use up MakeRoomTimeout.
+func (j *Janitor) confirmations(ctx context.Context, job jobs.JobID, b jobs.Blob, others []peer.Member, enough int) (n int) {
+	for _, m := range others {
+		if n == enough || ctx.Err() != nil {
+			break
+		}
+		if at, ok := j.timedOut.Load(m.ID); j.isSelf(m) || m.Draining || ok && time.Since(at.(time.Time)) < MakeRoomTimeout {
+			continue
+		}
+		call, cancel := context.WithTimeout(ctx, confirmTimeout)
+		have, err := j.holds(call, m, job, []jobs.Blob{b})
+		if call.Err() != nil && ctx.Err() == nil {
+			j.timedOut.Store(m.ID, time.Now())
+		}
+		cancel()
+		if err != nil {
+			j.Log.Debug("a peer did not confirm its replica", "peer", m.ID, "blob", b, "err", err)
+		} else if have[0] {
+			n++
+		}
+	}
+	return n
 }

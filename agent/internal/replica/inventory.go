@@ -32,25 +32,3 @@ func (e Env) holds(ctx context.Context, m peer.Member, job jobs.JobID, list []jo
 	}
 	return have, nil
 }
-
-// confirmations asks other agents in turn until enough have confirmed a replica, and returns how many did. Draining agents do
-// not count: they may be about to leave, or their disk may be failing.
-func (e Env) confirmations(ctx context.Context, job jobs.JobID, b jobs.Blob, others []peer.Member, enough int) (n int) {
-	for _, m := range others {
-		if n == enough || ctx.Err() != nil {
-			break
-		}
-		if e.isSelf(m) || m.Draining {
-			continue
-		}
-		call, cancel := context.WithTimeout(ctx, confirmTimeout)
-		have, err := e.holds(call, m, job, []jobs.Blob{b})
-		cancel()
-		if err != nil {
-			e.Log.Debug("a peer did not confirm its replica", "peer", m.ID, "blob", b, "err", err)
-		} else if have[0] {
-			n++
-		}
-	}
-	return n
-}

@@ -14,7 +14,7 @@ import (
 )
 
 // A holder that hangs delays a round once, and not for each shard of which it may have blobs.
-func TestI16HungHolderDelaysARoundOnce(t *testing.T) {
+func TestHungHolderDelaysARoundOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPool(2)
 		b := p.blob(1)

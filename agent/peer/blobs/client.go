@@ -55,7 +55,8 @@ type Client struct {
 	fetches *gate[jobs.Digest]  // one fetch of a blob at a time
 	peers   *gate[jobs.AgentID] // a few transfers a peer at a time
 	strikes strikes
-	late    late
+	late    late // to take a blob
+	stalled late // while it gave one
 }
 
 // NewClient returns a client. The key signs receipts for the local store and says which member is this one.
@@ -163,7 +164,7 @@ func (c *Client) read(ctx context.Context, w wanted, from []peer.Member) error {
 // coordinator, which is light, is not asked then unless that has lasted for long.
 func (c *Client) fetchAny(ctx context.Context, w wanted, from []peer.Member) (busy bool, err error) {
 	kind, reasons, long := jobs.NotFound, []error(nil), time.Since(w.begun) > busyLong
-	for _, m := range c.late.last(slices.Clone(from)) {
+	for _, m := range c.stalled.last(slices.Clone(from)) {
 		if m.ID == c.self || busy && !long && m.Role == peer.Coordinator {
 			continue
 		}
@@ -175,7 +176,7 @@ func (c *Client) fetchAny(ctx context.Context, w wanted, from []peer.Member) (bu
 			return false, context.Cause(ctx)
 		}
 		if errors.Is(peerErr, errStalled) {
-			c.late.add(m.ID)
+			c.stalled.add(m.ID)
 		}
 		busy = busy || jobs.KindOf(peerErr) == jobs.Exhausted
 		if jobs.KindOf(peerErr) != jobs.NotFound {

@@ -40,7 +40,7 @@ func (s *Dir) load() error {
 		written, since := refTime(e, now), now
 		if c.Kind == Checkpoint { // the age of a claim matters only for these
 			since = written
-		} else if touched[d] { // The blob's own time no longer tells the next start.
+		} else if touched[d] { // The blob's time is reset below, so the ref records this for the next start.
 			err = errors.Join(err, ignorePermission(s.root.Chtimes(refName(c, d), neverVerified, neverVerified)))
 		}
 		if s.add(c, jobs.Blob{Digest: d, Size: size}, since) {
@@ -55,13 +55,15 @@ func (s *Dir) load() error {
 			err = errors.Join(err, s.removeFile(d.String()))
 		} else if touched[d] {
 			s.saw(d, neverVerified) // It may have been overwritten, so no recent verification counts.
+			// An earlier release stored it, or it was restored from a backup. If another user owns it, units get a copy anyway.
+			err = errors.Join(err, ignorePermission(s.setFileTime(d.String())))
 		}
 	}
 	return err
 }
 
 // loadBlobs returns the sizes of the blobs' files and removes temporary ones. Files with other names are not
-// ours and stay. It adds to touched the blobs whose modification time it had to reset.
+// ours and stay. It marks in touched the blobs whose modification time is not fileTime.
 func (s *Dir) loadBlobs(touched map[jobs.Digest]bool) (map[jobs.Digest]int64, error) {
 	entries, err := fs.ReadDir(s.root.FS(), ".")
 	if err != nil {
@@ -82,13 +84,7 @@ func (s *Dir) loadBlobs(touched map[jobs.Digest]bool) (map[jobs.Digest]int64, er
 			err = errors.Join(err, ierr)
 			continue
 		}
-		sizes[d] = info.Size()
-		if info.ModTime().Unix() == fileTime {
-			continue
-		}
-		touched[d] = true
-		// An earlier release stored it, or it was restored from a backup. If another user owns it, units get a copy anyway.
-		err = errors.Join(err, ignorePermission(s.setFileTime(e.Name())))
+		sizes[d], touched[d] = info.Size(), info.ModTime().Unix() != fileTime
 	}
 	return sizes, err
 }

@@ -35,7 +35,7 @@ const (
 	worthLeaving = 10
 )
 
-// errStalled ends a transfer that stands still or trickles.
+// errStalled ends a transfer that stalls or trickles.
 var errStalled = jobs.Errorf(jobs.Unavailable, "the peer is too slow")
 
 // errSlow is why a peer is left before it has given all: another may be faster.

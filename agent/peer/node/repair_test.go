@@ -232,7 +232,7 @@ func TestRoomIsMadeBesideAHungPeer(t *testing.T) {
 			o.blob = jobs.Blob{Digest: jobs.DigestOf(o.data), Size: int64(len(o.data))}
 		}
 		for _, n := range o.nodes[:3] {
-			o.must(n.Blobs.Put(blobs.For(o.job), o.blob, bytes.NewReader(o.data)))
+			o.must(n.Blobs.Put(blobs.Claim{Job: o.job, Kind: blobs.Cached}, o.blob, bytes.NewReader(o.data)))
 		}
 		options := a.janitor.JanitorOptions
 		options.Peers = blobs.NewClient(a.Blobs, oneHangs{a.Dialer, hung}, a.Identity().Key)
@@ -492,7 +492,7 @@ func TestP6HoldersMakeRoomAtOnce(t *testing.T) {
 		have := slices.DeleteFunc(slices.Clone(o.nodes), func(n *Node) bool { return slices.ContainsFunc(belongs, n.isSelf) })
 		left := func(makeRoom func(*Node)) int {
 			for _, n := range have {
-				o.must(n.Blobs.Put(blobs.For(o.job), o.blob, bytes.NewReader(o.data)))
+				o.must(n.Blobs.Put(blobs.Claim{Job: o.job, Kind: blobs.Cached}, o.blob, bytes.NewReader(o.data)))
 				n.Blobs.SetQuota(o.blob.Size)
 			}
 			var work sync.WaitGroup

@@ -382,7 +382,7 @@ func TestEvictedResultsPointToTheEarlierDownload(t *testing.T) {
 	}
 	var out bytes.Buffer
 	err := (&app{stderr: &out}).missingUnits(folder.Rows(), "dir", resultsOptions{dir: "dir"}, p.job, "")
-	if err == nil || !strings.HasSuffix(err.Error(), "an earlier download has 1 unit, which the agents have deleted; 0 failed, 1 open") ||
+	if err == nil || !strings.HasSuffix(err.Error(), "an earlier download has 1 unit, which no agent supplies; 0 failed, 1 open") ||
 		!strings.Contains(jobs.HintOf(err), "-d FOLDER") || !strings.Contains(out.String(), "unit 1 not written: "+gridclient.Evicted) {
 		t.Errorf("%v\n%s", err, &out)
 	}

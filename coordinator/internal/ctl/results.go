@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -303,7 +304,7 @@ func (a *app) missingUnits(rows *results.Rows, dir string, o resultsOptions, job
 			if open++; !row.Unavailable() {
 				continue
 			}
-			if row.Reason == gridclient.Evicted {
+			if strings.HasPrefix(row.Reason, gridclient.Evicted) {
 				evicted++
 			}
 			if unwritten++; unwritten <= maxListed {
@@ -326,7 +327,7 @@ func (a *app) missingUnits(rows *results.Rows, dir string, o resultsOptions, job
 	err := jobs.Errorf(jobs.Internal, "job %s is not complete: %d of %s failed, %d open", job.ID.Short(), failed, count(units, "unit"), open)
 	switch {
 	case evicted > 0:
-		err = jobs.WithHint(jobs.Errorf(jobs.Internal, "job %s is not complete here: an earlier download has %s, which the agents have deleted; %d failed, %d open",
+		err = jobs.WithHint(jobs.Errorf(jobs.Internal, "job %s is not complete here: an earlier download has %s, which no agent supplies; %d failed, %d open",
 			job.ID.Short(), count(evicted, "unit"), failed, open-evicted),
 			"name the folder of that download, by default %s: gridctl results %s -d FOLDER%s", defaultDir(job.Manifest), job.ID.Short(), o.arguments())
 	case ended != "" && unwritten > 0:

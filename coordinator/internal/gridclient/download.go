@@ -21,6 +21,8 @@ const (
 	// minDownloadPause and maxDownloadPause bound the pause between downloads while a job runs, unless listing its units is slow.
 	minDownloadPause = 500 * time.Millisecond
 	maxDownloadPause = 30 * time.Second
+	// pausePerUnit lengthens the pause for a large job, because each download examines all units and rewrites units.json.
+	pausePerUnit = 20 * time.Microsecond
 	// pauseFactor limits the cost of downloading during a run. The pause is at least this multiple of the time that listing the
 	// units took, and grows with this fraction of the time waited.
 	pauseFactor = 20
@@ -53,7 +55,7 @@ type Download struct {
 	released   map[jobPack]bool
 }
 
-// Evicted is the reason in the row of a unit that agents no longer have because of Download.Release.
+// Evicted starts the reason in the row of a unit that no agent supplied after Download.Release.
 const Evicted = "it is in the folder of an earlier download, which allowed the agents to delete it"
 
 // explainMissingPack returns the error for a pack that could not be fetched.
@@ -64,7 +66,7 @@ func (g *Client) explainMissingPack(job jobs.JobID, pack jobs.Blob, err error) e
 	case jobs.KindOf(err) == jobs.NotFound:
 		return jobs.Errorf(jobs.NotFound, "%s", Evicted)
 	}
-	return fmt.Errorf("it is in the folder of an earlier download, and agents that cannot be reached may still have it: %w", err)
+	return fmt.Errorf("%s; those that did not answer may still have it: %w", Evicted, err)
 }
 
 // FolderError means that the results folder cannot be used for the job.
@@ -80,12 +82,13 @@ func (d *Download) Start(ctx context.Context) (stop func()) {
 	var work sync.WaitGroup
 	work.Go(func() {
 		var listing time.Duration
+		shortest := min(max(minDownloadPause, time.Duration(UnitsOf(d.Job, d.Whole))*pausePerUnit), maxDownloadPause)
 		var warned sync.Once
 		for downloaded := uint64(0); ; {
 			select {
 			case <-stopped:
 				return
-			case <-time.After(max(minDownloadPause, pauseFactor*listing, min(time.Since(d.started)/pauseFactor, maxDownloadPause))):
+			case <-time.After(max(shortest, pauseFactor*listing, min(time.Since(d.started)/pauseFactor, maxDownloadPause))):
 			}
 			accepted := d.countAccepted(ctx)
 			if accepted == downloaded || accepted == 0 {

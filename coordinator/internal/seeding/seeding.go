@@ -1,6 +1,6 @@
-// Package seeding hands admitted jobs to the pool: the manifest and the blobs to their holders, then the
-// word to the stewards that lending may begin. After that the coordinator is out of the way. A job whose units have much data
-// of their own starts while that is still being placed.
+// Package seeding hands admitted jobs to the pool: the manifest and the blobs to their holders, and then
+// notifies the stewards that they may grant leases. After that the job does not need the coordinator. A job whose units have
+// much data of their own starts while that is still being placed.
 //
 // A job that cannot be handed over yet, because no agent is here, is tried again until it can or has ended. A restart of
 // the coordinator hands all live jobs over again, as if they were known: what is there already costs one
