@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -19,7 +20,7 @@ func (s *control) Revoke(ctx context.Context, req *gridv1.RevokeRequest) (*gridv
 	if err := c.node.AllowSelf(ctx, gridv1.Control_Revoke_FullMethodName); err != nil {
 		return nil, err
 	}
-	who, err := pick(c.known(), req.GetKey(), req.GetOwner())
+	who, err := c.keysToRevoke(req)
 	if err != nil {
 		return nil, err
 	}
@@ -49,20 +50,32 @@ func (s *control) Revoke(ctx context.Context, req *gridv1.RevokeRequest) (*gridv
 	return reply, nil
 }
 
-// known returns all whom the coordinator knows: who was revoked, who is here, who signed a record of a live job, and who
-// was given a certificate.
-func (c *Coordinator) known() map[jobs.KeyID]identity.Caller {
-	all := map[jobs.KeyID]identity.Caller{}
-	for _, r := range c.node.Revocations().All() {
-		all[r.Key] = identity.Caller{ID: r.Key}
+// keysToRevoke returns the keys that a request names. If it names a token, that is unusable from now on.
+func (c *Coordinator) keysToRevoke(req *gridv1.RevokeRequest) ([]identity.Caller, error) {
+	var admitted []jobs.KeyID
+	if req.GetToken() != "" {
+		var err error
+		if admitted, err = c.admit.CloseToken(req.GetToken()); err != nil {
+			return nil, err
+		}
 	}
-	for _, m := range slices.Concat(c.node.Members(), c.inventory.Offline()) {
-		all[m.ID] = identity.Caller{ID: m.ID, Role: m.Role, Class: m.Class}
+	entries, err := c.knownKeys()
+	if err != nil { // A full or damaged disk must not prevent a revocation.
+		c.log.Warn("cannot read the register of keys", "err", err)
 	}
-	for _, who := range c.node.Store.Certified() {
-		all[who.ID] = who
+	known := make(map[jobs.KeyID]identity.Caller, len(entries))
+	for id, e := range entries {
+		known[id] = identity.Caller{ID: id, Role: peer.Role(e.GetRole()), Class: peer.Class(e.GetClass()), Owner: e.GetOwner()}
 	}
-	return all
+	if req.GetToken() == "" {
+		return pick(known, req.GetKey(), req.GetOwner())
+	}
+	found := make([]identity.Caller, len(admitted))
+	for i, id := range admitted {
+		found[i] = known[id]
+		found[i].ID = id
+	}
+	return found, nil
 }
 
 // pick returns those of an owner, or the one whose key ID begins so. One whose whole ID is named need not be known.
@@ -81,7 +94,7 @@ func pick(known map[jobs.KeyID]identity.Caller, key, owner string) ([]identity.C
 	switch {
 	case len(found) == 0 && owner != "":
 		return nil, jobs.WithHint(jobs.Errorf(jobs.NotFound, "no key of %q is known here", owner),
-			"the name is that of `gridcoordinator token --owner`; name a key instead, as `gridctl nodes --all` shows it")
+			"the name is that of `gridcoordinator token --owner`; `gridcoordinator keys` lists owners and keys")
 	case len(found) == 0:
 		return nil, jobs.WithHint(jobs.Errorf(jobs.NotFound, "no key is known here that begins with %s", key),
 			"a restored coordinator relearns keys within a week; the full 64-digit ID always works")

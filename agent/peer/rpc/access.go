@@ -73,6 +73,7 @@ func Access() Table {
 		gridv1.Tokens_Register_FullMethodName:      roles(coordinator), // the peer itself only
 		gridv1.Tokens_List_FullMethodName:          roles(coordinator), // the peer itself only
 		gridv1.Tokens_Revoke_FullMethodName:        roles(coordinator), // the peer itself only
+		gridv1.Tokens_Keys_FullMethodName:          roles(coordinator), // the peer itself only
 		gridv1.Output_Read_FullMethodName:          roles(submitter, operator),
 	}
 }

@@ -66,6 +66,7 @@ const promised = `
 /grid.v1.Inventory/Drain         -      -       -           -         yes     -
 /grid.v1.Managed/Refresh         -      -       yes         -         -       -
 /grid.v1.Tokens/Register         -      -       yes         -         -       -
+/grid.v1.Tokens/Keys             -      -       yes         -         -       -
 /grid.v1.Tokens/List             -      -       yes         -         -       -
 /grid.v1.Tokens/Revoke           -      -       yes         -         -       -
 /grid.v1.Control/Status          -      yes     yes         -         -       -

@@ -31,7 +31,7 @@ func run() int {
 		Use:   "gridcoordinator",
 		Short: "Enrol machines, admit and seed jobs, report throughput",
 	}
-	root.AddCommand(newInit(), newRun(), newStatus(), newToken(), newRevoke(), newReissue())
+	root.AddCommand(newInit(), newRun(), newStatus(), newToken(), newKeys(), newRevoke(), newReissue())
 	root.AddCommand(newService()...)
 	return program.Main(root)
 }

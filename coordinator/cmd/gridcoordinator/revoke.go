@@ -25,17 +25,19 @@ func newRevoke() *cobra.Command {
 		Use:   "revoke [KEY]",
 		Short: "Permanently revoke the key of a machine or person",
 		Long: "Permanently revoke the key of a machine or person, and rotate the gossip key. The coordinator must be running.\n" +
-			"KEY is at least six digits of an ID from gridctl nodes --all or gridcoordinator status.\n\n" +
+			"KEY is at least six digits of an ID from gridcoordinator keys.\n\n" +
 			"Online agents reject the key immediately, others when they reconnect. Jobs submitted with the key are stopped, and its\n" +
 			"results for active jobs are recomputed. A revoked machine needs an empty state folder and a token to join again.",
 		Example: "  gridcoordinator revoke 3fa94c21 --reason \"stolen on the train\"\n" +
 			"  gridcoordinator revoke --owner alice\n" +
+			"  gridcoordinator revoke --token K7QD2MXA\n" +
 			"  gridcoordinator revoke --list",
 		Args: cobra.MaximumNArgs(1),
 	}
 	state := program.StateFlag(cmd, "coordinator")
 	var req gridv1.RevokeRequest
 	cmd.Flags().StringVar(&req.Owner, "owner", "", "revoke all known keys of this person or department")
+	cmd.Flags().StringVar(&req.Token, "token", "", "revoke the token with this `ID`, even if it has expired, and all keys that joined with it")
 	cmd.Flags().StringVar(&req.Reason, "reason", "", "short explanation, which every machine receives")
 	list := cmd.Flags().Bool("list", false, "list the revoked keys")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -58,17 +60,17 @@ var keyDigits = regexp.MustCompile(`^[0-9a-f]{6,64}$`)
 
 func checkRevoke(req *gridv1.RevokeRequest, keys int, list bool) error {
 	said := keys
-	for _, is := range []bool{req.GetOwner() != "", list} {
+	for _, is := range []bool{req.GetOwner() != "", req.GetToken() != "", list} {
 		if is {
 			said++
 		}
 	}
 	switch {
 	case said != 1:
-		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "expected one of KEY, --owner NAME and --list"), "gridcoordinator revoke --help shows how it is called")
+		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "expected one of KEY, --owner NAME, --token ID and --list"), "gridcoordinator revoke --help shows how it is called")
 	case keys > 0 && !keyDigits.MatchString(req.GetKey()):
 		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "%.80q is not a key ID: expected 6 to 64 digits of 0-9 and a-f", req.GetKey()),
-			"`gridctl nodes --all` shows the IDs of machines, `gridcoordinator status` those of submitters")
+			"`gridcoordinator keys` lists the IDs")
 	}
 	return nil
 }

@@ -101,7 +101,7 @@ func newTokenRevoke() *cobra.Command {
 		Use:   "revoke ID",
 		Short: "Make a token unusable",
 		Long: "Make a token unusable. ID is shown by token list; the token itself works too, and - reads it from standard input.\n" +
-			"Machines and people that have joined with it stay in the grid. The coordinator must be running.",
+			"Machines and people that have joined with it stay in the grid: revoke --token removes them too.\nThe coordinator must be running.",
 		Example: "  gridcoordinator token revoke K7QD2MXA",
 		Args:    cobra.ExactArgs(1),
 	}

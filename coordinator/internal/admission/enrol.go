@@ -58,10 +58,8 @@ type Service struct {
 
 // New returns the service. What was uploaded of jobs that were never admitted, the node forgot when it started.
 func New(o Options) (*Service, error) {
-	err := o.Store.UpdateBucket(bucketTokens, func(*bbolt.Bucket) error { return nil })
-	return &Service{
-		o: o, log: o.Log.With("component", "admission"), retrying: make(chan struct{}, 1), pending: map[jobs.JobID]*pending{},
-	}, err
+	s := &Service{o: o, log: o.Log.With("component", "admission"), retrying: make(chan struct{}, 1), pending: map[jobs.JobID]*pending{}}
+	return s, s.importTokenUses()
 }
 
 // Enrol redeems a token. A key gets one role, class and owner for good: peers go by the first certificate that they see of
@@ -109,6 +107,9 @@ func (s *Service) Enrol(ctx context.Context, req *gridv1.EnrolRequest) (*gridv1.
 		if err := s.o.Enrolled(who.ID, req.GetDetails()); err != nil {
 			return nil, err
 		}
+	}
+	if err := s.registerCertificate(ctx, who, token.ID); err != nil {
+		return nil, err
 	}
 	if err := s.redeem(token, who.ID, time.Now()); err != nil {
 		return nil, err
@@ -162,6 +163,9 @@ func (s *Service) Renew(ctx context.Context, req *gridv1.RenewRequest) (*gridv1.
 	}
 	if err := s.o.Store.KeepAuthor(reply.GetChain().GetCertificates()); err != nil {
 		return nil, err
+	}
+	if err := s.registerCertificate(ctx, who, ""); err != nil { // A full disk must not lock anybody out.
+		s.log.Warn("cannot update the register of keys", "id", who.ID, "err", err)
 	}
 	s.log.Info("renewed", "id", who.ID, "role", who.Role)
 	return reply, nil

@@ -94,6 +94,29 @@ func TestFleetCommands(t *testing.T) {
 	g.until("the agent has left the inventory", func() bool { return !strings.Contains(g.must("gridctl", "nodes", "--all").stdout, running) })
 }
 
+// An operator finds the keys that a leaked token admitted, and removes them all.
+func TestRevokeTheKeysOfAToken(t *testing.T) {
+	t.Parallel()
+	g := newGrid(t, always)
+	state, running := g.coordinator.state, g.idOf(g.agents[0]).Short()
+	leaked := g.token("--class", office, "--uses", "3", "--owner", "sales")
+	for _, name := range []string{"first", "second"} {
+		g.must("gridagent", "join", "--state", g.path(name), leaked)
+	}
+	keys := g.must("gridcoordinator", "keys", "-o", "wide", "--state", state)
+	keys.printed(t, `^\w{8} +submitter +alice +- +\w{8} +\S{10} +active +- +127\.0\.0\.1 +\S{10}$`)
+	id := keys.printed(t, `^\w{8} +agent +sales +\S+ +(\w{8}) +\S{10} +active +office `)[1]
+
+	if out := g.must("gridcoordinator", "revoke", "--token", id, "--state", state).stdout; strings.Count(out, "revoked agent") != 2 {
+		t.Errorf("revoke printed: %s", out)
+	}
+	g.exits(1, "gridagent", "join", "--state", g.path("third"), leaked).says(t, "this token was revoked")
+	keys = g.must("gridcoordinator", "keys", "--state", state)
+	if keys.printed(t, `^`+running+` +agent +- .* active$`); strings.Count(keys.stdout, "revoked") != 2 {
+		t.Errorf("after the revocation: %s", keys.stdout)
+	}
+}
+
 // TestRenumberedCoordinator moves the coordinator to the address that its name resolves to.
 func TestRenumberedCoordinator(t *testing.T) {
 	if runtime.GOOS == "darwin" {

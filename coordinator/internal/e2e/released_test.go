@@ -140,6 +140,11 @@ func testUpgrade(t *testing.T, g *grid) {
 	g.sameUnits("continued", "expected")
 
 	g.upgrade(g.coordinator)
+	keys := g.must("gridcoordinator", "keys", "--state", g.coordinator.state)
+	keys.printed(t, `^\w+ +submitter +alice .* active$`)
+	for _, a := range g.agents {
+		keys.printed(t, `^`+g.idOf(a).Short()+` +agent .* active$`)
+	}
 	g.as("carol", func() {
 		g.exits(1, "gridctl", "login", used).says(t, "used already")
 		g.must("gridctl", "login", unused)

@@ -84,6 +84,13 @@ func (s *Service) update(id jobs.AgentID, change func(*gridv1.MachineEntry)) (*g
 	return entry, err
 }
 
+// Entry returns what is stored about a machine, even one that has left or was revoked, or nil. The caller must not modify it.
+func (s *Service) Entry(id jobs.AgentID) *gridv1.MachineEntry {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.entries[id]
+}
+
 // Enrolled records the details that an agent sent with its token. The first release sends none.
 func (s *Service) Enrolled(id jobs.AgentID, details *gridv1.MachineDetails) error {
 	_, err := s.update(id, func(e *gridv1.MachineEntry) { e.Details, e.Left = sanitize(details), false })

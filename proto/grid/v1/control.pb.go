@@ -1095,10 +1095,12 @@ func (x *LeaveProgress) GetDone() bool {
 
 type RevokeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Six or more of the first digits of a key ID, or whose keys: all that the coordinator knows. One of the two.
-	Key           string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	Owner         string `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
-	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Exactly one of key, owner and token is set. key is six or more of the first digits of a key ID.
+	Key    string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Owner  string `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
+	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	// A token or the start of its ID. The token and all keys that joined with it are revoked.
+	Token         string `protobuf:"bytes,4,opt,name=token,proto3" json:"token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1150,6 +1152,13 @@ func (x *RevokeRequest) GetOwner() string {
 func (x *RevokeRequest) GetReason() string {
 	if x != nil {
 		return x.Reason
+	}
+	return ""
+}
+
+func (x *RevokeRequest) GetToken() string {
+	if x != nil {
+		return x.Token
 	}
 	return ""
 }
@@ -1385,11 +1394,12 @@ const file_grid_v1_control_proto_rawDesc = "" +
 	"\abundles\x18\x01 \x01(\rR\abundles\x12\x18\n" +
 	"\areports\x18\x02 \x01(\rR\areports\x12\x14\n" +
 	"\x05blobs\x18\x03 \x01(\rR\x05blobs\x12\x12\n" +
-	"\x04done\x18\x04 \x01(\bR\x04done\"O\n" +
+	"\x04done\x18\x04 \x01(\bR\x04done\"e\n" +
 	"\rRevokeRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\"h\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x14\n" +
+	"\x05token\x18\x04 \x01(\tR\x05token\"h\n" +
 	"\vRevokeReply\x12-\n" +
 	"\arevoked\x18\x01 \x03(\v2\x13.grid.v1.RevokedKeyR\arevoked\x12\x12\n" +
 	"\x04told\x18\x02 \x01(\rR\x04told\x12\x16\n" +

@@ -1109,6 +1109,260 @@ func (x *TokenState) GetRevoked() bool {
 	return false
 }
 
+// KeyEntry is what the coordinator's register stores about a key that it has certified.
+type KeyEntry struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Role  Role                   `protobuf:"varint,1,opt,name=role,proto3,enum=grid.v1.Role" json:"role,omitempty"`
+	Class Class                  `protobuf:"varint,2,opt,name=class,proto3,enum=grid.v1.Class" json:"class,omitempty"`
+	Owner string                 `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`
+	// The IDs of the tokens with which the key joined. Empty: unknown.
+	Tokens []string `protobuf:"bytes,4,rep,name=tokens,proto3" json:"tokens,omitempty"`
+	// When the key first joined, in seconds since 1970, and the IP address that the coordinator saw then. Zero and empty: unknown.
+	Joined  int64  `protobuf:"varint,5,opt,name=joined,proto3" json:"joined,omitempty"`
+	Address string `protobuf:"bytes,6,opt,name=address,proto3" json:"address,omitempty"`
+	// The start of the week (Monday, UTC) of its latest certificate. An exact time would show when a PC was on.
+	CertifiedWeek int64 `protobuf:"varint,7,opt,name=certified_week,json=certifiedWeek,proto3" json:"certified_week,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyEntry) Reset() {
+	*x = KeyEntry{}
+	mi := &file_grid_v1_fleet_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyEntry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyEntry) ProtoMessage() {}
+
+func (x *KeyEntry) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_fleet_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyEntry.ProtoReflect.Descriptor instead.
+func (*KeyEntry) Descriptor() ([]byte, []int) {
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *KeyEntry) GetRole() Role {
+	if x != nil {
+		return x.Role
+	}
+	return Role_ROLE_UNSPECIFIED
+}
+
+func (x *KeyEntry) GetClass() Class {
+	if x != nil {
+		return x.Class
+	}
+	return Class_CLASS_UNSPECIFIED
+}
+
+func (x *KeyEntry) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *KeyEntry) GetTokens() []string {
+	if x != nil {
+		return x.Tokens
+	}
+	return nil
+}
+
+func (x *KeyEntry) GetJoined() int64 {
+	if x != nil {
+		return x.Joined
+	}
+	return 0
+}
+
+func (x *KeyEntry) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *KeyEntry) GetCertifiedWeek() int64 {
+	if x != nil {
+		return x.CertifiedWeek
+	}
+	return 0
+}
+
+type KeyListRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyListRequest) Reset() {
+	*x = KeyListRequest{}
+	mi := &file_grid_v1_fleet_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyListRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyListRequest) ProtoMessage() {}
+
+func (x *KeyListRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_fleet_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyListRequest.ProtoReflect.Descriptor instead.
+func (*KeyListRequest) Descriptor() ([]byte, []int) {
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{19}
+}
+
+type KeyListReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Keys          []*ListedKey           `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyListReply) Reset() {
+	*x = KeyListReply{}
+	mi := &file_grid_v1_fleet_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyListReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyListReply) ProtoMessage() {}
+
+func (x *KeyListReply) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_fleet_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyListReply.ProtoReflect.Descriptor instead.
+func (*KeyListReply) Descriptor() ([]byte, []int) {
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *KeyListReply) GetKeys() []*ListedKey {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+type ListedKey struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Entry *KeyEntry              `protobuf:"bytes,2,opt,name=entry,proto3" json:"entry,omitempty"`
+	// Of a machine.
+	Host string `protobuf:"bytes,3,opt,name=host,proto3" json:"host,omitempty"`
+	// The machine has run `gridagent leave`.
+	Left          bool `protobuf:"varint,4,opt,name=left,proto3" json:"left,omitempty"`
+	Revoked       bool `protobuf:"varint,5,opt,name=revoked,proto3" json:"revoked,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListedKey) Reset() {
+	*x = ListedKey{}
+	mi := &file_grid_v1_fleet_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListedKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListedKey) ProtoMessage() {}
+
+func (x *ListedKey) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_fleet_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListedKey.ProtoReflect.Descriptor instead.
+func (*ListedKey) Descriptor() ([]byte, []int) {
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *ListedKey) GetId() []byte {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
+func (x *ListedKey) GetEntry() *KeyEntry {
+	if x != nil {
+		return x.Entry
+	}
+	return nil
+}
+
+func (x *ListedKey) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *ListedKey) GetLeft() bool {
+	if x != nil {
+		return x.Left
+	}
+	return false
+}
+
+func (x *ListedKey) GetRevoked() bool {
+	if x != nil {
+		return x.Revoked
+	}
+	return false
+}
+
 var File_grid_v1_fleet_proto protoreflect.FileDescriptor
 
 const file_grid_v1_fleet_proto_rawDesc = "" +
@@ -1187,18 +1441,36 @@ const file_grid_v1_fleet_proto_rawDesc = "" +
 	"\aexpires\x18\x05 \x01(\x03R\aexpires\x12\x12\n" +
 	"\x04uses\x18\x06 \x01(\rR\x04uses\x12\x12\n" +
 	"\x04keys\x18\a \x03(\fR\x04keys\x12\x18\n" +
-	"\arevoked\x18\b \x01(\bR\arevoked2\xf8\x01\n" +
+	"\arevoked\x18\b \x01(\bR\arevoked\"\xda\x01\n" +
+	"\bKeyEntry\x12!\n" +
+	"\x04role\x18\x01 \x01(\x0e2\r.grid.v1.RoleR\x04role\x12$\n" +
+	"\x05class\x18\x02 \x01(\x0e2\x0e.grid.v1.ClassR\x05class\x12\x14\n" +
+	"\x05owner\x18\x03 \x01(\tR\x05owner\x12\x16\n" +
+	"\x06tokens\x18\x04 \x03(\tR\x06tokens\x12\x16\n" +
+	"\x06joined\x18\x05 \x01(\x03R\x06joined\x12\x18\n" +
+	"\aaddress\x18\x06 \x01(\tR\aaddress\x12%\n" +
+	"\x0ecertified_week\x18\a \x01(\x03R\rcertifiedWeek\"\x10\n" +
+	"\x0eKeyListRequest\"6\n" +
+	"\fKeyListReply\x12&\n" +
+	"\x04keys\x18\x01 \x03(\v2\x12.grid.v1.ListedKeyR\x04keys\"\x86\x01\n" +
+	"\tListedKey\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\fR\x02id\x12'\n" +
+	"\x05entry\x18\x02 \x01(\v2\x11.grid.v1.KeyEntryR\x05entry\x12\x12\n" +
+	"\x04host\x18\x03 \x01(\tR\x04host\x12\x12\n" +
+	"\x04left\x18\x04 \x01(\bR\x04left\x12\x18\n" +
+	"\arevoked\x18\x05 \x01(\bR\arevoked2\xf8\x01\n" +
 	"\tInventory\x129\n" +
 	"\aCheckIn\x12\x17.grid.v1.CheckInRequest\x1a\x15.grid.v1.CheckInReply\x12:\n" +
 	"\x04List\x12\x19.grid.v1.InventoryRequest\x1a\x17.grid.v1.InventoryReply\x12?\n" +
 	"\tPlatforms\x12\x19.grid.v1.InventoryRequest\x1a\x17.grid.v1.PlatformsReply\x123\n" +
 	"\x05Drain\x12\x15.grid.v1.DrainRequest\x1a\x13.grid.v1.DrainReply2D\n" +
 	"\aManaged\x129\n" +
-	"\aRefresh\x12\x17.grid.v1.RefreshRequest\x1a\x15.grid.v1.RefreshReply2\xb2\x01\n" +
+	"\aRefresh\x12\x17.grid.v1.RefreshRequest\x1a\x15.grid.v1.RefreshReply2\xea\x01\n" +
 	"\x06Tokens\x126\n" +
 	"\bRegister\x12\x15.grid.v1.TokenRequest\x1a\x13.grid.v1.TokenState\x12:\n" +
 	"\x04List\x12\x19.grid.v1.TokenListRequest\x1a\x17.grid.v1.TokenListReply\x124\n" +
-	"\x06Revoke\x12\x15.grid.v1.TokenRequest\x1a\x13.grid.v1.TokenStateB\x1fZ\x1didlegrid/proto/grid/v1;gridv1b\x06proto3"
+	"\x06Revoke\x12\x15.grid.v1.TokenRequest\x1a\x13.grid.v1.TokenState\x126\n" +
+	"\x04Keys\x12\x17.grid.v1.KeyListRequest\x1a\x15.grid.v1.KeyListReplyB\x1fZ\x1didlegrid/proto/grid/v1;gridv1b\x06proto3"
 
 var (
 	file_grid_v1_fleet_proto_rawDescOnce sync.Once
@@ -1212,7 +1484,7 @@ func file_grid_v1_fleet_proto_rawDescGZIP() []byte {
 	return file_grid_v1_fleet_proto_rawDescData
 }
 
-var file_grid_v1_fleet_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_grid_v1_fleet_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_grid_v1_fleet_proto_goTypes = []any{
 	(*MachineDetails)(nil),   // 0: grid.v1.MachineDetails
 	(*PacketKey)(nil),        // 1: grid.v1.PacketKey
@@ -1232,42 +1504,52 @@ var file_grid_v1_fleet_proto_goTypes = []any{
 	(*TokenListRequest)(nil), // 15: grid.v1.TokenListRequest
 	(*TokenListReply)(nil),   // 16: grid.v1.TokenListReply
 	(*TokenState)(nil),       // 17: grid.v1.TokenState
-	(Class)(0),               // 18: grid.v1.Class
-	(Role)(0),                // 19: grid.v1.Role
+	(*KeyEntry)(nil),         // 18: grid.v1.KeyEntry
+	(*KeyListRequest)(nil),   // 19: grid.v1.KeyListRequest
+	(*KeyListReply)(nil),     // 20: grid.v1.KeyListReply
+	(*ListedKey)(nil),        // 21: grid.v1.ListedKey
+	(Class)(0),               // 22: grid.v1.Class
+	(Role)(0),                // 23: grid.v1.Role
 }
 var file_grid_v1_fleet_proto_depIdxs = []int32{
 	0,  // 0: grid.v1.CheckInRequest.details:type_name -> grid.v1.MachineDetails
 	1,  // 1: grid.v1.CheckInReply.packet_key:type_name -> grid.v1.PacketKey
 	0,  // 2: grid.v1.MachineEntry.details:type_name -> grid.v1.MachineDetails
-	18, // 3: grid.v1.MachineEntry.class:type_name -> grid.v1.Class
+	22, // 3: grid.v1.MachineEntry.class:type_name -> grid.v1.Class
 	5,  // 4: grid.v1.MachineEntry.faults:type_name -> grid.v1.MachineFault
-	18, // 5: grid.v1.EnrolledMachine.class:type_name -> grid.v1.Class
+	22, // 5: grid.v1.EnrolledMachine.class:type_name -> grid.v1.Class
 	4,  // 6: grid.v1.EnrolledMachine.entry:type_name -> grid.v1.MachineEntry
 	6,  // 7: grid.v1.InventoryReply.machines:type_name -> grid.v1.EnrolledMachine
 	17, // 8: grid.v1.TokenListReply.tokens:type_name -> grid.v1.TokenState
-	19, // 9: grid.v1.TokenState.role:type_name -> grid.v1.Role
-	18, // 10: grid.v1.TokenState.class:type_name -> grid.v1.Class
-	2,  // 11: grid.v1.Inventory.CheckIn:input_type -> grid.v1.CheckInRequest
-	7,  // 12: grid.v1.Inventory.List:input_type -> grid.v1.InventoryRequest
-	7,  // 13: grid.v1.Inventory.Platforms:input_type -> grid.v1.InventoryRequest
-	10, // 14: grid.v1.Inventory.Drain:input_type -> grid.v1.DrainRequest
-	12, // 15: grid.v1.Managed.Refresh:input_type -> grid.v1.RefreshRequest
-	14, // 16: grid.v1.Tokens.Register:input_type -> grid.v1.TokenRequest
-	15, // 17: grid.v1.Tokens.List:input_type -> grid.v1.TokenListRequest
-	14, // 18: grid.v1.Tokens.Revoke:input_type -> grid.v1.TokenRequest
-	3,  // 19: grid.v1.Inventory.CheckIn:output_type -> grid.v1.CheckInReply
-	8,  // 20: grid.v1.Inventory.List:output_type -> grid.v1.InventoryReply
-	9,  // 21: grid.v1.Inventory.Platforms:output_type -> grid.v1.PlatformsReply
-	11, // 22: grid.v1.Inventory.Drain:output_type -> grid.v1.DrainReply
-	13, // 23: grid.v1.Managed.Refresh:output_type -> grid.v1.RefreshReply
-	17, // 24: grid.v1.Tokens.Register:output_type -> grid.v1.TokenState
-	16, // 25: grid.v1.Tokens.List:output_type -> grid.v1.TokenListReply
-	17, // 26: grid.v1.Tokens.Revoke:output_type -> grid.v1.TokenState
-	19, // [19:27] is the sub-list for method output_type
-	11, // [11:19] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	23, // 9: grid.v1.TokenState.role:type_name -> grid.v1.Role
+	22, // 10: grid.v1.TokenState.class:type_name -> grid.v1.Class
+	23, // 11: grid.v1.KeyEntry.role:type_name -> grid.v1.Role
+	22, // 12: grid.v1.KeyEntry.class:type_name -> grid.v1.Class
+	21, // 13: grid.v1.KeyListReply.keys:type_name -> grid.v1.ListedKey
+	18, // 14: grid.v1.ListedKey.entry:type_name -> grid.v1.KeyEntry
+	2,  // 15: grid.v1.Inventory.CheckIn:input_type -> grid.v1.CheckInRequest
+	7,  // 16: grid.v1.Inventory.List:input_type -> grid.v1.InventoryRequest
+	7,  // 17: grid.v1.Inventory.Platforms:input_type -> grid.v1.InventoryRequest
+	10, // 18: grid.v1.Inventory.Drain:input_type -> grid.v1.DrainRequest
+	12, // 19: grid.v1.Managed.Refresh:input_type -> grid.v1.RefreshRequest
+	14, // 20: grid.v1.Tokens.Register:input_type -> grid.v1.TokenRequest
+	15, // 21: grid.v1.Tokens.List:input_type -> grid.v1.TokenListRequest
+	14, // 22: grid.v1.Tokens.Revoke:input_type -> grid.v1.TokenRequest
+	19, // 23: grid.v1.Tokens.Keys:input_type -> grid.v1.KeyListRequest
+	3,  // 24: grid.v1.Inventory.CheckIn:output_type -> grid.v1.CheckInReply
+	8,  // 25: grid.v1.Inventory.List:output_type -> grid.v1.InventoryReply
+	9,  // 26: grid.v1.Inventory.Platforms:output_type -> grid.v1.PlatformsReply
+	11, // 27: grid.v1.Inventory.Drain:output_type -> grid.v1.DrainReply
+	13, // 28: grid.v1.Managed.Refresh:output_type -> grid.v1.RefreshReply
+	17, // 29: grid.v1.Tokens.Register:output_type -> grid.v1.TokenState
+	16, // 30: grid.v1.Tokens.List:output_type -> grid.v1.TokenListReply
+	17, // 31: grid.v1.Tokens.Revoke:output_type -> grid.v1.TokenState
+	20, // 32: grid.v1.Tokens.Keys:output_type -> grid.v1.KeyListReply
+	24, // [24:33] is the sub-list for method output_type
+	15, // [15:24] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_grid_v1_fleet_proto_init() }
@@ -1283,7 +1565,7 @@ func file_grid_v1_fleet_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_grid_v1_fleet_proto_rawDesc), len(file_grid_v1_fleet_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   18,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

@@ -358,6 +358,7 @@ const (
 	Tokens_Register_FullMethodName = "/grid.v1.Tokens/Register"
 	Tokens_List_FullMethodName     = "/grid.v1.Tokens/List"
 	Tokens_Revoke_FullMethodName   = "/grid.v1.Tokens/Revoke"
+	Tokens_Keys_FullMethodName     = "/grid.v1.Tokens/Keys"
 )
 
 // TokensClient is the client API for Tokens service.
@@ -372,6 +373,8 @@ type TokensClient interface {
 	List(ctx context.Context, in *TokenListRequest, opts ...grpc.CallOption) (*TokenListReply, error)
 	// Revoke makes a token unusable. Keys that have joined with it stay valid.
 	Revoke(ctx context.Context, in *TokenRequest, opts ...grpc.CallOption) (*TokenState, error)
+	// Keys returns the keys of all machines and people that the coordinator knows.
+	Keys(ctx context.Context, in *KeyListRequest, opts ...grpc.CallOption) (*KeyListReply, error)
 }
 
 type tokensClient struct {
@@ -412,6 +415,16 @@ func (c *tokensClient) Revoke(ctx context.Context, in *TokenRequest, opts ...grp
 	return out, nil
 }
 
+func (c *tokensClient) Keys(ctx context.Context, in *KeyListRequest, opts ...grpc.CallOption) (*KeyListReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(KeyListReply)
+	err := c.cc.Invoke(ctx, Tokens_Keys_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // TokensServer is the server API for Tokens service.
 // All implementations must embed UnimplementedTokensServer
 // for forward compatibility.
@@ -424,6 +437,8 @@ type TokensServer interface {
 	List(context.Context, *TokenListRequest) (*TokenListReply, error)
 	// Revoke makes a token unusable. Keys that have joined with it stay valid.
 	Revoke(context.Context, *TokenRequest) (*TokenState, error)
+	// Keys returns the keys of all machines and people that the coordinator knows.
+	Keys(context.Context, *KeyListRequest) (*KeyListReply, error)
 	mustEmbedUnimplementedTokensServer()
 }
 
@@ -442,6 +457,9 @@ func (UnimplementedTokensServer) List(context.Context, *TokenListRequest) (*Toke
 }
 func (UnimplementedTokensServer) Revoke(context.Context, *TokenRequest) (*TokenState, error) {
 	return nil, status.Error(codes.Unimplemented, "method Revoke not implemented")
+}
+func (UnimplementedTokensServer) Keys(context.Context, *KeyListRequest) (*KeyListReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method Keys not implemented")
 }
 func (UnimplementedTokensServer) mustEmbedUnimplementedTokensServer() {}
 func (UnimplementedTokensServer) testEmbeddedByValue()                {}
@@ -518,6 +536,24 @@ func _Tokens_Revoke_Handler(srv interface{}, ctx context.Context, dec func(inter
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Tokens_Keys_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(KeyListRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TokensServer).Keys(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Tokens_Keys_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TokensServer).Keys(ctx, req.(*KeyListRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Tokens_ServiceDesc is the grpc.ServiceDesc for Tokens service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -536,6 +572,10 @@ var Tokens_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Revoke",
 			Handler:    _Tokens_Revoke_Handler,
+		},
+		{
+			MethodName: "Keys",
+			Handler:    _Tokens_Keys_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -1,0 +1,101 @@
+package main
+
+import (
+	"cmp"
+	"encoding/hex"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"idlegrid/agent/peer"
+	"idlegrid/agent/program"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+// keyView is a key in the output of keys. An empty field is unknown or does not apply.
+type keyView struct {
+	ID            string   `json:"id"`
+	Role          string   `json:"role"`
+	Class         string   `json:"class"`
+	Owner         string   `json:"owner"`
+	Host          string   `json:"host"`
+	Tokens        []string `json:"tokens"`
+	Joined        string   `json:"joined"`         // RFC 3339
+	Address       string   `json:"address"`        // from which it joined
+	CertifiedWeek string   `json:"certified_week"` // the date of a Monday
+	State         string   `json:"state"`          // active, left or revoked
+}
+
+func viewOfKey(k *gridv1.ListedKey) keyView {
+	e := k.GetEntry()
+	v := keyView{
+		ID: hex.EncodeToString(k.GetId()), Class: peer.Class(e.GetClass()).String(), Owner: e.GetOwner(), Host: k.GetHost(),
+		Tokens: append([]string{}, e.GetTokens()...), Address: e.GetAddress(), State: "active",
+	}
+	if role := peer.Role(e.GetRole()); role != peer.Anonymous {
+		v.Role = role.String()
+	}
+	if e.GetJoined() != 0 {
+		v.Joined = time.Unix(e.GetJoined(), 0).UTC().Format(time.RFC3339)
+	}
+	if e.GetCertifiedWeek() != 0 {
+		v.CertifiedWeek = time.Unix(e.GetCertifiedWeek(), 0).UTC().Format(time.DateOnly)
+	}
+	if k.GetRevoked() {
+		v.State = "revoked"
+	} else if k.GetLeft() {
+		v.State = "left"
+	}
+	return v
+}
+
+func newKeys() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "keys",
+		Short: "List the people and machines that have joined the grid",
+		Long: "List the key of every person and machine that has joined the grid, with the token that it used. Every key that is not\n" +
+			"revoked has access. -o wide adds the class, the address from which the key joined, and the week of its latest\n" +
+			"certificate. The coordinator must be running.",
+		Example: "  gridcoordinator keys\n  gridcoordinator keys -o json",
+		Args:    cobra.NoArgs,
+	}
+	state, format := program.StateFlag(cmd, "coordinator"), program.OutputFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		reply, err := callTokens(cmd.Context(), *state, gridv1.TokensClient.Keys, &gridv1.KeyListRequest{})
+		if err != nil {
+			return err
+		}
+		views := make([]keyView, 0, len(reply.GetKeys()))
+		for _, k := range reply.GetKeys() {
+			views = append(views, viewOfKey(k))
+		}
+		return program.Show(cmd.OutOrStdout(), *format, views, keySheet(views, *format == program.FormatWide))
+	}
+	return cmd
+}
+
+func keySheet(views []keyView, wide bool) *program.Sheet {
+	header := []string{"KEY", "ROLE", "OWNER", "HOST", "TOKEN", "JOINED", "STATE"}
+	if wide {
+		header = append(header, "CLASS", "ADDRESS", "CERTIFIED")
+	}
+	var rows [][]string
+	for _, v := range views {
+		var tokens []string
+		for _, id := range v.Tokens {
+			tokens = append(tokens, shortID(id))
+		}
+		day, _, _ := strings.Cut(v.Joined, "T")
+		row := []string{shortID(v.ID), v.Role, v.Owner, v.Host, strings.Join(tokens, ","), day, v.State, v.Class, v.Address, v.CertifiedWeek}
+		for i := range row {
+			row[i] = cmp.Or(row[i], "-")
+		}
+		rows = append(rows, row[:len(header)])
+	}
+	sheet := &program.Sheet{}
+	if sheet.Table(header, rows); len(rows) == 0 {
+		sheet.Line("keys", "none")
+	}
+	return sheet
+}
