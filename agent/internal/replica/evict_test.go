@@ -11,7 +11,7 @@ import (
 )
 
 // No other agent has these replicas, so every peer is asked about each.
-func TestHungPeerDelaysEvictionOnce(t *testing.T) {
+func TestHungPeerIsSkippedAfterTwoTimeouts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPool(5)
 		full := p.agents[p.members[0].ID]
@@ -24,7 +24,7 @@ func TestHungPeerDelaysEvictionOnce(t *testing.T) {
 		full.SetQuota(1)
 		began := time.Now()
 		full.janitor().Evict(t.Context(), math.MaxInt64)
-		if took := time.Since(began); took < confirmTimeout || took >= 2*confirmTimeout || len(full.List()) != 10 {
+		if took := time.Since(began); took < 2*confirmTimeout || took >= 3*confirmTimeout || len(full.List()) != 10 {
 			t.Errorf("eviction took %v and left %d of 10 last copies", took, len(full.List()))
 		}
 	})
