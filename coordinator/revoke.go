@@ -1,7 +1,9 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -20,10 +22,17 @@ func (s *control) Revoke(ctx context.Context, req *gridv1.RevokeRequest) (*gridv
 	if err := c.node.AllowSelf(ctx, gridv1.Control_Revoke_FullMethodName); err != nil {
 		return nil, err
 	}
-	who, err := c.keysToRevoke(req)
+	if req.GetToken() != "" {
+		return c.revokeToken(ctx, req)
+	}
+	who, err := pick(c.knownCallers(), req.GetKey(), req.GetOwner())
 	if err != nil {
 		return nil, err
 	}
+	return c.revokeKeys(ctx, who, req.GetReason())
+}
+
+func (c *Coordinator) revokeKeys(ctx context.Context, who []identity.Caller, reason string) (*gridv1.RevokeReply, error) {
 	reply, before := &gridv1.RevokeReply{}, c.node.Revocations()
 	var list []identity.Revocation
 	for _, w := range who {
@@ -31,7 +40,7 @@ func (s *control) Revoke(ctx context.Context, req *gridv1.RevokeRequest) (*gridv
 			return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s is this coordinator", w.ID.Short()),
 				"where others have its keys, stop it and make a new grid: gridcoordinator init")
 		}
-		list = append(list, identity.Revocation{Key: w.ID, Since: time.Now(), Reason: req.GetReason()})
+		list = append(list, identity.Revocation{Key: w.ID, Since: time.Now(), Reason: reason})
 		reply.Revoked = append(reply.Revoked, &gridv1.RevokedKey{Key: w.ID[:], Role: gridv1.Role(w.Role), Owner: w.Owner, Before: before.Has(w.ID)})
 	}
 	told, of, err := c.node.Revoke(ctx, list)
@@ -44,38 +53,47 @@ func (s *control) Revoke(ctx context.Context, req *gridv1.RevokeRequest) (*gridv
 		return nil, err
 	}
 	for _, w := range who {
-		c.log.Warn("revoked", "id", w.ID, "role", w.Role, "owner", w.Owner, "reason", req.GetReason())
+		c.log.Warn("revoked", "id", w.ID, "role", w.Role, "owner", w.Owner, "reason", reason)
 	}
 	reply.Told, reply.Agents = uint32(told), uint32(of)
 	return reply, nil
 }
 
-// keysToRevoke returns the keys that a request names. If it names a token, that is unusable from now on.
-func (c *Coordinator) keysToRevoke(req *gridv1.RevokeRequest) ([]identity.Caller, error) {
-	var admitted []jobs.KeyID
-	if req.GetToken() != "" {
-		var err error
-		if admitted, err = c.admit.CloseToken(req.GetToken()); err != nil {
-			return nil, err
-		}
+// revokeToken revokes a token and the keys that have joined with it.
+func (c *Coordinator) revokeToken(ctx context.Context, req *gridv1.RevokeRequest) (*gridv1.RevokeReply, error) {
+	token, err := c.admit.CloseToken(req.GetToken())
+	if err != nil {
+		return nil, err
 	}
+	reply := &gridv1.RevokeReply{}
+	if len(token.Keys) > 0 {
+		known, who := c.knownCallers(), make([]identity.Caller, len(token.Keys))
+		for i, id := range token.Keys {
+			who[i] = known[id]
+			who[i].ID = id
+		}
+		reply, err = c.revokeKeys(ctx, who, req.GetReason())
+	}
+	if token.StoreErr != nil {
+		err = cmp.Or(err, errors.New("the keys that joined with the token are revoked"))
+		return nil, jobs.WithHint(fmt.Errorf("%w; the token is still usable: %w", err, token.StoreErr),
+			"free space on the coordinator's disk, and run this command again")
+	}
+	c.log.Warn("revoked a token", "token", token.ID, "used", len(token.Keys))
+	return reply, err
+}
+
+// knownCallers returns the role, class and owner of each known key, as far as they can be read.
+func (c *Coordinator) knownCallers() map[jobs.KeyID]identity.Caller {
 	entries, err := c.knownKeys()
-	if err != nil { // A full or damaged disk must not prevent a revocation.
+	if err != nil { // A damaged disk must not prevent a revocation.
 		c.log.Warn("cannot read the register of keys", "err", err)
 	}
 	known := make(map[jobs.KeyID]identity.Caller, len(entries))
 	for id, e := range entries {
 		known[id] = identity.Caller{ID: id, Role: peer.Role(e.GetRole()), Class: peer.Class(e.GetClass()), Owner: e.GetOwner()}
 	}
-	if req.GetToken() == "" {
-		return pick(known, req.GetKey(), req.GetOwner())
-	}
-	found := make([]identity.Caller, len(admitted))
-	for i, id := range admitted {
-		found[i] = known[id]
-		found[i].ID = id
-	}
-	return found, nil
+	return known
 }
 
 // pick returns those of an owner, or the one whose key ID begins so. One whose whole ID is named need not be known.

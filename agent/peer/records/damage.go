@@ -48,6 +48,20 @@ func (s *Store) UpdateBucket(name []byte, change func(*bbolt.Bucket) error) erro
 	})
 }
 
+// ViewBucket is UpdateBucket for reading, which also works on a full disk. It does not call read if the bucket does not exist.
+func (s *Store) ViewBucket(name []byte, read func(*bbolt.Bucket) error) error {
+	return s.db.View(func(tx *bbolt.Tx) error {
+		b := tx.Bucket(name)
+		if b == nil {
+			return nil
+		}
+		if err := s.db.checkEntries(name, b); err != nil {
+			return err
+		}
+		return read(b)
+	})
+}
+
 // isSystemError reports whether an error comes from the operating system, and so says nothing about the file's content.
 func isSystemError(err error) bool {
 	return errors.As(err, new(*fs.PathError)) || errors.As(err, new(syscall.Errno))

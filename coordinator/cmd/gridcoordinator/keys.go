@@ -21,7 +21,7 @@ type keyView struct {
 	Owner         string   `json:"owner"`
 	Host          string   `json:"host"`
 	Tokens        []string `json:"tokens"`
-	Joined        string   `json:"joined"`         // RFC 3339
+	Joined        string   `json:"joined"`         // a date
 	Address       string   `json:"address"`        // from which it joined
 	CertifiedWeek string   `json:"certified_week"` // the date of a Monday
 	State         string   `json:"state"`          // active, left or revoked
@@ -37,7 +37,7 @@ func viewOfKey(k *gridv1.ListedKey) keyView {
 		v.Role = role.String()
 	}
 	if e.GetJoined() != 0 {
-		v.Joined = time.Unix(e.GetJoined(), 0).UTC().Format(time.RFC3339)
+		v.Joined = time.Unix(e.GetJoined(), 0).UTC().Format(time.DateOnly)
 	}
 	if e.GetCertifiedWeek() != 0 {
 		v.CertifiedWeek = time.Unix(e.GetCertifiedWeek(), 0).UTC().Format(time.DateOnly)
@@ -86,8 +86,7 @@ func keySheet(views []keyView, wide bool) *program.Sheet {
 		for _, id := range v.Tokens {
 			tokens = append(tokens, shortID(id))
 		}
-		day, _, _ := strings.Cut(v.Joined, "T")
-		row := []string{shortID(v.ID), v.Role, v.Owner, v.Host, strings.Join(tokens, ","), day, v.State, v.Class, v.Address, v.CertifiedWeek}
+		row := []string{shortID(v.ID), v.Role, v.Owner, v.Host, strings.Join(tokens, ","), v.Joined, v.State, v.Class, v.Address, v.CertifiedWeek}
 		for i := range row {
 			row[i] = cmp.Or(row[i], "-")
 		}

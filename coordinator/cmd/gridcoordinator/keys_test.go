@@ -10,10 +10,10 @@ import (
 )
 
 func TestKeyRows(t *testing.T) {
-	const monday, noon = 1798416000, 12 * 3600
+	const monday = 1798416000
 	machine := &gridv1.KeyEntry{
 		Role: gridv1.Role(peer.Agent), Class: gridv1.Class(peer.Office), Tokens: []string{"AAAAAAAAAA", "BBBBBBBBBB"},
-		Joined: monday + noon, Address: "10.0.0.7", CertifiedWeek: monday,
+		Joined: monday, Address: "10.0.0.7", CertifiedWeek: monday,
 	}
 	for want, key := range map[string]*gridv1.ListedKey{
 		"ab agent - pc-1 AAAAAAAA,BBBBBBBB 2026-12-28 left office 10.0.0.7 2026-12-28": {Entry: machine, Host: "pc-1", Left: true},

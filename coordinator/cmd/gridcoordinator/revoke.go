@@ -76,6 +76,11 @@ func checkRevoke(req *gridv1.RevokeRequest, keys int, list bool) error {
 }
 
 func revoke(cmd *cobra.Command, state string, req *gridv1.RevokeRequest) error {
+	if req.GetToken() != "" { // An older coordinator would ignore the token, and give a misleading error.
+		if _, err := callTokens(cmd.Context(), state, gridv1.TokensClient.Keys, &gridv1.KeyListRequest{}); jobs.KindOf(err) == jobs.Unsupported {
+			return err
+		}
+	}
 	var reply *gridv1.RevokeReply
 	err := node.WithControl(cmd.Context(), state, func(ctx context.Context, c gridv1.ControlClient) error {
 		ctx, cancel := context.WithTimeout(ctx, revokeTimeout)
@@ -91,6 +96,12 @@ func revoke(cmd *cobra.Command, state string, req *gridv1.RevokeRequest) error {
 		return err
 	}
 	out := cmd.OutOrStdout()
+	if req.GetToken() != "" {
+		fmt.Fprintf(out, "revoked the token, with which %s had joined\n", program.Count(len(reply.GetRevoked()), "known key"))
+	}
+	if len(reply.GetRevoked()) == 0 {
+		return nil
+	}
 	for _, r := range reply.GetRevoked() {
 		fmt.Fprintln(out, revokedLine(r))
 	}

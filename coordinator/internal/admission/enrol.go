@@ -164,7 +164,7 @@ func (s *Service) Renew(ctx context.Context, req *gridv1.RenewRequest) (*gridv1.
 	if err := s.o.Store.KeepAuthor(reply.GetChain().GetCertificates()); err != nil {
 		return nil, err
 	}
-	if err := s.registerCertificate(ctx, who, ""); err != nil { // A full disk must not lock anybody out.
+	if err := s.registerCertificate(ctx, who, ""); err != nil { // A full disk must not prevent a renewal.
 		s.log.Warn("cannot update the register of keys", "id", who.ID, "err", err)
 	}
 	s.log.Info("renewed", "id", who.ID, "role", who.Role)

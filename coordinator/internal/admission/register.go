@@ -1,7 +1,10 @@
 package admission
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"iter"
 	"maps"
 	"net"
 	"slices"
@@ -13,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"idlegrid/agent/peer/identity"
+	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -21,7 +25,10 @@ import (
 // bucketTokens it forgets nothing, so it still knows a key's token after that has expired.
 var bucketKeys = []byte("keys")
 
-const week = 7 * 24 * time.Hour
+const (
+	day  = 24 * time.Hour
+	week = 7 * day
+)
 
 // decodeKey reads an entry of the register. A damaged one counts as empty, and the key's next renewal replaces it.
 func (s *Service) decodeKey(value []byte) *gridv1.KeyEntry {
@@ -65,7 +72,7 @@ func (s *Service) registerCertificate(ctx context.Context, who identity.Caller, 
 				return
 			}
 			if addToken(e, token); e.GetJoined() == 0 {
-				e.Joined, e.Address = now.Unix(), observedAddress(ctx)
+				e.Joined, e.Address = now.Truncate(day).Unix(), observedAddress(ctx)
 			}
 		})
 	})
@@ -84,98 +91,142 @@ func observedAddress(ctx context.Context) string {
 	return host
 }
 
-// importTokenUses copies the keys that joined under an earlier release into the register, before their tokens expire.
-func (s *Service) importTokenUses() error {
-	var tokens []*gridv1.TokenState
-	if err := s.o.Store.UpdateBucket(bucketTokens, func(b *bbolt.Bucket) error {
-		tokens = allTokens(b)
+// tokenStates returns the stored tokens, including expired ones that are not yet deleted.
+func (s *Service) tokenStates() (all []*gridv1.TokenState, err error) {
+	err = s.o.Store.ViewBucket(bucketTokens, func(b *bbolt.Bucket) error {
+		all = allTokens(b)
 		return nil
-	}); err != nil {
-		return err
-	}
-	return s.o.Store.UpdateBucket(bucketKeys, func(b *bbolt.Bucket) error {
+	})
+	return all, err
+}
+
+// tokenUses yields each key that joined with one of the tokens, and that token's ID.
+func tokenUses(tokens []*gridv1.TokenState) iter.Seq2[jobs.KeyID, string] {
+	return func(yield func(jobs.KeyID, string) bool) {
 		for _, token := range tokens {
 			for _, key := range token.GetKeys() {
-				if len(key) != len(jobs.KeyID{}) { // The first release did not record who used a token.
-					continue
+				// The first release did not record which key used a token.
+				if len(key) == len(jobs.KeyID{}) && !yield(jobs.KeyID(key), token.GetId()) {
+					return
 				}
-				if err := s.changeKey(b, jobs.KeyID(key), func(e *gridv1.KeyEntry) { addToken(e, token.GetId()) }); err != nil {
-					return err
-				}
+			}
+		}
+	}
+}
+
+// importTokenUses copies the keys that joined under an earlier release into the register, before their tokens expire. It returns
+// an error only for a damaged file: a full disk must not keep the coordinator from starting.
+func (s *Service) importTokenUses() error {
+	tokens, err := s.tokenStates()
+	if err != nil {
+		return err
+	}
+	err = s.o.Store.UpdateBucket(bucketKeys, func(b *bbolt.Bucket) error {
+		for key, token := range tokenUses(tokens) {
+			if err := s.changeKey(b, key, func(e *gridv1.KeyEntry) { addToken(e, token) }); err != nil {
+				return err
 			}
 		}
 		return nil
 	})
+	if err == nil || errors.Is(err, records.ErrDamaged) {
+		return err
+	}
+	s.log.Warn("cannot update the register of keys; the next start will try again", "err", err)
+	return nil
 }
 
-// Keys returns the register. An entry has only what is known of its key: one from before the register may lack even the role.
+// Keys returns the register. The entry of a key that joined before the register existed may have only its token. The map is
+// not nil, even after an error.
 func (s *Service) Keys() (map[jobs.KeyID]*gridv1.KeyEntry, error) {
 	all := map[jobs.KeyID]*gridv1.KeyEntry{}
-	return all, s.o.Store.UpdateBucket(bucketKeys, func(b *bbolt.Bucket) error {
+	err := s.o.Store.ViewBucket(bucketKeys, func(b *bbolt.Bucket) error {
 		return b.ForEach(func(key, value []byte) error {
-			if len(key) == len(jobs.KeyID{}) { // Any other is damaged, and names nobody.
+			if len(key) == len(jobs.KeyID{}) { // Any other is damaged.
 				all[jobs.KeyID(key)] = s.decodeKey(value)
 			}
 			return nil
 		})
 	})
+	tokens, tokensErr := s.tokenStates() // They cover a failed import and a damaged entry.
+	for key, token := range tokenUses(tokens) {
+		all[key] = cmp.Or(all[key], &gridv1.KeyEntry{})
+		addToken(all[key], token)
+	}
+	return all, cmp.Or(err, tokensErr)
 }
 
-// CloseToken makes a token unusable, and returns the keys that have joined with it, in ascending order. Unlike RevokeToken it
-// also accepts a token that has expired.
-func (s *Service) CloseToken(name string) ([]jobs.KeyID, error) {
-	id, err := s.usedTokenID(name)
-	if err != nil {
-		return nil, err
-	}
-	s.enrolling.Lock() // No key joins between revoking the token and listing its keys.
+// ClosedToken is the outcome of CloseToken.
+type ClosedToken struct {
+	ID   string
+	Keys []jobs.KeyID // that have joined with it, in ascending order
+	// StoreErr, if set, is why the token is still usable. Its keys should be revoked anyway.
+	StoreErr error
+}
+
+// CloseToken makes a token unusable, and finds the keys that have joined with it. Unlike RevokeToken it also accepts a token that
+// has expired. The name is the token's text or the start of its ID.
+func (s *Service) CloseToken(name string) (ClosedToken, error) {
+	s.enrolling.Lock() // No key joins between listing the token's keys and revoking it.
 	defer s.enrolling.Unlock()
-	if err := s.o.Store.UpdateBucket(bucketTokens, func(b *bbolt.Bucket) error {
-		value := b.Get([]byte(id))
-		if value == nil { // It has expired.
+	keys, err := s.Keys()
+	if err != nil {
+		return ClosedToken{}, err
+	}
+	id, unstored, err := s.resolveToken(strings.TrimSpace(name), keys)
+	if err != nil {
+		return ClosedToken{}, err
+	}
+	maps.DeleteFunc(keys, func(_ jobs.KeyID, e *gridv1.KeyEntry) bool { return !slices.Contains(e.GetTokens(), id) })
+	closed := ClosedToken{ID: id, Keys: slices.SortedFunc(maps.Keys(keys), jobs.KeyID.Compare)}
+	closed.StoreErr = s.o.Store.UpdateBucket(bucketTokens, func(b *bbolt.Bucket) error {
+		state := unstored
+		if value := b.Get([]byte(id)); value != nil {
+			state = decodeToken([]byte(id), value)
+		}
+		if state == nil { // It has expired.
 			return nil
 		}
-		state := decodeToken([]byte(id), value)
 		state.Revoked = true
 		return putToken(b, state, time.Now())
-	}); err != nil {
-		return nil, err
-	}
-	keys, err := s.Keys()
-	maps.DeleteFunc(keys, func(_ jobs.KeyID, e *gridv1.KeyEntry) bool { return !slices.Contains(e.GetTokens(), id) })
-	return slices.SortedFunc(maps.Keys(keys), jobs.KeyID.Compare), err
+	})
+	return closed, nil
 }
 
-// usedTokenID returns the ID of a token with which a key has joined. The name is the token's text or the start of its ID.
-func (s *Service) usedTokenID(name string) (string, error) {
-	const hint = "name a token from `gridcoordinator keys`; `gridcoordinator token revoke` revokes one that nobody has used"
-	prefix := strings.ToUpper(strings.TrimSpace(name))
-	if len(prefix) > identity.MaxTokenID {
-		token, err := identity.ParseToken(name)
+// resolveToken returns the ID of a token. If the name is the text of a valid token, it also returns the state to store for it
+// in case it was never registered.
+func (s *Service) resolveToken(name string, keys map[jobs.KeyID]*gridv1.KeyEntry) (id string, unstored *gridv1.TokenState, err error) {
+	const hint = "name a token from `gridcoordinator keys` or `gridcoordinator token list`"
+	prefix := strings.ToUpper(name)
+	if len(name) > identity.MaxTokenID {
+		if token, err := s.o.Authority.CheckToken(name); err == nil {
+			return token.ID, unusedToken(token), nil
+		}
+		token, err := identity.ParseToken(name) // It has expired, or is another grid's.
 		if err != nil {
-			return "", err
+			return "", nil, err
 		}
 		prefix = token.ID
-	} else if len(prefix) < minTokenPrefix {
-		return "", jobs.WithHint(jobs.Errorf(jobs.Invalid, "token ID %q: expected at least %d characters", name, minTokenPrefix), hint)
+	} else if len(name) < minTokenPrefix {
+		return "", nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "token ID %q: expected at least %d characters", name, minTokenPrefix), hint)
 	}
-	keys, err := s.Keys()
+	tokens, err := s.tokenStates()
 	if err != nil {
-		return "", err
+		return "", nil, err
 	}
-	found := map[string]bool{}
+	var ids []string
+	for _, token := range tokens {
+		ids = append(ids, token.GetId())
+	}
 	for _, entry := range keys {
-		for _, id := range entry.GetTokens() {
-			if strings.HasPrefix(id, prefix) {
-				found[id] = true
-			}
-		}
+		ids = append(ids, entry.GetTokens()...)
 	}
-	switch ids := slices.Collect(maps.Keys(found)); len(ids) {
+	slices.Sort(ids)
+	switch ids = slices.DeleteFunc(slices.Compact(ids), func(id string) bool { return !strings.HasPrefix(id, prefix) }); len(ids) {
 	case 0:
-		return "", jobs.WithHint(jobs.Errorf(jobs.NotFound, "no key is known to have joined with token %q", prefix), hint)
+		return "", nil, jobs.WithHint(jobs.Errorf(jobs.NotFound, "no token has the ID %q", prefix), hint)
 	case 1:
-		return ids[0], nil
+		return ids[0], nil, nil
 	}
-	return "", jobs.WithHint(jobs.Errorf(jobs.Invalid, "%d token IDs begin with %q", len(found), prefix), "give more characters")
+	return "", nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "%d token IDs begin with %q", len(ids), prefix), hint)
 }

@@ -50,11 +50,13 @@ func (p *place) renewAs(id *identity.Identity) {
 	}
 }
 
-func TestRegisterKeepsTheJoinAndOnlyTheWeekOfARenewal(t *testing.T) {
+func TestRegisterKeepsOnlyTheDayOfAJoinAndTheWeekOfARenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // The clock starts on Saturday, 1 January 2000.
 		p := newPlace(t)
 		token, tokenID := p.sharedToken(1)
-		pc, joined := p.join(token), time.Now().Unix()
+		joined := time.Now().Unix()
+		time.Sleep(time.Hour)
+		pc := p.join(token)
 		time.Sleep(11*24*time.Hour + 9*time.Hour)
 		p.renewAs(pc)
 		p.restart()
@@ -71,22 +73,30 @@ func TestRegisterKeepsTheJoinAndOnlyTheWeekOfARenewal(t *testing.T) {
 	})
 }
 
+func (p *place) dropRegister() {
+	p.t.Helper()
+	if err := p.options.Store.DB().Update(func(tx *bbolt.Tx) error { return tx.DeleteBucket(bucketKeys) }); err != nil {
+		p.t.Fatal(err)
+	}
+}
+
 func TestCloseToken(t *testing.T) {
+	expire := func(p *place) {
+		time.Sleep(40 * day)
+		p.sharedToken(1) // Storing a token deletes the expired ones.
+	}
 	for name, test := range map[string]struct {
 		meanwhile func(*place)
 		refusal   string
 	}{
-		"active": {func(*place) {}, "this token was revoked"},
-		"expired and forgotten": {func(p *place) {
-			time.Sleep(40 * 24 * time.Hour)
-			p.sharedToken(1)
-		}, ""},
-		"used under the last release": {func(p *place) {
-			if err := p.options.Store.DB().Update(func(tx *bbolt.Tx) error { return tx.DeleteBucket(bucketKeys) }); err != nil {
-				p.t.Fatal(err)
-			}
+		"active":                    {func(*place) {}, "this token was revoked"},
+		"expired and forgotten":     {expire, ""},
+		"missing from the register": {(*place).dropRegister, "this token was revoked"},
+		"used under the last release, then expired": {func(p *place) {
+			p.dropRegister()
 			p.restart()
-		}, "this token was revoked"},
+			expire(p)
+		}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -97,7 +107,7 @@ func TestCloseToken(t *testing.T) {
 				p.join(p.token(office))
 				test.meanwhile(p)
 				for _, name := range []string{strings.ToLower(id[:8]), token + "\r\n"} {
-					if got, err := p.service.CloseToken(name); err != nil || !slices.Equal(got, want) {
+					if got, err := p.service.CloseToken(name); err != nil || got.StoreErr != nil || !slices.Equal(got.Keys, want) {
 						t.Errorf("got %v, %v", got, err)
 					}
 				}
@@ -109,11 +119,39 @@ func TestCloseToken(t *testing.T) {
 	}
 }
 
-func TestCloseTokenNeedsAUsedToken(t *testing.T) {
+func TestCloseUnusedToken(t *testing.T) {
 	p := newPlace(t)
-	_, unused := p.sharedToken(1)
-	_, err := p.service.CloseToken(unused)
-	refused(t, err, jobs.NotFound, "no key is known to have joined")
+	shared, id := p.sharedToken(2)
+	unregistered := p.token(office)
+	for token, name := range map[string]string{shared: id[:8], unregistered: unregistered} {
+		if closed, err := p.service.CloseToken(name); err != nil || closed.StoreErr != nil || len(closed.Keys) != 0 {
+			t.Errorf("got %+v, %v", closed, err)
+		}
+		_, _, err := p.enrol(t.Context(), token)
+		refused(t, err, jobs.Denied, "this token was revoked")
+	}
+	_, err := p.service.CloseToken("000000")
+	refused(t, err, jobs.NotFound, "no token has the ID")
 	_, err = p.service.CloseToken("AB")
 	refused(t, err, jobs.Invalid, "at least 6 characters")
+}
+
+// A nested bucket in place of a key's entry makes every write of it fail, as a full disk would.
+func TestUnwritableRegisterStopsNeitherStartNorRenewal(t *testing.T) {
+	p := newPlace(t)
+	token, tokenID := p.sharedToken(1)
+	pc := p.join(token)
+	id := pc.ID()
+	p.dropRegister()
+	if err := p.options.Store.UpdateBucket(bucketKeys, func(b *bbolt.Bucket) error {
+		_, err := b.CreateBucket(id[:])
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	p.restart()
+	p.renewAs(pc)
+	if e := p.entry(id); !slices.Equal(e.GetTokens(), []string{tokenID}) || e.GetCertifiedWeek() != 0 {
+		t.Errorf("the entry is %v", e)
+	}
 }

@@ -74,9 +74,13 @@ func (s *Service) tokenState(b *bbolt.Bucket, t identity.Token) (*gridv1.TokenSt
 	if value := b.Get([]byte(t.ID)); value != nil {
 		return decodeToken([]byte(t.ID), value), nil
 	}
+	return unusedToken(t), nil
+}
+
+func unusedToken(t identity.Token) *gridv1.TokenState {
 	return &gridv1.TokenState{
 		Id: t.ID, Role: gridv1.Role(t.Role), Class: gridv1.Class(t.Class), Owner: t.Owner, Expires: t.Expires.Unix(), Uses: uint32(t.Uses()),
-	}, nil
+	}
 }
 
 // afterUse returns the state of a token after a key has joined with it, or why the key may not. A key that retries, because
@@ -158,11 +162,9 @@ func (s *Service) findToken(b *bbolt.Bucket, name string) (*gridv1.TokenState, e
 }
 
 // Tokens returns the registered or used tokens that have not expired, in order of expiry.
-func (s *Service) Tokens() (list []*gridv1.TokenState, err error) {
-	err = s.o.Store.UpdateBucket(bucketTokens, func(b *bbolt.Bucket) error {
-		list = slices.DeleteFunc(allTokens(b), func(t *gridv1.TokenState) bool { return t.GetExpires() <= time.Now().Unix() })
-		return nil
-	})
+func (s *Service) Tokens() ([]*gridv1.TokenState, error) {
+	list, err := s.tokenStates()
+	list = slices.DeleteFunc(list, func(t *gridv1.TokenState) bool { return t.GetExpires() <= time.Now().Unix() })
 	slices.SortStableFunc(list, func(a, b *gridv1.TokenState) int { return cmp.Compare(a.GetExpires(), b.GetExpires()) })
 	return list, err
 }

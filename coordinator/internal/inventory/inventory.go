@@ -84,7 +84,7 @@ func (s *Service) update(id jobs.AgentID, change func(*gridv1.MachineEntry)) (*g
 	return entry, err
 }
 
-// Entry returns what is stored about a machine, even one that has left or was revoked, or nil. The caller must not modify it.
+// Entry returns the stored entry of a machine, even one that has left or was revoked, or nil. The caller must not modify it.
 func (s *Service) Entry(id jobs.AgentID) *gridv1.MachineEntry {
 	s.mu.Lock()
 	defer s.mu.Unlock()

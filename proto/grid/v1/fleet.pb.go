@@ -1109,7 +1109,7 @@ func (x *TokenState) GetRevoked() bool {
 	return false
 }
 
-// KeyEntry is what the coordinator's register stores about a key that it has certified.
+// KeyEntry is the entry of a certified key in the coordinator's register. Exact times would show when a PC was in use.
 type KeyEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Role  Role                   `protobuf:"varint,1,opt,name=role,proto3,enum=grid.v1.Role" json:"role,omitempty"`
@@ -1117,10 +1117,11 @@ type KeyEntry struct {
 	Owner string                 `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`
 	// The IDs of the tokens with which the key joined. Empty: unknown.
 	Tokens []string `protobuf:"bytes,4,rep,name=tokens,proto3" json:"tokens,omitempty"`
-	// When the key first joined, in seconds since 1970, and the IP address that the coordinator saw then. Zero and empty: unknown.
+	// The start of the day (UTC) on which the key first joined, in seconds since 1970, and the IP address that the coordinator saw
+	// then. Zero and empty: unknown.
 	Joined  int64  `protobuf:"varint,5,opt,name=joined,proto3" json:"joined,omitempty"`
 	Address string `protobuf:"bytes,6,opt,name=address,proto3" json:"address,omitempty"`
-	// The start of the week (Monday, UTC) of its latest certificate. An exact time would show when a PC was on.
+	// The start of the week (Monday, UTC) of its latest certificate.
 	CertifiedWeek int64 `protobuf:"varint,7,opt,name=certified_week,json=certifiedWeek,proto3" json:"certified_week,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
