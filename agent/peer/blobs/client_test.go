@@ -110,7 +110,7 @@ func TestHungPeerDelaysOnlyOneOfManyFetches(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if f.gets != 1 {
+		if synctest.Wait(); f.gets != 1 {
 			t.Errorf("the hung peer was asked %d times", f.gets)
 		}
 	})
