@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"encoding/hex"
 	"strings"
 	"time"
@@ -30,11 +29,8 @@ type keyView struct {
 func viewOfKey(k *gridv1.ListedKey) keyView {
 	e := k.GetEntry()
 	v := keyView{
-		ID: hex.EncodeToString(k.GetId()), Class: peer.Class(e.GetClass()).String(), Owner: e.GetOwner(), Host: k.GetHost(),
+		ID: hex.EncodeToString(k.GetId()), Role: roleName(e.GetRole()), Class: peer.Class(e.GetClass()).String(), Owner: e.GetOwner(), Host: k.GetHost(),
 		Tokens: append([]string{}, e.GetTokens()...), Address: e.GetAddress(), State: "active",
-	}
-	if role := peer.Role(e.GetRole()); role != peer.Anonymous {
-		v.Role = role.String()
 	}
 	if e.GetJoined() != 0 {
 		v.Joined = time.Unix(e.GetJoined(), 0).UTC().Format(time.DateOnly)
@@ -86,15 +82,7 @@ func keySheet(views []keyView, wide bool) *program.Sheet {
 		for _, id := range v.Tokens {
 			tokens = append(tokens, shortID(id))
 		}
-		row := []string{shortID(v.ID), v.Role, v.Owner, v.Host, strings.Join(tokens, ","), v.Joined, v.State, v.Class, v.Address, v.CertifiedWeek}
-		for i := range row {
-			row[i] = cmp.Or(row[i], "-")
-		}
-		rows = append(rows, row[:len(header)])
+		rows = append(rows, []string{shortID(v.ID), v.Role, v.Owner, v.Host, strings.Join(tokens, ","), v.Joined, v.State, v.Class, v.Address, v.CertifiedWeek})
 	}
-	sheet := &program.Sheet{}
-	if sheet.Table(header, rows); len(rows) == 0 {
-		sheet.Line("keys", "none")
-	}
-	return sheet
+	return listSheet("keys", header, rows)
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"encoding/hex"
 	"fmt"
 	"strings"
@@ -29,11 +28,8 @@ type tokenView struct {
 
 func viewOfToken(t *gridv1.TokenState) tokenView {
 	v := tokenView{
-		ID: t.GetId(), Class: peer.Class(t.GetClass()).String(), Owner: t.GetOwner(), Uses: int(t.GetUses()), Used: len(t.GetKeys()),
+		ID: t.GetId(), Role: roleName(t.GetRole()), Class: peer.Class(t.GetClass()).String(), Owner: t.GetOwner(), Uses: int(t.GetUses()), Used: len(t.GetKeys()),
 		Expires: time.Unix(t.GetExpires(), 0), State: "active", Keys: []string{},
-	}
-	if role := peer.Role(t.GetRole()); role != peer.Anonymous {
-		v.Role = role.String()
 	}
 	if t.GetRevoked() {
 		v.State = "revoked"
@@ -47,8 +43,6 @@ func viewOfToken(t *gridv1.TokenState) tokenView {
 	}
 	return v
 }
-
-func shortID(id string) string { return id[:min(len(id), 8)] }
 
 func newTokenList() *cobra.Command {
 	cmd := &cobra.Command{
@@ -85,15 +79,11 @@ func tokenSheet(views []tokenView, wide bool) *program.Sheet {
 			keys = append(keys, shortID(key))
 		}
 		rows = append(rows, []string{
-			shortID(v.ID), cmp.Or(v.Role, "-"), cmp.Or(v.Class, "-"), cmp.Or(v.Owner, "-"), fmt.Sprintf("%d/%d", v.Used, v.Uses),
+			shortID(v.ID), v.Role, v.Class, v.Owner, fmt.Sprintf("%d/%d", v.Used, v.Uses),
 			v.Expires.Format(time.DateTime), v.State, strings.Join(keys, " "),
-		}[:len(header)])
+		})
 	}
-	sheet := &program.Sheet{}
-	if sheet.Table(header, rows); len(rows) == 0 {
-		sheet.Line("tokens", "none")
-	}
-	return sheet
+	return listSheet("tokens", header, rows)
 }
 
 func newTokenRevoke() *cobra.Command {

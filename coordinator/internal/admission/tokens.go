@@ -140,7 +140,6 @@ func (s *Service) RevokeToken(name string) (*gridv1.TokenState, error) {
 }
 
 func (s *Service) findToken(b *bbolt.Bucket, name string) (*gridv1.TokenState, error) {
-	const hint = "name an ID from `gridcoordinator token list`, or the whole token"
 	if name = strings.TrimSpace(name); len(name) > identity.MaxTokenID {
 		t, err := s.o.Authority.CheckToken(name)
 		if err != nil {
@@ -148,17 +147,35 @@ func (s *Service) findToken(b *bbolt.Bucket, name string) (*gridv1.TokenState, e
 		}
 		return s.tokenState(b, t)
 	}
-	if len(name) < minTokenPrefix {
-		return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "token ID %q: expected at least %d characters", name, minTokenPrefix), hint)
+	tokens := allTokens(b)
+	ids := tokenIDs(tokens)
+	id, err := matchTokenID(name, ids, "name an ID from `gridcoordinator token list`, or the whole token")
+	if err != nil {
+		return nil, err
 	}
-	found := slices.DeleteFunc(allTokens(b), func(t *gridv1.TokenState) bool { return !strings.HasPrefix(t.GetId(), strings.ToUpper(name)) })
+	return tokens[slices.Index(ids, id)], nil
+}
+
+func tokenIDs(tokens []*gridv1.TokenState) (ids []string) {
+	for _, token := range tokens {
+		ids = append(ids, token.GetId())
+	}
+	return ids
+}
+
+// matchTokenID returns the only ID that starts with a prefix, in any case. ids may repeat. The hint goes into errors.
+func matchTokenID(prefix string, ids []string, hint string) (string, error) {
+	if len(prefix) < minTokenPrefix {
+		return "", jobs.WithHint(jobs.Errorf(jobs.Invalid, "token ID %q: expected at least %d characters", prefix, minTokenPrefix), "%s", hint)
+	}
+	found := slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(ids))), func(id string) bool { return !strings.HasPrefix(id, strings.ToUpper(prefix)) })
 	switch len(found) {
 	case 0:
-		return nil, jobs.WithHint(jobs.Errorf(jobs.NotFound, "no token has the ID %q", name), hint)
+		return "", jobs.WithHint(jobs.Errorf(jobs.NotFound, "no token has the ID %q", prefix), "%s", hint)
 	case 1:
 		return found[0], nil
 	}
-	return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "%d token IDs begin with %q", len(found), name), hint)
+	return "", jobs.WithHint(jobs.Errorf(jobs.Invalid, "%d token IDs begin with %q", len(found), prefix), "%s", hint)
 }
 
 // Tokens returns the registered or used tokens that have not expired, in order of expiry.
