@@ -31,7 +31,7 @@ const (
 
 	// olderCombineGuard is a shared file that is in the input list but not in the index, so only older versions see it. Release
 	// cd536ab runs a combine step without checking the job's features, and would give it none of the packed files. This path
-	// collides with the results' units.json, so that release refuses, and prints the path. Its describe lists the path too.
+	// collides with the results' units.json, so that release refuses, and prints the path. `gridctl describe` lists it too.
 	olderCombineGuard = "units.json/(upgrade gridctl to combine this job)"
 )
 
@@ -215,29 +215,29 @@ func (p *packer) hashData(progress Progress) error {
 		}
 	}
 	return hashConcurrently(len(pending), func(i int) error {
-		f := pending[i]
-		open := f.Open // It verifies the members of a pack.
-		if f.members == nil {
-			open = f.OpenUnverified
-		}
-		for _, member := range f.members {
-			if member.Blob.Size > 0 { // Reading a pack skips the empty ones.
-				continue
-			}
-			if err := member.Unchanged(); err != nil {
-				return err
-			}
-		}
-		r, err := open()
-		if err != nil {
-			return err
-		}
-		blob, err := blobOf(r, progress)
-		if err = errors.Join(cmp.Or(f.Unchanged(), err), r.Close()); err == nil {
-			f.Blob = blob
-		}
+		blob, err := pending[i].hashPackOrPart(progress)
+		pending[i].Blob = blob
 		return err
 	})
+}
+
+func (f File) hashPackOrPart(progress Progress) (jobs.Blob, error) {
+	open := f.Open // It verifies the members of a pack, except the empty ones.
+	if f.members == nil {
+		open = f.OpenUnverified
+	}
+	r, err := open()
+	if err != nil {
+		return jobs.Blob{}, err
+	}
+	blob, err := blobOf(r, progress)
+	err = cmp.Or(f.Unchanged(), err)
+	for _, member := range f.members {
+		if member.Blob.Size == 0 {
+			err = cmp.Or(member.Unchanged(), err)
+		}
+	}
+	return blob, errors.Join(err, r.Close())
 }
 
 func (p *packer) encodeIndex(inputs []Input) (encoded []byte, err error) {

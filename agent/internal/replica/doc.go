@@ -11,7 +11,6 @@
 // everything that a leaving agent holds.
 //
 // Eviction and repair do not work against each other. While a blob is needed, eviction never deletes a replica from an agent
-// that placement has chosen for it, and from another agent only if three others have one. A cached copy
-// may go if two others have one. Checkpoints are the exception: a full agent may evict any of them, because a lost checkpoint
-// costs only time.
+// that placement has chosen for it, and from another agent only if three others have one. A cached copy may be evicted if two
+// others have one. Checkpoints are the exception: a full agent may evict any of them, because a lost checkpoint costs only time.
 package replica

@@ -55,8 +55,8 @@ type Client struct {
 	fetches *gate[jobs.Digest]  // one fetch of a blob at a time
 	peers   *gate[jobs.AgentID] // a few transfers a peer at a time
 	strikes strikes
-	late    late // to take a blob
-	stalled late // while it gave one
+	late    late // in uploads
+	stalled late // in downloads
 }
 
 // NewClient returns a client. The key signs receipts for the local store and says which member is this one.

@@ -66,7 +66,7 @@ func (g *Client) explainMissingPack(job jobs.JobID, pack jobs.Blob, err error) e
 	case jobs.KindOf(err) == jobs.NotFound:
 		return jobs.Errorf(jobs.NotFound, "%s", Evicted)
 	}
-	return fmt.Errorf("%s; those that did not answer may still have it: %w", Evicted, err)
+	return fmt.Errorf("%s; unreachable agents may still have it: %w", Evicted, err)
 }
 
 // FolderError means that the results folder cannot be used for the job.

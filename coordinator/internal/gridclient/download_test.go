@@ -96,7 +96,7 @@ func TestPackIsReleasedOnlyWhenAllItsUnitsAreWritten(t *testing.T) {
 func TestMissingReleasedPackIsExplained(t *testing.T) {
 	d, p := reportedDownload(t)
 	addRecord(t, d.Client, record.TypeFetched, (&record.Fetched{Job: p.job, Packs: []jobs.Digest{p.pack.Digest}}).Encode(), d.Client.Identity())
-	for kind, want := range map[jobs.ErrorKind]string{jobs.NotFound: Evicted, jobs.Unavailable: Evicted + "; those that did not answer", jobs.Exhausted: "fetch its pack"} {
+	for kind, want := range map[jobs.ErrorKind]string{jobs.NotFound: Evicted, jobs.Unavailable: Evicted + "; unreachable agents", jobs.Exhausted: "fetch its pack"} {
 		if err := d.Client.explainMissingPack(p.job, p.pack, jobs.Errorf(kind, "cause")); !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: %v", kind, err)
 		}

@@ -15,8 +15,8 @@ const (
 )
 
 // splitForEarlyStart divides blobs into those to place before a job starts, and those to place while its first units run. The
-// latter are files of single units or packs of them, in the order of their paths, which usually is that of the units. An agent that needs one
-// too early gets it from the coordinator.
+// latter are files of single units or packs of them, in the order of their paths, which usually is that of the units. An agent
+// that needs one too early gets it from the coordinator.
 func splitForEarlyStart(list []jobs.Blob, m *manifest.Manifest, inputs []manifest.Input, members int) (before, after []jobs.Blob) {
 	perUnit := map[jobs.Blob]bool{}
 	for _, in := range inputs {
