@@ -47,7 +47,7 @@ type fetcher struct {
 	g     *Client
 	sink  Sink
 	rows  []results.Row
-	tried map[uint64][]jobs.Digest // by unit, the reports whose pack did not supply it
+	tried map[uint64][]ledger.ReportRef // by unit, the reports whose pack did not supply it
 
 	space, deliveries *semaphore.Weighted
 }
@@ -63,7 +63,7 @@ type jobPack struct {
 // this machine failed; the rows are valid even then. Fetch updates the snapshot where it used another run of a unit.
 func (g *Client) Fetch(ctx context.Context, s *Snapshot, sink Sink) ([]results.Row, error) {
 	f := &fetcher{
-		Snapshot: s, g: g, sink: sink, rows: make([]results.Row, len(s.Units)), tried: map[uint64][]jobs.Digest{},
+		Snapshot: s, g: g, sink: sink, rows: make([]results.Row, len(s.Units)), tried: map[uint64][]ledger.ReportRef{},
 		space: semaphore.NewWeighted(packSpace), deliveries: semaphore.NewWeighted(parallelUnits),
 	}
 	var wanted []uint64
@@ -257,8 +257,10 @@ func (f *fetcher) switchToOtherRuns(units []uint64) (next []uint64, err error) {
 		if f.rows[n].Status != ledger.Open || u.Failure.Failed() {
 			continue
 		}
-		f.tried[n] = append(f.tried[n], u.From.ID)
-		untried := func(t ledger.Try) bool { return !slices.Contains(f.tried[n], t.From.ID) }
+		f.tried[n] = append(f.tried[n], u.From)
+		untried := func(t ledger.Try) bool {
+			return !slices.ContainsFunc(f.tried[n], func(r ledger.ReportRef) bool { return r.ID == t.From.ID })
+		}
 		t, ok, err := f.g.findSuccess(f.Snapshot, n, func(t ledger.Try) bool { return untried(t) && t.Outcome == u.Outcome })
 		if err == nil && !ok && !u.Ruled {
 			t, ok, err = f.g.findSuccess(f.Snapshot, n, untried)

@@ -23,12 +23,15 @@ const lostReason = "all copies of its result are damaged or lost; it is being re
 func (f *fetcher) recoverLost(ctx context.Context) (wanted []uint64, err error) {
 	missing := map[jobs.ShardID]map[jobs.Digest][]uint64{}
 	for n := range uint64(len(f.rows)) {
-		if pack := f.Units[n].From.Pack; f.rows[n].Unavailable() && !pack.IsZero() {
-			shard := ShardOf(f.Origin(n))
+		if !f.rows[n].Unavailable() {
+			continue
+		}
+		for _, report := range f.tried[n] { // A steward reopens a unit only when the packs of all its runs are lost.
+			shard, pack := ShardOf(f.Origin(n)), report.Pack.Digest
 			if missing[shard] == nil {
 				missing[shard] = map[jobs.Digest][]uint64{}
 			}
-			missing[shard][pack.Digest] = append(missing[shard][pack.Digest], n)
+			missing[shard][pack] = append(missing[shard][pack], n)
 		}
 	}
 	var reopened []uint64
@@ -43,6 +46,7 @@ func (f *fetcher) recoverLost(ctx context.Context) (wanted []uint64, err error) 
 			delete(missing, shard)
 		}
 	}
+	reopened = slices.Compact(slices.Sorted(slices.Values(reopened)))
 	for _, n := range reopened {
 		f.rows[n].Reason = lostReason
 	}

@@ -2,6 +2,7 @@ package gridtest_test
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,9 +14,11 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/coordinator/internal/gridtest"
+	"idlegrid/coordinator/internal/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/record"
 )
 
 // packHolders returns the packs of a job of one shard, each with the running agents that have it.
@@ -175,6 +178,41 @@ func TestReaderOfDamagedResultsStartsRecomputation(t *testing.T) {
 			expectAvailable(g, j)
 			if took := time.Since(began); took > 30*time.Second {
 				g.T.Errorf("the download took %s", took)
+			}
+		}
+	})
+}
+
+// After several losses a unit has several runs. The download must report all their packs, and not only the last that it tried.
+func TestResultsThatAreLostRepeatedlyAreRecomputed(t *testing.T) {
+	gridtest.Run(t, 4, func(g *gridtest.Grid) {
+		g.Work(func(u gridtest.Unit) gridtest.Result { // Each run gives another pack.
+			return gridtest.Result{Takes: 2 * time.Second, Outcome: record.Outcome{Stdout: fmt.Append(nil, u.Number, time.Now())}}
+		})
+		j := g.Submit(8, singleUnits)
+		j.Await(time.Minute)
+		c, job := connect(g, j)
+		defer c.Close()
+		for loss := range 3 {
+			time.Sleep(time.Minute)
+			for pack, holders := range packHolders(g, j) {
+				for _, m := range holders {
+					if err := os.WriteFile(filepath.Join(m.State, "blobs", pack.String()), []byte("damaged"), 0o600); err != nil {
+						g.T.Fatal(err)
+					}
+				}
+			}
+			d := &gridclient.Download{Client: c, Job: job, Dir: g.T.TempDir(), AwaitRecomputed: func(ctx context.Context, _ int) error {
+				_, err := c.Follow([]records.Job{job}).Until(ctx, func([]gridclient.Status) error { return nil })
+				return err
+			}}
+			folder, err := d.Finish(g.T.Context())
+			if err != nil {
+				g.T.Fatal(err)
+			}
+			row, missing := folder.Rows().Find(func(r results.Row) bool { return r.Status != ledger.Accepted })
+			if err := folder.Close(); err != nil || missing {
+				g.T.Fatalf("loss %d: %+v, %v", loss+1, row, err)
 			}
 		}
 	})
