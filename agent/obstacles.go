@@ -81,7 +81,7 @@ func (a *Agent) refusalOf(m *manifest.Manifest) gridv1.Obstacle {
 		return gridv1.Obstacle_OBSTACLE_VERSION
 	case m.IsNative() && stage.CheckPlatform(m) != nil:
 		return gridv1.Obstacle_OBSTACLE_PLATFORM
-	case a.takes(&asWasm) != nil:
+	case a.takes(&asWasm) != nil || m.Avoids(a.node.ID()):
 		return gridv1.Obstacle_OBSTACLE_POLICY
 	case a.takes(m) != nil || errors.Is(a.canRun(m), errNativeOff):
 		return gridv1.Obstacle_OBSTACLE_NATIVE_OFF

@@ -104,6 +104,9 @@ func (m *Manifest) toProto() *gridv1.Manifest {
 		Folders:      m.Folders,
 
 		RequiredOutputs: m.RequiredOutputs,
+		Avoid:           m.Avoid,
+		VerifyPercent:   m.VerifyPercent,
+		Tolerance:       m.Tolerance,
 	}
 	p.ExtraMemoryBytes = m.Memory - p.GetMemoryBytes()
 	if r := m.Rerun; r != nil {
@@ -144,6 +147,9 @@ func fromProto(p *gridv1.Manifest) (*Manifest, error) {
 		Folders:      p.GetFolders(),
 
 		RequiredOutputs: p.GetRequiredOutputs(),
+		Avoid:           p.GetAvoid(),
+		VerifyPercent:   p.GetVerifyPercent(),
+		Tolerance:       p.GetTolerance(),
 	}
 	if m.Memory > MaxMemory || p.GetExtraMemoryBytes() > MaxNativeMemory {
 		return nil, jobs.Errorf(jobs.Invalid, "manifest: memory: too large")

@@ -19,6 +19,7 @@ const (
 	featureReuse           = "reuse"  // a unit's seed derives from its own command and files
 	featureSubset          = "subset" // see Table.Subset
 	featurePacked          = "packed" // see Index
+	featureAvoid           = "avoid"
 )
 
 // RequireRedirection keeps the job from older agents, on which a WebAssembly program cannot redirect its standard streams.
@@ -42,6 +43,7 @@ func (m *Manifest) knownFeatures(inputs []Input) map[string]bool {
 		featureReuse:           m.Reuses(),
 		featureSubset:          m.IsSubset(),
 		featurePacked:          m.IsPacked(),
+		featureAvoid:           len(m.Avoid) > 0,
 	}
 }
 

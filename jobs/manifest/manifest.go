@@ -60,6 +60,12 @@ type Manifest struct {
 	RequiredOutputs []string
 	// Folders exist in the working directory of a native unit, even if no input is in them.
 	Folders []string
+	// Avoid lists the agents that must not run the job; see CheckOf.
+	Avoid []uint32
+	// VerifyPercent is the share of the units that gridctl runs again before it seals the job. 0: it verifies nothing.
+	VerifyPercent float64
+	// Tolerance is the relative difference up to which verification takes two numbers in results for equal.
+	Tolerance float64
 }
 
 // MaxRuns returns how many agents a steward may set to run one unit at the same time.

@@ -102,6 +102,9 @@ func (w *Worker) capacity() schedule.Resources {
 
 // refusal returns why a job does not run here, or nil.
 func (w *Worker) refusal(m *manifest.Manifest) error {
+	if m.Avoids(w.o.Author.ID) {
+		return errors.New("it checks results, and is meant for other machines")
+	}
 	for _, check := range []func(*manifest.Manifest) error{w.offers.current.Load().Takes, w.o.CanRun} {
 		if check == nil {
 			continue

@@ -426,6 +426,22 @@ func TestIdleReasons(t *testing.T) {
 	}
 }
 
+func TestAvoidedAgentRunsNothing(t *testing.T) {
+	withRig(t, func(r *rig) {
+		avoiding := func(id jobs.AgentID) func(*manifest.Manifest) {
+			return func(m *manifest.Manifest) { *m = *m.CheckOf(jobs.JobID{1}, []uint64{0}, []jobs.AgentID{id}) }
+		}
+		r.submit(1, avoiding(r.agent.Self.ID()))
+		r.pass(5 * time.Minute)
+		r.expectIdle("job test is refused here: it checks results")
+		r.submit(1, avoiding(jobs.AgentID{1}))
+		r.pass(5 * time.Minute)
+		if started := r.starts(); len(started) != 1 {
+			t.Errorf("started %v, expected only the unit of the job that avoids another agent", started)
+		}
+	})
+}
+
 func TestStatusOfAWorkerThatDoesNotRun(t *testing.T) {
 	withRig(t, func(r *rig) {
 		ctx, cancel := context.WithTimeout(r.t.Context(), time.Second)

@@ -429,7 +429,13 @@ type Manifest struct {
 	// Like outputs, but a unit fails unless each of them selects a file. Feature "required-outputs".
 	RequiredOutputs []string `protobuf:"bytes,32,rep,name=required_outputs,json=requiredOutputs,proto3" json:"required_outputs,omitempty"`
 	// Folders that exist in a native unit's working directory without any input. Feature "folders", if the job refers to one.
-	Folders       []string `protobuf:"bytes,33,rep,name=folders,proto3" json:"folders,omitempty"`
+	Folders []string `protobuf:"bytes,33,rep,name=folders,proto3" json:"folders,omitempty"`
+	// Agents that must not run this job, by the first four bytes of their IDs, big-endian. Ascending. Feature "avoid".
+	Avoid []uint32 `protobuf:"fixed32,34,rep,packed,name=avoid,proto3" json:"avoid,omitempty"`
+	// The percentage of units that the submitter's client runs again before it seals the job. Agents ignore it.
+	VerifyPercent float64 `protobuf:"fixed64,35,opt,name=verify_percent,json=verifyPercent,proto3" json:"verify_percent,omitempty"`
+	// The relative difference up to which that client takes two numbers in results for equal. Agents ignore it.
+	Tolerance     float64 `protobuf:"fixed64,36,opt,name=tolerance,proto3" json:"tolerance,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -693,6 +699,27 @@ func (x *Manifest) GetFolders() []string {
 		return x.Folders
 	}
 	return nil
+}
+
+func (x *Manifest) GetAvoid() []uint32 {
+	if x != nil {
+		return x.Avoid
+	}
+	return nil
+}
+
+func (x *Manifest) GetVerifyPercent() float64 {
+	if x != nil {
+		return x.VerifyPercent
+	}
+	return 0
+}
+
+func (x *Manifest) GetTolerance() float64 {
+	if x != nil {
+		return x.Tolerance
+	}
+	return 0
 }
 
 type EnvVar struct {
@@ -1147,7 +1174,8 @@ func (x *FileGroup) GetPaths() []string {
 // Rerun names the units of an earlier job that a job runs again.
 type Rerun struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	Of    []byte                 `protobuf:"bytes,1,opt,name=of,proto3" json:"of,omitempty"`
+	// The ID of that job. A job that only checks its results has a hash of the ID instead, so that no release takes it for a retry.
+	Of []byte `protobuf:"bytes,1,opt,name=of,proto3" json:"of,omitempty"`
 	// The number of units in that job.
 	Total uint64 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
 	// For each unit of this job, its number in that one. Ascending.
@@ -2316,7 +2344,7 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\fcertificates\x18\x01 \x03(\fR\fcertificates\"2\n" +
 	"\x04Blob\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x12\n" +
-	"\x04size\x18\x02 \x01(\x03R\x04size\"\xf3\a\n" +
+	"\x04size\x18\x02 \x01(\x03R\x04size\"\xce\b\n" +
 	"\bManifest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tsubmitter\x18\x02 \x01(\fR\tsubmitter\x12\x18\n" +
@@ -2353,7 +2381,10 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\fmax_failures\x18\x1e \x01(\x12R\vmaxFailures\x12\x16\n" +
 	"\x06copies\x18\x1f \x01(\x11R\x06copies\x12)\n" +
 	"\x10required_outputs\x18  \x03(\tR\x0frequiredOutputs\x12\x18\n" +
-	"\afolders\x18! \x03(\tR\afolders\"2\n" +
+	"\afolders\x18! \x03(\tR\afolders\x12\x14\n" +
+	"\x05avoid\x18\" \x03(\aR\x05avoid\x12%\n" +
+	"\x0everify_percent\x18# \x01(\x01R\rverifyPercent\x12\x1c\n" +
+	"\ttolerance\x18$ \x01(\x01R\ttolerance\"2\n" +
 	"\x06EnvVar\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\"^\n" +
