@@ -201,9 +201,7 @@ func (s *Store) apply(a accepted) {
 	case *record.Ruling, *record.Cancel, *record.Seal:
 		job.addCommon(commonRecord{a.id, p})
 	case *record.Control:
-		if job.control == nil || p.Replaces(job.control) {
-			job.control = p
-		}
+		job.addControl(p, a.Envelope.Signatures[0].Signer())
 	case *record.Fetched:
 		for _, pack := range p.Packs {
 			job.fetched[pack] = true

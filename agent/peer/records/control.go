@@ -1,6 +1,7 @@
 package records
 
 import (
+	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
 )
@@ -8,12 +9,56 @@ import (
 // maxControls bounds the Control records that one person can add to a job.
 const maxControls = 1000
 
-// Control returns the job's settings as of when the Job was read from the store.
-func (j Job) Control() record.Control {
-	if j.control != nil {
-		return *j.control
+// addControl folds a verified record into the job. A signer other than the submitter is an operator.
+func (j *Job) addControl(c *record.Control, signer jobs.KeyID) {
+	if j.control == nil || c.Replaces(j.control) {
+		j.control = c
 	}
-	return record.Control{Job: j.ID, Priority: j.Manifest.Priority}
+	if signer != j.Manifest.Submitter && (j.operatorControl == nil || c.Replaces(j.operatorControl)) {
+		j.operatorControl = c
+	}
+}
+
+// Control returns the job's settings as of when the Job was read from the store. They are those of the newest record, except
+// that an operator's hold lasts until an operator releases it.
+func (j Job) Control() record.Control {
+	if j.control == nil {
+		return record.Control{Job: j.ID, Priority: j.Manifest.Priority}
+	}
+	c := *j.control
+	c.Held = c.Held || j.OperatorControl().Held
+	return c
+}
+
+// OperatorControl returns the newest settings that an operator signed, or the zero value.
+func (j Job) OperatorControl() record.Control {
+	if j.operatorControl == nil {
+		return record.Control{}
+	}
+	return *j.operatorControl
+}
+
+// CheckControl returns an error if the job's submitter is about to release an operator's hold, which would have no effect.
+func (j Job) CheckControl(c record.Control, signer jobs.KeyID) error {
+	if current := j.Control(); signer != j.Manifest.Submitter || c.Held || !j.OperatorControl().Held || !c.Replaces(&current) {
+		return nil
+	}
+	return jobs.WithHint(jobs.Errorf(jobs.Denied, "job %s is held by an operator, and only an operator can release it", j.ID.Short()),
+		"ask an operator to run: gridctl release %s", j.ID.Short())
+}
+
+// checkPushedControl is CheckControl for an offer that a caller pushes, so that an older gridctl reports the error too. Add must
+// keep such a record when a peer relays it, or the stores would differ by the order of arrival.
+func (s *Store) checkPushedControl(o Offer, caller jobs.KeyID) error {
+	if o.Envelope.Type != record.TypeControl {
+		return nil
+	}
+	if c, err := record.DecodeControl(o.Envelope.Payload); err == nil { // Add refuses a malformed record, and one of an unknown job.
+		if job, err := s.Job(c.Job); err == nil {
+			return job.CheckControl(*c, caller)
+		}
+	}
+	return nil
 }
 
 // HasFailureLimit reports whether failed units can put the job on hold.

@@ -67,6 +67,9 @@ func (s *Service) Push(ctx context.Context, req *gridv1.PushRequest) (*gridv1.Pu
 		if err := mayPush(who.Role, o.Envelope.Type); err != nil {
 			return nil, err
 		}
+		if err := s.store.checkPushedControl(o, who.ID); err != nil {
+			return nil, err
+		}
 	}
 	kept, refused, err := s.store.Add(ctx, offers, req.GetFresh() && who.Role == peer.Coordinator)
 	if err != nil {

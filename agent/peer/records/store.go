@@ -77,7 +77,8 @@ type Job struct {
 	Manifest *manifest.Manifest
 	Fresh    time.Time // when the coordinator itself handed the manifest over; zero: learned otherwise
 
-	control *record.Control // the newest; see Control
+	control         *record.Control // the newest; see Control
+	operatorControl *record.Control // the newest that an operator signed
 }
 
 // Store is the records of one peer.

@@ -17,6 +17,8 @@ const (
 	maxControlAttempts = 8
 	// holdLead is the least by which a hold or release advances the sequence, so that it outranks simultaneous other changes.
 	holdLead = 2 * maxControlAttempts
+	// implausibleSequence is far above any time in milliseconds, and far below the largest valid sequence.
+	implausibleSequence = 1 << 56
 )
 
 // ChangeControl changes the settings of a live job and of its live retries. It calls change several times, which must only
@@ -53,7 +55,10 @@ func (g *Client) changeOneControl(ctx context.Context, id jobs.JobID, change fun
 	}
 	base := job.Control() // the newest settings that are not from this call
 	for range maxControlAttempts {
-		next := nextControl(base, job.Control().Sequence, change)
+		next := nextControl(base, g.sequenceToExceed(job), change)
+		if err := job.CheckControl(next, g.ID()); err != nil {
+			return err
+		}
 		if next.Held && !base.Held {
 			if err := peer.RequireStewards(g.Members(), peer.RevisionControl, "hold"); err != nil {
 				return err
@@ -84,6 +89,15 @@ func (g *Client) changeOneControl(ctx context.Context, id jobs.JobID, change fun
 		}
 	}
 	return jobs.WithHint(jobs.Errorf(jobs.Unavailable, "other commands keep changing job %s", id.Short()), "try again")
+}
+
+// sequenceToExceed returns the sequence of a job's newest settings. An operator ignores one that no clock can have given:
+// otherwise a submitter could prevent a hold by using up the sequence numbers.
+func (g *Client) sequenceToExceed(job records.Job) uint64 {
+	if newest := job.Control().Sequence; newest < implausibleSequence || g.ID() == job.Manifest.Submitter {
+		return newest
+	}
+	return job.OperatorControl().Sequence
 }
 
 // nextControl applies a change to base, with a sequence above the newest known one.

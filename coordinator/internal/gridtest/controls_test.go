@@ -3,11 +3,13 @@ package gridtest_test
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/coordinator/internal/gridtest"
@@ -151,5 +153,46 @@ func TestSimultaneousHoldAndPriorityBothTakeEffect(t *testing.T) {
 				}
 			}
 		}
+	})
+}
+
+func TestSubmitterCannotReleaseAnOperatorsHold(t *testing.T) {
+	gridtest.Run(t, 2, func(g *gridtest.Grid) {
+		g.Work(gridtest.Takes(10 * time.Second))
+		j := g.Submit(100)
+		forOperator := *j
+		forOperator.By = g.NewUser(peer.Operator, "it")
+		// A modified gridctl skips the check, and uses the last sequence number.
+		release := record.Control{Job: j.ID, Sequence: 1 << 62}
+		forceRelease := func() {
+			for _, m := range append(g.On(), g.Coordinator) {
+				m.Give(records.Offer{Record: records.Record{Envelope: record.Sign(record.TypeControl, release.Encode(), j.By.Identity.Key)}})
+			}
+		}
+		staysHeld := func(after string) {
+			time.Sleep(time.Minute)
+			started := g.Started()
+			if time.Sleep(10 * time.Minute); g.Started() != started || j.Done() {
+				g.T.Fatalf("units ran after %s", after)
+			}
+		}
+
+		changeControl(g, &forOperator, func(c *record.Control) { c.Held = true })
+		changeControl(g, j, func(c *record.Control) { c.Priority = 3 })
+		asSubmitter(g, j, func(c *gridclient.Client, job records.Job) error {
+			err := controlCommand(g, func(c *record.Control) { c.Held = false })(c, job)
+			if jobs.KindOf(err) != jobs.Denied || !strings.Contains(err.Error(), "held by an operator") || job.Control().Priority != 3 {
+				g.T.Errorf("the submitter's release of %+v: %v", job.Control(), err)
+			}
+			return nil
+		})
+		forceRelease()
+		staysHeld("the submitter's release")
+
+		changeControl(g, &forOperator, func(c *record.Control) { c.Held = false })
+		before := g.Started()
+		g.Eventually(5*time.Minute, "the job resumes", func() bool { return g.Started() > before })
+		changeControl(g, &forOperator, func(c *record.Control) { c.Held = true })
+		staysHeld("the operator's second hold")
 	})
 }
