@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"net"
+	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -51,8 +53,8 @@ func TestChecks(t *testing.T) {
 			checkCertificate(now, future, future),
 			resolve("192.0.2.1:1", "known.test:1"),
 			checkDisk(lowDisk, nil),
-			Sandbox(true, nil),
-			Sandbox(false, broken),
+			checkSandbox(true, nil, false),
+			checkSandbox(false, broken, true),
 			checkIdle(nil, []signals.Session{live, {Locked: true}}, now),
 			checkPower(ctx, fakePower{}, nil),
 			checkPower(ctx, fakePower{timeout: time.Hour}, awake),
@@ -63,6 +65,7 @@ func TestChecks(t *testing.T) {
 			resolve("192.0.2.1:1"),
 			resolve("unknown.test:1", "192.0.2.1:1"),
 			checkDisk(1, nil),
+			checkSandbox(true, nil, true),
 			checkIdle(nil, nil, now),
 			checkPower(ctx, fakePower{timeout: time.Hour}, usual),
 			checkPower(ctx, fakePower{err: broken}, usual),
@@ -78,7 +81,7 @@ func TestChecks(t *testing.T) {
 			checkPortIsFree(taken.LocalAddr().String()),
 			checkReach(udp, "UDP", "", broken),
 			checkReach(port, "TCP", "", node.ErrNoPeers),
-			Sandbox(true, broken),
+			checkSandbox(true, broken, true),
 			checkIdle(nil, []signals.Session{live, dead}, now),
 			checkIdle([]harvest.Rule{{Name: harvest.RuleSeen}}, []signals.Session{live}, now),
 			checkPower(ctx, fakePower{timeout: time.Hour}, nil),
@@ -91,5 +94,12 @@ func TestChecks(t *testing.T) {
 				t.Errorf("got %v, want %s, with a remedy for a problem", f, want)
 			}
 		}
+	}
+}
+
+// gridagent status shows only the finding's detail, so the warning must be in it.
+func TestSandboxDetailWarnsOfRoot(t *testing.T) {
+	if detail := Sandbox(true, nil).GetDetail(); strings.Contains(detail, "warning: the agent runs native jobs as root") != (os.Geteuid() == 0) {
+		t.Errorf("user %d gets %q", os.Geteuid(), detail)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"time"
 
 	"idlegrid/agent/internal/harvest"
@@ -82,10 +83,17 @@ func checkReach(c check, protocol, address string, err error) *Finding {
 
 // Sandbox describes whether native jobs can run. A failed self-test is a fault only where they are allowed.
 func Sandbox(allowed bool, selfTest error) *Finding {
+	return checkSandbox(allowed, selfTest, os.Geteuid() == 0)
+}
+
+func checkSandbox(allowed bool, selfTest error, isRoot bool) *Finding {
 	switch {
 	case allowed && selfTest != nil:
 		return sandbox.failed(fmt.Errorf("native jobs are allowed but cannot run: %w", selfTest),
 			"set up the sandbox as native.md describes and restart the agent, or stop allowing native jobs")
+	case allowed && isRoot:
+		return sandbox.finding(Warning, "WebAssembly and native jobs; the self-test passed; warning: the agent runs native jobs as root",
+			"run the agent as an unprivileged user, as gridagent install does: a unit that escapes its sandbox would control this PC")
 	case allowed:
 		return sandbox.ok("WebAssembly and native jobs; the self-test passed")
 	}
