@@ -91,7 +91,7 @@ func (p *Page) Run(ctx context.Context) error {
 		Handler: p.handler(), ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second,
 		IdleTimeout: time.Minute, MaxHeaderBytes: maxHeader, ErrorLog: slog.NewLogLogger(p.log.Handler(), slog.LevelDebug),
 	}
-	listener := netutil.LimitListener(p.listener, maxConnections)
+	listener := netutil.LimitListener(limitHosts(p.listener), maxConnections)
 	done := make(chan error, 1)
 	go func() {
 		if p.cert.get == nil {
