@@ -142,6 +142,7 @@ func New(ctx context.Context, o Options) (*Agent, error) {
 	gridv1.RegisterManagedServer(a.node.Server, &managed{agent: a})
 	gridv1.RegisterMachineServer(a.node.Server, &machine{agent: a})
 	gridv1.RegisterSchedulingServer(a.node.Server, &scheduling{agent: a})
+	a.expirePrivateEnvironments()
 	if cores > 0 {
 		a.worker = a.newWorker(cores)
 		a.shareQuota()

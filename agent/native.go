@@ -55,6 +55,13 @@ type environmentStore interface {
 	SetEnvironmentQuota(func() int64)
 }
 
+// expirePrivateEnvironments has the Runner delete private packages once their jobs are sealed, cancelled or expired.
+func (a *Agent) expirePrivateEnvironments() {
+	if store, ok := a.o.Runner.(interface{ SetLiveJobs(func(jobs.JobID) bool) }); ok {
+		store.SetLiveJobs(func(id jobs.JobID) bool { return a.node.Store.Runnable(id) == nil })
+	}
+}
+
 // diskQuota is the disk space that blobs and installed environments share.
 type diskQuota struct {
 	total atomic.Int64 // bytes; 0: no limit

@@ -76,6 +76,10 @@ type Program struct {
 	// FetchPackages, if set, returns Packages with their sources. It is called only if they have to be installed, so Packages
 	// need none.
 	FetchPackages func(context.Context) ([]Package, error)
+	// Job, unless zero, is the job that uses Packages; see Pool.SetLiveJobs.
+	Job jobs.JobID
+	// PrivatePackages is set if a conda package among Packages is not public.
+	PrivatePackages bool
 	// Command is the first word of a native program's command line, if it is the same for all units. Prepare checks
 	// that it exists.
 	Command string

@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -62,3 +63,6 @@ func (p *Pool) Memory() (all []uint64) {
 
 // SetScriptTimeout shortens the time that an install script may take.
 func (p *Pool) SetScriptTimeout(d time.Duration) { p.native.scriptTimeout = d }
+
+// PurgeEnvironments does now what the pool does twice a minute.
+func (p *Pool) PurgeEnvironments(ctx context.Context) { p.native.purgeEnvironments(ctx) }

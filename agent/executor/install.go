@@ -100,7 +100,7 @@ func (d *nativeDriver) addEnvironment(ctx context.Context, prog *Program, setup 
 		return nil, err
 	}
 	variables, err := conda.Variables(lease.Dir)
-	if err != nil {
+	if err = errors.Join(err, recordUser(lease, prog)); err != nil {
 		lease.Release()
 		return nil, err
 	}

@@ -59,6 +59,9 @@ type nativeDriver struct {
 	scriptTimeout    time.Duration
 	maintenance      sync.Once
 	check            selfTest
+
+	isLive            atomic.Pointer[func(jobs.JobID) bool]
+	searchedForWheels sync.Once
 }
 
 func newNativeDriver(p *Pool) *nativeDriver {
@@ -223,7 +226,8 @@ func inputError(text string) error {
 	return &UnusableError{Failure: jobs.Failure{Kind: jobs.FailureInput, Text: child.Text(text)}}
 }
 
-// startMaintenance starts, once, to free the disk space of idle sandboxes and of environments beyond the quota.
+// startMaintenance starts, once, to free the disk space of idle sandboxes, and of environments that are private to ended jobs
+// or beyond the quota.
 func (d *nativeDriver) startMaintenance() {
 	d.maintenance.Do(func() {
 		ctx, leave, err := d.pool.enter(context.Background())
@@ -238,6 +242,7 @@ func (d *nativeDriver) startMaintenance() {
 					return
 				case <-tick:
 					d.pool.endIdleSandboxes(sandboxIdleTime)
+					d.purgeEnvironments(ctx)
 					d.trimEnvironments()
 				}
 			}

@@ -52,6 +52,8 @@ type Options struct {
 type Set struct {
 	Platform string
 	Packages []Package // in link order, wheels last
+	// Private is set if a conda package comes from a channel that is not known to be public.
+	Private bool
 }
 
 // Package is a conda package or a wheel.
@@ -108,7 +110,7 @@ func Resolve(ctx context.Context, request Request, options Options) ([]Set, erro
 		for _, w := range wheels {
 			files = append(files, w.Package)
 		}
-		sets = append(sets, Set{Platform: platform, Packages: files})
+		sets = append(sets, Set{Platform: platform, Packages: files, Private: slices.ContainsFunc(packages, lockedPackage.isPrivate)})
 	}
 	return sets, nil
 }

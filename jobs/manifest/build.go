@@ -176,6 +176,7 @@ func (b *builder) packages() error {
 		return jobs.Errorf(jobs.Invalid, "job %s has packages: call Spec.ResolvePackages before Build", b.spec.Job.Name)
 	}
 	for _, set := range e.sets {
+		b.build.Manifest.PrivatePackages = b.build.Manifest.PrivatePackages || set.Private
 		for i, p := range set.Packages {
 			name := fmt.Sprintf("%s%05d/%s", PackageFolder(set.Platform), i, p.Name)
 			b.build.Inputs = append(b.build.Inputs, Input{Path: name, Blob: p.Blob, Role: RolePackage})

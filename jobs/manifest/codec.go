@@ -103,6 +103,8 @@ func (m *Manifest) toProto() *gridv1.Manifest {
 		Copies:       m.Copies,
 		Folders:      m.Folders,
 
+		PrivatePackages: m.PrivatePackages,
+
 		RequiredOutputs: m.RequiredOutputs,
 		Avoid:           m.Avoid,
 		VerifyPercent:   m.VerifyPercent,
@@ -145,6 +147,8 @@ func fromProto(p *gridv1.Manifest) (*Manifest, error) {
 		MaxFailures:  p.GetMaxFailures(),
 		Copies:       p.GetCopies(),
 		Folders:      p.GetFolders(),
+
+		PrivatePackages: p.GetPrivatePackages(),
 
 		RequiredOutputs: p.GetRequiredOutputs(),
 		Avoid:           p.GetAvoid(),

@@ -6,6 +6,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
+
+	"idlegrid/jobs"
+	"idlegrid/jobs/environment"
 )
 
 // loadEnvironmentJob loads a job in the folder job, with the given further keys and the given files, as name and content in turn.
@@ -44,6 +48,30 @@ func TestWarningAboutLoginAmongInputs(t *testing.T) {
 		}
 		if strings.Contains(fmt.Sprint(spec.Notes), "e.yml holds a login") != want {
 			t.Errorf("%q: the notes are %q", keys, spec.Notes)
+		}
+	}
+}
+
+func TestPrivatePackagesReachTheManifestAndKeepTheSeeds(t *testing.T) {
+	identities := map[jobs.Digest]bool{}
+	for _, private := range []bool{false, true} {
+		spec, err := loadEnvironmentJob(t, "packages: [tool]")
+		if err != nil {
+			t.Fatal(err)
+		}
+		tool := environment.Package{Name: "tool-1-0.conda", Blob: jobs.Blob{Digest: jobs.Digest{1}, Size: 1}}
+		spec.environment.sets = []environment.Set{{Platform: "linux-64", Packages: []environment.Package{tool}, Private: private}}
+		build, err := spec.Build(jobs.KeyID{1}, time.Now())
+		if err != nil {
+			t.Fatal(err)
+		}
+		m, err := Decode(build.Payload)
+		if err != nil || m.PrivatePackages != private {
+			t.Fatalf("private %v: got %+v, %v", private, m, err)
+		}
+		identity, err := m.Identity()
+		if identities[identity] = true; err != nil || len(identities) != 1 {
+			t.Errorf("the job's identity has changed (%v)", err)
 		}
 	}
 }

@@ -60,6 +60,8 @@ type Manifest struct {
 	RequiredOutputs []string
 	// Folders exist in the working directory of a native unit, even if no input is in them.
 	Folders []string
+	// PrivatePackages is set if a conda package is not known to be public. Agents then delete the environment after the job.
+	PrivatePackages bool
 	// Avoid lists the agents that must not run the job; see CheckOf.
 	Avoid []uint32
 	// VerifyPercent is the share of the units that gridctl runs again before it seals the job. 0: it verifies nothing.

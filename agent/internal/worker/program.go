@@ -103,6 +103,7 @@ func (w *Worker) startLoading(ctx context.Context, j *job, now time.Time) {
 		defer l.cancel()
 		ready, err := w.fetchProgram(fetching, stored, distrustBefore)
 		if err == nil {
+			ready.Program.Job, ready.Program.PrivatePackages = stored.ID, ready.Plan.Manifest.PrivatePackages
 			l.preparing.Store(ready.Program)
 			w.loop.Nudge() // The owner's side must learn that the machine is busy.
 			err = w.prepare(ctx, ready.Program)

@@ -435,9 +435,11 @@ type Manifest struct {
 	// The percentage of units that the submitter's client runs again before it seals the job. Agents ignore it.
 	VerifyPercent float64 `protobuf:"fixed64,35,opt,name=verify_percent,json=verifyPercent,proto3" json:"verify_percent,omitempty"`
 	// The relative difference up to which that client takes two numbers in results for equal. Agents ignore it.
-	Tolerance     float64 `protobuf:"fixed64,36,opt,name=tolerance,proto3" json:"tolerance,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Tolerance float64 `protobuf:"fixed64,36,opt,name=tolerance,proto3" json:"tolerance,omitempty"`
+	// A conda package is not known to be public, so agents delete the environment after the job. Older agents keep it.
+	PrivatePackages bool `protobuf:"varint,37,opt,name=private_packages,json=privatePackages,proto3" json:"private_packages,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Manifest) Reset() {
@@ -720,6 +722,13 @@ func (x *Manifest) GetTolerance() float64 {
 		return x.Tolerance
 	}
 	return 0
+}
+
+func (x *Manifest) GetPrivatePackages() bool {
+	if x != nil {
+		return x.PrivatePackages
+	}
+	return false
 }
 
 type EnvVar struct {
@@ -2344,7 +2353,7 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\fcertificates\x18\x01 \x03(\fR\fcertificates\"2\n" +
 	"\x04Blob\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x12\n" +
-	"\x04size\x18\x02 \x01(\x03R\x04size\"\xce\b\n" +
+	"\x04size\x18\x02 \x01(\x03R\x04size\"\xf9\b\n" +
 	"\bManifest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tsubmitter\x18\x02 \x01(\fR\tsubmitter\x12\x18\n" +
@@ -2384,7 +2393,8 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\afolders\x18! \x03(\tR\afolders\x12\x14\n" +
 	"\x05avoid\x18\" \x03(\aR\x05avoid\x12%\n" +
 	"\x0everify_percent\x18# \x01(\x01R\rverifyPercent\x12\x1c\n" +
-	"\ttolerance\x18$ \x01(\x01R\ttolerance\"2\n" +
+	"\ttolerance\x18$ \x01(\x01R\ttolerance\x12)\n" +
+	"\x10private_packages\x18% \x01(\bR\x0fprivatePackages\"2\n" +
 	"\x06EnvVar\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\"^\n" +

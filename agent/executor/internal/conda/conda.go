@@ -10,7 +10,6 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"idlegrid/jobs"
 )
@@ -98,7 +97,7 @@ func (in *installer) inspect(ctx context.Context, packages []Package) (archives 
 		if p.Name != filepath.Base(p.Name) {
 			return nil, nil, fmt.Errorf("invalid package file name %q", p.Name)
 		}
-		if strings.HasSuffix(p.Name, ".whl") {
+		if IsWheel(p.Name) {
 			if err := in.reserveWheel(p); err != nil {
 				return nil, nil, fmt.Errorf("read %s: %w", p.Name, err)
 			}
