@@ -86,10 +86,10 @@ func LostRecords(dir *os.Root) bool {
 	return errors.Is(records, fs.ErrNotExist) && blobs == nil
 }
 
-// Forget removes what Enrol saved in the folder, and nothing else of it.
+// Forget removes what Enrol saved in the folder and the grid's revocations, and nothing else of it.
 func Forget(dir *os.Root) error {
 	err := identity.Remove(dir)
-	for _, name := range []string{gridFile, peersFile} {
+	for _, name := range []string{gridFile, peersFile, revokedFile} {
 		if e := dir.Remove(name); !errors.Is(e, fs.ErrNotExist) {
 			err = errors.Join(err, e)
 		}

@@ -48,7 +48,8 @@ func (s *members) List(ctx context.Context, _ *gridv1.ListRequest) (*gridv1.List
 	if _, err := rpc.Allow(ctx, gridv1.Members_List_FullMethodName); err != nil {
 		return nil, err
 	}
-	reply := &gridv1.ListReply{}
+	revoked := s.node.Revocations().Digest()
+	reply := &gridv1.ListReply{Revoked: revoked[:]}
 	for _, m := range s.node.Members() {
 		reply.Members = append(reply.Members, memberToProto(m))
 	}

@@ -54,7 +54,7 @@ func RemoveAgent(state string, folders ...string) (err error) {
 			return err
 		}
 	}
-	names := []string{addressesFile, recordsFile, revokedFile, recordsFile + damagedSuffix, peersFile + damagedSuffix, damageMarker}
+	names := []string{addressesFile, recordsFile, recordsFile + damagedSuffix, peersFile + damagedSuffix, damageMarker}
 	entries, err := fs.ReadDir(dir.FS(), ".")
 	if err != nil {
 		return err

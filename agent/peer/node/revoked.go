@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -55,6 +56,15 @@ func LoadRevocations(dir fs.FS, root []byte) (identity.Revocations, error) {
 			"replace it with the same file of another machine of this grid; if you remove it, revoked keys are accepted here until a peer is reached")
 	}
 	return list, nil
+}
+
+// SaveRevocations writes a list, which must not be empty, into a state folder or a login.
+func SaveRevocations(dir *os.Root, list identity.Revocations) error {
+	data, err := proto.Marshal(list.ToProto())
+	if err != nil {
+		return err
+	}
+	return durable.WriteFile(dir, revokedFile, data, 0o600)
 }
 
 // Revocations returns the keys that are revoked as far as this peer knows.
@@ -198,11 +208,7 @@ func (n *Node) keepRevoked(list identity.Revocations) error {
 	if n.hooks.OnRevoked != nil {
 		n.hooks.OnRevoked()
 	}
-	data, err := proto.Marshal(list.ToProto())
-	if err != nil {
-		return err
-	}
-	return n.disk.Do(func() error { return durable.WriteFile(n.dir, revokedFile, data, 0o600) })
+	return n.disk.Do(func() error { return SaveRevocations(n.dir, list) })
 }
 
 // heedRevoked tells the people at this machine where it is itself that was revoked.

@@ -103,7 +103,7 @@ func (s *Store) Certified() []identity.Caller {
 	return out
 }
 
-// forPeople leaves out what revoked agents reported: people's programs do not have the list, and count what they get.
+// forPeople leaves out what revoked agents reported: released clients do not have the list, and count what they get.
 func (s *Store) forPeople(batch []*gridv1.Record) []*gridv1.Record {
 	list := s.Revoked()
 	return slices.DeleteFunc(batch, func(r *gridv1.Record) bool {

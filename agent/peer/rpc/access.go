@@ -58,7 +58,7 @@ func Access() Table {
 		gridv1.Replicas_Recheck_FullMethodName:     roles(agent, coordinator, submitter, operator),
 		gridv1.Members_List_FullMethodName:         roles(agent, coordinator, submitter, operator),
 		gridv1.Members_DialBack_FullMethodName:     roles(agent, coordinator),
-		gridv1.Members_Revoked_FullMethodName:      roles(agent, coordinator),
+		gridv1.Members_Revoked_FullMethodName:      roles(agent, coordinator, submitter, operator),
 		gridv1.Machine_Inspect_FullMethodName:      roles(coordinator),
 		gridv1.Scheduling_Why_FullMethodName:       roles(submitter, operator),
 		gridv1.Scheduling_Obstacles_FullMethodName: roles(coordinator),

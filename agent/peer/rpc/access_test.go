@@ -57,7 +57,7 @@ const promised = `
 /grid.v1.Replicas/Recheck        -      yes     yes         yes       yes     -
 /grid.v1.Members/List            -      yes     yes         yes       yes     -
 /grid.v1.Members/DialBack        -      yes     yes         -         -       -
-/grid.v1.Members/Revoked         -      yes     yes         -         -       -
+/grid.v1.Members/Revoked         -      yes     yes         yes       yes     -
 /grid.v1.Output/Read             -      -       -           yes       yes     -
 /grid.v1.Machine/Inspect         -      -       yes         -         -       -
 /grid.v1.Inventory/CheckIn       -      yes     -           -         -       -

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/keepalive"
+	grpcpeer "google.golang.org/grpc/peer"
 	"google.golang.org/grpc/stats"
 
 	"idlegrid/agent/peer/identity"
@@ -100,7 +101,7 @@ func (d *Dialer) Conn(addr string, expect jobs.KeyID) (grpc.ClientConnInterface,
 
 // Stream dials a gossip stream to the peer with the given key ID (zero: any agent or the coordinator).
 func (d *Dialer) Stream(ctx context.Context, addr string, expect jobs.KeyID) (net.Conn, error) {
-	c, _, err := d.dial(ctx, target{addr, expect}, protocolGossip)
+	c, _, err := d.dial(ctx, target{addr, expect}, protocolGossip, new(identity.Caller))
 	return c, err
 }
 
@@ -166,7 +167,8 @@ func (d *Dialer) callOptions(t target, p *pooled) []grpc.DialOption {
 	options := []grpc.DialOption{
 		grpc.WithTransportCredentials(handshaken{}),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
-			c, raw, err := d.dial(ctx, t, protocolGRPC)
+			var server identity.Caller
+			c, raw, err := d.dial(ctx, t, protocolGRPC, &server)
 			if err != nil {
 				p.last.Store(&err)
 				return nil, err
@@ -175,7 +177,7 @@ func (d *Dialer) callOptions(t target, p *pooled) []grpc.DialOption {
 			// gRPC takes five seconds to say goodbye to a peer that was sent much and has gone. The dialer's end has no time
 			// for that.
 			stop := context.AfterFunc(d.ctx, func() { _ = raw.Close() })
-			return &secured{Conn: c, below: raw, release: func() { stop() }}, nil
+			return &secured{Conn: c, below: raw, caller: server, release: func() { stop() }}, nil
 		}),
 		grpc.WithIdleTimeout(idleTimeout),
 		grpc.WithReadBufferSize(readBuffer),
@@ -198,8 +200,8 @@ func (d *Dialer) callOptions(t target, p *pooled) []grpc.DialOption {
 	return options
 }
 
-// dial returns a TLS connection to the target, for one protocol, and what it is on.
-func (d *Dialer) dial(ctx context.Context, t target, protocol string) (c net.Conn, raw *coalescer, err error) {
+// dial returns a TLS connection to the target, for one protocol, and what it is on. It sets server to the peer that answered.
+func (d *Dialer) dial(ctx context.Context, t target, protocol string, server *identity.Caller) (c net.Conn, raw *coalescer, err error) {
 	if !d.begin() {
 		return nil, nil, errClosed()
 	}
@@ -211,7 +213,7 @@ func (d *Dialer) dial(ctx context.Context, t target, protocol string) (c net.Con
 	if raw.Conn, err = d.o.Dial(ctx, t.addr); err != nil {
 		return nil, nil, unreachable(t, err)
 	}
-	conf := d.conf(t)
+	conf := d.conf(t, server)
 	conf.NextProtos = []string{protocol}
 	if c, err = secure(ctx, raw, conf); err != nil {
 		_ = raw.Close() // it is of no use either way
@@ -231,7 +233,7 @@ func (d *Dialer) begin() bool {
 	return true
 }
 
-func (d *Dialer) conf(t target) *tls.Config {
+func (d *Dialer) conf(t target, server *identity.Caller) *tls.Config {
 	if d.o.Root == nil {
 		return identity.NewcomerTLS(d.o.Pin)
 	}
@@ -244,7 +246,7 @@ func (d *Dialer) conf(t target) *tls.Config {
 	conf.VerifyConnection = func(state tls.ConnectionState) error {
 		err := verify(state)
 		if err == nil {
-			_, err = identity.Accept{Revoked: d.o.Revoked}.Caller(state, d.o.Root)
+			*server, err = identity.Accept{Revoked: d.o.Revoked}.Caller(state, d.o.Root)
 		}
 		if err == nil && d.o.Met != nil {
 			d.o.Met(state)
@@ -252,6 +254,12 @@ func (d *Dialer) conf(t target) *tls.Config {
 		return err
 	}
 	return conf
+}
+
+// Server returns who answered a call, given what the option grpc.Peer recorded of it.
+func Server(p *grpcpeer.Peer) identity.Caller {
+	info, _ := p.AuthInfo.(authInfo)
+	return info.caller
 }
 
 // ErrDropped means that a peer accepted a connection and closed it during the handshake, as it does when it is busy.

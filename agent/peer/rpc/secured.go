@@ -15,9 +15,9 @@ import (
 // secured is a connection after its TLS handshake.
 type secured struct {
 	net.Conn
-	below   *coalescer      // what the TLS connection writes to; optional
-	caller  identity.Caller // on the server's side, as the next
-	revoked func(jobs.KeyID) error
+	below   *coalescer                 // what the TLS connection writes to; optional
+	caller  identity.Caller            // the other end
+	revoked func(jobs.KeyID) error     // on the server's side, as the next
 	begun   func(call context.Context) // told of each call before anything of it is read
 	release func()                     // gives its place among the connections back; may be nil
 	once    sync.Once

@@ -32,7 +32,7 @@ const renewAgain = 10 * time.Minute
 
 // Options configure a Client.
 type Options struct {
-	// Login is the folder with the user's key, certificate and known peers.
+	// Login is the folder with the user's key, certificate, known peers and the revoked keys.
 	Login string
 	// Dial opens connections to peers; nil means TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
@@ -57,6 +57,7 @@ type Client struct {
 	borrowed  bool // the dialer belongs to a peer, so Close leaves it open
 	transfers *blobs.Client
 	silence   silence
+	revoked   revocations
 
 	refreshing sync.Mutex // guards everything below
 	known      node.Grid
@@ -142,6 +143,7 @@ func (g *Client) loadLogin() (err error) {
 		return err
 	}
 	g.id.Store(id)
+	g.loadRevocations()
 	g.known, err = node.LoadGrid(g.config)
 	return err
 }
@@ -152,7 +154,7 @@ func (g *Client) openCopies() (err error) {
 	}
 	g.Store, err = records.Open(records.Options{
 		Path: filepath.Join(g.temp.Path, "records.db"), Root: g.Identity().Root, Self: g.ID(), Reader: true,
-		Members: g.Members, Log: slog.New(slog.DiscardHandler),
+		Members: g.Members, Revoked: g.revoked.get(), Log: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		return err
@@ -167,7 +169,7 @@ func (g *Client) resetDialer() {
 		g.dialer.Close()
 	}
 	routes := &relay.Dialer{Direct: g.options.Dial, Via: g.relayFor, OnRelay: g.options.OnRelay}
-	g.dialer = rpc.NewDialer(rpc.DialOptions{Identity: g.Identity, Root: g.Identity().Root, Dial: routes.Dial})
+	g.dialer = rpc.NewDialer(rpc.DialOptions{Identity: g.Identity, Root: g.Identity().Root, Dial: routes.Dial, Revoked: g.revoked.check})
 	g.transfers = blobs.NewClient(g.Blobs, g.dialer, g.Identity().Key)
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	grpcpeer "google.golang.org/grpc/peer"
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
@@ -25,15 +26,17 @@ import (
 // say nothing at all.
 const nextAddress = 200 * time.Millisecond
 
-// findPeers asks the coordinator, then the peers that were seen last, who is in the pool. The first that
-// answers is believed, unless it has just started and sees no steward: then the others get a little time.
-func (g *Client) findPeers(ctx context.Context) error {
-	kept, err := node.LoadPeers(g.config)
-	if err != nil && jobs.KindOf(err) != jobs.Corrupt { // A damaged list is only a cache, and is rewritten below.
-		return err
-	}
-	addresses := unique(append(slices.Clone(g.known.Coordinators), kept...))
-	lists := make([][]peer.Member, len(addresses))
+// listing is one peer's answer to the question who is in the pool.
+type listing struct {
+	address string
+	from    identity.Caller
+	members []peer.Member
+}
+
+// firstListing asks the addresses in turn who is in the pool. The first answer counts, unless that peer has just started and
+// sees no steward: then the others get a little time.
+func (g *Client) firstListing(ctx context.Context, addresses []string) (*listing, error) {
+	lists := make([]*listing, len(addresses))
 	within, enough := context.WithCancel(ctx)
 	defer enough()
 	var refusal atomic.Pointer[error] // explains more than the silence of other peers
@@ -44,7 +47,7 @@ func (g *Client) findPeers(ctx context.Context) error {
 			}
 			return err
 		}
-		if !HasStewards(lists[i]) {
+		if !HasStewards(lists[i].members) {
 			time.AfterFunc(hastyTimeout, enough)
 			return jobs.Errorf(jobs.Unavailable, "%s sees no agent that keeps records", addresses[i])
 		}
@@ -52,24 +55,37 @@ func (g *Client) findPeers(ctx context.Context) error {
 	}
 	answers, err := question{enough: 1, hedge: nextAddress, ask: ask}.of(within, len(addresses))
 	if ctx.Err() != nil {
-		return context.Cause(ctx)
+		return nil, context.Cause(ctx)
 	}
-	first := slices.IndexFunc(lists, HasStewards)
+	first := slices.IndexFunc(lists, func(l *listing) bool { return l != nil && HasStewards(l.members) })
 	if answers == 0 {
-		first = slices.IndexFunc(lists, func(l []peer.Member) bool { return l != nil })
+		first = slices.IndexFunc(lists, func(l *listing) bool { return l != nil })
 	}
 	if first < 0 {
 		if cause := refusal.Load(); cause != nil {
-			return *cause
+			return nil, *cause
 		}
 		if err == nil {
 			err = jobs.Errorf(jobs.Unavailable, "no address of a peer is known")
 		}
-		return jobs.WithHint(fmt.Errorf("no peer of the grid answers, the last: %w", err),
+		return nil, jobs.WithHint(fmt.Errorf("no peer of the grid answers, the last: %w", err),
 			"check the network, and that the coordinator or an agent runs")
 	}
-	slices.SortStableFunc(lists[first], func(a, b peer.Member) int { return cmp.Compare(a.Class, b.Class) })
-	g.pool.Store(&poolView{members: lists[first], source: addresses[first], seen: time.Now()})
+	return lists[first], nil
+}
+
+// findPeers asks the coordinator, then the peers that were seen last, who is in the pool.
+func (g *Client) findPeers(ctx context.Context) error {
+	kept, err := node.LoadPeers(g.config)
+	if err != nil && jobs.KindOf(err) != jobs.Corrupt { // A damaged list is only a cache, and is rewritten below.
+		return err
+	}
+	found, err := g.trustedListing(ctx, unique(append(slices.Clone(g.known.Coordinators), kept...)))
+	if err != nil {
+		return err
+	}
+	slices.SortStableFunc(found.members, func(a, b peer.Member) int { return cmp.Compare(a.Class, b.Class) })
+	g.pool.Store(&poolView{members: found.members, source: found.address, seen: time.Now()})
 	if m, err := g.coordinatorMember(); err == nil && !slices.Contains(g.known.Coordinators, m.Address) {
 		g.known.Coordinators = append([]string{m.Address}, g.known.Coordinators...) // it has moved, and renews certificates
 		_ = node.SaveGrid(g.config, g.known)                                        // on a full disk the pool tells again
@@ -101,17 +117,25 @@ func unique(list []string) []string {
 	})
 }
 
-func (g *Client) list(ctx context.Context, address string) ([]peer.Member, error) {
-	var members []peer.Member
+// list asks the peer at an address who is in the pool, and who is revoked.
+func (g *Client) list(ctx context.Context, address string) (*listing, error) {
+	l := &listing{address: address}
 	err := g.Call(ctx, peer.Member{Address: address}, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		reply, err := gridv1.NewMembersClient(conn).List(ctx, &gridv1.ListRequest{})
+		var server grpcpeer.Peer
+		reply, err := gridv1.NewMembersClient(conn).List(ctx, &gridv1.ListRequest{}, grpc.Peer(&server))
 		if err != nil {
 			return err
 		}
-		members, err = node.MembersFromProto(reply)
-		return err
+		l.from = rpc.Server(&server)
+		if l.members, err = node.MembersFromProto(reply); err != nil {
+			return err
+		}
+		return g.syncRevocations(ctx, conn, reply.GetRevoked())
 	})
-	return members, err
+	if err != nil {
+		return nil, err
+	}
+	return l, nil
 }
 
 // coordinator returns the coordinator as a peer for blobs, too, if it answers.

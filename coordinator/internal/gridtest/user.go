@@ -96,20 +96,21 @@ func (u *User) Conn(m *Machine) (grpc.ClientConnInterface, error) {
 // Connect opens the client that gridctl uses, over the simulated network. The user knows the addresses of all agents, as
 // after an earlier command. The caller closes the client.
 func (u *User) Connect() (*gridclient.Client, error) {
+	return gridclient.Open(context.Background(), u.Login())
+}
+
+// Login makes a login folder that knows the coordinator and all agents, and returns the options for a client with it.
+func (u *User) Login() gridclient.Options {
 	g := u.grid
 	login, err := os.OpenRoot(g.T.TempDir())
-	if err != nil {
-		return nil, err
-	}
+	g.must(err)
 	var peers []string
 	for _, m := range g.Agents {
 		peers = append(peers, address(m.IP))
 	}
 	known := node.Grid{Coordinators: []string{address(g.Coordinator.IP)}}
-	if err := errors.Join(u.Identity.Save(login), node.SaveGrid(login, known), node.SavePeers(login, peers), login.Close()); err != nil {
-		return nil, err
-	}
-	return gridclient.Open(context.Background(), gridclient.Options{Login: login.Name(), Dial: dialFrom(g.Net.Host(u.IP))})
+	g.must(errors.Join(u.Identity.Save(login), node.SaveGrid(login, known), node.SavePeers(login, peers), login.Close()))
+	return gridclient.Options{Login: login.Name(), Dial: dialFrom(g.Net.Host(u.IP))}
 }
 
 // AddFile makes data available for upload and returns its blob, for use in a manifest or an input list.

@@ -2550,8 +2550,10 @@ func (*ListRequest) Descriptor() ([]byte, []int) {
 }
 
 type ListReply struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Members       []*Member              `protobuf:"bytes,1,rep,name=members,proto3" json:"members,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Members []*Member              `protobuf:"bytes,1,rep,name=members,proto3" json:"members,omitempty"`
+	// The digest of this peer's list of revoked keys. Empty: it does not serve the list to people.
+	Revoked       []byte `protobuf:"bytes,2,opt,name=revoked,proto3" json:"revoked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2589,6 +2591,13 @@ func (*ListReply) Descriptor() ([]byte, []int) {
 func (x *ListReply) GetMembers() []*Member {
 	if x != nil {
 		return x.Members
+	}
+	return nil
+}
+
+func (x *ListReply) GetRevoked() []byte {
+	if x != nil {
+		return x.Revoked
 	}
 	return nil
 }
@@ -3486,9 +3495,10 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\fReleaseReply\"7\n" +
 	"\bPutReply\x12+\n" +
 	"\areceipt\x18\x01 \x01(\v2\x11.grid.v1.EnvelopeR\areceipt\"\r\n" +
-	"\vListRequest\"6\n" +
+	"\vListRequest\"P\n" +
 	"\tListReply\x12)\n" +
-	"\amembers\x18\x01 \x03(\v2\x0f.grid.v1.MemberR\amembers\"\x81\x02\n" +
+	"\amembers\x18\x01 \x03(\v2\x0f.grid.v1.MemberR\amembers\x12\x18\n" +
+	"\arevoked\x18\x02 \x01(\fR\arevoked\"\x81\x02\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12!\n" +

@@ -1,0 +1,105 @@
+package gridclient
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/identity"
+	"idlegrid/agent/peer/node"
+	"idlegrid/jobs"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+const (
+	// secondOpinions is how many more agents are asked for revocations when an agent has described the pool. A revoked one
+	// would not report its own revocation.
+	secondOpinions = 2
+	// secondOpinionTimeout bounds the wait for them, and secondOpinionHedge the wait for one before the next is asked as well.
+	secondOpinionTimeout = 250 * time.Millisecond
+	secondOpinionHedge   = 25 * time.Millisecond
+)
+
+// revocations is the client's list of revoked keys. The zero value is empty.
+type revocations struct {
+	mu   sync.Mutex // guards list and orders its writes to disk
+	list identity.Revocations
+}
+
+func (r *revocations) get() identity.Revocations {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.list
+}
+
+func (r *revocations) check(id jobs.KeyID) error { return r.get().Check(id) }
+
+// loadRevocations reads the list that is stored with the login. A damaged one counts as empty, and the first peer replaces it.
+func (g *Client) loadRevocations() {
+	if list, err := node.LoadRevocations(g.config.FS(), g.Identity().Root); err == nil {
+		g.revoked.list = list
+	}
+}
+
+// syncRevocations exchanges lists with a peer whose digest differs. Released peers send no digest, and would refuse the call.
+func (g *Client) syncRevocations(ctx context.Context, conn grpc.ClientConnInterface, digest []byte) error {
+	own := g.revoked.get()
+	if ownDigest := own.Digest(); len(digest) == 0 || bytes.Equal(digest, ownDigest[:]) {
+		return nil
+	}
+	reply, err := gridv1.NewMembersClient(conn).Revoked(ctx, own.ToProto())
+	if err != nil {
+		return err
+	}
+	list, err := identity.RevocationsFromProto(reply, g.Identity().Root)
+	if err != nil {
+		return err
+	}
+	g.revoked.mu.Lock()
+	defer g.revoked.mu.Unlock()
+	if g.revoked.list.Covers(list) || !list.Covers(g.revoked.list) { // Only the coordinator can merge lists that have diverged.
+		return nil
+	}
+	g.revoked.list = list
+	g.Store.Revoke(list)
+	_ = node.SaveRevocations(g.config, list) // If the disk is full, the next client fetches the list again.
+	return nil
+}
+
+// trustedListing returns the pool without revoked members, as described by a peer that is not revoked.
+func (g *Client) trustedListing(ctx context.Context, addresses []string) (*listing, error) {
+	for {
+		found, err := g.firstListing(ctx, addresses)
+		if err != nil {
+			return nil, err
+		}
+		addresses = slices.DeleteFunc(addresses, func(a string) bool { return a == found.address })
+		if found.from.Role != peer.Coordinator {
+			g.askForRevocations(ctx, addresses)
+		}
+		if revoked := g.revoked.get(); !revoked.Has(found.from.ID) {
+			found.members = slices.DeleteFunc(found.members, func(m peer.Member) bool { return revoked.Has(m.ID) })
+			return found, nil
+		}
+	}
+}
+
+// askForRevocations briefly asks the agents at some of the addresses for revocations.
+func (g *Client) askForRevocations(ctx context.Context, addresses []string) {
+	agents := slices.DeleteFunc(slices.Clone(addresses), func(a string) bool { return slices.Contains(g.known.Coordinators, a) })
+	ctx, cancel := context.WithTimeout(ctx, secondOpinionTimeout)
+	defer cancel()
+	ask := func(ctx context.Context, i int) error {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		_, err := g.list(ctx, agents[i])
+		return err
+	}
+	_, _ = question{enough: secondOpinions, hedge: secondOpinionHedge, ask: ask}.of(ctx, len(agents)) // All of them may be off.
+}
