@@ -27,6 +27,7 @@ import (
 	"idlegrid/agent/program/exporter"
 	"idlegrid/coordinator/internal/accounts"
 	"idlegrid/coordinator/internal/admission"
+	"idlegrid/coordinator/internal/audit"
 	"idlegrid/coordinator/internal/browse"
 	"idlegrid/coordinator/internal/inventory"
 	"idlegrid/coordinator/internal/relay"
@@ -135,6 +136,9 @@ type Coordinator struct {
 
 	inventory   *inventory.Service
 	poolChanged chan struct{} // wakes the inventory
+
+	audit    *audit.Log
+	follower *audit.Follower
 }
 
 // New opens a coordinator. It takes over o.Network and o.Metrics. When ctx ends it waits for no others any more, see node.New.
@@ -181,8 +185,10 @@ func (c *Coordinator) open(ctx context.Context) error {
 	if c.inventory, err = inventory.New(c.node, c.log); err != nil {
 		return err
 	}
-	gridv1.RegisterInventoryServer(c.node.Server, c.inventory)
-	gridv1.RegisterTokensServer(c.node.Server, &tokens{coordinator: c})
+	c.openAudit(defaultAuditMiB<<20, authority.Issuer(), dial)
+	audited := auditedServer{c}
+	gridv1.RegisterInventoryServer(audited, c.inventory)
+	gridv1.RegisterTokensServer(audited, &tokens{coordinator: c})
 	c.admit, err = admission.New(admission.Options{
 		Config: config, Authority: authority.WithOrganisation(config.Organisation), Identity: c.node.Identity, Store: c.node.Store, Blobs: c.node.Blobs,
 		Members: c.node.Members, GossipKeys: c.node.Grid().GossipKeys, TokensSince: c.node.Grid().TokensSince,
@@ -193,10 +199,10 @@ func (c *Coordinator) open(ctx context.Context) error {
 		return err
 	}
 	policy.service = c.admit
-	gridv1.RegisterCoordinatorServer(c.node.Server, c.admit)
+	gridv1.RegisterCoordinatorServer(audited, c.admit)
 	c.relay = relay.NewService(relay.Options{Members: c.node.Members, Peers: c.node.Dialer, Dial: c.o.Network.Dial})
 	gridv1.RegisterRelayServer(c.node.Server, c.relay)
-	gridv1.RegisterControlServer(c.node.Server, &control{coordinator: c})
+	gridv1.RegisterControlServer(audited, &control{coordinator: c})
 	c.book, err = accounts.New(accounts.Options{
 		Path: filepath.Join(c.o.State, accounts.File), Owner: c.node.Store.Owner, Submitters: config.MetricsSubmitters, Log: c.o.Log,
 	})
@@ -207,7 +213,7 @@ func (c *Coordinator) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	gridv1.RegisterAccountsServer(c.node.Server, &accountant{book: c.book, costs: config.Costs, shipped: shipped.Costs})
+	gridv1.RegisterAccountsServer(audited, &accountant{book: c.book, costs: config.Costs, shipped: shipped.Costs})
 	if err := c.export(config.Costs); err != nil {
 		return err
 	}
@@ -239,6 +245,7 @@ func (c *Coordinator) nodeOptions(authority *identity.Authority, config admissio
 // onChange stops handing over what was cancelled or sealed, and has looked at what becomes of the others. The node calls it
 // once it serves, which is after open.
 func (c *Coordinator) onChange(change records.Change) {
+	c.follower.OnChange(change)
 	if !change.Ended.IsZero() {
 		c.seeder.Ended(change.Job)
 	}
@@ -287,6 +294,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	work.Go(func() { c.relay.Run(ctx) })
 	work.Go(func() { c.gather.Run(ctx) })
 	work.Go(func() { c.book.Run(ctx) })
+	work.Go(func() { c.follower.Run(ctx) })
 	var metricsErr, pageErr error
 	if c.page != nil {
 		work.Go(func() {
@@ -330,6 +338,10 @@ func (c *Coordinator) Close() error {
 	}
 	if c.book != nil {
 		err = errors.Join(err, c.book.Close())
+	}
+	if c.audit != nil {
+		c.audit.Close()
+		c.audit = nil
 	}
 	if c.dir != nil {
 		err = errors.Join(err, c.dir.Close())

@@ -36,7 +36,7 @@ func (c *Coordinator) openPage(dial func(string, jobs.AgentID) (grpc.ClientConnI
 		}
 		c.results = browse.New(func() (*gridclient.Client, error) { return gridclient.ForNode(c.node) }, c.log.With("component", "page"))
 		c.page, err = web.New(web.Options{
-			Settings: c.o.Page, State: c.dir, Own: at.Addr(), Log: c.o.Log, Grid: web.Grid{
+			Settings: c.o.Page, State: c.dir, Own: at.Addr(), Log: c.o.Log, Audit: c.auditPage, Grid: web.Grid{
 				ID: program.ShortJob(identity.GridID(c.node.Identity().Root)), Jobs: c.pageJobs, Job: c.pageJob, Details: c.details,
 				Members: c.node.Members, Revoked: func(id jobs.KeyID) bool { return c.node.Revocations().Has(id) }, Harvest: c.book.Harvest, Costs: prices,
 				Working: c.working, Problems: c.pageProblems, Results: c.results,

@@ -32,7 +32,9 @@ func run() int {
 		Short: "Enrol machines, admit and seed jobs, report throughput",
 	}
 	root.AddCommand(newInit(), newRun(), newStatus(), newToken(), newKeys(), newRevoke(), newReissue())
+	root.AddCommand(newAudit())
 	root.AddCommand(newService()...)
+	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) { cmd.SetContext(withUser(cmd.Context())) }
 	return program.Main(root)
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
+	"net"
 	"net/http"
 	"sync"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/agent/program"
+	"idlegrid/coordinator/internal/audit"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -222,16 +224,24 @@ func (p *Page) setCookie(w http.ResponseWriter, value string, ends time.Time) {
 func (p *Page) enter(w http.ResponseWriter, r *http.Request) {
 	secret, l, err := p.logins.redeem(r.URL.Query().Get("ticket"), time.Now())
 	if err != nil {
+		p.o.Audit(audit.Event{Kind: audit.Refused, Address: addressOf(r), Call: "web login", Reason: err.Error()})
 		p.refuse(w, http.StatusForbidden, sentence(err)+" "+closed)
 		return
 	}
 	p.setCookie(w, secret, l.ends)
 	p.log.Info("web UI login", "as", l.who.ID, "role", l.who.Role)
+	p.o.Audit(audit.Event{Kind: audit.Login, By: audit.PartyOf(l.who), Address: addressOf(r)})
 	to := "/"
 	if !l.job.IsZero() {
 		to = "/jobs/" + l.job.String()
 	}
 	http.Redirect(w, r, to, http.StatusSeeOther)
+}
+
+// addressOf returns the IP address of the browser or of its proxy. Headers such as X-Forwarded-For could be forged.
+func addressOf(r *http.Request) string {
+	host, _, _ := net.SplitHostPort(r.RemoteAddr) // The server always sets host:port.
+	return host
 }
 
 // in returns who a request comes from, or nil.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"idlegrid/agent/peer"
+	"idlegrid/coordinator/internal/audit"
 	"idlegrid/jobs"
 )
 
@@ -174,7 +175,7 @@ type machineView struct {
 
 // inspect asks one machine, which notes for its owner who did.
 func (p *Page) inspect(w http.ResponseWriter, r *http.Request, l *login) {
-	v, err := p.machine(r.Context(), r.PostForm.Get("id"), l)
+	v, err := p.machine(r, l)
 	if err != nil {
 		p.tell(w, l, err)
 		return
@@ -184,10 +185,11 @@ func (p *Page) inspect(w http.ResponseWriter, r *http.Request, l *login) {
 	p.render(w, http.StatusOK, page)
 }
 
-func (p *Page) machine(ctx context.Context, id string, l *login) (*machineView, error) {
+func (p *Page) machine(r *http.Request, l *login) (*machineView, error) {
 	if !l.operator() {
 		return nil, jobs.Errorf(jobs.Denied, "machines are shown to operators only")
 	}
+	id := r.PostForm.Get("id")
 	key, err := jobs.ParseKeyID(id)
 	if err != nil {
 		return nil, err
@@ -198,9 +200,10 @@ func (p *Page) machine(ctx context.Context, id string, l *login) (*machineView, 
 		return nil, jobs.Errorf(jobs.NotFound, "machine %s is not in the pool now", key.Short())
 	}
 	m := members[i]
-	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
+	ctx, cancel := context.WithTimeout(r.Context(), inspectTimeout)
 	defer cancel()
 	p.log.Info("an operator inspected a machine", "operator", l.who.ID, "machine", m.ID)
+	p.o.Audit(audit.Event{Kind: audit.Inspect, By: audit.PartyOf(l.who), Address: addressOf(r), Target: audit.Party{Key: m.ID.String()}})
 	told, err := p.o.Grid.Inspect(ctx, m, fmt.Sprintf("%s %s, key %s", l.who.Role, l.name, l.who.ID.Short()))
 	if err != nil {
 		return nil, jobs.Errorf(jobs.KindOf(err), "ask machine %s: %w", m.ID.Short(), err)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"idlegrid/agent/peer"
+	"idlegrid/coordinator/internal/audit"
 	"idlegrid/jobs"
 )
 
@@ -180,4 +182,20 @@ func TestMachine(t *testing.T) {
 func (f *fakeGrid) inspect(_ context.Context, m peer.Member, viewer string) (Machine, error) {
 	f.looked = append(f.looked, m.ID.Short()+" "+viewer)
 	return f.machine, f.fails
+}
+
+func TestLoginsAndInspectionsAreAudited(t *testing.T) {
+	f := poolGrid()
+	var got []string
+	o := logIn(t, newPage(t, f, func(o *Options) {
+		o.Audit = func(e audit.Event) {
+			got = append(got, fmt.Sprint(e.Kind, ",", e.By.Owner, ",", e.Address, ",", e.Target.Key))
+		}
+	}), operator())
+	id := f.members[0].ID.String()
+	o.post("/machines", url.Values{"form": {o.form()}, "id": {id}})
+	o.get("/enter?ticket=wrong")
+	if want := []string{"login,olga,192.0.2.1,", "inspect,olga,192.0.2.1," + id, "refused,,192.0.2.1,"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
 }

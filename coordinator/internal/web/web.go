@@ -26,6 +26,7 @@ import (
 
 	"golang.org/x/net/netutil"
 
+	"idlegrid/coordinator/internal/audit"
 	"idlegrid/jobs"
 )
 
@@ -46,6 +47,7 @@ type Options struct {
 	Own   netip.Addr // where others reach the coordinator: the page's name where Address is of all interfaces
 	Grid  Grid
 	Log   *slog.Logger
+	Audit func(audit.Event) // receives logins, refused links and inspections
 }
 
 // Page serves browsers. New opens it, Run serves, Close releases it.

@@ -20,6 +20,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/rpc"
+	"idlegrid/coordinator/internal/audit"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -108,6 +109,7 @@ func newPage(t testing.TB, f *fakeGrid, change func(*Options)) *Page {
 		t.Fatal(err)
 	}
 	o := Options{Settings: Settings{Address: "127.0.0.1:0"}, State: dir, Own: netip.MustParseAddr("10.1.2.3"), Grid: f.grid(), Log: slog.New(slog.DiscardHandler)}
+	o.Audit = func(audit.Event) {}
 	if change != nil {
 		change(&o)
 	}

@@ -1,0 +1,51 @@
+package coordinator
+
+import (
+	"cmp"
+	"crypto/ed25519"
+
+	"google.golang.org/grpc"
+
+	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/identity"
+	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/audit"
+	"idlegrid/jobs"
+)
+
+// openAudit opens the audit log, and adds what the coordinator has stored but not logged. It needs the node and the inventory.
+func (c *Coordinator) openAudit(maxBytes int64, issuer ed25519.PublicKey, dial func(string, jobs.AgentID) (grpc.ClientConnInterface, error)) {
+	log := c.log.With("component", "audit")
+	c.audit = audit.Open(c.dir, maxBytes, log)
+	c.audit.Record(audit.Event{Kind: audit.Start, By: audit.PartyOf(c.node.Identity().Caller()), Issuer: identity.KeyIDOf(issuer).String()})
+	c.follower = audit.NewFollower(c.audit, audit.Grid{
+		Store: c.node.Store, Root: c.node.Identity().Root, Members: c.node.Members, Dial: dial, Describe: c.describeKey,
+		Progress: func(job records.Job) (open, known bool) {
+			count := c.gather.Job(job)
+			return count.Open > 0, count.Known
+		},
+	}, log)
+}
+
+// describeKey returns what the stored certificates and the inventory say of a key.
+func (c *Coordinator) describeKey(id jobs.KeyID) audit.Party {
+	who, _ := c.node.Store.Author(id)
+	who.ID = id
+	machine := c.inventory.Entry(id)
+	if machine != nil {
+		who.Role, who.Owner = peer.Agent, cmp.Or(who.Owner, machine.GetOwner())
+	}
+	party := audit.PartyOf(who)
+	party.Host = machine.GetDetails().GetHost()
+	return party
+}
+
+const defaultAuditMiB = 1024
+
+// auditPage logs an event of the web UI, which knows a machine only by its key.
+func (c *Coordinator) auditPage(e audit.Event) {
+	if id, err := jobs.ParseKeyID(e.Target.Key); err == nil {
+		e.Target = c.describeKey(id)
+	}
+	c.audit.Record(e)
+}

@@ -1,0 +1,117 @@
+package coordinator
+
+import (
+	"context"
+	"net"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+	grpcpeer "google.golang.org/grpc/peer"
+
+	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/identity"
+	"idlegrid/agent/peer/rpc"
+	"idlegrid/agent/program"
+	"idlegrid/coordinator/internal/audit"
+	"idlegrid/jobs"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+// maxUserName bounds the name of an administrator's account, in bytes.
+const maxUserName = 100
+
+// auditedServer registers services whose calls, except streams, pass through Coordinator.auditCall.
+type auditedServer struct{ coordinator *Coordinator }
+
+// RegisterService implements grpc.ServiceRegistrar.
+func (s auditedServer) RegisterService(service *grpc.ServiceDesc, implementation any) {
+	audited := *service
+	audited.Methods = slices.Clone(service.Methods)
+	for i, method := range service.Methods {
+		audited.Methods[i].Handler = func(server any, ctx context.Context, decode func(any) error, guard grpc.UnaryServerInterceptor) (any, error) {
+			return method.Handler(server, ctx, decode, func(ctx context.Context, req any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+				return guard(ctx, req, info, func(ctx context.Context, req any) (any, error) {
+					return s.coordinator.auditCall(ctx, info.FullMethod, req, handle)
+				})
+			})
+		}
+	}
+	s.coordinator.node.Server.RegisterService(&audited, implementation)
+}
+
+// auditCall handles a call, and logs what it has changed or why it was refused.
+func (c *Coordinator) auditCall(ctx context.Context, method string, req any, handle grpc.UnaryHandler) (any, error) {
+	e := c.callEvent(ctx)
+	switch req := req.(type) {
+	case *gridv1.SubmitRequest:
+		if rpc.Caller(ctx).Role == peer.Submitter {
+			defer c.follower.Submitting(jobs.JobID(jobs.DigestOf(req.GetManifest().GetPayload())), e.Address)()
+		}
+	case *gridv1.EnrolRequest:
+		if token, err := identity.ParseToken(req.GetToken()); err == nil {
+			e.Token = token.ID
+		}
+	case *gridv1.RevokeRequest:
+		if e.By.Role == audit.Administrator {
+			defer c.follower.Revoking(e)()
+		}
+	}
+	reply, err := handle(ctx, req)
+	if err == nil {
+		c.describeCall(&e, method, req, reply)
+	} else if isRefusal(err) && rpc.Caller(ctx).Role != peer.Agent { // An agent calls by itself, whenever its PC is on.
+		e.Kind, e.Call, e.Reason = audit.Refused, methodOf(method), err.Error()
+	}
+	if e.Kind != "" {
+		c.audit.Record(e)
+	}
+	return reply, err
+}
+
+func isRefusal(err error) bool {
+	return slices.Contains([]jobs.ErrorKind{jobs.Denied, jobs.Expired, jobs.Invalid, jobs.Exhausted, jobs.Corrupt}, jobs.KindOf(err))
+}
+
+// callEvent returns an event without a kind that names the caller.
+func (c *Coordinator) callEvent(ctx context.Context) audit.Event {
+	who := rpc.Caller(ctx)
+	if who.ID == c.node.ID() {
+		e := audit.Event{By: audit.Party{Role: audit.Administrator}}
+		if users := metadata.ValueFromIncomingContext(ctx, audit.UserHeader); len(users) > 0 {
+			e.By.User = program.Brief(users[0], maxUserName)
+		}
+		return e
+	}
+	e := audit.Event{By: audit.PartyOf(who)}
+	if from, ok := grpcpeer.FromContext(ctx); ok && from.Addr != nil {
+		e.Address, _, _ = net.SplitHostPort(from.Addr.String()) // An address without a port is not an IP address.
+	}
+	return e
+}
+
+// describeCall completes the event of a successful call. It sets no kind if the call is not logged.
+func (c *Coordinator) describeCall(e *audit.Event, method string, req, reply any) {
+	switch method {
+	case gridv1.Coordinator_Enrol_FullMethodName:
+		if key, err := identity.ParseRequest(req.(*gridv1.EnrolRequest).GetCsr()); err == nil { // Enrol has accepted it.
+			e.Kind, e.By = audit.Enrol, c.describeKey(identity.KeyIDOf(key))
+		}
+	case gridv1.Tokens_Register_FullMethodName:
+		token := reply.(*gridv1.TokenState)
+		e.Kind, e.Token, e.Uses, e.Expires = audit.TokenCreate, token.GetId(), token.GetUses(), time.Unix(token.GetExpires(), 0).UTC()
+		e.Target = audit.PartyOf(identity.Caller{Role: peer.Role(token.GetRole()), Owner: token.GetOwner()})
+	case gridv1.Tokens_Revoke_FullMethodName:
+		e.Kind, e.Token = audit.TokenRevoke, reply.(*gridv1.TokenState).GetId()
+	case gridv1.Inventory_Drain_FullMethodName:
+		drain := req.(*gridv1.DrainRequest)
+		if e.Kind, e.Target = audit.Undrain, c.describeKey(jobs.KeyID(drain.GetId())); drain.GetDrained() {
+			e.Kind = audit.Drain
+		}
+	case gridv1.Inventory_CheckIn_FullMethodName:
+		if checkIn := req.(*gridv1.CheckInRequest); checkIn.GetLeft() {
+			e.Kind, e.By.Host = audit.Leave, program.Brief(checkIn.GetDetails().GetHost(), maxUserName)
+		}
+	}
+}

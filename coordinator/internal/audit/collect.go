@@ -1,0 +1,162 @@
+package audit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"time"
+
+	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/identity"
+	"idlegrid/agent/peer/records"
+	"idlegrid/jobs"
+	"idlegrid/jobs/record"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+const (
+	listTimeout = 5 * time.Second
+	pullTimeout = 2 * time.Minute
+	// maxListed is the length from which a steward's list of reports may be only a part of them.
+	maxListed = 64 << 10
+)
+
+// tally counts the runs of each machine in a job's reports. It keeps no report.
+type tally struct {
+	grid    Grid
+	shard   jobs.ShardID
+	counted map[jobs.Digest]bool // reports of shard
+	units   map[jobs.AgentID]uint64
+}
+
+// collect returns the machines that have worked on a job, by host name, and whether a steward of each shard has answered. It asks
+// all stewards, because a new one may lack reports. Those in silent are skipped, and those that fail are added to it.
+func (f *Follower) collect(ctx context.Context, job records.Job, silent map[jobs.AgentID]bool) (machines []Machine, complete bool) {
+	t, members := &tally{grid: f.grid, units: map[jobs.AgentID]uint64{}}, f.grid.Members()
+	complete = true
+	for n := range job.Manifest.Shards() {
+		t.shard, t.counted = jobs.ShardID{Job: job.ID, Shard: n}, map[jobs.Digest]bool{}
+		answered := false
+		for _, steward := range peer.Stewards(t.shard, members) {
+			if silent[steward.ID] {
+				continue
+			}
+			if err := t.addFrom(ctx, steward); err != nil {
+				f.log.Debug("a steward did not send its reports", "shard", t.shard, "steward", steward.ID, "err", err)
+				silent[steward.ID] = true
+			} else {
+				answered = true
+			}
+		}
+		complete = complete && answered
+	}
+	machines = []Machine{}
+	for id, units := range t.units {
+		machines = append(machines, Machine{Key: id.String(), Host: f.grid.Describe(id).Host, Units: units})
+	}
+	slices.SortFunc(machines, func(a, b Machine) int { return cmp.Or(cmp.Compare(a.Host, b.Host), cmp.Compare(a.Key, b.Key)) })
+	return machines, complete
+}
+
+// addFrom counts the reports that a steward has and the earlier ones had not.
+func (t *tally) addFrom(ctx context.Context, steward peer.Member) error {
+	conn, err := t.grid.Dial(steward.Address, steward.ID)
+	if err != nil {
+		return err
+	}
+	client, request := gridv1.NewRecordsClient(conn), &gridv1.PullRequest{Scope: records.ShardToProto(t.shard)}
+	listing, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	none := jobs.DigestOf(nil)
+	list, err := client.Sync(listing, &gridv1.SyncRequest{Scope: request.GetScope(), Digest: none[:]})
+	if err != nil {
+		return err
+	}
+	if len(list.GetIds()) < maxListed {
+		request.Ids = slices.DeleteFunc(list.GetIds(), func(id []byte) bool { return len(id) != len(none) || t.counted[jobs.Digest(id)] })
+		if len(request.GetIds()) == 0 {
+			return nil
+		}
+	}
+	return t.pull(ctx, client, request)
+}
+
+func (t *tally) pull(ctx context.Context, client gridv1.RecordsClient, request *gridv1.PullRequest) error {
+	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
+	defer cancel()
+	stream, err := client.Pull(ctx, request)
+	if err != nil {
+		return err
+	}
+	for {
+		reply, err := stream.Recv()
+		if errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		offers, err := records.OffersFromProto(reply.GetRecords())
+		if err != nil {
+			return err
+		}
+		for _, offer := range offers {
+			if err := t.add(offer); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// add counts a report. It verifies the signature, so that a steward cannot put another machine into the log.
+func (t *tally) add(offer records.Offer) error {
+	id := offer.Envelope.ID()
+	if t.counted[id] || offer.Envelope.Type != record.TypeReport {
+		return nil
+	}
+	report, err := record.DecodeReport(offer.Envelope.Payload)
+	if err != nil {
+		return err
+	}
+	if err := offer.Envelope.Verify(report.Author); err != nil {
+		return err
+	}
+	if report.Job != t.shard.Job || report.Shard != t.shard.Shard || !t.include(report.Author, offer.Chains) {
+		return jobs.Errorf(jobs.Invalid, "report %s is not from an agent of this grid, or not about %s", id, t.shard)
+	}
+	t.counted[id] = true
+	for _, lost := range report.LostRuns {
+		t.includeLineage(lost.Lineage)
+	}
+	for _, bundle := range report.Bundles {
+		t.units[report.Author] += uint64(len(bundle.Units))
+		for _, unit := range bundle.Units {
+			t.includeLineage(unit.Lineage)
+		}
+	}
+	return nil
+}
+
+// includeLineage lists the machines from whose checkpoints a run has resumed. They may have reported nothing themselves.
+func (t *tally) includeLineage(lineage record.Lineage) {
+	for _, origin := range lineage {
+		t.include(origin.From, nil)
+	}
+}
+
+// include lists a machine, unless neither the coordinator nor one of the chains shows it to be an agent of this grid.
+func (t *tally) include(id jobs.AgentID, chains [][][]byte) bool {
+	if _, listed := t.units[id]; listed {
+		return true
+	}
+	certifies := func(chain [][]byte) bool {
+		who, err := identity.VerifyAuthor(chain, t.grid.Root)
+		return err == nil && who.ID == id && who.Role == peer.Agent
+	}
+	if t.grid.Describe(id).Role != peer.Agent.String() && !slices.ContainsFunc(chains, certifies) {
+		return false
+	}
+	t.units[id] = 0
+	return true
+}

@@ -1,0 +1,206 @@
+package audit
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/records"
+	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/record"
+)
+
+const (
+	// pollInterval is how often the Follower looks for jobs that have ended.
+	pollInterval = 5 * time.Second
+	// maintainInterval is how often it maintains the Log while that has no error.
+	maintainInterval = 10 * time.Minute
+)
+
+// Grid is what a Follower needs of the coordinator.
+type Grid struct {
+	Store   *records.Store
+	Root    []byte // the grid's root certificate
+	Members func() []peer.Member
+	Dial    func(address string, id jobs.AgentID) (grpc.ClientConnInterface, error)
+	// Describe returns what is known of a key. The role is empty if it is not known to belong to the grid.
+	Describe func(jobs.KeyID) Party
+	// Progress reports whether a job has open units, and whether its stewards have answered at all.
+	Progress func(records.Job) (open, known bool)
+}
+
+// Follower logs what the coordinator learns from signed records, which reach it even after an outage: submissions, changes of
+// jobs, revocations, and where jobs ran.
+type Follower struct {
+	grid  Grid
+	audit *Log
+	log   *slog.Logger
+
+	submitting sync.Map      // from jobs.JobID to the address of the call that submits it
+	revoking   chan struct{} // held while revocations are attributed; guards revoked
+	revoked    jobs.Digest   // of the list that is logged
+
+	mu   sync.Mutex
+	jobs map[jobs.JobID]*followedJob // until they expire
+}
+
+// NewFollower logs the records and revocations in the store that are not logged yet.
+func NewFollower(audit *Log, grid Grid, log *slog.Logger) *Follower {
+	f := &Follower{grid: grid, audit: audit, log: log, revoking: make(chan struct{}, 1), jobs: map[jobs.JobID]*followedJob{}}
+	var submissions, others []Event
+	for _, id := range grid.Store.IDs(records.Scope{}) {
+		if audit.has(Event{Record: id.String()}) {
+			continue
+		}
+		if e, ok := f.eventOf(id); ok && e.Kind == Submit {
+			submissions = append(submissions, e)
+		} else if ok {
+			others = append(others, e)
+		}
+	}
+	audit.Record(append(submissions, others...)...)
+	f.logRevocations(Event{})
+	return f
+}
+
+// Submitting notes the address from which a job is being submitted, until done is called.
+func (f *Follower) Submitting(job jobs.JobID, address string) (done func()) {
+	f.submitting.Store(job, address)
+	return func() { f.submitting.Delete(job) }
+}
+
+// OnChange logs the records that the store has just added.
+func (f *Follower) OnChange(c records.Change) {
+	if c.Scope.Reports {
+		return
+	}
+	var events []Event
+	for _, id := range []jobs.Digest{jobs.Digest(c.Job), c.Control, c.Ended} {
+		if e, ok := f.eventOf(id); ok {
+			events = append(events, e)
+		}
+	}
+	f.audit.Record(events...)
+}
+
+// eventOf returns the event for a stored record, if it has one.
+func (f *Follower) eventOf(id jobs.Digest) (e Event, ok bool) {
+	offer, err := f.grid.Store.Get(id)
+	if err == nil {
+		e, err = f.describeRecord(offer.Envelope)
+	}
+	if err != nil && jobs.KindOf(err) != jobs.NotFound {
+		f.log.Warn("cannot read a record for the audit log", "record", id, "err", err)
+	}
+	return e, err == nil && e.Kind != ""
+}
+
+var kindOfRecord = map[string]Kind{record.TypeManifest: Submit, record.TypeControl: Control, record.TypeCancel: Cancel, record.TypeSeal: Seal}
+
+func (f *Follower) describeRecord(env record.Envelope) (e Event, err error) {
+	if e.Kind = kindOfRecord[env.Type]; e.Kind == "" {
+		return e, nil
+	}
+	id := jobs.JobID(env.ID())
+	if e.Kind != Submit {
+		e.Record = env.ID().String()
+		if id, err = record.JobOf(env.Payload); err != nil {
+			return e, err
+		}
+	}
+	job, err := f.follow(id)
+	if err != nil {
+		return e, err
+	}
+	submitter := job.Manifest.Submitter
+	e.Job, e.By = job.description, f.grid.Describe(submitter)
+	// Anybody can add a signature to a manifest or a seal, but a cancel or a control record has only one.
+	if signer := env.Signatures[0].Signer(); signer != submitter && (e.Kind == Cancel || e.Kind == Control) {
+		e.By, e.Target = f.grid.Describe(signer), e.By
+	}
+	if address, ok := f.submitting.Load(id); ok && e.Kind == Submit {
+		e.Address = address.(string)
+	}
+	if e.Kind == Control {
+		c, err := record.DecodeControl(env.Payload)
+		if err != nil {
+			return e, err
+		}
+		e.Settings = &Settings{Sequence: c.Sequence, Held: c.Held, Priority: c.Priority}
+	}
+	return e, nil
+}
+
+// follow returns a job, and follows it from now on. Unlike Store.Job it finds one that has just expired.
+func (f *Follower) follow(id jobs.JobID) (*followedJob, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if job := f.jobs[id]; job != nil {
+		return job, nil
+	}
+	job, err := f.grid.Store.Job(id)
+	if err != nil {
+		offer, err := f.grid.Store.Get(jobs.Digest(id))
+		if err != nil {
+			return nil, err
+		}
+		job.ID = id
+		if job.Manifest, err = manifest.Decode(offer.Envelope.Payload); err != nil {
+			return nil, err
+		}
+	}
+	followed := &followedJob{Job: job, description: f.describeJob(job)}
+	followed.collected = f.audit.has(Event{Kind: Ran, Job: followed.description})
+	f.jobs[id] = followed
+	return followed, nil
+}
+
+// Revoking attributes the keys that are revoked until done is called to the By, Address and Token of cause. Such periods do not
+// overlap, so it may wait.
+func (f *Follower) Revoking(cause Event) (done func()) {
+	f.revoking <- struct{}{}
+	f.logRevocations(Event{})
+	return func() {
+		f.logRevocations(cause)
+		<-f.revoking
+	}
+}
+
+func (f *Follower) logRevocations(cause Event) {
+	list := f.grid.Store.Revoked()
+	if list.Digest() == f.revoked {
+		return
+	}
+	var events []Event
+	for _, r := range list.All() {
+		if cause.Kind, cause.Target, cause.Reason = Revoke, (Party{Key: r.Key.String()}), r.Reason; !f.audit.has(cause) {
+			cause.Target = f.grid.Describe(r.Key)
+			events = append(events, cause)
+		}
+	}
+	f.audit.Record(events...)
+	f.revoked = list.Digest()
+}
+
+// Run logs where jobs ran and the revocations that peers bring, and maintains the Log, until ctx ends.
+func (f *Follower) Run(ctx context.Context) {
+	maintained := time.Now()
+	for tick := time.Tick(pollInterval); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick:
+		}
+		f.Revoking(Event{})()
+		f.logRuns(ctx)
+		if f.audit.Err() != nil || time.Since(maintained) >= maintainInterval {
+			f.audit.Maintain()
+			maintained = time.Now()
+		}
+	}
+}

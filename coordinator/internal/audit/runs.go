@@ -1,0 +1,96 @@
+package audit
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"idlegrid/agent/peer/records"
+	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
+)
+
+const (
+	// settleTime lets the last reports of a job reach its stewards.
+	settleTime = 15 * time.Second
+	// retryInterval is the pause after a shard's stewards did not answer.
+	retryInterval = time.Minute
+	// lastAttempt is how long after a job's expiry its reports are asked for. Stewards serve them until ledger.Skew.
+	lastAttempt = ledger.Skew / 2
+)
+
+// followedJob is a job whose machines are yet to be logged, or may be logged again. They are collected when the job ends and once
+// more when it expires. Doing so more often would show when each PC worked, or came back with its last reports.
+type followedJob struct {
+	records.Job
+	description Job
+	// Only Follower.Run uses these.
+	collected bool      // since it last had open units
+	due       time.Time // when to collect; zero: not planned
+}
+
+func (f *Follower) describeJob(j records.Job) Job {
+	m := j.Manifest
+	described := Job{ID: j.ID.String(), Name: m.Name, Units: m.Units, Created: m.Created.UTC(), Expires: m.Expires.UTC()}
+	if m.Rerun == nil {
+		return described
+	}
+	described.RerunOf = m.Rerun.Of.String()
+	if !f.grid.Store.Keeps(m.Rerun.Of) { // A verification job has only a hash of its job's ID.
+		live := f.grid.Store.Jobs(false)
+		if i := slices.IndexFunc(live, func(other records.Job) bool { return m.IsCheckOf(other.ID) }); i >= 0 {
+			described.RerunOf = live[i].ID.String()
+		}
+	}
+	return described
+}
+
+// isDue reports whether to collect a job's machines now.
+func (f *Follower) isDue(j *followedJob, now time.Time) bool {
+	ended := now.After(j.Manifest.Expires)
+	if !ended {
+		open, known := f.grid.Progress(j.Job)
+		cancelled, sealed := f.grid.Store.Over(j.ID)
+		over := cancelled || sealed
+		j.collected = j.collected && (over || !open) // Units reopen if results are lost or their author is revoked.
+		ended = !j.collected && (over || known && !open)
+	}
+	if !ended {
+		j.due = time.Time{}
+	} else if j.due.IsZero() {
+		j.due = now.Add(settleTime)
+	}
+	return ended && !now.Before(j.due)
+}
+
+// logRuns logs the machines of the jobs that are due, starting with those that expire first.
+func (f *Follower) logRuns(ctx context.Context) {
+	f.mu.Lock()
+	list := slices.Collect(maps.Values(f.jobs))
+	f.mu.Unlock()
+	list = slices.DeleteFunc(list, func(j *followedJob) bool { return !f.isDue(j, time.Now()) })
+	slices.SortFunc(list, func(a, b *followedJob) int { return a.Manifest.Expires.Compare(b.Manifest.Expires) })
+	silent := map[jobs.AgentID]bool{}
+	for _, j := range list {
+		expiredFor := time.Since(j.Manifest.Expires)
+		machines, complete := f.collect(ctx, j.Job, silent)
+		if ctx.Err() != nil {
+			return
+		}
+		if !complete && expiredFor < lastAttempt {
+			j.due = time.Now().Add(retryInterval)
+			continue
+		}
+		f.audit.Record(Event{
+			Kind: Ran, Job: j.description, Target: f.grid.Describe(j.Manifest.Submitter), Machines: machines,
+			Incomplete: !complete || expiredFor >= ledger.Skew,
+		})
+		j.collected, j.due = true, time.Time{}
+		if expiredFor > 0 {
+			f.mu.Lock()
+			delete(f.jobs, j.ID)
+			f.mu.Unlock()
+		}
+	}
+}
