@@ -242,6 +242,22 @@ func TestEventsWaitWhileTheDiskFails(t *testing.T) {
 	})
 }
 
+func TestOnlyAFailingDiskBoundsTheQueue(t *testing.T) {
+	withLog(t, func(f *fixture) {
+		s, line := &stream{name: access, state: f.state, limit: 100 * maxUnwritten}, make([]byte, maxUnwritten/2)
+		for i := range 5 {
+			if !s.add(line) {
+				t.Fatalf("line %d of a large batch was dropped", i)
+			}
+		}
+		f.must(f.state.RemoveAll(Folder))
+		f.must(f.state.WriteFile(Folder, nil, 0o600))
+		if !s.add(line) || s.add(line) || s.err == nil {
+			t.Errorf("%d bytes wait after the error %v", s.unwrittenBytes, s.err)
+		}
+	})
+}
+
 func FuzzTextStaysOnOneHarmlessLine(f *testing.F) {
 	f.Add("a\n\x1b[2J\u009b\u202e\x7f\U000e0001\"é")
 	f.Fuzz(func(t *testing.T, text string) {

@@ -102,6 +102,9 @@ type stream struct {
 
 // add queues a line, and reports whether there was room for it.
 func (s *stream) add(line []byte) bool {
+	if s.unwrittenBytes >= maxUnwritten && s.err == nil {
+		s.flush()
+	}
 	if s.unwrittenBytes >= maxUnwritten {
 		return false
 	}
