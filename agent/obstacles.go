@@ -77,6 +77,8 @@ func (a *Agent) refusalOf(m *manifest.Manifest) gridv1.Obstacle {
 	asWasm := *m
 	asWasm.Runtime = manifest.RuntimeWasm
 	switch {
+	case !m.Group.Admits(a.node.ID()):
+		return gridv1.Obstacle_OBSTACLE_GROUP
 	case m.Supported() != nil:
 		return gridv1.Obstacle_OBSTACLE_VERSION
 	case m.IsNative() && stage.CheckPlatform(m) != nil:

@@ -6,6 +6,7 @@ import (
 	"idlegrid/agent/peer/node"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
+	"idlegrid/jobs/confidential"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -15,7 +16,7 @@ type outputService struct {
 	agent *Agent
 }
 
-// Read answers those who may read the job's results.
+// Read answers those who may read the job's results. Of a confidential job that is only its submitter.
 func (s *outputService) Read(ctx context.Context, req *gridv1.OutputRequest) (*gridv1.OutputReply, error) {
 	caller, err := rpc.Allow(ctx, gridv1.Output_Read_FullMethodName)
 	if err != nil {
@@ -27,6 +28,11 @@ func (s *outputService) Read(ctx context.Context, req *gridv1.OutputRequest) (*g
 	}
 	if err := (node.PeerPolicy{Store: s.agent.node.Store}).MayRead(caller, job); err != nil {
 		return nil, err
+	}
+	if stored, err := s.agent.node.Store.Job(job); err != nil {
+		return nil, err
+	} else if m := stored.Manifest; m.IsEncrypted() && caller.ID != m.Submitter {
+		return nil, confidential.ErrNoKey
 	}
 	return s.agent.output.Read(jobs.UnitID{Job: job, Unit: req.GetUnit()}, req)
 }

@@ -13,6 +13,7 @@ import (
 	"idlegrid/agent/internal/worker"
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/node"
+	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 )
 
@@ -96,7 +97,7 @@ func (a *Agent) apply(d harvest.Decision) error {
 	a.disk.total.Store(quotaOf(a.o.Quota, d.Kept))
 	a.updateBlobQuota()
 	o := worker.Offer{
-		Slots: d.Cores, GiveBack: d.GiveBack, Metered: d.Network == 0, Takes: a.takes,
+		Slots: d.Cores, GiveBack: d.GiveBack, Metered: d.Network == 0, Takes: a.takes, Prefers: a.prefers,
 		KeepFrozen: d.KeepFrozen, KeptMemory: uint64(d.KeptMemory),
 	}
 	if d.Memory != math.MaxInt64 {
@@ -127,6 +128,15 @@ func (a *Agent) takes(m *manifest.Manifest) error {
 		return errors.Join(errors.New("the owner's policy was never good"), err)
 	}
 	return p.Takes(m)
+}
+
+// prefers reports whether the policy lets a submitter's jobs go first.
+func (a *Agent) prefers(submitter jobs.KeyID, name string) bool {
+	if !a.owned || a.o.Owner.Policy == nil {
+		return false
+	}
+	p, _ := a.o.Owner.Policy.Policy() // The last valid policy applies; status shows the error.
+	return p != nil && p.Prefers(submitter, name)
 }
 
 // tell lets others know how many cores they may count on.

@@ -29,6 +29,7 @@ import (
 	"idlegrid/coordinator/internal/admission"
 	"idlegrid/coordinator/internal/audit"
 	"idlegrid/coordinator/internal/browse"
+	"idlegrid/coordinator/internal/groups"
 	"idlegrid/coordinator/internal/inventory"
 	"idlegrid/coordinator/internal/relay"
 	"idlegrid/coordinator/internal/seeding"
@@ -189,11 +190,13 @@ func (c *Coordinator) open(ctx context.Context) error {
 	audited := auditedServer{c}
 	gridv1.RegisterInventoryServer(audited, c.inventory)
 	gridv1.RegisterTokensServer(audited, &tokens{coordinator: c})
+	machineGroups := groups.New(groups.Options{Store: c.node.Store, Machines: c.inventory.Machines, Log: c.log.With("component", "groups")})
+	gridv1.RegisterGroupsServer(audited, machineGroups)
 	c.admit, err = admission.New(admission.Options{
 		Config: config, Authority: authority.WithOrganisation(config.Organisation), Identity: c.node.Identity, Store: c.node.Store, Blobs: c.node.Blobs,
 		Members: c.node.Members, GossipKeys: c.node.Grid().GossipKeys, TokensSince: c.node.Grid().TokensSince,
 		PacketKey: c.node.PacketKeyFor, Enrolled: c.inventory.Enrolled, Offline: c.inventory.Offline,
-		Seed: c.seeder.Seed, Seeding: c.seeder.Busy, Log: c.o.Log,
+		AdmitToGroup: machineGroups.Admit, Seed: c.seeder.Seed, Seeding: c.seeder.Busy, Log: c.o.Log,
 	})
 	if err != nil {
 		return err

@@ -19,6 +19,7 @@ import (
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/web"
 	"idlegrid/jobs"
+	"idlegrid/jobs/confidential"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
 	"idlegrid/jobs/record"
@@ -113,7 +114,7 @@ func (r *reader) find(ctx context.Context, job records.Job, failed []uint64) (fi
 		return last, nil // another page asks; what was known before will do
 	}
 	f := finding{at: time.Now(), of: sum, inputs: last.inputs}
-	if f.inputs == nil {
+	if f.inputs == nil && !job.Manifest.IsEncrypted() {
 		read := func(b jobs.Blob) ([]byte, error) { return r.read(ctx, job.ID, b, maxPack) }
 		switch contents, err := listForWebUI(job.Manifest, read); {
 		case jobs.KindOf(err) == jobs.Invalid:
@@ -171,7 +172,7 @@ func (r *reader) addFailures(ctx context.Context, job records.Job, n uint32, f *
 		}
 		var open openPack
 		for _, u := range reply.GetUnits()[:min(len(reply.GetUnits()), maxFailures-len(f.failures))] {
-			one := r.failure(ctx, job.ID, u, &open)
+			one := r.failure(ctx, job, u, &open)
 			f.part = f.part || one.Missing != ""
 			f.failures = append(f.failures, one)
 		}
@@ -194,19 +195,23 @@ func (f *finding) miss(format string, args ...any) {
 }
 
 // failure is one failed unit, with the beginning of what it wrote where that can be had.
-func (r *reader) failure(ctx context.Context, job jobs.JobID, u *gridv1.FailedUnit, open *openPack) web.Failure {
+func (r *reader) failure(ctx context.Context, of records.Job, u *gridv1.FailedUnit, open *openPack) web.Failure {
 	out := web.Failure{Unit: u.GetUnit(), Attempts: u.GetAttempts(), Conflict: u.GetFailure() == nil}
 	if why, err := record.FailureFromProto(u.GetFailure()); err != nil {
 		out.Text = "the steward's description of this failure is unreadable"
 	} else if !out.Conflict {
 		out.Kind, out.Text = why.Kind.String(), why.Text
 	}
+	if of.Manifest.IsEncrypted() {
+		out.Text, out.Missing = confidential.Hide(out.Text), fmt.Sprintf("Its submitter can read its output with: gridctl logs %s %d", of.ID.Short(), out.Unit)
+		return out
+	}
 	if len(u.GetOutcome()) == 0 || u.GetPack() == nil {
 		return out
 	}
-	stderr, err := r.stderr(ctx, job, u, open)
+	stderr, err := r.stderr(ctx, of.ID, u, open)
 	if err != nil {
-		out.Missing = fmt.Sprintf("Its output is not shown: %v. gridctl logs %s %d", err, job.Short(), out.Unit)
+		out.Missing = fmt.Sprintf("Its output is not shown: %v. gridctl logs %s %d", err, of.ID.Short(), out.Unit)
 	}
 	out.Stderr = stderr
 	return out

@@ -16,6 +16,9 @@ const Revision = 2
 // RevisionRanges is the first revision whose peers serve ranges of blobs, and admit and run jobs with packed inputs.
 const RevisionRanges = 2
 
+// RevisionGroups is the first revision whose agents run confidential jobs.
+const RevisionGroups = 2
+
 // RevisionControl is the first revision whose stewards hold jobs, and whose agents explain why a job waits.
 const RevisionControl = 1
 

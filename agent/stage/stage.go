@@ -40,9 +40,18 @@ type Environments interface {
 }
 
 // OpenPlan fetches and reads a job's plan. If the job itself is malformed, the error is an *executor.UnusableError.
-func OpenPlan(ctx context.Context, m *manifest.Manifest, fetch Fetch) (*plan.Plan, error) {
+func OpenPlan(ctx context.Context, m *manifest.Manifest, fetch Fetch) (p *plan.Plan, err error) {
+	err = withReader(ctx, fetch, func(read plan.ReadBlob) (err error) {
+		p, err = plan.Open(m, read)
+		return err
+	})
+	return p, err
+}
+
+// withReader calls parse with a function that reads fetched blobs. An error that does not come from that function is the job's fault.
+func withReader(ctx context.Context, fetch Fetch, parse func(plan.ReadBlob) error) error {
 	var readErr error
-	p, err := plan.Open(m, func(b jobs.Blob) (data []byte, _ error) {
+	err := parse(func(b jobs.Blob) (data []byte, _ error) {
 		var source string
 		if source, readErr = fetch(ctx, b); readErr == nil {
 			data, readErr = os.ReadFile(source)
@@ -50,9 +59,9 @@ func OpenPlan(ctx context.Context, m *manifest.Manifest, fetch Fetch) (*plan.Pla
 		return data, readErr
 	})
 	if err != nil && readErr == nil {
-		return nil, unusable(err)
+		return unusable(err)
 	}
-	return p, err
+	return err
 }
 
 // Load fetches everything that all units of a job share.
@@ -122,11 +131,11 @@ func (j *Job) loadNative(ctx context.Context, command string) error {
 	if err := CheckPlatform(m); err != nil {
 		return err
 	}
-	payload, err := m.Encode()
+	digest, err := m.Digest()
 	if err != nil {
 		return err
 	}
-	j.Program.Runtime, j.Program.Digest = executor.RuntimeNative, jobs.DigestOf(payload) // Jobs never share a sandbox.
+	j.Program.Runtime, j.Program.Digest = executor.RuntimeNative, digest // Jobs never share a sandbox.
 	if !strings.Contains(command, "${") {
 		j.Program.Command = command
 	}

@@ -42,21 +42,32 @@ func (u *unpacker) file(ctx context.Context, file jobs.Blob) (string, error) {
 	if ranges == nil || u.dir.Vouches(u.job, file.Digest) {
 		return u.fetch(ctx, file)
 	}
-	mismatch, err := u.store(ctx, file, ranges)
-	if mismatch { // Verify deletes a damaged blob, which the second attempt fetches again.
-		for _, r := range ranges {
-			if err := u.dir.Verify(ctx, r.Blob.Digest); err != nil && jobs.KindOf(err) != jobs.NotFound && jobs.KindOf(err) != jobs.Corrupt {
-				return "", err
-			}
-		}
-		if mismatch, err = u.store(ctx, file, ranges); mismatch {
-			return "", unusable(err) // The job's index is wrong.
-		}
+	sources := make([]jobs.Blob, len(ranges))
+	for i, r := range ranges {
+		sources[i] = r.Blob
 	}
-	if err != nil {
+	if err := retryAfterVerifying(ctx, u.dir, sources, func() (bool, error) { return u.store(ctx, file, ranges) }); err != nil {
 		return "", err
 	}
 	return u.dir.Path(file.Digest)
+}
+
+// retryAfterVerifying calls rebuild, and again if that reports a mismatch, which damage to one of its sources may have caused.
+// A second mismatch is the job's fault.
+func retryAfterVerifying(ctx context.Context, dir *blobs.Dir, sources []jobs.Blob, rebuild func() (mismatch bool, err error)) error {
+	mismatch, err := rebuild()
+	if !mismatch {
+		return err
+	}
+	for _, b := range sources { // Verify deletes a damaged blob, which the second attempt fetches again.
+		if err := dir.Verify(ctx, b.Digest); err != nil && jobs.KindOf(err) != jobs.NotFound && jobs.KindOf(err) != jobs.Corrupt {
+			return err
+		}
+	}
+	if mismatch, err = rebuild(); mismatch {
+		return unusable(err)
+	}
+	return err
 }
 
 // store rebuilds a file. It reports a mismatch if the ranges were fetched but have another digest.

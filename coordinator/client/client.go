@@ -77,6 +77,13 @@ func (c *Client) Submit(ctx context.Context, path string) (*Job, error) {
 	if err := c.grid.Refresh(ctx); err != nil {
 		return nil, err
 	}
+	group, err := c.grid.GroupOf(ctx, &file.Spec.Job)
+	if err != nil {
+		return nil, err
+	}
+	for _, warning := range gridclient.GroupWarnings(group) {
+		c.notify(warning)
+	}
 	if err := c.grid.CheckSize(ctx, file.Spec); err != nil {
 		return nil, err
 	}
@@ -88,16 +95,21 @@ func (c *Client) Submit(ctx context.Context, path string) (*Job, error) {
 		return nil, err
 	}
 	build, err := file.Spec.Build(c.grid.ID(), created)
-	if err == nil {
-		build, err = c.grid.Packed(build)
+	if err != nil {
+		return nil, err
+	}
+	final, err := c.grid.ForSubmission(ctx, build, group)
+	if err != nil {
+		return nil, err
+	}
+	_, err = c.grid.Submit(ctx, final.Build)
+	if err := final.RemoveFiles(); err != nil {
+		c.notify("warning: " + err.Error())
 	}
 	if err != nil {
 		return nil, err
 	}
-	if _, err := c.grid.Submit(ctx, build); err != nil {
-		return nil, err
-	}
-	job, err := c.grid.Store.Job(build.ID())
+	job, err := c.grid.Store.Job(final.ID())
 	if err != nil {
 		return nil, err
 	}

@@ -82,7 +82,7 @@ const (
 func (m *Manifest) check() error {
 	for _, c := range [...]func() string{
 		m.checkWhat, m.checkEnv, m.checkBlobs, m.checkSize, m.checkLimits, m.checkCodes, m.checkTimes, m.checkOptions, m.checkRerun,
-		m.checkVerify,
+		m.checkVerify, m.checkGroup,
 	} {
 		if wrong := c(); wrong != "" {
 			return jobs.Errorf(jobs.Invalid, "manifest: %s", wrong)

@@ -180,7 +180,8 @@ func (b *builder) packages() error {
 		for i, p := range set.Packages {
 			name := fmt.Sprintf("%s%05d/%s", PackageFolder(set.Platform), i, p.Name)
 			b.build.Inputs = append(b.build.Inputs, Input{Path: name, Blob: p.Blob, Role: RolePackage})
-			b.add(File{Blob: p.Blob, Path: p.Path, dir: filepath.Dir(p.Path), name: filepath.Base(p.Path)})
+			isPublic := !set.Private && !strings.HasSuffix(p.Name, ".whl")
+			b.add(File{Blob: p.Blob, Path: p.Path, Public: isPublic, dir: filepath.Dir(p.Path), name: filepath.Base(p.Path)})
 		}
 	}
 	return nil

@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"cmp"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -23,6 +24,13 @@ func (m *Manifest) Encode() ([]byte, error) {
 		return nil, jobs.Errorf(jobs.Invalid, "manifest of %d bytes, at most %d are allowed", len(b), MaxSize)
 	}
 	return b, nil
+}
+
+// Digest returns the hash of the manifest's canonical bytes. Unlike Encode it has no size limit, which the real manifest of a
+// confidential rerun may exceed.
+func (m *Manifest) Digest() (jobs.Digest, error) {
+	b, err := marshal(m.toProto())
+	return jobs.DigestOf(b), err
 }
 
 // Decode reads a manifest and checks all its bounds. Fields of later versions are passed over: the caller
@@ -109,6 +117,7 @@ func (m *Manifest) toProto() *gridv1.Manifest {
 		Avoid:           m.Avoid,
 		VerifyPercent:   m.VerifyPercent,
 		Tolerance:       m.Tolerance,
+		Group:           m.Group.toProto(),
 	}
 	p.ExtraMemoryBytes = m.Memory - p.GetMemoryBytes()
 	if r := m.Rerun; r != nil {
@@ -182,7 +191,7 @@ func fromProto(p *gridv1.Manifest) (*Manifest, error) {
 		}
 		m.Rerun = &Rerun{Of: jobs.JobID(of), Total: r.GetTotal(), Units: r.GetUnits()}
 	}
-	return m, m.blobsFromProto(p)
+	return m, cmp.Or(m.groupFromProto(p.GetGroup()), m.blobsFromProto(p))
 }
 
 func (m *Manifest) blobsFromProto(p *gridv1.Manifest) error {

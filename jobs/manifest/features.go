@@ -20,6 +20,7 @@ const (
 	featureSubset          = "subset" // see Table.Subset
 	featurePacked          = "packed" // see Index
 	featureAvoid           = "avoid"
+	featureConfidential    = "confidential" // see Group
 )
 
 // RequireRedirection keeps the job from older agents, on which a WebAssembly program cannot redirect its standard streams.
@@ -44,6 +45,7 @@ func (m *Manifest) knownFeatures(inputs []Input) map[string]bool {
 		featureSubset:          m.IsSubset(),
 		featurePacked:          m.IsPacked(),
 		featureAvoid:           len(m.Avoid) > 0,
+		featureConfidential:    m.Group != nil,
 	}
 }
 

@@ -18,6 +18,8 @@ type File struct {
 	Blob jobs.Blob
 	// Path is the local file. It is empty for packs and generated blobs. To read it, use Open, which notices changes.
 	Path string
+	// Public marks a conda package that anybody can download.
+	Public bool
 
 	dir              string // the job's folder, and
 	name             string // the file in it

@@ -151,7 +151,7 @@ func Keys() []string {
 	return []string{
 		"name", "command", "program", "args", "env", "stdin", "inputs", "outputs", "units", "seed", "packages", "environment",
 		"wheels", "platforms", "cores", "memory", "timeout", "retries", "checkpoint", "success_codes", "bundle", "keep", "combine",
-		"priority", "max_failures", "copies", "required_outputs", "folders", "reuse", "verify", "compare",
+		"priority", "max_failures", "copies", "required_outputs", "folders", "reuse", "verify", "compare", "group",
 	}
 }
 
@@ -187,6 +187,7 @@ func (l *loader) job(top yamlfile.Field) {
 	j.MaxFailures = l.maxFailures(f["max_failures"])
 	j.Copies = l.copies(f["copies"])
 	j.VerifyPercent, j.Tolerance = l.verify(f["verify"]), l.compare(f["compare"])
+	l.group(f["group"])
 	l.platforms(f)
 	l.packages(f)
 	l.imports()

@@ -68,6 +68,8 @@ type Manifest struct {
 	VerifyPercent float64
 	// Tolerance is the relative difference up to which verification takes two numbers in results for equal.
 	Tolerance float64
+	// Group is nil unless the job is confidential.
+	Group *Group
 }
 
 // MaxRuns returns how many agents a steward may set to run one unit at the same time.

@@ -54,13 +54,13 @@ func TestSchemaAgreesWithTheParser(t *testing.T) {
 			"units: {parameters: {a: [1], b: x, c: {from: 0, to: 1, step: 0.5}}}", "seed: 1", "packages: [numpy]", "environment: e.yml",
 			"platforms: [linux-64]", "cores: 1024", "memory: 2GB", "timeout: 1h", "retries: 100", "checkpoint: 0", "success_codes: [0, 3]",
 			"bundle: 16384", "keep: 1d", "combine: cat", "combine: {program: job.wasm, args: [a]}", "priority: -100", "max_failures: unlimited",
-			"verify: 2%", "compare: {tolerance: 1e-9}",
+			"verify: 2%", "compare: {tolerance: 1e-9}", "group: finance",
 		},
 		false: {
 			"name: a b", "command: []", "program: job.wasm", "args: {a: b}", "env: [A]", "units: 0", "units: {}", "units: many",
 			"units: {count: 1, sheet: a}", "units: {parameters: {a: []}}", "units: {parameters: {a: {from: 1}}}", "seed: 0", "cores: 1025",
 			"memory: 512", "timeout: 600", "retries: 101", "success_codes: []", "bundle: 16385", "combine: {run: a}", "priority: 101",
-			"max_failures: 0", "memroy: 1GiB", "verify: 2", "verify: true", "compare: diff", "compare: {}", "compare: {tolerance: 1}",
+			"max_failures: 0", "memroy: 1GiB", "verify: 2", "group: a b", "group: [hr]", "group: ''", "verify: true", "compare: diff", "compare: {}", "compare: {tolerance: 1}",
 		},
 	} {
 		for _, line := range lines {

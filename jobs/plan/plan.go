@@ -42,6 +42,9 @@ func List(m *manifest.Manifest, read ReadBlob) (*Contents, error) {
 
 // ListFiles is List, but gives the job's files even if they are packed.
 func ListFiles(m *manifest.Manifest, read ReadBlob) (*Contents, error) {
+	if m.IsEncrypted() {
+		return nil, jobs.Errorf(jobs.Denied, "job %s is confidential, and its files are encrypted", m.Name)
+	}
 	c, err := List(m, read)
 	if err != nil || !m.IsPacked() {
 		return c, err

@@ -155,6 +155,14 @@ func (p *Pack) OpenOutcome(unit uint64, want jobs.Digest) (*OutcomeStream, error
 	return nil, jobs.Errorf(jobs.NotFound, "pack: no outcome %s of unit %d", want, unit)
 }
 
+// Digests returns the digests of a unit's outcomes, according to the index.
+func (p *Pack) Digests(unit uint64) (digests []jobs.Digest) {
+	for _, e := range p.units[unit] {
+		digests = append(digests, e.digest)
+	}
+	return digests
+}
+
 // Units returns the units that the pack holds outcomes of, in ascending order.
 func (p *Pack) Units() []uint64 {
 	units := make([]uint64, 0, len(p.units))

@@ -128,6 +128,7 @@ func (w *Worker) refreshJobs(now time.Time) {
 			j.refusal = w.refusal(j.Manifest) // The sandbox may have passed its self-test since.
 		}
 		j.Job, j.turn.Priority = stored, stored.Control().Priority
+		w.updatePreference(j)
 	}
 	l.inTurn = slices.DeleteFunc(l.inTurn, func(j *job) bool {
 		if !live[j.ID] {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"idlegrid/agent/internal/worker/schedule"
+	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 )
 
@@ -31,6 +32,9 @@ type Offer struct {
 	Memory uint64
 	// Takes returns why a job is refused, or nil. It is optional, and must not block.
 	Takes func(*manifest.Manifest) error
+	// Prefers reports whether a submitter's jobs go before those of others, given the key and the name in its certificate. It is
+	// optional, and must not block.
+	Prefers func(submitter jobs.KeyID, name string) bool
 
 	// KeepFrozen is how long a frozen unit stays in memory after GiveBack has released its lease. It resumes if slots are
 	// offered again in that time, unless another agent has finished it. An offer with 0 ends all kept units.
@@ -87,11 +91,20 @@ func (w *Worker) observeOffer(now time.Time) {
 	}
 	for _, j := range w.jobs.byID {
 		j.refusal = w.refusal(j.Manifest)
+		w.updatePreference(j)
 		if previous != nil && offer.Slots > previous.Slots {
 			for _, s := range j.shards {
 				s.link.SlotsAdded(now)
 			}
 		}
+	}
+}
+
+// updatePreference applies the offer's preferred submitters to a job's turn.
+func (w *Worker) updatePreference(j *job) {
+	prefers := w.offers.current.Load().Prefers
+	if preferred := prefers != nil && prefers(j.Manifest.Submitter, j.person); preferred != j.turn.Preferred {
+		j.turn.Preferred, w.jobs.unsorted = preferred, true
 	}
 }
 
@@ -102,6 +115,9 @@ func (w *Worker) capacity() schedule.Resources {
 
 // refusal returns why a job does not run here, or nil.
 func (w *Worker) refusal(m *manifest.Manifest) error {
+	if !m.Group.Admits(w.o.Author.ID) {
+		return errors.New("it is for the machines of group " + m.Group.Name)
+	}
 	if m.Avoids(w.o.Author.ID) {
 		return errors.New("it checks results, and is meant for other machines")
 	}

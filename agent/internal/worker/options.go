@@ -67,8 +67,8 @@ type Storage struct {
 	Rereplicate func(ctx context.Context, report jobs.Digest) ([]record.Envelope, error)
 	// Disk returns why nothing can be written, or nil.
 	Disk func() error
-	// Scratch is a folder for checkpoints until they are in Dir, and for the packed inputs of running units. If it is empty, no
-	// checkpoints are made.
+	// Scratch is a folder for checkpoints until they are in Dir, and for the packed or decrypted inputs of running units. If it
+	// is empty, no checkpoints are made and no confidential jobs run.
 	Scratch string
 }
 

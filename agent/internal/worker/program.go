@@ -32,7 +32,7 @@ const (
 type program struct {
 	loading     *loading // nil: no load is in progress
 	loadStarted time.Time
-	ready       *stage.Job // nil: it is not loaded
+	ready       *loadedProgram // nil: it is not loaded
 
 	failure       jobs.Failure // every unit fails with it, because the program cannot be prepared
 	failedAt      time.Time
@@ -115,10 +115,11 @@ func (w *Worker) startLoading(ctx context.Context, j *job, now time.Time) {
 }
 
 // loaded applies the result of a load.
-func (w *Worker) loaded(j *job, ready *stage.Job, err error, roomBefore int64, now time.Time) {
+func (w *Worker) loaded(j *job, ready *loadedProgram, err error, roomBefore int64, now time.Time) {
 	p := &j.program
 	inRunner := p.usesCPU()
 	p.loading = nil
+	w.adoptSecrets(j, ready)
 	w.log.Debug("program loaded", "job", j.ID, "name", j.Manifest.Name, "took", now.Sub(p.loadStarted), "err", err)
 	unusable, isUnusable := errors.AsType[*executor.UnusableError](err)
 	switch {
@@ -144,7 +145,8 @@ func (w *Worker) loaded(j *job, ready *stage.Job, err error, roomBefore int64, n
 }
 
 // fetchProgram fetches and verifies the files that all units of a job share. Verifications before distrustBefore are repeated.
-func (w *Worker) fetchProgram(ctx context.Context, job records.Job, distrustBefore time.Time) (*stage.Job, error) {
+// The result is not nil even after an error.
+func (w *Worker) fetchProgram(ctx context.Context, job records.Job, distrustBefore time.Time) (*loadedProgram, error) {
 	dir, claim := w.o.Storage.Dir, blobs.Claim{Job: job.ID, Kind: blobs.Cached}
 	fetch := func(ctx context.Context, b jobs.Blob) (string, error) {
 		if dir.IntactSince(b.Digest, when.Later(distrustBefore, time.Now().Add(-reverifyAfter))) && dir.Keep(claim, b) == nil {
@@ -152,12 +154,16 @@ func (w *Worker) fetchProgram(ctx context.Context, job records.Job, distrustBefo
 		}
 		return w.fetchBlob(ctx, job, claim, b)
 	}
-	plan, err := stage.OpenPlan(ctx, job.Manifest, fetch)
-	if err != nil {
-		return nil, err
+	if job.Manifest.IsEncrypted() {
+		return w.loadConfidential(ctx, job, fetch)
 	}
-	environments, _ := w.o.Runner.(stage.Environments)
-	return stage.LoadFor(ctx, environments, plan, stage.Unpacking(plan, dir, job.ID, fetch))
+	p := &loadedProgram{}
+	plan, err := stage.OpenPlan(ctx, job.Manifest, fetch)
+	if err == nil {
+		environments, _ := w.o.Runner.(stage.Environments)
+		p.Job, err = stage.LoadFor(ctx, environments, plan, stage.Unpacking(plan, dir, job.ID, fetch))
+	}
+	return p, err
 }
 
 // fetchBlob downloads a blob unless an intact copy is here, and returns its path. sources may have it, besides its holders.

@@ -44,6 +44,9 @@ func (w *Worker) shutDown(ctx context.Context) {
 		j.program.cancelLoading()
 	}
 	w.loop.Drain()
+	for p := range w.decrypted {
+		w.removeDecrypted(p.decrypted)
+	}
 
 	w.stopMeter(time.Now())
 	w.outbox.FlushFinal(ctx, spareTime)

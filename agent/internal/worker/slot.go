@@ -13,7 +13,6 @@ import (
 	"idlegrid/agent/internal/worker/outbox"
 	"idlegrid/agent/internal/worker/schedule"
 	"idlegrid/agent/peer/records"
-	"idlegrid/agent/stage"
 	"idlegrid/jobs"
 )
 
@@ -25,7 +24,7 @@ type slot struct {
 	*lease.Run
 	shard   *shard
 	job     records.Job // a copy, because the loop updates the shard's
-	program *stage.Job
+	program *loadedProgram
 	batched bool
 	hidden  bool // its output cannot be read, because it is parked
 
@@ -93,10 +92,10 @@ func (w *Worker) runBatch(ctx context.Context, sl *slot) (results []result) {
 func (w *Worker) runUnit(ctx context.Context, sl *slot) result {
 	r := result{unit: sl.Current()}
 	id, began := jobs.UnitID{Job: sl.shard.id.Job, Unit: r.unit.Number}, time.Now()
-	files := &unitFiles{worker: w, job: sl.job, plan: sl.program.Plan}
-	defer files.release()
+	ownFiles, release := w.unitFetch(sl.job, sl.program)
+	defer release()
 	sl.staging.Store(true)
-	u, err := sl.program.UnitFrom(ctx, id.Unit, files.before)
+	u, err := sl.program.UnitFrom(ctx, id.Unit, ownFiles)
 	sl.staging.Store(false)
 	r.staging = time.Since(began)
 	if unusable, ok := errors.AsType[*executor.UnusableError](err); ok {

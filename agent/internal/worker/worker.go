@@ -30,7 +30,8 @@ type Worker struct {
 	outbox      *outbox.Outbox
 	checkpoints *checkpoints.Manager
 	jobs        jobList
-	slots       []*slot // in the order in which they started
+	slots       []*slot                 // in the order in which they started
+	decrypted   map[*loadedProgram]*job // programs of confidential jobs whose files have yet to be removed
 	meter       meter
 	condition   condition
 }
@@ -52,7 +53,7 @@ func New(o Options) *Worker {
 	o.Hooks.setDefaults()
 	w := &Worker{
 		o: o, log: o.Log.With("component", "worker"), loop: loop.New(), jobs: newJobList(),
-		wakes: make(chan jobs.JobID, 64), unresponsive: make(chan struct{}),
+		wakes: make(chan jobs.JobID, 64), unresponsive: make(chan struct{}), decrypted: map[*loadedProgram]*job{},
 	}
 	w.offers.current.Store(&Offer{Slots: o.Slots})
 	storage := o.Storage
@@ -67,7 +68,7 @@ func New(o Options) *Worker {
 		Fetch: w.fetchBlob, OnStored: func(job records.Job, bytes int64) { o.Hooks.Moved(job, 0, bytes) },
 	})
 	w.outbox = outbox.New(outbox.Options{
-		Author: o.Author, Store: storage.Store, Dir: storage.Dir, Replicator: storage.Blobs, Rereplicate: storage.Rereplicate,
+		Author: o.Author, Store: storage.Store, Dir: storage.Dir, Scratch: storage.Scratch, Replicator: storage.Blobs, Rereplicate: storage.Rereplicate,
 		Stewards: w.stewards, Loop: w.loop, Log: w.log,
 		Delay: w.reportDelay, OnDurable: w.checkpoints.Delete, OnDiscard: w.resultsDiscarded,
 	})

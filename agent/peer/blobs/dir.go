@@ -102,27 +102,36 @@ func (s *Dir) Put(c Claim, b jobs.Blob, r io.Reader) error {
 		return err
 	}
 	defer arrived()
-	err = s.reserveFor(c, b.Size, s.limit())
-	if jobs.KindOf(err) == jobs.Exhausted && s.MakeRoom != nil && b.Size <= s.limit() {
-		s.MakeRoom(b.Size + s.headroom(c))
-		err = s.reserveFor(c, b.Size, s.limit())
-	}
-	if own := c.Kind == Own || c.Kind == Checkpoint && c.Author == s.Shares.Self; own && jobs.KindOf(err) == jobs.Exhausted {
-		err = s.reserveFor(c, b.Size, s.within(s.own.Load()))
-	}
-	if err != nil {
+	if err := s.reserveMakingRoom(c, b.Size); err != nil {
 		return err
 	}
 	fresh, err := s.receive(c, b, r)
 	if !fresh {
 		s.release(b.Size)
 	}
-	if isDiskFull(err) {
-		// The folder is where jobs.Outside finds it: it is nothing for those who brought the blob.
-		return jobs.WithHint(jobs.Errorf(jobs.Exhausted, "%w", &fs.PathError{Op: "write to", Path: s.root.Name(), Err: err}),
-			"free space on that disk, or ask the machine's operator to")
+	return s.explainFullDisk(err)
+}
+
+// reserveMakingRoom counts bytes against the quota, and evicts other blobs if that is needed.
+func (s *Dir) reserveMakingRoom(c Claim, size int64) error {
+	err := s.reserveFor(c, size, s.limit())
+	if jobs.KindOf(err) == jobs.Exhausted && s.MakeRoom != nil && size <= s.limit() {
+		s.MakeRoom(size + s.headroom(c))
+		err = s.reserveFor(c, size, s.limit())
+	}
+	if own := c.Kind == Own || c.Kind == Checkpoint && c.Author == s.Shares.Self; own && jobs.KindOf(err) == jobs.Exhausted {
+		err = s.reserveFor(c, size, s.within(s.own.Load()))
 	}
 	return err
+}
+
+func (s *Dir) explainFullDisk(err error) error {
+	if !isDiskFull(err) {
+		return err
+	}
+	// The folder is in a PathError, so that jobs.Outside keeps it from the peer that sent the blob.
+	return jobs.WithHint(jobs.Errorf(jobs.Exhausted, "%w", &fs.PathError{Op: "write to", Path: s.root.Name(), Err: err}),
+		"free space on that disk, or ask the machine's operator to")
 }
 
 // receive writes the bytes under a temporary name, verifies and names them. It reports whether the blob is

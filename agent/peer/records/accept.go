@@ -359,6 +359,9 @@ func (s *Store) verifyReport(a *accepted, r *record.Report, now time.Time) error
 	if who.Role != peer.Agent {
 		return jobs.Errorf(jobs.Denied, "report by the %s %s, expected an agent", who.Role, who.ID.Short())
 	}
+	if group := job.Manifest.Group; !group.Admits(who.ID) {
+		return jobs.Errorf(jobs.Denied, "report by agent %s, which is not in group %s", who.ID.Short(), group.Name)
+	}
 	a.owner = who.Owner
 	if err := unitsExist(job.Manifest, r); err != nil {
 		return err

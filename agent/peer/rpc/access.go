@@ -69,6 +69,9 @@ func Access() Table {
 		gridv1.Inventory_List_FullMethodName:       roles(operator),
 		gridv1.Inventory_Platforms_FullMethodName:  roles(submitter, operator),
 		gridv1.Inventory_Drain_FullMethodName:      roles(operator),
+		gridv1.Groups_Add_FullMethodName:           roles(operator),
+		gridv1.Groups_Remove_FullMethodName:        roles(operator),
+		gridv1.Groups_List_FullMethodName:          roles(submitter, operator), // a submitter: their own groups
 		gridv1.Managed_Refresh_FullMethodName:      roles(coordinator),
 		gridv1.Tokens_Register_FullMethodName:      roles(coordinator), // the peer itself only
 		gridv1.Tokens_List_FullMethodName:          roles(coordinator), // the peer itself only

@@ -27,7 +27,7 @@ func services() []grpc.ServiceDesc {
 	return []grpc.ServiceDesc{
 		gridv1.Coordinator_ServiceDesc, gridv1.Relay_ServiceDesc, gridv1.Scheduling_ServiceDesc, gridv1.Page_ServiceDesc, gridv1.Accounts_ServiceDesc, gridv1.Records_ServiceDesc,
 		gridv1.Output_ServiceDesc, gridv1.Inventory_ServiceDesc, gridv1.Managed_ServiceDesc, gridv1.Tokens_ServiceDesc,
-		gridv1.Replicas_ServiceDesc,
+		gridv1.Replicas_ServiceDesc, gridv1.Groups_ServiceDesc,
 		gridv1.Steward_ServiceDesc, gridv1.Blobs_ServiceDesc, gridv1.Members_ServiceDesc, gridv1.Machine_ServiceDesc, gridv1.Control_ServiceDesc,
 	}
 }
@@ -63,6 +63,9 @@ const promised = `
 /grid.v1.Inventory/CheckIn       -      yes     -           -         -       -
 /grid.v1.Inventory/List          -      -       -           -         yes     -
 /grid.v1.Inventory/Platforms     -      -       -           yes       yes     -
+/grid.v1.Groups/Add              -      -       -           -         yes     -
+/grid.v1.Groups/Remove           -      -       -           -         yes     -
+/grid.v1.Groups/List             -      -       -           yes       yes     -
 /grid.v1.Inventory/Drain         -      -       -           -         yes     -
 /grid.v1.Managed/Refresh         -      -       yes         -         -       -
 /grid.v1.Tokens/Register         -      -       yes         -         -       -
@@ -109,7 +112,8 @@ func TestP10EveryMethodHasAnEntry(t *testing.T) {
 	files := gridv1.File_grid_v1_coordinator_proto.Services().Len() + gridv1.File_grid_v1_peer_proto.Services().Len() +
 		gridv1.File_grid_v1_records_proto.Services().Len() + gridv1.File_grid_v1_control_proto.Services().Len() +
 		gridv1.File_grid_v1_output_proto.Services().Len() + gridv1.File_grid_v1_scheduling_proto.Services().Len() +
-		gridv1.File_grid_v1_fleet_proto.Services().Len() + gridv1.File_grid_v1_replicas_proto.Services().Len()
+		gridv1.File_grid_v1_fleet_proto.Services().Len() + gridv1.File_grid_v1_replicas_proto.Services().Len() +
+		gridv1.File_grid_v1_groups_proto.Services().Len()
 	if files != len(services()) {
 		t.Errorf("this test knows %d services, the protocol has %d", len(services()), files)
 	}

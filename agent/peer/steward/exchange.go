@@ -45,7 +45,10 @@ func (s *Steward) exchange(agent jobs.AgentID, req *gridv1.ExchangeRequest) (*gr
 		return nil, jobs.Errorf(jobs.Invalid, "exchange about shard %d, the job has %d", scope.Shard.Shard, n)
 	}
 	members := s.o.Members()
-	ask, err := askFromProto(agent, req, members)
+	if !job.Manifest.Group.Admits(agent) && !req.GetAside() {
+		return nil, jobs.Errorf(jobs.Denied, "job %s is for the machines of group %s", job.ID.Short(), job.Manifest.Group.Name)
+	}
+	ask, err := askFromProto(agent, req, runnersOf(job.Manifest, members))
 	if err != nil {
 		return nil, err
 	}

@@ -112,7 +112,7 @@ func (s *Steward) Seeded(job jobs.JobID) {
 		s.mu.Unlock()
 	}
 	if first {
-		s.wakeAgents(job, members, j.Manifest.Units*uint64(j.Manifest.UnitCores()))
+		s.wakeAgents(job, runnersOf(j.Manifest, members), j.Manifest.Units*uint64(j.Manifest.UnitCores()))
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/jobs"
+	"idlegrid/jobs/confidential"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -89,6 +90,7 @@ func (s *Steward) lastFailureIn(id jobs.Digest) (string, error) {
 	for _, bundle := range slices.Backward(report.Bundles) {
 		for _, unit := range slices.Backward(bundle.Units) {
 			if unit.Failure.Failed() {
+				unit.Failure.Text = confidential.Hide(unit.Failure.Text)
 				return unit.Failure.String(), nil
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/manifest"
 )
 
 const (
@@ -48,6 +49,14 @@ func (s *Steward) wakeAgents(job jobs.JobID, members []peer.Member, cores uint64
 	s.o.Wake(agents, job)
 }
 
+// runnersOf returns the members that a job is open to. The caller must not modify them.
+func runnersOf(job *manifest.Manifest, members []peer.Member) []peer.Member {
+	if job.Group == nil && len(job.Avoid) == 0 {
+		return members
+	}
+	return slices.DeleteFunc(slices.Clone(members), func(m peer.Member) bool { return !job.MayRunOn(m.ID) })
+}
+
 // wakeOrder sorts the agents that offer cores before the others. Servers get no precedence, because they are often busy.
 func wakeOrder(m peer.Member) int {
 	if offersCores(m) {
@@ -81,7 +90,7 @@ func (s *Steward) wakeForBacklog(shard jobs.ShardID, l *lender, now time.Time) {
 		}
 		s.mu.Unlock()
 		if needed {
-			s.wakeAgents(shard.Job, s.o.Members(), cores)
+			s.wakeAgents(shard.Job, runnersOf(l.job, s.o.Members()), cores)
 		}
 	})
 }

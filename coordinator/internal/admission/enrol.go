@@ -14,6 +14,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -35,6 +36,8 @@ type Options struct {
 	TokensSince time.Time
 	// Revoked are the keys that get no certificate.
 	Revoked func() identity.Revocations
+	// AdmitToGroup returns why a submitter may not submit a job to its group, or nil.
+	AdmitToGroup func(*manifest.Manifest, identity.Caller) error
 	// Seed hands a job to agents and returns to how many; with none, what keeps it from those that are here, or nil if none
 	// is. Fresh: it was admitted just now.
 	Seed func(ctx context.Context, job jobs.JobID, fresh bool) (agents int, why error)

@@ -56,10 +56,11 @@ func newPlace(t *testing.T) *place {
 		Config:    Config{MaxAgents: 2, MaxJobsPerSubmitter: 2, MaxUnits: 10, MaxMemoryMiB: 64, MaxTimeoutMinutes: 1, MaxKeepDays: 1, MaxJobMiB: 1, MaxDiskMiB: 4},
 		Authority: p.grid.Authority, Identity: func() *identity.Identity { return own }, Store: store, Blobs: blobs.NewMemory(0),
 		Members: func() []peer.Member { return p.members }, GossipKeys: [][]byte{[]byte("gossip key")},
-		PacketKey: func(jobs.AgentID) (*gridv1.PacketKey, error) { return &gridv1.PacketKey{}, nil },
-		Enrolled:  func(jobs.AgentID, *gridv1.MachineDetails) error { return nil },
-		Offline:   func() []peer.Member { return nil },
-		Seeding:   func(jobs.JobID) bool { return false },
+		PacketKey:    func(jobs.AgentID) (*gridv1.PacketKey, error) { return &gridv1.PacketKey{}, nil },
+		Enrolled:     func(jobs.AgentID, *gridv1.MachineDetails) error { return nil },
+		Offline:      func() []peer.Member { return nil },
+		AdmitToGroup: func(*manifest.Manifest, identity.Caller) error { return nil },
+		Seeding:      func(jobs.JobID) bool { return false },
 		Seed: func(_ context.Context, id jobs.JobID, _ bool) (int, error) {
 			p.seeded = append(p.seeded, id)
 			if p.why != nil {

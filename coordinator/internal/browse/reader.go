@@ -88,6 +88,10 @@ func (r *Reader) openSession(ctx context.Context, id jobs.JobID) (*session, erro
 	if err = s.loadJobs(ctx); err == nil {
 		s.job, err = client.Store.Job(id)
 	}
+	if err == nil && s.job.Manifest.IsEncrypted() {
+		err = jobs.WithHint(jobs.Errorf(jobs.Denied, "the job is confidential, so the web UI cannot show its units or results"),
+			"The coordinator has no key for it. Its submitter gets them with: gridctl results %s", id.Short())
+	}
 	if err != nil {
 		return nil, errors.Join(err, s.Close())
 	}

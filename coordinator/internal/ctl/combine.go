@@ -52,9 +52,9 @@ func (a *app) combineFetched(ctx context.Context, g *gridclient.Client, job reco
 		}
 		return g.Blobs.Path(b.Digest)
 	}
-	p, err := stage.OpenPlan(ctx, job.Manifest, fetch)
+	p, files, err := g.Stage(ctx, job, fetch)
 	if err == nil {
-		err = a.combine(ctx, folder, p, stage.Unpacking(p, g.Blobs, job.ID, fetch))
+		err = a.combine(ctx, folder, p, files)
 	}
 	if !unavailable.Load() {
 		return err

@@ -44,7 +44,7 @@ func newContextRemoveCommand(a *app) *cobra.Command {
 		Use:   "remove NAME",
 		Short: "Forget a login",
 		Long: "remove deletes a login's key and certificate from this machine. Its jobs keep running, but only an operator\n" +
-			"can fetch their results. Removing the current context needs --force.",
+			"can fetch their results; those of confidential jobs are lost. Removing the current context needs --force.",
 		Example: "  gridctl context remove work",
 		Args:    exactly("NAME"),
 		RunE:    func(_ *cobra.Command, args []string) error { return a.removeContext(args[0], force) },

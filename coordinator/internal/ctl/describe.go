@@ -67,6 +67,7 @@ type manifestView struct {
 	SuccessCodes      []uint32      `json:"success_codes"`
 	KeepSeconds       float64       `json:"keep_seconds"`
 	Combine           *combineView  `json:"combine"`
+	Group             string        `json:"group,omitempty"`
 }
 
 type contentView struct {
@@ -155,7 +156,10 @@ func newManifestView(m *manifest.Manifest) manifestView {
 		stdin := content(m.Stdin)
 		v.Stdin = &stdin
 	}
-	if c := m.Combine; c != nil {
+	if m.Group != nil {
+		v.Group = m.Group.Name
+	}
+	if c := m.Combine; c != nil && !m.IsEncrypted() {
 		v.Combine = &combineView{Program: content(c.Program), Args: append([]string{}, c.Args...)}
 	}
 	return v
@@ -165,7 +169,12 @@ func content(b jobs.Blob) contentView { return contentView{Bytes: b.Size, Digest
 
 // addInputs fetches the list of inputs. Its holders forget it some time after the job ended.
 func (v *describeView) addInputs(ctx context.Context, g *gridclient.Client, job records.Job) error {
-	contents, err := plan.ListFiles(job.Manifest, g.BlobReader(ctx, job.ID))
+	m, read, err := g.Contents(ctx, job)
+	if err != nil {
+		return err
+	}
+	v.manifest, v.Manifest = m, newManifestView(m) // Those of a confidential job are only known now.
+	contents, err := plan.ListFiles(m, read)
 	if err != nil {
 		return cmp.Or(errors.Unwrap(err), err) // The caller's message already names the list.
 	}

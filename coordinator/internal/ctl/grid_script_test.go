@@ -64,6 +64,9 @@ func gridParams(t *testing.T, grid *ctl.OneGrid, p testscript.Params) testscript
 	p.RequireExplicitExec, p.RequireUniqueNames = true, true
 	p.Cmds = map[string]func(*testscript.TestScript, bool, []string){
 		"setenv": setenv, "coordinator": coordinatorCommand(grid), "deadpeers": deadPeers, "until": until,
+		"firstline": func(ts *testscript.TestScript, _ bool, args []string) {
+			ts.Setenv(args[0], strings.Split(args[1], "\n")[0])
+		},
 		"forget": func(ts *testscript.TestScript, _ bool, _ []string) { ts.Check(grid.Forget()) },
 	}
 	p.Setup = func(env *testscript.Env) error {
@@ -74,6 +77,7 @@ func gridParams(t *testing.T, grid *ctl.OneGrid, p testscript.Params) testscript
 		}
 		env.Setenv("TOKEN", grid.Token(submitter, time.Hour))
 		env.Setenv("SECOND_TOKEN", grid.Token(submitter, time.Hour))
+		env.Setenv("CAROL_TOKEN", grid.Token(identity.Grant{Role: peer.Submitter, Owner: "carol"}, time.Hour))
 		env.Setenv("OPERATOR_TOKEN", grid.Token(identity.Grant{Role: peer.Operator}, time.Hour))
 		env.Setenv("AGENT_TOKEN", grid.Token(identity.Grant{Role: peer.Agent, Class: peer.Office}, time.Hour))
 		env.Setenv("EXPIRED_TOKEN", grid.Token(submitter, time.Millisecond))

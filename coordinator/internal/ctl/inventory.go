@@ -46,11 +46,14 @@ type faultView struct {
 	description string
 }
 
+func errOperatorsOnly(command string) error {
+	return jobs.WithHint(jobs.Errorf(jobs.Denied, "%s is for operators", command), "log in with a token from `gridcoordinator token --role operator`")
+}
+
 // fetchInventory asks the coordinator for all enrolled machines, on behalf of a command.
 func fetchInventory(ctx context.Context, g *gridclient.Client, command string) ([]machineView, error) {
 	if g.Identity().Caller().Role != peer.Operator {
-		return nil, jobs.WithHint(jobs.Errorf(jobs.Denied, "%s is for operators", command),
-			"log in with a token from `gridcoordinator token --role operator`")
+		return nil, errOperatorsOnly(command)
 	}
 	var reply *gridv1.InventoryReply
 	err := g.CallCoordinator(ctx, command, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {

@@ -101,6 +101,9 @@ func (a *app) logs(ctx context.Context, args []string, o logsOptions) (err error
 	if o.failed {
 		return a.failedLogs(ctx, g, job, whole)
 	}
+	if err := g.CheckReadable(job); err != nil {
+		return err
+	}
 	units := job.Manifest.Units
 	if whole != nil {
 		units = whole.Units()

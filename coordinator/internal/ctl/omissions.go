@@ -36,7 +36,7 @@ func (a *app) warnOfOmissions(folder *results.Folder) (bool, error) {
 // warnOfSampledOmission is warnOfOmissions for a job that is not downloaded. It checks one unit, and gives up quietly, because
 // the job's status must appear even if no holder answers.
 func (a *app) warnOfSampledOmission(ctx context.Context, g *gridclient.Client, job records.Job) {
-	if !job.Manifest.IsNative() && len(job.Manifest.Outputs) == 0 {
+	if !job.Manifest.IsNative() && len(job.Manifest.Outputs) == 0 && !job.Manifest.IsEncrypted() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)

@@ -213,6 +213,9 @@ func (a *app) download(ctx context.Context, g *gridclient.Client, job records.Jo
 
 // fetch writes the finished units of a job to its folder, combines them, and reports the missing ones.
 func (a *app) fetch(ctx context.Context, g *gridclient.Client, job records.Job, o resultsOptions) (err error) {
+	if err := g.CheckReadable(job); err != nil {
+		return err
+	}
 	if o.whole, err = a.wholeJob(job); err != nil {
 		return err
 	}

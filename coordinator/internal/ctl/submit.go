@@ -16,6 +16,7 @@ import (
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	gridv1 "idlegrid/proto/grid/v1"
 )
 
 type submitOptions struct {
@@ -34,7 +35,7 @@ func newSubmitCommand(a *app) *cobra.Command {
 		Long: "submit checks a job, uploads its files, submits it to the coordinator and prints its ID. --wait follows the\n" +
 			"job and downloads its results. It then seals the job, so that the agents delete its files an hour later,\n" +
 			"unless you pass --seal=false. --dry-run checks and shows the job without contacting the grid.\n\n" +
-			"The machines that run a job can read its program and data.",
+			"All machines of the grid can read a job's program and data, unless its job.yaml names a group.",
 		Example: "  gridctl submit tour/job.yaml --wait -d results\n" +
 			"  gridctl submit tour/job.yaml --dry-run\n" +
 			"  generate-job | gridctl submit -f -",
@@ -138,6 +139,10 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, g.Close()) }()
+	group, err := g.GroupOf(ctx, &spec.Job)
+	if err != nil {
+		return err
+	}
 	if !spec.Job.Reuses() { // Otherwise only some of the files may be sent.
 		if err := g.CheckSize(ctx, spec); err != nil {
 			return err
@@ -165,8 +170,13 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 	if whole != nil && len(whole.Missing) == 0 {
 		return a.deliverReused(ctx, g, whole, build, o)
 	}
-	if err := whileReading("packing small files", func() (err error) {
-		build, err = finalBuild(g, whole, build)
+	var final gridclient.Submission
+	action := "packing small files"
+	if group != nil {
+		action = "encrypting the job's files"
+	}
+	if err := whileReading(action, func() (err error) {
+		final, err = finalBuild(ctx, g, whole, build, group)
 		return err
 	}); err != nil {
 		return err
@@ -174,14 +184,17 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 	if advice := job.support[spec.Program].Advice; advice != "" && build.Manifest.CheckpointEvery() != 0 {
 		a.say("%s: %s", spec.Program, advice)
 	}
-	a.noteOlderAgents(build.Manifest, g.Members())
-	a.say("the machines that run this job can read its program and data")
+	a.noteOlderAgents(final.Manifest, g.Members())
+	a.noteReaders(group)
 	stopProgress := a.showBytes("uploading", g.Uploads.Bytes)
-	reply, err := g.Submit(ctx, build)
+	reply, err := g.Submit(ctx, final.Build)
 	if stopProgress(); err != nil {
 		return err
 	}
-	id, m := build.ID(), build.Manifest
+	if err := final.RemoveFiles(); err != nil {
+		a.say("warning: %v", err)
+	}
+	id, m := final.ID(), final.Manifest
 	a.say("submitted %s: %s, results kept until %s", m.Name, count(m.Units, "unit"), untilText(m.Expires))
 	switch why := reply.GetWhy(); {
 	case reply.GetSeeded() > 0:
@@ -202,6 +215,18 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 	return a.fetch(ctx, g, admitted, o.results)
 }
 
+// noteReaders reports who can read a job of a group, or of none.
+func (a *app) noteReaders(group *gridv1.GroupState) {
+	if group == nil {
+		a.say("the machines that run this job can read its program and data")
+		return
+	}
+	a.say("the job is encrypted for this login and the %s of group %s", count(len(group.GetMachines()), "machine"), clean(group.GetName()))
+	for _, warning := range gridclient.GroupWarnings(group) {
+		a.notify(warning)
+	}
+}
+
 // readingProgress returns a function that runs a step which reads the job's files, and shows its progress.
 func (a *app) readingProgress(ctx context.Context, spec *manifest.Spec) func(action string, step func() error) error {
 	var read, expected atomic.Int64
@@ -215,18 +240,18 @@ func (a *app) readingProgress(ctx context.Context, spec *manifest.Spec) func(act
 }
 
 // finalBuild returns the job to submit. If it reuses results, finalBuild records how the new ones complete them.
-func finalBuild(g *gridclient.Client, whole *reuse.Job, build *manifest.Build) (*manifest.Build, error) {
+func finalBuild(ctx context.Context, g *gridclient.Client, whole *reuse.Job, build *manifest.Build, group *gridv1.GroupState) (final gridclient.Submission, _ error) {
 	if whole == nil {
-		return g.Packed(build)
+		return g.ForSubmission(ctx, build, group)
 	}
 	subset, err := whole.Subset(build)
 	if err == nil {
-		subset, err = g.Packed(subset)
+		final, err = g.ForSubmission(ctx, subset, group)
 	}
 	if err != nil {
-		return nil, err
+		return final, err
 	}
-	return subset, whole.Record(subset.ID(), build)
+	return final, whole.Record(final.ID(), build)
 }
 
 // submittedView is a job in JSON.

@@ -231,9 +231,12 @@ func (g *Client) Parameters(ctx context.Context, job records.Job, folder *result
 	if len(job.Manifest.Features) == 0 { // A unit table is a feature.
 		return results.NoParameters{}, nil
 	}
-	p, err := plan.Open(job.Manifest, g.BlobReader(ctx, job.ID))
+	m, read, err := g.Contents(ctx, job)
 	if err == nil {
-		return p, nil
+		var p *plan.Plan
+		if p, err = plan.Open(m, read); err == nil {
+			return p, nil
+		}
 	}
 	if folder != nil {
 		if saved, err := folder.SavedParameters(); err == nil {

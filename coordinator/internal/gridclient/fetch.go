@@ -14,6 +14,7 @@ import (
 	"idlegrid/coordinator/internal/results"
 	"idlegrid/coordinator/internal/reuse"
 	"idlegrid/jobs"
+	"idlegrid/jobs/confidential"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
 )
@@ -45,6 +46,7 @@ type Sink struct {
 type fetcher struct {
 	*Snapshot
 	g     *Client
+	key   *confidential.Key // of the job and its retries; nil unless it is confidential
 	sink  Sink
 	rows  []results.Row
 	tried map[uint64][]ledger.ReportRef // by unit, the reports whose pack did not supply it
@@ -59,8 +61,8 @@ type jobPack struct {
 }
 
 // Fetch delivers the finished units of a snapshot to a sink and returns a row for every unit. A unit that no peer supplies, or
-// whose file names this system cannot store, stays open with the reason in its row. An error means that ctx ended or that
-// this machine failed; the rows are valid even then. Fetch updates the snapshot where it used another run of a unit.
+// whose file names this system cannot store, stays open with the reason in its row. An error means that ctx ended, that
+// this machine failed, or that this login cannot decrypt the job; the rows are valid even then. Fetch updates the snapshot where it used another run of a unit.
 func (g *Client) Fetch(ctx context.Context, s *Snapshot, sink Sink) ([]results.Row, error) {
 	f := &fetcher{
 		Snapshot: s, g: g, sink: sink, rows: make([]results.Row, len(s.Units)), tried: map[uint64][]ledger.ReportRef{},
@@ -68,6 +70,7 @@ func (g *Client) Fetch(ctx context.Context, s *Snapshot, sink Sink) ([]results.R
 	}
 	var wanted []uint64
 	var err error
+	f.key, err = g.keyOf(s.Job)
 	for n := range uint64(len(s.Units)) {
 		if s.reuse != nil && s.reuse.IsReused(s.First+n) {
 			if f.rows[n] = (results.Row{Unit: f.First + n, Status: ledger.Open}); err == nil {
@@ -75,7 +78,7 @@ func (g *Client) Fetch(ctx context.Context, s *Snapshot, sink Sink) ([]results.R
 			}
 			continue
 		}
-		present, checkErr := f.isPresent(n)
+		present, checkErr := f.presentDigest(n)
 		if err = cmp.Or(err, checkErr); f.startRow(n, present) {
 			wanted = append(wanted, n)
 		}
@@ -100,31 +103,42 @@ func (f *fetcher) restore(ctx context.Context, n uint64) (err error) {
 	return cmp.Or(f.skip(ctx, err, n), context.Cause(ctx))
 }
 
-// isPresent reports whether the sink has an accepted outcome of the unit. If a differing run was reported after the sink got
-// its outcome, the one that the submitter has seen is kept.
-func (f *fetcher) isPresent(n uint64) (bool, error) {
+// reported returns the digest under which reports name an outcome of a unit.
+func (f *fetcher) reported(n uint64, outcome jobs.Digest) jobs.Digest {
+	job, number := f.Origin(n)
+	return f.key.ReportedDigest(jobs.UnitID{Job: job.ID, Unit: number}, outcome)
+}
+
+// presentDigest returns the digest of the unit's accepted outcome if the sink has it, or else zero. If a differing run was
+// reported after the sink got its outcome, the one that the submitter has seen is kept.
+func (f *fetcher) presentDigest(n uint64) (none jobs.Digest, _ error) {
 	u := &f.Units[n]
 	if f.sink.Has == nil || u.From.Pack.IsZero() || u.Failure.Failed() {
-		return false, nil
+		return none, nil
 	}
 	have, ok := f.sink.Has(f.First + n)
-	if !ok || have == u.Outcome || !u.Differs || u.Ruled {
-		return ok && have == u.Outcome, nil
+	reported := f.reported(n, have)
+	switch {
+	case ok && reported == u.Outcome:
+		return have, nil
+	case !ok || !u.Differs || u.Ruled:
+		return none, nil
 	}
-	t, ok, err := f.g.findSuccess(f.Snapshot, n, func(t ledger.Try) bool { return t.Outcome == have })
-	if ok {
-		u.Outcome, u.From = t.Outcome, t.From
+	t, ok, err := f.g.findSuccess(f.Snapshot, n, func(t ledger.Try) bool { return t.Outcome == reported })
+	if !ok {
+		return none, err
 	}
-	return ok, err
+	u.Outcome, u.From = t.Outcome, t.From
+	return have, err
 }
 
 // startRow sets a unit's row from the ledger and reports whether its outcome has to be fetched.
-func (f *fetcher) startRow(n uint64, present bool) bool {
+func (f *fetcher) startRow(n uint64, present jobs.Digest) bool {
 	u, row := &f.Units[n], &f.rows[n]
 	*row = results.Row{Unit: f.First + n, Status: u.Status}
 	switch {
-	case present:
-		row.Digest = u.Outcome
+	case !present.IsZero():
+		row.Digest = present
 	case u.Failure.Failed():
 		if u.Status != ledger.Open {
 			row.Reason = u.Failure.String()
@@ -169,12 +183,13 @@ func (f *fetcher) fetchPack(ctx context.Context, p jobPack, wanted []uint64, cou
 		return err
 	}
 	defer f.space.Release(weight)
-	err := f.g.withPack(ctx, p.job, f.Units[wanted[0]].From, counted, func(pack *record.Pack) error { return f.putAll(ctx, pack, wanted) })
+	job, _ := f.Origin(wanted[0])
+	err := f.g.withPack(ctx, job, f.Units[wanted[0]].From, counted, func(pack *resultPack) error { return f.putAll(ctx, pack, wanted) })
 	return f.skip(ctx, err, wanted...)
 }
 
 // putAll delivers the units of a pack. One pack may hold thousands, so several goroutines share them.
-func (f *fetcher) putAll(ctx context.Context, pack *record.Pack, wanted []uint64) error {
+func (f *fetcher) putAll(ctx context.Context, pack *resultPack, wanted []uint64) error {
 	var group errgroup.Group
 	for units := range slices.Chunk(wanted, (len(wanted)+parallelUnits-1)/parallelUnits) {
 		group.Go(func() error {
@@ -193,14 +208,14 @@ func (f *fetcher) putAll(ctx context.Context, pack *record.Pack, wanted []uint64
 	return group.Wait()
 }
 
-func (f *fetcher) put(pack *record.Pack, n uint64) error {
+func (f *fetcher) put(pack *resultPack, n uint64) error {
 	u := &f.Units[n]
 	_, number := f.Origin(n)
-	outcome, err := pack.OpenOutcome(number, u.Outcome)
+	outcome, digest, err := pack.outcome(number, u.Outcome)
 	if err != nil {
 		return fmt.Errorf("by agent %s: %w", u.From.Author.Short(), err)
 	}
-	return f.deliver(n, outcome)
+	return f.deliver(n, outcome, digest)
 }
 
 func (f *fetcher) readFallback(units []uint64) error {
@@ -208,8 +223,8 @@ func (f *fetcher) readFallback(units []uint64) error {
 		if !f.rows[n].Digest.IsZero() {
 			continue
 		}
-		if outcome, digest, ok := f.sink.Fallback.ReadUnit(f.First + n); ok && digest == f.Units[n].Outcome {
-			if err := f.deliver(n, outcome); err != nil {
+		if outcome, digest, ok := f.sink.Fallback.ReadUnit(f.First + n); ok && f.reported(n, digest) == f.Units[n].Outcome {
+			if err := f.deliver(n, outcome, digest); err != nil {
 				return err
 			}
 		}
@@ -217,10 +232,10 @@ func (f *fetcher) readFallback(units []uint64) error {
 	return nil
 }
 
-func (f *fetcher) deliver(n uint64, outcome *record.OutcomeStream) error {
+func (f *fetcher) deliver(n uint64, outcome *record.OutcomeStream, digest jobs.Digest) error {
 	u := &f.Units[n]
 	result := &results.Result{
-		Status: u.Status, Stream: outcome, Digest: u.Outcome, Failure: u.Failure, Times: u.From.Times, Attempt: u.From.Attempt,
+		Status: u.Status, Stream: outcome, Digest: digest, Failure: u.Failure, Times: u.From.Times, Attempt: u.From.Attempt,
 		Agent: u.From.Author, Runtime: u.From.Runtime, Platform: u.From.Platform,
 	}
 	if err := f.sink.Put(f.First+n, result); err != nil {
@@ -229,7 +244,7 @@ func (f *fetcher) deliver(n uint64, outcome *record.OutcomeStream) error {
 	if f.reuse != nil {
 		f.reuse.Save(f.First+n, result)
 	}
-	f.rows[n] = results.Row{Unit: f.First + n, Status: u.Status, Digest: u.Outcome}
+	f.rows[n] = results.Row{Unit: f.First + n, Status: u.Status, Digest: digest}
 	if u.Failure.Failed() {
 		f.rows[n].Reason = u.Failure.String()
 	}

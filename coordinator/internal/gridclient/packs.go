@@ -11,11 +11,11 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
+	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
-	"idlegrid/jobs/record"
 )
 
 const (
@@ -56,9 +56,13 @@ func (g *Client) readBlob(ctx context.Context, job jobs.JobID, b jobs.Blob, repo
 }
 
 // withPack fetches a report's pack and calls use with it. The pack can be read only until use returns.
-func (g *Client) withPack(ctx context.Context, job jobs.JobID, report ledger.ReportRef, counted *transfer, use func(*record.Pack) error) (err error) {
+func (g *Client) withPack(ctx context.Context, of records.Job, report ledger.ReportRef, counted *transfer, use func(*resultPack) error) (err error) {
 	defer counted.end()
-	b := report.Pack
+	key, err := g.keyOf(of)
+	if err != nil {
+		return err
+	}
+	job, b := of.ID, report.Pack
 	var content io.ReaderAt
 	switch {
 	case b.Size > manifest.MaxFile:
@@ -81,7 +85,7 @@ func (g *Client) withPack(ctx context.Context, job jobs.JobID, report ledger.Rep
 	if err != nil {
 		return g.explainMissingPack(job, b, err)
 	}
-	pack, err := record.OpenPack(content, b.Size)
+	pack, err := openResultPack(job, key, content, b.Size)
 	if err != nil {
 		return err
 	}

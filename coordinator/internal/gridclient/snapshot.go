@@ -131,7 +131,7 @@ func (g *Client) Rule(ctx context.Context, s *Snapshot, rows []results.Row) erro
 			continue
 		}
 		if job, n := s.Origin(uint64(i)); job.Manifest.Submitter == g.ID() && g.Ended(job.ID, job.Manifest.Expires) == "" {
-			ruled[job.ID] = append(ruled[job.ID], record.RuledUnit{Unit: n, Outcome: row.Digest})
+			ruled[job.ID] = append(ruled[job.ID], record.RuledUnit{Unit: n, Outcome: s.Units[i].Outcome})
 		}
 	}
 	for id, units := range ruled {

@@ -52,6 +52,10 @@ func (g *Client) SubmitManifest(ctx context.Context, payload []byte, files map[j
 
 // submit also takes the runs that a retry is based on: see SubmitRequest.known_runs.
 func (g *Client) submit(ctx context.Context, payload []byte, files map[jobs.Blob]Source, knownRuns []records.Job) (*gridv1.SubmitReply, error) {
+	// The coordinator would refuse it too, but only after it has seen the command. It explains a malformed manifest.
+	if m, err := manifest.Decode(payload); err == nil && m.CheckSubmittable() != nil {
+		return nil, m.CheckSubmittable()
+	}
 	to, err := g.coordinator(ctx)
 	if err != nil {
 		return nil, needsCoordinator("submit", err)
@@ -84,8 +88,8 @@ func (g *Client) submit(ctx context.Context, payload []byte, files map[jobs.Blob
 	return nil, jobs.Errorf(jobs.Internal, "the coordinator keeps asking for blobs that were already uploaded")
 }
 
-// Packed packs a job's small files, if agents are online and they and the coordinator are all new enough for that.
-func (g *Client) Packed(build *manifest.Build) (*manifest.Build, error) {
+// packed packs a job's small files, if agents are online and they and the coordinator are all new enough for that.
+func (g *Client) packed(build *manifest.Build) (*manifest.Build, error) {
 	members := g.Members()
 	if !HasStewards(members) || slices.ContainsFunc(members, func(m peer.Member) bool { return m.Revision < peer.RevisionRanges }) {
 		return build, nil

@@ -71,7 +71,7 @@ func (g *Client) knownUnits(job records.Job, first, end uint64) ([]ledger.Unit, 
 			why = append(why, records.Why{Unit: first + uint64(i), From: u.From, Failure: &u.Failure})
 		}
 	}
-	return units, g.Store.Explain(why)
+	return units, g.explain(job, why)
 }
 
 // beforeEnd returns a unit as it was before its job ended as a whole, as far as there is more to say than that it
@@ -112,7 +112,7 @@ func (g *Client) Tries(ctx context.Context, job records.Job, unit uint64, all bo
 	for i := range tries {
 		why = append(why, records.Why{Unit: unit, From: tries[i].From, Failure: &tries[i].Failure})
 	}
-	return tries, g.Store.Explain(why)
+	return tries, g.explain(job, why)
 }
 
 // ShardOf returns the shard that a unit belongs to.
@@ -127,8 +127,8 @@ func (g *Client) Outcome(ctx context.Context, job records.Job, unit uint64, t le
 	if t.Outcome.IsZero() || t.From.Pack.IsZero() {
 		return o, nil
 	}
-	err = g.withPack(ctx, job.ID, t.From, g.Downloads.expect(t.From.Pack.Size), func(pack *record.Pack) error {
-		s, err := pack.OpenOutcome(unit, t.Outcome)
+	err = g.withPack(ctx, job, t.From, g.Downloads.expect(t.From.Pack.Size), func(pack *resultPack) error {
+		s, _, err := pack.outcome(unit, t.Outcome)
 		if err == nil {
 			s.Files = nil
 			o, err = s.Load()

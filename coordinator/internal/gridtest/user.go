@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"sync"
 	"time"
 
@@ -71,6 +72,27 @@ func (u *User) Submit(units uint64, change ...func(*manifest.Manifest)) *Job {
 func (u *User) SubmitProgram(program []byte, units uint64, change ...func(*manifest.Manifest)) *Job {
 	g := u.grid
 	g.T.Helper()
+	m := u.manifestOf(program, units, change)
+	payload, err := m.Encode()
+	g.must(err)
+	g.must(u.submit(payload, append([][]byte{program}, u.files...)))
+	return u.Submitted(jobs.JobID(jobs.DigestOf(payload)), m)
+}
+
+// NewManifest returns the manifest that Submit would submit and the file of its program, for a test that submits them itself.
+func (u *User) NewManifest(units uint64, change ...func(*manifest.Manifest)) (*manifest.Manifest, manifest.File) {
+	u.grid.jobs++
+	program, path := fmt.Appendf(nil, "program %d", u.grid.jobs), filepath.Join(u.grid.T.TempDir(), "program")
+	u.grid.must(os.WriteFile(path, program, 0o600))
+	return u.manifestOf(program, units, change), manifest.TemporaryFile(path, blobOf(program))
+}
+
+// Submitted returns the job with an ID. For a confidential job, m is its real manifest.
+func (u *User) Submitted(id jobs.JobID, m *manifest.Manifest) *Job {
+	return &Job{grid: u.grid, ID: id, Manifest: m, By: u}
+}
+
+func (u *User) manifestOf(program []byte, units uint64, change []func(*manifest.Manifest)) *manifest.Manifest {
 	now := time.Now().Truncate(time.Second)
 	m := &manifest.Manifest{
 		Name: "job", Submitter: u.Identity.ID(), Runtime: manifest.RuntimeWasm,
@@ -81,11 +103,7 @@ func (u *User) SubmitProgram(program []byte, units uint64, change ...func(*manif
 	for _, c := range change {
 		c(m)
 	}
-	payload, err := m.Encode()
-	g.must(err)
-	j := &Job{grid: g, ID: jobs.JobID(jobs.DigestOf(payload)), Manifest: m, By: u}
-	g.must(u.submit(payload, append([][]byte{program}, u.files...)))
-	return j
+	return m
 }
 
 // Conn returns a connection to a machine that is on.

@@ -16,13 +16,19 @@ import (
 // maxNamed bounds the inputs that are named.
 const maxNamed = 5
 
+// hidden stands for the content of a confidential job.
+const hidden = "cannot be shown: the job is confidential"
+
 // Rows returns what a job runs, in the words of job.yaml, as pairs of a name and a value. Inputs are nil where it is
 // not known which the job has.
 func Rows(m *manifest.Manifest, inputs []manifest.Input) [][]string {
 	rows := [][]string{{"program", content(m.Program)}}
-	if m.IsNative() {
+	switch {
+	case m.IsEncrypted():
+		rows = [][]string{{"program", hidden}}
+	case m.IsNative():
 		rows = [][]string{{"command", Words(m.Args)}}
-	} else if len(m.Args) > 0 {
+	case len(m.Args) > 0:
 		rows = append(rows, []string{"args", Words(m.Args)})
 	}
 	for _, e := range m.Env {
@@ -46,6 +52,9 @@ func Rows(m *manifest.Manifest, inputs []manifest.Input) [][]string {
 	rows = append(rows, Options(m, inputs)...)
 	if m.Combine == nil {
 		return append(rows, []string{"combine", "none"})
+	}
+	if m.IsEncrypted() {
+		return append(rows, []string{"combine", hidden})
 	}
 	if m.Combine.Native {
 		return append(rows, []string{"combine", Words(m.Combine.Args)})
@@ -76,6 +85,9 @@ func Options(m *manifest.Manifest, inputs []manifest.Input) (rows [][]string) {
 		if in.Role == manifest.RolePackage {
 			packages, size = packages+1, size+in.Blob.Size
 		}
+	}
+	if m.Group != nil {
+		add(true, "group", m.Group.Name)
 	}
 	add(packages > 0, "packages", program.Count(packages, "package")+", "+program.Bytes(uint64(size)))
 	add(len(m.Platforms) > 0, "platforms", strings.Join(m.Platforms, ", "))
@@ -109,6 +121,8 @@ func Words(list []string) string {
 
 func inputsText(m *manifest.Manifest, inputs []manifest.Input) string {
 	switch {
+	case m.IsEncrypted():
+		return hidden
 	case m.Inputs.IsZero():
 		return "none"
 	case inputs == nil:

@@ -51,6 +51,8 @@ func describe(o gridv1.Obstacle, m *manifest.Manifest) (text, remedy string) {
 		return "running the job, or ready to", ""
 	case gridv1.Obstacle_OBSTACLE_VERSION:
 		return "gridagent is too old for this job", "ask the operator to upgrade the agents"
+	case gridv1.Obstacle_OBSTACLE_GROUP:
+		return "not in the job's group when it was submitted", "gridctl group list shows the group's machines"
 	case gridv1.Obstacle_OBSTACLE_PLATFORM:
 		return "the platform is not " + strings.Join(m.Platforms, " or "), "add the pool's platform to platforms in job.yaml"
 	case gridv1.Obstacle_OBSTACLE_NATIVE_OFF:

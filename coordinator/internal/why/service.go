@@ -115,6 +115,9 @@ func (s *Service) survey(ctx context.Context, list []records.Job) {
 	for j, job := range list {
 		tally, excluded := map[gridv1.Obstacle]uint32{}, s.o.Excluded(job)
 		for i, m := range agents {
+			if !job.Manifest.Group.Admits(m.ID) { // An older agent would blame its version.
+				answers[i][j] = gridv1.Obstacle_OBSTACLE_GROUP
+			}
 			tally[classify(answers[i][j], m, job.ID, leases[m.ID], excluded[m.ID])]++
 		}
 		counts := &gridv1.JobObstacles{}

@@ -438,8 +438,10 @@ type Manifest struct {
 	Tolerance float64 `protobuf:"fixed64,36,opt,name=tolerance,proto3" json:"tolerance,omitempty"`
 	// A conda package is not known to be public, so agents delete the environment after the job. Older agents keep it.
 	PrivatePackages bool `protobuf:"varint,37,opt,name=private_packages,json=privatePackages,proto3" json:"private_packages,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Set in a confidential job, whose program blob is an encrypted SecretContents. Feature "confidential".
+	Group         *JobGroup `protobuf:"bytes,38,opt,name=group,proto3" json:"group,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Manifest) Reset() {
@@ -731,6 +733,76 @@ func (x *Manifest) GetPrivatePackages() bool {
 	return false
 }
 
+func (x *Manifest) GetGroup() *JobGroup {
+	if x != nil {
+		return x.Group
+	}
+	return nil
+}
+
+// JobGroup names the machines that may run and read a job.
+type JobGroup struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The first 16 bytes of each agent's ID, ascending.
+	Members []byte `protobuf:"bytes,2,opt,name=members,proto3" json:"members,omitempty"`
+	// The job's key, as an age file for the submitter's key.
+	SubmitterKey  []byte `protobuf:"bytes,3,opt,name=submitter_key,json=submitterKey,proto3" json:"submitter_key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JobGroup) Reset() {
+	*x = JobGroup{}
+	mi := &file_grid_v1_records_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JobGroup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JobGroup) ProtoMessage() {}
+
+func (x *JobGroup) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_records_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JobGroup.ProtoReflect.Descriptor instead.
+func (*JobGroup) Descriptor() ([]byte, []int) {
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *JobGroup) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *JobGroup) GetMembers() []byte {
+	if x != nil {
+		return x.Members
+	}
+	return nil
+}
+
+func (x *JobGroup) GetSubmitterKey() []byte {
+	if x != nil {
+		return x.SubmitterKey
+	}
+	return nil
+}
+
 type EnvVar struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -741,7 +813,7 @@ type EnvVar struct {
 
 func (x *EnvVar) Reset() {
 	*x = EnvVar{}
-	mi := &file_grid_v1_records_proto_msgTypes[5]
+	mi := &file_grid_v1_records_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -753,7 +825,7 @@ func (x *EnvVar) String() string {
 func (*EnvVar) ProtoMessage() {}
 
 func (x *EnvVar) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[5]
+	mi := &file_grid_v1_records_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -766,7 +838,7 @@ func (x *EnvVar) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnvVar.ProtoReflect.Descriptor instead.
 func (*EnvVar) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{5}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *EnvVar) GetName() string {
@@ -795,7 +867,7 @@ type Combine struct {
 
 func (x *Combine) Reset() {
 	*x = Combine{}
-	mi := &file_grid_v1_records_proto_msgTypes[6]
+	mi := &file_grid_v1_records_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -807,7 +879,7 @@ func (x *Combine) String() string {
 func (*Combine) ProtoMessage() {}
 
 func (x *Combine) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[6]
+	mi := &file_grid_v1_records_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -820,7 +892,7 @@ func (x *Combine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Combine.ProtoReflect.Descriptor instead.
 func (*Combine) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{6}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Combine) GetProgram() *Blob {
@@ -854,7 +926,7 @@ type InputList struct {
 
 func (x *InputList) Reset() {
 	*x = InputList{}
-	mi := &file_grid_v1_records_proto_msgTypes[7]
+	mi := &file_grid_v1_records_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -866,7 +938,7 @@ func (x *InputList) String() string {
 func (*InputList) ProtoMessage() {}
 
 func (x *InputList) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[7]
+	mi := &file_grid_v1_records_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -879,7 +951,7 @@ func (x *InputList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InputList.ProtoReflect.Descriptor instead.
 func (*InputList) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{7}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *InputList) GetInputs() []*Input {
@@ -910,7 +982,7 @@ type Input struct {
 
 func (x *Input) Reset() {
 	*x = Input{}
-	mi := &file_grid_v1_records_proto_msgTypes[8]
+	mi := &file_grid_v1_records_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -922,7 +994,7 @@ func (x *Input) String() string {
 func (*Input) ProtoMessage() {}
 
 func (x *Input) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[8]
+	mi := &file_grid_v1_records_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -935,7 +1007,7 @@ func (x *Input) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Input.ProtoReflect.Descriptor instead.
 func (*Input) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{8}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Input) GetPath() string {
@@ -1006,7 +1078,7 @@ type UnitTable struct {
 
 func (x *UnitTable) Reset() {
 	*x = UnitTable{}
-	mi := &file_grid_v1_records_proto_msgTypes[9]
+	mi := &file_grid_v1_records_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1018,7 +1090,7 @@ func (x *UnitTable) String() string {
 func (*UnitTable) ProtoMessage() {}
 
 func (x *UnitTable) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[9]
+	mi := &file_grid_v1_records_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1031,7 +1103,7 @@ func (x *UnitTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnitTable.ProtoReflect.Descriptor instead.
 func (*UnitTable) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{9}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *UnitTable) GetColumns() []*UnitColumn {
@@ -1086,7 +1158,7 @@ type UnitColumn struct {
 
 func (x *UnitColumn) Reset() {
 	*x = UnitColumn{}
-	mi := &file_grid_v1_records_proto_msgTypes[10]
+	mi := &file_grid_v1_records_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1098,7 +1170,7 @@ func (x *UnitColumn) String() string {
 func (*UnitColumn) ProtoMessage() {}
 
 func (x *UnitColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[10]
+	mi := &file_grid_v1_records_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1111,7 +1183,7 @@ func (x *UnitColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnitColumn.ProtoReflect.Descriptor instead.
 func (*UnitColumn) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{10}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *UnitColumn) GetName() string {
@@ -1138,7 +1210,7 @@ type FileGroup struct {
 
 func (x *FileGroup) Reset() {
 	*x = FileGroup{}
-	mi := &file_grid_v1_records_proto_msgTypes[11]
+	mi := &file_grid_v1_records_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1150,7 +1222,7 @@ func (x *FileGroup) String() string {
 func (*FileGroup) ProtoMessage() {}
 
 func (x *FileGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[11]
+	mi := &file_grid_v1_records_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1163,7 +1235,7 @@ func (x *FileGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileGroup.ProtoReflect.Descriptor instead.
 func (*FileGroup) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{11}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *FileGroup) GetName() string {
@@ -1195,7 +1267,7 @@ type Rerun struct {
 
 func (x *Rerun) Reset() {
 	*x = Rerun{}
-	mi := &file_grid_v1_records_proto_msgTypes[12]
+	mi := &file_grid_v1_records_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1207,7 +1279,7 @@ func (x *Rerun) String() string {
 func (*Rerun) ProtoMessage() {}
 
 func (x *Rerun) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[12]
+	mi := &file_grid_v1_records_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1220,7 +1292,7 @@ func (x *Rerun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rerun.ProtoReflect.Descriptor instead.
 func (*Rerun) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{12}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Rerun) GetOf() []byte {
@@ -1277,7 +1349,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_grid_v1_records_proto_msgTypes[13]
+	mi := &file_grid_v1_records_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1289,7 +1361,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[13]
+	mi := &file_grid_v1_records_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1302,7 +1374,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{13}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Report) GetJob() []byte {
@@ -1405,7 +1477,7 @@ type LostRun struct {
 
 func (x *LostRun) Reset() {
 	*x = LostRun{}
-	mi := &file_grid_v1_records_proto_msgTypes[14]
+	mi := &file_grid_v1_records_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1417,7 +1489,7 @@ func (x *LostRun) String() string {
 func (*LostRun) ProtoMessage() {}
 
 func (x *LostRun) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[14]
+	mi := &file_grid_v1_records_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1430,7 +1502,7 @@ func (x *LostRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostRun.ProtoReflect.Descriptor instead.
 func (*LostRun) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{14}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *LostRun) GetUnit() uint64 {
@@ -1480,7 +1552,7 @@ type BundleReport struct {
 
 func (x *BundleReport) Reset() {
 	*x = BundleReport{}
-	mi := &file_grid_v1_records_proto_msgTypes[15]
+	mi := &file_grid_v1_records_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1492,7 +1564,7 @@ func (x *BundleReport) String() string {
 func (*BundleReport) ProtoMessage() {}
 
 func (x *BundleReport) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[15]
+	mi := &file_grid_v1_records_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1505,7 +1577,7 @@ func (x *BundleReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BundleReport.ProtoReflect.Descriptor instead.
 func (*BundleReport) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{15}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *BundleReport) GetBundle() uint64 {
@@ -1547,7 +1619,7 @@ type UnitReport struct {
 
 func (x *UnitReport) Reset() {
 	*x = UnitReport{}
-	mi := &file_grid_v1_records_proto_msgTypes[16]
+	mi := &file_grid_v1_records_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1559,7 +1631,7 @@ func (x *UnitReport) String() string {
 func (*UnitReport) ProtoMessage() {}
 
 func (x *UnitReport) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[16]
+	mi := &file_grid_v1_records_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1572,7 +1644,7 @@ func (x *UnitReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnitReport.ProtoReflect.Descriptor instead.
 func (*UnitReport) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{16}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *UnitReport) GetUnit() uint64 {
@@ -1630,7 +1702,7 @@ type Origin struct {
 
 func (x *Origin) Reset() {
 	*x = Origin{}
-	mi := &file_grid_v1_records_proto_msgTypes[17]
+	mi := &file_grid_v1_records_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1642,7 +1714,7 @@ func (x *Origin) String() string {
 func (*Origin) ProtoMessage() {}
 
 func (x *Origin) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[17]
+	mi := &file_grid_v1_records_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1655,7 +1727,7 @@ func (x *Origin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Origin.ProtoReflect.Descriptor instead.
 func (*Origin) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{17}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Origin) GetFrom() []byte {
@@ -1683,7 +1755,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_grid_v1_records_proto_msgTypes[18]
+	mi := &file_grid_v1_records_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1695,7 +1767,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[18]
+	mi := &file_grid_v1_records_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1708,7 +1780,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{18}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Failure) GetKind() FailureKind {
@@ -1739,7 +1811,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_grid_v1_records_proto_msgTypes[19]
+	mi := &file_grid_v1_records_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1751,7 +1823,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[19]
+	mi := &file_grid_v1_records_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1764,7 +1836,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{19}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Outcome) GetExitCode() uint32 {
@@ -1806,7 +1878,7 @@ type OutFile struct {
 
 func (x *OutFile) Reset() {
 	*x = OutFile{}
-	mi := &file_grid_v1_records_proto_msgTypes[20]
+	mi := &file_grid_v1_records_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1818,7 +1890,7 @@ func (x *OutFile) String() string {
 func (*OutFile) ProtoMessage() {}
 
 func (x *OutFile) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[20]
+	mi := &file_grid_v1_records_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1831,7 +1903,7 @@ func (x *OutFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutFile.ProtoReflect.Descriptor instead.
 func (*OutFile) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{20}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *OutFile) GetPath() string {
@@ -1858,7 +1930,7 @@ type PackIndex struct {
 
 func (x *PackIndex) Reset() {
 	*x = PackIndex{}
-	mi := &file_grid_v1_records_proto_msgTypes[21]
+	mi := &file_grid_v1_records_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1870,7 +1942,7 @@ func (x *PackIndex) String() string {
 func (*PackIndex) ProtoMessage() {}
 
 func (x *PackIndex) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[21]
+	mi := &file_grid_v1_records_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1883,7 +1955,7 @@ func (x *PackIndex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackIndex.ProtoReflect.Descriptor instead.
 func (*PackIndex) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{21}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PackIndex) GetEntries() []*PackEntry {
@@ -1906,7 +1978,7 @@ type PackEntry struct {
 
 func (x *PackEntry) Reset() {
 	*x = PackEntry{}
-	mi := &file_grid_v1_records_proto_msgTypes[22]
+	mi := &file_grid_v1_records_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1918,7 +1990,7 @@ func (x *PackEntry) String() string {
 func (*PackEntry) ProtoMessage() {}
 
 func (x *PackEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[22]
+	mi := &file_grid_v1_records_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1931,7 +2003,7 @@ func (x *PackEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackEntry.ProtoReflect.Descriptor instead.
 func (*PackEntry) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{22}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *PackEntry) GetUnit() uint64 {
@@ -1974,7 +2046,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_grid_v1_records_proto_msgTypes[23]
+	mi := &file_grid_v1_records_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1986,7 +2058,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[23]
+	mi := &file_grid_v1_records_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1999,7 +2071,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{23}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Receipt) GetHolder() []byte {
@@ -2036,7 +2108,7 @@ type Ruling struct {
 
 func (x *Ruling) Reset() {
 	*x = Ruling{}
-	mi := &file_grid_v1_records_proto_msgTypes[24]
+	mi := &file_grid_v1_records_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2048,7 +2120,7 @@ func (x *Ruling) String() string {
 func (*Ruling) ProtoMessage() {}
 
 func (x *Ruling) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[24]
+	mi := &file_grid_v1_records_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2061,7 +2133,7 @@ func (x *Ruling) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ruling.ProtoReflect.Descriptor instead.
 func (*Ruling) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{24}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Ruling) GetJob() []byte {
@@ -2095,7 +2167,7 @@ type RuledUnit struct {
 
 func (x *RuledUnit) Reset() {
 	*x = RuledUnit{}
-	mi := &file_grid_v1_records_proto_msgTypes[25]
+	mi := &file_grid_v1_records_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2107,7 +2179,7 @@ func (x *RuledUnit) String() string {
 func (*RuledUnit) ProtoMessage() {}
 
 func (x *RuledUnit) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[25]
+	mi := &file_grid_v1_records_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2120,7 +2192,7 @@ func (x *RuledUnit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuledUnit.ProtoReflect.Descriptor instead.
 func (*RuledUnit) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{25}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RuledUnit) GetUnit() uint64 {
@@ -2147,7 +2219,7 @@ type Cancel struct {
 
 func (x *Cancel) Reset() {
 	*x = Cancel{}
-	mi := &file_grid_v1_records_proto_msgTypes[26]
+	mi := &file_grid_v1_records_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2159,7 +2231,7 @@ func (x *Cancel) String() string {
 func (*Cancel) ProtoMessage() {}
 
 func (x *Cancel) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[26]
+	mi := &file_grid_v1_records_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2172,7 +2244,7 @@ func (x *Cancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cancel.ProtoReflect.Descriptor instead.
 func (*Cancel) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{26}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Cancel) GetJob() []byte {
@@ -2192,7 +2264,7 @@ type Seal struct {
 
 func (x *Seal) Reset() {
 	*x = Seal{}
-	mi := &file_grid_v1_records_proto_msgTypes[27]
+	mi := &file_grid_v1_records_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2204,7 +2276,7 @@ func (x *Seal) String() string {
 func (*Seal) ProtoMessage() {}
 
 func (x *Seal) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[27]
+	mi := &file_grid_v1_records_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2217,7 +2289,7 @@ func (x *Seal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Seal.ProtoReflect.Descriptor instead.
 func (*Seal) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{27}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Seal) GetJob() []byte {
@@ -2250,7 +2322,7 @@ type Checkpoint struct {
 
 func (x *Checkpoint) Reset() {
 	*x = Checkpoint{}
-	mi := &file_grid_v1_records_proto_msgTypes[28]
+	mi := &file_grid_v1_records_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2262,7 +2334,7 @@ func (x *Checkpoint) String() string {
 func (*Checkpoint) ProtoMessage() {}
 
 func (x *Checkpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_records_proto_msgTypes[28]
+	mi := &file_grid_v1_records_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2275,7 +2347,7 @@ func (x *Checkpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checkpoint.ProtoReflect.Descriptor instead.
 func (*Checkpoint) Descriptor() ([]byte, []int) {
-	return file_grid_v1_records_proto_rawDescGZIP(), []int{28}
+	return file_grid_v1_records_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Checkpoint) GetJob() []byte {
@@ -2353,7 +2425,7 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\fcertificates\x18\x01 \x03(\fR\fcertificates\"2\n" +
 	"\x04Blob\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x12\n" +
-	"\x04size\x18\x02 \x01(\x03R\x04size\"\xf9\b\n" +
+	"\x04size\x18\x02 \x01(\x03R\x04size\"\xa2\t\n" +
 	"\bManifest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tsubmitter\x18\x02 \x01(\fR\tsubmitter\x12\x18\n" +
@@ -2394,7 +2466,12 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\x05avoid\x18\" \x03(\aR\x05avoid\x12%\n" +
 	"\x0everify_percent\x18# \x01(\x01R\rverifyPercent\x12\x1c\n" +
 	"\ttolerance\x18$ \x01(\x01R\ttolerance\x12)\n" +
-	"\x10private_packages\x18% \x01(\bR\x0fprivatePackages\"2\n" +
+	"\x10private_packages\x18% \x01(\bR\x0fprivatePackages\x12'\n" +
+	"\x05group\x18& \x01(\v2\x11.grid.v1.JobGroupR\x05group\"]\n" +
+	"\bJobGroup\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\amembers\x18\x02 \x01(\fR\amembers\x12#\n" +
+	"\rsubmitter_key\x18\x03 \x01(\fR\fsubmitterKey\"2\n" +
 	"\x06EnvVar\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\"^\n" +
@@ -2540,7 +2617,7 @@ func file_grid_v1_records_proto_rawDescGZIP() []byte {
 }
 
 var file_grid_v1_records_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_grid_v1_records_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_grid_v1_records_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_grid_v1_records_proto_goTypes = []any{
 	(InputRole)(0),       // 0: grid.v1.InputRole
 	(FailureKind)(0),     // 1: grid.v1.FailureKind
@@ -2549,64 +2626,66 @@ var file_grid_v1_records_proto_goTypes = []any{
 	(*Chain)(nil),        // 4: grid.v1.Chain
 	(*Blob)(nil),         // 5: grid.v1.Blob
 	(*Manifest)(nil),     // 6: grid.v1.Manifest
-	(*EnvVar)(nil),       // 7: grid.v1.EnvVar
-	(*Combine)(nil),      // 8: grid.v1.Combine
-	(*InputList)(nil),    // 9: grid.v1.InputList
-	(*Input)(nil),        // 10: grid.v1.Input
-	(*UnitTable)(nil),    // 11: grid.v1.UnitTable
-	(*UnitColumn)(nil),   // 12: grid.v1.UnitColumn
-	(*FileGroup)(nil),    // 13: grid.v1.FileGroup
-	(*Rerun)(nil),        // 14: grid.v1.Rerun
-	(*Report)(nil),       // 15: grid.v1.Report
-	(*LostRun)(nil),      // 16: grid.v1.LostRun
-	(*BundleReport)(nil), // 17: grid.v1.BundleReport
-	(*UnitReport)(nil),   // 18: grid.v1.UnitReport
-	(*Origin)(nil),       // 19: grid.v1.Origin
-	(*Failure)(nil),      // 20: grid.v1.Failure
-	(*Outcome)(nil),      // 21: grid.v1.Outcome
-	(*OutFile)(nil),      // 22: grid.v1.OutFile
-	(*PackIndex)(nil),    // 23: grid.v1.PackIndex
-	(*PackEntry)(nil),    // 24: grid.v1.PackEntry
-	(*Receipt)(nil),      // 25: grid.v1.Receipt
-	(*Ruling)(nil),       // 26: grid.v1.Ruling
-	(*RuledUnit)(nil),    // 27: grid.v1.RuledUnit
-	(*Cancel)(nil),       // 28: grid.v1.Cancel
-	(*Seal)(nil),         // 29: grid.v1.Seal
-	(*Checkpoint)(nil),   // 30: grid.v1.Checkpoint
+	(*JobGroup)(nil),     // 7: grid.v1.JobGroup
+	(*EnvVar)(nil),       // 8: grid.v1.EnvVar
+	(*Combine)(nil),      // 9: grid.v1.Combine
+	(*InputList)(nil),    // 10: grid.v1.InputList
+	(*Input)(nil),        // 11: grid.v1.Input
+	(*UnitTable)(nil),    // 12: grid.v1.UnitTable
+	(*UnitColumn)(nil),   // 13: grid.v1.UnitColumn
+	(*FileGroup)(nil),    // 14: grid.v1.FileGroup
+	(*Rerun)(nil),        // 15: grid.v1.Rerun
+	(*Report)(nil),       // 16: grid.v1.Report
+	(*LostRun)(nil),      // 17: grid.v1.LostRun
+	(*BundleReport)(nil), // 18: grid.v1.BundleReport
+	(*UnitReport)(nil),   // 19: grid.v1.UnitReport
+	(*Origin)(nil),       // 20: grid.v1.Origin
+	(*Failure)(nil),      // 21: grid.v1.Failure
+	(*Outcome)(nil),      // 22: grid.v1.Outcome
+	(*OutFile)(nil),      // 23: grid.v1.OutFile
+	(*PackIndex)(nil),    // 24: grid.v1.PackIndex
+	(*PackEntry)(nil),    // 25: grid.v1.PackEntry
+	(*Receipt)(nil),      // 26: grid.v1.Receipt
+	(*Ruling)(nil),       // 27: grid.v1.Ruling
+	(*RuledUnit)(nil),    // 28: grid.v1.RuledUnit
+	(*Cancel)(nil),       // 29: grid.v1.Cancel
+	(*Seal)(nil),         // 30: grid.v1.Seal
+	(*Checkpoint)(nil),   // 31: grid.v1.Checkpoint
 }
 var file_grid_v1_records_proto_depIdxs = []int32{
 	3,  // 0: grid.v1.Envelope.signatures:type_name -> grid.v1.Signature
 	5,  // 1: grid.v1.Manifest.program:type_name -> grid.v1.Blob
-	7,  // 2: grid.v1.Manifest.env:type_name -> grid.v1.EnvVar
+	8,  // 2: grid.v1.Manifest.env:type_name -> grid.v1.EnvVar
 	5,  // 3: grid.v1.Manifest.stdin:type_name -> grid.v1.Blob
 	5,  // 4: grid.v1.Manifest.inputs:type_name -> grid.v1.Blob
-	8,  // 5: grid.v1.Manifest.combine:type_name -> grid.v1.Combine
-	14, // 6: grid.v1.Manifest.rerun:type_name -> grid.v1.Rerun
-	5,  // 7: grid.v1.Combine.program:type_name -> grid.v1.Blob
-	10, // 8: grid.v1.InputList.inputs:type_name -> grid.v1.Input
-	5,  // 9: grid.v1.Input.blob:type_name -> grid.v1.Blob
-	0,  // 10: grid.v1.Input.role:type_name -> grid.v1.InputRole
-	12, // 11: grid.v1.UnitTable.columns:type_name -> grid.v1.UnitColumn
-	13, // 12: grid.v1.UnitTable.groups:type_name -> grid.v1.FileGroup
-	5,  // 13: grid.v1.Report.pack:type_name -> grid.v1.Blob
-	17, // 14: grid.v1.Report.bundles:type_name -> grid.v1.BundleReport
-	16, // 15: grid.v1.Report.lost:type_name -> grid.v1.LostRun
-	19, // 16: grid.v1.LostRun.lineage:type_name -> grid.v1.Origin
-	18, // 17: grid.v1.BundleReport.units:type_name -> grid.v1.UnitReport
-	20, // 18: grid.v1.UnitReport.failure:type_name -> grid.v1.Failure
-	19, // 19: grid.v1.UnitReport.lineage:type_name -> grid.v1.Origin
-	1,  // 20: grid.v1.Failure.kind:type_name -> grid.v1.FailureKind
-	22, // 21: grid.v1.Outcome.files:type_name -> grid.v1.OutFile
-	24, // 22: grid.v1.PackIndex.entries:type_name -> grid.v1.PackEntry
-	5,  // 23: grid.v1.Receipt.blob:type_name -> grid.v1.Blob
-	27, // 24: grid.v1.Ruling.units:type_name -> grid.v1.RuledUnit
-	5,  // 25: grid.v1.Checkpoint.parts:type_name -> grid.v1.Blob
-	19, // 26: grid.v1.Checkpoint.lineage:type_name -> grid.v1.Origin
-	27, // [27:27] is the sub-list for method output_type
-	27, // [27:27] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	9,  // 5: grid.v1.Manifest.combine:type_name -> grid.v1.Combine
+	15, // 6: grid.v1.Manifest.rerun:type_name -> grid.v1.Rerun
+	7,  // 7: grid.v1.Manifest.group:type_name -> grid.v1.JobGroup
+	5,  // 8: grid.v1.Combine.program:type_name -> grid.v1.Blob
+	11, // 9: grid.v1.InputList.inputs:type_name -> grid.v1.Input
+	5,  // 10: grid.v1.Input.blob:type_name -> grid.v1.Blob
+	0,  // 11: grid.v1.Input.role:type_name -> grid.v1.InputRole
+	13, // 12: grid.v1.UnitTable.columns:type_name -> grid.v1.UnitColumn
+	14, // 13: grid.v1.UnitTable.groups:type_name -> grid.v1.FileGroup
+	5,  // 14: grid.v1.Report.pack:type_name -> grid.v1.Blob
+	18, // 15: grid.v1.Report.bundles:type_name -> grid.v1.BundleReport
+	17, // 16: grid.v1.Report.lost:type_name -> grid.v1.LostRun
+	20, // 17: grid.v1.LostRun.lineage:type_name -> grid.v1.Origin
+	19, // 18: grid.v1.BundleReport.units:type_name -> grid.v1.UnitReport
+	21, // 19: grid.v1.UnitReport.failure:type_name -> grid.v1.Failure
+	20, // 20: grid.v1.UnitReport.lineage:type_name -> grid.v1.Origin
+	1,  // 21: grid.v1.Failure.kind:type_name -> grid.v1.FailureKind
+	23, // 22: grid.v1.Outcome.files:type_name -> grid.v1.OutFile
+	25, // 23: grid.v1.PackIndex.entries:type_name -> grid.v1.PackEntry
+	5,  // 24: grid.v1.Receipt.blob:type_name -> grid.v1.Blob
+	28, // 25: grid.v1.Ruling.units:type_name -> grid.v1.RuledUnit
+	5,  // 26: grid.v1.Checkpoint.parts:type_name -> grid.v1.Blob
+	20, // 27: grid.v1.Checkpoint.lineage:type_name -> grid.v1.Origin
+	28, // [28:28] is the sub-list for method output_type
+	28, // [28:28] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_grid_v1_records_proto_init() }
@@ -2620,7 +2699,7 @@ func file_grid_v1_records_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_grid_v1_records_proto_rawDesc), len(file_grid_v1_records_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   29,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

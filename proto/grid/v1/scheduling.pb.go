@@ -47,6 +47,8 @@ const (
 	// Agents report these while they prepare the job.
 	Obstacle_OBSTACLE_FETCHING   Obstacle = 18
 	Obstacle_OBSTACLE_INSTALLING Obstacle = 19
+	// The agent is not in the job's group. The coordinator derives it from the manifest.
+	Obstacle_OBSTACLE_GROUP Obstacle = 20
 )
 
 // Enum value maps for Obstacle.
@@ -72,6 +74,7 @@ var (
 		17: "OBSTACLE_FAILURES_UNEXPLAINED",
 		18: "OBSTACLE_FETCHING",
 		19: "OBSTACLE_INSTALLING",
+		20: "OBSTACLE_GROUP",
 	}
 	Obstacle_value = map[string]int32{
 		"OBSTACLE_NONE":                 0,
@@ -94,6 +97,7 @@ var (
 		"OBSTACLE_FAILURES_UNEXPLAINED": 17,
 		"OBSTACLE_FETCHING":             18,
 		"OBSTACLE_INSTALLING":           19,
+		"OBSTACLE_GROUP":                20,
 	}
 )
 
@@ -457,7 +461,7 @@ const file_grid_v1_scheduling_proto_rawDesc = "" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x12\n" +
 	"\x04held\x18\x03 \x01(\bR\x04held\x12'\n" +
 	"\x0fignore_failures\x18\x04 \x01(\bR\x0eignoreFailures\x12\x1a\n" +
-	"\bpriority\x18\x05 \x01(\x11R\bpriority*\xe0\x03\n" +
+	"\bpriority\x18\x05 \x01(\x11R\bpriority*\xf4\x03\n" +
 	"\bObstacle\x12\x11\n" +
 	"\rOBSTACLE_NONE\x10\x00\x12\x14\n" +
 	"\x10OBSTACLE_VERSION\x10\x01\x12\x15\n" +
@@ -479,7 +483,8 @@ const file_grid_v1_scheduling_proto_rawDesc = "" +
 	"\x13OBSTACLE_UNITS_FAIL\x10\x10\x12!\n" +
 	"\x1dOBSTACLE_FAILURES_UNEXPLAINED\x10\x11\x12\x15\n" +
 	"\x11OBSTACLE_FETCHING\x10\x12\x12\x17\n" +
-	"\x13OBSTACLE_INSTALLING\x10\x132\x82\x01\n" +
+	"\x13OBSTACLE_INSTALLING\x10\x13\x12\x12\n" +
+	"\x0eOBSTACLE_GROUP\x10\x142\x82\x01\n" +
 	"\n" +
 	"Scheduling\x125\n" +
 	"\x03Why\x12\x17.grid.v1.WaitingRequest\x1a\x15.grid.v1.WaitingReply\x12=\n" +

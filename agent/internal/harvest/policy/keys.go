@@ -98,6 +98,7 @@ func keys() []key {
 		flag("keep_awake", func(v *Values) *bool { return &v.KeepAwake }),
 		list("refuse.submitters", func(v *Values) *[]string { return &v.Submitters }, noSubmitter),
 		list("refuse.jobs", func(v *Values) *[]string { return &v.Jobs }, noPattern),
+		list("prefer.submitters", func(v *Values) *[]string { return &v.Preferred }, noPerson),
 	)
 }
 
@@ -289,6 +290,13 @@ func noProgram(s string) string {
 func noSubmitter(s string) string {
 	if len(s) < minID || len(s) > 64 || strings.Trim(s, "0123456789abcdef") != "" {
 		return fmt.Sprintf("expected the first %d or more hex digits of a submitter's key ID", minID)
+	}
+	return ""
+}
+
+func noPerson(s string) string {
+	if strings.TrimSpace(s) != s || s == "" {
+		return "expected a submitter's name or key ID, without spaces around it"
 	}
 	return ""
 }

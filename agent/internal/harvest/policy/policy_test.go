@@ -169,6 +169,16 @@ func TestProblems(t *testing.T) {
 	}
 }
 
+func TestPrefers(t *testing.T) {
+	key := jobs.KeyID{0xab, 0xcd, 0xef, 0x01, 0x23}
+	for entry, want := range map[string]bool{"alice": true, "Alice": true, "abcdef01": true, "abcdef02": false, "abcd": false, "ali": false} {
+		v := Values{Preferred: []string{"bob", entry}}
+		if got := v.Prefers(key, "alice"); got != want {
+			t.Errorf("%q: %t", entry, got)
+		}
+	}
+}
+
 func TestTakes(t *testing.T) {
 	submitter := jobs.KeyID(jobs.DigestOf([]byte("somebody")))
 	l, err := decode([]byte("refuse: {submitters: ["+submitter.String()[:10]+"], jobs: ['render-*']}"), "p", Owner)

@@ -3,6 +3,7 @@ package policy
 import (
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -35,6 +36,7 @@ type Values struct {
 	Native         bool     // native programs may run
 	KeepAwake      bool     // prevent sleep while units run on mains power
 	Submitters     []string // beginnings of the key IDs of those whose jobs are refused
+	Preferred      []string // names, or beginnings of key IDs, of the submitters whose jobs go first
 	Jobs           []string // patterns of the names of jobs that are refused
 }
 
@@ -98,4 +100,11 @@ func (v Values) Takes(m *manifest.Manifest) error {
 		return jobs.Errorf(jobs.Denied, "job %s: this PC's policy allows no programs of runtime %s", m.Name, m.Runtime)
 	}
 	return nil
+}
+
+// Prefers reports whether a submitter's jobs go before those of others, given the key and the name in its certificate.
+func (v Values) Prefers(submitter jobs.KeyID, name string) bool {
+	return slices.ContainsFunc(v.Preferred, func(entry string) bool {
+		return strings.EqualFold(entry, name) || noSubmitter(entry) == "" && strings.HasPrefix(submitter.String(), entry)
+	})
 }

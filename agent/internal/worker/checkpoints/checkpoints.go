@@ -28,6 +28,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/peer/steward"
 	"idlegrid/jobs"
+	"idlegrid/jobs/confidential"
 	"idlegrid/jobs/record"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -91,6 +92,7 @@ type Shard struct {
 	Runtime string
 	Leases  *lease.Table
 	Link    *link.Link
+	Key     *confidential.Key // of a confidential job; set before any of its units runs
 
 	offered  map[uint64][]*records.Note // by leased unit; not verified
 	backupAt time.Time                  // the next announcement to the backup steward

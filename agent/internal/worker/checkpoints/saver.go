@@ -19,7 +19,7 @@ import (
 // fetchTimeout bounds the download of a small checkpoint.
 const fetchTimeout = 5 * time.Minute
 
-var errInvalid = errors.New("the checkpoint is for another unit, or too large")
+var errInvalid = errors.New("the checkpoint is for another unit, too large, or from outside the job's group")
 
 // Saver resumes one run of a unit from a checkpoint, and stores the checkpoints that the run makes.
 type Saver struct {
@@ -36,8 +36,9 @@ type Saver struct {
 	lineage        record.Lineage
 	sequenceOffset uint64 // added to the executor's sequence numbers
 
-	live   liveState
-	writer writer
+	encryption *encryption // nil: the job is not confidential
+	live       liveState
+	writer     writer
 
 	// These belong to the worker's goroutine.
 	finished   bool // the unit has a result, so later checkpoints are useless
@@ -61,6 +62,9 @@ func (m *Manager) NewSaver(s *Shard, u lease.Unit) *Saver {
 		candidates: slices.Clone(s.offered[u.Number]), saveNow: make(chan struct{}, 1),
 	}
 	sv.live.progress.Store(math.Float64bits(math.NaN()))
+	if s.Key != nil {
+		sv.encryption = &encryption{key: s.Key, stored: map[jobs.Blob]jobs.Blob{}}
+	}
 	own := m.own[sv.unit]
 	if own != nil {
 		sv.writer.notes = slices.Clone(own.notes)
@@ -103,6 +107,7 @@ func (sv *Saver) Run(ctx context.Context, u *executor.Unit, run func() (executor
 				return result, err
 			}
 		}
+		sv.removeDecrypted()
 		if ctx.Err() != nil {
 			return executor.Result{}, context.Cause(ctx)
 		}
@@ -119,7 +124,7 @@ func (sv *Saver) fetch(ctx context.Context, n *records.Note) (*executor.Checkpoi
 	sv.live.fetching.Store(true)
 	defer sv.live.fetching.Store(false)
 	o := &sv.m.o
-	if n.UnitID() != sv.unit || n.Bytes() > 2*record.MaxCheckpointBytes {
+	if n.UnitID() != sv.unit || n.Bytes() > 2*record.MaxCheckpointBytes || !sv.shard.Job.Manifest.Group.Admits(n.Author) {
 		return nil, errInvalid
 	}
 	if err := o.Store.VerifyNote(n, time.Now()); err != nil {
@@ -132,10 +137,14 @@ func (sv *Saver) fetch(ctx context.Context, n *records.Note) (*executor.Checkpoi
 	sources := slices.Concat(n.Holders, []jobs.AgentID{n.Author}, likelyHolders(sv.unit, o.Stewards.Members()))
 	for _, b := range n.Parts {
 		path, err := o.Fetch(ctx, sv.shard.Job, sv.claim(), b, sources...)
+		part := executor.CheckpointFile{Blob: b, Path: path}
+		if err == nil && sv.encryption != nil {
+			part, err = sv.decrypt(part)
+		}
 		if err != nil {
 			return nil, err
 		}
-		checkpoint.Files = append(checkpoint.Files, executor.CheckpointFile{Blob: b, Path: path})
+		checkpoint.Files = append(checkpoint.Files, part)
 	}
 	return checkpoint, nil
 }

@@ -124,15 +124,15 @@ func (sv *Saver) store(c *executor.Checkpoint) ([]*records.Note, error) {
 		Runtime: sv.shard.Runtime, Lineage: sv.lineage,
 	}
 	var totalBytes, newBytes int64
-	for _, f := range c.Files {
-		isNew, err := sv.storeLocally(f)
+	for i, f := range c.Files {
+		stored, isNew, err := sv.storePart(f, i == 0)
 		if err != nil {
 			return nil, err
 		}
-		if totalBytes += f.Blob.Size; isNew {
-			newBytes += f.Blob.Size
+		if totalBytes += stored.Size; isNew {
+			newBytes += stored.Size
 		}
-		checkpoint.Parts = append(checkpoint.Parts, f.Blob)
+		checkpoint.Parts = append(checkpoint.Parts, stored)
 	}
 	o.OnStored(sv.shard.Job, newBytes)
 
@@ -158,22 +158,36 @@ func (sv *Saver) store(c *executor.Checkpoint) ([]*records.Note, error) {
 	return notes, o.Store.SaveNotes(sv.unit, notes...)
 }
 
+// storePart returns the blob under which a part is now in the local store, and whether that was missing.
+func (sv *Saver) storePart(part executor.CheckpointFile, isBase bool) (stored jobs.Blob, isNew bool, err error) {
+	if sv.encryption != nil {
+		return sv.storeEncrypted(part, isBase)
+	}
+	isNew, err = sv.storeLocally(part)
+	return part.Blob, isNew, err
+}
+
 // storeLocally copies a part into the blob store, and reports whether it was missing. An earlier checkpoint's base is not.
 func (sv *Saver) storeLocally(part executor.CheckpointFile) (isNew bool, err error) {
 	dir := sv.m.o.Dir
 	if err := dir.Keep(sv.claim(), part.Blob); jobs.KindOf(err) != jobs.NotFound {
 		return false, err
 	}
-	f, err := os.Open(part.Path)
+	f, source, err := sv.openPart(part)
 	if err != nil {
 		return false, err
 	}
 	defer f.Close()
-	source := io.Reader(f)
-	if part.Blob.Size > smallPart {
-		source = blobs.Until(sv.m.transfers, f)
-	}
 	return true, dir.Put(sv.claim(), part.Blob, source)
+}
+
+// openPart returns a part's file, and a reader of it that a shutdown interrupts unless the part is small.
+func (sv *Saver) openPart(part executor.CheckpointFile) (*os.File, io.Reader, error) {
+	f, err := os.Open(part.Path)
+	if part.Blob.Size > smallPart {
+		return f, blobs.Until(sv.m.transfers, f), err
+	}
+	return f, f, err
 }
 
 // removeFiles removes files from the scratch folder, except those that are still needed.
@@ -196,4 +210,5 @@ func (sv *Saver) Close() {
 	if w.closed = true; w.current == nil {
 		sv.removeFiles(w.unstoredBase, nil)
 	}
+	sv.removeDecrypted() // Their ciphertexts are in the store.
 }

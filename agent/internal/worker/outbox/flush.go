@@ -12,6 +12,7 @@ import (
 	"idlegrid/agent/peer/failpoint"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
+	"idlegrid/jobs/confidential"
 	"idlegrid/jobs/record"
 )
 
@@ -35,6 +36,7 @@ type batch struct {
 	parts   []*part // none: the report has only costs
 	costs   costs
 	counter uint64
+	key     *confidential.Key // of the shard
 	// lastAttempt means that the report is journalled even if the pack has too few holders.
 	lastAttempt bool
 }
@@ -80,7 +82,7 @@ func (o *Outbox) takeBatch(now time.Time) batch {
 
 func (o *Outbox) newBatch(s *Shard) batch {
 	o.counter++
-	return batch{shard: s, costs: s.costs.take(), counter: o.o.Store.Boot()<<32 | uint64(o.counter)}
+	return batch{shard: s, key: s.Key, costs: s.costs.take(), counter: o.o.Store.Boot()<<32 | uint64(o.counter)}
 }
 
 // flush packs and journals a batch in the background.
@@ -166,19 +168,18 @@ func (o *Outbox) storePack(ctx context.Context, b batch, report *record.Report) 
 	for _, p := range b.parts {
 		bundle := record.BundleReport{Bundle: p.bundle.Number, Attempt: p.bundle.Attempt}
 		for _, r := range p.results {
+			r.Report.Outcome = b.key.ReportedDigest(jobs.UnitID{Job: report.Job, Unit: r.Report.Unit}, r.Outcome.digest)
 			bundle.Units = append(bundle.Units, r.Report)
 			contents = append(contents, record.UnitContent{Unit: r.Report.Unit, Digest: r.Outcome.digest, Encoded: r.Outcome.content})
 		}
 		report.Bundles = append(report.Bundles, bundle)
 	}
-	pack := record.StreamPack(contents)
-	var err error
-	if report.Pack, err = pack.Blob(); err != nil {
+	data, pack, err := o.storedForm(record.StreamPack(contents), b.key)
+	if err != nil {
 		return nil, err
 	}
-	data := pack.Reader()
-	defer data.Close()
-	if err := o.o.Dir.Put(blobs.Claim{Job: report.Job, Kind: blobs.Own}, report.Pack, data); err != nil {
+	report.Pack = pack
+	if err := errors.Join(o.o.Dir.Put(blobs.Claim{Job: report.Job, Kind: blobs.Own}, pack, data), data.Close()); err != nil {
 		return nil, err
 	}
 	failpoint.Hit("worker.packed")

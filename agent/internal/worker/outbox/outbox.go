@@ -66,6 +66,7 @@ type Options struct {
 	Author     Author
 	Store      *records.Store
 	Dir        *blobs.Dir
+	Scratch    string // the folder in which large packs are encrypted
 	Replicator Replicator
 	// Rereplicate copies the pack of a journalled report to its current holders, and returns their receipts.
 	Rereplicate func(ctx context.Context, report jobs.Digest) ([]record.Envelope, error)
@@ -124,8 +125,7 @@ func (o *Outbox) Add(s *Shard, b *lease.Bundle, r Result, now time.Time) {
 		p = &part{shard: s, bundle: b, openedAt: now}
 		o.open[b] = p
 	}
-	r.Report.Outcome = r.Outcome.digest
-	r.Report.Failure.Text = s.limitFailureText(r.Report.Failure.Text)
+	r.Report.Failure.Text = o.reportedText(s, r.Report.Failure.Text)
 	p.add(r)
 	o.backlog += r.Outcome.Size()
 	if s.closed {

@@ -8,6 +8,7 @@ import (
 	"idlegrid/agent/internal/worker/link"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
+	"idlegrid/jobs/confidential"
 	"idlegrid/jobs/ledger"
 )
 
@@ -27,6 +28,8 @@ type Shard struct {
 	Runtime string // named in reports
 	Leases  *lease.Table
 	Link    *link.Link
+	// Key encrypts the results of a confidential job. Until it is set, none of its units can run, and all outcomes are empty.
+	Key *confidential.Key
 
 	costs             costs
 	accountingEntries int       // lost runs and reports without results; see maxAccountingEntries

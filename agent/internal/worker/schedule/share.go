@@ -68,16 +68,23 @@ func (s *Share) Standing(person string, now time.Time) Standing {
 
 // Turn is a job's place in the order in which jobs get slots.
 type Turn struct {
-	Standing Standing
-	Priority int32
-	LastTurn time.Time // when the job's last time slice ended
-	Created  time.Time
-	Job      jobs.JobID
+	Preferred bool // this machine's policy prefers the submitter
+	Standing  Standing
+	Priority  int32
+	LastTurn  time.Time // when the job's last time slice ended
+	Created   time.Time
+	Job       jobs.JobID
 }
 
-// Compare orders turns. The person who has used less time on this agent goes first. One person's jobs go by priority, and
-// then take turns, starting with the oldest.
+// Compare orders turns. Preferred people go first, and then the person who has used less time on this agent. One person's jobs
+// go by priority, and then take turns, starting with the oldest.
 func (t *Turn) Compare(other *Turn) int {
+	switch {
+	case t.Preferred && !other.Preferred:
+		return -1
+	case other.Preferred && !t.Preferred:
+		return 1
+	}
 	return cmp.Or(
 		cmp.Compare(t.Standing.usedSeconds, other.Standing.usedSeconds),
 		cmp.Compare(t.Standing.lot, other.Standing.lot),

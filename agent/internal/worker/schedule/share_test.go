@@ -23,6 +23,8 @@ func TestTurns(t *testing.T) {
 	s.Charge("heavy", hour, now)
 	light, heavy := s.Standing("light", now), s.Standing("heavy", now)
 	want := []*Turn{
+		{Preferred: true, Standing: light},
+		{Preferred: true, Standing: heavy},
 		{Standing: light, Priority: 1, LastTurn: now},
 		{Standing: light, Created: now.Add(-hour)},
 		{Standing: light, Created: now},
