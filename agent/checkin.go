@@ -22,6 +22,8 @@ const (
 	checkInRetry = 10 * time.Second
 	// checkInSpread, per member, spreads the check-ins that one event triggers on all agents.
 	checkInSpread = 20 * time.Millisecond
+	// checkOutTimeout leaves the coordinator time to notify the pool of the revocation.
+	checkOutTimeout = 6 * time.Second
 )
 
 // Details describes this machine for the coordinator's inventory, without the state of its sandbox.
@@ -59,6 +61,14 @@ func (s *managed) Refresh(ctx context.Context, _ *gridv1.RefreshRequest) (*gridv
 		return nil, err
 	}
 	return &gridv1.RefreshReply{}, s.agent.checkIn(ctx, false)
+}
+
+// Witness stores the coordinator's stamp.
+func (s *managed) Witness(ctx context.Context, req *gridv1.WitnessRequest) (*gridv1.WitnessReply, error) {
+	if _, err := rpc.Allow(ctx, gridv1.Managed_Witness_FullMethodName); err != nil {
+		return nil, err
+	}
+	return s.agent.node.Witness(req), nil
 }
 
 // keepCheckingIn checks in when the coordinator appears, after a revocation, and periodically. The owner's activity has no
@@ -131,13 +141,15 @@ func (a *Agent) applyDrain(ctx context.Context) error {
 	return a.worker.SetLeaving(ctx, a.node.Grid().Drained || len(a.leaving) > 0)
 }
 
-// checkOut removes this agent from the inventory, if the coordinator can be reached.
-func (a *Agent) checkOut(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, workerTimeout)
+// checkOut asks the coordinator to revoke this agent's key, and reports whether it did.
+func (a *Agent) checkOut(ctx context.Context) (revoked bool) {
+	ctx, cancel := context.WithTimeout(ctx, checkOutTimeout)
 	defer cancel()
-	if err := a.checkIn(ctx, true); err != nil {
-		a.log.Info("this machine stays in the inventory until its key is revoked", "err", err)
+	err := a.checkIn(ctx, true)
+	if err != nil {
+		a.log.Warn("this machine is leaving, but its key may still be valid", "err", err)
 	}
+	return err == nil
 }
 
 func (a *Agent) onPoolChange() {

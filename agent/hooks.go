@@ -43,6 +43,7 @@ func (h Hooks) interrupted(job records.Job, cpu time.Duration, memory uint64) {
 func readings() map[string]string {
 	return map[string]string{
 		gridv1.Members_List_FullMethodName:     "who is in the pool",
+		gridv1.Members_Revoked_FullMethodName:  "which keys are revoked",
 		gridv1.Records_Pull_FullMethodName:     "what is reported of jobs",
 		gridv1.Steward_Summary_FullMethodName:  "how far a job is, and who runs it",
 		gridv1.Output_Read_FullMethodName:      "what a running unit has printed",

@@ -55,8 +55,7 @@ func (c *control) Leave(req *gridv1.LeaveRequest, stream grpc.ServerStreamingSer
 	if err != nil {
 		a.log.Warn("leaving anyway", "err", err)
 	}
-	a.checkOut(stream.Context())
-	err = stream.Send(&gridv1.LeaveProgress{Done: true})
+	err = stream.Send(&gridv1.LeaveProgress{Done: true, KeyRevoked: a.checkOut(stream.Context())})
 	a.depart.Do(func() { close(a.departed) })
 	return err
 }

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/throughput"
@@ -30,6 +31,8 @@ const (
 	// issuerWarning is how long before its end the issuing certificate should be replaced: machines that are off
 	// for long must find the new one too.
 	issuerWarning = 90 * 24 * time.Hour
+	// restoreWarning is how long status reports that the coordinator was restored from a snapshot.
+	restoreWarning = 14 * 24 * time.Hour
 )
 
 // control answers the commands on this machine.
@@ -54,7 +57,9 @@ func (s *control) Status(ctx context.Context, _ *gridv1.StatusRequest) (*gridv1.
 		reply.Coordinator.Page = c.page.URL()
 	}
 	c.addJobs(reply.Coordinator)
-	reply.Coordinator.Problems = problems(c.health(reply))
+	h := c.health(reply)
+	h.rootKey = identity.HasRootKey(c.dir) // Not in the web UI, where submitters would see it.
+	reply.Coordinator.Problems = problems(h)
 	return reply, nil
 }
 
@@ -136,14 +141,17 @@ type health struct {
 	used        *gridv1.DiskStatus
 	jobs        []*gridv1.SeededJob
 	machines    []*gridv1.EnrolledMachine
-	revoked     bool // the gossip key has been rotated
-	old         int  // agents in the pool that cannot get a rotated key
+	revoked     bool      // the gossip key has been rotated
+	old         int       // agents in the pool that cannot get a rotated key
+	restored    time.Time // when a rollback was last detected
+	rootKey     bool      // is in the state folder
 }
 
 func (c *Coordinator) health(reply *gridv1.StatusReply) health {
 	h := health{
 		now: time.Now(), issuer: c.issuer, clock: reply.GetClock(), disk: c.node.Disk(), used: reply.GetDisk(), jobs: reply.GetCoordinator().GetJobs(),
 		machines: c.inventory.Machines(), revoked: len(c.node.Revocations().All()) > 0,
+		restored: c.rollback.RestoredAt(),
 	}
 	for _, m := range c.node.Members() {
 		switch {
@@ -173,6 +181,8 @@ func problems(h health) []string {
 		}
 	}
 	add(h.disk != nil, "this coordinator cannot write to its state folder: %v", h.disk)
+	add(!h.restored.IsZero() && h.now.Sub(h.restored) < restoreWarning, "on %s this coordinator was found to be restored from a snapshot: earlier tokens are void; "+
+		"check gridcoordinator keys and gridctl nodes --all", h.restored.Format(time.DateOnly))
 	add(h.reachable == 0, "no agent can be reached: jobs wait until one can")
 	add(h.reachable == 1, "only one agent can be reached: results are on one machine only")
 	add(h.unreachable > 0, "of %d agents %d cannot be dialled by others: they keep nothing; open their port, or set --advertise", h.agents, h.unreachable)
@@ -202,5 +212,6 @@ func problems(h health) []string {
 			add(true, "job %s: not all of its stewards have answered", name)
 		}
 	}
+	add(h.rootKey, "root-key.pem is in the state folder, and a thief could take over the grid with it: move it to a safe place")
 	return out
 }

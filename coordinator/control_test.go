@@ -19,9 +19,11 @@ func TestProblems(t *testing.T) {
 		is   func(*health)
 		want []string
 	}{
-		"all is well": {func(*health) {}, nil},
-		"no agents":   {func(h *health) { h.agents, h.reachable = 0, 0 }, []string{"no agent can be reached: jobs wait until one can"}},
-		"one agent":   {func(h *health) { h.reachable = 1 }, []string{"only one agent can be reached: results are on one machine only"}},
+		"all is well":       {func(*health) {}, nil},
+		"the root key":      {func(h *health) { h.rootKey = true }, []string{"root-key.pem is in the state folder, and a thief could take over the grid with it: move it to a safe place"}},
+		"restored long ago": {func(h *health) { h.restored = now.Add(-restoreWarning) }, nil},
+		"no agents":         {func(h *health) { h.agents, h.reachable = 0, 0 }, []string{"no agent can be reached: jobs wait until one can"}},
+		"one agent":         {func(h *health) { h.reachable = 1 }, []string{"only one agent can be reached: results are on one machine only"}},
 		"a firewall": {
 			func(h *health) { h.unreachable = 2 },
 			[]string{"of 3 agents 2 cannot be dialled by others: they keep nothing; open their port, or set --advertise"},

@@ -32,6 +32,7 @@ import (
 	"idlegrid/coordinator/internal/groups"
 	"idlegrid/coordinator/internal/inventory"
 	"idlegrid/coordinator/internal/relay"
+	"idlegrid/coordinator/internal/rollback"
 	"idlegrid/coordinator/internal/seeding"
 	"idlegrid/coordinator/internal/throughput"
 	"idlegrid/coordinator/internal/web"
@@ -135,6 +136,7 @@ type Coordinator struct {
 	issuer  time.Time      // when the issuing certificate ends
 	handed  bool           // the network belongs to the node
 
+	rollback    *rollback.Detector
 	inventory   *inventory.Service
 	poolChanged chan struct{} // wakes the inventory
 
@@ -183,7 +185,14 @@ func (c *Coordinator) open(ctx context.Context) error {
 		Store: c.node.Store, Blobs: c.node.Blobs, Place: c.node.Client.Place, Dial: dial,
 		Members: c.node.Members, Log: c.o.Log,
 	})
-	if c.inventory, err = inventory.New(c.node, c.log); err != nil {
+	c.rollback, err = rollback.New(rollback.Options{
+		Store: c.node.Store, Key: c.node.Identity().Key, LostAt: c.node.Grid().TokensSince,
+		Members: c.node.Members, Exchange: c.node.ExchangeStamp, Log: c.log,
+	})
+	if err != nil {
+		return err
+	}
+	if c.inventory, err = inventory.New(c.node, c.rollback, c.retire, c.log); err != nil {
 		return err
 	}
 	c.openAudit(defaultAuditMiB<<20, authority.Issuer(), dial)
@@ -196,6 +205,7 @@ func (c *Coordinator) open(ctx context.Context) error {
 		Config: config, Authority: authority.WithOrganisation(config.Organisation), Identity: c.node.Identity, Store: c.node.Store, Blobs: c.node.Blobs,
 		Members: c.node.Members, GossipKeys: c.node.Grid().GossipKeys, TokensSince: c.node.Grid().TokensSince,
 		PacketKey: c.node.PacketKeyFor, Enrolled: c.inventory.Enrolled, Offline: c.inventory.Offline,
+		Rollback: c.rollback, EarlierKeys: c.seenKeys, Retire: c.retire,
 		AdmitToGroup: machineGroups.Admit, Seed: c.seeder.Seed, Seeding: c.seeder.Busy, Log: c.o.Log,
 	})
 	if err != nil {

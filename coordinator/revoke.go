@@ -22,6 +22,7 @@ func (s *control) Revoke(ctx context.Context, req *gridv1.RevokeRequest) (*gridv
 	if err := c.node.AllowSelf(ctx, gridv1.Control_Revoke_FullMethodName); err != nil {
 		return nil, err
 	}
+	defer c.rollback.Record(ctx) // Also after an error: the change may have been made in part.
 	if req.GetToken() != "" {
 		return c.revokeToken(ctx, req)
 	}
@@ -29,10 +30,14 @@ func (s *control) Revoke(ctx context.Context, req *gridv1.RevokeRequest) (*gridv
 	if err != nil {
 		return nil, err
 	}
-	return c.revokeKeys(ctx, who, req.GetReason())
+	return c.revokeKeys(ctx, who, req)
 }
 
-func (c *Coordinator) revokeKeys(ctx context.Context, who []identity.Caller, reason string) (*gridv1.RevokeReply, error) {
+func (c *Coordinator) revokeKeys(ctx context.Context, who []identity.Caller, req *gridv1.RevokeRequest) (*gridv1.RevokeReply, error) {
+	reason, revokes := req.GetReason(), identity.Revocations.Voids
+	if req.GetLeft() {
+		reason, revokes = cmp.Or(reason, leftReason), identity.Revocations.Has
+	}
 	reply, before := &gridv1.RevokeReply{}, c.node.Revocations()
 	var list []identity.Revocation
 	for _, w := range who {
@@ -40,11 +45,13 @@ func (c *Coordinator) revokeKeys(ctx context.Context, who []identity.Caller, rea
 			return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s is this coordinator", w.ID.Short()),
 				"where others have its keys, stop it and make a new grid: gridcoordinator init")
 		}
-		list = append(list, identity.Revocation{Key: w.ID, Since: time.Now(), Reason: reason})
-		reply.Revoked = append(reply.Revoked, &gridv1.RevokedKey{Key: w.ID[:], Role: gridv1.Role(w.Role), Owner: w.Owner, Before: before.Has(w.ID)})
+		list = append(list, identity.Revocation{Key: w.ID, Since: time.Now(), Reason: reason, Left: req.GetLeft()})
+		reply.Revoked = append(reply.Revoked, &gridv1.RevokedKey{Key: w.ID[:], Role: gridv1.Role(w.Role), Owner: w.Owner, Before: revokes(before, w.ID)})
 	}
 	told, of, err := c.node.Revoke(ctx, list)
-	counts := func(r identity.Revocation) bool { return !before.Has(r.Key) && c.node.Revocations().Has(r.Key) }
+	counts := func(r identity.Revocation) bool {
+		return !revokes(before, r.Key) && revokes(c.node.Revocations(), r.Key)
+	}
 	if err != nil && slices.ContainsFunc(list, counts) {
 		return nil, jobs.WithHint(fmt.Errorf("it is revoked, and %d of %d agents that are on know, but this coordinator cannot keep it: %w", told, of, err),
 			"free space on its disk; after a restart it gets the revocation from the agents")
@@ -72,7 +79,7 @@ func (c *Coordinator) revokeToken(ctx context.Context, req *gridv1.RevokeRequest
 			who[i] = known[id]
 			who[i].ID = id
 		}
-		reply, err = c.revokeKeys(ctx, who, req.GetReason())
+		reply, err = c.revokeKeys(ctx, who, req)
 	}
 	if token.StoreErr != nil {
 		err = cmp.Or(err, errors.New("the keys that joined with the token are revoked"))
@@ -89,8 +96,10 @@ func (c *Coordinator) knownCallers() map[jobs.KeyID]identity.Caller {
 	if err != nil { // A damaged disk must not prevent a revocation.
 		c.log.Warn("cannot read the register of keys", "err", err)
 	}
-	known := make(map[jobs.KeyID]identity.Caller, len(entries))
-	for id, e := range entries {
+	known := make(map[jobs.KeyID]identity.Caller, len(entries)+1)
+	known[c.node.ID()] = c.node.Identity().Caller()
+	for id, key := range entries {
+		e := key.GetEntry()
 		known[id] = identity.Caller{ID: id, Role: peer.Role(e.GetRole()), Class: peer.Class(e.GetClass()), Owner: e.GetOwner()}
 	}
 	return known

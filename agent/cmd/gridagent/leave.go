@@ -46,8 +46,8 @@ func newLeave() *cobra.Command {
 		Use:   "leave",
 		Short: "Leave the grid permanently, after handing over this machine's data",
 		Long: "Release this agent's units, hand over its reports and blobs, stop it, and delete its identity and data.\n" +
-			"policy.yaml and flags.yaml are kept. If the handover does not finish in time, nothing is deleted and the agent\n" +
-			"keeps running.\n" +
+			"The coordinator revokes its key, or you are told how to do so later. policy.yaml and flags.yaml are kept. If the\n" +
+			"handover does not finish in time, nothing is deleted and the agent keeps running.\n" +
 			"To stop an agent temporarily, stop its service instead.",
 		Example: "  gridagent leave --timeout 10m",
 		Args:    cobra.NoArgs,
@@ -71,15 +71,7 @@ func (f *leaveFlags) leave(ctx context.Context, to io.Writer) error {
 		return err
 	}
 	if !half { // else an earlier leave was interrupted, when all was handed over
-		if _, err := node.ClassOf(f.state); err != nil {
-			return err
-		}
-		err := node.WithControl(ctx, f.state, func(ctx context.Context, c gridv1.ControlClient) error { return f.handOver(ctx, to, c) })
-		switch {
-		case errors.Is(err, node.ErrNotRunning) && !f.force:
-			return jobs.WithHint(jobs.Errorf(jobs.Unavailable, "the agent does not run, so it cannot hand over its data"),
-				"%s; or --force removes its data as it is: what only this agent keeps is lost", program.HowToStart("gridagent", f.state))
-		case err != nil && !errors.Is(err, node.ErrNotRunning):
+		if err := f.depart(ctx, to); err != nil {
 			return err
 		}
 	}
@@ -102,20 +94,50 @@ func (f *leaveFlags) leave(ctx context.Context, to io.Writer) error {
 	return nil
 }
 
-// handOver has the agent hand everything over, and tells of it.
-func (f *leaveFlags) handOver(ctx context.Context, to io.Writer, c gridv1.ControlClient) error {
-	stream, err := c.Leave(ctx, &gridv1.LeaveRequest{TimeoutMs: uint32(f.timeout.Milliseconds()), Force: f.force})
+// depart hands the agent's data over and has its key revoked. A key that stays valid is reported, but is not an error.
+func (f *leaveFlags) depart(ctx context.Context, to io.Writer) error {
+	if _, err := node.ClassOf(f.state); err != nil {
+		return err
+	}
+	id, err := node.WhoIs(f.state)
 	if err != nil {
 		return err
+	}
+	revoked := false
+	err = node.WithControl(ctx, f.state, func(ctx context.Context, c gridv1.ControlClient) (err error) {
+		revoked, err = f.handOver(ctx, to, c)
+		return err
+	})
+	switch {
+	case errors.Is(err, node.ErrNotRunning) && !f.force:
+		return jobs.WithHint(jobs.Errorf(jobs.Unavailable, "the agent does not run, so it cannot hand over its data"),
+			"%s; or --force removes its data as it is: what only this agent keeps is lost", program.HowToStart("gridagent", f.state))
+	case err != nil && !errors.Is(err, node.ErrNotRunning):
+		return err
+	case revoked:
+		return nil
+	}
+	if err := node.Resign(ctx, f.state); err != nil {
+		fmt.Fprintf(to, "warning: a copy of this machine's key may still have access, because it could not be revoked: %v\n"+
+			"hint: ask the operator to run: gridcoordinator revoke --left %s\n", err, id.ID().Short())
+	}
+	return nil
+}
+
+// handOver has the agent hand everything over, prints the progress, and reports whether the agent's key was revoked.
+func (f *leaveFlags) handOver(ctx context.Context, to io.Writer, c gridv1.ControlClient) (revoked bool, err error) {
+	stream, err := c.Leave(ctx, &gridv1.LeaveRequest{TimeoutMs: uint32(f.timeout.Milliseconds()), Force: f.force})
+	if err != nil {
+		return false, err
 	}
 	last := ""
 	for {
 		p, err := stream.Recv()
 		if err != nil {
-			return err // the stream ends with done, or with an error
+			return false, err // the stream ends with done, or with an error
 		}
 		if p.GetDone() {
-			return nil
+			return p.GetKeyRevoked(), nil
 		}
 		line := fmt.Sprintf("to hand over: %s, %s, %s", program.Count(p.GetBundles(), "bundle"),
 			program.Count(p.GetReports(), "report"), program.Count(p.GetBlobs(), "blob"))

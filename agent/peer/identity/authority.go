@@ -170,6 +170,12 @@ func newAuthority(root, issuing []byte, key ed25519.PrivateKey) (*Authority, err
 	return &Authority{root: bytes.Clone(root), issuing: bytes.Clone(issuing), cert: cert, key: key}, nil
 }
 
+// HasRootKey reports whether the root's private key is in a folder.
+func HasRootKey(dir *os.Root) bool {
+	_, err := dir.Lstat(rootKeyFile)
+	return err == nil
+}
+
 // Root returns the root's certificate in DER.
 func (a *Authority) Root() []byte { return a.root }
 

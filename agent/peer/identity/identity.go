@@ -45,7 +45,9 @@ type Caller struct {
 	Class    peer.Class
 	Owner    string
 	NotAfter time.Time // when its certificate, or one above it, ends
-	Expired  bool      // it had ended when it was looked at; such a caller may only renew
+	Expired  bool      // it had ended when it was looked at; such a caller may only renew or resign
+	// IssuerEnds is when the issuing certificate ends. After that, the chain proves only that the caller has the key.
+	IssuerEnds time.Time
 }
 
 // Identity is a key with the certificates that say whose it is. New and Load make it; it never changes.

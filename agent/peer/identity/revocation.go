@@ -2,6 +2,7 @@ package identity
 
 import (
 	"crypto/ed25519"
+	"maps"
 	"slices"
 	"time"
 
@@ -21,6 +22,7 @@ const (
 
 	// revocationContext keeps the signature of a list from being taken for another.
 	revocationContext = "idlegrid revocations v1\x00"
+	fillerContext     = "idlegrid revocation filler v1\x00"
 
 	maxSeconds = 253402300799 // the last of the year 9999
 )
@@ -30,6 +32,16 @@ type Revocation struct {
 	Key    jobs.KeyID
 	Since  time.Time // in whole seconds
 	Reason string    // for people; all peers have it
+	// Left means that the holder gave the key up. It has no access any more, but its results still count.
+	Left bool
+	// Filler marks an entry that is not a real key; see the function Filler.
+	Filler bool
+}
+
+// Filler returns an entry that revokes no real key. Peers of all releases replace their list only with a longer one, so a change
+// that adds no key needs a filler to spread. Equal causes give equal entries.
+func Filler(cause []byte) Revocation {
+	return Revocation{Key: jobs.KeyID(jobs.DigestOf(append([]byte(fillerContext), cause...))), Since: time.Unix(0, 0), Filler: true}
 }
 
 // err is what whoever has the key is told.
@@ -46,14 +58,14 @@ func (r Revocation) err() error {
 // all keys of the other, and more. Where neither has, because the authority lost its own before it signed one, it signs
 // both as one. The zero value has no key, and no signature.
 type Revocations struct {
-	all    []Revocation // in ascending order of their keys
-	signed *gridv1.RevocationList
+	all        []Revocation // in ascending order of their keys
+	signed     *gridv1.RevocationList
+	issuerEnds time.Time
 }
 
-// Revoke signs a list. Of a key that is named twice the first word stands.
+// Revoke signs a list. If a key is named twice, the first entry counts, except that a plain revocation replaces a leave.
 func (a *Authority) Revoke(all []Revocation) (Revocations, error) {
-	all = slices.SortedStableFunc(slices.Values(all), func(x, y Revocation) int { return x.Key.Compare(y.Key) })
-	all = slices.CompactFunc(all, func(x, y Revocation) bool { return x.Key == y.Key })
+	all = mergeRevocations(all)
 	for i, r := range all {
 		all[i].Since = time.Unix(r.Since.Unix(), 0)
 	}
@@ -66,11 +78,38 @@ func (a *Authority) Revoke(all []Revocation) (Revocations, error) {
 	}
 	return Revocations{all, &gridv1.RevocationList{
 		Revocations: text, Issuing: a.issuing, Signature: ed25519.Sign(a.key, append([]byte(revocationContext), text...)),
-	}}, nil
+	}, a.Ends()}, nil
 }
 
-// RevocationsFromProto reads a list that anybody may have brought: it counts if an issuing key of the grid signed it.
+// mergeRevocations returns one entry for each key, in ascending order.
+func mergeRevocations(all []Revocation) []Revocation {
+	byKey := make(map[jobs.KeyID]Revocation, len(all))
+	for _, r := range all {
+		switch first, known := byKey[r.Key]; {
+		case !known:
+			byKey[r.Key] = r
+		case first.Left && !r.Left:
+			filler := Filler(r.Key[:])
+			r.Since = first.Since
+			byKey[r.Key], byKey[filler.Key] = r, filler
+		}
+	}
+	return slices.SortedFunc(maps.Values(byKey), func(x, y Revocation) int { return x.Key.Compare(y.Key) })
+}
+
+// RevocationsFromProto reads a list from another peer. It counts if an issuing key of the grid signed it. If that key has
+// expired, the error is of kind jobs.Expired.
 func RevocationsFromProto(p *gridv1.RevocationList, root []byte) (Revocations, error) {
+	list, err := StoredRevocations(p, root)
+	if len(list.all) > 0 && time.Now().After(list.issuerEnds) {
+		return Revocations{}, jobs.WithHint(jobs.Errorf(jobs.Expired, "the list of revoked keys is signed by an issuing key that expired on %s",
+			list.issuerEnds.UTC().Format(time.DateOnly)), "the coordinator signs it again after `gridcoordinator reissue`")
+	}
+	return list, err
+}
+
+// StoredRevocations is RevocationsFromProto for a list that this machine has accepted before. Its issuer may have expired since.
+func StoredRevocations(p *gridv1.RevocationList, root []byte) (Revocations, error) {
 	text := p.GetRevocations()
 	if len(text) == 0 {
 		return Revocations{}, nil
@@ -89,13 +128,17 @@ func RevocationsFromProto(p *gridv1.RevocationList, root []byte) (Revocations, e
 	if err != nil {
 		return Revocations{}, err
 	}
-	return Revocations{all, p}, nil
+	issuing, err := parse(p.GetIssuing())
+	if err != nil {
+		return Revocations{}, err
+	}
+	return Revocations{all, p, issuing.NotAfter}, nil
 }
 
 func encodeRevocations(all []Revocation) ([]byte, error) {
 	list := &gridv1.Revocations{}
 	for _, r := range all {
-		list.Revoked = append(list.Revoked, &gridv1.Revocation{Key: r.Key[:], Since: r.Since.Unix(), Reason: r.Reason})
+		list.Revoked = append(list.Revoked, &gridv1.Revocation{Key: r.Key[:], Since: r.Since.Unix(), Reason: r.Reason, Left: r.Left, Filler: r.Filler})
 	}
 	return proto.Marshal(list)
 }
@@ -111,7 +154,7 @@ func decodeRevocations(text []byte) ([]Revocation, error) {
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, Revocation{Key: key, Since: time.Unix(p.GetSince(), 0), Reason: p.GetReason()})
+		all = append(all, Revocation{Key: key, Since: time.Unix(p.GetSince(), 0), Reason: p.GetReason(), Left: p.GetLeft(), Filler: p.GetFiller()})
 	}
 	if err := checkRevocations(all); err != nil {
 		return nil, err
@@ -150,6 +193,9 @@ func (r Revocations) ToProto() *gridv1.RevocationList {
 // All returns the revocations, which are not the caller's to change.
 func (r Revocations) All() []Revocation { return r.all }
 
+// IssuerEnds returns when the issuing key that signed the list expires.
+func (r Revocations) IssuerEnds() time.Time { return r.issuerEnds }
+
 func (r Revocations) find(key jobs.KeyID) (int, bool) {
 	return slices.BinarySearchFunc(r.all, key, func(r Revocation, key jobs.KeyID) int { return r.Key.Compare(key) })
 }
@@ -169,6 +215,12 @@ func (r Revocations) Has(key jobs.KeyID) bool {
 	return revoked
 }
 
+// Voids reports whether a key's results no longer count: it is revoked, and not because its holder left.
+func (r Revocations) Voids(key jobs.KeyID) bool {
+	i, revoked := r.find(key)
+	return revoked && !r.all[i].Left
+}
+
 // Check returns the error for whoever comes with a key that is revoked, and nil for others.
 func (r Revocations) Check(key jobs.KeyID) error {
 	i, revoked := r.find(key)
@@ -178,9 +230,9 @@ func (r Revocations) Check(key jobs.KeyID) error {
 	return r.all[i].err()
 }
 
-// Covers reports whether all keys of other are in the list.
+// Covers reports whether all keys of other are in the list, and void if they are void there.
 func (r Revocations) Covers(other Revocations) bool {
-	return !slices.ContainsFunc(other.all, func(o Revocation) bool { return !r.Has(o.Key) })
+	return !slices.ContainsFunc(other.all, func(o Revocation) bool { return !r.Has(o.Key) || !o.Left && !r.Voids(o.Key) })
 }
 
 // Digest is equal for lists of the same keys.

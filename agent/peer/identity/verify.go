@@ -100,7 +100,7 @@ func verifyAnew(chain [][]byte, root []byte) (verified, error) {
 	}
 	v.issuer, _ = path[1].PublicKey.(ed25519.PublicKey)
 	v.caller, err = callerOf(certs[0], root)
-	v.caller.NotAfter = v.until
+	v.caller.NotAfter, v.caller.IssuerEnds = v.until, path[1].NotAfter
 	// The keys of parsed certificates are parts of the bytes that the caller may use for something else.
 	v.issuer, v.caller.Key = slices.Clone(v.issuer), slices.Clone(v.caller.Key)
 	return v, err
@@ -183,7 +183,8 @@ func callerOf(leaf *x509.Certificate, root []byte) (Caller, error) {
 	return Caller{ID: id, Key: key, Role: g.Role, Class: g.Class, Owner: g.Owner}, nil
 }
 
-// IssuerKey returns the public key of an issuing certificate of the grid, which signs vouchers.
+// IssuerKey returns the public key of an issuing certificate of the grid, which signs vouchers. It does not look at today's
+// date.
 func IssuerKey(issuing, root []byte) (ed25519.PublicKey, error) {
 	certs := make([]*x509.Certificate, 0, 2)
 	for _, der := range [][]byte{issuing, root} {

@@ -135,10 +135,10 @@ func checkRole(role peer.Role, want []peer.Role) error {
 }
 
 // firstAnswer calls the coordinator at the first address that answers.
-func firstAnswer(
+func firstAnswer[Reply any](
 	ctx context.Context, d *rpc.Dialer, addresses []string,
-	call func(context.Context, gridv1.CoordinatorClient) (*gridv1.EnrolReply, error),
-) (*gridv1.EnrolReply, error) {
+	call func(context.Context, gridv1.CoordinatorClient) (*Reply, error),
+) (*Reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, enrolTimeout)
 	defer cancel()
 	err := jobs.Errorf(jobs.Unavailable, "no address of a coordinator is known")

@@ -39,6 +39,8 @@ type Grid struct {
 	PacketKey gossip.PacketKey `json:"packet_key,omitzero"`
 	// Drained is set while an operator has taken the agent out of service.
 	Drained bool `json:"drained,omitempty"`
+	// Stamp is the latest one that an agent got from the coordinator; see gridv1.WitnessRequest.
+	Stamp []byte `json:"stamp,omitempty"`
 }
 
 // Addresses say where a running peer listens.

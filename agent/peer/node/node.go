@@ -178,6 +178,9 @@ func (n *Node) open(ctx context.Context) error {
 	}
 	n.id.Store(id)
 	revoked, err := LoadRevocations(n.dir.FS(), id.Root)
+	if err == nil {
+		revoked, err = n.withCurrentIssuer(revoked)
+	}
 	if err != nil {
 		return err
 	}
@@ -352,7 +355,7 @@ func (n *Node) voucher() gossip.Voucher {
 func endOf(id *identity.Identity) time.Time { return id.Caller().NotAfter.Truncate(time.Second) }
 
 func (n *Node) verifyVoucher(pub ed25519.PublicKey, role peer.Role, class peer.Class, notAfter time.Time, sig []byte) error {
-	return identity.VerifyVoucher(identity.Voucher{Key: pub, Role: role, Class: class, NotAfter: notAfter}, sig, n.issuerKeys(), notAfter)
+	return identity.VerifyVoucher(identity.Voucher{Key: pub, Role: role, Class: class, NotAfter: notAfter}, sig, n.issuerKeys(notAfter), notAfter)
 }
 
 // Identity returns who this peer is now; renewal changes it.

@@ -105,7 +105,7 @@ func (n *Node) renewExpired(ctx context.Context) error {
 	n.log.Info("the certificate has expired by this machine's clock; renewing it", "ended", ends)
 	ctx, cancel := context.WithTimeout(ctx, enrolTimeout)
 	defer cancel()
-	if err := n.renew(ctx); errors.Is(err, identity.ErrClock) {
+	if err := n.renew(ctx); errors.Is(err, identity.ErrClock) || jobs.KindOf(err) == jobs.Denied {
 		return err
 	} else if err != nil {
 		return jobs.WithHint(fmt.Errorf("renew the certificate that ended on %s: %w", ends.Format(time.DateTime), err),

@@ -49,7 +49,7 @@ func LoadRevocations(dir fs.FS, root []byte) (identity.Revocations, error) {
 	}
 	var list identity.Revocations
 	if err == nil {
-		list, err = identity.RevocationsFromProto(&p, root)
+		list, err = identity.StoredRevocations(&p, root)
 	}
 	if err != nil {
 		return list, jobs.WithHint(jobs.Errorf(jobs.Corrupt, "read %s: %w", revokedFile, err),
@@ -90,7 +90,7 @@ func (n *Node) Revoke(ctx context.Context, keys []identity.Revocation) (told, of
 		return 0, 0, err
 	}
 	// Who is revoked hears it now or never, and may tell the people there.
-	n.tell(ctx, list, func(m peer.Member) bool { return list.Has(m.ID) })
+	n.tell(ctx, list, func(m peer.Member) bool { return list.Voids(m.ID) })
 	err = n.learnRevoked(list.ToProto())
 	told, of = n.tell(ctx, n.Revocations(), func(m peer.Member) bool { return !list.Has(m.ID) })
 	return told, of, err
@@ -132,7 +132,8 @@ func (s *members) Revoked(ctx context.Context, req *gridv1.RevocationList) (*gri
 	if _, err := rpc.Allow(ctx, gridv1.Members_Revoked_FullMethodName); err != nil {
 		return nil, err
 	}
-	if err := s.node.learnRevoked(req); err != nil && !errors.Is(err, errApart) {
+	// A caller that was off for long may have a list of an expired issuer, and needs the current one.
+	if err := s.node.learnRevoked(req); err != nil && !errors.Is(err, errApart) && jobs.KindOf(err) != jobs.Expired {
 		return nil, err
 	}
 	return s.node.Revocations().ToProto(), nil
@@ -191,7 +192,23 @@ func (n *Node) learnRevoked(p *gridv1.RevocationList) error {
 			return err
 		}
 	}
+	if list, err = n.withCurrentIssuer(list); err != nil {
+		return err
+	}
 	return n.keepRevoked(list)
+}
+
+// withCurrentIssuer makes a coordinator sign a list of an earlier issuing key again, because peers refuse it once that key has
+// expired. Other peers return the list as it is.
+func (n *Node) withCurrentIssuer(list identity.Revocations) (identity.Revocations, error) {
+	all := list.All()
+	if n.o.Revoke == nil || len(all) == 0 || !list.IssuerEnds().Before(n.Identity().Caller().IssuerEnds) {
+		return list, nil
+	}
+	if len(all) < identity.MaxRevoked {
+		all = append(slices.Clone(all), identity.Filler(n.Identity().Issuer()))
+	}
+	return n.o.Revoke(all)
 }
 
 // keepRevoked makes a list count; the caller has the turn. It does so where it cannot be written, too: after a restart

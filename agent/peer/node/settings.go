@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -24,7 +25,7 @@ func (n *Node) Coordinator() (peer.Member, bool) {
 }
 
 // CheckIn sends this agent's details to the coordinator, and applies and saves the settings in the reply.
-// Calls must not overlap.
+// Calls must not overlap. If the agent has left and its key is still valid, the error is ErrNotRevoked.
 func (n *Node) CheckIn(ctx context.Context, details *gridv1.MachineDetails, left bool) error {
 	coordinator, ok := n.Coordinator()
 	if !ok {
@@ -39,12 +40,16 @@ func (n *Node) CheckIn(ctx context.Context, details *gridv1.MachineDetails, left
 		return err
 	}
 	reply, err := gridv1.NewInventoryClient(conn).CheckIn(ctx, &gridv1.CheckInRequest{
-		Details: details, Address: n.Address(), Instance: n.instance, Drained: n.Grid().Drained, Left: left,
+		Details: details, Address: n.Address(), Instance: n.instance, Drained: n.Grid().Drained, Left: left, Stamp: n.Grid().Stamp,
 	})
-	if err != nil {
+	switch {
+	case err != nil || left && reply.GetKeyRevoked():
 		return err
+	case left:
+		return ErrNotRevoked
 	}
-	return n.applySettings(reply)
+	_, err = n.keepStamp(reply.GetStamp())
+	return errors.Join(err, n.applySettings(reply))
 }
 
 func (n *Node) applySettings(reply *gridv1.CheckInReply) error {

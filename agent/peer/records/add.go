@@ -189,7 +189,7 @@ func (s *Store) apply(a accepted) {
 	case *record.Report:
 		l := job.ledger(p.Shard)
 		job.ledgers[p.Shard] = l
-		if s.revoked.Has(p.Author) {
+		if s.revoked.Voids(p.Author) {
 			l.Revoke(p.Author)
 		}
 		s.useLedger(l, func(l *ledger.Ledger) {

@@ -144,7 +144,7 @@ func (s *Store) VerifyNote(n *Note, now time.Time) error {
 		return jobs.Errorf(jobs.Denied, "checkpoint by the %s %s, expected an agent", who.Role, who.ID.Short())
 	}
 	list := s.Revoked()
-	if list.Has(n.Author) || slices.ContainsFunc(n.Lineage, func(o record.Origin) bool { return list.Has(o.From) }) {
+	if list.Voids(n.Author) || slices.ContainsFunc(n.Lineage, func(o record.Origin) bool { return list.Voids(o.From) }) {
 		return jobs.Errorf(jobs.Denied, "checkpoint by an agent that was revoked, or made from one of its")
 	}
 	for _, e := range n.offer.Receipts {

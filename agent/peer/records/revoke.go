@@ -13,8 +13,8 @@ import (
 // revoked ends a job as a cancel does: its submitter has no part in the grid any more, or this peer has none.
 type revoked struct{}
 
-// Revoke takes a newer list of revoked keys: what their holders reported counts no more, and the jobs that they
-// submitted are over.
+// Revoke takes a newer list of revoked keys: the jobs that their holders submitted are over, and their reports no longer
+// count unless they left in good order.
 func (s *Store) Revoke(list identity.Revocations) {
 	digest := list.Digest()
 	changes := map[Change]struct{}{}
@@ -31,7 +31,7 @@ func (s *Store) Revoke(list identity.Revocations) {
 	}
 	for a := range s.used { // all who have said something
 		job := s.jobs[a.shard.Job]
-		if job == nil || job.ledgers[a.shard.Shard] == nil || !list.Has(a.author) || before.Has(a.author) {
+		if job == nil || job.ledgers[a.shard.Shard] == nil || !list.Voids(a.author) || before.Voids(a.author) {
 			continue
 		}
 		job.ledgers[a.shard.Shard].Revoke(a.author)
@@ -108,11 +108,11 @@ func (s *Store) forPeople(batch []*gridv1.Record) []*gridv1.Record {
 	list := s.Revoked()
 	return slices.DeleteFunc(batch, func(r *gridv1.Record) bool {
 		e := r.GetEnvelope()
-		signed := func(sig *gridv1.Signature) bool { return list.Has(jobs.KeyID(jobs.DigestOf(sig.GetPublicKey()))) }
+		signed := func(sig *gridv1.Signature) bool { return list.Voids(jobs.KeyID(jobs.DigestOf(sig.GetPublicKey()))) }
 		if e.GetPayloadType() != record.TypeReport || !slices.ContainsFunc(e.GetSignatures(), signed) {
 			return false
 		}
 		report, err := record.DecodeReport(e.GetPayload()) // others may have signed it, too
-		return err == nil && list.Has(report.Author)
+		return err == nil && list.Voids(report.Author)
 	})
 }

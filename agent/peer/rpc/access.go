@@ -40,6 +40,9 @@ func Access() Table {
 		gridv1.Coordinator_Renew_FullMethodName: {
 			Roles: []peer.Role{agent, coordinator, submitter, operator}, Expired: true,
 		},
+		gridv1.Coordinator_Resign_FullMethodName: {
+			Roles: []peer.Role{agent, submitter, operator}, Expired: true,
+		},
 		gridv1.Coordinator_Submit_FullMethodName:   roles(submitter),
 		gridv1.Relay_Connect_FullMethodName:        roles(submitter, operator),
 		gridv1.Page_Open_FullMethodName:            roles(submitter, operator),
@@ -73,6 +76,8 @@ func Access() Table {
 		gridv1.Groups_Remove_FullMethodName:        roles(operator),
 		gridv1.Groups_List_FullMethodName:          roles(submitter, operator), // a submitter: their own groups
 		gridv1.Managed_Refresh_FullMethodName:      roles(coordinator),
+		gridv1.Managed_Witness_FullMethodName:      roles(coordinator),
+		gridv1.Tokens_Approve_FullMethodName:       roles(coordinator), // the peer itself only
 		gridv1.Tokens_Register_FullMethodName:      roles(coordinator), // the peer itself only
 		gridv1.Tokens_List_FullMethodName:          roles(coordinator), // the peer itself only
 		gridv1.Tokens_Revoke_FullMethodName:        roles(coordinator), // the peer itself only

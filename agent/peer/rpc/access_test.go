@@ -37,6 +37,7 @@ const promised = `
                              anonymous agent coordinator submitter operator expired
 /grid.v1.Coordinator/Enrol       yes    yes     yes         yes       yes     yes
 /grid.v1.Coordinator/Renew       -      yes     yes         yes       yes     yes
+/grid.v1.Coordinator/Resign      -      yes     -           yes       yes     yes
 /grid.v1.Coordinator/Submit      -      -       -           yes       -       -
 /grid.v1.Relay/Connect           -      -       -           yes       yes     -
 /grid.v1.Scheduling/Why          -      -       -           yes       yes     -
@@ -68,6 +69,8 @@ const promised = `
 /grid.v1.Groups/List             -      -       -           yes       yes     -
 /grid.v1.Inventory/Drain         -      -       -           -         yes     -
 /grid.v1.Managed/Refresh         -      -       yes         -         -       -
+/grid.v1.Managed/Witness         -      -       yes         -         -       -
+/grid.v1.Tokens/Approve          -      -       yes         -         -       -
 /grid.v1.Tokens/Register         -      -       yes         -         -       -
 /grid.v1.Tokens/Keys             -      -       yes         -         -       -
 /grid.v1.Tokens/List             -      -       yes         -         -       -

@@ -23,25 +23,20 @@ type keyView struct {
 	Joined        string   `json:"joined"`         // a date
 	Address       string   `json:"address"`        // from which it joined
 	CertifiedWeek string   `json:"certified_week"` // the date of a Monday
-	State         string   `json:"state"`          // active, left or revoked
+	State         string   `json:"state"`          // as in gridv1.ListedKey
 }
 
 func viewOfKey(k *gridv1.ListedKey) keyView {
 	e := k.GetEntry()
 	v := keyView{
 		ID: hex.EncodeToString(k.GetId()), Role: roleName(e.GetRole()), Class: peer.Class(e.GetClass()).String(), Owner: e.GetOwner(), Host: k.GetHost(),
-		Tokens: append([]string{}, e.GetTokens()...), Address: e.GetAddress(), State: "active",
+		Tokens: append([]string{}, e.GetTokens()...), Address: e.GetAddress(), State: k.GetState(),
 	}
 	if e.GetJoined() != 0 {
 		v.Joined = time.Unix(e.GetJoined(), 0).UTC().Format(time.DateOnly)
 	}
 	if e.GetCertifiedWeek() != 0 {
 		v.CertifiedWeek = time.Unix(e.GetCertifiedWeek(), 0).UTC().Format(time.DateOnly)
-	}
-	if k.GetRevoked() {
-		v.State = "revoked"
-	} else if k.GetLeft() {
-		v.State = "left"
 	}
 	return v
 }
@@ -50,9 +45,15 @@ func newKeys() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "keys",
 		Short: "List the people and machines that have joined the grid",
-		Long: "List the key of every person and machine that has joined the grid, with the token that it used. Every key that is not\n" +
-			"revoked has access. -o wide adds the class, the address from which the key joined, and the week of its latest\n" +
-			"certificate. The coordinator must be running.",
+		Long: "List the key of every person and machine that has joined the grid, with the token that it used. -o wide adds the\n" +
+			"class, the address from which the key joined, and the week of its latest certificate. The coordinator must be running.\n\n" +
+			"States:\n" +
+			"  active          has access\n" +
+			"  lapsed          did not renew within renew_within; needs gridcoordinator approve\n" +
+			"  unregistered    is not in the register; needs approval, unless the coordinator lost its entry\n" +
+			"  left-unrevoked  was given up; a copy works until its certificate expires\n" +
+			"  left            was given up and revoked; its results count\n" +
+			"  revoked         has no access; its results do not count",
 		Example: "  gridcoordinator keys\n  gridcoordinator keys -o json",
 		Args:    cobra.NoArgs,
 	}

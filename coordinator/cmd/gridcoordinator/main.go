@@ -31,7 +31,7 @@ func run() int {
 		Use:   "gridcoordinator",
 		Short: "Enrol machines, admit and seed jobs, report throughput",
 	}
-	root.AddCommand(newInit(), newRun(), newStatus(), newToken(), newKeys(), newRevoke(), newReissue())
+	root.AddCommand(newInit(), newRun(), newStatus(), newToken(), newKeys(), newApprove(), newRevoke(), newReissue())
 	root.AddCommand(newAudit())
 	root.AddCommand(newService()...)
 	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) { cmd.SetContext(withUser(cmd.Context())) }

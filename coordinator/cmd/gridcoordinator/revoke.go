@@ -39,6 +39,7 @@ func newRevoke() *cobra.Command {
 	cmd.Flags().StringVar(&req.Owner, "owner", "", "revoke all known keys of this person or department")
 	cmd.Flags().StringVar(&req.Token, "token", "", "revoke the token with this `ID`, even if it has expired, and all keys that joined with it")
 	cmd.Flags().StringVar(&req.Reason, "reason", "", "short explanation, which every machine receives")
+	cmd.Flags().BoolVar(&req.Left, "left", false, "the machine was retired, not stolen: keep its results")
 	list := cmd.Flags().Bool("list", false, "list the revoked keys")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 0 {
@@ -68,15 +69,22 @@ func checkRevoke(req *gridv1.RevokeRequest, keys int, list bool) error {
 	switch {
 	case said != 1:
 		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "expected one of KEY, --owner NAME, --token ID and --list"), "gridcoordinator revoke --help shows how it is called")
-	case keys > 0 && !keyDigits.MatchString(req.GetKey()):
-		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "%.80q is not a key ID: expected 6 to 64 digits of 0-9 and a-f", req.GetKey()),
-			"`gridcoordinator keys` lists the IDs")
+	case keys > 0:
+		return checkKeyDigits(req.GetKey())
 	}
 	return nil
 }
 
+func checkKeyDigits(key string) error {
+	if keyDigits.MatchString(key) {
+		return nil
+	}
+	return jobs.WithHint(jobs.Errorf(jobs.Invalid, "%.80q is not a key ID: expected 6 to 64 digits of 0-9 and a-f", key),
+		"`gridcoordinator keys` lists the IDs")
+}
+
 func revoke(cmd *cobra.Command, state string, req *gridv1.RevokeRequest) error {
-	if req.GetToken() != "" { // An older coordinator would ignore the token, and give a misleading error.
+	if req.GetToken() != "" || req.GetLeft() { // An older coordinator would ignore these.
 		if _, err := callTokens(cmd.Context(), state, gridv1.TokensClient.Keys, &gridv1.KeyListRequest{}); jobs.KindOf(err) == jobs.Unsupported {
 			return err
 		}
@@ -110,19 +118,24 @@ func revoke(cmd *cobra.Command, state string, req *gridv1.RevokeRequest) error {
 }
 
 func revokedLine(r *gridv1.RevokedKey) string {
-	line := "revoked"
+	line := "revoked "
 	if r.GetBefore() {
-		line = "revoked before:"
+		line = "revoked before: "
 	}
-	if r.GetRole() != gridv1.Role_ROLE_UNSPECIFIED {
-		line += " " + peer.Role(r.GetRole()).String()
+	return line + describeKey(r.GetKey(), r.GetRole(), r.GetOwner())
+}
+
+// describeKey returns a text such as "submitter 3fa94c21 of alice", without the parts that are unknown.
+func describeKey(key []byte, role gridv1.Role, owner string) string {
+	id := fmt.Sprintf("%x", key)
+	text := id[:min(8, len(id))]
+	if role != gridv1.Role_ROLE_UNSPECIFIED {
+		text = peer.Role(role).String() + " " + text
 	}
-	id := fmt.Sprintf("%x", r.GetKey())
-	line += " " + id[:min(8, len(id))]
-	if r.GetOwner() != "" && r.GetOwner() != id {
-		line += " of " + r.GetOwner()
+	if owner != "" && owner != id {
+		text += " of " + owner
 	}
-	return line
+	return text
 }
 
 // listRevoked reads the state folder: the coordinator need not run.
@@ -141,7 +154,9 @@ func listRevoked(to io.Writer, state string) error {
 	}
 	var rows [][]string
 	for _, r := range list.All() {
-		rows = append(rows, []string{r.Key.Short(), r.Since.Local().Format(time.DateTime), r.Reason})
+		if !r.Filler {
+			rows = append(rows, []string{r.Key.Short(), r.Since.Local().Format(time.DateTime), r.Reason})
+		}
 	}
 	if len(rows) == 0 {
 		_, err := fmt.Fprintln(to, "nothing was revoked")

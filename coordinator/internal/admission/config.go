@@ -34,6 +34,7 @@ type Config struct {
 	MaxJobMiB           int64
 	MaxDiskMiB          int64
 	Organisation        string
+	RenewWithin         time.Duration
 	MetricsSubmitters   bool
 	Costs               costs.Settings
 }
@@ -47,6 +48,9 @@ organisation: ""
 
 # Agents in the pool. At most 1000; gossip is measured for 500.
 max_agents: 500
+
+# A PC or person that has not renewed its certificate for this long needs "gridcoordinator approve". From 14d to 3650d.
+renew_within: 90d
 
 # Live jobs of one submitter: not expired, cancelled or sealed. Of all that have not expired it may have 5000, or this
 # number if it is higher.

@@ -13,6 +13,7 @@ import (
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/peer/rpc"
+	"idlegrid/coordinator/internal/rollback"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -34,8 +35,12 @@ type Options struct {
 	Offline  func() []peer.Member
 	// TokensSince is when the list of used tokens began to be kept: none of before is taken. Zero: with the grid.
 	TokensSince time.Time
-	// Revoked are the keys that get no certificate.
-	Revoked func() identity.Revocations
+	// Rollback voids the tokens from before a restored snapshot.
+	Rollback *rollback.Detector
+	// EarlierKeys returns the keys that joined before the register existed. It is called at most once in the life of a register.
+	EarlierKeys func() map[jobs.KeyID]*gridv1.KeyEntry
+	// Retire revokes the key of a caller that leaves the grid.
+	Retire func(context.Context, identity.Caller) error
 	// AdmitToGroup returns why a submitter may not submit a job to its group, or nil.
 	AdmitToGroup func(*manifest.Manifest, identity.Caller) error
 	// Seed hands a job to agents and returns to how many; with none, what keeps it from those that are here, or nil if none
@@ -52,6 +57,9 @@ type Service struct {
 	o   Options
 	log *slog.Logger
 
+	origin  origin // of the register
+	refused refusedKeys
+
 	enrolling sync.Mutex    // held from the look at a key's certificate until a new one is kept
 	retrying  chan struct{} // held from checking a retry against the others until it is stored
 
@@ -62,7 +70,8 @@ type Service struct {
 // New returns the service. What was uploaded of jobs that were never admitted, the node forgot when it started.
 func New(o Options) (*Service, error) {
 	s := &Service{o: o, log: o.Log.With("component", "admission"), retrying: make(chan struct{}, 1), pending: map[jobs.JobID]*pending{}}
-	return s, s.importTokenUses()
+	o.Rollback.AddPart("tokens", rollback.Part{Restored: s.revokeAllTokens})
+	return s, s.openRegister()
 }
 
 // Enrol redeems a token. A key gets one role, class and owner for good: peers go by the first certificate that they see of
@@ -75,6 +84,18 @@ func (s *Service) Enrol(ctx context.Context, req *gridv1.EnrolRequest) (*gridv1.
 	if err != nil {
 		return nil, err
 	}
+	if !s.o.Rollback.Check(ctx, token.Minted) {
+		return nil, jobs.WithHint(jobs.Errorf(jobs.Unavailable, "this token is older than the coordinator's last start, and no agent has "+
+			"confirmed yet that the coordinator's list of used tokens is current"), "try again when an enrolled PC is on, or "+askForToken)
+	}
+	reply, err := s.enrol(ctx, token, req)
+	if err == nil {
+		s.o.Rollback.Record(ctx)
+	}
+	return reply, err
+}
+
+func (s *Service) enrol(ctx context.Context, token identity.Token, req *gridv1.EnrolRequest) (*gridv1.EnrolReply, error) {
 	if token.Role == peer.Agent {
 		if err := s.roomForAgent(); err != nil {
 			return nil, err
@@ -147,7 +168,8 @@ func (s *Service) roomForAgent() error {
 	return nil
 }
 
-// Renew issues a new certificate that says what the caller's own says. The key must be the same.
+// Renew issues a new certificate that says what the caller's own says. The key must be the same, and in good standing in
+// the register.
 func (s *Service) Renew(ctx context.Context, req *gridv1.RenewRequest) (*gridv1.EnrolReply, error) {
 	who, err := rpc.Allow(ctx, gridv1.Coordinator_Renew_FullMethodName)
 	if err != nil {
@@ -159,6 +181,10 @@ func (s *Service) Renew(ctx context.Context, req *gridv1.RenewRequest) (*gridv1.
 	}
 	if !key.Equal(who.Key) {
 		return nil, jobs.Errorf(jobs.Denied, "renewal is for the caller's own key only")
+	}
+	if err := s.checkRenewal(who); err != nil {
+		s.log.Warn("refused a renewal", "id", who.ID, "role", who.Role, "owner", who.Owner, "err", err)
+		return nil, err
 	}
 	reply, err := s.issue(req.GetCsr(), identity.Grant{Role: who.Role, Class: who.Class, Owner: who.Owner})
 	if err != nil {
@@ -172,6 +198,18 @@ func (s *Service) Renew(ctx context.Context, req *gridv1.RenewRequest) (*gridv1.
 	}
 	s.log.Info("renewed", "id", who.ID, "role", who.Role)
 	return reply, nil
+}
+
+// Resign revokes the caller's own key.
+func (s *Service) Resign(ctx context.Context, _ *gridv1.ResignRequest) (*gridv1.ResignReply, error) {
+	who, err := rpc.Allow(ctx, gridv1.Coordinator_Resign_FullMethodName)
+	if err != nil {
+		return nil, err
+	}
+	if time.Now().After(who.IssuerEnds) { // Invented keys could fill the list of revocations.
+		return nil, jobs.Errorf(jobs.Denied, "the certificate of %s is signed by an issuing key that has expired", who.ID.Short())
+	}
+	return &gridv1.ResignReply{}, s.o.Retire(ctx, who)
 }
 
 func (s *Service) issue(csr []byte, g identity.Grant) (*gridv1.EnrolReply, error) {

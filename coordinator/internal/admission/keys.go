@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"idlegrid/agent/peer/identity"
 	"idlegrid/coordinator/internal/costs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/quantity"
@@ -57,6 +58,7 @@ func keys() []key {
 			c.Costs.Currency = word(r, f, costs.CheckCurrency)
 		}},
 		{"prices", readPrices},
+		{"renew_within", readRenewWithin},
 		{"organisation", func(r *yamlfile.Reader, f yamlfile.Field, c *Config) { c.Organisation = word(r, f, checkOptionalName) }},
 	}
 }
@@ -88,6 +90,15 @@ func (c *Config) readKeys(r *yamlfile.Reader, f yamlfile.Field) {
 			k.read(r, f, c)
 		}
 	}
+}
+
+func readRenewWithin(r *yamlfile.Reader, f yamlfile.Field, c *Config) {
+	const least, most = identity.CertificateLife, 3650 * day
+	within, err := quantity.ParseDuration(f.Node.GetToken().Value)
+	if err != nil || within < least || within > most {
+		r.Wrong(f, "is "+yamlfile.Describe(f.Node)+", expected a duration from 14d to 3650d", "write it with its unit, such as 90d")
+	}
+	c.RenewWithin = within
 }
 
 func checkOptionalName(name string) error {

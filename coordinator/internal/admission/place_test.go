@@ -15,6 +15,7 @@ import (
 	"idlegrid/agent/peer/identity/identitytest"
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/peer/rpc"
+	"idlegrid/coordinator/internal/rollback"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
@@ -53,13 +54,14 @@ func newPlace(t *testing.T) *place {
 		}
 	})
 	p.options = Options{
-		Config:    Config{MaxAgents: 2, MaxJobsPerSubmitter: 2, MaxUnits: 10, MaxMemoryMiB: 64, MaxTimeoutMinutes: 1, MaxKeepDays: 1, MaxJobMiB: 1, MaxDiskMiB: 4},
+		Config:    Config{MaxAgents: 2, MaxJobsPerSubmitter: 2, MaxUnits: 10, MaxMemoryMiB: 64, MaxTimeoutMinutes: 1, MaxKeepDays: 1, MaxJobMiB: 1, MaxDiskMiB: 4, RenewWithin: 90 * day},
 		Authority: p.grid.Authority, Identity: func() *identity.Identity { return own }, Store: store, Blobs: blobs.NewMemory(0),
 		Members: func() []peer.Member { return p.members }, GossipKeys: [][]byte{[]byte("gossip key")},
 		PacketKey:    func(jobs.AgentID) (*gridv1.PacketKey, error) { return &gridv1.PacketKey{}, nil },
 		Enrolled:     func(jobs.AgentID, *gridv1.MachineDetails) error { return nil },
 		Offline:      func() []peer.Member { return nil },
 		AdmitToGroup: func(*manifest.Manifest, identity.Caller) error { return nil },
+		EarlierKeys:  func() map[jobs.KeyID]*gridv1.KeyEntry { return nil },
 		Seeding:      func(jobs.JobID) bool { return false },
 		Seed: func(_ context.Context, id jobs.JobID, _ bool) (int, error) {
 			p.seeded = append(p.seeded, id)
@@ -77,6 +79,12 @@ func newPlace(t *testing.T) *place {
 func (p *place) restart() {
 	p.t.Helper()
 	var err error
+	p.options.Rollback, err = rollback.New(rollback.Options{
+		Store: p.options.Store, Key: p.options.Identity().Key, Members: p.options.Members, Log: p.options.Log,
+	})
+	if err != nil {
+		p.t.Fatal(err)
+	}
 	if p.service, err = New(p.options); err != nil {
 		p.t.Fatal(err)
 	}

@@ -3,8 +3,8 @@ package admission
 import (
 	"cmp"
 	"context"
-	"errors"
 	"iter"
+	"log/slog"
 	"net"
 	"slices"
 	"time"
@@ -29,18 +29,18 @@ const (
 )
 
 // decodeKey reads an entry of the register. A damaged one counts as empty, and the key's next renewal replaces it.
-func (s *Service) decodeKey(value []byte) *gridv1.KeyEntry {
+func decodeKey(log *slog.Logger, value []byte) *gridv1.KeyEntry {
 	entry := &gridv1.KeyEntry{}
 	if err := proto.Unmarshal(value, entry); err != nil {
-		s.log.Warn("ignoring a damaged entry in the register of keys", "err", err)
+		log.Warn("ignoring a damaged entry in the register of keys", "err", err)
 		entry.Reset()
 	}
 	return entry
 }
 
 // changeKey creates or changes an entry of the register.
-func (s *Service) changeKey(b *bbolt.Bucket, id jobs.KeyID, change func(*gridv1.KeyEntry)) error {
-	entry := s.decodeKey(b.Get(id[:]))
+func changeKey(log *slog.Logger, b *bbolt.Bucket, id jobs.KeyID, change func(*gridv1.KeyEntry)) error {
+	entry := decodeKey(log, b.Get(id[:]))
 	before := proto.CloneOf(entry)
 	if change(entry); proto.Equal(entry, before) {
 		return nil
@@ -50,6 +50,30 @@ func (s *Service) changeKey(b *bbolt.Bucket, id jobs.KeyID, change func(*gridv1.
 		return err
 	}
 	return b.Put(id[:], value)
+}
+
+func setGrant(e *gridv1.KeyEntry, who identity.Caller) {
+	e.Role, e.Class, e.Owner = gridv1.Role(who.Role), gridv1.Class(who.Class), who.Owner
+}
+
+// Approve adds a key to the register of a coordinator's store, or readmits one that has lapsed or left.
+func Approve(store *records.Store, who identity.Caller, log *slog.Logger) error {
+	return store.UpdateBucket(bucketKeys, func(b *bbolt.Bucket) error {
+		return changeKey(log, b, who.ID, func(e *gridv1.KeyEntry) {
+			setGrant(e, who)
+			e.Left, e.Approved = false, time.Now().Truncate(day).Unix()
+		})
+	})
+}
+
+// MarkLeft records that a key's holder has given it up, so that it is not renewed.
+func (s *Service) MarkLeft(who identity.Caller) error {
+	return s.o.Store.UpdateBucket(bucketKeys, func(b *bbolt.Bucket) error {
+		return changeKey(s.log, b, who.ID, func(e *gridv1.KeyEntry) {
+			setGrant(e, who)
+			e.Left = true
+		})
+	})
 }
 
 func addToken(entry *gridv1.KeyEntry, id string) {
@@ -63,12 +87,13 @@ func addToken(entry *gridv1.KeyEntry, id string) {
 func (s *Service) registerCertificate(ctx context.Context, who identity.Caller, token string) error {
 	now := time.Now()
 	return s.o.Store.UpdateBucket(bucketKeys, func(b *bbolt.Bucket) error {
-		return s.changeKey(b, who.ID, func(e *gridv1.KeyEntry) {
-			e.Role, e.Class, e.Owner = gridv1.Role(who.Role), gridv1.Class(who.Class), who.Owner
+		return changeKey(s.log, b, who.ID, func(e *gridv1.KeyEntry) {
+			setGrant(e, who)
 			e.CertifiedWeek = now.Truncate(week).Unix() // The zero Time is a Monday.
 			if token == "" {
 				return
 			}
+			e.Left = false
 			if addToken(e, token); e.GetJoined() == 0 {
 				e.Joined, e.Address = now.Truncate(day).Unix(), observedAddress(ctx)
 			}
@@ -112,36 +137,14 @@ func tokenUses(tokens []*gridv1.TokenState) iter.Seq2[jobs.KeyID, string] {
 	}
 }
 
-// importTokenUses copies the keys that joined under an earlier release into the register, before their tokens expire. It returns
-// an error only for a damaged file: a full disk must not keep the coordinator from starting.
-func (s *Service) importTokenUses() error {
-	tokens, err := s.tokenStates()
-	if err != nil {
-		return err
-	}
-	err = s.o.Store.UpdateBucket(bucketKeys, func(b *bbolt.Bucket) error {
-		for key, token := range tokenUses(tokens) {
-			if err := s.changeKey(b, key, func(e *gridv1.KeyEntry) { addToken(e, token) }); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-	if err == nil || errors.Is(err, records.ErrDamaged) {
-		return err
-	}
-	s.log.Warn("cannot update the register of keys; the next start will try again", "err", err)
-	return nil
-}
-
 // Keys returns the register. The entry of a key that joined before the register existed may have only its token. The map is
 // not nil, even after an error.
 func (s *Service) Keys() (map[jobs.KeyID]*gridv1.KeyEntry, error) {
 	all := map[jobs.KeyID]*gridv1.KeyEntry{}
 	err := s.o.Store.ViewBucket(bucketKeys, func(b *bbolt.Bucket) error {
 		return b.ForEach(func(key, value []byte) error {
-			if len(key) == len(jobs.KeyID{}) { // Any other is damaged.
-				all[jobs.KeyID(key)] = s.decodeKey(value)
+			if len(key) == len(jobs.KeyID{}) { // Any other is keyOrigin, or damaged.
+				all[jobs.KeyID(key)] = decodeKey(s.log, value)
 			}
 			return nil
 		})

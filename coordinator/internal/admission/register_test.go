@@ -41,13 +41,17 @@ func (p *place) entry(id jobs.KeyID) *gridv1.KeyEntry {
 
 func (p *place) renewAs(id *identity.Identity) {
 	p.t.Helper()
+	if err := p.tryRenewal(id); err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+func (p *place) tryRenewal(id *identity.Identity) error {
 	csr, err := identity.Request(id.Key)
 	if err == nil {
 		_, err = p.service.Renew(p.as(id), &gridv1.RenewRequest{Csr: csr})
 	}
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	return err
 }
 
 func TestRegisterKeepsOnlyTheDayOfAJoinAndTheWeekOfARenewal(t *testing.T) {
@@ -153,5 +157,24 @@ func TestUnwritableRegisterStopsNeitherStartNorRenewal(t *testing.T) {
 	p.renewAs(pc)
 	if e := p.entry(id); !slices.Equal(e.GetTokens(), []string{tokenID}) || e.GetCertifiedWeek() != 0 {
 		t.Errorf("the entry is %v", e)
+	}
+}
+
+// A nested bucket in place of the token's entry makes every write of it fail, as a full disk would.
+func TestUnwritableTokenStillYieldsItsKeys(t *testing.T) {
+	p := newPlace(t)
+	token, id := p.sharedToken(2)
+	pc := p.join(token)
+	if err := p.options.Store.UpdateBucket(bucketTokens, func(b *bbolt.Bucket) error {
+		if err := b.Delete([]byte(id)); err != nil {
+			return err
+		}
+		_, err := b.CreateBucket([]byte(id))
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	if closed, err := p.service.CloseToken(token); err != nil || closed.StoreErr == nil || !slices.Equal(closed.Keys, []jobs.KeyID{pc.ID()}) {
+		t.Errorf("got %+v, %v", closed, err)
 	}
 }

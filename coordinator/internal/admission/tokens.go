@@ -71,6 +71,10 @@ func (s *Service) tokenState(b *bbolt.Bucket, t identity.Token) (*gridv1.TokenSt
 		return nil, jobs.WithHint(jobs.Errorf(jobs.Denied, "this token is older than the coordinator's disk, which was restored on %s: "+
 			"whether it was used is not known", s.o.TokensSince.Format(time.DateTime)), askForToken)
 	}
+	if restored := s.o.Rollback.RestoredAt(); t.Minted.Before(restored) {
+		return nil, jobs.WithHint(jobs.Errorf(jobs.Denied, "this token is void, because the coordinator was found on %s to be restored from a "+
+			"snapshot: whether it was used or revoked is not known", restored.Format(time.DateTime)), askForToken)
+	}
 	if value := b.Get([]byte(t.ID)); value != nil {
 		return decodeToken([]byte(t.ID), value), nil
 	}
@@ -136,6 +140,19 @@ func (s *Service) RevokeToken(name string) (*gridv1.TokenState, error) {
 			state.Revoked = true
 		}
 		return state, err
+	})
+}
+
+// revokeAllTokens makes the list show that a rollback has voided its tokens.
+func (s *Service) revokeAllTokens() error {
+	return s.o.Store.UpdateBucket(bucketTokens, func(b *bbolt.Bucket) error {
+		for _, state := range allTokens(b) {
+			state.Revoked = true
+			if err := putToken(b, state, time.Time{}); err != nil {
+				return err
+			}
+		}
+		return nil
 	})
 }
 

@@ -1,12 +1,14 @@
 package ctl
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"idlegrid/agent/peer/node"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 )
@@ -44,10 +46,12 @@ func newContextRemoveCommand(a *app) *cobra.Command {
 		Use:   "remove NAME",
 		Short: "Forget a login",
 		Long: "remove deletes a login's key and certificate from this machine. Its jobs keep running, but only an operator\n" +
-			"can fetch their results; those of confidential jobs are lost. Removing the current context needs --force.",
+			"can fetch their results; those of confidential jobs are lost. If it has no live jobs, the coordinator revokes the key,\n" +
+			"so that copies of the login stop working; otherwise they work until their certificate expires. Removing the current\n" +
+			"context needs --force.",
 		Example: "  gridctl context remove work",
 		Args:    exactly("NAME"),
-		RunE:    func(_ *cobra.Command, args []string) error { return a.removeContext(args[0], force) },
+		RunE:    func(cmd *cobra.Command, args []string) error { return a.removeContext(cmd.Context(), args[0], force) },
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "remove it even if it is the current one")
 	return cmd
@@ -108,7 +112,7 @@ func (a *app) useContext(name string) error {
 	return nil
 }
 
-func (a *app) removeContext(name string, force bool) error {
+func (a *app) removeContext(ctx context.Context, name string, force bool) error {
 	l, err := a.openLogins()
 	if err != nil {
 		return err
@@ -120,6 +124,12 @@ func (a *app) removeContext(name string, force bool) error {
 	if v.Current && !force {
 		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s is the current context", name),
 			"`gridctl context use NAME` makes another the current one; --force removes this one anyway")
+	}
+	if v.ID != "" { // A damaged login has no usable key.
+		if err := node.Resign(ctx, l.folder(name)); err != nil {
+			a.say("a copy of this login may still have access, because its key could not be revoked: %s", clean(err.Error()))
+			a.hint("the operator can revoke it, which also ends its jobs: gridcoordinator revoke " + v.ID[:8])
+		}
 	}
 	if err := l.remove(name); err != nil {
 		return fmt.Errorf("remove context %s: %w", name, err)

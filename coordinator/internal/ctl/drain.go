@@ -56,7 +56,7 @@ func (a *app) setDrained(ctx context.Context, verb string, names []string, drain
 		return err
 	}
 	defer func() { err = errors.Join(err, g.Close()) }()
-	all, err := fetchInventory(ctx, g, verb)
+	all, err := fetchInventory(ctx, g, verb, &gridv1.InventoryRequest{})
 	if err != nil {
 		return err
 	}

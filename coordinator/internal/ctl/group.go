@@ -123,7 +123,7 @@ func (a *app) addToGroup(ctx context.Context, g *gridclient.Client, c *groupChan
 	if len(c.machines)+len(c.submitters) == 0 {
 		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "group add: expected machines or --submitter"), "gridctl nodes --all lists the machines")
 	}
-	all, err := fetchInventory(ctx, g, "group add")
+	all, err := fetchInventory(ctx, g, "group add", &gridv1.InventoryRequest{})
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,7 +26,7 @@ type machineView struct {
 	OS      string      `json:"os"`
 	Version string      `json:"software_version"`
 	Sandbox string      `json:"sandbox"` // ready, unavailable, off
-	State   string      `json:"state"`   // on, off
+	State   string      `json:"state"`   // on, off, left
 	Drained bool        `json:"drained"`
 	Owner   string      `json:"owner"`
 	Address string      `json:"address"`
@@ -51,13 +52,13 @@ func errOperatorsOnly(command string) error {
 }
 
 // fetchInventory asks the coordinator for all enrolled machines, on behalf of a command.
-func fetchInventory(ctx context.Context, g *gridclient.Client, command string) ([]machineView, error) {
+func fetchInventory(ctx context.Context, g *gridclient.Client, command string, req *gridv1.InventoryRequest) ([]machineView, error) {
 	if g.Identity().Caller().Role != peer.Operator {
 		return nil, errOperatorsOnly(command)
 	}
 	var reply *gridv1.InventoryReply
 	err := g.CallCoordinator(ctx, command, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
-		reply, err = gridv1.NewInventoryClient(conn).List(ctx, &gridv1.InventoryRequest{})
+		reply, err = gridv1.NewInventoryClient(conn).List(ctx, req)
 		return err
 	})
 	if jobs.KindOf(err) == jobs.Unsupported {
@@ -80,6 +81,9 @@ func fetchInventory(ctx context.Context, g *gridclient.Client, command string) (
 		if m.GetOn() {
 			v.State = "on"
 		}
+		if m.GetLeft() {
+			v.State = "left"
+		}
 		for _, f := range entry.GetFaults() {
 			v.Faults = append(v.Faults, faultView{
 				Job: hex.EncodeToString(f.GetJob()), JobName: f.GetJobName(), Since: time.Unix(f.GetSince(), 0).UTC(),
@@ -97,11 +101,12 @@ func (a *app) allNodes(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, g.Close()) }()
-	machines, err := fetchInventory(ctx, g, "nodes --all")
+	machines, err := fetchInventory(ctx, g, "nodes --all", &gridv1.InventoryRequest{WithLeft: true})
 	if err != nil {
 		return err
 	}
-	a.say("%s enrolled", count(len(machines), "machine"))
+	enrolled := slices.DeleteFunc(slices.Clone(machines), func(m machineView) bool { return m.State == "left" })
+	a.say("%s enrolled", count(len(enrolled), "machine"))
 	d := data{value: machines, narrow: 7, rows: [][]string{{"ID", "HOST", "CLASS", "OS", "VERSION", "SANDBOX", "STATE", "OWNER", "ADDRESS"}}}
 	unknown := 0
 	for _, m := range machines {

@@ -91,7 +91,7 @@ func TestFleetCommands(t *testing.T) {
 	g.must("gridctl", "undrain", running).says(t, "is undrained")
 	g.awaitEligible(1)
 	g.must("gridagent", "leave", "--state", g.agents[0].state)
-	g.until("the agent has left the inventory", func() bool { return !strings.Contains(g.must("gridctl", "nodes", "--all").stdout, running) })
+	g.must("gridctl", "nodes", "--all").printed(t, `^`+running+` .* left$`)
 }
 
 // An operator finds the keys that a leaked token admitted, and removes them all.

@@ -197,7 +197,7 @@ func (g *Client) renewExpired(ctx context.Context) error {
 	if err == nil {
 		err = id.Save(g.config)
 	}
-	if errors.Is(err, identity.ErrClock) {
+	if errors.Is(err, identity.ErrClock) || jobs.KindOf(err) == jobs.Denied {
 		return err
 	}
 	if err != nil {

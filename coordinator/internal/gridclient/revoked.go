@@ -57,6 +57,9 @@ func (g *Client) syncRevocations(ctx context.Context, conn grpc.ClientConnInterf
 		return err
 	}
 	list, err := identity.RevocationsFromProto(reply, g.Identity().Root)
+	if jobs.KindOf(err) == jobs.Expired { // The peer has yet to get the list of the current issuer.
+		return nil
+	}
 	if err != nil {
 		return err
 	}

@@ -3,6 +3,8 @@ package gridtest_test
 import (
 	"context"
 	"errors"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -142,6 +144,12 @@ func TestCoordinatorStatus(t *testing.T) {
 		g := gridtest.New(t)
 		j := g.Submit(20)
 		time.Sleep(10 * time.Second)
+		if p := statusOf(t, g.Coordinator).GetCoordinator().GetProblems(); len(p) != 2 || !strings.Contains(p[1], "root-key.pem") {
+			t.Errorf("problems %q", p)
+		}
+		if err := os.Remove(filepath.Join(g.Coordinator.State, "root-key.pem")); err != nil {
+			t.Fatal(err)
+		}
 		s := statusOf(t, g.Coordinator).GetCoordinator()
 		if len(s.GetJobs()) != 1 || len(s.GetOwners()) != 1 || s.GetOwners()[0].GetOwner() != "alice" || s.GetIssuerEndsMs() == 0 {
 			t.Fatalf("status %v", s)

@@ -48,6 +48,8 @@ type Grid struct {
 	moved int
 	runs  runs
 	meter meter
+	// unregistered are the keys that were certified while the coordinator was off.
+	unregistered []identity.Caller
 }
 
 // smallGrid is how many agents a simulation has at most that runs under -short too, as with the race detector.

@@ -116,7 +116,21 @@ func (g *Grid) issue(grant identity.Grant) (*identity.Identity, []byte) {
 	g.must(err)
 	id, err := identity.New(key, chain, authority.Root())
 	g.must(err)
+	g.unregistered = append(g.unregistered, id.Caller())
+	g.register()
 	return id, voucher
+}
+
+// register adds the keys that issue has certified to the coordinator's register, if it is on.
+func (g *Grid) register() {
+	g.T.Helper()
+	if !g.Coordinator.On() {
+		return
+	}
+	for _, who := range g.unregistered {
+		g.must(admission.Approve(g.Coordinator.node.Store, who, g.log))
+	}
+	g.unregistered = nil
 }
 
 func (g *Grid) gossipKeys() [][]byte {
@@ -142,6 +156,9 @@ func (m *Machine) Start() {
 	d, err := m.open(network, log)
 	g.must(err)
 	m.node = d.Node()
+	if m == g.Coordinator {
+		g.register()
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- d.Run(ctx) }()
@@ -275,6 +292,15 @@ func (m *Machine) Clone() *Machine {
 	c := g.machine(g.freeIP(), m.image())
 	g.Agents = append(g.Agents, c)
 	return c
+}
+
+// Snapshot copies the state folder, and returns a function that puts the copy back, once, while the machine is off.
+func (m *Machine) Snapshot() (restore func()) {
+	state := m.image()
+	return func() {
+		m.mustBeOff()
+		m.State = state
+	}
 }
 
 func (m *Machine) mustBeOff() {

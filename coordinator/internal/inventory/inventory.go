@@ -19,6 +19,7 @@ import (
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/node"
 	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/rollback"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -36,15 +37,29 @@ type Service struct {
 	name      string
 	log       *slog.Logger
 	instances instances
+	limits    limits
+	rollback  *rollback.Detector
+	retire    func(context.Context, identity.Caller) error
 
 	mu      sync.Mutex                            // guards entries and orders writes
 	entries map[jobs.AgentID]*gridv1.MachineEntry // values are replaced, never modified
 }
 
-// New loads the inventory from a coordinator's node.
-func New(n *node.Node, log *slog.Logger) (*Service, error) {
-	s := &Service{node: n, store: n.Store, name: n.NamedAddress(), log: log.With("component", "inventory")}
-	return s, s.load()
+// New loads the inventory from a coordinator's node. retire revokes the key of an agent that leaves.
+func New(n *node.Node, detector *rollback.Detector, retire func(context.Context, identity.Caller) error, log *slog.Logger) (*Service, error) {
+	s := &Service{node: n, store: n.Store, name: n.NamedAddress(), rollback: detector, retire: retire, log: log.With("component", "inventory")}
+	if err := s.load(); err != nil {
+		return nil, err
+	}
+	witnesses := map[jobs.AgentID]bool{}
+	for _, m := range s.Machines() {
+		if e := m.GetEntry(); e.GetAddress() != "" && e.GetDetails().GetRevision() >= rollback.Revision { // It has checked in.
+			witnesses[jobs.AgentID(m.GetId())] = true
+		}
+	}
+	detector.Await(witnesses)
+	detector.AddPart("drains", rollback.Part{Note: s.unconfirmedDrains, Recover: s.recoverDrains})
+	return s, nil
 }
 
 func (s *Service) load() error {
@@ -97,6 +112,12 @@ func (s *Service) Enrolled(id jobs.AgentID, details *gridv1.MachineDetails) erro
 	return err
 }
 
+// MarkLeft records that a machine has left the grid.
+func (s *Service) MarkLeft(id jobs.AgentID) error {
+	_, err := s.update(id, func(e *gridv1.MachineEntry) { e.Left = true })
+	return err
+}
+
 // sanitize returns the known fields of details, printable and of bounded length.
 func sanitize(d *gridv1.MachineDetails) *gridv1.MachineDetails {
 	return &gridv1.MachineDetails{
@@ -141,6 +162,11 @@ func (s *Service) Run(ctx context.Context, poolChanged <-chan struct{}) {
 
 // Machines returns all agents that have enrolled and have neither left nor been revoked, ordered by host name.
 func (s *Service) Machines() []*gridv1.EnrolledMachine {
+	return slices.DeleteFunc(s.WithLeft(), (*gridv1.EnrolledMachine).GetLeft)
+}
+
+// WithLeft is Machines including those that have left.
+func (s *Service) WithLeft() []*gridv1.EnrolledMachine {
 	all := map[jobs.AgentID]*gridv1.EnrolledMachine{}
 	add := func(id jobs.AgentID) *gridv1.EnrolledMachine {
 		if all[id] == nil {
@@ -167,9 +193,10 @@ func (s *Service) Machines() []*gridv1.EnrolledMachine {
 		}
 	}
 	revoked := s.node.Revocations()
-	maps.DeleteFunc(all, func(id jobs.AgentID, m *gridv1.EnrolledMachine) bool {
-		return revoked.Has(id) || m.GetEntry().GetLeft() && !m.GetOn()
-	})
+	maps.DeleteFunc(all, func(id jobs.AgentID, _ *gridv1.EnrolledMachine) bool { return revoked.Voids(id) })
+	for id, m := range all {
+		m.Left = revoked.Has(id) || m.GetEntry().GetLeft() && !m.GetOn()
+	}
 	return slices.SortedFunc(maps.Values(all), func(a, b *gridv1.EnrolledMachine) int {
 		return cmp.Or(cmp.Compare(a.GetEntry().GetDetails().GetHost(), b.GetEntry().GetDetails().GetHost()), slices.Compare(a.GetId(), b.GetId()))
 	})

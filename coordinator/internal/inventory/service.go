@@ -21,9 +21,13 @@ func (s *Service) CheckIn(ctx context.Context, req *gridv1.CheckInRequest) (*gri
 	if err != nil {
 		return nil, err
 	}
+	if !s.limits.allow(who.ID) {
+		return nil, jobs.Errorf(jobs.Exhausted, "agent %s checks in too often; try again in a few seconds", who.ID.Short())
+	}
 	if address, err := netip.ParseAddrPort(req.GetAddress()); err != nil || address.Addr().Zone() != "" {
 		return nil, jobs.Errorf(jobs.Invalid, "check-in with the address %.80q: expected IP:port", req.GetAddress())
 	}
+	stamp := s.rollback.Observe(who.ID, req.GetStamp())
 	details := sanitize(req.GetDetails())
 	if previous := s.instances.checkIn(who.ID, req.GetInstance(), details.GetHost(), req.GetAddress()); previous != "" {
 		s.refresh(ctx, who.ID, previous) // a clone checks in again; if the machine has only moved, nothing answers
@@ -31,9 +35,7 @@ func (s *Service) CheckIn(ctx context.Context, req *gridv1.CheckInRequest) (*gri
 	entry, err := s.update(who.ID, func(e *gridv1.MachineEntry) {
 		e.Details, e.Address, e.Left = details, req.GetAddress(), req.GetLeft()
 		e.Class, e.Owner = gridv1.Class(who.Class), ownerOf(who)
-		if e.Drained == nil {
-			e.Drained = new(req.GetDrained())
-		}
+		reconcileDrain(e, req.GetDrained(), s.rollback.RestoredAt())
 	})
 	if err != nil { // a full disk must not keep the new gossip key from agents
 		s.log.Warn("cannot update the inventory", "agent", who.ID, "err", err)
@@ -42,13 +44,23 @@ func (s *Service) CheckIn(ctx context.Context, req *gridv1.CheckInRequest) (*gri
 	if err != nil {
 		return nil, err
 	}
-	return &gridv1.CheckInReply{Drained: entry.GetDrained(), PacketKey: key, CoordinatorName: s.name, Clones: s.instances.clones(who.ID)}, nil
+	reply := &gridv1.CheckInReply{Drained: entry.GetDrained(), PacketKey: key, CoordinatorName: s.name, Clones: s.instances.clones(who.ID), Stamp: stamp}
+	if req.GetLeft() { // Last, so that the agent does not get the gossip key that this makes.
+		err := s.retire(ctx, who)
+		if reply.KeyRevoked = err == nil; err != nil {
+			s.log.Warn("an agent has left, but its key is not revoked", "agent", who.ID, "err", err)
+		}
+	}
+	return reply, nil
 }
 
 // List returns all enrolled machines.
-func (s *Service) List(ctx context.Context, _ *gridv1.InventoryRequest) (*gridv1.InventoryReply, error) {
+func (s *Service) List(ctx context.Context, req *gridv1.InventoryRequest) (*gridv1.InventoryReply, error) {
 	if _, err := rpc.Allow(ctx, gridv1.Inventory_List_FullMethodName); err != nil {
 		return nil, err
+	}
+	if req.GetWithLeft() {
+		return &gridv1.InventoryReply{Machines: s.WithLeft()}, nil
 	}
 	return &gridv1.InventoryReply{Machines: s.Machines()}, nil
 }
@@ -78,6 +90,10 @@ func (s *Service) Drain(ctx context.Context, req *gridv1.DrainRequest) (*gridv1.
 	if err != nil {
 		return nil, err
 	}
+	s.rollback.Check(ctx, time.Now()) // The agents may know of a rollback, and of a revocation that it lost.
+	if err := s.node.Revocations().Check(who.ID); err != nil {
+		return nil, err
+	}
 	all := slices.Concat(s.node.Members(), s.Offline())
 	i := slices.IndexFunc(all, func(m peer.Member) bool { return m.ID == id && m.Role == peer.Agent })
 	if i < 0 {
@@ -87,9 +103,10 @@ func (s *Service) Drain(ctx context.Context, req *gridv1.DrainRequest) (*gridv1.
 		return nil, jobs.WithHint(jobs.Errorf(jobs.Unsupported, "drain needs a newer gridagent on %s", id.Short()),
 			"upgrade it, or run `gridagent stop` on that machine")
 	}
-	if _, err := s.update(id, func(e *gridv1.MachineEntry) { e.Drained = new(req.GetDrained()) }); err != nil {
+	if _, err := s.update(id, func(e *gridv1.MachineEntry) { setDrained(e, req.GetDrained(), s.decisionTime()) }); err != nil {
 		return nil, err
 	}
+	s.rollback.Record(ctx)
 	s.log.Info("drain setting changed", "agent", id, "drained", req.GetDrained(), "operator", who.Owner)
 	return &gridv1.DrainReply{Applied: all[i].Address != "" && s.refresh(ctx, id, all[i].Address)}, nil
 }

@@ -1030,7 +1030,9 @@ type LeaveProgress struct {
 	Reports uint32 `protobuf:"varint,2,opt,name=reports,proto3" json:"reports,omitempty"`
 	Blobs   uint32 `protobuf:"varint,3,opt,name=blobs,proto3" json:"blobs,omitempty"`
 	// True: everything that could be is handed over; the agent ends now.
-	Done          bool `protobuf:"varint,4,opt,name=done,proto3" json:"done,omitempty"`
+	Done bool `protobuf:"varint,4,opt,name=done,proto3" json:"done,omitempty"`
+	// With done: the coordinator has revoked the agent's key.
+	KeyRevoked    bool `protobuf:"varint,5,opt,name=key_revoked,json=keyRevoked,proto3" json:"key_revoked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1093,6 +1095,13 @@ func (x *LeaveProgress) GetDone() bool {
 	return false
 }
 
+func (x *LeaveProgress) GetKeyRevoked() bool {
+	if x != nil {
+		return x.KeyRevoked
+	}
+	return false
+}
+
 type RevokeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Exactly one of key, owner and token is set. key is six or more of the first digits of a key ID.
@@ -1100,7 +1109,9 @@ type RevokeRequest struct {
 	Owner  string `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	// A token or the start of its ID. The token and all keys that joined with it are revoked.
-	Token         string `protobuf:"bytes,4,opt,name=token,proto3" json:"token,omitempty"`
+	Token string `protobuf:"bytes,4,opt,name=token,proto3" json:"token,omitempty"`
+	// The machines were retired in good order: their results still count.
+	Left          bool `protobuf:"varint,5,opt,name=left,proto3" json:"left,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1161,6 +1172,13 @@ func (x *RevokeRequest) GetToken() string {
 		return x.Token
 	}
 	return ""
+}
+
+func (x *RevokeRequest) GetLeft() bool {
+	if x != nil {
+		return x.Left
+	}
+	return false
 }
 
 type RevokeReply struct {
@@ -1389,17 +1407,20 @@ const file_grid_v1_control_proto_rawDesc = "" +
 	"\fLeaveRequest\x12\x1d\n" +
 	"\n" +
 	"timeout_ms\x18\x01 \x01(\rR\ttimeoutMs\x12\x14\n" +
-	"\x05force\x18\x02 \x01(\bR\x05force\"m\n" +
+	"\x05force\x18\x02 \x01(\bR\x05force\"\x8e\x01\n" +
 	"\rLeaveProgress\x12\x18\n" +
 	"\abundles\x18\x01 \x01(\rR\abundles\x12\x18\n" +
 	"\areports\x18\x02 \x01(\rR\areports\x12\x14\n" +
 	"\x05blobs\x18\x03 \x01(\rR\x05blobs\x12\x12\n" +
-	"\x04done\x18\x04 \x01(\bR\x04done\"e\n" +
+	"\x04done\x18\x04 \x01(\bR\x04done\x12\x1f\n" +
+	"\vkey_revoked\x18\x05 \x01(\bR\n" +
+	"keyRevoked\"y\n" +
 	"\rRevokeRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x14\n" +
-	"\x05token\x18\x04 \x01(\tR\x05token\"h\n" +
+	"\x05token\x18\x04 \x01(\tR\x05token\x12\x12\n" +
+	"\x04left\x18\x05 \x01(\bR\x04left\"h\n" +
 	"\vRevokeReply\x12-\n" +
 	"\arevoked\x18\x01 \x03(\v2\x13.grid.v1.RevokedKeyR\arevoked\x12\x12\n" +
 	"\x04told\x18\x02 \x01(\rR\x04told\x12\x16\n" +

@@ -181,6 +181,78 @@ func (x *RenewRequest) GetCsr() []byte {
 	return nil
 }
 
+type ResignRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResignRequest) Reset() {
+	*x = ResignRequest{}
+	mi := &file_grid_v1_coordinator_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResignRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResignRequest) ProtoMessage() {}
+
+func (x *ResignRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_coordinator_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResignRequest.ProtoReflect.Descriptor instead.
+func (*ResignRequest) Descriptor() ([]byte, []int) {
+	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{3}
+}
+
+type ResignReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResignReply) Reset() {
+	*x = ResignReply{}
+	mi := &file_grid_v1_coordinator_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResignReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResignReply) ProtoMessage() {}
+
+func (x *ResignReply) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_coordinator_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResignReply.ProtoReflect.Descriptor instead.
+func (*ResignReply) Descriptor() ([]byte, []int) {
+	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{4}
+}
+
 type EnrolReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Chain *Chain                 `protobuf:"bytes,1,opt,name=chain,proto3" json:"chain,omitempty"`
@@ -200,7 +272,7 @@ type EnrolReply struct {
 
 func (x *EnrolReply) Reset() {
 	*x = EnrolReply{}
-	mi := &file_grid_v1_coordinator_proto_msgTypes[3]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -212,7 +284,7 @@ func (x *EnrolReply) String() string {
 func (*EnrolReply) ProtoMessage() {}
 
 func (x *EnrolReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_coordinator_proto_msgTypes[3]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -225,7 +297,7 @@ func (x *EnrolReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrolReply.ProtoReflect.Descriptor instead.
 func (*EnrolReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{3}
+	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *EnrolReply) GetChain() *Chain {
@@ -287,7 +359,7 @@ type SubmitRequest struct {
 
 func (x *SubmitRequest) Reset() {
 	*x = SubmitRequest{}
-	mi := &file_grid_v1_coordinator_proto_msgTypes[4]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -299,7 +371,7 @@ func (x *SubmitRequest) String() string {
 func (*SubmitRequest) ProtoMessage() {}
 
 func (x *SubmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_coordinator_proto_msgTypes[4]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -312,7 +384,7 @@ func (x *SubmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitRequest.ProtoReflect.Descriptor instead.
 func (*SubmitRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{4}
+	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SubmitRequest) GetManifest() *Envelope {
@@ -359,7 +431,7 @@ type SubmitReply struct {
 
 func (x *SubmitReply) Reset() {
 	*x = SubmitReply{}
-	mi := &file_grid_v1_coordinator_proto_msgTypes[5]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -371,7 +443,7 @@ func (x *SubmitReply) String() string {
 func (*SubmitReply) ProtoMessage() {}
 
 func (x *SubmitReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_coordinator_proto_msgTypes[5]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -384,7 +456,7 @@ func (x *SubmitReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitReply.ProtoReflect.Descriptor instead.
 func (*SubmitReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{5}
+	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SubmitReply) GetMissing() []*Blob {
@@ -425,7 +497,7 @@ type OpenRequest struct {
 
 func (x *OpenRequest) Reset() {
 	*x = OpenRequest{}
-	mi := &file_grid_v1_coordinator_proto_msgTypes[6]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -437,7 +509,7 @@ func (x *OpenRequest) String() string {
 func (*OpenRequest) ProtoMessage() {}
 
 func (x *OpenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_coordinator_proto_msgTypes[6]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -450,7 +522,7 @@ func (x *OpenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRequest.ProtoReflect.Descriptor instead.
 func (*OpenRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{6}
+	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *OpenRequest) GetJob() []byte {
@@ -473,7 +545,7 @@ type OpenReply struct {
 
 func (x *OpenReply) Reset() {
 	*x = OpenReply{}
-	mi := &file_grid_v1_coordinator_proto_msgTypes[7]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -485,7 +557,7 @@ func (x *OpenReply) String() string {
 func (*OpenReply) ProtoMessage() {}
 
 func (x *OpenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_coordinator_proto_msgTypes[7]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -498,7 +570,7 @@ func (x *OpenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenReply.ProtoReflect.Descriptor instead.
 func (*OpenReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{7}
+	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *OpenReply) GetUrl() string {
@@ -533,7 +605,7 @@ type AccountsRequest struct {
 
 func (x *AccountsRequest) Reset() {
 	*x = AccountsRequest{}
-	mi := &file_grid_v1_coordinator_proto_msgTypes[8]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -545,7 +617,7 @@ func (x *AccountsRequest) String() string {
 func (*AccountsRequest) ProtoMessage() {}
 
 func (x *AccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_coordinator_proto_msgTypes[8]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -558,7 +630,7 @@ func (x *AccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountsRequest.ProtoReflect.Descriptor instead.
 func (*AccountsRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{8}
+	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *AccountsRequest) GetSinceMs() int64 {
@@ -589,7 +661,7 @@ type AccountsReply struct {
 
 func (x *AccountsReply) Reset() {
 	*x = AccountsReply{}
-	mi := &file_grid_v1_coordinator_proto_msgTypes[9]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -601,7 +673,7 @@ func (x *AccountsReply) String() string {
 func (*AccountsReply) ProtoMessage() {}
 
 func (x *AccountsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_coordinator_proto_msgTypes[9]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -614,7 +686,7 @@ func (x *AccountsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountsReply.ProtoReflect.Descriptor instead.
 func (*AccountsReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{9}
+	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AccountsReply) GetRows() []*AccountRow {
@@ -661,7 +733,7 @@ type AccountRow struct {
 
 func (x *AccountRow) Reset() {
 	*x = AccountRow{}
-	mi := &file_grid_v1_coordinator_proto_msgTypes[10]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -673,7 +745,7 @@ func (x *AccountRow) String() string {
 func (*AccountRow) ProtoMessage() {}
 
 func (x *AccountRow) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_coordinator_proto_msgTypes[10]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -686,7 +758,7 @@ func (x *AccountRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountRow.ProtoReflect.Descriptor instead.
 func (*AccountRow) Descriptor() ([]byte, []int) {
-	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{10}
+	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AccountRow) GetDay() uint32 {
@@ -735,7 +807,7 @@ type OfferedDay struct {
 
 func (x *OfferedDay) Reset() {
 	*x = OfferedDay{}
-	mi := &file_grid_v1_coordinator_proto_msgTypes[11]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -747,7 +819,7 @@ func (x *OfferedDay) String() string {
 func (*OfferedDay) ProtoMessage() {}
 
 func (x *OfferedDay) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_coordinator_proto_msgTypes[11]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -760,7 +832,7 @@ func (x *OfferedDay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfferedDay.ProtoReflect.Descriptor instead.
 func (*OfferedDay) Descriptor() ([]byte, []int) {
-	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{11}
+	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *OfferedDay) GetDay() uint32 {
@@ -794,7 +866,7 @@ type CostSettings struct {
 
 func (x *CostSettings) Reset() {
 	*x = CostSettings{}
-	mi := &file_grid_v1_coordinator_proto_msgTypes[12]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -806,7 +878,7 @@ func (x *CostSettings) String() string {
 func (*CostSettings) ProtoMessage() {}
 
 func (x *CostSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_coordinator_proto_msgTypes[12]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -819,7 +891,7 @@ func (x *CostSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CostSettings.ProtoReflect.Descriptor instead.
 func (*CostSettings) Descriptor() ([]byte, []int) {
-	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{12}
+	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CostSettings) GetWattsPerCore() float64 {
@@ -877,7 +949,7 @@ type CorePrice struct {
 
 func (x *CorePrice) Reset() {
 	*x = CorePrice{}
-	mi := &file_grid_v1_coordinator_proto_msgTypes[13]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -889,7 +961,7 @@ func (x *CorePrice) String() string {
 func (*CorePrice) ProtoMessage() {}
 
 func (x *CorePrice) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_coordinator_proto_msgTypes[13]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -902,7 +974,7 @@ func (x *CorePrice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CorePrice.ProtoReflect.Descriptor instead.
 func (*CorePrice) Descriptor() ([]byte, []int) {
-	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{13}
+	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CorePrice) GetName() string {
@@ -941,7 +1013,7 @@ type KeptAccount struct {
 
 func (x *KeptAccount) Reset() {
 	*x = KeptAccount{}
-	mi := &file_grid_v1_coordinator_proto_msgTypes[14]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -953,7 +1025,7 @@ func (x *KeptAccount) String() string {
 func (*KeptAccount) ProtoMessage() {}
 
 func (x *KeptAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_coordinator_proto_msgTypes[14]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -966,7 +1038,7 @@ func (x *KeptAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptAccount.ProtoReflect.Descriptor instead.
 func (*KeptAccount) Descriptor() ([]byte, []int) {
-	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{14}
+	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *KeptAccount) GetSubmitter() []byte {
@@ -1015,7 +1087,7 @@ type KeptTotal struct {
 
 func (x *KeptTotal) Reset() {
 	*x = KeptTotal{}
-	mi := &file_grid_v1_coordinator_proto_msgTypes[15]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1027,7 +1099,7 @@ func (x *KeptTotal) String() string {
 func (*KeptTotal) ProtoMessage() {}
 
 func (x *KeptTotal) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_coordinator_proto_msgTypes[15]
+	mi := &file_grid_v1_coordinator_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1040,7 +1112,7 @@ func (x *KeptTotal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptTotal.ProtoReflect.Descriptor instead.
 func (*KeptTotal) Descriptor() ([]byte, []int) {
-	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{15}
+	return file_grid_v1_coordinator_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *KeptTotal) GetOwner() string {
@@ -1071,7 +1143,9 @@ const file_grid_v1_coordinator_proto_rawDesc = "" +
 	"\x03csr\x18\x02 \x01(\fR\x03csr\x121\n" +
 	"\adetails\x18\x03 \x01(\v2\x17.grid.v1.MachineDetailsR\adetails\" \n" +
 	"\fRenewRequest\x12\x10\n" +
-	"\x03csr\x18\x01 \x01(\fR\x03csr\"\xca\x01\n" +
+	"\x03csr\x18\x01 \x01(\fR\x03csr\"\x0f\n" +
+	"\rResignRequest\"\r\n" +
+	"\vResignReply\"\xca\x01\n" +
 	"\n" +
 	"EnrolReply\x12$\n" +
 	"\x05chain\x18\x01 \x01(\v2\x0e.grid.v1.ChainR\x05chain\x12\x12\n" +
@@ -1138,10 +1212,11 @@ const file_grid_v1_coordinator_proto_rawDesc = "" +
 	"\aaccount\x18\x05 \x03(\v2\x14.grid.v1.HourlySpendR\aaccount\"G\n" +
 	"\tKeptTotal\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12$\n" +
-	"\x05spend\x18\x02 \x01(\v2\x0e.grid.v1.SpendR\x05spend2\xaf\x01\n" +
+	"\x05spend\x18\x02 \x01(\v2\x0e.grid.v1.SpendR\x05spend2\xe7\x01\n" +
 	"\vCoordinator\x123\n" +
 	"\x05Enrol\x12\x15.grid.v1.EnrolRequest\x1a\x13.grid.v1.EnrolReply\x123\n" +
 	"\x05Renew\x12\x15.grid.v1.RenewRequest\x1a\x13.grid.v1.EnrolReply\x126\n" +
+	"\x06Resign\x12\x16.grid.v1.ResignRequest\x1a\x14.grid.v1.ResignReply\x126\n" +
 	"\x06Submit\x12\x16.grid.v1.SubmitRequest\x1a\x14.grid.v1.SubmitReply28\n" +
 	"\x04Page\x120\n" +
 	"\x04Open\x12\x14.grid.v1.OpenRequest\x1a\x12.grid.v1.OpenReply2D\n" +
@@ -1162,61 +1237,65 @@ func file_grid_v1_coordinator_proto_rawDescGZIP() []byte {
 	return file_grid_v1_coordinator_proto_rawDescData
 }
 
-var file_grid_v1_coordinator_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_grid_v1_coordinator_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_grid_v1_coordinator_proto_goTypes = []any{
 	(*RelayChunk)(nil),      // 0: grid.v1.RelayChunk
 	(*EnrolRequest)(nil),    // 1: grid.v1.EnrolRequest
 	(*RenewRequest)(nil),    // 2: grid.v1.RenewRequest
-	(*EnrolReply)(nil),      // 3: grid.v1.EnrolReply
-	(*SubmitRequest)(nil),   // 4: grid.v1.SubmitRequest
-	(*SubmitReply)(nil),     // 5: grid.v1.SubmitReply
-	(*OpenRequest)(nil),     // 6: grid.v1.OpenRequest
-	(*OpenReply)(nil),       // 7: grid.v1.OpenReply
-	(*AccountsRequest)(nil), // 8: grid.v1.AccountsRequest
-	(*AccountsReply)(nil),   // 9: grid.v1.AccountsReply
-	(*AccountRow)(nil),      // 10: grid.v1.AccountRow
-	(*OfferedDay)(nil),      // 11: grid.v1.OfferedDay
-	(*CostSettings)(nil),    // 12: grid.v1.CostSettings
-	(*CorePrice)(nil),       // 13: grid.v1.CorePrice
-	(*KeptAccount)(nil),     // 14: grid.v1.KeptAccount
-	(*KeptTotal)(nil),       // 15: grid.v1.KeptTotal
-	(*MachineDetails)(nil),  // 16: grid.v1.MachineDetails
-	(*Chain)(nil),           // 17: grid.v1.Chain
-	(*PacketKey)(nil),       // 18: grid.v1.PacketKey
-	(*Envelope)(nil),        // 19: grid.v1.Envelope
-	(*Blob)(nil),            // 20: grid.v1.Blob
-	(*Spend)(nil),           // 21: grid.v1.Spend
-	(*HourlySpend)(nil),     // 22: grid.v1.HourlySpend
+	(*ResignRequest)(nil),   // 3: grid.v1.ResignRequest
+	(*ResignReply)(nil),     // 4: grid.v1.ResignReply
+	(*EnrolReply)(nil),      // 5: grid.v1.EnrolReply
+	(*SubmitRequest)(nil),   // 6: grid.v1.SubmitRequest
+	(*SubmitReply)(nil),     // 7: grid.v1.SubmitReply
+	(*OpenRequest)(nil),     // 8: grid.v1.OpenRequest
+	(*OpenReply)(nil),       // 9: grid.v1.OpenReply
+	(*AccountsRequest)(nil), // 10: grid.v1.AccountsRequest
+	(*AccountsReply)(nil),   // 11: grid.v1.AccountsReply
+	(*AccountRow)(nil),      // 12: grid.v1.AccountRow
+	(*OfferedDay)(nil),      // 13: grid.v1.OfferedDay
+	(*CostSettings)(nil),    // 14: grid.v1.CostSettings
+	(*CorePrice)(nil),       // 15: grid.v1.CorePrice
+	(*KeptAccount)(nil),     // 16: grid.v1.KeptAccount
+	(*KeptTotal)(nil),       // 17: grid.v1.KeptTotal
+	(*MachineDetails)(nil),  // 18: grid.v1.MachineDetails
+	(*Chain)(nil),           // 19: grid.v1.Chain
+	(*PacketKey)(nil),       // 20: grid.v1.PacketKey
+	(*Envelope)(nil),        // 21: grid.v1.Envelope
+	(*Blob)(nil),            // 22: grid.v1.Blob
+	(*Spend)(nil),           // 23: grid.v1.Spend
+	(*HourlySpend)(nil),     // 24: grid.v1.HourlySpend
 }
 var file_grid_v1_coordinator_proto_depIdxs = []int32{
-	16, // 0: grid.v1.EnrolRequest.details:type_name -> grid.v1.MachineDetails
-	17, // 1: grid.v1.EnrolReply.chain:type_name -> grid.v1.Chain
-	18, // 2: grid.v1.EnrolReply.packet_key:type_name -> grid.v1.PacketKey
-	19, // 3: grid.v1.SubmitRequest.manifest:type_name -> grid.v1.Envelope
-	17, // 4: grid.v1.SubmitRequest.chain:type_name -> grid.v1.Chain
-	20, // 5: grid.v1.SubmitReply.missing:type_name -> grid.v1.Blob
-	19, // 6: grid.v1.SubmitReply.admitted:type_name -> grid.v1.Envelope
-	10, // 7: grid.v1.AccountsReply.rows:type_name -> grid.v1.AccountRow
-	11, // 8: grid.v1.AccountsReply.offered:type_name -> grid.v1.OfferedDay
-	12, // 9: grid.v1.AccountsReply.costs:type_name -> grid.v1.CostSettings
-	21, // 10: grid.v1.AccountRow.spend:type_name -> grid.v1.Spend
-	13, // 11: grid.v1.CostSettings.prices:type_name -> grid.v1.CorePrice
-	22, // 12: grid.v1.KeptAccount.account:type_name -> grid.v1.HourlySpend
-	21, // 13: grid.v1.KeptTotal.spend:type_name -> grid.v1.Spend
+	18, // 0: grid.v1.EnrolRequest.details:type_name -> grid.v1.MachineDetails
+	19, // 1: grid.v1.EnrolReply.chain:type_name -> grid.v1.Chain
+	20, // 2: grid.v1.EnrolReply.packet_key:type_name -> grid.v1.PacketKey
+	21, // 3: grid.v1.SubmitRequest.manifest:type_name -> grid.v1.Envelope
+	19, // 4: grid.v1.SubmitRequest.chain:type_name -> grid.v1.Chain
+	22, // 5: grid.v1.SubmitReply.missing:type_name -> grid.v1.Blob
+	21, // 6: grid.v1.SubmitReply.admitted:type_name -> grid.v1.Envelope
+	12, // 7: grid.v1.AccountsReply.rows:type_name -> grid.v1.AccountRow
+	13, // 8: grid.v1.AccountsReply.offered:type_name -> grid.v1.OfferedDay
+	14, // 9: grid.v1.AccountsReply.costs:type_name -> grid.v1.CostSettings
+	23, // 10: grid.v1.AccountRow.spend:type_name -> grid.v1.Spend
+	15, // 11: grid.v1.CostSettings.prices:type_name -> grid.v1.CorePrice
+	24, // 12: grid.v1.KeptAccount.account:type_name -> grid.v1.HourlySpend
+	23, // 13: grid.v1.KeptTotal.spend:type_name -> grid.v1.Spend
 	1,  // 14: grid.v1.Coordinator.Enrol:input_type -> grid.v1.EnrolRequest
 	2,  // 15: grid.v1.Coordinator.Renew:input_type -> grid.v1.RenewRequest
-	4,  // 16: grid.v1.Coordinator.Submit:input_type -> grid.v1.SubmitRequest
-	6,  // 17: grid.v1.Page.Open:input_type -> grid.v1.OpenRequest
-	8,  // 18: grid.v1.Accounts.List:input_type -> grid.v1.AccountsRequest
-	0,  // 19: grid.v1.Relay.Connect:input_type -> grid.v1.RelayChunk
-	3,  // 20: grid.v1.Coordinator.Enrol:output_type -> grid.v1.EnrolReply
-	3,  // 21: grid.v1.Coordinator.Renew:output_type -> grid.v1.EnrolReply
-	5,  // 22: grid.v1.Coordinator.Submit:output_type -> grid.v1.SubmitReply
-	7,  // 23: grid.v1.Page.Open:output_type -> grid.v1.OpenReply
-	9,  // 24: grid.v1.Accounts.List:output_type -> grid.v1.AccountsReply
-	0,  // 25: grid.v1.Relay.Connect:output_type -> grid.v1.RelayChunk
-	20, // [20:26] is the sub-list for method output_type
-	14, // [14:20] is the sub-list for method input_type
+	3,  // 16: grid.v1.Coordinator.Resign:input_type -> grid.v1.ResignRequest
+	6,  // 17: grid.v1.Coordinator.Submit:input_type -> grid.v1.SubmitRequest
+	8,  // 18: grid.v1.Page.Open:input_type -> grid.v1.OpenRequest
+	10, // 19: grid.v1.Accounts.List:input_type -> grid.v1.AccountsRequest
+	0,  // 20: grid.v1.Relay.Connect:input_type -> grid.v1.RelayChunk
+	5,  // 21: grid.v1.Coordinator.Enrol:output_type -> grid.v1.EnrolReply
+	5,  // 22: grid.v1.Coordinator.Renew:output_type -> grid.v1.EnrolReply
+	4,  // 23: grid.v1.Coordinator.Resign:output_type -> grid.v1.ResignReply
+	7,  // 24: grid.v1.Coordinator.Submit:output_type -> grid.v1.SubmitReply
+	9,  // 25: grid.v1.Page.Open:output_type -> grid.v1.OpenReply
+	11, // 26: grid.v1.Accounts.List:output_type -> grid.v1.AccountsReply
+	0,  // 27: grid.v1.Relay.Connect:output_type -> grid.v1.RelayChunk
+	21, // [21:28] is the sub-list for method output_type
+	14, // [14:21] is the sub-list for method input_type
 	14, // [14:14] is the sub-list for extension type_name
 	14, // [14:14] is the sub-list for extension extendee
 	0,  // [0:14] is the sub-list for field type_name
@@ -1236,7 +1315,7 @@ func file_grid_v1_coordinator_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_grid_v1_coordinator_proto_rawDesc), len(file_grid_v1_coordinator_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

@@ -21,6 +21,7 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	Coordinator_Enrol_FullMethodName  = "/grid.v1.Coordinator/Enrol"
 	Coordinator_Renew_FullMethodName  = "/grid.v1.Coordinator/Renew"
+	Coordinator_Resign_FullMethodName = "/grid.v1.Coordinator/Resign"
 	Coordinator_Submit_FullMethodName = "/grid.v1.Coordinator/Submit"
 )
 
@@ -34,6 +35,8 @@ type CoordinatorClient interface {
 	Enrol(ctx context.Context, in *EnrolRequest, opts ...grpc.CallOption) (*EnrolReply, error)
 	// Renew turns a certificate, which may have expired, into a new one for the same key.
 	Renew(ctx context.Context, in *RenewRequest, opts ...grpc.CallOption) (*EnrolReply, error)
+	// Resign revokes the caller's own key without discarding its results. An error means that the key is still valid.
+	Resign(ctx context.Context, in *ResignRequest, opts ...grpc.CallOption) (*ResignReply, error)
 	// Submit admits a job once all its blobs are here, and says which are missing until then. Calling it
 	// again is harmless.
 	Submit(ctx context.Context, in *SubmitRequest, opts ...grpc.CallOption) (*SubmitReply, error)
@@ -67,6 +70,16 @@ func (c *coordinatorClient) Renew(ctx context.Context, in *RenewRequest, opts ..
 	return out, nil
 }
 
+func (c *coordinatorClient) Resign(ctx context.Context, in *ResignRequest, opts ...grpc.CallOption) (*ResignReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ResignReply)
+	err := c.cc.Invoke(ctx, Coordinator_Resign_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *coordinatorClient) Submit(ctx context.Context, in *SubmitRequest, opts ...grpc.CallOption) (*SubmitReply, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(SubmitReply)
@@ -87,6 +100,8 @@ type CoordinatorServer interface {
 	Enrol(context.Context, *EnrolRequest) (*EnrolReply, error)
 	// Renew turns a certificate, which may have expired, into a new one for the same key.
 	Renew(context.Context, *RenewRequest) (*EnrolReply, error)
+	// Resign revokes the caller's own key without discarding its results. An error means that the key is still valid.
+	Resign(context.Context, *ResignRequest) (*ResignReply, error)
 	// Submit admits a job once all its blobs are here, and says which are missing until then. Calling it
 	// again is harmless.
 	Submit(context.Context, *SubmitRequest) (*SubmitReply, error)
@@ -105,6 +120,9 @@ func (UnimplementedCoordinatorServer) Enrol(context.Context, *EnrolRequest) (*En
 }
 func (UnimplementedCoordinatorServer) Renew(context.Context, *RenewRequest) (*EnrolReply, error) {
 	return nil, status.Error(codes.Unimplemented, "method Renew not implemented")
+}
+func (UnimplementedCoordinatorServer) Resign(context.Context, *ResignRequest) (*ResignReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method Resign not implemented")
 }
 func (UnimplementedCoordinatorServer) Submit(context.Context, *SubmitRequest) (*SubmitReply, error) {
 	return nil, status.Error(codes.Unimplemented, "method Submit not implemented")
@@ -166,6 +184,24 @@ func _Coordinator_Renew_Handler(srv interface{}, ctx context.Context, dec func(i
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Coordinator_Resign_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ResignRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(CoordinatorServer).Resign(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Coordinator_Resign_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(CoordinatorServer).Resign(ctx, req.(*ResignRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Coordinator_Submit_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(SubmitRequest)
 	if err := dec(in); err != nil {
@@ -198,6 +234,10 @@ var Coordinator_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Renew",
 			Handler:    _Coordinator_Renew_Handler,
+		},
+		{
+			MethodName: "Resign",
+			Handler:    _Coordinator_Resign_Handler,
 		},
 		{
 			MethodName: "Submit",

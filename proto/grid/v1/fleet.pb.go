@@ -175,7 +175,9 @@ type CheckInRequest struct {
 	// The agent's current setting. A coordinator that has lost its inventory adopts it.
 	Drained bool `protobuf:"varint,4,opt,name=drained,proto3" json:"drained,omitempty"`
 	// The agent is leaving the grid.
-	Left          bool `protobuf:"varint,5,opt,name=left,proto3" json:"left,omitempty"`
+	Left bool `protobuf:"varint,5,opt,name=left,proto3" json:"left,omitempty"`
+	// The latest stamp that the agent has; see WitnessRequest.
+	Stamp         []byte `protobuf:"bytes,6,opt,name=stamp,proto3" json:"stamp,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -245,6 +247,13 @@ func (x *CheckInRequest) GetLeft() bool {
 	return false
 }
 
+func (x *CheckInRequest) GetStamp() []byte {
+	if x != nil {
+		return x.Stamp
+	}
+	return nil
+}
+
 type CheckInReply struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Drained   bool                   `protobuf:"varint,1,opt,name=drained,proto3" json:"drained,omitempty"`
@@ -252,7 +261,11 @@ type CheckInReply struct {
 	// The coordinator's DNS name and port; empty: it has none.
 	CoordinatorName string `protobuf:"bytes,3,opt,name=coordinator_name,json=coordinatorName,proto3" json:"coordinator_name,omitempty"`
 	// Host name and address of each machine that runs with the caller's key, if there are several.
-	Clones        []string `protobuf:"bytes,4,rep,name=clones,proto3" json:"clones,omitempty"`
+	Clones []string `protobuf:"bytes,4,rep,name=clones,proto3" json:"clones,omitempty"`
+	// The coordinator's latest stamp, unless the agent has it.
+	Stamp []byte `protobuf:"bytes,5,opt,name=stamp,proto3" json:"stamp,omitempty"`
+	// The agent is leaving, and its key is now revoked.
+	KeyRevoked    bool `protobuf:"varint,6,opt,name=key_revoked,json=keyRevoked,proto3" json:"key_revoked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -315,6 +328,20 @@ func (x *CheckInReply) GetClones() []string {
 	return nil
 }
 
+func (x *CheckInReply) GetStamp() []byte {
+	if x != nil {
+		return x.Stamp
+	}
+	return nil
+}
+
+func (x *CheckInReply) GetKeyRevoked() bool {
+	if x != nil {
+		return x.KeyRevoked
+	}
+	return false
+}
+
 // MachineEntry is what the coordinator stores of a machine. It does not show when the machine was last on.
 type MachineEntry struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -328,9 +355,12 @@ type MachineEntry struct {
 	Class Class  `protobuf:"varint,5,opt,name=class,proto3,enum=grid.v1.Class" json:"class,omitempty"`
 	Owner string `protobuf:"bytes,6,opt,name=owner,proto3" json:"owner,omitempty"`
 	// The most recent first.
-	Faults        []*MachineFault `protobuf:"bytes,7,rep,name=faults,proto3" json:"faults,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Faults []*MachineFault `protobuf:"bytes,7,rep,name=faults,proto3" json:"faults,omitempty"`
+	// When an operator last set drained, in nanoseconds since 1970, and whether the agent has reported that value since.
+	DrainChanged   int64 `protobuf:"varint,8,opt,name=drain_changed,json=drainChanged,proto3" json:"drain_changed,omitempty"`
+	DrainConfirmed bool  `protobuf:"varint,9,opt,name=drain_confirmed,json=drainConfirmed,proto3" json:"drain_confirmed,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *MachineEntry) Reset() {
@@ -410,6 +440,20 @@ func (x *MachineEntry) GetFaults() []*MachineFault {
 		return x.Faults
 	}
 	return nil
+}
+
+func (x *MachineEntry) GetDrainChanged() int64 {
+	if x != nil {
+		return x.DrainChanged
+	}
+	return 0
+}
+
+func (x *MachineEntry) GetDrainConfirmed() bool {
+	if x != nil {
+		return x.DrainConfirmed
+	}
+	return false
 }
 
 // MachineFault records that units of a job failed on a machine and succeeded elsewhere, according to the job's stewards.
@@ -510,7 +554,9 @@ type EnrolledMachine struct {
 	// The machine is in the pool.
 	On bool `protobuf:"varint,5,opt,name=on,proto3" json:"on,omitempty"`
 	// As in CheckInReply.
-	Clones        []string `protobuf:"bytes,6,rep,name=clones,proto3" json:"clones,omitempty"`
+	Clones []string `protobuf:"bytes,6,rep,name=clones,proto3" json:"clones,omitempty"`
+	// The machine has left the grid.
+	Left          bool `protobuf:"varint,7,opt,name=left,proto3" json:"left,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -587,8 +633,17 @@ func (x *EnrolledMachine) GetClones() []string {
 	return nil
 }
 
+func (x *EnrolledMachine) GetLeft() bool {
+	if x != nil {
+		return x.Left
+	}
+	return false
+}
+
 type InventoryRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// List also returns the machines that have left.
+	WithLeft      bool `protobuf:"varint,1,opt,name=with_left,json=withLeft,proto3" json:"with_left,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -621,6 +676,13 @@ func (x *InventoryRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use InventoryRequest.ProtoReflect.Descriptor instead.
 func (*InventoryRequest) Descriptor() ([]byte, []int) {
 	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *InventoryRequest) GetWithLeft() bool {
+	if x != nil {
+		return x.WithLeft
+	}
+	return false
 }
 
 type InventoryReply struct {
@@ -880,6 +942,105 @@ func (*RefreshReply) Descriptor() ([]byte, []int) {
 	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{13}
 }
 
+type WitnessRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A stamp is the coordinator's signed record that it has changed its state. One that it does not remember shows that it was
+	// restored from a snapshot. Agents only compare stamps: a later one is greater, byte by byte.
+	Stamp         []byte `protobuf:"bytes,1,opt,name=stamp,proto3" json:"stamp,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WitnessRequest) Reset() {
+	*x = WitnessRequest{}
+	mi := &file_grid_v1_fleet_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WitnessRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WitnessRequest) ProtoMessage() {}
+
+func (x *WitnessRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_fleet_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WitnessRequest.ProtoReflect.Descriptor instead.
+func (*WitnessRequest) Descriptor() ([]byte, []int) {
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *WitnessRequest) GetStamp() []byte {
+	if x != nil {
+		return x.Stamp
+	}
+	return nil
+}
+
+type WitnessReply struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Stamp []byte                 `protobuf:"bytes,1,opt,name=stamp,proto3" json:"stamp,omitempty"`
+	// The digest of the agent's list of revoked keys.
+	Revoked       []byte `protobuf:"bytes,2,opt,name=revoked,proto3" json:"revoked,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WitnessReply) Reset() {
+	*x = WitnessReply{}
+	mi := &file_grid_v1_fleet_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WitnessReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WitnessReply) ProtoMessage() {}
+
+func (x *WitnessReply) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_fleet_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WitnessReply.ProtoReflect.Descriptor instead.
+func (*WitnessReply) Descriptor() ([]byte, []int) {
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *WitnessReply) GetStamp() []byte {
+	if x != nil {
+		return x.Stamp
+	}
+	return nil
+}
+
+func (x *WitnessReply) GetRevoked() []byte {
+	if x != nil {
+		return x.Revoked
+	}
+	return nil
+}
+
 type TokenRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The token's text. Revoke also accepts six or more leading characters of its ID.
@@ -890,7 +1051,7 @@ type TokenRequest struct {
 
 func (x *TokenRequest) Reset() {
 	*x = TokenRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[14]
+	mi := &file_grid_v1_fleet_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -902,7 +1063,7 @@ func (x *TokenRequest) String() string {
 func (*TokenRequest) ProtoMessage() {}
 
 func (x *TokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[14]
+	mi := &file_grid_v1_fleet_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -915,7 +1076,7 @@ func (x *TokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenRequest.ProtoReflect.Descriptor instead.
 func (*TokenRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{14}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *TokenRequest) GetToken() string {
@@ -933,7 +1094,7 @@ type TokenListRequest struct {
 
 func (x *TokenListRequest) Reset() {
 	*x = TokenListRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[15]
+	mi := &file_grid_v1_fleet_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -945,7 +1106,7 @@ func (x *TokenListRequest) String() string {
 func (*TokenListRequest) ProtoMessage() {}
 
 func (x *TokenListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[15]
+	mi := &file_grid_v1_fleet_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -958,7 +1119,7 @@ func (x *TokenListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenListRequest.ProtoReflect.Descriptor instead.
 func (*TokenListRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{15}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{17}
 }
 
 type TokenListReply struct {
@@ -970,7 +1131,7 @@ type TokenListReply struct {
 
 func (x *TokenListReply) Reset() {
 	*x = TokenListReply{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[16]
+	mi := &file_grid_v1_fleet_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -982,7 +1143,7 @@ func (x *TokenListReply) String() string {
 func (*TokenListReply) ProtoMessage() {}
 
 func (x *TokenListReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[16]
+	mi := &file_grid_v1_fleet_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -995,7 +1156,7 @@ func (x *TokenListReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenListReply.ProtoReflect.Descriptor instead.
 func (*TokenListReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{16}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *TokenListReply) GetTokens() []*TokenState {
@@ -1025,7 +1186,7 @@ type TokenState struct {
 
 func (x *TokenState) Reset() {
 	*x = TokenState{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[17]
+	mi := &file_grid_v1_fleet_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1037,7 +1198,7 @@ func (x *TokenState) String() string {
 func (*TokenState) ProtoMessage() {}
 
 func (x *TokenState) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[17]
+	mi := &file_grid_v1_fleet_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1050,7 +1211,7 @@ func (x *TokenState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenState.ProtoReflect.Descriptor instead.
 func (*TokenState) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{17}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *TokenState) GetId() string {
@@ -1123,13 +1284,17 @@ type KeyEntry struct {
 	Address string `protobuf:"bytes,6,opt,name=address,proto3" json:"address,omitempty"`
 	// The start of the week (Monday, UTC) of its latest certificate.
 	CertifiedWeek int64 `protobuf:"varint,7,opt,name=certified_week,json=certifiedWeek,proto3" json:"certified_week,omitempty"`
+	// The holder has given the key up.
+	Left bool `protobuf:"varint,8,opt,name=left,proto3" json:"left,omitempty"`
+	// The start of the day (UTC) on which an operator last approved the key.
+	Approved      int64 `protobuf:"varint,9,opt,name=approved,proto3" json:"approved,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *KeyEntry) Reset() {
 	*x = KeyEntry{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[18]
+	mi := &file_grid_v1_fleet_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1141,7 +1306,7 @@ func (x *KeyEntry) String() string {
 func (*KeyEntry) ProtoMessage() {}
 
 func (x *KeyEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[18]
+	mi := &file_grid_v1_fleet_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1154,7 +1319,7 @@ func (x *KeyEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyEntry.ProtoReflect.Descriptor instead.
 func (*KeyEntry) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{18}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *KeyEntry) GetRole() Role {
@@ -1206,6 +1371,20 @@ func (x *KeyEntry) GetCertifiedWeek() int64 {
 	return 0
 }
 
+func (x *KeyEntry) GetLeft() bool {
+	if x != nil {
+		return x.Left
+	}
+	return false
+}
+
+func (x *KeyEntry) GetApproved() int64 {
+	if x != nil {
+		return x.Approved
+	}
+	return 0
+}
+
 type KeyListRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1214,7 +1393,7 @@ type KeyListRequest struct {
 
 func (x *KeyListRequest) Reset() {
 	*x = KeyListRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[19]
+	mi := &file_grid_v1_fleet_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1226,7 +1405,7 @@ func (x *KeyListRequest) String() string {
 func (*KeyListRequest) ProtoMessage() {}
 
 func (x *KeyListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[19]
+	mi := &file_grid_v1_fleet_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1239,7 +1418,7 @@ func (x *KeyListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyListRequest.ProtoReflect.Descriptor instead.
 func (*KeyListRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{19}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{21}
 }
 
 type KeyListReply struct {
@@ -1251,7 +1430,7 @@ type KeyListReply struct {
 
 func (x *KeyListReply) Reset() {
 	*x = KeyListReply{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[20]
+	mi := &file_grid_v1_fleet_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1263,7 +1442,7 @@ func (x *KeyListReply) String() string {
 func (*KeyListReply) ProtoMessage() {}
 
 func (x *KeyListReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[20]
+	mi := &file_grid_v1_fleet_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1276,7 +1455,7 @@ func (x *KeyListReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyListReply.ProtoReflect.Descriptor instead.
 func (*KeyListReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{20}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *KeyListReply) GetKeys() []*ListedKey {
@@ -1292,16 +1471,15 @@ type ListedKey struct {
 	Entry *KeyEntry              `protobuf:"bytes,2,opt,name=entry,proto3" json:"entry,omitempty"`
 	// Of a machine.
 	Host string `protobuf:"bytes,3,opt,name=host,proto3" json:"host,omitempty"`
-	// The machine has run `gridagent leave`.
-	Left          bool `protobuf:"varint,4,opt,name=left,proto3" json:"left,omitempty"`
-	Revoked       bool `protobuf:"varint,5,opt,name=revoked,proto3" json:"revoked,omitempty"`
+	// active, lapsed, unregistered, left, left-unrevoked or revoked.
+	State         string `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListedKey) Reset() {
 	*x = ListedKey{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[21]
+	mi := &file_grid_v1_fleet_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1313,7 +1491,7 @@ func (x *ListedKey) String() string {
 func (*ListedKey) ProtoMessage() {}
 
 func (x *ListedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[21]
+	mi := &file_grid_v1_fleet_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1326,7 +1504,7 @@ func (x *ListedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedKey.ProtoReflect.Descriptor instead.
 func (*ListedKey) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{21}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListedKey) GetId() []byte {
@@ -1350,18 +1528,56 @@ func (x *ListedKey) GetHost() string {
 	return ""
 }
 
-func (x *ListedKey) GetLeft() bool {
+func (x *ListedKey) GetState() string {
 	if x != nil {
-		return x.Left
+		return x.State
 	}
-	return false
+	return ""
 }
 
-func (x *ListedKey) GetRevoked() bool {
+type ApproveRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Six or more of the first digits of a key ID.
+	Key           string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ApproveRequest) Reset() {
+	*x = ApproveRequest{}
+	mi := &file_grid_v1_fleet_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ApproveRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ApproveRequest) ProtoMessage() {}
+
+func (x *ApproveRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_fleet_proto_msgTypes[24]
 	if x != nil {
-		return x.Revoked
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
 	}
-	return false
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ApproveRequest.ProtoReflect.Descriptor instead.
+func (*ApproveRequest) Descriptor() ([]byte, []int) {
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *ApproveRequest) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
 }
 
 var File_grid_v1_fleet_proto protoreflect.FileDescriptor
@@ -1378,19 +1594,23 @@ const file_grid_v1_fleet_proto_rawDesc = "" +
 	"\x0fnative_platform\x18\x06 \x01(\tR\x0enativePlatform\"9\n" +
 	"\tPacketKey\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\rR\x05epoch\x12\x16\n" +
-	"\x06secret\x18\x02 \x01(\fR\x06secret\"\xa7\x01\n" +
+	"\x06secret\x18\x02 \x01(\fR\x06secret\"\xbd\x01\n" +
 	"\x0eCheckInRequest\x121\n" +
 	"\adetails\x18\x01 \x01(\v2\x17.grid.v1.MachineDetailsR\adetails\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1a\n" +
 	"\binstance\x18\x03 \x01(\x06R\binstance\x12\x18\n" +
 	"\adrained\x18\x04 \x01(\bR\adrained\x12\x12\n" +
-	"\x04left\x18\x05 \x01(\bR\x04left\"\x9e\x01\n" +
+	"\x04left\x18\x05 \x01(\bR\x04left\x12\x14\n" +
+	"\x05stamp\x18\x06 \x01(\fR\x05stamp\"\xd5\x01\n" +
 	"\fCheckInReply\x12\x18\n" +
 	"\adrained\x18\x01 \x01(\bR\adrained\x121\n" +
 	"\n" +
 	"packet_key\x18\x02 \x01(\v2\x12.grid.v1.PacketKeyR\tpacketKey\x12)\n" +
 	"\x10coordinator_name\x18\x03 \x01(\tR\x0fcoordinatorName\x12\x16\n" +
-	"\x06clones\x18\x04 \x03(\tR\x06clones\"\x85\x02\n" +
+	"\x06clones\x18\x04 \x03(\tR\x06clones\x12\x14\n" +
+	"\x05stamp\x18\x05 \x01(\fR\x05stamp\x12\x1f\n" +
+	"\vkey_revoked\x18\x06 \x01(\bR\n" +
+	"keyRevoked\"\xd3\x02\n" +
 	"\fMachineEntry\x121\n" +
 	"\adetails\x18\x01 \x01(\v2\x17.grid.v1.MachineDetailsR\adetails\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1d\n" +
@@ -1398,7 +1618,9 @@ const file_grid_v1_fleet_proto_rawDesc = "" +
 	"\x04left\x18\x04 \x01(\bR\x04left\x12$\n" +
 	"\x05class\x18\x05 \x01(\x0e2\x0e.grid.v1.ClassR\x05class\x12\x14\n" +
 	"\x05owner\x18\x06 \x01(\tR\x05owner\x12-\n" +
-	"\x06faults\x18\a \x03(\v2\x15.grid.v1.MachineFaultR\x06faultsB\n" +
+	"\x06faults\x18\a \x03(\v2\x15.grid.v1.MachineFaultR\x06faults\x12#\n" +
+	"\rdrain_changed\x18\b \x01(\x03R\fdrainChanged\x12'\n" +
+	"\x0fdrain_confirmed\x18\t \x01(\bR\x0edrainConfirmedB\n" +
 	"\n" +
 	"\b_drained\"\xa4\x01\n" +
 	"\fMachineFault\x12\x10\n" +
@@ -1407,15 +1629,17 @@ const file_grid_v1_fleet_proto_rawDesc = "" +
 	"\x05since\x18\x03 \x01(\x03R\x05since\x12\x1b\n" +
 	"\tlast_seen\x18\x04 \x01(\x03R\blastSeen\x12\x1a\n" +
 	"\bfailures\x18\x05 \x01(\rR\bfailures\x12\x18\n" +
-	"\aexample\x18\x06 \x01(\tR\aexample\"\xb2\x01\n" +
+	"\aexample\x18\x06 \x01(\tR\aexample\"\xc6\x01\n" +
 	"\x0fEnrolledMachine\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12$\n" +
 	"\x05class\x18\x02 \x01(\x0e2\x0e.grid.v1.ClassR\x05class\x12\x14\n" +
 	"\x05owner\x18\x03 \x01(\tR\x05owner\x12+\n" +
 	"\x05entry\x18\x04 \x01(\v2\x15.grid.v1.MachineEntryR\x05entry\x12\x0e\n" +
 	"\x02on\x18\x05 \x01(\bR\x02on\x12\x16\n" +
-	"\x06clones\x18\x06 \x03(\tR\x06clones\"\x12\n" +
-	"\x10InventoryRequest\"F\n" +
+	"\x06clones\x18\x06 \x03(\tR\x06clones\x12\x12\n" +
+	"\x04left\x18\a \x01(\bR\x04left\"/\n" +
+	"\x10InventoryRequest\x12\x1b\n" +
+	"\twith_left\x18\x01 \x01(\bR\bwithLeft\"F\n" +
 	"\x0eInventoryReply\x124\n" +
 	"\bmachines\x18\x01 \x03(\v2\x18.grid.v1.EnrolledMachineR\bmachines\"(\n" +
 	"\x0ePlatformsReply\x12\x16\n" +
@@ -1427,7 +1651,12 @@ const file_grid_v1_fleet_proto_rawDesc = "" +
 	"DrainReply\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\bR\aapplied\"\x10\n" +
 	"\x0eRefreshRequest\"\x0e\n" +
-	"\fRefreshReply\"$\n" +
+	"\fRefreshReply\"&\n" +
+	"\x0eWitnessRequest\x12\x14\n" +
+	"\x05stamp\x18\x01 \x01(\fR\x05stamp\">\n" +
+	"\fWitnessReply\x12\x14\n" +
+	"\x05stamp\x18\x01 \x01(\fR\x05stamp\x12\x18\n" +
+	"\arevoked\x18\x02 \x01(\fR\arevoked\"$\n" +
 	"\fTokenRequest\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\"\x12\n" +
 	"\x10TokenListRequest\"=\n" +
@@ -1442,7 +1671,7 @@ const file_grid_v1_fleet_proto_rawDesc = "" +
 	"\aexpires\x18\x05 \x01(\x03R\aexpires\x12\x12\n" +
 	"\x04uses\x18\x06 \x01(\rR\x04uses\x12\x12\n" +
 	"\x04keys\x18\a \x03(\fR\x04keys\x12\x18\n" +
-	"\arevoked\x18\b \x01(\bR\arevoked\"\xda\x01\n" +
+	"\arevoked\x18\b \x01(\bR\arevoked\"\x8a\x02\n" +
 	"\bKeyEntry\x12!\n" +
 	"\x04role\x18\x01 \x01(\x0e2\r.grid.v1.RoleR\x04role\x12$\n" +
 	"\x05class\x18\x02 \x01(\x0e2\x0e.grid.v1.ClassR\x05class\x12\x14\n" +
@@ -1450,28 +1679,33 @@ const file_grid_v1_fleet_proto_rawDesc = "" +
 	"\x06tokens\x18\x04 \x03(\tR\x06tokens\x12\x16\n" +
 	"\x06joined\x18\x05 \x01(\x03R\x06joined\x12\x18\n" +
 	"\aaddress\x18\x06 \x01(\tR\aaddress\x12%\n" +
-	"\x0ecertified_week\x18\a \x01(\x03R\rcertifiedWeek\"\x10\n" +
+	"\x0ecertified_week\x18\a \x01(\x03R\rcertifiedWeek\x12\x12\n" +
+	"\x04left\x18\b \x01(\bR\x04left\x12\x1a\n" +
+	"\bapproved\x18\t \x01(\x03R\bapproved\"\x10\n" +
 	"\x0eKeyListRequest\"6\n" +
 	"\fKeyListReply\x12&\n" +
-	"\x04keys\x18\x01 \x03(\v2\x12.grid.v1.ListedKeyR\x04keys\"\x86\x01\n" +
+	"\x04keys\x18\x01 \x03(\v2\x12.grid.v1.ListedKeyR\x04keys\"n\n" +
 	"\tListedKey\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12'\n" +
 	"\x05entry\x18\x02 \x01(\v2\x11.grid.v1.KeyEntryR\x05entry\x12\x12\n" +
-	"\x04host\x18\x03 \x01(\tR\x04host\x12\x12\n" +
-	"\x04left\x18\x04 \x01(\bR\x04left\x12\x18\n" +
-	"\arevoked\x18\x05 \x01(\bR\arevoked2\xf8\x01\n" +
+	"\x04host\x18\x03 \x01(\tR\x04host\x12\x14\n" +
+	"\x05state\x18\x04 \x01(\tR\x05state\"\"\n" +
+	"\x0eApproveRequest\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key2\xf8\x01\n" +
 	"\tInventory\x129\n" +
 	"\aCheckIn\x12\x17.grid.v1.CheckInRequest\x1a\x15.grid.v1.CheckInReply\x12:\n" +
 	"\x04List\x12\x19.grid.v1.InventoryRequest\x1a\x17.grid.v1.InventoryReply\x12?\n" +
 	"\tPlatforms\x12\x19.grid.v1.InventoryRequest\x1a\x17.grid.v1.PlatformsReply\x123\n" +
-	"\x05Drain\x12\x15.grid.v1.DrainRequest\x1a\x13.grid.v1.DrainReply2D\n" +
+	"\x05Drain\x12\x15.grid.v1.DrainRequest\x1a\x13.grid.v1.DrainReply2\x7f\n" +
 	"\aManaged\x129\n" +
-	"\aRefresh\x12\x17.grid.v1.RefreshRequest\x1a\x15.grid.v1.RefreshReply2\xea\x01\n" +
+	"\aRefresh\x12\x17.grid.v1.RefreshRequest\x1a\x15.grid.v1.RefreshReply\x129\n" +
+	"\aWitness\x12\x17.grid.v1.WitnessRequest\x1a\x15.grid.v1.WitnessReply2\xa2\x02\n" +
 	"\x06Tokens\x126\n" +
 	"\bRegister\x12\x15.grid.v1.TokenRequest\x1a\x13.grid.v1.TokenState\x12:\n" +
 	"\x04List\x12\x19.grid.v1.TokenListRequest\x1a\x17.grid.v1.TokenListReply\x124\n" +
 	"\x06Revoke\x12\x15.grid.v1.TokenRequest\x1a\x13.grid.v1.TokenState\x126\n" +
-	"\x04Keys\x12\x17.grid.v1.KeyListRequest\x1a\x15.grid.v1.KeyListReplyB\x1fZ\x1didlegrid/proto/grid/v1;gridv1b\x06proto3"
+	"\x04Keys\x12\x17.grid.v1.KeyListRequest\x1a\x15.grid.v1.KeyListReply\x126\n" +
+	"\aApprove\x12\x17.grid.v1.ApproveRequest\x1a\x12.grid.v1.ListedKeyB\x1fZ\x1didlegrid/proto/grid/v1;gridv1b\x06proto3"
 
 var (
 	file_grid_v1_fleet_proto_rawDescOnce sync.Once
@@ -1485,7 +1719,7 @@ func file_grid_v1_fleet_proto_rawDescGZIP() []byte {
 	return file_grid_v1_fleet_proto_rawDescData
 }
 
-var file_grid_v1_fleet_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_grid_v1_fleet_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_grid_v1_fleet_proto_goTypes = []any{
 	(*MachineDetails)(nil),   // 0: grid.v1.MachineDetails
 	(*PacketKey)(nil),        // 1: grid.v1.PacketKey
@@ -1501,53 +1735,60 @@ var file_grid_v1_fleet_proto_goTypes = []any{
 	(*DrainReply)(nil),       // 11: grid.v1.DrainReply
 	(*RefreshRequest)(nil),   // 12: grid.v1.RefreshRequest
 	(*RefreshReply)(nil),     // 13: grid.v1.RefreshReply
-	(*TokenRequest)(nil),     // 14: grid.v1.TokenRequest
-	(*TokenListRequest)(nil), // 15: grid.v1.TokenListRequest
-	(*TokenListReply)(nil),   // 16: grid.v1.TokenListReply
-	(*TokenState)(nil),       // 17: grid.v1.TokenState
-	(*KeyEntry)(nil),         // 18: grid.v1.KeyEntry
-	(*KeyListRequest)(nil),   // 19: grid.v1.KeyListRequest
-	(*KeyListReply)(nil),     // 20: grid.v1.KeyListReply
-	(*ListedKey)(nil),        // 21: grid.v1.ListedKey
-	(Class)(0),               // 22: grid.v1.Class
-	(Role)(0),                // 23: grid.v1.Role
+	(*WitnessRequest)(nil),   // 14: grid.v1.WitnessRequest
+	(*WitnessReply)(nil),     // 15: grid.v1.WitnessReply
+	(*TokenRequest)(nil),     // 16: grid.v1.TokenRequest
+	(*TokenListRequest)(nil), // 17: grid.v1.TokenListRequest
+	(*TokenListReply)(nil),   // 18: grid.v1.TokenListReply
+	(*TokenState)(nil),       // 19: grid.v1.TokenState
+	(*KeyEntry)(nil),         // 20: grid.v1.KeyEntry
+	(*KeyListRequest)(nil),   // 21: grid.v1.KeyListRequest
+	(*KeyListReply)(nil),     // 22: grid.v1.KeyListReply
+	(*ListedKey)(nil),        // 23: grid.v1.ListedKey
+	(*ApproveRequest)(nil),   // 24: grid.v1.ApproveRequest
+	(Class)(0),               // 25: grid.v1.Class
+	(Role)(0),                // 26: grid.v1.Role
 }
 var file_grid_v1_fleet_proto_depIdxs = []int32{
 	0,  // 0: grid.v1.CheckInRequest.details:type_name -> grid.v1.MachineDetails
 	1,  // 1: grid.v1.CheckInReply.packet_key:type_name -> grid.v1.PacketKey
 	0,  // 2: grid.v1.MachineEntry.details:type_name -> grid.v1.MachineDetails
-	22, // 3: grid.v1.MachineEntry.class:type_name -> grid.v1.Class
+	25, // 3: grid.v1.MachineEntry.class:type_name -> grid.v1.Class
 	5,  // 4: grid.v1.MachineEntry.faults:type_name -> grid.v1.MachineFault
-	22, // 5: grid.v1.EnrolledMachine.class:type_name -> grid.v1.Class
+	25, // 5: grid.v1.EnrolledMachine.class:type_name -> grid.v1.Class
 	4,  // 6: grid.v1.EnrolledMachine.entry:type_name -> grid.v1.MachineEntry
 	6,  // 7: grid.v1.InventoryReply.machines:type_name -> grid.v1.EnrolledMachine
-	17, // 8: grid.v1.TokenListReply.tokens:type_name -> grid.v1.TokenState
-	23, // 9: grid.v1.TokenState.role:type_name -> grid.v1.Role
-	22, // 10: grid.v1.TokenState.class:type_name -> grid.v1.Class
-	23, // 11: grid.v1.KeyEntry.role:type_name -> grid.v1.Role
-	22, // 12: grid.v1.KeyEntry.class:type_name -> grid.v1.Class
-	21, // 13: grid.v1.KeyListReply.keys:type_name -> grid.v1.ListedKey
-	18, // 14: grid.v1.ListedKey.entry:type_name -> grid.v1.KeyEntry
+	19, // 8: grid.v1.TokenListReply.tokens:type_name -> grid.v1.TokenState
+	26, // 9: grid.v1.TokenState.role:type_name -> grid.v1.Role
+	25, // 10: grid.v1.TokenState.class:type_name -> grid.v1.Class
+	26, // 11: grid.v1.KeyEntry.role:type_name -> grid.v1.Role
+	25, // 12: grid.v1.KeyEntry.class:type_name -> grid.v1.Class
+	23, // 13: grid.v1.KeyListReply.keys:type_name -> grid.v1.ListedKey
+	20, // 14: grid.v1.ListedKey.entry:type_name -> grid.v1.KeyEntry
 	2,  // 15: grid.v1.Inventory.CheckIn:input_type -> grid.v1.CheckInRequest
 	7,  // 16: grid.v1.Inventory.List:input_type -> grid.v1.InventoryRequest
 	7,  // 17: grid.v1.Inventory.Platforms:input_type -> grid.v1.InventoryRequest
 	10, // 18: grid.v1.Inventory.Drain:input_type -> grid.v1.DrainRequest
 	12, // 19: grid.v1.Managed.Refresh:input_type -> grid.v1.RefreshRequest
-	14, // 20: grid.v1.Tokens.Register:input_type -> grid.v1.TokenRequest
-	15, // 21: grid.v1.Tokens.List:input_type -> grid.v1.TokenListRequest
-	14, // 22: grid.v1.Tokens.Revoke:input_type -> grid.v1.TokenRequest
-	19, // 23: grid.v1.Tokens.Keys:input_type -> grid.v1.KeyListRequest
-	3,  // 24: grid.v1.Inventory.CheckIn:output_type -> grid.v1.CheckInReply
-	8,  // 25: grid.v1.Inventory.List:output_type -> grid.v1.InventoryReply
-	9,  // 26: grid.v1.Inventory.Platforms:output_type -> grid.v1.PlatformsReply
-	11, // 27: grid.v1.Inventory.Drain:output_type -> grid.v1.DrainReply
-	13, // 28: grid.v1.Managed.Refresh:output_type -> grid.v1.RefreshReply
-	17, // 29: grid.v1.Tokens.Register:output_type -> grid.v1.TokenState
-	16, // 30: grid.v1.Tokens.List:output_type -> grid.v1.TokenListReply
-	17, // 31: grid.v1.Tokens.Revoke:output_type -> grid.v1.TokenState
-	20, // 32: grid.v1.Tokens.Keys:output_type -> grid.v1.KeyListReply
-	24, // [24:33] is the sub-list for method output_type
-	15, // [15:24] is the sub-list for method input_type
+	14, // 20: grid.v1.Managed.Witness:input_type -> grid.v1.WitnessRequest
+	16, // 21: grid.v1.Tokens.Register:input_type -> grid.v1.TokenRequest
+	17, // 22: grid.v1.Tokens.List:input_type -> grid.v1.TokenListRequest
+	16, // 23: grid.v1.Tokens.Revoke:input_type -> grid.v1.TokenRequest
+	21, // 24: grid.v1.Tokens.Keys:input_type -> grid.v1.KeyListRequest
+	24, // 25: grid.v1.Tokens.Approve:input_type -> grid.v1.ApproveRequest
+	3,  // 26: grid.v1.Inventory.CheckIn:output_type -> grid.v1.CheckInReply
+	8,  // 27: grid.v1.Inventory.List:output_type -> grid.v1.InventoryReply
+	9,  // 28: grid.v1.Inventory.Platforms:output_type -> grid.v1.PlatformsReply
+	11, // 29: grid.v1.Inventory.Drain:output_type -> grid.v1.DrainReply
+	13, // 30: grid.v1.Managed.Refresh:output_type -> grid.v1.RefreshReply
+	15, // 31: grid.v1.Managed.Witness:output_type -> grid.v1.WitnessReply
+	19, // 32: grid.v1.Tokens.Register:output_type -> grid.v1.TokenState
+	18, // 33: grid.v1.Tokens.List:output_type -> grid.v1.TokenListReply
+	19, // 34: grid.v1.Tokens.Revoke:output_type -> grid.v1.TokenState
+	22, // 35: grid.v1.Tokens.Keys:output_type -> grid.v1.KeyListReply
+	23, // 36: grid.v1.Tokens.Approve:output_type -> grid.v1.ListedKey
+	26, // [26:37] is the sub-list for method output_type
+	15, // [15:26] is the sub-list for method input_type
 	15, // [15:15] is the sub-list for extension type_name
 	15, // [15:15] is the sub-list for extension extendee
 	0,  // [0:15] is the sub-list for field type_name
@@ -1566,7 +1807,7 @@ func file_grid_v1_fleet_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_grid_v1_fleet_proto_rawDesc), len(file_grid_v1_fleet_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   22,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

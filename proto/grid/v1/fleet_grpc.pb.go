@@ -248,6 +248,7 @@ var Inventory_ServiceDesc = grpc.ServiceDesc{
 
 const (
 	Managed_Refresh_FullMethodName = "/grid.v1.Managed/Refresh"
+	Managed_Witness_FullMethodName = "/grid.v1.Managed/Witness"
 )
 
 // ManagedClient is the client API for Managed service.
@@ -258,6 +259,8 @@ const (
 type ManagedClient interface {
 	// Refresh makes the agent check in. It returns when the agent has applied the reply.
 	Refresh(ctx context.Context, in *RefreshRequest, opts ...grpc.CallOption) (*RefreshReply, error)
+	// Witness gives the agent the coordinator's latest stamp, and returns the one that it had before.
+	Witness(ctx context.Context, in *WitnessRequest, opts ...grpc.CallOption) (*WitnessReply, error)
 }
 
 type managedClient struct {
@@ -278,6 +281,16 @@ func (c *managedClient) Refresh(ctx context.Context, in *RefreshRequest, opts ..
 	return out, nil
 }
 
+func (c *managedClient) Witness(ctx context.Context, in *WitnessRequest, opts ...grpc.CallOption) (*WitnessReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(WitnessReply)
+	err := c.cc.Invoke(ctx, Managed_Witness_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // ManagedServer is the server API for Managed service.
 // All implementations must embed UnimplementedManagedServer
 // for forward compatibility.
@@ -286,6 +299,8 @@ func (c *managedClient) Refresh(ctx context.Context, in *RefreshRequest, opts ..
 type ManagedServer interface {
 	// Refresh makes the agent check in. It returns when the agent has applied the reply.
 	Refresh(context.Context, *RefreshRequest) (*RefreshReply, error)
+	// Witness gives the agent the coordinator's latest stamp, and returns the one that it had before.
+	Witness(context.Context, *WitnessRequest) (*WitnessReply, error)
 	mustEmbedUnimplementedManagedServer()
 }
 
@@ -298,6 +313,9 @@ type UnimplementedManagedServer struct{}
 
 func (UnimplementedManagedServer) Refresh(context.Context, *RefreshRequest) (*RefreshReply, error) {
 	return nil, status.Error(codes.Unimplemented, "method Refresh not implemented")
+}
+func (UnimplementedManagedServer) Witness(context.Context, *WitnessRequest) (*WitnessReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method Witness not implemented")
 }
 func (UnimplementedManagedServer) mustEmbedUnimplementedManagedServer() {}
 func (UnimplementedManagedServer) testEmbeddedByValue()                 {}
@@ -338,6 +356,24 @@ func _Managed_Refresh_Handler(srv interface{}, ctx context.Context, dec func(int
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Managed_Witness_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(WitnessRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ManagedServer).Witness(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Managed_Witness_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ManagedServer).Witness(ctx, req.(*WitnessRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Managed_ServiceDesc is the grpc.ServiceDesc for Managed service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -349,6 +385,10 @@ var Managed_ServiceDesc = grpc.ServiceDesc{
 			MethodName: "Refresh",
 			Handler:    _Managed_Refresh_Handler,
 		},
+		{
+			MethodName: "Witness",
+			Handler:    _Managed_Witness_Handler,
+		},
 	},
 	Streams:  []grpc.StreamDesc{},
 	Metadata: "grid/v1/fleet.proto",
@@ -359,6 +399,7 @@ const (
 	Tokens_List_FullMethodName     = "/grid.v1.Tokens/List"
 	Tokens_Revoke_FullMethodName   = "/grid.v1.Tokens/Revoke"
 	Tokens_Keys_FullMethodName     = "/grid.v1.Tokens/Keys"
+	Tokens_Approve_FullMethodName  = "/grid.v1.Tokens/Approve"
 )
 
 // TokensClient is the client API for Tokens service.
@@ -375,6 +416,8 @@ type TokensClient interface {
 	Revoke(ctx context.Context, in *TokenRequest, opts ...grpc.CallOption) (*TokenState, error)
 	// Keys returns the keys of all machines and people that the coordinator knows.
 	Keys(ctx context.Context, in *KeyListRequest, opts ...grpc.CallOption) (*KeyListReply, error)
+	// Approve lets a key renew its certificate again.
+	Approve(ctx context.Context, in *ApproveRequest, opts ...grpc.CallOption) (*ListedKey, error)
 }
 
 type tokensClient struct {
@@ -425,6 +468,16 @@ func (c *tokensClient) Keys(ctx context.Context, in *KeyListRequest, opts ...grp
 	return out, nil
 }
 
+func (c *tokensClient) Approve(ctx context.Context, in *ApproveRequest, opts ...grpc.CallOption) (*ListedKey, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListedKey)
+	err := c.cc.Invoke(ctx, Tokens_Approve_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // TokensServer is the server API for Tokens service.
 // All implementations must embed UnimplementedTokensServer
 // for forward compatibility.
@@ -439,6 +492,8 @@ type TokensServer interface {
 	Revoke(context.Context, *TokenRequest) (*TokenState, error)
 	// Keys returns the keys of all machines and people that the coordinator knows.
 	Keys(context.Context, *KeyListRequest) (*KeyListReply, error)
+	// Approve lets a key renew its certificate again.
+	Approve(context.Context, *ApproveRequest) (*ListedKey, error)
 	mustEmbedUnimplementedTokensServer()
 }
 
@@ -460,6 +515,9 @@ func (UnimplementedTokensServer) Revoke(context.Context, *TokenRequest) (*TokenS
 }
 func (UnimplementedTokensServer) Keys(context.Context, *KeyListRequest) (*KeyListReply, error) {
 	return nil, status.Error(codes.Unimplemented, "method Keys not implemented")
+}
+func (UnimplementedTokensServer) Approve(context.Context, *ApproveRequest) (*ListedKey, error) {
+	return nil, status.Error(codes.Unimplemented, "method Approve not implemented")
 }
 func (UnimplementedTokensServer) mustEmbedUnimplementedTokensServer() {}
 func (UnimplementedTokensServer) testEmbeddedByValue()                {}
@@ -554,6 +612,24 @@ func _Tokens_Keys_Handler(srv interface{}, ctx context.Context, dec func(interfa
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Tokens_Approve_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ApproveRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TokensServer).Approve(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Tokens_Approve_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TokensServer).Approve(ctx, req.(*ApproveRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Tokens_ServiceDesc is the grpc.ServiceDesc for Tokens service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -576,6 +652,10 @@ var Tokens_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Keys",
 			Handler:    _Tokens_Keys_Handler,
+		},
+		{
+			MethodName: "Approve",
+			Handler:    _Tokens_Approve_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

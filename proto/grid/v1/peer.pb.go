@@ -2918,7 +2918,11 @@ type Revocation struct {
 	// Seconds since 1970.
 	Since int64 `protobuf:"varint,2,opt,name=since,proto3" json:"since,omitempty"`
 	// For people; all peers have it.
-	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The holder gave the key up, and its reports still count. Released peers ignore this and recompute them.
+	Left bool `protobuf:"varint,4,opt,name=left,proto3" json:"left,omitempty"`
+	// Not a real key. Peers replace their list only with a longer one, so any other change needs such an entry.
+	Filler        bool `protobuf:"varint,5,opt,name=filler,proto3" json:"filler,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2972,6 +2976,20 @@ func (x *Revocation) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *Revocation) GetLeft() bool {
+	if x != nil {
+		return x.Left
+	}
+	return false
+}
+
+func (x *Revocation) GetFiller() bool {
+	if x != nil {
+		return x.Filler
+	}
+	return false
 }
 
 type InspectRequest struct {
@@ -3518,12 +3536,14 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\aissuing\x18\x02 \x01(\fR\aissuing\x12\x1c\n" +
 	"\tsignature\x18\x03 \x01(\fR\tsignature\"<\n" +
 	"\vRevocations\x12-\n" +
-	"\arevoked\x18\x01 \x03(\v2\x13.grid.v1.RevocationR\arevoked\"L\n" +
+	"\arevoked\x18\x01 \x03(\v2\x13.grid.v1.RevocationR\arevoked\"x\n" +
 	"\n" +
 	"Revocation\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05since\x18\x02 \x01(\x03R\x05since\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\"(\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x12\n" +
+	"\x04left\x18\x04 \x01(\bR\x04left\x12\x16\n" +
+	"\x06filler\x18\x05 \x01(\bR\x06filler\"(\n" +
 	"\x0eInspectRequest\x12\x16\n" +
 	"\x06viewer\x18\x01 \x01(\tR\x06viewer\"\x98\x02\n" +
 	"\fInspectReply\x12\x14\n" +

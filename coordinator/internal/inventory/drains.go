@@ -1,0 +1,67 @@
+package inventory
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"idlegrid/jobs"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+// A drain survives a rollback of the coordinator in two ways. An agent that has applied it reports it at each check-in. Until
+// then, the stamps that other agents hold name the machine.
+
+// maxNotedDrains bounds the machines that a stamp names. It is the size of the largest pool.
+const maxNotedDrains = 1000
+
+func setDrained(e *gridv1.MachineEntry, drained bool, when time.Time) {
+	e.Drained, e.DrainChanged, e.DrainConfirmed = new(drained), when.UnixNano(), false
+}
+
+// decisionTime returns the time for an operator's decision, which counts as later than the last rollback even if the clock is behind.
+func (s *Service) decisionTime() time.Time {
+	if restored := s.rollback.RestoredAt(); restored.After(time.Now()) {
+		return restored
+	}
+	return time.Now()
+}
+
+// reconcileDrain updates an entry with the setting that its agent reports. A drained agent stays so, unless an undrain from after
+// the last rollback has yet to reach it. An agent cannot undrain itself.
+func reconcileDrain(e *gridv1.MachineEntry, reported bool, restoredAt time.Time) {
+	forgotten := e.GetDrainConfirmed() || time.Unix(0, e.GetDrainChanged()).Before(restoredAt)
+	if e.Drained == nil || reported && forgotten {
+		e.Drained = new(reported)
+	}
+	e.DrainConfirmed = e.GetDrained() == reported
+}
+
+// unconfirmedDrains returns the IDs of the machines that are drained and have not reported so, one after the other.
+func (s *Service) unconfirmedDrains() (note []byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id, e := range s.entries {
+		if e.GetDrained() && !e.GetDrainConfirmed() && !e.GetLeft() && len(note) < maxNotedDrains*len(id) {
+			note = append(note, id[:]...)
+		}
+	}
+	return note
+}
+
+// recoverDrains drains the machines that a forgotten stamp names, unless an operator has changed their setting since.
+func (s *Service) recoverDrains(note []byte, signed time.Time) error {
+	var errs []error
+	for key := range slices.Chunk(note, len(jobs.AgentID{})) {
+		id, err := jobs.KeyIDFromBytes(key)
+		if err == nil {
+			_, err = s.update(id, func(e *gridv1.MachineEntry) {
+				if e.GetDrainChanged() < signed.UnixNano() {
+					setDrained(e, true, signed)
+				}
+			})
+		}
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,149 @@
+package rollback
+
+import (
+	"bytes"
+	"context"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/identity/identitytest"
+	"idlegrid/agent/peer/records"
+	"idlegrid/jobs"
+)
+
+// fixture is a detector and one agent.
+type fixture struct {
+	*Detector
+	options   Options
+	agent     peer.Member
+	agentOff  bool
+	held      []byte // the agent's stamp
+	note      string
+	recovered []string
+	restores  int
+}
+
+func run(t *testing.T, test func(*testing.T, *fixture)) {
+	synctest.Test(t, func(t *testing.T) {
+		grid, log := identitytest.NewGrid(t), slog.New(slog.DiscardHandler)
+		own := grid.Role(peer.Coordinator, "")
+		f := &fixture{agent: peer.Member{ID: jobs.AgentID{1}, Role: peer.Agent, Revision: Revision}}
+		members := func() []peer.Member {
+			if f.agentOff {
+				return nil
+			}
+			return []peer.Member{f.agent}
+		}
+		store, err := records.Open(records.Options{Path: filepath.Join(t.TempDir(), "records.db"), Root: grid.Root(), Self: own.ID(), Members: members, Log: log})
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.options = Options{Store: store, Key: own.Key, Members: members, Log: log, Exchange: func(_ context.Context, _ peer.Member, stamp []byte) ([]byte, error) {
+			previous := f.held
+			f.held = slices.MaxFunc([][]byte{previous, stamp}, bytes.Compare)
+			return previous, nil
+		}}
+		f.restart(t)
+		test(t, f)
+		if err := store.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func (f *fixture) restart(t *testing.T) {
+	t.Helper()
+	var err error
+	if f.Detector, err = New(f.options); err != nil {
+		t.Fatal(err)
+	}
+	f.AddPart("test", Part{
+		Note:     func() []byte { return []byte(f.note) },
+		Recover:  func(note []byte, _ time.Time) error { f.recovered = append(f.recovered, string(note)); return nil },
+		Restored: func() error { f.restores++; return nil },
+	})
+}
+
+// forget records a change for each note, rolls them all back in memory, and returns their stamps.
+func (f *fixture) forget(ctx context.Context, notes ...string) (stamps [][]byte) {
+	snapshot := f.history
+	snapshot.Serials = slices.Clone(snapshot.Serials)
+	for _, f.note = range notes {
+		time.Sleep(time.Minute)
+		f.Record(ctx)
+		stamps = append(stamps, f.held)
+	}
+	time.Sleep(time.Minute)
+	f.history = snapshot
+	return stamps
+}
+
+func TestKnownStampsAreNoRollback(t *testing.T) {
+	run(t, func(t *testing.T, f *fixture) {
+		f.Record(t.Context())
+		first := f.held
+		for range maxSerials + 1 {
+			f.Record(t.Context())
+		}
+		f.restart(t)
+		damaged := slices.Clone(f.held)
+		damaged[0]++
+		for _, stamp := range [][]byte{nil, {1}, first, damaged} {
+			if latest := f.Observe(f.agent.ID, stamp); !bytes.Equal(latest, f.held) {
+				t.Errorf("the stamp %x was answered with %x", stamp, latest)
+			}
+		}
+		if latest := f.Observe(f.agent.ID, f.held); latest != nil || !f.RestoredAt().IsZero() {
+			t.Errorf("restored at %s; latest stamp %x", f.RestoredAt(), latest)
+		}
+	})
+}
+
+func TestRollbackIsDetectedOnceAndEachNoteRecovered(t *testing.T) {
+	run(t, func(t *testing.T, f *fixture) {
+		lost := f.forget(t.Context(), "first", "second")
+		f.Record(t.Context()) // A new change must not hide the rollback.
+		detected := time.Now()
+		time.Sleep(time.Hour)
+		f.restart(t)
+		f.Observe(jobs.AgentID{2}, lost[0])
+		f.Observe(jobs.AgentID{3}, lost[0])
+		if !f.RestoredAt().Equal(detected) || f.restores != 1 || !slices.Equal(f.recovered, []string{"second", "first"}) {
+			t.Errorf("restored at %s, %d times; recovered %q", f.RestoredAt(), f.restores, f.recovered)
+		}
+		f.forget(t.Context(), "third")
+		if f.Check(t.Context(), time.Now()); f.restores != 2 {
+			t.Errorf("%d rollbacks were detected, expected 2", f.restores)
+		}
+	})
+}
+
+func TestKnownLossIsNoRollback(t *testing.T) {
+	run(t, func(t *testing.T, f *fixture) {
+		f.forget(t.Context(), "before the loss")
+		f.o.LostAt = time.Now()
+		if f.Check(t.Context(), time.Now()); !f.RestoredAt().IsZero() || len(f.recovered) > 0 {
+			t.Errorf("restored at %s; recovered %q", f.RestoredAt(), f.recovered)
+		}
+	})
+}
+
+func TestCheckNeedsAnAwaitedAgent(t *testing.T) {
+	run(t, func(t *testing.T, f *fixture) {
+		old := time.Now().Add(-time.Second)
+		f.Await(map[jobs.AgentID]bool{f.agent.ID: true})
+		f.agentOff = true
+		f.Observe(jobs.AgentID{2}, nil)
+		if f.Check(t.Context(), old) || !f.Check(t.Context(), time.Now()) {
+			t.Error("without the agent, only what is newer than the start must pass")
+		}
+		if f.agentOff = false; !f.Check(t.Context(), old) {
+			t.Error("the agent's answer did not count")
+		}
+	})
+}
