@@ -1,0 +1,184 @@
+package verify
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"idlegrid/jobs"
+)
+
+const (
+	// maxVotes bounds the answers of one unit, and maxDistinct does so while no two of them agree.
+	maxVotes    = 9
+	maxDistinct = 5
+	// maxDiscarded bounds the runs of one unit that give no answer.
+	maxDiscarded = 3
+	// maxFollowed is how many disputes of each PC get further runs. It bounds the work for a program that is not reproducible.
+	maxFollowed = 24
+	// A PC that was outvoted but not convicted is examined on widenBy more units, at most maxWidenings times.
+	widenBy      = 8
+	maxWidenings = 2
+)
+
+// request asks for a run of a unit on one of some PCs.
+type request struct {
+	unit *unit
+	on   []jobs.AgentID
+}
+
+// openRequests returns a request for each unit that needs another run and can get one.
+func (q *inquiry) openRequests() (requests []request) {
+	disputers := q.mostDisputed()
+	for _, u := range q.units {
+		if !q.needsRun(u) {
+			continue
+		}
+		on := slices.DeleteFunc(slices.Clone(q.available), func(pc jobs.AgentID) bool { return !q.mayRun(u, pc) })
+		if others := slices.DeleteFunc(slices.Clone(on), func(pc jobs.AgentID) bool { return disputers[pc] }); len(others) > 0 {
+			on = others
+		}
+		if len(on) > 0 {
+			requests = append(requests, request{unit: u, on: on})
+		}
+	}
+	return requests
+}
+
+func (q *inquiry) needsRun(u *unit) bool {
+	if u.original().Problem != "" || slices.ContainsFunc(u.original().PCs, q.isFaulty) || len(u.discarded) >= maxDiscarded {
+		return false
+	}
+	t := q.tally(u)
+	if !t.disputed() {
+		return len(t.runs) < 2
+	}
+	hopeless := len(t.runs) >= maxVotes || t.top == 1 && len(t.runs) >= maxDistinct
+	return !hopeless && !q.decided(u, t) && q.follow(u, t)
+}
+
+// follow reports whether a dispute gets further runs, and counts it against its PCs the first time.
+func (q *inquiry) follow(u *unit, t tally) bool {
+	if u.followed {
+		return true
+	}
+	u.followed = slices.ContainsFunc(t.runs, func(r Run) bool { return q.followed[r.PCs[0]] < maxFollowed })
+	for _, r := range t.runs {
+		if u.followed {
+			q.followed[r.PCs[0]]++
+		}
+	}
+	return u.followed
+}
+
+// mostDisputed returns the quarter of the PCs whose answers are contradicted most. Other PCs are preferred for further runs,
+// because a faulty PC may finish at once and so take most checks.
+func (q *inquiry) mostDisputed() map[jobs.AgentID]bool {
+	disputes := map[jobs.AgentID]int{}
+	for _, u := range q.units {
+		t := q.tally(u)
+		for _, r := range t.runs {
+			if t.disputed() && (t.behind(r) || t.lead == 0) {
+				disputes[r.PCs[0]]++
+			}
+		}
+	}
+	ranked := slices.SortedFunc(maps.Keys(disputes), func(a, b jobs.AgentID) int { return cmp.Or(disputes[b]-disputes[a], a.Compare(b)) })
+	most := map[jobs.AgentID]bool{}
+	for _, pc := range ranked[:min(len(ranked), len(q.available)/4)] {
+		most[pc] = true
+	}
+	return most
+}
+
+// widen gathers more evidence about the PCs that were outvoted: more of their own units or, if they have too few, runs on them of
+// units that are already in the sample. It does nothing if so many were outvoted that the program must be the cause.
+func (q *inquiry) widen() (units []uint64, probes []request) {
+	suspects := q.outvoted(false)
+	if len(suspects) > max(3, len(q.pcs())/4) {
+		return nil, nil
+	}
+	for _, pc := range slices.SortedFunc(maps.Keys(suspects), jobs.AgentID.Compare) {
+		if q.widened[pc]++; q.widened[pc] > maxWidenings {
+			continue
+		}
+		var own []uint64
+		if r := q.sample.byPC[pc]; r != nil && suspects[pc] == q.outvoted(true)[pc] { // Shared runs would not tell their PCs apart.
+			own = q.unexamined(r.units, widenBy)
+		}
+		more := q.probes(pc, widenBy-len(own))
+		units = append(append(units, own...), q.unexamined(q.spareUnits(), widenBy-len(own)-len(more))...)
+		probes = append(probes, more...)
+	}
+	return units, probes
+}
+
+// unexamined returns at most n of the units that are not in the sample yet.
+func (q *inquiry) unexamined(units []uint64, n int) []uint64 {
+	units = slices.DeleteFunc(slices.Clone(units), func(unit uint64) bool { return q.byUnit[unit] != nil })
+	return units[:min(len(units), n)]
+}
+
+// spareUnits returns the units that the sample keeps of all PCs that are not convicted.
+func (q *inquiry) spareUnits() (units []uint64) {
+	for _, pc := range q.pcs() {
+		if r := q.sample.byPC[pc]; r != nil && !q.isFaulty(pc) {
+			units = append(units, r.units...)
+		}
+	}
+	return units
+}
+
+// probes returns at most n requests that run undisputed units on one PC.
+func (q *inquiry) probes(pc jobs.AgentID, n int) (probes []request) {
+	if !slices.Contains(q.available, pc) {
+		return nil
+	}
+	for _, u := range q.units {
+		if len(probes) < n && q.mayRun(u, pc) && !slices.ContainsFunc(u.original().PCs, q.isFaulty) && len(q.tally(u).votes) == 1 {
+			probes = append(probes, request{unit: u, on: []jobs.AgentID{pc}})
+		}
+	}
+	return probes
+}
+
+// batches merges requests into few jobs. Each request keeps at least half of its PCs, so a first round has about two batches.
+func (q *inquiry) batches(requests []request) []Batch {
+	type group struct {
+		units []uint64
+		on    []jobs.AgentID
+		least int
+	}
+	var groups []*group
+	place := func(r request) {
+		number, least, allowed := r.unit.original().Unit, (len(r.on)+1)/2, setOf(r.on)
+		for _, g := range groups {
+			common := slices.DeleteFunc(slices.Clone(g.on), func(pc jobs.AgentID) bool { return !allowed[pc] })
+			if len(common) >= max(g.least, least) {
+				g.units, g.on, g.least = append(g.units, number), common, max(g.least, least)
+				return
+			}
+		}
+		groups = append(groups, &group{units: []uint64{number}, on: r.on, least: least})
+	}
+	for _, r := range requests {
+		place(r)
+	}
+	batches := make([]Batch, len(groups))
+	for i, g := range groups {
+		on := setOf(g.on)
+		batches[i] = Batch{
+			Units: slices.Compact(slices.Sorted(slices.Values(g.units))),
+			Avoid: slices.DeleteFunc(q.pcs(), func(pc jobs.AgentID) bool { return on[pc] }),
+		}
+	}
+	return batches
+}
+
+func setOf(pcs []jobs.AgentID) map[jobs.AgentID]bool {
+	set := make(map[jobs.AgentID]bool, len(pcs))
+	for _, pc := range pcs {
+		set[pc] = true
+	}
+	return set
+}
