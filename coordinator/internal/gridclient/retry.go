@@ -104,7 +104,8 @@ func (g *Client) submitRetries(ctx context.Context, job records.Job, limits Limi
 	if job.Control().Held { // A new job cannot be held before its first units start.
 		return nil, jobs.WithHint(jobs.Errorf(jobs.Denied, "job %s is held and cannot be retried", job.ID.Short()), "gridctl release %s", job.ID.Short())
 	}
-	payloads, err := encodeRetries(retryTemplate(family, limits), job.ID, failed)
+	template := rerunTemplate(family, retrySuffix, limits)
+	payloads, err := encodeReruns(failed, func(units []uint64) *manifest.Manifest { return template.RerunOf(job.ID, units) })
 	if err != nil {
 		return nil, err
 	}
@@ -125,10 +126,11 @@ func (g *Client) submitRetries(ctx context.Context, job records.Job, limits Limi
 	return admitted, nil
 }
 
-// retryTemplate returns the original manifest with the name, time, priority and limits of the next retry. It expires with the original.
-func retryTemplate(family []records.Job, limits Limits) *manifest.Manifest {
+// rerunTemplate returns the original manifest with the name, time, priority and limits of the next retry or check. It expires with
+// the original.
+func rerunTemplate(family []records.Job, suffix string, limits Limits) *manifest.Manifest {
 	m, last := *family[0].Manifest, family[len(family)-1].Manifest
-	m.Name = m.Name[:min(len(m.Name), manifest.MaxName-len(retrySuffix))] + retrySuffix
+	m.Name = m.Name[:min(len(m.Name), manifest.MaxName-len(suffix))] + suffix
 	m.Memory, m.Timeout = cmp.Or(limits.Memory, last.Memory), cmp.Or(limits.Timeout, last.Timeout)
 	m.Priority = family[0].Control().Priority
 	m.MaxFailures = 0 // A hold would leave units open, where no further retry could take them.
@@ -137,17 +139,17 @@ func retryTemplate(family []records.Job, limits Limits) *manifest.Manifest {
 	return &m
 }
 
-// encodeRetries halves the list of units until each part fits into a manifest.
-func encodeRetries(m *manifest.Manifest, of jobs.JobID, units []uint64) ([][]byte, error) {
-	payload, err := m.RerunOf(of, units).Encode()
+// encodeReruns halves the list of units until each part fits into a manifest.
+func encodeReruns(units []uint64, rerun func([]uint64) *manifest.Manifest) ([][]byte, error) {
+	payload, err := rerun(units).Encode()
 	if err == nil || len(units) == 1 {
 		return [][]byte{payload}, err
 	}
-	first, err := encodeRetries(m, of, units[:len(units)/2])
+	first, err := encodeReruns(units[:len(units)/2], rerun)
 	if err != nil {
 		return nil, err
 	}
-	second, err := encodeRetries(m, of, units[len(units)/2:])
+	second, err := encodeReruns(units[len(units)/2:], rerun)
 	return append(first, second...), err
 }
 
@@ -182,6 +184,9 @@ func (g *Client) Cancel(ctx context.Context, job records.Job) (Delivery, error) 
 
 // end publishes the record for the job itself last, so that an interrupted command can be repeated.
 func (g *Client) end(ctx context.Context, job records.Job, typ string, payload func(jobs.JobID) []byte) (Delivery, error) {
+	if err := g.cancelChecks(ctx, job); err != nil {
+		return Delivery{}, err
+	}
 	for _, retry := range g.WithRetries(job)[1:] {
 		if g.Ended(retry.ID, retry.Manifest.Expires) != "" {
 			continue

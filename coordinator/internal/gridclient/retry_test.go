@@ -22,7 +22,8 @@ func TestManyFailedUnitsAreSplit(t *testing.T) {
 	for n := range uint64(30_000) {
 		failed = append(failed, 3*n)
 	}
-	payloads, err := encodeRetries(retryTemplate([]records.Job{job}, Limits{}), job.ID, failed)
+	template := rerunTemplate([]records.Job{job}, retrySuffix, Limits{})
+	payloads, err := encodeReruns(failed, func(units []uint64) *manifest.Manifest { return template.RerunOf(job.ID, units) })
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,222 @@
+package gridclient
+
+import (
+	"context"
+	crand "crypto/rand"
+	"errors"
+	"math"
+	"math/rand/v2"
+	"os"
+	"slices"
+
+	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/results"
+	"idlegrid/coordinator/internal/verify"
+	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/record"
+)
+
+// VerifyOptions control Verify.
+type VerifyOptions struct {
+	// The sample has Percent of the accepted units or Units of them, whichever is more, and a few units of every PC.
+	Percent float64
+	Units   uint64
+	// Tolerance is that of verify.Comparer.
+	Tolerance float64
+	// Progress, if set, receives the state of the check jobs that are running.
+	Progress func([]Status)
+}
+
+// ErrUnfinished means that a job cannot be verified yet.
+var ErrUnfinished = errors.New("only a job whose units have all ended can be verified")
+
+// verifier is one call of Verify. It implements verify.Grid.
+type verifier struct {
+	g        *Client
+	job      records.Job
+	options  VerifyOptions
+	comparer verify.Comparer
+	files    map[jobs.Blob]Source
+}
+
+// Verify runs a random sample of a job's accepted units again on other PCs, and compares the results. It changes nothing of the
+// job, and ends the jobs that it submits even if ctx ends.
+func (g *Client) Verify(ctx context.Context, job records.Job, o VerifyOptions) (report *verify.Report, err error) {
+	if err := g.LoadJobs(ctx); err != nil { // A download may just have ruled on which outcomes count.
+		return nil, err
+	}
+	if err := g.checkVerifiable(job); err != nil {
+		return nil, err
+	}
+	v := &verifier{g: g, job: job, options: o, comparer: verify.Comparer{Tolerance: o.Tolerance}}
+	sample, err := v.drawSample(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if v.files, err = g.poolSources(ctx, job); err != nil {
+		return nil, err
+	}
+	if v.comparer.Dir, err = os.MkdirTemp(g.temp.Path, "verify-"); err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(v.comparer.Dir)) }()
+	if report, err = verify.Verify(ctx, v, sample); err != nil || len(report.Faults) == 0 {
+		return report, err
+	}
+	return report, v.eachAccepted(func(unit uint64, pcs []jobs.AgentID) {
+		for i := range report.Faults {
+			if f := &report.Faults[i]; pcs[0] == f.PC {
+				f.Reported = append(f.Reported, unit)
+			} else if slices.Contains(pcs, f.PC) {
+				f.Resumed = append(f.Resumed, unit)
+			}
+		}
+	})
+}
+
+func (g *Client) checkVerifiable(job records.Job) error {
+	switch state := g.Ended(job.ID, job.Manifest.Expires); {
+	case job.Manifest.Submitter != g.ID():
+		return jobs.Errorf(jobs.Denied, "only the submitter of job %s can verify it", job.ID.Short())
+	case job.Manifest.Rerun != nil:
+		return jobs.Errorf(jobs.Invalid, "job %s only reruns units of another job: verify that one", job.ID.Short())
+	case state != "":
+		return jobs.WithHint(jobs.Errorf(jobs.Expired, "job %s is %s and cannot be verified", job.ID.Short(), state),
+			"submit it again with --seal=false, or with verify: 2%% in its job.yaml")
+	}
+	return nil
+}
+
+// drawSample chooses units after their reports are signed, so that no PC can know which of its results are checked.
+func (v *verifier) drawSample(ctx context.Context) (*verify.Sample, error) {
+	counts := map[ledger.Status]uint64{}
+	if err := v.g.EachUnit(ctx, v.job, nil, func(_ uint64, u ledger.Unit) { counts[u.Status]++ }); err != nil {
+		return nil, err
+	}
+	accepted := counts[ledger.Accepted]
+	if counts[ledger.Open] > 0 {
+		return nil, ErrUnfinished
+	} else if accepted == 0 {
+		return nil, jobs.Errorf(jobs.NotFound, "job %s has no accepted unit to verify", v.job.ID.Short())
+	}
+	var seed [32]byte
+	if _, err := crand.Read(seed[:]); err != nil {
+		return nil, err
+	}
+	size := min(accepted, max(v.options.Units, uint64(math.Ceil(float64(accepted)*v.options.Percent/100))))
+	sample := verify.NewSample(int(size), rand.New(rand.NewChaCha8(seed)))
+	return sample, v.eachAccepted(sample.Offer)
+}
+
+// eachAccepted visits the accepted units, with the PCs that computed each.
+func (v *verifier) eachAccepted(visit func(unit uint64, pcs []jobs.AgentID)) error {
+	return v.g.EachWindow(v.job, nil, func(s *Snapshot) error {
+		known := lineages{}
+		for i := range uint64(len(s.Units)) {
+			if s.Units[i].Status != ledger.Accepted {
+				continue
+			}
+			pcs, err := v.g.computedBy(s, i, known)
+			if err != nil {
+				return err
+			}
+			visit(s.First+i, pcs)
+		}
+		return nil
+	})
+}
+
+// lineages caches, by report, the lineages of the units that resumed from a checkpoint.
+type lineages map[jobs.Digest]map[uint64]record.Lineage
+
+// computedBy returns the PC that reported a unit of a snapshot, followed by those from whose checkpoints it resumed.
+func (g *Client) computedBy(s *Snapshot, unit uint64, known lineages) ([]jobs.AgentID, error) {
+	from := s.Units[unit].From
+	if known[from.ID] == nil {
+		offer, err := g.Store.Get(from.ID)
+		if err != nil {
+			return nil, err
+		}
+		report, err := record.DecodeReport(offer.Envelope.Payload)
+		if err != nil {
+			return nil, err
+		}
+		known[from.ID] = map[uint64]record.Lineage{}
+		for _, b := range report.Bundles {
+			for _, u := range b.Units {
+				known[from.ID][u.Unit] = append(known[from.ID][u.Unit], u.Lineage...)
+			}
+		}
+	}
+	_, number := s.Origin(unit)
+	pcs := []jobs.AgentID{from.Author}
+	for _, o := range known[from.ID][number] {
+		if !slices.Contains(pcs, o.From) {
+			pcs = append(pcs, o.From)
+		}
+	}
+	return pcs, nil
+}
+
+// Available implements verify.Grid.
+func (v *verifier) Available() (pcs []jobs.AgentID) {
+	for _, m := range v.g.Members() {
+		if isAgent(m) && m.Cores > 0 && !m.Draining {
+			pcs = append(pcs, m.ID)
+		}
+	}
+	return pcs
+}
+
+// Originals implements verify.Grid.
+func (v *verifier) Originals(ctx context.Context, units []uint64) (runs []verify.Run, err error) {
+	err = v.g.EachWindow(v.job, nil, func(s *Snapshot) error {
+		for i := range s.Units {
+			if _, wanted := slices.BinarySearch(units, s.First+uint64(i)); !wanted {
+				s.Units[i] = ledger.Unit{}
+			}
+		}
+		found, err := v.fetchRuns(ctx, s, "its result is no longer accepted")
+		runs = append(runs, found...)
+		return err
+	})
+	return runs, err
+}
+
+// fetchRuns fetches the outcomes of a snapshot of the job or of a check job. It skips units without a status, and gives those that
+// have not ended the problem whyOpen.
+func (v *verifier) fetchRuns(ctx context.Context, s *Snapshot, whyOpen string) (runs []verify.Run, err error) {
+	m, answers := s.Job.Manifest, make([]jobs.Digest, len(s.Units))
+	rows, err := v.g.Fetch(ctx, s, Sink{Failures: true, Put: func(unit uint64, r *results.Result) (err error) {
+		answers[unit-s.First], err = v.comparer.Answer(m.Original(unit), r.Data())
+		return err
+	}})
+	if err != nil {
+		return nil, err
+	}
+	known := lineages{}
+	for i, u := range s.Units {
+		run := verify.Run{Unit: m.Original(s.First + uint64(i)), Answer: answers[i]}
+		switch {
+		case u.Status == 0:
+			continue
+		case u.From.ID.IsZero():
+			run.Problem = whyOpen
+		case u.Failure.Failed() && (u.Failure.Kind != jobs.FailureExit || run.Answer.IsZero()): // A slow or small PC is not wrong.
+			run.Problem = "it failed when it ran again: " + u.Failure.String()
+		case run.Answer.IsZero():
+			run.Problem = rows[i].Reason
+		}
+		if !u.From.ID.IsZero() {
+			if run.PCs, err = v.g.computedBy(s, uint64(i), known); err != nil {
+				return nil, err
+			}
+		}
+		if m.IsNative() && len(m.Platforms) > 1 { // Their packages and line endings differ.
+			run.Platform = u.From.Platform
+		}
+		runs = append(runs, run)
+	}
+	return runs, nil
+}
