@@ -130,6 +130,19 @@ func TestRetryKeepsNumberParametersAndSeed(t *testing.T) {
 	}
 }
 
+func TestSealVerifiesIfTheJobAsks(t *testing.T) {
+	ctx := t.Context()
+	writeJob("checked.yaml", "checked", "${city}", "a")
+	check(os.WriteFile("checked.yaml", append(must(os.ReadFile("checked.yaml")), "verify: 2%\n"...), 0o600))
+	grid := must(client.Open(ctx, client.Options{Login: "login"}))
+	defer func() { check(grid.Close()) }()
+	job := must(grid.Submit(ctx, "checked.yaml"))
+	must(job.Wait(ctx))
+	if err := job.Seal(ctx); err == nil || !strings.Contains(err.Error(), `verdict "incomplete"`) {
+		t.Errorf("sealing on a grid of one agent: %v", err)
+	}
+}
+
 func TestLinksNeedTheOptionAllow(t *testing.T) {
 	dir, drive := t.TempDir(), t.TempDir()
 	file := filepath.Join(dir, "job.yaml")

@@ -76,7 +76,7 @@ func newRoot(a *app) *cobra.Command {
 	addGroups(root, []group{
 		{"Jobs on the grid", []*cobra.Command{
 			newSubmitCommand(a), newParallelCommand(a), newStatusCommand(a), newDescribeCommand(a), newWatchCommand(a), newTopCommand(a), newWaitCommand(a),
-			newResultsCommand(a), newRetryCommand(a), newLogsCommand(a), newCancelCommand(a),
+			newResultsCommand(a), newRetryCommand(a), newVerifyCommand(a), newLogsCommand(a), newCancelCommand(a),
 			newWhyCommand(a), newHoldCommand(a), newReleaseCommand(a), newPriorityCommand(a),
 		}},
 		{"Jobs on this machine", []*cobra.Command{newValidateCommand(a), newRunCommand(a), newEstimateCommand(a), newSchemaCommand(a)}},

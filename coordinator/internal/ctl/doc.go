@@ -7,7 +7,7 @@
 //	0    done
 //	1    an error
 //	2    a wrong command line or job.yaml: the same again gives the same error
-//	3    the job is not complete; what there is of it was written
+//	3    the job is not complete, or not verified; what there is of it was written
 //	124  --timeout ended it
 //
 // Data has the formats of -o: a table, wide with more columns, JSON, YAML with the same fields, or name, which is

@@ -52,10 +52,15 @@ func NewGrid(t testing.TB) *OneGrid {
 // NewGridWith is NewGrid with a function that sets the Runner of each agent.
 func NewGridWith(t testing.TB, setRunner func(n int, pool *executor.Pool, o *agent.Options)) *OneGrid {
 	t.Helper()
+	return NewGridOf(t, 2, setRunner)
+}
+
+// NewGridOf is NewGridWith for any number of agents.
+func NewGridOf(t testing.TB, agents int, setRunner func(n int, pool *executor.Pool, o *agent.Options)) *OneGrid {
+	t.Helper()
 	g := newGrid(t, web.Settings{Address: "127.0.0.1:0"})
 	pool := executor.NewPool(executor.Options{Slots: 2, Cache: filepath.Join(g.dir, "cache"), Log: g.log})
 	t.Cleanup(pool.Close)
-	const agents = 2
 	for n := range agents {
 		a := g.addAgent("agent"+strconv.Itoa(n), func(o *agent.Options) { setRunner(n, pool, o) })
 		if n == agents-1 {
@@ -63,6 +68,16 @@ func NewGridWith(t testing.TB, setRunner func(n int, pool *executor.Pool, o *age
 		}
 	}
 	return g
+}
+
+// Revoke does what gridcoordinator revoke does.
+func (g *OneGrid) Revoke(key string) error {
+	n := g.coordinator.Node()
+	conn, err := n.Dialer.Conn(n.Address(), n.ID())
+	if err == nil {
+		_, err = gridv1.NewControlClient(conn).Revoke(g.t.Context(), &gridv1.RevokeRequest{Key: key})
+	}
+	return err
 }
 
 // NewEmptyGrid starts a grid in which there is no agent, and no page.

@@ -39,6 +39,7 @@ type resultsOptions struct {
 	allow   []string // for that job.yaml
 	exportOptions
 
+	skipVerify bool           // ignore the job's verify key
 	outputOnly bool           // only a table or the concatenated output is wanted, and no results folder
 	spec       *manifest.Spec // nil unless the job has just been submitted
 	whole      *reuse.Job     // nil unless the job reuses results
@@ -90,6 +91,9 @@ func (o *resultsOptions) again(job records.Job) string {
 	if (o.seal == sealSoon || o.seal == sealNow) && !o.partial { // Agents may evict downloaded results only if it is going to seal.
 		command += " --seal"
 	}
+	if o.skipVerify {
+		command += " --verify=false"
+	}
 	if o.table != "" && o.collect == "" { // With --table alone, results writes no folder.
 		return command + ", and then: " + results + o.dirArgument(job) + o.arguments()
 	}
@@ -112,7 +116,7 @@ func defaultDir(m *manifest.Manifest) string { return m.Name + "-results" }
 
 func newResultsCommand(a *app) *cobra.Command {
 	var o resultsOptions
-	var seal bool
+	var seal, verify bool
 	cmd := &cobra.Command{
 		Use:   "results JOB",
 		Short: "Get a job's results from the agents that keep them",
@@ -127,7 +131,7 @@ func newResultsCommand(a *app) *cobra.Command {
 			"  gridctl results tour --table tour.csv\n  gridctl results tour --combine tour/job.yaml",
 		Args: exactly("JOB"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o.seal = sealingOf(cmd, seal, sealAsk)
+			o.seal, o.skipVerify = sealingOf(cmd, seal, sealAsk), !verify
 			if o.allow = a.allow; len(o.allow) > 0 && o.combine == "" {
 				return jobs.Errorf(jobs.Invalid, "--allow goes with --combine")
 			}
@@ -137,6 +141,7 @@ func newResultsCommand(a *app) *cobra.Command {
 	}
 	o.flags(cmd)
 	cmd.Flags().BoolVar(&seal, sealFlag, false, "seal the job when all of it is here (default: ask on a terminal)")
+	cmd.Flags().BoolVar(&verify, "verify", true, "if job.yaml has verify: verify the job before sealing it, and after --wait")
 	cmd.Flags().BoolVar(&o.wait, "wait", false, "wait until the job is done")
 	cmd.Flags().BoolVar(&o.concat, "concat", false, "print the standard output of all units instead of writing a folder")
 	cmd.Flags().StringVar(&o.combine, "combine", "", "run the combine step of this job.yaml `FILE` instead of the submitted one")
@@ -189,7 +194,8 @@ func (a *app) awaitRecomputed(g *gridclient.Client, job records.Job, o resultsOp
 func (a *app) download(ctx context.Context, g *gridclient.Client, job records.Job, dir string, o resultsOptions) (*results.Folder, error) {
 	d := &gridclient.Download{
 		Client: g, Job: job, Dir: dir, Whole: o.whole, Notify: a.notify, AwaitRecomputed: a.awaitRecomputed(g, job, o),
-		Release: (o.seal == sealSoon || o.seal == sealNow) && !o.partial && job.Manifest.Submitter == g.ID(),
+		Release: (o.seal == sealSoon || o.seal == sealNow) && !o.partial && job.Manifest.Submitter == g.ID() &&
+			(job.Manifest.VerifyPercent == 0 || o.skipVerify), // Verification reads the agents' copies.
 	}
 	stopBackground := func() {}
 	if o.wait {
@@ -226,6 +232,7 @@ func (a *app) fetch(ctx context.Context, g *gridclient.Client, job records.Job, 
 		defer debug.SetGCPercent(debug.SetGCPercent(manyUnitsGCPercent))
 	}
 	if o.outputOnly {
+		defer a.noteUnverified(job)
 		return a.fetchOutput(ctx, g, job, o)
 	}
 	o.dir = cmp.Or(o.dir, defaultDir(job.Manifest))

@@ -41,6 +41,9 @@ func (a *app) seal(ctx context.Context, g *gridclient.Client, job records.Job, f
 		return nil
 	}
 	seal, err := a.wantsSeal(ctx, g, job, o)
+	if err == nil {
+		err = a.verifyResults(ctx, g, job, o, seal)
+	}
 	if err != nil {
 		return err
 	}
@@ -96,5 +99,6 @@ func (a *app) notSealed(g *gridclient.Client, job records.Job, o resultsOptions)
 	if o.seal == sealSoon || o.seal == sealNow {
 		a.say("not sealed: not every unit is accepted and written here")
 	}
+	a.noteUnverified(job)
 	a.say("the agents keep the existing results until %s", untilText(job.Manifest.Expires))
 }

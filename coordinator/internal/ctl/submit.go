@@ -203,6 +203,9 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 	default:
 		a.say("no agent is online yet: the coordinator delivers the job when one joins")
 	}
+	if m.VerifyPercent > 0 && !o.results.wait {
+		a.say("verify takes effect when you get the results with: gridctl results %s --wait", id.Short())
+	}
 	if !o.results.generated {
 		if err := a.show(submittedData(id, m)); err != nil || !o.results.wait {
 			return err

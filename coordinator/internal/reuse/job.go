@@ -161,6 +161,20 @@ func (j *Job) Save(n uint64, r *results.Result) {
 	}
 }
 
+// Forget deletes the saved results of units, so that the next submission runs them again.
+func (j *Job) Forget(units []uint64) error {
+	for _, n := range units {
+		unit, err := j.Plan.Unit(n)
+		if err == nil {
+			err = j.store.invalidate(unit.Key, j.selected)
+		}
+		if err != nil {
+			return fmt.Errorf("delete the saved result of unit %d: %w", n, err)
+		}
+	}
+	return nil
+}
+
 // Destination receives reused results.
 type Destination struct {
 	// Put stores a result, whose data can be read only during the call.

@@ -103,6 +103,8 @@ func Options(m *manifest.Manifest, inputs []manifest.Input) (rows [][]string) {
 	add(m.Priority != 0, "priority", m.Priority)
 	add(m.Copies != 0, "copies", m.MaxRuns()-1)
 	add(m.MaxFailures > 0, "max failures", m.MaxFailures)
+	add(m.VerifyPercent > 0, "verify", fmt.Sprint(m.VerifyPercent, "%"))
+	add(m.Tolerance > 0, "tolerance", m.Tolerance)
 	return rows
 }
 

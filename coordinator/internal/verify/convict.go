@@ -12,7 +12,7 @@ const (
 	// minRatio is how many times as often as the other PCs it must disagree.
 	minRatio = 10
 	// significance is the chance, for all PCs together, below which that difference is not put down to luck.
-	significance = 1e-3
+	significance = 1e-4
 )
 
 // outvoted counts, for each PC, the decided units on which its answer lost. With alone, runs that several PCs share do not count.
