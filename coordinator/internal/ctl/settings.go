@@ -74,7 +74,7 @@ func newExitCodesTopic() *cobra.Command {
 		Long: "  0    done\n" +
 			"  1    an error\n" +
 			"  2    a wrong command line or job.yaml: the same again gives the same error\n" +
-			"  3    the job is not complete, or not verified; the existing results were written\n" +
+			"  3    the job is incomplete or not verified; existing results were written\n" +
 			"  124  --timeout ended it\n\n" +
 			"Standard output has data and nothing else. Standard error has messages, the last of a failure as\n" +
 			"\"gridctl: what was wrong\" and, where something can be done about it, \"hint: what to do\".\n\n" +
