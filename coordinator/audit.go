@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"cmp"
+	"context"
 	"crypto/ed25519"
 
 	"google.golang.org/grpc"
@@ -10,10 +11,12 @@ import (
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/audit"
+	"idlegrid/coordinator/internal/rollback"
 	"idlegrid/jobs"
 )
 
-// openAudit opens the audit log, and adds what the coordinator has stored but not logged. It needs the node and the inventory.
+// openAudit opens the audit log, and adds what the coordinator has stored but not logged. It needs the node, the rollback detector and
+// the inventory.
 func (c *Coordinator) openAudit(maxBytes int64, issuer ed25519.PublicKey, dial func(string, jobs.AgentID) (grpc.ClientConnInterface, error)) {
 	log := c.log.With("component", "audit")
 	c.audit = audit.Open(c.dir, maxBytes, log)
@@ -25,6 +28,10 @@ func (c *Coordinator) openAudit(maxBytes int64, issuer ed25519.PublicKey, dial f
 			return count.Open > 0, count.Known
 		},
 	}, log)
+	c.rollback.AddPart("audit", rollback.Part{Restored: func() error {
+		c.audit.Record(audit.Event{Kind: audit.Restored})
+		return nil
+	}})
 }
 
 // describeKey returns what the stored certificates and the inventory say of a key.
@@ -40,7 +47,18 @@ func (c *Coordinator) describeKey(id jobs.KeyID) audit.Party {
 	return party
 }
 
-const defaultAuditMiB = 1024
+// auditCaller logs an event by the caller of the current call. token is the ID of a token, or empty.
+func (c *Coordinator) auditCaller(ctx context.Context, kind audit.Kind, token string) {
+	e := c.callEvent(ctx)
+	e.Kind, e.Token = kind, token
+	c.audit.Record(e)
+}
+
+// revokeAudited is node.Revoke with the caller of the current call in the audit log.
+func (c *Coordinator) revokeAudited(ctx context.Context, list []identity.Revocation) (told, of int, err error) {
+	defer c.follower.Revoking(c.callEvent(ctx), list)()
+	return c.node.Revoke(ctx, list)
+}
 
 // auditPage logs an event of the web UI, which knows a machine only by its key.
 func (c *Coordinator) auditPage(e audit.Event) {

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"bytes"
 	"context"
 	"net"
 	"slices"
@@ -43,6 +44,9 @@ func (s auditedServer) RegisterService(service *grpc.ServiceDesc, implementation
 
 // auditCall handles a call, and logs what it has changed or why it was refused.
 func (c *Coordinator) auditCall(ctx context.Context, method string, req any, handle grpc.UnaryHandler) (any, error) {
+	if rpc.Caller(ctx).Role == peer.Agent && method != gridv1.Coordinator_Enrol_FullMethodName {
+		return handle(ctx, req) // An agent calls by itself, so even a refusal would show when its PC is on.
+	}
 	e := c.callEvent(ctx)
 	switch req := req.(type) {
 	case *gridv1.SubmitRequest:
@@ -50,18 +54,15 @@ func (c *Coordinator) auditCall(ctx context.Context, method string, req any, han
 			defer c.follower.Submitting(jobs.JobID(jobs.DigestOf(req.GetManifest().GetPayload())), e.Address)()
 		}
 	case *gridv1.EnrolRequest:
+		e.By = audit.Party{} // The token decides, whatever certificate the caller has.
 		if token, err := identity.ParseToken(req.GetToken()); err == nil {
 			e.Token = token.ID
-		}
-	case *gridv1.RevokeRequest:
-		if e.By.Role == audit.Administrator {
-			defer c.follower.Revoking(e)()
 		}
 	}
 	reply, err := handle(ctx, req)
 	if err == nil {
 		c.describeCall(&e, method, req, reply)
-	} else if isRefusal(err) && rpc.Caller(ctx).Role != peer.Agent { // An agent calls by itself, whenever its PC is on.
+	} else if isRefusal(err) {
 		e.Kind, e.Call, e.Reason = audit.Refused, methodOf(method), err.Error()
 	}
 	if e.Kind != "" {
@@ -85,6 +86,7 @@ func (c *Coordinator) callEvent(ctx context.Context) audit.Event {
 		return e
 	}
 	e := audit.Event{By: audit.PartyOf(who)}
+	e.By.Host = c.inventory.Entry(who.ID).GetDetails().GetHost()
 	if from, ok := grpcpeer.FromContext(ctx); ok && from.Addr != nil {
 		e.Address, _, _ = net.SplitHostPort(from.Addr.String()) // An address without a port is not an IP address.
 	}
@@ -109,9 +111,22 @@ func (c *Coordinator) describeCall(e *audit.Event, method string, req, reply any
 		if e.Kind, e.Target = audit.Undrain, c.describeKey(jobs.KeyID(drain.GetId())); drain.GetDrained() {
 			e.Kind = audit.Drain
 		}
-	case gridv1.Inventory_CheckIn_FullMethodName:
-		if checkIn := req.(*gridv1.CheckInRequest); checkIn.GetLeft() {
-			e.Kind, e.By.Host = audit.Leave, program.Brief(checkIn.GetDetails().GetHost(), maxUserName)
-		}
+	case gridv1.Tokens_Approve_FullMethodName:
+		e.Kind, e.Target = audit.Approve, c.describeKey(jobs.KeyID(reply.(*gridv1.ListedKey).GetId()))
+	case gridv1.Groups_Add_FullMethodName:
+		c.describeGroupChange(e, audit.GroupAdd, req.(*gridv1.GroupChange))
+	case gridv1.Groups_Remove_FullMethodName:
+		c.describeGroupChange(e, audit.GroupRemove, req.(*gridv1.GroupChange))
+	}
+}
+
+// describeGroupChange needs a change that the service has accepted, so that its IDs are valid.
+func (c *Coordinator) describeGroupChange(e *audit.Event, kind audit.Kind, change *gridv1.GroupChange) {
+	e.Kind, e.Group = kind, change.GetName()
+	for _, id := range slices.CompactFunc(slices.SortedFunc(slices.Values(change.GetMachines()), bytes.Compare), bytes.Equal) {
+		e.Members = append(e.Members, c.describeKey(jobs.KeyID(id)))
+	}
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(change.GetSubmitters()))) {
+		e.Members = append(e.Members, audit.Party{Role: peer.Submitter.String(), Owner: name})
 	}
 }

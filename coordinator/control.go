@@ -138,6 +138,7 @@ type health struct {
 	issuer      time.Time // when the issuing certificate ends
 	clock       *gridv1.ClockStatus
 	disk        error // why nothing can be written
+	audit       error // why audit events wait in memory
 	used        *gridv1.DiskStatus
 	jobs        []*gridv1.SeededJob
 	machines    []*gridv1.EnrolledMachine
@@ -151,7 +152,7 @@ func (c *Coordinator) health(reply *gridv1.StatusReply) health {
 	h := health{
 		now: time.Now(), issuer: c.issuer, clock: reply.GetClock(), disk: c.node.Disk(), used: reply.GetDisk(), jobs: reply.GetCoordinator().GetJobs(),
 		machines: c.inventory.Machines(), revoked: len(c.node.Revocations().All()) > 0,
-		restored: c.rollback.RestoredAt(),
+		restored: c.rollback.RestoredAt(), audit: c.audit.Err(),
 	}
 	for _, m := range c.node.Members() {
 		switch {
@@ -183,6 +184,7 @@ func problems(h health) []string {
 	add(h.disk != nil, "this coordinator cannot write to its state folder: %v", h.disk)
 	add(!h.restored.IsZero() && h.now.Sub(h.restored) < restoreWarning, "on %s this coordinator was found to be restored from a snapshot: earlier tokens are void; "+
 		"check gridcoordinator keys and gridctl nodes --all", h.restored.Format(time.DateOnly))
+	add(h.audit != nil, "the audit log cannot be written, so its events wait in memory: %v", h.audit)
 	add(h.reachable == 0, "no agent can be reached: jobs wait until one can")
 	add(h.reachable == 1, "only one agent can be reached: results are on one machine only")
 	add(h.unreachable > 0, "of %d agents %d cannot be dialled by others: they keep nothing; open their port, or set --advertise", h.agents, h.unreachable)

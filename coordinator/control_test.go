@@ -33,8 +33,12 @@ func TestProblems(t *testing.T) {
 		"issuing key, ended": {func(h *health) { h.issuer = now.Add(-time.Hour) }, []string{"the issuing certificate ended on 2026-11-25: gridcoordinator reissue"}},
 		"clock":              {func(h *health) { h.clock.Off = true }, []string{"this machine's clock is off: nothing is expired or deleted here until it is right"}},
 		"disk":               {func(h *health) { h.disk = errors.New("no space left") }, []string{"this coordinator cannot write to its state folder: no space left"}},
-		"quota":              {func(h *health) { h.used.Bytes = 95 << 20 }, []string{"blobs take 95 MiB of the 100 MiB that max_disk_mib allows"}},
-		"a faulty machine":   {func(h *health) { h.machines = []*gridv1.EnrolledMachine{{}, faulty} }, []string{fault}},
+		"audit log": {
+			func(h *health) { h.audit = errors.New("disk full") },
+			[]string{"the audit log cannot be written, so its events wait in memory: disk full"},
+		},
+		"quota":            {func(h *health) { h.used.Bytes = 95 << 20 }, []string{"blobs take 95 MiB of the 100 MiB that max_disk_mib allows"}},
+		"a faulty machine": {func(h *health) { h.machines = []*gridv1.EnrolledMachine{{}, faulty} }, []string{fault}},
 		"many faulty machines": {
 			func(h *health) { h.machines = slices.Repeat([]*gridv1.EnrolledMachine{faulty}, 5) },
 			[]string{fault, fault, fault, "5 machines are faulty in all: gridctl nodes --all lists them"},

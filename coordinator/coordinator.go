@@ -195,7 +195,7 @@ func (c *Coordinator) open(ctx context.Context) error {
 	if c.inventory, err = inventory.New(c.node, c.rollback, c.retire, c.log); err != nil {
 		return err
 	}
-	c.openAudit(defaultAuditMiB<<20, authority.Issuer(), dial)
+	c.openAudit(config.MaxAuditMiB<<20, authority.Issuer(), dial)
 	audited := auditedServer{c}
 	gridv1.RegisterInventoryServer(audited, c.inventory)
 	gridv1.RegisterTokensServer(audited, &tokens{coordinator: c})

@@ -9,6 +9,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/audit"
 	"idlegrid/jobs"
 )
 
@@ -32,13 +33,14 @@ func (c *Coordinator) retire(ctx context.Context, who identity.Caller) error {
 		c.log.Warn("cannot record that a key has left", "id", who.ID, "err", markErr)
 	}
 	c.log.Info("left the grid", "id", who.ID, "role", who.Role, "owner", who.Owner)
+	c.auditCaller(ctx, audit.Leave, "")
 	defer c.rollback.Record(ctx)
 	if err := mayRevokeOnLeaving(who, c.node.Store.Jobs(false), len(c.node.Revocations().All())); err != nil {
 		return errors.Join(err, markErr)
 	}
 	notify, cancel := context.WithTimeout(context.WithoutCancel(ctx), retireTimeout)
 	defer cancel()
-	_, _, err := c.node.Revoke(notify, []identity.Revocation{{Key: who.ID, Since: time.Now(), Reason: leftReason, Left: true}})
+	_, _, err := c.revokeAudited(notify, []identity.Revocation{{Key: who.ID, Since: time.Now(), Reason: leftReason, Left: true}})
 	return err
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity"
+	"idlegrid/coordinator/internal/audit"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -48,7 +49,7 @@ func (c *Coordinator) revokeKeys(ctx context.Context, who []identity.Caller, req
 		list = append(list, identity.Revocation{Key: w.ID, Since: time.Now(), Reason: reason, Left: req.GetLeft()})
 		reply.Revoked = append(reply.Revoked, &gridv1.RevokedKey{Key: w.ID[:], Role: gridv1.Role(w.Role), Owner: w.Owner, Before: revokes(before, w.ID)})
 	}
-	told, of, err := c.node.Revoke(ctx, list)
+	told, of, err := c.revokeAudited(ctx, list)
 	counts := func(r identity.Revocation) bool {
 		return !revokes(before, r.Key) && revokes(c.node.Revocations(), r.Key)
 	}
@@ -71,6 +72,9 @@ func (c *Coordinator) revokeToken(ctx context.Context, req *gridv1.RevokeRequest
 	token, err := c.admit.CloseToken(req.GetToken())
 	if err != nil {
 		return nil, err
+	}
+	if token.StoreErr == nil {
+		c.auditCaller(ctx, audit.TokenRevoke, token.ID)
 	}
 	reply := &gridv1.RevokeReply{}
 	if len(token.Keys) > 0 {

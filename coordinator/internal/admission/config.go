@@ -33,6 +33,7 @@ type Config struct {
 	MaxKeepDays         int
 	MaxJobMiB           int64
 	MaxDiskMiB          int64
+	MaxAuditMiB         int64
 	Organisation        string
 	RenewWithin         time.Duration
 	MetricsSubmitters   bool
@@ -71,6 +72,9 @@ max_job_mib: 10240
 
 # What this coordinator keeps on its own disk of programs and inputs. Those of one submitter's live jobs get half of it.
 max_disk_mib: 102400
+
+# The disk space of the audit log. Its oldest events are deleted to stay within it.
+max_audit_mib: 1024
 
 # Whether the page for Prometheus has CPU time by submitter, and so names of people.
 metrics_submitters: false

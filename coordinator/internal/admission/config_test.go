@@ -14,7 +14,7 @@ func TestConfigDefaults(t *testing.T) {
 	dir := identitytest.Folder(t)
 	want := Config{
 		MaxAgents: 500, MaxJobsPerSubmitter: 100, MaxUnits: 10_000_000, MaxMemoryMiB: 65536, MaxTimeoutMinutes: 1440,
-		MaxKeepDays: 30, MaxJobMiB: 10240, MaxDiskMiB: 102400, RenewWithin: 90 * day,
+		MaxKeepDays: 30, MaxJobMiB: 10240, MaxDiskMiB: 102400, MaxAuditMiB: 1024, RenewWithin: 90 * day,
 		Costs: costs.Settings{
 			WattsPerCore: 8, PricePerKWh: 0.13, CO2PerKWh: 367, Currency: "USD", Prices: []costs.Price{
 				{Name: "AWS Fargate vCPU, us-east-1", PerCoreHour: 0.04048, Date: "2026-06-17"},

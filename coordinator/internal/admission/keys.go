@@ -50,6 +50,7 @@ func keys() []key {
 		measure("max_keep_days", quantity.ParseDuration, 24*time.Hour, 30, func(c *Config) *int { return &c.MaxKeepDays }),
 		measure("max_job_mib", quantity.ParseSize, 1<<20, manifest.MaxBlob>>20, func(c *Config) *int64 { return &c.MaxJobMiB }),
 		measure("max_disk_mib", quantity.ParseSize, 1<<20, manifest.MaxBlob>>20, func(c *Config) *int64 { return &c.MaxDiskMiB }),
+		measure("max_audit_mib", quantity.ParseSize, 1<<20, manifest.MaxBlob>>20, func(c *Config) *int64 { return &c.MaxAuditMiB }),
 		{"metrics_submitters", func(r *yamlfile.Reader, f yamlfile.Field, c *Config) { c.MetricsSubmitters, _ = r.Flag(f) }},
 		decimal("watts_per_core", costs.MaxWatts, func(s *costs.Settings) *float64 { return &s.WattsPerCore }),
 		decimal("price_per_kwh", costs.MaxPrice, func(s *costs.Settings) *float64 { return &s.PricePerKWh }),

@@ -24,6 +24,10 @@ const (
 	Enrol       Kind = "enrol"
 	Leave       Kind = "leave"
 	Revoke      Kind = "revoke"
+	Approve     Kind = "approve"
+	GroupAdd    Kind = "group_add"
+	GroupRemove Kind = "group_remove"
+	Restored    Kind = "restored"
 	Drain       Kind = "drain"
 	Undrain     Kind = "undrain"
 	Start       Kind = "start"
@@ -40,6 +44,7 @@ const (
 // streamOfKind lists all kinds.
 var streamOfKind = map[Kind]streamName{
 	TokenCreate: access, TokenRevoke: access, Enrol: access, Leave: access, Revoke: access, Drain: access, Undrain: access,
+	Approve: access, GroupAdd: access, GroupRemove: access, Restored: access,
 	Start: activity, Submit: activity, Control: activity, Cancel: activity, Seal: activity, Ran: activity, Login: activity, Inspect: activity,
 	Refused: refusals,
 }
@@ -57,6 +62,9 @@ type Event struct {
 	Token   string    `json:"token,omitempty"` // an ID, never the token itself
 	Uses    uint32    `json:"uses,omitempty"`
 	Expires time.Time `json:"expires,omitzero"`
+	Left    bool      `json:"left,omitempty"` // the revoked key's results still count
+	Group   string    `json:"group,omitempty"`
+	Members []Party   `json:"members,omitempty"`
 	Issuer  string    `json:"issuer,omitempty"`
 	Call    string    `json:"call,omitempty"`
 	Reason  string    `json:"reason,omitempty"`
@@ -105,6 +113,7 @@ type Job struct {
 	Units   uint64    `json:"units"`
 	Created time.Time `json:"created"`
 	Expires time.Time `json:"expires"`
+	Group   string    `json:"group,omitempty"`
 	RerunOf string    `json:"rerun_of,omitempty"`
 }
 
@@ -130,7 +139,7 @@ func (e *Event) fact() string {
 	case Enrol, Leave:
 		return string(e.Kind) + e.By.Key + e.Token
 	case Revoke:
-		return string(e.Kind) + e.Target.Key
+		return fmt.Sprint(e.Kind, e.Target.Key, e.Left) // A key that has left can still be revoked with its results.
 	case Submit, Ran:
 		return string(e.Kind) + e.Job.ID
 	default:

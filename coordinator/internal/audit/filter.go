@@ -38,7 +38,7 @@ func (f Filter) matcher() func(*Event) bool {
 }
 
 func (e *Event) involves(who string) bool {
-	return e.By.is(who) || e.Target.is(who) ||
+	return e.By.is(who) || e.Target.is(who) || slices.ContainsFunc(e.Members, func(p Party) bool { return p.is(who) }) ||
 		slices.ContainsFunc(e.Machines, func(m Machine) bool { return Party{Key: m.Key, Host: m.Host}.is(who) })
 }
 

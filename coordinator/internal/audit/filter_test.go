@@ -16,12 +16,14 @@ func TestFilters(t *testing.T) {
 		{Kind: Ran, Target: alice, Job: Job{ID: "4e747900", Name: "delays-retry", RerunOf: job.ID}, Machines: []Machine{{Key: pc.Key, Host: pc.Host}}},
 		{Kind: Submit, By: Party{Owner: "alice2"}, Job: Job{ID: "07e40000", Name: "other"}},
 		{Kind: Revoke, By: Party{User: "root"}, Target: pc},
+		{Kind: GroupAdd, Members: []Party{{Owner: "carol"}}},
 	}
 	for _, c := range []struct {
 		filter Filter
 		want   string
 	}{
-		{Filter{}, "01234"},
+		{Filter{}, "012345"},
+		{Filter{Who: "carol"}, "5"},
 		{Filter{Since: at(1), Until: at(3)}, "12"},
 		{Filter{Kinds: []Kind{Enrol, Revoke}}, "04"},
 		{Filter{Who: "Alice"}, "12"},

@@ -41,9 +41,8 @@ type Follower struct {
 	audit *Log
 	log   *slog.Logger
 
-	submitting sync.Map      // from jobs.JobID to the address of the call that submits it
-	revoking   chan struct{} // held while revocations are attributed; guards revoked
-	revoked    jobs.Digest   // of the list that is logged
+	submitting  sync.Map // from jobs.JobID to the address of the call that submits it
+	revocations revocations
 
 	mu   sync.Mutex
 	jobs map[jobs.JobID]*followedJob // until they expire
@@ -51,7 +50,8 @@ type Follower struct {
 
 // NewFollower logs the records and revocations in the store that are not logged yet.
 func NewFollower(audit *Log, grid Grid, log *slog.Logger) *Follower {
-	f := &Follower{grid: grid, audit: audit, log: log, revoking: make(chan struct{}, 1), jobs: map[jobs.JobID]*followedJob{}}
+	f := &Follower{grid: grid, audit: audit, log: log, jobs: map[jobs.JobID]*followedJob{}}
+	f.revocations.causes = map[jobs.KeyID]Event{}
 	var submissions, others []Event
 	for _, id := range grid.Store.IDs(records.Scope{}) {
 		if audit.has(Event{Record: id.String()}) {
@@ -64,7 +64,7 @@ func NewFollower(audit *Log, grid Grid, log *slog.Logger) *Follower {
 		}
 	}
 	audit.Record(append(submissions, others...)...)
-	f.logRevocations(Event{})
+	f.logRevocations()
 	return f
 }
 
@@ -160,33 +160,6 @@ func (f *Follower) follow(id jobs.JobID) (*followedJob, error) {
 	return followed, nil
 }
 
-// Revoking attributes the keys that are revoked until done is called to the By, Address and Token of cause. Such periods do not
-// overlap, so it may wait.
-func (f *Follower) Revoking(cause Event) (done func()) {
-	f.revoking <- struct{}{}
-	f.logRevocations(Event{})
-	return func() {
-		f.logRevocations(cause)
-		<-f.revoking
-	}
-}
-
-func (f *Follower) logRevocations(cause Event) {
-	list := f.grid.Store.Revoked()
-	if list.Digest() == f.revoked {
-		return
-	}
-	var events []Event
-	for _, r := range list.All() {
-		if cause.Kind, cause.Target, cause.Reason = Revoke, (Party{Key: r.Key.String()}), r.Reason; !f.audit.has(cause) {
-			cause.Target = f.grid.Describe(r.Key)
-			events = append(events, cause)
-		}
-	}
-	f.audit.Record(events...)
-	f.revoked = list.Digest()
-}
-
 // Run logs where jobs ran and the revocations that peers bring, and maintains the Log, until ctx ends.
 func (f *Follower) Run(ctx context.Context) {
 	maintained := time.Now()
@@ -196,7 +169,7 @@ func (f *Follower) Run(ctx context.Context) {
 			return
 		case <-tick:
 		}
-		f.Revoking(Event{})()
+		f.logRevocations()
 		f.logRuns(ctx)
 		if f.audit.Err() != nil || time.Since(maintained) >= maintainInterval {
 			f.audit.Maintain()

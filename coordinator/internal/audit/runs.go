@@ -33,6 +33,9 @@ type followedJob struct {
 func (f *Follower) describeJob(j records.Job) Job {
 	m := j.Manifest
 	described := Job{ID: j.ID.String(), Name: m.Name, Units: m.Units, Created: m.Created.UTC(), Expires: m.Expires.UTC()}
+	if m.Group != nil {
+		described.Group = m.Group.Name
+	}
 	if m.Rerun == nil {
 		return described
 	}

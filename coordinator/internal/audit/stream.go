@@ -22,7 +22,7 @@ const Folder = "audit"
 type streamName string
 
 const (
-	access   streamName = "access"   // tokens, keys and machines
+	access   streamName = "access"   // tokens, keys, machines and groups
 	activity streamName = "activity" // jobs and the web UI
 	excess   streamName = "excess"   // events of both, beyond a key's daily allowance
 	refusals streamName = "refusals"

@@ -1,8 +1,10 @@
 package gridtest_test
 
 import (
+	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +16,7 @@ import (
 	"idlegrid/coordinator/internal/audit"
 	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/coordinator/internal/gridtest"
+	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -134,9 +137,10 @@ func TestAuditOfAJobThatIsNeverSealed(t *testing.T) {
 		_, first := auditedRuns(g, j)
 
 		stolen := g.Agents[0].Node().ID().String()
+		revoke(g, &gridv1.RevokeRequest{Key: stolen, Left: true})
 		revoke(g, &gridv1.RevokeRequest{Key: stolen, Reason: "stolen"})
 		events := audited(g, audit.Filter{Kinds: []audit.Kind{audit.Revoke}})
-		if len(events) != 1 || events[0].By.Role != audit.Administrator || events[0].Target.Key != stolen || events[0].Reason != "stolen" {
+		if len(events) != 2 || !events[0].Left || events[1].Left || events[1].By.Role != audit.Administrator || events[1].Target.Key != stolen {
 			g.T.Errorf("when revoke returns, the log has %+v", events)
 		}
 		g.Agents[0].Stop()
@@ -162,6 +166,9 @@ func TestAuditOfEnrolment(t *testing.T) {
 		if e := events[0]; e.Kind != audit.Enrol || e.By.Owner != "bob" || e.By.Role != "submitter" || len(e.By.Key) != 64 || e.Address != "10.0.3.1" {
 			g.T.Errorf("the enrolment is logged as %+v", e)
 		}
+		revoke(g, &gridv1.RevokeRequest{Token: token})
+		expectAudited(g, audit.Filter{Token: parsed.ID}, "enrol bob", "refused", "token_revoke")
+		expectAudited(g, audit.Filter{Who: "bob"}, "enrol bob", "revoke")
 		if e := events[1]; e.Kind != audit.Refused || e.Address != "10.0.3.2" || !strings.Contains(e.Reason, "used already") {
 			g.T.Errorf("the refusal is logged as %+v", e)
 		}
@@ -175,5 +182,68 @@ func TestAuditFindsTheVerificationJobsOfAJob(t *testing.T) {
 			m.Rerun, m.Features = j.Manifest.CheckOf(j.ID, []uint64{1}, nil).Rerun, []string{"rerun"}
 		})
 		expectAudited(g, audit.Filter{Job: j.ID.String()}, "submit alice", "submit alice")
+	})
+}
+
+func TestAuditOfMachinesAndGroups(t *testing.T) {
+	gridtest.Run(t, 3, func(g *gridtest.Grid) {
+		pc, operator := g.Agents[0], g.NewUser(peer.Operator, "olga")
+		id := pc.Node().ID()
+		drain := func(by *gridtest.User, drained bool) error {
+			conn, err := by.Conn(g.Coordinator)
+			if err == nil {
+				_, err = gridv1.NewInventoryClient(conn).Drain(g.T.Context(), &gridv1.DrainRequest{Id: id[:], Drained: drained})
+			}
+			return err
+		}
+		time.Sleep(time.Minute)
+		changeGroup(g, true, pc)
+		j := submitToGroup(g, 2)
+		j.Await(10 * time.Minute)
+		changeGroup(g, false, pc)
+		approve(g, id)
+		if err := errors.Join(drain(operator, true), drain(operator, false)); err != nil || drain(g.User, true) == nil {
+			g.T.Fatalf("an operator's drain gives %v, or a submitter's has succeeded", err)
+		}
+		time.Sleep(time.Minute)
+		conn, err := pc.Node().Dialer.Conn(g.Coordinator.Node().Address(), g.Coordinator.Node().ID())
+		if err == nil {
+			_, err = gridv1.NewInventoryClient(conn).CheckIn(g.T.Context(), &gridv1.CheckInRequest{Address: pc.Node().Address(), Left: true})
+		}
+		if err != nil {
+			g.T.Fatal(err)
+		}
+
+		var kinds []string
+		for _, e := range audited(g, audit.Filter{Who: id.String()}) {
+			if kinds = append(kinds, string(e.Kind)); e.Kind == audit.Revoke && e.By.Key != id.String() || e.Kind == audit.Ran && e.Job.Group == "" {
+				g.T.Errorf("logged %+v", e)
+			}
+		}
+		if got := strings.Join(kinds, " "); got != "group_add group_remove approve drain undrain ran leave revoke" {
+			g.T.Errorf("the machine's events are: %s", got)
+		}
+		expectAudited(g, audit.Filter{Kinds: []audit.Kind{audit.Drain, audit.Refused}}, "drain olga", "refused alice")
+	})
+}
+
+func TestAuditFailureDoesNotPreventARevocation(t *testing.T) {
+	gridtest.Run(t, 2, func(g *gridtest.Grid) {
+		folder, stolen := filepath.Join(g.Coordinator.State, audit.Folder), jobs.KeyID{1}
+		warned := func() bool {
+			return strings.Contains(strings.Join(statusOf(t, g.Coordinator).GetCoordinator().GetProblems(), ""), "the audit log cannot be written")
+		}
+		if err := errors.Join(os.Rename(folder, folder+".moved"), os.WriteFile(folder, nil, 0o600)); err != nil {
+			g.T.Fatal(err)
+		}
+		revoke(g, &gridv1.RevokeRequest{Key: stolen.String()})
+		if !g.Agents[0].Node().Revocations().Has(stolen) || !warned() {
+			g.T.Errorf("the agents lack the revocation, or status does not warn (%v)", warned())
+		}
+		if err := os.Remove(folder); err != nil {
+			g.T.Fatal(err)
+		}
+		g.Eventually(time.Minute, "the log is written again", func() bool { return !warned() })
+		expectAudited(g, audit.Filter{}, "revoke")
 	})
 }

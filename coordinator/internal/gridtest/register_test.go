@@ -9,6 +9,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity"
+	"idlegrid/coordinator/internal/audit"
 	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/jobs"
@@ -196,6 +197,7 @@ func TestRestoredSnapshot(t *testing.T) {
 		if !warned() || !g.Coordinator.Node().Revocations().Has(gone) {
 			t.Errorf("warned: %t; revoked: %v", warned(), g.Coordinator.Node().Revocations().All())
 		}
+		expectAudited(g, audit.Filter{Kinds: []audit.Kind{audit.Restored}}, "restored")
 		time.Sleep(time.Second)
 		fresh := g.Token(spec)
 		g.Agents[1].Start()
