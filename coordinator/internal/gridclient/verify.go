@@ -162,7 +162,7 @@ func (g *Client) computedBy(s *Snapshot, unit uint64, known lineages) ([]jobs.Ag
 // Available implements verify.Grid.
 func (v *verifier) Available() (pcs []jobs.AgentID) {
 	for _, m := range v.g.Members() {
-		if isAgent(m) && m.Cores > 0 && !m.Draining {
+		if isAgent(m) && m.Cores > 0 && !m.Draining && v.job.Manifest.Group.Admits(m.ID) {
 			pcs = append(pcs, m.ID)
 		}
 	}

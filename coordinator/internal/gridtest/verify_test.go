@@ -272,3 +272,16 @@ func TestInterruptedVerifyLeavesNoJob(t *testing.T) {
 		})
 	})
 }
+
+func TestVerifyConfidentialJob(t *testing.T) {
+	gridtest.Run(t, 6, func(g *gridtest.Grid) {
+		members := g.Agents[:3]
+		changeGroup(g, true, members...)
+		g.Work(wrongOn(members[:1], time.Second))
+		j := finished(submitToGroup(g, 30))
+		r := verified(g, j, gridclient.VerifyOptions{}, verify.Faulty)
+		if len(r.Faults) != 1 || r.Faults[0].PC != members[0].Node().ID() || r.Confirmed < 2*verify.UnitsPerPC || len(r.Disputes)+len(r.Unchecked) > 0 {
+			t.Errorf("got %+v", r)
+		}
+	})
+}
