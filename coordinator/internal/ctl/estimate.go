@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"idlegrid/coordinator/internal/estimate"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	gridv1 "idlegrid/proto/grid/v1"
 )
 
 type estimateOptions struct {
@@ -107,8 +109,15 @@ func (a *app) askPool(ctx context.Context, m *manifest.Manifest, pool *poolFacts
 		return err
 	}
 	defer func() { err = errors.Join(err, g.Close()) }()
+	group, err := g.GroupOf(ctx, m)
+	if err != nil {
+		return err
+	}
 	for _, member := range g.Members() {
-		if !member.Draining {
+		isMember := func(machine *gridv1.GroupMachine) bool {
+			return jobs.AgentID(jobs.DigestOf(machine.GetPublicKey())) == member.ID
+		}
+		if !member.Draining && (group == nil || slices.ContainsFunc(group.GetMachines(), isMember)) {
 			pool.slots += member.Cores / m.UnitCores()
 		}
 	}

@@ -24,6 +24,9 @@ import (
 	"idlegrid/jobs/manifest"
 )
 
+// groupFlag is not --group, which in GNU parallel takes no value and keeps each job's output together.
+const groupFlag = "in-group"
+
 type parallelOptions struct {
 	job     parallel.Options
 	export  exportOptions
@@ -42,10 +45,17 @@ func newParallelCommand(a *app) *cobra.Command {
 			"{} is the value, {.} lacks its extension, {/} is its file name, {//} its folder, and {/.} its file name without\n" +
 			"the extension. {1} and {2/.} choose a source, and {#} counts from 1.\n\n" +
 			"Arguments that are files are sent. At the end the output is printed in order, and the files that the command\n" +
-			"wrote appear below the current folder. The machines that run a job can read its program and data.",
+			"wrote appear below the current folder. Without --in-group, all machines of the grid can read the job.",
 		Example: "  gridctl parallel -p python=3.12,pandas python fit.py {} ::: data/*.csv\n" +
 			"  ls *.log | gridctl parallel --local 'sort {} > {.}.sorted'",
-		RunE: func(cmd *cobra.Command, args []string) error { return a.parallel(cmd.Context(), args, o) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed(groupFlag) { // An empty shell variable must not make the job public.
+				if err := manifest.CheckGroupName(o.job.Group); err != nil {
+					return err
+				}
+			}
+			return a.parallel(cmd.Context(), args, o)
+		},
 		ValidArgsFunction: func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 			return nil, cobra.ShellCompDirectiveDefault
 		},
@@ -59,6 +69,7 @@ func newParallelCommand(a *app) *cobra.Command {
 	f.StringVar(&o.job.Memory, "memory", "", "memory limit of each unit, a `SIZE` such as 2GiB (default 1GiB)")
 	f.DurationVar(&o.job.Timeout, "unit-timeout", 0, "time limit of each unit, such as 3h (default 10m)")
 	f.StringVar(&o.job.Name, "name", "", "`NAME` of the job (default parallel)")
+	f.StringVar(&o.job.Group, groupFlag, "", "run only on the machines of this `GROUP`, and encrypt the job for them")
 	f.BoolVar(&o.local, "local", false, "run on this machine, without a grid")
 	f.BoolVar(&o.replace, "replace", false, "overwrite existing files")
 	f.StringVar(&o.save, "save", "", "write the job to `FILE` instead of running it")

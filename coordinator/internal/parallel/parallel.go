@@ -25,6 +25,7 @@ type Options struct {
 	Environment string
 	Inputs      []string
 	Result      string // a glob of files that the units write
+	Group       string
 	Memory      string
 	Timeout     time.Duration
 }
@@ -72,6 +73,7 @@ func Translate(args []string, stdin io.Reader, o Options) (yaml []byte, notes []
 	w.text("environment", o.Environment)
 	w.list("inputs", slices.Concat(o.Inputs, withoutCovered(inputs, o.Inputs)))
 	w.list("folders", folders)
+	w.text("group", o.Group)
 	w.text("memory", o.Memory)
 	if o.Timeout != 0 {
 		w.text("timeout", o.Timeout.String())

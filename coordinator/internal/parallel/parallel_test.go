@@ -124,12 +124,13 @@ func TestFilesOfTheFirstUnit(t *testing.T) {
 func TestJobFile(t *testing.T) {
 	inProject(t)
 	yaml, notes, err := Translate([]string{"python", "fit.py", "::::", "windows.txt"}, nil,
-		Options{Packages: []string{"python=3.12,numpy>=1,<3", "pandas"}, Inputs: []string{"*.py"}, Memory: "2GiB", Timeout: time.Hour})
+		Options{Packages: []string{"python=3.12,numpy>=1,<3", "pandas"}, Inputs: []string{"*.py"}, Group: "hr", Memory: "2GiB", Timeout: time.Hour})
 	const want = `name: "parallel"
 command: ["python", "fit.py", "${arg}"]
 packages: ["python=3.12", "numpy>=1,<3", "pandas"]
 inputs: ["*.py"]
 folders: ["data", "out"]
+group: "hr"
 memory: "2GiB"
 timeout: "1h0m0s"
 units:
