@@ -199,7 +199,7 @@ func (c *Coordinator) open(ctx context.Context) error {
 	audited := auditedServer{c}
 	gridv1.RegisterInventoryServer(audited, c.inventory)
 	gridv1.RegisterTokensServer(audited, &tokens{coordinator: c})
-	machineGroups := groups.New(groups.Options{Store: c.node.Store, Machines: c.inventory.Machines, Log: c.log.With("component", "groups")})
+	machineGroups := groups.New(groups.Options{Store: c.node.Store, Machines: c.inventory.Machines, Rollback: c.rollback, Log: c.log.With("component", "groups")})
 	gridv1.RegisterGroupsServer(audited, machineGroups)
 	c.admit, err = admission.New(admission.Options{
 		Config: config, Authority: authority.WithOrganisation(config.Organisation), Identity: c.node.Identity, Store: c.node.Store, Blobs: c.node.Blobs,

@@ -15,6 +15,7 @@ import (
 
 	"idlegrid/agent/executor/internal/child"
 	"idlegrid/agent/peer/durable"
+	"idlegrid/jobs"
 )
 
 const (
@@ -24,6 +25,8 @@ const (
 	maxCachedBytes = 2 << 30
 	// compiling is how the folder of a compilation begins while it is under way.
 	compiling = "compiling-"
+	// ofJob and a job's ID begin the folder of a confidential program.
+	ofJob = "job-"
 	// staleAfter is when such a folder was left by a process that was killed.
 	staleAfter = 24 * time.Hour
 )
@@ -41,7 +44,11 @@ type cache struct {
 // compiled returns the folder with the compiled program, verified. It compiles a program that is missing or damaged.
 func (c *cache) compiled(ctx context.Context, prog *Program) (string, error) {
 	// The folder also bears what rewrote and compiled it: after an update everything is compiled again.
-	dir := filepath.Join(c.dir, prog.Digest.String()+"-"+strings.ReplaceAll(Runtime(), " ", "-")+"-"+child.Rewriting)
+	name := prog.Digest.String() + "-" + strings.ReplaceAll(Runtime(), " ", "-") + "-" + child.Rewriting
+	if prog.Confidential {
+		name = ofJob + prog.Job.String() + name[len(prog.Digest.String()):] // A job has one program, and Windows limits paths.
+	}
+	dir := filepath.Join(c.dir, name)
 	if found, err := touch(dir); found || err != nil {
 		return dir, err
 	}
@@ -143,6 +150,22 @@ func (c *cache) trim() error {
 		kept = kept[1:]
 	}
 	return nil
+}
+
+// purge deletes the confidential programs of jobs that have ended.
+func (c *cache) purge(isLive func(jobs.JobID) bool) error {
+	entries, err := os.ReadDir(c.dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	for _, e := range entries {
+		rest, isConfidential := strings.CutPrefix(e.Name(), ofJob)
+		text, _, _ := strings.Cut(rest, "-")
+		if id, parseErr := jobs.ParseJobID(text); isConfidential && (parseErr != nil || !isLive(id)) {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(c.dir, e.Name())))
+		}
+	}
+	return err
 }
 
 // sizeOf returns the bytes of a compiled program's files, as far as they can be seen.

@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"idlegrid/agent/executor"
+	"idlegrid/jobs"
 )
 
 // TestCacheIsVerified damages compiled code in several places, among them the table of functions, which wazero does not check.
@@ -42,5 +44,22 @@ func TestCacheIsVerified(t *testing.T) {
 		if _, code, _ := use(); !bytes.Equal(code, intact) {
 			t.Errorf("damage at byte %d was not repaired", at)
 		}
+	}
+}
+
+func TestCompiledConfidentialProgramIsDeletedWithItsJob(t *testing.T) {
+	cache := t.TempDir()
+	p := executor.NewPool(executor.Options{Cache: cache})
+	defer p.Close()
+	for i, confidential := range []bool{false, true, true} {
+		prog := program(t, module{pages: 1}.bytes())
+		prog.Job, prog.Confidential = jobs.JobID{byte(1 + i)}, confidential
+		succeed(t, p, prog, unit())
+	}
+	p.SetLiveJobs(func(id jobs.JobID) bool { return id == jobs.JobID{3} })
+	p.PurgeCompiled()
+	all, err := filepath.Glob(filepath.Join(cache, "*"))
+	if err != nil || len(all) != 2 || !strings.HasPrefix(filepath.Base(all[1]), "job-03") {
+		t.Errorf("the cache holds %v, %v; want the ordinary program and that of the live job", all, err)
 	}
 }

@@ -80,6 +80,8 @@ type Program struct {
 	Job jobs.JobID
 	// PrivatePackages is set if a conda package among Packages is not public.
 	PrivatePackages bool
+	// Confidential keeps compiled code from other jobs, and has it deleted when Job has ended.
+	Confidential bool
 	// Command is the first word of a native program's command line, if it is the same for all units. Prepare checks
 	// that it exists.
 	Command string

@@ -19,6 +19,9 @@ func (p *Pool) Pids() []int {
 	return pids
 }
 
+// PurgeCompiled does now what the pool does every minute.
+func (p *Pool) PurgeCompiled() { p.purgeCompiled() }
+
 // Free returns how many slots are free.
 func (p *Pool) Free() int { return cap(p.slots) - len(p.slots) }
 

@@ -243,6 +243,7 @@ func (d *nativeDriver) startMaintenance() {
 				case <-tick:
 					d.pool.endIdleSandboxes(sandboxIdleTime)
 					d.purgeEnvironments(ctx)
+					d.pool.purgeCompiled()
 					d.trimEnvironments()
 				}
 			}

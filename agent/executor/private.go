@@ -11,8 +11,8 @@ import (
 	"idlegrid/jobs"
 )
 
-// SetLiveJobs sets the function that tells whether a job may still run. From then on, an installed environment with private
-// packages is deleted within a minute or two after the last job that has used it has ended.
+// SetLiveJobs sets the function that tells whether a job may still run. From then on, installed environments with private
+// packages and compiled confidential programs are deleted within a minute or two after the last job that has used them has ended.
 func (p *Pool) SetLiveJobs(isLive func(jobs.JobID) bool) {
 	p.native.isLive.Store(&isLive)
 	p.native.startMaintenance()
@@ -38,5 +38,14 @@ func (d *nativeDriver) purgeEnvironments(ctx context.Context) {
 	d.searchedForWheels.Do(func() { err = d.environments.MarkPrivate(conda.HasWheels) })
 	if err = errors.Join(err, d.environments.Purge(ctx, *isLive)); err != nil && ctx.Err() == nil {
 		d.pool.options.Log.Warn("cannot delete the private environments of ended jobs", slog.Any("error", err))
+	}
+}
+
+// purgeCompiled deletes the compiled programs of confidential jobs that have ended.
+func (p *Pool) purgeCompiled() {
+	if isLive := p.native.isLive.Load(); isLive != nil {
+		if err := p.wasm.cache.purge(*isLive); err != nil {
+			p.options.Log.Warn("cannot delete the compiled programs of ended jobs", slog.Any("error", err))
+		}
 	}
 }

@@ -31,6 +31,14 @@ func MemberIDOf(agent jobs.AgentID) MemberID { return MemberID(agent[:len(Member
 // Compare orders IDs by their bytes.
 func (a MemberID) Compare(b MemberID) int { return bytes.Compare(a[:], b[:]) }
 
+// NameOrEmpty returns the group's name, or "" for a nil Group.
+func (g *Group) NameOrEmpty() string {
+	if g == nil {
+		return ""
+	}
+	return g.Name
+}
+
 // Admits reports whether an agent may run a job of the group. A nil Group admits all agents.
 func (g *Group) Admits(agent jobs.AgentID) bool {
 	if g == nil {

@@ -3,6 +3,7 @@ package worker
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"idlegrid/agent/executor"
@@ -12,6 +13,10 @@ import (
 	"idlegrid/jobs"
 )
 
+// decryptedLifetime is how long a confidential job's shared files stay decrypted while this agent has none of its units. They take
+// disk space that cannot be evicted.
+const decryptedLifetime = 2 * time.Minute
+
 // loadedProgram is a job whose shared files are on this machine.
 type loadedProgram struct {
 	*stage.Job // nil: the load failed
@@ -19,6 +24,7 @@ type loadedProgram struct {
 	// These are set for a confidential job. They may also be set after a failed load.
 	secret    *stage.Confidential
 	decrypted *stage.Decrypted // the shared files
+	lastUsed  time.Time        // when the job last had leases here
 }
 
 // loadConfidential opens an encrypted job and decrypts its shared files.
@@ -46,28 +52,29 @@ func (w *Worker) loadConfidential(ctx context.Context, job records.Job, fetch st
 }
 
 // adoptSecrets passes a confidential job's key to the components that encrypt, and schedules the removal of its decrypted files.
-func (w *Worker) adoptSecrets(j *job, p *loadedProgram) {
+func (w *Worker) adoptSecrets(j *job, p *loadedProgram, now time.Time) {
 	if p.secret != nil && p.secret.Key != nil {
 		for _, s := range j.shards {
 			s.outbox.Key, s.checkpoints.Key = p.secret.Key, p.secret.Key
 		}
 	}
 	if p.decrypted != nil {
-		w.decrypted[p] = j
+		w.decrypted[p], p.lastUsed = j, now
 	}
 }
 
-// removeUnusedDecrypted removes the decrypted files of programs that no unit uses, or will use.
-func (w *Worker) removeUnusedDecrypted() {
-programs:
+// removeUnusedDecrypted unloads the confidential programs that no unit has used lately, and removes their files.
+func (w *Worker) removeUnusedDecrypted(now time.Time) {
 	for p, j := range w.decrypted {
-		if j.program.ready == p && !j.ended {
+		if slices.ContainsFunc(j.shards, func(s *shard) bool { return !s.leases.Empty() }) {
+			p.lastUsed = now
+		}
+		isCurrent := j.program.ready == p
+		if isCurrent && !j.ended && now.Sub(p.lastUsed) < decryptedLifetime || slices.ContainsFunc(w.slots, func(sl *slot) bool { return sl.program == p }) {
 			continue
 		}
-		for _, sl := range w.slots {
-			if sl.program == p {
-				continue programs
-			}
+		if isCurrent {
+			j.program.ready = nil
 		}
 		delete(w.decrypted, p)
 		w.loop.Go(func() loop.Event {

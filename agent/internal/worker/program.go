@@ -104,6 +104,7 @@ func (w *Worker) startLoading(ctx context.Context, j *job, now time.Time) {
 		ready, err := w.fetchProgram(fetching, stored, distrustBefore)
 		if err == nil {
 			ready.Program.Job, ready.Program.PrivatePackages = stored.ID, ready.Plan.Manifest.PrivatePackages
+			ready.Program.Confidential = ready.secret != nil
 			l.preparing.Store(ready.Program)
 			w.loop.Nudge() // The owner's side must learn that the machine is busy.
 			err = w.prepare(ctx, ready.Program)
@@ -119,7 +120,7 @@ func (w *Worker) loaded(j *job, ready *loadedProgram, err error, roomBefore int6
 	p := &j.program
 	inRunner := p.usesCPU()
 	p.loading = nil
-	w.adoptSecrets(j, ready)
+	w.adoptSecrets(j, ready, now)
 	w.log.Debug("program loaded", "job", j.ID, "name", j.Manifest.Name, "took", now.Sub(p.loadStarted), "err", err)
 	unusable, isUnusable := errors.AsType[*executor.UnusableError](err)
 	switch {

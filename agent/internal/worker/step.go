@@ -32,7 +32,7 @@ func (w *Worker) step(ctx context.Context, now time.Time) time.Time {
 	// Last, start the background work that depends on the decision and changes nothing that it saw.
 	meterAt := w.meterOverhead(shards, now)
 	w.checkpoints.Step(now)
-	w.removeUnusedDecrypted()
+	w.removeUnusedDecrypted(now)
 	flushAt := w.outbox.Flush(ctx, w.condition.leaving, now)
 
 	latest := now.Add(w.stewards.Lease.TTL / 2) // detectSuspend would mistake a longer pause for a suspend.

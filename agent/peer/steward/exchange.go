@@ -45,7 +45,7 @@ func (s *Steward) exchange(agent jobs.AgentID, req *gridv1.ExchangeRequest) (*gr
 		return nil, jobs.Errorf(jobs.Invalid, "exchange about shard %d, the job has %d", scope.Shard.Shard, n)
 	}
 	members := s.o.Members()
-	if !job.Manifest.Group.Admits(agent) && !req.GetAside() {
+	if !job.Manifest.Group.Admits(agent) && !req.GetAside() { // Another steward may pass on the members' checkpoints.
 		return nil, jobs.Errorf(jobs.Denied, "job %s is for the machines of group %s", job.ID.Short(), job.Manifest.Group.Name)
 	}
 	ask, err := askFromProto(agent, req, runnersOf(job.Manifest, members))

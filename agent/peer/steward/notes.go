@@ -52,6 +52,9 @@ func (s *Steward) vet(shard jobs.ShardID, m *manifest.Manifest, who jobs.AgentID
 		if err == nil && (n.Job != shard.Job || n.Unit >= m.Units || m.ShardOf(m.BundleOf(n.Unit)) != shard.Shard) {
 			err = jobs.Errorf(jobs.Invalid, "it is of a unit that is not in the shard")
 		}
+		if err == nil && !m.Group.Admits(n.Author) {
+			err = jobs.Errorf(jobs.Denied, "its author is not in the job's group")
+		}
 		if err == nil {
 			b.units = append(b.units, n.Unit)
 			s.mu.Lock()

@@ -156,9 +156,7 @@ func newManifestView(m *manifest.Manifest) manifestView {
 		stdin := content(m.Stdin)
 		v.Stdin = &stdin
 	}
-	if m.Group != nil {
-		v.Group = m.Group.Name
-	}
+	v.Group = m.Group.NameOrEmpty()
 	if c := m.Combine; c != nil && !m.IsEncrypted() {
 		v.Combine = &combineView{Program: content(c.Program), Args: append([]string{}, c.Args...)}
 	}

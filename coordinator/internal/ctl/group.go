@@ -55,6 +55,7 @@ type groupChange struct {
 	name       string
 	machines   []string
 	submitters []string
+	confirm    bool
 }
 
 // command makes cmd read its arguments into c, and then call run with an operator's connection.
@@ -83,7 +84,7 @@ func (c *groupChange) command(a *app, cmd *cobra.Command, run func(context.Conte
 
 // request finds the named machines among candidates.
 func (c *groupChange) request(candidates []machineView) (req *gridv1.GroupChange, found []machineView, _ error) {
-	req = &gridv1.GroupChange{Name: c.name, Submitters: c.submitters}
+	req = &gridv1.GroupChange{Name: c.name, Submitters: c.submitters, Confirm: c.confirm}
 	for _, name := range c.machines {
 		m, err := findMachine(candidates, name)
 		if err != nil {
@@ -96,13 +97,15 @@ func (c *groupChange) request(candidates []machineView) (req *gridv1.GroupChange
 
 func newGroupAddCommand(a *app) *cobra.Command {
 	var c groupChange
-	return c.command(a, &cobra.Command{
+	cmd := c.command(a, &cobra.Command{
 		Use:   "add GROUP [MACHINE...]",
 		Short: "Add machines and submitters to a group (operators)",
 		Long: "add creates the group if needed, and applies to later jobs. MACHINE is a host name, or six or more digits of an ID, from\n" +
 			"gridctl nodes --all. It may be off. Machines report their own host names, so use the IDs if in doubt.",
 		Example: "  gridctl group add finance pc-0142 3fa94c21 --submitter alice --submitter bob",
 	}, func(ctx context.Context, g *gridclient.Client) error { return a.addToGroup(ctx, g, &c) })
+	cmd.Flags().BoolVar(&c.confirm, "confirm", false, "resume a group that is suspended after the coordinator was restored")
+	return cmd
 }
 
 func newGroupRemoveCommand(a *app) *cobra.Command {
@@ -120,7 +123,7 @@ func newGroupRemoveCommand(a *app) *cobra.Command {
 }
 
 func (a *app) addToGroup(ctx context.Context, g *gridclient.Client, c *groupChange) error {
-	if len(c.machines)+len(c.submitters) == 0 {
+	if len(c.machines)+len(c.submitters) == 0 && !c.confirm {
 		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "group add: expected machines or --submitter"), "gridctl nodes --all lists the machines")
 	}
 	all, err := fetchInventory(ctx, g, "group add", &gridv1.InventoryRequest{})
@@ -207,6 +210,10 @@ func (a *app) warnOfGroup(group *gridv1.GroupState) {
 	for _, warning := range gridclient.GroupWarnings(group) {
 		a.notify(warning)
 	}
+	if name := clean(group.GetName()); group.GetSuspended() {
+		a.say("warning: group %s is suspended, because the coordinator was restored from a snapshot that may have undone a removal", name)
+		a.hint("an operator checks its machines and submitters, and then runs: gridctl group add " + name + " --confirm")
+	}
 	for _, submitter := range group.GetUnknownSubmitters() {
 		a.say("warning: group %s: no submitter has logged in as %q yet; gridcoordinator keys lists the names", clean(group.GetName()), submitter)
 	}
@@ -217,6 +224,7 @@ type groupView struct {
 	Name       string             `json:"name"`
 	Machines   []groupMachineView `json:"machines"`
 	Submitters []string           `json:"submitters"`
+	Suspended  bool               `json:"suspended"`
 }
 
 type groupMachineView struct {
@@ -229,7 +237,7 @@ type groupMachineView struct {
 }
 
 func newGroupView(group *gridv1.GroupState) groupView {
-	v := groupView{Name: group.GetName(), Machines: []groupMachineView{}, Submitters: append([]string{}, group.GetSubmitters()...)}
+	v := groupView{Name: group.GetName(), Suspended: group.GetSuspended(), Machines: []groupMachineView{}, Submitters: append([]string{}, group.GetSubmitters()...)}
 	for _, m := range group.GetMachines() {
 		id := jobs.AgentID(jobs.DigestOf(m.GetPublicKey()))
 		v.Machines = append(v.Machines, groupMachineView{ID: id.String(), Host: m.GetHost(), AlwaysOn: m.GetAlwaysOn(), Outdated: m.GetOutdated(), id: id})

@@ -88,10 +88,10 @@ func (g *grid) startWithOwnTemp(d *daemon) {
 	g.put(filepath.Join(d.state+"-tmp", "empty"), "")
 	d.env = append(d.env, "TMPDIR="+d.state+"-tmp")
 	d.start()
+	d.flags = append(slices.Clone(d.flags), "--listen", d.addresses().Grid) // for a restart
 }
 
-// canaryGrid has a group of two agents, and a third member and two other agents that run no units. Those three are of the
-// given programs.
+// canaryGrid has a group of two agents, and one other agent for each folder of programs. "" stands for those of this tree.
 func canaryGrid(t *testing.T, others ...string) (g *grid, members, outsiders []*daemon) {
 	g = emptyGrid(t, patience)
 	g.coordinator.flags = append(g.coordinator.flags, "--page", "127.0.0.1:0")
@@ -99,7 +99,7 @@ func canaryGrid(t *testing.T, others ...string) (g *grid, members, outsiders []*
 	g.as(operator, func() { g.must("gridctl", "login", g.token("--role", "operator", "--owner", operator)) })
 	g.must("gridctl", "login", g.token("--role", "submitter", "--owner", alice))
 	g.needSandbox()
-	flags := []string{"--cores", "1", "--lease-period", "1s", "--lease-ttl", "5s", "--log-level", "debug"}
+	flags := []string{"--cores", "1", "--lease-period", "2s", "--lease-ttl", "10s", "--log-level", "debug"}
 	for _, programs := range append([]string{"", ""}, others...) {
 		if g.programs = programs; programs == "" {
 			g.startWithOwnTemp(g.joinAgent(always, append(flags, "--native")...))
@@ -198,5 +198,31 @@ func TestOrdinaryJobLeavesEveryCanaryOnOtherMachines(t *testing.T) {
 	g.findCanaries(leaked, c, outsiders...)
 	if len(leaked) != len(c) {
 		t.Errorf("found only the canaries of %v", slices.Sorted(maps.Keys(leaked)))
+	}
+}
+
+func TestReleasedAgentsInAGroupNeverRunItsJobs(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	g, members, others := canaryGrid(t, releasedPrograms(t, firstRelease), releasedPrograms(t, secondRelease))
+	released := others[1:]
+	for _, d := range members {
+		d.stop()
+	}
+	g.as(operator, func() {
+		g.must("gridctl", "group", "add", "finance", released[0].addresses().ID, released[1].addresses().ID).says(t, "too old on 2 of the 4 machines")
+	})
+	g.awaitSeen(2, others...)
+	id := g.submit(g.job("secret", 4, 1000, "group: finance\n"))
+	g.must("gridctl", "submit", g.job("ordinary", 20, 1000, ""), "--wait") // They have had their chance by now.
+	if reports := g.reports(released[0], id); len(reports)+len(g.reports(released[1], id)) > 0 {
+		t.Errorf("released agents ran the job: %v", reports)
+	}
+	members[0].start()
+	g.must("gridctl", "results", "secret", "--wait", "--seal=false", "-d", "results")
+
+	g.programs = releasedPrograms(t, secondRelease)
+	if out := g.run("gridctl", "results", "secret", "--seal", "-d", "old-results"); out.code == 0 {
+		t.Errorf("a released gridctl takes ciphertext for results: %+v", out)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/manifest"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -28,6 +29,7 @@ const (
 type OutputReader struct {
 	client     *Client
 	shard      jobs.ShardID
+	group      *manifest.Group
 	seen       *gridv1.OutputRequest
 	agent      *peer.Member // that answered last
 	nextSearch time.Time
@@ -35,7 +37,7 @@ type OutputReader struct {
 
 // NewOutputReader returns a reader that starts at the oldest output that the agent has.
 func (g *Client) NewOutputReader(job records.Job, unit uint64) *OutputReader {
-	return &OutputReader{client: g, shard: ShardOf(job, unit), seen: &gridv1.OutputRequest{Job: job.ID[:], Unit: unit}}
+	return &OutputReader{client: g, shard: ShardOf(job, unit), group: job.Manifest.Group, seen: &gridv1.OutputRequest{Job: job.ID[:], Unit: unit}}
 }
 
 // Next returns the output since the last call. It returns nil if no agent shows any: the unit is waiting or has ended, or
@@ -62,7 +64,8 @@ func (r *OutputReader) Next(ctx context.Context) *gridv1.OutputReply {
 func (r *OutputReader) lessees(ctx context.Context) []peer.Member {
 	ids := r.client.ShardSummary(ctx, r.shard).GetLessees()
 	return slices.DeleteFunc(slices.Clone(r.client.Members()), func(m peer.Member) bool {
-		return !slices.ContainsFunc(ids, func(id []byte) bool { return bytes.Equal(id, m.ID[:]) })
+		// A steward outside the job's group could name itself, and invent output.
+		return !r.group.Admits(m.ID) || !slices.ContainsFunc(ids, func(id []byte) bool { return bytes.Equal(id, m.ID[:]) })
 	})
 }
 

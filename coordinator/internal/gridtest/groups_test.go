@@ -4,12 +4,16 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
 	"idlegrid/agent"
+	"idlegrid/agent/executor"
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/gridclient"
@@ -34,14 +38,12 @@ func withClient(g *gridtest.Grid, u *gridtest.User, use func(context.Context, *g
 	}
 }
 
-// changeGroup adds the machines and the grid's user to the group "hr", or removes the machines.
+// changeGroup adds the machines and the grid's user to the group "hr" and confirms it, or removes the machines.
 func changeGroup(g *gridtest.Grid, add bool, machines ...*gridtest.Machine) (state *gridv1.GroupState) {
 	g.T.Helper()
-	change := &gridv1.GroupChange{Name: "hr"}
+	time.Sleep(5 * time.Second) // The machines check in.
+	change := &gridv1.GroupChange{Name: "hr", Confirm: add}
 	for _, m := range machines {
-		if err := g.Coordinator.Node().Store.KeepAuthor(m.Node().Identity().Chain); err != nil {
-			g.T.Fatal(err)
-		}
 		id := m.Node().ID()
 		change.Machines = append(change.Machines, id[:])
 	}
@@ -90,7 +92,7 @@ func TestGroupsJobRunsOnlyOnItsMachines(t *testing.T) {
 		changeGroup(g, true, members...)
 		for range 4 {
 			j := submitToGroup(g, 4)
-			j.Await(4 * time.Second)
+			j.Await(8 * time.Second) // Polling alone would take longer.
 			j.Expect(j.Outcomes())
 			if ran := j.RanOn(members[0]) + j.RanOn(members[1]); ran != 4 {
 				t.Errorf("the members ran %d units", ran)
@@ -189,6 +191,77 @@ func TestLargeConfidentialResults(t *testing.T) {
 		if got := j.Outcomes()[0].Stdout; !bytes.Equal(got, large) {
 			t.Errorf("got %d bytes", len(got))
 		}
+	})
+}
+
+func TestRestoredSnapshotSuspendsGroups(t *testing.T) {
+	gridtest.Run(t, 3, func(g *gridtest.Grid) {
+		g.Work(gridtest.Takes(time.Second))
+		changeGroup(g, true, g.Agents[:2]...)
+		restore := g.Coordinator.Snapshot()
+		changeGroup(g, false, g.Agents[0])
+		g.Coordinator.Stop()
+		restore()
+		g.Coordinator.Start()
+		g.AwaitPool(3)
+		withClient(g, g.User, func(ctx context.Context, c *gridclient.Client) error {
+			if groups, err := c.Groups(ctx, "hr"); err == nil || !strings.Contains(err.Error(), "suspended") {
+				t.Errorf("a job would be encrypted for %v, %v", groups, err)
+			}
+			return nil
+		})
+		if state := changeGroup(g, false, g.Agents[0]); !state.GetSuspended() {
+			t.Error("a removal confirms the group")
+		}
+		changeGroup(g, true)
+		submitToGroup(g, 1).Await(time.Minute)
+	})
+}
+
+func TestRetriedPackIsEncryptedOnce(t *testing.T) {
+	gridtest.Run(t, 12, func(g *gridtest.Grid) {
+		const size = 1 << 20
+		g.Work(func(gridtest.Unit) gridtest.Result {
+			return gridtest.Result{Takes: 10 * time.Second, Outcome: record.Outcome{Stdout: make([]byte, size)}}
+		})
+		changeGroup(g, true, g.Agents[0])
+		j := submitToGroup(g, 1)
+		time.Sleep(5 * time.Second)
+		for _, err := range []error{syscall.EIO, nil} { // The holders refuse the pack for a while.
+			for _, m := range g.Agents[1:] {
+				m.Fill(err)
+			}
+			time.Sleep(50 * time.Second)
+		}
+		j.Await(10 * time.Minute)
+		if used := g.Agents[0].Node().Blobs.Usage().Bytes; used > 3*size/2 {
+			t.Errorf("the member stores %d bytes", used)
+		}
+	})
+}
+
+func TestIdleMemberRemovesDecryptedFilesAndLoadsThemAgain(t *testing.T) {
+	gridtest.Run(t, 3, func(g *gridtest.Grid) {
+		var decrypted atomic.Pointer[string]
+		g.Prepare(func(p *executor.Program) error {
+			decrypted.Store(&p.Path)
+			return nil
+		})
+		g.Work(gridtest.Takes(5 * time.Minute))
+		changeGroup(g, true, g.Agents[0])
+		j := submitToGroup(g, 3)
+		time.Sleep(4 * time.Minute)
+		if _, err := os.Stat(*decrypted.Load()); err != nil {
+			t.Errorf("while a unit runs: %v", err)
+		}
+		changeControl(g, j, func(c *record.Control) { c.Held = true })
+		time.Sleep(5 * time.Minute)
+		if _, err := os.Stat(*decrypted.Load()); !errors.Is(err, os.ErrNotExist) {
+			t.Errorf("while the job is held: %v", err)
+		}
+		changeControl(g, j, func(c *record.Control) { c.Held = false })
+		j.Await(12 * time.Minute)
+		j.Expect(j.Outcomes())
 	})
 }
 

@@ -4,11 +4,13 @@ package groups
 
 import (
 	"bytes"
+	"context"
 	"crypto/ed25519"
 	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
+	"time"
 	"unicode"
 	"unicode/utf8"
 
@@ -37,7 +39,15 @@ var bucketGroups = []byte("groups") // name → StoredGroup
 type Options struct {
 	Store    *records.Store
 	Machines func() []*gridv1.EnrolledMachine // the inventory
+	Rollback Rollback
 	Log      *slog.Logger
+}
+
+// Rollback detects that the coordinator was restored from a snapshot. See rollback.Detector.
+type Rollback interface {
+	Check(ctx context.Context, since time.Time) bool
+	Record(ctx context.Context)
+	RestoredAt() time.Time
 }
 
 // Service answers Groups calls.
@@ -55,6 +65,9 @@ func (s *Service) Admit(m *manifest.Manifest, who identity.Caller) error {
 		return err
 	}
 	group, err := s.loadFor(m.Group.Name, who)
+	if err == nil && s.isSuspended(group) {
+		err = errSuspended(group)
+	}
 	if err != nil || s.rerunsAdmittedJob(m) {
 		return err
 	}
@@ -65,6 +78,28 @@ func (s *Service) Admit(m *manifest.Manifest, who identity.Caller) error {
 	if len(m.Group.Members) == 0 || slices.ContainsFunc(m.Group.Members, func(id manifest.MemberID) bool { return !current[id] }) {
 		return jobs.WithHint(jobs.Errorf(jobs.Denied, "the job is not encrypted for the current machines of group %s", m.Group.Name),
 			"the group has just changed: submit again")
+	}
+	return nil
+}
+
+func (s *Service) isSuspended(group *gridv1.StoredGroup) bool {
+	return time.Unix(0, group.GetConfirmed()).Before(s.o.Rollback.RestoredAt())
+}
+
+func errSuspended(group *gridv1.StoredGroup) error {
+	return jobs.WithHint(jobs.Errorf(jobs.Denied, "group %s is suspended, because the coordinator was restored from a snapshot", group.GetName()),
+		"an operator checks its members, and then runs: gridctl group add %s --confirm", group.GetName())
+}
+
+// checkUsable returns an error unless a submitter can rely on a group's machines. It asks some agents whether the coordinator was
+// restored.
+func (s *Service) checkUsable(ctx context.Context, group *gridv1.StoredGroup) error {
+	if !s.o.Rollback.Check(ctx, time.Unix(0, group.GetConfirmed())) {
+		return jobs.WithHint(jobs.Errorf(jobs.Denied, "no agent has confirmed since the coordinator's start that group %s is up to date", group.GetName()),
+			"try again when an agent is online")
+	}
+	if s.isSuspended(group) {
+		return errSuspended(group)
 	}
 	return nil
 }
@@ -178,7 +213,7 @@ func (s *Service) machinesOf(group *gridv1.StoredGroup) (machines []*gridv1.Grou
 }
 
 func (s *Service) state(group *gridv1.StoredGroup) *gridv1.GroupState {
-	state := &gridv1.GroupState{Name: group.GetName(), Machines: s.machinesOf(group), Submitters: group.GetSubmitters()}
+	state := &gridv1.GroupState{Name: group.GetName(), Machines: s.machinesOf(group), Submitters: group.GetSubmitters(), Suspended: s.isSuspended(group)}
 	logins := s.logins()
 	for _, entry := range group.GetSubmitters() {
 		if !slices.ContainsFunc(logins, func(who identity.Caller) bool { return names(entry, who) }) {
@@ -205,12 +240,15 @@ func (s *Service) publicKeys(ids [][]byte) (keys [][]byte, _ error) {
 		if enrolled[id] == nil {
 			return nil, jobs.Errorf(jobs.NotFound, "no enrolled machine has the ID %s", id.Short())
 		}
-		who, known := s.o.Store.Author(id)
-		if !known {
-			return nil, jobs.WithHint(jobs.Errorf(jobs.NotFound, "the coordinator has lost the certificate of machine %s", id.Short()),
-				"it gets the certificate when the machine next renews it, within a week")
+		key := enrolled[id].GetEntry().GetPublicKey()
+		if who, known := s.o.Store.Author(id); known { // An older agent, or one that has not checked in yet.
+			key = who.Key
 		}
-		keys = append(keys, who.Key)
+		if len(key) == 0 {
+			return nil, jobs.WithHint(jobs.Errorf(jobs.NotFound, "the coordinator does not have the key of machine %s", id.Short()),
+				"start a current gridagent on it, and try again")
+		}
+		keys = append(keys, key)
 	}
 	return keys, nil
 }

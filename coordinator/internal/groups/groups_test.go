@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity"
@@ -26,6 +27,12 @@ type fixture struct {
 	operator, alice, bob *identity.Identity
 }
 
+type neverRestored struct{}
+
+func (neverRestored) Check(context.Context, time.Time) bool { return true }
+func (neverRestored) Record(context.Context)                {}
+func (neverRestored) RestoredAt() time.Time                 { return time.Time{} }
+
 func check(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
@@ -43,7 +50,7 @@ func newFixture(t *testing.T) *fixture {
 	})
 	check(t, err)
 	t.Cleanup(func() { check(t, store.Close()) })
-	f.Service = New(Options{Store: store, Machines: func() []*gridv1.EnrolledMachine { return f.machines }, Log: log})
+	f.Service = New(Options{Store: store, Machines: func() []*gridv1.EnrolledMachine { return f.machines }, Rollback: neverRestored{}, Log: log})
 	f.operator, f.alice, f.bob = f.enrol(peer.Operator, "it"), f.enrol(peer.Submitter, "alice"), f.enrol(peer.Submitter, "bob")
 	for _, host := range []string{"a", "b", "c"} {
 		id := f.enrol(peer.Agent, "").ID()

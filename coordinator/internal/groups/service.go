@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"context"
 	"slices"
+	"time"
 
 	"go.etcd.io/bbolt"
 	"google.golang.org/protobuf/proto"
 
+	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -22,6 +24,9 @@ func (s *Service) List(ctx context.Context, req *gridv1.GroupListRequest) (*grid
 	}
 	if name := req.GetName(); name != "" {
 		group, err := s.loadFor(name, who)
+		if err == nil && who.Role == peer.Submitter { // who is about to encrypt a job for these machines
+			err = s.checkUsable(ctx, group)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -59,8 +64,18 @@ func (s *Service) Add(ctx context.Context, req *gridv1.GroupChange) (*gridv1.Gro
 			return nil, err
 		}
 	}
-	revoked := s.o.Store.Revoked()
-	group, err := s.update(req.GetName(), func(group *gridv1.StoredGroup, _ bool) error {
+	s.o.Rollback.Check(ctx, time.Now()) // The reply shows whether the group is suspended.
+	revoked, now := s.o.Store.Revoked(), time.Now()
+	if restored := s.o.Rollback.RestoredAt(); restored.After(now) { // The clock was restored too.
+		now = restored
+	}
+	group, err := s.update(req.GetName(), func(group *gridv1.StoredGroup, exists bool) error {
+		if !exists && len(keys)+len(submitters) == 0 {
+			return errNoGroup(req.GetName())
+		}
+		if !exists || req.GetConfirm() {
+			group.Confirmed = now.UnixNano()
+		}
 		group.PublicKeys = slices.DeleteFunc(sortedSet(append(group.PublicKeys, keys...)), func(key []byte) bool { return revoked.Has(idOf(key)) })
 		group.Submitters = slices.Compact(slices.Sorted(slices.Values(append(group.Submitters, submitters...))))
 		if len(group.GetPublicKeys()) > manifest.MaxGroupMachines || len(group.GetSubmitters()) > maxSubmitters {
@@ -98,6 +113,7 @@ func (s *Service) Remove(ctx context.Context, req *gridv1.GroupChange) (*gridv1.
 	if err != nil {
 		return nil, err
 	}
+	s.o.Rollback.Record(ctx)
 	s.o.Log.Info("group reduced", "group", name, "machines", len(req.GetMachines()), "submitters", req.GetSubmitters(), "operator", who.Owner)
 	state := s.state(remaining)
 	state.ExposedJobs = s.exposedJobs(req)

@@ -34,7 +34,7 @@ func (s *Service) CheckIn(ctx context.Context, req *gridv1.CheckInRequest) (*gri
 	}
 	entry, err := s.update(who.ID, func(e *gridv1.MachineEntry) {
 		e.Details, e.Address, e.Left = details, req.GetAddress(), req.GetLeft()
-		e.Class, e.Owner = gridv1.Class(who.Class), ownerOf(who)
+		e.Class, e.Owner, e.PublicKey = gridv1.Class(who.Class), ownerOf(who), who.Key
 		reconcileDrain(e, req.GetDrained(), s.rollback.RestoredAt())
 	})
 	if err != nil { // a full disk must not keep the new gossip key from agents

@@ -62,6 +62,7 @@ type trailer struct {
 	Agent    jobs.AgentID
 	Runtime  string
 	Platform string
+	Group    string `json:",omitempty"` // of the job that gave the result
 	// Selected is when the job that gave the result was prepared. The result of an earlier job never replaces it.
 	Selected time.Time
 }
@@ -72,7 +73,7 @@ func (s Store) resultPath(key jobs.Digest) string {
 }
 
 // save keeps a successful result, unless a job that was selected later has saved or invalidated one with that key.
-func (s Store) save(key jobs.Digest, r *results.Result, selected time.Time) error {
+func (s Store) save(key jobs.Digest, r *results.Result, selected time.Time, group string) error {
 	if f, err := os.Open(s.resultPath(key)); err == nil { // Otherwise there is nothing usable to protect.
 		old, _, ok := readTrailer(f)
 		if err := f.Close(); err != nil || ok && old.Selected.After(selected) {
@@ -85,7 +86,7 @@ func (s Store) save(key jobs.Digest, r *results.Result, selected time.Time) erro
 			return err
 		}
 		return trailer{
-			Digest: jobs.Digest(hash.Sum(nil)), Selected: selected,
+			Digest: jobs.Digest(hash.Sum(nil)), Selected: selected, Group: group,
 			Times: r.Times, Attempt: r.Attempt, Agent: r.Agent, Runtime: r.Runtime, Platform: r.Platform,
 		}.write(w)
 	})
@@ -126,7 +127,7 @@ func replaceFile(path string, write func(io.Writer) error) error {
 
 // load verifies a result and passes it to use, which may read its data until it returns. The digest is zero if the store has no
 // intact result with that key.
-func (s Store) load(key jobs.Digest, use func(*results.Result) error) (jobs.Digest, error) {
+func (s Store) load(key jobs.Digest, group string, use func(*results.Result) error) (jobs.Digest, error) {
 	f, err := os.Open(s.resultPath(key))
 	if errors.Is(err, fs.ErrNotExist) {
 		return jobs.Digest{}, nil
@@ -135,7 +136,7 @@ func (s Store) load(key jobs.Digest, use func(*results.Result) error) (jobs.Dige
 	}
 	defer f.Close() // It was only read.
 	t, outcome, ok := parseResult(f)
-	if !ok {
+	if !ok || group != "" && t.Group != group { // Machines outside the group may have computed it.
 		return jobs.Digest{}, nil
 	}
 	return t.Digest, use(&results.Result{

@@ -86,9 +86,7 @@ func Options(m *manifest.Manifest, inputs []manifest.Input) (rows [][]string) {
 			packages, size = packages+1, size+in.Blob.Size
 		}
 	}
-	if m.Group != nil {
-		add(true, "group", m.Group.Name)
-	}
+	add(m.Group != nil, "group", m.Group.NameOrEmpty())
 	add(packages > 0, "packages", program.Count(packages, "package")+", "+program.Bytes(uint64(size)))
 	add(len(m.Platforms) > 0, "platforms", strings.Join(m.Platforms, ", "))
 	add(m.Cores > 1, "cores", fmt.Sprint(m.Cores, " a unit"))

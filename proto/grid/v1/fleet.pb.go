@@ -359,8 +359,10 @@ type MachineEntry struct {
 	// When an operator last set drained, in nanoseconds since 1970, and whether the agent has reported that value since.
 	DrainChanged   int64 `protobuf:"varint,8,opt,name=drain_changed,json=drainChanged,proto3" json:"drain_changed,omitempty"`
 	DrainConfirmed bool  `protobuf:"varint,9,opt,name=drain_confirmed,json=drainConfirmed,proto3" json:"drain_confirmed,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// From the certificate too. Groups encrypt jobs for it.
+	PublicKey     []byte `protobuf:"bytes,10,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MachineEntry) Reset() {
@@ -454,6 +456,13 @@ func (x *MachineEntry) GetDrainConfirmed() bool {
 		return x.DrainConfirmed
 	}
 	return false
+}
+
+func (x *MachineEntry) GetPublicKey() []byte {
+	if x != nil {
+		return x.PublicKey
+	}
+	return nil
 }
 
 // MachineFault records that units of a job failed on a machine and succeeded elsewhere, according to the job's stewards.
@@ -1610,7 +1619,7 @@ const file_grid_v1_fleet_proto_rawDesc = "" +
 	"\x06clones\x18\x04 \x03(\tR\x06clones\x12\x14\n" +
 	"\x05stamp\x18\x05 \x01(\fR\x05stamp\x12\x1f\n" +
 	"\vkey_revoked\x18\x06 \x01(\bR\n" +
-	"keyRevoked\"\xd3\x02\n" +
+	"keyRevoked\"\xf2\x02\n" +
 	"\fMachineEntry\x121\n" +
 	"\adetails\x18\x01 \x01(\v2\x17.grid.v1.MachineDetailsR\adetails\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1d\n" +
@@ -1620,7 +1629,10 @@ const file_grid_v1_fleet_proto_rawDesc = "" +
 	"\x05owner\x18\x06 \x01(\tR\x05owner\x12-\n" +
 	"\x06faults\x18\a \x03(\v2\x15.grid.v1.MachineFaultR\x06faults\x12#\n" +
 	"\rdrain_changed\x18\b \x01(\x03R\fdrainChanged\x12'\n" +
-	"\x0fdrain_confirmed\x18\t \x01(\bR\x0edrainConfirmedB\n" +
+	"\x0fdrain_confirmed\x18\t \x01(\bR\x0edrainConfirmed\x12\x1d\n" +
+	"\n" +
+	"public_key\x18\n" +
+	" \x01(\fR\tpublicKeyB\n" +
 	"\n" +
 	"\b_drained\"\xa4\x01\n" +
 	"\fMachineFault\x12\x10\n" +

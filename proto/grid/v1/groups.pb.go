@@ -27,7 +27,9 @@ type GroupChange struct {
 	// Agent IDs.
 	Machines [][]byte `protobuf:"bytes,2,rep,name=machines,proto3" json:"machines,omitempty"`
 	// Owner names from certificates, or beginnings of key IDs.
-	Submitters    []string `protobuf:"bytes,3,rep,name=submitters,proto3" json:"submitters,omitempty"`
+	Submitters []string `protobuf:"bytes,3,rep,name=submitters,proto3" json:"submitters,omitempty"`
+	// For Add: the operator has checked the group since the coordinator was restored from a snapshot.
+	Confirm       bool `protobuf:"varint,4,opt,name=confirm,proto3" json:"confirm,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -81,6 +83,13 @@ func (x *GroupChange) GetSubmitters() []string {
 		return x.Submitters
 	}
 	return nil
+}
+
+func (x *GroupChange) GetConfirm() bool {
+	if x != nil {
+		return x.Confirm
+	}
+	return false
 }
 
 type GroupListRequest struct {
@@ -181,7 +190,9 @@ type GroupState struct {
 	// Those of submitters that match no login yet.
 	UnknownSubmitters []string `protobuf:"bytes,4,rep,name=unknown_submitters,json=unknownSubmitters,proto3" json:"unknown_submitters,omitempty"`
 	// In the reply to Remove: the live jobs that a removed machine can still read and run.
-	ExposedJobs   [][]byte `protobuf:"bytes,5,rep,name=exposed_jobs,json=exposedJobs,proto3" json:"exposed_jobs,omitempty"`
+	ExposedJobs [][]byte `protobuf:"bytes,5,rep,name=exposed_jobs,json=exposedJobs,proto3" json:"exposed_jobs,omitempty"`
+	// The coordinator was restored from a snapshot, which may have undone a removal. The group takes no jobs until it is confirmed.
+	Suspended     bool `protobuf:"varint,6,opt,name=suspended,proto3" json:"suspended,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -249,6 +260,13 @@ func (x *GroupState) GetExposedJobs() [][]byte {
 		return x.ExposedJobs
 	}
 	return nil
+}
+
+func (x *GroupState) GetSuspended() bool {
+	if x != nil {
+		return x.Suspended
+	}
+	return false
 }
 
 type GroupMachine struct {
@@ -326,8 +344,10 @@ type StoredGroup struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	PublicKeys [][]byte               `protobuf:"bytes,1,rep,name=public_keys,json=publicKeys,proto3" json:"public_keys,omitempty"`
 	// Owner names. A key without an owner has its whole ID as its name.
-	Submitters    []string `protobuf:"bytes,2,rep,name=submitters,proto3" json:"submitters,omitempty"`
-	Name          string   `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	Submitters []string `protobuf:"bytes,2,rep,name=submitters,proto3" json:"submitters,omitempty"`
+	Name       string   `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	// When the group was created or last confirmed, in nanoseconds since 1970.
+	Confirmed     int64 `protobuf:"varint,4,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -381,6 +401,13 @@ func (x *StoredGroup) GetName() string {
 		return x.Name
 	}
 	return ""
+}
+
+func (x *StoredGroup) GetConfirmed() int64 {
+	if x != nil {
+		return x.Confirmed
+	}
+	return 0
 }
 
 // SecretContents is the plaintext of a confidential job's program blob, which is an age file for the group's machines and the
@@ -505,17 +532,18 @@ var File_grid_v1_groups_proto protoreflect.FileDescriptor
 
 const file_grid_v1_groups_proto_rawDesc = "" +
 	"\n" +
-	"\x14grid/v1/groups.proto\x12\agrid.v1\x1a\x15grid/v1/records.proto\"]\n" +
+	"\x14grid/v1/groups.proto\x12\agrid.v1\x1a\x15grid/v1/records.proto\"w\n" +
 	"\vGroupChange\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bmachines\x18\x02 \x03(\fR\bmachines\x12\x1e\n" +
 	"\n" +
 	"submitters\x18\x03 \x03(\tR\n" +
-	"submitters\"&\n" +
+	"submitters\x12\x18\n" +
+	"\aconfirm\x18\x04 \x01(\bR\aconfirm\"&\n" +
 	"\x10GroupListRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"=\n" +
 	"\x0eGroupListReply\x12+\n" +
-	"\x06groups\x18\x01 \x03(\v2\x13.grid.v1.GroupStateR\x06groups\"\xc5\x01\n" +
+	"\x06groups\x18\x01 \x03(\v2\x13.grid.v1.GroupStateR\x06groups\"\xe3\x01\n" +
 	"\n" +
 	"GroupState\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
@@ -524,20 +552,22 @@ const file_grid_v1_groups_proto_rawDesc = "" +
 	"submitters\x18\x03 \x03(\tR\n" +
 	"submitters\x12-\n" +
 	"\x12unknown_submitters\x18\x04 \x03(\tR\x11unknownSubmitters\x12!\n" +
-	"\fexposed_jobs\x18\x05 \x03(\fR\vexposedJobs\"z\n" +
+	"\fexposed_jobs\x18\x05 \x03(\fR\vexposedJobs\x12\x1c\n" +
+	"\tsuspended\x18\x06 \x01(\bR\tsuspended\"z\n" +
 	"\fGroupMachine\x12\x1d\n" +
 	"\n" +
 	"public_key\x18\x01 \x01(\fR\tpublicKey\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x1b\n" +
 	"\talways_on\x18\x03 \x01(\bR\balwaysOn\x12\x1a\n" +
-	"\boutdated\x18\x04 \x01(\bR\boutdated\"b\n" +
+	"\boutdated\x18\x04 \x01(\bR\boutdated\"\x80\x01\n" +
 	"\vStoredGroup\x12\x1f\n" +
 	"\vpublic_keys\x18\x01 \x03(\fR\n" +
 	"publicKeys\x12\x1e\n" +
 	"\n" +
 	"submitters\x18\x02 \x03(\tR\n" +
 	"submitters\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\"l\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\x1c\n" +
+	"\tconfirmed\x18\x04 \x01(\x03R\tconfirmed\"l\n" +
 	"\x0eSecretContents\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1a\n" +
 	"\bmanifest\x18\x02 \x01(\fR\bmanifest\x12,\n" +

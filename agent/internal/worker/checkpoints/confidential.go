@@ -1,6 +1,7 @@
 package checkpoints
 
 import (
+	"context"
 	"crypto/sha256"
 	"errors"
 	"hash"
@@ -9,6 +10,7 @@ import (
 	"sync"
 
 	"idlegrid/agent/executor"
+	"idlegrid/agent/peer/blobs"
 	"idlegrid/jobs"
 	"idlegrid/jobs/confidential"
 	"idlegrid/jobs/record"
@@ -16,12 +18,12 @@ import (
 
 // encryption converts the checkpoint parts of one run of a confidential job. The store only ever gets their ciphertexts.
 type encryption struct {
-	key *confidential.Key
+	key     *confidential.Key
+	removes []func() error // of the decrypted parts; only the slot's goroutine uses it
 
-	mu sync.Mutex // guards the fields below
+	mu sync.Mutex // guards stored
 	// stored has the ciphertext of the latest parts. Encrypting an unchanged base again would give another blob to replicate.
-	stored  map[jobs.Blob]jobs.Blob
-	removes []func() error // of the decrypted parts
+	stored map[jobs.Blob]jobs.Blob
 }
 
 func (e *encryption) remember(plaintext, ciphertext jobs.Blob) {
@@ -55,15 +57,16 @@ func (sv *Saver) storeEncrypted(part executor.CheckpointFile, isBase bool) (stor
 	if err != nil {
 		return stored, false, err
 	}
-	_, err = sv.storeLocally(executor.CheckpointFile{Blob: stored, Path: path})
-	if err == nil && isBase {
+	ciphertext := executor.CheckpointFile{Blob: stored, Path: path}
+	defer sv.removeFiles([]executor.CheckpointFile{ciphertext}, nil)
+	if _, err = sv.storeLocally(ciphertext); err == nil && isBase {
 		e.remember(part.Blob, stored)
 	}
-	return stored, true, errors.Join(err, os.Remove(path))
+	return stored, true, err
 }
 
-// decrypt writes the plaintext of a downloaded part to the scratch folder, where it stays until the Saver is closed.
-func (sv *Saver) decrypt(stored executor.CheckpointFile) (part executor.CheckpointFile, err error) {
+// decrypt writes the plaintext of a downloaded part to the scratch folder, where it stays until the run ends.
+func (sv *Saver) decrypt(ctx context.Context, stored executor.CheckpointFile) (part executor.CheckpointFile, err error) {
 	e := sv.encryption
 	f, err := os.Open(stored.Path)
 	if err != nil {
@@ -74,27 +77,27 @@ func (sv *Saver) decrypt(stored executor.CheckpointFile) (part executor.Checkpoi
 	if err != nil {
 		return part, err
 	}
-	if part.Blob, err = record.SectionContent(plaintext, 0, plaintext.Size()).Blob(); err != nil {
+	content := record.Content{Size: plaintext.Size(), Open: func() (io.ReadCloser, error) {
+		return io.NopCloser(blobs.Until(ctx, io.NewSectionReader(plaintext, 0, plaintext.Size()))), nil
+	}}
+	if part.Blob, err = content.Blob(); err != nil {
 		return part, err
 	}
 	var remove func() error
-	if part.Path, remove, err = sv.m.o.Dir.WriteScratch(sv.m.o.Scratch, part.Blob, plaintext); err != nil {
+	if part.Path, remove, err = sv.m.o.Dir.WriteScratch(sv.m.o.Scratch, part.Blob, content.Reader()); err != nil {
 		return part, err
 	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.stored[part.Blob], e.removes = stored.Blob, append(e.removes, remove)
+	e.remember(part.Blob, stored.Blob)
+	e.removes = append(e.removes, remove)
 	return part, nil
 }
 
-// removeDecrypted removes the parts that the run resumed from.
+// removeDecrypted removes the parts that the run resumed from. Their ciphertexts stay in the store.
 func (sv *Saver) removeDecrypted() {
 	e := sv.encryption
 	if e == nil {
 		return
 	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
 	for _, remove := range e.removes {
 		if err := remove(); err != nil {
 			sv.m.o.Log.Warn("cannot remove a checkpoint's file", "err", err)

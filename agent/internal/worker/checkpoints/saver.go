@@ -92,6 +92,7 @@ func (sv *Saver) Run(ctx context.Context, u *executor.Unit, run func() (executor
 	// The references may be useless on purpose. This limit leaves time to start over before the lease is overdue.
 	fetching, cancel := context.WithTimeout(ctx, fetchTimeout+job.Timeout)
 	defer cancel()
+	defer sv.removeDecrypted()
 	for _, n := range sv.candidates {
 		checkpoint, err := sv.fetch(fetching, n)
 		if err == nil {
@@ -139,7 +140,7 @@ func (sv *Saver) fetch(ctx context.Context, n *records.Note) (*executor.Checkpoi
 		path, err := o.Fetch(ctx, sv.shard.Job, sv.claim(), b, sources...)
 		part := executor.CheckpointFile{Blob: b, Path: path}
 		if err == nil && sv.encryption != nil {
-			part, err = sv.decrypt(part)
+			part, err = sv.decrypt(ctx, part)
 		}
 		if err != nil {
 			return nil, err

@@ -210,5 +210,4 @@ func (sv *Saver) Close() {
 	if w.closed = true; w.current == nil {
 		sv.removeFiles(w.unstoredBase, nil)
 	}
-	sv.removeDecrypted() // Their ciphertexts are in the store.
 }

@@ -2,10 +2,11 @@ package outbox
 
 import (
 	"bytes"
-	"errors"
-	"io"
+	"encoding/binary"
 	"os"
 
+	"idlegrid/agent/peer/blobs"
+	"idlegrid/agent/peer/durable"
 	"idlegrid/jobs"
 	"idlegrid/jobs/confidential"
 	"idlegrid/jobs/record"
@@ -30,30 +31,53 @@ func (o *Outbox) reportedText(s *Shard, text string) string {
 	return encrypted
 }
 
-// storedForm returns the bytes and the blob under which a pack is stored: its ciphertext, unless key is nil. The caller closes the reader.
-func (o *Outbox) storedForm(pack record.Content, key *confidential.Key) (io.ReadCloser, jobs.Blob, error) {
-	if key == nil {
-		blob, err := pack.Blob()
-		return pack.Reader(), blob, err
+// encryptedPack remembers the ciphertext of a pack. Each encryption gives other bytes, so a retry would otherwise store another copy.
+type encryptedPack struct {
+	outcomes jobs.Digest // identifies the pack's content
+	blob     jobs.Blob
+}
+
+// storeEncrypted puts the ciphertext of a batch's pack into the local store.
+func (o *Outbox) storeEncrypted(b batch, claim blobs.Claim, contents []record.UnitContent) (jobs.Blob, error) {
+	var list []byte
+	for _, c := range contents {
+		list = append(binary.BigEndian.AppendUint64(list, c.Unit), c.Digest[:]...)
 	}
+	earlier, outcomes := &b.parts[0].encrypted, jobs.DigestOf(list)
+	if earlier.outcomes == outcomes && o.o.Dir.Keep(claim, earlier.blob) == nil {
+		return earlier.blob, nil
+	}
+	blob, err := o.encryptAndPut(b.key, claim, record.StreamPack(contents))
+	if err == nil {
+		*earlier = encryptedPack{outcomes, blob}
+	}
+	return blob, err
+}
+
+func (o *Outbox) encryptAndPut(key *confidential.Key, claim blobs.Claim, pack record.Content) (jobs.Blob, error) {
 	plaintext := pack.Reader()
 	defer plaintext.Close() // It is only read.
 	if pack.Size <= PackBytes {
-		ciphertext := bytes.NewBuffer(make([]byte, 0, pack.Size+pack.Size>>11+1<<10))
+		ciphertext := bytes.NewBuffer(make([]byte, 0, pack.Size+pack.Size>>11+1<<10)) // with room for age's header and tags
 		blob, err := key.Encrypt(ciphertext, plaintext)
-		return io.NopCloser(ciphertext), blob, err
+		if err != nil {
+			return blob, err
+		}
+		return blob, o.o.Dir.Put(claim, blob, ciphertext)
 	}
 	path, blob, err := key.EncryptToFile(o.o.Scratch, plaintext)
 	if err != nil {
-		return nil, blob, err
+		return blob, err
 	}
+	defer func() {
+		if err := durable.RetryWhileOpen(func() error { return os.Remove(path) }); err != nil {
+			o.o.Log.Warn("cannot delete an encrypted pack; the next start of the agent will", "err", err)
+		}
+	}()
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, blob, errors.Join(err, os.Remove(path))
+		return blob, err
 	}
-	return removeOnClose{f}, blob, nil
+	defer f.Close() // It is only read.
+	return blob, o.o.Dir.Put(claim, blob, f)
 }
-
-type removeOnClose struct{ *os.File }
-
-func (f removeOnClose) Close() error { return errors.Join(f.File.Close(), os.Remove(f.Name())) }

@@ -174,12 +174,8 @@ func (o *Outbox) storePack(ctx context.Context, b batch, report *record.Report) 
 		}
 		report.Bundles = append(report.Bundles, bundle)
 	}
-	data, pack, err := o.storedForm(record.StreamPack(contents), b.key)
-	if err != nil {
-		return nil, err
-	}
-	report.Pack = pack
-	if err := errors.Join(o.o.Dir.Put(blobs.Claim{Job: report.Job, Kind: blobs.Own}, pack, data), data.Close()); err != nil {
+	var err error
+	if report.Pack, err = o.storeLocally(b, contents); err != nil {
 		return nil, err
 	}
 	failpoint.Hit("worker.packed")
@@ -192,4 +188,20 @@ func (o *Outbox) storePack(ctx context.Context, b batch, report *record.Report) 
 	}
 	failpoint.Hit("worker.placed")
 	return receipts, nil
+}
+
+// storeLocally puts a batch's pack into this agent's store.
+func (o *Outbox) storeLocally(b batch, contents []record.UnitContent) (jobs.Blob, error) {
+	claim := blobs.Claim{Job: b.shard.ID.Job, Kind: blobs.Own}
+	if b.key != nil {
+		return o.storeEncrypted(b, claim, contents)
+	}
+	pack := record.StreamPack(contents)
+	blob, err := pack.Blob()
+	if err != nil {
+		return blob, err
+	}
+	data := pack.Reader()
+	defer data.Close()
+	return blob, o.o.Dir.Put(claim, blob, data)
 }

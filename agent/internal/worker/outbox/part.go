@@ -64,6 +64,8 @@ type part struct {
 	bytes       int // of the outcomes, as counted in the backlog
 	reportBytes int // estimated
 
+	encrypted encryptedPack // of the last batch that began with this part
+
 	openedAt      time.Time
 	firstFailedAt time.Time // when it could first not be stored
 }
