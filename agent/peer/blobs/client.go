@@ -46,6 +46,9 @@ type Dialer interface {
 type Client struct {
 	// Throttle bounds how fast blobs travel; set before the first call, or nil.
 	Throttle *Throttle
+	// Introduce, if set before the first call, sends a job's manifest to a peer that has refused a blob because it does not know
+	// the job. In a large pool, most holders learn of a job later than the few agents that run it.
+	Introduce func(ctx context.Context, to grpc.ClientConnInterface, job jobs.JobID) error
 
 	store  Store
 	dialer Dialer
@@ -354,14 +357,26 @@ func (c *Client) giveTo(ctx context.Context, h header, m peer.Member) (record.En
 	if err != nil {
 		return record.Envelope{}, err
 	}
-	if receipt, sendData, err := c.offer(ctx, Peer{conn, m.ID}, h); !sendData {
+	receipt, err := c.upload(ctx, h, Peer{conn, m.ID})
+	if jobs.KindOf(err) != jobs.NotFound || c.Introduce == nil || !c.store.Holds(h.claim.Job, h.blob.Digest) {
+		return receipt, err
+	}
+	if introErr := c.Introduce(ctx, conn, h.claim.Job); introErr != nil {
+		return receipt, errors.Join(err, introErr)
+	}
+	return c.upload(ctx, h, Peer{conn, m.ID})
+}
+
+// upload sends a blob from the local store, unless the peer has its bytes already.
+func (c *Client) upload(ctx context.Context, h header, to Peer) (record.Envelope, error) {
+	if receipt, sendData, err := c.offer(ctx, to, h); !sendData {
 		return receipt, err
 	}
 	r, _, err := c.store.Open(h.blob.Digest)
 	if err != nil {
 		return record.Envelope{}, err
 	}
-	receipt, err := send(ctx, Peer{conn, m.ID}, h, r, c.Throttle)
+	receipt, err := send(ctx, to, h, r, c.Throttle)
 	if err = errors.Join(err, r.Close()); jobs.KindOf(err) == jobs.Corrupt {
 		err = errors.Join(err, c.store.Verify(ctx, h.blob.Digest)) // if it has rotted here, others' copies are used from now on
 	}

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/gossip"
@@ -265,6 +267,24 @@ func (n *Node) learn(ctx context.Context, w gossip.Wake) error {
 		return err
 	}
 	_, err = n.Store.Job(w.Job)
+	return err
+}
+
+// introduce sends the manifest of a job that may still run to a peer.
+func (n *Node) introduce(ctx context.Context, to grpc.ClientConnInterface, job jobs.JobID) error {
+	if err := n.Store.Runnable(job); err != nil {
+		return err
+	}
+	manifest, err := n.Store.Get(jobs.Digest(job))
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	refused, err := records.Push(ctx, to, []records.Offer{manifest}, false)
+	if err == nil && len(refused) > 0 {
+		return jobs.Errorf(jobs.Denied, "it refuses the job's manifest: %s", refused[0].Reason)
+	}
 	return err
 }
 

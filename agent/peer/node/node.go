@@ -218,7 +218,7 @@ func (n *Node) open(ctx context.Context) error {
 		return err
 	}
 	n.Client = blobs.NewClient(n.Blobs, n.Dialer, id.Key)
-	n.Client.Throttle = &n.Throttle
+	n.Client.Throttle, n.Client.Introduce = &n.Throttle, n.introduce
 	n.openReplicas()
 	return n.listen(ctx, id)
 }

@@ -92,7 +92,8 @@ func TestGroupsJobRunsOnlyOnItsMachines(t *testing.T) {
 		changeGroup(g, true, members...)
 		for range 4 {
 			j := submitToGroup(g, 4)
-			j.Await(8 * time.Second) // Polling alone would take longer.
+			g.Eventually(2*time.Second, "both members are woken", func() bool { return j.RanOn(members[0]) > 0 && j.RanOn(members[1]) > 0 })
+			j.Await(3 * time.Second) // Most holders know nothing of the job until a member brings its results.
 			j.Expect(j.Outcomes())
 			if ran := j.RanOn(members[0]) + j.RanOn(members[1]); ran != 4 {
 				t.Errorf("the members ran %d units", ran)
