@@ -75,10 +75,11 @@ type Detector struct {
 	started    time.Time
 	restoredAt atomic.Pointer[time.Time] // a copy of history.RestoredAt
 
-	mu      sync.Mutex // guards everything below
-	history history
-	parts   map[string]Part
-	awaited map[jobs.AgentID]bool // see Await; empty once one of them has answered
+	mu       sync.Mutex // guards everything below
+	history  history
+	stampDue bool // the last attempt to store a stamp failed
+	parts    map[string]Part
+	awaited  map[jobs.AgentID]bool // see Await; empty once one of them has answered
 }
 
 // New loads a coordinator's detector.
@@ -106,8 +107,8 @@ func (d *Detector) AddPart(name string, p Part) {
 // decision that was forgotten.
 func (d *Detector) RestoredAt() time.Time { return *d.restoredAt.Load() }
 
-// Record signs a stamp after the caller has stored a change, and gives it to some agents. It cannot fail: a stamp that is not
-// stored is at worst reported as a rollback after a restart.
+// Record signs a stamp after the caller has stored a change, and gives it to some agents. If the stamp cannot be stored, it
+// follows at a later check-in.
 func (d *Detector) Record(ctx context.Context) {
 	d.mu.Lock()
 	err := d.sign()
@@ -118,9 +119,11 @@ func (d *Detector) Record(ctx context.Context) {
 	d.exchange(context.WithoutCancel(ctx))
 }
 
-// sign makes and stores the next stamp. The caller holds mu.
+// sign makes and stores the next stamp. One that cannot be stored is discarded, because it would look like a rollback after a
+// restart. The caller holds mu.
 func (d *Detector) sign() error {
-	h, notes := &d.history, map[string][]byte{}
+	d.stampDue = true
+	h, notes := d.history, map[string][]byte{}
 	for name, p := range d.parts {
 		if p.Note != nil {
 			notes[name] = p.Note()
@@ -142,7 +145,11 @@ func (d *Detector) sign() error {
 	if err != nil {
 		return err
 	}
-	return d.o.Store.UpdateBucket(bucketStamps, func(b *bbolt.Bucket) error { return b.Put(keyHistory, value) })
+	if err := d.o.Store.UpdateBucket(bucketStamps, func(b *bbolt.Bucket) error { return b.Put(keyHistory, value) }); err != nil {
+		return err
+	}
+	d.history, d.stampDue = h, false
+	return nil
 }
 
 // lostUntil returns the greatest serial number from before the records were lost. LostAt is rounded to seconds.
@@ -161,6 +168,11 @@ func (d *Detector) Observe(from jobs.AgentID, stamp []byte) []byte {
 	if _, known := slices.BinarySearch(d.history.Serials, serial); !known && serial > max(d.history.Pruned, d.lostUntil()) {
 		if err := d.recover(stamp); err != nil {
 			d.o.Log.Warn("cannot process an unknown stamp", "agent", from, "err", err)
+		}
+	}
+	if d.stampDue {
+		if err := d.sign(); err != nil {
+			d.o.Log.Debug("still cannot store a stamp", "err", err)
 		}
 	}
 	if d.awaited[from] {

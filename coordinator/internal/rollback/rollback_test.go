@@ -26,6 +26,8 @@ type fixture struct {
 	note      string
 	recovered []string
 	restores  int
+
+	unwritable *records.Store // stands in for a full disk
 }
 
 func run(t *testing.T, test func(*testing.T, *fixture)) {
@@ -39,8 +41,16 @@ func run(t *testing.T, test func(*testing.T, *fixture)) {
 			}
 			return []peer.Member{f.agent}
 		}
-		store, err := records.Open(records.Options{Path: filepath.Join(t.TempDir(), "records.db"), Root: grid.Root(), Self: own.ID(), Members: members, Log: log})
-		if err != nil {
+		open := func() *records.Store {
+			store, err := records.Open(records.Options{Path: filepath.Join(t.TempDir(), "records.db"), Root: grid.Root(), Self: own.ID(), Members: members, Log: log})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return store
+		}
+		store := open()
+		f.unwritable = open()
+		if err := f.unwritable.Close(); err != nil {
 			t.Fatal(err)
 		}
 		f.options = Options{Store: store, Key: own.Key, Members: members, Log: log, Exchange: func(_ context.Context, _ peer.Member, stamp []byte) ([]byte, error) {
@@ -129,6 +139,46 @@ func TestKnownLossIsNoRollback(t *testing.T) {
 		f.o.LostAt = time.Now()
 		if f.Check(t.Context(), time.Now()); !f.RestoredAt().IsZero() || len(f.recovered) > 0 {
 			t.Errorf("restored at %s; recovered %q", f.RestoredAt(), f.recovered)
+		}
+	})
+}
+
+func TestFullDiskIsNoRollback(t *testing.T) {
+	run(t, func(t *testing.T, f *fixture) {
+		f.Record(t.Context())
+		f.o.Store = f.unwritable
+		f.Record(t.Context())
+		if latest := f.Observe(f.agent.ID, f.held); latest != nil {
+			t.Error("a check-in got a stamp that is not stored")
+		}
+		f.restart(t)
+		if f.Check(t.Context(), time.Now()); !f.RestoredAt().IsZero() {
+			t.Errorf("restored at %s", f.RestoredAt())
+		}
+	})
+}
+
+func TestStampFollowsWhenTheDiskHasSpace(t *testing.T) {
+	run(t, func(t *testing.T, f *fixture) {
+		f.o.Store = f.unwritable
+		f.Record(t.Context())
+		f.o.Store = f.options.Store
+		latest := f.Observe(f.agent.ID, nil)
+		if f.restart(t); latest == nil || !bytes.Equal(latest, f.history.Latest) {
+			t.Errorf("a check-in got the stamp %x, and %x is stored", latest, f.history.Latest)
+		}
+	})
+}
+
+func TestRollbackOnAFullDiskIsDetectedOnce(t *testing.T) {
+	run(t, func(t *testing.T, f *fixture) {
+		f.forget(t.Context(), "lost")
+		f.o.Store = f.unwritable
+		for range 2 {
+			f.Check(t.Context(), time.Now())
+		}
+		if f.RestoredAt().IsZero() || f.restores != 1 || len(f.recovered) != 1 {
+			t.Errorf("restored at %s, %d times; recovered %q", f.RestoredAt(), f.restores, f.recovered)
 		}
 	})
 }
