@@ -25,6 +25,10 @@ const (
 // retire revokes the key of a machine or person that leaves, and keeps its results. If it returns an error, the key stays valid
 // until its certificate expires.
 func (c *Coordinator) retire(ctx context.Context, who identity.Caller) error {
+	refusal := mayRevokeOnLeaving(who, c.node.Store.Jobs(true), len(c.node.Revocations().All()))
+	if entry, err := c.admit.Entry(who.ID); err == nil && entry.GetLeft() && refusal != nil {
+		return refusal // Repeated calls must not fill the audit log or the history of stamps.
+	}
 	markErr := c.admit.MarkLeft(who)
 	if who.Role == peer.Agent {
 		markErr = errors.Join(markErr, c.inventory.MarkLeft(who.ID))
@@ -35,8 +39,8 @@ func (c *Coordinator) retire(ctx context.Context, who identity.Caller) error {
 	c.log.Info("left the grid", "id", who.ID, "role", who.Role, "owner", who.Owner)
 	c.auditCaller(ctx, audit.Leave, "")
 	defer c.rollback.Record(ctx)
-	if err := mayRevokeOnLeaving(who, c.node.Store.Jobs(false), len(c.node.Revocations().All())); err != nil {
-		return errors.Join(err, markErr)
+	if refusal != nil {
+		return errors.Join(refusal, markErr)
 	}
 	notify, cancel := context.WithTimeout(context.WithoutCancel(ctx), retireTimeout)
 	defer cancel()

@@ -1,8 +1,10 @@
 package admission
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -115,6 +117,10 @@ func (s *Service) enrol(ctx context.Context, token identity.Token, req *gridv1.E
 	}
 	if err := s.checkKey(who); err != nil {
 		return nil, err
+	}
+	// A key may repeat its enrolment without taking a use, which must not undo its leaving.
+	if entry, err := s.Entry(who.ID); err != nil || entry.GetLeft() && slices.Contains(entry.GetTokens(), token.ID) {
+		return nil, cmp.Or(err, errNeedsApproval(who.ID, hasLeft))
 	}
 	// The token is used up last: where the disk is full the newcomer comes again with it.
 	err = s.o.Store.UpdateBucket(bucketTokens, func(b *bbolt.Bucket) error {

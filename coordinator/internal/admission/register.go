@@ -66,7 +66,18 @@ func Approve(store *records.Store, who identity.Caller, log *slog.Logger) error 
 	})
 }
 
-// MarkLeft records that a key's holder has given it up, so that it is not renewed.
+// Entry returns a key's entry in the register, or nil.
+func (s *Service) Entry(id jobs.KeyID) (entry *gridv1.KeyEntry, err error) {
+	err = s.o.Store.ViewBucket(bucketKeys, func(b *bbolt.Bucket) error {
+		if value := b.Get(id[:]); value != nil {
+			entry = decodeKey(s.log, value)
+		}
+		return nil
+	})
+	return entry, err
+}
+
+// MarkLeft records that a key's holder has given it up, so that it can neither renew nor submit.
 func (s *Service) MarkLeft(who identity.Caller) error {
 	return s.o.Store.UpdateBucket(bucketKeys, func(b *bbolt.Bucket) error {
 		return changeKey(s.log, b, who.ID, func(e *gridv1.KeyEntry) {

@@ -6,8 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"go.etcd.io/bbolt"
-
 	"idlegrid/agent/peer/identity"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -15,6 +13,8 @@ import (
 
 // maxRefused bounds the unregistered keys that are remembered for the operator.
 const maxRefused = 1000
+
+const hasLeft = "has left the grid"
 
 // refusedKeys are the unregistered keys that asked for a renewal since the start, so that the operator sees what to approve.
 type refusedKeys struct {
@@ -31,35 +31,35 @@ func (r *refusedKeys) add(who identity.Caller) {
 	}
 }
 
-// Refused returns the keys whose renewal was refused since the start because they were not in the register.
+// Refused returns the keys whose renewal was refused since the start, and whose role is not in the register.
 func (s *Service) Refused() []identity.Caller {
 	s.refused.mu.Lock()
 	defer s.refused.mu.Unlock()
 	return slices.Clone(s.refused.keys)
 }
 
-// checkRenewal returns why a key may not renew its certificate. The advice is in the message, because released programs
-// replace the hint.
+// errNeedsApproval has the advice in its message, because released programs replace the hint.
+func errNeedsApproval(id jobs.KeyID, why string) error {
+	return jobs.Errorf(jobs.Denied, "the key %[1]s %[2]s; to readmit it, the operator runs `gridcoordinator approve %[1]s`", id.Short(), why)
+}
+
+// checkRenewal returns why a key may not renew its certificate.
 func (s *Service) checkRenewal(who identity.Caller) error {
-	var entry *gridv1.KeyEntry
-	err := s.o.Store.ViewBucket(bucketKeys, func(b *bbolt.Bucket) error {
-		if value := b.Get(who.ID[:]); value != nil {
-			entry = decodeKey(s.log, value)
-		}
-		return nil
-	})
+	entry, err := s.Entry(who.ID)
 	if err != nil {
 		return err
 	}
 	refuse := func(why string) error {
-		return jobs.Errorf(jobs.Denied, "the key %[1]s %[2]s; to readmit it, the operator runs `gridcoordinator approve %[1]s`", who.ID.Short(), why)
+		if entry.GetRole() == gridv1.Role_ROLE_UNSPECIFIED { // Approval needs the role.
+			s.refused.add(who)
+		}
+		return errNeedsApproval(who.ID, why)
 	}
 	certified := who.NotAfter.Add(-identity.CertificateLife)
 	switch {
 	case entry.GetLeft():
-		return refuse("has left the grid")
+		return refuse(hasLeft)
 	case entry.GetRole() == gridv1.Role_ROLE_UNSPECIFIED && !s.trustsCertificate(who, entry != nil, certified):
-		s.refused.add(who)
 		return refuse("is not in the coordinator's register")
 	case !grantMatches(entry, who):
 		return jobs.Errorf(jobs.Denied, "the key %s is registered with another role, class or owner than its certificate has", who.ID.Short())

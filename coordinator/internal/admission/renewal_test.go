@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -8,6 +9,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity"
+	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -116,8 +118,9 @@ func TestRenewalChecks(t *testing.T) {
 					if !strings.Contains(err.Error(), "gridcoordinator approve "+id.ID().Short()) {
 						t.Errorf("%q does not name the remedy", err)
 					}
-					if listed := len(p.service.Refused()) == 1; listed != (test.refusal == unregistered) {
-						t.Errorf("refused keys: %v", p.service.Refused())
+					// The command takes the key's role from the register or from the refused keys.
+					if keys, err := p.service.Keys(); err != nil || (len(p.service.Refused()) == 1) == (keys[id.ID()].GetRole() != 0) {
+						t.Errorf("refused keys: %v; register entry: %v, %v", p.service.Refused(), keys[id.ID()], err)
 					}
 					if err := Approve(p.options.Store, id.Caller(), p.options.Log); err != nil {
 						t.Fatal(err)
@@ -137,6 +140,36 @@ func TestRenewalKeepsTheRegisteredRole(t *testing.T) {
 	who := p.join(p.token(office)).Caller()
 	who.Role, who.Class = peer.Operator, 0
 	refused(t, p.service.checkRenewal(who), jobs.Denied, "another role")
+}
+
+func TestLeftLoginCannotSubmit(t *testing.T) {
+	p := newPlace(t)
+	if err := p.service.MarkLeft(p.alice.Caller()); err != nil {
+		t.Fatal(err)
+	}
+	_, err := p.submit(p.job("late"))
+	refused(t, err, jobs.Denied, "has left the grid")
+	if err := Approve(p.options.Store, p.alice.Caller(), p.options.Log); err != nil {
+		t.Fatal(err)
+	}
+	p.admit(p.job("late"))
+}
+
+func TestLeftKeyNeedsAnotherToken(t *testing.T) {
+	p := newPlace(t)
+	token := p.token(office)
+	pc := p.join(token)
+	csr, err := identity.Request(pc.Key)
+	if err := errors.Join(err, p.service.MarkLeft(pc.Caller())); err != nil {
+		t.Fatal(err)
+	}
+	ctx := rpc.WithCaller(t.Context(), identity.Caller{})
+	_, err = p.service.Enrol(ctx, &gridv1.EnrolRequest{Token: token, Csr: csr})
+	refused(t, err, jobs.Denied, "has left the grid")
+	if _, err := p.service.Enrol(ctx, &gridv1.EnrolRequest{Token: p.token(office), Csr: csr}); err != nil {
+		t.Fatal(err)
+	}
+	p.renewAs(pc)
 }
 
 func TestRenewWithin(t *testing.T) {

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -96,6 +97,9 @@ func (s *Service) check(env record.Envelope, who identity.Caller, now time.Time)
 	}
 	if m.Submitter != who.ID {
 		return nil, jobs.Errorf(jobs.Denied, "the manifest names submitter %s, the caller is %s", m.Submitter.Short(), who.ID.Short())
+	}
+	if entry, err := s.Entry(who.ID); err != nil || entry.GetLeft() {
+		return nil, cmp.Or(err, errNeedsApproval(who.ID, hasLeft))
 	}
 	if err := m.Supported(); err != nil {
 		return nil, err

@@ -75,6 +75,18 @@ func TestLapsedLoginNeedsApproval(t *testing.T) {
 	})
 }
 
+func TestLapsedLoginCanBeApprovedAfterTheRecordsWereLost(t *testing.T) {
+	gridtest.Run(t, 0, func(g *gridtest.Grid) {
+		id, login := g.User.Identity.ID(), g.User.Login()
+		pause(g, 100*day, func() { g.Coordinator.Wipe("*.pem") })
+		if _, err := gridclient.Open(g.T.Context(), login); jobs.KindOf(err) != jobs.Denied {
+			t.Fatalf("got %v", err)
+		}
+		approve(g, id)
+		expectKeyState(g, id, "active")
+	})
+}
+
 func TestLeavingRevokesTheKeyAndKeepsTheResults(t *testing.T) {
 	gridtest.Run(t, 4, func(g *gridtest.Grid) {
 		g.Work(gridtest.Takes(5 * time.Second))
@@ -126,14 +138,23 @@ func TestResigningEndsNoJob(t *testing.T) {
 			return err
 		}
 		j, idle := g.Submit(4), g.NewUser(peer.Submitter, "bob")
-		if err := resign(g.User); err == nil || !strings.Contains(err.Error(), "live jobs") {
-			t.Errorf("with a live job: %v", err)
+		for range 2 {
+			if err := resign(g.User); err == nil || !strings.Contains(err.Error(), "live jobs") {
+				t.Errorf("with a live job: %v", err)
+			}
 		}
+		expectAudited(g, audit.Filter{Kinds: []audit.Kind{audit.Leave}}, "leave alice")
 		expectKeyState(g, g.User.Identity.ID(), "left-unrevoked")
 		j.Await(time.Minute)
 		if err := resign(idle); err != nil || calls(idle.Dialer, g.Agents[0]) == nil {
 			t.Errorf("a login without jobs still has access: %v", err)
 		}
+		j.Cancel()
+		time.Sleep(time.Minute)
+		if err := resign(g.User); err != nil {
+			t.Errorf("with only a cancelled job: %v", err)
+		}
+		expectKeyState(g, g.User.Identity.ID(), "left")
 	})
 }
 
