@@ -116,8 +116,11 @@ func (l *loader) group(f yamlfile.Field) {
 	if !f.Present() {
 		return
 	}
-	if name, ok := l.Text(f); ok && !validName(name) {
-		l.Wrong(f, "expected a group's name: "+nameRule, "gridctl group list shows the groups that you may use")
+	const hint = "gridctl group list shows the groups that you may use"
+	if yamlfile.Describe(f.Node) == "empty" { // It must not make the job public.
+		l.Wrong(f, "is empty, expected a group's name", hint)
+	} else if name, ok := l.Text(f); ok && !validName(name) {
+		l.Wrong(f, "expected a group's name: "+nameRule, hint)
 	} else if ok {
 		l.spec.Job.Group, l.spec.Job.Features = &Group{Name: name}, append(l.spec.Job.Features, featureConfidential)
 	}

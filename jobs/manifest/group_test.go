@@ -3,6 +3,7 @@ package manifest_test
 import (
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -71,6 +72,14 @@ func TestGroupInManifest(t *testing.T) {
 		spoil(spoiled)
 		if _, err := spoiled.Encode(); jobs.KindOf(err) != jobs.Invalid {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestEmptyGroupIsRefused(t *testing.T) {
+	for _, line := range []string{"group:", "group: null", `group: ""`} {
+		if _, err := load(t, folder(t, nil), minimal+line+"\n"); err == nil || !strings.Contains(err.Error(), "expected a group's name") {
+			t.Errorf("%s: %v", line, err)
 		}
 	}
 }
