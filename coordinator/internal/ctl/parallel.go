@@ -49,10 +49,8 @@ func newParallelCommand(a *app) *cobra.Command {
 		Example: "  gridctl parallel -p python=3.12,pandas python fit.py {} ::: data/*.csv\n" +
 			"  ls *.log | gridctl parallel --local 'sort {} > {.}.sorted'",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if cmd.Flags().Changed(groupFlag) { // An empty shell variable must not make the job public.
-				if err := manifest.CheckGroupName(o.job.Group); err != nil {
-					return err
-				}
+			if err := checkGroupFlag(cmd, args, o.job.Group); err != nil {
+				return err
 			}
 			return a.parallel(cmd.Context(), args, o)
 		},
@@ -84,6 +82,21 @@ func newParallelCommand(a *app) *cobra.Command {
 		return flagError(cmd, err)
 	})
 	return cmd
+}
+
+// checkGroupFlag refuses the mistakes that would send a confidential job unencrypted: an empty shell variable as the group, and the
+// flag after the command, where it would be an argument or a value.
+func checkGroupFlag(cmd *cobra.Command, args []string, group string) error {
+	if cmd.Flags().Changed(groupFlag) {
+		return manifest.CheckGroupName(group)
+	}
+	for _, arg := range args {
+		if name, _, _ := strings.Cut(arg, "="); name == "--"+groupFlag {
+			return jobs.WithHint(jobs.Errorf(jobs.Invalid, "--%s must come before the command; nothing was submitted", groupFlag),
+				"gridctl parallel --%s GROUP COMMAND ::: VALUE...", groupFlag)
+		}
+	}
+	return nil
 }
 
 func (a *app) parallel(ctx context.Context, args []string, o parallelOptions) error {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"idlegrid/agent/peer"
 	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/coordinator/internal/results"
 	"idlegrid/coordinator/internal/reuse"
@@ -139,6 +140,10 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, g.Close()) }()
+	if g.Identity().Caller().Role == peer.Operator {
+		return jobs.WithHint(jobs.Errorf(jobs.Denied, "this login is an operator's, and only submitters submit jobs"),
+			"pass --context with a submitter's login; gridctl context lists yours")
+	}
 	group, err := g.GroupOf(ctx, &spec.Job)
 	if err != nil {
 		return err

@@ -142,7 +142,7 @@ func TestConfidentialJobLeavesNoCanaryOutsideItsGroup(t *testing.T) {
 	})
 	get := g.browse(alice)
 	for path, want := range map[string]int{"": http.StatusOK, "/units": http.StatusForbidden} {
-		if code, page := get("/jobs/" + id.String() + path); code != want || !strings.Contains(page, "confidential") {
+		if code, page := get("/jobs/" + id.String() + path); code != want || !strings.Contains(page, "the web UI cannot show") || strings.Contains(page, "Download") {
 			t.Errorf("the web UI's page %q: %d\n%s", path, code, page)
 		}
 	}

@@ -53,7 +53,7 @@ func (g *Client) Explain(ctx context.Context, list []records.Job, all []Status) 
 		case err == nil && why.Waiting(reasons[i], s.Agents):
 			s.Waiting = why.Summary(reasons[i])
 		case err != nil && s.Agents == 0 && s.State == StateRunning:
-			s.Waiting = "no agent has taken it, and the coordinator cannot be asked why"
+			s.Waiting = "no agent is running it, and the coordinator cannot be asked why"
 		}
 	}
 }

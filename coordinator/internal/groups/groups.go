@@ -4,6 +4,7 @@ package groups
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"fmt"
@@ -132,6 +133,16 @@ func (s *Service) loadFor(name string, who identity.Caller) (group *gridv1.Store
 	}
 	return nil, jobs.WithHint(jobs.Errorf(jobs.Denied, "group %.64q does not exist, or you are not one of its submitters", name),
 		"gridctl group list shows your groups; an operator adds you with: gridctl group add GROUP --submitter %q", me)
+}
+
+// checkSpelling refuses a name that differs from a group's only in case.
+func (s *Service) checkSpelling(name string) (clash error) {
+	err := s.each(func(group *gridv1.StoredGroup) {
+		if other := group.GetName(); other != name && strings.EqualFold(other, name) {
+			clash = jobs.WithHint(jobs.Errorf(jobs.Exists, "there is already a group %s", other), "use that spelling")
+		}
+	})
+	return cmp.Or(err, clash)
 }
 
 func errNoGroup(name string) error {

@@ -54,6 +54,9 @@ func (s *Service) Add(ctx context.Context, req *gridv1.GroupChange) (*gridv1.Gro
 	if err != nil {
 		return nil, err
 	}
+	if err := s.checkSpelling(req.GetName()); err != nil {
+		return nil, err
+	}
 	keys, err := s.publicKeys(req.GetMachines())
 	if err != nil {
 		return nil, err

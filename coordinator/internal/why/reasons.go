@@ -37,12 +37,22 @@ func Summary(reasons []Reason) string {
 		return "no agent is online"
 	}
 	var parts []string
+	if agentsWith(reasons, "group") > 0 && agentsWith(reasons, "group", "version") == agentsIn(reasons) {
+		parts = append(parts, "no machine of its group that can run it is online")
+	}
 	for _, r := range reasons {
-		if r.Code != "none" {
+		if r.Code != "none" && r.Code != "group" {
 			parts = append(parts, fmt.Sprintf("%s (%s)", r.Text, program.Count(r.Agents, "agent")))
 		}
 	}
 	return strings.Join(parts, "; ")
+}
+
+func agentsIn(reasons []Reason) (n int) {
+	for _, r := range reasons {
+		n += r.Agents
+	}
+	return n
 }
 
 func describe(o gridv1.Obstacle, m *manifest.Manifest) (text, remedy string) {
@@ -52,7 +62,7 @@ func describe(o gridv1.Obstacle, m *manifest.Manifest) (text, remedy string) {
 	case gridv1.Obstacle_OBSTACLE_VERSION:
 		return "gridagent is too old for this job", "ask the operator to upgrade the agents"
 	case gridv1.Obstacle_OBSTACLE_GROUP:
-		return "not in the job's group when it was submitted", "gridctl group list shows the group's machines"
+		return "not in the job's group when it was submitted", "if the machines that it was encrypted for are revoked or gone, cancel it and submit it again"
 	case gridv1.Obstacle_OBSTACLE_PLATFORM:
 		return "the platform is not " + strings.Join(m.Platforms, " or "), "add the pool's platform to platforms in job.yaml"
 	case gridv1.Obstacle_OBSTACLE_NATIVE_OFF:
