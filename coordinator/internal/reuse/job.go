@@ -161,12 +161,12 @@ func (j *Job) Save(n uint64, r *results.Result) {
 	}
 }
 
-// Forget deletes the saved results of units, so that the next submission runs them again.
+// Forget deletes the saved results of units, so that the next submission runs them again. Save ignores them from now on.
 func (j *Job) Forget(units []uint64) error {
 	for _, n := range units {
 		unit, err := j.Plan.Unit(n)
 		if err == nil {
-			err = j.store.invalidate(unit.Key, j.selected)
+			err = j.store.forget(unit.Key, j.selected)
 		}
 		if err != nil {
 			return fmt.Errorf("delete the saved result of unit %d: %w", n, err)

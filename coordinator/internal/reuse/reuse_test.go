@@ -148,6 +148,19 @@ func TestAnEarlierJobDoesNotUndoFresh(t *testing.T) {
 	}
 }
 
+func TestForgottenResultsStayForgotten(t *testing.T) {
+	p := newProject(t, 3)
+	doubted := p.selectUnits(perFile)
+	doubted.selected = doubted.selected.Add(-time.Second)
+	p.selectUnits(perFile).Save(1, resultOf(7))
+	must(t, doubted.Forget([]uint64{0, 1}))
+	runMissing(doubted) // a download after the verification
+	want := []jobs.Digest{{}, resultOf(7).Outcome.Digest(), resultOf(2).Outcome.Digest()}
+	if got := p.selectUnits(perFile).reused; !slices.Equal(got, want) {
+		t.Errorf("reuses %v, expected %v", got, want)
+	}
+}
+
 func TestDamagedResultRunsAgain(t *testing.T) {
 	for name, damage := range map[string]func([]byte) []byte{
 		"empty":        func([]byte) []byte { return nil },

@@ -74,11 +74,8 @@ func (s Store) resultPath(key jobs.Digest) string {
 
 // save keeps a successful result, unless a job that was selected later has saved or invalidated one with that key.
 func (s Store) save(key jobs.Digest, r *results.Result, selected time.Time, group string) error {
-	if f, err := os.Open(s.resultPath(key)); err == nil { // Otherwise there is nothing usable to protect.
-		old, _, ok := readTrailer(f)
-		if err := f.Close(); err != nil || ok && old.Selected.After(selected) {
-			return err
-		}
+	if later, err := s.hasLater(key, selected); later || err != nil {
+		return err
 	}
 	return replaceFile(s.resultPath(key), func(w io.Writer) error {
 		hash := sha256.New()
@@ -90,6 +87,23 @@ func (s Store) save(key jobs.Digest, r *results.Result, selected time.Time, grou
 			Times: r.Times, Attempt: r.Attempt, Agent: r.Agent, Runtime: r.Runtime, Platform: r.Platform,
 		}.write(w)
 	})
+}
+
+// hasLater reports whether a job that was selected later has saved or invalidated a result.
+func (s Store) hasLater(key jobs.Digest, selected time.Time) (later bool, _ error) {
+	if f, err := os.Open(s.resultPath(key)); err == nil { // Otherwise there is nothing usable to protect.
+		old, _, ok := readTrailer(f)
+		return ok && old.Selected.After(selected), f.Close()
+	}
+	return false, nil
+}
+
+// forget invalidates the result of a job, so that not even that job saves it again. It keeps the result of a later job.
+func (s Store) forget(key jobs.Digest, selected time.Time) error {
+	if later, err := s.hasLater(key, selected); later || err != nil {
+		return err
+	}
+	return s.invalidate(key, selected.Add(time.Nanosecond))
 }
 
 // invalidate replaces a result with a trailer that matches no outcome, so that fetching an earlier job does not bring it back.
