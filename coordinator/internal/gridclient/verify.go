@@ -91,7 +91,13 @@ func (g *Client) checkVerifiable(job records.Job) error {
 // drawSample chooses units after their reports are signed, so that no PC can know which of its results are checked.
 func (v *verifier) drawSample(ctx context.Context) (*verify.Sample, error) {
 	counts := map[ledger.Status]uint64{}
-	if err := v.g.EachUnit(ctx, v.job, nil, func(_ uint64, u ledger.Unit) { counts[u.Status]++ }); err != nil {
+	checked, doubted := v.countChecks(), map[uint64]int{}
+	if err := v.g.EachUnit(ctx, v.job, nil, func(unit uint64, u ledger.Unit) {
+		// A new sample must not miss a known difference. A unit whose first check differed has had further ones.
+		if counts[u.Status]++; u.Status == ledger.Accepted && (u.Differs || checked[unit] > 1) {
+			doubted[unit] = checked[unit]
+		}
+	}); err != nil {
 		return nil, err
 	}
 	accepted := counts[ledger.Accepted]
@@ -106,7 +112,19 @@ func (v *verifier) drawSample(ctx context.Context) (*verify.Sample, error) {
 	}
 	size := min(accepted, max(v.options.Units, uint64(math.Ceil(float64(accepted)*v.options.Percent/100))))
 	sample := verify.NewSample(int(size), rand.New(rand.NewChaCha8(seed)))
+	sample.Include(doubted)
 	return sample, v.eachAccepted(sample.Offer)
+}
+
+// countChecks returns how many checks earlier verifications have requested of each unit.
+func (v *verifier) countChecks() map[uint64]int {
+	counts := map[uint64]int{}
+	for _, check := range v.g.checksOf(v.job) {
+		for _, unit := range check.Manifest.Rerun.Units {
+			counts[unit]++
+		}
+	}
+	return counts
 }
 
 // eachAccepted visits the accepted units, with the PCs that computed each.

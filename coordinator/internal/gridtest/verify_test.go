@@ -152,9 +152,50 @@ func TestVerifyTellsARandomProgramFromAFaultyPC(t *testing.T) {
 		})
 		j := finished(g.Submit(60))
 		verified(g, j, gridclient.VerifyOptions{Percent: 100}, verify.NotReproducible)
+		j = finished(g.Submit(60))
 		if r := verified(g, j, gridclient.VerifyOptions{Units: 20, Tolerance: 1e-5}, verify.Verified); r.Confirmed != 20 || r.Checks != 20 {
 			t.Errorf("got %+v", r)
 		}
+	})
+}
+
+func TestVerifyingAgainKeepsAnEarlierDifference(t *testing.T) {
+	gridtest.Run(t, 3, func(g *gridtest.Grid) {
+		var ran atomic.Bool
+		g.Work(func(u gridtest.Unit) gridtest.Result {
+			r := gridtest.Result{Takes: time.Second}
+			if u.Number == 100 && !ran.Swap(true) {
+				r.Outcome.Stdout = []byte("wrong")
+			}
+			return r
+		})
+		j := finished(g.Submit(200))
+		verified(g, j, gridclient.VerifyOptions{Percent: 100}, verify.Undecided)
+		if r := verified(g, j, gridclient.VerifyOptions{}, verify.Undecided); len(r.Disputes) != 1 || r.Disputes[0].Unit != 100 {
+			t.Errorf("got %+v", r)
+		}
+	})
+}
+
+func TestVerifySamplesUnitsWhoseRunsDiffered(t *testing.T) {
+	gridtest.Run(t, 4, func(g *gridtest.Grid) {
+		g.Work(func(u gridtest.Unit) gridtest.Result {
+			r := gridtest.Result{Takes: 5 * time.Second}
+			if u.Number == 300 {
+				r.Outcome.Stdout = []byte(u.On.IP)
+			}
+			return r
+		})
+		j := g.Submit(400)
+		time.Sleep(10 * time.Second)
+		g.Partition(g.Agents[:2], g.Agents[2:]) // Both sides run the job.
+		time.Sleep(30 * time.Minute)
+		g.Heal()
+		g.AwaitPool(4)
+		g.Eventually(30*time.Minute, "the stewards have both runs", func() bool {
+			return j.LedgersEqual() && j.Counts(j.Stewards(jobs.ShardID{Job: j.ID})[0]).Differs == 1
+		})
+		verified(g, j, gridclient.VerifyOptions{}, verify.NotReproducible)
 	})
 }
 

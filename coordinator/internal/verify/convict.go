@@ -46,7 +46,7 @@ func (q *inquiry) convict() {
 	suspects := map[jobs.AgentID]rate{}
 	for _, u := range q.units {
 		t := u.tallyWithout(excluded)
-		if len(t.runs) == 0 {
+		if len(t.runs) == 0 || u.included { // Units that were chosen for their differences say nothing about rates.
 			continue
 		}
 		others.differ, others.of = others.differ+len(t.runs)-t.top, others.of+len(t.runs)-1

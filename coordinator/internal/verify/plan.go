@@ -21,28 +21,39 @@ const (
 	maxWidenings = 2
 )
 
-// request asks for a run of a unit on one of some PCs.
+// request asks for a run of each of its units on one of some PCs.
 type request struct {
-	unit *unit
-	on   []jobs.AgentID
+	units []uint64
+	on    []jobs.AgentID
 }
 
-// openRequests returns a request for each unit that needs another run and can get one.
+// openRequests covers the units that need another run and can get one. Units that ran on the same PCs share a request, because
+// a list of PCs for each unit would take gigabytes.
 func (q *inquiry) openRequests() (requests []request) {
 	disputers := q.mostDisputed()
+	index := map[string]int{} // of requests, by unit.history
 	for _, u := range q.units {
 		if !q.needsRun(u) {
 			continue
 		}
-		on := slices.DeleteFunc(slices.Clone(q.available), func(pc jobs.AgentID) bool { return !q.mayRun(u, pc) })
-		if others := slices.DeleteFunc(slices.Clone(on), func(pc jobs.AgentID) bool { return disputers[pc] }); len(others) > 0 {
-			on = others
+		history := u.history()
+		i, known := index[history]
+		if !known {
+			i, requests = len(requests), append(requests, request{on: q.candidates(u, disputers)})
+			index[history] = i
 		}
-		if len(on) > 0 {
-			requests = append(requests, request{unit: u, on: on})
-		}
+		requests[i].units = append(requests[i].units, u.original().Unit)
 	}
-	return requests
+	return slices.DeleteFunc(requests, func(r request) bool { return len(r.on) == 0 })
+}
+
+// candidates returns the PCs that may run a unit now, without the disputers unless only those remain.
+func (q *inquiry) candidates(u *unit, disputers map[jobs.AgentID]bool) []jobs.AgentID {
+	on := slices.DeleteFunc(slices.Clone(q.available), func(pc jobs.AgentID) bool { return !q.mayRun(u, pc) })
+	if others := slices.DeleteFunc(slices.Clone(on), func(pc jobs.AgentID) bool { return disputers[pc] }); len(others) > 0 {
+		return others
+	}
+	return on
 }
 
 func (q *inquiry) needsRun(u *unit) bool {
@@ -136,7 +147,7 @@ func (q *inquiry) probes(pc jobs.AgentID, n int) (probes []request) {
 	}
 	for _, u := range q.units {
 		if len(probes) < n && q.mayRun(u, pc) && !slices.ContainsFunc(u.original().PCs, q.isFaulty) && len(q.tally(u).votes) == 1 {
-			probes = append(probes, request{unit: u, on: []jobs.AgentID{pc}})
+			probes = append(probes, request{units: []uint64{u.original().Unit}, on: []jobs.AgentID{pc}})
 		}
 	}
 	return probes
@@ -151,15 +162,15 @@ func (q *inquiry) batches(requests []request) []Batch {
 	}
 	var groups []*group
 	place := func(r request) {
-		number, least, allowed := r.unit.original().Unit, (len(r.on)+1)/2, setOf(r.on)
+		least, allowed := (len(r.on)+1)/2, setOf(r.on)
 		for _, g := range groups {
 			common := slices.DeleteFunc(slices.Clone(g.on), func(pc jobs.AgentID) bool { return !allowed[pc] })
 			if len(common) >= max(g.least, least) {
-				g.units, g.on, g.least = append(g.units, number), common, max(g.least, least)
+				g.units, g.on, g.least = append(g.units, r.units...), common, max(g.least, least)
 				return
 			}
 		}
-		groups = append(groups, &group{units: []uint64{number}, on: r.on, least: least})
+		groups = append(groups, &group{units: r.units, on: r.on, least: least})
 	}
 	for _, r := range requests {
 		place(r)

@@ -1,7 +1,10 @@
 package verify
 
 import (
+	"cmp"
+	"maps"
 	"math/rand/v2"
+	"slices"
 
 	"idlegrid/jobs"
 )
@@ -9,12 +12,17 @@ import (
 // UnitsPerPC is the least number of each PC's units in a sample, if it ran so many.
 const UnitsPerPC = 3
 
+// maxIncluded bounds the units that Sample.Include adds.
+const maxIncluded = 100
+
 // Sample is a random choice of a job's units. Its memory does not grow with the job.
 type Sample struct {
 	random *rand.Rand
 	size   int
 	any    reservoir
 	byPC   map[jobs.AgentID]*reservoir // the first UnitsPerPC are in the sample, and the others are kept for inquiry.widen
+
+	included []uint64
 }
 
 // NewSample returns an empty sample that will have at least size units. The PCs must not be able to predict random.
@@ -33,7 +41,13 @@ func (s *Sample) Offer(unit uint64, pcs []jobs.AgentID) {
 	}
 }
 
-// units returns the sample: each PC's units, and as many others as it takes to reach the size.
+// Include adds the offered units with the highest weights, because runs of them may have differed before.
+func (s *Sample) Include(weights map[uint64]int) {
+	ranked := slices.SortedFunc(maps.Keys(weights), func(a, b uint64) int { return cmp.Or(weights[b]-weights[a], cmp.Compare(a, b)) })
+	s.included = slices.Clone(ranked[:min(len(ranked), maxIncluded)])
+}
+
+// units returns the random part of the sample: each PC's units, and as many others as it takes to reach the size.
 func (s *Sample) units() (units []uint64) {
 	chosen := map[uint64]bool{}
 	choose := func(unit uint64) {

@@ -2,6 +2,7 @@ package verify
 
 import (
 	"slices"
+	"strconv"
 
 	"idlegrid/jobs"
 )
@@ -15,6 +16,7 @@ type unit struct {
 	discarded []Run
 	problem   string // why the last check had no answer
 	followed  bool   // its runs differ, and it gets further runs
+	included  bool   // it was not chosen at random
 }
 
 func (u *unit) original() Run { return u.runs[0] }
@@ -26,6 +28,17 @@ func (u *unit) discard(r Run, problem string) {
 func (u *unit) ranOn(pc jobs.AgentID) bool {
 	has := func(r Run) bool { return slices.Contains(r.PCs, pc) }
 	return slices.ContainsFunc(u.runs, has) || slices.ContainsFunc(u.discarded, has)
+}
+
+// history is equal only for units for which inquiry.mayRun gives the same answers.
+func (u *unit) history() string {
+	key := strconv.AppendQuote(nil, u.original().Platform)
+	for _, r := range slices.Concat(u.runs, u.discarded) {
+		for _, pc := range r.PCs {
+			key = append(key, pc[:]...)
+		}
+	}
+	return string(key)
 }
 
 // tally counts the answers of a unit.

@@ -67,6 +67,13 @@ func Verify(ctx context.Context, grid Grid, sample *Sample) (*Report, error) {
 	if err := q.addUnits(ctx, grid, sample.units()); err != nil {
 		return nil, err
 	}
+	random := len(q.units)
+	if err := q.addUnits(ctx, grid, q.unexamined(sample.included, maxIncluded)); err != nil {
+		return nil, err
+	}
+	for _, u := range q.units[random:] {
+		u.included = true
+	}
 	for range maxRounds {
 		q.available = slices.DeleteFunc(slices.Clone(grid.Available()), func(pc jobs.AgentID) bool { return q.stalled[pc] })
 		q.convict()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"testing"
 
@@ -218,5 +219,49 @@ func TestSampleIsUniform(t *testing.T) {
 	}
 	if want := draws * size / units; slices.Min(grid.seen) < want*3/4 || slices.Max(grid.seen) > want*5/4 {
 		t.Errorf("expected each unit about %d times: %v", want, grid.seen)
+	}
+}
+
+func TestMemoryDoesNotGrowWithUnitsTimesPCs(t *testing.T) {
+	allocated := func(pcs int) uint64 {
+		m := model{pcs: pcs, units: 10_000, size: 10_000}
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		if r := m.verify(t, 1); r.Confirmed != m.units {
+			t.Errorf("%d PCs: %d units are confirmed", pcs, r.Confirmed)
+		}
+		runtime.ReadMemStats(&after)
+		return after.TotalAlloc - before.TotalAlloc
+	}
+	if few, many := allocated(4), allocated(250); many > 2*few {
+		t.Errorf("%d bytes were allocated with 4 PCs, and %d with 250", few, many)
+	}
+}
+
+// TestIncludedUnitsConvictNoPC has a program that rarely gives another answer, and includes units of one PC on which it did.
+func TestIncludedUnitsConvictNoPC(t *testing.T) {
+	const pcs, units, unlucky = 10, 100_000, 10
+	weights, ran := map[uint64]int{}, map[uint64]bool{}
+	m := &model{pcs: pcs, random: rand.New(rand.NewPCG(1, 1)), noise: func(_ *rand.Rand, unit uint64) int {
+		if weights[unit] == 2 && !ran[unit] {
+			ran[unit] = true
+			return 1
+		}
+		return 0
+	}}
+	sample := verify.NewSample(0, m.random)
+	for unit := range uint64(units) {
+		sample.Offer(unit, m.original(unit).PCs)
+	}
+	for n := range uint64(200) {
+		weights[n] = 1
+	}
+	for n := range uint64(unlucky) {
+		weights[units/2+n*pcs] = 2
+	}
+	sample.Include(weights)
+	r, err := verify.Verify(t.Context(), m, sample)
+	if err != nil || r.Verdict != verify.Undecided || len(r.Disputes) != unlucky || r.Sampled > 150 {
+		t.Errorf("got %+v, error %v", r, err)
 	}
 }
