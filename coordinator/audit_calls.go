@@ -50,6 +50,9 @@ func (c *Coordinator) auditCall(ctx context.Context, method string, req any, han
 	e := c.callEvent(ctx)
 	switch req := req.(type) {
 	case *gridv1.SubmitRequest:
+		if req.GetManifest() == nil && req.GetCheckBytes() == 0 { // gridctl's question whether a job without files is too large
+			return handle(ctx, req)
+		}
 		if rpc.Caller(ctx).Role == peer.Submitter {
 			defer c.follower.Submitting(jobs.JobID(jobs.DigestOf(req.GetManifest().GetPayload())), e.Address)()
 		}

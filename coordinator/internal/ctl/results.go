@@ -232,7 +232,7 @@ func (a *app) fetch(ctx context.Context, g *gridclient.Client, job records.Job, 
 		defer debug.SetGCPercent(debug.SetGCPercent(manyUnitsGCPercent))
 	}
 	if o.outputOnly {
-		defer a.noteUnverified(job)
+		defer a.noteUnverified(g, job)
 		return a.fetchOutput(ctx, g, job, o)
 	}
 	o.dir = cmp.Or(o.dir, defaultDir(job.Manifest))

@@ -114,9 +114,6 @@ func (a *app) deliverReused(ctx context.Context, g *gridclient.Client, whole *re
 		return err
 	}
 	a.say("nothing was submitted, because no unit has to run")
-	if m.VerifyPercent > 0 {
-		a.say("reused results are not verified; --fresh runs and verifies them again")
-	}
 	if a.isDocument() {
 		if err := a.show(data{value: submittedView{Name: m.Name, Expires: m.Expires}}); err != nil {
 			return err

@@ -99,6 +99,6 @@ func (a *app) notSealed(g *gridclient.Client, job records.Job, o resultsOptions)
 	if o.seal == sealSoon || o.seal == sealNow {
 		a.say("not sealed: not every unit is accepted and written here")
 	}
-	a.noteUnverified(job)
+	a.noteUnverified(g, job)
 	a.say("the agents keep the existing results until %s", untilText(job.Manifest.Expires))
 }

@@ -138,6 +138,9 @@ func (a *app) runVerification(ctx context.Context, g *gridclient.Client, job rec
 	if whole != nil {
 		err = whole.Forget(v.doubtedUnits())
 	}
+	if whole != nil && err == nil && v.Verdict == verify.Verified {
+		err = whole.MarkVerified()
+	}
 	return v, err
 }
 
@@ -175,7 +178,7 @@ func (a *app) verifyResults(ctx context.Context, g *gridclient.Client, job recor
 		return nil
 	}
 	if o.skipVerify || !sealing && !o.wait || job.Manifest.Submitter != g.ID() {
-		a.noteUnverified(job)
+		a.noteUnverified(g, job)
 		return nil
 	}
 	v, err := a.runVerification(ctx, g, job, o.whole, verifyOptions{})
@@ -194,8 +197,13 @@ func (a *app) verifyResults(ctx context.Context, g *gridclient.Client, job recor
 }
 
 // noteUnverified keeps a job's verify key from being ignored silently.
-func (a *app) noteUnverified(job records.Job) {
-	if percent := job.Manifest.VerifyPercent; percent > 0 {
+func (a *app) noteUnverified(g *gridclient.Client, job records.Job) {
+	percent := job.Manifest.VerifyPercent
+	switch state := g.Ended(job.ID, job.Manifest.Expires); {
+	case percent == 0 || state == gridclient.StateSealed: // It has passed, or its submitter chose to skip that.
+	case state != "":
+		a.say("these results may not have been verified, and a job that is %s cannot be", state)
+	default:
 		a.say("this command did not verify the results; the job has verify: %s%%, which its submitter runs with: gridctl verify %s",
 			strconv.FormatFloat(percent, 'f', -1, 64), job.ID.Short())
 	}

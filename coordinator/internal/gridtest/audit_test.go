@@ -1,6 +1,7 @@
 package gridtest_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -224,6 +225,15 @@ func TestAuditOfMachinesAndGroups(t *testing.T) {
 			g.T.Errorf("the machine's events are: %s", got)
 		}
 		expectAudited(g, audit.Filter{Kinds: []audit.Kind{audit.Drain, audit.Refused}}, "drain olga", "refused alice")
+	})
+}
+
+func TestSizeCheckOfAJobWithoutFilesIsNoRefusal(t *testing.T) {
+	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+		withClient(g, g.User, func(ctx context.Context, c *gridclient.Client) error { return c.CheckSize(ctx, &manifest.Spec{}) })
+		if events := audited(g, audit.Filter{Kinds: []audit.Kind{audit.Refused}}); len(events) > 0 {
+			t.Errorf("logged %+v", events)
+		}
 	})
 }
 

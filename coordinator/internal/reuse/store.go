@@ -141,7 +141,7 @@ func replaceFile(path string, write func(io.Writer) error) error {
 
 // load verifies a result and passes it to use, which may read its data until it returns. The digest is zero if the store has no
 // intact result with that key.
-func (s Store) load(key jobs.Digest, group string, use func(*results.Result) error) (jobs.Digest, error) {
+func (s Store) load(key jobs.Digest, accept func(trailer) bool, use func(*results.Result) error) (jobs.Digest, error) {
 	f, err := os.Open(s.resultPath(key))
 	if errors.Is(err, fs.ErrNotExist) {
 		return jobs.Digest{}, nil
@@ -150,7 +150,7 @@ func (s Store) load(key jobs.Digest, group string, use func(*results.Result) err
 	}
 	defer f.Close() // It was only read.
 	t, outcome, ok := parseResult(f)
-	if !ok || group != "" && t.Group != group { // Machines outside the group may have computed it.
+	if !ok || !accept(t) {
 		return jobs.Digest{}, nil
 	}
 	return t.Digest, use(&results.Result{

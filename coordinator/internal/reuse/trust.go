@@ -1,0 +1,41 @@
+package reuse
+
+import (
+	"io"
+	"os"
+	"path/filepath"
+	"strconv"
+	"time"
+
+	"idlegrid/jobs/manifest"
+)
+
+// isOfGroup reports whether a result may stand in a job with regard to its group. Machines outside that group may have computed
+// the results of other jobs.
+func (t trailer) isOfGroup(m *manifest.Manifest) bool {
+	return m.Group == nil || t.Group == m.Group.Name
+}
+
+// verifiedMark is the file that exists if the job which was selected at a time has passed verification.
+func (s Store) verifiedMark(selected time.Time) string {
+	return filepath.Join(s.jobsDir(), strconv.FormatInt(selected.UnixNano(), 10)+".verified")
+}
+
+// MarkVerified records that the job has passed verification, so that jobs with the verify key may reuse its results.
+func (j *Job) MarkVerified() error {
+	return replaceFile(j.store.verifiedMark(j.selected), func(io.Writer) error { return nil })
+}
+
+// isVerifiedFor reports whether a result may stand in a job with regard to its verify key. Otherwise submitting a job again would
+// skip a verification that had failed or was interrupted.
+func (s Store) isVerifiedFor(m *manifest.Manifest, t trailer, o Options) bool {
+	if m.VerifyPercent == 0 || t.Agent.IsZero() { // It needs no check if it was computed on this PC.
+		return true
+	}
+	mark := s.verifiedMark(t.Selected)
+	if o.DryRun {
+		_, err := os.Stat(mark)
+		return err == nil
+	}
+	return os.Chtimes(mark, time.Time{}, time.Now()) == nil // The mark must be kept as long as the result.
+}
