@@ -235,11 +235,15 @@ func (r Revocations) Covers(other Revocations) bool {
 	return !slices.ContainsFunc(other.all, func(o Revocation) bool { return !r.Has(o.Key) || !o.Left && !r.Voids(o.Key) })
 }
 
-// Digest is equal for lists of the same keys.
+// Digest is equal for lists of the same keys, of which the same have left. For a list in which none has left, it must remain
+// what earlier releases compute.
 func (r Revocations) Digest() jobs.Digest {
 	keys := make([]byte, 0, len(r.all)*len(jobs.KeyID{}))
 	for _, o := range r.all {
 		keys = append(keys, o.Key[:]...)
+		if o.Left {
+			keys = append(keys, o.Key[:]...) // No list has a key twice, so this is unambiguous.
+		}
 	}
 	return jobs.DigestOf(keys)
 }

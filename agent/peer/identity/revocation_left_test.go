@@ -23,6 +23,19 @@ func TestPlainRevocationReplacesALeave(t *testing.T) {
 	}
 }
 
+func TestDigestTellsALeaveFromARevocation(t *testing.T) {
+	grid, a, b, list := identitytest.NewGrid(t), jobs.KeyID{1}, jobs.KeyID{2}, must[identity.Revocations](t)
+	digest := func(aLeft, bLeft bool) jobs.Digest {
+		return list(grid.Revoke([]identity.Revocation{{Key: a, Since: time.Now(), Left: aLeft}, {Key: b, Since: time.Now(), Left: bLeft}})).Digest()
+	}
+	if digest(false, false) != jobs.DigestOf(append(a[:], b[:]...)) {
+		t.Error("the digest of a list without a leave differs from that of earlier releases")
+	}
+	if all := map[jobs.Digest]bool{digest(false, false): true, digest(true, false): true, digest(false, true): true, digest(true, true): true}; len(all) != 4 {
+		t.Errorf("4 lists have %d digests", len(all))
+	}
+}
+
 func TestListOfAnExpiredIssuer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		grid, key := identitytest.NewGrid(t), jobs.KeyID{1}
