@@ -69,6 +69,9 @@ func (a *Agent) AddWork(ctx context.Context, to *gridv1.AgentStatus) {
 	if a.node.Grid().Drained {
 		to.Idle = []string{node.DrainedByOperator}
 	}
+	if err := a.node.Lockout(); err != nil {
+		to.Idle = []string{err.Error()}
+	}
 	if a.harvest == nil {
 		return
 	}

@@ -43,6 +43,10 @@ func newDoctor() *cobra.Command {
 			}
 		}
 		sheet := &program.Sheet{}
+		if first := findings[0]; first.GetCheck() == doctor.KeyCheck {
+			sheet.Line("locked out", "%s", first.GetDetail())
+			rows = rows[2:] // its own row, and that of its remedy
+		}
 		sheet.Table([]string{"CHECK", "RESULT", "DETAIL"}, rows)
 		if err := program.Show(cmd.OutOrStdout(), *format, findings, sheet); err != nil || len(faults) == 0 {
 			return err

@@ -23,8 +23,8 @@ func newJoin() *cobra.Command {
 		Use:   "join TOKEN",
 		Short: "Join a grid with a token",
 		Long: "join creates a key on this machine and has the coordinator certify it. If the machine has joined the token's grid\n" +
-			"already, join succeeds and changes nothing. TOKEN - reads the token from standard input, which keeps it out of the\n" +
-			"process list.",
+			"already, join succeeds and changes nothing, unless its key was revoked. TOKEN - reads the token from standard input,\n" +
+			"which keeps it out of the process list.",
 		Example: "  gridagent join grid1.eyJ...\n  gridagent join - <token",
 		Args:    cobra.ExactArgs(1),
 	}
@@ -36,7 +36,7 @@ func newJoin() *cobra.Command {
 		}
 		id, err := join(cmd.Context(), *state, token)
 		if jobs.KindOf(err) == jobs.Exists {
-			if id, err = confirmJoined(*state, token, err); err == nil {
+			if id, err = confirmJoined(cmd.Context(), *state, token, err); err == nil {
 				fmt.Fprintf(cmd.OutOrStdout(), "already joined this grid as %s agent %s; nothing changed\n", id.Caller().Class, id.ID().Short())
 			}
 			return err
@@ -51,8 +51,8 @@ func newJoin() *cobra.Command {
 }
 
 // confirmJoined returns the identity of a state folder that belongs to an agent of the token's grid, and otherwise refusal.
-// It does not contact the coordinator, so the token may be used up or expired.
-func confirmJoined(state, text string, refusal error) (*identity.Identity, error) {
+// It fails if the agent is locked out. The token is not sent, so it may be used up or expired.
+func confirmJoined(ctx context.Context, state, text string, refusal error) (*identity.Identity, error) {
 	token, err := identity.ParseToken(text)
 	if err != nil {
 		return nil, err
@@ -64,11 +64,10 @@ func confirmJoined(state, text string, refusal error) (*identity.Identity, error
 	if jobs.DigestOf(id.Root) != token.Root {
 		return nil, jobs.WithHint(fmt.Errorf("%w, and this token is for another grid", refusal), "run `gridagent leave` first, or name another folder with --state")
 	}
-	revoked, err := node.LoadRevocations(os.DirFS(state), id.Root)
-	if err != nil {
+	if _, err := node.LoadRevocations(os.DirFS(state), id.Root); err != nil {
 		return nil, err
 	}
-	return id, revoked.Check(id.ID())
+	return id, node.CheckLockout(ctx, state)
 }
 
 // join enrols this machine. On failure it removes a folder that it created, unless the folder has a key to retry with.

@@ -84,13 +84,27 @@ func showStatus(cmd *cobra.Command, state, format string) error {
 	case err != nil:
 		return err
 	}
+	stopped := jobs.WithHint(jobs.Errorf(jobs.Unavailable, "the agent does not run"), "%s", program.HowToStart("gridagent", state))
+	if running, err := node.Running(state); err == nil && !running { // Run reports an error.
+		if lockout := node.CheckLockout(cmd.Context(), state); lockout != nil {
+			stopped = jobs.Errorf(jobs.Unavailable, "the agent does not run, and %w", lockout)
+			if format != program.FormatJSON && format != program.FormatYAML {
+				fmt.Fprintln(cmd.OutOrStdout(), lockout)
+			}
+		}
+	}
 	return program.StatusOf{
 		State: state, Format: format, Show: func(r *gridv1.StatusReply, wide bool) (any, *program.Sheet) {
 			s := statusOf(r)
 			s.ForOwner = seen
+			if len(s.Members) < 2 || s.Draining != "" { // Other agents need not wait for the coordinator.
+				if lockout := node.CheckLockout(cmd.Context(), state); lockout != nil {
+					s.LockedOut = lockout.Error()
+				}
+			}
 			return s, s.sheet(time.Now(), wide)
 		},
-		Stopped: jobs.WithHint(jobs.Errorf(jobs.Unavailable, "the agent does not run"), "%s", program.HowToStart("gridagent", state)),
+		Stopped: stopped,
 	}.Run(cmd)
 }
 
@@ -98,6 +112,7 @@ func showStatus(cmd *cobra.Command, state, format string) error {
 type status struct {
 	ForOwner *look `json:"owner,omitempty"` // what the people at the machine see; absent: it has no socket for them
 	program.Peer
+	LockedOut    string        `json:"locked_out_why,omitempty"`
 	Slots        uint32        `json:"slots"`
 	Units        []unit        `json:"units"`
 	Queued       uint64        `json:"queued_units"`
@@ -164,6 +179,9 @@ func unitRows(units []unit, now time.Time) (rows [][]string) {
 // sheet is the status for people.
 func (s *status) sheet(now time.Time, wide bool) *program.Sheet {
 	out := &program.Sheet{}
+	if s.LockedOut != "" {
+		out.Line("locked out", "%s", s.LockedOut)
+	}
 	if s.ForOwner != nil {
 		s.ForOwner.head(out, now)
 	}

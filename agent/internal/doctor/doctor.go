@@ -21,6 +21,10 @@ const (
 	Skipped = "skipped"
 )
 
+// KeyCheck names the finding that the machine's key is revoked or refused. If present, it is the first, and its detail includes
+// the remedy.
+const KeyCheck = "key"
+
 // Finding is the result of one check.
 type Finding = gridv1.DoctorFinding
 

@@ -30,6 +30,9 @@ const (
 	setClock = "set this PC's date, time and time zone, turn on time synchronisation, and restart the agent"
 )
 
+// needAccess lists the checks that mislead on a machine that the grid does not accept.
+var needAccess = []check{certificate, coordinator, port, udp}
+
 // Options configure Examine.
 type Options struct {
 	State  string
@@ -67,10 +70,18 @@ func Examine(ctx context.Context, o Options) ([]*Finding, error) {
 		checkCoordinator(address, contactErr),
 		checkDisk(free, diskErr),
 	}, reply.GetFindings()...)
+	if lockout := node.CheckLockout(ctx, o.State); lockout != nil {
+		for i, f := range findings {
+			if c := check(f.GetCheck()); slices.Contains(needAccess, c) {
+				findings[i] = c.skipped("join again first")
+			}
+		}
+		return slices.Insert(findings, 0, check(KeyCheck).failed(lockout, "join again with a new token")), ctx.Err()
+	}
 	if clockFinding.GetResult() == Fault {
 		// A wrong date breaks every connection, and the remedies for that would mislead.
 		for i, f := range findings {
-			if c := check(f.GetCheck()); f.GetResult() != OK && slices.Contains([]check{certificate, coordinator, port, udp}, c) {
+			if c := check(f.GetCheck()); f.GetResult() != OK && slices.Contains(needAccess, c) {
 				findings[i] = c.skipped("correct the clock first")
 			}
 		}

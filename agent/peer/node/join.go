@@ -40,7 +40,7 @@ func (n *Node) knownPeers() ([]string, error) {
 // lost its disk. It also tries one whose voucher it cannot tell: the first who is certified by a new issuing key knows
 // nobody but the coordinator else, until one of the others happens to call.
 func (n *Node) keepJoined(ctx context.Context) {
-	var again time.Time // not to be tried before
+	var again, nextProbe time.Time // the earliest times for the next join and the next probeLockout
 	every(ctx, func() time.Duration {
 		others := n.others()
 		unseen := n.unseen(others)
@@ -56,8 +56,13 @@ func (n *Node) keepJoined(ctx context.Context) {
 			n.join(ctx, []string{stranger})
 		}
 		if others = n.others(); len(others) == 0 {
+			if !time.Now().Before(nextProbe) {
+				n.probeLockout(ctx)
+				nextProbe = time.Now().Add(lockoutEvery)
+			}
 			return time.Second
 		}
+		n.keyRefused.Store(false)
 		n.learnCoordinator(others)
 		n.savePeers(others)
 		return jitter(time.Minute)

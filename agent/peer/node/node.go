@@ -124,6 +124,7 @@ type Node struct {
 	saving      sync.Mutex  // held while saveSelf writes
 	issuers     issuers
 	revoked     revocations
+	keyRefused  atomic.Bool              // by the coordinator, since a peer was last seen
 	instance    uint64                   // random; see CheckInRequest
 	clones      atomic.Pointer[[]string] // from the last check-in
 

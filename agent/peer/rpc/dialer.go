@@ -105,6 +105,17 @@ func (d *Dialer) Stream(ctx context.Context, addr string, expect jobs.KeyID) (ne
 	return c, err
 }
 
+// Probe makes a handshake with the peer at addr and returns who that is. It does so even if the peer refuses the caller's
+// certificate; the error is then an ErrRefused.
+func (d *Dialer) Probe(ctx context.Context, addr string) (identity.Caller, error) {
+	var server identity.Caller
+	_, raw, err := d.dial(ctx, target{addr: addr}, protocolGRPC, &server)
+	if err == nil {
+		_ = raw.Close() // the peer may have closed it first
+	}
+	return server, err
+}
+
 // Close closes all pooled connections, which fails their calls, and returns when no dial is under way. Gossip
 // streams stay open. A second call does nothing.
 func (d *Dialer) Close() {
