@@ -88,7 +88,7 @@ func (s *Service) Enrol(ctx context.Context, req *gridv1.EnrolRequest) (*gridv1.
 	}
 	if !s.o.Rollback.Check(ctx, token.Minted) {
 		return nil, jobs.WithHint(jobs.Errorf(jobs.Unavailable, "this token is older than the coordinator's last start, and no agent has "+
-			"confirmed yet that the coordinator's list of used tokens is current"), "try again when an enrolled PC is on, or "+askForToken)
+			"confirmed yet that the coordinator's list of used tokens is current"), "try again when an enrolled PC is on, or "+askForToken+"; "+rollback.UnconfirmedHint)
 	}
 	reply, err := s.enrol(ctx, token, req)
 	if err == nil {

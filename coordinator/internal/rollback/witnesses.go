@@ -15,6 +15,9 @@ const (
 	// Revision is the first revision whose agents store stamps.
 	Revision = 2
 
+	// UnconfirmedHint tells the user what to do if Check keeps returning false.
+	UnconfirmedHint = "if all enrolled PCs are permanently gone, the operator revokes their keys and restarts the coordinator"
+
 	// witnesses is how many agents are asked at once, and exchangeTimeout how long they may take.
 	witnesses       = 3
 	exchangeTimeout = time.Second
