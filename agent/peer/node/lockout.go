@@ -27,7 +27,7 @@ const (
 func CheckLockout(ctx context.Context, state string) error {
 	dir, id, err := openIdentity(state)
 	if err != nil {
-		return nil //nolint:nilerr // There is no key to refuse.
+		return nil // There is no key to refuse.
 	}
 	defer dir.Close() // nothing was written
 	if list, err := LoadRevocations(dir.FS(), id.Root); err == nil && list.Has(id.ID()) {
