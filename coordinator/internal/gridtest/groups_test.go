@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -228,7 +227,7 @@ func TestRetriedPackIsEncryptedOnce(t *testing.T) {
 		changeGroup(g, true, g.Agents[0])
 		j := submitToGroup(g, 1)
 		time.Sleep(5 * time.Second)
-		for _, err := range []error{syscall.EIO, nil} { // The holders refuse the pack for a while.
+		for _, err := range []error{errors.New("the disk is broken"), nil} { // The holders refuse the pack for a while.
 			for _, m := range g.Agents[1:] {
 				m.Fill(err)
 			}
