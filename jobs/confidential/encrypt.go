@@ -177,7 +177,7 @@ func encryptFile(ctx context.Context, key *Key, f manifest.File, folder string, 
 		if left > partSize {
 			plaintext = io.LimitReader(r, partSize)
 		}
-		path, blob, err := key.EncryptToFile(folder, plaintext)
+		path, blob, err := key.encryptToFile(folder, plaintext)
 		if err != nil {
 			return nil, err
 		}

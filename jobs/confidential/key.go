@@ -64,22 +64,22 @@ func (k *Key) ReportedDigest(unit jobs.UnitID, outcome jobs.Digest) jobs.Digest 
 	return jobs.Digest(mac.Sum(nil))
 }
 
-// Encrypt writes the ciphertext of everything in r to w, and returns its digest and size.
-func (k *Key) Encrypt(w io.Writer, r io.Reader) (jobs.Blob, error) {
-	return encrypt(w, r, k.identity.Recipient())
+// Encrypt returns the ciphertext of everything in r, which is encrypted as it is read.
+func (k *Key) Encrypt(r io.Reader) (io.Reader, error) {
+	return age.EncryptReader(r, k.identity.Recipient())
 }
 
-// EncryptToFile is Encrypt into a new file in a folder. It leaves no file after an error.
-func (k *Key) EncryptToFile(folder string, r io.Reader) (path string, blob jobs.Blob, err error) {
+// MaxEncryptedSize bounds the ciphertext of so many bytes. Age adds a header, and 16 bytes for each 64 KiB.
+func MaxEncryptedSize(size int64) int64 { return size + size>>12 + 1<<10 }
+
+// encryptToFile encrypts into a new file in a folder.
+func (k *Key) encryptToFile(folder string, r io.Reader) (path string, blob jobs.Blob, err error) {
 	f, err := os.CreateTemp(folder, "encrypted-")
 	if err != nil {
 		return "", blob, err
 	}
-	blob, err = k.Encrypt(f, r)
-	if err = errors.Join(err, f.Close()); err != nil {
-		return "", blob, errors.Join(err, os.Remove(f.Name()))
-	}
-	return f.Name(), blob, nil
+	blob, err = encrypt(f, r, k.identity.Recipient())
+	return f.Name(), blob, errors.Join(err, f.Close())
 }
 
 // Decrypt returns the plaintext of size bytes of ciphertext, which is decrypted and authenticated as it is read. All errors,
@@ -107,7 +107,7 @@ func (k *Key) EncryptText(text string) (string, error) {
 		text = strings.ToValidUTF8(text[:maxText/2-len("…")]+"…"+text[len(text)-maxText/2:], "")
 	}
 	var ciphertext bytes.Buffer
-	_, err := k.Encrypt(&ciphertext, strings.NewReader(text))
+	_, err := encrypt(&ciphertext, strings.NewReader(text), k.identity.Recipient())
 	return textPrefix + base64.RawStdEncoding.EncodeToString(ciphertext.Bytes()), err
 }
 

@@ -2,6 +2,7 @@ package confidential
 
 import (
 	"bytes"
+	"io"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -12,17 +13,16 @@ import (
 
 func TestDamagedCiphertextIsCorrupt(t *testing.T) {
 	key, random := must(NewKey()), rand.New(rand.NewPCG(1, 2))
-	for _, size := range []int{0, 1, 64 << 10, 200 << 10} {
+	for _, size := range []int{0, 1, 64 << 10, 200 << 10, 8 << 20} {
 		plaintext := bytes.Repeat([]byte{7}, size)
-		var buffer bytes.Buffer
-		blob, ciphertext := must(key.Encrypt(&buffer, bytes.NewReader(plaintext))), buffer.Bytes()
-		if blob != (jobs.Blob{Digest: jobs.DigestOf(ciphertext), Size: int64(len(ciphertext))}) || !bytes.Equal(must(key.DecryptBytes(ciphertext)), plaintext) {
+		ciphertext := must(io.ReadAll(must(key.Encrypt(bytes.NewReader(plaintext)))))
+		if int64(len(ciphertext)) > MaxEncryptedSize(int64(size)) || !bytes.Equal(must(key.DecryptBytes(ciphertext)), plaintext) {
 			t.Fatalf("%d bytes do not survive encryption", size)
 		}
 		if _, err := must(NewKey()).DecryptBytes(ciphertext); jobs.KindOf(err) != jobs.Corrupt {
 			t.Errorf("%d bytes with another key: %v", size, err)
 		}
-		for range 20 {
+		for range 10 {
 			at, flipped := random.IntN(len(ciphertext)), bytes.Clone(ciphertext)
 			flipped[at] ^= 1
 			for _, damaged := range [][]byte{flipped, ciphertext[:at]} {

@@ -68,7 +68,7 @@ func New(o Options) *Worker {
 		Fetch: w.fetchBlob, OnStored: func(job records.Job, bytes int64) { o.Hooks.Moved(job, 0, bytes) },
 	})
 	w.outbox = outbox.New(outbox.Options{
-		Author: o.Author, Store: storage.Store, Dir: storage.Dir, Scratch: storage.Scratch, Replicator: storage.Blobs, Rereplicate: storage.Rereplicate,
+		Author: o.Author, Store: storage.Store, Dir: storage.Dir, Replicator: storage.Blobs, Rereplicate: storage.Rereplicate,
 		Stewards: w.stewards, Loop: w.loop, Log: w.log,
 		Delay: w.reportDelay, OnDurable: w.checkpoints.Delete, OnDiscard: w.resultsDiscarded,
 	})

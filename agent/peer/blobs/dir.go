@@ -137,7 +137,7 @@ func (s *Dir) explainFullDisk(err error) error {
 // receive writes the bytes under a temporary name, verifies and names them. It reports whether the blob is
 // new to the store.
 func (s *Dir) receive(c Claim, b jobs.Blob, r io.Reader) (fresh bool, err error) {
-	temp := fmt.Sprintf("%d%s", s.temps.Add(1), tempSuffix)
+	temp := s.tempName()
 	relay, end := s.beginArrival(c, b, temp)
 	defer end()
 	if err := s.write(temp, b, r, relay); err != nil {
@@ -193,32 +193,44 @@ func (s *Dir) name(c Claim, b jobs.Blob, temp string) error {
 	return nil
 }
 
+func (s *Dir) tempName() string { return fmt.Sprintf("%d%s", s.temps.Add(1), tempSuffix) }
+
 // write leaves a synced file with exactly b's bytes, or an error and perhaps a file.
 func (s *Dir) write(temp string, b jobs.Blob, r io.Reader, relay *arrival) error {
+	err := s.writeSynced(temp, func(w io.Writer) error {
+		err := copyVerified(io.MultiWriter(w, relay), b, paced{Reader: r, throttle: s.Throttle})
+		if err == nil {
+			relay.verified()
+			failpoint.Hit("blob.written")
+		}
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("store blob %s: %w", short(b.Digest), err)
+	}
+	return nil
+}
+
+// writeSynced creates a file, calls fill to write it, and syncs it.
+func (s *Dir) writeSynced(temp string, fill func(io.Writer) error) error {
 	var f *os.File
 	err := s.Disk.Do(func() (err error) {
 		f, err = s.root.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("store blob %s: %w", short(b.Digest), err)
+		return err
 	}
-	err = copyVerified(io.MultiWriter(&steadyFile{File: f, disk: s.Disk}, relay), b, paced{Reader: r, throttle: s.Throttle})
-	if err == nil {
-		relay.verified()
-		failpoint.Hit("blob.written")
+	if err = fill(&steadyFile{File: f, disk: s.Disk}); err == nil {
 		err = s.Disk.Do(f.Sync)
 	}
 	if cerr := f.Close(); err == nil {
 		err = cerr
 	}
-	if err == nil {
-		err = s.Disk.Do(func() error { return s.setFileTime(temp) })
-	}
 	if err != nil {
-		return fmt.Errorf("store blob %s: %w", short(b.Digest), err)
+		return err
 	}
-	return nil
+	return s.Disk.Do(func() error { return s.setFileTime(temp) })
 }
 
 func (s *Dir) setFileTime(name string) error {

@@ -53,13 +53,11 @@ func (sv *Saver) storeEncrypted(part executor.CheckpointFile, isBase bool) (stor
 		return stored, false, err
 	}
 	defer f.Close() // It is only read.
-	path, stored, err := e.key.EncryptToFile(o.Scratch, verifying(source, part.Blob))
+	ciphertext, err := e.key.Encrypt(verifying(source, part.Blob))
 	if err != nil {
 		return stored, false, err
 	}
-	ciphertext := executor.CheckpointFile{Blob: stored, Path: path}
-	defer sv.removeFiles([]executor.CheckpointFile{ciphertext}, nil)
-	if _, err = sv.storeLocally(ciphertext); err == nil && isBase {
+	if stored, err = o.Dir.PutNew(sv.claim(), confidential.MaxEncryptedSize(part.Blob.Size), ciphertext); err == nil && isBase {
 		e.remember(part.Blob, stored)
 	}
 	return stored, true, err

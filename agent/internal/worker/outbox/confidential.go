@@ -1,12 +1,9 @@
 package outbox
 
 import (
-	"bytes"
 	"encoding/binary"
-	"os"
 
 	"idlegrid/agent/peer/blobs"
-	"idlegrid/agent/peer/durable"
 	"idlegrid/jobs"
 	"idlegrid/jobs/confidential"
 	"idlegrid/jobs/record"
@@ -47,37 +44,16 @@ func (o *Outbox) storeEncrypted(b batch, claim blobs.Claim, contents []record.Un
 	if earlier.outcomes == outcomes && o.o.Dir.Keep(claim, earlier.blob) == nil {
 		return earlier.blob, nil
 	}
-	blob, err := o.encryptAndPut(b.key, claim, record.StreamPack(contents))
+	pack := record.StreamPack(contents)
+	plaintext := pack.Reader()
+	defer plaintext.Close() // It is only read.
+	ciphertext, err := b.key.Encrypt(plaintext)
+	if err != nil {
+		return jobs.Blob{}, err
+	}
+	blob, err := o.o.Dir.PutNew(claim, confidential.MaxEncryptedSize(pack.Size), ciphertext)
 	if err == nil {
 		*earlier = encryptedPack{outcomes, blob}
 	}
 	return blob, err
-}
-
-func (o *Outbox) encryptAndPut(key *confidential.Key, claim blobs.Claim, pack record.Content) (jobs.Blob, error) {
-	plaintext := pack.Reader()
-	defer plaintext.Close() // It is only read.
-	if pack.Size <= PackBytes {
-		ciphertext := bytes.NewBuffer(make([]byte, 0, pack.Size+pack.Size>>11+1<<10)) // with room for age's header and tags
-		blob, err := key.Encrypt(ciphertext, plaintext)
-		if err != nil {
-			return blob, err
-		}
-		return blob, o.o.Dir.Put(claim, blob, ciphertext)
-	}
-	path, blob, err := key.EncryptToFile(o.o.Scratch, plaintext)
-	if err != nil {
-		return blob, err
-	}
-	defer func() {
-		if err := durable.RetryWhileOpen(func() error { return os.Remove(path) }); err != nil {
-			o.o.Log.Warn("cannot delete an encrypted pack; the next start of the agent will", "err", err)
-		}
-	}()
-	f, err := os.Open(path)
-	if err != nil {
-		return blob, err
-	}
-	defer f.Close() // It is only read.
-	return blob, o.o.Dir.Put(claim, blob, f)
 }

@@ -66,7 +66,6 @@ type Options struct {
 	Author     Author
 	Store      *records.Store
 	Dir        *blobs.Dir
-	Scratch    string // the folder in which large packs are encrypted
 	Replicator Replicator
 	// Rereplicate copies the pack of a journalled report to its current holders, and returns their receipts.
 	Rereplicate func(ctx context.Context, report jobs.Digest) ([]record.Envelope, error)
