@@ -46,7 +46,7 @@ func (c *cache) compiled(ctx context.Context, prog *Program) (string, error) {
 	// The folder also bears what rewrote and compiled it: after an update everything is compiled again.
 	name := prog.Digest.String() + "-" + strings.ReplaceAll(Runtime(), " ", "-") + "-" + child.Rewriting
 	if prog.Confidential {
-		name = ofJob + prog.Job.String() + name[len(prog.Digest.String()):] // A job has one program, and Windows limits paths.
+		name = jobPrefix(prog) + name[len(prog.Digest.String()+"-"):] // A job has one program, and Windows limits paths.
 	}
 	dir := filepath.Join(c.dir, name)
 	if found, err := touch(dir); found || err != nil {
@@ -89,7 +89,7 @@ func (c *cache) compile(ctx context.Context, prog *Program, dir string) (err err
 	if err := c.trim(); err != nil {
 		return err
 	}
-	tmp, err := os.MkdirTemp(c.dir, compiling)
+	tmp, err := os.MkdirTemp(c.dir, compiling+jobPrefix(prog))
 	if err != nil {
 		return fmt.Errorf("compile a program: %w", err)
 	}
@@ -152,6 +152,14 @@ func (c *cache) trim() error {
 	return nil
 }
 
+// jobPrefix returns the part of a folder's name by which purge finds a confidential program, or "" for another.
+func jobPrefix(prog *Program) string {
+	if !prog.Confidential {
+		return ""
+	}
+	return ofJob + prog.Job.String() + "-"
+}
+
 // purge deletes the confidential programs of jobs that have ended.
 func (c *cache) purge(isLive func(jobs.JobID) bool) error {
 	entries, err := os.ReadDir(c.dir)
@@ -159,7 +167,7 @@ func (c *cache) purge(isLive func(jobs.JobID) bool) error {
 		return nil
 	}
 	for _, e := range entries {
-		rest, isConfidential := strings.CutPrefix(e.Name(), ofJob)
+		rest, isConfidential := strings.CutPrefix(strings.TrimPrefix(e.Name(), compiling), ofJob)
 		text, _, _ := strings.Cut(rest, "-")
 		if id, parseErr := jobs.ParseJobID(text); isConfidential && (parseErr != nil || !isLive(id)) {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(c.dir, e.Name())))

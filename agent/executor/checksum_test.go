@@ -56,6 +56,9 @@ func TestCompiledConfidentialProgramIsDeletedWithItsJob(t *testing.T) {
 		prog.Job, prog.Confidential = jobs.JobID{byte(1 + i)}, confidential
 		succeed(t, p, prog, unit())
 	}
+	if err := os.Mkdir(filepath.Join(cache, "compiling-job-"+jobs.JobID{2}.String()+"-1"), 0o700); err != nil { // left by a crash
+		t.Fatal(err)
+	}
 	p.SetLiveJobs(func(id jobs.JobID) bool { return id == jobs.JobID{3} })
 	p.PurgeCompiled()
 	all, err := filepath.Glob(filepath.Join(cache, "*"))

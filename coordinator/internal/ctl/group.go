@@ -194,7 +194,7 @@ func (a *app) warnOfExposedJobs(ids [][]byte) error {
 	}
 	if len(short) > 0 {
 		a.say("warning: the removed machines can still read and run %s: %s", count(len(short), "earlier job"), strings.Join(short, " "))
-		a.hint("to stop that, cancel those jobs, or revoke the machines with gridcoordinator revoke")
+		a.hint("cancelling those jobs stops their units; only gridcoordinator revoke stops a machine from fetching their data")
 	}
 	return nil
 }

@@ -90,8 +90,10 @@ func checkGroupFlag(cmd *cobra.Command, args []string, group string) error {
 	if cmd.Flags().Changed(groupFlag) {
 		return manifest.CheckGroupName(group)
 	}
+	isValue := false
 	for _, arg := range args {
-		if name, _, _ := strings.Cut(arg, "="); name == "--"+groupFlag {
+		isValue = isValue || strings.HasPrefix(arg, ":::")
+		if name, _, _ := strings.Cut(arg, "="); name == "--"+groupFlag || name == "--group" && isValue {
 			return jobs.WithHint(jobs.Errorf(jobs.Invalid, "--%s must come before the command; nothing was submitted", groupFlag),
 				"gridctl parallel --%s GROUP COMMAND ::: VALUE...", groupFlag)
 		}

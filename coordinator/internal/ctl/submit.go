@@ -226,7 +226,7 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 // noteReaders reports who can read a job of a group, or of none.
 func (a *app) noteReaders(group *gridv1.GroupState) {
 	if group == nil {
-		a.say("the machines that run this job can read its program and data")
+		a.say("all machines of the grid can read this job's program and data, because it has no group")
 		return
 	}
 	a.say("the job is encrypted for this login and the %s of group %s", count(len(group.GetMachines()), "machine"), clean(group.GetName()))

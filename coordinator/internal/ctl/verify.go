@@ -16,6 +16,7 @@ import (
 	"idlegrid/coordinator/internal/reuse"
 	"idlegrid/coordinator/internal/verify"
 	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/quantity"
 )
@@ -136,12 +137,24 @@ func (a *app) runVerification(ctx context.Context, g *gridclient.Client, job rec
 	}
 	v := newVerifyView(job, whole, report)
 	if whole != nil {
-		err = whole.Forget(v.doubtedUnits())
-	}
-	if whole != nil && err == nil && v.Verdict == verify.Verified {
-		err = whole.MarkVerified()
+		err = recordVerdict(ctx, g, job, whole, v, options)
 	}
 	return v, err
+}
+
+// recordVerdict decides which of a job's results later jobs may reuse. A pass counts only if it was as strict as the job.yaml asks,
+// and if no unit is left that a retry would add unchecked.
+func recordVerdict(ctx context.Context, g *gridclient.Client, job records.Job, whole *reuse.Job, v *verifyView, o gridclient.VerifyOptions) error {
+	if err := whole.Forget(v.doubtedUnits()); err != nil || v.Verdict != verify.Verified {
+		return errors.Join(err, whole.SetVerified(false))
+	}
+	m := job.Manifest
+	counts := 100*float64(v.Sampled) >= m.VerifyPercent*float64(v.Units) && o.Tolerance <= m.Tolerance
+	err := g.EachUnit(ctx, job, nil, func(_ uint64, u ledger.Unit) { counts = counts && u.Status == ledger.Accepted })
+	if err != nil || !counts {
+		return err
+	}
+	return whole.SetVerified(true)
 }
 
 // checkProgress shows each round of check jobs as a progress bar of its own.

@@ -95,7 +95,9 @@ func (v *verifier) drawSample(ctx context.Context) (*verify.Sample, error) {
 	if err := v.g.EachUnit(ctx, v.job, nil, func(unit uint64, u ledger.Unit) {
 		// A new sample must not miss a known difference. A unit whose first check differed has had further ones.
 		if counts[u.Status]++; u.Status == ledger.Accepted && (u.Differs || checked[unit] > 1) {
-			doubted[unit] = checked[unit]
+			if doubted[unit] = checked[unit]; u.Differs { // Repeated checks may also be chance.
+				doubted[unit] = math.MaxInt32
+			}
 		}
 	}); err != nil {
 		return nil, err

@@ -21,7 +21,6 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/records"
-	"idlegrid/coordinator/internal/rollback"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -98,7 +97,7 @@ func errSuspended(group *gridv1.StoredGroup) error {
 func (s *Service) checkUsable(ctx context.Context, group *gridv1.StoredGroup) error {
 	if !s.o.Rollback.Check(ctx, time.Unix(0, group.GetConfirmed())) {
 		return jobs.WithHint(jobs.Errorf(jobs.Denied, "no agent has confirmed since the coordinator's start that group %s is up to date", group.GetName()),
-			"try again when an agent is online; %s", rollback.UnconfirmedHint)
+			"try again when an agent is online, or ask an operator to run: gridctl group add %s --confirm", group.GetName())
 	}
 	if s.isSuspended(group) {
 		return errSuspended(group)

@@ -85,7 +85,7 @@ func (s Store) claim(m *manifest.Manifest, key jobs.Digest, now time.Time, o Opt
 		return jobs.Digest{}, s.invalidate(key, now)
 	}
 	var suitable bool
-	digest, err := s.load(key, func(t trailer) bool { return t.isOfGroup(m) && s.isVerifiedFor(m, t, o) }, func(r *results.Result) error {
+	digest, err := s.load(key, func(t trailer) bool { return s.mayReuse(m, t, o) }, func(r *results.Result) error {
 		suitable = !m.IsNative() || slices.Contains(m.Platforms, environment.PlatformOf(r.Platform))
 		return nil
 	})
@@ -198,7 +198,10 @@ func (j *Job) Restore(n uint64, to Destination) (results.Row, error) {
 	if err != nil {
 		return gone, err
 	}
-	switch digest, err := j.store.load(unit.Key, func(t trailer) bool { return t.isOfGroup(j.Plan.Manifest) }, func(r *results.Result) error { return to.Put(n, r) }); {
+	accept := func(t trailer) bool { // Another job may have replaced the result.
+		return t.Digest == j.reused[n] || j.store.mayReuse(j.Plan.Manifest, t, Options{DryRun: true})
+	}
+	switch digest, err := j.store.load(unit.Key, accept, func(r *results.Result) error { return to.Put(n, r) }); {
 	case err != nil:
 		return results.Row{Unit: n, Status: ledger.Open, Reason: err.Error()}, err
 	case !digest.IsZero():

@@ -10,10 +10,10 @@ import (
 	"idlegrid/jobs/manifest"
 )
 
-// isOfGroup reports whether a result may stand in a job with regard to its group. Machines outside that group may have computed
-// the results of other jobs.
-func (t trailer) isOfGroup(m *manifest.Manifest) bool {
-	return m.Group == nil || t.Group == m.Group.Name
+// mayReuse reports whether a saved result may stand in a job. Machines outside a job's group may have computed the results of
+// other jobs.
+func (s Store) mayReuse(m *manifest.Manifest, t trailer, o Options) bool {
+	return (m.Group == nil || t.Group == m.Group.Name) && s.isVerifiedFor(m, t, o)
 }
 
 // verifiedMark is the file that exists if the job which was selected at a time has passed verification.
@@ -21,9 +21,13 @@ func (s Store) verifiedMark(selected time.Time) string {
 	return filepath.Join(s.jobsDir(), strconv.FormatInt(selected.UnixNano(), 10)+".verified")
 }
 
-// MarkVerified records that the job has passed verification, so that jobs with the verify key may reuse its results.
-func (j *Job) MarkVerified() error {
-	return replaceFile(j.store.verifiedMark(j.selected), func(io.Writer) error { return nil })
+// SetVerified records whether jobs with the verify key may reuse this job's results.
+func (j *Job) SetVerified(verified bool) error {
+	mark := j.store.verifiedMark(j.selected)
+	if !verified {
+		return ignoreMissing(os.Remove(mark))
+	}
+	return replaceFile(mark, func(io.Writer) error { return nil })
 }
 
 // isVerifiedFor reports whether a result may stand in a job with regard to its verify key. Otherwise submitting a job again would
