@@ -77,43 +77,11 @@ func (c *Client) Submit(ctx context.Context, path string) (*Job, error) {
 	if err := c.grid.Refresh(ctx); err != nil {
 		return nil, err
 	}
-	group, err := c.grid.GroupOf(ctx, &file.Spec.Job)
+	submitted, err := c.grid.SubmitFile(ctx, file, gridclient.SubmitOptions{Notify: c.notify})
 	if err != nil {
 		return nil, err
 	}
-	for _, warning := range gridclient.GroupWarnings(group) {
-		c.notify(warning)
-	}
-	if err := c.grid.CheckSize(ctx, file.Spec); err != nil {
-		return nil, err
-	}
-	if err := file.CoverPlatforms(ctx, c.grid.NativePlatforms); err != nil {
-		return nil, err
-	}
-	created, err := c.grid.CreationTime(ctx, file.Spec.Job.Name)
-	if err != nil {
-		return nil, err
-	}
-	build, err := file.Spec.Build(c.grid.ID(), created)
-	if err != nil {
-		return nil, err
-	}
-	final, err := c.grid.ForSubmission(ctx, build, group)
-	if err != nil {
-		return nil, err
-	}
-	_, err = c.grid.Submit(ctx, final.Build)
-	if err := final.RemoveFiles(); err != nil {
-		c.notify("warning: " + err.Error())
-	}
-	if err != nil {
-		return nil, err
-	}
-	job, err := c.grid.Store.Job(final.ID())
-	if err != nil {
-		return nil, err
-	}
-	return &Job{client: c, job: job}, nil
+	return &Job{client: c, job: submitted.Job}, nil
 }
 
 // Job finds a job by six or more digits of its ID, or the newest job with that name. For a retry it returns the original job.

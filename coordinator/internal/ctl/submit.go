@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"idlegrid/agent/peer"
 	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/coordinator/internal/results"
 	"idlegrid/coordinator/internal/reuse"
@@ -140,66 +139,28 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, g.Close()) }()
-	if g.Identity().Caller().Role == peer.Operator {
-		return jobs.WithHint(jobs.Errorf(jobs.Denied, "this login is an operator's, and only submitters submit jobs"),
-			"pass --context with a submitter's login; gridctl context lists yours")
-	}
-	group, err := g.GroupOf(ctx, &spec.Job)
+	submitted, err := g.SubmitFile(ctx, job.file, gridclient.SubmitOptions{
+		Notify: a.notify, Read: a.readingProgress(ctx, spec),
+		Select: func(build *manifest.Build) (*reuse.Job, error) {
+			return a.selectUnits(ctx, build, reuse.Options{Fresh: o.fresh})
+		},
+		Upload: func(m *manifest.Manifest, group *gridv1.GroupState, upload func() error) error {
+			if advice := job.support[spec.Program].Advice; advice != "" && m.CheckpointEvery() != 0 {
+				a.say("%s: %s", spec.Program, advice)
+			}
+			a.noteOlderAgents(m, g.Members())
+			a.noteReaders(group)
+			defer a.showBytes("uploading", g.Uploads.Bytes)()
+			return upload()
+		},
+	})
 	if err != nil {
 		return err
 	}
-	if !spec.Job.Reuses() { // Otherwise only some of the files may be sent.
-		if err := g.CheckSize(ctx, spec); err != nil {
-			return err
-		}
+	if submitted.Reply == nil {
+		return a.deliverReused(ctx, g, submitted.Whole, submitted.Build, o)
 	}
-	if err := job.file.CoverPlatforms(ctx, g.NativePlatforms); err != nil {
-		return err
-	}
-	created, err := g.CreationTime(ctx, spec.Job.Name)
-	if err != nil {
-		return err
-	}
-	var build *manifest.Build
-	whileReading := a.readingProgress(ctx, spec)
-	if err := whileReading("reading the job's files", func() (err error) {
-		build, err = spec.Build(g.ID(), created)
-		return err
-	}); err != nil {
-		return err
-	}
-	whole, err := a.selectUnits(ctx, build, reuse.Options{Fresh: o.fresh})
-	if err != nil {
-		return err
-	}
-	if whole != nil && len(whole.Missing) == 0 {
-		return a.deliverReused(ctx, g, whole, build, o)
-	}
-	var final gridclient.Submission
-	action := "packing small files"
-	if group != nil {
-		action = "encrypting the job's files"
-	}
-	if err := whileReading(action, func() (err error) {
-		final, err = finalBuild(ctx, g, whole, build, group)
-		return err
-	}); err != nil {
-		return err
-	}
-	if advice := job.support[spec.Program].Advice; advice != "" && build.Manifest.CheckpointEvery() != 0 {
-		a.say("%s: %s", spec.Program, advice)
-	}
-	a.noteOlderAgents(final.Manifest, g.Members())
-	a.noteReaders(group)
-	stopProgress := a.showBytes("uploading", g.Uploads.Bytes)
-	reply, err := g.Submit(ctx, final.Build)
-	if stopProgress(); err != nil {
-		return err
-	}
-	if err := final.RemoveFiles(); err != nil {
-		a.say("warning: %v", err)
-	}
-	id, m := final.ID(), final.Manifest
+	id, m, reply := submitted.Job.ID, submitted.Job.Manifest, submitted.Reply
 	a.say("submitted %s: %s, results kept until %s", m.Name, count(m.Units, "unit"), untilText(m.Expires))
 	switch why := reply.GetWhy(); {
 	case reply.GetSeeded() > 0:
@@ -216,11 +177,7 @@ func (a *app) submit(ctx context.Context, o submitOptions) (err error) {
 			return err
 		}
 	}
-	admitted, err := g.Store.Job(id)
-	if err != nil {
-		return err
-	}
-	return a.fetch(ctx, g, admitted, o.results)
+	return a.fetch(ctx, g, submitted.Job, o.results)
 }
 
 // noteReaders reports who can read a job of a group, or of none.
@@ -230,9 +187,6 @@ func (a *app) noteReaders(group *gridv1.GroupState) {
 		return
 	}
 	a.say("the job is encrypted for this login and the %s of group %s", count(len(group.GetMachines()), "machine"), clean(group.GetName()))
-	for _, warning := range gridclient.GroupWarnings(group) {
-		a.notify(warning)
-	}
 }
 
 // readingProgress returns a function that runs a step which reads the job's files, and shows its progress.
@@ -245,21 +199,6 @@ func (a *app) readingProgress(ctx context.Context, spec *manifest.Spec) func(act
 		defer a.showBytes(action, func() (done, total int64) { return read.Load(), expected.Load() })()
 		return until(ctx, step)
 	}
-}
-
-// finalBuild returns the job to submit. If it reuses results, finalBuild records how the new ones complete them.
-func finalBuild(ctx context.Context, g *gridclient.Client, whole *reuse.Job, build *manifest.Build, group *gridv1.GroupState) (final gridclient.Submission, _ error) {
-	if whole == nil {
-		return g.ForSubmission(ctx, build, group)
-	}
-	subset, err := whole.Subset(build)
-	if err == nil {
-		final, err = g.ForSubmission(ctx, subset, group)
-	}
-	if err != nil {
-		return final, err
-	}
-	return final, whole.Record(final.ID(), build)
 }
 
 // submittedView is a job in JSON.
