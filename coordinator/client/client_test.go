@@ -35,6 +35,9 @@ func (echo) Prepare(context.Context, *executor.Program) error { return nil }
 
 func (echo) Run(_ context.Context, p *executor.Program, u *executor.Unit) (executor.Result, error) {
 	r := executor.Result{Outcome: record.Outcome{Stdout: []byte(u.Args[0]), Stderr: u.Seed[:]}}
+	if u.Args[0] == "gated" {
+		<-gate
+	}
 	if u.Args[0] == "big" && p.Memory < 128<<20 {
 		r.Failure = jobs.Failure{Kind: jobs.FailureTrap, Text: "out of memory"}
 	}

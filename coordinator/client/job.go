@@ -1,21 +1,15 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"iter"
-	"slices"
-	"sync"
 	"time"
 
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/gridclient"
-	"idlegrid/coordinator/internal/results"
 	"idlegrid/coordinator/internal/verify"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
-	"idlegrid/jobs/record"
 )
 
 // Job is a submitted job together with its retries. It can be used until its Client is closed.
@@ -41,15 +35,6 @@ func (p *Progress) add(status ledger.Status) {
 		p.Failed++
 	default: // still open, or ended with its job
 	}
-}
-
-// Result is the result of one finished unit.
-type Result struct {
-	Unit       uint64            // counted from 0
-	Parameters map[string]string // the unit's file or parameter values
-	Failure    jobs.Failure      // zero if the unit is accepted
-	// Outcome has the exit code, output and files. Their data can be read only until the callback returns.
-	Outcome *record.OutcomeStream
 }
 
 // RetryOptions are new limits for retried units. A zero value keeps the previous limit.
@@ -78,65 +63,6 @@ func (j *Job) Wait(ctx context.Context) (Progress, error) {
 		return Progress{}, err
 	}
 	return j.Progress(ctx)
-}
-
-// Results calls visit for each finished unit, one call at a time and in no particular order. An error from visit stops it and
-// is returned. If an accepted result cannot be fetched, the others are visited and the error is of kind jobs.Unavailable.
-func (j *Job) Results(ctx context.Context, visit func(Result) error) error {
-	g := j.client.grid
-	if err := g.Refresh(ctx); err != nil {
-		return err
-	}
-	if err := g.Pull(ctx, j.job); err != nil {
-		return err
-	}
-	parameters, err := g.Parameters(ctx, j.job, nil)
-	if err != nil {
-		return err
-	}
-	fetching, stop := context.WithCancelCause(ctx)
-	defer stop(nil)
-	var mu sync.Mutex
-	put := func(unit uint64, r *results.Result) error {
-		mu.Lock()
-		defer mu.Unlock()
-		if fetching.Err() == nil && r.Status != ledger.Open {
-			if err := visit(Result{Unit: unit, Parameters: byName(parameters, unit), Failure: r.Failure, Outcome: r.Data()}); err != nil {
-				stop(err)
-			}
-		}
-		return fetching.Err()
-	}
-	var missing error
-	err = g.EachWindow(j.job, nil, func(s *gridclient.Snapshot) error {
-		rows, err := g.Fetch(fetching, s, gridclient.Sink{Put: put, Failures: true})
-		for i, row := range rows {
-			if err == nil && row.Status == ledger.Failed && row.Digest.IsZero() { // It left no output.
-				err = put(row.Unit, &results.Result{Status: row.Status, Failure: s.Units[i].Failure})
-			}
-		}
-		missing = cmp.Or(missing, unavailable(slices.Values(rows)))
-		return cmp.Or(context.Cause(fetching), err, g.Rule(ctx, s, rows))
-	})
-	return cmp.Or(err, missing)
-}
-
-func byName(p results.Parameters, unit uint64) map[string]string {
-	named, values := map[string]string{}, p.Values(unit)
-	for i, name := range p.Columns() {
-		named[name] = values[i]
-	}
-	return named
-}
-
-// unavailable returns an error for the first accepted unit that was not fetched.
-func unavailable(rows iter.Seq[results.Row]) error {
-	for row := range rows {
-		if row.Unavailable() {
-			return jobs.Errorf(jobs.Unavailable, "unit %d: %s", row.Unit, row.Reason)
-		}
-	}
-	return nil
 }
 
 // Download adds the finished units to a results folder, syncs it to disk and counts the units in it. It does not run the combine

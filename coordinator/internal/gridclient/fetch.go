@@ -36,6 +36,8 @@ type Sink struct {
 	Has func(unit uint64) (jobs.Digest, bool)
 	// Failures also requests the output of units that failed.
 	Failures bool
+	// SkipFailure, if set, exempts a unit from that.
+	SkipFailure func(unit uint64) bool
 	// Fallback, if set, is a results folder of the job that supplies the outcomes which no peer does.
 	Fallback *results.Folder
 	// AwaitRecomputed, if set, waits until units whose results were found lost have run again. Their new results are then fetched.
@@ -143,7 +145,7 @@ func (f *fetcher) startRow(n uint64, present jobs.Digest) bool {
 		if u.Status != ledger.Open {
 			row.Reason = u.Failure.String()
 		}
-		return f.sink.Failures && !u.From.Pack.IsZero()
+		return f.sink.Failures && !u.From.Pack.IsZero() && (f.sink.SkipFailure == nil || !f.sink.SkipFailure(f.First+n))
 	case !u.From.Pack.IsZero():
 		row.Status, row.Reason = ledger.Open, "not fetched"
 		return true

@@ -1,0 +1,48 @@
+package client_test
+
+import (
+	"errors"
+	"maps"
+	"testing"
+
+	"idlegrid/coordinator/client"
+	"idlegrid/jobs"
+)
+
+// gate holds up the unit with the argument "gated" until it receives a value.
+var gate = make(chan struct{})
+
+func submitCities(t *testing.T, name, cities string) *client.Job {
+	t.Helper()
+	c := must(client.Open(t.Context(), client.Options{Login: "login"}))
+	t.Cleanup(func() { check(c.Close()) })
+	writeJob(name+".yaml", name, "${city}", cities)
+	return must(c.Submit(t.Context(), name+".yaml"))
+}
+
+func TestStreamVisitsEachUnitOnceWhileTheJobRuns(t *testing.T) {
+	job, got := submitCities(t, "stream", "big, Oslo, gated"), map[string]string{}
+	err := job.Stream(t.Context(), func(r client.Result) error {
+		got[r.Parameters["city"]] += string(must(r.Outcome.Stdout.Bytes())) + " " + r.Failure.Text + ";"
+		if r.Parameters["city"] == "Oslo" {
+			gate <- struct{}{} // The job cannot end before this visit.
+		}
+		return nil
+	})
+	if want := map[string]string{"Oslo": "Oslo ;", "big": "big out of memory;", "gated": "gated ;"}; err != nil || !maps.Equal(got, want) {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
+
+func TestStreamStopsAtTheCallbacksError(t *testing.T) {
+	job, visits := submitCities(t, "stop", "Oslo, gated"), 0
+	enough := jobs.Errorf(jobs.Unavailable, "enough") // of a kind that Stream otherwise retries
+	err := job.Stream(t.Context(), func(client.Result) error {
+		visits++
+		return enough
+	})
+	gate <- struct{}{}
+	if !errors.Is(err, enough) || visits != 1 {
+		t.Errorf("%d visits, %v", visits, err)
+	}
+}
