@@ -1,0 +1,2 @@
+# A wheel from "make packages" has the version of the other packages here.
+__version__ = "0.0.0"
