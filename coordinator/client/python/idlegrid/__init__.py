@@ -1,0 +1,21 @@
+"""Run Python calls on the idle PCs of an office.
+
+    with idlegrid.Executor(memory="2GiB") as grid:
+        results = list(grid.map(fit, files))
+
+The package starts gridctl from PATH and uses its login. If joblib is installed, importing it also registers the backend "idlegrid".
+"""
+
+import importlib.util
+
+from ._decode import RemoteError, UntrustedResultError
+from ._errors import CallFailedError, GridError
+from ._executor import Executor
+from ._version import __version__
+
+__all__ = ["CallFailedError", "Executor", "GridError", "RemoteError", "UntrustedResultError", "__version__"]
+
+if importlib.util.find_spec("joblib") is not None:
+    from ._joblib import register
+
+    register()

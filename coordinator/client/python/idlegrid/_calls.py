@@ -1,0 +1,84 @@
+"""Calls, and the delivery of their outcomes to futures."""
+
+import contextlib
+import linecache
+import os
+import re
+import sys
+from concurrent.futures import Future, InvalidStateError
+from dataclasses import dataclass, field
+from typing import Any
+
+from ._decode import UntrustedResultError, decode
+from ._errors import CallFailedError, RemoteTraceback
+from ._files import Attachment
+from ._pickling import Pickled, References
+from ._progress import printable
+
+
+@dataclass(eq=False)
+class Function:
+    """The part that the calls of one map or submit have in common."""
+
+    name: str
+    stored: Attachment
+    attachments: tuple[Attachment, ...]  # including stored, and the local modules
+    references: References
+    own_modules: frozenset[str]  # top-level names of the user's code
+
+    def find_own_class(self, module: str, qualname: str) -> type | None:
+        if module.partition(".")[0] not in self.own_modules:
+            return None
+        if sent := self.references.classes.get((module, qualname)):
+            return sent
+        if module == "__main__":  # Only its pickled classes were sent, unlike those of a local module.
+            return None
+        found: object = sys.modules.get(module)
+        for name in qualname.split("."):
+            found = getattr(found, "__dict__", {}).get(name)
+        return found if isinstance(found, type) and (found.__module__, found.__qualname__) == (module, qualname) else None
+
+
+@dataclass(eq=False)
+class Call:
+    function: Function
+    arguments: Pickled
+    index: int = 0  # in its map
+    future: Future[Any] = field(default_factory=Future)
+    alone: bool = False  # It was running when a unit failed, so it gets a unit of its own.
+
+    def fail(self, error: BaseException) -> None:
+        with contextlib.suppress(InvalidStateError):  # It was cancelled.
+            self.future.set_exception(error)
+
+    def deliver(self, data: bytes, trusted: bool) -> None:
+        """Complete the future with an encoded outcome."""
+        try:
+            outcome = decode(data, self.function.find_own_class, trusted)
+        except UntrustedResultError as error:
+            return self.fail(error)
+        except ValueError as error:
+            return self.fail(CallFailedError(f"the result of {self.function.name} cannot be read: {printable(str(error))}", "corrupt"))
+        if outcome.error is not None:
+            outcome.error.__cause__ = RemoteTraceback("\n" + self._with_source(printable(outcome.traceback)) + _hint(outcome.error))
+            return self.fail(outcome.error)
+        with contextlib.suppress(InvalidStateError):
+            self.future.set_result(outcome.value)
+
+    def _with_source(self, traceback: str) -> str:
+        """Add the lines of scripts and notebook cells, whose source the PC does not have."""
+
+        def add_line(frame: re.Match[str]) -> str:
+            line = linecache.getline(frame[1], int(frame[2])).strip() if frame[1] in self.function.references.sources else ""
+            return frame[0] + (f"    {line}\n" if line else "")
+
+        return re.sub(r'^  File "([^"\n]*)", line (\d{1,9}), in .*\n(?!    )', add_line, traceback, flags=re.MULTILINE)
+
+
+def _hint(error: Exception) -> str:
+    if isinstance(error, ImportError):
+        return "hint: list a package that is imported indirectly in packages=, and such a local module in inputs="
+    if isinstance(error, FileNotFoundError):
+        return (f"hint: a call sees only the files that its arguments name and those in inputs=; files outside {os.getcwd()} "
+                "also need allow=")
+    return ""

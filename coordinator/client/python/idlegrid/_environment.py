@@ -1,0 +1,119 @@
+"""Chooses the packages for an executor's jobs, and has gridctl check them and the other settings."""
+
+import importlib.metadata
+import json
+import platform
+import re
+import shutil
+import sys
+import tempfile
+import threading
+from collections.abc import Callable, Iterable
+from pathlib import Path
+from types import ModuleType
+
+from ._errors import GridError
+from ._imports import distributions_of, normalize
+from ._server import Event, Server, error_of
+
+# Values of these packages' types pass between the caller and the PCs, so both need the same versions.
+DATA_PACKAGES = ("numpy", "pandas", "pyarrow", "scipy")
+# The conda packages with the projects' own names would add a GUI toolkit or a cluster scheduler.
+SMALLER_PACKAGES = {"dask": "dask-core", "matplotlib": "matplotlib-base"}
+
+_PACKAGE_HINT = ('hint: choose another version with packages=["NAME=1.2"], send a wheel with wheels=["wheels/*.whl"], '
+                 'or use exclude=["NAME"] if the calls do not need it')
+
+
+def project_of(requirement: str) -> str:
+    return normalize(re.split(r"[^\w.-]", requirement.strip(), maxsplit=1)[0])
+
+
+def pin_versions(distributions: Iterable[str], from_wheels: set[str], skipped: set[str]) -> set[str]:
+    """Return requirements for the distributions in the caller's versions, and for those dependencies that conda would not get right.
+
+    These are the dependencies of wheels, and the optional or required ones that hold data or that the main script has imported.
+    """
+    imported = [value.__name__ for value in list(vars(sys.modules["__main__"]).values()) if isinstance(value, ModuleType)]
+    imported += [name for name in DATA_PACKAGES if name in sys.modules]
+    in_use = {name for module in imported for name in distributions_of(module)}
+    pins, seen, todo = set(), {__package__, *skipped}, list(distributions)
+    while todo:
+        if (name := todo.pop()) in seen:
+            continue
+        seen.add(name)
+        try:
+            installed = importlib.metadata.distribution(name)
+        except importlib.metadata.PackageNotFoundError:  # a dependency for another platform
+            continue
+        if (package := name if name in from_wheels else SMALLER_PACKAGES.get(name, name)) not in skipped:
+            pins.add(f"{package}=={installed.version}")
+        for requirement in installed.requires or ():
+            if project_of(requirement) in in_use or name in from_wheels and not re.search(r";.*\bextra\b", requirement):
+                todo.append(project_of(requirement))
+    return pins
+
+
+class Environment:
+    """The settings and packages of an executor's jobs. Packages are only added, so every job can run all earlier calls."""
+
+    def __init__(self, server: Server, notify: Callable[[str], None], settings: dict[str, object], packages: list[str],
+                 wheels: list[Path], exclude: list[str]) -> None:
+        if platform.python_implementation() != "CPython":
+            raise GridError(f"the PCs run CPython, which cannot load functions from {platform.python_implementation()}")
+        self._server, self._notify = server, notify
+        self._wheels = [wheel.resolve() for wheel in wheels]
+        self._skipped = set(map(project_of, [*packages, *exclude]))
+        self._distributions: set[str] = set()
+        self._lock = threading.Lock()
+        checked, _ = self._check(settings, set())
+        self.timeout: float = checked["timeout_seconds"]
+        self.cores: int = checked["cores"]
+        python = "python={}.{}".format(*sys.version_info)
+        self.settings = settings | {"packages": [python, *packages], "environment": "requirements.txt"}
+        if wheels:
+            self.settings["wheels"] = ["wheels/*.whl"]
+        self._pins: set[str] = set()
+        # The files that each job's folder needs: the requirements, their lock file and the wheels.
+        self.files: dict[str, Path] = {}
+
+    def require(self, distributions: set[str]) -> None:
+        """Add distributions, or raise an error that names one which the PCs cannot get."""
+        with self._lock:
+            wanted = self._distributions | distributions | {"cloudpickle"}
+            if wanted == self._distributions:
+                return
+            from_wheels = {project_of(wheel.name.partition("-")[0]) for wheel in self._wheels}
+            pins = self._pins | pin_versions(wanted | from_wheels, from_wheels, self._skipped)
+            if pins != self._pins or not self.files:
+                _, self.files = self._check(self.settings, pins)
+            self._distributions, self._pins = wanted, pins
+
+    def _check(self, settings: dict[str, object], pins: set[str]) -> tuple[Event, dict[str, Path]]:
+        folder = Path(tempfile.mkdtemp(prefix="environment-", dir=self._server.scratch))
+        (folder / "requirements.txt").write_text("".join(pin + "\n" for pin in sorted(pins)), encoding="utf-8")
+        if "wheels" in settings:
+            (folder / "wheels").mkdir()
+            for wheel in self._wheels:
+                shutil.copyfile(wheel, folder / "wheels" / wheel.name)
+        job = write_job_file(folder, settings | {"name": "python", "command": ["python"], "units": 1})
+        for event in self._server.follow("check", path=str(job)):
+            if event["event"] == "notice" and not event["message"].startswith("conda packages provide"):
+                self._notify(event["message"])
+        if event["event"] == "error":
+            raise _explain(event)
+        return event, {path.relative_to(folder).as_posix(): path for path in folder.rglob("*") if path.is_file() and path != job}
+
+
+def write_job_file(folder: Path, keys: dict[str, object]) -> Path:
+    path = folder / "job.yaml"
+    path.write_text(json.dumps(keys, indent=1, ensure_ascii=False), encoding="utf-8")
+    return path
+
+
+def _explain(event: Event) -> GridError:
+    """Replace the hints about requirements.txt, which the user has not written."""
+    for problem in event.get("problems") or ():
+        if problem.get("file", "").endswith("requirements.txt"):
+            return GridError(f"the calls need a package that the PCs cannot get: {problem['message']}\n{_PACKAGE_HINT}")
+    return error_of(event)

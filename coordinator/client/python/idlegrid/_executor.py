@@ -1,0 +1,213 @@
+"""The public Executor."""
+
+import atexit
+import concurrent.futures
+import datetime
+import os
+import sys
+import time
+import weakref
+from collections.abc import Callable, Hashable, Iterable, Iterator
+from concurrent.futures import Future
+from types import TracebackType
+from typing import Any, ParamSpec, TypeVar
+
+from ._calls import Call, Function
+from ._environment import Environment
+from ._files import FileAccess, PathLike, ValueStore, expand
+from ._fingerprint import fingerprint
+from ._imports import find_dependencies
+from ._named import NamedMap
+from ._pickling import CallPickler, Pickled, name_of
+from ._progress import Progress
+from ._scheduler import Scheduler
+from ._server import Server, error_of
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+_schedulers: weakref.WeakKeyDictionary[Scheduler, int] = weakref.WeakKeyDictionary()  # with the ID of the owning process
+
+
+class Executor(concurrent.futures.Executor):
+    """Runs calls on the grid, with the login of gridctl.
+
+    memory, cores, timeout, retries, group, platforms, packages, wheels and inputs are the keys of job.yaml. The limits apply
+    to each call; timeout may also be a number of seconds.
+
+    exclude: packages that are not installed on the PCs, although the calls' code imports them.
+    allow: folders outside the current one from which files may be sent.
+    trust_results: unpickle results of any type. That lets the PC which made a result run code on this machine.
+    local: run the calls on this machine, in the same sandbox and environment, without a grid or a login.
+    context: the name of a gridctl login other than the current one.
+    progress: show progress and notes on standard error.
+    """
+
+    # Dask and joblib keep only this many calls waiting. The executor needs many to fill its jobs.
+    _max_workers = 4096
+
+    def __init__(
+        self, *, memory: str | None = None, cores: int | None = None, timeout: str | float | datetime.timedelta | None = None,
+        retries: int | None = None, group: str | None = None, platforms: str | Iterable[str] = (), packages: str | Iterable[str] = (),
+        wheels: PathLike | Iterable[PathLike] = (), exclude: str | Iterable[str] = (), inputs: PathLike | Iterable[PathLike] = (),
+        allow: PathLike | Iterable[PathLike] = (), trust_results: bool = False, local: bool = False, context: str | None = None,
+        progress: bool = True,
+    ) -> None:
+        if not isinstance(trust_results, bool):
+            raise TypeError(f"trust_results must be True or False, not {trust_results!r}")
+        if isinstance(timeout, datetime.timedelta):
+            timeout = timeout.total_seconds()
+        settings = {
+            "memory": memory, "cores": cores, "timeout": f"{timeout}s" if isinstance(timeout, (int, float)) else timeout,
+            "retries": retries, "group": group, "platforms": _as_list(platforms) or None,
+        }
+        self._files = FileAccess(_as_list(allow))
+        self._inputs = self._files.attach_inputs(_as_list(inputs))
+        wheel_files = expand(_as_list(wheels), "wheels")
+        self._is_public = group is None and not local
+        self._progress = Progress(progress)
+        self._server = Server(local, context)
+        try:
+            given: dict[str, object] = {key: value for key, value in settings.items() if value is not None}
+            self._environment = Environment(self._server, self._progress.note, given, _as_list(packages), wheel_files, _as_list(exclude))
+        except BaseException:
+            self._server.close()
+            raise
+        self._values = ValueStore(self._server.scratch)
+        self._scheduler = Scheduler(self._server, self._environment, self._progress, trust_results, local)
+        _schedulers[self._scheduler] = os.getpid()
+        self._close = weakref.finalize(self, self._scheduler.close)
+        self._close.atexit = False
+
+    def submit(self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
+        """Queue fn(*args, **kwargs). The future stays pending, and can be cancelled, until its outcome arrives."""
+        pickler = self._new_pickler()
+        return self._submit(pickler, fn, pickler.arguments(args, kwargs), fn)
+
+    def map(
+        self, fn: Callable[..., T], *iterables: Iterable[Any], timeout: float | None = None, chunksize: int = 1, name: str | None = None,
+        ignore_changes: bool = False,
+    ) -> Iterator[T]:
+        """Return the results of fn for each item, in order. chunksize is ignored, because chunks follow the measured time.
+
+        A map with a name keeps running when this process ends, and saves its results. Calling it again resumes it, and is an
+        error if the function, arguments or files have changed, unless ignore_changes is set.
+        """
+        deadline = None if timeout is None else time.monotonic() + timeout
+        named = None if name is None else NamedMap(name)
+        pickler, items = self._new_pickler(), list(zip(*iterables))
+        if not items:
+            return iter(())
+        calls = self._prepare(pickler, fn, [pickler.arguments(args, {}) for args in items])
+        futures = [call.future for call in calls]
+        if named is None:
+            self._scheduler.add(_timing_key(fn), calls)
+            return _in_order(futures, deadline)
+        function = calls[0].function
+        files = [*function.attachments, *(file for call in calls for file in call.arguments.attachments)]
+        own_files = [file for file in files if not file.name.startswith(__package__ + "/")]  # An upgrade is not a change.
+        named.open(fingerprint((fn, items), own_files, function.own_modules), len(calls), ignore_changes)
+        started = self._scheduler.add_named(named, calls)
+        try:
+            while not started.wait(0.2):  # Windows does not interrupt a wait without a timeout.
+                if deadline is not None and time.monotonic() > deadline:
+                    raise TimeoutError(f"the map {name} was not submitted in time")
+        except BaseException:
+            for future in futures:
+                future.cancel()
+            raise
+        return _in_order(futures, deadline)
+
+    def forget(self, name: str) -> None:
+        """Cancel the jobs of a named map, and delete its saved results. An unknown name is not an error."""
+        named = NamedMap(name)
+        self._check_open()
+        self._scheduler.cancel(lambda other: other is not None and other.folder == named.folder)
+        for job in named.job_names():
+            for event in self._server.follow("attach", job=job):
+                if event["event"] == "submitted":
+                    self._server.send("cancel", event["id"])
+                elif event["event"] == "error" and event["kind"] != "not_found":
+                    raise error_of(event)
+        named.delete()
+
+    def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
+        """Refuse further calls. cancel_futures, and Ctrl-C while waiting, also stop the running ones, except those of named maps."""
+        self._close()
+        _finish(self._scheduler, wait, cancel_futures)
+
+    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None) -> None:
+        if error is not None:
+            self._scheduler.stop_following_named()
+        self.shutdown(cancel_futures=error is not None and not isinstance(error, Exception))
+
+    def __reduce__(self) -> str:
+        raise TypeError("an Executor cannot be pickled, and calls cannot submit further calls")
+
+    def _check_open(self) -> None:
+        if not self._close.alive:
+            raise RuntimeError("cannot schedule new futures after shutdown")
+
+    def _new_pickler(self) -> CallPickler:
+        self._check_open()
+        return CallPickler(self._values, self._files)
+
+    def _submit(self, pickler: CallPickler, fn: Callable[..., T], arguments: Pickled, timed_as: object) -> Future[T]:
+        [call] = self._prepare(pickler, fn, [arguments], name_of(timed_as))
+        self._scheduler.add(_timing_key(timed_as), [call])
+        return call.future
+
+    def _prepare(self, pickler: CallPickler, fn: object, arguments: list[Pickled], name: str = "") -> list[Call]:
+        """Make the calls, and raise an error if the PCs cannot get their code."""
+        if not callable(fn):
+            raise TypeError(f"{type(fn).__name__!r} object is not callable")
+        stored = pickler.function(fn)
+        needed = find_dependencies(pickler.references.modules)
+        self._environment.require(needed.distributions)
+        own_modules = frozenset({"__main__", *(module.partition(".")[0] for module in needed.files)} - {__package__})
+        attachments = (*stored, *self._inputs, *needed.files.values())
+        function = Function(name or name_of(fn), stored[0], attachments, pickler.references, own_modules)
+        if self._is_public and any(file.name for pickled in arguments for file in pickled.attachments):
+            self._progress.note("the files that the arguments name are sent, and without group= all PCs of the grid can read them")
+        return [Call(function, pickled, index) for index, pickled in enumerate(arguments)]
+
+
+def _as_list(value: Any) -> list[Any]:
+    return [value] if isinstance(value, (str, os.PathLike)) else list(value)
+
+
+def _timing_key(fn: Any) -> Hashable:
+    return getattr(fn, "__code__", None) or name_of(fn)
+
+
+def _in_order(futures: list[Future[T]], deadline: float | None) -> Iterator[T]:
+    futures.reverse()
+    try:
+        while futures:
+            yield futures[-1].result(None if deadline is None else deadline - time.monotonic())
+            futures.pop()
+    finally:
+        for future in futures:
+            future.cancel()
+
+
+def _finish(scheduler: Scheduler, wait: bool, cancel: bool) -> None:
+    if cancel:
+        scheduler.cancel()
+    try:
+        while wait and not scheduler.join(0.2):  # Windows does not interrupt a wait without a timeout.
+            pass
+    except KeyboardInterrupt:
+        scheduler.cancel()
+        scheduler.join()
+        raise
+
+
+@atexit.register
+def _finish_all() -> None:
+    """Wait for unnamed calls, like the standard executors, unless the program ends with an error or Ctrl-C."""
+    for scheduler, process in list(_schedulers.items()):
+        if process == os.getpid():
+            scheduler.close()
+            scheduler.stop_following_named()
+            _finish(scheduler, wait=True, cancel=hasattr(sys, "last_value") or "ipykernel" in sys.modules)

@@ -1,0 +1,89 @@
+"""Computes a digest of calls that stays the same when a notebook or script restarts.
+
+A pickle does not: it has the file names of notebook cells, random class IDs, and sets in the order of their hashes.
+"""
+
+import dis
+import enum
+import hashlib
+import pickle
+from collections.abc import Container, Iterable, Iterator
+from types import CellType, CodeType, FunctionType, MappingProxyType, ModuleType
+from typing import Any
+
+import cloudpickle
+
+from ._files import Attachment
+
+# These attributes of a class are caches or positions, or differ between processes.
+_UNSTABLE_ATTRIBUTES = {"__dict__", "__weakref__", "__firstlineno__", "__slotnames__", "__doc__", "_abc_impl", "_value2member_map_"}
+
+
+def fingerprint(value: object, files: Iterable[Attachment], own_modules: Container[str]) -> str:
+    """Cover a value, the code of own_modules that it refers to, and the contents of files."""
+    digest = hashlib.sha256(_Hasher(own_modules).digest(value))
+    for name, path in sorted({(file.name, file.path) for file in files if file.name}):
+        with path.open("rb") as file:
+            digest.update(ascii(name).encode() + hashlib.file_digest(file, "sha256").digest())
+    return digest.hexdigest()
+
+
+class _Hasher:
+    def __init__(self, own_modules: Container[str]) -> None:
+        self._own_modules = own_modules
+        self._known: dict[int, tuple[object, bytes]] = {}  # by id(); the object keeps its id in use
+
+    def digest(self, value: Any) -> bytes:
+        kind = type(value)
+        if value is None or kind in (bool, float, complex, str):
+            return hashlib.sha256(ascii(value).encode()).digest()
+        if kind is int:
+            return hashlib.sha256(hex(value).encode()).digest()
+        if id(value) not in self._known:
+            self._known[id(value)] = value, b"cycle"
+            digest = hashlib.sha256(kind.__qualname__.encode())
+            if kind in (bytes, bytearray, pickle.PickleBuffer):
+                digest.update(value.raw() if kind is pickle.PickleBuffer else value)
+            elif kind in (set, frozenset):
+                digest.update(b"".join(sorted(map(self.digest, value))))
+            else:
+                for part in self._parts(value):
+                    digest.update(self.digest(part))
+            self._known[id(value)] = value, digest.digest()
+        return self._known[id(value)][1]
+
+    def _parts(self, value: Any) -> Iterable[object]:
+        kind = type(value)
+        if kind in (list, tuple):
+            return list(value)
+        if kind in (dict, MappingProxyType):
+            return [part for item in value.items() for part in item]
+        if kind is CodeType:
+            return value.co_code, value.co_consts, value.co_names, value.co_varnames, value.co_argcount, value.co_exceptiontable
+        if kind is CellType:
+            return [value.cell_contents] if value != CellType() else []
+        if isinstance(value, ModuleType):
+            return [value.__name__]
+        if isinstance(value, enum.Enum):
+            return kind, value.name, value.value
+        if kind is FunctionType or isinstance(value, type):
+            return self._definition(value)
+        reducer = cloudpickle.Pickler.dispatch_table.get(kind)
+        reduced = reducer(value) if reducer else value.__reduce_ex__(5)
+        return [reduced] if isinstance(reduced, str) else [list(part) if isinstance(part, Iterator) else part for part in reduced]
+
+    def _definition(self, value: Any) -> Iterable[object]:
+        # The code of a module is covered by its file or its package, but a closure has values of its own.
+        if value.__module__ != "__main__" and "<" not in value.__qualname__:
+            return value.__module__, value.__qualname__
+        if isinstance(value, type):
+            attributes = {name: attribute for name, attribute in sorted(vars(value).items()) if name not in _UNSTABLE_ATTRIBUTES}
+            return value.__qualname__, value.__bases__, attributes
+        own = str(value.__module__).partition(".")[0] in self._own_modules
+        used = {name: value.__globals__[name] for name in sorted(_global_names(value.__code__)) if own and name in value.__globals__}
+        return value.__code__, value.__defaults__, value.__kwdefaults__, value.__closure__, used
+
+
+def _global_names(code: CodeType) -> set[str]:
+    names = {i.argval for i in dis.get_instructions(code) if i.opname in ("LOAD_GLOBAL", "LOAD_NAME")} - {"__file__"}
+    return names.union(*(_global_names(constant) for constant in code.co_consts if isinstance(constant, CodeType)))

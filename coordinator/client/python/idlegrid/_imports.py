@@ -1,0 +1,156 @@
+"""Finds the local modules and the installed distributions that a set of modules needs. It imports nothing."""
+
+import ast
+import dis
+import functools
+import importlib.machinery
+import importlib.metadata
+import importlib.util
+import os
+import re
+import site
+import sys
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field
+from importlib.machinery import ModuleSpec
+from pathlib import Path
+from types import CodeType
+
+from ._errors import GridError
+from ._files import Attachment, attach_file
+
+
+@dataclass
+class Dependencies:
+    files: dict[str, Attachment] = field(default_factory=dict)  # the local modules, by module name
+    distributions: set[str] = field(default_factory=set)  # normalized names
+
+
+def normalize(distribution: str) -> str:
+    return re.sub(r"[-_.]+", "-", distribution).lower()
+
+
+@functools.lru_cache(maxsize=4096)
+def imported_by_code(code: CodeType) -> frozenset[str]:
+    """Return the modules that a function's absolute imports may load, without those of its nested functions."""
+    instructions = [i for i in dis.get_instructions(code) if i.opname != "EXTENDED_ARG"]
+    names: set[str] = set()
+    for level, members, load in zip(instructions, instructions[1:], instructions[2:]):
+        if load.opname == "IMPORT_NAME" and level.argval == 0:
+            names.update([load.argval], (f"{load.argval}.{member}" for member in members.argval or ()))
+    return frozenset(names)
+
+
+def find_dependencies(modules: Iterable[str]) -> Dependencies:
+    """Follow the imports of local modules. A module that is not found is skipped: its import may be optional."""
+    found, seen, todo = Dependencies(), set(), list(modules)
+    while todo:
+        name = todo.pop()
+        top = name.partition(".")[0]
+        if name in seen or top == "__main__" or (spec := _top_level_spec(top)) is None or _is_standard(spec):
+            continue
+        seen.add(name)
+        if top == __package__:  # A local module may import this package, which conda-forge does not have.
+            found.files.update(_own_modules())
+        elif owners := distributions_of(name):
+            found.distributions.update(owners)
+        else:
+            for module, path in _source_files(name, spec):
+                if module not in found.files:
+                    is_package = path.name == "__init__.py"
+                    found.files[module] = attach_file(path, module.replace(".", "/") + ("/__init__.py" if is_package else ".py"))
+                    todo += _imported_by_file(path, module if is_package else module.rpartition(".")[0], path.stat().st_mtime_ns)
+    return found
+
+
+def distributions_of(module: str) -> set[str]:
+    """Return the installed distributions that provide a module. There are none for a local module or an editable install."""
+    top = module.partition(".")[0]
+    spec = _top_level_spec(top)
+    places = _locations(spec) if spec else []
+    if not places or not any(map(_is_installed, places)):
+        return set()
+    if top not in _distributions_by_module():  # It may have been installed since.
+        _distributions_by_module.cache_clear()
+    owners = set(_distributions_by_module().get(top, ()))
+    if len(owners) > 1 and "." in module:  # a namespace package
+        prefix = tuple(module.split(".")[:2])
+        owners = {o for o in owners if any(f.with_suffix("").parts[:2] == prefix for f in importlib.metadata.files(o) or ())}
+    elif len(owners) > 1 and spec and not spec.has_location:
+        return set()
+    return set(map(normalize, owners))
+
+
+@functools.cache
+def _distributions_by_module() -> dict[str, list[str]]:
+    return {module: [name for name in names if name] for module, names in importlib.metadata.packages_distributions().items()}
+
+
+def _top_level_spec(name: str) -> ModuleSpec | None:
+    try:
+        return importlib.util.find_spec(name)
+    except ValueError:  # The module was created at run time.
+        return None
+
+
+def _locations(spec: ModuleSpec) -> list[Path]:
+    return [Path(spec.origin)] if spec.origin and spec.has_location else list(map(Path, spec.submodule_search_locations or ()))
+
+
+def _is_installed(path: Path) -> bool:
+    folders = [*site.getsitepackages(), site.getusersitepackages()]
+    return not {"site-packages", "dist-packages"}.isdisjoint(path.parts) or any(
+        path.is_relative_to(folder) for folder in folders if folder not in (sys.prefix, sys.base_prefix))
+
+
+def _is_standard(spec: ModuleSpec) -> bool:
+    """A local module may hide a standard one, so the name alone does not decide."""
+    if spec.name not in sys.stdlib_module_names:
+        return False
+    return all(path.suffix != ".py" or path.is_relative_to(os.path.dirname(os.__file__)) for path in _locations(spec))
+
+
+def _source_files(name: str, top: ModuleSpec) -> Iterator[tuple[str, Path]]:
+    """Yield the files of a local module and of its parent packages. The last part of name need not be a module."""
+    parts = name.split(".")
+    spec: ModuleSpec | None = top
+    for depth in range(1, len(parts) + 1):
+        if spec is None:
+            return
+        module = ".".join(parts[:depth])
+        if spec.origin and spec.has_location:
+            if not spec.origin.endswith(".py"):
+                raise GridError(f"the local module {module} ({spec.origin}) is not Python source, so it cannot be sent\n"
+                                "hint: build a wheel for the PCs, install the project here too, and pass wheels=")
+            yield module, Path(spec.origin).resolve()
+        if depth == len(parts) or not spec.submodule_search_locations:
+            return
+        spec = importlib.machinery.PathFinder.find_spec(parts[depth], list(spec.submodule_search_locations))
+
+
+def _own_modules() -> Iterator[tuple[str, Attachment]]:
+    for path in Path(__file__).resolve().parent.glob("*.py"):
+        yield f"{__package__}.{path.stem}", attach_file(path, f"{__package__}/{path.name}")
+
+
+@functools.lru_cache(maxsize=4096)
+def _imported_by_file(path: Path, package: str, modified: int) -> list[str]:
+    """Return the modules that a file may import. modified is part of the cache's key."""
+    try:
+        todo: list[ast.AST] = [ast.parse(path.read_bytes(), path)]
+    except SyntaxError as error:
+        raise GridError(f"the local module {path} cannot be sent: line {error.lineno}: {error.msg}") from None
+    names = []
+    while todo:
+        node = todo.pop()
+        if isinstance(node, ast.Import):
+            names += [alias.name for alias in node.names]
+        elif isinstance(node, ast.ImportFrom):
+            parent = package.rsplit(".", node.level - 1)[0] if node.level else ""
+            if module := ".".join(filter(None, [parent, node.module])):
+                names += [module, *(f"{module}.{alias.name}" for alias in node.names)]
+        elif isinstance(node, ast.If) and ast.unparse(node.test) in ("__name__ == '__main__'", "TYPE_CHECKING", "typing.TYPE_CHECKING"):
+            todo += node.orelse
+        else:
+            todo += ast.iter_child_nodes(node)
+    return names

@@ -1,0 +1,113 @@
+"""Writes a job's folder, and reads the folders of its results. A PC may have written anything into those."""
+
+import functools
+import os
+import pickle
+import shutil
+from collections import Counter
+from collections.abc import Iterable
+from dataclasses import dataclass
+from pathlib import Path
+
+from ._calls import Function
+from ._chunks import Unit
+from ._environment import Environment, write_job_file
+from ._files import Attachment
+from ._runner import CALLS, RECORD, RESULTS
+
+RUNNER_PACKAGE = "idlegrid_runner"
+# No call can take longer than this, including the time that it is frozen.
+MAX_SECONDS = 30 * 86400
+
+
+def write_job(folder: Path, units: list[Unit], keys: dict[str, object], environment: Environment, trusted: bool) -> tuple[Path, list[str]]:
+    """Return the path of job.yaml, and the folders into which the job's links lead."""
+    needs = [_attachments(unit) for unit in units]
+    users = Counter(attachment.key for attachments in needs for attachment in attachments)
+    links = {folder / name: path for name, path in environment.files.items()}
+    names_of = functools.cache(lambda function: _names(function.attachments))
+    for number, (unit, attachments) in enumerate(zip(units, needs)):
+        own = folder / "units" / f"{number:05}"
+        own.mkdir(parents=True)
+        calls = [(c.function.stored.key, c.arguments.data, c.function.own_modules, (names_of(c.function), _names(c.arguments.attachments)))
+                 for c in unit.calls]
+        (own / CALLS).write_bytes(pickle.dumps((unit.time_limit, trusted, calls), protocol=5))
+        links.update(((own if users[a.key] == 1 else folder / "shared") / a.key, a.path) for a in attachments)
+    source = Path(__file__).resolve().parent
+    (folder / RUNNER_PACKAGE).mkdir()
+    for path in [source / "_runner.py", *source.glob("_encode*.py")]:
+        shutil.copyfile(path, folder / RUNNER_PACKAGE / path.name)
+    for target, path in links.items():
+        _link(path, target, is_ours=path.is_relative_to(folder.parent))
+    keys = environment.settings | keys | {
+        "command": ["python", "-m", RUNNER_PACKAGE + "._runner", "${folder}"],
+        "units": {"folders": "units/*"},
+        "inputs": [name for name in (RUNNER_PACKAGE, "shared") if (folder / name).exists()],
+        "outputs": [RESULTS],
+        "max_failures": "unlimited",  # Each call has its own outcome.
+    }
+    return write_job_file(folder, keys), _outermost({path.parent for path in links.values()})
+
+
+def _attachments(unit: Unit) -> list[Attachment]:
+    functions: set[Function] = {call.function for call in unit.calls}
+    lists = [function.attachments for function in functions] + [call.arguments.attachments for call in unit.calls]
+    return list({attachment.key: attachment for attachments in lists for attachment in attachments}.values())
+
+
+def _names(attachments: Iterable[Attachment]) -> dict[str, str]:
+    return {attachment.name: attachment.key for attachment in attachments if attachment.name}
+
+
+def _link(path: Path, target: Path, is_ours: bool) -> None:
+    target.parent.mkdir(exist_ok=True)
+    try:
+        if is_ours:
+            os.link(path, target)
+        else:
+            os.symlink(path, target)
+    except OSError:  # Windows allows symbolic links only in Developer Mode.
+        shutil.copyfile(path, target)
+
+
+def _outermost(folders: set[Path]) -> list[str]:
+    """Return few folders that contain all the given ones, because a request has a size limit."""
+    by_drive: dict[str, list[Path]] = {}
+    for folder in folders:
+        by_drive.setdefault(folder.anchor, []).append(folder)
+    return [os.path.commonpath(paths) for paths in by_drive.values()]
+
+
+@dataclass
+class UnitResults:
+    durations: list[float]
+    outcomes: list[bytes]  # of the unit's first calls; at least one
+
+
+def read_results(folder: Path, calls: int) -> UnitResults | None:
+    """Read and delete a unit's results. Return None if it has none, and raise ValueError if they are malformed."""
+    path = folder / "out" / RESULTS
+    if not path.is_file():
+        return None
+    results, remaining = UnitResults([], []), path.stat().st_size
+    with path.open("rb") as file:
+        while remaining >= RECORD.size and len(results.outcomes) < calls:
+            seconds, size = RECORD.unpack(file.read(RECORD.size))
+            if (remaining := remaining - RECORD.size - size) < 0 or not 0 <= seconds <= MAX_SECONDS:
+                raise ValueError("a record has an impossible size or duration")
+            results.durations.append(seconds)
+            results.outcomes.append(file.read(size))
+    path.unlink()
+    if remaining or not results.outcomes:
+        raise ValueError("the number of records is wrong")
+    return results
+
+
+def read_position(folder: Path, calls: int) -> int | None:
+    """Return the position of the call that was running when a unit ended, or None if none had started."""
+    last = read_output(folder / "stdout").rstrip().rpartition("\n")[2]
+    return int(last) if last.isdecimal() and len(last) < 10 and int(last) < calls else None
+
+
+def read_output(path: Path) -> str:
+    return path.read_bytes().decode(errors="replace") if path.is_file() else ""

@@ -1,0 +1,102 @@
+"""The saved state of a named map, in .idlegrid/NAME below the current folder.
+
+map.json identifies the calls. Each file in jobs/ has the name of a job that is not sealed yet, and lists the calls of its units.
+Each file in results/ has the results of one unit. Files are only added and deleted, so several processes may share a map.
+"""
+
+import json
+import os
+import re
+import secrets
+import shutil
+import struct
+from collections.abc import Iterator
+from pathlib import Path
+
+from ._errors import GridError
+
+FORMAT = 1
+RECORD = struct.Struct("<QQ")  # a call's index and the size of its encoded result
+
+
+class NamedMap:
+    def __init__(self, name: str) -> None:
+        if not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,47}", name) or name.endswith("."):
+            raise ValueError(f"the name {name!r} must have up to 48 letters, digits, '.', '-' and '_', and start with a letter or digit")
+        self.name = name
+        self.folder = Path(".idlegrid", name).absolute()
+
+    def open(self, fingerprint: str, calls: int, ignore_changes: bool) -> None:
+        """Create the map, or check that the saved one has the same calls."""
+        path = self.folder / "map.json"
+        restart = f"hint: use another name, or start again with forget({self.name!r})"
+        for part in ("jobs", "results"):
+            (self.folder / part).mkdir(parents=True, exist_ok=True)
+        if not path.exists():
+            _write_durably(path, json.dumps({"format": FORMAT, "fingerprint": fingerprint, "calls": calls}).encode())
+        saved = self._read_json(path)
+        if not isinstance(saved, dict) or saved.get("format") != FORMAT:
+            raise GridError(f"{path} is not from this version of idlegrid\n{restart}", "unsupported")
+        if saved.get("calls") != calls:
+            raise GridError(f"the map {self.name} was started with {saved.get('calls')} calls, and now has {calls}\n{restart}", "exists")
+        if saved.get("fingerprint") != fingerprint and not ignore_changes:
+            raise GridError(f"the function, arguments or files of the map {self.name} have changed since it was started\n"
+                            f"{restart}; ignore_changes=True accepts the earlier results", "exists")
+
+    def new_job(self, units: list[list[int]]) -> str:
+        """Return a name for a job. It is saved before the submission, so that no interruption loses the job."""
+        job = f"{self.name}-{secrets.token_hex(6)}"
+        _write_durably(self.folder / "jobs" / job, json.dumps(units).encode())
+        return job
+
+    def job_names(self) -> list[str]:
+        return [path.name for path in sorted(self.folder.glob("jobs/[!.]*"))]
+
+    def units_of(self, job: str, calls: int) -> list[list[int]]:
+        path = self.folder / "jobs" / job
+        units = self._read_json(path)
+        if not isinstance(units, list) or not all(isinstance(unit, list) and unit for unit in units):
+            raise self._damaged(path)
+        if not all(type(index) is int and 0 <= index < calls for unit in units for index in unit):
+            raise self._damaged(path)
+        return units
+
+    def remove_job(self, job: str) -> None:
+        (self.folder / "jobs" / job).unlink(missing_ok=True)
+
+    def save(self, results: dict[int, bytes]) -> None:
+        if results:
+            records = (RECORD.pack(index, len(data)) + data for index, data in results.items())
+            _write_durably(self.folder / "results" / f"{min(results)}-{len(results)}", b"".join(records))
+
+    def saved_results(self, calls: int) -> Iterator[tuple[int, bytes]]:
+        """Yield the saved results. The calls in the damaged part of a file are left out, and so run again."""
+        for path in self.folder.glob("results/[!.]*"):
+            remaining = path.stat().st_size
+            with path.open("rb") as file:
+                while remaining >= RECORD.size:
+                    index, size = RECORD.unpack(file.read(RECORD.size))
+                    if (remaining := remaining - RECORD.size - size) >= 0 and index < calls and size > 0:
+                        yield index, file.read(size)
+
+    def delete(self) -> None:
+        if self.folder.exists():
+            shutil.rmtree(self.folder)
+
+    def _read_json(self, path: Path) -> object:
+        try:
+            return json.loads(path.read_bytes())
+        except ValueError:
+            raise self._damaged(path) from None
+
+    def _damaged(self, path: Path) -> GridError:
+        return GridError(f"{path} is damaged\nhint: delete that file to keep the saved results, or use forget({self.name!r})", "corrupt")
+
+
+def _write_durably(path: Path, data: bytes) -> None:
+    temporary = path.with_name("." + secrets.token_hex(8))
+    with temporary.open("xb") as file:
+        file.write(data)
+        file.flush()
+        os.fsync(file.fileno())
+    temporary.replace(path)

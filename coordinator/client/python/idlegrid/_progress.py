@@ -1,0 +1,75 @@
+"""Shows progress, notes and the calls' output on standard error."""
+
+import contextlib
+import re
+import shutil
+import sys
+import threading
+import time
+
+# Work that ends sooner than this shows no progress.
+QUIET_SECONDS = 2.0
+# The time between two updates of a line on a screen, and between two lines in a log.
+SCREEN_SECONDS = 0.5
+LOG_SECONDS = 30.0
+
+
+def printable(text: str) -> str:
+    """Replace the control characters in text from a PC, which could otherwise operate the terminal."""
+    return re.sub("[\x00-\x08\x0b-\x1f\x7f-\x9f\ud800-\udfff]", "\ufffd", re.sub("\r\n?", "\n", text))
+
+
+class Progress:
+    """Reports on the calls since the executor was last idle. All methods are thread-safe."""
+
+    def __init__(self, enabled: bool) -> None:
+        self._enabled = enabled
+        self._lock = threading.RLock()
+        self._notes: set[str] = set()
+        self._width = 0  # of the unfinished line on the screen
+        self._due: float | None = None  # None while the executor is idle
+        self._shown = False
+        self._reason = ""
+
+    def note(self, message: str) -> None:
+        """Show a message once. Without progress, only warnings appear."""
+        with self._lock:
+            if message not in self._notes and (self._enabled or message.startswith("warning")):
+                self._notes.add(message)
+                self.output(f"idlegrid: {message}\n")
+
+    def output(self, text: str) -> None:
+        with self._lock:
+            if text:
+                self._write(printable(text).removesuffix("\n") + "\n")
+
+    def update(self, done: int, total: int, reason: str) -> None:
+        """reason explains why calls wait, or is empty."""
+        with self._lock:
+            now, line = time.monotonic(), f"idlegrid: {done} of {total} calls done"
+            if done == total:
+                if self._shown:
+                    self._write(line + "\n")
+                self._due, self._shown, self._reason = None, False, ""
+            elif self._due is None:
+                self._due = now + QUIET_SECONDS
+            elif self._enabled:
+                if reason and reason != self._reason:
+                    self.output(f"idlegrid: waiting: {reason}")
+                self._reason = reason
+                if now >= self._due:
+                    on_screen = _is_screen()
+                    self._write(line[:shutil.get_terminal_size().columns - 1] if on_screen else line + "\n")
+                    self._due, self._shown = now + (SCREEN_SECONDS if on_screen else LOG_SECONDS), True
+
+    def _write(self, text: str) -> None:
+        erase = "\r" + " " * self._width + "\r" if self._width else ""
+        self._width = 0 if text.endswith("\n") else len(text)
+        if sys.stderr is not None:
+            with contextlib.suppress(OSError, ValueError):  # The calls must finish even if standard error is closed.
+                sys.stderr.write(erase + text)
+                sys.stderr.flush()
+
+
+def _is_screen() -> bool:
+    return "ipykernel" in sys.modules or sys.stderr is not None and not sys.stderr.closed and sys.stderr.isatty()

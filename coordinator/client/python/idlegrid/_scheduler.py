@@ -1,0 +1,326 @@
+"""Turns calls into jobs, and results into completed futures. One thread owns all state; other threads post actions to it."""
+
+import functools
+import queue
+import re
+import shutil
+import tempfile
+import threading
+import time
+from collections import deque
+from collections.abc import Callable, Hashable, Iterator
+from concurrent.futures import Future
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from ._calls import Call
+from ._chunks import Backlog, Unit
+from ._environment import Environment
+from ._errors import CallFailedError, GridError
+from ._jobfolder import read_output, read_position, read_results, write_job
+from ._named import NamedMap
+from ._pacing import Pacer
+from ._progress import SCREEN_SECONDS, Progress, printable
+from ._server import LAST_EVENTS, Event, Server, error_of
+
+# A submission that fails in these ways is repeated, for example while the coordinator restarts.
+TEMPORARY_ERRORS = ("unavailable", "exhausted")
+ERROR_OUTPUT_LINES = 15
+
+_job_times: deque[float] = deque(maxlen=5000)
+
+
+@dataclass(eq=False)
+class Job:
+    name: str
+    units: dict[int, Unit]  # those without a result, by number
+    named: NamedMap | None = None
+    folder: Path | None = None  # None if an earlier process submitted the job
+    handle: str = ""
+    state: str = ""  # when it was submitted or attached; empty before that
+    closed_with: str = ""  # the request that ends the handle
+    reason: str = ""  # why it waits
+
+    def futures(self) -> Iterator[Future[Any]]:
+        return (call.future for unit in self.units.values() for call in unit.calls)
+
+
+class Scheduler:
+    def __init__(self, server: Server, environment: Environment, progress: Progress, trusted: bool, local: bool) -> None:
+        self._server, self._environment, self._progress, self._trusted, self._local = server, environment, progress, trusted, local
+        self._actions: queue.SimpleQueue[Callable[[], None]] = queue.SimpleQueue()
+        self._lock = threading.RLock()  # guards the next three fields, which other threads use too
+        self._open: dict[Future[Any], NamedMap | None] = {}  # the unfinished futures
+        self._total = 0
+        self._closed = False
+        self._cancellations = threading.Event()
+        self._backlogs: dict[Hashable, Backlog] = {}  # by NamedMap, or by the key of a function
+        self._jobs: set[Job] = set()
+        self._starting: dict[NamedMap, threading.Event] = {}
+        self._pacer = Pacer(deque() if local else _job_times)
+        self._refusal = ""
+        self._thread = threading.Thread(target=self._run, name="idlegrid-scheduler", daemon=True)
+        self._thread.start()
+
+    def add(self, key: Hashable, calls: list[Call]) -> None:
+        """Queue calls. Those with equal keys are expected to take about equally long."""
+        self._accept(calls, None, lambda: self._queue(self._backlogs.setdefault(key, Backlog()), calls))
+
+    def add_named(self, named: NamedMap, calls: list[Call]) -> threading.Event:
+        """Resume or start a named map. The event is set when the grid has all of its unfinished calls."""
+        jobs = {name: named.units_of(name, len(calls)) for name in named.job_names()}
+        for index, result in named.saved_results(len(calls)):
+            calls[index].deliver(result, self._trusted)
+        started = threading.Event()
+
+        def resume() -> None:
+            backlog = self._backlogs[named] = Backlog()
+            self._starting[named] = started
+            for name, units in jobs.items():
+                backlog.running_units += len(units)
+                job = Job(name, {n: Unit(backlog, [calls[i] for i in unit], 0) for n, unit in enumerate(units)}, named)
+                self._start(job, "attach", job=name)
+            running = {index for units in jobs.values() for unit in units for index in unit}
+            self._queue(backlog, [call for call in calls if call.index not in running])
+
+        self._accept(calls, named, resume)
+        return started
+
+    def cancel(self, selects: Callable[[NamedMap | None], bool] = lambda _: True) -> None:
+        """Cancel the unfinished futures, selected by their map. The jobs of named maps keep running."""
+        with self._lock:
+            futures = [future for future, named in self._open.items() if selects(named)]
+        for future in futures:
+            future.cancel()
+
+    def stop_following_named(self) -> None:
+        self.cancel(lambda named: named is not None)
+
+    def close(self) -> None:
+        """Refuse further calls, and end gridctl after the last one."""
+        self._closed = True  # No lock: the garbage collector may call this from anywhere.
+        self._actions.put(lambda: None)
+
+    def join(self, timeout: float | None = None) -> bool:
+        """Wait for the end, and report whether it has come."""
+        if threading.current_thread() is self._thread:
+            raise RuntimeError("a future's callback cannot wait for its executor")
+        self._thread.join(timeout)
+        return not self._thread.is_alive()
+
+    def _accept(self, calls: list[Call], named: NamedMap | None, action: Callable[[], None]) -> None:
+        with self._lock:
+            if self._closed:
+                raise RuntimeError("cannot schedule new futures after shutdown")
+            self._total += len(calls)
+            for call in calls:
+                self._open[call.future] = named
+                call.future.add_done_callback(self._finished)
+            self._actions.put(action)
+
+    def _finished(self, future: Future[Any]) -> None:
+        with self._lock:
+            del self._open[future]
+        if future.cancelled():
+            future.set_running_or_notify_cancel()  # This wakes wait and as_completed.
+            if not self._cancellations.is_set():
+                self._cancellations.set()
+                self._actions.put(self._drop_cancelled)
+
+    def _run(self) -> None:
+        try:
+            while self._step():
+                pass
+        except BaseException as error:
+            with self._lock:
+                self._closed = True
+                futures = list(self._open)
+            for future in futures:
+                if not future.done():
+                    future.set_exception(error)
+        finally:
+            self._server.close()
+            for started in self._starting.values():
+                started.set()
+
+    def _step(self) -> bool:
+        delay = self._submit_if_due()
+        with self._lock:
+            done, total = self._total - len(self._open), self._total
+            if done == total:
+                self._total = 0
+            finished = self._closed and done == total and not self._jobs and self._actions.empty()
+        self._progress.update(done, total, self._refusal or next((job.reason for job in self._jobs if job.reason), ""))
+        for named in list(self._starting):
+            if not self._backlogs[named].waiting and all(job.state for job in self._jobs if job.named is named):
+                self._starting.pop(named).set()
+        if finished:
+            return False
+        try:
+            action = self._actions.get(timeout=None if done == total else min(delay, SCREEN_SECONDS))
+        except queue.Empty:
+            return True
+        action()
+        for _ in range(self._actions.qsize()):
+            self._actions.get()()
+        return True
+
+    def _queue(self, backlog: Backlog, calls: list[Call], first: bool = False) -> None:
+        if calls := [call for call in calls if not call.future.done()]:
+            backlog.waiting.extendleft(reversed(calls)) if first else backlog.waiting.extend(calls)
+            self._pacer.calls_arrived(time.monotonic())
+
+    def _drop_cancelled(self) -> None:
+        self._cancellations.clear()
+        for backlog in self._backlogs.values():
+            backlog.waiting = deque(call for call in backlog.waiting if not call.future.done())
+        for job in self._jobs:
+            self._close_if_unneeded(job)
+
+    def _close_if_unneeded(self, job: Job) -> None:
+        if job.closed_with or not all(future.done() for future in job.futures()):
+            return
+        if job.units and not any(future.cancelled() for future in job.futures()):
+            return  # The results were saved earlier. The job can be sealed once gridctl has sent them again.
+        # An interrupted submission of a named map is cancelled too. Its calls run when the map is resumed.
+        keeps_running = job.named is not None and (job.state or not job.folder) and not self._local
+        self._close(job, "ack" if not job.units else "detach" if keeps_running else "cancel")
+
+    def _submit_if_due(self) -> float:
+        """Submit a job if it is time for one. Return the seconds until the next may be due."""
+        slots = max(1, self._server.cores // self._environment.cores)
+        ready = {key: b for key, b in self._backlogs.items() if (b.waiting if isinstance(key, NamedMap) else b.wants_units(slots))}
+        now = time.monotonic()
+        if not ready:
+            return SCREEN_SECONDS
+        if (delay := self._pacer.next_job_at(now, len(self._jobs)) - now) > 0:
+            return delay
+        timeout = self._environment.timeout
+        named = next((key for key in ready if isinstance(key, NamedMap)), None)
+        units = ready[named].take_all(timeout) if named else [u for b in ready.values() for u in b.take_units(slots, timeout)]
+        self._pacer.submitted(now)
+        self._submit(units, named)
+        return 0
+
+    def _submit(self, units: list[Unit], named: NamedMap | None) -> None:
+        name = "python-" + re.sub(r"[^A-Za-z0-9_]", "", units[0].calls[0].function.name.rpartition(".")[2])[:40]
+        job = Job(name, dict(enumerate(units)), named)
+        try:
+            if self._fail_calls_without_files(units):
+                return self._requeue(job)
+            job.folder = Path(tempfile.mkdtemp(prefix="job-", dir=self._server.scratch))
+            if named:
+                job.name = named.new_job([[call.index for call in unit.calls] for unit in units])
+            # Short-lived jobs have a limit of their own. The calls of a job that expires are submitted again.
+            keep = {} if named or self._environment.timeout > 6 * 3600 else {"keep": "1d"}
+            path, allow = write_job(job.folder, units, {"name": job.name, **keep}, self._environment, self._trusted)
+        except OSError as error:
+            return self._fail(job, GridError(f"cannot write the job's files: {error}", "internal"))
+        self._start(job, "submit", path=str(path), allow=allow, cancel_on_exit=named is None)
+
+    def _fail_calls_without_files(self, units: list[Unit]) -> bool:
+        """Fail the calls whose files were deleted since they were submitted, which would otherwise fail the whole job."""
+        missing = functools.cache(lambda attachments: next((a.path for a in attachments if not a.path.is_file()), None))
+        missing_for = functools.cache(lambda function: missing(function.attachments))
+        failed = False
+        for call in (call for unit in units for call in unit.calls):
+            if path := missing_for(call.function) or missing(call.arguments.attachments):
+                call.fail(GridError(f"{path} was deleted before it could be sent", "not_found"))
+                failed = True
+        return failed
+
+    def _start(self, job: Job, request: str, /, **fields: object) -> None:
+        self._jobs.add(job)
+        job.handle = self._server.start(request, lambda event: self._actions.put(lambda: self._handle(job, event)), **fields)
+
+    def _close(self, job: Job, request: str) -> None:
+        job.closed_with, job.reason = request, ""
+        self._requeue(job)
+        self._server.send(request, job.handle)
+
+    def _handle(self, job: Job, event: Event) -> None:
+        kind = event["event"]
+        if kind in LAST_EVENTS:
+            self._remove(job, error_of(event) if kind == "error" else None)
+        elif kind == "notice":
+            self._progress.note(event["message"])
+        elif job.closed_with:
+            pass
+        elif kind == "submitted":
+            job.state, self._refusal = event["state"], ""
+            self._pacer.admitted(time.monotonic())
+        elif kind == "waiting":
+            job.reason = event.get("message", "")
+        elif kind == "result":
+            self._receive(job, event)
+            self._close_if_unneeded(job)
+        elif kind == "done":
+            # The remaining calls run again, unless someone has just cancelled the job.
+            if event["state"] != "expired" and (job.folder or event["state"] == "cancelled" != job.state):
+                self._fail(job, GridError(f"the job {job.name} ended before the call had a result: it is {event['state']}", event["state"]))
+            self._close(job, "cancel")
+
+    def _remove(self, job: Job, error: GridError | None) -> None:
+        self._jobs.remove(job)
+        was_refused = bool(job.folder) and not job.state
+        is_gone = error is not None and error.kind == "not_found" and not job.folder and not job.state
+        if job.folder:
+            shutil.rmtree(job.folder, ignore_errors=True)  # gridctl deletes any remains when it ends.
+        if job.named and (is_gone or error is None and job.closed_with != "detach" or error and was_refused and error.kind != "internal"):
+            job.named.remove_job(job.name)
+        if error is None or is_gone:
+            self._requeue(job)
+        elif job.closed_with:
+            self._progress.note(f"warning: the job {job.name} may still be live: {error}")
+        elif was_refused and error.kind in TEMPORARY_ERRORS:
+            self._refusal = str(error)
+            self._pacer.refused(time.monotonic())
+            self._requeue(job)
+        else:
+            self._fail(job, error)
+
+    def _take_unit(self, job: Job, number: int) -> Unit:
+        unit = job.units.pop(number)
+        unit.backlog.running_units -= 1
+        return unit
+
+    def _requeue(self, job: Job) -> None:
+        for number in reversed(list(job.units)):
+            unit = self._take_unit(job, number)
+            self._queue(unit.backlog, unit.calls, first=True)
+
+    def _fail(self, job: Job, error: GridError) -> None:
+        for number in list(job.units):
+            for call in self._take_unit(job, number).calls:
+                call.fail(GridError(str(error), error.kind))
+
+    def _receive(self, job: Job, event: Event) -> None:
+        unit, folder = job.units[event["unit"]], Path(event["folder"])
+        failure = event.get("failure") or {"kind": "exit", "text": "its process exited"}
+        try:
+            results = read_results(folder, len(unit.calls)) if event["status"] == "accepted" else None
+        except ValueError as error:
+            results, failure = None, {"kind": "corrupt", "text": f"a PC returned malformed results: {error}"}
+        if results is None:
+            _isolate_failure(unit, folder, failure)
+        else:
+            if job.named:  # Calls that raised an exception run again when the map is resumed.
+                job.named.save({call.index: data for call, data in zip(unit.calls, results.outcomes) if data.startswith(b"R")})
+            unit.backlog.record(results.durations)
+            self._progress.output(read_output(folder / "stderr"))
+            for call, data in zip(unit.calls, results.outcomes):
+                call.deliver(data, self._trusted)
+        self._queue(unit.backlog, self._take_unit(job, event["unit"]).calls, first=True)
+
+
+def _isolate_failure(unit: Unit, folder: Path, failure: dict[str, str]) -> None:
+    """Fail a call only if it ended a unit in which it ran first. A later one may have suffered from its predecessors."""
+    position = read_position(folder, len(unit.calls))
+    if position:
+        unit.calls[position].alone = True
+        return
+    output = read_output(folder / "stderr").splitlines()[-ERROR_OUTPUT_LINES:]
+    for call in unit.calls if position is None else unit.calls[:1]:
+        message = "\n  | ".join([f"a call of {call.function.name} failed: {failure['text']}", *output])
+        call.fail(CallFailedError(printable(message), failure["kind"]))

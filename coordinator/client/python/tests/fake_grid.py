@@ -1,0 +1,193 @@
+"""A stand-in for gridctl serve. It runs each unit in a real process that sees only the unit's files."""
+
+import contextlib
+import io
+import itertools
+import json
+import os
+import pickle
+import queue
+import shutil
+import subprocess
+import sys
+import tempfile
+import threading
+import unittest
+from collections import deque
+from pathlib import Path
+from unittest import mock
+
+import idlegrid
+from idlegrid import _executor, _scheduler, _server
+
+# Tests never depend on time. This only ends one that hangs.
+PATIENCE = 120
+
+
+class FakeJob:
+    def __init__(self, folder):
+        self.folder = folder
+        self.keys = json.loads((folder / "job.yaml").read_text())
+        self.units = sorted(folder.glob("units/*"))
+        self.calls = [len(pickle.loads((unit / "calls.pickle").read_bytes())[2]) for unit in self.units]
+        self.state = "running"
+
+    def run(self, number, results):
+        work = Path(tempfile.mkdtemp(dir=self.folder.parent))
+        for name in [*self.keys["inputs"], f"units/{self.units[number].name}"]:
+            shutil.copytree(self.folder / name, work / name)
+        command = [sys.executable, "-E", "-B", *self.keys["command"][1:-1], f"units/{self.units[number].name}"]
+        ran = subprocess.run(command, cwd=work, capture_output=True, env=os.environ | {"TMPDIR": str(work)})
+        (results / "out").mkdir()
+        (results / "stdout").write_bytes(ran.stdout)
+        (results / "stderr").write_bytes(ran.stderr)
+        if ran.returncode:
+            return {"status": "failed", "failure": {"kind": "exit", "text": f"exit code {ran.returncode}"}}
+        if (work / "results.bin").exists():
+            shutil.copy(work / "results.bin", results / "out")
+        return {"status": "accepted"}
+
+
+class FakeGrid:
+    """The jobs outlive a server, as on the grid."""
+
+    def __init__(self, folder):
+        self.folder = folder
+        self.cores = 2
+        self.jobs = []
+        self.requirements = []  # of each check
+        self.missing_package = None
+        self.refusals = deque()  # error kinds for the next submissions
+        self.endings = deque()  # states with which the next jobs end before any unit has run
+        self.tamper = lambda folder: None
+        self.paused = False
+        self.changed = threading.Condition()
+
+    def resume(self):
+        with self.changed:
+            self.paused = False
+            self.changed.notify_all()
+
+    def wait_for(self, condition):
+        with self.changed:
+            assert self.changed.wait_for(condition, PATIENCE)
+
+    def states(self):
+        return [job.state for job in self.jobs]
+
+
+class FakeServer:
+    follow = _server.Server.follow
+
+    def __init__(self, grid):
+        self.grid, self.cores = grid, grid.cores
+        self.scratch = Path(tempfile.mkdtemp(dir=grid.folder))
+        self.ids = itertools.count()
+        self.requests = {}
+
+    def start(self, request, handler, **fields):
+        handle = str(next(self.ids))
+        self.requests[handle] = queue.SimpleQueue()
+
+        def emit(event, **more):
+            handler({"event": event, "id": handle, **more})
+
+        threading.Thread(target=getattr(self, request), args=(emit, self.requests[handle]), kwargs=fields, daemon=True).start()
+        return handle
+
+    def send(self, request, handle):
+        with self.grid.changed:
+            self.requests[handle].put(request)
+            self.grid.changed.notify_all()
+
+    def close(self):
+        shutil.rmtree(self.scratch)
+
+    def check(self, emit, requests, path):
+        requirements = Path(path).with_name("requirements.txt")
+        self.grid.requirements.append(requirements.read_text().split())
+        missing = self.grid.missing_package
+        if missing and missing in requirements.read_text():
+            return emit("error", kind="invalid", message="", problems=[{"file": str(requirements), "message": f"no {missing}"}])
+        emit("checked", timeout_seconds=600, cores=1)
+
+    def submit(self, emit, requests, path, allow, cancel_on_exit):
+        if self.grid.refusals:
+            return emit("error", kind=self.grid.refusals.popleft(), message="refused")
+        job = FakeJob(shutil.copytree(Path(path).parent, Path(tempfile.mkdtemp(dir=self.grid.folder), "job")))
+        with self.grid.changed:
+            self.grid.jobs.append(job)
+            self.grid.changed.notify_all()
+        self.stream(emit, requests, job)
+
+    def attach(self, emit, requests, job):
+        for found in self.grid.jobs:
+            if found.keys["name"] == job:
+                return self.stream(emit, requests, found)
+        emit("error", kind="not_found", message="no such job")
+
+    def stream(self, emit, requests, job):
+        emit("submitted", state=job.state)
+        if self.grid.endings:
+            job.state = self.grid.endings.popleft()
+        if self.grid.paused:
+            emit("waiting", message="the owners are at their PCs")
+        for number in range(len(job.units)):
+            self.grid.wait_for(lambda: not self.grid.paused or not requests.empty())
+            if not requests.empty() or job.state != "running":
+                break
+            folder = Path(tempfile.mkdtemp(dir=self.scratch))
+            result = job.run(number, folder)
+            self.grid.tamper(folder)
+            emit("result", unit=number, folder=str(folder), **result)
+        emit("done", state="done" if job.state == "running" else job.state)
+        request = requests.get()
+        with self.grid.changed:
+            if job.state == "running":
+                job.state = {"ack": "sealed", "cancel": "cancelled", "detach": "running"}[request]
+            self.grid.changed.notify_all()
+        emit("closed")
+
+
+class ProjectTest(unittest.TestCase):
+    """Runs each test in an empty project folder that is on sys.path."""
+
+    def setUp(self):
+        self.root = Path(self.enterContext(tempfile.TemporaryDirectory())).resolve()
+        self.project = self.root / "project"
+        self.project.mkdir()
+        self.enterContext(contextlib.chdir(self.project))
+        self.enterContext(mock.patch.object(sys, "path", [str(self.project), *sys.path]))
+        self.addCleanup(self.forget_modules)
+
+    def forget_modules(self):
+        for name, module in list(sys.modules.items()):
+            places = [vars(module).get("__file__") or "", *getattr(vars(module).get("__path__"), "_path", ())]
+            if any(place.startswith(str(self.root)) for place in places):
+                del sys.modules[name]
+
+    def write(self, name, text):
+        path = self.project / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text)
+        return path
+
+    def cell(self, source, filename="<cell>"):
+        """Run source as a notebook does, and return its variables."""
+        variables = {"__name__": "__main__"}
+        exec(compile(source, filename, "exec"), variables)
+        return variables
+
+
+class GridTest(ProjectTest):
+    def setUp(self):
+        super().setUp()
+        self.grid = FakeGrid(self.root)
+        self.stderr = self.enterContext(contextlib.redirect_stderr(io.StringIO()))
+        self.enterContext(mock.patch.object(_executor, "Server", lambda local, context: FakeServer(self.grid)))
+        self.enterContext(mock.patch.object(_scheduler, "_job_times", deque()))
+
+    def executor(self, **options):
+        executor = idlegrid.Executor(**options)
+        self.addCleanup(executor.shutdown, cancel_futures=True)
+        return executor

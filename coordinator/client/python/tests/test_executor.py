@@ -1,0 +1,230 @@
+import concurrent.futures
+import os
+import pickle
+import threading
+from pathlib import Path
+from unittest import mock
+
+import numpy as np
+
+import idlegrid
+from fake_grid import PATIENCE, GridTest
+from idlegrid import _chunks
+from idlegrid._runner import RECORD
+
+
+class Futures(GridTest):
+    def test_a_map_is_one_job_that_is_sealed(self):
+        with self.executor(memory="2GiB", cores=2, timeout=90, group="lab") as grid:
+            self.assertEqual(list(grid.map(pow, range(500), [2] * 500)), [n * n for n in range(500)])
+        self.assertEqual(self.grid.jobs[0].calls, [250, 250])
+        self.assertEqual(set(self.grid.states()), {"sealed"})
+        keys = self.grid.jobs[0].keys
+        self.assertEqual([keys[k] for k in ("memory", "cores", "timeout", "group", "keep")], ["2GiB", 2, "90s", "lab", "1d"])
+
+    def test_submit_and_as_completed(self):
+        grid = self.executor()
+        futures = [grid.submit(lambda n, *, fn: n + fn, n, fn=100) for n in range(20)]
+        self.assertEqual(sorted(f.result() for f in concurrent.futures.as_completed(futures, PATIENCE)), list(range(100, 120)))
+        self.assertEqual(list(grid.map(abs, [])), [])
+
+    def test_calls_that_a_unit_had_no_time_for_run_later(self):
+        with mock.patch.object(_chunks, "PROBE_SECONDS", 0):
+            self.assertEqual(list(self.executor().map(abs, range(0, -6, -1))), list(range(6)))
+        self.assertGreater(len(self.grid.jobs), 1)
+
+    def test_a_remote_exception_has_its_type_and_source_line(self):
+        script = self.write("script.py", "class Bad(Exception): pass\ndef check(n):\n    if n == 1:\n        raise Bad('one')\n    return n\n")
+        names = self.cell(script.read_text(), str(script))
+        grid = self.executor()
+        futures = [grid.submit(names["check"], n) for n in range(3)]
+        with self.assertRaisesRegex(names["Bad"], "one") as raised:
+            futures[1].result(PATIENCE)
+        self.assertIn("line 4, in check\n    raise Bad('one')", str(raised.exception.__cause__))
+        self.assertEqual([futures[0].result(PATIENCE), futures[2].result(PATIENCE)], [0, 2])
+
+    def test_only_the_call_that_ends_its_process_fails(self):
+        for code in (0, 9):
+            with self.subTest(code=code):
+                grid = self.executor()
+                futures = [grid.submit(lambda n: (print("last words", flush=True), os._exit(code)) if n == 4 else n, n) for n in range(8)]
+                error = futures.pop(4).exception(PATIENCE)
+                self.assertIsInstance(error, idlegrid.CallFailedError)
+                self.assertIn("  | last words", str(error))
+                self.assertEqual([f.result(PATIENCE) for f in futures], [0, 1, 2, 3, 5, 6, 7])
+
+    def test_sys_exit_in_a_call_does_not_end_the_caller(self):
+        self.assertIsInstance(self.executor().submit(lambda: __import__("sys").exit(3)).exception(PATIENCE), idlegrid.RemoteError)
+
+    def test_cancelling_all_calls_cancels_the_job(self):
+        self.grid.paused = True
+        future = self.executor().submit(abs, 1)
+        self.grid.wait_for(lambda: self.grid.jobs)
+        self.assertRaises(TimeoutError, future.result, 0)
+        self.assertTrue(future.cancel())
+        self.assertEqual(concurrent.futures.wait([future], 0).done, {future})
+        self.grid.wait_for(lambda: self.grid.states() == ["cancelled"])
+
+    def test_a_timeout_of_map_cancels_it(self):
+        self.grid.paused = True
+        results = self.executor().map(abs, range(9), timeout=0)
+        self.grid.wait_for(lambda: self.grid.jobs)
+        self.assertRaises(TimeoutError, next, results)
+        self.grid.wait_for(lambda: self.grid.states() == ["cancelled"])
+
+    def test_ctrl_c_leaves_only_named_jobs(self):
+        self.grid.paused = True
+        with self.assertRaises(KeyboardInterrupt), self.executor() as grid:
+            grid.map(abs, range(3), name="kept")
+            grid.submit(abs, 1)
+            self.grid.wait_for(lambda: len(self.grid.jobs) == 2)
+            raise KeyboardInterrupt
+        self.assertEqual(self.grid.states(), ["running", "cancelled"])
+
+    def test_shutdown_waits_and_refuses_further_calls(self):
+        grid = self.executor()
+        future = grid.submit(abs, -1)
+        grid.shutdown()
+        self.assertEqual(future.result(0), 1)
+        self.assertRaisesRegex(RuntimeError, "after shutdown", grid.submit, abs, 1)
+
+    def test_a_callback_may_submit(self):
+        grid, chained = self.executor(), concurrent.futures.Future()
+        grid.submit(abs, -2).add_done_callback(lambda done: chained.set_result(grid.submit(pow, done.result(), 3)))
+        self.assertEqual(chained.result(PATIENCE).result(PATIENCE), 8)
+
+    def test_output_is_shown_without_control_characters(self):
+        self.executor().submit(print, "hello \x1b[2J").result(PATIENCE)
+        self.assertIn("hello \ufffd[2J\n", self.stderr.getvalue())
+
+
+class Faults(GridTest):
+    def test_a_submission_is_repeated_while_the_coordinator_is_off(self):
+        self.grid.refusals.append("unavailable")
+        self.assertEqual(self.executor().submit(abs, -1).result(PATIENCE), 1)
+        self.assertIn("waiting: refused", self.stderr.getvalue())
+
+    def test_a_denied_job_fails_its_calls_only(self):
+        self.grid.refusals.append("denied")
+        grid = self.executor()
+        self.assertEqual(grid.submit(abs, -1).exception(PATIENCE).kind, "denied")
+        self.assertEqual(grid.submit(abs, -1).result(PATIENCE), 1)
+
+    def test_an_expired_job_runs_again_and_a_cancelled_one_does_not(self):
+        grid = self.executor()
+        self.grid.endings.append("expired")
+        self.assertEqual(grid.submit(abs, -1).result(PATIENCE), 1)
+        self.grid.endings.append("cancelled")
+        self.assertEqual(grid.submit(abs, -1).exception(PATIENCE).kind, "cancelled")
+
+    def test_malformed_results_fail_the_call(self):
+        grid = self.executor()
+        for data in (b"", b"short", RECORD.pack(1, 1 << 60), RECORD.pack(float("nan"), 1) + b"R", RECORD.pack(1, 3) + b"R??"):
+            with self.subTest(data=data):
+                self.grid.tamper = lambda folder: (folder / "out/results.bin").write_bytes(data)
+                self.assertEqual(grid.submit(abs, 1).exception(PATIENCE).kind, "corrupt")
+
+    def test_a_result_runs_code_here_only_with_trust(self):
+        class Payload:
+            def __reduce__(self):
+                return os.mkdir, (marker,)
+
+        marker = str(self.project / "marker")
+        self.assertIsInstance(self.executor().submit(Payload).exception(PATIENCE), idlegrid.UntrustedResultError)
+        self.assertFalse(os.path.exists(marker))
+        self.executor(trust_results=True).submit(Payload).result(PATIENCE)
+        self.assertTrue(os.path.exists(marker))
+
+
+class Arguments(GridTest):
+    def test_unpicklable_values_are_named_before_anything_is_submitted(self):
+        lock, grid = threading.Lock(), self.executor()
+        for start, message in [
+            (lambda: grid.submit(lambda: lock), r"the variable lock \(lock\) of the function"),
+            (lambda: grid.submit(print, 1, file=lock), r"argument file \(lock\)"),
+            (lambda: grid.map(print, [1, 2], [0, [lock]]), r"argument 2 \(list\)"),
+            (lambda: grid.submit(print, grid), "cannot submit further calls"),
+        ]:
+            self.assertRaisesRegex(pickle.PicklingError, message, start)
+        grid.shutdown()
+        self.assertEqual(self.grid.jobs, [])
+
+    def test_large_arguments_are_stored_once_and_copied_for_each_call(self):
+        def spoil(pair, records):
+            total = float(pair[0].sum()) + len(records)
+            pair[0][:] = 0
+            records.clear()
+            return total
+
+        array, records = np.ones(100_000), [{"n": n} for n in range(20_000)]
+        with self.executor() as grid:
+            futures = [grid.submit(spoil, (array, n), records) for n in range(10)]
+        self.assertEqual({future.result() for future in futures}, {120_000})
+        for job in self.grid.jobs:
+            self.assertLess(sum(path.stat().st_size for path in job.folder.rglob("*")), 1.6 * array.nbytes)
+
+    def test_an_argument_inside_a_large_one_keeps_its_identity(self):
+        nodes = [[n] for n in range(20_000)]
+        self.assertTrue(self.executor().submit(lambda graph, node: graph[5] is node, nodes, nodes[5]).result(PATIENCE))
+
+    def test_submit_sends_the_value_at_the_time_of_the_call(self):
+        array, grid, futures = np.zeros(100_000), self.executor(), []
+        for n in range(3):
+            array[0] = n
+            futures.append(grid.submit(np.sum, array))
+        self.assertEqual([future.result(PATIENCE) for future in futures], [0, 1, 2])
+
+    def test_files_travel_with_the_calls_that_name_them(self):
+        path = self.write("data/a b$[1].csv", "A")
+        self.write("data/other.csv", "B")
+        names = ["data/a b$[1].csv", "./data/a b$[1].csv", str(path), path, Path("data/other.csv")]
+        results = self.executor().map(lambda name: (type(name).__name__, open(name).read()), names)
+        self.assertEqual(list(results), [("str", "A")] * 3 + [(type(path).__name__, "A"), (type(path).__name__, "B")])
+
+    def test_files_elsewhere_need_allow(self):
+        outside = self.root / "secret.txt"
+        outside.write_text("S")
+        Path("link.txt").symlink_to(outside)
+        for name in ("../secret.txt", Path("../secret.txt"), "link.txt"):
+            with self.subTest(name=name):
+                error = self.executor().submit(lambda n: open(n).read(), name).exception(PATIENCE)
+                self.assertIsInstance(error, FileNotFoundError)
+                self.assertIn("allow=", str(error.__cause__))
+                self.assertEqual(self.executor(allow=self.root).submit(lambda n: open(n).read(), name).result(PATIENCE), "S")
+        self.assertRaisesRegex(idlegrid.GridError, "allow=", self.executor, inputs="link.txt")
+
+    def test_inputs(self):
+        for name in ("tables/x/a.txt", "tables/.hidden.txt", "b.txt", "c.txt"):
+            self.write(name, "")
+        listing = self.executor(inputs=["tables", "b.*"]).submit(lambda: sorted(p.as_posix() for p in Path().rglob("*.txt")))
+        self.assertEqual(listing.result(PATIENCE), ["b.txt", "tables/x/a.txt"])
+        self.assertRaisesRegex(idlegrid.GridError, "'none' matches no file", self.executor, inputs="none")
+
+    def test_written_files_are_reported(self):
+        self.executor().submit(lambda: Path("figure.png").write_text("x")).result(PATIENCE)
+        self.assertIn("discarded, such as figure.png", self.stderr.getvalue())
+
+    def test_a_deleted_file_fails_only_its_call(self):
+        paths = [self.write(name, name) for name in ("a.txt", "b.txt")]
+        grid, scheduler_may_continue = self.executor(), threading.Event()
+        grid._scheduler._actions.put(scheduler_may_continue.wait)
+        futures = [grid.submit(Path.read_text, path) for path in paths]
+        paths[0].unlink()
+        scheduler_may_continue.set()
+        self.assertIn("a.txt was deleted", str(futures[0].exception(PATIENCE)))
+        self.assertEqual(futures[1].result(PATIENCE), "b.txt")
+
+    def test_local_modules_travel_and_their_classes_return(self):
+        self.write("tools/__init__.py", "import idlegrid\nfrom .model import fit\n")
+        self.write("tools/model.py", "import dataclasses\n@dataclasses.dataclass\nclass Fit:\n    slope: int\n"
+                                     "def fit(n):\n    import late\n    return Fit(n * late.FACTOR)\n")
+        self.write("late.py", "FACTOR = 3\n")
+        import tools
+        self.assertEqual(self.executor().submit(lambda: tools.fit(2)).result(PATIENCE), tools.model.Fit(6))
+
+    def test_a_missing_package_is_named_before_anything_is_submitted(self):
+        self.grid.missing_package = "numpy"
+        grid = self.executor()
+        self.assertRaisesRegex(idlegrid.GridError, "(?s)no numpy.*wheels=", grid.submit, np.sum, [1])
+        self.assertEqual(self.grid.jobs, [])
+        self.assertEqual(grid.submit(abs, -1).result(PATIENCE), 1)

@@ -1,0 +1,46 @@
+import threading
+from pickle import PicklingError
+
+import dask
+import dask.array
+import joblib
+import numpy as np
+from sklearn.compose import make_column_transformer
+from sklearn.ensemble import RandomForestClassifier
+from sklearn.model_selection import GridSearchCV
+from sklearn.pipeline import make_pipeline
+from sklearn.preprocessing import MinMaxScaler, StandardScaler
+
+from fake_grid import GridTest
+from idlegrid._joblib import GridBackend
+
+
+class Libraries(GridTest):
+    def parallel_config(self, **options):
+        config = joblib.parallel_config(backend="idlegrid", **options)
+        backend = joblib.parallel.get_active_backend()[0]
+        self.assertIsInstance(backend, GridBackend)
+        self.addCleanup(lambda: backend._executor.shutdown(cancel_futures=True))
+        return config
+
+    def test_a_search_with_a_pipeline_needs_no_trust(self):
+        def search():
+            columns = make_column_transformer((StandardScaler(), [0]), (MinMaxScaler(), [1, 2]))
+            model = make_pipeline(columns, RandomForestClassifier(3, random_state=0))
+            return GridSearchCV(model, {"randomforestclassifier__max_depth": [1, 3]}, cv=2).fit(X, X[:, 1] > X[:, 0])
+
+        X = np.random.default_rng(0).random((60, 3))
+        with self.parallel_config(memory="2GiB"):
+            remote = search()
+        np.testing.assert_array_equal(remote.cv_results_["mean_test_score"], search().cv_results_["mean_test_score"])
+        self.assertEqual(self.grid.jobs[0].keys["memory"], "2GiB")
+
+    def test_errors_reach_the_loop(self):
+        with self.parallel_config():
+            self.assertRaises(ZeroDivisionError, joblib.Parallel(), (joblib.delayed(divmod)(1, n) for n in range(3)))
+            self.assertRaises(PicklingError, joblib.Parallel(), [joblib.delayed(print)(threading.Lock())])
+            self.assertEqual(list(joblib.Parallel(2, return_as="generator")(joblib.delayed(abs)(-n) for n in range(3))), [0, 1, 2])
+
+    def test_a_dask_graph(self):
+        total = (dask.array.arange(100, chunks=25) ** 2).sum() + dask.array.from_delayed(dask.delayed(np.ones)(()), (), float)
+        self.assertEqual(total.compute(scheduler=self.executor()), 328_351)

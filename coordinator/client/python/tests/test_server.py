@@ -1,0 +1,57 @@
+import contextlib
+import io
+import os
+import sys
+import unittest
+from unittest import mock
+
+import idlegrid
+from fake_grid import ProjectTest
+from idlegrid import _progress
+from idlegrid._server import Server
+
+HELLO = '{"event":"hello","protocol":1,"cores":2,"scratch":"/"}'
+
+
+@unittest.skipUnless(os.name == "posix", "the stand-in for gridctl is a script")
+class Protocol(ProjectTest):
+    def start(self, script):
+        self.write("gridctl", f"#!{sys.executable} -u\n{script}").chmod(0o755)
+        with mock.patch.dict(os.environ, PATH=str(self.project)):
+            server = Server(local=False, context=None)
+        self.addCleanup(server.close)
+        return server
+
+    def test_errors_at_the_start(self):
+        for script, message in [
+            ("import sys; sys.exit('unknown command serve')", "unknown command serve\nhint: upgrade gridctl"),
+            ("""print('{"event":"error","kind":"denied","message":"not logged in","hint":"log in"}')""", "not logged in\nhint: log in"),
+            ("""print('{"event":"hello","protocol":2}')""", "protocol 2, and this package 1"),
+        ]:
+            self.assertRaisesRegex(idlegrid.GridError, message, self.start, script)
+        with mock.patch.dict(os.environ, PATH=""):
+            self.assertRaisesRegex(idlegrid.GridError, "not on PATH", idlegrid.Executor)
+
+    def test_the_end_of_gridctl_ends_every_request(self):
+        server = self.start(f"""print('{HELLO}'); input(); print('{{"event":"pool","cores":7}}\\npanic: x\\n{{"event":"res', end='')""")
+        for _ in range(2):
+            [event] = server.follow("check")
+            self.assertIn("gridctl ended unexpectedly\npanic: x", event["message"])
+        self.assertEqual(server.cores, 7)
+
+
+class Progress(unittest.TestCase):
+    def shown(self, steps, enabled=True, screen=False):
+        progress = _progress.Progress(enabled)
+        with contextlib.redirect_stderr(io.StringIO()) as stderr, mock.patch.object(_progress, "_is_screen", lambda: screen):
+            for now, *state in steps:
+                with mock.patch.object(_progress.time, "monotonic", lambda: now):
+                    progress.update(*state)
+        return stderr.getvalue().replace("idlegrid: ", "")
+
+    def test_lines(self):
+        long_map = [(0, 0, 9, ""), (3, 0, 9, "busy"), (4, 1, 9, "busy"), (40, 5, 9, ""), (41, 9, 9, "")]
+        self.assertEqual(self.shown([(0, 0, 9, ""), (1, 5, 9, ""), (1.5, 9, 9, "")]), "")
+        self.assertEqual(self.shown(long_map, enabled=False), "")
+        self.assertEqual(self.shown(long_map), "waiting: busy\n0 of 9 calls done\n5 of 9 calls done\n9 of 9 calls done\n")
+        self.assertRegex(self.shown(long_map, screen=True), "^waiting: busy\n0 of 9 calls done\r +\r1 of .*\r9 of 9 calls done\n$")
