@@ -7,7 +7,6 @@ import (
 
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/gridclient"
-	"idlegrid/coordinator/internal/verify"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 )
@@ -114,22 +113,5 @@ func (j *Job) Seal(ctx context.Context) error {
 		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "job %s cannot be sealed: %d of %d units are accepted", j.ID().Short(), p.Accepted, p.Units),
 			"wait for it, retry it or cancel it")
 	}
-	if err := j.verifyIfAsked(ctx); err != nil {
-		return err
-	}
-	_, err = j.client.grid.Seal(ctx, j.job)
-	return err
-}
-
-func (j *Job) verifyIfAsked(ctx context.Context) error {
-	m := j.job.Manifest
-	if m.VerifyPercent == 0 || j.client.grid.Ended(j.job.ID, m.Expires) != "" {
-		return nil
-	}
-	report, err := j.client.grid.Verify(ctx, j.job, gridclient.VerifyOptions{Percent: m.VerifyPercent, Tolerance: m.Tolerance})
-	if err != nil || report.Verdict == verify.Verified {
-		return err
-	}
-	return jobs.WithHint(jobs.Errorf(jobs.Invalid, "job %s cannot be sealed: its verification has the verdict %q", j.ID().Short(), report.Verdict),
-		"gridctl verify %s shows the details", j.ID().Short())
+	return j.client.grid.VerifyAndSeal(ctx, j.job)
 }

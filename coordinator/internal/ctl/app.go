@@ -77,7 +77,7 @@ func newRoot(a *app) *cobra.Command {
 		{"Jobs on the grid", []*cobra.Command{
 			newSubmitCommand(a), newParallelCommand(a), newStatusCommand(a), newDescribeCommand(a), newWatchCommand(a), newTopCommand(a), newWaitCommand(a),
 			newResultsCommand(a), newRetryCommand(a), newVerifyCommand(a), newLogsCommand(a), newCancelCommand(a),
-			newWhyCommand(a), newHoldCommand(a), newReleaseCommand(a), newPriorityCommand(a),
+			newWhyCommand(a), newHoldCommand(a), newReleaseCommand(a), newPriorityCommand(a), newServeCommand(a),
 		}},
 		{"Jobs on this machine", []*cobra.Command{newValidateCommand(a), newRunCommand(a), newEstimateCommand(a), newSchemaCommand(a)}},
 		{"The grid", []*cobra.Command{

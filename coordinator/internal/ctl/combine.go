@@ -9,6 +9,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/stage"
 	"idlegrid/coordinator/internal/gridclient"
+	"idlegrid/coordinator/internal/local"
 	"idlegrid/coordinator/internal/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/plan"
@@ -26,7 +27,7 @@ func (a *app) combineStep(ctx context.Context, g *gridclient.Client, job records
 			return nil, jobs.Errorf(jobs.Invalid, "--combine: %s has no combine step", o.combine)
 		}
 		return func(folder *results.Folder) error {
-			return a.combine(ctx, folder, corrected.plan, localFetch(corrected.build))
+			return a.combine(ctx, folder, corrected.plan, local.Fetch(corrected.build))
 		}, nil
 	}
 	if job.Manifest.Combine == nil {
@@ -67,7 +68,7 @@ func (a *app) combineFetched(ctx context.Context, g *gridclient.Client, job reco
 
 // combine runs a job's combine step on a results folder and prints its output.
 func (a *app) combine(ctx context.Context, folder *results.Folder, p *plan.Plan, fetch stage.Fetch) (err error) {
-	pool, end, err := newPool(1, nil)
+	pool, end, err := local.NewPool(1, nil)
 	if err != nil {
 		return err
 	}
@@ -78,7 +79,7 @@ func (a *app) combine(ctx context.Context, folder *results.Folder, p *plan.Plan,
 	} else if err != nil {
 		return err
 	}
-	r, err := folder.Combine(ctx, pool, results.Combine{Program: *program, Unit: *unit, Platform: platform()})
+	r, err := folder.Combine(ctx, pool, results.Combine{Program: *program, Unit: *unit, Platform: local.Platform()})
 	if err != nil {
 		return err
 	}

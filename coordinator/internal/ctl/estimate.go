@@ -16,6 +16,7 @@ import (
 	"idlegrid/coordinator/internal/admission"
 	"idlegrid/coordinator/internal/costs"
 	"idlegrid/coordinator/internal/estimate"
+	"idlegrid/coordinator/internal/local"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -158,13 +159,13 @@ func (a *app) sampleUnits(ctx context.Context, loaded *loadedJob, o estimateOpti
 	if err != nil {
 		return nil, err
 	}
-	pool, closePool, err := newPool(o.cores, nil)
+	pool, closePool, err := local.NewPool(o.cores, nil)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, closePool()) }()
 	a.say("running a sample of the units on this machine")
-	if err := pool.Prepare(ctx, job.staged.Program); err != nil {
+	if err := pool.Prepare(ctx, job.Staged.Program); err != nil {
 		return nil, err
 	}
 	s := &sampler{estimateOptions: o, local: job, pool: pool, begun: time.Now(), sample: estimate.Sample{Units: job.manifest.Units}}
@@ -194,12 +195,12 @@ func (s *sampler) next() (unit uint64, ok bool) {
 }
 
 func (s *sampler) measure(ctx context.Context, n uint64) error {
-	unit, err := s.local.staged.Unit(ctx, n)
+	unit, err := s.local.Staged.Unit(ctx, n)
 	if err != nil {
 		return err
 	}
 	unit.Spool = true
-	ran, err := s.pool.Run(ctx, s.local.staged.Program, unit)
+	ran, err := s.pool.Run(ctx, s.local.Staged.Program, unit)
 	ran.Spooled.Release()
 	if err != nil {
 		return fmt.Errorf("run unit %d: %w", n, err)

@@ -3,12 +3,12 @@ package ctl
 import (
 	"context"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"idlegrid/agent/executor"
 	"idlegrid/coordinator/internal/jobfile"
+	"idlegrid/coordinator/internal/local"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
@@ -87,13 +87,13 @@ func (a *app) loadJob(ctx context.Context, path string) (*loadedJob, error) {
 	if err := job.file.CoverPlatforms(ctx, jobfile.ThisMachine); err != nil {
 		return nil, err
 	}
-	return job, until(ctx, job.hash)
+	return job, jobfile.Interruptibly(ctx, job.hash)
 }
 
 // readJob checks a job.yaml and solves its packages, without reading its input files.
 func (a *app) readJob(ctx context.Context, path string, download bool) (*loadedJob, error) {
 	var file *jobfile.File
-	if err := until(ctx, func() (err error) {
+	if err := jobfile.Interruptibly(ctx, func() (err error) {
 		file, err = jobfile.Read(a.stdin, path, a.allow...)
 		return err
 	}); err != nil {
@@ -105,23 +105,6 @@ func (a *app) readJob(ctx context.Context, path string, download bool) (*loadedJ
 
 // hash reads the job's files and builds its manifest and plan.
 func (j *loadedJob) hash() (err error) {
-	nobody := jobs.KeyID(jobs.DigestOf(nil))
-	if j.build, err = j.spec.Build(nobody, time.Now()); err != nil {
-		return err
-	}
-	j.plan, err = plan.Open(j.build.Manifest, j.build.ReadBlob)
+	j.build, j.plan, err = local.Build(j.spec)
 	return err
-}
-
-// until does what reads files, and returns when ctx ends. Nothing ends the reading of a pipe or of a large file: that goes on
-// until the process has ended, and what it makes must not be looked at.
-func until(ctx context.Context, read func() error) error {
-	done := make(chan error, 1)
-	go func() { done <- read() }()
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }

@@ -6,7 +6,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"time"
 
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/gridclient"
@@ -14,10 +13,6 @@ import (
 )
 
 const (
-	// A job without progress is explained after firstExplanation, then less and less often, because the coordinator asks every
-	// agent each time.
-	firstExplanation = 3 * time.Second
-	lastExplanation  = 5 * time.Minute
 	// failureLines is the number of lines shown from the end of a failed unit's error output.
 	failureLines = 15
 )
@@ -29,10 +24,7 @@ type notices struct {
 
 	reasons    []string // last shown for each job
 	failedRuns []uint64 // for each job: look for a failure when it has more failed runs than this
-
-	done      uint64 // units of all jobs at the last progress
-	explainAt time.Time
-	backoff   time.Duration
+	stall      gridclient.Stall
 }
 
 func newNotices(g *gridclient.Client, list []records.Job) *notices {
@@ -41,7 +33,7 @@ func newNotices(g *gridclient.Client, list []records.Job) *notices {
 
 // next returns the lines to print after a poll.
 func (n *notices) next(ctx context.Context, all []gridclient.Status) (lines []string) {
-	if n.stalled(all) {
+	if n.stall.Due(all) {
 		n.g.Explain(ctx, n.list, all)
 	}
 	for i, s := range all {
@@ -57,28 +49,6 @@ func (n *notices) next(ctx context.Context, all []gridclient.Status) (lines []st
 		}
 	}
 	return lines
-}
-
-// stalled reports whether it is time to ask why no unit has finished.
-func (n *notices) stalled(all []gridclient.Status) bool {
-	done := uint64(0)
-	for _, s := range all {
-		done += s.Done()
-	}
-	now := time.Now()
-	if done != n.done || n.backoff == 0 {
-		n.done, n.backoff = done, firstExplanation
-		if done > 0 {
-			n.backoff = 10 * firstExplanation // Long units leave gaps.
-		}
-		n.explainAt = now.Add(n.backoff)
-	}
-	if now.Before(n.explainAt) {
-		return false
-	}
-	n.backoff = min(2*n.backoff, lastExplanation)
-	n.explainAt = now.Add(n.backoff)
-	return true
 }
 
 // firstFailure describes a unit whose last run failed, if there is one.

@@ -108,7 +108,7 @@ func (a *app) parallel(ctx context.Context, args []string, o parallelOptions) er
 	o.job.Result = o.export.from
 	var yaml []byte
 	var notes []string
-	if err := until(ctx, func() (err error) {
+	if err := jobfile.Interruptibly(ctx, func() (err error) {
 		yaml, notes, err = parallel.Translate(args, a.stdin, o.job)
 		return err
 	}); err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"idlegrid/coordinator/internal/jobfile"
+	"idlegrid/coordinator/internal/local"
 	"idlegrid/coordinator/internal/results"
 	"idlegrid/coordinator/internal/reuse"
 	"idlegrid/jobs"
@@ -93,7 +94,7 @@ func (a *app) run(ctx context.Context, o runOptions) (err error) {
 	if o.interrupt > 0 { // it says why there is no checkpoint
 		log = slog.New(slog.NewTextHandler(a.stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	}
-	pool, end, err := newPool(o.cores, log)
+	pool, end, err := local.NewPool(o.cores, log)
 	if err != nil {
 		return err
 	}
@@ -136,7 +137,7 @@ func (a *app) openResults(job *localJob, o runOptions) (*results.Folder, error) 
 	if err != nil {
 		return nil, err
 	}
-	folder.SetParameters(job.staged.Plan)
+	folder.SetParameters(job.Staged.Plan)
 	if folder.Replaced() {
 		a.say("the job has changed: its old results in %s are removed", o.dir)
 	}
@@ -153,7 +154,7 @@ func (a *app) runUnit(ctx context.Context, job *localJob, pool results.Pool, o r
 		}
 		defer func() { err = errors.Join(err, folder.Close()) }()
 	}
-	if err := pool.Prepare(ctx, job.staged.Program); err != nil {
+	if err := pool.Prepare(ctx, job.Staged.Program); err != nil {
 		return err
 	}
 	often := &interrupting{Pool: pool, after: o.interrupt}
@@ -162,8 +163,8 @@ func (a *app) runUnit(ctx context.Context, job *localJob, pool results.Pool, o r
 	if o.interrupt > 0 { // only the last run's output counts
 		pool, output = often, nil
 	}
-	ran, err := job.try(ctx, pool, o.unit, output)
-	if err := cmp.Or(printer.flush(), job.unchanged(), err); err != nil {
+	ran, err := job.Try(ctx, pool, o.unit, output)
+	if err := cmp.Or(printer.flush(), job.Unchanged(), err); err != nil {
 		return err
 	}
 	r := &ran.Result
@@ -276,7 +277,7 @@ func (a *app) deliverLocal(ctx context.Context, folder *results.Folder, job *loa
 		a.say("not combined: pass --partial to combine the results that exist")
 	}
 	if combines && (incomplete == nil || o.partial) {
-		if err := a.combine(ctx, folder, job.plan, localFetch(job.build)); err != nil {
+		if err := a.combine(ctx, folder, job.plan, local.Fetch(job.build)); err != nil {
 			return err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"idlegrid/coordinator/internal/gridclient"
+	"idlegrid/coordinator/internal/jobfile"
 	"idlegrid/coordinator/internal/results"
 	"idlegrid/coordinator/internal/reuse"
 	"idlegrid/coordinator/internal/wording"
@@ -197,7 +198,7 @@ func (a *app) readingProgress(ctx context.Context, spec *manifest.Spec) func(act
 		read.Store(0)
 		expected.Store(0)
 		defer a.showBytes(action, func() (done, total int64) { return read.Load(), expected.Load() })()
-		return until(ctx, step)
+		return jobfile.Interruptibly(ctx, step)
 	}
 }
 

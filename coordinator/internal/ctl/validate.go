@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"idlegrid/agent/executor"
+	"idlegrid/coordinator/internal/jobfile"
 	"idlegrid/coordinator/internal/terms"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -45,7 +46,7 @@ func (a *app) validate(ctx context.Context, path string) error {
 func (a *app) checkJob(ctx context.Context, path string) (*loadedJob, error) {
 	job, err := a.readJob(ctx, path, false)
 	if err == nil {
-		err = until(ctx, job.hash)
+		err = jobfile.Interruptibly(ctx, job.hash)
 	}
 	if problems := manifest.Problems(nil); errors.As(err, &problems) && (a.format == formatJSON || a.format == formatYAML) {
 		err = errors.Join(err, a.show(data{value: invalidView(problems)}))

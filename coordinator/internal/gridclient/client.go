@@ -58,6 +58,7 @@ type Client struct {
 	transfers *blobs.Client
 	silence   silence
 	revoked   revocations
+	poller    poller
 
 	refreshing sync.Mutex // guards everything below
 	known      node.Grid
@@ -110,13 +111,18 @@ func Open(ctx context.Context, o Options) (*Client, error) {
 
 // Refresh updates the certificate, the list of members and the user's jobs. A long-lived client calls it periodically.
 func (g *Client) Refresh(ctx context.Context) error {
-	g.refreshing.Lock()
-	defer g.refreshing.Unlock()
-	g.renewIfDue(ctx)
-	if err := g.findPeers(ctx); err != nil {
+	if err := g.RefreshPool(ctx); err != nil {
 		return err
 	}
 	return g.LoadJobs(ctx)
+}
+
+// RefreshPool is Refresh without the jobs, whose number determines its cost.
+func (g *Client) RefreshPool(ctx context.Context) error {
+	g.refreshing.Lock()
+	defer g.refreshing.Unlock()
+	g.renewIfDue(ctx)
+	return g.findPeers(ctx)
 }
 
 // Identity returns the user's key and current certificate.

@@ -114,7 +114,7 @@ func (g *Client) submitRetries(ctx context.Context, job records.Job, limits Limi
 		return nil, err
 	}
 	for _, payload := range payloads {
-		if _, err := g.submit(ctx, payload, files, family); err != nil {
+		if _, err := g.submit(ctx, payload, files, admission{knownRuns: family}); err != nil {
 			return admitted, err
 		}
 		retry, err := g.Store.Job(jobs.JobID(jobs.DigestOf(payload)))

@@ -73,6 +73,14 @@ type Status struct {
 // Done returns how many units will not run any more.
 func (s *Status) Done() uint64 { return s.Accepted + s.Failed + s.Conflict }
 
+// Finished returns the sum of Done.
+func Finished(all []Status) (units uint64) {
+	for i := range all {
+		units += all[i].Done()
+	}
+	return units
+}
+
 // Over reports whether nothing of the job will run any more, unless a person lifts its failure limit.
 func (s *Status) Over() bool {
 	switch s.State {

@@ -38,20 +38,29 @@ type Source struct {
 
 // Submit uploads the files of a job that the coordinator lacks, and returns its reply once it has admitted the job.
 func (g *Client) Submit(ctx context.Context, build *manifest.Build) (*gridv1.SubmitReply, error) {
+	return g.submit(ctx, build.Payload, sourcesOfBuild(build), admission{})
+}
+
+func sourcesOfBuild(build *manifest.Build) map[jobs.Blob]Source {
 	files := make(map[jobs.Blob]Source, len(build.Files))
 	for _, f := range build.Files {
 		files[f.Blob] = Source{Name: cmp.Or(f.Path, "the job's files"), Open: f.Open, OpenUnverified: f.OpenUnverified}
 	}
-	return g.SubmitManifest(ctx, build.Payload, files)
+	return files
 }
 
 // SubmitManifest is Submit for an encoded manifest whose blobs come from anywhere.
 func (g *Client) SubmitManifest(ctx context.Context, payload []byte, files map[jobs.Blob]Source) (*gridv1.SubmitReply, error) {
-	return g.submit(ctx, payload, files, nil)
+	return g.submit(ctx, payload, files, admission{})
 }
 
-// submit also takes the runs that a retry is based on: see SubmitRequest.known_runs.
-func (g *Client) submit(ctx context.Context, payload []byte, files map[jobs.Blob]Source, knownRuns []records.Job) (*gridv1.SubmitReply, error) {
+// admission has the less common options of a submission.
+type admission struct {
+	knownRuns []records.Job // that a retry is based on: see SubmitRequest.known_runs
+	withdraw  bool          // see SubmitOptions.Withdraw
+}
+
+func (g *Client) submit(ctx context.Context, payload []byte, files map[jobs.Blob]Source, o admission) (*gridv1.SubmitReply, error) {
 	// The coordinator would refuse it too, but only after it has seen the command. It explains a malformed manifest.
 	if m, err := manifest.Decode(payload); err == nil && m.CheckSubmittable() != nil {
 		return nil, m.CheckSubmittable()
@@ -64,17 +73,29 @@ func (g *Client) submit(ctx context.Context, payload []byte, files map[jobs.Blob
 	defer cancel()
 	env := record.Sign(record.TypeManifest, payload, g.Identity().Key)
 	req := &gridv1.SubmitRequest{Manifest: env.ToProto(), Chain: &gridv1.Chain{Certificates: g.Identity().Chain}}
-	for _, run := range knownRuns {
+	for _, run := range o.knownRuns {
 		req.KnownRuns = append(req.KnownRuns, run.ID[:])
 	}
 	id := jobs.JobID(env.ID())
+	calls := ctx
+	if o.withdraw { // The coordinator may admit the job after an interrupted call, too late for withdraw to find it.
+		var stop func()
+		calls, stop = WithGrace(ctx, withdrawTimeout)
+		defer stop()
+	}
 	for range uploadRounds {
-		reply, err := gridv1.NewCoordinatorClient(to.Conn).Submit(ctx, req)
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
+		reply, err := gridv1.NewCoordinatorClient(to.Conn).Submit(calls, req)
 		admitted := err == nil && len(reply.GetMissing()) == 0
 		if admitted {
-			err = g.Store.Pull(ctx, to.Conn, records.Scope{}, jobs.Digest(id))
+			err = g.Store.Pull(calls, to.Conn, records.Scope{}, jobs.Digest(id))
 		}
-		if err != nil && (admitted || jobs.KindOf(err) == jobs.Unavailable || ctx.Err() != nil) {
+		if err != nil && (admitted || jobs.KindOf(err) == jobs.Unavailable || calls.Err() != nil) {
+			if o.withdraw {
+				return nil, g.withdraw(ctx, id, err)
+			}
 			return nil, jobs.WithHint(err, "the coordinator may have admitted it anyway: check with `gridctl status %s`, "+
 				"and if so continue with `gridctl results %s --wait`", id, id.Short())
 		}

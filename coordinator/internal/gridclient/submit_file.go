@@ -22,6 +22,9 @@ type SubmitOptions struct {
 	Read func(action string, step func() error) error
 	// Upload runs the upload of a job with this public manifest. group is nil unless the job is confidential.
 	Upload func(m *manifest.Manifest, group *gridv1.GroupState, upload func() error) error
+	// Withdraw cancels the job if its submission fails after the coordinator may have admitted it. If that is impossible, the
+	// error is a *MayRunError. The caller must expect success even after ctx has ended.
+	Withdraw bool
 }
 
 func (o *SubmitOptions) setDefaults() {
@@ -110,7 +113,7 @@ func (g *Client) submitSelected(ctx context.Context, s *Submitted, group *gridv1
 		o.Notify(warning)
 	}
 	err = o.Upload(final.Manifest, group, func() (err error) {
-		s.Reply, err = g.Submit(ctx, final.Build)
+		s.Reply, err = g.submit(ctx, final.Payload, sourcesOfBuild(final.Build), admission{withdraw: o.Withdraw})
 		return err
 	})
 	if err := final.RemoveFiles(); err != nil {

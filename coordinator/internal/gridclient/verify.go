@@ -240,3 +240,19 @@ func (v *verifier) fetchRuns(ctx context.Context, s *Snapshot, whyOpen string) (
 	}
 	return runs, nil
 }
+
+// VerifyAndSeal seals a complete job. One whose job.yaml has the key verify is verified first, which runs some units again.
+func (g *Client) VerifyAndSeal(ctx context.Context, job records.Job) error {
+	if m := job.Manifest; m.VerifyPercent > 0 && g.Ended(job.ID, m.Expires) == "" {
+		report, err := g.Verify(ctx, job, VerifyOptions{Percent: m.VerifyPercent, Tolerance: m.Tolerance})
+		if err != nil {
+			return err
+		}
+		if report.Verdict != verify.Verified {
+			return jobs.WithHint(jobs.Errorf(jobs.Invalid, "job %s cannot be sealed: its verification has the verdict %q", job.ID.Short(), report.Verdict),
+				"gridctl verify %s shows the details", job.ID.Short())
+		}
+	}
+	_, err := g.Seal(ctx, job)
+	return err
+}

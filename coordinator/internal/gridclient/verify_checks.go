@@ -131,7 +131,7 @@ func (v *verifier) submitCheck(ctx context.Context, c check) error {
 	extended, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(CallTimeout, cancel) })()
-	_, err := v.g.submit(extended, c.payload, v.files, nil)
+	_, err := v.g.submit(extended, c.payload, v.files, admission{})
 	return err
 }
 

@@ -12,8 +12,11 @@ import (
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
-// explainAfter is the time that a new job gets to reach the agents before it counts as waiting.
-const explainAfter = 3 * time.Second
+const (
+	// explainAfter is the time that a new job gets to reach the agents before it counts as waiting.
+	explainAfter    = 3 * time.Second
+	maxExplainDelay = 5 * time.Minute
+)
 
 // Why asks the coordinator what keeps agents from running each of at most records.MaxJobIDs jobs.
 func (g *Client) Why(ctx context.Context, list []records.Job) (reasons [][]why.Reason, err error) {
@@ -56,4 +59,30 @@ func (g *Client) Explain(ctx context.Context, list []records.Job, all []Status) 
 			s.Waiting = "no agent is running it, and the coordinator cannot be asked why"
 		}
 	}
+}
+
+// Stall decides when to ask why jobs make no progress. It backs off, because the coordinator asks every agent each time. The zero
+// value is ready for use.
+type Stall struct {
+	done      uint64 // units of all jobs at the last progress
+	explainAt time.Time
+	backoff   time.Duration
+}
+
+// Due reports, after a poll, whether it is time to call Explain.
+func (s *Stall) Due(all []Status) bool {
+	now := time.Now()
+	if done := Finished(all); done != s.done || s.backoff == 0 {
+		s.done, s.backoff = done, explainAfter
+		if done > 0 {
+			s.backoff = 10 * explainAfter // Long units leave gaps.
+		}
+		s.explainAt = now.Add(s.backoff)
+	}
+	if now.Before(s.explainAt) {
+		return false
+	}
+	s.backoff = min(2*s.backoff, maxExplainDelay)
+	s.explainAt = now.Add(s.backoff)
+	return true
 }

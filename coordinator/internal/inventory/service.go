@@ -65,19 +65,27 @@ func (s *Service) List(ctx context.Context, req *gridv1.InventoryRequest) (*grid
 	return &gridv1.InventoryReply{Machines: s.Machines()}, nil
 }
 
-// Platforms returns the platforms of the machines that run native jobs.
+// Platforms returns the platforms of the machines that run native jobs, and the cores that they offer.
 func (s *Service) Platforms(ctx context.Context, _ *gridv1.InventoryRequest) (*gridv1.PlatformsReply, error) {
 	if _, err := rpc.Allow(ctx, gridv1.Inventory_Platforms_FullMethodName); err != nil {
 		return nil, err
 	}
+	offered := map[string]int{}
+	for _, m := range s.node.Members() {
+		offered[string(m.ID[:])] = m.Cores
+	}
 	var native []string
+	var cores uint32
 	for _, m := range s.Machines() {
+		if m.GetEntry().GetDetails().GetSandbox() == "ready" {
+			cores += uint32(offered[string(m.GetId())])
+		}
 		if platform := m.GetEntry().GetDetails().GetNativePlatform(); platform != "" {
 			native = append(native, platform)
 		}
 	}
 	slices.Sort(native)
-	return &gridv1.PlatformsReply{Native: slices.Compact(native)}, nil
+	return &gridv1.PlatformsReply{Native: slices.Compact(native), NativeCores: &cores}, nil
 }
 
 // Drain stores whether a machine is drained, and asks the machine to apply the setting.

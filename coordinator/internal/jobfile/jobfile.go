@@ -100,3 +100,16 @@ func (f *File) Prepare(ctx context.Context, download bool, notify func(message s
 	}
 	return nil
 }
+
+// Interruptibly runs a step that reads files, and returns early when ctx ends. Reading a pipe or a large file cannot be stopped,
+// so after an error the step may still be running, and the caller must not use what it writes.
+func Interruptibly(ctx context.Context, read func() error) error {
+	done := make(chan error, 1)
+	go func() { done <- read() }()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}

@@ -3,6 +3,7 @@ package results
 import (
 	"fmt"
 	"path"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -10,6 +11,11 @@ import (
 
 // unitFolder returns the folder of a unit, relative to DIR. It is the same however many units there are: a job may get more.
 func unitFolder(unit uint64) string { return path.Join(unitsFolder, fmt.Sprintf("%06d", unit)) }
+
+// UnitDir returns the absolute path of a unit's folder.
+func (f *Folder) UnitDir(unit uint64) string {
+	return filepath.Join(f.dir, filepath.FromSlash(unitFolder(unit)))
+}
 
 // isUnit reports whether name is what unitFolder calls one of the job's units.
 func (f *Folder) isUnit(name string) bool {

@@ -739,8 +739,10 @@ func (x *InventoryReply) GetMachines() []*EnrolledMachine {
 }
 
 type PlatformsReply struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Native        []string               `protobuf:"bytes,1,rep,name=native,proto3" json:"native,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Native []string               `protobuf:"bytes,1,rep,name=native,proto3" json:"native,omitempty"`
+	// The cores that agents with a working sandbox offer now, in use or not. Absent: the coordinator is older.
+	NativeCores   *uint32 `protobuf:"varint,2,opt,name=native_cores,json=nativeCores,proto3,oneof" json:"native_cores,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -780,6 +782,13 @@ func (x *PlatformsReply) GetNative() []string {
 		return x.Native
 	}
 	return nil
+}
+
+func (x *PlatformsReply) GetNativeCores() uint32 {
+	if x != nil && x.NativeCores != nil {
+		return *x.NativeCores
+	}
+	return 0
 }
 
 type DrainRequest struct {
@@ -1653,9 +1662,11 @@ const file_grid_v1_fleet_proto_rawDesc = "" +
 	"\x10InventoryRequest\x12\x1b\n" +
 	"\twith_left\x18\x01 \x01(\bR\bwithLeft\"F\n" +
 	"\x0eInventoryReply\x124\n" +
-	"\bmachines\x18\x01 \x03(\v2\x18.grid.v1.EnrolledMachineR\bmachines\"(\n" +
+	"\bmachines\x18\x01 \x03(\v2\x18.grid.v1.EnrolledMachineR\bmachines\"a\n" +
 	"\x0ePlatformsReply\x12\x16\n" +
-	"\x06native\x18\x01 \x03(\tR\x06native\"8\n" +
+	"\x06native\x18\x01 \x03(\tR\x06native\x12&\n" +
+	"\fnative_cores\x18\x02 \x01(\rH\x00R\vnativeCores\x88\x01\x01B\x0f\n" +
+	"\r_native_cores\"8\n" +
 	"\fDrainRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x18\n" +
 	"\adrained\x18\x02 \x01(\bR\adrained\"&\n" +
@@ -1813,6 +1824,7 @@ func file_grid_v1_fleet_proto_init() {
 	}
 	file_grid_v1_peer_proto_init()
 	file_grid_v1_fleet_proto_msgTypes[4].OneofWrappers = []any{}
+	file_grid_v1_fleet_proto_msgTypes[9].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -1,0 +1,70 @@
+package gridclient
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"idlegrid/agent/peer/records"
+	"idlegrid/jobs"
+)
+
+// withdrawTimeout bounds the wait for the coordinator's reply to an interrupted submission, and then the attempts to cancel the job.
+const withdrawTimeout = 10 * time.Second
+
+// MayRunError means that a submission failed, and that its job may have been admitted and could not be cancelled.
+type MayRunError struct{ error }
+
+func (e *MayRunError) Unwrap() error { return e.error }
+
+// WithGrace returns a context that ends some time after ctx.
+func WithGrace(ctx context.Context, grace time.Duration) (_ context.Context, stop func()) {
+	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	unregister := context.AfterFunc(ctx, func() {
+		select {
+		case <-time.After(grace):
+			cancel()
+		case <-longer.Done():
+		}
+	})
+	return longer, func() {
+		unregister()
+		cancel()
+	}
+}
+
+// withdraw cancels a job whose submission failed with cause, if it was admitted. It returns the error of the submission.
+func (g *Client) withdraw(ctx context.Context, id jobs.JobID, cause error) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), withdrawTimeout)
+	defer cancel()
+	for {
+		err := g.cancelIfAdmitted(ctx, id)
+		if err == nil {
+			return cause
+		}
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+			return &MayRunError{jobs.WithHint(fmt.Errorf("%w; cannot make sure that the job does not run: %w", cause, err),
+				"the coordinator may have admitted it: gridctl cancel %s", id.Short())}
+		}
+	}
+}
+
+func (g *Client) cancelIfAdmitted(ctx context.Context, id jobs.JobID) error {
+	// Only the coordinator knows that a job was not admitted. If it is down, the agents may have the job.
+	err := g.CallCoordinator(ctx, "submit", func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		return g.Store.Pull(ctx, conn, records.Scope{})
+	})
+	if err != nil {
+		if err := g.LoadJobs(ctx); err != nil {
+			return err
+		}
+	}
+	if job, unknown := g.Store.Job(id); unknown == nil {
+		_, err = g.Cancel(ctx, job)
+	}
+	return err
+}
