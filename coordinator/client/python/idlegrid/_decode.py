@@ -77,9 +77,12 @@ def _unpickle_exception(pickled: bytes, safe_form: Exception) -> Exception:
     with contextlib.suppress(Exception):
         error = pickle.loads(pickled)
         if isinstance(error, Exception):
-            # Unpickling passes the finished message to __init__, which may format it a second time.
-            if type(error) is type(safe_form) and all(type(arg) is str for arg in error.args):
-                error.args = safe_form.args
+            if type(error) is type(safe_form):
+                # Unpickling passes the finished message to __init__, which may format it a second time.
+                if all(type(arg) is str for arg in error.args):
+                    error.args = safe_form.args
+                if isinstance(error, (AttributeError, NameError)):  # Pickle loses their name.
+                    error.name = getattr(safe_form, "name")
             str(error)
             return error
     return safe_form

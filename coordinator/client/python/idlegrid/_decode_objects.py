@@ -12,6 +12,7 @@ from ._decode_rules import NO_FIELDS, Rule, require
 from ._encode_objects import are_data_attributes, has_finalizer, is_plain_class, qualified_name, slots_of
 
 _MAX_QUOTED_LENGTH = 300
+_MAX_COLUMN = 1_000_000
 
 
 def printable(text: str) -> str:
@@ -137,6 +138,8 @@ def _rebuild_exception(cls: Any, args: tuple[Any, ...], attributes: dict[str, An
             require(args[-3] >= 0, "negative position")
     vars(BaseException)["args"].__set__(error, args)
     _set_attributes(error, attributes)
+    # A traceback underlines a syntax error up to this column.
+    require(not isinstance(error, SyntaxError) or (error.end_offset or 0) <= _MAX_COLUMN, "column out of range")
     # A class may need an attribute that was dropped to print itself.
     str(error)
     traceback.format_exception_only(cls, error)

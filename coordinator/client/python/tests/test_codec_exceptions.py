@@ -70,6 +70,7 @@ ERRORS = [
     (OSError(18, "cross-device link", "a", None, "b"), "errno filename filename2"),
     (raised_by(__import__, "no_such_module"), "name msg"),
     (raised_by(getattr, 1, "missing"), "name"),
+    (NameError("unknown", name="x"), "name"),
     (raised_by(compile, "1 +", "f.py", "exec"), "filename lineno offset text"),
     (raised_by(b"a\xff".decode), "encoding object start end reason"),
     (raised_by("é".encode, "ascii"), "encoding object start end reason"),

@@ -165,6 +165,7 @@ class GuardTest(unittest.TestCase):
         for data in [
             exception("builtins", "UnicodeDecodeError", Node("tuple", "ascii", 5, 0, 1, "")),
             exception("builtins", "UnicodeDecodeError", Node("tuple", "ascii", b"a", -(2**40), 1 - 2**40, "")),
+            exception("builtins", "SyntaxError", attributes=Node("dict", "text", "a", "offset", 1, "end_offset", 10**7)),
             exception("subprocess", "CalledProcessError"),
         ]:
             self.assertIs(type(load(data).error), RemoteError)

@@ -20,6 +20,8 @@ import unittest
 import uuid
 import zoneinfo
 
+import cloudpickle
+
 from idlegrid import _encode
 from idlegrid._decode import UntrustedResultError, decode
 from idlegrid._encode import encode_result
@@ -191,6 +193,24 @@ class RoundTripTest(unittest.TestCase):
         for trusted in (False, True):
             with self.assertRaisesRegex(TypeError, "lock"):
                 encode([threading.Lock()], trusted)
+
+    def test_classes_that_were_sent_by_value(self):
+        @dataclasses.dataclass(frozen=True, slots=True)
+        class Fit:
+            parts: tuple
+
+        size, row = enum.Enum("Size", "SMALL"), collections.namedtuple("Row", "size")
+        classes = {cls.__name__: cls for cls in (Fit, size, row)}  # cloudpickle shortens their qualified names.
+        script = """
+import pickle, sys
+from idlegrid._encode import encode_result
+value = pickle.load(sys.stdin.buffer)()
+sys.stdout.buffer.write(encode_result(value, {type(value).__module__.partition(".")[0]}, False))
+"""
+        call = cloudpickle.dumps(lambda: Fit(row(size.SMALL)))
+        data = subprocess.check_output([sys.executable, "-c", script], input=call)
+        value = decode(data, lambda module, qualname: classes.get(qualname), False).value
+        self.assertEqual((value, type(value.parts)), (Fit(row(size.SMALL)), row))
 
     def test_encoder_works_outside_the_package(self):
         script = """
