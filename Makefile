@@ -120,8 +120,8 @@ bin/packages/nfpm: deploy/packages/go.mod deploy/packages/go.sum
 # A later commit is a later version.
 ARCH ?= amd64
 VERSION ?= 0.0.$(shell git rev-list --count HEAD)
-.PHONY: packages-linux packages-windows packages-macos msi-test
-packages: packages-linux packages-windows packages-macos ## build the packages for all systems into bin/packages
+.PHONY: packages-linux packages-windows packages-macos packages-python msi-test
+packages: packages-linux packages-windows packages-macos packages-python ## build the packages for all systems into bin/packages
 
 packages-linux: bin/packages/nfpm ## build the deb and rpm packages for ARCH (amd64, arm64)
 	deploy/packages/build.sh linux $(ARCH) $(VERSION)
@@ -132,6 +132,9 @@ packages-windows: ## build the MSI and the Windows archives (needs wixl, msitool
 packages-macos: ## build the macOS archives
 	deploy/packages/build.sh darwin arm64 $(VERSION)
 	deploy/packages/build.sh darwin amd64 $(VERSION)
+
+packages-python: ## build the Python wheel (needs Python 3.11 or later with pip; PYTHON selects one)
+	deploy/packages/wheel.sh $(VERSION) bin/packages $(PYTHON)
 
 msi-test: ## install, upgrade and remove the MSI under wine (needs wine, wixl, msitools, Xvfb, xdotool)
 	deploy/test/msi.sh
