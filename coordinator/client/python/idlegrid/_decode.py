@@ -9,6 +9,7 @@ import functools
 import importlib
 import io
 import pickle
+import types
 from collections.abc import Callable
 from typing import Any, NamedTuple, NoReturn
 
@@ -75,17 +76,26 @@ def _load_pickle(data: bytes, trusted: bool) -> object:
 def _unpickle_exception(pickled: bytes, safe_form: Exception) -> Exception:
     """Returns the pickled exception, or safe_form if that cannot be loaded."""
     with contextlib.suppress(Exception):
-        error = pickle.loads(pickled)
+        error: object = pickle.loads(pickled)
         if isinstance(error, Exception):
             if type(error) is type(safe_form):
-                # Unpickling passes the finished message to __init__, which may format it a second time.
-                if all(type(arg) is str for arg in error.args):
-                    error.args = safe_form.args
-                if isinstance(error, (AttributeError, NameError)):  # Pickle loses their name.
-                    error.name = getattr(safe_form, "name")
+                _repair_exception(error, safe_form)
             str(error)
             return error
     return safe_form
+
+
+def _repair_exception(error: Exception, safe_form: Exception) -> None:
+    """Restores what pickling changes in an exception."""
+    # Unpickling passes the finished message to __init__, which may format it a second time.
+    if all(type(arg) is str for arg in error.args):
+        error.args = safe_form.args
+    # Pickle loses fields such as NameError.name. It loses more once Dask has installed tblib, which leaves them None or 0.
+    for base in type(error).__mro__:
+        for field in vars(base).values():
+            if base.__module__ == "builtins" and isinstance(field, types.MemberDescriptorType):
+                if type(field.__get__(error, base)) in (type(None), int) and field.__get__(safe_form, base) is not None:
+                    field.__set__(error, field.__get__(safe_form, base))
 
 
 class _TableUnpickler(pickle._Unpickler):

@@ -1,11 +1,13 @@
 """Exceptions keep their class and details where that is safe, and degrade where it is not."""
 
+import copyreg
 import json
 import pickle
 import subprocess
 import threading
 import traceback
 import unittest
+from unittest import mock
 
 import numpy
 from test_codec_values import Box
@@ -95,6 +97,13 @@ class ExceptionTest(unittest.TestCase):
                     self.assertEqual((type(copy), str(copy), repr(copy)), (type(error), str(error), repr(error)))
                     for name in attributes.split():
                         self.assertEqual(getattr(copy, name), getattr(error, name))
+
+    def test_fields_that_a_registered_reducer_loses(self):
+        def without_init(error):
+            return copyreg.__newobj__, (type(error), *error.args)
+
+        with mock.patch.dict(copyreg.dispatch_table, dict.fromkeys((SyntaxError, UnicodeDecodeError), without_init)):
+            self.test_class_message_and_attributes()
 
     def test_own_class_that_is_in_no_module(self):
         class Local(Exception):
