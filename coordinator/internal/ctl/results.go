@@ -33,6 +33,7 @@ type resultsOptions struct {
 	timeout time.Duration
 	partial bool
 	wait    bool
+	follow  bool // print the units' output during the wait
 	seal    sealing
 	replace bool     // the results of another job in dir, and files in the way of collect
 	combine string   // job.yaml whose combine step replaces the job's
@@ -117,17 +118,19 @@ func defaultDir(m *manifest.Manifest) string { return m.Name + "-results" }
 func newResultsCommand(a *app) *cobra.Command {
 	var o resultsOptions
 	var seal, verify bool
+	var format string
 	cmd := &cobra.Command{
 		Use:   "results JOB",
 		Short: "Get a job's results from the agents that keep them",
 		Long: "results downloads a job's finished units into a folder. When all are accepted, it runs the combine step and\n" +
 			"prints its output. Running it again downloads only missing units. An incomplete job gives exit code 3.\n\n" +
+			"--follow is --wait, and also prints each unit's standard output as soon as the unit has finished.\n\n" +
 			"--table writes one file instead of a folder, with each unit's parameters beside its standard output or, with\n" +
 			"--rows, beside the rows of its CSV or JSON. --concat prints the units' standard output in order. --collect also\n" +
 			"copies all units' files into one folder. --combine runs the combine step of a corrected job.yaml.\n\n" +
 			"--seal lets the agents delete the job's files an hour after all results are saved and verified. On a terminal,\n" +
 			"results asks whether to seal.",
-		Example: "  gridctl results tour -d results\n  gridctl results tour --wait --seal\n" +
+		Example: "  gridctl results tour -d results\n  gridctl results tour --wait --seal\n  gridctl results tour --follow\n" +
 			"  gridctl results tour --table tour.csv\n  gridctl results tour --combine tour/job.yaml",
 		Args: exactly("JOB"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -136,6 +139,9 @@ func newResultsCommand(a *app) *cobra.Command {
 				return jobs.Errorf(jobs.Invalid, "--allow goes with --combine")
 			}
 			o.outputOnly = (o.table != "" || o.concat) && o.collect == ""
+			if err := a.applyFollow(cmd, &o, format); err != nil {
+				return err
+			}
 			return a.results(cmd.Context(), args[0], o)
 		},
 	}
@@ -143,6 +149,8 @@ func newResultsCommand(a *app) *cobra.Command {
 	cmd.Flags().BoolVar(&seal, sealFlag, false, "seal the job when all of it is here (default: ask on a terminal)")
 	cmd.Flags().BoolVar(&verify, "verify", true, "if job.yaml has verify: verify the job before sealing it, and after --wait")
 	cmd.Flags().BoolVar(&o.wait, "wait", false, "wait until the job is done")
+	cmd.Flags().BoolVar(&o.follow, "follow", false, "wait, and print each unit's standard output when it finishes")
+	cmd.Flags().StringVarP(&format, outputFlagName, "o", "", "with --follow: the `FORMAT` json prints one JSON line per unit")
 	cmd.Flags().BoolVar(&o.concat, "concat", false, "print the standard output of all units instead of writing a folder")
 	cmd.Flags().StringVar(&o.combine, "combine", "", "run the combine step of this job.yaml `FILE` instead of the submitted one")
 	a.allowFlag(cmd)
@@ -198,7 +206,11 @@ func (a *app) download(ctx context.Context, g *gridclient.Client, job records.Jo
 			(job.Manifest.VerifyPercent == 0 || o.skipVerify), // Verification reads the agents' copies.
 	}
 	stopBackground := func() {}
-	if o.wait {
+	if o.follow {
+		if err := a.streamResults(ctx, g, job, dir, o); err != nil {
+			return nil, err
+		}
+	} else if o.wait {
 		stopBackground = d.Start(ctx)
 		if err := a.waitForResults(ctx, g, job, o); err != nil {
 			stopBackground()
@@ -210,11 +222,15 @@ func (a *app) download(ctx context.Context, g *gridclient.Client, job records.Jo
 	// The hints keep a user of submit --wait from submitting the job again.
 	folder, err := d.Finish(ctx)
 	if errors.As(err, &gridclient.FolderError{}) {
-		return nil, jobs.WithHint(err, "get the results into another folder: gridctl results %s -d FOLDER", job.ID.Short())
+		return nil, otherFolderHint(err, job)
 	} else if err != nil {
 		return nil, jobs.WithHint(err, "fetch the missing results with: %s", o.again(job))
 	}
 	return folder, nil
+}
+
+func otherFolderHint(err error, job records.Job) error {
+	return jobs.WithHint(err, "get the results into another folder: gridctl results %s -d FOLDER", job.ID.Short())
 }
 
 // fetch writes the finished units of a job to its folder, combines them, and reports the missing ones.

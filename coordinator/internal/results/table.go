@@ -120,23 +120,25 @@ func (t *Table) commit(write func(io.Writer) error) error {
 }
 
 func writeJSONLines(w io.Writer, rows *Rows, p Parameters, s *Spool) error {
-	type line struct {
+	return s.eachOutput(rows, maxCell, func(row Row, text []byte) error { return WriteJSONLine(w, row, p, text) })
+}
+
+// WriteJSONLine writes a unit with its output as a line of a .jsonl table.
+func WriteJSONLine(w io.Writer, row Row, p Parameters, text []byte) error {
+	line := struct {
 		Unit       uint64          `json:"unit"`
 		Parameters json.RawMessage `json:"parameters,omitempty"`
 		Status     string          `json:"status"`
 		Reason     string          `json:"reason"`
 		Stdout     string          `json:"stdout"`
 		Exact      []byte          `json:"stdout_base64,omitempty"` // only if the output is not UTF-8
+	}{Unit: row.Unit, Parameters: parametersJSON(p, row.Unit), Status: row.Status.String(), Reason: row.Reason, Stdout: string(text)}
+	if !utf8.Valid(text) {
+		line.Exact = text
 	}
 	encoder := json.NewEncoder(w)
 	encoder.SetEscapeHTML(false)
-	return s.eachOutput(rows, maxCell, func(row Row, text []byte) error {
-		l := line{Unit: row.Unit, Parameters: parametersJSON(p, row.Unit), Status: row.Status.String(), Reason: row.Reason, Stdout: string(text)}
-		if !utf8.Valid(text) {
-			l.Exact = text
-		}
-		return encoder.Encode(l)
-	})
+	return encoder.Encode(line)
 }
 
 func writeCSV(w io.Writer, rows *Rows, p Parameters, s *Spool, changes *Changes) error {
