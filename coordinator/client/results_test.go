@@ -46,3 +46,20 @@ func TestStreamStopsAtTheCallbacksError(t *testing.T) {
 		t.Errorf("%d visits, %v", visits, err)
 	}
 }
+
+func TestSlowStreamDoesNotDelayAnother(t *testing.T) {
+	c := must(client.Open(t.Context(), client.Options{Login: "login"}))
+	defer func() { check(c.Close()) }()
+	writeJob("pair.yaml", "pair", "${city}", "Oslo")
+	visits := 0
+	err := must(c.Submit(t.Context(), "pair.yaml")).Stream(t.Context(), func(client.Result) error {
+		// The first stream is blocked until the second job, which needs the same poll loop, has ended.
+		return must(c.Submit(t.Context(), "pair.yaml")).Stream(t.Context(), func(client.Result) error {
+			visits++
+			return nil
+		})
+	})
+	if err != nil || visits != 1 {
+		t.Errorf("%d visits, %v", visits, err)
+	}
+}

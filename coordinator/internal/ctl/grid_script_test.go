@@ -1,9 +1,14 @@
 package ctl_test
 
 import (
+	"bufio"
+	"context"
 	"encoding/binary"
+	"errors"
+	"io"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -63,7 +68,7 @@ func gridParams(t *testing.T, grid *ctl.OneGrid, p testscript.Params) testscript
 	submitter := identity.Grant{Role: peer.Submitter}
 	p.RequireExplicitExec, p.RequireUniqueNames = true, true
 	p.Cmds = map[string]func(*testscript.TestScript, bool, []string){
-		"setenv": setenv, "coordinator": coordinatorCommand(grid), "deadpeers": deadPeers, "until": until,
+		"setenv": setenv, "coordinator": coordinatorCommand(grid), "deadpeers": deadPeers, "until": until, "serve-until": serveUntil,
 		"firstline": func(ts *testscript.TestScript, _ bool, args []string) {
 			ts.Setenv(args[0], strings.Split(args[1], "\n")[0])
 		},
@@ -108,6 +113,30 @@ func until(ts *testscript.TestScript, neg bool, args []string) {
 		}
 		<-tick.C
 	}
+}
+
+// serveUntil sends a file to gridctl serve, and ends its input when it prints a text: serve-until TEXT FILE [FLAG].
+func serveUntil(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) < 2 {
+		ts.Fatalf("usage: serve-until TEXT FILE [FLAG]")
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "gridctl", append([]string{"serve"}, args[2:]...)...)
+	cmd.Dir, cmd.Env, cmd.Stderr = ts.MkAbs("."), os.Environ(), ts.Stderr()
+	for _, name := range []string{"GRID_CONFIG", "HOME", "XDG_CACHE_HOME", "LocalAppData"} {
+		cmd.Env = append(cmd.Env, name+"="+ts.Getenv(name))
+	}
+	requests, inErr := cmd.StdinPipe()
+	events, outErr := cmd.StdoutPipe()
+	ts.Check(errors.Join(inErr, outErr, cmd.Start()))
+	_, err := io.WriteString(requests, ts.ReadFile(args[1]))
+	for lines := bufio.NewScanner(io.TeeReader(events, ts.Stdout())); lines.Scan(); {
+		if strings.Contains(lines.Text(), args[0]) {
+			err = errors.Join(err, requests.Close())
+		}
+	}
+	ts.Check(errors.Join(err, cmd.Wait()))
 }
 
 // coordinatorCommand is the command that stops and starts the coordinator: coordinator stop|start.

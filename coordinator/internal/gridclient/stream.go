@@ -73,6 +73,9 @@ func (s *Stream) Run(ctx context.Context) (state string, err error) {
 	if err := g.CheckReadable(s.Job); err != nil {
 		return "", err
 	}
+	if _, _, err := g.Store.Sweep(time.Now()); err != nil { // A long-lived client must forget expired jobs.
+		return "", err
+	}
 	w := g.watch(g.WithRetries(s.Job))
 	defer g.unwatch(w)
 	observe, stop := s.startObserver(ctx)

@@ -80,7 +80,7 @@ func (g *Client) submit(ctx context.Context, payload []byte, files map[jobs.Blob
 	calls := ctx
 	if o.withdraw { // The coordinator may admit the job after an interrupted call, too late for withdraw to find it.
 		var stop func()
-		calls, stop = WithGrace(ctx, withdrawTimeout)
+		calls, stop = withGrace(ctx, withdrawTimeout)
 		defer stop()
 	}
 	for range uploadRounds {
@@ -118,13 +118,17 @@ func (g *Client) packed(build *manifest.Build) (*manifest.Build, error) {
 	return build.Pack()
 }
 
-// CreationTime returns the time to write into a new job. It is later than that of the submitter's other jobs with that name, because
-// a name means the newest job and these times have whole seconds.
-func (g *Client) CreationTime(ctx context.Context, name string) (time.Time, error) {
-	const maxAhead = 30 * time.Second // well within the clock difference that the coordinator allows
-	err := g.CallCoordinator(ctx, "submit", func(ctx context.Context, conn grpc.ClientConnInterface) error {
+// loadAdmitted is LoadJobs from the coordinator, which alone is sure to know the newest jobs.
+func (g *Client) loadAdmitted(ctx context.Context) error {
+	return g.CallCoordinator(ctx, "submit", func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		return g.Store.Pull(ctx, conn, records.Scope{})
 	})
+}
+
+// creationTime returns the time to write into a new job. It is later than that of the submitter's known jobs with that name, because
+// a name means the newest job and these times have whole seconds.
+func (g *Client) creationTime(name string) time.Time {
+	const maxAhead = 30 * time.Second // well within the clock difference that the coordinator allows
 	now := time.Now()
 	created := now
 	for _, job := range g.Store.Jobs(false) {
@@ -133,7 +137,7 @@ func (g *Client) CreationTime(ctx context.Context, name string) (time.Time, erro
 			created = next
 		}
 	}
-	return created, err
+	return created
 }
 
 // CheckSize returns an error if the coordinator is certain to refuse a job for the size of its files. It saves hashing them.

@@ -25,6 +25,9 @@ type SubmitOptions struct {
 	// Withdraw cancels the job if its submission fails after the coordinator may have admitted it. If that is impossible, the
 	// error is a *MayRunError. The caller must expect success even after ctx has ended.
 	Withdraw bool
+	// SkipJobList saves fetching all of the user's jobs, for a client that has submitted before. The job may then count as older
+	// than one of the same name that another client has submitted in the last seconds.
+	SkipJobList bool
 }
 
 func (o *SubmitOptions) setDefaults() {
@@ -82,10 +85,12 @@ func (g *Client) build(ctx context.Context, file *jobfile.File, o SubmitOptions)
 	if err := file.CoverPlatforms(ctx, g.NativePlatforms); err != nil {
 		return nil, err
 	}
-	created, err := g.CreationTime(ctx, file.Spec.Job.Name)
-	if err != nil {
-		return nil, err
+	if !o.SkipJobList {
+		if err := g.loadAdmitted(ctx); err != nil {
+			return nil, err
+		}
 	}
+	created := g.creationTime(file.Spec.Job.Name)
 	var build *manifest.Build
 	if err := o.Read("reading the job's files", func() (err error) {
 		build, err = file.Spec.Build(g.ID(), created)

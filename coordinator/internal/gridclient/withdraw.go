@@ -5,9 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"google.golang.org/grpc"
-
-	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 )
 
@@ -19,8 +16,8 @@ type MayRunError struct{ error }
 
 func (e *MayRunError) Unwrap() error { return e.error }
 
-// WithGrace returns a context that ends some time after ctx.
-func WithGrace(ctx context.Context, grace time.Duration) (_ context.Context, stop func()) {
+// withGrace returns a context that ends some time after ctx.
+func withGrace(ctx context.Context, grace time.Duration) (_ context.Context, stop func()) {
 	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	unregister := context.AfterFunc(ctx, func() {
 		select {
@@ -55,9 +52,7 @@ func (g *Client) withdraw(ctx context.Context, id jobs.JobID, cause error) error
 
 func (g *Client) cancelIfAdmitted(ctx context.Context, id jobs.JobID) error {
 	// Only the coordinator knows that a job was not admitted. If it is down, the agents may have the job.
-	err := g.CallCoordinator(ctx, "submit", func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		return g.Store.Pull(ctx, conn, records.Scope{})
-	})
+	err := g.loadAdmitted(ctx)
 	if err != nil {
 		if err := g.LoadJobs(ctx); err != nil {
 			return err

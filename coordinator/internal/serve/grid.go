@@ -3,6 +3,7 @@ package serve
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/gridclient"
@@ -15,15 +16,18 @@ import (
 )
 
 // Grid returns the backend that submits jobs to a grid. It takes over the client.
-func Grid(client *gridclient.Client) Backend { return gridBackend{client} }
+func Grid(client *gridclient.Client) Backend { return &gridBackend{client: client} }
 
-type gridBackend struct{ client *gridclient.Client }
+type gridBackend struct {
+	client       *gridclient.Client
+	hasSubmitted atomic.Bool
+}
 
-func (b gridBackend) close() error { return b.client.Close() }
+func (b *gridBackend) close() error { return b.client.Close() }
 
-func (b gridBackend) cores(ctx context.Context) int { return b.client.NativeCores(ctx) }
+func (b *gridBackend) cores(ctx context.Context) int { return b.client.NativeCores(ctx) }
 
-func (b gridBackend) check(ctx context.Context, file *jobfile.File) error {
+func (b *gridBackend) check(ctx context.Context, file *jobfile.File) error {
 	if err := b.client.RefreshPool(ctx); err != nil {
 		return err
 	}
@@ -33,16 +37,18 @@ func (b gridBackend) check(ctx context.Context, file *jobfile.File) error {
 	return file.CoverPlatforms(ctx, b.client.NativePlatforms)
 }
 
-func (b gridBackend) submit(ctx context.Context, file *jobfile.File, notify func(string)) (job, error) {
+func (b *gridBackend) submit(ctx context.Context, file *jobfile.File, notify func(string)) (job, error) {
 	if err := b.client.RefreshPool(ctx); err != nil {
 		return nil, err
 	}
 	submitted, err := b.client.SubmitFile(ctx, file, gridclient.SubmitOptions{
-		Notify: notify, Withdraw: true, Read: func(_ string, step func() error) error { return jobfile.Interruptibly(ctx, step) },
+		Notify: notify, Withdraw: true, SkipJobList: b.hasSubmitted.Load(),
+		Read: func(_ string, step func() error) error { return jobfile.Interruptibly(ctx, step) },
 	})
 	if err != nil {
 		return nil, err
 	}
+	b.hasSubmitted.Store(true)
 	j := &gridJob{client: b.client, job: submitted.Job, state: gridclient.StateRunning}
 	if p, err := plan.Open(submitted.Build.Manifest, submitted.Build.ReadBlob); err == nil { // Otherwise the stream fetches them.
 		j.parameters = p
@@ -53,7 +59,7 @@ func (b gridBackend) submit(ctx context.Context, file *jobfile.File, notify func
 	return j, nil
 }
 
-func (b gridBackend) attach(ctx context.Context, name string) (job, error) {
+func (b *gridBackend) attach(ctx context.Context, name string) (job, error) {
 	if err := b.client.RefreshPool(ctx); err != nil {
 		return nil, err
 	}
