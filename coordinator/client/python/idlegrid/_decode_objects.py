@@ -137,6 +137,11 @@ def _rebuild_exception(cls: Any, args: tuple[Any, ...], attributes: dict[str, An
             unicode_error.__init__(error, *args)
             require(args[-3] >= 0, "negative position")
     vars(BaseException)["args"].__set__(error, args)
+    if isinstance(error, ImportError):
+        # To suggest a spelling, the traceback module would import the module, or the parent package, that these name.
+        attributes.pop("name_from", None)
+        if not str(attributes.get("name")).isidentifier():
+            attributes.pop("name", None)
     _set_attributes(error, attributes)
     # A traceback underlines a syntax error up to this column.
     require(not isinstance(error, SyntaxError) or (error.end_offset or 0) <= _MAX_COLUMN, "column out of range")

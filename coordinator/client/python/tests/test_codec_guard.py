@@ -9,6 +9,7 @@ import pickle
 import random
 import sys
 import tempfile
+import traceback
 import types
 import unittest
 import warnings
@@ -182,6 +183,18 @@ class GuardTest(unittest.TestCase):
             self.assertFalse(marker.exists())
             pickle.loads(b"ccodec_trap\nError\n.")
             self.assertTrue(marker.exists())
+
+    def test_printing_an_import_error_imports_nothing(self):
+        with tempfile.TemporaryDirectory() as folder, mock.patch.object(sys, "path", [folder, *sys.path]):
+            self.addCleanup(sys.modules.pop, "codec_trap", None)
+            pathlib.Path(folder, "codec_trap.py").touch()
+            importlib.invalidate_caches()
+            error = ImportError("cannot import name", name="codec_trap")
+            error.name_from = "anything"
+            traceback.format_exception(load(encode_exception(error, "", set(), False)).error)
+            self.assertNotIn("codec_trap", sys.modules)
+            traceback.format_exception(error)
+            self.assertEqual("codec_trap" in sys.modules, sys.version_info >= (3, 12))
 
     def test_module_getattr_is_not_called(self):
         module = types.ModuleType("codec_lazy")
