@@ -21,6 +21,8 @@ DATA_PACKAGES = ("numpy", "pandas", "pyarrow", "scipy")
 # The conda packages with the projects' own names would add a GUI toolkit or a cluster scheduler.
 SMALLER_PACKAGES = {"dask": "dask-core", "matplotlib": "matplotlib-base"}
 
+# These notes of gridctl are about files that the user has not written.
+_INTERNAL_NOTES = ("conda packages provide", "wrote ")
 _PACKAGE_HINT = ('hint: choose another version with packages=["NAME=1.2"], send a wheel with wheels=["wheels/*.whl"], '
                  'or use exclude=["NAME"] if the calls do not need it')
 
@@ -98,7 +100,7 @@ class Environment:
                 shutil.copyfile(wheel, folder / "wheels" / wheel.name)
         job = write_job_file(folder, settings | {"name": "python", "command": ["python"], "units": 1})
         for event in self._server.follow("check", path=str(job)):
-            if event["event"] == "notice" and not event["message"].startswith("conda packages provide"):
+            if event["event"] == "notice" and not event["message"].startswith(_INTERNAL_NOTES):
                 self._notify(event["message"])
         if event["event"] == "error":
             raise _explain(event)

@@ -48,6 +48,7 @@ class References:
                 self.modules.add(module)
                 if issubclass(kind, type):
                     self.classes[module, obj.__qualname__] = obj
+                    self.classes.setdefault((module, obj.__name__), obj)  # A class that is pickled by value loses its prefix.
         if isinstance(kind.__module__, str):
             self.modules.add(kind.__module__)
 

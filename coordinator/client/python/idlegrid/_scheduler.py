@@ -3,6 +3,7 @@
 import functools
 import queue
 import re
+import secrets
 import shutil
 import tempfile
 import threading
@@ -204,8 +205,9 @@ class Scheduler:
         return 0
 
     def _submit(self, units: list[Unit], named: NamedMap | None) -> None:
-        name = "python-" + re.sub(r"[^A-Za-z0-9_]", "", units[0].calls[0].function.name.rpartition(".")[2])[:40]
-        job = Job(name, dict(enumerate(units)), named)
+        function = re.sub(r"[^A-Za-z0-9_]", "", units[0].calls[0].function.name.rpartition(".")[2])[:40]
+        # The grid treats equal jobs of the same second as one, but equal calls may have different results.
+        job = Job(f"python-{function}-{secrets.token_hex(4)}", dict(enumerate(units)), named)
         try:
             if self._fail_calls_without_files(units):
                 return self._requeue(job)

@@ -43,6 +43,10 @@ class Futures(GridTest):
         self.assertIn("line 4, in check\n    raise Bad('one')", str(raised.exception.__cause__))
         self.assertEqual([futures[0].result(PATIENCE), futures[2].result(PATIENCE)], [0, 2])
 
+    def test_a_class_that_was_defined_in_a_function_returns(self):
+        make = self.cell("def make():\n    class Point: pass\n    return Point\n")["make"]()
+        self.assertIs(type(self.executor().submit(make).result(PATIENCE)), make)
+
     def test_only_the_call_that_ends_its_process_fails(self):
         for code in (0, 9):
             with self.subTest(code=code):

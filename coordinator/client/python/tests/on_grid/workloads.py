@@ -1,0 +1,84 @@
+"""Runs one workload on a real grid and compares it with a local run. The Go tests start it, and kill an agent meanwhile."""
+
+import json
+import os
+import sys
+import time
+from pathlib import Path
+
+import dask
+import dask.array
+import joblib
+import numpy as np
+from sklearn.datasets import make_classification
+from sklearn.linear_model import LogisticRegression
+from sklearn.model_selection import GridSearchCV
+
+import idlegrid
+
+# All workloads get the same packages, so that the agents install them once.
+OPTIONS = {"packages": [f"dask-core={dask.__version__}", f"scikit-learn={sys.modules['sklearn'].__version__}", f"numpy={np.__version__}"]}
+
+
+def slowly(value):
+    """Give the test time to kill an agent in the middle of a unit."""
+    time.sleep(0.5 if "GRID_SEED" in os.environ else 0)
+    return value
+
+
+def run_map():
+    def spectrum(path):
+        return slowly(np.sort(np.loadtxt(path)).tolist())
+
+    files = [f"sample-{n}.txt" for n in range(12)]
+    for n, name in enumerate(files):
+        np.savetxt(name, np.random.default_rng(n).random(50))
+    with idlegrid.Executor(**OPTIONS) as grid:
+        assert list(grid.map(spectrum, files)) == list(map(spectrum, files))
+
+
+def run_search():
+    def scores():
+        search = GridSearchCV(LogisticRegression(), {"C": [0.001, 0.01, 1]}, cv=4, scoring=lambda model, X, y: slowly(model.score(X, y)))
+        return search.fit(*make_classification(1000, random_state=0)).cv_results_["mean_test_score"].tolist()
+
+    with joblib.parallel_config(backend="idlegrid", **OPTIONS):
+        remote = scores()
+    assert remote == scores() and len(set(remote)) > 1, remote
+
+
+def run_graph():
+    squares = dask.array.arange(1200, chunks=100).map_blocks(slowly, dtype=int) ** 2
+    graph = (squares - squares.max()).sum()
+    with idlegrid.Executor(**OPTIONS) as grid:
+        assert graph.compute(scheduler=grid) == graph.compute(scheduler="sync")
+
+
+def run_limits():
+    with idlegrid.Executor(memory="256MiB", timeout=4, retries=0, local=True, **OPTIONS) as grid:
+        futures = [grid.submit(lambda call: call(), call) for call in (lambda: 1, lambda: time.sleep(60), lambda: 3)]
+    assert "time" in futures[1].exception().kind, futures[1].exception()
+    assert [futures[0].result(), futures[2].result()] == [1, 3]
+
+
+def run_notebook():
+    variables = {"__name__": "__main__"}
+    for cell in json.loads(Path("delays.ipynb").read_text())["cells"]:
+        if cell["cell_type"] == "code":
+            exec("".join(cell["source"]), variables)
+    assert variables["rows"][0] == variables["mean_delay"](Path("data/ATL.csv"))
+    assert len(variables["plt"].gca().lines[0].get_xdata()) == 12
+
+
+def run_endless():
+    with idlegrid.Executor(**OPTIONS) as grid:
+        grid.map(time.sleep, [500], name="endless")
+        list(grid.map(time.sleep, [500]))
+
+
+def run_forget():
+    with idlegrid.Executor() as grid:
+        grid.forget("endless")
+
+
+globals()["run_" + sys.argv[1]]()

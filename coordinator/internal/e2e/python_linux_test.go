@@ -1,0 +1,153 @@
+package e2e_test
+
+import (
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"idlegrid/jobs/testenv"
+)
+
+const pythonScripts = "../../client/python/tests/on_grid"
+
+// pythonRun is a Python process with the installed wheel and the submitter's login.
+type pythonRun struct {
+	g              *grid
+	cmd            *exec.Cmd
+	stdout, stderr strings.Builder
+	ended          chan struct{}
+	err            error
+}
+
+// startPython runs a copy of a script in the grid's folder "project", in a process group of its own.
+func (g *grid) startPython(script string, args ...string) *pythonRun {
+	g.t.Helper()
+	text, err := os.ReadFile(script)
+	if err != nil {
+		g.t.Fatal(err)
+	}
+	g.put(g.path("project", filepath.Base(script)), string(text))
+	p := &pythonRun{g: g, ended: make(chan struct{})}
+	p.cmd = exec.CommandContext(g.ctx, pythonWithWheel(g.t), append([]string{filepath.Base(script)}, args...)...)
+	p.cmd.Dir, p.cmd.Stdout, p.cmd.Stderr = g.path("project"), &p.stdout, &p.stderr
+	p.cmd.Env = append(os.Environ(), "GRID_CONFIG="+g.path(g.submitter), "XDG_CACHE_HOME="+g.path("cache"), "PYTHONPATH=", "MPLBACKEND=agg",
+		"OMP_NUM_THREADS=1", "PATH="+filepath.Dir(g.program("gridctl"))+":"+os.Getenv("PATH"))
+	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if err := p.cmd.Start(); err != nil {
+		g.t.Fatal(err)
+	}
+	go func() {
+		p.err = p.cmd.Wait()
+		close(p.ended)
+	}()
+	return p
+}
+
+func (g *grid) startWorkload(name string) *pythonRun {
+	g.t.Helper()
+	return g.startPython(filepath.Join(pythonScripts, "workloads.py"), name)
+}
+
+// until waits for a condition that must come true while the process runs.
+func (p *pythonRun) until(what string, condition func() bool) {
+	p.g.t.Helper()
+	p.g.until(what, func() bool {
+		select {
+		case <-p.ended:
+			p.g.t.Fatalf("%v ended (%v) before %s\n%s", p.cmd.Args, p.err, what, &p.stderr)
+		default:
+		}
+		return condition()
+	})
+}
+
+func (p *pythonRun) mustSucceed() {
+	p.g.t.Helper()
+	if <-p.ended; p.err != nil {
+		p.g.t.Fatalf("%v: %v\n%s", p.cmd.Args, p.err, &p.stderr)
+	}
+}
+
+// pythonJob is a job in the output of gridctl status.
+type pythonJob struct{ Name, State string }
+
+func (g *grid) allJobs() (list []pythonJob) {
+	g.t.Helper()
+	if err := json.Unmarshal([]byte(g.must("gridctl", "status", "-o", "json").stdout), &list); err != nil {
+		g.t.Fatal(err)
+	}
+	return list
+}
+
+func (g *grid) liveJobs() []pythonJob {
+	g.t.Helper()
+	return slices.DeleteFunc(g.allJobs(), func(j pythonJob) bool { return j.State == "sealed" || j.State == "cancelled" })
+}
+
+// TestPythonOnTheGrid uses the wheel with two agents. Its parts share a grid, because installing the packages takes most of the time.
+func TestPythonOnTheGrid(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	pythonWithWheel(t)
+	g := nativeGridOf(patientGrid(t, 3*patience), 2, "--lease-period", "2s", "--lease-ttl", "10s", "--metrics", "127.0.0.1:0")
+
+	// Each workload compares its results with a local run.
+	for _, workload := range []string{"map", "search", "graph"} {
+		p, victim := g.startWorkload(workload), g.agents[1]
+		p.until("the second agent runs a unit", func() bool {
+			return metric(victim.scrape(), `idlegrid_agent_executors{state="running"}`) == "1"
+		})
+		victim.kill()
+		p.mustSucceed()
+		victim.start()
+		g.awaitEligible(2)
+		if live := g.liveJobs(); len(live) > 0 {
+			t.Errorf("%s left jobs: %+v", workload, live)
+		}
+	}
+
+	for _, signal := range []syscall.Signal{syscall.SIGINT, syscall.SIGKILL} {
+		p := g.startWorkload("endless")
+		p.until("a named and an unnamed job are live", func() bool { return len(g.liveJobs()) == 2 })
+		if err := syscall.Kill(-p.cmd.Process.Pid, signal); err != nil {
+			t.Fatal(err)
+		}
+		<-p.ended
+		g.until("only the named job is live after "+signal.String(), func() bool {
+			live := g.liveJobs()
+			return len(live) == 1 && strings.HasPrefix(live[0].Name, "endless-")
+		})
+	}
+	g.startWorkload("forget").mustSucceed()
+	if live := g.liveJobs(); len(live) > 0 {
+		t.Errorf("jobs after forget: %+v", live)
+	}
+}
+
+// TestPythonWithoutAGrid has no login, and checks that a limit fails only the call which exceeds it.
+func TestPythonWithoutAGrid(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	g := emptyGrid(t, patience)
+	g.needSandbox()
+	g.startWorkload("limits").mustSucceed()
+}
+
+func TestPythonNotebook(t *testing.T) {
+	testenv.Nightly(t)
+	t.Parallel()
+	g := nativeGrid(t, 2)
+	if err := os.CopyFS(g.path("project"), os.DirFS(filepath.Join(examples, "delays"))); err != nil {
+		t.Fatal(err)
+	}
+	g.startWorkload("notebook").mustSucceed()
+	g.startWorkload("notebook").mustSucceed()
+	if all := g.allJobs(); len(all) != 1 {
+		t.Errorf("two runs of the notebook's named map made these jobs: %+v", all)
+	}
+}
