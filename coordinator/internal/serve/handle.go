@@ -140,10 +140,7 @@ func (h *handle) load(ctx context.Context) (*jobfile.File, error) {
 	}); err != nil {
 		return nil, err
 	}
-	if err := file.Prepare(ctx, true, h.notify); err != nil {
-		return nil, err
-	}
-	return file, file.Spec.Job.Supported()
+	return file, file.Prepare(ctx, true, h.notify)
 }
 
 // follow sends the job's results, and then the done event.

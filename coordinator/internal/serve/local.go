@@ -38,8 +38,10 @@ func (b *localBackend) submit(ctx context.Context, file *jobfile.File, _ func(st
 	var build *manifest.Build
 	var p *plan.Plan
 	if err := jobfile.Interruptibly(ctx, func() (err error) {
-		build, p, err = local.Build(file.Spec)
-		return err
+		if build, p, err = local.Build(file.Spec); err != nil {
+			return err
+		}
+		return build.Manifest.Supported()
 	}); err != nil {
 		return nil, err
 	}
