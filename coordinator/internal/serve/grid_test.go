@@ -11,11 +11,14 @@ import (
 	"testing"
 	"time"
 
+	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/gridclient"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	gridv1 "idlegrid/proto/grid/v1"
 )
 
 func connect(g *gridtest.Grid, o gridclient.Options) *gridclient.Client {
@@ -400,5 +403,66 @@ func TestCheckSubmitsNothing(t *testing.T) {
 		if live := g.Coordinator.Node().Store.Jobs(false); len(live) > 0 {
 			g.T.Errorf("%d jobs", len(live))
 		}
+	})
+}
+
+func TestJobEndsAndIsSealedWhileTheCoordinatorIsOff(t *testing.T) {
+	gridtest.Run(t, 3, func(g *gridtest.Grid) {
+		g.Work(gridtest.Takes(30 * time.Second))
+		s := gridSession(g)
+		job := s.submit("a", 12, true)
+		time.Sleep(10 * time.Second)
+		g.Coordinator.Cut()
+		expectOutput(s, s.finish("a", "done", 12, 0))
+		s.close("a", requestAck)
+		s.send(request{Request: requestSubmit, ID: "b", Path: s.writeJob("b", 1, "")})
+		if e := s.next("b", "error"); e.Kind != "unavailable" {
+			g.T.Errorf("%+v", e)
+		}
+		g.Coordinator.Start()
+		time.Sleep(2 * time.Minute)
+		s.submit("b", 1, true)
+		s.finish("b", "done", 1, 0)
+		expectEnded(g, job, false, true)
+	})
+}
+
+func TestJobThatEndsWithoutItsResults(t *testing.T) {
+	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+		g.Agents[0].Stop()
+		s, other := gridSession(g), gridSession(g)
+		s.submit("a", 1, true)
+		other.attach("a", "a")
+		other.close("a", requestCancel)
+		s.finish("a", "cancelled", 0, 0)
+		s.close("a", requestAck)
+
+		short := g.Submit(1, func(m *manifest.Manifest) { m.Expires = m.Created.Add(2 * time.Minute) })
+		s.attach("b", short.ID.String())
+		s.finish("b", "expired", 0, 0)
+		s.close("b", requestAck)
+	})
+}
+
+func TestConfidentialJob(t *testing.T) {
+	gridtest.Run(t, 2, func(g *gridtest.Grid) {
+		time.Sleep(5 * time.Second) // The machines check in.
+		operator, member := connect(g, g.NewUser(peer.Operator, "it").Login()), g.Agents[0].Node().ID()
+		defer operator.Close()
+		change := &gridv1.GroupChange{Name: "hr", Confirm: true, Machines: [][]byte{member[:]}, Submitters: []string{g.User.Identity.ID().String()}}
+		if err := operator.CallGroups(g.T.Context(), func(ctx context.Context, groups gridv1.GroupsClient) error {
+			_, err := groups.Add(ctx, change)
+			return err
+		}); err != nil {
+			g.T.Fatal(err)
+		}
+		s := gridSession(g)
+		s.send(request{Request: requestSubmit, ID: "a", Path: s.writeJob("a", 3, "group: hr")})
+		job := s.next("a", "submitted")
+		expectOutput(s, s.finish("a", "done", 3, 0))
+		s.attach("b", "a")
+		expectOutput(s, s.finish("b", "done", 3, 0))
+		s.close("b", requestAck)
+		expectEnded(g, job, false, true)
 	})
 }

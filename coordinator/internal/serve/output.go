@@ -1,7 +1,6 @@
 package serve
 
 import (
-	"bufio"
 	"encoding/json"
 	"io"
 	"sync"
@@ -24,7 +23,7 @@ type output struct {
 func newOutput(w io.Writer) *output {
 	o := &output{stopped: make(chan struct{})}
 	o.change.L = &o.mu
-	go o.write(bufio.NewWriter(w))
+	go o.write(w)
 	return o
 }
 
@@ -37,8 +36,9 @@ func (o *output) send(event any) {
 	}
 }
 
-// write ends at the first error, which means that the client is gone.
-func (o *output) write(w *bufio.Writer) {
+// write ends at the first error, which means that the client is gone. Each event is one write, because standard error may share
+// the pipe.
+func (o *output) write(w io.Writer) {
 	defer close(o.stopped)
 	encoder := json.NewEncoder(w)
 	encoder.SetEscapeHTML(false)
@@ -47,9 +47,6 @@ func (o *output) write(w *bufio.Writer) {
 			if encoder.Encode(event) != nil {
 				return
 			}
-		}
-		if w.Flush() != nil {
-			return
 		}
 	}
 }

@@ -174,3 +174,24 @@ func FuzzReadRequests(f *testing.F) {
 		}
 	})
 }
+
+// lineChecker fails the test if a write ends inside a line.
+type lineChecker struct{ t *testing.T }
+
+func (c lineChecker) Write(p []byte) (int, error) {
+	if !bytes.HasSuffix(p, []byte("\n")) {
+		c.t.Errorf("a write of %d bytes ends inside a line", len(p))
+	}
+	return len(p), nil
+}
+
+// A client may read standard error through the same pipe, and a message must not land inside an event.
+func TestEventsAreWrittenWhole(t *testing.T) {
+	out := newOutput(lineChecker{t})
+	out.mu.Lock()
+	for range 100 { // one batch
+		out.queue = append(out.queue, messageEvent{header{"notice", "a"}, strings.Repeat("x", 100)})
+	}
+	out.mu.Unlock()
+	out.close()
+}
