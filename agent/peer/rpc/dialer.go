@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
+	"maps"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -128,6 +129,17 @@ func (d *Dialer) Close() {
 		_ = p.cc.Close() // says only that it was closed before
 	}
 	d.dials.Wait()
+}
+
+// Reconnect closes all pooled connections, which fails their calls. Later calls connect with the current identity.
+func (d *Dialer) Reconnect() {
+	d.mu.Lock()
+	pool := maps.Clone(d.pool)
+	clear(d.pool)
+	d.mu.Unlock()
+	for _, p := range pool {
+		_ = p.cc.Close() // It fails only if it was closed before.
+	}
 }
 
 func errClosed() error { return jobs.Errorf(jobs.Unavailable, "this peer is shutting down") }

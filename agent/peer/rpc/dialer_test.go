@@ -45,6 +45,20 @@ func TestAnHourOfIdle(t *testing.T) {
 	})
 }
 
+func TestReconnectKeepsConnsUsable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMesh(t, identity.Accept{})
+		d := m.dialer(m.grid.Agent(), "a:1")
+		c := connect(t, d, "p", m.peer.id.ID())
+		for want := 1; want <= 2; want++ {
+			if err := call(t.Context(), c, list); err != nil || m.net.dialled() != want {
+				t.Errorf("%d connections, expected %d: %v", m.net.dialled(), want, err)
+			}
+			d.Reconnect()
+		}
+	})
+}
+
 // TestRenewedIdentitiesComeIntoUse has two peers talk, without a pause that would close their connection, for
 // longer than a certificate lasts.
 func TestRenewedIdentitiesComeIntoUse(t *testing.T) {

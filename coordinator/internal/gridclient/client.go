@@ -89,7 +89,9 @@ func New(o Options) (*Client, error) {
 	if err != nil {
 		return nil, errors.Join(err, g.Close())
 	}
-	g.resetDialer()
+	routes := &relay.Dialer{Direct: o.Dial, Via: g.relayFor, OnRelay: o.OnRelay}
+	g.dialer = rpc.NewDialer(rpc.DialOptions{Identity: g.Identity, Root: g.Identity().Root, Dial: routes.Dial, Revoked: g.revoked.check})
+	g.transfers = blobs.NewClient(g.Blobs, g.dialer, g.Identity().Key)
 	return g, nil
 }
 
@@ -121,6 +123,9 @@ func (g *Client) Refresh(ctx context.Context) error {
 func (g *Client) RefreshPool(ctx context.Context) error {
 	g.refreshing.Lock()
 	defer g.refreshing.Unlock()
+	if err := g.renewExpired(ctx); err != nil {
+		return err
+	}
 	g.renewIfDue(ctx)
 	return g.findPeers(ctx)
 }
@@ -169,16 +174,6 @@ func (g *Client) openCopies() (err error) {
 	return err
 }
 
-// resetDialer drops all connections, so that peers see the current certificate.
-func (g *Client) resetDialer() {
-	if g.dialer != nil {
-		g.dialer.Close()
-	}
-	routes := &relay.Dialer{Direct: g.options.Dial, Via: g.relayFor, OnRelay: g.options.OnRelay}
-	g.dialer = rpc.NewDialer(rpc.DialOptions{Identity: g.Identity, Root: g.Identity().Root, Dial: routes.Dial, Revoked: g.revoked.check})
-	g.transfers = blobs.NewClient(g.Blobs, g.dialer, g.Identity().Key)
-}
-
 // relayFor returns the connection to the coordinator if it is in the pool and address is an agent's.
 func (g *Client) relayFor(address string) grpc.ClientConnInterface {
 	via, err := g.coordinatorMember()
@@ -211,7 +206,7 @@ func (g *Client) renewExpired(ctx context.Context) error {
 			"the coordinator renews it when it runs; submitted jobs keep running meanwhile")
 	}
 	g.id.Store(id)
-	g.resetDialer()
+	g.dialer.Reconnect() // Peers refuse calls on connections that were made with the old certificate.
 	return nil
 }
 
