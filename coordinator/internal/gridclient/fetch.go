@@ -70,6 +70,7 @@ func (g *Client) Fetch(ctx context.Context, s *Snapshot, sink Sink) ([]results.R
 		Snapshot: s, g: g, sink: sink, rows: make([]results.Row, len(s.Units)), tried: map[uint64][]ledger.ReportRef{},
 		space: semaphore.NewWeighted(packSpace), deliveries: semaphore.NewWeighted(parallelUnits),
 	}
+	s.unfetched = make([]bool, len(s.Units))
 	var wanted []uint64
 	var err error
 	f.key, err = g.keyOf(s.Job)
@@ -258,7 +259,9 @@ func (f *fetcher) skip(ctx context.Context, err error, units ...uint64) error {
 	if err == nil || ctx.Err() != nil || IsLocalError(err) {
 		return err
 	}
+	unfetched := errors.As(err, &unfetchedError{})
 	for _, n := range units {
+		f.unfetched[n] = f.unfetched[n] || unfetched
 		if !f.Units[n].Failure.Failed() { // A failure is known without its output.
 			f.rows[n].Reason = err.Error()
 		}

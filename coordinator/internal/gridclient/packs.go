@@ -55,6 +55,11 @@ func (g *Client) readBlob(ctx context.Context, job jobs.JobID, b jobs.Blob, repo
 	return data.Bytes(), err
 }
 
+// unfetchedError means that no peer supplied a pack. Unlike a fault in the pack's content, that may change.
+type unfetchedError struct{ error }
+
+func (e unfetchedError) Unwrap() error { return e.error }
+
 // withPack fetches a report's pack and calls use with it. The pack can be read only until use returns.
 func (g *Client) withPack(ctx context.Context, of records.Job, report ledger.ReportRef, counted *transfer, use func(*resultPack) error) (err error) {
 	defer counted.end()
@@ -83,7 +88,7 @@ func (g *Client) withPack(ctx context.Context, of records.Job, report ledger.Rep
 		content = file
 	}
 	if err != nil {
-		return g.explainMissingPack(job, b, err)
+		return unfetchedError{g.explainMissingPack(job, b, err)}
 	}
 	pack, err := openResultPack(job, key, content, b.Size)
 	if err != nil {

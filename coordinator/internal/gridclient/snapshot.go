@@ -24,6 +24,8 @@ type Snapshot struct {
 
 	origins map[uint64]origin // of units that ran in another job or under another number
 	reuse   *reuse.Job        // see WholeRange
+	// unfetched is set by Fetch for the units with a pack that it could not get, as opposed to one that it could not use.
+	unfetched []bool
 }
 
 // origin is a unit of a submitted job.

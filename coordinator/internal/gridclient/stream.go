@@ -49,9 +49,8 @@ type Stream struct {
 
 	mu sync.Mutex // serializes Visit, and guards the fields below while a round fetches
 	// visited has the outcome's digest of each visited unit, or zero for a failed one.
-	visited    map[uint64]jobs.Digest
-	unstorable map[uint64]bool // Folder has refused the result, for example for its file names
-	fatal      error           // from Visit or from this machine
+	visited map[uint64]jobs.Digest
+	fatal   error // from Visit or from this machine
 }
 
 // UndeliveredError means that a stream has ended without a result that exists or existed.

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"os"
 	"time"
 
 	"idlegrid/coordinator/internal/results"
-	"idlegrid/coordinator/internal/reuse"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 )
@@ -67,7 +67,7 @@ func (s *Stream) round(ctx context.Context, willRetry bool) (left remainder, err
 					return err
 				}
 			}
-			s.count(&left, row)
+			s.count(&left, row, w.unfetched[i])
 		}
 		return g.Rule(ctx, w, rows)
 	})
@@ -91,12 +91,13 @@ func (s *Stream) prepare(ctx context.Context) (err error) {
 	if s.Folder != nil {
 		s.Folder.SetParameters(s.Parameters)
 	}
-	s.visited, s.unstorable = map[uint64]jobs.Digest{}, map[uint64]bool{}
+	s.visited = map[uint64]jobs.Digest{}
 	return nil
 }
 
-// count adds a unit to the remainder.
-func (s *Stream) count(left *remainder, row results.Row) {
+// count adds a unit to the remainder. Waiting does not help with a malformed pack, a file name that this system refuses, or a
+// reused or evicted result that is gone.
+func (s *Stream) count(left *remainder, row results.Row, unfetched bool) {
 	digest, visited := s.visited[row.Unit]
 	switch {
 	case visited && !digest.IsZero():
@@ -104,10 +105,10 @@ func (s *Stream) count(left *remainder, row results.Row) {
 		left.failed++
 	case row.Unavailable():
 		err := jobs.Errorf(jobs.Unavailable, "unit %d: %s", row.Unit, row.Reason)
-		if s.unstorable[row.Unit] || row.Reason == reuse.Gone || row.Reason == Evicted {
-			left.permanent = cmp.Or(left.permanent, err)
-		} else {
+		if unfetched && row.Reason != Evicted || row.Reason == lostReason {
 			left.temporary = cmp.Or(left.temporary, err)
+		} else {
+			left.permanent = cmp.Or(left.permanent, err)
 		}
 	default:
 		left.open++
@@ -133,7 +134,6 @@ func (s *Stream) deliver(unit uint64, r *results.Result) (fatal bool, err error)
 	switch {
 	case s.fatal != nil:
 	case err != nil && !IsLocalError(err):
-		s.unstorable[unit] = true
 		return false, err
 	case err != nil:
 		s.fatal = err
@@ -152,6 +152,11 @@ func (s *Stream) store(unit uint64, r *results.Result) error {
 	}
 	if digest, ok := s.Folder.Verified(unit); ok && digest == r.Digest {
 		return nil
+	}
+	if r.Stream == nil { // A failure without its output must not replace the output that an earlier download has saved.
+		if _, err := os.Stat(s.Folder.UnitDir(unit)); err == nil {
+			return nil
+		}
 	}
 	return s.Folder.Put(unit, r)
 }
