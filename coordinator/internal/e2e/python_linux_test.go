@@ -74,7 +74,10 @@ func (p *pythonRun) mustSucceed() {
 }
 
 // pythonJob is a job in the output of gridctl status.
-type pythonJob struct{ Name, State string }
+type pythonJob struct {
+	ID, Name, State string
+	Units           int
+}
 
 func (g *grid) allJobs() (list []pythonJob) {
 	g.t.Helper()

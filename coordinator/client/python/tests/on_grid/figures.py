@@ -81,17 +81,18 @@ def search(rounds):
 
 
 def latency(rounds):
-    """Measure from the end of a call, which precedes its unit's acceptance. The short timeout gives each call its own unit."""
+    """Return the times at which the calls of one long job end and their futures complete. The Go side watches the stewards."""
 
     def call(seconds):
         time.sleep(seconds)
         return time.time()
 
     rng = random.Random(0)
-    with idlegrid.Executor(timeout=4) as grid:
+    with idlegrid.Executor() as grid:
         list(grid.map(call, [2.1] * 4))
-        futures = [grid.submit(call, rng.uniform(0.6, 1)) for _ in range(100 * rounds)]
-        return {"grid": [time.time() - future.result() for future in concurrent.futures.as_completed(futures)]}
+        results = grid.map(call, [rng.uniform(0.6, 1) for _ in range(100 * rounds)], name="latency")
+        completed = [time.time() for _ in concurrent.futures.as_completed(list(grid._scheduler._open))]
+        return {"grid": completed, "ended": sorted(results)}
 
 
 def steady(rounds):
