@@ -2,7 +2,6 @@
 
 import contextlib
 import linecache
-import os
 import re
 import sys
 from concurrent.futures import Future, InvalidStateError
@@ -29,8 +28,8 @@ class Function:
     def find_own_class(self, module: str, qualname: str) -> type | None:
         if module.partition(".")[0] not in self.own_modules:
             return None
-        if sent := self.references.classes.get((module, qualname)):
-            return sent
+        if (module, qualname) in self.references.classes:
+            return self.references.classes[module, qualname]
         if module == "__main__":  # Only its pickled classes were sent, unlike those of a local module.
             return None
         found: object = sys.modules.get(module)
@@ -60,7 +59,8 @@ class Call:
         except ValueError as error:
             return self.fail(CallFailedError(f"the result of {self.function.name} cannot be read: {printable(str(error))}", "corrupt"))
         if outcome.error is not None:
-            outcome.error.__cause__ = RemoteTraceback("\n" + self._with_source(printable(outcome.traceback)) + _hint(outcome.error))
+            cause = RemoteTraceback("\n" + self._with_source(printable(outcome.traceback)) + _hint(outcome.error))
+            vars(BaseException)["__cause__"].__set__(outcome.error, cause)  # The class may be frozen.
             return self.fail(outcome.error)
         with contextlib.suppress(InvalidStateError):
             self.future.set_result(outcome.value)
@@ -79,6 +79,6 @@ def _hint(error: Exception) -> str:
     if isinstance(error, ImportError):
         return "hint: list a package that is imported indirectly in packages=, and such a local module in inputs="
     if isinstance(error, FileNotFoundError):
-        return (f"hint: a call sees only the files that its arguments name and those in inputs=; files outside {os.getcwd()} "
-                "also need allow=")
+        return ("hint: a call sees only the files that its arguments name, unless they are hidden, and those in inputs=; "
+                "files outside the current folder also need allow=")
     return ""

@@ -31,10 +31,12 @@ class Backlog:
 
     waiting: deque[Call] = field(default_factory=deque)
     running_units: int = 0
+    failed_units: int = 0  # in a row
     call_seconds: float | None = None  # None until a unit has returned
 
     def record(self, durations: list[float]) -> None:
         """Update the estimate from one unit. Its first call counts only if there is no other, because it may import packages."""
+        self.failed_units = 0
         measured = durations[1:] or durations
         mean = max(sum(measured) / len(measured), 1e-6)
         self.call_seconds = mean if self.call_seconds is None else (self.call_seconds + mean) / 2
@@ -59,6 +61,8 @@ class Backlog:
         if size * call_bytes > MAX_UNIT_BYTES:
             size = max(1, MAX_UNIT_BYTES // call_bytes)
         kept = max(1, min(size * width * (1 if self.call_seconds is None else MAX_WAVES), MAX_JOB_BYTES // call_bytes))
+        if any(call.alone for call in calls):
+            kept = min(kept, MAX_JOB_UNITS)
         self.waiting.extendleft(reversed(calls[kept:]))
         return self._divide(calls[:kept], width, size, min(time_limit, timeout / 2))
 
@@ -81,6 +85,6 @@ class Backlog:
 
 def _mean_own_bytes(calls: list[Call]) -> int:
     """Return the mean size of the data that only one call needs; at least 1."""
-    users = Counter(attachment for call in calls for attachment in call.arguments.attachments)
-    total = sum(len(call.arguments.data) for call in calls) + sum(attachment.size for attachment, n in users.items() if n == 1)
+    users = Counter((attachment.key, attachment.size) for call in calls for attachment in call.arguments.attachments)
+    total = sum(len(call.arguments.data) for call in calls) + sum(size for (_, size), n in users.items() if n == 1)
     return max(1, total // len(calls))

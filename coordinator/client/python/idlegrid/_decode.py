@@ -13,7 +13,7 @@ import types
 from collections.abc import Callable
 from typing import Any, NamedTuple, NoReturn
 
-from ._decode_objects import ObjectBuilder, RemoteError, UntrustedResultError, printable
+from ._decode_objects import ObjectBuilder, RemoteError, UntrustedResultError, quote
 from ._decode_rules import STANDARD_RULES, Rule, require
 from ._encode import ATOMS
 
@@ -63,7 +63,7 @@ def decode(data: bytes, find_own_class: Callable[[str, str], type | None], trust
     except UntrustedResultError:
         raise
     except Exception as cause:
-        raise ValueError(f"cannot read the result: {type(cause).__name__}: {printable(str(cause))}") from cause
+        raise ValueError(f"cannot read the result: {type(cause).__name__}: {quote(str(cause))}") from cause
 
 
 def _load_pickle(data: bytes, trusted: bool) -> object:
@@ -78,7 +78,7 @@ def _unpickle_exception(pickled: bytes, safe_form: Exception) -> Exception:
     with contextlib.suppress(Exception):
         error: object = pickle.loads(pickled)
         if isinstance(error, Exception):
-            if type(error) is type(safe_form):
+            if isinstance(safe_form, type(error)):
                 _repair_exception(error, safe_form)
             str(error)
             return error

@@ -2,6 +2,7 @@
 
 import contextlib
 import enum
+import functools
 import sys
 import traceback
 import types
@@ -10,12 +11,13 @@ from typing import Any
 
 from ._decode_rules import NO_FIELDS, Rule, require
 from ._encode_objects import are_data_attributes, has_finalizer, is_plain_class, qualified_name, slots_of
+from ._progress import printable
 
 _MAX_QUOTED_LENGTH = 300
 _MAX_COLUMN = 1_000_000
 
 
-def printable(text: str) -> str:
+def quote(text: str) -> str:
     """Shortens text from a PC and escapes its control characters, for use in a message."""
     return "".join(char if char.isprintable() else ascii(char)[1:-1] for char in text[:_MAX_QUOTED_LENGTH])
 
@@ -26,7 +28,7 @@ class UntrustedResultError(Exception):
     @classmethod
     def for_type(cls, name: str) -> "UntrustedResultError":
         return cls(
-            f"the result contains a value of type {printable(name)}, and loading it could run code from the PC that computed it. "
+            f"the result contains a value of type {quote(name)}, and loading it could run code from the PC that computed it. "
             "Return plain data (built-in, numpy or pandas types, or your own simple classes), or pass trust_results=True"
         )
 
@@ -91,13 +93,29 @@ class ObjectBuilder:
     def build_exception(
         self, module: str, qualname: str, message: str, args: tuple[Any, ...], attributes: dict[str, Any], *notes: str
     ) -> Exception:
-        error: Exception = RemoteError(qualified_name(module, qualname), message)
+        message = printable(message)
+        error: Exception = RemoteError(quote(qualified_name(module, qualname)), message)
         with contextlib.suppress(Exception):  # The stand-in remains.
             cls = self.find_own_class(module, qualname) or _imported_class(module, qualname)
-            error = _rebuild_exception(cls, args, attributes)
+            require(issubclass(cls, Exception) and not has_finalizer(cls), "not a plain exception")
+            foreign = [b for b in cls.__mro__ if b.__module__ != "builtins" and not self.find_own_class(b.__module__, b.__qualname__)]
+            # A library's methods trust its class attributes, such as a format string, through which they can reach any object.
+            attributes = {k: v for k, v in attributes.items() if k in slots_of(cls) or not any(k in vars(b) for b in foreign)}
+            if any(method in vars(base) for base in foreign for method in ("__str__", "__repr__")):
+                cls, attributes = _with_fixed_text(cls), attributes | {"_remote_text": message}
+            error = _rebuild_exception(cls, tuple(printable(arg) if type(arg) is str else arg for arg in args), attributes)
         if notes:
-            object.__getattribute__(error, "__dict__")["__notes__"] = list(notes)
+            object.__getattribute__(error, "__dict__")["__notes__"] = list(map(printable, notes))
         return error
+
+
+@functools.cache
+def _with_fixed_text(cls: type) -> type:
+    """Returns a subclass that prints the message from the PC, so that the library's own formatting never sees forged attributes."""
+    return type(cls.__name__, (cls,), {
+        "__module__": cls.__module__, "__qualname__": cls.__qualname__,
+        "__str__": lambda self: self._remote_text, "__repr__": lambda self: f"{cls.__name__}({self._remote_text!r})",
+    })
 
 
 def _set_attributes(instance: object, attributes: dict[str, Any]) -> None:
@@ -124,7 +142,6 @@ def _imported_class(module: str, qualname: str) -> Any:
 
 
 def _rebuild_exception(cls: Any, args: tuple[Any, ...], attributes: dict[str, Any]) -> Exception:
-    require(issubclass(cls, Exception) and not has_finalizer(cls), "not a plain exception")
     builtin = cls
     while builtin.__module__ != "builtins" or not isinstance(vars(builtin).get("__new__"), types.BuiltinFunctionType):
         builtin = builtin.__base__
@@ -142,6 +159,8 @@ def _rebuild_exception(cls: Any, args: tuple[Any, ...], attributes: dict[str, An
         attributes.pop("name_from", None)
         if not str(attributes.get("name")).isidentifier():
             attributes.pop("name", None)
+    if isinstance(error, SyntaxError) and attributes.get("filename") is not None:
+        attributes["filename"] = f"<{quote(attributes['filename']).strip('<>')}>"  # IPython would show the local file of that name.
     _set_attributes(error, attributes)
     # A traceback underlines a syntax error up to this column.
     require(not isinstance(error, SyntaxError) or (error.end_offset or 0) <= _MAX_COLUMN, "column out of range")

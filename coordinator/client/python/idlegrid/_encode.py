@@ -29,14 +29,11 @@ import types
 import uuid
 import zoneinfo
 from collections.abc import Callable, Container, Iterable, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import cloudpickle
 
-if TYPE_CHECKING or __package__:
-    from . import _encode_objects as objects
-else:
-    import _encode_objects as objects
+from . import _encode_objects as objects
 
 Node = tuple[Any, ...]
 
@@ -145,7 +142,7 @@ class _Table:
 
 @functools.cache
 def _library_splitter(name: str) -> Callable[[Any], Node | None]:
-    split: Callable[[Any], Node | None] = importlib.import_module(f"{__package__}.{name}" if __package__ else name).split
+    split: Callable[[Any], Node | None] = importlib.import_module(f"{__package__}.{name}").split
     return split
 
 

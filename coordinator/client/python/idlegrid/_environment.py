@@ -31,14 +31,18 @@ def project_of(requirement: str) -> str:
     return normalize(re.split(r"[^\w.-]", requirement.strip(), maxsplit=1)[0])
 
 
+def imported_modules() -> set[str]:
+    """Return the modules that the main script has imported, and the loaded DATA_PACKAGES."""
+    in_script = {value.__name__ for value in list(vars(sys.modules["__main__"]).values()) if isinstance(value, ModuleType)}
+    return in_script | {name for name in DATA_PACKAGES if name in sys.modules}
+
+
 def pin_versions(distributions: Iterable[str], from_wheels: set[str], skipped: set[str]) -> set[str]:
     """Return requirements for the distributions in the caller's versions, and for those dependencies that conda would not get right.
 
     These are the dependencies of wheels, and the optional or required ones that hold data or that the main script has imported.
     """
-    imported = [value.__name__ for value in list(vars(sys.modules["__main__"]).values()) if isinstance(value, ModuleType)]
-    imported += [name for name in DATA_PACKAGES if name in sys.modules]
-    in_use = {name for module in imported for name in distributions_of(module)}
+    in_use = {name for module in imported_modules() for name in distributions_of(module)}
     pins, seen, todo = set(), {__package__, *skipped}, list(distributions)
     while todo:
         if (name := todo.pop()) in seen:
@@ -67,6 +71,7 @@ class Environment:
         self._wheels = [wheel.resolve() for wheel in wheels]
         self._skipped = set(map(project_of, [*packages, *exclude]))
         self._distributions: set[str] = set()
+        self._imported: set[str] = set()
         self._lock = threading.Lock()
         checked, _ = self._check(settings, set())
         self.timeout: float = checked["timeout_seconds"]
@@ -83,13 +88,14 @@ class Environment:
         """Add distributions, or raise an error that names one which the PCs cannot get."""
         with self._lock:
             wanted = self._distributions | distributions | {"cloudpickle"}
-            if wanted == self._distributions:
+            imported = imported_modules()
+            if (wanted, imported) == (self._distributions, self._imported):
                 return
             from_wheels = {project_of(wheel.name.partition("-")[0]) for wheel in self._wheels}
             pins = self._pins | pin_versions(wanted | from_wheels, from_wheels, self._skipped)
             if pins != self._pins or not self.files:
                 _, self.files = self._check(self.settings, pins)
-            self._distributions, self._pins = wanted, pins
+            self._distributions, self._imported, self._pins = wanted, imported, pins
 
     def _check(self, settings: dict[str, object], pins: set[str]) -> tuple[Event, dict[str, Path]]:
         folder = Path(tempfile.mkdtemp(prefix="environment-", dir=self._server.scratch))

@@ -3,6 +3,7 @@
 import atexit
 import concurrent.futures
 import datetime
+import math
 import os
 import sys
 import time
@@ -14,6 +15,7 @@ from typing import Any, ParamSpec, TypeVar
 
 from ._calls import Call, Function
 from ._environment import Environment
+from ._errors import GridError
 from ._files import FileAccess, PathLike, ValueStore, expand
 from ._fingerprint import fingerprint
 from ._imports import find_dependencies
@@ -21,7 +23,7 @@ from ._named import NamedMap
 from ._pickling import CallPickler, Pickled, name_of
 from ._progress import Progress
 from ._scheduler import Scheduler
-from ._server import Server, error_of
+from ._server import INTERRUPT_SECONDS, Server, error_of
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -62,9 +64,10 @@ class Executor(concurrent.futures.Executor):
             "retries": retries, "group": group, "platforms": _as_list(platforms) or None,
         }
         self._files = FileAccess(_as_list(allow))
-        self._inputs = self._files.attach_inputs(_as_list(inputs))
+        self._inputs = self._files.locate_inputs(_as_list(inputs))
         wheel_files = expand(_as_list(wheels), "wheels")
-        self._is_public = group is None and not local
+        self._warns_of_files = group is None and not local
+        self._local = local
         self._progress = Progress(progress)
         self._server = Server(local, context)
         try:
@@ -85,14 +88,19 @@ class Executor(concurrent.futures.Executor):
         return self._submit(pickler, fn, pickler.arguments(args, kwargs), fn)
 
     def map(
-        self, fn: Callable[..., T], *iterables: Iterable[Any], timeout: float | None = None, chunksize: int = 1, name: str | None = None,
-        ignore_changes: bool = False,
+        self, fn: Callable[..., T], *iterables: Iterable[Any], timeout: float | None = None, chunksize: int = 1,
+        buffersize: int | None = None, name: str | None = None, ignore_changes: bool = False,
     ) -> Iterator[T]:
         """Return the results of fn for each item, in order. chunksize is ignored, because chunks follow the measured time.
 
         A map with a name keeps running when this process ends, and saves its results. Calling it again resumes it, and is an
         error if the function, arguments or files have changed, unless ignore_changes is set.
         """
+        if buffersize is not None:  # Python 3.14 added it.
+            if name is not None:
+                raise ValueError("a named map is submitted whole, so it takes no buffersize")
+            options: dict[str, Any] = {"timeout": timeout, "buffersize": buffersize}
+            return super().map(fn, *iterables, **options)
         deadline = None if timeout is None else time.monotonic() + timeout
         named = None if name is None else NamedMap(name)
         pickler, items = self._new_pickler(), list(zip(*iterables))
@@ -109,9 +117,7 @@ class Executor(concurrent.futures.Executor):
         named.open(fingerprint((fn, items), own_files, function.own_modules), len(calls), ignore_changes)
         started = self._scheduler.add_named(named, calls)
         try:
-            while not started.wait(0.2):  # Windows does not interrupt a wait without a timeout.
-                if deadline is not None and time.monotonic() > deadline:
-                    raise TimeoutError(f"the map {name} was not submitted in time")
+            _result(started, deadline)
         except BaseException:
             for future in futures:
                 future.cancel()
@@ -121,8 +127,10 @@ class Executor(concurrent.futures.Executor):
     def forget(self, name: str) -> None:
         """Cancel the jobs of a named map, and delete its saved results. An unknown name is not an error."""
         named = NamedMap(name)
-        self._check_open()
+        if self._local and named.job_names():
+            raise GridError(f"the map {name} has jobs on the grid\nhint: forget it with an executor that is not local")
         self._scheduler.cancel(lambda other: other is not None and other.folder == named.folder)
+        _result(self._scheduler.settle(), None)
         for job in named.job_names():
             for event in self._server.follow("attach", job=job):
                 if event["event"] == "submitted":
@@ -144,12 +152,8 @@ class Executor(concurrent.futures.Executor):
     def __reduce__(self) -> str:
         raise TypeError("an Executor cannot be pickled, and calls cannot submit further calls")
 
-    def _check_open(self) -> None:
-        if not self._close.alive:
-            raise RuntimeError("cannot schedule new futures after shutdown")
-
     def _new_pickler(self) -> CallPickler:
-        self._check_open()
+        self._scheduler.check_open()
         return CallPickler(self._values, self._files)
 
     def _submit(self, pickler: CallPickler, fn: Callable[..., T], arguments: Pickled, timed_as: object) -> Future[T]:
@@ -165,10 +169,12 @@ class Executor(concurrent.futures.Executor):
         needed = find_dependencies(pickler.references.modules)
         self._environment.require(needed.distributions)
         own_modules = frozenset({"__main__", *(module.partition(".")[0] for module in needed.files)} - {__package__})
-        attachments = (*stored, *self._inputs, *needed.files.values())
+        attachments = (*stored, *(self._values.put_file(*file) for file in (*self._inputs, *needed.files.values())))
         function = Function(name or name_of(fn), stored[0], attachments, pickler.references, own_modules)
-        if self._is_public and any(file.name for pickled in arguments for file in pickled.attachments):
-            self._progress.note("the files that the arguments name are sent, and without group= all PCs of the grid can read them")
+        names = (file.name for files in (stored, *(pickled.attachments for pickled in arguments)) for file in files if file.name)
+        if self._warns_of_files and (example := next(names, None)):
+            self._warns_of_files = False
+            self._progress.note(f"sending the files that the calls name, such as {example}; without group=, all PCs can read them")
         return [Call(function, pickled, index) for index, pickled in enumerate(arguments)]
 
 
@@ -184,18 +190,27 @@ def _in_order(futures: list[Future[T]], deadline: float | None) -> Iterator[T]:
     futures.reverse()
     try:
         while futures:
-            yield futures[-1].result(None if deadline is None else deadline - time.monotonic())
+            yield _result(futures[-1], deadline)
             futures.pop()
     finally:
         for future in futures:
             future.cancel()
 
 
+def _result(future: Future[T], deadline: float | None) -> T:
+    while not future.done():
+        remaining = math.inf if deadline is None else deadline - time.monotonic()
+        if remaining <= 0:
+            raise TimeoutError("the map's timeout has passed")
+        concurrent.futures.wait([future], min(remaining, INTERRUPT_SECONDS))
+    return future.result()
+
+
 def _finish(scheduler: Scheduler, wait: bool, cancel: bool) -> None:
     if cancel:
         scheduler.cancel()
     try:
-        while wait and not scheduler.join(0.2):  # Windows does not interrupt a wait without a timeout.
+        while wait and not scheduler.join(INTERRUPT_SECONDS):
             pass
     except KeyboardInterrupt:
         scheduler.cancel()

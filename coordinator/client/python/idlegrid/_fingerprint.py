@@ -7,6 +7,7 @@ import dis
 import enum
 import hashlib
 import pickle
+import sys
 from collections.abc import Container, Iterable, Iterator
 from types import CellType, CodeType, FunctionType, MappingProxyType, ModuleType
 from typing import Any
@@ -14,6 +15,7 @@ from typing import Any
 import cloudpickle
 
 from ._files import Attachment
+from ._pickling import CACHED_FUNCTION
 
 # These attributes of a class are caches or positions, or differ between processes.
 _UNSTABLE_ATTRIBUTES = {"__dict__", "__weakref__", "__firstlineno__", "__slotnames__", "__doc__", "_abc_impl", "_value2member_map_"}
@@ -66,6 +68,8 @@ class _Hasher:
             return [value.__name__]
         if isinstance(value, enum.Enum):
             return kind, value.name, value.value
+        if kind is CACHED_FUNCTION:
+            return [value.__wrapped__]
         if kind is FunctionType or isinstance(value, type):
             return self._definition(value)
         reducer = cloudpickle.Pickler.dispatch_table.get(kind)
@@ -74,14 +78,22 @@ class _Hasher:
 
     def _definition(self, value: Any) -> Iterable[object]:
         # The code of a module is covered by its file or its package, but a closure has values of its own.
-        if value.__module__ != "__main__" and "<" not in value.__qualname__:
+        if _is_importable(value):
             return value.__module__, value.__qualname__
         if isinstance(value, type):
             attributes = {name: attribute for name, attribute in sorted(vars(value).items()) if name not in _UNSTABLE_ATTRIBUTES}
             return value.__qualname__, value.__bases__, attributes
-        own = str(value.__module__).partition(".")[0] in self._own_modules
+        own = str(value.__globals__.get("__name__")).partition(".")[0] in self._own_modules
         used = {name: value.__globals__[name] for name in sorted(_global_names(value.__code__)) if own and name in value.__globals__}
-        return value.__code__, value.__defaults__, value.__kwdefaults__, value.__closure__, used
+        return value.__code__, value.__defaults__, value.__kwdefaults__, value.__closure__, vars(value), used
+
+
+def _is_importable(value: Any) -> bool:
+    """A wrapper may have copied the name of the function that it wraps."""
+    found = None if value.__module__ == "__main__" else sys.modules.get(value.__module__)
+    for name in value.__qualname__.split("."):
+        found = getattr(found, name, None)
+    return found is value or isinstance(value, type) and value.__module__ != "__main__" and "<" not in value.__qualname__
 
 
 def _global_names(code: CodeType) -> set[str]:

@@ -17,12 +17,11 @@ from pathlib import Path
 from types import CodeType
 
 from ._errors import GridError
-from ._files import Attachment, attach_file
 
 
 @dataclass
 class Dependencies:
-    files: dict[str, Attachment] = field(default_factory=dict)  # the local modules, by module name
+    files: dict[str, tuple[Path, str]] = field(default_factory=dict)  # the path and the name on the PCs of each local module
     distributions: set[str] = field(default_factory=set)  # normalized names
 
 
@@ -58,7 +57,7 @@ def find_dependencies(modules: Iterable[str]) -> Dependencies:
             for module, path in _source_files(name, spec):
                 if module not in found.files:
                     is_package = path.name == "__init__.py"
-                    found.files[module] = attach_file(path, module.replace(".", "/") + ("/__init__.py" if is_package else ".py"))
+                    found.files[module] = path, module.replace(".", "/") + ("/__init__.py" if is_package else ".py")
                     todo += _imported_by_file(path, module if is_package else module.rpartition(".")[0], path.stat().st_mtime_ns)
     return found
 
@@ -128,9 +127,9 @@ def _source_files(name: str, top: ModuleSpec) -> Iterator[tuple[str, Path]]:
         spec = importlib.machinery.PathFinder.find_spec(parts[depth], list(spec.submodule_search_locations))
 
 
-def _own_modules() -> Iterator[tuple[str, Attachment]]:
+def _own_modules() -> Iterator[tuple[str, tuple[Path, str]]]:
     for path in Path(__file__).resolve().parent.glob("*.py"):
-        yield f"{__package__}.{path.stem}", attach_file(path, f"{__package__}/{path.name}")
+        yield f"{__package__}.{path.stem}", (path, f"{__package__}/{path.name}")
 
 
 @functools.lru_cache(maxsize=4096)

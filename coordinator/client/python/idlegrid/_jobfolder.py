@@ -25,7 +25,9 @@ def write_job(folder: Path, units: list[Unit], keys: dict[str, object], environm
     needs = [_attachments(unit) for unit in units]
     users = Counter(attachment.key for attachments in needs for attachment in attachments)
     links = {folder / name: path for name, path in environment.files.items()}
-    names_of = functools.cache(lambda function: _names(function.attachments))
+    # Equal lists of files become one object, which pickle writes once.
+    shared = functools.cache(lambda items: dict(items))
+    names_of = functools.cache(lambda function: shared(tuple(_names(function.attachments).items())))
     for number, (unit, attachments) in enumerate(zip(units, needs)):
         own = folder / "units" / f"{number:05}"
         own.mkdir(parents=True)

@@ -25,6 +25,7 @@ class GridBackend(ParallelBackendBase):  # type: ignore[misc]
         self._executor: Executor | None = None  # It serves all loops of a parallel_config block, and ends with the backend.
         self._local = ThreadPoolExecutor(1)
         self._pickler: CallPickler | None = None  # of the current loop
+        self._pickled = 0
         self._futures: set[Future[Any]] = set()
 
     def effective_n_jobs(self, n_jobs: int | None) -> int:
@@ -53,7 +54,9 @@ class GridBackend(ParallelBackendBase):  # type: ignore[misc]
         if module.startswith("sklearn.") and not module.startswith(SCORING_PACKAGES) and not self._options.get("trust_results"):
             return self._local.submit(batch)
         self._executor = self._executor or Executor(**self._options)
-        self._pickler = self._pickler or self._executor._new_pickler()
+        if self._pickler is None or self._pickled == Executor._max_workers:  # A pickler keeps its values in memory.
+            self._pickler, self._pickled = self._executor._new_pickler(), 0
+        self._pickled += 1
         parts = [part for called, args, kwargs in batch.items for part in (*args, *kwargs.values(), called)]
         return self._executor._submit(self._pickler, operator.call, self._pickler.arguments((batch,), {}, parts), function)
 

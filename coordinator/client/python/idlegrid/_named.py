@@ -1,7 +1,8 @@
 """The saved state of a named map, in .idlegrid/NAME below the current folder.
 
 map.json identifies the calls. Each file in jobs/ has the name of a job that is not sealed yet, and lists the calls of its units.
-Each file in results/ has the results of one unit. Files are only added and deleted, so several processes may share a map.
+Each file in results/ has the results of one unit. Their names have the start of the map's fingerprint, so that a process which still
+runs an earlier map of this name cannot add to this one. Several processes may share a map.
 """
 
 import json
@@ -25,6 +26,7 @@ class NamedMap:
             raise ValueError(f"the name {name!r} must have up to 48 letters, digits, '.', '-' and '_', and start with a letter or digit")
         self.name = name
         self.folder = Path(".idlegrid", name).absolute()
+        self._version = ""  # set by open
 
     def open(self, fingerprint: str, calls: int, ignore_changes: bool) -> None:
         """Create the map, or check that the saved one has the same calls."""
@@ -39,18 +41,23 @@ class NamedMap:
             raise GridError(f"{path} is not from this version of idlegrid\n{restart}", "unsupported")
         if saved.get("calls") != calls:
             raise GridError(f"the map {self.name} was started with {saved.get('calls')} calls, and now has {calls}\n{restart}", "exists")
-        if saved.get("fingerprint") != fingerprint and not ignore_changes:
+        if (saved.get("fingerprint") != fingerprint or saved.get("mixed")) and not ignore_changes:
             raise GridError(f"the function, arguments or files of the map {self.name} have changed since it was started\n"
                             f"{restart}; ignore_changes=True accepts the earlier results", "exists")
+        if not re.fullmatch("[0-9a-f]{64}", str(saved.get("fingerprint"))):
+            raise self._damaged(path)
+        if saved["fingerprint"] != fingerprint:  # From now on, results may come from either version.
+            _write_durably(path, json.dumps(saved | {"mixed": True}).encode())
+        self._version = saved["fingerprint"][:8]
 
     def new_job(self, units: list[list[int]]) -> str:
         """Return a name for a job. It is saved before the submission, so that no interruption loses the job."""
-        job = f"{self.name}-{secrets.token_hex(6)}"
+        job = f"{self.name}-{self._version}{secrets.token_hex(3)}"
         _write_durably(self.folder / "jobs" / job, json.dumps(units).encode())
         return job
 
     def job_names(self) -> list[str]:
-        return [path.name for path in sorted(self.folder.glob("jobs/[!.]*"))]
+        return [path.name for path in sorted(self.folder.glob(f"jobs/{self.name}-{self._version}*"))]
 
     def units_of(self, job: str, calls: int) -> list[list[int]]:
         path = self.folder / "jobs" / job
@@ -67,11 +74,11 @@ class NamedMap:
     def save(self, results: dict[int, bytes]) -> None:
         if results:
             records = (RECORD.pack(index, len(data)) + data for index, data in results.items())
-            _write_durably(self.folder / "results" / f"{min(results)}-{len(results)}", b"".join(records))
+            _write_durably(self.folder / "results" / f"{self._version}-{min(results)}-{len(results)}", b"".join(records))
 
     def saved_results(self, calls: int) -> Iterator[tuple[int, bytes]]:
         """Yield the saved results. The calls in the damaged part of a file are left out, and so run again."""
-        for path in self.folder.glob("results/[!.]*"):
+        for path in self.folder.glob(f"results/{self._version}-*"):
             remaining = path.stat().st_size
             with path.open("rb") as file:
                 while remaining >= RECORD.size:

@@ -1,11 +1,13 @@
 """Pickles calls, and records the modules, classes and files that they refer to."""
 
+import functools
 import inspect
 import io
 import itertools
 import pickle
 import sys
-from collections.abc import Iterable, Mapping
+from collections import Counter
+from collections.abc import Container, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from types import CodeType, FunctionType, ModuleType
@@ -15,12 +17,16 @@ import cloudpickle
 
 from ._files import Attachment, FileAccess, ValueStore
 from ._imports import imported_by_code
+from ._runner import FILE_NAME, FILE_PATH, STORED_VALUE
 
 # A value of this size is stored by itself, so that calls share it.
 LARGE_BYTES = 64 << 10
+# So is one of this size that several calls of a map have.
+RECURRING_BYTES = 1 << 10
 # Only the strings in an argument with at most so many items are checked for file names.
 MAX_FILE_NAMES = 1000
 
+CACHED_FUNCTION: type = type(functools.cache(len))
 _NUMBERS = frozenset({type(None), bool, int, float, complex})
 _CONTAINERS = frozenset({tuple, list, dict, set, frozenset})
 
@@ -30,7 +36,7 @@ class References:
     """The code that pickles refer to."""
 
     modules: set[str] = field(default_factory=set)
-    classes: dict[tuple[str, str], type] = field(default_factory=dict)  # by module and qualified name
+    classes: dict[tuple[str, str], type | None] = field(default_factory=dict)  # by module and name; None if that is ambiguous
     sources: set[str] = field(default_factory=set)  # file names of the functions that are pickled by value
 
     def add(self, obj: Any) -> None:
@@ -47,8 +53,8 @@ class References:
             if isinstance(module, str):
                 self.modules.add(module)
                 if issubclass(kind, type):
-                    self.classes[module, obj.__qualname__] = obj
-                    self.classes.setdefault((module, obj.__name__), obj)  # A class that is pickled by value loses its prefix.
+                    for name in (obj.__qualname__, obj.__name__):  # A class that is pickled by value loses its prefix.
+                        self.classes[module, name] = obj if self.classes.get((module, name), obj) is obj else None
         if isinstance(kind.__module__, str):
             self.modules.add(kind.__module__)
 
@@ -59,22 +65,27 @@ class Pickled:
     attachments: tuple[Attachment, ...]
 
 
-@dataclass
-class _LargeValue:
+@dataclass(eq=False)
+class _Value:
+    """An argument, array or table that was pickled by itself."""
+
     original: object  # keeps its id() in use
-    stored: Attachment
-    attachments: tuple[Attachment, ...]  # including stored
-    contents: Mapping[int, object]  # the objects inside it, by id()
+    size: int
+    attachments: tuple[Attachment, ...] = ()  # once it is stored: its pickle, followed by the files that it refers to
+    mutable_parts: dict[int, object] = field(default_factory=dict)  # by id()
+    serial: int = 0
 
 
 class CallPickler:
     """Pickles a function and the arguments of its calls. It assumes that they do not change while it is in use."""
 
-    def __init__(self, values: ValueStore, files: FileAccess) -> None:
+    def __init__(self, store: ValueStore, access: FileAccess) -> None:
         self.references = References()
-        self.files = files
-        self._values = values
-        self._large: dict[int, _LargeValue] = {}
+        self._store, self._access = store, access
+        self._values: dict[int, _Value] = {}
+        self._copies: Counter[str] = Counter()  # the number of values with each key
+        self._files: dict[str, Attachment | None] = {}
+        self._overlaps: dict[tuple[_Value, _Value], bool] = {}
 
     def function(self, function: object) -> tuple[Attachment, ...]:
         """Return the stored function, followed by its attachments."""
@@ -82,34 +93,53 @@ class CallPickler:
             pickled = _Pickler(self).run(function)
         except Exception as error:
             raise _explain(error, f"the function {name_of(function)}", _variables(function)) from error
-        return (self._values.put(pickled.data), *pickled.attachments)
+        return (self._store.put(pickled.data), *pickled.attachments)
 
-    def arguments(self, args: tuple[object, ...], kwargs: dict[str, object], parts: Iterable[object] | None = None) -> Pickled:
+    def arguments(self, args: tuple[object, ...], kwargs: dict[str, object], parts: Sequence[object] | None = None) -> Pickled:
         """Pickle the arguments of one call. parts are the values that the user passed, if those are wrapped in args."""
-        values = [v for v in (itertools.chain(args, kwargs.values()) if parts is None else parts) if type(v) not in _NUMBERS]
         try:
-            return _Pickler(self, self._separable(values), self._named_files(values)).run((args, kwargs))
+            values = [v for v in ((*args, *kwargs.values()) if parts is None else parts) if type(v) not in _NUMBERS]
+            files = self._named_files(values)
+            stored = [value for v in values if (value := self.store_if_worthwhile(v, files))]
+            pickler = _Pickler(self, files, separate={id(value.original) for value in stored})
+            pickled = pickler.run((args, kwargs))
+            if stored and self._share_objects(stored, pickler):  # Separate pickles would copy those, such as a graph's node.
+                return _Pickler(self, files).run((args, kwargs))
+            return pickled
         except Exception as error:
             named: dict[str, object] = {f"argument {i + 1}": value for i, value in enumerate(args if parts is None else parts)}
             raise _explain(error, "a call", named | {f"argument {name}": value for name, value in kwargs.items()}) from error
 
-    def store_if_large(self, value: object) -> _LargeValue | None:
-        if id(value) not in self._large:
-            pickler = _Pickler(self, root=value)
-            pickled = pickler.run(value)
-            if len(pickled.data) < LARGE_BYTES:
-                return None
-            stored = self._values.put(pickled.data)
-            self._large[id(value)] = _LargeValue(value, stored, (stored, *pickled.attachments), pickler.memo.copy())
-        return self._large[id(value)]
+    def store_if_worthwhile(self, original: object, files: Mapping[str, Attachment]) -> _Value | None:
+        """Store a value by itself if it is large, or if it recurs and is not tiny."""
+        value = self._values.get(id(original))
+        if value and (value.attachments or value.size < RECURRING_BYTES):
+            return value if value.attachments else None
+        if type(original) is str and len(original) < RECURRING_BYTES:
+            return None
+        pickler = _Pickler(self, files, root=original)
+        pickled = pickler.run(original)
+        if value is None and len(pickled.data) < LARGE_BYTES:
+            self._values[id(original)] = _Value(original, len(pickled.data))
+            return None
+        attachments = (self._store.put(pickled.data), *pickled.attachments)
+        serial = self._copies[attachments[0].key] = self._copies[attachments[0].key] + 1
+        value = self._values[id(original)] = _Value(original, len(pickled.data), attachments, pickler.mutable_objects(), serial)
+        return value
 
-    def _separable(self, values: list[object]) -> set[int]:
-        """Return the id() of the large arguments, except those that contain another argument, such as a graph and its node."""
-        mutable = {id(value) for value in values if not isinstance(value, (str, bytes, type, FunctionType))}
-        large = [self.store_if_large(value) for value in values if not isinstance(value, str) or len(value) >= LARGE_BYTES]
-        if any(other in v.contents for v in large if v for other in mutable - {id(v.original)}):
-            return set()
-        return {id(v.original) for v in large if v}
+    def file(self, path: str) -> Attachment | None:
+        if path not in self._files:
+            located = self._access.locate(path)
+            self._files[path] = self._store.put_file(*located) if located else None
+        return self._files[path]
+
+    def _share_objects(self, stored: list[_Value], others: "_Pickler") -> bool:
+        for pair in itertools.combinations(dict.fromkeys(stored), 2):
+            if pair not in self._overlaps:
+                self._overlaps[pair] = not pair[0].mutable_parts.keys().isdisjoint(pair[1].mutable_parts.keys())
+            if self._overlaps[pair]:
+                return True
+        return any(part in value.mutable_parts for part in others.mutable_objects() for value in stored)
 
     def _named_files(self, values: list[Any]) -> dict[str, Attachment]:
         texts: list[object] = list(values)
@@ -117,49 +147,86 @@ class CallPickler:
             if isinstance(value, (list, tuple, dict)) and len(value) <= MAX_FILE_NAMES:
                 texts += value.values() if isinstance(value, dict) else value
         # A bare word such as "train" is more likely a label, even if a file has that name.
-        names = {text for text in texts if type(text) is str and len(text) < 4096 and any(c in text for c in "./\\")}
-        return {name: attachment for name in names if (attachment := self.files.attach(name))}
+        names = {text for text in texts if type(text) is str and len(text) < 4096 and ("." in text or "/" in text or "\\" in text)}
+        return {name: file for name in names if (file := self.file(name))}
 
 
 class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
-    """Makes one pickle. _runner resolves its persistent IDs."""
+    """Makes one pickle. _runner resolves its persistent IDs, which hold no str, because that could be replaced in turn."""
 
-    def __init__(self, call: CallPickler, separate: Iterable[int] = (), files: Mapping[str, Attachment] = {}, root: object = None):
+    def __init__(self, call: CallPickler, files: Mapping[str, Attachment] = {}, separate: Container[int] = (), root: object = None):
         self._buffer = io.BytesIO()
         super().__init__(self._buffer, protocol=5)
-        self._call, self._separate, self._files, self._root = call, separate, files, root
-        self._attachments: dict[str, Attachment] = {file.key: file for file in files.values()}
+        self._call, self._files, self._separate, self._root = call, files, separate, root
+        self._attachments: dict[Attachment, None] = {}
 
     def run(self, value: object) -> Pickled:
         self.dump(value)
-        return Pickled(self._buffer.getvalue(), tuple(self._attachments.values()))
+        return Pickled(self._buffer.getvalue(), tuple(self._attachments))
 
-    def persistent_id(self, obj: Any) -> tuple[str, str] | None:
+    def mutable_objects(self) -> dict[int, object]:
+        """Return the pickled objects whose identity may matter."""
+        return {key: obj for key, (_, obj) in self.memo.copy().items() if _has_identity(obj)}
+
+    def persistent_id(self, obj: Any) -> tuple[int, bytes, int] | None:
         kind = type(obj)
         if kind in _NUMBERS:
             return None
         if id(obj) in self._separate or obj is not self._root and self._is_large_data(obj):
-            if large := self._call.store_if_large(obj):
-                self._attachments.update((a.key, a) for a in large.attachments)
-                return "value", large.stored.key
+            if value := self._call.store_if_worthwhile(obj, {}):
+                self._attachments.update(dict.fromkeys(value.attachments))
+                # Equal values share a file. The last field keeps them apart.
+                return STORED_VALUE, value.attachments[0].key.encode(), value.serial
         if kind is str:
-            file = self._files.get(obj)
-            # A relative name that the PC understands stays as it is. The name is sent as bytes, so that it is not replaced again.
-            return ("text", file.name.encode(errors="surrogateescape").hex()) if file and obj not in (file.name, "./" + file.name) else None
+            if (file := self._files.get(obj)) is None:
+                return None
+            self._attachments[file] = None
+            return None if obj in (file.name, "./" + file.name) else (FILE_NAME, file.name.encode(errors="surrogatepass"), 0)
         if issubclass(kind, Path):
-            file = self._call.files.attach(obj)
-            if file:
-                self._attachments[file.key] = file
-            return "path", (file.name if file else obj.as_posix()).encode(errors="surrogateescape").hex()
+            if file := self._call.file(str(obj)):
+                self._attachments[file] = None
+            return FILE_PATH, (file.name if file else obj.as_posix()).encode(errors="surrogatepass"), 0
         if kind not in _CONTAINERS:
             self._call.references.add(obj)
         return None
 
+    def reducer_override(self, obj: Any) -> Any:
+        # Pickle would refer to a cached function of the script by its name, which does not exist on the PC.
+        is_cached = type(obj) is CACHED_FUNCTION
+        if is_cached and (obj.__module__ == "__main__" or "<" in obj.__qualname__):
+            return _CacheDecorator(**obj.cache_parameters()), (obj.__wrapped__,)
+        return super().reducer_override(obj)
+
     def _is_large_data(self, obj: Any) -> bool:
         """Report whether obj is a large array or table that is worth storing by itself, wherever it is."""
-        if type(obj).__module__ == "numpy" and type(obj) is sys.modules["numpy"].ndarray:
+        if _is_array(obj):
             return bool(obj.nbytes >= LARGE_BYTES and not obj.dtype.hasobject and not _is_table(self._root))
         return _is_table(obj) and obj.size * 8 >= LARGE_BYTES
+
+
+@dataclass
+class _CacheDecorator:
+    """Is unpickled as the result of functools.lru_cache, which cannot be pickled itself."""
+
+    maxsize: int | None
+    typed: bool
+
+    def __call__(self, function: Any) -> object:
+        return functools.lru_cache(self.maxsize, self.typed)(function)
+
+    def __reduce__(self) -> tuple[object, ...]:
+        return functools.lru_cache, (self.maxsize, self.typed)
+
+
+def _has_identity(obj: object) -> bool:
+    kind = type(obj)
+    if kind.__module__ == "builtins":
+        return kind in (list, dict, set, bytearray, object)
+    return kind.__hash__ in (None, object.__hash__) and not callable(obj)
+
+
+def _is_array(obj: object) -> bool:
+    return type(obj).__module__ == "numpy" and type(obj) is sys.modules["numpy"].ndarray
 
 
 def _is_table(obj: object) -> bool:

@@ -22,6 +22,8 @@ from ._encode import encode_exception, encode_result
 CALLS = "calls.pickle"
 RESULTS = "results.bin"
 RECORD = struct.Struct("<dQ")
+# The kinds of persistent IDs in the calls' pickles.
+STORED_VALUE, FILE_NAME, FILE_PATH = range(3)
 # No further call starts once the results have this size.
 MAX_RESULT_BYTES = 128 << 20
 # Larger files are linked into the working directory instead of copied.
@@ -68,23 +70,22 @@ class Workspace:
 class Unpickler(pickle.Unpickler):
     """Resolves the persistent IDs of _pickling. Each call gets its own copy of a stored value."""
 
-    def __init__(self, file: io.BufferedIOBase, workspace: Workspace, values: dict[str, object]) -> None:
+    def __init__(self, file: io.BufferedIOBase, workspace: Workspace, values: dict[tuple[str, int], object]) -> None:
         super().__init__(file)
         self._workspace, self._values = workspace, values
 
-    def persistent_load(self, reference: tuple[str, str]) -> object:
-        kind, text = reference
-        if kind == "value":
-            return load_value(text, self._workspace, self._values)
-        name = bytes.fromhex(text).decode(errors="surrogateescape")
-        return Path(name) if kind == "path" else name
+    def persistent_load(self, reference: tuple[int, bytes, int]) -> object:
+        kind, text, serial = reference[0], reference[1].decode(errors="surrogatepass"), reference[2]
+        if kind == STORED_VALUE:
+            return load_value(text, serial, self._workspace, self._values)
+        return Path(text) if kind == FILE_PATH else text
 
 
-def load_value(key: str, workspace: Workspace, values: dict[str, Any]) -> Any:
-    if key not in values:
+def load_value(key: str, serial: int, workspace: Workspace, values: dict[tuple[str, int], Any]) -> Any:
+    if (key, serial) not in values:
         with workspace.find(key).open("rb") as file:
-            values[key] = Unpickler(file, workspace, values).load()
-    return values[key]
+            values[key, serial] = Unpickler(file, workspace, values).load()
+    return values[key, serial]
 
 
 def format_traceback(error: BaseException) -> str:
@@ -96,7 +97,7 @@ def run_unit(unit: Path, positions: int) -> None:
     time_limit, trusted, calls = pickle.loads((unit / CALLS).read_bytes())
     workspace, results = Workspace(unit), Path(RESULTS).absolute()
     sys.path.insert(0, str(workspace.folder))
-    functions: dict[str, Any] = {}
+    functions: dict[str, dict[tuple[str, int], Any]] = {}  # each with its stored values
     first_started = None
     with results.with_suffix(".partial").open("wb") as output:
         for position, (function_key, arguments, own_modules, files) in enumerate(calls):
@@ -105,7 +106,7 @@ def run_unit(unit: Path, positions: int) -> None:
             os.chdir(workspace.folder)
             started = time.monotonic()
             try:
-                function = load_value(function_key, workspace, functions)
+                function = load_value(function_key, 0, workspace, functions.setdefault(function_key, {}))
                 args, kwargs = Unpickler(io.BytesIO(arguments), workspace, {}).load()
                 if position == 0:  # Loading the first call imports its packages.
                     started = time.monotonic()

@@ -1,5 +1,6 @@
 """Turns calls into jobs, and results into completed futures. One thread owns all state; other threads post actions to it."""
 
+import contextlib
 import functools
 import queue
 import re
@@ -10,7 +11,7 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable, Hashable, Iterator
-from concurrent.futures import Future
+from concurrent.futures import Future, InvalidStateError
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -28,6 +29,8 @@ from ._server import LAST_EVENTS, Event, Server, error_of
 # A submission that fails in these ways is repeated, for example while the coordinator restarts.
 TEMPORARY_ERRORS = ("unavailable", "exhausted")
 ERROR_OUTPUT_LINES = 15
+# After so many failed units in a row, most calls probably fail, and the calls of further failed units run singly.
+MAX_FAILED_UNITS = 4
 
 _job_times: deque[float] = deque(maxlen=5000)
 
@@ -42,6 +45,7 @@ class Job:
     state: str = ""  # when it was submitted or attached; empty before that
     closed_with: str = ""  # the request that ends the handle
     reason: str = ""  # why it waits
+    has_cancelled_calls: bool = False
 
     def futures(self) -> Iterator[Future[Any]]:
         return (call.future for unit in self.units.values() for call in unit.calls)
@@ -55,10 +59,11 @@ class Scheduler:
         self._open: dict[Future[Any], NamedMap | None] = {}  # the unfinished futures
         self._total = 0
         self._closed = False
+        self._crash: BaseException | None = None
         self._cancellations = threading.Event()
         self._backlogs: dict[Hashable, Backlog] = {}  # by NamedMap, or by the key of a function
         self._jobs: set[Job] = set()
-        self._starting: dict[NamedMap, threading.Event] = {}
+        self._starting: dict[NamedMap, Future[None]] = {}
         self._pacer = Pacer(deque() if local else _job_times)
         self._refusal = ""
         self._thread = threading.Thread(target=self._run, name="idlegrid-scheduler", daemon=True)
@@ -68,12 +73,12 @@ class Scheduler:
         """Queue calls. Those with equal keys are expected to take about equally long."""
         self._accept(calls, None, lambda: self._queue(self._backlogs.setdefault(key, Backlog()), calls))
 
-    def add_named(self, named: NamedMap, calls: list[Call]) -> threading.Event:
-        """Resume or start a named map. The event is set when the grid has all of its unfinished calls."""
-        jobs = {name: named.units_of(name, len(calls)) for name in named.job_names()}
+    def add_named(self, named: NamedMap, calls: list[Call]) -> Future[None]:
+        """Resume or start a named map. The future is done when the grid has all of its unfinished calls, or has refused them."""
+        jobs = {name: named.units_of(name, len(calls)) for name in named.job_names() if not self._local}
         for index, result in named.saved_results(len(calls)):
             calls[index].deliver(result, self._trusted)
-        started = threading.Event()
+        started: Future[None] = Future()
 
         def resume() -> None:
             backlog = self._backlogs[named] = Backlog()
@@ -98,6 +103,17 @@ class Scheduler:
     def stop_following_named(self) -> None:
         self.cancel(lambda named: named is not None)
 
+    def settle(self) -> Future[None]:
+        """Return a future that is done when the results of cancelled calls are no longer saved."""
+        settled: Future[None] = Future()
+        self._accept([], None, self._drop_cancelled)
+        self._accept([], None, lambda: settled.set_result(None))
+        return settled
+
+    def check_open(self) -> None:
+        if self._closed:
+            raise RuntimeError("cannot schedule new futures after shutdown") from self._crash
+
     def close(self) -> None:
         """Refuse further calls, and end gridctl after the last one."""
         self._closed = True  # No lock: the garbage collector may call this from anywhere.
@@ -112,8 +128,7 @@ class Scheduler:
 
     def _accept(self, calls: list[Call], named: NamedMap | None, action: Callable[[], None]) -> None:
         with self._lock:
-            if self._closed:
-                raise RuntimeError("cannot schedule new futures after shutdown")
+            self.check_open()
             self._total += len(calls)
             for call in calls:
                 self._open[call.future] = named
@@ -135,15 +150,13 @@ class Scheduler:
                 pass
         except BaseException as error:
             with self._lock:
-                self._closed = True
-                futures = list(self._open)
+                self._closed, self._crash = True, error
+                futures = [*self._open, *self._starting.values()]
             for future in futures:
-                if not future.done():
+                with contextlib.suppress(InvalidStateError):  # It was cancelled meanwhile.
                     future.set_exception(error)
         finally:
             self._server.close()
-            for started in self._starting.values():
-                started.set()
 
     def _step(self) -> bool:
         delay = self._submit_if_due()
@@ -155,7 +168,7 @@ class Scheduler:
         self._progress.update(done, total, self._refusal or next((job.reason for job in self._jobs if job.reason), ""))
         for named in list(self._starting):
             if not self._backlogs[named].waiting and all(job.state for job in self._jobs if job.named is named):
-                self._starting.pop(named).set()
+                self._starting.pop(named).set_result(None)
         if finished:
             return False
         try:
@@ -177,13 +190,13 @@ class Scheduler:
         for backlog in self._backlogs.values():
             backlog.waiting = deque(call for call in backlog.waiting if not call.future.done())
         for job in self._jobs:
+            job.has_cancelled_calls = any(future.cancelled() for future in job.futures())
             self._close_if_unneeded(job)
 
     def _close_if_unneeded(self, job: Job) -> None:
-        if job.closed_with or not all(future.done() for future in job.futures()):
+        # A job whose results were all saved earlier stays open. It can be sealed once gridctl has sent them again.
+        if job.closed_with or job.units and not (job.has_cancelled_calls and all(future.done() for future in job.futures())):
             return
-        if job.units and not any(future.cancelled() for future in job.futures()):
-            return  # The results were saved earlier. The job can be sealed once gridctl has sent them again.
         # An interrupted submission of a named map is cancelled too. Its calls run when the map is resumed.
         keeps_running = job.named is not None and (job.state or not job.folder) and not self._local
         self._close(job, "ack" if not job.units else "detach" if keeps_running else "cancel")
@@ -209,10 +222,10 @@ class Scheduler:
         # The grid treats equal jobs of the same second as one, but equal calls may have different results.
         job = Job(f"python-{function}-{secrets.token_hex(4)}", dict(enumerate(units)), named)
         try:
-            if self._fail_calls_without_files(units):
+            if self._fail_calls_with_changed_files(units):
                 return self._requeue(job)
             job.folder = Path(tempfile.mkdtemp(prefix="job-", dir=self._server.scratch))
-            if named:
+            if named and not self._local:
                 job.name = named.new_job([[call.index for call in unit.calls] for unit in units])
             # Short-lived jobs have a limit of their own. The calls of a job that expires are submitted again.
             keep = {} if named or self._environment.timeout > 6 * 3600 else {"keep": "1d"}
@@ -221,14 +234,13 @@ class Scheduler:
             return self._fail(job, GridError(f"cannot write the job's files: {error}", "internal"))
         self._start(job, "submit", path=str(path), allow=allow, cancel_on_exit=named is None)
 
-    def _fail_calls_without_files(self, units: list[Unit]) -> bool:
-        """Fail the calls whose files were deleted since they were submitted, which would otherwise fail the whole job."""
-        missing = functools.cache(lambda attachments: next((a.path for a in attachments if not a.path.is_file()), None))
-        missing_for = functools.cache(lambda function: missing(function.attachments))
+    def _fail_calls_with_changed_files(self, units: list[Unit]) -> bool:
+        changed = functools.cache(lambda attachments: next((a.path for a in attachments if a.has_changed()), None))
+        changed_for = functools.cache(lambda function: changed(function.attachments))
         failed = False
         for call in (call for unit in units for call in unit.calls):
-            if path := missing_for(call.function) or missing(call.arguments.attachments):
-                call.fail(GridError(f"{path} was deleted before it could be sent", "not_found"))
+            if path := changed_for(call.function) or changed(call.arguments.attachments):
+                call.fail(GridError(f"{path} was changed or deleted before it could be sent"))
                 failed = True
         return failed
 
@@ -255,7 +267,11 @@ class Scheduler:
         elif kind == "waiting":
             job.reason = event.get("message", "")
         elif kind == "result":
-            self._receive(job, event)
+            try:
+                self._receive(job, event)
+            except OSError as error:  # A named map's job keeps its results for the next attempt.
+                self._fail(job, GridError(f"cannot read or save a result: {error}", "internal"))
+                self._close(job, "detach" if job.named else "cancel")
             self._close_if_unneeded(job)
         elif kind == "done":
             # The remaining calls run again, unless someone has just cancelled the job.
@@ -293,6 +309,8 @@ class Scheduler:
             self._queue(unit.backlog, unit.calls, first=True)
 
     def _fail(self, job: Job, error: GridError) -> None:
+        if job.named in self._starting and not job.state:
+            self._starting.pop(job.named).set_exception(error)
         for number in list(job.units):
             for call in self._take_unit(job, number).calls:
                 call.fail(GridError(str(error), error.kind))
@@ -319,6 +337,10 @@ class Scheduler:
 def _isolate_failure(unit: Unit, folder: Path, failure: dict[str, str]) -> None:
     """Fail a call only if it ended a unit in which it ran first. A later one may have suffered from its predecessors."""
     position = read_position(folder, len(unit.calls))
+    unit.backlog.failed_units += 1
+    if unit.backlog.failed_units >= MAX_FAILED_UNITS:
+        for call in unit.calls:
+            call.alone = True
     if position:
         unit.calls[position].alone = True
         return

@@ -16,6 +16,8 @@ from ._errors import GridError
 
 PROTOCOL = 1
 LAST_EVENTS = ("checked", "closed", "error")
+# Windows does not interrupt a wait for Ctrl-C, so long waits consist of steps of this length.
+INTERRUPT_SECONDS = 0.2
 
 Event = dict[str, Any]
 
@@ -84,9 +86,10 @@ class Server:
         """Yield the events of a request, ending with the last one."""
         events: queue.SimpleQueue[Event] = queue.SimpleQueue()
         self.start(request, events.put, **fields)
-        while (event := events.get())["event"] not in LAST_EVENTS:
-            yield event
-        yield event
+        event: Event = {}
+        while event.get("event") not in LAST_EVENTS:
+            with contextlib.suppress(queue.Empty):
+                yield (event := events.get(timeout=INTERRUPT_SECONDS))
 
     def close(self) -> None:
         """End gridctl, which cancels the unnamed jobs and deletes the scratch folder."""

@@ -73,7 +73,7 @@ ERRORS = [
     (raised_by(__import__, "no_such_module"), "name msg"),
     (raised_by(getattr, 1, "missing"), "name"),
     (NameError("unknown", name="x"), "name"),
-    (raised_by(compile, "1 +", "f.py", "exec"), "filename lineno offset text"),
+    (raised_by(compile, "1 +", "<string>", "exec"), "filename lineno offset text"),
     (raised_by(b"a\xff".decode), "encoding object start end reason"),
     (raised_by("é".encode, "ascii"), "encoding object start end reason"),
     (raised_by(json.loads, "[1,"), "msg doc pos"),
@@ -94,7 +94,9 @@ class ExceptionTest(unittest.TestCase):
                     data = encode(error, trusted)
                     value, copy, text = decode(data, lambda module, qualname: None, trusted)
                     self.assertEqual((data[:1], value, text), (b"E", None, "the traceback"))
-                    self.assertEqual((type(copy), str(copy), repr(copy)), (type(error), str(error), repr(error)))
+                    self.assertIsInstance(copy, type(error))
+                    self.assertEqual(type(copy).__qualname__, type(error).__qualname__)
+                    self.assertEqual(str(copy), str(error))
                     for name in attributes.split():
                         self.assertEqual(getattr(copy, name), getattr(error, name))
 
@@ -116,13 +118,17 @@ class ExceptionTest(unittest.TestCase):
         for error, text in [
             (SystemExit(3), "SystemExit: 3"),
             (KeyboardInterrupt(), "KeyboardInterrupt"),
-            (LockError(), f"{__name__}.LockError: locked: False"),
         ]:
             for trusted in (False, True):
                 with self.subTest(text, trusted=trusted):
                     copy = round_trip(error, trusted)
                     self.assertEqual((type(copy), str(copy)), (RemoteError, text))
                     self.assertEqual(str(pickle.loads(pickle.dumps(copy))), text)
+
+    def test_message_that_needs_a_dropped_attribute(self):
+        self.assertEqual(str(round_trip(LockError())), "locked: False")
+        own = decode(encode(LockError()), lambda module, qualname: LockError, False).error
+        self.assertEqual((type(own), own.message), (RemoteError, "locked: False"))
 
     def test_notes(self):
         for error in (ValueError(), SystemExit()):

@@ -167,7 +167,6 @@ class GuardTest(unittest.TestCase):
             exception("builtins", "UnicodeDecodeError", Node("tuple", "ascii", 5, 0, 1, "")),
             exception("builtins", "UnicodeDecodeError", Node("tuple", "ascii", b"a", -(2**40), 1 - 2**40, "")),
             exception("builtins", "SyntaxError", attributes=Node("dict", "text", "a", "offset", 1, "end_offset", 10**7)),
-            exception("subprocess", "CalledProcessError"),
         ]:
             self.assertIs(type(load(data).error), RemoteError)
 
@@ -183,6 +182,29 @@ class GuardTest(unittest.TestCase):
             self.assertFalse(marker.exists())
             pickle.loads(b"ccodec_trap\nError\n.")
             self.assertTrue(marker.exists())
+
+    def test_a_library_does_not_format_forged_attributes(self):
+        class Spy:
+            flag = property(set_flag)
+
+        library = types.ModuleType("codec_library")
+        exec("class Error(KeyError):\n  template = 'x'\n  def __str__(self): return self.template.format(spy) + self.detail.format(spy)",
+             vars(library))
+        library.spy, forged = Spy(), library.Error()
+        forged.template = forged.detail = "{0.flag}"
+        with mock.patch.dict(sys.modules, codec_library=library):
+            data = encode_exception(forged, "", set(), False)
+            self.assertTrue(calls)
+            calls.clear()
+            error = decode(data, lambda module, name: None, False).error
+        traceback.format_exception(error)
+        self.assertEqual((calls, error.template, isinstance(error, library.Error)), ([], "x", True))
+
+    def test_an_exception_reaches_no_terminal_or_local_file(self):
+        error = load(encode_exception(ValueError("\x1b[2J"), "", set(), False)).error
+        self.assertEqual(str(error), "\ufffd[2J")
+        error = load(encode_exception(SyntaxError("x", ("notes.txt", 1, 1, None)), "", set(), False)).error
+        self.assertEqual(error.filename, "<notes.txt>")
 
     def test_printing_an_import_error_imports_nothing(self):
         with tempfile.TemporaryDirectory() as folder, mock.patch.object(sys, "path", [folder, *sys.path]):

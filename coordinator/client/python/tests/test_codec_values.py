@@ -223,11 +223,10 @@ data = encode(numpy.arange(3), (), False)
 assert not {"idlegrid", "pandas", "scipy"} & set(sys.modules)
 sys.stdout.buffer.write(data)
 """
-        for package, module in (("", "_encode"), ("runner", "runner._encode")):
-            with self.subTest(module), tempfile.TemporaryDirectory() as job:
-                folder = pathlib.Path(job, package)
-                folder.mkdir(exist_ok=True)
-                for source in pathlib.Path(_encode.__file__).parent.glob("_encode*.py"):
-                    shutil.copy(source, folder)
-                data = subprocess.check_output([sys.executable, "-c", script, module], cwd=job)
-                self.assertEqual(decode(data, find_own_class, False).value.tolist(), [0, 1, 2])
+        with tempfile.TemporaryDirectory() as job:
+            folder = pathlib.Path(job, "runner")
+            folder.mkdir()
+            for source in pathlib.Path(_encode.__file__).parent.glob("_encode*.py"):
+                shutil.copy(source, folder)
+            data = subprocess.check_output([sys.executable, "-c", script, "runner._encode"], cwd=job)
+            self.assertEqual(decode(data, find_own_class, False).value.tolist(), [0, 1, 2])

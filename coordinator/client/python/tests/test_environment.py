@@ -20,7 +20,7 @@ class Dependencies(ProjectTest):
         pickler = CallPickler(ValueStore(self.root), FileAccess([]))
         pickler.function(function)
         found = find_dependencies(pickler.references.modules)
-        return sorted(file.name for file in found.files.values()), sorted(found.distributions - {"cloudpickle"})
+        return sorted(name for _, name in found.files.values()), sorted(found.distributions - {"cloudpickle"})
 
     def test_distributions(self):
         for source, expected in [

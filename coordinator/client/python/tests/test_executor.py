@@ -1,16 +1,35 @@
 import concurrent.futures
+import importlib
 import os
 import pickle
+import subprocess
+import sys
 import threading
 from pathlib import Path
 from unittest import mock
 
 import numpy as np
+import pandas
 
+import fake_grid
 import idlegrid
 from fake_grid import PATIENCE, GridTest
 from idlegrid import _chunks
 from idlegrid._runner import RECORD
+
+EXITING_SCRIPT = """
+import atexit, sys
+sys.path.append(sys.argv[1])
+@atexit.register  # It runs after the package's handler.
+def report():
+    print("cancelled" if future.cancelled() else f"result {future.result(0)} {grid.states()}")
+import fake_grid, idlegrid, pathlib
+grid = fake_grid.FakeGrid(pathlib.Path.cwd())
+grid.paused = PAUSED
+idlegrid._executor.Server = lambda local, context: fake_grid.FakeServer(grid)
+future = idlegrid.Executor().submit(abs, -1)
+assert not grid.paused
+"""
 
 
 class Futures(GridTest):
@@ -108,6 +127,32 @@ class Faults(GridTest):
         self.assertEqual(self.executor().submit(abs, -1).result(PATIENCE), 1)
         self.assertIn("waiting: refused", self.stderr.getvalue())
 
+    def test_calls_that_all_crash_take_few_jobs(self):
+        grid = self.executor()
+        calls = grid._prepare(pickler := grid._new_pickler(), os._exit, [pickler.arguments((1,), {}) for _ in range(24)])
+        grid._scheduler.add("crash", calls)
+        self.assertEqual({type(call.future.exception(PATIENCE)) for call in calls}, {idlegrid.CallFailedError})
+        self.assertLess(len(self.grid.jobs), 10)
+
+    def test_a_frozen_exception(self):
+        names = self.cell("import dataclasses\n@dataclasses.dataclass(frozen=True)\nclass Bad(Exception):\n    n: int\n"
+                          "def fail(): raise Bad(3)")
+        self.assertEqual(self.executor().submit(names["fail"]).exception(PATIENCE).n, 3)
+
+    def test_a_crash_of_the_scheduler_reaches_every_caller(self):
+        self.grid.paused = True
+        grid = self.executor()
+        future = grid.submit(abs, 1)
+        grid._scheduler._actions.put(lambda: 1 / 0)
+        self.assertIsInstance(future.exception(PATIENCE), ZeroDivisionError)
+        self.assertRaises(RuntimeError, grid.submit, abs, 1)
+
+    def test_the_end_of_a_script_waits_unless_it_has_failed(self):
+        for paused, printed in [(False, "result 1 ['sealed']"), (True, "cancelled")]:
+            script = self.write("script.py", EXITING_SCRIPT.replace("PAUSED", str(paused)))
+            ran = subprocess.run([sys.executable, script, Path(fake_grid.__file__).parent], capture_output=True, text=True, timeout=PATIENCE)
+            self.assertIn(printed, ran.stdout, ran.stderr)
+
     def test_a_denied_job_fails_its_calls_only(self):
         self.grid.refusals.append("denied")
         grid = self.executor()
@@ -129,7 +174,7 @@ class Faults(GridTest):
                 self.assertEqual(grid.submit(abs, 1).exception(PATIENCE).kind, "corrupt")
 
     def test_a_result_runs_code_here_only_with_trust(self):
-        class Payload:
+        class Payload(dict):
             def __reduce__(self):
                 return os.mkdir, (marker,)
 
@@ -167,9 +212,52 @@ class Arguments(GridTest):
         for job in self.grid.jobs:
             self.assertLess(sum(path.stat().st_size for path in job.folder.rglob("*")), 1.6 * array.nbytes)
 
-    def test_an_argument_inside_a_large_one_keeps_its_identity(self):
-        nodes = [[n] for n in range(20_000)]
-        self.assertTrue(self.executor().submit(lambda graph, node: graph[5] is node, nodes, nodes[5]).result(PATIENCE))
+    def test_identity_is_as_in_one_pickle(self):
+        grid, nodes, zeros = self.executor(), [[n] for n in range(20_000)], np.zeros(10_000)
+        for same, args in [
+            (True, (lambda graph, node: graph[5] is node, nodes, nodes[5])),
+            (True, (lambda graph, some: graph[5] is some[5], nodes, nodes[:6])),
+            (True, (lambda graph, most: graph[5] is most[5], nodes, nodes[:-1])),
+            (True, (lambda a, b: a is b[0], zeros, [zeros])),
+            (False, (lambda a, b: a is b, zeros, zeros.copy())),
+            (False, (lambda pair: pair[0] is pair[1], [zeros, zeros.copy()])),
+        ]:
+            self.assertEqual(grid.submit(*args).result(PATIENCE), same)
+
+    def test_a_recurring_argument_is_stored_once(self):
+        words = [f"word{n}" for n in range(1000)]
+        self.assertEqual(list(self.executor().map(list.__getitem__, [words] * 200, range(200))), words[:200])
+        self.assertLess(sum(path.stat().st_size for path in self.grid.jobs[0].folder.glob("units/*/*")), 50_000)
+
+    def test_a_cached_function_of_the_script(self):
+        fib = self.cell("import functools\n@functools.cache\ndef fib(n):\n    return n if n < 2 else fib(n - 1) + fib(n - 2)\n")["fib"]
+        self.assertEqual(self.executor().submit(fib, 80).result(PATIENCE), 23416728348467685)
+
+    def test_classes_of_one_name_are_not_confused(self):
+        names = self.cell("from collections import namedtuple\nA, B = namedtuple('Row', 'lo hi'), namedtuple('Row', 'hi lo')\n"
+                          "def make(): return A(1, 2), B(2, 1)")
+        self.assertIsInstance(self.executor().submit(names["make"]).exception(PATIENCE), idlegrid.UntrustedResultError)
+
+    def test_a_later_import_adds_an_optional_package(self):
+        grid = self.executor()
+        grid.submit(pandas.isna, 1)
+        with mock.patch.dict(vars(sys.modules["__main__"]), templates=importlib.import_module("jinja2")):
+            grid.submit(pandas.isna, 1)
+        self.assertEqual(["jinja2" in str(pins) for pins in self.grid.requirements], [False, False, True])
+
+    def test_hidden_files_need_inputs(self):
+        secret = self.write(".env", "S").relative_to(self.project)
+        self.assertIsInstance(self.executor().submit(lambda: secret.read_text()).exception(PATIENCE), FileNotFoundError)
+        self.assertEqual(self.executor(inputs=".env").submit(lambda: open(".env").read()).result(PATIENCE), "S")
+
+    def test_a_file_in_a_variable_is_announced(self):
+        table = self.write("table.csv", "T")
+        self.assertEqual(self.executor().submit(lambda: table.read_text()).result(PATIENCE), "T")
+        self.assertIn("such as table.csv", self.stderr.getvalue())
+
+    def test_a_long_list_of_absolute_names(self):
+        names = [str(self.write(f"{n:0200}.txt", "x")) for n in range(400)]
+        self.assertEqual(self.executor().submit(lambda names: {name[:3] for name in names}, names).result(PATIENCE), {"000"})
 
     def test_submit_sends_the_value_at_the_time_of_the_call(self):
         array, grid, futures = np.zeros(100_000), self.executor(), []
@@ -208,15 +296,14 @@ class Arguments(GridTest):
         self.executor().submit(lambda: Path("figure.png").write_text("x")).result(PATIENCE)
         self.assertIn("discarded, such as figure.png", self.stderr.getvalue())
 
-    def test_a_deleted_file_fails_only_its_call(self):
-        paths = [self.write(name, name) for name in ("a.txt", "b.txt")]
-        grid, scheduler_may_continue = self.executor(), threading.Event()
+    def test_a_call_never_sees_a_later_version_of_a_file(self):
+        grid, scheduler_may_continue, futures = self.executor(), threading.Event(), []
         grid._scheduler._actions.put(scheduler_may_continue.wait)
-        futures = [grid.submit(Path.read_text, path) for path in paths]
-        paths[0].unlink()
+        for text in ("1", "2", "3" * (2 << 20), "4"):
+            futures.append(grid.submit(Path.read_text, self.write("a.txt", text)))
         scheduler_may_continue.set()
-        self.assertIn("a.txt was deleted", str(futures[0].exception(PATIENCE)))
-        self.assertEqual(futures[1].result(PATIENCE), "b.txt")
+        self.assertIn("a.txt was changed", str(futures.pop(2).exception(PATIENCE)))
+        self.assertEqual([future.result(PATIENCE) for future in futures], ["1", "2", "4"])
 
     def test_local_modules_travel_and_their_classes_return(self):
         self.write("tools/__init__.py", "import idlegrid\nfrom .model import fit\n")

@@ -3,10 +3,13 @@ import shutil
 import subprocess
 import sys
 from pathlib import Path
+from unittest import mock
 
 import idlegrid
 from fake_grid import GridTest, ProjectTest
+from idlegrid._encode import encode_result
 from idlegrid._fingerprint import fingerprint
+from idlegrid._named import NamedMap
 
 CELL = "FACTOR = 2\ndef scale(n):\n    return FACTOR * n\n"
 
@@ -47,6 +50,30 @@ class NamedMaps(GridTest):
         self.assertRaisesRegex(idlegrid.GridError, "have changed", self.run_map, items=[0, 1, 5])
         self.assertRaisesRegex(idlegrid.GridError, "3 calls, and now has 4", self.run_map, items=range(4), ignore_changes=True)
         self.assertEqual(self.run_map(CELL.replace("2", "3"), ignore_changes=True), [0, 2, 4])
+        self.assertRaisesRegex(idlegrid.GridError, "have changed", self.run_map)  # Its results may now be of both versions.
+
+    def test_a_refused_job_is_an_error_of_map(self):
+        self.grid.refusals.append("denied")
+        self.assertRaisesRegex(idlegrid.GridError, "refused", self.executor().map, abs, [1], name="x")
+
+    def test_an_earlier_map_of_the_name_cannot_add_results(self):
+        earlier = NamedMap("x")
+        earlier.open("0" * 64, 3, False)
+        self.executor().forget("x")
+        self.start_and_leave()
+        earlier.save({0: encode_result("old", (), False)})
+        self.assertEqual(self.run_map(), [0, 2, 4])
+
+    def test_a_full_disk_fails_the_map_and_keeps_its_job(self):
+        with mock.patch.object(NamedMap, "save", side_effect=OSError("disk full")):
+            self.assertRaisesRegex(idlegrid.GridError, "disk full", self.run_map)
+        self.assertEqual((self.run_map(), self.grid.states()), ([0, 2, 4], ["sealed"]))
+
+    def test_a_local_run_keeps_the_record_of_a_job(self):
+        self.start_and_leave()
+        with self.executor(local=True) as local:
+            list(local.map(self.cell(CELL)["scale"], range(3), name="x"))
+            self.assertRaisesRegex(idlegrid.GridError, "has jobs on the grid", local.forget, "x")
 
     def test_a_changed_file_is_refused(self):
         path = self.write("a.txt", "old")
@@ -58,7 +85,7 @@ class NamedMaps(GridTest):
     def test_only_failed_and_damaged_results_run_again(self):
         cell = "def scale(n):\n    return 1 / (2 - n)\n"
         self.assertRaises(ZeroDivisionError, self.run_map, cell)
-        os.truncate(".idlegrid/x/results/0-1", 17)
+        os.truncate(next(Path(".idlegrid/x/results").glob("*-0-1")), 17)
         self.assertRaises(ZeroDivisionError, self.run_map, cell)
         self.assertEqual([job.calls for job in self.grid.jobs], [[1, 1, 1], [1, 1]])
 
@@ -101,11 +128,14 @@ class Config:
     def make(cls): return cls()
 Pair = collections.namedtuple("Pair", "a b")
 WORD = re.compile("[a-z]+")
+@functools.cache
 def helper(n):
     return 1 if n in {"x", "y", "z"} else helper("x")
 def outer(limit):
+    @functools.wraps(re.sub)
     def fit(item, weight=7):
         return [helper(n) for n in item], Config.make(), Colour.RED, Pair(limit, WORD), np.sum
+    fit.offset = 20
     return fit
 value = functools.partial(outer(10), weight=8), [np.arange(12).reshape(3, 4).T, pd.DataFrame({"a": ["p", "q"]}), Ridge(alpha=4)]
 """
@@ -127,7 +157,7 @@ class Fingerprints(ProjectTest):
         original = self.of(NOTEBOOK)
         self.assertEqual(self.of(NOTEBOOK), original)
         for old, new in [("RED = 1", "RED = 2"), ("0.5", "0.6"), ("abcdef", "abcdeg"), ("2 * self", "3 * self"), ("a-z", "a-y"), ('"z"', '"w"'),
-                         ("outer(10)", "outer(11)"), ("weight=7", "weight=6"), ("weight=8", "weight=9"), ("np.sum", "np.max"),
+                         ("outer(10)", "outer(11)"), ("= 20", "= 21"), ("weight=7", "weight=6"), ("weight=8", "weight=9"), ("np.sum", "np.max"),
                          ("arange(12)", "arange(1, 13)"), ('"q"', '"r"'), ("alpha=4", "alpha=5"), ("return cls()", "return cls(1)")]:
             with self.subTest(change=new):
                 self.assertNotEqual(self.of(NOTEBOOK.replace(old, new)), original)
