@@ -43,6 +43,7 @@ type Stream struct {
 	// OnPoll is called after polls, in a goroutine of its own. It misses those that happen during a call.
 	OnPoll func(context.Context, Poll)
 
+	singleRound  bool          // see Once
 	pullTime     time.Duration // of the last round
 	notified     string        // the last note
 	outputMissed time.Time     // since when a failed unit's output cannot be fetched; zero: none is missing
@@ -61,6 +62,7 @@ func (e UndeliveredError) Unwrap() error { return e.error }
 // Once visits the units that are finished now. If a result cannot be fetched, the others are visited and the error is of kind
 // jobs.Unavailable.
 func (s *Stream) Once(ctx context.Context) error {
+	s.singleRound = true
 	left, err := s.round(ctx, false)
 	return cmp.Or(err, left.temporary, left.permanent)
 }

@@ -69,6 +69,9 @@ func (s *Stream) round(ctx context.Context, willRetry bool) (left remainder, err
 			}
 			s.count(&left, row, w.unfetched[i])
 		}
+		if s.singleRound { // Its memory must not grow with the job.
+			clear(s.visited)
+		}
 		return g.Rule(ctx, w, rows)
 	})
 	if !outputMissing {

@@ -56,7 +56,7 @@ type Submitted struct {
 func (g *Client) SubmitFile(ctx context.Context, file *jobfile.File, o SubmitOptions) (*Submitted, error) {
 	if g.Identity().Caller().Role == peer.Operator {
 		return nil, jobs.WithHint(jobs.Errorf(jobs.Denied, "this login is an operator's, and only submitters submit jobs"),
-			"use a submitter's login; gridctl context lists yours")
+			"use a submitter's login, with --context in gridctl; gridctl context lists yours")
 	}
 	group, err := g.GroupOf(ctx, &file.Spec.Job)
 	if err != nil {
