@@ -10,10 +10,10 @@ import importlib.util
 
 from ._decode import RemoteError, UntrustedResultError
 from ._errors import CallFailedError, GridError
-from ._executor import Executor
+from ._executor import Executor, forget
 from ._version import __version__
 
-__all__ = ["CallFailedError", "Executor", "GridError", "RemoteError", "UntrustedResultError", "__version__"]
+__all__ = ["CallFailedError", "Executor", "GridError", "RemoteError", "UntrustedResultError", "__version__", "forget"]
 
 if importlib.util.find_spec("joblib") is not None:
     from ._joblib import register

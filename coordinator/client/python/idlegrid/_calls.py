@@ -24,6 +24,7 @@ class Function:
     attachments: tuple[Attachment, ...]  # including stored, and the local modules
     references: References
     own_modules: frozenset[str]  # top-level names of the user's code
+    distributions: set[str]
 
     def find_own_class(self, module: str, qualname: str) -> type | None:
         if module.partition(".")[0] not in self.own_modules:
@@ -42,9 +43,13 @@ class Function:
 class Call:
     function: Function
     arguments: Pickled
-    index: int = 0  # in its map
+    index: int = 0  # in its named map, as that was saved
+    item: int | None = None  # its position in a map
     future: Future[Any] = field(default_factory=Future)
     alone: bool = False  # It was running when a unit failed, so it gets a unit of its own.
+
+    def describe(self) -> str:
+        return f"the call of {self.function.name}" + ("" if self.item is None else f" for item {self.item}")
 
     def fail(self, error: BaseException) -> None:
         with contextlib.suppress(InvalidStateError):  # It was cancelled.
@@ -57,7 +62,7 @@ class Call:
         except UntrustedResultError as error:
             return self.fail(error)
         except ValueError as error:
-            return self.fail(CallFailedError(f"the result of {self.function.name} cannot be read: {printable(str(error))}", "corrupt"))
+            return self.fail(CallFailedError(f"the result of {self.describe()} cannot be read: {printable(str(error))}", "corrupt"))
         if outcome.error is not None:
             cause = RemoteTraceback("\n" + self._with_source(printable(outcome.traceback)) + _hint(outcome.error))
             vars(BaseException)["__cause__"].__set__(outcome.error, cause)  # The class may be frozen.

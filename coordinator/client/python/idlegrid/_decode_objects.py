@@ -29,7 +29,7 @@ class UntrustedResultError(Exception):
     def for_type(cls, name: str) -> "UntrustedResultError":
         return cls(
             f"the result contains a value of type {quote(name)}, and loading it could run code from the PC that computed it. "
-            "Return plain data (built-in, numpy or pandas types, or your own simple classes), or pass trust_results=True"
+            "Convert it, for example to a tuple, dict, numpy array or a table with numpy columns, or pass trust_results=True"
         )
 
 

@@ -34,6 +34,8 @@ def project_of(requirement: str) -> str:
 def imported_modules() -> set[str]:
     """Return the modules that the main script has imported, and the loaded DATA_PACKAGES."""
     in_script = {value.__name__ for value in list(vars(sys.modules["__main__"]).values()) if isinstance(value, ModuleType)}
+    # Most notebooks plot only their results, and every additional package means another installation on each PC.
+    in_script = {name for name in in_script if name.partition(".")[0] != "matplotlib"}
     return in_script | {name for name in DATA_PACKAGES if name in sys.modules}
 
 
@@ -69,7 +71,7 @@ class Environment:
             raise GridError(f"the PCs run CPython, which cannot load functions from {platform.python_implementation()}")
         self._server, self._notify = server, notify
         self._wheels = [wheel.resolve() for wheel in wheels]
-        self._skipped = set(map(project_of, [*packages, *exclude]))
+        self._skipped = set(map(project_of, [*packages, *exclude])).union(*map(distributions_of, exclude))
         self._distributions: set[str] = set()
         self._imported: set[str] = set()
         self._lock = threading.Lock()

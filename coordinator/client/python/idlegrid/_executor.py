@@ -2,6 +2,7 @@
 
 import atexit
 import concurrent.futures
+import contextlib
 import datetime
 import math
 import os
@@ -15,7 +16,6 @@ from typing import Any, ParamSpec, TypeVar
 
 from ._calls import Call, Function
 from ._environment import Environment
-from ._errors import GridError
 from ._files import FileAccess, PathLike, ValueStore, expand
 from ._fingerprint import fingerprint
 from ._imports import find_dependencies
@@ -67,7 +67,7 @@ class Executor(concurrent.futures.Executor):
         self._inputs = self._files.locate_inputs(_as_list(inputs))
         wheel_files = expand(_as_list(wheels), "wheels")
         self._warns_of_files = group is None and not local
-        self._local = local
+        self._trusted = trust_results
         self._progress = Progress(progress)
         self._server = Server(local, context)
         try:
@@ -106,38 +106,15 @@ class Executor(concurrent.futures.Executor):
         pickler, items = self._new_pickler(), list(zip(*iterables))
         if not items:
             return iter(())
-        calls = self._prepare(pickler, fn, [pickler.arguments(args, {}) for args in items])
-        futures = [call.future for call in calls]
+        arguments = [pickler.arguments(args, {}) for args in items]
+        function = self._prepare(pickler, fn, arguments)
+        calls = [Call(function, pickled, item=n) for n, pickled in enumerate(arguments)]
         if named is None:
+            self._environment.require(function.distributions)
             self._scheduler.add(_timing_key(fn), calls)
-            return _in_order(futures, deadline)
-        function = calls[0].function
-        files = [*function.attachments, *(file for call in calls for file in call.arguments.attachments)]
-        own_files = [file for file in files if not file.name.startswith(__package__ + "/")]  # An upgrade is not a change.
-        named.open(fingerprint((fn, items), own_files, function.own_modules), len(calls), ignore_changes)
-        started = self._scheduler.add_named(named, calls)
-        try:
-            _result(started, deadline)
-        except BaseException:
-            for future in futures:
-                future.cancel()
-            raise
-        return _in_order(futures, deadline)
-
-    def forget(self, name: str) -> None:
-        """Cancel the jobs of a named map, and delete its saved results. An unknown name is not an error."""
-        named = NamedMap(name)
-        if self._local and named.job_names():
-            raise GridError(f"the map {name} has jobs on the grid\nhint: forget it with an executor that is not local")
-        self._scheduler.cancel(lambda other: other is not None and other.folder == named.folder)
-        _result(self._scheduler.settle(), None)
-        for job in named.job_names():
-            for event in self._server.follow("attach", job=job):
-                if event["event"] == "submitted":
-                    self._server.send("cancel", event["id"])
-                elif event["event"] == "error" and event["kind"] != "not_found":
-                    raise error_of(event)
-        named.delete()
+        else:
+            self._start_named(named, fn, items, calls, ignore_changes, deadline)
+        return _in_order([call.future for call in calls], deadline)
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         """Refuse further calls. cancel_futures, and Ctrl-C while waiting, also stop the running ones, except those of named maps."""
@@ -157,25 +134,61 @@ class Executor(concurrent.futures.Executor):
         return CallPickler(self._values, self._files)
 
     def _submit(self, pickler: CallPickler, fn: Callable[..., T], arguments: Pickled, timed_as: object) -> Future[T]:
-        [call] = self._prepare(pickler, fn, [arguments], name_of(timed_as))
+        call = Call(self._prepare(pickler, fn, [arguments], name_of(timed_as)), arguments)
+        self._environment.require(call.function.distributions)
         self._scheduler.add(_timing_key(timed_as), [call])
         return call.future
 
-    def _prepare(self, pickler: CallPickler, fn: object, arguments: list[Pickled], name: str = "") -> list[Call]:
-        """Make the calls, and raise an error if the PCs cannot get their code."""
+    def _start_named(
+        self, named: NamedMap, fn: object, items: Iterable[object], calls: list[Call], ignore_changes: bool, deadline: float | None,
+    ) -> None:
+        function = calls[0].function
+        if not named.folder.exists():  # A map that cannot start leaves nothing to forget.
+            self._environment.require(function.distributions)
+        files = [*function.attachments, *(file for call in calls for file in call.arguments.attachments)]
+        own_files = [file for file in files if not file.name.startswith(__package__ + "/")]  # An upgrade is not a change.
+        for call, index in zip(calls, named.open(*fingerprint(fn, items, own_files, function.own_modules), ignore_changes)):
+            call.index = index
+        calls = sorted(calls, key=lambda call: call.index)
+        for index, result in named.saved_results(len(calls)):
+            calls[index].deliver(result, self._trusted)
+        if not all(call.future.done() for call in calls):
+            self._environment.require(function.distributions)
+        try:
+            _result(self._scheduler.add_named(named, calls), deadline)
+        except BaseException:
+            for call in calls:
+                call.future.cancel()
+            raise
+
+    def _prepare(self, pickler: CallPickler, fn: object, arguments: list[Pickled], name: str = "") -> Function:
+        """Pickle the function, and collect the code that it and the arguments need."""
         if not callable(fn):
             raise TypeError(f"{type(fn).__name__!r} object is not callable")
         stored = pickler.function(fn)
         needed = find_dependencies(pickler.references.modules)
-        self._environment.require(needed.distributions)
         own_modules = frozenset({"__main__", *(module.partition(".")[0] for module in needed.files)} - {__package__})
         attachments = (*stored, *(self._values.put_file(*file) for file in (*self._inputs, *needed.files.values())))
-        function = Function(name or name_of(fn), stored[0], attachments, pickler.references, own_modules)
         names = (file.name for files in (stored, *(pickled.attachments for pickled in arguments)) for file in files if file.name)
         if self._warns_of_files and (example := next(names, None)):
             self._warns_of_files = False
             self._progress.note(f"sending the files that the calls name, such as {example}; without group=, all PCs can read them")
-        return [Call(function, pickled, index) for index, pickled in enumerate(arguments)]
+        return Function(name or name_of(fn), stored[0], attachments, pickler.references, own_modules, needed.distributions)
+
+
+def forget(name: str, *, context: str | None = None) -> None:
+    """Cancel the jobs of a named map of the current folder, and delete its saved results. An unknown name is not an error."""
+    named = NamedMap(name)
+    for scheduler in list(_schedulers):
+        scheduler.cancel(lambda other: other is not None and other.folder == named.folder)
+    if jobs := named.job_names():
+        with contextlib.closing(Server(False, context)) as server:
+            for event in (event for job in jobs for event in server.follow("attach", job=job)):
+                if event["event"] == "submitted":
+                    server.send("cancel", event["id"])
+                elif event["event"] == "error" and event["kind"] != "not_found":
+                    raise error_of(event)
+    named.delete()
 
 
 def _as_list(value: Any) -> list[Any]:

@@ -21,13 +21,16 @@ from ._pickling import CACHED_FUNCTION
 _UNSTABLE_ATTRIBUTES = {"__dict__", "__weakref__", "__firstlineno__", "__slotnames__", "__doc__", "_abc_impl", "_value2member_map_"}
 
 
-def fingerprint(value: object, files: Iterable[Attachment], own_modules: Container[str]) -> str:
-    """Cover a value, the code of own_modules that it refers to, and the contents of files."""
-    digest = hashlib.sha256(_Hasher(own_modules).digest(value))
-    for name, path in sorted({(file.name, file.path) for file in files if file.name}):
+def fingerprint(function: object, items: Iterable[object], files: Iterable[Attachment], own_modules: Container[str]) -> tuple[str, list[str]]:
+    """Return the digest of a map, which does not depend on the order of its items, and the digest of each item."""
+    hasher = _Hasher(own_modules)
+    digest = hashlib.sha256(hasher.digest(function))
+    item_digests = [hasher.digest(item)[:16].hex() for item in items]
+    digest.update("".join(sorted(item_digests)).encode())
+    for name, path in sorted({file.name: file.path for file in files if file.name}.items()):
         with path.open("rb") as file:
             digest.update(ascii(name).encode() + hashlib.file_digest(file, "sha256").digest())
-    return digest.hexdigest()
+    return digest.hexdigest(), item_digests
 
 
 class _Hasher:

@@ -11,6 +11,7 @@ import re
 import secrets
 import shutil
 import struct
+from collections import defaultdict, deque
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -28,27 +29,28 @@ class NamedMap:
         self.folder = Path(".idlegrid", name).absolute()
         self._version = ""  # set by open
 
-    def open(self, fingerprint: str, calls: int, ignore_changes: bool) -> None:
-        """Create the map, or check that the saved one has the same calls."""
+    def open(self, fingerprint: str, items: list[str], ignore_changes: bool) -> list[int]:
+        """Create the map, or check that the saved one has the same calls. Return the saved index of each item."""
         path = self.folder / "map.json"
-        restart = f"hint: use another name, or start again with forget({self.name!r})"
+        restart = f"hint: use another name, or start again with idlegrid.forget({self.name!r})"
         for part in ("jobs", "results"):
             (self.folder / part).mkdir(parents=True, exist_ok=True)
         if not path.exists():
-            _write_durably(path, json.dumps({"format": FORMAT, "fingerprint": fingerprint, "calls": calls}).encode())
+            _write_durably(path, json.dumps({"format": FORMAT, "fingerprint": fingerprint, "items": items}).encode())
         saved = self._read_json(path)
         if not isinstance(saved, dict) or saved.get("format") != FORMAT:
             raise GridError(f"{path} is not from this version of idlegrid\n{restart}", "unsupported")
-        if saved.get("calls") != calls:
-            raise GridError(f"the map {self.name} was started with {saved.get('calls')} calls, and now has {calls}\n{restart}", "exists")
+        if not isinstance(saved.get("items"), list) or not re.fullmatch("[0-9a-f]{64}", str(saved.get("fingerprint"))):
+            raise self._damaged(path)
+        if (before := len(saved["items"])) != len(items):
+            raise GridError(f"the map {self.name} was started with {before} calls, and now has {len(items)}\n{restart}", "exists")
         if (saved.get("fingerprint") != fingerprint or saved.get("mixed")) and not ignore_changes:
             raise GridError(f"the function, arguments or files of the map {self.name} have changed since it was started\n"
                             f"{restart}; ignore_changes=True accepts the earlier results", "exists")
-        if not re.fullmatch("[0-9a-f]{64}", str(saved.get("fingerprint"))):
-            raise self._damaged(path)
         if saved["fingerprint"] != fingerprint:  # From now on, results may come from either version.
             _write_durably(path, json.dumps(saved | {"mixed": True}).encode())
         self._version = saved["fingerprint"][:8]
+        return _match(list(map(str, saved["items"])), items)
 
     def new_job(self, units: list[list[int]]) -> str:
         """Return a name for a job. It is saved before the submission, so that no interruption loses the job."""
@@ -87,8 +89,8 @@ class NamedMap:
                         yield index, file.read(size)
 
     def delete(self) -> None:
-        if self.folder.exists():
-            shutil.rmtree(self.folder)
+        if self.folder.exists():  # An executor may still be saving a result, so the folder is moved away first.
+            shutil.rmtree(self.folder.rename(self.folder.with_name("." + secrets.token_hex(8))))
 
     def _read_json(self, path: Path) -> object:
         try:
@@ -97,7 +99,17 @@ class NamedMap:
             raise self._damaged(path) from None
 
     def _damaged(self, path: Path) -> GridError:
-        return GridError(f"{path} is damaged\nhint: delete that file to keep the saved results, or use forget({self.name!r})", "corrupt")
+        return GridError(f"{path} is damaged\nhint: delete that file, or use idlegrid.forget({self.name!r})", "corrupt")
+
+
+def _match(saved: list[str], items: list[str]) -> list[int]:
+    """Give each item the index of an equal saved one. Changed items get the remaining indices in order."""
+    indices: defaultdict[str, deque[int]] = defaultdict(deque)
+    for index, item in enumerate(saved):
+        indices[item].append(index)
+    found = [indices[item].popleft() if indices[item] else None for item in items]
+    unused = iter(sorted(index for remaining in indices.values() for index in remaining))
+    return [next(unused) if index is None else index for index in found]
 
 
 def _write_durably(path: Path, data: bytes) -> None:

@@ -1,12 +1,13 @@
 """Pickles calls, and records the modules, classes and files that they refer to."""
 
 import functools
+import gc
 import inspect
 import io
 import itertools
 import pickle
 import sys
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import Container, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -23,12 +24,14 @@ from ._runner import FILE_NAME, FILE_PATH, STORED_VALUE
 LARGE_BYTES = 64 << 10
 # So is one of this size that several calls of a map have.
 RECURRING_BYTES = 1 << 10
-# Only the strings in an argument with at most so many items are checked for file names.
+# The search for file names skips longer containers, which hold data, and ends after MAX_SEARCHED objects of an argument.
 MAX_FILE_NAMES = 1000
+MAX_SEARCHED = 20_000
 
 CACHED_FUNCTION: type = type(functools.cache(len))
 _NUMBERS = frozenset({type(None), bool, int, float, complex})
-_CONTAINERS = frozenset({tuple, list, dict, set, frozenset})
+_CONTAINERS = (tuple, list, dict, set, frozenset)
+_PLAIN = frozenset({str, bytes, *_CONTAINERS})
 
 
 @dataclass
@@ -85,12 +88,13 @@ class CallPickler:
         self._values: dict[int, _Value] = {}
         self._copies: Counter[str] = Counter()  # the number of values with each key
         self._files: dict[str, Attachment | None] = {}
+        self._names: dict[int, tuple[object, set[str]]] = {}  # by id(); the object keeps that in use
         self._overlaps: dict[tuple[_Value, _Value], bool] = {}
 
     def function(self, function: object) -> tuple[Attachment, ...]:
         """Return the stored function, followed by its attachments."""
         try:
-            pickled = _Pickler(self).run(function)
+            pickled = _Pickler(self, self._file_names([function])).run(function)
         except Exception as error:
             raise _explain(error, f"the function {name_of(function)}", _variables(function)) from error
         return (self._store.put(pickled.data), *pickled.attachments)
@@ -99,7 +103,7 @@ class CallPickler:
         """Pickle the arguments of one call. parts are the values that the user passed, if those are wrapped in args."""
         try:
             values = [v for v in ((*args, *kwargs.values()) if parts is None else parts) if type(v) not in _NUMBERS]
-            files = self._named_files(values)
+            files = self._file_names(values)
             stored = [value for v in values if (value := self.store_if_worthwhile(v, files))]
             pickler = _Pickler(self, files, separate={id(value.original) for value in stored})
             pickled = pickler.run((args, kwargs))
@@ -110,7 +114,7 @@ class CallPickler:
             named: dict[str, object] = {f"argument {i + 1}": value for i, value in enumerate(args if parts is None else parts)}
             raise _explain(error, "a call", named | {f"argument {name}": value for name, value in kwargs.items()}) from error
 
-    def store_if_worthwhile(self, original: object, files: Mapping[str, Attachment]) -> _Value | None:
+    def store_if_worthwhile(self, original: object, files: Container[str]) -> _Value | None:
         """Store a value by itself if it is large, or if it recurs and is not tiny."""
         value = self._values.get(id(original))
         if value and (value.attachments or value.size < RECURRING_BYTES):
@@ -141,20 +145,17 @@ class CallPickler:
                 return True
         return any(part in value.mutable_parts for part in others.mutable_objects() for value in stored)
 
-    def _named_files(self, values: list[Any]) -> dict[str, Attachment]:
-        texts: list[object] = list(values)
+    def _file_names(self, values: list[object]) -> set[str]:
         for value in values:
-            if isinstance(value, (list, tuple, dict)) and len(value) <= MAX_FILE_NAMES:
-                texts += value.values() if isinstance(value, dict) else value
-        # A bare word such as "train" is more likely a label, even if a file has that name.
-        names = {text for text in texts if type(text) is str and len(text) < 4096 and ("." in text or "/" in text or "\\" in text)}
-        return {name: file for name in names if (file := self.file(name))}
+            if id(value) not in self._names:
+                self._names[id(value)] = value, _possible_file_names(value)
+        return set().union(*(self._names[id(value)][1] for value in values))
 
 
 class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
     """Makes one pickle. _runner resolves its persistent IDs, which hold no str, because that could be replaced in turn."""
 
-    def __init__(self, call: CallPickler, files: Mapping[str, Attachment] = {}, separate: Container[int] = (), root: object = None):
+    def __init__(self, call: CallPickler, files: Container[str], separate: Container[int] = (), root: object = None):
         self._buffer = io.BytesIO()
         super().__init__(self._buffer, protocol=5)
         self._call, self._files, self._separate, self._root = call, files, separate, root
@@ -173,20 +174,19 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         if kind in _NUMBERS:
             return None
         if id(obj) in self._separate or obj is not self._root and self._is_large_data(obj):
-            if value := self._call.store_if_worthwhile(obj, {}):
+            if value := self._call.store_if_worthwhile(obj, ()):
                 self._attachments.update(dict.fromkeys(value.attachments))
                 # Equal values share a file. The last field keeps them apart.
                 return STORED_VALUE, value.attachments[0].key.encode(), value.serial
-        if kind is str:
-            if (file := self._files.get(obj)) is None:
-                return None
+        if issubclass(kind, str) and obj in self._files and (file := self._call.file(obj)):
             self._attachments[file] = None
-            return None if obj in (file.name, "./" + file.name) else (FILE_NAME, file.name.encode(errors="surrogatepass"), 0)
+            if obj not in (file.name, "./" + file.name):
+                return FILE_NAME, file.name.encode(errors="surrogatepass"), 0
         if issubclass(kind, Path):
             if file := self._call.file(str(obj)):
                 self._attachments[file] = None
             return FILE_PATH, (file.name if file else obj.as_posix()).encode(errors="surrogatepass"), 0
-        if kind not in _CONTAINERS:
+        if kind not in _PLAIN:
             self._call.references.add(obj)
         return None
 
@@ -216,6 +216,25 @@ class _CacheDecorator:
 
     def __reduce__(self) -> tuple[object, ...]:
         return functools.lru_cache, (self.maxsize, self.typed)
+
+
+def _possible_file_names(value: object) -> set[str]:
+    """Return the strings in a value that look like paths. Those in code, such as a function's constants, do not count."""
+    seen: set[int] = set()
+    names, todo = set(), deque([value])
+    while todo and len(seen) < MAX_SEARCHED:
+        if id(part := todo.popleft()) in seen:
+            continue
+        seen.add(id(part))
+        kind = type(part)
+        if issubclass(kind, str):
+            # A bare word such as "train" is more likely a label, even if a file has that name.
+            if len(text := str.__str__(part)) < 4096 and ("." in text or "/" in text or "\\" in text):
+                names.add(text)
+        elif not issubclass(kind, (type, FunctionType, ModuleType, CodeType, Path, CACHED_FUNCTION)):
+            if not isinstance(part, _CONTAINERS) or len(part) <= MAX_FILE_NAMES:
+                todo += gc.get_referents(part)
+    return names
 
 
 def _has_identity(obj: object) -> bool:

@@ -43,11 +43,11 @@ class Progress:
             if text:
                 self._write(printable(text).removesuffix("\n") + "\n")
 
-    def update(self, done: int, total: int, reason: str) -> None:
-        """reason explains why calls wait, or is empty."""
+    def update(self, done: int, total: int, reason: str, is_over: bool) -> None:
+        """reason explains why calls wait, or is empty. Cancelled calls are not done."""
         with self._lock:
             now, line = time.monotonic(), f"idlegrid: {done} of {total} calls done"
-            if done == total:
+            if is_over:
                 if self._shown:
                     self._write(line + "\n")
                 self._due, self._shown, self._reason = None, False, ""

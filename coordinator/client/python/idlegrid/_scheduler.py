@@ -55,9 +55,9 @@ class Scheduler:
     def __init__(self, server: Server, environment: Environment, progress: Progress, trusted: bool, local: bool) -> None:
         self._server, self._environment, self._progress, self._trusted, self._local = server, environment, progress, trusted, local
         self._actions: queue.SimpleQueue[Callable[[], None]] = queue.SimpleQueue()
-        self._lock = threading.RLock()  # guards the next three fields, which other threads use too
+        self._lock = threading.RLock()  # guards the fields up to _crash, which other threads use too
         self._open: dict[Future[Any], NamedMap | None] = {}  # the unfinished futures
-        self._total = 0
+        self._total = self._cancelled = 0  # since the executor was idle
         self._closed = False
         self._crash: BaseException | None = None
         self._cancellations = threading.Event()
@@ -74,10 +74,11 @@ class Scheduler:
         self._accept(calls, None, lambda: self._queue(self._backlogs.setdefault(key, Backlog()), calls))
 
     def add_named(self, named: NamedMap, calls: list[Call]) -> Future[None]:
-        """Resume or start a named map. The future is done when the grid has all of its unfinished calls, or has refused them."""
+        """Resume or start a named map, whose calls are in the order of their indices.
+
+        The future is done when the grid has all of its unfinished calls, or has refused them.
+        """
         jobs = {name: named.units_of(name, len(calls)) for name in named.job_names() if not self._local}
-        for index, result in named.saved_results(len(calls)):
-            calls[index].deliver(result, self._trusted)
         started: Future[None] = Future()
 
         def resume() -> None:
@@ -102,13 +103,6 @@ class Scheduler:
 
     def stop_following_named(self) -> None:
         self.cancel(lambda named: named is not None)
-
-    def settle(self) -> Future[None]:
-        """Return a future that is done when the results of cancelled calls are no longer saved."""
-        settled: Future[None] = Future()
-        self._accept([], None, self._drop_cancelled)
-        self._accept([], None, lambda: settled.set_result(None))
-        return settled
 
     def check_open(self) -> None:
         if self._closed:
@@ -138,6 +132,7 @@ class Scheduler:
     def _finished(self, future: Future[Any]) -> None:
         with self._lock:
             del self._open[future]
+            self._cancelled += future.cancelled()
         if future.cancelled():
             future.set_running_or_notify_cancel()  # This wakes wait and as_completed.
             if not self._cancellations.is_set():
@@ -161,11 +156,12 @@ class Scheduler:
     def _step(self) -> bool:
         delay = self._submit_if_due()
         with self._lock:
-            done, total = self._total - len(self._open), self._total
+            done, total, cancelled = self._total - len(self._open), self._total, self._cancelled
             if done == total:
-                self._total = 0
+                self._total = self._cancelled = 0
             finished = self._closed and done == total and not self._jobs and self._actions.empty()
-        self._progress.update(done, total, self._refusal or next((job.reason for job in self._jobs if job.reason), ""))
+        reason = self._refusal or next((job.reason for job in self._jobs if job.reason), "")
+        self._progress.update(done - cancelled, total, reason, is_over=done == total)
         for named in list(self._starting):
             if not self._backlogs[named].waiting and all(job.state for job in self._jobs if job.named is named):
                 self._starting.pop(named).set_result(None)
@@ -252,6 +248,8 @@ class Scheduler:
         job.closed_with, job.reason = request, ""
         self._requeue(job)
         self._server.send(request, job.handle)
+        if request == "detach" and job.named and job.named.folder.exists():
+            self._progress.note(f"the map {job.named.name} keeps running; call it again to resume it")
 
     def _handle(self, job: Job, event: Event) -> None:
         kind = event["event"]
@@ -344,7 +342,9 @@ def _isolate_failure(unit: Unit, folder: Path, failure: dict[str, str]) -> None:
     if position:
         unit.calls[position].alone = True
         return
-    output = read_output(folder / "stderr").splitlines()[-ERROR_OUTPUT_LINES:]
+    # The agent's remarks about job.yaml and the job's files mean nothing to the caller.
+    output = [line for line in read_output(folder / "stderr").splitlines() if not line.startswith("[idlegrid:")]
+    reason = failure["text"].partition("\nits inputs: ")[0].replace("memory: in the job file", "memory=")
     for call in unit.calls if position is None else unit.calls[:1]:
-        message = "\n  | ".join([f"a call of {call.function.name} failed: {failure['text']}", *output])
+        message = "\n  | ".join([f"{call.describe()} failed: {reason}", *output[-ERROR_OUTPUT_LINES:]])
         call.fail(CallFailedError(printable(message), failure["kind"]))

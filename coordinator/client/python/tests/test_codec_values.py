@@ -172,7 +172,7 @@ class RoundTripTest(unittest.TestCase):
         ]:
             with self.subTest(name):
                 data = encode(value)
-                with self.assertRaisesRegex(UntrustedResultError, f"{name}.*plain data.*trust_results=True"):
+                with self.assertRaisesRegex(UntrustedResultError, f"{name}.*Convert it.*trust_results=True"):
                     decode(data, find_own_class, False)
                 self.assertIs(type(decode(data, find_own_class, True).value), type(value))
 

@@ -1,10 +1,12 @@
 import concurrent.futures
+import functools
 import importlib
 import os
 import pickle
 import subprocess
 import sys
 import threading
+import types
 from pathlib import Path
 from unittest import mock
 
@@ -128,10 +130,9 @@ class Faults(GridTest):
         self.assertIn("waiting: refused", self.stderr.getvalue())
 
     def test_calls_that_all_crash_take_few_jobs(self):
-        grid = self.executor()
-        calls = grid._prepare(pickler := grid._new_pickler(), os._exit, [pickler.arguments((1,), {}) for _ in range(24)])
-        grid._scheduler.add("crash", calls)
-        self.assertEqual({type(call.future.exception(PATIENCE)) for call in calls}, {idlegrid.CallFailedError})
+        with self.executor() as grid:
+            results = grid.map(os._exit, [1] * 24)
+        self.assertRaisesRegex(idlegrid.CallFailedError, "the call of _exit for item 0 failed: exit code 1", next, results)
         self.assertLess(len(self.grid.jobs), 10)
 
     def test_a_frozen_exception(self):
@@ -272,6 +273,20 @@ class Arguments(GridTest):
         names = ["data/a b$[1].csv", "./data/a b$[1].csv", str(path), path, Path("data/other.csv")]
         results = self.executor().map(lambda name: (type(name).__name__, open(name).read()), names)
         self.assertEqual(list(results), [("str", "A")] * 3 + [(type(path).__name__, "A"), (type(path).__name__, "B")])
+
+    def test_file_names_are_found_in_data_but_not_in_code(self):
+        def read(name):
+            return open(name).read()
+
+        grid, name = self.executor(), self.write("a.txt", "A").name
+        futures = [grid.submit(read, np.str_(name)), grid.submit(functools.partial(read, name)),
+                   grid.submit(lambda rows: read(rows[0][1].file), [(1, types.SimpleNamespace(file=name))])]
+        self.assertEqual([future.result(PATIENCE) for future in futures], ["A"] * 3)
+        self.assertIsInstance(grid.submit(lambda call: call(), lambda: read("a.txt")).exception(PATIENCE), FileNotFoundError)
+
+    def test_exclude_takes_a_module_name_too(self):
+        self.executor(exclude="sklearn").submit(self.cell("def f(): import sklearn")["f"])
+        self.assertNotIn("scikit-learn", str(self.grid.requirements))
 
     def test_files_elsewhere_need_allow(self):
         outside = self.root / "secret.txt"

@@ -3,6 +3,7 @@ from pickle import PicklingError
 
 import dask
 import dask.array
+import dask.bag
 import joblib
 import numpy as np
 from sklearn.compose import make_column_transformer
@@ -44,3 +45,10 @@ class Libraries(GridTest):
     def test_a_dask_graph(self):
         total = (dask.array.arange(100, chunks=25) ** 2).sum() + dask.array.from_delayed(dask.delayed(np.ones)(()), (), float)
         self.assertEqual(total.compute(scheduler=self.executor()), 328_351)
+
+    def test_dask_reads_files(self):
+        self.write("a.txt", "1\n2\n")
+        total = dask.bag.read_text("*.txt").map(int).sum()
+        grid = self.executor()
+        self.assertEqual(dask.compute(total, dask.delayed(np.loadtxt)("a.txt").sum(), scheduler=grid), (3, 3))
+        self.assertIn("such as a.txt", self.stderr.getvalue())

@@ -58,8 +58,8 @@ class NamedMaps(GridTest):
 
     def test_an_earlier_map_of_the_name_cannot_add_results(self):
         earlier = NamedMap("x")
-        earlier.open("0" * 64, 3, False)
-        self.executor().forget("x")
+        earlier.open("0" * 64, list("abc"), False)
+        idlegrid.forget("x")
         self.start_and_leave()
         earlier.save({0: encode_result("old", (), False)})
         self.assertEqual(self.run_map(), [0, 2, 4])
@@ -73,7 +73,28 @@ class NamedMaps(GridTest):
         self.start_and_leave()
         with self.executor(local=True) as local:
             list(local.map(self.cell(CELL)["scale"], range(3), name="x"))
-            self.assertRaisesRegex(idlegrid.GridError, "has jobs on the grid", local.forget, "x")
+        idlegrid.forget("x")
+        self.assertEqual(self.grid.jobs[0].state, "cancelled")
+
+    def test_results_follow_their_arguments(self):
+        self.start_and_leave()
+        self.assertIn("the map x keeps running", self.stderr.getvalue())
+        self.assertEqual(self.run_map(items=[2, 0, 1]), [4, 0, 2])
+        self.assertEqual(self.run_map(items=[7, 2, 0], ignore_changes=True), [2, 4, 0])
+
+    def test_a_finished_map_needs_no_packages(self):
+        self.run_map()
+        self.grid.missing_package = "cloudpickle"
+        self.assertEqual(self.run_map(), [0, 2, 4])
+        self.assertRaisesRegex(idlegrid.GridError, "no cloudpickle", self.executor().map, abs, [1], name="new")
+        self.assertEqual(os.listdir(".idlegrid"), ["x"])
+
+    def test_forget_right_after_a_repeated_map(self):
+        grid = self.executor()
+        for _ in range(2):
+            list(grid.map(abs, [1, 2], name="x"))
+        idlegrid.forget("x")
+        self.assertEqual(list(grid.map(abs, [-3], name="x")), [3])
 
     def test_a_changed_file_is_refused(self):
         path = self.write("a.txt", "old")
@@ -96,7 +117,7 @@ class NamedMaps(GridTest):
 
     def test_forget_cancels_and_deletes(self):
         self.start_and_leave()
-        self.executor().forget("x")
+        idlegrid.forget("x")
         self.assertEqual(self.grid.states(), ["cancelled"])
         self.assertEqual(self.run_map(items=[7]), [14])
 
@@ -107,9 +128,8 @@ class NamedMaps(GridTest):
             self.assertRaisesRegex(idlegrid.GridError, f"{path.name} is damaged", self.run_map)
 
     def test_names_stay_inside_their_folder(self):
-        grid = self.executor()
         for name in ("", "..", "a/b", "a\\b", ".x", "x.", "x" * 49):
-            self.assertRaises(ValueError, grid.forget, name)
+            self.assertRaises(ValueError, idlegrid.forget, name)
 
 
 NOTEBOOK = """
@@ -143,13 +163,13 @@ value = functools.partial(outer(10), weight=8), [np.arange(12).reshape(3, 4).T, 
 
 class Fingerprints(ProjectTest):
     def of(self, source):
-        return fingerprint(self.cell(source)["value"], [], {"__main__"})
+        return fingerprint(*self.cell(source)["value"], [], {"__main__"})
 
     def test_equal_in_other_processes(self):
         digests = set()
         for seed in range(2):
             script = self.write(f"kernel{seed}.py", "\n" * seed + NOTEBOOK + "from idlegrid._fingerprint import fingerprint\n"
-                                                    "print(fingerprint(value, [], {'__main__'}))")
+                                                    "print(fingerprint(*value, [], {'__main__'}))")
             digests.add(subprocess.check_output([sys.executable, script], env=os.environ | {"PYTHONHASHSEED": str(seed)}))
         self.assertEqual(len(digests), 1)
 

@@ -46,7 +46,7 @@ class Progress(unittest.TestCase):
         with contextlib.redirect_stderr(io.StringIO()) as stderr, mock.patch.object(_progress, "_is_screen", lambda: screen):
             for now, *state in steps:
                 with mock.patch.object(_progress.time, "monotonic", lambda: now):
-                    progress.update(*state)
+                    progress.update(*state, is_over=state[0] == state[1])
         return stderr.getvalue().replace("idlegrid: ", "")
 
     def test_lines(self):

@@ -77,8 +77,7 @@ def run_endless():
 
 
 def run_forget():
-    with idlegrid.Executor() as grid:
-        grid.forget("endless")
+    idlegrid.forget("endless")
 
 
 globals()["run_" + sys.argv[1]]()
