@@ -85,6 +85,6 @@ class Backlog:
 
 def _mean_own_bytes(calls: list[Call]) -> int:
     """Return the mean size of the data that only one call needs; at least 1."""
-    users = Counter((attachment.key, attachment.size) for call in calls for attachment in call.arguments.attachments)
+    users = Counter((attachment.key, attachment.size) for call in calls for attachment in set(call.arguments.attachments))
     total = sum(len(call.arguments.data) for call in calls) + sum(size for (_, size), n in users.items() if n == 1)
     return max(1, total // len(calls))

@@ -81,6 +81,8 @@ class ObjectBuilder:
         else:
             require(not items, "items for a class that is not a tuple")
             instance = object.__new__(cls)
+        if any(_hides_template(cls, name) and value != getattr(cls, name) for name, value in attributes.items()):
+            return self.unavailable(module, qualname)
         _set_attributes(instance, attributes)
         return instance
 
@@ -98,10 +100,9 @@ class ObjectBuilder:
         with contextlib.suppress(Exception):  # The stand-in remains.
             cls = self.find_own_class(module, qualname) or _imported_class(module, qualname)
             require(issubclass(cls, Exception) and not has_finalizer(cls), "not a plain exception")
-            foreign = [b for b in cls.__mro__ if b.__module__ != "builtins" and not self.find_own_class(b.__module__, b.__qualname__)]
-            # A library's methods trust its class attributes, such as a format string, through which they can reach any object.
-            attributes = {k: v for k, v in attributes.items() if k in slots_of(cls) or not any(k in vars(b) for b in foreign)}
-            if any(method in vars(base) for base in foreign for method in ("__str__", "__repr__")):
+            # Through a format string, code that formats the exception could reach any object of this process.
+            attributes = {name: value for name, value in attributes.items() if not _hides_template(cls, name)}
+            if any("__str__" in vars(base) or "__repr__" in vars(base) for base in cls.__mro__ if base.__module__ != "builtins"):
                 cls, attributes = _with_fixed_text(cls), attributes | {"_remote_text": message}
             error = _rebuild_exception(cls, tuple(printable(arg) if type(arg) is str else arg for arg in args), attributes)
         if notes:
@@ -111,11 +112,23 @@ class ObjectBuilder:
 
 @functools.cache
 def _with_fixed_text(cls: type) -> type:
-    """Returns a subclass that prints the message from the PC, so that the library's own formatting never sees forged attributes."""
+    """Returns a subclass that prints the message from the PC, so that the class's own formatting never sees forged attributes."""
     return type(cls.__name__, (cls,), {
         "__module__": cls.__module__, "__qualname__": cls.__qualname__,
+        "__reduce__": lambda self: (_unpickle_with_fixed_text, (cls, self.args, vars(self))),
         "__str__": lambda self: self._remote_text, "__repr__": lambda self: f"{cls.__name__}({self._remote_text!r})",
     })
+
+
+def _unpickle_with_fixed_text(cls: type, args: tuple[Any, ...], attributes: dict[str, Any]) -> Exception:
+    error = _rebuild_exception(_with_fixed_text(cls), args, {"_remote_text": ""})
+    vars(error).update(attributes)
+    return error
+
+
+def _hides_template(cls: type, name: str) -> bool:
+    """Reports whether an attribute of this name would replace a format string of the class."""
+    return any(type(vars(base).get(name)) is str and "{" in vars(base)[name] for base in cls.__mro__)
 
 
 def _set_attributes(instance: object, attributes: dict[str, Any]) -> None:

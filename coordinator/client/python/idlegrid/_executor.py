@@ -124,7 +124,7 @@ class Executor(concurrent.futures.Executor):
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None) -> None:
         if error is not None:
             self._scheduler.stop_following_named()
-        self.shutdown(cancel_futures=error is not None and not isinstance(error, Exception))
+        self.shutdown(cancel_futures=isinstance(error, KeyboardInterrupt))
 
     def __reduce__(self) -> str:
         raise TypeError("an Executor cannot be pickled, and calls cannot submit further calls")

@@ -1,5 +1,6 @@
 """The files that travel with calls: the user's own, and large pickled values."""
 
+import gc
 import glob
 import hashlib
 import os
@@ -7,9 +8,11 @@ import tempfile
 import threading
 import time
 import weakref
+from collections import deque
 from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
+from types import BuiltinFunctionType, CodeType, FunctionType, MethodType, ModuleType
 
 from ._errors import GridError
 
@@ -17,10 +20,13 @@ PathLike = str | os.PathLike[str]
 
 # A file up to this size is copied when its call is submitted, so that later edits do not affect the call.
 MAX_SNAPSHOT_BYTES = 1 << 20
-# A file that is younger may change again without getting a new modification time.
+# A file that is younger may change again without getting new time stamps.
 SETTLED_NANOSECONDS = 2 * 10**9
+# The search for file names skips longer containers, which hold data, and ends after MAX_SEARCHED objects of an argument.
+MAX_FILE_NAMES = 1000
+MAX_SEARCHED = 20_000
 
-Stamp = tuple[int, int, int]
+Stamp = tuple[int, int, int, int]
 
 
 @dataclass(frozen=True, eq=False)
@@ -40,7 +46,28 @@ class Attachment:
 
 def _stamp_of(path: Path) -> Stamp:
     status = path.stat()
-    return status.st_size, status.st_mtime_ns, status.st_ino
+    return status.st_size, status.st_mtime_ns, status.st_ctime_ns, status.st_ino
+
+
+def possible_file_names(value: object) -> set[str]:
+    """Return the strings in a value that look like paths. Those in code, such as a function's constants, do not count."""
+    seen: set[int] = set()
+    names, todo = set(), deque([value])
+    while todo and len(seen) < MAX_SEARCHED:
+        if id(part := todo.popleft()) in seen:
+            continue
+        seen.add(id(part))
+        kind = type(part)
+        if issubclass(kind, str):
+            # A bare word such as "train" is more likely a label, even if a file has that name.
+            if len(text := str.__str__(part)) < 4096 and ("." in text or "/" in text or "\\" in text):
+                names.add(text)
+        elif isinstance(part, (tuple, list, dict, set, frozenset)):
+            if len(part) <= MAX_FILE_NAMES:
+                todo += [*part, *part.values()] if isinstance(part, dict) else part
+        elif not issubclass(kind, (type, FunctionType, MethodType, BuiltinFunctionType, ModuleType, CodeType, Path)):
+            todo += gc.get_referents(part)
+    return names
 
 
 def expand(patterns: Iterable[PathLike], option: str) -> list[Path]:
@@ -79,7 +106,7 @@ class ValueStore:
             return value
 
     def put_file(self, path: Path, name: str) -> Attachment:
-        stamp = size, modified, _ = _stamp_of(path)
+        stamp = size, modified, changed, _ = _stamp_of(path)
         if known := self._files.get((path, name, stamp)):
             return known
         if size > MAX_SNAPSHOT_BYTES:
@@ -87,7 +114,7 @@ class ValueStore:
         else:
             copy = self.put(path.read_bytes())
             file = Attachment(copy.key, copy.path, copy.size, name, snapshot=copy)
-        if time.time_ns() - modified > SETTLED_NANOSECONDS:
+        if time.time_ns() - max(modified, changed) > SETTLED_NANOSECONDS:
             self._files[path, name, stamp] = file
         return file
 
@@ -106,12 +133,20 @@ class FileAccess:
         if not os.path.isfile(path):
             return None
         real, absolute = Path(path).resolve(), Path(os.path.abspath(path))
-        inside = [real.relative_to(root) for root in [Path.cwd().resolve(), *self._allowed] if real.is_relative_to(root)]
-        if not any(hidden or not any(part.startswith(".") for part in relative.parts) for relative in inside):
-            return None
         if absolute.is_relative_to(Path.cwd()):
-            return real, absolute.relative_to(Path.cwd()).as_posix()
-        return real, f"_files/{hashlib.sha256(os.fsencode(absolute.parent)).hexdigest()[:12]}/{absolute.name}"
+            name = absolute.relative_to(Path.cwd())
+        else:
+            name = Path("_files", hashlib.sha256(os.fsencode(absolute.parent)).hexdigest()[:12], absolute.name)
+        for root in [Path.cwd().resolve(), *self._allowed]:
+            if real.is_relative_to(root) and (hidden or not any(p.startswith(".") for p in real.relative_to(root).parts + name.parts)):
+                return real, name.as_posix()
+        return None
+
+    def locate_name(self, text: str) -> tuple[Path, str] | None:
+        """Is locate for a string. That may be data too, so it is never rewritten and must work on the PCs as it is."""
+        if Path(text).anchor or ".." in Path(text).parts or (file := self.locate(text)) is None:
+            return None
+        return file[0], text  # On Linux, a Windows path becomes a file name with backslashes.
 
     def locate_inputs(self, patterns: Iterable[PathLike]) -> list[tuple[Path, str]]:
         files = []

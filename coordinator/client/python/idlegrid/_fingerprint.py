@@ -21,7 +21,9 @@ from ._pickling import CACHED_FUNCTION
 _UNSTABLE_ATTRIBUTES = {"__dict__", "__weakref__", "__firstlineno__", "__slotnames__", "__doc__", "_abc_impl", "_value2member_map_"}
 
 
-def fingerprint(function: object, items: Iterable[object], files: Iterable[Attachment], own_modules: Container[str]) -> tuple[str, list[str]]:
+def fingerprint(
+    function: object, items: Iterable[object], files: Iterable[Attachment], own_modules: Container[str],
+) -> tuple[str, list[str]]:
     """Return the digest of a map, which does not depend on the order of its items, and the digest of each item."""
     hasher = _Hasher(own_modules)
     digest = hashlib.sha256(hasher.digest(function))
@@ -36,30 +38,38 @@ def fingerprint(function: object, items: Iterable[object], files: Iterable[Attac
 class _Hasher:
     def __init__(self, own_modules: Container[str]) -> None:
         self._own_modules = own_modules
-        self._known: dict[int, tuple[object, bytes]] = {}  # by id(); the object keeps its id in use
+        # These are by id(), and the object keeps that in use. The digest of an object that leads to a cycle depends on where the
+        # cycle was entered, so it holds only for the current value.
+        self._known: dict[int, tuple[object, bytes]] = {}
+        self._cyclic: dict[int, tuple[object, bytes]] = {}
+        self._cycles_met = 0
 
-    def digest(self, value: Any) -> bytes:
+    def digest(self, value: object) -> bytes:
+        self._cyclic.clear()
+        return self._digest(value, 0)
+
+    def _digest(self, value: Any, depth: int) -> bytes:
         kind = type(value)
-        if value is None or kind in (bool, float, complex, str):
-            return hashlib.sha256(ascii(value).encode()).digest()
-        if kind is int:
-            return hashlib.sha256(hex(value).encode()).digest()
-        if id(value) not in self._known:
-            self._known[id(value)] = value, b"cycle"
-            digest = hashlib.sha256(kind.__qualname__.encode())
-            if kind in (bytes, bytearray, pickle.PickleBuffer):
-                digest.update(value.raw() if kind is pickle.PickleBuffer else value)
-            elif kind in (set, frozenset):
-                digest.update(b"".join(sorted(map(self.digest, value))))
-            else:
-                for part in self._parts(value):
-                    digest.update(self.digest(part))
-            self._known[id(value)] = value, digest.digest()
-        return self._known[id(value)][1]
+        if value is None or kind in (bool, float, complex, str, int):
+            return hashlib.sha256((hex(value) if kind is int else ascii(value)).encode()).digest()
+        if id(value) in self._known:
+            return self._known[id(value)][1]
+        if id(value) in self._cyclic:
+            self._cycles_met += 1
+            return self._cyclic[id(value)][1]
+        self._cyclic[id(value)], cycles_before = (value, b"back to %d;" % depth), self._cycles_met
+        digest = hashlib.sha256(kind.__qualname__.encode())
+        if kind in (bytes, bytearray, pickle.PickleBuffer):
+            digest.update(value.raw() if kind is pickle.PickleBuffer else value)
+        else:
+            parts = [self._digest(part, depth + 1) for part in self._parts(value)]
+            digest.update(b"".join(sorted(parts) if kind in (set, frozenset) else parts))
+        (self._known if self._cycles_met == cycles_before else self._cyclic)[id(value)] = value, digest.digest()
+        return digest.digest()
 
     def _parts(self, value: Any) -> Iterable[object]:
         kind = type(value)
-        if kind in (list, tuple):
+        if kind in (list, tuple, set, frozenset):
             return list(value)
         if kind in (dict, MappingProxyType):
             return [part for item in value.items() for part in item]
@@ -72,11 +82,14 @@ class _Hasher:
         if isinstance(value, enum.Enum):
             return kind, value.name, value.value
         if kind is CACHED_FUNCTION:
-            return [value.__wrapped__]
+            return self._definition(value) if _is_importable(value) else [value.__wrapped__]
         if kind is FunctionType or isinstance(value, type):
             return self._definition(value)
         reducer = cloudpickle.Pickler.dispatch_table.get(kind)
-        reduced = reducer(value) if reducer else value.__reduce_ex__(5)
+        try:
+            reduced = reducer(value) if reducer else value.__reduce_ex__(5)
+        except TypeError:  # The calls were pickled, so this object is not sent with them.
+            return []
         return [reduced] if isinstance(reduced, str) else [list(part) if isinstance(part, Iterator) else part for part in reduced]
 
     def _definition(self, value: Any) -> Iterable[object]:

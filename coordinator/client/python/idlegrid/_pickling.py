@@ -1,13 +1,12 @@
 """Pickles calls, and records the modules, classes and files that they refer to."""
 
 import functools
-import gc
 import inspect
 import io
 import itertools
 import pickle
 import sys
-from collections import Counter, deque
+from collections import Counter
 from collections.abc import Container, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -16,22 +15,17 @@ from typing import Any
 
 import cloudpickle
 
-from ._files import Attachment, FileAccess, ValueStore
+from ._files import Attachment, FileAccess, ValueStore, possible_file_names
 from ._imports import imported_by_code
-from ._runner import FILE_NAME, FILE_PATH, STORED_VALUE
 
 # A value of this size is stored by itself, so that calls share it.
 LARGE_BYTES = 64 << 10
 # So is one of this size that several calls of a map have.
 RECURRING_BYTES = 1 << 10
-# The search for file names skips longer containers, which hold data, and ends after MAX_SEARCHED objects of an argument.
-MAX_FILE_NAMES = 1000
-MAX_SEARCHED = 20_000
 
 CACHED_FUNCTION: type = type(functools.cache(len))
 _NUMBERS = frozenset({type(None), bool, int, float, complex})
-_CONTAINERS = (tuple, list, dict, set, frozenset)
-_PLAIN = frozenset({str, bytes, *_CONTAINERS})
+_PLAIN = frozenset({str, bytes, tuple, list, dict, set, frozenset})
 
 
 @dataclass
@@ -56,7 +50,8 @@ class References:
             if isinstance(module, str):
                 self.modules.add(module)
                 if issubclass(kind, type):
-                    for name in (obj.__qualname__, obj.__name__):  # A class that is pickled by value loses its prefix.
+                    # A class that is pickled by value loses the prefix of its qualified name.
+                    for name in [obj.__qualname__, obj.__name__] if _is_pickled_by_value(obj) else [obj.__qualname__]:
                         self.classes[module, name] = obj if self.classes.get((module, name), obj) is obj else None
         if isinstance(kind.__module__, str):
             self.modules.add(kind.__module__)
@@ -76,7 +71,7 @@ class _Value:
     size: int
     attachments: tuple[Attachment, ...] = ()  # once it is stored: its pickle, followed by the files that it refers to
     mutable_parts: dict[int, object] = field(default_factory=dict)  # by id()
-    serial: int = 0
+    serial: int = 0  # keeps equal values apart, which share a file
 
 
 class CallPickler:
@@ -87,55 +82,68 @@ class CallPickler:
         self._store, self._access = store, access
         self._values: dict[int, _Value] = {}
         self._copies: Counter[str] = Counter()  # the number of values with each key
-        self._files: dict[str, Attachment | None] = {}
-        self._names: dict[int, tuple[object, set[str]]] = {}  # by id(); the object keeps that in use
+        self._files: dict[str | Path, Attachment | None] = {}
+        self._class_parts: dict[type, dict[int, object]] = {}
+        self._named: dict[int, tuple[object, list[Attachment]]] = {}  # by id(); the object keeps that in use
         self._overlaps: dict[tuple[_Value, _Value], bool] = {}
 
     def function(self, function: object) -> tuple[Attachment, ...]:
         """Return the stored function, followed by its attachments."""
         try:
-            pickled = _Pickler(self, self._file_names([function])).run(function)
+            pickled = _Pickler(self).run(function)
+            named = self._named_files([function.args, function.keywords] if isinstance(function, functools.partial) else [])
         except Exception as error:
             raise _explain(error, f"the function {name_of(function)}", _variables(function)) from error
-        return (self._store.put(pickled.data), *pickled.attachments)
+        return (self._store.put(pickled.data), *pickled.attachments, *named)
 
     def arguments(self, args: tuple[object, ...], kwargs: dict[str, object], parts: Sequence[object] | None = None) -> Pickled:
         """Pickle the arguments of one call. parts are the values that the user passed, if those are wrapped in args."""
         try:
             values = [v for v in ((*args, *kwargs.values()) if parts is None else parts) if type(v) not in _NUMBERS]
-            files = self._file_names(values)
-            stored = [value for v in values if (value := self.store_if_worthwhile(v, files))]
-            pickler = _Pickler(self, files, separate={id(value.original) for value in stored})
+            stored = [value for v in values if (value := self.store_if_worthwhile(v))]
+            pickler = _Pickler(self, separate={id(value.original) for value in stored})
             pickled = pickler.run((args, kwargs))
             if stored and self._share_objects(stored, pickler):  # Separate pickles would copy those, such as a graph's node.
-                return _Pickler(self, files).run((args, kwargs))
-            return pickled
+                pickled = _Pickler(self).run((args, kwargs))
+            return Pickled(pickled.data, (*pickled.attachments, *self._named_files(values)))
         except Exception as error:
             named: dict[str, object] = {f"argument {i + 1}": value for i, value in enumerate(args if parts is None else parts)}
             raise _explain(error, "a call", named | {f"argument {name}": value for name, value in kwargs.items()}) from error
 
-    def store_if_worthwhile(self, original: object, files: Container[str]) -> _Value | None:
+    def store_if_worthwhile(self, original: object) -> _Value | None:
         """Store a value by itself if it is large, or if it recurs and is not tiny."""
         value = self._values.get(id(original))
         if value and (value.attachments or value.size < RECURRING_BYTES):
             return value if value.attachments else None
         if type(original) is str and len(original) < RECURRING_BYTES:
             return None
-        pickler = _Pickler(self, files, root=original)
+        pickler = _Pickler(self, root=original)
         pickled = pickler.run(original)
         if value is None and len(pickled.data) < LARGE_BYTES:
             self._values[id(original)] = _Value(original, len(pickled.data))
             return None
         attachments = (self._store.put(pickled.data), *pickled.attachments)
         serial = self._copies[attachments[0].key] = self._copies[attachments[0].key] + 1
-        value = self._values[id(original)] = _Value(original, len(pickled.data), attachments, pickler.mutable_objects(), serial)
+        value = self._values[id(original)] = _Value(original, len(pickled.data), attachments, self._mutable_parts(pickler), serial)
         return value
 
-    def file(self, path: str) -> Attachment | None:
+    def file(self, path: str | Path) -> Attachment | None:
         if path not in self._files:
-            located = self._access.locate(path)
+            located = self._access.locate(path) if isinstance(path, Path) else self._access.locate_name(path)
             self._files[path] = self._store.put_file(*located) if located else None
         return self._files[path]
+
+    def _mutable_parts(self, pickler: "_Pickler") -> dict[int, object]:
+        """Return the pickled objects whose identity may matter, by id(). A class keeps its identity in any pickle."""
+        objects = pickler.objects()
+        for cls in [obj for obj in objects.values() if isinstance(obj, type) and _is_pickled_by_value(obj)]:
+            if cls not in self._class_parts:
+                (definition := _Pickler(self)).run(cls)
+                self._class_parts[cls] = definition.objects()
+            for key in self._class_parts[cls]:
+                objects.pop(key, None)
+        namespaces = [obj.__globals__ for obj in objects.values() if isinstance(obj, FunctionType) and _is_pickled_by_value(obj)]
+        return {id(obj): obj for obj in (*objects.values(), *namespaces) if _has_identity(obj)}
 
     def _share_objects(self, stored: list[_Value], others: "_Pickler") -> bool:
         for pair in itertools.combinations(dict.fromkeys(stored), 2):
@@ -143,49 +151,44 @@ class CallPickler:
                 self._overlaps[pair] = not pair[0].mutable_parts.keys().isdisjoint(pair[1].mutable_parts.keys())
             if self._overlaps[pair]:
                 return True
-        return any(part in value.mutable_parts for part in others.mutable_objects() for value in stored)
+        return any(part in value.mutable_parts for part in self._mutable_parts(others) for value in stored)
 
-    def _file_names(self, values: list[object]) -> set[str]:
+    def _named_files(self, values: list[object]) -> list[Attachment]:
         for value in values:
-            if id(value) not in self._names:
-                self._names[id(value)] = value, _possible_file_names(value)
-        return set().union(*(self._names[id(value)][1] for value in values))
+            if id(value) not in self._named:
+                self._named[id(value)] = value, [file for name in possible_file_names(value) if (file := self.file(name))]
+        return [file for value in values for file in self._named[id(value)][1]]
 
 
 class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
-    """Makes one pickle. _runner resolves its persistent IDs, which hold no str, because that could be replaced in turn."""
+    """Makes one pickle. _runner resolves its persistent IDs."""
 
-    def __init__(self, call: CallPickler, files: Container[str], separate: Container[int] = (), root: object = None):
+    def __init__(self, call: CallPickler, separate: Container[int] = (), root: object = None) -> None:
         self._buffer = io.BytesIO()
         super().__init__(self._buffer, protocol=5)
-        self._call, self._files, self._separate, self._root = call, files, separate, root
+        self._call, self._separate, self._root = call, separate, root
         self._attachments: dict[Attachment, None] = {}
 
     def run(self, value: object) -> Pickled:
         self.dump(value)
         return Pickled(self._buffer.getvalue(), tuple(self._attachments))
 
-    def mutable_objects(self) -> dict[int, object]:
-        """Return the pickled objects whose identity may matter."""
-        return {key: obj for key, (_, obj) in self.memo.copy().items() if _has_identity(obj)}
+    def objects(self) -> dict[int, Any]:
+        return {key: obj for key, (_, obj) in self.memo.copy().items()}
 
-    def persistent_id(self, obj: Any) -> tuple[int, bytes, int] | None:
+    def persistent_id(self, obj: Any) -> tuple[str, int] | str | None:
+        """Return the key and serial number of a stored value, or the name of a path."""
         kind = type(obj)
         if kind in _NUMBERS:
             return None
         if id(obj) in self._separate or obj is not self._root and self._is_large_data(obj):
-            if value := self._call.store_if_worthwhile(obj, ()):
+            if value := self._call.store_if_worthwhile(obj):
                 self._attachments.update(dict.fromkeys(value.attachments))
-                # Equal values share a file. The last field keeps them apart.
-                return STORED_VALUE, value.attachments[0].key.encode(), value.serial
-        if issubclass(kind, str) and obj in self._files and (file := self._call.file(obj)):
-            self._attachments[file] = None
-            if obj not in (file.name, "./" + file.name):
-                return FILE_NAME, file.name.encode(errors="surrogatepass"), 0
+                return value.attachments[0].key, value.serial
         if issubclass(kind, Path):
-            if file := self._call.file(str(obj)):
+            if file := self._call.file(obj):
                 self._attachments[file] = None
-            return FILE_PATH, (file.name if file else obj.as_posix()).encode(errors="surrogatepass"), 0
+            return file.name if file else str(obj.as_posix())
         if kind not in _PLAIN:
             self._call.references.add(obj)
         return None
@@ -193,7 +196,7 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
     def reducer_override(self, obj: Any) -> Any:
         # Pickle would refer to a cached function of the script by its name, which does not exist on the PC.
         is_cached = type(obj) is CACHED_FUNCTION
-        if is_cached and (obj.__module__ == "__main__" or "<" in obj.__qualname__):
+        if is_cached and _is_pickled_by_value(obj):
             return _CacheDecorator(**obj.cache_parameters()), (obj.__wrapped__,)
         return super().reducer_override(obj)
 
@@ -218,23 +221,8 @@ class _CacheDecorator:
         return functools.lru_cache, (self.maxsize, self.typed)
 
 
-def _possible_file_names(value: object) -> set[str]:
-    """Return the strings in a value that look like paths. Those in code, such as a function's constants, do not count."""
-    seen: set[int] = set()
-    names, todo = set(), deque([value])
-    while todo and len(seen) < MAX_SEARCHED:
-        if id(part := todo.popleft()) in seen:
-            continue
-        seen.add(id(part))
-        kind = type(part)
-        if issubclass(kind, str):
-            # A bare word such as "train" is more likely a label, even if a file has that name.
-            if len(text := str.__str__(part)) < 4096 and ("." in text or "/" in text or "\\" in text):
-                names.add(text)
-        elif not issubclass(kind, (type, FunctionType, ModuleType, CodeType, Path, CACHED_FUNCTION)):
-            if not isinstance(part, _CONTAINERS) or len(part) <= MAX_FILE_NAMES:
-                todo += gc.get_referents(part)
-    return names
+def _is_pickled_by_value(definition: Any) -> bool:
+    return bool(definition.__module__ == "__main__" or "<" in definition.__qualname__)
 
 
 def _has_identity(obj: object) -> bool:

@@ -22,8 +22,6 @@ from ._encode import encode_exception, encode_result
 CALLS = "calls.pickle"
 RESULTS = "results.bin"
 RECORD = struct.Struct("<dQ")
-# The kinds of persistent IDs in the calls' pickles.
-STORED_VALUE, FILE_NAME, FILE_PATH = range(3)
 # No further call starts once the results have this size.
 MAX_RESULT_BYTES = 128 << 20
 # Larger files are linked into the working directory instead of copied.
@@ -36,7 +34,7 @@ class Workspace:
     def __init__(self, unit: Path) -> None:
         self.folder = Path(tempfile.mkdtemp())
         self._sources = [unit.absolute(), Path("shared").absolute()]
-        self._placed: dict[str, str] = {}  # keys by name
+        self._placed: dict[Path, str] = {}  # keys by relative path
         self._latest: dict[int, object] = {}
 
     def find(self, key: str) -> Path:
@@ -48,10 +46,10 @@ class Workspace:
             if self._latest.get(position) is not files:
                 self._latest[position] = files
                 for name, key in files.items():
-                    if self._placed.get(name) != key:
-                        self._place(name, key)
+                    if self._placed.get(Path(name)) != key:
+                        self._place(Path(name), key)
 
-    def _place(self, name: str, key: str) -> None:
+    def _place(self, name: Path, key: str) -> None:
         source, target = self.find(key), self.folder / name
         target.parent.mkdir(parents=True, exist_ok=True)
         target.unlink(missing_ok=True)
@@ -63,8 +61,8 @@ class Workspace:
         importlib.invalidate_caches()
 
     def new_files(self) -> list[str]:
-        names = (path.relative_to(self.folder).as_posix() for path in self.folder.rglob("*") if path.is_file())
-        return sorted(name for name in names if name not in self._placed and "__pycache__" not in name)
+        names = (path.relative_to(self.folder) for path in self.folder.rglob("*") if path.is_file())
+        return sorted(name.as_posix() for name in names if name not in self._placed and "__pycache__" not in name.parts)
 
 
 class Unpickler(pickle.Unpickler):
@@ -74,11 +72,8 @@ class Unpickler(pickle.Unpickler):
         super().__init__(file)
         self._workspace, self._values = workspace, values
 
-    def persistent_load(self, reference: tuple[int, bytes, int]) -> object:
-        kind, text, serial = reference[0], reference[1].decode(errors="surrogatepass"), reference[2]
-        if kind == STORED_VALUE:
-            return load_value(text, serial, self._workspace, self._values)
-        return Path(text) if kind == FILE_PATH else text
+    def persistent_load(self, reference: tuple[str, int] | str) -> object:
+        return Path(reference) if isinstance(reference, str) else load_value(*reference, self._workspace, self._values)
 
 
 def load_value(key: str, serial: int, workspace: Workspace, values: dict[tuple[str, int], Any]) -> Any:

@@ -1,6 +1,7 @@
 """Exceptions keep their class and details where that is safe, and degrade where it is not."""
 
 import copyreg
+import getopt
 import json
 import pickle
 import subprocess
@@ -127,8 +128,10 @@ class ExceptionTest(unittest.TestCase):
 
     def test_message_that_needs_a_dropped_attribute(self):
         self.assertEqual(str(round_trip(LockError())), "locked: False")
-        own = decode(encode(LockError()), lambda module, qualname: LockError, False).error
-        self.assertEqual((type(own), own.message), (RemoteError, "locked: False"))
+
+    def test_an_exception_with_its_own_formatting_keeps_its_data_and_can_be_pickled(self):
+        copy = pickle.loads(pickle.dumps(round_trip(getopt.GetoptError("unknown", "x"))))
+        self.assertEqual((isinstance(copy, getopt.GetoptError), str(copy), copy.opt), (True, "unknown", "x"))
 
     def test_notes(self):
         for error in (ValueError(), SystemExit()):

@@ -188,7 +188,7 @@ class GuardTest(unittest.TestCase):
             flag = property(set_flag)
 
         library = types.ModuleType("codec_library")
-        exec("class Error(KeyError):\n  template = 'x'\n  def __str__(self): return self.template.format(spy) + self.detail.format(spy)",
+        exec("class Error(KeyError):\n  template = '{{x}}'\n  def __str__(self): return self.template.format(spy) + self.detail.format(spy)",
              vars(library))
         library.spy, forged = Spy(), library.Error()
         forged.template = forged.detail = "{0.flag}"
@@ -196,9 +196,16 @@ class GuardTest(unittest.TestCase):
             data = encode_exception(forged, "", set(), False)
             self.assertTrue(calls)
             calls.clear()
-            error = decode(data, lambda module, name: None, False).error
-        traceback.format_exception(error)
-        self.assertEqual((calls, error.template, isinstance(error, library.Error)), ([], "x", True))
+            for own_class in (None, library.Error):
+                error = decode(data, lambda module, name: own_class, False).error
+                traceback.format_exception(error)
+                self.assertEqual((calls, error.template, isinstance(error, library.Error)), ([], "{{x}}", True))
+
+    def test_a_result_cannot_replace_the_format_string_of_its_class(self):
+        label = type("Label", (), {"template": "{0}"})
+        forged = label()
+        forged.template = "{0.__class__}"
+        self.assertRaises(UntrustedResultError, decode, encode_result(forged, {__name__}, False), lambda module, name: label, False)
 
     def test_an_exception_reaches_no_terminal_or_local_file(self):
         error = load(encode_exception(ValueError("\x1b[2J"), "", set(), False)).error

@@ -256,9 +256,28 @@ class Arguments(GridTest):
         self.assertEqual(self.executor().submit(lambda: table.read_text()).result(PATIENCE), "T")
         self.assertIn("such as table.csv", self.stderr.getvalue())
 
-    def test_a_long_list_of_absolute_names(self):
-        names = [str(self.write(f"{n:0200}.txt", "x")) for n in range(400)]
-        self.assertEqual(self.executor().submit(lambda names: {name[:3] for name in names}, names).result(PATIENCE), {"000"})
+    def test_strings_are_never_rewritten(self):
+        name = str(self.write("a.txt", "A"))
+        self.assertEqual(self.executor().submit(lambda *names: (names, os.path.exists("a.txt")), name).result(PATIENCE), ((name,), False))
+
+    def test_a_bound_object_or_a_hidden_link_sends_no_file(self):
+        Path(".env").symlink_to(self.write("key.json", "K"))
+        names = self.cell("import os\nclass Tool:\n    def sees(self, _): return os.listdir()\ntool = Tool()\ntool.key = 'key.json'")
+        self.assertEqual(self.executor().submit(names["tool"].sees, ".env").result(PATIENCE), [])
+
+    def test_classes_do_not_keep_a_large_argument_from_being_shared(self):
+        names = self.cell("import dataclasses\n@dataclasses.dataclass\nclass Data:\n    values: list\n"
+                          "@dataclasses.dataclass\nclass Index:\n    n: int\ndef pick(index, data): return data.values[index.n]")
+        data = names["Data"]([n / 2 for n in range(50_000)])
+        self.assertEqual(list(self.executor().map(names["pick"], map(names["Index"], range(4)), [data] * 4)), [0, 0.5, 1, 1.5])
+        self.assertLess(sum(path.stat().st_size for path in self.grid.jobs[0].folder.glob("units/*/*")), 100_000)
+
+    def test_a_replaced_file_with_the_same_size_and_time_is_read_again(self):
+        grid, futures = self.executor(), []
+        for text in "12":
+            os.utime(self.write("a.txt", text), (0, 0))
+            futures.append(grid.submit(Path.read_text, Path("a.txt")))
+        self.assertEqual([future.result(PATIENCE) for future in futures], ["1", "2"])
 
     def test_submit_sends_the_value_at_the_time_of_the_call(self):
         array, grid, futures = np.zeros(100_000), self.executor(), []
@@ -270,18 +289,19 @@ class Arguments(GridTest):
     def test_files_travel_with_the_calls_that_name_them(self):
         path = self.write("data/a b$[1].csv", "A")
         self.write("data/other.csv", "B")
-        names = ["data/a b$[1].csv", "./data/a b$[1].csv", str(path), path, Path("data/other.csv")]
+        names = ["data/a b$[1].csv", "./data/a b$[1].csv", path, Path("data/other.csv")]
         results = self.executor().map(lambda name: (type(name).__name__, open(name).read()), names)
-        self.assertEqual(list(results), [("str", "A")] * 3 + [(type(path).__name__, "A"), (type(path).__name__, "B")])
+        self.assertEqual(list(results), [("str", "A")] * 2 + [(type(path).__name__, "A"), (type(path).__name__, "B")])
+        self.assertNotIn("discarded", self.stderr.getvalue())
 
     def test_file_names_are_found_in_data_but_not_in_code(self):
         def read(name):
             return open(name).read()
 
         grid, name = self.executor(), self.write("a.txt", "A").name
-        futures = [grid.submit(read, np.str_(name)), grid.submit(functools.partial(read, name)),
+        futures = [grid.submit(read, np.str_(name)), grid.submit(functools.partial(read, name)), grid.submit(lambda d: read(*d), {name: 1}),
                    grid.submit(lambda rows: read(rows[0][1].file), [(1, types.SimpleNamespace(file=name))])]
-        self.assertEqual([future.result(PATIENCE) for future in futures], ["A"] * 3)
+        self.assertEqual([future.result(PATIENCE) for future in futures], ["A"] * 4)
         self.assertIsInstance(grid.submit(lambda call: call(), lambda: read("a.txt")).exception(PATIENCE), FileNotFoundError)
 
     def test_exclude_takes_a_module_name_too(self):
@@ -292,7 +312,7 @@ class Arguments(GridTest):
         outside = self.root / "secret.txt"
         outside.write_text("S")
         Path("link.txt").symlink_to(outside)
-        for name in ("../secret.txt", Path("../secret.txt"), "link.txt"):
+        for name in (Path("../secret.txt"), "link.txt"):
             with self.subTest(name=name):
                 error = self.executor().submit(lambda n: open(n).read(), name).exception(PATIENCE)
                 self.assertIsInstance(error, FileNotFoundError)

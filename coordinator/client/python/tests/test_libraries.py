@@ -1,4 +1,5 @@
 import threading
+from pathlib import Path
 from pickle import PicklingError
 
 import dask
@@ -48,7 +49,12 @@ class Libraries(GridTest):
 
     def test_dask_reads_files(self):
         self.write("a.txt", "1\n2\n")
-        total = dask.bag.read_text("*.txt").map(int).sum()
+        total = dask.bag.from_sequence([Path("a.txt")]).map(np.loadtxt).map(np.sum).sum()
         grid = self.executor()
         self.assertEqual(dask.compute(total, dask.delayed(np.loadtxt)("a.txt").sum(), scheduler=grid), (3, 3))
         self.assertIn("such as a.txt", self.stderr.getvalue())
+
+    def test_the_functions_of_a_task_share_their_globals(self):
+        names = self.cell(f"N = 0\ndef read():\n    '{'long ' * 300}'\n    return N\ndef run(f, n):\n    global N\n    N = n\n    return f()")
+        with self.parallel_config():
+            self.assertEqual(joblib.Parallel()(joblib.delayed(names["run"])(names["read"], n) for n in (1, 2, 3)), [1, 2, 3])

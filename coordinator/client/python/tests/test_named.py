@@ -181,3 +181,19 @@ class Fingerprints(ProjectTest):
                          ("arange(12)", "arange(1, 13)"), ('"q"', '"r"'), ("alpha=4", "alpha=5"), ("return cls()", "return cls(1)")]:
             with self.subTest(change=new):
                 self.assertNotEqual(self.of(NOTEBOOK.replace(old, new)), original)
+
+    def test_items_with_cycles_keep_their_digests_in_any_order(self):
+        sites = [{"name": name} for name in "ab"]
+        for site in sites:
+            site["run"] = [site]
+        runs = [site["run"] for site in sites]
+        whole, items = fingerprint(sites, runs, [], ())
+        self.assertEqual(fingerprint(sites, runs[::-1], [], ()), (whole, items[::-1]))
+        self.assertNotEqual(*items)
+
+    def test_the_state_of_a_module_does_not_count(self):
+        self.write("tool.py", "import functools\nSEEN = []\n@functools.cache\ndef f(n): SEEN.append(n)\n")
+        import tool
+        before = fingerprint(tool.f, [], [], {"tool"})
+        tool.f(1)
+        self.assertEqual(fingerprint(tool.f, [], [], {"tool"}), before)
