@@ -15,8 +15,11 @@ import (
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
-// pythonSamples are the seconds that a benchmark of figures.py has measured.
-type pythonSamples struct{ Grid, Dask, Ended []float64 }
+// pythonSamples are the measurements of a benchmark in figures.py.
+type pythonSamples struct {
+	Grid, Dask, Ended []float64 // seconds
+	Refusals          int
+}
 
 // BenchmarkFiguresPython measures the Python executor on two one-core agents, beside dask.distributed with two workers.
 // BENCH_ROUNDS sets the number of comparisons.
@@ -55,8 +58,7 @@ func BenchmarkFiguresPython(b *testing.B) {
 	b.Run("steady", func(b *testing.B) {
 		p := startPythonBenchmark(b, "steady")
 		s := p.samples()
-		f.add("2,000 `submit` calls over ten minutes", "no refusal", "%d jobs, %d messages about waiting; p95 until a result: %.1f s",
-			len(p.g.allJobs()), strings.Count(p.stderr.String(), "waiting:"), percentile95(s.Grid))
+		f.add("2,000 `submit` calls over ten minutes", "no refusal", "%d jobs, %d refusals", len(p.g.allJobs()), s.Refusals)
 	})
 	f.print()
 }

@@ -5,6 +5,7 @@ import json
 import random
 import sys
 import time
+from unittest import mock
 
 import distributed
 import joblib
@@ -96,16 +97,15 @@ def latency(rounds):
 
 
 def steady(rounds):
-    """Return the time from each submit to its result. A refused job would be retried, so the Go side checks the log."""
-    delays = []
-    with idlegrid.Executor() as grid:
+    """Count the refused submissions, which the executor would otherwise retry without an error."""
+    pacer = idlegrid._pacing.Pacer
+    with mock.patch.object(pacer, "refused", autospec=True, side_effect=pacer.refused) as refused, idlegrid.Executor() as grid:
         futures, began = [], time.monotonic()
         for n in range(2000):
             time.sleep(max(0, began + 0.3 * n - time.monotonic()))
             futures.append(grid.submit(abs, -n))
-            futures[-1].add_done_callback(lambda _, start=time.monotonic(): delays.append(time.monotonic() - start))
     assert [future.result() for future in futures] == list(range(2000))
-    return {"grid": delays}
+    return {"refusals": refused.call_count}
 
 
 if __name__ == "__main__":
