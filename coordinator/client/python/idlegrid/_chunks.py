@@ -42,7 +42,8 @@ class Backlog:
         self.call_seconds = mean if self.call_seconds is None else (self.call_seconds + mean) / 2
 
     def wants_units(self, slots: int) -> bool:
-        return bool(self.waiting) and self.running_units < (slots if self.call_seconds is None else 2 * slots)
+        """Wait until all earlier units can have started. Agents alternate between jobs, which would leave one of those for last."""
+        return bool(self.waiting) and self.running_units < slots + (self.call_seconds is not None)
 
     def take_units(self, slots: int, timeout: float) -> list[Unit]:
         """Remove the calls for the next job. slots is the number of units that the pool can run at once."""

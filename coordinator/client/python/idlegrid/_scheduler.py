@@ -160,7 +160,8 @@ class Scheduler:
             if done == total:
                 self._total = self._cancelled = 0
             finished = self._closed and done == total and not self._jobs and self._actions.empty()
-        reason = self._refusal or next((job.reason for job in self._jobs if job.reason), "")
+        reasons = [job.reason for job in self._jobs if not job.closed_with]  # A job may be waiting just for another of these.
+        reason = self._refusal or (max(reasons) if reasons and all(reasons) else "")
         self._progress.update(done - cancelled, total, reason, is_over=done == total)
         for named in list(self._starting):
             if not self._backlogs[named].waiting and all(job.state for job in self._jobs if job.named is named):

@@ -35,6 +35,12 @@ class Chunks(unittest.TestCase):
         self.assertEqual([len(u.calls) for u in backlog(100, None, file).take_units(2, 600)], [3, 3])
         self.assertEqual([len(u.calls) for u in backlog(100, None, lambda n: file(0)).take_units(2, 600)], [50, 50])
 
+    def test_the_next_job_waits_until_no_unit_is_queued(self):
+        for seconds, running, wanted in [(None, 1, True), (None, 2, False), (1, 2, True), (1, 3, False)]:
+            calls = backlog(9, seconds)
+            calls.running_units = running
+            self.assertEqual(calls.wants_units(2), wanted, (seconds, running))
+
     def test_the_first_call_of_a_unit_counts_only_alone(self):
         measured = Backlog()
         measured.record([9, 1, 1])
