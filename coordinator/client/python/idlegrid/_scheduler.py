@@ -273,10 +273,14 @@ class Scheduler:
                 self._close(job, "detach" if job.named else "cancel")
             self._close_if_unneeded(job)
         elif kind == "done":
-            # The remaining calls run again, unless someone has just cancelled the job.
-            if event["state"] != "expired" and (job.folder or event["state"] == "cancelled" != job.state):
-                self._fail(job, GridError(f"the job {job.name} ended before the call had a result: it is {event['state']}", event["state"]))
-            self._close(job, "cancel")
+            self._end(job, event["state"])
+
+    def _end(self, job: Job, state: str) -> None:
+        """Handle a job that has ended with results missing. Their calls run again, unless someone has just cancelled the job."""
+        is_resumed, just_cancelled = job.folder is None, state == "cancelled" and job.state != "cancelled"
+        if just_cancelled or state != "expired" and not is_resumed:
+            self._fail(job, GridError(f"the job {job.name} ended before the call had a result: it is {state}", state))
+        self._close(job, "cancel")
 
     def _remove(self, job: Job, error: GridError | None) -> None:
         self._jobs.remove(job)
@@ -284,7 +288,9 @@ class Scheduler:
         is_gone = error is not None and error.kind == "not_found" and not job.folder and not job.state
         if job.folder:
             shutil.rmtree(job.folder, ignore_errors=True)  # gridctl deletes any remains when it ends.
-        if job.named and (is_gone or error is None and job.closed_with != "detach" or error and was_refused and error.kind != "internal"):
+        # If gridctl itself has failed, the job may have been admitted.
+        may_be_live = job.closed_with == "detach" if error is None else not is_gone and (not was_refused or error.kind == "internal")
+        if job.named and not may_be_live:
             job.named.remove_job(job.name)
         if error is None or is_gone:
             self._requeue(job)
