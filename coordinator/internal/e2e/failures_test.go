@@ -128,9 +128,11 @@ func TestPowerCut(t *testing.T) {
 	job := g.job("powercut", 40, 200e6, "")
 	g.must("gridctl", "run", job, "-d", "local")
 	id := g.submit(job)
-	g.until("some units are accepted", func() bool { return g.status("powercut").Accepted >= 8 })
+	g.until("some units are accepted", func() bool { return g.status("powercut").Accepted >= 4 })
+	g.must("gridctl", "hold", id.String()) // On a busy machine, the job could otherwise finish during the next two steps.
 	g.exits(3, "gridctl", "results", id.String(), "-d", "before")
 	kept := g.allReports(id)
+	g.must("gridctl", "release", id.String())
 	for _, a := range g.agents {
 		a.kill()
 	}
