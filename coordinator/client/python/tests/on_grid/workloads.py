@@ -10,14 +10,16 @@ import dask
 import dask.array
 import joblib
 import numpy as np
+import sklearn
 from sklearn.datasets import make_classification
 from sklearn.linear_model import LogisticRegression
 from sklearn.model_selection import GridSearchCV
 
 import idlegrid
 
-# All workloads get the same packages, so that the agents install them once.
-OPTIONS = {"packages": [f"dask-core={dask.__version__}", f"scikit-learn={sys.modules['sklearn'].__version__}", f"numpy={np.__version__}"]}
+# All workloads on the grid get the same packages, so that the agents install them once.
+VERSIONS = {"dask-core": dask.__version__, "scikit-learn": sklearn.__version__, "numpy": np.__version__}
+OPTIONS = {"packages": [f"{name}={version}" for name, version in VERSIONS.items()], "exclude": ["pandas", "scipy", "joblib"]}
 
 
 def slowly(value):
@@ -55,7 +57,7 @@ def run_graph():
 
 
 def run_limits():
-    with idlegrid.Executor(memory="256MiB", timeout=4, retries=0, local=True, **OPTIONS) as grid:
+    with idlegrid.Executor(memory="256MiB", timeout=4, retries=0, local=True) as grid:
         futures = [grid.submit(lambda call: call(), call) for call in (lambda: 1, lambda: time.sleep(60), lambda: 3)]
     assert "time" in futures[1].exception().kind, futures[1].exception()
     assert [futures[0].result(), futures[2].result()] == [1, 3]
