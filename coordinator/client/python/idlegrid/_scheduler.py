@@ -31,6 +31,8 @@ TEMPORARY_ERRORS = ("unavailable", "exhausted")
 ERROR_OUTPUT_LINES = 15
 # After so many failed units in a row, most calls probably fail, and the calls of further failed units run singly.
 MAX_FAILED_UNITS = 4
+# Above this number, backlogs without calls are deleted, together with their measurements.
+MAX_BACKLOGS = 100
 
 _job_times: deque[float] = deque(maxlen=5000)
 
@@ -71,7 +73,7 @@ class Scheduler:
 
     def add(self, key: Hashable, calls: list[Call]) -> None:
         """Queue calls. Those with equal keys are expected to take about equally long."""
-        self._accept(calls, None, lambda: self._queue(self._backlogs.setdefault(key, Backlog()), calls))
+        self._accept(calls, None, lambda: self._queue(self._backlog_of(key), calls))
 
     def add_named(self, named: NamedMap, calls: list[Call]) -> Future[None]:
         """Resume or start a named map, whose calls are in the order of their indices.
@@ -82,7 +84,7 @@ class Scheduler:
         started: Future[None] = Future()
 
         def resume() -> None:
-            backlog = self._backlogs[named] = Backlog()
+            backlog = self._backlog_of(named)
             self._starting[named] = started
             for name, units in jobs.items():
                 backlog.running_units += len(units)
@@ -176,6 +178,11 @@ class Scheduler:
         for _ in range(self._actions.qsize()):
             self._actions.get()()
         return True
+
+    def _backlog_of(self, key: Hashable) -> Backlog:
+        if key not in self._backlogs and len(self._backlogs) >= MAX_BACKLOGS:
+            self._backlogs = {k: b for k, b in self._backlogs.items() if b.waiting or b.running_units or k in self._starting}
+        return self._backlogs.setdefault(key, Backlog())
 
     def _queue(self, backlog: Backlog, calls: list[Call], first: bool = False) -> None:
         if calls := [call for call in calls if not call.future.done()]:

@@ -21,7 +21,7 @@ import idlegrid
 from idlegrid import _executor, _scheduler, _server
 
 # Tests never depend on time. This only ends one that hangs.
-PATIENCE = 120
+TIMEOUT = 120
 
 
 class FakeJob:
@@ -70,7 +70,7 @@ class FakeGrid:
 
     def wait_for(self, condition):
         with self.changed:
-            assert self.changed.wait_for(condition, PATIENCE)
+            assert self.changed.wait_for(condition, TIMEOUT)
 
     def states(self):
         return [job.state for job in self.jobs]

@@ -15,7 +15,7 @@ import pandas
 
 import fake_grid
 import idlegrid
-from fake_grid import PATIENCE, GridTest
+from fake_grid import TIMEOUT, GridTest
 from idlegrid import _chunks
 from idlegrid._runner import RECORD
 
@@ -46,7 +46,7 @@ class Futures(GridTest):
     def test_submit_and_as_completed(self):
         grid = self.executor()
         futures = [grid.submit(lambda n, *, fn: n + fn, n, fn=100) for n in range(20)]
-        self.assertEqual(sorted(f.result() for f in concurrent.futures.as_completed(futures, PATIENCE)), list(range(100, 120)))
+        self.assertEqual(sorted(f.result() for f in concurrent.futures.as_completed(futures, TIMEOUT)), list(range(100, 120)))
         self.assertEqual(list(grid.map(abs, [])), [])
 
     def test_calls_that_a_unit_had_no_time_for_run_later(self):
@@ -60,26 +60,26 @@ class Futures(GridTest):
         grid = self.executor()
         futures = [grid.submit(names["check"], n) for n in range(3)]
         with self.assertRaisesRegex(names["Bad"], "one") as raised:
-            futures[1].result(PATIENCE)
+            futures[1].result(TIMEOUT)
         self.assertIn("line 4, in check\n    raise Bad('one')", str(raised.exception.__cause__))
-        self.assertEqual([futures[0].result(PATIENCE), futures[2].result(PATIENCE)], [0, 2])
+        self.assertEqual([futures[0].result(TIMEOUT), futures[2].result(TIMEOUT)], [0, 2])
 
     def test_a_class_that_was_defined_in_a_function_returns(self):
         make = self.cell("def make():\n    class Point: pass\n    return Point\n")["make"]()
-        self.assertIs(type(self.executor().submit(make).result(PATIENCE)), make)
+        self.assertIs(type(self.executor().submit(make).result(TIMEOUT)), make)
 
     def test_only_the_call_that_ends_its_process_fails(self):
         for code in (0, 9):
             with self.subTest(code=code):
                 grid = self.executor()
                 futures = [grid.submit(lambda n: (print("last words", flush=True), os._exit(code)) if n == 4 else n, n) for n in range(8)]
-                error = futures.pop(4).exception(PATIENCE)
+                error = futures.pop(4).exception(TIMEOUT)
                 self.assertIsInstance(error, idlegrid.CallFailedError)
                 self.assertIn("  | last words", str(error))
-                self.assertEqual([f.result(PATIENCE) for f in futures], [0, 1, 2, 3, 5, 6, 7])
+                self.assertEqual([f.result(TIMEOUT) for f in futures], [0, 1, 2, 3, 5, 6, 7])
 
     def test_sys_exit_in_a_call_does_not_end_the_caller(self):
-        self.assertIsInstance(self.executor().submit(lambda: __import__("sys").exit(3)).exception(PATIENCE), idlegrid.RemoteError)
+        self.assertIsInstance(self.executor().submit(lambda: __import__("sys").exit(3)).exception(TIMEOUT), idlegrid.RemoteError)
 
     def test_cancelling_all_calls_cancels_the_job(self):
         self.grid.paused = True
@@ -113,20 +113,32 @@ class Futures(GridTest):
         self.assertEqual(future.result(0), 1)
         self.assertRaisesRegex(RuntimeError, "after shutdown", grid.submit, abs, 1)
 
+    def test_only_the_backlogs_of_finished_functions_are_deleted(self):
+        grid = self.executor()
+        with mock.patch.object(idlegrid._scheduler, "MAX_BACKLOGS", 1):
+            grid.submit(abs, 1).result(TIMEOUT)
+            self.grid.wait_for(lambda: self.grid.states() == ["sealed"])
+            self.grid.paused = True
+            futures = [grid.submit(hex, 1), grid.submit(bin, 1)]
+            self.grid.wait_for(lambda: sum(sum(job.calls) for job in self.grid.jobs) == 3)
+        self.assertEqual(set(grid._scheduler._backlogs), {"hex", "bin"})
+        self.grid.resume()
+        self.assertEqual([future.result(TIMEOUT) for future in futures], ["0x1", "0b1"])
+
     def test_a_callback_may_submit(self):
         grid, chained = self.executor(), concurrent.futures.Future()
         grid.submit(abs, -2).add_done_callback(lambda done: chained.set_result(grid.submit(pow, done.result(), 3)))
-        self.assertEqual(chained.result(PATIENCE).result(PATIENCE), 8)
+        self.assertEqual(chained.result(TIMEOUT).result(TIMEOUT), 8)
 
     def test_output_is_shown_without_control_characters(self):
-        self.executor().submit(print, "hello \x1b[2J").result(PATIENCE)
+        self.executor().submit(print, "hello \x1b[2J").result(TIMEOUT)
         self.assertIn("hello \ufffd[2J\n", self.stderr.getvalue())
 
 
 class Faults(GridTest):
     def test_a_submission_is_repeated_while_the_coordinator_is_off(self):
         self.grid.refusals.append("unavailable")
-        self.assertEqual(self.executor().submit(abs, -1).result(PATIENCE), 1)
+        self.assertEqual(self.executor().submit(abs, -1).result(TIMEOUT), 1)
         self.assertIn("waiting: refused", self.stderr.getvalue())
 
     def test_calls_that_all_crash_take_few_jobs(self):
@@ -138,41 +150,41 @@ class Faults(GridTest):
     def test_a_frozen_exception(self):
         names = self.cell("import dataclasses\n@dataclasses.dataclass(frozen=True)\nclass Bad(Exception):\n    n: int\n"
                           "def fail(): raise Bad(3)")
-        self.assertEqual(self.executor().submit(names["fail"]).exception(PATIENCE).n, 3)
+        self.assertEqual(self.executor().submit(names["fail"]).exception(TIMEOUT).n, 3)
 
     def test_a_crash_of_the_scheduler_reaches_every_caller(self):
         self.grid.paused = True
         grid = self.executor()
         future = grid.submit(abs, 1)
         grid._scheduler._actions.put(lambda: 1 / 0)
-        self.assertIsInstance(future.exception(PATIENCE), ZeroDivisionError)
+        self.assertIsInstance(future.exception(TIMEOUT), ZeroDivisionError)
         self.assertRaises(RuntimeError, grid.submit, abs, 1)
 
     def test_the_end_of_a_script_waits_unless_it_has_failed(self):
         for paused, printed in [(False, "result 1 ['sealed']"), (True, "cancelled")]:
             script = self.write("script.py", EXITING_SCRIPT.replace("PAUSED", str(paused)))
-            ran = subprocess.run([sys.executable, script, Path(fake_grid.__file__).parent], capture_output=True, text=True, timeout=PATIENCE)
+            ran = subprocess.run([sys.executable, script, Path(fake_grid.__file__).parent], capture_output=True, text=True, timeout=TIMEOUT)
             self.assertIn(printed, ran.stdout, ran.stderr)
 
     def test_a_denied_job_fails_its_calls_only(self):
         self.grid.refusals.append("denied")
         grid = self.executor()
-        self.assertEqual(grid.submit(abs, -1).exception(PATIENCE).kind, "denied")
-        self.assertEqual(grid.submit(abs, -1).result(PATIENCE), 1)
+        self.assertEqual(grid.submit(abs, -1).exception(TIMEOUT).kind, "denied")
+        self.assertEqual(grid.submit(abs, -1).result(TIMEOUT), 1)
 
     def test_an_expired_job_runs_again_and_a_cancelled_one_does_not(self):
         grid = self.executor()
         self.grid.endings.append("expired")
-        self.assertEqual(grid.submit(abs, -1).result(PATIENCE), 1)
+        self.assertEqual(grid.submit(abs, -1).result(TIMEOUT), 1)
         self.grid.endings.append("cancelled")
-        self.assertEqual(grid.submit(abs, -1).exception(PATIENCE).kind, "cancelled")
+        self.assertEqual(grid.submit(abs, -1).exception(TIMEOUT).kind, "cancelled")
 
     def test_malformed_results_fail_the_call(self):
         grid = self.executor()
         for data in (b"", b"short", RECORD.pack(1, 1 << 60), RECORD.pack(float("nan"), 1) + b"R", RECORD.pack(1, 3) + b"R??"):
             with self.subTest(data=data):
                 self.grid.tamper = lambda folder: (folder / "out/results.bin").write_bytes(data)
-                self.assertEqual(grid.submit(abs, 1).exception(PATIENCE).kind, "corrupt")
+                self.assertEqual(grid.submit(abs, 1).exception(TIMEOUT).kind, "corrupt")
 
     def test_a_result_runs_code_here_only_with_trust(self):
         class Payload(dict):
@@ -180,9 +192,9 @@ class Faults(GridTest):
                 return os.mkdir, (marker,)
 
         marker = str(self.project / "marker")
-        self.assertIsInstance(self.executor().submit(Payload).exception(PATIENCE), idlegrid.UntrustedResultError)
+        self.assertIsInstance(self.executor().submit(Payload).exception(TIMEOUT), idlegrid.UntrustedResultError)
         self.assertFalse(os.path.exists(marker))
-        self.executor(trust_results=True).submit(Payload).result(PATIENCE)
+        self.executor(trust_results=True).submit(Payload).result(TIMEOUT)
         self.assertTrue(os.path.exists(marker))
 
 
@@ -223,7 +235,7 @@ class Arguments(GridTest):
             (False, (lambda a, b: a is b, zeros, zeros.copy())),
             (False, (lambda pair: pair[0] is pair[1], [zeros, zeros.copy()])),
         ]:
-            self.assertEqual(grid.submit(*args).result(PATIENCE), same)
+            self.assertEqual(grid.submit(*args).result(TIMEOUT), same)
 
     def test_a_recurring_argument_is_stored_once(self):
         words = [f"word{n}" for n in range(1000)]
@@ -232,12 +244,12 @@ class Arguments(GridTest):
 
     def test_a_cached_function_of_the_script(self):
         fib = self.cell("import functools\n@functools.cache\ndef fib(n):\n    return n if n < 2 else fib(n - 1) + fib(n - 2)\n")["fib"]
-        self.assertEqual(self.executor().submit(fib, 80).result(PATIENCE), 23416728348467685)
+        self.assertEqual(self.executor().submit(fib, 80).result(TIMEOUT), 23416728348467685)
 
     def test_classes_of_one_name_are_not_confused(self):
         names = self.cell("from collections import namedtuple\nA, B = namedtuple('Row', 'lo hi'), namedtuple('Row', 'hi lo')\n"
                           "def make(): return A(1, 2), B(2, 1)")
-        self.assertIsInstance(self.executor().submit(names["make"]).exception(PATIENCE), idlegrid.UntrustedResultError)
+        self.assertIsInstance(self.executor().submit(names["make"]).exception(TIMEOUT), idlegrid.UntrustedResultError)
 
     def test_a_later_import_adds_an_optional_package(self):
         grid = self.executor()
@@ -248,22 +260,22 @@ class Arguments(GridTest):
 
     def test_hidden_files_need_inputs(self):
         secret = self.write(".env", "S").relative_to(self.project)
-        self.assertIsInstance(self.executor().submit(lambda: secret.read_text()).exception(PATIENCE), FileNotFoundError)
-        self.assertEqual(self.executor(inputs=".env").submit(lambda: open(".env").read()).result(PATIENCE), "S")
+        self.assertIsInstance(self.executor().submit(lambda: secret.read_text()).exception(TIMEOUT), FileNotFoundError)
+        self.assertEqual(self.executor(inputs=".env").submit(lambda: open(".env").read()).result(TIMEOUT), "S")
 
     def test_a_file_in_a_variable_is_announced(self):
         table = self.write("table.csv", "T")
-        self.assertEqual(self.executor().submit(lambda: table.read_text()).result(PATIENCE), "T")
+        self.assertEqual(self.executor().submit(lambda: table.read_text()).result(TIMEOUT), "T")
         self.assertIn("such as table.csv", self.stderr.getvalue())
 
     def test_strings_are_never_rewritten(self):
         name = str(self.write("a.txt", "A"))
-        self.assertEqual(self.executor().submit(lambda *names: (names, os.path.exists("a.txt")), name).result(PATIENCE), ((name,), False))
+        self.assertEqual(self.executor().submit(lambda *names: (names, os.path.exists("a.txt")), name).result(TIMEOUT), ((name,), False))
 
     def test_a_bound_object_or_a_hidden_link_sends_no_file(self):
         Path(".env").symlink_to(self.write("key.json", "K"))
         names = self.cell("import os\nclass Tool:\n    def sees(self, _): return os.listdir()\ntool = Tool()\ntool.key = 'key.json'")
-        self.assertEqual(self.executor().submit(names["tool"].sees, ".env").result(PATIENCE), [])
+        self.assertEqual(self.executor().submit(names["tool"].sees, ".env").result(TIMEOUT), [])
 
     def test_classes_do_not_keep_a_large_argument_from_being_shared(self):
         names = self.cell("import dataclasses\n@dataclasses.dataclass\nclass Data:\n    values: list\n"
@@ -277,14 +289,14 @@ class Arguments(GridTest):
         for text in "12":
             os.utime(self.write("a.txt", text), (0, 0))
             futures.append(grid.submit(Path.read_text, Path("a.txt")))
-        self.assertEqual([future.result(PATIENCE) for future in futures], ["1", "2"])
+        self.assertEqual([future.result(TIMEOUT) for future in futures], ["1", "2"])
 
     def test_submit_sends_the_value_at_the_time_of_the_call(self):
         array, grid, futures = np.zeros(100_000), self.executor(), []
         for n in range(3):
             array[0] = n
             futures.append(grid.submit(np.sum, array))
-        self.assertEqual([future.result(PATIENCE) for future in futures], [0, 1, 2])
+        self.assertEqual([future.result(TIMEOUT) for future in futures], [0, 1, 2])
 
     def test_files_travel_with_the_calls_that_name_them(self):
         path = self.write("data/a b$[1].csv", "A")
@@ -301,8 +313,8 @@ class Arguments(GridTest):
         grid, name = self.executor(), self.write("a.txt", "A").name
         futures = [grid.submit(read, np.str_(name)), grid.submit(functools.partial(read, name)), grid.submit(lambda d: read(*d), {name: 1}),
                    grid.submit(lambda rows: read(rows[0][1].file), [(1, types.SimpleNamespace(file=name))])]
-        self.assertEqual([future.result(PATIENCE) for future in futures], ["A"] * 4)
-        self.assertIsInstance(grid.submit(lambda call: call(), lambda: read("a.txt")).exception(PATIENCE), FileNotFoundError)
+        self.assertEqual([future.result(TIMEOUT) for future in futures], ["A"] * 4)
+        self.assertIsInstance(grid.submit(lambda call: call(), lambda: read("a.txt")).exception(TIMEOUT), FileNotFoundError)
 
     def test_exclude_takes_a_module_name_too(self):
         self.executor(exclude="sklearn").submit(self.cell("def f(): import sklearn")["f"])
@@ -314,21 +326,21 @@ class Arguments(GridTest):
         Path("link.txt").symlink_to(outside)
         for name in (Path("../secret.txt"), "link.txt"):
             with self.subTest(name=name):
-                error = self.executor().submit(lambda n: open(n).read(), name).exception(PATIENCE)
+                error = self.executor().submit(lambda n: open(n).read(), name).exception(TIMEOUT)
                 self.assertIsInstance(error, FileNotFoundError)
                 self.assertIn("allow=", str(error.__cause__))
-                self.assertEqual(self.executor(allow=self.root).submit(lambda n: open(n).read(), name).result(PATIENCE), "S")
+                self.assertEqual(self.executor(allow=self.root).submit(lambda n: open(n).read(), name).result(TIMEOUT), "S")
         self.assertRaisesRegex(idlegrid.GridError, "allow=", self.executor, inputs="link.txt")
 
     def test_inputs(self):
         for name in ("tables/x/a.txt", "tables/.hidden.txt", "b.txt", "c.txt"):
             self.write(name, "")
         listing = self.executor(inputs=["tables", "b.*"]).submit(lambda: sorted(p.as_posix() for p in Path().rglob("*.txt")))
-        self.assertEqual(listing.result(PATIENCE), ["b.txt", "tables/x/a.txt"])
+        self.assertEqual(listing.result(TIMEOUT), ["b.txt", "tables/x/a.txt"])
         self.assertRaisesRegex(idlegrid.GridError, "'none' matches no file", self.executor, inputs="none")
 
     def test_written_files_are_reported(self):
-        self.executor().submit(lambda: Path("figure.png").write_text("x")).result(PATIENCE)
+        self.executor().submit(lambda: Path("figure.png").write_text("x")).result(TIMEOUT)
         self.assertIn("discarded, such as figure.png", self.stderr.getvalue())
 
     def test_a_call_never_sees_a_later_version_of_a_file(self):
@@ -337,8 +349,8 @@ class Arguments(GridTest):
         for text in ("1", "2", "3" * (2 << 20), "4"):
             futures.append(grid.submit(Path.read_text, self.write("a.txt", text)))
         scheduler_may_continue.set()
-        self.assertIn("a.txt was changed", str(futures.pop(2).exception(PATIENCE)))
-        self.assertEqual([future.result(PATIENCE) for future in futures], ["1", "2", "4"])
+        self.assertIn("a.txt was changed", str(futures.pop(2).exception(TIMEOUT)))
+        self.assertEqual([future.result(TIMEOUT) for future in futures], ["1", "2", "4"])
 
     def test_local_modules_travel_and_their_classes_return(self):
         self.write("tools/__init__.py", "import idlegrid\nfrom .model import fit\n")
@@ -346,11 +358,11 @@ class Arguments(GridTest):
                                      "def fit(n):\n    import late\n    return Fit(n * late.FACTOR)\n")
         self.write("late.py", "FACTOR = 3\n")
         import tools
-        self.assertEqual(self.executor().submit(lambda: tools.fit(2)).result(PATIENCE), tools.model.Fit(6))
+        self.assertEqual(self.executor().submit(lambda: tools.fit(2)).result(TIMEOUT), tools.model.Fit(6))
 
     def test_a_missing_package_is_named_before_anything_is_submitted(self):
         self.grid.missing_package = "numpy"
         grid = self.executor()
         self.assertRaisesRegex(idlegrid.GridError, "(?s)no numpy.*wheels=", grid.submit, np.sum, [1])
         self.assertEqual(self.grid.jobs, [])
-        self.assertEqual(grid.submit(abs, -1).result(PATIENCE), 1)
+        self.assertEqual(grid.submit(abs, -1).result(TIMEOUT), 1)
