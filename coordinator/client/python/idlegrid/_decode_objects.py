@@ -127,7 +127,9 @@ def _unpickle_with_fixed_text(cls: type, args: tuple[Any, ...], attributes: dict
 
 
 def _hides_template(cls: type, name: str) -> bool:
-    """Reports whether an attribute of this name would replace a format string of the class."""
+    """Reports whether an attribute of this name would replace a format string of the class. A field's default is not one."""
+    if name in getattr(cls, "__dataclass_fields__", ()):
+        return False
     return any(type(vars(base).get(name)) is str and "{" in vars(base)[name] for base in cls.__mro__)
 
 

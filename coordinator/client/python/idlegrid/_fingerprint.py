@@ -36,8 +36,8 @@ def fingerprint(
 
 
 class _Hasher:
-    def __init__(self, own_modules: Container[str]) -> None:
-        self._own_modules = own_modules
+    def __init__(self, own_modules: Container[str], is_for_class: bool = False) -> None:
+        self._own_modules, self._is_for_class = own_modules, is_for_class
         # These are by id(), and the object keeps that in use. The digest of an object that leads to a cycle depends on where the
         # cycle was entered, so it holds only for the current value.
         self._known: dict[int, tuple[object, bytes]] = {}
@@ -52,6 +52,9 @@ class _Hasher:
         kind = type(value)
         if value is None or kind in (bool, float, complex, str, int):
             return hashlib.sha256((hex(value) if kind is int else ascii(value)).encode()).digest()
+        # Classes often refer to themselves. Hashing them separately keeps their instances from counting as cyclic.
+        if isinstance(value, type) and not self._is_for_class and id(value) not in self._known:
+            self._known[id(value)] = value, _Hasher(self._own_modules, is_for_class=True).digest(value)
         if id(value) in self._known:
             return self._known[id(value)][1]
         if id(value) in self._cyclic:

@@ -147,6 +147,10 @@ class Faults(GridTest):
         self.assertRaisesRegex(idlegrid.CallFailedError, "the call of _exit for item 0 failed: exit code 1", next, results)
         self.assertLess(len(self.grid.jobs), 10)
 
+    def test_a_dataclass_field_whose_default_has_braces(self):
+        reply = self.cell("import dataclasses\n@dataclasses.dataclass\nclass Reply:\n    body: str = '{}'")["Reply"]
+        self.assertEqual(self.executor().submit(reply, '{"a": 1}').result(TIMEOUT), reply('{"a": 1}'))
+
     def test_a_frozen_exception(self):
         names = self.cell("import dataclasses\n@dataclasses.dataclass(frozen=True)\nclass Bad(Exception):\n    n: int\n"
                           "def fail(): raise Bad(3)")

@@ -8,7 +8,7 @@ from unittest import mock
 import idlegrid
 from fake_grid import GridTest, ProjectTest
 from idlegrid._encode import encode_result
-from idlegrid._fingerprint import fingerprint
+from idlegrid._fingerprint import _Hasher, fingerprint
 from idlegrid._named import NamedMap
 
 CELL = "FACTOR = 2\ndef scale(n):\n    return FACTOR * n\n"
@@ -197,3 +197,9 @@ class Fingerprints(ProjectTest):
         before = fingerprint(tool.f, [], [], {"tool"})
         tool.f(1)
         self.assertEqual(fingerprint(tool.f, [], [], {"tool"}), before)
+
+    def test_shared_instances_of_a_class_with_a_cycle_are_hashed_once(self):
+        names = self.cell("import dataclasses\n@dataclasses.dataclass(frozen=True)\nclass Row:\n    n: int\nrows = [Row(1)]")
+        with mock.patch.object(_Hasher, "_parts", autospec=True, side_effect=_Hasher._parts) as parts:
+            fingerprint(len, [(n, names["rows"]) for n in range(5)], [], {"__main__"})
+        self.assertEqual(sum(call.args[1] is names["rows"] for call in parts.call_args_list), 1)
