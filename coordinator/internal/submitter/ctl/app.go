@@ -2,6 +2,7 @@ package ctl
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -49,6 +50,9 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	root := newRoot(a)
 	root.SetArgs(append([]string{}, args...)) // A nil slice would mean os.Args.
 	err := root.ExecuteContext(ctx)
+	if errors.Is(err, context.Canceled) {
+		err = because(ctx, err)
+	}
 	a.report(err)
 	return exitCode(err)
 }

@@ -258,7 +258,7 @@ func (d *delivery) showUnsealed(ctx context.Context, needsChange bool) {
 		d.say("the agents keep the existing results until %s", untilText(d.job.Manifest().Expires))
 	}
 	if !needsChange && d.job.IsOwn() && d.Rows.Any(func(r results.Row) bool { return r.Status == ledger.Failed }) {
-		d.say("to rerun the failed units: %s", d.unlessHeld(ctx, d.options.retryCommand(d.job)))
+		d.say("to rerun the failed units: %s", d.unlessHeld(ctx, d.options.retryCommand(d.job, d.Rows)))
 	}
 }
 

@@ -20,9 +20,9 @@ const maxListed = 10
 type tally struct {
 	units, failed, open int
 	// Of the open units, unwritten have a result that is not here. Of those, evicted are in an earlier download, and stale need
-	// another submission.
-	unwritten, evicted, stale int
-	firstMissing              uint64
+	// another submission. The stewards were told to recompute those that are lost.
+	unwritten, evicted, stale, lost int
+	firstMissing                    uint64
 }
 
 func (t tally) accepted() int { return t.units - t.failed - t.open }
@@ -50,6 +50,8 @@ func (a *app) listMissing(rows *results.Rows, index string) tally {
 			t.evicted++
 		} else if job.NeedsResubmission(row.Reason) {
 			t.stale++
+		} else if row.Reason == job.Lost {
+			t.lost++
 		}
 		if t.unwritten++; t.unwritten <= maxListed {
 			a.say("unit %d not written: %s", row.Unit, brief(row.Reason))
@@ -111,6 +113,8 @@ func (d *delivery) explainMissing(ctx context.Context, t tally, place string) er
 		return jobs.Errorf(jobs.Internal, "job %s is %s, and agents delete its results an hour later: %s cannot be fetched", id, ended, count(t.unwritten, "unit"))
 	case ended != "":
 		return jobs.Errorf(jobs.Internal, "job %s is %s: %d of %s accepted", id, ended, t.accepted(), units)
+	case t.lost > 0 && d.options.Wait:
+		return jobs.WithHint(err, "the grid has not recomputed %s whose result is lost; submit the job again", count(t.lost, "unit"))
 	case t.unwritten > 0:
 		return jobs.WithHint(err, "fetch the missing results with: %s", d.options.fetchCommand(d.job))
 	case t.open > 0:

@@ -40,6 +40,7 @@ type desk struct {
 	mu            sync.Mutex        // guards the fields below, which the agents read
 	inputs        map[uint64]int    // the content of data/N.txt, by N
 	failing       map[uint64]bool   // the inputs whose units fail
+	failureKind   jobs.FailureKind  // of those units; by default a trap
 	wrong, broken *gridtest.Machine // optional
 	noisy         bool              // each run prints something else
 	runs          int
@@ -87,7 +88,7 @@ func (d *desk) work(u gridtest.Unit) gridtest.Result {
 	r := gridtest.Result{Takes: time.Second, Outcome: outcomeOf(u.Number, d.inputs[u.Number])}
 	switch d.runs++; {
 	case u.On == d.broken || d.failing[u.Number]:
-		r.Outcome, r.Failure = record.Outcome{}, jobs.Failure{Kind: jobs.FailureTrap, Text: "crashed"}
+		r.Outcome, r.Failure = record.Outcome{}, jobs.Failure{Kind: cmp.Or(d.failureKind, jobs.FailureTrap), Text: "crashed"}
 	case u.On == d.wrong:
 		r.Outcome = outcomeOf(u.Number, -1)
 	case d.noisy:

@@ -1,42 +1,72 @@
 package ctl
 
 import (
+	"fmt"
 	"strings"
 
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/job"
+	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/manifest"
 )
 
 // This file builds the commands that hints suggest. Each repeats the flags that the user gave, so that it delivers the same.
 
 // fetchCommand returns the command that gets the job's results in the same way, once they are there.
 func (o *resultsOptions) fetchCommand(j *job.Job) string {
-	command := "gridctl results " + j.ID().Short() + " --wait" + o.folderArguments(j)
+	hinted, wait := *o, " --wait"
+	if o.Follow {
+		wait = " --follow"
+		if o.followJSON {
+			wait += " -o " + formatJSON
+		}
+	}
+	command := "gridctl results " + j.ID().Short() + wait + o.folderArguments(j)
 	if o.combine != "" {
 		command += " --combine " + argument(o.combine) + allowArguments(o.allow)
 	}
 	if o.Partial {
 		command += " --partial"
 	} else if !o.NoFolder && (o.Seal == deliver.SealSoon || o.Seal == deliver.SealNow) { // Agents may evict results only if a seal follows.
-		command += " --seal"
+		command, hinted.Seal = command+" --seal", deliver.SealNow
 	}
 	if o.SkipVerify {
 		command += " --verify=false"
 	}
-	if o.NoFolder || o.Table == "" || o.Collect != "" {
-		return command + exportArguments(o.Exports)
+	if command += exportArguments(o.Exports); o.NoFolder || o.Table == "" || hinted.needsFolder() {
+		return command
 	}
 	// With --table alone, results writes no folder.
-	return command + andThen + "gridctl results " + j.ID().Short() + o.folderArguments(j) + exportArguments(o.Exports)
+	return command + andThen + "gridctl results " + j.ID().Short() + o.folderArguments(j)
 }
 
 // retryCommand returns the command that reruns the failed units, and delivers the results in the same way.
-func (o *resultsOptions) retryCommand(j *job.Job) string {
-	command := "gridctl retry " + j.ID().Short()
-	if o.NoFolder || o.Concat || o.combine != "" || o.SkipVerify { // retry lacks these flags.
+func (o *resultsOptions) retryCommand(j *job.Job, rows *results.Rows) string {
+	command := "gridctl retry " + j.ID().Short() + raisedLimits(j, rows)
+	if o.NoFolder || o.Concat || o.Follow || o.combine != "" || o.SkipVerify { // retry lacks these flags.
 		return command + andThen + o.fetchCommand(j)
 	}
 	return command + " --wait" + o.folderArguments(j) + exportArguments(o.Exports)
+}
+
+// raisedLimits returns the flags of retry that double each limit which a failed unit has exceeded.
+func raisedLimits(j *job.Job, rows *results.Rows) (flags string) {
+	exceeded := func(kind jobs.FailureKind) bool {
+		return rows.Any(func(r results.Row) bool {
+			return r.Status == ledger.Failed && strings.HasPrefix(r.Reason, kind.String())
+		})
+	}
+	runs := j.Runs()
+	last := runs[len(runs)-1].Manifest
+	if timeout := min(2*last.Timeout, manifest.MaxTimeout); exceeded(jobs.FailureTimeout) && timeout > last.Timeout {
+		flags += " --unit-timeout " + timeout.String()
+	}
+	if memory := 2 * last.Memory; exceeded(jobs.FailureMemory) && (last.IsNative() || memory <= manifest.MaxMemory) {
+		flags += fmt.Sprintf(" --memory %dMiB", max(1, memory>>20))
+	}
+	return flags
 }
 
 // andThen separates two commands in a hint.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"idlegrid/coordinator/internal/gridtest"
+	"idlegrid/jobs"
 	"idlegrid/jobs/testenv"
 )
 
@@ -23,6 +24,9 @@ func TestHintsHelp(t *testing.T) {
 		{"open units", hintForOpenUnits},
 		{"failed units", hintForFailedUnits},
 		{"failed units in a table", hintForFailedUnitsInTable},
+		{"failed units after a timeout of the wait", hintForFailedUnitsAfterTimeout},
+		{"units that exceed their limits", hintForLimits},
+		{"timeout of --follow", hintAfterTimeoutOfFollow},
 		{"retry without a wait", hintOfRetry},
 		{"timeout of a held job", hintAfterTimeoutOfHeldJob},
 		{"open units of a held job", hintForHeldJob},
@@ -110,6 +114,39 @@ func hintForFailedUnitsInTable(d *desk) {
 	d.repair()
 	d.follow(r, "to rerun the failed units")
 	d.must(d.checkRows("t.csv"))
+}
+
+func hintForFailedUnitsAfterTimeout(d *desk) {
+	d.writeJob(longJob)
+	d.fail(3)
+	commands := d.expect(exitTimeout, "gridctl submit job.yaml --wait --timeout 5s -d out --table t.csv").hinted("the job keeps running")
+	r := d.expect(exitIncomplete, commands[0])
+	d.repair()
+	d.follow(r, "to rerun the failed units")
+	d.must(errors.Join(d.checkFolder("out"), d.checkTable("t.csv")))
+}
+
+func hintForLimits(d *desk) {
+	for kind, flag := range map[jobs.FailureKind]string{jobs.FailureTimeout: " --unit-timeout 2m0s ", jobs.FailureMemory: " --memory 128MiB "} {
+		d.writeJob(6, "timeout: 1m", "memory: 64MiB")
+		d.change(func() { d.failureKind = kind })
+		d.fail(3)
+		r := d.expect(exitIncomplete, "gridctl submit job.yaml --wait -d "+kind.String())
+		d.repair()
+		if r = d.follow(r, "to rerun the failed units"); !strings.Contains(r.command, flag) {
+			d.t.Errorf("%q lacks %q", r.command, flag)
+		}
+		d.must(d.checkFolder(kind.String()))
+	}
+}
+
+func hintAfterTimeoutOfFollow(d *desk) {
+	d.writeJob(longJob)
+	d.expect(exitDone, "gridctl submit job.yaml")
+	r := d.follow(d.expect(exitTimeout, "gridctl results study --follow -o json --timeout 5s"), "the job keeps running")
+	if lines := strings.Count(r.stdout, `{"unit":`); lines != longJob {
+		d.t.Errorf("the hinted command printed %d units of %d", lines, longJob)
+	}
 }
 
 func hintOfRetry(d *desk) {

@@ -20,6 +20,8 @@ type resultsOptions struct {
 	timeout time.Duration
 	combine string   // job.yaml whose combine step replaces the job's
 	allow   []string // for that job.yaml
+
+	followJSON bool // --follow has -o json
 }
 
 func (o *resultsOptions) flags(cmd *cobra.Command) {
@@ -33,10 +35,12 @@ func (o *resultsOptions) flags(cmd *cobra.Command) {
 
 // check reports mistakes before any unit runs.
 func (o *resultsOptions) check() error {
-	if o.NoFolder && (o.Seal == deliver.SealNow || o.Partial || o.combine != "") {
-		return jobs.Errorf(jobs.Invalid, "--seal, --partial and --combine need a results folder; --table and --concat fetch only standard output")
-	}
 	return cmp.Or(checkTimeout(o.timeout), deliver.CheckDestination(o.Options, results.UserWritten(), false))
+}
+
+// needsFolder reports whether the flags make results write a folder even with --table or --concat.
+func (o *resultsOptions) needsFolder() bool {
+	return o.Collect != "" || o.Follow || o.Partial || o.combine != "" || o.Seal == deliver.SealNow
 }
 
 // checkWaitFlags refuses, for a command that submits a job, the flags that have no effect without --wait.
@@ -81,7 +85,8 @@ func newResultsCommand(a *app) *cobra.Command {
 			"--follow is --wait, and also prints each unit's standard output as soon as the unit has finished.\n\n" +
 			"--table writes one file instead of a folder, with each unit's parameters beside its standard output or, with\n" +
 			"--rows, beside the rows of its CSV or JSON. --concat prints the units' standard output in order. --collect also\n" +
-			"copies all units' files into one folder. --combine runs the combine step of a corrected job.yaml.\n\n" +
+			"copies all units' files into one folder. --combine runs the combine step of a corrected job.yaml. With\n" +
+			"--collect, --combine, --follow, --partial or --seal, the results folder is written too.\n\n" +
 			"--seal lets the agents delete the job's files an hour after all results are saved and verified. On a terminal,\n" +
 			"results asks whether to seal.",
 		Example: "  gridctl results tour -d results\n  gridctl results tour --wait --seal\n  gridctl results tour --follow\n" +
@@ -92,7 +97,7 @@ func newResultsCommand(a *app) *cobra.Command {
 			if o.allow = a.allow; len(o.allow) > 0 && o.combine == "" {
 				return jobs.Errorf(jobs.Invalid, "--allow goes with --combine")
 			}
-			o.NoFolder = (o.Table != "" || o.Concat) && o.Collect == ""
+			o.NoFolder = (o.Table != "" || o.Concat) && !o.needsFolder()
 			if err := a.applyFollow(cmd, &o, format); err != nil {
 				return err
 			}

@@ -20,11 +20,11 @@ func (a *app) applyFollow(cmd *cobra.Command, o *resultsOptions, format string) 
 	case !o.Wait && cmd.Flags().Changed("wait"):
 		return jobs.Errorf(jobs.Invalid, "--follow always waits, so it does not go with --wait=false")
 	case format == formatJSON:
-		a.format = formatJSON
+		a.format, o.followJSON = formatJSON, true
 	case explicit:
 		return jobs.Errorf(jobs.Invalid, "-o %s: expected json", clip(format))
 	}
-	o.Wait, o.NoFolder = true, false
+	o.Wait = true
 	return nil
 }
 
