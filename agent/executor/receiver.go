@@ -9,7 +9,6 @@ import (
 
 	"idlegrid/agent/executor/internal/child"
 	"idlegrid/agent/executor/internal/wire"
-	"idlegrid/jobs"
 	"idlegrid/jobs/record"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -93,12 +92,12 @@ func (r *receiver) takeStderr(b []byte) {
 	}
 }
 
-// appendOmission ends standard error with a line about files that the result lacks, unless the message is empty.
-func (r *receiver) appendOmission(message string) {
+// appendNotice adds a line for gridctl to standard error, unless the message is empty.
+func (r *receiver) appendNotice(format func(string) string, message string) {
 	if message == "" {
 		return
 	}
-	line := jobs.OmissionLine(child.Text(message))
+	line := format(child.Text(message))
 	if stderr := r.stderr(); len(stderr) > 0 && stderr[len(stderr)-1] != '\n' {
 		line = "\n" + line
 	}

@@ -142,7 +142,8 @@ func (p *process) run(ctx context.Context, u *Unit, request *gridv1.ExecutorRun,
 	r.exitCode = done.GetExitCode()
 	failure := verdict(done, u.Succeeded)
 	if !failure.Failed() { // A failed unit is not expected to have its files.
-		r.appendOmission(done.GetOmission())
+		r.appendNotice(jobs.EffectsLine, done.GetEffects())
+		r.appendNotice(jobs.OmissionLine, done.GetOmission())
 		if missing := done.GetMissingOutput(); missing != "" {
 			failure = jobs.Failure{Kind: jobs.FailureExit, Text: child.Text(missing)}
 		}

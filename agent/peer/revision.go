@@ -16,6 +16,9 @@ const Revision = 3
 // RevisionWake is the first revision whose peers keep sleep notices and wake PCs.
 const RevisionWake = 3
 
+// RevisionEffects is the first revision whose agents report a unit's jobs.Effects, and return the inputs that it has rewritten.
+const RevisionEffects = 3
+
 // RevisionRanges is the first revision whose peers serve ranges of blobs, and admit and run jobs with packed inputs.
 const RevisionRanges = 2
 

@@ -80,6 +80,14 @@ func (c *Client) Submit(ctx context.Context, path string) (*Job, error) {
 	if err != nil {
 		return nil, err
 	}
+	missing, err := file.Missing()
+	if err != nil {
+		return nil, err
+	}
+	if len(missing) > 0 {
+		note, _ := jobfile.DescribeMissing(missing)
+		c.notify("warning: " + note)
+	}
 	if err := file.Prepare(ctx, true, c.notify); err != nil {
 		return nil, err
 	}

@@ -144,8 +144,9 @@ func (b *builder) inputs() error {
 		if err != nil {
 			return err
 		}
-		for _, f := range files {
-			in := Input{Path: f.name, Blob: f.Blob, Executable: b.spec.executable[f.name], Imported: slices.Contains(b.spec.Imports, f.name)}
+		for i, f := range files {
+			name := batch[i]
+			in := Input{Path: name, Blob: f.Blob, Executable: b.spec.executable[name], Imported: b.spec.implicit[name], CompanionOf: b.spec.companionOf[name]}
 			if len(b.build.Inputs) >= len(b.spec.Inputs) {
 				in.Role = RolePerUnit
 			}
@@ -223,7 +224,12 @@ func (b *builder) hashAll(names []string) ([]File, error) {
 	})
 }
 
-func (b *builder) hash(name string) (File, error) {
+func (b *builder) hash(name string) (_ File, err error) {
+	if b.spec.split.has(name) {
+		f := b.block(name)
+		f.Blob, err = f.hashPackOrPart(b.build.progress)
+		return f, err
+	}
 	r, err := b.dir.open(name)
 	if err != nil {
 		return File{}, jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s: %w", b.path(name), err), "%s", jobs.HintOf(err))

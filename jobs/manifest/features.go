@@ -21,6 +21,7 @@ const (
 	featurePacked          = "packed" // see Index
 	featureAvoid           = "avoid"
 	featureConfidential    = "confidential" // see Group
+	featureCompanions      = "companions"   // see Input.CompanionOf
 )
 
 // RequireRedirection keeps the job from older agents, on which a WebAssembly program cannot redirect its standard streams.
@@ -46,6 +47,7 @@ func (m *Manifest) knownFeatures(inputs []Input) map[string]bool {
 		featurePacked:          m.IsPacked(),
 		featureAvoid:           len(m.Avoid) > 0,
 		featureConfidential:    m.Group != nil,
+		featureCompanions:      slices.ContainsFunc(inputs, func(in Input) bool { return in.CompanionOf != "" }),
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 // File is the source of a blob's bytes: a file of the submitter, a part of one, several of them, or memory.
 type File struct {
 	Blob jobs.Blob
-	// Path is the local file. It is empty for packs and generated blobs. To read it, use Open, which notices changes.
+	// Path is the local file. It is empty for packs and generated blobs; see also IsPart. To read it, use Open, which notices changes.
 	Path string
 	// Public marks a conda package that anybody can download.
 	Public bool
@@ -25,10 +25,13 @@ type File struct {
 	name             string // the file in it
 	allowed          []allowedFolder
 	modified         time.Time
-	data             []byte // of a generated blob
+	data             []byte // of a generated blob, or the header before a part
 	members          []File // of a pack: its bytes are theirs
 	offset, fileSize int64  // of a part of a split file; otherwise fileSize is 0
 }
+
+// IsPart reports whether the blob is only a part of the file at Path.
+func (f File) IsPart() bool { return f.fileSize > 0 }
 
 // Open returns the blob's bytes. When they are no longer those that were hashed, reading ends in an error
 // of kind jobs.Invalid instead of io.EOF; never trust what was read before io.EOF.
@@ -56,17 +59,17 @@ func (f File) OpenUnverified() (io.ReadCloser, error) {
 		return nil, err
 	}
 	defer dir.close() // An open file outlives its root.
-	r, err := dir.open(f.name)
+	r, _, err := dir.openAnySize(f.name)
 	if err != nil {
 		return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s: %w", f.Path, err), "it has changed since it was checked: submit again")
 	}
-	if f.fileSize == 0 {
+	if !f.IsPart() {
 		return r, nil
 	}
 	return struct {
 		io.Reader
 		io.Closer
-	}{io.NewSectionReader(r, f.offset, f.Blob.Size), r}, nil
+	}{io.MultiReader(bytes.NewReader(f.data), io.NewSectionReader(r, f.offset, f.Blob.Size-int64(len(f.data)))), r}, nil
 }
 
 func concatenate(files []File, open func(File) (io.ReadCloser, error)) io.ReadCloser {

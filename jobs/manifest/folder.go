@@ -92,6 +92,14 @@ func (d *folder) head(name string, n int64) ([]byte, error) {
 
 // stat is check that also describes the file.
 func (d *folder) stat(name string) (fs.FileInfo, error) {
+	info, err := d.statAnySize(name)
+	if err != nil {
+		return nil, err
+	}
+	return info, checkSize(info.Size(), MaxSplitFile)
+}
+
+func (d *folder) statAnySize(name string) (fs.FileInfo, error) {
 	info, err := d.root.Stat(name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -103,7 +111,7 @@ func (d *folder) stat(name string) (fs.FileInfo, error) {
 	case !info.Mode().IsRegular():
 		return nil, fault("is no regular file", "")
 	}
-	return info, checkSize(info.Size(), MaxSplitFile)
+	return info, nil
 }
 
 // CheckFile refuses a file that is too large for the peers; its error reads as the rest of a sentence about the file.
@@ -118,14 +126,27 @@ func checkSize(size, limit int64) error {
 
 // open opens a regular file.
 func (d *folder) open(name string) (*os.File, error) {
-	if err := d.check(name); err != nil {
+	f, info, err := d.openAnySize(name)
+	if err != nil {
 		return nil, err
+	}
+	if err := checkSize(info.Size(), MaxSplitFile); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+// openAnySize is open for a file that may be too large to be sent whole.
+func (d *folder) openAnySize(name string) (*os.File, fs.FileInfo, error) {
+	info, err := d.statAnySize(name)
+	if err != nil {
+		return nil, nil, err
 	}
 	f, err := d.root.Open(name)
 	if err != nil {
-		return nil, unreadable(err)
+		return nil, nil, unreadable(err)
 	}
-	return f, nil
+	return f, info, nil
 }
 
 func unreadable(err error) error {

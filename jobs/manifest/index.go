@@ -155,6 +155,7 @@ func ListIdentity(inputs []Input, ignored func(Input) bool) (list jobs.Blob, err
 		if ignored(in) {
 			continue
 		}
+		in.CompanionOf = ""
 		if entry, err = appendEntry(entry[:0], in.toProto()); err != nil {
 			return jobs.Blob{}, err
 		}

@@ -46,9 +46,15 @@ type Input struct {
 	Blob       jobs.Blob
 	Role       Role
 	Executable bool
-	// Imported marks a module that was found by reading the job's script. It does not affect the units' seeds.
+	// Imported marks a file that job.yaml does not name: a module that its script imports, or a companion file. It does not affect
+	// the units' seeds.
 	Imported bool
+	// CompanionOf, if set, also gives a per-unit file to each unit that has a file with this Stem.
+	CompanionOf string
 }
+
+// Stem returns the input's path without its last extension.
+func (in Input) Stem() string { return withoutExtension(in.Path) }
 
 // IsUserFile reports whether the entry is a file from the job's folder.
 func (in Input) IsUserFile() bool { return in.Role == RoleShared || in.Role == RolePerUnit }
@@ -110,11 +116,13 @@ func DecodeInputs(b []byte) ([]Input, error) {
 }
 
 func (in Input) toProto() *gridv1.Input {
-	return &gridv1.Input{Path: in.Path, Blob: blobToProto(in.Blob), Role: gridv1.InputRole(in.Role), Executable: in.Executable, Imported: in.Imported}
+	return &gridv1.Input{
+		Path: in.Path, Blob: blobToProto(in.Blob), Role: gridv1.InputRole(in.Role), Executable: in.Executable, Imported: in.Imported, CompanionOf: in.CompanionOf,
+	}
 }
 
 func inputFromProto(p *gridv1.Input) (Input, error) {
-	in := Input{Path: p.GetPath(), Role: Role(p.GetRole()), Executable: p.GetExecutable(), Imported: p.GetImported()}
+	in := Input{Path: p.GetPath(), Role: Role(p.GetRole()), Executable: p.GetExecutable(), Imported: p.GetImported(), CompanionOf: p.GetCompanionOf()}
 	if err := blobFromProto(&in.Blob, p.GetBlob()); err != nil {
 		return in, jobs.Errorf(jobs.Invalid, "input %q: %w", yamlfile.Clip(in.Path), err)
 	}

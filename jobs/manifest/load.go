@@ -39,15 +39,22 @@ type Spec struct {
 	UnitInputs []string
 	// Imports are those of Inputs that job.yaml does not name, but that its scripts import; sorted.
 	Imports []string
+	// Scripts are the files that the commands are known to run or import, sorted.
+	Scripts []string
+	// Described are the files from which the units are made, such as their table.
+	Described []string
 	// Notes describe decisions that the submitter should know of, such as a skipped title row.
 	Notes []string
 
-	allowed     []allowedFolder  // see Options.Allow
-	executable  map[string]bool  // inputs that are marked as executable
-	sizes       map[string]int64 // of all files that were checked
-	environment *specEnvironment // nil: no packages
+	allowed     []allowedFolder   // see Options.Allow
+	implicit    map[string]bool   // inputs that job.yaml does not name: Imports and companion files
+	companionOf map[string]string // see Input.CompanionOf
+	executable  map[string]bool   // inputs that are marked as executable
+	sizes       map[string]int64  // of all files that were checked
+	environment *specEnvironment  // nil: no packages
 	// checked has the digest of each program that passed the check.
 	checked map[string]jobs.Digest
+	split   *splitFile // nil unless the units are blocks of a file
 
 	// Progress observes how Build, and a later Build.Pack, read the files.
 	Progress Progress
@@ -102,7 +109,10 @@ func (o Options) Read(from io.Reader, name, dir string) (*Spec, error) {
 	defer d.close()
 	l := loader{
 		Reader: r, dir: d, check: o.Check, readWorkbook: o.ReadWorkbook, table: &Table{}, shared: map[string]string{}, perUnit: map[string]bool{},
-		spec: &Spec{Dir: d.dir, allowed: allowed, checked: map[string]jobs.Digest{}, executable: map[string]bool{}, sizes: map[string]int64{}},
+		spec: &Spec{
+			Dir: d.dir, allowed: allowed, checked: map[string]jobs.Digest{}, executable: map[string]bool{}, sizes: map[string]int64{},
+			implicit: map[string]bool{}, companionOf: map[string]string{},
+		},
 	}
 	l.job(yamlfile.Field{Node: body})
 	if len(r.Problems) > 0 {
@@ -191,6 +201,7 @@ func (l *loader) job(top yamlfile.Field) {
 	l.platforms(f)
 	l.packages(f)
 	l.imports()
+	l.companions()
 	l.folders(f["folders"])
 	l.reuse(f["reuse"])
 	l.listFiles(f["units"])

@@ -62,6 +62,12 @@ func (l *loader) program(f yamlfile.Field) string {
 
 // checkFile verifies that a file can be sent, and records its size and mode.
 func (l *loader) checkFile(name string) error {
+	if l.spec.split.has(name) {
+		if l.shared[name] != "" {
+			return fault("is the name of both an input and a block", "rename the input")
+		}
+		return nil
+	}
 	info, err := l.dir.stat(name)
 	if err != nil {
 		return err
@@ -171,7 +177,4 @@ func (l *loader) listFiles(units yamlfile.Field) {
 	}
 	l.reportSkipped()
 	l.noteForeignPlaceholders()
-	if s.Job.IsNative() {
-		l.noteUnlistedFiles()
-	}
 }

@@ -33,6 +33,9 @@ func (l *loader) imports() {
 			if err != nil {
 				l.note("%s %v, so the modules that it imports are not sent", name, err)
 			}
+			if err == nil && !slices.Contains(l.spec.Scripts, name) {
+				l.spec.Scripts = append(l.spec.Scripts, name)
+			}
 			text.Write(source[:min(len(source), maxScript-text.Len())])
 			return source
 		},
@@ -57,9 +60,10 @@ func (l *loader) imports() {
 			l.note("the imported module %s %v, so it is not sent", name, err)
 			continue
 		}
-		l.shared[name], l.spec.Imports = "an import", append(l.spec.Imports, name)
+		l.shared[name], l.spec.implicit[name], l.spec.Imports = "an import", true, append(l.spec.Imports, name)
 	}
 	l.scriptText = text.String()
+	slices.Sort(l.spec.Scripts)
 	l.withinFileLimit(l.top)
 }
 

@@ -85,6 +85,9 @@ func (l *loader) resolvePath(p pathTemplate, values Values) {
 	files := []string{name}
 	switch {
 	case err != nil:
+	case !p.oneFile && l.runsNative() && l.dir.isFolder(name) && l.dir.isEmptyFolder(name):
+		files, l.emptyFolders = nil, append(l.emptyFolders, emptyFolder{name: name, item: f, alone: true})
+		l.setGroup(f, name, nil)
 	case !p.oneFile && l.dir.isFolder(name):
 		files = l.match(f, name)
 		l.setGroup(f, name, files)

@@ -24,7 +24,7 @@ func (l *loader) unitCount(f yamlfile.Field) uint64 {
 
 // unitSources are the keys of units that make units. Several of them multiply, and the first changes slowest.
 func unitSources() []string {
-	return []string{"files", "folders", "table", "lines", "parameters", "count"}
+	return []string{"files", "folders", "split", "table", "lines", "parameters", "count"}
 }
 
 // units reads the key units into the table and returns the number of units, or 0 after a problem.
@@ -37,13 +37,18 @@ func (l *loader) units(f yamlfile.Field) uint64 {
 	if _, isScalar := f.Node.(ast.ScalarNode); isScalar {
 		return l.unitCount(f)
 	}
-	keys, ok := l.Fields(f, append(unitSources(), "first", "sheet"))
+	keys, ok := l.Fields(f, slices.Concat(unitSources(), splitKeys(), []string{"first", "sheet"}))
 	if !ok {
 		return 0
 	}
 	l.spec.Job.First = l.optionalNumber(keys["first"], 0, 0, MaxFirst)
 	if keys["sheet"].Present() && !keys["table"].Present() {
 		l.Wrong(keys["sheet"], "needs a table", "write units: {table: runs.xlsx, sheet: March}")
+	}
+	for _, key := range splitKeys() {
+		if keys[key].Present() && !keys["split"].Present() {
+			l.Wrong(keys[key], "needs a file to split", "write units: {split: big.csv, block: 16MiB, header: 1}")
+		}
 	}
 	given := slices.DeleteFunc(unitSources(), func(source string) bool { return !keys[source].Present() })
 	if slices.Equal(given, []string{"count"}) {
@@ -80,15 +85,16 @@ func (l *loader) dimensions(keys map[string]yamlfile.Field) []dimension {
 			l.Wrong(f, "gives no units", "")
 		}
 		for _, c := range slices.Concat(found...) {
-			l.origins[c.Name] = origin{isPath: key == "files" || key == "folders"}
+			l.origins[c.Name] = origin{isPath: key == "files" || key == "folders" || key == "split"}
 		}
 		return found
 	}
 	files, folders := read("files", l.unitFiles), read("folders", l.unitFolders)
+	blocks := read("split", func(yamlfile.Field) []dimension { return l.unitBlocks(keys) })
 	lines, parameters, repeats := read("lines", l.unitLines), read("parameters", l.unitParameters), read("count", l.unitRepeats)
 	// The table is read last, because its header is found by the placeholders that no other source defines.
 	table := read("table", func(f yamlfile.Field) []dimension { return l.unitTable(f, keys["sheet"]) })
-	return slices.Concat(files, folders, table, lines, parameters, repeats)
+	return slices.Concat(files, folders, blocks, table, lines, parameters, repeats)
 }
 
 // unitRepeats reads a count beside other sources.
@@ -135,6 +141,9 @@ func (l *loader) unitParameters(f yamlfile.Field) (dimensions []dimension) {
 }
 
 func (l *loader) unitTable(f, sheetName yamlfile.Field) []dimension {
+	if _, isList := f.Node.(*ast.SequenceNode); isList {
+		return l.inlineTable(f)
+	}
 	name, data, ok := l.readFile(f, MaxTable)
 	if !ok {
 		return nil
@@ -150,6 +159,27 @@ func (l *loader) unitTable(f, sheetName yamlfile.Field) []dimension {
 	}
 	l.noteAbout(name, t.Notes)
 	l.noteTable(name, columns)
+	return []dimension{columns}
+}
+
+// inlineTable reads a table that is a list of rows, of which the first has the names.
+func (l *loader) inlineTable(f yamlfile.Field) []dimension {
+	var columns dimension
+	rows, _ := l.List(f)
+	for i, row := range rows {
+		cells := l.texts(row)
+		if i > 0 && len(cells) != len(columns) {
+			l.Wrong(row, fmt.Sprintf("has %d values, and the first row has %d names", len(cells), len(columns)), `write "" for an empty value`)
+			return nil
+		}
+		for n, cell := range cells {
+			if i == 0 {
+				columns = append(columns, Column{Name: cell})
+			} else {
+				columns[n].Values = append(columns[n].Values, cell)
+			}
+		}
+	}
 	return []dimension{columns}
 }
 
@@ -215,6 +245,7 @@ func (l *loader) readFile(f yamlfile.Field, limit int64) (name string, data []by
 	if err != nil {
 		l.fault(f, name, err)
 	}
+	l.spec.Described = append(l.spec.Described, name)
 	return name, data, err == nil
 }
 

@@ -33,7 +33,7 @@ func (s *Spec) MinSize() (bytes int64, err error) {
 	seen := map[jobs.Blob]bool{}
 	for name, size := range s.sizes {
 		sample := jobs.Blob{Size: size}
-		if filesOfSize[size] > 1 {
+		if filesOfSize[size] > 1 && !s.split.has(name) { // Blocks of one size count once, which keeps this a lower bound.
 			if sample.Digest, err = dir.sampleDigest(name, size); err != nil {
 				return 0, jobs.Errorf(jobs.Invalid, "%s: %w", name, err)
 			}

@@ -10,7 +10,7 @@ import (
 )
 
 // identity is the manifest's Identity without the inputs that gridctl adds by itself, which must not change the units' seeds:
-// imported modules, and the Windows packages of a job that also runs elsewhere.
+// imported modules, companion files, and the Windows packages of a job that also runs elsewhere.
 //
 // In a job that reuses results it covers only what all units share, including imported modules. Unit.Key adds the rest.
 func (c *Contents) identity() (jobs.Digest, error) {
@@ -22,7 +22,7 @@ func (c *Contents) identity() (jobs.Digest, error) {
 		case manifest.RoleShared:
 			return in.Imported && !m.Reuses()
 		default:
-			return m.Reuses()
+			return in.Imported || m.Reuses()
 		}
 	}
 	if m.Reuses() {
@@ -31,7 +31,7 @@ func (c *Contents) identity() (jobs.Digest, error) {
 			m.Program = jobs.Blob{Digest: jobs.DigestOf(nil)}
 		}
 	}
-	if m.IsPacked() || slices.ContainsFunc(c.Inputs, ignored) {
+	if m.IsPacked() || slices.ContainsFunc(c.Inputs, func(in manifest.Input) bool { return ignored(in) || in.CompanionOf != "" }) {
 		var err error
 		if m.Inputs, err = manifest.ListIdentity(c.Inputs, ignored); err != nil {
 			return jobs.Digest{}, err

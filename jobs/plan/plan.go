@@ -113,11 +113,17 @@ type Plan struct {
 	Identity jobs.Digest // see manifest.Manifest.Identity
 
 	table  *manifest.Table
-	shared *map[jobs.Blob]bool // a pointer, because Plan must stay comparable
+	lookup *lookup // a pointer, because Plan must stay comparable
+}
+
+// lookup indexes a plan's inputs.
+type lookup struct {
+	shared     map[jobs.Blob]bool
+	companions map[string][]int // positions in Inputs, by manifest.Input.CompanionOf
 }
 
 // IsShared reports whether every unit needs a blob.
-func (p *Plan) IsShared(b jobs.Blob) bool { return p.shared != nil && (*p.shared)[b] }
+func (p *Plan) IsShared(b jobs.Blob) bool { return p.lookup != nil && p.lookup.shared[b] }
 
 // Open reads a job's input list and unit table. It wraps the errors of read.
 func Open(m *manifest.Manifest, read ReadBlob) (*Plan, error) {
@@ -125,14 +131,16 @@ func Open(m *manifest.Manifest, read ReadBlob) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	shared := map[jobs.Blob]bool{}
-	p := &Plan{Contents: contents, table: &manifest.Table{}, shared: &shared}
+	shared, companions := map[jobs.Blob]bool{}, map[string][]int{}
+	p := &Plan{Contents: contents, table: &manifest.Table{}, lookup: &lookup{shared, companions}}
 	for _, b := range m.Blobs() {
 		shared[b] = true
 	}
-	for _, in := range p.Inputs {
+	for i, in := range p.Inputs {
 		if in.Role != manifest.RolePerUnit {
 			shared[in.Blob] = true
+		} else if in.CompanionOf != "" {
+			companions[in.CompanionOf] = append(companions[in.CompanionOf], i)
 		}
 	}
 	if p.Identity, err = contents.identity(); err != nil {

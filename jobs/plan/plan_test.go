@@ -142,7 +142,6 @@ func TestNotesPointOutLikelyMistakes(t *testing.T) {
 		"command: e ${a} --b={b}\nunits: {parameters: {a: 1, b: 2}}":                "{b}" + literal + "${b}",
 		"program: p.wasm\nargs: ['%unit%']\nunits: 2":                               "%unit%" + literal + "${unit}",
 		"command: e ${line}\nunits: {lines: padded.txt}":                            `padded.txt: spaces at the end of a line are part of ${line}, as in "two "`,
-		"command: e part0.txt\nunits: 1":                                            "the command names part0.txt, which is not sent with the job: add it to inputs if units read it",
 		"command: e ${line}\nunits: {lines: lines.txt}":                             "",
 		"command: find ${file} -exec e {} +\nunits: {files: data}":                  "",
 		"command: [sh, -c, 'file=$GRID_PARAM_file; e $file']\nunits: {files: data}": "",

@@ -3,7 +3,6 @@ package plan
 import (
 	"encoding/binary"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -74,20 +73,24 @@ func (p *Plan) Unit(n uint64) (*Unit, error) {
 	for i, value := range p.table.Row(n) {
 		u.setDefault(p.table.Columns[i].Variable(), value)
 	}
-	inputs, err := p.files(values, p.table.Inputs...)
+	own, err := p.positions(values, p.table.Inputs...)
 	if err != nil {
 		return nil, err
 	}
-	u.Inputs = slices.DeleteFunc(inputs, func(in manifest.Input) bool { return in.Role == manifest.RoleShared })
+	for _, i := range p.withCompanions(own) {
+		if p.Inputs[i].Role != manifest.RoleShared {
+			u.Inputs = append(u.Inputs, p.Inputs[i])
+		}
+	}
 	if p.table.Stdin != "" {
-		stdin, err := p.files(values, p.table.Stdin)
+		stdin, err := p.positions(values, p.table.Stdin)
 		if err != nil {
 			return nil, err
 		}
 		if len(stdin) != 1 {
 			return nil, jobs.Errorf(jobs.Invalid, "stdin of unit %d is not one file", n)
 		}
-		u.Stdin = stdin[0]
+		u.Stdin = p.Inputs[stdin[0]]
 	}
 	p.seed(u, m.First+n)
 	return u, nil
@@ -132,22 +135,27 @@ func (u *Unit) digest(prefix [32]byte) jobs.Digest {
 	return jobs.DigestOf(text)
 }
 
-// files returns the inputs that templates name, sorted and each once.
-func (p *Plan) files(values manifest.Values, templates ...string) (files []manifest.Input, err error) {
-	positions := map[int]bool{}
+// positions returns where the files that templates name are in Inputs.
+func (p *Plan) positions(values manifest.Values, templates ...string) (positions []int, err error) {
 	for _, template := range templates {
 		for _, name := range p.table.Files(template, values) {
 			i, found := slices.BinarySearchFunc(p.Inputs, name, func(in manifest.Input, name string) int { return strings.Compare(in.Path, name) })
 			if !found {
 				return nil, jobs.Errorf(jobs.Invalid, "the job has no input %.200q", name)
 			}
-			positions[i] = true
+			positions = append(positions, i)
 		}
 	}
-	for _, i := range slices.Sorted(maps.Keys(positions)) {
-		files = append(files, p.Inputs[i])
+	return positions, nil
+}
+
+// withCompanions returns positions in Inputs together with those of their companion files, sorted and each once.
+func (p *Plan) withCompanions(positions []int) []int {
+	for _, i := range slices.Clone(positions) {
+		positions = append(positions, p.lookup.companions[p.Inputs[i].Stem()]...)
 	}
-	return files, nil
+	slices.Sort(positions)
+	return slices.Compact(positions)
 }
 
 // setDefault adds a variable unless job.yaml sets it.

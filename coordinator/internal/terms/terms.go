@@ -3,6 +3,7 @@ package terms
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -76,10 +77,13 @@ func Options(m *manifest.Manifest, inputs []manifest.Input) (rows [][]string) {
 		}
 	}
 	packages, size := 0, int64(0)
-	var imports []string
+	var imports, companions []string
 	for _, in := range inputs {
-		if in.Imported {
+		switch extension := strings.ToLower(path.Ext(in.Path)); {
+		case in.Imported && (extension == ".py" || extension == ".r"):
 			imports = append(imports, in.Path)
+		case in.Imported || in.CompanionOf != "":
+			companions = append(companions, in.Path)
 		}
 		if in.Role == manifest.RolePackage {
 			packages, size = packages+1, size+in.Blob.Size
@@ -92,6 +96,7 @@ func Options(m *manifest.Manifest, inputs []manifest.Input) (rows [][]string) {
 	add(len(m.Outputs) > 0, "outputs", Words(m.Outputs))
 	add(len(m.RequiredOutputs) > 0, "required outputs", Words(m.RequiredOutputs))
 	add(len(imports) > 0, "imports", Words(imports))
+	add(len(companions) > 0, "companion files", program.Count(len(companions), "file")+", such as "+Words(companions[:min(len(companions), 3)]))
 	add(len(m.Folders) > 0, "folders", Words(m.Folders))
 	add(m.Reuses() && !m.IsSubset(), "reuse", "yes")
 	add(m.IsSubset(), "reuse", "yes; the job has only the changed units")

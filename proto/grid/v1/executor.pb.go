@@ -11,11 +11,12 @@
 package gridv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -1102,6 +1103,8 @@ type ExecutorDone struct {
 	Omission string `protobuf:"bytes,14,opt,name=omission,proto3" json:"omission,omitempty"`
 	// Why the unit fails even if its exit code is a success: it lacks a required output.
 	MissingOutput string `protobuf:"bytes,15,opt,name=missing_output,json=missingOutput,proto3" json:"missing_output,omitempty"`
+	// Encoded jobs.Effects, or empty.
+	Effects       string `protobuf:"bytes,16,opt,name=effects,proto3" json:"effects,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1237,6 +1240,13 @@ func (x *ExecutorDone) GetOmission() string {
 func (x *ExecutorDone) GetMissingOutput() string {
 	if x != nil {
 		return x.MissingOutput
+	}
+	return ""
+}
+
+func (x *ExecutorDone) GetEffects() string {
+	if x != nil {
+		return x.Effects
 	}
 	return ""
 }
@@ -1570,7 +1580,7 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\x05whole\x18\x02 \x01(\bR\x05whole\x12\x12\n" +
 	"\x04data\x18\x03 \x01(\fR\x04data\x12\x12\n" +
 	"\x04last\x18\x04 \x01(\bR\x04last\x12\x15\n" +
-	"\x06cpu_us\x18\x05 \x01(\x04R\x05cpuUs\"\xfa\x03\n" +
+	"\x06cpu_us\x18\x05 \x01(\x04R\x05cpuUs\"\x94\x04\n" +
 	"\fExecutorDone\x12\x1b\n" +
 	"\texit_code\x18\x01 \x01(\rR\bexitCode\x12*\n" +
 	"\afailure\x18\x02 \x01(\v2\x10.grid.v1.FailureR\afailure\x12.\n" +
@@ -1587,7 +1597,8 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\x12scratch_used_bytes\x18\f \x01(\x03R\x10scratchUsedBytes\x126\n" +
 	"\x17scratch_available_bytes\x18\r \x01(\x03R\x15scratchAvailableBytes\x12\x1a\n" +
 	"\bomission\x18\x0e \x01(\tR\bomission\x12%\n" +
-	"\x0emissing_output\x18\x0f \x01(\tR\rmissingOutput\"\xeb\x03\n" +
+	"\x0emissing_output\x18\x0f \x01(\tR\rmissingOutput\x12\x18\n" +
+	"\aeffects\x18\x10 \x01(\tR\aeffects\"\xeb\x03\n" +
 	"\rExecutorState\x12\x12\n" +
 	"\x04unit\x18\x01 \x01(\fR\x04unit\x12\x12\n" +
 	"\x04base\x18\x02 \x01(\fR\x04base\x12\x18\n" +
@@ -1628,26 +1639,29 @@ func file_grid_v1_executor_proto_rawDescGZIP() []byte {
 	return file_grid_v1_executor_proto_rawDescData
 }
 
-var file_grid_v1_executor_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
-var file_grid_v1_executor_proto_goTypes = []any{
-	(*ExecutorRequest)(nil),    // 0: grid.v1.ExecutorRequest
-	(*ExecutorLoad)(nil),       // 1: grid.v1.ExecutorLoad
-	(*ExecutorSandbox)(nil),    // 2: grid.v1.ExecutorSandbox
-	(*ExecutorFile)(nil),       // 3: grid.v1.ExecutorFile
-	(*ExecutorLimits)(nil),     // 4: grid.v1.ExecutorLimits
-	(*ExecutorRun)(nil),        // 5: grid.v1.ExecutorRun
-	(*ExecutorResume)(nil),     // 6: grid.v1.ExecutorResume
-	(*ExecutorSave)(nil),       // 7: grid.v1.ExecutorSave
-	(*ExecutorReply)(nil),      // 8: grid.v1.ExecutorReply
-	(*ExecutorLoaded)(nil),     // 9: grid.v1.ExecutorLoaded
-	(*ExecutorCheckpoint)(nil), // 10: grid.v1.ExecutorCheckpoint
-	(*ExecutorDone)(nil),       // 11: grid.v1.ExecutorDone
-	(*ExecutorState)(nil),      // 12: grid.v1.ExecutorState
-	(*ExecutorSection)(nil),    // 13: grid.v1.ExecutorSection
-	(*EnvVar)(nil),             // 14: grid.v1.EnvVar
-	(*OutFile)(nil),            // 15: grid.v1.OutFile
-	(*Failure)(nil),            // 16: grid.v1.Failure
-}
+var (
+	file_grid_v1_executor_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+	file_grid_v1_executor_proto_goTypes  = []any{
+		(*ExecutorRequest)(nil),    // 0: grid.v1.ExecutorRequest
+		(*ExecutorLoad)(nil),       // 1: grid.v1.ExecutorLoad
+		(*ExecutorSandbox)(nil),    // 2: grid.v1.ExecutorSandbox
+		(*ExecutorFile)(nil),       // 3: grid.v1.ExecutorFile
+		(*ExecutorLimits)(nil),     // 4: grid.v1.ExecutorLimits
+		(*ExecutorRun)(nil),        // 5: grid.v1.ExecutorRun
+		(*ExecutorResume)(nil),     // 6: grid.v1.ExecutorResume
+		(*ExecutorSave)(nil),       // 7: grid.v1.ExecutorSave
+		(*ExecutorReply)(nil),      // 8: grid.v1.ExecutorReply
+		(*ExecutorLoaded)(nil),     // 9: grid.v1.ExecutorLoaded
+		(*ExecutorCheckpoint)(nil), // 10: grid.v1.ExecutorCheckpoint
+		(*ExecutorDone)(nil),       // 11: grid.v1.ExecutorDone
+		(*ExecutorState)(nil),      // 12: grid.v1.ExecutorState
+		(*ExecutorSection)(nil),    // 13: grid.v1.ExecutorSection
+		(*EnvVar)(nil),             // 14: grid.v1.EnvVar
+		(*OutFile)(nil),            // 15: grid.v1.OutFile
+		(*Failure)(nil),            // 16: grid.v1.Failure
+	}
+)
+
 var file_grid_v1_executor_proto_depIdxs = []int32{
 	1,  // 0: grid.v1.ExecutorRequest.load:type_name -> grid.v1.ExecutorLoad
 	5,  // 1: grid.v1.ExecutorRequest.run:type_name -> grid.v1.ExecutorRun

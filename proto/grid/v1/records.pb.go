@@ -12,11 +12,12 @@
 package gridv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -969,13 +970,17 @@ type Input struct {
 	// Any role but the default needs the feature "roles".
 	Role       InputRole `protobuf:"varint,3,opt,name=role,proto3,enum=grid.v1.InputRole" json:"role,omitempty"`
 	Executable bool      `protobuf:"varint,4,opt,name=executable,proto3" json:"executable,omitempty"`
-	// A module that the job's script imports, and that job.yaml does not name. It does not affect the seeds. Feature "imports".
+	// A file that job.yaml does not name: a module that the job's script imports, or a companion file. It does not affect the seeds.
+	// Feature "imports".
 	Imported bool `protobuf:"varint,5,opt,name=imported,proto3" json:"imported,omitempty"`
 	// Only in an index. The blobs whose concatenation holds this file, by their positions among the input list's entries with
 	// INPUT_ROLE_DATA. Absent: the file is a blob of its own.
 	Parts []uint32 `protobuf:"varint,6,rep,packed,name=parts,proto3" json:"parts,omitempty"`
 	// Only in an index. Where the file starts in its first part.
-	Offset        uint32 `protobuf:"varint,7,opt,name=offset,proto3" json:"offset,omitempty"`
+	Offset uint32 `protobuf:"varint,7,opt,name=offset,proto3" json:"offset,omitempty"`
+	// Only with INPUT_ROLE_PER_UNIT. The file also goes to each unit that has a file whose path, without its last extension, is this.
+	// The field does not affect the seeds. Feature "companions".
+	CompanionOf   string `protobuf:"bytes,8,opt,name=companion_of,json=companionOf,proto3" json:"companion_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1057,6 +1062,13 @@ func (x *Input) GetOffset() uint32 {
 		return x.Offset
 	}
 	return 0
+}
+
+func (x *Input) GetCompanionOf() string {
+	if x != nil {
+		return x.CompanionOf
+	}
+	return ""
 }
 
 // UnitTable holds the values and files that differ between units.
@@ -2490,7 +2502,7 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\x04args\x18\x02 \x03(\tR\x04args\x12\x16\n" +
 	"\x06native\x18\x03 \x01(\bR\x06native\"3\n" +
 	"\tInputList\x12&\n" +
-	"\x06inputs\x18\x01 \x03(\v2\x0e.grid.v1.InputR\x06inputs\"\xd0\x01\n" +
+	"\x06inputs\x18\x01 \x03(\v2\x0e.grid.v1.InputR\x06inputs\"\xf3\x01\n" +
 	"\x05Input\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12!\n" +
 	"\x04blob\x18\x02 \x01(\v2\r.grid.v1.BlobR\x04blob\x12&\n" +
@@ -2500,7 +2512,8 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"executable\x12\x1a\n" +
 	"\bimported\x18\x05 \x01(\bR\bimported\x12\x14\n" +
 	"\x05parts\x18\x06 \x03(\rR\x05parts\x12\x16\n" +
-	"\x06offset\x18\a \x01(\rR\x06offset\"\xc4\x01\n" +
+	"\x06offset\x18\a \x01(\rR\x06offset\x12!\n" +
+	"\fcompanion_of\x18\b \x01(\tR\vcompanionOf\"\xc4\x01\n" +
 	"\tUnitTable\x12-\n" +
 	"\acolumns\x18\x01 \x03(\v2\x13.grid.v1.UnitColumnR\acolumns\x12\x18\n" +
 	"\aproduct\x18\x02 \x01(\bR\aproduct\x12\x16\n" +
@@ -2627,42 +2640,45 @@ func file_grid_v1_records_proto_rawDescGZIP() []byte {
 	return file_grid_v1_records_proto_rawDescData
 }
 
-var file_grid_v1_records_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_grid_v1_records_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
-var file_grid_v1_records_proto_goTypes = []any{
-	(InputRole)(0),       // 0: grid.v1.InputRole
-	(FailureKind)(0),     // 1: grid.v1.FailureKind
-	(*Envelope)(nil),     // 2: grid.v1.Envelope
-	(*Signature)(nil),    // 3: grid.v1.Signature
-	(*Chain)(nil),        // 4: grid.v1.Chain
-	(*Blob)(nil),         // 5: grid.v1.Blob
-	(*Manifest)(nil),     // 6: grid.v1.Manifest
-	(*JobGroup)(nil),     // 7: grid.v1.JobGroup
-	(*EnvVar)(nil),       // 8: grid.v1.EnvVar
-	(*Combine)(nil),      // 9: grid.v1.Combine
-	(*InputList)(nil),    // 10: grid.v1.InputList
-	(*Input)(nil),        // 11: grid.v1.Input
-	(*UnitTable)(nil),    // 12: grid.v1.UnitTable
-	(*UnitColumn)(nil),   // 13: grid.v1.UnitColumn
-	(*FileGroup)(nil),    // 14: grid.v1.FileGroup
-	(*Rerun)(nil),        // 15: grid.v1.Rerun
-	(*Report)(nil),       // 16: grid.v1.Report
-	(*LostRun)(nil),      // 17: grid.v1.LostRun
-	(*BundleReport)(nil), // 18: grid.v1.BundleReport
-	(*UnitReport)(nil),   // 19: grid.v1.UnitReport
-	(*Origin)(nil),       // 20: grid.v1.Origin
-	(*Failure)(nil),      // 21: grid.v1.Failure
-	(*Outcome)(nil),      // 22: grid.v1.Outcome
-	(*OutFile)(nil),      // 23: grid.v1.OutFile
-	(*PackIndex)(nil),    // 24: grid.v1.PackIndex
-	(*PackEntry)(nil),    // 25: grid.v1.PackEntry
-	(*Receipt)(nil),      // 26: grid.v1.Receipt
-	(*Ruling)(nil),       // 27: grid.v1.Ruling
-	(*RuledUnit)(nil),    // 28: grid.v1.RuledUnit
-	(*Cancel)(nil),       // 29: grid.v1.Cancel
-	(*Seal)(nil),         // 30: grid.v1.Seal
-	(*Checkpoint)(nil),   // 31: grid.v1.Checkpoint
-}
+var (
+	file_grid_v1_records_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+	file_grid_v1_records_proto_msgTypes  = make([]protoimpl.MessageInfo, 30)
+	file_grid_v1_records_proto_goTypes   = []any{
+		InputRole(0),         // 0: grid.v1.InputRole
+		FailureKind(0),       // 1: grid.v1.FailureKind
+		(*Envelope)(nil),     // 2: grid.v1.Envelope
+		(*Signature)(nil),    // 3: grid.v1.Signature
+		(*Chain)(nil),        // 4: grid.v1.Chain
+		(*Blob)(nil),         // 5: grid.v1.Blob
+		(*Manifest)(nil),     // 6: grid.v1.Manifest
+		(*JobGroup)(nil),     // 7: grid.v1.JobGroup
+		(*EnvVar)(nil),       // 8: grid.v1.EnvVar
+		(*Combine)(nil),      // 9: grid.v1.Combine
+		(*InputList)(nil),    // 10: grid.v1.InputList
+		(*Input)(nil),        // 11: grid.v1.Input
+		(*UnitTable)(nil),    // 12: grid.v1.UnitTable
+		(*UnitColumn)(nil),   // 13: grid.v1.UnitColumn
+		(*FileGroup)(nil),    // 14: grid.v1.FileGroup
+		(*Rerun)(nil),        // 15: grid.v1.Rerun
+		(*Report)(nil),       // 16: grid.v1.Report
+		(*LostRun)(nil),      // 17: grid.v1.LostRun
+		(*BundleReport)(nil), // 18: grid.v1.BundleReport
+		(*UnitReport)(nil),   // 19: grid.v1.UnitReport
+		(*Origin)(nil),       // 20: grid.v1.Origin
+		(*Failure)(nil),      // 21: grid.v1.Failure
+		(*Outcome)(nil),      // 22: grid.v1.Outcome
+		(*OutFile)(nil),      // 23: grid.v1.OutFile
+		(*PackIndex)(nil),    // 24: grid.v1.PackIndex
+		(*PackEntry)(nil),    // 25: grid.v1.PackEntry
+		(*Receipt)(nil),      // 26: grid.v1.Receipt
+		(*Ruling)(nil),       // 27: grid.v1.Ruling
+		(*RuledUnit)(nil),    // 28: grid.v1.RuledUnit
+		(*Cancel)(nil),       // 29: grid.v1.Cancel
+		(*Seal)(nil),         // 30: grid.v1.Seal
+		(*Checkpoint)(nil),   // 31: grid.v1.Checkpoint
+	}
+)
+
 var file_grid_v1_records_proto_depIdxs = []int32{
 	3,  // 0: grid.v1.Envelope.signatures:type_name -> grid.v1.Signature
 	5,  // 1: grid.v1.Manifest.program:type_name -> grid.v1.Blob

@@ -25,9 +25,11 @@ type results struct {
 	limits    *gridv1.ExecutorLimits
 	sources   map[string]string // by the path in the result
 	bytes     int64
+	effects   jobs.Effects
 }
 
-// collect adds the selected regular files below dir. If inputs names a folder, unchanged copies of its files are left out.
+// collect adds the selected regular files below dir. If inputs names a folder, its files are left out
+// unless the unit has written them.
 func (r *results) collect(dir, inputs string) error {
 	return filepath.WalkDir(dir, func(source string, e fs.DirEntry, err error) error {
 		if err != nil || e.IsDir() {
@@ -51,13 +53,16 @@ func (r *results) collectFile(name, source, inputs string) error {
 		return err
 	}
 	if inputs != "" {
-		if same, err := isCopyOf(source, info.Size(), filepath.Join(inputs, name)); same || err != nil {
+		if same, err := isUntouched(source, info, filepath.Join(inputs, name)); same || err != nil {
 			r.selection.AddUnchanged(name)
 			return err
 		}
 	}
 	if !r.selection.Add(name) {
 		return nil
+	}
+	if isExecutable(info) {
+		r.effects.Executable = append(r.effects.Executable, name)
 	}
 	return r.add(name, source, info.Size())
 }
@@ -146,10 +151,15 @@ func readPieces(path string, buf []byte, use func(piece []byte, last bool) error
 	}
 }
 
-// isCopyOf reports whether original exists and has the same content as the file at path, which has the given size.
-func isCopyOf(path string, size int64, original string) (bool, error) {
-	if info, err := os.Lstat(original); err != nil || !info.Mode().IsRegular() || info.Size() != size {
+// isUntouched reports whether the file at path is a mere copy of an input. A file that the unit has written with the same content is
+// a result like any other, and differs by its time.
+func isUntouched(path string, file fs.FileInfo, original string) (bool, error) {
+	info, err := os.Lstat(original)
+	if err != nil || !info.Mode().IsRegular() {
 		return false, nil //nolint:nilerr // there is no such original
+	}
+	if info.Size() != file.Size() || !info.ModTime().Equal(file.ModTime()) || isExecutable(file) && !isExecutable(info) {
+		return false, nil
 	}
 	a, errA := digestFile(path)
 	b, errB := digestFile(original)

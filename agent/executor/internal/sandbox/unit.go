@@ -106,6 +106,7 @@ func (u *unit) sendResults() error {
 		return nil
 	}
 	r.selection.Report(u.done)
+	u.done.Effects = r.effects.Encode()
 	return r.send(u.out, u.buf)
 }
 

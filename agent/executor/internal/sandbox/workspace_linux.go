@@ -87,8 +87,8 @@ func (w *workspace) reset() error {
 
 // collect finds the unit's result files.
 func (w *workspace) collect(r *results) error {
-	if !w.changes.untouched() || !w.out.untouched() {
-		if err := cmp.Or(r.collect(changesDir, InputDir), r.collect(OutputDir, "")); err != nil {
+	if w.copies || !w.changes.untouched() || !w.out.untouched() {
+		if err := cmp.Or(r.collect(changesDir, InputDir), r.collect(OutputDir, ""), r.findEffects(changesDir, InputDir, ".", w.copies)); err != nil {
 			return err
 		}
 	}
@@ -96,6 +96,13 @@ func (w *workspace) collect(r *results) error {
 		r.findStrays(TempDir, TempDir)
 	}
 	return nil
+}
+
+// hidesLowerLayer reports whether a folder in an overlay's upper layer was deleted and made again.
+func hidesLowerLayer(dir string) bool {
+	var value [1]byte
+	n, err := unix.Lgetxattr(dir, "user.overlay.opaque", value[:])
+	return err == nil && n == 1 && value[0] == 'y'
 }
 
 // folder is a folder that stays open, so that it is cheap to check after every unit.

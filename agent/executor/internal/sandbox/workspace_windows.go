@@ -1,6 +1,7 @@
 package sandbox
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -61,7 +62,7 @@ func (w *workspace) collect(r *results) error {
 	if err := w.checkFolders(); err != nil {
 		return err
 	}
-	if err := r.collect(string(w.work), w.inputs); err != nil {
+	if err := cmp.Or(r.collect(string(w.work), w.inputs), r.findEffects(string(w.work), w.inputs, ".", true)); err != nil {
 		return err
 	}
 	if info, err := os.Lstat(string(w.temp)); err == nil && info.Mode().Type() == fs.ModeDir { // A junction could lead anywhere.

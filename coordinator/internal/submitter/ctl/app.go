@@ -29,6 +29,9 @@ type app struct {
 	config  string // folder with the logins; empty: the user's own
 
 	allow []string // see allowFlag
+	env   []string // see envFlag
+	// oneLine is set while the job comes from gridctl parallel.
+	oneLine *oneLineJob
 
 	// dial opens connections to peers; nil means TCP. Tests set it to use a simulated network.
 	dial func(ctx context.Context, address string) (net.Conn, error)

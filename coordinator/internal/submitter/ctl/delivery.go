@@ -64,6 +64,9 @@ func (d *delivery) run(ctx context.Context, source deliver.Source, hooks deliver
 	checks := checkProgress{app: d.app}
 	hooks.Stdout, hooks.Stderr, hooks.Notify = programOutput{d.stdout}, programOutput{d.stderr}, d.notify
 	hooks.OnChecks, hooks.Combine, hooks.Written = checks.update, d.combiner, results.UserWritten()
+	if d.oneLine != nil {
+		hooks.Replay = d.oneLine.replay
+	}
 	d.Report, err = deliver.Run(ctx, source, d.options.Options, hooks)
 	checks.close()
 	if d.Stage <= deliver.Filling {

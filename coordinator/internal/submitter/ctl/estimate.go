@@ -47,6 +47,7 @@ func newEstimateCommand(a *app) *cobra.Command {
 	}
 	fileFlag(cmd, &o.job)
 	a.allowFlag(cmd)
+	a.envFlag(cmd)
 	a.outputFlag(cmd)
 	f := cmd.Flags()
 	f.Uint64Var(&o.samples, "samples", 0, "run exactly this many units (default: as many as needed)")
@@ -205,11 +206,12 @@ func (s *sampler) next() (unit uint64, ok bool) {
 	return estimate.Order(s.sample.Units)(s.started - 1), true
 }
 
-func (s *sampler) measure(ctx context.Context, n uint64) error {
-	unit, err := s.local.Staged.Unit(ctx, n)
+func (s *sampler) measure(ctx context.Context, n uint64) (err error) {
+	unit, release, err := s.local.Unit(ctx, n)
 	if err != nil {
 		return err
 	}
+	defer func() { err = errors.Join(err, release()) }()
 	unit.Spool = true
 	ran, err := s.pool.Run(ctx, s.local.Staged.Program, unit)
 	ran.Spooled.Release()

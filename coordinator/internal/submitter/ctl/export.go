@@ -90,6 +90,12 @@ func (d *delivery) showCollected(c results.Collected) {
 	if more := len(c.Withheld) - maxListed; more > 0 {
 		d.say("and %d more", more)
 	}
+	if len(c.Undeleted) > 0 {
+		d.say("warning: the units deleted or moved %s, such as %.200q; gridctl deletes none of yours", count(len(c.Undeleted), "file"), c.Undeleted[0])
+	}
+	if c.Unlisted > 0 {
+		d.say("warning: the units had no room to report %d more deletions, empty folders or executable bits, so those are missing here", c.Unlisted)
+	}
 	if len(c.Stale) > 0 {
 		d.say("warning: %s still has %s from earlier results, such as %.200q", dir, count(len(c.Stale), "file"), c.Stale[0])
 	}

@@ -10,6 +10,7 @@ import (
 	"idlegrid/agent/executor"
 	"idlegrid/coordinator/internal/submitter/jobfile"
 	"idlegrid/coordinator/internal/submitter/local"
+	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
@@ -45,6 +46,11 @@ func (a *app) allowFlag(cmd *cobra.Command) {
 	mustComplete(cmd.MarkFlagDirname("allow"))
 }
 
+// envFlag lets the submitter give the units variables.
+func (a *app) envFlag(cmd *cobra.Command) {
+	cmd.Flags().StringArrayVar(&a.env, "env", nil, "give the units this variable, as `NAME[=VALUE]`; every PC can read its value; may be repeated")
+}
+
 // allowArguments returns the flags with which another command can load the same job.
 func allowArguments(dirs []string) (flags string) {
 	for _, dir := range dirs {
@@ -76,6 +82,7 @@ type loadedJob struct {
 	build   *manifest.Build
 	plan    *plan.Plan
 	support map[string]executor.Support // of each program
+	missing []unsent.Missing            // what its units will lack
 	numbers []uint64                    // if set, the job is a subset, and these are the numbers of its units in job.yaml
 }
 
@@ -93,15 +100,27 @@ func (a *app) loadJob(ctx context.Context, path string) (*loadedJob, error) {
 
 // readJob checks a job.yaml and solves its packages, without reading its input files.
 func (a *app) readJob(ctx context.Context, path string, download bool) (*loadedJob, error) {
-	var file *jobfile.File
-	if err := jobfile.Interruptibly(ctx, func() (err error) {
-		file, err = jobfile.Read(a.stdin, path, a.allow...)
+	env, err := jobfile.ParseEnv(a.env)
+	if err != nil {
+		return nil, err
+	}
+	var job *loadedJob
+	if err := jobfile.Interruptibly(ctx, func() error {
+		file, err := jobfile.Read(a.stdin, path, a.allow...)
+		if err != nil {
+			return err
+		}
+		for _, v := range env {
+			file.Spec.Job.Env = jobfile.SetVariable(file.Spec.Job.Env, v)
+		}
+		job = &loadedJob{file: file, spec: file.Spec, support: file.Support}
+		job.missing, err = file.Missing()
 		return err
 	}); err != nil {
 		return nil, err
 	}
-	job := &loadedJob{file: file, spec: file.Spec, support: file.Support}
-	return job, file.Prepare(ctx, download, a.notify)
+	a.noteMissing(job.missing)
+	return job, job.file.Prepare(ctx, download, a.notify)
 }
 
 // hash reads the job's files and builds its manifest and plan.

@@ -1,12 +1,14 @@
 package ctl
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -31,6 +33,10 @@ type parallelOptions struct {
 	local   bool
 	replace bool
 	save    string
+
+	// GNU parallel's options that do not change the job.
+	pipe, dryRun, printCommands bool
+	joblog                      string
 }
 
 func newParallelCommand(a *app) *cobra.Command {
@@ -38,14 +44,16 @@ func newParallelCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "parallel [FLAGS] COMMAND ::: VALUE...",
 		Short: "Run a command for each value, as GNU parallel does",
-		Long: "parallel runs a command once for each value, or for each combination if there are several :::. :::: reads\n" +
-			"the values from files. Without either, they are the lines of standard input.\n\n" +
+		Long: "parallel runs a command once for each value, or for each combination if there are several :::. :::+ pairs\n" +
+			"values with those before it, and :::: reads them from files. Without any, they are the lines of standard input.\n\n" +
 			"{} is the value, {.} lacks its extension, {/} is its file name, {//} its folder, and {/.} its file name without\n" +
-			"the extension. {1} and {2/.} choose a source, and {#} counts from 1.\n\n" +
+			"the extension. {1} and {2/.} choose a source or column, and {#} counts from 1.\n\n" +
 			"Arguments that are files are sent. At the end the output is printed in order, and the files that the command\n" +
-			"wrote appear below the current folder. Without --in-group, all machines of the grid can read the job.",
+			"wrote appear below the current folder. Without --in-group, all machines of the grid can read the job.\n\n" +
+			"GNU parallel's options that cannot change a result, such as -j, -k and --eta, are accepted and have no effect.",
 		Example: "  gridctl parallel -p python=3.12,pandas python fit.py {} ::: data/*.csv\n" +
-			"  ls *.log | gridctl parallel --local 'sort {} > {.}.sorted'",
+			"  ls *.log | gridctl parallel --local 'sort {} > {.}.sorted'\n" +
+			"  gridctl parallel --pipepart -a big.csv --header : --block 50M python count.py",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := checkGroupFlag(cmd, args, o.job.Group); err != nil {
 				return err
@@ -63,22 +71,19 @@ func newParallelCommand(a *app) *cobra.Command {
 	f.StringVar(&o.job.Environment, "environment", "", "`FILE` that lists the packages (default for Python: the project's, such as requirements.txt)")
 	f.StringArrayVar(&o.job.Inputs, "input", nil, "also send this file, folder or `GLOB`; may be repeated")
 	f.StringVar(&o.job.Memory, "memory", "", "memory limit of each unit, a `SIZE` such as 2GiB (default 1GiB)")
+	f.UintVar(&o.job.Cores, "cores", 0, "`NUMBER` of cores for each unit (default 1)")
 	f.DurationVar(&o.job.Timeout, "unit-timeout", 0, "time limit of each unit, such as 3h (default 10m)")
+	f.StringSliceVar(&o.job.SuccessCodes, "success-codes", nil, "exit `CODES` that count as success, such as 0,1 for grep (default 0)")
+	f.BoolVar(&o.job.Reuse, "reuse", false, "run only the units whose command or files have changed since an earlier run")
 	f.StringVar(&o.job.Name, "name", "", "`NAME` of the job (default parallel)")
 	f.StringVar(&o.job.Group, groupFlag, "", "run only on the machines of this `GROUP`, and encrypt the job for them")
 	f.BoolVar(&o.local, "local", false, "run on this machine, without a grid")
 	f.BoolVar(&o.replace, "replace", false, "overwrite existing files")
 	f.StringVar(&o.save, "save", "", "write the job to `FILE` instead of running it")
-	f.BoolP("keep-order", "k", true, "has no effect: the output is always in order")
 	tableFlags(cmd, &o.export)
 	a.allowFlag(cmd)
-	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		if words := strings.Fields(err.Error()); strings.HasPrefix(err.Error(), "unknown") {
-			return jobs.WithHint(jobs.Errorf(jobs.Invalid, "gridctl parallel does not support the option %s", words[len(words)-1]),
-				"it has few of GNU parallel's options: gridctl parallel --help lists them")
-		}
-		return flagError(cmd, err)
-	})
+	a.envFlag(cmd)
+	o.gnuFlags(cmd)
 	return cmd
 }
 
@@ -99,35 +104,97 @@ func checkGroupFlag(cmd *cobra.Command, args []string, group string) error {
 	return nil
 }
 
-func (a *app) parallel(ctx context.Context, args []string, o parallelOptions) error {
-	if in, isFile := a.stdin.(*os.File); len(args) == 0 && isFile && isTerminal(in) {
+func (a *app) parallel(ctx context.Context, args []string, o parallelOptions) (err error) {
+	if in, isFile := a.stdin.(*os.File); len(args)+len(o.job.ArgFiles) == 0 && isFile && isTerminal(in) {
 		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "gridctl parallel: expected a command and values"), "gridctl parallel --help has examples")
 	}
-	o.job.Result = o.export.From
-	var yaml []byte
-	var notes []string
-	if err := jobfile.Interruptibly(ctx, func() (err error) {
-		yaml, notes, err = parallel.Translate(args, a.stdin, o.job)
-		return err
-	}); err != nil {
-		return err
+	dir := parallel.ResultsPrefix + strings.ToLower(rand.Text()[:6])
+	if o.pipe && !o.job.PipePart {
+		if o.save != "" {
+			return jobs.WithHint(jobs.Errorf(jobs.Invalid, "--save cannot keep the input of --pipe"), "write it to a file, and pass --pipepart -a FILE")
+		}
+		o.job.PipedFile = dir + "-input/stdin"
+		defer func() { err = errors.Join(err, os.RemoveAll(filepath.Dir(o.job.PipedFile))) }()
 	}
-	for _, note := range notes {
-		a.say("%s", note)
+	translated, err := a.translate(ctx, args, o)
+	if err != nil {
+		return err
 	}
 	if o.save != "" {
-		return a.saveJob(yaml, o)
+		return a.saveJob(translated.YAML, o)
 	}
-	wanted := resultsOptions{Options: deliver.Options{
-		Dir: parallel.ResultsPrefix + strings.ToLower(rand.Text()[:6]), Wait: true, Seal: deliver.SealSoon, Replace: o.replace, Exports: o.export,
-	}}
-	wanted.Collect, wanted.Temporary = ".", true
 	withJob := *a
-	withJob.stdin = bytes.NewReader(yaml)
-	if o.local {
-		return a.endParallel(wanted.Dir, withJob.run(ctx, runOptions{job: stdinPath, cores: runtime.NumCPU(), results: wanted}))
+	withJob.stdin, withJob.env = bytes.NewReader(translated.YAML), nil
+	withJob.oneLine = &oneLineJob{Job: translated, printCommands: o.printCommands}
+	if o.dryRun {
+		return a.endParallel(dir, withJob.printCommands(ctx))
 	}
-	return a.endParallel(wanted.Dir, withJob.submit(ctx, submitOptions{job: stdinPath, results: wanted}))
+	if o.joblog != "" {
+		if err := withJob.oneLine.startLog(o.joblog, o.replace); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, withJob.oneLine.saveLog()) }()
+	}
+	wanted := resultsOptions{Options: deliver.Options{Dir: dir, Wait: true, Seal: deliver.SealSoon, Replace: o.replace, Exports: o.export}}
+	wanted.Collect, wanted.Temporary = ".", true
+	if o.local {
+		return a.endParallel(dir, withJob.run(ctx, runOptions{job: stdinPath, cores: runtime.NumCPU(), results: wanted}))
+	}
+	return a.endParallel(dir, withJob.submit(ctx, submitOptions{job: stdinPath, results: wanted}))
+}
+
+// translate reads the values or the piped input, and prints the notes about the job.
+func (a *app) translate(ctx context.Context, args []string, o parallelOptions) (*parallel.Job, error) {
+	o.job.Result, o.job.Env = o.export.From, a.env
+	var translated *parallel.Job
+	if err := jobfile.Interruptibly(ctx, func() (err error) {
+		if translated, err = parallel.Translate(args, a.stdin, o.job); err != nil || o.job.PipedFile == "" {
+			return err
+		}
+		return savePipedInput(o.job.PipedFile, a.stdin)
+	}); err != nil {
+		return nil, err
+	}
+	for _, note := range translated.Notes {
+		a.notify(note)
+	}
+	return translated, nil
+}
+
+// savePipedInput copies standard input into a new folder. A job reads its files several times.
+func savePipedInput(path string, stdin io.Reader) error {
+	if err := os.Mkdir(filepath.Dir(path), 0o700); err != nil {
+		return fmt.Errorf("save the input of --pipe: %w", err)
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err == nil {
+		_, err = io.Copy(f, stdin)
+		err = errors.Join(err, f.Close())
+	}
+	if err != nil {
+		return fmt.Errorf("save the input of --pipe: %w", err)
+	}
+	return nil
+}
+
+// printCommands is --dry-run. It checks the job, and lists all that its units would lack.
+func (a *app) printCommands(ctx context.Context) error {
+	loaded, err := a.readJob(ctx, stdinPath, false)
+	if err != nil {
+		return err
+	}
+	if _, named := jobfile.DescribeMissing(loaded.missing); len(named) < len(loaded.missing) {
+		for _, row := range missingRows(loaded.missing) {
+			a.notify(strings.Join(row, ": "))
+		}
+	}
+	out := bufio.NewWriter(programOutput{a.stdout})
+	for unit := range loaded.spec.Job.Units {
+		if _, err := fmt.Fprintln(out, a.oneLine.Tag(unit)+a.oneLine.Command(unit)); err != nil {
+			return err
+		}
+	}
+	return out.Flush()
 }
 
 // endParallel deletes the temporary results folder if everything in it was delivered.

@@ -55,6 +55,7 @@ func newRunCommand(a *app) *cobra.Command {
 	}
 	fileFlag(cmd, &o.job)
 	a.allowFlag(cmd)
+	a.envFlag(cmd)
 	f := cmd.Flags()
 	f.Uint64Var(&o.unit, "unit", 0, "run this unit only, and print its output")
 	f.StringVarP(&o.results.Dir, "dir", "d", "", "folder for the results (default NAME-results; none with --unit)")

@@ -54,6 +54,7 @@ func newSubmitCommand(a *app) *cobra.Command {
 	}
 	fileFlag(cmd, &o.job)
 	a.allowFlag(cmd)
+	a.envFlag(cmd)
 	cmd.Flags().BoolVar(&o.results.Wait, "wait", false, "follow the job and get its results")
 	cmd.Flags().BoolVar(&seal, sealFlag, true, "with --wait: seal the job when all its results are here")
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "show what would be submitted; submit nothing, and wait for nothing")
@@ -144,7 +145,9 @@ func (a *app) submitLoaded(ctx context.Context, g *gridclient.Client, loaded *lo
 			if advice := loaded.support[spec.Program].Advice; advice != "" && m.CheckpointEvery() != 0 {
 				a.say("%s: %s", spec.Program, advice)
 			}
-			a.noteOlderAgents(m, g.Members())
+			if a.noteOlderAgents(m, g.Members()); o.results.Collect != "" {
+				a.noteUnreportedEffects(m, g.Members())
+			}
 			a.noteReaders(group)
 			defer a.showBytes("uploading", g.Uploads.Bytes)()
 			return upload()

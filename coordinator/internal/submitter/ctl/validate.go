@@ -12,6 +12,7 @@ import (
 
 	"idlegrid/agent/executor"
 	"idlegrid/coordinator/internal/submitter/jobfile"
+	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/coordinator/internal/terms"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -29,6 +30,7 @@ func newValidateCommand(a *app) *cobra.Command {
 	}
 	fileFlag(cmd, &job)
 	a.allowFlag(cmd)
+	a.envFlag(cmd)
 	a.outputFlag(cmd)
 	return cmd
 }
@@ -104,6 +106,8 @@ type jobView struct {
 	Commands  [][]string `json:"commands"`
 	Cores     int        `json:"cores"`
 	Platforms []string   `json:"platforms,omitempty"`
+	// NotSent lists the files and variables that the units will lack.
+	NotSent []unsent.Missing `json:"not_sent,omitempty"`
 
 	options [][]string // rows for the keys that only some jobs have
 
@@ -155,6 +159,7 @@ func newJobView(job *loadedJob) *jobView {
 			v.options = append(v.options, []string{fmt.Sprintf("unit %d", n), manifest.JoinWords(words)})
 		}
 	}
+	v.NotSent, v.options = job.missing, append(v.options, missingRows(job.missing)...)
 	if m.Combine != nil {
 		c := newProgramView(spec.CombineProgram, m.Combine.Program, m.Combine.Args)
 		v.Combine = &c

@@ -35,6 +35,8 @@ type Hooks struct {
 	OnFilled func()
 	// OnUnit receives each unit with Options.Follow.
 	OnUnit func(unit uint64, p results.Parameters, r *results.Result) error
+	// Replay, if set, writes a unit's output in place of results.Folder.CopyOutput; see Exports.Temporary.
+	Replay func(folder *results.Folder, unit uint64, stdout, stderr io.Writer) error
 	// OnChecks is job.VerifyOptions.Progress.
 	OnChecks func([]gridclient.Status)
 	// Combine runs the job's combine step. It is nil if there is none, or if the caller wants none.

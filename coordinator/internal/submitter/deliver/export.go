@@ -48,13 +48,16 @@ func (d *delivery) exportFolder(ctx context.Context, folder *results.Folder) (er
 
 // replay writes the standard output and error of all units that have ended, in order. It leaves out the output that the table has.
 func (d *delivery) replay(folder *results.Folder) error {
-	inTable := d.options.Table != "" && d.options.From == ""
+	inTable, replay := d.options.Table != "" && d.options.From == "", d.hooks.Replay
+	if replay == nil {
+		replay = (*results.Folder).CopyOutput
+	}
 	for row := range d.Rows.All() {
 		stdout := d.hooks.Stdout
 		if inTable && row.Status == ledger.Accepted {
 			stdout = io.Discard
 		}
-		if err := folder.CopyOutput(row.Unit, stdout, d.hooks.Stderr); err != nil {
+		if err := replay(folder, row.Unit, stdout, d.hooks.Stderr); err != nil {
 			return err
 		}
 	}

@@ -3,6 +3,9 @@ package job
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
+	"sync"
 
 	"idlegrid/agent/stage"
 	"idlegrid/coordinator/internal/submitter/results"
@@ -41,6 +44,18 @@ func (j *Job) Inputs(ctx context.Context) ([]manifest.Input, error) {
 		return nil, j.client.ExplainLoss(j.original, err)
 	}
 	return p.Inputs, nil
+}
+
+// inputFinder returns a function that looks an input up by its path. It reads the list of inputs when it is first called.
+func (j *Job) inputFinder(ctx context.Context) func(path string) (jobs.Blob, error) {
+	list := sync.OnceValues(func() ([]manifest.Input, error) { return j.Inputs(ctx) })
+	return func(path string) (jobs.Blob, error) {
+		inputs, err := list()
+		if i, found := slices.BinarySearchFunc(inputs, path, func(in manifest.Input, path string) int { return strings.Compare(in.Path, path) }); found {
+			return inputs[i].Blob, nil
+		}
+		return jobs.Blob{}, err
+	}
 }
 
 func (j *Job) fetchPlan(ctx context.Context) (*plan.Plan, error) {

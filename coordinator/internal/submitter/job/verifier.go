@@ -50,6 +50,9 @@ func (v *verifier) run(ctx context.Context) (report *verify.Report, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(v.comparer.Dir)) }()
+	if v.job.Manifest().IsNative() {
+		v.comparer.InputAt = v.job.inputFinder(ctx)
+	}
 	v.updatePool(ctx)
 	if report, err = verify.Verify(ctx, v, sample); err != nil || len(report.Faults) == 0 {
 		return report, err

@@ -32,6 +32,7 @@ type File struct {
 	Spec    *manifest.Spec
 	Support map[string]executor.Support // by WebAssembly program
 
+	path     string
 	packages environment.Options
 }
 
@@ -54,6 +55,7 @@ func Read(stdin io.Reader, path string, allow ...string) (f *File, err error) {
 	if err != nil {
 		return nil, err
 	}
+	f.path = path
 	m, problems := &f.Spec.Job, manifest.Problems(nil)
 	if err := results.Fits(m.Units, m.Combine != nil); err != nil {
 		problems = append(problems, manifest.Problem{File: path, Field: "units.count", Message: err.Error(), Hint: jobs.HintOf(err)})

@@ -23,6 +23,7 @@ import (
 type Job struct {
 	Staged *stage.Job
 	built  *manifest.Build
+	parts  map[jobs.Blob]manifest.File // the blobs that are only a part of a file
 }
 
 // Build reads a job's files and builds its manifest and plan. The manifest has no real submitter, so it cannot be signed.
@@ -41,7 +42,13 @@ func Stage(ctx context.Context, build *manifest.Build, p *plan.Plan) (*Job, erro
 	if err != nil {
 		return nil, err
 	}
-	return &Job{Staged: staged, built: build}, nil
+	j := &Job{Staged: staged, built: build, parts: map[jobs.Blob]manifest.File{}}
+	for _, f := range slices.Concat(build.Files, build.Packed) {
+		if f.IsPart() {
+			j.parts[f.Blob] = f
+		}
+	}
+	return j, nil
 }
 
 // Label returns the label of the job's results folder. Its ID covers everything that the results depend on. See results.Job for replace.
@@ -91,11 +98,12 @@ type Result struct {
 }
 
 // Try runs a unit once. output, unless nil, receives what it prints.
-func (j *Job) Try(ctx context.Context, pool results.Pool, n uint64, output func([]byte, bool)) (*Result, error) {
-	unit, err := j.Staged.Unit(ctx, n)
+func (j *Job) Try(ctx context.Context, pool results.Pool, n uint64, output func([]byte, bool)) (_ *Result, err error) {
+	unit, release, err := j.Unit(ctx, n)
 	if err != nil {
 		return nil, err
 	}
+	defer func() { err = errors.Join(err, release()) }()
 	unit.Spool, unit.Output = true, output
 	ran, err := pool.Run(ctx, j.Staged.Program, unit)
 	if err == nil && ctx.Err() != nil {

@@ -2,12 +2,14 @@ package parallel
 
 import (
 	"cmp"
+	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
 )
 
 var (
@@ -17,67 +19,120 @@ var (
 	otherReplacement = regexp.MustCompile(`\{%\}|\{-\d+[./]*\}|\{\d*=.*=\}`)
 	// shellSyntax matches the characters that keep a line from simply being split at its spaces.
 	shellSyntax = regexp.MustCompile("[][|&;<>()$`\\\\\"'*?#~!{}\n]|^\\s*(\\w+=|(cd|exit|exec|eval|export|source|time|type|ulimit|\\.) )")
+	// insideWord matches a replacement string for all values that touches other text. With -N, GNU parallel repeats that word.
+	insideWord = regexp.MustCompile(`[^\s(]\{[./]*\}|\{[./]*\}[^\s|;&)<>]`)
+	// appendsToFixedFile matches a redirection that appends to a file whose name has no variable part.
+	appendsToFixedFile = regexp.MustCompile(`(?:>>|\btee -a)\s*["']?([^\s|&;<>(){}$"']+)["']?(?:[\s|&;)]|$)`)
 
 	// pathParts maps the suffix of a replacement string to that of a placeholder.
 	pathParts = map[string]string{".": ".noext", "/": ".name", "//": ".dir", "/.": ".stem"}
 )
 
+const replacementHint = "there are {}, {.}, {/}, {//}, {/.}, the same with a source's number, and {#}"
+
 // command is a command line with the placeholders of job.yaml.
 type command struct {
-	argv     []string
-	env      []variable // the values that a shell script refers to
-	words    []string   // that may name files
-	numbered bool       // it has {#}
+	argv      []string
+	env       []manifest.EnvVar // the values and functions that a shell script refers to
+	words     []string          // that may name files
+	numbered  bool              // it needs the number of its unit
+	sharedLog string            // a file to which every unit appends, if any
 }
 
-type variable struct{ name, template string }
-
 // parseCommand translates a line that GNU parallel would give to a shell. A shell runs it only if it needs one, because a plain
-// command also runs on Windows.
-func parseCommand(line string, sources []source) (*command, error) {
-	if other := otherReplacement.FindString(line); other != "" {
-		return nil, unsupported(other, "there are {}, {.}, {/}, {//}, {/.}, the same with a source's number, and {#}")
+// command also runs on Windows. If the line is empty, each value is a command. grouped is set if -N gives a unit several values.
+func parseCommand(line string, v *values, grouped bool) (*command, error) {
+	if line == "" {
+		return listOfCommands(v.Columns[0]), nil
 	}
-	if strings.TrimSpace(line) == "" {
-		if len(sources) > 1 {
-			return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "there is no command"), "write it before the first :::")
-		}
-		return &command{argv: []string{"bash", "-c", "${" + sources[0].name + "}"}}, nil
-	}
-	if !replacement.MatchString(line) {
-		line += " {}"
+	functions := exportedFunctions(line)
+	switch other := otherReplacement.FindString(line); {
+	case other != "":
+		return nil, unsupported(other, replacementHint)
+	case mentions(line, functions, "PARALLEL_JOBSLOT"):
+		return nil, unsupported("$PARALLEL_JOBSLOT", "units run on different PCs; {#} is the number of the unit")
+	case grouped && insideWord.MatchString(line):
+		return nil, unsupported("-N with {} as a part of a word", "write each word with its number, as in out/{1} out/{2}")
 	}
 	c := &command{numbered: strings.Contains(line, "{#}")}
-	var template, script strings.Builder
+	template, script, err := c.substitute(line, v)
+	if err != nil {
+		return nil, err
+	}
+	if v.counts == nil && len(functions) == 0 && !shellSyntax.MatchString(replacement.ReplaceAllString(line, "x")) {
+		c.argv, c.env = strings.Fields(template), nil
+		c.words = c.argv
+		return c, nil
+	}
+	if c.env = append(c.env, functions...); mentions(line, functions, "PARALLEL_SEQ") {
+		c.env, c.numbered = append(c.env, manifest.EnvVar{Name: "PARALLEL_SEQ", Value: "${unit}"}), true
+	}
+	if match := appendsToFixedFile.FindStringSubmatch(line); match != nil && !strings.HasPrefix(match[1], "/dev/") {
+		c.sharedLog = match[1]
+	}
+	text, err := insertVariables(script)
+	c.argv, c.words = []string{"bash", "-c", escapePlaceholders(c.unsetAbsent(v) + text)}, shellWords(template)
+	return c, cmp.Or(err, checkEvaluation(line, v))
+}
+
+// listOfCommands runs each value as a script.
+func listOfCommands(scripts manifest.Column) *command {
+	c := &command{argv: []string{"bash", "-c", "${" + scripts.Name + "}"}, env: exportedFunctions(strings.Join(scripts.Values, "\n"))}
+	for _, script := range scripts.Values {
+		c.words = append(c.words, shellWords(escapePlaceholders(script))...)
+	}
+	slices.Sort(c.words)
+	c.words = slices.Compact(c.words)
+	return c
+}
+
+// substitute returns a line with placeholders, and the same as a script with markers.
+func (c *command) substitute(line string, v *values) (template, script string, err error) {
 	literals := replacement.Split(line, -1)
 	for i, match := range append(replacement.FindAllStringSubmatch(line, -1), nil) {
-		template.WriteString(escapePlaceholders(literals[i]))
-		script.WriteString(literals[i])
-		names, err := placeholdersFor(match, sources)
+		template, script = template+escapePlaceholders(literals[i]), script+literals[i]
+		names, err := placeholdersFor(match, v.Columns)
 		if err != nil {
-			return nil, err
+			return "", "", err
 		}
 		for n, name := range names {
 			separator := strings.Repeat(" ", min(n, 1))
-			template.WriteString(separator + "${" + name + "}")
-			script.WriteString(separator + newMarker(script.Len(), c.variableFor(name)))
+			template += separator + "${" + name + "}"
+			if v.mayLack(name) {
+				script += newMarker(len(script), c.variableFor(name), []string{optional, optionalAfterSpace}[len(separator)])
+			} else {
+				script += separator + newMarker(len(script), c.variableFor(name), "")
+			}
 		}
 	}
-	if shellSyntax.MatchString(strings.Join(literals, "x")) {
-		text, err := insertVariables(script.String())
-		c.argv, c.words = []string{"bash", "-c", escapePlaceholders(text)}, shellWords(template.String())
-		return c, cmp.Or(err, checkEvaluation(line, sources))
+	return template, script, nil
+}
+
+// positionOf returns the position of a placeholder's value, counted from 1, or 0.
+func (v *values) positionOf(placeholder string) int {
+	column, _, _ := strings.Cut(placeholder, ".")
+	return 1 + slices.IndexFunc(v.Columns, func(c manifest.Column) bool { return c.Name == column })
+}
+
+// mayLack reports whether some units have no value for a placeholder.
+func (v *values) mayLack(placeholder string) bool { return v.positionOf(placeholder) > v.least }
+
+// unsetAbsent returns the start of a script that unsets the variables of values which its unit lacks. An empty value is an
+// argument, and an absent one is not.
+func (c *command) unsetAbsent(v *values) (script string) {
+	for _, variable := range c.env {
+		if placeholder := strings.Trim(variable.Value, "${}"); v.mayLack(placeholder) {
+			script += fmt.Sprintf("((%s >= %d)) || unset %s; ", manifest.Column{Name: countColumn}.Variable(), v.positionOf(placeholder), variable.Name)
+		}
 	}
-	c.argv, c.env = strings.Fields(template.String()), nil
-	c.words = c.argv
-	return c, nil
+	return script
 }
 
 // escapePlaceholders returns the template in job.yaml that expands to text.
 func escapePlaceholders(text string) string { return strings.ReplaceAll(text, "${", "$${") }
 
 // placeholdersFor returns the names of the placeholders that a match of replacement stands for.
-func placeholdersFor(match []string, sources []source) (names []string, err error) {
+func placeholdersFor(match []string, columns []manifest.Column) (names []string, err error) {
 	switch {
 	case match == nil:
 		return nil, nil
@@ -85,25 +140,25 @@ func placeholdersFor(match []string, sources []source) (names []string, err erro
 		return []string{"unit"}, nil
 	case match[1] != "":
 		n, err := strconv.Atoi(match[1])
-		if err != nil || n < 1 || n > len(sources) {
-			return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "the command has %s, but the sources are numbered from 1 to %d", match[0], len(sources)),
+		if err != nil || n < 1 || n > len(columns) {
+			return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "the command has %s, but the values are numbered from 1 to %d", match[0], len(columns)),
 				"if these braces are meant for the program, put the command into a script")
 		}
-		sources = sources[n-1 : n]
+		columns = columns[n-1 : n]
 	}
-	for _, s := range sources {
-		names = append(names, s.name+pathParts[match[2]])
+	for _, c := range columns {
+		names = append(names, c.Name+pathParts[match[2]])
 	}
 	return names, nil
 }
 
 // variableFor returns the environment variable that has a placeholder's value. A script never contains the values themselves.
 func (c *command) variableFor(placeholder string) string {
-	v := variable{"PARALLEL_" + strings.ToUpper(strings.ReplaceAll(placeholder, ".", "_")), "${" + placeholder + "}"}
+	v := manifest.EnvVar{Name: "PARALLEL_" + strings.ToUpper(strings.ReplaceAll(placeholder, ".", "_")), Value: "${" + placeholder + "}"}
 	if !slices.Contains(c.env, v) {
 		c.env = append(c.env, v)
 	}
-	return v.name
+	return v.Name
 }
 
 // shellWord matches a word of a shell script, with the redirection of output that may precede it.
@@ -112,7 +167,7 @@ var shellWord = regexp.MustCompile(`(>>?\s*)?((?:"[^"]*"|'[^']*'|[^\s|&;<>()"'])
 // shellWords returns the words of a script without their quotes. Of a file that is overwritten, only the folder is returned.
 func shellWords(script string) (words []string) {
 	for _, match := range shellWord.FindAllStringSubmatch(script, -1) {
-		word := strings.NewReplacer(`"`, "", "'", "").Replace(match[2])
+		word := strings.NewReplacer(`"`, "", "'", "", "$${PWD}/", "", "$PWD/", "").Replace(match[2])
 		if strings.TrimSpace(match[1]) == ">" { // A file that is appended to is an input too.
 			word = word[:strings.LastIndex(word, "/")+1] + outputMark
 		}

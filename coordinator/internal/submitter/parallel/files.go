@@ -28,12 +28,12 @@ var systemPath = regexp.MustCompile(`^/(usr|bin|sbin|lib\w*|etc|dev|proc)/`)
 // findFiles returns the entries for the keys inputs and folders. Words that name files or folders are sent. The other folders of
 // the project exist too, so that units can write into them as a direct run does.
 // result is the glob of files that the units write, and that must not be sent although an earlier run has left them here.
-func (c *command) findFiles(sources []source, result string) (inputs, folders []string, err error) {
+func (c *command) findFiles(v *values, result string) (inputs, folders []string, err error) {
 	for _, word := range c.words {
 		if option, value, found := strings.Cut(word, "="); found && !strings.Contains(option, "/") && !exists(word) {
 			word = value
 		}
-		names := expansions(word, sources)
+		names := expansions(word, v)
 		existing, everyUnitHasFiles := []string(nil), len(names) > 0
 		for _, name := range names {
 			if dir := path.Dir(filepath.ToSlash(name)); isProjectFolder(dir) {
@@ -107,11 +107,11 @@ func shouldSend(name string) (bool, error) {
 }
 
 // expansions returns the distinct texts that a word has in the units, or none if there are too many.
-func expansions(word string, sources []source) []string {
-	table := &manifest.Table{Product: true}
-	for _, s := range sources {
-		if strings.Contains(word, "${"+s.name+"}") || strings.Contains(word, "${"+s.name+".") {
-			table.Columns = append(table.Columns, manifest.Column{Name: s.name, Values: s.values})
+func expansions(word string, v *values) []string {
+	table := &manifest.Table{Product: v.Product}
+	for _, c := range v.Columns {
+		if strings.Contains(word, "${"+c.Name+"}") || strings.Contains(word, "${"+c.Name+".") {
+			table.Columns = append(table.Columns, c)
 		}
 	}
 	if len(table.Columns) == 0 {
@@ -153,16 +153,13 @@ func firstDistinct(names []string, most int) (first []string) {
 	return first
 }
 
-// emptiedFolders returns the folders that have files here, but of which no word or pattern names any.
-func emptiedFolders(folders, named []string) []string {
-	return slices.DeleteFunc(slices.Clone(folders), func(folder string) bool {
-		isNamed := func(name string) bool {
-			return strings.HasPrefix(path.Clean(name)+"/", folder+"/") || strings.HasPrefix(folder, path.Clean(name)+"/")
-		}
-		entries, err := os.ReadDir(folder)
-		hasFiles := err != nil || slices.ContainsFunc(entries, func(e os.DirEntry) bool { return !strings.HasPrefix(e.Name(), ".") })
-		return !hasFiles || slices.ContainsFunc(named, isNamed)
-	})
+// currentFolderPrefix matches the absolute path of the current folder at the start of a longer path, with the characters around it.
+func currentFolderPrefix() *regexp.Regexp {
+	dir, err := os.Getwd()
+	if err != nil || filepath.Dir(dir) == dir {
+		dir = outputMark // No text has it.
+	}
+	return regexp.MustCompile(`(^|[\s"'=<>])` + regexp.QuoteMeta(dir+string(filepath.Separator)) + `([^\s/-])`)
 }
 
 // findEnvironment returns the project's first file that lists packages, if the command runs Python.

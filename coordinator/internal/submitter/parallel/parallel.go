@@ -2,72 +2,229 @@
 package parallel
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"io"
+	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
 
+	"idlegrid/coordinator/internal/submitter/jobfile"
 	"idlegrid/jobs"
 )
 
 // ResultsPrefix starts the name of the results folder that stays after a failed run. Such a folder is not part of the project.
 const ResultsPrefix = "parallel-results-"
 
-// Options are the settings of the job that the command itself does not give.
+// Options are the flags of the command line.
 type Options struct {
-	Name        string
-	Packages    []string // each may list several, separated by commas
-	Environment string
-	Inputs      []string
-	Result      string // a glob of files that the units write
-	Group       string
-	Memory      string
-	Timeout     time.Duration
+	// The keys of job.yaml.
+	Name         string
+	Packages     []string // each may list several, separated by commas
+	Environment  string
+	Inputs       []string
+	Env          []string // see jobfile.ParseEnv
+	Group        string
+	Memory       string
+	Timeout      time.Duration
+	Cores        uint
+	Reuse        bool
+	SuccessCodes []string
+
+	Result string // a glob of files that the units write
+
+	// GNU parallel's options.
+	ArgFiles      []string // -a
+	Colsep        string
+	Header        string
+	Delimiter     string // between values, instead of a line break
+	Link          bool
+	SkipEmpty     bool // --no-run-if-empty
+	SkipFirstLine bool
+	PerUnit       int  // -N: values or records for each unit; 0: not given
+	NoValues      bool // -N0
+	Quote         bool
+	Placeholder   string // -I
+	Tag           bool
+	TagString     string
+	Halt          string
+	Tries         uint // --retries; 0: not given
+	PipePart      bool
+	PipedFile     string // has the standard input of --pipe; empty without that option
+	Block         string
 }
 
-// Translate returns the job for "COMMAND ::: VALUES…", and notes for the user. Without any ::: the values are the lines of stdin.
-func Translate(args []string, stdin io.Reader, o Options) (yaml []byte, notes []string, err error) {
-	words, sources, err := splitSources(args, stdin)
+func (o *Options) splits() bool { return o.PipePart || o.PipedFile != "" }
+
+// Translate returns the job for "COMMAND ::: VALUES…". Without any source the values are the lines of stdin.
+func Translate(args []string, stdin io.Reader, o Options) (*Job, error) {
+	j, units := &Job{values: &values{}}, &writer{}
+	words, err := j.readUnits(args, stdin, &o, units)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	if !utf8.ValidString(strings.Join(words, "")) {
-		return nil, nil, jobs.Errorf(jobs.Invalid, "the command is not UTF-8 text")
+	if j.line, err = j.commandLine(words, &o); err != nil {
+		return nil, err
 	}
-	c, err := parseCommand(strings.Join(words, " "), sources)
+	c, err := parseCommand(j.line, j.values, o.PerUnit > 1)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	inputs, folders, err := c.findFiles(sources, o.Result)
+	if j.tag, err = j.tagLine(&o); err != nil {
+		return nil, err
+	}
+	if c.sharedLog != "" && j.values.Units() > 1 {
+		j.note(fmt.Sprintf("warning: each unit appends to its own copy of %s; print the text instead, and redirect the output of gridctl", c.sharedLog))
+	}
+	if os.Getenv("PARALLEL") != "" {
+		j.note("the options in $PARALLEL do not apply to gridctl")
+	}
+	w := &writer{}
+	if err := j.writeSettings(w, c, &o); err != nil {
+		return nil, err
+	}
+	w.section("units", true)
+	if c.numbered {
+		fmt.Fprintln(w, "  first: 1")
+	}
+	j.YAML = append(w.Bytes(), units.Bytes()...)
+	return j, nil
+}
+
+func (j *Job) note(text string) {
+	if text != "" && !slices.Contains(j.Notes, text) {
+		j.Notes = append(j.Notes, text)
+	}
+}
+
+// readUnits reads the values and writes the keys of units. It returns the command's words.
+func (j *Job) readUnits(args []string, stdin io.Reader, o *Options, w *writer) (words []string, err error) {
+	if o.splits() {
+		words, file, err := fileToSplit(args, o)
+		if err != nil {
+			return nil, err
+		}
+		return words, writeSplit(w, file, o)
+	}
+	if o.Block != "" {
+		return nil, jobs.Errorf(jobs.Invalid, "--block goes with --pipe or --pipepart")
+	}
+	words, sources, err := splitSources(args, stdin, o)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	named := slices.Concat(c.words, o.Inputs)
 	for _, s := range sources {
-		named = append(named, s.values...)
-		if note := s.invisibleText(); note != "" {
-			notes = append(notes, note)
+		if !o.SkipEmpty && o.Colsep == "" {
+			j.note(s.invisibleText())
 		}
 	}
-	if emptied := emptiedFolders(folders, named); len(emptied) > 0 {
-		notes = append(notes, fmt.Sprintf("these folders are empty in the units; if the command reads one, send it with --input: %.200s", strings.Join(emptied, ", ")))
+	if j.values, err = arrange(sources, o); err != nil {
+		return nil, err
+	}
+	for i := range j.values.Columns {
+		j.values.Columns[i].Values = j.relativePaths(j.values.Columns[i].Values)
+	}
+	if o.Colsep != "" {
+		j.note(j.values.quotedCell())
+	}
+	j.values.write(w)
+	return words, nil
+}
+
+// relativePaths returns texts whose paths below the current folder are relative, because that folder has another name in a unit.
+func (j *Job) relativePaths(texts []string) []string {
+	relative, prefix := slices.Clone(texts), currentFolderPrefix()
+	for i, text := range texts {
+		if relative[i] = prefix.ReplaceAllString(text, "$1$2"); relative[i] != text {
+			j.note("absolute paths below the current folder are relative in the units, and in their output")
+		}
+	}
+	return relative
+}
+
+// commandLine returns the line that GNU parallel would give to a shell, with positions in place of names.
+func (j *Job) commandLine(words []string, o *Options) (string, error) {
+	if !utf8.ValidString(strings.Join(words, "")) {
+		return "", jobs.Errorf(jobs.Invalid, "the command is not UTF-8 text")
+	}
+	words = j.relativePaths(words)
+	for i, word := range words {
+		if o.Placeholder != "" && o.Placeholder != "{}" {
+			if strings.Contains(word, "{}") {
+				return "", unsupported("-I with a literal {}", "put the command into a script")
+			}
+			word = strings.ReplaceAll(word, o.Placeholder, "{}")
+		}
+		if words[i] = j.values.withPositions(word); o.Quote {
+			words[i] = quoteLiterals(words[i])
+		}
+	}
+	line := strings.Join(words, " ")
+	hasValues := !o.NoValues && !o.splits()
+	switch usesValue := replacement.MatchString(strings.ReplaceAll(line, "{#}", "")); {
+	case strings.TrimSpace(line) == "" && hasValues && len(j.values.Columns) == 1:
+		return "", nil
+	case strings.TrimSpace(line) == "":
+		return "", jobs.WithHint(jobs.Errorf(jobs.Invalid, "there is no command"), "write it before the first :::")
+	case usesValue && !hasValues:
+		return "", unsupported("{} with --pipe, --pipepart or -N0", "the command gets no value; a block is its standard input")
+	case hasValues && !replacement.MatchString(line):
+		line += " {}"
+	}
+	return line, nil
+}
+
+// quoteLiterals quotes a word for a shell, except for its replacement strings.
+func quoteLiterals(word string) string {
+	if word == "" {
+		return "''"
+	}
+	var b strings.Builder
+	found := append(replacement.FindAllString(word, -1), "")
+	for i, literal := range replacement.Split(word, -1) {
+		if literal != "" {
+			b.WriteString(shellQuoted(literal))
+		}
+		b.WriteString(found[i])
+	}
+	return b.String()
+}
+
+func (j *Job) tagLine(o *Options) (string, error) {
+	tag := strings.ReplaceAll(j.values.withPositions(o.TagString), `\t`, "\t")
+	if other := otherReplacement.FindString(tag); other != "" {
+		return "", unsupported(other, replacementHint)
+	}
+	if tag == "" && o.Tag {
+		return "{}", nil
+	}
+	return tag, nil
+}
+
+// writeSettings writes all keys but units.
+func (j *Job) writeSettings(w *writer, c *command, o *Options) error {
+	inputs, folders, err := c.findFiles(j.values, o.Result)
+	if err != nil {
+		return err
 	}
 	if len(o.Packages) == 0 && o.Environment == "" {
 		if o.Environment = c.findEnvironment(); o.Environment != "" {
-			notes = append(notes, "the packages come from "+o.Environment)
+			j.note("the packages come from " + o.Environment)
 		}
 	}
-	w := &writer{}
+	env, envErr := jobfile.ParseEnv(o.Env)
+	maxFailures, haltErr := failureLimit(o.Halt)
+	for _, v := range c.env {
+		env = jobfile.SetVariable(env, v)
+	}
 	w.text("name", cmp.Or(o.Name, "parallel"))
 	w.list("command", c.argv)
-	w.section("env", len(c.env) > 0)
-	for _, v := range c.env {
-		w.text("  "+v.name, v.template)
+	w.section("env", len(env) > 0)
+	for _, v := range env {
+		fmt.Fprintf(w, "  %s: %s\n", quoted(v.Name), quoted(v.Value))
 	}
 	w.list("packages", splitPackages(o.Packages))
 	w.text("environment", o.Environment)
@@ -75,18 +232,27 @@ func Translate(args []string, stdin io.Reader, o Options) (yaml []byte, notes []
 	w.list("folders", folders)
 	w.text("group", o.Group)
 	w.text("memory", o.Memory)
-	if o.Timeout != 0 {
-		w.text("timeout", o.Timeout.String())
+	w.value("timeout", quoted(o.Timeout.String()), o.Timeout != 0)
+	w.value("cores", o.Cores, o.Cores != 0)
+	w.value("reuse", true, o.Reuse)
+	w.value("retries", o.Tries-1, o.Tries != 0)
+	w.value("max_failures", maxFailures, maxFailures != "")
+	w.list("success_codes", o.SuccessCodes)
+	return cmp.Or(envErr, haltErr)
+}
+
+var haltOnFailure = regexp.MustCompile(`^(?:now|soon),fail=([1-9]\d*)$`)
+
+// failureLimit returns the value of max_failures for that of --halt.
+func failureLimit(halt string) (string, error) {
+	if match := haltOnFailure.FindStringSubmatch(halt); match != nil {
+		return match[1], nil
 	}
-	w.section("units", true)
-	if c.numbered {
-		fmt.Fprintln(w, "  first: 1")
+	limit, known := map[string]string{"": "", "never": "unlimited", "0": "unlimited", "1": "1", "2": "1"}[halt]
+	if !known {
+		return "", unsupported("--halt "+halt, "there are never, soon,fail=N and now,fail=N")
 	}
-	w.section("  parameters", true)
-	for _, s := range sources {
-		w.list("    "+s.name, s.values)
-	}
-	return w.Bytes(), notes, nil
+	return limit, nil
 }
 
 // splitPackages splits lists such as "python=3.12,numpy>=1,<3". A comma before a version constraint belongs to its package.
@@ -103,38 +269,4 @@ func splitPackages(lists []string) (packages []string) {
 		}
 	}
 	return packages
-}
-
-// writer writes YAML. It omits empty values, and quotes all text as JSON does, so that a value never becomes syntax.
-type writer struct{ bytes.Buffer }
-
-func quoted(text string) string {
-	var b strings.Builder
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false)
-	_ = e.Encode(text) // Encoding a string cannot fail.
-	return strings.TrimSuffix(b.String(), "\n")
-}
-
-func (w *writer) section(key string, needed bool) {
-	if needed {
-		fmt.Fprintf(w, "%s:\n", key)
-	}
-}
-
-func (w *writer) text(key, value string) {
-	if value != "" {
-		fmt.Fprintf(w, "%s: %s\n", key, quoted(value))
-	}
-}
-
-func (w *writer) list(key string, values []string) {
-	if len(values) == 0 {
-		return
-	}
-	items := make([]string, len(values))
-	for i, value := range values {
-		items[i] = quoted(value)
-	}
-	fmt.Fprintf(w, "%s: [%s]\n", key, strings.Join(items, ", "))
 }

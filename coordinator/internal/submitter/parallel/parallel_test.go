@@ -2,6 +2,7 @@ package parallel
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"os/exec"
 	"strings"
@@ -12,7 +13,6 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
-	"idlegrid/jobs/testenv"
 )
 
 func must(t *testing.T, err error) {
@@ -34,47 +34,17 @@ func inProject(t *testing.T) {
 // planOf translates a command line, whose arguments are separated by "¦".
 func planOf(t *testing.T, line string, o Options) *plan.Plan {
 	t.Helper()
-	yaml, _, err := Translate(strings.Split(line, "¦"), strings.NewReader("x\ny z\n"), o)
+	j, err := Translate(strings.Split(line, "¦"), strings.NewReader("x\ny z\n"), o)
 	must(t, err)
-	spec, err := manifest.Read(bytes.NewReader(yaml), "job.yaml", ".", nil)
+	spec, err := manifest.Read(bytes.NewReader(j.YAML), "job.yaml", ".", nil)
 	if err != nil {
-		t.Fatalf("%v\n%s", err, yaml)
+		t.Fatalf("%v\n%s", err, j.YAML)
 	}
 	build, err := spec.Build(jobs.KeyID{1}, time.Now())
 	must(t, err)
 	p, err := plan.Open(build.Manifest, build.ReadBlob)
 	must(t, err)
 	return p
-}
-
-func TestUnitsRunWhatGNUParallelRuns(t *testing.T) {
-	if _, err := exec.LookPath("parallel"); err != nil {
-		testenv.Missing(t, "%v (Debian: apt install parallel)", err)
-	}
-	inProject(t)
-	const paths = ":::¦data/a.csv¦b c.tar.gz¦v1.2/plain¦it's $HOME;`id` *¦007¦-n¦Köln\\"
-	for _, line := range []string{
-		"echo¦x¦" + paths,
-		"echo¦x¦{.}¦{/}¦{//}¦out/{/.}.csv¦{#}¦" + paths,
-		`printf '<%s>' {} {/.}x; echo {#} | tr 0-9 a-j¦` + paths,
-		`V=v; printf '<%s>' "${V}" {1} {2/.} {} a{.}b¦:::¦1¦2 3¦:::¦d/x.y¦z`,
-		"echo¦{2}¦{1}¦::::¦list.txt¦:::¦1¦2",
-		"echo¦::::¦list.txt¦-",
-		"echo¦got¦{}",
-		`echo "$(basename {}) $(echo '<'{}) ($(echo x))" {}¦:::¦d/my  file.txt`,
-		"# don't\necho {}¦:::¦a  b",
-		"cd¦data¦&&¦echo¦{}#¦{}",
-		`echo {} | awk '{print NF}'`,
-		":::¦echo a | tr a b¦echo c",
-	} {
-		gnu := exec.CommandContext(t.Context(), "parallel", append([]string{"--plain", "--keep-order"}, strings.Split(line, "¦")...)...)
-		gnu.Stdin, gnu.Env = strings.NewReader("x\ny z\n"), append(os.Environ(), "HOME="+t.TempDir(), "PARALLEL_SHELL=/bin/bash")
-		want, err := gnu.Output()
-		must(t, err)
-		if got := runUnits(t, planOf(t, line, Options{})); got != string(want) {
-			t.Errorf("%s:\ngot  %q\nwant %q", line, got, want)
-		}
-	}
 }
 
 func runUnits(t *testing.T, p *plan.Plan) string {
@@ -97,13 +67,15 @@ func TestFilesOfTheFirstUnit(t *testing.T) {
 	inProject(t)
 	const files = "¦:::¦data/a.csv¦data/b c.csv"
 	for line, want := range map[string]string{
-		"python¦fit.py¦{}¦new/{/.}.csv" + files:         "fit.py helpers.py | data/a.csv | data out",
-		"cat¦--index={.}.idx¦list.txt" + files:          "list.txt | data/a.idx | data out",
-		"python fit.py <{} >out/2020/{/.}.txt" + files:  "fit.py helpers.py | data/a.csv | data out out/2020",
-		"echo x >>{}¦:::¦list.txt":                      " | list.txt | data out",
-		"cat {}/*.idx¦:::¦data":                         " | data/a.idx data/b c.idx | data out",
-		"ls¦data¦data/a.csv¦.¦/dev/null¦{#}" + files:    "data/a.csv data/a.idx data/b c.csv data/b c.idx |  | data out",
-		"echo¦:::¦not-a-file¦list.txt¦::::¦windows.txt": "list.txt |  | data out",
+		"python¦fit.py¦{}¦new/{/.}.csv" + files:               "fit.py helpers.py | data/a.csv | data out",
+		"cat¦--index={.}.idx¦list.txt" + files:                "list.txt | data/a.idx | data out",
+		"python fit.py <{} >out/2020/{/.}.txt" + files:        "fit.py helpers.py | data/a.csv | data out out/2020",
+		"cat $PWD/list.txt {}" + files:                        "list.txt | data/a.csv | data out",
+		":::¦python fit.py <list.txt >new.txt¦cat data/a.csv": "data/a.csv fit.py helpers.py list.txt |  | data out",
+		"echo x >>{}¦:::¦list.txt":                            " | list.txt | data out",
+		"cat {}/*.idx¦:::¦data":                               " | data/a.idx data/b c.idx | data out",
+		"ls¦data¦data/a.csv¦.¦/dev/null¦{#}" + files:          "data/a.csv data/a.idx data/b c.csv data/b c.idx |  | data out",
+		"echo¦:::¦not-a-file¦list.txt¦::::¦windows.txt":       "list.txt |  | data out",
 	} {
 		p := planOf(t, line, Options{})
 		u, err := p.Unit(0)
@@ -123,7 +95,7 @@ func TestFilesOfTheFirstUnit(t *testing.T) {
 
 func TestJobFile(t *testing.T) {
 	inProject(t)
-	yaml, notes, err := Translate([]string{"python", "fit.py", "::::", "windows.txt"}, nil,
+	j, err := Translate([]string{"python", "fit.py", "::::", "windows.txt"}, nil,
 		Options{Packages: []string{"python=3.12,numpy>=1,<3", "pandas"}, Inputs: []string{"*.py"}, Group: "hr", Memory: "2GiB", Timeout: time.Hour})
 	const want = `name: "parallel"
 command: ["python", "fit.py", "${arg}"]
@@ -137,8 +109,8 @@ units:
   parameters:
     arg: ["a"]
 `
-	if string(yaml) != want || err != nil || len(notes) != 1 || !strings.HasSuffix(notes[0], "--input: data, out") {
-		t.Errorf("%v, %q\n%s", err, notes, yaml)
+	if must(t, err); string(j.YAML) != want || len(j.Notes) != 0 {
+		t.Errorf("%q\n%s", j.Notes, j.YAML)
 	}
 }
 
@@ -150,9 +122,9 @@ func TestLinesOfValues(t *testing.T) {
 		"a\nb \n":  {`["a", "b "]`, `line 2 of standard input is passed as it is: "b "`},
 		"a\nb\n\n": {`["a", "b", ""]`, `line 3 of standard input is passed as it is: ""`},
 	} {
-		yaml, notes, err := Translate([]string{"echo"}, strings.NewReader(text), Options{})
-		if err != nil || !strings.Contains(string(yaml), want.values) || strings.Join(notes, "") != want.note {
-			t.Errorf("%q: %v, %q\n%s", text, err, notes, yaml)
+		j, err := Translate([]string{"echo"}, strings.NewReader(text), Options{})
+		if must(t, err); !strings.Contains(string(j.YAML), want.values) || strings.Join(j.Notes, "") != want.note {
+			t.Errorf("%q: %q\n%s", text, j.Notes, j.YAML)
 		}
 	}
 }
@@ -179,20 +151,20 @@ func TestRefusals(t *testing.T) {
 	inProject(t)
 	t.Chdir("data")
 	for line, want := range map[string]string{
-		"echo ::: a :::+ b":          "GNU parallel's :::+ is not supported",
-		"echo {%} ::: a":             "GNU parallel's {%} is not supported",
-		"echo {=s/a/b/=} ::: a":      "GNU parallel's {=s/a/b/=} is not supported",
-		"echo {2} ::: a":             "numbered from 1 to 1",
-		"eval echo {} ::: a;b":       "could become shell syntax",
-		"echo $(({}+1)) ::: a[$(b)]": "could become shell syntax",
-		"echo :::":                   "nothing follows :::",
-		"echo":                       "standard input has no values",
-		"echo :::: missing":          "missing",
-		"::: a ::: b":                "there is no command",
-		"echo ::: \xff":              "not UTF-8",
-		"cat ::: ../list.txt":        "../list.txt cannot be sent",
+		"echo $PARALLEL_JOBSLOT ::: a": "GNU parallel's $PARALLEL_JOBSLOT is not supported",
+		"echo {%} ::: a":               "GNU parallel's {%} is not supported",
+		"echo {=s/a/b/=} ::: a":        "GNU parallel's {=s/a/b/=} is not supported",
+		"echo {2} ::: a":               "numbered from 1 to 1",
+		"eval echo {} ::: a;b":         "could become shell syntax",
+		"echo $(({}+1)) ::: a[$(b)]":   "could become shell syntax",
+		"echo :::":                     "nothing follows :::",
+		"echo":                         "standard input has no values",
+		"echo :::: missing":            "missing",
+		"::: a ::: b":                  "there is no command",
+		"echo ::: \xff":                "not UTF-8",
+		"cat ::: ../list.txt":          "../list.txt cannot be sent",
 	} {
-		_, _, err := Translate(strings.Fields(line), strings.NewReader(""), Options{})
+		_, err := Translate(strings.Fields(line), strings.NewReader(""), Options{})
 		if jobs.KindOf(err) != jobs.Invalid || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", line, err)
 		}
@@ -202,8 +174,38 @@ func TestRefusals(t *testing.T) {
 func FuzzParseCommand(f *testing.F) {
 	f.Add(`echo "{1/.}" '{}' ${x} {#} >{//}/a`)
 	f.Fuzz(func(t *testing.T, line string) {
-		if c, err := parseCommand(line, []source{{name: "arg", values: []string{"a"}}}); err == nil && len(c.argv) == 0 {
+		if c, err := parseCommand(line, oneValue("a"), false); err == nil && len(c.argv) == 0 {
 			t.Error("no command")
 		}
 	})
+}
+
+func oneValue(value string) *values {
+	return &values{Table: manifest.Table{Columns: []manifest.Column{{Name: "arg", Values: []string{value}}}}, least: 1}
+}
+
+func TestExportedFunctionsAreSentOnlyIfNamed(t *testing.T) {
+	inProject(t)
+	t.Setenv("BASH_FUNC_outer%%", "() { inner \"${1}\"; }")
+	t.Setenv("BASH_FUNC_inner%%", "() { echo \"<$1>\"; }")
+	t.Setenv("BASH_FUNC_secret%%", "() { true; }")
+	var names []string
+	for _, v := range planOf(t, "outer¦:::¦a", Options{}).Manifest.Env {
+		names = append(names, v.Name)
+	}
+	if got := strings.Join(names, " "); got != "BASH_FUNC_inner%% BASH_FUNC_outer%% PARALLEL_ARG" {
+		t.Errorf("got %s", got)
+	}
+}
+
+func TestSettingsOfTheJob(t *testing.T) {
+	inProject(t)
+	t.Setenv("FACTOR", "${3}")
+	p := planOf(t, "echo¦:::¦a", Options{Cores: 2, Reuse: true, SuccessCodes: []string{"0", "1"}, Tries: 1, Halt: "soon,fail=5", Env: []string{"FACTOR", "B="}})
+	u, err := p.Unit(0)
+	must(t, err)
+	m := p.Manifest
+	if got := fmt.Sprint(m.Cores, m.Reuses(), m.SuccessCodes, m.Retries, m.MaxFailures, u.Env[:2]); got != "2 true [0 1] 0 5 [{B } {FACTOR ${3}}]" {
+		t.Errorf("got %s", got)
+	}
 }

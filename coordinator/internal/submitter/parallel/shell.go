@@ -16,8 +16,8 @@ import (
 const markerEdge = "\uE000"
 
 var (
-	// marker stands for one use of a value while a script is parsed. It captures the name of the value's variable.
-	marker = regexp.MustCompile(markerEdge + `\d+_(\w+)` + markerEdge)
+	// marker stands for one use of a value while a script is parsed. It captures the name of the value's variable, and its suffix.
+	marker = regexp.MustCompile(markerEdge + `\d+_(\w+)(@@?|)` + markerEdge)
 
 	// innerShell matches the commands that run text as a script.
 	innerShell = regexp.MustCompile(`(^|[^\w.-])(ba|da|k|z)?sh( +[-+]\S+| +pipefail)*( +-\w*[cs]\w*\b| *($|[<>;|&)\n]))|\b(eval|trap)\b`)
@@ -27,9 +27,15 @@ var (
 	subscript = regexp.MustCompile("(?s)\\w\\[.*(\\$[({]|`).*\\]")
 )
 
+// The suffixes of the marker of a variable that may be unset. The space before such a value must vanish with it.
+const (
+	optional           = "@"
+	optionalAfterSpace = "@@"
+)
+
 // newMarker returns a marker that is unique for each position in a script.
-func newMarker(position int, variable string) string {
-	return fmt.Sprintf("%s%d_%s%[1]s", markerEdge, position, variable)
+func newMarker(position int, variable, suffix string) string {
+	return fmt.Sprintf("%s%d_%s%s%[1]s", markerEdge, position, variable, suffix)
 }
 
 // insertVariables replaces each marker with its variable, quoted so that the value becomes part of one word.
@@ -54,9 +60,25 @@ func insertVariables(script string) (string, error) {
 		return true
 	})
 	return marker.ReplaceAllStringFunc(script, func(found string) string {
-		return fmt.Sprintf(cmp.Or(formats[found], `"$%s"`), marker.FindStringSubmatch(found)[1])
+		format, match := cmp.Or(formats[found], unquotedFormat), marker.FindStringSubmatch(found)
+		name, space := match[1], strings.Repeat(" ", max(0, len(match[2])-len(optional)))
+		switch {
+		case match[2] == "":
+			return fmt.Sprintf(format, name)
+		case format == unquotedFormat:
+			return fmt.Sprintf(`${%s+%s"$%[1]s"}`, name, space)
+		case format == doubleQuotedFormat:
+			return fmt.Sprintf("${%s+%s$%[1]s}", name, space)
+		}
+		return fmt.Sprintf(format, fmt.Sprintf("{%s+%s$%[1]s}", name, space))
 	}), err
 }
+
+// How a variable is written outside quotes, and within double quotes.
+const (
+	unquotedFormat     = `"$%s"`
+	doubleQuotedFormat = "${%s}"
+)
 
 func textOf(node syntax.Node) string {
 	switch node := node.(type) {
@@ -90,22 +112,22 @@ func variableFormat(path []syntax.Node, before string) (string, error) {
 	case isSingle:
 		return `'"$%s"$'`, nil
 	case isDouble:
-		return "${%s}", nil
+		return doubleQuotedFormat, nil
 	}
-	return `"$%s"`, nil
+	return unquotedFormat, nil
 }
 
 // checkEvaluation refuses values that a script would evaluate after they have been inserted.
-func checkEvaluation(script string, sources []source) error {
+func checkEvaluation(script string, all *values) error {
 	special := ""
 	if innerShell.MatchString(script) {
 		special = " \t\n|&;<>()$`\\\"'*?[#{~"
 	} else if arithmetic.MatchString(script) {
 		special = "$`"
 	}
-	for _, s := range sources {
-		if i := slices.IndexFunc(s.values, func(v string) bool { return strings.ContainsAny(v, special) || subscript.MatchString(v) }); i >= 0 {
-			return refuseScript("the command may evaluate text a second time, so the value %.60q could become shell syntax", s.values[i])
+	for _, c := range all.Columns {
+		if i := slices.IndexFunc(c.Values, func(v string) bool { return strings.ContainsAny(v, special) || subscript.MatchString(v) }); i >= 0 {
+			return refuseScript("the command may evaluate text a second time, so the value %.60q could become shell syntax", c.Values[i])
 		}
 	}
 	return nil

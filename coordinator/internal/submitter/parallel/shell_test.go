@@ -56,7 +56,7 @@ func TestValueThatWouldNotStayTextIsRefused(t *testing.T) {
 		{`declare -a x={};`, "($(b))", "could become shell syntax"},
 		{`x={}; echo ${PWD:x}`, "a[$(b)]", "could become shell syntax"},
 	} {
-		_, err := parseCommand(c.line, []source{{name: "arg", values: []string{c.value}}})
+		_, err := parseCommand(c.line, oneValue(c.value), false)
 		if jobs.KindOf(err) != jobs.Invalid || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v", c.line, err)
 		}

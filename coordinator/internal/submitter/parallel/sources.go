@@ -20,9 +20,9 @@ const maxValueBytes = 1 << 20
 
 // source is one list of values. The units are all combinations of the sources' values.
 type source struct {
-	name   string // of its parameter in job.yaml
 	values []string
 	file   string // that the values are the lines of, if any
+	linked bool   // it advances together with the source before it
 }
 
 // invisibleText returns a note about the first line that is blank or has spaces at its end, or "".
@@ -38,37 +38,38 @@ func isSeparator(word string) bool {
 	return slices.Contains([]string{":::", "::::", ":::+", "::::+"}, word)
 }
 
-// splitSources separates the command's words from the sources after them.
-func splitSources(args []string, stdin io.Reader) (command []string, sources []source, err error) {
-	if !slices.ContainsFunc(args, isSeparator) {
-		args = append(slices.Clone(args), "::::", "-")
-	}
+// splitSources separates the command's words from the sources after them. The files of -a come first.
+func splitSources(args []string, stdin io.Reader, o *Options) (command []string, sources []source, err error) {
 	end := slices.IndexFunc(args, isSeparator)
-	for command, args = args[:end], args[end:]; len(args) > 0; args = args[end:] {
+	if end < 0 {
+		end = len(args)
+	}
+	if command, args = args[:end], args[end:]; len(o.ArgFiles) > 0 {
+		args = slices.Concat([]string{"::::"}, o.ArgFiles, args)
+	} else if len(args) == 0 {
+		args = []string{"::::", "-"}
+	}
+	for ; len(args) > 0; args = args[end:] {
 		if end = 1 + slices.IndexFunc(args[1:], isSeparator); end == 0 {
 			end = len(args)
 		}
-		switch separator, words := args[0], args[1:end]; {
-		case strings.HasSuffix(separator, "+"):
-			return nil, nil, unsupported(separator, "put the linked values into the columns of a table, and use units: {table: FILE} in a job.yaml")
+		separator, linked := strings.CutSuffix(args[0], "+")
+		switch words := args[1:end]; {
 		case len(words) == 0:
-			return nil, nil, jobs.Errorf(jobs.Invalid, "nothing follows %s", separator)
+			return nil, nil, jobs.Errorf(jobs.Invalid, "nothing follows %s", args[0])
 		case separator == ":::":
-			sources = append(sources, source{values: words})
+			sources = append(sources, source{values: words, linked: linked})
 		default:
 			for _, file := range words {
-				lines, err := readLines(file, stdin)
+				lines, err := readLines(file, stdin, o.Delimiter)
 				if err != nil {
 					return nil, nil, err
 				}
-				sources = append(sources, source{values: lines, file: describeFile(file)})
+				sources = append(sources, source{values: lines, file: describeFile(file), linked: linked})
 			}
 		}
 	}
 	for i := range sources {
-		if sources[i].name = "arg"; len(sources) > 1 {
-			sources[i].name = fmt.Sprint("arg", i+1)
-		}
 		if n := slices.IndexFunc(sources[i].values, func(v string) bool { return !utf8.ValidString(v) || strings.Contains(v, "\x00") }); n >= 0 {
 			return nil, nil, jobs.Errorf(jobs.Invalid, "value %d of source %d is not UTF-8 text: %.60q", n+1, i+1, sources[i].values[n])
 		}
@@ -77,8 +78,8 @@ func splitSources(args []string, stdin io.Reader) (command []string, sources []s
 }
 
 // readLines reads a file, or stdin for "-". As in GNU parallel, an empty line is a value. Unlike there, Windows' line endings
-// and byte order marks are not part of one.
-func readLines(file string, stdin io.Reader) (lines []string, err error) {
+// and byte order marks are not part of one. A delimiter, unless empty, takes the place of line endings.
+func readLines(file string, stdin io.Reader, delimiter string) (lines []string, err error) {
 	r, name := stdin, describeFile(file)
 	if file != "-" {
 		f, err := os.Open(file)
@@ -96,6 +97,8 @@ func readLines(file string, stdin io.Reader) (lines []string, err error) {
 		return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s has more than 1 MiB", name), "write a job.yaml with units: {lines: FILE}")
 	case len(text) == 0:
 		return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s has no values", name), "put one value on each line, or list them after :::")
+	case delimiter != "":
+		return strings.Split(strings.TrimSuffix(string(text), delimiter), delimiter), nil
 	}
 	if !bytes.Contains(text, []byte("\n")) { // Excel for Mac ends lines with a carriage return alone.
 		text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))

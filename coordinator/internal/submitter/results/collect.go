@@ -39,6 +39,9 @@ type Collected struct {
 	Withheld []Withheld
 	Removed  int      // stale files
 	Stale    []string // files of an earlier Collect that are still in the target, and that this one did not deliver
+
+	Undeleted []string // files and folders that units deleted, and that are still in the target; untrusted
+	Unlisted  int      // deletions, empty folders and executable bits for which a unit's report had no room
 }
 
 // Collect copies the files of all accepted units into one folder. It delivers every file that it can, and lists the others.
@@ -61,6 +64,9 @@ func (f *Folder) Collect(dir string, o CollectOptions) (Collected, error) {
 	// Stale files go first, because one may be in the way of a new file or folder.
 	if err = c.handleStale(); err == nil {
 		err = c.deliverAll()
+	}
+	if err == nil {
+		err = c.applyEffects()
 	}
 	if err != nil {
 		err = fmt.Errorf("collect the results into %s: %w", dir, err)
@@ -89,7 +95,9 @@ func (c *collection) deliverAll() error {
 			return fmt.Errorf("%.200q: %w", file.path, err)
 		}
 		if reason == "" {
-			c.result.Files++
+			if !file.isTrace {
+				c.result.Files++
+			}
 			continue
 		}
 		c.result.Withheld = append(c.result.Withheld, Withheld{Path: file.path, Reason: reason, Replaceable: replaceable})
@@ -110,26 +118,29 @@ func (c *collection) deliver(file *unitFile, others []unitFile) (reason string, 
 		return reason, false, err
 	}
 	existing, blocked, err := c.target.inspect(file.path)
-	switch {
-	case err != nil:
+	if err != nil {
 		return "", false, err
-	case blocked != nil:
+	}
+	if blocked != nil {
 		replaceable, err := c.isRemovable(blocked.path)
 		return blocked.reason, replaceable, err
-	case existing != nil:
-		if equal, err := c.isPresent(file, existing); equal || err != nil {
-			return "", false, err
-		}
-		if !c.options.Replace {
-			return "a file with other content is already there", true, nil
-		}
+	}
+	difference, err := c.differenceTo(file, existing)
+	if difference == "" || err != nil {
+		return "", false, err
+	}
+	if file.isTrace, reason, err = c.checkDatabase(file); file.isTrace || reason != "" || err != nil {
+		return reason, false, err
 	}
 	if existing != nil {
+		if !c.options.Replace {
+			return difference, true, nil
+		}
 		if file.overwrote, err = c.isUsersFile(file); err != nil {
 			return "", false, err
 		}
 	}
-	if file.written, err = c.target.write(file.path, c.from.content(file), existing); err != nil {
+	if file.written, err = c.target.write(file.path, c.from.content(file), file.executable, existing); err != nil {
 		return "", false, err
 	}
 	if old := c.findEarlier(file.key); old != nil {
@@ -148,14 +159,24 @@ func (c *collection) isUsersFile(file *unitFile) (bool, error) {
 	return digest != old.digest, err
 }
 
-// isPresent reports whether an existing file in the target has the content of a unit's file.
-func (c *collection) isPresent(file *unitFile, existing fs.FileInfo) (bool, error) {
+// differenceTo describes how the target's file at a path, which may be nil, differs from a unit's. It returns "" if it does not.
+func (c *collection) differenceTo(file *unitFile, existing fs.FileInfo) (string, error) {
+	const otherContent = "a file with other content is already there"
+	if existing == nil {
+		return "it is not there", nil
+	}
 	if existing.Size() != file.size {
-		return false, nil
+		return otherContent, nil
 	}
 	ours, ourErr := digestOf(c.from.root.Open, file.source())
 	theirs, theirErr := digestOf(c.target.root.Open, file.path)
-	return ours == theirs, cmp.Or(ourErr, theirErr)
+	switch {
+	case ours != theirs:
+		return otherContent, cmp.Or(ourErr, theirErr)
+	case file.executable && !isExecutable(existing.Mode()):
+		return "a file that is not executable is already there", nil
+	}
+	return "", cmp.Or(ourErr, theirErr)
 }
 
 // written iterates over the files in the target that this or an earlier Collect wrote.

@@ -23,6 +23,7 @@ type unitFile struct {
 	unit      uint64
 	written   jobs.Digest // zero unless this Collect wrote the file
 	overwrote bool        // it took the place of a user's file
+	isTrace   bool        // see checkDatabase
 }
 
 func (u *unitFile) source() string { return path.Join(unitFolder(u.unit), outFolder, u.path) }

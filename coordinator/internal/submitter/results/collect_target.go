@@ -172,18 +172,22 @@ func (t *target) checkLink(link, rest string) (string, error) {
 
 // write gives a file its name only when it is complete, and returns its digest. It keeps the permissions of the file that it
 // replaces, which may be nil.
-func (t *target) write(name string, content record.Content, replaced fs.FileInfo) (jobs.Digest, error) {
+func (t *target) write(name string, content record.Content, executable bool, replaced fs.FileInfo) (jobs.Digest, error) {
 	if err := t.root.MkdirAll(path.Dir(name), folderPerm); err != nil {
 		return jobs.Digest{}, err
 	}
 	temp, sum := path.Join(path.Dir(name), durable.TempName()), sha256.New()
-	w, err := t.root.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, filePerm)
+	w, err := t.root.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, filePermissions(executable))
 	if err != nil {
 		return jobs.Digest{}, err
 	}
 	_, err = content.WriteTo(io.MultiWriter(w, sum))
 	if err = errors.Join(err, w.Close()); err == nil && replaced != nil {
-		err = t.root.Chmod(temp, replaced.Mode().Perm())
+		perm := replaced.Mode().Perm()
+		if executable {
+			perm = withExecutable(perm)
+		}
+		err = t.root.Chmod(temp, perm)
 	}
 	if err == nil {
 		err = durable.RetryWhileOpen(func() error { return t.root.Rename(temp, name) })

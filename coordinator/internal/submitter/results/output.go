@@ -1,6 +1,8 @@
 package results
 
 import (
+	"bytes"
+	"encoding/json"
 	"errors"
 	"io"
 	"path"
@@ -9,8 +11,8 @@ import (
 	"idlegrid/jobs/ledger"
 )
 
-// maxStderrTail is more than the longest jobs.OmissionLine.
-const maxStderrTail = 2 * jobs.MaxFailureText
+// maxStderrTail is more than the longest jobs.EffectsLine and jobs.OmissionLine together.
+const maxStderrTail = jobs.MaxEffects + 2*jobs.MaxFailureText
 
 // StderrTail returns the end of a unit's standard error, or nothing if the folder does not have the unit.
 func (f *Folder) StderrTail(unit uint64) (tail []byte, err error) {
@@ -27,7 +29,7 @@ func (f *Folder) StderrTail(unit uint64) (tail []byte, err error) {
 	return tail, errors.Join(err, r.Close())
 }
 
-// CopyOutput writes a unit's standard output and error, if the folder has the unit.
+// CopyOutput writes a unit's standard output, and its standard error without its jobs.Effects, if the folder has the unit.
 func (f *Folder) CopyOutput(unit uint64, stdout, stderr io.Writer) error {
 	copyFile := func(name string, w io.Writer) error {
 		r, err := f.root.Open(path.Join(unitFolder(unit), name))
@@ -37,7 +39,22 @@ func (f *Folder) CopyOutput(unit uint64, stdout, stderr io.Writer) error {
 		_, err = io.Copy(w, r)
 		return errors.Join(err, r.Close())
 	}
-	return errors.Join(copyFile(stdoutFile, stdout), copyFile(stderrFile, stderr))
+	var messages bytes.Buffer // Agents keep only about 1 MiB of them.
+	if err := errors.Join(copyFile(stdoutFile, stdout), copyFile(stderrFile, &messages)); err != nil || messages.Len() == 0 {
+		return err
+	}
+	_, text := jobs.CutEffects(messages.Bytes())
+	_, err := stderr.Write(text)
+	return err
+}
+
+// ReadMeta returns the content of a unit's meta.json. Its error is fs.ErrNotExist if the folder does not have the unit.
+func (f *Folder) ReadMeta(unit uint64) (meta Meta, err error) {
+	text, err := readFile(f.root, path.Join(unitFolder(unit), metaFile), maxMeta)
+	if err != nil {
+		return meta, err
+	}
+	return meta, json.Unmarshal(text, &meta)
 }
 
 // Omissions describes the accepted units whose results lack files that the submitter probably expects.

@@ -43,7 +43,7 @@ func (r renames) write(unit *os.Root) error {
 	if err != nil {
 		return err
 	}
-	return create(unit, renamesFile, record.BytesContent(text))
+	return create(unit, renamesFile, record.BytesContent(text), filePerm)
 }
 
 func (f *Folder) readRenames(unitFolder string) (r renames, err error) {

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"slices"
 	"syscall"
 
 	"idlegrid/agent/peer/durable"
@@ -186,14 +187,23 @@ func (f *Folder) fill(name string, o *record.OutcomeStream, meta []byte) (err er
 	}
 	defer func() { err = errors.Join(err, folder.Close()) }()
 	for _, file := range standardFiles(o, meta) {
-		if err := create(folder, file.Path, file.Content); err != nil {
+		if err := create(folder, file.Path, file.Content, filePerm); err != nil {
 			return err
 		}
 	}
+	var effects jobs.Effects
+	if len(o.Files) > 0 {
+		stderr, err := o.Stderr.Bytes()
+		if err != nil {
+			return err
+		}
+		effects, _ = jobs.CutEffects(stderr)
+	}
 	renamed := chooseNames(o.Files, f.system)
 	for _, file := range o.Files {
+		perm := filePermissions(slices.Contains(effects.Executable, file.Path))
 		file.Path = renamed.apply(file.Path)
-		if err := writeOut(folder, file); err != nil {
+		if err := writeOut(folder, file, perm); err != nil {
 			return err
 		}
 	}
@@ -202,17 +212,17 @@ func (f *Folder) fill(name string, o *record.OutcomeStream, meta []byte) (err er
 
 // writeOut writes a file of an outcome into a unit's folder. It never replaces one: two names that this system
 // takes for the same are an error.
-func writeOut(folder *os.Root, file record.StreamFile) error {
+func writeOut(folder *os.Root, file record.StreamFile, perm fs.FileMode) error {
 	name := path.Join(outFolder, file.Path)
 	if err := folder.MkdirAll(path.Dir(name), folderPerm); err != nil {
 		return clash(file.Path, err)
 	}
-	return clash(file.Path, create(folder, name, file.Content))
+	return clash(file.Path, create(folder, name, file.Content, perm))
 }
 
 // create writes a file that does not exist yet.
-func create(folder *os.Root, name string, c record.Content) error {
-	w, err := folder.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, filePerm)
+func create(folder *os.Root, name string, c record.Content, perm fs.FileMode) error {
+	w, err := folder.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, perm)
 	if err != nil {
 		return err
 	}

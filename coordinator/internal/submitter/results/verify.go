@@ -110,6 +110,8 @@ func readFile(folder *os.Root, name string, limit int64) ([]byte, error) {
 type foundFile struct {
 	path string
 	size int64
+
+	executable bool
 }
 
 // list returns the files at a path of a folder and below; none where there is no such folder. What is neither file nor folder
@@ -129,7 +131,7 @@ func list(folder *os.Root, at string) (files []foundFile, err error) {
 		if !info.Mode().IsRegular() {
 			return jobs.Errorf(jobs.Corrupt, "%s is neither a file nor a folder", name)
 		}
-		files = append(files, foundFile{path: name, size: info.Size()})
+		files = append(files, foundFile{path: name, size: info.Size(), executable: isExecutable(info.Mode())})
 		return nil
 	})
 	return files, err

@@ -28,6 +28,9 @@ type Comparer struct {
 	Tolerance float64
 	// Dir is a temporary folder for such numbers. The caller deletes it.
 	Dir string
+	// InputAt returns the job's input file at a path, or zero. A result that equals its input is left out, because agents before
+	// peer.RevisionEffects do not return it. It is optional.
+	InputAt func(path string) (jobs.Blob, error)
 
 	mu    sync.Mutex
 	known map[shape][]string // for each distinct answer, the file with its numbers
@@ -41,6 +44,10 @@ type shape struct {
 
 // Answer returns an outcome's answer. It may be called concurrently for different units.
 func (c *Comparer) Answer(unit uint64, o *record.OutcomeStream) (jobs.Digest, error) {
+	o, err := c.withoutInputs(o)
+	if err != nil {
+		return jobs.Digest{}, err
+	}
 	if c.Tolerance == 0 {
 		return digestOf(o, func(to io.Writer, from io.Reader) error {
 			_, err := io.Copy(to, from)
@@ -58,6 +65,23 @@ func (c *Comparer) Answer(unit uint64, o *record.OutcomeStream) (jobs.Digest, er
 	}
 	variant, err := c.variant(shape{unit, text}, file.Name())
 	return jobs.DigestOf(fmt.Appendf(text[:], "%d", variant)), err
+}
+
+func (c *Comparer) withoutInputs(o *record.OutcomeStream) (_ *record.OutcomeStream, err error) {
+	if c.InputAt == nil {
+		return o, nil
+	}
+	changed := *o
+	changed.Files = slices.DeleteFunc(slices.Clone(o.Files), func(f record.StreamFile) bool {
+		input, listErr := c.InputAt(f.Path)
+		if err = cmp.Or(err, listErr); input.IsZero() || input.Size != f.Content.Size {
+			return false
+		}
+		blob, readErr := f.Content.Blob()
+		err = cmp.Or(err, readErr)
+		return blob == input
+	})
+	return &changed, err
 }
 
 // variant returns the index of the first known answer of that shape whose numbers are close, and adds one if there is none.

@@ -1,0 +1,58 @@
+package jobfile
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
+)
+
+// Bash exports a function as the variable FunctionPrefix + name + FunctionSuffix.
+const (
+	FunctionPrefix = "BASH_FUNC_"
+	FunctionSuffix = "%%"
+)
+
+// ParseEnv reads the values of the flag --env: NAME=VALUE, or names with commas between them, which take this process's values.
+// The variables are sorted by name, and their values are templates without placeholders. A later value replaces an earlier one.
+func ParseEnv(flags []string) (env []manifest.EnvVar, err error) {
+	for _, flag := range flags {
+		names, value, hasValue := strings.Cut(flag, "=")
+		for name := range strings.SplitSeq(names, ",") {
+			if !hasValue {
+				if name, value, err = lookupVariable(name); err != nil {
+					return nil, err
+				}
+			}
+			if name == "" || hasValue && name != names || !utf8.ValidString(name+value) {
+				return nil, jobs.Errorf(jobs.Invalid, "--env %.40q: expected NAME or NAME=VALUE, in UTF-8", names)
+			}
+			env = SetVariable(env, manifest.EnvVar{Name: name, Value: strings.ReplaceAll(value, "${", "$${")})
+		}
+	}
+	return env, nil
+}
+
+// lookupVariable returns the variable or exported function with a name.
+func lookupVariable(name string) (variable, value string, err error) {
+	for _, variable := range []string{name, FunctionPrefix + name + FunctionSuffix} {
+		if value, isSet := os.LookupEnv(variable); isSet && name != "_" {
+			return variable, value, nil
+		}
+	}
+	return "", "", jobs.WithHint(jobs.Errorf(jobs.Invalid, "--env %.40q: no variable with this name is exported", name),
+		"export it first, or write --env NAME=VALUE; each variable must be named")
+}
+
+// SetVariable adds a variable to a sorted list, or replaces the one with its name.
+func SetVariable(env []manifest.EnvVar, v manifest.EnvVar) []manifest.EnvVar {
+	i, found := slices.BinarySearchFunc(env, v.Name, func(e manifest.EnvVar, name string) int { return strings.Compare(e.Name, name) })
+	if !found {
+		return slices.Insert(env, i, v)
+	}
+	env[i] = v
+	return env
+}

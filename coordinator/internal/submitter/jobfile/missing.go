@@ -1,0 +1,113 @@
+package jobfile
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"idlegrid/coordinator/internal/submitter/unsent"
+	"idlegrid/jobs/manifest"
+)
+
+const (
+	// maxScript is how much of each script is searched, in bytes.
+	maxScript = 1 << 20
+	// sampledUnits is the number of units whose expanded commands are searched.
+	sampledUnits = 1000
+	// maxNoted is the number of missing things that the short note names.
+	maxNoted = 5
+)
+
+// Missing returns what the units will lack of the job's folder and of this process's variables.
+func (f *File) Missing() ([]unsent.Missing, error) {
+	s, m := f.Spec, &f.Spec.Job
+	j := unsent.Job{Dir: s.Dir, Shared: s.Inputs, PerUnit: s.UnitInputs, Ignored: slices.Concat(m.Outputs, m.RequiredOutputs, s.Described, s.Results)}
+	if f.path != StdinName {
+		j.Ignored = append(j.Ignored, filepath.Base(f.path))
+	}
+	for _, v := range m.Env {
+		j.Variables = append(j.Variables, v.Name)
+	}
+	if m.IsNative() {
+		j.Scripts, j.Arguments = commandsOf(s)
+	}
+	for _, name := range s.Scripts {
+		text, err := readHead(filepath.Join(s.Dir, filepath.FromSlash(name)))
+		if err != nil {
+			return nil, err
+		}
+		if !strings.Contains(text, "\x00") { // Otherwise it is a compiled program.
+			j.Scripts = append(j.Scripts, unsent.Script{Name: name, Text: text})
+		}
+	}
+	return unsent.Find(j, os.LookupEnv), nil
+}
+
+func readHead(path string) (string, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close() // It is only read.
+	text, err := io.ReadAll(io.LimitReader(f, maxScript))
+	return string(text), err
+}
+
+// commandsOf returns a job's command line and exported functions as scripts, and the arguments that differ between units.
+func commandsOf(s *manifest.Spec) (scripts []unsent.Script, arguments []unsent.Argument) {
+	m, table := &s.Job, s.Table
+	if table == nil {
+		table = new(manifest.Table)
+	}
+	anyUnit := table.Values(0, 0)
+	for name := range anyUnit {
+		anyUnit[name] = unsent.Placeholder
+	}
+	words, env := anyUnit.Command(m)
+	scripts = append(scripts, unsent.Script{Text: manifest.JoinWords(words)})
+	for _, v := range env {
+		if strings.HasPrefix(v.Name, FunctionPrefix) {
+			scripts = append(scripts, unsent.Script{Text: "f" + v.Value})
+		}
+	}
+	for i, template := range m.Args {
+		if !strings.Contains(words[i], unsent.Placeholder) {
+			continue
+		}
+		argument := unsent.Argument{Template: template, After: m.Args[max(0, i-1)]}
+		for unit := range min(m.Units, sampledUnits) {
+			argument.Values = append(argument.Values, table.Values(m.First, unit).Expand(template))
+		}
+		if words[i] == unsent.Placeholder && strings.HasSuffix(words[0], "sh") && strings.HasSuffix(argument.After, "c") { // Each value is a script.
+			for _, value := range argument.Values {
+				scripts = append(scripts, unsent.Script{Text: value})
+			}
+		} else {
+			arguments = append(arguments, argument)
+		}
+	}
+	return scripts, arguments
+}
+
+// DescribeMissing returns one line about the first few things that units lack, and those things.
+func DescribeMissing(missing []unsent.Missing) (note string, named []unsent.Missing) {
+	named = missing[:min(len(missing), maxNoted)]
+	var reasons []string
+	names := map[string][]string{} // by reason
+	for _, m := range named {
+		if names[m.Reason] == nil {
+			reasons = append(reasons, m.Reason)
+		}
+		names[m.Reason] = append(names[m.Reason], m.String())
+	}
+	for i, reason := range reasons {
+		reasons[i] = fmt.Sprintf("%s (%s)", strings.Join(names[reason], ", "), reason)
+	}
+	if more := len(missing) - len(named); more > 0 {
+		reasons = append(reasons, fmt.Sprintf("and %d more", more))
+	}
+	return "the units will not have " + strings.Join(reasons, "; "), named
+}

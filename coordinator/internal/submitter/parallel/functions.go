@@ -1,0 +1,32 @@
+package parallel
+
+import (
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"idlegrid/coordinator/internal/submitter/jobfile"
+	"idlegrid/jobs/manifest"
+)
+
+var possibleName = regexp.MustCompile(`[\w.:-]+`)
+
+// exportedFunctions returns the functions of the user's bash that a script names, directly or through other functions.
+func exportedFunctions(script string) (functions []manifest.EnvVar) {
+	for texts := []string{script}; len(texts) > 0; texts = texts[1:] {
+		for _, word := range possibleName.FindAllString(texts[0], -1) {
+			name := jobfile.FunctionPrefix + word + jobfile.FunctionSuffix
+			body, isSet := os.LookupEnv(name)
+			if isSet && !slices.ContainsFunc(functions, func(v manifest.EnvVar) bool { return v.Name == name }) {
+				functions, texts = append(functions, manifest.EnvVar{Name: name, Value: escapePlaceholders(body)}), append(texts, body)
+			}
+		}
+	}
+	return functions
+}
+
+// mentions reports whether a script or one of its functions has a text.
+func mentions(script string, functions []manifest.EnvVar, text string) bool {
+	return strings.Contains(script, text) || slices.ContainsFunc(functions, func(v manifest.EnvVar) bool { return strings.Contains(v.Value, text) })
+}

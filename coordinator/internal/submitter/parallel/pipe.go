@@ -1,0 +1,68 @@
+package parallel
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"idlegrid/jobs"
+)
+
+// blockSize matches GNU parallel's sizes, in which K is 1,024 and k is 1,000.
+var blockSize = regexp.MustCompile(`^(\d+(?:\.\d+)?)([kKmMgG]i?|)$`)
+
+// writeSplit writes the keys of units for --pipe and --pipepart.
+func writeSplit(w *writer, file string, o *Options) error {
+	w.text("  split", file)
+	header := strings.Replace(o.Header, ":", "1", 1)
+	if _, err := strconv.ParseUint(header, 10, 16); err != nil && header != "" {
+		return unsupported("--header "+o.Header, "write --header : for one line, or the number of lines")
+	}
+	fmt.Fprintf(w, "  header: %s\n", cmp.Or(header, "0"))
+	if o.PerUnit > 0 {
+		fmt.Fprintf(w, "  records: %d\n", o.PerUnit)
+		return nil
+	}
+	match := blockSize.FindStringSubmatch(cmp.Or(o.Block, "1M"))
+	if match == nil {
+		return jobs.Errorf(jobs.Invalid, "--block %.40s: expected a size such as 10M", o.Block)
+	}
+	size, err := strconv.ParseFloat(match[1], 64)
+	if unit := match[2]; unit != "" {
+		base := 1024.0
+		if strings.Contains("kmg", unit) {
+			base = 1000
+		}
+		size *= math.Pow(base, float64(1+strings.Index("kmg", strings.ToLower(unit[:1]))))
+	}
+	w.text("  block", fmt.Sprintf("%.0fB", size))
+	return err
+}
+
+// fileToSplit returns the command's words, and the file whose blocks are the units.
+func fileToSplit(args []string, o *Options) (words []string, file string, err error) {
+	end := slices.IndexFunc(args, isSeparator)
+	if end < 0 {
+		end = len(args)
+	}
+	files := slices.Clone(o.ArgFiles)
+	if end < len(args) && args[end] == "::::" {
+		files = append(files, args[end+1:]...)
+	} else if end < len(args) {
+		return nil, "", unsupported(args[end]+" with --pipe or --pipepart", "write a job.yaml with units: {split: FILE, parameters: …}")
+	}
+	switch {
+	case o.Colsep != "" || o.Delimiter != "" || o.Link || o.SkipFirstLine || o.Tag:
+		return nil, "", unsupported("--colsep, -0, -d, --link, --skip-first-line or --tag with --pipe or --pipepart", "a block has no values; --tagstring {#} gives its number")
+	case o.PipePart && len(files) == 1:
+		return args[:end], filepath.ToSlash(currentFolderPrefix().ReplaceAllString(files[0], "$1$2")), nil
+	case !o.PipePart && len(files) == 0:
+		return args[:end], o.PipedFile, nil
+	}
+	return nil, "", jobs.WithHint(jobs.Errorf(jobs.Invalid, "--pipe reads standard input, and --pipepart one file"), "gridctl parallel --pipepart -a FILE COMMAND")
+}

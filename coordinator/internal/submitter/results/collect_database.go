@@ -1,0 +1,113 @@
+package results
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+)
+
+// Opening a database changes its files even if the program only reads: SQLite writes an index, NAME-shm, and when it closes the
+// database it merges the write-ahead log, NAME-wal, into it. These are no results.
+
+var databaseLogs = []string{"-wal", ".wal"} // SQLite and DuckDB
+
+func isDatabaseLog(name string) bool {
+	return slices.ContainsFunc(databaseLogs, func(ending string) bool { return strings.HasSuffix(name, ending) })
+}
+
+// checkDatabase reports whether a result only shows that a database in the target was opened. Otherwise it may return a reason to
+// withhold it: the target's log would be applied to the new file, and damage it.
+func (c *collection) checkDatabase(file *unitFile) (isTrace bool, reason string, err error) {
+	if database, isIndex := strings.CutSuffix(file.path, "-shm"); isIndex {
+		_, missing := c.target.root.Lstat(database)
+		return missing == nil, "", nil
+	}
+	for _, ending := range databaseLogs {
+		log := file.path + ending
+		if info, err := c.target.root.Lstat(log); err != nil || !info.Mode().IsRegular() || info.Size() == 0 || c.files.at(c.from.pathKey(log)) != nil {
+			continue
+		}
+		if isTrace, err = c.isMergeOf(file, log); isTrace || err != nil {
+			return isTrace, "", err
+		}
+		return false, fmt.Sprintf("the database's log %.200q is here and would damage it; close the program that has it open", log), nil
+	}
+	return false, "", nil
+}
+
+// isMergeOf reports whether a result equals the target's file at its path with an SQLite log applied.
+func (c *collection) isMergeOf(file *unitFile, log string) (_ bool, err error) {
+	var opened [3]*os.File
+	for i, open := range []func() (*os.File, error){
+		func() (*os.File, error) { return c.from.root.Open(file.source()) },
+		func() (*os.File, error) { return c.target.root.Open(file.path) },
+		func() (*os.File, error) { return c.target.root.Open(log) },
+	} {
+		if opened[i], err = open(); err != nil {
+			return false, ignoreMissing(err)
+		}
+		defer opened[i].Close() // It is only read.
+	}
+	return equalsMerged(io.NewSectionReader(opened[0], 0, file.size), opened[1], opened[2])
+}
+
+// The layout of SQLite's log: https://www.sqlite.org/fileformat2.html#the_write_ahead_log
+const (
+	logHeaderSize, frameHeaderSize = 32, 24
+	maxPageSize                    = 1 << 16
+)
+
+// equalsMerged compares a file with the pages of a database, where the committed frames of its log replace them. It ignores
+// checksums, because a damaged frame can only make the files differ.
+func equalsMerged(result *io.SectionReader, database, log io.ReaderAt) (bool, error) {
+	pageSize, pages, frames, err := readCommittedFrames(log)
+	if err != nil || pageSize == 0 || result.Size() != pages*pageSize {
+		return false, err
+	}
+	got, want := make([]byte, pageSize), make([]byte, pageSize)
+	for page := range pages {
+		source, offset := database, page*pageSize
+		if at, isLogged := frames[page+1]; isLogged {
+			source, offset = log, at
+		}
+		clear(want) // A page that was never written is not in either file.
+		if _, err := source.ReadAt(want, offset); err != nil && !errors.Is(err, io.EOF) {
+			return false, err
+		}
+		if _, err := io.ReadFull(result, got); err != nil || !bytes.Equal(got, want) {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// readCommittedFrames returns the size of the database after a log's last commit, and the offset of each page's latest content by
+// its number. The page size is 0 if the file is not such a log.
+func readCommittedFrames(log io.ReaderAt) (pageSize, pages int64, frames map[int64]int64, err error) {
+	number := func(b []byte) int64 { return int64(binary.BigEndian.Uint32(b)) }
+	header, frame := make([]byte, logHeaderSize), make([]byte, frameHeaderSize)
+	if _, err = log.ReadAt(header, 0); err == nil && bytes.HasPrefix(header, []byte("\x37\x7f\x06")) && number(header[8:]) <= maxPageSize {
+		pageSize = number(header[8:])
+	}
+	frames, pending := map[int64]int64{}, map[int64]int64{}
+	for offset := int64(logHeaderSize); pageSize > 0; offset += frameHeaderSize + pageSize {
+		if _, err = log.ReadAt(frame, offset); err != nil || !bytes.Equal(frame[8:16], header[16:24]) { // Other salts mark older frames.
+			break
+		}
+		if pending[number(frame)] = offset + frameHeaderSize; number(frame[4:]) > 0 {
+			pages = number(frame[4:])
+			maps.Copy(frames, pending)
+			clear(pending)
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		err = nil
+	}
+	return pageSize, pages, frames, err
+}

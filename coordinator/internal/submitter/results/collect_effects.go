@@ -1,0 +1,66 @@
+package results
+
+import (
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+
+	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/record"
+)
+
+// applyEffects creates the empty folders that the units made, and lists the files that they deleted. It deletes nothing: a
+// job may treat its working directory as a scratch copy, and a PC can claim anything.
+func (c *collection) applyEffects() error {
+	for row := range c.from.Rows().All() {
+		if row.Status != ledger.Accepted {
+			continue
+		}
+		tail, err := c.from.StderrTail(row.Unit)
+		if err != nil {
+			return err
+		}
+		effects, _ := jobs.CutEffects(tail)
+		c.result.Unlisted += max(0, effects.More)
+		for _, name := range effects.Deleted {
+			if _, err := c.target.root.Lstat(name); err == nil && !isDatabaseLog(name) {
+				c.result.Undeleted = append(c.result.Undeleted, name)
+			}
+		}
+		for _, name := range effects.EmptyFolders {
+			if err := c.makeFolder(name); err != nil {
+				return err
+			}
+		}
+	}
+	slices.Sort(c.result.Undeleted)
+	c.result.Undeleted = slices.Compact(c.result.Undeleted)
+	return nil
+}
+
+// makeFolder creates a folder where a file in it could be delivered. Other folders are left out, because no data is lost with them.
+func (c *collection) makeFolder(name string) error {
+	inside := path.Join(name, "file")
+	if record.CheckPath(name) != nil || c.target.protection(inside) != "" || c.target.windows && strings.ContainsAny(name, `<>:"|?*`) {
+		return nil
+	}
+	if _, blocked, err := c.target.inspect(inside); blocked != nil || err != nil {
+		return err
+	}
+	return c.target.root.MkdirAll(name, folderPerm)
+}
+
+// withExecutable returns permissions that let all who may read a file also run it.
+func withExecutable(mode fs.FileMode) fs.FileMode { return mode.Perm() | mode&0o444>>2 }
+
+func isExecutable(mode fs.FileMode) bool { return mode&0o100 != 0 }
+
+// filePermissions returns those of a new file, before the umask.
+func filePermissions(executable bool) fs.FileMode {
+	if executable {
+		return withExecutable(filePerm)
+	}
+	return filePerm
+}

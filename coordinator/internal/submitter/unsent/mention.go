@@ -1,0 +1,56 @@
+package unsent
+
+import (
+	"cmp"
+	"path"
+	"regexp"
+	"strings"
+)
+
+// use is what a script probably does with a text.
+type use int
+
+const (
+	useRead     use = iota
+	useList         // it lists a folder, or expands a glob
+	useWrite        // it creates the file or folder
+	useLabel        // the text is a key or a message
+	useVariable     // the text is the name of a variable that it reads
+)
+
+// mention is a text in a script that may name a file or a variable.
+type mention struct {
+	script   string // see Script.Name
+	text     string
+	use      use
+	computed bool   // * stands for a part that is only known when the script runs
+	through  string // the program or function that reads it without naming it, if any
+}
+
+func (m mention) reason() string {
+	if m.through != "" {
+		return "read by " + m.through
+	}
+	return "mentioned in " + cmp.Or(m.script, "the command")
+}
+
+var shellShebang = regexp.MustCompile(`^#![^\n]*\b(ba|da|k|z)?sh\b`)
+
+func mentionsIn(s Script) (mentions []mention) {
+	if extension := strings.ToLower(path.Ext(s.Name)); s.Name == "" || extension == ".sh" || extension == ".bash" || shellShebang.MatchString(s.Text) {
+		mentions = shellMentions(s.Text)
+	} else if mentions = codeMentions(s.Text); extension == ".r" {
+		mentions = append(mentions, startupFilesOfR()...)
+	}
+	for i := range mentions {
+		m := &mentions[i]
+		if m.script = s.Name; strings.Contains(m.text, Placeholder) {
+			m.text, m.computed = strings.ReplaceAll(m.text, Placeholder, "*"), true
+		}
+	}
+	return mentions
+}
+
+func startupFilesOfR() []mention {
+	return []mention{{text: ".Rprofile", through: "R"}, {text: ".Renviron", through: "R"}}
+}

@@ -1,0 +1,209 @@
+package unsent
+
+import (
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"mvdan.cc/sh/v3/syntax"
+)
+
+var (
+	// outputOption matches the options whose value a program usually writes.
+	outputOption = regexp.MustCompile(`^(-o|--?out(put|file|dir)?([-_]\w+)?|--dest\w*|of)$`)
+	// codeProgram matches the programs whose arguments may be code.
+	codeProgram  = regexp.MustCompile(`^(python[\d.]*|Rscript|R|perl|ruby|julia|node|lua|[gm]?awk)$`)
+	readsFolders = regexp.MustCompile(`^(e?grep|rg|tar|zip|tree|rsync)$`)
+	shellProgram = regexp.MustCompile(`^(ba|da|k|z)?sh$`)
+)
+
+// implicitVariables has the variables that change a program's output without being named, by program.
+func implicitVariables(program string) []string {
+	switch program {
+	case "sort", "comm", "join", "ls":
+		return []string{"LC_ALL", "LC_COLLATE", "LANG"}
+	case "date":
+		return []string{"TZ"}
+	}
+	return nil
+}
+
+// shellScan collects the mentions of a shell script.
+type shellScan struct {
+	mentions []mention
+	assigned map[string]bool // the variables that the script has set so far
+}
+
+// shellMentions returns the mentions in a shell script, up to its first syntax error.
+func shellMentions(script string) []mention {
+	s := &shellScan{assigned: map[string]bool{}}
+	s.scan(script)
+	return s.mentions
+}
+
+func (s *shellScan) scan(script string) {
+	for statement, err := range syntax.NewParser().StmtsSeq(strings.NewReader(script)) {
+		if err != nil {
+			return // The unit's shell will report it.
+		}
+		syntax.Walk(statement, s.visit)
+	}
+}
+
+func (s *shellScan) visit(node syntax.Node) bool {
+	switch node := node.(type) {
+	case *syntax.ParamExp:
+		if node.Param != nil {
+			s.addVariable(node.Param.Value, "")
+		}
+	case *syntax.ArithmExp:
+		syntax.Walk(node, func(part syntax.Node) bool {
+			if name, ok := part.(*syntax.Lit); ok {
+				s.addVariable(name.Value, "")
+			}
+			return true
+		})
+	case *syntax.Assign:
+		s.addAssignment(node)
+	case *syntax.WordIter:
+		s.assigned[node.Name.Value] = true
+		for _, item := range node.Items {
+			s.addWord(item, useRead)
+		}
+	case *syntax.UnaryTest: // as in [[ -f settings.ini ]]
+		if word, ok := node.X.(*syntax.Word); ok {
+			s.addWord(word, useRead)
+		}
+	case *syntax.Redirect:
+		if node.Op == syntax.RdrOut || node.Op == syntax.RdrAll || node.Op == syntax.RdrClob {
+			s.addWord(node.Word, useWrite)
+		} else if node.Op == syntax.RdrIn || node.Op == syntax.AppOut {
+			s.addWord(node.Word, useRead)
+		}
+	case *syntax.CallExpr:
+		for _, a := range node.Assigns { // They apply to the command, but are visited after it.
+			s.addAssignment(a)
+		}
+		if len(node.Args) > 0 {
+			s.addCall(node.Args)
+		}
+	}
+	return true
+}
+
+func (s *shellScan) addVariable(name, through string) {
+	isLocale := through != "" && strings.HasPrefix(name, "L")
+	if !s.assigned[name] && (!isLocale || !s.assigned["LC_ALL"] && !s.assigned["LC_COLLATE"]) {
+		s.mentions = append(s.mentions, mention{text: name, use: useVariable, through: through})
+	}
+}
+
+func (s *shellScan) addAssignment(a *syntax.Assign) {
+	if a.Name == nil || a.Value == nil {
+		return
+	}
+	syntax.Walk(a.Value, s.visit) // In A=${A:-1}, the value is read first.
+	s.assigned[a.Name.Value] = true
+	if strings.HasPrefix(strings.ToLower(a.Name.Value), "out") {
+		s.addWord(a.Value, useWrite)
+	} else {
+		s.addWord(a.Value, useRead)
+	}
+}
+
+func (s *shellScan) addCall(words []*syntax.Word) {
+	first := textOf(words[0])
+	program := path.Base(first.text)
+	if strings.Contains(first.text, "/") {
+		s.mentions = append(s.mentions, first)
+	}
+	for _, name := range implicitVariables(program) {
+		s.addVariable(name, program)
+	}
+	if program == "Rscript" || program == "R" {
+		s.mentions = append(s.mentions, startupFilesOfR()...)
+	}
+	previous := ""
+	for i, word := range words[1:] {
+		m := textOf(word)
+		switch isLast := i > 0 && i == len(words)-2; {
+		case program == "read":
+			s.assigned[m.text] = true
+		case shellProgram.MatchString(program) && strings.HasPrefix(previous, "-") && strings.HasSuffix(previous, "c"):
+			s.scan(m.text)
+		case codeProgram.MatchString(program) && strings.ContainsAny(m.text, "({"):
+			s.mentions = append(s.mentions, codeMentions(m.text)...)
+		case slices.Contains([]string{"mkdir", "tee", "touch"}, program), outputOption.MatchString(previous), isLast && (program == "cp" || program == "mv"):
+			s.addWord(word, useWrite)
+		case program == "ls", program == "find" && i == 0, program == "du", m.text == "." && readsFolders.MatchString(program):
+			s.addWord(word, useList)
+		case program == "echo" || program == "printf":
+			s.addWord(word, useLabel)
+		default:
+			s.addWord(word, useRead)
+		}
+		previous = m.text
+	}
+	if program == "ls" && !slices.ContainsFunc(words[1:], func(w *syntax.Word) bool { return !strings.HasPrefix(w.Lit(), "-") }) {
+		s.mentions = append(s.mentions, mention{text: ".", use: useList})
+	}
+}
+
+// addWord adds a word, or the value in one such as --config=a.ini. The shell expands a glob wherever it stands.
+func (s *shellScan) addWord(word *syntax.Word, u use) {
+	m := textOf(word)
+	if m.use != useList || u == useWrite {
+		m.use = u
+	}
+	if option, value, found := strings.Cut(m.text, "="); found && !strings.Contains(option, "/") {
+		if m.text = value; outputOption.MatchString(option) {
+			m.use = useWrite
+		}
+	}
+	s.mentions = append(s.mentions, m)
+}
+
+// textOf returns a word without its quotes, and with * for each expansion. Its use is useList if it is a glob.
+func textOf(word *syntax.Word) (m mention) {
+	var add func(parts []syntax.WordPart, quoted bool)
+	add = func(parts []syntax.WordPart, quoted bool) {
+		for _, part := range parts {
+			switch part := part.(type) {
+			case *syntax.Lit:
+				if m.text += unescape(part.Value, quoted); !quoted && strings.ContainsAny(part.Value, "*?") {
+					m.use = useList
+				}
+			case *syntax.SglQuoted:
+				m.text += part.Value
+			case *syntax.DblQuoted:
+				add(part.Parts, true)
+			default:
+				if known := knownFolder(part); known != "" && m.text == "" {
+					m.text = known
+				} else {
+					m.text, m.computed = strings.TrimSuffix(m.text, "*")+"*", true
+				}
+			}
+		}
+	}
+	add(word.Parts, false)
+	return m
+}
+
+// knownFolder returns the spelling as a path of $PWD or $HOME, and otherwise "".
+func knownFolder(part syntax.WordPart) string {
+	if expansion, ok := part.(*syntax.ParamExp); ok && expansion.Param != nil {
+		return map[string]string{"PWD": ".", "HOME": "~"}[expansion.Param.Value]
+	}
+	return ""
+}
+
+var escaped, escapedInQuotes = regexp.MustCompile(`\\(.)`), regexp.MustCompile("\\\\([$`\"\\\\])")
+
+func unescape(text string, quoted bool) string {
+	if quoted {
+		return escapedInQuotes.ReplaceAllString(text, "$1")
+	}
+	return escaped.ReplaceAllString(text, "$1")
+}

@@ -1,0 +1,181 @@
+// Package unsent finds what a job's units will lack, compared with a run in the submitter's folder and shell.
+//
+// A unit sees only the files and variables that are sent, and many programs fall back to a default instead of failing without
+// them. Find reads the job's commands and scripts as text. It cannot see a name that a program computes, and it prefers silence to
+// a false alarm where a name is probably an output, because users ignore a note that every job gets.
+package unsent
+
+import (
+	"cmp"
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+)
+
+// Job describes what the units get. Paths are slash-separated, and relative to Dir.
+type Job struct {
+	Dir       string
+	Shared    []string // the files of every unit
+	PerUnit   []string // the files that only some units get
+	Variables []string // the names of those that the job sets
+	Scripts   []Script
+	Arguments []Argument
+
+	// Ignored lists the files, folders and globs that no unit needs, such as the job's own description and its outputs.
+	Ignored []string
+}
+
+// Script is a text that the units run.
+type Script struct {
+	Name string // its path, whose extension selects the language; "" for a command line in the syntax of a shell
+	Text string
+}
+
+// Placeholder may stand in a Script for a value that differs between units.
+const Placeholder = "${GRID_PARAM}"
+
+// Argument is an argument of the command that differs between units.
+type Argument struct {
+	Template string
+	After    string   // the argument before it
+	Values   []string // in some units
+}
+
+// Kind is the kind of thing that units lack.
+type Kind string
+
+// The kinds, the most telling first.
+const (
+	File     Kind = "file"     // a file, folder or glob that a script mentions
+	Variable Kind = "variable" // a variable that a script mentions, and that is set
+	Outside  Kind = "outside"  // a mentioned file that is outside the job's folder, and so cannot be sent by that name
+	Sibling  Kind = "sibling"  // files with the same stem as a sent file
+)
+
+// Missing is one thing that units lack.
+type Missing struct {
+	Kind Kind `json:"kind"`
+	// Name is a variable, or a path or glob that sends the files.
+	Name string `json:"name"`
+	// Reason is a phrase such as "mentioned in fit.py".
+	Reason string `json:"reason"`
+}
+
+// String returns the name, with a $ if it is a variable.
+func (m Missing) String() string {
+	if m.Kind == Variable {
+		return "$" + m.Name
+	}
+	return m.Name
+}
+
+// Find returns what the units lack, sorted by kind and name. lookupEnv is os.LookupEnv, or stands in for it.
+func Find(j Job, lookupEnv func(string) (string, bool)) []Missing {
+	f := &finder{project: newProject(&j), lookupEnv: lookupEnv, found: map[string]Missing{}, named: map[string]bool{}}
+	var mentions []mention
+	for _, script := range j.Scripts {
+		mentions = append(mentions, mentionsIn(script)...)
+	}
+	f.noteOutputs(mentions)
+	for _, m := range mentions {
+		if m.use == useVariable {
+			f.checkVariable(m)
+		} else if m.use != useWrite {
+			f.checkPath(m)
+		}
+	}
+	for _, argument := range j.Arguments {
+		f.checkArgument(argument)
+	}
+	f.findSiblings()
+	order := []Kind{File, Variable, Outside, Sibling}
+	return slices.SortedFunc(maps.Values(f.found), func(a, b Missing) int {
+		return cmp.Or(slices.Index(order, a.Kind)-slices.Index(order, b.Kind), strings.Compare(a.Name, b.Name))
+	})
+}
+
+type finder struct {
+	*project
+	lookupEnv func(string) (string, bool)
+	found     map[string]Missing // by kind and name
+	named     map[string]bool    // the missing files that an Argument names
+}
+
+func (f *finder) add(kind Kind, name, reason string) {
+	if key := string(kind) + " " + name; f.found[key] == (Missing{}) {
+		f.found[key] = Missing{Kind: kind, Name: name, Reason: reason}
+	}
+}
+
+// noteOutputs ignores the files that the scripts write: an earlier run may have left them here.
+func (f *finder) noteOutputs(mentions []mention) {
+	for _, m := range mentions {
+		switch name := path.Clean(m.text); {
+		case m.use != useWrite || strings.Trim(name, "*./") == "":
+		case !m.computed:
+			f.written = append(f.written, name)
+		case hasFixedPart(name):
+			f.explained = append(f.explained, name)
+		default:
+			f.explained = append(f.explained, "**/"+name)
+		}
+	}
+}
+
+// checkArgument adds an argument that names a file or folder which its unit does not get.
+func (f *finder) checkArgument(a Argument) {
+	template := a.Template
+	option, value, hasOption := strings.Cut(template, "=")
+	if hasOption = hasOption && !strings.ContainsAny(option, "/$"); hasOption {
+		template = value
+	} else {
+		option = a.After
+	}
+	// A unit writes into the folder of its file far more often than it reads all of that.
+	if outputOption.MatchString(option) || strings.HasSuffix(template, ".dir}") {
+		return
+	}
+	for _, text := range a.Values {
+		if hasOption {
+			_, text, _ = strings.Cut(text, "=")
+		}
+		if name := path.Clean(text); fs.ValidPath(name) && !strings.ContainsAny(name, "*?[") && f.lacking(name, mention{}) != "" {
+			f.add(File, template, "the command names "+name)
+			f.named[name] = true
+		}
+	}
+}
+
+// providedVariables have a suitable value of their own in a unit, or only tune a program.
+var providedVariables = []string{"PATH", "PWD", "OLDPWD", "HOME", "TMPDIR", "TMP", "TEMP", "SHELL", "SHLVL", "TERM", "IFS", "_", "CONDA_PREFIX"}
+
+func (f *finder) checkVariable(m mention) {
+	name := m.text
+	value, isSet := f.lookupEnv(name)
+	isProvided := slices.Contains(providedVariables, name) || strings.HasPrefix(name, "GRID_") || strings.HasSuffix(name, "_THREADS")
+	if isSet && !isProvided && !slices.Contains(f.job.Variables, name) && !isUnitDefault(name, value) && !f.isOverridden(name) {
+		f.add(Variable, name, m.reason())
+	}
+}
+
+// isUnitDefault reports whether a locale or time zone has the same effect as that of a unit.
+func isUnitDefault(name, value string) bool {
+	switch name {
+	case "LANG", "LC_ALL", "LC_COLLATE":
+		return value == "" || value == "C" || value == "POSIX" || strings.HasPrefix(value, "C.")
+	case "TZ":
+		return strings.HasSuffix(value, "UTC")
+	}
+	return false
+}
+
+// isOverridden reports whether a locale variable has no effect, because one with a higher priority is set.
+func (f *finder) isOverridden(name string) bool {
+	priority := []string{"LC_ALL", "LC_COLLATE", "LANG"}
+	return slices.ContainsFunc(priority[:max(0, slices.Index(priority, name))], func(higher string) bool {
+		value, _ := f.lookupEnv(higher)
+		return value != "" || slices.Contains(f.job.Variables, higher)
+	})
+}

@@ -1,0 +1,142 @@
+package unsent
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/fstest"
+)
+
+func newFolder(t testing.TB, names string) string {
+	t.Helper()
+	files, dir := fstest.MapFS{}, t.TempDir()
+	for name := range strings.FieldsSeq(names) {
+		files[name] = &fstest.MapFile{}
+	}
+	if err := os.CopyFS(dir, files); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+func find(j Job, env map[string]string) string {
+	var names []string
+	for _, m := range Find(j, func(name string) (string, bool) { value, ok := env[name]; return value, ok }) {
+		names = append(names, m.Name)
+	}
+	return strings.Join(names, " ")
+}
+
+const projectFiles = "settings.ini data/may.csv data/june.csv conf/a.yaml conf/deep/b.yaml out/may.txt report.csv .env src/local.json run.log"
+
+func TestMentionsInScripts(t *testing.T) {
+	dir := newFolder(t, projectFiles)
+	env := map[string]string{"FACTOR": "3", "SENT": "1", "HOME": dir, "PATH": "/bin", "OMP_NUM_THREADS": "8", "LANG": "de_DE.UTF-8", "TZ": "UTC"}
+	for _, c := range []struct{ name, text, want string }{
+		{"a.py", `settings.read("settings.ini"); glob.glob("data/*.csv"); os.environ.get("FACTOR", "1")`, "data/*.csv settings.ini FACTOR"},
+		{"a.py", `os.environ["FACTOR"]; os.getenv('UNSET'); os.getenv("SENT"); os.getenv("OMP_NUM_THREADS")`, "FACTOR"},
+		{"a.py", `if "FACTOR" in os.environ: pass`, "FACTOR"},
+		{"a.py", `os.environ["FACTOR"] = "2"`, ""},
+		{"a.py", "# see settings.ini or 'settings.ini'\n'''\n\"settings.ini\"\n'''\nx = 1", ""},
+		{"a.py", `open(os.path.join("conf", "a.yaml")); Path("conf") / "deep" / "b.yaml"`, "conf/a.yaml conf/deep/b.yaml"},
+		{"a.py", `os.listdir("data")`, "data"},
+		{"a.py", `Path("data").iterdir()`, "data"},
+		{"a.py", `Path("conf").rglob("*.yaml")`, "conf/**/*.yaml"},
+		{"a.py", `Path("data").glob("*.csv")`, "data/*.csv"},
+		{"a.py", `glob.glob("*.ini")`, "*.ini"},
+		{"a.py", `folder.glob("*.csv"); name.endswith("*.csv"); f"{stem}.csv"`, ""},
+		{"a.py", `open(f"data/{month}.csv"); os.path.join("data", name)`, ""},
+		{"a.py", `open(f"conf/{name}.yaml"); open("conf/deep/%s.yaml" % name)`, "conf/*.yaml conf/deep/*.yaml"},
+		{"a.py", `load(os.path.join("conf", name))`, "conf"},
+		{"a.py", "df.to_csv('report.csv')\nopen(\"run.log\", \"w\")\nos.makedirs('out')\nplt.savefig(f'out/{x}.txt')", ""},
+		{"a.py", "row['conf']\n{'conf': 1}\nprint('report.csv')\nkind == 'conf'\n'.'.join(x)\nx.split('.')\nx.split('/')", ""},
+		{"a.py", "from dotenv import load_dotenv", ".env"},
+		{"src/a.py", `Path(__file__).parent / "local.json"`, "src/local.json"},
+		{"a.py", `open("~/settings.ini"); open("/etc/passwd"); open("/nowhere/a.txt"); "/tmp"; "../"`, "~/settings.ini"},
+		{"a.R", `x <- read.csv("report.csv"); list.files("conf"); Sys.getenv("FACTOR")`, "conf report.csv FACTOR"},
+		{"a.R", `write.csv(x, "report.csv")`, ""},
+		{"a.pl", `my $f = $ENV{FACTOR};`, "FACTOR"},
+		{"a.sh", `echo ${FACTOR:-1} $UNSET $HOME $PATH $SENT`, "FACTOR"},
+		{"a.sh", "FACTOR=2\necho $FACTOR", ""},
+		{"a.sh", "FACTOR=${FACTOR:-1}", "FACTOR"},
+		{"a.sh", "echo $((FACTOR * 2))", "FACTOR"},
+		{"a.sh", "[ -f settings.ini ] && . ./settings.ini", "settings.ini"},
+		{"a.sh", `for f in data/*.csv; do cat "$f" "data/$f.csv"; done`, "data/*.csv"},
+		{"a.sh", `tool --config=settings.ini -o report.csv >run.log; mkdir -p out; echo conf; cp x out/`, "settings.ini"},
+		{"a.sh", `cat $PWD/report.csv $HOME/run.log`, "report.csv ~/run.log"},
+		{"run", "#!/bin/sh\ncat report.csv", "report.csv"},
+		{"", `python -c "open('settings.ini')"; awk 'BEGIN { print ENVIRON["FACTOR"] }'`, "settings.ini FACTOR"},
+		{"", `bash -ec 'cat report.csv'`, "report.csv"},
+		{"", `sort data/may.csv; date`, "LANG"},
+		{"", `LC_ALL=C sort data/may.csv`, ""},
+		{"", `grep '*.csv' data/may.csv`, ""},
+	} {
+		j := Job{Dir: dir, PerUnit: []string{"data/may.csv", "data/june.csv"}, Variables: []string{"SENT"}, Scripts: []Script{{c.name, c.text}}}
+		if got := find(j, env); got != c.want {
+			t.Errorf("%s: %s\n got %q\nwant %q", c.name, c.text, got, c.want)
+		}
+	}
+}
+
+func TestSentAndIgnoredFilesAreNotMissing(t *testing.T) {
+	j := Job{
+		Dir: newFolder(t, projectFiles), Shared: []string{"settings.ini", "data/may.csv", "data/june.csv"}, Ignored: []string{"out", "*.log"},
+		Scripts: []Script{{"a.py", `open("settings.ini"); glob.glob("data/*.csv"); os.listdir("data"); os.listdir("out"); open("run.log")`}},
+	}
+	if got := find(j, nil); got != "" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestGlobOfWhichOneFileIsSent(t *testing.T) {
+	j := Job{Dir: newFolder(t, projectFiles), PerUnit: []string{"data/may.csv"}, Scripts: []Script{{"a.py", `glob.glob("data/*.csv")`}}}
+	if got := find(j, nil); got != "data/*.csv" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestSiblings(t *testing.T) {
+	dir := newFolder(t, "fit.py fit.yaml d/a.dat d/a.meta.json d/b.dat d/b.meta.json d/b.cal d/b.dat.bak d/a.sorted d/c.cal d/a.py d/ab.cal")
+	j := Job{Dir: dir, Shared: []string{"fit.py"}, PerUnit: []string{"d/a.dat", "d/b.dat"}, Scripts: []Script{{Text: `tool "$x" >"$y".sorted`}}}
+	if got := find(j, nil); got != "d/*.meta.json d/b.cal" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestFileOutsideTheFolder(t *testing.T) {
+	dir := newFolder(t, "job/a.py rates.csv")
+	absolute := filepath.ToSlash(filepath.Join(dir, "rates.csv"))
+	j := Job{Dir: filepath.Join(dir, "job"), Scripts: []Script{{"a.py", `open("../rates.csv"); open("` + absolute + `")`}}}
+	if got := find(j, nil); got != "../rates.csv "+absolute {
+		t.Errorf("got %q", got)
+	}
+}
+
+func FuzzFind(f *testing.F) {
+	f.Add(`open(os.path.join("conf", f"{x}.yaml"), "w") # '`)
+	f.Add(`for f in "$a"/*.csv; do bash -c 'cat ${B:-"$(ls)"}'; done`)
+	dir := newFolder(f, projectFiles)
+	f.Fuzz(func(t *testing.T, text string) {
+		if strings.Contains(text, "/") { // Keep the search inside the test's folder.
+			text = strings.ReplaceAll(text, "/", "x/")
+		}
+		for _, m := range Find(Job{Dir: dir, Scripts: []Script{{"a.py", text}, {"", text}}}, os.LookupEnv) {
+			if m.Name == "" || m.Reason == "" {
+				t.Errorf("%+v", m)
+			}
+		}
+	})
+}
+
+func TestArgumentsThatDifferBetweenUnits(t *testing.T) {
+	j := Job{Dir: newFolder(t, "a.dat a.cal a.out s/1/x s/2/x"), PerUnit: []string{"a.dat"}, Ignored: []string{"*.out"}, Arguments: []Argument{
+		{Template: "${file}", Values: []string{"a.dat"}},
+		{Template: "--with=${file.noext}.cal", Values: []string{"--with=a.cal"}},
+		{Template: "s/${id}", Values: []string{"s/0", "s/2"}},
+		{Template: "s/${other}", After: "-o", Values: []string{"s/1"}},
+	}}
+	if got := find(j, nil); got != "${file.noext}.cal s/${id}" {
+		t.Errorf("got %q", got)
+	}
+}

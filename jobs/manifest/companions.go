@@ -1,0 +1,130 @@
+package manifest
+
+import (
+	"io/fs"
+	"path"
+	"strings"
+)
+
+// companionRule lists the files that programs look for beside a file, without being told their names.
+type companionRule struct {
+	extensions []string // of that file, in lower case; none: any
+	afterStem  []string // endings that replace its extension
+	afterName  []string // endings that follow its whole name
+}
+
+// companionRules leaves out large indexes, such as those of sequence aligners: their programs fail clearly without them.
+func companionRules() []companionRule {
+	words := strings.Fields
+	return []companionRule{
+		{nil, nil, words("-wal -journal .wal .aux.xml")}, // SQLite, DuckDB and GDAL
+		{words(".png .jpg .jpeg .tif .tiff .gif .bmp .jp2"), words(".wld .prj .tab .aux .rpb _rpc.txt .imd"), words("w .ovr .msk")},
+		{words(".png"), words(".pgw"), nil},
+		{words(".jpg .jpeg"), words(".jgw"), nil},
+		{words(".tif .tiff"), words(".tfw"), nil},
+		{words(".gif"), words(".gfw"), nil},
+		{words(".bmp"), words(".bpw"), nil},
+		{words(".jp2"), words(".j2w"), nil},
+		{words(".asc .bil .bip .bsq .dat .flt .img .raw"), words(".hdr .prj .stx .blw .ige"), words(".hdr")},
+		{words(".hdr"), words(".img"), nil},
+		{words(".mhd"), words(".raw .zraw"), nil},
+		{words(".shp"), words(".shx .dbf .prj .cpg .qix .sbn .sbx"), nil},
+		{words(".dbf"), words(".cpg .dbt .fpt"), nil},
+		{words(".tab"), words(".dat .map .id .ind"), nil},
+		{words(".mif"), words(".mid"), nil},
+		{words(".gml"), words(".gfs .xsd"), nil},
+		{words(".csv"), words(".csvt .prj"), nil},
+		{words(".bam"), words(".bai"), words(".bai .csi")},
+		{words(".cram"), words(".crai"), words(".crai")},
+		{words(".gz .bgz .bcf .vcf"), nil, words(".tbi .csi .gzi .fai .idx")},
+		{words(".fa .fasta .fna"), words(".dict"), words(".fai")},
+		{words(".bed"), words(".bim .fam"), nil},
+		{words(".pgen"), words(".pvar .psam"), nil},
+		{words(".sas7bdat"), words(".sas7bcat .sas7bndx"), nil},
+		{words(".obj"), words(".mtl"), nil},
+	}
+}
+
+// Companions returns the well-known companion files that exist beside each of the given files, such as the world file of an image
+// or the write-ahead log of a database. Many programs give another answer without them, and no error. Hidden files have none.
+func Companions(fsys fs.FS, files []string) map[string][]string {
+	f := companionFinder{fsys: fsys, rules: map[string][]companionRule{}, endings: map[string]bool{}, folders: map[string]map[string]string{}}
+	for _, rule := range companionRules() {
+		f.add(rule)
+	}
+	found := map[string][]string{}
+	for _, file := range files {
+		if companions := f.find(file); len(companions) > 0 {
+			found[file] = companions
+		}
+	}
+	return found
+}
+
+type companionFinder struct {
+	fsys    fs.FS
+	rules   map[string][]companionRule // by extension; "*" has those for any
+	endings map[string]bool            // the results of lastEnding for all possible companions
+	// folders has each folder's possible companions, by their lower-case names.
+	folders map[string]map[string]string
+}
+
+func (f *companionFinder) add(rule companionRule) {
+	if rule.extensions == nil {
+		f.rules["*"] = append(f.rules["*"], rule)
+	}
+	for _, extension := range rule.extensions {
+		f.rules[extension] = append(f.rules[extension], rule)
+		for _, ending := range rule.afterName {
+			f.endings[lastEnding(extension+ending)] = true
+		}
+	}
+	for _, endings := range [][]string{rule.afterStem, rule.afterName} {
+		for _, ending := range endings {
+			f.endings[lastEnding(ending)] = true
+		}
+	}
+}
+
+// lastEnding returns a name from its last dot or hyphen on.
+func lastEnding(name string) string { return name[max(0, strings.LastIndexAny(name, ".-")):] }
+
+func (f *companionFinder) find(file string) (companions []string) {
+	candidates, name := f.candidatesIn(path.Dir(file)), path.Base(file)
+	if len(candidates) == 0 || strings.HasPrefix(name, ".") {
+		return nil
+	}
+	name = strings.ToLower(name)
+	look := func(start string, endings []string) {
+		for _, ending := range endings {
+			if actual, ok := candidates[start+ending]; ok {
+				companions = append(companions, path.Join(path.Dir(file), actual))
+			}
+		}
+	}
+	for _, extension := range []string{"*", path.Ext(name)} {
+		for _, rule := range f.rules[extension] {
+			look(withoutExtension(name), rule.afterStem)
+			look(name, rule.afterName)
+		}
+	}
+	return companions
+}
+
+func (f *companionFinder) candidatesIn(dir string) map[string]string {
+	candidates, known := f.folders[dir]
+	if known {
+		return candidates
+	}
+	entries, _ := fs.ReadDir(f.fsys, dir) // A folder may allow opening its files, but not listing them.
+	for _, e := range entries {
+		if name := strings.ToLower(e.Name()); !e.IsDir() && f.endings[lastEnding(name)] {
+			if candidates == nil {
+				candidates = map[string]string{}
+			}
+			candidates[name] = e.Name()
+		}
+	}
+	f.folders[dir] = candidates
+	return candidates
+}

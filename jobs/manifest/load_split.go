@@ -1,0 +1,183 @@
+package manifest
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"idlegrid/jobs"
+	"idlegrid/jobs/quantity"
+	"idlegrid/jobs/yamlfile"
+)
+
+const (
+	blockColumn  = "block"
+	defaultBlock = 16 << 20
+	// maxHeader bounds the header of a split file, and is how much of its start is inspected.
+	maxHeader = 1 << 20
+)
+
+// splitKeys are the keys of units that go with split.
+func splitKeys() []string { return []string{"block", "records", "header"} }
+
+// splitFile is a file whose blocks are the inputs of units.
+type splitFile struct {
+	name   string
+	info   os.FileInfo // when it was cut
+	header []byte
+	blocks map[string]section // by the name of the input
+}
+
+type section struct{ offset, size int64 }
+
+// unitBlocks reads units.split. Each block is its unit's standard input, unless job.yaml uses it as a file.
+func (l *loader) unitBlocks(keys map[string]yamlfile.Field) []dimension {
+	f, problems := keys["split"], len(l.Problems)
+	name, _ := l.path(f)
+	s := splitter{size: l.blockSize(keys["block"]), records: int64(l.optionalNumber(keys["records"], 0, 1, math.MaxInt64)), header: -1}
+	if keys["header"].Present() {
+		s.header = int(l.Number(keys["header"], 0, maxHeader))
+	}
+	if keys["block"].Present() && keys["records"].Present() {
+		l.Wrong(keys["records"], "cannot be used together with block", "keep one of them")
+	}
+	if len(l.Problems) > problems {
+		return nil
+	}
+	names, err := l.cutFile(name, s)
+	if err != nil {
+		l.fault(f, name, err)
+		return nil
+	}
+	block := template{f, "${" + blockColumn + "}"}
+	isFile := slices.ContainsFunc(l.templates, func(t template) bool { return strings.Contains(t.text, block.text) })
+	switch {
+	case l.table.Stdin == block.text || slices.Contains(l.table.Inputs, block.text):
+	case isFile || l.table.Stdin != "" || l.spec.Stdin != "":
+		l.unitInput(pathTemplate{template: block, oneFile: true})
+	default:
+		l.table.Stdin, l.paths = block.text, append(l.paths, pathTemplate{template: block, oneFile: true})
+	}
+	return []dimension{{{Name: blockColumn, Values: names}}}
+}
+
+func (l *loader) blockSize(f yamlfile.Field) int64 {
+	if !f.Present() {
+		return defaultBlock
+	}
+	text, ok := l.Text(f)
+	size, err := quantity.ParseSize(text)
+	if ok && (err != nil || size < 1 || size > MaxFile/2) {
+		l.Wrong(f, fmt.Sprintf("is %s, expected a size of up to %d MiB", yamlfile.Describe(f.Node), MaxFile>>21), cmp.Or(jobs.HintOf(err), "write block: 16MiB"))
+	}
+	return int64(size)
+}
+
+// cutFile finds the blocks of a file, and returns their names. A negative header is detected.
+func (l *loader) cutFile(name string, s splitter) (names []string, err error) {
+	file, info, err := l.dir.openAnySize(name)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close() // It is only read.
+	head, err := io.ReadAll(io.LimitReader(file, maxHeader))
+	if err != nil {
+		return nil, unreadable(err)
+	}
+	if err := s.adapt(name, head); err != nil {
+		return nil, err
+	}
+	c, err := s.cut(io.NewSectionReader(file, 0, info.Size()))
+	if errors.As(err, &quoteError{}) && !isTableName(name) { // It is not CSV.
+		s.quotes = false
+		c, err = s.cut(io.NewSectionReader(file, 0, info.Size()))
+	}
+	switch {
+	case errors.As(err, &quoteError{}):
+		return nil, fault(err.Error(), `write a quote inside a quoted field as ""; if quotes have no meaning in this file, rename it to .txt`)
+	case err != nil:
+		return nil, err
+	case c.header > int64(len(head)):
+		return nil, fault(fmt.Sprintf("has a header of more than %d MiB", maxHeader>>20), "check the number in header")
+	case len(c.blocks) == 0:
+		return nil, fault("has no records", "")
+	}
+	split := &splitFile{name: name, info: info, header: head[:c.header], blocks: map[string]section{}}
+	for i, offset := 0, c.header; i < len(c.blocks); i, offset = i+1, c.blocks[i] {
+		block, size := fmt.Sprintf("%s.block-%05d%s", stem(name), i+1, path.Ext(name)), c.blocks[i]-offset
+		if err := CheckFile(c.header + size); err != nil {
+			return nil, fault(fmt.Sprintf("gives a block that %v", err), "use smaller blocks, or check that the file has line breaks")
+		}
+		names, split.blocks[block], l.spec.sizes[block] = append(names, block), section{offset, size}, c.header+size
+	}
+	l.spec.split, l.spec.Described = split, append(l.spec.Described, name)
+	return names, nil
+}
+
+func isTableName(name string) bool {
+	return slices.Contains([]string{".csv", ".tsv"}, strings.ToLower(path.Ext(name)))
+}
+
+// adapt fits a splitter to the start of a file.
+func (s *splitter) adapt(name string, head []byte) error {
+	switch {
+	case bytes.HasPrefix(head, []byte("\xff\xfe")) || bytes.HasPrefix(head, []byte("\xfe\xff")):
+		return fault("is in UTF-16, which cannot be split", "save it as UTF-8")
+	case bytes.IndexByte(head, 0) >= 0 || bytes.HasPrefix(head, []byte("\x1f\x8b")):
+		return fault("is not a text file, so it has no lines to split at", "unpack it, or save it as CSV")
+	}
+	isJSON := bytes.HasPrefix(head, []byte("{")) && !isTableName(name) // Its strings have no line breaks.
+	s.lineEnd, s.quotes, s.strict = '\n', !isJSON, isTableName(name)
+	if !bytes.Contains(head, []byte("\n")) && bytes.Contains(head, []byte("\r")) {
+		s.lineEnd = '\r' // Excel for Mac
+	}
+	switch {
+	case s.header >= 0:
+	case !isTableName(name):
+		s.header = 0
+	case hasEvidentHeader(head, s.lineEnd):
+		s.header = 1
+	default:
+		first, _, _ := bytes.Cut(head, []byte{s.lineEnd})
+		return fault(fmt.Sprintf("starts with %q, which may be a header or data", yamlfile.Clip(strings.TrimSpace(string(first)))),
+			"add header: 1 to repeat the first line in every block, or header: 0; a larger number also repeats the lines after it")
+	}
+	return nil
+}
+
+// numericField matches a field of a line that starts like a number or a date.
+var numericField = regexp.MustCompile(`(^|[,;\t|]) *"?[-+]?\.?\d`)
+
+// hasEvidentHeader reports whether a table's first line has no number, and its second has. A single word may be a title.
+func hasEvidentHeader(head []byte, lineEnd byte) bool {
+	lines := bytes.SplitN(bytes.TrimPrefix(head, []byte("\xef\xbb\xbf")), []byte{lineEnd}, 3)
+	if len(lines) < 2 || numericField.Match(lines[0]) || !numericField.Match(lines[1]) {
+		return false
+	}
+	// A column of text would have the same kind of value in both lines, so a missing number must not pass for a name.
+	return !missingValue.Match(lines[0]) && bytes.ContainsAny(lines[0], fieldSeparators) == bytes.ContainsAny(lines[1], fieldSeparators)
+}
+
+// missingValue matches a field after the first that is empty or stands for no value.
+var missingValue = regexp.MustCompile(`(?i)[,;\t|] *"?(|na|n/a|nan|null|-)"? *([,;\t|]|\r?$)`)
+
+// block returns the source of a block, without its digest.
+func (b *builder) block(name string) File {
+	s := b.spec.split
+	at := s.blocks[name]
+	return File{
+		Blob: jobs.Blob{Size: int64(len(s.header)) + at.size}, Path: b.path(s.name), dir: b.dir.dir, name: s.name, allowed: b.spec.allowed,
+		modified: s.info.ModTime(), data: s.header, offset: at.offset, fileSize: s.info.Size(),
+	}
+}
+
+// has reports whether an input is a block.
+func (s *splitFile) has(name string) bool { return s != nil && s.blocks[name] != section{} }

@@ -1,0 +1,135 @@
+package manifest
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+)
+
+// maxBlocks bounds the blocks of a split file.
+const maxBlocks = MaxFiles
+
+// splitter cuts a text into blocks at the ends of records. A record is a line, or several if a quoted CSV field has line breaks.
+type splitter struct {
+	header  int   // records at the start that belong to every block
+	size    int64 // a block ends with the last record that ends within the next multiple of this size, unless records is set
+	records int64 // in each block
+	lineEnd byte
+	quotes  bool // a line break inside a quoted field ends no record
+	strict  bool // text after a closing quote is an error
+}
+
+// cuts are offsets in a text: the end of its header, and the end of each block.
+type cuts struct {
+	header int64
+	blocks []int64
+}
+
+// quoteError means that a quoted field has no proper end, so the records after it are uncertain.
+type quoteError struct{ line int64 }
+
+func (e quoteError) Error() string {
+	return fmt.Sprintf("has a quoted field that starts in line %d, and does not end before a separator or line break", e.line)
+}
+
+// cut reads a text once, and holds none of it in memory.
+func (s splitter) cut(r io.Reader) (c cuts, err error) {
+	scanner := recordScanner{r: bufio.NewReaderSize(r, 256<<10), splitter: s, line: 1}
+	var start, last, inBlock int64 // the start of the open block, the end of its last record, and the number of its records
+	for header, limit := s.header, s.size; len(c.blocks) <= maxBlocks; header-- {
+		end, err := scanner.next()
+		switch {
+		case errors.Is(err, io.EOF) && last > start:
+			c.blocks = append(c.blocks, last)
+			return c, nil
+		case errors.Is(err, io.EOF):
+			return c, nil
+		case err != nil:
+			return c, err
+		case header > 0:
+			c.header, start, last, limit = end, end, end, end+s.size
+			continue
+		}
+		if isFull := s.records == 0 && end > limit || s.records > 0 && inBlock == s.records; isFull && last > start {
+			c.blocks, start, inBlock = append(c.blocks, last), last, 0
+		}
+		if s.records == 0 && end > limit {
+			limit += (end - limit + s.size - 1) / s.size * s.size
+		}
+		last, inBlock = end, inBlock+1
+	}
+	return c, fault(fmt.Sprintf("gives more than %d blocks, which is the limit", maxBlocks), "use larger blocks")
+}
+
+// fieldState is where in a CSV field a recordScanner is.
+type fieldState int
+
+const (
+	atFieldStart fieldState = iota
+	inPlainField
+	inQuotes
+	afterQuote        // in a quoted field: the next byte tells whether it has ended
+	afterEscapedQuote // the same, for a quote after a backslash
+)
+
+// fieldSeparators are accepted together. That is exact for every properly quoted table, whichever of them it uses.
+const fieldSeparators = ",;\t|"
+
+// recordScanner finds the ends of records.
+type recordScanner struct {
+	splitter
+	r *bufio.Reader
+
+	offset, line, quoteLine int64
+	state                   fieldState
+}
+
+// next returns the offset after the next record, or io.EOF.
+func (s *recordScanner) next() (int64, error) {
+	for start := s.offset; ; {
+		piece, err := s.r.ReadSlice(s.lineEnd)
+		if s.quotes && !s.trackQuotes(piece) {
+			return 0, quoteError{s.quoteLine}
+		}
+		switch s.offset += int64(len(piece)); {
+		case errors.Is(err, bufio.ErrBufferFull):
+		case errors.Is(err, io.EOF) && s.state == inQuotes:
+			return 0, quoteError{s.quoteLine}
+		case errors.Is(err, io.EOF) && s.offset > start:
+			return s.offset, nil
+		case err != nil:
+			return 0, err
+		default:
+			if s.line++; s.state != inQuotes {
+				return s.offset, nil
+			}
+		}
+	}
+}
+
+// trackQuotes follows the fields of a part of a line, and reports whether they are valid.
+func (s *recordScanner) trackQuotes(piece []byte) bool {
+	for i, b := range piece {
+		switch {
+		case s.state == inQuotes && b != '"':
+		case s.state == inQuotes && i > 0 && piece[i-1] == '\\':
+			s.state = afterEscapedQuote
+		case s.state == inQuotes:
+			s.state = afterQuote
+		case b == '\n' || b == '\r' || strings.IndexByte(fieldSeparators, b) >= 0:
+			s.state = atFieldStart
+		case b == '"' && s.state == atFieldStart:
+			s.state, s.quoteLine = inQuotes, s.line
+		case b == '"' && s.state == afterQuote, s.state == afterEscapedQuote:
+			s.state = inQuotes
+		case s.state == atFieldStart && (b == ' ' || s.offset+int64(i) < 3 && b >= 0x80): // The second is a byte order mark.
+		case s.state == afterQuote && s.strict && b != ' ':
+			return false
+		default:
+			s.state = inPlainField
+		}
+	}
+	return true
+}
