@@ -61,7 +61,9 @@ func (o output) writeRows(id jobs.JobID, trustHeader bool, to Destination) (err 
 		}
 	}
 	if err == nil {
-		_, err = results.WriteRowsCSV(to(o.partial), o.rows, o.parameters, o.spool)
+		// Unlike the table, the joined rows have no column that shows a failed unit.
+		partial := o.partial || o.rows.Any(func(r results.Row) bool { return r.Status != ledger.Accepted })
+		_, err = results.WriteRowsCSV(to(partial), o.rows, o.parameters, o.spool)
 	}
 	if jobs.KindOf(err) != jobs.Invalid {
 		return err

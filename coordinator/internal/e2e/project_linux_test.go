@@ -123,7 +123,7 @@ func TestParallelDeliversOutputAndFiles(t *testing.T) {
 	}
 	g.inProject(2, "parallel", "--local", "--table", "bytes.csv", `echo note {} >&2; printf '\377'`, ":::", "1").
 		says(t, "note 1\n", "bytes.csv lacks some bytes", "results stay in parallel-results-")
-	g.inProject(2, "parallel", "-j", "4", "echo", ":::", "a").says(t, "does not support the option -j")
+	g.inProject(2, "parallel", "-X", "echo", ":::", "a").says(t, "does not support the option -X", "-N gives")
 	g.inProject(0, append([]string{"parallel", "--save", "job.yaml"}, args...)...)
 	g.inProject(1, append([]string{"parallel", "--save", "job.yaml"}, args...)...).says(t, "job.yaml exists")
 	g.inProject(0, "run", "job.yaml", "--collect", ".").says(t, "collected 2 files")

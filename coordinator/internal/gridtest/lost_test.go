@@ -202,14 +202,18 @@ func TestResultsThatAreLostRepeatedlyAreRecomputed(t *testing.T) {
 	})
 }
 
-// The second download rules on the recomputed outcome, so the result of a third run cannot replace it.
+// The second download rules on the recomputed outcome, so the result of a third run cannot replace it. The failed unit is
+// delivered again in every round, which must not look like progress.
 func TestWaitEndsIfARuledResultIsLost(t *testing.T) {
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
-		g.Work(func(gridtest.Unit) gridtest.Result {
+		g.Work(func(u gridtest.Unit) gridtest.Result {
+			if u.Number == 1 {
+				return gridtest.Result{Takes: time.Second, Outcome: record.Outcome{ExitCode: 2}, Failure: jobs.Failure{Kind: jobs.FailureExit, Text: "exit code 2"}}
+			}
 			return gridtest.Result{Takes: 2 * time.Second, Outcome: record.Outcome{Stdout: fmt.Append(nil, time.Now())}}
 		})
-		j := g.Submit(1)
-		j.Await(time.Minute)
+		j := g.Submit(2)
+		j.Await(10 * time.Minute)
 		c, job := connect(g, j)
 		defer c.Close()
 		for i, step := range []struct{ lose, delivered bool }{{true, true}, {false, true}, {true, false}} {

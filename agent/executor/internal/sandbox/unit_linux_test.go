@@ -49,7 +49,8 @@ func testWorkingDirectory(t *testing.T, scratch string) {
 	for _, tt := range []struct{ script, files string }{
 		{`printf 1 >data/new; printf 2 >/out/b; : >empty; printf 3 >/tmp/t >/dev/shm/t >/checkpoint/t`, "b=2 data/new=1 empty="},
 		{`printf B >data/a`, "data/a=B"},
-		{`touch data/a; chmod 777 data/a`, ""},
+		{`: >>data/a; chmod 666 data/a`, ""},
+		{`printf A >data/a`, "data/a=A"},
 		{`mv data moved; mkdir data`, "moved/a=A"},
 		{`rm -r data`, ""},
 		{`for f in /in/data/a /dev/stdin; do if echo >$f || chmod 777 $f; then exit 1; fi; done`, ""},
@@ -64,6 +65,19 @@ func testWorkingDirectory(t *testing.T, scratch string) {
 			t.Errorf("%s: results %q, want %q", tt.script, got, tt.files)
 		}
 		expect(t, p, prog, shell(`set /proc/[0-9]*; echo $# $(find . /out /tmp /dev/shm /checkpoint -type f) $(cat data/a -) $(tail -qn+2 /proc/sysvipc/*)`), "2 ./data/a AA\n")
+	}
+	for script, effects := range map[string]string{
+		`cat data/a >/dev/null`:                  "",
+		`rm data/a`:                              `{"deleted":["data/a"]}`,
+		`rm -r data`:                             `{"deleted":["data"]}`,
+		`mv data moved; mkdir data`:              `{"deleted":["data/a"]}`,
+		`mkdir -p a/b data/c; : >a/f`:            `{"empty_folders":["a/b","data/c"]}`,
+		`: >run >/out/o; chmod +x run /out/o`:    `{"executable":["run","o"]}`,
+		`chmod +x data/a; printf no-newline >&2`: `{"executable":["data/a"]}`,
+	} {
+		if got, _ := jobs.CutEffects(expect(t, p, prog, shell(script), "").Outcome.Stderr); got.Encode() != effects {
+			t.Errorf("%s: effects %s, want %s", script, got.Encode(), effects)
+		}
 	}
 	for _, name := range []string{"data/x", "deep/er/y", "data/x"} {
 		u := shell(`cat - /in/$0; gzip $0; find . -type f | wc -l`)

@@ -1,8 +1,8 @@
 // Package collect moves the finished units of a job into a Sink, once or until the job has ended.
 //
 // Run is the only loop that does so. It works in rounds: each pulls the job's reports, fetches the results that the sink lacks, and
-// gives every unit a row. The polls of package job tell it when another round is worthwhile. A lost result needs no special case,
-// because its unit is open again and a later round fetches it.
+// gives every unit a row. The polls of package job tell it when another round is worthwhile. The unit of a lost result is open
+// again, and a later round fetches it; see reopenTimeout for the exception.
 //
 // The sinks are a results folder (Folder), a callback that sees each unit once (Visitor), and a plain function (Func).
 package collect

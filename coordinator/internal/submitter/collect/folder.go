@@ -63,7 +63,7 @@ func (f *Folder) Begin(r Round) error {
 	parameters, err := r.parametersOr(f.open)
 	f.open.SetParameters(parameters)
 	switch {
-	case err != nil && !r.Last: // Units that were written now would lack them for good.
+	case err != nil && !r.Last: // Units that were written now would lack them permanently.
 		return errors.Join(err, f.Close())
 	case err != nil && f.Notify != nil:
 		f.Notify(err.Error())

@@ -27,7 +27,7 @@ type roundOptions struct {
 
 // remainder describes a job after a round.
 type remainder struct {
-	delivered          uint64 // results, in this round
+	delivered          uint64 // accepted results, in this round
 	open, failed, lost uint64 // units
 	// undelivered is the first result that is missing, and unreachable the first that a later round may be able to fetch.
 	undelivered, unreachable error
@@ -87,7 +87,7 @@ func (p *pass) run(ctx context.Context) error {
 			}
 			if _, refused := errors.AsType[sinkError](err); refused {
 				stop(err)
-			} else if err == nil {
+			} else if err == nil && !r.Failure.Failed() {
 				p.delivered.Add(1)
 			}
 			return err

@@ -19,7 +19,7 @@ import (
 	"idlegrid/jobs/manifest"
 )
 
-// delivery words one call of deliver.Run. All decisions about the results are that package's.
+// delivery prints the messages for one call of deliver.Run. That package makes all decisions about the results.
 type delivery struct {
 	*app
 	*deliver.Report
@@ -101,6 +101,8 @@ func (d *delivery) explainFill(err error) error {
 		elsewhere := d.options
 		elsewhere.Dir = "FOLDER"
 		return jobs.WithHint(err, "get the results into another folder: %s", elsewhere.fetchCommand(d.job))
+	case jobs.KindOf(err) == jobs.Invalid: // The same command would fail again.
+		return err
 	case d.waiting.state == gridclient.StateHeld:
 		return jobs.WithHint(err, "the job is held; to continue it: %s", d.afterRelease(d.options.fetchCommand(d.job)))
 	case d.options.Wait && !d.waiting.over:
@@ -161,7 +163,7 @@ func (d *delivery) showVerification(result *job.Verification, err error) error {
 	default:
 		d.say("not sealed: the results in %s are not verified", d.Dir)
 	}
-	if !faulty {
+	if !faulty && d.job.Ended() == "" {
 		unverified := d.options
 		unverified.SkipVerify = true
 		d.say("to verify again: %s", again)
@@ -249,7 +251,7 @@ func (d *delivery) publishSeal(ctx context.Context) error {
 	return nil
 }
 
-// showUnsealed tells what remains to be done for a job that is not complete.
+// showUnsealed prints the next steps for a job that is not complete.
 func (d *delivery) showUnsealed(ctx context.Context, needsChange bool) {
 	if d.noteUnverified(d.job); d.job.Ended() != "" {
 		return

@@ -101,7 +101,7 @@ func (d *delivery) showCollected(c results.Collected) {
 	}
 }
 
-// explainExport words the error of an export.
+// explainExport adds a hint to the error of an export.
 func (d *delivery) explainExport(err error) error {
 	if !errors.Is(err, deliver.ErrWithheld) {
 		if d.job != nil && !d.options.NoFolder {
@@ -117,7 +117,7 @@ func (d *delivery) explainExport(err error) error {
 	case !slices.ContainsFunc(withheld, func(w results.Withheld) bool { return w.Replaceable }):
 		return jobs.WithHint(err, "give each unit's files their own names, or copy the ones that you want from there")
 	case !d.Complete():
-		return jobs.WithHint(err, "--replace overwrites files only with complete results, or with --partial")
+		return jobs.WithHint(err, "--replace overwrites files only with complete results, or with --partial and, if the job has verify, --verify=false")
 	case d.job == nil:
 		return jobs.WithHint(err, "pass --replace to overwrite the existing files")
 	}

@@ -95,7 +95,7 @@ var gnuEquivalents = [][2]string{
 	{"--semaphore --sem --bg --fg --tty --tmux", "units run without a terminal; gridctl submit starts a job without waiting"},
 }
 
-// explainGNUOption words the error for an option that parallel does not have.
+// explainGNUOption returns the error for an option that parallel does not have.
 func explainGNUOption(cmd *cobra.Command, err error) error {
 	unknown, ok := errors.AsType[*pflag.NotExistError](err)
 	if !ok {

@@ -245,8 +245,13 @@ func (d *delivery) review(_ context.Context, folder *results.Folder) (err error)
 
 func (d *delivery) verify(ctx context.Context, _ *results.Folder) (err error) {
 	d.Stage = Verifying
-	if grid, ok := d.source.(Grid); ok && d.Steps.Verify && d.Complete() && grid.Job.Ended() == "" {
+	grid, ok := d.source.(Grid)
+	switch {
+	case !ok || !d.Steps.Verify || !d.Complete():
+	case grid.Job.Ended() == "":
 		d.Verification, err = verifyAsWritten(ctx, grid.Job, d.hooks.OnChecks)
+	default: // The job has ended during the wait, so the plan may no longer allow these results.
+		_, err = Plan(d.options, grid.Describe(), Inspect(d.options, d.description.Label, d.hooks.Written))
 	}
 	return err
 }

@@ -1,11 +1,14 @@
 package deliver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"path"
+	"path/filepath"
+	"strings"
 	"sync"
 
 	"idlegrid/coordinator/internal/submitter/results"
@@ -67,7 +70,7 @@ func (d *delivery) replay(folder *results.Folder) error {
 func (d *delivery) collectFiles(ctx context.Context, folder *results.Folder) error {
 	o := &d.options
 	options := results.CollectOptions{
-		Replace: o.Replace && (d.Complete() || o.Partial), Written: d.hooks.Written, Table: o.Table, IsInput: d.inputMatcher(ctx),
+		Replace: o.Replace && (d.Complete() || d.Steps.ReplaceIfIncomplete), Written: d.hooks.Written, Table: o.Table, IsInput: d.inputMatcher(ctx),
 	}
 	if o.Temporary {
 		options.Written = results.Written{}
@@ -80,13 +83,13 @@ func (d *delivery) collectFiles(ctx context.Context, folder *results.Folder) err
 	return err
 }
 
-// inputMatcher returns a results.CollectOptions.IsInput, which reads the list of inputs when it is first called. The files may be
-// collected into another folder than the job's, so an input matches by its base name and content. A match by path alone is
-// uncertain.
+// inputMatcher returns a results.CollectOptions.IsInput, which reads the list of inputs when it is first called. The job's folder is
+// not known here, so a file is an input if it has an input's content, and its absolute path ends with that input's. A match by path
+// alone, or by base name and content, is uncertain.
 func (d *delivery) inputMatcher(ctx context.Context) func(string, jobs.Digest) (isInput, certain bool) {
 	type file struct {
-		name    string
-		content jobs.Digest // zero if name is a whole path
+		name    string      // a whole path, or "/" and a base name
+		content jobs.Digest // may be zero for a whole path
 	}
 	load := sync.OnceValues(func() (map[file]bool, error) {
 		inputs, err := d.source.Inputs(ctx)
@@ -95,14 +98,17 @@ func (d *delivery) inputMatcher(ctx context.Context) func(string, jobs.Digest) (
 		}
 		files := map[file]bool{}
 		for _, in := range inputs {
-			files[file{name: in.Path}], files[file{path.Base(in.Path), in.Blob.Digest}] = true, true
+			files[file{name: in.Path}], files[file{in.Path, in.Blob.Digest}], files[file{"/" + path.Base(in.Path), in.Blob.Digest}] = true, true, true
 		}
 		return files, err
 	})
 	return func(name string, content jobs.Digest) (isInput, certain bool) {
 		files, err := load()
-		isInput = files[file{path.Base(name), content}]
-		return isInput, isInput || err == nil && !files[file{name: name}]
+		absolute, pathErr := filepath.Abs(filepath.Join(d.options.Collect, name))
+		for rest, more := filepath.ToSlash(absolute), true; more && !isInput; _, rest, more = strings.Cut(rest, "/") {
+			isInput = files[file{rest, content}]
+		}
+		return isInput, isInput || cmp.Or(err, pathErr) == nil && !files[file{name: name}] && !files[file{"/" + path.Base(name), content}]
 	}
 }
 

@@ -72,7 +72,7 @@ func Seal(ctx context.Context, j *job.Job, verifyFirst bool, progress func([]gri
 	return s, nil
 }
 
-// explainVerdict words ErrNotVerified for callers that do not show the verification.
+// explainVerdict adds the verdict to ErrNotVerified for callers that do not show the verification.
 func explainVerdict(id string, v *job.Verification, err error) error {
 	if !errors.Is(err, ErrNotVerified) {
 		return err

@@ -85,6 +85,8 @@ type Steps struct {
 	// TableIfIncomplete allows writing the table although units have failed or are open, and TableIfUndelivered although results
 	// that exist could not be fetched.
 	TableIfIncomplete, TableIfUndelivered bool
+	// ReplaceIfIncomplete lets such results overwrite collected files, if Options.Replace is set.
+	ReplaceIfIncomplete bool
 	// Seal applies to complete results. VerifyBeforeSeal is set if the job has yet to be verified then.
 	Seal             Sealing
 	VerifyBeforeSeal bool
@@ -132,7 +134,7 @@ func Plan(o Options, d Description, at Destination) (Steps, error) {
 			"write them to another folder or table, or pass --verify=false to use them anyway")
 	}
 	verifies := unverified && d.Live
-	s := Steps{TableIfIncomplete: o.mayReplaceWithIncomplete(d, at, verifies), TableIfUndelivered: !at.TableExists}
+	s := Steps{TableIfIncomplete: o.mayReplaceWithIncomplete(d, at, verifies), TableIfUndelivered: !at.TableExists, ReplaceIfIncomplete: o.Partial && !verifies}
 	if d.Live && !o.NoFolder && !o.Partial && (d.Own || o.Seal == SealNow) { // Seal refuses another's job, after the download.
 		s.Seal = o.Seal
 	}
@@ -158,5 +160,5 @@ func (o *Options) mayReplaceWithIncomplete(d Description, at Destination, verifi
 	case at.hasTableOf(d):
 		return !at.Table.Complete
 	}
-	return o.Partial || o.Overwrite && !o.Replace && !verifies
+	return !verifies && (o.Partial || o.Overwrite && !o.Replace)
 }

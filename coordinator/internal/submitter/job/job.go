@@ -175,7 +175,7 @@ func (j *Job) liveRuns(runs []records.Job) []records.Job {
 // CheckReadable returns an error if the job's results cannot be read here: it is a confidential job of another login, or its list
 // of reused results is damaged.
 func (j *Job) CheckReadable() error {
-	if j.reuseErr != nil {
+	if j.reuseErr != nil && j.original.Manifest.IsSubset() { // Otherwise the grid has all results.
 		return j.reuseErr
 	}
 	return j.client.CheckReadable(j.original)

@@ -17,6 +17,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/verify"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/record"
 )
 
 // enoughPCs is how many PCs it takes to tell a faulty one from a program that is not reproducible.
@@ -182,6 +183,13 @@ func (v *verifier) Originals(ctx context.Context, units []uint64) (runs []verify
 	return runs, err
 }
 
+// isOwnExit reports whether a failing exit code is the program's answer, as with grep or cmp. A program that reports an error, was
+// not started or was killed may have failed because of its PC, and two broken PCs must not outvote a healthy one.
+func isOwnExit(o *record.OutcomeStream) bool {
+	const firstCodeOfShells = 126
+	return o.Stderr.Size == 0 && o.ExitCode < firstCodeOfShells
+}
+
 // fetchRuns fetches the outcomes of a window of the job or of a check. It skips units without a status, and gives those that have
 // not ended the problem whyOpen.
 func (v *verifier) fetchRuns(ctx context.Context, of *Job, w *Window, whyOpen string) (runs []verify.Run, err error) {
@@ -190,6 +198,9 @@ func (v *verifier) fetchRuns(ctx context.Context, of *Job, w *Window, whyOpen st
 		return w.Units[unit-w.First].Failure.Kind == jobs.FailureExit
 	}
 	rows, err := of.Fetch(ctx, w, Receiver{WantsFailure: exited, Put: func(unit uint64, r *results.Result) (err error) {
+		if r.Failure.Failed() && !isOwnExit(r.Data()) {
+			return nil
+		}
 		answers[unit-w.First], err = v.comparer.Answer(m.Original(unit), r.Data())
 		return err
 	}})

@@ -62,7 +62,7 @@ func TestValueThatWouldNotStayTextIsRefused(t *testing.T) {
 		}
 	}
 	for _, line := range []string{"bash -x run.sh {} > out", "./run.sh -c {} > out"} {
-		if _, err := parseCommand(line, []source{{name: "arg", values: []string{"a b"}}}); err != nil {
+		if _, err := parseCommand(line, oneValue("a b"), false); err != nil {
 			t.Errorf("%s: %v", line, err)
 		}
 	}

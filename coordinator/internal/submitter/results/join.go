@@ -20,6 +20,7 @@ const (
 
 // join combines the rows of all units' outputs under one header.
 type join struct {
+	separator  rune // see checkSeparator
 	spool      *Spool
 	units      *Rows
 	parameters Parameters
@@ -83,7 +84,7 @@ func (j *join) findColumns() error {
 		for _, name := range h.names {
 			j.addColumn(name)
 		}
-		if err = cmp.Or(err, j.checkHeader(unit.Unit, h)); err == nil && len(j.columns) > maxJoinedColumns {
+		if err = cmp.Or(err, j.checkHeader(unit.Unit, h), j.checkSeparator(h.separator)); err == nil && len(j.columns) > maxJoinedColumns {
 			err = fmt.Errorf("makes the table wider than %d columns", maxJoinedColumns)
 		}
 		if err != nil {
@@ -138,6 +139,14 @@ func (j *join) checkHeader(unit uint64, h header) error {
 		return nil
 	}
 	return fmt.Errorf("starts with %.60q, and that of unit %d with %.60q", h, j.headerUnit, j.header)
+}
+
+// checkSeparator refuses outputs without a header that seem to have different separators, because one of the guesses is wrong.
+func (j *join) checkSeparator(separator rune) error {
+	if j.separator = cmp.Or(j.separator, separator); separator != 0 && separator != j.separator {
+		return fmt.Errorf("seems to be separated by %q, and an earlier one by %q: put quotes around the cells", separator, j.separator)
+	}
+	return nil
 }
 
 // leadingColumns returns the names of the columns before those of the outputs, which keep their names.

@@ -27,6 +27,8 @@ type field struct {
 type header struct {
 	written []string // its cells
 	names   []string // distinct and not empty
+	// separator is that of an output whose several columns the user has named.
+	separator rune
 }
 
 func (h header) String() string { return strings.Join(h.written, ",") }
@@ -41,7 +43,8 @@ func readRows(output []byte, columns []string, visit func([]field) error) (h hea
 	case len(text) == 0:
 		return h, nil
 	case len(columns) > 0:
-		return h, readNamedRows(output, columns, visit)
+		h.separator, err = readNamedRows(output, columns, visit)
+		return h, err
 	case text[0] == '{' || text[0] == '[':
 		return h, readJSONRows(text, visit)
 	}

@@ -29,15 +29,22 @@ func ParseColumns(text string) ([]string, error) {
 	return names, nil
 }
 
-// readNamedRows calls visit with each line of a CSV output whose columns the user has named.
-func readNamedRows(output []byte, columns []string, visit func([]field) error) error {
+// readNamedRows calls visit with each line of a CSV output whose columns the user has named. It returns their separator, or 0.
+func readNamedRows(output []byte, columns []string, visit func([]field) error) (separator rune, err error) {
 	if isJSON(output) {
-		return errors.New("is JSON, which names its own columns, but --columns is for CSV")
+		return 0, errors.New("is JSON, which names its own columns, but --columns is for CSV")
 	}
 	r, err := newDataReader(output, len(columns))
 	if err != nil {
-		return err
+		return 0, err
 	}
+	if len(columns) > 1 {
+		separator = r.Comma
+	}
+	return separator, readNamedLines(r, columns, visit)
+}
+
+func readNamedLines(r *csv.Reader, columns []string, visit func([]field) error) error {
 	for first := true; ; first = false {
 		cells, err := readCells(r)
 		if errors.Is(err, io.EOF) {
