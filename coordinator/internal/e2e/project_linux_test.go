@@ -146,3 +146,14 @@ func TestCollectKeepsFilesThatHaveBecomeInputs(t *testing.T) {
 		}
 	}
 }
+
+func TestACopyOfAnInputIsReportedAsStale(t *testing.T) {
+	t.Parallel()
+	g := nativeGrid(t, 0)
+	g.put(g.path("project", "data", "a.txt"), "a")
+	const job = "name: copy\nunits: {files: data/*.txt}\ncommand: "
+	g.put(g.path("project", "job.yaml"), job+"cp ${file} .")
+	g.inProject(0, "run", "job.yaml", "--collect", "mid")
+	g.put(g.path("project", "job.yaml"), job+"test -f ${file}")
+	g.inProject(0, "run", "job.yaml", "--collect", "mid", "--replace").says(t, `mid still has 1 file from earlier results, such as "a.txt"`)
+}

@@ -119,6 +119,17 @@ func TestNothingIsReplacedUntilTheNewResultsHavePassed(t *testing.T) {
 	}
 }
 
+func TestPartialResultsOfAJobWithVerifyReplaceNoFile(t *testing.T) {
+	inProject(t, func(p *project) {
+		p.must(errors.Join(os.Mkdir(p.path("files"), 0o700), os.WriteFile(p.path("files/1"), []byte("mine"), 0o600), os.WriteFile(p.path("t.csv"), []byte("mine"), 0o600)))
+		p.options.Partial = true
+		_, err := p.deliver(3, func(u gridtest.Unit) string { return strings.Repeat("new", int(u.Number)) }, func(m *manifest.Manifest) { m.VerifyPercent = 100 })
+		if files := p.files(); !errors.Is(err, deliver.ErrWithheld) || files["files/1"] != "mine" || files["t.csv"] != "mine" {
+			t.Errorf("%v; the files are now %q", err, files)
+		}
+	})
+}
+
 func TestReplaceRemovesFilesThatOnlyTheOldResultsHad(t *testing.T) {
 	inProject(t, func(p *project) {
 		_, err := p.deliver(3, old)

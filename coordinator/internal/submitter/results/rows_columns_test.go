@@ -38,6 +38,12 @@ func TestNamedColumns(t *testing.T) {
 	}
 }
 
+func TestOutputsMustAgreeOnTheSeparator(t *testing.T) {
+	if _, _, err := joinWith(t, "t.csv", []string{"id", "codes"}, "1,20;30\n", "2,40\n"); err == nil || !strings.Contains(err.Error(), "an earlier one by ';'") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestOutputsThatDoNotFitNamedColumns(t *testing.T) {
 	for output, want := range map[string]string{
 		"1,2\n\n3,4,5\n":      `unit 0 has 3 cells in line 3, "3,4,5", but --columns names 2`,

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"idlegrid/coordinator/internal/submitter/verify"
+	"idlegrid/jobs"
 	"idlegrid/jobs/record"
 )
 
@@ -61,4 +62,22 @@ func FuzzComparer(f *testing.F) {
 			t.Errorf("%q must equal itself, and differ from a longer text", text)
 		}
 	})
+}
+
+func TestAResultThatEqualsItsInputIsLeftOut(t *testing.T) {
+	c := &verify.Comparer{InputAt: func(path string) (jobs.Blob, error) {
+		return map[string]jobs.Blob{"in": {Digest: jobs.DigestOf([]byte("a")), Size: 1}}[path], nil
+	}}
+	answer := func(files ...record.File) jobs.Digest {
+		got, err := c.Answer(0, (&record.Outcome{Files: files}).Stream())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return got
+	}
+	none := answer()
+	if answer(record.File{Path: "in", Data: []byte("a")}) != none || answer(record.File{Path: "in", Data: []byte("b")}) == none ||
+		answer(record.File{Path: "other", Data: []byte("a")}) == none {
+		t.Error("only the unchanged input may be left out")
+	}
 }

@@ -1,0 +1,87 @@
+package results
+
+import (
+	"bytes"
+	"encoding/binary"
+	"io"
+	"os"
+	"path/filepath"
+	"reflect"
+	"runtime"
+	"strings"
+	"testing"
+
+	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/record"
+)
+
+func TestCollectAppliesEffects(t *testing.T) {
+	c := newCollector(t)
+	must(t, os.WriteFile(filepath.Join(c.target, "input"), []byte("mine"), 0o600))
+	effects := jobs.Effects{
+		Executable: []string{"run"}, Deleted: []string{"input", "not-here", "../outside"}, EmptyFolders: []string{"a/b", ".git/x", "../up", "input/x"}, More: 2,
+	}
+	put(t, c.f, 0, Result{Status: ledger.Accepted, Outcome: record.Outcome{
+		Stderr: []byte("text\n" + jobs.EffectsLine(effects.Encode())), Files: []record.File{{Path: "plain"}, {Path: "run"}},
+	}})
+	got, err := c.f.Collect(c.target, CollectOptions{Replace: true})
+	if want := (Collected{Files: 2, Undeleted: []string{"input"}, Unlisted: 2}); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, %v", got, err)
+	}
+	for name, want := range map[string]bool{"input": false, "plain": false, "run": runtime.GOOS != "windows", "a/b": true} {
+		if info, err := os.Stat(filepath.Join(c.target, name)); err != nil || isExecutable(info.Mode()) != want {
+			t.Errorf("%s: %v, %v", name, info, err)
+		}
+	}
+	if entries, err := os.ReadDir(c.target); len(entries) != 4 || err != nil {
+		t.Errorf("got %v, %v", entries, err)
+	}
+	var stdout, stderr strings.Builder
+	if must(t, c.f.CopyOutput(0, &stdout, &stderr)); stderr.String() != "text\n" {
+		t.Errorf("standard error is %q", &stderr)
+	}
+}
+
+// newLog returns a write-ahead log with pages of four bytes. Each frame is a page number, the size after a commit or 0, and a salt.
+func newLog(frames [][3]uint32, pages ...string) []byte {
+	numbers := func(b []byte, values ...uint32) []byte {
+		for _, v := range values {
+			b = binary.BigEndian.AppendUint32(b, v)
+		}
+		return b
+	}
+	log := numbers(nil, 0x377f0682, 3007000, 4, 0, 7, 7, 0, 0)
+	for i, f := range frames {
+		log = append(numbers(log, f[0], f[1], f[2], f[2], 0, 0), pages[i]...)
+	}
+	return log
+}
+
+func TestOpeningADatabaseIsNoResult(t *testing.T) {
+	// The third frame is not committed, and the fourth is from before the log was restarted.
+	log := newLog([][3]uint32{{2, 0, 7}, {3, 3, 7}, {1, 0, 7}, {1, 3, 6}}, "BBBB", "CCCC", "xxxx", "yyyy")
+	const damage = `the database's log "a.db-wal" is here and would damage it; close the program that has it open`
+	for result, withheld := range map[string][]Withheld{
+		"aaaaBBBBCCCC": nil, "aaaaBBBBCCCD": {{Path: "a.db", Reason: damage}}, "aaaaBBBB": {{Path: "a.db", Reason: damage}},
+	} {
+		c := newCollector(t)
+		c.options.Replace = true
+		must(t, os.WriteFile(filepath.Join(c.target, "a.db"), []byte("aaaabbbb"), 0o600))
+		must(t, os.WriteFile(filepath.Join(c.target, "a.db-wal"), log, 0o600))
+		c.collect(Collected{Withheld: withheld}, "a.db="+result+" a.db-shm=index")
+		if got := contentOf(c.target, "a.db") + contentOf(c.target, "a.db-shm"); got != "aaaabbbbmissing" {
+			t.Errorf("%s: the target has %q", result, got)
+		}
+	}
+}
+
+func FuzzEqualsMerged(f *testing.F) {
+	f.Add(newLog([][3]uint32{{1, 1, 7}}, "AAAA"), []byte("AAAA"))
+	f.Fuzz(func(t *testing.T, log, result []byte) {
+		equal, err := equalsMerged(io.NewSectionReader(bytes.NewReader(result), 0, int64(len(result))), strings.NewReader("aaaa"), bytes.NewReader(log))
+		if err != nil || equal && len(log) < logHeaderSize {
+			t.Error(equal, err)
+		}
+	})
+}

@@ -1,0 +1,124 @@
+package manifest
+
+import (
+	"bytes"
+	"encoding/csv"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"idlegrid/jobs"
+)
+
+// blocksOf returns the contents of the blocks of a file, or the problem.
+func blocksOf(t *testing.T, name, text, keys string) ([]string, error) {
+	t.Helper()
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	spec, err := Read(strings.NewReader("name: a\ncommand: cat\nunits: {split: "+name+", "+keys+"}"), "job.yaml", dir, nil)
+	if err != nil {
+		return nil, err
+	}
+	build, err := spec.Build(jobs.KeyID{1}, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var blocks []string
+	for _, in := range build.Inputs {
+		if in.Role == RolePerUnit {
+			data, err := build.ReadBlob(in.Blob)
+			if err != nil {
+				t.Fatal(err)
+			}
+			blocks = append(blocks, string(data))
+		}
+	}
+	return blocks, nil
+}
+
+func TestSplit(t *testing.T) {
+	const bom = "\xef\xbb\xbf"
+	for _, c := range []struct{ name, text, keys, want string }{
+		{"a.txt", "1\n2\n3", "records: 2", "1\n2\n¦3"},
+		{"a.txt", "1\n2\nlong line\n3\n", "block: 4B", "1\n2\n¦long line\n3\n"},
+		{"a.csv", "id,text\n1,\"a\nb\"\n2,c\n", "records: 1", "id,text\n1,\"a\nb\"\n¦id,text\n2,c\n"},
+		{"a.csv", bom + "\"i\nd\";n\r\n\"a\r\n\";1\r\nb;2\r\n", "records: 1, header: 1", bom + "\"i\nd\";n\r\n\"a\r\n\";1\r\n¦" + bom + "\"i\nd\";n\r\nb;2\r\n"},
+		{"a.csv", "id,n\r1,2\r3,4", "records: 1", "id,n\r1,2\r¦id,n\r3,4"},
+		{"a.csv", "1,5\" disk\n2, \"a\nb\"\n3,\"c \\\"d\ne\"\n4,\"C:\\\"\n", "records: 1, header: 0", "1,5\" disk\n¦2, \"a\nb\"\n¦3,\"c \\\"d\ne\"\n¦4,\"C:\\\"\n"},
+		{"a.log", "\"open\nb\n", "records: 1", "\"open\n¦b\n"},
+		{"a.jsonl", `{"a":["x","y\""]}` + "\n" + `{"a":"b"}`, "records: 1", `{"a":["x","y\""]}` + "\n¦" + `{"a":"b"}`},
+	} {
+		if got, err := blocksOf(t, c.name, c.text, c.keys); strings.Join(got, "¦") != c.want || err != nil {
+			t.Errorf("%q with %s: got %q, %v", c.text, c.keys, got, err)
+		}
+	}
+}
+
+func TestSplitRefusals(t *testing.T) {
+	for _, c := range []struct{ text, keys, want string }{
+		{"1,2\n3,4\n", "records: 1", "may be a header or data"},
+		{"name,city\nAda,London\n", "records: 1", "may be a header or data"},
+		{"north,NA\nsouth,4\n", "records: 1", "may be a header or data"},
+		{"Sales\nregion,2024\n", "records: 1", "may be a header or data"},
+		{"a,b\n1,\"open\n2,x\n", "records: 1", "starts in line 2"},
+		{"a,b\n1,x\n2,\"say \"hi\" twice\"\n", "records: 1", "starts in line 3"},
+		{"a,b\n", "header: 1", "has no records"},
+		{"\xff\xfea\x00\n\x00", "header: 0", "UTF-16"},
+		{"\x1f\x8b\x08", "header: 0", "not a text file"},
+		{"a\n", "block: 1MiB, records: 1", "cannot be used together"},
+		{"a\n", "block: 100GiB", "expected a size"},
+	} {
+		if _, err := blocksOf(t, "a.csv", c.text, c.keys); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%q with %s: got %v", c.text, c.keys, err)
+		}
+	}
+}
+
+func TestBlocksOfAnyTableHoldItsRecords(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		cell := rapid.StringOf(rapid.SampledFrom([]rune("a \",;\t|\\\n")))
+		rows := rapid.SliceOfN(rapid.SliceOfN(cell, 2, 2), 1, 30).Draw(t, "rows")
+		var text bytes.Buffer
+		w := csv.NewWriter(&text)
+		w.Comma = rapid.SampledFrom([]rune(fieldSeparators)).Draw(t, "separator")
+		if err := w.WriteAll(rows); err != nil {
+			t.Fatal(err)
+		}
+		s := splitter{size: rapid.Int64Range(1, 100).Draw(t, "size"), lineEnd: '\n', quotes: true, strict: true}
+		c, err := s.cut(bytes.NewReader(text.Bytes()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got [][]string
+		for i, end := range c.blocks {
+			r := csv.NewReader(bytes.NewReader(text.Bytes()[slices.Concat([]int64{0}, c.blocks)[i]:end]))
+			r.Comma = w.Comma
+			records, err := r.ReadAll()
+			if got = append(got, records...); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if !reflect.DeepEqual(got, rows) {
+			t.Fatalf("got %q", got)
+		}
+	})
+}
+
+func FuzzSplit(f *testing.F) {
+	f.Add("a,\"b\nc\"\n1,2", uint8(3), uint8(1))
+	f.Fuzz(func(t *testing.T, text string, size, header uint8) {
+		c, err := splitter{size: int64(size) + 1, header: int(header % 3), lineEnd: '\n', quotes: true}.cut(strings.NewReader(text))
+		ends := append([]int64{c.header}, c.blocks...)
+		if err == nil && (!slices.IsSorted(ends) || len(slices.Compact(slices.Clone(ends))) != len(ends) || ends[len(ends)-1] != int64(len(text))) {
+			t.Errorf("%+v does not cover %d bytes", c, len(text))
+		}
+	})
+}
