@@ -14,6 +14,10 @@ import (
 // maxGlobProbes bounds the values of a column that are tried as globs.
 const maxGlobProbes = 3
 
+// UncalculatedCell returns the text with which a WorkbookReader reports a formula whose saved value was not calculated. A job that
+// uses the cell's column is refused.
+func UncalculatedCell(saved string) string { return sheet.Uncalculated(saved) }
+
 // noteValues points out values of a column that are probably not meant as they are passed. source is their file or key.
 func (l *loader) noteValues(source string, c Column) {
 	notes := sheet.SuspectValues(c.Values)
@@ -80,8 +84,8 @@ func isSpaced(c Column) bool {
 
 func (l *loader) noteLines(file string, c Column) {
 	lines := c.Values
-	if i := slices.IndexFunc(lines, sheet.IsComment); i >= 0 {
-		l.note("%s: the line %q runs as a unit; remove it if it is a comment", file, yamlfile.Clip(lines[i]))
+	if note := sheet.CommentNote("the line", lines); note != "" {
+		l.note("%s: %s", file, note)
 	}
 	l.noteDuplicate(file, lines)
 	if commandColumn(l.spec.Job.Args) == c.Name {

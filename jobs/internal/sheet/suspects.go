@@ -3,6 +3,7 @@ package sheet
 import (
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -86,10 +87,7 @@ func (t *Table) totals() string {
 }
 
 func (t *Table) comment() string {
-	if i := slices.IndexFunc(t.Columns[0], IsComment); i >= 0 {
-		return fmt.Sprintf("the row with %q runs as a unit; remove it if it is a comment", yamlfile.Clip(t.Columns[0][i]))
-	}
-	return ""
+	return CommentNote("the row with", slices.Concat(t.rowLabels, t.Columns[0]))
 }
 
 func (t *Table) duplicate() string {
@@ -105,10 +103,30 @@ func (t *Table) duplicate() string {
 	return ""
 }
 
-// IsComment reports whether a line or a first cell starts like a comment, and not like a color, a number or a spreadsheet's error.
-func IsComment(text string) bool {
-	rest, ok := strings.CutPrefix(strings.TrimSpace(text), "#")
-	return ok && !spreadsheetError.MatchString(text) && strings.Trim(rest, "0123456789abcdefABCDEF") != ""
+// hashNumber matches a color or a ticket number, but also a number that is commented out.
+var hashNumber = regexp.MustCompile(`^\s*#[[:xdigit:]]+\s*$`)
+
+// CommentNote describes the lines or first cells that start with #, and is empty if there are none. Values such as #12 count as
+// data only if all values have that form. subject introduces the first one, as in "the line".
+func CommentNote(subject string, values []string) string {
+	var comments []string
+	allNumbers := true
+	for _, value := range values {
+		if isBlank(value) || spreadsheetError.MatchString(value) { // SuspectValues describes errors.
+			continue
+		}
+		allNumbers = allNumbers && hashNumber.MatchString(value)
+		if strings.HasPrefix(strings.TrimSpace(value), "#") {
+			comments = append(comments, value)
+		}
+	}
+	switch {
+	case len(comments) == 0 || allNumbers:
+		return ""
+	case len(comments) == 1:
+		return fmt.Sprintf("%s %q runs as a unit; remove it if it is a comment", subject, yamlfile.Clip(comments[0]))
+	}
+	return fmt.Sprintf("%s %q and %d more that start with # run as units; remove them if they are comments", subject, yamlfile.Clip(comments[0]), len(comments)-1)
 }
 
 func isLabel(cell string, labels ...string) bool {

@@ -15,6 +15,8 @@ type Table struct {
 	Names   []string
 	Columns [][]string
 	Notes   []string // about content that was skipped or may not be data
+
+	rowLabels []string // the cells of an unnamed first column that are not blank
 }
 
 // ReadTable reads a table whose cells are separated by commas, semicolons, tabs or bars. It skips empty rows, empty columns
@@ -34,9 +36,21 @@ func ReadTable(data []byte, wanted []string) (*Table, *yamlfile.Problem) {
 	return l.read()
 }
 
-// FromRows is ReadTable for the rows of a worksheet, which may lack their trailing empty cells.
+// FromRows is ReadTable for the rows of a worksheet, which may lack their trailing empty cells. It removes the marks of
+// Uncalculated from rows.
 func FromRows(rows [][]string, wanted []string) (*Table, *yamlfile.Problem) {
-	return bestLayout(worksheetLayouts(rows), wanted, (*layout).score).read()
+	formulas := unmarkFormulas(rows)
+	l := bestLayout(worksheetLayouts(rows), wanted, (*layout).score)
+	t, problem := l.read()
+	if problem != nil {
+		return nil, problem
+	}
+	notes, problem := l.checkFormulas(formulas, wanted)
+	if problem != nil {
+		return nil, problem
+	}
+	t.Notes = append(t.Notes, notes...)
+	return t, nil
 }
 
 // read returns the table below the header. A nil layout means that no header was found.
@@ -59,6 +73,9 @@ func (l *layout) read() (*Table, *yamlfile.Problem) {
 	for next, isHeader := l.open(), true; ; isHeader = false {
 		row, offset, err := next()
 		if errors.Is(err, io.EOF) {
+			if len(t.rowLabels) > 0 {
+				t.Notes = append(t.Notes, "the first column has no name and is skipped")
+			}
 			t.noteSuspectRows()
 			return t, nil
 		}
@@ -76,7 +93,6 @@ func (l *layout) read() (*Table, *yamlfile.Problem) {
 
 // addRow appends a row to the table, or describes why it does not fit the header.
 func (l *layout) addRow(t *Table, row []string) (message, hint string) {
-	const indexNote = "the first column has no name and is skipped"
 	if l.padded {
 		row = trimmed(row)
 	}
@@ -92,8 +108,8 @@ func (l *layout) addRow(t *Table, row []string) (message, hint string) {
 		case isBlank(cell):
 		case i > 0:
 			return fmt.Sprintf("has %q in column %d, which has no name on line %d", yamlfile.Clip(cell), i+1, l.line), l.extraCellHint()
-		case !slices.Contains(t.Notes, indexNote): // pandas and R write row numbers there
-			t.Notes = append(t.Notes, indexNote)
+		default: // pandas and R write row numbers there
+			t.rowLabels = append(t.rowLabels, cell)
 		}
 	}
 	if column == len(t.Names) {

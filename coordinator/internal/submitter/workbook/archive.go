@@ -9,8 +9,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-
-	"golang.org/x/net/html/charset"
 )
 
 const (
@@ -67,8 +65,7 @@ func (c *census) addPart(part *zip.File) error {
 		return damaged(err)
 	}
 	defer r.Close()
-	decoder := xml.NewDecoder(r)
-	decoder.CharsetReader = charset.NewReaderLabel
+	decoder := newDecoder(r)
 	var cells, stringStart int64
 	inRow := false // The list of formulas has c elements too.
 	for {

@@ -19,7 +19,7 @@ import (
 const maxCells = 4_000_000
 
 // Read implements manifest.WorkbookReader. The default sheet is the first visible one. Formulas are not evaluated: a cell has
-// the value that was saved with it.
+// the value that was saved with it, and is marked with manifest.UncalculatedCell if that cannot be trusted.
 func Read(data []byte, sheet string) (rows [][]string, notes []string, err error) {
 	if err := checkArchive(data); err != nil {
 		return nil, nil, err
@@ -38,12 +38,13 @@ func Read(data []byte, sheet string) (rows [][]string, notes []string, err error
 	if sheet, notes, err = chooseSheet(f, sheet); err != nil {
 		return nil, nil, err
 	}
-	if err := usePlainFormats(f); err != nil {
-		return nil, nil, damaged(err)
-	}
+	formats := takeFormats(f)
 	rows, hidden, err := readSheet(f, sheet)
 	if err != nil {
 		return nil, nil, err
+	}
+	if err := refineCells(f, sheet, rows, formats); err != nil {
+		return nil, nil, damaged(err)
 	}
 	if hidden > 0 {
 		notes = append(notes, fmt.Sprintf("row %d is hidden or filtered out, and is read like all others; delete the rows that should not run", hidden))

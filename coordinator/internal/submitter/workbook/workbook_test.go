@@ -86,6 +86,16 @@ func TestCellsAreReadAsPlainValues(t *testing.T) {
 		{45352.75, builtIn(22), "2024-03-01 18:00:00"},
 		{0.75, builtIn(18), "18:00:00"},
 		{1.5, custom("[h]:mm"), "36:00:00"},
+		{7.5, custom("000"), "007.5"},
+		{-7, custom("000"), "-007"},
+		{12.5, custom("0.0 m"), "12.5"},
+		{12.5, custom("#,##0 h"), "12.5"},
+		{45352.75, builtIn(14), "2024-03-01 18:00:00"},
+		{45352.75, builtIn(20), "2024-03-01 18:00:00"},
+		{1.5, builtIn(20), "36:00:00"},
+		{1.5 / 86400, builtIn(21), "00:00:01.500"},
+		{0.5, custom("mm:ss.0"), "12:00:00.000"},
+		{-3, builtIn(14), "-3"},
 	}
 	f := excelize.NewFile()
 	for i, cell := range cells {
@@ -142,6 +152,33 @@ func TestJobReadsASheet(t *testing.T) {
 	}
 	if _, err := load("{table: runs.xlsx, parameters: {rate: 1}}\nargs: ['${dose}']"); err == nil || !strings.Contains(err.Error(), `has no column "dose"; only the first sheet`) {
 		t.Errorf("the table is on a later sheet: %v", err)
+	}
+}
+
+func TestUncalculatedFormulas(t *testing.T) {
+	const header = `<row><c t="str"><v>id</v></c><c t="str"><v>dose</v></c></row>`
+	for _, test := range []struct{ stale, saved, column, want string }{
+		{"1", "0", "dose", "has a formula in cell B2"},
+		{"0", "", "dose", "has a formula in cell B2"},
+		{"1", "0", "id", "0; runs.xlsx: the formula in cell B2 was not calculated"},
+		{"0", "42", "dose", "42; "},
+	} {
+		dir := t.TempDir()
+		check(t, os.WriteFile(filepath.Join(dir, "runs.xlsx"), withParts(t, map[string]string{
+			sheetPart: sheetXML(header + "<row><c><v>1</v></c><c><f>2*21</f><v>" + test.saved + "</v></c></row>"),
+			"xl/workbook.xml": `<workbook xmlns="` + excelize.NameSpaceSpreadSheet.Value + `" xmlns:r="` + excelize.SourceRelationship.Value +
+				`"><sheets><sheet name="Sheet1" sheetId="1" r:id="rId1"/></sheets><calcPr fullCalcOnLoad="` + test.stale + `"/></workbook>`,
+		}), 0o600))
+		job := "name: j\ncommand: e ${" + test.column + "}\nunits: {table: runs.xlsx}"
+		var got string
+		if spec, err := (manifest.Options{ReadWorkbook: workbook.Read}).Read(strings.NewReader(job), "job.yaml", dir); err != nil {
+			got = err.Error()
+		} else {
+			got = spec.Table.Columns[1].Values[0] + "; " + strings.Join(spec.Notes, "; ")
+		}
+		if !strings.Contains(got, test.want) {
+			t.Errorf("%+v: got %q", test, got)
+		}
 	}
 }
 
