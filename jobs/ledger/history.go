@@ -19,6 +19,7 @@ type History struct {
 	RecentFailures uint64
 	Refuted        uint64      // the recent failures whose units another agent completed
 	Example        jobs.Digest // the first report with a refuted failure, or else with a recent one; zero if there is none
+	QuietExits     uint64      // among all of the agent's failures; see QuietExitText
 }
 
 // results is one report's contribution to its author's history.
@@ -27,6 +28,7 @@ type results struct {
 	counter uint64
 
 	successes, failures uint64
+	quietExits          uint64 // of the failures
 	afterSuccesses      uint64 // one more than the highest unit that succeeded; 0 if none did
 	trailingFailures    uint64 // failures of units from afterSuccesses upwards
 
@@ -40,6 +42,8 @@ func resultsOf(entries []entry, hour uint32, counter uint64) results {
 		if e := &entries[i]; e.failure == 0 {
 			r.successes++
 			r.afterSuccesses = max(r.afterSuccesses, e.unit+1)
+		} else if e.quiet {
+			r.quietExits++
 		}
 	}
 	r.failures = uint64(len(entries)) - r.successes
@@ -63,6 +67,7 @@ func compareAge(a, b *report) int {
 // history indexes the reports of one author, so that a History costs nothing for reports that are not recent.
 type history struct {
 	successes, failures uint64
+	quietExits          uint64
 	latestSuccess       *report
 	recent              []*report // those with trailing failures, from latestSuccess onwards, oldest first
 }
@@ -70,6 +75,7 @@ type history struct {
 func (h *history) add(r *report) {
 	h.successes += r.results.successes
 	h.failures += r.results.failures
+	h.quietExits += r.results.quietExits
 	if h.latestSuccess != nil && compareAge(r, h.latestSuccess) < 0 {
 		return
 	}
@@ -83,7 +89,7 @@ func (h *history) add(r *report) {
 }
 
 func (h *history) summary() History {
-	sum := History{Successes: h.successes, EarlierFailures: h.failures}
+	sum := History{Successes: h.successes, EarlierFailures: h.failures, QuietExits: h.quietExits}
 	for _, r := range h.recent {
 		if r.results.refuted > 0 && sum.Refuted == 0 || r.results.unconfirmed > 0 && sum.RecentFailures == 0 {
 			sum.Example = r.id
@@ -108,6 +114,7 @@ func (l *Ledger) removeFromHistory(gone *report) {
 	if gone != h.latestSuccess {
 		h.successes -= gone.results.successes
 		h.failures -= gone.results.failures
+		h.quietExits -= gone.results.quietExits
 		h.recent = slices.DeleteFunc(h.recent, func(r *report) bool { return r == gone })
 		return
 	}

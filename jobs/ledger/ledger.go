@@ -49,6 +49,7 @@ type entry struct {
 	outcome jobs.Digest
 	attempt uint32
 	failure jobs.FailureKind // zero: the unit succeeded
+	quiet   bool             // the failure is a quiet exit
 }
 
 // report is what all entries of one report share.
@@ -89,6 +90,7 @@ type ruling struct {
 type tally struct {
 	units     [Conflict + 1]uint64
 	differs   uint64
+	quiet     uint64
 	usefulCPU uint64 // microseconds: in nanoseconds false reports could make it overflow
 	cpu       uint64
 }
@@ -168,7 +170,7 @@ func (l *Ledger) entriesOf(r *record.Report) ([]entry, error) {
 					u.Unit, b.Bundle, r.Shard, r.Job.Short())
 			}
 			entries = append(entries, entry{
-				unit: u.Unit, attempt: b.Attempt, outcome: u.Outcome, times: u.Times, failure: u.Failure.Kind,
+				unit: u.Unit, attempt: b.Attempt, outcome: u.Outcome, times: u.Times, failure: u.Failure.Kind, quiet: reportsQuietExit(u),
 			})
 		}
 	}
@@ -390,6 +392,9 @@ func (l *Ledger) count(i uint64, entries []entry, unit uint64, by int) {
 	l.tally.units[v.status] += n
 	if v.differs {
 		l.tally.differs += n
+	}
+	if v.status == Failed && v.from.quiet {
+		l.tally.quiet += n
 	}
 	for i := range entries {
 		l.tally.cpu += n * micros(entries[i].times.CPU)

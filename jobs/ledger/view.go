@@ -33,10 +33,11 @@ type ReportRef struct {
 }
 
 // Counts are the units of a shard by status, and what they cost. The first six add up to its units, Differs
-// is a part of Accepted.
+// is a part of Accepted, and QuietExits a part of Failed.
 type Counts struct {
 	Open, Accepted, Failed, Conflict, Sealed, Dead uint64
 	Differs                                        uint64
+	QuietExits                                     uint64        // by the unit's last failure; see QuietExitText
 	UsefulCPU                                      time.Duration // of the accepted outcomes, as Account has it
 	CPU                                            time.Duration // of all reports
 }
@@ -99,7 +100,7 @@ func (l *Ledger) Counts(now time.Time) Counts {
 	default:
 		c.Open, c.Accepted = l.tally.units[Open], l.tally.units[Accepted]
 		c.Failed, c.Conflict = l.tally.units[Failed], l.tally.units[Conflict]
-		c.Differs = l.tally.differs
+		c.Differs, c.QuietExits = l.tally.differs, l.tally.quiet
 	}
 	return c
 }

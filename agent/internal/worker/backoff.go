@@ -45,6 +45,9 @@ type backoff struct {
 	until      time.Time
 	diskFaults int // since the program last loaded
 	lostFileAt time.Time
+	// lacksCommand is set if the cause is a missing command, and the program has not loaded since. It outlasts the back-off,
+	// because the agent checks again only when it gets another lease.
+	lacksCommand bool
 }
 
 // begin starts a back-off. Further faults during it count as the same one, because several runs or packs often fail together.
@@ -65,7 +68,7 @@ func (b *backoff) begin(f fault, now time.Time) {
 		}
 		b.lostFileAt = now
 	}
-	b.cause, b.until = f, now.Add(delay)
+	b.cause, b.until, b.lacksCommand = f, now.Add(delay), errors.Is(f.err, executor.ErrNoCommand)
 }
 
 // deadline returns when the back-off ends. One for a full disk ends as soon as there is clearly more room than at the fault.

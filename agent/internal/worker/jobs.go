@@ -64,6 +64,7 @@ type shard struct {
 	checkpoints *checkpoints.Shard
 
 	succeeded, failed uint64                // runs on this agent
+	exitedQuietly     bool                  // one of the failed runs was a quiet exit
 	failedTrials      []uint64              // bundles; the steward has not acknowledged them yet
 	failureSample     *gridv1.FailureSample // likewise; may be nil
 

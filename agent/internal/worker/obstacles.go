@@ -42,7 +42,7 @@ func (w *Worker) obstacles(v *schedule.View, j *job) (o Obstacles) {
 		for _, s := range j.shards {
 			_, b := w.blockersOf(v, s)
 			blockers |= b
-			o.Failing = o.Failing || s.succeeded == 0 && s.failed > 0 || b.Any(schedule.Faulty|schedule.Suspect)
+			o.Failing = o.Failing || s.seemsBroken() || b.Any(schedule.Faulty|schedule.Suspect)
 		}
 	}
 	o.Memory, o.Cores = blockers.Any(schedule.ExceedsMemory), blockers.Any(schedule.ExceedsCores)
@@ -50,7 +50,7 @@ func (w *Worker) obstacles(v *schedule.View, j *job) (o Obstacles) {
 	o.Stewards = blockers.Any(schedule.NoSteward | schedule.Unreachable)
 	o.Installing = blockers.Any(schedule.InstallingPackages)
 	o.Fetching = blockers.Any(schedule.ProgramMissing) && !o.Installing
-	if j != nil && blockers.Any(schedule.BackingOff) {
+	if j != nil && (blockers.Any(schedule.BackingOff) || j.backoff.lacksCommand) {
 		o.Fault, o.Disk = j.backoff.cause.err, o.Disk || j.backoff.cause.isDiskFull()
 	}
 	return o

@@ -12,6 +12,7 @@ import (
 	"idlegrid/agent/internal/worker/lease"
 	"idlegrid/agent/internal/worker/outbox"
 	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
 )
 
@@ -113,6 +114,7 @@ func (w *Worker) finishUnit(s *shard, saver *checkpoints.Saver, r *result, now t
 	if failed {
 		w.log.Info("unit failed", "unit", jobs.UnitID{Job: s.id.Job, Unit: r.unit.Number}, "failure", firstLine(r.Failure.String()), "trial", bundle.Trial)
 		w.sampleFailure(s, r)
+		s.exitedQuietly = s.exitedQuietly || ledger.IsQuietExit(r.Failure)
 	}
 	if failed && bundle.Trial {
 		w.failTrial(s, saver, r, now)
@@ -138,6 +140,11 @@ func (w *Worker) failTrial(s *shard, saver *checkpoints.Saver, r *result, now ti
 		s.link.MarkChanged()
 	}
 	w.discardRun(s, saver, r, now)
+}
+
+// isQuietExit reports whether a run failed only by its exit code 1, and wrote nothing to standard error.
+func isQuietExit(r *executor.Result) bool {
+	return r.Failure == jobs.Failure{Kind: jobs.FailureExit, Text: "exit code 1"} && r.Data().Stderr.Size == 0
 }
 
 // withInputNames adds the names of a crashed unit's inputs to its failure, so that the submitter can reproduce it.

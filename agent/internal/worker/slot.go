@@ -14,6 +14,7 @@ import (
 	"idlegrid/agent/internal/worker/schedule"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
 )
 
 // errLongUnit restarts a unit that was batched, and so had no checkpoints and no check for stalls.
@@ -79,7 +80,9 @@ func (w *Worker) runBatch(ctx context.Context, sl *slot) (results []result) {
 		r := w.runUnit(ctx, sl)
 		if r.err == nil {
 			r.Failure = withInputNames(r.Failure, sl.program.Program)
-			if r.Failure.Failed() {
+			if isQuietExit(&r.Result) {
+				r.Failure.Text = ledger.QuietExitText
+			} else if r.Failure.Failed() {
 				r.outputTail = outputTail(&r.Result)
 			}
 			r.outcome, r.err = outbox.Encode(&r.Result)

@@ -20,9 +20,12 @@ const (
 // failuresAreUrgent reports whether the shard's failures could put the job on hold, and so should be reported soon.
 func (s *shard) failuresAreUrgent() bool { return s.job.HasFailureLimit() && s.failed < urgentFailures }
 
-// onProbation reports whether every run of the shard has failed here so far. Its units are then retried before many new ones
-// start, so that a broken job soon reaches its failure limit.
-func (s *shard) onProbation() bool { return s.succeeded == 0 && s.failed > 0 && s.failuresAreUrgent() }
+// seemsBroken reports whether every run of the shard has failed here so far, and none with a quiet exit.
+func (s *shard) seemsBroken() bool { return s.succeeded == 0 && s.failed > 0 && !s.exitedQuietly }
+
+// onProbation reports whether the shard's units are retried before many new ones start, so that a broken job soon reaches its
+// failure limit.
+func (s *shard) onProbation() bool { return s.seemsBroken() && s.failuresAreUrgent() }
 
 // reportEarlyIfAwaited counts a finished unit, and reports it ahead of its bundle if the submitter is waiting to see it: the
 // first success, the first failure, and failures that count towards the job's limit.

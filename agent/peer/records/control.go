@@ -2,6 +2,7 @@ package records
 
 import (
 	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
 )
@@ -67,13 +68,19 @@ func (j Job) HasFailureLimit() bool {
 	return (limit > 0 || limit == manifest.HoldIfFirstFail) && !j.Control().IgnoreFailures
 }
 
-// FailureLimitReached reports whether a shard with these counts of units is on hold for its failures.
+// FailureLimitReached is HeldForFailures for a caller that cannot tell quiet exits from other failures.
 func (j Job) FailureLimitReached(accepted, failed uint64) bool {
+	return j.HeldForFailures(ledger.Counts{Accepted: accepted, Failed: failed})
+}
+
+// HeldForFailures reports whether a shard with these counts of units is on hold for its failures. The default limit looks for a
+// broken program, so it ignores quiet exits.
+func (j Job) HeldForFailures(c ledger.Counts) bool {
 	if !j.HasFailureLimit() {
 		return false
 	}
 	if limit := j.Manifest.MaxFailures; limit > 0 {
-		return failed >= uint64(limit)
+		return c.Failed >= uint64(limit)
 	}
-	return accepted == 0 && failed >= manifest.FirstFailures
+	return c.Accepted == 0 && c.Failed-c.QuietExits >= manifest.FirstFailures
 }

@@ -46,14 +46,14 @@ func absentAgents(job *manifest.Manifest, members, recent []peer.Member) (absent
 	return slices.DeleteFunc(absent, func(id jobs.AgentID) bool { return !job.MayRunOn(id) })
 }
 
-// awaitsAbsentAgents reports whether a shard has no success, too few agents have tried it to blame the job, and another agent may
-// try it later. It does not depend on remembered failures, so it also holds on a steward that is new or has restarted.
+// awaitsAbsentAgents reports whether the program has worked on no agent, too few agents have tried it to blame the job, and another
+// agent may try it later. It does not depend on remembered failures, so it also holds on a steward that is new or has restarted.
 func (l *lender) awaitsAbsentAgents(all standings, ask Ask, now time.Time) bool {
 	if ask.Absent == nil || len(all) >= manyFailingAgents {
 		return false
 	}
 	tried := slices.Collect(maps.Keys(all))
-	if slices.ContainsFunc(tried, func(agent jobs.AgentID) bool { return all[agent].Successes > 0 }) {
+	if all.anyRunsProgram(tried) {
 		return false
 	}
 	if ask.Absent(tried) {

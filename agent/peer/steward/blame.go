@@ -96,14 +96,13 @@ func (l *lender) anotherMaySucceed(all standings, asker jobs.AgentID, others fun
 	return l.doubt.awaits(now) && others(all.failing())
 }
 
-// absentAgentMaySucceed reports whether the job has only failed on agents that never ran it successfully, and did better on one
+// absentAgentMaySucceed reports whether the job has only failed on agents on which its program never worked, and did better on one
 // that may have no cores now, for example because its owner has returned. Doing better means a success, or a run that lasted much
 // longer than the failed ones before it was interrupted. A lease that may have passed without progress counts only for an hour,
 // and only against few failing agents.
 func (l *lender) absentAgentMaySucceed(all standings, now time.Time) bool {
 	failing := all.failing()
-	hasSucceeded := func(agent jobs.AgentID) bool { return all[agent].Successes > 0 }
-	if len(failing) == 0 || len(failing) >= conclusiveFailingAgents || slices.ContainsFunc(failing, hasSucceeded) {
+	if len(failing) == 0 || len(failing) >= conclusiveFailingAgents || all.anyRunsProgram(failing) {
 		return false
 	}
 	muchLonger, anySuspect := leaseWork, false
@@ -125,7 +124,7 @@ func (l *lender) absentAgentMaySucceed(all standings, now time.Time) bool {
 // withholds reports whether an agent gets only probes. Strong evidence against it holds even while no other agent is available.
 func (b *blame) withholds(agent jobs.AgentID) bool {
 	s := b.standings[agent]
-	strongEvidence := s.faulty || b.jobWorks && s.Successes == 0
+	strongEvidence := s.faulty || b.jobWorks && !s.runsProgram
 	return s.suspect && (b.hopeful || strongEvidence) && !b.expired
 }
 

@@ -59,6 +59,9 @@
 //     absent: seen in the last five days and offline now, or a PC that offers no cores. The last one to return gets an hour. The
 //     units stay open and unleased, except for probes, and summaries carry the latest error. A new steward applies this rule at
 //     once; it only has to count failed trials again.
+//   - Quiet exits (see ledger.QuietExitText) are retried and judged like other failures among the agents that offer cores, which
+//     exposes a PC that fails everything silently. But no absent agent is awaited for them, unless one of those units has
+//     succeeded elsewhere, or ten units have succeeded and none of their agents has had a quiet exit.
 //   - An idle agent gets a copy of a lease that is older than 15 s and 1.25 times its expected duration, or earlier if that agent
 //     is much faster. Copies share the attempt number. The worker stops a copy when another job has work for its core.
 //   - When few units are left, an agent leaves them for up to 2 s to idle servers and to faster or prepared PCs.

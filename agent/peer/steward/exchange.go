@@ -115,7 +115,7 @@ func (s *Steward) lend(job records.Job, at place, ask Ask, checkpoints brought, 
 	ask.Others, ask.Absent = s.withSleepers(ask.Others, job.ID, l, now), s.absentFor(l, ask.Agent, now)
 	err := s.o.Store.WithLedger(at.shard, func(led *ledger.Ledger) {
 		counts := led.Counts(now)
-		l.onHold = job.Control().Held || job.FailureLimitReached(counts.Accepted, counts.Failed)
+		l.onHold = job.Control().Held || job.HeldForFailures(counts)
 		if l.onHold {
 			ask.Slots = 0
 		}

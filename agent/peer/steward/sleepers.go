@@ -102,7 +102,7 @@ func (s *Steward) waitingUnits(shard jobs.ShardID, l *lender, now time.Time) (wa
 	s.updateOffline(shard, l, now)
 	l.leases.expire(now)
 	stewards := s.places.Stewards(shard)
-	onHold := job.Control().Held || job.FailureLimitReached(counts.Accepted, counts.Failed)
+	onHold := job.Control().Held || job.HeldForFailures(counts)
 	if len(stewards) == 0 || stewards[0].ID != s.o.Self || onHold || s.o.Behind() {
 		return 0
 	}

@@ -1,6 +1,8 @@
 package steward
 
 import (
+	"slices"
+
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 )
@@ -20,6 +22,9 @@ type standing struct {
 	ledger.History      // including failed trials
 	suspect        bool // it has failed too many units in a row
 	faulty         bool // and as many of them succeeded on other agents
+	// runsProgram is set if the program has worked on the agent: it has succeeded, or given quiet exits that seem to be the
+	// program's answer. A shard does not wait for absent agents on account of such an agent's failures.
+	runsProgram bool
 }
 
 // proven reports whether the agent has shown that it can run the job, and nothing since suggests otherwise.
@@ -32,15 +37,19 @@ type standings map[jobs.AgentID]standing
 func rateAgents(led *ledger.Ledger, trials *trialLog) standings {
 	all := standings{}
 	var successes, failures uint64
+	mixedAnswers := false // an agent has had both successes and quiet exits
 	for agent, history := range led.Histories() {
 		all[agent] = standing{History: history}
 		successes += history.Successes
 		failures += history.EarlierFailures
+		mixedAnswers = mixedAnswers || history.Successes > 0 && history.QuietExits > 0
 	}
+	quietExitsPlausible := mixedAnswers || successes < provenJobSuccesses
 	trials.addTo(all)
 	for agent, s := range all {
 		limit := suspectStreak(successes-s.Successes, failures-s.EarlierFailures)
 		s.suspect, s.faulty = s.RecentFailures >= limit, s.Refuted >= limit
+		s.runsProgram = s.Successes > 0 || quietExitsPlausible && s.QuietExits > 0 && s.Refuted == 0
 		all[agent] = s
 	}
 	return all
@@ -65,4 +74,8 @@ func (all standings) failing() []jobs.AgentID {
 		}
 	}
 	return agents
+}
+
+func (all standings) anyRunsProgram(agents []jobs.AgentID) bool {
+	return slices.ContainsFunc(agents, func(agent jobs.AgentID) bool { return all[agent].runsProgram })
 }

@@ -46,7 +46,9 @@ func (s *Steward) summary(req *gridv1.SummaryRequest, submitter jobs.KeyID) (*gr
 	reply := &gridv1.SummaryReply{Stewards: uint32(len(peer.Stewards(scope.Shard, members)))}
 	elsewhere := s.o.Sleepers.Progress(scope.Shard)
 	err = s.o.Store.WithLedger(scope.Shard, func(led *ledger.Ledger) {
-		countsToProto(led.Counts(now), reply)
+		counts := led.Counts(now)
+		countsToProto(counts, reply)
+		reply.Held, reply.FailureLimitReached = job.Control().Held, job.HeldForFailures(counts)
 		offline := elsewhere.Beyond(led, now)
 		reply.Offline, reply.OfflineFailed = offline.Units, offline.Failed
 		reply.Account = AccountToProto(led.Account())
@@ -54,7 +56,6 @@ func (s *Steward) summary(req *gridv1.SummaryRequest, submitter jobs.KeyID) (*gr
 	if err != nil {
 		return nil, err
 	}
-	reply.Held, reply.FailureLimitReached = job.Control().Held, job.FailureLimitReached(reply.GetAccepted(), reply.GetFailed())
 	if s.o.Blobs != nil {
 		if b, ok := s.o.Blobs(scope.Shard); ok {
 			reply.Blobs = &gridv1.BlobCounts{Enough: b.Enough, Few: b.Few, None: b.None}

@@ -6,6 +6,7 @@ import (
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	gridv1 "idlegrid/proto/grid/v1"
 )
 
 // trialLog records failures under trial leases. Agents do not report these, so only the steward that granted the leases knows
@@ -17,9 +18,10 @@ type trialLog struct {
 
 // trialStreak is the trials that an agent has failed since its latest success.
 type trialStreak struct {
-	successes uint64            // the agent's count at that time; a higher count ends the streak
-	open      map[uint64]uint64 // how often it failed each bundle that has no verdict yet
-	refuted   uint64            // bundles that succeeded elsewhere
+	successes  uint64            // the agent's count at that time; a higher count ends the streak
+	open       map[uint64]uint64 // how often it failed each bundle that has no verdict yet
+	refuted    uint64            // bundles that succeeded elsewhere
+	quietExits uint64            // of the trials whose failure the agent has sent as a sample
 }
 
 func newTrialLog() *trialLog {
@@ -31,9 +33,17 @@ func (r *round) recordFailedTrials() {
 	for _, bundle := range r.ask.FailedTrials {
 		if r.session.leased[bundle] {
 			r.trials.add(bundle, r.ask.Agent, r.ledger)
+			if sample := r.ask.failureSample; isQuietExit(sample) && r.job.BundleOf(sample.GetUnit()) == bundle {
+				r.trials.streaks[r.ask.Agent].quietExits++
+			}
 		}
 	}
 	r.trials.resolve(r.ledger, r.now)
+}
+
+func isQuietExit(sample *gridv1.FailureSample) bool {
+	failure := sample.GetFailure()
+	return ledger.IsQuietExit(jobs.Failure{Kind: jobs.FailureKind(failure.GetKind()), Text: failure.GetText()})
 }
 
 // add records a failed trial.
@@ -82,6 +92,7 @@ func (t *trialLog) addTo(all standings) {
 			}
 			s.RecentFailures += streak.refuted
 			s.Refuted += streak.refuted
+			s.QuietExits += streak.quietExits
 			all[agent] = s
 		}
 	}

@@ -134,7 +134,7 @@ func TestFailureLimit(t *testing.T) {
 				g.Work(func(u gridtest.Unit) gridtest.Result {
 					r := gridtest.Takes(50 * time.Millisecond)(u)
 					if u.Number >= test.failFrom {
-						r.Failure = jobs.Failure{Kind: jobs.FailureExit, Text: "exit code 1"}
+						r.Failure = jobs.Failure{Kind: jobs.FailureExit, Text: "exit code 2"}
 					}
 					return r
 				})

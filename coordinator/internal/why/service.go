@@ -47,8 +47,9 @@ type Service struct {
 	gridv1.UnimplementedSchedulingServer
 	o Options
 
-	turn  chan struct{} // a lock that a caller can stop waiting for; guards cache
-	cache map[jobs.JobID]survey
+	turn    chan struct{} // a lock that a caller can stop waiting for; guards cache and lacking
+	cache   map[jobs.JobID]survey
+	lacking lackingCommand
 }
 
 type survey struct {
@@ -58,7 +59,7 @@ type survey struct {
 
 // NewService returns a Service.
 func NewService(o Options) *Service {
-	return &Service{o: o, turn: make(chan struct{}, 1), cache: map[jobs.JobID]survey{}}
+	return &Service{o: o, turn: make(chan struct{}, 1), cache: map[jobs.JobID]survey{}, lacking: lackingCommand{}}
 }
 
 // Why counts the agents by obstacle, for jobs that the caller may see.
@@ -121,15 +122,24 @@ func (s *Service) survey(ctx context.Context, list []records.Job) {
 	}
 	asks.Wait()
 	leases := s.o.Leases()
+	s.lacking.forgetEnded(s.o.Store)
 	for j, job := range list {
-		tally, excluded := map[gridv1.Obstacle]uint32{}, s.o.Excluded(job)
+		obstacles, excluded := map[jobs.AgentID]gridv1.Obstacle{}, s.o.Excluded(job)
 		for i, m := range agents {
 			if !job.Manifest.Group.Admits(m.ID) { // An older agent would blame its version.
 				answers[i][j] = gridv1.Obstacle_OBSTACLE_GROUP
 			}
-			tally[classify(answers[i][j], m, job.ID, leases[m.ID], excluded[m.ID])]++
+			s.lacking.record(job.ID, m.ID, answers[i][j])
+			obstacles[m.ID] = classify(answers[i][j], m, job.ID, leases[m.ID], excluded[m.ID])
 		}
 		offline := CountOffline(machines, job.Manifest)
+		if len(s.lacking[job.ID]) > 0 {
+			offline = s.countCandidates(job, obstacles, agents, machines)
+		}
+		tally := map[gridv1.Obstacle]uint32{}
+		for _, o := range obstacles {
+			tally[o]++
+		}
 		counts := &gridv1.JobObstacles{OfflineWithWake: uint32(offline.WithWake), OfflineWithoutWake: uint32(offline.WithoutWake)}
 		counts.NoneWakeable = offline.WithWake > 0 && !s.o.CanWake(job.ID, job.Manifest)
 		for _, o := range slices.Sorted(maps.Keys(tally)) {

@@ -32,7 +32,7 @@ func (o Offline) Wakeable() bool { return o.WithWake > 0 && !o.NoneWakeable }
 func CountOffline(machines []*gridv1.EnrolledMachine, job *manifest.Manifest) (o Offline) {
 	for _, m := range machines {
 		switch {
-		case m.GetOn() || m.GetLeft() || m.GetEntry().GetDrained() || !supportsWake(m) || job != nil && !isOpenTo(job, m):
+		case !isAbsent(m) || !supportsWake(m) || job != nil && !isOpenTo(job, m):
 		case m.GetEntry().GetDetails().GetWake():
 			o.WithWake++
 		default:
@@ -40,6 +40,11 @@ func CountOffline(machines []*gridv1.EnrolledMachine, job *manifest.Manifest) (o
 		}
 	}
 	return o
+}
+
+// isAbsent reports whether a machine is offline, and would take work if it returned.
+func isAbsent(m *gridv1.EnrolledMachine) bool {
+	return !m.GetOn() && !m.GetLeft() && !m.GetEntry().GetDrained()
 }
 
 // supportsWake reports whether the policy key wake can have an effect on a machine. An unknown system is assumed to support it.

@@ -6,6 +6,7 @@ import (
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/jobs"
 	"idlegrid/jobs/confidential"
+	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
 )
 
@@ -17,9 +18,10 @@ func (o *Outbox) reportedText(s *Shard, text string) string {
 	return o.ProtectText(s, s.limitFailureText(text))
 }
 
-// ProtectText encrypts a failure message if the shard's job is confidential.
+// ProtectText encrypts a failure message if the shard's job is confidential. Stewards must be able to read the mark of a quiet
+// exit, which has nothing of the job's data.
 func (o *Outbox) ProtectText(s *Shard, text string) string {
-	if text == "" || !s.Job.Manifest.IsEncrypted() {
+	if text == "" || text == ledger.QuietExitText || !s.Job.Manifest.IsEncrypted() {
 		return text
 	}
 	if s.Key == nil {

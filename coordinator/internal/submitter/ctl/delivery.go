@@ -55,7 +55,7 @@ func (a *app) deliverJob(ctx context.Context, j *job.Job, o resultsOptions, spec
 	}
 	d.waiting = a.newWaitDisplay(j, o)
 	defer d.waiting.close()
-	return d.run(ctx, deliver.Grid{Job: j}, deliver.Hooks{OnStatus: d.waiting.update, OnFilled: d.waiting.close, OnUnit: a.printFollowed})
+	return d.runOnGrid(ctx, deliver.Hooks{OnStatus: d.waiting.update, OnFilled: d.waiting.close, OnUnit: a.printFollowed})
 }
 
 // run delivers the results, reports on them, and seals the job if that is wanted.
@@ -120,8 +120,8 @@ func (d *delivery) showReview() (needsChange bool) {
 		d.say("all units gave the same result")
 		d.hint("units differ only through placeholders such as ${unit} or ${file}")
 	}
-	if d.spec == nil || len(d.FailureTail) == 0 {
-		return false
+	if allQuiet := d.hintAtSuccessCodes(); d.spec == nil || len(d.FailureTail) == 0 {
+		return allQuiet
 	}
 	advice := jobfile.ExplainFailure(d.spec, d.FailureTail)
 	if d.options.Temporary { // There is no job.yaml to edit.

@@ -24,6 +24,8 @@ type notices struct {
 	reasons    map[jobs.JobID]string // last shown
 	failedRuns map[jobs.JobID]uint64 // look for a failure when a job has more failed runs than this
 	stall      gridclient.Stall
+	// giveUp is optional. It reports whether it has ended the wait for a job, whose reason is then not shown.
+	giveUp func(gridclient.Status) bool
 }
 
 // next returns the lines to print after a poll.
@@ -45,6 +47,9 @@ func (n *notices) next(ctx context.Context, all []job.Status) (lines []string) {
 			if failure := firstFailure(ctx, s.Of); len(failure) > 0 {
 				lines, n.failedRuns[s.Job] = append(lines, failure...), math.MaxUint64
 			}
+		}
+		if n.giveUp != nil && n.giveUp(s.Status) {
+			continue
 		}
 		if reason := waitReason(s.Status); reason != "" && reason != n.reasons[s.Job] {
 			lines, n.reasons[s.Job] = append(lines, reason), reason

@@ -37,6 +37,8 @@ type whyView struct {
 	Offline why.Offline  `json:"offline,omitzero"` // only while the job waits
 
 	Undecided gridclient.Undecided `json:"undecided,omitzero"`
+	// CommandMissing is set if every machine that could run the job lacks its command.
+	CommandMissing bool `json:"command_missing,omitempty"`
 	// OfflineKeepers are the absent PCs that keep reports of finished units. Only operators see them.
 	OfflineKeepers []string `json:"offline_keepers,omitempty"`
 }
@@ -68,7 +70,10 @@ func (a *app) explain(ctx context.Context, g *gridclient.Client, status job.Stat
 			break
 		}
 		a.say("job %s (%s): %s units done, %d leased to %s", s.Job.Short(), clean(s.Name), doneText(s), s.Lent, count(s.Agents, "agent"))
-		if s.State == gridclient.StateUnknown {
+		if v.CommandMissing = explanation.CommandMissing(); v.CommandMissing {
+			a.say("%s", clean(g.DescribeMissingCommand(ctx, status.Active())))
+			a.hint(missingCommandHint)
+		} else if s.State == gridclient.StateUnknown {
 			a.say("not all of its stewards answer: gridctl describe %s names them", s.Job.Short())
 		} else if text := why.Unleased(v.Reasons, s.Agents); text != "" && !s.Undecided.Waits {
 			a.say("%s", text)
@@ -148,6 +153,8 @@ func waitReason(s gridclient.Status) string {
 		return fmt.Sprintf("job %s (%s) is held\nhint: gridctl release %[1]s", id, name)
 	case s.Waiting != "" && s.Undecided.Waits:
 		return fmt.Sprintf("job %s (%s) is waiting: %s\nhint: gridctl why %[1]s prints the error and the unit's output", id, name, clean(s.Waiting))
+	case s.CommandMissing:
+		return fmt.Sprintf("job %s (%s) is waiting: %s\nhint: %s", id, name, clean(s.Waiting), missingCommandHint)
 	case s.FinishedOffline():
 		return fmt.Sprintf("job %s (%s): %s\nhint: %s", id, name, s.Waiting, gridclient.OfflineRemedy)
 	case s.Waiting != "":

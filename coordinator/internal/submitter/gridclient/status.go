@@ -62,6 +62,8 @@ type Status struct {
 	Offline uint64 `json:"results_offline,omitempty"`
 	// Waiting explains why no unit of a running job runs, which Explain finds out, or why a finished job cannot be read yet.
 	Waiting string `json:"waiting,omitempty"`
+	// CommandMissing is set by Explain if every machine that could run the job lacks its command. Waiting then names the command.
+	CommandMissing bool `json:"command_missing,omitempty"`
 	// Undecided is set while the job has only failed on one or two PCs, and waits for others.
 	Undecided Undecided `json:"undecided,omitzero"`
 

@@ -56,6 +56,8 @@ func (g *Client) Explain(ctx context.Context, list []records.Job, all []Status) 
 		switch {
 		case s.Undecided.Waits:
 			s.Waiting = s.Undecided.Summary()
+		case err == nil && explanations[i].CommandMissing():
+			s.CommandMissing, s.Waiting = true, g.DescribeMissingCommand(ctx, open[i])
 		case err == nil && why.Waiting(explanations[i].Reasons, s.Agents):
 			s.Waiting = explanations[i].Summary()
 		case err != nil && s.Agents == 0 && s.State == StateRunning:

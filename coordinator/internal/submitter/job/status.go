@@ -171,7 +171,9 @@ func Explain(ctx context.Context, all []Status) {
 		s := &all[i]
 		s.Runs.Statuses, poll.Statuses = poll.Statuses[:len(s.Runs.Runs)], poll.Statuses[len(s.Runs.Runs):]
 		for _, run := range s.Runs.Statuses {
-			s.Waiting = cmp.Or(s.Waiting, run.Waiting)
+			if s.Waiting == "" {
+				s.Waiting, s.CommandMissing = run.Waiting, run.CommandMissing
+			}
 		}
 	}
 }
