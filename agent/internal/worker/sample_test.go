@@ -13,9 +13,9 @@ import (
 func TestStewardGetsOneSampleOfAFailedTrial(t *testing.T) {
 	long := strings.Repeat("é", jobs.MaxFailureText/2)
 	for name, c := range map[string]struct{ text, stdout, stderr, ends string }{
-		"standard error":  {"exit code 1", "progress", "no such file\n", "exit code 1\nno such file"},
-		"standard output": {"exit code 1", "usage", "", "exit code 1\nusage"},
-		"no output":       {"exit code 1", "", "", "exit code 1"},
+		"standard error":  {"exit code 2", "progress", "no such file\n", "exit code 2\nno such file"},
+		"standard output": {"exit code 2", "usage", "", "exit code 2\nusage"},
+		"no output":       {"exit code 2", "", "", "exit code 2"},
 		"long and binary": {long, "", long + "\xff end", "é? end"},
 	} {
 		t.Run(name, func(t *testing.T) {
