@@ -19,7 +19,8 @@ import (
 // Variables that configure the fake.
 const (
 	fakeVersion = "FAKE_MICROMAMBA_VERSION"
-	fakeLogin   = "FAKE_MICROMAMBA_LOGIN" // "valid" or "tampered"; otherwise downloads are refused
+	fakeLogin   = "FAKE_MICROMAMBA_LOGIN"  // "valid" or "tampered"; otherwise downloads are refused
+	fakeGlitch  = "FAKE_MICROMAMBA_GLITCH" // a file; a solution lacks a hash if it exists, and deletes it
 )
 
 // userPath is PATH without the fake.
@@ -32,8 +33,11 @@ func TestMain(m *testing.M) {
 // fakeChannel lists versions, newest first. legacy needs Python 3.11 and Linux.
 var fakeChannel = map[string][]string{
 	"python": {"3.12.4", "3.11.9"}, "pip": {"24.0"}, "numpy": {"2.1.0", "1.26.4"}, "graphviz": {"12.0"}, "python-graphviz": {"0.20"},
-	"zope.event": {"0.18"}, "legacy": {"1.0"},
+	"zope.event": {"0.18"}, "legacy": {"1.0"}, "geo": {"2.0"}, "geo-py": {"3.0", "2.0"}, "ninja": {"1.0"},
 }
+
+// fakePrograms are the packages that do not depend on Python.
+var fakePrograms = []string{"python", "graphviz", "geo", "ninja"}
 
 // fakeMicromamba solves against fakeChannel, which has no build called win_0. The content of each package is its file name.
 func fakeMicromamba() {
@@ -71,11 +75,19 @@ func fakeMicromamba() {
 		if i < 0 || name == "legacy" && has("--platform=win-64") || os.Getenv("CONDA_OVERRIDE_GLIBC") != "2.28" {
 			fakeConflict(name, has("--json"))
 		}
-		if version := fakeChannel[name][i]; versionOf(output.Actions.Link, name) == "" {
+		if version := fakeChannel[name][i]; !slices.ContainsFunc(output.Actions.Link, func(p solvedPackage) bool { return p.Name == name }) {
 			file := name + "-" + version + "-0.conda"
-			output.Actions.Link = slices.Insert(output.Actions.Link, 0,
-				lockedPackage{name, version, file, channel + "/" + file, jobs.DigestOf([]byte(file)).String(), int64(len(file))})
+			p := solvedPackage{lockedPackage: lockedPackage{
+				Name: name, Version: version, File: file, URL: channel + "/" + file, SHA256: jobs.DigestOf([]byte(file)).String(), Size: int64(len(file)),
+			}}
+			if !slices.Contains(fakePrograms, name) {
+				p.Depends = []string{"python >=3.9"}
+			}
+			output.Actions.Link = slices.Insert(output.Actions.Link, 0, p)
 		}
+	}
+	if err := os.Remove(os.Getenv(fakeGlitch)); !os.IsNotExist(err) {
+		output.Actions.Link[0].SHA256 = ""
 	}
 	json.NewEncoder(os.Stdout).Encode(output)
 }

@@ -44,6 +44,9 @@ type lockedPackage struct {
 	URL     string `json:"url"`
 	SHA256  string `json:"sha256"`
 	Size    int64  `json:"size"`
+
+	NoPython bool   `json:"no_python,omitempty"` // it does not depend on Python
+	Project  string `json:"project,omitempty"`   // the pip project that it provides in place of a namesake
 }
 
 var packageFileName = regexp.MustCompile(`^\w[\w.+!-]*\.(conda|tar\.bz2)$`)

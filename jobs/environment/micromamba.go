@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -50,7 +49,7 @@ func findMicromamba(ctx context.Context) (string, error) {
 // solverOutput is the part of micromamba's JSON output that the grid uses.
 type solverOutput struct {
 	Actions struct {
-		Link []lockedPackage `json:"LINK"`
+		Link []solvedPackage `json:"LINK"`
 	} `json:"actions"`
 	Problems []string `json:"solver_problems"`
 	Log      []struct {
@@ -60,7 +59,15 @@ type solverOutput struct {
 }
 
 // runSolver returns the packages that meet specs, in link order. If there are none, the error is a *conflict.
-func (r *resolver) runSolver(ctx context.Context, platform string, specs []string) ([]lockedPackage, error) {
+func (r *resolver) runSolver(ctx context.Context, platform string, specs []string) ([]solvedPackage, error) {
+	packages, err := r.runSolverOnce(ctx, platform, specs)
+	if jobs.KindOf(err) == jobs.Corrupt { // Another micromamba may have been writing to the cache.
+		return r.runSolverOnce(ctx, platform, specs)
+	}
+	return packages, err
+}
+
+func (r *resolver) runSolverOnce(ctx context.Context, platform string, specs []string) ([]solvedPackage, error) {
 	arguments := append([]string{"create", "--dry-run", "--name=idlegrid"}, specs...)
 	stdout, err := r.runMicromamba(ctx, platform, nil, append(arguments, "--json"))
 	if c, ok := errors.AsType[*conflict](err); ok && len(c.mentioned) == 0 {
@@ -74,11 +81,15 @@ func (r *resolver) runSolver(ctx context.Context, platform string, specs []strin
 	var output solverOutput
 	jsonErr := json.Unmarshal(stdout, &output)
 	packages := output.Actions.Link
+	locked := make([]lockedPackage, len(packages))
 	for i := range packages {
 		packages[i].URL = redact(packages[i].URL)
+		locked[i] = packages[i].lockedPackage
 	}
-	if err := errors.Join(jsonErr, checkPackages(packages)); err != nil {
-		return nil, fmt.Errorf("read the output of micromamba: %w", err)
+	if err := errors.Join(jsonErr, checkPackages(locked)); err != nil {
+		return nil, jobs.WithHint(jobs.Errorf(jobs.Corrupt, "read the output of micromamba: %w", err),
+			"try again when no other gridctl is solving; if that fails too, delete %s, and check that the channel lists SHA-256 hashes",
+			filepath.Join(r.Cache, "micromamba"))
 	}
 	return packages, nil
 }

@@ -30,6 +30,9 @@ func parsePip(request Request) ([]pipEntry, error) {
 
 // condaPackage returns the package of a solution that provides the project. It has no name if there is none.
 func (e pipEntry) condaPackage(packages []lockedPackage) lockedPackage {
+	if i := slices.IndexFunc(packages, func(p lockedPackage) bool { return p.Project == e.Project }); i >= 0 {
+		return packages[i]
+	}
 	name := pypi.Normalize(e.CondaNames()[0])
 	if i := slices.IndexFunc(packages, func(p lockedPackage) bool { return pypi.Normalize(p.Name) == name }); i >= 0 {
 		return packages[i]
@@ -63,7 +66,10 @@ func (r *resolver) pipFor(platform string, packages []lockedPackage) []pipEntry 
 }
 
 func (r *resolver) meetsPip(platform string, packages []lockedPackage) bool {
-	return !slices.ContainsFunc(r.pipFor(platform, packages), func(e pipEntry) bool { return !e.Allows(e.condaPackage(packages).Version) })
+	return !slices.ContainsFunc(r.pipFor(platform, packages), func(e pipEntry) bool {
+		p := e.condaPackage(packages)
+		return !e.Allows(p.Version) || p.NoPython && !e.isConstraint
+	})
 }
 
 // meetsPipByName is meetsPip for lock files that record no pip entries. Those were written when a conda package with a project's
@@ -85,6 +91,9 @@ func (r *resolver) reportPip(platform string, packages []lockedPackage) {
 				taken = append(taken, e.Project+" (as "+name+")")
 			} else {
 				taken = append(taken, e.Project)
+			}
+			if e.condaPackage(packages).NoPython { // That is right for a project that only wraps a program, such as cmake.
+				r.logf("warning: the conda package for %s is not a Python package; if the job imports it, send its wheel", e.Project)
 			}
 			if e.Extras != "" {
 				extras = append(extras, e.Project+"["+e.Extras+"]")

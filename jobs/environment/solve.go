@@ -17,15 +17,16 @@ const maxPipRounds = 8
 type solver struct {
 	*resolver
 	platform string
-	export   export         // nil unless the conda specs are an export
-	spelling map[string]int // by pip entry: the index of the conda name that is being tried
-	python   string         // the version in the latest solution
+	export   export            // nil unless the conda specs are an export
+	spelling map[string]int    // by pip entry: the index of the conda name that is being tried
+	bindings map[string]string // by examined project: the package that replaces its namesake, or ""
+	python   string            // the version in the latest solution
 }
 
 // solve returns the packages for one platform in link order. The conda specs are solved alone first. Pip requirements join them
 // only if that solution does not meet them.
 func (r *resolver) solve(ctx context.Context, platform string) ([]lockedPackage, error) {
-	s := solver{resolver: r, platform: platform, export: parseExport(r.specs), spelling: map[string]int{}}
+	s := solver{resolver: r, platform: platform, export: parseExport(r.specs), spelling: map[string]int{}, bindings: map[string]string{}}
 	packages, err := r.cachedSolution(platform, nil, func() ([]lockedPackage, error) { return s.solveWith(ctx, nil, nil) })
 	if err != nil || r.meetsPip(platform, packages) {
 		return packages, err
@@ -70,12 +71,20 @@ func (s *solver) solveWith(ctx context.Context, entries []pipEntry, further []st
 		}
 		packages, err := s.runSolver(ctx, s.platform, append(specs, further...))
 		c, isConflict := errors.AsType[*conflict](err)
-		if !isConflict {
-			return packages, err
+		if err != nil && !isConflict {
+			return nil, err
 		}
-		missing := slices.DeleteFunc(slices.Clone(entries), func(e pipEntry) bool { return !c.isMissing(s.condaName(e)) })
+		missing := slices.DeleteFunc(slices.Clone(entries), func(e pipEntry) bool { return isConflict && !c.isMissing(s.condaName(e)) })
+		if isConflict && s.respell(missing) {
+			continue
+		}
+		replaced, err := s.replaceNamesakes(ctx, missing, packages)
 		switch {
-		case s.respell(missing):
+		case err != nil:
+			return nil, err
+		case replaced:
+		case !isConflict:
+			return s.lockSolution(packages, entries), nil
 		case s.export != nil && s.loosenExport(c, missing):
 		case len(missing) > 0:
 			return nil, s.unavailablePip(missing, pypi.Target{Platform: s.platform, Python: s.python})
@@ -86,6 +95,9 @@ func (s *solver) solveWith(ctx context.Context, entries []pipEntry, further []st
 }
 
 func (s *solver) condaName(e pipEntry) string {
+	if name := s.bindings[e.Project]; name != "" {
+		return name
+	}
 	names := e.CondaNames()
 	return names[min(s.spelling[e.Text], len(names)-1)]
 }

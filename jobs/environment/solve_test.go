@@ -118,3 +118,34 @@ func TestOlderMicromamba(t *testing.T) {
 		t.Errorf("blamed %q", got)
 	}
 }
+
+func TestPythonPackageReplacesItsNamesake(t *testing.T) {
+	f := newFixture(t)
+	f.Pip = []string{"geo<3"}
+	f.expect(t, "geo-py-2.0 python-3.12.4", "geo (as geo-py)")
+	f.Pip = []string{"geo==3.0"} // The namesake lacks this version.
+	f.expect(t, "geo-py-3.0 python-3.12.4")
+	if strings.Contains(f.log, "not a Python package") {
+		t.Errorf("a needless warning:\n%s", f.log)
+	}
+	f.Pip = []string{"ninja"}
+	f.expect(t, "ninja-1.0 python-3.12.4", "warning: the conda package for ninja is not a Python package")
+}
+
+func TestIncompleteSolutionIsRetriedOnce(t *testing.T) {
+	f, glitch := newFixture(t, "numpy"), t.TempDir()
+	t.Setenv(fakeGlitch, glitch)
+	f.expect(t, "numpy-2.1.0")
+	if _, err := os.Stat(glitch); err == nil {
+		t.Error("the first solution was complete")
+	}
+
+	f, glitch = newFixture(t, "numpy"), t.TempDir()
+	t.Setenv(fakeGlitch, glitch)
+	if err := os.Mkdir(glitch+"/stays", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Resolve(t.Context(), f.Request, f.Options); jobs.KindOf(err) != jobs.Corrupt || !strings.Contains(jobs.HintOf(err), "try again") {
+		t.Errorf("got %v, with the hint %q", err, jobs.HintOf(err))
+	}
+}

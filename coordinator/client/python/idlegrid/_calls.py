@@ -4,8 +4,10 @@ import contextlib
 import linecache
 import re
 import sys
+from collections.abc import Callable
 from concurrent.futures import Future, InvalidStateError
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Any
 
 from ._decode import UntrustedResultError, decode
@@ -20,11 +22,20 @@ class Function:
     """The part that the calls of one map or submit have in common."""
 
     name: str
-    stored: Attachment
-    attachments: tuple[Attachment, ...]  # including stored, and the local modules
+    folder: Path  # the current one at submission
+    submitted: float  # on the monotonic clock
+    stored: Attachment  # with the initializer
+    state: Attachment  # see _state.py
+    seeds: dict[str, bytes]
+    attachments: tuple[Attachment, ...]  # including stored, state and the local modules
     references: References
     own_modules: frozenset[str]  # top-level names of the user's code
     distributions: set[str]
+    attribute_digests: dict[str, str]  # of the local modules' computed attributes
+    settings: list[object]  # the variables, changed attributes and initializer, which a named map must keep
+
+    def file_name(self) -> str:
+        return re.sub(r"[^A-Za-z0-9_]", "", self.name.rpartition(".")[2])[:40]
 
     def find_own_class(self, module: str, qualname: str) -> type | None:
         if module.partition(".")[0] not in self.own_modules:
@@ -43,7 +54,7 @@ class Function:
 class Call:
     function: Function
     arguments: Pickled
-    index: int = 0  # in its named map, as that was saved
+    index: int = 0  # in its map; in a named one, as that was saved
     item: int | None = None  # its position in a map
     future: Future[Any] = field(default_factory=Future)
     alone: bool = False  # It was running when a unit failed, so it gets a unit of its own.
@@ -55,12 +66,14 @@ class Call:
         with contextlib.suppress(InvalidStateError):  # It was cancelled.
             self.future.set_exception(error)
 
-    def deliver(self, data: bytes, trusted: bool) -> None:
-        """Complete the future with an encoded outcome."""
+    def deliver(self, data: bytes, trusted: bool, keep: Callable[[Path, str, bytes], Path] | None = None) -> None:
+        """Complete the future with an encoded outcome. keep saves the pickle of a refused result."""
         try:
             outcome = decode(data, self.function.find_own_class, trusted)
         except UntrustedResultError as error:
-            return self.fail(error)
+            if keep and error.pickled and not self.future.done():
+                self._keep(error, error.pickled, keep)
+            return self.fail(error.with_traceback(None))
         except ValueError as error:
             return self.fail(CallFailedError(f"the result of {self.describe()} cannot be read: {printable(str(error))}", "corrupt"))
         if outcome.error is not None:
@@ -69,6 +82,15 @@ class Call:
             return self.fail(outcome.error)
         with contextlib.suppress(InvalidStateError):
             self.future.set_result(outcome.value)
+
+    def _keep(self, error: UntrustedResultError, pickled: bytes, keep: Callable[[Path, str, bytes], Path]) -> None:
+        name = self.function.file_name() + ("" if self.item is None else f"-item-{self.item}")
+        try:
+            error.path = keep(self.function.folder, name, pickled)
+            note = f"It is saved in {error.path}. If you trust the PCs, read it with pickle.load or this error's load()"
+        except OSError as cause:
+            note = f"It could not be saved ({cause}). If you trust the PCs, this error's load() returns it"
+        error.args = (f"{error}. {note}",)
 
     def _with_source(self, traceback: str) -> str:
         """Add the lines of scripts and notebook cells, whose source the PC does not have."""
@@ -84,6 +106,6 @@ def _hint(error: Exception) -> str:
     if isinstance(error, ImportError):
         return "hint: list a package that is imported indirectly in packages=, and such a local module in inputs="
     if isinstance(error, FileNotFoundError):
-        return ("hint: a call sees the files that its arguments name as pathlib.Path or as relative strings, and those in inputs=. "
+        return ("hint: a call sees the files and folders that its arguments name as pathlib.Path or as relative strings, and those in inputs=. "
                 "Hidden files need inputs=, and files outside the current folder need Path and allow=")
     return ""

@@ -5,6 +5,7 @@ from collections import Counter, deque
 from dataclasses import dataclass, field
 
 from ._calls import Call
+from ._files import files_in
 
 # The intended work of a unit, and the time after which a unit returns its first measurement.
 UNIT_SECONDS = 30.0
@@ -45,7 +46,7 @@ class Backlog:
         """Wait until all earlier units can have started. Agents alternate between jobs, which would leave one of those for last."""
         return bool(self.waiting) and self.running_units < slots + (self.call_seconds is not None)
 
-    def take_units(self, slots: int, timeout: float) -> list[Unit]:
+    def take_units(self, slots: int, timeout: float, max_units: int = MAX_JOB_UNITS) -> list[Unit]:
         """Remove the calls for the next job. slots is the number of units that the pool can run at once."""
         count = len(self.waiting)
         if self.call_seconds is None:
@@ -65,27 +66,32 @@ class Backlog:
         if any(call.alone for call in calls):
             kept = min(kept, MAX_JOB_UNITS)
         self.waiting.extendleft(reversed(calls[kept:]))
-        return self._divide(calls[:kept], width, size, min(time_limit, timeout / 2))
+        return self._divide(calls[:kept], width, size, min(time_limit, timeout / 2), max_units)
 
-    def take_all(self, timeout: float) -> list[Unit]:
+    def take_all(self, timeout: float, max_units: int = MAX_JOB_UNITS) -> list[Unit]:
         """Remove all calls, for a job that has to finish without this process. Each gets its own unit if the job has room."""
         calls = list(self.waiting)
         self.waiting.clear()
-        return self._divide(calls, MAX_JOB_UNITS, len(calls), timeout / 2)
+        return self._divide(calls, max_units, len(calls), timeout / 2, max_units)
 
-    def _divide(self, calls: list[Call], width: int, size: int, time_limit: float) -> list[Unit]:
+    def _divide(self, calls: list[Call], width: int, size: int, time_limit: float, max_units: int) -> list[Unit]:
         groups = [[call] for call in calls if call.alone]
         calls = [call for call in calls if not call.alone]
         # Units that run at the same time take turns, because neighbouring calls tend to be equally slow.
         for start in range(0, len(calls), width * size):
             wave = calls[start:start + width * size]
             groups += [wave[i::width] for i in range(min(width, len(wave)))]
+        self.waiting.extendleft(reversed([call for group in groups[max_units:] for call in group]))
+        groups = groups[:max_units]
         self.running_units += len(groups)
         return [Unit(self, group, time_limit) for group in groups]
 
 
 def _mean_own_bytes(calls: list[Call]) -> int:
     """Return the mean size of the data that only one call needs; at least 1."""
-    users = Counter((attachment.key, attachment.size) for call in calls for attachment in set(call.arguments.attachments))
+    uses = Counter(attachment for call in calls for attachment in set(call.arguments.attachments))
+    users: Counter[tuple[str, int]] = Counter()
+    for attachment, count in uses.items():
+        users.update({(file.key, file.size): count for file in files_in([attachment])})
     total = sum(len(call.arguments.data) for call in calls) + sum(size for (_, size), n in users.items() if n == 1)
     return max(1, total // len(calls))

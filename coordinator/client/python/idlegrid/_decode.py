@@ -25,7 +25,7 @@ _MAX_DEPTH = 1000
 _BASE_VISITS = 1_000_000
 _VISITS_PER_BYTE = 100
 
-_LIBRARY_DECODERS = {"numpy": "._decode_numpy", "pandas": "._decode_pandas"}
+_LIBRARY_DECODERS = {"numpy": "._decode_numpy", "pandas": "._decode_pandas", "scipy": "._decode_scipy"}
 _OPCODES = b"".join(
     getattr(pickle, name)
     for name in """PROTO FRAME STOP MEMOIZE BINGET LONG_BINGET MARK EMPTY_TUPLE TUPLE TUPLE1 TUPLE2 TUPLE3 NONE NEWTRUE NEWFALSE
@@ -69,7 +69,9 @@ def decode(data: bytes, find_own_class: Callable[[str, str], type | None], trust
 def _load_pickle(data: bytes, trusted: bool) -> object:
     end_of_name = data.index(b"\n")
     if not trusted:
-        raise UntrustedResultError.for_type(data[2:end_of_name].decode())
+        error = UntrustedResultError.for_type(data[2:end_of_name].decode())
+        error.pickled = data[end_of_name + 1 :]
+        raise error
     return pickle.loads(memoryview(data)[end_of_name + 1 :])
 
 
@@ -158,7 +160,7 @@ def _build(table: tuple[Any, ...], objects: ObjectBuilder, max_visits: int | Non
 
 @functools.cache
 def _library_rule(tag: str) -> Rule:
-    """Imports numpy or pandas only when a result needs it."""
+    """Imports a library only when a result needs it."""
     module = _LIBRARY_DECODERS.get(tag.partition(".")[0])
     rules: dict[str, Rule] = importlib.import_module(module, __package__).RULES if module else {}
     require(tag in rules, f"unknown tag {tag!r}")

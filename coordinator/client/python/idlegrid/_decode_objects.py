@@ -3,10 +3,12 @@
 import contextlib
 import enum
 import functools
+import pickle
 import sys
 import traceback
 import types
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
 from ._decode_rules import NO_FIELDS, Rule, require
@@ -23,7 +25,19 @@ def quote(text: str) -> str:
 
 
 class UntrustedResultError(Exception):
-    """A result contains a type that could run code on this machine when it is loaded."""
+    """A result contains a type that could run code on this machine when it is loaded.
+
+    path is the file in which the result's pickle was saved, or None.
+    """
+
+    path: Path | None = None
+    pickled: bytes | None = None
+
+    def load(self) -> Any:
+        """Return the result after all. Like trust_results, this lets the PC that computed it run code on this machine."""
+        if self.pickled is None:
+            raise self
+        return pickle.loads(self.pickled)
 
     @classmethod
     def for_type(cls, name: str) -> "UntrustedResultError":
@@ -75,16 +89,9 @@ class ObjectBuilder:
         cls: Any = self.find_own_class(module, qualname)
         if cls is None or not is_plain_class(cls, is_own):
             return self.unavailable(module, qualname)
-        if issubclass(cls, tuple):
-            require(len(items) == len(getattr(cls, "_fields", items)), "wrong number of items for a named tuple")
-            instance = tuple.__new__(cls, items)
-        else:
-            require(not items, "items for a class that is not a tuple")
-            instance = object.__new__(cls)
-        if any(_hides_template(cls, name) and value != getattr(cls, name) for name, value in attributes.items()):
+        if any(hides_template(cls, name) and value != getattr(cls, name) for name, value in attributes.items()):
             return self.unavailable(module, qualname)
-        _set_attributes(instance, attributes)
-        return instance
+        return new_instance(cls, attributes, items)
 
     def build_enum(self, module: str, qualname: str, member: Any) -> object:
         cls = self.find_own_class(module, qualname)
@@ -101,13 +108,25 @@ class ObjectBuilder:
             cls = self.find_own_class(module, qualname) or _imported_class(module, qualname)
             require(issubclass(cls, Exception) and not has_finalizer(cls), "not a plain exception")
             # Through a format string, code that formats the exception could reach any object of this process.
-            attributes = {name: value for name, value in attributes.items() if not _hides_template(cls, name)}
+            attributes = {name: value for name, value in attributes.items() if not hides_template(cls, name)}
             if any("__str__" in vars(base) or "__repr__" in vars(base) for base in cls.__mro__ if base.__module__ != "builtins"):
                 cls, attributes = _with_fixed_text(cls), attributes | {"_remote_text": message}
             error = _rebuild_exception(cls, tuple(printable(arg) if type(arg) is str else arg for arg in args), attributes)
         if notes:
             object.__getattribute__(error, "__dict__")["__notes__"] = list(map(printable, notes))
         return error
+
+
+def new_instance(cls: Any, attributes: dict[str, Any], items: tuple[Any, ...]) -> object:
+    """Builds an instance of a plain class."""
+    if issubclass(cls, tuple):
+        require(len(items) == len(getattr(cls, "_fields", items)), "wrong number of items for a named tuple")
+        instance = tuple.__new__(cls, items)
+    else:
+        require(not items, "items for a class that is not a tuple")
+        instance = object.__new__(cls)
+    _set_attributes(instance, attributes)
+    return instance
 
 
 @functools.cache
@@ -126,7 +145,7 @@ def _unpickle_with_fixed_text(cls: type, args: tuple[Any, ...], attributes: dict
     return error
 
 
-def _hides_template(cls: type, name: str) -> bool:
+def hides_template(cls: type, name: str) -> bool:
     """Reports whether an attribute of this name would replace a format string of the class. A field's default is not one."""
     if name in getattr(cls, "__dataclass_fields__", ()):
         return False

@@ -1,4 +1,4 @@
-"""The rules for values of pandas 2 and 3."""
+"""The rules for values of pandas 1.5 to 3."""
 
 import datetime
 import importlib

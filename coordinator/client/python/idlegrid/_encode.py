@@ -40,7 +40,7 @@ Node = tuple[Any, ...]
 ATOMS = frozenset({type(None), bool, int, float, str, bytes})
 DEFAULT_FACTORIES = {cls.__name__: cls for cls in (bool, int, float, complex, str, bytes, list, tuple, dict, set, frozenset)}
 _PROTOCOL = 4
-_LIBRARY_ENCODERS = {"numpy": "_encode_numpy", "scipy": "_encode_numpy", "pandas": "_encode_pandas"}
+_LIBRARY_ENCODERS = {"numpy": ["_encode_numpy"], "scipy": ["_encode_numpy", "_encode_scipy"], "pandas": ["_encode_pandas"]}
 
 
 def encode_result(value: object, own_modules: Container[str], trusted: bool) -> bytes:
@@ -131,9 +131,9 @@ class _Table:
             if isinstance(value, enum.Enum):
                 return "enum", cls.__module__, cls.__qualname__, value.value if isinstance(value, enum.Flag) else value.name
             return objects.split_own_object(value, self.is_own)
-        encoder = _LIBRARY_ENCODERS.get(str(cls.__module__).partition(".")[0])
-        if encoder:
-            return _library_splitter(encoder)(value)
+        for encoder in _LIBRARY_ENCODERS.get(str(cls.__module__).partition(".")[0], ()):
+            if node := _library_splitter(encoder)(value):
+                return node
         # Dask returns this marker for an empty partition of a bag.
         if value is getattr(sys.modules.get("dask.bag.core"), "no_result", None):
             return ("dask.no_result",)
@@ -180,6 +180,9 @@ _SPLITTERS: dict[type, Callable[[Any], Node | None]] = {
     set: lambda v: ("set", *v),
     frozenset: lambda v: ("frozenset", *v),
     dict: lambda v: ("dict", *_pairs(v)),
+    type({}.keys()): lambda v: ("dict_keys", *v),
+    type({}.values()): lambda v: ("dict_values", *v),
+    type({}.items()): lambda v: ("dict_items", *itertools.chain.from_iterable(v)),
     complex: lambda v: ("complex", v.real, v.imag),
     bytearray: lambda v: ("bytearray", bytes(v)),
     range: lambda v: ("range", v.start, v.stop, v.step),

@@ -1,4 +1,4 @@
-"""Splits values of pandas 2 and 3 into nodes. It is imported only when a result contains one."""
+"""Splits values of pandas 1.5 to 3 into nodes. It is imported only when a result contains one."""
 
 from collections.abc import Callable
 from typing import Any
@@ -66,6 +66,8 @@ _SPLITTERS: dict[type, Callable[[Any], tuple[Any, ...]]] = {
     pandas.TimedeltaIndex: _split_index,
     pandas.PeriodIndex: _split_index,
     pandas.IntervalIndex: _split_index,
+    # Before pandas 2, these are subclasses of Index.
+    **{type(pandas.Index([], dtype=dtype)): _split_index for dtype in ("int64", "uint64", "float64")},
     pandas.RangeIndex: lambda v: ("pandas.RangeIndex", v.name, v.start, v.stop, v.step),
     pandas.MultiIndex: lambda v: ("pandas.MultiIndex", list(v.names), list(v.levels), list(v.codes)),
     pandas.Categorical: lambda v: ("pandas.Categorical", v.codes, v.dtype),
@@ -74,7 +76,7 @@ _SPLITTERS: dict[type, Callable[[Any], tuple[Any, ...]]] = {
     pandas.arrays.FloatingArray: _split_nullable,
     pandas.arrays.StringArray: _split_strings,
     pandas.arrays.ArrowStringArray: _split_strings,
-    pandas.arrays.DatetimeArray: lambda v: ("pandas.times", v.to_numpy(f"datetime64[{v.unit}]"), _zone(v.tz)),
+    pandas.arrays.DatetimeArray: lambda v: ("pandas.times", v.to_numpy(f"datetime64[{getattr(v, 'unit', 'ns')}]"), _zone(v.tz)),
     pandas.arrays.TimedeltaArray: lambda v: ("pandas.times", v.to_numpy(), None),
     pandas.arrays.PeriodArray: lambda v: ("pandas.periods", v.asi8, v.dtype),
     pandas.arrays.IntervalArray: lambda v: ("pandas.intervals", v.left, v.right, v.closed),

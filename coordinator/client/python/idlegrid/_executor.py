@@ -4,9 +4,11 @@ import atexit
 import concurrent.futures
 import contextlib
 import datetime
+import functools
 import importlib
 import inspect
 import math
+import operator
 import os
 import sys
 import time
@@ -16,16 +18,17 @@ from concurrent.futures import Future
 from types import TracebackType
 from typing import Any, ParamSpec, TypeVar
 
-from ._calls import Call, Function
+from ._calls import Call
 from ._environment import Environment
-from ._files import FileAccess, PathLike, ValueStore, expand
-from ._fingerprint import fingerprint
-from ._imports import find_dependencies
+from ._files import FileAccess, PathLike, expand
+from ._fingerprint import digest_files, fingerprint
 from ._named import NamedMap
 from ._pickling import CallPickler, Pickled, name_of
+from ._prepare import Preparer, Settings
 from ._progress import Progress
-from ._scheduler import Scheduler
+from ._scheduler import Policy, Scheduler
 from ._server import INTERRUPT_SECONDS, Server, error_of
+from ._state import Env, Variables
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -39,9 +42,13 @@ class Executor(concurrent.futures.Executor):
     memory, cores, timeout, retries, group, platforms, packages, wheels and inputs are the keys of job.yaml. The limits apply
     to each call; timeout may also be a number of seconds.
 
+    max_workers: the most calls that run at the same time. By default, calls use the whole grid.
+    initializer, initargs: a function and its arguments, called in each process on the PCs before it runs the first call of a function.
+    env: the environment variables to send: their names, or a mapping from names to values.
+    replace_files: let the files that calls write overwrite files with other contents in the current folder.
     exclude: packages that are not installed on the PCs, although the calls' code imports them.
     allow: folders outside the current one from which files may be sent.
-    trust_results: unpickle results of any type. That lets the PC which made a result run code on this machine.
+    trust_results: unpickle results of any type, and accept files with code. That lets the PC which made a result run code on this machine.
     local: run the calls on this machine, in the same sandbox and environment, without a grid or a login.
     context: the name of a gridctl login other than the current one.
     progress: show progress and notes on standard error.
@@ -51,24 +58,33 @@ class Executor(concurrent.futures.Executor):
     _max_workers = 4096
 
     def __init__(
-        self, *, memory: str | None = None, cores: int | None = None, timeout: str | float | datetime.timedelta | None = None,
+        self, max_workers: int | None = None, *, initializer: Callable[..., object] | None = None, initargs: Iterable[object] = (),
+        env: Env = (), replace_files: bool = False,
+        memory: str | None = None, cores: int | None = None, timeout: str | float | datetime.timedelta | None = None,
         retries: int | None = None, group: str | None = None, platforms: str | Iterable[str] = (), packages: str | Iterable[str] = (),
         wheels: PathLike | Iterable[PathLike] = (), exclude: str | Iterable[str] = (), inputs: PathLike | Iterable[PathLike] = (),
         allow: PathLike | Iterable[PathLike] = (), trust_results: bool = False, local: bool = False, context: str | None = None,
         progress: bool = True,
     ) -> None:
-        if not isinstance(trust_results, bool):
-            raise TypeError(f"trust_results must be True or False, not {trust_results!r}")
+        for name, switch in {"trust_results": trust_results, "replace_files": replace_files}.items():
+            if not isinstance(switch, bool):
+                raise TypeError(f"{name} must be True or False, not {switch!r}")
+        if max_workers is not None and operator.index(max_workers) <= 0:
+            raise ValueError("max_workers must be greater than 0")
+        if initializer is not None and not callable(initializer):
+            raise TypeError("initializer must be a callable")
+        variables = Variables(env)
         if isinstance(timeout, datetime.timedelta):
             timeout = timeout.total_seconds()
         settings = {
             "memory": memory, "cores": cores, "timeout": f"{timeout}s" if isinstance(timeout, (int, float)) else timeout,
-            "retries": retries, "group": group, "platforms": _as_list(platforms) or None,
+            "retries": retries, "group": group, "platforms": _as_list(platforms) or None, "env": variables.for_job_file() or None,
         }
-        self._files = FileAccess(_as_list(allow))
-        self._inputs = self._files.locate_inputs(_as_list(inputs))
+        access = FileAccess(_as_list(allow))
+        for_calls = Settings(access, access.locate_inputs(_as_list(inputs)), variables,
+                             initializer and functools.partial(initializer, *initargs), is_public=group is None and not local)
         wheel_files = expand(_as_list(wheels), "wheels")
-        self._warns_of_files = group is None and not local
+        self._block = contextlib.ExitStack()
         self._group = group
         self._trusted = trust_results
         self._progress = Progress(progress)
@@ -79,8 +95,9 @@ class Executor(concurrent.futures.Executor):
         except BaseException:
             self._server.close()
             raise
-        self._values = ValueStore(self._server.scratch)
-        self._scheduler = Scheduler(self._server, self._environment, self._progress, trust_results, local)
+        self._preparer = Preparer(self._server, self._progress.note, for_calls)
+        policy = Policy(trust_results, local, replace_files, max_workers)
+        self._scheduler = Scheduler(self._server, self._environment, self._progress, self._preparer.unsent, policy)
         _schedulers[self._scheduler] = os.getpid()
         self._close = weakref.finalize(self, self._scheduler.close)
         self._close.atexit = False
@@ -109,11 +126,11 @@ class Executor(concurrent.futures.Executor):
         pickler, items = self._new_pickler(), list(zip(*iterables))
         if not items:
             return iter(())
-        arguments = [pickler.arguments(args, {}) for args in items]
-        function = self._prepare(pickler, fn, arguments)
-        calls = [Call(function, pickled, item=n) for n, pickled in enumerate(arguments)]
+        calls = self._preparer.prepare(pickler, fn, [pickler.arguments(args, {}) for args in items])
+        for call in calls:
+            call.item = call.index
         if named is None:
-            self._environment.require(function.distributions)
+            self._environment.require(calls[0].function.distributions)
             self._scheduler.add(_timing_key(fn), calls)
         else:
             self._start_named(named, fn, items, calls, ignore_changes, deadline)
@@ -132,7 +149,15 @@ class Executor(concurrent.futures.Executor):
         # An import statement would make Dask a requirement of calls that use this package.
         return importlib.import_module("dask.local").get_async(self.submit, self._max_workers, graph, keys, **arguments)
 
+    def __enter__(self) -> "Executor":
+        # Dask chooses how to shuffle before it calls the scheduler, and its default needs a shared folder.
+        config = sys.modules.get("dask.config")
+        if config and not config.get("dataframe.shuffle.method", None):
+            self._block.enter_context(config.set({"dataframe.shuffle.method": "tasks"}))
+        return self
+
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None) -> None:
+        self._block.close()
         if error is not None:
             self._scheduler.stop_following_named()
         self.shutdown(cancel_futures=isinstance(error, KeyboardInterrupt))
@@ -142,10 +167,10 @@ class Executor(concurrent.futures.Executor):
 
     def _new_pickler(self) -> CallPickler:
         self._scheduler.check_open()
-        return CallPickler(self._values, self._files)
+        return self._preparer.new_pickler()
 
     def _submit(self, pickler: CallPickler, fn: Callable[..., T], arguments: Pickled, timed_as: object) -> Future[T]:
-        call = Call(self._prepare(pickler, fn, [arguments], name_of(timed_as)), arguments)
+        [call] = self._preparer.prepare(pickler, fn, [arguments], name_of(timed_as))
         self._environment.require(call.function.distributions)
         self._scheduler.add(_timing_key(timed_as), [call])
         return call.future
@@ -156,10 +181,7 @@ class Executor(concurrent.futures.Executor):
         function = calls[0].function
         if not named.folder.exists():  # A map that cannot start leaves nothing to forget.
             self._environment.require(function.distributions)
-        files = [*function.attachments, *(file for call in calls for file in call.arguments.attachments)]
-        own_files = [file for file in files if not file.name.startswith(__package__ + "/")]  # An upgrade is not a change.
-        for call, index in zip(calls, named.open(*fingerprint(fn, items, own_files, function.own_modules), ignore_changes, self._group)):
-            call.index = index
+        self._open_named(named, fn, items, calls, ignore_changes)
         calls = sorted(calls, key=lambda call: call.index)
         for index, result in named.saved_results(len(calls)):
             calls[index].deliver(result, self._trusted)
@@ -172,19 +194,19 @@ class Executor(concurrent.futures.Executor):
                 call.future.cancel()
             raise
 
-    def _prepare(self, pickler: CallPickler, fn: object, arguments: list[Pickled], name: str = "") -> Function:
-        """Pickle the function, and collect the code that it and the arguments need."""
-        if not callable(fn):
-            raise TypeError(f"{type(fn).__name__!r} object is not callable")
-        stored = pickler.function(fn)
-        needed = find_dependencies(pickler.references.modules)
-        own_modules = frozenset({"__main__", *(module.partition(".")[0] for module in needed.files)} - {__package__})
-        attachments = (*stored, *(self._values.put_file(*file) for file in (*self._inputs, *needed.files.values())))
-        names = (file.name for files in (stored, *(pickled.attachments for pickled in arguments)) for file in files if file.name)
-        if self._warns_of_files and (example := next(names, None)):
-            self._warns_of_files = False
-            self._progress.note(f"sending the files that the calls name, such as {example}; without group=, all PCs can read them")
-        return Function(name or name_of(fn), stored[0], attachments, pickler.references, own_modules, needed.distributions)
+    def _open_named(self, named: NamedMap, fn: object, items: Iterable[object], calls: list[Call], ignore_changes: bool) -> None:
+        """Give each call its index in the saved map."""
+        function, originals = calls[0].function, named.originals()
+        files = {*function.attachments, *(file for call in calls for file in call.arguments.attachments)}
+        own_files = (file for file in files if not file.name.startswith(__package__ + "/"))  # An upgrade is not a change.
+        digests = fingerprint(fn, items, digest_files(own_files, originals), function.own_modules)
+        members = digest_files((member for file in files for member in file.members), originals)
+        context = fingerprint(function.settings, (), members, function.own_modules)[0] if function.settings or members else ""
+        for call, index in zip(calls, named.open(*digests, ignore_changes, self._group, context)):
+            call.index = index
+        if named.lacks_context:
+            self._progress.note(f"warning: an earlier release started the map {named.name} without the folders, companion files or "
+                                f"settings that its calls get now; to compute it again, call idlegrid.forget({named.name!r})")
 
 
 OPTIONS = tuple(inspect.signature(Executor).parameters)
@@ -210,15 +232,16 @@ def _as_list(value: Any) -> list[Any]:
 
 
 def _timing_key(fn: Any) -> Hashable:
-    return getattr(fn, "__code__", None) or name_of(fn)
+    """Calls from different folders must not share a unit, because its files return to one folder."""
+    return os.getcwd(), getattr(fn, "__code__", None) or name_of(fn)
 
 
 def _in_order(futures: list[Future[T]], deadline: float | None) -> Iterator[T]:
     futures.reverse()
     try:
         while futures:
-            yield _result(futures[-1], deadline)
-            futures.pop()
+            _result(futures[-1], deadline)
+            yield futures.pop().result()  # No reference to the result remains here.
     finally:
         for future in futures:
             future.cancel()

@@ -4,12 +4,13 @@ import gc
 import glob
 import hashlib
 import os
+import stat
 import tempfile
 import threading
 import time
 import weakref
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from types import BuiltinFunctionType, CodeType, FunctionType, MethodType, ModuleType
@@ -25,23 +26,41 @@ SETTLED_NANOSECONDS = 2 * 10**9
 # The search for file names skips longer containers, which hold data, and ends after MAX_SEARCHED objects of an argument.
 MAX_FILE_NAMES = 1000
 MAX_SEARCHED = 20_000
+# On the PCs, this folder has the files from outside the current one.
+OUTSIDE_FOLDER = "_files"
 
 Stamp = tuple[int, int, int, int]
 
 
 @dataclass(frozen=True, eq=False)
 class Attachment:
-    """A file that is sent once for all calls of a job that need it."""
+    """A file that is sent once for all calls of a job that need it, or a folder."""
 
-    key: str  # its name in the job's folder
+    key: str  # its name in the job's folder; empty for a folder
     path: Path
     size: int
     name: str = ""  # its path in a call's working directory; empty for a pickled value
     stamp: Stamp | None = None  # set if path is the user's own file
     snapshot: "Attachment | None" = None  # keeps the copy at path
+    is_executable: bool = False
+    members: tuple["Attachment", ...] = ()  # a file's companions, or everything below a folder; those have no members
 
     def has_changed(self) -> bool:
         return self.stamp is not None and (not self.path.is_file() or _stamp_of(self.path) != self.stamp)
+
+
+def folder_named(name: str, members: Iterable[Attachment] = ()) -> Attachment:
+    return Attachment("", Path(), 0, name, members=tuple(members))
+
+
+def files_in(attachments: Iterable[Attachment]) -> Iterator[Attachment]:
+    """Yield the attachments that are files, and their members."""
+    for attachment in dict.fromkeys(attachments):
+        yield from (file for file in (attachment, *attachment.members) if file.key)
+
+
+def is_settled(status: os.stat_result) -> bool:
+    return time.time_ns() - max(status.st_mtime_ns, status.st_ctime_ns) > SETTLED_NANOSECONDS
 
 
 def _stamp_of(path: Path) -> Stamp:
@@ -106,17 +125,25 @@ class ValueStore:
             return value
 
     def put_file(self, path: Path, name: str) -> Attachment:
-        stamp = size, modified, changed, _ = _stamp_of(path)
+        stamp, status = _stamp_of(path), path.stat()
         if known := self._files.get((path, name, stamp)):
             return known
-        if size > MAX_SNAPSHOT_BYTES:
-            file = Attachment(hashlib.sha256(ascii((path, stamp)).encode()).hexdigest()[:32], path, size, name, stamp)
+        is_executable = os.name == "posix" and bool(status.st_mode & stat.S_IXUSR) and _is_program(path)
+        if status.st_size > MAX_SNAPSHOT_BYTES:
+            key = hashlib.sha256(ascii((path, stamp)).encode()).hexdigest()[:32]
+            file = Attachment(key, path, status.st_size, name, stamp, is_executable=is_executable)
         else:
             copy = self.put(path.read_bytes())
-            file = Attachment(copy.key, copy.path, copy.size, name, snapshot=copy)
-        if time.time_ns() - max(modified, changed) > SETTLED_NANOSECONDS:
+            file = Attachment(copy.key, copy.path, copy.size, name, snapshot=copy, is_executable=is_executable)
+        if is_settled(status):
             self._files[path, name, stamp] = file
         return file
+
+
+def _is_program(path: Path) -> bool:
+    """On a Windows drive, every file has the executable bit."""
+    with path.open("rb") as file:
+        return file.read(4).startswith((b"#!", b"\x7fELF"))
 
 
 class FileAccess:
@@ -129,24 +156,16 @@ class FileAccess:
                 raise GridError(f"allow: {folder} is not a folder")
 
     def locate(self, path: PathLike, hidden: bool = False) -> tuple[Path, str] | None:
-        """Return the real path of a regular file that may be sent, and its name on the PCs. Hidden files often hold secrets."""
-        if not os.path.isfile(path):
-            return None
-        real, absolute = Path(path).resolve(), Path(os.path.abspath(path))
-        if absolute.is_relative_to(Path.cwd()):
-            name = absolute.relative_to(Path.cwd())
+        """Return the real path of a file or folder that may be sent, and its name on the PCs. Hidden ones often hold secrets."""
+        current, real, absolute = Path.cwd(), Path(os.path.realpath(path)), Path(os.path.abspath(path))
+        if absolute.is_relative_to(current):
+            name = absolute.relative_to(current)
         else:
-            name = Path("_files", hashlib.sha256(os.fsencode(absolute.parent)).hexdigest()[:12], absolute.name)
-        for root in [Path.cwd().resolve(), *self._allowed]:
+            name = Path(OUTSIDE_FOLDER, hashlib.sha256(os.fsencode(absolute.parent)).hexdigest()[:12], absolute.name)
+        for root in [current.resolve(), *self._allowed]:
             if real.is_relative_to(root) and (hidden or not any(p.startswith(".") for p in real.relative_to(root).parts + name.parts)):
                 return real, name.as_posix()
         return None
-
-    def locate_name(self, text: str) -> tuple[Path, str] | None:
-        """Is locate for a string. That may be data too, so it is never rewritten and must work on the PCs as it is."""
-        if Path(text).anchor or ".." in Path(text).parts or (file := self.locate(text)) is None:
-            return None
-        return file[0], text  # On Linux, a Windows path becomes a file name with backslashes.
 
     def locate_inputs(self, patterns: Iterable[PathLike]) -> list[tuple[Path, str]]:
         files = []

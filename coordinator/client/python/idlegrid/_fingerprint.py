@@ -6,32 +6,41 @@ A pickle does not: it has the file names of notebook cells, random class IDs, an
 import dis
 import enum
 import hashlib
+import os
 import pickle
+import posixpath
 import sys
-from collections.abc import Container, Iterable, Iterator
+from collections.abc import Container, Iterable, Iterator, Mapping
 from types import CellType, CodeType, FunctionType, MappingProxyType, ModuleType
 from typing import Any
 
 import cloudpickle
 
 from ._files import Attachment
+from ._named import digest_of
 from ._pickling import CACHED_FUNCTION
 
 # These attributes of a class are caches or positions, or differ between processes.
 _UNSTABLE_ATTRIBUTES = {"__dict__", "__weakref__", "__firstlineno__", "__slotnames__", "__doc__", "_abc_impl", "_value2member_map_"}
 
 
-def fingerprint(
-    function: object, items: Iterable[object], files: Iterable[Attachment], own_modules: Container[str],
-) -> tuple[str, list[str]]:
+def digest_files(files: Iterable[Attachment], originals: Mapping[tuple[str, str], str | None]) -> list[bytes]:
+    """Return the names and digests of the user's files as they were before the map returned any; see NamedMap.originals."""
+    digests = []
+    for name, path in sorted({file.name: file.path for file in files if file.name and file.key}.items()):
+        current = digest_of(path)
+        if original := originals.get((posixpath.normpath(name.replace(os.sep, "/")), current), current):
+            digests.append(ascii(name).encode() + bytes.fromhex(original))
+    return digests
+
+
+def fingerprint(function: object, items: Iterable[object], files: Iterable[bytes], own_modules: Container[str]) -> tuple[str, list[str]]:
     """Return the digest of a map, which does not depend on the order of its items, and the digest of each item."""
     hasher = _Hasher(own_modules)
     digest = hashlib.sha256(hasher.digest(function))
     item_digests = [hasher.digest(item)[:16].hex() for item in items]
     digest.update("".join(sorted(item_digests)).encode())
-    for name, path in sorted({file.name: file.path for file in files if file.name}.items()):
-        with path.open("rb") as file:
-            digest.update(ascii(name).encode() + hashlib.file_digest(file, "sha256").digest())
+    digest.update(b"".join(files))
     return digest.hexdigest(), item_digests
 
 

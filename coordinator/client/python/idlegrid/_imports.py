@@ -102,6 +102,13 @@ def _is_installed(path: Path) -> bool:
         path.is_relative_to(folder) for folder in folders if folder not in (sys.prefix, sys.base_prefix))
 
 
+@functools.lru_cache(maxsize=1024)
+def is_library_file(name: str) -> bool:
+    """Report whether a source file belongs to Python, to an installed package or to this one."""
+    path = Path(name)
+    return _is_installed(path) or any(map(path.is_relative_to, (os.path.dirname(os.__file__), os.path.dirname(__file__))))
+
+
 def _is_standard(spec: ModuleSpec) -> bool:
     """A local module may hide a standard one, so the name alone does not decide."""
     if spec.name not in sys.stdlib_module_names:
@@ -132,24 +139,35 @@ def _own_modules() -> Iterator[tuple[str, tuple[Path, str]]]:
         yield f"{__package__}.{path.stem}", (path, f"{__package__}/{path.name}")
 
 
+@functools.lru_cache(maxsize=256)
+def parse_module(path: Path, modified: int) -> ast.Module:
+    """Return a module's code without the parts that an import skips. modified is part of the cache's key."""
+    try:
+        tree: ast.Module = _ImportedCode().visit(ast.parse(path.read_bytes(), path))
+    except SyntaxError as error:
+        raise GridError(f"the local module {path} cannot be sent: line {error.lineno}: {error.msg}") from None
+    return tree
+
+
+class _ImportedCode(ast.NodeTransformer):
+    def visit_If(self, node: ast.If) -> ast.AST:
+        if ast.unparse(node.test) in ("__name__ == '__main__'", "TYPE_CHECKING", "typing.TYPE_CHECKING"):
+            node.body = [ast.Pass()]
+        return self.generic_visit(node)
+
+    def visit_Expr(self, node: ast.Expr) -> ast.AST:
+        return ast.Pass() if isinstance(node.value, ast.Constant) else node  # a docstring
+
+
 @functools.lru_cache(maxsize=4096)
 def _imported_by_file(path: Path, package: str, modified: int) -> list[str]:
     """Return the modules that a file may import. modified is part of the cache's key."""
-    try:
-        todo: list[ast.AST] = [ast.parse(path.read_bytes(), path)]
-    except SyntaxError as error:
-        raise GridError(f"the local module {path} cannot be sent: line {error.lineno}: {error.msg}") from None
     names = []
-    while todo:
-        node = todo.pop()
+    for node in ast.walk(parse_module(path, modified)):
         if isinstance(node, ast.Import):
             names += [alias.name for alias in node.names]
         elif isinstance(node, ast.ImportFrom):
             parent = package.rsplit(".", node.level - 1)[0] if node.level else ""
             if module := ".".join(filter(None, [parent, node.module])):
                 names += [module, *(f"{module}.{alias.name}" for alias in node.names)]
-        elif isinstance(node, ast.If) and ast.unparse(node.test) in ("__name__ == '__main__'", "TYPE_CHECKING", "typing.TYPE_CHECKING"):
-            todo += node.orelse
-        else:
-            todo += ast.iter_child_nodes(node)
     return names

@@ -1,6 +1,7 @@
 """Writes a job's folder, and reads the folders of its results. A PC may have written anything into those."""
 
 import functools
+import json
 import os
 import pickle
 import shutil
@@ -12,8 +13,9 @@ from pathlib import Path
 from ._calls import Function
 from ._chunks import Unit
 from ._environment import Environment, write_job_file
-from ._files import Attachment
-from ._runner import CALLS, RECORD, RESULTS
+from ._files import Attachment, files_in
+from ._runner import CALLS, CHANGED_FILES, CHANGES, PACKAGES, RECORD, REPORT, RESULTS
+from ._runner_files import FileList
 
 RUNNER_PACKAGE = "idlegrid_runner"
 # No call can take longer than this, including the time that it is frozen.
@@ -27,25 +29,31 @@ def write_job(folder: Path, units: list[Unit], keys: dict[str, object], environm
     links = {folder / name: path for name, path in environment.files.items()}
     # Equal lists of files become one object, which pickle writes once.
     shared = functools.cache(lambda items: dict(items))
-    names_of = functools.cache(lambda function: shared(tuple(_names(function.attachments).items())))
+    names_of = functools.cache(lambda attachments: shared(tuple(_names(attachments).items())))
+    list_of = functools.cache(lambda function: names_of(tuple(part for a in function.attachments for part in (*a.members, a))))
+    members_of = functools.cache(lambda attachment: names_of(attachment.members))
     for number, (unit, attachments) in enumerate(zip(units, needs)):
         own = folder / "units" / f"{number:05}"
         own.mkdir(parents=True)
-        calls = [(c.function.stored.key, c.arguments.data, c.function.own_modules, (names_of(c.function), _names(c.arguments.attachments)))
-                 for c in unit.calls]
+        calls = [
+            ((c.function.stored.key, c.function.state.key), c.arguments.data, c.function.own_modules,
+             (list_of(c.function), _names(c.arguments.attachments), *(members_of(a) for a in c.arguments.attachments if a.members)),
+             c.function.seeds, c.index)
+            for c in unit.calls
+        ]
         (own / CALLS).write_bytes(pickle.dumps((unit.time_limit, trusted, calls), protocol=5))
         links.update(((own if users[a.key] == 1 else folder / "shared") / a.key, a.path) for a in attachments)
     source = Path(__file__).resolve().parent
     (folder / RUNNER_PACKAGE).mkdir()
-    for path in [source / "_runner.py", *source.glob("_encode*.py")]:
+    for path in [*source.glob("_runner*.py"), *source.glob("_encode*.py")]:
         shutil.copyfile(path, folder / RUNNER_PACKAGE / path.name)
     for target, path in links.items():
         _link(path, target, is_ours=path.is_relative_to(folder.parent))
     keys = environment.settings | keys | {
         "command": ["python", "-m", RUNNER_PACKAGE + "._runner", "${folder}"],
         "units": {"folders": "units/*"},
-        "inputs": [name for name in (RUNNER_PACKAGE, "shared") if (folder / name).exists()],
-        "outputs": [RESULTS],
+        "inputs": [name for name in (RUNNER_PACKAGE, PACKAGES, "shared") if (folder / name).exists()],
+        "outputs": [RESULTS, CHANGES],
         "max_failures": "unlimited",  # Each call has its own outcome.
     }
     return write_job_file(folder, keys), _outermost({path.parent for path in links.values()})
@@ -54,11 +62,11 @@ def write_job(folder: Path, units: list[Unit], keys: dict[str, object], environm
 def _attachments(unit: Unit) -> list[Attachment]:
     functions: set[Function] = {call.function for call in unit.calls}
     lists = [function.attachments for function in functions] + [call.arguments.attachments for call in unit.calls]
-    return list({attachment.key: attachment for attachments in lists for attachment in attachments}.values())
+    return list({file.key: file for file in files_in(attachment for attachments in lists for attachment in attachments)}.values())
 
 
-def _names(attachments: Iterable[Attachment]) -> dict[str, str]:
-    return {attachment.name: attachment.key for attachment in attachments if attachment.name}
+def _names(attachments: Iterable[Attachment]) -> FileList:
+    return {attachment.name: (attachment.key, attachment.is_executable) for attachment in attachments if attachment.name}
 
 
 def _link(path: Path, target: Path, is_ours: bool) -> None:
@@ -103,6 +111,31 @@ def read_results(folder: Path, calls: int) -> UnitResults | None:
     if remaining or not results.outcomes:
         raise ValueError("the number of records is wrong")
     return results
+
+
+@dataclass
+class Changes:
+    """The effects of a unit's calls."""
+
+    files: Path  # the folder with their new and changed files; it need not exist
+    executable: list[str]
+    omitted: list[str]
+    deleted: list[str]
+    attributes: dict[str, str]  # see Function.attribute_digests
+
+
+def read_changes(folder: Path) -> Changes:
+    """Raise ValueError if the unit's report is malformed. A job of an earlier release has none."""
+    path = folder / "out" / REPORT
+    try:
+        report = json.loads(path.read_bytes()) if path.is_file() else {"executable": [], "omitted": [], "deleted": [], "attributes": {}}
+        changes = Changes(folder / "out" / CHANGED_FILES, **report)
+    except (TypeError, RecursionError) as error:
+        raise ValueError("the report has the wrong fields") from error
+    lists = (changes.executable, changes.omitted, changes.deleted)
+    if type(changes.attributes) is not dict or not all(type(names) is list and {str}.issuperset(map(type, names)) for names in lists):
+        raise ValueError("the report has the wrong fields")
+    return changes
 
 
 def read_position(folder: Path, calls: int) -> int | None:

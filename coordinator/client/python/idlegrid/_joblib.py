@@ -4,10 +4,12 @@ Inner options override outer ones. An option that cannot be applied raises an er
 confidential work to every PC.
 """
 
+import copy
 import functools
 import inspect
 import operator
-from collections.abc import Callable, Iterable
+import os
+from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any
 
@@ -16,7 +18,8 @@ from joblib.parallel import FallbackToBackend, ParallelBackendBase
 
 from ._errors import GridError
 from ._executor import OPTIONS, Executor
-from ._pickling import CallPickler
+from ._imports import distributions_of
+from ._pickling import CallPickler, OptionalCategory
 
 # The parallel steps of these scikit-learn packages return scores. Most others return fitted estimators.
 SCORING_PACKAGES = ("sklearn.model_selection.", "sklearn.inspection.", "sklearn.feature_selection.")
@@ -54,7 +57,7 @@ class GridBackend(ParallelBackendBase):  # type: ignore[misc]
         self._options = _checked(options)
         super().__init__(nesting_level=nesting_level)
         self._executor: Executor | None = None  # It serves all loops of a parallel_config block, and ends with the backend.
-        self._local = ThreadPoolExecutor(1)
+        self._local = ThreadPoolExecutor(os.cpu_count())
         self._pickler: CallPickler | None = None  # of the current loop
         self._pickled = 0
         self._futures: set[Future[Any]] = set()
@@ -130,12 +133,19 @@ class GridBackend(ParallelBackendBase):  # type: ignore[misc]
         with self._nested_block():
             return [function(*args, **kwargs) for function, args, kwargs in batch.items]
 
-    def _start(self, batch: Any) -> Future[Any]:
-        function = batch.items[0][0]
+    def _is_local_step(self, function: object) -> bool:
+        if type(function).__module__.startswith("sklearn.") and getattr(function, "function", None) is getattr:
+            return True  # A forest reads an attribute of each of its trees.
         module = f"{getattr(function, '__module__', '')}."
         # The final fit of a search must not fail on a pipeline whose steps would come back as untrusted estimators.
-        if module.startswith("sklearn.") and not module.startswith(SCORING_PACKAGES) and not self._options.get("trust_results"):
+        return module.startswith("sklearn.") and not module.startswith(SCORING_PACKAGES) and not self._options.get("trust_results")
+
+    def _start(self, batch: Any) -> Future[Any]:
+        function = batch.items[0][0]
+        if self._is_local_step(function):
             return self._local.submit(self._run_locally, batch)
+        batch = copy.copy(batch)
+        batch.items = [(_with_optional_filters(called), args, kwargs) for called, args, kwargs in batch.items]
         self._executor = self._executor or Executor(**self._options)
         if self._pickler is None or self._pickled == Executor._max_workers:  # A pickler keeps its values in memory.
             self._pickler, self._pickled = self._executor._new_pickler(), 0
@@ -161,11 +171,26 @@ class LoopBackend(GridBackend):
         return self.effective_n_jobs(n_jobs)
 
 
+def _with_optional_filters(function: Any) -> Any:
+    """scikit-learn sends all warning filters with each task. Their packages, such as IPython, must not become requirements."""
+    if not type(function).__module__.startswith("sklearn.") or not getattr(function, "warning_filters", None):
+        return function
+    function = copy.copy(function)
+    function.warning_filters = [tuple(_optional(part) if isinstance(part, type) else part for part in entry)
+                                for entry in function.warning_filters]
+    return function
+
+
+@functools.cache
+def _optional(category: type) -> object:
+    return OptionalCategory(category) if category.__module__ != "__main__" and distributions_of(category.__module__) else category
+
+
 def _checked(options: dict[str, Any]) -> dict[str, Any]:
     """Refuse unknown options. Drop those that are None, so that they are inherited, and copy iterators, which may be read repeatedly."""
     if unknown := options.keys() - OPTIONS:
         raise TypeError(f"the idlegrid backend has no option {', '.join(sorted(unknown))}\nhint: its options are {', '.join(OPTIONS)}")
-    return {name: list(value) if isinstance(value, Iterable) and not isinstance(value, str) else value
+    return {name: list(value) if isinstance(value, Iterable) and not isinstance(value, (str, Mapping)) else value
             for name, value in options.items() if value is not None}
 
 

@@ -3,8 +3,10 @@
 map.json identifies the calls. Each file in jobs/ has the name of a job that is not sealed yet, and lists the calls of its units.
 Each file in results/ has the results of one unit. Their names have the start of the map's fingerprint, so that a process which still
 runs an earlier map of this name cannot add to this one. Several processes may share a map.
+Each file in written/ lists files that calls have returned, so that those do not count as changed inputs.
 """
 
+import hashlib
 import json
 import os
 import re
@@ -28,15 +30,20 @@ class NamedMap:
         self.name = name
         self.folder = Path(".idlegrid", name).absolute()
         self._version = ""  # set by open
+        self.lacks_context = False  # set by open: an earlier release started the map, and did not send all that it needs
 
-    def open(self, fingerprint: str, items: list[str], ignore_changes: bool, group: str | None) -> list[int]:
-        """Create the map, or check that the saved one has the same calls and group. Return the saved index of each item."""
+    def open(self, fingerprint: str, items: list[str], ignore_changes: bool, group: str | None, context: str = "") -> list[int]:
+        """Create the map, or check that the saved one has the same calls and group. Return the saved index of each item.
+
+        context is the digest of the inputs that the fingerprints of earlier releases leave out, or empty if there are none.
+        """
         path = self.folder / "map.json"
         restart = f"hint: use another name, or start again with idlegrid.forget({self.name!r})"
         for part in ("jobs", "results"):
             (self.folder / part).mkdir(parents=True, exist_ok=True)
         if not path.exists():
-            _write_durably(path, json.dumps({"format": FORMAT, "fingerprint": fingerprint, "items": items, "group": group}).encode())
+            new = {"format": FORMAT, "fingerprint": fingerprint, "items": items, "group": group, "context": context}
+            _write_durably(path, json.dumps(new).encode())
         saved = self._read_json(path)
         if not isinstance(saved, dict) or saved.get("format") != FORMAT:
             raise GridError(f"{path} is not from this version of idlegrid\n{restart}", "unsupported")
@@ -48,10 +55,12 @@ class NamedMap:
                             f"{restart}", "exists")
         if (before := len(saved["items"])) != len(items):
             raise GridError(f"the map {self.name} was started with {before} calls, and now has {len(items)}\n{restart}", "exists")
-        if (saved.get("fingerprint") != fingerprint or saved.get("mixed")) and not ignore_changes:
-            raise GridError(f"the function, arguments or files of the map {self.name} have changed since it was started\n"
+        self.lacks_context = bool(context) and "context" not in saved
+        has_changed = saved["fingerprint"] != fingerprint or saved.get("context", context) != context
+        if (has_changed or saved.get("mixed")) and not ignore_changes:
+            raise GridError(f"the function, arguments, settings or files of the map {self.name} have changed since it was started\n"
                             f"{restart}; ignore_changes=True accepts the earlier results", "exists")
-        if saved["fingerprint"] != fingerprint:  # From now on, results may come from either version.
+        if has_changed:  # From now on, results may come from either version.
             _write_durably(path, json.dumps(saved | {"mixed": True}).encode())
         self._version = saved["fingerprint"][:8]
         return _match(list(map(str, saved["items"])), items)
@@ -76,6 +85,22 @@ class NamedMap:
 
     def remove_job(self, job: str) -> None:
         (self.folder / "jobs" / job).unlink(missing_ok=True)
+
+    def record_written(self, files: dict[str, tuple[Path, Path]]) -> None:
+        """Record returned files before they are delivered. Each name has its path here, and that of the returned version."""
+        entries = [[name, digest_of(new), digest_of(old) if old.is_file() else None] for name, (old, new) in files.items()]
+        (self.folder / "written").mkdir(exist_ok=True)
+        _write_durably(self.folder / "written" / secrets.token_hex(8), json.dumps([e for e in entries if e[1] != e[2]]).encode())
+
+    def originals(self) -> dict[tuple[str, str], str | None]:
+        """Map the name and digest of each returned file to the digest of the file that was there before, if any."""
+        found = {}
+        for path in self.folder.glob("written/[0-9a-f]*"):
+            entries = self._read_json(path)
+            if not isinstance(entries, list) or not all(isinstance(entry, list) and len(entry) == 3 for entry in entries):
+                raise self._damaged(path)
+            found.update({(str(name), str(new)): old and str(old) for name, new, old in entries})
+        return found
 
     def save(self, results: dict[int, bytes]) -> None:
         if results:
@@ -104,6 +129,11 @@ class NamedMap:
 
     def _damaged(self, path: Path) -> GridError:
         return GridError(f"{path} is damaged\nhint: delete that file, or use idlegrid.forget({self.name!r})", "corrupt")
+
+
+def digest_of(path: Path) -> str:
+    with path.open("rb") as file:
+        return hashlib.file_digest(file, "sha256").hexdigest()
 
 
 def _match(saved: list[str], items: list[str]) -> list[int]:

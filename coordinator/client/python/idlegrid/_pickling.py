@@ -7,7 +7,7 @@ import itertools
 import pickle
 import sys
 from collections import Counter
-from collections.abc import Container, Mapping, Sequence
+from collections.abc import Callable, Container, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from types import CodeType, FunctionType, ModuleType
@@ -15,8 +15,11 @@ from typing import Any
 
 import cloudpickle
 
-from ._files import Attachment, FileAccess, ValueStore, possible_file_names
+from ._attach import Attacher
+from ._errors import GridError
+from ._files import Attachment, ValueStore, possible_file_names
 from ._imports import imported_by_code
+from ._state import global_generator_of, is_generator
 
 # A value of this size is stored by itself, so that calls share it.
 LARGE_BYTES = 64 << 10
@@ -35,9 +38,17 @@ class References:
     modules: set[str] = field(default_factory=set)
     classes: dict[tuple[str, str], type | None] = field(default_factory=dict)  # by module and name; None if that is ambiguous
     sources: set[str] = field(default_factory=set)  # file names of the functions that are pickled by value
+    _functions: set[FunctionType] = field(default_factory=set)
+
+    def take_functions(self) -> set[FunctionType]:
+        """Return the functions that were pickled by value since the last call."""
+        functions, self._functions = self._functions, set()
+        return functions
 
     def add(self, obj: Any) -> None:
         kind = type(obj)
+        if kind is FunctionType and _is_pickled_by_value(obj):
+            self._functions.add(obj)
         if kind is CodeType:
             self.modules.update(imported_by_code(obj))
             self.sources.add(obj.co_filename)
@@ -61,6 +72,14 @@ class References:
 class Pickled:
     data: bytes
     attachments: tuple[Attachment, ...]
+    generators: tuple[object, ...] = ()  # the random generators that it copies
+
+
+@dataclass
+class OptionalCategory:
+    """Is unpickled as a category of warnings if the PC has its package, without making that a requirement."""
+
+    category: type
 
 
 @dataclass(eq=False)
@@ -72,29 +91,35 @@ class _Value:
     attachments: tuple[Attachment, ...] = ()  # once it is stored: its pickle, followed by the files that it refers to
     mutable_parts: dict[int, object] = field(default_factory=dict)  # by id()
     serial: int = 0  # keeps equal values apart, which share a file
+    generators: tuple[object, ...] = ()
 
 
 class CallPickler:
     """Pickles a function and the arguments of its calls. It assumes that they do not change while it is in use."""
 
-    def __init__(self, store: ValueStore, access: FileAccess) -> None:
-        self.references = References()
-        self._store, self._access = store, access
+    def __init__(self, store: ValueStore, files: Attacher) -> None:
+        self.references, self.files = References(), files
+        self._store = store
         self._values: dict[int, _Value] = {}
         self._copies: Counter[str] = Counter()  # the number of values with each key
-        self._files: dict[str | Path, Attachment | None] = {}
         self._class_parts: dict[type, dict[int, object]] = {}
         self._named: dict[int, tuple[object, list[Attachment]]] = {}  # by id(); the object keeps that in use
         self._overlaps: dict[tuple[_Value, _Value], bool] = {}
 
-    def function(self, function: object) -> tuple[Attachment, ...]:
-        """Return the stored function, followed by its attachments."""
+    def function(self, function: object, initializer: Callable[[], object] | None) -> Pickled:
+        """Store the function and the initializer in one pickle, in which they share their global variables."""
         try:
-            pickled = _Pickler(self).run(function)
-            named = self._named_files([function.args, function.keywords] if isinstance(function, functools.partial) else [])
+            stored = self.stored((function, initializer))
+            partials = [part for part in (function, initializer) if isinstance(part, functools.partial)]
+            named = self._named_files([value for part in partials for value in (*part.args, *part.keywords.values())])
         except Exception as error:
-            raise _explain(error, f"the function {name_of(function)}", _variables(function)) from error
-        return (self._store.put(pickled.data), *pickled.attachments, *named)
+            raise _explain(error, f"the function {name_of(function)}", {**_variables(function), "the initializer": initializer}) from error
+        return Pickled(b"", (*stored.attachments, *named), stored.generators)
+
+    def stored(self, value: object) -> Pickled:
+        """Pickle a value into the first of the returned attachments."""
+        pickled = _Pickler(self).run(value)
+        return Pickled(b"", (self._store.put(pickled.data), *pickled.attachments), pickled.generators)
 
     def arguments(self, args: tuple[object, ...], kwargs: dict[str, object], parts: Sequence[object] | None = None) -> Pickled:
         """Pickle the arguments of one call. parts are the values that the user passed, if those are wrapped in args."""
@@ -105,7 +130,7 @@ class CallPickler:
             pickled = pickler.run((args, kwargs))
             if stored and self._share_objects(stored, pickler):  # Separate pickles would copy those, such as a graph's node.
                 pickled = _Pickler(self).run((args, kwargs))
-            return Pickled(pickled.data, (*pickled.attachments, *self._named_files(values)))
+            return Pickled(pickled.data, (*pickled.attachments, *self._named_files(values)), pickled.generators)
         except Exception as error:
             named: dict[str, object] = {f"argument {i + 1}": value for i, value in enumerate(args if parts is None else parts)}
             raise _explain(error, "a call", named | {f"argument {name}": value for name, value in kwargs.items()}) from error
@@ -124,14 +149,9 @@ class CallPickler:
             return None
         attachments = (self._store.put(pickled.data), *pickled.attachments)
         serial = self._copies[attachments[0].key] = self._copies[attachments[0].key] + 1
-        value = self._values[id(original)] = _Value(original, len(pickled.data), attachments, self._mutable_parts(pickler), serial)
+        value = self._values[id(original)] = _Value(
+            original, len(pickled.data), attachments, self._mutable_parts(pickler), serial, pickled.generators)
         return value
-
-    def file(self, path: str | Path) -> Attachment | None:
-        if path not in self._files:
-            located = self._access.locate(path) if isinstance(path, Path) else self._access.locate_name(path)
-            self._files[path] = self._store.put_file(*located) if located else None
-        return self._files[path]
 
     def _mutable_parts(self, pickler: "_Pickler") -> dict[int, object]:
         """Return the pickled objects whose identity may matter, by id(). A class keeps its identity in any pickle."""
@@ -156,7 +176,8 @@ class CallPickler:
     def _named_files(self, values: list[object]) -> list[Attachment]:
         for value in values:
             if id(value) not in self._named:
-                self._named[id(value)] = value, [file for name in possible_file_names(value) if (file := self.file(name))]
+                self.files.check_argument(value)
+                self._named[id(value)] = value, [file for name in possible_file_names(value) if (file := self.files.for_string(name))]
         return [file for value in values for file in self._named[id(value)][1]]
 
 
@@ -168,29 +189,39 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         super().__init__(self._buffer, protocol=5)
         self._call, self._separate, self._root = call, separate, root
         self._attachments: dict[Attachment, None] = {}
+        self._generators: dict[int, object] = {}  # by id()
 
     def run(self, value: object) -> Pickled:
         self.dump(value)
-        return Pickled(self._buffer.getvalue(), tuple(self._attachments))
+        return Pickled(self._buffer.getvalue(), tuple(self._attachments), tuple(self._generators.values()))
 
     def objects(self) -> dict[int, Any]:
         return {key: obj for key, (_, obj) in self.memo.copy().items()}
 
-    def persistent_id(self, obj: Any) -> tuple[str, int] | str | None:
-        """Return the key and serial number of a stored value, or the name of a path."""
+    def persistent_id(self, obj: Any) -> tuple[str, int] | str | list[str] | None:
+        """Return the key and serial number of a stored value, the name of a path, or the module and name of a category."""
         kind = type(obj)
         if kind in _NUMBERS:
             return None
+        if kind not in _PLAIN and _is_writable_memmap(obj):
+            raise _Refused("it is a writable memmap, and writes on a PC would not reach its file\n"
+                           'hint: return the values, or open it with mode="r" if calls only read it')
         if id(obj) in self._separate or obj is not self._root and self._is_large_data(obj):
             if value := self._call.store_if_worthwhile(obj):
                 self._attachments.update(dict.fromkeys(value.attachments))
+                self._generators.update((id(generator), generator) for generator in value.generators)
                 return value.attachments[0].key, value.serial
         if issubclass(kind, Path):
-            if file := self._call.file(obj):
-                self._attachments[file] = None
-            return file.name if file else str(obj.as_posix())
+            name, attachment = self._call.files.for_path(obj)
+            if attachment:
+                self._attachments[attachment] = None
+            return name
+        if kind is OptionalCategory:
+            return [obj.category.__module__, obj.category.__qualname__]
         if kind not in _PLAIN:
             self._call.references.add(obj)
+            if is_generator(obj):
+                self._generators[id(obj)] = obj
         return None
 
     def reducer_override(self, obj: Any) -> Any:
@@ -198,6 +229,8 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         is_cached = type(obj) is CACHED_FUNCTION
         if is_cached and _is_pickled_by_value(obj):
             return _CacheDecorator(**obj.cache_parameters()), (obj.__wrapped__,)
+        if place := global_generator_of(obj):  # The PC's own is seeded for each call.
+            return getattr, (sys.modules[place[0]], place[1])
         return super().reducer_override(obj)
 
     def _is_large_data(self, obj: Any) -> bool:
@@ -205,6 +238,10 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         if _is_array(obj):
             return bool(obj.nbytes >= LARGE_BYTES and not obj.dtype.hasobject and not _is_table(self._root))
         return _is_table(obj) and obj.size * 8 >= LARGE_BYTES
+
+
+class _Refused(Exception):
+    """A value could be pickled, but would not work on a PC. The message includes a hint."""
 
 
 @dataclass
@@ -236,6 +273,15 @@ def _is_array(obj: object) -> bool:
     return type(obj).__module__ == "numpy" and type(obj) is sys.modules["numpy"].ndarray
 
 
+def _is_writable_memmap(obj: Any) -> bool:
+    numpy = sys.modules.get("numpy")
+    if numpy is None or not issubclass(type(obj), getattr(numpy, "ndarray", ())) or not obj.flags.writeable:
+        return False
+    while isinstance(obj.base, numpy.ndarray):
+        obj = obj.base
+    return isinstance(obj, numpy.memmap) and obj.mode in ("r+", "w+")
+
+
 def _is_table(obj: object) -> bool:
     return type(obj).__name__ in ("DataFrame", "Series") and type(obj).__module__.partition(".")[0] == "pandas"
 
@@ -256,6 +302,10 @@ def _explain(error: Exception, subject: str, parts: Mapping[str, object]) -> Exc
     """Return an error that names the part which cannot be pickled."""
     if isinstance(error, OSError):  # The value could not be stored.
         return OSError(error.errno, f"cannot store {subject}: {error.strerror}", error.filename)
+    if isinstance(error, GridError):
+        return error
+    if isinstance(error, _Refused):
+        return pickle.PicklingError(f"an array of {subject} cannot be sent to the grid: {error}")
     for name, value in parts.items():
         try:
             cloudpickle.dumps(value)

@@ -12,6 +12,12 @@ QUIET_SECONDS = 2.0
 # The time between two updates of a line on a screen, and between two lines in a log.
 SCREEN_SECONDS = 0.5
 LOG_SECONDS = 30.0
+MAX_LISTED = 4
+
+
+def listing(names: list[str]) -> str:
+    """Join the first names, and count the others."""
+    return ", ".join(names[:MAX_LISTED]) + (f" and {len(names) - MAX_LISTED} more" if len(names) > MAX_LISTED else "")
 
 
 def printable(text: str) -> str:

@@ -1,68 +1,38 @@
-"""Runs one unit's calls on a PC. It travels with each job, together with the _encode modules.
+"""Runs one unit's calls on a PC. It travels with each job, together with the other _runner and _encode modules.
 
 Standard output has the position of each call as it starts, so that the caller can tell which one ended the unit. The calls' own
-output goes to standard error. RESULTS has the duration, size and encoded outcome of each call.
+output goes to standard error. RESULTS has the duration, size and encoded outcome of each call. CHANGED_FILES has the files that
+the calls wrote, and REPORT describes their other effects.
 """
 
+import contextlib
 import importlib
 import io
+import json
 import os
 import pickle
-import shutil
 import struct
 import sys
 import tempfile
 import time
 import traceback
+import zipfile
 from pathlib import Path
 from typing import Any
 
 from ._encode import encode_exception, encode_result
+from ._runner_files import Workspace
+from ._runner_state import applied, configure_logging, digest_attributes, seed_generators
 
 CALLS = "calls.pickle"
+PACKAGES = "packages"  # a folder with a zip file of each package from the caller's disk
 RESULTS = "results.bin"
+CHANGES = "changes"
+CHANGED_FILES = CHANGES + "/files"
+REPORT = CHANGES + "/report.json"
 RECORD = struct.Struct("<dQ")
 # No further call starts once the results have this size.
 MAX_RESULT_BYTES = 128 << 20
-# Larger files are linked into the working directory instead of copied.
-MAX_COPY_BYTES = 1 << 20
-
-
-class Workspace:
-    """The calls' working directory, with their files and local modules."""
-
-    def __init__(self, unit: Path) -> None:
-        self.folder = Path(tempfile.mkdtemp())
-        self._sources = [unit.absolute(), Path("shared").absolute()]
-        self._placed: dict[Path, str] = {}  # keys by relative path
-        self._latest: dict[int, object] = {}
-
-    def find(self, key: str) -> Path:
-        own, shared = (folder / key for folder in self._sources)
-        return own if own.exists() else shared
-
-    def place(self, lists: tuple[dict[str, str], ...]) -> None:
-        for position, files in enumerate(lists):
-            if self._latest.get(position) is not files:
-                self._latest[position] = files
-                for name, key in files.items():
-                    if self._placed.get(Path(name)) != key:
-                        self._place(Path(name), key)
-
-    def _place(self, name: Path, key: str) -> None:
-        source, target = self.find(key), self.folder / name
-        target.parent.mkdir(parents=True, exist_ok=True)
-        target.unlink(missing_ok=True)
-        if os.name == "posix" and source.stat().st_size > MAX_COPY_BYTES and target.suffix != ".py":
-            target.symlink_to(source)
-        else:
-            shutil.copyfile(source, target)
-        self._placed[name] = key
-        importlib.invalidate_caches()
-
-    def new_files(self) -> list[str]:
-        names = (path.relative_to(self.folder) for path in self.folder.rglob("*") if path.is_file())
-        return sorted(name.as_posix() for name in names if name not in self._placed and "__pycache__" not in name.parts)
 
 
 class Unpickler(pickle.Unpickler):
@@ -72,8 +42,12 @@ class Unpickler(pickle.Unpickler):
         super().__init__(file)
         self._workspace, self._values = workspace, values
 
-    def persistent_load(self, reference: tuple[str, int] | str) -> object:
-        return Path(reference) if isinstance(reference, str) else load_value(*reference, self._workspace, self._values)
+    def persistent_load(self, reference: Any) -> object:
+        if isinstance(reference, str):
+            return Path(reference)
+        if isinstance(reference, list):
+            return _warning_category(*reference)
+        return load_value(reference[0], reference[1], self._workspace, self._values)
 
 
 def load_value(key: str, serial: int, workspace: Workspace, values: dict[tuple[str, int], Any]) -> Any:
@@ -83,6 +57,62 @@ def load_value(key: str, serial: int, workspace: Workspace, values: dict[tuple[s
     return values[key, serial]
 
 
+class _AbsentWarning(Warning):
+    """Stands in for a category of a package that is not installed, and so is never issued."""
+
+
+def _warning_category(module: str, name: str) -> object:
+    try:
+        return getattr(importlib.import_module(module), name)
+    except (ImportError, AttributeError):
+        return _AbsentWarning
+
+
+class Functions:
+    """Loads the calls' functions, and keeps the process in the state that the caller had when it submitted the current one."""
+
+    def __init__(self, workspace: Workspace) -> None:
+        self.digests: dict[str, str] | None = None  # of the modules' attributes before the first call
+        self._workspace = workspace
+        self._loaded: dict[str, Any] = {}
+        self._state_key, self._undo = "", contextlib.ExitStack()
+
+    def prepare(self, key: str, state_key: str) -> Any:
+        if state_key != self._state_key:
+            self._state_key = ""
+            self._undo.close()
+            state = self._load(state_key)
+            self._undo.enter_context(applied(state, self._load))
+            configure_logging(state)
+            self._state_key = state_key
+            if self.digests is None:
+                self.digests = digest_attributes(state["modules"])
+        if key not in self._loaded:
+            function, initializer = self._load(key)
+            if initializer is not None:
+                initializer()
+            self._loaded[key] = function
+        return self._loaded[key]
+
+    def _load(self, key: str) -> Any:
+        return load_value(key, 0, self._workspace, {})
+
+
+def _register_joblib_backend() -> None:
+    """Let a nested loop that names the grid's backend run in this unit."""
+    parallel = sys.modules.get("joblib.parallel")
+    if parallel is not None:
+        parallel.BACKENDS["idlegrid"] = lambda nesting_level=None, **_: parallel.BACKENDS["threading"](nesting_level=nesting_level)
+
+
+def _unpack_packages() -> None:
+    folder = tempfile.mkdtemp()
+    for path in Path(PACKAGES).glob("*.zip"):
+        with zipfile.ZipFile(path) as archive:
+            archive.extractall(folder)
+    sys.path.insert(0, folder)
+
+
 def format_traceback(error: BaseException) -> str:
     frames = error.__traceback__
     return "".join(traceback.format_exception(type(error), error, frames and frames.tb_next))  # without the runner's frame
@@ -90,19 +120,23 @@ def format_traceback(error: BaseException) -> str:
 
 def run_unit(unit: Path, positions: int) -> None:
     time_limit, trusted, calls = pickle.loads((unit / CALLS).read_bytes())
-    workspace, results = Workspace(unit), Path(RESULTS).absolute()
+    workspace, start_folder = Workspace(unit), Path.cwd()
+    _unpack_packages()
     sys.path.insert(0, str(workspace.folder))
-    functions: dict[str, dict[tuple[str, int], Any]] = {}  # each with its stored values
+    functions, partial = Functions(workspace), start_folder / "results.partial"
     first_started = None
-    with results.with_suffix(".partial").open("wb") as output:
-        for position, (function_key, arguments, own_modules, files) in enumerate(calls):
+    with partial.open("wb") as output:
+        for position, (keys, arguments, own_modules, files, seeds, index) in enumerate(calls):
             os.write(positions, b"%d\n" % position)
-            workspace.place(files)
+            if not workspace.place(files):
+                break
             os.chdir(workspace.folder)
             started = time.monotonic()
             try:
-                function = load_value(function_key, 0, workspace, functions.setdefault(function_key, {}))
+                function = functions.prepare(*keys)
                 args, kwargs = Unpickler(io.BytesIO(arguments), workspace, {}).load()
+                _register_joblib_backend()
+                seed_generators(seeds, index)
                 if position == 0:  # Loading the first call imports its packages.
                     started = time.monotonic()
                 outcome = encode_result(function(*args, **kwargs), own_modules, trusted)
@@ -114,11 +148,12 @@ def run_unit(unit: Path, positions: int) -> None:
             output.write(RECORD.pack(ended - started, len(outcome)))
             output.write(outcome)
             output.flush()  # A process that the next call forks must not inherit buffered data.
-            if ended - first_started >= time_limit or output.tell() >= MAX_RESULT_BYTES:
+            if ended - first_started >= time_limit or output.tell() >= MAX_RESULT_BYTES or workspace.is_filling_up():
                 break
-    results.with_suffix(".partial").rename(results)
-    if written := workspace.new_files():
-        print(f"idlegrid: files that calls write are discarded, such as {written[0]}; return their contents instead", file=sys.stderr)
+    (start_folder / CHANGES).mkdir()
+    report = workspace.export(start_folder / CHANGED_FILES, partial.stat().st_size)
+    (start_folder / REPORT).write_text(json.dumps({**report, "attributes": functions.digests or {}}), encoding="ascii")
+    partial.rename(start_folder / RESULTS)
 
 
 def main() -> None:

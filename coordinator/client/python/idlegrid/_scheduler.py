@@ -3,7 +3,6 @@
 import contextlib
 import functools
 import queue
-import re
 import secrets
 import shutil
 import tempfile
@@ -14,17 +13,20 @@ from collections.abc import Callable, Hashable, Iterator
 from concurrent.futures import Future, InvalidStateError
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
-from ._calls import Call
-from ._chunks import Backlog, Unit
+from ._calls import Call, Function
+from ._chunks import MAX_JOB_UNITS, Backlog, Unit
 from ._environment import Environment
 from ._errors import CallFailedError, GridError
-from ._jobfolder import read_output, read_position, read_results, write_job
+from ._files import files_in
+from ._jobfolder import Changes, read_changes, read_output, read_position, read_results, write_job
 from ._named import NamedMap
 from ._pacing import Pacer
-from ._progress import SCREEN_SECONDS, Progress, printable
+from ._progress import SCREEN_SECONDS, Progress, listing, printable
+from ._returned import Returned
 from ._server import LAST_EVENTS, Event, Server, error_of
+from ._unsent import Unsent
 
 # A submission that fails in these ways is repeated, for example while the coordinator restarts.
 TEMPORARY_ERRORS = ("unavailable", "exhausted")
@@ -53,9 +55,20 @@ class Job:
         return (call.future for unit in self.units.values() for call in unit.calls)
 
 
+class Policy(NamedTuple):
+    """The options of an executor that concern its jobs and their results."""
+
+    trusted: bool
+    local: bool
+    replace_files: bool
+    max_units: int | None  # at the same time
+
+
 class Scheduler:
-    def __init__(self, server: Server, environment: Environment, progress: Progress, trusted: bool, local: bool) -> None:
-        self._server, self._environment, self._progress, self._trusted, self._local = server, environment, progress, trusted, local
+    def __init__(self, server: Server, environment: Environment, progress: Progress, unsent: Unsent, policy: Policy) -> None:
+        self._server, self._environment, self._progress, self._unsent = server, environment, progress, unsent
+        self._trusted, self._local, self._max_units = policy.trusted, policy.local, policy.max_units
+        self._returned = Returned(server, progress.note, policy.trusted, policy.replace_files)
         self._actions: queue.SimpleQueue[Callable[[], None]] = queue.SimpleQueue()
         self._lock = threading.RLock()  # guards the fields up to _crash, which other threads use too
         self._open: dict[Future[Any], NamedMap | None] = {}  # the unfinished futures
@@ -66,7 +79,7 @@ class Scheduler:
         self._backlogs: dict[Hashable, Backlog] = {}  # by NamedMap, or by the key of a function
         self._jobs: set[Job] = set()
         self._starting: dict[NamedMap, Future[None]] = {}
-        self._pacer = Pacer(deque() if local else _job_times)
+        self._pacer = Pacer(deque() if policy.local else _job_times)
         self._refusal = ""
         self._thread = threading.Thread(target=self._run, name="idlegrid-scheduler", daemon=True)
         self._thread.start()
@@ -207,25 +220,30 @@ class Scheduler:
 
     def _submit_if_due(self) -> float:
         """Submit a job if it is time for one. Return the seconds until the next may be due."""
-        slots = max(1, self._server.cores // self._environment.cores)
+        slots = min(max(1, self._server.cores // self._environment.cores), self._max_units or MAX_JOB_UNITS)
+        room = MAX_JOB_UNITS if self._max_units is None else self._max_units - sum(len(job.units) for job in self._jobs)
         ready = {key: b for key, b in self._backlogs.items() if (b.waiting if isinstance(key, NamedMap) else b.wants_units(slots))}
         now = time.monotonic()
-        if not ready:
+        if not ready or room <= 0:
             return SCREEN_SECONDS
         if (delay := self._pacer.next_job_at(now, len(self._jobs)) - now) > 0:
             return delay
         timeout = self._environment.timeout
         named = next((key for key in ready if isinstance(key, NamedMap)), None)
-        units = ready[named].take_all(timeout) if named else [u for b in ready.values() for u in b.take_units(slots, timeout)]
+        units: list[Unit] = ready[named].take_all(timeout, room) if named else []
+        for backlog in () if named else ready.values():
+            units += backlog.take_units(slots, timeout, room - len(units))
         self._pacer.submitted(now)
         self._submit(units, named)
         return 0
 
     def _submit(self, units: list[Unit], named: NamedMap | None) -> None:
-        function = re.sub(r"[^A-Za-z0-9_]", "", units[0].calls[0].function.name.rpartition(".")[2])[:40]
+        # The name of a confidential job is public.
+        function = "calls" if "group" in self._environment.settings else units[0].calls[0].function.file_name()
         # The grid treats equal jobs of the same second as one, but equal calls may have different results.
         job = Job(f"python-{function}-{secrets.token_hex(4)}", dict(enumerate(units)), named)
         try:
+            self._unsent.report()
             if self._fail_calls_with_changed_files(units):
                 return self._requeue(job)
             job.folder = Path(tempfile.mkdtemp(prefix="job-", dir=self._server.scratch))
@@ -236,10 +254,12 @@ class Scheduler:
             path, allow = write_job(job.folder, units, {"name": job.name, **keep}, self._environment, self._trusted)
         except OSError as error:
             return self._fail(job, GridError(f"cannot write the job's files: {error}", "internal"))
+        except GridError as error:
+            return self._fail(job, error)
         self._start(job, "submit", path=str(path), allow=allow, cancel_on_exit=named is None)
 
     def _fail_calls_with_changed_files(self, units: list[Unit]) -> bool:
-        changed = functools.cache(lambda attachments: next((a.path for a in attachments if a.has_changed()), None))
+        changed = functools.cache(lambda attachments: next((a.path for a in files_in(attachments) if a.has_changed()), None))
         changed_for = functools.cache(lambda function: changed(function.attachments))
         failed = False
         for call in (call for unit in units for call in unit.calls):
@@ -275,7 +295,7 @@ class Scheduler:
         elif kind == "result":
             try:
                 self._receive(job, event)
-            except OSError as error:  # A named map's job keeps its results for the next attempt.
+            except (OSError, GridError) as error:  # A named map's job keeps its results for the next attempt.
                 self._fail(job, GridError(f"cannot read or save a result: {error}", "internal"))
                 self._close(job, "detach" if job.named else "cancel")
             self._close_if_unneeded(job)
@@ -332,18 +352,28 @@ class Scheduler:
         failure = event.get("failure") or {"kind": "exit", "text": "its process exited"}
         try:
             results = read_results(folder, len(unit.calls)) if event["status"] == "accepted" else None
+            changes = read_changes(folder)
         except ValueError as error:
             results, failure = None, {"kind": "corrupt", "text": f"a PC returned malformed results: {error}"}
         if results is None:
             _isolate_failure(unit, folder, failure)
         else:
+            if not all(call.future.done() for call in unit.calls[:len(results.outcomes)]):
+                self._apply(changes, unit.calls[0].function, job.named)
             if job.named:  # Calls that raised an exception run again when the map is resumed.
                 job.named.save({call.index: data for call, data in zip(unit.calls, results.outcomes) if data.startswith(b"R")})
             unit.backlog.record(results.durations)
             self._progress.output(read_output(folder / "stderr"))
             for call, data in zip(unit.calls, results.outcomes):
-                call.deliver(data, self._trusted)
+                call.deliver(data, self._trusted, None if job.named else self._returned.keep_result)
         self._queue(unit.backlog, self._take_unit(job, event["unit"]).calls, first=True)
+
+    def _apply(self, changes: Changes, function: Function, named: NamedMap | None) -> None:
+        """Handle the effects of a unit whose first call was of this function."""
+        self._returned.deliver(changes, function.folder, function.submitted, named)
+        if differing := [name for name, digest in function.attribute_digests.items() if changes.attributes.get(name, digest) != digest]:
+            self._progress.note(f"warning: the PCs have other values of {listing(differing)}, because they import your modules afresh; "
+                                "pass such values as arguments, or set them with initializer=")
 
 
 def _isolate_failure(unit: Unit, folder: Path, failure: dict[str, str]) -> None:

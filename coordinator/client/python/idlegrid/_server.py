@@ -1,4 +1,4 @@
-"""A gridctl serve process and its JSON-lines protocol."""
+"""The gridctl serve processes of this program, and their JSON-lines protocol."""
 
 import contextlib
 import itertools
@@ -7,6 +7,8 @@ import os
 import queue
 import shutil
 import subprocess
+import sys
+import tempfile
 import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -15,11 +17,15 @@ from typing import Any
 from ._errors import GridError
 
 PROTOCOL = 1
-LAST_EVENTS = ("checked", "closed", "error")
+LAST_EVENTS = ("answer", "checked", "closed", "error")
 # Windows does not interrupt a wait for Ctrl-C, so long waits consist of steps of this length.
 INTERRUPT_SECONDS = 0.2
 
 Event = dict[str, Any]
+
+_ids = itertools.count()
+_processes: dict[object, "_Process"] = {}
+_sharing = threading.Lock()  # guards _processes
 
 
 def error_of(event: Event) -> GridError:
@@ -33,12 +39,99 @@ def error_of(event: Event) -> GridError:
 
 
 class Server:
-    """Sends requests to gridctl and passes each event to the handler of its request. All methods are thread-safe."""
+    """One user's share of a gridctl process. All methods are thread-safe.
+
+    Users with the same login share a process, because the coordinator accepts the connections of only 16 for each login.
+    """
 
     def __init__(self, local: bool, context: str | None) -> None:
         program = shutil.which("gridctl")
         if program is None:
             raise GridError("gridctl is not on PATH\nhint: install it, and log in with gridctl login", "not_found")
+        self._key = os.getpid(), program, local, context, _login_stamp()
+        self._open: dict[str, str] = {}  # the request that closes each open handle at the end
+        with _sharing:
+            process = _processes.get(self._key)
+            self._process = _processes[self._key] = process if process and not process.has_ended() else _Process(program, local, context)
+            self.scratch = Path(tempfile.mkdtemp(dir=self._process.hello["scratch"]))
+            self._process.users += 1
+        cache = self._process.hello.get("cache")
+        self.cache = Path(cache) if cache else None  # a folder that outlasts the process
+
+    @property
+    def cores(self) -> int:
+        return self._process.cores
+
+    def supports(self, request: str) -> bool:
+        """Report whether gridctl knows a request that was added after the protocol's first release."""
+        return request in self._process.hello.get("requests", ())
+
+    def start(self, request: str, handler: Callable[[Event], None], **fields: object) -> str:
+        """Open a handle and return its ID. The handler must not block. It always gets one of LAST_EVENTS in the end."""
+        handle = str(next(_ids))
+        self._open[handle] = "cancel" if fields.get("cancel_on_exit") else "detach"
+
+        def receive(event: Event) -> None:
+            if event["event"] in LAST_EVENTS:
+                del self._open[handle]
+            handler(event)
+
+        if self._process.register(handle, receive):
+            self.send(request, handle, **fields)
+        return handle
+
+    def send(self, request: str, handle: str, **fields: object) -> None:
+        self._process.write({"request": request, "id": handle, **fields})
+
+    def follow(self, request: str, **fields: object) -> Iterator[Event]:
+        """Yield the events of a request, ending with the last one."""
+        events: queue.SimpleQueue[Event] = queue.SimpleQueue()
+        self.start(request, events.put, **fields)
+        event: Event = {}
+        while event.get("event") not in LAST_EVENTS:
+            with contextlib.suppress(queue.Empty):
+                yield (event := events.get(timeout=INTERRUPT_SECONDS))
+
+    def ask(self, request: str, **fields: object) -> Event:
+        """Return the answer to a request, or raise its error."""
+        *_, event = self.follow(request, **fields)
+        if event["event"] == "error":
+            raise error_of(event)
+        return event
+
+    def close(self) -> None:
+        """Cancel this user's unnamed jobs, and delete its scratch folder. gridctl ends with its last user."""
+        with _sharing:
+            self._process.users -= 1
+            is_last = self._process.users == 0
+            if is_last and _processes.get(self._key) is self._process:
+                del _processes[self._key]
+        if is_last:
+            return self._process.close()
+        unfinished = self._open.copy()
+        for handle, request in unfinished.items():
+            self.send(request, handle)
+        if not unfinished:  # gridctl deletes any remains when it ends.
+            shutil.rmtree(self.scratch, ignore_errors=True)
+
+
+def _login_stamp() -> object:
+    """Return a value that changes when a new gridctl might use another login."""
+    home = os.path.expanduser("~/Library/Application Support" if sys.platform == "darwin" else "~/.config")
+    base = os.environ.get("AppData" if os.name == "nt" else "XDG_CONFIG_HOME") or home
+    folder = Path(os.environ.get("GRID_CONFIG") or Path(base, "gridctl")).absolute()
+    stamps = []
+    for path in [*folder.glob("*"), *folder.glob("contexts/*/*")]:
+        with contextlib.suppress(FileNotFoundError):  # It was a temporary file.
+            stamps += [(path, path.stat().st_mtime_ns)] if path.is_file() else []
+    return os.environ.get("GRID_CONTEXT"), folder, frozenset(stamps)
+
+
+class _Process:
+    """Sends requests to gridctl and passes each event to the handler of its request."""
+
+    def __init__(self, program: str, local: bool, context: str | None) -> None:
+        self.users = 0  # guarded by _sharing
         command = [program, "serve", *(["--local"] if local else []), *([f"--context={context}"] if context else [])]
         # Its own session keeps Ctrl-C from reaching gridctl, which is still needed to cancel the jobs.
         self._process = subprocess.Popen(
@@ -49,47 +142,37 @@ class Server:
         self._input, self._output = self._process.stdin, self._process.stdout
         self._messages = ""  # the end of the output that is not part of the protocol
         self._events = self._read_events()
-        self._ids = itertools.count()
         self._handlers: dict[str, Callable[[Event], None]] = {}
         self._ended: Event | None = None
         self._lock = threading.Lock()  # guards the two fields above
         self._writing = threading.Lock()
         try:
-            hello = self._read_hello()
+            self.hello = self._read_hello()
         except BaseException:
             self.close()
             self._output.close()
             raise
-        self.cores: int = hello["cores"]
-        self.scratch = Path(hello["scratch"])
+        self.cores: int = self.hello["cores"]
         threading.Thread(target=self._dispatch, name="idlegrid-events", daemon=True).start()
 
-    def start(self, request: str, handler: Callable[[Event], None], **fields: object) -> str:
-        """Open a handle and return its ID. The handler must not block. It always gets one of LAST_EVENTS in the end."""
-        handle = str(next(self._ids))
+    def has_ended(self) -> bool:
+        return self._ended is not None or self._process.poll() is not None
+
+    def register(self, handle: str, handler: Callable[[Event], None]) -> bool:
+        """Return False, after passing an error to the handler, if gridctl has ended."""
         with self._lock:
             if self._ended:
                 handler(self._ended)
-                return handle
+                return False
             self._handlers[handle] = handler
-        self.send(request, handle, **fields)
-        return handle
+            return True
 
-    def send(self, request: str, handle: str, **fields: object) -> None:
-        line = json.dumps({"request": request, "id": handle, **fields}) + "\n"
+    def write(self, request: dict[str, object]) -> None:
+        line = json.dumps(request) + "\n"
         # If gridctl has ended, _dispatch reports that to every handler.
         with self._writing, contextlib.suppress(OSError, ValueError):
             self._input.write(line.encode())
             self._input.flush()
-
-    def follow(self, request: str, **fields: object) -> Iterator[Event]:
-        """Yield the events of a request, ending with the last one."""
-        events: queue.SimpleQueue[Event] = queue.SimpleQueue()
-        self.start(request, events.put, **fields)
-        event: Event = {}
-        while event.get("event") not in LAST_EVENTS:
-            with contextlib.suppress(queue.Empty):
-                yield (event := events.get(timeout=INTERRUPT_SECONDS))
 
     def close(self) -> None:
         """End gridctl, which cancels the unnamed jobs and deletes the scratch folder."""

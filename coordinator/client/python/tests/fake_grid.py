@@ -37,7 +37,7 @@ class FakeJob:
         for name in [*self.keys["inputs"], f"units/{self.units[number].name}"]:
             shutil.copytree(self.folder / name, work / name)
         command = [sys.executable, "-E", "-B", *self.keys["command"][1:-1], f"units/{self.units[number].name}"]
-        ran = subprocess.run(command, cwd=work, capture_output=True, env=os.environ | {"TMPDIR": str(work)})
+        ran = subprocess.run(command, cwd=work, capture_output=True, env={"PATH": os.environ["PATH"], "TMPDIR": str(work), "TZ": "UTC"})
         (results / "out").mkdir()
         (results / "stdout").write_bytes(ran.stdout)
         (results / "stderr").write_bytes(ran.stderr)
@@ -45,6 +45,7 @@ class FakeJob:
             return {"status": "failed", "failure": {"kind": "exit", "text": f"exit code {ran.returncode}"}}
         if (work / "results.bin").exists():
             shutil.copy(work / "results.bin", results / "out")
+            shutil.copytree(work / "changes", results / "out/changes")
         return {"status": "accepted"}
 
 
@@ -60,6 +61,8 @@ class FakeGrid:
         self.refusals = deque()  # error kinds for the next submissions
         self.endings = deque()  # states with which the next jobs end before any unit has run
         self.tamper = lambda folder: None
+        self.files_server = None  # a real gridctl for the requests about files; without it, there are no companions and no lacks
+        self.is_old = False
         self.paused = False
         self.changed = threading.Condition()
 
@@ -82,8 +85,15 @@ class FakeServer:
     def __init__(self, grid):
         self.grid, self.cores = grid, grid.cores
         self.scratch = Path(tempfile.mkdtemp(dir=grid.folder))
+        self.cache = grid.folder / "cache"
         self.ids = itertools.count()
         self.requests = {}
+
+    def supports(self, request):
+        return not self.grid.is_old and (self.grid.files_server is not None or request != "collect")
+
+    def ask(self, request, **fields):
+        return self.grid.files_server.ask(request, **fields) if self.grid.files_server else {"companions": {}, "missing": []}
 
     def start(self, request, handler, **fields):
         handle = str(next(self.ids))
@@ -108,7 +118,8 @@ class FakeServer:
         self.grid.requirements.append(requirements.read_text().split())
         missing = self.grid.missing_package
         if missing and missing in requirements.read_text():
-            return emit("error", kind="invalid", message="", problems=[{"file": str(requirements), "message": f"no {missing}"}])
+            line = 1 + next(n for n, pin in enumerate(self.grid.requirements[-1]) if missing in pin)
+            return emit("error", kind="invalid", message="", problems=[{"file": str(requirements), "line": line, "message": f"no {missing}"}])
         emit("checked", timeout_seconds=600, cores=1)
 
     def submit(self, emit, requests, path, allow, cancel_on_exit):

@@ -9,6 +9,7 @@ import scipy.special
 import idlegrid
 from fake_grid import ProjectTest
 from idlegrid._environment import pin_versions
+from idlegrid._attach import Attacher
 from idlegrid._files import FileAccess, ValueStore
 from idlegrid._imports import find_dependencies
 from idlegrid._pickling import CallPickler
@@ -17,8 +18,8 @@ from idlegrid._pickling import CallPickler
 class Dependencies(ProjectTest):
     def needed_by(self, function):
         importlib.invalidate_caches()
-        pickler = CallPickler(ValueStore(self.root), FileAccess([]))
-        pickler.function(function)
+        pickler = CallPickler(store := ValueStore(self.root), Attacher(store, FileAccess([]), mock.Mock()))
+        pickler.function(function, None)
         found = find_dependencies(pickler.references.modules)
         return sorted(name for _, name in found.files.values()), sorted(found.distributions - {"cloudpickle"})
 

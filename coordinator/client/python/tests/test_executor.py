@@ -121,7 +121,7 @@ class Futures(GridTest):
             self.grid.paused = True
             futures = [grid.submit(hex, 1), grid.submit(bin, 1)]
             self.grid.wait_for(lambda: sum(sum(job.calls) for job in self.grid.jobs) == 3)
-        self.assertEqual(set(grid._scheduler._backlogs), {"hex", "bin"})
+        self.assertEqual(set(grid._scheduler._backlogs), {(os.getcwd(), "hex"), (os.getcwd(), "bin")})
         self.grid.resume()
         self.assertEqual([future.result(TIMEOUT) for future in futures], ["0x1", "0b1"])
 
@@ -308,7 +308,7 @@ class Arguments(GridTest):
         names = ["data/a b$[1].csv", "./data/a b$[1].csv", path, Path("data/other.csv")]
         results = self.executor().map(lambda name: (type(name).__name__, open(name).read()), names)
         self.assertEqual(list(results), [("str", "A")] * 2 + [(type(path).__name__, "A"), (type(path).__name__, "B")])
-        self.assertNotIn("discarded", self.stderr.getvalue())
+        self.assertNotIn("warning", self.stderr.getvalue())
 
     def test_file_names_are_found_in_data_but_not_in_code(self):
         def read(name):
@@ -342,10 +342,6 @@ class Arguments(GridTest):
         listing = self.executor(inputs=["tables", "b.*"]).submit(lambda: sorted(p.as_posix() for p in Path().rglob("*.txt")))
         self.assertEqual(listing.result(TIMEOUT), ["b.txt", "tables/x/a.txt"])
         self.assertRaisesRegex(idlegrid.GridError, "'none' matches no file", self.executor, inputs="none")
-
-    def test_written_files_are_reported(self):
-        self.executor().submit(lambda: Path("figure.png").write_text("x")).result(TIMEOUT)
-        self.assertIn("discarded, such as figure.png", self.stderr.getvalue())
 
     def test_a_call_never_sees_a_later_version_of_a_file(self):
         grid, scheduler_may_continue, futures = self.executor(), threading.Event(), []

@@ -85,6 +85,7 @@ class NamedMaps(GridTest):
     def test_a_finished_map_needs_no_packages(self):
         self.run_map()
         self.grid.missing_package = "cloudpickle"
+        self.enterContext(mock.patch.object(idlegrid._environment, "is_pure", return_value=False))
         self.assertEqual(self.run_map(), [0, 2, 4])
         self.assertRaisesRegex(idlegrid.GridError, "no cloudpickle", self.executor().map, abs, [1], name="new")
         self.assertEqual(os.listdir(".idlegrid"), ["x"])

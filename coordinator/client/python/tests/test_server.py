@@ -10,7 +10,7 @@ from fake_grid import ProjectTest
 from idlegrid import _progress
 from idlegrid._server import Server
 
-HELLO = '{"event":"hello","protocol":1,"cores":2,"scratch":"/"}'
+HELLO = '{"event":"hello","protocol":1,"cores":2,"scratch":"."}'
 
 
 @unittest.skipUnless(os.name == "posix", "the stand-in for gridctl is a script")
@@ -31,6 +31,14 @@ class Protocol(ProjectTest):
             self.assertRaisesRegex(idlegrid.GridError, message, self.start, script)
         with mock.patch.dict(os.environ, PATH=""):
             self.assertRaisesRegex(idlegrid.GridError, "not on PATH", idlegrid.Executor)
+
+    def test_users_of_one_login_share_a_process(self):
+        script = f"print('{HELLO}'); input()"
+        self.enterContext(mock.patch.dict(os.environ, GRID_CONFIG=str(self.project / "login")))
+        servers = [self.start(script) for _ in range(20)]
+        self.assertEqual((len({s._process for s in servers}), len({s.scratch for s in servers})), (1, 20))
+        self.write("login/context", "other")
+        self.assertIsNot(self.start(script)._process, servers[0]._process)
 
     def test_the_end_of_gridctl_ends_every_request(self):
         server = self.start(f"""print('{HELLO}'); input(); print('{{"event":"pool","cores":7}}\\npanic: x\\n{{"event":"res', end='')""")

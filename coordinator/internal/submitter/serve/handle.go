@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
 	"sync/atomic"
 
 	"idlegrid/coordinator/internal/submitter/collect"
@@ -67,11 +68,15 @@ func (h *handle) closeAtExit() string {
 }
 
 // run does all the handle's work. ctx outlasts the request that closes it.
-func (h *handle) run(ctx context.Context) error {
+func (h *handle) run(ctx context.Context) (err error) {
 	defer h.stopStarting()
 	defer h.stopFollowing()
 	if h.Request == requestCheck {
 		return h.unlessInterrupted(ctx, h.check(h.starting))
+	}
+	if slices.Contains(fileRequests(), h.Request) {
+		h.last, err = h.answer()
+		return err
 	}
 	j, err := h.start(h.starting)
 	if err != nil {

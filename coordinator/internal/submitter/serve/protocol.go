@@ -6,10 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 )
@@ -21,7 +23,7 @@ const (
 	byteOrderMark = "\xef\xbb\xbf"
 )
 
-// The first three requests open a handle, and the others close one.
+// The first three requests open a handle for a job, and the next three close one. The others open a handle with one answer.
 const (
 	requestCheck  = "check"
 	requestSubmit = "submit"
@@ -29,6 +31,10 @@ const (
 	requestAck    = "ack"
 	requestCancel = "cancel"
 	requestDetach = "detach"
+
+	requestCompanions = "companions"
+	requestUnsent     = "unsent"
+	requestCollect    = "collect"
 )
 
 type request struct {
@@ -38,10 +44,15 @@ type request struct {
 	Allow        []string `json:"allow"`
 	CancelOnExit bool     `json:"cancel_on_exit"`
 	Job          string   `json:"job"`
+	Into         string   `json:"into"`
+	Replace      bool     `json:"replace"`
 }
 
+// fileRequests returns the requests about the user's files, which older servers lack.
+func fileRequests() []string { return []string{requestCompanions, requestUnsent, requestCollect} }
+
 func (r *request) opens() bool {
-	return r.Request == requestCheck || r.Request == requestSubmit || r.Request == requestAttach
+	return r.Request == requestCheck || r.Request == requestSubmit || r.Request == requestAttach || slices.Contains(fileRequests(), r.Request)
 }
 
 // readLine returns the next line, cut after more than maxLine bytes. The last line may come with io.EOF.
@@ -87,9 +98,11 @@ func parseRequest(line []byte) (r request, err error) {
 	}
 	missing := ""
 	switch r.Request {
-	case requestCheck, requestSubmit:
+	case requestCheck, requestSubmit, requestCompanions, requestUnsent, requestCollect:
 		if r.Path == "" {
 			missing = "path"
+		} else if r.Request == requestCollect && r.Into == "" {
+			missing = "into"
 		}
 	case requestAttach:
 		if r.Job == "" {
@@ -97,7 +110,8 @@ func parseRequest(line []byte) (r request, err error) {
 		}
 	case requestAck, requestCancel, requestDetach:
 	default:
-		return r, jobs.Errorf(jobs.Invalid, "unknown request %.40q: expected check, submit, attach, ack, cancel or detach", r.Request)
+		return r, jobs.Errorf(jobs.Invalid,
+			"unknown request %.40q: expected check, submit, attach, ack, cancel, detach, companions, unsent or collect", r.Request)
 	}
 	if r.ID == "" {
 		missing = "id"
@@ -116,10 +130,12 @@ type header struct {
 
 type helloEvent struct {
 	header
-	Protocol int    `json:"protocol"`
-	Version  string `json:"version"`
-	Cores    int    `json:"cores"`
-	Scratch  string `json:"scratch"`
+	Protocol int      `json:"protocol"`
+	Version  string   `json:"version"`
+	Cores    int      `json:"cores"`
+	Scratch  string   `json:"scratch"`
+	Cache    string   `json:"cache"`
+	Requests []string `json:"requests"`
 }
 
 type poolEvent struct {
@@ -160,6 +176,27 @@ type doneEvent struct {
 	State    string `json:"state"`
 	Accepted uint64 `json:"accepted"`
 	Failed   uint64 `json:"failed"`
+}
+
+type companionsEvent struct {
+	header
+	Companions map[string][]string `json:"companions"`
+}
+
+type unsentEvent struct {
+	header
+	Missing []unsent.Missing `json:"missing"`
+}
+
+type collectEvent struct {
+	header
+	Withheld []withheldFile `json:"withheld"`
+}
+
+type withheldFile struct {
+	Path        string `json:"path"`
+	Reason      string `json:"reason"`
+	Replaceable bool   `json:"replaceable"`
 }
 
 type errorEvent struct {

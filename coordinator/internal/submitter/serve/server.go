@@ -77,7 +77,10 @@ func Run(ctx context.Context, o Options) (err error) {
 	}
 	defer func() { err = errors.Join(err, remove()) }()
 	cores := s.backend.cores(ctx)
-	s.out.send(helloEvent{header: header{Event: "hello"}, Protocol: protocolVersion, Version: o.Version, Cores: cores, Scratch: scratch})
+	s.out.send(helloEvent{
+		header: header{Event: "hello"}, Protocol: protocolVersion, Version: o.Version, Cores: cores, Scratch: scratch,
+		Cache: filepath.Dir(s.temp), Requests: fileRequests(),
+	})
 	return s.serve(ctx, o.In, cores)
 }
 

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/unsent"
 )
 
 // emptyModule is a valid WebAssembly program. The tests' pools run a function in its place.
@@ -45,6 +46,12 @@ type event struct {
 	TimeoutSeconds                                                            float64 `json:"timeout_seconds"`
 	Failure                                                                   *results.MetaFailure
 	Problems                                                                  []problem
+
+	Cache      string
+	Requests   []string
+	Companions map[string][]string
+	Missing    []unsent.Missing
+	Withheld   []withheldFile
 
 	at time.Time
 }

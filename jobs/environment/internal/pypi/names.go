@@ -12,7 +12,7 @@ var condaNames = map[string]string{
 	"blosc": "python-blosc", "blosc2": "python-blosc2", "brotli": "brotli-python", "build": "python-build", "cdo": "python-cdo",
 	"clang": "python-clang", "confluent-kafka": "python-confluent-kafka", "docker": "docker-py", "duckdb": "python-duckdb",
 	"eccodes": "python-eccodes", "fastjsonschema": "python-fastjsonschema", "flatbuffers": "python-flatbuffers",
-	"gmsh": "python-gmsh", "graphviz": "python-graphviz", "igraph": "python-igraph", "installer": "python-installer",
+	"gmsh": "python-gmsh", "graphviz": "python-graphviz", "h3": "h3-py", "igraph": "python-igraph", "installer": "python-installer",
 	"isal": "python-isal", "kaleido": "python-kaleido", "kubernetes": "python-kubernetes", "libarchive-c": "python-libarchive-c",
 	"lmdb": "python-lmdb", "msgpack": "msgpack-python", "mujoco": "mujoco-python", "neo4j": "neo4j-python-driver",
 	"opencv-contrib-python": "opencv", "opencv-contrib-python-headless": "opencv", "opencv-python": "opencv",

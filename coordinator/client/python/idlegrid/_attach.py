@@ -1,0 +1,164 @@
+"""Turns the paths and strings in calls into attachments, and records those that name something which is not sent."""
+
+import dataclasses
+import os
+from collections.abc import Iterable, Iterator, Set
+from pathlib import Path
+from typing import NamedTuple
+
+from ._files import OUTSIDE_FOLDER, Attachment, FileAccess, ValueStore, folder_named, is_settled
+from ._server import Server
+
+# No result depends on these hidden names.
+_UNNEEDED = (".git", ".gitignore", ".gitkeep", ".gitattributes", ".keep", ".DS_Store", ".ipynb_checkpoints")
+# The PCs have their own versions of these folders' contents.
+_SYSTEM_FOLDERS = ("/bin", "/dev", "/etc", "/lib", "/lib64", "/proc", "/sbin", "/sys", "/usr")
+
+
+class Lack(NamedTuple):
+    """Something that calls have here, but not on the PCs."""
+
+    name: str
+    reason: str
+    option: str  # the option that sends it, or other advice
+    value: str = ""  # for the option
+
+
+class Listings:
+    """Caches what is known about a folder's entries until those change, because each call may name a file of a large folder."""
+
+    def __init__(self, server: Server) -> None:
+        self._server = server
+        self._known: dict[tuple[str, str], tuple[int, dict[str, list[str]]]] = {}
+
+    def companions(self, folder: str) -> dict[str, list[str]]:
+        """Return the well-known companions of the folder's files, such as the .shx of a .shp."""
+        return self._listing("companions", folder) if self._server.supports("companions") else {}
+
+    def subfolders(self, folder: str) -> Set[str]:
+        return self._listing("subfolders", folder).keys()
+
+    def _listing(self, kind: str, folder: str) -> dict[str, list[str]]:
+        status = os.stat(folder)
+        if (known := self._known.get((kind, folder))) and known[0] == status.st_mtime_ns:
+            return known[1]
+        listing: dict[str, list[str]]
+        if kind == "companions":
+            listing = self._server.ask("companions", path=folder)["companions"]
+        else:
+            listing = {entry.name: [] for entry in os.scandir(folder) if entry.is_dir()} if os.access(folder, os.R_OK) else {}
+        if is_settled(status):
+            self._known[kind, folder] = status.st_mtime_ns, listing
+        return listing
+
+
+class Attacher:
+    """Serves one map or submit. It assumes that the files do not change while it is in use."""
+
+    def __init__(self, store: ValueStore, access: FileAccess, listings: Listings) -> None:
+        self.patterns: set[str] = set()  # the strings that may be globs
+        self._store, self._access, self._listings = store, access, listings
+        self._lacks: dict[Lack, None] = {}
+        self._paths: dict[Path, tuple[str, Attachment | None]] = {}
+        self._strings: dict[str, Attachment | None] = {}
+        self._companions: dict[str, dict[str, list[str]]] = {}
+
+    def take_lacks(self) -> list[Lack]:
+        lacks, self._lacks = self._lacks, {}
+        return list(lacks)
+
+    def for_path(self, path: Path) -> tuple[str, Attachment | None]:
+        """Return the path's name on the PCs, and what makes that name usable there."""
+        if path not in self._paths:
+            located = self._access.locate(path)
+            if located and (os.path.exists(path) or not located[1].startswith(OUTSIDE_FOLDER + "/")):
+                self._paths[path] = located[1], self._attach(os.path.abspath(path), *located)
+            else:
+                self._note_unreachable(path)
+                self._paths[path] = path.as_posix(), None
+        return self._paths[path]
+
+    def for_string(self, text: str) -> Attachment | None:
+        """Is for_path for a string. That may be data too, so it is never rewritten and must work on the PCs as it is."""
+        if text not in self._strings:
+            self._strings[text] = self._attach_string(text) if text.strip("./\\") and "\0" not in text else None
+        return self._strings[text]
+
+    def check_argument(self, value: object) -> None:
+        """Note an argument that is probably a label or a base for other paths, but names something here."""
+        if isinstance(value, str) and len(value) < 256 and value.isprintable() and not {*"./\\"} & {*value} and os.path.exists(value):
+            self._lacks[Lack(value, "an argument without a dot or slash", "inputs", value)] = None
+        elif isinstance(value, Path) and self.for_path(value)[0] == ".":
+            self._lacks[Lack("the current folder", "an argument", "inputs", ".")] = None
+
+    def with_companions(self, real: Path, name: str, home: str) -> Attachment:
+        """Attach a file whose absolute path here, with any links, is home."""
+        file, (folder, base) = self._store.put_file(real, name), os.path.split(home)
+        if folder not in self._companions:
+            self._companions[folder] = self._listings.companions(folder)
+        prefix = name[:max(name.rfind("/"), name.rfind("\\")) + 1]
+        members = tuple(self._members((os.path.join(folder, other), prefix + other) for other in self._companions[folder].get(base, ())))
+        return dataclasses.replace(file, members=members, snapshot=file) if members else file
+
+    def mentioned_folders(self, words: Set[str], below: str = "") -> Iterator[Attachment]:
+        """Yield the folders whose paths consist of the words, without their files, so that calls can write into them."""
+        for word in sorted(self._listings.subfolders(os.path.abspath(below)) & words):
+            if self._access.locate(name := below + word):
+                yield folder_named(name)
+                yield from () if os.path.islink(name) else self.mentioned_folders(words, name + "/")
+
+    def _attach_string(self, text: str) -> Attachment | None:
+        path = Path(text)
+        if not os.path.exists(text):
+            if "*" in text and len(self.patterns) < 100:
+                self.patterns.add(text)
+            if len(path.parts) < 2 or not os.path.isdir(path.parent) or path.parent == Path(path.anchor or "/"):
+                return None
+        located = self._access.locate(text)
+        if located and not path.anchor and ".." not in path.parts:
+            # On Linux, a Windows path becomes a file name with backslashes.
+            return self._attach(os.path.abspath(text), located[0], text if os.path.isfile(text) else located[1])
+        if located:
+            self._lacks[Lack(text, "a string that is not a path below the current folder", "pass it as a pathlib.Path")] = None
+        else:
+            self._note_unreachable(path)
+        return None
+
+    def _attach(self, home: str, real: Path, name: str) -> Attachment | None:
+        if os.path.isfile(real):
+            return self.with_companions(real, name, home)
+        if os.path.isdir(real):  # The current folder is often only the base of other paths, and may hold anything.
+            return None if name == "." else folder_named(name, self._members(self._walk(home, name, {real})))
+        parent = next(parent for parent in Path(name).parents if os.path.isdir(parent))  # The call may create the file.
+        return folder_named(parent.as_posix()) if parent.parts else None
+
+    def _walk(self, home: str, name: str, ancestors: set[Path]) -> Iterator[tuple[str, str]]:
+        for entry in sorted(os.listdir(home)):
+            path = os.path.join(home, entry)
+            if entry not in _UNNEEDED and entry != "__pycache__":
+                yield path, f"{name}/{entry}"
+                if os.path.isdir(path) and (located := self._access.locate(path)) and located[0] not in ancestors:
+                    yield from self._walk(path, f"{name}/{entry}", ancestors | {located[0]})
+
+    def _members(self, paths: Iterable[tuple[str, str]]) -> Iterator[Attachment]:
+        for home, name in paths:
+            if (located := self._access.locate(home)) is None:
+                self._note_unreachable(Path(home))
+            elif os.path.isdir(home):
+                yield folder_named(name)
+            elif os.path.isfile(home):
+                yield self._store.put_file(located[0], name)
+
+    def _note_unreachable(self, path: Path) -> None:
+        real, absolute = Path(os.path.realpath(path)), Path(os.path.abspath(path))
+        is_inside = absolute.is_relative_to(Path.cwd())
+        name = absolute.relative_to(Path.cwd()).as_posix() if is_inside else str(path)
+        if not is_inside and (any(map(absolute.is_relative_to, _SYSTEM_FOLDERS)) or len(absolute.parts) <= 2):
+            return
+        if not os.path.exists(real):
+            if not is_inside and os.path.isdir(real.parent):
+                self._lacks[Lack(name, "outside the current folder", "write files below the current folder")] = None
+        elif self._access.locate(path, hidden=True):
+            self._lacks[Lack(name, "hidden", "inputs", name)] = None
+        else:
+            self._lacks[Lack(name, "outside the current folder", "allow", str(real if real.is_dir() else real.parent))] = None

@@ -1,0 +1,167 @@
+"""Finds the attributes of local modules that importing those modules on a PC would not reproduce.
+
+An attribute has changed if it differs from the literal or function in the module's source, or if the source does not define it.
+The source does not show the value of any other attribute. A PC reports a digest of those after its own import, so that values which
+may come from environment variables never leave this machine.
+"""
+
+import ast
+import functools
+import os
+import re
+import sys
+from collections import Counter
+from collections.abc import Container, Iterable, Iterator
+from dataclasses import dataclass, field
+from pathlib import Path
+from types import FunctionType, ModuleType
+from typing import Any
+
+import cloudpickle
+
+from ._imports import parse_module
+from ._state import is_generator
+
+# Shorter values of variables also occur in data by chance.
+MIN_SECRET_LENGTH = 8
+_MUTATORS = ("add", "append", "extend", "insert", "setdefault", "update")
+_FUNCTIONS = (ast.FunctionDef, ast.AsyncFunctionDef, ast.Lambda)
+
+
+@dataclass
+class Attributes:
+    changed: list[tuple[str, str, object]] = field(default_factory=list)  # the module, name and value
+    unsendable: list[str] = field(default_factory=list)  # changed too
+    computed: dict[str, list[str]] = field(default_factory=dict)  # the other names of each module
+    generators: list[str] = field(default_factory=list)  # random generators that start in the same state in every unit
+
+
+@dataclass
+class _Source:
+    """What a module's source shows about its global names."""
+
+    bound: Counter[str] = field(default_factory=Counter)
+    literals: dict[str, object] = field(default_factory=dict)
+    functions: set[str] = field(default_factory=set)
+    imported: dict[str, str] = field(default_factory=dict)  # the name in the other module
+    unseeded: set[str] = field(default_factory=set)  # the results of calls without arguments
+    binds_dynamically: bool = False
+
+
+def find_attributes(modules: dict[str, Path], sent_variables: Container[str]) -> Attributes:
+    """Examine those of the modules that this process has imported."""
+    found, aliases = Attributes(), []
+    for module, path in sorted(modules.items()):
+        if module not in sys.modules:
+            continue
+        source, namespace = _analyze(path, path.stat().st_mtime_ns), vars(sys.modules[module])
+        found.computed[module] = []
+        for name, value in list(namespace.items()):
+            if name.startswith("__") or issubclass(type(value), ModuleType):
+                continue
+            changed = _has_changed(source, namespace, name)
+            if is_generator(value) and (changed or name not in source.unseeded and name not in source.imported):
+                found.generators.append(f"{module}.{name}")
+            if changed and _can_send(value, sent_variables):
+                found.changed.append((module, name, value))
+            elif changed:
+                found.unsendable.append(f"{module}.{name}")
+            elif changed is None and not re.search("(?i)cache|memo(?!ry)", name):
+                found.computed[module].append(name)
+                aliases += [(module, name, value, source.imported[name])] if name in source.imported else []
+    originals = {(name, id(value)) for _, name, value in found.changed}
+    found.changed += [(module, name, value) for module, name, value, original in aliases if (original, id(value)) in originals]
+    return found
+
+
+def _has_changed(source: _Source, namespace: dict[str, Any], name: str) -> bool | None:
+    """Return None if the source does not decide that."""
+    value = namespace[name]
+    if name in source.literals:
+        return not _is_same(source.literals[name], value)
+    if name in source.functions:
+        return not (type(value) is FunctionType and value.__globals__ is namespace and value.__name__ == name)
+    if name in source.bound or source.binds_dynamically:
+        return None
+    # A reloaded module keeps the definitions that were removed from its source.
+    return not (issubclass(type(value), (type, FunctionType)) and value.__module__ == namespace["__name__"])
+
+
+def _is_same(literal: Any, value: Any) -> bool:
+    if type(literal) is not type(value):
+        return False
+    if isinstance(literal, (list, tuple, dict)):
+        parts = (literal.items(), value.items()) if isinstance(literal, dict) else (literal, value)
+        return len(literal) == len(value) and all(map(_is_same, *parts))
+    return bool(literal == value)
+
+
+def _can_send(value: object, sent_variables: Container[str]) -> bool:
+    try:
+        data = cloudpickle.dumps(value)
+    except Exception:  # The caller names the attribute instead.
+        return False
+    secrets = (text for name, text in os.environ.items() if len(text) >= MIN_SECRET_LENGTH and name not in sent_variables)
+    return not any(os.fsencode(text) in data for text in secrets if not os.path.isdir(text))
+
+
+@functools.lru_cache(maxsize=4096)
+def _analyze(path: Path, modified: int) -> _Source:
+    """modified is part of the cache's key."""
+    tree, source = parse_module(path, modified), _Source()
+    at_import = list(_outside_functions(tree.body))
+    for node in at_import:
+        if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store):
+            source.bound[node.id] += 1
+        elif isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef)):
+            source.bound[node.name] += 1
+        elif isinstance(node, ast.alias):
+            source.bound[name := node.asname or node.name.partition(".")[0]] += 1
+            source.imported[name] = node.name
+    written_later = set(_written_in_place(ast.walk(tree)))
+    source.binds_dynamically = "*" in source.bound or any(
+        isinstance(node, ast.Name) and node.id in ("globals", "locals", "vars", "setattr", "exec") for node in ast.walk(tree))
+    source.bound.update(_written_in_place(at_import))
+    for statement in tree.body:
+        if isinstance(statement, ast.FunctionDef) and not statement.decorator_list and source.bound[statement.name] == 1:
+            source.functions.add(statement.name)
+        elif isinstance(statement, (ast.Assign, ast.AnnAssign)) and statement.value is not None:
+            for target in statement.targets if isinstance(statement, ast.Assign) else [statement.target]:
+                if isinstance(target, ast.Name) and source.bound[target.id] == 1:
+                    _add_assignment(source, target.id, statement.value, target.id in written_later)
+    source.bound.update(written_later)
+    return source
+
+
+def _add_assignment(source: _Source, name: str, expression: ast.expr, is_written_later: bool) -> None:
+    if isinstance(expression, ast.Call) and not expression.args and not expression.keywords:
+        source.unseeded.add(name)
+    try:
+        value = ast.literal_eval(expression)
+    except (ValueError, TypeError):  # It is computed.
+        return
+    # What a module fills in by itself, such as a registry, a connection or a login, is not a setting.
+    if not (is_written_later and value in (None, "", [], {}, set())):
+        source.literals[name] = value
+
+
+def _outside_functions(nodes: Iterable[ast.AST]) -> Iterator[ast.AST]:
+    """Walk the code that runs in the module's own namespace."""
+    todo = list(nodes)
+    while todo:
+        yield (node := todo.pop())
+        if not isinstance(node, (*_FUNCTIONS, ast.ClassDef)):
+            todo += ast.iter_child_nodes(node)
+
+
+def _written_in_place(nodes: Iterable[ast.AST]) -> Iterator[str]:
+    """Yield the names that are declared global, or whose items are changed."""
+    for node in nodes:
+        if isinstance(node, ast.Global):
+            yield from node.names
+        elif isinstance(node, ast.Subscript) and isinstance(node.ctx, ast.Store) or isinstance(node, ast.Attribute) and node.attr in _MUTATORS:
+            base = node.value
+            while isinstance(base, ast.Subscript):
+                base = base.value
+            if isinstance(base, ast.Name):
+                yield base.id

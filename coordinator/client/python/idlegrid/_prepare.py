@@ -1,0 +1,153 @@
+"""Prepares the calls of one map or submit: pickles them, and collects the code, files and state that they need."""
+
+import dataclasses
+import pickle
+import sys
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import NamedTuple
+
+from ._attach import Attacher, Lack, Listings
+from ._attributes import Attributes, find_attributes
+from ._calls import Call, Function
+from ._distributions import editable_distribution, metadata_of, package_files
+from ._errors import GridError
+from ._files import Attachment, FileAccess, ValueStore, files_in, folder_named
+from ._imports import Dependencies, find_dependencies, is_library_file
+from ._pickling import CallPickler, Pickled, name_of
+from ._progress import listing
+from ._runner_state import digest_attributes
+from ._scripts import Script, script_of_function, script_of_module
+from ._server import Server
+from ._state import Variables, new_seeds, process_state
+from ._unsent import Unsent
+
+# The number of recent generators in arguments that are remembered.
+MAX_GENERATORS = 1000
+
+
+class Settings(NamedTuple):
+    """The options of an executor that apply to every call."""
+
+    access: FileAccess
+    inputs: list[tuple[Path, str]]
+    variables: Variables
+    initializer: Callable[[], object] | None
+    is_public: bool  # All PCs can read the calls.
+
+
+class Preparer:
+    def __init__(self, server: Server, notify: Callable[[str], None], settings: Settings) -> None:
+        self.unsent = Unsent(server, notify, settings.variables.names)
+        self._notify, self._settings = notify, settings
+        self._values, self._listings = ValueStore(server.scratch), Listings(server)
+        self._announces_files = settings.is_public
+        self._generators: dict[int, object] = {}  # by id()
+
+    def new_pickler(self) -> CallPickler:
+        return CallPickler(self._values, Attacher(self._values, self._settings.access, self._listings))
+
+    def prepare(self, pickler: CallPickler, fn: object, arguments: list[Pickled], name: str = "") -> list[Call]:
+        """Return a call of fn for each of the pickled arguments."""
+        if not callable(fn):
+            raise TypeError(f"{type(fn).__name__!r} object is not callable")
+        name, variables = name or name_of(fn), self._settings.variables.current()
+        stored = pickler.function(fn, self._settings.initializer)
+        _refuse_disk_shuffle(fn, pickler)
+        needed = find_dependencies(pickler.references.modules)
+        attributes = find_attributes(_own_files(needed), variables)
+        changed = pickler.stored(attributes.changed) if attributes.changed else Pickled(b"", ())
+        if attributes.changed:
+            needed = find_dependencies(pickler.references.modules)
+        state = self._values.put(pickle.dumps(process_state(variables) | {
+            "modules": attributes.computed, "attributes": changed.attachments[0].key if attributes.changed else ""}))
+        scripts = list(_scripts(pickler, needed))
+        function = Function(
+            name=name, folder=Path.cwd(), submitted=time.monotonic(), stored=stored.attachments[0], state=state, seeds=new_seeds(),
+            attachments=(*stored.attachments, *self._inputs(pickler), *(self._values.put_file(*file) for file in needed.files.values()),
+                         state, folder_named(".", [*self._additions(pickler, needed, scripts), *_flatten(changed.attachments)])),
+            references=pickler.references, distributions=needed.distributions,
+            own_modules=frozenset({"__main__", *(module.partition(".")[0] for module in needed.files)} - {__package__}),
+            attribute_digests=digest_attributes(attributes.computed),
+            settings=[*sorted(variables.items()), *attributes.changed, *filter(None, [self._settings.initializer])],
+        )
+        calls = [Call(function, pickled, index) for index, pickled in enumerate(arguments)]
+        self._announce([stored, *arguments], attributes)
+        self._warn_of_generators(name, [*stored.generators], attributes, arguments)
+        lacks = [Lack(name, "changed since its import", "set it in the function, or with initializer=") for name in attributes.unsendable]
+        given = {name for _, name in self._settings.inputs}
+        lacks += [lack for lack in pickler.files.take_lacks() if not (lack.option == "inputs" and _is_among(lack.value, given))]
+        self.unsent.add(function, calls, scripts, lacks)
+        return calls
+
+    def _inputs(self, pickler: CallPickler) -> Iterator[Attachment]:
+        return (pickler.files.with_companions(real, name, str(Path(name).absolute())) for real, name in self._settings.inputs)
+
+    def _additions(self, pickler: CallPickler, needed: Dependencies, scripts: list[Script]) -> Iterator[Attachment]:
+        """Yield the folders that the code mentions, and the data and metadata of the packages that are sent as local modules."""
+        yield from pickler.files.mentioned_folders(frozenset().union(*(script.words for script in scripts)))
+        for module, path in _own_files(needed).items():
+            if "." in module:
+                continue
+            if distribution := editable_distribution(module, path, tuple(sys.path)):
+                for name, data in metadata_of(distribution):
+                    copy = self._values.put(data)
+                    yield dataclasses.replace(copy, name=name, snapshot=copy)
+            # In the current folder, inputs= can choose a package's data.
+            if path.name == "__init__.py" and (distribution or path.parent.parent != Path.cwd().resolve()):
+                for file in package_files(path.parent):
+                    yield self._values.put_file(file, f"{module}/{file.relative_to(path.parent).as_posix()}")
+
+    def _announce(self, pickles: list[Pickled], attributes: Attributes) -> None:
+        if attributes.changed:
+            self._notify(f"sending the changed values of {listing([f'{module}.{name}' for module, name, _ in attributes.changed])}")
+        names = (file.name for pickled in pickles for file in files_in(pickled.attachments) if file.name)
+        if self._announces_files and (example := next(names, None)):
+            self._announces_files = False
+            self._notify(f"sending the files that the calls name, such as {example}; without group=, all PCs can read them")
+
+    def _warn_of_generators(self, name: str, captured: list[object], attributes: Attributes, arguments: list[Pickled]) -> None:
+        places = attributes.generators + [f"a variable of {name}"] * bool(captured)
+        for generator in (generator for pickled in arguments for generator in pickled.generators):
+            if id(generator) in self._generators:
+                places.append(f"an argument of several calls of {name}")
+                break
+            if len(self._generators) == MAX_GENERATORS:
+                self._generators.clear()
+            self._generators[id(generator)] = generator
+        if places:
+            self._notify(f"warning: copies of the random generator in {listing(places)} repeat the same numbers on the PCs; "
+                         "create the generator inside the function, or pass each call its own, as from rng.spawn(n)")
+
+
+def _own_files(needed: Dependencies) -> dict[str, Path]:
+    return {module: path for module, (path, _) in needed.files.items() if module.partition(".")[0] != __package__}
+
+
+def _flatten(attachments: tuple[Attachment, ...]) -> Iterator[Attachment]:
+    return (part for attachment in attachments for part in (dataclasses.replace(attachment, members=(), snapshot=attachment), *attachment.members))
+
+
+def _is_among(name: str, inputs: set[str]) -> bool:
+    return any(name in (".", other) or other.startswith(name + "/") for other in inputs)
+
+
+def _scripts(pickler: CallPickler, needed: Dependencies) -> Iterator[Script]:
+    for function in pickler.references.take_functions():
+        if not is_library_file(function.__code__.co_filename):
+            yield script_of_function(function)
+    for module, path in _own_files(needed).items():
+        yield script_of_module(path, needed.files[module][1], path.stat().st_mtime_ns)
+    if patterns := pickler.files.patterns:
+        yield Script("an argument", "\n".join(f"glob.glob({pattern!r})" for pattern in sorted(patterns)), frozenset())
+
+
+def _refuse_disk_shuffle(fn: object, pickler: CallPickler) -> None:
+    """Dask's tasks would exchange rows through a temporary folder, which each unit has for itself."""
+    if str(getattr(fn, "__module__", "")).startswith("dask.") and (
+            any(module.partition(".")[0] == "partd" for module in pickler.references.modules)
+            or any(name == "maybe_buffered_partd" for _, name in pickler.references.classes)):
+        raise GridError("this Dask graph shuffles through a folder, which the PCs do not share\n"
+                        'hint: build and compute it inside "with idlegrid.Executor() as grid", or first call '
+                        'dask.config.set({"dataframe.shuffle.method": "tasks"}); do not choose the method "disk"', "unsupported")

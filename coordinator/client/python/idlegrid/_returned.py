@@ -1,0 +1,106 @@
+"""Brings back what calls have left on the PCs: their files, and results that are refused. A PC may have forged any of it."""
+
+import filecmp
+import os
+import re
+import secrets
+import shutil
+import sys
+import time
+from collections import defaultdict
+from collections.abc import Callable
+from pathlib import Path
+
+from ._decode_objects import quote
+from ._files import OUTSIDE_FOLDER
+from ._jobfolder import Changes
+from ._named import NamedMap
+from ._progress import listing
+from ._server import Server
+
+# Python, its libraries or Windows may load or run such files without being asked to.
+_CODE = re.compile(
+    r"\.(py[cwdoz]?|pth|so(\.\d+)*|dylib|dll|egg|egg-link|ipy|pkl|pickle|joblib|exe|com|bat|cmd|vb[se]|ws[fh]|lnk)$"
+    r"|(^|/)(pyvenv\.cfg|matplotlibrc|gridctl|micromamba)$|(^|/)(__pycache__|site-packages|[^/]*\.(dist|egg)-info)(/|$)", re.IGNORECASE)
+
+
+class Returned:
+    """Delivers the files of an executor's units. Only the scheduler's thread uses it."""
+
+    def __init__(self, server: Server, notify: Callable[[str], None], trusted: bool, replace: bool) -> None:
+        self._server, self._notify, self._trusted, self._replace = server, notify, trusted, replace
+        self._delivered_at: dict[str, float] = {}  # on the monotonic clock
+        self._kept = Path(".idlegrid", "_kept", f"{time.strftime('%Y%m%d-%H%M%S')}-{secrets.token_hex(2)}")
+        self._count = 0
+
+    def keep_result(self, project: Path, name: str, pickled: bytes) -> Path:
+        """Save the pickle of a refused result."""
+        self._count += 1
+        path = project / self._kept / f"{self._count}-{name}.pickle"
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(pickled)
+        return path
+
+    def deliver(self, changes: Changes, project: Path, submitted: float, named: NamedMap | None) -> None:
+        """Copy a unit's files into the project's folder, and name those that stay out. submitted is the time of its first call."""
+        if changes.deleted:
+            self._notify(f"warning: calls deleted {_listed(changes.deleted)}; your own files remain")
+        if changes.omitted:
+            self._notify(f"warning: calls wrote {_listed(changes.omitted)}, which cannot be returned: a unit returns up to 16,000 files "
+                         "and 1,000 MiB, without backslashes in their names")
+        self._count += 1
+        names = {path.relative_to(changes.files).as_posix() for path in changes.files.rglob("*") if path.is_file()}
+        refused = {name: reason for name in names if (reason := self._refusal(changes.files / name, project, name, submitted))}
+        self._withhold(changes.files, project, refused)
+        if not (names := names - refused.keys()):
+            return
+        for name in names.intersection(changes.executable):
+            (changes.files / name).chmod(0o755)
+        if named:
+            named.record_written({name: (project / name, changes.files / name) for name in names})
+        answer = self._server.ask("collect", path=str(changes.files), into=str(project), replace=self._replace)
+        refused = {file["path"]: file["reason"] + "; replace_files=True overwrites it" * file["replaceable"] for file in answer["withheld"]}
+        self._withhold(changes.files, project, refused)
+        for name in names - refused.keys():
+            self._delivered_at[_key_of(project / name)] = time.monotonic()
+
+    def _refusal(self, source: Path, project: Path, name: str, submitted: float) -> str:
+        """Apply the rules that gridctl cannot know, because they concern Python or other units."""
+        target = project / name
+        if not self._server.supports("collect"):
+            return "this gridctl cannot return files; upgrade it"
+        if name.startswith(OUTSIDE_FOLDER + "/"):
+            return "files outside the current folder are never written"
+        if not self._trusted and (_CODE.search(name) or _is_among_programs(target, project)):
+            return "it could run code from the PC on this computer; trust_results=True allows that"
+        if self._delivered_at.get(_key_of(target), submitted) > submitted and target.is_file() and not filecmp.cmp(source, target, False):
+            return "another call wrote different contents; give each call a file of its own"
+        return ""
+
+    def _withhold(self, files: Path, project: Path, reasons: dict[str, str]) -> None:
+        by_reason = defaultdict(list)
+        for name, reason in sorted(reasons.items()):
+            by_reason[reason].append(name)
+            # Programs would read their settings from hidden names, such as .git, in this folder too.
+            kept = project / self._kept / str(self._count) / re.sub(r"(?i)(^|/)(\.|(?=HEAD$))", r"\1_", name)
+            kept.parent.mkdir(parents=True, exist_ok=True)
+            shutil.move(files / name, kept)
+        for reason, names in by_reason.items():
+            self._notify(f"warning: calls wrote {_listed(names)}, which is kept in {self._kept} instead: {reason}")
+
+
+def _is_among_programs(path: Path, project: Path) -> bool:
+    """Report whether path is in a Python installation inside the project, or where programs or imported archives are found."""
+    real, root = Path(os.path.realpath(path)), project.resolve()
+    prefixes = {Path(prefix).resolve() for prefix in (sys.prefix, sys.base_prefix)}
+    program_folders = {os.path.realpath(folder) for folder in os.get_exec_path()} - {str(root)}
+    return (any(real.is_relative_to(prefix) and not root.is_relative_to(prefix) for prefix in prefixes)
+            or str(real.parent) in program_folders or str(real) in map(os.path.abspath, sys.path))
+
+
+def _key_of(path: Path) -> str:
+    return str(path) if sys.platform == "linux" else str(path).casefold()
+
+
+def _listed(names: list[str]) -> str:
+    return listing(list(map(quote, names)))

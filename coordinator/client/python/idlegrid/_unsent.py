@@ -1,0 +1,105 @@
+"""Warns about the files and variables that calls have here, but will lack on the PCs."""
+
+import json
+import os
+import posixpath
+import threading
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from ._attach import Lack
+from ._calls import Call, Function
+from ._files import OUTSIDE_FOLDER, Attachment, files_in
+from ._progress import MAX_LISTED, listing
+from ._scripts import Script
+from ._server import Server
+
+
+@dataclass
+class _Work:
+    """What the calls of one function get and run."""
+
+    shared: set[str] = field(default_factory=set)
+    per_call: set[str] = field(default_factory=set)
+    scripts: set[Script] = field(default_factory=set)
+
+    def size(self) -> int:
+        return len(self.shared) + len(self.per_call) + len(self.scripts)
+
+
+class Unsent:
+    """Gathers submissions, so that those which share a job get one warning. All methods are thread-safe."""
+
+    def __init__(self, server: Server, notify: Callable[[str], None], variables: list[str]) -> None:
+        self._server, self._notify, self._variables = server, notify, variables
+        self._lock = threading.Lock()
+        self._work: dict[tuple[Path, str], _Work] = {}  # by folder and function
+        self._unchecked: set[tuple[Path, str]] = set()
+        self._lacks: dict[Lack, str] = {}  # each with its cause
+        self._reported: set[str] = set()  # names and causes
+
+    def add(self, function: Function, calls: list[Call], scripts: Iterable[Script], lacks: Iterable[Lack]) -> None:
+        own = {attachment for call in calls for attachment in call.arguments.attachments}
+        with self._lock:
+            work = self._work.setdefault(key := (function.folder, function.name), _Work())
+            before = work.size()
+            work.shared.update(_names([*function.attachments, *(attachment for attachment in own if not attachment.key)]))
+            work.per_call.update(_names(attachment for attachment in own if attachment.key))
+            work.scripts.update(scripts)
+            if work.size() > before:
+                self._unchecked.add(key)
+            self._lacks.update((lack, f"{function.name}: {lack.reason}") for lack in lacks)
+
+    def report(self) -> None:
+        """Warn about what is new since the last report. A loop that keeps adding the same kind of argument gets one warning."""
+        with self._lock:
+            jobs = {key: self._describe(key) for key in self._unchecked}
+            lacks, self._lacks, self._unchecked = self._lacks, {}, set()
+        for (_, function), job in jobs.items():
+            lacks |= self._find(function, job)
+        fresh = {lack.name: lack for lack, cause in lacks.items() if self._reported.isdisjoint((lack.name, cause))}
+        self._reported.update(fresh, (lacks[lack] for lack in fresh.values()))
+        if fresh:
+            self._notify(_message(list(fresh.values())))
+
+    def _describe(self, key: tuple[Path, str]) -> dict[str, object]:
+        work = self._work[key]
+        return {
+            "dir": str(key[0]), "shared": list(work.shared), "per_unit": list(work.per_call), "variables": [*self._variables, "TZ"],
+            "scripts": [{"name": script.name, "text": script.text} for script in sorted(work.scripts)], "set": list(os.environ),
+        }
+
+    def _find(self, function: str, job: dict[str, object]) -> dict[Lack, str]:
+        if not self._server.supports("unsent"):
+            self._notify("warning: this gridctl neither sends companion files, such as a database's -wal, nor checks which files and "
+                         "variables calls will lack; upgrade it")
+            return {}
+        path = self._server.scratch / "unsent.json"
+        path.write_text(json.dumps(job), encoding="ascii")
+        lacks = {}
+        for missing in self._server.ask("unsent", path=str(path))["missing"]:
+            kind, name, reason = missing["kind"], missing["name"], missing["reason"]
+            lack = {
+                "variable": Lack("$" + name, reason, "env", name),
+                "outside": Lack(name, reason, "pass files outside the current folder as pathlib.Path arguments, with allow="),
+            }.get(kind, Lack(name, reason, "inputs", name))
+            lacks[lack] = f"{function}: {kind if kind == 'sibling' else name}"
+        return lacks
+
+
+def _names(attachments: Iterable[Attachment]) -> Iterable[str]:
+    names = (posixpath.normpath(file.name.replace(os.sep, "/")) for file in files_in(attachments) if file.name)
+    return (name for name in names if not name.startswith(OUTSIDE_FOLDER + "/"))
+
+
+def _message(lacks: list[Lack]) -> str:
+    by_option: dict[str, list[Lack]] = {}
+    for lack in lacks:
+        by_option.setdefault(lack.option, []).append(lack)
+    lines = ["warning: calls will lack the following on the PCs, so their results may differ from a run here:"]
+    for option, group in by_option.items():
+        values = list(dict.fromkeys(json.dumps(lack.value, ensure_ascii=False) for lack in group if lack.value))
+        advice = f"use {option}=[{', '.join(values[:MAX_LISTED])}{', ...' * (len(values) > MAX_LISTED)}]" if values else option
+        lines.append(f"  {listing([f'{lack.name} ({lack.reason})' for lack in group])}: {advice}")
+    return "\n".join(lines)

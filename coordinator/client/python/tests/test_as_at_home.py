@@ -1,0 +1,234 @@
+"""A call gives the same answer as at home, or a message says why not."""
+
+import contextlib
+import importlib
+import logging
+import os
+import pickle
+import random
+import shutil
+import sqlite3
+import sys
+import time
+import unittest
+import warnings
+from pathlib import Path
+from unittest import mock
+
+import dask.bag
+import joblib
+import numpy as np
+import scipy.optimize
+import scipy.stats
+import sklearn.utils.parallel
+
+import idlegrid
+from fake_grid import GridTest
+from idlegrid._decode import decode
+from idlegrid._encode import encode_result
+from idlegrid._server import Server
+
+
+class HomeTest(GridTest):
+    def call(self, function, *args, **options):
+        with self.executor(**options) as grid:
+            return grid.submit(function, *args).result()
+
+    def script(self, source):
+        importlib.invalidate_caches()
+        return self.cell(source, str(self.write("script.py", source)))
+
+    def assert_shown(self, *texts):
+        for text in texts:
+            self.assertIn(text, self.stderr.getvalue())
+
+
+@unittest.skipUnless(shutil.which("gridctl"), "the rules for files are gridctl's")
+class Files(HomeTest):
+    def setUp(self):
+        super().setUp()
+        self.enterContext(mock.patch.dict(os.environ, XDG_CACHE_HOME=str(self.root / "cache")))
+        self.grid.files_server = self.enterContext(contextlib.closing(Server(local=True, context=None)))
+
+    def test_a_folder_is_sent_without_hidden_files(self):
+        for name in ("data/a.csv", "data/deep/b.csv", "data/.key"):
+            self.write(name, "")
+        for folder in (Path("data"), "data/", self.project / "data"):
+            self.assertEqual(self.call(lambda f: sorted(p.name for p in Path(f).rglob("*.*")), folder), ["a.csv", "b.csv"])
+        self.assert_shown('data/.key (hidden): use inputs=["data/.key"]')
+
+    def test_a_large_database_comes_with_its_log(self):
+        database = self.enterContext(contextlib.closing(sqlite3.connect("a.db", isolation_level=None)))
+        database.executescript("create table t(x); insert into t values (zeroblob(2000000)); pragma journal_mode=wal; insert into t values (1)")
+
+        def count(name):
+            with contextlib.closing(sqlite3.connect(name)) as opened:
+                return opened.execute("select count(*) from t").fetchone()[0]
+
+        self.assertEqual(self.call(count, "a.db"), 2)
+        self.assertNotIn("warning", self.stderr.getvalue())
+
+    def test_one_warning_names_what_calls_lack(self):
+        for name in ("a.ini", "main.txt", "x.dat", "x.cal"):
+            self.write(name, "")
+        self.enterContext(mock.patch.dict(os.environ, FACTOR="3"))
+        f = self.script("import os\nINI = 'a.ini'\nopen('main.txt').close()\ndef f(_): return os.path.exists(INI), os.getenv('FACTOR')")["f"]
+        self.assertEqual(self.call(f, "x.dat", env="FACTOR", inputs=["a.ini", "x.cal"]), (True, "3"))
+        self.assertNotIn("warning", self.stderr.getvalue())
+        self.assertEqual(self.call(f, "x.dat"), (False, None))
+        self.assert_shown('use inputs=["a.ini", "x.cal"]', '$FACTOR (mentioned in f): use env=["FACTOR"]')
+        self.assertEqual(self.stderr.getvalue().count("warning"), 1)
+
+    def test_new_files_return_and_the_users_stay(self):
+        def work(mine, doomed):
+            for name in ("figures/a.png", "run.sh", "numpy.py", ".profile", mine):
+                Path(name).write_text("new")
+            os.chmod("run.sh", 0o755)
+            doomed.unlink()
+
+        Path("figures").mkdir()
+        self.call(work, self.write("mine.txt", "old"), self.write("doomed.txt", ""))
+        self.assertEqual(sorted(os.listdir()), [".idlegrid", "doomed.txt", "figures", "mine.txt", "run.sh"])
+        kept = next(Path(".idlegrid").rglob("mine.txt"))
+        self.assertEqual([Path(name).read_text() for name in ("figures/a.png", "mine.txt", kept)], ["new", "old", "new"])
+        self.assertTrue(os.access("run.sh", os.X_OK))
+        self.assert_shown("deleted doomed.txt", "wrote numpy.py", "wrote .profile", "replace_files=True")
+        self.call(Path.write_text, Path("mine.txt"), "new", replace_files=True)
+        self.assertEqual(Path("mine.txt").read_text(), "new")
+
+    def test_a_clash_is_named(self):
+        list(self.executor(replace_files=True).map(lambda text: Path("out.txt").write_text(text), "ab"))
+        self.assertEqual(Path("out.txt").read_text(), "a")
+        self.assert_shown("another call wrote different contents")
+
+    def test_a_named_map_resumes_after_its_files_have_returned(self):
+        self.write("data/a", "")
+
+        def run():
+            return list(self.executor().map(lambda path, _: path.write_text("abc"), [Path("data/b")], [Path("data")], name="x"))
+
+        self.assertEqual((run(), run(), len(self.grid.jobs)), ([3], [3], 1))
+        self.write("data/a", "changed")
+        self.assertRaisesRegex(idlegrid.GridError, "have changed", run)
+
+    def test_an_old_gridctl_says_what_it_lacks(self):
+        self.grid.is_old = True
+        self.call(Path.write_text, Path("a.txt"), "")
+        self.assert_shown("neither sends companion files", "cannot return files")
+
+
+class State(HomeTest):
+    def test_global_generators_never_repeat_and_follow_a_seed(self):
+        draw = self.script("from random import random\nfrom numpy.random import rand\ndef draw(_): return random(), rand()")["draw"]
+        self.addCleanup(random.seed)
+        runs = []
+        for _ in range(2):
+            random.seed(1), np.random.seed(1)
+            with mock.patch.object(idlegrid._state, "_submissions", iter([0])):
+                runs.append(list(self.executor().map(draw, range(100))))
+        self.assertEqual((len(set(sum(runs[0], ()))), runs[0]), (200, runs[1]))
+        self.assertNotIn("warning", self.stderr.getvalue())
+
+    def test_a_copied_generator_causes_a_warning(self):
+        rng = np.random.default_rng(0)
+        list(self.executor().map(lambda own: own.random(), rng.spawn(2)))
+        self.assertNotIn("warning", self.stderr.getvalue())
+        self.call(lambda: rng.random())
+        list(self.executor().map(lambda shared: shared.random(), [rng] * 2))
+        self.assert_shown("generator in a variable of", "generator in an argument of several calls")
+
+    def test_the_time_zone_and_log_level_travel(self):
+        def work():
+            logging.getLogger("study").info("seen")
+            return [time.strftime("%F %T %Z", time.localtime(t)) for t in (0, 1711846799, 1711846800, 3_000_000_000)]
+
+        self.addCleanup(time.tzset)
+        self.enterContext(mock.patch.dict(os.environ, TZ="CET-1CEST,M3.5.0,M10.5.0/3"))
+        time.tzset()
+        self.enterContext(self.assertLogs("study", "INFO"))
+        self.assertEqual(self.call(work), work())
+        self.assert_shown("INFO:study:seen")
+
+    def test_module_attributes_travel_or_are_named(self):
+        self.write("settings.py", "import os\nRATE = 1\nTHIRD = 1 / 3\nHERE = os.path.dirname(__file__)\n")
+        names = self.script("import settings\ndef f(): return settings.RATE")
+        grid, futures = self.executor(), []
+        for names["settings"].RATE in (2, 1, 3):
+            futures.append(grid.submit(names["f"]))
+        self.assertEqual([future.result() for future in futures], [2, 1, 3])
+        self.assertNotIn("warning", self.stderr.getvalue())
+        names["settings"].THIRD = 5
+        self.call(names["f"])
+        self.assert_shown("other values of settings.THIRD,")
+
+    def test_a_writable_memmap_is_refused(self):
+        array = np.memmap("m", float, "w+", shape=4)
+        self.assertRaisesRegex(pickle.PicklingError, "writable memmap", self.call, np.sum, np.asarray(array)[1:])
+        self.assertEqual(self.call(len, np.memmap("m", float, "r")), 4)
+
+    def test_initializer_and_max_workers(self):
+        names = self.script("N = 0\ndef start(n):\n    global N\n    N += n\ndef f(_): return N")
+        self.assertEqual(list(self.executor(max_workers=1, initializer=names["start"], initargs=[7]).map(names["f"], range(4))), [7] * 4)
+        self.assertEqual(self.grid.jobs[0].calls, [4])
+
+    def test_a_confidential_job_does_not_name_its_function(self):
+        self.call(abs, 1, group="finance")
+        self.assertRegex(self.grid.jobs[0].keys["name"], "^python-calls-")
+
+
+class Libraries(HomeTest):
+    def install(self, name, origin=""):
+        files = {f"{name}/__init__.py": "", f"{name}/rate.txt": "7", f"{name}-1.5.dist-info/METADATA": f"Name: {name}\nVersion: 1.5\n"}
+        files |= {f"{name}-1.5.dist-info/direct_url.json": origin} if origin else {}
+        files[f"{name}-1.5.dist-info/RECORD"] = "".join(f"{file},,\n" for file in files)
+        for file, text in files.items():
+            self.write("site-packages/" + file, text)
+        sys.path.append(str(self.project / "site-packages"))
+        return self.script(f"import {name}\ndef f(): return open({name}.__path__[0] + '/rate.txt').read()")["f"]
+
+    def test_patched_and_unavailable_packages_come_from_the_disk(self):
+        self.grid.missing_package = "rare"
+        for name, origin in [("patched", '{"url": "file:///src/patched"}'), ("rare", "")]:
+            self.assertEqual(self.call(self.install(name, origin)), "7")
+            self.assertNotIn(name, str(self.grid.requirements[-1]))
+
+    def test_a_recent_environment_is_reused(self):
+        self.call(scipy.stats.sem, [1, 2])
+        larger = self.grid.requirements[-1]
+        self.call(lambda: __import__("os").sep)
+        self.assertEqual(self.grid.requirements[-1], larger)
+
+    def test_a_shuffle_is_right_or_refused(self):
+        def groups():
+            return dask.bag.from_sequence(range(6), npartitions=2).groupby(lambda n: n % 2).map(lambda group: sum(group[1]))
+
+        with self.executor(trust_results=True) as grid:
+            self.assertEqual(sorted(groups().compute(scheduler=grid)), [6, 9])
+        self.assertRaisesRegex(idlegrid.GridError, "shuffles through a folder", groups().compute, scheduler=self.executor(trust_results=True))
+
+    def test_results_of_scipy_are_data(self):
+        test = scipy.stats.ttest_1samp([1.0, 2, 4], 0)
+        values = [test, scipy.stats.linregress([1, 2, 3], [2, 4, 7]), {1: 2}.keys(), {1: 2}.items(),
+                  scipy.optimize.minimize(lambda x: x @ x, [1.0], method="L-BFGS-B")]
+        back = decode(encode_result(values, (), False), lambda *_: None, False).value
+        self.assertEqual((repr(back), back[0].confidence_interval()), (repr(values), test.confidence_interval()))
+
+    def test_scipy_results_cannot_select_other_classes_or_special_names(self):
+        for module, name, key in [("subprocess", "Popen", "a"), ("scipy.stats", "norm", "a"), ("scipy.optimize", "OptimizeResult", "__array_interface__")]:
+            data = b"RS" + pickle.dumps((("dict", key, 1), ("scipy.result", module, name, False, (0,))), 4)
+            self.assertRaises(ValueError, decode, data, lambda *_: None, False)
+
+    def test_a_refused_result_is_kept(self):
+        error = self.executor().submit(lambda: len).exception()
+        self.assertEqual((error.load(), pickle.loads(error.path.read_bytes())), (len, len))
+
+    def test_joblib_nests_by_name_and_needs_no_package_for_a_filter(self):
+        def nested():
+            return joblib.Parallel(2, backend="idlegrid")(joblib.delayed(abs)(n) for n in (-1, -2))
+
+        with warnings.catch_warnings(), joblib.parallel_config(backend="idlegrid", env={"A": "b"}):
+            warnings.simplefilter("ignore", importlib.import_module("matplotlib").MatplotlibDeprecationWarning)
+            self.assertEqual(sklearn.utils.parallel.Parallel()(sklearn.utils.parallel.delayed(f)() for f in [nested]), [[1, 2]])
+            self.assertEqual(joblib.Parallel()([joblib.delayed(os.getenv)("A")]), ["b"])
+            joblib.parallel.get_active_backend()[0]._executor.shutdown()
+        self.assertNotIn("matplotlib", str(self.grid.requirements))

@@ -1,0 +1,81 @@
+package serve
+
+import (
+	"encoding/json"
+	"errors"
+	"os"
+	"slices"
+
+	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/unsent"
+	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
+)
+
+// answer handles a request about the user's files, and returns its only event.
+func (h *handle) answer() (any, error) {
+	start := header{"answer", h.ID}
+	switch h.Request {
+	case requestCompanions:
+		companions, err := companionsIn(h.Path)
+		return companionsEvent{start, companions}, err
+	case requestUnsent:
+		missing, err := findUnsent(h.Path)
+		return unsentEvent{start, missing}, err
+	default:
+		withheld, err := h.collect()
+		return collectEvent{start, withheld}, err
+	}
+}
+
+func companionsIn(dir string) (map[string][]string, error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil && !errors.Is(err, os.ErrPermission) { // A folder may allow opening its files, but not listing them.
+		return nil, jobs.Errorf(jobs.Invalid, "cannot list the companion files: %w", err)
+	}
+	names := make([]string, len(entries))
+	for i, e := range entries {
+		names[i] = e.Name()
+	}
+	return manifest.Companions(os.DirFS(dir), names), nil
+}
+
+// work describes a client's units. It is in a file, because it may be larger than a request.
+type work struct {
+	Dir       string          `json:"dir"`
+	Shared    []string        `json:"shared"`
+	PerUnit   []string        `json:"per_unit"`
+	Scripts   []unsent.Script `json:"scripts"`
+	Variables []string        `json:"variables"`
+	Set       []string        `json:"set"` // the names of the client's variables, which may have changed since it started the server
+}
+
+func findUnsent(path string) ([]unsent.Missing, error) {
+	var w work
+	text, err := os.ReadFile(path)
+	if err == nil {
+		err = json.Unmarshal(text, &w)
+	}
+	if err == nil && w.Dir == "" {
+		err = errors.New(`it needs the field "dir"`)
+	}
+	if err != nil {
+		return nil, jobs.Errorf(jobs.Invalid, "cannot read the description %s: %w", path, err)
+	}
+	job := unsent.Job{Dir: w.Dir, Shared: w.Shared, PerUnit: w.PerUnit, Scripts: w.Scripts, Variables: w.Variables}
+	missing := unsent.Find(job, func(name string) (string, bool) { return os.Getenv(name), slices.Contains(w.Set, name) })
+	return append([]unsent.Missing{}, missing...), nil
+}
+
+func (h *handle) collect() ([]withheldFile, error) {
+	scratch, err := os.MkdirTemp(h.server.temp, "collect-")
+	if err != nil {
+		return nil, err
+	}
+	withheld, err := results.CollectTree(h.Path, h.Into, scratch, h.Replace)
+	files := make([]withheldFile, len(withheld))
+	for i, file := range withheld {
+		files[i] = withheldFile{Path: file.Path, Reason: file.Reason, Replaceable: file.Replaceable}
+	}
+	return files, errors.Join(err, os.RemoveAll(scratch))
+}
