@@ -114,6 +114,9 @@ func TestPythonOnTheGrid(t *testing.T) {
 		}
 	}
 
+	// A Monte Carlo run from a project in the src layout repeats no draw.
+	g.startWorkload("monte_carlo").mustSucceed()
+
 	for _, signal := range []syscall.Signal{syscall.SIGINT, syscall.SIGKILL} {
 		p := g.startWorkload("endless")
 		p.until("a named and an unnamed job are live", func() bool { return len(g.liveJobs()) == 2 })

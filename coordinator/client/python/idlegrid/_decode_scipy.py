@@ -8,8 +8,7 @@ import numpy
 
 from ._decode_objects import hides_template, new_instance
 from ._decode_rules import NO_FIELDS, Rule, require
-from ._encode_objects import are_data_attributes
-from ._encode_scipy import is_result_class, package_of
+from ._encode_scipy import are_result_fields, is_result_class, package_of
 
 
 def _result(module: str, name: str, has_namespace: bool, attributes: dict[str, Any], *items: Any) -> object:
@@ -18,11 +17,12 @@ def _result(module: str, name: str, has_namespace: bool, attributes: dict[str, A
     importlib.import_module(str(package))
     cls: Any = vars(sys.modules[module])[name]
     require(isinstance(cls, type) and is_result_class(cls), "not a result of SciPy")
-    require(are_data_attributes(attributes) and not any(hides_template(cls, key) for key in attributes), "invalid attributes")
+    require(are_result_fields(attributes) and not any(hides_template(cls, key) for key in attributes), "invalid attributes")
     if issubclass(cls, dict):
         require(not items, "items for a class that is not a tuple")
-        result = dict.__new__(cls)
-        dict.update(result, attributes)
+        base: Any = dict
+        result = base.__new__(cls)
+        base.update(result, attributes)
         return result
     if has_namespace:
         attributes = attributes | {"_xp": importlib.import_module("scipy._lib._array_api").array_namespace(numpy.empty(0))}

@@ -21,15 +21,24 @@ def is_result_class(cls: type) -> bool:
     return is_plain_class(cls, lambda base: base is dict or base.__module__.startswith("scipy."))
 
 
+def are_result_fields(fields: dict[Any, object]) -> bool:
+    """An inverse Hessian is callable, but only multiplies arrays."""
+    return are_data_attributes({name: None if _is_inverse_hessian(value) else value for name, value in fields.items()})
+
+
+def _is_inverse_hessian(value: object) -> bool:
+    return type(value) is getattr(sys.modules.get("scipy.optimize"), "LbfgsInvHessProduct", None)
+
+
 def split(value: Any) -> tuple[Any, ...] | None:
     """Returns the node of value, or None if it has no safe form."""
     cls = type(value)
-    if cls is getattr(sys.modules.get("scipy.optimize"), "LbfgsInvHessProduct", None):
+    if _is_inverse_hessian(value):
         return "scipy.inverse_hessian", value.sk, value.yk
     if not is_result_class(cls):
         return None
     if isinstance(value, dict):  # Its items are its attributes.
-        return ("scipy.result", cls.__module__, cls.__name__, False, dict(value)) if are_data_attributes(value) else None
+        return ("scipy.result", cls.__module__, cls.__name__, False, dict(value)) if are_result_fields(value) else None
     if (node := split_own_object(value, lambda base: True)) is None:
         return None
     attributes, *items = node[3:]

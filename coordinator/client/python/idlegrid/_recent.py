@@ -30,7 +30,8 @@ class RecentEnvironments:
             except (OSError, ValueError):  # Another process has deleted the file, or it is damaged. The others are still useful.
                 continue
         suitable = [other for other in sorted(found) if pins.issubset(other) and unwanted.isdisjoint(re.sub("==.*", "", pin) for pin in other)]
-        return set(max(suitable, key=len)) if suitable else None
+        suitable.sort(key=len)
+        return set(suitable[-1]) if suitable else None
 
     def add(self, pins: set[str]) -> str:
         """Record a set. Return a note for the user if that fails."""

@@ -95,7 +95,7 @@ def _is_among_programs(path: Path, project: Path) -> bool:
     prefixes = {Path(prefix).resolve() for prefix in (sys.prefix, sys.base_prefix)}
     program_folders = {os.path.realpath(folder) for folder in os.get_exec_path()} - {str(root)}
     return (any(real.is_relative_to(prefix) and not root.is_relative_to(prefix) for prefix in prefixes)
-            or str(real.parent) in program_folders or str(real) in map(os.path.abspath, sys.path))
+            or str(real.parent) in program_folders or str(real) in [os.path.abspath(entry) for entry in sys.path])
 
 
 def _key_of(path: Path) -> str:

@@ -40,7 +40,8 @@ def applied(state: State, load: Callable[[str], Any]) -> Iterator[None]:
             if module not in sys.modules:
                 importlib.import_module(module)
             namespace = vars(sys.modules[module])
-            undo.callback(namespace.__setitem__, name, namespace[name]) if name in namespace else undo.callback(namespace.pop, name, None)
+            undo.callback(namespace.update, {name: namespace[name]} if name in namespace else {})
+            undo.callback(namespace.__delitem__, name)
             namespace[name] = value
         yield
 

@@ -195,12 +195,14 @@ class Libraries(HomeTest):
     def test_a_recent_environment_is_reused(self):
         self.call(scipy.stats.sem, [1, 2])
         larger = self.grid.requirements[-1]
-        self.call(lambda: __import__("os").sep)
+        self.call(abs, 1)
         self.assertEqual(self.grid.requirements[-1], larger)
 
     def test_a_shuffle_is_right_or_refused(self):
+        key, total = self.script("both = lambda n: n % 2, lambda group: sum(group[1])")["both"]
+
         def groups():
-            return dask.bag.from_sequence(range(6), npartitions=2).groupby(lambda n: n % 2).map(lambda group: sum(group[1]))
+            return dask.bag.from_sequence(range(6), npartitions=2).groupby(key).map(total)
 
         with self.executor(trust_results=True) as grid:
             self.assertEqual(sorted(groups().compute(scheduler=grid)), [6, 9])

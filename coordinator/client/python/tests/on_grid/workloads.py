@@ -20,6 +20,19 @@ import idlegrid
 # All workloads on the grid get the same packages, so that the agents install them once.
 VERSIONS = {"dask-core": dask.__version__, "scikit-learn": sklearn.__version__, "numpy": np.__version__}
 OPTIONS = {"packages": [f"{name}={version}" for name, version in VERSIONS.items()], "exclude": ["pandas", "scipy", "joblib"]}
+MODEL = """
+import importlib.metadata, importlib.resources, pathlib
+from random import random
+import numpy as np
+
+np.random.seed(0)
+DRAWS = 1
+
+def simulate(n):
+    pathlib.Path(f"trial-{n}.txt").write_text(str(n))
+    label = (importlib.resources.files("risk") / "name.txt").read_text() + " " + importlib.metadata.version("risk")
+    return label, [draw() for draw in (random, np.random.random) for _ in range(DRAWS)]
+"""
 
 
 def slowly(value):
@@ -54,6 +67,24 @@ def run_graph():
     graph = (squares - squares.max()).sum()
     with idlegrid.Executor(**OPTIONS) as grid:
         assert graph.compute(scheduler=grid) == graph.compute(scheduler="sync")
+
+
+def run_monte_carlo():
+    """Run a project in the src layout, whose package has a setting, data and a version."""
+    for name, text in {
+        "src/risk/__init__.py": MODEL, "src/risk/name.txt": "risk", "src/risk.egg-info/top_level.txt": "risk\n",
+        "src/risk.egg-info/PKG-INFO": "Metadata-Version: 2.1\nName: risk\nVersion: 1.5\n",
+    }.items():
+        Path(name).parent.mkdir(parents=True, exist_ok=True)
+        Path(name).write_text(text)
+    sys.path.insert(0, os.path.abspath("src"))
+    import risk
+    risk.DRAWS = 3
+    with idlegrid.Executor(**OPTIONS) as grid:
+        results = [result for _ in range(2) for result in grid.map(risk.simulate, range(100))]
+    assert {label for label, _ in results} == {"risk 1.5"}, results[0]
+    assert len({draw for _, draws in results for draw in draws}) == 2 * 100 * 3 * 2
+    assert {Path(f"trial-{n}.txt").read_text() for n in range(100)} == set(map(str, range(100)))
 
 
 def run_limits():
