@@ -53,8 +53,9 @@ class Files(HomeTest):
     def test_a_folder_is_sent_without_hidden_files(self):
         for name in ("data/a.csv", "data/deep/b.csv", "data/.key"):
             self.write(name, "")
+        names = self.script("import pathlib\ndef names(folder): return sorted(p.name for p in pathlib.Path(folder).rglob('*.*'))")["names"]
         for folder in (Path("data"), "data/", self.project / "data"):
-            self.assertEqual(self.call(lambda f: sorted(p.name for p in Path(f).rglob("*.*")), folder), ["a.csv", "b.csv"])
+            self.assertEqual(self.call(names, folder), ["a.csv", "b.csv"])
         self.assert_shown('data/.key (hidden): use inputs=["data/.key"]')
 
     def test_a_large_database_comes_with_its_log(self):
@@ -113,7 +114,7 @@ class Files(HomeTest):
 
     def test_an_old_gridctl_says_what_it_lacks(self):
         self.grid.is_old = True
-        self.call(Path.write_text, Path("a.txt"), "")
+        self.call(Path.write_text, self.write("a.txt", "old"), "")
         self.assert_shown("neither sends companion files", "cannot return files")
 
 

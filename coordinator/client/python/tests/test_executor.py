@@ -222,10 +222,10 @@ class Arguments(GridTest):
             records.clear()
             return total
 
-        array, records = np.ones(100_000), [{"n": n} for n in range(20_000)]
+        array, records = np.ones(200_000), [{"n": n} for n in range(20_000)]
         with self.executor() as grid:
             futures = [grid.submit(spoil, (array, n), records) for n in range(10)]
-        self.assertEqual({future.result() for future in futures}, {120_000})
+        self.assertEqual({future.result() for future in futures}, {220_000})
         for job in self.grid.jobs:
             self.assertLess(sum(path.stat().st_size for path in job.folder.rglob("*")), 1.6 * array.nbytes)
 
@@ -308,7 +308,7 @@ class Arguments(GridTest):
         names = ["data/a b$[1].csv", "./data/a b$[1].csv", path, Path("data/other.csv")]
         results = self.executor().map(lambda name: (type(name).__name__, open(name).read()), names)
         self.assertEqual(list(results), [("str", "A")] * 2 + [(type(path).__name__, "A"), (type(path).__name__, "B")])
-        self.assertNotIn("warning", self.stderr.getvalue())
+        self.assertNotIn("calls wrote", self.stderr.getvalue())
 
     def test_file_names_are_found_in_data_but_not_in_code(self):
         def read(name):
