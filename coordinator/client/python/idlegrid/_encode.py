@@ -134,6 +134,9 @@ class _Table:
         for encoder in _LIBRARY_ENCODERS.get(str(cls.__module__).partition(".")[0], ()):
             if node := _library_splitter(encoder)(value):
                 return node
+        # Dask's shuffle uses this subclass only to estimate sizes faster.
+        if cls is getattr(sys.modules.get("dask.dataframe.backends"), "ShuffleGroupResult", None):
+            return "dict", *_pairs(value)
         # Dask returns this marker for an empty partition of a bag.
         if value is getattr(sys.modules.get("dask.bag.core"), "no_result", None):
             return ("dask.no_result",)

@@ -209,6 +209,12 @@ class Libraries(HomeTest):
             self.assertEqual(sorted(groups().compute(scheduler=grid)), [6, 9])
         self.assertRaisesRegex(idlegrid.GridError, "shuffles through a folder", groups().compute, scheduler=self.executor(trust_results=True))
 
+    def test_a_merge_needs_no_trust(self):
+        frames = importlib.import_module("dask.dataframe")
+        table = frames.from_dict({"key": range(300)}, npartitions=2)
+        with self.executor() as grid:
+            self.assertEqual(sorted(table.merge(table + 0, on="key", broadcast=False).compute(scheduler=grid)["key"]), list(range(300)))
+
     def test_results_of_scipy_are_data(self):
         test = scipy.stats.ttest_1samp([1.0, 2, 4], 0)
         values = [test, scipy.stats.linregress([1, 2, 3], [2, 4, 7]), {1: 2}.keys(), {1: 2}.items(),
