@@ -2,6 +2,7 @@ package ctl
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -28,6 +29,9 @@ type app struct {
 	config  string // folder with the logins; empty: the user's own
 
 	allow []string // see allowFlag
+	env   []string // see envFlag
+	// oneLine is set while the job comes from gridctl parallel.
+	oneLine *oneLineJob
 
 	// dial opens connections to peers; nil means TCP. Tests set it to use a simulated network.
 	dial func(ctx context.Context, address string) (net.Conn, error)
@@ -49,6 +53,9 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	root := newRoot(a)
 	root.SetArgs(append([]string{}, args...)) // A nil slice would mean os.Args.
 	err := root.ExecuteContext(ctx)
+	if errors.Is(err, context.Canceled) {
+		err = because(ctx, err)
+	}
 	a.report(err)
 	return exitCode(err)
 }

@@ -64,6 +64,9 @@ func (d *delivery) run(ctx context.Context, source deliver.Source, hooks deliver
 	checks := checkProgress{app: d.app}
 	hooks.Stdout, hooks.Stderr, hooks.Notify = programOutput{d.stdout}, programOutput{d.stderr}, d.notify
 	hooks.OnChecks, hooks.Combine, hooks.Written = checks.update, d.combiner, results.UserWritten()
+	if d.oneLine != nil {
+		hooks.Replay = d.oneLine.replay
+	}
 	d.Report, err = deliver.Run(ctx, source, d.options.Options, hooks)
 	checks.close()
 	if d.Stage <= deliver.Filling {
@@ -258,7 +261,7 @@ func (d *delivery) showUnsealed(ctx context.Context, needsChange bool) {
 		d.say("the agents keep the existing results until %s", untilText(d.job.Manifest().Expires))
 	}
 	if !needsChange && d.job.IsOwn() && d.Rows.Any(func(r results.Row) bool { return r.Status == ledger.Failed }) {
-		d.say("to rerun the failed units: %s", d.unlessHeld(ctx, d.options.retryCommand(d.job)))
+		d.say("to rerun the failed units: %s", d.unlessHeld(ctx, d.options.retryCommand(d.job, d.Rows)))
 	}
 }
 
