@@ -159,7 +159,8 @@ def _written_in_place(nodes: Iterable[ast.AST]) -> Iterator[str]:
     for node in nodes:
         if isinstance(node, ast.Global):
             yield from node.names
-        elif isinstance(node, ast.Subscript) and isinstance(node.ctx, ast.Store) or isinstance(node, ast.Attribute) and node.attr in _MUTATORS:
+        elif (isinstance(node, ast.Subscript) and isinstance(node.ctx, ast.Store)
+              or isinstance(node, ast.Attribute) and node.attr in _MUTATORS):
             base = node.value
             while isinstance(base, ast.Subscript):
                 base = base.value

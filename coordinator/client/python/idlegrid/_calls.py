@@ -106,6 +106,6 @@ def _hint(error: Exception) -> str:
     if isinstance(error, ImportError):
         return "hint: list a package that is imported indirectly in packages=, and such a local module in inputs="
     if isinstance(error, FileNotFoundError):
-        return ("hint: a call sees the files and folders that its arguments name as pathlib.Path or as relative strings, and those in inputs=. "
-                "Hidden files need inputs=, and files outside the current folder need Path and allow=")
+        return ("hint: a call sees the files and folders that its arguments name as pathlib.Path or as relative strings, "
+                "and those in inputs=. Hidden files need inputs=, and files outside the current folder need Path and allow=")
     return ""

@@ -81,7 +81,8 @@ def metadata_of(distribution: Distribution) -> Iterator[tuple[str, bytes]]:
     """Yield the files that importlib.metadata needs. direct_url.json stays here, because its URL may contain a login."""
     folder = re.sub(r"[-_.]+", "_", distribution.name) + f"-{distribution.version}.dist-info"
     for name in ("METADATA", "entry_points.txt", "top_level.txt"):
-        if text := distribution.read_text(name) or name == "METADATA" and (distribution.read_text("PKG-INFO") or distribution.read_text("")):
+        sources = [name, "PKG-INFO", ""] if name == "METADATA" else [name]  # An egg-info may be a single file.
+        if text := next(filter(None, map(distribution.read_text, sources)), None):
             yield f"{folder}/{name}", text.encode()
 
 

@@ -126,7 +126,9 @@ def _own_files(needed: Dependencies) -> dict[str, Path]:
 
 
 def _flatten(attachments: tuple[Attachment, ...]) -> Iterator[Attachment]:
-    return (part for attachment in attachments for part in (dataclasses.replace(attachment, members=(), snapshot=attachment), *attachment.members))
+    for attachment in attachments:
+        yield dataclasses.replace(attachment, members=(), snapshot=attachment)
+        yield from attachment.members
 
 
 def _is_among(name: str, inputs: set[str]) -> bool:

@@ -29,7 +29,8 @@ class RecentEnvironments:
                     path.unlink()
             except (OSError, ValueError):  # Another process has deleted the file, or it is damaged. The others are still useful.
                 continue
-        suitable = [other for other in sorted(found) if pins.issubset(other) and unwanted.isdisjoint(re.sub("==.*", "", pin) for pin in other)]
+        suitable = [other for other in sorted(found)
+                    if pins.issubset(other) and unwanted.isdisjoint(re.sub("==.*", "", pin) for pin in other)]
         suitable.sort(key=len)
         return set(suitable[-1]) if suitable else None
 
