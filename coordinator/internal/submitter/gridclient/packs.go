@@ -170,7 +170,7 @@ func (g *Client) explainMissingPack(job jobs.JobID, pack jobs.Blob, err error) e
 }
 
 // IsLocalError reports whether an error is this machine's, such as a full disk. Peers' errors have a kind; a name
-// that the file system does not take is the fault of whoever gave it.
+// that the file system does not take is the fault of the PC that supplied it.
 func IsLocalError(err error) bool {
 	if errors.Is(err, syscall.ENAMETOOLONG) || errors.Is(err, syscall.EILSEQ) || errors.Is(err, syscall.EINVAL) {
 		return false
