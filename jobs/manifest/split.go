@@ -14,7 +14,7 @@ const maxBlocks = MaxFiles
 // splitter cuts a text into blocks at the ends of records. A record is a line, or several if a quoted CSV field has line breaks.
 type splitter struct {
 	header  int   // records at the start that belong to every block
-	size    int64 // a block ends with the last record that ends within the next multiple of this size, unless records is set
+	size    int64 // bounds a block of several records, unless records is set
 	records int64 // in each block
 	lineEnd byte
 	quotes  bool // a line break inside a quoted field ends no record
@@ -38,7 +38,7 @@ func (e quoteError) Error() string {
 func (s splitter) cut(r io.Reader) (c cuts, err error) {
 	scanner := recordScanner{r: bufio.NewReaderSize(r, 256<<10), splitter: s, line: 1}
 	var start, last, inBlock int64 // the start of the open block, the end of its last record, and the number of its records
-	for header, limit := s.header, s.size; len(c.blocks) <= maxBlocks; header-- {
+	for header := s.header; len(c.blocks) <= maxBlocks; header-- {
 		end, err := scanner.next()
 		switch {
 		case errors.Is(err, io.EOF) && last > start:
@@ -49,14 +49,11 @@ func (s splitter) cut(r io.Reader) (c cuts, err error) {
 		case err != nil:
 			return c, err
 		case header > 0:
-			c.header, start, last, limit = end, end, end, end+s.size
+			c.header, start, last = end, end, end
 			continue
 		}
-		if isFull := s.records == 0 && end > limit || s.records > 0 && inBlock == s.records; isFull && last > start {
+		if isFull := s.records == 0 && end-start > s.size || s.records > 0 && inBlock == s.records; isFull && last > start {
 			c.blocks, start, inBlock = append(c.blocks, last), last, 0
-		}
-		if s.records == 0 && end > limit {
-			limit += (end - limit + s.size - 1) / s.size * s.size
 		}
 		last, inBlock = end, inBlock+1
 	}

@@ -48,7 +48,7 @@ func TestSplit(t *testing.T) {
 	const bom = "\xef\xbb\xbf"
 	for _, c := range []struct{ name, text, keys, want string }{
 		{"a.txt", "1\n2\n3", "records: 2", "1\n2\n¦3"},
-		{"a.txt", "1\n2\nlong line\n3\n", "block: 4B", "1\n2\n¦long line\n3\n"},
+		{"a.txt", "1\n2\nlong line\n3\n", "block: 4B", "1\n2\n¦long line\n¦3\n"},
 		{"a.csv", "id,text\n1,\"a\nb\"\n2,c\n", "records: 1", "id,text\n1,\"a\nb\"\n¦id,text\n2,c\n"},
 		{"a.csv", bom + "\"i\nd\";n\r\n\"a\r\n\";1\r\nb;2\r\n", "records: 1, header: 1", bom + "\"i\nd\";n\r\n\"a\r\n\";1\r\n¦" + bom + "\"i\nd\";n\r\nb;2\r\n"},
 		{"a.csv", "id,n\r1,2\r3,4", "records: 1", "id,n\r1,2\r¦id,n\r3,4"},
