@@ -187,10 +187,38 @@ func (l *layout) score(next rowReader, wanted []string) []int {
 	if fit <= misfit && found == 0 {
 		return []int{0, 0}
 	}
-	if width == 1 { // The separator is the one that splits no value.
-		return []int{found, width, -l.line, -misfit}
+	plausible := 1
+	if (found > 0 || misfit > 0) && l.startsNotes(wanted) {
+		plausible = 0
 	}
-	return []int{found, width}
+	if width == 1 { // The separator is the one that splits no value.
+		return []int{found, plausible, width, -l.line, -misfit}
+	}
+	return []int{found, plausible, width}
+}
+
+// startsNotes reports whether the candidate is a line of the notes above a table, such as a legend of its columns: only text
+// follows it, and then an empty row and another header that is above numbers.
+func (l *layout) startsNotes(wanted []string) bool {
+	hasNumber := func(row []string) bool {
+		return slices.ContainsFunc(row, func(cell string) bool { _, ok := number(cell); return ok })
+	}
+	next, last := l.open(), -1
+	for range maxTitleLines {
+		row, offset, err := next()
+		switch {
+		case err != nil || hasNumber(row):
+			return false
+		case isBlank(strings.Join(row, "")):
+			continue
+		case offset > last+1:
+			other := &layout{header: trimmed(row)}
+			below, _, err := next()
+			return err == nil && hasNumber(below) && other.count(wanted) >= l.count(wanted) && !slices.Equal(other.header, l.header)
+		}
+		last = offset
+	}
+	return false
 }
 
 // spacedScore is stricter than score, because spaces also split every title into names.

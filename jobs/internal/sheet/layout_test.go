@@ -97,3 +97,24 @@ func TestSuspectValues(t *testing.T) {
 		t.Errorf("ordinary values: %q", notes)
 	}
 }
+
+func TestNotesAboveATable(t *testing.T) {
+	for notes, wanted := range map[string][]string{
+		"Dose study\nPrepared by the lab, March\nAll doses in mg\n\n": nil,
+		"Legend,\ndose,in mg\nid,patient number\n\n":                  {"dose"},
+		"dose,in mg\n,\n": {"dose"},
+	} {
+		text := notes + "id,dose\n1,5\n2,6\n"
+		var rows [][]string
+		for line := range strings.Lines(text) {
+			rows = append(rows, strings.Split(strings.TrimSpace(line), ","))
+		}
+		want := [][]string{{"1", "2"}, {"5", "6"}}
+		if got, problem := sheet.ReadTable([]byte(text), wanted); problem != nil || !reflect.DeepEqual(got.Columns, want) {
+			t.Errorf("%q: %q, %v", notes, got, problem)
+		}
+		if got, problem := sheet.FromRows(rows, []string{"dose"}); problem != nil || !reflect.DeepEqual(got.Columns, want) {
+			t.Errorf("%q in a workbook: %q, %v", notes, got, problem)
+		}
+	}
+}

@@ -11,12 +11,11 @@
 package gridv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -1639,29 +1638,26 @@ func file_grid_v1_executor_proto_rawDescGZIP() []byte {
 	return file_grid_v1_executor_proto_rawDescData
 }
 
-var (
-	file_grid_v1_executor_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
-	file_grid_v1_executor_proto_goTypes  = []any{
-		(*ExecutorRequest)(nil),    // 0: grid.v1.ExecutorRequest
-		(*ExecutorLoad)(nil),       // 1: grid.v1.ExecutorLoad
-		(*ExecutorSandbox)(nil),    // 2: grid.v1.ExecutorSandbox
-		(*ExecutorFile)(nil),       // 3: grid.v1.ExecutorFile
-		(*ExecutorLimits)(nil),     // 4: grid.v1.ExecutorLimits
-		(*ExecutorRun)(nil),        // 5: grid.v1.ExecutorRun
-		(*ExecutorResume)(nil),     // 6: grid.v1.ExecutorResume
-		(*ExecutorSave)(nil),       // 7: grid.v1.ExecutorSave
-		(*ExecutorReply)(nil),      // 8: grid.v1.ExecutorReply
-		(*ExecutorLoaded)(nil),     // 9: grid.v1.ExecutorLoaded
-		(*ExecutorCheckpoint)(nil), // 10: grid.v1.ExecutorCheckpoint
-		(*ExecutorDone)(nil),       // 11: grid.v1.ExecutorDone
-		(*ExecutorState)(nil),      // 12: grid.v1.ExecutorState
-		(*ExecutorSection)(nil),    // 13: grid.v1.ExecutorSection
-		(*EnvVar)(nil),             // 14: grid.v1.EnvVar
-		(*OutFile)(nil),            // 15: grid.v1.OutFile
-		(*Failure)(nil),            // 16: grid.v1.Failure
-	}
-)
-
+var file_grid_v1_executor_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_grid_v1_executor_proto_goTypes = []any{
+	(*ExecutorRequest)(nil),    // 0: grid.v1.ExecutorRequest
+	(*ExecutorLoad)(nil),       // 1: grid.v1.ExecutorLoad
+	(*ExecutorSandbox)(nil),    // 2: grid.v1.ExecutorSandbox
+	(*ExecutorFile)(nil),       // 3: grid.v1.ExecutorFile
+	(*ExecutorLimits)(nil),     // 4: grid.v1.ExecutorLimits
+	(*ExecutorRun)(nil),        // 5: grid.v1.ExecutorRun
+	(*ExecutorResume)(nil),     // 6: grid.v1.ExecutorResume
+	(*ExecutorSave)(nil),       // 7: grid.v1.ExecutorSave
+	(*ExecutorReply)(nil),      // 8: grid.v1.ExecutorReply
+	(*ExecutorLoaded)(nil),     // 9: grid.v1.ExecutorLoaded
+	(*ExecutorCheckpoint)(nil), // 10: grid.v1.ExecutorCheckpoint
+	(*ExecutorDone)(nil),       // 11: grid.v1.ExecutorDone
+	(*ExecutorState)(nil),      // 12: grid.v1.ExecutorState
+	(*ExecutorSection)(nil),    // 13: grid.v1.ExecutorSection
+	(*EnvVar)(nil),             // 14: grid.v1.EnvVar
+	(*OutFile)(nil),            // 15: grid.v1.OutFile
+	(*Failure)(nil),            // 16: grid.v1.Failure
+}
 var file_grid_v1_executor_proto_depIdxs = []int32{
 	1,  // 0: grid.v1.ExecutorRequest.load:type_name -> grid.v1.ExecutorLoad
 	5,  // 1: grid.v1.ExecutorRequest.run:type_name -> grid.v1.ExecutorRun

@@ -12,12 +12,11 @@
 package gridv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -2640,45 +2639,42 @@ func file_grid_v1_records_proto_rawDescGZIP() []byte {
 	return file_grid_v1_records_proto_rawDescData
 }
 
-var (
-	file_grid_v1_records_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-	file_grid_v1_records_proto_msgTypes  = make([]protoimpl.MessageInfo, 30)
-	file_grid_v1_records_proto_goTypes   = []any{
-		InputRole(0),         // 0: grid.v1.InputRole
-		FailureKind(0),       // 1: grid.v1.FailureKind
-		(*Envelope)(nil),     // 2: grid.v1.Envelope
-		(*Signature)(nil),    // 3: grid.v1.Signature
-		(*Chain)(nil),        // 4: grid.v1.Chain
-		(*Blob)(nil),         // 5: grid.v1.Blob
-		(*Manifest)(nil),     // 6: grid.v1.Manifest
-		(*JobGroup)(nil),     // 7: grid.v1.JobGroup
-		(*EnvVar)(nil),       // 8: grid.v1.EnvVar
-		(*Combine)(nil),      // 9: grid.v1.Combine
-		(*InputList)(nil),    // 10: grid.v1.InputList
-		(*Input)(nil),        // 11: grid.v1.Input
-		(*UnitTable)(nil),    // 12: grid.v1.UnitTable
-		(*UnitColumn)(nil),   // 13: grid.v1.UnitColumn
-		(*FileGroup)(nil),    // 14: grid.v1.FileGroup
-		(*Rerun)(nil),        // 15: grid.v1.Rerun
-		(*Report)(nil),       // 16: grid.v1.Report
-		(*LostRun)(nil),      // 17: grid.v1.LostRun
-		(*BundleReport)(nil), // 18: grid.v1.BundleReport
-		(*UnitReport)(nil),   // 19: grid.v1.UnitReport
-		(*Origin)(nil),       // 20: grid.v1.Origin
-		(*Failure)(nil),      // 21: grid.v1.Failure
-		(*Outcome)(nil),      // 22: grid.v1.Outcome
-		(*OutFile)(nil),      // 23: grid.v1.OutFile
-		(*PackIndex)(nil),    // 24: grid.v1.PackIndex
-		(*PackEntry)(nil),    // 25: grid.v1.PackEntry
-		(*Receipt)(nil),      // 26: grid.v1.Receipt
-		(*Ruling)(nil),       // 27: grid.v1.Ruling
-		(*RuledUnit)(nil),    // 28: grid.v1.RuledUnit
-		(*Cancel)(nil),       // 29: grid.v1.Cancel
-		(*Seal)(nil),         // 30: grid.v1.Seal
-		(*Checkpoint)(nil),   // 31: grid.v1.Checkpoint
-	}
-)
-
+var file_grid_v1_records_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_grid_v1_records_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_grid_v1_records_proto_goTypes = []any{
+	(InputRole)(0),       // 0: grid.v1.InputRole
+	(FailureKind)(0),     // 1: grid.v1.FailureKind
+	(*Envelope)(nil),     // 2: grid.v1.Envelope
+	(*Signature)(nil),    // 3: grid.v1.Signature
+	(*Chain)(nil),        // 4: grid.v1.Chain
+	(*Blob)(nil),         // 5: grid.v1.Blob
+	(*Manifest)(nil),     // 6: grid.v1.Manifest
+	(*JobGroup)(nil),     // 7: grid.v1.JobGroup
+	(*EnvVar)(nil),       // 8: grid.v1.EnvVar
+	(*Combine)(nil),      // 9: grid.v1.Combine
+	(*InputList)(nil),    // 10: grid.v1.InputList
+	(*Input)(nil),        // 11: grid.v1.Input
+	(*UnitTable)(nil),    // 12: grid.v1.UnitTable
+	(*UnitColumn)(nil),   // 13: grid.v1.UnitColumn
+	(*FileGroup)(nil),    // 14: grid.v1.FileGroup
+	(*Rerun)(nil),        // 15: grid.v1.Rerun
+	(*Report)(nil),       // 16: grid.v1.Report
+	(*LostRun)(nil),      // 17: grid.v1.LostRun
+	(*BundleReport)(nil), // 18: grid.v1.BundleReport
+	(*UnitReport)(nil),   // 19: grid.v1.UnitReport
+	(*Origin)(nil),       // 20: grid.v1.Origin
+	(*Failure)(nil),      // 21: grid.v1.Failure
+	(*Outcome)(nil),      // 22: grid.v1.Outcome
+	(*OutFile)(nil),      // 23: grid.v1.OutFile
+	(*PackIndex)(nil),    // 24: grid.v1.PackIndex
+	(*PackEntry)(nil),    // 25: grid.v1.PackEntry
+	(*Receipt)(nil),      // 26: grid.v1.Receipt
+	(*Ruling)(nil),       // 27: grid.v1.Ruling
+	(*RuledUnit)(nil),    // 28: grid.v1.RuledUnit
+	(*Cancel)(nil),       // 29: grid.v1.Cancel
+	(*Seal)(nil),         // 30: grid.v1.Seal
+	(*Checkpoint)(nil),   // 31: grid.v1.Checkpoint
+}
 var file_grid_v1_records_proto_depIdxs = []int32{
 	3,  // 0: grid.v1.Envelope.signatures:type_name -> grid.v1.Signature
 	5,  // 1: grid.v1.Manifest.program:type_name -> grid.v1.Blob
