@@ -3,6 +3,7 @@ package manifest
 import (
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
 )
 
@@ -48,7 +49,7 @@ func companionRules() []companionRule {
 // Companions returns the well-known companion files that exist beside each of the given files, such as the world file of an image
 // or the write-ahead log of a database. Many programs give another answer without them, and no error. Hidden files have none.
 func Companions(fsys fs.FS, files []string) map[string][]string {
-	f := companionFinder{fsys: fsys, rules: map[string][]companionRule{}, endings: map[string]bool{}, folders: map[string]map[string]string{}}
+	f := companionFinder{fsys: fsys, rules: map[string][]companionRule{}, endings: map[string]bool{}, folders: map[string]map[string][]string{}}
 	for _, rule := range companionRules() {
 		f.add(rule)
 	}
@@ -66,7 +67,7 @@ type companionFinder struct {
 	rules   map[string][]companionRule // by extension; "*" has those for any
 	endings map[string]bool            // the results of lastEnding for all possible companions
 	// folders has each folder's possible companions, by their lower-case names.
-	folders map[string]map[string]string
+	folders map[string]map[string][]string
 }
 
 func (f *companionFinder) add(rule companionRule) {
@@ -94,15 +95,15 @@ func (f *companionFinder) find(file string) (companions []string) {
 	if len(candidates) == 0 || strings.HasPrefix(name, ".") {
 		return nil
 	}
-	name = strings.ToLower(name)
 	look := func(start string, endings []string) {
 		for _, ending := range endings {
-			if actual, ok := candidates[start+ending]; ok {
-				companions = append(companions, path.Join(path.Dir(file), actual))
+			if spellings := candidates[strings.ToLower(start)+ending]; len(spellings) > 0 {
+				exact := slices.IndexFunc(spellings, func(spelling string) bool { return strings.HasPrefix(spelling, start) })
+				companions = append(companions, path.Join(path.Dir(file), spellings[max(exact, 0)]))
 			}
 		}
 	}
-	for _, extension := range []string{"*", path.Ext(name)} {
+	for _, extension := range []string{"*", strings.ToLower(path.Ext(name))} {
 		for _, rule := range f.rules[extension] {
 			look(withoutExtension(name), rule.afterStem)
 			look(name, rule.afterName)
@@ -111,7 +112,7 @@ func (f *companionFinder) find(file string) (companions []string) {
 	return companions
 }
 
-func (f *companionFinder) candidatesIn(dir string) map[string]string {
+func (f *companionFinder) candidatesIn(dir string) map[string][]string {
 	candidates, known := f.folders[dir]
 	if known {
 		return candidates
@@ -120,9 +121,9 @@ func (f *companionFinder) candidatesIn(dir string) map[string]string {
 	for _, e := range entries {
 		if name := strings.ToLower(e.Name()); !e.IsDir() && f.endings[lastEnding(name)] {
 			if candidates == nil {
-				candidates = map[string]string{}
+				candidates = map[string][]string{}
 			}
-			candidates[name] = e.Name()
+			candidates[name] = append(candidates[name], e.Name())
 		}
 	}
 	f.folders[dir] = candidates

@@ -3,6 +3,7 @@ package manifest
 import (
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -95,14 +96,8 @@ func (l *loader) cutFile(name string, s splitter) (names []string, err error) {
 	if err := s.adapt(name, head); err != nil {
 		return nil, err
 	}
-	c, err := s.cut(io.NewSectionReader(file, 0, info.Size()))
-	if errors.As(err, &quoteError{}) && !isTableName(name) { // It is not CSV.
-		s.quotes = false
-		c, err = s.cut(io.NewSectionReader(file, 0, info.Size()))
-	}
+	c, err := l.cutAsTableOrLines(name, io.NewSectionReader(file, 0, info.Size()), s)
 	switch {
-	case errors.As(err, &quoteError{}):
-		return nil, fault(err.Error(), `write a quote inside a quoted field as ""; if quotes have no meaning in this file, rename it to .txt`)
 	case err != nil:
 		return nil, err
 	case c.header > int64(len(head)):
@@ -122,6 +117,22 @@ func (l *loader) cutFile(name string, s splitter) (names []string, err error) {
 	return names, nil
 }
 
+// cutAsTableOrLines cuts a file as CSV. Unless its name says that it is a table, that is a guess, which is noted where it matters.
+func (l *loader) cutAsTableOrLines(name string, text *io.SectionReader, s splitter) (cuts, error) {
+	c, err := s.cut(text)
+	switch isMalformed := errors.As(err, &quoteError{}); {
+	case isMalformed && isTableName(name):
+		return c, fault(err.Error(), `write a quote inside a quoted field as ""; if quotes have no meaning in this file, rename it to .txt`)
+	case isMalformed:
+		l.note("%s %v, so it is cut at any line break, even inside quotes", path.Base(name), err)
+		s.quotes = false
+		return s.cut(io.NewSectionReader(text, 0, text.Size()))
+	case c.joined && !isTableName(name):
+		l.note("%s is read as CSV: lines within quotes stay in one record", path.Base(name))
+	}
+	return c, err
+}
+
 func isTableName(name string) bool {
 	return slices.Contains([]string{".csv", ".tsv"}, strings.ToLower(path.Ext(name)))
 }
@@ -134,9 +145,11 @@ func (s *splitter) adapt(name string, head []byte) error {
 	case bytes.IndexByte(head, 0) >= 0 || bytes.HasPrefix(head, []byte("\x1f\x8b")):
 		return fault("is not a text file, so it has no lines to split at", "unpack it, or save it as CSV")
 	}
-	isJSON := bytes.HasPrefix(head, []byte("{")) && !isTableName(name) // Its strings have no line breaks.
-	s.lineEnd, s.quotes, s.strict = '\n', !isJSON, isTableName(name)
-	if !bytes.Contains(head, []byte("\n")) && bytes.Contains(head, []byte("\r")) {
+	firstLine, _, _ := bytes.Cut(head, []byte("\n"))
+	isJSON := bytes.HasPrefix(head, []byte("{")) && json.Valid(firstLine) // Its strings have no line breaks.
+	isFASTQ := fastqRecord.Match(head)                                    // A quote is one of its quality scores.
+	s.lineEnd, s.quotes, s.strict = '\n', !isJSON && !isFASTQ, isTableName(name)
+	if beforeCR, _, hasCR := bytes.Cut(head, []byte("\r")); hasCR && bytes.Count(head, []byte("\r\n")) == 0 && len(beforeCR) < len(firstLine) && (s.strict || len(firstLine) == len(head)) {
 		s.lineEnd = '\r' // Excel for Mac
 	}
 	switch {
@@ -152,6 +165,8 @@ func (s *splitter) adapt(name string, head []byte) error {
 	}
 	return nil
 }
+
+var fastqRecord = regexp.MustCompile(`^@.*\n.*\n\+`)
 
 // numericField matches a field of a line that starts like a number or a date.
 var numericField = regexp.MustCompile(`(^|[,;\t|]) *"?[-+]?\.?\d`)

@@ -25,6 +25,7 @@ type splitter struct {
 type cuts struct {
 	header int64
 	blocks []int64
+	joined bool // a record has several lines
 }
 
 // quoteError means that a quoted field has no proper end, so the records after it are uncertain.
@@ -39,7 +40,9 @@ func (s splitter) cut(r io.Reader) (c cuts, err error) {
 	scanner := recordScanner{r: bufio.NewReaderSize(r, 256<<10), splitter: s, line: 1}
 	var start, last, inBlock int64 // the start of the open block, the end of its last record, and the number of its records
 	for header := s.header; len(c.blocks) <= maxBlocks; header-- {
+		line := scanner.line
 		end, err := scanner.next()
+		c.joined = c.joined || scanner.line > line+1
 		switch {
 		case errors.Is(err, io.EOF) && last > start:
 			c.blocks = append(c.blocks, last)

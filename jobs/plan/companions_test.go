@@ -52,12 +52,12 @@ func TestCompanionsReachTheirUnits(t *testing.T) {
 	}
 }
 
-func TestCompanionsChangeOnlyTheSeedsOfReusedResults(t *testing.T) {
-	for keys, same := range map[string]bool{"": true, "reuse: true": false} {
-		keys += "\nunits: {files: '*.png'}\ninputs: x.db"
-		without, with := planIn(t, "a.png x.db", keys), planIn(t, "a.png a.pgw x.db x.db-wal", keys)
-		if got := unit(t, without, 0).Seed == unit(t, with, 0).Seed; got != same {
-			t.Errorf("%s: same seed: %t", keys, got)
+func TestCompanionsChangeKeysButNoSeeds(t *testing.T) {
+	for keys, reuses := range map[string]bool{"inputs: x.db": false, "reuse: true": true} {
+		keys += "\nunits: {files: '*.png'}"
+		without, with := unit(t, planIn(t, "a.png x.db", keys), 0), unit(t, planIn(t, "a.png a.pgw x.db x.db-wal", keys), 0)
+		if without.Seed != with.Seed || !slices.Equal(without.Env, with.Env) || (without.Key != with.Key) != reuses {
+			t.Errorf("%s: got %+v and %+v", keys, without, with)
 		}
 	}
 }

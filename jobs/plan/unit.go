@@ -77,11 +77,7 @@ func (p *Plan) Unit(n uint64) (*Unit, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, i := range p.withCompanions(own) {
-		if p.Inputs[i].Role != manifest.RoleShared {
-			u.Inputs = append(u.Inputs, p.Inputs[i])
-		}
-	}
+	u.Inputs = p.perUnitFiles(own)
 	if p.table.Stdin != "" {
 		stdin, err := p.positions(values, p.table.Stdin)
 		if err != nil {
@@ -93,7 +89,19 @@ func (p *Plan) Unit(n uint64) (*Unit, error) {
 		u.Stdin = p.Inputs[stdin[0]]
 	}
 	p.seed(u, m.First+n)
+	p.addCompanions(u, own)
 	return u, nil
+}
+
+// addCompanions gives a unit the companions of the inputs at some positions. They change its key, but not its seed.
+func (p *Plan) addCompanions(u *Unit, positions []int) {
+	named := len(u.Inputs)
+	for _, in := range u.Inputs {
+		positions = append(positions, p.lookup.companions[in.Stem()]...)
+	}
+	if u.Inputs = p.perUnitFiles(positions); len(u.Inputs) > named && p.Manifest.Reuses() {
+		u.Key = u.digest(u.Key)
+	}
 }
 
 // seed gives a unit its seed and, if it is native, the variables GRID_UNIT and GRID_SEED.
@@ -149,13 +157,14 @@ func (p *Plan) positions(values manifest.Values, templates ...string) (positions
 	return positions, nil
 }
 
-// withCompanions returns positions in Inputs together with those of their companion files, sorted and each once.
-func (p *Plan) withCompanions(positions []int) []int {
-	for _, i := range slices.Clone(positions) {
-		positions = append(positions, p.lookup.companions[p.Inputs[i].Stem()]...)
+// perUnitFiles returns the inputs at some positions that are not shared, sorted and each once.
+func (p *Plan) perUnitFiles(positions []int) (files []manifest.Input) {
+	for _, i := range slices.Compact(slices.Sorted(slices.Values(positions))) {
+		if p.Inputs[i].Role != manifest.RoleShared {
+			files = append(files, p.Inputs[i])
+		}
 	}
-	slices.Sort(positions)
-	return slices.Compact(positions)
+	return files
 }
 
 // setDefault adds a variable unless job.yaml sets it.

@@ -6,14 +6,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
-)
-
-// Bash exports a function as the variable FunctionPrefix + name + FunctionSuffix.
-const (
-	FunctionPrefix = "BASH_FUNC_"
-	FunctionSuffix = "%%"
 )
 
 // ParseEnv reads the values of the flag --env: NAME=VALUE, or names with commas between them, which take this process's values.
@@ -38,7 +33,7 @@ func ParseEnv(flags []string) (env []manifest.EnvVar, err error) {
 
 // lookupVariable returns the variable or exported function with a name.
 func lookupVariable(name string) (variable, value string, err error) {
-	for _, variable := range []string{name, FunctionPrefix + name + FunctionSuffix} {
+	for _, variable := range []string{name, unsent.FunctionVariable(name)} {
 		if value, isSet := os.LookupEnv(variable); isSet && name != "_" {
 			return variable, value, nil
 		}

@@ -24,9 +24,12 @@ const (
 // Missing returns what the units will lack of the job's folder and of this process's variables.
 func (f *File) Missing() ([]unsent.Missing, error) {
 	s, m := f.Spec, &f.Spec.Job
-	j := unsent.Job{Dir: s.Dir, Shared: s.Inputs, PerUnit: s.UnitInputs, Ignored: slices.Concat(m.Outputs, m.RequiredOutputs, s.Described, s.Results)}
-	if f.path != StdinName {
-		j.Ignored = append(j.Ignored, filepath.Base(f.path))
+	j := unsent.Job{Dir: s.Dir, Shared: s.Inputs, PerUnit: s.UnitInputs, Ignored: slices.Clone(s.Results)}
+	j.Explained = append(slices.Clone(s.Described), filepath.Base(f.path), s.Stdin)
+	for _, output := range slices.Concat(m.Outputs, m.RequiredOutputs) {
+		if j.Explained = append(j.Explained, output); !strings.ContainsAny(output, "*?[") && output != "." {
+			j.Ignored = append(j.Ignored, output)
+		}
 	}
 	for _, v := range m.Env {
 		j.Variables = append(j.Variables, v.Name)
@@ -69,7 +72,7 @@ func commandsOf(s *manifest.Spec) (scripts []unsent.Script, arguments []unsent.A
 	words, env := anyUnit.Command(m)
 	scripts = append(scripts, unsent.Script{Text: manifest.JoinWords(words)})
 	for _, v := range env {
-		if strings.HasPrefix(v.Name, FunctionPrefix) {
+		if strings.HasPrefix(v.Name, unsent.FunctionPrefix) {
 			scripts = append(scripts, unsent.Script{Text: "f" + v.Value})
 		}
 	}

@@ -33,10 +33,11 @@ func TestMissing(t *testing.T) {
 	for job, want := range map[string]string{
 		"command: python share.py ${file}\nunits: {files: data/*.csv}":                                                   "data/*.csv (mentioned in share.py); settings.ini, $FACTOR (mentioned in helpers.py)",
 		"command: python share.py ${file}\nunits: {files: data/*.csv}\ninputs: [data, settings.ini]\nenv: {FACTOR: '3'}": "",
-		"command: e settings.ini job.yaml\nunits: 1":                                                                     "settings.ini (mentioned in the command)",
+		"command: e settings.ini\nunits: 1\noutputs: '**'":                                                               "settings.ini (mentioned in the command)",
 		"command: e settings.ini\nunits: 1\noutputs: settings.ini":                                                       "",
 		"command: e ${line}\nunits: {lines: list.txt}":                                                                   "${line} (the command names data)",
 		"command: e ${line}\nunits: {lines: list.txt}\ninputs: ${line}":                                                  "",
+		"command: e list.txt\nunits: {lines: list.txt}":                                                                  "list.txt (mentioned in the command)",
 		"command: sh -c ${c}\nunits: {parameters: {c: 'wc <settings.ini'}}":                                              "settings.ini (mentioned in the command)",
 		"command: [sh, -c, 'cat data/${m}.csv']\nunits: {parameters: {m: [a, b]}}\ninputs: data/${m}.csv":                "",
 	} {

@@ -171,7 +171,24 @@ func shellWords(script string) (words []string) {
 		if strings.TrimSpace(match[1]) == ">" { // A file that is appended to is an input too.
 			word = word[:strings.LastIndex(word, "/")+1] + outputMark
 		}
-		words = append(words, word)
+		words = append(words, withAlternatives(word)...)
+	}
+	return words
+}
+
+// alternatives matches a shell's {a,b}, but no placeholder.
+var alternatives = regexp.MustCompile(`\{[^{}$]*,[^{}$]*\}`)
+
+// withAlternatives returns the words that a shell makes of one with braces, up to a limit.
+func withAlternatives(word string) []string {
+	const limit = 1000
+	words := []string{word}
+	for i := 0; i < len(words) && len(words) < limit; i++ {
+		if at := alternatives.FindStringIndex(words[i]); at != nil {
+			for part := range strings.SplitSeq(words[i][at[0]+1:at[1]-1], ",") {
+				words = append(words, words[i][:at[0]]+part+words[i][at[1]:])
+			}
+		}
 	}
 	return words
 }

@@ -1,10 +1,13 @@
 package parallel
 
 import (
+	"fmt"
 	"os"
+	"os/exec"
 	"path"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -159,7 +162,7 @@ func currentFolderPrefix() *regexp.Regexp {
 	if err != nil || filepath.Dir(dir) == dir {
 		dir = outputMark // No text has it.
 	}
-	return regexp.MustCompile(`(^|[\s"'=<>])` + regexp.QuoteMeta(dir+string(filepath.Separator)) + `([^\s/-])`)
+	return regexp.MustCompile(`(^|[\s"'=<>])` + regexp.QuoteMeta(dir+string(filepath.Separator)) + `([^\s/])`)
 }
 
 // findEnvironment returns the project's first file that lists packages, if the command runs Python.
@@ -182,4 +185,17 @@ func (c *command) findEnvironment() string {
 		}
 	}
 	return ""
+}
+
+// ownProgram returns a note if the command starts with a program that the user's PATH finds in a personal folder, or "". PCs run
+// another program of that name, or none.
+func (c *command) ownProgram() string {
+	if len(c.words) == 0 || strings.ContainsAny(c.words[0], `/\`) || exists(c.words[0]) || runtime.GOOS != "linux" {
+		return ""
+	}
+	found, err := exec.LookPath(c.words[0])
+	if err != nil || systemPath.MatchString(found) {
+		return ""
+	}
+	return fmt.Sprintf("the PCs run their own %s, not %s; send a program in this folder by its relative path, or install it with -p", c.words[0], found)
 }

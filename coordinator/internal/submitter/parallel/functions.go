@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"idlegrid/coordinator/internal/submitter/jobfile"
+	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs/manifest"
 )
 
@@ -16,7 +16,7 @@ var possibleName = regexp.MustCompile(`[\w.:-]+`)
 func exportedFunctions(script string) (functions []manifest.EnvVar) {
 	for texts := []string{script}; len(texts) > 0; texts = texts[1:] {
 		for _, word := range possibleName.FindAllString(texts[0], -1) {
-			name := jobfile.FunctionPrefix + word + jobfile.FunctionSuffix
+			name := unsent.FunctionVariable(word)
 			body, isSet := os.LookupEnv(name)
 			if isSet && !slices.ContainsFunc(functions, func(v manifest.EnvVar) bool { return v.Name == name }) {
 				functions, texts = append(functions, manifest.EnvVar{Name: name, Value: escapePlaceholders(body)}), append(texts, body)

@@ -16,6 +16,8 @@ type Job struct {
 	line   string // the command, with GNU parallel's replacement strings; empty if each value is a command
 	tag    string // the same for --tag
 	values *values
+	// madeRelative is set if an absolute path in the command or its values was replaced.
+	madeRelative bool
 }
 
 // Command returns a unit's command as a shell would get it.

@@ -14,6 +14,7 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/jobfile"
 	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
 )
 
 // ResultsPrefix starts the name of the results folder that stays after a failed run. Such a folder is not part of the project.
@@ -69,6 +70,10 @@ func Translate(args []string, stdin io.Reader, o Options) (*Job, error) {
 	if j.line, err = j.commandLine(words, &o); err != nil {
 		return nil, err
 	}
+	if j.madeRelative && j.changesFolder() {
+		return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "the command changes its folder, so absolute paths cannot be made relative for the units"),
+			"write the paths relative to the current folder, or run gridctl in the other one")
+	}
 	c, err := parseCommand(j.line, j.values, o.PerUnit > 1)
 	if err != nil {
 		return nil, err
@@ -85,6 +90,9 @@ func Translate(args []string, stdin io.Reader, o Options) (*Job, error) {
 	w := &writer{}
 	if err := j.writeSettings(w, c, &o); err != nil {
 		return nil, err
+	}
+	if len(o.Packages) == 0 && o.Environment == "" {
+		j.note(c.ownProgram())
 	}
 	w.section("units", true)
 	if c.numbered {
@@ -138,11 +146,23 @@ func (j *Job) readUnits(args []string, stdin io.Reader, o *Options, w *writer) (
 func (j *Job) relativePaths(texts []string) []string {
 	relative, prefix := slices.Clone(texts), currentFolderPrefix()
 	for i, text := range texts {
-		if relative[i] = prefix.ReplaceAllString(text, "$1$2"); relative[i] != text {
+		if relative[i] = prefix.ReplaceAllString(text, "$1./$2"); relative[i] != text {
+			j.madeRelative = true
 			j.note("absolute paths below the current folder are relative in the units, and in their output")
 		}
 	}
 	return relative
+}
+
+var folderChange = regexp.MustCompile(`\b(cd|pushd|chdir|setwd)\b|\s(-C|--directory)\b`)
+
+// changesFolder reports whether the command may leave the working directory.
+func (j *Job) changesFolder() bool {
+	if j.line == "" {
+		return slices.ContainsFunc(j.values.Columns[0].Values, folderChange.MatchString)
+	}
+	inFunction := func(v manifest.EnvVar) bool { return folderChange.MatchString(v.Value) }
+	return folderChange.MatchString(j.line) || slices.ContainsFunc(exportedFunctions(j.line), inFunction)
 }
 
 // commandLine returns the line that GNU parallel would give to a shell, with positions in place of names.

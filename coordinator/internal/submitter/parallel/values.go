@@ -42,13 +42,16 @@ func arrange(sources []source, o *Options) (*values, error) {
 	if err != nil {
 		return nil, err
 	}
+	if o.SkipFirstLine && (o.Header != "" || len(sources) > 1) {
+		return nil, unsupported("--skip-first-line with --header or several sources", "remove the line first, as with tail -n +2")
+	}
 	v := &values{}
 	for i := range sources {
 		s := &sources[i]
 		if o.Header != "" {
 			v.names = append(v.names, split(s.values[0])...)
 		}
-		if o.Header != "" || o.SkipFirstLine && i == 0 {
+		if o.Header != "" || o.SkipFirstLine {
 			s.values = s.values[1:]
 		}
 		if o.SkipEmpty {

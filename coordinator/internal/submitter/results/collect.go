@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path"
 	"slices"
 	"strings"
 
@@ -100,6 +101,7 @@ func (c *collection) deliverAll() error {
 			}
 			continue
 		}
+		file.withheld = true
 		c.result.Withheld = append(c.result.Withheld, Withheld{Path: file.path, Reason: reason, Replaceable: replaceable})
 		if err := c.reportIfEarlier(file.key); err != nil {
 			return err
@@ -129,8 +131,11 @@ func (c *collection) deliver(file *unitFile, others []unitFile) (reason string, 
 	if difference == "" || err != nil {
 		return "", false, err
 	}
-	if file.isTrace, reason, err = c.checkDatabase(file); file.isTrace || reason != "" || err != nil {
-		return reason, false, err
+	if file.executable && c.target.isOnSearchPath(path.Dir(file.path)) {
+		return "it is a program, and its folder is on your PATH", false, nil
+	}
+	if reason, replaceable, err = c.checkDatabase(file); file.isTrace || reason != "" || err != nil {
+		return reason, replaceable, err
 	}
 	if existing != nil {
 		if !c.options.Replace {

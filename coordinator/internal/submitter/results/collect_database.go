@@ -8,37 +8,62 @@ import (
 	"io"
 	"maps"
 	"os"
-	"slices"
 	"strings"
 )
 
 // Opening a database changes its files even if the program only reads: SQLite writes an index, NAME-shm, and when it closes the
 // database it merges the write-ahead log, NAME-wal, into it. These are no results.
 
-var databaseLogs = []string{"-wal", ".wal"} // SQLite and DuckDB
+var databaseLogs = []string{"-wal", "-journal", ".wal"} // SQLite and DuckDB
 
-func isDatabaseLog(name string) bool {
-	return slices.ContainsFunc(databaseLogs, func(ending string) bool { return strings.HasSuffix(name, ending) })
+// databaseOf returns the database whose log a file is, or "".
+func databaseOf(name string) string {
+	for _, ending := range databaseLogs {
+		if database, isLog := strings.CutSuffix(name, ending); isLog {
+			return database
+		}
+	}
+	return ""
 }
 
-// checkDatabase reports whether a result only shows that a database in the target was opened. Otherwise it may return a reason to
-// withhold it: the target's log would be applied to the new file, and damage it.
-func (c *collection) checkDatabase(file *unitFile) (isTrace bool, reason string, err error) {
+// checkDatabase keeps a database and its log together, because a log damages any other file than its own. It sets isTrace, or may
+// return a reason to withhold a file that differs from the target's.
+func (c *collection) checkDatabase(file *unitFile) (reason string, replaceable bool, err error) {
 	if database, isIndex := strings.CutSuffix(file.path, "-shm"); isIndex {
-		_, missing := c.target.root.Lstat(database)
-		return missing == nil, "", nil
+		file.isTrace = c.target.sizeOf(database) > 0
+		return "", false, nil
+	}
+	if database := databaseOf(file.path); database != "" && file.size > 0 && c.target.sizeOf(database) > 0 {
+		switch own := c.files.at(c.from.pathKey(database)); { // A database sorts before its log.
+		case own != nil && own.withheld:
+			return "its database is not collected", false, nil
+		case !c.options.Replace && (own == nil || own.written.IsZero()):
+			return fmt.Sprintf("it would change the database %.200q", database), true, nil
+		}
 	}
 	for _, ending := range databaseLogs {
 		log := file.path + ending
-		if info, err := c.target.root.Lstat(log); err != nil || !info.Mode().IsRegular() || info.Size() == 0 || c.files.at(c.from.pathKey(log)) != nil {
-			continue
+		isReplaced := c.files.at(c.from.pathKey(log)) != nil
+		switch {
+		case c.target.sizeOf(log) == 0 || isReplaced && c.options.Replace:
+		case isReplaced:
+			return fmt.Sprintf("another log, %.200q, is already there", log), true, nil
+		case ending != "-journal": // SQLite may keep a journal that is no longer in use.
+			if file.isTrace, err = c.isMergeOf(file, log); file.isTrace || err != nil {
+				return "", false, err
+			}
+			return fmt.Sprintf("the database's log %.200q is here and would damage it; close the program that has it open", log), false, nil
 		}
-		if isTrace, err = c.isMergeOf(file, log); isTrace || err != nil {
-			return isTrace, "", err
-		}
-		return false, fmt.Sprintf("the database's log %.200q is here and would damage it; close the program that has it open", log), nil
 	}
-	return false, "", nil
+	return "", false, nil
+}
+
+// sizeOf returns the size of a regular file, or 0.
+func (t *target) sizeOf(name string) int64 {
+	if info, err := t.root.Lstat(name); err == nil && info.Mode().IsRegular() {
+		return info.Size()
+	}
+	return 0
 }
 
 // isMergeOf reports whether a result equals the target's file at its path with an SQLite log applied.

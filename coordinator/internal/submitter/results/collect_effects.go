@@ -25,7 +25,7 @@ func (c *collection) applyEffects() error {
 		effects, _ := jobs.CutEffects(tail)
 		c.result.Unlisted += max(0, effects.More)
 		for _, name := range effects.Deleted {
-			if _, err := c.target.root.Lstat(name); err == nil && !isDatabaseLog(name) {
+			if _, err := c.target.root.Lstat(name); err == nil && databaseOf(name) == "" {
 				c.result.Undeleted = append(c.result.Undeleted, name)
 			}
 		}

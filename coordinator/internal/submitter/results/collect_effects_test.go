@@ -85,3 +85,31 @@ func FuzzEqualsMerged(f *testing.F) {
 		}
 	})
 }
+
+func TestALogGoesOnlyWithItsDatabase(t *testing.T) {
+	const other = "a file with other content is already there"
+	c := newCollector(t)
+	must(t, os.WriteFile(filepath.Join(c.target, "a.db"), []byte("mine"), 0o600))
+	c.collect(Collected{Withheld: []Withheld{{"a.db", other, true}, {"a.db-wal", "its database is not collected", false}}}, "a.db=new a.db-wal=log")
+	c.collect(Collected{Withheld: []Withheld{{"a.db-wal", `it would change the database "a.db"`, true}}}, "a.db-wal=log")
+	c.has("a.db=mine")
+	c.collect(Collected{Files: 2}, "b.db=new b.db-wal=log")
+	c.options.Replace = true
+	c.collect(Collected{Files: 4}, "a.db=new a.db-wal=log b.db=newer b.db-wal=longer")
+	c.has("a.db=new a.db-wal=log b.db=newer b.db-wal=longer")
+}
+
+func TestNoProgramIsCollectedIntoTheSearchPath(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("files have no executable bit here")
+	}
+	c := newCollector(t)
+	t.Setenv("PATH", filepath.Join(c.target, "bin"))
+	effects := jobs.Effects{Executable: []string{"bin/ls", "build/ls"}}
+	put(t, c.f, 0, Result{Status: ledger.Accepted, Outcome: record.Outcome{
+		Stderr: []byte(jobs.EffectsLine(effects.Encode())), Files: []record.File{{Path: "bin/ls"}, {Path: "build/ls"}},
+	}})
+	if got, err := c.f.Collect(c.target, c.options); err != nil || got.Files != 1 || len(got.Withheld) != 1 || got.Withheld[0].Path != "bin/ls" {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}

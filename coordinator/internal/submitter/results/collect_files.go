@@ -23,7 +23,8 @@ type unitFile struct {
 	unit      uint64
 	written   jobs.Digest // zero unless this Collect wrote the file
 	overwrote bool        // it took the place of a user's file
-	isTrace   bool        // see checkDatabase
+	withheld  bool
+	isTrace   bool // it only shows that a database in the target was opened
 }
 
 func (u *unitFile) source() string { return path.Join(unitFolder(u.unit), outFolder, u.path) }

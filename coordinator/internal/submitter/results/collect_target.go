@@ -11,6 +11,7 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"idlegrid/agent/peer/durable"
@@ -114,6 +115,21 @@ func (t *target) protection(name string) string {
 		}
 	}
 	return ""
+}
+
+// isOnSearchPath reports whether the user's shell would find programs in a folder, which need not exist yet.
+func (t *target) isOnSearchPath(folder string) bool {
+	folder = filepath.Join(t.dir, filepath.FromSlash(folder))
+	info, statErr := os.Stat(folder)
+	searched := filepath.SplitList(os.Getenv("PATH"))
+	if home, err := os.UserHomeDir(); err == nil { // A login adds it once it exists.
+		searched = append(searched, filepath.Join(home, "bin"))
+	}
+	return slices.ContainsFunc(searched, func(entry string) bool {
+		absolute, _ := filepath.Abs(entry) // It fails only without a current folder, in which no program can be found.
+		other, err := os.Stat(absolute)
+		return absolute == folder || statErr == nil && err == nil && os.SameFile(info, other)
+	})
 }
 
 // obstacle is a file, folder or link that keeps a result from its path.

@@ -15,6 +15,7 @@ const (
 	useList         // it lists a folder, or expands a glob
 	useWrite        // it creates the file or folder
 	useLabel        // the text is a key or a message
+	useCommand      // a shell runs it
 	useVariable     // the text is the name of a variable that it reads
 )
 

@@ -23,7 +23,7 @@ var (
 	listingCall = regexp.MustCompile(`\b(i?glob|listdir|scandir|walk|walkdir|list\.files|list\.dirs|dir|readdir\w*|opendir)\(\s*([\w.]+\()?(path *= *)?[fr]?$`)
 	listingNext = regexp.MustCompile(`^\)\.(iterdir|walk)\(`)
 	writingCall = regexp.MustCompile(`(?i)(\b|_)(to_\w+|save\w*|ggsave|\w*write[\w.]*|dump|mkdir|makedirs|dir\.create|pdf|png|sink|remove|unlink|rmtree|chmod)\(([^()]|\([^()]*\))*(\([^()]*)?$|\b(out|dest)\w* *(=|<-)[^,]*$`)
-	writingNext = regexp.MustCompile(`^\)*, *(mode *= *)?["'][wx][bt+]?["']|^\)\.(write_\w+|mkdir|touch|unlink|open\(["'][wx])`)
+	writingNext = regexp.MustCompile(`^(, *[\w.]+)?\)*, *(mode *= *)?["'][wx][bt+]?["']|^\)\.(write_\w+|mkdir|touch|unlink|open\(["'][wx])`)
 	// labelBefore and labelAfter match the code around keys and messages.
 	labelBefore = regexp.MustCompile(`([\w)\]]\[+|[=!]= *|\b(print|cat|message|warn\w*|info|debug|\w*Error|\w*title|\w*label)\(|\b(help|description|label|title|name) *= *)[fr]?$`)
 	labelAfter  = regexp.MustCompile(`^( *:| *[=!]=| *=>|\.(join|split)\()`)

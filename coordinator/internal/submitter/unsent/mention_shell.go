@@ -25,6 +25,10 @@ func implicitVariables(program string) []string {
 		return []string{"LC_ALL", "LC_COLLATE", "LANG"}
 	case "date":
 		return []string{"TZ"}
+	case "xz", "gzip", "zstd":
+		return []string{"XZ_OPT", "XZ_DEFAULTS", "GZIP", "ZSTD_CLEVEL"}
+	case "python", "python3":
+		return []string{"PYTHONPATH", "PYTHONHASHSEED", "PYTHONOPTIMIZE", "PYTHONWARNINGS"}
 	}
 	return nil
 }
@@ -32,7 +36,7 @@ func implicitVariables(program string) []string {
 // shellScan collects the mentions of a shell script.
 type shellScan struct {
 	mentions []mention
-	assigned map[string]bool // the variables that the script has set so far
+	assigned map[string]bool // the variables that the script has set so far, and its functions as NAME()
 }
 
 // shellMentions returns the mentions in a shell script, up to its first syntax error.
@@ -66,6 +70,10 @@ func (s *shellScan) visit(node syntax.Node) bool {
 		})
 	case *syntax.Assign:
 		s.addAssignment(node)
+	case *syntax.FuncDecl:
+		if node.Name != nil {
+			s.assigned[node.Name.Value+"()"] = true
+		}
 	case *syntax.WordIter:
 		s.assigned[node.Name.Value] = true
 		for _, item := range node.Items {
@@ -121,6 +129,9 @@ func (s *shellScan) addCall(words []*syntax.Word) {
 	for _, name := range implicitVariables(program) {
 		s.addVariable(name, program)
 	}
+	if !s.assigned[first.text+"()"] {
+		s.mentions = append(s.mentions, mention{text: first.text, use: useCommand})
+	}
 	if program == "Rscript" || program == "R" {
 		s.mentions = append(s.mentions, startupFilesOfR()...)
 	}
@@ -136,7 +147,7 @@ func (s *shellScan) addCall(words []*syntax.Word) {
 			s.mentions = append(s.mentions, codeMentions(m.text)...)
 		case slices.Contains([]string{"mkdir", "tee", "touch"}, program), outputOption.MatchString(previous), isLast && (program == "cp" || program == "mv"):
 			s.addWord(word, useWrite)
-		case program == "ls", program == "find" && i == 0, program == "du", m.text == "." && readsFolders.MatchString(program):
+		case program == "ls", program == "find" && i == 0, program == "du", m.text == "." && isLast && readsFolders.MatchString(program):
 			s.addWord(word, useList)
 		case program == "echo" || program == "printf":
 			s.addWord(word, useLabel)

@@ -24,12 +24,13 @@ type project struct {
 	checked map[mention]bool
 
 	written   []string // files and folders that a script writes
-	explained []string // globs of the files that it writes under computed names
+	explained []string // Job.Explained, and globs of the files that a script writes under computed names
 }
 
 func newProject(j *Job) *project {
 	p := &project{
-		job: j, sent: make(map[string]bool, len(j.Shared)+len(j.PerUnit)), folders: map[string]bool{}, checked: map[mention]bool{},
+		explained: slices.DeleteFunc(slices.Clone(j.Explained), func(pattern string) bool { return strings.Trim(pattern, "*./") == "" }),
+		job:       j, sent: make(map[string]bool, len(j.Shared)+len(j.PerUnit)), folders: map[string]bool{}, checked: map[mention]bool{},
 		files: &cachedFS{FS: os.DirFS(j.Dir), listings: map[string][]fs.DirEntry{}},
 	}
 	for i, names := range [][]string{j.PerUnit, j.Shared} {
@@ -66,9 +67,15 @@ func matchesAny(patterns []string, name string) bool {
 	})
 }
 
-// isUnneeded reports whether a file is ignored, or probably the output of an earlier run.
+// isUnneeded reports whether a file or folder is ignored, or a script writes it.
 func (p *project) isUnneeded(name string) bool {
-	return matchesAny(p.job.Ignored, name) || matchesAny(p.written, name) || strings.Contains("/"+name, "/__pycache__/")
+	return matchesAny(p.job.Ignored, name) || slices.Contains(p.written, name) || strings.Contains("/"+name, "/__pycache__/")
+}
+
+// isExplained reports whether a file is probably an output or another file that units do not read. That overrules a guess, but not
+// a script that names or lists the file.
+func (p *project) isExplained(name string) bool {
+	return matchesAny(p.explained, name) || matchesAny(p.written, name)
 }
 
 // checkPath adds what the units lack of a mentioned file, folder or pattern.
@@ -95,7 +102,7 @@ func (p *project) lacking(name string, m mention) string {
 	switch {
 	case err == nil && info.IsDir():
 		isListed := m.use == useList
-		if (isListed || name != "." && !p.folders[name] && m.use != useLabel) && !p.isUnneeded(name) && p.lacksMatch(path.Join(escape(name), "**"), isListed) {
+		if (isListed || name != "." && !p.folders[name] && m.use != useLabel && !p.isExplained(name)) && p.lacksMatch(path.Join(escape(name), "**"), isListed) {
 			return name
 		}
 	case err == nil:
@@ -125,7 +132,7 @@ func (p *project) lacksMatch(pattern string, wantsAll bool) (lacks bool) {
 	// The only errors are fs.SkipAll and that of an invalid pattern, which names no file.
 	_ = doublestar.GlobWalk(p.files, pattern, func(name string, _ fs.DirEntry) error {
 		isShared, isSent := p.sent[name]
-		if strings.Contains("/"+name, "/.") && !strings.Contains("/"+pattern, "/.") || !isSent && p.isUnneeded(name) {
+		if strings.Contains("/"+name, "/.") && !strings.Contains("/"+pattern, "/.") || !isSent && (p.isUnneeded(name) || !wantsAll && p.isExplained(name)) {
 			return nil
 		}
 		if lacks = !isSent || wantsAll && !isShared && len(p.job.PerUnit) > 1; lacks == wantsAll {
@@ -137,7 +144,7 @@ func (p *project) lacksMatch(pattern string, wantsAll bool) (lacks bool) {
 }
 
 // providedPath matches the places that a unit has itself.
-var providedPath = regexp.MustCompile(`^/(usr|bin|sbin|lib\w*|etc|proc|sys|in|out|work|checkpoint)(/|$)|^/dev/(fd/)?[^/]*$|^/[^/]*/?$|^[./]*$`)
+var providedPath = regexp.MustCompile(`^/(usr|bin|sbin|lib\w*|etc|proc|sys|in|out|work|checkpoint)(/|$)|^/dev/(fd/)?[^/]*$|^/(tmp|var|home|mnt|opt|run)/?$|^[./]*$`)
 
 // checkOutside adds a mentioned path that exists outside the job's folder.
 func (f *finder) checkOutside(m mention) {

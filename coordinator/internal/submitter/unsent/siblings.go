@@ -3,10 +3,14 @@ package unsent
 import (
 	"io/fs"
 	"maps"
+	"os"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+
+	"idlegrid/jobs/manifest"
 )
 
 var (
@@ -15,6 +19,9 @@ var (
 	// leftover matches backups, and the files that SQLite rebuilds.
 	leftover = regexp.MustCompile(`(?i)(\.(bak|orig|old|swp|tmp|lock)|~|-shm)$`)
 )
+
+// maxLinks bounds the links whose targets are searched for companion files.
+const maxLinks = 200
 
 // siblingGroup is the unsent files in one folder that have the same ending after the stem of a sent file.
 type siblingGroup struct{ dir, ending string }
@@ -33,12 +40,18 @@ func (f *finder) findSiblings() {
 			}
 		}
 	}
+	links := 0
 	for _, dir := range slices.Sorted(maps.Keys(stems)) {
 		groups, owners := map[siblingGroup][]string{}, map[siblingGroup]string{}
 		entries, _ := fs.ReadDir(f.files.FS, dir) // See project.
 		for _, e := range entries {
 			name := path.Join(dir, e.Name())
-			if _, isSent := f.sent[name]; isSent || e.IsDir() {
+			_, isSent := f.sent[name]
+			if isSent && e.Type() == fs.ModeSymlink && links < maxLinks {
+				links++
+				f.checkLink(name)
+			}
+			if isSent || e.IsDir() {
 				continue
 			}
 			if stem := longestStem(e.Name(), stems[dir]); stem != "" && f.isNeededSibling(name) {
@@ -50,6 +63,25 @@ func (f *finder) findSiblings() {
 		}
 		for group, names := range groups {
 			f.addSiblings(group, names, owners[group])
+		}
+	}
+}
+
+// checkLink adds the companion files beside the target of a link. Programs such as SQLite look for them there, but a unit gets
+// the link as a plain file.
+func (f *finder) checkLink(link string) {
+	target, err := filepath.EvalSymlinks(filepath.Join(f.job.Dir, filepath.FromSlash(link)))
+	if err != nil {
+		return // Reading the job's files will report it.
+	}
+	dir, name := filepath.Split(target)
+	if f.targets[dir] == nil {
+		f.targets[dir] = &cachedFS{FS: os.DirFS(dir), listings: map[string][]fs.DirEntry{}}
+	}
+	for _, companion := range manifest.Companions(f.targets[dir], []string{name})[name] {
+		ending := companion[min(len(companion), len(name)-len(path.Ext(name))):]
+		if _, isSent := f.sent[strings.TrimSuffix(link, path.Ext(link))+ending]; !isSent {
+			f.add(Outside, filepath.Join(dir, companion), "beside the target of the link "+link)
 		}
 	}
 }
@@ -66,7 +98,7 @@ func longestStem(name string, stems map[string]string) string {
 
 func (f *finder) isNeededSibling(name string) bool {
 	isReported := f.named[name] || f.found[string(File)+" "+name] != Missing{}
-	return !isReported && !matchesAny(f.explained, name) && !leftover.MatchString(name) && !programName.MatchString(path.Base(name)) && !f.isUnneeded(name)
+	return !isReported && !f.isExplained(name) && !leftover.MatchString(name) && !programName.MatchString(path.Base(name)) && !f.isUnneeded(name)
 }
 
 func (f *finder) addSiblings(group siblingGroup, names []string, owner string) {

@@ -23,8 +23,11 @@ type Job struct {
 	Scripts   []Script
 	Arguments []Argument
 
-	// Ignored lists the files, folders and globs that no unit needs, such as the job's own description and its outputs.
+	// Ignored lists the files, folders and globs that no unit needs.
 	Ignored []string
+	// Explained lists those that are here for another reason than a unit's need, such as outputs and the job's own description. They
+	// are missing only if a script names them.
+	Explained []string
 }
 
 // Script is a text that the units run.
@@ -73,17 +76,21 @@ func (m Missing) String() string {
 
 // Find returns what the units lack, sorted by kind and name. lookupEnv is os.LookupEnv, or stands in for it.
 func Find(j Job, lookupEnv func(string) (string, bool)) []Missing {
-	f := &finder{project: newProject(&j), lookupEnv: lookupEnv, found: map[string]Missing{}, named: map[string]bool{}}
+	f := &finder{project: newProject(&j), lookupEnv: lookupEnv, found: map[string]Missing{}, named: map[string]bool{}, targets: map[string]*cachedFS{}}
 	var mentions []mention
 	for _, script := range j.Scripts {
 		mentions = append(mentions, mentionsIn(script)...)
 	}
 	f.noteOutputs(mentions)
 	for _, m := range mentions {
-		if m.use == useVariable {
+		switch m.use {
+		case useVariable:
 			f.checkVariable(m)
-		} else if m.use != useWrite {
+		case useCommand:
+			f.checkFunction(m)
+		case useRead, useList, useLabel:
 			f.checkPath(m)
+		case useWrite:
 		}
 	}
 	for _, argument := range j.Arguments {
@@ -99,8 +106,9 @@ func Find(j Job, lookupEnv func(string) (string, bool)) []Missing {
 type finder struct {
 	*project
 	lookupEnv func(string) (string, bool)
-	found     map[string]Missing // by kind and name
-	named     map[string]bool    // the missing files that an Argument names
+	found     map[string]Missing   // by kind and name
+	targets   map[string]*cachedFS // the folders to which links lead
+	named     map[string]bool      // the missing files that an Argument names
 }
 
 func (f *finder) add(kind Kind, name, reason string) {
@@ -141,7 +149,7 @@ func (f *finder) checkArgument(a Argument) {
 		if hasOption {
 			_, text, _ = strings.Cut(text, "=")
 		}
-		if name := path.Clean(text); fs.ValidPath(name) && !strings.ContainsAny(name, "*?[") && f.lacking(name, mention{}) != "" {
+		if name := path.Clean(text); fs.ValidPath(name) && !strings.ContainsAny(name, "*?[") && !f.isExplained(name) && f.lacking(name, mention{}) != "" {
 			f.add(File, template, "the command names "+name)
 			f.named[name] = true
 		}
@@ -159,6 +167,20 @@ func (f *finder) checkVariable(m mention) {
 		f.add(Variable, name, m.reason())
 	}
 }
+
+// checkFunction adds a command that is a function which the user's bash has exported.
+func (f *finder) checkFunction(m mention) {
+	variable := FunctionVariable(m.text)
+	if _, isSet := f.lookupEnv(variable); isSet && !slices.Contains(f.job.Variables, variable) {
+		f.add(Variable, m.text, "a function "+m.reason())
+	}
+}
+
+// FunctionVariable returns the name of the variable in which bash exports a function.
+func FunctionVariable(function string) string { return FunctionPrefix + function + "%%" }
+
+// FunctionPrefix starts every FunctionVariable.
+const FunctionPrefix = "BASH_FUNC_"
 
 // isUnitDefault reports whether a locale or time zone has the same effect as that of a unit.
 func isUnitDefault(name, value string) bool {

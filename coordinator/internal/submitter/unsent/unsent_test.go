@@ -32,7 +32,7 @@ const projectFiles = "settings.ini data/may.csv data/june.csv conf/a.yaml conf/d
 
 func TestMentionsInScripts(t *testing.T) {
 	dir := newFolder(t, projectFiles)
-	env := map[string]string{"FACTOR": "3", "SENT": "1", "HOME": dir, "PATH": "/bin", "OMP_NUM_THREADS": "8", "LANG": "de_DE.UTF-8", "TZ": "UTC"}
+	env := map[string]string{"FACTOR": "3", "SENT": "1", "HOME": dir, "PATH": "/bin", "OMP_NUM_THREADS": "8", "LANG": "de_DE.UTF-8", "TZ": "UTC", "BASH_FUNC_mine%%": "() { :; }"}
 	for _, c := range []struct{ name, text, want string }{
 		{"a.py", `settings.read("settings.ini"); glob.glob("data/*.csv"); os.environ.get("FACTOR", "1")`, "data/*.csv settings.ini FACTOR"},
 		{"a.py", `os.environ["FACTOR"]; os.getenv('UNSET'); os.getenv("SENT"); os.getenv("OMP_NUM_THREADS")`, "FACTOR"},
@@ -51,6 +51,8 @@ func TestMentionsInScripts(t *testing.T) {
 		{"a.py", `load(os.path.join("conf", name))`, "conf"},
 		{"a.py", "df.to_csv('report.csv')\nopen(\"run.log\", \"w\")\nos.makedirs('out')\nplt.savefig(f'out/{x}.txt')", ""},
 		{"a.py", "row['conf']\n{'conf': 1}\nprint('report.csv')\nkind == 'conf'\n'.'.join(x)\nx.split('.')\nx.split('/')", ""},
+		{"a.py", "os.makedirs('conf', exist_ok=True)\nos.listdir('conf')", "conf"},
+		{"a.sh", "mkdir -p conf; cat conf/a.yaml", "conf/a.yaml"},
 		{"a.py", "from dotenv import load_dotenv", ".env"},
 		{"src/a.py", `Path(__file__).parent / "local.json"`, "src/local.json"},
 		{"a.py", `open("~/settings.ini"); open("/etc/passwd"); open("/nowhere/a.txt"); "/tmp"; "../"`, "~/settings.ini"},
@@ -69,6 +71,9 @@ func TestMentionsInScripts(t *testing.T) {
 		{"", `python -c "open('settings.ini')"; awk 'BEGIN { print ENVIRON["FACTOR"] }'`, "settings.ini FACTOR"},
 		{"", `bash -ec 'cat report.csv'`, "report.csv"},
 		{"", `sort data/may.csv; date`, "LANG"},
+		{"a.sh", "mine a; echo mine", "mine"},
+		{"a.sh", "mine() { :; }; mine a; grep -c . data/may.csv", ""},
+		{"a.py", `open(os.path.join("out", name), "w")`, ""},
 		{"", `LC_ALL=C sort data/may.csv`, ""},
 		{"", `grep '*.csv' data/may.csv`, ""},
 	} {
@@ -138,5 +143,18 @@ func TestArgumentsThatDifferBetweenUnits(t *testing.T) {
 	}}
 	if got := find(j, nil); got != "${file.noext}.cal s/${id}" {
 		t.Errorf("got %q", got)
+	}
+}
+
+func TestCompanionsBehindALink(t *testing.T) {
+	dir := newFolder(t, "real/d.db real/d.db-wal")
+	if err := os.Symlink(filepath.Join("real", "d.db"), filepath.Join(dir, "current.db")); err != nil {
+		t.Skip("no symbolic links here:", err)
+	}
+	if got := find(Job{Dir: dir, PerUnit: []string{"current.db"}}, nil); !strings.HasSuffix(got, filepath.Join("real", "d.db-wal")) {
+		t.Errorf("got %q", got)
+	}
+	if got := find(Job{Dir: dir, PerUnit: []string{"current.db", "current.db-wal"}}, nil); got != "" {
+		t.Errorf("with a log beside the link: got %q", got)
 	}
 }
