@@ -79,7 +79,7 @@ func (l *loader) blockSize(f yamlfile.Field) int64 {
 	if ok && (err != nil || size < 1 || size > MaxFile/2) {
 		l.Wrong(f, fmt.Sprintf("is %s, expected a size of up to %d MiB", yamlfile.Describe(f.Node), MaxFile>>21), cmp.Or(jobs.HintOf(err), "write block: 16MiB"))
 	}
-	return int64(size)
+	return size
 }
 
 // cutFile finds the blocks of a file, and returns their names. A negative header is detected.
@@ -149,8 +149,9 @@ func (s *splitter) adapt(name string, head []byte) error {
 	isJSON := bytes.HasPrefix(head, []byte("{")) && json.Valid(firstLine) // Its strings have no line breaks.
 	isFASTQ := fastqRecord.Match(head)                                    // A quote is one of its quality scores.
 	s.lineEnd, s.quotes, s.strict = '\n', !isJSON && !isFASTQ, isTableName(name)
-	if beforeCR, _, hasCR := bytes.Cut(head, []byte("\r")); hasCR && bytes.Count(head, []byte("\r\n")) == 0 && len(beforeCR) < len(firstLine) && (s.strict || len(firstLine) == len(head)) {
-		s.lineEnd = '\r' // Excel for Mac
+	// Excel for Mac ends lines with a carriage return alone, and writes line feeds only inside cells.
+	if bytes.Contains(bytes.TrimSuffix(firstLine, []byte("\r")), []byte("\r")) && (s.strict || len(firstLine) == len(head)) && !bytes.Contains(head, []byte("\r\n")) {
+		s.lineEnd = '\r'
 	}
 	switch {
 	case s.header >= 0:

@@ -46,11 +46,12 @@ func (a *app) listMissing(rows *results.Rows, index string) tally {
 		if t.open++; !row.Unavailable() {
 			continue
 		}
-		if strings.HasPrefix(row.Reason, gridclient.Evicted) {
+		switch {
+		case strings.HasPrefix(row.Reason, gridclient.Evicted):
 			t.evicted++
-		} else if job.NeedsResubmission(row.Reason) {
+		case job.NeedsResubmission(row.Reason):
 			t.stale++
-		} else if row.Reason == job.Lost {
+		case row.Reason == job.Lost:
 			t.lost++
 		}
 		if t.unwritten++; t.unwritten <= maxListed {

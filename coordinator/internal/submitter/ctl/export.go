@@ -115,7 +115,7 @@ func (d *delivery) explainExport(err error) error {
 	replacing.Replace = true
 	switch {
 	case !slices.ContainsFunc(withheld, func(w results.Withheld) bool { return w.Replaceable }):
-		return jobs.WithHint(err, "give each unit's files their own names, or copy the ones that you want from there")
+		return jobs.WithHint(err, "copy the files that you want from there; if units clash, give each one's files their own names")
 	case !d.Complete():
 		return jobs.WithHint(err, "--replace overwrites files only with complete results, or with --partial and, if the job has verify, --verify=false")
 	case d.job == nil:

@@ -35,7 +35,7 @@ func writeSplit(w *writer, file string, o *Options) error {
 	size, err := strconv.ParseFloat(match[1], 64)
 	if unit := match[2]; unit != "" {
 		base := 1024.0
-		if strings.Contains("kmg", unit) {
+		if unit == "k" || unit == "m" || unit == "g" {
 			base = 1000
 		}
 		size *= math.Pow(base, float64(1+strings.Index("kmg", strings.ToLower(unit[:1]))))

@@ -43,7 +43,7 @@ func (c *collection) applyEffects() error {
 // makeFolder creates a folder where a file in it could be delivered. Other folders are left out, because no data is lost with them.
 func (c *collection) makeFolder(name string) error {
 	inside := path.Join(name, "file")
-	if record.CheckPath(name) != nil || c.target.protection(inside) != "" || c.target.windows && strings.ContainsAny(name, `<>:"|?*`) {
+	if isValid := record.CheckPath(name) == nil; !isValid || c.target.protection(inside) != "" || c.target.windows && strings.ContainsAny(name, `<>:"|?*`) {
 		return nil
 	}
 	if _, blocked, err := c.target.inspect(inside); blocked != nil || err != nil {

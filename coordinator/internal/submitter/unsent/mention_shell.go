@@ -18,6 +18,11 @@ var (
 	shellProgram = regexp.MustCompile(`^(ba|da|k|z)?sh$`)
 )
 
+// redirections has the operators that name a file. A file that is appended to is an input too.
+var redirections = map[syntax.RedirOperator]use{
+	syntax.RdrOut: useWrite, syntax.RdrAll: useWrite, syntax.RdrClob: useWrite, syntax.RdrIn: useRead, syntax.AppOut: useRead,
+}
+
 // implicitVariables has the variables that change a program's output without being named, by program.
 func implicitVariables(program string) []string {
 	switch program {
@@ -84,10 +89,8 @@ func (s *shellScan) visit(node syntax.Node) bool {
 			s.addWord(word, useRead)
 		}
 	case *syntax.Redirect:
-		if node.Op == syntax.RdrOut || node.Op == syntax.RdrAll || node.Op == syntax.RdrClob {
-			s.addWord(node.Word, useWrite)
-		} else if node.Op == syntax.RdrIn || node.Op == syntax.AppOut {
-			s.addWord(node.Word, useRead)
+		if u, isFile := redirections[node.Op]; isFile {
+			s.addWord(node.Word, u)
 		}
 	case *syntax.CallExpr:
 		for _, a := range node.Assigns { // They apply to the command, but are visited after it.
