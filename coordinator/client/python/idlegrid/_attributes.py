@@ -3,6 +3,8 @@
 An attribute has changed if it differs from the literal or function in the module's source, or if the source does not define it.
 The source does not show the value of any other attribute. A PC reports a digest of those after its own import, so that values which
 may come from environment variables never leave this machine.
+
+A changed attribute is sent only if the code mentions its name. Text may be a secret, so it is never sent with a public job.
 """
 
 import ast
@@ -19,6 +21,7 @@ from typing import Any
 
 import cloudpickle
 
+from ._contents import texts_in
 from ._imports import parse_module
 from ._state import is_generator
 
@@ -32,6 +35,8 @@ _FUNCTIONS = (ast.FunctionDef, ast.AsyncFunctionDef, ast.Lambda)
 class Attributes:
     changed: list[tuple[str, str, object]] = field(default_factory=list)  # the module, name and value
     unsendable: list[str] = field(default_factory=list)  # changed too
+    unmentioned: list[str] = field(default_factory=list)  # changed, but the code does not mention them
+    private: list[str] = field(default_factory=list)  # changed, but they have text and the job is public
     computed: dict[str, list[str]] = field(default_factory=dict)  # the other names of each module
     generators: list[str] = field(default_factory=list)  # random generators that start in the same state in every unit
 
@@ -45,16 +50,19 @@ class _Source:
     functions: set[str] = field(default_factory=set)
     imported: dict[str, str] = field(default_factory=dict)  # the name in the other module
     unseeded: set[str] = field(default_factory=set)  # the results of calls without arguments
+    mentioned: set[str] = field(default_factory=set)  # the names and attributes that it reads or imports, and its strings
     binds_dynamically: bool = False
 
 
-def find_attributes(modules: dict[str, Path], sent_variables: Container[str]) -> Attributes:
-    """Examine those of the modules that this process has imported."""
+def find_attributes(modules: dict[str, Path], sent_variables: Container[str], pickled_names: set[str], is_public: bool) -> Attributes:
+    """Examine those of the modules that this process has imported. pickled_names are the names that pickled functions mention."""
     found, aliases = Attributes(), []
-    for module, path in sorted(modules.items()):
+    sources = {module: _analyze(path, path.stat().st_mtime_ns) for module, path in sorted(modules.items())}
+    mentions = [pickled_names, *(source.mentioned for source in sources.values())]
+    for module, source in sources.items():
         if module not in sys.modules:
             continue
-        source, namespace = _analyze(path, path.stat().st_mtime_ns), vars(sys.modules[module])
+        namespace = vars(sys.modules[module])
         found.computed[module] = []
         for name, value in list(namespace.items()):
             if name.startswith("__") or issubclass(type(value), ModuleType):
@@ -62,10 +70,14 @@ def find_attributes(modules: dict[str, Path], sent_variables: Container[str]) ->
             changed = _has_changed(source, namespace, name)
             if is_generator(value) and (changed or name not in source.unseeded and name not in source.imported):
                 found.generators.append(f"{module}.{name}")
-            if changed and _can_send(value, sent_variables):
-                found.changed.append((module, name, value))
-            elif changed:
+            if changed and not any(name in names for names in mentions):
+                found.unmentioned.append(f"{module}.{name}")
+            elif changed and not _can_send(value, sent_variables):
                 found.unsendable.append(f"{module}.{name}")
+            elif changed and is_public and _has_new_text(value, source.literals.get(name)):
+                found.private.append(f"{module}.{name}")
+            elif changed:
+                found.changed.append((module, name, value))
             elif changed is None and not re.search("(?i)cache|memo(?!ry)", name):
                 found.computed[module].append(name)
                 aliases += [(module, name, value, source.imported[name])] if name in source.imported else []
@@ -96,6 +108,12 @@ def _is_same(literal: Any, value: Any) -> bool:
     return bool(literal == value)
 
 
+def _has_new_text(value: object, literal: object) -> bool:
+    """The text of the literal, such as a dictionary's keys, is sent with the source anyway."""
+    known = set(texts_in(literal))
+    return any(text not in known for text in texts_in(value))
+
+
 def _can_send(value: object, sent_variables: Container[str]) -> bool:
     try:
         data = cloudpickle.dumps(value)
@@ -118,6 +136,7 @@ def _analyze(path: Path, modified: int) -> _Source:
         elif isinstance(node, ast.alias):
             source.bound[name := node.asname or node.name.partition(".")[0]] += 1
             source.imported[name] = node.name
+    source.mentioned = set(_mentioned_names(tree))
     written_later = set(_written_in_place(ast.walk(tree)))
     source.binds_dynamically = "*" in source.bound or any(
         isinstance(node, ast.Name) and node.id in ("globals", "locals", "vars", "setattr", "exec") for node in ast.walk(tree))
@@ -131,6 +150,18 @@ def _analyze(path: Path, modified: int) -> _Source:
                     _add_assignment(source, target.id, statement.value, target.id in written_later)
     source.bound.update(written_later)
     return source
+
+
+def _mentioned_names(tree: ast.AST) -> Iterator[str]:
+    for node in ast.walk(tree):
+        if isinstance(node, (ast.Name, ast.Attribute)) and isinstance(node.ctx, ast.Load):
+            yield node.id if isinstance(node, ast.Name) else node.attr
+        elif isinstance(node, ast.AugAssign) and isinstance(node.target, (ast.Name, ast.Attribute)):
+            yield node.target.id if isinstance(node.target, ast.Name) else node.target.attr
+        elif isinstance(node, ast.alias):
+            yield node.name
+        elif isinstance(node, ast.Constant) and isinstance(node.value, str):  # as in getattr(settings, "RATE")
+            yield node.value
 
 
 def _add_assignment(source: _Source, name: str, expression: ast.expr, is_written_later: bool) -> None:

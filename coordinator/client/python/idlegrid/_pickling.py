@@ -38,6 +38,7 @@ class References:
     modules: set[str] = field(default_factory=set)
     classes: dict[tuple[str, str], type | None] = field(default_factory=dict)  # by module and name; None if that is ambiguous
     sources: set[str] = field(default_factory=set)  # file names of the functions that are pickled by value
+    names: set[str] = field(default_factory=set)  # the global names, attributes and strings in those functions
     _functions: set[FunctionType] = field(default_factory=set)
 
     def take_functions(self) -> set[FunctionType]:
@@ -47,11 +48,12 @@ class References:
 
     def add(self, obj: Any) -> None:
         kind = type(obj)
-        if kind is FunctionType and _is_pickled_by_value(obj):
+        if kind is FunctionType and is_pickled_by_value(obj):
             self._functions.add(obj)
         if kind is CodeType:
             self.modules.update(imported_by_code(obj))
             self.sources.add(obj.co_filename)
+            self.names.update(obj.co_names, (constant for constant in obj.co_consts if isinstance(constant, str)))
         elif issubclass(kind, ModuleType):
             self.modules.add(obj.__name__)
         elif callable(obj):
@@ -62,7 +64,7 @@ class References:
                 self.modules.add(module)
                 if issubclass(kind, type):
                     # A class that is pickled by value loses the prefix of its qualified name.
-                    for name in [obj.__qualname__, obj.__name__] if _is_pickled_by_value(obj) else [obj.__qualname__]:
+                    for name in [obj.__qualname__, obj.__name__] if is_pickled_by_value(obj) else [obj.__qualname__]:
                         self.classes[module, name] = obj if self.classes.get((module, name), obj) is obj else None
         if isinstance(kind.__module__, str):
             self.modules.add(kind.__module__)
@@ -156,13 +158,13 @@ class CallPickler:
     def _mutable_parts(self, pickler: "_Pickler") -> dict[int, object]:
         """Return the pickled objects whose identity may matter, by id(). A class keeps its identity in any pickle."""
         objects = pickler.objects()
-        for cls in [obj for obj in objects.values() if isinstance(obj, type) and _is_pickled_by_value(obj)]:
+        for cls in [obj for obj in objects.values() if isinstance(obj, type) and is_pickled_by_value(obj)]:
             if cls not in self._class_parts:
                 (definition := _Pickler(self)).run(cls)
                 self._class_parts[cls] = definition.objects()
             for key in self._class_parts[cls]:
                 objects.pop(key, None)
-        namespaces = [obj.__globals__ for obj in objects.values() if isinstance(obj, FunctionType) and _is_pickled_by_value(obj)]
+        namespaces = [obj.__globals__ for obj in objects.values() if isinstance(obj, FunctionType) and is_pickled_by_value(obj)]
         return {id(obj): obj for obj in (*objects.values(), *namespaces) if _has_identity(obj)}
 
     def _share_objects(self, stored: list[_Value], others: "_Pickler") -> bool:
@@ -227,7 +229,7 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
     def reducer_override(self, obj: Any) -> Any:
         # Pickle would refer to a cached function of the script by its name, which does not exist on the PC.
         is_cached = type(obj) is CACHED_FUNCTION
-        if is_cached and _is_pickled_by_value(obj):
+        if is_cached and is_pickled_by_value(obj):
             return _CacheDecorator(**obj.cache_parameters()), (obj.__wrapped__,)
         if place := global_generator_of(obj):  # The PC's own is seeded for each call.
             return getattr, (sys.modules[place[0]], place[1])
@@ -258,7 +260,7 @@ class _CacheDecorator:
         return functools.lru_cache, (self.maxsize, self.typed)
 
 
-def _is_pickled_by_value(definition: Any) -> bool:
+def is_pickled_by_value(definition: Any) -> bool:
     return bool(definition.__module__ == "__main__" or "<" in definition.__qualname__)
 
 

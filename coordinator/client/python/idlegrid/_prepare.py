@@ -55,11 +55,7 @@ class Preparer:
         name, variables = name or name_of(fn), self._settings.variables.current()
         stored = pickler.function(fn, self._settings.initializer)
         _refuse_disk_shuffle(fn, pickler)
-        needed = find_dependencies(pickler.references.modules)
-        attributes = find_attributes(_own_files(needed), variables)
-        changed = pickler.stored(attributes.changed) if attributes.changed else Pickled(b"", ())
-        if attributes.changed:
-            needed = find_dependencies(pickler.references.modules)
+        needed, attributes, changed = self._store_attributes(pickler, variables)
         state = self._values.put(pickle.dumps(process_state(variables) | {
             "modules": attributes.computed, "attributes": changed.attachments[0].key if attributes.changed else ""}))
         scripts = list(_scripts(pickler, needed))
@@ -75,11 +71,23 @@ class Preparer:
         calls = [Call(function, pickled, index) for index, pickled in enumerate(arguments)]
         self._announce([stored, *arguments], attributes)
         self._warn_of_generators(name, [*stored.generators], attributes, arguments)
-        lacks = [Lack(name, "changed since its import", "set it in the function, or with initializer=") for name in attributes.unsendable]
+        lacks = [Lack(name, "changed since its import", "pass it as an argument, or set it in the function")
+                 for name in attributes.unsendable]
         given = {name for _, name in self._settings.inputs}
         lacks += [lack for lack in pickler.files.take_lacks() if not (lack.option == "inputs" and _is_among(lack.value, given))]
         self.unsent.add(function, calls, scripts, lacks)
         return calls
+
+    def _store_attributes(self, pickler: CallPickler, variables: dict[str, str]) -> tuple[Dependencies, Attributes, Pickled]:
+        """Pickle the changed attributes. A function among them may need further modules and attributes, so this repeats."""
+        references = pickler.references
+        while True:
+            before = len(references.modules), len(references.names)
+            needed = find_dependencies(references.modules)
+            attributes = find_attributes(_own_files(needed), variables, references.names, self._settings.is_public)
+            changed = pickler.stored(attributes.changed) if attributes.changed else Pickled(b"", ())
+            if before == (len(references.modules), len(references.names)):
+                return needed, attributes, changed
 
     def _inputs(self, pickler: CallPickler) -> Iterator[Attachment]:
         return (pickler.files.with_companions(real, name, str(Path(name).absolute())) for real, name in self._settings.inputs)
@@ -102,6 +110,12 @@ class Preparer:
     def _announce(self, pickles: list[Pickled], attributes: Attributes) -> None:
         if attributes.changed:
             self._notify(f"sending the changed values of {listing([f'{module}.{name}' for module, name, _ in attributes.changed])}")
+        if attributes.private:
+            self._notify(f"warning: the PCs do not get the changed values of {listing(attributes.private)}, because text may be a secret "
+                         "and all PCs can read a job without group=; pass each value that calls need as an argument")
+        if attributes.unmentioned:
+            self._notify(f"warning: the PCs do not get the changed values of {listing(attributes.unmentioned)}, because the calls' code "
+                         "does not mention them; pass each value that calls need as an argument")
         names = (file.name for pickled in pickles for file in files_in(pickled.attachments) if file.name)
         if self._announces_files and (example := next(names, None)):
             self._announces_files = False

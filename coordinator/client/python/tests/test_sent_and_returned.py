@@ -1,0 +1,49 @@
+"""Only what the user has chosen leaves this computer, and what returns is complete and cannot run by itself."""
+
+import importlib
+from types import SimpleNamespace
+
+from fake_grid import GridTest
+
+
+class CallTest(GridTest):
+    def call(self, function, *args, **options):
+        with self.executor(progress=False, **options) as grid:
+            return grid.submit(function, *args).result()
+
+    def module(self, name, source):
+        self.write(name + ".py", source)
+        importlib.invalidate_caches()
+        return importlib.import_module(name)
+
+    def was_sent(self, data):
+        return any(path.is_file() and data in path.read_bytes() for job in self.grid.jobs for path in job.folder.rglob("*"))
+
+    def assert_shown(self, *texts):
+        for text in texts:
+            self.assertIn(text, self.stderr.getvalue())
+
+
+class Attributes(CallTest):
+    def test_changed_text_needs_a_group_or_a_local_job(self):
+        config = self.module("config", "KEY = 'default'\ndef f(): return KEY")
+        captures = self.cell("TEXT = 'hunter2'\ndef f(): return TEXT")["f"]
+        for config.KEY in (b"hunter2", [{"a": ("hunter2",)}], {"hunter2": 1}, SimpleNamespace(a="hunter2"), captures, "hunter2"):
+            self.assertEqual(self.call(config.f), "default")
+        self.assertFalse(self.was_sent(b"hunter2"))
+        self.assertEqual(self.stderr.getvalue().count("values of config.KEY, because text may be a secret"), 6)
+        self.assert_shown("as an argument")
+        self.assertEqual([self.call(config.f, group="finance"), self.call(config.f, local=True)], ["hunter2"] * 2)
+
+    def test_an_attribute_that_the_code_does_not_mention_stays_here(self):
+        config = self.module("config", "RATE = 1\nPASSWORD = 'default'\ndef f(): return RATE")
+        config.RATE, config.PASSWORD = 2, "hunter2"
+        self.assertEqual(self.call(config.f, group="finance"), 2)
+        self.assertFalse(self.was_sent(b"hunter2"))
+        self.assert_shown("values of config.PASSWORD, because the calls' code does not mention them")
+
+    def test_numbers_and_functions_are_sent_with_a_public_job(self):
+        config = self.module("config", "RATES = {'a': 1}\nEXTRA = 0\ndef g(): return 0\ndef f(): return RATES['a'] + g()")
+        config.RATES["a"], config.EXTRA, config.g = 2, 30, self.cell("import config\ndef g(): return config.EXTRA")["g"]
+        self.assertEqual(self.call(config.f), 32)
+        self.assertEqual(self.stderr.getvalue(), "")
