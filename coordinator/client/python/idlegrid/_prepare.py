@@ -59,10 +59,11 @@ class Preparer:
         state = self._values.put(pickle.dumps(process_state(variables) | {
             "modules": attributes.computed, "attributes": changed.attachments[0].key if attributes.changed else ""}))
         scripts = list(_scripts(pickler, needed))
+        additions, lacks = self._additions(pickler, needed, scripts)
         function = Function(
             name=name, folder=Path.cwd(), submitted=time.monotonic(), stored=stored.attachments[0], state=state, seeds=new_seeds(),
             attachments=(*stored.attachments, *self._inputs(pickler), *(self._values.put_file(*file) for file in needed.files.values()),
-                         state, folder_named(".", [*self._additions(pickler, needed, scripts), *_flatten(changed.attachments)])),
+                         state, folder_named(".", [*additions, *_flatten(changed.attachments)])),
             references=pickler.references, distributions=needed.distributions,
             own_modules=frozenset({"__main__", *(module.partition(".")[0] for module in needed.files)} - {__package__}),
             attribute_digests=digest_attributes(attributes.computed),
@@ -71,8 +72,8 @@ class Preparer:
         calls = [Call(function, pickled, index) for index, pickled in enumerate(arguments)]
         self._announce([stored, *arguments], attributes)
         self._warn_of_generators(name, [*stored.generators], attributes, arguments)
-        lacks = [Lack(name, "changed since its import", "pass it as an argument, or set it in the function")
-                 for name in attributes.unsendable]
+        lacks += [Lack(name, "changed since its import", "pass it as an argument, or set it in the function")
+                  for name in attributes.unsendable]
         given = {name for _, name in self._settings.inputs}
         lacks += [lack for lack in pickler.files.take_lacks() if not (lack.option == "inputs" and _is_among(lack.value, given))]
         self.unsent.add(function, calls, scripts, lacks)
@@ -92,20 +93,30 @@ class Preparer:
     def _inputs(self, pickler: CallPickler) -> Iterator[Attachment]:
         return (pickler.files.with_companions(real, name, str(Path(name).absolute())) for real, name in self._settings.inputs)
 
-    def _additions(self, pickler: CallPickler, needed: Dependencies, scripts: list[Script]) -> Iterator[Attachment]:
-        """Yield the folders that the code mentions, and the data and metadata of the packages that are sent as local modules."""
-        yield from pickler.files.mentioned_folders(frozenset().union(*(script.words for script in scripts)))
+    def _additions(self, pickler: CallPickler, needed: Dependencies, scripts: list[Script]) -> tuple[list[Attachment], list[Lack]]:
+        """Return the folders that the code mentions, and the data and metadata of the packages that are sent as local modules.
+
+        The second list has the data that stays here, because its package is neither installed nor in an allowed folder.
+        """
+        found = list(pickler.files.mentioned_folders(frozenset().union(*(script.words for script in scripts))))
+        lacks = []
         for module, path in _own_files(needed).items():
             if "." in module:
                 continue
             if distribution := editable_distribution(module, path, tuple(sys.path)):
                 for name, data in metadata_of(distribution):
                     copy = self._values.put(data)
-                    yield dataclasses.replace(copy, name=name, snapshot=copy)
+                    found.append(dataclasses.replace(copy, name=name, snapshot=copy))
             # In the current folder, inputs= can choose a package's data.
             if path.name == "__init__.py" and (distribution or path.parent.parent != Path.cwd().resolve()):
+                may_send = distribution or self._settings.access.locate(path.parent, hidden=True)
                 for file in package_files(path.parent):
-                    yield self._values.put_file(file, f"{module}/{file.relative_to(path.parent).as_posix()}")
+                    name = f"{module}/{file.relative_to(path.parent).as_posix()}"
+                    if may_send:
+                        found.append(self._values.put_file(file, name))
+                    elif file.suffix != ".py":
+                        lacks.append(Lack(name, f"data of {module}, which is outside the current folder", "allow", str(path.parent)))
+        return found, lacks
 
     def _announce(self, pickles: list[Pickled], attributes: Attributes) -> None:
         if attributes.changed:

@@ -1,6 +1,7 @@
 """Only what the user has chosen leaves this computer, and what returns is complete and cannot run by itself."""
 
 import importlib
+import sys
 from types import SimpleNamespace
 
 from fake_grid import GridTest
@@ -47,3 +48,28 @@ class Attributes(CallTest):
         config.RATES["a"], config.EXTRA, config.g = 2, 30, self.cell("import config\ndef g(): return config.EXTRA")["g"]
         self.assertEqual(self.call(config.f), 32)
         self.assertEqual(self.stderr.getvalue(), "")
+
+
+class Packages(CallTest):
+    def package(self, folder):
+        source = "import os\ndef f(): return os.path.exists(os.path.dirname(__file__) + '/credentials.json')"
+        self.write(f"{folder}/mylib/__init__.py", source)
+        self.write(f"{folder}/mylib/credentials.json", "hunter2")
+        self.write(f"{folder}/mylib/unused.py", "KEY = 'hunter2'")
+        sys.path.insert(0, str((self.project / folder).resolve()))
+        return importlib.import_module("mylib")
+
+    def test_data_outside_the_current_folder_needs_allow(self):
+        mylib = self.package("../lib")
+        self.assertIs(self.call(mylib.f), False)
+        self.assertFalse(self.was_sent(b"hunter2"))
+        self.assert_shown("mylib/credentials.json (data of mylib", f'use allow=["{self.root}/lib/mylib"]')
+        self.assertIs(self.call(mylib.f, allow=self.root / "lib/mylib"), True)
+
+    def test_data_inside_the_current_folder_is_sent(self):
+        self.assertIs(self.call(self.package("src").f), True)
+
+    def test_data_of_an_editable_install_is_sent(self):
+        self.write("../lib/mylib.egg-info/PKG-INFO", "Name: mylib\nVersion: 1.5\n")
+        self.write("../lib/mylib.egg-info/top_level.txt", "mylib")
+        self.assertIs(self.call(self.package("../lib").f), True)
