@@ -358,9 +358,12 @@ class Scheduler:
         if results is None:
             _isolate_failure(unit, folder, failure)
         else:
-            if not all(call.future.done() for call in unit.calls[:len(results.outcomes)]):
+            # A named map keeps the results of cancelled calls too. A saved call never runs again, so its files must be delivered first.
+            futures = [call.future for call in unit.calls[:len(results.outcomes)]]
+            is_needed = any(not future.done() or job.named and future.cancelled() for future in futures)
+            if is_needed:
                 self._apply(changes, unit.calls[0].function, job.named)
-            if job.named:  # Calls that raised an exception run again when the map is resumed.
+            if is_needed and job.named:  # Calls that raised an exception run again when the map is resumed.
                 job.named.save({call.index: data for call, data in zip(unit.calls, results.outcomes) if data.startswith(b"R")})
             unit.backlog.record(results.durations)
             self._progress.output(read_output(folder / "stderr"))

@@ -1,10 +1,18 @@
 """Only what the user has chosen leaves this computer, and what returns is complete and cannot run by itself."""
 
+import contextlib
 import importlib
+import os
+import shutil
 import sys
+import threading
+import unittest
 from types import SimpleNamespace
+from unittest import mock
 
-from fake_grid import GridTest
+from fake_grid import TIMEOUT, GridTest
+from idlegrid._scheduler import Scheduler
+from idlegrid._server import Server
 
 
 class CallTest(GridTest):
@@ -73,3 +81,30 @@ class Packages(CallTest):
         self.write("../lib/mylib.egg-info/PKG-INFO", "Name: mylib\nVersion: 1.5\n")
         self.write("../lib/mylib.egg-info/top_level.txt", "mylib")
         self.assertIs(self.call(self.package("../lib").f), True)
+
+
+@unittest.skipUnless(shutil.which("gridctl"), "the rules for files are gridctl's")
+class ReturnedFiles(CallTest):
+    def setUp(self):
+        super().setUp()
+        self.enterContext(mock.patch.dict(os.environ, XDG_CACHE_HOME=str(self.root / "cache")))
+        self.grid.files_server = self.enterContext(contextlib.closing(Server(local=True, context=None)))
+
+    def delivered(self):
+        return sorted(name for name in os.listdir() if name != ".idlegrid")
+
+    def test_a_named_map_keeps_the_files_of_results_that_arrive_after_a_break(self):
+        write = self.cell("def f(i):\n    open(f'{i}.txt', 'w').close()\n    return i")["f"]
+        arrived, left, receive = threading.Event(), threading.Event(), Scheduler._receive
+
+        def receive_late(scheduler, job, event):
+            if event["unit"] == 1:
+                arrived.set()
+                left.wait(TIMEOUT)
+            receive(scheduler, job, event)
+
+        with mock.patch.object(Scheduler, "_receive", receive_late), self.executor() as grid:
+            results = grid.map(write, range(3), name="m")
+            next(results), arrived.wait(TIMEOUT), results.close(), left.set()
+        self.assertEqual(list(self.executor().map(write, range(3), name="m")), [0, 1, 2])
+        self.assertEqual((self.delivered(), len(self.grid.jobs)), (["0.txt", "1.txt", "2.txt"], 1))
