@@ -22,6 +22,8 @@ from ._server import Server
 _CODE = re.compile(
     r"\.(py[cwdoz]?|pth|so(\.\d+)*|dylib|dll|egg|egg-link|ipy|pkl|pickle|joblib|exe|com|bat|cmd|vb[se]|ws[fh]|lnk)$"
     r"|(^|/)(pyvenv\.cfg|matplotlibrc|gridctl|micromamba)$|(^|/)(__pycache__|site-packages|[^/]*\.(dist|egg)-info)(/|$)", re.IGNORECASE)
+# The suffixes of a database's log and its index. A database with the log of another version is damaged.
+_LOG_SUFFIX = re.compile(r"(-wal|\.wal|-journal|-shm)$")
 
 
 class Returned:
@@ -51,6 +53,7 @@ class Returned:
         self._count += 1
         names = {path.relative_to(changes.files).as_posix() for path in changes.files.rglob("*") if path.is_file()}
         refused = {name: reason for name in names if (reason := self._refusal(changes.files / name, project, name, submitted))}
+        refused |= _rest_of_databases(names, refused)
         self._withhold(changes.files, project, refused)
         if not (names := names - refused.keys()):
             return
@@ -87,6 +90,13 @@ class Returned:
             shutil.move(files / name, kept)
         for reason, names in by_reason.items():
             self._notify(f"warning: calls wrote {_listed(names)}, which is kept in {self._kept} instead: {reason}")
+
+
+def _rest_of_databases(names: set[str], refused: dict[str, str]) -> dict[str, str]:
+    """Return the other files of each database that has a refused file, with the reason to withhold them."""
+    databases = {_LOG_SUFFIX.sub("", name) for name in refused}
+    reason = "a database and its log are delivered only together"
+    return {name: reason for name in names - refused.keys() if _LOG_SUFFIX.sub("", name) in databases}
 
 
 def _is_among_programs(path: Path, project: Path) -> bool:

@@ -7,6 +7,7 @@ import shutil
 import sys
 import threading
 import unittest
+from pathlib import Path
 from types import SimpleNamespace
 from unittest import mock
 
@@ -108,3 +109,12 @@ class ReturnedFiles(CallTest):
             next(results), arrived.wait(TIMEOUT), results.close(), left.set()
         self.assertEqual(list(self.executor().map(write, range(3), name="m")), [0, 1, 2])
         self.assertEqual((self.delivered(), len(self.grid.jobs)), (["0.txt", "1.txt", "2.txt"], 1))
+
+    def test_a_database_and_its_log_are_withheld_together(self):
+        write = self.cell("def f(files):\n    for name, text in files: open(name, 'w').write(text)")["f"]
+        first = [("a.db", "1"), ("b.db-wal", "1")]
+        second = [(name, "2") for name in "a.db a.db-wal a.db.wal a.db-journal a.db-shm b.db b.db-wal b.db-shm c.db c.db-wal".split()]
+        list(self.executor().map(write, [first, second]))
+        self.assertEqual({name: Path(name).read_text() for name in self.delivered()}, dict(first, **{"c.db": "2", "c.db-wal": "2"}))
+        self.assertEqual(len(list(Path(".idlegrid/_kept").rglob("*.db*"))), 8)
+        self.assert_shown("a database and its log are delivered only together")
