@@ -20,7 +20,7 @@ from ._server import Server
 
 # Python, its libraries or Windows may load or run such files without being asked to.
 _CODE = re.compile(
-    r"\.(py[cwdoz]?|pth|so(\.\d+)*|dylib|dll|egg|egg-link|ipy|pkl|pickle|joblib|exe|com|bat|cmd|vb[se]|ws[fh]|lnk)$"
+    r"\.(py[cwdoz]?|pth|so(\.\d+)*|dylib|dll|egg|egg-link|ipy|pkl|pickle|joblib|pt|ckpt|exe|com|bat|cmd|vb[se]|ws[fh]|lnk)$"
     r"|(^|/)(pyvenv\.cfg|matplotlibrc|gridctl|micromamba)$|(^|/)(__pycache__|site-packages|[^/]*\.(dist|egg)-info)(/|$)", re.IGNORECASE)
 # The suffixes of a database's log and its index. A database with the log of another version is damaged.
 _LOG_SUFFIX = re.compile(r"(-wal|\.wal|-journal|-shm)$")
@@ -52,13 +52,13 @@ class Returned:
                          "and 1,000 MiB, without backslashes in their names")
         self._count += 1
         names = {path.relative_to(changes.files).as_posix() for path in changes.files.rglob("*") if path.is_file()}
+        for name in names.intersection(changes.executable):
+            (changes.files / name).chmod(0o755)
         refused = {name: reason for name in names if (reason := self._refusal(changes.files / name, project, name, submitted))}
         refused |= _rest_of_databases(names, refused)
         self._withhold(changes.files, project, refused)
         if not (names := names - refused.keys()):
             return
-        for name in names.intersection(changes.executable):
-            (changes.files / name).chmod(0o755)
         if named:
             named.record_written({name: (project / name, changes.files / name) for name in names})
         answer = self._server.ask("collect", path=str(changes.files), into=str(project), replace=self._replace)
@@ -74,7 +74,7 @@ class Returned:
             return "this gridctl cannot return files; upgrade it"
         if name.startswith(OUTSIDE_FOLDER + "/"):
             return "files outside the current folder are never written"
-        if not self._trusted and (_CODE.search(name) or _is_among_programs(target, project)):
+        if not self._trusted and (_CODE.search(name) or _is_among_programs(source, target, project)):
             return "it could run code from the PC on this computer; trust_results=True allows that"
         if self._delivered_at.get(_key_of(target), submitted) > submitted and target.is_file() and not filecmp.cmp(source, target, False):
             return "another call wrote different contents; give each call a file of its own"
@@ -87,6 +87,7 @@ class Returned:
             # Programs would read their settings from hidden names, such as .git, in this folder too.
             kept = project / self._kept / str(self._count) / re.sub(r"(?i)(^|/)(\.|(?=HEAD$))", r"\1_", name)
             kept.parent.mkdir(parents=True, exist_ok=True)
+            (files / name).chmod((files / name).stat().st_mode & 0o666)
             shutil.move(files / name, kept)
         for reason, names in by_reason.items():
             self._notify(f"warning: calls wrote {_listed(names)}, which is kept in {self._kept} instead: {reason}")
@@ -99,11 +100,16 @@ def _rest_of_databases(names: set[str], refused: dict[str, str]) -> dict[str, st
     return {name: reason for name in names - refused.keys() if _LOG_SUFFIX.sub("", name) in databases}
 
 
-def _is_among_programs(path: Path, project: Path) -> bool:
-    """Report whether path is in a Python installation inside the project, or where programs or imported archives are found."""
+def _is_among_programs(source: Path, path: Path, project: Path) -> bool:
+    """Report whether path is in a Python installation inside the project, or where programs or imported archives are found.
+
+    The project's root also receives data. If it is on PATH, only an executable source or a replaced executable counts there.
+    """
     real, root = Path(os.path.realpath(path)), project.resolve()
     prefixes = {Path(prefix).resolve() for prefix in (sys.prefix, sys.base_prefix)}
-    program_folders = {os.path.realpath(folder) for folder in os.get_exec_path()} - {str(root)}
+    program_folders = {os.path.realpath(base / folder) for folder in os.get_exec_path() for base in (root, Path())}
+    if not any(file.is_file() and file.stat().st_mode & 0o111 for file in (source, path)):
+        program_folders.discard(str(root))
     return (any(real.is_relative_to(prefix) and not root.is_relative_to(prefix) for prefix in prefixes)
             or str(real.parent) in program_folders or str(real) in [os.path.abspath(entry) for entry in sys.path])
 
