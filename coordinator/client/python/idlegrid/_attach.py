@@ -13,6 +13,8 @@ from ._server import Server
 _UNNEEDED = (".git", ".gitignore", ".gitkeep", ".gitattributes", ".keep", ".DS_Store", ".ipynb_checkpoints")
 # The PCs have their own versions of these folders' contents.
 _SYSTEM_FOLDERS = ("/bin", "/dev", "/etc", "/lib", "/lib64", "/proc", "/sbin", "/sys", "/usr")
+# They also have these folders, but not the user's files in them.
+_COMMON_FOLDERS = ("/", "/run", "/tmp", "/var", "/var/tmp")
 
 
 class Lack(NamedTuple):
@@ -153,10 +155,10 @@ class Attacher:
         real, absolute = Path(os.path.realpath(path)), Path(os.path.abspath(path))
         is_inside = absolute.is_relative_to(Path.cwd())
         name = absolute.relative_to(Path.cwd()).as_posix() if is_inside else str(path)
-        if not is_inside and (any(map(absolute.is_relative_to, _SYSTEM_FOLDERS)) or len(absolute.parts) <= 2):
+        if not is_inside and (any(map(absolute.is_relative_to, _SYSTEM_FOLDERS)) or str(absolute) in map(os.path.abspath, _COMMON_FOLDERS)):
             return
         if not os.path.exists(real):
-            if not is_inside and os.path.isdir(real.parent):
+            if not is_inside and len(absolute.parts) > 2 and os.path.isdir(real.parent):
                 self._lacks[Lack(name, "outside the current folder", "write files below the current folder")] = None
         elif self._access.locate(path, hidden=True):
             self._lacks[Lack(name, "hidden", "inputs", name)] = None

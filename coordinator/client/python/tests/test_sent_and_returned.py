@@ -133,3 +133,12 @@ class ReturnedFiles(CallTest):
         self.call(work, trust_results=True)
         self.assertEqual(self.delivered(), ["data.txt", "hello", "x.ckpt", "x.pt", "x.pth"])
         self.assertTrue(os.access("hello", os.X_OK))
+
+
+class Arguments(CallTest):
+    @unittest.skipUnless(os.path.isdir("/home"), "needs a top-level folder with users' files")
+    def test_a_top_level_folder_is_named(self):
+        self.call(len, [Path("/"), Path("/tmp"), Path("/dev"), Path("/dev/null"), Path("/no-such-folder")])
+        self.assertEqual(self.stderr.getvalue(), "")
+        self.assertEqual(self.call(str, Path("/home")), "/home")
+        self.assert_shown("/home (outside the current folder): use allow=")
