@@ -67,6 +67,19 @@ def pin_versions(distributions: Iterable[str], from_wheels: set[str], skipped: s
     return pins
 
 
+def _is_installed(pin: str) -> bool:
+    """Report whether a pin of pin_versions has the version that is installed now."""
+    package, _, version = pin.partition("==")
+    try:
+        return bool(package) and importlib.metadata.version(_project_of_package(package)) == version
+    except importlib.metadata.PackageNotFoundError:
+        return False
+
+
+def _project_of_package(package: str) -> str:
+    return next((name for name, smaller in SMALLER_PACKAGES.items() if smaller == package), package)
+
+
 def required_by(distributions: Iterable[str], skipped: set[str]) -> set[str]:
     """Return the installed distributions among these and their required dependencies, at any depth."""
     found, todo = set(), list(distributions)
@@ -155,7 +168,7 @@ class Environment:
         if self.files and pins <= self._pins and copied == self._copied:
             return
         files: dict[str, Path] = {}
-        if not self._wheels and (larger := self._recent.containing(pins, copied)):
+        if not self._wheels and (larger := self._recent.containing(pins, copied, _is_installed)):
             with contextlib.suppress(GridError):  # One of its other packages is no longer available, so use only the needed ones.
                 files, pins = self._check(self.settings, larger)[1], larger
         files = files or self._check(self.settings, pins)[1]
@@ -203,5 +216,5 @@ def _explain(event: Event, pins: list[str]) -> GridError:
 
 def _unavailable(project: str, reason: str) -> GridError:
     error = _Unavailable(f"the calls need a package that the PCs cannot get: {reason}\n{_PACKAGE_HINT}")
-    error.project = next((name for name, smaller in SMALLER_PACKAGES.items() if smaller == project), project)
+    error.project = _project_of_package(project)
     return error

@@ -6,6 +6,7 @@ import os
 import re
 import sys
 import time
+from collections.abc import Callable
 from pathlib import Path
 
 # gridctl reuses a solution, and so the same package files, for this long.
@@ -18,8 +19,11 @@ class RecentEnvironments:
     def __init__(self, cache: Path | None, settings: object) -> None:
         self._folder = cache and cache / "python" / _digest(json.dumps([sys.prefix, settings]))
 
-    def containing(self, pins: set[str], unwanted: set[str]) -> set[str] | None:
-        """Return the largest recent set with these pins and without the unwanted projects, because later calls may need more."""
+    def containing(self, pins: set[str], unwanted: set[str], is_installed: Callable[[str], bool]) -> set[str] | None:
+        """Return the largest recent set with these pins and without the unwanted projects, because later calls may need more.
+
+        All its pins must be installed here. Otherwise, a later call would add a second version of a package.
+        """
         found = []
         for path in self._folder.glob("*.txt") if self._folder else ():
             try:
@@ -32,7 +36,7 @@ class RecentEnvironments:
         suitable = [other for other in sorted(found)
                     if pins.issubset(other) and unwanted.isdisjoint(re.sub("==.*", "", pin) for pin in other)]
         suitable.sort(key=len)
-        return set(suitable[-1]) if suitable else None
+        return next((set(other) for other in reversed(suitable) if all(map(is_installed, other))), None)
 
     def add(self, pins: set[str]) -> str:
         """Record a set. Return a note for the user if that fails."""

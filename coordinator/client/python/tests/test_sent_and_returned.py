@@ -142,3 +142,25 @@ class Arguments(CallTest):
         self.assertEqual(self.stderr.getvalue(), "")
         self.assertEqual(self.call(str, Path("/home")), "/home")
         self.assert_shown("/home (outside the current folder): use allow=")
+
+
+class Upgrades(CallTest):
+    def install(self, version):
+        self.write("site-packages/tool.py", "")
+        self.write("site-packages/tool.dist-info/METADATA", f"Name: tool\nVersion: {version}\n")
+        self.write("site-packages/tool.dist-info/top_level.txt", "tool")
+
+    def test_a_recent_set_with_an_old_version_is_not_reused(self):
+        def tool_pins():
+            return [pin for pin in self.grid.requirements[-1] if pin.startswith("tool=")]
+
+        self.install("1.0")
+        sys.path.append(str(self.project / "site-packages"))
+        needs_tool = self.cell("def f(run=False):\n    if run: import tool")["f"]
+        self.call(needs_tool)
+        self.call(abs, 1)
+        self.assertEqual(tool_pins(), ["tool==1.0"])
+        self.install("2.0")
+        grid = self.executor()
+        grid.submit(abs, 1).result(), grid.submit(needs_tool).result()
+        self.assertEqual(tool_pins(), ["tool==2.0"])
