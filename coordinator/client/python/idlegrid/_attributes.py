@@ -16,7 +16,7 @@ from collections import Counter
 from collections.abc import Container, Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
-from types import FunctionType, ModuleType
+from types import BuiltinMethodType, FunctionType, MethodType, ModuleType
 from typing import Any
 
 import cloudpickle
@@ -50,6 +50,7 @@ class _Source:
     functions: set[str] = field(default_factory=set)
     imported: dict[str, str] = field(default_factory=dict)  # the name in the other module
     unseeded: set[str] = field(default_factory=set)  # the results of calls without arguments
+    unseeded_members: set[str] = field(default_factory=set)  # the same for the attributes of classes and instances
     mentioned: set[str] = field(default_factory=set)  # the names and attributes that it reads or imports, and its strings
     binds_dynamically: bool = False
 
@@ -59,6 +60,7 @@ def find_attributes(modules: dict[str, Path], sent_variables: Container[str], pi
     found, aliases = Attributes(), []
     sources = {module: _analyze(path, path.stat().st_mtime_ns) for module, path in sorted(modules.items())}
     mentions = [pickled_names, *(source.mentioned for source in sources.values())]
+    unseeded_members = {name for source in sources.values() for name in source.unseeded_members}
     for module, source in sources.items():
         if module not in sys.modules:
             continue
@@ -68,8 +70,13 @@ def find_attributes(modules: dict[str, Path], sent_variables: Container[str], pi
             if name.startswith("__") or issubclass(type(value), ModuleType):
                 continue
             changed = _has_changed(source, namespace, name)
-            if is_generator(value) and (changed or name not in source.unseeded and name not in source.imported):
-                found.generators.append(f"{module}.{name}")
+            if _draws_numbers(value, namespace):
+                if changed or name not in source.unseeded and name not in source.imported:
+                    found.generators.append(f"{module}.{name}")
+            elif changed or name not in source.imported:
+                found.generators += [f"{module}.{name}.{member}" for member, part in _members(value)
+                                     if _draws_numbers(part, namespace) and (changed or member not in unseeded_members)
+                                     and not _is_in(part, namespace)]
             if changed and not any(name in names for names in mentions):
                 found.unmentioned.append(f"{module}.{name}")
             elif changed and not _can_send(value, sent_variables):
@@ -84,6 +91,28 @@ def find_attributes(modules: dict[str, Path], sent_variables: Container[str], pi
     originals = {(name, id(value)) for _, name, value in found.changed}
     found.changed += [(module, name, value) for module, name, value, original in aliases if (original, id(value)) in originals]
     return found
+
+
+def _draws_numbers(value: Any, namespace: dict[str, Any]) -> bool:
+    """Report whether value is a generator, or a method of one that has no name of its own in the namespace."""
+    if type(value) in (MethodType, BuiltinMethodType):
+        return is_generator(value.__self__) and not _is_in(value.__self__, namespace)
+    return is_generator(value)
+
+
+def _is_in(value: object, namespace: dict[str, Any]) -> bool:
+    return any(value is other for other in list(namespace.values()))
+
+
+def _members(value: Any) -> list[tuple[str, object]]:
+    """Return the attributes of a class, an instance, or a method's instance. This bypasses __getattr__, which may load something."""
+    owner = value.__self__ if type(value) is MethodType else value
+    if is_generator(owner):
+        return []
+    try:
+        return list((vars(owner) if issubclass(type(owner), type) else object.__getattribute__(owner, "__dict__")).items())
+    except (AttributeError, TypeError):  # It has no attributes of its own.
+        return []
 
 
 def _has_changed(source: _Source, namespace: dict[str, Any], name: str) -> bool | None:
@@ -137,6 +166,8 @@ def _analyze(path: Path, modified: int) -> _Source:
             source.bound[name := node.asname or node.name.partition(".")[0]] += 1
             source.imported[name] = node.name
     source.mentioned = set(_mentioned_names(tree))
+    members = list(_member_assignments(tree))
+    source.unseeded_members = {name for name, _ in members} - {name for name, value in members if not _is_unseeded(value)}
     written_later = set(_written_in_place(ast.walk(tree)))
     source.binds_dynamically = "*" in source.bound or any(
         isinstance(node, ast.Name) and node.id in ("globals", "locals", "vars", "setattr", "exec") for node in ast.walk(tree))
@@ -164,8 +195,26 @@ def _mentioned_names(tree: ast.AST) -> Iterator[str]:
             yield node.value
 
 
+def _member_assignments(tree: ast.AST) -> Iterator[tuple[str, ast.expr]]:
+    """Yield the name and value of each assignment to an attribute, or in the body of a class."""
+    in_classes = {statement for node in ast.walk(tree) if isinstance(node, ast.ClassDef) for statement in node.body}
+    for node in ast.walk(tree):
+        if isinstance(node, (ast.Assign, ast.AnnAssign)) and node.value is not None:
+            for target in node.targets if isinstance(node, ast.Assign) else [node.target]:
+                if isinstance(target, ast.Attribute):
+                    yield target.attr, node.value
+                elif isinstance(target, ast.Name) and node in in_classes:
+                    yield target.id, node.value
+
+
+def _is_unseeded(expression: ast.expr) -> bool:
+    """Report whether an expression is a call without arguments, or a method of its result, such as Random().random."""
+    call = expression.value if isinstance(expression, ast.Attribute) else expression
+    return isinstance(call, ast.Call) and not call.args and not call.keywords
+
+
 def _add_assignment(source: _Source, name: str, expression: ast.expr, is_written_later: bool) -> None:
-    if isinstance(expression, ast.Call) and not expression.args and not expression.keywords:
+    if _is_unseeded(expression):
         source.unseeded.add(name)
     try:
         value = ast.literal_eval(expression)

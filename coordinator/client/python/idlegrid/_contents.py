@@ -3,9 +3,10 @@
 import datetime
 import dis
 import enum
+import functools
 import numbers
 from collections.abc import Iterable, Iterator
-from types import CellType, CodeType, FunctionType, ModuleType
+from types import CellType, CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
 
 from ._pickling import CACHED_FUNCTION, is_pickled_by_value
@@ -64,6 +65,26 @@ def _parts_of_definition(value: Any) -> list[object]:
         return [*parts, *value.__bases__]
     used = [value.__globals__.get(name) for name in global_names(value.__code__, "LOAD_GLOBAL")]
     return [*parts, *used, value.__closure__, value.__defaults__, *(value.__kwdefaults__ or {}).values()]
+
+
+def variables_set_by(initializer: object, readers: set[FunctionType]) -> list[str]:
+    """Return the script's global variables that the readers use, and that the initializer or its helpers assign or may fill."""
+    setters, todo = set(), [initializer]
+    while todo:
+        function = todo.pop()
+        if isinstance(function, (functools.partial, MethodType)):
+            todo.append(function.func if isinstance(function, functools.partial) else function.__func__)
+        elif type(function) is FunctionType and is_pickled_by_value(function) and function not in setters:
+            setters.add(function)
+            todo += map(function.__globals__.get, global_names(function.__code__, "LOAD_GLOBAL"))
+    found: set[str] = set()
+    for setter in setters:
+        containers = {name for name in global_names(setter.__code__, "LOAD_GLOBAL")
+                      if isinstance(setter.__globals__.get(name), (dict, list, set))}
+        names = global_names(setter.__code__, "STORE_GLOBAL") | containers
+        codes = {reader.__code__ for reader in readers if reader.__globals__ is setter.__globals__}
+        found.update(*(names & global_names(code, "LOAD_GLOBAL") for code in codes))
+    return sorted(found)
 
 
 def global_names(code: CodeType, operation: str) -> set[str]:

@@ -6,11 +6,13 @@ import sys
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from types import FunctionType
 from typing import NamedTuple
 
 from ._attach import Attacher, Lack, Listings
 from ._attributes import Attributes, find_attributes
 from ._calls import Call, Function
+from ._contents import variables_set_by
 from ._distributions import editable_distribution, metadata_of, package_files
 from ._errors import GridError
 from ._files import Attachment, FileAccess, ValueStore, files_in, folder_named
@@ -53,12 +55,16 @@ class Preparer:
         if not callable(fn):
             raise TypeError(f"{type(fn).__name__!r} object is not callable")
         name, variables = name or name_of(fn), self._settings.variables.current()
+        in_arguments = pickler.references.take_functions()
+        if unshared := variables_set_by(self._settings.initializer, in_arguments):
+            self._notify(f"warning: functions in the arguments of {name} have their own copies of {listing(unshared)}, which the "
+                         "initializer does not change; keep such variables in a module, or pass their values as arguments")
         stored = pickler.function(fn, self._settings.initializer)
         _refuse_disk_shuffle(fn, pickler)
         needed, attributes, changed = self._store_attributes(pickler, variables)
         state = self._values.put(pickle.dumps(process_state(variables) | {
             "modules": attributes.computed, "attributes": changed.attachments[0].key if attributes.changed else ""}))
-        scripts = list(_scripts(pickler, needed))
+        scripts = list(_scripts(pickler, needed, in_arguments))
         additions, lacks = self._additions(pickler, needed, scripts)
         function = Function(
             name=name, folder=Path.cwd(), submitted=time.monotonic(), stored=stored.attachments[0], state=state, seeds=new_seeds(),
@@ -160,8 +166,8 @@ def _is_among(name: str, inputs: set[str]) -> bool:
     return any(name in (".", other) or other.startswith(name + "/") for other in inputs)
 
 
-def _scripts(pickler: CallPickler, needed: Dependencies) -> Iterator[Script]:
-    for function in pickler.references.take_functions():
+def _scripts(pickler: CallPickler, needed: Dependencies, in_arguments: set[FunctionType]) -> Iterator[Script]:
+    for function in in_arguments | pickler.references.take_functions():
         if not is_library_file(function.__code__.co_filename):
             yield script_of_function(function)
     for module, path in _own_files(needed).items():

@@ -164,3 +164,23 @@ class Upgrades(CallTest):
         grid = self.executor()
         grid.submit(abs, 1).result(), grid.submit(needs_tool).result()
         self.assertEqual(tool_pins(), ["tool==2.0"])
+
+
+class SilentDifferences(CallTest):
+    def test_generators_inside_a_modules_classes_and_instances_are_named(self):
+        source = ("import random\ndraw = random.Random({0}).random\nshared = random.random\nclass S:\n    rng = random.Random({0})\n"
+                  "class Model:\n    def __init__(self): self.own = random.Random({0})\n    def step(self): pass\n"
+                  "model = Model()\nstep = Model().step\ndef f(): return 1")
+        self.assertEqual(self.call(self.module("unseeded", source.format("")).f), 1)
+        self.assertEqual(self.stderr.getvalue(), "")
+        self.call(self.module("sim", source.format(1)).f)
+        self.assert_shown("generator in sim.draw, sim.S.rng, sim.model.own, sim.step.own repeat")
+
+    def test_a_variable_that_the_initializer_cannot_set_for_an_argument_is_named(self):
+        names = self.cell("RATE = 1\ndef start(rate):\n    global RATE\n    RATE = rate\n"
+                          "def g(x): return x * RATE\ndef apply(f, x): return f(x)")
+        options = {"initializer": names["start"], "initargs": [5]}
+        self.assertEqual([self.call(names["g"], 1, **options), self.call(names["apply"], lambda x: x, 1, **options)], [5, 1])
+        self.assertEqual(self.stderr.getvalue(), "")
+        self.call(names["apply"], names["g"], 1, **options)
+        self.assert_shown("functions in the arguments of apply have their own copies of RATE,")
