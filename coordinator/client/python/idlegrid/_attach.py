@@ -14,7 +14,7 @@ _UNNEEDED = (".git", ".gitignore", ".gitkeep", ".gitattributes", ".keep", ".DS_S
 # The PCs have their own versions of these folders' contents.
 _SYSTEM_FOLDERS = ("/bin", "/dev", "/etc", "/lib", "/lib64", "/proc", "/sbin", "/sys", "/usr")
 # They also have these folders, but not the user's files in them.
-_COMMON_FOLDERS = ("/", "/run", "/tmp", "/var", "/var/tmp")
+_COMMON_FOLDERS = [Path(os.path.abspath(folder)) for folder in ("/", "/run", "/tmp", "/var", "/var/tmp")]
 
 
 class Lack(NamedTuple):
@@ -155,7 +155,7 @@ class Attacher:
         real, absolute = Path(os.path.realpath(path)), Path(os.path.abspath(path))
         is_inside = absolute.is_relative_to(Path.cwd())
         name = absolute.relative_to(Path.cwd()).as_posix() if is_inside else str(path)
-        if not is_inside and (any(map(absolute.is_relative_to, _SYSTEM_FOLDERS)) or str(absolute) in map(os.path.abspath, _COMMON_FOLDERS)):
+        if not is_inside and (any(map(absolute.is_relative_to, _SYSTEM_FOLDERS)) or absolute in _COMMON_FOLDERS):
             return
         if not os.path.exists(real):
             if not is_inside and len(absolute.parts) > 2 and os.path.isdir(real.parent):

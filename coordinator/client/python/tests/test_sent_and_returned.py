@@ -178,9 +178,9 @@ class SilentDifferences(CallTest):
 
     def test_a_variable_that_the_initializer_cannot_set_for_an_argument_is_named(self):
         names = self.cell("RATE = 1\ndef start(rate):\n    global RATE\n    RATE = rate\n"
-                          "def g(x): return x * RATE\ndef apply(f, x): return f(x)")
+                          "def g(x): return x * RATE\ndef apply(f, x): return f(x)\ndef same(x): return x")
         options = {"initializer": names["start"], "initargs": [5]}
-        self.assertEqual([self.call(names["g"], 1, **options), self.call(names["apply"], lambda x: x, 1, **options)], [5, 1])
+        self.assertEqual([self.call(names["g"], 1, **options), self.call(names["apply"], names["same"], 1, **options)], [5, 1])
         self.assertEqual(self.stderr.getvalue(), "")
         self.call(names["apply"], names["g"], 1, **options)
         self.assert_shown("functions in the arguments of apply have their own copies of RATE,")
