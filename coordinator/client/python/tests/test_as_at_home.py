@@ -132,7 +132,7 @@ class State(HomeTest):
 
     def test_a_copied_generator_causes_a_warning(self):
         rng = np.random.default_rng(0)
-        list(self.executor().map(lambda own: own.random(), rng.spawn(2)))
+        list(self.executor().map(self.cell("def f(own): return own.random()")["f"], rng.spawn(2)))
         self.assertNotIn("warning", self.stderr.getvalue())
         self.call(lambda: rng.random())
         list(self.executor().map(lambda shared: shared.random(), [rng] * 2))
