@@ -6,11 +6,13 @@ import sys
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from types import FunctionType
 from typing import NamedTuple
 
 from ._attach import Attacher, Lack, Listings
 from ._attributes import Attributes, find_attributes
 from ._calls import Call, Function
+from ._contents import variables_set_by
 from ._distributions import editable_distribution, metadata_of, package_files
 from ._errors import GridError
 from ._files import Attachment, FileAccess, ValueStore, files_in, folder_named
@@ -53,20 +55,21 @@ class Preparer:
         if not callable(fn):
             raise TypeError(f"{type(fn).__name__!r} object is not callable")
         name, variables = name or name_of(fn), self._settings.variables.current()
+        in_arguments = pickler.references.take_functions()
+        if unshared := variables_set_by(self._settings.initializer, in_arguments):
+            self._notify(f"warning: functions in the arguments of {name} have their own copies of {listing(unshared)}, which the "
+                         "initializer does not change; keep such variables in a module, or pass their values as arguments")
         stored = pickler.function(fn, self._settings.initializer)
         _refuse_disk_shuffle(fn, pickler)
-        needed = find_dependencies(pickler.references.modules)
-        attributes = find_attributes(_own_files(needed), variables)
-        changed = pickler.stored(attributes.changed) if attributes.changed else Pickled(b"", ())
-        if attributes.changed:
-            needed = find_dependencies(pickler.references.modules)
+        needed, attributes, changed = self._store_attributes(pickler, variables)
         state = self._values.put(pickle.dumps(process_state(variables) | {
             "modules": attributes.computed, "attributes": changed.attachments[0].key if attributes.changed else ""}))
-        scripts = list(_scripts(pickler, needed))
+        scripts = list(_scripts(pickler, needed, in_arguments))
+        additions, lacks = self._additions(pickler, needed, scripts)
         function = Function(
             name=name, folder=Path.cwd(), submitted=time.monotonic(), stored=stored.attachments[0], state=state, seeds=new_seeds(),
             attachments=(*stored.attachments, *self._inputs(pickler), *(self._values.put_file(*file) for file in needed.files.values()),
-                         state, folder_named(".", [*self._additions(pickler, needed, scripts), *_flatten(changed.attachments)])),
+                         state, folder_named(".", [*additions, *_flatten(changed.attachments)])),
             references=pickler.references, distributions=needed.distributions,
             own_modules=frozenset({"__main__", *(module.partition(".")[0] for module in needed.files)} - {__package__}),
             attribute_digests=digest_attributes(attributes.computed),
@@ -75,33 +78,61 @@ class Preparer:
         calls = [Call(function, pickled, index) for index, pickled in enumerate(arguments)]
         self._announce([stored, *arguments], attributes)
         self._warn_of_generators(name, [*stored.generators], attributes, arguments)
-        lacks = [Lack(name, "changed since its import", "set it in the function, or with initializer=") for name in attributes.unsendable]
+        lacks += [Lack(name, "changed since its import", "pass it as an argument, or set it in the function")
+                  for name in attributes.unsendable]
         given = {name for _, name in self._settings.inputs}
         lacks += [lack for lack in pickler.files.take_lacks() if not (lack.option == "inputs" and _is_among(lack.value, given))]
         self.unsent.add(function, calls, scripts, lacks)
         return calls
 
+    def _store_attributes(self, pickler: CallPickler, variables: dict[str, str]) -> tuple[Dependencies, Attributes, Pickled]:
+        """Pickle the changed attributes. A function among them may need further modules and attributes, so this repeats."""
+        references = pickler.references
+        while True:
+            before = len(references.modules), len(references.names)
+            needed = find_dependencies(references.modules)
+            attributes = find_attributes(_own_files(needed), variables, references.names, self._settings.is_public)
+            changed = pickler.stored(attributes.changed) if attributes.changed else Pickled(b"", ())
+            if before == (len(references.modules), len(references.names)):
+                return needed, attributes, changed
+
     def _inputs(self, pickler: CallPickler) -> Iterator[Attachment]:
         return (pickler.files.with_companions(real, name, str(Path(name).absolute())) for real, name in self._settings.inputs)
 
-    def _additions(self, pickler: CallPickler, needed: Dependencies, scripts: list[Script]) -> Iterator[Attachment]:
-        """Yield the folders that the code mentions, and the data and metadata of the packages that are sent as local modules."""
-        yield from pickler.files.mentioned_folders(frozenset().union(*(script.words for script in scripts)))
+    def _additions(self, pickler: CallPickler, needed: Dependencies, scripts: list[Script]) -> tuple[list[Attachment], list[Lack]]:
+        """Return the folders that the code mentions, and the data and metadata of the packages that are sent as local modules.
+
+        The second list has the data that stays here, because its package is neither installed nor in an allowed folder.
+        """
+        found = list(pickler.files.mentioned_folders(frozenset().union(*(script.words for script in scripts))))
+        lacks = []
         for module, path in _own_files(needed).items():
             if "." in module:
                 continue
             if distribution := editable_distribution(module, path, tuple(sys.path)):
                 for name, data in metadata_of(distribution):
                     copy = self._values.put(data)
-                    yield dataclasses.replace(copy, name=name, snapshot=copy)
+                    found.append(dataclasses.replace(copy, name=name, snapshot=copy))
             # In the current folder, inputs= can choose a package's data.
             if path.name == "__init__.py" and (distribution or path.parent.parent != Path.cwd().resolve()):
+                may_send = distribution or self._settings.access.locate(path.parent, hidden=True)
                 for file in package_files(path.parent):
-                    yield self._values.put_file(file, f"{module}/{file.relative_to(path.parent).as_posix()}")
+                    name = f"{module}/{file.relative_to(path.parent).as_posix()}"
+                    if may_send:
+                        found.append(self._values.put_file(file, name))
+                    elif file.suffix != ".py":
+                        lacks.append(Lack(name, f"data of {module}, which is outside the current folder", "allow", str(path.parent)))
+        return found, lacks
 
     def _announce(self, pickles: list[Pickled], attributes: Attributes) -> None:
         if attributes.changed:
             self._notify(f"sending the changed values of {listing([f'{module}.{name}' for module, name, _ in attributes.changed])}")
+        if attributes.private:
+            self._notify(f"warning: the PCs do not get the changed values of {listing(attributes.private)}, because text may be a secret "
+                         "and all PCs can read a job without group=; pass each value that calls need as an argument")
+        if attributes.unmentioned:
+            self._notify(f"warning: the PCs do not get the changed values of {listing(attributes.unmentioned)}, because the calls' code "
+                         "does not mention them; pass each value that calls need as an argument")
         names = (file.name for pickled in pickles for file in files_in(pickled.attachments) if file.name)
         if self._announces_files and (example := next(names, None)):
             self._announces_files = False
@@ -135,8 +166,8 @@ def _is_among(name: str, inputs: set[str]) -> bool:
     return any(name in (".", other) or other.startswith(name + "/") for other in inputs)
 
 
-def _scripts(pickler: CallPickler, needed: Dependencies) -> Iterator[Script]:
-    for function in pickler.references.take_functions():
+def _scripts(pickler: CallPickler, needed: Dependencies, in_arguments: set[FunctionType]) -> Iterator[Script]:
+    for function in in_arguments | pickler.references.take_functions():
         if not is_library_file(function.__code__.co_filename):
             yield script_of_function(function)
     for module, path in _own_files(needed).items():
