@@ -334,16 +334,18 @@ func TestVerifyConfidentialJob(t *testing.T) {
 
 func TestTwoBrokenPCsDoNotOutvoteAHealthyOne(t *testing.T) {
 	for _, crash := range []record.Outcome{{ExitCode: 127}, {ExitCode: 1, Stderr: []byte("no such library")}} {
-		gridtest.Run(t, 3, func(g *gridtest.Grid) {
-			g.Work(func(u gridtest.Unit) gridtest.Result {
-				if u.On == g.Agents[0] {
-					return gridtest.Result{Takes: time.Second}
+		t.Run(fmt.Sprint(crash.ExitCode), func(t *testing.T) {
+			gridtest.Run(t, 3, func(g *gridtest.Grid) {
+				g.Work(func(u gridtest.Unit) gridtest.Result {
+					if u.On == g.Agents[0] {
+						return gridtest.Result{Takes: time.Second}
+					}
+					return gridtest.Result{Takes: time.Second, Outcome: crash, Failure: jobs.Failure{Kind: jobs.FailureExit, Text: "crashed"}}
+				})
+				if r := verified(g, finished(g.Submit(20)), userjob.VerifyOptions{}, verify.Incomplete); len(r.Faults) > 0 {
+					t.Errorf("got %+v", r)
 				}
-				return gridtest.Result{Takes: time.Second, Outcome: crash, Failure: jobs.Failure{Kind: jobs.FailureExit, Text: "crashed"}}
 			})
-			if r := verified(g, finished(g.Submit(20)), userjob.VerifyOptions{}, verify.Incomplete); len(r.Faults) > 0 {
-				t.Errorf("got %+v", r)
-			}
 		})
 	}
 }
