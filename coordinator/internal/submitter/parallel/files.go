@@ -194,7 +194,7 @@ func (c *command) ownProgram() string {
 		return ""
 	}
 	found, err := exec.LookPath(c.words[0])
-	if err != nil || systemPath.MatchString(found) {
+	if err != nil || strings.HasPrefix(found, "/usr/") || strings.HasPrefix(found, "/bin/") {
 		return ""
 	}
 	return fmt.Sprintf("the PCs run their own %s, not %s; send a program in this folder by its relative path, or install it with -p", c.words[0], found)
