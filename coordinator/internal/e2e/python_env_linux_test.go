@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	pythonTestPackages = "python=3.12 cloudpickle numpy pandas scipy scikit-learn joblib dask-core distributed matplotlib-base pip setuptools"
+	pythonTestPackages = "python=3.12 cloudpickle numpy pandas scipy scikit-learn joblib dask-core distributed pyarrow matplotlib-base pip setuptools"
 	testWheelVersion   = "0.0.1"
 )
 
