@@ -68,7 +68,9 @@ func (j Job) HasFailureLimit() bool {
 	return (limit > 0 || limit == manifest.HoldIfFirstFail) && !j.Control().IgnoreFailures
 }
 
-// FailureLimitReached is HeldForFailures for a caller that cannot tell quiet exits from other failures.
+// FailureLimitReached is HeldForFailures for a shard without quiet exits.
+//
+// Deprecated: Use HeldForFailures.
 func (j Job) FailureLimitReached(accepted, failed uint64) bool {
 	return j.HeldForFailures(ledger.Counts{Accepted: accepted, Failed: failed})
 }

@@ -75,6 +75,37 @@ func TestNightReleaseWakesPCs(t *testing.T) {
 	})
 }
 
+func TestNightOnlyAHoldForFailuresKeepsPCsAsleep(t *testing.T) {
+	for name, test := range map[string]struct {
+		result    gridtest.Work
+		wantWoken bool
+	}{"quiet exits": {grep(1000), true}, "errors": {missingLibrary, false}} {
+		t.Run(name, func(t *testing.T) {
+			runNight(t, func(t *testing.T, o *nightOffice) {
+				o.addPCs(3, homeSubnet, wakePolicy)
+				for _, m := range o.pcs {
+					m.Power.NoTimers = true
+				}
+				o.goHome(0)
+				o.Work(func(u gridtest.Unit) gridtest.Result {
+					result := test.result(u)
+					result.Takes = 10 * time.Second
+					return result
+				})
+				j := o.Submit(900, withDefaultLimit(0))
+				o.until(10*time.Minute, "units fail", func() bool { return o.Started() > 60 || o.Started() > 20 && o.Running() == 0 })
+				changeControl(o.Grid, j, func(c *record.Control) { c.Held = true })
+				o.awaitAllAsleep(10 * time.Minute)
+				before := o.total().ByPacket
+				changeControl(o.Grid, j, func(c *record.Control) { c.Held = false })
+				if time.Sleep(5 * time.Minute); o.total().ByPacket > before != test.wantWoken {
+					t.Errorf("%d PCs were woken", o.total().ByPacket-before)
+				}
+			})
+		})
+	}
+}
+
 func TestNightWhyKnowsWhetherAPCCanBeWoken(t *testing.T) {
 	runNight(t, func(t *testing.T, o *nightOffice) {
 		o.addPCs(1, homeSubnet, "wake: true\naway: {memory: 25%}")

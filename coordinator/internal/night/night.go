@@ -62,7 +62,9 @@ func (s *Service) restartJobs(before map[jobs.JobID]*restart) map[jobs.JobID]*re
 	attempts := map[jobs.JobID]*restart{}
 	for _, job := range s.Node.Store.Jobs(true) {
 		count, control := s.Count(job), job.Control()
-		if count.Open == 0 || control.Held || job.FailureLimitReached(count.Accepted, count.Failed) {
+		// The stewards' last answers may be older than a release, which lifts the limit.
+		heldForFailures := count.Held && count.FailureLimit && job.HasFailureLimit()
+		if count.Open == 0 || control.Held || heldForFailures {
 			continue
 		}
 		attempts[job.ID] = cmp.Or(before[job.ID], &restart{})
