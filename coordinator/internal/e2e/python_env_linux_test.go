@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -110,9 +111,18 @@ print(version.__version__, version.__file__.startswith(sys.prefix), (importlib.r
 	if out, err := runPythonTool(python, "-c", describe); err != nil || out != testWheelVersion+" True True\n" {
 		t.Fatalf("the package's version, whether it is the installed one, and whether it has py.typed: %q, %v", out, err)
 	}
-	out, err := runPythonTool(python, "-B", "-m", "unittest", "discover", "-s", "../../client/python/tests")
-	if err != nil {
-		t.Fatal(err)
+	const folder = "../../client/python/tests"
+	modules, err := fs.Glob(os.DirFS(folder), "test_*.py")
+	if err != nil || len(modules) == 0 {
+		t.Fatalf("found no tests in %s: %v", folder, err)
 	}
-	t.Log(out)
+	for _, module := range modules { // On a busy machine, all of them together take longer than one command may.
+		t.Run(module, func(t *testing.T) {
+			out, err := runPythonTool(python, "-B", "-m", "unittest", "discover", "-v", "-s", folder, "-p", module)
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Log(out)
+		})
+	}
 }
