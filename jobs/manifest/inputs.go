@@ -49,7 +49,8 @@ type Input struct {
 	// Imported marks a file that job.yaml does not name: a module that its script imports, or a companion file. It does not affect
 	// the units' seeds.
 	Imported bool
-	// CompanionOf, if set, also gives a per-unit file to each unit that has a file with this Stem.
+	// CompanionOf, if set, also gives a per-unit file to each unit that has a file with this Stem. On a shared file, it keeps
+	// the file out of the seeds of a job that reuses results.
 	CompanionOf string
 }
 

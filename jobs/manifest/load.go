@@ -201,9 +201,9 @@ func (l *loader) job(top yamlfile.Field) {
 	l.platforms(f)
 	l.packages(f)
 	l.imports()
+	l.reuse(f["reuse"])
 	l.companions()
 	l.folders(f["folders"])
-	l.reuse(f["reuse"])
 	l.listFiles(f["units"])
 	l.size(f)
 }

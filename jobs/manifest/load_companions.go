@@ -19,6 +19,9 @@ func (l *loader) companions() {
 		for _, name := range found[owner] {
 			if l.shared[owner] != "" && l.addCompanion(name) {
 				l.shared[name] = "a companion file"
+				if l.spec.Job.Reuses() { // Unlike an imported module, it must not change the seeds.
+					l.spec.companionOf[name] = withoutExtension(owner)
+				}
 			}
 		}
 	}

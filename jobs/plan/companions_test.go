@@ -53,8 +53,8 @@ func TestCompanionsReachTheirUnits(t *testing.T) {
 }
 
 func TestCompanionsChangeKeysButNoSeeds(t *testing.T) {
-	for keys, reuses := range map[string]bool{"inputs: x.db": false, "reuse: true": true} {
-		keys += "\nunits: {files: '*.png'}"
+	const files = "\nunits: {files: '*.png'}"
+	for keys, reuses := range map[string]bool{"inputs: x.db" + files: false, "reuse: true" + files: true, "reuse: true\ninputs: x.db\nunits: 1": true} {
 		without, with := unit(t, planIn(t, "a.png x.db", keys), 0), unit(t, planIn(t, "a.png a.pgw x.db x.db-wal", keys), 0)
 		if without.Seed != with.Seed || !slices.Equal(without.Env, with.Env) || (without.Key != with.Key) != reuses {
 			t.Errorf("%s: got %+v and %+v", keys, without, with)

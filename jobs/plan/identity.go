@@ -20,7 +20,7 @@ func (c *Contents) identity() (jobs.Digest, error) {
 		case manifest.RolePackage:
 			return len(m.Platforms) > 1 && strings.HasPrefix(in.Path, manifest.PackageFolder(manifest.WindowsPlatform))
 		case manifest.RoleShared:
-			return in.Imported && !m.Reuses()
+			return in.Imported && !m.Reuses() || in.CompanionOf != ""
 		default:
 			return in.Imported || m.Reuses()
 		}

@@ -120,6 +120,8 @@ type Plan struct {
 type lookup struct {
 	shared     map[jobs.Blob]bool
 	companions map[string][]int // positions in Inputs, by manifest.Input.CompanionOf
+	// sharedCompanions is a digest of the shared inputs that have CompanionOf, or zero if there are none.
+	sharedCompanions jobs.Digest
 }
 
 // IsShared reports whether every unit needs a blob.
@@ -132,15 +134,20 @@ func Open(m *manifest.Manifest, read ReadBlob) (*Plan, error) {
 		return nil, err
 	}
 	shared, companions := map[jobs.Blob]bool{}, map[string][]int{}
-	p := &Plan{Contents: contents, table: &manifest.Table{}, lookup: &lookup{shared, companions}}
+	p := &Plan{Contents: contents, table: &manifest.Table{}, lookup: &lookup{shared: shared, companions: companions}}
 	for _, b := range m.Blobs() {
 		shared[b] = true
 	}
 	for i, in := range p.Inputs {
 		if in.Role != manifest.RolePerUnit {
 			shared[in.Blob] = true
-		} else if in.CompanionOf != "" {
+		}
+		switch {
+		case in.CompanionOf == "":
+		case in.Role == manifest.RolePerUnit:
 			companions[in.CompanionOf] = append(companions[in.CompanionOf], i)
+		default:
+			p.lookup.sharedCompanions = (&Unit{Inputs: []manifest.Input{in}}).digest(p.lookup.sharedCompanions)
 		}
 	}
 	if p.Identity, err = contents.identity(); err != nil {

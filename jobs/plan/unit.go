@@ -93,7 +93,7 @@ func (p *Plan) Unit(n uint64) (*Unit, error) {
 	return u, nil
 }
 
-// addCompanions gives a unit the companions of the inputs at some positions. They change its key, but not its seed.
+// addCompanions gives a unit the companions of the inputs at some positions. They and the shared ones change its key, but not its seed.
 func (p *Plan) addCompanions(u *Unit, positions []int) {
 	named := len(u.Inputs)
 	for _, in := range u.Inputs {
@@ -101,6 +101,9 @@ func (p *Plan) addCompanions(u *Unit, positions []int) {
 	}
 	if u.Inputs = p.perUnitFiles(positions); len(u.Inputs) > named && p.Manifest.Reuses() {
 		u.Key = u.digest(u.Key)
+	}
+	if shared := p.lookup.sharedCompanions; !shared.IsZero() && p.Manifest.Reuses() {
+		u.Key = jobs.DigestOf(append(u.Key[:], shared[:]...))
 	}
 }
 
