@@ -32,7 +32,7 @@ class Function:
     own_modules: frozenset[str]  # top-level names of the user's code
     distributions: set[str]
     attribute_digests: dict[str, str]  # of the local modules' computed attributes
-    settings: list[object]  # the variables, changed attributes and initializer, which a named map must keep
+    settings: list[object]  # the variables, changed attributes, initializer and precision, which a named map must keep
 
     def file_name(self) -> str:
         return re.sub(r"[^A-Za-z0-9_]", "", self.name.rpartition(".")[2])[:40]

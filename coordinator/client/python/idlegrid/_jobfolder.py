@@ -7,7 +7,7 @@ import pickle
 import shutil
 from collections import Counter
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from ._calls import Function
@@ -118,21 +118,23 @@ class Changes:
     """The effects of a unit's calls."""
 
     files: Path  # the folder with their new and changed files; it need not exist
-    executable: list[str]
-    omitted: list[str]
-    deleted: list[str]
-    attributes: dict[str, str]  # see Function.attribute_digests
+    executable: list[str] = field(default_factory=list)
+    omitted: list[str] = field(default_factory=list)
+    deleted: list[str] = field(default_factory=list)
+    links: list[str] = field(default_factory=list)  # symbolic ones that the calls made
+    folders: list[str] = field(default_factory=list)  # empty ones that the calls made
+    attributes: dict[str, str] = field(default_factory=dict)  # see Function.attribute_digests
 
 
 def read_changes(folder: Path) -> Changes:
     """Raise ValueError if the unit's report is malformed. A job of an earlier release has none."""
     path = folder / "out" / REPORT
     try:
-        report = json.loads(path.read_bytes()) if path.is_file() else {"executable": [], "omitted": [], "deleted": [], "attributes": {}}
+        report = json.loads(path.read_bytes()) if path.is_file() else {}
         changes = Changes(folder / "out" / CHANGED_FILES, **report)
     except (TypeError, RecursionError) as error:
         raise ValueError("the report has the wrong fields") from error
-    lists = (changes.executable, changes.omitted, changes.deleted)
+    lists = (changes.executable, changes.omitted, changes.deleted, changes.links, changes.folders)
     if type(changes.attributes) is not dict or not all(type(names) is list and {str}.issuperset(map(type, names)) for names in lists):
         raise ValueError("the report has the wrong fields")
     return changes

@@ -4,6 +4,7 @@ Inner options override outer ones. An option that cannot be applied raises an er
 confidential work to every PC.
 """
 
+import contextvars
 import copy
 import functools
 import inspect
@@ -120,7 +121,8 @@ class GridBackend(ParallelBackendBase):  # type: ignore[misc]
         self._futures.add(future)
         future.add_done_callback(self._futures.discard)
         if callback:
-            future.add_done_callback(functools.partial(self._call_back, callback))
+            # The callback submits further tasks from another thread. They need this one's decimal context and numpy settings.
+            future.add_done_callback(functools.partial(contextvars.copy_context().run, self._call_back, callback))
         return future
 
     apply_async = submit  # its name before joblib 1.5

@@ -19,6 +19,7 @@ from ._files import Attachment, FileAccess, ValueStore, files_in, folder_named
 from ._imports import Dependencies, find_dependencies, is_library_file
 from ._pickling import CallPickler, Pickled, name_of
 from ._progress import listing
+from ._runner_settings import ARITHMETIC_SETTINGS, read_settings
 from ._runner_state import digest_attributes
 from ._scripts import Script, script_of_function, script_of_module
 from ._server import Server
@@ -62,8 +63,9 @@ class Preparer:
         stored = pickler.function(fn, self._settings.initializer)
         _refuse_disk_shuffle(fn, pickler)
         needed, attributes, changed = self._store_attributes(pickler, variables)
+        library_settings = read_settings(self._notify)
         state = self._values.put(pickle.dumps(process_state(variables) | {
-            "modules": attributes.computed, "attributes": changed.attachments[0].key if attributes.changed else ""}))
+            "settings": library_settings, "modules": attributes.computed, "attributes": changed.attachments[0].key if attributes.changed else ""}))
         scripts = list(_scripts(pickler, needed, in_arguments))
         additions, lacks = self._additions(pickler, needed, scripts)
         function = Function(
@@ -73,7 +75,8 @@ class Preparer:
             references=pickler.references, distributions=needed.distributions,
             own_modules=frozenset({"__main__", *(module.partition(".")[0] for module in needed.files)} - {__package__}),
             attribute_digests=digest_attributes(attributes.computed),
-            settings=[*sorted(variables.items()), *attributes.changed, *filter(None, [self._settings.initializer])],
+            settings=[*sorted(variables.items()), *attributes.changed, *filter(None, [self._settings.initializer]),
+                      *(pickle.loads(library_settings[name]) for name in ARITHMETIC_SETTINGS if name in library_settings)],
         )
         calls = [Call(function, pickled, index) for index, pickled in enumerate(arguments)]
         self._announce([stored, *arguments], attributes)

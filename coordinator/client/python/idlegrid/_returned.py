@@ -50,6 +50,10 @@ class Returned:
         if changes.omitted:
             self._notify(f"warning: calls wrote {_listed(changes.omitted)}, which cannot be returned: a unit returns up to 16,000 files "
                          "and 1,000 MiB, without backslashes in their names")
+        if changes.links:
+            self._notify(f"warning: calls made {_listed(changes.links)} as symbolic links; a link to a file returns as a copy, and others do not return")
+        if folders := [name for name in changes.folders if not os.path.isdir(project / name.lstrip("/\\"))]:
+            self._notify(f"warning: calls made the empty folders {_listed(folders)}, which are not returned")
         self._count += 1
         names = {path.relative_to(changes.files).as_posix() for path in changes.files.rglob("*") if path.is_file()}
         for name in names.intersection(changes.executable):
@@ -61,10 +65,16 @@ class Returned:
             return
         if named:
             named.record_written({name: (project / name, changes.files / name) for name in names})
+        unchanged = {name for name in names if _key_of(project / name) in self._delivered_at and (project / name).is_file()
+                     and filecmp.cmp(changes.files / name, project / name, False)}
         answer = self._server.ask("collect", path=str(changes.files), into=str(project), replace=self._replace)
         refused = {file["path"]: file["reason"] + "; replace_files=True overwrites it" * file["replaceable"] for file in answer["withheld"]}
         self._withhold(changes.files, project, refused)
-        for name in names - refused.keys():
+        delivered = sorted(names - refused.keys())
+        if repeated := [name for name in delivered if name in unchanged and _is_text(project / name)]:
+            self._notify(f"warning: calls in several units wrote the same text to {_listed(repeated)}, and one copy counts; "
+                         "if they append to it, return the text instead")
+        for name in delivered:
             self._delivered_at[_key_of(project / name)] = time.monotonic()
 
     def _refusal(self, source: Path, project: Path, name: str, submitted: float) -> str:
@@ -112,6 +122,12 @@ def _is_among_programs(source: Path, path: Path, project: Path) -> bool:
         program_folders.discard(str(root))
     return (any(real.is_relative_to(prefix) and not root.is_relative_to(prefix) for prefix in prefixes)
             or str(real.parent) in program_folders or str(real) in [os.path.abspath(entry) for entry in sys.path])
+
+
+def _is_text(path: Path) -> bool:
+    with path.open("rb") as file:
+        file.seek(max(0, path.stat().st_size - 1))
+        return file.read(1) == b"\n"
 
 
 def _key_of(path: Path) -> str:

@@ -22,6 +22,7 @@ from typing import Any
 
 from ._encode import encode_exception, encode_result
 from ._runner_files import Workspace
+from ._runner_settings import applied_settings
 from ._runner_state import applied, configure_logging, digest_attributes, seed_generators
 
 CALLS = "calls.pickle"
@@ -84,14 +85,21 @@ class Functions:
             state = self._load(state_key)
             self._undo.enter_context(applied(state, self._load))
             configure_logging(state)
-            self._state_key = state_key
             if self.digests is None:
                 self.digests = digest_attributes(state["modules"])
+            self._function(key)  # Its imports go first, as they usually do in the caller.
+            self._undo.enter_context(applied_settings(state["settings"]))
+            self._state_key = state_key
+        function, initializer = self._function(key)
+        if initializer is not None:
+            initializer()
+            self._loaded[key] = function, None
+        return function
+
+    def _function(self, key: str) -> Any:
+        """Return a function, and its initializer unless that has run."""
         if key not in self._loaded:
-            function, initializer = self._load(key)
-            if initializer is not None:
-                initializer()
-            self._loaded[key] = function
+            self._loaded[key] = self._load(key)
         return self._loaded[key]
 
     def _load(self, key: str) -> Any:

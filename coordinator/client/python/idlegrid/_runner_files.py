@@ -31,6 +31,7 @@ class Workspace:
         self.folder = Path(tempfile.mkdtemp())
         self._sources = [unit.absolute(), Path("shared").absolute()]
         self._placed: dict[Path, tuple[str, tuple[int, ...]]] = {}  # the key and the stamp of each relative path
+        self._folders: set[Path] = set()  # that were placed
         self._latest: dict[int, FileList] = {}
         self._next_measurement = 0.0
 
@@ -48,6 +49,7 @@ class Workspace:
                 name = Path(text)
                 if not key:
                     (self.folder / name).mkdir(parents=True, exist_ok=True)
+                    self._folders.add(name)
                 elif name not in self._placed or self._placed[name][0] != key:
                     if self._has_changed(name):
                         return False
@@ -63,7 +65,7 @@ class Workspace:
         return len(sizes) > MAX_FILES / 4 or sum(sizes) > MAX_BYTES / 4
 
     def export(self, target: Path, used_bytes: int) -> dict[str, list[str]]:
-        """Copy the new and changed files into target. Return the names of the executable, omitted and deleted files."""
+        """Copy the new and changed files into target. Return the other fields of _jobfolder.Changes that concern files."""
         executable, omitted, count = [], [], 0
         for name in sorted(self._changed()):
             status, text = (self.folder / name).stat(), name.as_posix()
@@ -77,7 +79,14 @@ class Workspace:
             if os.name == "posix" and status.st_mode & stat.S_IXUSR:
                 executable.append(text)
         deleted = [name.as_posix() for name in self._placed if not (name.name.endswith(SQLITE_ENDINGS) or (self.folder / name).is_file())]
-        return {"executable": executable, "omitted": omitted, "deleted": sorted(deleted)}
+        links, folders = [], []
+        for name in self._entries():
+            if (self.folder / name).is_symlink():
+                if name not in self._placed or os.readlink(self.folder / name) != str(self.find(self._placed[name][0])):
+                    links.append(name.as_posix())
+            elif name not in self._folders and (self.folder / name).is_dir() and not any((self.folder / name).iterdir()):
+                folders.append(name.as_posix())
+        return {"executable": executable, "omitted": omitted, "deleted": sorted(deleted), "links": sorted(links), "folders": sorted(folders)}
 
     def _place(self, name: Path, key: str, is_executable: bool) -> None:
         source, target = self.find(key), self.folder / name
@@ -94,10 +103,13 @@ class Workspace:
         importlib.invalidate_caches()
 
     def _changed(self) -> Iterator[Path]:
+        return filter(self._has_changed, self._entries())
+
+    def _entries(self) -> Iterator[Path]:
         for folder, subfolders, files in os.walk(self.folder):
             subfolders[:] = [name for name in subfolders if name != "__pycache__"]
             relative = Path(folder).relative_to(self.folder)
-            yield from filter(self._has_changed, (relative / name for name in files))
+            yield from (relative / name for name in subfolders + files)
 
     def _has_changed(self, name: Path) -> bool:
         path = self.folder / name

@@ -102,6 +102,29 @@ class Files(HomeTest):
         self.assertEqual(Path("out.txt").read_text(), "a")
         self.assert_shown("another call wrote different contents")
 
+    def test_text_that_several_units_append_is_named(self):
+        def work(_):
+            Path("logo.png").write_bytes(b"same")
+            with open("log.txt", "a") as log:
+                print("done", file=log)
+
+        list(self.executor().map(work, "ab"))
+        self.assert_shown("wrote the same text to log.txt, and")
+
+    def test_links_and_empty_folders_are_named(self):
+        def work(large, empty):
+            os.symlink("nowhere", "link")
+            os.makedirs("new/deep")
+
+        Path("empty").mkdir()
+        self.call(work, self.write("large", "x" * (2 << 20)), Path("empty"))
+        self.assert_shown("made link as symbolic links", "the empty folders new/deep, which")
+
+    def test_a_call_that_reads_modification_times_is_named(self):
+        field = "st_MTIME".lower()  # This module is sent with the calls of other tests, so it must not have the name.
+        self.call(self.script(f"def age(path): return path.stat().{field}")["age"], self.write("a.txt", ""))
+        self.assert_shown(f"the files' modification times (used by {field})")
+
     def test_a_named_map_resumes_after_its_files_have_returned(self):
         self.write("data/a", "")
 
