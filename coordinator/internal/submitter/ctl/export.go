@@ -90,6 +90,10 @@ func (d *delivery) showCollected(c results.Collected) {
 	if more := len(c.Withheld) - maxListed; more > 0 {
 		d.say("and %d more", more)
 	}
+	if len(c.Repeated) > 0 {
+		d.say("warning: several units wrote the same text to %s, such as %.200q, and one copy counts; if they append to it, print the text instead",
+			count(len(c.Repeated), "file"), c.Repeated[0])
+	}
 	if len(c.Undeleted) > 0 {
 		d.say("warning: the units deleted or moved %s, such as %.200q; gridctl deletes none of yours", count(len(c.Undeleted), "file"), c.Undeleted[0])
 	}

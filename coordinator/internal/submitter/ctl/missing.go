@@ -10,6 +10,12 @@ import (
 	"idlegrid/coordinator/internal/submitter/unsent"
 )
 
+// unsendable has the advice for the kinds of missing things that no flag or key sends.
+var unsendable = map[unsent.Kind]string{
+	unsent.Outside:   "a file must be in the job's folder, and be opened by a relative path",
+	unsent.Attribute: "files keep only their contents and executable bit on the way to the PCs and back, so run that step here",
+}
+
 // noteMissing prints one note about the files and variables that a job's units will lack, and how to send them.
 func (a *app) noteMissing(missing []unsent.Missing) {
 	if len(missing) == 0 {
@@ -21,8 +27,10 @@ func (a *app) noteMissing(missing []unsent.Missing) {
 	if remedy := a.remedyFor(named); remedy != "" {
 		remedies = append(remedies, "if they need them, "+remedy)
 	}
-	if slices.ContainsFunc(named, func(m unsent.Missing) bool { return m.Kind == unsent.Outside }) {
-		remedies = append(remedies, "a file must be in the job's folder, and be opened by a relative path")
+	for _, m := range named {
+		if limit := unsendable[m.Kind]; limit != "" && !slices.Contains(remedies, limit) {
+			remedies = append(remedies, limit)
+		}
 	}
 	if len(named) < len(missing) && a.oneLine == nil {
 		remedies = append(remedies, "gridctl validate lists all")
@@ -37,7 +45,7 @@ func (a *app) remedyFor(missing []unsent.Missing) string {
 	var inputs, flags, changes []string
 	for _, m := range missing {
 		switch {
-		case m.Kind == unsent.Outside:
+		case unsendable[m.Kind] != "":
 		case m.Kind == unsent.Variable:
 			flags = append(flags, "--env "+m.Name)
 		case a.oneLine != nil:

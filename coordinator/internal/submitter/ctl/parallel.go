@@ -167,12 +167,16 @@ func savePipedInput(path string, stdin io.Reader) error {
 		return fmt.Errorf("save the input of --pipe: %w", err)
 	}
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	var size int64
 	if err == nil {
-		_, err = io.Copy(f, stdin)
+		size, err = io.Copy(f, stdin)
 		err = errors.Join(err, f.Close())
 	}
-	if err != nil {
+	switch {
+	case err != nil:
 		return fmt.Errorf("save the input of --pipe: %w", err)
+	case size == 0:
+		return jobs.Errorf(jobs.Invalid, "--pipe: standard input is empty, so there is nothing to run")
 	}
 	return nil
 }

@@ -46,7 +46,7 @@ func (f *File) Missing() ([]unsent.Missing, error) {
 			j.Scripts = append(j.Scripts, unsent.Script{Name: name, Text: text})
 		}
 	}
-	return unsent.Find(j, os.LookupEnv), nil
+	return unsent.Find(j, unsent.ParseEnvironment(os.Environ())), nil
 }
 
 func readHead(path string) (string, error) {

@@ -21,8 +21,6 @@ var (
 	shellSyntax = regexp.MustCompile("[][|&;<>()$`\\\\\"'*?#~!{}\n]|^\\s*(\\w+=|(cd|exit|exec|eval|export|source|time|type|ulimit|\\.) )")
 	// insideWord matches a replacement string for all values that touches other text. With -N, GNU parallel repeats that word.
 	insideWord = regexp.MustCompile(`[^\s(]\{[./]*\}|\{[./]*\}[^\s|;&)<>]`)
-	// appendsToFixedFile matches a redirection that appends to a file whose name has no variable part.
-	appendsToFixedFile = regexp.MustCompile(`(?:>>|\btee -a)\s*["']?([^\s|&;<>(){}$"']+)["']?(?:[\s|&;)]|$)`)
 
 	// pathParts maps the suffix of a replacement string to that of a placeholder.
 	pathParts = map[string]string{".": ".noext", "/": ".name", "//": ".dir", "/.": ".stem"}
@@ -32,11 +30,10 @@ const replacementHint = "there are {}, {.}, {/}, {//}, {/.}, the same with a sou
 
 // command is a command line with the placeholders of job.yaml.
 type command struct {
-	argv      []string
-	env       []manifest.EnvVar // the values and functions that a shell script refers to
-	words     []string          // that may name files
-	numbered  bool              // it needs the number of its unit
-	sharedLog string            // a file to which every unit appends, if any
+	argv     []string
+	env      []manifest.EnvVar // the values and functions that a shell script refers to
+	words    []string          // that may name files
+	numbered bool              // it needs the number of its unit
 }
 
 // parseCommand translates a line that GNU parallel would give to a shell. A shell runs it only if it needs one, because a plain
@@ -67,9 +64,6 @@ func parseCommand(line string, v *values, grouped bool) (*command, error) {
 	if c.env = append(c.env, functions...); mentions(line, functions, "PARALLEL_SEQ") {
 		c.env, c.numbered = append(c.env, manifest.EnvVar{Name: "PARALLEL_SEQ", Value: "${unit}"}), true
 	}
-	if match := appendsToFixedFile.FindStringSubmatch(line); match != nil && !strings.HasPrefix(match[1], "/dev/") {
-		c.sharedLog = match[1]
-	}
 	text, err := insertVariables(script)
 	c.argv, c.words = []string{"bash", "-c", escapePlaceholders(c.unsetAbsent(v) + text)}, shellWords(template)
 	return c, cmp.Or(err, checkEvaluation(line, v))
@@ -77,7 +71,7 @@ func parseCommand(line string, v *values, grouped bool) (*command, error) {
 
 // listOfCommands runs each value as a script.
 func listOfCommands(scripts manifest.Column) *command {
-	c := &command{argv: []string{"bash", "-c", "${" + scripts.Name + "}"}, env: exportedFunctions(strings.Join(scripts.Values, "\n"))}
+	c := &command{argv: []string{"bash", "-c", "${" + scripts.Name + "}"}, env: exportedFunctions(scripts.Values...)}
 	for _, script := range scripts.Values {
 		c.words = append(c.words, shellWords(escapePlaceholders(script))...)
 	}

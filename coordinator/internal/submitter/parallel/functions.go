@@ -2,7 +2,6 @@ package parallel
 
 import (
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -10,16 +9,14 @@ import (
 	"idlegrid/jobs/manifest"
 )
 
-var possibleName = regexp.MustCompile(`[\w.:-]+`)
-
-// exportedFunctions returns the functions of the user's bash that a script names, directly or through other functions.
-func exportedFunctions(script string) (functions []manifest.EnvVar) {
-	for texts := []string{script}; len(texts) > 0; texts = texts[1:] {
-		for _, word := range possibleName.FindAllString(texts[0], -1) {
+// exportedFunctions returns the functions of the user's bash that some scripts call, directly or through other functions.
+func exportedFunctions(scripts ...string) (functions []manifest.EnvVar) {
+	for texts := slices.Clone(scripts); len(texts) > 0; texts = texts[1:] {
+		for _, word := range unsent.Commands(texts[0]) {
 			name := unsent.FunctionVariable(word)
 			body, isSet := os.LookupEnv(name)
 			if isSet && !slices.ContainsFunc(functions, func(v manifest.EnvVar) bool { return v.Name == name }) {
-				functions, texts = append(functions, manifest.EnvVar{Name: name, Value: escapePlaceholders(body)}), append(texts, body)
+				functions, texts = append(functions, manifest.EnvVar{Name: name, Value: escapePlaceholders(body)}), append(texts, "_"+body) // The body starts with "()".
 			}
 		}
 	}

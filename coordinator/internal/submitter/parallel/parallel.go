@@ -81,9 +81,6 @@ func Translate(args []string, stdin io.Reader, o Options) (*Job, error) {
 	if j.tag, err = j.tagLine(&o); err != nil {
 		return nil, err
 	}
-	if c.sharedLog != "" && j.values.Units() > 1 {
-		j.note(fmt.Sprintf("warning: each unit appends to its own copy of %s; print the text instead, and redirect the output of gridctl", c.sharedLog))
-	}
 	if os.Getenv("PARALLEL") != "" {
 		j.note("the options in $PARALLEL do not apply to gridctl")
 	}
@@ -114,6 +111,9 @@ func (j *Job) readUnits(args []string, stdin io.Reader, o *Options, w *writer) (
 		words, file, err := fileToSplit(args, o)
 		if err != nil {
 			return nil, err
+		}
+		if o.PerUnit == 0 && (o.PipePart || o.Header != "") {
+			j.note("blocks may end at other records than in GNU parallel; -N gives each unit a fixed number of records")
 		}
 		return words, writeSplit(w, file, o)
 	}

@@ -184,13 +184,13 @@ func oneValue(value string) *values {
 	return &values{Table: manifest.Table{Columns: []manifest.Column{{Name: "arg", Values: []string{value}}}}, least: 1}
 }
 
-func TestExportedFunctionsAreSentOnlyIfNamed(t *testing.T) {
+func TestExportedFunctionsAreSentOnlyIfCalled(t *testing.T) {
 	inProject(t)
 	t.Setenv("BASH_FUNC_outer%%", "() { inner \"${1}\"; }")
 	t.Setenv("BASH_FUNC_inner%%", "() { echo \"<$1>\"; }")
 	t.Setenv("BASH_FUNC_secret%%", "() { true; }")
 	var names []string
-	for _, v := range planOf(t, "outer¦:::¦a", Options{}).Manifest.Env {
+	for _, v := range planOf(t, "outer¦secret¦:::¦a", Options{}).Manifest.Env {
 		names = append(names, v.Name)
 	}
 	if got := strings.Join(names, " "); got != "BASH_FUNC_inner%% BASH_FUNC_outer%% PARALLEL_ARG" {

@@ -41,6 +41,7 @@ type Collected struct {
 	Removed  int      // stale files
 	Stale    []string // files of an earlier Collect that are still in the target, and that this one did not deliver
 
+	Repeated  []string // text files that several units wrote with the same contents; at home they may all append to one
 	Undeleted []string // files and folders that units deleted, and that are still in the target; untrusted
 	Unlisted  int      // deletions, empty folders and executable bits for which a unit's report had no room
 }
@@ -118,6 +119,11 @@ func (c *collection) deliver(file *unitFile, others []unitFile) (reason string, 
 	}
 	if reason, err := c.clashOf(file, others); reason != "" || err != nil {
 		return reason, false, err
+	}
+	if len(others) > 0 {
+		if err := c.noteIfText(file); err != nil {
+			return "", false, err
+		}
 	}
 	existing, blocked, err := c.target.inspect(file.path)
 	if err != nil {

@@ -113,3 +113,16 @@ func TestNoProgramIsCollectedIntoTheSearchPath(t *testing.T) {
 		t.Errorf("got %+v, %v", got, err)
 	}
 }
+
+func TestCollectNamesTextThatSeveralUnitsWrote(t *testing.T) {
+	c := newCollector(t)
+	for unit, own := range []string{"a.txt", "b.txt"} {
+		put(t, c.f, uint64(unit), Result{Status: ledger.Accepted, Outcome: record.Outcome{Files: []record.File{
+			{Path: own, Data: []byte("done\n")}, {Path: "empty"}, {Path: "log.txt", Data: []byte("done\n")}, {Path: "logo.png", Data: []byte("\x89PNG")},
+		}}})
+	}
+	got, err := c.f.Collect(c.target, CollectOptions{})
+	if want := (Collected{Files: 5, Repeated: []string{"log.txt"}}); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}

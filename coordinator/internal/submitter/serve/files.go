@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"os"
-	"slices"
 
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/unsent"
@@ -63,8 +62,10 @@ func findUnsent(path string) ([]unsent.Missing, error) {
 		return nil, jobs.Errorf(jobs.Invalid, "cannot read the description %s: %w", path, err)
 	}
 	job := unsent.Job{Dir: w.Dir, Shared: w.Shared, PerUnit: w.PerUnit, Scripts: w.Scripts, Variables: w.Variables}
-	missing := unsent.Find(job, func(name string) (string, bool) { return os.Getenv(name), slices.Contains(w.Set, name) })
-	return append([]unsent.Missing{}, missing...), nil
+	for i, name := range w.Set {
+		w.Set[i] += "=" + os.Getenv(name)
+	}
+	return append([]unsent.Missing{}, unsent.Find(job, unsent.ParseEnvironment(w.Set))...), nil
 }
 
 func (h *handle) collect() ([]withheldFile, error) {

@@ -11,12 +11,14 @@ import (
 type use int
 
 const (
-	useRead     use = iota
-	useList         // it lists a folder, or expands a glob
-	useWrite        // it creates the file or folder
-	useLabel        // the text is a key or a message
-	useCommand      // a shell runs it
-	useVariable     // the text is the name of a variable that it reads
+	useRead      use = iota
+	useList          // it lists a folder, or expands a glob
+	useWrite         // it creates the file or folder
+	useLabel         // the text is a key or a message
+	useCommand       // a shell runs it
+	useVariable      // the text is the name of a variable that it reads
+	useLocale        // the text is a category of the locale that it follows
+	useAttribute     // the text names an attribute of files that it reads or sets
 )
 
 // mention is a text in a script that may name a file or a variable.
@@ -29,7 +31,10 @@ type mention struct {
 }
 
 func (m mention) reason() string {
-	if m.through != "" {
+	switch {
+	case m.use == useAttribute:
+		return "used by " + m.through
+	case m.through != "":
 		return "read by " + m.through
 	}
 	return "mentioned in " + cmp.Or(m.script, "the command")
@@ -41,7 +46,7 @@ func mentionsIn(s Script) (mentions []mention) {
 	if extension := strings.ToLower(path.Ext(s.Name)); s.Name == "" || extension == ".sh" || extension == ".bash" || shellShebang.MatchString(s.Text) {
 		mentions = shellMentions(s.Text)
 	} else if mentions = codeMentions(s.Text); extension == ".r" {
-		mentions = append(mentions, startupFilesOfR()...)
+		mentions = append(mentions, implicitMentions(rDependencies, s.Text, "R")...)
 	}
 	for i := range mentions {
 		m := &mentions[i]
@@ -50,8 +55,4 @@ func mentionsIn(s Script) (mentions []mention) {
 		}
 	}
 	return mentions
-}
-
-func startupFilesOfR() []mention {
-	return []mention{{text: ".Rprofile", through: "R"}, {text: ".Renviron", through: "R"}}
 }

@@ -27,9 +27,6 @@ var (
 	// labelBefore and labelAfter match the code around keys and messages.
 	labelBefore = regexp.MustCompile(`([\w)\]]\[+|[=!]= *|\b(print|cat|message|warn\w*|info|debug|\w*Error|\w*title|\w*label)\(|\b(help|description|label|title|name) *= *)[fr]?$`)
 	labelAfter  = regexp.MustCompile(`^( *:| *[=!]=| *=>|\.(join|split)\()`)
-
-	// implicitFiles has the files that libraries read without being told, by a word that shows their use.
-	implicitFiles = map[string]string{"dotenv": ".env", "matplotlib": "matplotlibrc"}
 )
 
 // maxContext bounds the code before and after a string that is searched, in bytes.
@@ -65,12 +62,7 @@ func codeMentions(code string) (mentions []mention) {
 	for _, match := range bareVariable.FindAllStringSubmatch(code, -1) {
 		mentions = append(mentions, mention{text: match[1] + match[2], use: useVariable})
 	}
-	for word, file := range implicitFiles {
-		if strings.Contains(code, word) {
-			mentions = append(mentions, mention{text: file, through: word})
-		}
-	}
-	return mentions
+	return append(mentions, implicitMentions(codeDependencies, code, "")...)
 }
 
 func literalsIn(code string) (literals []literal) {

@@ -23,21 +23,6 @@ var redirections = map[syntax.RedirOperator]use{
 	syntax.RdrOut: useWrite, syntax.RdrAll: useWrite, syntax.RdrClob: useWrite, syntax.RdrIn: useRead, syntax.AppOut: useRead,
 }
 
-// implicitVariables has the variables that change a program's output without being named, by program.
-func implicitVariables(program string) []string {
-	switch program {
-	case "sort", "comm", "join", "ls":
-		return []string{"LC_ALL", "LC_COLLATE", "LANG"}
-	case "date":
-		return []string{"TZ"}
-	case "xz", "gzip", "zstd":
-		return []string{"XZ_OPT", "XZ_DEFAULTS", "GZIP", "ZSTD_CLEVEL"}
-	case "python", "python3":
-		return []string{"PYTHONPATH", "PYTHONHASHSEED", "PYTHONOPTIMIZE", "PYTHONWARNINGS"}
-	}
-	return nil
-}
-
 // shellScan collects the mentions of a shell script.
 type shellScan struct {
 	mentions []mention
@@ -49,6 +34,16 @@ func shellMentions(script string) []mention {
 	s := &shellScan{assigned: map[string]bool{}}
 	s.scan(script)
 	return s.mentions
+}
+
+// Commands returns the programs and functions that a shell script runs by name, except the functions that it defines.
+func Commands(script string) (names []string) {
+	for _, m := range shellMentions(script) {
+		if m.use == useCommand {
+			names = append(names, m.text)
+		}
+	}
+	return names
 }
 
 func (s *shellScan) scan(script string) {
@@ -64,12 +59,12 @@ func (s *shellScan) visit(node syntax.Node) bool {
 	switch node := node.(type) {
 	case *syntax.ParamExp:
 		if node.Param != nil {
-			s.addVariable(node.Param.Value, "")
+			s.addUnlessAssigned(mention{text: node.Param.Value, use: useVariable})
 		}
 	case *syntax.ArithmExp:
 		syntax.Walk(node, func(part syntax.Node) bool {
 			if name, ok := part.(*syntax.Lit); ok {
-				s.addVariable(name.Value, "")
+				s.addUnlessAssigned(mention{text: name.Value, use: useVariable})
 			}
 			return true
 		})
@@ -88,6 +83,10 @@ func (s *shellScan) visit(node syntax.Node) bool {
 		if word, ok := node.X.(*syntax.Word); ok {
 			s.addWord(word, useRead)
 		}
+	case *syntax.BinaryTest:
+		if node.Op == syntax.TsNewer || node.Op == syntax.TsOlder {
+			s.mentions = append(s.mentions, mention{text: fileTimes, use: useAttribute, through: node.Op.String()})
+		}
 	case *syntax.Redirect:
 		if u, isFile := redirections[node.Op]; isFile {
 			s.addWord(node.Word, u)
@@ -103,10 +102,10 @@ func (s *shellScan) visit(node syntax.Node) bool {
 	return true
 }
 
-func (s *shellScan) addVariable(name, through string) {
-	isLocale := through != "" && strings.HasPrefix(name, "L")
-	if !s.assigned[name] && (!isLocale || !s.assigned["LC_ALL"] && !s.assigned["LC_COLLATE"]) {
-		s.mentions = append(s.mentions, mention{text: name, use: useVariable, through: through})
+// addUnlessAssigned adds a mention, unless it is a variable or locale that the script has set itself.
+func (s *shellScan) addUnlessAssigned(m mention) {
+	if !s.assigned[m.text] && (m.use != useLocale || !s.assigned["LC_ALL"]) {
+		s.mentions = append(s.mentions, m)
 	}
 }
 
@@ -129,22 +128,24 @@ func (s *shellScan) addCall(words []*syntax.Word) {
 	if strings.Contains(first.text, "/") {
 		s.mentions = append(s.mentions, first)
 	}
-	for _, name := range implicitVariables(program) {
-		s.addVariable(name, program)
+	line := program + " "
+	for _, word := range words[1:] {
+		line += textOf(word).text + " "
+	}
+	for _, m := range implicitMentions(commandDependencies, line, "") {
+		s.addUnlessAssigned(m)
 	}
 	if !s.assigned[first.text+"()"] {
 		s.mentions = append(s.mentions, mention{text: first.text, use: useCommand})
 	}
-	if program == "Rscript" || program == "R" {
-		s.mentions = append(s.mentions, startupFilesOfR()...)
-	}
-	previous := ""
+	previous, inShell := "", shellProgram.MatchString(program)
 	for i, word := range words[1:] {
 		m := textOf(word)
 		switch isLast := i > 0 && i == len(words)-2; {
 		case program == "read":
 			s.assigned[m.text] = true
-		case shellProgram.MatchString(program) && strings.HasPrefix(previous, "-") && strings.HasSuffix(previous, "c"):
+		case inShell && strings.HasPrefix(previous, "-") && strings.HasSuffix(previous, "c"),
+			i == 0 && (program == "eval" || program == "trap"):
 			s.scan(m.text)
 		case codeProgram.MatchString(program) && strings.ContainsAny(m.text, "({"):
 			s.mentions = append(s.mentions, codeMentions(m.text)...)
@@ -157,7 +158,7 @@ func (s *shellScan) addCall(words []*syntax.Word) {
 		default:
 			s.addWord(word, useRead)
 		}
-		previous = m.text
+		previous, inShell = m.text, inShell || shellProgram.MatchString(path.Base(m.text)) // as in xargs bash -c
 	}
 	if program == "ls" && !slices.ContainsFunc(words[1:], func(w *syntax.Word) bool { return !strings.HasPrefix(w.Lit(), "-") }) {
 		s.mentions = append(s.mentions, mention{text: ".", use: useList})

@@ -150,7 +150,7 @@ var providedPath = regexp.MustCompile(`^/(usr|bin|sbin|lib\w*|etc|proc|sys|in|ou
 func (f *finder) checkOutside(m mention) {
 	name := m.text
 	if rest, inHome := strings.CutPrefix(name, "~/"); inHome {
-		home, _ := f.lookupEnv("HOME")
+		home, _ := f.env.lookup("HOME")
 		name = filepath.Join(home, rest)
 	} else if !filepath.IsAbs(name) {
 		name = filepath.Join(f.job.Dir, name)

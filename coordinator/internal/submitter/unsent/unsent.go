@@ -51,16 +51,17 @@ type Kind string
 
 // The kinds, the most telling first.
 const (
-	File     Kind = "file"     // a file, folder or glob that a script mentions
-	Variable Kind = "variable" // a variable that a script mentions, and that is set
-	Outside  Kind = "outside"  // a mentioned file that is outside the job's folder, and so cannot be sent by that name
-	Sibling  Kind = "sibling"  // files with the same stem as a sent file
+	File      Kind = "file"      // a file, folder or glob that a script mentions
+	Variable  Kind = "variable"  // a variable that a script mentions, and that is set
+	Outside   Kind = "outside"   // a mentioned file that is outside the job's folder, and so cannot be sent by that name
+	Attribute Kind = "attribute" // an attribute that files lose, and that a script reads or sets
+	Sibling   Kind = "sibling"   // files with the same stem as a sent file
 )
 
 // Missing is one thing that units lack.
 type Missing struct {
 	Kind Kind `json:"kind"`
-	// Name is a variable, or a path or glob that sends the files.
+	// Name is a variable, a path or glob that sends the files, or a phrase for an attribute.
 	Name string `json:"name"`
 	// Reason is a phrase such as "mentioned in fit.py".
 	Reason string `json:"reason"`
@@ -74,9 +75,9 @@ func (m Missing) String() string {
 	return m.Name
 }
 
-// Find returns what the units lack, sorted by kind and name. lookupEnv is os.LookupEnv, or stands in for it.
-func Find(j Job, lookupEnv func(string) (string, bool)) []Missing {
-	f := &finder{project: newProject(&j), lookupEnv: lookupEnv, found: map[string]Missing{}, named: map[string]bool{}, targets: map[string]*cachedFS{}}
+// Find returns what the units lack, sorted by kind and name.
+func Find(j Job, env Environment) []Missing {
+	f := &finder{project: newProject(&j), env: env, found: map[string]Missing{}, named: map[string]bool{}, targets: map[string]*cachedFS{}}
 	var mentions []mention
 	for _, script := range j.Scripts {
 		mentions = append(mentions, mentionsIn(script)...)
@@ -86,6 +87,10 @@ func Find(j Job, lookupEnv func(string) (string, bool)) []Missing {
 		switch m.use {
 		case useVariable:
 			f.checkVariable(m)
+		case useLocale:
+			f.checkLocale(m)
+		case useAttribute:
+			f.add(Attribute, m.text, m.reason())
 		case useCommand:
 			f.checkFunction(m)
 		case useRead, useList, useLabel:
@@ -97,7 +102,7 @@ func Find(j Job, lookupEnv func(string) (string, bool)) []Missing {
 		f.checkArgument(argument)
 	}
 	f.findSiblings()
-	order := []Kind{File, Variable, Outside, Sibling}
+	order := []Kind{File, Variable, Outside, Attribute, Sibling}
 	return slices.SortedFunc(maps.Values(f.found), func(a, b Missing) int {
 		return cmp.Or(slices.Index(order, a.Kind)-slices.Index(order, b.Kind), strings.Compare(a.Name, b.Name))
 	})
@@ -105,10 +110,10 @@ func Find(j Job, lookupEnv func(string) (string, bool)) []Missing {
 
 type finder struct {
 	*project
-	lookupEnv func(string) (string, bool)
-	found     map[string]Missing   // by kind and name
-	targets   map[string]*cachedFS // the folders to which links lead
-	named     map[string]bool      // the missing files that an Argument names
+	env     Environment
+	found   map[string]Missing   // by kind and name
+	targets map[string]*cachedFS // the folders to which links lead
+	named   map[string]bool      // the missing files that an Argument names
 }
 
 func (f *finder) add(kind Kind, name, reason string) {
@@ -154,50 +159,4 @@ func (f *finder) checkArgument(a Argument) {
 			f.named[name] = true
 		}
 	}
-}
-
-// providedVariables have a suitable value of their own in a unit, or only tune a program.
-var providedVariables = []string{"PATH", "PWD", "OLDPWD", "HOME", "TMPDIR", "TMP", "TEMP", "SHELL", "SHLVL", "TERM", "IFS", "_", "CONDA_PREFIX"}
-
-func (f *finder) checkVariable(m mention) {
-	name := m.text
-	value, isSet := f.lookupEnv(name)
-	isProvided := slices.Contains(providedVariables, name) || strings.HasPrefix(name, "GRID_") || strings.HasSuffix(name, "_THREADS")
-	if isSet && !isProvided && !slices.Contains(f.job.Variables, name) && !isUnitDefault(name, value) && !f.isOverridden(name) {
-		f.add(Variable, name, m.reason())
-	}
-}
-
-// checkFunction adds a command that is a function which the user's bash has exported.
-func (f *finder) checkFunction(m mention) {
-	variable := FunctionVariable(m.text)
-	if _, isSet := f.lookupEnv(variable); isSet && !slices.Contains(f.job.Variables, variable) {
-		f.add(Variable, m.text, "a function "+m.reason())
-	}
-}
-
-// FunctionVariable returns the name of the variable in which bash exports a function.
-func FunctionVariable(function string) string { return FunctionPrefix + function + "%%" }
-
-// FunctionPrefix starts every FunctionVariable.
-const FunctionPrefix = "BASH_FUNC_"
-
-// isUnitDefault reports whether a locale or time zone has the same effect as that of a unit.
-func isUnitDefault(name, value string) bool {
-	switch name {
-	case "LANG", "LC_ALL", "LC_COLLATE":
-		return value == "" || value == "C" || value == "POSIX" || strings.HasPrefix(value, "C.")
-	case "TZ":
-		return strings.HasSuffix(value, "UTC")
-	}
-	return false
-}
-
-// isOverridden reports whether a locale variable has no effect, because one with a higher priority is set.
-func (f *finder) isOverridden(name string) bool {
-	priority := []string{"LC_ALL", "LC_COLLATE", "LANG"}
-	return slices.ContainsFunc(priority[:max(0, slices.Index(priority, name))], func(higher string) bool {
-		value, _ := f.lookupEnv(higher)
-		return value != "" || slices.Contains(f.job.Variables, higher)
-	})
 }

@@ -20,9 +20,9 @@ func newFolder(t testing.TB, names string) string {
 	return dir
 }
 
-func find(j Job, env map[string]string) string {
+func find(j Job, env Environment) string {
 	var names []string
-	for _, m := range Find(j, func(name string) (string, bool) { value, ok := env[name]; return value, ok }) {
+	for _, m := range Find(j, env) {
 		names = append(names, m.Name)
 	}
 	return strings.Join(names, " ")
@@ -32,7 +32,7 @@ const projectFiles = "settings.ini data/may.csv data/june.csv conf/a.yaml conf/d
 
 func TestMentionsInScripts(t *testing.T) {
 	dir := newFolder(t, projectFiles)
-	env := map[string]string{"FACTOR": "3", "SENT": "1", "HOME": dir, "PATH": "/bin", "OMP_NUM_THREADS": "8", "LANG": "de_DE.UTF-8", "TZ": "UTC", "BASH_FUNC_mine%%": "() { :; }"}
+	env := ParseEnvironment([]string{"FACTOR=3", "SENT=1", "HOME=" + dir, "PATH=/bin", "OMP_NUM_THREADS=8", "LANG=de_DE.UTF-8", "TZ=UTC", "BASH_FUNC_mine%%=() { :; }"})
 	for _, c := range []struct{ name, text, want string }{
 		{"a.py", `settings.read("settings.ini"); glob.glob("data/*.csv"); os.environ.get("FACTOR", "1")`, "data/*.csv settings.ini FACTOR"},
 		{"a.py", `os.environ["FACTOR"]; os.getenv('UNSET'); os.getenv("SENT"); os.getenv("OMP_NUM_THREADS")`, "FACTOR"},
@@ -126,7 +126,7 @@ func FuzzFind(f *testing.F) {
 		if strings.Contains(text, "/") { // Keep the search inside the test's folder.
 			text = strings.ReplaceAll(text, "/", "x/")
 		}
-		for _, m := range Find(Job{Dir: dir, Scripts: []Script{{"a.py", text}, {"", text}}}, os.LookupEnv) {
+		for _, m := range Find(Job{Dir: dir, Scripts: []Script{{"a.py", text}, {"", text}}}, ParseEnvironment(os.Environ())) {
 			if m.Name == "" || m.Reason == "" {
 				t.Errorf("%+v", m)
 			}

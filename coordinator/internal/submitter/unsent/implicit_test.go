@@ -1,0 +1,60 @@
+package unsent
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestImplicitDependencies(t *testing.T) {
+	dir := t.TempDir()
+	const english, german = "LANG=en_US.UTF-8", "LANG=de_DE.UTF-8"
+	for _, c := range []struct{ env, name, text, want string }{
+		{english, "", "sort a", "LANG"},
+		{english, "", "grep a b | wc -w; printf %.2f 1; date; seq 3", ""},
+		{english + " LC_COLLATE=C", "", "sort a", ""},
+		{english + " LC_ALL=C", "", "sort a | wc -l", ""},
+		{english + " LC_ALL=C", "", "wc -m a", "LC_ALL"},
+		{"LANG=C.UTF-8", "", "sort a | grep b; date; echo $LANG", ""},
+		{german, "", "printf %.2f 1", "LANG"},
+		{german, "", "printf %s 1", ""},
+		{german, "", "LC_TIME=C date", ""},
+		{english + " LC_TIME=de_DE.UTF-8", "", "date +%b", "LC_TIME"},
+		{english, "a.R", "x <- sort(names)", "LANG"},
+		{english, "a.py", "names.sort()", ""},
+		{"GDAL_PAM_ENABLED=NO GDAL_NUM_THREADS=4 GDAL_DATA=" + dir, "", "gdal_translate a b", "GDAL_PAM_ENABLED"},
+		{"GDAL_PAM_ENABLED=NO", "a.py", "import rasterio", "GDAL_PAM_ENABLED"},
+		{"GDAL_PAM_ENABLED=NO GZIP=-9", "", "cat a", ""},
+		{"", "", "stat a", fileTimes},
+		{"", "", "stat -c %Y a", fileTimes},
+		{"", "", "stat -c %s a; ls a; find a -name b; tar xf a; cp a b; touch a; chmod +x a; chmod 755 a; chmod u+x a", ""},
+		{"", "", "[ a -nt b ]", fileTimes},
+		{"", "", "[[ a -ot b ]]", fileTimes},
+		{"", "", "find a -mtime -1", fileTimes},
+		{"", "", "tar czf a b", fileTimes},
+		{"", "", "chmod 600 a", filePermissions},
+		{"", "", "chmod -x a", filePermissions},
+		{"", "", "chmod -R go+r a", filePermissions},
+		{"", "a.py", "max(files, key=os.path.getmtime)", fileTimes},
+		{"", "a.py", "path.chmod(0o600)", filePermissions},
+		{"", "a.py", "path.chmod(0o755); path.stat().st_size; basicConfig(filemode='w')", ""},
+	} {
+		if got := find(Job{Dir: dir, Scripts: []Script{{c.name, c.text}}}, ParseEnvironment(strings.Fields(c.env))); got != c.want {
+			t.Errorf("%s with %s: got %q, want %q", c.text, c.env, got, c.want)
+		}
+	}
+}
+
+func TestSentLocaleIsNotMissing(t *testing.T) {
+	j := Job{Dir: t.TempDir(), Variables: []string{"LC_ALL"}, Scripts: []Script{{Text: "sort a"}}}
+	if got := find(j, Environment{"LANG": "de_DE.UTF-8"}); got != "" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestCommands(t *testing.T) {
+	got := Commands(`own() { inner; }; own; echo deploy "$(a {})" | xargs /bin/bash -c 'b {#}'; trap c EXIT; eval d x`)
+	if want := []string{"inner", "echo", "a", "xargs", "b", "trap", "c", "eval", "d"}; !slices.Equal(got, want) {
+		t.Errorf("got %q", got)
+	}
+}

@@ -1,0 +1,100 @@
+package unsent
+
+import (
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+)
+
+// Environment holds the submitter's variables by name.
+type Environment map[string]string
+
+// ParseEnvironment reads entries such as those of os.Environ.
+func ParseEnvironment(entries []string) Environment {
+	env := Environment{}
+	for _, entry := range entries {
+		name, value, _ := strings.Cut(entry, "=")
+		env[environmentKey(name)] = value
+	}
+	return env
+}
+
+func environmentKey(name string) string {
+	if runtime.GOOS == "windows" {
+		return strings.ToUpper(name)
+	}
+	return name
+}
+
+func (e Environment) lookup(name string) (value string, isSet bool) {
+	value, isSet = e[environmentKey(name)]
+	return value, isSet
+}
+
+// providedVariables have a suitable value of their own in a unit, or only tune a program.
+var providedVariables = []string{"PATH", "PWD", "OLDPWD", "HOME", "TMPDIR", "TMP", "TEMP", "SHELL", "SHLVL", "TERM", "IFS", "_", "CONDA_PREFIX", "GDAL_CACHEMAX"}
+
+func (f *finder) checkVariable(m mention) {
+	prefix, isFamily := strings.CutSuffix(m.text, "*")
+	if !isFamily || m.through == "" {
+		f.addIfSet(m.text, m)
+		return
+	}
+	for name, value := range f.env {
+		// An installation sets the variables that locate its own files, and the PCs have their own installation.
+		if strings.HasPrefix(name, prefix) && !filepath.IsAbs(value) {
+			f.addIfSet(name, m)
+		}
+	}
+}
+
+func (f *finder) addIfSet(name string, m mention) {
+	value, isSet := f.env.lookup(name)
+	isProvided := slices.Contains(providedVariables, name) || strings.HasPrefix(name, "GRID_") || strings.HasSuffix(name, "_THREADS")
+	isUnitDefault := name == "TZ" && strings.HasSuffix(value, "UTC") || name == "LANG" && strings.HasPrefix(value, "C.")
+	if isSet && !isProvided && !isUnitDefault && !slices.Contains(f.job.Variables, name) {
+		f.add(Variable, name, m.reason())
+	}
+}
+
+// checkLocale adds the variable that chooses the user's locale for a category, if that locale differs from a unit's C.UTF-8.
+func (f *finder) checkLocale(m mention) {
+	for _, name := range []string{"LC_ALL", m.text, "LANG"} { // by priority
+		if slices.Contains(f.job.Variables, name) {
+			return
+		}
+		if locale, _ := f.env.lookup(name); locale != "" {
+			if differsFromUnits(m.text, locale) {
+				f.add(Variable, name, m.reason())
+			}
+			return
+		}
+	}
+}
+
+func differsFromUnits(category, locale string) bool {
+	language, encoding, _ := strings.Cut(locale, ".")
+	isPlain := language == "C" || language == "POSIX"
+	switch category {
+	case collation:
+		return !isPlain
+	case characters:
+		return !strings.HasPrefix(strings.ToLower(encoding), "utf")
+	}
+	return !isPlain && !strings.HasPrefix(language, "en_") // English has the same decimal point and names of months.
+}
+
+// checkFunction adds a command that is a function which the user's bash has exported.
+func (f *finder) checkFunction(m mention) {
+	variable := FunctionVariable(m.text)
+	if _, isSet := f.env.lookup(variable); isSet && !slices.Contains(f.job.Variables, variable) {
+		f.add(Variable, m.text, "a function "+m.reason())
+	}
+}
+
+// FunctionVariable returns the name of the variable in which bash exports a function.
+func FunctionVariable(function string) string { return FunctionPrefix + function + "%%" }
+
+// FunctionPrefix starts every FunctionVariable.
+const FunctionPrefix = "BASH_FUNC_"
