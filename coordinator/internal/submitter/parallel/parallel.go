@@ -125,8 +125,8 @@ func (j *Job) readUnits(args []string, stdin io.Reader, o *Options, w *writer) (
 		return nil, err
 	}
 	for _, s := range sources {
-		if !o.SkipEmpty && o.Colsep == "" {
-			j.note(s.invisibleText())
+		if !o.SkipEmpty {
+			j.note(s.invisibleText(o.Colsep != ""))
 		}
 	}
 	if j.values, err = arrange(sources, o); err != nil {
@@ -183,6 +183,7 @@ func (j *Job) commandLine(words []string, o *Options) (string, error) {
 		}
 	}
 	line := strings.Join(words, " ")
+	j.note(j.values.unknownName(line))
 	hasValues := !o.NoValues && !o.splits()
 	switch usesValue := replacement.MatchString(strings.ReplaceAll(line, "{#}", "")); {
 	case strings.TrimSpace(line) == "" && hasValues && len(j.values.Columns) == 1:

@@ -26,8 +26,11 @@ type source struct {
 }
 
 // invisibleText returns a note about the first line that is blank or has spaces at its end, or "".
-func (s source) invisibleText() string {
-	i := slices.IndexFunc(s.values, func(v string) bool { return v == "" || strings.TrimRight(v, " \t\r\u00a0") != v })
+func (s source) invisibleText(isTrimmed bool) string {
+	i := slices.IndexFunc(s.values, func(v string) bool {
+		visible := strings.TrimRight(v, " \t\r\u00a0")
+		return visible == "" || visible != v && !isTrimmed
+	})
 	if s.file == "" || i < 0 {
 		return ""
 	}
