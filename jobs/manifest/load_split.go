@@ -150,7 +150,7 @@ func (s *splitter) adapt(name string, head []byte) error {
 	isFASTQ := fastqRecord.Match(head)                                    // A quote is one of its quality scores.
 	s.lineEnd, s.quotes, s.strict = '\n', !isJSON && !isFASTQ, isTableName(name)
 	// Excel for Mac ends lines with a carriage return alone, and writes line feeds only inside cells.
-	if bytes.Contains(bytes.TrimSuffix(firstLine, []byte("\r")), []byte("\r")) && (s.strict || len(firstLine) == len(head)) && !bytes.Contains(head, []byte("\r\n")) {
+	if endsWithCarriageReturn.Match(head) && (s.strict || len(firstLine) == len(head)) {
 		s.lineEnd = '\r'
 	}
 	switch {
@@ -166,6 +166,9 @@ func (s *splitter) adapt(name string, head []byte) error {
 	}
 	return nil
 }
+
+// endsWithCarriageReturn matches a text whose first line break outside quotes is a carriage return alone.
+var endsWithCarriageReturn = regexp.MustCompile(`^(?:"[^"]*"|[^"\r\n])*\r[^\r\n]|^[^\n]*\r[^\n]+$`)
 
 var fastqRecord = regexp.MustCompile(`^@.*\n.*\n\+`)
 

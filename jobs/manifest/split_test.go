@@ -51,6 +51,8 @@ func TestSplit(t *testing.T) {
 		{"a.txt", "1\n2\nlong line\n3\n", "block: 4B", "1\n2\n¦long line\n¦3\n"},
 		{"a.csv", "id,text\n1,\"a\nb\"\n2,c\n", "records: 1", "id,text\n1,\"a\nb\"\n¦id,text\n2,c\n"},
 		{"a.csv", bom + "\"i\nd\";n\r\n\"a\r\n\";1\r\nb;2\r\n", "records: 1, header: 1", bom + "\"i\nd\";n\r\n\"a\r\n\";1\r\n¦" + bom + "\"i\nd\";n\r\nb;2\r\n"},
+		{"a.csv", "\"a\rb\",c\n1,2\n3,4", "records: 1", "\"a\rb\",c\n1,2\n¦\"a\rb\",c\n3,4"},
+		{"a.csv", "id,n\r1,\"a\r\nb\"\r3,4", "records: 1", "id,n\r1,\"a\r\nb\"\r¦id,n\r3,4"},
 		{"a.csv", "id,n\r1,2\r3,4", "records: 1", "id,n\r1,2\r¦id,n\r3,4"},
 		{"a.csv", "1,5\" disk\n2, \"a\nb\"\n3,\"c \\\"d\ne\"\n4,\"C:\\\"\n", "records: 1, header: 0", "1,5\" disk\n¦2, \"a\nb\"\n¦3,\"c \\\"d\ne\"\n¦4,\"C:\\\"\n"},
 		{"a.csv", "id,n\r1,\"a\nb\"\r3,4", "records: 1", "id,n\r1,\"a\nb\"\r¦id,n\r3,4"},

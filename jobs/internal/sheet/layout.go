@@ -204,6 +204,7 @@ func (l *layout) startsNotes(wanted []string) bool {
 		return slices.ContainsFunc(row, func(cell string) bool { _, ok := number(cell); return ok })
 	}
 	next, last := l.open(), -1
+	var firstCells []string
 	for range maxTitleLines {
 		row, offset, err := next()
 		switch {
@@ -214,9 +215,12 @@ func (l *layout) startsNotes(wanted []string) bool {
 		case offset > last+1:
 			other := &layout{header: trimmed(row)}
 			below, _, err := next()
-			return err == nil && hasNumber(below) && other.count(wanted) >= l.count(wanted) && !slices.Equal(other.header, l.header)
+			// If both have the wanted names, the candidate may be a table above its summary. A legend lists the other's columns.
+			isLegend := len(firstCells) == 0 || other.count(firstCells) > 0
+			isBetter := other.count(wanted) > l.count(wanted) || other.count(wanted) == l.count(wanted) && (isLegend || l.count(wanted) == 0)
+			return err == nil && hasNumber(below) && isBetter && !slices.Equal(other.header, l.header)
 		}
-		last = offset
+		last, firstCells = offset, append(firstCells, strings.TrimSpace(row[0]))
 	}
 	return false
 }

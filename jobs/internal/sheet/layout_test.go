@@ -118,3 +118,10 @@ func TestNotesAboveATable(t *testing.T) {
 		}
 	}
 }
+
+func TestTableAboveItsSummaryIsNoLegend(t *testing.T) {
+	got, problem := sheet.ReadTable([]byte("name,group\nAnn,a\nBob,b\n\ngroup,count\na,1\nb,1\n"), []string{"group"})
+	if problem != nil || got.Columns[0][0] != "Ann" {
+		t.Errorf("got %q, %v", got, problem)
+	}
+}

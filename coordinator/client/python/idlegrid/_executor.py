@@ -26,6 +26,7 @@ from ._named import NamedMap
 from ._pickling import CallPickler, Pickled, name_of
 from ._prepare import Preparer, Settings
 from ._progress import Progress
+from ._runner_settings import Snapshot, read_settings
 from ._scheduler import Policy, Scheduler
 from ._server import INTERRUPT_SECONDS, Server, error_of
 from ._state import Env, Variables
@@ -105,7 +106,7 @@ class Executor(concurrent.futures.Executor):
     def submit(self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
         """Queue fn(*args, **kwargs). The future stays pending, and can be cancelled, until its outcome arrives."""
         pickler = self._new_pickler()
-        return self._submit(pickler, fn, pickler.arguments(args, kwargs), fn)
+        return self._submit(pickler, fn, pickler.arguments(args, kwargs), fn, read_settings())
 
     def map(
         self, fn: Callable[..., T], *iterables: Iterable[Any], timeout: float | None = None, chunksize: int = 1,
@@ -126,12 +127,13 @@ class Executor(concurrent.futures.Executor):
         pickler, items = self._new_pickler(), list(zip(*iterables))
         if not items:
             return iter(())
-        calls = self._preparer.prepare(pickler, fn, [pickler.arguments(args, {}) for args in items])
+        snapshot = read_settings()
+        calls = self._preparer.prepare(pickler, fn, [pickler.arguments(args, {}) for args in items], snapshot)
         for call in calls:
             call.item = call.index
         if named is None:
             self._environment.require(calls[0].function.distributions)
-            self._scheduler.add(_timing_key(fn), calls)
+            self._scheduler.add(_backlog_key(fn, snapshot), calls)
         else:
             self._start_named(named, fn, items, calls, ignore_changes, deadline)
         return _in_order([call.future for call in calls], deadline)
@@ -169,10 +171,10 @@ class Executor(concurrent.futures.Executor):
         self._scheduler.check_open()
         return self._preparer.new_pickler()
 
-    def _submit(self, pickler: CallPickler, fn: Callable[..., T], arguments: Pickled, timed_as: object) -> Future[T]:
-        [call] = self._preparer.prepare(pickler, fn, [arguments], name_of(timed_as))
+    def _submit(self, pickler: CallPickler, fn: Callable[..., T], arguments: Pickled, timed_as: object, snapshot: Snapshot) -> Future[T]:
+        [call] = self._preparer.prepare(pickler, fn, [arguments], snapshot, name_of(timed_as))
         self._environment.require(call.function.distributions)
-        self._scheduler.add(_timing_key(timed_as), [call])
+        self._scheduler.add(_backlog_key(timed_as, snapshot), [call])
         return call.future
 
     def _start_named(
@@ -231,9 +233,9 @@ def _as_list(value: Any) -> list[Any]:
     return [value] if isinstance(value, (str, os.PathLike)) else list(value)
 
 
-def _timing_key(fn: Any) -> Hashable:
-    """Calls from different folders must not share a unit, because its files return to one folder."""
-    return os.getcwd(), getattr(fn, "__code__", None) or name_of(fn)
+def _backlog_key(fn: Any, snapshot: Snapshot) -> Hashable:
+    """Only calls with equal keys share a unit. Its files return to one folder, and its process has one set of settings."""
+    return os.getcwd(), snapshot.settings, getattr(fn, "__code__", None) or name_of(fn)
 
 
 def _in_order(futures: list[Future[T]], deadline: float | None) -> Iterator[T]:

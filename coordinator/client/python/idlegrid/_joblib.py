@@ -4,7 +4,6 @@ Inner options override outer ones. An option that cannot be applied raises an er
 confidential work to every PC.
 """
 
-import contextvars
 import copy
 import functools
 import inspect
@@ -21,6 +20,7 @@ from ._errors import GridError
 from ._executor import OPTIONS, Executor
 from ._imports import distributions_of
 from ._pickling import CallPickler, OptionalCategory
+from ._runner_settings import Snapshot, read_settings
 
 # The parallel steps of these scikit-learn packages return scores. Most others return fitted estimators.
 SCORING_PACKAGES = ("sklearn.model_selection.", "sklearn.inspection.", "sklearn.feature_selection.")
@@ -61,6 +61,7 @@ class GridBackend(ParallelBackendBase):  # type: ignore[misc]
         self._local = ThreadPoolExecutor(os.cpu_count())
         self._pickler: CallPickler | None = None  # of the current loop
         self._pickled = 0
+        self._snapshot = Snapshot((), [])  # of the current loop, whose later tasks are submitted from another thread
         self._futures: set[Future[Any]] = set()
 
     @property
@@ -96,6 +97,7 @@ class GridBackend(ParallelBackendBase):  # type: ignore[misc]
 
     def start_call(self) -> None:
         self._require_enclosing_options()
+        self._snapshot = read_settings()
 
     def get_nested_backend(self) -> tuple[Any, int | None]:
         backend, n_jobs = super().get_nested_backend()
@@ -121,8 +123,7 @@ class GridBackend(ParallelBackendBase):  # type: ignore[misc]
         self._futures.add(future)
         future.add_done_callback(self._futures.discard)
         if callback:
-            # The callback submits further tasks from another thread. They need this one's decimal context and numpy settings.
-            future.add_done_callback(functools.partial(contextvars.copy_context().run, self._call_back, callback))
+            future.add_done_callback(functools.partial(self._call_back, callback))
         return future
 
     apply_async = submit  # its name before joblib 1.5
@@ -153,7 +154,7 @@ class GridBackend(ParallelBackendBase):  # type: ignore[misc]
             self._pickler, self._pickled = self._executor._new_pickler(), 0
         self._pickled += 1
         parts = [part for called, args, kwargs in batch.items for part in (*args, *kwargs.values(), called)]
-        return self._executor._submit(self._pickler, operator.call, self._pickler.arguments((batch,), {}, parts), function)
+        return self._executor._submit(self._pickler, operator.call, self._pickler.arguments((batch,), {}, parts), function, self._snapshot)
 
     def retrieve_result_callback(self, future: Future[Any]) -> Any:
         return future.result()

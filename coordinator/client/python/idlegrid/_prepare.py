@@ -19,7 +19,7 @@ from ._files import Attachment, FileAccess, ValueStore, files_in, folder_named
 from ._imports import Dependencies, find_dependencies, is_library_file
 from ._pickling import CallPickler, Pickled, name_of
 from ._progress import listing
-from ._runner_settings import ARITHMETIC_SETTINGS, read_settings
+from ._runner_settings import ARITHMETIC_SETTINGS, Snapshot
 from ._runner_state import digest_attributes
 from ._scripts import Script, script_of_function, script_of_module
 from ._server import Server
@@ -51,7 +51,7 @@ class Preparer:
     def new_pickler(self) -> CallPickler:
         return CallPickler(self._values, Attacher(self._values, self._settings.access, self._listings))
 
-    def prepare(self, pickler: CallPickler, fn: object, arguments: list[Pickled], name: str = "") -> list[Call]:
+    def prepare(self, pickler: CallPickler, fn: object, arguments: list[Pickled], snapshot: Snapshot, name: str = "") -> list[Call]:
         """Return a call of fn for each of the pickled arguments."""
         if not callable(fn):
             raise TypeError(f"{type(fn).__name__!r} object is not callable")
@@ -63,9 +63,8 @@ class Preparer:
         stored = pickler.function(fn, self._settings.initializer)
         _refuse_disk_shuffle(fn, pickler)
         needed, attributes, changed = self._store_attributes(pickler, variables)
-        library_settings = read_settings(self._notify)
         state = self._values.put(pickle.dumps(process_state(variables) | {
-            "settings": library_settings, "modules": attributes.computed, "attributes": changed.attachments[0].key if attributes.changed else ""}))
+            "settings": snapshot.settings, "modules": attributes.computed, "attributes": changed.attachments[0].key if attributes.changed else ""}))
         scripts = list(_scripts(pickler, needed, in_arguments))
         additions, lacks = self._additions(pickler, needed, scripts)
         function = Function(
@@ -76,13 +75,14 @@ class Preparer:
             own_modules=frozenset({"__main__", *(module.partition(".")[0] for module in needed.files)} - {__package__}),
             attribute_digests=digest_attributes(attributes.computed),
             settings=[*sorted(variables.items()), *attributes.changed, *filter(None, [self._settings.initializer]),
-                      *(pickle.loads(library_settings[name]) for name in ARITHMETIC_SETTINGS if name in library_settings)],
+                      *(pickle.loads(values) for setting, values in snapshot.settings if values and setting in ARITHMETIC_SETTINGS)],
         )
         calls = [Call(function, pickled, index) for index, pickled in enumerate(arguments)]
         self._announce([stored, *arguments], attributes)
         self._warn_of_generators(name, [*stored.generators], attributes, arguments)
         lacks += [Lack(name, "changed since its import", "pass it as an argument, or set it in the function")
                   for name in attributes.unsendable]
+        lacks += [Lack(setting, "it cannot be sent", "if calls depend on it, set it with initializer=") for setting in snapshot.unsendable]
         given = {name for _, name in self._settings.inputs}
         lacks += [lack for lack in pickler.files.take_lacks() if not (lack.option == "inputs" and _is_among(lack.value, given))]
         self.unsent.add(function, calls, scripts, lacks)

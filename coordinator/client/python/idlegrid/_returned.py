@@ -43,8 +43,8 @@ class Returned:
         path.write_bytes(pickled)
         return path
 
-    def deliver(self, changes: Changes, project: Path, submitted: float, named: NamedMap | None) -> None:
-        """Copy a unit's files into the project's folder, and name those that stay out. submitted is the time of its first call."""
+    def deliver(self, changes: Changes, project: Path, submitted: float, named: NamedMap | None) -> list[str]:
+        """Copy a unit's files into the project's folder, and return their names. submitted is the time of its first call."""
         if changes.deleted:
             self._notify(f"warning: calls deleted {_listed(changes.deleted)}; your own files remain")
         if changes.omitted:
@@ -62,20 +62,19 @@ class Returned:
         refused |= _rest_of_databases(names, refused)
         self._withhold(changes.files, project, refused)
         if not (names := names - refused.keys()):
-            return
+            return []
         if named:
             named.record_written({name: (project / name, changes.files / name) for name in names})
-        unchanged = {name for name in names if _key_of(project / name) in self._delivered_at and (project / name).is_file()
-                     and filecmp.cmp(changes.files / name, project / name, False)}
         answer = self._server.ask("collect", path=str(changes.files), into=str(project), replace=self._replace)
         refused = {file["path"]: file["reason"] + "; replace_files=True overwrites it" * file["replaceable"] for file in answer["withheld"]}
         self._withhold(changes.files, project, refused)
         delivered = sorted(names - refused.keys())
-        if repeated := [name for name in delivered if name in unchanged and _is_text(project / name)]:
-            self._notify(f"warning: calls in several units wrote the same text to {_listed(repeated)}, and one copy counts; "
-                         "if they append to it, return the text instead")
+        if repeated := [name for name in delivered if self._is_contested(project / name, submitted) and (project / name).stat().st_size]:
+            self._notify(f"warning: calls in several units wrote the same contents to {_listed(repeated)}, and one copy counts; "
+                         "if they append to it, return the data instead")
         for name in delivered:
             self._delivered_at[_key_of(project / name)] = time.monotonic()
+        return delivered
 
     def _refusal(self, source: Path, project: Path, name: str, submitted: float) -> str:
         """Apply the rules that gridctl cannot know, because they concern Python or other units."""
@@ -86,9 +85,13 @@ class Returned:
             return "files outside the current folder are never written"
         if not self._trusted and (_CODE.search(name) or _is_among_programs(source, target, project)):
             return "it could run code from the PC on this computer; trust_results=True allows that"
-        if self._delivered_at.get(_key_of(target), submitted) > submitted and target.is_file() and not filecmp.cmp(source, target, False):
+        if self._is_contested(target, submitted) and not filecmp.cmp(source, target, False):
             return "another call wrote different contents; give each call a file of its own"
         return ""
+
+    def _is_contested(self, path: Path, submitted: float) -> bool:
+        """Report whether another unit has delivered a file since a call was submitted."""
+        return self._delivered_at.get(_key_of(path), submitted) > submitted and path.is_file()
 
     def _withhold(self, files: Path, project: Path, reasons: dict[str, str]) -> None:
         by_reason = defaultdict(list)
@@ -122,12 +125,6 @@ def _is_among_programs(source: Path, path: Path, project: Path) -> bool:
         program_folders.discard(str(root))
     return (any(real.is_relative_to(prefix) and not root.is_relative_to(prefix) for prefix in prefixes)
             or str(real.parent) in program_folders or str(real) in [os.path.abspath(entry) for entry in sys.path])
-
-
-def _is_text(path: Path) -> bool:
-    with path.open("rb") as file:
-        file.seek(max(0, path.stat().st_size - 1))
-        return file.read(1) == b"\n"
 
 
 def _key_of(path: Path) -> str:

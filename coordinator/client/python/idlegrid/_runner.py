@@ -22,7 +22,7 @@ from typing import Any
 
 from ._encode import encode_exception, encode_result
 from ._runner_files import Workspace
-from ._runner_settings import applied_settings
+from ._runner_settings import apply_settings
 from ._runner_state import applied, configure_logging, digest_attributes, seed_generators
 
 CALLS = "calls.pickle"
@@ -77,6 +77,7 @@ class Functions:
         self._workspace = workspace
         self._loaded: dict[str, Any] = {}
         self._state_key, self._undo = "", contextlib.ExitStack()
+        self._settings: tuple[tuple[str, bytes], ...] = ()  # All calls of a unit have the same.
 
     def prepare(self, key: str, state_key: str) -> Any:
         if state_key != self._state_key:
@@ -85,21 +86,16 @@ class Functions:
             state = self._load(state_key)
             self._undo.enter_context(applied(state, self._load))
             configure_logging(state)
+            self._state_key, self._settings = state_key, state["settings"]
             if self.digests is None:
                 self.digests = digest_attributes(state["modules"])
-            self._function(key)  # Its imports go first, as they usually do in the caller.
-            self._undo.enter_context(applied_settings(state["settings"]))
-            self._state_key = state_key
-        function, initializer = self._function(key)
-        if initializer is not None:
-            initializer()
-            self._loaded[key] = function, None
-        return function
-
-    def _function(self, key: str) -> Any:
-        """Return a function, and its initializer unless that has run."""
         if key not in self._loaded:
-            self._loaded[key] = self._load(key)
+            function, initializer = self._load(key)
+            if not self._loaded:  # The function's imports go first, as they usually do in the caller.
+                apply_settings(self._settings)
+            if initializer is not None:
+                initializer()
+            self._loaded[key] = function
         return self._loaded[key]
 
     def _load(self, key: str) -> Any:

@@ -1,86 +1,79 @@
 """The settings of Python and of common libraries that can change a call's result. It travels with each job."""
 
-import contextlib
 import importlib.util
 import pickle
 import re
 import sys
-import warnings
-from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager
+from collections.abc import Callable
 from typing import Any, NamedTuple
 
 Values = dict[str, Any]
 
-_DECIMAL_DEFAULTS = {"prec": 28, "rounding": "ROUND_HALF_EVEN", "Emin": -999999, "Emax": 999999, "capitals": 1, "clamp": 0}
+_DECIMAL_DEFAULTS = {
+    "prec": 28, "rounding": "ROUND_HALF_EVEN", "Emin": -999999, "Emax": 999999, "capitals": 1, "clamp": 0,
+    "traps": ["DivisionByZero", "InvalidOperation", "Overflow"],
+}
 _NUMPY_ERROR_DEFAULTS = {"divide": "warn", "over": "warn", "under": "ignore", "invalid": "warn"}
-_NUMPY_PRINT_DEFAULTS = {"precision": 8, "threshold": 1000, "edgeitems": 3, "linewidth": 75, "suppress": False, "legacy": False}
-_LOCALE_CATEGORIES = ("LC_COLLATE", "LC_MONETARY", "LC_NUMERIC", "LC_TIME")
+_NUMPY_PRINT_DEFAULTS = {
+    "precision": 8, "threshold": 1000, "edgeitems": 3, "linewidth": 75, "suppress": False, "legacy": False, "nanstr": "nan",
+    "infstr": "inf", "sign": "-", "floatmode": "maxprec", "formatter": None,
+}
+_LOCALE_DEFAULTS = dict.fromkeys(("LC_COLLATE", "LC_MONETARY", "LC_NUMERIC", "LC_TIME"), "C")
 # These choose a window system, which a PC does not have.
 _MATPLOTLIB_DISPLAY_KEYS = ("backend", "backend_fallback", "interactive", "figure.hooks")
 
 
 class Setting(NamedTuple):
+    """A group of values. Each function takes the module."""
+
     module: str
-    read: Callable[[Any], Values]  # returns the module's values that are not the default
-    apply: Callable[[Any, Values], Any]  # returns a context manager
+    defaults: Callable[[Any], Values]  # Its keys are the values that travel.
+    read: Callable[[Any], Values]
+    apply: Callable[[Any, Values], object]  # gets only the values that have to change
 
 
-def _changed(values: Values, defaults: Values) -> Values:
-    return {name: values[name] for name, default in defaults.items() if values[name] != default}
+class Snapshot(NamedTuple):
+    """The settings of the caller's thread at one moment."""
+
+    # Each setting of an imported module, with a pickle of its values that are not the default. Loading one may need its module.
+    settings: tuple[tuple[str, bytes], ...]
+    unsendable: list[str]  # for the user
 
 
-@contextlib.contextmanager
-def _swapped(get: Callable[[], Any], put: Callable[[Any], object], value: object) -> Iterator[None]:
-    before = get()
-    put(value)
-    try:
-        yield
-    finally:
-        put(before)
+def _single(module: str, default: object, getter: str, setter: str) -> Setting:
+    return Setting(
+        module, lambda _: {"value": default}, lambda m: {"value": getattr(m, getter)()}, lambda m, values: getattr(m, setter)(values["value"]))
 
 
 def _read_decimal(decimal: Any) -> Values:
     context = decimal.getcontext()
-    values = {name: getattr(context, name) for name in _DECIMAL_DEFAULTS}
-    values["traps"] = sorted(signal.__name__ for signal, is_set in context.traps.items() if is_set)
-    return _changed(values, {**_DECIMAL_DEFAULTS, "traps": ["DivisionByZero", "InvalidOperation", "Overflow"]})
+    traps = sorted(signal.__name__ for signal, is_set in context.traps.items() if is_set)
+    return {name: traps if name == "traps" else getattr(context, name) for name in _DECIMAL_DEFAULTS}
 
 
-def _apply_decimal(decimal: Any, values: Values) -> AbstractContextManager[object]:
-    traps = {"traps": [getattr(decimal, name) for name in values["traps"]]} if "traps" in values else {}
-    return _swapped(decimal.getcontext, decimal.setcontext, decimal.Context(**values | traps))
+def _apply_decimal(decimal: Any, values: Values) -> None:
+    values = _read_decimal(decimal) | values
+    decimal.setcontext(decimal.Context(**values | {"traps": [getattr(decimal, name) for name in values["traps"]]}))
 
 
 def _read_locale(locale: Any) -> Values:
-    values = {name: locale.setlocale(getattr(locale, name)) for name in _LOCALE_CATEGORIES}
-    return {name: value for name, value in values.items() if value.partition(".")[0] not in ("C", "POSIX")}
-
-
-@contextlib.contextmanager
-def _apply_locale(locale: Any, values: Values) -> Iterator[None]:
-    with contextlib.ExitStack() as undo:
-        for name, value in values.items():
-            undo.callback(locale.setlocale, getattr(locale, name), locale.setlocale(getattr(locale, name)))
-            locale.setlocale(getattr(locale, name), value)
-        yield
+    values = {name: locale.setlocale(getattr(locale, name)) for name in _LOCALE_DEFAULTS}
+    return {name: "C" if value.partition(".")[0] in ("C", "POSIX") else value for name, value in values.items()}
 
 
 def _read_pandas(pandas: Any) -> Values:
     config, values = pandas._config.config, {}
-    for name, option in config._registered_options.items():
+    for name in config._registered_options:
         value = config._global_config
         for part in name.split("."):  # get_option searches all names, and is too slow to call for each submission.
             value = value[part]
-        if value != option.defval and not callable(value):
-            values[name] = value
+        values[name] = value
     return values
 
 
-def _read_matplotlib(matplotlib: Any) -> Values:
-    defaults = dict(dict.items(matplotlib.rcParamsDefault))  # Their own methods would choose a backend.
-    return {name: value for name, value in dict.items(matplotlib.rcParams)
-            if name not in _MATPLOTLIB_DISPLAY_KEYS and value is not defaults.get(name) and value != defaults.get(name)}
+def _matplotlib_defaults(matplotlib: Any) -> Values:
+    """The methods of rcParams would choose a backend, so this uses those of dict."""
+    return {name: value for name, value in dict.items(matplotlib.rcParamsDefault) if name not in _MATPLOTLIB_DISPLAY_KEYS}
 
 
 class _NamedCategory(type):
@@ -90,74 +83,83 @@ class _NamedCategory(type):
         return any(cls.__name__ == f"{base.__module__}.{base.__qualname__}" for base in other.__mro__)
 
 
-def _read_filters(module: Any) -> Values:
+def _read_filters(warnings: Any) -> Values:
     def text(pattern: re.Pattern[str] | str | None) -> str:
         return re.escape(pattern) + r"\Z" if isinstance(pattern, str) else pattern.pattern if pattern else ""
 
-    return {"filters": [(action, text(message), f"{category.__module__}.{category.__qualname__}", text(where), line)
-                        for action, message, category, where, line in module.filters]}
+    return {"filters": [(action, text(message), f"{category.__module__}.{category.__qualname__}", text(module), line)
+                        for action, message, category, module, line in warnings.filters]}
 
 
-@contextlib.contextmanager
-def _apply_filters(module: Any, values: Values) -> Iterator[None]:
-    with warnings.catch_warnings():
-        for action, message, category, where, line in reversed(values["filters"]):
-            module.filterwarnings(action, message, _NamedCategory(category, (Warning,), {}), where, line)
-        yield
+def _apply_filters(warnings: Any, values: Values) -> None:
+    for action, message, category, module, line in reversed(values["filters"]):
+        warnings.filterwarnings(action, message, _NamedCategory(category, (Warning,), {}), module, line)
 
 
 SETTINGS = {
-    "decimal context": Setting("decimal", _read_decimal, _apply_decimal),
-    "locale": Setting("locale", _read_locale, _apply_locale),
-    "recursion limit": Setting(
-        "sys", lambda m: _changed({"limit": m.getrecursionlimit()}, {"limit": 1000}),
-        lambda m, values: _swapped(m.getrecursionlimit, m.setrecursionlimit, values["limit"])),
-    "limit of digits": Setting(
-        "sys", lambda m: _changed({"limit": m.get_int_max_str_digits()}, {"limit": 4300}),
-        lambda m, values: _swapped(m.get_int_max_str_digits, m.set_int_max_str_digits, values["limit"])),
-    "CSV field limit": Setting(
-        "csv", lambda m: _changed({"limit": m.field_size_limit()}, {"limit": 131072}),
-        lambda m, values: _swapped(m.field_size_limit, m.field_size_limit, min(values["limit"], 2**31 - 1))),  # Windows allows no more.
-    "numpy error handling": Setting(
-        "numpy", lambda m: _changed(m.geterr(), _NUMPY_ERROR_DEFAULTS), lambda m, values: m.errstate(**values)),
+    "decimal context": Setting("decimal", lambda _: _DECIMAL_DEFAULTS, _read_decimal, _apply_decimal),
+    "locale": Setting(
+        "locale", lambda _: _LOCALE_DEFAULTS, _read_locale, lambda m, values: [m.setlocale(getattr(m, k), v) for k, v in values.items()]),
+    "recursion limit": _single("sys", 1000, "getrecursionlimit", "setrecursionlimit"),
+    "limit of digits": _single("sys", 4300, "get_int_max_str_digits", "set_int_max_str_digits"),
+    "CSV field limit": _single("csv", 131072, "field_size_limit", "field_size_limit")._replace(
+        apply=lambda m, values: m.field_size_limit(min(values["value"], 2**31 - 1))),  # Windows allows no more.
+    "numpy error handling": Setting("numpy", lambda _: _NUMPY_ERROR_DEFAULTS, lambda m: dict(m.geterr()), lambda m, values: m.seterr(**values)),
     "numpy print options": Setting(
-        "numpy", lambda m: _changed(m.get_printoptions(), _NUMPY_PRINT_DEFAULTS), lambda m, values: m.printoptions(**values)),
+        "numpy", lambda _: _NUMPY_PRINT_DEFAULTS, lambda m: dict(m.get_printoptions()), lambda m, values: m.set_printoptions(**values)),
     "pandas options": Setting(
-        "pandas", _read_pandas, lambda m, values: m.option_context(*(part for item in values.items() for part in item))),
-    "Matplotlib settings": Setting("matplotlib", _read_matplotlib, lambda m, values: m.rc_context(values)),
+        "pandas", lambda m: {name: option.defval for name, option in m._config.config._registered_options.items()}, _read_pandas,
+        lambda m, values: [m.set_option(*item) for item in values.items()]),
+    "Matplotlib settings": Setting(
+        "matplotlib", _matplotlib_defaults, lambda m: dict(dict.items(m.rcParams)), lambda m, values: m.rcParams.update(values)),
     "scikit-learn configuration": Setting(
-        "sklearn", lambda m: _changed(m.get_config(), m._config._global_config), lambda m, values: m.config_context(**values)),
+        "sklearn", lambda m: dict(m._config._global_config), lambda m: dict(m.get_config()), lambda m, values: m.set_config(**values)),
     "PyTorch default type": Setting(
-        "torch", lambda m: _changed({"type": str(m.get_default_dtype())}, {"type": "torch.float32"}),
-        lambda m, values: _swapped(m.get_default_dtype, m.set_default_dtype, getattr(m, values["type"].removeprefix("torch.")))),
+        "torch", lambda m: {"value": m.float32}, lambda m: {"value": m.get_default_dtype()}, lambda m, values: m.set_default_dtype(values["value"])),
     # This is last, because a filter may turn a warning of the others into an error.
-    "warning filters": Setting("warnings", _read_filters, _apply_filters),
+    "warning filters": Setting("warnings", lambda _: {"filters": []}, _read_filters, _apply_filters),
 }
 # A named map must keep these. The others rarely change a result, and often change between a notebook's sessions.
 ARITHMETIC_SETTINGS = ("decimal context", "PyTorch default type")
 
 
-def read_settings(notify: Callable[[str], None]) -> dict[str, bytes]:
-    """Return the changed settings of the imported modules. Each has its own pickle, which may need its module."""
-    found = {}
+def _differing(values: Values, base: Values) -> Values:
+    return {name: values[name] for name, other in base.items() if values[name] is not other and values[name] != other}
+
+
+def _is_sendable(value: object) -> bool:
+    try:
+        return b"__main__" not in pickle.dumps(value)  # A PC has another main module.
+    except (pickle.PicklingError, AttributeError, TypeError):
+        return False
+
+
+def read_settings() -> Snapshot:
+    settings, unsendable = [], []
     for name, setting in SETTINGS.items():
+        if not (module := sys.modules.get(setting.module)):
+            continue
         try:
-            if (module := sys.modules.get(setting.module)) and (values := setting.read(module)):
-                found[name] = pickle.dumps(values)
+            changed = _differing(setting.read(module), setting.defaults(module))
         except Exception as error:  # Another version of a library may keep its settings elsewhere.
-            notify(f"warning: the PCs do not get your {name} ({error!r}); if calls depend on that, set it with initializer=")
-    return found
+            unsendable.append(f"{name} ({error!r})")
+            continue
+        refused = [key for key, value in changed.items() if key != "filters" and not _is_sendable(value)]
+        unsendable += [f"{key} in the {name}" for key in refused]
+        sent = {key: value for key, value in changed.items() if key not in refused}
+        settings.append((name, pickle.dumps(sent) if sent else b""))
+    return Snapshot(tuple(settings), unsendable)
 
 
-@contextlib.contextmanager
-def applied_settings(settings: dict[str, bytes]) -> Iterator[None]:
-    """Apply the settings of the packages that are installed here, for a block."""
-    with contextlib.ExitStack() as undo:
-        for name, pickled in settings.items():
-            setting = SETTINGS[name]
-            try:
-                if setting.module in sys.modules or importlib.util.find_spec(setting.module):
-                    undo.enter_context(setting.apply(importlib.import_module(setting.module), pickle.loads(pickled)))
-            except Exception as error:
-                print(f"idlegrid: warning: a PC cannot use your {name}, so results may differ: {error!r}", file=sys.stderr)
-        yield
+def apply_settings(settings: tuple[tuple[str, bytes], ...]) -> None:
+    """Set the caller's values. That also resets those which an import has changed here, and which the caller has changed back."""
+    for name, pickled in settings:
+        setting = SETTINGS[name]
+        try:
+            if setting.module in sys.modules or pickled and importlib.util.find_spec(setting.module):
+                module = importlib.import_module(setting.module)
+                wanted = setting.defaults(module) | (pickle.loads(pickled) if pickled else {})
+                if differing := _differing(setting.read(module), wanted):
+                    setting.apply(module, {key: wanted[key] for key in differing})
+        except Exception as error:
+            print(f"idlegrid: warning: a PC cannot use your {name}, so results may differ: {error!r}", file=sys.stderr)

@@ -373,7 +373,7 @@ class Scheduler:
 
     def _apply(self, changes: Changes, function: Function, named: NamedMap | None) -> None:
         """Handle the effects of a unit whose first call was of this function."""
-        self._returned.deliver(changes, function.folder, function.submitted, named)
+        self._unsent.files_arrived(self._returned.deliver(changes, function.folder, function.submitted, named))
         if differing := [name for name, digest in function.attribute_digests.items() if changes.attributes.get(name, digest) != digest]:
             self._progress.note(f"warning: the PCs have other values of {listing(differing)}, because they import your modules afresh; "
                                 "pass such values as arguments, or set them with initializer=")

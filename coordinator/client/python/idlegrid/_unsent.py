@@ -51,6 +51,12 @@ class Unsent:
                 self._unchecked.add(key)
             self._lacks.update((lack, f"{function.name}: {lack.reason}") for lack in lacks)
 
+    def files_arrived(self, names: list[str]) -> None:
+        """Check again the functions that mention one of these files, because at home their later calls would find it."""
+        if words := {posixpath.basename(name) for name in names}:
+            with self._lock:
+                self._unchecked.update(key for key, work in self._work.items() if any(words & script.words for script in work.scripts))
+
     def report(self) -> None:
         """Warn about what is new since the last report. A loop that keeps adding the same kind of argument gets one warning."""
         with self._lock:

@@ -102,14 +102,18 @@ class Files(HomeTest):
         self.assertEqual(Path("out.txt").read_text(), "a")
         self.assert_shown("another call wrote different contents")
 
-    def test_text_that_several_units_append_is_named(self):
-        def work(_):
-            Path("logo.png").write_bytes(b"same")
-            with open("log.txt", "a") as log:
-                print("done", file=log)
+    def test_appends_of_several_units_are_named(self):
+        append = self.script("def f(_):\n    open('empty', 'w')\n    with open('log.txt', 'a') as log: log.write('x')")["f"]
+        list(self.executor().map(append, "ab"))
+        self.assert_shown("wrote the same contents to log.txt, and")
 
-        list(self.executor().map(work, "ab"))
-        self.assert_shown("wrote the same text to log.txt, and")
+    def test_a_later_call_lacks_the_file_of_an_earlier_one(self):
+        names = self.script("def write():\n    with open('a.txt', 'w') as f: f.write('x')\ndef append():\n    with open('b.txt', 'a') as f: f.write('x')")
+        grid = self.executor()
+        grid.submit(names["write"]).result(), grid.submit(names["write"]).result(), grid.submit(names["append"]).result()
+        self.assertNotIn("warning", self.stderr.getvalue())
+        grid.submit(names["append"]).result()
+        self.assert_shown("b.txt (mentioned in append)")
 
     def test_links_and_empty_folders_are_named(self):
         def work(large, empty):

@@ -119,7 +119,7 @@ class ReturnedFiles(CallTest):
         self.assertEqual(len(list(Path(".idlegrid/_kept").rglob("*.db*"))), 8)
         self.assert_shown("a database and its log are delivered only together")
 
-    def test_programs_on_the_path_and_pickled_models_need_trust(self):
+    def test_programs_stay_off_the_path_and_pickled_models_need_trust(self):
         def work():
             for name in ("hello", "data.txt", "x.pt", "x.pth", "x.ckpt"):
                 Path(name).write_text("#!/bin/sh\n")
@@ -127,8 +127,8 @@ class ReturnedFiles(CallTest):
 
         search_path = os.environ["PATH"]
         for entry in (".", "", self.project):
-            self.enterContext(mock.patch.dict(os.environ, PATH=f"{search_path}{os.pathsep}{entry}"))
-            self.call(work)
+            with mock.patch.dict(os.environ, PATH=f"{search_path}{os.pathsep}{entry}"):
+                self.call(work)
             self.assertEqual(self.delivered(), ["data.txt"])
         self.call(work, trust_results=True)
         self.assertEqual(self.delivered(), ["data.txt", "hello", "x.ckpt", "x.pt", "x.pth"])

@@ -3,7 +3,7 @@
 import contextlib
 import csv
 import decimal
-import locale
+import importlib
 import pickle
 import sys
 import warnings
@@ -17,14 +17,15 @@ import sklearn
 
 import idlegrid
 from fake_grid import GridTest
-from idlegrid._runner_settings import applied_settings, read_settings
+from idlegrid._runner_settings import apply_settings, read_settings
 
 
 def current():
     return (
         str(decimal.Decimal(2) / 3), decimal.getcontext().traps[decimal.FloatOperation], sys.getrecursionlimit(),
         sys.get_int_max_str_digits(), csv.field_size_limit(), np.geterr(), str(np.array([1 / 3])), pd.get_option("display.precision"),
-        matplotlib.rcParams["figure.dpi"], matplotlib.rcParams["axes.prop_cycle"], sklearn.get_config()["transform_output"],
+        matplotlib.rcParams["figure.dpi"], str(matplotlib.rcParams["axes.prop_cycle"]), sklearn.get_config()["transform_output"],
+        pd.Series([0.25]).to_string(),
     )
 
 
@@ -36,46 +37,49 @@ def changed():
         sys.setrecursionlimit(2000)
         undo.callback(sys.set_int_max_str_digits, sys.get_int_max_str_digits())
         sys.set_int_max_str_digits(0)
-        undo.callback(csv.field_size_limit, csv.field_size_limit(10))
+        undo.callback(csv.field_size_limit, csv.field_size_limit(1 << 20))
         undo.enter_context(np.errstate(divide="raise"))
         undo.enter_context(np.printoptions(precision=2))
-        undo.enter_context(pd.option_context("display.precision", 1))
+        undo.enter_context(pd.option_context("display.precision", 1, "display.float_format", "{:.0%}".format))
         undo.enter_context(matplotlib.rc_context({"figure.dpi": 50, "axes.prop_cycle": matplotlib.cycler(color="rg")}))
         undo.enter_context(sklearn.config_context(transform_output="pandas"))
         yield
 
 
 class Settings(GridTest):
-    def test_each_setting_is_applied_and_undone(self):
-        before = current()
+    def test_each_setting_travels(self):
+        before, grid = current(), self.executor()
         with changed():
-            settings, wanted = read_settings(self.fail), current()
+            future, wanted = grid.submit(current), current()
         self.assertFalse([value for value, other in zip(before, wanted) if value == other])
-        with applied_settings(settings):
-            self.assertEqual(current(), wanted)
-        self.assertEqual((current(), self.stderr.getvalue()), (before, ""))
+        self.assertEqual((future.result(), grid.submit(current).result()), (wanted, before))
+        self.assertNotIn("warning", self.stderr.getvalue())
 
     def test_defaults_are_not_sent(self):
-        self.assertEqual(list(read_settings(self.fail)), ["warning filters"])
+        self.assertEqual([name for name, values in read_settings().settings if values], ["warning filters"])
 
-    def test_calls_of_one_unit_keep_their_own_settings(self):
-        third, grid, futures = self.cell("import decimal\ndef f(): return str(decimal.Decimal(1) / 3)")["f"], self.executor(max_workers=1), []
-        for digits in (3, 28, 5):
-            with decimal.localcontext(prec=digits):
-                futures.append(grid.submit(third))
-        self.assertEqual([future.result() for future in futures], ["0." + "3" * digits for digits in (3, 28, 5)])
+    def test_calls_keep_their_own_settings_unless_the_initializer_changes_them(self):
+        names = self.cell("import decimal\ndef start(): decimal.getcontext().prec = 2\ndef f(): return decimal.getcontext().prec")
+        for initializer, wanted in ((None, [3, 28, 3]), (names["start"], [2, 2, 2])):
+            grid, futures = self.executor(max_workers=1, initializer=initializer), []
+            for digits in (3, 28, 3):
+                with decimal.localcontext(prec=digits):
+                    futures.append(grid.submit(names["f"]))
+            self.assertEqual([future.result() for future in futures], wanted)
 
-    def test_the_initializer_overrides_them(self):
-        names = self.cell("import decimal\ndef start(): decimal.getcontext().prec = 2\ndef f(_): return decimal.getcontext().prec")
-        with decimal.localcontext(prec=5):
-            self.assertEqual(list(self.executor(initializer=names["start"]).map(names["f"], range(4))), [2] * 4)
+    def test_a_setting_that_was_changed_back_after_an_import(self):
+        self.write("money.py", "import decimal\ndecimal.getcontext().prec = 6\ndef f(): return decimal.getcontext().prec")
+        importlib.invalidate_caches()
+        with decimal.localcontext():
+            money = importlib.import_module("money")
+        self.assertEqual(self.executor().submit(money.f).result(), 28)
 
     def test_joblib_sends_them_with_its_later_tasks(self):
-        digits = self.cell("import decimal\ndef f(): return decimal.getcontext().prec")["f"]
-        with decimal.localcontext(prec=5), joblib.parallel_config(backend="idlegrid"):
+        read = self.cell("import sklearn\ndef f(): return sklearn.get_config()['transform_output']")["f"]
+        with sklearn.config_context(transform_output="pandas"), joblib.parallel_config(backend="idlegrid"):
             backend = joblib.parallel.get_active_backend()[0]
             self.addCleanup(lambda: backend._executor.shutdown())
-            self.assertEqual(joblib.Parallel(pre_dispatch=1, batch_size=1)(joblib.delayed(digits)() for _ in range(3)), [5] * 3)
+            self.assertEqual(joblib.Parallel(pre_dispatch=1, batch_size=1)(joblib.delayed(read)() for _ in range(2)), ["pandas"] * 2)
 
     def test_a_filter_turns_a_warning_into_an_error(self):
         names = self.cell("import warnings\nclass Own(UserWarning): pass\nclass Sub(Own): pass\ndef f(kind): warnings.warn('x', kind)")
@@ -97,10 +101,8 @@ class Settings(GridTest):
             self.assertRaisesRegex(idlegrid.GridError, "have changed", self.executor().map, abs, [1], name="x")
 
     def test_a_setting_that_cannot_travel_is_named(self):
-        with applied_settings({"locale": pickle.dumps({"LC_TIME": "no_SUCH.UTF-8"})}):
-            self.assertEqual(locale.setlocale(locale.LC_TIME), "C")
+        apply_settings((("locale", pickle.dumps({"LC_TIME": "no_SUCH.UTF-8"})),))
         self.assertIn("a PC cannot use your locale", self.stderr.getvalue())
-        notes = []
-        with mock.patch.object(np, "geterr", dict):
-            read_settings(notes.append)
-        self.assertRegex("".join(notes), "do not get your numpy error handling")
+        with mock.patch.object(np, "geterr", dict), pd.option_context("display.float_format", lambda x: ""):
+            self.executor().submit(abs, 1).result()
+        self.assertRegex(self.stderr.getvalue(), "numpy error handling .* display.float_format in the pandas options")

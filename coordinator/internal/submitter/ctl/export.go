@@ -91,7 +91,7 @@ func (d *delivery) showCollected(c results.Collected) {
 		d.say("and %d more", more)
 	}
 	if len(c.Repeated) > 0 {
-		d.say("warning: several units wrote the same text to %s, such as %.200q, and one copy counts; if they append to it, print the text instead",
+		d.say("warning: several units wrote the same contents to %s, such as %.200q, and one copy counts; if they append to it, print the data instead",
 			count(len(c.Repeated), "file"), c.Repeated[0])
 	}
 	if len(c.Undeleted) > 0 {

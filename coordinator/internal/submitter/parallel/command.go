@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 )
@@ -33,6 +34,7 @@ type command struct {
 	argv     []string
 	env      []manifest.EnvVar // the values and functions that a shell script refers to
 	words    []string          // that may name files
+	programs []string          // that it runs
 	numbered bool              // it needs the number of its unit
 }
 
@@ -51,7 +53,7 @@ func parseCommand(line string, v *values, grouped bool) (*command, error) {
 	case grouped && insideWord.MatchString(line):
 		return nil, unsupported("-N with {} as a part of a word", "write each word with its number, as in out/{1} out/{2}")
 	}
-	c := &command{numbered: strings.Contains(line, "{#}")}
+	c := &command{numbered: strings.Contains(line, "{#}"), programs: unsent.Commands(line)}
 	template, script, err := c.substitute(line, v)
 	if err != nil {
 		return nil, err
@@ -74,9 +76,11 @@ func listOfCommands(scripts manifest.Column) *command {
 	c := &command{argv: []string{"bash", "-c", "${" + scripts.Name + "}"}, env: exportedFunctions(scripts.Values...)}
 	for _, script := range scripts.Values {
 		c.words = append(c.words, shellWords(escapePlaceholders(script))...)
+		c.programs = append(c.programs, unsent.Commands(script)...)
 	}
 	slices.Sort(c.words)
-	c.words = slices.Compact(c.words)
+	slices.Sort(c.programs)
+	c.words, c.programs = slices.Compact(c.words), slices.Compact(c.programs)
 	return c
 }
 
@@ -165,10 +169,16 @@ func shellWords(script string) (words []string) {
 		if strings.TrimSpace(match[1]) == ">" { // A file that is appended to is an input too.
 			word = word[:strings.LastIndex(word, "/")+1] + outputMark
 		}
-		words = append(words, withAlternatives(word)...)
+		if alternatives.MatchString(quotedText.ReplaceAllString(match[2], "")) {
+			words = append(words, withAlternatives(word)...)
+		} else {
+			words = append(words, word)
+		}
 	}
 	return words
 }
+
+var quotedText = regexp.MustCompile(`"[^"]*"|'[^']*'`)
 
 // alternatives matches a shell's {a,b}, but no placeholder.
 var alternatives = regexp.MustCompile(`\{[^{}$]*,[^{}$]*\}`)

@@ -187,15 +187,15 @@ func (c *command) findEnvironment() string {
 	return ""
 }
 
-// ownProgram returns a note if the command starts with a program that the user's PATH finds in a personal folder, or "". PCs run
-// another program of that name, or none.
-func (c *command) ownProgram() string {
-	if len(c.words) == 0 || strings.ContainsAny(c.words[0], `/\`) || exists(c.words[0]) || runtime.GOOS != "linux" {
+// ownProgram returns a note if the user's PATH finds a program in a personal folder, or "". PCs run another program of that name,
+// or none.
+func ownProgram(name string) string {
+	if strings.ContainsAny(name, `/\`) || exists(name) || runtime.GOOS != "linux" {
 		return ""
 	}
-	found, err := exec.LookPath(c.words[0])
+	found, err := exec.LookPath(name)
 	if err != nil || strings.HasPrefix(found, "/usr/") || strings.HasPrefix(found, "/bin/") {
 		return ""
 	}
-	return fmt.Sprintf("the PCs run their own %s, not %s; send a program in this folder by its relative path, or install it with -p", c.words[0], found)
+	return fmt.Sprintf("the PCs run their own %s, not %s; send a program in this folder by its relative path, or install it with -p", name, found)
 }

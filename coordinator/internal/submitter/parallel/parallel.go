@@ -89,7 +89,9 @@ func Translate(args []string, stdin io.Reader, o Options) (*Job, error) {
 		return nil, err
 	}
 	if len(o.Packages) == 0 && o.Environment == "" {
-		j.note(c.ownProgram())
+		for _, name := range c.programs {
+			j.note(ownProgram(name))
+		}
 	}
 	w.section("units", true)
 	if c.numbered {
@@ -154,7 +156,7 @@ func (j *Job) relativePaths(texts []string) []string {
 	return relative
 }
 
-var folderChange = regexp.MustCompile(`\b(cd|pushd|chdir|setwd)\b|\s(-C|--directory)\b`)
+var folderChange = regexp.MustCompile(`\b(cd|pushd|chdir|setwd)\b|\b(tar|make|git|env)\s(.*\s)?(-C|--directory)\b`)
 
 // changesFolder reports whether the command may leave the working directory.
 func (j *Job) changesFolder() bool {

@@ -72,6 +72,7 @@ func TestFilesOfTheFirstUnit(t *testing.T) {
 		"python fit.py <{} >out/2020/{/.}.txt" + files:        "fit.py helpers.py | data/a.csv | data out out/2020",
 		"cat $PWD/list.txt {}" + files:                        "list.txt | data/a.csv | data out",
 		":::¦python fit.py <list.txt >new.txt¦cat data/a.csv": "data/a.csv fit.py helpers.py list.txt |  | data out",
+		"jq '{id,data}' {list,no}.txt¦:::¦1":                  "list.txt |  | data out",
 		"echo x >>{}¦:::¦list.txt":                            " | list.txt | data out",
 		"cat {}/*.idx¦:::¦data":                               " | data/a.idx data/b c.idx | data out",
 		"ls¦data¦data/a.csv¦.¦/dev/null¦{#}" + files:          "data/a.csv data/a.idx data/b c.csv data/b c.idx |  | data out",

@@ -41,7 +41,7 @@ type Collected struct {
 	Removed  int      // stale files
 	Stale    []string // files of an earlier Collect that are still in the target, and that this one did not deliver
 
-	Repeated  []string // text files that several units wrote with the same contents; at home they may all append to one
+	Repeated  []string // files that several units wrote with the same contents; at home they may all append to one
 	Undeleted []string // files and folders that units deleted, and that are still in the target; untrusted
 	Unlisted  int      // deletions, empty folders and executable bits for which a unit's report had no room
 }
@@ -120,10 +120,8 @@ func (c *collection) deliver(file *unitFile, others []unitFile) (reason string, 
 	if reason, err := c.clashOf(file, others); reason != "" || err != nil {
 		return reason, false, err
 	}
-	if len(others) > 0 {
-		if err := c.noteIfText(file); err != nil {
-			return "", false, err
-		}
+	if len(others) > 0 && file.size > 0 {
+		c.result.Repeated = append(c.result.Repeated, file.path)
 	}
 	existing, blocked, err := c.target.inspect(file.path)
 	if err != nil {
@@ -137,7 +135,7 @@ func (c *collection) deliver(file *unitFile, others []unitFile) (reason string, 
 	if difference == "" || err != nil {
 		return "", false, err
 	}
-	if file.executable && c.target.isOnSearchPath(path.Dir(file.path)) {
+	if isProgram := file.executable || existing != nil && isExecutable(existing.Mode()); isProgram && c.target.isOnSearchPath(path.Dir(file.path)) {
 		return "it is a program, and its folder is on your PATH", false, nil
 	}
 	if reason, replaceable, err = c.checkDatabase(file); file.isTrace || reason != "" || err != nil {

@@ -48,7 +48,11 @@ func (c *collection) checkDatabase(file *unitFile) (reason string, replaceable b
 		case c.target.sizeOf(log) == 0 || isReplaced && c.options.Replace:
 		case isReplaced:
 			return fmt.Sprintf("another log, %.200q, is already there", log), true, nil
-		case ending != "-journal": // SQLite may keep a journal that is no longer in use.
+		case ending == "-journal":
+			if isHot, err := c.target.isHotJournal(log); isHot || err != nil {
+				return fmt.Sprintf("the journal %.200q of an unfinished transaction is here and would damage it; open the database once, or close its program", log), false, err
+			}
+		default:
 			if file.isTrace, err = c.isMergeOf(file, log); file.isTrace || err != nil {
 				return "", false, err
 			}
@@ -56,6 +60,19 @@ func (c *collection) checkDatabase(file *unitFile) (reason string, replaceable b
 		}
 	}
 	return "", false, nil
+}
+
+// hotJournalMagic starts a journal that SQLite would roll back. SQLite may also keep one that is no longer in use.
+const hotJournalMagic = "\xd9\xd5\x05\xf9\x20\xa1\x63\xd7"
+
+func (t *target) isHotJournal(name string) (bool, error) {
+	journal, err := t.root.Open(name)
+	if err != nil {
+		return false, ignoreMissing(err)
+	}
+	defer journal.Close() // It is only read.
+	start, err := io.ReadAll(io.LimitReader(journal, int64(len(hotJournalMagic))))
+	return string(start) == hotJournalMagic, err
 }
 
 // sizeOf returns the size of a regular file, or 0.

@@ -114,15 +114,37 @@ func TestNoProgramIsCollectedIntoTheSearchPath(t *testing.T) {
 	}
 }
 
-func TestCollectNamesTextThatSeveralUnitsWrote(t *testing.T) {
+func TestCollectNamesFilesThatSeveralUnitsWrote(t *testing.T) {
 	c := newCollector(t)
 	for unit, own := range []string{"a.txt", "b.txt"} {
 		put(t, c.f, uint64(unit), Result{Status: ledger.Accepted, Outcome: record.Outcome{Files: []record.File{
-			{Path: own, Data: []byte("done\n")}, {Path: "empty"}, {Path: "log.txt", Data: []byte("done\n")}, {Path: "logo.png", Data: []byte("\x89PNG")},
+			{Path: own, Data: []byte("done\n")}, {Path: "empty"}, {Path: "log.txt", Data: []byte("done\n")},
 		}}})
 	}
 	got, err := c.f.Collect(c.target, CollectOptions{})
-	if want := (Collected{Files: 5, Repeated: []string{"log.txt"}}); err != nil || !reflect.DeepEqual(got, want) {
+	if want := (Collected{Files: 4, Repeated: []string{"log.txt"}}); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
+func TestReplaceKeepsAProgramOnThePathAndADatabaseWithAHotJournal(t *testing.T) {
+	c := newCollector(t)
+	t.Setenv("PATH", c.target)
+	for name, text := range map[string]string{"hot.db": "old", "hot.db-journal": hotJournalMagic + "pages", "idle.db": "old", "idle.db-journal": "\x00\x00"} {
+		must(t, os.WriteFile(filepath.Join(c.target, name), []byte(text), 0o600))
+	}
+	files, want := []record.File{{Path: "hot.db", Data: []byte("new")}, {Path: "idle.db", Data: []byte("new")}}, []string{"hot.db"}
+	if runtime.GOOS != "windows" {
+		must(t, os.WriteFile(filepath.Join(c.target, "tool"), []byte("old"), 0o700))
+		files, want = append(files, record.File{Path: "tool", Data: []byte("new")}), append(want, "tool")
+	}
+	put(t, c.f, 0, Result{Status: ledger.Accepted, Outcome: record.Outcome{Files: files}})
+	got, err := c.f.Collect(c.target, CollectOptions{Replace: true})
+	var withheld []string
+	for _, file := range got.Withheld {
+		withheld = append(withheld, file.Path)
+	}
+	if err != nil || got.Files != 1 || !reflect.DeepEqual(withheld, want) {
 		t.Errorf("got %+v, %v", got, err)
 	}
 }

@@ -122,23 +122,6 @@ func (c *collection) clashOf(file *unitFile, others []unitFile) (string, error) 
 	return reason, nil
 }
 
-// noteIfText adds a file to Collected.Repeated if it ends with a line break.
-func (c *collection) noteIfText(file *unitFile) error {
-	if file.size == 0 {
-		return nil
-	}
-	source, err := c.from.root.Open(file.source())
-	if err != nil {
-		return err
-	}
-	defer source.Close() // It is only read.
-	var last [1]byte
-	if _, err = source.ReadAt(last[:], file.size-1); last[0] == '\n' {
-		c.result.Repeated = append(c.result.Repeated, file.path)
-	}
-	return err
-}
-
 // firstDifferent returns the first of others whose content differs from that of file, or nil.
 func (f *Folder) firstDifferent(file *unitFile, others []unitFile) (*unitFile, error) {
 	if len(others) == 0 {

@@ -18,6 +18,7 @@ const (
 	useCommand       // a shell runs it
 	useVariable      // the text is the name of a variable that it reads
 	useLocale        // the text is a category of the locale that it follows
+	useLanguage      // the same, for formats that are equal in English and C
 	useAttribute     // the text names an attribute of files that it reads or sets
 )
 

@@ -13,9 +13,12 @@ var (
 	// outputOption matches the options whose value a program usually writes.
 	outputOption = regexp.MustCompile(`^(-o|--?out(put|file|dir)?([-_]\w+)?|--dest\w*|of)$`)
 	// codeProgram matches the programs whose arguments may be code.
-	codeProgram  = regexp.MustCompile(`^(python[\d.]*|Rscript|R|perl|ruby|julia|node|lua|[gm]?awk)$`)
-	readsFolders = regexp.MustCompile(`^(e?grep|rg|tar|zip|tree|rsync)$`)
-	shellProgram = regexp.MustCompile(`^(ba|da|k|z)?sh$`)
+	codeProgram = regexp.MustCompile(`^(python[\d.]*|Rscript|R|perl|ruby|julia|node|lua|[gm]?awk)$`)
+	// patternProgram matches the programs whose first operand is a pattern or a script, unless -f names a file with that.
+	patternProgram    = regexp.MustCompile(`^([ef]?grep|rg|sed|[gm]?awk)$`)
+	patternFileOption = regexp.MustCompile(`^(-\w*f$|--file)`)
+	readsFolders      = regexp.MustCompile(`^(e?grep|rg|tar|zip|tree|rsync)$`)
+	shellProgram      = regexp.MustCompile(`^(ba|da|k|z)?sh$`)
 )
 
 // redirections has the operators that name a file. A file that is appended to is an input too.
@@ -104,7 +107,7 @@ func (s *shellScan) visit(node syntax.Node) bool {
 
 // addUnlessAssigned adds a mention, unless it is a variable or locale that the script has set itself.
 func (s *shellScan) addUnlessAssigned(m mention) {
-	if !s.assigned[m.text] && (m.use != useLocale || !s.assigned["LC_ALL"]) {
+	if !s.assigned[m.text] && (m.use != useLocale && m.use != useLanguage || !s.assigned["LC_ALL"] && !s.assigned["LANG"]) {
 		s.mentions = append(s.mentions, m)
 	}
 }
@@ -138,9 +141,22 @@ func (s *shellScan) addCall(words []*syntax.Word) {
 	if !s.assigned[first.text+"()"] {
 		s.mentions = append(s.mentions, mention{text: first.text, use: useCommand})
 	}
+	s.addArguments(program, words)
+	if program == "ls" && !slices.ContainsFunc(words[1:], func(w *syntax.Word) bool { return !strings.HasPrefix(w.Lit(), "-") }) {
+		s.mentions = append(s.mentions, mention{text: ".", use: useList})
+	}
+}
+
+// addArguments adds the words of a command after the first.
+func (s *shellScan) addArguments(program string, words []*syntax.Word) {
 	previous, inShell := "", shellProgram.MatchString(program)
+	awaitsPattern := patternProgram.MatchString(program)
 	for i, word := range words[1:] {
 		m := textOf(word)
+		isOperand := !strings.HasPrefix(m.text, "-")
+		awaitsPattern = awaitsPattern && !patternFileOption.MatchString(m.text)
+		isPattern := awaitsPattern && isOperand
+		awaitsPattern = awaitsPattern && !isOperand
 		switch isLast := i > 0 && i == len(words)-2; {
 		case program == "read":
 			s.assigned[m.text] = true
@@ -149,9 +165,10 @@ func (s *shellScan) addCall(words []*syntax.Word) {
 			s.scan(m.text)
 		case codeProgram.MatchString(program) && strings.ContainsAny(m.text, "({"):
 			s.mentions = append(s.mentions, codeMentions(m.text)...)
+		case isPattern && m.use != useList:
 		case slices.Contains([]string{"mkdir", "tee", "touch"}, program), outputOption.MatchString(previous), isLast && (program == "cp" || program == "mv"):
 			s.addWord(word, useWrite)
-		case program == "ls", program == "find" && i == 0, program == "du", m.text == "." && isLast && readsFolders.MatchString(program):
+		case program == "ls", program == "find" && i == 0, program == "du", m.text == "." && readsFolders.MatchString(program):
 			s.addWord(word, useList)
 		case program == "echo" || program == "printf":
 			s.addWord(word, useLabel)
@@ -159,9 +176,6 @@ func (s *shellScan) addCall(words []*syntax.Word) {
 			s.addWord(word, useRead)
 		}
 		previous, inShell = m.text, inShell || shellProgram.MatchString(path.Base(m.text)) // as in xargs bash -c
-	}
-	if program == "ls" && !slices.ContainsFunc(words[1:], func(w *syntax.Word) bool { return !strings.HasPrefix(w.Lit(), "-") }) {
-		s.mentions = append(s.mentions, mention{text: ".", use: useList})
 	}
 }
 

@@ -87,13 +87,16 @@ func Find(j Job, env Environment) []Missing {
 		switch m.use {
 		case useVariable:
 			f.checkVariable(m)
-		case useLocale:
+		case useLocale, useLanguage:
 			f.checkLocale(m)
 		case useAttribute:
 			f.add(Attribute, m.text, m.reason())
 		case useCommand:
 			f.checkFunction(m)
-		case useRead, useList, useLabel:
+		case useRead:
+			f.checkFunction(m) // Another function may call its argument.
+			f.checkPath(m)
+		case useList, useLabel:
 			f.checkPath(m)
 		case useWrite:
 		}

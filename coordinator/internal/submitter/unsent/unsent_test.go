@@ -74,6 +74,10 @@ func TestMentionsInScripts(t *testing.T) {
 		{"a.sh", "mine a; echo mine", "mine"},
 		{"a.sh", "mine() { :; }; mine a; grep -c . data/may.csv", ""},
 		{"a.py", `open(os.path.join("out", name), "w")`, ""},
+		{"", `grep -r north . -l`, "."},
+		{"", `grep -f settings.ini data/may.csv; sed -nf run.log`, "run.log settings.ini"},
+		{"", `awk '/tmp/x/' data/may.csv; grep -c conf data/may.csv`, ""},
+		{"", `twice mine`, "mine"},
 		{"", `LC_ALL=C sort data/may.csv`, ""},
 		{"", `grep '*.csv' data/may.csv`, ""},
 	} {

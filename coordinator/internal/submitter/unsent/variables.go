@@ -65,7 +65,7 @@ func (f *finder) checkLocale(m mention) {
 			return
 		}
 		if locale, _ := f.env.lookup(name); locale != "" {
-			if differsFromUnits(m.text, locale) {
+			if differsFromUnits(m, locale) {
 				f.add(Variable, name, m.reason())
 			}
 			return
@@ -73,16 +73,12 @@ func (f *finder) checkLocale(m mention) {
 	}
 }
 
-func differsFromUnits(category, locale string) bool {
-	language, encoding, _ := strings.Cut(locale, ".")
-	isPlain := language == "C" || language == "POSIX"
-	switch category {
-	case collation:
-		return !isPlain
-	case characters:
-		return !strings.HasPrefix(strings.ToLower(encoding), "utf")
+func differsFromUnits(m mention, locale string) bool {
+	if m.text == characters {
+		return !strings.Contains(strings.ToLower(locale), "utf")
 	}
-	return !isPlain && !strings.HasPrefix(language, "en_") // English has the same decimal point and names of months.
+	language, _, _ := strings.Cut(locale, ".")
+	return language != "C" && language != "POSIX" && (m.use != useLanguage || !strings.HasPrefix(language, "en_"))
 }
 
 // checkFunction adds a command that is a function which the user's bash has exported.
