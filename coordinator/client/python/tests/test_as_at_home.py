@@ -220,6 +220,17 @@ class Libraries(HomeTest):
             self.assertEqual(self.call(self.install(name, origin)), "7")
             self.assertNotIn(name, str(self.grid.requirements[-1]))
 
+    def test_an_editable_install_brings_its_data_and_version(self):
+        source = self.root / "elsewhere"
+        for name, text in {
+            "src/tool/__init__.py": "", "src/tool/rate.txt": "7", "site-packages/tool-2.5.dist-info/METADATA": "Name: tool\nVersion: 2.5\n",
+            "site-packages/tool-2.5.dist-info/direct_url.json": f'{{"url": "{source.as_uri()}", "dir_info": {{"editable": true}}}}',
+        }.items():
+            self.write(source / name, text)
+        sys.path += [str(source / "src"), str(source / "site-packages")]
+        f = self.script("import tool, importlib.metadata as m\ndef f(): return open(tool.__path__[0] + '/rate.txt').read(), m.version('tool')")["f"]
+        self.assertEqual(self.call(f), ("7", "2.5"))
+
     def test_a_recent_environment_is_reused(self):
         self.call(scipy.stats.sem, [1, 2])
         larger = self.grid.requirements[-1]

@@ -1,6 +1,8 @@
 import threading
 from pathlib import Path
 from pickle import PicklingError
+from types import SimpleNamespace
+from unittest import mock
 
 import dask
 import dask.array
@@ -13,6 +15,7 @@ from sklearn.model_selection import GridSearchCV
 from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import MinMaxScaler, StandardScaler
 
+import idlegrid
 from fake_grid import GridTest
 from idlegrid._joblib import GridBackend
 
@@ -36,6 +39,16 @@ class Libraries(GridTest):
             remote = search()
         np.testing.assert_array_equal(remote.cv_results_["mean_test_score"], search().cv_results_["mean_test_score"])
         self.assertEqual(self.grid.jobs[0].keys["memory"], "2GiB")
+
+    def test_a_forests_attributes_need_no_job(self):
+        forest = RandomForestClassifier(4, random_state=0, n_jobs=2).fit([[0, 1], [1, 1], [0, 1], [1, 1]], [0, 1, 0, 1])
+        with joblib.parallel_config(backend="idlegrid", trust_results=True):
+            self.assertEqual(list(forest.feature_importances_), [1, 0])
+        self.assertEqual(self.grid.jobs, [])
+
+    def test_an_old_joblib_is_refused_by_name(self):
+        with mock.patch.object(idlegrid._joblib, "joblib", SimpleNamespace(__version__="1.2.0")):
+            self.assertRaisesRegex(idlegrid.GridError, "needs joblib 1.3 or later, not 1.2.0", GridBackend)
 
     def test_errors_reach_the_loop(self):
         with self.parallel_config():
