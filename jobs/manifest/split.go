@@ -2,6 +2,7 @@ package manifest
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -84,6 +85,7 @@ type recordScanner struct {
 
 	offset, line, quoteLine int64
 	state                   fieldState
+	hasEscapes              bool // text has followed a backslash and quote in this field, so that pair never ends it
 }
 
 // next returns the offset after the next record, or io.EOF.
@@ -114,16 +116,17 @@ func (s *recordScanner) trackQuotes(piece []byte) bool {
 	for i, b := range piece {
 		switch {
 		case s.state == inQuotes && b != '"':
-		case s.state == inQuotes && i > 0 && piece[i-1] == '\\':
+		case s.state == inQuotes && i > 0 && piece[i-1] == '\\' && !s.hasEscapes:
 			s.state = afterEscapedQuote
+		case s.state == inQuotes && s.hasEscapes && (i-len(bytes.TrimRight(piece[:i], `\`)))%2 == 1:
 		case s.state == inQuotes:
 			s.state = afterQuote
 		case b == '\n' || b == '\r' || strings.IndexByte(fieldSeparators, b) >= 0:
 			s.state = atFieldStart
 		case b == '"' && s.state == atFieldStart:
-			s.state, s.quoteLine = inQuotes, s.line
+			s.state, s.quoteLine, s.hasEscapes = inQuotes, s.line, false
 		case b == '"' && s.state == afterQuote, s.state == afterEscapedQuote:
-			s.state = inQuotes
+			s.state, s.hasEscapes = inQuotes, s.hasEscapes || b != '"'
 		case s.state == atFieldStart && (b == ' ' || s.offset+int64(i) < 3 && b >= 0x80): // The second is a byte order mark.
 		case s.state == afterQuote && s.strict && b != ' ':
 			return false

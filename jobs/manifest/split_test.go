@@ -56,6 +56,7 @@ func TestSplit(t *testing.T) {
 		{"a.csv", "id,n\r1,2\r3,4", "records: 1", "id,n\r1,2\r¦id,n\r3,4"},
 		{"a.csv", "1,5\" disk\n2, \"a\nb\"\n3,\"c \\\"d\ne\"\n4,\"C:\\\"\n", "records: 1, header: 0", "1,5\" disk\n¦2, \"a\nb\"\n¦3,\"c \\\"d\ne\"\n¦4,\"C:\\\"\n"},
 		{"a.csv", "id,n\r1,\"a\nb\"\r3,4", "records: 1", "id,n\r1,\"a\nb\"\r¦id,n\r3,4"},
+		{"a.csv", `1,"say \"hi\"` + "\n" + `C:\\"` + "\n2,b", "records: 1, header: 0", `1,"say \"hi\"` + "\n" + `C:\\"` + "\n¦2,b"},
 		{"a.fq", "@a\nAC\n+\n\"I\n@b\nAC\n+\n\"I\n", "records: 4", "@a\nAC\n+\n\"I\n¦@b\nAC\n+\n\"I\n"},
 		{"a.log", "\"open\nb\n", "records: 1", "\"open\n¦b\n"},
 		{"a.jsonl", `{"a":["x","y\""]}` + "\n" + `{"a":"b"}`, "records: 1", `{"a":["x","y\""]}` + "\n¦" + `{"a":"b"}`},

@@ -1,12 +1,13 @@
 """Turns the paths and strings in calls into attachments, and records those that name something which is not sent."""
 
 import dataclasses
+import functools
 import os
 from collections.abc import Iterable, Iterator, Set
 from pathlib import Path
 from typing import NamedTuple
 
-from ._files import OUTSIDE_FOLDER, Attachment, FileAccess, ValueStore, folder_named, is_settled
+from ._files import OUTSIDE_FOLDER, Attachment, FileAccess, ValueStore, folder_named, is_settled, looks_like_path
 from ._server import Server
 
 # No result depends on these hidden names.
@@ -40,6 +41,9 @@ class Listings:
     def subfolders(self, folder: str) -> Set[str]:
         return self._listing("subfolders", folder).keys()
 
+    def entries(self, folder: str) -> Set[str]:
+        return self._listing("entries", folder).keys()
+
     def _listing(self, kind: str, folder: str) -> dict[str, list[str]]:
         status = os.stat(folder)
         if (known := self._known.get((kind, folder))) and known[0] == status.st_mtime_ns:
@@ -48,7 +52,8 @@ class Listings:
         if kind == "companions":
             listing = self._server.ask("companions", path=folder)["companions"]
         else:
-            listing = {entry.name: [] for entry in os.scandir(folder) if entry.is_dir()} if os.access(folder, os.R_OK) else {}
+            entries = os.scandir(folder) if os.access(folder, os.R_OK) else ()
+            listing = {entry.name: [] for entry in entries if kind == "entries" or entry.is_dir()}
         if is_settled(status):
             self._known[kind, folder] = status.st_mtime_ns, listing
         return listing
@@ -64,6 +69,10 @@ class Attacher:
         self._paths: dict[Path, tuple[str, Attachment | None]] = {}
         self._strings: dict[str, Attachment | None] = {}
         self._companions: dict[str, dict[str, list[str]]] = {}
+
+    @functools.cached_property
+    def _entries(self) -> Set[str]:
+        return self._listings.entries(os.getcwd())
 
     def take_lacks(self) -> list[Lack]:
         lacks, self._lacks = self._lacks, {}
@@ -86,11 +95,11 @@ class Attacher:
             self._strings[text] = self._attach_string(text) if text.strip("./\\") and "\0" not in text else None
         return self._strings[text]
 
-    def check_argument(self, value: object) -> None:
-        """Note an argument that is probably a label or a base for other paths, but names something here."""
-        if isinstance(value, str) and len(value) < 256 and value.isprintable() and not {*"./\\"} & {*value} and os.path.exists(value):
-            self._lacks[Lack(value, "an argument without a dot or slash", "inputs", value)] = None
-        elif isinstance(value, Path) and self.for_path(value)[0] == ".":
+    def check_argument(self, value: object, strings: set[str]) -> None:
+        """Note an argument, or a string inside it, that is probably a label or a base for other paths, but names something here."""
+        for word in sorted(word for word in strings if not looks_like_path(word) and word in self._entries):
+            self._lacks[Lack(word, "an argument without a dot or slash", "inputs", word)] = None
+        if isinstance(value, Path) and self.for_path(value)[0] == ".":
             self._lacks[Lack("the current folder", "an argument", "inputs", ".")] = None
 
     def with_companions(self, real: Path, name: str, home: str) -> Attachment:

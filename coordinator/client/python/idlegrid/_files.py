@@ -68,8 +68,13 @@ def _stamp_of(path: Path) -> Stamp:
     return status.st_size, status.st_mtime_ns, status.st_ctime_ns, status.st_ino
 
 
-def possible_file_names(value: object) -> set[str]:
-    """Return the strings in a value that look like paths. Those in code, such as a function's constants, do not count."""
+def looks_like_path(text: str) -> bool:
+    """A bare word such as "train" is more likely a label, even if a file has that name."""
+    return "." in text or "/" in text or "\\" in text
+
+
+def strings_in(value: object) -> set[str]:
+    """Return the strings in a value that may name files. Those in code, such as a function's constants, do not count."""
     seen: set[int] = set()
     names, todo = set(), deque([value])
     while todo and len(seen) < MAX_SEARCHED:
@@ -78,15 +83,18 @@ def possible_file_names(value: object) -> set[str]:
         seen.add(id(part))
         kind = type(part)
         if issubclass(kind, str):
-            # A bare word such as "train" is more likely a label, even if a file has that name.
-            if len(text := str.__str__(part)) < 4096 and ("." in text or "/" in text or "\\" in text):
+            if len(text := str.__str__(part)) < 4096:
                 names.add(text)
         elif isinstance(part, (tuple, list, dict, set, frozenset)):
             if len(part) <= MAX_FILE_NAMES:
-                todo += [*part, *part.values()] if isinstance(part, dict) else part
+                todo += [*filter(_may_be_file_key, part), *part.values()] if isinstance(part, dict) else part
         elif not issubclass(kind, (type, FunctionType, MethodType, BuiltinFunctionType, ModuleType, CodeType, Path)):
             todo += gc.get_referents(part)
     return names
+
+
+def _may_be_file_key(key: object) -> bool:
+    return not isinstance(key, str) or looks_like_path(key)
 
 
 def expand(patterns: Iterable[PathLike], option: str) -> list[Path]:

@@ -17,7 +17,7 @@ import cloudpickle
 
 from ._attach import Attacher
 from ._errors import GridError
-from ._files import Attachment, ValueStore, possible_file_names
+from ._files import Attachment, ValueStore, looks_like_path, strings_in
 from ._imports import imported_by_code
 from ._state import global_generator_of, is_generator
 
@@ -178,8 +178,9 @@ class CallPickler:
     def _named_files(self, values: list[object]) -> list[Attachment]:
         for value in values:
             if id(value) not in self._named:
-                self.files.check_argument(value)
-                self._named[id(value)] = value, [file for name in possible_file_names(value) if (file := self.files.for_string(name))]
+                strings = strings_in(value)
+                self.files.check_argument(value, strings)
+                self._named[id(value)] = value, [file for name in filter(looks_like_path, strings) if (file := self.files.for_string(name))]
         return [file for value in values for file in self._named[id(value)][1]]
 
 

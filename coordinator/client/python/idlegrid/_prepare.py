@@ -83,6 +83,8 @@ class Preparer:
         lacks += [Lack(name, "changed since its import", "pass it as an argument, or set it in the function")
                   for name in attributes.unsendable]
         lacks += [Lack(setting, "it cannot be sent", "if calls depend on it, set it with initializer=") for setting in snapshot.unsendable]
+        if sys.argv[1:] and any("sys.argv" in script.text for script in scripts if not script.name.endswith(".py")):
+            lacks.append(Lack("sys.argv", f"mentioned in {name}", "read it before the call, and pass the values as arguments"))
         given = {name for _, name in self._settings.inputs}
         lacks += [lack for lack in pickler.files.take_lacks() if not (lack.option == "inputs" and _is_among(lack.value, given))]
         self.unsent.add(function, calls, scripts, lacks)

@@ -68,7 +68,8 @@ class Returned:
         answer = self._server.ask("collect", path=str(changes.files), into=str(project), replace=self._replace)
         refused = {file["path"]: file["reason"] + "; replace_files=True overwrites it" * file["replaceable"] for file in answer["withheld"]}
         self._withhold(changes.files, project, refused)
-        delivered = sorted(names - refused.keys())
+        # gridctl skips a database that was only opened.
+        delivered = sorted(name for name in names - refused.keys() if _is_equal(changes.files / name, project / name))
         if repeated := [name for name in delivered if self._is_contested(project / name, submitted) and (project / name).stat().st_size]:
             self._notify(f"warning: calls in several units wrote the same contents to {_listed(repeated)}, and one copy counts; "
                          "if they append to it, return the data instead")
@@ -85,8 +86,12 @@ class Returned:
             return "files outside the current folder are never written"
         if not self._trusted and (_CODE.search(name) or _is_among_programs(source, target, project)):
             return "it could run code from the PC on this computer; trust_results=True allows that"
-        if self._is_contested(target, submitted) and not filecmp.cmp(source, target, False):
+        if not target.is_file() or name.endswith("-shm") or _is_equal(source, target):  # SQLite rebuilds its -shm file.
+            return ""
+        if self._is_contested(target, submitted):
             return "another call wrote different contents; give each call a file of its own"
+        if time.time() - target.stat().st_mtime < time.monotonic() - submitted:
+            return "it has changed here since the call was submitted"
         return ""
 
     def _is_contested(self, path: Path, submitted: float) -> bool:
@@ -125,6 +130,10 @@ def _is_among_programs(source: Path, path: Path, project: Path) -> bool:
         program_folders.discard(str(root))
     return (any(real.is_relative_to(prefix) and not root.is_relative_to(prefix) for prefix in prefixes)
             or str(real.parent) in program_folders or str(real) in [os.path.abspath(entry) for entry in sys.path])
+
+
+def _is_equal(source: Path, target: Path) -> bool:
+    return target.is_file() and filecmp.cmp(source, target, shallow=False)
 
 
 def _key_of(path: Path) -> str:

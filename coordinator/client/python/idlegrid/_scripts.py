@@ -11,7 +11,7 @@ from pathlib import Path
 from types import CellType, CodeType, FunctionType
 from typing import NamedTuple
 
-from ._files import possible_file_names
+from ._files import looks_like_path, strings_in
 from ._imports import parse_module
 
 MAX_NAME_LENGTH = 300
@@ -40,7 +40,7 @@ def script_of_function(function: FunctionType) -> Script:
         elif isinstance(value, Path) and os.path.abspath(value) == os.getcwd():
             literals.append((name, "Path('.')"))
         elif isinstance(value, (list, tuple, dict)):
-            others |= possible_file_names(value)
+            others |= {text for text in strings_in(value) if looks_like_path(text) or text.isupper()}  # files and variables
     return _script_of_code(code, code.co_filename, tuple(literals), frozenset(others))
 
 

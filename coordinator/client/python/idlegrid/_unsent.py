@@ -90,6 +90,7 @@ class Unsent:
                 "variable": Lack("$" + name, reason, "env", name),
                 "outside": Lack(name, reason, "pass files outside the current folder as pathlib.Path arguments, with allow="),
                 "attribute": Lack(name, reason, "files keep only their contents and executable bit; pass other attributes as arguments"),
+                "locale": Lack(name, reason, "a PC without that locale uses C"),
             }.get(kind, Lack(name, reason, "inputs", name))
             lacks[lack] = f"{function}: {kind if kind == 'sibling' else name}"
         return lacks

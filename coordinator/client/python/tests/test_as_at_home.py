@@ -115,6 +115,36 @@ class Files(HomeTest):
         grid.submit(names["append"]).result()
         self.assert_shown("b.txt (mentioned in append)")
 
+    def test_reading_a_database_with_a_log_changes_nothing(self):
+        database = self.enterContext(contextlib.closing(sqlite3.connect("a.db", isolation_level=None)))
+        database.executescript("create table t(x); pragma journal_mode=wal; insert into t values (1)")
+        count = self.script("import sqlite3\ndef f(name, mode):\n    db = sqlite3.connect(f'file:{name}?mode={mode}', uri=True)\n"
+                            "    try: return db.execute('select count(*) from t').fetchone()[0]\n    finally: db.close()")["f"]
+        for mode in ("rw", "ro"):
+            self.assertEqual(list(self.executor().map(count, ["a.db"] * 2, [mode] * 2)), [1, 1])
+        self.assertNotIn("warning", self.stderr.getvalue())
+
+    def test_a_file_that_changes_during_the_call_is_not_replaced(self):
+        self.grid.paused = True
+        future = self.executor(replace_files=True).submit(Path.write_text, self.write("a.txt", "old"), "theirs")
+        self.grid.wait_for(lambda: self.grid.jobs)
+        self.write("a.txt", "mine")
+        self.grid.resume()
+        future.result()
+        self.assertEqual(Path("a.txt").read_text(), "mine")
+        self.assert_shown("changed here since the call was submitted")
+
+    def test_hidden_dependencies_of_a_function_are_named(self):
+        for name in ("data/a.csv", "data/b.csv", "train/x", "dir"):
+            self.write(name, "")
+        self.enterContext(mock.patch.dict(os.environ, RATE="5"))
+        self.enterContext(mock.patch.object(sys, "argv", ["script.py", "2"]))
+        f = self.script("import os, sys\nKEYS = ['RATE']\ndef f(path, _):\n"
+                        "    return [os.getenv(key) for key in KEYS], len(sys.argv), len(list(path.parent.glob('*.csv')))")["f"]
+        self.call(f, Path("data/a.csv"), {"dir": "train"})
+        self.assert_shown("$RATE", "sys.argv (", "data/*.csv (", "train (an argument")
+        self.assertNotIn("dir (", self.stderr.getvalue())
+
     def test_links_and_empty_folders_are_named(self):
         def work(large, empty):
             os.symlink("nowhere", "link")

@@ -14,6 +14,7 @@ import (
 var unsendable = map[unsent.Kind]string{
 	unsent.Outside:   "a file must be in the job's folder, and be opened by a relative path",
 	unsent.Attribute: "files keep only their contents and executable bit on the way to the PCs and back, so run that step here",
+	unsent.Locale:    "a PC without that locale silently uses C; set LC_ALL=C.UTF-8 to get one result everywhere",
 }
 
 // noteMissing prints one note about the files and variables that a job's units will lack, and how to send them.

@@ -71,6 +71,7 @@ func (d *delivery) collectFiles(ctx context.Context, folder *results.Folder) err
 	o := &d.options
 	options := results.CollectOptions{
 		Replace: o.Replace && (d.Complete() || d.Steps.ReplaceIfIncomplete), Written: d.hooks.Written, Table: o.Table, IsInput: d.inputMatcher(ctx),
+		Submitted: d.description.Created,
 	}
 	if o.Temporary {
 		options.Written = results.Written{}

@@ -21,7 +21,7 @@ func (g Grid) Describe() Description {
 	j := g.Job
 	return Description{
 		Label: j.Label(), Live: j.Ended() == "", Own: j.IsOwn(), Verifies: j.Manifest().VerifyPercent > 0, Partial: j.PartialError(),
-		Sealed: j.Ended() == gridclient.StateSealed,
+		Sealed: j.Ended() == gridclient.StateSealed, Created: j.Manifest().Created,
 	}
 }
 

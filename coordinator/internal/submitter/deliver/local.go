@@ -25,7 +25,7 @@ type Cached struct {
 // Describe implements Source.
 func (c Cached) Describe() Description {
 	m := c.Build.Manifest
-	return Description{Label: results.Job{ID: jobs.Digest(c.Build.ID()), Name: m.Name, Units: m.Units}}
+	return Description{Label: results.Job{ID: jobs.Digest(c.Build.ID()), Name: m.Name, Units: m.Units}, Created: m.Created}
 }
 
 // Fill implements Source.
@@ -90,7 +90,9 @@ type Local struct {
 }
 
 // Describe implements Source.
-func (l *Local) Describe() Description { return Description{Label: l.Label} }
+func (l *Local) Describe() Description {
+	return Description{Label: l.Label, Created: l.Job.Staged.Plan.Manifest.Created}
+}
 
 // Fill implements Source.
 func (l *Local) Fill(ctx context.Context, sink collect.Sink, _ collect.Options) (collect.Result, error) {

@@ -1,6 +1,8 @@
 package deliver
 
 import (
+	"time"
+
 	"idlegrid/coordinator/internal/submitter/collect"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
@@ -57,6 +59,7 @@ func (e *Exports) Any() bool {
 // Description is what Plan needs to know of a source.
 type Description struct {
 	Label    results.Job
+	Created  time.Time
 	Live     bool // it is on the grid, and neither sealed, cancelled nor expired
 	Sealed   bool // it has passed its verification, unless its submitter skipped that
 	Own      bool // this login has submitted it

@@ -38,6 +38,9 @@ func lookupVariable(name string) (variable, value string, err error) {
 			return variable, value, nil
 		}
 	}
+	if zone := unsent.SystemZone(); name == "TZ" && zone != "" {
+		return name, zone, nil
+	}
 	return "", "", jobs.WithHint(jobs.Errorf(jobs.Invalid, "--env %.40q: no variable with this name is exported", name),
 		"export it first, or write --env NAME=VALUE; each variable must be named")
 }

@@ -31,8 +31,9 @@ func (f *File) Missing() ([]unsent.Missing, error) {
 			j.Ignored = append(j.Ignored, output)
 		}
 	}
+	j.Variables = unsent.Environment{}
 	for _, v := range m.Env {
-		j.Variables = append(j.Variables, v.Name)
+		j.Variables.Set(v.Name, v.Value)
 	}
 	if m.IsNative() {
 		j.Scripts, j.Arguments = commandsOf(s)
@@ -46,7 +47,7 @@ func (f *File) Missing() ([]unsent.Missing, error) {
 			j.Scripts = append(j.Scripts, unsent.Script{Name: name, Text: text})
 		}
 	}
-	return unsent.Find(j, unsent.ParseEnvironment(os.Environ())), nil
+	return unsent.Find(j, unsent.CurrentEnvironment()), nil
 }
 
 func readHead(path string) (string, error) {

@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"idlegrid/jobs"
 )
@@ -25,6 +26,8 @@ type CollectOptions struct {
 	// IsInput reports whether a file in the target is an input of the job, and therefore not stale. If that is not certain, the
 	// file stays and is reported. It is optional.
 	IsInput func(path string, content jobs.Digest) (isInput, certain bool)
+	// Submitted is when the job's inputs were read. Replace keeps an input that the user has changed since. It needs IsInput.
+	Submitted time.Time
 }
 
 // Withheld is a result file that Collect did not deliver.
@@ -96,6 +99,9 @@ func (c *collection) deliverAll() error {
 		if err != nil {
 			return fmt.Errorf("%.200q: %w", file.path, err)
 		}
+		if (reason == "" || replaceable) && !file.isTrace && len(versions) > 1 && file.size > 0 {
+			c.result.Repeated = append(c.result.Repeated, file.path)
+		}
 		if reason == "" {
 			if !file.isTrace {
 				c.result.Files++
@@ -120,9 +126,6 @@ func (c *collection) deliver(file *unitFile, others []unitFile) (reason string, 
 	if reason, err := c.clashOf(file, others); reason != "" || err != nil {
 		return reason, false, err
 	}
-	if len(others) > 0 && file.size > 0 {
-		c.result.Repeated = append(c.result.Repeated, file.path)
-	}
 	existing, blocked, err := c.target.inspect(file.path)
 	if err != nil {
 		return "", false, err
@@ -142,11 +145,14 @@ func (c *collection) deliver(file *unitFile, others []unitFile) (reason string, 
 		return reason, replaceable, err
 	}
 	if existing != nil {
-		if !c.options.Replace {
-			return difference, true, nil
-		}
 		if file.overwrote, err = c.isUsersFile(file); err != nil {
 			return "", false, err
+		}
+		if changed, err := c.isChangedInput(file, existing); changed || err != nil {
+			return "it is an input that has changed here since the job was submitted, and the result lacks that change", false, err
+		}
+		if !c.options.Replace {
+			return difference, true, nil
 		}
 	}
 	if file.written, err = c.target.write(file.path, c.from.content(file), file.executable, existing); err != nil {
@@ -166,6 +172,16 @@ func (c *collection) isUsersFile(file *unitFile) (bool, error) {
 	}
 	digest, err := digestOf(c.target.root.Open, file.path)
 	return digest != old.digest, err
+}
+
+// isChangedInput reports whether the user has changed the input at a result's path since the units got their copy.
+func (c *collection) isChangedInput(file *unitFile, existing fs.FileInfo) (bool, error) {
+	if !file.overwrote || c.options.IsInput == nil || c.options.Submitted.IsZero() || existing.ModTime().Before(c.options.Submitted) {
+		return false, nil
+	}
+	digest, err := digestOf(c.target.root.Open, file.path)
+	_, certain := c.options.IsInput(file.path, digest) // It is uncertain if an input has this path, but another content.
+	return !certain, err
 }
 
 // differenceTo describes how the target's file at a path, which may be nil, differs from a unit's. It returns "" if it does not.

@@ -10,6 +10,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
@@ -145,6 +146,24 @@ func TestReplaceKeepsAProgramOnThePathAndADatabaseWithAHotJournal(t *testing.T) 
 		withheld = append(withheld, file.Path)
 	}
 	if err != nil || got.Files != 1 || !reflect.DeepEqual(withheld, want) {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
+func TestReplaceKeepsAnInputThatChangedAfterTheSubmission(t *testing.T) {
+	c, submitted := newCollector(t), time.Now().Add(-time.Hour)
+	var files []record.File
+	for _, name := range []string{"changed", "earlier-result", "no-input", "unchanged"} {
+		c.write(name, name)
+		files = append(files, record.File{Path: name, Data: []byte("new")})
+	}
+	must(t, os.Chtimes(filepath.Join(c.target, "earlier-result"), time.Time{}, submitted.Add(-time.Hour)))
+	put(t, c.f, 0, Result{Status: ledger.Accepted, Outcome: record.Outcome{Files: files}})
+	isInput := func(name string, _ jobs.Digest) (bool, bool) {
+		return name == "unchanged", name == "unchanged" || name == "no-input"
+	}
+	got, err := c.f.Collect(c.target, CollectOptions{Replace: true, IsInput: isInput, Submitted: submitted})
+	if err != nil || got.Files != 3 || len(got.Withheld) != 1 || got.Withheld[0].Path != "changed" || got.Withheld[0].Replaceable {
 		t.Errorf("got %+v, %v", got, err)
 	}
 }

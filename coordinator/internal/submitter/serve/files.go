@@ -61,11 +61,17 @@ func findUnsent(path string) ([]unsent.Missing, error) {
 	if err != nil {
 		return nil, jobs.Errorf(jobs.Invalid, "cannot read the description %s: %w", path, err)
 	}
-	job := unsent.Job{Dir: w.Dir, Shared: w.Shared, PerUnit: w.PerUnit, Scripts: w.Scripts, Variables: w.Variables}
-	for i, name := range w.Set {
-		w.Set[i] += "=" + os.Getenv(name)
+	job := unsent.Job{Dir: w.Dir, Shared: w.Shared, PerUnit: w.PerUnit, Scripts: w.Scripts, Variables: withValues(w.Variables)}
+	return append([]unsent.Missing{}, unsent.Find(job, withValues(w.Set))...), nil
+}
+
+// withValues gives the client's variables the values that they had when it started this process.
+func withValues(names []string) unsent.Environment {
+	env := unsent.Environment{}
+	for _, name := range names {
+		env.Set(name, os.Getenv(name))
 	}
-	return append([]unsent.Missing{}, unsent.Find(job, unsent.ParseEnvironment(w.Set))...), nil
+	return env
 }
 
 func (h *handle) collect() ([]withheldFile, error) {

@@ -29,6 +29,11 @@ func TestImplicitDependencies(t *testing.T) {
 		{"GDAL_PAM_ENABLED=NO GDAL_NUM_THREADS=4 GDAL_DATA=" + dir, "", "gdal_translate a b", "GDAL_PAM_ENABLED"},
 		{"GDAL_PAM_ENABLED=NO", "a.py", "import rasterio", "GDAL_PAM_ENABLED"},
 		{"GDAL_PAM_ENABLED=NO GZIP=-9", "", "cat a", ""},
+		{"TZ=Asia/Tokyo", "a.py", "datetime.fromtimestamp(int(sys.argv[1]))", "TZ"},
+		{"TZ=Asia/Tokyo", "a.py", "datetime.fromtimestamp(t, UTC); time.time()", ""},
+		{"TZ=Asia/Tokyo", "", `sqlite3 a "select date(t, 'localtime')"`, "TZ"},
+		{"TZ=Asia/Tokyo", "", "date -d @0", "TZ"},
+		{"TZ=Etc/UTC", "", "date -d @0", ""},
 		{"", "", "stat a", fileTimes},
 		{"", "", "stat -c %Y a", fileTimes},
 		{"", "", "stat -c %s a; ls a; find a -name b; tar xf a; cp a b; touch a; chmod +x a; chmod 755 a; chmod u+x a", ""},
@@ -43,16 +48,18 @@ func TestImplicitDependencies(t *testing.T) {
 		{"", "a.py", "path.chmod(0o600)", filePermissions},
 		{"", "a.py", "path.chmod(0o755); path.stat().st_size; basicConfig(filemode='w')", ""},
 	} {
-		if got := find(Job{Dir: dir, Scripts: []Script{{c.name, c.text}}}, ParseEnvironment(strings.Fields(c.env))); got != c.want {
+		if got := find(Job{Dir: dir, Scripts: []Script{{c.name, c.text}}}, parseEnvironment(strings.Fields(c.env))); got != c.want {
 			t.Errorf("%s with %s: got %q, want %q", c.text, c.env, got, c.want)
 		}
 	}
 }
 
-func TestSentLocaleIsNotMissing(t *testing.T) {
-	j := Job{Dir: t.TempDir(), Variables: []string{"LC_ALL"}, Scripts: []Script{{Text: "sort a"}}}
-	if got := find(j, Environment{"LANG": "de_DE.UTF-8"}); got != "" {
-		t.Errorf("got %q", got)
+func TestSentLocaleMustBeInstalled(t *testing.T) {
+	for locale, want := range map[string]string{"C": "", "C.UTF-8": "", "de_DE.UTF-8": "the locale de_DE.UTF-8 on PCs where it is not installed"} {
+		j := Job{Dir: t.TempDir(), Variables: Environment{"LC_ALL": locale}, Scripts: []Script{{Text: "sort a | grep b"}}}
+		if got := find(j, Environment{"LANG": "de_DE.UTF-8"}); got != want {
+			t.Errorf("%s: got %q", locale, got)
+		}
 	}
 }
 

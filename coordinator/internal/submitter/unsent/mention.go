@@ -13,6 +13,7 @@ type use int
 const (
 	useRead      use = iota
 	useList          // it lists a folder, or expands a glob
+	useBeside        // it expands a glob in the folder of a file that it was given
 	useWrite         // it creates the file or folder
 	useLabel         // the text is a key or a message
 	useCommand       // a shell runs it

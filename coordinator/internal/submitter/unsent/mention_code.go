@@ -14,6 +14,11 @@ var (
 	variableAfter  = regexp.MustCompile(`^\s+(not\s+)?in\s+(os\.)?environ\b`)
 	assignment     = regexp.MustCompile(`^[]}]\s*=[^=]`)
 	bareVariable   = regexp.MustCompile(`\$ENV\{(\w+)\}|process\.env\.(\w+)`)
+	// computedVariable matches code that reads a variable whose name is not a literal, and possibleVariable such a name in a string.
+	computedVariable = regexp.MustCompile(`(environ(\.get\(|\[)|getenv\()\s*[A-Za-z_]+\s*[],)]|\bexpandvars\(`)
+	possibleVariable = regexp.MustCompile(`^[A-Z][A-Z\d_]+$|\$\{?\w+`)
+	// besideCall matches the code before a glob that applies to the folder of a path in a variable.
+	besideCall = regexp.MustCompile(`\.parent\.glob\($|glob\(.*\bdirname\([^()]*\), *$`)
 	// computedPart matches the fields of format strings.
 	computedPart = regexp.MustCompile(`[$#]?\{[^{}]*\}|%[-0-9.]*[sdif]|\$\w+`)
 	// joiner matches the code between two strings that are parts of one path.
@@ -41,6 +46,13 @@ type literal struct {
 // codeMentions returns the mentions in a script of any language but a shell's.
 func codeMentions(code string) (mentions []mention) {
 	literals := literalsIn(code)
+	if computedVariable.MatchString(code) {
+		for _, l := range literals {
+			for _, name := range possibleVariable.FindAllString(l.text, -1) {
+				mentions = append(mentions, mention{text: strings.TrimLeft(name, "${"), use: useVariable})
+			}
+		}
+	}
 	for i := 0; i < len(literals); i++ {
 		l := literals[i]
 		if variableBefore.MatchString(l.before) && !assignment.MatchString(l.after) || variableAfter.MatchString(l.after) {
@@ -90,6 +102,8 @@ func (l *literal) use(isListed bool) use {
 	// A glob applies to the working directory unless it is a method of another folder.
 	isMethod := strings.Contains(l.before, ".glob(") && !strings.Contains(l.before, "glob.glob(") && !strings.Contains(l.before, "Sys.glob(") && hasNoFolder(l.text)
 	switch {
+	case besideCall.MatchString(l.before) && !strings.Contains(l.before, "__file__"):
+		return useBeside
 	case isMethod && !strings.Contains(l.before, "Path().glob(") && !strings.Contains(l.before, "cwd().glob("):
 		return useLabel
 	case isListed || listingNext.MatchString(l.after):

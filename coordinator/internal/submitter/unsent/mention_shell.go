@@ -17,8 +17,11 @@ var (
 	// patternProgram matches the programs whose first operand is a pattern or a script, unless -f names a file with that.
 	patternProgram    = regexp.MustCompile(`^([ef]?grep|rg|sed|[gm]?awk)$`)
 	patternFileOption = regexp.MustCompile(`^(-\w*f$|--file)`)
-	readsFolders      = regexp.MustCompile(`^(e?grep|rg|tar|zip|tree|rsync)$`)
-	shellProgram      = regexp.MustCompile(`^(ba|da|k|z)?sh$`)
+	jqVariable        = regexp.MustCompile(`(?:\benv|\$ENV)\.(\w+)`)
+	// besideWord matches a glob in the folder of a path, as in $(dirname $1)/*.csv or ${1%/*}/*.csv.
+	besideWord   = regexp.MustCompile(`^"?(?:\$\(dirname "?\$\{?[^0"][^)]*\)|\$\{[^0}]\w*%/\*\})"?/([^/$]*\*[^/$]*)$`)
+	readsFolders = regexp.MustCompile(`^(e?grep|rg|tar|zip|tree|rsync)$`)
+	shellProgram = regexp.MustCompile(`^(ba|da|k|z)?sh$`)
 )
 
 // redirections has the operators that name a file. A file that is appended to is an input too.
@@ -160,6 +163,12 @@ func (s *shellScan) addArguments(program string, words []*syntax.Word) {
 		switch isLast := i > 0 && i == len(words)-2; {
 		case program == "read":
 			s.assigned[m.text] = true
+		case program == "printenv":
+			s.addUnlessAssigned(mention{text: m.text, use: useVariable})
+		case program == "jq" && jqVariable.MatchString(m.text):
+			for _, match := range jqVariable.FindAllStringSubmatch(m.text, -1) {
+				s.addUnlessAssigned(mention{text: match[1], use: useVariable})
+			}
 		case inShell && strings.HasPrefix(previous, "-") && strings.HasSuffix(previous, "c"),
 			i == 0 && (program == "eval" || program == "trap"):
 			s.scan(m.text)
@@ -182,6 +191,12 @@ func (s *shellScan) addArguments(program string, words []*syntax.Word) {
 // addWord adds a word, or the value in one such as --config=a.ini. The shell expands a glob wherever it stands.
 func (s *shellScan) addWord(word *syntax.Word, u use) {
 	m := textOf(word)
+	var source strings.Builder
+	if m.computed && m.use == useList && syntax.NewPrinter().Print(&source, word) == nil {
+		if match := besideWord.FindStringSubmatch(source.String()); match != nil {
+			s.mentions = append(s.mentions, mention{text: match[1], use: useBeside})
+		}
+	}
 	if m.use != useList || u == useWrite {
 		m.use = u
 	}

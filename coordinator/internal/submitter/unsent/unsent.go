@@ -17,9 +17,9 @@ import (
 // Job describes what the units get. Paths are slash-separated, and relative to Dir.
 type Job struct {
 	Dir       string
-	Shared    []string // the files of every unit
-	PerUnit   []string // the files that only some units get
-	Variables []string // the names of those that the job sets
+	Shared    []string    // the files of every unit
+	PerUnit   []string    // the files that only some units get
+	Variables Environment // those that the job sets
 	Scripts   []Script
 	Arguments []Argument
 
@@ -55,13 +55,14 @@ const (
 	Variable  Kind = "variable"  // a variable that a script mentions, and that is set
 	Outside   Kind = "outside"   // a mentioned file that is outside the job's folder, and so cannot be sent by that name
 	Attribute Kind = "attribute" // an attribute that files lose, and that a script reads or sets
+	Locale    Kind = "locale"    // one that the job sets, and that a PC may lack
 	Sibling   Kind = "sibling"   // files with the same stem as a sent file
 )
 
 // Missing is one thing that units lack.
 type Missing struct {
 	Kind Kind `json:"kind"`
-	// Name is a variable, a path or glob that sends the files, or a phrase for an attribute.
+	// Name is a variable, a path or glob that sends the files, or a phrase for an attribute or locale.
 	Name string `json:"name"`
 	// Reason is a phrase such as "mentioned in fit.py".
 	Reason string `json:"reason"`
@@ -98,6 +99,8 @@ func Find(j Job, env Environment) []Missing {
 			f.checkPath(m)
 		case useList, useLabel:
 			f.checkPath(m)
+		case useBeside:
+			f.checkBeside(m)
 		case useWrite:
 		}
 	}
@@ -105,7 +108,7 @@ func Find(j Job, env Environment) []Missing {
 		f.checkArgument(argument)
 	}
 	f.findSiblings()
-	order := []Kind{File, Variable, Outside, Attribute, Sibling}
+	order := []Kind{File, Variable, Outside, Attribute, Locale, Sibling}
 	return slices.SortedFunc(maps.Values(f.found), func(a, b Missing) int {
 		return cmp.Or(slices.Index(order, a.Kind)-slices.Index(order, b.Kind), strings.Compare(a.Name, b.Name))
 	})
@@ -137,6 +140,14 @@ func (f *finder) noteOutputs(mentions []mention) {
 		default:
 			f.explained = append(f.explained, "**/"+name)
 		}
+	}
+}
+
+// checkBeside adds a glob that matches other files in the folder of a unit's own file.
+func (f *finder) checkBeside(m mention) {
+	if len(f.job.PerUnit) > 0 {
+		m.text, m.use, m.computed = path.Join(escape(path.Dir(slices.Min(f.job.PerUnit))), m.text), useList, false
+		f.checkPath(m)
 	}
 }
 

@@ -32,7 +32,7 @@ const projectFiles = "settings.ini data/may.csv data/june.csv conf/a.yaml conf/d
 
 func TestMentionsInScripts(t *testing.T) {
 	dir := newFolder(t, projectFiles)
-	env := ParseEnvironment([]string{"FACTOR=3", "SENT=1", "HOME=" + dir, "PATH=/bin", "OMP_NUM_THREADS=8", "LANG=de_DE.UTF-8", "TZ=UTC", "BASH_FUNC_mine%%=() { :; }"})
+	env := parseEnvironment([]string{"FACTOR=3", "SENT=1", "HOME=" + dir, "PATH=/bin", "OMP_NUM_THREADS=8", "LANG=de_DE.UTF-8", "TZ=UTC", "BASH_FUNC_mine%%=() { :; }"})
 	for _, c := range []struct{ name, text, want string }{
 		{"a.py", `settings.read("settings.ini"); glob.glob("data/*.csv"); os.environ.get("FACTOR", "1")`, "data/*.csv settings.ini FACTOR"},
 		{"a.py", `os.environ["FACTOR"]; os.getenv('UNSET'); os.getenv("SENT"); os.getenv("OMP_NUM_THREADS")`, "FACTOR"},
@@ -77,11 +77,20 @@ func TestMentionsInScripts(t *testing.T) {
 		{"", `grep -r north . -l`, "."},
 		{"", `grep -f settings.ini data/may.csv; sed -nf run.log`, "run.log settings.ini"},
 		{"", `awk '/tmp/x/' data/may.csv; grep -c conf data/may.csv`, ""},
+		{"a.py", `for key in ["FACTOR", "UNSET"]: os.environ.get(key)`, "FACTOR"},
+		{"a.py", `os.path.expandvars("${FACTOR}/x")`, "FACTOR"},
+		{"a.py", `row["FACTOR"]; os.getenv("SENT")`, ""},
+		{"", `printenv FACTOR`, "FACTOR"},
+		{"", `jq -n env.FACTOR`, "FACTOR"},
+		{"a.py", `p.parent.glob("*.csv")`, "data/*.csv"},
+		{"a.py", `glob.glob(os.path.join(os.path.dirname(p), "*.csv"))`, "data/*.csv"},
+		{"a.sh", `cat $(dirname "$1")/*.csv`, "data/*.csv"},
+		{"a.sh", `cat "$(dirname "$0")"/*.csv`, ""},
 		{"", `twice mine`, "mine"},
 		{"", `LC_ALL=C sort data/may.csv`, ""},
 		{"", `grep '*.csv' data/may.csv`, ""},
 	} {
-		j := Job{Dir: dir, PerUnit: []string{"data/may.csv", "data/june.csv"}, Variables: []string{"SENT"}, Scripts: []Script{{c.name, c.text}}}
+		j := Job{Dir: dir, PerUnit: []string{"data/may.csv", "data/june.csv"}, Variables: parseEnvironment([]string{"SENT=1"}), Scripts: []Script{{c.name, c.text}}}
 		if got := find(j, env); got != c.want {
 			t.Errorf("%s: %s\n got %q\nwant %q", c.name, c.text, got, c.want)
 		}
@@ -130,7 +139,7 @@ func FuzzFind(f *testing.F) {
 		if strings.Contains(text, "/") { // Keep the search inside the test's folder.
 			text = strings.ReplaceAll(text, "/", "x/")
 		}
-		for _, m := range Find(Job{Dir: dir, Scripts: []Script{{"a.py", text}, {"", text}}}, ParseEnvironment(os.Environ())) {
+		for _, m := range Find(Job{Dir: dir, Scripts: []Script{{"a.py", text}, {"", text}}}, parseEnvironment(os.Environ())) {
 			if m.Name == "" || m.Reason == "" {
 				t.Errorf("%+v", m)
 			}

@@ -1,21 +1,41 @@
 package unsent
 
 import (
+	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
+	"time"
 )
 
-// Environment holds the submitter's variables by name.
+// Environment holds variables by name.
 type Environment map[string]string
 
-// ParseEnvironment reads entries such as those of os.Environ.
-func ParseEnvironment(entries []string) Environment {
+// CurrentEnvironment returns this process's variables. TZ counts as set if the system's time zone is not UTC.
+func CurrentEnvironment() Environment {
+	env, year := parseEnvironment(os.Environ()), time.Now().Year()
+	_, winter := time.Date(year, time.January, 1, 0, 0, 0, 0, time.Local).Zone()
+	_, summer := time.Date(year, time.July, 1, 0, 0, 0, 0, time.Local).Zone()
+	if !env.has("TZ") && (winter != 0 || summer != 0) {
+		env.Set("TZ", SystemZone())
+	}
+	return env
+}
+
+// SystemZone returns the name of the system's time zone, such as Europe/Berlin, or "" if it is unknown.
+func SystemZone() string {
+	target, _ := os.Readlink("/etc/localtime") // Windows has no such link.
+	_, name, _ := strings.Cut(target, "zoneinfo/")
+	return name
+}
+
+// parseEnvironment reads entries such as those of os.Environ.
+func parseEnvironment(entries []string) Environment {
 	env := Environment{}
 	for _, entry := range entries {
 		name, value, _ := strings.Cut(entry, "=")
-		env[environmentKey(name)] = value
+		env.Set(name, value)
 	}
 	return env
 }
@@ -25,6 +45,14 @@ func environmentKey(name string) string {
 		return strings.ToUpper(name)
 	}
 	return name
+}
+
+// Set adds a variable.
+func (e Environment) Set(name, value string) { e[environmentKey(name)] = value }
+
+func (e Environment) has(name string) bool {
+	_, isSet := e.lookup(name)
+	return isSet
 }
 
 func (e Environment) lookup(name string) (value string, isSet bool) {
@@ -53,7 +81,7 @@ func (f *finder) addIfSet(name string, m mention) {
 	value, isSet := f.env.lookup(name)
 	isProvided := slices.Contains(providedVariables, name) || strings.HasPrefix(name, "GRID_") || strings.HasSuffix(name, "_THREADS")
 	isUnitDefault := name == "TZ" && strings.HasSuffix(value, "UTC") || name == "LANG" && strings.HasPrefix(value, "C.")
-	if isSet && !isProvided && !isUnitDefault && !slices.Contains(f.job.Variables, name) {
+	if isSet && !isProvided && !isUnitDefault && !f.job.Variables.has(name) {
 		f.add(Variable, name, m.reason())
 	}
 }
@@ -61,7 +89,10 @@ func (f *finder) addIfSet(name string, m mention) {
 // checkLocale adds the variable that chooses the user's locale for a category, if that locale differs from a unit's C.UTF-8.
 func (f *finder) checkLocale(m mention) {
 	for _, name := range []string{"LC_ALL", m.text, "LANG"} { // by priority
-		if slices.Contains(f.job.Variables, name) {
+		if locale, isSent := f.job.Variables.lookup(name); isSent {
+			if m.text != characters && differsFromUnits(m, locale) {
+				f.add(Locale, "the locale "+locale+" on PCs where it is not installed", m.reason())
+			}
 			return
 		}
 		if locale, _ := f.env.lookup(name); locale != "" {
@@ -84,7 +115,7 @@ func differsFromUnits(m mention, locale string) bool {
 // checkFunction adds a command that is a function which the user's bash has exported.
 func (f *finder) checkFunction(m mention) {
 	variable := FunctionVariable(m.text)
-	if _, isSet := f.env.lookup(variable); isSet && !slices.Contains(f.job.Variables, variable) {
+	if f.env.has(variable) && !f.job.Variables.has(variable) {
 		f.add(Variable, m.text, "a function "+m.reason())
 	}
 }
