@@ -183,9 +183,10 @@ func (c *Coordinator) open(ctx context.Context) error {
 		return c.node.Dialer.Conn(address, id)
 	}
 	c.seeder = seeding.New(seeding.Options{
-		Store: c.node.Store, Blobs: c.node.Blobs, Place: c.node.Client.Place, Dial: dial,
+		Store: c.node.Store, Blobs: c.node.Blobs, Holders: c.node.Client, Dial: dial,
 		Members: c.node.Members, Log: c.o.Log,
 	})
+	policy.seeder = c.seeder
 	c.rollback, err = rollback.New(rollback.Options{
 		Store: c.node.Store, Key: c.node.Identity().Key, LostAt: c.node.Grid().TokensSince,
 		Members: c.node.Members, Exchange: c.node.ExchangeStamp, Log: c.log,
@@ -288,7 +289,15 @@ func (c *Coordinator) onMembers() {
 
 // latePolicy is the admission service as the node's blob policy: the node is made before the service that
 // needs its store, and serves after both.
-type latePolicy struct{ service *admission.Service }
+type latePolicy struct {
+	service *admission.Service
+	seeder  *seeding.Seeder
+}
+
+// Reading implements blobs.ReadObserver.
+func (p *latePolicy) Reading(caller identity.Caller, job jobs.JobID, d jobs.Digest) (done func(error)) {
+	return p.seeder.Reading(caller, job, d)
+}
 
 // MayRead implements blobs.Policy.
 func (p *latePolicy) MayRead(caller identity.Caller, job jobs.JobID) error {

@@ -109,8 +109,8 @@ func (m Member) Eligible() bool {
 	return m.Role == Agent && m.Class.weight() > 0 && m.Reachable && !m.Draining
 }
 
-// inUse reports whether the member looks like a PC whose owner is there: it gives and takes blobs slowly.
-func (m Member) inUse() bool { return m.Class != AlwaysOn && m.Cores == 0 }
+// InUse reports whether the member looks like a PC whose owner is there: it gives and takes blobs slowly.
+func (m Member) InUse() bool { return m.Class != AlwaysOn && m.Cores == 0 }
 
 // Rank returns at most n eligible members for key, the first choice first. It is weighted rendezvous
 // hashing: each member scores -weight/ln(u) with u drawn from (key, ID), so that a member is chosen in
@@ -181,6 +181,23 @@ type BlobCounts struct{ Enough, Few, None uint64 }
 // Holders returns the agents that should keep a pack, a program or an input: the first Copies of them, and behind
 // those the next choices.
 func Holders(d jobs.Digest, members []Member, n int) []Member { return place(d[:], members, Copies, n) }
+
+// PreferHolder returns ranked holders with an agent that has the blob already as the last of the first Copies, which saves a
+// transfer. It changes nothing if the replicas would then be on a class that is off more often, or in fewer subnets.
+func PreferHolder(ranked []Member, agent Member) []Member {
+	const last = Copies - 1
+	isAgent := func(m Member) bool { return m.ID == agent.ID }
+	if len(ranked) <= last || !agent.Eligible() || slices.ContainsFunc(ranked[:Copies], isAgent) {
+		return ranked
+	}
+	addsSubnet := func(m Member) bool {
+		return !slices.ContainsFunc(ranked[:last], func(other Member) bool { return SameSubnet(m, other) })
+	}
+	if agent.Class.weight() < ranked[last].Class.weight() || addsSubnet(ranked[last]) && !addsSubnet(agent) {
+		return ranked
+	}
+	return slices.Insert(slices.DeleteFunc(slices.Clone(ranked), isAgent), last, agent)
+}
 
 // CheckpointHolders returns the agents that should keep the checkpoints of a unit: the first CheckpointCopies of them,
 // and behind those the next choices. They are the same for all parts of all of its checkpoints.
@@ -295,7 +312,7 @@ func nearest(reader Member, list []Member, likely map[jobs.AgentID]int) []Member
 	neighbours := 0
 	for _, m := range list {
 		likelihood, is := likely[m.ID]
-		near := reader.Address != "" && SameSubnet(reader, m) && !m.inUse()
+		near := reader.Address != "" && SameSubnet(reader, m) && !m.InUse()
 		switch {
 		case is && near:
 			order[m.ID] = likelihood
@@ -307,7 +324,7 @@ func nearest(reader Member, list []Member, likely map[jobs.AgentID]int) []Member
 		default:
 			order[m.ID] = rest
 		}
-		if order[m.ID] *= 2; m.inUse() {
+		if order[m.ID] *= 2; m.InUse() {
 			order[m.ID]++
 		}
 	}

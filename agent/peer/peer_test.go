@@ -327,3 +327,34 @@ func TestSourcesAreNear(t *testing.T) {
 		t.Error("of two that have it the PC in use is asked before the idle one")
 	}
 }
+
+func TestPreferHolder(t *testing.T) {
+	at := func(n int, class peer.Class, subnet int) peer.Member {
+		m := member(n, class)
+		m.Address = fmt.Sprintf("10.0.%d.%d:1", subnet, n)
+		return m
+	}
+	leaving := at(9, peer.Office, 3)
+	leaving.Draining = true
+	for name, c := range map[string]struct {
+		third, agent peer.Member
+		preferred    bool
+	}{
+		"an equal PC":          {at(3, peer.Office, 1), at(9, peer.Office, 2), true},
+		"a further subnet":     {at(3, peer.Office, 3), at(9, peer.Office, 4), true},
+		"fewer subnets":        {at(3, peer.Office, 3), at(9, peer.Office, 1), false},
+		"a PC for a server":    {at(3, peer.AlwaysOn, 1), at(9, peer.Office, 3), false},
+		"a laptop for a PC":    {at(3, peer.Office, 1), at(9, peer.Laptop, 3), false},
+		"an agent that leaves": {at(3, peer.Office, 3), leaving, false},
+		"a holder":             {at(3, peer.Office, 1), at(2, peer.AlwaysOn, 2), false},
+	} {
+		ranked := []peer.Member{at(1, peer.AlwaysOn, 1), at(2, peer.AlwaysOn, 2), c.third, at(9, peer.Office, 9)}
+		want := slices.Clone(ranked)
+		if c.preferred {
+			want[2], want[3] = c.agent, c.third
+		}
+		if got := peer.PreferHolder(ranked, c.agent); !slices.Equal(got, want) {
+			t.Errorf("%s: got %v", name, got)
+		}
+	}
+}

@@ -19,6 +19,9 @@ const RevisionWake = 3
 // RevisionEffects is the first revision whose agents report a unit's jobs.Effects, and return the inputs that it has rewritten.
 const RevisionEffects = 3
 
+// RevisionForward is the first revision whose agents fetch a replica from another agent when the coordinator asks.
+const RevisionForward = 3
+
 // RevisionRanges is the first revision whose peers serve ranges of blobs, and admit and run jobs with packed inputs.
 const RevisionRanges = 2
 

@@ -256,7 +256,7 @@ func (c *Client) Replicate(ctx context.Context, claim Claim, b jobs.Blob, to []p
 	if !c.store.Holds(claim.Job, b.Digest) {
 		return nil, notHere(b.Digest)
 	}
-	receipts, err := c.replicate(ctx, claim, b, to, nil, need)
+	receipts, err := c.replicate(ctx, b, to, nil, need, c.direct(header{claim: claim, blob: b}))
 	if len(receipts) < need {
 		return receipts, jobs.Errorf(jobs.Unavailable, "replicate blob %s: %d of %d peers have it, %d needed: %w",
 			short(b.Digest), len(receipts), len(to), need, err)
@@ -266,15 +266,33 @@ func (c *Client) Replicate(ctx context.Context, claim Claim, b jobs.Blob, to []p
 
 // Place gives a pack, program or input to the members that should hold it. Where too few of the first choices take it, or
 // too few have it after nextAfter and the blob's Patience, the next are asked as well; whoever was late a moment ago comes
-// last. It returns the receipts that came; with fewer than peer.Needed the error says why.
+// last. An agent with room keeps one replica of a pack itself; see peer.PreferHolder. Place returns the receipts that came; with
+// fewer than peer.Needed the error says why.
 func (c *Client) Place(ctx context.Context, claim Claim, b jobs.Blob, members []peer.Member) ([]record.Envelope, error) {
-	if !c.store.Holds(claim.Job, b.Digest) {
+	ranked := c.late.last(peer.Holders(b.Digest, members, 2*peer.Copies))
+	if i := slices.IndexFunc(members, func(m peer.Member) bool { return m.ID == c.self }); i >= 0 && claim.Kind == Pack && isHalfEmpty(c.store) {
+		ranked = peer.PreferHolder(ranked, members[i])
+	}
+	h := header{claim: claim, blob: b}
+	return c.place(ctx, h, ranked, peer.Needed(members), c.direct(h))
+}
+
+// giver gives one blob to a member, and returns its receipt.
+type giver func(context.Context, peer.Member) (record.Envelope, error)
+
+// direct returns the giver that sends the bytes from here.
+func (c *Client) direct(h header) giver {
+	return func(ctx context.Context, m peer.Member) (record.Envelope, error) { return c.giveTo(ctx, h, m) }
+}
+
+// place gives a blob to the first of the ranked members, and to the next if fewer than need take it.
+func (c *Client) place(ctx context.Context, h header, ranked []peer.Member, need int, give giver) ([]record.Envelope, error) {
+	b := h.blob
+	if !c.store.Holds(h.claim.Job, b.Digest) {
 		return nil, notHere(b.Digest)
 	}
-	need := peer.Needed(members)
-	ranked := c.late.last(peer.Holders(b.Digest, members, 2*peer.Copies))
 	first := min(peer.Copies, len(ranked))
-	receipts, err := c.replicate(ctx, claim, b, ranked[:first], ranked[first:], need)
+	receipts, err := c.replicate(ctx, b, ranked[:first], ranked[first:], need, give)
 	if len(receipts) < need {
 		return receipts, jobs.Errorf(jobs.Unavailable, "blob %s is held by %d agents, %d are needed: %w",
 			short(b.Digest), len(receipts), need, cmp.Or(err, errNobody))
@@ -284,7 +302,7 @@ func (c *Client) Place(ctx context.Context, claim Claim, b jobs.Blob, members []
 
 // replicate is Replicate that asks others, too, where the first do not suffice or take long. The error is that of all who
 // did not take it.
-func (c *Client) replicate(ctx context.Context, claim Claim, b jobs.Blob, to, others []peer.Member, need int) ([]record.Envelope, error) {
+func (c *Client) replicate(ctx context.Context, b jobs.Blob, to, others []peer.Member, need int, give giver) ([]record.Envelope, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	answers := make(chan answer)
@@ -293,7 +311,7 @@ func (c *Client) replicate(ctx context.Context, claim Claim, b jobs.Blob, to, ot
 		for _, m := range list {
 			asked++
 			go func() {
-				receipt, err := c.giveTo(ctx, header{claim: claim, blob: b}, m)
+				receipt, err := give(ctx, m)
 				answers <- answer{m.ID, receipt, err}
 			}()
 		}
@@ -369,6 +387,9 @@ func (c *Client) giveTo(ctx context.Context, h header, m peer.Member) (record.En
 
 // upload sends a blob from the local store, unless the peer has its bytes already.
 func (c *Client) upload(ctx context.Context, h header, to Peer) (record.Envelope, error) {
+	if !h.source.IsZero() {
+		return send(ctx, to, h, nil, c.Throttle)
+	}
 	if receipt, sendData, err := c.offer(ctx, to, h); !sendData {
 		return receipt, err
 	}
@@ -376,7 +397,11 @@ func (c *Client) upload(ctx context.Context, h header, to Peer) (record.Envelope
 	if err != nil {
 		return record.Envelope{}, err
 	}
-	receipt, err := send(ctx, to, h, r, c.Throttle)
+	data := io.Reader(r)
+	if h.progress != nil {
+		data = progressReader{r, h.progress}
+	}
+	receipt, err := send(ctx, to, h, data, c.Throttle)
 	if err = errors.Join(err, r.Close()); jobs.KindOf(err) == jobs.Corrupt {
 		err = errors.Join(err, c.store.Verify(ctx, h.blob.Digest)) // if it has rotted here, others' copies are used from now on
 	}
@@ -429,6 +454,9 @@ func put(ctx context.Context, conn grpc.ClientConnInterface, h header, r io.Read
 	// gRPC's Send says io.EOF when the peer has answered already; the answer is what counts.
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
+	}
+	if !h.source.IsZero() { // The holder watches the pace of its own download.
+		return stream.CloseAndRecv()
 	}
 	var reply *gridv1.PutReply
 	err = p.do(func() (err error) {

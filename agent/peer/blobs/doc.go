@@ -18,6 +18,8 @@
 //   - Nothing that a peer sends is believed before it is verified, and no peer holds up another: sizes are
 //     checked before the first byte, transfers are bounded in number and must keep moving.
 //
+// Client.Place sends a blob to each of its holders. Client.Forward sends it to one, and the others fetch it in a chain.
+//
 // It does not decide who may read or write (Policy does), where blobs belong (peer.Holders does), or when a
 // copy must go or be added (package replica does); it defines the eviction order (EvictionOrder).
 //

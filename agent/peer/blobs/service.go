@@ -42,7 +42,13 @@ type Policy interface {
 	MayWrite(caller identity.Caller, c Claim, b jobs.Blob) error
 }
 
-// ServiceOptions are what a Service needs; every field.
+// ReadObserver is an optional extension of Policy.
+type ReadObserver interface {
+	// Reading is called when a caller starts to download a whole blob, and done with the result.
+	Reading(caller identity.Caller, job jobs.JobID, d jobs.Digest) (done func(error))
+}
+
+// ServiceOptions are what a Service needs; every field but Fetch.
 type ServiceOptions struct {
 	Store    Store
 	Policy   Policy
@@ -50,6 +56,8 @@ type ServiceOptions struct {
 	Throttle *Throttle          // of what travels; nil: no bound
 	// Allow returns who calls, or refuses a caller whose role may not use the method (rpc.Allow).
 	Allow func(ctx context.Context, method string) (identity.Caller, error)
+	// Fetch stores a blob that another agent has; see Client.Forward.
+	Fetch func(ctx context.Context, c Claim, b jobs.Blob, source jobs.AgentID) error
 }
 
 // Service is the server's side of the Blobs protocol.
@@ -96,7 +104,13 @@ func (s *Service) Get(req *gridv1.GetRequest, stream gridv1.Blobs_GetServer) err
 	if req.GetRange() != nil {
 		return s.sendRange(d, req, stream)
 	}
-	return s.send(caller.ID, d, open, stream)
+	done := func(error) {}
+	if observer, ok := s.o.Policy.(ReadObserver); ok {
+		done = observer.Reading(caller, job, d)
+	}
+	err = s.send(caller.ID, d, open, stream)
+	done(err)
+	return err
 }
 
 func (s *Service) send(caller jobs.KeyID, d jobs.Digest, open func(context.Context) (io.ReadCloser, int64, error), stream gridv1.Blobs_GetServer) error {
@@ -183,7 +197,7 @@ func (s *Service) Put(stream gridv1.Blobs_PutServer) error {
 	if caller.Role == peer.Agent {
 		h.claim.Author = caller.ID
 	}
-	if err := s.store(stream.Context(), h, in); err != nil {
+	if err := s.store(stream.Context(), caller, h, in); err != nil {
 		return err
 	}
 	failpoint.Hit("blob.receipt")
@@ -191,13 +205,16 @@ func (s *Service) Put(stream gridv1.Blobs_PutServer) error {
 	return stream.SendAndClose(&gridv1.PutReply{Receipt: receipt.ToProto()})
 }
 
-func (s *Service) store(ctx context.Context, h header, r io.Reader) error {
+func (s *Service) store(ctx context.Context, caller identity.Caller, h header, r io.Reader) error {
 	if h.blob.Size <= maxReread && s.o.Store.Holds(h.claim.Job, h.blob.Digest) {
 		// Where it has rotted, or cannot be read, Put below asks for its bytes.
 		_ = s.o.Store.Verify(ctx, h.blob.Digest)
 	}
 	if s.reuse(ctx, h) {
 		return nil
+	}
+	if !h.source.IsZero() {
+		return s.fetchForPut(ctx, caller, h)
 	}
 	if err := s.o.Store.Put(h.claim, h.blob, r); err != nil || h.claim.Kind != Checkpoint {
 		return err
@@ -233,12 +250,19 @@ type header struct {
 	claim Claim
 	blob  jobs.Blob
 	keep  []jobs.Digest // of a checkpoint: what its author needs besides
+	// source, unless zero, is the agent from which the receiver fetches the bytes.
+	source jobs.AgentID
+	// progress, if set, is called while the sender reads the bytes. It does not travel.
+	progress func()
 }
 
 func (h header) toProto() *gridv1.PutHeader {
 	p := &gridv1.PutHeader{Job: h.claim.Job[:], Blob: record.BlobToProto(h.blob), Kind: gridv1.BlobKind(h.claim.Kind), Unit: h.claim.Unit}
 	for _, d := range h.keep {
 		p.Keep = append(p.Keep, d[:])
+	}
+	if !h.source.IsZero() {
+		p.Source = h.source[:]
 	}
 	return p
 }
@@ -264,6 +288,11 @@ func headerFromProto(p *gridv1.PutHeader, author jobs.KeyID) (header, error) {
 		h.claim.Kind, h.claim.Author, h.claim.Unit = Checkpoint, author, p.GetUnit()
 	default:
 		return header{}, jobs.Errorf(jobs.Invalid, "unknown kind %d", p.GetKind())
+	}
+	if len(p.GetSource()) > 0 {
+		if h.source, err = jobs.KeyIDFromBytes(p.GetSource()); err != nil {
+			return header{}, fmt.Errorf("source: %w", err)
+		}
 	}
 	if n := len(p.GetKeep()); n > maxKeep {
 		return header{}, jobs.Errorf(jobs.Invalid, "%d blobs to keep, expected at most %d", n, maxKeep)

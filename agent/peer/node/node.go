@@ -312,7 +312,7 @@ func (n *Node) listen(ctx context.Context, id *identity.Identity) error {
 		gridv1.RegisterReplicasServer(n.Server, recheckService{node: n, policy: policy})
 	}
 	gridv1.RegisterBlobsServer(n.Server, blobs.NewService(blobs.ServiceOptions{
-		Store: n.Blobs, Policy: policy, Key: id.Key, Throttle: &n.Throttle, Allow: rpc.Allow,
+		Store: n.Blobs, Policy: policy, Key: id.Key, Throttle: &n.Throttle, Allow: rpc.Allow, Fetch: n.fetchFrom,
 	}))
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"idlegrid/agent/internal/replica"
 	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/blobs"
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
 )
@@ -59,4 +60,13 @@ func (n *Node) Repaired() int64 { return n.replicator.Budget.Moved() }
 // NewHandover starts to hand this agent's blobs over to the rest of the pool. It is for package agent.
 func (n *Node) NewHandover() *replica.Handover {
 	return replica.NewHandover(n.replicator, n.Store.Notes)
+}
+
+// fetchFrom stores a blob from one member.
+func (n *Node) fetchFrom(ctx context.Context, c blobs.Claim, b jobs.Blob, source jobs.AgentID) error {
+	var from []peer.Member // The blob may be here already, so an unknown source is no error yet.
+	if m, ok := n.Member(source); ok {
+		from = append(from, m)
+	}
+	return n.Client.Fetch(ctx, c, b, from)
 }

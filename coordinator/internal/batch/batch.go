@@ -50,7 +50,7 @@ func Transfer(ctx context.Context, list []jobs.Blob, send func(context.Context, 
 		}
 		group.Go(func() error {
 			start := time.Now()
-			if err := retryBusy(running, func() error { return send(running, b) }); err != nil {
+			if err := RetryBusy(running, func() error { return send(running, b) }); err != nil {
 				return err // The room stays taken, so that no further transfer starts.
 			}
 			if b.Size > window/fastWidth {
@@ -65,7 +65,8 @@ func Transfer(ctx context.Context, list []jobs.Blob, send func(context.Context, 
 	return int(sent.Load()), err
 }
 
-func retryBusy(ctx context.Context, send func() error) error {
+// RetryBusy calls send again while the peer has too many other transfers.
+func RetryBusy(ctx context.Context, send func() error) error {
 	for start := time.Now(); ; {
 		err := send()
 		if !blobs.IsBusy(err) || time.Since(start) > busyTimeout {

@@ -1,8 +1,6 @@
 package seeding
 
 import (
-	"slices"
-
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 )
@@ -17,17 +15,12 @@ const (
 // splitForEarlyStart divides blobs into those to place before a job starts, and those to place while its first units run. The
 // latter are files of single units or packs of them, in the order of their paths, which usually is that of the units. An agent
 // that needs one too early gets it from the coordinator.
-func splitForEarlyStart(list []jobs.Blob, m *manifest.Manifest, inputs []manifest.Input, members int) (before, after []jobs.Blob) {
-	perUnit := map[jobs.Blob]bool{}
-	for _, in := range inputs {
-		only, seen := perUnit[in.Blob]
-		perUnit[in.Blob] = in.IsPerUnit() && (only || !seen)
-	}
-	shared, ahead := m.Blobs(), headStart*members
+func splitForEarlyStart(list []jobs.Blob, perUnit map[jobs.Blob]bool, members int) (before, after []jobs.Blob) {
+	ahead := headStart * members
 	var deferredBytes int64
 	for _, b := range list {
 		switch {
-		case !perUnit[b] || slices.Contains(shared, b):
+		case !perUnit[b]:
 			before = append(before, b)
 		case ahead > 0:
 			before, ahead = append(before, b), ahead-1
@@ -39,4 +32,17 @@ func splitForEarlyStart(list []jobs.Blob, m *manifest.Manifest, inputs []manifes
 		return list, nil
 	}
 	return before, after
+}
+
+// perUnitBlobs marks the blobs that only some units need.
+func perUnitBlobs(m *manifest.Manifest, inputs []manifest.Input) map[jobs.Blob]bool {
+	perUnit := map[jobs.Blob]bool{}
+	for _, in := range inputs {
+		only, seen := perUnit[in.Blob]
+		perUnit[in.Blob] = in.IsPerUnit() && (only || !seen)
+	}
+	for _, b := range m.Blobs() {
+		perUnit[b] = false
+	}
+	return perUnit
 }

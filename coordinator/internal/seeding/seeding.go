@@ -2,6 +2,8 @@
 // notifies the stewards that they may grant leases. After that the job does not need the coordinator. A job whose units have
 // much data of their own starts while that is still being placed.
 //
+// The coordinator sends most blobs to one holder, and the other holders pass them on; see placement.go.
+//
 // A job that cannot be handed over yet, because no agent is here, is tried again until it can or has ended. A restart of
 // the coordinator hands all live jobs over again, as if they were known: what is there already costs one
 // question.
@@ -22,11 +24,9 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/records"
-	"idlegrid/coordinator/internal/batch"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
-	"idlegrid/jobs/record"
 )
 
 const (
@@ -45,10 +45,9 @@ const (
 
 // Options say what a Seeder needs.
 type Options struct {
-	Store *records.Store
-	Blobs blobs.Store
-	// Place stores a blob at the members that should hold it.
-	Place   func(ctx context.Context, claim blobs.Claim, b jobs.Blob, members []peer.Member) ([]record.Envelope, error)
+	Store   *records.Store
+	Blobs   blobs.Store
+	Holders Holders
 	Dial    func(address string, id jobs.AgentID) (grpc.ClientConnInterface, error)
 	Members func() []peer.Member
 	Log     *slog.Logger
@@ -74,6 +73,8 @@ type handOver struct {
 	agents  int                     // that it was handed to; 0: not yet
 	waits   int                     // blobs that had no holders yet in the last attempt
 	why     error                   // the error of the last attempt
+	// downloads has an entry for each blob that waits for its placement while units run. It is nil until an agent fetches the blob.
+	downloads map[jobs.Digest]*download
 }
 
 // errNobody is why a job waits that nobody can take, and errUnderWay why nothing is known yet.
@@ -139,6 +140,7 @@ func (s *Seeder) Run(ctx context.Context) {
 	defer ticker.Stop()
 	var work sync.WaitGroup
 	defer work.Wait()
+	earlier := idsOf(s.o.Store.Jobs(true))
 	for {
 		select {
 		case <-ctx.Done():
@@ -146,12 +148,15 @@ func (s *Seeder) Run(ctx context.Context) {
 		case <-ticker.C:
 		}
 		live := s.o.Store.Jobs(true)
-		s.forget(live)
+		current := idsOf(live)
+		s.forget(current)
 		for _, j := range live {
-			if s.waiting(j.ID) {
+			// A job that was stored just now belongs to its call of Seed, which knows that the stewards may lease it at once.
+			if waits, tried := s.waiting(j.ID); waits && (tried || earlier[j.ID]) {
 				work.Go(func() { _, _ = s.seed(ctx, j, false) }) // Progress says what came of it
 			}
 		}
+		earlier = current
 	}
 }
 
@@ -213,12 +218,12 @@ func (s *Seeder) seed(ctx context.Context, job records.Job, fresh bool) (agents 
 	return agents, nil
 }
 
-// waiting reports whether a job is to be handed over now. Most were long ago.
-func (s *Seeder) waiting(id jobs.JobID) bool {
+// waiting reports whether a job is to be handed over now, and whether that has been tried.
+func (s *Seeder) waiting(id jobs.JobID) (waits, tried bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	h := s.state[id]
-	return h == nil || h.waiting()
+	return h == nil || h.waiting(), h != nil
 }
 
 func (h *handOver) waiting() bool { return !h.busy && h.agents == 0 }
@@ -252,12 +257,16 @@ func (s *Seeder) slotsOf(submitter jobs.KeyID) chan struct{} {
 	return s.slots[submitter]
 }
 
-// forget drops what is known of jobs that have ended.
-func (s *Seeder) forget(live []records.Job) {
-	lives := make(map[jobs.JobID]bool, len(live))
-	for _, j := range live {
-		lives[j.ID] = true
+func idsOf(list []records.Job) map[jobs.JobID]bool {
+	ids := make(map[jobs.JobID]bool, len(list))
+	for _, j := range list {
+		ids[j.ID] = true
 	}
+	return ids
+}
+
+// forget drops what is known of jobs that have ended.
+func (s *Seeder) forget(lives map[jobs.JobID]bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.state, func(id jobs.JobID, h *handOver) bool { return !h.busy && !lives[id] })
@@ -287,12 +296,10 @@ func (s *Seeder) handOver(ctx context.Context, job records.Job, h *handOver, fre
 	if _, err := s.push(ctx, job, targets, false); err != nil {
 		return 0, len(all), err
 	}
-	place := func(ctx context.Context, b jobs.Blob) error {
-		_, err := s.o.Place(ctx, blobs.For(job.ID), b, members)
-		return err
-	}
-	before, after := splitForEarlyStart(s.withoutReused(ctx, job.ID, all, members), job.Manifest, inputs, len(members))
-	if placed, err := batch.Transfer(ctx, before, place); err != nil {
+	p := &placement{seeder: s, job: job.ID, state: h, members: members, perUnit: perUnitBlobs(job.Manifest, inputs)}
+	before, after := splitForEarlyStart(s.withoutReused(ctx, job.ID, all, members), p.perUnit, len(members))
+	defer p.watchDownloads(after)()
+	if placed, err := p.placeAll(ctx, before); err != nil {
 		return 0, len(before) + len(after) - placed, err
 	}
 	// Only this goroutine writes h.started. A job whose units may be leased already is not fresh.
@@ -302,7 +309,7 @@ func (s *Seeder) handOver(ctx context.Context, job records.Job, h *handOver, fre
 	s.mu.Lock()
 	h.started = true
 	s.mu.Unlock()
-	if placed, err := batch.Transfer(ctx, after, place); err != nil {
+	if placed, err := p.placeAll(ctx, after); err != nil {
 		return 0, len(after) - placed, fmt.Errorf("its units have started, but some of their files lack replicas: %w", err)
 	}
 	return agents, 0, nil

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"slices"
 	"strings"
@@ -17,6 +18,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
+	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/jobtest"
 	"idlegrid/coordinator/internal/seeding"
@@ -36,6 +38,7 @@ type scene struct {
 	steps    []string   // push, blob and fresh, in order; pushes to several agents at once are one step
 	pushed   map[string][]jobs.AgentID
 	off      map[jobs.AgentID]bool
+	sources  map[jobs.Digest]jobs.AgentID // of the blobs that were forwarded
 	refuse   bool
 	noHolder bool
 	placing  func(context.Context) // what happens while a blob is on its way
@@ -44,7 +47,7 @@ type scene struct {
 func newScene(t *testing.T, agents int) *scene {
 	s := &scene{
 		Pool: jobtest.NewPool(t, agents), blobs: blobs.NewMemory(0),
-		pushed: map[string][]jobs.AgentID{}, off: map[jobs.AgentID]bool{},
+		pushed: map[string][]jobs.AgentID{}, off: map[jobs.AgentID]bool{}, sources: map[jobs.Digest]jobs.AgentID{},
 	}
 	s.Answer = s.answer
 	s.restart()
@@ -53,7 +56,7 @@ func newScene(t *testing.T, agents int) *scene {
 
 func (s *scene) restart() {
 	s.seeder = seeding.New(seeding.Options{
-		Store: s.Store, Blobs: s.blobs, Place: s.place, Dial: s.Dial, Members: s.Members,
+		Store: s.Store, Blobs: s.blobs, Holders: s, Dial: s.Dial, Members: s.Members,
 		Log: slog.New(slog.DiscardHandler),
 	})
 }
@@ -87,7 +90,14 @@ func (s *scene) note(step string) {
 	}
 }
 
-func (s *scene) place(ctx context.Context, _ blobs.Claim, b jobs.Blob, members []peer.Member) ([]record.Envelope, error) {
+func (s *scene) Forward(ctx context.Context, job jobs.JobID, b jobs.Blob, members []peer.Member, o blobs.Forwarding) ([]record.Envelope, error) {
+	s.mu.Lock()
+	s.sources[b.Digest] = o.Source
+	s.mu.Unlock()
+	return s.Place(ctx, blobs.For(job), b, members)
+}
+
+func (s *scene) Place(ctx context.Context, _ blobs.Claim, b jobs.Blob, members []peer.Member) ([]record.Envelope, error) {
 	if s.placing != nil {
 		s.placing(ctx)
 	}
@@ -346,9 +356,10 @@ func TestReusedBlobsAreNotPlacedAgain(t *testing.T) {
 	}
 }
 
-func TestUnitsStartWhileLargeFilesArePlaced(t *testing.T) {
-	const files, size = 20, 20 << 20
-	s := newScene(t, 1)
+// withLargeFiles admits a job with one small shared file, and files of 20 MiB for single units, whose digests are {2, n}.
+func (s *scene) withLargeFiles(t *testing.T, files int) records.Job {
+	t.Helper()
+	const size = 20 << 20
 	inputs := []manifest.Input{{Path: "shared", Blob: jobs.Blob{Digest: jobs.Digest{1}, Size: 1}}}
 	for n := range files {
 		blob := jobs.Blob{Digest: jobs.Digest{2, byte(n)}, Size: size}
@@ -360,6 +371,46 @@ func TestUnitsStartWhileLargeFilesArePlaced(t *testing.T) {
 	if err := errors.Join(err, s.blobs.Put(blobs.For(job.ID), in, bytes.NewReader(list))); err != nil {
 		t.Fatal(err)
 	}
+	return job
+}
+
+func TestAnAgentThatFetchesAheadBecomesTheSource(t *testing.T) {
+	s := newScene(t, 1)
+	job, agent := s.withLargeFiles(t, 20), identity.Caller{Role: peer.Agent, ID: jobs.AgentID{7}}
+	fetched, failed, retried, bySubmitter := jobs.Digest{2, 19}, jobs.Digest{2, 18}, jobs.Digest{2, 17}, jobs.Digest{2, 16}
+	fetch := sync.OnceFunc(func() {
+		s.seeder.Reading(agent, job.ID, fetched)(nil)
+		s.seeder.Reading(agent, job.ID, failed)(io.ErrUnexpectedEOF)
+		s.seeder.Reading(agent, job.ID, retried)(io.ErrUnexpectedEOF)
+		s.seeder.Reading(agent, job.ID, retried)(nil)
+		s.seeder.Reading(identity.Caller{Role: peer.Submitter, ID: jobs.AgentID{8}}, job.ID, bySubmitter)(nil)
+	})
+	s.placing = func(context.Context) { fetch() }
+	s.seed(t, job, 1)
+	for digest, want := range map[jobs.Digest]jobs.AgentID{fetched: agent.ID, failed: {}, retried: agent.ID, bySubmitter: {}} {
+		if got, forwarded := s.sources[digest]; got != want || !forwarded {
+			t.Errorf("file %d: forwarded %t, from %s", digest[1], forwarded, got.Short())
+		}
+	}
+}
+
+func TestRunLeavesANewJobToItsSubmission(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScene(t, 1)
+		go s.seeder.Run(t.Context())
+		time.Sleep(time.Second)
+		job := s.withInputs(t)
+		time.Sleep(2 * time.Second) // Run looks once.
+		if s.seed(t, job, 1); !slices.Contains(s.steps, "fresh") {
+			t.Errorf("the stewards were not told that the job is new: %q", s.steps)
+		}
+	})
+}
+
+func TestUnitsStartWhileLargeFilesArePlaced(t *testing.T) {
+	const files = 20
+	s := newScene(t, 1)
+	job := s.withLargeFiles(t, files)
 	s.placing = func(context.Context) { // The holders fail after the start, when the coordinator serves the files itself.
 		s.mu.Lock()
 		defer s.mu.Unlock()

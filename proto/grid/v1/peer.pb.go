@@ -2427,8 +2427,11 @@ type PutHeader struct {
 	Kind  BlobKind               `protobuf:"varint,3,opt,name=kind,proto3,enum=grid.v1.BlobKind" json:"kind,omitempty"`
 	// Of a checkpoint: whose it is a part of, and the blobs that its author needs besides. The author's others of
 	// this unit go.
-	Unit          uint64   `protobuf:"varint,4,opt,name=unit,proto3" json:"unit,omitempty"`
-	Keep          [][]byte `protobuf:"bytes,5,rep,name=keep,proto3" json:"keep,omitempty"`
+	Unit uint64   `protobuf:"varint,4,opt,name=unit,proto3" json:"unit,omitempty"`
+	Keep [][]byte `protobuf:"bytes,5,rep,name=keep,proto3" json:"keep,omitempty"`
+	// Only from the coordinator, and for an input: no bytes follow, and the holder fetches them from this agent. Peers before
+	// revision 3 ignore it, and refuse the blob as too short.
+	Source        []byte `protobuf:"bytes,6,opt,name=source,proto3" json:"source,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2494,6 +2497,13 @@ func (x *PutHeader) GetUnit() uint64 {
 func (x *PutHeader) GetKeep() [][]byte {
 	if x != nil {
 		return x.Keep
+	}
+	return nil
+}
+
+func (x *PutHeader) GetSource() []byte {
+	if x != nil {
+		return x.Source
 	}
 	return nil
 }
@@ -3637,13 +3647,14 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"PutRequest\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.grid.v1.PutHeaderR\x06header\x12\x12\n" +
-	"\x04data\x18\x02 \x01(\fR\x04data\"\x8f\x01\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\"\xa7\x01\n" +
 	"\tPutHeader\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\fR\x03job\x12!\n" +
 	"\x04blob\x18\x02 \x01(\v2\r.grid.v1.BlobR\x04blob\x12%\n" +
 	"\x04kind\x18\x03 \x01(\x0e2\x11.grid.v1.BlobKindR\x04kind\x12\x12\n" +
 	"\x04unit\x18\x04 \x01(\x04R\x04unit\x12\x12\n" +
-	"\x04keep\x18\x05 \x03(\fR\x04keep\"8\n" +
+	"\x04keep\x18\x05 \x03(\fR\x04keep\x12\x16\n" +
+	"\x06source\x18\x06 \x01(\fR\x06source\"8\n" +
 	"\x0eReleaseRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\fR\x03job\x12\x14\n" +
 	"\x05units\x18\x02 \x03(\x04R\x05units\"\x0e\n" +

@@ -1,0 +1,203 @@
+package blobs_test
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/blobs"
+	"idlegrid/agent/peer/blobs/blobstest"
+	"idlegrid/agent/peer/identity"
+	"idlegrid/jobs"
+)
+
+// forwardPool is three servers in the order of their choice for one blob, and a coordinator that has it.
+type forwardPool struct {
+	client  *blobs.Client
+	blob    jobs.Blob
+	nodes   []*node
+	members []peer.Member
+	sources sync.Map // of the fetches, by holder
+	calls   atomic.Int32
+	fetches atomic.Int32 // that have succeeded
+}
+
+// newForwardPool starts the holders. Those with a fake use it instead of a real service.
+func newForwardPool(t *testing.T, n *network, size int, fakes map[int]*fake) *forwardPool {
+	self, client := n.client(0)
+	p := &forwardPool{client: client, blob: blobstest.Put(t, self.store, job, make([]byte, size))}
+	byID := map[jobs.AgentID]*node{}
+	for _, name := range []string{"a", "b", "c"} {
+		holder := n.node(name)
+		holder.Role, holder.Class, holder.Reachable, holder.Revision = peer.Agent, peer.AlwaysOn, true, peer.RevisionForward
+		p.members, byID[holder.ID] = append(p.members, holder.Member), holder
+	}
+	p.members = peer.Holders(p.blob.Digest, p.members, peer.Copies)
+	for i, m := range p.members {
+		holder := byID[m.ID]
+		if p.nodes = append(p.nodes, holder); fakes[i] != nil {
+			n.serve(m.Address, fakes[i])
+			continue
+		}
+		holder.store = blobs.NewMemory(0)
+		own := blobs.NewClient(holder.store, n, holder.key)
+		own.Throttle = &holder.throttle
+		n.serve(m.Address, blobs.NewService(blobs.ServiceOptions{
+			Store: holder.store, Policy: &holder.rules, Key: holder.key, Throttle: &holder.throttle,
+			Allow: func(context.Context, string) (identity.Caller, error) {
+				return identity.Caller{ID: jobs.KeyID{byte(1 + p.calls.Add(1))}, Role: peer.Coordinator}, nil
+			},
+			Fetch: func(ctx context.Context, c blobs.Claim, b jobs.Blob, source jobs.AgentID) error {
+				err := own.Fetch(ctx, c, b, members(byID[source]))
+				if err == nil {
+					p.fetches.Add(1)
+					p.sources.Store(holder.ID, source)
+				}
+				return err
+			},
+		}))
+	}
+	return p
+}
+
+// forward checks that the holders at some positions get the blob, and how many of them fetch it from another.
+func (p *forwardPool) forward(t *testing.T, o blobs.Forwarding, fetches int32, holders ...int) (took time.Duration) {
+	t.Helper()
+	began := time.Now()
+	receipts, err := p.client.Forward(t.Context(), job, p.blob, p.members, o)
+	if err != nil || p.fetches.Load() != fetches {
+		t.Errorf("%d holders fetched the blob, expected %d: %v", p.fetches.Load(), fetches, err)
+	}
+	var want []*node
+	for _, i := range holders {
+		if want = append(want, p.nodes[i]); !p.nodes[i].store.Holds(job, p.blob.Digest) {
+			t.Errorf("holder %d lacks the blob", i)
+		}
+	}
+	expectReceipts(t, receipts, p.blob, want...)
+	return time.Since(began)
+}
+
+const forwardedSize = 1 << 20
+
+func TestForwardSendsABlobOnce(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		p := newForwardPool(t, n, forwardedSize, nil)
+		p.nodes[2].throttle.Set(512<<10, 1<<40)
+		began, sentAfter := time.Now(), time.Duration(-1)
+		took := p.forward(t, blobs.Forwarding{Sent: func() { sentAfter = time.Since(began) }}, 2, 0, 1, 2)
+		for i, holder := range p.nodes[1:] {
+			if source, _ := p.sources.Load(holder.ID); source != p.nodes[i].ID {
+				t.Errorf("holder %d did not fetch from the one before it", i+1)
+			}
+		}
+		if sentAfter != 0 || took < time.Second {
+			t.Errorf("the link was free after %s of %s", sentAfter, took)
+		}
+	})
+}
+
+func TestForwardWaitsForSlowFetches(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		p := newForwardPool(t, n, forwardedSize, nil)
+		for _, other := range p.nodes[1:] {
+			other.throttle.Set(32<<10, 1<<40) // Their downloads take longer than a silent Put may.
+		}
+		p.forward(t, blobs.Forwarding{}, 2, 0, 1, 2)
+	})
+}
+
+func TestForwardPastAHungSecondHolder(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		p := newForwardPool(t, n, forwardedSize, map[int]*fake{1: {put: hang}})
+		if took := p.forward(t, blobs.Forwarding{}, 1, 0, 2); took > 3*blobs.NextAfter {
+			t.Errorf("it took %s", took)
+		}
+	})
+}
+
+func TestForwardSendsDirectly(t *testing.T) {
+	for name, c := range map[string]struct {
+		size    int
+		change  func(*peer.Member)
+		fetches int32
+	}{
+		"a small blob":        {100, func(*peer.Member) {}, 0},
+		"to older agents":     {forwardedSize, func(m *peer.Member) { m.Revision = peer.RevisionForward - 1 }, 0},
+		"to PCs in use":       {forwardedSize, func(m *peer.Member) { m.Class = peer.Office }, 0},
+		"but not to idle PCs": {forwardedSize, func(m *peer.Member) { m.Class, m.Cores = peer.Office, 1 }, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, n *network) {
+				p := newForwardPool(t, n, c.size, nil)
+				for i := range p.members {
+					c.change(&p.members[i])
+				}
+				p.forward(t, blobs.Forwarding{}, c.fetches, 0, 1, 2)
+			})
+		})
+	}
+}
+
+func TestForwardPastAHungFirstHolder(t *testing.T) {
+	for _, size := range []int{100 << 10, 16 << 20} { // The first fits into the connection's buffers.
+		inBubble(t, func(t *testing.T, n *network) {
+			p := newForwardPool(t, n, size, map[int]*fake{0: {put: hang}})
+			if took := p.forward(t, blobs.Forwarding{}, 1, 1, 2); took > blobs.NextAfter+blobs.Patience(256<<10)+2*blobs.MinGrace {
+				t.Errorf("%d bytes took %s", size, took)
+			}
+		})
+	}
+}
+
+func TestForwardFromASource(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		p := newForwardPool(t, n, forwardedSize, nil)
+		time.AfterFunc(100*time.Millisecond, func() { blobstest.Put(t, p.nodes[1].store, job, make([]byte, forwardedSize)) })
+		p.forward(t, blobs.Forwarding{Source: p.nodes[1].ID}, 3, 0, 1, 2)
+	})
+}
+
+func TestForwardFromASourceWithWrongBytes(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		wrong := slices.Repeat([][]byte{slices.Repeat([]byte{1}, forwardedSize/4)}, 4)
+		p := newForwardPool(t, n, forwardedSize, map[int]*fake{2: {put: hang, get: sends(false, wrong...)}})
+		p.forward(t, blobs.Forwarding{Source: p.nodes[2].ID}, 1, 0, 1)
+	})
+}
+
+func TestOnlyTheCoordinatorNamesASource(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		request := header(job, jobs.Blob{Digest: jobs.DigestOf(nil)})
+		request.Header.Source = job[:]
+		_, err := put(t, n, n.honest("a"), request)
+		expectKind(t, err, jobs.Denied)
+	})
+}
+
+func TestAnAgentWithRoomKeepsAReplicaOfItsPack(t *testing.T) {
+	for quota, keeps := range map[int64]bool{100: true, 7: false} {
+		inBubble(t, func(t *testing.T, n *network) {
+			self, c := n.client(quota)
+			nodes := []*node{self, n.honest("a"), n.honest("b"), n.honest("c")}
+			all, data := office(nodes...), []byte("pack0")
+			isSelf := func(m peer.Member) bool { return m.ID == self.ID }
+			for slices.ContainsFunc(peer.Holders(jobs.DigestOf(data), all, peer.Copies), isSelf) {
+				data[4]++
+			}
+			b := blobstest.Put(t, self.store, job, data)
+			receipts, err := c.Place(t.Context(), blobs.Claim{Job: job, Kind: blobs.Pack}, b, all)
+			others := slices.DeleteFunc(slices.Clone(nodes[1:]), func(p *node) bool { return !p.store.Has(b.Digest) })
+			if keeps {
+				others = append(others, self)
+			}
+			if expectReceipts(t, receipts, b, others...); err != nil || len(others) != peer.Copies {
+				t.Errorf("a quota of %d: %d replicas, %v", quota, len(others), err)
+			}
+		})
+	}
+}
