@@ -119,10 +119,10 @@ func TestOfficeResultTraffic(t *testing.T) {
 	})
 }
 
-// measureLimitedLinks gives 24 idle PCs a job with inputs of 4 MiB for each unit. Once the coordinator has the job, it sends at most
-// serverRate bytes a second.
-func measureLimitedLinks(t *testing.T, units int, serverRate int64) (took time.Duration, coordinator float64) {
-	const size = 4 << 20
+// The time runs from the job's admission until its units are done and its inputs have their replicas.
+func TestOfficeLimitedLinks(t *testing.T) {
+	needFigures(t)
+	const units, size, plainCopy = 256, 4 << 20, 128 * time.Second
 	synctest.Test(t, func(t *testing.T) {
 		g := gridtest.New(t)
 		for range 24 {
@@ -130,34 +130,25 @@ func measureLimitedLinks(t *testing.T, units int, serverRate int64) (took time.D
 			m.Owner = &gridtest.Owner{}
 			m.Start()
 		}
-		time.Sleep(6 * time.Minute) // until the owners count as away
+		time.Sleep(20 * time.Minute) // until the owners count as away, and gossip shows that
+		g.User.SubmitTimeout = time.Hour
 		g.Work(gridtest.Takes(time.Second))
 		admitted, server := make(chan time.Time, 1), g.Coordinator.Node()
 		go func() {
 			for len(server.Store.Jobs(true)) == 0 && t.Context().Err() == nil {
 				time.Sleep(time.Millisecond)
 			}
-			server.Throttle.Set(serverRate, 1<<40)
+			server.Throttle.Set(linkRate, 1<<40)
 			admitted <- time.Now()
 		}()
 		before := sent(g)
-		j := g.Submit(uint64(units), withOwnFiles(g, units, size))
+		j := g.Submit(units, withOwnFiles(g, units, size))
 		j.Await(time.Hour)
-		took = time.Since(<-admitted)
-		coordinator, _ = trafficSince(g, before, units*size)
+		ratio := time.Since(<-admitted).Seconds() / plainCopy.Seconds()
+		coordinator, _ := trafficSince(g, before, units*size)
+		t.Logf("figure: 24 PCs, 1 GiB of inputs, all links at 8 MiB/s: %.2f times one copy through the server's link, which sends %.2f", ratio, coordinator)
+		if ratio > 1.5 {
+			t.Error("expected at most 1.5")
+		}
 	})
-	return took, coordinator
-}
-
-func TestOfficeLimitedLinks(t *testing.T) {
-	needFigures(t)
-	const units, plainCopy = 256, 128 * time.Second
-	took, coordinator := measureLimitedLinks(t, units, linkRate)
-	ratio := took.Seconds() / plainCopy.Seconds()
-	t.Logf("figure: 24 PCs, 1 GiB of inputs, all links at 8 MiB/s: %.2f times one copy through the server's link, which sends %.2f", ratio, coordinator)
-	if ratio > 1.5 {
-		t.Error("expected at most 1.5")
-	}
-	took, _ = measureLimitedLinks(t, units, 100<<20)
-	t.Logf("figure: the same with a server link of 100 MiB/s: %.0f s", took.Seconds())
 }

@@ -2,6 +2,7 @@ package gridtest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,6 +36,8 @@ type User struct {
 	Identity *identity.Identity
 	Dialer   *rpc.Dialer
 	IP       string
+	// SubmitTimeout bounds a submission, which returns when the inputs have their replicas. The default is a minute.
+	SubmitTimeout time.Duration
 
 	grid  *Grid
 	files [][]byte // see AddFile
@@ -154,7 +157,7 @@ func (u *User) submit(payload []byte, files [][]byte) error {
 			return io.NopCloser(bytes.NewReader(data)), nil
 		}}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(u.SubmitTimeout, time.Minute))
 	defer cancel()
 	_, err = c.Submit(ctx, payload, sources, gridclient.SubmitOptions{})
 	return errors.Join(err, c.Close())
