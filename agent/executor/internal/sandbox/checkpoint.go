@@ -50,6 +50,10 @@ func (u *unit) requestCheckpoint() error {
 	if u.unsent {
 		return u.sendCheckpoint()
 	}
+	if u.progress.skipRequest() {
+		c := &gridv1.ExecutorCheckpoint{Refused: "the unit saved nothing new when it was last stopped, so it gets more time", Last: true}
+		return u.out.Send(&gridv1.ExecutorReply{Reply: &gridv1.ExecutorReply_Checkpoint{Checkpoint: c}})
+	}
 	u.stopping = true
 	return os.WriteFile(u.paths.stop, nil, 0o600)
 }
@@ -70,6 +74,10 @@ func (u *unit) saveCheckpoint() error {
 		return nil
 	case content == emptyContent || content == u.content && !u.stopping: // a request may come before any progress
 		u.fail(exitFailure(fmt.Errorf("exit code %d asks for a restart, but nothing new was saved in $GRID_CHECKPOINT", ExitCheckpoint)))
+		return nil
+	}
+	if err := u.progress.record(content != u.content); err != nil {
+		u.fail(exitFailure(err))
 		return nil
 	}
 	u.content, u.savedCPU = content, u.unreportedCPU()

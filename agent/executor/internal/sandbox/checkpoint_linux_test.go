@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"idlegrid/agent/executor"
+	"idlegrid/jobs"
 )
 
 // counter saves after each of three steps. With WAIT, it first waits to be asked.
@@ -60,4 +61,14 @@ func TestEarlierCheckpointIsGivenOnRequest(t *testing.T) {
 	u.Output = func([]byte, bool) { close(now) }
 	defer background(t, newPool(t, executor.Options{}), program(), u)()
 	eventually(t, "the checkpoint", func() bool { return len(saved) == 1 })
+}
+
+func TestUnitThatNeverAdvancesFails(t *testing.T) {
+	saved := 0
+	u := shell(`until [ -e $GRID_STOP ]; do sleep 0.01; done; echo 0 >$GRID_CHECKPOINT/step; exit 85`)
+	u.Folder, u.Interval, u.Save = t.TempDir(), time.Millisecond, func(executor.Checkpoint) { saved++ }
+	expectFailure(t, run(t, newPool(t, executor.Options{}), program(), u), jobs.FailureExit, "makes no progress")
+	if saved != 3 {
+		t.Errorf("%d checkpoints, expected the first and two without progress", saved)
+	}
 }

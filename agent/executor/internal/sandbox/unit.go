@@ -30,6 +30,7 @@ type unit struct {
 	stopping     bool          // StopFile exists: the agent waits for a checkpoint
 	unsent       bool          // paths.saved holds a checkpoint that the agent has not asked for yet
 	savedCPU     time.Duration // of this run, at that checkpoint
+	progress     restartProgress
 }
 
 // fail records the unit's first failure.
