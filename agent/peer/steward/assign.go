@@ -9,8 +9,10 @@ import (
 )
 
 const (
-	// leaseWork is how much work one slot gets at once if units are short.
-	leaseWork = 5 * time.Second
+	// LeaseWork is how much work one slot gets at once if units are short.
+	LeaseWork = 5 * time.Second
+	// MinWorkToKeep is the least work for which an agent keeps a frozen unit after it has released the lease.
+	MinWorkToKeep = 10 * time.Second
 	// otherAgentsFirst is how long a bundle is reserved for agents that have not failed it. Without this, an agent on which
 	// everything fails would take the bundle again while the others are still busy.
 	otherAgentsFirst = time.Minute
@@ -50,14 +52,14 @@ func (r *round) assignUnleased() (exhausted bool) {
 	return true
 }
 
-// leaseSize returns how many bundles the agent should get: leaseWork for each slot, but at most half of an equal share of the
+// leaseSize returns how many bundles the agent should get: LeaseWork for each slot, but at most half of an equal share of the
 // unleased units, so that all agents finish at about the same time.
 func (r *round) leaseSize() int {
 	slots, bundleSize := uint64(min(r.ask.Slots, MaxLease)), uint64(r.job.Bundle)
 	units := slots
 	onlyFailed := r.standing.RecentFailures > 0 && r.blame.excuses(r.ask.Agent) // Its unit time is that of failures.
 	if r.ask.UnitTime > 0 && !onlyFailed {
-		units *= max(1, uint64(leaseWork/r.ask.UnitTime))
+		units *= max(1, uint64(LeaseWork/r.ask.UnitTime))
 	}
 	halfShare := r.unleasedUnits(r.ledger, r.now) / (2 * uint64(len(r.leases.sessions)))
 	units = max(slots, min(units, halfShare))
@@ -69,12 +71,13 @@ func (r *round) leaseSize() int {
 // Failed bundles normally come first, because their retries show whether the job or an agent is at fault. An agent that is in
 // doubt itself gets them last: it needs units that are likely to succeed. Released bundles without a checkpoint come after new
 // ones, because their last lessee may have kept them frozen and may yet resume them. Those with the least progress come first.
+// A bundle that was released at once, for lack of a slot, keeps its place before the new ones.
 func (r *round) candidates() iter.Seq[uint64] {
 	backlog := r.leases.backlogByAge()
 	hasFailed := func(bundle uint64) bool { return len(r.failedRuns(bundle)) > 0 }
 	failed := filter(backlog, hasFailed)
 	mayBeFrozen := func(bundle uint64) bool {
-		return r.leases.lastEnded(bundle).voluntary && (r.ask.hasCheckpoint == nil || !r.ask.hasCheckpoint(bundle))
+		return r.leases.mayBeKept(bundle) && (r.ask.hasCheckpoint == nil || !r.ask.hasCheckpoint(bundle))
 	}
 	interrupted := filter(backlog, func(bundle uint64) bool { return !mayBeFrozen(bundle) && !hasFailed(bundle) })
 	released := func(yield func(uint64) bool) {

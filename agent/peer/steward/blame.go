@@ -105,7 +105,7 @@ func (l *lender) absentAgentMaySucceed(all standings, now time.Time) bool {
 	if len(failing) == 0 || len(failing) >= conclusiveFailingAgents || all.anyRunsProgram(failing) {
 		return false
 	}
-	muchLonger, anySuspect := leaseWork, false
+	muchLonger, anySuspect := LeaseWork, false
 	for _, agent := range failing {
 		muchLonger, anySuspect = max(muchLonger, 2*l.leases.longest[agent]), anySuspect || all[agent].suspect
 	}

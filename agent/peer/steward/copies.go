@@ -11,7 +11,7 @@ import (
 
 const (
 	// minLateAge is the age below which no lease is copied. It covers the work that a lessee has queued.
-	minLateAge = 3 * leaseWork
+	minLateAge = 3 * LeaseWork
 	// lateFactor is how much longer than expected a lease must last before it is late.
 	lateFactor = 1.25
 	// muchFaster is the ratio of speeds at which a copy starts before a lease is late.

@@ -101,6 +101,17 @@ func TestReleasedBundleWithTheLeastProgressIsLeasedFirst(t *testing.T) {
 	}
 }
 
+func TestBundleThatWasReleasedAtOnceComesBeforeNewOnes(t *testing.T) {
+	for held, want := range map[time.Duration]uint64{time.Second: 0, MinWorkToKeep: 1} {
+		b := newTable(t, 2, 1).withRetries(2)
+		b.lends(1, 1, nil, 0)
+		b.after(held).lends(1, 0, nil)
+		if lend, _ := b.ask(2, 1); !slices.Equal(bundles(lend), []uint64{want}) {
+			t.Errorf("after a lease of %s: leased %v", held, lend)
+		}
+	}
+}
+
 func TestResumedUnitIsNotCopiedAsIfItHadJustStarted(t *testing.T) {
 	for name, c := range map[string]struct {
 		ranBefore time.Duration

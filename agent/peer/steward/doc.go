@@ -66,7 +66,8 @@
 //     is much faster. Copies share the attempt number. The worker stops a copy when another job has work for its core.
 //   - When few units are left, an agent leaves them for up to 2 s to idle servers and to faster or prepared PCs.
 //   - New bundles are leased before those that were released without a checkpoint, and of these the ones with the least progress
-//     come first. The former lessee keeps a bundle if it resumes it before another agent finishes it.
+//     come first. The former lessee keeps a bundle if it resumes it before another agent finishes it. A bundle that was
+//     released within 10 s, usually for lack of a slot, comes before new ones.
 //
 // An agent cannot keep a shard from the others by claiming it. Of what this lender did not lend it, it gets
 // leases only while the leases of another steward may live on, all its leases are at most MaxLease bundles, and

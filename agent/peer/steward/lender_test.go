@@ -183,7 +183,7 @@ func TestNewBundlesInOrder(t *testing.T) {
 func TestGivenBackIsLentAgain(t *testing.T) {
 	b := newTable(t, 10, 1)
 	b.lends(1, 4, nil, 0, 1, 2, 3)
-	b.after(time.Second).lends(1, 0, held(0, 3))
+	b.after(MinWorkToKeep).lends(1, 0, held(0, 3))
 	b.after(time.Second).lends(1, 0, held(3))
 	b.lends(2, 6, nil, 4, 5, 6, 7, 8, 9) // Agent 1 may have kept its units frozen.
 	b.lends(3, 3, nil, 1, 2, 0)          // The longest wait comes first.

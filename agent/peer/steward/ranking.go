@@ -86,7 +86,7 @@ func (r *round) updateCapability() {
 // share returns how many of the available bundles the agent may take. The rest is left, for a short time, to better agents with
 // idle slots, which are woken. Short units are not worth that delay.
 func (r *round) share(available int) int {
-	if unit := r.session.capability.unitTime; available == 0 || unit > 0 && unit < leaseWork {
+	if unit := r.session.capability.unitTime; available == 0 || unit > 0 && unit < LeaseWork {
 		return available
 	}
 	better, reserved := r.betterIdleAgents()

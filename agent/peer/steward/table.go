@@ -135,6 +135,12 @@ func (t *leaseTable) lastEnded(bundle uint64) endedLease {
 	return endedLease{}
 }
 
+// mayBeKept reports whether a bundle's last lessee released it, and a former lessee may still have its units frozen.
+func (t *leaseTable) mayBeKept(bundle uint64) bool {
+	worthKeeping := func(e endedLease) bool { return e.voluntary && e.heldFor(e.endedAt) >= MinWorkToKeep }
+	return t.lastEnded(bundle).voluntary && slices.ContainsFunc(t.ended[bundle], worthKeeping)
+}
+
 // keptWork estimates the progress of a bundle's furthest frozen run, in seconds at the typical speed.
 func (t *leaseTable) keptWork(bundle uint64) (work float64) {
 	for _, e := range t.ended[bundle] {
