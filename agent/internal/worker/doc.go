@@ -11,6 +11,12 @@
 //	checkpoints  saving, announcing, fetching and deleting checkpoints
 //	worker       the loop, the list of jobs, loading programs, the slots, and shutdown
 //
+// # Waiting
+//
+// Jobs get slots in the order of fair share, except that a job's first units get an express turn (schedule/express.go). A queued
+// unit that gets no slot is released within seconds at most, so units wait at the steward, where any agent can get them. The
+// exceptions are a unit for which the agent is making room, the rest of a bundle that is running, and the owner's short visits.
+//
 // # Faults
 //
 // A unit's failure is a result, and is reported. A fault of this agent is not: the job's leases are released, and the job backs

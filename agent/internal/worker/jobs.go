@@ -48,10 +48,9 @@ type job struct {
 	discardedBytes int64
 	kills          map[uint64]int // for each unit, how often in a row the system killed its executor
 
-	person    string // the account in fair share
-	turn      schedule.Turn
-	uncharged time.Duration // slot time of the current turn
-	ended     bool
+	turn     schedule.Turn
+	turnTime time.Duration // slot time of the current turn
+	ended    bool
 }
 
 // shard ties together the state that each component has for one shard.
@@ -69,6 +68,7 @@ type shard struct {
 	failureSample     *gridv1.FailureSample // likewise; may be nil
 
 	waitingSince, starvedSince time.Time // see schedule.Shard
+	starvedReleases            int       // likewise
 }
 
 func (l *jobList) shard(id jobs.ShardID) *shard {
@@ -81,26 +81,47 @@ func (l *jobList) shard(id jobs.ShardID) *shard {
 // sorted returns the jobs in the order of their turns.
 func (l *jobList) sorted(now time.Time) []*job {
 	if l.unsorted {
-		for _, j := range l.inTurn {
-			j.turn.Standing = l.share.Standing(j.person, now)
+		turns := make([]*schedule.Turn, len(l.inTurn))
+		for i, j := range l.inTurn {
+			j.turn.HasWork, turns[i] = j.mayHaveWork(), &j.turn
 		}
+		l.share.Rank(turns, now)
 		slices.SortFunc(l.inTurn, func(a, b *job) int { return a.turn.Compare(&b.turn) })
 		l.unsorted = false
 	}
 	return l.inTurn
 }
 
-// endTurn charges a job's slot time to its submitter.
-func (l *jobList) endTurn(j *job, now time.Time) {
-	l.share.Charge(j.person, j.uncharged, now)
-	j.uncharged, j.turn.LastTurn, l.unsorted = 0, now, true
+// mayHaveWork reports whether the job competes for this agent's slots, as far as the agent knows.
+func (j *job) mayHaveWork() bool {
+	return j.refusal == nil && !j.Control().Held &&
+		slices.ContainsFunc(j.shards, func(s *shard) bool { return s.leases.Queued() > 0 || !s.link.Exhausted() })
 }
 
-// charge counts the time for which a unit held its slots. A job's turn ends when that adds up to a time slice for each slot.
+// runStarted records that a slot starts a job's units. If it returns an express run, the caller must pass that to runEnded.
+func (l *jobList) runStarted(j *job, now time.Time) *schedule.ExpressRun {
+	express, changed := l.share.Start(&j.turn, j.Manifest.UnitCores(), now)
+	l.unsorted = l.unsorted || changed
+	return express
+}
+
+func (l *jobList) runEnded(express *schedule.ExpressRun, now time.Time) {
+	if express != nil {
+		l.share.End(express, now)
+		l.unsorted = true
+	}
+}
+
+// charge counts the time for which a unit held its slots. The turn of a job, and that of its submitter, end when their times add
+// up to a time slice for each slot.
 func (w *Worker) charge(j *job, t jobs.Times, now time.Time) {
-	j.uncharged += max(t.CPU, t.Wall*time.Duration(j.Manifest.UnitCores()))
-	if j.uncharged >= schedule.TimeSlice*time.Duration(max(1, w.offeredSlots())) {
-		w.jobs.endTurn(j, now)
+	used := max(t.CPU, t.Wall*time.Duration(j.Manifest.UnitCores()))
+	slice := schedule.TimeSlice * time.Duration(max(1, w.offeredSlots()))
+	if w.jobs.share.Charge(j.turn.Person, used, slice, now) {
+		w.jobs.unsorted = true
+	}
+	if j.turnTime += used; j.turnTime >= slice {
+		j.turnTime, j.turn.LastTurn, w.jobs.unsorted = 0, now, true
 	}
 }
 
@@ -144,10 +165,8 @@ func (w *Worker) refreshJobs(now time.Time) {
 
 func (w *Worker) openJob(stored records.Job, now time.Time) *job {
 	m := stored.Manifest
-	j := &job{
-		Job: stored, turn: schedule.Turn{Created: m.Created, Job: stored.ID},
-		person: cmp.Or(w.o.Storage.Store.Owner(m.Submitter), m.Submitter.String()),
-	}
+	person := cmp.Or(w.o.Storage.Store.Owner(m.Submitter), m.Submitter.String())
+	j := &job{Job: stored, turn: schedule.Turn{Person: person, Created: m.Created, Job: stored.ID, Units: m.Units}}
 	j.refusal = w.refusal(j)
 	for number := range m.Shards() {
 		j.shards = append(j.shards, w.openShard(j, number, now))
@@ -175,9 +194,6 @@ func (w *Worker) openShard(j *job, number uint32, now time.Time) *shard {
 func (w *Worker) closeJob(j *job, now time.Time) {
 	j.ended = true
 	delete(w.jobs.byID, j.ID)
-	if j.uncharged > 0 {
-		w.jobs.endTurn(j, now)
-	}
 	j.program.cancelLoading()
 	for _, s := range j.shards {
 		w.outbox.CloseShard(s.outbox, now)

@@ -103,7 +103,7 @@ func (w *Worker) observeOffer(now time.Time) {
 // updatePreference applies the offer's preferred submitters to a job's turn.
 func (w *Worker) updatePreference(j *job) {
 	prefers := w.offers.current.Load().Prefers
-	if preferred := prefers != nil && prefers(j.Manifest.Submitter, j.person); preferred != j.turn.Preferred {
+	if preferred := prefers != nil && prefers(j.Manifest.Submitter, j.turn.Person); preferred != j.turn.Preferred {
 		j.turn.Preferred, w.jobs.unsorted = preferred, true
 	}
 }

@@ -31,14 +31,13 @@ func (w *Worker) slotEnded(sl *slot, results []result, cancelled bool, now time.
 	s := sl.shard
 	w.slots = slices.DeleteFunc(w.slots, func(other *slot) bool { return other == sl })
 	s.leases.End(sl.Run)
+	w.jobs.runEnded(sl.express, now)
 	if sl.saver != nil {
 		sl.saver.Close()
 	}
 	for i := range results {
 		r := &results[i]
-		if !s.job.ended {
-			w.charge(s.job, r.Times, now)
-		}
+		w.charge(s.job, r.Times, now)
 		if r.Killed && s.job.countKill(r.unit.Number, sl.saver) < maxKills {
 			r.err = errKilled
 		}

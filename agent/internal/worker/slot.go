@@ -29,6 +29,7 @@ type slot struct {
 	batched  bool
 	hidden   bool // its output cannot be read, because it is parked
 	keptWork keptWork
+	express  *schedule.ExpressRun // nil: it overtook no other person's work
 
 	saver    *checkpoints.Saver // nil: the unit gets no checkpoints
 	activity activity
@@ -51,6 +52,7 @@ type result struct {
 
 // startUnits starts the first units of a shard's queue in one slot.
 func (w *Worker) startUnits(ctx context.Context, s *shard, count int, now time.Time) {
+	s.starvedSince, s.starvedReleases = time.Time{}, 0
 	if failure := s.job.program.failure; failure.Failed() {
 		for _, u := range s.leases.Take(count) {
 			w.finishUnit(s, nil, &result{Result: executor.Result{Failure: failure}, unit: u, outcome: outbox.EmptyOutcome()}, now)
@@ -63,6 +65,7 @@ func (w *Worker) startUnits(ctx context.Context, s *shard, count int, now time.T
 	if !sl.batched {
 		sl.saver = w.checkpoints.NewSaver(s.checkpoints, sl.Current())
 	}
+	sl.express = w.jobs.runStarted(s.job, now)
 	w.slots = append(w.slots, sl)
 	w.o.Hooks.Started(s.job.Job)
 	w.loop.Go(func() loop.Event {

@@ -61,6 +61,9 @@ func (w *Worker) decide(now time.Time) ([]*shard, schedule.Plan) {
 // release releases leases, and returns the number of bundles that it changed.
 func (w *Worker) release(s *shard, selector lease.Selector, reason lease.Reason, now time.Time) int {
 	released := s.leases.Release(selector, reason, now)
+	if released > 0 && reason == lease.NoSlotSoon {
+		s.starvedReleases++
+	}
 	if released > 0 {
 		level := slog.LevelInfo
 		if reason == lease.Revoked || reason == lease.NoSlotSoon { // These are frequent in a healthy pool.

@@ -69,7 +69,7 @@ func (w *Worker) shardView(s *shard, now time.Time) schedule.Shard {
 	j, held, queued := s.job, s.leases.Held(), s.leases.Queued()
 	v := schedule.Shard{
 		ID: s.id, Link: s.link.Status(held > 0, now), Held: held, Queued: queued, NextIsCopy: s.leases.NextIsCopy(),
-		WaitingSince: s.waitingSince, StarvedSince: s.starvedSince,
+		WaitingSince: s.waitingSince, StarvedSince: s.starvedSince, StarvedReleases: s.starvedReleases,
 	}
 	v.Job = schedule.Job{
 		Demand: j.demand(), Native: j.Manifest.IsNative(), Batched: s.batched(),

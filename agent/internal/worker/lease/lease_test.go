@@ -52,7 +52,7 @@ func TestEveryReason(t *testing.T) {
 	want := map[Reason]outcome{
 		Revoked: stop, Unconfirmed: stop, JobEnded: stop, OnHold: drain, RetryFirst: drain, TrialFailed: stop,
 		OwnerReturned: stop, OwnerReturnedKeep: park, KeptTooLong: stop, MemoryNeeded: stop, CoresNeeded: stop, Refused: stop,
-		NoSlotSoon: stop, Displaced: stop, AgentFault: stop, Stalled: stop, Killed: stop, StorageUnavailable: stop, Leaving: stop,
+		NoSlotSoon: drain, Displaced: stop, AgentFault: stop, Stalled: stop, Killed: stop, StorageUnavailable: stop, Leaving: stop,
 	}
 	for reason := Revoked; reason <= lastReason; reason++ {
 		f := newFixture(3, 3)

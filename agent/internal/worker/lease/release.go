@@ -57,7 +57,7 @@ func (r Reason) rule() rule {
 		MemoryNeeded:       {ended, "the unit's memory is needed for something else"},
 		CoresNeeded:        {ended, "the unit needs more cores than are offered"},
 		Refused:            {ended, "this machine refuses the job"},
-		NoSlotSoon:         {ended, "no slot will be free soon"},
+		NoSlotSoon:         {draining, "no slot will be free soon"},
 		Displaced:          {ended, "another job needs the slot of this copy"},
 		AgentFault:         {ended, "this agent failed to run the job"},
 		Stalled:            {ended, "the unit uses no CPU time here"},

@@ -118,6 +118,9 @@ func (l *Link) Busy() bool { return l.inFlight || l.Changed() }
 // are live.
 func (l *Link) PollAt() time.Time { return l.polling.nextAt }
 
+// Exhausted returns Status.Exhausted, and is as cheap as PollAt.
+func (l *Link) Exhausted() bool { return l.polling.exhausted() }
+
 // MarkChanged schedules a heartbeat soon, because the steward's view of this agent is out of date.
 func (l *Link) MarkChanged() { l.changes++ }
 

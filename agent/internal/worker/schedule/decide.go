@@ -16,7 +16,9 @@ const (
 	lowWater = 250 * time.Millisecond
 	// replyWait is how long the agent waits for one steward before it asks for another shard's work.
 	replyWait = time.Second
-	// longWait is how long leased units may wait here while another agent might have a free slot.
+	// queueWait is how long a leased unit may wait here for a slot. Another agent may have a free one.
+	queueWait = 2 * lowWater
+	// longWait separates short units from long ones, and bounds how long a slot stays empty for a program that is loading.
 	longWait = 10 * time.Second
 
 	// A slot takes batchWork of very short units at once, but at most batchUnits of them. Starting them one by one would cost
@@ -43,7 +45,7 @@ type Plan struct {
 
 	// FrozenMemory is how many bytes frozen processes may use together, or NoLimit.
 	FrozenMemory uint64
-	// Starved lists the shards whose units could start, but get no slot.
+	// Starved lists the shards with queued units that get no slot.
 	Starved []jobs.ShardID
 	// SlotsFull reports whether no slot is free after the starts.
 	SlotsFull bool
@@ -84,7 +86,7 @@ func Decide(v View) Plan {
 
 	p.yieldToOwner()
 	p.releaseUnusableLeases()
-	// A job whose turn has come asks before units start, so that long units can leave it a free slot.
+	// A job whose turn has come asks before units start, so that they can leave it a free slot.
 	p.requestOutOfTurn()
 	reserving := p.startUnits()
 	// The remaining steps depend on the slots that the starts leave.
@@ -111,10 +113,10 @@ func (p *planner) startUnits() (reserving *Shard) {
 		if s.Program == NotLoaded {
 			p.load(s.ID.Job)
 		}
-		if reserving != nil || p.awaitsEarlierTurn(i) {
+		if reserving != nil {
 			continue
 		}
-		for p.startable(s) && p.fitsNow(s) && !p.Machine.Conditions.Any(BacklogFull) {
+		for p.startable(s) && p.fitsNow(s) && !p.awaitsEarlierTurn(i) && !p.Machine.Conditions.Any(BacklogFull) {
 			p.start(s)
 		}
 		if p.reserves(s) {
@@ -140,6 +142,7 @@ func (p *planner) start(s *Shard) {
 		p.Runs = append(p.Runs, Run{Shard: s.ID, Demand: s.Demand, Pending: units - 1, Started: p.Now, IsCopy: s.NextIsCopy})
 	}
 	s.Queued -= units
+	s.StarvedSince, s.StarvedReleases = time.Time{}, 0
 	p.plan.Starts = append(p.plan.Starts, Start{s.ID, units})
 }
 
@@ -151,13 +154,30 @@ func (p *planner) batchSize(s *Shard) int {
 	return max(1, min(int(batchWork/max(s.Time, batchWork/batchUnits)), s.Queued/(2*p.Machine.Offered.Slots)))
 }
 
-// awaitsEarlierTurn reports whether the long units of the i-th shard should leave a slot empty for a moment, because units of
-// a job with an earlier turn are about to arrive.
+// awaitsEarlierTurn reports whether the units of the i-th shard should leave a slot empty for a moment, because units of a job
+// with an earlier turn are about to arrive. Those would be released again if they had to wait for another unit to end.
 func (p *planner) awaitsEarlierTurn(i int) bool {
 	s := &p.Shards[i]
-	return s.Time >= longWait && slices.ContainsFunc(p.Shards[:i], func(other Shard) bool {
-		return other.ID.Job != s.ID.Job && (other.awaitsReply(p.Now) || other.Queued > 0 && other.loadingForLessThan(replyWait, p.Now))
-	})
+	if s.Time < lowWater {
+		return false
+	}
+	loadWait := replyWait
+	if s.Time >= longWait {
+		loadWait = longWait
+	}
+	awaitsReply := func(other Shard) bool { return other.ID.Job != s.ID.Job && other.awaitsReply(p.Now) }
+	return slices.ContainsFunc(p.Shards[:i], awaitsReply) || s.Cores > p.FreeSlots()-p.slotsOfLoadingShards(i, loadWait)
+}
+
+// slotsOfLoadingShards returns the slots that the first n shards will take as soon as their programs have loaded. A shard that has
+// been loading for the limit or longer does not count.
+func (p *planner) slotsOfLoadingShards(n int, limit time.Duration) (slots int) {
+	for i := range n {
+		if s := &p.Shards[i]; s.loadingForLessThan(limit, p.Now) {
+			slots += s.Queued * s.Cores
+		}
+	}
+	return slots
 }
 
 func (p *planner) sendHeartbeats() {
@@ -193,6 +213,11 @@ func (p *planner) nextWakeup() time.Time {
 		}
 		if s.loadingForLessThan(replyWait, p.Now) {
 			wakeAt(s.LoadingSince.Add(replyWait))
+		} else if s.loadingForLessThan(longWait, p.Now) {
+			wakeAt(s.LoadingSince.Add(longWait))
+		}
+		if releaseAt := p.releaseAt(s); releaseAt.After(p.Now) && slices.Contains(p.plan.Starved, s.ID) {
+			wakeAt(releaseAt)
 		}
 		if s.Link.ConfirmBy.After(p.Now) {
 			wakeAt(s.Link.ConfirmBy)

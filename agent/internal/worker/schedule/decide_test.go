@@ -43,6 +43,13 @@ func newScene() *scene {
 
 func queue(s *Shard, units int) { s.Queued, s.Held = units, s.Held+units }
 
+// starve lets the queues of shards have waited for as long as long units may.
+func starve(shards ...*Shard) {
+	for _, s := range shards {
+		s.StarvedSince = now.Add(-queueWait)
+	}
+}
+
 // run adds a run of a shard for each age, and returns the last.
 func (s *scene) run(of *Shard, ages ...time.Duration) *Run {
 	for _, age := range ages {
@@ -111,27 +118,29 @@ func (c cases) check(t *testing.T) {
 
 func TestRequests(t *testing.T) {
 	cases{
-		"idle":                     {func(*scene) {}, "ask a 2/0"},
-		"one slot is free":         {func(s *scene) { s.run(s.a, 0) }, "ask a 1/0"},
-		"units of unknown length":  {func(s *scene) { s.run(s.a, 0, 0) }, ""},
-		"long units":               {func(s *scene) { s.a.Time = hour; s.run(s.a, minute, 0) }, ""},
-		"a long unit ends soon":    {func(s *scene) { s.a.Time = hour; s.run(s.a, hour-lowWater/2, 0) }, "ask a 1/0"},
-		"short units":              {func(s *scene) { s.a.Time = lowWater / 2; s.run(s.a, 0, 0) }, "ask a 2/0"},
-		"a queue that will last":   {func(s *scene) { s.a.Time = second; s.run(s.a, 0, 0); queue(s.a, 4) }, ""},
-		"a request is in flight":   {func(s *scene) { s.a.Link.RequestSentAt, s.a.Link.RequestAt = now, when.Never() }, ""},
-		"a steward hangs":          {func(s *scene) { s.a.Link.RequestSentAt, s.a.Link.RequestAt = now.Add(-replyWait), when.Never() }, "ask b 2/2"},
-		"a heartbeat is due":       {func(s *scene) { s.run(s.b, 0, 0); s.b.Link.HeartbeatAt = now }, "ask b 0/0"},
-		"a request is a heartbeat": {func(s *scene) { s.a.Link.HeartbeatAt = now }, "ask a 2/0"},
-		"a backs off":              {func(s *scene) { s.a.BackoffUntil = now.Add(second) }, "ask b 2/2"},
-		"a is held":                {func(s *scene) { s.a.Conditions = Held }, "ask b 2/2"},
-		"a's results do not fit":   {func(s *scene) { s.a.Conditions = NoRoom }, "ask b 2/2"},
-		"a's leases are stale":     {func(s *scene) { queue(s.a, 4); s.a.Link.Fresh = false }, "ask b 1/0"},
-		"a is too large":           {func(s *scene) { s.Machine.Offered.Memory, s.a.Memory = 150*mib, 200*mib }, "ask b 1/1"},
-		"a has all that fits":      {func(s *scene) { s.Machine.Offered.Memory, s.b.Memory = 150*mib, mib; s.run(s.a, 0) }, "ask b 1/1"},
-		"the backlog is full":      {func(s *scene) { s.Machine.Conditions = BacklogFull; queue(s.a, 1) }, ""},
-		"no slots":                 {func(s *scene) { s.Machine.Offered.Slots = 0; queue(s.a, 1); s.a.Program = NotLoaded }, ""},
-		"a frozen unit is next":    {func(s *scene) { s.run(s.a, 0).FrozenAt = now }, ""},
-		"a's turn has come":        {func(s *scene) { s.b.Time = minute; s.run(s.b, 0); queue(s.b, 9) }, "ask a 1/0"},
+		"idle":                       {func(*scene) {}, "ask a 2/0"},
+		"one slot is free":           {func(s *scene) { s.run(s.a, 0) }, "ask a 1/0"},
+		"units of unknown length":    {func(s *scene) { s.run(s.a, 0, 0) }, ""},
+		"long units":                 {func(s *scene) { s.a.Time = hour; s.run(s.a, minute, 0) }, ""},
+		"a long unit ends soon":      {func(s *scene) { s.a.Time = hour; s.run(s.a, hour-lowWater/2, 0) }, "ask a 1/0"},
+		"a long unit is overdue":     {func(s *scene) { s.a.Time = hour; s.run(s.a, hour+lowWater, 0) }, ""},
+		"short units":                {func(s *scene) { s.a.Time = lowWater / 2; s.run(s.a, 0, 0) }, "ask a 2/0"},
+		"a queue that will last":     {func(s *scene) { s.a.Time = second; s.run(s.a, 0, 0); queue(s.a, 4) }, ""},
+		"a request is in flight":     {func(s *scene) { s.a.Link.RequestSentAt, s.a.Link.RequestAt = now, when.Never() }, ""},
+		"a steward hangs":            {func(s *scene) { s.a.Link.RequestSentAt, s.a.Link.RequestAt = now.Add(-replyWait), when.Never() }, "ask b 2/2"},
+		"a heartbeat is due":         {func(s *scene) { s.run(s.b, 0, 0); s.b.Link.HeartbeatAt = now }, "ask b 0/0"},
+		"a request is a heartbeat":   {func(s *scene) { s.a.Link.HeartbeatAt = now }, "ask a 2/0"},
+		"a backs off":                {func(s *scene) { s.a.BackoffUntil = now.Add(second) }, "ask b 2/2"},
+		"a is held":                  {func(s *scene) { s.a.Conditions = Held }, "ask b 2/2"},
+		"a's results do not fit":     {func(s *scene) { s.a.Conditions = NoRoom }, "ask b 2/2"},
+		"a's leases are stale":       {func(s *scene) { queue(s.a, 4); s.a.Link.Fresh = false }, "ask b 1/0"},
+		"a is too large":             {func(s *scene) { s.Machine.Offered.Memory, s.a.Memory = 150*mib, 200*mib }, "ask b 1/1"},
+		"a has all that fits":        {func(s *scene) { s.Machine.Offered.Memory, s.b.Memory = 150*mib, mib; s.run(s.a, 0) }, "ask b 1/1"},
+		"the backlog is full":        {func(s *scene) { s.Machine.Conditions = BacklogFull; queue(s.a, 1) }, ""},
+		"no slots":                   {func(s *scene) { s.Machine.Offered.Slots = 0; queue(s.a, 1); s.a.Program = NotLoaded }, ""},
+		"a frozen unit is next":      {func(s *scene) { s.run(s.a, 0).FrozenAt = now }, ""},
+		"a slot waits for a's reply": {func(s *scene) { s.b.Time = second; s.run(s.b, 0); queue(s.b, 9) }, "ask a 1/0"},
+		"a's turn has come":          {func(s *scene) { s.b.Time = minute; s.run(s.b, 0); queue(s.b, 9) }, "ask a 1/0"},
 	}.check(t)
 }
 
@@ -147,9 +156,18 @@ func TestStarts(t *testing.T) {
 			s.run(s.b, elapsed)
 			queue(s.a, 1)
 			queue(s.b, 1)
+			starve(s.a, s.b)
 		}
 	}
-	givesUp := released("a waiting", lease.NoSlotSoon) + ", " + released("b waiting", lease.NoSlotSoon)
+	afterLoading := func(loading time.Duration) func(*scene) {
+		return func(s *scene) {
+			quiet(s)
+			s.a.Program, s.a.LoadingSince, s.b.Time = Loading, now.Add(-loading), hour
+			queue(s.a, 1)
+			queue(s.b, 2)
+		}
+	}
+	givesUp := released("a waiting", lease.NoSlotSoon)
 	cases{
 		"in the order of turns":    {func(s *scene) { quiet(s); queue(s.a, 1); queue(s.b, 5) }, "start a 1, start b 1"},
 		"the program is missing":   {func(s *scene) { queue(s.a, 2); s.a.Program = NotLoaded }, "load a"},
@@ -161,7 +179,10 @@ func TestStarts(t *testing.T) {
 		"a batch of short units":   {batch(time.Millisecond, 1000), "start a 10"},
 		"a batch leaves some":      {batch(time.Microsecond, 20), "start a 5"},
 
-		"a wide unit reserves, as a run ends soon":   {wide(minute, minute-second, 0), ""},
+		"a slot waits for an earlier turn's program": {afterLoading(longWait / 2), "start b 1"},
+		"but not for long":                           {afterLoading(longWait), "start b 1, start b 1"},
+
+		"a wide unit reserves, as a run ends soon":   {wide(minute, minute-second, 0), released("b waiting", lease.NoSlotSoon)},
 		"a wide unit has not waited long":            {wide(10*minute, 5*minute, 4*minute), givesUp},
 		"a wide unit has waited long":                {wide(10*minute, 5*minute, 6*minute), released("b waiting", lease.NoSlotSoon)},
 		"a wide unit behind a long overdue run":      {wide(10*minute, 30*minute, 31*minute), givesUp},
@@ -172,9 +193,6 @@ func TestStarts(t *testing.T) {
 func TestReleases(t *testing.T) {
 	busy := func(change func(*scene)) func(*scene) {
 		return func(s *scene) { s.run(s.a, 2*second, second); queue(s.a, 4); change(s) }
-	}
-	behindLongRuns := func(average time.Duration) func(*scene) {
-		return func(s *scene) { s.a.Time = average; s.run(s.a, longWait+second, longWait+second); queue(s.a, 4) }
 	}
 	cases{
 		"leaving":             {busy(func(s *scene) { s.Machine.Conditions = Leaving }), released("a all", lease.Leaving)},
@@ -187,12 +205,35 @@ func TestReleases(t *testing.T) {
 		"memory for both":     {busy(func(s *scene) { s.Machine.Offered.Memory = 200 * mib }), ""},
 		"memory for one":      {busy(func(s *scene) { s.Machine.Offered.Memory = 199 * mib }), released("a [1]", lease.MemoryNeeded)},
 		"about to be frozen":  {busy(func(s *scene) { s.Machine.Offered = Resources{Memory: 150 * mib} }), ""},
-		"too few cores":       {func(s *scene) { s.a.Cores = 3; queue(s.a, 1) }, released("a waiting", lease.CoresNeeded) + ", " + released("a waiting", lease.NoSlotSoon)},
-		"behind first units":  {behindLongRuns(0), released("a waiting", lease.NoSlotSoon)},
-		"behind long units":   {behindLongRuns(hour), released("a waiting", lease.NoSlotSoon)},
-		"behind ending units": {behindLongRuns(longWait + 2*second), ""},
-		"starved briefly":     {busy(func(s *scene) { queue(s.b, 1); s.b.StarvedSince = now.Add(-longWait) }), ""},
-		"starved for long":    {busy(func(s *scene) { queue(s.b, 1); s.b.StarvedSince = now.Add(-minute) }), released("b waiting", lease.NoSlotSoon)},
+		"too few cores":       {func(s *scene) { s.a.Cores = 3; queue(s.a, 1) }, released("a waiting", lease.CoresNeeded)},
+	}.check(t)
+}
+
+func TestUnitsWithoutASlotAreReleased(t *testing.T) {
+	// The units of b have waited behind two runs of a.
+	waited := func(d time.Duration, change func(*scene)) func(*scene) {
+		return func(s *scene) { s.run(s.a, 0, 0); queue(s.b, 2); s.b.StarvedSince = now.Add(-d); change(s) }
+	}
+	unchanged := func(*scene) {}
+	short := func(s *scene) { s.b.Time = second }
+	loading := func(s *scene) { s.b.Program, s.b.LoadingSince = Loading, now }
+	releasesB := released("b waiting", lease.NoSlotSoon)
+	cases{
+		"not at once":                {waited(queueWait-1, unchanged), ""},
+		"behind another job":         {waited(queueWait, unchanged), releasesB},
+		"behind their own job":       {func(s *scene) { s.b.Time = hour; s.run(s.b, hour+lowWater, 0); queue(s.b, 1); starve(s.b) }, releasesB},
+		"behind a frozen unit":       {waited(queueWait, func(s *scene) { s.Machine.Offered.Slots, s.Runs[1].FrozenAt = 1, now }), releasesB},
+		"behind the backlog":         {waited(queueWait, func(s *scene) { s.Runs, s.Machine.Conditions = nil, BacklogFull }), releasesB},
+		"a queue that moves":         {waited(hour, func(s *scene) { s.Runs, s.a.Link.RequestAt = s.Runs[:1], when.Never() }), "start b 1"},
+		"units that came back":       {waited(queueWait, func(s *scene) { s.b.StarvedReleases = 1 }), ""},
+		"units that often came back": {waited(longWait, func(s *scene) { s.b.StarvedReleases = 100 }), releasesB},
+		"short units wait":           {waited(2*second, short), ""},
+		"but not for long":           {waited(3*second, short), releasesB},
+		"loading, with no slot":      {waited(queueWait, loading), releasesB},
+		"loading, a slot soon":       {waited(hour, func(s *scene) { loading(s); s.Runs[0].Time = second }), ""},
+		"loading, behind a job that loads": {
+			waited(queueWait, func(s *scene) { loading(s); s.Runs, s.a.Program, s.a.LoadingSince = nil, Loading, now; queue(s.a, 2) }), releasesB,
+		},
 	}.check(t)
 }
 
@@ -262,9 +303,9 @@ func TestCopies(t *testing.T) {
 		"no other job has work":       {func(s *scene) { s.b.Link.Exhausted = true }, "ask a 2/2"},
 		"other jobs are still polled": {copying(func(*scene) {}), "ask b 1/0"},
 		"a first run displaces one":   {copying(func(s *scene) { queue(s.b, 1) }), released("a [1]", lease.Displaced)},
-		"only one at a time":          {copying(func(s *scene) { queue(s.b, 1); s.Runs[1].Stopping = true }), ""},
+		"only one at a time":          {copying(func(s *scene) { queue(s.b, 1); starve(s.b); s.Runs[1].Stopping = true }), ""},
 		"not before it can start":     {copying(func(s *scene) { queue(s.b, 1); s.b.Program = Loading }), ""},
-		"a copy displaces none":       {copying(func(s *scene) { queue(s.b, 1); s.b.NextIsCopy = true }), released("b waiting", lease.NoSlotSoon)},
+		"a copy displaces none":       {copying(func(s *scene) { queue(s.b, 1); s.b.NextIsCopy = true; starve(s.b) }), released("b waiting", lease.NoSlotSoon)},
 	}.check(t)
 }
 
@@ -280,7 +321,8 @@ func TestWakeup(t *testing.T) {
 		"a reply is late":     {func(s *scene) { s.a.Link.RequestAt = now }, replyWait},
 		"a batch takes long":  {func(s *scene) { s.run(s.a, 0).Pending = 3 }, BatchTimeout},
 		"the supply runs low": {func(s *scene) { s.a.Time = 5 * second; s.run(s.a, 0, 0) }, 5*second - lowWater + 1},
-		"overdue units":       {func(s *scene) { s.a.Time = lowWater; s.run(s.a, second, second); queue(s.a, 2) }, link.MinInterval},
+		"overdue units":       {func(s *scene) { s.a.Time = lowWater; s.run(s.a, lowWater+1, lowWater+1); queue(s.a, 2) }, link.MinInterval},
+		"a unit gets no slot": {func(s *scene) { s.run(s.a, 0, 0); queue(s.b, 1) }, queueWait},
 	} {
 		s := newScene()
 		s.a.Link.RequestAt, s.b.Link.RequestAt = when.Never(), when.Never()

@@ -6,14 +6,13 @@ import (
 	"time"
 
 	"idlegrid/agent/internal/worker/lease"
+	"idlegrid/agent/peer/steward"
 	"idlegrid/jobs/manifest"
 )
 
 const (
 	// NoLimit is the value of Plan.FrozenMemory if frozen processes may use any amount.
 	NoLimit = math.MaxUint64
-	// minWorkToKeep is the least work for which a frozen unit is kept in the owner's memory.
-	minWorkToKeep = 10 * time.Second
 	// recentCheckpoint is the age up to which another agent should resume from a checkpoint instead.
 	recentCheckpoint = manifest.DefaultCheckpoint + time.Minute
 	// offerRampTime is how long a kept unit waits for a small offer to grow. Cores come back one by one after other programs.
@@ -76,7 +75,7 @@ func (p *planner) worthKeeping(r *Run) bool {
 	case !r.CheckpointedAt.IsZero():
 		return r.FrozenAt.Sub(r.CheckpointedAt) > recentCheckpoint
 	}
-	return r.FrozenAt.Sub(r.Started) >= minWorkToKeep
+	return r.FrozenAt.Sub(r.Started) >= steward.MinWorkToKeep
 }
 
 // exceedsOffer reports whether a frozen unit cannot thaw with the offered slots, and so keeps other units out of them.

@@ -2,8 +2,11 @@ package schedule
 
 import (
 	"slices"
+	"time"
 
 	"idlegrid/agent/internal/worker/lease"
+	"idlegrid/agent/internal/worker/when"
+	"idlegrid/agent/peer/steward"
 )
 
 func (p *planner) release(s *Shard, scope lease.Scope, reason lease.Reason) {
@@ -16,7 +19,6 @@ func (p *planner) releaseRun(r *Run, reason lease.Reason) {
 
 // releaseUnusableLeases releases the leases that this agent cannot work on soon, so that other agents can.
 func (p *planner) releaseUnusableLeases() {
-	noSlotSoon := p.noSlotSoon()
 	for i := range p.Shards {
 		s := &p.Shards[i]
 		if s.Held == 0 && !p.hasRun(s) {
@@ -36,8 +38,6 @@ func (p *planner) releaseUnusableLeases() {
 			p.release(s, lease.Queued, lease.StorageUnavailable)
 		case b.Any(Held | HeldBySteward):
 			p.release(s, lease.Queued, lease.OnHold)
-		case noSlotSoon && !p.reserves(s) && p.youngestCopy(s) == nil:
-			p.release(s, lease.Waiting, lease.NoSlotSoon)
 		}
 	}
 }
@@ -51,40 +51,52 @@ func (p *planner) hasRun(s *Shard) bool {
 	return false
 }
 
-// noSlotSoon reports whether queued units wait for slots, and every run is long.
-func (p *planner) noSlotSoon() bool {
-	if p.Machine.Offered.Slots == 0 {
-		return false // The owner may leave again; yieldToOwner decides.
-	}
-	for i := range p.Runs {
-		if r := &p.Runs[i]; p.Now.Sub(r.Started) < longWait || r.remaining(p.Now) < longWait {
-			return false
-		}
-	}
-	free := p.FreeSlots()
-	for i := range p.Shards {
-		if s := &p.Shards[i]; s.Cores > free && p.startable(s) {
-			return true
-		}
-	}
-	return free <= 0
-}
-
-// releaseStarved releases the leases of shards that other jobs have kept out of the slots for a while.
+// releaseStarved releases queued units that get no slot, whatever has taken the slots. It need not know whether another agent
+// is idle: if none is, the units wait at the steward, and the first agent with a free slot gets them.
 func (p *planner) releaseStarved(reserving *Shard) {
-	if p.Machine.Offered.Slots == 0 || len(p.Runs) == 0 || p.anyFrozen() {
-		return
+	if p.Machine.Offered.Slots == 0 {
+		return // The owner may leave again; yieldToOwner decides.
 	}
 	for i := range p.Shards {
 		s := &p.Shards[i]
-		if s == reserving || !p.startable(s) || p.hasRun(s) {
+		if s == reserving || !p.starved(i) {
 			continue
 		}
 		p.plan.Starved = append(p.plan.Starved, s.ID)
-		if !s.StarvedSince.IsZero() && p.Now.Sub(s.StarvedSince) > 2*longWait {
+		if !p.Now.Before(p.releaseAt(s)) {
 			p.release(s, lease.Waiting, lease.NoSlotSoon)
 		}
 	}
+}
+
+// starved reports whether the i-th shard has queued units without a slot. A unit whose program is loading needs none yet, so it is
+// starved only if none will be free soon.
+func (p *planner) starved(i int) bool {
+	s := &p.Shards[i]
+	switch {
+	case s.Queued == 0 || p.youngestCopy(s) != nil && p.fitSoon(s) > 0: // displaceCopy makes room.
+		return false
+	case p.startable(s):
+		return true
+	}
+	return s.Cores > p.slotsSoon(s)-p.slotsOfLoadingShards(i, longWait)
+}
+
+// releaseAt returns when a starved shard's units are released, unless one of them starts before. The wait doubles
+// with each release in a row: if the units keep coming back, no other agent is free, and they must not always just miss a slot.
+//
+// Short units get as much more time as they would take to run. Stewards lease them in advance, but only while enough are left
+// for all other agents, and returning them whenever two jobs take turns would cost more than it saves.
+func (p *planner) releaseAt(s *Shard) time.Time {
+	since, wait := s.StarvedSince, when.Backoff(queueWait, longWait, s.StarvedReleases)
+	if since.IsZero() {
+		since = p.Now
+	}
+	if s.Time <= steward.LeaseWork/2 {
+		rounds := 1 + s.Queued*s.Cores/max(1, p.Machine.Offered.Slots)
+		wait += min(time.Duration(rounds)*s.Time, steward.LeaseWork)
+	}
+	return since.Add(wait)
 }
 
 // displaceCopy stops a copy if another job's first run waits for its slot or memory. It stops one at a time.

@@ -131,7 +131,8 @@ func (p *planner) slotsForCopies(s *Shard) int {
 // supply estimates how long the runs and the queues of some shards keep all slots busy.
 //
 // Work of unknown length lasts forever: there is time to ask once it has been measured. A long run counts until it is nearly
-// over, so that no unit waits here for minutes while another agent has a free slot.
+// over, so that no unit waits here for minutes while another agent has a free slot. An overdue run is of unknown length
+// again, so that the agent does not ask for the units that it has just released.
 func (p *planner) supply(shards []Shard) time.Duration {
 	if p.anyFrozen() {
 		return forever // A frozen unit gets the next free slot.
@@ -149,7 +150,7 @@ func (p *planner) supply(shards []Shard) time.Duration {
 	}
 	untilFreeSlot := forever
 	for i := range p.Runs {
-		untilFreeSlot = min(untilFreeSlot, p.Runs[i].remaining(p.Now))
+		untilFreeSlot = min(untilFreeSlot, p.Runs[i].remaining(p.Now, lowWater))
 	}
 	if untilFreeSlot == forever || queuedWork == forever {
 		return forever

@@ -75,7 +75,7 @@ func (v *View) worthWaitingFor(r *Run, s *Shard, soon time.Duration) bool {
 	switch {
 	case r.frozen():
 		return false
-	case r.yieldsTo(s) || r.remaining(v.Now) < soon:
+	case r.yieldsTo(s) || r.remaining(v.Now, soon) < soon:
 		return true
 	case r.Shard.Job == s.ID.Job || r.Time == 0:
 		return false

@@ -28,6 +28,8 @@ type Share struct {
 type usage struct {
 	seconds float64
 	at      time.Time
+	pending time.Duration // of the person's current time slice; it is not in seconds yet
+	express allowance
 }
 
 func (u usage) decayed(now time.Time) float64 {
@@ -37,12 +39,19 @@ func (u usage) decayed(now time.Time) float64 {
 // NewShare returns a Share in which no time has been used.
 func NewShare() *Share { return &Share{usage: map[string]usage{}, seed: maphash.MakeSeed()} }
 
-// Charge adds slot time to a person's usage.
-func (s *Share) Charge(person string, used time.Duration, now time.Time) {
-	if _, known := s.usage[person]; !known && len(s.usage) >= maxPeople {
+// Charge adds slot time to a person's usage. Their standing changes only once the charges of all their jobs add up to a slice,
+// and Charge reports whether it has.
+func (s *Share) Charge(person string, used, slice time.Duration, now time.Time) (changed bool) {
+	u, known := s.usage[person]
+	if !known && len(s.usage) >= maxPeople {
 		s.forgetLightestUser(now)
 	}
-	s.usage[person] = usage{s.usage[person].decayed(now) + used.Seconds(), now}
+	u.pending += used
+	if changed = u.pending >= slice; changed {
+		u.seconds, u.at, u.pending = u.decayed(now)+u.pending.Seconds(), now, 0
+	}
+	s.usage[person] = u
+	return changed
 }
 
 func (s *Share) forgetLightestUser(now time.Time) {
@@ -55,42 +64,65 @@ func (s *Share) forgetLightestUser(now time.Time) {
 	delete(s.usage, lightest)
 }
 
-// Standing is a person's place in fair share.
-type Standing struct {
-	usedSeconds float64
-	lot         uint64 // breaks ties, differently on each agent
-}
-
-// Standing returns a person's standing. Only standings of the same time are comparable.
-func (s *Share) Standing(person string, now time.Time) Standing {
-	return Standing{s.usage[person].decayed(now), maphash.String(s.seed, person)}
-}
-
-// Turn is a job's place in the order in which jobs get slots.
+// Turn is a job's place in the order in which jobs get slots. The worker sets the exported fields, and Share.Rank the others.
 type Turn struct {
-	Preferred bool // this machine's policy prefers the submitter
-	Standing  Standing
+	Person    string // the account in fair share
+	Preferred bool   // this machine's policy prefers the submitter
 	Priority  int32
 	LastTurn  time.Time // when the job's last time slice ended
 	Created   time.Time
 	Job       jobs.JobID
+	Units     uint64
+	Started   bool // a unit of the job has started on this agent
+	HasWork   bool // the job may have units for this agent
+
+	usedSeconds float64 // by the person
+	lot         uint64  // breaks ties between people, differently on each agent
+	express     bool    // see express.go
+	overtakes   bool    // it is an express turn, and a person with work has used less
 }
 
-// Compare orders turns. Preferred people go first, and then the person who has used less time on this agent. One person's jobs
-// go by priority, and then take turns, starting with the oldest.
-func (t *Turn) Compare(other *Turn) int {
-	switch {
-	case t.Preferred && !other.Preferred:
-		return -1
-	case other.Preferred && !t.Preferred:
-		return 1
+// Rank brings the turns of all jobs up to date. Only turns that were ranked together are comparable.
+func (s *Share) Rank(turns []*Turn, now time.Time) {
+	leastUsed, topPriority := math.Inf(1), map[string]int32{}
+	for _, t := range turns {
+		t.usedSeconds, t.lot = s.usage[t.Person].decayed(now), maphash.String(s.seed, t.Person)
+		if !t.HasWork {
+			continue
+		}
+		leastUsed = min(leastUsed, t.usedSeconds)
+		if top, known := topPriority[t.Person]; !known || t.Priority > top {
+			topPriority[t.Person] = t.Priority
+		}
 	}
+	for _, t := range turns {
+		top, known := topPriority[t.Person]
+		t.express = t.atFirstUnits() && (!known || t.Priority >= top) && s.usage[t.Person].express.available(now)
+		t.overtakes = t.express && t.usedSeconds > leastUsed
+	}
+}
+
+// Compare orders turns. Preferred people go first, then express turns, and then the person who has used less time on this agent.
+// One person's jobs go by priority, and then take turns, starting with the oldest.
+func (t *Turn) Compare(other *Turn) int {
 	return cmp.Or(
-		cmp.Compare(t.Standing.usedSeconds, other.Standing.usedSeconds),
-		cmp.Compare(t.Standing.lot, other.Standing.lot),
+		trueFirst(t.Preferred, other.Preferred),
+		trueFirst(t.express, other.express),
+		cmp.Compare(t.usedSeconds, other.usedSeconds),
+		cmp.Compare(t.lot, other.lot),
 		cmp.Compare(other.Priority, t.Priority),
 		t.LastTurn.Compare(other.LastTurn),
 		t.Created.Compare(other.Created),
 		jobs.Digest(t.Job).Compare(jobs.Digest(other.Job)),
 	)
+}
+
+func trueFirst(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
+	}
+	return 1
 }

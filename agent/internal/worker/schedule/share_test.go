@@ -11,29 +11,58 @@ import (
 func TestUsageIsBoundedAndDecays(t *testing.T) {
 	s := NewShare()
 	for i := range 2 * maxPeople {
-		s.Charge(fmt.Sprint(i), time.Duration(i+1)*time.Second, now)
+		s.Charge(fmt.Sprint(i), time.Duration(i+1)*time.Second, 0, now)
 	}
-	if got := s.Standing(fmt.Sprint(2*maxPeople-1), now.Add(usageHalfLife)).usedSeconds; len(s.usage) > maxPeople || math.Abs(got-maxPeople) > 1 {
+	if got := s.usage[fmt.Sprint(2*maxPeople-1)].decayed(now.Add(usageHalfLife)); len(s.usage) > maxPeople || math.Abs(got-maxPeople) > 1 {
 		t.Errorf("%d people are remembered; after a half-life the heaviest has used %f s", len(s.usage), got)
 	}
 }
 
+func TestSmallChargesAddUp(t *testing.T) {
+	s := NewShare()
+	for i, want := range []float64{0, 2, 2, 4} {
+		if changed := s.Charge("alice", second, TimeSlice, now); changed != (i%2 == 1) || s.usage["alice"].decayed(now) != want {
+			t.Errorf("after %d s: changed is %v, and the usage is %+v", i+1, changed, s.usage["alice"])
+		}
+	}
+}
+
+// largeJob returns the turn of a job that is past its first units.
+func largeJob(t Turn) *Turn {
+	t.Units, t.Started, t.HasWork = 1000, true, true
+	return &t
+}
+
+func smallJob(person string) *Turn { return &Turn{Person: person, Units: 1, HasWork: true} }
+
+func ranked(s *Share, at time.Time, turns ...*Turn) []*Turn {
+	turns = slices.Clone(turns)
+	s.Rank(turns, at)
+	slices.SortFunc(turns, (*Turn).Compare)
+	return turns
+}
+
 func TestTurns(t *testing.T) {
 	s := NewShare()
-	s.Charge("heavy", hour, now)
-	light, heavy := s.Standing("light", now), s.Standing("heavy", now)
+	s.Charge("heavy", hour, 0, now)
+	s.Charge("heavier", 2*hour, 0, now)
 	want := []*Turn{
-		{Preferred: true, Standing: light},
-		{Preferred: true, Standing: heavy},
-		{Standing: light, Priority: 1, LastTurn: now},
-		{Standing: light, Created: now.Add(-hour)},
-		{Standing: light, Created: now},
-		{Standing: light, LastTurn: now},
-		{Standing: heavy, Priority: 9},
+		largeJob(Turn{Person: "light", Preferred: true}),
+		largeJob(Turn{Person: "heavy", Preferred: true}),
+		smallJob("new"),
+		smallJob("heavier"),
+		largeJob(Turn{Person: "light", Priority: 1, LastTurn: now}),
+		largeJob(Turn{Person: "light", Created: now.Add(-hour)}),
+		largeJob(Turn{Person: "light", Created: now}),
+		largeJob(Turn{Person: "light", LastTurn: now}),
+		largeJob(Turn{Person: "heavy", Priority: 9}),
+		smallJob("heavy"), // An express turn does not override a person's own priorities.
 	}
-	got := slices.Clone(want)
-	slices.Reverse(got)
-	if slices.SortFunc(got, (*Turn).Compare); !slices.Equal(got, want) {
-		t.Errorf("the first turn is %+v", got[0])
+	reversed := slices.Clone(want)
+	slices.Reverse(reversed)
+	for i, got := range ranked(s, now, reversed...) {
+		if got != want[i] {
+			t.Errorf("turn %d is %+v", i, got)
+		}
 	}
 }

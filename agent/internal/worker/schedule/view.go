@@ -101,8 +101,10 @@ type Shard struct {
 
 	// WaitingSince is when the shard last ran here, was new, or had no work.
 	WaitingSince time.Time
-	// StarvedSince is since when every Plan has listed the shard as starved, or zero.
+	// StarvedSince is since when every Plan has listed the shard as starved and none of its units has started, or zero.
 	StarvedSince time.Time
+	// StarvedReleases is how often its units were released for lack of a slot since one of them last started.
+	StarvedReleases int
 }
 
 // Run is a unit in a slot, or a batch of short units.
@@ -125,11 +127,11 @@ func (r *Run) frozen() bool { return !r.FrozenAt.IsZero() }
 
 func (r *Run) parked() bool { return !r.ParkedAt.IsZero() }
 
-// remaining estimates how much longer the run takes. It is forever if no unit of the job has finished, or this one is far
-// longer than the others.
-func (r *Run) remaining(now time.Time) time.Duration {
+// remaining estimates how much longer the run takes. It is forever if no unit of the job has finished, or this one is overdue by
+// more than the tolerance.
+func (r *Run) remaining(now time.Time, tolerance time.Duration) time.Duration {
 	left := time.Duration(1+r.Pending)*r.Time - now.Sub(r.Started)
-	if r.Time == 0 || left < -longWait {
+	if r.Time == 0 || left <= -tolerance {
 		return forever
 	}
 	return max(0, left)
