@@ -277,22 +277,26 @@ func (c *Client) Place(ctx context.Context, claim Claim, b jobs.Blob, members []
 	return c.place(ctx, h, ranked, peer.Needed(members), c.direct(h))
 }
 
-// giver gives one blob to a member, and returns its receipt.
-type giver func(context.Context, peer.Member) (record.Envelope, error)
+// giver is a way to give one blob to members.
+type giver struct {
+	give func(context.Context, peer.Member) (record.Envelope, error)
+	// grace is how many times the time until enough members had the blob the others get.
+	grace int
+}
 
 // direct returns the giver that sends the bytes from here.
 func (c *Client) direct(h header) giver {
-	return func(ctx context.Context, m peer.Member) (record.Envelope, error) { return c.giveTo(ctx, h, m) }
+	return giver{grace: 1, give: func(ctx context.Context, m peer.Member) (record.Envelope, error) { return c.giveTo(ctx, h, m) }}
 }
 
 // place gives a blob to the first of the ranked members, and to the next if fewer than need take it.
-func (c *Client) place(ctx context.Context, h header, ranked []peer.Member, need int, give giver) ([]record.Envelope, error) {
+func (c *Client) place(ctx context.Context, h header, ranked []peer.Member, need int, way giver) ([]record.Envelope, error) {
 	b := h.blob
 	if !c.store.Holds(h.claim.Job, b.Digest) {
 		return nil, notHere(b.Digest)
 	}
 	first := min(peer.Copies, len(ranked))
-	receipts, err := c.replicate(ctx, b, ranked[:first], ranked[first:], need, give)
+	receipts, err := c.replicate(ctx, b, ranked[:first], ranked[first:], need, way)
 	if len(receipts) < need {
 		return receipts, jobs.Errorf(jobs.Unavailable, "blob %s is held by %d agents, %d are needed: %w",
 			short(b.Digest), len(receipts), need, cmp.Or(err, errNobody))
@@ -302,7 +306,7 @@ func (c *Client) place(ctx context.Context, h header, ranked []peer.Member, need
 
 // replicate is Replicate that asks others, too, where the first do not suffice or take long. The error is that of all who
 // did not take it.
-func (c *Client) replicate(ctx context.Context, b jobs.Blob, to, others []peer.Member, need int, give giver) ([]record.Envelope, error) {
+func (c *Client) replicate(ctx context.Context, b jobs.Blob, to, others []peer.Member, need int, way giver) ([]record.Envelope, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	answers := make(chan answer)
@@ -311,7 +315,7 @@ func (c *Client) replicate(ctx context.Context, b jobs.Blob, to, others []peer.M
 		for _, m := range list {
 			asked++
 			go func() {
-				receipt, err := give(ctx, m)
+				receipt, err := way.give(ctx, m)
 				answers <- answer{m.ID, receipt, err}
 			}()
 		}
@@ -331,7 +335,7 @@ func (c *Client) replicate(ctx context.Context, b jobs.Blob, to, others []peer.M
 			asked--
 			if a.err == nil {
 				if receipts = append(receipts, a.receipt); len(receipts) == need {
-					time.AfterFunc(max(minGrace, time.Since(start)), cancel) // harmless once all have answered
+					time.AfterFunc(max(minGrace, time.Duration(way.grace)*time.Since(start)), cancel) // harmless once all have answered
 				}
 				if len(receipts) >= max(need, len(to)) {
 					cancel() // Transfers to the substitutes would only add surplus copies.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"idlegrid/agent/peer"
@@ -19,6 +20,8 @@ const (
 	// hopSilence is how long a holder waits for the one before it while that takes no bytes and sends no receipt. It may have been switched off.
 	// A shorter time would mistake a crowded link for that, and then triple its load.
 	hopSilence = nextAfter
+	// chainGrace is giver.grace for a chain, whose last transfer starts only when the one before it has ended.
+	chainGrace = 3
 	// storePause is how long a source gets to store a blob that it has just received.
 	storePause = 500 * time.Millisecond
 )
@@ -64,7 +67,7 @@ func (c *Client) Forward(ctx context.Context, job jobs.JobID, b jobs.Blob, membe
 	if !o.Source.IsZero() {
 		f.offer(o.Source)
 	}
-	return c.place(ctx, f.header, ranked, peer.Needed(members), f.give)
+	return c.place(ctx, f.header, ranked, peer.Needed(members), giver{give: f.give, grace: chainGrace})
 }
 
 func canFetch(m peer.Member) bool { return m.Revision >= peer.RevisionForward }
@@ -106,43 +109,71 @@ func (f *chain) give(ctx context.Context, m peer.Member) (record.Envelope, error
 	if place.after != nil && canFetch(m) {
 		<-place.after // Every transfer ends with ctx.
 	}
-	receipt, err := f.transfer(ctx, m, place.settle)
-	if err == nil && !m.InUse() {
+	receipt, err := f.askToFetch(ctx, m)
+	isLate := false
+	if err != nil && ctx.Err() == nil {
+		receipt, isLate, err = f.sendDirectly(ctx, m, place.settle)
+	}
+	if err == nil && !isLate && !m.InUse() {
 		f.offer(m.ID)
 	}
 	return receipt, err
 }
 
-// transfer gives the blob to one holder, and calls isLate if the next should no longer wait for that.
-func (f *chain) transfer(ctx context.Context, m peer.Member, isLate func()) (record.Envelope, error) {
+var errNoSource = errors.New("the holder cannot fetch the blob from another agent")
+
+// askToFetch has a holder fetch the blob from the chain's source. The coordinator cannot see that transfer's progress, so it allows
+// only the time that two idle PCs need, or that of a PC in use.
+func (f *chain) askToFetch(ctx context.Context, m peer.Member) (record.Envelope, error) {
 	h := f.header
-	patience := time.AfterFunc(hopSilence+time.Duration(h.blob.Size/fairRate)*time.Second, isLate)
-	defer patience.Stop()
 	f.mu.Lock()
 	h.source = f.source
 	f.mu.Unlock()
-	if !h.source.IsZero() && canFetch(m) {
-		fetching, cancel := context.WithTimeout(ctx, maxStall+Patience(h.blob.Size))
-		defer cancel()
-		if receipt, err := f.client.giveTo(fetching, h, m); err == nil || ctx.Err() != nil {
-			return receipt, err
-		}
+	if h.source.IsZero() || !canFetch(m) {
+		return record.Envelope{}, errNoSource
 	}
-	h.source, h.progress = jobs.AgentID{}, func() { patience.Reset(hopSilence) }
-	h.progress()
+	limit := hopSilence + timeAtFairRate(h.blob.Size)
+	if m.InUse() {
+		limit = hopSilence + Patience(h.blob.Size)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
 	return f.client.giveTo(ctx, h, m)
+}
+
+// sendDirectly sends the bytes from here. It calls release if the holder stays silent or falls behind fairRate, so that the next
+// one does not wait for it.
+func (f *chain) sendDirectly(ctx context.Context, m peer.Member, release func()) (receipt record.Envelope, isLate bool, err error) {
+	var late atomic.Bool
+	patience := time.AfterFunc(hopSilence, func() {
+		late.Store(true)
+		release()
+	})
+	defer patience.Stop()
+	h, due := f.header, time.Now().Add(hopSilence)
+	h.progress = func(bytes int) {
+		due = due.Add(timeAtFairRate(int64(bytes)))
+		patience.Reset(min(hopSilence, time.Until(due)))
+	}
+	receipt, err = f.client.giveTo(ctx, h, m)
+	return receipt, late.Load(), err
+}
+
+func timeAtFairRate(bytes int64) time.Duration {
+	return time.Duration(float64(bytes) / fairRate * float64(time.Second))
 }
 
 // progressReader reports each read of a blob that is being sent.
 type progressReader struct {
 	io.Reader
-	report func()
+	report func(bytes int)
 }
 
 // Read implements io.Reader.
 func (r progressReader) Read(p []byte) (int, error) {
-	r.report()
-	return r.Reader.Read(p)
+	n, err := r.Reader.Read(p)
+	r.report(n)
+	return n, err
 }
 
 // fetchForPut stores the blob of a Put that names a source instead of bringing the bytes.

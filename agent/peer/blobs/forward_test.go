@@ -101,11 +101,12 @@ func TestForwardSendsABlobOnce(t *testing.T) {
 	})
 }
 
-func TestForwardWaitsForSlowFetches(t *testing.T) {
+func TestForwardWaitsForPCsInUse(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *network) {
-		p := newForwardPool(t, n, forwardedSize, nil)
-		for _, other := range p.nodes[1:] {
-			other.throttle.Set(32<<10, 1<<40) // Their downloads take longer than a silent Put may.
+		p := newForwardPool(t, n, 3*forwardedSize, nil)
+		for i := 1; i < peer.Copies; i++ {
+			p.members[i].Class = peer.Office
+			p.nodes[i].throttle.Set(96<<10, 1<<40) // Their downloads take longer than a silent Put may.
 		}
 		p.forward(t, blobs.Forwarding{}, 2, 0, 1, 2)
 	})
@@ -114,8 +115,57 @@ func TestForwardWaitsForSlowFetches(t *testing.T) {
 func TestForwardPastAHungSecondHolder(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *network) {
 		p := newForwardPool(t, n, forwardedSize, map[int]*fake{1: {put: hang}})
-		if took := p.forward(t, blobs.Forwarding{}, 1, 0, 2); took > 3*blobs.NextAfter {
+		if took := p.forward(t, blobs.Forwarding{}, 1, 0, 2); took > time.Minute {
 			t.Errorf("it took %s", took)
+		}
+	})
+}
+
+func TestForwardKeepsItsPace(t *testing.T) {
+	const size, fast, slow = 20 << 20, 8 << 20, 256 << 10
+	for name, c := range map[string]struct {
+		rates    [3]int64
+		isSource bool          // the first holder has the blob already
+		third    time.Duration // by when the last holder has it
+		receipts int
+	}{
+		"a slow first holder":  {[3]int64{slow, fast, fast}, false, 15 * time.Second, 2},
+		"a slow second holder": {[3]int64{fast, slow, fast}, false, 40 * time.Second, 2},
+		"a slow source":        {[3]int64{slow, fast, fast}, true, 35 * time.Second, 3},
+		"a slower last hop":    {[3]int64{fast, fast, 6 << 20}, true, 10 * time.Second, 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, n *network) {
+				p, o := newForwardPool(t, n, size, nil), blobs.Forwarding{}
+				for i, holder := range p.nodes {
+					holder.throttle.Set(c.rates[i], 1<<40)
+				}
+				if c.isSource {
+					blobstest.Put(t, p.nodes[0].store, job, make([]byte, size))
+					o.Source = p.nodes[0].ID
+				}
+				began := time.Now()
+				var check sync.WaitGroup
+				check.Go(func() {
+					if time.Sleep(c.third); !p.nodes[2].store.Has(p.blob.Digest) {
+						t.Errorf("the last holder lacks the blob after %s", time.Since(began))
+					}
+				})
+				if receipts, err := p.client.Forward(t.Context(), job, p.blob, p.members, o); err != nil || len(receipts) < c.receipts {
+					t.Errorf("%d receipts, %v", len(receipts), err)
+				}
+				check.Wait()
+			})
+		})
+	}
+}
+
+func TestForwardGivesUpOnTwoHungHolders(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		p, began := newForwardPool(t, n, 20<<20, map[int]*fake{1: {put: hang}, 2: {put: hang}}), time.Now()
+		_, err := p.client.Forward(t.Context(), job, p.blob, p.members, blobs.Forwarding{})
+		if expectKind(t, err, jobs.Unavailable); time.Since(began) > 90*time.Second {
+			t.Errorf("it took %s", time.Since(began))
 		}
 	})
 }
@@ -147,7 +197,7 @@ func TestForwardPastAHungFirstHolder(t *testing.T) {
 	for _, size := range []int{100 << 10, 16 << 20} { // The first fits into the connection's buffers.
 		inBubble(t, func(t *testing.T, n *network) {
 			p := newForwardPool(t, n, size, map[int]*fake{0: {put: hang}})
-			if took := p.forward(t, blobs.Forwarding{}, 1, 1, 2); took > blobs.NextAfter+blobs.Patience(256<<10)+2*blobs.MinGrace {
+			if took := p.forward(t, blobs.Forwarding{}, 1, 1, 2); took > 4*blobs.NextAfter+time.Second {
 				t.Errorf("%d bytes took %s", size, took)
 			}
 		})

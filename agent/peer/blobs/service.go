@@ -253,7 +253,7 @@ type header struct {
 	// source, unless zero, is the agent from which the receiver fetches the bytes.
 	source jobs.AgentID
 	// progress, if set, is called while the sender reads the bytes. It does not travel.
-	progress func()
+	progress func(bytes int)
 }
 
 func (h header) toProto() *gridv1.PutHeader {

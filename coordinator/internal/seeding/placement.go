@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -29,7 +30,6 @@ type placement struct {
 	seeder  *Seeder
 	job     jobs.JobID
 	state   *handOver
-	members []peer.Member
 	perUnit map[jobs.Blob]bool
 }
 
@@ -67,12 +67,12 @@ func (p *placement) placeAll(ctx context.Context, list []jobs.Blob) (int, error)
 }
 
 func (p *placement) place(ctx context.Context, b jobs.Blob, sent func()) (err error) {
-	holders := p.seeder.o.Holders
+	holders, members := p.seeder.o.Holders, p.seeder.o.Members() // Owners come and go during a long hand-over.
 	// No unit starts before the shared files are placed, and a PC's rate limit makes a second hop slower than a second copy.
-	if first := peer.Holders(b.Digest, p.members, 1); !p.perUnit[b] && (len(first) == 0 || first[0].Class != peer.AlwaysOn) {
-		_, err = holders.Place(ctx, blobs.For(p.job), b, p.members)
+	if first := peer.Holders(b.Digest, members, 1); !p.perUnit[b] && (len(first) == 0 || first[0].Class != peer.AlwaysOn) {
+		_, err = holders.Place(ctx, blobs.For(p.job), b, members)
 	} else {
-		_, err = holders.Forward(ctx, p.job, b, p.members, blobs.Forwarding{Source: p.downloader(ctx, b), Sent: sent})
+		_, err = holders.Forward(ctx, p.job, b, members, blobs.Forwarding{Source: p.downloader(ctx, b, sent), Sent: sent})
 	}
 	return err
 }
@@ -98,16 +98,19 @@ func (p *placement) watchDownloads(list []jobs.Blob) (stop func()) {
 	return func() { set(nil) }
 }
 
-// downloader returns the agent that has fetched a blob from the coordinator, or zero. It waits for a download that is under way.
-func (p *placement) downloader(ctx context.Context, b jobs.Blob) jobs.AgentID {
+// downloader returns the agent that has fetched a blob from the coordinator, or zero. If a download is under way, it calls sent
+// and waits, for as long as a PC in use may need.
+func (p *placement) downloader(ctx context.Context, b jobs.Blob, sent func()) jobs.AgentID {
 	p.seeder.mu.Lock()
 	d := p.state.downloads[b.Digest]
 	delete(p.state.downloads, b.Digest)
 	p.seeder.mu.Unlock()
 	if d != nil {
+		sent()
 		select {
 		case <-d.ended:
 			return d.agent
+		case <-time.After(time.Minute + blobs.Patience(b.Size)):
 		case <-ctx.Done():
 		}
 	}

@@ -296,7 +296,7 @@ func (s *Seeder) handOver(ctx context.Context, job records.Job, h *handOver, fre
 	if _, err := s.push(ctx, job, targets, false); err != nil {
 		return 0, len(all), err
 	}
-	p := &placement{seeder: s, job: job.ID, state: h, members: members, perUnit: perUnitBlobs(job.Manifest, inputs)}
+	p := &placement{seeder: s, job: job.ID, state: h, perUnit: perUnitBlobs(job.Manifest, inputs)}
 	before, after := splitForEarlyStart(s.withoutReused(ctx, job.ID, all, members), p.perUnit, len(members))
 	defer p.watchDownloads(after)()
 	if placed, err := p.placeAll(ctx, before); err != nil {

@@ -394,6 +394,28 @@ func TestAnAgentThatFetchesAheadBecomesTheSource(t *testing.T) {
 	}
 }
 
+func TestASlowDownloadHoldsUpNoOtherFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScene(t, 1)
+		job := s.withLargeFiles(t, 20)
+		firstDeferred := jobs.Digest{2, byte(2 * len(s.Members()))}
+		fetch := sync.OnceFunc(func() {
+			s.seeder.Reading(identity.Caller{Role: peer.Agent, ID: jobs.AgentID{7}}, job.ID, firstDeferred)
+		})
+		s.placing = func(context.Context) { fetch() }
+		time.AfterFunc(time.Second, func() {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			if _, forwarded := s.sources[jobs.Digest{2, 19}]; !forwarded {
+				t.Error("the last file waits for the download of another")
+			}
+		})
+		if s.seed(t, job, 1); !s.sources[firstDeferred].IsZero() {
+			t.Error("an unfinished download became the source")
+		}
+	})
+}
+
 func TestRunLeavesANewJobToItsSubmission(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene(t, 1)
