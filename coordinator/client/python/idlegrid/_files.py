@@ -1,5 +1,6 @@
 """The files that travel with calls: the user's own, and large pickled values."""
 
+import filecmp
 import gc
 import glob
 import hashlib
@@ -11,7 +12,7 @@ import time
 import weakref
 from collections import deque
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, is_dataclass
 from pathlib import Path
 from types import BuiltinFunctionType, CodeType, FunctionType, MethodType, ModuleType
 
@@ -48,6 +49,10 @@ class Attachment:
     def has_changed(self) -> bool:
         return self.stamp is not None and (not self.path.is_file() or _stamp_of(self.path) != self.stamp)
 
+    def differs_from(self, original: Path) -> bool:
+        """Report whether the user's file has changed since it was attached."""
+        return self.has_changed() if self.stamp else not filecmp.cmp(self.path, original, shallow=False)
+
 
 def folder_named(name: str, members: Iterable[Attachment] = ()) -> Attachment:
     return Attachment("", Path(), 0, name, members=tuple(members))
@@ -74,22 +79,28 @@ def looks_like_path(text: str) -> bool:
 
 
 def strings_in(value: object) -> set[str]:
-    """Return the strings in a value that may name files. Those in code, such as a function's constants, do not count."""
+    """Return the strings in a value that may name files. Those in code, such as a function's constants, do not count.
+
+    A bare word counts only in containers and records of settings. In other objects, such as a pipeline, it is a label.
+    """
     seen: set[int] = set()
-    names, todo = set(), deque([value])
+    names, todo = set(), deque([(value, True)])
     while todo and len(seen) < MAX_SEARCHED:
-        if id(part := todo.popleft()) in seen:
+        part, in_settings = todo.popleft()
+        if id(part) in seen:
             continue
         seen.add(id(part))
         kind = type(part)
         if issubclass(kind, str):
-            if len(text := str.__str__(part)) < 4096:
+            if len(text := str.__str__(part)) < 4096 and (in_settings or looks_like_path(text)):
                 names.add(text)
         elif isinstance(part, (tuple, list, dict, set, frozenset)):
             if len(part) <= MAX_FILE_NAMES:
-                todo += [*filter(_may_be_file_key, part), *part.values()] if isinstance(part, dict) else part
+                items = [*filter(_may_be_file_key, part), *part.values()] if isinstance(part, dict) else part
+                todo += ((item, in_settings) for item in items)
         elif not issubclass(kind, (type, FunctionType, MethodType, BuiltinFunctionType, ModuleType, CodeType, Path)):
-            todo += gc.get_referents(part)
+            in_settings = in_settings and (is_dataclass(kind) or kind.__name__.endswith("Namespace"))
+            todo += ((item, in_settings) for item in gc.get_referents(part))
     return names
 
 

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from ._decode_objects import quote
-from ._files import OUTSIDE_FOLDER
+from ._files import OUTSIDE_FOLDER, Attachment
 from ._jobfolder import Changes
 from ._named import NamedMap
 from ._progress import listing
@@ -24,6 +24,9 @@ _CODE = re.compile(
     r"|(^|/)(pyvenv\.cfg|matplotlibrc|gridctl|micromamba)$|(^|/)(__pycache__|site-packages|[^/]*\.(dist|egg)-info)(/|$)", re.IGNORECASE)
 # The suffixes of a database's log and its index. A database with the log of another version is damaged.
 _LOG_SUFFIX = re.compile(r"(-wal|\.wal|-journal|-shm)$")
+
+# Returns the file that a unit got under a name, if any.
+FindInput = Callable[[str], Attachment | None]
 
 
 class Returned:
@@ -43,7 +46,7 @@ class Returned:
         path.write_bytes(pickled)
         return path
 
-    def deliver(self, changes: Changes, project: Path, submitted: float, named: NamedMap | None) -> list[str]:
+    def deliver(self, changes: Changes, project: Path, submitted: float, named: NamedMap | None, find_input: FindInput) -> list[str]:
         """Copy a unit's files into the project's folder, and return their names. submitted is the time of its first call."""
         if changes.deleted:
             self._notify(f"warning: calls deleted {_listed(changes.deleted)}; your own files remain")
@@ -58,7 +61,7 @@ class Returned:
         names = {path.relative_to(changes.files).as_posix() for path in changes.files.rglob("*") if path.is_file()}
         for name in names.intersection(changes.executable):
             (changes.files / name).chmod(0o755)
-        refused = {name: reason for name in names if (reason := self._refusal(changes.files / name, project, name, submitted))}
+        refused = {name: reason for name in names if (reason := self._refusal(changes.files / name, project, name, submitted, find_input))}
         refused |= _rest_of_databases(names, refused)
         self._withhold(changes.files, project, refused)
         if not (names := names - refused.keys()):
@@ -77,7 +80,7 @@ class Returned:
             self._delivered_at[_key_of(project / name)] = time.monotonic()
         return delivered
 
-    def _refusal(self, source: Path, project: Path, name: str, submitted: float) -> str:
+    def _refusal(self, source: Path, project: Path, name: str, submitted: float, find_input: FindInput) -> str:
         """Apply the rules that gridctl cannot know, because they concern Python or other units."""
         target = project / name
         if not self._server.supports("collect"):
@@ -90,7 +93,7 @@ class Returned:
             return ""
         if self._is_contested(target, submitted):
             return "another call wrote different contents; give each call a file of its own"
-        if time.time() - target.stat().st_mtime < time.monotonic() - submitted:
+        if (sent := find_input(name)) and sent.differs_from(target):
             return "it has changed here since the call was submitted"
         return ""
 

@@ -146,7 +146,7 @@ def read_settings() -> Snapshot:
             continue
         refused = [key for key, value in changed.items() if key != "filters" and not _is_sendable(value)]
         unsendable += [f"{key} in the {name}" for key in refused]
-        sent = {key: value for key, value in changed.items() if key not in refused}
+        sent = changed | dict.fromkeys(refused, ...)  # A PC keeps its own value for an ellipsis.
         settings.append((name, pickle.dumps(sent) if sent else b""))
     return Snapshot(tuple(settings), unsendable)
 
@@ -159,7 +159,7 @@ def apply_settings(settings: tuple[tuple[str, bytes], ...]) -> None:
             if setting.module in sys.modules or pickled and importlib.util.find_spec(setting.module):
                 module = importlib.import_module(setting.module)
                 wanted = setting.defaults(module) | (pickle.loads(pickled) if pickled else {})
-                if differing := _differing(setting.read(module), wanted):
+                if differing := _differing(setting.read(module), {key: value for key, value in wanted.items() if value is not ...}):
                     setting.apply(module, {key: wanted[key] for key in differing})
         except Exception as error:
             print(f"idlegrid: warning: a PC cannot use your {name}, so results may differ: {error!r}", file=sys.stderr)

@@ -15,11 +15,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ._calls import Call, Function
+from ._calls import Call
 from ._chunks import MAX_JOB_UNITS, Backlog, Unit
 from ._environment import Environment
 from ._errors import CallFailedError, GridError
-from ._files import files_in
+from ._files import Attachment, files_in
 from ._jobfolder import Changes, read_changes, read_output, read_position, read_results, write_job
 from ._named import NamedMap
 from ._pacing import Pacer
@@ -362,7 +362,7 @@ class Scheduler:
             futures = [call.future for call in unit.calls[:len(results.outcomes)]]
             is_needed = any(not future.done() or job.named and future.cancelled() for future in futures)
             if is_needed:
-                self._apply(changes, unit.calls[0].function, job.named)
+                self._apply(changes, unit.calls, job.named)
             if is_needed and job.named:  # Calls that raised an exception run again when the map is resumed.
                 job.named.save({call.index: data for call, data in zip(unit.calls, results.outcomes) if data.startswith(b"R")})
             unit.backlog.record(results.durations)
@@ -371,12 +371,20 @@ class Scheduler:
                 call.deliver(data, self._trusted, None if job.named else self._returned.keep_result)
         self._queue(unit.backlog, self._take_unit(job, event["unit"]).calls, first=True)
 
-    def _apply(self, changes: Changes, function: Function, named: NamedMap | None) -> None:
-        """Handle the effects of a unit whose first call was of this function."""
-        self._unsent.files_arrived(self._returned.deliver(changes, function.folder, function.submitted, named))
+    def _apply(self, changes: Changes, calls: list[Call], named: NamedMap | None) -> None:
+        """Handle the effects of a unit's calls."""
+        function, inputs = calls[0].function, functools.cache(lambda: _inputs_of(calls))
+        delivered = self._returned.deliver(changes, function.folder, function.submitted, named, lambda name: inputs().get(name))
+        self._unsent.files_arrived(delivered)
         if differing := [name for name, digest in function.attribute_digests.items() if changes.attributes.get(name, digest) != digest]:
             self._progress.note(f"warning: the PCs have other values of {listing(differing)}, because they import your modules afresh; "
                                 "pass such values as arguments, or set them with initializer=")
+
+
+def _inputs_of(calls: list[Call]) -> dict[str, Attachment]:
+    """Return the files of some calls by their normal names. A later call's version replaces an earlier one."""
+    attachments = (attachment for call in calls for attachment in (*call.function.attachments, *call.arguments.attachments))
+    return {Path(file.name).as_posix(): file for file in files_in(attachments) if file.name}
 
 
 def _isolate_failure(unit: Unit, folder: Path, failure: dict[str, str]) -> None:

@@ -20,6 +20,7 @@ import joblib
 import numpy as np
 import scipy.optimize
 import scipy.stats
+import sklearn.pipeline
 import sklearn.utils.parallel
 
 import idlegrid
@@ -125,10 +126,10 @@ class Files(HomeTest):
         self.assertNotIn("warning", self.stderr.getvalue())
 
     def test_a_file_that_changes_during_the_call_is_not_replaced(self):
-        self.grid.paused = True
+        older, self.grid.paused = self.write("corrected.txt", "mine"), True
         future = self.executor(replace_files=True).submit(Path.write_text, self.write("a.txt", "old"), "theirs")
         self.grid.wait_for(lambda: self.grid.jobs)
-        self.write("a.txt", "mine")
+        older.replace("a.txt")
         self.grid.resume()
         future.result()
         self.assertEqual(Path("a.txt").read_text(), "mine")
@@ -143,6 +144,7 @@ class Files(HomeTest):
                         "    return [os.getenv(key) for key in KEYS], len(sys.argv), len(list(path.parent.glob('*.csv')))")["f"]
         self.call(f, Path("data/a.csv"), {"dir": "train"})
         self.assert_shown("$RATE", "sys.argv (", "data/*.csv (", "train (an argument")
+        self.call(len, sklearn.pipeline.Pipeline([("dir", "passthrough")]))
         self.assertNotIn("dir (", self.stderr.getvalue())
 
     def test_links_and_empty_folders_are_named(self):

@@ -74,6 +74,12 @@ class Settings(GridTest):
             money = importlib.import_module("money")
         self.assertEqual(self.executor().submit(money.f).result(), 28)
 
+    def test_an_import_keeps_a_setting_that_cannot_be_sent(self):
+        self.write("report.py", "import pandas as pd\npd.options.display.float_format = lambda x: 'mine'\ndef f(): return pd.Series([0.5]).to_string()")
+        importlib.invalidate_caches()
+        self.addCleanup(pd.reset_option, "display.float_format")
+        self.assertIn("mine", self.executor().submit(importlib.import_module("report").f).result())
+
     def test_joblib_sends_them_with_its_later_tasks(self):
         read = self.cell("import sklearn\ndef f(): return sklearn.get_config()['transform_output']")["f"]
         with sklearn.config_context(transform_output="pandas"), joblib.parallel_config(backend="idlegrid"):

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"time"
 
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
@@ -71,7 +72,10 @@ func (d *delivery) collectFiles(ctx context.Context, folder *results.Folder) err
 	o := &d.options
 	options := results.CollectOptions{
 		Replace: o.Replace && (d.Complete() || d.Steps.ReplaceIfIncomplete), Written: d.hooks.Written, Table: o.Table, IsInput: d.inputMatcher(ctx),
-		Submitted: d.description.Created,
+		Submitted: d.description.Created.Add(-time.Minute), // A job's time may be somewhat ahead.
+	}
+	if filepath.Clean(o.Collect) == "." { // The inputs are probably here, and a moved file keeps its old time.
+		options.Submitted = time.Time{}
 	}
 	if o.Temporary {
 		options.Written = results.Written{}

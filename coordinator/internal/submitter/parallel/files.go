@@ -13,6 +13,7 @@ import (
 
 	"github.com/bmatcuk/doublestar/v4"
 
+	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/environment"
 	"idlegrid/jobs/manifest"
@@ -190,7 +191,9 @@ func (c *command) findEnvironment() string {
 // ownProgram returns a note if the user's PATH finds a program in a personal folder, or "". PCs run another program of that name,
 // or none.
 func ownProgram(name string) string {
-	if strings.ContainsAny(name, `/\`) || exists(name) || runtime.GOOS != "linux" {
+	_, isFunction := os.LookupEnv(unsent.FunctionVariable(name))
+	isBuiltin := slices.Contains([]string{"echo", "printf", "test", "[", "true", "false", "pwd", "kill"}, name)
+	if isFunction || isBuiltin || strings.ContainsAny(name, `/\`) || exists(name) || runtime.GOOS != "linux" {
 		return ""
 	}
 	found, err := exec.LookPath(name)

@@ -205,11 +205,13 @@ func (v *values) withPositions(text string) string {
 // namedPlaceholder matches a text such as {size/.}, but not a shell's ${size}.
 var namedPlaceholder = regexp.MustCompile(`(?:^|[^$])\{(\pL[\pL\d_]*)[./]*\}`)
 
-// unknownName returns a note if a line seems to name a column that the header lacks, or "". awk has such braces of its own.
+var interpreter = regexp.MustCompile(`\b([gm]?awk|jq|(python[\d.]*|perl|ruby|node|Rscript) -[ce])\b`)
+
+// unknownName returns a note if a line seems to name a column that the header lacks, or "". Code has such braces of its own.
 func (v *values) unknownName(line string) string {
 	for _, match := range namedPlaceholder.FindAllStringSubmatch(line, -1) {
 		resembles := slices.ContainsFunc(v.names, func(name string) bool { return strings.EqualFold(name, match[1]) })
-		if resembles || len(v.names) > 0 && !strings.Contains(line, "awk") {
+		if resembles || len(v.names) > 0 && !interpreter.MatchString(line) {
 			return fmt.Sprintf("{%s} is passed as it is, because the header's names are %.200q", match[1], strings.Join(v.names, ", "))
 		}
 	}

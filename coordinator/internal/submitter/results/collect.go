@@ -26,7 +26,7 @@ type CollectOptions struct {
 	// IsInput reports whether a file in the target is an input of the job, and therefore not stale. If that is not certain, the
 	// file stays and is reported. It is optional.
 	IsInput func(path string, content jobs.Digest) (isInput, certain bool)
-	// Submitted is when the job's inputs were read. Replace keeps an input that the user has changed since. It needs IsInput.
+	// Replace keeps an input that the user has changed. A file that is older than Submitted counts as an earlier result instead.
 	Submitted time.Time
 }
 
@@ -176,7 +176,7 @@ func (c *collection) isUsersFile(file *unitFile) (bool, error) {
 
 // isChangedInput reports whether the user has changed the input at a result's path since the units got their copy.
 func (c *collection) isChangedInput(file *unitFile, existing fs.FileInfo) (bool, error) {
-	if !file.overwrote || c.options.IsInput == nil || c.options.Submitted.IsZero() || existing.ModTime().Before(c.options.Submitted) {
+	if !file.overwrote || c.options.IsInput == nil || existing.ModTime().Before(c.options.Submitted) {
 		return false, nil
 	}
 	digest, err := digestOf(c.target.root.Open, file.path)

@@ -22,25 +22,32 @@ const (
 // dependency lists things of one kind that a program or library uses without being told.
 type dependency struct {
 	// pattern matches the use. Its first group is the name of the program or library.
-	pattern *regexp.Regexp
-	use     use
-	names   []string // a variable's name may end with *
+	pattern   *regexp.Regexp
+	use       use
+	names     []string       // a variable's name may end with *
+	exception *regexp.Regexp // optional
+}
+
+func (d dependency) unless(pattern string) dependency {
+	d.exception = regexp.MustCompile(pattern)
+	return d
 }
 
 func depends(pattern string, u use, names ...string) dependency {
-	return dependency{regexp.MustCompile(pattern), u, names}
+	return dependency{pattern: regexp.MustCompile(pattern), use: u, names: names}
 }
 
 // commandDependencies match a program's name and its arguments, each of which is followed by a space.
 var commandDependencies = []dependency{
-	depends(`^(sort|comm|join|ls) `, useLocale, collation),
+	depends(`^(sort|comm|join|ls) `, useLocale, collation).unless(`^sort (?:.* )?-r?[ng]`),
+	depends(`^(sort) `, useLanguage, numbers),
 	depends(`^([ef]?grep|sed|g?awk|rev) `, useLocale, characters),
 	depends(`^(wc) (?:.* )?(?:-\w*[mwL]|--chars|--words)`, useLocale, characters),
 	depends(`^(seq|numfmt) |^(printf) .*%[-\d.']*[feg]`, useLanguage, numbers),
 	depends(`^(printf) .*%'`, useLocale, numbers),
 	depends(`^(date) `, useLanguage, dates),
 	depends(`^(date) .*%[cxXr]`, useLocale, dates),
-	depends(`^(date) .*(?:%|-d|--date)|^(sqlite3) .*'localtime'`, useVariable, "TZ"),
+	depends(`^(date) |^(sqlite3) .*'localtime'`, useVariable, "TZ").unless(`^date (?:\+%s\S* $|(?:.* )?(?:-u\w*|--utc) )`),
 	depends(`^(xz) `, useVariable, "XZ_OPT", "XZ_DEFAULTS"),
 	depends(`^(gzip) `, useVariable, "GZIP"),
 	depends(`^(zstd) `, useVariable, "ZSTD_CLEVEL"),
@@ -80,7 +87,7 @@ var rDependencies = []dependency{
 func implicitMentions(dependencies []dependency, text, user string) (mentions []mention) {
 	for _, d := range dependencies {
 		match := d.pattern.FindStringSubmatch(text)
-		if match == nil {
+		if match == nil || d.exception != nil && d.exception.MatchString(text) {
 			continue
 		}
 		through := cmp.Or(append(match[1:], user)...)

@@ -29,6 +29,7 @@ type mention struct {
 	text     string
 	use      use
 	computed bool   // * stands for a part that is only known when the script runs
+	setsLang bool   // the script has set $LANG, which the other variables of the locale override
 	through  string // the program or function that reads it without naming it, if any
 }
 

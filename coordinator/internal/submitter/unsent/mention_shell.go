@@ -98,19 +98,36 @@ func (s *shellScan) visit(node syntax.Node) bool {
 			s.addWord(node.Word, u)
 		}
 	case *syntax.CallExpr:
-		for _, a := range node.Assigns { // They apply to the command, but are visited after it.
-			s.addAssignment(a)
-		}
 		if len(node.Args) > 0 {
-			s.addCall(node.Args)
+			s.addCommand(node)
+			return false
 		}
 	}
 	return true
 }
 
+// addCommand adds a command. The assignments before its name apply only to it, and not to the expansion of its words.
+func (s *shellScan) addCommand(call *syntax.CallExpr) {
+	var temporary []string
+	for _, a := range call.Assigns {
+		if a.Name != nil && !s.assigned[a.Name.Value] {
+			temporary = append(temporary, a.Name.Value)
+		}
+		s.addAssignment(a)
+	}
+	s.addCall(call.Args)
+	for _, name := range temporary {
+		delete(s.assigned, name)
+	}
+	for _, word := range call.Args {
+		syntax.Walk(word, s.visit)
+	}
+}
+
 // addUnlessAssigned adds a mention, unless it is a variable or locale that the script has set itself.
 func (s *shellScan) addUnlessAssigned(m mention) {
-	if !s.assigned[m.text] && (m.use != useLocale && m.use != useLanguage || !s.assigned["LC_ALL"] && !s.assigned["LANG"]) {
+	isLocale := m.use == useLocale || m.use == useLanguage
+	if m.setsLang = isLocale && s.assigned["LANG"]; !s.assigned[m.text] && (!isLocale || !s.assigned["LC_ALL"]) {
 		s.mentions = append(s.mentions, m)
 	}
 }

@@ -82,6 +82,9 @@ func (f *finder) addIfSet(name string, m mention) {
 	isProvided := slices.Contains(providedVariables, name) || strings.HasPrefix(name, "GRID_") || strings.HasSuffix(name, "_THREADS")
 	isUnitDefault := name == "TZ" && strings.HasSuffix(value, "UTC") || name == "LANG" && strings.HasPrefix(value, "C.")
 	if isSet && !isProvided && !isUnitDefault && !f.job.Variables.has(name) {
+		if name == "TZ" && value == "" { // The system's zone has no known name.
+			name = "TZ=Area/City"
+		}
 		f.add(Variable, name, m.reason())
 	}
 }
@@ -89,6 +92,9 @@ func (f *finder) addIfSet(name string, m mention) {
 // checkLocale adds the variable that chooses the user's locale for a category, if that locale differs from a unit's C.UTF-8.
 func (f *finder) checkLocale(m mention) {
 	for _, name := range []string{"LC_ALL", m.text, "LANG"} { // by priority
+		if name == "LANG" && m.setsLang {
+			return
+		}
 		if locale, isSent := f.job.Variables.lookup(name); isSent {
 			if m.text != characters && differsFromUnits(m, locale) {
 				f.add(Locale, "the locale "+locale+" on PCs where it is not installed", m.reason())
