@@ -48,7 +48,10 @@ func (r *resolver) fetchAll(ctx context.Context, platform string, locked []locke
 	if !r.Download {
 		return packages, nil
 	}
-	announce := sync.OnceFunc(func() { r.logf("downloading packages (up to %d MiB)", total>>20+1) })
+	announce := sync.OnceFunc(func() {
+		r.downloaded = true
+		r.logf("downloading packages (up to %d MiB)", total>>20+1)
+	})
 	stored := make([]bool, len(packages))
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(parallelDownloads)
@@ -56,6 +59,7 @@ func (r *resolver) fetchAll(ctx context.Context, platform string, locked []locke
 		p := &packages[i]
 		p.Path = filepath.Join(r.Cache, "downloads", p.Blob.Digest.String()[:16], p.Name)
 		group.Go(func() error {
+			markUsed(*p)
 			if !isCached(*p) {
 				announce()
 				if err := r.downloadWithRetries(groupCtx, locked[i].URL, *p); err != nil {

@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/environment/internal/pypi"
@@ -83,6 +84,7 @@ func (e *SolveError) As(target any) bool {
 }
 
 // Resolve returns one Set for each requested platform, sorted by platform. It fails if any of them cannot be solved.
+// After a download it trims the cache, so the packages' paths are valid for a day.
 func Resolve(ctx context.Context, request Request, options Options) ([]Set, error) {
 	r, err := newResolver(request, options)
 	if err != nil {
@@ -112,6 +114,11 @@ func Resolve(ctx context.Context, request Request, options Options) ([]Set, erro
 		}
 		sets = append(sets, Set{Platform: platform, Packages: files, Private: slices.ContainsFunc(packages, lockedPackage.isPrivate)})
 	}
+	if r.downloaded {
+		if err := trimCache(r.Cache, maxCacheBytes, time.Now()); err != nil {
+			r.logf("warning: cannot trim the package cache: %v", err)
+		}
+	}
 	return sets, nil
 }
 
@@ -123,6 +130,8 @@ type resolver struct {
 	platforms []string // sorted
 	wheels    []wheel
 	pip       []pipEntry
+
+	downloaded bool // the cache has grown
 }
 
 func newResolver(request Request, options Options) (*resolver, error) {
