@@ -11,10 +11,12 @@ import (
 	"idlegrid/agent/executor"
 	"idlegrid/agent/internal/power"
 	"idlegrid/agent/program"
+	"idlegrid/jobs/heapgrowth"
 )
 
 func main() {
 	executor.Main()
+	heapgrowth.Limit()
 	if err := power.DisinheritAlarm(); errors.Is(err, errors.ErrUnsupported) {
 		// Releases are built without cgo. A developer's build must still start in a desktop session that has the capability.
 		fmt.Fprintf(os.Stderr, "warning: %v; build with CGO_ENABLED=0\n", err)

@@ -7,9 +7,11 @@ import (
 
 	"idlegrid/agent/executor"
 	"idlegrid/coordinator/internal/submitter/ctl"
+	"idlegrid/jobs/heapgrowth"
 )
 
 func main() {
 	executor.Main() // Does not return in a process that runs units.
+	heapgrowth.Limit()
 	os.Exit(ctl.Main(os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 }

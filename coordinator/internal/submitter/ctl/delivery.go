@@ -60,7 +60,6 @@ func (a *app) deliverJob(ctx context.Context, j *job.Job, o resultsOptions, spec
 
 // run delivers the results, reports on them, and seals the job if that is wanted.
 func (d *delivery) run(ctx context.Context, source deliver.Source, hooks deliver.Hooks) (err error) {
-	defer deliver.LimitHeap(source.Describe().Label.Units)()
 	checks := checkProgress{app: d.app}
 	hooks.Stdout, hooks.Stderr, hooks.Notify = programOutput{d.stdout}, programOutput{d.stderr}, d.notify
 	hooks.OnChecks, hooks.Combine, hooks.Written = checks.update, d.combiner, results.UserWritten()
