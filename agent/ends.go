@@ -18,6 +18,8 @@ const (
 	// maxTold bounds the calls at once, and tellTimeout each of them: a peer that hangs holds up few others.
 	maxTold     = 16
 	tellTimeout = 5 * time.Second
+	// sweepDelay is how long after a job's end the steward drops its leases. One sweep then covers many short jobs.
+	sweepDelay = 30 * time.Second
 )
 
 // onEnd queues a cancel, seal or control record that is new here.
@@ -29,27 +31,43 @@ func (a *Agent) onEnd(c records.Change) {
 }
 
 // passEndsOn tells of jobs that were cancelled or sealed those who hold units of them from this agent, and those
-// who lend the same shards, so that the units end within seconds and not when records are next compared.
+// who lend the same shards, so that the units end within seconds and not when records are next compared. Afterwards it has
+// the steward free its state of those jobs.
 func (a *Agent) passEndsOn(ctx context.Context) {
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	slots := make(chan struct{}, maxTold)
+	handleEnds(ctx, a.ends, a.steward.Sweep, func(c records.Change) {
+		offer, to := a.circleOf(c)
+		for _, m := range to {
+			select {
+			case <-ctx.Done():
+				return
+			case slots <- struct{}{}:
+			}
+			calls.Go(func() {
+				a.passOn(ctx, m, offer)
+				<-slots
+			})
+		}
+	})
+}
+
+// handleEnds calls notify for each change until ctx ends, and sweep a while later. No change is queued then, because notify needs
+// the leases that sweep drops.
+func handleEnds(ctx context.Context, ends <-chan records.Change, sweep func(), notify func(records.Change)) {
+	var due <-chan time.Time // nil: no sweep is scheduled
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case c := <-a.ends:
-			offer, to := a.circleOf(c)
-			for _, m := range to {
-				select {
-				case <-ctx.Done():
-					return
-				case slots <- struct{}{}:
-				}
-				calls.Go(func() {
-					a.passOn(ctx, m, offer)
-					<-slots
-				})
+		case c := <-ends:
+			if notify(c); due == nil {
+				due = time.After(sweepDelay)
+			}
+		case <-due:
+			if due = nil; len(ends) == 0 { // Otherwise the next change schedules it again.
+				sweep()
 			}
 		}
 	}

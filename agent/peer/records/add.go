@@ -178,6 +178,11 @@ func (s *Store) apply(a accepted) {
 		return
 	}
 	s.index[a.id] = a.key
+	if r, ok := a.payload.(*record.Report); ok { // before its scope lists it, or it would be read again
+		l := s.ledger(job, r.Shard)
+		job.ledgers[r.Shard] = l
+		s.addToLedger(l, a.id, r, a.owner)
+	}
 	scope := s.scopes[a.scope()]
 	if scope == nil {
 		scope = &scopeIDs{ids: map[jobs.Digest]struct{}{}}
@@ -186,18 +191,6 @@ func (s *Store) apply(a accepted) {
 	scope.ids[a.id] = struct{}{}
 	scope.digest = nil
 	switch p := a.payload.(type) {
-	case *record.Report:
-		l := job.ledger(p.Shard)
-		job.ledgers[p.Shard] = l
-		if s.revoked.Voids(p.Author) {
-			l.Revoke(p.Author)
-		}
-		s.useLedger(l, func(l *ledger.Ledger) {
-			if _, err := l.AddReport(a.id, p, a.owner); err != nil {
-				// unitsExist let through what the ledger does not take: a mistake of this program.
-				s.log.Error("ledger refuses a verified report", "id", a.id, "err", err)
-			}
-		})
 	case *record.Ruling, *record.Cancel, *record.Seal:
 		job.addCommon(commonRecord{a.id, p})
 	case *record.Control:
@@ -236,9 +229,9 @@ func (c commonRecord) applyTo(l *ledger.Ledger) {
 	}
 }
 
-// ledger returns the shard's ledger. That of a shard without reports is made each time and not kept, so that
-// nobody makes a peer hold ledgers by asking for them.
-func (j *liveJob) ledger(shard uint32) *ledger.Ledger {
+// ledger returns the shard's ledger, and rebuilds it if Trim has dropped it. That of a shard without reports is made each time and
+// not kept, so that asking for ledgers cannot make a peer hold them. The caller holds the lock or is alone.
+func (s *Store) ledger(j *liveJob, shard uint32) *ledger.Ledger {
 	if l := j.ledgers[shard]; l != nil {
 		return l
 	}
@@ -246,7 +239,33 @@ func (j *liveJob) ledger(shard uint32) *ledger.Ledger {
 	for _, c := range j.common {
 		c.applyTo(l)
 	}
+	for id := range s.reportsOf(j, shard) {
+		if r := s.reloadReport(id); r != nil {
+			j.ledgers[shard] = l
+			s.addToLedger(l, id, r, s.authors[r.Author].Owner)
+		}
+	}
 	return l
+}
+
+// reportsOf returns the IDs of a shard's reports. The caller holds the lock or is alone.
+func (s *Store) reportsOf(j *liveJob, shard uint32) map[jobs.Digest]struct{} {
+	if scope := s.scopes[Scope{Shard: jobs.ShardID{Job: j.ID, Shard: shard}, Reports: true}]; scope != nil {
+		return scope.ids
+	}
+	return nil
+}
+
+func (s *Store) addToLedger(l *ledger.Ledger, id jobs.Digest, r *record.Report, owner string) {
+	if s.revoked.Voids(r.Author) {
+		l.Revoke(r.Author)
+	}
+	s.useLedger(l, func(l *ledger.Ledger) {
+		if _, err := l.AddReport(id, r, owner); err != nil {
+			// unitsExist let through what the ledger does not take: a mistake of this program.
+			s.log.Error("ledger refuses a verified report", "id", id, "err", err)
+		}
+	})
 }
 
 func (s *Store) has(id jobs.Digest) bool {

@@ -97,7 +97,7 @@ func (s *Store) drop(id jobs.Digest, k key) error {
 	job.common = slices.DeleteFunc(job.common, func(c commonRecord) bool { return c.id == id })
 	switch p := a.payload.(type) {
 	case *record.Report:
-		job.ledger(p.Shard).Forget(id, p)
+		s.ledger(job, p.Shard).Forget(id, p)
 	case *record.Ruling:
 		for _, l := range job.ledgers {
 			l.ForgetRuling(id, p)

@@ -44,14 +44,25 @@ func (s *Store) Trim() (entries int, err error) {
 	now := s.o.Wall()
 	s.mu.Lock()
 	for _, job := range s.jobs {
-		for _, l := range job.ledgers {
-			if idle := l.Tick(); idle >= unloadOpenAfter || idle >= unloadFinishedAfter && l.Counts(now).Open == 0 {
+		for shard, l := range job.ledgers {
+			switch idle := l.Tick(); {
+			case idle >= unloadFinishedAfter && job.over() && s.isCheapToRebuild(job, shard):
+				entries += l.Loaded()
+				delete(job.ledgers, shard)
+			case idle >= unloadOpenAfter || idle >= unloadFinishedAfter && l.Counts(now).Open == 0:
 				entries += l.Unload(s.reloadReport)
 			}
 		}
 	}
 	s.mu.Unlock()
 	return entries, s.db.View(releasePages)
+}
+
+// isCheapToRebuild reports whether a ledger may be dropped altogether. Even without its entries it takes over a kilobyte, which
+// matters for thousands of small jobs. A large one stays, because a listing of all jobs would otherwise read all their reports.
+func (s *Store) isCheapToRebuild(job *liveJob, shard uint32) bool {
+	const maxReports, maxUnits = 16, 1024
+	return job.Manifest.Units <= maxUnits && len(s.reportsOf(job, shard)) <= maxReports
 }
 
 // reloadReport reads a report for an unloaded ledger. The caller holds the lock.

@@ -1,6 +1,9 @@
 package records_test
 
 import (
+	"fmt"
+	"reflect"
+	"runtime"
 	"testing"
 	"time"
 
@@ -9,6 +12,7 @@ import (
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 func TestFinishedUnitsDoNotStayInMemory(t *testing.T) {
@@ -43,4 +47,61 @@ func TestFinishedUnitsDoNotStayInMemory(t *testing.T) {
 	}
 	s = w.open(o)
 	check("after a restart")
+}
+
+// trimIdle trims often enough for every ledger to count as unused.
+func trimIdle(t *testing.T, s *records.Store) {
+	t.Helper()
+	for range 3 {
+		if _, err := s.Trim(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestLedgersOfEndedJobsAreDroppedAndRebuilt(t *testing.T) {
+	for name, end := range map[string]func(*theJob) records.Offer{"sealed": (*theJob).seal, "cancelled": (*theJob).cancel} {
+		w := newWorld(t)
+		j, trimmed, untouched := w.job(), w.store(), w.store()
+		add := func(offers ...records.Offer) {
+			w.add(trimmed, offers...)
+			w.add(untouched, offers...)
+		}
+		expectEqual := func(when string) {
+			if got, want := j.units(trimmed, 0), j.units(untouched, 0); !reflect.DeepEqual(got, want) || trimmed.Runnable(j.id) == nil {
+				t.Errorf("%s, %s: got %+v, want %+v and a job that has ended", name, when, got, want)
+			}
+		}
+		add(j.offer, j.offered(j.report()), j.offered(j.report(j.about(failure(1), 0))))
+		if trimIdle(t, trimmed); trimmed.Ledgers(j.id) != 1 {
+			t.Errorf("%s: the ledger of a running job was dropped", name)
+		}
+		add(end(j))
+		if trimIdle(t, trimmed); trimmed.Ledgers(j.id) != 0 {
+			t.Errorf("%s: the ledger is still in memory", name)
+		}
+		expectEqual("rebuilt")
+		trimIdle(t, trimmed)
+		add(j.offered(j.report(j.about(success(2), 0))))
+		expectEqual("after a late report")
+	}
+}
+
+func TestEndedJobsTakeLittleMemory(t *testing.T) {
+	const count, maxBytesPerJob = 400, 3600
+	w := newWorld(t)
+	var offers []records.Offer
+	for i := range count {
+		j := w.job(func(m *manifest.Manifest) { m.Name, m.Units, m.Bundle = fmt.Sprint("job", i), 1, 1 })
+		offers = append(offers, j.offer, j.offered(j.report()), j.seal())
+	}
+	s := w.store()
+	before := testenv.LiveHeap()
+	w.add(s, offers...)
+	trimIdle(t, s)
+	perJob := (testenv.LiveHeap() - before) / count
+	runtime.KeepAlive(offers)
+	if t.Logf("%d bytes for each job", perJob); perJob > maxBytesPerJob {
+		t.Errorf("want at most %d", maxBytesPerJob)
+	}
 }

@@ -108,7 +108,7 @@ func (s *Store) WithLedger(shard jobs.ShardID, f func(*ledger.Ledger)) error {
 	if shard.Shard >= j.Manifest.Shards() {
 		return jobs.Errorf(jobs.Invalid, "job %s has %d shards, no number %d", shard.Job.Short(), j.Manifest.Shards(), shard.Shard)
 	}
-	s.useLedger(j.ledger(shard.Shard), f)
+	s.useLedger(s.ledger(j, shard.Shard), f)
 	return nil
 }
 
