@@ -34,6 +34,7 @@ type ConfidentialOptions struct {
 	Fetch  Fetch // stores the job's ciphertexts and public packages in Dir
 	// Scratch is the folder for decrypted files. They never enter Dir, from which peers could get them.
 	Scratch string
+	Compact bool // opens the plan with plan.OpenCompact
 }
 
 // OpenConfidential is OpenPlan for an encrypted job. The text of an *executor.UnusableError may reveal the job's content. The
@@ -45,7 +46,11 @@ func OpenConfidential(ctx context.Context, o ConfidentialOptions) (*Confidential
 			return err
 		}
 		c.Key = c.job.Key
-		c.Plan, err = plan.Open(c.job.Manifest, c.job.Reader(read))
+		open := plan.Open
+		if o.Compact {
+			open = plan.OpenCompact
+		}
+		c.Plan, err = open(c.job.Manifest, c.job.Reader(read))
 		return err
 	})
 }
@@ -53,7 +58,7 @@ func OpenConfidential(ctx context.Context, o ConfidentialOptions) (*Confidential
 // HasOnlyPublicPackages reports whether the submitter has proven to have all of the job's packages. Only then may LoadFor use an
 // installed environment without fetching them.
 func (c *Confidential) HasOnlyPublicPackages() bool {
-	for _, in := range c.Plan.Inputs {
+	for in := range c.Plan.AllInputs() {
 		if in.Role != manifest.RolePackage {
 			continue
 		}

@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -33,9 +34,18 @@ func (b *Build) ID() jobs.JobID { return jobs.JobID(jobs.DigestOf(b.Payload)) }
 
 // ReadBlob returns the bytes of one of the job's blobs.
 func (b *Build) ReadBlob(blob jobs.Blob) ([]byte, error) {
+	data, err := b.ViewBlob(blob)
+	return bytes.Clone(data), err
+}
+
+// ViewBlob is ReadBlob for a caller that does not modify the bytes. It saves a copy of the index and the unit table.
+func (b *Build) ViewBlob(blob jobs.Blob) ([]byte, error) {
 	i := slices.IndexFunc(b.Files, func(f File) bool { return f.Blob == blob })
 	if i < 0 {
 		return nil, jobs.Errorf(jobs.NotFound, "the job has no blob %s", blob)
+	}
+	if f := b.Files[i]; f.name == "" && f.source().data != nil {
+		return f.source().data, nil
 	}
 	r, err := b.Files[i].Open()
 	if err != nil {
@@ -57,7 +67,7 @@ func (s *Spec) Build(submitter jobs.KeyID, now time.Time) (*Build, error) {
 	m.Submitter = submitter
 	m.Created = time.Unix(now.Unix(), 0).UTC()
 	m.Expires = m.Created.Add(s.Keep)
-	b := builder{spec: s, dir: dir, build: &Build{Manifest: &m, progress: s.Progress}, seen: make(map[jobs.Digest]bool)}
+	b := builder{spec: s, dir: dir, build: &Build{Manifest: &m, progress: s.Progress}, userFolder: &fileSource{dir: dir.dir, allowed: s.allowed}}
 	if err := b.files(); err != nil {
 		return nil, err
 	}
@@ -91,7 +101,7 @@ func (b *builder) finish(pack bool) (_ *Build, err error) {
 func (b *Build) derive(inputs []Input) *builder {
 	m := *b.Manifest
 	m.Inputs, m.Features = jobs.Blob{}, slices.DeleteFunc(slices.Clone(m.Features), func(name string) bool { return name == featurePacked })
-	derived := &builder{build: &Build{Manifest: &m, Inputs: inputs, progress: b.progress}, seen: map[jobs.Digest]bool{}}
+	derived := &builder{build: &Build{Manifest: &m, Inputs: inputs, progress: b.progress}}
 	named := make(map[jobs.Blob]bool, len(inputs))
 	for _, blob := range m.Blobs() {
 		named[blob] = true
@@ -113,7 +123,9 @@ type builder struct {
 	spec  *Spec
 	dir   *folder
 	build *Build
-	seen  map[jobs.Digest]bool
+
+	userFolder *fileSource   // of the files in dir
+	positions  filePositions // of build.Files
 }
 
 func (b *builder) files() (err error) {
@@ -182,14 +194,14 @@ func (b *builder) packages() error {
 			name := fmt.Sprintf("%s%05d/%s", PackageFolder(set.Platform), i, p.Name)
 			b.build.Inputs = append(b.build.Inputs, Input{Path: name, Blob: p.Blob, Role: RolePackage})
 			isPublic := !set.Private && !strings.HasSuffix(p.Name, ".whl")
-			b.add(File{Blob: p.Blob, Path: p.Path, Public: isPublic, dir: filepath.Dir(p.Path), name: filepath.Base(p.Path)})
+			b.add(File{Blob: p.Blob, Path: p.Path, Public: isPublic, name: filepath.Base(p.Path), from: &fileSource{dir: filepath.Dir(p.Path)}})
 		}
 	}
 	return nil
 }
 
 func (b *builder) generated(data []byte) jobs.Blob {
-	f := File{Blob: jobs.Blob{Digest: jobs.DigestOf(data), Size: int64(len(data))}, data: data}
+	f := File{Blob: jobs.Blob{Digest: jobs.DigestOf(data), Size: int64(len(data))}, from: &fileSource{data: data}}
 	b.add(f)
 	return f.Blob
 }
@@ -243,16 +255,14 @@ func (b *builder) hash(name string) (_ File, err error) {
 	if err != nil {
 		return File{}, jobs.Errorf(jobs.Invalid, "read %s: %w", b.path(name), err)
 	}
-	return File{Blob: blob, Path: b.path(name), dir: b.dir.dir, name: name, allowed: b.spec.allowed, modified: info.ModTime()}, nil
+	return File{Blob: blob, Path: b.path(name), name: name, from: b.userFolder, isUserFile: true, modified: info.ModTime().UnixNano()}, nil
 }
 
 func (b *builder) path(name string) string {
-	return filepath.Join(b.dir.dir, filepath.FromSlash(name))
+	if path := filepath.Join(b.dir.dir, filepath.FromSlash(name)); path != name {
+		return path
+	}
+	return name // This saves a copy for each file of a job in the working folder.
 }
 
-func (b *builder) add(f File) {
-	if !b.seen[f.Blob.Digest] {
-		b.seen[f.Blob.Digest] = true
-		b.build.Files = append(b.build.Files, f)
-	}
-}
+func (b *builder) add(f File) { b.build.Files = b.positions.add(b.build.Files, f) }

@@ -7,7 +7,6 @@ import (
 	"hash"
 	"io"
 	"os"
-	"time"
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
@@ -21,23 +20,38 @@ type File struct {
 	// Public marks a conda package that anybody can download.
 	Public bool
 
-	dir              string // the job's folder, and
-	name             string // the file in it
+	// The fields below are few, because a job may have a million files.
+	isUserFile bool   // it is not generated or cached, and has a modification time
+	modified   int64  // in Unix nanoseconds
+	name       string // in the folder of its source; empty unless it is read from disk
+	from       *fileSource
+}
+
+// fileSource holds the parts of a File that the files of a folder share, or that few files have. It is immutable.
+type fileSource struct {
+	dir              string
 	allowed          []allowedFolder
-	modified         time.Time
 	data             []byte // of a generated blob, or the header before a part
 	members          []File // of a pack: its bytes are theirs
 	offset, fileSize int64  // of a part of a split file; otherwise fileSize is 0
 }
 
+// source also works for a File that was made outside this package.
+func (f File) source() fileSource {
+	if f.from == nil {
+		return fileSource{}
+	}
+	return *f.from
+}
+
 // IsPart reports whether the blob is only a part of the file at Path.
-func (f File) IsPart() bool { return f.fileSize > 0 }
+func (f File) IsPart() bool { return f.source().fileSize > 0 }
 
 // Open returns the blob's bytes. When they are no longer those that were hashed, reading ends in an error
 // of kind jobs.Invalid instead of io.EOF; never trust what was read before io.EOF.
 func (f File) Open() (io.ReadCloser, error) {
-	if f.members != nil {
-		return concatenate(f.members, File.Open), nil
+	if members := f.source().members; members != nil {
+		return concatenate(members, File.Open), nil
 	}
 	r, err := f.OpenUnverified()
 	if err != nil || f.name == "" {
@@ -48,13 +62,14 @@ func (f File) Open() (io.ReadCloser, error) {
 
 // OpenUnverified is Open without the hashing, for a reader that verifies the blob itself.
 func (f File) OpenUnverified() (io.ReadCloser, error) {
+	from := f.source()
 	switch {
-	case f.members != nil:
-		return concatenate(f.members, File.OpenUnverified), nil
+	case from.members != nil:
+		return concatenate(from.members, File.OpenUnverified), nil
 	case f.name == "":
-		return io.NopCloser(bytes.NewReader(f.data)), nil
+		return io.NopCloser(bytes.NewReader(from.data)), nil
 	}
-	dir, err := openFolder(f.dir, f.allowed)
+	dir, err := openFolder(from.dir, from.allowed)
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +84,7 @@ func (f File) OpenUnverified() (io.ReadCloser, error) {
 	return struct {
 		io.Reader
 		io.Closer
-	}{io.MultiReader(bytes.NewReader(f.data), io.NewSectionReader(r, f.offset, f.Blob.Size-int64(len(f.data)))), r}, nil
+	}{io.MultiReader(bytes.NewReader(from.data), io.NewSectionReader(r, from.offset, f.Blob.Size-int64(len(from.data)))), r}, nil
 }
 
 func concatenate(files []File, open func(File) (io.ReadCloser, error)) io.ReadCloser {
@@ -83,11 +98,11 @@ func concatenate(files []File, open func(File) (io.ReadCloser, error)) io.ReadCl
 // Unchanged returns an error, of kind jobs.Invalid, if the file was written to since it was hashed, as far as its size and time
 // tell.
 func (f File) Unchanged() error {
-	if f.modified.IsZero() { // generated, or a cached package
+	if !f.isUserFile { // generated, or a cached package
 		return nil
 	}
 	info, err := os.Stat(f.Path)
-	if err != nil || info.Size() != cmp.Or(f.fileSize, f.Blob.Size) || !info.ModTime().Equal(f.modified) {
+	if err != nil || info.Size() != cmp.Or(f.source().fileSize, f.Blob.Size) || info.ModTime().UnixNano() != f.modified {
 		return changed(f.Path)
 	}
 	return nil
@@ -108,7 +123,7 @@ func (v *verifier) Read(p []byte) (int, error) {
 	grown := v.size > v.file.Blob.Size
 	ended := err == io.EOF
 	if grown || ended && jobs.Digest(v.hash.Sum(nil)) != v.file.Blob.Digest {
-		if v.file.modified.IsZero() {
+		if !v.file.isUserFile {
 			return 0, jobs.WithHint(jobs.Errorf(jobs.Invalid, "the cached package %s is damaged", v.file.Path), "delete it, and submit again")
 		}
 		return 0, changed(v.file.Path)

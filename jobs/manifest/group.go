@@ -128,5 +128,5 @@ func (l *loader) group(f yamlfile.Field) {
 
 // TemporaryFile returns the source of a blob that the caller has written to a file.
 func TemporaryFile(path string, blob jobs.Blob) File {
-	return File{Blob: blob, Path: path, dir: filepath.Dir(path), name: filepath.Base(path)}
+	return File{Blob: blob, Path: path, name: filepath.Base(path), from: &fileSource{dir: filepath.Dir(path)}}
 }

@@ -2,7 +2,11 @@ package manifest
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
+	"fmt"
+	"hash/maphash"
+	"iter"
 	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -22,6 +26,8 @@ const (
 	maxParts = MaxSplitFile / splitSize
 	// listField is the number of InputList.inputs. An index is encoded entry by entry, because it may have a million.
 	listField protowire.Number = 1
+	// pathField is the number of Input.path.
+	pathField protowire.Number = 1
 )
 
 // IsPacked reports whether the job's files are listed in an Index.
@@ -35,27 +41,53 @@ type Range struct {
 
 // Index lists the files of a job whose input list names only the blobs that hold them. Small files share a blob, and a large
 // file has several. Peers that only store the job never read its index.
+//
+// The entries stay encoded, because every agent that runs a job holds its index.
 type Index struct {
-	Inputs []Input // sorted by path
+	Inputs []Input // sorted by path; nil after OpenIndex
 
-	data   []jobs.Blob // the input list's entries with RoleData
-	packed []placement // sorted by the digest of the input
-	split  map[jobs.Blob][]Range
+	encoded []byte
+	starts  []uint32    // of the entries in encoded
+	data    []jobs.Blob // the input list's entries with RoleData
+	placed  []placement // sorted by hash
+	seed    maphash.Seed
 }
 
-// placement says where a small file is. It is compact, because every agent that runs a job holds one for each file.
-type placement struct{ input, data, offset uint32 }
+// placement leads from the hash of a packed or split file's digest to its entry.
+type placement struct{ hash, entry uint32 }
+
+func (x *Index) hash(file jobs.Blob) uint32 { return uint32(maphash.Comparable(x.seed, file.Digest)) }
+
+// Len returns the number of entries.
+func (x *Index) Len() int { return len(x.starts) }
+
+// At returns the entry at a position in the order of the paths.
+func (x *Index) At(i int) Input {
+	in, _ := x.decodeAgain(i)
+	return in
+}
+
+// Find returns the position of the entry with a path.
+func (x *Index) Find(path string) (position int, found bool) {
+	wanted := []byte(path)
+	return slices.BinarySearchFunc(x.starts, wanted, func(start uint32, wanted []byte) int {
+		return bytes.Compare(encodedPath(x.entryAt(start)), wanted)
+	})
+}
 
 // Ranges returns the parts of a file, or nil if it is stored as a blob of its own.
 func (x *Index) Ranges(file jobs.Blob) []Range {
-	i, found := slices.BinarySearchFunc(x.packed, file, func(p placement, b jobs.Blob) int {
-		return bytes.Compare(x.Inputs[p.input].Blob.Digest[:], b.Digest[:])
-	})
-	if !found {
-		return x.split[file]
+	if len(x.placed) == 0 {
+		return nil
 	}
-	p := x.packed[i]
-	return []Range{{Blob: x.data[p.data], Offset: int64(p.offset), Size: x.Inputs[p.input].Blob.Size}}
+	hash := x.hash(file)
+	i, _ := slices.BinarySearchFunc(x.placed, hash, func(p placement, hash uint32) int { return cmp.Compare(p.hash, hash) })
+	for ; i < len(x.placed) && x.placed[i].hash == hash; i++ {
+		if in, p := x.decodeAgain(int(x.placed[i].entry)); in.Blob.Digest == file.Digest {
+			return x.rangesOf(in.Blob, p)
+		}
+	}
+	return nil
 }
 
 // DecodeIndex reads the index of a job with the given input list.
@@ -63,7 +95,23 @@ func (x *Index) Ranges(file jobs.Blob) []Range {
 // Only the list proves that the submitter had a blob. An entry must therefore be in the list, or lie in blobs that are, and
 // a reader must check such an entry's digest against those bytes. Otherwise a digest would give access to another job's file.
 func DecodeIndex(encoded []byte, list []Input) (*Index, error) {
-	x := &Index{split: map[jobs.Blob][]Range{}}
+	x, err := OpenIndex(bytes.Clone(encoded), list)
+	if err != nil {
+		return nil, err
+	}
+	x.Inputs = make([]Input, x.Len())
+	for i := range x.Inputs {
+		x.Inputs[i] = x.At(i)
+	}
+	return x, nil
+}
+
+// OpenIndex is DecodeIndex, but leaves Inputs nil. It keeps encoded, which must not change afterwards.
+func OpenIndex(encoded []byte, list []Input) (*Index, error) {
+	if len(encoded) > MaxIndex {
+		return nil, jobs.Errorf(jobs.Invalid, "index of %d bytes, at most %d are allowed", len(encoded), MaxIndex)
+	}
+	x := &Index{encoded: encoded, seed: maphash.MakeSeed()}
 	listed := map[jobs.Blob]bool{}
 	for _, in := range list {
 		if listed[in.Blob] = true; in.Role == RoleData {
@@ -71,70 +119,108 @@ func DecodeIndex(encoded []byte, list []Input) (*Index, error) {
 		}
 	}
 	entries := 0
-	if err := eachEntry(encoded, func([]byte) error { entries++; return nil }); err != nil {
+	if err := eachEntry(encoded, func(uint32) error { entries++; return nil }); err != nil {
 		return nil, err
 	}
 	if entries > maxIndexEntries {
 		return nil, jobs.Errorf(jobs.Invalid, "index of %d inputs, at most %d are allowed", entries, maxIndexEntries)
 	}
-	x.Inputs, x.packed = make([]Input, 0, entries), make([]placement, 0, entries)
-	var p gridv1.Input
-	if err := eachEntry(encoded, func(entry []byte) error {
-		if err := proto.Unmarshal(entry, &p); err != nil {
-			return jobs.Errorf(jobs.Invalid, "decode the index of inputs: %w", err)
-		}
-		in, err := inputFromProto(&p)
-		if err != nil {
+	x.starts, x.placed = make([]uint32, 0, entries), make([]placement, 0, entries)
+	var checker entryChecker
+	if err := eachEntry(encoded, func(start uint32) error {
+		in, p, err := decodeEntry(x.entryAt(start))
+		switch {
+		case err != nil:
 			return err
+		case len(p.GetParts()) == 0 && listed[in.Blob]:
+		case in.IsUserFile() && x.rangesOf(in.Blob, p) != nil:
+			x.placed = append(x.placed, placement{hash: x.hash(in.Blob), entry: uint32(len(x.starts))})
+		default:
+			return jobs.Errorf(jobs.Invalid, "input %q: its bytes are not in the job's blobs", yamlfile.Clip(in.Path))
 		}
-		if x.Inputs = append(x.Inputs, in); len(p.GetParts()) == 0 && listed[in.Blob] || in.IsUserFile() && x.place(in.Blob, &p) {
-			return nil
-		}
-		return jobs.Errorf(jobs.Invalid, "input %q: its bytes are not in the job's blobs", yamlfile.Clip(in.Path))
+		x.starts = append(x.starts, start)
+		return checker.check(in)
 	}); err != nil {
 		return nil, err
 	}
-	slices.SortFunc(x.packed, func(a, b placement) int {
-		return bytes.Compare(x.Inputs[a.input].Blob.Digest[:], x.Inputs[b.input].Blob.Digest[:])
-	})
-	return x, checkEntries(x.Inputs)
+	slices.SortFunc(x.placed, func(a, b placement) int { return cmp.Compare(a.hash, b.hash) })
+	return x, nil
 }
 
-func eachEntry(encoded []byte, visit func([]byte) error) error {
-	for len(encoded) > 0 {
-		field, typ, tagSize := protowire.ConsumeTag(encoded)
+// eachEntry visits the position of each entry's length.
+func eachEntry(encoded []byte, visit func(start uint32) error) error {
+	for at := 0; at < len(encoded); {
+		field, typ, tagSize := protowire.ConsumeTag(encoded[at:])
 		if tagSize < 0 || field != listField || typ != protowire.BytesType {
 			return jobs.Errorf(jobs.Invalid, "decode the index of inputs: expected an entry")
 		}
-		entry, size := protowire.ConsumeBytes(encoded[tagSize:])
+		_, size := protowire.ConsumeBytes(encoded[at+tagSize:])
 		if size < 0 {
 			return jobs.Errorf(jobs.Invalid, "decode the index of inputs: %w", protowire.ParseError(size))
 		}
-		if err := visit(entry); err != nil {
+		if err := visit(uint32(at + tagSize)); err != nil {
 			return err
 		}
-		encoded = encoded[tagSize+size:]
+		at += tagSize + size
 	}
 	return nil
 }
 
-// place records where the last input is, and reports whether that place exists.
-func (x *Index) place(file jobs.Blob, p *gridv1.Input) bool {
-	parts := p.GetParts()
-	if len(parts) == 0 || len(parts) > maxParts || int(slices.Max(parts)) >= len(x.data) || file.Size < 0 {
-		return false
+func (x *Index) entryAt(start uint32) []byte {
+	entry, _ := protowire.ConsumeBytes(x.encoded[start:])
+	return entry
+}
+
+func decodeEntry(entry []byte) (Input, *gridv1.Input, error) {
+	var p gridv1.Input
+	if err := proto.Unmarshal(entry, &p); err != nil {
+		return Input{}, nil, jobs.Errorf(jobs.Invalid, "decode the index of inputs: %w", err)
+	}
+	in, err := inputFromProto(&p)
+	return in, &p, err
+}
+
+// decodeAgain decodes an entry that OpenIndex has accepted.
+func (x *Index) decodeAgain(i int) (Input, *gridv1.Input) {
+	in, p, err := decodeEntry(x.entryAt(x.starts[i]))
+	if err != nil {
+		panic(fmt.Sprintf("the bytes given to OpenIndex have changed: %v", err))
+	}
+	return in, p
+}
+
+// encodedPath returns the path of a valid entry without allocating. As in proto.Unmarshal, the last of several values counts.
+func encodedPath(entry []byte) (path []byte) {
+	for len(entry) > 0 {
+		field, typ, tagSize := protowire.ConsumeTag(entry)
+		if field == pathField && typ == protowire.BytesType {
+			path, _ = protowire.ConsumeBytes(entry[tagSize:])
+		}
+		entry = entry[tagSize+protowire.ConsumeFieldValue(field, typ, entry[tagSize:]):]
+	}
+	return path
+}
+
+// rangesOf returns where an entry says that its file is, or nil if that place does not exist.
+func (x *Index) rangesOf(file jobs.Blob, p *gridv1.Input) (ranges []Range) {
+	parts, offset := p.GetParts(), int64(p.GetOffset())
+	if len(parts) == 0 || len(parts) > maxParts || int64(slices.Max(parts)) >= int64(len(x.data)) || file.Size < 0 {
+		return nil
 	}
 	if len(parts) == 1 {
-		x.packed = append(x.packed, placement{input: uint32(len(x.Inputs) - 1), data: parts[0], offset: p.GetOffset()})
-		return file.Size <= x.data[parts[0]].Size-int64(p.GetOffset())
+		if file.Size > x.data[parts[0]].Size-offset {
+			return nil
+		}
+		return []Range{{Blob: x.data[parts[0]], Offset: offset, Size: file.Size}}
 	}
-	var ranges []Range
 	var size int64
 	for _, part := range parts {
 		ranges, size = append(ranges, Range{Blob: x.data[part], Size: x.data[part].Size}), size+x.data[part].Size
 	}
-	x.split[file] = ranges
-	return p.GetOffset() == 0 && size == file.Size && size <= MaxSplitFile
+	if offset != 0 || size != file.Size || size > MaxSplitFile {
+		return nil
+	}
+	return ranges
 }
 
 func appendEntry(encoded []byte, entry *gridv1.Input) ([]byte, error) {
@@ -149,9 +235,14 @@ func appendEntry(encoded []byte, entry *gridv1.Input) ([]byte, error) {
 // ListIdentity returns the value of Manifest.Inputs from which the seeds of a job with these sorted inputs derive, leaving out the
 // ignored ones. It is the blob of their plain list, so packing changes no seed. The size of a list that is too long is capped.
 func ListIdentity(inputs []Input, ignored func(Input) bool) (list jobs.Blob, err error) {
+	return SequenceIdentity(slices.Values(inputs), ignored)
+}
+
+// SequenceIdentity is ListIdentity for inputs that are not in a slice.
+func SequenceIdentity(inputs iter.Seq[Input], ignored func(Input) bool) (list jobs.Blob, err error) {
 	hash := sha256.New()
 	var entry []byte
-	for _, in := range inputs {
+	for in := range inputs {
 		if ignored(in) {
 			continue
 		}

@@ -138,24 +138,36 @@ func checkInputs(sorted []Input) error {
 }
 
 func checkEntries(sorted []Input) error {
-	var prefixes []string // the earlier paths that the current one starts with
-	for i, in := range sorted {
-		switch {
-		case !validPath(in.Path):
-			return jobs.Errorf(jobs.Invalid, "input %q: expected a clean relative path", yamlfile.Clip(in.Path))
-		case i > 0 && sorted[i-1].Path >= in.Path:
-			return jobs.Errorf(jobs.Invalid, "input %q: expected ascending order, each path once", yamlfile.Clip(in.Path))
-		case !validBlob(in.Blob, MaxBlob):
-			return jobs.Errorf(jobs.Invalid, "input %q: blob missing or too large", yamlfile.Clip(in.Path))
+	var c entryChecker
+	for _, in := range sorted {
+		if err := c.check(in); err != nil {
+			return err
 		}
-		prefixes = slices.DeleteFunc(prefixes, func(p string) bool { return !strings.HasPrefix(in.Path, p) })
-		for _, p := range prefixes {
-			if in.Path[len(p)] == '/' {
-				return jobs.Errorf(jobs.Invalid, "input %q: %q is a file and a folder", yamlfile.Clip(in.Path), yamlfile.Clip(p))
-			}
-		}
-		prefixes = append(prefixes, in.Path)
 	}
+	return nil
+}
+
+// entryChecker checks the entries of a list, one after another.
+type entryChecker struct {
+	prefixes []string // the last path, after the earlier ones that it starts with
+}
+
+func (c *entryChecker) check(in Input) error {
+	switch {
+	case !validPath(in.Path):
+		return jobs.Errorf(jobs.Invalid, "input %q: expected a clean relative path", yamlfile.Clip(in.Path))
+	case len(c.prefixes) > 0 && c.prefixes[len(c.prefixes)-1] >= in.Path:
+		return jobs.Errorf(jobs.Invalid, "input %q: expected ascending order, each path once", yamlfile.Clip(in.Path))
+	case !validBlob(in.Blob, MaxBlob):
+		return jobs.Errorf(jobs.Invalid, "input %q: blob missing or too large", yamlfile.Clip(in.Path))
+	}
+	c.prefixes = slices.DeleteFunc(c.prefixes, func(p string) bool { return !strings.HasPrefix(in.Path, p) })
+	for _, p := range c.prefixes {
+		if in.Path[len(p)] == '/' {
+			return jobs.Errorf(jobs.Invalid, "input %q: %q is a file and a folder", yamlfile.Clip(in.Path), yamlfile.Clip(p))
+		}
+	}
+	c.prefixes = append(c.prefixes, in.Path)
 	return nil
 }
 

@@ -193,8 +193,9 @@ func (b *builder) block(name string) File {
 	s := b.spec.split
 	at := s.blocks[name]
 	return File{
-		Blob: jobs.Blob{Size: int64(len(s.header)) + at.size}, Path: b.path(s.name), dir: b.dir.dir, name: s.name, allowed: b.spec.allowed,
-		modified: s.info.ModTime(), data: s.header, offset: at.offset, fileSize: s.info.Size(),
+		Blob: jobs.Blob{Size: int64(len(s.header)) + at.size}, Path: b.path(s.name), name: s.name,
+		isUserFile: true, modified: s.info.ModTime().UnixNano(),
+		from: &fileSource{dir: b.dir.dir, allowed: b.spec.allowed, data: s.header, offset: at.offset, fileSize: s.info.Size()},
 	}
 }
 

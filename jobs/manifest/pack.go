@@ -59,7 +59,7 @@ func needsPacking(inputs []Input) bool {
 func (b *Build) Pack() (*Build, error) {
 	small := 0
 	for _, f := range b.Files {
-		if f.name != "" && !f.modified.IsZero() && f.Blob.Size < minPackSize/2 {
+		if f.isUserFile && f.Blob.Size < minPackSize/2 {
 			small++
 		}
 	}
@@ -72,12 +72,12 @@ func (b *Build) Pack() (*Build, error) {
 // packer distributes a job's files over blobs.
 type packer struct {
 	meanSize int64
-	data     []File                   // the blobs with RoleData
-	shared   int                      // how many of those, from the start, hold shared files
-	places   map[jobs.Digest]location // of files that are not blobs of their own
-	packed   []File                   // the same files; the members of each pack are a slice of it
-	open     int                      // how many of those, from the end, are in the pack that is being filled
-	weight   int64                    // of that pack
+	data     []File     // the blobs with RoleData
+	shared   int        // how many of those, from the start, hold shared files
+	packed   []File     // the files that are not blobs of their own; the members of each pack are a slice of it
+	places   []location // of the same files, except those in the pack that is being filled
+	open     int        // how many of those, from the end, are in the pack that is being filled
+	weight   int64      // of that pack
 }
 
 // location is a file's parts, by their positions in packer.data, and its offset in the first.
@@ -95,21 +95,21 @@ func (b *builder) pack() (list []Input, err error) {
 			list, isOwnBlob[in.Blob.Digest] = append(list, in), true
 		}
 	}
-	p := &packer{meanSize: meanPackSize(build.Files), places: map[jobs.Digest]location{}, packed: make([]File, 0, len(build.Files))}
-	p.addAll(build, isOwnBlob)
+	p := &packer{meanSize: meanPackSize(build.Files), packed: make([]File, 0, len(build.Files)), places: make([]location, 0, len(build.Files))}
+	p.addAll(b, isOwnBlob)
+	files := build.Files // They are replaced before the index is encoded, so that both are never in memory together.
+	build.Files, build.Packed, b.positions = nil, p.packed, filePositions{}
+	for _, f := range files {
+		if isOwnBlob[f.Blob.Digest] {
+			b.add(f)
+		}
+	}
 	if err := p.hashData(build.progress); err != nil {
 		return nil, err
 	}
 	index, err := p.encodeIndex(build.Inputs)
 	if err != nil {
 		return nil, err
-	}
-	files := build.Files
-	build.Files, build.Packed, b.seen = nil, p.packed, map[jobs.Digest]bool{}
-	for _, f := range files {
-		if isOwnBlob[f.Blob.Digest] {
-			b.add(f)
-		}
 	}
 	for i, f := range p.data {
 		folder := sharedDataFolder
@@ -140,19 +140,20 @@ func meanPackSize(files []File) int64 {
 }
 
 // addAll places each distinct file. Shared files get packs of their own, because every agent needs all of those.
-func (p *packer) addAll(build *Build, isOwnBlob map[jobs.Digest]bool) {
-	unplaced := make(map[jobs.Digest]*File, len(build.Files))
-	for i, f := range build.Files {
-		unplaced[f.Blob.Digest] = &build.Files[i]
-	}
+func (p *packer) addAll(b *builder, isOwnBlob map[jobs.Digest]bool) {
+	build := b.build
+	placed := make([]bool, len(build.Files))
 	for _, role := range []Role{RoleShared, RolePerUnit} {
 		for _, in := range build.Inputs {
-			f := unplaced[in.Blob.Digest]
-			if in.Role != role || f == nil {
+			if in.Role != role {
 				continue
 			}
-			delete(unplaced, in.Blob.Digest)
-			switch {
+			i, found := b.positions.find(build.Files, in.Blob.Digest)
+			if !found || placed[i] {
+				continue
+			}
+			placed[i] = true
+			switch f := &build.Files[i]; {
 			case f.Blob.Size > MaxFile:
 				p.split(*f)
 			case f.Blob.Size >= p.meanSize/2 || isOwnBlob[f.Blob.Digest]:
@@ -186,9 +187,9 @@ func (p *packer) closePack() {
 		p.data, p.packed = append(p.data, members...), p.packed[:first]
 		return
 	}
-	pack := File{members: members}
+	pack := File{from: &fileSource{members: members}}
 	for _, f := range members {
-		p.places[f.Blob.Digest] = location{first: uint32(len(p.data)), count: 1, offset: uint32(pack.Blob.Size)}
+		p.places = append(p.places, location{first: uint32(len(p.data)), count: 1, offset: uint32(pack.Blob.Size)})
 		pack.Blob.Size += f.Blob.Size
 	}
 	p.data = append(p.data, pack)
@@ -197,11 +198,12 @@ func (p *packer) closePack() {
 func (p *packer) split(f File) {
 	first := len(p.data)
 	for offset := int64(0); offset < f.Blob.Size; offset += splitSize {
-		part := f
-		part.offset, part.fileSize, part.Blob = offset, f.Blob.Size, jobs.Blob{Size: min(splitSize, f.Blob.Size-offset)}
+		part, from := f, f.source()
+		from.offset, from.fileSize = offset, f.Blob.Size
+		part.from, part.Blob = &from, jobs.Blob{Size: min(splitSize, f.Blob.Size-offset)}
 		p.data = append(p.data, part)
 	}
-	p.places[f.Blob.Digest] = location{first: uint32(first), count: uint32(len(p.data) - first)}
+	p.places = append(p.places, location{first: uint32(first), count: uint32(len(p.data) - first)})
 	p.packed = slices.Insert(p.packed, len(p.packed)-p.open, f) // before the open pack
 }
 
@@ -223,7 +225,8 @@ func (p *packer) hashData(progress Progress) error {
 
 func (f File) hashPackOrPart(progress Progress) (jobs.Blob, error) {
 	open := f.Open // It verifies the members of a pack, except the empty ones.
-	if f.members == nil {
+	members := f.source().members
+	if members == nil {
 		open = f.OpenUnverified
 	}
 	r, err := open()
@@ -232,7 +235,7 @@ func (f File) hashPackOrPart(progress Progress) (jobs.Blob, error) {
 	}
 	blob, err := blobOf(r, progress)
 	err = cmp.Or(f.Unchanged(), err)
-	for _, member := range f.members {
+	for _, member := range members {
 		if member.Blob.Size == 0 {
 			err = cmp.Or(member.Unchanged(), err)
 		}
@@ -250,8 +253,12 @@ func (p *packer) encodeIndex(inputs []Input) (encoded []byte, err error) {
 		size += len(in.Path) + entryBytes
 	}
 	encoded = make([]byte, 0, size)
+	positions := positionsOf(p.packed)
 	for _, in := range inputs {
-		entry, at := in.toProto(), p.places[in.Blob.Digest]
+		entry, at := in.toProto(), location{}
+		if i, found := positions.find(p.packed, in.Blob.Digest); found {
+			at = p.places[i]
+		}
 		entry.Offset = at.offset
 		for part := range at.count {
 			entry.Parts = append(entry.Parts, at.first+part)

@@ -1,12 +1,14 @@
 package manifest
 
 import (
+	"fmt"
 	"maps"
 	"path"
 	"slices"
 	"strconv"
 	"strings"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"idlegrid/jobs"
@@ -30,6 +32,9 @@ const (
 	maxCommand = 1 << 20
 )
 
+// groupsField is the number of UnitTable.groups.
+const groupsField protowire.Number = 5
+
 // olderSubsetGuard names a column without values in the encoding of a table with a Subset. Release cd536ab ignores the subset, and
 // would label results with other units' values. It refuses such a column, and prints the name.
 const olderSubsetGuard = "(upgrade gridctl to read this job)"
@@ -44,6 +49,8 @@ type Table struct {
 	Groups  map[string][]string // the files behind each expanded template that is a glob or a folder
 	// Subset, if set, lists the units that the job runs, in ascending order. The methods take these numbers, not the job's.
 	Subset []uint64
+
+	encodedGroups map[string][]byte // FileGroup messages, which OpenTable keeps instead of Groups
 }
 
 // Column is a placeholder and its values.
@@ -103,10 +110,23 @@ func (t *Table) Values(first, unit uint64) Values {
 // Files returns the paths that one of the table's templates names for a unit.
 func (t *Table) Files(template string, v Values) []string {
 	name := path.Clean(v.Expand(template))
-	if group, ok := t.Groups[name]; ok {
+	if group, ok := t.group(name); ok {
 		return group
 	}
 	return []string{name}
+}
+
+func (t *Table) group(name string) (paths []string, ok bool) {
+	encoded, ok := t.encodedGroups[name]
+	if !ok {
+		paths, ok = t.Groups[name]
+		return paths, ok
+	}
+	var p gridv1.FileGroup
+	if err := proto.Unmarshal(encoded, &p); err != nil {
+		panic(fmt.Sprintf("the bytes given to OpenTable have changed: %v", err))
+	}
+	return p.GetPaths(), true
 }
 
 // Check verifies that the table has every placeholder that the job uses, and that no expansion is excessively long.
@@ -150,8 +170,11 @@ func (t *Table) encode(limit int) ([]byte, error) {
 	if len(p.GetSkips()) > 0 {
 		p.Columns = append(p.Columns, &gridv1.UnitColumn{Name: olderSubsetGuard})
 	}
-	for _, name := range slices.Sorted(maps.Keys(t.Groups)) {
-		p.Groups = append(p.Groups, &gridv1.FileGroup{Name: name, Paths: t.Groups[name]})
+	names := slices.AppendSeq(slices.Collect(maps.Keys(t.Groups)), maps.Keys(t.encodedGroups))
+	slices.Sort(names)
+	for _, name := range names {
+		paths, _ := t.group(name)
+		p.Groups = append(p.Groups, &gridv1.FileGroup{Name: name, Paths: paths})
 	}
 	if err := checkTableSize(proto.Size(p), limit); err != nil {
 		return nil, err
@@ -161,27 +184,64 @@ func (t *Table) encode(limit int) ([]byte, error) {
 
 // DecodeTable reads a table and checks its bounds.
 func DecodeTable(b []byte) (*Table, error) {
+	t, err := OpenTable(b)
+	if err != nil {
+		return nil, err
+	}
+	t.Groups = make(map[string][]string, len(t.encodedGroups))
+	for name := range t.encodedGroups {
+		t.Groups[name], _ = t.group(name)
+	}
+	t.encodedGroups = nil
+	return t, nil
+}
+
+// OpenTable is DecodeTable, but leaves Groups nil, and Files decodes a group when it is needed. It keeps b, which must not change
+// afterwards.
+func OpenTable(b []byte) (*Table, error) {
 	if err := checkTableSize(len(b), MaxPackedTable); err != nil {
 		return nil, err
 	}
-	var p gridv1.UnitTable
-	if err := proto.Unmarshal(b, &p); err != nil {
+	p, groups, err := splitTable(b)
+	if err != nil {
 		return nil, jobs.Errorf(jobs.Invalid, "decode the unit table: %w", err)
 	}
-	t := &Table{Product: p.GetProduct(), Inputs: p.GetInputs(), Stdin: p.GetStdin(), Groups: map[string][]string{}}
+	t := &Table{Product: p.GetProduct(), Inputs: p.GetInputs(), Stdin: p.GetStdin(), encodedGroups: groups}
 	t.Subset = subsetOf(p.GetSkips())
 	for _, c := range p.GetColumns() {
 		if c.GetName() != olderSubsetGuard || len(c.GetValues()) > 0 {
 			t.Columns = append(t.Columns, Column{Name: c.GetName(), Values: c.GetValues()})
 		}
 	}
-	for _, group := range p.GetGroups() {
-		t.Groups[group.GetName()] = group.GetPaths()
-	}
 	if err := t.check(); err != nil {
 		return nil, err
 	}
 	return t, nil
+}
+
+// splitTable decodes a table except for its groups, which it checks and returns by name.
+func splitTable(b []byte) (p *gridv1.UnitTable, groups map[string][]byte, err error) {
+	p, groups = &gridv1.UnitTable{}, map[string][]byte{}
+	for len(b) > 0 {
+		field, typ, size := protowire.ConsumeField(b)
+		if size < 0 {
+			return nil, nil, protowire.ParseError(size)
+		}
+		if field == groupsField && typ == protowire.BytesType {
+			_, _, tagSize := protowire.ConsumeTag(b)
+			encoded, _ := protowire.ConsumeBytes(b[tagSize:])
+			var group gridv1.FileGroup
+			err = proto.Unmarshal(encoded, &group)
+			groups[group.GetName()] = encoded
+		} else {
+			err = proto.UnmarshalOptions{Merge: true}.Unmarshal(b[:size], p)
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+		b = b[size:]
+	}
+	return p, groups, nil
 }
 
 // tableLimit returns the bytes that the table of a job with so many files may take.

@@ -33,7 +33,7 @@ func (c *Contents) identity() (jobs.Digest, error) {
 	}
 	if m.IsPacked() || slices.ContainsFunc(c.Inputs, func(in manifest.Input) bool { return ignored(in) || in.CompanionOf != "" }) {
 		var err error
-		if m.Inputs, err = manifest.ListIdentity(c.Inputs, ignored); err != nil {
+		if m.Inputs, err = manifest.SequenceIdentity(c.AllInputs(), ignored); err != nil {
 			return jobs.Digest{}, err
 		}
 	}

@@ -4,6 +4,7 @@ package plan
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
@@ -14,13 +15,19 @@ import (
 // ReadBlob returns the bytes of a blob of the job.
 type ReadBlob func(jobs.Blob) ([]byte, error)
 
+type (
+	indexReader func(encoded []byte, list []manifest.Input) (*manifest.Index, error)
+	tableReader func(encoded []byte) (*manifest.Table, error)
+)
+
 // Contents lists a job's files. Unlike a Plan it needs only the input list, and works for jobs that this version cannot run.
 type Contents struct {
 	Manifest *manifest.Manifest
-	Inputs   []manifest.Input // in every role, sorted by path
+	Inputs   []manifest.Input // in every role, sorted by path; OpenCompact may leave it nil, so prefer AllInputs
 
 	stored []manifest.Input // the input list, which differs from Inputs if they come from index
 	index  *manifest.Index  // nil: every input is a blob
+	common []manifest.Input // the entries of index that are not per-unit files
 }
 
 // List reads a job's input list, which for a job with packed inputs names blobs rather than files. It wraps the errors of read; a malformed list is an error of kind jobs.Invalid.
@@ -42,6 +49,10 @@ func List(m *manifest.Manifest, read ReadBlob) (*Contents, error) {
 
 // ListFiles is List, but gives the job's files even if they are packed.
 func ListFiles(m *manifest.Manifest, read ReadBlob) (*Contents, error) {
+	return listFiles(m, read, manifest.DecodeIndex)
+}
+
+func listFiles(m *manifest.Manifest, read ReadBlob, readIndex indexReader) (*Contents, error) {
 	if m.IsEncrypted() {
 		return nil, jobs.Errorf(jobs.Denied, "job %s is confidential, and its files are encrypted", m.Name)
 	}
@@ -57,11 +68,48 @@ func ListFiles(m *manifest.Manifest, read ReadBlob) (*Contents, error) {
 	if err != nil {
 		return nil, fmt.Errorf("index of inputs: %w", err)
 	}
-	if c.index, err = manifest.DecodeIndex(data, c.stored); err != nil {
+	if c.index, err = readIndex(data, c.stored); err != nil {
 		return nil, err
 	}
 	c.Inputs = c.index.Inputs
+	for in := range c.AllInputs() {
+		if in.Role != manifest.RolePerUnit {
+			c.common = append(c.common, in)
+		}
+	}
 	return c, nil
+}
+
+// AllInputs yields the inputs in every role, sorted by path.
+func (c *Contents) AllInputs() iter.Seq[manifest.Input] {
+	if !c.isCompact() {
+		return slices.Values(c.Inputs)
+	}
+	return func(yield func(manifest.Input) bool) {
+		for i := range c.index.Len() {
+			if !yield(c.index.At(i)) {
+				return
+			}
+		}
+	}
+}
+
+// isCompact reports whether only the index has the inputs.
+func (c *Contents) isCompact() bool { return c.index != nil && c.Inputs == nil }
+
+// input returns the input at a position of AllInputs.
+func (c *Contents) input(position int) manifest.Input {
+	if c.isCompact() {
+		return c.index.At(position)
+	}
+	return c.Inputs[position]
+}
+
+func (c *Contents) find(path string) (position int, found bool) {
+	if c.isCompact() {
+		return c.index.Find(path)
+	}
+	return slices.BinarySearchFunc(c.Inputs, path, func(in manifest.Input, path string) int { return strings.Compare(in.Path, path) })
 }
 
 // Ranges returns where the bytes of a packed or split input are. It returns nil for a blob that is stored as it is.
@@ -98,8 +146,13 @@ func (c *Contents) Packages(platform string) []manifest.Input {
 	return c.withRole(manifest.RolePackage, manifest.PackageFolder(platform))
 }
 
+// withRole returns inputs in a role other than manifest.RolePerUnit.
 func (c *Contents) withRole(role manifest.Role, prefix string) (found []manifest.Input) {
-	for _, in := range c.Inputs {
+	inputs := c.Inputs
+	if c.index != nil {
+		inputs = c.common
+	}
+	for _, in := range inputs {
 		if in.Role == role && strings.HasPrefix(in.Path, prefix) {
 			found = append(found, in)
 		}
@@ -119,7 +172,7 @@ type Plan struct {
 // lookup indexes a plan's inputs.
 type lookup struct {
 	shared     map[jobs.Blob]bool
-	companions map[string][]int // positions in Inputs, by manifest.Input.CompanionOf
+	companions map[string][]int // positions in AllInputs, by manifest.Input.CompanionOf
 	// sharedCompanions is a digest of the shared inputs that have CompanionOf, or zero if there are none.
 	sharedCompanions jobs.Digest
 }
@@ -129,7 +182,17 @@ func (p *Plan) IsShared(b jobs.Blob) bool { return p.lookup != nil && p.lookup.s
 
 // Open reads a job's input list and unit table. It wraps the errors of read.
 func Open(m *manifest.Manifest, read ReadBlob) (*Plan, error) {
-	contents, err := ListFiles(m, read)
+	return open(m, read, manifest.DecodeIndex, manifest.DecodeTable)
+}
+
+// OpenCompact is Open with half the memory for a job with many files. It keeps the bytes that read returns, and decodes a unit's
+// files when they are needed. The plan of a job with packed inputs has no Inputs: use AllInputs.
+func OpenCompact(m *manifest.Manifest, read ReadBlob) (*Plan, error) {
+	return open(m, read, manifest.OpenIndex, manifest.OpenTable)
+}
+
+func open(m *manifest.Manifest, read ReadBlob, readIndex indexReader, readTable tableReader) (*Plan, error) {
+	contents, err := listFiles(m, read, readIndex)
 	if err != nil {
 		return nil, err
 	}
@@ -138,22 +201,24 @@ func Open(m *manifest.Manifest, read ReadBlob) (*Plan, error) {
 	for _, b := range m.Blobs() {
 		shared[b] = true
 	}
-	for i, in := range p.Inputs {
+	position := 0
+	for in := range p.AllInputs() {
 		if in.Role != manifest.RolePerUnit {
 			shared[in.Blob] = true
 		}
 		switch {
 		case in.CompanionOf == "":
 		case in.Role == manifest.RolePerUnit:
-			companions[in.CompanionOf] = append(companions[in.CompanionOf], i)
+			companions[in.CompanionOf] = append(companions[in.CompanionOf], position)
 		default:
 			p.lookup.sharedCompanions = (&Unit{Inputs: []manifest.Input{in}}).digest(p.lookup.sharedCompanions)
 		}
+		position++
 	}
 	if p.Identity, err = contents.identity(); err != nil {
 		return nil, err
 	}
-	if err := p.readTable(read); err != nil {
+	if err := p.loadTable(read, readTable); err != nil {
 		return nil, err
 	}
 	switch {
@@ -168,7 +233,7 @@ func Open(m *manifest.Manifest, read ReadBlob) (*Plan, error) {
 	return p, nil
 }
 
-func (p *Plan) readTable(read ReadBlob) error {
+func (p *Plan) loadTable(read ReadBlob, readTable tableReader) error {
 	found := p.withRole(manifest.RoleTable, "")
 	if len(found) == 0 {
 		return nil
@@ -180,6 +245,6 @@ func (p *Plan) readTable(read ReadBlob) error {
 	if err != nil {
 		return fmt.Errorf("unit table: %w", err)
 	}
-	p.table, err = manifest.DecodeTable(data)
+	p.table, err = readTable(data)
 	return err
 }

@@ -6,7 +6,6 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -86,7 +85,7 @@ func (p *Plan) Unit(n uint64) (*Unit, error) {
 		if len(stdin) != 1 {
 			return nil, jobs.Errorf(jobs.Invalid, "stdin of unit %d is not one file", n)
 		}
-		u.Stdin = p.Inputs[stdin[0]]
+		u.Stdin = p.input(stdin[0])
 	}
 	p.seed(u, m.First+n)
 	p.addCompanions(u, own)
@@ -146,11 +145,11 @@ func (u *Unit) digest(prefix [32]byte) jobs.Digest {
 	return jobs.DigestOf(text)
 }
 
-// positions returns where the files that templates name are in Inputs.
+// positions returns where the files that templates name are in AllInputs.
 func (p *Plan) positions(values manifest.Values, templates ...string) (positions []int, err error) {
 	for _, template := range templates {
 		for _, name := range p.table.Files(template, values) {
-			i, found := slices.BinarySearchFunc(p.Inputs, name, func(in manifest.Input, name string) int { return strings.Compare(in.Path, name) })
+			i, found := p.find(name)
 			if !found {
 				return nil, jobs.Errorf(jobs.Invalid, "the job has no input %.200q", name)
 			}
@@ -163,8 +162,8 @@ func (p *Plan) positions(values manifest.Values, templates ...string) (positions
 // perUnitFiles returns the inputs at some positions that are not shared, sorted and each once.
 func (p *Plan) perUnitFiles(positions []int) (files []manifest.Input) {
 	for _, i := range slices.Compact(slices.Sorted(slices.Values(positions))) {
-		if p.Inputs[i].Role != manifest.RoleShared {
-			files = append(files, p.Inputs[i])
+		if in := p.input(i); in.Role != manifest.RoleShared {
+			files = append(files, in)
 		}
 	}
 	return files

@@ -43,7 +43,7 @@ func (j *Job) Inputs(ctx context.Context) ([]manifest.Input, error) {
 	if err != nil {
 		return nil, j.client.ExplainLoss(j.original, err)
 	}
-	return p.Inputs, nil
+	return slices.Collect(p.AllInputs()), nil
 }
 
 // inputFinder returns a function that looks an input up by its path. It reads the list of inputs when it is first called.
@@ -63,7 +63,7 @@ func (j *Job) fetchPlan(ctx context.Context) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return plan.Open(m, read)
+	return plan.OpenCompact(m, read)
 }
 
 // MissingFileError means that no peer supplied one of the job's own files.
