@@ -44,6 +44,7 @@ func Limit() {
 
 func releaseUnused() {
 	if unusedBytes() > maxUnused {
+		runtime.GC() // Pooled buffers survive one collection.
 		debug.FreeOSMemory()
 	}
 }
