@@ -34,7 +34,7 @@ func markUsed(p Package) {
 func trimCache(cache string, limit int64, now time.Time) error {
 	downloads, downloadsErr := listCacheEntries(filepath.Join(cache, "downloads"))
 	solutions, solutionsErr := listCacheEntries(filepath.Join(cache, "solutions"))
-	entries, err := append(downloads, solutions...), errors.Join(downloadsErr, solutionsErr)
+	entries, err := slices.Concat(downloads, solutions), errors.Join(downloadsErr, solutionsErr)
 	slices.SortFunc(entries, func(a, b cacheEntry) int { return b.used.Compare(a.used) })
 	var total int64
 	for _, e := range entries {
