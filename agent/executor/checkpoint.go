@@ -92,14 +92,15 @@ func (s *saver) ask(p *process) (end func()) {
 		var timer chan struct{}
 		stop := func() bool { return true }
 		defer func() { stop() }()
-		now, again, waiting := s.unit.Now, false, false
+		now, again, waiting, urgent := s.unit.Now, false, false, false
 		for {
 			if again && !waiting {
 				stop()
 				again, waiting, timer = false, true, nil
 				s.asked.Store(true)
 				lost := s.unit.Lost != nil && s.unit.Lost()
-				save := &gridv1.ExecutorRequest_Save{Save: &gridv1.ExecutorSave{Whole: whole || lost}}
+				save := &gridv1.ExecutorRequest_Save{Save: &gridv1.ExecutorSave{Whole: whole || lost, Periodic: !urgent}}
+				urgent = false
 				if p.out.Send(&gridv1.ExecutorRequest{Request: save}) != nil {
 					return // the child is gone, as the reader of its replies will see
 				}
@@ -112,6 +113,7 @@ func (s *saver) ask(p *process) (end func()) {
 			case <-timer:
 				again = true
 			case _, open := <-now:
+				urgent = true
 				again = true // also while one is being made: it may be of a moment before
 				if !open {
 					now = nil

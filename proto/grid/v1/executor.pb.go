@@ -685,7 +685,9 @@ func (x *ExecutorResume) GetDigest() []byte {
 type ExecutorSave struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Give a whole state: the agent does not have the last one.
-	Whole         bool `protobuf:"varint,1,opt,name=whole,proto3" json:"whole,omitempty"`
+	Whole bool `protobuf:"varint,1,opt,name=whole,proto3" json:"whole,omitempty"`
+	// Only the checkpoint interval has passed. A unit may decline such a request.
+	Periodic      bool `protobuf:"varint,2,opt,name=periodic,proto3" json:"periodic,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -723,6 +725,13 @@ func (*ExecutorSave) Descriptor() ([]byte, []int) {
 func (x *ExecutorSave) GetWhole() bool {
 	if x != nil {
 		return x.Whole
+	}
+	return false
+}
+
+func (x *ExecutorSave) GetPeriodic() bool {
+	if x != nil {
+		return x.Periodic
 	}
 	return false
 }
@@ -1553,9 +1562,10 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\x0eExecutorResume\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x16\n" +
-	"\x06digest\x18\x03 \x01(\fR\x06digest\"$\n" +
+	"\x06digest\x18\x03 \x01(\fR\x06digest\"@\n" +
 	"\fExecutorSave\x12\x14\n" +
-	"\x05whole\x18\x01 \x01(\bR\x05whole\"\xd1\x02\n" +
+	"\x05whole\x18\x01 \x01(\bR\x05whole\x12\x1a\n" +
+	"\bperiodic\x18\x02 \x01(\bR\bperiodic\"\xd1\x02\n" +
 	"\rExecutorReply\x121\n" +
 	"\x06loaded\x18\x01 \x01(\v2\x17.grid.v1.ExecutorLoadedH\x00R\x06loaded\x12\x18\n" +
 	"\x06stdout\x18\x02 \x01(\fH\x00R\x06stdout\x12\x18\n" +

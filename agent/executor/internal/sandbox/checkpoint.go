@@ -46,11 +46,11 @@ func (u *unit) resume() error {
 }
 
 // requestCheckpoint handles the agent's request for a checkpoint.
-func (u *unit) requestCheckpoint() error {
+func (u *unit) requestCheckpoint(periodic bool) error {
 	if u.unsent {
 		return u.sendCheckpoint()
 	}
-	if u.progress.skipRequest() {
+	if u.progress.skipRequest(periodic) {
 		c := &gridv1.ExecutorCheckpoint{Refused: "the unit saved nothing new when it was last stopped, so it gets more time", Last: true}
 		return u.out.Send(&gridv1.ExecutorReply{Reply: &gridv1.ExecutorReply_Checkpoint{Checkpoint: c}})
 	}

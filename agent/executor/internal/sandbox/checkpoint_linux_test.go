@@ -3,6 +3,7 @@ package sandbox_test
 import (
 	"errors"
 	"os"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -61,6 +62,18 @@ func TestEarlierCheckpointIsGivenOnRequest(t *testing.T) {
 	u.Output = func([]byte, bool) { close(now) }
 	defer background(t, newPool(t, executor.Options{}), program(), u)()
 	eventually(t, "the checkpoint", func() bool { return len(saved) == 1 })
+}
+
+func TestUrgentCheckpointsNeedNoProgress(t *testing.T) {
+	var saved atomic.Int32
+	now := make(chan struct{}, 1)
+	u := shell(`until [ -e $GRID_STOP ]; do sleep 0.01; done; echo 0 >$GRID_CHECKPOINT/step; exit 85`)
+	u.Folder, u.Now, u.Save = t.TempDir(), now, func(executor.Checkpoint) { saved.Add(1) }
+	defer background(t, newPool(t, executor.Options{}), program(), u)()
+	for want := range int32(5) {
+		now <- struct{}{}
+		eventually(t, "a checkpoint", func() bool { return saved.Load() > want })
+	}
 }
 
 func TestUnitThatNeverAdvancesFails(t *testing.T) {

@@ -16,12 +16,16 @@ const (
 type restartProgress struct {
 	stopsWithoutProgress int
 	requestsToSkip       int
+	isUrgent             bool // the latest request came early, such as before a shutdown
 }
 
 // record notes whether the command saved anything new before it exited. An error means that the unit has failed.
 func (p *restartProgress) record(advanced bool) error {
 	if advanced {
 		*p = restartProgress{}
+		return nil
+	}
+	if p.isUrgent { // The command may have had no time to advance.
 		return nil
 	}
 	if p.stopsWithoutProgress++; p.stopsWithoutProgress >= maxStopsWithoutProgress {
@@ -36,9 +40,9 @@ func (p *restartProgress) record(advanced bool) error {
 	return nil
 }
 
-// skipRequest reports whether to decline a request for a checkpoint. The agent sends one in each checkpoint interval.
-func (p *restartProgress) skipRequest() bool {
-	if p.requestsToSkip == 0 {
+// skipRequest reports whether to decline a request for a checkpoint. It declines only those of the checkpoint interval.
+func (p *restartProgress) skipRequest(periodic bool) bool {
+	if p.isUrgent = !periodic; p.isUrgent || p.requestsToSkip == 0 {
 		return false
 	}
 	p.requestsToSkip--

@@ -14,7 +14,7 @@ func TestStopsWithoutProgressLengthenTheInterval(t *testing.T) {
 			t.Fatalf("stop %d: %v", i, err)
 		}
 		intervals := 1
-		for p.skipRequest() {
+		for p.skipRequest(true) {
 			intervals++
 		}
 		if intervals != stop.intervals {
@@ -23,5 +23,14 @@ func TestStopsWithoutProgressLengthenTheInterval(t *testing.T) {
 	}
 	if p.record(false) == nil {
 		t.Error("a third stop without progress does not fail the unit")
+	}
+}
+
+func TestUrgentRequestsAreNeitherDeclinedNorCounted(t *testing.T) {
+	p := restartProgress{stopsWithoutProgress: maxStopsWithoutProgress - 1, requestsToSkip: 5}
+	for range maxStopsWithoutProgress {
+		if skipped, err := p.skipRequest(false), p.record(false); skipped || err != nil {
+			t.Fatalf("declined: %t, %v", skipped, err)
+		}
 	}
 }

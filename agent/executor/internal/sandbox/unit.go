@@ -130,5 +130,5 @@ func (u *unit) handleRequest(request *gridv1.ExecutorRequest) error {
 	if request.GetSave() == nil {
 		return errors.New("unexpected request while a unit runs")
 	}
-	return u.requestCheckpoint()
+	return u.requestCheckpoint(request.GetSave().GetPeriodic())
 }
