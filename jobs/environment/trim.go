@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"time"
 )
@@ -16,6 +17,9 @@ const (
 	// minCacheIdle protects the packages that this or another process may still be uploading or installing.
 	minCacheIdle = 24 * time.Hour
 )
+
+// cacheEntryName matches the names that gridctl gives. Other files are not its own to delete.
+var cacheEntryName = regexp.MustCompile(`^([0-9a-f]{16}|[0-9a-f]{64}\.json)$`)
 
 // cacheEntry is a package's folder or a solution.
 type cacheEntry struct {
@@ -59,6 +63,9 @@ func listCacheEntries(folder string) (entries []cacheEntry, err error) {
 	found, err := os.ReadDir(folder)
 	err = ignoreMissing(err)
 	for _, f := range found {
+		if !cacheEntryName.MatchString(f.Name()) {
+			continue
+		}
 		if e, readErr := readCacheEntry(filepath.Join(folder, f.Name())); readErr == nil {
 			entries = append(entries, e)
 		} else {

@@ -20,11 +20,12 @@ func setUsed(t *testing.T, path string, used time.Time) {
 func TestTrimDeletesIdleAndLeastRecentlyUsedPackages(t *testing.T) {
 	const day = 24 * time.Hour
 	now := time.Now()
-	idle := map[string]time.Duration{"a": time.Minute, "b": time.Hour, "c": 2 * day, "d": 89 * day, "e": 91 * day}
+	idle := map[string]time.Duration{"a": time.Minute, "b": time.Hour, "c": 2 * day, "d": 89 * day, "e": 91 * day, "x": 91 * day}
 	for limit, want := range map[int64][]string{100: {"a", "b", "c", "d"}, 30: {"a", "b", "c"}, 29: {"a", "b"}, 0: {"a", "b"}} {
+		want = append(want, "x") // Its name is no digest.
 		cache := t.TempDir()
 		for name, since := range idle {
-			folder := filepath.Join(cache, "downloads", name)
+			folder := filepath.Join(cache, "downloads", strings.Repeat(name, 16))
 			if err := errors.Join(os.MkdirAll(folder, 0o700), os.WriteFile(filepath.Join(folder, "p.conda"), make([]byte, 10), 0o600)); err != nil {
 				t.Fatal(err)
 			}
@@ -34,7 +35,7 @@ func TestTrimDeletesIdleAndLeastRecentlyUsedPackages(t *testing.T) {
 		entries, readErr := os.ReadDir(filepath.Join(cache, "downloads"))
 		var kept []string
 		for _, e := range entries {
-			kept = append(kept, e.Name())
+			kept = append(kept, e.Name()[:1])
 		}
 		if err := errors.Join(err, readErr); err != nil || !slices.Equal(kept, want) {
 			t.Errorf("a limit of %d bytes kept %v, want %v (%v)", limit, kept, want, err)
