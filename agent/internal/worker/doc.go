@@ -13,7 +13,7 @@
 //
 // # Waiting
 //
-// Jobs get slots in the order of fair share, except that a job's first units get an express turn (schedule/express.go). A queued
+// Jobs get slots in the order of fair share, except that a small job gets an express turn (schedule/express.go). A queued
 // unit that gets no slot is released within seconds at most, so units wait at the steward, where any agent can get them. The
 // exceptions are a unit for which the agent is making room, the rest of a bundle that is running, and the owner's short visits.
 //

@@ -100,8 +100,8 @@ func (j *job) mayHaveWork() bool {
 
 // runStarted records that a slot starts a job's units. If it returns an express run, the caller must pass that to runEnded.
 func (l *jobList) runStarted(j *job, now time.Time) *schedule.ExpressRun {
-	express, changed := l.share.Start(&j.turn, j.Manifest.UnitCores(), now)
-	l.unsorted = l.unsorted || changed
+	express := l.share.Start(&j.turn, j.Manifest.UnitCores(), now)
+	l.unsorted = l.unsorted || express != nil
 	return express
 }
 

@@ -72,7 +72,7 @@ func (w *Worker) shardView(s *shard, now time.Time) schedule.Shard {
 		WaitingSince: s.waitingSince, StarvedSince: s.starvedSince, StarvedReleases: s.starvedReleases,
 	}
 	v.Job = schedule.Job{
-		Demand: j.demand(), Native: j.Manifest.IsNative(), Batched: s.batched(),
+		Demand: j.demand(), Native: j.Manifest.IsNative(), Batched: s.batched(), Overtakes: j.turn.Overtakes(),
 		Program: j.program.state(), LoadingSince: j.program.loadStarted,
 		BackoffUntil: j.backoff.deadline(now, func() int64 { return w.roomFor(j) }),
 		Conditions: schedule.Held.If(j.Control().Held) |

@@ -127,13 +127,12 @@ func TestUnitBehindAnOverdueRunMovesToAnIdleAgent(t *testing.T) {
 func TestHeavyUsersFirstUnitsGetTheNextFreeCores(t *testing.T) {
 	gridtest.Long(t)
 	for name, test := range map[string]struct {
-		units, prompt uint64
-		load          time.Duration
+		units uint64
+		load  time.Duration
 	}{
-		"one unit":       {1, 1, 0},
-		"four units":     {4, 4, 0},
-		"a slow program": {1, 1, 5 * time.Second},
-		"a large job":    {1000, 2, 0},
+		"one unit":       {1, 0},
+		"four units":     {4, 0},
+		"a slow program": {1, 5 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			gridtest.Run(t, 2, func(g *gridtest.Grid) {
@@ -145,13 +144,31 @@ func TestHeavyUsersFirstUnitsGetTheNextFreeCores(t *testing.T) {
 				loadsIn(g, test.load)
 
 				j := g.Submit(test.units)
-				took := g.Eventually(3*time.Hour, "the first units are done", func() bool { return j.Accepted() >= test.prompt })
-				if t.Logf("figure: %d units are done after %s", test.prompt, took.Round(time.Second)); took > 2*time.Minute {
+				took := g.Eventually(3*time.Hour, "the first units are done", func() bool { return j.Accepted() >= test.units })
+				if t.Logf("figure: %d units are done after %s", test.units, took.Round(time.Second)); took > 2*time.Minute {
 					t.Error("the next cores were free after a minute")
 				}
-				time.Sleep(30 * time.Minute)
-				if n := j.Accepted(); n > 10 {
-					t.Errorf("%d units ran before Bob had caught up", n)
+			})
+		})
+	}
+}
+
+// Alice has had the pool for two hours, and now submits more units of two hours while Bob's short ones fill it.
+func TestHeavyUsersLongUnitsDoNotTakeThePool(t *testing.T) {
+	gridtest.Long(t)
+	for units, bobsShare := range map[uint64]float64{8: 0.5, 100: 1} {
+		t.Run(fmt.Sprint(units, " units"), func(t *testing.T) {
+			gridtest.Run(t, 2, func(g *gridtest.Grid) {
+				const bobsUnit, period = 30 * time.Second, 20 * time.Minute
+				g.Work(byProgram(2*time.Hour, map[string]time.Duration{"bob": bobsUnit}))
+				g.Submit(2 * gridtest.Slots).Await(3 * time.Hour)
+				bob := g.NewUser(peer.Submitter, "bob").SubmitProgram([]byte("bob"), 1000)
+				time.Sleep(130 * time.Second)
+				g.Submit(units)
+				before := bob.Accepted()
+				time.Sleep(period)
+				if share := float64(bob.Accepted()-before) / float64(2*gridtest.Slots*period/bobsUnit); share < 0.9*bobsShare {
+					t.Errorf("Bob got %.2f of the pool, expected %.2f", share, bobsShare)
 				}
 			})
 		})

@@ -77,6 +77,9 @@ type Exchange struct {
 type planner struct {
 	View
 	plan Plan
+	// overtook is set once an express unit starts. That changes the order of turns, so further express units and requests wait
+	// for the next decision, which follows at once.
+	overtook bool
 }
 
 // Decide returns what the worker should do now.
@@ -92,11 +95,15 @@ func Decide(v View) Plan {
 	// The remaining steps depend on the slots that the starts leave.
 	p.displaceCopy()
 	p.releaseStarved(reserving)
-	p.requestWork()
+	if !p.overtook {
+		p.requestWork()
+	}
 	p.sendHeartbeats()
 
 	p.plan.SlotsFull = p.FreeSlots() <= 0
-	p.plan.WakeAt = p.nextWakeup()
+	if p.plan.WakeAt = p.nextWakeup(); p.overtook {
+		p.plan.WakeAt = p.Now.Add(time.Millisecond)
+	}
 	return p.plan
 }
 
@@ -117,6 +124,10 @@ func (p *planner) startUnits() (reserving *Shard) {
 			continue
 		}
 		for p.startable(s) && p.fitsNow(s) && !p.awaitsEarlierTurn(i) && !p.Machine.Conditions.Any(BacklogFull) {
+			if s.Overtakes && p.overtook {
+				break
+			}
+			p.overtook = p.overtook || s.Overtakes
 			p.start(s)
 		}
 		if p.reserves(s) {
@@ -165,7 +176,9 @@ func (p *planner) awaitsEarlierTurn(i int) bool {
 	if s.Time >= longWait {
 		loadWait = longWait
 	}
-	awaitsReply := func(other Shard) bool { return other.ID.Job != s.ID.Job && other.awaitsReply(p.Now) }
+	awaitsReply := func(other Shard) bool { // A job that had no units at its last poll rarely has any now.
+		return other.ID.Job != s.ID.Job && other.awaitsReply(p.Now) && (!other.Link.Exhausted || s.Time >= longWait)
+	}
 	return slices.ContainsFunc(p.Shards[:i], awaitsReply) || s.Cores > p.FreeSlots()-p.slotsOfLoadingShards(i, loadWait)
 }
 

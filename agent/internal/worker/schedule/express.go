@@ -1,17 +1,17 @@
 package schedule
 
 import (
-	"slices"
 	"time"
 )
 
-// A job's first units get an express turn, which comes before the order of past usage. Without it, yesterday's heavy user would
+// A small job gets an express turn, which comes before the order of past usage. Without it, yesterday's heavy user would
 // wait for one test unit until all others had caught up.
 //
 // Express runs count as usage like any others, so they only borrow time. Those that overtake another person also spend an
-// allowance, which bounds how far a stream of small jobs can get ahead.
+// allowance, which bounds how far a stream of small jobs can get ahead. A run is never stopped, and may take hours, so a person
+// overtakes with only one at a time on each agent, and no slots stay empty for it.
 const (
-	// smallJobUnits is the size up to which all units of a job get express turns. A larger job gets one on each agent.
+	// smallJobUnits is the size up to which a job gets express turns.
 	smallJobUnits = 8
 	// expressAllowance is the slot time for which a person may overtake others on one agent.
 	expressAllowance = 5 * time.Minute
@@ -19,19 +19,18 @@ const (
 	allowanceRefill = time.Hour
 	// maxSpent bounds the debt that long units leave, so that the allowance is whole again after a night.
 	maxSpent = 8 * expressAllowance
-	// expressDeposit is the least that a run counts while its length is unknown. It limits a person's simultaneous express runs.
-	expressDeposit = time.Minute
 	// minExpressCost is the least that a finished run costs, because its slot may have waited that long for the program.
 	minExpressCost = longWait
 )
 
-func (t *Turn) atFirstUnits() bool { return t.Units <= smallJobUnits || !t.Started }
+// Overtakes reports whether a job comes before a person with work who has used less.
+func (t *Turn) Overtakes() bool { return t.overtakes }
 
 // allowance tracks one person's express runs.
 type allowance struct {
 	spent   time.Duration // by runs that have ended, as of at
 	at      time.Time
-	running []*ExpressRun
+	running bool
 }
 
 func (a allowance) spentAt(now time.Time) time.Duration {
@@ -39,11 +38,7 @@ func (a allowance) spentAt(now time.Time) time.Duration {
 }
 
 func (a allowance) available(now time.Time) bool {
-	spent := a.spentAt(now)
-	for _, r := range a.running {
-		spent += max(expressDeposit, r.slotTime(now))
-	}
-	return spent < expressAllowance
+	return !a.running && a.spentAt(now) < expressAllowance
 }
 
 // ExpressRun is a run that has overtaken another person's work.
@@ -57,16 +52,14 @@ func (r *ExpressRun) slotTime(now time.Time) time.Duration {
 	return now.Sub(r.started) * time.Duration(r.cores)
 }
 
-// Start records that a job's unit starts, and reports whether the turns must be ranked again. If it returns a run, the caller
-// must pass that to End.
-func (s *Share) Start(t *Turn, cores int, now time.Time) (run *ExpressRun, changed bool) {
-	t.Started = true
+// Start records that a job's unit starts. If it returns a run, the caller must rank the turns again, and later pass the run to End.
+func (s *Share) Start(t *Turn, cores int, now time.Time) (run *ExpressRun) {
 	if u, known := s.usage[t.Person]; known && t.overtakes {
 		run = &ExpressRun{t.Person, cores, now}
-		u.express.running = append(u.express.running, run)
+		u.express.running = true
 		s.usage[t.Person] = u
 	}
-	return run, run != nil || t.express && !t.atFirstUnits()
+	return run
 }
 
 // End spends the allowance for an express run that has ended, with or without a result.
@@ -76,7 +69,7 @@ func (s *Share) End(run *ExpressRun, now time.Time) {
 		return // The person was forgotten meanwhile; see maxPeople.
 	}
 	a := &u.express
-	a.running = slices.DeleteFunc(a.running, func(other *ExpressRun) bool { return other == run })
+	a.running = false
 	a.spent, a.at = min(maxSpent, a.spentAt(now)+max(minExpressCost, run.slotTime(now))), now
 	s.usage[run.person] = u
 }

@@ -3,6 +3,8 @@ package schedule
 import (
 	"testing"
 	"time"
+
+	"idlegrid/agent/internal/worker/when"
 )
 
 func shareWithHeavyUser() *Share {
@@ -14,14 +16,14 @@ func shareWithHeavyUser() *Share {
 // startFirst starts units of the heavy user's job for as long as it comes before a light user's.
 func startFirst(s *Share, job *Turn, at time.Time) (runs []*ExpressRun) {
 	for ranked(s, at, job, largeJob(Turn{Person: "light"}))[0] == job {
-		run, _ := s.Start(job, 1, at)
+		run := s.Start(job, 1, at)
 		runs = append(runs, run)
 	}
 	return runs
 }
 
-func TestOnlyTheFirstUnitsAreExpress(t *testing.T) {
-	for units, want := range map[uint64]int{smallJobUnits: 5, smallJobUnits + 1: 1} {
+func TestOnlyOneUnitOfASmallJobOvertakes(t *testing.T) {
+	for units, want := range map[uint64]int{smallJobUnits: 1, smallJobUnits + 1: 0} {
 		if runs := startFirst(shareWithHeavyUser(), &Turn{Person: "heavy", Units: units, HasWork: true}, now); len(runs) != want {
 			t.Errorf("a job of %d units starts %d at once, expected %d", units, len(runs), want)
 		}
@@ -48,7 +50,7 @@ func TestAllowanceIsWholeAfterANight(t *testing.T) {
 func TestAllowanceIsSpentOnlyToOvertake(t *testing.T) {
 	s, job := shareWithHeavyUser(), smallJob("heavy")
 	s.Rank([]*Turn{job, {Person: "light"}}, now)
-	if run, _ := s.Start(job, 1, now); run != nil {
+	if run := s.Start(job, 1, now); run != nil {
 		t.Error("the allowance is spent although no other person has work")
 	}
 }
@@ -60,7 +62,7 @@ func TestStreamOfSmallJobs(t *testing.T) {
 			s, used := shareWithHeavyUser(), map[string]time.Duration{}
 			for at := now; at.Sub(now) < hour; {
 				first := ranked(s, at, smallJob(streamer), largeJob(Turn{Person: "light"}))[0]
-				run, _ := s.Start(first, 1, at)
+				run := s.Start(first, 1, at)
 				if at = at.Add(unit); run != nil {
 					s.End(run, at)
 				}
@@ -76,4 +78,21 @@ func TestStreamOfSmallJobs(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestAJobThatOvertakes(t *testing.T) {
+	cases{
+		"asks for one slot": {func(s *scene) { s.a.Overtakes = true }, "ask a 1/0"},
+		"starts one unit, and asks for no more": {func(s *scene) {
+			s.a.Overtakes = true
+			queue(s.a, 2)
+		}, "start a 1"},
+		"keeps no slot empty": {func(s *scene) {
+			s.a.Overtakes, s.a.Cores, s.b.Time = true, 2, second
+			s.run(s.b, 0)
+			queue(s.a, 1)
+			queue(s.b, 1)
+			s.a.Link.RequestAt, s.b.Link.RequestAt = when.Never(), when.Never()
+		}, "start b 1"},
+	}.check(t)
 }

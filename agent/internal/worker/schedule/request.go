@@ -106,6 +106,9 @@ func (p *planner) request(s *Shard) {
 
 // slotsToRequest returns the number of free slots, or of all slots if the shard's units are short. Memory limits both.
 func (p *planner) slotsToRequest(s *Shard) int {
+	if s.Overtakes {
+		return 1
+	}
 	fit := p.fitSoon(s)
 	if s.Time > 0 && s.Time < lowWater {
 		return max(1, min(p.Machine.Offered.Slots/s.Cores, fit))

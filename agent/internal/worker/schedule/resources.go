@@ -99,7 +99,7 @@ func (v *View) queueFillsMemory(s *Shard, fit int) bool {
 // starts no job with a later turn until it does. The lease is the reservation: no more agents leave slots empty than there are
 // units.
 func (v *View) reserves(s *Shard) bool {
-	if v.FreeSlots() <= 0 || !v.startable(s) || v.fitsNow(s) || v.fitSoon(s) == 0 {
+	if s.Overtakes || v.FreeSlots() <= 0 || !v.startable(s) || v.fitsNow(s) || v.fitSoon(s) == 0 {
 		return false
 	}
 	// If the job's own units take the memory, other jobs may have the remaining slots.

@@ -73,7 +73,6 @@ type Turn struct {
 	Created   time.Time
 	Job       jobs.JobID
 	Units     uint64
-	Started   bool // a unit of the job has started on this agent
 	HasWork   bool // the job may have units for this agent
 
 	usedSeconds float64 // by the person
@@ -97,7 +96,7 @@ func (s *Share) Rank(turns []*Turn, now time.Time) {
 	}
 	for _, t := range turns {
 		top, known := topPriority[t.Person]
-		t.express = t.atFirstUnits() && (!known || t.Priority >= top) && s.usage[t.Person].express.available(now)
+		t.express = t.Units <= smallJobUnits && (!known || t.Priority >= top) && s.usage[t.Person].express.available(now)
 		t.overtakes = t.express && t.usedSeconds > leastUsed
 	}
 }

@@ -29,7 +29,7 @@ func TestSmallChargesAddUp(t *testing.T) {
 
 // largeJob returns the turn of a job that is past its first units.
 func largeJob(t Turn) *Turn {
-	t.Units, t.Started, t.HasWork = 1000, true, true
+	t.Units, t.HasWork = 1000, true
 	return &t
 }
 

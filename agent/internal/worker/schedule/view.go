@@ -81,6 +81,8 @@ type Job struct {
 	Native bool
 	// Batched means that the units are so short that a slot takes several at once.
 	Batched bool
+	// Overtakes means that the job has its place only by an express turn; see express.go.
+	Overtakes bool
 
 	Program      ProgramState
 	LoadingSince time.Time
