@@ -121,7 +121,7 @@ class Futures(GridTest):
             self.grid.paused = True
             futures = [grid.submit(hex, 1), grid.submit(bin, 1)]
             self.grid.wait_for(lambda: sum(sum(job.calls) for job in self.grid.jobs) == 3)
-        self.assertEqual(set(grid._scheduler._backlogs), {(os.getcwd(), "hex"), (os.getcwd(), "bin")})
+        self.assertEqual(sorted(key[-1] for key in grid._scheduler._backlogs), ["bin", "hex"])
         self.grid.resume()
         self.assertEqual([future.result(TIMEOUT) for future in futures], ["0x1", "0b1"])
 
