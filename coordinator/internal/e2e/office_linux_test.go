@@ -34,6 +34,9 @@ func TestDelaysInAnOffice(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	needMicromamba(t)
+	if _, err := directDelays(); err != nil { // It may take minutes, which must not count against the grid's time.
+		t.Fatalf("the direct run: %v", err)
+	}
 	g := newPageGrid(t)
 	g.needSandbox()
 	for range 5 {
