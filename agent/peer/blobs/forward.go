@@ -17,8 +17,8 @@ import (
 const (
 	// minForwarded is the size from which a blob is worth a second hop. A smaller one costs round trips, and hardly any bandwidth.
 	minForwarded = 64 << 10
-	// hopSilence is how long a holder waits for the one before it while that takes no bytes and sends no receipt. It may have been switched off.
-	// A shorter time would mistake a crowded link for that, and then triple its load.
+	// hopSilence is how long a holder waits for a silent predecessor, which may have been switched off. A shorter time would
+	// mistake a crowded link for a silent holder, and then triple the link's load.
 	hopSilence = nextAfter
 	// chainGrace is giver.grace for a chain, whose last transfer starts only when the one before it has ended.
 	chainGrace = 3

@@ -27,7 +27,7 @@ func TestSmallChargesAddUp(t *testing.T) {
 	}
 }
 
-// largeJob returns the turn of a job that is past its first units.
+// largeJob returns the turn of a job that is too large for express turns.
 func largeJob(t Turn) *Turn {
 	t.Units, t.HasWork = 1000, true
 	return &t
