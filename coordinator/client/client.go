@@ -24,6 +24,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/jobfile"
+	"idlegrid/coordinator/internal/submitter/sent"
 )
 
 // Options configure a Client.
@@ -94,11 +95,19 @@ func (c *Client) Submit(ctx context.Context, path string) (*Job, error) {
 	if err := c.grid.Refresh(ctx); err != nil {
 		return nil, err
 	}
-	submitted, err := job.Submit(ctx, c.grid, file, job.SubmitOptions{Notify: c.notify})
+	submitted, err := job.Submit(ctx, c.grid, file, job.SubmitOptions{Notify: c.notify, Announce: c.announce})
 	if err != nil {
 		return nil, err
 	}
 	return &Job{client: c, job: submitted.Job}, nil
+}
+
+func (c *Client) announce(j sent.Job) {
+	d := sent.Describe(j)
+	if d.Warning != "" {
+		c.notify("warning: " + d.Warning)
+	}
+	c.notify("sending " + d.Summary)
 }
 
 // Job finds a job by six or more digits of its ID, or the newest job with that name. For a retry it returns the original job.

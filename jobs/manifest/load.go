@@ -48,6 +48,8 @@ type Spec struct {
 
 	allowed     []allowedFolder   // see Options.Allow
 	implicit    map[string]bool   // inputs that job.yaml does not name: Imports and companion files
+	entries     map[string]string // see Source.Entry
+	valueFiles  map[string]int64  // the sizes of the files whose rows or lines are the units' values
 	companionOf map[string]string // see Input.CompanionOf
 	executable  map[string]bool   // inputs that are marked as executable
 	sizes       map[string]int64  // of all files that were checked
@@ -111,7 +113,7 @@ func (o Options) Read(from io.Reader, name, dir string) (*Spec, error) {
 		Reader: r, dir: d, check: o.Check, readWorkbook: o.ReadWorkbook, table: &Table{}, shared: map[string]string{}, perUnit: map[string]bool{},
 		spec: &Spec{
 			Dir: d.dir, allowed: allowed, checked: map[string]jobs.Digest{}, executable: map[string]bool{}, sizes: map[string]int64{},
-			implicit: map[string]bool{}, companionOf: map[string]string{},
+			implicit: map[string]bool{}, companionOf: map[string]string{}, entries: map[string]string{}, valueFiles: map[string]int64{},
 		},
 	}
 	l.job(yamlfile.Field{Node: body})

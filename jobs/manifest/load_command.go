@@ -175,6 +175,7 @@ func (l *loader) ship(f yamlfile.Field, word string, executable bool) {
 		return
 	}
 	l.shared[name] = f.Name
+	l.recordEntry(name, name)
 }
 
 // checkRunnable refuses an executable or shell script that would fail on every agent.

@@ -121,7 +121,8 @@ func (l *loader) inputs(f yamlfile.Field) {
 			continue
 		}
 		for _, name := range l.matchShared(item, pattern) {
-			if first, seen := l.shared[name]; seen {
+			// Naming a file of a folder or glob once more confirms that it is meant to be sent.
+			if first, seen := l.shared[name]; seen && l.spec.entries[name] != name {
 				l.Wrong(item, fmt.Sprintf("gives %q, which %s gives already", yamlfile.Clip(name), first), "name each file once")
 				break
 			}

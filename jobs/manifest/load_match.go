@@ -73,6 +73,7 @@ func (l *loader) checkMatches(item yamlfile.Field, pattern string, found *globRe
 			l.fault(item, name, err)
 			return nil
 		}
+		l.recordEntry(name, pattern)
 	}
 	return found.files
 }

@@ -90,7 +90,7 @@ func (l *loader) environmentFile(f yamlfile.Field, e *specEnvironment) {
 	}
 	l.spec.Notes = append(l.spec.Notes, e.request.Notes...)
 	if l.shared[name] != "" && e.request.HasCredentials() {
-		l.note("warning: %s holds a login and is sent to the PCs as an input: move the login to micromamba auth login", name)
+		l.note("%s holds a login and is sent to the PCs as an input: move the login to micromamba auth login", name)
 	}
 }
 

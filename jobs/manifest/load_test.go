@@ -276,7 +276,7 @@ func TestLoadProblems(t *testing.T) {
 		{"inputs: ['**/a/**']", `4:10: inputs[0]: "**/a/**" has ** more than once`},
 		{"inputs: ['../*']", `4:10: inputs[0]: "../*" leaves the job's folder // ` + outsideHint},
 		{"inputs: [{from: a}]", "4:10: inputs[0]: is a map, expected text // put it in quotes if it is meant as text"},
-		{"inputs: [data/a.csv, 'data/*']", `4:22: inputs[1]: gives "data/a.csv", which inputs[0] gives already // name each file once`},
+		{"inputs: ['data/*.csv', 'data/*']", `4:24: inputs[1]: gives "data/a.csv", which inputs[0] gives already // name each file once`},
 		{"units: {}", "1:8: units: needs one of files, folders, split, table, lines, parameters, count // write units: 100, or units: {files: data/*.csv}"},
 		{"units: {cout: 1}", "1:8: units: needs one of files, folders, split, table, lines, parameters, count // write units: 100, or units: {files: data/*.csv}\n1:9: units.cout: unknown key // did you mean count?"},
 		{"units: {count: 0}", "1:16: units.count: is 0, expected a whole number from 1 to 4000000"},

@@ -110,7 +110,7 @@ func (l *loader) resolvePath(p pathTemplate, values Values) {
 		return
 	}
 	for _, file := range files {
-		if l.shared[file] == "" {
+		if l.recordEntry(file, p.text); l.shared[file] == "" {
 			l.perUnit[file] = true
 		}
 	}

@@ -144,7 +144,7 @@ func (l *loader) unitTable(f, sheetName yamlfile.Field) []dimension {
 	if _, isList := f.Node.(*ast.SequenceNode); isList {
 		return l.inlineTable(f)
 	}
-	name, data, ok := l.readFile(f, MaxTable)
+	name, data, ok := l.readValues(f)
 	if !ok {
 		return nil
 	}
@@ -219,7 +219,7 @@ func (l *loader) parseTable(data []byte, sheetName yamlfile.Field) (*sheet.Table
 }
 
 func (l *loader) unitLines(f yamlfile.Field) []dimension {
-	name, data, ok := l.readFile(f, MaxTable)
+	name, data, ok := l.readValues(f)
 	if !ok {
 		return nil
 	}

@@ -66,7 +66,7 @@ func (f *Folder) Begin(r Round) error {
 	case err != nil && !r.Last: // Units that were written now would lack them permanently.
 		return errors.Join(err, f.Close())
 	case err != nil && f.Notify != nil:
-		f.Notify(err.Error())
+		f.Notify("warning: " + err.Error())
 	}
 	return nil
 }

@@ -3,7 +3,6 @@ package ctl
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"os"
@@ -22,6 +21,8 @@ type app struct {
 	stdin  io.Reader
 	stdout io.Writer // data
 	stderr io.Writer // messages
+
+	messages messageLog
 
 	// What flags and variables say of all verbs; see settle.
 	format  string // of data
@@ -56,7 +57,7 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	if errors.Is(err, context.Canceled) && !errors.Is(err, context.Cause(ctx)) {
 		err = because(ctx, err)
 	}
-	a.report(err)
+	a.finish(err)
 	return exitCode(err)
 }
 
@@ -125,11 +126,3 @@ func nothing(cmd *cobra.Command, args []string) error {
 	return jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s takes no argument, got %q", cmd.CommandPath(), clip(args[0])),
 		"%s --help has an example", cmd.CommandPath())
 }
-
-// say writes a message. Where standard error is closed there is nobody to tell.
-func (a *app) say(format string, args ...any) {
-	_, _ = fmt.Fprintf(a.stderr, format+"\n", args...)
-}
-
-// notify writes a message from another package, which may contain text of a job.
-func (a *app) notify(message string) { a.say("%s", clean(message)) }

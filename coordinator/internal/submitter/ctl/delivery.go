@@ -121,7 +121,7 @@ func (d *delivery) showReview() (needsChange bool) {
 		d.say("warning: files are missing from the results of %s; unit %d: %s", count(o.Units, "unit"), o.FirstUnit, clean(o.Message))
 		d.hint(omissionHint)
 	} else if !d.options.Temporary && allSame(d.Rows) {
-		d.say("all units gave the same result")
+		d.say("warning: all units gave the same result")
 		d.hint("units differ only through placeholders such as ${unit} or ${file}")
 	}
 	if allQuiet := d.hintAtSuccessCodes(); d.spec == nil || len(d.FailureTail) == 0 {
@@ -236,7 +236,7 @@ func (d *delivery) publishSeal(ctx context.Context) error {
 	}
 	switch {
 	case err == nil:
-		d.say("sealed job %s: %s, and the agents delete its files in an hour", id, sealed.Delivery)
+		d.sayRoutine("sealed job %s: %s, and the agents delete its files in an hour", id, sealed.Delivery)
 		return nil
 	case !d.job.IsOwn():
 		return jobs.WithHint(err, "the results are in %s", d.Dir)

@@ -86,7 +86,7 @@ func (d *delivery) showUnits(ctx context.Context) error {
 	if d.options.Temporary || d.failureHint != nil { // A local run has named its folder at the start.
 		place = ""
 	}
-	d.say("%s accepted%s", count(t.units, "unit"), place)
+	d.sayRoutine("%s accepted%s", count(t.units, "unit"), place)
 	return nil
 }
 

@@ -208,7 +208,7 @@ func (d *desk) runIn(ctx context.Context, term *terminal, command string) transc
 	root := newRoot(a)
 	root.SetArgs(append([]string{"--config", d.login.Login}, strings.Fields(args)...))
 	err := root.ExecuteContext(bounded)
-	a.report(err)
+	a.finish(err)
 	r := transcript{command, exitCode(err), term.stdout.text.String(), term.stderr.text.String()}
 	d.t.Logf("$ %s (exit code %d)\n%.300s\n%s", command, r.code, r.stdout, r.stderr)
 	if bounded.Err() != nil && ctx.Err() == nil {

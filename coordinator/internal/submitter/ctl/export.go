@@ -43,7 +43,7 @@ func (d *delivery) showExports() {
 	if changes := d.TableChanges; changes != nil {
 		d.showTableChanges(*changes)
 		if !d.options.NoFolder {
-			d.say("wrote %s", d.options.Table)
+			d.sayRoutine("wrote %s", d.options.Table)
 		}
 	}
 	if d.TableKept {
@@ -60,16 +60,16 @@ func (a *app) showTableChanges(c results.Changes) {
 		a.hint("if the output has no header, name its columns with --columns a,b")
 	}
 	if c.WithoutRows > 0 {
-		a.say("%s gave no row", count(c.WithoutRows, "unit"))
+		a.sayRoutine("%s gave no row", count(c.WithoutRows, "unit"))
 	}
 	if c.Escaped > 0 {
-		a.say("added a leading ' to %s that a spreadsheet would run as a formula", count(c.Escaped, "cell"))
+		a.say("warning: added a leading ' to %s that a spreadsheet would run as a formula", count(c.Escaped, "cell"))
 	}
 	if c.Binary > 0 {
-		a.say("replaced bytes that are not UTF-8 text in %s", count(c.Binary, "cell"))
+		a.say("warning: replaced bytes that are not UTF-8 text in %s", count(c.Binary, "cell"))
 	}
 	if c.Long > 0 {
-		a.say("a spreadsheet may truncate %s of more than 32,767 characters", count(c.Long, "cell"))
+		a.say("warning: a spreadsheet may truncate %s of more than 32,767 characters", count(c.Long, "cell"))
 	}
 	if c.Escaped+c.Binary+c.Long > 0 {
 		a.hint("a .jsonl table has the exact output")
@@ -79,7 +79,7 @@ func (a *app) showTableChanges(c results.Changes) {
 func (d *delivery) showCollected(c results.Collected) {
 	dir := d.options.Collect
 	if c.Files > 0 || !d.options.Temporary {
-		d.say("collected %s in %s", count(c.Files, "file"), dir)
+		d.sayRoutine("collected %s in %s", count(c.Files, "file"), dir)
 	}
 	if c.Removed > 0 {
 		d.say("removed %s that only the earlier results had from %s", count(c.Removed, "file"), dir)

@@ -20,7 +20,7 @@ func (a *app) openGrid(ctx context.Context) (*gridclient.Client, error) {
 		return nil, err
 	}
 	g, err := gridclient.Open(ctx, gridclient.Options{Login: l.folder(l.current), Dial: a.dial, OnRelay: func() {
-		a.say("some agents cannot be reached from this machine: relaying through the coordinator")
+		a.sayRoutine("some agents cannot be reached from this machine: relaying through the coordinator")
 	}, OnSleepers: func(text string) { a.say("%s", text) }})
 	if missing, ok := errors.AsType[*gridclient.NoLoginError](err); ok {
 		return nil, l.notLoggedIn(missing.Cause)

@@ -10,6 +10,7 @@ import (
 	"idlegrid/agent/executor"
 	"idlegrid/coordinator/internal/submitter/jobfile"
 	"idlegrid/coordinator/internal/submitter/local"
+	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -119,8 +120,8 @@ func (a *app) readJob(ctx context.Context, path string, download bool) (*loadedJ
 	}); err != nil {
 		return nil, err
 	}
-	a.noteMissing(job.missing)
-	return job, job.file.Prepare(ctx, download, a.notify)
+	a.noteMissing(job.missing, sent.Job{Group: job.file.GroupName()}.Readers())
+	return job, job.file.Prepare(ctx, download, a.notifyPreparing)
 }
 
 // hash reads the job's files and builds its manifest and plan.

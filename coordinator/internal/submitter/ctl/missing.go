@@ -17,8 +17,9 @@ var unsendable = map[unsent.Kind]string{
 	unsent.Locale:    "a PC without that locale silently uses C; set LC_ALL=C.UTF-8 to get one result everywhere",
 }
 
-// noteMissing prints one note about the files and variables that a job's units will lack, and how to send them.
-func (a *app) noteMissing(missing []unsent.Missing) {
+// noteMissing prints one note about the files and variables that a job's units will lack, how to send them, and which
+// readers would then get them.
+func (a *app) noteMissing(missing []unsent.Missing, readers string) {
 	if len(missing) == 0 {
 		return
 	}
@@ -26,7 +27,7 @@ func (a *app) noteMissing(missing []unsent.Missing) {
 	a.say("warning: %s", clean(note))
 	var remedies []string
 	if remedy := a.remedyFor(named); remedy != "" {
-		remedies = append(remedies, "if they need them, "+remedy)
+		remedies = append(remedies, "if they need them, "+remedy, readers+" can then read them")
 	}
 	for _, m := range named {
 		if limit := unsendable[m.Kind]; limit != "" && !slices.Contains(remedies, limit) {

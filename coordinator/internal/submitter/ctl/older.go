@@ -17,7 +17,7 @@ func (a *app) noteOlderAgents(m *manifest.Manifest, members []peer.Member) {
 		}
 	}
 	if older > 0 && !m.IsNative() && len(m.Features) == 0 {
-		a.say("%s may run this job without a writable working directory, /tmp or /dev/null", count(older, "older agent"))
+		a.say("warning: %s may run this job without a writable working directory, /tmp or /dev/null", count(older, "older agent"))
 		a.hint(`if the program needs them, add outputs: ["**"] to job.yaml, so that older agents skip the job`)
 	}
 }
@@ -28,6 +28,6 @@ func (a *app) noteUnreportedEffects(m *manifest.Manifest, members []peer.Member)
 		return member.Role != peer.Agent || member.Revision >= peer.RevisionEffects || member.Revision == 0 // The last run no commands.
 	})
 	if len(older) > 0 && m.IsNative() {
-		a.say("%s may run this job without reporting deleted files, empty folders and executable bits", count(len(older), "older agent"))
+		a.say("warning: %s may run this job without reporting deleted files, empty folders and executable bits", count(len(older), "older agent"))
 	}
 }

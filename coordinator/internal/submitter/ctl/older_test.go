@@ -15,7 +15,7 @@ func TestNoteOlderAgents(t *testing.T) {
 		members []peer.Member
 		want    string
 	}{
-		"plain":    {manifest.Manifest{}, mixed, "1 older agent"},
+		"plain":    {manifest.Manifest{}, mixed, "warning: 1 older agent"},
 		"upgraded": {manifest.Manifest{}, mixed[1:], ""},
 		"feature":  {manifest.Manifest{Features: []string{"outputs"}}, mixed, ""},
 		"native":   {manifest.Manifest{Runtime: manifest.RuntimeNative}, mixed, ""},

@@ -48,9 +48,9 @@ func newParallelCommand(a *app) *cobra.Command {
 			"values with those before it, and :::: reads them from files. Without any, they are the lines of standard input.\n\n" +
 			"{} is the value, {.} lacks its extension, {/} is its file name, {//} its folder, and {/.} its file name without\n" +
 			"the extension. {1} and {2/.} choose a source or column, and {#} counts from 1.\n\n" +
-			"Arguments that are files are sent. At the end the output is printed in order, and the files that the command\n" +
-			"wrote appear below the current folder. Without --in-group, all machines of the grid can read the job.\n\n" +
-			"GNU parallel's options that cannot change a result, such as -j, -k and --eta, are accepted and have no effect.",
+			"Arguments that are files or folders are sent, and --dry-run lists them. Without --in-group, all machines of the\n" +
+			"grid can read them. At the end the output is printed in order, and new files appear below the current folder.\n\n" +
+			"Units are independent of each other. GNU parallel's -j, -k, --eta and similar options have no effect.",
 		Example: "  gridctl parallel -p python=3.12,pandas python fit.py {} ::: data/*.csv\n" +
 			"  ls *.log | gridctl parallel --local 'sort {} > {.}.sorted'\n" +
 			"  gridctl parallel --pipepart -a big.csv --header : --block 50M python count.py",
@@ -120,30 +120,32 @@ func (a *app) parallel(ctx context.Context, args []string, o parallelOptions) (e
 	if err != nil {
 		return err
 	}
+	a.stdin, a.env = bytes.NewReader(translated.YAML), nil
+	a.oneLine = &oneLineJob{Job: translated, printCommands: o.printCommands}
+	for _, note := range translated.Notes {
+		a.sayRoutine("%s", note)
+	}
 	if o.save != "" {
 		return a.saveJob(translated.YAML, o)
 	}
-	withJob := *a
-	withJob.stdin, withJob.env = bytes.NewReader(translated.YAML), nil
-	withJob.oneLine = &oneLineJob{Job: translated, printCommands: o.printCommands}
 	if o.dryRun {
-		return a.endParallel(dir, withJob.printCommands(ctx))
+		return a.endParallel(dir, a.printCommands(ctx))
 	}
 	if o.joblog != "" {
-		if err := withJob.oneLine.startLog(o.joblog, o.replace); err != nil {
+		if err := a.oneLine.startLog(o.joblog, o.replace); err != nil {
 			return err
 		}
-		defer func() { err = errors.Join(err, withJob.oneLine.saveLog()) }()
+		defer func() { err = errors.Join(err, a.oneLine.saveLog()) }()
 	}
 	wanted := resultsOptions{Options: deliver.Options{Dir: dir, Wait: true, Seal: deliver.SealSoon, Replace: o.replace, Exports: o.export}}
 	wanted.Collect, wanted.Temporary = ".", true
 	if o.local {
-		return a.endParallel(dir, withJob.run(ctx, runOptions{job: stdinPath, cores: runtime.NumCPU(), results: wanted}))
+		return a.endParallel(dir, a.run(ctx, runOptions{job: stdinPath, cores: runtime.NumCPU(), results: wanted}))
 	}
-	return a.endParallel(dir, withJob.submit(ctx, submitOptions{job: stdinPath, results: wanted}))
+	return a.endParallel(dir, a.submit(ctx, submitOptions{job: stdinPath, results: wanted}))
 }
 
-// translate reads the values or the piped input, and prints the notes about the job.
+// translate reads the values or the piped input, and prints the warnings about the job.
 func (a *app) translate(ctx context.Context, args []string, o parallelOptions) (*parallel.Job, error) {
 	o.job.Result, o.job.Env = o.export.From, a.env
 	var translated *parallel.Job
@@ -155,8 +157,8 @@ func (a *app) translate(ctx context.Context, args []string, o parallelOptions) (
 	}); err != nil {
 		return nil, err
 	}
-	for _, note := range translated.Notes {
-		a.notify(note)
+	for _, warning := range translated.Warnings {
+		a.warn(warning)
 	}
 	return translated, nil
 }
@@ -181,17 +183,22 @@ func savePipedInput(path string, stdin io.Reader) error {
 	return nil
 }
 
-// printCommands is --dry-run. It checks the job, and lists all that its units would lack.
+// printCommands is --dry-run. It checks the job, and lists all files that its units would get or lack.
 func (a *app) printCommands(ctx context.Context) error {
 	loaded, err := a.readJob(ctx, stdinPath, false)
 	if err != nil {
 		return err
 	}
+	contents := loaded.file.Sent(nil)
+	a.say("would send %s", a.reviewSent(contents))
+	rows := sentRows(contents, len(contents.Files))
 	if _, named := jobfile.DescribeMissing(loaded.missing); len(named) < len(loaded.missing) {
-		for _, row := range missingRows(loaded.missing) {
-			a.notify(strings.Join(row, ": "))
-		}
+		rows = append(rows, missingRows(loaded.missing)...)
 	}
+	for _, row := range rows {
+		a.notify(strings.Join(row, ": "))
+	}
+	a.flushRoutine()
 	out := bufio.NewWriter(programOutput{a.stdout})
 	for unit := range loaded.spec.Job.Units {
 		if _, err := fmt.Fprintln(out, a.oneLine.Tag(unit)+a.oneLine.Command(unit)); err != nil {
@@ -213,6 +220,7 @@ func (a *app) endParallel(dir string, err error) error {
 	if err == nil {
 		return os.RemoveAll(dir)
 	}
+	a.flushRoutine()
 	if _, missing := os.Stat(dir); missing == nil {
 		a.say("the units' results stay in %s", dir)
 	}
@@ -238,6 +246,7 @@ func (a *app) saveJob(yaml []byte, o parallelOptions) error {
 		return fmt.Errorf("write %s: %w", o.save, err)
 	}
 	o.export.Collect = "."
+	a.flushRoutine()
 	a.say("wrote %s; to run it: gridctl submit %[1]s --wait%s", argument(o.save), allowArguments(a.allow)+exportArguments(o.export))
 	return nil
 }

@@ -36,11 +36,11 @@ func (o *parallelOptions) gnuFlags(cmd *cobra.Command) {
 	f.BoolVar(&job.Tag, "tag", false, "start each line of output with the unit's values")
 	f.StringVar(&job.TagString, "tagstring", "", "start each line of output with `TEXT`, which may have placeholders")
 	f.BoolVarP(&o.printCommands, "print-commands", "v", false, "print each unit's command before its output")
-	f.BoolVar(&o.dryRun, "dry-run", false, "print the commands instead of running them")
+	f.BoolVar(&o.dryRun, "dry-run", false, "print the commands and the files that would be sent, and run nothing")
 	f.StringVar(&o.joblog, "joblog", "", "write each unit's PC, run time and exit code to `FILE`")
 	f.StringVar(&job.Halt, "halt", "", "hold the job after failed units: `WHEN` is never, or soon,fail=N")
 	f.UintVar(&job.Tries, "retries", 0, "try a failing unit this `NUMBER` of times in all (default 3)")
-	addIneffectiveFlags(f)
+	addIneffectiveFlags(f, &job.Jobs)
 	f.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		return pflag.NormalizedName(cmp.Or(gnuSpellings[name], name))
 	})
@@ -56,10 +56,13 @@ func (o *parallelOptions) setPerUnit(text string) error {
 }
 
 // addIneffectiveFlags accepts the options that only affect how GNU parallel schedules jobs and shows their progress.
-func addIneffectiveFlags(f *pflag.FlagSet) {
-	for _, names := range strings.Fields("jobs,j max-procs,P nice load memfree delay tmpdir") {
-		name, short, _ := strings.Cut(names, ",")
-		f.StringP(name, short, "", "has no effect")
+func addIneffectiveFlags(f *pflag.FlagSet, jobSlots *string) {
+	for name, short := range map[string]string{"jobs": "j", "max-procs": "P"} {
+		f.StringVarP(jobSlots, name, short, "", "has no effect")
+		f.Lookup(name).Hidden = true
+	}
+	for _, name := range strings.Fields("nice load memfree delay tmpdir") {
+		f.String(name, "", "has no effect")
 		f.Lookup(name).Hidden = true
 	}
 	for _, names := range strings.Fields("keep-order,k ungroup,u verbose,t line-buffer eta bar progress will-cite no-notice gnu plain noswap compress shuf") {

@@ -275,5 +275,6 @@ func (a *app) announce(units, todo uint64, o runOptions) {
 	if o.results.Temporary {
 		place = ""
 	}
-	a.say("running %s on %s%s", text, count(o.cores, "core"), place)
+	a.sayRoutine("running %s on %s%s", text, count(o.cores, "core"), place)
+	a.flushRoutine()
 }

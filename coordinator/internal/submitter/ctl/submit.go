@@ -14,11 +14,11 @@ import (
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/jobfile"
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
-	gridv1 "idlegrid/proto/grid/v1"
 )
 
 type submitOptions struct {
@@ -93,7 +93,7 @@ func (a *app) dryRun(ctx context.Context, o submitOptions) error {
 		return err
 	}
 	build, m := loaded.build, loaded.build.Manifest
-	v := dryRunView{jobView: newJobView(loaded), Bundles: m.Bundles(), Shards: m.Shards(), Expires: m.Expires}
+	v := dryRunView{jobView: a.newJobView(loaded), Bundles: m.Bundles(), Shards: m.Shards(), Expires: m.Expires}
 	for _, f := range build.Files {
 		v.Blobs = append(v.Blobs, blobView{File: f.Path, Bytes: f.Blob.Size, Digest: f.Blob.Digest.String()})
 		v.UploadBytes += f.Blob.Size
@@ -103,7 +103,7 @@ func (a *app) dryRun(ctx context.Context, o submitOptions) error {
 }
 
 func (v *dryRunView) rows(wide bool) [][]string {
-	rows := append(v.jobView.rows(),
+	rows := append(v.jobView.rows(wide),
 		[]string{"bundles", fmt.Sprintf("%d in %s", v.Bundles, count(int(v.Shards), "shard"))},
 		[]string{"upload", fmt.Sprintf("%s, %s at most", count(len(v.Blobs), "blob"), bytesText(v.UploadBytes))},
 		[]string{"kept until", wording.Minute(v.Expires)},
@@ -141,14 +141,14 @@ func (a *app) submitLoaded(ctx context.Context, g *gridclient.Client, loaded *lo
 		Select: func(build *manifest.Build) (*job.Selection, error) {
 			return a.selectUnits(ctx, g, build, job.SelectOptions{Fresh: o.fresh})
 		},
-		Upload: func(m *manifest.Manifest, group *gridv1.GroupState, upload func() error) error {
+		Announce: func(j sent.Job) { a.say("sending %s", a.reviewSent(j)) },
+		Upload: func(m *manifest.Manifest, upload func() error) error {
 			if advice := loaded.support[spec.Program].Advice; advice != "" && m.CheckpointEvery() != 0 {
 				a.say("%s: %s", spec.Program, advice)
 			}
 			if a.noteOlderAgents(m, g.Members()); o.results.Collect != "" {
 				a.noteUnreportedEffects(m, g.Members())
 			}
-			a.noteReaders(group)
 			defer a.showBytes("uploading", g.Uploads.Bytes)()
 			return upload()
 		},
@@ -161,7 +161,8 @@ func (a *app) submitLoaded(ctx context.Context, g *gridclient.Client, loaded *lo
 		return a.deliverReused(ctx, submitted, o.results)
 	}
 	m := j.Manifest()
-	a.say("submitted %s: %s, results kept until %s", m.Name, count(m.Units, "unit"), untilText(m.Expires))
+	a.sayRoutine("submitted %s: %s, results kept until %s", m.Name, count(m.Units, "unit"), untilText(m.Expires))
+	a.flushRoutine()
 	switch why := submitted.Reply.GetWhy(); {
 	case submitted.Reply.GetSeeded() > 0:
 	case why != "":
@@ -183,7 +184,7 @@ func (a *app) submitLoaded(ctx context.Context, g *gridclient.Client, loaded *lo
 // deliverReused ends a submission in which no unit has to run.
 func (a *app) deliverReused(ctx context.Context, s *job.Submitted, o resultsOptions) error {
 	m := s.Build.Manifest
-	a.say("nothing was submitted, because no unit has to run")
+	a.sayRoutine("nothing was submitted, because no unit has to run")
 	if a.isDocument() {
 		if err := a.show(data{value: submittedView{Name: m.Name, Expires: m.Expires}}); err != nil {
 			return err
@@ -206,7 +207,7 @@ func (a *app) selectUnits(ctx context.Context, g *gridclient.Client, build *mani
 	o.Notify = a.notify
 	selection, err := job.Select(ctx, g, build, o)
 	if selection != nil && !o.Fresh {
-		a.say("reusing the results of %d of %s", selection.Reused(), count(selection.Units(), "unit"))
+		a.sayRoutine("reusing the results of %d of %s", selection.Reused(), count(selection.Units(), "unit"))
 	}
 	return selection, err
 }
@@ -227,15 +228,6 @@ func (a *app) narrowToChanged(ctx context.Context, loaded *loadedJob, fresh bool
 	loaded.numbers = selection.Missing
 	loaded.plan, err = plan.Open(loaded.build.Manifest, loaded.build.ReadBlob)
 	return err
-}
-
-// noteReaders reports who can read a job of a group, or of none.
-func (a *app) noteReaders(group *gridv1.GroupState) {
-	if group == nil {
-		a.say("all machines of the grid can read this job's program and data, because it has no group")
-		return
-	}
-	a.say("the job is encrypted for this login and the %s of group %s", count(len(group.GetMachines()), "machine"), clean(group.GetName()))
 }
 
 // readingProgress returns a function that runs a step which reads the job's files, and shows its progress.

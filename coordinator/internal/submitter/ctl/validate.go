@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 
 	"idlegrid/agent/executor"
 	"idlegrid/coordinator/internal/submitter/jobfile"
+	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/coordinator/internal/terms"
 	"idlegrid/jobs"
@@ -24,7 +26,7 @@ func newValidateCommand(a *app) *cobra.Command {
 		Use:   "validate job.yaml",
 		Short: "Check a job.yaml, its files and its program",
 		Long: "validate lists every mistake in a job.yaml with its line. For a valid job it solves the packages, and shows\n" +
-			"the settings and the first commands.",
+			"the settings, the first commands, and the files that would be sent. -o wide lists every file with its reason.",
 		Example: "  gridctl validate tour/job.yaml\n  generate-job | gridctl validate -f -",
 		RunE:    func(cmd *cobra.Command, _ []string) error { return a.validate(cmd.Context(), job) },
 	}
@@ -40,8 +42,8 @@ func (a *app) validate(ctx context.Context, path string) error {
 	if err != nil {
 		return err
 	}
-	v := newJobView(job)
-	return a.show(data{value: v, rows: v.rows(), names: []string{v.Name}})
+	v := a.newJobView(job)
+	return a.show(data{value: v, rows: v.rows(a.format == formatWide), names: []string{v.Name}})
 }
 
 // checkJob is loadJob without downloads, and for programs the problems are data.
@@ -106,9 +108,12 @@ type jobView struct {
 	Commands  [][]string `json:"commands"`
 	Cores     int        `json:"cores"`
 	Platforms []string   `json:"platforms,omitempty"`
+	// Sent lists the files and variables that leave this computer.
+	Sent sent.Job `json:"sent"`
 	// NotSent lists the files and variables that the units will lack.
 	NotSent []unsent.Missing `json:"not_sent,omitempty"`
 
+	summary string     // of Sent
 	options [][]string // rows for the keys that only some jobs have
 
 	timeout, keep, checkpoint time.Duration
@@ -124,7 +129,8 @@ type programView struct {
 // shownCommands is the number of units whose command lines validate shows.
 const shownCommands = 3
 
-func newJobView(job *loadedJob) *jobView {
+// newJobView also prints the warnings about the files that the job sends.
+func (a *app) newJobView(job *loadedJob) *jobView {
 	spec, build := job.spec, job.build
 	m := build.Manifest
 	v := &jobView{
@@ -159,7 +165,8 @@ func newJobView(job *loadedJob) *jobView {
 			v.options = append(v.options, []string{fmt.Sprintf("unit %d", n), manifest.JoinWords(words)})
 		}
 	}
-	v.NotSent, v.options = job.missing, append(v.options, missingRows(job.missing)...)
+	v.Sent, v.NotSent = job.file.Sent(build), job.missing
+	v.summary = a.reviewSent(v.Sent)
 	if m.Combine != nil {
 		c := newProgramView(spec.CombineProgram, m.Combine.Program, m.Combine.Args)
 		v.Combine = &c
@@ -188,7 +195,7 @@ func (p programView) String() string {
 	return text
 }
 
-func (v *jobView) rows() [][]string {
+func (v *jobView) rows(wide bool) [][]string {
 	combine := "none"
 	if v.Combine != nil {
 		combine = v.Combine.String()
@@ -210,7 +217,11 @@ func (v *jobView) rows() [][]string {
 		{"checkpoints", v.checkpoints()},
 		{"combine", combine},
 	}
-	return append(rows, v.options...)
+	limit := listedFiles
+	if wide {
+		limit = len(v.Sent.Files)
+	}
+	return slices.Concat(rows, v.options, [][]string{{"sends", v.summary}}, sentRows(v.Sent, limit), missingRows(v.NotSent))
 }
 
 // checkpoints says in words how the program's checkpoints are made.

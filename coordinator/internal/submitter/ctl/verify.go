@@ -142,9 +142,9 @@ func (a *app) noteUnverified(j *job.Job) {
 	switch state := j.Ended(); {
 	case percent == 0 || state == gridclient.StateSealed: // It has passed, or its submitter chose to skip that.
 	case state != "":
-		a.say("these results may not have been verified, and a job that is %s cannot be", state)
+		a.say("warning: these results may not have been verified, and a job that is %s cannot be", state)
 	default:
-		a.say("this command did not verify the results; the job has verify: %s%%, which its submitter runs with: gridctl verify %s",
+		a.say("warning: this command did not verify the results; the job has verify: %s%%, which its submitter runs with: gridctl verify %s",
 			strconv.FormatFloat(percent, 'f', -1, 64), j.ID().Short())
 	}
 }

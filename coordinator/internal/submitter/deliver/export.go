@@ -99,7 +99,7 @@ func (d *delivery) inputMatcher(ctx context.Context) func(string, jobs.Digest) (
 	load := sync.OnceValues(func() (map[file]bool, error) {
 		inputs, err := d.source.Inputs(ctx)
 		if err != nil && d.hooks.Notify != nil {
-			d.hooks.Notify(fmt.Sprintf("no earlier file is removed, because the job's list of inputs cannot be read: %v", err))
+			d.hooks.Notify(fmt.Sprintf("warning: no earlier file is removed, because the job's list of inputs cannot be read: %v", err))
 		}
 		files := map[file]bool{}
 		for _, in := range inputs {

@@ -6,6 +6,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/jobfile"
+	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
@@ -20,8 +21,10 @@ type SubmitOptions struct {
 	Select func(*manifest.Build) (*Selection, error)
 	// Read runs a step that reads the job's files, for example to show its progress. action describes the step.
 	Read func(action string, step func() error) error
-	// Upload runs the upload of a job with this public manifest. group is nil unless the job is confidential.
-	Upload func(m *manifest.Manifest, group *gridv1.GroupState, upload func() error) error
+	// Announce receives the files and variables that are about to be uploaded.
+	Announce func(sent.Job)
+	// Upload runs the upload of a job with this public manifest.
+	Upload func(m *manifest.Manifest, upload func() error) error
 	// Withdraw is that of gridclient.SubmitOptions.
 	Withdraw bool
 	// SkipJobList saves fetching all of the user's jobs, for a client that has submitted before. The job may then count as older
@@ -37,7 +40,7 @@ func (o *SubmitOptions) setDefaults() {
 		o.Read = func(_ string, step func() error) error { return step() }
 	}
 	if o.Upload == nil {
-		o.Upload = func(_ *manifest.Manifest, _ *gridv1.GroupState, upload func() error) error { return upload() }
+		o.Upload = func(_ *manifest.Manifest, upload func() error) error { return upload() }
 	}
 }
 
@@ -84,7 +87,18 @@ func Submit(ctx context.Context, client *gridclient.Client, file *jobfile.File, 
 	if s.Selection != nil && len(s.Selection.Missing) == 0 {
 		return &s.Submitted, supersede(ctx, client, s.Selection)
 	}
-	return &s.Submitted, s.upload(ctx)
+	changed := s.Build
+	if s.Selection != nil {
+		if changed, err = s.Selection.Subset(s.Build); err != nil {
+			return nil, err
+		}
+	}
+	if o.Announce != nil {
+		contents := file.Sent(changed)
+		contents.Machines = len(s.group.GetMachines())
+		o.Announce(contents)
+	}
+	return &s.Submitted, s.upload(ctx, changed)
 }
 
 func (s *submission) build(ctx context.Context, file *jobfile.File) (*manifest.Build, error) {
@@ -108,14 +122,14 @@ func (s *submission) build(ctx context.Context, file *jobfile.File) (*manifest.B
 }
 
 // upload submits the units that have to run, and sets Job and Reply.
-func (s *submission) upload(ctx context.Context) (err error) {
+func (s *submission) upload(ctx context.Context, changed *manifest.Build) (err error) {
 	action, o := "packing small files", s.options
 	if s.group != nil {
 		action = "encrypting the job's files"
 	}
 	var final gridclient.Submission
 	if err := o.Read(action, func() (err error) {
-		final, err = s.finalBuild(ctx)
+		final, err = s.finalBuild(ctx, changed)
 		return err
 	}); err != nil {
 		return err
@@ -123,7 +137,7 @@ func (s *submission) upload(ctx context.Context) (err error) {
 	for _, warning := range gridclient.GroupWarnings(s.group) {
 		o.Notify(warning)
 	}
-	err = o.Upload(final.Manifest, s.group, func() (err error) {
+	err = o.Upload(final.Manifest, func() (err error) {
 		s.Reply, err = s.client.Submit(ctx, final.Payload, gridclient.SourcesOf(final.Build), gridclient.SubmitOptions{Withdraw: o.Withdraw})
 		return err
 	})
@@ -152,15 +166,9 @@ func (s *submission) open(id jobs.JobID) error {
 }
 
 // finalBuild returns the job to submit. If it reuses results, finalBuild records how the new ones complete them.
-func (s *submission) finalBuild(ctx context.Context) (final gridclient.Submission, _ error) {
-	if s.Selection == nil {
-		return s.client.ForSubmission(ctx, s.Build, s.group)
-	}
-	subset, err := s.Selection.Subset(s.Build)
-	if err == nil {
-		final, err = s.client.ForSubmission(ctx, subset, s.group)
-	}
-	if err != nil {
+func (s *submission) finalBuild(ctx context.Context, changed *manifest.Build) (gridclient.Submission, error) {
+	final, err := s.client.ForSubmission(ctx, changed, s.group)
+	if err != nil || s.Selection == nil {
 		return final, err
 	}
 	return final, s.Selection.Record(final.ID(), s.Build)

@@ -78,7 +78,7 @@ func (f *File) Prepare(ctx context.Context, download bool, notify func(message s
 		notify(fmt.Sprintf("the inputs' ** skips %s, which holds results: name that folder if you mean it", folder))
 	}
 	for _, note := range f.Spec.Notes {
-		notify(note)
+		notify("warning: " + note)
 	}
 	for _, name := range slices.Sorted(maps.Keys(f.Support)) {
 		if warning := f.Support[name].Warning; warning != "" {
@@ -98,7 +98,7 @@ func (f *File) Prepare(ctx context.Context, download bool, notify func(message s
 		return err
 	}
 	if err := stage.CheckPlatform(m); err != nil {
-		notify(fmt.Sprintf("the combine step cannot run here: %v", err))
+		notify(fmt.Sprintf("warning: the combine step cannot run here: %v", err))
 	}
 	return nil
 }

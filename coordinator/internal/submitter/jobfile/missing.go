@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"idlegrid/coordinator/internal/submitter/argv"
 	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs/manifest"
 )
@@ -77,8 +78,9 @@ func commandsOf(s *manifest.Spec) (scripts []unsent.Script, arguments []unsent.A
 			scripts = append(scripts, unsent.Script{Text: "f" + v.Value})
 		}
 	}
+	classified := argv.Parse(words).Arguments
 	for i, template := range m.Args {
-		if !strings.Contains(words[i], unsent.Placeholder) {
+		if !strings.Contains(words[i], unsent.Placeholder) || !classified[i].Role.MayBeRead() {
 			continue
 		}
 		argument := unsent.Argument{Template: template, After: m.Args[max(0, i-1)]}

@@ -33,9 +33,9 @@ const replacementHint = "there are {}, {.}, {/}, {//}, {/.}, the same with a sou
 type command struct {
 	argv     []string
 	env      []manifest.EnvVar // the values and functions that a shell script refers to
-	words    []string          // that may name files
-	programs []string          // that it runs
-	numbered bool              // it needs the number of its unit
+	words    []word
+	programs []string // that it runs
+	numbered bool     // it needs the number of its unit
 }
 
 // parseCommand translates a line that GNU parallel would give to a shell. A shell runs it only if it needs one, because a plain
@@ -60,27 +60,31 @@ func parseCommand(line string, v *values, grouped bool) (*command, error) {
 	}
 	if v.counts == nil && len(functions) == 0 && !shellSyntax.MatchString(replacement.ReplaceAllString(line, "x")) {
 		c.argv, c.env = strings.Fields(template), nil
-		c.words = c.argv
+		c.words = plainWords(c.argv)
 		return c, nil
 	}
 	if c.env = append(c.env, functions...); mentions(line, functions, "PARALLEL_SEQ") {
 		c.env, c.numbered = append(c.env, manifest.EnvVar{Name: "PARALLEL_SEQ", Value: "${unit}"}), true
 	}
 	text, err := insertVariables(script)
-	c.argv, c.words = []string{"bash", "-c", escapePlaceholders(c.unsetAbsent(v) + text)}, shellWords(template)
+	c.argv, c.words = []string{"bash", "-c", escapePlaceholders(c.unsetAbsent(v) + text)}, shellWords(script, c.env)
 	return c, cmp.Or(err, checkEvaluation(line, v))
 }
 
 // listOfCommands runs each value as a script.
 func listOfCommands(scripts manifest.Column) *command {
 	c := &command{argv: []string{"bash", "-c", "${" + scripts.Name + "}"}, env: exportedFunctions(scripts.Values...)}
+	seen := map[word]bool{}
 	for _, script := range scripts.Values {
-		c.words = append(c.words, shellWords(escapePlaceholders(script))...)
+		for _, w := range shellWords(script, nil) {
+			if !seen[w] {
+				c.words, seen[w] = append(c.words, w), true
+			}
+		}
 		c.programs = append(c.programs, unsent.Commands(script)...)
 	}
-	slices.Sort(c.words)
 	slices.Sort(c.programs)
-	c.words, c.programs = slices.Compact(c.words), slices.Compact(c.programs)
+	c.programs = slices.Compact(c.programs)
 	return c
 }
 
@@ -158,44 +162,3 @@ func (c *command) variableFor(placeholder string) string {
 	}
 	return v.Name
 }
-
-// shellWord matches a word of a shell script, with the redirection of output that may precede it.
-var shellWord = regexp.MustCompile(`(>>?\s*)?((?:"[^"]*"|'[^']*'|[^\s|&;<>()"'])+)`)
-
-// shellWords returns the words of a script without their quotes. Of a file that is overwritten, only the folder is returned.
-func shellWords(script string) (words []string) {
-	for _, match := range shellWord.FindAllStringSubmatch(script, -1) {
-		word := strings.NewReplacer(`"`, "", "'", "", "$${PWD}/", "", "$PWD/", "").Replace(match[2])
-		if strings.TrimSpace(match[1]) == ">" { // A file that is appended to is an input too.
-			word = word[:strings.LastIndex(word, "/")+1] + outputMark
-		}
-		if alternatives.MatchString(quotedText.ReplaceAllString(match[2], "")) {
-			words = append(words, withAlternatives(word)...)
-		} else {
-			words = append(words, word)
-		}
-	}
-	return words
-}
-
-var quotedText = regexp.MustCompile(`"[^"]*"|'[^']*'`)
-
-// alternatives matches a shell's {a,b}, but no placeholder.
-var alternatives = regexp.MustCompile(`\{[^{}$]*,[^{}$]*\}`)
-
-// withAlternatives returns the words that a shell makes of one with braces, up to a limit.
-func withAlternatives(word string) []string {
-	const limit = 1000
-	words := []string{word}
-	for i := 0; i < len(words) && len(words) < limit; i++ {
-		if at := alternatives.FindStringIndex(words[i]); at != nil {
-			for part := range strings.SplitSeq(words[i][at[0]+1:at[1]-1], ",") {
-				words = append(words, words[i][:at[0]]+part+words[i][at[1]:])
-			}
-		}
-	}
-	return words
-}
-
-// outputMark stands for the name of a file that the shell overwrites. No file has this name.
-const outputMark = "\x00"

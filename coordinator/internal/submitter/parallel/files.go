@@ -13,6 +13,7 @@ import (
 
 	"github.com/bmatcuk/doublestar/v4"
 
+	"idlegrid/coordinator/internal/submitter/argv"
 	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/environment"
@@ -32,28 +33,33 @@ var systemPath = regexp.MustCompile(`^/(usr|bin|sbin|lib\w*|etc|dev|proc)/`)
 // findFiles returns the entries for the keys inputs and folders. Words that name files or folders are sent. The other folders of
 // the project exist too, so that units can write into them as a direct run does.
 // result is the glob of files that the units write, and that must not be sent although an earlier run has left them here.
-func (c *command) findFiles(v *values, result string) (inputs, folders []string, err error) {
-	for _, word := range c.words {
-		if option, value, found := strings.Cut(word, "="); found && !strings.Contains(option, "/") && !exists(word) {
-			word = value
+func (j *Job) findFiles(words []word, result string) (inputs, folders []string, err error) {
+	for _, w := range words {
+		if w.Role == argv.Excluded || w.Role == argv.Ambiguous && !w.hasValue() {
+			j.excluded = append(j.excluded, expansions(w.Value, j.values)...)
+			continue
 		}
-		names := expansions(word, v)
-		existing, everyUnitHasFiles := []string(nil), len(names) > 0
+		if !w.Role.MayBeRead() && w.Role != argv.Output && !w.isShellGlob {
+			continue
+		}
+		if key, value, found := strings.Cut(w.Value, "="); found && !strings.Contains(key, "/") && !exists(w.Value) {
+			w.Value, w.isShellGlob = value, false
+		}
+		names := expansions(w.Value, j.values)
 		for _, name := range names {
+			name, _, _ = strings.Cut(name, unknownPart)
+			if w.Role == argv.Output && isProjectFolder(name) {
+				name += "/"
+			}
 			if dir := path.Dir(filepath.ToSlash(name)); isProjectFolder(dir) {
 				folders = append(folders, dir)
 			}
-			files, err := filesNamedBy(name, strings.ContainsAny(word, "*?["))
-			if err != nil {
-				return nil, nil, err
-			}
-			files = slices.DeleteFunc(files, func(file string) bool { return doublestar.MatchUnvalidated(result, file) })
-			existing, everyUnitHasFiles = append(existing, files...), everyUnitHasFiles && len(files) > 0
 		}
-		if everyUnitHasFiles && strings.Contains(word, "${arg") {
-			existing = []string{word} // Each unit gets only its own.
+		entries, err := j.inputsFor(w, names, result)
+		if err != nil {
+			return nil, nil, err
 		}
-		inputs = append(inputs, existing...)
+		inputs = append(inputs, entries...)
 	}
 	entries, err := os.ReadDir(".")
 	for _, e := range entries {
@@ -65,28 +71,75 @@ func (c *command) findFiles(v *values, result string) (inputs, folders []string,
 	return withoutCovered(slices.Compact(inputs), nil), firstDistinct(folders, maxFolders), err
 }
 
+// inputsFor returns the entries of inputs for a word, whose texts in the units are names.
+func (j *Job) inputsFor(w word, names []string, result string) (entries []string, err error) {
+	if w.Role == argv.Output {
+		return nil, nil
+	}
+	everyUnitHasFiles := len(names) > 0
+	for _, name := range names {
+		files, err := j.filesNamedBy(w, name)
+		if err != nil {
+			return nil, err
+		}
+		files = slices.DeleteFunc(files, func(file string) bool { return doublestar.MatchUnvalidated(result, file) })
+		for _, file := range files {
+			j.recordOrigin(file, name, len(names) > 1)
+		}
+		entries, everyUnitHasFiles = append(entries, files...), everyUnitHasFiles && len(files) > 0
+	}
+	if everyUnitHasFiles && w.hasValue() {
+		return []string{goPattern(w.Value)}, nil // Each unit gets only its own.
+	}
+	return entries, nil
+}
+
+func (w word) hasValue() bool { return strings.Contains(w.Value, "${arg") }
+
 func exists(name string) bool {
 	_, err := os.Stat(name)
 	return err == nil
 }
 
-// filesNamedBy returns the files and folders of the project that a word names.
-func filesNamedBy(word string, isGlob bool) (files []string, err error) {
-	names := []string{word}
-	if isGlob && !exists(word) && filepath.IsLocal(word) {
-		names, _ = filepath.Glob(word) // A word that is no valid pattern names nothing.
-		names = slices.DeleteFunc(names, func(name string) bool { return strings.HasPrefix(filepath.Base(name), ".") })
+// onlyWildcards matches a pattern without any fixed part of a name, such as *, *.* or [a-z]*.
+var onlyWildcards = regexp.MustCompile(`^([*?./]|\[[^]]*\]+)+$`)
+
+// filesNamedBy returns the files and folders of the project that a word names, in a unit where it has the given text.
+func (j *Job) filesNamedBy(w word, text string) (files []string, err error) {
+	names := []string{text}
+	if strings.ContainsAny(w.Value, "*?[") && !exists(text) && filepath.IsLocal(text) {
+		names = visibleMatches(text)
+		if onlyWildcards.MatchString(text) && (!w.isShellGlob || !w.Role.MayBeRead()) {
+			if !w.isShellGlob && len(names) > 0 { // Package unsent warns of the globs that a shell expands.
+				j.warn(fmt.Sprintf("%.40q is taken for text, and sends no files; if the program expands it, send them with --input", text))
+			}
+			return nil, nil
+		}
 	}
 	for _, name := range names {
 		send, err := shouldSend(name)
 		if err != nil {
 			return nil, err
 		}
-		if send {
+		if takesFolders := w.Role == argv.Path || w.isShellGlob; send && (takesFolders || !isProjectFolder(name)) {
 			files = append(files, path.Clean(filepath.ToSlash(name)))
 		}
 	}
 	return files, nil
+}
+
+// goPattern translates a shell's glob. In Go, [!a] would match the very letter that it excludes.
+func goPattern(glob string) string { return strings.ReplaceAll(glob, "[!", "[^") }
+
+// visibleMatches expands a glob. A match is left out if a wildcard stands for a hidden file or folder.
+func visibleMatches(glob string) []string {
+	names, _ := filepath.Glob(goPattern(glob)) // A word that is no valid pattern names nothing.
+	written := strings.Split(filepath.ToSlash(glob), "/")
+	return slices.DeleteFunc(names, func(name string) bool {
+		return slices.ContainsFunc(strings.Split(filepath.ToSlash(name), "/"), func(element string) bool {
+			return strings.HasPrefix(element, ".") && !slices.Contains(written, element)
+		})
+	})
 }
 
 func isProjectFolder(name string) bool {
@@ -161,15 +214,15 @@ func firstDistinct(names []string, most int) (first []string) {
 func currentFolderPrefix() *regexp.Regexp {
 	dir, err := os.Getwd()
 	if err != nil || filepath.Dir(dir) == dir {
-		dir = outputMark // No text has it.
+		dir = unknownPart // No text has it.
 	}
 	return regexp.MustCompile(`(^|[\s"'=<>])` + regexp.QuoteMeta(dir+string(filepath.Separator)) + `([^\s/])`)
 }
 
 // findEnvironment returns the project's first file that lists packages, if the command runs Python.
 func (c *command) findEnvironment() string {
-	runsPython := slices.ContainsFunc(c.words, func(word string) bool {
-		return strings.HasPrefix(word, "python") || word == "papermill" || strings.HasSuffix(word, ".py")
+	runsPython := slices.ContainsFunc(c.words, func(w word) bool {
+		return strings.HasPrefix(w.Value, "python") || w.Value == "papermill" || strings.HasSuffix(w.Value, ".py")
 	})
 	if !runsPython {
 		return ""

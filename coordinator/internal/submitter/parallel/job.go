@@ -10,14 +10,19 @@ import (
 
 // Job is a translated command line.
 type Job struct {
-	YAML  []byte
-	Notes []string // for the user
+	YAML     []byte
+	Notes    []string // routine information for the user
+	Warnings []string // about possible differences from a direct run
 
 	line   string // the command, with GNU parallel's replacement strings; empty if each value is a command
 	tag    string // the same for --tag
 	values *values
 	// madeRelative is set if an absolute path in the command or its values was replaced.
 	madeRelative bool
+
+	origins   map[string]origin // by file or folder that the command names
+	excluded  []string          // the patterns of options such as --exclude
+	pipedFile string            // see Options.PipedFile
 }
 
 // Command returns a unit's command as a shell would get it.

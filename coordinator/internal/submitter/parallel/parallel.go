@@ -6,8 +6,11 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -52,7 +55,8 @@ type Options struct {
 	Tag           bool
 	TagString     string
 	Halt          string
-	Tries         uint // --retries; 0: not given
+	Jobs          string // -j
+	Tries         uint   // --retries; 0: not given
 	PipePart      bool
 	PipedFile     string // has the standard input of --pipe; empty without that option
 	Block         string
@@ -62,7 +66,7 @@ func (o *Options) splits() bool { return o.PipePart || o.PipedFile != "" }
 
 // Translate returns the job for "COMMAND ::: VALUES…". Without any source the values are the lines of stdin.
 func Translate(args []string, stdin io.Reader, o Options) (*Job, error) {
-	j, units := &Job{values: &values{}}, &writer{}
+	j, units := &Job{values: &values{}, origins: map[string]origin{}, pipedFile: o.PipedFile}, &writer{}
 	words, err := j.readUnits(args, stdin, &o, units)
 	if err != nil {
 		return nil, err
@@ -82,7 +86,11 @@ func Translate(args []string, stdin io.Reader, o Options) (*Job, error) {
 		return nil, err
 	}
 	if os.Getenv("PARALLEL") != "" {
-		j.note("the options in $PARALLEL do not apply to gridctl")
+		j.warn("the options in $PARALLEL do not apply to gridctl")
+	}
+	if n, err := strconv.Atoi(o.Jobs); err == nil && n == 1 && !strings.HasPrefix(o.Jobs, "+") { // +1 is one more than there are cores.
+		j.warn("-j1 has no effect: units are independent, so they run at the same time and do not see each other's files; " +
+			"join commands that depend on each other with &&")
 	}
 	w := &writer{}
 	if err := j.writeSettings(w, c, &o); err != nil {
@@ -90,7 +98,7 @@ func Translate(args []string, stdin io.Reader, o Options) (*Job, error) {
 	}
 	if len(o.Packages) == 0 && o.Environment == "" {
 		for _, name := range c.programs {
-			j.note(ownProgram(name))
+			j.warn(ownProgram(name))
 		}
 	}
 	w.section("units", true)
@@ -101,9 +109,12 @@ func Translate(args []string, stdin io.Reader, o Options) (*Job, error) {
 	return j, nil
 }
 
-func (j *Job) note(text string) {
-	if text != "" && !slices.Contains(j.Notes, text) {
-		j.Notes = append(j.Notes, text)
+func (j *Job) note(text string) { j.Notes = append(j.Notes, text) }
+
+// warn adds a warning, unless it is empty or a repeat.
+func (j *Job) warn(text string) {
+	if text != "" && !slices.Contains(j.Warnings, text) {
+		j.Warnings = append(j.Warnings, text)
 	}
 }
 
@@ -128,7 +139,7 @@ func (j *Job) readUnits(args []string, stdin io.Reader, o *Options, w *writer) (
 	}
 	for _, s := range sources {
 		if !o.SkipEmpty {
-			j.note(s.invisibleText(o.Colsep != ""))
+			j.warn(s.invisibleText(o.Colsep != ""))
 		}
 	}
 	if j.values, err = arrange(sources, o); err != nil {
@@ -138,7 +149,7 @@ func (j *Job) readUnits(args []string, stdin io.Reader, o *Options, w *writer) (
 		j.values.Columns[i].Values = j.relativePaths(j.values.Columns[i].Values)
 	}
 	if o.Colsep != "" {
-		j.note(j.values.quotedCell())
+		j.warn(j.values.quotedCell())
 	}
 	j.values.write(w)
 	return words, nil
@@ -150,7 +161,7 @@ func (j *Job) relativePaths(texts []string) []string {
 	for i, text := range texts {
 		if relative[i] = prefix.ReplaceAllString(text, "$1./$2"); relative[i] != text {
 			j.madeRelative = true
-			j.note("absolute paths below the current folder are relative in the units, and in their output")
+			j.warn("absolute paths below the current folder are relative in the units, and in their output")
 		}
 	}
 	return relative
@@ -185,7 +196,7 @@ func (j *Job) commandLine(words []string, o *Options) (string, error) {
 		}
 	}
 	line := strings.Join(words, " ")
-	j.note(j.values.unknownName(line))
+	j.warn(j.values.unknownName(line))
 	hasValues := !o.NoValues && !o.splits()
 	switch usesValue := replacement.MatchString(strings.ReplaceAll(line, "{#}", "")); {
 	case strings.TrimSpace(line) == "" && hasValues && len(j.values.Columns) == 1:
@@ -229,9 +240,12 @@ func (j *Job) tagLine(o *Options) (string, error) {
 
 // writeSettings writes all keys but units.
 func (j *Job) writeSettings(w *writer, c *command, o *Options) error {
-	inputs, folders, err := c.findFiles(j.values, o.Result)
+	inputs, folders, err := j.findFiles(c.words, o.Result)
 	if err != nil {
 		return err
+	}
+	for _, input := range o.Inputs {
+		j.origins[path.Clean(filepath.ToSlash(input))] = origin{"named by --input", true}
 	}
 	if len(o.Packages) == 0 && o.Environment == "" {
 		if o.Environment = c.findEnvironment(); o.Environment != "" {

@@ -76,7 +76,7 @@ func TestFilesOfTheFirstUnit(t *testing.T) {
 		"echo x >>{}¦:::¦list.txt":                            " | list.txt | data out",
 		"cat {}/*.idx¦:::¦data":                               " | data/a.idx data/b c.idx | data out",
 		"ls¦data¦data/a.csv¦.¦/dev/null¦{#}" + files:          "data/a.csv data/a.idx data/b c.csv data/b c.idx |  | data out",
-		"echo¦:::¦not-a-file¦list.txt¦::::¦windows.txt":       "list.txt |  | data out",
+		"cat¦:::¦not-a-file¦list.txt¦::::¦windows.txt":        "list.txt |  | data out",
 	} {
 		p := planOf(t, line, Options{})
 		u, err := p.Unit(0)
@@ -110,7 +110,7 @@ units:
   parameters:
     arg: ["a"]
 `
-	if must(t, err); string(j.YAML) != want || len(j.Notes) != 0 {
+	if must(t, err); string(j.YAML) != want || len(j.Notes)+len(j.Warnings) != 0 {
 		t.Errorf("%q\n%s", j.Notes, j.YAML)
 	}
 }
@@ -124,7 +124,7 @@ func TestLinesOfValues(t *testing.T) {
 		"a\nb\n\n": {`["a", "b", ""]`, `line 3 of standard input is passed as it is: ""`},
 	} {
 		j, err := Translate([]string{"echo"}, strings.NewReader(text), Options{})
-		if must(t, err); !strings.Contains(string(j.YAML), want.values) || strings.Join(j.Notes, "") != want.note {
+		if must(t, err); !strings.Contains(string(j.YAML), want.values) || strings.Join(j.Warnings, "") != want.note {
 			t.Errorf("%q: %q\n%s", text, j.Notes, j.YAML)
 		}
 	}
@@ -142,7 +142,7 @@ func TestEnvironmentOfTheProject(t *testing.T) {
 	} {
 		t.Chdir(t.TempDir())
 		must(t, os.CopyFS(".", fstest.MapFS{"requirements.txt": {Data: []byte(c.requirements)}, "pyproject.toml": {Data: []byte(c.pyproject)}}))
-		if got := (&command{words: []string{"python3"}}).findEnvironment(); got != c.want {
+		if got := (&command{words: plainWords([]string{"python3"})}).findEnvironment(); got != c.want {
 			t.Errorf("%+v: got %q", c, got)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -21,6 +22,10 @@ func (h *handle) answer() (any, error) {
 	case requestUnsent:
 		missing, err := findUnsent(h.Path)
 		return unsentEvent{start, missing}, err
+	case requestDescribe:
+		var j sent.Job
+		err := readDescription(h.Path, &j)
+		return describeEvent{start, sent.Describe(j)}, err
 	default:
 		withheld, err := h.collect()
 		return collectEvent{start, withheld}, err
@@ -49,17 +54,25 @@ type work struct {
 	Set       []string        `json:"set"` // the names of the client's variables, which may have changed since it started the server
 }
 
-func findUnsent(path string) ([]unsent.Missing, error) {
-	var w work
+// readDescription decodes the JSON file that a request names.
+func readDescription(path string, into any) error {
 	text, err := os.ReadFile(path)
 	if err == nil {
-		err = json.Unmarshal(text, &w)
-	}
-	if err == nil && w.Dir == "" {
-		err = errors.New(`it needs the field "dir"`)
+		err = json.Unmarshal(text, into)
 	}
 	if err != nil {
-		return nil, jobs.Errorf(jobs.Invalid, "cannot read the description %s: %w", path, err)
+		return jobs.Errorf(jobs.Invalid, "cannot read the description %s: %w", path, err)
+	}
+	return nil
+}
+
+func findUnsent(path string) ([]unsent.Missing, error) {
+	var w work
+	if err := readDescription(path, &w); err != nil {
+		return nil, err
+	}
+	if w.Dir == "" {
+		return nil, jobs.Errorf(jobs.Invalid, `cannot read the description %s: it needs the field "dir"`, path)
 	}
 	job := unsent.Job{Dir: w.Dir, Shared: w.Shared, PerUnit: w.PerUnit, Scripts: w.Scripts, Variables: withValues(w.Variables)}
 	return append([]unsent.Missing{}, unsent.Find(job, withValues(w.Set))...), nil

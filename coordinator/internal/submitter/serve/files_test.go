@@ -35,7 +35,7 @@ func (s *session) ask(r request, answer string) event {
 
 func TestCompanionsRequest(t *testing.T) {
 	withLocalSession(t, func(s *session, _ *sleepers) {
-		if !slices.Equal(s.hello.Requests, []string{"companions", "unsent", "collect"}) || !strings.HasPrefix(s.hello.Scratch, s.hello.Cache) {
+		if !slices.Equal(s.hello.Requests, []string{"companions", "unsent", "collect", "describe"}) || !strings.HasPrefix(s.hello.Scratch, s.hello.Cache) {
 			s.t.Errorf("%+v", s.hello)
 		}
 		dir := folderWith(s.t, "a.db", "a.db-wal", "b.png", "b.txt")
@@ -71,6 +71,19 @@ func TestUnsentRequest(t *testing.T) {
 			if e := s.ask(request{Request: requestUnsent, Path: filepath.Join(files, name)}, "error"); e.Kind != "invalid" {
 				s.t.Errorf("%s: %+v", name, e)
 			}
+		}
+	})
+}
+
+func TestDescribeRequest(t *testing.T) {
+	withLocalSession(t, func(s *session, _ *sleepers) {
+		dir := folderWith(s.t, `good={"files": [{"path": ".env", "bytes": 2, "reason": "why"}], "variables": ["A"], "group": "hr"}`, "bad=[")
+		e := s.ask(request{Request: requestDescribe, Path: filepath.Join(dir, "good")}, "answer")
+		if !strings.HasPrefix(e.Summary, "1 file (2 bytes): .env; 1 variable: A; ") || !strings.HasSuffix(e.Warning, "group hr can read: .env (why)") {
+			s.t.Errorf("%+v", e)
+		}
+		if e := s.ask(request{Request: requestDescribe, Path: filepath.Join(dir, "bad")}, "error"); e.Kind != "invalid" {
+			s.t.Errorf("%+v", e)
 		}
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -35,6 +36,7 @@ const (
 	requestCompanions = "companions"
 	requestUnsent     = "unsent"
 	requestCollect    = "collect"
+	requestDescribe   = "describe"
 )
 
 type request struct {
@@ -49,7 +51,9 @@ type request struct {
 }
 
 // fileRequests returns the requests about the user's files, which older servers lack.
-func fileRequests() []string { return []string{requestCompanions, requestUnsent, requestCollect} }
+func fileRequests() []string {
+	return []string{requestCompanions, requestUnsent, requestCollect, requestDescribe}
+}
 
 func (r *request) opens() bool {
 	return r.Request == requestCheck || r.Request == requestSubmit || r.Request == requestAttach || slices.Contains(fileRequests(), r.Request)
@@ -98,7 +102,7 @@ func parseRequest(line []byte) (r request, err error) {
 	}
 	missing := ""
 	switch r.Request {
-	case requestCheck, requestSubmit, requestCompanions, requestUnsent, requestCollect:
+	case requestCheck, requestSubmit, requestCompanions, requestUnsent, requestCollect, requestDescribe:
 		if r.Path == "" {
 			missing = "path"
 		} else if r.Request == requestCollect && r.Into == "" {
@@ -111,7 +115,7 @@ func parseRequest(line []byte) (r request, err error) {
 	case requestAck, requestCancel, requestDetach:
 	default:
 		return r, jobs.Errorf(jobs.Invalid,
-			"unknown request %.40q: expected check, submit, attach, ack, cancel, detach, companions, unsent or collect", r.Request)
+			"unknown request %.40q: expected check, submit, attach, ack, cancel, detach, companions, unsent, collect or describe", r.Request)
 	}
 	if r.ID == "" {
 		missing = "id"
@@ -186,6 +190,11 @@ type companionsEvent struct {
 type unsentEvent struct {
 	header
 	Missing []unsent.Missing `json:"missing"`
+}
+
+type describeEvent struct {
+	header
+	sent.Description
 }
 
 type collectEvent struct {

@@ -47,11 +47,12 @@ type event struct {
 	Failure                                                                   *results.MetaFailure
 	Problems                                                                  []problem
 
-	Cache      string
-	Requests   []string
-	Companions map[string][]string
-	Missing    []unsent.Missing
-	Withheld   []withheldFile
+	Cache            string
+	Requests         []string
+	Summary, Warning string
+	Companions       map[string][]string
+	Missing          []unsent.Missing
+	Withheld         []withheldFile
 
 	at time.Time
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"mvdan.cc/sh/v3/syntax"
+
+	"idlegrid/coordinator/internal/submitter/argv"
 )
 
 var (
@@ -14,10 +16,7 @@ var (
 	outputOption = regexp.MustCompile(`^(-o|--?out(put|file|dir)?([-_]\w+)?|--dest\w*|of)$`)
 	// codeProgram matches the programs whose arguments may be code.
 	codeProgram = regexp.MustCompile(`^(python[\d.]*|Rscript|R|perl|ruby|julia|node|lua|[gm]?awk)$`)
-	// patternProgram matches the programs whose first operand is a pattern or a script, unless -f names a file with that.
-	patternProgram    = regexp.MustCompile(`^([ef]?grep|rg|sed|[gm]?awk)$`)
-	patternFileOption = regexp.MustCompile(`^(-\w*f$|--file)`)
-	jqVariable        = regexp.MustCompile(`(?:\benv|\$ENV)\.(\w+)`)
+	jqVariable  = regexp.MustCompile(`(?:\benv|\$ENV)\.(\w+)`)
 	// besideWord matches a glob in the folder of a path, as in $(dirname $1)/*.csv or ${1%/*}/*.csv.
 	besideWord   = regexp.MustCompile(`^"?(?:\$\(dirname "?\$\{?[^0"][^)]*\)|\$\{[^0}]\w*%/\*\})"?/([^/$]*\*[^/$]*)$`)
 	readsFolders = regexp.MustCompile(`^(e?grep|rg|tar|zip|tree|rsync)$`)
@@ -151,32 +150,28 @@ func (s *shellScan) addCall(words []*syntax.Word) {
 	if strings.Contains(first.text, "/") {
 		s.mentions = append(s.mentions, first)
 	}
-	line := program + " "
+	texts := []string{program}
 	for _, word := range words[1:] {
-		line += textOf(word).text + " "
+		texts = append(texts, textOf(word).text)
 	}
+	line, command := strings.Join(texts, " ")+" ", argv.Parse(texts)
 	for _, m := range implicitMentions(commandDependencies, line, "") {
 		s.addUnlessAssigned(m)
 	}
 	if !s.assigned[first.text+"()"] {
 		s.mentions = append(s.mentions, mention{text: first.text, use: useCommand})
 	}
-	s.addArguments(program, words)
-	if program == "ls" && !slices.ContainsFunc(words[1:], func(w *syntax.Word) bool { return !strings.HasPrefix(w.Lit(), "-") }) {
+	s.addArguments(program, words, command.Arguments)
+	if command.SearchesCurrentFolder || program == "ls" && !slices.ContainsFunc(words[1:], func(w *syntax.Word) bool { return !strings.HasPrefix(w.Lit(), "-") }) {
 		s.mentions = append(s.mentions, mention{text: ".", use: useList})
 	}
 }
 
 // addArguments adds the words of a command after the first.
-func (s *shellScan) addArguments(program string, words []*syntax.Word) {
+func (s *shellScan) addArguments(program string, words []*syntax.Word, arguments []argv.Argument) {
 	previous, inShell := "", shellProgram.MatchString(program)
-	awaitsPattern := patternProgram.MatchString(program)
 	for i, word := range words[1:] {
-		m := textOf(word)
-		isOperand := !strings.HasPrefix(m.text, "-")
-		awaitsPattern = awaitsPattern && !patternFileOption.MatchString(m.text)
-		isPattern := awaitsPattern && isOperand
-		awaitsPattern = awaitsPattern && !isOperand
+		m, role := textOf(word), arguments[i+1].Role
 		switch isLast := i > 0 && i == len(words)-2; {
 		case program == "read":
 			s.assigned[m.text] = true
@@ -191,12 +186,12 @@ func (s *shellScan) addArguments(program string, words []*syntax.Word) {
 			s.scan(m.text)
 		case codeProgram.MatchString(program) && strings.ContainsAny(m.text, "({"):
 			s.mentions = append(s.mentions, codeMentions(m.text)...)
-		case isPattern && m.use != useList:
+		case role == argv.Excluded, role == argv.Text && (m.use != useList || arguments[i+1].Value != m.text):
 		case slices.Contains([]string{"mkdir", "tee", "touch"}, program), outputOption.MatchString(previous), isLast && (program == "cp" || program == "mv"):
 			s.addWord(word, useWrite)
 		case program == "ls", program == "find" && i == 0, program == "du", m.text == "." && readsFolders.MatchString(program):
 			s.addWord(word, useList)
-		case program == "echo" || program == "printf":
+		case role == argv.Printed:
 			s.addWord(word, useLabel)
 		default:
 			s.addWord(word, useRead)
@@ -227,28 +222,16 @@ func (s *shellScan) addWord(word *syntax.Word, u use) {
 
 // textOf returns a word without its quotes, and with * for each expansion. Its use is useList if it is a glob.
 func textOf(word *syntax.Word) (m mention) {
-	var add func(parts []syntax.WordPart, quoted bool)
-	add = func(parts []syntax.WordPart, quoted bool) {
-		for _, part := range parts {
-			switch part := part.(type) {
-			case *syntax.Lit:
-				if m.text += unescape(part.Value, quoted); !quoted && strings.ContainsAny(part.Value, "*?") {
-					m.use = useList
-				}
-			case *syntax.SglQuoted:
-				m.text += part.Value
-			case *syntax.DblQuoted:
-				add(part.Parts, true)
-			default:
-				if known := knownFolder(part); known != "" && m.text == "" {
-					m.text = known
-				} else {
-					m.text, m.computed = strings.TrimSuffix(m.text, "*")+"*", true
-				}
-			}
+	text, isGlob := argv.Unquote(word, func(before string, part syntax.WordPart) string {
+		if known := knownFolder(part); known != "" && before == "" {
+			return known
 		}
+		m.computed = true
+		return strings.TrimSuffix(before, "*") + "*"
+	})
+	if m.text = text; isGlob {
+		m.use = useList
 	}
-	add(word.Parts, false)
 	return m
 }
 
@@ -258,13 +241,4 @@ func knownFolder(part syntax.WordPart) string {
 		return map[string]string{"PWD": ".", "HOME": "~"}[expansion.Param.Value]
 	}
 	return ""
-}
-
-var escaped, escapedInQuotes = regexp.MustCompile(`\\(.)`), regexp.MustCompile("\\\\([$`\"\\\\])")
-
-func unescape(text string, quoted bool) string {
-	if quoted {
-		return escapedInQuotes.ReplaceAllString(text, "$1")
-	}
-	return escaped.ReplaceAllString(text, "$1")
 }

@@ -1,0 +1,40 @@
+package ctl
+
+import (
+	"fmt"
+
+	"idlegrid/coordinator/internal/submitter/sent"
+)
+
+// listedFiles is the number of files that validate lists without -o wide.
+const listedFiles = 20
+
+// reviewSent prints the warnings about a job's files, and returns the job's summary. For a one-line job it updates the files' reasons.
+func (a *app) reviewSent(j sent.Job) (summary string) {
+	remedy := "give it an entry of its own in inputs"
+	if a.oneLine != nil {
+		a.oneLine.Explain(j.Files)
+		a.warn(a.oneLine.CheckExclusions(j.Files))
+		remedy = "name it with --input"
+	}
+	d := sent.Describe(j)
+	if d.Warning != "" {
+		a.warn(d.Warning)
+		a.hint("to keep such a file here, move it or narrow the folder or glob; to send it without this warning, " + remedy)
+	}
+	return clean(d.Summary)
+}
+
+// sentRows lists the first files of a job with their reasons, and the folders that are sent without files.
+func sentRows(j sent.Job, limit int) (rows [][]string) {
+	for _, f := range j.Files[:min(len(j.Files), limit)] {
+		rows = append(rows, []string{"sent", fmt.Sprintf("%s (%s, %s)", f.Path, bytesText(f.Bytes), f.Reason)})
+	}
+	if more := len(j.Files) - limit; more > 0 {
+		rows = append(rows, []string{"sent", fmt.Sprintf("and %d more, which -o wide lists", more)})
+	}
+	for _, folder := range j.Folders {
+		rows = append(rows, []string{"sent", folder + "/ (only its name)"})
+	}
+	return rows
+}

@@ -1,0 +1,113 @@
+package parallel
+
+import (
+	"bytes"
+	"os"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"idlegrid/coordinator/internal/submitter/jobfile"
+	"idlegrid/coordinator/internal/submitter/sent"
+)
+
+func inPrivateProject(t *testing.T) {
+	t.Chdir(t.TempDir())
+	tree := fstest.MapFS{}
+	for name := range strings.FieldsSeq(".env .git/config a.txt b.txt n1 n2 my.key hr/pay done/x sort/x data/a.csv data/b.csv app/config app/old/x.key") {
+		tree[name] = &fstest.MapFile{}
+	}
+	must(t, os.CopyFS(".", tree))
+}
+
+// sentBy translates "COMMAND ::: VALUES". It returns the job's files, and its warnings with the names of missing files.
+func sentBy(t *testing.T, line string, o Options) (files []sent.File, warnings string) {
+	t.Helper()
+	command, values, _ := strings.Cut(line, " ::: ")
+	j, err := Translate(append([]string{command, ":::"}, strings.Fields(values)...), nil, o)
+	must(t, err)
+	file, err := jobfile.Read(bytes.NewReader(j.YAML), jobfile.Stdin)
+	must(t, err)
+	missing, err := file.Missing()
+	must(t, err)
+	files = file.Sent(nil).Files
+	j.Explain(files)
+	warnings = strings.Join(j.Warnings, "") + j.CheckExclusions(files)
+	for _, m := range missing {
+		if m.Kind == "file" {
+			warnings += "lacks " + m.Name
+		}
+	}
+	return files, warnings
+}
+
+func TestOnlyNamedFilesAreSent(t *testing.T) {
+	inPrivateProject(t)
+	t.Setenv("PATH", "") // The user's own programs cause warnings.
+	for _, c := range []struct{ line, files, warning string }{
+		{`echo $(( {} * 2 )); (( x = 2 * hr )); let y=2*hr ::: 4`, "", ""},
+		{`echo {} "***" | tr -d "*" ::: hr a.txt`, "", ""},
+		{`expr {} \* 2 # hr * ::: 4`, "", ""},
+		{`case {} in hr|*) [[ a.txt == * || -n {} ]];; esac ::: hr`, "", ""},
+		{"wc {#} <<END\n* hr .env\nEND\nwc <<<hr ::: 1", "", ""},
+		{`for i in {}; do sort a.txt; done ::: 1`, "a.txt", ""},
+		{`grep {} a.txt ::: hr b.txt`, "a.txt", ""},
+		{`basename ::: data/a.csv`, "", ""},
+		{`grep -r --exclude={.env,*.key} --exclude-dir=hr x {} ::: data`, "data/a.csv data/b.csv", ""},
+		{`tar cf t --exclude "*.key" {} ::: a.txt`, "a.txt", ""},
+		{`mkdir -p hr; echo {} &>a.txt >|b.txt ::: 1`, "", ""},
+		{`wc */config [!a].txt ::: 1`, "app/config b.txt", ""},
+		{`wc {}/[!a].csv ::: data`, "data/b.csv", ""},
+		{`tool 'data/*.csv' .env ::: 1`, ".env data/a.csv data/b.csv", ""},
+		{`tool --in="$PWD"/*.txt if=n1 ::: 1`, "a.txt b.txt n1", ""},
+		{`f=a.txt; g=(b.t*); [[ -f {} ]] && echo "$(( $(cat n{1..2}) ))" ::: my.key`, "a.txt b.txt my.key n1 n2", ""},
+		{`echo {} | xargs cat ::: a.txt`, "a.txt", ""},
+		{`cat $(echo {}) ::: a.txt`, "a.txt", ""},
+		{`echo data/* ::: 1`, "data/a.csv data/b.csv", ""},
+		{`wc ?? ::: 1`, "hr/pay n1 n2", ""},
+		{`tool --exclude {} ::: a.txt hr`, "a.txt", "lacks ${arg}"},
+		{`tool "*.*" ::: 1`, "", `"*.*" is taken for text`},
+		{`tool '[a-z]*' ::: 1`, "", "is taken for text"},
+		{`echo {} * 2 ::: 1`, "", "lacks *"},
+		{`grep -r --exclude=.env ::: x`, "", "lacks ."},
+		{`tool --exclude a.txt ::: 1`, "", "lacks a.txt"},
+		{`tar cf t --exclude '*.key' ::: app`, "app/config app/old/x.key", "includes app/old/x.key, which the command excludes"},
+		{`grep -r --exclude-dir=old x ::: app`, "app/config app/old/x.key", "includes app/old/x.key, which the command excludes"},
+	} {
+		files, warnings := sentBy(t, c.line, Options{})
+		var got []string
+		for _, f := range files {
+			got = append(got, f.Path)
+		}
+		if strings.Join(got, " ") != c.files || !strings.Contains(warnings, c.warning) || (warnings == "") != (c.warning == "") {
+			t.Errorf("%s: sends %q, and warns %q", c.line, got, warnings)
+		}
+	}
+}
+
+func TestReasonsComeFromTheCommandLine(t *testing.T) {
+	inPrivateProject(t)
+	files, _ := sentBy(t, "wc .env *.key app ::: a.txt b.txt", Options{Inputs: []string{"app/old/x.key"}})
+	var got string
+	for _, f := range files {
+		got += f.Path + map[bool]string{true: "! ", false: " "}[f.Named] + f.Reason + "\n"
+	}
+	if got != `.env! named in the command
+a.txt named by a value
+app/config in the folder app
+app/old/x.key! named by --input
+b.txt named by a value
+my.key matches *.key
+` {
+		t.Error(got)
+	}
+}
+
+func TestOneJobSlotGetsAWarning(t *testing.T) {
+	inPrivateProject(t)
+	for slots, want := range map[string]bool{"1": true, "01": true, "": false, "4": false, "+1": false, "-1": false, "100%": false} {
+		if _, warnings := sentBy(t, "echo ::: 1 2", Options{Jobs: slots}); strings.Contains(warnings, "units are independent") != want {
+			t.Errorf("-j %s: %q", slots, warnings)
+		}
+	}
+}

@@ -1,0 +1,44 @@
+package sent
+
+import (
+	"path"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+var (
+	privateExtensions = strings.Fields(".env .key .pem .p8 .p12 .pfx .ppk .jks .keystore .keytab .kdbx .ovpn .tfstate .tfvars")
+	// privateWords match one word of a path, or two adjacent words.
+	privateWords = strings.Fields("credential credentials creds secret secrets password passwords passwd htpasswd pgpass netrc token " +
+		"apikey apikeys accesskey accesskeys privatekey serviceaccount kubeconfig idrsa iddsa idecdsa ided private confidential")
+)
+
+// looksPrivate reports whether a file or one of its folders is hidden, or is named like a credential.
+func looksPrivate(file string) bool {
+	if strings.HasPrefix(file, ".") || strings.Contains(file, "/.") || slices.Contains(privateExtensions, strings.ToLower(path.Ext(file))) {
+		return true
+	}
+	previous := ""
+	for _, word := range lowerCaseWords(file) {
+		if slices.Contains(privateWords, word) || slices.Contains(privateWords, previous+word) {
+			return true
+		}
+		previous = word
+	}
+	return false
+}
+
+// lowerCaseWords splits a name such as aws/serviceAccount_key2.json into its words.
+func lowerCaseWords(name string) []string {
+	var spaced strings.Builder
+	afterLowerCase := false
+	for _, r := range name {
+		if afterLowerCase && unicode.IsUpper(r) {
+			spaced.WriteByte(' ')
+		}
+		spaced.WriteRune(unicode.ToLower(r))
+		afterLowerCase = unicode.IsLower(r)
+	}
+	return strings.FieldsFunc(spaced.String(), func(r rune) bool { return !unicode.IsLetter(r) })
+}

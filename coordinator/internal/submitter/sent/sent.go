@@ -1,0 +1,158 @@
+// Package sent describes the files and variables that a job takes from the submitter's computer, and who can read them. gridctl, the Go
+// client and the Python package all use Describe before they upload a job.
+package sent
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"idlegrid/agent/program"
+)
+
+// maxNames is the number of names in a list, before it only counts the rest.
+const maxNames = 10
+
+// File is a file whose contents leave with a job.
+type File struct {
+	Path   string `json:"path"` // with slashes
+	Bytes  int64  `json:"bytes"`
+	Reason string `json:"reason"` // a phrase such as "matches data/*.csv"
+	// Named is set if the user has written the name of this very file, and not only its folder or a glob.
+	Named bool `json:"named"`
+}
+
+// Job lists the private parts of a job, apart from its command and values.
+type Job struct {
+	Files     []File   `json:"files"`
+	Variables []string `json:"variables"`
+	Folders   []string `json:"folders"` // those of which only the name is sent
+	Group     string   `json:"group"`   // empty unless the job is confidential
+	Machines  int      `json:"-"`       // in the group; 0 if that is not known
+}
+
+// Description is a Job in words.
+type Description struct {
+	// Summary is one line that continues "sending".
+	Summary string `json:"summary"`
+	// Names are the files, folders and globs in Summary, without their counts.
+	Names []string `json:"names"`
+	// Warning is empty unless files that look private are sent without being named. It lists them in the order of Job.Files.
+	Warning string `json:"warning"`
+}
+
+// Describe summarises a job.
+func Describe(j Job) Description {
+	d := Description{Summary: "no files", Names: []string{}}
+	var bytes int64
+	var private, labels []string
+	for _, f := range j.Files {
+		if bytes += f.Bytes; !f.Named && looksPrivate(f.Path) {
+			private = append(private, fmt.Sprintf("%s (%s)", f.Path, f.Reason))
+		}
+	}
+	for _, g := range topLevelGroups(j.Files) {
+		d.Names, labels = append(d.Names, g.name), append(labels, g.label())
+	}
+	if len(j.Files) > 0 {
+		d.Summary = fmt.Sprintf("%s (%s): %s", program.Count(len(j.Files), "file"), program.Bytes(uint64(bytes)), List(labels))
+	}
+	if len(j.Variables) > 0 {
+		d.Summary += fmt.Sprintf("; %s: %s", program.Count(len(j.Variables), "variable"), strings.Join(j.Variables, ", "))
+	}
+	if len(j.Folders) > 0 {
+		d.Summary += "; " + program.Count(len(j.Folders), "folder name")
+	}
+	if d.Summary += "; "; j.Group == "" {
+		d.Summary += j.Readers() + " can read this job"
+	} else {
+		d.Summary += "the job is encrypted for this login and " + j.Readers()
+	}
+	if len(private) > 0 {
+		d.Warning = fmt.Sprintf("the job includes %s that may be private, and that %s can read: %s",
+			program.Count(len(private), "file"), j.Readers(), List(private))
+	}
+	return d
+}
+
+// Readers names the machines that can read the job.
+func (j Job) Readers() string {
+	switch {
+	case j.Group == "":
+		return "all machines of the grid"
+	case j.Machines == 0:
+		return "the machines of group " + j.Group
+	}
+	return fmt.Sprintf("the %s of group %s", program.Count(j.Machines, "machine"), j.Group)
+}
+
+// List joins the first names into one line, and counts the others.
+func List(names []string) string {
+	shown := slices.Clone(names[:min(len(names), maxNames)])
+	for i, name := range shown {
+		if strings.ContainsAny(name, "\n\r") {
+			shown[i] = strconv.Quote(name)
+		}
+	}
+	if more := len(names) - len(shown); more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(shown, ", "), more)
+	}
+	return strings.Join(shown, ", ")
+}
+
+// fileGroup is one name in a summary.
+type fileGroup struct {
+	name  string
+	files int
+}
+
+func (g fileGroup) label() string {
+	if g.files == 1 {
+		return g.name
+	}
+	return fmt.Sprintf("%s (%d files)", g.name, g.files)
+}
+
+// topLevelGroups groups files by their top-level folders. If that gives too many names, similar ones become a glob, so that an odd
+// file among hundreds of tables still appears.
+func topLevelGroups(files []File) []fileGroup {
+	groups := groupBy(files, topLevelName)
+	if len(groups) <= maxNames {
+		return groups
+	}
+	return groupBy(files, func(file string) string {
+		name := topLevelName(file)
+		if extension := path.Ext(name); extension != "" && extension != name {
+			return "*" + extension
+		}
+		if i := strings.IndexAny(name, "0123456789"); i >= 0 && name != file {
+			return name[:i] + "[0-9]*/"
+		}
+		return name
+	})
+}
+
+func topLevelName(file string) string {
+	if i := strings.Index(file, "/"); i >= 0 {
+		return file[:i+1]
+	}
+	return file
+}
+
+// groupBy returns the largest group first. A group of one file has that file's path as its name.
+func groupBy(files []File, nameOf func(file string) string) []fileGroup {
+	groups := map[string]fileGroup{}
+	for _, f := range files {
+		name := nameOf(f.Path)
+		if g, exists := groups[name]; exists {
+			groups[name] = fileGroup{name, g.files + 1}
+		} else {
+			groups[name] = fileGroup{f.Path, 1}
+		}
+	}
+	return slices.SortedFunc(maps.Values(groups), func(a, b fileGroup) int { return cmp.Or(b.files-a.files, strings.Compare(a.name, b.name)) })
+}

@@ -1,0 +1,52 @@
+package sent
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func files(names string) (list []File) {
+	for name := range strings.SplitSeq(names, " ") {
+		list = append(list, File{Path: name, Bytes: 1, Reason: "why"})
+	}
+	return list
+}
+
+func TestSummary(t *testing.T) {
+	const public = "; all machines of the grid can read this job"
+	many := "pay.xlsx hr/a hr/b"
+	for i := range 30 {
+		many += fmt.Sprintf(" %d.csv run%[1]d/log", i)
+	}
+	for want, j := range map[string]Job{
+		"no files" + public: {},
+		"4 files (4 bytes): data/ (2 files), fit.py, lib/a.py" + public:                                  {Files: files("fit.py data/a data/b/c lib/a.py")},
+		"63 files (63 bytes): *.csv (30 files), run[0-9]*/ (30 files), hr/ (2 files), pay.xlsx" + public: {Files: files(many)},
+		"12 files (12 bytes): a, b, c, d, e, f, g, h, i, j and 2 more" + public:                          {Files: files("a b c d e f g h i j k l")},
+		`2 files (2 bytes): "a\nb", c` + public:                                                          {Files: files("a\nb c")},
+		"no files; 2 variables: A, B; 1 folder name" + public:                                            {Variables: []string{"A", "B"}, Folders: []string{"out"}},
+		"no files; the job is encrypted for this login and the machines of group hr":                     {Group: "hr"},
+		"no files; the job is encrypted for this login and the 2 machines of group hr":                   {Group: "hr", Machines: 2},
+	} {
+		if d := Describe(j); d.Summary != want || d.Warning != "" {
+			t.Errorf("got %+v\nwant %s", d, want)
+		}
+	}
+}
+
+func TestPrivateFilesGetAWarningUnlessNamed(t *testing.T) {
+	for _, f := range files(".env a/.ssh/config prod.env src/credentials.json token.json data/private/a.csv Server.KEY id_rsa id_ed25519 " +
+		"client_secret_12.json serviceAccountKey.json API-KEY.txt Passwords.xlsx secrets.py") {
+		want := "the job includes 1 file that may be private, and that all machines of the grid can read: " + f.Path + " (why)"
+		if got := Describe(Job{Files: []File{f}}).Warning; got != want {
+			t.Errorf("%s: got %q", f.Path, got)
+		}
+		if f.Named = true; Describe(Job{Files: []File{f}}).Warning != "" {
+			t.Errorf("%s is named, but has a warning", f.Path)
+		}
+	}
+	if got := Describe(Job{Files: files("tokenizer.py tokens.csv secretary.txt keys.csv environment.yml a.b/c accounts.csv")}).Warning; got != "" {
+		t.Error(got)
+	}
+}

@@ -1,0 +1,90 @@
+package manifest
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+
+	"idlegrid/jobs/yamlfile"
+)
+
+// SourceKind is the way in which a file becomes part of a job.
+type SourceKind int
+
+// The kinds of Source.
+const (
+	SourceListed    SourceKind = iota // job.yaml names it, its folder, or a glob that matches it
+	SourceImported                    // a script imports it
+	SourceCompanion                   // it belongs to another file, as a database's log does
+	SourceValues                      // its rows or lines are the units' values
+	SourceSplit                       // its blocks are the units' inputs
+)
+
+// Source is a file of the submitter whose contents a job carries.
+type Source struct {
+	Path string // relative to Spec.Dir
+	Size int64
+	Kind SourceKind
+	// Entry is the file, folder, glob or template in job.yaml that sends it. It is empty for an import or a companion.
+	Entry string
+}
+
+// Sources yields the submitter's files that a build of the job carries, in no particular order. The build may be a subset, but must not
+// be encrypted. If it is nil, all units count.
+func (s *Spec) Sources(build *Build) iter.Seq[Source] {
+	return func(yield func(Source) bool) {
+		var blockBytes int64
+		for name, size := range s.sizes {
+			if s.isLeftOut(name, build) {
+				continue
+			}
+			if s.split.has(name) {
+				blockBytes += size
+			} else if !yield(s.source(name, size)) {
+				return
+			}
+		}
+		for name, size := range s.valueFiles {
+			if _, isInput := s.sizes[name]; !isInput && !yield(Source{name, size, SourceValues, name}) {
+				return
+			}
+		}
+		if blockBytes > 0 {
+			yield(Source{s.split.name, blockBytes, SourceSplit, s.split.name})
+		}
+	}
+}
+
+// isLeftOut reports whether a file belongs only to units that a build lacks.
+func (s *Spec) isLeftOut(name string, build *Build) bool {
+	if build == nil || build.Manifest.Units == s.Job.Units {
+		return false
+	}
+	_, isPerUnit := slices.BinarySearch(s.UnitInputs, name)
+	_, isBuilt := slices.BinarySearchFunc(build.Inputs, name, func(in Input, name string) int { return cmp.Compare(in.Path, name) })
+	return isPerUnit && !isBuilt
+}
+
+func (s *Spec) source(name string, size int64) Source {
+	if _, isImport := slices.BinarySearch(s.Imports, name); isImport {
+		return Source{Path: name, Size: size, Kind: SourceImported}
+	}
+	if s.implicit[name] {
+		return Source{Path: name, Size: size, Kind: SourceCompanion}
+	}
+	return Source{name, size, SourceListed, cmp.Or(s.entries[name], name)}
+}
+
+// recordEntry remembers the first entry that sends a file, unless a later one is the file's own name.
+func (l *loader) recordEntry(name, entry string) {
+	if l.spec.entries[name] == "" || entry == name {
+		l.spec.entries[name] = entry
+	}
+}
+
+// readValues reads a file whose rows or lines become the units' values.
+func (l *loader) readValues(f yamlfile.Field) (name string, data []byte, ok bool) {
+	name, data, ok = l.readFile(f, MaxTable)
+	l.spec.valueFiles[name] = int64(len(data))
+	return name, data, ok
+}
