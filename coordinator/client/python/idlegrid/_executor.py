@@ -28,6 +28,7 @@ from ._prepare import Preparer, Settings
 from ._progress import Progress
 from ._runner_settings import Snapshot, read_settings
 from ._scheduler import Policy, Scheduler
+from ._sent import Sent
 from ._server import INTERRUPT_SECONDS, Server, error_of
 from ._state import Env, Variables
 
@@ -81,8 +82,8 @@ class Executor(concurrent.futures.Executor):
             "memory": memory, "cores": cores, "timeout": f"{timeout}s" if isinstance(timeout, (int, float)) else timeout,
             "retries": retries, "group": group, "platforms": _as_list(platforms) or None, "env": variables.for_job_file() or None,
         }
-        access = FileAccess(_as_list(allow))
-        for_calls = Settings(access, access.locate_inputs(_as_list(inputs)), variables,
+        access, input_patterns = FileAccess(_as_list(allow)), _as_list(inputs)
+        for_calls = Settings(access, access.locate_inputs(input_patterns), variables,
                              initializer and functools.partial(initializer, *initargs), is_public=group is None and not local)
         wheel_files = expand(_as_list(wheels), "wheels")
         self._block = contextlib.ExitStack()
@@ -96,9 +97,12 @@ class Executor(concurrent.futures.Executor):
         except BaseException:
             self._server.close()
             raise
-        self._preparer = Preparer(self._server, self._progress.note, for_calls)
+        sent = Sent(self._server, self._progress.note, variables.names, group, input_patterns)
+        for wheel in wheel_files:
+            sent.add_file(wheel.name, wheel.stat().st_size, "matches wheels=")
+        self._preparer = Preparer(self._server, self._progress.note, for_calls, sent)
         policy = Policy(trust_results, local, replace_files, max_workers)
-        self._scheduler = Scheduler(self._server, self._environment, self._progress, self._preparer.unsent, policy)
+        self._scheduler = Scheduler(self._server, self._environment, self._progress, sent, self._preparer.unsent, policy)
         _schedulers[self._scheduler] = os.getpid()
         self._close = weakref.finalize(self, self._scheduler.close)
         self._close.atexit = False

@@ -15,13 +15,14 @@ from ._calls import Call, Function
 from ._contents import variables_set_by
 from ._distributions import editable_distribution, metadata_of, package_files
 from ._errors import GridError
-from ._files import Attachment, FileAccess, ValueStore, files_in, folder_named
+from ._files import Attachment, FileAccess, ValueStore, folder_named
 from ._imports import Dependencies, find_dependencies, is_library_file
 from ._pickling import CallPickler, Pickled, name_of
 from ._progress import listing
 from ._runner_settings import ARITHMETIC_SETTINGS, Snapshot
 from ._runner_state import digest_attributes
 from ._scripts import Script, script_of_function, script_of_module
+from ._sent import Sent
 from ._server import Server
 from ._state import Variables, new_seeds, process_state
 from ._unsent import Unsent
@@ -41,11 +42,10 @@ class Settings(NamedTuple):
 
 
 class Preparer:
-    def __init__(self, server: Server, notify: Callable[[str], None], settings: Settings) -> None:
-        self.unsent = Unsent(server, notify, settings.variables.names)
-        self._notify, self._settings = notify, settings
+    def __init__(self, server: Server, notify: Callable[[str], None], settings: Settings, sent: Sent) -> None:
+        self.unsent = Unsent(server, notify, settings.variables.names, settings.is_public)
+        self._notify, self._settings, self._sent = notify, settings, sent
         self._values, self._listings = ValueStore(server.scratch), Listings(server)
-        self._announces_files = settings.is_public
         self._generators: dict[int, object] = {}  # by id()
 
     def new_pickler(self) -> CallPickler:
@@ -67,10 +67,10 @@ class Preparer:
             "settings": snapshot.settings, "modules": attributes.computed, "attributes": changed.attachments[0].key if attributes.changed else ""}))
         scripts = list(_scripts(pickler, needed, in_arguments))
         additions, lacks = self._additions(pickler, needed, scripts)
+        inputs, modules = list(self._inputs(pickler)), [self._values.put_file(*file) for file in needed.files.values()]
         function = Function(
             name=name, folder=Path.cwd(), submitted=time.monotonic(), stored=stored.attachments[0], state=state, seeds=new_seeds(),
-            attachments=(*stored.attachments, *self._inputs(pickler), *(self._values.put_file(*file) for file in needed.files.values()),
-                         state, folder_named(".", [*additions, *_flatten(changed.attachments)])),
+            attachments=(*stored.attachments, *inputs, *modules, state, folder_named(".", [*additions, *_flatten(changed.attachments)])),
             references=pickler.references, distributions=needed.distributions,
             own_modules=frozenset({"__main__", *(module.partition(".")[0] for module in needed.files)} - {__package__}),
             attribute_digests=digest_attributes(attributes.computed),
@@ -78,7 +78,12 @@ class Preparer:
                       *(pickle.loads(values) for setting, values in snapshot.settings if values and setting in ARITHMETIC_SETTINGS)],
         )
         calls = [Call(function, pickled, index) for index, pickled in enumerate(arguments)]
-        self._announce([stored, *arguments], attributes)
+        self._sent.add(inputs, "matches inputs=")
+        self._sent.add((file for pickled in arguments for file in pickled.attachments), f"an argument of {name} has its path")
+        self._sent.add((*stored.attachments, *changed.attachments), f"a variable of {name} has its path")
+        self._sent.add((file for file in modules if not file.name.startswith(f"{__package__}/")), "an imported module")
+        self._sent.add(additions, "part of an imported package")
+        self._announce_attributes(attributes)
         self._warn_of_generators(name, [*stored.generators], attributes, arguments)
         lacks += [Lack(name, "changed since its import", "pass it as an argument, or set it in the function")
                   for name in attributes.unsendable]
@@ -129,7 +134,7 @@ class Preparer:
                         lacks.append(Lack(name, f"data of {module}, which is outside the current folder", "allow", str(path.parent)))
         return found, lacks
 
-    def _announce(self, pickles: list[Pickled], attributes: Attributes) -> None:
+    def _announce_attributes(self, attributes: Attributes) -> None:
         if attributes.changed:
             self._notify(f"sending the changed values of {listing([f'{module}.{name}' for module, name, _ in attributes.changed])}")
         if attributes.private:
@@ -138,10 +143,6 @@ class Preparer:
         if attributes.unmentioned:
             self._notify(f"warning: the PCs do not get the changed values of {listing(attributes.unmentioned)}, because the calls' code "
                          "does not mention them; pass each value that calls need as an argument")
-        names = (file.name for pickled in pickles for file in files_in(pickled.attachments) if file.name)
-        if self._announces_files and (example := next(names, None)):
-            self._announces_files = False
-            self._notify(f"sending the files that the calls name, such as {example}; without group=, all PCs can read them")
 
     def _warn_of_generators(self, name: str, captured: list[object], attributes: Attributes, arguments: list[Pickled]) -> None:
         places = attributes.generators + [f"a variable of {name}"] * bool(captured)

@@ -31,7 +31,7 @@ class Progress:
     def __init__(self, enabled: bool) -> None:
         self._enabled = enabled
         self._lock = threading.RLock()
-        self._notes: set[str] = set()
+        self._notes: dict[str, None] = {}  # in the order of their appearance
         self._width = 0  # of the unfinished line on the screen
         self._due: float | None = None  # None while the executor is idle
         self._shown = False
@@ -41,8 +41,15 @@ class Progress:
         """Show a message once. Without progress, only warnings appear."""
         with self._lock:
             if message not in self._notes and (self._enabled or message.startswith("warning")):
-                self._notes.add(message)
+                self._notes[message] = None
                 self.output(f"idlegrid: {message}\n")
+
+    def repeat_warnings(self) -> None:
+        """Show the warnings again without their hints, because other output may have hidden them."""
+        with self._lock:
+            if warnings := [note.partition("\nhint: ")[0] for note in self._notes if note.startswith("warning")]:
+                for line in [f"this run had {len(warnings)} warning{'s' * (len(warnings) > 1)}:", *warnings]:
+                    self.output(f"idlegrid: {line}")
 
     def output(self, text: str) -> None:
         with self._lock:

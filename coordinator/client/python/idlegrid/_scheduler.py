@@ -25,6 +25,7 @@ from ._named import NamedMap
 from ._pacing import Pacer
 from ._progress import SCREEN_SECONDS, Progress, listing, printable
 from ._returned import Returned
+from ._sent import Sent
 from ._server import LAST_EVENTS, Event, Server, error_of
 from ._unsent import Unsent
 
@@ -65,8 +66,8 @@ class Policy(NamedTuple):
 
 
 class Scheduler:
-    def __init__(self, server: Server, environment: Environment, progress: Progress, unsent: Unsent, policy: Policy) -> None:
-        self._server, self._environment, self._progress, self._unsent = server, environment, progress, unsent
+    def __init__(self, server: Server, environment: Environment, progress: Progress, sent: Sent, unsent: Unsent, policy: Policy) -> None:
+        self._server, self._environment, self._progress, self._sent, self._unsent = server, environment, progress, sent, unsent
         self._trusted, self._local, self._max_units = policy.trusted, policy.local, policy.max_units
         self._returned = Returned(server, progress.note, policy.trusted, policy.replace_files)
         self._actions: queue.SimpleQueue[Callable[[], None]] = queue.SimpleQueue()
@@ -166,6 +167,7 @@ class Scheduler:
                 with contextlib.suppress(InvalidStateError):  # It was cancelled meanwhile.
                     future.set_exception(error)
         finally:
+            self._progress.repeat_warnings()
             self._server.close()
 
     def _step(self) -> bool:
@@ -244,6 +246,8 @@ class Scheduler:
         job = Job(f"python-{function}-{secrets.token_hex(4)}", dict(enumerate(units)), named)
         try:
             self._unsent.report()
+            if not self._local:
+                self._sent.report()
             if self._fail_calls_with_changed_files(units):
                 return self._requeue(job)
             job.folder = Path(tempfile.mkdtemp(prefix="job-", dir=self._server.scratch))

@@ -31,8 +31,8 @@ class _Work:
 class Unsent:
     """Gathers submissions, so that those which share a job get one warning. All methods are thread-safe."""
 
-    def __init__(self, server: Server, notify: Callable[[str], None], variables: list[str]) -> None:
-        self._server, self._notify, self._variables = server, notify, variables
+    def __init__(self, server: Server, notify: Callable[[str], None], variables: list[str], is_public: bool) -> None:
+        self._server, self._notify, self._variables, self._is_public = server, notify, variables, is_public
         self._lock = threading.Lock()
         self._work: dict[tuple[Path, str], _Work] = {}  # by folder and function
         self._unchecked: set[tuple[Path, str]] = set()
@@ -67,7 +67,7 @@ class Unsent:
         fresh = {lack.name: lack for lack, cause in lacks.items() if self._reported.isdisjoint((lack.name, cause))}
         self._reported.update(fresh, (lacks[lack] for lack in fresh.values()))
         if fresh:
-            self._notify(_message(list(fresh.values())))
+            self._notify(_message(list(fresh.values()), self._is_public))
 
     def _describe(self, key: tuple[Path, str]) -> dict[str, object]:
         work = self._work[key]
@@ -101,7 +101,7 @@ def _names(attachments: Iterable[Attachment]) -> Iterable[str]:
     return (name for name in names if not name.startswith(OUTSIDE_FOLDER + "/"))
 
 
-def _message(lacks: list[Lack]) -> str:
+def _message(lacks: list[Lack], is_public: bool) -> str:
     by_option: dict[str, list[Lack]] = {}
     for lack in lacks:
         by_option.setdefault(lack.option, []).append(lack)
@@ -110,4 +110,6 @@ def _message(lacks: list[Lack]) -> str:
         values = list(dict.fromkeys(json.dumps(lack.value, ensure_ascii=False) for lack in group if lack.value))
         advice = f"use {option}=[{', '.join(values[:MAX_LISTED])}{', ...' * (len(values) > MAX_LISTED)}]" if values else option
         lines.append(f"  {listing([f'{lack.name} ({lack.reason})' for lack in group])}: {advice}")
+    if is_public and any(lack.value for lack in lacks):
+        lines.append("hint: without group=, all machines of the grid can read the files and variables that you send")
     return "\n".join(lines)

@@ -93,7 +93,12 @@ class FakeServer:
         return not self.grid.is_old and (self.grid.files_server is not None or request != "collect")
 
     def ask(self, request, **fields):
-        return self.grid.files_server.ask(request, **fields) if self.grid.files_server else {"companions": {}, "missing": []}
+        if self.grid.files_server:
+            return self.grid.files_server.ask(request, **fields)
+        if request == "describe":
+            names = [file["path"] for file in json.loads(Path(fields["path"]).read_text())["files"]]
+            return {"summary": ", ".join(names), "names": names, "warning": ""}
+        return {"companions": {}, "missing": []}
 
     def start(self, request, handler, **fields):
         handle = str(next(self.ids))

@@ -79,7 +79,7 @@ class Files(HomeTest):
         self.assertNotIn("warning", self.stderr.getvalue())
         self.assertEqual(self.call(f, "x.dat"), (False, None))
         self.assert_shown('use inputs=["a.ini", "x.cal"]', '$FACTOR (mentioned in f): use env=["FACTOR"]')
-        self.assertEqual(self.stderr.getvalue().count("warning"), 1)
+        self.assert_shown("this run had 1 warning:")
 
     def test_new_files_return_and_the_users_stay(self):
         def work(mine, doomed):

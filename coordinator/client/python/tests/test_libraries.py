@@ -65,7 +65,7 @@ class Libraries(GridTest):
         total = dask.bag.from_sequence([Path("a.txt")]).map(np.loadtxt).map(np.sum).sum()
         grid = self.executor()
         self.assertEqual(dask.compute(total, dask.delayed(np.loadtxt)("a.txt").sum(), scheduler=grid), (3, 3))
-        self.assertIn("such as a.txt", self.stderr.getvalue())
+        self.assertRegex(self.stderr.getvalue(), "sending .*a.txt")
 
     def test_the_functions_of_a_task_share_their_globals(self):
         names = self.cell(f"N = 0\ndef read():\n    '{'long ' * 300}'\n    return N\ndef run(f, n):\n    global N\n    N = n\n    return f()")

@@ -1,0 +1,53 @@
+"""The executor says which files and variables it sends."""
+
+import argparse
+import contextlib
+import sys
+from pathlib import Path
+
+from fake_grid import GridTest
+from idlegrid._server import Server
+
+
+class Announcements(GridTest):
+    def setUp(self):
+        super().setUp()
+        self.grid.files_server = self.enterContext(contextlib.closing(Server(local=True, context=None)))
+        for name in ["data/a.csv", "data/private/pay.csv", "token.json", ".env", "src/shop/__init__.py", "src/shop/credentials.json"]:
+            self.write(name, "")
+
+    def messages(self, function, *items, **options):
+        with self.executor(**options) as grid:
+            for item in items:
+                grid.submit(function, item).result()
+        return [line.removeprefix("idlegrid: ") for line in self.stderr.getvalue().splitlines() if "calls done" not in line]
+
+    def test_named_files_get_one_line(self):
+        self.assertEqual(self.messages(str, "data/a.csv", "data/a.csv", inputs=".env", env={"RATE": "2"}, group="hr"), [
+            "sending the calls' code and values, and 2 files (0 bytes): .env, data/a.csv; 1 variable: RATE; "
+            "the job is encrypted for this login and the machines of group hr"])
+
+    def test_private_files_get_a_warning_first_and_last(self):
+        sys.path.insert(0, str(self.project / "src"))
+        function = self.cell("import pathlib, shop\nDATA = pathlib.Path('data')\nf = lambda options: [DATA, shop] and 1")["f"]
+        lines = self.messages(function, argparse.Namespace(unused="token.json"), progress=False)
+        self.assertEqual(lines[-2:], ["this run had 1 warning:", lines[0]])
+        for text in ["shop/credentials.json (part of an imported package)", "data/private/pay.csv (in the folder data)", "token.json (an argument"]:
+            self.assertIn(text, lines[0])
+
+    def test_a_loop_repeats_the_summary_only_for_news(self):
+        names = [str(self.write(f"many/{n}.txt", "").relative_to(self.project)) for n in range(5)]
+        lines = self.messages(str, *names, Path("data/a.csv"))
+        self.assertEqual([line.partition("): ")[2].partition(";")[0] for line in lines],
+                         ["many/0.txt", "many/ (2 files)", "many/ (4 files)", "many/ (5 files), data/a.csv"])
+
+    def test_local_calls_send_nothing(self):
+        self.assertEqual(self.messages(str, "token.json", local=True), [])
+
+    def test_a_hint_names_the_readers(self):
+        lines = self.messages(str, Path(".env"))
+        self.assertIn("hint: without group=, all machines of the grid can read the files and variables that you send", lines)
+
+    def test_an_older_gridctl_gets_a_warning(self):
+        self.grid.is_old = True
+        self.assertIn("cannot say which files are sent", self.messages(str, 1)[-1])
