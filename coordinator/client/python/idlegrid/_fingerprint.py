@@ -16,6 +16,7 @@ from typing import Any
 
 import cloudpickle
 
+from ._environ import ENVIRON_NAMES, mapping_behind, may_show_environ
 from ._files import Attachment
 from ._named import digest_of
 from ._pickling import CACHED_FUNCTION
@@ -81,6 +82,10 @@ class _Hasher:
 
     def _parts(self, value: Any) -> Iterable[object]:
         kind = type(value)
+        if id(value) in ENVIRON_NAMES:  # Its values are not sent.
+            return [ENVIRON_NAMES[id(value)]]
+        if may_show_environ(value):
+            return [mapping_behind(value)]
         if kind in (list, tuple, set, frozenset):
             return list(value)
         if kind in (dict, MappingProxyType):

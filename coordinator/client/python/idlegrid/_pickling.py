@@ -4,18 +4,20 @@ import functools
 import inspect
 import io
 import itertools
+import os
 import pickle
 import sys
 from collections import Counter
 from collections.abc import Callable, Container, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from types import CodeType, FunctionType, ModuleType
+from types import CodeType, FunctionType, MappingProxyType, ModuleType
 from typing import Any
 
 import cloudpickle
 
 from ._attach import Attacher
+from ._environ import ENVIRON_NAMES, EnvironUse, mapping_behind, may_show_environ
 from ._errors import GridError
 from ._files import Attachment, ValueStore, looks_like_path, strings_in
 from ._imports import imported_by_code
@@ -100,7 +102,7 @@ class CallPickler:
     """Pickles a function and the arguments of its calls. It assumes that they do not change while it is in use."""
 
     def __init__(self, store: ValueStore, files: Attacher) -> None:
-        self.references, self.files = References(), files
+        self.references, self.files, self.environ = References(), files, EnvironUse()
         self._store = store
         self._values: dict[int, _Value] = {}
         self._copies: Counter[str] = Counter()  # the number of values with each key
@@ -201,11 +203,23 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
     def objects(self) -> dict[int, Any]:
         return {key: obj for key, (_, obj) in self.memo.copy().items()}
 
-    def persistent_id(self, obj: Any) -> tuple[str, int] | str | list[str] | None:
-        """Return the key and serial number of a stored value, the name of a path, or the module and name of a category."""
+    def persistent_id(self, obj: Any) -> tuple[str, int] | str | list[str] | bytes | None:
+        """Return the key and serial number of a stored value, the name of a path, or the module and name of a category.
+
+        For the environment, return its name in the module os as bytes, so that the PC uses its own.
+        """
         kind = type(obj)
         if kind in _NUMBERS:
             return None
+        environ = self._call.environ
+        if kind is str or kind is bytes:
+            if len(obj) <= environ.max_length and obj in environ.texts[kind]:
+                environ.found.add(os.fsdecode(obj))
+            if id(obj) not in self._separate:
+                return None
+        elif id(obj) in ENVIRON_NAMES:
+            environ.is_referenced = True
+            return ENVIRON_NAMES[id(obj)].encode()
         if kind not in _PLAIN and _is_writable_memmap(obj):
             raise _Refused("it is a writable memmap, and writes on a PC would not reach its file\n"
                            'hint: return the values, or open it with mode="r" if calls only read it')
@@ -234,6 +248,10 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
             return _CacheDecorator(**obj.cache_parameters()), (obj.__wrapped__,)
         if place := global_generator_of(obj):  # The PC's own is seeded for each call.
             return getattr, (sys.modules[place[0]], place[1])
+        if may_show_environ(obj):
+            return MappingProxyType, (mapping_behind(obj),)
+        if obj is os.getenv or os.supports_bytes_environ and obj is os.getenvb:
+            self._call.environ.is_referenced = True
         return super().reducer_override(obj)
 
     def _is_large_data(self, obj: Any) -> bool:

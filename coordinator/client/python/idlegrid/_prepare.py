@@ -84,6 +84,9 @@ class Preparer:
         self._sent.add((file for file in modules if not file.name.startswith(f"{__package__}/")), "an imported module")
         self._sent.add(additions, "part of an imported package")
         self._announce_attributes(attributes)
+        if copied := pickler.environ.copied_names(variables):
+            self._notify(f"warning: {name} or its arguments hold a copy of your environment, so the values of {listing(copied)} "
+                         "are sent with the calls; read os.environ inside the function, and name the variables that it needs in env=")
         self._warn_of_generators(name, [*stored.generators], attributes, arguments)
         lacks += [Lack(name, "changed since its import", "pass it as an argument, or set it in the function")
                   for name in attributes.unsendable]
@@ -178,6 +181,8 @@ def _scripts(pickler: CallPickler, needed: Dependencies, in_arguments: set[Funct
             yield script_of_function(function)
     for module, path in _own_files(needed).items():
         yield script_of_module(path, needed.files[module][1], path.stat().st_mtime_ns)
+    if names := pickler.environ.read_names():
+        yield Script("a call", "\n".join(f"os.getenv({name!r})" for name in names), frozenset())
     if patterns := pickler.files.patterns:
         yield Script("an argument", "\n".join(f"glob.glob({pattern!r})" for pattern in sorted(patterns)), frozenset())
 

@@ -9,6 +9,7 @@ import contextlib
 import importlib
 import io
 import json
+import operator
 import os
 import pickle
 import struct
@@ -44,6 +45,8 @@ class Unpickler(pickle.Unpickler):
         self._workspace, self._values = workspace, values
 
     def persistent_load(self, reference: Any) -> object:
+        if isinstance(reference, bytes):  # the environment
+            return operator.attrgetter(reference.decode())(os)
         if isinstance(reference, str):
             return Path(reference)
         if isinstance(reference, list):

@@ -68,6 +68,8 @@ def _script_of_code(code: CodeType, filename: str, literals: tuple[tuple[str, st
     lines = [f"open({text!r})" for text in sorted(others)]
     if not definitions:  # Without the source, only the strings are known.
         strings = [repr(c) for part in _nested(code) for c in part.co_consts if isinstance(c, str)] + [text for _, text in literals]
+        if _names_in(code) & {"environb", "getenvb"}:
+            lines += [f"os.getenvb({c!r})" for part in _nested(code) for c in part.co_consts if isinstance(c, bytes)]
         calls = ["open", "os.getenv"] if _names_in(code) & {"environ", "getenv"} else ["open"]
         lines += [f"{call}({text})" for text in strings for call in calls]
     body = [_Substitution(dict(literals)).visit(copy.deepcopy(node)) for node in definitions or ()]
@@ -106,7 +108,21 @@ class _Substitution(ast.NodeTransformer):
         return ast.Tuple([text, *quoted], ast.Load()) if quoted else text
 
 
+def _environ_aliases(tree: ast.AST) -> dict[str, str]:
+    """Return the names that the code gives to os.environ and its readers, with their usual spellings."""
+    bound = []
+    for node in ast.walk(tree):
+        if isinstance(node, ast.ImportFrom) and node.module == "os":
+            bound += [(alias.asname, alias.name) for alias in node.names if alias.asname]
+        elif isinstance(node, ast.Assign) and isinstance(node.value, (ast.Name, ast.Attribute)):
+            bound += [(target.id, ast.unparse(node.value)) for target in node.targets if isinstance(target, ast.Name)]
+    return {name: value for name, value in bound if re.fullmatch(r"(os\.)?(environb?(\.get)?|getenvb?)", value)}
+
+
 def _script(name: str, tree: ast.AST) -> Script:
+    if aliases := _environ_aliases(tree):
+        tree = _Substitution(aliases).visit(copy.deepcopy(tree))
     strings = (node.value for node in ast.walk(tree) if isinstance(node, ast.Constant) and isinstance(node.value, str))
     words = frozenset(word for text in strings if len(text) <= MAX_NAME_LENGTH for word in re.split(r"[/\\]", text))
-    return Script(name, ast.unparse(tree).replace("Path('.').glob(", "Path().glob("), words)
+    source = re.sub(r"\b(environ|getenv)b(\[|\(|\.get\()b'", r"\1\2'", ast.unparse(tree))
+    return Script(name, source.replace("Path('.').glob(", "Path().glob("), words)

@@ -1,0 +1,45 @@
+"""Recognises the process's environment variables among pickled objects, because they may hold passwords."""
+
+import gc
+import os
+from collections.abc import Container
+from types import MappingProxyType
+
+# The objects that hold the environment, by id(), and their names in the module os. posix.environ is environ._data.
+ENVIRON_NAMES = {id(os.environ): "environ", id(vars(os.environ)["_data"]): "environ._data"}
+if os.supports_bytes_environ:
+    ENVIRON_NAMES[id(os.environb)] = "environb"
+
+# Fewer variables than this were probably chosen one by one.
+MIN_COPIED_VARIABLES = 5
+
+
+def mapping_behind(proxy: MappingProxyType[object, object]) -> object:
+    return gc.get_referents(proxy)[0]
+
+
+def may_show_environ(obj: object) -> bool:
+    """Report whether obj is a read-only proxy that could read the environment. cloudpickle would copy its items."""
+    return type(obj) is MappingProxyType and (type(mapping := mapping_behind(obj)) is not dict or id(mapping) in ENVIRON_NAMES)
+
+
+class EnvironUse:
+    """Records which names and values of variables occur in pickles."""
+
+    def __init__(self) -> None:
+        self._variables = dict(os.environ)
+        texts = [text for name, value in self._variables.items() for text in (name, value, f"{name}={value}")]
+        self.texts: dict[type, Container[object]] = {str: set(texts), bytes: set(map(os.fsencode, texts))}
+        self.max_length = 4 * max(map(len, texts), default=0)  # in UTF-8; longer data need not be hashed
+        self.found: set[str] = set()
+        self.is_referenced = False
+
+    def read_names(self) -> list[str]:
+        """Return the variables that calls may read through a pickled reference. Shells set _, which is also a name in Python."""
+        return sorted(self.found.intersection(self._variables) - {"_"}) if self.is_referenced else []
+
+    def copied_names(self, sent: Container[str]) -> list[str]:
+        """Return the variables in a pickled copy of the environment, except for those that are sent anyway."""
+        unsent = {name: value for name, value in self._variables.items() if name not in sent}
+        names = sorted(name for name, value in unsent.items() if {name, value} <= self.found or f"{name}={value}" in self.found)
+        return names if len(names) >= min(MIN_COPIED_VARIABLES, len(unsent)) else []
