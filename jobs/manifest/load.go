@@ -45,6 +45,8 @@ type Spec struct {
 	Described []string
 	// Notes describe decisions that the submitter should know of, such as a skipped title row.
 	Notes []string
+	// Info describes routine decisions, such as the header of a split file. They are not warnings.
+	Info []string
 
 	allowed     []allowedFolder   // see Options.Allow
 	implicit    map[string]bool   // inputs that job.yaml does not name: Imports and companion files

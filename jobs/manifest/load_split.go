@@ -20,8 +20,9 @@ import (
 )
 
 const (
-	blockColumn  = "block"
-	defaultBlock = 16 << 20
+	blockColumn = "block"
+	// defaultBlock is a quarter of a unit's default limit of standard output, so that a filter may lengthen its lines.
+	defaultBlock = 4 << 20
 	// maxHeader bounds the header of a split file, and is how much of its start is inspected.
 	maxHeader = 1 << 20
 )
@@ -93,6 +94,7 @@ func (l *loader) cutFile(name string, s splitter) (names []string, err error) {
 	if err != nil {
 		return nil, unreadable(err)
 	}
+	isGuess := s.header < 0
 	if err := s.adapt(name, head); err != nil {
 		return nil, err
 	}
@@ -104,6 +106,9 @@ func (l *loader) cutFile(name string, s splitter) (names []string, err error) {
 		return nil, fault(fmt.Sprintf("has a header of more than %d MiB", maxHeader>>20), "check the number in header")
 	case len(c.blocks) == 0:
 		return nil, fault("has no records", "")
+	}
+	if isGuess {
+		l.reportHeader(path.Base(name), head, s)
 	}
 	split := &splitFile{name: name, info: info, header: head[:c.header], blocks: map[string]section{}}
 	for i, offset := 0, c.header; i < len(c.blocks); i, offset = i+1, c.blocks[i] {
@@ -150,7 +155,7 @@ func (s *splitter) adapt(name string, head []byte) error {
 	isFASTQ := fastqRecord.Match(head)                                    // A quote is one of its quality scores.
 	s.lineEnd, s.quotes, s.strict = '\n', !isJSON && !isFASTQ, isTableName(name)
 	// Excel for Mac ends lines with a carriage return alone, and writes line feeds only inside cells.
-	if endsWithCarriageReturn.Match(head) && (s.strict || len(firstLine) == len(head)) {
+	if endsWithCarriageReturn.Match(head) && (s.strict || !bytes.Contains(bytes.TrimSpace(quotedText.ReplaceAll(head, []byte("q"))), []byte("\n"))) {
 		s.lineEnd = '\r'
 	}
 	switch {
@@ -170,6 +175,9 @@ func (s *splitter) adapt(name string, head []byte) error {
 // endsWithCarriageReturn matches a text whose first line break outside quotes is a carriage return alone.
 var endsWithCarriageReturn = regexp.MustCompile(`^(?:"[^"]*"|[^"\r\n])*\r[^\r\n]|^[^\n]*\r[^\n]+$`)
 
+// quotedText matches a quoted field, which may be cut off.
+var quotedText = regexp.MustCompile(`\B"[^"]*("|$)(?:"[^"]*")*`)
+
 var fastqRecord = regexp.MustCompile(`^@.*\n.*\n\+`)
 
 // numericField matches a field of a line that starts like a number or a date.
@@ -187,6 +195,54 @@ func hasEvidentHeader(head []byte, lineEnd byte) bool {
 
 // missingValue matches a field after the first that is empty or stands for no value.
 var missingValue = regexp.MustCompile(`(?i)[,;\t|] *"?(|na|n/a|nan|null|-)"? *([,;\t|]|\r?$)`)
+
+// reportHeader says which header was chosen. That is a warning if the first lines also allow another choice.
+func (l *loader) reportHeader(name string, head []byte, s splitter) {
+	const inspected = 6
+	lines := strings.SplitN(strings.TrimPrefix(string(head), "\ufeff")+strings.Repeat(string(s.lineEnd), inspected), string(s.lineEnd), inspected+1)
+	clip := func(i int) string { return yamlfile.Clip(strings.Join(strings.Fields(lines[i]), " ")) }
+	choice := "split takes no line of " + name + " as a header"
+	if s.header > 0 {
+		choice = fmt.Sprintf("split takes line 1 of %s, %q, as the header", name, clip(0))
+	}
+	const remedy = "set header in units to the number of lines that every block repeats"
+	switch {
+	case s.header == 0 && s.quotes && mayStartWithHeader(lines[:inspected]):
+		l.note("%s, but it starts with %q, which only the first block gets: %s, or to 0", choice, clip(0), remedy)
+	case s.header > 0 && mayStartWithTitle(lines):
+		l.note("%s, but it may be a title above the header %q: %s", choice, clip(1), remedy)
+	default:
+		l.spec.Info = append(l.spec.Info, choice+"; to change that, "+remedy)
+	}
+}
+
+var (
+	separatorAndSpace = regexp.MustCompile(`[,;\t|] ?`)
+	yearField         = regexp.MustCompile(`(^|[,;\t|]) *"?(19|20)\d\d\b`)
+)
+
+// separatorsOf returns a line's field separators outside quotes, each with the space after it.
+func separatorsOf(line string) string {
+	return strings.Join(separatorAndSpace.FindAllString(quotedText.ReplaceAllString(line, ""), -1), "")
+}
+
+// mayStartWithHeader reports whether lines look like a table whose first line has no numbers other than years.
+func mayStartWithHeader(lines []string) bool {
+	separators := separatorsOf(lines[0])
+	if separators != "" && separators == separatorsOf(lines[1]) {
+		return !numericField.MatchString(yearField.ReplaceAllString(lines[0], ""))
+	}
+	return !numericField.MatchString(lines[0]) && slices.ContainsFunc(lines[1:], numericField.MatchString)
+}
+
+// mayStartWithTitle reports whether the first line is laid out unlike the second, or the second seems to name columns by years.
+func mayStartWithTitle(lines []string) bool {
+	first, second := separatorsOf(lines[0]), separatorsOf(lines[1])
+	if !strings.Contains(first, ",") {
+		second = strings.ReplaceAll(second, ",", "") // decimal commas
+	}
+	return first != second || yearField.MatchString(lines[1]) && lines[2] != "" && !yearField.MatchString(lines[2])
+}
 
 // block returns the source of a block, without its digest.
 func (b *builder) block(name string) File {

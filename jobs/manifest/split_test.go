@@ -57,6 +57,8 @@ func TestSplit(t *testing.T) {
 		{"a.csv", "1,5\" disk\n2, \"a\nb\"\n3,\"c \\\"d\ne\"\n4,\"C:\\\"\n", "records: 1, header: 0", "1,5\" disk\n¦2, \"a\nb\"\n¦3,\"c \\\"d\ne\"\n¦4,\"C:\\\"\n"},
 		{"a.csv", "id,n\r1,\"a\nb\"\r3,4", "records: 1", "id,n\r1,\"a\nb\"\r¦id,n\r3,4"},
 		{"a.csv", `1,"say \"hi\"` + "\n" + `C:\\"` + "\n2,b", "records: 1, header: 0", `1,"say \"hi\"` + "\n" + `C:\\"` + "\n¦2,b"},
+		{"stdin", "id,n\r1,\"a\nb\"\r3,4\n", "records: 1, header: 1", "id,n\r1,\"a\nb\"\r¦id,n\r3,4\n"},
+		{"a.log", "1%\r2%\ndone\n", "records: 1", "1%\r2%\n¦done\n"},
 		{"a.fq", "@a\nAC\n+\n\"I\n@b\nAC\n+\n\"I\n", "records: 4", "@a\nAC\n+\n\"I\n¦@b\nAC\n+\n\"I\n"},
 		{"a.log", "\"open\nb\n", "records: 1", "\"open\n¦b\n"},
 		{"a.jsonl", `{"a":["x","y\""]}` + "\n" + `{"a":"b"}`, "records: 1", `{"a":["x","y\""]}` + "\n¦" + `{"a":"b"}`},
@@ -64,6 +66,40 @@ func TestSplit(t *testing.T) {
 		if got, err := blocksOf(t, c.name, c.text, c.keys); strings.Join(got, "¦") != c.want || err != nil {
 			t.Errorf("%q with %s: got %q, %v", c.text, c.keys, got, err)
 		}
+	}
+}
+
+func TestSplitReportsItsHeader(t *testing.T) {
+	for _, c := range []struct{ name, text, keys, warning, info string }{
+		{name: "export.txt", text: "item\tn\na\t1\n", warning: `starts with "item n"`},
+		{name: "export.txt", text: "item\t2024\na\t1\n", warning: "only the first block"},
+		{name: "export.txt", text: "item\tn\na\t1\n", keys: "header: 0"},
+		{name: "a.csv", text: "Sales by item, in euros\nitem,2024\na,1\n", warning: `a title above the header "item,2024"`},
+		{name: "a.csv", text: "Sales,euros\nitem,2024\na,1\n", warning: "a title"},
+		{name: "a.csv", text: "item;n\n\"a; b\";1,5\n", info: `line 1 of a.csv, "item;n"`},
+		{name: "a.txt", text: "one\ntwo", info: "no line of a.txt"},
+	} {
+		dir := t.TempDir()
+		if err := os.WriteFile(filepath.Join(dir, c.name), []byte(c.text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		spec, err := Read(strings.NewReader("name: a\ncommand: cat\nunits: {split: "+c.name+", "+c.keys+"}"), "job.yaml", dir, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		matches := func(got []string, want string) bool {
+			return (len(got) == 0) == (want == "") && strings.Contains(strings.Join(got, "\n"), want)
+		}
+		if !matches(spec.Notes, c.warning) || !matches(spec.Info, c.info) {
+			t.Errorf("%q: warnings %q, information %q", c.text, spec.Notes, spec.Info)
+		}
+	}
+}
+
+func TestDefaultBlocksLeaveRoomForLongerOutput(t *testing.T) {
+	blocks, err := blocksOf(t, "a.txt", strings.Repeat(strings.Repeat("a", 1023)+"\n", 5<<10), "")
+	if err != nil || len(blocks) != 2 || len(blocks[0]) != 4<<20 {
+		t.Errorf("got %d blocks, %v", len(blocks), err)
 	}
 }
 
