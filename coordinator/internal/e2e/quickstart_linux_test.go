@@ -32,7 +32,9 @@ func (g *grid) followPage(name string) {
 	}
 	for _, line := range documentedCommand.FindAllStringSubmatch(string(page), -1) {
 		if args := g.shellWords(line[1]); args[0] != "login" {
-			g.must("gridctl", args...)
+			if out := g.must("gridctl", args...); args[0] == "parallel" && strings.Contains(out.stderr, "warning") {
+				g.t.Errorf("the one-liner of %s has warnings:\n%s", name, out.stderr)
+			}
 		}
 	}
 	for _, head := range documentedHead.FindAllStringSubmatch(string(page), -1) {

@@ -2,6 +2,7 @@
 
 import gc
 import os
+import re
 from collections.abc import Container
 from types import MappingProxyType
 
@@ -12,6 +13,12 @@ if os.supports_bytes_environ:
 
 # Fewer variables than this were probably chosen one by one.
 MIN_COPIED_VARIABLES = 5
+# A shorter value may occur in other data by chance.
+MIN_SECRET_LENGTH = 8
+# A larger pickle holds arrays or tables, so only its whole strings are compared with the variables.
+MAX_SEARCHED_BYTES = 16 << 20
+
+_SECRET_NAME = re.compile(r"(PASSWORD|PASSWD|_PASS|_PWD|SECRET|TOKEN|KEY|CREDENTIALS?|DATABASE_URL|CONNECTION_STRING)$", re.IGNORECASE)
 
 
 def mapping_behind(proxy: MappingProxyType[object, object]) -> object:
@@ -33,6 +40,18 @@ class EnvironUse:
         self.max_length = 4 * max(map(len, texts), default=0)  # in UTF-8; longer data need not be hashed
         self.found: set[str] = set()
         self.is_referenced = False
+        self._secrets = {name: value for name, value in self._variables.items() if len(value) >= MIN_SECRET_LENGTH and _SECRET_NAME.search(name)}
+
+    def search(self, pickled: bytes) -> None:
+        """Find the variables inside longer strings, such as a password in a URL, or the whole environment as JSON."""
+        if len(pickled) <= MAX_SEARCHED_BYTES:
+            may_have_copy = b"PATH" in pickled and os.fsencode(self._variables.get("PATH", "")) in pickled
+            texts = [*self._variables, *self._variables.values()] if may_have_copy else self._secrets.values()
+            self.found.update(text for text in texts if os.fsencode(text) in pickled)
+
+    def secret_names(self, sent: Container[str]) -> list[str]:
+        """Return the variables that are named like credentials and whose values were pickled, except for those that are sent anyway."""
+        return sorted(name for name, value in self._secrets.items() if value in self.found and name not in sent)
 
     def read_names(self) -> list[str]:
         """Return the variables that calls may read through a pickled reference. Shells set _, which is also a name in Python."""

@@ -198,7 +198,8 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
 
     def run(self, value: object) -> Pickled:
         self.dump(value)
-        return Pickled(self._buffer.getvalue(), tuple(self._attachments), tuple(self._generators.values()))
+        self._call.environ.search(data := self._buffer.getvalue())
+        return Pickled(data, tuple(self._attachments), tuple(self._generators.values()))
 
     def objects(self) -> dict[int, Any]:
         return {key: obj for key, (_, obj) in self.memo.copy().items()}

@@ -14,6 +14,7 @@ from ._attributes import Attributes, find_attributes
 from ._calls import Call, Function
 from ._contents import variables_set_by
 from ._distributions import editable_distribution, metadata_of, package_files
+from ._environ import EnvironUse
 from ._errors import GridError
 from ._files import Attachment, FileAccess, ValueStore, folder_named
 from ._imports import Dependencies, find_dependencies, is_library_file
@@ -84,9 +85,7 @@ class Preparer:
         self._sent.add((file for file in modules if not file.name.startswith(f"{__package__}/")), "an imported module")
         self._sent.add(additions, "part of an imported package")
         self._announce_attributes(attributes)
-        if copied := pickler.environ.copied_names(variables):
-            self._notify(f"warning: {name} or its arguments hold a copy of your environment, so the values of {listing(copied)} "
-                         "are sent with the calls; read os.environ inside the function, and name the variables that it needs in env=")
+        self._warn_of_variables(name, pickler.environ)
         self._warn_of_generators(name, [*stored.generators], attributes, arguments)
         lacks += [Lack(name, "changed since its import", "pass it as an argument, or set it in the function")
                   for name in attributes.unsendable]
@@ -146,6 +145,13 @@ class Preparer:
         if attributes.unmentioned:
             self._notify(f"warning: the PCs do not get the changed values of {listing(attributes.unmentioned)}, because the calls' code "
                          "does not mention them; pass each value that calls need as an argument")
+
+    def _warn_of_variables(self, name: str, use: EnvironUse) -> None:
+        named = self._settings.variables.names
+        secrets, copied = use.secret_names(named), use.copied_names(named)
+        if names := list(dict.fromkeys(secrets + copied)):
+            self._notify(f"warning: {name} or its arguments hold {'a copy of' if copied else 'a secret from'} your environment, so the values of "
+                         f"{listing(names)} are sent with the calls; read os.environ inside the function, and name the variables that it needs in env=")
 
     def _warn_of_generators(self, name: str, captured: list[object], attributes: Attributes, arguments: list[Pickled]) -> None:
         places = attributes.generators + [f"a variable of {name}"] * bool(captured)

@@ -2,8 +2,10 @@
 
 import argparse
 import contextlib
+import os
 import sys
 from pathlib import Path
+from unittest import mock
 
 from fake_grid import GridTest
 from idlegrid._server import Server
@@ -40,6 +42,11 @@ class Announcements(GridTest):
         lines = self.messages(str, *names, Path("data/a.csv"))
         self.assertEqual([line.partition("): ")[2].partition(";")[0] for line in lines],
                          ["many/0.txt", "many/ (2 files)", "many/ (4 files)", "many/ (5 files), data/a.csv"])
+
+    def test_a_password_inside_a_string_gets_a_warning(self):
+        self.enterContext(mock.patch.dict(os.environ, DB_PASSWORD="correct horse", REGION="north-east"))
+        self.assertEqual(len(self.messages(len, "north-east:correct horse", env="DB_PASSWORD")), 1)
+        self.assertIn("a secret from your environment, so the values of DB_PASSWORD are sent", self.messages(len, "north-east:correct horse")[-1])
 
     def test_local_calls_send_nothing(self):
         self.assertEqual(self.messages(str, "token.json", local=True), [])

@@ -77,6 +77,9 @@ func (f *File) Prepare(ctx context.Context, download bool, notify func(message s
 	for _, folder := range f.Spec.Results {
 		notify(fmt.Sprintf("the inputs' ** skips %s, which holds results: name that folder if you mean it", folder))
 	}
+	for _, line := range f.Spec.Info {
+		notify(line)
+	}
 	for _, note := range f.Spec.Notes {
 		notify("warning: " + note)
 	}
