@@ -49,7 +49,7 @@ func (u *unit) execute() error {
 	}
 	err := e.supervise()
 	e.checkKills() // before this process kills the rest
-	if err := errors.Join(err, e.killAll()); err != nil {
+	if err := errors.Join(err, e.killAll(unix.Kill)); err != nil {
 		return err
 	}
 	for e.outputOpen() { // forward what is left in the pipes
@@ -210,12 +210,18 @@ func (e *execution) exited(status unix.WaitStatus) {
 	e.fail(failure(gridv1.FailureKind_FAILURE_KIND_CRASH, fmt.Sprintf("ended by signal %s (%v)", unix.SignalName(signal), signal)))
 }
 
-// killAll ends every other process of the sandbox's PID namespace.
-func (e *execution) killAll() error {
+var errNotProcessOne = errors.New("refusing to kill the unit's processes: the sandbox is not process 1 of a PID namespace")
+
+// killAll ends every other process of the sandbox's PID namespace. Outside such a namespace, the signal would reach all of the
+// user's processes, so only process 1 may send it. kill is the system call.
+func (e *execution) killAll(kill func(pid int, signal unix.Signal) error) error {
+	if os.Getpid() != 1 {
+		return errNotProcessOne
+	}
 	if left, err := e.reap(unix.WNOHANG); err != nil || !left {
 		return err
 	}
-	if err := unix.Kill(-1, unix.SIGKILL); err != nil && !errors.Is(err, unix.ESRCH) {
+	if err := kill(-1, unix.SIGKILL); err != nil && !errors.Is(err, unix.ESRCH) {
 		return fmt.Errorf("kill the unit's processes: %w", err)
 	}
 	_, err := e.reap(0)
