@@ -51,14 +51,21 @@ func (s System) Suspend(ctx context.Context) error {
 	}
 	const interactive = false
 	err = s.callLogind(ctx, nil, logindManager+".Suspend", interactive)
-	var refusal dbus.Error
-	if errors.As(err, &refusal) && refusal.Name == logind+".BlockedByInhibitorLock" {
+	if isBlockedByLock(err) {
 		return fmt.Errorf("%w: %w", ErrInUse, err)
 	}
 	if err != nil {
 		return jobs.WithHint(fmt.Errorf("suspend: %w", err), checkLogind)
 	}
 	return nil
+}
+
+// isBlockedByLock reports whether logind refused because of a lock. In systemd 257, only the text distinguishes that from a
+// refusal by polkit.
+func isBlockedByLock(err error) bool {
+	var refusal dbus.Error
+	return errors.As(err, &refusal) &&
+		(refusal.Name == logind+".BlockedByInhibitorLock" || strings.Contains(refusal.Error(), "active block inhibitor"))
 }
 
 // checkNoShutdown returns ErrInUse if a shutdown or reboot is scheduled, because logind's Suspend would cancel it.

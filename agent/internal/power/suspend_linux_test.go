@@ -19,6 +19,7 @@ type suspender struct {
 	locks    []lock
 	shutdown *uint64 // nil: the property does not exist
 	refusal  string  // the error name with which Suspend fails
+	message  string  // the text of that error
 	can      string
 }
 
@@ -37,7 +38,7 @@ func (m suspender) serve(t *testing.T) (System, *atomic.Int32) {
 				t.Error("Suspend may ask for a password")
 			}
 			if m.refusal != "" {
-				return dbus.NewError(m.refusal, []any{"refused"})
+				return dbus.NewError(m.refusal, []any{m.message})
 			}
 			suspends.Add(1)
 			return nil
@@ -58,6 +59,7 @@ func (m suspender) serve(t *testing.T) (System, *atomic.Int32) {
 
 func TestSuspend(t *testing.T) {
 	const suspended, inUse, failed = "suspended", "in use", "failed"
+	const denied = "org.freedesktop.DBus.Error.AccessDenied"
 	held := func(what, mode string, pid int) suspender {
 		return suspender{locks: []lock{{What: what, Who: "player", Mode: mode, PID: uint32(pid)}}}
 	}
@@ -76,7 +78,8 @@ func TestSuspend(t *testing.T) {
 		"infinite shutdown":  {suspender{shutdown: new(uint64(math.MaxUint64))}, suspended},
 		"scheduled shutdown": {suspender{shutdown: new(uint64(time.Now().Add(time.Hour).UnixMicro()))}, inUse},
 		"lock after listing": {suspender{refusal: logind + ".BlockedByInhibitorLock"}, inUse},
-		"no polkit rule":     {suspender{refusal: "org.freedesktop.DBus.Error.AccessDenied"}, failed},
+		"no polkit rule":     {suspender{refusal: denied, message: "Access denied"}, failed},
+		"lock, systemd 257":  {suspender{refusal: denied, message: "Access denied due to active block inhibitor"}, inUse},
 	} {
 		system, suspends := c.logind.serve(t)
 		err, got := system.Suspend(t.Context()), failed
