@@ -1,7 +1,6 @@
 package service
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,18 +9,17 @@ import (
 	"time"
 
 	"github.com/godbus/dbus/v5"
+
+	"idlegrid/agent/internal/inhibitor"
 )
 
 const (
-	login     = "org.freedesktop.login1"
-	loginPath = dbus.ObjectPath("/org/freedesktop/login1")
-	manager   = login + ".Manager"
+	login   = "org.freedesktop.login1"
+	manager = login + ".Manager"
 	// watchAgain is how long after the bus or logind went away they are tried again.
 	watchAgain = 5 * time.Second
 	// loginTimeout bounds one call of logind, which answers from memory.
 	loginTimeout = 10 * time.Second
-	// lateAnswer is how much longer one that is under way may take when this program ends.
-	lateAnswer = time.Second
 	// maxEvents bounds the signals that wait while the handler works: they are few a day.
 	maxEvents = 64
 )
@@ -29,12 +27,7 @@ const (
 // WatchBus calls handle for each sleep, resume and shutdown until ctx ends. It holds delay locks, so that logind waits for
 // handle. bus is the address of the system D-Bus, or empty for the default. It keeps retrying while logind is unavailable.
 func WatchBus(ctx context.Context, bus string, log *slog.Logger, handle Handler) error {
-	w := &watch{log: log, handle: handle, again: watchAgain, late: lateAnswer, connect: func(ctx context.Context) (*dbus.Conn, error) {
-		if bus != "" {
-			return dbus.Connect(bus, dbus.WithContext(ctx))
-		}
-		return dbus.ConnectSystemBus(dbus.WithContext(ctx))
-	}}
+	w := &watch{log: log, handle: handle, again: watchAgain, address: bus}
 	w.keep(ctx)
 	return nil
 }
@@ -43,11 +36,9 @@ func WatchBus(ctx context.Context, bus string, log *slog.Logger, handle Handler)
 type watch struct {
 	log     *slog.Logger
 	handle  Handler
-	connect func(context.Context) (*dbus.Conn, error)
+	address string // of the system bus; empty for the default
 	again   time.Duration
-	late    time.Duration // how long the answer of a call may come after ctx ended
 
-	bus    *dbus.Conn
 	locks  []*os.File      // logind waits while they are open
 	denied map[string]bool // for what it gives none
 	away   bool            // the machine was about to sleep or to be switched off, and is not known to be back
@@ -68,19 +59,21 @@ func (w *watch) keep(ctx context.Context) {
 	}
 }
 
+func (w *watch) connect(ctx context.Context) (*dbus.Conn, error) {
+	if w.address != "" {
+		return dbus.Connect(w.address, dbus.WithContext(ctx))
+	}
+	return dbus.ConnectSystemBus(dbus.WithContext(ctx))
+}
+
 // run watches until ctx ends or logind goes away, which is an error.
 func (w *watch) run(ctx context.Context) error {
-	// Once there is a bus it ends with this function, and not with ctx: see inhibit.
-	life, end := context.WithCancel(context.WithoutCancel(ctx))
-	defer end()
-	connected := context.AfterFunc(ctx, end)
-	bus, err := w.connect(life)
+	bus, err := w.connect(ctx)
 	if err != nil {
 		return fmt.Errorf("system bus: %w", err)
 	}
-	connected()
 	defer bus.Close()
-	w.bus, w.denied = bus, map[string]bool{}
+	w.denied = map[string]bool{}
 	signals := make(chan *dbus.Signal, maxEvents)
 	bus.Signal(signals)
 	for _, member := range []string{"PrepareForSleep", "PrepareForShutdown"} {
@@ -181,28 +174,11 @@ func (w *watch) delay(ctx context.Context) error {
 	return nil
 }
 
-// inhibit asks for one lock. When ctx ends it waits a little longer: the answer to a call that was given up, and what is
-// half read when a bus is closed, would leave the lock open until this process ends.
+// inhibit asks for one lock.
 func (w *watch) inhibit(ctx context.Context, what string) (*os.File, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, loginTimeout, errors.New("logind does not answer"))
 	defer cancel()
-	call := w.bus.Object(login, loginPath).Go(manager+".Inhibit", 0, make(chan *dbus.Call, 1),
-		what, "idlegrid", "Saves the work of the grid", "delay")
-	select {
-	case <-call.Done:
-	case <-ctx.Done():
-		select {
-		case <-call.Done:
-		case <-time.After(w.late):
-			_ = w.bus.Close() // which ends the call; an error of it is no news
-			<-call.Done
-		}
-	}
-	var fd dbus.UnixFD
-	if err := call.Store(&fd); err != nil {
-		return nil, cmp.Or(context.Cause(ctx), err)
-	}
-	return os.NewFile(uintptr(fd), "logind's delay lock"), nil
+	return inhibitor.Take(ctx, w.address, inhibitor.Request{What: what, Who: "idlegrid", Why: "Saves the work of the grid", Mode: "delay"})
 }
 
 // release lets the system go on.

@@ -21,6 +21,8 @@ import (
 	"idlegrid/jobs/testenv"
 )
 
+const loginPath = "/org/freedesktop/login1"
+
 // busConfig is a bus on which everybody may do everything.
 const busConfig = `<busconfig>
 <type>session</type><listen>unix:path=%s</listen><auth>EXTERNAL</auth>
@@ -163,8 +165,7 @@ func watchOn(t *testing.T, address string) *watched {
 	ctx, cancel := context.WithCancel(t.Context())
 	v := &watched{events: make(chan Event), proceed: make(chan struct{}), cancel: cancel, done: make(chan struct{})}
 	w := &watch{
-		log: slog.New(slog.NewTextHandler(t.Output(), nil)), again: time.Millisecond, late: patience,
-		connect: func(ctx context.Context) (*dbus.Conn, error) { return dbus.Connect(address, dbus.WithContext(ctx)) },
+		log: slog.New(slog.NewTextHandler(t.Output(), nil)), again: time.Millisecond, address: address,
 		handle: func(e Event) {
 			select {
 			case v.events <- e:
@@ -232,46 +233,7 @@ func TestWatch(t *testing.T) {
 	}
 }
 
-// TestWatchEndsWhileItAsks checks that a lock is let go whose answer comes when nobody waits for it any more.
-func TestWatchEndsWhileItAsks(t *testing.T) {
-	address := newBus(t)
-	system := newLogind(t, address)
-	asked := make(chan *dbus.Message, 10)
-	system.bus.Eavesdrop(asked)                     // so that the test answers
-	t.Cleanup(func() { system.bus.Eavesdrop(nil) }) // a bus that is closed may use the channel after it closed it
-	bus, err := dbus.Connect(address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer bus.Close()
-	w := &watch{log: slog.New(slog.NewTextHandler(t.Output(), nil)), bus: bus, late: time.Millisecond}
-	ctx, cancel := context.WithCancel(t.Context())
-	done := make(chan error, 1)
-	go func() { done <- w.delay(ctx) }()
-	call := receive(t, asked)
-	cancel()
-	if err := receive(t, done); !errors.Is(err, context.Canceled) {
-		t.Errorf("it ended with %v", err)
-	}
-	w.release()
-	r, sent, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	answer := system.bus.Send(&dbus.Message{
-		Type: dbus.TypeMethodReply, Body: []any{dbus.UnixFD(sent.Fd())},
-		Headers: map[dbus.HeaderField]dbus.Variant{
-			dbus.FieldDestination: call.Headers[dbus.FieldSender], dbus.FieldReplySerial: dbus.MakeVariant(call.Serial()),
-			dbus.FieldSignature: dbus.MakeVariant(dbus.SignatureOf(dbus.UnixFD(0))),
-		},
-	}, nil)
-	if answer.Err != nil {
-		t.Fatal(answer.Err)
-	}
-	lock{r: r, sent: sent}.awaitRelease(t)
-}
-
-// TestWatchEndsAtAnyTime checks the same with whatever is under way.
+// TestWatchEndsAtAnyTime checks that no lock stays held, whenever the watch is cancelled.
 func TestWatchEndsAtAnyTime(t *testing.T) {
 	address := newBus(t)
 	system := newLogind(t, address)

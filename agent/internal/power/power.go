@@ -71,7 +71,7 @@ func (k *Keeper) run(ctx context.Context, inhibit Inhibitor, log *slog.Logger) {
 			}
 			continue
 		}
-		if !warned {
+		if !warned && ctx.Err() == nil {
 			warned = true
 			log.Warn("cannot keep this PC awake", "err", err, "hint", "run gridagent doctor")
 		}

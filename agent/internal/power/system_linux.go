@@ -12,6 +12,7 @@ import (
 
 	"github.com/godbus/dbus/v5"
 
+	"idlegrid/agent/internal/inhibitor"
 	"idlegrid/jobs"
 )
 
@@ -23,6 +24,7 @@ const (
 	checkLogind = "check that logind runs and that the polkit rule 60-gridagent.rules is installed"
 )
 
+// callLogind must not be used for a method that returns a file descriptor: see package inhibitor.
 func (s System) callLogind(ctx context.Context, result any, method string, args ...any) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -45,12 +47,13 @@ func (s System) callLogind(ctx context.Context, result any, method string, args 
 
 // Inhibit takes a sleep lock from logind. An idle lock needs no polkit rule, but could stop the screen from locking.
 func (s System) Inhibit(ctx context.Context) (release func() error, err error) {
-	var fd dbus.UnixFD
-	// The call is not cancelled: an abandoned reply would leak its descriptor, which is the lock.
-	if err := s.callLogind(context.WithoutCancel(ctx), &fd, logindManager+".Inhibit", "sleep", "gridagent", reason, "block"); err != nil {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	held, err := inhibitor.Take(ctx, s.Bus, inhibitor.Request{What: "sleep", Who: "gridagent", Why: reason, Mode: "block"})
+	if err != nil {
 		return nil, jobs.WithHint(err, checkLogind)
 	}
-	return os.NewFile(uintptr(fd), "sleep lock").Close, nil
+	return held.Close, nil
 }
 
 // SleepTimeout returns the idle time after which the PC sleeps on mains power, or zero for never. It reads logind's
