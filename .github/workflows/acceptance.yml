@@ -10,7 +10,7 @@ permissions:
   contents: read
 
 env:
-  PREVIOUS_RELEASE: cd536ab
+  PREVIOUS_RELEASE: b0002533
 
 jobs:
   packages:

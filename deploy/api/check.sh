@@ -8,6 +8,7 @@ releases=(
   e708f600b77732442b37ab70b4b9138df77efa3f
   cd536ab336b297fc59e481c82ff5afe95ebc2971
   83480f6fe5ba9f91578605f8a3ee72268cd7b420
+  b00025338ce2f844d1988a52c4125fe4546c4bcc
 )
 
 # Regular expressions for the lines of apidiff that are accepted.

@@ -11,7 +11,7 @@ import (
 func TestAuditWithReleasedAgents(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	for _, commit := range []string{firstRelease, secondRelease} {
+	for _, commit := range releases {
 		t.Run(commit[:7], func(t *testing.T) {
 			t.Parallel()
 			testAudit(t, releasedGrid(t, commit, 2))

@@ -21,7 +21,28 @@ func (g *grid) runJobOnAll(name string) {
 	}
 }
 
-// TestUpgradeAndDowngrade upgrades in the documented order, uses features that the previous release lacks, goes back in the
+// TestRollback goes back to each release that is newer than the one in TestUpgradeAndDowngrade, with the same state folders.
+func TestRollback(t *testing.T) {
+	testenv.Nightly(t)
+	t.Parallel()
+	for _, commit := range releases[slices.Index(releases, secondRelease)+1:] {
+		t.Run(commit[:7], func(t *testing.T) {
+			t.Parallel()
+			g := releasedGrid(t, commit, 2)
+			released := g.programs
+			g.must("gridctl", "run", g.job("plain", 20, 1, ""), "-d", "expected")
+			g.upgrade(append([]*daemon{g.coordinator}, g.agents...)...)
+			g.must("gridctl", "wait", g.submit(g.job("upgraded", 20, 1, "")).String())
+			g.switchTo(released, g.agents...)
+			g.switchTo(released, g.coordinator)
+			g.must("gridctl", "results", "upgraded", "--wait", "-d", "upgraded-results")
+			g.sameUnits("upgraded-results", "expected")
+			g.runJobOnAll("rolled-back")
+		})
+	}
+}
+
+// TestUpgradeAndDowngrade upgrades in the documented order, uses features that the second release lacks, goes back in the
 // reverse order with the same state folders, and upgrades again.
 func TestUpgradeAndDowngrade(t *testing.T) {
 	testenv.Nightly(t)
@@ -87,7 +108,7 @@ func TestUpgradeAndDowngrade(t *testing.T) {
 	g.sameUnits("waiting-plain-results", "expected")
 	for _, name := range []string{"waiting-confidential", "waiting-packed"} {
 		if s := g.status(name); s.Accepted+s.Failed > 0 {
-			t.Errorf("the previous release ran units of %s: %+v", name, s)
+			t.Errorf("the second release ran units of %s: %+v", name, s)
 		}
 	}
 	g.exits(3, "gridctl", "results", "confidential", "-d", "unreadable").says(t, "0 of 3 units accepted")
@@ -118,7 +139,7 @@ func TestUpgradeAndDowngrade(t *testing.T) {
 		t.Errorf("the downgrade is taken for a restore:\n%s", status)
 	}
 
-	// The previous release also starts on a restored backup, and refuses the tokens that it has forgotten.
+	// The second release also starts on a restored backup, and refuses the tokens that it has forgotten.
 	g.coordinator.stop()
 	if err := os.Rename(state, g.path("upgraded")); err != nil {
 		t.Fatal(err)

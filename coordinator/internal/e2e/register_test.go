@@ -12,7 +12,7 @@ import (
 func TestLeaveAnUpgradedGrid(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	for _, commit := range []string{firstRelease, secondRelease} {
+	for _, commit := range releases {
 		t.Run(commit[:7], func(t *testing.T) {
 			t.Parallel()
 			g := releasedGrid(t, commit, 4)

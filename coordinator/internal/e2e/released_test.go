@@ -19,7 +19,10 @@ const (
 	firstRelease  = "e708f600b77732442b37ab70b4b9138df77efa3f"
 	secondRelease = "cd536ab336b297fc59e481c82ff5afe95ebc2971"
 	thirdRelease  = "83480f6fe5ba9f91578605f8a3ee72268cd7b420"
+	fourthRelease = "b00025338ce2f844d1988a52c4125fe4546c4bcc"
 )
+
+var releases = []string{firstRelease, secondRelease, thirdRelease, fourthRelease}
 
 // buildingRelease keeps parallel tests from building a release twice.
 var buildingRelease sync.Mutex
@@ -123,7 +126,7 @@ func (g *grid) hasRun(a *daemon, id jobs.JobID) bool {
 func TestUpgrade(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	for _, commit := range []string{firstRelease, secondRelease, thirdRelease} {
+	for _, commit := range releases {
 		t.Run(commit[:7], func(t *testing.T) {
 			t.Parallel()
 			testUpgrade(t, releasedGrid(t, commit, 2))
