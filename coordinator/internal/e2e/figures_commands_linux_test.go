@@ -5,18 +5,21 @@ import (
 	"os/exec"
 	"testing"
 	"time"
+
+	"idlegrid/coordinator/internal/benchsize"
 )
 
 // BenchmarkFiguresCommands compares native jobs on two one-core agents, from submit to results on disk, with xargs -P2.
 // It takes the same environment variables as BenchmarkFiguresFiles.
 func BenchmarkFiguresCommands(b *testing.B) {
 	f := &figures{}
-	b.Run("true", func(b *testing.B) { f.againstXargs(b, nativeGrid(b, 2), "true", scaled(b, 3000), "0.8") })
+	need := benchsize.Room{Memory: 0.2, Files: 0.1}
+	b.Run("true", func(b *testing.B) { f.againstXargs(b, nativeGrid(b, 2), "true", benchsize.Scale(b, 3000, need), "0.8") })
 	b.Run("gzip", func(b *testing.B) {
 		g := nativeGrid(b, 2)
 		const line = "sh -c 'gzip -7 <sample | cksum'"
 		writeSample(b, g, line, 300*time.Millisecond)
-		f.againstXargs(b, g, line, scaled(b, 200), "0.95", "inputs: [sample]")
+		f.againstXargs(b, g, line, benchsize.Scale(b, 200, need), "0.95", "inputs: [sample]")
 	})
 	b.Run("numpy", f.numpy)
 	b.Run("packages", f.secondPythonJob)

@@ -11,8 +11,9 @@ import (
 	"time"
 )
 
-// BenchmarkFiguresData measures uploads and downloads with real processes. TMPDIR should be on a disk.
+// BenchmarkFiguresData measures uploads and downloads with real processes.
 func BenchmarkFiguresData(b *testing.B) {
+	needDisk(b)
 	b.Run("upload", benchmarkUpload)
 	b.Run("refusal", benchmarkRefusal)
 	b.Run("table", benchmarkTable)

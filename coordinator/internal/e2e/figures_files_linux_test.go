@@ -15,14 +15,20 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"idlegrid/coordinator/internal/benchsize"
 )
 
 // BenchmarkFiguresFiles compares jobs that read and write files with xargs -P2: two one-core agents, from submit to results on
 // disk. BENCH_SCALE multiplies the number of files, and BENCH_ROUNDS sets the number of comparisons.
 func BenchmarkFiguresFiles(b *testing.B) {
 	f := &figures{}
-	b.Run("small", func(b *testing.B) { f.filesAgainstXargs(b, "gzip", scaled(b, 1000), 200_000) })
-	b.Run("large", func(b *testing.B) { f.filesAgainstXargs(b, "gzip -1", scaled(b, 40), 20_000_000) })
+	b.Run("small", func(b *testing.B) {
+		f.filesAgainstXargs(b, "gzip", benchsize.Scale(b, 1000, benchsize.Room{Memory: 0.3, Files: 1.5}), 200_000)
+	})
+	b.Run("large", func(b *testing.B) {
+		f.filesAgainstXargs(b, "gzip -1", benchsize.Scale(b, 40, benchsize.Room{Memory: 0.3, Files: 5.5}), 20_000_000)
+	})
 	f.print()
 }
 
@@ -37,10 +43,6 @@ func benchSetting(b *testing.B, name string, standard float64) float64 {
 		b.Fatalf("%s=%s: expected a positive number", name, text)
 	}
 	return value
-}
-
-func scaled(b *testing.B, units int) int {
-	return max(1, int(float64(units)*benchSetting(b, "BENCH_SCALE", 1)))
 }
 
 func benchRounds(b *testing.B, standard int) int {

@@ -5,12 +5,15 @@ import (
 	"os"
 	"slices"
 	"testing"
+
+	"idlegrid/coordinator/internal/benchsize"
 )
 
 // BenchmarkFiguresConfidential compares jobs with and without a group on the same two one-core agents, from submit to results on
-// disk. BENCH_ROUNDS sets the number of comparisons.
+// disk. BENCH_ROUNDS sets the number of comparisons, and BENCH_SCALE multiplies the number of large files.
 func BenchmarkFiguresConfidential(b *testing.B) {
 	f := &figures{}
+	large := benchsize.Scale(b, 20, benchsize.Room{Memory: 0.5, Files: 6})
 	const filter = "command: [sh, -c, 'gzip %s <$0 >out.gz', '${file}']\nunits: {files: data/*}\n"
 	for _, job := range []struct {
 		name, what, keys string
@@ -20,7 +23,7 @@ func BenchmarkFiguresConfidential(b *testing.B) {
 		{"compute", "40 runs of `gzip -9` on one shared file of 20 MB", "command: [sh, -c, 'gzip -9 <data/000000.txt | wc -c']\ninputs: [data]\nunits: 40\n", 1, 20_000_000},
 		{"short", "3,000 runs of `true`", "command: ['true']\nunits: 3000\n", 0, 0},
 		{"small", "1,000 files of 0.2 MB through `gzip`", fmt.Sprintf(filter, ""), 1000, 200_000},
-		{"large", "40 files of 20 MB through `gzip -1`", fmt.Sprintf(filter, "-1"), 40, 20_000_000},
+		{"large", fmt.Sprint(large, " files of 20 MB through `gzip -1`"), fmt.Sprintf(filter, "-1"), large, 20_000_000},
 	} {
 		var ratios, seconds []float64
 		b.Run(job.name, func(b *testing.B) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/benchsize"
 )
 
 // BenchmarkFiguresIdleAfterMillion measures the resident memory of an agent that stewards a finished job of a million units.
@@ -21,9 +22,11 @@ func BenchmarkFiguresIdleAfterMillion(b *testing.B) {
 }
 
 // BenchmarkFiguresMillionResults measures the peak memory of gridctl results for a million units, and of an agent that restarts
-// with them. TMPDIR needs room for four million files and folders.
+// with them. A results folder takes several disk blocks for each unit, so its job has a million units only with BENCH_SCALE=4.
 func BenchmarkFiguresMillionResults(b *testing.B) {
 	const agentLimit, gridctlLimit = 120, 150
+	needDisk(b)
+	folderUnits := benchsize.Scale(b, 250_000, benchsize.Room{Memory: 1, Files: 4})
 	g := patientGrid(b, time.Hour, always)
 	agent := g.agents[0]
 	report := func(metric string, mib, limit float64) {
@@ -32,8 +35,8 @@ func BenchmarkFiguresMillionResults(b *testing.B) {
 		}
 	}
 	reportAgent := func(metric string) { report(metric, float64(peakOf(agent.cmd.Process.Pid)), agentLimit) }
-	reportResults := func(metric string, flags ...string) {
-		seconds, peak := g.timeGridctl(append([]string{"results", "million"}, flags...)...)
+	reportResults := func(metric string, args ...string) {
+		seconds, peak := g.timeGridctl(append([]string{"results"}, args...)...)
 		b.ReportMetric(seconds, metric+"-s")
 		report(metric, peak, gridctlLimit)
 	}
@@ -44,7 +47,8 @@ func BenchmarkFiguresMillionResults(b *testing.B) {
 	g.awaitEligible(1)
 	g.wait(2 * records.TrimEvery)
 	reportAgent("restarted-agent")
-	reportResults("table", "--table", "million.csv")
-	reportResults("folder", "-d", "results")
+	reportResults("table", "million", "--table", "million.csv")
 	reportAgent("serving-agent")
+	g.must("gridctl", "wait", g.submit(g.job("folder", folderUnits, 1, "")).String())
+	reportResults("folder", "folder", "-d", "results")
 }

@@ -7,17 +7,19 @@ import (
 	"testing"
 	"time"
 
+	"idlegrid/coordinator/internal/benchsize"
 	"idlegrid/jobs/manifest"
 )
 
-// BenchmarkFiguresLimits runs a job with the most files and one with the largest file, on two one-core agents. It needs 50 GB of
-// disk. BENCH_SCALE reduces both.
+// BenchmarkFiguresLimits runs a job with many files and one with a file that must be split, on two one-core agents.
+// BENCH_SCALE=6.4 reaches the most files and the largest file that a job may have.
 func BenchmarkFiguresLimits(b *testing.B) {
 	needDisk(b)
 	f := &figures{}
 	b.Run("files", func(b *testing.B) {
 		const perFolder = 1000
-		g, folders := nativeGridOf(patientGrid(b, 4*time.Hour), 2), scaled(b, manifest.MaxFiles/perFolder)
+		folders := min(benchsize.Scale(b, 160, benchsize.Room{Memory: 0.5, Files: 1}), manifest.MaxFiles/perFolder)
+		g := nativeGridOf(patientGrid(b, 4*time.Hour), 2)
 		for n := range folders * perFolder {
 			g.put(g.path("data", fmt.Sprintf("site-%04d", n/perFolder), fmt.Sprintf("reading-%07d.csv", n)), fmt.Sprintf("value\n%d\n", n))
 		}
@@ -25,7 +27,8 @@ func BenchmarkFiguresLimits(b *testing.B) {
 		f.addLimit(g, fmt.Sprintf("%d tiny files, a unit for each %d", folders*perFolder, perFolder), "cat data/site-0000/* | cksum")
 	})
 	b.Run("size", func(b *testing.B) {
-		g, mebibytes := nativeGridOf(patientGrid(b, 4*time.Hour), 2), scaled(b, manifest.MaxSplitFile>>20)
+		mebibytes := min(benchsize.Scale(b, 1280, benchsize.Room{Memory: 0.3, Files: 8.1}), manifest.MaxSplitFile>>20)
+		g := nativeGridOf(patientGrid(b, 4*time.Hour), 2)
 		writeRandomText(b, g, 1, int64(mebibytes)<<20)
 		const line = "cksum data/000000.txt"
 		g.writeData("limit.yaml", fmt.Appendf(nil, "name: limit\ncommand: %s\ninputs: data\nunits: 1\n", line))

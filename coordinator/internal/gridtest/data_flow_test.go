@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"idlegrid/agent/peer"
+	"idlegrid/coordinator/internal/benchsize"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
@@ -122,7 +123,9 @@ func TestOfficeResultTraffic(t *testing.T) {
 // The time runs from the job's admission until its units are done and its inputs have their replicas.
 func TestOfficeLimitedLinks(t *testing.T) {
 	needFigures(t)
-	const units, size, plainCopy = 256, 4 << 20, 128 * time.Second
+	const size = 4 << 20
+	units := benchsize.Scale(t, 64, benchsize.Room{Memory: 1.6, Files: 1.5})
+	plainCopy := time.Duration(units) * (size * time.Second / linkRate)
 	synctest.Test(t, func(t *testing.T) {
 		g := gridtest.New(t)
 		for range 24 {
@@ -142,11 +145,12 @@ func TestOfficeLimitedLinks(t *testing.T) {
 			admitted <- time.Now()
 		}()
 		before := sent(g)
-		j := g.Submit(units, withOwnFiles(g, units, size))
+		j := g.Submit(uint64(units), withOwnFiles(g, units, size))
 		j.Await(time.Hour)
 		ratio := time.Since(<-admitted).Seconds() / plainCopy.Seconds()
 		coordinator, _ := trafficSince(g, before, units*size)
-		t.Logf("figure: 24 PCs, 1 GiB of inputs, all links at 8 MiB/s: %.2f times one copy through the server's link, which sends %.2f", ratio, coordinator)
+		t.Logf("figure: 24 PCs, %d MiB of inputs, all links at 8 MiB/s: %.2f times one copy through the server's link, which sends %.2f",
+			units*size>>20, ratio, coordinator)
 		if ratio > 1.5 {
 			t.Error("expected at most 1.5")
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"idlegrid/agent/peer"
+	"idlegrid/coordinator/internal/benchsize"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/testenv"
@@ -57,10 +58,10 @@ func measureSpread(t *testing.T, pcs int, size int64) (s spread) {
 	return s
 }
 
-// GRID_PCS sets the size of the office.
+// BENCH_SCALE multiplies the number of PCs.
 func TestSharedInputSpreadsThroughAnOffice(t *testing.T) {
 	testenv.Nightly(t)
-	s := measureSpread(t, setting(t, "GRID_PCS", 100), 32<<20)
+	s := measureSpread(t, benchsize.Scale(t, 40, benchsize.Room{Memory: 1.5, Files: 1.5}), 32<<20)
 	if s.mostCopies > 6 || s.done > 85*time.Second {
 		t.Errorf("one PC sent %.1f copies and the job took %s, expected at most 6 and 85 s", s.mostCopies, s.done)
 	}
