@@ -267,7 +267,9 @@ func TestWatchAgain(t *testing.T) {
 	// Who missed that the machine woke hears so from a new logind.
 	system.bus.Close()
 	system = newLogind(t, address)
-	v.expect(t, Resume)
+	for receive(t, v.events) != Resume { // tellUntilHeard may have sent its signal several times.
+		v.proceed <- struct{}{}
+	}
 	v.proceed <- struct{}{}
 	system.expectLocks(t)
 }
