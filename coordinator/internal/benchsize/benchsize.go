@@ -26,12 +26,23 @@ type Room struct{ Memory, Files float64 }
 // to grow in proportion. Scale fails the test if it is enlarged and the machine lacks the room, so call it first.
 func Scale(t testing.TB, size int, need Room) int {
 	t.Helper()
+	return scaleSize(t, size, func(scale float64) Room { return Room{need.Memory * scale, need.Files * scale} })
+}
+
+// ScalePool is Scale for a number of agents in one process. Each tracks all others, so their memory grows quadratically.
+func ScalePool(t testing.TB, agents int, need Room) int {
+	t.Helper()
+	return scaleSize(t, agents, func(scale float64) Room { return Room{need.Memory * scale * scale, need.Files * scale} })
+}
+
+func scaleSize(t testing.TB, size int, need func(scale float64) Room) int {
+	t.Helper()
 	text := cmp.Or(os.Getenv(scaleVariable), "1")
 	scale, err := strconv.ParseFloat(text, 64)
 	if err != nil || math.IsNaN(scale) || scale <= 0 {
 		err = errors.New("expected a positive number")
 	} else if scale > 1 {
-		err = Room{need.Memory * scale, need.Files * scale}.checkMachine()
+		err = need(scale).checkMachine()
 	}
 	if err != nil {
 		t.Fatalf("%s=%s: %v", scaleVariable, text, err)

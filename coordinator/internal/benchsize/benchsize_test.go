@@ -41,6 +41,14 @@ func TestScaleRefuses(t *testing.T) {
 	}
 }
 
+func TestPoolMemoryGrowsQuadratically(t *testing.T) {
+	t.Setenv(scaleVariable, "1000")
+	r := &recorder{TB: t}
+	if ScalePool(r, 1, Room{Memory: 0.8}); !strings.Contains(r.failure, "needs 1000000.0 GB of free memory") {
+		t.Errorf("got %q", r.failure)
+	}
+}
+
 func TestRoomHasAMarginAndCountsFilesInMemory(t *testing.T) {
 	for _, c := range []struct {
 		need       Room

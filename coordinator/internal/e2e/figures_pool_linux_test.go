@@ -20,14 +20,14 @@ const (
 	scrapes   = 50
 )
 
-// pool measures what 500 agents, times BENCH_SCALE, cost the coordinator, without jobs, and with as many as there may be live,
+// pool measures what 250 agents, times BENCH_SCALE, cost the coordinator, without jobs, and with as many as there may be live,
 // of which all agents run some. It is a process by itself, so that its CPU time and memory are its own; the agents are
 // simulated in this one, over the loopback device with mutual TLS. See stewards for what they do.
 //
 // 500 members in one process want a core to themselves while they find each other: on a machine that others kept busy (load
 // 18) only 441 had come after eight minutes; on a quiet one all have within two.
 func (f *figures) pool(b *testing.B) {
-	agents := benchsize.Scale(b, 500, benchsize.Room{Memory: 3.5, Files: 0.5})
+	agents := benchsize.ScalePool(b, 250, benchsize.Room{Memory: 2, Files: 0.5})
 	percent := debug.SetGCPercent(400)
 	b.Cleanup(func() { debug.SetGCPercent(percent) })
 	g := emptyGrid(b, 4*time.Hour)

@@ -61,7 +61,7 @@ func measureSpread(t *testing.T, pcs int, size int64) (s spread) {
 // BENCH_SCALE multiplies the number of PCs.
 func TestSharedInputSpreadsThroughAnOffice(t *testing.T) {
 	testenv.Nightly(t)
-	s := measureSpread(t, benchsize.Scale(t, 40, benchsize.Room{Memory: 1.5, Files: 1.5}), 32<<20)
+	s := measureSpread(t, benchsize.ScalePool(t, 40, benchsize.Room{Memory: 0.6, Files: 1.5}), 32<<20)
 	if s.mostCopies > 6 || s.done > 85*time.Second {
 		t.Errorf("one PC sent %.1f copies and the job took %s, expected at most 6 and 85 s", s.mostCopies, s.done)
 	}
