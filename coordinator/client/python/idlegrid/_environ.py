@@ -35,11 +35,12 @@ class EnvironUse:
 
     def __init__(self) -> None:
         self._variables = dict(os.environ)
-        texts = [text for name, value in self._variables.items() for text in (name, value, f"{name}={value}")]
+        texts = [text for name, value in self._variables.items() for text in (name, name.lower(), value, f"{name}={value}")]
         self.texts: dict[type, Container[object]] = {str: set(texts), bytes: set(map(os.fsencode, texts))}
         self.max_length = 4 * max(map(len, texts), default=0)  # in UTF-8; longer data need not be hashed
         self.found: set[str] = set()
         self.is_referenced = False
+        self.is_replaced = False  # by the environment of the PC
         self._secrets = {name: value for name, value in self._variables.items() if len(value) >= MIN_SECRET_LENGTH and _SECRET_NAME.search(name)}
 
     def search(self, pickled: bytes) -> None:
@@ -60,5 +61,6 @@ class EnvironUse:
     def copied_names(self, sent: Container[str]) -> list[str]:
         """Return the variables in a pickled copy of the environment, except for those that are sent anyway."""
         unsent = {name: value for name, value in self._variables.items() if name not in sent}
-        names = sorted(name for name, value in unsent.items() if {name, value} <= self.found or f"{name}={value}" in self.found)
+        names = sorted(name for name, value in unsent.items()
+                       if {name, value} <= self.found or {name.lower(), value} <= self.found or f"{name}={value}" in self.found)
         return names if len(names) >= min(MIN_COPIED_VARIABLES, len(unsent)) else []

@@ -219,7 +219,7 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
             if id(obj) not in self._separate:
                 return None
         elif id(obj) in ENVIRON_NAMES:
-            environ.is_referenced = True
+            environ.is_referenced = environ.is_replaced = True
             return ENVIRON_NAMES[id(obj)].encode()
         if kind not in _PLAIN and _is_writable_memmap(obj):
             raise _Refused("it is a writable memmap, and writes on a PC would not reach its file\n"

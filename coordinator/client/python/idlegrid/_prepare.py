@@ -148,6 +148,9 @@ class Preparer:
 
     def _warn_of_variables(self, name: str, use: EnvironUse) -> None:
         named = self._settings.variables.names
+        if use.is_replaced and not use.read_names():  # Otherwise Unsent names the variables.
+            self._notify(f"warning: {name} or its arguments refer to os.environ, which is not sent; "
+                         "on the PCs it has only those of your variables that you name in env=")
         secrets, copied = use.secret_names(named), use.copied_names(named)
         if names := list(dict.fromkeys(secrets + copied)):
             self._notify(f"warning: {name} or its arguments hold {'a copy of' if copied else 'a secret from'} your environment, so the values of "

@@ -48,6 +48,13 @@ class Announcements(GridTest):
         self.assertEqual(len(self.messages(len, "north-east:correct horse", env="DB_PASSWORD")), 1)
         self.assertIn("a secret from your environment, so the values of DB_PASSWORD are sent", self.messages(len, "north-east:correct horse")[-1])
 
+    def test_the_environment_is_not_replaced_in_silence(self):
+        self.assertIn("refer to os.environ, which is not sent", self.messages(len, os.environ)[-1])
+
+    def test_a_copy_with_lower_case_names_gets_a_warning(self):
+        self.enterContext(mock.patch.dict(os.environ, {f"RATE{n}": str(n) for n in range(5)}))
+        self.assertIn("a copy of your environment", self.messages(len, {name.lower(): value for name, value in os.environ.items()})[-1])
+
     def test_local_calls_send_nothing(self):
         self.assertEqual(self.messages(str, "token.json", local=True), [])
 

@@ -58,6 +58,8 @@ func Parse(words []string) Command {
 		switch {
 		case a.Role == selection && c.SearchesCurrentFolder && !hasAny(words, "! -not -prune"):
 			c.Arguments[i].Role = Path
+		case i > 0 && a.Role == File && strings.HasSuffix(name, "awk") && MayOpenPipedNames(words), i > 2 && name == "printf" && words[1] == "-v":
+			c.Arguments[i].Role = Path
 		case a.Role == selection:
 			c.Arguments[i].Role = Text
 		case (name == "test" || name == "[") && i > 0 && hasAny(words[i-1:min(i+2, end)], "= == != -eq -ne -lt -le -gt -ge"):
@@ -70,10 +72,25 @@ func Parse(words []string) Command {
 	return c
 }
 
-// MayOpenPipedNames reports whether a program may take the text on its standard input for the names of files.
-func MayOpenPipedNames(program string) bool { return !isListed(programName(program), textFilters) }
+// opensNamedFiles matches the ways in which awk, sed, sort and others open a file or run a command that their data names.
+var opensNamedFiles = regexp.MustCompile(`\bgetline\b|\bsystem *\(|\| *"|^e$|[/|#]g?eg?$|^--files0-from|^--check$`)
 
-func programName(word string) string { return strings.TrimSuffix(path.Base(word), ".exe") }
+// MayOpenPipedNames reports whether a command may take the text on its standard input for the names of files.
+func MayOpenPipedNames(words []string) bool {
+	if len(words) == 0 {
+		return false
+	}
+	name := programName(words[0])
+	return !isListed(name, textFilters) || slices.ContainsFunc(words, opensNamedFiles.MatchString) || strings.HasSuffix(name, "sum") && hasAny(words, "-c")
+}
+
+// programName returns the name by which a system's program is known. A relative path is the user's own program, and stays as it is.
+func programName(word string) string {
+	if path.IsAbs(word) {
+		word = path.Base(word)
+	}
+	return strings.TrimSuffix(word, ".exe")
+}
 
 // wrappedCommandStart returns the position of a known program that another one runs, as in timeout 5 grep, or else len(words).
 func wrappedCommandStart(program string, words []string) int {
@@ -154,6 +171,11 @@ func (p *parser) addOption(word string) {
 // splitOption returns an option, and its value if the word has that too. Of a group such as -rne, it returns the option with a value.
 func (p *parser) splitOption(word string) (option, value string, isAttached bool) {
 	option, value, isAttached = strings.Cut(word, "=")
+	for full := range strings.FieldsSeq(p.scriptOptions) {
+		if len(option) > len("--e") && strings.HasPrefix(full, option) { // Long options may be abbreviated.
+			return full, value, isAttached
+		}
+	}
 	if _, takesValue := p.roleOfValue(option); takesValue || !p.isKnown || strings.HasPrefix(word, "--") {
 		return option, value, isAttached
 	}
@@ -184,11 +206,8 @@ func (p *parser) roleOfValue(option string) (_ Role, takesValue bool) {
 	return Path, false
 }
 
-// listName matches a text that may be the name of a visible file, such as outliers.txt or ${arg}.
-var listName = regexp.MustCompile(`^([^*?[]*/)?([^*?[./][^*?[/]*\.\w+|\$\{[^}]*\})$`)
-
 func (p *parser) addValue(value string, role Role) {
-	if role == Excluded && !p.isKnown && listName.MatchString(value) {
+	if role == Excluded && !p.isKnown && !strings.ContainsAny(value, "*?[") {
 		role = Ambiguous
 	}
 	p.found = append(p.found, Argument{value, role})

@@ -38,7 +38,7 @@ func TestArgumentsThatMayBeRead(t *testing.T) {
 		"tr -d *":                                                   "",
 		"echo -n hr":                                                "",
 		"mkdir -p out":                                              "",
-		"tool --exclude .env --exclude private --ignore=*.key":      "",
+		"tool --exclude .env --exclude private --ignore=*.key":      ".env? private?",
 		"tool --ignore --config=a.ini":                              "a.ini",
 		"tool --exclude outliers.txt":                               "outliers.txt?",
 	} {

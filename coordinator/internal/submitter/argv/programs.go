@@ -5,9 +5,9 @@ import "strings"
 const (
 	// wrappers run the command in their arguments.
 	wrappers = "env nice ionice nohup timeout time stdbuf command exec xargs find"
-	// textFilters never open a file that their standard input names.
+	// textFilters do not open a file that their standard input names, except as opensNamedFiles says.
 	textFilters = "echo printf basename dirname expr seq sleep true false mkdir tr cut paste sort uniq rev tac head tail wc cat tee nl fold " +
-		"grep egrep fgrep sed awk gawk mawk jq bc dc base64 od xxd gzip"
+		"grep egrep fgrep sed awk gawk mawk jq bc dc base64 od xxd gzip date iconv cksum md5sum sha1sum sha256sum sha512sum"
 )
 
 // grammar describes a program's arguments. All lists are separated by spaces.
@@ -22,9 +22,9 @@ type grammar struct {
 }
 
 var grammars = byProgram(map[string]grammar{
-	"echo printf basename dirname expr yes": {operand: Printed},
-	"tr seq sleep printenv":                 {operand: Text},
-	"mkdir":                                 {operand: Output},
+	"echo printf basename dirname yes": {operand: Printed},
+	"tr expr seq sleep printenv":       {operand: Text},
+	"mkdir":                            {operand: Output},
 	"grep egrep fgrep zgrep bzgrep xzgrep": {scriptOptions: "-e -f --regexp --file", values: map[Role]string{
 		Text: "-e -m -A -B -C -d -D --regexp --max-count --after-context --before-context --context --label",
 		File: "-f --file --exclude-from", selection: "--include",
@@ -38,7 +38,7 @@ var grammars = byProgram(map[string]grammar{
 		Text: "-e -F --source --field-separator", File: "-f -E -i -v --file --exec --include --assign",
 	}},
 	"jq": {scriptOptions: "-f --from-file", pairs: "--arg --argjson --slurpfile --rawfile --argfile", values: map[Role]string{
-		Text: "--arg --argjson --indent", File: "--slurpfile --rawfile --argfile", Path: "-L",
+		Printed: "--arg", Text: "--argjson --indent", File: "--slurpfile --rawfile --argfile", Path: "-L",
 	}},
 	"find": {values: map[Role]string{
 		Text: "-type -regex -iregex -printf -user -group -size -maxdepth -mindepth", selection: "-name -iname -path -ipath -wholename",

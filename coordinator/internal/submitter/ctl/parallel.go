@@ -190,7 +190,7 @@ func (a *app) printCommands(ctx context.Context) error {
 		return err
 	}
 	contents := loaded.file.Sent(nil)
-	a.say("would send %s", a.reviewSent(contents))
+	a.say("would send %s", a.reviewSent(&contents))
 	rows := sentRows(contents, len(contents.Files))
 	if _, named := jobfile.DescribeMissing(loaded.missing); len(named) < len(loaded.missing) {
 		rows = append(rows, missingRows(loaded.missing)...)
@@ -248,5 +248,12 @@ func (a *app) saveJob(yaml []byte, o parallelOptions) error {
 	o.export.Collect = "."
 	a.flushRoutine()
 	a.say("wrote %s; to run it: gridctl submit %[1]s --wait%s", argument(o.save), allowArguments(a.allow)+exportArguments(o.export))
+	// The saved job names each match of a glob, so submit will not warn of private ones.
+	if file, err := jobfile.Read(nil, o.save, a.allow...); err != nil {
+		a.warn("the saved job cannot run yet: " + err.Error())
+	} else {
+		contents := file.Sent(nil)
+		a.reviewSent(&contents)
+	}
 	return nil
 }

@@ -10,14 +10,14 @@ import (
 const listedFiles = 20
 
 // reviewSent prints the warnings about a job's files, and returns the job's summary. For a one-line job it updates the files' reasons.
-func (a *app) reviewSent(j sent.Job) (summary string) {
+func (a *app) reviewSent(j *sent.Job) (summary string) {
 	remedy := "give it an entry of its own in inputs"
 	if a.oneLine != nil {
-		a.oneLine.Explain(j.Files)
+		j.Files = a.oneLine.Explain(j.Files)
 		a.warn(a.oneLine.CheckExclusions(j.Files))
 		remedy = "name it with --input"
 	}
-	d := sent.Describe(j)
+	d := sent.Describe(*j)
 	if d.Warning != "" {
 		a.warn(d.Warning)
 		a.hint("to keep such a file here, move it or narrow the folder or glob; to send it without this warning, " + remedy)

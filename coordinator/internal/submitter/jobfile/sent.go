@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unique"
 
 	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/coordinator/internal/submitter/unsent"
@@ -17,10 +18,11 @@ var onePlaceholder = regexp.MustCompile(`^\$\{[^}]*\}$`)
 // Sent lists the files and variables that leave this computer with a build of the job; see manifest.Spec.Sources.
 func (f *File) Sent(build *manifest.Build) sent.Job {
 	m := &f.Spec.Job
-	j := sent.Job{Files: []sent.File{}, Variables: []string{}, Folders: []string{}, Group: f.GroupName()}
+	j := sent.Job{Files: make([]sent.File, 0, len(f.Spec.Inputs)+len(f.Spec.UnitInputs)), Variables: []string{}, Folders: []string{}, Group: f.GroupName()}
 	hasFiles := map[string]bool{}
 	for source := range f.Spec.Sources(build) {
-		j.Files = append(j.Files, sent.File{Path: source.Path, Bytes: source.Size, Reason: reasonFor(source), Named: source.Entry == source.Path})
+		reason := unique.Make(reasonFor(source)).Value() // A million files may share one.
+		j.Files = append(j.Files, sent.File{Path: source.Path, Bytes: source.Size, Reason: reason, Named: source.Entry == source.Path})
 		for dir := path.Dir(source.Path); !hasFiles[dir]; dir = path.Dir(dir) {
 			hasFiles[dir] = true
 		}

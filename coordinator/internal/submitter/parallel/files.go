@@ -35,8 +35,8 @@ var systemPath = regexp.MustCompile(`^/(usr|bin|sbin|lib\w*|etc|dev|proc)/`)
 // result is the glob of files that the units write, and that must not be sent although an earlier run has left them here.
 func (j *Job) findFiles(words []word, result string) (inputs, folders []string, err error) {
 	for _, w := range words {
-		if w.Role == argv.Excluded || w.Role == argv.Ambiguous && !w.hasValue() {
-			j.excluded = append(j.excluded, expansions(w.Value, j.values)...)
+		if w.Role == argv.Excluded || w.Role == argv.Ambiguous {
+			j.recordExclusion(w)
 			continue
 		}
 		if !w.Role.MayBeRead() && w.Role != argv.Output && !w.isShellGlob {

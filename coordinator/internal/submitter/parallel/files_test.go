@@ -30,8 +30,7 @@ func sentBy(t *testing.T, line string, o Options) (files []sent.File, warnings s
 	must(t, err)
 	missing, err := file.Missing()
 	must(t, err)
-	files = file.Sent(nil).Files
-	j.Explain(files)
+	files = j.Explain(file.Sent(nil).Files)
 	warnings = strings.Join(j.Warnings, "") + j.CheckExclusions(files)
 	for _, m := range missing {
 		if m.Kind == "file" {
@@ -65,7 +64,16 @@ func TestOnlyNamedFilesAreSent(t *testing.T) {
 		{`cat $(echo {}) ::: a.txt`, "a.txt", ""},
 		{`echo data/* ::: 1`, "data/a.csv data/b.csv", ""},
 		{`wc ?? ::: 1`, "hr/pay n1 n2", ""},
-		{`tool --exclude {} ::: a.txt hr`, "a.txt", "lacks ${arg}"},
+		{`tool --exclude n{} | wc ::: 1`, "", "n1 is not sent"},
+		{`tool --ignore n1 ::: 1`, "", "lacks n1"},
+		{`echo {} | md5sum; echo hr >>log; tool ::: .env`, "", ""},
+		{`echo {} >list; tool ::: a.txt`, "a.txt", ""},
+		{`mkdir -p $(basename {//}); wc {}; x=$(expr 1 \* 2) ::: data/a.csv`, "data/a.csv", ""},
+		{`awk -v d={} 'BEGIN{getline < (d "/pay")}' ::: hr`, "hr/pay", ""},
+		{`echo {} | awk '{system("cat " $0)}'; echo n2 | wc --files0-from=- ::: n1`, "n1 n2", ""},
+		{`./seq {} | wc; sed --expr=p n2 ::: n1`, "n1 n2", ""},
+		{`printf -v f %s {}; g() { echo n2; }; cat $f $(g) ::: n1`, "n1 n2", ""},
+		{"jq -n --arg f {} . | xargs cat; xargs cat <<END\nn2\nEND ::: n1", "n1 n2", ""},
 		{`tool "*.*" ::: 1`, "", `"*.*" is taken for text`},
 		{`tool '[a-z]*' ::: 1`, "", "is taken for text"},
 		{`echo {} * 2 ::: 1`, "", "lacks *"},

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/jobs/manifest"
 )
 
@@ -20,9 +21,10 @@ type Job struct {
 	// madeRelative is set if an absolute path in the command or its values was replaced.
 	madeRelative bool
 
-	origins   map[string]origin // by file or folder that the command names
-	excluded  []string          // the patterns of options such as --exclude
-	pipedFile string            // see Options.PipedFile
+	origins    map[string]origin // by file or folder that the command names
+	excluded   []string          // the patterns of options such as --exclude
+	valueFiles []sent.File
+	pipedFile  string // see Options.PipedFile
 }
 
 // Command returns a unit's command as a shell would get it.

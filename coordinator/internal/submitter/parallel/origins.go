@@ -2,12 +2,15 @@ package parallel
 
 import (
 	"fmt"
+	"os"
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/bmatcuk/doublestar/v4"
 
+	"idlegrid/coordinator/internal/submitter/argv"
 	"idlegrid/coordinator/internal/submitter/sent"
 )
 
@@ -31,8 +34,42 @@ func (j *Job) recordOrigin(file, text string, isOneOfMany bool) {
 	}
 }
 
-// Explain replaces the reasons of the job's files, which refer to the generated job.yaml, by those from the command line.
-func (j *Job) Explain(files []sent.File) {
+// recordExclusion remembers the value of an option such as --exclude, which sends no file.
+func (j *Job) recordExclusion(w word) {
+	names := expansions(w.Value, j.values)
+	j.excluded = append(j.excluded, names...)
+	if w.Role != argv.Ambiguous || !w.hasValue() { // Package unsent warns of a literal name.
+		return
+	}
+	if i := slices.IndexFunc(names, exists); i >= 0 {
+		j.warn(fmt.Sprintf("%s is not sent, because the command excludes it; if the program reads it, pass --input %s", names[i], shellQuoted(w.Value)))
+	}
+}
+
+// recordValueFiles remembers the files of -a and ::::, whose lines go with the job.
+func (j *Job) recordValueFiles(args []string, o *Options) {
+	names, separator := slices.Clone(o.ArgFiles), ""
+	for _, arg := range args {
+		if isSeparator(arg) {
+			separator = arg
+		} else if strings.HasPrefix(separator, "::::") {
+			names = append(names, arg)
+		}
+	}
+	for _, name := range names {
+		if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() { // Otherwise it is standard input or a pipe.
+			j.valueFiles = append(j.valueFiles, sent.File{Path: path.Clean(filepath.ToSlash(name)), Bytes: info.Size(), Reason: "its lines are the units' values", Named: true})
+		}
+	}
+}
+
+// Explain adds the files of values to the files of the generated job.yaml, and replaces their reasons by those from the command line.
+func (j *Job) Explain(files []sent.File) []sent.File {
+	for _, list := range j.valueFiles {
+		if !slices.ContainsFunc(files, func(f sent.File) bool { return f.Path == list.Path }) {
+			files = append(files, list)
+		}
+	}
 	for i := range files {
 		f := &files[i]
 		if o, inCommand := j.origins[f.Path]; inCommand {
@@ -41,6 +78,7 @@ func (j *Job) Explain(files []sent.File) {
 			f.Path = "standard input"
 		}
 	}
+	return files
 }
 
 // CheckExclusions returns a warning if the command excludes files that are sent all the same, or "". A folder is always sent whole,

@@ -137,6 +137,7 @@ func (j *Job) readUnits(args []string, stdin io.Reader, o *Options, w *writer) (
 	if err != nil {
 		return nil, err
 	}
+	j.recordValueFiles(args, o)
 	for _, s := range sources {
 		if !o.SkipEmpty {
 			j.warn(s.invisibleText(o.Colsep != ""))

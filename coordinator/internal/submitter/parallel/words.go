@@ -34,11 +34,11 @@ type wordScan struct {
 	words        []word
 	ancestors    []syntax.Node
 
-	piped          []int // the positions of the words that are printed into a pipe or a file
-	mayOpenPrinted bool  // some program of the script may take those for paths
+	saved        []int // the positions of the words that are printed into a file
+	mayOpenSaved bool  // some program of the script may take those for the names of files
 }
 
-// shellWords returns the words of a script that may name files, up to its first syntax error. Arithmetic, comments, here-documents and
+// shellWords returns the words of a script that may name files, up to its first syntax error. Arithmetic, comments and
 // the patterns of case have no such words, except in the commands that they run.
 // variables has the placeholders that the script's markers stand for.
 func shellWords(script string, variables []manifest.EnvVar) []word {
@@ -58,9 +58,11 @@ func shellWords(script string, variables []manifest.EnvVar) []word {
 		}
 		syntax.Walk(statement, s.visit)
 	}
-	if s.mayOpenPrinted {
-		for _, i := range s.piped {
-			s.words[i].Role = argv.Path
+	if s.mayOpenSaved {
+		for _, i := range s.saved {
+			if !onlyWildcards.MatchString(s.words[i].Value) {
+				s.words[i].Role = argv.File
+			}
 		}
 	}
 	return s.words
@@ -82,70 +84,107 @@ func (s *wordScan) visit(node syntax.Node) bool {
 	case *syntax.Redirect:
 		if role, isFile := redirections[node.Op]; isFile {
 			s.words = append(s.words, s.expand(role, node.Word)...)
-		} else if node.Op == syntax.WordHdoc {
-			s.piped = append(s.piped, len(s.words))
-			s.addUnexpanded(argv.Printed, node.Word)
+		} else {
+			s.addHereText(node)
 		}
 	case *syntax.WordIter:
 		s.words = append(s.words, s.expand(argv.Path, node.Items...)...)
 	case *syntax.ArrayElem:
 		s.words = append(s.words, s.expand(argv.Path, node.Value)...)
 	case *syntax.Assign:
-		s.addUnexpanded(argv.Path, node.Value)
+		s.addUnexpanded(node.Value)
 	case *syntax.UnaryTest:
 		if !slices.Contains([]syntax.UnTestOperator{syntax.TsEmpStr, syntax.TsNempStr, syntax.TsVarSet, syntax.TsNot}, node.Op) {
-			s.addUnexpanded(argv.Path, node.X)
+			s.addUnexpanded(node.X)
 		}
 	case *syntax.BinaryTest:
 		if node.Op == syntax.TsNewer || node.Op == syntax.TsOlder || node.Op == syntax.TsDevIno {
-			s.addUnexpanded(argv.Path, node.X, node.Y)
+			s.addUnexpanded(node.X, node.Y)
 		}
 	}
 	s.ancestors = append(s.ancestors, node)
 	return true
 }
 
+func valuesOf(words []word) (texts []string) {
+	for _, w := range words {
+		texts = append(texts, w.Value)
+	}
+	return texts
+}
+
 func (s *wordScan) addCall(args []*syntax.Word) {
 	words := s.expand(argv.Path, args...)
-	texts := make([]string, len(words))
-	for i, w := range words {
-		texts[i] = w.Value
-	}
-	s.mayOpenPrinted = s.mayOpenPrinted || len(texts) > 0 && argv.MayOpenPipedNames(texts[0])
-	isSubstituted, isPiped := s.destinationOfOutput()
+	texts := valuesOf(words)
+	s.mayOpenSaved = s.mayOpenSaved || argv.MayOpenPipedNames(texts)
+	mayBeOpened, isSaved := s.useOfOutput()
 	for i, argument := range argv.Parse(texts).Arguments {
-		if argument.Role == argv.Printed && isSubstituted {
+		switch {
+		case argument.Role != argv.Printed:
+		case mayBeOpened && texts[0] == "basename": // A folder's last name is nearly always a label.
+			argument.Role = argv.File
+		case mayBeOpened:
 			argument.Role = argv.Path
-		} else if argument.Role == argv.Printed && isPiped {
-			s.piped = append(s.piped, len(s.words))
+		case isSaved:
+			s.saved = append(s.saved, len(s.words))
 		}
 		// The shell matches all of --option=*, which is no file's name.
 		s.words = append(s.words, word{argument, words[i].isShellGlob && argument.Value == texts[i]})
 	}
 }
 
-// destinationOfOutput reports whether the current command's output may become a word of another, and whether it may go into a pipe or file.
-func (s *wordScan) destinationOfOutput() (isSubstituted, isPiped bool) {
-	for _, node := range s.ancestors {
-		switch node := node.(type) {
-		case *syntax.CmdSubst:
-			isSubstituted = true
-		case *syntax.ProcSubst:
-			isPiped = true
-		case *syntax.BinaryCmd:
-			isPiped = isPiped || node.Op == syntax.Pipe || node.Op == syntax.PipeAll
-		case *syntax.Stmt:
-			isPiped = isPiped || slices.ContainsFunc(node.Redirs, func(r *syntax.Redirect) bool { return r.Op == syntax.RdrOut || r.Op == syntax.AppOut })
+// addHereText adds a here-string, or the lines of a here-document, if its command may take those for the names of files.
+func (s *wordScan) addHereText(r *syntax.Redirect) {
+	switch {
+	case !s.mayOpenPipedNames(s.ancestors[len(s.ancestors)-1]):
+	case r.Op == syntax.WordHdoc:
+		s.addUnexpanded(r.Word)
+	case r.Hdoc != nil:
+		for line := range strings.Lines(s.unquote(argv.File, r.Hdoc).Value) {
+			s.words = append(s.words, word{Argument: argv.Argument{Value: strings.TrimSpace(line), Role: argv.File}})
 		}
 	}
-	return isSubstituted, isPiped
+}
+
+// useOfOutput reports whether another command may take the current one's output for paths, and whether that output goes into a file.
+func (s *wordScan) useOfOutput() (mayBeOpened, isSaved bool) {
+	for i, node := range s.ancestors {
+		switch node := node.(type) {
+		case *syntax.CmdSubst, *syntax.FuncDecl:
+			mayBeOpened = true
+		case *syntax.ProcSubst:
+			mayBeOpened = mayBeOpened || s.mayOpenPipedNames(s.ancestors[0])
+		case *syntax.BinaryCmd:
+			if (node.Op == syntax.Pipe || node.Op == syntax.PipeAll) && s.ancestors[i+1] == node.X {
+				mayBeOpened, isSaved = mayBeOpened || s.mayOpenPipedNames(node.Y), isSaved || writesFile(node.Y)
+			}
+		case *syntax.Stmt:
+			isSaved = isSaved || writesFile(node)
+		}
+	}
+	return mayBeOpened, isSaved
+}
+
+func writesFile(statement *syntax.Stmt) bool {
+	return slices.ContainsFunc(statement.Redirs, func(r *syntax.Redirect) bool { return r.Op == syntax.RdrOut || r.Op == syntax.AppOut })
+}
+
+// mayOpenPipedNames is argv.MayOpenPipedNames for all commands in a part of the script.
+func (s *wordScan) mayOpenPipedNames(part syntax.Node) (found bool) {
+	syntax.Walk(part, func(node syntax.Node) bool {
+		if call, ok := node.(*syntax.CallExpr); ok && argv.MayOpenPipedNames(valuesOf(s.expand(argv.Path, call.Args...))) {
+			found = true
+		}
+		return !found
+	})
+	return found
 }
 
 // addUnexpanded adds the words among some nodes, in a place where the shell expands neither braces nor globs.
-func (s *wordScan) addUnexpanded(role argv.Role, nodes ...syntax.Node) {
+func (s *wordScan) addUnexpanded(nodes ...syntax.Node) {
 	for _, node := range nodes {
 		if w, ok := node.(*syntax.Word); ok && w != nil {
-			s.words = append(s.words, word{Argument: s.unquote(role, w).Argument})
+			s.words = append(s.words, word{Argument: s.unquote(argv.Path, w).Argument})
 		}
 	}
 }

@@ -150,11 +150,11 @@ func (s *shellScan) addCall(words []*syntax.Word) {
 	if strings.Contains(first.text, "/") {
 		s.mentions = append(s.mentions, first)
 	}
-	texts := []string{program}
+	texts := []string{first.text}
 	for _, word := range words[1:] {
 		texts = append(texts, textOf(word).text)
 	}
-	line, command := strings.Join(texts, " ")+" ", argv.Parse(texts)
+	line, command := strings.Join(append([]string{program}, texts[1:]...), " ")+" ", argv.Parse(texts)
 	for _, m := range implicitMentions(commandDependencies, line, "") {
 		s.addUnlessAssigned(m)
 	}
