@@ -270,7 +270,7 @@ class Arguments(GridTest):
     def test_a_file_in_a_variable_is_announced(self):
         table = self.write("table.csv", "T")
         self.assertEqual(self.executor().submit(lambda: table.read_text()).result(TIMEOUT), "T")
-        self.assertIn("values, and table.csv", self.stderr.getvalue())
+        self.assertRegex(self.stderr.getvalue(), "sending .*table.csv")
 
     def test_strings_are_never_rewritten(self):
         name = str(self.write("a.txt", "A"))

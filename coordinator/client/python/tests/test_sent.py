@@ -53,7 +53,7 @@ class Announcements(GridTest):
 
     def test_a_copy_with_lower_case_names_gets_a_warning(self):
         self.enterContext(mock.patch.dict(os.environ, {f"RATE{n}": str(n) for n in range(5)}))
-        self.assertIn("a copy of your environment", self.messages(len, {name.lower(): value for name, value in os.environ.items()})[-1])
+        self.assertIn("a copy of your environment", self.messages(len, {f"rate{n}": str(n) for n in range(5)})[-1])
 
     def test_local_calls_send_nothing(self):
         self.assertEqual(self.messages(str, "token.json", local=True), [])
