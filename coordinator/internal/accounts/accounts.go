@@ -42,6 +42,8 @@ type Look struct {
 	Jobs     []records.Job                       // all that have not expired
 	Accounts map[jobs.ShardID][]ledger.HourSpend // of the shards whose stewards answered
 	Cores    int                                 // that agents offer
+	// OfflineCores is an estimate of the cores that office PCs would offer if they were not asleep or off.
+	OfflineCores int
 }
 
 // Book is the account book. It is safe for concurrent use.
@@ -64,6 +66,7 @@ type Book struct {
 	failing bool      // the last write failed
 
 	offered     *hourly                     // core time that agents offered
+	offline     *hourly                     // core time of office PCs that were asleep or off
 	poolAwake   *hourly                     // wall time for which PCs were kept awake for no job
 	awakeTotals map[jobs.AgentID]AwakeTotal // the last that was counted; never written to disk
 }
@@ -105,6 +108,7 @@ func New(o Options) (*Book, error) {
 	b := &Book{
 		o: o, log: o.Log.With("component", "accounts"), born: time.Now(), becameReady: make(chan struct{}, 1),
 		offered:     newHourly(bucketOffered, seriesOf(metricOffered)),
+		offline:     newHourly(bucketOffline, noCounter),
 		poolAwake:   newHourly(bucketAwake, seriesOf(metricAwake, chargedToPool)),
 		awakeTotals: map[jobs.AgentID]AwakeTotal{},
 	}
@@ -114,7 +118,7 @@ func New(o Options) (*Book, error) {
 	return b, nil
 }
 
-func (b *Book) hourlies() []*hourly { return []*hourly{b.offered, b.poolAwake} }
+func (b *Book) hourlies() []*hourly { return []*hourly{b.offered, b.offline, b.poolAwake} }
 
 // Close closes the file, without another write. Twice is harmless.
 func (b *Book) Close() error { return b.db.Close() }
@@ -142,6 +146,7 @@ func (b *Book) Saw(l Look, now time.Time) {
 	defer b.mu.Unlock()
 	if gap := now.Sub(b.looked); !b.looked.IsZero() && gap > 0 && gap <= maxGap {
 		b.offered.add(now, uint64(l.Cores)*uint64(gap.Microseconds()))
+		b.offline.add(now, uint64(l.OfflineCores)*uint64(gap.Microseconds()))
 	}
 	b.looked = now
 	whole := true

@@ -32,10 +32,9 @@ var (
 	bucketRows     = []byte("rows")     // hour, submitter, runtime → grid.v1.Spend
 	bucketTotals   = []byte("totals")   // submitter, runtime → grid.v1.KeptTotal
 	bucketOffered  = []byte("offered")  // hour → microseconds of cores
+	bucketOffline  = []byte("offline")  // hour → microseconds of cores that were asleep or off
 	bucketAwake    = []byte("awake")    // hour → microseconds for which PCs were kept awake for no job
 	bucketCounters = []byte("counters") // series → value
-
-	buckets = [][]byte{bucketLive, bucketFolded, bucketRows, bucketTotals, bucketOffered, bucketAwake, bucketCounters}
 )
 
 // Create marks the accounts of a new grid as complete, by making an empty file that New initialises. A coordinator without
@@ -95,8 +94,8 @@ func (b *Book) tryOpen() (err error) {
 		return jobs.Errorf(jobs.Corrupt, "%s: %w", b.o.Path, err)
 	}
 	err = b.db.Update(func(tx *bbolt.Tx) error {
-		for _, name := range buckets {
-			if _, err := tx.CreateBucketIfNotExists(name); err != nil {
+		for _, reader := range b.bucketReaders() {
+			if _, err := tx.CreateBucketIfNotExists(reader.bucket); err != nil {
 				return err
 			}
 		}
@@ -116,10 +115,29 @@ func (b *Book) load(tx *bbolt.Tx) error {
 	b.kept = kept{
 		jobs: map[jobs.JobID]*job{}, folded: map[jobs.JobID]time.Time{}, totals: map[whose]total{}, counters: map[series]uint64{},
 	}
-	for _, part := range []struct {
-		bucket []byte
-		read   func(k, v []byte) error
-	}{
+	for _, part := range b.bucketReaders() {
+		err := tx.Bucket(part.bucket).ForEach(func(k, v []byte) error {
+			if err := part.read(k, v); err != nil {
+				return jobs.Errorf(jobs.Corrupt, "%s: %s %x: %w", b.o.Path, part.bucket, k, err)
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// bucketReader checks and loads the entries of one bucket.
+type bucketReader struct {
+	bucket []byte
+	read   func(k, v []byte) error
+}
+
+// bucketReaders lists all buckets of the file.
+func (b *Book) bucketReaders() []bucketReader {
+	readers := []bucketReader{
 		{bucketLive, b.loadJob},
 		{bucketFolded, func(k, v []byte) error {
 			id, err := jobs.JobIDFromBytes(k)
@@ -140,25 +158,16 @@ func (b *Book) load(tx *bbolt.Tx) error {
 			b.totals[w] = total{p.GetOwner(), steward.SpendFromProto(p.GetSpend())}
 			return readable(err, ok)
 		}},
-		{bucketOffered, checkHourly},
-		{bucketAwake, checkHourly},
 		{bucketCounters, func(k, v []byte) error {
 			n, ok := number(v)
 			b.counters[series(k)] = n
 			return readable(nil, ok)
 		}},
-	} {
-		err := tx.Bucket(part.bucket).ForEach(func(k, v []byte) error {
-			if err := part.read(k, v); err != nil {
-				return jobs.Errorf(jobs.Corrupt, "%s: %s %x: %w", b.o.Path, part.bucket, k, err)
-			}
-			return nil
-		})
-		if err != nil {
-			return err
-		}
 	}
-	return nil
+	for _, h := range b.hourlies() {
+		readers = append(readers, bucketReader{h.bucket, checkHourly})
+	}
+	return readers
 }
 
 var errUnreadable = errors.New("unrecognised entry")

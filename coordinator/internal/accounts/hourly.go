@@ -9,7 +9,10 @@ import (
 	"idlegrid/jobs/record"
 )
 
-// hourly is a time that belongs to the whole pool, in microseconds by hour. The Book's mutex guards it.
+// noCounter is the counter of an hourly that is exported only by window.
+const noCounter series = ""
+
+// hourly is a sum over the whole pool, by hour: a time in microseconds, or a count. The Book's mutex guards it.
 type hourly struct {
 	bucket  []byte
 	counter series

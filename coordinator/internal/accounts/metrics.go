@@ -94,6 +94,9 @@ func (b *Book) Collect(ch chan<- prometheus.Metric) {
 func (b *Book) count(totals map[whose]total, folding map[jobs.JobID]*job) map[series]uint64 {
 	now := map[series]uint64{seriesOf(metricAwake, chargedToJobs): 0}
 	for _, h := range b.hourlies() {
+		if h.counter == noCounter {
+			continue
+		}
 		now[h.counter] = b.counters[h.counter]
 		for _, us := range h.pending {
 			now[h.counter] += us
