@@ -128,7 +128,7 @@ func New(ctx context.Context, o Options) (*Agent, error) {
 		State: o.State, Network: o.Network, Advertise: o.Advertise, Join: o.Join, Cores: a.atFirst(cores), CoresEvery: a.offersEvery(), Quota: o.Quota, Free: o.Free,
 		RepairRate: o.RepairRate, Busy: a.busy, BeforeWrite: o.BeforeWrite, Wall: o.Wall, OfferWithin: o.Lease.OrDefault().Period / 3,
 		Saved:   func(shard jobs.ShardID) map[*records.Note]bool { return a.steward.Saved(shard) },
-		Metrics: a.MetricsAddress(), PoolAwake: a.poolAwake, Log: o.Log,
+		Metrics: a.MetricsAddress(), PoolAwake: a.poolAwake, Disturbances: a.disturbances, Log: o.Log,
 	}, node.Hooks{
 		OnWake: a.onWake, OnChange: a.onChange, OnMembers: a.onMembers, OnRevoked: a.onPoolChange,
 		OnDisk:   func(error) { a.onWake(jobs.JobID{}) },

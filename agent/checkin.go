@@ -176,6 +176,18 @@ func (a *Agent) checkIn(ctx context.Context, left bool) error {
 	return errors.Join(err, drainErr)
 }
 
+// disturbances returns the counts for a check-in, and a function that marks them as received.
+func (a *Agent) disturbances() (counts []*gridv1.DisturbanceCount, acknowledge func()) {
+	if a.harvest == nil {
+		return nil, func() {}
+	}
+	report := a.harvest.DisturbanceReport(time.Now())
+	for _, c := range report {
+		counts = append(counts, &gridv1.DisturbanceCount{Kind: string(c.Kind), Total: c.Total, Acknowledged: c.Acknowledged})
+	}
+	return counts, func() { a.harvest.Acknowledge(report) }
+}
+
 // applyDrain makes the worker release its units and take no more while the agent is drained or leaving.
 func (a *Agent) applyDrain(ctx context.Context) error {
 	if a.worker == nil {

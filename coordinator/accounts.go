@@ -78,10 +78,11 @@ func (s *accountant) List(ctx context.Context, req *gridv1.AccountsRequest) (*gr
 	return reply, nil
 }
 
-// countAwake accounts for the time for which a PC was kept awake for no job.
-func (c *Coordinator) countAwake(agent jobs.AgentID, req *gridv1.CheckInRequest) {
+// accountCheckIn counts the time for which a PC was kept awake for no job, and the disturbances of its owner.
+func (c *Coordinator) accountCheckIn(agent jobs.AgentID, req *gridv1.CheckInRequest) {
 	total := accounts.AwakeTotal{Instance: req.GetInstance(), Total: req.GetPoolAwakeUs(), Acknowledged: req.GetAcknowledgedAwakeUs()}
 	c.book.AddPoolAwake(agent, total, time.Now())
+	c.book.AddDisturbances(agent, req.GetDisturbances(), time.Now())
 }
 
 // dayOf returns the day that begins at t, since 1970.

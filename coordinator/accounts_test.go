@@ -108,7 +108,7 @@ func TestAwakeTimeByRole(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(noon.Add(time.Minute)))
 		s := newAccountant(t, 2, func(jobs.KeyID) string { return "" })
-		(&Coordinator{book: s.book}).countAwake(keyOf(7), &gridv1.CheckInRequest{PoolAwakeUs: 50, AcknowledgedAwakeUs: 5})
+		(&Coordinator{book: s.book}).accountCheckIn(keyOf(7), &gridv1.CheckInRequest{PoolAwakeUs: 50, AcknowledgedAwakeUs: 5})
 		for role, want := range map[peer.Role]uint64{peer.Submitter: 0, peer.Operator: 45} {
 			reply, err := s.List(as(t, role, 2), daysFrom(noon, noon.Add(time.Hour)))
 			// A quarter of the first submitter's second, in three seconds of CPU time.

@@ -194,7 +194,7 @@ func (c *Coordinator) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if c.inventory, err = inventory.New(c.node, c.rollback, c.retire, c.countAwake, c.log); err != nil {
+	if c.inventory, err = inventory.New(c.node, c.rollback, c.retire, c.accountCheckIn, c.log); err != nil {
 		return err
 	}
 	c.openAudit(config.MaxAuditMiB<<20, authority.Issuer(), dial)

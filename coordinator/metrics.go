@@ -11,9 +11,12 @@ import (
 	"github.com/shirou/gopsutil/v3/disk"
 	"google.golang.org/grpc/codes"
 
+	"idlegrid/agent/peer"
 	"idlegrid/agent/program/exporter"
+	"idlegrid/coordinator/internal/accounts"
 	"idlegrid/coordinator/internal/costs"
 	"idlegrid/coordinator/internal/why"
+	gridv1 "idlegrid/proto/grid/v1"
 )
 
 func desc(name, help string, labels ...string) *prometheus.Desc {
@@ -22,12 +25,14 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 
 // What the coordinator knows of itself.
 var (
-	certificate = desc("certificate_expiry_timestamp_seconds", "When each certificate of the coordinator expires.", "certificate")
-	diskFree    = desc("state_disk_free_bytes", "Free space on the state folder's disk.")
-	diskSize    = desc("state_disk_size_bytes", "Size of the state folder's disk.")
-	blobBytes   = desc("coordinator_blob_bytes", "Size of the stored programs, inputs and results.")
-	blobQuota   = desc("coordinator_blob_quota_bytes", "Storage quota: max_disk_mib in coordinator.yaml.")
-	faulty      = desc("faulty_agents", "Machines that gridctl nodes --all lists as faulty. Updated hourly.")
+	certificate  = desc("certificate_expiry_timestamp_seconds", "When each certificate of the coordinator expires.", "certificate")
+	diskFree     = desc("state_disk_free_bytes", "Free space on the state folder's disk.")
+	diskSize     = desc("state_disk_size_bytes", "Size of the state folder's disk.")
+	blobBytes    = desc("coordinator_blob_bytes", "Size of the stored programs, inputs and results.")
+	blobQuota    = desc("coordinator_blob_quota_bytes", "Storage quota: max_disk_mib in coordinator.yaml.")
+	faulty       = desc("faulty_agents", "Machines that gridctl nodes --all lists as faulty. Updated hourly.")
+	enrolledPCs  = desc("enrolled_pcs", "Office PCs and laptops in the inventory, whether they are on or not.")
+	measuringPCs = desc("measuring_pcs", "Enrolled PCs that report this kind of disturbance. Agents of earlier releases report none.", "kind")
 )
 
 // What the accounts are to be reckoned with, as coordinator.yaml has it.
@@ -68,7 +73,9 @@ func (h *hourlyValue) at(now time.Time) int {
 
 // Describe implements prometheus.Collector.
 func (c collector) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{certificate, diskFree, diskSize, blobBytes, blobQuota, faulty, coreWatts, awakeWatts, energyPrice, energyCO2, elsewhere} {
+	for _, d := range []*prometheus.Desc{
+		certificate, diskFree, diskSize, blobBytes, blobQuota, faulty, enrolledPCs, measuringPCs, coreWatts, awakeWatts, energyPrice, energyCO2, elsewhere,
+	} {
 		to <- d
 	}
 }
@@ -89,6 +96,11 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 		gauge(elsewhere, p.PerCoreHour, p.Name, c.costs.Currency)
 	}
 	gauge(faulty, float64(c.faulty.at(time.Now())))
+	enrolled, measuring := countPCs(c.inventory.Machines())
+	gauge(enrolledPCs, float64(enrolled))
+	for _, kind := range accounts.DisturbanceKinds() {
+		gauge(measuringPCs, float64(measuring[kind]), kind)
+	}
 	used := c.node.Blobs.Usage()
 	gauge(blobBytes, float64(used.Bytes))
 	gauge(blobQuota, float64(used.Quota))
@@ -98,6 +110,21 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 		gauge(diskFree, float64(usage.Free))
 		gauge(diskSize, float64(usage.Total))
 	}
+}
+
+// countPCs counts the machines that have an owner, and how many of them report each kind of disturbance.
+func countPCs(machines []*gridv1.EnrolledMachine) (enrolled int, measuring map[string]int) {
+	measuring = map[string]int{}
+	for _, m := range machines {
+		if peer.Class(m.GetClass()) == peer.AlwaysOn {
+			continue
+		}
+		enrolled++
+		for _, kind := range m.GetEntry().GetMeasuredDisturbances() {
+			measuring[kind]++
+		}
+	}
+	return enrolled, measuring
 }
 
 // newCalls counts the calls that others made here. Both labels are bounded: by what the server offers, and by gRPC.

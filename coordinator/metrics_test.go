@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc/codes"
 
+	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/node"
@@ -129,6 +130,18 @@ func TestMissingDisk(t *testing.T) {
 	families, err := c.metrics.Gather()
 	if err == nil || !strings.Contains(err.Error(), "gone") || len(families) < 10 {
 		t.Errorf("%d metrics, %v", len(families), err)
+	}
+}
+
+func TestPCsAreCountedByTheDisturbancesThatTheyMeasure(t *testing.T) {
+	machine := func(class peer.Class, kinds ...string) *gridv1.EnrolledMachine {
+		return &gridv1.EnrolledMachine{Class: gridv1.Class(class), Entry: &gridv1.MachineEntry{MeasuredDisturbances: kinds}}
+	}
+	enrolled, measuring := countPCs([]*gridv1.EnrolledMachine{
+		machine(peer.AlwaysOn), machine(peer.Office), machine(peer.Laptop, "late"), machine(peer.Office, "late", "swapped"),
+	})
+	if enrolled != 3 || measuring["late"] != 2 || measuring["swapped"] != 1 || measuring["stalled"] != 0 {
+		t.Errorf("%d PCs are enrolled, and they measure %v", enrolled, measuring)
 	}
 }
 

@@ -56,6 +56,8 @@ type Figures struct {
 	KeptCPU   time.Duration            `json:"kept_cpu_ns,omitempty"` // that kept units did not have to repeat
 	CopyCPU   time.Duration            `json:"copy_cpu_ns,omitempty"` // of copies of other agents' runs
 
+	Reported map[Disturbance]ReportMark `json:"reported,omitempty"`
+
 	Day    string   `json:"day,omitempty"`    // when these were written, by the PC's clock, such as 2026-11-26
 	Before *Figures `json:"before,omitempty"` // those that were written last before that day
 }
@@ -95,7 +97,7 @@ func (f *Figures) disturbed(kind Disturbance) {
 // clone returns a copy that shares nothing that changes.
 func (f *Figures) clone() Figures {
 	out := *f
-	out.Disturbed, out.Days = maps.Clone(f.Disturbed), maps.Clone(f.Days)
+	out.Disturbed, out.Reported, out.Days = maps.Clone(f.Disturbed), maps.Clone(f.Reported), maps.Clone(f.Days)
 	return out
 }
 

@@ -132,6 +132,7 @@ func New(o Options) (*Harvest, error) {
 	} else if err != nil {
 		return nil, err
 	}
+	h.figures.startReporting()
 	h.kept = h.figures.clone()
 	return h, nil
 }

@@ -100,6 +100,8 @@ type Options struct {
 	Log        *slog.Logger
 	// PoolAwake returns the total time for which the grid has kept this PC awake for no job. It is optional.
 	PoolAwake func() time.Duration
+	// Disturbances returns the counts for a check-in, and a function to call once the coordinator has them. It is optional.
+	Disturbances func() (counts []*gridv1.DisturbanceCount, acknowledge func())
 }
 
 // Node is one peer. New opens it, Serve runs it, Close ends it.

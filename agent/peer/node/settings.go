@@ -39,16 +39,20 @@ func (n *Node) CheckIn(ctx context.Context, details *gridv1.MachineDetails, left
 	if err != nil {
 		return err
 	}
-	var awake uint64
-	if n.o.PoolAwake != nil {
-		awake = uint64(n.o.PoolAwake().Microseconds())
-	}
-	reply, err := gridv1.NewInventoryClient(conn).CheckIn(ctx, &gridv1.CheckInRequest{
+	req := &gridv1.CheckInRequest{
 		Details: details, Address: n.Address(), Instance: n.instance, Drained: n.Grid().Drained, Left: left, Stamp: n.Grid().Stamp,
-		PoolAwakeUs: awake, AcknowledgedAwakeUs: n.awakeAcked.Load(),
-	})
+	}
+	if n.o.PoolAwake != nil {
+		req.PoolAwakeUs, req.AcknowledgedAwakeUs = uint64(n.o.PoolAwake().Microseconds()), n.awakeAcked.Load()
+	}
+	acknowledgeDisturbances := func() {}
+	if n.o.Disturbances != nil {
+		req.Disturbances, acknowledgeDisturbances = n.o.Disturbances()
+	}
+	reply, err := gridv1.NewInventoryClient(conn).CheckIn(ctx, req)
 	if err == nil {
-		n.awakeAcked.Store(awake)
+		n.awakeAcked.Store(req.GetPoolAwakeUs())
+		acknowledgeDisturbances()
 	}
 	switch {
 	case err != nil || left && reply.GetKeyRevoked():

@@ -69,6 +69,9 @@ type Book struct {
 	offline     *hourly                     // core time of office PCs that were asleep or off
 	poolAwake   *hourly                     // wall time for which PCs were kept awake for no job
 	awakeTotals map[jobs.AgentID]AwakeTotal // the last that was counted; never written to disk
+
+	disturbances      map[string]*hourly           // of all PCs, by kind
+	disturbanceTotals map[disturbanceSource]uint64 // the last that was counted; never written to disk
 }
 
 // kept is what is also on disk, rows aside.
@@ -111,6 +114,9 @@ func New(o Options) (*Book, error) {
 		offline:     newHourly(bucketOffline, noCounter),
 		poolAwake:   newHourly(bucketAwake, seriesOf(metricAwake, chargedToPool)),
 		awakeTotals: map[jobs.AgentID]AwakeTotal{},
+
+		disturbances:      newDisturbanceSums(),
+		disturbanceTotals: map[disturbanceSource]uint64{},
 	}
 	if err := b.open(); err != nil {
 		return nil, err
@@ -118,7 +124,9 @@ func New(o Options) (*Book, error) {
 	return b, nil
 }
 
-func (b *Book) hourlies() []*hourly { return []*hourly{b.offered, b.offline, b.poolAwake} }
+func (b *Book) hourlies() []*hourly {
+	return slices.AppendSeq([]*hourly{b.offered, b.offline, b.poolAwake}, maps.Values(b.disturbances))
+}
 
 // Close closes the file, without another write. Twice is harmless.
 func (b *Book) Close() error { return b.db.Close() }

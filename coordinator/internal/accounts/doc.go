@@ -18,7 +18,7 @@
 // while it was off is not known.
 //
 // The time for which PCs were kept awake for a job is part of that job's account. The time for no job comes from check-ins,
-// and is stored by hour for the whole pool only.
+// like the disturbances of owners. Both are stored by hour for the whole pool only.
 //
 // # Counters
 //

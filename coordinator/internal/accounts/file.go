@@ -25,7 +25,7 @@ const File = "accounts.db"
 // aside is what a file that cannot be read has behind its name from then on, with a number where there is one already.
 const aside = ".damaged"
 
-// The buckets of the file. Numbers are big endian.
+// The buckets of the file, besides those of newDisturbanceSums. Numbers are big endian.
 var (
 	bucketLive     = []byte("live")     // job → grid.v1.KeptAccount
 	bucketFolded   = []byte("folded")   // job → Unix seconds

@@ -1,6 +1,7 @@
 package accounts
 
 import (
+	"errors"
 	"strings"
 	"time"
 
@@ -20,6 +21,12 @@ var (
 		"Core time that agents offered in the window, while the coordinator was running.", []string{"window"}, nil)
 	recentAwake = prometheus.NewDesc("idlegrid_recent_awake_seconds",
 		"Time for which the grid kept PCs awake in the window, added over all PCs. It is not CPU time.", []string{"window", "charged_to"}, nil)
+	recentIdle = prometheus.NewDesc("idlegrid_recent_idle_core_seconds",
+		"The pool's idle core time in the window, by day and night. The states add up to all of it.", []string{"window", "period", "state"}, nil)
+	recentDisturbances = prometheus.NewDesc("idlegrid_recent_owner_disturbances",
+		"Disturbances of owners that PCs reported in the window. PCs report them after midnight. Updated hourly.", []string{"window", "kind"}, nil)
+	officeHours = prometheus.NewDesc("idlegrid_office_hours_info",
+		"Always 1. The label names the hours that count as day, in the coordinator's time zone.", []string{"hours"}, nil)
 	recentSubmitter = prometheus.NewDesc("idlegrid_recent_submitter_cpu_seconds",
 		"CPU time in the window for the top 100 submitters, and for all others together. Needs metrics_submitters.",
 		[]string{"window", "submitter", "use"}, nil)
@@ -51,6 +58,9 @@ func (recent) Describe(ch chan<- *prometheus.Desc) {
 	ch <- recentCPU
 	ch <- recentOffered
 	ch <- recentAwake
+	ch <- recentIdle
+	ch <- recentDisturbances
+	ch <- officeHours
 	ch <- recentSubmitter
 }
 
@@ -62,28 +72,46 @@ func (r recent) Collect(ch chan<- prometheus.Metric) {
 		return
 	}
 	now := r.now()
+	ch <- prometheus.MustNewConstMetric(officeHours, prometheus.GaugeValue, 1, describeOfficeHours(now))
+	until := momentOf(record.HourOf(now) + 1)
 	for window, since := range windowStarts(now) {
-		if err := r.collectWindow(ch, window, since, momentOf(record.HourOf(now)+1)); err != nil {
+		if err := errors.Join(r.collectTimes(ch, window, since, until), r.collectDisturbances(ch, window, since, until)); err != nil {
 			ch <- prometheus.NewInvalidMetric(recentCPU, err)
 		}
 	}
 }
 
-func (r recent) collectWindow(ch chan<- prometheus.Metric, window string, since, until time.Time) error {
+func (r recent) collectDisturbances(ch chan<- prometheus.Metric, window string, since, until time.Time) error {
+	for kind, sums := range r.book.disturbances {
+		count, err := sums.sum(r.book.db, since, until)
+		if err != nil {
+			return err
+		}
+		ch <- prometheus.MustNewConstMetric(recentDisturbances, prometheus.GaugeValue, float64(count), window, kind)
+	}
+	return nil
+}
+
+func (r recent) collectTimes(ch chan<- prometheus.Metric, window string, since, until time.Time) error {
 	// An idle runtime reports zero: a series that disappeared would look like a coordinator that is down.
 	runtimes := map[string]ledger.Spend{manifest.RuntimeWasm: {}, manifest.RuntimeNative: {}}
 	people := map[string]ledger.Spend{}
 	var jobsAwake uint64
-	err := r.book.spent(since, until, func(jobs.KeyID, string) bool { return true }, func(_ uint32, w whose, owner string, s ledger.Spend) error {
+	idle := idleTime{zone: r.now().Location()}
+	err := r.book.spent(since, until, func(jobs.KeyID, string) bool { return true }, func(hour uint32, w whose, owner string, s ledger.Spend) error {
 		addSpend(runtimes, w.runtime, s)
 		addSpend(people, Name(w.submitter, owner), s)
 		jobsAwake += s.Awake
+		idle.at(hour).spent.Add(s)
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	offered, err := r.book.offered.sum(r.book.db, since, until)
+	err = errors.Join(
+		r.book.offered.each(r.book.db, since, until, func(hour uint32, us uint64) { idle.at(hour).offered += us }),
+		r.book.offline.each(r.book.db, since, until, func(hour uint32, us uint64) { idle.at(hour).offline += us }),
+	)
 	if err != nil {
 		return err
 	}
@@ -94,7 +122,12 @@ func (r recent) collectWindow(ch chan<- prometheus.Metric, window string, since,
 	gauge := func(desc *prometheus.Desc, us uint64, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(us)/micro, append([]string{window}, labels...)...)
 	}
-	gauge(recentOffered, offered)
+	gauge(recentOffered, idle.day.offered+idle.night.offered)
+	for name, period := range map[string]idlePeriod{"day": idle.day, "night": idle.night} {
+		for state, us := range period.byState() {
+			gauge(recentIdle, us, name, state)
+		}
+	}
 	gauge(recentAwake, jobsAwake, chargedToJobs)
 	gauge(recentAwake, poolAwake, chargedToPool)
 	for runtime, spend := range runtimes {

@@ -157,7 +157,7 @@ func (s *Service) Run(ctx context.Context, poolChanged <-chan struct{}) {
 				continue
 			}
 			_, err := s.update(m.ID, func(e *gridv1.MachineEntry) { // after a downgrade, only host and platform still hold
-				e.Address, e.Class, e.Left, e.Drained = m.Address, gridv1.Class(m.Class), false, nil
+				e.Address, e.Class, e.Left, e.Drained, e.MeasuredDisturbances = m.Address, gridv1.Class(m.Class), false, nil, nil
 				e.Details = &gridv1.MachineDetails{Host: e.GetDetails().GetHost(), Platform: e.GetDetails().GetPlatform()}
 			})
 			if err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/rpc"
+	"idlegrid/coordinator/internal/accounts"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -36,6 +37,7 @@ func (s *Service) CheckIn(ctx context.Context, req *gridv1.CheckInRequest) (*gri
 	entry, err := s.update(who.ID, func(e *gridv1.MachineEntry) {
 		e.Details, e.Address, e.Left = details, req.GetAddress(), req.GetLeft()
 		e.Class, e.Owner, e.PublicKey = gridv1.Class(who.Class), ownerOf(who), who.Key
+		e.MeasuredDisturbances = accounts.MeasuredKinds(req.GetDisturbances())
 		if !details.GetWake() {
 			e.UnansweredWakes = 0
 		}

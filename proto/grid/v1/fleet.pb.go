@@ -209,8 +209,10 @@ type CheckInRequest struct {
 	PoolAwakeUs uint64 `protobuf:"varint,7,opt,name=pool_awake_us,json=poolAwakeUs,proto3" json:"pool_awake_us,omitempty"`
 	// pool_awake_us of the last check-in that was answered. With it, the coordinator need not store a total for each PC.
 	AcknowledgedAwakeUs uint64 `protobuf:"varint,8,opt,name=acknowledged_awake_us,json=acknowledgedAwakeUs,proto3" json:"acknowledged_awake_us,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// One count for each kind that this PC can measure. A machine without an owner sends none.
+	Disturbances  []*DisturbanceCount `protobuf:"bytes,9,rep,name=disturbances,proto3" json:"disturbances,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CheckInRequest) Reset() {
@@ -299,6 +301,77 @@ func (x *CheckInRequest) GetAcknowledgedAwakeUs() uint64 {
 	return 0
 }
 
+func (x *CheckInRequest) GetDisturbances() []*DisturbanceCount {
+	if x != nil {
+		return x.Disturbances
+	}
+	return nil
+}
+
+// DisturbanceCount says how often a PC's owner may have noticed work.
+type DisturbanceCount struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// late, swapped or stalled.
+	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	// Up to the PC's last midnight, so that it does not show when the owner returned. It survives restarts.
+	Total uint64 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
+	// The part of total that the coordinator has already received.
+	Acknowledged  uint64 `protobuf:"varint,3,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DisturbanceCount) Reset() {
+	*x = DisturbanceCount{}
+	mi := &file_grid_v1_fleet_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DisturbanceCount) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DisturbanceCount) ProtoMessage() {}
+
+func (x *DisturbanceCount) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_fleet_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DisturbanceCount.ProtoReflect.Descriptor instead.
+func (*DisturbanceCount) Descriptor() ([]byte, []int) {
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *DisturbanceCount) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *DisturbanceCount) GetTotal() uint64 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
+func (x *DisturbanceCount) GetAcknowledged() uint64 {
+	if x != nil {
+		return x.Acknowledged
+	}
+	return 0
+}
+
 type CheckInReply struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Drained   bool                   `protobuf:"varint,1,opt,name=drained,proto3" json:"drained,omitempty"`
@@ -317,7 +390,7 @@ type CheckInReply struct {
 
 func (x *CheckInReply) Reset() {
 	*x = CheckInReply{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[3]
+	mi := &file_grid_v1_fleet_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -329,7 +402,7 @@ func (x *CheckInReply) String() string {
 func (*CheckInReply) ProtoMessage() {}
 
 func (x *CheckInReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[3]
+	mi := &file_grid_v1_fleet_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -342,7 +415,7 @@ func (x *CheckInReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckInReply.ProtoReflect.Descriptor instead.
 func (*CheckInReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{3}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *CheckInReply) GetDrained() bool {
@@ -408,13 +481,15 @@ type MachineEntry struct {
 	PublicKey []byte `protobuf:"bytes,10,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"`
 	// How many attempts in a row to wake the machine with Wake-on-LAN packets have failed.
 	UnansweredWakes uint32 `protobuf:"varint,11,opt,name=unanswered_wakes,json=unansweredWakes,proto3" json:"unanswered_wakes,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The kinds of disturbance that the machine reports, without their counts.
+	MeasuredDisturbances []string `protobuf:"bytes,12,rep,name=measured_disturbances,json=measuredDisturbances,proto3" json:"measured_disturbances,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *MachineEntry) Reset() {
 	*x = MachineEntry{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[4]
+	mi := &file_grid_v1_fleet_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -426,7 +501,7 @@ func (x *MachineEntry) String() string {
 func (*MachineEntry) ProtoMessage() {}
 
 func (x *MachineEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[4]
+	mi := &file_grid_v1_fleet_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -439,7 +514,7 @@ func (x *MachineEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineEntry.ProtoReflect.Descriptor instead.
 func (*MachineEntry) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{4}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *MachineEntry) GetDetails() *MachineDetails {
@@ -519,6 +594,13 @@ func (x *MachineEntry) GetUnansweredWakes() uint32 {
 	return 0
 }
 
+func (x *MachineEntry) GetMeasuredDisturbances() []string {
+	if x != nil {
+		return x.MeasuredDisturbances
+	}
+	return nil
+}
+
 // MachineFault records that units of a job failed on a machine and succeeded elsewhere, according to the job's stewards.
 // With reported_by, it records instead that the machine gave wrong results, according to the job's submitter.
 type MachineFault struct {
@@ -543,7 +625,7 @@ type MachineFault struct {
 
 func (x *MachineFault) Reset() {
 	*x = MachineFault{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[5]
+	mi := &file_grid_v1_fleet_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -555,7 +637,7 @@ func (x *MachineFault) String() string {
 func (*MachineFault) ProtoMessage() {}
 
 func (x *MachineFault) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[5]
+	mi := &file_grid_v1_fleet_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -568,7 +650,7 @@ func (x *MachineFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineFault.ProtoReflect.Descriptor instead.
 func (*MachineFault) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{5}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *MachineFault) GetJob() []byte {
@@ -646,7 +728,7 @@ type EnrolledMachine struct {
 
 func (x *EnrolledMachine) Reset() {
 	*x = EnrolledMachine{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[6]
+	mi := &file_grid_v1_fleet_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -658,7 +740,7 @@ func (x *EnrolledMachine) String() string {
 func (*EnrolledMachine) ProtoMessage() {}
 
 func (x *EnrolledMachine) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[6]
+	mi := &file_grid_v1_fleet_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -671,7 +753,7 @@ func (x *EnrolledMachine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrolledMachine.ProtoReflect.Descriptor instead.
 func (*EnrolledMachine) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{6}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *EnrolledMachine) GetId() []byte {
@@ -733,7 +815,7 @@ type InventoryRequest struct {
 
 func (x *InventoryRequest) Reset() {
 	*x = InventoryRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[7]
+	mi := &file_grid_v1_fleet_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -745,7 +827,7 @@ func (x *InventoryRequest) String() string {
 func (*InventoryRequest) ProtoMessage() {}
 
 func (x *InventoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[7]
+	mi := &file_grid_v1_fleet_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -758,7 +840,7 @@ func (x *InventoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryRequest.ProtoReflect.Descriptor instead.
 func (*InventoryRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{7}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *InventoryRequest) GetWithLeft() bool {
@@ -777,7 +859,7 @@ type InventoryReply struct {
 
 func (x *InventoryReply) Reset() {
 	*x = InventoryReply{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[8]
+	mi := &file_grid_v1_fleet_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -789,7 +871,7 @@ func (x *InventoryReply) String() string {
 func (*InventoryReply) ProtoMessage() {}
 
 func (x *InventoryReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[8]
+	mi := &file_grid_v1_fleet_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -802,7 +884,7 @@ func (x *InventoryReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryReply.ProtoReflect.Descriptor instead.
 func (*InventoryReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{8}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *InventoryReply) GetMachines() []*EnrolledMachine {
@@ -825,7 +907,7 @@ type PlatformsReply struct {
 
 func (x *PlatformsReply) Reset() {
 	*x = PlatformsReply{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[9]
+	mi := &file_grid_v1_fleet_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -837,7 +919,7 @@ func (x *PlatformsReply) String() string {
 func (*PlatformsReply) ProtoMessage() {}
 
 func (x *PlatformsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[9]
+	mi := &file_grid_v1_fleet_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -850,7 +932,7 @@ func (x *PlatformsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlatformsReply.ProtoReflect.Descriptor instead.
 func (*PlatformsReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{9}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PlatformsReply) GetNative() []string {
@@ -884,7 +966,7 @@ type DrainRequest struct {
 
 func (x *DrainRequest) Reset() {
 	*x = DrainRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[10]
+	mi := &file_grid_v1_fleet_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -896,7 +978,7 @@ func (x *DrainRequest) String() string {
 func (*DrainRequest) ProtoMessage() {}
 
 func (x *DrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[10]
+	mi := &file_grid_v1_fleet_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -909,7 +991,7 @@ func (x *DrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRequest.ProtoReflect.Descriptor instead.
 func (*DrainRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{10}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DrainRequest) GetId() []byte {
@@ -936,7 +1018,7 @@ type DrainReply struct {
 
 func (x *DrainReply) Reset() {
 	*x = DrainReply{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[11]
+	mi := &file_grid_v1_fleet_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -948,7 +1030,7 @@ func (x *DrainReply) String() string {
 func (*DrainReply) ProtoMessage() {}
 
 func (x *DrainReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[11]
+	mi := &file_grid_v1_fleet_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -961,7 +1043,7 @@ func (x *DrainReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainReply.ProtoReflect.Descriptor instead.
 func (*DrainReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{11}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DrainReply) GetApplied() bool {
@@ -983,7 +1065,7 @@ type ReportWakeRequest struct {
 
 func (x *ReportWakeRequest) Reset() {
 	*x = ReportWakeRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[12]
+	mi := &file_grid_v1_fleet_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -995,7 +1077,7 @@ func (x *ReportWakeRequest) String() string {
 func (*ReportWakeRequest) ProtoMessage() {}
 
 func (x *ReportWakeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[12]
+	mi := &file_grid_v1_fleet_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1008,7 +1090,7 @@ func (x *ReportWakeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportWakeRequest.ProtoReflect.Descriptor instead.
 func (*ReportWakeRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{12}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ReportWakeRequest) GetAgent() []byte {
@@ -1033,7 +1115,7 @@ type ReportWakeReply struct {
 
 func (x *ReportWakeReply) Reset() {
 	*x = ReportWakeReply{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[13]
+	mi := &file_grid_v1_fleet_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1045,7 +1127,7 @@ func (x *ReportWakeReply) String() string {
 func (*ReportWakeReply) ProtoMessage() {}
 
 func (x *ReportWakeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[13]
+	mi := &file_grid_v1_fleet_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1058,7 +1140,7 @@ func (x *ReportWakeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportWakeReply.ProtoReflect.Descriptor instead.
 func (*ReportWakeReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{13}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{14}
 }
 
 type WrongResultsRequest struct {
@@ -1076,7 +1158,7 @@ type WrongResultsRequest struct {
 
 func (x *WrongResultsRequest) Reset() {
 	*x = WrongResultsRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[14]
+	mi := &file_grid_v1_fleet_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1088,7 +1170,7 @@ func (x *WrongResultsRequest) String() string {
 func (*WrongResultsRequest) ProtoMessage() {}
 
 func (x *WrongResultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[14]
+	mi := &file_grid_v1_fleet_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1101,7 +1183,7 @@ func (x *WrongResultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrongResultsRequest.ProtoReflect.Descriptor instead.
 func (*WrongResultsRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{14}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *WrongResultsRequest) GetJob() []byte {
@@ -1140,7 +1222,7 @@ type WrongResultsReply struct {
 
 func (x *WrongResultsReply) Reset() {
 	*x = WrongResultsReply{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[15]
+	mi := &file_grid_v1_fleet_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1152,7 +1234,7 @@ func (x *WrongResultsReply) String() string {
 func (*WrongResultsReply) ProtoMessage() {}
 
 func (x *WrongResultsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[15]
+	mi := &file_grid_v1_fleet_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1165,7 +1247,7 @@ func (x *WrongResultsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrongResultsReply.ProtoReflect.Descriptor instead.
 func (*WrongResultsReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{15}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{16}
 }
 
 type RefreshRequest struct {
@@ -1176,7 +1258,7 @@ type RefreshRequest struct {
 
 func (x *RefreshRequest) Reset() {
 	*x = RefreshRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[16]
+	mi := &file_grid_v1_fleet_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1188,7 +1270,7 @@ func (x *RefreshRequest) String() string {
 func (*RefreshRequest) ProtoMessage() {}
 
 func (x *RefreshRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[16]
+	mi := &file_grid_v1_fleet_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1201,7 +1283,7 @@ func (x *RefreshRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefreshRequest.ProtoReflect.Descriptor instead.
 func (*RefreshRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{16}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{17}
 }
 
 type RefreshReply struct {
@@ -1212,7 +1294,7 @@ type RefreshReply struct {
 
 func (x *RefreshReply) Reset() {
 	*x = RefreshReply{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[17]
+	mi := &file_grid_v1_fleet_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1224,7 +1306,7 @@ func (x *RefreshReply) String() string {
 func (*RefreshReply) ProtoMessage() {}
 
 func (x *RefreshReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[17]
+	mi := &file_grid_v1_fleet_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1237,7 +1319,7 @@ func (x *RefreshReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefreshReply.ProtoReflect.Descriptor instead.
 func (*RefreshReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{17}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{18}
 }
 
 type WitnessRequest struct {
@@ -1251,7 +1333,7 @@ type WitnessRequest struct {
 
 func (x *WitnessRequest) Reset() {
 	*x = WitnessRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[18]
+	mi := &file_grid_v1_fleet_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1263,7 +1345,7 @@ func (x *WitnessRequest) String() string {
 func (*WitnessRequest) ProtoMessage() {}
 
 func (x *WitnessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[18]
+	mi := &file_grid_v1_fleet_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1276,7 +1358,7 @@ func (x *WitnessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WitnessRequest.ProtoReflect.Descriptor instead.
 func (*WitnessRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{18}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *WitnessRequest) GetStamp() []byte {
@@ -1297,7 +1379,7 @@ type WitnessReply struct {
 
 func (x *WitnessReply) Reset() {
 	*x = WitnessReply{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[19]
+	mi := &file_grid_v1_fleet_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1309,7 +1391,7 @@ func (x *WitnessReply) String() string {
 func (*WitnessReply) ProtoMessage() {}
 
 func (x *WitnessReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[19]
+	mi := &file_grid_v1_fleet_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1322,7 +1404,7 @@ func (x *WitnessReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WitnessReply.ProtoReflect.Descriptor instead.
 func (*WitnessReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{19}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *WitnessReply) GetStamp() []byte {
@@ -1349,7 +1431,7 @@ type TokenRequest struct {
 
 func (x *TokenRequest) Reset() {
 	*x = TokenRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[20]
+	mi := &file_grid_v1_fleet_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1361,7 +1443,7 @@ func (x *TokenRequest) String() string {
 func (*TokenRequest) ProtoMessage() {}
 
 func (x *TokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[20]
+	mi := &file_grid_v1_fleet_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1374,7 +1456,7 @@ func (x *TokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenRequest.ProtoReflect.Descriptor instead.
 func (*TokenRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{20}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *TokenRequest) GetToken() string {
@@ -1392,7 +1474,7 @@ type TokenListRequest struct {
 
 func (x *TokenListRequest) Reset() {
 	*x = TokenListRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[21]
+	mi := &file_grid_v1_fleet_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1404,7 +1486,7 @@ func (x *TokenListRequest) String() string {
 func (*TokenListRequest) ProtoMessage() {}
 
 func (x *TokenListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[21]
+	mi := &file_grid_v1_fleet_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1417,7 +1499,7 @@ func (x *TokenListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenListRequest.ProtoReflect.Descriptor instead.
 func (*TokenListRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{21}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{22}
 }
 
 type TokenListReply struct {
@@ -1429,7 +1511,7 @@ type TokenListReply struct {
 
 func (x *TokenListReply) Reset() {
 	*x = TokenListReply{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[22]
+	mi := &file_grid_v1_fleet_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1441,7 +1523,7 @@ func (x *TokenListReply) String() string {
 func (*TokenListReply) ProtoMessage() {}
 
 func (x *TokenListReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[22]
+	mi := &file_grid_v1_fleet_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1454,7 +1536,7 @@ func (x *TokenListReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenListReply.ProtoReflect.Descriptor instead.
 func (*TokenListReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{22}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *TokenListReply) GetTokens() []*TokenState {
@@ -1484,7 +1566,7 @@ type TokenState struct {
 
 func (x *TokenState) Reset() {
 	*x = TokenState{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[23]
+	mi := &file_grid_v1_fleet_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1496,7 +1578,7 @@ func (x *TokenState) String() string {
 func (*TokenState) ProtoMessage() {}
 
 func (x *TokenState) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[23]
+	mi := &file_grid_v1_fleet_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1509,7 +1591,7 @@ func (x *TokenState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenState.ProtoReflect.Descriptor instead.
 func (*TokenState) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{23}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *TokenState) GetId() string {
@@ -1592,7 +1674,7 @@ type KeyEntry struct {
 
 func (x *KeyEntry) Reset() {
 	*x = KeyEntry{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[24]
+	mi := &file_grid_v1_fleet_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1604,7 +1686,7 @@ func (x *KeyEntry) String() string {
 func (*KeyEntry) ProtoMessage() {}
 
 func (x *KeyEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[24]
+	mi := &file_grid_v1_fleet_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1617,7 +1699,7 @@ func (x *KeyEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyEntry.ProtoReflect.Descriptor instead.
 func (*KeyEntry) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{24}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *KeyEntry) GetRole() Role {
@@ -1691,7 +1773,7 @@ type KeyListRequest struct {
 
 func (x *KeyListRequest) Reset() {
 	*x = KeyListRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[25]
+	mi := &file_grid_v1_fleet_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1703,7 +1785,7 @@ func (x *KeyListRequest) String() string {
 func (*KeyListRequest) ProtoMessage() {}
 
 func (x *KeyListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[25]
+	mi := &file_grid_v1_fleet_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1716,7 +1798,7 @@ func (x *KeyListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyListRequest.ProtoReflect.Descriptor instead.
 func (*KeyListRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{25}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{26}
 }
 
 type KeyListReply struct {
@@ -1728,7 +1810,7 @@ type KeyListReply struct {
 
 func (x *KeyListReply) Reset() {
 	*x = KeyListReply{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[26]
+	mi := &file_grid_v1_fleet_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1740,7 +1822,7 @@ func (x *KeyListReply) String() string {
 func (*KeyListReply) ProtoMessage() {}
 
 func (x *KeyListReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[26]
+	mi := &file_grid_v1_fleet_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1753,7 +1835,7 @@ func (x *KeyListReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyListReply.ProtoReflect.Descriptor instead.
 func (*KeyListReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{26}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *KeyListReply) GetKeys() []*ListedKey {
@@ -1777,7 +1859,7 @@ type ListedKey struct {
 
 func (x *ListedKey) Reset() {
 	*x = ListedKey{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[27]
+	mi := &file_grid_v1_fleet_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1789,7 +1871,7 @@ func (x *ListedKey) String() string {
 func (*ListedKey) ProtoMessage() {}
 
 func (x *ListedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[27]
+	mi := &file_grid_v1_fleet_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1802,7 +1884,7 @@ func (x *ListedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedKey.ProtoReflect.Descriptor instead.
 func (*ListedKey) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{27}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListedKey) GetId() []byte {
@@ -1843,7 +1925,7 @@ type ApproveRequest struct {
 
 func (x *ApproveRequest) Reset() {
 	*x = ApproveRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[28]
+	mi := &file_grid_v1_fleet_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1855,7 +1937,7 @@ func (x *ApproveRequest) String() string {
 func (*ApproveRequest) ProtoMessage() {}
 
 func (x *ApproveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[28]
+	mi := &file_grid_v1_fleet_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1868,7 +1950,7 @@ func (x *ApproveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveRequest.ProtoReflect.Descriptor instead.
 func (*ApproveRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{28}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ApproveRequest) GetKey() string {
@@ -1896,7 +1978,7 @@ const file_grid_v1_fleet_proto_rawDesc = "" +
 	"store_only\x18\t \x01(\bR\tstoreOnly\"9\n" +
 	"\tPacketKey\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\rR\x05epoch\x12\x16\n" +
-	"\x06secret\x18\x02 \x01(\fR\x06secret\"\x95\x02\n" +
+	"\x06secret\x18\x02 \x01(\fR\x06secret\"\xd4\x02\n" +
 	"\x0eCheckInRequest\x121\n" +
 	"\adetails\x18\x01 \x01(\v2\x17.grid.v1.MachineDetailsR\adetails\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1a\n" +
@@ -1905,7 +1987,12 @@ const file_grid_v1_fleet_proto_rawDesc = "" +
 	"\x04left\x18\x05 \x01(\bR\x04left\x12\x14\n" +
 	"\x05stamp\x18\x06 \x01(\fR\x05stamp\x12\"\n" +
 	"\rpool_awake_us\x18\a \x01(\x04R\vpoolAwakeUs\x122\n" +
-	"\x15acknowledged_awake_us\x18\b \x01(\x04R\x13acknowledgedAwakeUs\"\xd5\x01\n" +
+	"\x15acknowledged_awake_us\x18\b \x01(\x04R\x13acknowledgedAwakeUs\x12=\n" +
+	"\fdisturbances\x18\t \x03(\v2\x19.grid.v1.DisturbanceCountR\fdisturbances\"`\n" +
+	"\x10DisturbanceCount\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
+	"\x05total\x18\x02 \x01(\x04R\x05total\x12\"\n" +
+	"\facknowledged\x18\x03 \x01(\x04R\facknowledged\"\xd5\x01\n" +
 	"\fCheckInReply\x12\x18\n" +
 	"\adrained\x18\x01 \x01(\bR\adrained\x121\n" +
 	"\n" +
@@ -1914,7 +2001,7 @@ const file_grid_v1_fleet_proto_rawDesc = "" +
 	"\x06clones\x18\x04 \x03(\tR\x06clones\x12\x14\n" +
 	"\x05stamp\x18\x05 \x01(\fR\x05stamp\x12\x1f\n" +
 	"\vkey_revoked\x18\x06 \x01(\bR\n" +
-	"keyRevoked\"\x9d\x03\n" +
+	"keyRevoked\"\xd2\x03\n" +
 	"\fMachineEntry\x121\n" +
 	"\adetails\x18\x01 \x01(\v2\x17.grid.v1.MachineDetailsR\adetails\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1d\n" +
@@ -1928,7 +2015,8 @@ const file_grid_v1_fleet_proto_rawDesc = "" +
 	"\n" +
 	"public_key\x18\n" +
 	" \x01(\fR\tpublicKey\x12)\n" +
-	"\x10unanswered_wakes\x18\v \x01(\rR\x0funansweredWakesB\n" +
+	"\x10unanswered_wakes\x18\v \x01(\rR\x0funansweredWakes\x123\n" +
+	"\x15measured_disturbances\x18\f \x03(\tR\x14measuredDisturbancesB\n" +
 	"\n" +
 	"\b_drained\"\xe1\x01\n" +
 	"\fMachineFault\x12\x10\n" +
@@ -2047,87 +2135,89 @@ func file_grid_v1_fleet_proto_rawDescGZIP() []byte {
 	return file_grid_v1_fleet_proto_rawDescData
 }
 
-var file_grid_v1_fleet_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_grid_v1_fleet_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_grid_v1_fleet_proto_goTypes = []any{
 	(*MachineDetails)(nil),      // 0: grid.v1.MachineDetails
 	(*PacketKey)(nil),           // 1: grid.v1.PacketKey
 	(*CheckInRequest)(nil),      // 2: grid.v1.CheckInRequest
-	(*CheckInReply)(nil),        // 3: grid.v1.CheckInReply
-	(*MachineEntry)(nil),        // 4: grid.v1.MachineEntry
-	(*MachineFault)(nil),        // 5: grid.v1.MachineFault
-	(*EnrolledMachine)(nil),     // 6: grid.v1.EnrolledMachine
-	(*InventoryRequest)(nil),    // 7: grid.v1.InventoryRequest
-	(*InventoryReply)(nil),      // 8: grid.v1.InventoryReply
-	(*PlatformsReply)(nil),      // 9: grid.v1.PlatformsReply
-	(*DrainRequest)(nil),        // 10: grid.v1.DrainRequest
-	(*DrainReply)(nil),          // 11: grid.v1.DrainReply
-	(*ReportWakeRequest)(nil),   // 12: grid.v1.ReportWakeRequest
-	(*ReportWakeReply)(nil),     // 13: grid.v1.ReportWakeReply
-	(*WrongResultsRequest)(nil), // 14: grid.v1.WrongResultsRequest
-	(*WrongResultsReply)(nil),   // 15: grid.v1.WrongResultsReply
-	(*RefreshRequest)(nil),      // 16: grid.v1.RefreshRequest
-	(*RefreshReply)(nil),        // 17: grid.v1.RefreshReply
-	(*WitnessRequest)(nil),      // 18: grid.v1.WitnessRequest
-	(*WitnessReply)(nil),        // 19: grid.v1.WitnessReply
-	(*TokenRequest)(nil),        // 20: grid.v1.TokenRequest
-	(*TokenListRequest)(nil),    // 21: grid.v1.TokenListRequest
-	(*TokenListReply)(nil),      // 22: grid.v1.TokenListReply
-	(*TokenState)(nil),          // 23: grid.v1.TokenState
-	(*KeyEntry)(nil),            // 24: grid.v1.KeyEntry
-	(*KeyListRequest)(nil),      // 25: grid.v1.KeyListRequest
-	(*KeyListReply)(nil),        // 26: grid.v1.KeyListReply
-	(*ListedKey)(nil),           // 27: grid.v1.ListedKey
-	(*ApproveRequest)(nil),      // 28: grid.v1.ApproveRequest
-	(Class)(0),                  // 29: grid.v1.Class
-	(Role)(0),                   // 30: grid.v1.Role
+	(*DisturbanceCount)(nil),    // 3: grid.v1.DisturbanceCount
+	(*CheckInReply)(nil),        // 4: grid.v1.CheckInReply
+	(*MachineEntry)(nil),        // 5: grid.v1.MachineEntry
+	(*MachineFault)(nil),        // 6: grid.v1.MachineFault
+	(*EnrolledMachine)(nil),     // 7: grid.v1.EnrolledMachine
+	(*InventoryRequest)(nil),    // 8: grid.v1.InventoryRequest
+	(*InventoryReply)(nil),      // 9: grid.v1.InventoryReply
+	(*PlatformsReply)(nil),      // 10: grid.v1.PlatformsReply
+	(*DrainRequest)(nil),        // 11: grid.v1.DrainRequest
+	(*DrainReply)(nil),          // 12: grid.v1.DrainReply
+	(*ReportWakeRequest)(nil),   // 13: grid.v1.ReportWakeRequest
+	(*ReportWakeReply)(nil),     // 14: grid.v1.ReportWakeReply
+	(*WrongResultsRequest)(nil), // 15: grid.v1.WrongResultsRequest
+	(*WrongResultsReply)(nil),   // 16: grid.v1.WrongResultsReply
+	(*RefreshRequest)(nil),      // 17: grid.v1.RefreshRequest
+	(*RefreshReply)(nil),        // 18: grid.v1.RefreshReply
+	(*WitnessRequest)(nil),      // 19: grid.v1.WitnessRequest
+	(*WitnessReply)(nil),        // 20: grid.v1.WitnessReply
+	(*TokenRequest)(nil),        // 21: grid.v1.TokenRequest
+	(*TokenListRequest)(nil),    // 22: grid.v1.TokenListRequest
+	(*TokenListReply)(nil),      // 23: grid.v1.TokenListReply
+	(*TokenState)(nil),          // 24: grid.v1.TokenState
+	(*KeyEntry)(nil),            // 25: grid.v1.KeyEntry
+	(*KeyListRequest)(nil),      // 26: grid.v1.KeyListRequest
+	(*KeyListReply)(nil),        // 27: grid.v1.KeyListReply
+	(*ListedKey)(nil),           // 28: grid.v1.ListedKey
+	(*ApproveRequest)(nil),      // 29: grid.v1.ApproveRequest
+	(Class)(0),                  // 30: grid.v1.Class
+	(Role)(0),                   // 31: grid.v1.Role
 }
 var file_grid_v1_fleet_proto_depIdxs = []int32{
 	0,  // 0: grid.v1.CheckInRequest.details:type_name -> grid.v1.MachineDetails
-	1,  // 1: grid.v1.CheckInReply.packet_key:type_name -> grid.v1.PacketKey
-	0,  // 2: grid.v1.MachineEntry.details:type_name -> grid.v1.MachineDetails
-	29, // 3: grid.v1.MachineEntry.class:type_name -> grid.v1.Class
-	5,  // 4: grid.v1.MachineEntry.faults:type_name -> grid.v1.MachineFault
-	29, // 5: grid.v1.EnrolledMachine.class:type_name -> grid.v1.Class
-	4,  // 6: grid.v1.EnrolledMachine.entry:type_name -> grid.v1.MachineEntry
-	6,  // 7: grid.v1.InventoryReply.machines:type_name -> grid.v1.EnrolledMachine
-	23, // 8: grid.v1.TokenListReply.tokens:type_name -> grid.v1.TokenState
-	30, // 9: grid.v1.TokenState.role:type_name -> grid.v1.Role
-	29, // 10: grid.v1.TokenState.class:type_name -> grid.v1.Class
-	30, // 11: grid.v1.KeyEntry.role:type_name -> grid.v1.Role
-	29, // 12: grid.v1.KeyEntry.class:type_name -> grid.v1.Class
-	27, // 13: grid.v1.KeyListReply.keys:type_name -> grid.v1.ListedKey
-	24, // 14: grid.v1.ListedKey.entry:type_name -> grid.v1.KeyEntry
-	2,  // 15: grid.v1.Inventory.CheckIn:input_type -> grid.v1.CheckInRequest
-	7,  // 16: grid.v1.Inventory.List:input_type -> grid.v1.InventoryRequest
-	7,  // 17: grid.v1.Inventory.Platforms:input_type -> grid.v1.InventoryRequest
-	10, // 18: grid.v1.Inventory.Drain:input_type -> grid.v1.DrainRequest
-	12, // 19: grid.v1.Inventory.ReportWake:input_type -> grid.v1.ReportWakeRequest
-	14, // 20: grid.v1.Verification.ReportWrongResults:input_type -> grid.v1.WrongResultsRequest
-	16, // 21: grid.v1.Managed.Refresh:input_type -> grid.v1.RefreshRequest
-	18, // 22: grid.v1.Managed.Witness:input_type -> grid.v1.WitnessRequest
-	20, // 23: grid.v1.Tokens.Register:input_type -> grid.v1.TokenRequest
-	21, // 24: grid.v1.Tokens.List:input_type -> grid.v1.TokenListRequest
-	20, // 25: grid.v1.Tokens.Revoke:input_type -> grid.v1.TokenRequest
-	25, // 26: grid.v1.Tokens.Keys:input_type -> grid.v1.KeyListRequest
-	28, // 27: grid.v1.Tokens.Approve:input_type -> grid.v1.ApproveRequest
-	3,  // 28: grid.v1.Inventory.CheckIn:output_type -> grid.v1.CheckInReply
-	8,  // 29: grid.v1.Inventory.List:output_type -> grid.v1.InventoryReply
-	9,  // 30: grid.v1.Inventory.Platforms:output_type -> grid.v1.PlatformsReply
-	11, // 31: grid.v1.Inventory.Drain:output_type -> grid.v1.DrainReply
-	13, // 32: grid.v1.Inventory.ReportWake:output_type -> grid.v1.ReportWakeReply
-	15, // 33: grid.v1.Verification.ReportWrongResults:output_type -> grid.v1.WrongResultsReply
-	17, // 34: grid.v1.Managed.Refresh:output_type -> grid.v1.RefreshReply
-	19, // 35: grid.v1.Managed.Witness:output_type -> grid.v1.WitnessReply
-	23, // 36: grid.v1.Tokens.Register:output_type -> grid.v1.TokenState
-	22, // 37: grid.v1.Tokens.List:output_type -> grid.v1.TokenListReply
-	23, // 38: grid.v1.Tokens.Revoke:output_type -> grid.v1.TokenState
-	26, // 39: grid.v1.Tokens.Keys:output_type -> grid.v1.KeyListReply
-	27, // 40: grid.v1.Tokens.Approve:output_type -> grid.v1.ListedKey
-	28, // [28:41] is the sub-list for method output_type
-	15, // [15:28] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	3,  // 1: grid.v1.CheckInRequest.disturbances:type_name -> grid.v1.DisturbanceCount
+	1,  // 2: grid.v1.CheckInReply.packet_key:type_name -> grid.v1.PacketKey
+	0,  // 3: grid.v1.MachineEntry.details:type_name -> grid.v1.MachineDetails
+	30, // 4: grid.v1.MachineEntry.class:type_name -> grid.v1.Class
+	6,  // 5: grid.v1.MachineEntry.faults:type_name -> grid.v1.MachineFault
+	30, // 6: grid.v1.EnrolledMachine.class:type_name -> grid.v1.Class
+	5,  // 7: grid.v1.EnrolledMachine.entry:type_name -> grid.v1.MachineEntry
+	7,  // 8: grid.v1.InventoryReply.machines:type_name -> grid.v1.EnrolledMachine
+	24, // 9: grid.v1.TokenListReply.tokens:type_name -> grid.v1.TokenState
+	31, // 10: grid.v1.TokenState.role:type_name -> grid.v1.Role
+	30, // 11: grid.v1.TokenState.class:type_name -> grid.v1.Class
+	31, // 12: grid.v1.KeyEntry.role:type_name -> grid.v1.Role
+	30, // 13: grid.v1.KeyEntry.class:type_name -> grid.v1.Class
+	28, // 14: grid.v1.KeyListReply.keys:type_name -> grid.v1.ListedKey
+	25, // 15: grid.v1.ListedKey.entry:type_name -> grid.v1.KeyEntry
+	2,  // 16: grid.v1.Inventory.CheckIn:input_type -> grid.v1.CheckInRequest
+	8,  // 17: grid.v1.Inventory.List:input_type -> grid.v1.InventoryRequest
+	8,  // 18: grid.v1.Inventory.Platforms:input_type -> grid.v1.InventoryRequest
+	11, // 19: grid.v1.Inventory.Drain:input_type -> grid.v1.DrainRequest
+	13, // 20: grid.v1.Inventory.ReportWake:input_type -> grid.v1.ReportWakeRequest
+	15, // 21: grid.v1.Verification.ReportWrongResults:input_type -> grid.v1.WrongResultsRequest
+	17, // 22: grid.v1.Managed.Refresh:input_type -> grid.v1.RefreshRequest
+	19, // 23: grid.v1.Managed.Witness:input_type -> grid.v1.WitnessRequest
+	21, // 24: grid.v1.Tokens.Register:input_type -> grid.v1.TokenRequest
+	22, // 25: grid.v1.Tokens.List:input_type -> grid.v1.TokenListRequest
+	21, // 26: grid.v1.Tokens.Revoke:input_type -> grid.v1.TokenRequest
+	26, // 27: grid.v1.Tokens.Keys:input_type -> grid.v1.KeyListRequest
+	29, // 28: grid.v1.Tokens.Approve:input_type -> grid.v1.ApproveRequest
+	4,  // 29: grid.v1.Inventory.CheckIn:output_type -> grid.v1.CheckInReply
+	9,  // 30: grid.v1.Inventory.List:output_type -> grid.v1.InventoryReply
+	10, // 31: grid.v1.Inventory.Platforms:output_type -> grid.v1.PlatformsReply
+	12, // 32: grid.v1.Inventory.Drain:output_type -> grid.v1.DrainReply
+	14, // 33: grid.v1.Inventory.ReportWake:output_type -> grid.v1.ReportWakeReply
+	16, // 34: grid.v1.Verification.ReportWrongResults:output_type -> grid.v1.WrongResultsReply
+	18, // 35: grid.v1.Managed.Refresh:output_type -> grid.v1.RefreshReply
+	20, // 36: grid.v1.Managed.Witness:output_type -> grid.v1.WitnessReply
+	24, // 37: grid.v1.Tokens.Register:output_type -> grid.v1.TokenState
+	23, // 38: grid.v1.Tokens.List:output_type -> grid.v1.TokenListReply
+	24, // 39: grid.v1.Tokens.Revoke:output_type -> grid.v1.TokenState
+	27, // 40: grid.v1.Tokens.Keys:output_type -> grid.v1.KeyListReply
+	28, // 41: grid.v1.Tokens.Approve:output_type -> grid.v1.ListedKey
+	29, // [29:42] is the sub-list for method output_type
+	16, // [16:29] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_grid_v1_fleet_proto_init() }
@@ -2136,15 +2226,15 @@ func file_grid_v1_fleet_proto_init() {
 		return
 	}
 	file_grid_v1_peer_proto_init()
-	file_grid_v1_fleet_proto_msgTypes[4].OneofWrappers = []any{}
-	file_grid_v1_fleet_proto_msgTypes[9].OneofWrappers = []any{}
+	file_grid_v1_fleet_proto_msgTypes[5].OneofWrappers = []any{}
+	file_grid_v1_fleet_proto_msgTypes[10].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_grid_v1_fleet_proto_rawDesc), len(file_grid_v1_fleet_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   29,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

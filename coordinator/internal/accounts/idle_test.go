@@ -1,0 +1,38 @@
+package accounts
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"idlegrid/agent/peer/records"
+	"idlegrid/jobs/ledger"
+)
+
+func TestIdleTimeByDayAndNight(t *testing.T) {
+	// noon is on a Thursday. The hours are Sunday 12:00, Wednesday 17:00 and 18:00, and Thursday 7:00 and 8:00, in UTC.
+	account := slices.Concat(at(-4*24, 1, 0, 0), at(-19, 2, 0, 0), at(-18, 4, 0, 0), at(-5, 8, 0, 0), at(-4, 16, 0, 5))
+	for zone, want := range map[*time.Location]map[string]float64{
+		time.UTC: {
+			"day harvested 7d": 18, "day wasted 7d": 5, "day unused 7d": 120 - 23, "day offline 7d": 180,
+			"night harvested 7d": 13, "night unused 7d": 0, "night offline 7d": 0, "night harvested 1d": 12, "Mon-Fri 8-18 UTC": 1,
+		},
+		time.FixedZone("JST", 9*3600): {
+			"day harvested 7d": 24, "day unused 7d": 0, "night unused 7d": 120 - 7, "night offline 7d": 180, "Mon-Fri 8-18 JST": 1,
+		},
+	} {
+		h := newHand(t)
+		h.see(settleNew, 0, map[*records.Job][]ledger.HourSpend{newJob(1, key(1), time.Hour): account})
+		h.now = h.now.Add(time.Minute).In(zone)
+		h.Saw(Look{Cores: 2, OfflineCores: 3}, h.now)
+		h.save(h.now)
+		h.restart()
+		h.settle()
+		gauges := h.gauges()
+		for labels, seconds := range want {
+			if got, ok := gauges[labels]; !ok || got != seconds {
+				t.Errorf("in %s, %s is %v (exported: %t), want %v", zone, labels, got, ok, seconds)
+			}
+		}
+	}
+}
