@@ -93,6 +93,17 @@ monitoring: ## check rules and alerts for Prometheus (needs promtool) and dashbo
 	fi
 	deploy/grafana/check/check.sh
 
+.PHONY: dashboards dashboard-pictures
+dashboards: ## generate the Grafana dashboards from deploy/grafana/generate
+	$(GO) run ./deploy/grafana/generate deploy/grafana/dashboards
+
+dashboard-pictures: ## draw the dashboards and the web UI for a modelled month into bin/pictures (needs prometheus, npm, chromium)
+	@mkdir -p bin/pictures
+	@# With CI set, a missing tool is an error.
+	CI=true TEST_SUITE=nightly PICTURES=$(CURDIR)/bin/pictures $(GO) test -p 1 -count 1 -run '^TestPictureOf' \
+		./coordinator/internal/officemodel ./coordinator/internal/web
+	@ls bin/pictures/*.png
+
 page-test: ## test the web UI and the owner's panel in a browser (needs node, npm, chromium); PAGE_PICTURES=FOLDER keeps pictures
 	PAGE_TEST=1 $(GO) test -count 1 -timeout 10m -v -run '^TestBrowser$$' ./coordinator/internal/e2e
 

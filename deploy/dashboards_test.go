@@ -42,8 +42,8 @@ var ours = source{"prometheus", "${datasource}"}
 func dashboards(t *testing.T) map[string]dashboard {
 	t.Helper()
 	files, err := filepath.Glob("grafana/dashboards/*.json")
-	if err != nil || len(files) != 3 {
-		t.Fatalf("%v, %v, expected three dashboards", files, err)
+	if err != nil || len(files) != 4 {
+		t.Fatalf("%v, %v, expected four dashboards", files, err)
 	}
 	all := map[string]dashboard{}
 	for _, file := range files {
@@ -122,8 +122,11 @@ func overlap(a, b panel) bool {
 
 func checkPanel(t *testing.T, where string, p panel) {
 	t.Helper()
+	if p.Type == "row" {
+		return
+	}
 	// graph, singlestat, table-old and the like are gone from Grafana.
-	if !slices.Contains([]string{"stat", "timeseries", "table", "bargauge"}, p.Type) {
+	if !slices.Contains([]string{"stat", "timeseries", "bargauge"}, p.Type) {
 		t.Errorf("%s: type %q", where, p.Type)
 	}
 	if g := p.GridPos; g.X < 0 || g.Y < 0 || g.W < 1 || g.H < 1 || g.X+g.W > 24 {
@@ -132,7 +135,7 @@ func checkPanel(t *testing.T, where string, p panel) {
 	if p.Description == "" || p.Datasource != ours || len(p.Targets) == 0 {
 		t.Errorf("%s: description %q, datasource %v, %d queries", where, p.Description, p.Datasource, len(p.Targets))
 	}
-	if p.FieldConfig.Defaults.Unit == "" && p.Type != "table" { // a table's columns have theirs
+	if p.FieldConfig.Defaults.Unit == "" {
 		t.Errorf("%s has no unit", where)
 	}
 	refs := map[string]bool{}
