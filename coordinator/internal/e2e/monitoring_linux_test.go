@@ -6,22 +6,20 @@ import (
 	"maps"
 	"math"
 	"net"
-	"net/http"
 	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/goccy/go-yaml"
 
 	"idlegrid/coordinator/internal/admission"
+	"idlegrid/coordinator/internal/promtest"
 	"idlegrid/jobs/testenv"
 )
 
@@ -36,26 +34,14 @@ const shippedTarget = "127.0.0.1:9745"
 // must evaluate. Most of the test's time is spent waiting for scrapes.
 func TestMonitoring(t *testing.T) {
 	testenv.Slow(t)
-	for _, name := range []string{"prometheus", "promtool"} {
-		if _, err := exec.LookPath(name); err != nil {
-			testenv.Missing(t, "%v (Debian: apt install prometheus)", err)
-		}
-	}
+	promtest.Require(t)
 	t.Parallel()
 	g := emptyGrid(t, patience)
 	limits := filepath.Join(g.coordinator.state, admission.ConfigFile)
 	if err := os.WriteFile(limits, []byte("metrics_submitters: true\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	port, err := net.Listen("tcp", shippedTarget)
-	if err != nil {
-		testenv.Missing(t, "the shipped configuration needs this port: %v", err)
-	}
-	if err := port.Close(); err != nil {
-		t.Fatal(err)
-	}
-	g.coordinator.flags = []string{"--metrics", shippedTarget, "--listen", ownHost + ":0"}
-	g.coordinator.start()
+	g.startWithMetrics()
 	token := g.token("--role", "submitter", "--owner", alice)
 	g.must("gridctl", "login", token)
 	g.addAgent(always, "--cores", "1", "--metrics", "127.0.0.1:0")
@@ -85,6 +71,7 @@ func TestMonitoring(t *testing.T) {
 	}
 	p.checkDashboards()
 	p.checkMoney()
+	p.checkModelledSeries(t)
 
 	want := g.harvested()
 	g.coordinator.stop()
@@ -152,78 +139,38 @@ func (g *grid) again() {
 	g.coordinator.start()
 }
 
-// prometheus is one that runs for the test.
-type prometheus struct {
-	g    *grid
-	t    testing.TB
-	base string
+// startWithMetrics starts the coordinator with the metrics address of the shipped configuration.
+func (g *grid) startWithMetrics() {
+	g.t.Helper()
+	port, err := net.Listen("tcp", shippedTarget)
+	if err != nil {
+		testenv.Missing(g.t, "the shipped configuration needs this port: %v", err)
+	}
+	if err := port.Close(); err != nil {
+		g.t.Fatal(err)
+	}
+	g.coordinator.flags = []string{"--metrics", shippedTarget, "--listen", ownHost + ":0"}
+	g.coordinator.start()
 }
 
-// prometheus starts one with the shipped configuration, and adds an agent as monitor.md describes.
-func (g *grid) prometheus(agent string) *prometheus {
+// prometheus scrapes the test's grid.
+type prometheus struct {
+	*promtest.Server
+	g *grid
+	t testing.TB
+}
+
+// prometheus starts one with the shipped configuration, and adds agents as monitor.md describes.
+func (g *grid) prometheus(agents ...string) *prometheus {
 	g.t.Helper()
 	config := g.path("prometheus")
 	if err := os.CopyFS(config, os.DirFS(filepath.Join(deployed, "prometheus"))); err != nil {
 		g.t.Fatal(err)
 	}
-	g.put(filepath.Join(config, "agents", "one.yml"), "- targets: ["+strconv.Quote(agent)+"]\n")
-
-	log, err := os.Create(g.path("prometheus.log"))
-	if err != nil {
-		g.t.Fatal(err)
+	for n, agent := range agents {
+		g.put(filepath.Join(config, "agents", fmt.Sprint(n, ".yml")), "- targets: ["+strconv.Quote(agent)+"]\n")
 	}
-	defer log.Close() // The process has a copy.
-	cmd := exec.Command("prometheus", "--config.file="+filepath.Join(config, "prometheus.yml"),
-		"--storage.tsdb.path="+filepath.Join(config, "data"), "--web.listen-address=127.0.0.1:0")
-	cmd.Stdout, cmd.Stderr = log, log
-	if err := cmd.Start(); err != nil {
-		g.t.Fatal(err)
-	}
-	g.t.Cleanup(func() {
-		if err := cmd.Process.Signal(syscall.SIGTERM); err != nil {
-			g.t.Error(err)
-		}
-		if err := cmd.Wait(); err != nil || g.t.Failed() {
-			g.t.Logf("Prometheus: %v\n%s", err, g.read("prometheus.log"))
-		}
-	})
-	p := &prometheus{g: g, t: g.t}
-	listens := regexp.MustCompile(`msg="Listening on" address=(\S+)`)
-	g.until("Prometheus listens", func() bool {
-		found := listens.FindStringSubmatch(g.read("prometheus.log"))
-		if found != nil {
-			p.base = "http://" + found[1] + "/api/v1/"
-		}
-		return found != nil
-	})
-	return p
-}
-
-// get asks Prometheus's interface; false: it has not loaded its data yet.
-func (p *prometheus) get(path string, parameters url.Values, to any) bool {
-	p.t.Helper()
-	resp, err := http.Get(p.base + path + "?" + parameters.Encode())
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	defer resp.Body.Close() // It was read.
-	if resp.StatusCode == http.StatusServiceUnavailable {
-		return false
-	}
-	var answer struct {
-		Status, Error string
-		Data          json.RawMessage
-	}
-	if err := json.NewDecoder(resp.Body).Decode(&answer); err != nil {
-		p.t.Fatalf("%s: %s, %v", path, resp.Status, err)
-	}
-	if answer.Status != "success" {
-		p.t.Fatalf("%s %s: %s", path, parameters.Get("query"), answer.Error)
-	}
-	if err := json.Unmarshal(answer.Data, to); err != nil {
-		p.t.Fatal(err)
-	}
-	return true
+	return &prometheus{promtest.Start(g.t, config), g, g.t}
 }
 
 // ask returns the last value of each series of a query.
@@ -243,9 +190,7 @@ func (p *prometheus) ask(query string, span bool) (values []string) {
 			Values [][]any
 		}
 	}
-	if !p.get(path, parameters, &data) {
-		return nil
-	}
+	p.Get(path, parameters, &data)
 	for _, s := range data.Result {
 		if span {
 			s.Value = s.Values[len(s.Values)-1]
@@ -308,9 +253,7 @@ func (p *prometheus) checkRules() {
 		}
 	}
 	p.g.until("all rules were evaluated", func() bool {
-		if !p.get("rules", nil, &loaded) {
-			return false
-		}
+		p.Get("rules", nil, &loaded)
 		for _, group := range loaded.Groups {
 			for _, r := range group.Rules {
 				if r.Health == "unknown" {
@@ -338,8 +281,8 @@ func (p *prometheus) checkMoney() {
 	hours, useful := p.value(`sum(idlegrid_recent_cpu_seconds{window="30d"}) / 3600`), p.value(p.query("harvest", "CPU-hours, 30 days"))
 	cost := hours * 8 / 1000 * 0.13
 	for title, want := range map[string]float64{
-		"Energy cost, 30 days": cost, "CO2, 30 days": hours * 8 / 1000 * 367,
-		"Saved against elsewhere, 30 days": useful*(0.04048+0.017) - 2*cost, // by two prices
+		"Cost in {{currency}}": cost, "kg of CO2": hours * 8 / 1000 * 0.367,
+		"Saved after energy, 30 days": useful*(0.04048+0.017) - 2*cost, // by two prices
 	} {
 		if got := p.value("sum(" + p.query("harvest", title) + ")"); got < want*0.999 || got > want*1.001 {
 			p.t.Errorf("%s: %v, expected %v", title, got, want)
@@ -347,13 +290,13 @@ func (p *prometheus) checkMoney() {
 	}
 }
 
-// query returns what a panel asks for.
+// query returns the first query that has this legend, or whose panel has this title.
 func (p *prometheus) query(dashboard, title string) string {
 	p.t.Helper()
 	var d struct {
 		Panels []struct {
 			Title   string
-			Targets []struct{ Expr string }
+			Targets []struct{ Expr, LegendFormat string }
 		}
 	}
 	text, err := os.ReadFile(filepath.Join(deployed, "grafana/dashboards", dashboard+".json"))
@@ -364,26 +307,21 @@ func (p *prometheus) query(dashboard, title string) string {
 		p.t.Fatal(err)
 	}
 	for _, panel := range d.Panels {
-		if panel.Title == title {
-			return panel.Targets[0].Expr
+		for _, target := range panel.Targets {
+			if panel.Title == title || target.LegendFormat == title {
+				return target.Expr
+			}
 		}
 	}
 	p.t.Fatalf("%s has no panel %s", dashboard, title)
 	return ""
 }
 
-// ofOwners is what leaves out machines without an owner.
-var ofOwners = regexp.MustCompile(` unless on \(instance\) last_over_time\(idlegrid_agent_allowed_cores\[\w+\]\)`)
-
 // checkDashboards asks for what each panel of each dashboard shows, as Grafana does.
 func (p *prometheus) checkDashboards() {
 	p.t.Helper()
 	variables := map[string]string{"$__rate_interval": "1m", "$__range": "1h"}
-	files, err := filepath.Glob(filepath.Join(deployed, "grafana/dashboards/*.json"))
-	if err != nil || len(files) != 3 {
-		p.t.Fatalf("%v, %v", files, err)
-	}
-	for _, file := range files {
+	for _, file := range promtest.Dashboards(p.t) {
 		var dashboard struct {
 			Panels []struct {
 				Title   string
@@ -407,12 +345,6 @@ func (p *prometheus) checkDashboards() {
 					query = strings.ReplaceAll(query, name, variables[name])
 				}
 				what := fmt.Sprintf("%s: %s has data of %s", filepath.Base(file), panel.Title, query)
-				if strings.Contains(query, "idlegrid_agent_allowed_cores") { // of PCs with an owner, and none is scraped here
-					if values := p.ask(query, target.Range); len(values) > 0 {
-						p.t.Errorf("%s: %v, and nobody was asked", what, values)
-					}
-					query = ofOwners.ReplaceAllString(query, "")
-				}
 				p.g.until(what, func() bool {
 					values := p.ask(query, target.Range)
 					// No owner typed here, so there is no quantile of the reaction time.
