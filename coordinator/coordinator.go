@@ -242,7 +242,7 @@ func (c *Coordinator) open(ctx context.Context) error {
 	c.metrics.MustRegister(c.book)
 	c.gather = throughput.New(throughput.Options{
 		Store: c.node.Store, Members: c.node.Members, Dial: dial, Register: c.metrics, Saw: c.book.Saw, Log: c.o.Log,
-		Watched: func() bool { return c.page != nil && c.page.Followed() }, Health: c.inventory.UpdateFaults,
+		Watched: func() bool { return c.page != nil && c.page.Followed() }, Health: c.inventory.UpdateFaults, Machines: c.inventory.Machines,
 	})
 	c.why = why.NewService(why.Options{
 		Store: c.node.Store, Members: c.node.Members, Dial: dial, Leases: c.gather.Leases, Excluded: c.gather.Excluded, Machines: c.inventory.Machines,

@@ -13,6 +13,8 @@ import (
 // metrics are gauges over the live jobs: they go down when a job is forgotten.
 type metrics struct {
 	jobs, cores, lent prometheus.Gauge
+	offlinePCs        prometheus.Gauge
+	offlineCores      prometheus.Gauge
 	agents, reachable *prometheus.GaugeVec
 	units             *prometheus.GaugeVec
 	blobs             *prometheus.GaugeVec
@@ -43,15 +45,17 @@ func newMetrics(r prometheus.Registerer) metrics {
 		silent: f.NewCounter(prometheus.CounterOpts{
 			Namespace: "idlegrid", Name: "gather_failures_total", Help: "Polls of a shard that no steward answered.",
 		}),
+		offlinePCs:   gauge("offline_pcs", "Office PCs that are asleep or off, were in the pool in the last seven days, and are not drained."),
+		offlineCores: gauge("offline_cores", "Estimated cores of the offline PCs: the most that each has offered since the coordinator started."),
 	}
-	m.show(0, nil, nil)
+	m.show(0, pool{}, nil)
 	return m
 }
 
-func (m metrics) show(live int, members []peer.Member, shards map[jobs.ShardID]*gridv1.SummaryReply) {
+func (m metrics) show(live int, p pool, shards map[jobs.ShardID]*gridv1.SummaryReply) {
 	m.jobs.Set(float64(live))
 	agents, reachable := map[peer.Class]int{}, map[peer.Class]int{}
-	for _, a := range members {
+	for _, a := range p.members {
 		if a.Role == peer.Agent {
 			agents[a.Class]++
 		}
@@ -59,7 +63,9 @@ func (m metrics) show(live int, members []peer.Member, shards map[jobs.ShardID]*
 			reachable[a.Class]++
 		}
 	}
-	m.cores.Set(float64(offered(members)))
+	m.cores.Set(float64(offered(p.members)))
+	m.offlinePCs.Set(float64(len(p.offline)))
+	m.offlineCores.Set(float64(p.offlineCores()))
 	for class := peer.AlwaysOn; class <= peer.Laptop; class++ {
 		m.agents.WithLabelValues(class.String()).Set(float64(agents[class]))
 		m.reachable.WithLabelValues(class.String()).Set(float64(reachable[class]))

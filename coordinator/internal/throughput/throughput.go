@@ -49,6 +49,8 @@ type Options struct {
 	Members  func() []peer.Member
 	Dial     func(address string, id jobs.AgentID) (grpc.ClientConnInterface, error)
 	Register prometheus.Registerer
+	// Machines returns the enrolled agents that have neither left nor been revoked. It is optional.
+	Machines func() []*gridv1.EnrolledMachine
 	// Watched reports whether somebody follows jobs now; nil: nobody ever does.
 	Watched func() bool
 	// Saw is told what each look saw; nil: nobody is.
@@ -64,7 +66,8 @@ type Gatherer struct {
 	log     *slog.Logger
 	metrics metrics
 
-	spent map[jobs.ShardID]uint64 // all CPU time in the account that was handed on last; gather's own
+	spent     map[jobs.ShardID]uint64   // all CPU time in the account that was handed on last; gather's own
+	sightings map[jobs.AgentID]sighting // of enrolled office PCs; used only by gather
 
 	mu    sync.Mutex                            // guards everything below
 	last  map[jobs.ShardID]*gridv1.SummaryReply // of live jobs, without accounts
@@ -119,10 +122,12 @@ func (g *Gatherer) News(job jobs.JobID) {
 // gather asks the first reachable steward of each shard of the live jobs that is not done, or whose turn this round is.
 func (g *Gatherer) gather(ctx context.Context, round int) {
 	began := time.Now()
-	members := g.o.Members()
+	agents := g.surveyPool(began)
 	live := g.o.Store.Jobs(false)
 	shards := map[jobs.ShardID]*gridv1.SummaryReply{}
-	look := accounts.Look{Jobs: live, Accounts: map[jobs.ShardID][]ledger.HourSpend{}, Cores: offered(members)}
+	look := accounts.Look{
+		Jobs: live, Accounts: map[jobs.ShardID][]ledger.HourSpend{}, Cores: offered(agents.members), OfflineCores: agents.offlineCores(),
+	}
 	hung := map[jobs.AgentID]bool{} // not waited for again in this round: one may be the first steward of many shards
 	for _, j := range live {
 		for n := range j.Manifest.Shards() {
@@ -130,7 +135,7 @@ func (g *Gatherer) gather(ctx context.Context, round int) {
 			if g.done(shard) && turn(shard) != round {
 				continue
 			}
-			reply, spent := g.ask(ctx, shard, members, hung)
+			reply, spent := g.ask(ctx, shard, agents.members, hung)
 			if reply != nil {
 				shards[shard] = reply
 			} else {
@@ -145,14 +150,14 @@ func (g *Gatherer) gather(ctx context.Context, round int) {
 	if g.o.Saw != nil && ctx.Err() == nil {
 		g.o.Saw(look, time.Now())
 	}
-	health := g.finishRound(live, members, shards, began)
+	health := g.finishRound(live, agents, shards, began)
 	if g.o.Health != nil && ctx.Err() == nil {
 		g.o.Health(health)
 	}
 }
 
 // finishRound stores the summaries of a round that started at began, and returns the health of the live jobs.
-func (g *Gatherer) finishRound(live []records.Job, members []peer.Member, shards map[jobs.ShardID]*gridv1.SummaryReply, began time.Time) []JobHealth {
+func (g *Gatherer) finishRound(live []records.Job, agents pool, shards map[jobs.ShardID]*gridv1.SummaryReply, began time.Time) []JobHealth {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	maps.DeleteFunc(g.spent, func(shard jobs.ShardID, _ uint64) bool {
@@ -171,7 +176,7 @@ func (g *Gatherer) finishRound(live []records.Job, members []peer.Member, shards
 	g.last = shards
 	maps.DeleteFunc(g.news, func(_ jobs.JobID, came time.Time) bool { return came.Before(began.Add(-newsFor)) })
 	g.keepPace(live, time.Now())
-	g.metrics.show(len(live), members, shards)
+	g.metrics.show(len(live), agents, shards)
 	return health
 }
 

@@ -87,9 +87,10 @@ type pool struct {
 	registry *prometheus.Registry
 	gatherer *throughput.Gatherer // that was started last
 
-	mu    sync.Mutex // guards everything below
-	off   map[jobs.AgentID]bool
-	asked []jobs.AgentID
+	mu       sync.Mutex // guards everything below
+	off      map[jobs.AgentID]bool
+	asked    []jobs.AgentID
+	enrolled []*gridv1.EnrolledMachine
 }
 
 func newPool(t *testing.T) *pool {
@@ -112,7 +113,7 @@ func newPool(t *testing.T) *pool {
 	return p
 }
 
-// value returns what a counter, or a histogram's count, has come to.
+// value returns what a gauge, a counter, or a histogram's count, has come to.
 func (p *pool) value(t *testing.T, name string) (n float64) {
 	t.Helper()
 	families, err := p.registry.Gather()
@@ -122,7 +123,7 @@ func (p *pool) value(t *testing.T, name string) (n float64) {
 	for _, f := range families {
 		if f.GetName() == name {
 			m := f.GetMetric()[0]
-			n = m.GetCounter().GetValue() + float64(m.GetHistogram().GetSampleCount())
+			n = m.GetGauge().GetValue() + m.GetCounter().GetValue() + float64(m.GetHistogram().GetSampleCount())
 		}
 	}
 	return n
@@ -131,7 +132,7 @@ func (p *pool) value(t *testing.T, name string) (n float64) {
 // start gathers until the returned function is called. Saw may be nil.
 func (p *pool) start(saw func(accounts.Look, time.Time)) (stop func()) {
 	g := throughput.New(throughput.Options{
-		Store: p.Store, Members: p.Members, Dial: p.Dial, Register: p.registry, Saw: saw, Log: slog.New(slog.DiscardHandler),
+		Store: p.Store, Members: p.Members, Dial: p.Dial, Register: p.registry, Saw: saw, Machines: p.machines, Log: slog.New(slog.DiscardHandler),
 	})
 	p.gatherer = g
 	ctx, cancel := context.WithCancel(context.Background())

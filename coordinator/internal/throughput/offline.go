@@ -1,0 +1,70 @@
+package throughput
+
+import (
+	"time"
+
+	"idlegrid/agent/peer"
+	"idlegrid/jobs"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+// expectedBackFor is how long an absent PC counts as asleep or off. After that it is assumed to be out of service.
+const expectedBackFor = 7 * 24 * time.Hour
+
+// sighting is what the coordinator remembers of an office PC. It shows when the owner was at work, so it must stay in memory.
+type sighting struct {
+	lastSeen  time.Time
+	mostCores int
+}
+
+// pool is the state of the agents at the start of a round. It is never modified.
+type pool struct {
+	members  []peer.Member
+	enrolled []*gridv1.EnrolledMachine
+	// offline has the office PCs that are asleep or off, each with the most cores that it has offered.
+	offline map[jobs.AgentID]int
+}
+
+// surveyPool updates the sightings and returns the state of the agents. An enrolled PC that has not been in the pool since the
+// coordinator started counts as seen at that start, with no cores.
+func (g *Gatherer) surveyPool(now time.Time) pool {
+	p := pool{members: g.o.Members(), offline: map[jobs.AgentID]int{}}
+	if g.o.Machines != nil {
+		p.enrolled = g.o.Machines()
+	}
+	online := coresByMember(p.members)
+	sightings := make(map[jobs.AgentID]sighting, len(g.sightings))
+	for _, m := range p.enrolled {
+		if peer.Class(m.GetClass()) != peer.Office {
+			continue
+		}
+		id := jobs.AgentID(m.GetId())
+		s, known := g.sightings[id]
+		cores, isOnline := online[id]
+		if isOnline || !known {
+			s = sighting{lastSeen: now, mostCores: max(s.mostCores, cores)}
+		}
+		sightings[id] = s
+		if !isOnline && !m.GetEntry().GetDrained() && now.Sub(s.lastSeen) <= expectedBackFor {
+			p.offline[id] = s.mostCores
+		}
+	}
+	g.sightings = sightings
+	return p
+}
+
+func coresByMember(members []peer.Member) map[jobs.AgentID]int {
+	cores := make(map[jobs.AgentID]int, len(members))
+	for _, m := range members {
+		cores[m.ID] = m.Cores
+	}
+	return cores
+}
+
+// offlineCores estimates the cores that the offline PCs would offer if they were on and idle.
+func (p pool) offlineCores() (sum int) {
+	for _, cores := range p.offline {
+		sum += cores
+	}
+	return sum
+}
