@@ -136,6 +136,8 @@ type health struct {
 	draining    int
 	drained     int // by an operator
 	unreachable int
+	offline     int       // office PCs that are asleep or off
+	servers     int       // reachable always-on agents
 	issuer      time.Time // when the issuing certificate ends
 	clock       *gridv1.ClockStatus
 	disk        error // why nothing can be written
@@ -153,7 +155,7 @@ func (c *Coordinator) health(reply *gridv1.StatusReply) health {
 	h := health{
 		now: time.Now(), issuer: c.issuer, clock: reply.GetClock(), disk: c.node.Disk(), used: reply.GetDisk(), jobs: reply.GetCoordinator().GetJobs(),
 		machines: c.inventory.Machines(), revoked: len(c.node.Revocations().All()) > 0,
-		restored: c.rollback.RestoredAt(), audit: c.audit.Err(),
+		restored: c.rollback.RestoredAt(), audit: c.audit.Err(), offline: c.gather.OfflinePCs(),
 	}
 	for _, m := range c.node.Members() {
 		switch {
@@ -169,6 +171,9 @@ func (c *Coordinator) health(reply *gridv1.StatusReply) health {
 			h.unreachable++
 		case m.Eligible():
 			h.reachable++
+			if m.Class == peer.AlwaysOn {
+				h.servers++
+			}
 		}
 		h.agents++
 		if m.Revision < peer.RevisionInventory {
@@ -176,6 +181,18 @@ func (c *Coordinator) health(reply *gridv1.StatusReply) health {
 		}
 	}
 	return h
+}
+
+// onlyAsleep reports whether sleep alone explains a lack of agents: no always-on agent is missing, and the offline PCs would bring
+// the pool to two agents or more.
+func (h health) onlyAsleep() bool {
+	enrolledServers := 0
+	for _, m := range h.machines {
+		if peer.Class(m.GetClass()) == peer.AlwaysOn {
+			enrolledServers++
+		}
+	}
+	return h.servers >= enrolledServers && h.reachable+h.offline >= 2
 }
 
 // problems says what the operator should look at, a sentence each, the worst first.
@@ -190,8 +207,8 @@ func problems(h health) []string {
 	add(!h.restored.IsZero() && h.now.Sub(h.restored) < restoreWarning, "on %s this coordinator was found to be restored from a backup or snapshot: "+
 		"earlier tokens are void and groups are suspended; check gridcoordinator keys, gridctl nodes --all and gridctl group list", h.restored.Format(time.DateOnly))
 	add(h.audit != nil, "the audit log cannot be written, so its events wait in memory: %v", h.audit)
-	add(h.reachable == 0, "no agent can be reached: jobs wait until one can")
-	add(h.reachable == 1, "only one agent can be reached: results are on one machine only")
+	add(h.reachable == 0 && !h.onlyAsleep(), "no agent can be reached: jobs wait until one can")
+	add(h.reachable == 1 && !h.onlyAsleep(), "only one agent can be reached: results are on one machine only")
 	add(h.unreachable > 0, "peers cannot reach %d of %s: such agents store no data; open their port, or set --advertise",
 		h.unreachable, program.Count(h.agents, "agent"))
 	add(h.draining > 0, "%d of %s draining: such agents store no new data", h.draining, program.Count(h.agents, "agent"))
@@ -224,7 +241,7 @@ func problems(h health) []string {
 		case j.GetState() == web.Cancelled || j.GetState() == web.Sealed:
 		case j.GetSeeded() == 0 && j.GetWhy() != "" && h.reachable > 0:
 			add(true, "job %s cannot be handed over: %s", name, j.GetWhy())
-		case j.GetSeeded() > 0 && j.GetState() == web.Unknown:
+		case j.GetSeeded() > 0 && j.GetState() == web.Unknown && h.reachable > 0:
 			add(true, "job %s: not all of its stewards have answered", name)
 		}
 	}

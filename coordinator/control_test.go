@@ -16,6 +16,7 @@ func TestProblems(t *testing.T) {
 	faulty := &gridv1.EnrolledMachine{Entry: &gridv1.MachineEntry{Faults: []*gridv1.MachineFault{{JobName: "new"}, {JobName: "old"}}}}
 	faults := []string{why.DescribeFault(faulty, faulty.GetEntry().GetFaults()[0]), why.DescribeFault(faulty, faulty.GetEntry().GetFaults()[1])}
 	unwoken := &gridv1.EnrolledMachine{Entry: &gridv1.MachineEntry{Details: &gridv1.MachineDetails{Wake: true}, UnansweredWakes: 3}}
+	server := []*gridv1.EnrolledMachine{{Class: gridv1.Class_CLASS_ALWAYS_ON}}
 	for name, test := range map[string]struct {
 		is   func(*health)
 		want []string
@@ -29,6 +30,15 @@ func TestProblems(t *testing.T) {
 		"one agent":         {func(h *health) { h.reachable = 1 }, []string{"only one agent can be reached: results are on one machine only"}},
 		"unanswered wakes": {
 			func(h *health) { h.machines = []*gridv1.EnrolledMachine{unwoken} }, []string{why.WakeProblem(unwoken)},
+		},
+		"all PCs sleep": {
+			func(h *health) {
+				h.reachable, h.offline, h.jobs = 0, 6, []*gridv1.SeededJob{{State: "unknown", Seeded: 3}}
+			}, nil,
+		},
+		"all PCs sleep beside a server": {func(h *health) { h.reachable, h.servers, h.offline, h.machines = 1, 1, 6, server }, nil},
+		"the server is gone at night": {
+			func(h *health) { h.reachable, h.offline, h.machines = 0, 6, server }, []string{"no agent can be reached: jobs wait until one can"},
 		},
 		"a firewall": {
 			func(h *health) { h.unreachable = 2 },

@@ -5,6 +5,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -15,6 +16,9 @@ type metrics struct {
 	jobs, cores, lent prometheus.Gauge
 	offlinePCs        prometheus.Gauge
 	offlineCores      prometheus.Gauge
+	awaitingPCs       prometheus.Gauge
+	silentShards      prometheus.Gauge
+	enrolled          *prometheus.GaugeVec
 	agents, reachable *prometheus.GaugeVec
 	units             *prometheus.GaugeVec
 	blobs             *prometheus.GaugeVec
@@ -47,14 +51,21 @@ func newMetrics(r prometheus.Registerer) metrics {
 		}),
 		offlinePCs:   gauge("offline_pcs", "Office PCs that are asleep or off, were in the pool in the last seven days, and are not drained."),
 		offlineCores: gauge("offline_cores", "Estimated cores of the offline PCs: the most that each has offered since the coordinator started."),
+		awaitingPCs:  gauge("live_job_units_awaiting_pcs", "Open units that wait for PCs that are asleep or off."),
+		silentShards: gauge("silent_shards", "Shards whose stewards are in the pool, but did not answer the last poll."),
+		enrolled:     vec("enrolled_agents", "Agents that have joined and have neither left nor been revoked, whether on or off.", "class"),
 	}
-	m.show(0, pool{}, nil)
+	m.show(nil, pool{}, nil)
 	return m
 }
 
-func (m metrics) show(live int, p pool, shards map[jobs.ShardID]*gridv1.SummaryReply) {
-	m.jobs.Set(float64(live))
-	agents, reachable := map[peer.Class]int{}, map[peer.Class]int{}
+func (m metrics) show(live []records.Job, p pool, shards map[jobs.ShardID]*gridv1.SummaryReply) {
+	m.jobs.Set(float64(len(live)))
+	m.awaitingPCs.Set(float64(p.unitsAwaitingPCs(live, shards)))
+	enrolled, agents, reachable := map[peer.Class]int{}, map[peer.Class]int{}, map[peer.Class]int{}
+	for _, machine := range p.enrolled {
+		enrolled[peer.Class(machine.GetClass())]++
+	}
 	for _, a := range p.members {
 		if a.Role == peer.Agent {
 			agents[a.Class]++
@@ -67,6 +78,7 @@ func (m metrics) show(live int, p pool, shards map[jobs.ShardID]*gridv1.SummaryR
 	m.offlinePCs.Set(float64(len(p.offline)))
 	m.offlineCores.Set(float64(p.offlineCores()))
 	for class := peer.AlwaysOn; class <= peer.Laptop; class++ {
+		m.enrolled.WithLabelValues(class.String()).Set(float64(enrolled[class]))
 		m.agents.WithLabelValues(class.String()).Set(float64(agents[class]))
 		m.reachable.WithLabelValues(class.String()).Set(float64(reachable[class]))
 	}
@@ -87,6 +99,9 @@ func (m metrics) show(live int, p pool, shards map[jobs.ShardID]*gridv1.SummaryR
 	}
 	for _, status := range []ledger.Status{ledger.Open, ledger.Accepted, ledger.Failed, ledger.Conflict, ledger.Sealed, ledger.Dead} {
 		m.units.WithLabelValues(status.String()).Set(float64(units[status]))
+	}
+	if !p.hasStewards() {
+		lent = 0 // The summaries are old, and their leases have ended.
 	}
 	m.lent.Set(float64(lent))
 	for copies, n := range map[string]uint64{"enough": blobs.Enough, "few": blobs.Few, "none": blobs.None} {

@@ -1,10 +1,13 @@
 package throughput
 
 import (
+	"slices"
 	"time"
 
 	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -21,6 +24,7 @@ type sighting struct {
 type pool struct {
 	members  []peer.Member
 	enrolled []*gridv1.EnrolledMachine
+	online   map[jobs.AgentID]int // the cores that each member offers
 	// offline has the office PCs that are asleep or off, each with the most cores that it has offered.
 	offline map[jobs.AgentID]int
 }
@@ -32,7 +36,7 @@ func (g *Gatherer) surveyPool(now time.Time) pool {
 	if g.o.Machines != nil {
 		p.enrolled = g.o.Machines()
 	}
-	online := coresByMember(p.members)
+	p.online = coresByMember(p.members)
 	sightings := make(map[jobs.AgentID]sighting, len(g.sightings))
 	for _, m := range p.enrolled {
 		if peer.Class(m.GetClass()) != peer.Office {
@@ -40,7 +44,7 @@ func (g *Gatherer) surveyPool(now time.Time) pool {
 		}
 		id := jobs.AgentID(m.GetId())
 		s, known := g.sightings[id]
-		cores, isOnline := online[id]
+		cores, isOnline := p.online[id]
 		if isOnline || !known {
 			s = sighting{lastSeen: now, mostCores: max(s.mostCores, cores)}
 		}
@@ -67,4 +71,53 @@ func (p pool) offlineCores() (sum int) {
 		sum += cores
 	}
 	return sum
+}
+
+// awaitsOfflinePCs reports whether an offline PC may run a job, while no agent that offers cores may.
+func (p pool) awaitsOfflinePCs(job *manifest.Manifest) (awaits bool) {
+	for _, m := range p.enrolled {
+		id := jobs.AgentID(m.GetId())
+		if !job.MayRunOn(id) || job.IsNative() && !slices.Contains(job.Platforms, m.GetEntry().GetDetails().GetNativePlatform()) {
+			continue
+		}
+		if p.online[id] >= int(job.UnitCores()) {
+			return false
+		}
+		_, isOffline := p.offline[id]
+		awaits = awaits || isOffline
+	}
+	return awaits
+}
+
+// unitsAwaitingPCs counts the open units that cannot start until an offline PC returns.
+func (p pool) unitsAwaitingPCs(live []records.Job, shards map[jobs.ShardID]*gridv1.SummaryReply) (units uint64) {
+	if len(p.offline) == 0 {
+		return 0
+	}
+	for _, job := range live {
+		var open, awaitingRetry uint64
+		for n := range job.Manifest.Shards() {
+			summary := shards[jobs.ShardID{Job: job.ID, Shard: n}]
+			open += summary.GetOpen()
+			if summary.GetAwaitsOtherAgents() {
+				awaitingRetry += summary.GetOpen()
+			}
+		}
+		if open > 0 && p.awaitsOfflinePCs(job.Manifest) {
+			units += open
+		} else {
+			units += awaitingRetry
+		}
+	}
+	return units
+}
+
+// hasStewards reports whether any member can be a steward. If so, every shard has one.
+func (p pool) hasStewards() bool { return slices.ContainsFunc(p.members, peer.Member.Eligible) }
+
+// OfflinePCs returns the number of office PCs that were asleep or off in the last round.
+func (g *Gatherer) OfflinePCs() int {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return len(g.pool.offline)
 }

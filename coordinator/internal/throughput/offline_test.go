@@ -7,8 +7,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"idlegrid/agent/peer"
 	"idlegrid/coordinator/internal/accounts"
+	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -87,5 +90,72 @@ func TestOfflinePCs(t *testing.T) {
 		expect("after nearly a week", 1, 8)
 		time.Sleep(time.Hour)
 		expect("after a week", 0, 0)
+	})
+}
+
+func TestUnitsAwaitingPCs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const awaiting = "idlegrid_live_job_units_awaiting_pcs"
+		p, agents := newOffice(t)
+		pc, server := agents[0], agents[2]
+		p.SetAgents([]peer.Member{server})
+		p.Admit("for any agent", nil)
+		defer p.start(nil)()
+		p.expect(t, "the server offers cores", awaiting, 0)
+		server.Cores = 0
+		p.SetAgents([]peer.Member{server})
+		p.expect(t, "the server only stores", awaiting, 3)
+		p.SetAgents([]peer.Member{server, pc})
+		p.expect(t, "one of two PCs is idle", awaiting, 0)
+		p.SetAgents([]peer.Member{server})
+		p.enrol(server)
+		p.expect(t, "the PCs have left", awaiting, 0)
+	})
+}
+
+func TestSleepingStewardsAreNotSilent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const silent = "idlegrid_silent_shards"
+		p, agents := newOffice(t)
+		refuse := func(yes bool) {
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			p.off[agents[0].ID] = yes
+		}
+		p.SetAgents(agents[:1])
+		p.Admit("job", nil)
+		defer p.start(nil)()
+		p.expect(t, "the steward answers", "idlegrid_live_job_lent_units", 2)
+		p.SetAgents(nil)
+		p.expect(t, "it sleeps", silent, 0)
+		p.expect(t, "it sleeps", "idlegrid_gather_failures_total", 0)
+		p.expect(t, "it sleeps", "idlegrid_live_job_lent_units", 0)
+		refuse(true)
+		p.SetAgents(agents[:1])
+		p.expect(t, "it is on and does not answer", silent, 1)
+		refuse(false)
+		p.expect(t, "it answers again", silent, 0)
+	})
+}
+
+// A finished shard is polled only every ten minutes. An alert needs it to stay silent in between.
+func TestFinishedShardStaysSilentBetweenPolls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPool(t)
+		var answered atomic.Bool
+		p.Answer = func(jobs.AgentID, string, any) (proto.Message, error) {
+			if answered.Swap(true) {
+				return nil, jobs.Errorf(jobs.Unavailable, "connection refused")
+			}
+			return &gridv1.SummaryReply{Accepted: 1}, nil
+		}
+		p.Admit("job", nil)
+		defer p.start(nil)()
+		time.Sleep(11 * time.Minute)
+		for range 3 {
+			p.expect(t, "after a failed poll", "idlegrid_silent_shards", 1)
+		}
+		p.SetAgents(nil)
+		p.expect(t, "all stewards sleep", "idlegrid_silent_shards", 0)
 	})
 }

@@ -68,8 +68,10 @@ type Gatherer struct {
 
 	spent     map[jobs.ShardID]uint64   // all CPU time in the account that was handed on last; gather's own
 	sightings map[jobs.AgentID]sighting // of enrolled office PCs; used only by gather
+	silent    map[jobs.ShardID]bool     // shards whose stewards did not answer their last poll; used only by gather
 
 	mu    sync.Mutex                            // guards everything below
+	pool  pool                                  // of the last round
 	last  map[jobs.ShardID]*gridv1.SummaryReply // of live jobs, without accounts
 	paces map[jobs.JobID]*pace.Pace             // of those of which something is open
 	news  map[jobs.JobID]time.Time              // the last of each, while it is not older than newsFor
@@ -129,16 +131,24 @@ func (g *Gatherer) gather(ctx context.Context, round int) {
 		Jobs: live, Accounts: map[jobs.ShardID][]ledger.HourSpend{}, Cores: offered(agents.members), OfflineCores: agents.offlineCores(),
 	}
 	hung := map[jobs.AgentID]bool{} // not waited for again in this round: one may be the first steward of many shards
+	silent, hasStewards := map[jobs.ShardID]bool{}, agents.hasStewards()
 	for _, j := range live {
 		for n := range j.Manifest.Shards() {
 			shard := jobs.ShardID{Job: j.ID, Shard: n}
+			if !hasStewards { // All agents are asleep or off, so no poll can fail.
+				continue
+			}
 			if g.done(shard) && turn(shard) != round {
+				if g.silent[shard] {
+					silent[shard] = true
+				}
 				continue
 			}
 			reply, spent := g.ask(ctx, shard, agents.members, hung)
 			if reply != nil {
 				shards[shard] = reply
 			} else {
+				silent[shard] = true
 				g.metrics.silent.Inc()
 			}
 			if spent != nil {
@@ -146,6 +156,8 @@ func (g *Gatherer) gather(ctx context.Context, round int) {
 			}
 		}
 	}
+	g.silent = silent
+	g.metrics.silentShards.Set(float64(len(silent)))
 	g.metrics.rounds.Observe(time.Since(began).Seconds())
 	if g.o.Saw != nil && ctx.Err() == nil {
 		g.o.Saw(look, time.Now())
@@ -173,10 +185,10 @@ func (g *Gatherer) finishRound(live []records.Job, agents pool, shards map[jobs.
 	for i, job := range live {
 		health[i] = healthOf(job, g.last, shards, began)
 	}
-	g.last = shards
+	g.last, g.pool = shards, agents
 	maps.DeleteFunc(g.news, func(_ jobs.JobID, came time.Time) bool { return came.Before(began.Add(-newsFor)) })
 	g.keepPace(live, time.Now())
-	g.metrics.show(len(live), agents, shards)
+	g.metrics.show(live, agents, shards)
 	return health
 }
 
