@@ -11,17 +11,27 @@ groups:
           description: Jobs keep running without it, but submitting and joining fail, and machines that cannot renew their certificates drop out within two weeks.
           runbook_url: deploy/docs/operate.md#idlegridcoordinatorgone
 
+      # A grid may be set up with one always-on agent, or none.
       - alert: IdlegridFewAlwaysOnAgents
-        expr: sum by (job) (idlegrid_reachable_agents{class="always-on"}) < 2
+        expr: |
+          sum by (job) (idlegrid_reachable_agents{class="always-on"}) < 2
+          unless sum by (job) (idlegrid_reachable_agents{class="always-on"}) >= sum by (job) (idlegrid_enrolled_agents{class="always-on"})
         for: 15m
         labels: {severity: critical}
         annotations:
-          summary: 'Always-on agents that can be reached: {{ $value }}, expected two or more.'
-          description: Records and results are only on PCs that people switch off. When they do, jobs stall and results cannot be fetched.
+          summary: 'Always-on agents that can be reached: {{ $value }}, fewer than are enrolled.'
+          description: An always-on agent is off, drained or unreachable. Without one, jobs stall and results cannot be fetched while the PCs sleep.
           runbook_url: deploy/docs/operate.md#idlegridfewalwaysonagents
 
+      # The office counts as asleep while fewer than half as many PCs are on as at the peak, since some PCs are always offline.
+      # That explains missing copies only without an always-on agent, which should have a copy of everything.
       - alert: IdlegridBlobsWithoutCopy
-        expr: sum by (job) (idlegrid_live_job_blobs{copies="none"}) > 0
+        expr: |
+          sum by (job) (idlegrid_live_job_blobs{copies="none"}) > 0
+          unless (
+            sum by (job) (idlegrid_agents{class="office"}) < max by (job) (max_over_time(idlegrid_agents{class="office"}[14d])) / 2
+            and sum by (job) (idlegrid_reachable_agents{class="always-on"}) == 0
+          )
         for: 1h
         labels: {severity: critical}
         annotations:
@@ -29,9 +39,12 @@ groups:
           description: They are on machines that are off, or lost. Units that need them wait, and results in them cannot be fetched.
           runbook_url: deploy/docs/operate.md#idlegridblobswithoutcopy
 
-      # Longer than the two hours in the morning and in the evening in which only the second copy is made.
+      # Longer than the two hours in the morning and in the evening in which only the second copy is made. In a sleeping office,
+      # PCs that wake briefly raise the target without staying long enough to get copies.
       - alert: IdlegridBlobsBelowTarget
-        expr: sum by (job) (idlegrid_live_job_blobs{copies="few"}) > 0
+        expr: |
+          sum by (job) (idlegrid_live_job_blobs{copies="few"}) > 0
+          unless sum by (job) (idlegrid_agents{class="office"}) < max by (job) (max_over_time(idlegrid_agents{class="office"}[14d])) / 2
         for: 3h
         labels: {severity: warning}
         annotations:
@@ -78,6 +91,7 @@ groups:
           (sum by (job) (idlegrid_live_job_units{status="open"}) > 0)
           and (sum by (job) (idlegrid_offered_cores) > 0)
           and (sum by (job) (idlegrid_live_job_lent_units) == 0)
+          unless sum by (job) (idlegrid_live_job_units_awaiting_pcs) >= sum by (job) (idlegrid_live_job_units{status="open"})
         for: 30m
         labels: {severity: warning}
         annotations:
@@ -97,8 +111,9 @@ groups:
           description: The rest went into failed units, into units that were run twice, into work that was lost when PCs were needed, or into the agents themselves.
           runbook_url: deploy/docs/operate.md#idlegridgoodputlow
 
+      # Single polls also fail when PCs wake or fall asleep, so idlegrid_gather_failures_total is no sign of a fault.
       - alert: IdlegridStewardsSilent
-        expr: increase(idlegrid_gather_failures_total[15m]) > 0
+        expr: idlegrid_silent_shards > 0
         for: 1h
         labels: {severity: warning}
         annotations:
@@ -106,15 +121,17 @@ groups:
           description: States and totals of these jobs are as they were last seen, and their submitters cannot fetch results.
           runbook_url: deploy/docs/operate.md#idlegridstewardssilent
 
-      # Where agents are scraped: on average more than once a week and PC. Pages of PCs tell of the days before, and PCs
-      # are off at weekends: over a day this would miss some. Machines without an owner, which nobody uses, have allowed_cores.
+      # On average more than once per PC and week, where sleeping PCs count too. Every PC that reports to the coordinator measures
+      # "late". The second condition covers older agents, if they are scraped; those with allowed_cores have no owner.
       - alert: IdlegridOwnersDisturbed
         expr: |
+          sum(idlegrid_recent_owner_disturbances{window="7d"}) > (sum(idlegrid_measuring_pcs{kind="late"}) > 0)
+          or
           sum(increase(idlegrid_owner_disturbances_total[7d]) unless on (instance) last_over_time(idlegrid_agent_allowed_cores[7d]))
           > count(up{job="idlegrid-agents"} unless on (instance) last_over_time(idlegrid_agent_allowed_cores[7d]))
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: Owners of PCs may have noticed work more than once a week each.
-          description: 'Of the PCs that are scraped: work stopped late after an input, or others waited for memory or for the disk while it was there.'
+          description: Work froze late after an input, or other programs waited for memory or the disk while it ran.
           runbook_url: deploy/docs/operate.md#idlegridownersdisturbed

@@ -25,7 +25,7 @@ tests:
       - {series: 'idlegrid_live_job_units{job="idlegrid-coordinator", instance="c", status="open"}', values: '5x600'}
       - {series: 'idlegrid_offered_cores{job="idlegrid-coordinator", instance="c"}', values: '2x600'}
       - {series: 'idlegrid_live_job_lent_units{job="idlegrid-coordinator", instance="c"}', values: '1x600'}
-      - {series: 'idlegrid_gather_failures_total{job="idlegrid-coordinator", instance="c"}', values: '7x600'}
+      - {series: 'idlegrid_silent_shards{job="idlegrid-coordinator", instance="c"}', values: '0x600'}
       - {series: 'idlegrid_cpu_seconds_total{job="idlegrid-coordinator", instance="c", use="useful", runtime="wasm"}', values: '0+50x600'}
       - {series: 'idlegrid_cpu_seconds_total{job="idlegrid-coordinator", instance="c", use="lost", runtime="wasm"}', values: '0+10x600'}
       - {series: 'idlegrid_owner_disturbances_total{job="idlegrid-agents", instance="a", kind="late"}', values: '3x600'}
@@ -56,7 +56,8 @@ tests:
       - {series: 'idlegrid_live_job_units{job="idlegrid-coordinator", instance="c", status="open"}', values: '5x600'}
       - {series: 'idlegrid_offered_cores{job="idlegrid-coordinator", instance="c"}', values: '2x600'}
       - {series: 'idlegrid_live_job_lent_units{job="idlegrid-coordinator", instance="c"}', values: '0x600'}
-      - {series: 'idlegrid_gather_failures_total{job="idlegrid-coordinator", instance="c"}', values: '0+1x600'}
+      - {series: 'idlegrid_silent_shards{job="idlegrid-coordinator", instance="c"}', values: '1x600'}
+      - {series: 'idlegrid_enrolled_agents{job="idlegrid-coordinator", instance="c", class="always-on"}', values: '2x600'}
       - {series: 'idlegrid_cpu_seconds_total{job="idlegrid-coordinator", instance="c", use="useful", runtime="wasm"}', values: '0+30x600'}
       - {series: 'idlegrid_offered_core_seconds_total{job="idlegrid-coordinator", instance="c"}', values: '0+120x600'}
       - {series: 'idlegrid_cpu_seconds_total{job="idlegrid-coordinator", instance="c", use="lost", runtime="wasm"}', values: '0+30x600'}
@@ -69,8 +70,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: idlegrid-coordinator}
             exp_annotations:
-              summary: 'Always-on agents that can be reached: 1, expected two or more.'
-              description: Records and results are only on PCs that people switch off. When they do, jobs stall and results cannot be fetched.
+              summary: 'Always-on agents that can be reached: 1, fewer than are enrolled.'
+              description: An always-on agent is off, drained or unreachable. Without one, jobs stall and results cannot be fetched while the PCs sleep.
               runbook_url: deploy/docs/operate.md#idlegridfewalwaysonagents
       - {alertname: IdlegridBlobsWithoutCopy, eval_time: 58m, exp_alerts: []}
       - alertname: IdlegridBlobsWithoutCopy
@@ -166,7 +167,7 @@ tests:
           - exp_labels: {severity: warning}
             exp_annotations:
               summary: Owners of PCs may have noticed work more than once a week each.
-              description: 'Of the PCs that are scraped: work stopped late after an input, or others waited for memory or for the disk while it was there.'
+              description: Work froze late after an input, or other programs waited for memory or the disk while it ran.
               runbook_url: deploy/docs/operate.md#idlegridownersdisturbed
 
   - name: the coordinator is gone
@@ -223,7 +224,7 @@ tests:
           - exp_labels: {severity: warning}
             exp_annotations:
               summary: Owners of PCs may have noticed work more than once a week each.
-              description: 'Of the PCs that are scraped: work stopped late after an input, or others waited for memory or for the disk while it was there.'
+              description: Work froze late after an input, or other programs waited for memory or the disk while it ran.
               runbook_url: deploy/docs/operate.md#idlegridownersdisturbed
 
   # Four hundred cores work on units that take a day, and half a core's time is lost. What is in checkpoints is not useful yet.
