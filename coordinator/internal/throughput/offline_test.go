@@ -99,7 +99,7 @@ func TestUnitsAwaitingPCs(t *testing.T) {
 		p, agents := newOffice(t)
 		pc, server := agents[0], agents[2]
 		p.SetAgents([]peer.Member{server})
-		p.Admit("for any agent", nil)
+		p.Admit("job", nil)
 		defer p.start(nil)()
 		p.expect(t, "the server offers cores", awaiting, 0)
 		server.Cores = 0
