@@ -25,5 +25,5 @@ for file in deploy/grafana/dashboards/*.json; do
     cat "$file"
   } >"$work/$(basename "$file" .json).dashboard.ts"
 done
-(cd "$work" && node_modules/.bin/tsc --noEmit --strict --skipLibCheck --target es2022 --module esnext --moduleResolution bundler *.dashboard.ts)
+(cd "$work" && node_modules/.bin/tsc --noEmit --strict --skipLibCheck --target es2022 --module esnext --moduleResolution bundler ./*.dashboard.ts)
 echo "the dashboards are what Grafana's types say"

@@ -40,7 +40,7 @@ install_packages() {
     cp "$sources"/{package.json,package-lock.json,.npmrc} .
     npm ci --ignore-scripts --loglevel=error >&2 || fail "npm cannot install the packages"
     cp package-lock.json installed-lock.json
-  ) 9<"$packages"
+  ) 9>"$packages/install.lock"
 }
 
 bundle() {

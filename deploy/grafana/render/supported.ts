@@ -3,7 +3,7 @@
 import type { Dashboard, Panel } from './model';
 
 /** Allows any value (true), one of the listed values, or an object with these keys. Applies to each element of an array. */
-type Rule = true | (string | boolean)[] | Rules;
+type Rule = true | (string | number | boolean)[] | Rules;
 type Rules = { [key: string]: Rule | undefined };
 
 const allow = (...keys: string[]): Rules => Object.fromEntries(keys.map((key) => [key, true]));
@@ -57,8 +57,11 @@ const panelOptions: Record<string, Rules | undefined> = {
     legend: { ...legend, showLegend: [false] },
   },
   timeseries: { legend, tooltip: true },
-  table: { showHeader: [true], cellHeight: ['sm'] },
+  table: { frameIndex: [0], sortBy: [], showHeader: [true], cellHeight: ['sm'] },
 };
+
+/** Defaults of Grafana that are not implemented, so a panel must set these options. */
+const unsupportedDefaults: Record<string, object | undefined> = { stat: { graphMode: 'area' }, bargauge: { orientation: 'auto' } };
 
 const datasource: Rules = { type: ['prometheus'], uid: true };
 const placement: Rules = { ...allow('id', 'type', 'title'), gridPos: allow('x', 'y', 'w', 'h') };
@@ -117,8 +120,9 @@ export function unsupportedInPanel(panel: Panel): string[] {
   const overridden = panel.fieldConfig?.overrides?.flatMap((override) => override.properties) ?? [];
   // Variables in queries are checked after the supported ones have been replaced.
   const withoutQueries = JSON.stringify(panel, (key, value) => (key === 'expr' || key === 'datasource' ? undefined : value));
+  const withDefaults = { ...panel, options: { ...unsupportedDefaults[panel.type], ...panel.options } };
   return [
-    ...violations(panel, { ...panelRules, options, fieldConfig }, 'panel'),
+    ...violations(withDefaults, { ...panelRules, options, fieldConfig }, 'panel'),
     ...overridden.flatMap(({ id, value }) => violations(value, ruleFor(id), `override ${id}`)),
     ...unsupportedVariables(withoutQueries),
   ];

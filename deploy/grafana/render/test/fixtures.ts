@@ -9,15 +9,16 @@ export const midnight = Date.UTC(2026, 0, 31) / 1000;
 export const now = midnight + 12 * 3600 + 100;
 
 const panelOfType =
-  (type: string, target: object) =>
+  (type: string, target: object, options: object = {}) =>
   (queries: string[], defaults: object = {}, overrides: object[] = []) => ({
     type,
+    options,
     targets: queries.map((expr, index) => ({ expr, refId: 'ABC'[index], legendFormat: `{{pc}} ${'ABC'[index]}`, ...target })),
     fieldConfig: { defaults, overrides },
   });
 
-export const stat = panelOfType('stat', { instant: true });
-export const gauge = panelOfType('bargauge', { instant: true });
+export const stat = panelOfType('stat', { instant: true }, { graphMode: 'none' });
+export const gauge = panelOfType('bargauge', { instant: true }, { orientation: 'horizontal' });
 export const table = panelOfType('table', { instant: true, format: 'table' });
 export const chart = panelOfType('timeseries', { range: true });
 

@@ -27,6 +27,7 @@ const cases: Record<string, [panel: object, problem: RegExp]> = {
   'an invalid colour': [chart(['1'], { ...fixed('greenish'), custom: { fillOpacity: 50 } }), /greenish/],
   'an unsupported panel type': [{ type: 'piechart' }, /unsupported panel type/],
   'an unsupported panel option': [{ ...stat(['1']), options: { graphMode: 'area' } }, /unsupported .*graphMode "area"/],
+  'an unsupported default': [{ ...gauge(['1']), options: {} }, /unsupported .*orientation "auto"/],
   'an unsupported field option': [chart(['1'], { custom: { fillBelowTo: 'A' } }), /unsupported .*fillBelowTo/],
   'an unsupported override': [stat(['1'], {}, [override('byName', 'A', { links: [] })]), /unsupported override links/],
   'an unsupported matcher': [stat(['1'], {}, [override('byType', 'number', {})]), /unsupported .*byType/],
