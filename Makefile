@@ -83,7 +83,7 @@ test-slow: ## run the fast and the slow tests, as CI does
 test-all: ## run the fast, slow and nightly tests
 	@TEST_SUITE=nightly $(MAKE) --no-print-directory test
 
-monitoring: ## check rules and alerts for Prometheus (needs promtool) and dashboards for Grafana (needs npm)
+monitoring: ## check rules and alerts for Prometheus (needs promtool) and the dashboards and their renderer (need npm, chromium)
 	@if command -v promtool >/dev/null; then \
 		promtool check config deploy/prometheus/prometheus.yml && \
 		promtool check rules --lint=all --lint-fatal deploy/prometheus/rules/*.yml && \
@@ -92,6 +92,7 @@ monitoring: ## check rules and alerts for Prometheus (needs promtool) and dashbo
 		echo "NOT CHECKED: no promtool here (Debian: apt install prometheus)"; [ -z "$$CI" ]; \
 	fi
 	deploy/grafana/check/check.sh
+	deploy/grafana/render/render.sh --check
 
 .PHONY: dashboards dashboard-pictures
 dashboards: ## generate the Grafana dashboards from deploy/grafana/generate

@@ -11,7 +11,6 @@ import (
 	"github.com/shirou/gopsutil/v3/disk"
 	"google.golang.org/grpc/codes"
 
-	"idlegrid/agent/peer"
 	"idlegrid/agent/program/exporter"
 	"idlegrid/coordinator/internal/accounts"
 	"idlegrid/coordinator/internal/costs"
@@ -31,7 +30,6 @@ var (
 	blobBytes    = desc("coordinator_blob_bytes", "Size of the stored programs, inputs and results.")
 	blobQuota    = desc("coordinator_blob_quota_bytes", "Storage quota: max_disk_mib in coordinator.yaml.")
 	faulty       = desc("faulty_agents", "Machines that gridctl nodes --all lists as faulty. Updated hourly.")
-	enrolledPCs  = desc("enrolled_pcs", "Office PCs and laptops in the inventory, whether they are on or not.")
 	measuringPCs = desc("measuring_pcs", "Enrolled PCs that report this kind of disturbance. Agents of earlier releases report none.", "kind")
 )
 
@@ -74,7 +72,7 @@ func (h *hourlyValue) at(now time.Time) int {
 // Describe implements prometheus.Collector.
 func (c collector) Describe(to chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
-		certificate, diskFree, diskSize, blobBytes, blobQuota, faulty, enrolledPCs, measuringPCs, coreWatts, awakeWatts, energyPrice, energyCO2, elsewhere,
+		certificate, diskFree, diskSize, blobBytes, blobQuota, faulty, measuringPCs, coreWatts, awakeWatts, energyPrice, energyCO2, elsewhere,
 	} {
 		to <- d
 	}
@@ -96,8 +94,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 		gauge(elsewhere, p.PerCoreHour, p.Name, c.costs.Currency)
 	}
 	gauge(faulty, float64(c.faulty.at(time.Now())))
-	enrolled, measuring := countPCs(c.inventory.Machines())
-	gauge(enrolledPCs, float64(enrolled))
+	measuring := countMeasuring(c.inventory.Machines())
 	for _, kind := range accounts.DisturbanceKinds() {
 		gauge(measuringPCs, float64(measuring[kind]), kind)
 	}
@@ -112,19 +109,15 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	}
 }
 
-// countPCs counts the machines that have an owner, and how many of them report each kind of disturbance.
-func countPCs(machines []*gridv1.EnrolledMachine) (enrolled int, measuring map[string]int) {
-	measuring = map[string]int{}
+// countMeasuring counts the PCs that report each kind of disturbance.
+func countMeasuring(machines []*gridv1.EnrolledMachine) map[string]int {
+	measuring := map[string]int{}
 	for _, m := range machines {
-		if peer.Class(m.GetClass()) == peer.AlwaysOn {
-			continue
-		}
-		enrolled++
 		for _, kind := range m.GetEntry().GetMeasuredDisturbances() {
 			measuring[kind]++
 		}
 	}
-	return enrolled, measuring
+	return measuring
 }
 
 // newCalls counts the calls that others made here. Both labels are bounded: by what the server offers, and by gRPC.

@@ -14,7 +14,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc/codes"
 
-	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/node"
@@ -134,14 +133,12 @@ func TestMissingDisk(t *testing.T) {
 }
 
 func TestPCsAreCountedByTheDisturbancesThatTheyMeasure(t *testing.T) {
-	machine := func(class peer.Class, kinds ...string) *gridv1.EnrolledMachine {
-		return &gridv1.EnrolledMachine{Class: gridv1.Class(class), Entry: &gridv1.MachineEntry{MeasuredDisturbances: kinds}}
+	machine := func(kinds ...string) *gridv1.EnrolledMachine {
+		return &gridv1.EnrolledMachine{Entry: &gridv1.MachineEntry{MeasuredDisturbances: kinds}}
 	}
-	enrolled, measuring := countPCs([]*gridv1.EnrolledMachine{
-		machine(peer.AlwaysOn), machine(peer.Office), machine(peer.Laptop, "late"), machine(peer.Office, "late", "swapped"),
-	})
-	if enrolled != 3 || measuring["late"] != 2 || measuring["swapped"] != 1 || measuring["stalled"] != 0 {
-		t.Errorf("%d PCs are enrolled, and they measure %v", enrolled, measuring)
+	measuring := countMeasuring([]*gridv1.EnrolledMachine{machine(), machine("late"), machine("late", "swapped")})
+	if measuring["late"] != 2 || measuring["swapped"] != 1 || measuring["stalled"] != 0 {
+		t.Errorf("PCs by kind: %v", measuring)
 	}
 }
 

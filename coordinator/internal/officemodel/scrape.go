@@ -23,7 +23,7 @@ type Sample struct {
 // addSample records a value. The labels are pairs of a name and a value.
 type addSample func(name string, value float64, labels ...string)
 
-// Scrape returns the current values of the series that the dashboards and alerts use, with the labels that Prometheus adds.
+// Scrape returns the current values of the series that the dashboards use, with the labels that Prometheus adds.
 func (o *Office) Scrape() ([]Sample, error) {
 	var samples []Sample
 	target := func(job, instance string) addSample {
@@ -88,7 +88,8 @@ func (o *Office) scrapePool(add addSample) {
 	add("idlegrid_offline_pcs", float64(pool.offlinePCs))
 	add("idlegrid_live_job_lent_units", float64(pool.WorkingCores))
 	add("idlegrid_faulty_agents", 0)
-	add("idlegrid_enrolled_pcs", pcCount)
+	add("idlegrid_enrolled_agents", pcCount, "class", "office")
+	add("idlegrid_enrolled_agents", servers, "class", "always-on")
 	for kind, pcs := range map[string]int{"late": pcCount, "swapped": pool.linuxPCs, "stalled": pool.linuxPCs} {
 		add("idlegrid_measuring_pcs", float64(pcs), "kind", kind)
 	}
@@ -126,7 +127,7 @@ func (o *Office) scrapeServer(add addSample) {
 	polls := uptime.Seconds() / 10
 	add("idlegrid_gather_duration_seconds_count", polls)
 	add("idlegrid_gather_duration_seconds_sum", 0.002*polls+0.005*o.checkIns)
-	add("idlegrid_gather_failures_total", 0)
+	add("idlegrid_silent_shards", 0)
 	for name, life := range map[string]time.Duration{"own": uptime.Truncate(7*day) + 14*day, "issuing": 5 * 365 * day, "root": 20 * 365 * day} {
 		add("idlegrid_certificate_expiry_timestamp_seconds", float64(Start.Add(life).Unix()), "certificate", name)
 	}

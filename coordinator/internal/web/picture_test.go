@@ -82,7 +82,7 @@ func screenshot(t *testing.T, url, file string) {
 	t.Helper()
 	args := []string{
 		"--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update",
-		"--disable-sync", "--hide-scrollbars", "--window-size=1280,1060", "--virtual-time-budget=2000", "--user-data-dir=" + t.TempDir(), "--screenshot=" + file,
+		"--disable-sync", "--hide-scrollbars", "--window-size=1280,1000", "--virtual-time-budget=2000", "--user-data-dir=" + t.TempDir(), "--screenshot=" + file,
 	}
 	if os.Geteuid() == 0 { // Chromium's sandbox refuses root.
 		args = append(args, "--no-sandbox")

@@ -139,10 +139,11 @@ func savingsPanels() []panel {
 }
 
 func disturbancePanels() []panel {
+	ownedPCs := total(`idlegrid_enrolled_agents{class!="always-on"}`)
 	measuring := func(kind string) string { return total(fmt.Sprintf("idlegrid_measuring_pcs{kind=%q}", kind)) }
 	// A count that no PC measures is -1 and displayed in words, because zero would claim that nobody was disturbed.
 	ifMeasured := func(kind, expr string) string {
-		return fmt.Sprintf("(%[1]s == 0 and %[2]s > 0) - 1 or %[3]s", measuring(kind), total("idlegrid_enrolled_pcs"), expr)
+		return fmt.Sprintf("(%[1]s == 0 and %[2]s > 0) - 1 or %[3]s", measuring(kind), ownedPCs, expr)
 	}
 	measured := format{"locale", 2, []object{{"type": "value", "options": object{"-1": object{"text": "unknown", "color": inactive}}}}}
 	cause := func(legend, kind string) query {
@@ -170,7 +171,7 @@ func disturbancePanels() []panel {
 		{
 			kind: list, title: "PCs in these counts", width: 8, height: 4, format: count,
 			queries: []query{
-				{legend: "PCs with an owner", expr: total("idlegrid_enrolled_pcs")},
+				{legend: "PCs with an owner", expr: ownedPCs},
 				{legend: "Measuring late stops", expr: measuring("late")},
 				{legend: "Measuring memory and disk", expr: measuring("swapped")},
 			},

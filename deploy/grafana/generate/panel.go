@@ -109,7 +109,6 @@ func (p panel) chartStyle() object {
 func (p panel) visualisation() (plugin string, options object) {
 	legend := object{"displayMode": "list", "placement": "bottom", "showLegend": p.isChart(), "calcs": []string{}}
 	lastValue := object{"calcs": []string{"lastNotNull"}, "fields": "", "values": false}
-	smallText := object{"titleSize": 14, "valueSize": 20}
 	switch p.kind {
 	case number, list:
 		options = object{
@@ -120,13 +119,13 @@ func (p panel) visualisation() (plugin string, options object) {
 			options["textMode"] = "value_and_name"
 		}
 		if p.kind == list {
-			options["text"] = smallText
+			options["text"] = object{"titleSize": 14, "valueSize": 20}
 		}
 		return "stat", options
 	case shares, ranking:
 		return "bargauge", object{
 			"reduceOptions": lastValue, "displayMode": "basic", "orientation": "horizontal", "valueMode": "color", "namePlacement": "left",
-			"showUnfilled": true, "sizing": "auto", "minVizHeight": 16, "minVizWidth": 8, "maxVizHeight": 300, "legend": legend, "text": smallText,
+			"showUnfilled": true, "sizing": "auto", "minVizHeight": 16, "minVizWidth": 8, "maxVizHeight": 300, "legend": legend, "text": object{"valueSize": 20},
 		}
 	default:
 		return "timeseries", object{"legend": legend, "tooltip": object{"mode": "multi", "sort": "none"}}

@@ -2,7 +2,14 @@ package main
 
 import "slices"
 
-const coordinatorJob = `{job="idlegrid-coordinator"}`
+const (
+	coordinatorJob   = `{job="idlegrid-coordinator"}`
+	reachableServers = `sum(idlegrid_reachable_agents{class="always-on"})`
+	unreachableFiles = `sum(idlegrid_live_job_blobs{copies="none"})`
+	// sleepHidesFiles is 1 while the alert IdlegridBlobsWithoutCopy is suppressed, and otherwise 0.
+	sleepHidesFiles = `(sum(idlegrid_agents{class="office"}) < bool max(max_over_time(idlegrid_agents{class="office"}[14d])) / 2) * (` + reachableServers + " == bool 0)"
+	missingFiles    = unreachableFiles + " * (1 - " + sleepHidesFiles + ")"
+)
 
 func pool() dashboard {
 	return dashboard{
@@ -12,21 +19,22 @@ func pool() dashboard {
 }
 
 func healthPanels() []panel {
-	tile := func(title string, f format, t *threshold, expr, description string) panel {
-		return panel{title: title, description: description, width: 4, height: 3, format: f, threshold: t, queries: value(expr)}
+	tile := func(title string, width int, f format, t *threshold, expr, description string) panel {
+		return panel{title: title, description: description, width: width, height: 3, format: f, threshold: t, queries: value(expr)}
 	}
 	upOrDown := format{unit: "none", mappings: []object{rangeText(0, 0, "down"), rangeText(1, 1, "up")}}
 	return []panel{
-		tile("Alerts", count, noneExpected, `count(ALERTS{alertname=~"Idlegrid.+", alertstate="firing"}) or 0 * count(up`+coordinatorJob+")",
+		tile("Alerts", 3, count, noneExpected, `count(ALERTS{alertname=~"Idlegrid.+", alertstate="firing"}) or 0 * count(up`+coordinatorJob+")",
 			"The alerts of prometheus/rules/alerts.yml that fire now. It is always 0 if Prometheus has not loaded that file."),
-		tile("Coordinator", upOrDown, &threshold{bad, 1, good}, "min(up"+coordinatorJob+")", "Whether Prometheus reaches the coordinator."),
-		tile("Always-on agents", count, &threshold{warning, 1, good}, `sum(idlegrid_reachable_agents{class="always-on"})`,
-			"They keep results available while the PCs sleep."),
-		tile("Files without a replica", count, noneExpected, `sum(idlegrid_live_job_blobs{copies="none"})`,
-			"Programs, inputs and results of live jobs of which no replica can be reached."),
-		tile("Faulty PCs", count, noneExpected, "max(idlegrid_faulty_agents)",
+		tile("Coordinator", 3, upOrDown, &threshold{bad, 1, good}, "min(up"+coordinatorJob+")", "Whether Prometheus reaches the coordinator."),
+		tile("Always-on agents missing", 5, count, noneExpected, `sum(idlegrid_enrolled_agents{class="always-on"}) - `+reachableServers,
+			"Always-on agents that are off, drained or unreachable. They keep results available while the PCs sleep."),
+		tile("Files without a replica", 4, count, noneExpected, missingFiles,
+			"Programs, inputs and results of live jobs of which no replica can be reached, unless a sleeping office explains that."),
+		tile("Faulty PCs", 3, count, noneExpected, "max(idlegrid_faulty_agents)",
 			"Machines on which jobs failed that succeeded elsewhere, or whose results a submitter found wrong. Updated hourly. gridctl nodes --all names them."),
-		tile("Disk free", percent, &threshold{bad, 0.05, good}, "min(idlegrid_state_disk_free_bytes / idlegrid_state_disk_size_bytes)",
+		tile("Silent stewards", 3, count, noneExpected, "sum(idlegrid_silent_shards)", "Shards whose stewards are on, but did not answer the last poll."),
+		tile("Disk free", 3, percent, &threshold{bad, 0.05, good}, "min(idlegrid_state_disk_free_bytes / idlegrid_state_disk_size_bytes)",
 			"Free space on the disk with the coordinator's state folder."),
 	}
 }
@@ -48,7 +56,8 @@ func agentPanels() []panel {
 		poolChart(areas, "Files of live jobs, by replicas", count, "Programs, inputs and results, as the stewards last counted them.",
 			query{"enough", good, `sum(idlegrid_live_job_blobs{copies="enough"})`},
 			query{"too few", caution, `sum(idlegrid_live_job_blobs{copies="few"})`},
-			query{"none", bad, `sum(idlegrid_live_job_blobs{copies="none"})`}),
+			query{"on sleeping PCs", inactive, unreachableFiles + " * " + sleepHidesFiles},
+			query{"none", bad, missingFiles}),
 	}
 }
 
@@ -58,7 +67,6 @@ func coordinatorPanels() []panel {
 		section("Coordinator"),
 		poolChart(lines, "Calls per minute", count, "A healthy grid also has refusals, for example of a job that exists already.",
 			query{"refused or failed", warning, "60 * " + rate(`idlegrid_rpc_calls_total{code!="OK"}`) + " or 0 * sum(idlegrid_rpc_calls_total)"},
-			query{"unanswered polls of stewards", secondary, "60 * " + rate("idlegrid_gather_failures_total")},
 			query{"answered", good, "60 * " + rate(`idlegrid_rpc_calls_total{code="OK"}`)}),
 		poolChart(lines, "Time to poll all jobs", milliseconds, "The coordinator polls the stewards of live jobs every ten seconds.",
 			query{"average", neutral, "1000 * " + rate("idlegrid_gather_duration_seconds_sum") + " / " + rate("idlegrid_gather_duration_seconds_count")}),

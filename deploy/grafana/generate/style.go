@@ -37,8 +37,8 @@ var (
 	fraction     = format{unit: "none", decimals: 2}
 	percent      = format{"percentunit", 1, []object{rangeText(tiny, 0.0005, "< 0.1%")}}
 	size         = format{unit: "bytes"}
-	milliseconds = format{unit: "suffix: ms"}
-	days         = format{unit: "suffix: days"}
+	milliseconds = format{unit: "suffix:ms"}
+	days         = format{unit: "suffix:days"}
 	// amount is for values that are tiny on a new grid and large in an office. Use it with rounded.
 	amount = format{"locale", 2, []object{rangeText(tiny, 0.005, "< 0.01"), rangeText(-0.005, -tiny, "> -0.01")}}
 )
