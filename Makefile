@@ -83,7 +83,7 @@ test-slow: ## run the fast and the slow tests, as CI does
 test-all: ## run the fast, slow and nightly tests
 	@TEST_SUITE=nightly $(MAKE) --no-print-directory test
 
-monitoring: ## check rules and alerts for Prometheus (needs promtool) and the dashboards and their renderer (need npm, chromium)
+monitoring: ## check rules and alerts for Prometheus (needs promtool) and dashboards for Grafana (needs npm)
 	@if command -v promtool >/dev/null; then \
 		promtool check config deploy/prometheus/prometheus.yml && \
 		promtool check rules --lint=all --lint-fatal deploy/prometheus/rules/*.yml && \
@@ -92,18 +92,20 @@ monitoring: ## check rules and alerts for Prometheus (needs promtool) and the da
 		echo "NOT CHECKED: no promtool here (Debian: apt install prometheus)"; [ -z "$$CI" ]; \
 	fi
 	deploy/grafana/check/check.sh
-	deploy/grafana/render/render.sh --check
 
-.PHONY: dashboards dashboard-pictures
+.PHONY: dashboards dashboard-pictures renderer-test
 dashboards: ## generate the Grafana dashboards from deploy/grafana/generate
 	$(GO) run ./deploy/grafana/generate deploy/grafana/dashboards
 
 dashboard-pictures: ## draw the dashboards and the web UI for a modelled month into bin/pictures (needs prometheus, npm, chromium)
 	@mkdir -p bin/pictures
 	@# With CI set, a missing tool is an error.
-	CI=true TEST_SUITE=nightly PICTURES=$(CURDIR)/bin/pictures $(GO) test -p 1 -count 1 -run '^TestPictureOf' \
+	@CI=true TEST_SUITE=nightly PICTURES=$(CURDIR)/bin/pictures $(GO) test -p 1 -count 1 -run '^TestPictureOf' \
 		./coordinator/internal/officemodel ./coordinator/internal/web
 	@ls bin/pictures/*.png
+
+renderer-test: ## check the types, licences and tests of the dashboards' renderer (needs npm, chromium)
+	deploy/grafana/render/render.sh --check
 
 page-test: ## test the web UI and the owner's panel in a browser (needs node, npm, chromium); PAGE_PICTURES=FOLDER keeps pictures
 	PAGE_TEST=1 $(GO) test -count 1 -timeout 10m -v -run '^TestBrowser$$' ./coordinator/internal/e2e

@@ -281,7 +281,7 @@ func (p *prometheus) checkMoney() {
 	hours, useful := p.value(`sum(idlegrid_recent_cpu_seconds{window="30d"}) / 3600`), p.value(p.query("harvest", "CPU-hours, 30 days"))
 	cost := hours * 8 / 1000 * 0.13
 	for title, want := range map[string]float64{
-		"Cost in {{currency}}": cost, "kg of CO2": hours * 8 / 1000 * 0.367,
+		"Energy cost, 30 days": cost, "kg of CO2": hours * 8 / 1000 * 0.367,
 		"Saved after energy, 30 days": useful*(0.04048+0.017) - 2*cost, // by two prices
 	} {
 		if got := p.value("sum(" + p.query("harvest", title) + ")"); got < want*0.999 || got > want*1.001 {

@@ -67,6 +67,8 @@ type Machine struct {
 	node     *node.Node           // nil: it is off
 	runner   *runner              // of the agent that started last
 	end      func() error
+
+	servesMetrics bool // of the coordinator
 }
 
 // daemon is what an agent and a coordinator have in common.
@@ -184,7 +186,7 @@ func (m *Machine) Start() {
 
 func (m *Machine) open(network node.Network, log *slog.Logger) (daemon, error) {
 	if m == m.grid.Coordinator {
-		c, err := coordinator.New(m.grid.T.Context(), coordinator.Options{State: m.State, Network: network, Join: m.Join, Log: log})
+		c, err := coordinator.New(m.grid.T.Context(), coordinator.Options{State: m.State, Network: network, Join: m.Join, Metrics: m.metricsListener(), Log: log})
 		if err == nil {
 			m.book = c.Accounts()
 		}

@@ -4,13 +4,10 @@ import (
 	"context"
 	"errors"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"strconv"
 	"strings"
-
-	"idlegrid/coordinator"
 )
 
 const (
@@ -21,21 +18,19 @@ const (
 // RestartWithMetrics restarts the coordinator with a metrics page on the simulated network.
 func (g *Grid) RestartWithMetrics() {
 	g.T.Helper()
-	m := g.Coordinator
-	m.Stop()
-	network := g.network(m.IP)
-	listener, err := g.Net.Host(m.IP).Listen(metricsPort)
-	g.must(err)
-	c, err := coordinator.New(g.T.Context(), coordinator.Options{State: m.State, Network: network, Metrics: listener, Log: slog.New(&m.heard)})
-	g.must(err)
-	m.node, m.book = c.Node(), c.Accounts()
-	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	go func() { ended <- c.Run(ctx) }()
-	m.end = func() error {
-		cancel()
-		return errors.Join(<-ended, c.Close())
+	g.Coordinator.Stop()
+	g.Coordinator.servesMetrics = true
+	g.Coordinator.Start()
+}
+
+// metricsListener returns nil unless the machine serves metrics.
+func (m *Machine) metricsListener() net.Listener {
+	if !m.servesMetrics {
+		return nil
 	}
+	listener, err := m.grid.Net.Host(m.IP).Listen(metricsPort)
+	m.grid.must(err)
+	return listener
 }
 
 // Scrape returns the coordinator's idlegrid metrics by name and labels, as in `idlegrid_agents{class="office"}`. It needs

@@ -101,16 +101,14 @@ func (o *Office) scrapeJobs(add addSample) {
 		open, accepted = open+j.Units-j.Accepted, accepted+j.Accepted
 	}
 	add("idlegrid_live_jobs", float64(len(o.Jobs)))
-	for status, units := range map[string]uint64{"open": open, "accepted": accepted, "failed": 0, "dead": 0} {
+	for status, units := range map[string]uint64{"open": open, "accepted": accepted, "failed": 0} {
 		add("idlegrid_live_job_units", float64(units), "status", status)
 	}
 	for result, use := range map[string]ledger.Use{"accepted": ledger.UsefulCPU, "failed": ledger.FailedCPU, "repeated": ledger.RepeatedCPU} {
 		add("idlegrid_units_total", float64(o.spent.CPU[use]/uint64(Step.Microseconds())), "result", result)
 	}
-	const unitsPerFile = 8
-	for copies, files := range map[string]uint64{"enough": accepted / unitsPerFile, "few": 0, "none": 0} {
-		add("idlegrid_live_job_blobs", float64(files), "copies", copies)
-	}
+	add("idlegrid_live_job_blobs", float64(o.Pool().WorkingPCs/20), "copies", "few") // new results that are being replicated
+	add("idlegrid_live_job_blobs", 0, "copies", "none")
 }
 
 func (o *Office) scrapeServer(add addSample) {

@@ -6,6 +6,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -77,7 +78,7 @@ func (p pool) offlineCores() (sum int) {
 func (p pool) awaitsOfflinePCs(job *manifest.Manifest) (awaits bool) {
 	for _, m := range p.enrolled {
 		id := jobs.AgentID(m.GetId())
-		if !job.MayRunOn(id) || job.IsNative() && !slices.Contains(job.Platforms, m.GetEntry().GetDetails().GetNativePlatform()) {
+		if !why.IsOpenTo(job, m) {
 			continue
 		}
 		if p.online[id] >= int(job.UnitCores()) {

@@ -133,11 +133,11 @@ func (g *Gatherer) gather(ctx context.Context, round int) {
 	hung := map[jobs.AgentID]bool{} // not waited for again in this round: one may be the first steward of many shards
 	silent, hasStewards := map[jobs.ShardID]bool{}, agents.hasStewards()
 	for _, j := range live {
+		if !hasStewards { // All agents are asleep or off, so there is nobody to poll.
+			break
+		}
 		for n := range j.Manifest.Shards() {
 			shard := jobs.ShardID{Job: j.ID, Shard: n}
-			if !hasStewards { // All agents are asleep or off, so no poll can fail.
-				continue
-			}
 			if g.done(shard) && turn(shard) != round {
 				if g.silent[shard] {
 					silent[shard] = true

@@ -52,7 +52,7 @@ func (s *Service) countCandidates(job records.Job, obstacles map[jobs.AgentID]gr
 		id := jobs.AgentID(m.GetId())
 		mayReturn := s.o.Store.SeenLately(id, time.Now()) || canWake && m.GetEntry().GetDetails().GetWake()
 		switch {
-		case !isAbsent(m) || !isOpenTo(job.Manifest, m) || m.GetEntry().GetDetails().GetStoreOnly():
+		case !isAbsent(m) || !IsOpenTo(job.Manifest, m) || m.GetEntry().GetDetails().GetStoreOnly():
 		case s.lacking[job.ID][id]:
 			obstacles[id] = gridv1.Obstacle_OBSTACLE_COMMAND
 		case !mayReturn:

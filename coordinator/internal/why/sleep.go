@@ -32,7 +32,7 @@ func (o Offline) Wakeable() bool { return o.WithWake > 0 && !o.NoneWakeable }
 func CountOffline(machines []*gridv1.EnrolledMachine, job *manifest.Manifest) (o Offline) {
 	for _, m := range machines {
 		switch {
-		case !isAbsent(m) || !supportsWake(m) || job != nil && !isOpenTo(job, m):
+		case !isAbsent(m) || !supportsWake(m) || job != nil && !IsOpenTo(job, m):
 		case m.GetEntry().GetDetails().GetWake():
 			o.WithWake++
 		default:
@@ -53,7 +53,8 @@ func supportsWake(m *gridv1.EnrolledMachine) bool {
 	return peer.Class(m.GetClass()) == peer.Office && slices.Contains([]string{"linux", "windows", ""}, system)
 }
 
-func isOpenTo(job *manifest.Manifest, m *gridv1.EnrolledMachine) bool {
+// IsOpenTo reports whether a job's group and platforms allow a machine to run it.
+func IsOpenTo(job *manifest.Manifest, m *gridv1.EnrolledMachine) bool {
 	return job.MayRunOn(jobs.AgentID(m.GetId())) &&
 		(!job.IsNative() || slices.Contains(job.Platforms, m.GetEntry().GetDetails().GetNativePlatform()))
 }

@@ -1,6 +1,6 @@
 // What a dashboard of ours may be: Grafana's published types, narrowed to the panels that we use. Where those take any
 // object, as options, these do not.
-import type { Dashboard, DataQuery, DataSourceRef, FieldConfigSource, Panel, RowPanel, TableFieldOptions, TableOptions } from '@grafana/schema';
+import type { Dashboard, DataQuery, DataSourceRef, FieldConfigSource, Panel, RowPanel } from '@grafana/schema';
 import type * as bargauge from '@grafana/schema/dist/esm/raw/composable/bargauge/panelcfg/x/BarGaugePanelCfg_types.gen';
 import type * as stat from '@grafana/schema/dist/esm/raw/composable/stat/panelcfg/x/StatPanelCfg_types.gen';
 import type * as timeseries from '@grafana/schema/dist/esm/raw/composable/timeseries/panelcfg/x/TimeSeriesPanelCfg_types.gen';
@@ -22,7 +22,6 @@ interface Target extends DataQuery {
   legendFormat: string;
   instant?: boolean;
   range?: boolean;
-  format?: 'time_series' | 'table' | 'heatmap';
 }
 
 type Of<Type extends string, Options, Custom = Record<never, never>> = Omit<Panel, 'type' | 'options' | 'fieldConfig' | 'targets'> & {
@@ -36,7 +35,6 @@ type Ours =
   | RowPanel
   | Of<'stat', stat.Options>
   | Of<'bargauge', bargauge.Options>
-  | Of<'timeseries', timeseries.Options, timeseries.FieldConfig>
-  | Of<'table', TableOptions, TableFieldOptions>;
+  | Of<'timeseries', timeseries.Options, timeseries.FieldConfig>;
 
 export type Checked = Values<Omit<Dashboard, 'panels'> & { panels: Ours[] }>;

@@ -24,7 +24,7 @@ func details() dashboard {
 			},
 			section("A sample of PCs, up to yesterday (needs Prometheus to scrape agents)"),
 			{
-				kind: lines, title: "Time from the owner's input to frozen work", width: 16, height: 8, format: milliseconds, step: "1h", noValue: noAgent + ", or no owner interrupted work",
+				kind: lines, title: "Time from the owner's input to frozen work", width: 16, height: 8, format: milliseconds, step: "1d", noValue: noAgent + ", or no owner interrupted work",
 				queries: []query{
 					{"99th percentile", neutral, quantile(0.99, "reaction")},
 					{"median", good, quantile(0.5, "reaction")},

@@ -79,7 +79,7 @@ func idleTimePanels() []panel {
 	return []panel{
 		section("How much of the idle time is that?"),
 		{
-			kind: list, title: "Share of idle time harvested, 30 days", width: 8, height: 3, format: percent,
+			kind: answers, title: "Share of idle time harvested, 30 days", width: 8, height: 4, format: percent,
 			queries: []query{
 				{"By day ({{hours}})", good, fmt.Sprintf("topk(1, %s) * on () group_left () (%s)", latest("idlegrid_office_hours_info"), harvestedIn("day"))},
 				{"At night and at weekends", good, harvestedIn("night")},
@@ -88,7 +88,7 @@ func idleTimePanels() []panel {
 				"Office hours are in the coordinator's time zone. A unit's CPU time counts in the hour in which it ends.",
 		},
 		{
-			kind: bars, title: "Idle cores, hour by hour", width: 16, height: 8, format: count, step: "1h", timeRange: "7d",
+			kind: bars, title: "Idle cores, hour by hour", width: 16, height: 9, format: count, step: "1h", timeRange: "7d",
 			queries: []query{
 				{"working", good, offered + " * " + busy},
 				{"on, but unused", neutral, offered + " * (1 - " + busy + ")"},
@@ -119,15 +119,18 @@ func savingsPanels() []panel {
 	return []panel{
 		section("What did it save after energy?"),
 		{
-			kind: list, title: "Saved after energy, 30 days", width: 14, height: 4, format: amount, threshold: &threshold{bad, 0, good},
+			kind: answers, title: "Saved after energy, 30 days", width: 12, height: 4, format: amount, threshold: &threshold{bad, 0, good},
 			queries: []query{{legend: "{{currency}} saved against {{name}}", expr: "sort_desc(" + rounded(saved) + ")"}}, noValue: "no data, or no prices in coordinator.yaml",
 			description: "The price of the harvested CPU-hours elsewhere, less the cost of energy here. The prices are in coordinator.yaml; " +
 				"replace its examples with your own. Hardware, staff, storage and traffic are not priced.",
 		},
 		{
-			kind: list, title: "Extra energy, 30 days", width: 10, height: 4, format: amount,
+			kind: list, title: "Energy cost, 30 days", width: 4, height: 4, format: amount, queries: []query{{legend: "{{currency}}", expr: rounded(cost)}},
+			description: "The extra energy at price_per_kwh in coordinator.yaml. The savings already include this cost.",
+		},
+		{
+			kind: list, title: "Extra energy, 30 days", width: 8, height: 4, format: amount,
 			queries: []query{
-				{legend: "Cost in {{currency}}", expr: rounded(cost)},
 				{legend: "kWh", expr: rounded(kWh)},
 				{legend: "kg of CO2", expr: rounded(kWh + " * " + total("idlegrid_energy_co2_grams_per_kwh") + " / 1000")},
 				{legend: "PC-hours kept awake", expr: rounded(awakeHours)},

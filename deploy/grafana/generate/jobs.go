@@ -4,7 +4,7 @@ func jobs() dashboard {
 	const (
 		leased   = "sum(idlegrid_live_job_lent_units)"
 		queued   = `clamp_min(sum(idlegrid_live_job_units{status="open"}) - ` + leased + ", 0)"
-		accepted = `sum(idlegrid_live_job_units{status=~"accepted|sealed"})`
+		accepted = `sum(idlegrid_live_job_units{status="accepted"})`
 		failed   = `sum(idlegrid_live_job_units{status=~"failed|conflict"})`
 	)
 	tile := func(title string, c color, expr, description string) panel {
@@ -19,21 +19,15 @@ func jobs() dashboard {
 			tile("Live jobs", plain, "sum(idlegrid_live_jobs)", "Jobs that have not expired, including finished and cancelled ones."),
 			tile("Units queued", neutral, queued, "Open units that no agent has leased."),
 			tile("Units leased", secondary, leased, "Units that agents are running or about to run."),
-			tile("Units accepted", good, accepted, "Units of live jobs that have a result."),
+			tile("Units accepted", good, accepted, "Units of live jobs whose results can be fetched."),
 			{
 				title: "Units failed", width: 4, height: 3, format: count, threshold: &threshold{plain, 1, bad}, queries: value(failed),
 				description: "Units of live jobs that failed every attempt, or have conflicting results.",
 			},
 			tile("Cores offered", plain, "sum(idlegrid_offered_cores)", "The cores that agents offer now. Sleeping PCs offer none."),
 			{
-				kind: areas, title: "Units of live jobs", width: 12, height: 9, format: count, description: "The total falls when jobs expire.",
-				queries: []query{
-					{"accepted", good, accepted},
-					{"failed", bad, failed},
-					{"leased", secondary, leased},
-					{"queued", neutral, queued},
-					{"cancelled", inactive, `sum(idlegrid_live_job_units{status="dead"})`},
-				},
+				kind: lines, title: "Units without a result", width: 12, height: 9, format: count, description: "Failed units count until their job expires.",
+				queries: []query{{"failed", bad, failed}, {"leased", secondary, leased}, {"queued", neutral, queued}},
 			},
 			{
 				kind: lines, title: "Runs finished per minute", width: 12, height: 9, format: count, description: "Averaged over 15 minutes.",

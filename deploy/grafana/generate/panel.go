@@ -7,6 +7,7 @@ type panelKind int
 const (
 	number  panelKind = iota // one large value
 	list                     // a line with a name and a value for each series
+	answers                  // a list in large text, which shrinks as lines are added
 	shares                   // a horizontal bar for each series, from 0 to 100 %
 	ranking                  // a horizontal bar for each series, up to the largest
 	lines                    // a chart of lines
@@ -96,8 +97,8 @@ func (p panel) fieldDefaults() object {
 func (p panel) chartStyle() object {
 	stacked := object{"mode": "normal", "group": "A"}
 	switch p.kind {
-	case bars:
-		return object{"drawStyle": "bars", "lineWidth": 0, "fillOpacity": 85, "barWidthFactor": 0.85, "showPoints": "never", "stacking": stacked}
+	case bars: // The soft maximum keeps the axis of a new grid readable.
+		return object{"drawStyle": "bars", "lineWidth": 0, "fillOpacity": 85, "barWidthFactor": 0.85, "axisSoftMax": 0.005, "showPoints": "never", "stacking": stacked}
 	case areas: // Without outlines, because a series that is zero would draw its colour on top of the stack.
 		return object{"drawStyle": "line", "lineWidth": 0, "fillOpacity": 75, "showPoints": "never", "stacking": stacked}
 	default:
@@ -110,13 +111,13 @@ func (p panel) visualisation() (plugin string, options object) {
 	legend := object{"displayMode": "list", "placement": "bottom", "showLegend": p.isChart(), "calcs": []string{}}
 	lastValue := object{"calcs": []string{"lastNotNull"}, "fields": "", "values": false}
 	switch p.kind {
-	case number, list:
+	case number, list, answers:
 		options = object{
 			"reduceOptions": lastValue, "colorMode": "value", "graphMode": "none", "justifyMode": "auto", "orientation": "horizontal",
-			"textMode": "value", "text": object{"valueSize": 40}, "wideLayout": true, "showPercentChange": false, "percentChangeColorMode": "standard",
+			"textMode": "value_and_name", "wideLayout": true, "showPercentChange": false, "percentChangeColorMode": "standard",
 		}
-		if p.queries[0].legend != "" {
-			options["textMode"] = "value_and_name"
+		if p.kind == number {
+			options["textMode"], options["text"] = "value", object{"valueSize": 40}
 		}
 		if p.kind == list {
 			options["text"] = object{"titleSize": 14, "valueSize": 20}
@@ -125,7 +126,7 @@ func (p panel) visualisation() (plugin string, options object) {
 	case shares, ranking:
 		return "bargauge", object{
 			"reduceOptions": lastValue, "displayMode": "basic", "orientation": "horizontal", "valueMode": "color", "namePlacement": "left",
-			"showUnfilled": true, "sizing": "auto", "minVizHeight": 16, "minVizWidth": 8, "maxVizHeight": 300, "legend": legend, "text": object{"valueSize": 20},
+			"showUnfilled": true, "sizing": "auto", "minVizHeight": 16, "minVizWidth": 8, "maxVizHeight": 300, "legend": legend, "text": object{"titleSize": 12, "valueSize": 20},
 		}
 	default:
 		return "timeseries", object{"legend": legend, "tooltip": object{"mode": "multi", "sort": "none"}}

@@ -53,11 +53,10 @@ func agentPanels() []panel {
 		poolChart(areas, "Idle cores", count, "The total falls while owners use their PCs. The cores of sleeping desktops are an estimate.",
 			query{"offered", neutral, "sum(idlegrid_offered_cores)"},
 			query{"asleep or off", inactive, "sum(idlegrid_offline_cores)"}),
-		poolChart(areas, "Files of live jobs, by replicas", count, "Programs, inputs and results, as the stewards last counted them.",
-			query{"enough", good, `sum(idlegrid_live_job_blobs{copies="enough"})`},
+		poolChart(lines, "Files that lack replicas", count, "Programs, inputs and results of live jobs, as the stewards last counted them.",
+			query{"none", bad, missingFiles},
 			query{"too few", caution, `sum(idlegrid_live_job_blobs{copies="few"})`},
-			query{"on sleeping PCs", inactive, unreachableFiles + " * " + sleepHidesFiles},
-			query{"none", bad, missingFiles}),
+			query{"only on sleeping PCs", inactive, unreachableFiles + " * " + sleepHidesFiles}),
 	}
 }
 

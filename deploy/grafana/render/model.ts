@@ -1,5 +1,5 @@
 // Types shared by the command and the page that it opens in Chromium.
-import type { DataTransformerConfig, FieldConfigSource } from '@grafana/data';
+import type { FieldConfigSource } from '@grafana/data';
 import type { GridPos } from '@grafana/schema';
 
 export const pageWidth = 1440;
@@ -10,7 +10,6 @@ export interface Target {
   legendFormat?: string;
   instant?: boolean;
   range?: boolean;
-  format?: 'time_series' | 'table';
 }
 
 export interface Panel {
@@ -24,7 +23,6 @@ export interface Panel {
   interval?: string;
   maxDataPoints?: number;
   targets?: Target[];
-  transformations?: DataTransformerConfig[];
   fieldConfig?: FieldConfigSource;
   options?: object;
 }

@@ -26,7 +26,6 @@ export const customFieldOptions: Record<string, Rules | undefined> = {
     stacking: { mode: ['none', 'normal', 'percent'], group: true },
     axisPlacement: ['auto', 'left', 'right', 'hidden'],
   },
-  table: { align: ['auto', 'left', 'center', 'right'], cellOptions: { type: ['auto'] }, ...allow('width', 'inspect') },
 };
 
 const legend: Rules = { ...allow('showLegend', 'calcs'), displayMode: ['list', 'table'], placement: ['bottom', 'right'] };
@@ -57,7 +56,6 @@ const panelOptions: Record<string, Rules | undefined> = {
     legend: { ...legend, showLegend: [false] },
   },
   timeseries: { legend, tooltip: true },
-  table: { frameIndex: [0], sortBy: [], showHeader: [true], cellHeight: ['sm'] },
 };
 
 /** Defaults of Grafana that are not implemented, so a panel must set these options. */
@@ -70,8 +68,7 @@ const panelRules: Rules = {
   ...placement,
   ...allow('description', 'transparent', 'timeFrom', 'hideTimeOverride', 'interval', 'maxDataPoints'),
   datasource,
-  targets: { ...allow('refId', 'expr', 'legendFormat', 'instant', 'range'), datasource, format: ['time_series', 'table'] },
-  transformations: { id: ['organize'], options: allow('excludeByName', 'includeByName', 'indexByName', 'renameByName') },
+  targets: { ...allow('refId', 'expr', 'legendFormat', 'instant', 'range'), datasource },
 };
 const dashboardRules: Rules = {
   ...allow('id', 'uid', 'title', 'description', 'tags', 'version', 'schemaVersion', 'editable', 'graphTooltip'),

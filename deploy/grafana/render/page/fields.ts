@@ -1,4 +1,4 @@
-// Applies a panel's transformations, field options and overrides to its data.
+// Applies a panel's field options and overrides to its data.
 import {
   applyFieldOverrides,
   type DataFrame,
@@ -8,23 +8,15 @@ import {
   FieldConfigOptionsRegistry,
   type FieldConfigSource,
   FieldType,
-  standardTransformers,
-  standardTransformersRegistry,
   type ThresholdsConfig,
   ThresholdsMode,
-  transformDataFrame,
 } from '@grafana/data';
-import { lastValueFrom } from 'rxjs';
 import type { Panel } from '../model';
 import { customFieldOptions, standardFieldOptions } from '../supported';
 import { theme } from './theme';
 
 // The packages ship with empty registries, which Grafana's application fills. Pictures need no editors.
 const noEditor = () => null;
-const organize = standardTransformers.organizeFieldsTransformer;
-standardTransformersRegistry.setInit(() => [
-  { id: organize.id, name: organize.name, transformation: async () => organize, editor: noEditor, imageDark: '', imageLight: '' },
-]);
 
 const defaultThresholds: ThresholdsConfig = {
   mode: ThresholdsMode.Absolute,
@@ -65,9 +57,9 @@ export function fieldConfigOf({ type, fieldConfig }: Panel): FieldConfigSource {
   return { defaults, overrides: fieldConfig?.overrides ?? [] };
 }
 
-export async function configureFrames(frames: DataFrame[], panel: Panel, timeZone: string): Promise<DataFrame[]> {
+export function configureFrames(frames: DataFrame[], panel: Panel, timeZone: string): DataFrame[] {
   return applyFieldOverrides({
-    data: await lastValueFrom(transformDataFrame(panel.transformations ?? [], frames)),
+    data: frames,
     fieldConfig: fieldConfigOf(panel),
     fieldConfigRegistry: optionRegistry(panel.type),
     replaceVariables: (text) => text,

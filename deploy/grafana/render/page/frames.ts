@@ -8,7 +8,6 @@ export function samplesOf(series: Series): { time: number; value: number }[] {
 }
 
 export function toFrames(result: Series[], target: Target, query: Query): DataFrame[] {
-  if (target.format === 'table') return result.length > 0 ? [tableFrame(result, target)] : [];
   return result.map((series) => seriesFrame(series, target, query));
 }
 
@@ -35,19 +34,6 @@ function seriesFrame(series: Series, target: Target, query: Query): DataFrame {
         config: { displayNameFromDS: seriesName(series, target, query) },
         values: samples.map(({ value }) => value),
       },
-    ],
-  });
-}
-
-function tableFrame(result: Series[], { refId }: Target): DataFrame {
-  const rows = result.flatMap((series) => samplesOf(series).map((sample) => ({ ...sample, labels: series.metric })));
-  const labelNames = [...new Set(result.flatMap(({ metric }) => Object.keys(metric)))].sort();
-  return createDataFrame({
-    refId,
-    fields: [
-      { name: 'Time', type: FieldType.time, values: rows.map(({ time }) => time) },
-      ...labelNames.map((name) => ({ name, type: FieldType.string, values: rows.map(({ labels }) => labels[name] ?? '') })),
-      { name: 'Value', type: FieldType.number, values: rows.map(({ value }) => value) },
     ],
   });
 }

@@ -8,7 +8,6 @@ import { configureFrames } from './fields';
 import { samplesOf, toFrames } from './frames';
 import { messageView } from './message';
 import { statView } from './stat';
-import { tableView } from './table';
 import { buildQuery, timeRange, timeZoneOf } from './time';
 import { timeSeriesView } from './timeseries';
 import type { PanelData, View } from './view';
@@ -23,7 +22,6 @@ const views: Record<string, (data: PanelData) => View> = {
   stat: statView,
   bargauge: barGaugeView,
   timeseries: timeSeriesView,
-  table: tableView,
 };
 
 async function runQuery(target: Target, panel: Panel, request: RenderRequest): Promise<{ frames: DataFrame[]; problem?: string }> {
@@ -46,7 +44,7 @@ export async function loadPanel(panel: Panel, request: RenderRequest): Promise<L
     if (!panel.targets?.length) return failed(['the panel has no queries']);
     const results = await Promise.all(panel.targets.map((target) => runQuery(target, panel, request)));
     const timeZone = timeZoneOf(request.dashboard);
-    const frames = await configureFrames(results.flatMap((result) => result.frames), panel, timeZone);
+    const frames = configureFrames(results.flatMap((result) => result.frames), panel, timeZone);
     const view = views[panel.type]({ panel, frames, timeZone, range: timeRange(request, panel.timeFrom) });
     return { panel, view, problems: results.flatMap(({ problem }) => problem ?? []) };
   } catch (error) {

@@ -19,7 +19,6 @@ const panelOfType =
 
 export const stat = panelOfType('stat', { instant: true }, { graphMode: 'none' });
 export const gauge = panelOfType('bargauge', { instant: true }, { orientation: 'horizontal' });
-export const table = panelOfType('table', { instant: true, format: 'table' });
 export const chart = panelOfType('timeseries', { range: true });
 
 export const fixed = (fixedColor: string) => ({ color: { mode: 'fixed', fixedColor } });

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { launchBrowser, openPage } from '../browser';
-import { chart, fixed, gauge, override, render, stat, table } from './fixtures';
+import { chart, fixed, gauge, override, render, stat } from './fixtures';
 import { startPrometheus } from './mock';
 
 const noLines = /^the chart draws no lines, bars or points$/;
@@ -14,7 +14,6 @@ const cases: Record<string, [panel: object, problem: RegExp]> = {
   infinity: [stat(['+Inf']), /only NaN or infinity/],
   'one NaN series of several': [gauge(['partlyNaN']), /instead of a number/],
   'a stat showing noValue': [stat(['nothing'], { noValue: '0' }), /shows "0" instead of a number/],
-  'a table without rows': [table(['nothing']), /no rows/],
   'one empty query of several': [chart(['1', 'nothing']), /^query B returned no series$/],
   'lines without width': [chart(['1'], { custom: { lineWidth: 0, showPoints: 'never' } }), noLines],
   'transparent lines': [chart(['1'], fixed('transparent')), noLines],
@@ -22,7 +21,6 @@ const cases: Record<string, [panel: object, problem: RegExp]> = {
   'only a gap in view': [chart(['100', 'jump'], { min: 0, max: 1 }), noLines],
   'a step longer than the range': [{ ...chart(['1']), timeFrom: '3m', interval: '1d' }, noLines],
   'an exponent in a stat': [stat(['5.37e-7']), /value in exponent notation: 5.37e-7/],
-  'an exponent in a table': [table(['5.37e-7']), /value in exponent notation/],
   'an exponent on an axis': [chart(['1000'], { unit: 'sci' }), /axis in exponent notation/],
   'an invalid colour': [chart(['1'], { ...fixed('greenish'), custom: { fillOpacity: 50 } }), /greenish/],
   'an unsupported panel type': [{ type: 'piechart' }, /unsupported panel type/],
@@ -31,7 +29,7 @@ const cases: Record<string, [panel: object, problem: RegExp]> = {
   'an unsupported field option': [chart(['1'], { custom: { fillBelowTo: 'A' } }), /unsupported .*fillBelowTo/],
   'an unsupported override': [stat(['1'], {}, [override('byName', 'A', { links: [] })]), /unsupported override links/],
   'an unsupported matcher': [stat(['1'], {}, [override('byType', 'number', {})]), /unsupported .*byType/],
-  'an unsupported transformation': [{ ...table(['1']), transformations: [{ id: 'merge' }] }, /unsupported .*merge/],
+  'an unsupported transformation': [{ ...stat(['1']), transformations: [{ id: 'merge' }] }, /unsupported .*transformations/],
   'a variable in a query': [stat(['1 $job']), /unsupported variable \$job/],
   'a variable in a name': [stat(['1'], { displayName: '${__field.name}' }), /unsupported variable/],
 };

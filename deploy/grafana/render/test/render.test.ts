@@ -1,7 +1,7 @@
 // Sound panels pass, and are queried and displayed as their settings require.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { chart, fixed, gauge, midnight, now, override, render, stat, table } from './fixtures';
+import { chart, fixed, gauge, midnight, now, override, render, stat } from './fixtures';
 import { startPrometheus } from './mock';
 
 const steps = [
@@ -26,7 +26,6 @@ const { stderr, exitCode, reports, pictureWidth } = await render(prometheus.url,
     override('byRegexp', '/B$/', { decimals: 2 }),
     override('byFrameRefID', 'C', { displayName: 'third' }),
   ]),
-  organized: { ...table(['4']), transformations: [{ id: 'organize', options: { renameByName: { Value: 'Cores' } } }] },
   'constant zero': chart(['0'], { min: 0, custom: { showPoints: 'never' } }),
   'grey area': chart(['1'], { ...fixed('#808080'), custom: stacked }),
   'single point': chart(['newest'], { custom: { showPoints: 'always' } }),
@@ -50,10 +49,9 @@ test('values are reported as displayed', () => {
   assert.deepEqual(texts('two axes'), ['1', '100']);
 });
 
-test('overrides and transformations apply', () => {
+test('overrides apply', () => {
   assert.match(texts('overrides').join(), /^1 +h,2\.00,3$/);
   assert.equal(reports.overrides.values[2].name, 'third');
-  assert.equal(reports.organized.values[0].name, 'Cores');
 });
 
 test('queries follow the time range, the width and the minimum step', () => {
