@@ -25,7 +25,7 @@ var (
 		"The pool's idle core time in the window, by day and night. The states add up to all of it.", []string{"window", "period", "state"}, nil)
 	recentDisturbances = prometheus.NewDesc("idlegrid_recent_owner_disturbances",
 		"Disturbances of owners that PCs reported in the window. PCs report them after midnight. Updated hourly.", []string{"window", "kind"}, nil)
-	officeHours = prometheus.NewDesc("idlegrid_office_hours_info",
+	officeHours = prometheus.NewDesc("idlegrid_daytime_info",
 		"Always 1. The label names the hours that count as day, in the coordinator's time zone.", []string{"hours"}, nil)
 	recentSubmitter = prometheus.NewDesc("idlegrid_recent_submitter_cpu_seconds",
 		"CPU time in the window for the top 100 submitters, and for all others together. Needs metrics_submitters.",

@@ -81,7 +81,7 @@ func (p pool) awaitsOfflinePCs(job *manifest.Manifest) (awaits bool) {
 		if !why.IsOpenTo(job, m) {
 			continue
 		}
-		if p.online[id] >= int(job.UnitCores()) {
+		if p.online[id] >= job.UnitCores() {
 			return false
 		}
 		_, isOffline := p.offline[id]

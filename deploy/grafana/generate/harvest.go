@@ -81,7 +81,7 @@ func idleTimePanels() []panel {
 		{
 			kind: answers, title: "Share of idle time harvested, 30 days", width: 8, height: 4, format: percent,
 			queries: []query{
-				{"By day ({{hours}})", good, fmt.Sprintf("topk(1, %s) * on () group_left () (%s)", latest("idlegrid_office_hours_info"), harvestedIn("day"))},
+				{"By day ({{hours}})", good, fmt.Sprintf("topk(1, %s) * on () group_left () (%s)", latest("idlegrid_daytime_info"), harvestedIn("day"))},
 				{"At night and at weekends", good, harvestedIn("night")},
 			},
 			description: "Idle time is the core time that agents offered, plus an estimate for desktops that were asleep or off. " +

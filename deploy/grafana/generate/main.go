@@ -31,7 +31,7 @@ func writeDashboards(dir string) error {
 		if err := encoder.Encode(d.model()); err != nil {
 			return err
 		}
-		if err := os.WriteFile(filepath.Join(dir, d.name()+".json"), text.Bytes(), 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, d.name()+".json"), text.Bytes(), 0o644); err != nil { //nolint:gosec // Grafana runs as another user.
 			return err
 		}
 	}

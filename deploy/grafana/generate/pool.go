@@ -63,7 +63,7 @@ func agentPanels() []panel {
 func coordinatorPanels() []panel {
 	rate := func(selector string) string { return "sum(rate(" + selector + "[$__rate_interval]))" }
 	return []panel{
-		section("Coordinator"),
+		section("Load on the coordinator"),
 		poolChart(lines, "Calls per minute", count, "A healthy grid also has refusals, for example of a job that exists already.",
 			query{"refused or failed", warning, "60 * " + rate(`idlegrid_rpc_calls_total{code!="OK"}`) + " or 0 * sum(idlegrid_rpc_calls_total)"},
 			query{"answered", good, "60 * " + rate(`idlegrid_rpc_calls_total{code="OK"}`)}),
