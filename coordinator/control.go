@@ -136,7 +136,7 @@ type health struct {
 	draining    int
 	drained     int // by an operator
 	unreachable int
-	offline     int       // office PCs that are asleep or off
+	offline     int       // PCs that are asleep or off
 	servers     int       // reachable always-on agents
 	issuer      time.Time // when the issuing certificate ends
 	clock       *gridv1.ClockStatus

@@ -11,7 +11,15 @@ import (
 const officeOpens, officeCloses = 8, 18
 
 func describeOfficeHours(now time.Time) string {
-	return fmt.Sprintf("Mon-Fri %d-%d %s", officeOpens, officeCloses, now.Format("MST"))
+	zone := now.Format("MST")
+	if zone[0] == '+' || zone[0] == '-' { // The zone has no abbreviation.
+		zone = "UTC" + zone
+	}
+	// The accounts have whole hours of UTC, which begin at half past in some zones.
+	if minute := now.Truncate(time.Hour).Minute(); minute != 0 {
+		return fmt.Sprintf("Mon-Fri %d:%02d-%d:%02d %s", officeOpens, minute, officeCloses, minute, zone)
+	}
+	return fmt.Sprintf("Mon-Fri %d-%d %s", officeOpens, officeCloses, zone)
 }
 
 // idleTime divides the pool's idle time into day and night.

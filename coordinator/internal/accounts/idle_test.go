@@ -17,6 +17,8 @@ func TestIdleTimeByDayAndNight(t *testing.T) {
 			"day harvested 7d": 18, "day wasted 7d": 5, "day unused 7d": 120 - 23, "day offline 7d": 180,
 			"night harvested 7d": 13, "night unused 7d": 0, "night offline 7d": 0, "night harvested 1d": 12, "Mon-Fri 8-18 UTC": 1,
 		},
+		time.FixedZone("-03", -3*3600): {"Mon-Fri 8-18 UTC-03": 1},
+		time.FixedZone("IST", 11*1800): {"Mon-Fri 8:30-18:30 IST": 1},
 		time.FixedZone("JST", 9*3600): {
 			"day harvested 7d": 24, "day unused 7d": 0, "night unused 7d": 120 - 7, "night offline 7d": 180, "Mon-Fri 8-18 JST": 1,
 		},

@@ -76,7 +76,7 @@ func TestMonitoring(t *testing.T) {
 	want := g.harvested()
 	g.coordinator.stop()
 	g.onlyKeys()
-	g.put(limits, "metrics_submitters: true\n")
+	g.put(limits, "metrics_submitters: true\nprices: []\n")
 	g.coordinator.flags = append(g.coordinator.flags, "--join", g.agents[0].addresses().Grid)
 	g.coordinator.start()
 	p.checkHarvest("after a wipe", want)
@@ -84,6 +84,9 @@ func TestMonitoring(t *testing.T) {
 	g.again() // ends the three minutes in which a wiped coordinator exports no accounts
 	g.until("accounts are exported", func() bool { return g.metric(`recent_cpu_seconds{runtime="wasm",use="useful",window="1d"}`) > 0 })
 	p.checkHarvest("after a restart", want)
+	if saved := p.ask(p.query("harvest", "Saved after energy, 30 days"), false); len(saved) > 0 {
+		t.Errorf("the prices were removed, and Harvest still shows savings of %v", saved)
+	}
 	p.awaitSavings("the recording rule", `sum(idlegrid:cpu_hours:increase1d{use="useful"})`)
 	p.checkRules()
 }

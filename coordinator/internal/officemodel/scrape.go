@@ -107,7 +107,7 @@ func (o *Office) scrapeJobs(add addSample) {
 	for result, use := range map[string]ledger.Use{"accepted": ledger.UsefulCPU, "failed": ledger.FailedCPU, "repeated": ledger.RepeatedCPU} {
 		add("idlegrid_units_total", float64(o.spent.CPU[use]/uint64(Step.Microseconds())), "result", result)
 	}
-	add("idlegrid_live_job_blobs", float64(o.Pool().WorkingPCs/20), "copies", "few") // new results that are being replicated
+	add("idlegrid_live_job_blobs", 0, "copies", "few")
 	add("idlegrid_live_job_blobs", 0, "copies", "none")
 }
 

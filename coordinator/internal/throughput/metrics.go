@@ -49,8 +49,8 @@ func newMetrics(r prometheus.Registerer) metrics {
 		silent: f.NewCounter(prometheus.CounterOpts{
 			Namespace: "idlegrid", Name: "gather_failures_total", Help: "Polls of a shard that no steward answered.",
 		}),
-		offlinePCs:   gauge("offline_pcs", "Office PCs that are asleep or off, were in the pool in the last seven days, and are not drained."),
-		offlineCores: gauge("offline_cores", "Estimated cores of the offline PCs: the most that each has offered since the coordinator started."),
+		offlinePCs:   gauge("offline_pcs", "Office PCs and laptops that are asleep or off, were in the pool in the last seven days, and are not drained."),
+		offlineCores: gauge("offline_cores", "Estimated cores of the offline office PCs: the most that each has offered since the coordinator started."),
 		awaitingPCs:  gauge("live_job_units_awaiting_pcs", "Open units that wait for PCs that are asleep or off."),
 		silentShards: gauge("silent_shards", "Shards whose stewards are in the pool, but did not answer the last poll."),
 		enrolled:     vec("enrolled_agents", "Agents that have joined and have neither left nor been revoked, whether on or off.", "class"),

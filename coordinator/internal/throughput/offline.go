@@ -15,7 +15,7 @@ import (
 // expectedBackFor is how long an absent PC counts as asleep or off. After that it is assumed to be out of service.
 const expectedBackFor = 7 * 24 * time.Hour
 
-// sighting is what the coordinator remembers of an office PC. It shows when the owner was at work, so it must stay in memory.
+// sighting is what the coordinator remembers of a PC. It shows when the owner was at work, so it must stay in memory.
 type sighting struct {
 	lastSeen  time.Time
 	mostCores int
@@ -26,7 +26,7 @@ type pool struct {
 	members  []peer.Member
 	enrolled []*gridv1.EnrolledMachine
 	online   map[jobs.AgentID]int // the cores that each member offers
-	// offline has the office PCs that are asleep or off, each with the most cores that it has offered.
+	// offline has the desktops and laptops that are asleep or off, each with the most cores that it has offered.
 	offline map[jobs.AgentID]int
 }
 
@@ -40,7 +40,7 @@ func (g *Gatherer) surveyPool(now time.Time) pool {
 	p.online = coresByMember(p.members)
 	sightings := make(map[jobs.AgentID]sighting, len(g.sightings))
 	for _, m := range p.enrolled {
-		if peer.Class(m.GetClass()) != peer.Office {
+		if peer.Class(m.GetClass()) == peer.AlwaysOn {
 			continue
 		}
 		id := jobs.AgentID(m.GetId())
@@ -66,10 +66,13 @@ func coresByMember(members []peer.Member) map[jobs.AgentID]int {
 	return cores
 }
 
-// offlineCores estimates the cores that the offline PCs would offer if they were on and idle.
+// offlineCores estimates the cores that the offline desktops would offer if they were on and idle. An absent laptop may be in use
+// elsewhere, so it does not count.
 func (p pool) offlineCores() (sum int) {
-	for _, cores := range p.offline {
-		sum += cores
+	for _, m := range p.enrolled {
+		if peer.Class(m.GetClass()) == peer.Office {
+			sum += p.offline[jobs.AgentID(m.GetId())]
+		}
 	}
 	return sum
 }
@@ -84,8 +87,8 @@ func (p pool) awaitsOfflinePCs(job *manifest.Manifest) (awaits bool) {
 		if p.online[id] >= job.UnitCores() {
 			return false
 		}
-		_, isOffline := p.offline[id]
-		awaits = awaits || isOffline
+		cores, isOffline := p.offline[id] // Zero cores are unknown ones.
+		awaits = awaits || isOffline && (cores == 0 || cores >= job.UnitCores())
 	}
 	return awaits
 }
@@ -116,7 +119,7 @@ func (p pool) unitsAwaitingPCs(live []records.Job, shards map[jobs.ShardID]*grid
 // hasStewards reports whether any member can be a steward. If so, every shard has one.
 func (p pool) hasStewards() bool { return slices.ContainsFunc(p.members, peer.Member.Eligible) }
 
-// OfflinePCs returns the number of office PCs that were asleep or off in the last round.
+// OfflinePCs returns the number of PCs that were asleep or off in the last round.
 func (g *Gatherer) OfflinePCs() int {
 	g.mu.Lock()
 	defer g.mu.Unlock()

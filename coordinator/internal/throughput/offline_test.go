@@ -12,6 +12,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/coordinator/internal/accounts"
 	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -28,7 +29,7 @@ func (p *pool) enrol(agents ...peer.Member) {
 	p.enrolled = nil
 	for _, a := range agents {
 		p.enrolled = append(p.enrolled, &gridv1.EnrolledMachine{
-			Id: a.ID[:], Class: gridv1.Class(a.Class), Entry: &gridv1.MachineEntry{Drained: new(a.Draining)},
+			Id: a.ID[:], Class: gridv1.Class(a.Class), Entry: &gridv1.MachineEntry{Drained: new(a.Draining), Details: &gridv1.MachineDetails{NativePlatform: "linux-64"}},
 		})
 	}
 }
@@ -68,16 +69,16 @@ func TestOfflinePCs(t *testing.T) {
 				t.Errorf("%s: the accounts got %d cores, want %v", when, got, cores)
 			}
 		}
-		expect("after a start at night", 2, 0)
+		expect("after a start at night", 3, 0)
 		p.SetAgents(agents)
 		expect("all are on", 0, 0)
 
 		inUse := agents[0]
 		inUse.Cores = 0
 		p.SetAgents([]peer.Member{inUse})
-		expect("only a PC in use is on", 1, 8)
+		expect("only a PC in use is on", 2, 8)
 		p.SetAgents(nil)
-		expect("all are off", 2, 12)
+		expect("all are off", 3, 12)
 
 		drained := agents[1]
 		drained.Draining = true
@@ -111,6 +112,25 @@ func TestUnitsAwaitingPCs(t *testing.T) {
 		p.enrol(server)
 		p.expect(t, "the PCs have left", awaiting, 0)
 	})
+}
+
+func TestUnitsAwaitOnlyPCsWithEnoughCores(t *testing.T) {
+	for cores, want := range map[uint32]float64{2: 3, 64: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			p, agents := newOffice(t)
+			server, laptop := agents[2], agents[3]
+			server.Cores = 1
+			p.enrol(server, laptop)
+			p.SetAgents([]peer.Member{server, laptop})
+			p.Admit("job", func(m *manifest.Manifest) {
+				m.Runtime, m.Platforms, m.Cores = manifest.RuntimeNative, []string{"linux-64"}, cores
+			})
+			defer p.start(nil)()
+			p.expect(t, "the laptop is on", "idlegrid_live_job_units_awaiting_pcs", 0)
+			p.SetAgents([]peer.Member{server})
+			p.expect(t, "the laptop is off", "idlegrid_live_job_units_awaiting_pcs", want)
+		})
+	}
 }
 
 func TestSleepingStewardsAreNotSilent(t *testing.T) {

@@ -16,13 +16,12 @@ func details() dashboard {
 		title: "Details", description: "Panels that need optional metrics. deploy/docs/monitor.md explains how to enable them.",
 		timeRange: "30d", timezone: "browser",
 		panels: []panel{
-			section("Submitters (needs metrics_submitters in coordinator.yaml)"),
+			section("Optional metrics: submitters need metrics_submitters in coordinator.yaml, and the other panels need scraped agents"),
 			{
-				kind: ranking, title: "CPU-hours by submitter, 30 days", width: 24, height: 8, format: amount, noValue: "metrics_submitters is off",
+				kind: list, title: "CPU-hours by submitter, 30 days", width: 8, height: 12, format: amount, noValue: "metrics_submitters is off",
 				queries:     []query{{"{{submitter}}", good, "sort_desc(topk(10, " + rounded(latest(`idlegrid_recent_submitter_cpu_seconds{use="useful"}`)+" / 3600") + "))"}},
 				description: "The CPU time of accepted results, for the ten largest submitters.",
 			},
-			section("A sample of PCs, up to yesterday (needs Prometheus to scrape agents)"),
 			{
 				kind: lines, title: "Time from the owner's input to frozen work", width: 16, height: 8, format: milliseconds, step: "1d", noValue: noAgent + ", or no owner interrupted work",
 				queries: []query{
@@ -31,10 +30,10 @@ func details() dashboard {
 					{"detecting, 99th percentile", inactive, quantile(0.99, "detect")},
 					{"freezing, 99th percentile", secondary, quantile(0.99, "stop")},
 				},
-				description: "Each point covers a week. The target is under 100 ms in 99 % of cases.",
+				description: "Each point covers a week. PCs report up to their last midnight. The target is under 100 ms in 99 % of cases.",
 			},
 			{
-				kind: list, title: "CPU-hours on these PCs, 30 days", width: 8, height: 4, format: amount, noValue: noAgent,
+				kind: list, title: "CPU-hours on scraped PCs, 30 days", width: 8, height: 4, format: amount, noValue: noAgent,
 				queries:     []query{{"Successful units", plain, rounded(useful)}, {"Saved by kept units", good, rounded(kept)}, {"Spent on copies", caution, rounded(copies)}},
 				description: "A kept unit stays frozen in memory and resumes later. Idle agents run copies of late units, so that jobs finish sooner.",
 			},

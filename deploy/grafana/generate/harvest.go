@@ -13,10 +13,10 @@ func harvest() dashboard {
 	}
 }
 
-// latest selects a gauge of the coordinator. While the coordinator is down, it gives the last value for up to a day. It drops
-// the instance, because the coordinator may move.
+// latest selects a gauge of the coordinator. While the coordinator exports no accounts, and thus no idlegrid_daytime_info, it gives
+// the last value for up to a day. It drops the instance, because the coordinator may move.
 func latest(selector string) string {
-	return fmt.Sprintf("max without (instance, job) (%[1]s or on () last_over_time(%[1]s[1d]))", selector)
+	return fmt.Sprintf("max without (instance, job) (%[1]s or on () (last_over_time(%[1]s[1d]) unless on () idlegrid_daytime_info))", selector)
 }
 
 // total adds up the latest values of a gauge.
@@ -37,7 +37,7 @@ func cpuHourPanels() []panel {
 	harvested := func(period, window string) panel {
 		return panel{
 			title: "CPU-hours, " + period, width: 4, height: 3, format: amount, queries: []query{{"", good, rounded(usefulHours(window))}},
-			description: "The CPU time of accepted results, as in gridctl savings --since " + window + ".",
+			description: "The CPU time of accepted results, as in gridctl savings --since " + window + ". While the coordinator is down, all totals keep their last value for a day.",
 		}
 	}
 	// The window "today" restarts at midnight, so a day's total is its highest value on that day.
@@ -95,7 +95,7 @@ func idleTimePanels() []panel {
 				{"asleep or off", inactive, "max(avg_over_time(idlegrid_offline_cores[1h] offset -1h))"},
 			},
 			description: "Hours are in UTC. The total falls in office hours, when owners use their PCs. A unit's CPU time counts in the hour " +
-				"in which it ends, so cores with units of several hours appear unused until then.",
+				"in which it ends, so this chart understates work on units of several hours. The totals include all of it.",
 		},
 		{
 			kind: shares, title: "All idle time, 30 days", width: 8, height: 5, format: percent,
@@ -105,7 +105,7 @@ func idleTimePanels() []panel {
 				{"On, but unused", neutral, shareOf("unused")},
 				{"Asleep or off", inactive, shareOf("offline")},
 			},
-			description: "Unused time is available for more jobs. Sleeping desktops can work too if their policy has wake. " +
+			description: "Unused cores had no work, or their units waited for data. Sleeping desktops can work too if their policy has wake. " +
 				"Their time is an estimate, and omits desktops that have not been on since the coordinator started.",
 		},
 	}
@@ -117,22 +117,25 @@ func savingsPanels() []panel {
 	cost := fmt.Sprintf("%s * on () group_left () %s", latest("idlegrid_energy_price_per_kwh"), kWh)
 	saved := fmt.Sprintf("%s * on () group_left () %s - on (currency) group_left () (%s)", latest("idlegrid_elsewhere_core_hour_price"), usefulHours("30d"), cost)
 	return []panel{
-		section("What did it save after energy?"),
+		section("What did it save after energy? (an estimate from the prices in coordinator.yaml)"),
 		{
 			kind: answers, title: "Saved after energy, 30 days", width: 12, height: 4, format: amount, threshold: &threshold{bad, 0, good},
-			queries: []query{{legend: "{{currency}} saved against {{name}}", expr: "sort_desc(" + rounded(saved) + ")"}}, noValue: "no data, or no prices in coordinator.yaml",
+			queries: []query{{legend: "{{currency}} saved against {{name}}", expr: "sort_desc(bottomk(4, " + rounded(saved) + "))"}}, noValue: "no data, or no prices in coordinator.yaml",
 			description: "The price of the harvested CPU-hours elsewhere, less the cost of energy here. The prices are in coordinator.yaml; " +
-				"replace its examples with your own. Hardware, staff, storage and traffic are not priced.",
+				"replace its examples with your own. Only the four lowest are shown. Hardware, staff, storage and traffic are not priced.",
 		},
 		{
-			kind: list, title: "Energy cost, 30 days", width: 4, height: 4, format: amount, queries: []query{{legend: "{{currency}}", expr: rounded(cost)}},
-			description: "The extra energy at price_per_kwh in coordinator.yaml. The savings already include this cost.",
+			kind: list, title: "Energy cost, 30 days", width: 6, height: 4, format: amount,
+			queries: []query{
+				{legend: "{{currency}}", expr: rounded(cost)},
+				{legend: "kg of CO2", expr: rounded(kWh + " * " + total("idlegrid_energy_co2_grams_per_kwh") + " / 1000")},
+			},
+			description: "The extra energy at price_per_kwh and co2_grams_per_kwh in coordinator.yaml. The savings already include this cost.",
 		},
 		{
-			kind: list, title: "Extra energy, 30 days", width: 8, height: 4, format: amount,
+			kind: list, title: "Extra energy, 30 days", width: 6, height: 4, format: amount,
 			queries: []query{
 				{legend: "kWh", expr: rounded(kWh)},
-				{legend: "kg of CO2", expr: rounded(kWh + " * " + total("idlegrid_energy_co2_grams_per_kwh") + " / 1000")},
 				{legend: "PC-hours kept awake", expr: rounded(awakeHours)},
 			},
 			description: "The extra power of busy cores, plus the idle power of PCs while the grid keeps them awake. " +

@@ -9,7 +9,6 @@ const (
 	list                     // a line with a name and a value for each series
 	answers                  // a list in large text, which shrinks as lines are added
 	shares                   // a horizontal bar for each series, from 0 to 100 %
-	ranking                  // a horizontal bar for each series, up to the largest
 	lines                    // a chart of lines
 	areas                    // a chart of stacked areas
 	bars                     // a chart of stacked bars
@@ -123,7 +122,7 @@ func (p panel) visualisation() (plugin string, options object) {
 			options["text"] = object{"titleSize": 14, "valueSize": 20}
 		}
 		return "stat", options
-	case shares, ranking:
+	case shares:
 		return "bargauge", object{
 			"reduceOptions": lastValue, "displayMode": "basic", "orientation": "horizontal", "valueMode": "color", "namePlacement": "left",
 			"showUnfilled": true, "sizing": "auto", "minVizHeight": 16, "minVizWidth": 8, "maxVizHeight": 300, "legend": legend, "text": object{"titleSize": 12, "valueSize": 20},

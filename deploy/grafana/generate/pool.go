@@ -7,8 +7,9 @@ const (
 	reachableServers = `sum(idlegrid_reachable_agents{class="always-on"})`
 	unreachableFiles = `sum(idlegrid_live_job_blobs{copies="none"})`
 	// sleepHidesFiles is 1 while the alert IdlegridBlobsWithoutCopy is suppressed, and otherwise 0.
-	sleepHidesFiles = `(sum(idlegrid_agents{class="office"}) < bool max(max_over_time(idlegrid_agents{class="office"}[14d])) / 2) * (` + reachableServers + " == bool 0)"
-	missingFiles    = unreachableFiles + " * (1 - " + sleepHidesFiles + ")"
+	sleepHidesFiles = `(sum(idlegrid_agents{class!="always-on"}) < bool sum(max by (class) (max_over_time(idlegrid_agents{class!="always-on"}[14d]))) / 2) * (` +
+		reachableServers + " == bool 0)"
+	missingFiles = unreachableFiles + " * (1 - " + sleepHidesFiles + ")"
 )
 
 func pool() dashboard {
@@ -46,7 +47,7 @@ func poolChart(kind panelKind, title string, f format, description string, queri
 func agentPanels() []panel {
 	return []panel{
 		section("Agents"),
-		poolChart(areas, "Machines", count, "Machines that are draining or behind a firewall store no data. Laptops are shown only while they are on.",
+		poolChart(areas, "Machines", count, "Machines that are draining or behind a firewall store no data. PCs that have crashed or are cut off look asleep.",
 			query{"on", good, "sum(idlegrid_reachable_agents)"},
 			query{"draining or unreachable", caution, "sum(idlegrid_agents) - sum(idlegrid_reachable_agents)"},
 			query{"asleep or off", inactive, "sum(idlegrid_offline_pcs)"}),

@@ -50,5 +50,7 @@ func rangeText(from, to float64, text string) object {
 	return object{"type": "range", "options": object{"from": from, "to": to, "result": object{"text": text}}}
 }
 
-// rounded drops the decimals of values from 100, as the web UI does.
-func rounded(expr string) string { return fmt.Sprintf("round((%[1]s) >= 100) or (%[1]s)", expr) }
+// rounded drops the decimals of values from ±100, as the web UI does.
+func rounded(expr string) string {
+	return fmt.Sprintf("round((%[1]s) >= 100 or (%[1]s) <= -100) or (%[1]s)", expr)
+}

@@ -23,13 +23,27 @@ groups:
           description: An always-on agent is off, drained or unreachable. Without one, jobs stall and results cannot be fetched while the PCs sleep.
           runbook_url: deploy/docs/operate.md#idlegridfewalwaysonagents
 
+      # PCs that have crashed or are cut off look asleep. Five days are longer than a long weekend.
+      - alert: IdlegridPCsGone
+        expr: |
+          sum by (job) (max_over_time(idlegrid_agents{class!="always-on"}[5d])) == 0
+          and sum by (job) (idlegrid_enrolled_agents{class!="always-on"} offset 5d) > 0
+          and sum by (job) (idlegrid_live_jobs) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: No PC has been in the pool for five days, and there are live jobs.
+          description: Unless the office is closed, the agents have stopped or cannot reach the pool.
+          runbook_url: deploy/docs/operate.md#idlegridpcsgone
+
       # The office counts as asleep while fewer than half as many PCs are on as at the peak, since some PCs are always offline.
       # That explains missing copies only without an always-on agent, which should have a copy of everything.
       - alert: IdlegridBlobsWithoutCopy
         expr: |
           sum by (job) (idlegrid_live_job_blobs{copies="none"}) > 0
           unless (
-            sum by (job) (idlegrid_agents{class="office"}) < max by (job) (max_over_time(idlegrid_agents{class="office"}[14d])) / 2
+            sum by (job) (idlegrid_agents{class!="always-on"})
+              < sum by (job) (max by (job, class) (max_over_time(idlegrid_agents{class!="always-on"}[14d]))) / 2
             and sum by (job) (idlegrid_reachable_agents{class="always-on"}) == 0
           )
         for: 1h
@@ -44,7 +58,8 @@ groups:
       - alert: IdlegridBlobsBelowTarget
         expr: |
           sum by (job) (idlegrid_live_job_blobs{copies="few"}) > 0
-          unless sum by (job) (idlegrid_agents{class="office"}) < max by (job) (max_over_time(idlegrid_agents{class="office"}[14d])) / 2
+          unless sum by (job) (idlegrid_agents{class!="always-on"})
+              < sum by (job) (max by (job, class) (max_over_time(idlegrid_agents{class!="always-on"}[14d]))) / 2
         for: 3h
         labels: {severity: warning}
         annotations:

@@ -19,6 +19,37 @@ tests:
         eval_time: 5d
         exp_samples: []
 
+  - name: all PCs stay away for longer than a long weekend
+    interval: 5m
+    input_series:
+      - {series: 'up{job="idlegrid-coordinator"}', values: '1x1500'}
+      - {series: 'idlegrid_agents{class="office"}', values: '170x11 0x1488'}
+      - {series: 'idlegrid_enrolled_agents{class="office"}', values: '200x1500'}
+      - {series: 'idlegrid_live_jobs', values: '1x1500'}
+    promql_expr_test:
+      - expr: *fired
+        eval_time: 5d
+        exp_samples: []
+      - expr: *fired
+        eval_time: 5d2h
+        exp_samples:
+          - {labels: '{alertname="IdlegridPCsGone"}', value: 1}
+
+  - name: the laptops go home, and half of the few desktops stay on
+    interval: 5m
+    input_series:
+      - *up
+      - {series: 'idlegrid_agents{class="office"}', values: '4x11 2x132'}
+      - {series: 'idlegrid_agents{class="laptop"}', values: '50x11 0x132'}
+      - {series: 'idlegrid_reachable_agents{class="always-on"}', values: '0x144'}
+      - {series: 'idlegrid_enrolled_agents{class="always-on"}', values: '0x144'}
+      - {series: 'idlegrid_live_job_blobs{copies="none"}', values: '0x11 8x132'}
+      - {series: 'idlegrid_live_job_blobs{copies="few"}', values: '0x11 30x132'}
+    promql_expr_test:
+      - expr: *fired
+        eval_time: 12h
+        exp_samples: []
+
   - name: copies are still missing in the morning, although many PCs stay off
     interval: 5m
     input_series:
