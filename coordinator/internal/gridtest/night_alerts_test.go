@@ -1,10 +1,7 @@
 package gridtest_test
 
 import (
-	"encoding/json"
 	"fmt"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,6 +11,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/coordinator/internal/gridtest"
+	"idlegrid/coordinator/internal/promtest"
 	"idlegrid/jobs/testenv"
 )
 
@@ -71,9 +69,7 @@ func (o *monitoredOffice) inputSeries() []map[string]string {
 func expectAlerts(t *testing.T, simulate func(*monitoredOffice), alerts ...string) {
 	t.Helper()
 	gridtest.Long(t)
-	if _, err := exec.LookPath("promtool"); err != nil {
-		testenv.Missing(t, "promtool is not installed (Debian: apt install prometheus)")
-	}
+	promtest.Require(t)
 	t.Parallel()
 	var o monitoredOffice
 	synctest.Test(t, func(t *testing.T) {
@@ -94,21 +90,11 @@ func expectAlerts(t *testing.T, simulate func(*monitoredOffice), alerts ...strin
 		"expr":      `group by (alertname) (max_over_time(ALERTS{alertstate="firing"}[7d]))`,
 		"eval_time": (time.Duration(len(o.scrapes)-1) * scrapeEvery).String(), "exp_samples": fired,
 	}
-	test, err := json.Marshal(object{
+	promtest.CheckRules(t, object{
 		"rule_files": []string{rules}, "evaluation_interval": scrapeEvery.String(),
 		"group_eval_order": []string{"idlegrid-counters", "idlegrid-hours", "idlegrid"},
 		"tests":            []object{{"interval": scrapeEvery.String(), "input_series": o.inputSeries(), "promql_expr_test": []object{check}}},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	file := filepath.Join(t.TempDir(), "test.yml")
-	if err := os.WriteFile(file, test, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if out, err := exec.CommandContext(t.Context(), "promtool", "test", "rules", file).CombinedOutput(); err != nil {
-		t.Errorf("promtool: %v\n%s", err, out)
-	}
 }
 
 // officeSetUp describes an office of monitoredPCs.

@@ -1,0 +1,27 @@
+package promtest
+
+import (
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+)
+
+// CheckRules runs a unit test of rules in promtool's format. A process cannot follow virtual time, so it runs in a subtest, which
+// a synctest bubble refuses.
+func CheckRules(t *testing.T, test map[string]any) {
+	t.Run("promtool", func(t *testing.T) {
+		text, err := json.Marshal(test)
+		if err != nil {
+			t.Fatal(err)
+		}
+		file := filepath.Join(t.TempDir(), "test.yml")
+		if err := os.WriteFile(file, text, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if out, err := exec.CommandContext(t.Context(), "promtool", "test", "rules", file).CombinedOutput(); err != nil {
+			t.Errorf("%v\n%s", err, out)
+		}
+	})
+}
