@@ -23,7 +23,7 @@ func TestDashboardsOfARealGrid(t *testing.T) {
 	testenv.Nightly(t)
 	promtest.Require(t, "npm", "chromium")
 	const day = 24 * time.Hour
-	if wait := time.Until(time.Now().Truncate(day).Add(day)); wait < 3*time.Minute {
+	if wait := time.Until(time.Now().Truncate(day).Add(day)); wait < patience {
 		time.Sleep(wait) // The daily chart misses work that the coordinator learns of after that day has ended.
 	}
 	g := emptyGrid(t, patience)

@@ -77,20 +77,18 @@ func (p pool) offlineCores() (sum int) {
 	return sum
 }
 
-// awaitsOfflinePCs reports whether an offline PC may run a job, while no agent that offers cores may.
-func (p pool) awaitsOfflinePCs(job *manifest.Manifest) (awaits bool) {
+// canRun reports whether a job suits an agent that offers cores now, and whether it suits an offline PC.
+func (p pool) canRun(job *manifest.Manifest) (online, offline bool) {
 	for _, m := range p.enrolled {
 		id := jobs.AgentID(m.GetId())
 		if !why.IsOpenTo(job, m) {
 			continue
 		}
-		if p.online[id] >= job.UnitCores() {
-			return false
-		}
+		online = online || p.online[id] >= job.UnitCores()
 		cores, isOffline := p.offline[id] // Zero cores are unknown ones.
-		awaits = awaits || isOffline && (cores == 0 || cores >= job.UnitCores())
+		offline = offline || isOffline && (cores == 0 || cores >= job.UnitCores())
 	}
-	return awaits
+	return online, offline
 }
 
 // unitsAwaitingPCs counts the open units that cannot start until an offline PC returns.
@@ -107,9 +105,12 @@ func (p pool) unitsAwaitingPCs(live []records.Job, shards map[jobs.ShardID]*grid
 				awaitingRetry += summary.GetOpen()
 			}
 		}
-		if open > 0 && p.awaitsOfflinePCs(job.Manifest) {
+		if open == 0 {
+			continue
+		}
+		if online, offline := p.canRun(job.Manifest); offline && !online {
 			units += open
-		} else {
+		} else if offline {
 			units += awaitingRetry
 		}
 	}

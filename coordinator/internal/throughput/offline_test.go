@@ -120,6 +120,9 @@ func TestUnitsAwaitOnlyPCsWithEnoughCores(t *testing.T) {
 			p, agents := newOffice(t)
 			server, laptop := agents[2], agents[3]
 			server.Cores = 1
+			p.Answer = func(jobs.AgentID, string, any) (proto.Message, error) {
+				return &gridv1.SummaryReply{Open: 3, AwaitsOtherAgents: true}, nil
+			}
 			p.enrol(server, laptop)
 			p.SetAgents([]peer.Member{server, laptop})
 			p.Admit("job", func(m *manifest.Manifest) {

@@ -2,6 +2,7 @@ package web
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"math"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"idlegrid/agent/peer"
 	"idlegrid/coordinator/internal/costs"
@@ -87,7 +89,12 @@ func screenshot(t *testing.T, url, file string) {
 	if os.Geteuid() == 0 { // Chromium's sandbox refuses root.
 		args = append(args, "--no-sandbox")
 	}
-	out, err := exec.CommandContext(t.Context(), "chromium", append(args, url)...).CombinedOutput()
+	if err := os.RemoveAll(file); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	out, err := exec.CommandContext(ctx, "chromium", append(args, url)...).CombinedOutput()
 	if err == nil {
 		_, err = os.Stat(file)
 	}

@@ -32,7 +32,7 @@ install_packages() {
   require flock util-linux
   { mkdir -p "$packages" && [ -w "$packages" ]; } || fail "cannot install packages: $packages is not writable"
   (
-    flock 9
+    flock --wait 600 9 || fail "another run is still installing the packages"
     if is_installed; then exit; fi # A concurrent run held the lock.
     echo "installing the renderer's packages in $packages" >&2
     cd "$packages"
@@ -45,6 +45,11 @@ install_packages() {
 
 bundle() {
   (cd "$build" && node_modules/.bin/esbuild --bundle --log-level=error "$@") || fail "cannot build the renderer"
+}
+
+# The limit ends a run whose page hangs.
+run_node() {
+  timeout --foreground --verbose --kill-after 10s 5m node "$@"
 }
 
 case "${1:-}" in
@@ -69,7 +74,7 @@ bundle main.ts 'test/*.test.ts' --outdir=. --entry-names='[name]' --platform=nod
 if [ "$*" = --check ]; then
   cd "$build"
   node_modules/.bin/tsc
-  node --test --test-reporter=spec ./*.test.js
+  run_node --test --test-reporter=spec ./*.test.js
 else
-  node "$build/main.js" "$@"
+  run_node "$build/main.js" "$@"
 fi

@@ -27,7 +27,7 @@ groups:
       - alert: IdlegridPCsGone
         expr: |
           sum by (job) (max_over_time(idlegrid_agents{class!="always-on"}[5d])) == 0
-          and sum by (job) (idlegrid_enrolled_agents{class!="always-on"} offset 5d) > 0
+          and sum by (job) (max_over_time(idlegrid_enrolled_agents{class!="always-on"}[1d] offset 5d)) > 0
           and sum by (job) (idlegrid_live_jobs) > 0
         for: 15m
         labels: {severity: warning}
