@@ -7,6 +7,10 @@ QUEENS  := jobs/examples/queens
 PROTOS  := $(wildcard proto/grid/v1/*.proto)
 GOFILES := $(shell git ls-files --cached --others --exclude-standard '*.go' 2>/dev/null | grep -v '\.pb\.go$$')
 
+# The version counts the commits, so a later commit is a later version. A shallow clone or a source archive cannot count them.
+COMMITS = $(shell [ -e .git ] && [ "$$(git rev-parse --is-shallow-repository)" = false ] && git rev-list --count HEAD)
+VERSION ?= 0.0.$(or $(COMMITS),$(warning the version is 0.0.0 without the full git history: run git fetch --unshallow or set VERSION)0)
+
 export CGO_ENABLED ?= 0
 # Every target, and every program that a test builds, uses -trimpath. They then share compiled packages, also between checkouts.
 export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS)) -trimpath
@@ -25,7 +29,8 @@ help: ## show this
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 build: ## build gridagent, gridcoordinator and gridctl into bin/
-	$(GO) build -o bin/ ./agent/cmd/gridagent ./coordinator/cmd/gridcoordinator ./coordinator/cmd/gridctl
+	$(GO) build -ldflags '-X idlegrid/agent/program.packageVersion=$(VERSION)' -o bin/ \
+		./agent/cmd/gridagent ./coordinator/cmd/gridcoordinator ./coordinator/cmd/gridctl
 
 examples: ## build the examples' programs to WebAssembly
 	GOOS=wasip1 GOARCH=wasm $(GO) build -buildmode=c-shared -ldflags='-s -w' -o $(EXAMPLE) ./jobs/examples/tour
@@ -57,7 +62,7 @@ PACKAGES = $$($(GO) list ./... | grep -v /e2e$$)
 # The tests of these packages build programs. go test does not know the programs' sources, so it must not cache the results.
 BUILDERS := idlegrid/agent/executor idlegrid/coordinator/internal/submitter/ctl
 SIMULATIONS := idlegrid/coordinator/internal/gridtest
-test: $(TOOLS)/gotestsum ## run the fast tests (five minutes on two cores)
+test: $(TOOLS)/gotestsum ## run the fast tests
 	@$(MAKE) --no-print-directory -j2 test-simulations test-programs
 
 # Virtual time has no deadlines, so the simulations use the CPU time that the other tests leave.
@@ -131,9 +136,7 @@ bin/packages/nfpm: deploy/packages/go.mod deploy/packages/go.sum
 	@mkdir -p bin/packages
 	cd deploy/packages && GOBIN=$(CURDIR)/bin/packages $(GO) install tool
 
-# A later commit is a later version.
 ARCH ?= amd64
-VERSION ?= 0.0.$(shell git rev-list --count HEAD)
 .PHONY: packages-linux packages-windows packages-macos packages-python msi-test acceptance-wine
 packages: packages-linux packages-windows packages-macos packages-python ## build the packages for all systems into bin/packages
 
@@ -173,7 +176,7 @@ fuzz: ## fuzz every decoder for FUZZTIME each
 	deploy/tools/fuzz.sh $(FUZZTIME)
 
 # BENCH_IDLE is how long idle agents are watched (10m). BENCH_SCALE multiplies the sizes of the large benchmarks.
-bench: ## print the figures of deploy/docs/develop.md, measured on a quiet machine (an hour; some need clang, Xvfb and dbus-daemon)
+bench: ## print the figures of deploy/docs/benchmarks.md, measured on a quiet machine (an hour; some need clang, Xvfb and dbus-daemon)
 	WASI_SYSROOT=$(WASI_SYSROOT) $(GO) test -run '^$$' -bench Figures -benchtime 1x -timeout 0 ./coordinator/internal/e2e
 	$(GO) test -run '^$$' -bench 'Figures(Stop|Foreground|Harvest)' -benchtime 1x -timeout 0 ./agent/executor
 	TEST_SUITE=slow OFFICE_FIGURES=1 TMPDIR=$$(deploy/tools/scratch.sh) bash -o pipefail -c \
@@ -243,7 +246,7 @@ days: ## simulate DAYS days of an office with faults, in virtual time
 # Each night simulates two days with new seeds. The last three targets have no deadlines, so they share the cores.
 NIGHTLY_FUZZTIME ?= 5s
 NIGHTLY_DAYS ?= 2
-nightly: ## run what takes too long for every change (an hour on two cores)
+nightly: ## run what takes too long for every change
 	GRID_PROGRAM_MIB=50 CHAOS_SEEDS=3 $(MAKE) test-all
 	$(MAKE) cross race packages systemd msi-test acceptance-wine windows-test
 	$(MAKE) -j2 race-office fuzz days FUZZTIME=$(NIGHTLY_FUZZTIME) DAYS=$(NIGHTLY_DAYS) FIRST=$$(($$(date +%s) / 86400 * $(NIGHTLY_DAYS)))

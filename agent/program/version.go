@@ -16,7 +16,7 @@ import (
 	"idlegrid/jobs"
 )
 
-// packageVersion is set by the linker in "make packages".
+// packageVersion is set by the linker in "make build" and "make packages".
 var packageVersion string
 
 // VersionFlag adds --version to a program's root command.
