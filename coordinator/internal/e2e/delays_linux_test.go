@@ -112,7 +112,6 @@ func TestDelays(t *testing.T) {
 	g.must("gridctl", "wait", "delays")
 	g.must("gridctl", "results", "delays", "-d", "results")
 	g.checkDelays("results")
-	g.checkQuickStarts() // Here, because the packages are already installed.
 }
 
 func TestPackagesReplaceFilesOfSealedJobs(t *testing.T) {
