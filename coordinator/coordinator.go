@@ -1,8 +1,11 @@
-// Package coordinator is the lightweight centre of a grid: it enrols machines, admits jobs, seeds them, and
-// reports throughput and what it cost. It keeps no ledger and lends nothing; with it off, nothing that was seeded stops.
+// Package coordinator assembles a grid's one central service. It enrols machines, renews and revokes their certificates, admits
+// jobs, and delivers them to the agents. It also serves the web UI, and accounts for the CPU time that jobs use.
 //
 //	gridctl ──Submit──▶ admission ──▶ seeding ──manifest, blobs──▶ agents
 //	browser ◀── web ◀── accounts ◀──── throughput ◀──summaries───── stewards
+//
+// The coordinator grants no leases and holds no replicas of results. While it is off, delivered jobs keep running for as long as
+// the agents' certificates are valid. New jobs and new machines must wait for it.
 package coordinator
 
 import (

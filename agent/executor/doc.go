@@ -1,86 +1,82 @@
-// Package executor runs units of WebAssembly programs in child processes: one child a slot, kept for further
-// units of the same program, and a fresh instance for every unit. On Linux it also runs native programs: see below.
+// Package executor runs units in sandboxed child processes. It runs WebAssembly programs on every system, and native programs on
+// Linux and Windows. The caller provides local files and calls Pool.Run; this package downloads nothing and retries no failed unit.
 //
-// It promises:
-//   - A unit that traps, spins, asks for too much or takes its child down fails alone; what it wrote to
-//     standard output and standard error before is kept, and the next unit gets a new child if need be.
-//   - A unit past its timeout, or whose context ends, is gone within milliseconds, child and all.
+// A child runs one unit at a time, and is reused for further units of the same program. Both runtimes share the pool's slots, and
+// give these guarantees:
+//
+//   - A unit that crashes, hangs or exceeds a limit does not affect other units. Its standard output and standard error are kept.
+//   - A unit is killed when its timeout passes or its context ends.
 //   - No child outlives this process, even if this process is killed.
-//   - No more children go on than Pool.Allow lets, from its return on.
-//   - The same program, arguments, environment, seed and inputs give the same outcome on every machine, as
-//     far as wazero does: the bits of a NaN may differ between processors. The clock starts at a fixed time
-//     and goes on a millisecond with each reading and by what the guest sleeps.
-//   - Nothing of the host is mounted. /in shows the given files, read-only; /out is in memory, with quotas.
+//   - Once Pool.Allow has returned, no more children run than it allows.
 //
-// A program is a module that exports _start, or one that exports grid_step: then _initialize is called first, if
-// it is exported, and grid_step until it returns 1 (done) and not 0 (more); _start is not called. Beside WASI
-// preview 1 it may import from the module grid: checkpoint(), which says that a checkpoint may be made here, and
-// progress(f64).
+// # WebAssembly programs
 //
-// # Checkpoints
+// Each unit gets a fresh instance. No folder of the host is mounted: /in shows the given files read-only, and /out is in memory,
+// with quotas.
 //
-// Which way a program has is decided by the module alone; Inspect says it.
+// The same program, arguments, environment, seed and inputs give the same outcome on every machine, except that the bits of a NaN
+// may differ between processors. The clock starts at a fixed time. It advances by a millisecond with each reading, and by the time
+// that the program sleeps.
 //
-//   - step, where it exports grid_step: its memory, between two steps.
-//   - call, where it imports grid.checkpoint and went through wasm-opt --asyncify
-//     --pass-arg=asyncify-imports@grid.checkpoint: its memory and its frames, at a call. The frames lie at the end of
-//     the guest's memory for that moment, over whatever is there, and it is put back: no allocator sees them. They may
-//     take 4 MiB, or all of a smaller memory; with more the guest traps.
-//   - files, all others: what lies in /checkpoint, which has the quotas of /out, at a moment when none of it is open
-//     for writing, and only if it has changed. Who writes a new file and renames it always finds a whole one. The
-//     program begins anew with the files there; what it has written to standard output, standard error and /out
-//     before is not kept, and its clock and random source begin anew, too.
+// A module exports _start or grid_step. If it exports grid_step, the child calls _initialize if that exists, and then calls
+// grid_step until it returns 1 instead of 0. Besides WASI preview 1, a module may import checkpoint() and progress(f64) from the
+// module grid.
 //
-// With the first two, a unit that goes on gives what it gives undisturbed: kept are all mutable globals, what was
-// written to standard output, standard error and /out, the place in standard input, the clock, the random source, and
-// what was refused for a limit. Not kept are tables that the program changes itself, and data and element segments
-// that it drops, which no compiler for WASI preview 1 makes use of. There is no checkpoint while a file or folder is
-// open, once standard output or standard error is closed, or with mutable globals of vectors or references; the log
-// says so.
-//
-// A checkpoint is one file with the whole state, or that and one with the pages of 64 KiB that changed since; when
-// they outgrow half of the whole state, it is made anew. The child writes to the pipe, the parent to the disk. Pages
-// of zeros are left out. A child goes on only from files of the right digests, and takes them apart itself: they come
-// from strangers.
-//
-// To set globals, and to keep a start function from running once more, the child rewrites the module's list of
-// exports in memory, after its digest was verified.
+// WebAssembly runs in a child for three reasons. wazero is much slower if it must be able to interrupt a program. A program that
+// computes would block the agent's garbage collector. And a program that escaped from wazero would be inside the agent.
 //
 // # Native programs
 //
-// For a Program with RuntimeNative, the child is the first process of a sandbox and starts each unit's command. Both runtimes
-// share the pool's slots. Freezing, limits and CPU time cover all processes of a unit. Native units see the machine's clock and
-// installed programs, so their outcomes may differ between runs. deploy/docs/programs.md describes their files and checkpoints.
+// For a Program with RuntimeNative, the child starts each unit's command in a sandbox: namespaces on Linux, and an AppContainer on
+// Windows. Freezing, limits and CPU time cover all processes of a unit. Native units see the machine's clock and installed
+// programs, so their outcomes may differ between runs. deploy/docs/programs.md describes their files and checkpoints.
 //
-// # Frozen
+// # WebAssembly checkpoints
 //
-// Pool.Allow freezes children, whatever they do, and lets them go on: on Linux by a cgroup v2 that was delegated, else
-// by signals. What is frozen takes no CPU time and keeps its memory, of which FrozenMemory and DropFrozen know. The
-// time in which a unit is frozen counts nowhere.
+// The module determines how it is checkpointed, and Inspect reports the method:
 //
-// It does not fetch, verify or store anything, it does not retry, and it does not know what a job is.
+//   - step: the module exports grid_step. Its memory is saved between two steps.
+//   - call: the module imports grid.checkpoint, and was processed by wasm-opt --asyncify
+//     --pass-arg=asyncify-imports@grid.checkpoint. Its memory and stack are saved at such a call. The stack is unwound into the end
+//     of the memory, whose content is restored afterwards. The program traps if its stack exceeds 4 MiB or the memory's size.
+//   - files: for all other modules, /checkpoint is saved when it has changed and none of its files is open for writing. It has the
+//     quotas of /out. The program restarts with those files. Its earlier output is lost, and its clock and random source restart.
+//
+// With step and call, a resumed unit has the same outcome as an uninterrupted one. The checkpoint includes the mutable globals, all
+// output, the position in standard input, the clock, the random source, and which limits were hit. It omits changes to tables and
+// dropped segments, which compilers for WASI preview 1 do not use. No checkpoint is taken while a file or folder is open, after
+// standard output or standard error is closed, or if a mutable global is a vector or a reference. The log then gives the reason.
+//
+// A checkpoint is one file with the full state, and optionally a second with the 64 KiB pages that have changed since. When the
+// changes exceed half of the full state, a new full file is written. Pages of zeros are omitted. Checkpoints come from other
+// machines, so their digests are checked and only the child parses them.
+//
+// To restore globals without running the start function again, the child rewrites the module's exports in memory. It verifies the
+// module's digest first.
+//
+// # Freezing
+//
+// Pool.Allow freezes and thaws children without their cooperation. It uses a delegated cgroup v2 on Linux if there is one, suspends
+// the processes on Windows, and uses signals otherwise. A frozen child keeps its memory; see Pool.FrozenMemory and Pool.DropFrozen.
+// Frozen time counts towards neither a unit's timeout nor its duration.
 //
 // # How a unit fails
 //
-//	exit     it ended with a code that Unit.Succeeded refuses, or wrote more to standard output or /out than the
-//	         limit, whatever its code: half an output is none, and few programs look for a full disk
-//	timeout  it ran longer than Unit.Timeout
-//	memory   it was refused memory for Program.Memory and then failed in whatever way; a unit that was refused
-//	         memory and yet ends with success has succeeded
-//	trap     its WebAssembly code trapped; the text has wazero's message and stack
-//	crash    its child died; the text has how, and what the child said. Result.Killed tells a child that was killed,
-//	         or that the system refused memory
-//	input    the program does not compile or link, or its inputs do not fit together
+//	exit     Unit.Succeeded refuses its exit code, or it exceeded the limit of standard output or /out. The latter
+//	         fails with any exit code, because few programs check for a full disk.
+//	timeout  It ran longer than Unit.Timeout.
+//	memory   It reached Program.Memory and then failed. A unit that copes with a refused allocation can succeed.
+//	trap     Its WebAssembly code trapped. The text has wazero's message and stack.
+//	crash    Its child died. Result.Killed is set if the child was killed, or the system refused it memory.
+//	input    The program does not compile or link, or its inputs conflict.
 //
-// That a file of the program is not here as it was given, or that the cache of compiled programs cannot be used, is no
-// failure of a unit, but ErrSource. That includes inputs with a File.Digest, and installed packages, that are damaged while units
-// run. A WebAssembly child verifies every read. The files of a native unit are checked after it, as far as its running time
-// pays for; package integrity has the rules.
+// Too much standard error is not a failure. Beyond the limit, the last 64 KiB are kept, after a line that marks the gap.
 //
-// Of standard error beyond its limit only the last 64 KiB are kept, after a line that marks the gap. That is not a failure.
+// # Damaged files
 //
-// # Why not in this process
+// Inputs with a File.Digest and installed packages are verified while they are in use. A WebAssembly child verifies every read. A
+// native unit's files are checked after it ends, with an effort that depends on its running time; package integrity has the rules.
 //
-// wazero can interrupt a guest only at a great price in speed, a guest that computes holds up Go's garbage
-// collector, and a guest that breaks out would be in the agent.
+// A missing or damaged file is this machine's fault, so it gives ErrSource instead of a failed unit. So does an unusable cache of
+// compiled programs.
 package executor

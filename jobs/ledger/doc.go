@@ -1,16 +1,14 @@
-// Package ledger is what is known of one shard of a job, and the status of its units as a pure function of
-// that.
+// Package ledger computes the status of a shard's units from its records: reports, rulings, revocations, a cancel and a seal.
 //
-// A ledger is a set of records: reports, rulings, revocations, a cancel, a seal. Everything a Ledger answers depends on
-// the set and the time alone. The set only grows, save that whoever bounds what an author may say takes some of it out
-// again, see Forget. A steward may also discount results that no agent has any more, see SetUnavailable.
+// A Ledger's answers depend only on its set of records and the time. Adding records is a set union, so their order and repetition do
+// not matter. Peers with the same records therefore agree without a consensus protocol. A status is never stored: a rule such as
+// "the first result to arrive wins" would make the two sides of a network partition disagree permanently.
 //
-// # Laws
+// The set only grows, with two exceptions. Forget removes a report whose author has exceeded its quota. SetUnavailable lets a
+// steward discount results whose packs are lost.
 //
-// Adding is a join, which is union: commutative, associative and idempotent. So two peers that hold the same
-// records show the same, in whatever order and however often the records came, and no protocol is needed to
-// agree. No status is ever stored as a fact: "the first to reach the quorum wins" would make two halves of a
-// partition disagree for ever.
+// The quorum is the number of owners (--owner labels) that must report the same outcome. The ledger supports a quorum above 1, but
+// job.yaml has no key for it, and agents do not run such jobs.
 //
 // # Status of a unit
 //
@@ -31,53 +29,52 @@
 //	    |                                              ^
 //	    +--------------> conflict ---------------------+ ruling
 //
-// With honest agents and deterministic units nothing moves against the arrows, except that a revocation takes
-// away what the revoked author said, which reopens units until they are sealed, and that the first success reopens
-// a unit that fewer owners than the quorum had given up. Forget does to those who flood what a revocation does.
+// With honest agents and deterministic units, a status only follows the arrows. A unit of an unsealed job reopens if its result is
+// revoked, forgotten or unavailable. A unit that failed for fewer owners than the quorum also reopens with its first success.
 //
-// # Decisions
+// # Differing outcomes
 //
-// With quorum 1 the success with the lowest (attempt, agent, report ID) is the accepted one. Another outcome
-// beside it is shown as differs and is no conflict. An agent that reports two outcomes for one unit still
-// counts: one that lies needs only one report, so that nothing is gained by voiding both, whereas a pool of
-// one agent whose runtime was updated between two runs would never finish.
+// With quorum 1, the success with the lowest (attempt, agent, report ID) is accepted. Another outcome marks the unit as differing,
+// but is not a conflict. An agent that reports two outcomes still counts. Ignoring it would not stop a liar, who needs only one
+// report, and a pool of one agent might never finish after an upgrade of its runtime.
 //
-// With quorum 2 and more an agent with two outcomes for one unit counts for none of that unit's outcomes.
+// With a higher quorum, an agent that reports two outcomes of a unit counts for neither. Owners are counted across runtimes and
+// platforms, so that one Linux and one Windows machine can agree. Two outcomes with a quorum conflict only if the same runtime and
+// platform produced both. Otherwise the outcome of the lowest (runtime, platform) is accepted, and the unit is marked as differing.
 //
-// Of what one agent says of one unit 64 entries count, or more where the job has many retries: those in the reports with
-// the lowest IDs. So one that reports a unit without end costs nobody time without end, and all who hold its reports count
-// the same of them.
+// A ruling overrides these rules, and of several rulings only the highest (sequence, ID) applies. An agent that is not revoked must
+// have reported the chosen outcome, because there would otherwise be nothing to download.
 //
-// Owners are counted over all runtimes and platforms: the same bytes from two platforms are agreement, and
-// were they not, a pool of one Linux and one Windows machine could never finish anything. Two outcomes that
-// both have enough conflict if both were reported, by agents that count, from one runtime and platform. If no
-// runtime and platform gave both, the difference is the platform's (a NaN's bits, say), and the outcome that
-// the lowest (runtime, platform) gave is accepted and shown as differs.
+// At most 64 entries of one agent count for one unit, or more if the job has many retries. This bounds the cost of a flood. The
+// entries from the reports with the lowest IDs count, so that all peers choose the same ones.
 //
-// A ruling counts only while some report of an author who is not revoked has the outcome it names: nothing can
-// be downloaded otherwise. Of several rulings on a unit only that with the highest (sequence, ID) is looked at.
-// A ruling may name the outcome of an agent that does not count for having two: that is how it is settled.
+// # Attempts
 //
-// The next attempt of a bundle is the lowest number that no failure of its open units has. It is neither the
-// number of failed attempts nor one more than the highest: where units of a bundle fail in different
-// attempts the first may have been used, so that the unit would fail for ever in that attempt, and the second
-// can be driven beyond all bounds by one false report. Failures with the same attempt number count as one attempt, so a
-// steward keeps a faulty agent's failure from counting by leasing the retry under the same number; see History.
+// Failures with the same attempt number count as one attempt. A steward uses this to excuse a faulty agent's failure; see History.
 //
-// # What it cost
+// A bundle's next attempt is the lowest number under which none of its open units has failed. The count of failed attempts would not
+// work, because that number may be in use already, and the unit would then be retried forever. The highest number plus one would let
+// a single false report exhaust the numbers.
 //
-// Account adds up CPU time by the hour in which reports were signed, and by what became of it: useful (of the accepted
-// outcome), repeated (of other successes of the unit), failed, lost (of runs that ended without a result) and overhead
-// (of agents themselves). It is a function of the records as the status is, so that whoever has them computes the same;
-// a ruling or a revocation moves what was counted. It also adds up the wall time for which PCs were kept awake.
+// # Accounting
 //
-// Time counts once, though runs go on from each other's checkpoints. What of a run without a result is lost its agent
-// cannot know: another went on from its newest checkpoint, or from an older one that it had heard of, or not at all. So
-// runs name those from which they went on, and the ledger sees what was taken from whom. That makes up for killed agents,
-// too, who report nothing: those that went on from them say up to where.
+// Account adds up CPU time by the hour in which reports were signed, and by its use:
 //
-// # What it does not do
+//	useful    the run with the accepted outcome
+//	repeated  other successful runs of the unit
+//	failed    failed runs
+//	lost      runs that ended without a result
+//	overhead  the agents' own work
 //
-// It verifies no signature, knows no pack's holders, bounds no author's number of records, and takes no lock:
-// the caller does. It does not keep the records' bytes, nor the texts of failures: those are in the reports.
+// It also adds up the time for which PCs were kept awake. Like a status, an account is computed from the records, so a ruling or a
+// revocation can change it.
+//
+// An agent cannot know how much of its interrupted run another agent will reuse. A resumed run therefore names the runs whose
+// checkpoints it used, and the ledger counts their shared time once. This also accounts for the checkpointed work of a killed agent,
+// which reports nothing.
+//
+// # The caller's duties
+//
+// The caller verifies signatures and receipts, enforces quotas, and does the locking. It also keeps the records themselves, which
+// have the failure messages.
 package ledger

@@ -9,14 +9,14 @@
 // must therefore leave the old ones within those bounds, name a feature if it changes what a unit does, and list its blobs in
 // the input list, which every holder keeps and repairs.
 //
-// # Promises
+// # Guarantees
 //
-// Load reports all problems at once, each with its place, and a hint where there is one; it never reads
-// outside the job's folder and never panics. Equal manifests have equal bytes, so that a job's ID is a
-// function of what it does, who submits it and when. Decode checks every bound, because its input comes
-// from anyone. A file that changes between the check and its upload is noticed: File.Open.
+//   - Load reports all problems at once, each with its position and, if possible, a hint. It never panics.
+//   - A job's files must be in its folder. A link may lead elsewhere only if Options allows that folder.
+//   - Equal manifests have equal bytes. A job's ID therefore depends only on its content, its submitter and its creation time.
+//   - Decode checks every bound, because its input is untrusted.
+//   - File.Open detects a file that has changed between the check and the upload.
 //
-// The package signs nothing (jobs/record does), sends nothing, and does not judge WebAssembly: a
-// ProgramCheck does that. Whether a valid manifest can run on this version is a separate question:
-// Supported.
+// Package record signs manifests, and the caller's ProgramCheck validates WebAssembly modules. A valid manifest may need a newer
+// release; Supported reports whether this one can run it.
 package manifest

@@ -11,8 +11,8 @@
 //	stay.go                         when a PC that the grid woke goes back to sleep
 //
 // A notice permits waking only from the moment the PC announces sleep until it resumes. A PC that crashed, was shut down, or
-// could not send its notice therefore gets no packet. The exception is a peer that was off for all of the PC's last time awake: it
-// uses the earlier notice until it syncs with a peer that has the newer one.
+// could not send its notice therefore gets no packet. However, a peer that was offline while the PC was awake still has the PC's
+// earlier notice. It may try to wake the PC until it gets the newer notice from another peer.
 //
 // Notices are claims of their signers. A false one can waste packets for the signer's own address, or delay units until the
 // signer is revoked. It cannot make a result count.

@@ -11,11 +11,31 @@
 //	checkpoints  saving, announcing, fetching and deleting checkpoints
 //	worker       the loop, the list of jobs, loading programs, the slots, and shutdown
 //
+// # The order of jobs
+//
+// Each agent gives its next free slot to the person who has used that agent least (schedule/share.go). Past usage halves every day.
+// Logins count together if their tokens named the same person. People whom the PC's policy prefers come before all others.
+//
+// One person's jobs go by priority. Jobs of equal priority take turns of about two seconds, or of one unit if that is longer. A
+// running unit is never stopped for another job, unless it is a copy of a late unit.
+//
+// A job of at most eight units gets an express turn, so that a heavy user can still run a quick test (schedule/express.go). It
+// overtakes other people's jobs, but not its submitter's jobs of a higher priority. Express units count as usage, and have these
+// limits on each agent:
+//
+//   - A person overtakes with one unit at a time, and only if the slots for it are free at once.
+//   - These units spend an allowance of five minutes of slot time. Each spends at least ten seconds.
+//   - The allowance refills by five minutes an hour. A long unit can overdraw it, but refilling never takes more than eight hours.
+//
 // # Waiting
 //
-// Jobs get slots in the order of fair share, except that a small job gets an express turn (schedule/express.go). A queued
-// unit that gets no slot is released within seconds at most, so units wait at the steward, where any agent can get them. The
-// exceptions are a unit for which the agent is making room, the rest of a bundle that is running, and the owner's short visits.
+// Units should wait at the steward, where any agent can get them. A leased unit that gets no slot is therefore released after half a
+// second (schedule/release.go). That time doubles, up to ten seconds, while the job's units keep coming back without starting. Units
+// of up to 2.5 s are leased in advance, and may wait up to five seconds longer. Units also stay leased while another unit of their
+// bundle runs, and during the owner's short visits.
+//
+// If a unit needs more cores or memory than are free, the agent leases it and makes room by starting no smaller units
+// (schedule/resources.go). It first waits for as long as making room would take, so that a free agent can take the unit instead.
 //
 // # Faults
 //

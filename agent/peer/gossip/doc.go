@@ -1,34 +1,35 @@
-// Package gossip says who is in the pool, how many cores each member offers, and wakes idle members. It is
-// the only package that knows memberlist.
+// Package gossip tracks which peers are online and how many cores each offers. It also notifies idle agents of new work. It is the
+// only package that imports memberlist.
 //
-// What it gives are hints. memberlist trusts everyone who holds the gossip key: such a one can make a
-// member look dead, for good if it picks the highest incarnation number (memberlist's own answer then
-// overflows; whoever opened it begins anew then, with a higher boot counter). It cannot invent a member,
-// change one or move its address, because a member's meta is signed:
-//
-//	name    <agent ID, 64 hex digits>.<boot counter>
-//	meta    NodeMeta: public key, the authority's voucher for (key, role, class, time), capacity, and last
-//	        the machine's signature over (all before it, name, address)
-//
-// A name is used for one run of one program. So a recorded "I leave" of yesterday names nobody today, and
-// a restarted machine does not have to outbid what the pool remembers of it. Of two live names with one
-// agent ID the higher boot counter is shown, and memberlist is told that the other has left. Where both live,
-// because a state folder was copied, the lower one is listed again some minutes after the higher one ended: its next
-// push-pull says that it is there.
-//
-// A revoked member is refused, and memberlist is told that it has left. A new PacketKey then shuts out its packets.
+// Everything that gossip reports is a hint. Two peers' member lists may differ, detecting a crash takes 20 s to 3 min, and a
+// notification may be lost.
 //
 //	New ──> alone ──Join──> member ──Leave──> left ──Close──> closed
 //	          └────────────────┴───────Close─────────────────────^
 //
-// After Leave nothing but Close is left to do: whoever comes back comes with a new Gossip and a higher
-// boot counter.
+// To rejoin after Leave, create a new Gossip with a higher boot counter.
 //
-// Packets are encrypted with the gossip key, streams run inside the connections that the caller's Dial and
-// Streams give (mutual TLS; caps on their number are the listener's). A peer without the key is not heard;
-// one without a certificate gets no stream. A recorded packet can be played back by anybody; what it may
-// still do is make members that were suspected then look dead, until they object a second or so later, or show the
-// last place of one whose state folder was put back to before, until probes find nobody there.
+// # Members
 //
-// Not promised: that views agree, that a death is seen soon (20 s to 3 min), that a wake-up arrives.
+//	name    <agent ID, 64 hex digits>.<boot counter>
+//	meta    NodeMeta: the public key, the coordinator's voucher for its role and class, the offered cores, and the
+//	        machine's signature over these fields, its name and its address
+//
+// Each start uses a new name. A replayed leave message therefore cannot remove a restarted member, and that member need not refute
+// what the pool remembers about its last run.
+//
+// If two names have the same agent ID, the higher boot counter wins, and memberlist is told that the other has left. Both can be
+// running if a state folder was copied. The lower one then reappears some minutes after the higher one has stopped.
+//
+// # Trust
+//
+// Packets are encrypted with the gossip key. Streams use the mutual TLS connections that the caller provides as Dial and Streams. A
+// revoked member is removed from the list, and a new PacketKey then shuts out its packets.
+//
+// A peer with the gossip key cannot invent a member, alter it or change its address, because the metadata is signed. But it can
+// declare a member dead. If it uses the highest incarnation number, memberlist cannot refute that, and the member must rejoin with a
+// higher boot counter.
+//
+// Anyone on the network can replay a packet. That can make a once suspected member look dead until it refutes this, about a second
+// later. It can also show an outdated address of a member whose state folder was restored, until probes to that address fail.
 package gossip

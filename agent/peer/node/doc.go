@@ -1,28 +1,34 @@
-// Package node wires what every peer has, working or not: identity, one listener for gRPC and gossip, the
-// records store, blobs, membership and the spreading of records. The agent adds a steward and a worker, the
-// coordinator adds admission; both live in one state folder:
+// Package node assembles the parts that every peer has: its identity, one port for gRPC and gossip, the member list, the record
+// store and the blob store. An agent adds a steward and a worker to its node, and the coordinator adds admission.
 //
-//	key.pem chain.pem root.pem   who this peer is
-//	grid.json                    gossip keys, voucher, the coordinator's addresses
-//	peers.json                   the last 64 addresses of peers, to join by
-//	revoked.pb                   the list of revoked keys, once there are any
+// New opens the state folder. Node.Serve joins the pool and runs the background tasks. These sync records with other peers
+// (spread.go), renew the certificate (renew.go), and repair and evict replicas (package replica).
+//
+// # The state folder
+//
+//	key.pem chain.pem root.pem   the peer's key, its certificates, and the grid's root certificate
+//	grid.json                    gossip keys, the voucher, and the coordinator's addresses
+//	peers.json                   up to 64 addresses through which to rejoin the pool
+//	revoked.pb                   the list of revoked keys, if there are any
 //	records.db                   the bbolt file; its lock keeps a second process out
 //	blobs/                       the blob store
-//	addresses.json               where the running peer listens; there only while it runs
-//	grid.left                    what grid.json becomes when an agent leaves, until the rest of this is gone
+//	addresses.json               where the peer listens; it exists only while the peer runs
+//	grid.left                    replaces grid.json while an agent that has left deletes the other files
 //
-// It runs the janitor and the repairer of package replica, which decides which copies of blobs exist.
+// Lost records and blobs are restored from the pool, and --join replaces lost addresses. A coordinator can start again from
+// key.pem, root.pem and issuing.pem.
 //
-// A peer begins without a network, too: a PC is often up before its Wi-Fi is. It is alone then, at an address that others
-// never hear of, and WhileHere has it begin anew once there is a way to one of them, or the way begins elsewhere than before.
+// # Network changes and sleep
 //
-// Before its machine sleeps, a peer is suspended: it leaves the pool, and keeps its files open. It rejoins under a new boot
-// counter when it resumes. Package wake keeps the notices of absent PCs, and wakes them.
+// A node can start without a network, because a PC often boots before its Wi-Fi connects. Its address is signed into its gossip
+// metadata, so the node must be reopened when that address changes. Node.WhileHere detects a new address, and tells its caller to
+// reopen the node. It does the same if the pool has declared this run of the node dead, or if records.db is damaged.
 //
-// It keeps the one list of revoked keys, and neither calls nor hears whoever is on it. The coordinator signs the list and
-// gives it to all who are on; others compare it whenever they compare records, a minute or so after they are back. The
-// list only grows: of two the one that has all keys of the other stands.
+// Before the machine sleeps, Node.Suspend leaves the pool but keeps the files open. Node.Resume rejoins under a new boot counter.
+// Package wake keeps the notices of absent PCs, and wakes them.
 //
-// What of this is lost comes back: records and blobs from the pool, addresses with --join, and at a coordinator,
-// of which key.pem, root.pem and issuing.pem are left, the rest is made anew.
+// # Revoked keys
+//
+// A node neither calls nor answers a revoked key. The coordinator signs the list of these keys, and sends it to all online peers.
+// The others get it with their next sync of records. The list only grows: a node replaces its list only by one that includes it.
 package node

@@ -1,34 +1,44 @@
-// Package records keeps what a peer knows: every live manifest with its rulings, cancel and seal, and the
-// reports of the shards that it stewards or has worked for.
+// Package records stores a peer's signed records, and syncs them with other peers.
 //
-// A record is accepted when its job is live, its signers' certificates lead to the grid's root, its sizes
-// and numbers are in bounds and, for a report, enough holders gave receipts for its pack. What was accepted
-// is on disk, in the one bbolt file of the peer, before Add returns; it stays there until days after the
-// job expired, see Sweep.
-// A receipt counts while its holder may hold blobs, and for 120 hours after this peer saw that last: a copy on a
-// PC that is off is one. A report that lacks receipts is refused for now. Whoever offers it gives its pack to
-// others, keeps their receipts with it (AddReceipts) and offers it again.
-// A report of the peer's own is its journal: nothing else needs to be written for it to survive.
+// Every peer keeps the manifest of every live job, with statements about the whole job such as its rulings, controls, cancel and
+// seal. A job is live until it expires. A peer also keeps the reports of the shards that it stewards or has worked on. Its own
+// reports are its journal.
 //
-//	offer ──verify──▶ one bbolt transaction (fsync) ──▶ ledger in memory ──▶ OnChange
+// # Adding a record
 //
-// Two peers with the same records show the same status of every unit, whatever the order in which they
-// learned them. Records travel by Push, and by Sync: compare one digest, then ID lists, then content, in
-// one direction or both. Within a call and a stream a job's manifest comes before what needs it.
+//	Store.Add ──verify──▶ one bbolt transaction (fsync) ──▶ ledger in memory ──▶ OnChange
 //
-// Every author has a bound of its own on what peers keep: an agent in each shard, a submitter in each job of
-// its own. Who is honest never reaches it. Of one who says more those records stay that have the lowest IDs, whichever
-// came first, so that peers who were told different things agree after they compared; the others are refused for good,
-// and nobody else's record is displaced. A peer's own journal stays as it is. The bound follows the size of the job, not
-// that of the disk.
+// A record is accepted if its job is live, its signers' certificates lead to the grid's root, and its sizes and numbers are within
+// bounds. It is on disk before Add returns. Store.Sweep deletes it three days after the job has expired.
 //
-// Of a revoked key nothing counts: reports are kept and handed on, so that peers stay equal, but no ledger looks at them
-// and no person's program gets them; the jobs of a revoked submitter are over, and copies on a revoked machine are none.
+// A report also needs receipts for its pack from enough holders (peer.Needed). A receipt counts for 120 hours after its holder was
+// last seen, because a PC that is off still has its replica. A report with too few receipts is refused temporarily. Its sender then
+// replicates the pack, calls Store.AddReceipts, and offers the report again.
 //
-// A record of a type that this version does not know is kept and handed on byte for byte, within a bound of its
-// author's for such, if it names a live job in its first field and one who has to do with the job signed it, alone.
-// It means nothing until a version that knows the type reads it from disk, and looks then whether its author may say
-// that. What such a version stored by its kind an older one reads as a record that it does not know.
+// # Syncing
 //
-// The package lends nothing and runs nothing; that is for steward and worker.
+// Push sends given records to a peer. Store.Sync first compares one digest, then lists of IDs, and then transfers the missing
+// records. A manifest is sent before the records that depend on it. Peers with the same records compute the same status for every
+// unit; see package ledger.
+//
+// # Quotas
+//
+// Each author has a quota of records: an agent in each shard, and a submitter in each of its jobs. The quota grows with the job's
+// size, and is large enough for any honest author.
+//
+// If an author exceeds its quota, the store keeps that author's records with the lowest IDs, and refuses the others permanently.
+// This choice does not depend on the order of arrival, so peers still agree after a sync. It never displaces another author's
+// records or this peer's journal.
+//
+// # Revoked keys
+//
+// A revoked agent's reports are still stored and synced, so that the peers' digests stay equal. Ledgers ignore them and clients do
+// not get them, unless the agent left the grid in good order. The receipts of a revoked holder do not count, and the jobs of a
+// revoked submitter end.
+//
+// # Records of newer releases
+//
+// A record of an unknown type is stored and forwarded unchanged, within a separate quota. Its first field must name a live job. It
+// must have exactly one signer, who must not be a submitter other than the job's own. After an upgrade, the release that knows the
+// type verifies the record fully and applies it. After a downgrade, the record counts as unknown again.
 package records

@@ -1,85 +1,105 @@
-// Package steward lends the open units of a shard to agents that ask, and counts it for those who want to
-// know.
+// Package steward leases the open units of a shard to agents, and reports the shard's progress.
 //
-// A lease is a soft hint of one steward, in memory only: losing one costs at most a unit that runs twice, since what is
-// done follows from records alone. The states of a bundle here:
+// Each shard has three stewards (peer.Stewards). All three store its records, and workers ask the first one that answers. A worker
+// calls Steward.Exchange to list the bundles that it holds and to ask for more. The decisions for one shard are made by a lender,
+// which gets the current time with each call.
 //
-//	        lend              left out of the lessee's next exchange,
-//	open ─────────▶ lent ───▶ lessee silent for TTL, lessee gone,    ───▶ waiting ───▶ lent, or
-//	                          lent for longer than its units take                      settled by records
+// # Leases
 //
-// Others are woken for what waits, at most once a second, and again once a period while it does: of themselves agents ask
-// seldom for jobs that had nothing for them. What records settled meanwhile is dropped from its lessee at the next exchange.
+// Leases exist only in memory. Records alone decide which units are finished, so at worst a lost lease makes a unit run twice.
 //
-// Where a steward is gone, the next one may hear of a shard from nobody, since the lessee went with it: whoever becomes the
-// first steward begins to listen by itself, and then wakes others for what nobody holds.
+//	new bundle ──▶ leased ──▶ finished, according to the records
+//	                │  ▲
+//	                ▼  │
+//	               backlog
 //
-// A steward that is new to a shard, or comes before the others again, listens for a period and a third before it lends,
-// since another may have lent meanwhile; with a job that the coordinator has just handed over nobody can have. The law of
-// what is done already: nothing is lent that a living peer within reach has a report of. Two things see to that:
+// A bundle moves to the backlog when its lessee no longer lists it, misses its heartbeats for the lease's TTL, or leaves the pool.
+// Agents rarely poll a job that had no work for them, so the steward notifies them of a new job and of a backlog (wake.go).
 //
-//   - the steward takes over the leases of each other steward that it has not heard from since that one became a steward,
-//     and compares the shard's records with it. Meanwhile it lends nothing: while it listens anyway, else for a third of a
-//     period at most, so that one who hangs or is gone holds up the lending for so long only;
-//   - whoever else keeps reports of the shard, their authors before all, offers them to a new steward within a
-//     third of a period from when it sees the change (node.Options.OfferWithin). Where all stewards are new, that
-//     is what saves the work: hence a period must be longer than word of a change takes to get round.
+// One agent cannot block a shard. It gets at most MaxLease bundles, and a lease ends despite heartbeats once it is much older than
+// its units' timeouts allow. An agent that claims a bundle without a lease may run it until another agent gets the lease (renew.go).
 //
-// What comes late all the same costs a unit that runs twice.
+// # Which units an agent gets
 //
-// Reports may also be on PCs that are asleep or off. Their sleep notices list the finished bundles, which are not leased; and
-// sleeping PCs are woken for units that wait. See sleepers.go and package wake.
+//   - Failed bundles normally come first (assign.go). Next come those that have a checkpoint, that lost their lessee, or that were
+//     released within 10 s, usually for lack of a slot.
+//   - New bundles come before others that were released without a checkpoint, because the former lessee may still have those frozen
+//     and resume them. Among the released bundles, the one with the least progress comes first.
+//   - When few units are left, they are reserved for up to 2 s for idle servers and for faster or prepared PCs (ranking.go).
+//   - A lease is late when it is older than 15 s and than 1.25 times its expected duration. An idle agent then gets a copy of it, with
+//     the same attempt number. A much faster agent gets the copy earlier (copies.go).
 //
-// An agent that was off or has slept sends all to the next steward until it has heard which jobs ended meanwhile.
+// # Failures
 //
-// Whoever failed a bundle gets it again only when no other agent took it for a minute, or no other agent works.
+// A unit fails permanently when it has failed under retries + 1 attempt numbers. For a minute, a retry is reserved for agents that
+// have not failed the bundle, if there are any. PCs that can be woken count among them.
 //
-// The scheduling rules each have a file:
+// A failure should count only if the job is its likely cause, and not the PC. The steward excuses a failure by leasing the retry
+// under the same attempt number (attempts.go). If a failure would be final, it grants a trial instead, whose failure is not
+// reported (trials.go). Agents send a sample of their failures, so the submitter still sees the error.
 //
-//   - standing.go and blame.go decide whether an agent or the job causes failures, and busy.go waits for healthy agents that
-//     are occupied elsewhere, absent.go for those that are off, asleep or in use;
-//   - attempts.go and trials.go keep an agent's failures from counting, and probe.go lets it recover;
-//   - copies.go gives late bundles further lessees, and renew.go lets a former lessee resume beside them;
-//   - ranking.go leaves the last bundles to the best agents, and wake.go notifies agents of work.
-//
-// Together they behave as follows:
-//
-//   - When a job starts, at least 32 agents are woken, and enough to cover its cores twice.
-//   - If an agent without a success fails a unit, the retry has the same attempt number while another agent may yet succeed, so
-//     the failure does not count. Where a failure would be final, the lease is a trial, whose failure is not reported.
-//   - After 3 failures in a row, or up to 12 if the job often fails elsewhere, an agent is suspect. It is faulty once as many of
-//     those units succeed elsewhere. It then gets one unit after a back-off of 2 s to 5 min, and one success clears it.
+//   - The failures of an agent without a success are excused while another agent may yet succeed.
+//   - An agent is suspect after 3 failures in a row, or up to 12 if the job often fails elsewhere. It is faulty once as many of those
+//     units have succeeded elsewhere (standing.go). Such an agent gets only probes: single units, after a back-off of 2 s to 5 min.
+//     One success clears it (probe.go).
 //   - If a unit fails on an agent that has run the job successfully, its input is the likely cause. At most three failures on
 //     other agents are then excused.
-//   - While no agent has succeeded, failures count once every agent that offers cores has failed. Agents that never ask get a
-//     minute, and those busy with other jobs an hour. An agent whose run lasted much longer than the failed ones is awaited even
-//     while it offers no cores, until ten agents have failed. If its run was not 20 minutes longer, it is awaited only for an
-//     hour, and only until three have failed. After four days without a success or a change of steward, every failure counts.
-//   - While no agent has succeeded and fewer than three have failed, no failure counts if another agent that the job is open to is
-//     absent: seen in the last five days and offline now, or a PC that offers no cores. The last one to return gets an hour. The
-//     units stay open and unleased, except for probes, and summaries carry the latest error. A new steward applies this rule at
-//     once; it only has to count failed trials again.
-//   - Quiet exits (see ledger.QuietExitText) are retried and judged like other failures among the agents that offer cores, which
-//     exposes a PC that fails everything silently. But no absent agent is awaited for them, unless one of those units has
-//     succeeded elsewhere, or ten units have succeeded and none of their agents has had a quiet exit.
-//   - An idle agent gets a copy of a lease that is older than 15 s and 1.25 times its expected duration, or earlier if that agent
-//     is much faster. Copies share the attempt number. The worker stops a copy when another job has work for its core.
-//   - When few units are left, an agent leaves them for up to 2 s to idle servers and to faster or prepared PCs.
-//   - New bundles are leased before those that were released without a checkpoint, and of these the ones with the least progress
-//     come first. The former lessee keeps a bundle if it resumes it before another agent finishes it. A bundle that was
-//     released within 10 s, usually for lack of a slot, comes before new ones.
 //
-// An agent cannot keep a shard from the others by claiming it. Of what this lender did not lend it, it gets
-// leases only while the leases of another steward may live on, all its leases are at most MaxLease bundles, and
-// each ends in time however often the agent speaks. What it claims beyond that it may run until another agent
-// is lent it, so that an honest agent that is late or slow loses only what somebody else does instead.
+// The steward holds a shard, and grants no new leases, when max_failures units have failed. Without that key, it does so when 20
+// units have failed and none has succeeded. Each shard counts separately; see records.Job.HeldForFailures.
 //
-// Notes of checkpoints, signed by who ran a unit, are such hints, too: the newest two of each open unit go with its
-// lease, in memory only, bounded in number for all and for each agent that brings them. Whoever makes them keeps them on
-// disk and brings them again, once a minute; a steward that is new or was restarted also asks the others what they were
-// told, and when one is gone the others tell each other. Only who has a unit, or had it last, may say where it can go on,
-// or anyone for one that nobody has and that never failed; an attempt that failed leaves none to the next. What they name
-// is not looked at here: whoever goes on from one verifies it.
+// # Failures before the first success
 //
-// The lender is a deterministic core: each call enters with the time, expires what is due, then acts.
+// Until a unit succeeds, a broken job looks the same as a few broken PCs. Failures count only after the steward has waited for these
+// agents to try the job (blame.go, busy.go, absent.go):
+//
+//   - An agent that offers cores gets a minute to ask for work, or an hour if it is busy with other jobs.
+//   - Absent agents are awaited until three agents have failed. An agent is absent if it is offline but was seen in the last five
+//     days, or if it is a PC that offers no cores. The last one to return gets an hour. Meanwhile the units stay open, and the
+//     failing agents get only probes.
+//   - An agent whose interrupted run lasted much longer than the failed runs is awaited until ten agents have failed. If its run was
+//     less than 20 minutes longer, it is awaited only for an hour, and only until three have failed.
+//
+// Once one steward has waited for four days, every failure counts.
+//
+// A quiet exit is exit code 1 with nothing on standard error, which is how grep reports no match. It is retried like any failure.
+// It counts towards max_failures, but not towards the default limit of 20. The steward takes it as a sign that the program works,
+// and does not wait for absent agents. There are two exceptions, which suggest a PC that fails silently: the same unit has succeeded
+// elsewhere, or ten units have succeeded and none of their agents has had a quiet exit.
+//
+// These rules have known limits:
+//
+//   - With retries: 0, a PC that breaks during a job fails the units that it gets before its first failure is reported.
+//   - A broken PC can fail units or get a job held if it has succeeded in the shard before and is now alone. The same happens if
+//     three broken PCs are online, if the steward has never seen the absent PCs, or if its release lacks these rules. gridctl release
+//     and gridctl retry recover the job.
+//   - A steward does not know an absent agent's platform, memory or policy. A broken job that only one or two agents can run
+//     therefore waits for the full four days, unless it is cancelled or expires.
+//
+// # A change of stewards
+//
+// An agent that becomes a shard's first steward takes the shard over without waiting for a request, because all its workers may have
+// gone offline too. It grants no leases for one and a third heartbeat periods, unless the coordinator has just delivered the job.
+// In that time it learns what is running and what is finished:
+//
+//   - Workers list their bundles in their next heartbeat.
+//   - The steward fetches the leases and records of the other stewards (sync.go). If a further steward appears later, leasing pauses
+//     for that sync for at most a third of a period.
+//   - Every peer that has reports of the shard offers them (node.Options.OfferWithin). This saves the finished work when all three
+//     stewards are new. The period must therefore be longer than gossip needs to spread a change.
+//
+// Reports may also be on PCs that are asleep or off. Their sleep notices list the finished bundles, which are then not leased. The
+// steward also wakes sleeping PCs for units that wait. See sleepers.go and package wake.
+//
+// A steward that was itself off or asleep refers workers to the next one until it has learned which jobs ended meanwhile.
+//
+// # Checkpoints
+//
+// The steward keeps signed references to the two newest checkpoints of each open unit, and sends them with the unit's lease. The code
+// calls them notes. They are kept only in memory, and their number is bounded. Their authors send them again every minute, and
+// stewards exchange them after a change.
+//
+// A reference is accepted from the unit's current or last lessee. It is accepted from any agent if the unit has never failed and
+// another steward may have leased it. A retry does not get the checkpoints of the failed run, because they may have caused the
+// failure. The steward never reads a checkpoint; the agent that resumes from it verifies it.
 package steward
