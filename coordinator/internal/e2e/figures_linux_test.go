@@ -16,7 +16,7 @@ import (
 // rounds is how often things that are compared are measured in turn. What is shown is the median.
 const rounds = 3
 
-// BenchmarkFigures measures what deploy/docs/develop.md says of speed and size, with real processes, and prints it as a
+// BenchmarkFigures measures what deploy/docs/benchmarks.md says of speed and size, with real processes, and prints it as a
 // table: make bench does. It is no test: a slow machine fails nothing.
 func BenchmarkFigures(b *testing.B) {
 	f := &figures{}

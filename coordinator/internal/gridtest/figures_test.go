@@ -16,8 +16,8 @@ import (
 	"idlegrid/jobs/record"
 )
 
-// figuresVariable names which figures of deploy/docs/develop.md are measured, and printed as rows of its table: traffic or
-// kills. They are measured in virtual time, so that a busy machine changes nothing but how long it takes.
+// figuresVariable names which figures of deploy/docs/benchmarks.md are measured and printed: traffic or kills.
+// They are measured in virtual time, so that a busy machine changes nothing but how long it takes.
 const figuresVariable = "FIGURES"
 
 func figures(t *testing.T, which string) {
