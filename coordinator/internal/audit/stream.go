@@ -30,7 +30,8 @@ const (
 
 var streamNames = []streamName{access, activity, excess, refusals}
 
-// share returns how many of the log's bytes a stream may take.
+// share returns how many of the log's bytes a stream may take. Separate shares keep a flood of jobs or refusals from displacing
+// access changes. The activity stream gets the most, because its events are frequent and list each PC that ran a job.
 func (n streamName) share(total int64) int64 {
 	if n == activity {
 		return total / 8 * 5

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// budgetPercent is the share of the units' running time that one kind of check may take.
+// budgetPercent is the share of the units' running time that one kind of check may take. More would slow short units with large
+// inputs. Less would let more units finish between silent damage and the next check.
 const budgetPercent = 3
 
 // Budget spaces out a check that is too expensive to follow every short unit. The zero value is ready for use, and its first
