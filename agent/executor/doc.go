@@ -11,8 +11,8 @@
 //
 // # WebAssembly programs
 //
-// Each unit gets a fresh instance. No folder of the host is mounted: /in shows the given files read-only, and /out is in memory,
-// with quotas.
+// Each unit gets a fresh instance. No folder of the host is mounted: /in shows the given files read-only. Files written to /out,
+// /tmp and the working directory are in memory, with quotas.
 //
 // The same program, arguments, environment, seed and inputs give the same outcome on every machine, except that the bits of a NaN
 // may differ between processors. The clock starts at a fixed time. It advances by a millisecond with each reading, and by the time
@@ -43,9 +43,10 @@
 //     quotas of /out. The program restarts with those files. Its earlier output is lost, and its clock and random source restart.
 //
 // With step and call, a resumed unit has the same outcome as an uninterrupted one. The checkpoint includes the mutable globals, all
-// output, the position in standard input, the clock, the random source, and which limits were hit. It omits changes to tables and
-// dropped segments, which compilers for WASI preview 1 do not use. No checkpoint is taken while a file or folder is open, after
-// standard output or standard error is closed, or if a mutable global is a vector or a reference. The log then gives the reason.
+// output and written files, the position in standard input, the clock, the random source, and which limits were hit. It omits
+// changes to tables and dropped segments, which compilers for WASI preview 1 do not use. No checkpoint is taken while a file or
+// folder is open, after standard output or standard error is closed, after a standard stream is redirected, or if a mutable global
+// is a vector or a reference. The log then gives the reason.
 //
 // A checkpoint is one file with the full state, and optionally a second with the 64 KiB pages that have changed since. When the
 // changes exceed half of the full state, a new full file is written. Pages of zeros are omitted. Checkpoints come from other

@@ -60,10 +60,10 @@
 //
 // Account adds up CPU time by the hour in which reports were signed, and by its use:
 //
-//	useful    the run with the accepted outcome
+//	useful    the run with the accepted outcome, including the checkpointed work that it resumed
 //	repeated  other successful runs of the unit
 //	failed    failed runs
-//	lost      runs that ended without a result
+//	lost      runs that ended without a result, except for work that another run resumed or may still resume
 //	overhead  the agents' own work
 //
 // It also adds up the time for which PCs were kept awake. Like a status, an account is computed from the records, so a ruling or a

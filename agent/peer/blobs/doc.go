@@ -11,11 +11,13 @@
 // The package gives these guarantees:
 //
 //   - A Store has a blob completely or not at all. A blob is verified and on disk before it is acknowledged. Later corruption is
-//     found by Store.Verify, which callers use before they read a blob, and when the Service sends the whole blob.
+//     found by Store.Verify, which callers use before they read a blob. The Service also hashes what it sends, unless it has just
+//     verified the blob. The receiver always verifies it.
 //   - A Claim records why a blob is kept, for example as a job's input. A blob can have several claims. Dropping the last one
 //     deletes it.
 //   - Knowing a digest gives no access. The Service sends a blob only to the readers of a job that claims it. To add a claim, a
-//     caller must upload the content, unless a job with the same readers already has it (ReusePolicy).
+//     caller must upload the content, or name an agent that has it for the same job. An input can also be taken from another job
+//     that all of this job's readers may read (ReusePolicy).
 //   - One peer cannot block the others. Sizes are checked before a transfer, the number of transfers is bounded, and a stalled
 //     transfer is ended.
 //
