@@ -189,12 +189,14 @@ class Executor(concurrent.futures.Executor):
             self._environment.require(function.distributions)
         self._open_named(named, fn, items, calls, ignore_changes)
         calls = sorted(calls, key=lambda call: call.index)
+        # An executor saves a job's results before it removes the job, so reading the jobs first misses no finished call.
+        jobs = named.unsealed_jobs(len(calls))
         for index, result in named.saved_results(len(calls)):
             calls[index].deliver(result, self._trusted)
         if not all(call.future.done() for call in calls):
             self._environment.require(function.distributions)
         try:
-            _result(self._scheduler.add_named(named, calls), deadline)
+            _result(self._scheduler.add_named(named, calls, jobs), deadline)
         except BaseException:
             for call in calls:
                 call.future.cancel()

@@ -6,6 +6,7 @@ runs an earlier map of this name cannot add to this one. Several processes may s
 Each file in written/ lists files that calls have returned, so that those do not count as changed inputs.
 """
 
+import contextlib
 import hashlib
 import json
 import os
@@ -74,7 +75,15 @@ class NamedMap:
     def job_names(self) -> list[str]:
         return [path.name for path in sorted(self.folder.glob(f"jobs/{self.name}-{self._version}*"))]
 
-    def units_of(self, job: str, calls: int) -> list[list[int]]:
+    def unsealed_jobs(self, calls: int) -> dict[str, list[list[int]]]:
+        """Return the units of each job by the job's name. A unit lists the indices of its calls."""
+        jobs = {}
+        for job in self.job_names():
+            with contextlib.suppress(FileNotFoundError):  # Another executor has just ended the job.
+                jobs[job] = self._units_of(job, calls)
+        return jobs
+
+    def _units_of(self, job: str, calls: int) -> list[list[int]]:
         path = self.folder / "jobs" / job
         units = self._read_json(path)
         if not isinstance(units, list) or not all(isinstance(unit, list) and unit for unit in units):

@@ -89,12 +89,12 @@ class Scheduler:
         """Queue calls. Those with equal keys are expected to take about equally long."""
         self._accept(calls, None, lambda: self._queue(self._backlog_of(key), calls))
 
-    def add_named(self, named: NamedMap, calls: list[Call]) -> Future[None]:
+    def add_named(self, named: NamedMap, calls: list[Call], unsealed_jobs: dict[str, list[list[int]]]) -> Future[None]:
         """Resume or start a named map, whose calls are in the order of their indices.
 
         The future is done when the grid has all of its unfinished calls, or has refused them.
         """
-        jobs = {name: named.units_of(name, len(calls)) for name in named.job_names() if not self._local}
+        jobs = {} if self._local else unsealed_jobs
         started: Future[None] = Future()
 
         def resume() -> None:

@@ -44,6 +44,20 @@ class NamedMaps(GridTest):
                 self.assertEqual(os.listdir(".idlegrid/x/jobs"), [])
                 shutil.rmtree(".idlegrid")
 
+    def test_another_executor_finishes_the_job_during_a_resume(self):
+        self.start_and_leave()
+
+        def list_jobs_and_finish_them(named):
+            patch.stop()
+            names = named.job_names()
+            self.assertEqual((len(names), self.run_map(), named.job_names()), (1, [0, 2, 4], []))
+            return names
+
+        patch = mock.patch.object(NamedMap, "job_names", list_jobs_and_finish_them)
+        patch.start()
+        self.addCleanup(patch.stop)
+        self.assertEqual((self.run_map(), self.grid.states()), ([0, 2, 4], ["sealed"]))
+
     def test_changed_calls_are_refused_and_lose_nothing(self):
         self.run_map()
         self.assertRaisesRegex(idlegrid.GridError, "have changed", self.run_map, CELL.replace("2", "3"))
