@@ -9,7 +9,7 @@ GOFILES := $(shell git ls-files --cached --others --exclude-standard '*.go' 2>/d
 
 # The version counts the commits, so a later commit is a later version. A shallow clone or a source archive cannot count them.
 COMMITS = $(shell [ -e .git ] && [ "$$(git rev-parse --is-shallow-repository)" = false ] && git rev-list --count HEAD)
-VERSION ?= 0.0.$(or $(COMMITS),$(warning the version is 0.0.0 without the full git history: run git fetch --unshallow or set VERSION)0)
+VERSION ?= 0.0.$(or $(COMMITS),$(warning cannot read the full git history so the version is 0.0.0: use a full clone of your own or set VERSION)0)
 
 export CGO_ENABLED ?= 0
 # Every target, and every program that a test builds, uses -trimpath. They then share compiled packages, also between checkouts.
@@ -77,7 +77,7 @@ test-programs:
 	@echo "testing the executor and gridctl's scripts"
 	@GOGC=400 deploy/tools/test.sh builders -count 1 $(BUILDERS)
 	@echo "testing real processes"
-	@deploy/tools/test.sh e2e -count 1 $(E2E)
+	@deploy/tools/test.sh e2e -count 1 -timeout 60m $(E2E)
 
 test-root: $(TOOLS)/gotestsum ## as root, run the tests that the last make test skipped because they need root
 	@deploy/tools/test-root.sh simulations packages builders e2e

@@ -18,7 +18,7 @@ func TestManual(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	needMicromamba(t)
-	g := nativeGrid(t, 3)
+	g := nativeGridOf(patientGrid(t, 2*patience), 3)
 	g.as(operator, func() {
 		g.must("gridctl", "login", g.token("--role", "operator"))
 		g.must("gridctl", "group", "add", "finance", g.agents[0].addresses().ID, g.agents[1].addresses().ID, "--submitter", alice)

@@ -32,7 +32,7 @@ type manualCommand struct {
 	output   []string
 }
 
-// parseManualPage refuses a code block that no test would run, except for set-up commands in an sh block.
+// parseManualPage refuses a fenced block that no test would run, except for set-up commands in an sh block.
 func parseManualPage(text string) (manualPage, error) {
 	page := manualPage{files: map[string]string{}}
 	for _, block := range fencedBlock.FindAllStringSubmatch(text, -1) {

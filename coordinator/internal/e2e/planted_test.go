@@ -39,15 +39,15 @@ var plantedBugs = []plantedBug{
 		fault: "stewards off", finds: []string{"I5: "},
 	},
 	{
-		name: "steward.lease", what: "a lease counts as done", file: "steward/lender.go", before: "l.waiting[b] = wait{since: now, from: id,",
-		code:  "if true { delete(who.bundles, b); return }",
+		name: "steward.lease", what: "a lease counts as done", file: "steward/assign.go", before: "if available && !yield(bundle) {",
+		code:  "available = available && len(r.leases.ended[bundle]) == 0",
 		fault: "kill", finds: []string{"has open units", `gave "wrong`}, // a liar's is the only report
 	},
 	{
-		name: "records.first", what: "the first report of a unit always wins", file: "records/add.go", before: "if _, err := l.AddReport(a.id, p, a.owner)",
-		code: `for _, b := range p.Bundles {
+		name: "records.first", what: "the first report of a unit always wins", file: "records/add.go", before: "if _, err := l.AddReport(id, r, owner)",
+		code: `for _, b := range r.Bundles {
 			for _, u := range b.Units {
-				if l.Unit(u.Unit, job.Manifest.Created).Status.String() == "accepted" { return }
+				if l.Unit(u.Unit, time.Now()).Status.String() == "accepted" { return }
 			}
 		}`,
 		fault: "lying agent", finds: []string{"two stewards show", "does not see that outcomes differ"},
@@ -87,7 +87,7 @@ func (b plantedBug) build(t *testing.T, command string, args ...string) {
 
 // TestPlantedBugsCompile fails when a change to the product outdates an overlay.
 func TestPlantedBugsCompile(t *testing.T) {
-	testenv.Nightly(t)
+	testenv.Slow(t)
 	t.Parallel()
 	for _, bug := range plantedBugs {
 		bug.build(t, "build", "./agent/peer/"+filepath.Dir(bug.file))

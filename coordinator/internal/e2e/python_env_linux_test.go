@@ -89,7 +89,7 @@ func cachedCondaPython() (string, error) {
 
 // runPythonTool runs a command with this tree's programs on PATH and without the user's own Python packages, and returns its output.
 func runPythonTool(args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), 2*patience) // The longest module of tests shares the CPU with seven grids.
 	defer cancel()
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Env = append(os.Environ(), "PYTHONPATH=", "PYTHONNOUSERSITE=1", "PATH="+os.Getenv(binVariable)+":"+os.Getenv("PATH"))
