@@ -120,7 +120,7 @@ expect grep -qF gridagent-session "$work/written"
 refute grep -qF -- "${token: -40}" "$work/written"
 
 echo "== registry policy and doctor"
-expect prints '^power plan +warning' agent doctor
+expect prints '^power plan +fault +keep_awake does not work' agent doctor # WAKE=1 implies keep_awake, which wine lacks.
 wine reg add "$policy_key" /v idle /d 7m /f >/dev/null
 wine reg add "$policy_key" /v keep_awake /t REG_DWORD /d 1 /f >/dev/null
 wine reg add "$policy_key" /v native /t REG_DWORD /d 1 /f >/dev/null
