@@ -52,12 +52,7 @@ func shellWords(script string, variables []manifest.EnvVar) []word {
 		}
 		return found
 	})
-	for statement, err := range syntax.NewParser().StmtsSeq(strings.NewReader(script)) {
-		if err != nil {
-			break // insertVariables or the unit's shell reports it.
-		}
-		syntax.Walk(statement, s.visit)
-	}
+	argv.WalkScript(script, s.visit)
 	if s.mayOpenSaved {
 		for _, i := range s.saved {
 			if !onlyWildcards.MatchString(s.words[i].Value) {

@@ -52,12 +52,7 @@ func Commands(script string) (names []string) {
 }
 
 func (s *shellScan) scan(script string) {
-	for statement, err := range syntax.NewParser().StmtsSeq(strings.NewReader(script)) {
-		if err != nil {
-			return // The unit's shell will report it.
-		}
-		syntax.Walk(statement, s.visit)
-	}
+	argv.WalkScript(script, s.visit)
 }
 
 func (s *shellScan) visit(node syntax.Node) bool {

@@ -1,0 +1,27 @@
+package argv
+
+import (
+	"testing"
+
+	"mvdan.cc/sh/v3/syntax"
+)
+
+func TestWalkScriptStopsAtTheFirstError(t *testing.T) {
+	for script, want := range map[string]string{
+		"a; b\nc":          "abc",
+		"a; b 'open\nc":    "a",
+		"a; b $(x\nc":      "a",
+		"a; b caf\xe9 \nc": "a",
+	} {
+		got := ""
+		WalkScript(script, func(node syntax.Node) bool {
+			if literal, ok := node.(*syntax.Lit); ok {
+				got += literal.Value
+			}
+			return true
+		})
+		if got != want {
+			t.Errorf("%q: visited %q, expected %q", script, got, want)
+		}
+	}
+}
