@@ -46,6 +46,8 @@ func parseCommand(line string, v *values, grouped bool) (*command, error) {
 	}
 	functions := exportedFunctions(line)
 	switch other := otherReplacement.FindString(line); {
+	case strings.TrimSpace(line) == "":
+		return nil, jobs.Errorf(jobs.Invalid, "the command is blank: name a program to run")
 	case other != "":
 		return nil, unsupported(other, replacementHint)
 	case mentions(line, functions, "PARALLEL_JOBSLOT"):

@@ -174,6 +174,7 @@ func TestRefusals(t *testing.T) {
 
 func FuzzParseCommand(f *testing.F) {
 	f.Add(`echo "{1/.}" '{}' ${x} {#} >{//}/a`)
+	f.Add(" ")
 	f.Add("echo {} &00\xe600")
 	f.Fuzz(func(t *testing.T, line string) {
 		if c, err := parseCommand(line, oneValue("a"), false); err == nil && len(c.argv) == 0 {
