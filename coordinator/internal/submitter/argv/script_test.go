@@ -11,7 +11,8 @@ func TestWalkScriptStopsAtTheFirstError(t *testing.T) {
 		"a; b\nc":          "abc",
 		"a; b 'open\nc":    "a",
 		"a; b $(x\nc":      "a",
-		"a; b caf\xe9 \nc": "a",
+		"a; b caf\xe9 \nc": "abcaf\uFFFDc",
+		"# gr\xf6\xdfe\na": "a",
 	} {
 		got := ""
 		WalkScript(script, func(node syntax.Node) bool {
