@@ -139,9 +139,12 @@ func (s *members) leaveDialBack(caller jobs.KeyID) {
 	<-s.dials
 }
 
-// MembersFromProto reads a List reply, bounded by the hard limit of a pool.
+// maxMembers bounds a List reply. It is well above the largest max_agents, because the list includes the coordinator, and because
+// that limit does not count agents that are off when another one joins.
+const maxMembers = 10_000
+
+// MembersFromProto reads a List reply.
 func MembersFromProto(reply *gridv1.ListReply) ([]peer.Member, error) {
-	const maxMembers = 1000
 	if len(reply.GetMembers()) > maxMembers {
 		return nil, jobs.Errorf(jobs.Invalid, "list of %d members, expected at most %d", len(reply.GetMembers()), maxMembers)
 	}
