@@ -68,7 +68,21 @@ func (l *loader) unitBlocks(keys map[string]yamlfile.Field) []dimension {
 	default:
 		l.table.Stdin, l.paths = block.text, append(l.paths, pathTemplate{template: block, oneFile: true})
 	}
+	if l.table.Stdin != block.text {
+		l.reportBlockAsFile(block.text)
+	}
 	return []dimension{{{Name: blockColumn, Values: names}}}
+}
+
+// reportBlockAsFile says that the block is not on standard input. That is a warning unless the command gets the block's name.
+func (l *loader) reportBlockAsFile(placeholder string) {
+	message := "each block is the file " + placeholder + ", and is not on standard input; " +
+		"if your program reads it from there, write stdin: " + placeholder
+	if slices.ContainsFunc(l.spec.Job.Args, func(arg string) bool { return strings.Contains(arg, placeholder) }) {
+		l.spec.Info = append(l.spec.Info, message)
+	} else {
+		l.note("%s", message)
+	}
 }
 
 func (l *loader) blockSize(f yamlfile.Field) int64 {

@@ -96,6 +96,36 @@ func TestSplitReportsItsHeader(t *testing.T) {
 	}
 }
 
+func TestSplitSaysWhenTheBlockIsNotOnStandardInput(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "a.txt"), []byte("1\n2\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		keys          string
+		warning, info bool
+	}{
+		{keys: "command: cat"},
+		{keys: "command: tool ${block.stem}"},
+		{keys: "command: tool ${block}\nstdin: ${block}"},
+		{keys: "command: cat\nenv: {LABEL: '${block}'}\nstdin: ${block}"},
+		{keys: "command: cat ${block}", info: true},
+		{keys: "command: tool\nargs: ['--in=${block}']", info: true},
+		{keys: "command: cat\nenv: {LABEL: '${block}'}", warning: true},
+		{keys: "command: cat\ninputs: ['${block}']", warning: true},
+		{keys: "command: cat\nstdin: a.txt", warning: true},
+	} {
+		spec, err := Read(strings.NewReader("name: a\nunits: {split: a.txt, header: 0}\n"+c.keys), "job.yaml", dir, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		says := func(lines []string) bool { return strings.Contains(strings.Join(lines, "\n"), "not on standard input") }
+		if says(spec.Notes) != c.warning || says(spec.Info) != c.info {
+			t.Errorf("%q: warnings %q, information %q", c.keys, spec.Notes, spec.Info)
+		}
+	}
+}
+
 func TestDefaultBlocksLeaveRoomForLongerOutput(t *testing.T) {
 	blocks, err := blocksOf(t, "a.txt", strings.Repeat(strings.Repeat("a", 1023)+"\n", 5<<10), "")
 	if err != nil || len(blocks) != 2 || len(blocks[0]) != 4<<20 {
