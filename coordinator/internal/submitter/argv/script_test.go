@@ -13,6 +13,7 @@ func TestWalkScriptStopsAtTheFirstError(t *testing.T) {
 		"a; b $(x\nc":      "a",
 		"a; b caf\xe9 \nc": "abcaf\uFFFDc",
 		"# gr\xf6\xdfe\na": "a",
+		"a\n<<0& \n1":      "a", // The parser yields this error twice.
 	} {
 		got := ""
 		WalkScript(script, func(node syntax.Node) bool {
