@@ -14,7 +14,7 @@ failed=()
 while read -r file target; do
   echo "== $target in ./$(dirname "$file")"
   go test -run '^$' -fuzz "^$target\$" -fuzztime "${1:-10s}" "./$(dirname "$file")" 2>&1 | tee "$log" ||
-    only_time_was_up || failed+=("$target")
+    only_time_was_up || failed+=("$file:$target")
   n=$((n + 1))
 done < <(git grep -oE "^func Fuzz[A-Za-z0-9_]+" -- "*_test.go" | sed -E "s/^(.*):func (.*)$/\1 \2/")
 [ "$n" -gt 0 ] || { echo "no fuzz target found" >&2; exit 1; }
