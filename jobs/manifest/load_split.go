@@ -40,7 +40,7 @@ type splitFile struct {
 
 type section struct{ offset, size int64 }
 
-// unitBlocks reads units.split. Each block is its unit's standard input, unless job.yaml uses it as a file.
+// unitBlocks reads units.split.
 func (l *loader) unitBlocks(keys map[string]yamlfile.Field) []dimension {
 	f, problems := keys["split"], len(l.Problems)
 	name, _ := l.path(f)
@@ -59,29 +59,33 @@ func (l *loader) unitBlocks(keys map[string]yamlfile.Field) []dimension {
 		l.fault(f, name, err)
 		return nil
 	}
-	block := template{f, "${" + blockColumn + "}"}
-	isFile := slices.ContainsFunc(l.templates, func(t template) bool { return strings.Contains(t.text, block.text) })
-	switch {
-	case l.table.Stdin == block.text || slices.Contains(l.table.Inputs, block.text):
-	case isFile || l.table.Stdin != "" || l.spec.Stdin != "":
-		l.unitInput(pathTemplate{template: block, oneFile: true})
-	default:
-		l.table.Stdin, l.paths = block.text, append(l.paths, pathTemplate{template: block, oneFile: true})
-	}
-	if l.table.Stdin != block.text {
-		l.reportBlockAsFile(block.text)
-	}
+	l.deliverBlock(f)
 	return []dimension{{{Name: blockColumn, Values: names}}}
 }
 
-// reportBlockAsFile says that the block is not on standard input. That is a warning unless the command gets the block's name.
-func (l *loader) reportBlockAsFile(placeholder string) {
-	message := "each block is the file " + placeholder + ", and is not on standard input; " +
-		"if your program reads it from there, write stdin: " + placeholder
-	if slices.ContainsFunc(l.spec.Job.Args, func(arg string) bool { return strings.Contains(arg, placeholder) }) {
-		l.spec.Info = append(l.spec.Info, message)
-	} else {
-		l.note("%s", message)
+// blockArgument matches an argument that probably passes the block as a file.
+var blockArgument = regexp.MustCompile(`^(--?[\w-]+=)?\$\{` + blockColumn + `\}$`)
+
+// deliverBlock decides whether a unit gets its block on standard input, as a file, or both. The default is standard input.
+func (l *loader) deliverBlock(f yamlfile.Field) {
+	const emptyStdin = "the job uses ${block}, so each block is a file and standard input is empty: to get both, write stdin: ${block}"
+	block := pathTemplate{template: template{f, "${" + blockColumn + "}"}, oneFile: true}
+	hasPlaceholder := slices.ContainsFunc(l.templates, func(t template) bool {
+		return t.field.Name != "stdin" && slices.Contains(placeholders(t.text), blockColumn)
+	})
+	isNamed := hasPlaceholder || l.mentions(Column{Name: blockColumn}.Variable())
+	switch stdin := cmp.Or(l.table.Stdin, l.spec.Stdin); {
+	case stdin == "" && !hasPlaceholder:
+		l.table.Stdin, l.paths = block.text, append(l.paths, block)
+	case stdin == "" && slices.ContainsFunc(l.spec.Job.Args, blockArgument.MatchString):
+		l.spec.Info = append(l.spec.Info, emptyStdin)
+	case stdin == "":
+		l.note(emptyStdin)
+	case stdin != block.text && !isNamed:
+		l.note("the job has its own stdin, so each block is only a file: pass %s to the command", block.text)
+	}
+	if (isNamed || l.table.Stdin != block.text) && !slices.Contains(l.table.Inputs, block.text) {
+		l.unitInput(block)
 	}
 }
 

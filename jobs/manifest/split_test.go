@@ -96,32 +96,36 @@ func TestSplitReportsItsHeader(t *testing.T) {
 	}
 }
 
-func TestSplitSaysWhenTheBlockIsNotOnStandardInput(t *testing.T) {
+func TestBlockArrivesWhereTheJobReadsIt(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "a.txt"), []byte("1\n2\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for _, c := range []struct {
-		keys          string
-		warning, info bool
-	}{
-		{keys: "command: cat"},
-		{keys: "command: tool ${block.stem}"},
-		{keys: "command: tool ${block}\nstdin: ${block}"},
-		{keys: "command: cat\nenv: {LABEL: '${block}'}\nstdin: ${block}"},
-		{keys: "command: cat ${block}", info: true},
-		{keys: "command: tool\nargs: ['--in=${block}']", info: true},
-		{keys: "command: cat\nenv: {LABEL: '${block}'}", warning: true},
-		{keys: "command: cat\ninputs: ['${block}']", warning: true},
-		{keys: "command: cat\nstdin: a.txt", warning: true},
+	type delivery struct{ stdin, file, warning, info bool }
+	for keys, want := range map[string]delivery{
+		"command: cat":                                            {stdin: true},
+		"command: cat\nstdin: ${block}":                           {stdin: true},
+		"command: tool ${block.stem}":                             {stdin: true},
+		"command: [sh, -c, 'block=x; echo $${block}; cat']":       {stdin: true},
+		"command: [sh, -c, 'cat $GRID_PARAM_block']":              {stdin: true, file: true},
+		"command: tool ${block}\nstdin: ${block}":                 {stdin: true, file: true},
+		"command: cat\nenv: {stdin: '${block}'}\nstdin: ${block}": {stdin: true, file: true},
+		"command: cat\ninputs: ['${block}']\nstdin: ${block}":     {stdin: true, file: true},
+		"command: cat ${block}":                                   {file: true, info: true},
+		"command: tool\nargs: ['--in=${block}']":                  {file: true, info: true},
+		"command: tool ${block}\nstdin: a.txt":                    {file: true},
+		"command: awk -v label=${block} 1":                        {file: true, warning: true},
+		"command: cat\nenv: {LABEL: '${block}'}":                  {file: true, warning: true},
+		"command: cat\ninputs: ['${block}']":                      {file: true, warning: true},
+		"command: cat\nstdin: a.txt":                              {file: true, warning: true},
 	} {
-		spec, err := Read(strings.NewReader("name: a\nunits: {split: a.txt, header: 0}\n"+c.keys), "job.yaml", dir, nil)
+		spec, err := Read(strings.NewReader("name: a\nunits: {split: a.txt, header: 0}\n"+keys), "job.yaml", dir, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		says := func(lines []string) bool { return strings.Contains(strings.Join(lines, "\n"), "not on standard input") }
-		if says(spec.Notes) != c.warning || says(spec.Info) != c.info {
-			t.Errorf("%q: warnings %q, information %q", c.keys, spec.Notes, spec.Info)
+		got := delivery{spec.Table.Stdin == "${block}", slices.Equal(spec.Table.Inputs, []string{"${block}"}), len(spec.Notes) > 0, len(spec.Info) > 0}
+		if got != want {
+			t.Errorf("%q: got %+v, want %+v; warnings: %q", keys, got, want, spec.Notes)
 		}
 	}
 }
