@@ -73,7 +73,6 @@ func (l *loader) deliverBlock(f yamlfile.Field) {
 	hasPlaceholder := slices.ContainsFunc(l.templates, func(t template) bool {
 		return t.field.Name != "stdin" && slices.Contains(placeholders(t.text), blockColumn)
 	})
-	isNamed := hasPlaceholder || l.mentions(Column{Name: blockColumn}.Variable())
 	switch stdin := cmp.Or(l.table.Stdin, l.spec.Stdin); {
 	case stdin == "" && !hasPlaceholder:
 		l.table.Stdin, l.paths = block.text, append(l.paths, block)
@@ -81,10 +80,10 @@ func (l *loader) deliverBlock(f yamlfile.Field) {
 		l.spec.Info = append(l.spec.Info, emptyStdin)
 	case stdin == "":
 		l.note(emptyStdin)
-	case stdin != block.text && !isNamed:
+	case stdin != block.text && !hasPlaceholder:
 		l.note("the job has its own stdin, so each block is only a file: pass %s to the command", block.text)
 	}
-	if (isNamed || l.table.Stdin != block.text) && !slices.Contains(l.table.Inputs, block.text) {
+	if (hasPlaceholder || l.table.Stdin != block.text) && !slices.Contains(l.table.Inputs, block.text) {
 		l.unitInput(block)
 	}
 }
