@@ -7,11 +7,12 @@ import (
 	"time"
 
 	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 )
 
-// checkpointTimeout bounds the calls and transfers for one checkpoint, beyond the wait for the budget.
+// checkpointTimeout ends the work for one checkpoint if it makes no progress, beyond the wait for the budget.
 const checkpointTimeout = 10 * time.Minute
 
 // checkpointRepairer keeps the newest checkpoint of each waiting unit on two online agents. While a unit runs, its agent does
@@ -68,7 +69,7 @@ func (r *checkpointRepairer) track(shard jobs.ShardID, note *records.Note) *chec
 }
 
 func (r *checkpointRepairer) replicate(ctx context.Context, c *checkpointState, note *records.Note, deadline time.Time) {
-	ctx, cancel := context.WithTimeout(ctx, roundLimit+checkpointTimeout)
+	ctx, cancel := blobs.WithStallTimeout(ctx, roundLimit+checkpointTimeout)
 	defer cancel()
 	set, online := checkpointSet(r.Self, note.UnitID(), note.Parts), r.eligible()
 	if time.Since(c.surveyedAt) >= SurveyEvery {

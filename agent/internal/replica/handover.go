@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// handoverTimeout bounds the handover of one set.
+	// handoverTimeout ends the handover of one set if it makes no progress.
 	handoverTimeout = 10 * time.Minute
 	// maxHandovers bounds the sets that are handed over at once.
 	maxHandovers = 4
@@ -79,7 +79,7 @@ func (h *Handover) Receipts(ctx context.Context, job jobs.JobID, pack jobs.Blob,
 }
 
 func (h *Handover) place(ctx context.Context, s Set, members []peer.Member) error {
-	ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
+	ctx, cancel := blobs.WithStallTimeout(ctx, handoverTimeout)
 	defer cancel()
 	receipts, err := h.replicator.place(ctx, s, members)
 	if err != nil {

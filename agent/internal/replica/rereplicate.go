@@ -12,11 +12,12 @@ import (
 )
 
 const (
-	// reportTimeout bounds the work for one report with a small pack. A larger pack gets more time.
+	// reportTimeout ends the work for one report if it makes no progress.
 	reportTimeout = 30 * time.Second
 	// maxConcurrentReports bounds the reports that are handled at once.
 	maxConcurrentReports = 8
-	// maxReportBatch and reportBatchTimeout bound RereplicateAll. The steward refuses the remaining reports again at the next sync.
+	// maxReportBatch bounds RereplicateAll, and reportBatchTimeout its time without progress. The steward
+	// refuses the remaining reports again at the next sync.
 	maxReportBatch     = 256
 	reportBatchTimeout = 2 * time.Minute
 )
@@ -35,7 +36,7 @@ func NewRereplicator(r Replicator, reports Reports) *Rereplicator {
 
 // RereplicateAll calls Rereplicate for each report, and logs the failures.
 func (rr *Rereplicator) RereplicateAll(ctx context.Context, ids []jobs.Digest) {
-	ctx, cancel := context.WithTimeout(ctx, reportBatchTimeout)
+	ctx, cancel := blobs.WithStallTimeout(ctx, reportBatchTimeout)
 	defer cancel()
 	var work sync.WaitGroup
 	for _, id := range ids[:min(len(ids), maxReportBatch)] {
@@ -65,7 +66,7 @@ func (rr *Rereplicator) Rereplicate(ctx context.Context, id jobs.Digest) ([]reco
 		offer, err := rr.reports.Get(id)
 		return offer.Receipts, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, reportTimeout+blobs.Patience(min(report.Pack.Size, 2*record.MaxOutcome)))
+	ctx, cancel := blobs.WithStallTimeout(ctx, reportTimeout)
 	defer cancel()
 	r := rr.replicator
 	if err := r.fetch(ctx, blobs.Claim{Job: report.Job, Kind: blobs.Cached}, report.Pack, append(holders, report.Author)...); err != nil {

@@ -1,9 +1,10 @@
 package blobs
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"io"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,10 +18,7 @@ import (
 const (
 	// minForwarded is the size from which a blob is worth a second hop. A smaller one costs round trips, and hardly any bandwidth.
 	minForwarded = 64 << 10
-	// hopSilence is how long a holder waits for a silent predecessor, which may have been switched off. A shorter time would
-	// mistake a crowded link for a silent holder, and then triple the link's load.
-	hopSilence = nextAfter
-	// chainGrace is giver.grace for a chain, whose last transfer starts only when the one before it has ended.
+	// chainGrace is route.grace for a chain, whose last transfer starts only when the one before it has ended.
 	chainGrace = 3
 	// storePause is how long a source gets to store a blob that it has just received.
 	storePause = 500 * time.Millisecond
@@ -32,148 +30,159 @@ type Forwarding struct {
 	Source jobs.AgentID
 	// Sent, if set, is called once, as soon as the remaining transfers are between agents or have ended.
 	Sent func()
+	// Urgent means that units wait for this blob. A PC's rate limit makes a second hop slower than a second copy, so PCs then get
+	// it directly, unless all of its copies would cross the link to one other subnet.
+	Urgent bool
+	// Uplink, if set, is shared by a series of calls. They send all copies directly once it has shown spare capacity.
+	Uplink *Uplink
 }
 
 // Forward is Place for a coordinator, whose one link all inputs must pass. The holders form a chain: the first gets the bytes from
 // here, and each further one fetches them from the one before it, so no machine sends them twice. A holder gets the bytes directly
-// if its fetch fails, or if it is too old to fetch them.
+// if that is faster, if its fetch fails, or if it is too old to fetch them.
 func (c *Client) Forward(ctx context.Context, job jobs.JobID, b jobs.Blob, members []peer.Member, o Forwarding) ([]record.Envelope, error) {
-	f := &chain{client: c, header: header{claim: For(job), blob: b}, sent: func() {}, hops: map[jobs.AgentID]hop{}}
+	f := &chain{client: c, header: header{claim: For(job), blob: b}, uplink: cmp.Or(o.Uplink, new(Uplink)), sent: func() {}}
 	if o.Sent != nil {
 		f.sent = sync.OnceFunc(o.Sent)
 	}
 	defer f.sent()
-	ranked := c.late.last(peer.Holders(b.Digest, members, 2*peer.Copies))
-	var idle, inUse []peer.Member // A PC in use transfers slowly, so it ends the chain.
-	for _, m := range ranked[:min(peer.Copies, len(ranked))] {
-		f.hasOldHolder = f.hasOldHolder || !canFetch(m)
-		if m.InUse() {
-			inUse = append(inUse, m)
-		} else {
-			idle = append(idle, m)
-		}
-	}
-	if b.Size < minForwarded || o.Source.IsZero() && len(idle) == 0 {
+	ranked := c.rankHolders(b, members)
+	if b.Size < minForwarded || len(ranked) == 0 {
 		return c.Place(ctx, For(job), b, members)
 	}
-	var previous chan struct{}
-	for i, m := range append(idle, inUse...) {
-		settled := make(chan struct{})
-		f.hops[m.ID] = hop{after: previous, settle: sync.OnceFunc(func() { close(settled) })}
-		if i < len(idle) {
-			previous = settled
-		}
+	source := peer.Member{ID: o.Source}
+	if i := slices.IndexFunc(members, func(m peer.Member) bool { return m.ID == o.Source }); i >= 0 {
+		source = members[i]
 	}
+	f.plan(c.chainOrder(ranked[:min(peer.Copies, len(ranked))], source), o.Urgent && ranked[0].Class != peer.AlwaysOn)
 	if !o.Source.IsZero() {
-		f.offer(o.Source)
+		f.offer(source)
 	}
-	return c.place(ctx, f.header, ranked, peer.Needed(members), giver{give: f.give, grace: chainGrace})
+	return c.place(ctx, route{header: f.header, give: f.give, grace: chainGrace}, ranked, peer.Copies, peer.Needed(members))
+}
+
+// chainOrder sorts holders so that a blob enters each subnet once. It starts in the subnet of the source, or else of this peer. A PC
+// in use transfers slowly, so it ends the chain.
+func (c *Client) chainOrder(holders []peer.Member, source peer.Member) []peer.Member {
+	const inUse = 2 * peer.Copies
+	position := func(m peer.Member) int {
+		p := 2 + slices.IndexFunc(holders, func(other peer.Member) bool { return peer.SameSubnet(m, other) })
+		if source.Address != "" && peer.SameSubnet(m, source) {
+			p = 0
+		} else if c.isClose(m) {
+			p = 1
+		}
+		if m.InUse() {
+			p += inUse
+		}
+		return p
+	}
+	return slices.SortedStableFunc(slices.Values(holders), func(a, b peer.Member) int { return cmp.Compare(position(a), position(b)) })
 }
 
 func canFetch(m peer.Member) bool { return m.Revision >= peer.RevisionForward }
 
 // chain is the state of one call of Forward.
 type chain struct {
-	client       *Client
-	header       header
-	hops         map[jobs.AgentID]hop // of the first choices
-	hasOldHolder bool
+	client *Client
+	header header
+	uplink *Uplink
+	hops   map[jobs.AgentID]hop // of the first choices
+	// hasDirectHop is set if a holder gets the bytes from here although another one could supply them.
+	hasDirectHop bool
 	sent         func()
 
-	mu     sync.Mutex   // guards source
-	source jobs.AgentID // the agent that the next holder fetches from; zero while there is none
+	mu      sync.Mutex    // guards sources
+	sources []peer.Member // the agents that have the blob and can pass it on, in the order in which they got it
 }
 
 // hop is a holder's place in a chain.
 type hop struct {
-	after  <-chan struct{} // closed when the holder before it has settled; nil for the first
-	settle func()          // is called when this one has the blob, has failed or takes too long
+	isDirect bool
+	after    <-chan struct{} // closed when the holder before it has settled; nil for the first
+	settle   func()          // is called when this one has the blob, has failed, or is not worth waiting for
 }
 
-// offer makes an agent that has the blob the source for the next holder.
-func (f *chain) offer(source jobs.AgentID) {
+// plan links the holders in their order.
+func (f *chain) plan(holders []peer.Member, prefersDirect bool) {
+	f.hops = map[jobs.AgentID]hop{}
+	var previous chan struct{}
+	for i, m := range holders {
+		isLastInRemoteSubnet := i == peer.Copies-1 && !f.client.isClose(m) &&
+			!slices.ContainsFunc(holders, func(other peer.Member) bool { return !peer.SameSubnet(m, other) })
+		isDirect := !canFetch(m) || prefersDirect && !isLastInRemoteSubnet
+		f.hasDirectHop = f.hasDirectHop || isDirect
+		settled := make(chan struct{})
+		f.hops[m.ID] = hop{isDirect: isDirect, after: previous, settle: sync.OnceFunc(func() { close(settled) })}
+		if !m.InUse() {
+			previous = settled
+		}
+	}
+}
+
+// offer makes an agent that has the blob a source for the next holders.
+func (f *chain) offer(source peer.Member) {
 	f.mu.Lock()
-	f.source = source
+	f.sources = append(f.sources, source)
 	f.mu.Unlock()
-	if !f.hasOldHolder {
+	if !f.hasDirectHop && !f.uplink.hasSpareCapacity() {
 		f.sent()
 	}
 }
 
-func (f *chain) give(ctx context.Context, m peer.Member) (record.Envelope, error) {
+// sourceFor returns the newest source in a holder's subnet, or else the newest of all, or zero.
+func (f *chain) sourceFor(m peer.Member) (source jobs.AgentID) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	isClose := false
+	for _, s := range f.sources {
+		if same := peer.SameSubnet(s, m); same || !isClose {
+			source, isClose = s.ID, same
+		}
+	}
+	return source
+}
+
+// give gives the blob to one holder. The next holder does not wait for one that is silent, or that a low rate limit slows.
+func (f *chain) give(ctx context.Context, m peer.Member) (receipt record.Envelope, err error) {
 	place, isInChain := f.hops[m.ID]
 	if !isInChain { // It stands in for a first choice.
-		place.settle = func() {}
+		place = hop{isDirect: !canFetch(m), settle: func() {}}
 	}
 	defer place.settle()
-	if place.after != nil && canFetch(m) {
-		<-place.after // Every transfer ends with ctx.
+	isDirect := func() bool { return place.isDirect || f.uplink.hasSpareCapacity() }
+	if place.after != nil && !isDirect() {
+		if err := awaitTurn(ctx, place.after); err != nil {
+			return receipt, err
+		}
 	}
-	receipt, err := f.askToFetch(ctx, m)
-	isLate := false
-	if err != nil && ctx.Err() == nil {
-		receipt, isLate, err = f.sendDirectly(ctx, m, place.settle)
+	ctx, stop := afterSilence(ctx, nextAfter, place.settle)
+	defer stop()
+	var isSlow, isRateLimited atomic.Bool
+	h, began := f.header, time.Now()
+	h.onProgress = func(p progress) {
+		elapsed := time.Since(began)
+		if isRateLimited.Store(p.isRateLimited); p.isRateLimited && elapsed >= askEvery && float64(p.received) < fairRate*elapsed.Seconds() {
+			isSlow.Store(true)
+			place.settle()
+		}
 	}
-	if err == nil && !isLate && !m.InUse() {
-		f.offer(m.ID)
+	if !isDirect() {
+		h.source = f.sourceFor(m)
+	}
+	if h.isForwarded() {
+		receipt, err = f.client.giveTo(ctx, h, m)
+	}
+	if !h.isForwarded() || err != nil && ctx.Err() == nil {
+		h.source = jobs.AgentID{}
+		end := f.uplink.begin(h.blob.Size)
+		receipt, err = f.client.giveTo(ctx, h, m)
+		end(err == nil, isRateLimited.Load())
+	}
+	if err == nil && !isSlow.Load() && !m.InUse() {
+		f.offer(m)
 	}
 	return receipt, err
-}
-
-var errNoSource = errors.New("the holder cannot fetch the blob from another agent")
-
-// askToFetch has a holder fetch the blob from the chain's source. The coordinator cannot see that transfer's progress, so it allows
-// only the time that two idle PCs need, or that of a PC in use.
-func (f *chain) askToFetch(ctx context.Context, m peer.Member) (record.Envelope, error) {
-	h := f.header
-	f.mu.Lock()
-	h.source = f.source
-	f.mu.Unlock()
-	if h.source.IsZero() || !canFetch(m) {
-		return record.Envelope{}, errNoSource
-	}
-	limit := hopSilence + timeAtFairRate(h.blob.Size)
-	if m.InUse() {
-		limit = hopSilence + Patience(h.blob.Size)
-	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	return f.client.giveTo(ctx, h, m)
-}
-
-// sendDirectly sends the bytes from here. It calls release if the holder stays silent or falls behind fairRate, so that the next
-// one does not wait for it.
-func (f *chain) sendDirectly(ctx context.Context, m peer.Member, release func()) (receipt record.Envelope, isLate bool, err error) {
-	var late atomic.Bool
-	patience := time.AfterFunc(hopSilence, func() {
-		late.Store(true)
-		release()
-	})
-	defer patience.Stop()
-	h, due := f.header, time.Now().Add(hopSilence)
-	h.progress = func(bytes int) {
-		due = due.Add(timeAtFairRate(int64(bytes)))
-		patience.Reset(min(hopSilence, time.Until(due)))
-	}
-	receipt, err = f.client.giveTo(ctx, h, m)
-	return receipt, late.Load(), err
-}
-
-func timeAtFairRate(bytes int64) time.Duration {
-	return time.Duration(float64(bytes) / fairRate * float64(time.Second))
-}
-
-// progressReader reports each read of a blob that is being sent.
-type progressReader struct {
-	io.Reader
-	report func(bytes int)
-}
-
-// Read implements io.Reader.
-func (r progressReader) Read(p []byte) (int, error) {
-	n, err := r.Reader.Read(p)
-	r.report(n)
-	return n, err
 }
 
 // fetchForPut stores the blob of a Put that names a source instead of bringing the bytes.

@@ -21,8 +21,7 @@ type forwardPool struct {
 	blob    jobs.Blob
 	nodes   []*node
 	members []peer.Member
-	sources sync.Map // of the fetches, by holder
-	calls   atomic.Int32
+	sources sync.Map     // of the fetches, by holder
 	fetches atomic.Int32 // that have succeeded
 }
 
@@ -47,9 +46,9 @@ func newForwardPool(t *testing.T, n *network, size int, fakes map[int]*fake) *fo
 		own := blobs.NewClient(holder.store, n, holder.key)
 		own.Throttle = &holder.throttle
 		n.serve(m.Address, blobs.NewService(blobs.ServiceOptions{
-			Store: holder.store, Policy: &holder.rules, Key: holder.key, Throttle: &holder.throttle,
+			Store: holder.store, Policy: &holder.rules, Key: holder.key, Throttle: &holder.throttle, Fetcher: own,
 			Allow: func(context.Context, string) (identity.Caller, error) {
-				return identity.Caller{ID: jobs.KeyID{byte(1 + p.calls.Add(1))}, Role: peer.Coordinator}, nil
+				return identity.Caller{ID: self.ID, Role: peer.Coordinator}, nil
 			},
 			Fetch: func(ctx context.Context, c blobs.Claim, b jobs.Blob, source jobs.AgentID) error {
 				err := own.Fetch(ctx, c, b, members(byID[source]))

@@ -101,8 +101,8 @@ type gate[K comparable] struct {
 }
 
 type lane struct {
-	slots chan struct{}
-	users int // inside or waiting; a lane without any is dropped
+	free  chan struct{} // has a token for each free place
+	users int           // inside or waiting; a lane without any is dropped
 }
 
 func newGate[K comparable](width int) *gate[K] {
@@ -112,13 +112,11 @@ func newGate[K comparable](width int) *gate[K] {
 // enter waits for a place and returns the function that gives it back.
 func (g *gate[K]) enter(ctx context.Context, key K) (leave func(), err error) {
 	l := g.join(key)
-	select {
-	case l.slots <- struct{}{}:
-		return func() { <-l.slots; g.part(key, l) }, nil
-	case <-ctx.Done():
+	if err := awaitTurn(ctx, l.free); err != nil {
 		g.part(key, l)
-		return nil, context.Cause(ctx)
+		return nil, err
 	}
+	return func() { l.free <- struct{}{}; g.part(key, l) }, nil
 }
 
 func (g *gate[K]) join(key K) *lane {
@@ -126,7 +124,10 @@ func (g *gate[K]) join(key K) *lane {
 	defer g.mu.Unlock()
 	l, ok := g.lanes[key]
 	if !ok {
-		l = &lane{slots: make(chan struct{}, g.width)}
+		l = &lane{free: make(chan struct{}, g.width)}
+		for range g.width {
+			l.free <- struct{}{}
+		}
 		g.lanes[key] = l
 	}
 	l.users++

@@ -114,6 +114,8 @@ type fake struct {
 
 	get func(stream gridv1.Blobs_GetServer) error
 	put func(stream gridv1.Blobs_PutServer) (*gridv1.PutReply, error)
+
+	progress func() (*gridv1.PutProgressReply, error)
 }
 
 func (f *fake) Get(_ *gridv1.GetRequest, stream gridv1.Blobs_GetServer) error {
@@ -129,6 +131,15 @@ func (f *fake) Put(stream gridv1.Blobs_PutServer) error {
 		return err
 	}
 	return stream.SendAndClose(reply)
+}
+
+// Progress by default does not answer, like a PC that is frozen.
+func (f *fake) Progress(ctx context.Context, _ *gridv1.PutProgressRequest) (*gridv1.PutProgressReply, error) {
+	if f.progress != nil {
+		return f.progress()
+	}
+	<-ctx.Done()
+	return nil, ctx.Err()
 }
 
 func (n *network) fake(name string, f *fake) *node {
@@ -220,7 +231,10 @@ func (n *network) raw(p *node) gridv1.BlobsClient {
 func (n *network) client(quota int64) (*node, *blobs.Client) {
 	p := n.node("self")
 	p.store = blobs.NewMemory(quota)
-	return p, blobs.NewClient(p.store, n, p.key)
+	c := blobs.NewClient(p.store, n, p.key)
+	c.Throttle = &p.throttle
+	n.t.Cleanup(c.Close)
+	return p, c
 }
 
 func members(nodes ...*node) []peer.Member {

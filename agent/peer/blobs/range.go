@@ -51,15 +51,23 @@ func readRange(s Store, r Range, use func(io.Reader) error) error {
 	}
 	if r.Offset < 0 || r.Content.Size < 0 || r.Content.Size > size-r.Offset {
 		err = jobs.Errorf(jobs.Invalid, "blob %s has no %d bytes at offset %d", short(r.Within), r.Content.Size, r.Offset)
-	} else if seeker, ok := source.(io.Seeker); ok {
-		_, err = seeker.Seek(r.Offset, io.SeekStart)
 	} else {
-		_, err = io.CopyN(io.Discard, source, r.Offset)
+		err = skipTo(source, r.Offset)
 	}
 	if err == nil {
 		err = use(io.LimitReader(source, r.Content.Size))
 	}
 	return errors.Join(err, source.Close())
+}
+
+// skipTo moves a reader from its start to an offset.
+func skipTo(r io.Reader, offset int64) (err error) {
+	if seeker, ok := r.(io.Seeker); ok {
+		_, err = seeker.Seek(offset, io.SeekStart)
+	} else {
+		_, err = io.CopyN(io.Discard, r, offset)
+	}
+	return err
 }
 
 func (w wanted) request() *gridv1.GetRequest {

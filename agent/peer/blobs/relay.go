@@ -11,10 +11,10 @@ import (
 	"idlegrid/jobs"
 )
 
-// arrival is a large blob that this peer is downloading for its own units. Other peers may read it as it arrives, so a file
+// arrival is a large blob that this peer is receiving, as an input's holder or for its own units. Other peers may read it as it arrives, so a file
 // that a whole office needs flows through a tree of PCs at once, instead of reaching one level of the tree after another.
 //
-// A peer relays only after it has received bytes, so readers never wait for each other in a circle. It withholds the last byte
+// A peer relays only to readers that it is ahead of, so readers never wait for each other in a circle. It withholds the last byte
 // until it has verified the blob, so it is never blamed for the wrong bytes of its own source.
 type arrival struct {
 	root *os.Root
@@ -34,12 +34,12 @@ type arrivalKey struct {
 	digest jobs.Digest
 }
 
-// beginArrival tracks the writes to a temporary file, and offers the file to other peers if it is worth relaying. Replicas are
-// not relayed, because their sender is waiting for a receipt. Call end when the blob is stored or has failed.
+// beginArrival tracks the writes to a temporary file, and offers the file to other peers if it is worth relaying.
+// Call end when the blob is stored or has failed.
 func (s *Dir) beginArrival(c Claim, b jobs.Blob, temp string) (a *arrival, end func()) {
 	a = &arrival{root: s.root, temp: temp, size: b.Size, changed: make(chan struct{})}
 	key := arrivalKey{c.Job, b.Digest}
-	if c.Kind == Cached && b.Size >= largeBlob {
+	if (c.Kind == Cached || c.Kind == Input) && b.Size >= largeBlob {
 		s.arrivals.Store(key, a)
 	}
 	return a, func() {
@@ -55,14 +55,14 @@ func arrivalIn(s Store, job jobs.JobID, d jobs.Digest) *arrival {
 		return nil
 	}
 	value, _ := dir.arrivals.Load(arrivalKey{job, d})
-	a, ok := value.(*arrival)
-	if !ok {
-		return nil
-	}
-	if readable, _, _ := a.state(); readable == 0 {
-		return nil
-	}
+	a, _ := value.(*arrival)
 	return a
+}
+
+// isAheadOf reports whether more than so many bytes can be relayed.
+func (a *arrival) isAheadOf(bytes int64) bool {
+	readable, _, _ := a.state()
+	return readable > bytes
 }
 
 func (a *arrival) update(change func()) {
@@ -129,6 +129,12 @@ func (r *arrivalReader) Read(p []byte) (int, error) {
 		}
 	}
 	return 0, io.EOF
+}
+
+// Seek implements io.Seeker.
+func (r *arrivalReader) Seek(offset int64, whence int) (position int64, err error) {
+	r.offset, err = r.file.Seek(offset, whence)
+	return r.offset, err
 }
 
 // Close implements io.Closer.

@@ -84,7 +84,7 @@ func TestWhatIsNotRelayed(t *testing.T) {
 		received int
 		job      jobs.JobID
 	}{
-		"a replica":             {blobs.Input, blobs.ChunkSize, job},
+		"a pack":                {blobs.Pack, blobs.ChunkSize, job},
 		"to another job":        {blobs.Cached, blobs.ChunkSize, otherJob},
 		"before the first byte": {blobs.Cached, 0, job},
 	} {

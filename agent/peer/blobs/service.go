@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync"
 	"time"
 
 	"idlegrid/agent/peer"
@@ -48,7 +49,7 @@ type ReadObserver interface {
 	Reading(caller identity.Caller, job jobs.JobID, d jobs.Digest) (done func(error))
 }
 
-// ServiceOptions are what a Service needs; every field but Fetch.
+// ServiceOptions are what a Service needs; Throttle, Fetch and Fetcher are optional.
 type ServiceOptions struct {
 	Store    Store
 	Policy   Policy
@@ -58,6 +59,8 @@ type ServiceOptions struct {
 	Allow func(ctx context.Context, method string) (identity.Caller, error)
 	// Fetch stores a blob that another agent has; see Client.Forward.
 	Fetch func(ctx context.Context, c Claim, b jobs.Blob, source jobs.AgentID) error
+	// Fetcher is the client that Fetch uses. Progress reports its downloads.
+	Fetcher *Client
 }
 
 // Service is the server's side of the Blobs protocol.
@@ -65,13 +68,19 @@ type Service struct {
 	gridv1.UnimplementedBlobsServer
 	o     ServiceOptions
 	limit limiter
+	puts  sync.Map // from the putKey of a running Put to its *meter, which is nil if the Put is forwarded
+}
+
+type putKey struct {
+	caller jobs.KeyID
+	digest jobs.Digest
 }
 
 // NewService returns a service on a store, which the caller closes after the server has stopped.
 func NewService(o ServiceOptions) *Service { return &Service{o: o} }
 
-// Get streams a blob that is kept for the job, or is arriving for it. Unless it has just verified the blob, it hashes what it
-// sends: bytes that have changed on the disk end in an error of kind Corrupt, and the blob is gone from the store.
+// Get streams a blob that is kept for the job, or is arriving for it. It hashes a whole blob that it sends, unless it has just
+// verified it: bytes that have changed on the disk end in an error of kind Corrupt, and the blob is gone from the store.
 func (s *Service) Get(req *gridv1.GetRequest, stream gridv1.Blobs_GetServer) error {
 	caller, err := s.o.Allow(stream.Context(), gridv1.Blobs_Get_FullMethodName)
 	if err != nil {
@@ -91,7 +100,7 @@ func (s *Service) Get(req *gridv1.GetRequest, stream gridv1.Blobs_GetServer) err
 	open := func(context.Context) (io.ReadCloser, int64, error) { return s.o.Store.Open(d) }
 	if !s.o.Store.Holds(job, d) {
 		arriving := arrivalIn(s.o.Store, job, d)
-		if arriving == nil {
+		if arriving == nil || !arriving.isAheadOf(req.GetResume()) {
 			return notHere(d)
 		}
 		open = arriving.open
@@ -108,12 +117,16 @@ func (s *Service) Get(req *gridv1.GetRequest, stream gridv1.Blobs_GetServer) err
 	if observer, ok := s.o.Policy.(ReadObserver); ok {
 		done = observer.Reading(caller, job, d)
 	}
-	err = s.send(caller.ID, d, open, stream)
+	err = s.send(caller.ID, d, req.GetResume(), open, stream)
 	done(err)
 	return err
 }
 
-func (s *Service) send(caller jobs.KeyID, d jobs.Digest, open func(context.Context) (io.ReadCloser, int64, error), stream gridv1.Blobs_GetServer) error {
+// opener returns a blob's bytes and their number.
+type opener func(context.Context) (io.ReadCloser, int64, error)
+
+// send streams a blob after its first resume bytes.
+func (s *Service) send(caller jobs.KeyID, d jobs.Digest, resume int64, open opener, stream gridv1.Blobs_GetServer) error {
 	r, size, err := open(stream.Context())
 	if err != nil {
 		return err
@@ -123,13 +136,21 @@ func (s *Service) send(caller jobs.KeyID, d jobs.Digest, open func(context.Conte
 		return errors.Join(err, r.Close())
 	}
 	defer leave()
-	h, source, trusted := sha256.New(), io.Reader(r), isRecentlyVerified(s.o.Store, d, trustedForSending)
+	if resume < 0 || resume > 0 && resume >= size {
+		return errors.Join(jobs.Errorf(jobs.Invalid, "blob %s has no byte at offset %d", short(d), resume), r.Close())
+	}
+	h, source, trusted := sha256.New(), io.Reader(r), resume > 0 || isRecentlyVerified(s.o.Store, d, trustedForSending)
 	if !trusted {
 		source = io.TeeReader(r, h)
 	}
-	err = sendChunks(newPace(stream.Context(), s.o.Throttle), source, size, func(data []byte) error {
-		return stream.Send(&gridv1.GetReply{Data: data})
-	})
+	if err = skipTo(r, resume); err == nil {
+		isFirst := true
+		err = sendChunks(newPace(stream.Context(), s.o.Throttle), source, size-resume, func(data []byte) error {
+			resumed := isFirst && resume > 0
+			isFirst = false
+			return stream.Send(&gridv1.GetReply{Data: data, Resumed: resumed})
+		})
+	}
 	if cerr := r.Close(); err == nil {
 		err = cerr
 	}
@@ -180,11 +201,6 @@ func (s *Service) Put(stream gridv1.Blobs_PutServer) error {
 	if err != nil {
 		return err
 	}
-	leave, err := s.limit.enter(caller.ID, s.o.Throttle.places())
-	if err != nil {
-		return err
-	}
-	defer leave()
 	var chunk gridv1.PutRequest
 	in := &incoming{pace: newPace(stream.Context(), s.o.Throttle), next: func() ([]byte, error) { return nextData(stream, &chunk) }}
 	h, err := readHeader(in.pace, stream, caller.ID)
@@ -197,12 +213,56 @@ func (s *Service) Put(stream gridv1.Blobs_PutServer) error {
 	if caller.Role == peer.Agent {
 		h.claim.Author = caller.ID
 	}
+	end, err := s.beginPut(caller.ID, h, in.pace.meter)
+	if err != nil {
+		return err
+	}
+	defer end()
 	if err := s.store(stream.Context(), caller, h, in); err != nil {
 		return err
 	}
 	failpoint.Hit("blob.receipt")
 	receipt := makeReceipt(s.o.Key, h.claim.Job, h.blob)
-	return stream.SendAndClose(&gridv1.PutReply{Receipt: receipt.ToProto()})
+	return stream.SendAndClose(&gridv1.PutReply{Receipt: receipt.ToProto(), RateLimited: in.pace.meter.isRateLimited()})
+}
+
+// beginPut takes a transfer place, and lets Progress report the Put until end is called. A forwarded Put takes no place: peers
+// that fetch from each other would otherwise use up the places that their downloads need.
+func (s *Service) beginPut(caller jobs.KeyID, h header, m *meter) (end func(), err error) {
+	leave := func() {}
+	if h.isForwarded() {
+		m = nil
+	} else if leave, err = s.limit.enter(caller, s.o.Throttle.places()); err != nil {
+		return nil, err
+	}
+	key := putKey{caller, h.blob.Digest}
+	s.puts.Store(key, m)
+	return func() {
+		s.puts.CompareAndDelete(key, m)
+		leave()
+	}, nil
+}
+
+// Progress reports how much of the caller's running Put of a blob has arrived.
+func (s *Service) Progress(ctx context.Context, req *gridv1.PutProgressRequest) (*gridv1.PutProgressReply, error) {
+	caller, err := s.o.Allow(ctx, gridv1.Blobs_Progress_FullMethodName)
+	if err != nil {
+		return nil, err
+	}
+	d, err := jobs.DigestFromBytes(req.GetDigest())
+	if err != nil {
+		return nil, jobs.Errorf(jobs.Invalid, "progress: %w", err)
+	}
+	value, isRunning := s.puts.Load(putKey{caller.ID, d})
+	m, _ := value.(*meter)
+	if isRunning && m == nil && caller.Role == peer.Coordinator && s.o.Fetcher != nil {
+		value, _ = s.o.Fetcher.downloads.Load(d) // It may be a download for a unit, for which the Put's own fetch waits.
+		m, _ = value.(*meter)
+	}
+	if m == nil {
+		return &gridv1.PutProgressReply{}, nil
+	}
+	return &gridv1.PutProgressReply{Received: m.received.Load(), RateLimited: m.isRateLimited()}, nil
 }
 
 func (s *Service) store(ctx context.Context, caller identity.Caller, h header, r io.Reader) error {
@@ -213,7 +273,7 @@ func (s *Service) store(ctx context.Context, caller identity.Caller, h header, r
 	if s.reuse(ctx, h) {
 		return nil
 	}
-	if !h.source.IsZero() {
+	if h.isForwarded() {
 		return s.fetchForPut(ctx, caller, h)
 	}
 	if err := s.o.Store.Put(h.claim, h.blob, r); err != nil || h.claim.Kind != Checkpoint {
@@ -252,16 +312,18 @@ type header struct {
 	keep  []jobs.Digest // of a checkpoint: what its author needs besides
 	// source, unless zero, is the agent from which the receiver fetches the bytes.
 	source jobs.AgentID
-	// progress, if set, is called while the sender reads the bytes. It does not travel.
-	progress func(bytes int)
+	// onProgress, if set, gets the receiver's reports, the last one with the receipt. It does not travel.
+	onProgress func(progress)
 }
+
+func (h header) isForwarded() bool { return !h.source.IsZero() }
 
 func (h header) toProto() *gridv1.PutHeader {
 	p := &gridv1.PutHeader{Job: h.claim.Job[:], Blob: record.BlobToProto(h.blob), Kind: gridv1.BlobKind(h.claim.Kind), Unit: h.claim.Unit}
 	for _, d := range h.keep {
 		p.Keep = append(p.Keep, d[:])
 	}
-	if !h.source.IsZero() {
+	if h.isForwarded() {
 		p.Source = h.source[:]
 	}
 	return p

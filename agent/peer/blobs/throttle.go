@@ -9,8 +9,13 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// leastRate is how many bytes a second move at least: with less the other end of a transfer would give it up.
-const leastRate = 2 * minRate
+const (
+	// leastRate is the lowest bound in bytes a second, and the share of it that each served transfer needs. Older peers give up
+	// below half of it.
+	leastRate = 32 << 10
+	// turnsPerSecond is how finely the transfers share the network's bound.
+	turnsPerSecond = 32
+)
 
 // Throttle bounds how fast blobs move through this peer, so that its owner's programs have the network and the disk. The
 // zero Throttle and nil bound nothing.
@@ -59,6 +64,16 @@ func (t *Throttle) places() int {
 		return maxTransfers
 	}
 	return min(maxTransfers, int(l.Limit()/leastRate))
+}
+
+// turnSize returns how many bytes a transfer moves before the others get their turn. With a low bound the turns are short, so that
+// each of many transfers shows progress.
+func (t *Throttle) turnSize() int {
+	l := t.networkLimit()
+	if l == nil {
+		return chunkSize
+	}
+	return int(min(max(l.Limit()/turnsPerSecond, minChunk), chunkSize))
 }
 
 func (t *Throttle) diskLimit() *rate.Limiter {

@@ -5,90 +5,89 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"idlegrid/jobs"
 )
 
+// One rule ends a transfer: it has stalled when it has waited maxStall for the other end, and less than minProgress bytes have
+// moved meanwhile. The minimum keeps a peer from holding a place with a byte now and then. The time covers connecting and the
+// receiver's fsync.
 const (
-	// chunkSize is how much of a blob travels in one message: large enough that messages cost little, small
-	// enough that a chunk passes within maxStall on the slowest link served.
-	chunkSize = 256 << 10
-	// maxStall is how long a transfer may stand still. It covers connecting and the other side's fsync.
-	maxStall = 20 * time.Second
-	// minRate, in bytes a second, is what a transfer must average once maxStall is used up, so that a byte
-	// now and then does not hold a place for ever.
-	minRate = 16 << 10
-	// slowRate, in bytes a second, is what who waits for a blob reckons with: an eighth of what a PC in use has for all
-	// its transfers by default.
-	slowRate = 64 << 10
+	maxStall    = 20 * time.Second
+	minProgress = 32 << 10
 )
 
+// The receiver sees only whole messages. They start small, and grow up to chunkSize while each takes less than messageTime.
 const (
-	// fairRate, in bytes a second, is what a peer gives at least that nobody uses: an eighth of what it has then for all
-	// its transfers by default.
-	fairRate = 1 << 20
-	// judgeEvery is for how long a reader waits for a peer before it looks how much came.
-	judgeEvery = 10 * time.Second
-	// worthLeaving is how many times longer than a fetch took so far what is left must take for a peer to be left. All that
-	// is lost with those who are slow is then about a tenth of it at most, also where nobody is faster.
-	worthLeaving = 10
+	chunkSize   = 256 << 10
+	firstChunk  = 2 * minChunk
+	minChunk    = minProgress / 2
+	messageTime = time.Second
 )
 
-// errStalled ends a transfer that stalls or trickles.
-var errStalled = jobs.Errorf(jobs.Unavailable, "the peer is too slow")
+var errStalled = jobs.Errorf(jobs.Unavailable, "the transfer has stalled")
 
-// errSlow is why a peer is left before it has given all: another may be faster.
-var errSlow = jobs.Errorf(jobs.Exhausted, "it gives the blob slowly")
-
-// speed judges how fast a peer gives a blob. What this end takes its time for does not count.
-type speed struct {
-	begun  time.Time     // the fetch, whoever was asked
-	left   int64         // bytes to come
-	moved  int64         // since it was last judged
-	waited time.Duration // for these
+// meter measures the receiving end of a transfer, for the sender.
+type meter struct {
+	received       atomic.Int64 // bytes that have passed the throttle
+	throttled, net atomic.Int64 // nanoseconds spent waiting for the throttle, and for the stream
 }
 
-// gave counts what came, and returns errSlow if others had better be asked. With less than minRate pace gives up.
-func (s *speed) gave(n int, waited time.Duration) error {
-	s.left, s.moved, s.waited = s.left-int64(n), s.moved+int64(n), s.waited+waited
-	if s.waited < judgeEvery {
-		return nil
-	}
-	rate := float64(s.moved) / s.waited.Seconds()
-	s.moved, s.waited = 0, 0
-	if rate >= minRate && rate < fairRate && float64(s.left)/rate > worthLeaving*time.Since(s.begun).Seconds() {
-		return errSlow
-	}
-	return nil
-}
+// isRateLimited reports whether the receiver's own limit, rather than the network or the sender, sets the transfer's speed.
+func (m *meter) isRateLimited() bool { return m.throttled.Load() > m.net.Load() }
 
-// Patience is how long a blob of so many bytes may take to a few peers that are in use, beside what small ones take.
-func Patience(size int64) time.Duration { return time.Duration(size/slowRate) * time.Second }
-
-// pace gives up on a peer that stalls or trickles. Neither end of a gRPC stream has a deadline for one
-// message, so each step that blocks on the stream runs in a goroutine of its own. A step that is given up
-// ends when its stream does: the caller must then return from the handler, or cancel the stream's context.
+// pace applies the stall rule and the throttle to one end of a stream. A gRPC stream has no deadline for one message, so each
+// step that blocks on it runs in a goroutine of its own. After a stall, that step ends only with the stream: the caller must
+// return from the handler, or cancel the stream's context.
 type pace struct {
-	start    time.Time
-	moved    int64           // bytes so far
 	ctx      context.Context // of the stream
 	throttle *Throttle       // of this end
+	meter    *meter
+	moved    int64 // bytes that this end has sent or received
+
+	mu       sync.Mutex // guards the fields below
+	credit   int64      // bytes since the stall timeout last restarted
+	left     time.Duration
+	stepTime time.Time // when left was last updated during a step; zero between steps
 }
 
 func newPace(ctx context.Context, t *Throttle) *pace {
-	return &pace{start: time.Now(), ctx: ctx, throttle: t}
+	return &pace{ctx: ctx, throttle: t, meter: new(meter), left: maxStall}
 }
 
-// hold waits until n bytes may move. That is no fault of the peer's.
-func (p *pace) hold(n int) error {
-	took, err := wait(p.ctx, p.throttle.networkLimit(), n)
-	p.start = p.start.Add(took)
-	return err
+// advance counts bytes that have moved. Any goroutine may call it.
+func (p *pace) advance(bytes int64) {
+	report(p.ctx, running)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.credit += bytes; p.credit < minProgress {
+		return
+	}
+	p.credit, p.left = 0, maxStall
+	if !p.stepTime.IsZero() {
+		p.stepTime = time.Now()
+	}
 }
 
-// awaitStep runs a step and returns its result, or errStalled after a timeout. The step then keeps running, so it must return
-// its result instead of writing to the caller's variables.
+// setWaiting starts or stops the clock of the stall rule, which runs only while this end waits for the other. It returns the time
+// until the transfer stalls.
+func (p *pace) setWaiting(isWaiting bool) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.stepTime.IsZero() {
+		p.left -= time.Since(p.stepTime)
+	}
+	if p.stepTime = (time.Time{}); isWaiting {
+		p.stepTime = time.Now()
+	}
+	return p.left
+}
+
+// awaitStep runs a step and returns its result, or errStalled. The step then keeps running, so it must return its result instead
+// of writing to the caller's variables.
 func awaitStep[T any](p *pace, step func() (T, error)) (T, error) {
 	type result struct {
 		value T
@@ -99,26 +98,22 @@ func awaitStep[T any](p *pace, step func() (T, error)) (T, error) {
 		value, err := step()
 		done <- result{value, err}
 	}()
-	timer := time.NewTimer(p.left())
-	defer timer.Stop()
-	select {
-	case r := <-done:
-		return r.value, r.err
-	case <-timer.C:
-		var zero T
-		return zero, fmt.Errorf("%w: %d bytes in %v", errStalled, p.moved, time.Since(p.start).Round(time.Second))
+	defer p.setWaiting(false)
+	for left := p.setWaiting(true); left > 0; left = p.setWaiting(true) {
+		select {
+		case r := <-done:
+			return r.value, r.err
+		case <-time.After(left):
+		}
 	}
+	var zero T
+	return zero, fmt.Errorf("%w: no progress for %v after %d bytes", errStalled, maxStall, p.moved)
 }
 
 // awaitSend is awaitStep for sending one message.
 func awaitSend[M any](p *pace, send func(M) error, message M) error {
 	_, err := awaitStep(p, func() (struct{}, error) { return struct{}{}, send(message) })
 	return err
-}
-
-func (p *pace) left() time.Duration {
-	earned := time.Duration(p.moved/minRate) * time.Second
-	return min(maxStall, time.Until(p.start.Add(maxStall+earned)))
 }
 
 // incoming reads a stream of data messages as bytes.
@@ -131,43 +126,53 @@ type incoming struct {
 
 // Read implements io.Reader.
 func (r *incoming) Read(p []byte) (int, error) {
-	for len(r.rest) == 0 {
-		if r.err != nil {
+	if len(r.rest) == 0 {
+		if r.fill(); r.err != nil {
 			return 0, r.err
 		}
-		r.err = r.fill()
 	}
 	n := copy(p, r.rest)
 	r.rest = r.rest[n:]
 	return n, nil
 }
 
-func (r *incoming) fill() error {
-	data, err := awaitStep(r.pace, r.next)
-	if err != nil {
-		return err
+// fill receives the next message into r.rest, or sets r.err.
+func (r *incoming) fill() {
+	if r.err == nil {
+		r.rest, r.err = r.receive()
 	}
-	if len(data) == 0 {
-		return jobs.Errorf(jobs.Invalid, "a message without data")
-	}
-	r.pace.moved += int64(len(data))
-	r.rest = data
-	return r.pace.hold(len(data))
 }
 
-// failed returns the error that the stream ended with, if it was one: the fault is then not in the bytes.
-func (r *incoming) failed() error {
-	if errors.Is(r.err, io.EOF) {
-		return nil
+func (r *incoming) receive() ([]byte, error) {
+	p, asked := r.pace, time.Now()
+	data, err := awaitStep(p, r.next)
+	if err != nil {
+		return nil, err
 	}
-	return r.err
+	if len(data) == 0 {
+		return nil, jobs.Errorf(jobs.Invalid, "a message without data")
+	}
+	p.meter.net.Add(int64(time.Since(asked)))
+	p.moved += int64(len(data))
+	for left := len(data); left > 0; {
+		n := min(left, p.throttle.turnSize())
+		took, err := wait(p.ctx, p.throttle.networkLimit(), n)
+		if err != nil {
+			return nil, err
+		}
+		p.meter.throttled.Add(int64(took))
+		p.meter.received.Add(int64(n))
+		p.advance(int64(n))
+		left -= n
+	}
+	return data, nil
 }
 
 // sendChunks cuts the size bytes of r into messages. The data of a message is valid until send returns.
 func sendChunks(p *pace, r io.Reader, size int64, send func(data []byte) error) error {
 	whole := buffers.Get().(*[chunkSize]byte)
-	for left := size; left > 0; left = size - p.moved {
-		buf := whole[:min(left, chunkSize)]
+	for next := firstChunk; p.moved < size; {
+		buf := whole[:min(size-p.moved, int64(min(next, p.throttle.turnSize())))]
 		_, err := io.ReadFull(r, buf)
 		if errors.Is(err, io.EOF) || err == io.ErrUnexpectedEOF {
 			return jobs.Errorf(jobs.Corrupt, "the blob ends before its %d bytes", size)
@@ -175,14 +180,24 @@ func sendChunks(p *pace, r io.Reader, size int64, send func(data []byte) error) 
 		if err != nil {
 			return err
 		}
-		if err := p.hold(len(buf)); err != nil {
+		if _, err := wait(p.ctx, p.throttle.networkLimit(), len(buf)); err != nil {
 			return err
 		}
+		began := time.Now()
 		if err := awaitSend(p, send, buf); err != nil {
 			return err
 		}
 		p.moved += int64(len(buf))
+		p.advance(int64(len(buf)))
+		next = nextChunk(len(buf), time.Since(began))
 	}
 	buffers.Put(whole) // Not after an error: a send that timed out may still read it.
 	return nil
+}
+
+// nextChunk returns the size of the message after one that took some time to send. It grows slowly, because buffers take the
+// first messages at once on any link.
+func nextChunk(last int, took time.Duration) int {
+	growth := min(1.5, messageTime.Seconds()/took.Seconds())
+	return min(max(int(float64(last)*growth), minChunk), chunkSize)
 }

@@ -28,6 +28,8 @@ func (c lateConn) NewStream(context.Context, *grpc.StreamDesc, string, ...grpc.C
 	return c, c.step("open")
 }
 
+func (c lateConn) Invoke(context.Context, string, any, any, ...grpc.CallOption) error { return nil }
+
 func (c lateConn) SendMsg(any) error { return c.step("send") }
 func (c lateConn) CloseSend() error  { return c.step("close") }
 func (c lateConn) RecvMsg(any) error { return c.step("receive") }
@@ -45,7 +47,9 @@ func TestStepEndsAfterItsTimeout(t *testing.T) {
 					}
 				}()
 				go func() {
-					if n, err := receive(t.Context(), conn, wanted{}, nil).Read(make([]byte, 1)); n != 0 || !errors.Is(err, errStalled) {
+					get := &getStream{ctx: t.Context(), conn: conn}
+					in := &incoming{pace: newPace(t.Context(), nil), next: get.next}
+					if n, err := in.Read(make([]byte, 1)); n != 0 || !errors.Is(err, errStalled) {
 						t.Errorf("receive returned %d bytes and %v, expected a timeout", n, err)
 					}
 				}()

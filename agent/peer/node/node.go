@@ -236,7 +236,7 @@ func (n *Node) open(ctx context.Context) error {
 		return err
 	}
 	n.Client = blobs.NewClient(n.Blobs, n.Dialer, id.Key)
-	n.Client.Throttle, n.Client.Introduce = &n.Throttle, n.introduce
+	n.Client.Throttle, n.Client.Introduce, n.Client.Address = &n.Throttle, n.introduce, n.Address
 	n.openReplicas()
 	return n.listen(ctx, id)
 }
@@ -314,7 +314,7 @@ func (n *Node) listen(ctx context.Context, id *identity.Identity) error {
 		gridv1.RegisterReplicasServer(n.Server, recheckService{node: n, policy: policy})
 	}
 	gridv1.RegisterBlobsServer(n.Server, blobs.NewService(blobs.ServiceOptions{
-		Store: n.Blobs, Policy: policy, Key: id.Key, Throttle: &n.Throttle, Allow: rpc.Allow, Fetch: n.fetchFrom,
+		Store: n.Blobs, Policy: policy, Key: id.Key, Throttle: &n.Throttle, Allow: rpc.Allow, Fetch: n.fetchFrom, Fetcher: n.Client,
 	}))
 	return nil
 }

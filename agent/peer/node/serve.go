@@ -143,6 +143,9 @@ func (n *Node) release() error {
 	if n.gossip.Load() == nil && n.o.Network.Packets != nil {
 		err = errors.Join(err, ignoreClosed(n.o.Network.Packets.Close()))
 	}
+	if n.Client != nil {
+		n.Client.Close()
+	}
 	if n.Dialer != nil {
 		n.Dialer.Close()
 	}

@@ -54,6 +54,7 @@ const promised = `
 /grid.v1.Steward/Notes           -      yes     -           -         -       -
 /grid.v1.Blobs/Get               -      yes     yes         yes       yes     -
 /grid.v1.Blobs/Have              -      yes     yes         yes       yes     -
+/grid.v1.Blobs/Progress          -      yes     yes         yes       yes     -
 /grid.v1.Blobs/Put               -      yes     yes         yes       yes     -
 /grid.v1.Blobs/Release           -      yes     -           -         -       -
 /grid.v1.Replicas/Recheck        -      yes     yes         yes       yes     -

@@ -20,9 +20,9 @@ import (
 
 const (
 	// connectionAge makes clients connect anew, so that a renewed certificate comes into use and a role that
-	// was changed counts. Calls under way have connectionGrace to end.
+	// was changed counts. Calls under way have connectionGrace to end, which is enough for a large upload on a slow link.
 	connectionAge   = time.Hour
-	connectionGrace = 30 * time.Minute
+	connectionGrace = 24 * time.Hour
 
 	// connectionIdle is longer than the clients' idleTimeout, so that the side that may want to speak decides.
 	connectionIdle = 3 * idleTimeout

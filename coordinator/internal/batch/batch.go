@@ -1,6 +1,5 @@
 // Package batch schedules the transfers of a job's blobs. Small blobs, whose cost is round trips and disk syncs, go
-// concurrently. Large ones go one at a time, because sharing a slow link would make them time out, until the link has proved
-// to be fast.
+// eight at a time. Large ones go three at a time, so that one travels while another waits for the disk.
 package batch
 
 import (
@@ -20,12 +19,9 @@ import (
 const (
 	// width is the maximum number of concurrent transfers, which is what a peer allows one caller.
 	width = 8
-	// window is the maximum number of bytes in concurrent transfers.
-	window = 2 << 20
-	// fastRate, in bytes a second, is the speed of a large transfer after which fastWidth of them run concurrently. One then
-	// travels while another waits for the disk.
-	fastRate  = 4 << 20
-	fastWidth = 3
+	// window is the maximum number of bytes in concurrent transfers, unless there are at most minWidth of them.
+	window   = 2 << 20
+	minWidth = 3
 	// busyTimeout is how long a transfer is retried while the peer has too many others, and busyPause the mean pause.
 	busyTimeout = time.Minute
 	busyPause   = 100 * time.Millisecond
@@ -36,12 +32,8 @@ func Transfer(ctx context.Context, list []jobs.Blob, send func(context.Context, 
 	group, running := errgroup.WithContext(ctx)
 	room := semaphore.NewWeighted(window)
 	var sent atomic.Int64
-	var fast atomic.Bool
 	for i, b := range list {
-		weight := min(max(b.Size, window/width), window)
-		if fast.Load() {
-			weight = min(weight, window/fastWidth)
-		}
+		weight := min(max(b.Size, window/width), window/minWidth)
 		if i == 0 {
 			weight = window // The first goes alone, so that a peer that refuses everything costs one attempt.
 		}
@@ -49,12 +41,8 @@ func Transfer(ctx context.Context, list []jobs.Blob, send func(context.Context, 
 			break
 		}
 		group.Go(func() error {
-			start := time.Now()
-			if err := RetryBusy(running, func() error { return send(running, b) }); err != nil {
+			if err := retryBusy(running, func() error { return send(running, b) }); err != nil {
 				return err // The room stays taken, so that no further transfer starts.
-			}
-			if b.Size > window/fastWidth {
-				fast.Store(float64(b.Size) >= fastRate*time.Since(start).Seconds())
 			}
 			sent.Add(1)
 			room.Release(weight)
@@ -65,8 +53,8 @@ func Transfer(ctx context.Context, list []jobs.Blob, send func(context.Context, 
 	return int(sent.Load()), err
 }
 
-// RetryBusy calls send again while the peer has too many other transfers.
-func RetryBusy(ctx context.Context, send func() error) error {
+// retryBusy calls send again while the peer has too many other transfers.
+func retryBusy(ctx context.Context, send func() error) error {
 	for start := time.Now(); ; {
 		err := send()
 		if !blobs.IsBusy(err) || time.Since(start) > busyTimeout {

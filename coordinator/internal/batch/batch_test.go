@@ -11,8 +11,8 @@ import (
 	"idlegrid/jobs"
 )
 
-func TestLargeBlobsShareOnlyAFastLink(t *testing.T) {
-	for size, want := range map[int64]time.Duration{0: 3 * time.Second, window / 2: 9 * time.Second, window: 16 * time.Second, fastRate: 7 * time.Second} {
+func TestFewerLargeBlobsTravelAtOnce(t *testing.T) {
+	for size, want := range map[int64]time.Duration{0: 3 * time.Second, window / 4: 5 * time.Second, 8 * window: 6 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			start := time.Now()
 			sent, err := Transfer(t.Context(), slices.Repeat([]jobs.Blob{{Size: size}}, 16), func(context.Context, jobs.Blob) error {
@@ -30,7 +30,7 @@ func TestOnlyBusyPeersAreRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		busy, full := jobs.Errorf(jobs.Exhausted, "too many transfers at once: 8"), jobs.Errorf(jobs.Exhausted, "the disk is full")
 		replies := []error{busy, busy, nil, full, nil}
-		sent, err := Transfer(t.Context(), slices.Repeat([]jobs.Blob{{Size: window}}, 3), func(context.Context, jobs.Blob) (err error) {
+		sent, err := Transfer(t.Context(), slices.Repeat([]jobs.Blob{{Size: window}}, 2), func(context.Context, jobs.Blob) (err error) {
 			err, replies = replies[0], replies[1:]
 			return err
 		})

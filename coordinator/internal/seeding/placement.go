@@ -21,7 +21,6 @@ const maxForwarding = 16
 
 // Holders stores blobs at the members that should hold them. *blobs.Client implements it.
 type Holders interface {
-	Place(ctx context.Context, claim blobs.Claim, b jobs.Blob, members []peer.Member) ([]record.Envelope, error)
 	Forward(ctx context.Context, job jobs.JobID, b jobs.Blob, members []peer.Member, o blobs.Forwarding) ([]record.Envelope, error)
 }
 
@@ -31,6 +30,7 @@ type placement struct {
 	job     jobs.JobID
 	state   *handOver
 	perUnit map[jobs.Blob]bool
+	uplink  blobs.Uplink
 }
 
 // placeAll stops at the first error, and returns the number of blobs that have their holders. The next blob leaves the coordinator
@@ -48,7 +48,7 @@ func (p *placement) placeAll(ctx context.Context, list []jobs.Blob) (int, error)
 			}
 		}
 		forwarding.Go(func() error {
-			err := batch.RetryBusy(ctx, func() error { return p.place(ctx, b, markSent) })
+			err := p.place(ctx, b, markSent)
 			if err == nil {
 				placed.Add(1)
 				markSent()
@@ -66,14 +66,9 @@ func (p *placement) placeAll(ctx context.Context, list []jobs.Blob) (int, error)
 	return int(placed.Load()), err
 }
 
-func (p *placement) place(ctx context.Context, b jobs.Blob, sent func()) (err error) {
-	holders, members := p.seeder.o.Holders, p.seeder.o.Members() // Owners come and go during a long hand-over.
-	// No unit starts before the shared files are placed, and a PC's rate limit makes a second hop slower than a second copy.
-	if first := peer.Holders(b.Digest, members, 1); !p.perUnit[b] && (len(first) == 0 || first[0].Class != peer.AlwaysOn) {
-		_, err = holders.Place(ctx, blobs.For(p.job), b, members)
-	} else {
-		_, err = holders.Forward(ctx, p.job, b, members, blobs.Forwarding{Source: p.downloader(ctx, b, sent), Sent: sent})
-	}
+func (p *placement) place(ctx context.Context, b jobs.Blob, sent func()) error {
+	o := blobs.Forwarding{Source: p.downloader(ctx, b, sent), Sent: sent, Urgent: !p.perUnit[b], Uplink: &p.uplink}
+	_, err := p.seeder.o.Holders.Forward(ctx, p.job, b, p.seeder.o.Members(), o) // Owners come and go during a long hand-over.
 	return err
 }
 
@@ -99,7 +94,7 @@ func (p *placement) watchDownloads(list []jobs.Blob) (stop func()) {
 }
 
 // downloader returns the agent that has fetched a blob from the coordinator, or zero. If a download is under way, it calls sent
-// and waits, for as long as a PC in use may need.
+// and waits for as long as a PC in use may need. A slower download continues, but the blob's holders no longer wait for it.
 func (p *placement) downloader(ctx context.Context, b jobs.Blob, sent func()) jobs.AgentID {
 	p.seeder.mu.Lock()
 	d := p.state.downloads[b.Digest]

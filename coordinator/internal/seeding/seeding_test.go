@@ -94,10 +94,6 @@ func (s *scene) Forward(ctx context.Context, job jobs.JobID, b jobs.Blob, member
 	s.mu.Lock()
 	s.sources[b.Digest] = o.Source
 	s.mu.Unlock()
-	return s.Place(ctx, blobs.For(job), b, members)
-}
-
-func (s *scene) Place(ctx context.Context, _ blobs.Claim, b jobs.Blob, members []peer.Member) ([]record.Envelope, error) {
 	if s.placing != nil {
 		s.placing(ctx)
 	}

@@ -2153,8 +2153,10 @@ type GetRequest struct {
 	Job    []byte                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
 	Digest []byte                 `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"`
 	// If present, only the bytes from offset on that have this size and digest are wanted. Peers before revision 2 ignore it.
-	Range         *Blob `protobuf:"bytes,3,opt,name=range,proto3" json:"range,omitempty"`
-	Offset        int64 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"`
+	Range  *Blob `protobuf:"bytes,3,opt,name=range,proto3" json:"range,omitempty"`
+	Offset int64 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"`
+	// The caller resumes a download, and has this many of the first bytes. The peer may send them all the same.
+	Resume        int64 `protobuf:"varint,5,opt,name=resume,proto3" json:"resume,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2217,9 +2219,18 @@ func (x *GetRequest) GetOffset() int64 {
 	return 0
 }
 
+func (x *GetRequest) GetResume() int64 {
+	if x != nil {
+		return x.Resume
+	}
+	return 0
+}
+
 type GetReply struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Data          []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Data  []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
+	// In the first message only: the data starts after the request's resume bytes.
+	Resumed       bool `protobuf:"varint,2,opt,name=resumed,proto3" json:"resumed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2259,6 +2270,13 @@ func (x *GetReply) GetData() []byte {
 		return x.Data
 	}
 	return nil
+}
+
+func (x *GetReply) GetResumed() bool {
+	if x != nil {
+		return x.Resumed
+	}
+	return false
 }
 
 type HaveRequest struct {
@@ -2599,7 +2617,9 @@ func (*ReleaseReply) Descriptor() ([]byte, []int) {
 type PutReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A signed Receipt.
-	Receipt       *Envelope `protobuf:"bytes,1,opt,name=receipt,proto3" json:"receipt,omitempty"`
+	Receipt *Envelope `protobuf:"bytes,1,opt,name=receipt,proto3" json:"receipt,omitempty"`
+	// The transfer waited longer for the receiver's own rate limit than for the network.
+	RateLimited   bool `protobuf:"varint,2,opt,name=rate_limited,json=rateLimited,proto3" json:"rate_limited,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2641,6 +2661,111 @@ func (x *PutReply) GetReceipt() *Envelope {
 	return nil
 }
 
+func (x *PutReply) GetRateLimited() bool {
+	if x != nil {
+		return x.RateLimited
+	}
+	return false
+}
+
+type PutProgressRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Digest        []byte                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PutProgressRequest) Reset() {
+	*x = PutProgressRequest{}
+	mi := &file_grid_v1_peer_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PutProgressRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PutProgressRequest) ProtoMessage() {}
+
+func (x *PutProgressRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_peer_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PutProgressRequest.ProtoReflect.Descriptor instead.
+func (*PutProgressRequest) Descriptor() ([]byte, []int) {
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *PutProgressRequest) GetDigest() []byte {
+	if x != nil {
+		return x.Digest
+	}
+	return nil
+}
+
+type PutProgressReply struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Zero if the caller has no such Put here.
+	Received int64 `protobuf:"varint,1,opt,name=received,proto3" json:"received,omitempty"`
+	// As in PutReply.
+	RateLimited   bool `protobuf:"varint,2,opt,name=rate_limited,json=rateLimited,proto3" json:"rate_limited,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PutProgressReply) Reset() {
+	*x = PutProgressReply{}
+	mi := &file_grid_v1_peer_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PutProgressReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PutProgressReply) ProtoMessage() {}
+
+func (x *PutProgressReply) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_peer_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PutProgressReply.ProtoReflect.Descriptor instead.
+func (*PutProgressReply) Descriptor() ([]byte, []int) {
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *PutProgressReply) GetReceived() int64 {
+	if x != nil {
+		return x.Received
+	}
+	return 0
+}
+
+func (x *PutProgressReply) GetRateLimited() bool {
+	if x != nil {
+		return x.RateLimited
+	}
+	return false
+}
+
 type ListRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -2649,7 +2774,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[35]
+	mi := &file_grid_v1_peer_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2661,7 +2786,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[35]
+	mi := &file_grid_v1_peer_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2674,7 +2799,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{35}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{37}
 }
 
 type ListReply struct {
@@ -2690,7 +2815,7 @@ type ListReply struct {
 
 func (x *ListReply) Reset() {
 	*x = ListReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[36]
+	mi := &file_grid_v1_peer_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2702,7 +2827,7 @@ func (x *ListReply) String() string {
 func (*ListReply) ProtoMessage() {}
 
 func (x *ListReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[36]
+	mi := &file_grid_v1_peer_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2715,7 +2840,7 @@ func (x *ListReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReply.ProtoReflect.Descriptor instead.
 func (*ListReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{36}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ListReply) GetMembers() []*Member {
@@ -2759,7 +2884,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_grid_v1_peer_proto_msgTypes[37]
+	mi := &file_grid_v1_peer_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2771,7 +2896,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[37]
+	mi := &file_grid_v1_peer_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2784,7 +2909,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{37}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Member) GetId() []byte {
@@ -2859,7 +2984,7 @@ type DialBackRequest struct {
 
 func (x *DialBackRequest) Reset() {
 	*x = DialBackRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[38]
+	mi := &file_grid_v1_peer_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2871,7 +2996,7 @@ func (x *DialBackRequest) String() string {
 func (*DialBackRequest) ProtoMessage() {}
 
 func (x *DialBackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[38]
+	mi := &file_grid_v1_peer_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2884,7 +3009,7 @@ func (x *DialBackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DialBackRequest.ProtoReflect.Descriptor instead.
 func (*DialBackRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{38}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *DialBackRequest) GetAddress() string {
@@ -2904,7 +3029,7 @@ type DialBackReply struct {
 
 func (x *DialBackReply) Reset() {
 	*x = DialBackReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[39]
+	mi := &file_grid_v1_peer_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2916,7 +3041,7 @@ func (x *DialBackReply) String() string {
 func (*DialBackReply) ProtoMessage() {}
 
 func (x *DialBackReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[39]
+	mi := &file_grid_v1_peer_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2929,7 +3054,7 @@ func (x *DialBackReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DialBackReply.ProtoReflect.Descriptor instead.
 func (*DialBackReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{39}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *DialBackReply) GetUnlisted() bool {
@@ -2954,7 +3079,7 @@ type RevocationList struct {
 
 func (x *RevocationList) Reset() {
 	*x = RevocationList{}
-	mi := &file_grid_v1_peer_proto_msgTypes[40]
+	mi := &file_grid_v1_peer_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2966,7 +3091,7 @@ func (x *RevocationList) String() string {
 func (*RevocationList) ProtoMessage() {}
 
 func (x *RevocationList) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[40]
+	mi := &file_grid_v1_peer_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2979,7 +3104,7 @@ func (x *RevocationList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevocationList.ProtoReflect.Descriptor instead.
 func (*RevocationList) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{40}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RevocationList) GetRevocations() []byte {
@@ -3013,7 +3138,7 @@ type Revocations struct {
 
 func (x *Revocations) Reset() {
 	*x = Revocations{}
-	mi := &file_grid_v1_peer_proto_msgTypes[41]
+	mi := &file_grid_v1_peer_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3025,7 +3150,7 @@ func (x *Revocations) String() string {
 func (*Revocations) ProtoMessage() {}
 
 func (x *Revocations) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[41]
+	mi := &file_grid_v1_peer_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3038,7 +3163,7 @@ func (x *Revocations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocations.ProtoReflect.Descriptor instead.
 func (*Revocations) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{41}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Revocations) GetRevoked() []*Revocation {
@@ -3066,7 +3191,7 @@ type Revocation struct {
 
 func (x *Revocation) Reset() {
 	*x = Revocation{}
-	mi := &file_grid_v1_peer_proto_msgTypes[42]
+	mi := &file_grid_v1_peer_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3078,7 +3203,7 @@ func (x *Revocation) String() string {
 func (*Revocation) ProtoMessage() {}
 
 func (x *Revocation) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[42]
+	mi := &file_grid_v1_peer_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3091,7 +3216,7 @@ func (x *Revocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocation.ProtoReflect.Descriptor instead.
 func (*Revocation) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{42}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Revocation) GetKey() []byte {
@@ -3139,7 +3264,7 @@ type InspectRequest struct {
 
 func (x *InspectRequest) Reset() {
 	*x = InspectRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[43]
+	mi := &file_grid_v1_peer_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3151,7 +3276,7 @@ func (x *InspectRequest) String() string {
 func (*InspectRequest) ProtoMessage() {}
 
 func (x *InspectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[43]
+	mi := &file_grid_v1_peer_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3164,7 +3289,7 @@ func (x *InspectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectRequest.ProtoReflect.Descriptor instead.
 func (*InspectRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{43}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *InspectRequest) GetViewer() string {
@@ -3193,7 +3318,7 @@ type InspectReply struct {
 
 func (x *InspectReply) Reset() {
 	*x = InspectReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[44]
+	mi := &file_grid_v1_peer_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3205,7 +3330,7 @@ func (x *InspectReply) String() string {
 func (*InspectReply) ProtoMessage() {}
 
 func (x *InspectReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[44]
+	mi := &file_grid_v1_peer_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3218,7 +3343,7 @@ func (x *InspectReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectReply.ProtoReflect.Descriptor instead.
 func (*InspectReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{44}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *InspectReply) GetBuild() string {
@@ -3304,7 +3429,7 @@ type NodeMeta struct {
 
 func (x *NodeMeta) Reset() {
 	*x = NodeMeta{}
-	mi := &file_grid_v1_peer_proto_msgTypes[45]
+	mi := &file_grid_v1_peer_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3316,7 +3441,7 @@ func (x *NodeMeta) String() string {
 func (*NodeMeta) ProtoMessage() {}
 
 func (x *NodeMeta) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[45]
+	mi := &file_grid_v1_peer_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3329,7 +3454,7 @@ func (x *NodeMeta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeMeta.ProtoReflect.Descriptor instead.
 func (*NodeMeta) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{45}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *NodeMeta) GetPublicKey() []byte {
@@ -3428,7 +3553,7 @@ type Wake struct {
 
 func (x *Wake) Reset() {
 	*x = Wake{}
-	mi := &file_grid_v1_peer_proto_msgTypes[46]
+	mi := &file_grid_v1_peer_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3440,7 +3565,7 @@ func (x *Wake) String() string {
 func (*Wake) ProtoMessage() {}
 
 func (x *Wake) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[46]
+	mi := &file_grid_v1_peer_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3453,7 +3578,7 @@ func (x *Wake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wake.ProtoReflect.Descriptor instead.
 func (*Wake) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{46}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Wake) GetJob() []byte {
@@ -3629,15 +3754,17 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\battempts\x18\x03 \x01(\rR\battempts\x12\x18\n" +
 	"\aoutcome\x18\x04 \x01(\fR\aoutcome\x12!\n" +
 	"\x04pack\x18\x05 \x01(\v2\r.grid.v1.BlobR\x04pack\x12\x16\n" +
-	"\x06author\x18\x06 \x01(\fR\x06author\"s\n" +
+	"\x06author\x18\x06 \x01(\fR\x06author\"\x8b\x01\n" +
 	"\n" +
 	"GetRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\fR\x03job\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\fR\x06digest\x12#\n" +
 	"\x05range\x18\x03 \x01(\v2\r.grid.v1.BlobR\x05range\x12\x16\n" +
-	"\x06offset\x18\x04 \x01(\x03R\x06offset\"\x1e\n" +
+	"\x06offset\x18\x04 \x01(\x03R\x06offset\x12\x16\n" +
+	"\x06resume\x18\x05 \x01(\x03R\x06resume\"8\n" +
 	"\bGetReply\x12\x12\n" +
-	"\x04data\x18\x01 \x01(\fR\x04data\"O\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\x12\x18\n" +
+	"\aresumed\x18\x02 \x01(\bR\aresumed\"O\n" +
 	"\vHaveRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\fR\x03job\x12\x18\n" +
 	"\adigests\x18\x02 \x03(\fR\adigests\x12\x14\n" +
@@ -3658,9 +3785,15 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\x0eReleaseRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\fR\x03job\x12\x14\n" +
 	"\x05units\x18\x02 \x03(\x04R\x05units\"\x0e\n" +
-	"\fReleaseReply\"7\n" +
+	"\fReleaseReply\"Z\n" +
 	"\bPutReply\x12+\n" +
-	"\areceipt\x18\x01 \x01(\v2\x11.grid.v1.EnvelopeR\areceipt\"\r\n" +
+	"\areceipt\x18\x01 \x01(\v2\x11.grid.v1.EnvelopeR\areceipt\x12!\n" +
+	"\frate_limited\x18\x02 \x01(\bR\vrateLimited\",\n" +
+	"\x12PutProgressRequest\x12\x16\n" +
+	"\x06digest\x18\x01 \x01(\fR\x06digest\"Q\n" +
+	"\x10PutProgressReply\x12\x1a\n" +
+	"\breceived\x18\x01 \x01(\x03R\breceived\x12!\n" +
+	"\frate_limited\x18\x02 \x01(\bR\vrateLimited\"\r\n" +
 	"\vListRequest\"s\n" +
 	"\tListReply\x12)\n" +
 	"\amembers\x18\x01 \x03(\v2\x0f.grid.v1.MemberR\amembers\x12\x18\n" +
@@ -3751,11 +3884,12 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\bExchange\x12\x18.grid.v1.ExchangeRequest\x1a\x16.grid.v1.ExchangeReply\x129\n" +
 	"\aSummary\x12\x17.grid.v1.SummaryRequest\x1a\x15.grid.v1.SummaryReply\x12<\n" +
 	"\bFailures\x12\x18.grid.v1.FailuresRequest\x1a\x16.grid.v1.FailuresReply\x125\n" +
-	"\x05Notes\x12\x15.grid.v1.NotesRequest\x1a\x13.grid.v1.NotesReply0\x012\xd6\x01\n" +
+	"\x05Notes\x12\x15.grid.v1.NotesRequest\x1a\x13.grid.v1.NotesReply0\x012\x9a\x02\n" +
 	"\x05Blobs\x12/\n" +
 	"\x03Get\x12\x13.grid.v1.GetRequest\x1a\x11.grid.v1.GetReply0\x01\x120\n" +
 	"\x04Have\x12\x14.grid.v1.HaveRequest\x1a\x12.grid.v1.HaveReply\x12/\n" +
-	"\x03Put\x12\x13.grid.v1.PutRequest\x1a\x11.grid.v1.PutReply(\x01\x129\n" +
+	"\x03Put\x12\x13.grid.v1.PutRequest\x1a\x11.grid.v1.PutReply(\x01\x12B\n" +
+	"\bProgress\x12\x1b.grid.v1.PutProgressRequest\x1a\x19.grid.v1.PutProgressReply\x129\n" +
 	"\aRelease\x12\x17.grid.v1.ReleaseRequest\x1a\x15.grid.v1.ReleaseReply2\xb6\x01\n" +
 	"\aMembers\x120\n" +
 	"\x04List\x12\x14.grid.v1.ListRequest\x1a\x12.grid.v1.ListReply\x12<\n" +
@@ -3777,70 +3911,72 @@ func file_grid_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_grid_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_grid_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
+var file_grid_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
 var file_grid_v1_peer_proto_goTypes = []any{
-	(AgentHealth)(0),        // 0: grid.v1.AgentHealth
-	(BlobKind)(0),           // 1: grid.v1.BlobKind
-	(Role)(0),               // 2: grid.v1.Role
-	(Class)(0),              // 3: grid.v1.Class
-	(*Scope)(nil),           // 4: grid.v1.Scope
-	(*SyncRequest)(nil),     // 5: grid.v1.SyncRequest
-	(*SyncReply)(nil),       // 6: grid.v1.SyncReply
-	(*PushRequest)(nil),     // 7: grid.v1.PushRequest
-	(*Record)(nil),          // 8: grid.v1.Record
-	(*PushReply)(nil),       // 9: grid.v1.PushReply
-	(*Refusal)(nil),         // 10: grid.v1.Refusal
-	(*PullRequest)(nil),     // 11: grid.v1.PullRequest
-	(*PullReply)(nil),       // 12: grid.v1.PullReply
-	(*ExchangeRequest)(nil), // 13: grid.v1.ExchangeRequest
-	(*FailureSample)(nil),   // 14: grid.v1.FailureSample
-	(*Run)(nil),             // 15: grid.v1.Run
-	(*ExchangeReply)(nil),   // 16: grid.v1.ExchangeReply
-	(*UnhealthyAgent)(nil),  // 17: grid.v1.UnhealthyAgent
-	(*NotesRequest)(nil),    // 18: grid.v1.NotesRequest
-	(*NotesReply)(nil),      // 19: grid.v1.NotesReply
-	(*Lease)(nil),           // 20: grid.v1.Lease
-	(*SummaryRequest)(nil),  // 21: grid.v1.SummaryRequest
-	(*SummaryReply)(nil),    // 22: grid.v1.SummaryReply
-	(*LentUnit)(nil),        // 23: grid.v1.LentUnit
-	(*HourlySpend)(nil),     // 24: grid.v1.HourlySpend
-	(*Spend)(nil),           // 25: grid.v1.Spend
-	(*BlobCounts)(nil),      // 26: grid.v1.BlobCounts
-	(*FailuresRequest)(nil), // 27: grid.v1.FailuresRequest
-	(*FailuresReply)(nil),   // 28: grid.v1.FailuresReply
-	(*FailedUnit)(nil),      // 29: grid.v1.FailedUnit
-	(*GetRequest)(nil),      // 30: grid.v1.GetRequest
-	(*GetReply)(nil),        // 31: grid.v1.GetReply
-	(*HaveRequest)(nil),     // 32: grid.v1.HaveRequest
-	(*HaveReply)(nil),       // 33: grid.v1.HaveReply
-	(*PutRequest)(nil),      // 34: grid.v1.PutRequest
-	(*PutHeader)(nil),       // 35: grid.v1.PutHeader
-	(*ReleaseRequest)(nil),  // 36: grid.v1.ReleaseRequest
-	(*ReleaseReply)(nil),    // 37: grid.v1.ReleaseReply
-	(*PutReply)(nil),        // 38: grid.v1.PutReply
-	(*ListRequest)(nil),     // 39: grid.v1.ListRequest
-	(*ListReply)(nil),       // 40: grid.v1.ListReply
-	(*Member)(nil),          // 41: grid.v1.Member
-	(*DialBackRequest)(nil), // 42: grid.v1.DialBackRequest
-	(*DialBackReply)(nil),   // 43: grid.v1.DialBackReply
-	(*RevocationList)(nil),  // 44: grid.v1.RevocationList
-	(*Revocations)(nil),     // 45: grid.v1.Revocations
-	(*Revocation)(nil),      // 46: grid.v1.Revocation
-	(*InspectRequest)(nil),  // 47: grid.v1.InspectRequest
-	(*InspectReply)(nil),    // 48: grid.v1.InspectReply
-	(*NodeMeta)(nil),        // 49: grid.v1.NodeMeta
-	(*Wake)(nil),            // 50: grid.v1.Wake
-	(*Envelope)(nil),        // 51: grid.v1.Envelope
-	(*Chain)(nil),           // 52: grid.v1.Chain
-	(*Failure)(nil),         // 53: grid.v1.Failure
-	(*Blob)(nil),            // 54: grid.v1.Blob
+	(AgentHealth)(0),           // 0: grid.v1.AgentHealth
+	(BlobKind)(0),              // 1: grid.v1.BlobKind
+	(Role)(0),                  // 2: grid.v1.Role
+	(Class)(0),                 // 3: grid.v1.Class
+	(*Scope)(nil),              // 4: grid.v1.Scope
+	(*SyncRequest)(nil),        // 5: grid.v1.SyncRequest
+	(*SyncReply)(nil),          // 6: grid.v1.SyncReply
+	(*PushRequest)(nil),        // 7: grid.v1.PushRequest
+	(*Record)(nil),             // 8: grid.v1.Record
+	(*PushReply)(nil),          // 9: grid.v1.PushReply
+	(*Refusal)(nil),            // 10: grid.v1.Refusal
+	(*PullRequest)(nil),        // 11: grid.v1.PullRequest
+	(*PullReply)(nil),          // 12: grid.v1.PullReply
+	(*ExchangeRequest)(nil),    // 13: grid.v1.ExchangeRequest
+	(*FailureSample)(nil),      // 14: grid.v1.FailureSample
+	(*Run)(nil),                // 15: grid.v1.Run
+	(*ExchangeReply)(nil),      // 16: grid.v1.ExchangeReply
+	(*UnhealthyAgent)(nil),     // 17: grid.v1.UnhealthyAgent
+	(*NotesRequest)(nil),       // 18: grid.v1.NotesRequest
+	(*NotesReply)(nil),         // 19: grid.v1.NotesReply
+	(*Lease)(nil),              // 20: grid.v1.Lease
+	(*SummaryRequest)(nil),     // 21: grid.v1.SummaryRequest
+	(*SummaryReply)(nil),       // 22: grid.v1.SummaryReply
+	(*LentUnit)(nil),           // 23: grid.v1.LentUnit
+	(*HourlySpend)(nil),        // 24: grid.v1.HourlySpend
+	(*Spend)(nil),              // 25: grid.v1.Spend
+	(*BlobCounts)(nil),         // 26: grid.v1.BlobCounts
+	(*FailuresRequest)(nil),    // 27: grid.v1.FailuresRequest
+	(*FailuresReply)(nil),      // 28: grid.v1.FailuresReply
+	(*FailedUnit)(nil),         // 29: grid.v1.FailedUnit
+	(*GetRequest)(nil),         // 30: grid.v1.GetRequest
+	(*GetReply)(nil),           // 31: grid.v1.GetReply
+	(*HaveRequest)(nil),        // 32: grid.v1.HaveRequest
+	(*HaveReply)(nil),          // 33: grid.v1.HaveReply
+	(*PutRequest)(nil),         // 34: grid.v1.PutRequest
+	(*PutHeader)(nil),          // 35: grid.v1.PutHeader
+	(*ReleaseRequest)(nil),     // 36: grid.v1.ReleaseRequest
+	(*ReleaseReply)(nil),       // 37: grid.v1.ReleaseReply
+	(*PutReply)(nil),           // 38: grid.v1.PutReply
+	(*PutProgressRequest)(nil), // 39: grid.v1.PutProgressRequest
+	(*PutProgressReply)(nil),   // 40: grid.v1.PutProgressReply
+	(*ListRequest)(nil),        // 41: grid.v1.ListRequest
+	(*ListReply)(nil),          // 42: grid.v1.ListReply
+	(*Member)(nil),             // 43: grid.v1.Member
+	(*DialBackRequest)(nil),    // 44: grid.v1.DialBackRequest
+	(*DialBackReply)(nil),      // 45: grid.v1.DialBackReply
+	(*RevocationList)(nil),     // 46: grid.v1.RevocationList
+	(*Revocations)(nil),        // 47: grid.v1.Revocations
+	(*Revocation)(nil),         // 48: grid.v1.Revocation
+	(*InspectRequest)(nil),     // 49: grid.v1.InspectRequest
+	(*InspectReply)(nil),       // 50: grid.v1.InspectReply
+	(*NodeMeta)(nil),           // 51: grid.v1.NodeMeta
+	(*Wake)(nil),               // 52: grid.v1.Wake
+	(*Envelope)(nil),           // 53: grid.v1.Envelope
+	(*Chain)(nil),              // 54: grid.v1.Chain
+	(*Failure)(nil),            // 55: grid.v1.Failure
+	(*Blob)(nil),               // 56: grid.v1.Blob
 }
 var file_grid_v1_peer_proto_depIdxs = []int32{
 	4,  // 0: grid.v1.SyncRequest.scope:type_name -> grid.v1.Scope
 	8,  // 1: grid.v1.PushRequest.records:type_name -> grid.v1.Record
-	51, // 2: grid.v1.Record.envelope:type_name -> grid.v1.Envelope
-	52, // 3: grid.v1.Record.chains:type_name -> grid.v1.Chain
-	51, // 4: grid.v1.Record.receipts:type_name -> grid.v1.Envelope
+	53, // 2: grid.v1.Record.envelope:type_name -> grid.v1.Envelope
+	54, // 3: grid.v1.Record.chains:type_name -> grid.v1.Chain
+	53, // 4: grid.v1.Record.receipts:type_name -> grid.v1.Envelope
 	10, // 5: grid.v1.PushReply.refused:type_name -> grid.v1.Refusal
 	4,  // 6: grid.v1.PullRequest.scope:type_name -> grid.v1.Scope
 	8,  // 7: grid.v1.PullReply.records:type_name -> grid.v1.Record
@@ -3848,7 +3984,7 @@ var file_grid_v1_peer_proto_depIdxs = []int32{
 	15, // 9: grid.v1.ExchangeRequest.held:type_name -> grid.v1.Run
 	8,  // 10: grid.v1.ExchangeRequest.checkpoints:type_name -> grid.v1.Record
 	14, // 11: grid.v1.ExchangeRequest.failure_sample:type_name -> grid.v1.FailureSample
-	53, // 12: grid.v1.FailureSample.failure:type_name -> grid.v1.Failure
+	55, // 12: grid.v1.FailureSample.failure:type_name -> grid.v1.Failure
 	15, // 13: grid.v1.ExchangeReply.lend:type_name -> grid.v1.Run
 	15, // 14: grid.v1.ExchangeReply.drop:type_name -> grid.v1.Run
 	8,  // 15: grid.v1.ExchangeReply.checkpoints:type_name -> grid.v1.Record
@@ -3868,17 +4004,17 @@ var file_grid_v1_peer_proto_depIdxs = []int32{
 	25, // 29: grid.v1.HourlySpend.spend:type_name -> grid.v1.Spend
 	4,  // 30: grid.v1.FailuresRequest.shard:type_name -> grid.v1.Scope
 	29, // 31: grid.v1.FailuresReply.units:type_name -> grid.v1.FailedUnit
-	53, // 32: grid.v1.FailedUnit.failure:type_name -> grid.v1.Failure
-	54, // 33: grid.v1.FailedUnit.pack:type_name -> grid.v1.Blob
-	54, // 34: grid.v1.GetRequest.range:type_name -> grid.v1.Blob
+	55, // 32: grid.v1.FailedUnit.failure:type_name -> grid.v1.Failure
+	56, // 33: grid.v1.FailedUnit.pack:type_name -> grid.v1.Blob
+	56, // 34: grid.v1.GetRequest.range:type_name -> grid.v1.Blob
 	35, // 35: grid.v1.PutRequest.header:type_name -> grid.v1.PutHeader
-	54, // 36: grid.v1.PutHeader.blob:type_name -> grid.v1.Blob
+	56, // 36: grid.v1.PutHeader.blob:type_name -> grid.v1.Blob
 	1,  // 37: grid.v1.PutHeader.kind:type_name -> grid.v1.BlobKind
-	51, // 38: grid.v1.PutReply.receipt:type_name -> grid.v1.Envelope
-	41, // 39: grid.v1.ListReply.members:type_name -> grid.v1.Member
+	53, // 38: grid.v1.PutReply.receipt:type_name -> grid.v1.Envelope
+	43, // 39: grid.v1.ListReply.members:type_name -> grid.v1.Member
 	2,  // 40: grid.v1.Member.role:type_name -> grid.v1.Role
 	3,  // 41: grid.v1.Member.class:type_name -> grid.v1.Class
-	46, // 42: grid.v1.Revocations.revoked:type_name -> grid.v1.Revocation
+	48, // 42: grid.v1.Revocations.revoked:type_name -> grid.v1.Revocation
 	2,  // 43: grid.v1.NodeMeta.role:type_name -> grid.v1.Role
 	3,  // 44: grid.v1.NodeMeta.class:type_name -> grid.v1.Class
 	5,  // 45: grid.v1.Records.Sync:input_type -> grid.v1.SyncRequest
@@ -3891,28 +4027,30 @@ var file_grid_v1_peer_proto_depIdxs = []int32{
 	30, // 52: grid.v1.Blobs.Get:input_type -> grid.v1.GetRequest
 	32, // 53: grid.v1.Blobs.Have:input_type -> grid.v1.HaveRequest
 	34, // 54: grid.v1.Blobs.Put:input_type -> grid.v1.PutRequest
-	36, // 55: grid.v1.Blobs.Release:input_type -> grid.v1.ReleaseRequest
-	39, // 56: grid.v1.Members.List:input_type -> grid.v1.ListRequest
-	42, // 57: grid.v1.Members.DialBack:input_type -> grid.v1.DialBackRequest
-	44, // 58: grid.v1.Members.Revoked:input_type -> grid.v1.RevocationList
-	47, // 59: grid.v1.Machine.Inspect:input_type -> grid.v1.InspectRequest
-	6,  // 60: grid.v1.Records.Sync:output_type -> grid.v1.SyncReply
-	9,  // 61: grid.v1.Records.Push:output_type -> grid.v1.PushReply
-	12, // 62: grid.v1.Records.Pull:output_type -> grid.v1.PullReply
-	16, // 63: grid.v1.Steward.Exchange:output_type -> grid.v1.ExchangeReply
-	22, // 64: grid.v1.Steward.Summary:output_type -> grid.v1.SummaryReply
-	28, // 65: grid.v1.Steward.Failures:output_type -> grid.v1.FailuresReply
-	19, // 66: grid.v1.Steward.Notes:output_type -> grid.v1.NotesReply
-	31, // 67: grid.v1.Blobs.Get:output_type -> grid.v1.GetReply
-	33, // 68: grid.v1.Blobs.Have:output_type -> grid.v1.HaveReply
-	38, // 69: grid.v1.Blobs.Put:output_type -> grid.v1.PutReply
-	37, // 70: grid.v1.Blobs.Release:output_type -> grid.v1.ReleaseReply
-	40, // 71: grid.v1.Members.List:output_type -> grid.v1.ListReply
-	43, // 72: grid.v1.Members.DialBack:output_type -> grid.v1.DialBackReply
-	44, // 73: grid.v1.Members.Revoked:output_type -> grid.v1.RevocationList
-	48, // 74: grid.v1.Machine.Inspect:output_type -> grid.v1.InspectReply
-	60, // [60:75] is the sub-list for method output_type
-	45, // [45:60] is the sub-list for method input_type
+	39, // 55: grid.v1.Blobs.Progress:input_type -> grid.v1.PutProgressRequest
+	36, // 56: grid.v1.Blobs.Release:input_type -> grid.v1.ReleaseRequest
+	41, // 57: grid.v1.Members.List:input_type -> grid.v1.ListRequest
+	44, // 58: grid.v1.Members.DialBack:input_type -> grid.v1.DialBackRequest
+	46, // 59: grid.v1.Members.Revoked:input_type -> grid.v1.RevocationList
+	49, // 60: grid.v1.Machine.Inspect:input_type -> grid.v1.InspectRequest
+	6,  // 61: grid.v1.Records.Sync:output_type -> grid.v1.SyncReply
+	9,  // 62: grid.v1.Records.Push:output_type -> grid.v1.PushReply
+	12, // 63: grid.v1.Records.Pull:output_type -> grid.v1.PullReply
+	16, // 64: grid.v1.Steward.Exchange:output_type -> grid.v1.ExchangeReply
+	22, // 65: grid.v1.Steward.Summary:output_type -> grid.v1.SummaryReply
+	28, // 66: grid.v1.Steward.Failures:output_type -> grid.v1.FailuresReply
+	19, // 67: grid.v1.Steward.Notes:output_type -> grid.v1.NotesReply
+	31, // 68: grid.v1.Blobs.Get:output_type -> grid.v1.GetReply
+	33, // 69: grid.v1.Blobs.Have:output_type -> grid.v1.HaveReply
+	38, // 70: grid.v1.Blobs.Put:output_type -> grid.v1.PutReply
+	40, // 71: grid.v1.Blobs.Progress:output_type -> grid.v1.PutProgressReply
+	37, // 72: grid.v1.Blobs.Release:output_type -> grid.v1.ReleaseReply
+	42, // 73: grid.v1.Members.List:output_type -> grid.v1.ListReply
+	45, // 74: grid.v1.Members.DialBack:output_type -> grid.v1.DialBackReply
+	46, // 75: grid.v1.Members.Revoked:output_type -> grid.v1.RevocationList
+	50, // 76: grid.v1.Machine.Inspect:output_type -> grid.v1.InspectReply
+	61, // [61:77] is the sub-list for method output_type
+	45, // [45:61] is the sub-list for method input_type
 	45, // [45:45] is the sub-list for extension type_name
 	45, // [45:45] is the sub-list for extension extendee
 	0,  // [0:45] is the sub-list for field type_name
@@ -3931,7 +4069,7 @@ func file_grid_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_grid_v1_peer_proto_rawDesc), len(file_grid_v1_peer_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   47,
+			NumMessages:   49,
 			NumExtensions: 0,
 			NumServices:   5,
 		},

@@ -447,10 +447,11 @@ var Steward_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
-	Blobs_Get_FullMethodName     = "/grid.v1.Blobs/Get"
-	Blobs_Have_FullMethodName    = "/grid.v1.Blobs/Have"
-	Blobs_Put_FullMethodName     = "/grid.v1.Blobs/Put"
-	Blobs_Release_FullMethodName = "/grid.v1.Blobs/Release"
+	Blobs_Get_FullMethodName      = "/grid.v1.Blobs/Get"
+	Blobs_Have_FullMethodName     = "/grid.v1.Blobs/Have"
+	Blobs_Put_FullMethodName      = "/grid.v1.Blobs/Put"
+	Blobs_Progress_FullMethodName = "/grid.v1.Blobs/Progress"
+	Blobs_Release_FullMethodName  = "/grid.v1.Blobs/Release"
 )
 
 // BlobsClient is the client API for Blobs service.
@@ -463,6 +464,9 @@ type BlobsClient interface {
 	Have(ctx context.Context, in *HaveRequest, opts ...grpc.CallOption) (*HaveReply, error)
 	// Put takes a header first, then the bytes; the receipt comes after they are on disk and verified.
 	Put(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[PutRequest, PutReply], error)
+	// Progress reports how far the caller's running Put of a blob is. The stream cannot show that, because it buffers megabytes
+	// and a forwarded Put has no bytes. Older peers do not implement it.
+	Progress(ctx context.Context, in *PutProgressRequest, opts ...grpc.CallOption) (*PutProgressReply, error)
 	// Release drops the checkpoints of units that the caller put here.
 	Release(ctx context.Context, in *ReleaseRequest, opts ...grpc.CallOption) (*ReleaseReply, error)
 }
@@ -517,6 +521,16 @@ func (c *blobsClient) Put(ctx context.Context, opts ...grpc.CallOption) (grpc.Cl
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Blobs_PutClient = grpc.ClientStreamingClient[PutRequest, PutReply]
 
+func (c *blobsClient) Progress(ctx context.Context, in *PutProgressRequest, opts ...grpc.CallOption) (*PutProgressReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PutProgressReply)
+	err := c.cc.Invoke(ctx, Blobs_Progress_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *blobsClient) Release(ctx context.Context, in *ReleaseRequest, opts ...grpc.CallOption) (*ReleaseReply, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ReleaseReply)
@@ -537,6 +551,9 @@ type BlobsServer interface {
 	Have(context.Context, *HaveRequest) (*HaveReply, error)
 	// Put takes a header first, then the bytes; the receipt comes after they are on disk and verified.
 	Put(grpc.ClientStreamingServer[PutRequest, PutReply]) error
+	// Progress reports how far the caller's running Put of a blob is. The stream cannot show that, because it buffers megabytes
+	// and a forwarded Put has no bytes. Older peers do not implement it.
+	Progress(context.Context, *PutProgressRequest) (*PutProgressReply, error)
 	// Release drops the checkpoints of units that the caller put here.
 	Release(context.Context, *ReleaseRequest) (*ReleaseReply, error)
 	mustEmbedUnimplementedBlobsServer()
@@ -557,6 +574,9 @@ func (UnimplementedBlobsServer) Have(context.Context, *HaveRequest) (*HaveReply,
 }
 func (UnimplementedBlobsServer) Put(grpc.ClientStreamingServer[PutRequest, PutReply]) error {
 	return status.Error(codes.Unimplemented, "method Put not implemented")
+}
+func (UnimplementedBlobsServer) Progress(context.Context, *PutProgressRequest) (*PutProgressReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method Progress not implemented")
 }
 func (UnimplementedBlobsServer) Release(context.Context, *ReleaseRequest) (*ReleaseReply, error) {
 	return nil, status.Error(codes.Unimplemented, "method Release not implemented")
@@ -618,6 +638,24 @@ func _Blobs_Put_Handler(srv interface{}, stream grpc.ServerStream) error {
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Blobs_PutServer = grpc.ClientStreamingServer[PutRequest, PutReply]
 
+func _Blobs_Progress_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PutProgressRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(BlobsServer).Progress(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Blobs_Progress_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(BlobsServer).Progress(ctx, req.(*PutProgressRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Blobs_Release_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ReleaseRequest)
 	if err := dec(in); err != nil {
@@ -646,6 +684,10 @@ var Blobs_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Have",
 			Handler:    _Blobs_Have_Handler,
+		},
+		{
+			MethodName: "Progress",
+			Handler:    _Blobs_Progress_Handler,
 		},
 		{
 			MethodName: "Release",

@@ -16,7 +16,7 @@ import (
 	"idlegrid/jobs/record"
 )
 
-// fetchTimeout bounds the download of a small checkpoint.
+// fetchTimeout bounds the search for a checkpoint, and the time by which its download may exceed the work that it saves.
 const fetchTimeout = 5 * time.Minute
 
 var errInvalid = errors.New("the checkpoint is for another unit, too large, or from outside the job's group")
@@ -132,8 +132,10 @@ func (sv *Saver) fetch(ctx context.Context, n *records.Note) (*executor.Checkpoi
 		return nil, err
 	}
 	// A download that takes longer than the saved work is not worth waiting for.
-	ctx, cancel := context.WithTimeout(ctx, fetchTimeout+min(n.CPU, blobs.Patience(n.Bytes())))
+	ctx, cancel := context.WithTimeout(ctx, fetchTimeout+n.CPU)
 	defer cancel()
+	ctx, stop := blobs.WithStallTimeout(ctx, fetchTimeout)
+	defer stop()
 	checkpoint := &executor.Checkpoint{CPU: n.CPU, Sequence: sv.lastSequence}
 	sources := slices.Concat(n.Holders, []jobs.AgentID{n.Author}, likelyHolders(sv.unit, o.Stewards.Members()))
 	for _, b := range n.Parts {

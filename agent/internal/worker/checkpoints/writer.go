@@ -1,7 +1,6 @@
 package checkpoints
 
 import (
-	"context"
 	"errors"
 	"io"
 	"io/fs"
@@ -21,7 +20,7 @@ import (
 )
 
 const (
-	// placeTimeout bounds the upload of a small checkpoint to its holders.
+	// placeTimeout ends the upload of a checkpoint that makes no progress.
 	placeTimeout = 2 * time.Minute
 	// smallPart is the size up to which a part is stored locally even during a shutdown, because that takes no time.
 	smallPart = 16 << 20
@@ -123,13 +122,13 @@ func (sv *Saver) store(c *executor.Checkpoint) ([]*records.Note, error) {
 		Job: sv.unit.Job, Unit: sv.unit.Unit, Attempt: sv.attempt, Sequence: c.Sequence, CPU: c.CPU,
 		Runtime: sv.shard.Runtime, Lineage: sv.lineage,
 	}
-	var totalBytes, newBytes int64
+	var newBytes int64
 	for i, f := range c.Files {
 		stored, isNew, err := sv.storePart(f, i == 0)
 		if err != nil {
 			return nil, err
 		}
-		if totalBytes += stored.Size; isNew {
+		if isNew {
 			newBytes += stored.Size
 		}
 		checkpoint.Parts = append(checkpoint.Parts, stored)
@@ -144,7 +143,7 @@ func (sv *Saver) store(c *executor.Checkpoint) ([]*records.Note, error) {
 		}
 		parts.Receipts = append(parts.Receipts, n.Receipts()...)
 	}
-	ctx, cancel := context.WithTimeout(sv.m.transfers, placeTimeout+blobs.Patience(totalBytes))
+	ctx, cancel := blobs.WithStallTimeout(sv.m.transfers, placeTimeout)
 	defer cancel()
 	receipts, err := o.Replicator.PlaceCheckpoint(ctx, parts, o.Stewards.Members())
 	if err != nil {

@@ -53,7 +53,7 @@ func (g *Client) BlobReader(ctx context.Context, job jobs.JobID) plan.ReadBlob {
 			ctx := ctx
 			if !mayWake(ctx) {
 				var cancel context.CancelFunc
-				ctx, cancel = context.WithTimeout(ctx, viewListTimeout+blobs.Patience(b.Size))
+				ctx, cancel = blobs.WithStallTimeout(ctx, viewListTimeout)
 				defer cancel()
 			}
 			data, err = g.readBlob(ctx, job, b, g.sourcesOfFile(b))

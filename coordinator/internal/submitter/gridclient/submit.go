@@ -26,7 +26,8 @@ const (
 	// uploadRounds bounds the exchanges of "these are missing" and "here they are": the manifest's own
 	// blobs, what the list of inputs names, and one for a coordinator that restarted meanwhile.
 	uploadRounds = 4
-	uploadTime   = time.Hour
+	// submitTimeout ends a submission in which no upload makes progress.
+	submitTimeout = time.Hour
 )
 
 // Source supplies the bytes of a blob for upload.
@@ -84,7 +85,7 @@ func (g *Client) Submit(ctx context.Context, payload []byte, files map[jobs.Blob
 	if err != nil {
 		return nil, needsCoordinator("submit", err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, uploadTime)
+	ctx, cancel := blobs.WithStallTimeout(ctx, submitTimeout)
 	defer cancel()
 	env := record.Sign(record.TypeManifest, payload, g.Identity().Key)
 	req := &gridv1.SubmitRequest{Manifest: env.ToProto(), Chain: &gridv1.Chain{Certificates: g.Identity().Chain}}

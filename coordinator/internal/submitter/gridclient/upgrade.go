@@ -11,8 +11,6 @@ import (
 
 // SendPackage uploads a package of an agent release to the coordinator.
 func (g *Client) SendPackage(ctx context.Context, data []byte) error {
-	ctx, cancel := context.WithTimeout(ctx, uploadTime)
-	defer cancel()
 	to, err := g.coordinator(ctx)
 	if err == nil {
 		_, err = blobs.Send(ctx, to, peer.UpgradeJob(), jobs.Blob{Digest: jobs.DigestOf(data), Size: int64(len(data))}, bytes.NewReader(data))

@@ -1,0 +1,246 @@
+package blobs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"idlegrid/agent/peer"
+	"idlegrid/jobs"
+)
+
+const (
+	// maxBusy is how long a download without progress keeps asking busy peers.
+	maxBusy = 5 * time.Minute
+	// busyLong is how long a download waits for a busy peer, rather than ask the coordinator or leave its subnet.
+	busyLong = time.Minute
+	// The pause before a busy peer is asked again doubles from busyPause to maxPause.
+	busyPause = 250 * time.Millisecond
+	maxPause  = 4 * time.Second
+)
+
+// backoff returns the pause after a number of earlier pauses, with jitter.
+func backoff(pauses int) time.Duration {
+	pause := min(busyPause<<min(pauses, 8), maxPause)
+	return pause + rand.N(pause)
+}
+
+// wanted is a blob to be read from peers.
+type wanted struct {
+	job  jobs.JobID
+	blob jobs.Blob
+	// take consumes the bytes from their start, and returns an error of kind Corrupt if they are not the blob's. It may be called
+	// again after an error.
+	take func(io.Reader) error
+	// within, unless zero, is the stored blob in which the wanted bytes start at offset.
+	within jobs.Digest
+	offset int64
+	meter  *meter // optional
+}
+
+// errRestart tells take's caller that the bytes so far must be discarded.
+var errRestart = errors.New("the download restarts at another peer")
+
+// download is an io.Reader of a blob's unverified bytes. It asks the members in rounds. When its source fails or is slow, it
+// resumes at the next one.
+type download struct {
+	client *Client
+	ctx    context.Context
+	wanted
+	from  []peer.Member
+	begun time.Time
+
+	round  sourceRound
+	rounds int
+	source *source // nil between two
+	err    error   // why no source is left
+
+	position  int64          // bytes that take has read
+	suppliers []jobs.AgentID // of those bytes
+	// needsOneSupplier is set after bytes from several peers were wrong, so that the next wrong bytes identify their source.
+	needsOneSupplier bool
+	// furthest is the highest position at which a source was left after progress, and progressAt the time of that.
+	furthest   int64
+	progressAt time.Time
+}
+
+// sourceRound is one pass over the members.
+type sourceRound struct {
+	queue     []peer.Member
+	failures  []error
+	mayExist  bool // not every failure was NotFound
+	isWorthy  bool // another round may succeed
+	busy      bool // a member was busy or slow
+	busyClose bool // a member in this subnet was busy
+}
+
+// read passes the blob to w.take until that accepts it. The error is take's own, or says why no member supplied the blob.
+func (c *Client) read(ctx context.Context, w wanted, from []peer.Member) error {
+	d := &download{client: c, ctx: ctx, wanted: w, from: from, begun: time.Now(), progressAt: time.Now()}
+	d.beginRound()
+	defer d.disconnect()
+	for d.source != nil || d.connect() == nil {
+		d.position, d.suppliers = 0, nil
+		switch err := w.take(d); {
+		case err == nil:
+			return nil
+		case d.err != nil:
+			return d.err
+		case errors.Is(err, errRestart):
+		case jobs.KindOf(err) == jobs.Corrupt:
+			d.reject(err)
+		default:
+			return err
+		}
+	}
+	return d.err
+}
+
+// Read implements io.Reader.
+func (d *download) Read(p []byte) (int, error) {
+	for d.err == nil {
+		if d.source == nil {
+			if d.position == d.blob.Size {
+				return 0, io.EOF // The source failed after the last byte.
+			}
+			if err := d.connect(); err != nil {
+				return 0, err
+			}
+		}
+		if d.position > 0 && d.mustRestartAt(d.source.member) {
+			return 0, errRestart
+		}
+		n, err := d.source.readAt(p, d.position)
+		if n > 0 && !slices.Contains(d.suppliers, d.source.member.ID) {
+			d.suppliers = append(d.suppliers, d.source.member.ID)
+		}
+		if d.position += int64(n); err == nil || err == io.EOF {
+			return n, err
+		}
+		d.leaveSource(err)
+	}
+	return 0, d.err
+}
+
+func (d *download) mustRestartAt(m peer.Member) bool {
+	return d.needsOneSupplier && !slices.Contains(d.suppliers, m.ID)
+}
+
+// connect sets d.source to the next member that starts to send the blob, or sets and returns d.err.
+func (d *download) connect() error {
+	for d.source == nil && d.err == nil {
+		if len(d.round.queue) == 0 {
+			d.err = d.awaitNextRound()
+			continue
+		}
+		m := d.round.queue[0]
+		if d.round.queue = d.round.queue[1:]; d.skips(m) {
+			continue
+		}
+		resume := d.position
+		if d.mustRestartAt(m) {
+			resume = 0
+		}
+		var err error
+		if d.source, err = d.client.openSource(d.ctx, d.wanted, m, resume, d.begun); err != nil {
+			d.noteFailure(m, err)
+		}
+	}
+	return d.err
+}
+
+// skips spares the coordinator, and the link to other subnets, while a better source is only busy.
+func (d *download) skips(m peer.Member) bool {
+	if m.ID == d.client.self {
+		return true
+	}
+	return time.Since(d.begun) <= busyLong && (d.round.busy && m.Role == peer.Coordinator || d.round.busyClose && !d.client.isClose(m))
+}
+
+func (d *download) beginRound() { d.round = sourceRound{queue: d.client.stalled.last(slices.Clone(d.from))} }
+
+// awaitNextRound pauses and begins a round, or returns the download's error.
+func (d *download) awaitNextRound() error {
+	r, kind := d.round, jobs.NotFound
+	if r.mayExist {
+		kind = jobs.Unavailable
+	}
+	if len(r.failures) == 0 {
+		return jobs.Errorf(kind, "fetch blob %s: no peer is there that could have it", short(d.blob.Digest))
+	}
+	if !r.isWorthy || time.Since(d.progressAt) > maxBusy {
+		return jobs.Errorf(kind, "fetch blob %s: none of %d peers gave it: %w", short(d.blob.Digest), len(r.failures), errors.Join(r.failures...))
+	}
+	select {
+	case <-d.ctx.Done():
+		return context.Cause(d.ctx)
+	case <-time.After(backoff(d.rounds)):
+	}
+	d.rounds++
+	d.beginRound()
+	return nil
+}
+
+func (d *download) noteFailure(m peer.Member, err error) {
+	if d.ctx.Err() != nil {
+		d.err = context.Cause(d.ctx)
+		return
+	}
+	if errors.Is(err, errStalled) {
+		d.client.stalled.add(m.ID)
+	}
+	r := &d.round
+	if jobs.KindOf(err) == jobs.Exhausted {
+		r.busy, r.isWorthy = true, true
+		r.busyClose = r.busyClose || !errors.Is(err, errSlow) && !m.InUse() && d.client.isClose(m)
+	}
+	r.mayExist = r.mayExist || jobs.KindOf(err) != jobs.NotFound
+	r.failures = append(r.failures, fmt.Errorf("%s: %w", m.ID.Short(), err))
+}
+
+// leaveSource handles a stream that has ended early. A source that made progress is asked again. That happens at once if it was
+// the source that ended the stream, as it does when this end's throttle keeps it waiting.
+func (d *download) leaveSource(err error) {
+	m := d.source.member
+	d.disconnect()
+	d.noteFailure(m, err)
+	if errors.Is(err, errSlow) {
+		d.progressAt = time.Now()
+	}
+	if d.position < d.furthest+minProgress || d.position == d.blob.Size {
+		return
+	}
+	d.furthest, d.progressAt, d.round.isWorthy = d.position, time.Now(), true
+	if jobs.KindOf(err) == jobs.Unavailable && !errors.Is(err, errStalled) {
+		d.round.queue = slices.Insert(d.round.queue, 0, m)
+	}
+}
+
+// reject handles bytes that were not the blob's. A peer gets a strike only if it sent all of them, and reported no error itself.
+func (d *download) reject(err error) {
+	switch s := d.source; {
+	case s == nil && len(d.suppliers) <= 1:
+	case s == nil || slices.ContainsFunc(d.suppliers, func(id jobs.AgentID) bool { return id != s.member.ID }):
+		for _, id := range d.suppliers[:max(1, len(d.suppliers)-1)] { // They broke off.
+			d.client.stalled.add(id)
+		}
+		d.needsOneSupplier, d.furthest = true, 0
+		d.beginRound()
+	default:
+		d.client.strikes.add(s.member.ID)
+		d.noteFailure(s.member, err)
+	}
+	d.disconnect()
+	d.position, d.suppliers = 0, nil
+}
+
+func (d *download) disconnect() {
+	if d.source != nil {
+		d.source.close()
+		d.source = nil
+	}
+}

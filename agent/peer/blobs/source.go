@@ -1,0 +1,132 @@
+package blobs
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"idlegrid/agent/peer"
+	"idlegrid/jobs"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+const (
+	// fairRate, in bytes a second, is an eighth of an idle PC's default limit. Below it, a faster peer is worth looking for.
+	fairRate = 1 << 20
+	// judgeEvery is how long a reader waits for a source before it compares the speed with fairRate.
+	judgeEvery = 10 * time.Second
+	// worthLeaving is how many times longer than the download so far the rest must take for a source to be left. That limits the
+	// search to the first tenth of a download, also where no peer is faster.
+	worthLeaving = 10
+)
+
+// errSlow makes a download resume at another peer, which may be faster.
+var errSlow = jobs.Errorf(jobs.Exhausted, "it gives the blob slowly")
+
+// source is one Get of a download.
+type source struct {
+	member peer.Member
+	in     *incoming
+	offset int64 // in the blob, of the next byte of the stream
+	close  func()
+}
+
+// openSource asks a member for a blob's bytes after the first resume, and waits for the first message.
+func (c *Client) openSource(ctx context.Context, w wanted, m peer.Member, resume int64, begun time.Time) (*source, error) {
+	if !c.strikes.trusted(m.ID) {
+		return nil, jobs.Errorf(jobs.Unavailable, "not asked: gave %d wrong blobs within %v", maxStrikes, strikeTerm)
+	}
+	conn, err := c.dialer.Conn(m.Address, m.ID)
+	if err != nil {
+		return nil, err
+	}
+	leave, err := c.peers.enter(ctx, m.ID)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx) // It ends the stream.
+	s := &source{member: m, close: func() { cancel(); leave() }}
+	p := newPace(ctx, c.Throttle)
+	p.meter = cmp.Or(w.meter, p.meter)
+	request := w.request()
+	request.Resume = resume
+	stream := &getStream{ctx: ctx, conn: conn, request: request, speed: speed{begun: begun, left: w.blob.Size}}
+	s.in = &incoming{pace: p, next: stream.next}
+	if s.in.fill(); s.in.err != nil && s.in.err != io.EOF {
+		s.close()
+		return nil, s.in.err
+	}
+	if stream.reply.GetResumed() {
+		s.offset = resume
+	}
+	return s, nil
+}
+
+// readAt reads from a position in the blob. It discards the bytes before that, which an older peer sends again.
+func (s *source) readAt(p []byte, position int64) (int, error) {
+	if s.offset < position {
+		n, err := io.CopyN(io.Discard, s.in, position-s.offset)
+		if s.offset += n; err != nil {
+			return 0, err
+		}
+	}
+	n, err := s.in.Read(p)
+	s.offset += int64(n)
+	return n, err
+}
+
+// getStream opens a Get at the first call of next, so that the stall rule covers connecting.
+type getStream struct {
+	ctx     context.Context
+	conn    grpc.ClientConnInterface
+	request *gridv1.GetRequest
+	stream  gridv1.Blobs_GetClient
+	reply   gridv1.GetReply // reused, with its buffer
+	speed   speed
+}
+
+func (g *getStream) next() (data []byte, err error) {
+	if g.stream == nil {
+		if g.stream, err = gridv1.NewBlobsClient(g.conn).Get(g.ctx, g.request); err != nil {
+			return nil, err
+		}
+	}
+	if g.speed.isSlow() {
+		return nil, errSlow
+	}
+	asked := time.Now()
+	if err := g.stream.RecvMsg(&g.reply); err != nil {
+		return nil, err
+	}
+	if g.reply.GetResumed() {
+		g.speed.left -= g.request.GetResume()
+	}
+	g.speed.add(len(g.reply.GetData()), time.Since(asked))
+	return g.reply.GetData(), nil
+}
+
+// speed measures how fast a source sends. The time that this end takes does not count.
+type speed struct {
+	begun  time.Time     // of the download, at any source
+	left   int64         // bytes to come
+	moved  int64         // since it was last judged
+	waited time.Duration // for these
+}
+
+func (s *speed) add(bytes int, waited time.Duration) {
+	s.left, s.moved, s.waited = s.left-int64(bytes), s.moved+int64(bytes), s.waited+waited
+}
+
+// isSlow reports whether other peers are worth asking.
+func (s *speed) isSlow() bool {
+	if s.waited < judgeEvery {
+		return false
+	}
+	rate := float64(s.moved) / s.waited.Seconds()
+	isStalling := s.moved < minProgress/2 // The stall rule ends that, and does not ask the peer again.
+	s.moved, s.waited = 0, 0
+	return !isStalling && rate < fairRate && float64(s.left)/rate > worthLeaving*time.Since(s.begun).Seconds()
+}

@@ -1,0 +1,178 @@
+package blobs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"idlegrid/agent/peer"
+	"idlegrid/jobs"
+	"idlegrid/jobs/record"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+// askEvery is how often the sender of a Put asks the receiver for its progress.
+const askEvery = 2 * time.Second
+
+// giveTo gives a blob to one member, which may be this peer itself, and returns its receipt.
+func (c *Client) giveTo(ctx context.Context, h header, m peer.Member) (record.Envelope, error) {
+	if m.ID == c.self {
+		return makeReceipt(c.key, h.claim.Job, h.blob), c.store.Keep(h.claim, h.blob)
+	}
+	places := c.peers
+	if h.isForwarded() {
+		places = c.forwards
+	}
+	leave, err := places.enter(ctx, m.ID)
+	if err != nil {
+		return record.Envelope{}, err
+	}
+	defer leave()
+	report(ctx, running)
+	conn, err := c.dialer.Conn(m.Address, m.ID)
+	if err != nil {
+		return record.Envelope{}, err
+	}
+	receipt, err := c.upload(ctx, h, Peer{conn, m.ID})
+	if jobs.KindOf(err) != jobs.NotFound || c.Introduce == nil || !c.store.Holds(h.claim.Job, h.blob.Digest) {
+		return receipt, err
+	}
+	if introErr := c.Introduce(ctx, conn, h.claim.Job); introErr != nil {
+		return receipt, errors.Join(err, introErr)
+	}
+	return c.upload(ctx, h, Peer{conn, m.ID})
+}
+
+// upload sends a blob from the local store, unless the peer has its bytes already.
+func (c *Client) upload(ctx context.Context, h header, to Peer) (record.Envelope, error) {
+	if h.isForwarded() {
+		return send(ctx, to, h, nil, c.Throttle)
+	}
+	if receipt, sendData, err := c.offer(ctx, to, h); !sendData {
+		return receipt, err
+	}
+	r, _, err := c.store.Open(h.blob.Digest)
+	if err != nil {
+		return record.Envelope{}, err
+	}
+	receipt, err := send(ctx, to, h, r, c.Throttle)
+	if err = errors.Join(err, r.Close()); jobs.KindOf(err) == jobs.Corrupt {
+		err = errors.Join(err, c.store.Verify(ctx, h.blob.Digest)) // if it has rotted here, others' copies are used from now on
+	}
+	return receipt, err
+}
+
+// Peer is a connection and who is at its other end.
+type Peer struct {
+	Conn grpc.ClientConnInterface
+	ID   jobs.KeyID
+}
+
+// Send gives a program or an input, whose bytes r has, to one peer and returns the peer's receipt, verified. It is
+// for those who have no store of their own; others call Replicate.
+func Send(ctx context.Context, to Peer, job jobs.JobID, b jobs.Blob, r io.Reader) (record.Envelope, error) {
+	return send(ctx, to, header{claim: For(job), blob: b}, r, nil)
+}
+
+func send(ctx context.Context, to Peer, h header, r io.Reader, t *Throttle) (record.Envelope, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	reply, err := put(ctx, to.Conn, h, r, t)
+	if err != nil {
+		return record.Envelope{}, fmt.Errorf("send blob %s: %w", short(h.blob.Digest), err)
+	}
+	if h.onProgress != nil && (r != nil || h.isForwarded()) {
+		h.onProgress(progress{received: h.blob.Size, isRateLimited: reply.GetRateLimited()})
+	}
+	e, err := record.FromProto(reply.GetReceipt())
+	if err != nil {
+		return record.Envelope{}, fmt.Errorf("receipt for blob %s: %w", short(h.blob.Digest), err)
+	}
+	return e, CheckReceipt(e, record.Receipt{Holder: to.ID, Blob: h.blob, Job: h.claim.Job})
+}
+
+// put runs a Put; with a nil r it sends only the header. The stream ends with ctx.
+func put(ctx context.Context, conn grpc.ClientConnInterface, h header, r io.Reader, t *Throttle) (*gridv1.PutReply, error) {
+	p := newPace(ctx, t)
+	stream, err := awaitStep(p, func() (gridv1.Blobs_PutClient, error) { return gridv1.NewBlobsClient(conn).Put(ctx) })
+	if err != nil {
+		return nil, err // it may wrap io.EOF, too
+	}
+	defer follow(p, conn, h)()
+	err = awaitSend(p, stream.Send, &gridv1.PutRequest{Header: h.toProto()})
+	if err == nil && r != nil {
+		err = sendChunks(p, r, h.blob.Size, func(data []byte) error { return stream.Send(&gridv1.PutRequest{Data: data}) })
+	}
+	// gRPC's Send says io.EOF when the peer has answered already; the answer is what counts.
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	return awaitStep(p, stream.CloseAndRecv)
+}
+
+// progress is the receiver's view of a Put.
+type progress struct {
+	received      int64
+	isRateLimited bool
+}
+
+// follow polls the receiver of a Put, and counts the bytes that it has received as progress, until stop is called. A receiver
+// cannot claim more than the blob's size, so it cannot keep a transfer open forever.
+func follow(p *pace, conn grpc.ClientConnInterface, h header) (stop func()) {
+	ctx, cancel := context.WithCancel(p.ctx)
+	ended := make(chan struct{})
+	poll := func() {
+		defer close(ended)
+		for counted := int64(0); ctx.Err() == nil; {
+			if now, ok := askProgress(ctx, conn, h, counted); ok {
+				now.received = min(max(now.received, counted), h.blob.Size)
+				p.advance(now.received - counted)
+				if counted = now.received; h.onProgress != nil {
+					h.onProgress(now)
+				}
+			}
+			select {
+			case <-ctx.Done():
+			case <-time.After(askEvery):
+			}
+		}
+	}
+	first := time.AfterFunc(askEvery, poll)
+	return func() {
+		if cancel(); !first.Stop() {
+			<-ended
+		}
+	}
+}
+
+// askProgress returns false if the receiver does not answer, which the stall rule handles.
+func askProgress(ctx context.Context, conn grpc.ClientConnInterface, h header, counted int64) (now progress, ok bool) {
+	reply, err := gridv1.NewBlobsClient(conn).Progress(ctx, &gridv1.PutProgressRequest{Digest: h.blob.Digest[:]})
+	if jobs.KindOf(err) != jobs.Unsupported {
+		return progress{received: reply.GetReceived(), isRateLimited: reply.GetRateLimited()}, err == nil
+	}
+	// An older peer has shown that it is alive. It ends a download of its own that stalls, so a forwarded Put may count on it.
+	if h.isForwarded() {
+		counted += minProgress
+	}
+	return progress{received: counted}, true
+}
+
+// CheckReceipt returns nil if e is a receipt that says exactly what want says, signed by its holder.
+func CheckReceipt(e record.Envelope, want record.Receipt) error {
+	if e.Type != record.TypeReceipt {
+		return jobs.Errorf(jobs.Invalid, "%q is not a receipt", e.Type)
+	}
+	got, err := record.DecodeReceipt(e.Payload)
+	if err != nil {
+		return err
+	}
+	if *got != want {
+		return jobs.Errorf(jobs.Invalid, "receipt of %s for blob %s is about something else", want.Holder.Short(), short(want.Blob.Digest))
+	}
+	return e.Verify(want.Holder)
+}
