@@ -69,7 +69,7 @@ func (c *PacketConn) WriteTo(b []byte, addr net.Addr) (int, error) {
 	c.host.sent.Add(int64(len(b)))
 	times, behind := c.host.net.copies()
 	if times > 0 {
-		delay := c.host.net.delay(c.host.ip, target.Addr())
+		delay := c.host.net.delay(c.host.ip, target.Addr()) + c.host.net.cross(c.host.ip, target.Addr(), len(b))
 		time.AfterFunc(delay, func() { c.host.deliver(target, p) })
 		if times > 1 {
 			time.AfterFunc(delay+behind, func() { c.host.deliver(target, p) })

@@ -7,8 +7,8 @@
 // heals. Everything blocks on channels and timers only, so that it works in a synctest bubble, and in real
 // time too.
 //
-// It does not model bandwidth, reordering within a stream, or routes. Everything here is safe for
-// concurrent use.
+// Only a Link limits bandwidth. The network does not model reordering within a stream, or routes.
+// Everything here is safe for concurrent use.
 package simnet
 
 import (
@@ -33,6 +33,7 @@ type Network struct {
 	hosts     map[netip.Addr]*Host
 	cuts      map[way]struct{}
 	unplugged map[netip.Addr]bool
+	links     []*Link
 }
 
 // way leads from one host to another; the way back is another one.

@@ -97,7 +97,7 @@ func (p *pipe) write(b []byte) (int, error) {
 
 // send puts a piece on its way. The lock is held.
 func (p *pipe) send(x piece) {
-	d := p.from.net.delay(p.from.ip, p.to.ip)
+	d := p.from.net.delay(p.from.ip, p.to.ip) + p.from.net.cross(p.from.ip, p.to.ip, len(x.data))
 	x.due = time.Now().Add(d)
 	p.flight = append(p.flight, x)
 	p.size += len(x.data)

@@ -12,7 +12,6 @@ import (
 	"idlegrid/coordinator/internal/benchsize"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/jobs/manifest"
-	"idlegrid/jobs/record"
 	"idlegrid/jobs/testenv"
 )
 
@@ -54,6 +53,13 @@ func trafficSince(g *gridtest.Grid, before map[*gridtest.Machine]int64, size int
 // expectReplicas checks that each input of a job is on at least three agents that are on.
 func expectReplicas(g *gridtest.Grid, j *gridtest.Job) {
 	g.T.Helper()
+	if err := lackOfReplicas(g, j); err != nil {
+		g.T.Fatal(err)
+	}
+}
+
+// lackOfReplicas returns an error if a blob of the coordinator is on fewer than three agents that are on.
+func lackOfReplicas(g *gridtest.Grid, j *gridtest.Job) error {
 	for _, kept := range g.Coordinator.Node().Blobs.List() {
 		holders := 0
 		for _, m := range g.On() {
@@ -62,9 +68,10 @@ func expectReplicas(g *gridtest.Grid, j *gridtest.Job) {
 			}
 		}
 		if holders < peer.Copies {
-			g.T.Fatalf("%s has %d replicas", kept.Blob, holders)
+			return fmt.Errorf("%s has %d replicas", kept.Blob, holders)
 		}
 	}
+	return nil
 }
 
 func TestOfficeInputTraffic(t *testing.T) {
@@ -101,11 +108,7 @@ func TestOfficeResultTraffic(t *testing.T) {
 	testenv.Slow(t)
 	const units, size = 40, 2 << 20
 	gridtest.Run(t, 8, func(g *gridtest.Grid) {
-		g.Work(func(u gridtest.Unit) gridtest.Result {
-			result := gridtest.Takes(time.Second)(u)
-			result.Outcome.Files = []record.File{{Path: "out", Data: randomBytes(int(u.Number), size)}}
-			return result
-		})
+		g.Work(writesFile(size))
 		before := sent(g)
 		j := g.Submit(units)
 		j.Await(time.Minute)

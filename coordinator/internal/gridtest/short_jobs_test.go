@@ -12,6 +12,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/jobs"
+	"idlegrid/jobs/testenv"
 )
 
 // byProgram lets the units of some programs take their own time, and all others the usual one.
@@ -221,4 +222,40 @@ func TestSmallJobGetsASlotBetweenUnitsOfAnyLength(t *testing.T) {
 			})
 		}
 	}
+}
+
+// Each job is submitted when the result of the one before it has been downloaded, and that job has been sealed.
+func TestSlowLinksOneUnitJobsInARow(t *testing.T) {
+	testenv.Slow(t)
+	const count, unit, mostDelay = 300, time.Second, 3 * time.Second
+	gridtest.Run(t, 3, func(g *gridtest.Grid) {
+		g.Work(gridtest.Takes(unit))
+		sealer, err := g.User.Connect() // A new client for each seal would verify the records of all earlier jobs again.
+		if err != nil {
+			g.T.Fatal(err)
+		}
+		defer sealer.Close()
+		var delays []time.Duration
+		for range count {
+			began, j := time.Now(), g.Submit(1)
+			j.Await(10 * time.Minute)
+			j.Complete()
+			delays = append(delays, time.Since(began)-unit)
+			job, err := sealer.FindJob(g.T.Context(), j.ID.String())
+			if err == nil {
+				_, err = whole(sealer, job).Seal(g.T.Context())
+			}
+			if err != nil {
+				g.T.Fatal(err)
+			}
+		}
+		slowest := slices.Max(delays)
+		position := slices.Index(delays, slowest) + 1
+		slices.Sort(delays)
+		t.Logf("figure: from submission to result, %d jobs take longer than their unit by %s (median) to %s (job %d)",
+			count, delays[count/2].Round(time.Millisecond), slowest.Round(time.Millisecond), position)
+		if slowest > mostDelay {
+			t.Errorf("expected at most %s", mostDelay)
+		}
+	})
 }
