@@ -52,9 +52,13 @@ func (w *Worker) startExchange(ctx context.Context, s *shard, e schedule.Exchang
 }
 
 func (w *Worker) newRequest(s *shard, e schedule.Exchange) *gridv1.ExchangeRequest {
+	s.announcedBytes = w.transferBytes()
 	req := &gridv1.ExchangeRequest{
 		Shard: records.ShardToProto(s.id), Held: s.leases.HeldRuns(), FailedTrials: slices.Clone(s.failedTrials),
-		Slots: uint32(e.Slots), CopySlots: uint32(e.CopySlots), FailureSample: s.failureSample,
+		Slots: uint32(e.Slots), CopySlots: uint32(e.CopySlots), FailureSample: s.failureSample, TransferBytes: s.announcedBytes,
+	}
+	if e.CopySlots > 0 {
+		req.NetworkLimit = w.networkLimit()
 	}
 	if e.Slots == 0 {
 		return req

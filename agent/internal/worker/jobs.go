@@ -67,6 +67,8 @@ type shard struct {
 	failedTrials      []uint64              // bundles; the steward has not acknowledged them yet
 	failureSample     *gridv1.FailureSample // likewise; may be nil
 
+	announcedBytes uint64 // Worker.transferBytes, as of the last exchange or the next
+
 	waitingSince, starvedSince time.Time // see schedule.Shard
 	starvedReleases            int       // likewise
 }

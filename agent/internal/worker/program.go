@@ -193,6 +193,7 @@ func (w *Worker) storeBlob(ctx context.Context, job records.Job, claim blobs.Cla
 		err = dir.Keep(claim, b) // It was unreadable for a while, and may be the last copy.
 	}
 	if jobs.KindOf(err) == jobs.NotFound {
+		defer w.beginDownload(b.Size)()
 		if err = w.o.Storage.Blobs.Fetch(ctx, claim, b, peer.Sources(w.o.Author.ID, b.Digest, w.o.Pool.Members(), sources...)); err == nil {
 			w.o.Hooks.Moved(job, b.Size, 0)
 		}

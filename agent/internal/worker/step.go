@@ -27,6 +27,7 @@ func (w *Worker) step(ctx context.Context, now time.Time) time.Time {
 	shards, plan := w.decide(now)
 	w.carryOut(ctx, &plan, now)
 	w.recordDecision(shards, &plan, now)
+	w.announceTransfers(shards)
 	w.hideParkedOutput()
 	w.noteKeptWork()
 

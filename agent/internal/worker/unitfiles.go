@@ -78,6 +78,9 @@ func (f *unitFiles) copyRange(ctx context.Context, r blobs.Range) (string, error
 	f.mu.Lock()
 	f.paths = append(f.paths, file.Name())
 	f.mu.Unlock()
+	if !o.Storage.Dir.Holds(f.job.ID, r.Within) {
+		defer f.worker.beginDownload(r.Content.Size)()
+	}
 	attempts := 0
 	remote, err := o.Storage.Blobs.CopyRange(ctx, f.job.ID, r, func() []peer.Member { return f.holdersFirst(r.Within) }, func() (io.Writer, error) {
 		if attempts++; attempts == 1 {

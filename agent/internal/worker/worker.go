@@ -25,6 +25,7 @@ type Worker struct {
 	steps        atomic.Int64
 	offers       offers
 	upgrading    atomic.Bool
+	downloading  atomic.Int64 // bytes
 
 	// The worker's goroutine owns the remaining fields.
 	stewards    *link.Stewards

@@ -161,7 +161,9 @@ func (d *download) skips(m peer.Member) bool {
 	return time.Since(d.begun) <= busyLong && (d.round.busy && m.Role == peer.Coordinator || d.round.busyClose && !d.client.isClose(m))
 }
 
-func (d *download) beginRound() { d.round = sourceRound{queue: d.client.stalled.last(slices.Clone(d.from))} }
+func (d *download) beginRound() {
+	d.round = sourceRound{queue: d.client.stalled.last(slices.Clone(d.from))}
+}
 
 // awaitNextRound pauses and begins a round, or returns the download's error.
 func (d *download) awaitNextRound() error {

@@ -18,7 +18,7 @@ import (
 const (
 	// minForwarded is the size from which a blob is worth a second hop. A smaller one costs round trips, and hardly any bandwidth.
 	minForwarded = 64 << 10
-	// chainGrace is route.grace for a chain, whose last transfer starts only when the one before it has ended.
+	// chainGrace lengthens the grace period of a chain, whose last transfer starts only when the one before it has ended.
 	chainGrace = 3
 	// storePause is how long a source gets to store a blob that it has just received.
 	storePause = 500 * time.Millisecond
@@ -58,7 +58,7 @@ func (c *Client) Forward(ctx context.Context, job jobs.JobID, b jobs.Blob, membe
 	if !o.Source.IsZero() {
 		f.offer(source)
 	}
-	return c.place(ctx, route{header: f.header, give: f.give, grace: chainGrace}, ranked, peer.Copies, peer.Needed(members))
+	return c.place(ctx, route{header: f.header, give: f.give, grace: f.grace}, ranked, peer.Copies, peer.Needed(members))
 }
 
 // chainOrder sorts holders so that a blob enters each subnet once. It starts in the subnet of the source, or else of this peer. A PC
@@ -90,7 +90,9 @@ type chain struct {
 	hops   map[jobs.AgentID]hop // of the first choices
 	// hasDirectHop is set if a holder gets the bytes from here although another one could supply them.
 	hasDirectHop bool
-	sent         func()
+	// isUrgent is set if all holders but the last get the bytes directly. Units need not wait for that one.
+	isUrgent bool
+	sent     func()
 
 	mu      sync.Mutex    // guards sources
 	sources []peer.Member // the agents that have the blob and can pass it on, in the order in which they got it
@@ -111,13 +113,20 @@ func (f *chain) plan(holders []peer.Member, prefersDirect bool) {
 		isLastInRemoteSubnet := i == peer.Copies-1 && !f.client.isClose(m) &&
 			!slices.ContainsFunc(holders, func(other peer.Member) bool { return !peer.SameSubnet(m, other) })
 		isDirect := !canFetch(m) || prefersDirect && !isLastInRemoteSubnet
-		f.hasDirectHop = f.hasDirectHop || isDirect
+		f.hasDirectHop, f.isUrgent = f.hasDirectHop || isDirect, prefersDirect && !isDirect
 		settled := make(chan struct{})
 		f.hops[m.ID] = hop{isDirect: isDirect, after: previous, settle: sync.OnceFunc(func() { close(settled) })}
 		if !m.InUse() {
 			previous = settled
 		}
 	}
+}
+
+func (f *chain) grace(took time.Duration) time.Duration {
+	if f.isUrgent {
+		return checkEvery // It is time enough for the last hop to begin.
+	}
+	return usualGrace(chainGrace * took)
 }
 
 // offer makes an agent that has the blob a source for the next holders.
@@ -150,7 +159,8 @@ func (f *chain) give(ctx context.Context, m peer.Member) (receipt record.Envelop
 		place = hop{isDirect: !canFetch(m), settle: func() {}}
 	}
 	defer place.settle()
-	isDirect := func() bool { return place.isDirect || f.uplink.hasSpareCapacity() }
+	// The first holder fetches from Forwarding.Source in any case, because that agent's copy has come from here too.
+	isDirect := func() bool { return place.isDirect || place.after != nil && f.uplink.hasSpareCapacity() }
 	if place.after != nil && !isDirect() {
 		if err := awaitTurn(ctx, place.after); err != nil {
 			return receipt, err
@@ -159,10 +169,9 @@ func (f *chain) give(ctx context.Context, m peer.Member) (receipt record.Envelop
 	ctx, stop := afterSilence(ctx, nextAfter, place.settle)
 	defer stop()
 	var isSlow, isRateLimited atomic.Bool
-	h, began := f.header, time.Now()
+	h := f.header
 	h.onProgress = func(p progress) {
-		elapsed := time.Since(began)
-		if isRateLimited.Store(p.isRateLimited); p.isRateLimited && elapsed >= askEvery && float64(p.received) < fairRate*elapsed.Seconds() {
+		if isRateLimited.Store(p.rateLimit > 0); p.rateLimit > 0 && p.rateLimit < fairRate {
 			isSlow.Store(true)
 			place.settle()
 		}

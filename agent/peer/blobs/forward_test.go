@@ -130,7 +130,7 @@ func TestForwardKeepsItsPace(t *testing.T) {
 	}{
 		"a slow first holder":  {[3]int64{slow, fast, fast}, false, 15 * time.Second, 2},
 		"a slow second holder": {[3]int64{fast, slow, fast}, false, 40 * time.Second, 2},
-		"a slow source":        {[3]int64{slow, fast, fast}, true, 35 * time.Second, 3},
+		"a slow source":        {[3]int64{slow, fast, fast}, true, 85 * time.Second, 3},
 		"a slower last hop":    {[3]int64{fast, fast, 6 << 20}, true, 10 * time.Second, 3},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -60,13 +60,15 @@ func (c *Client) rankHolders(b jobs.Blob, members []peer.Member) []peer.Member {
 type route struct {
 	header
 	give func(context.Context, peer.Member) (record.Envelope, error)
-	// grace is how many times the time until enough members had the blob the others are waited for.
-	grace int
+	// grace returns how long the remaining members are waited for, from the time that the last needed one took.
+	grace func(took time.Duration) time.Duration
 }
+
+func usualGrace(took time.Duration) time.Duration { return max(minGrace, took) }
 
 // directly returns the route on which the bytes are sent from here.
 func (c *Client) directly(h header) route {
-	return route{header: h, grace: 1, give: func(ctx context.Context, m peer.Member) (record.Envelope, error) { return c.giveTo(ctx, h, m) }}
+	return route{header: h, grace: usualGrace, give: func(ctx context.Context, m peer.Member) (record.Envelope, error) { return c.giveTo(ctx, h, m) }}
 }
 
 // placement is the state of one call of place. One goroutine at a time uses it.
@@ -201,7 +203,7 @@ func (p *placement) note(a answer) {
 		return
 	}
 	if p.receipts = append(p.receipts, a.receipt); len(p.receipts) == p.need {
-		p.graceEnd = time.Now().Add(max(minGrace, time.Duration(p.route.grace)*time.Since(c.askedAt)))
+		p.graceEnd = time.Now().Add(p.route.grace(time.Since(c.askedAt)))
 	}
 }
 

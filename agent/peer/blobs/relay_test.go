@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/blobs/blobstest"
@@ -60,17 +62,23 @@ func TestRelay(t *testing.T) {
 				d := startDownload(t, n, blobs.Cached, half)
 				stream, err := n.raw(d.node).Get(t.Context(), &gridv1.GetRequest{Job: job[:], Digest: d.blob.Digest[:]})
 				var got []byte
+				var relayed atomic.Int64
+				time.AfterFunc(time.Second, func() {
+					if n := relayed.Load(); n < half-blobs.ChunkSize { // The last message waits until it is full.
+						t.Errorf("only %d bytes were relayed during the download", n)
+					}
+					test.finish(d)
+				})
 				for err == nil {
 					var reply *gridv1.GetReply
 					reply, err = stream.Recv()
-					if got = append(got, reply.GetData()...); err == nil && len(got) == half {
-						go test.finish(d)
-					}
+					got = append(got, reply.GetData()...)
+					relayed.Store(int64(len(got)))
 				}
 				if test.complete && (!errors.Is(err, io.EOF) || !bytes.Equal(got, d.data)) {
 					t.Errorf("got %d bytes and %v", len(got), err)
 				}
-				if !test.complete && (jobs.KindOf(err) != jobs.Unavailable || len(got) < half || len(got) >= len(d.data)) {
+				if !test.complete && (jobs.KindOf(err) != jobs.Unavailable || len(got) >= len(d.data)) {
 					t.Errorf("got %d bytes and %v, expected a part of the blob and an error of kind Unavailable", len(got), err)
 				}
 			})

@@ -223,7 +223,7 @@ func (s *Service) Put(stream gridv1.Blobs_PutServer) error {
 	}
 	failpoint.Hit("blob.receipt")
 	receipt := makeReceipt(s.o.Key, h.claim.Job, h.blob)
-	return stream.SendAndClose(&gridv1.PutReply{Receipt: receipt.ToProto(), RateLimited: in.pace.meter.isRateLimited()})
+	return stream.SendAndClose(&gridv1.PutReply{Receipt: receipt.ToProto(), RateLimit: in.pace.meter.rateLimit(s.o.Throttle)})
 }
 
 // beginPut takes a transfer place, and lets Progress report the Put until end is called. A forwarded Put takes no place: peers
@@ -262,7 +262,7 @@ func (s *Service) Progress(ctx context.Context, req *gridv1.PutProgressRequest) 
 	if m == nil {
 		return &gridv1.PutProgressReply{}, nil
 	}
-	return &gridv1.PutProgressReply{Received: m.received.Load(), RateLimited: m.isRateLimited()}, nil
+	return &gridv1.PutProgressReply{Received: m.received.Load(), RateLimit: m.rateLimit(s.o.Throttle)}, nil
 }
 
 func (s *Service) store(ctx context.Context, caller identity.Caller, h header, r io.Reader) error {

@@ -50,7 +50,15 @@ func limiterOf(bytes int64) *rate.Limiter {
 	return rate.NewLimiter(rate.Limit(max(bytes, leastRate)), chunkSize)
 }
 
-func (t *Throttle) networkLimit() *rate.Limiter {
+// NetworkLimit returns the network's bound in bytes a second, or 0 if there is none.
+func (t *Throttle) NetworkLimit() int64 {
+	if l := t.networkLimiter(); l != nil {
+		return int64(l.Limit())
+	}
+	return 0
+}
+
+func (t *Throttle) networkLimiter() *rate.Limiter {
 	if t == nil {
 		return nil
 	}
@@ -59,7 +67,7 @@ func (t *Throttle) networkLimit() *rate.Limiter {
 
 // places is how many transfers at once have enough of the network's bound not to be given up by their other ends.
 func (t *Throttle) places() int {
-	l := t.networkLimit()
+	l := t.networkLimiter()
 	if l == nil {
 		return maxTransfers
 	}
@@ -69,11 +77,10 @@ func (t *Throttle) places() int {
 // turnSize returns how many bytes a transfer moves before the others get their turn. With a low bound the turns are short, so that
 // each of many transfers shows progress.
 func (t *Throttle) turnSize() int {
-	l := t.networkLimit()
-	if l == nil {
-		return chunkSize
+	if limit := t.NetworkLimit(); limit > 0 {
+		return int(min(max(limit/turnsPerSecond, minChunk), chunkSize))
 	}
-	return int(min(max(l.Limit()/turnsPerSecond, minChunk), chunkSize))
+	return chunkSize
 }
 
 func (t *Throttle) diskLimit() *rate.Limiter {

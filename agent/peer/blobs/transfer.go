@@ -36,8 +36,14 @@ type meter struct {
 	throttled, net atomic.Int64 // nanoseconds spent waiting for the throttle, and for the stream
 }
 
-// isRateLimited reports whether the receiver's own limit, rather than the network or the sender, sets the transfer's speed.
-func (m *meter) isRateLimited() bool { return m.throttled.Load() > m.net.Load() }
+// rateLimit returns the receiver's own limit if that, rather than the network or the sender, sets the transfer's speed. Otherwise
+// it returns 0.
+func (m *meter) rateLimit(t *Throttle) int64 {
+	if m.throttled.Load() <= m.net.Load() {
+		return 0
+	}
+	return t.NetworkLimit()
+}
 
 // pace applies the stall rule and the throttle to one end of a stream. A gRPC stream has no deadline for one message, so each
 // step that blocks on it runs in a goroutine of its own. After a stall, that step ends only with the stream: the caller must
@@ -156,7 +162,7 @@ func (r *incoming) receive() ([]byte, error) {
 	p.moved += int64(len(data))
 	for left := len(data); left > 0; {
 		n := min(left, p.throttle.turnSize())
-		took, err := wait(p.ctx, p.throttle.networkLimit(), n)
+		took, err := wait(p.ctx, p.throttle.networkLimiter(), n)
 		if err != nil {
 			return nil, err
 		}
@@ -172,6 +178,7 @@ func (r *incoming) receive() ([]byte, error) {
 func sendChunks(p *pace, r io.Reader, size int64, send func(data []byte) error) error {
 	whole := buffers.Get().(*[chunkSize]byte)
 	for next := firstChunk; p.moved < size; {
+		began := time.Now()
 		buf := whole[:min(size-p.moved, int64(min(next, p.throttle.turnSize())))]
 		_, err := io.ReadFull(r, buf)
 		if errors.Is(err, io.EOF) || err == io.ErrUnexpectedEOF {
@@ -180,10 +187,9 @@ func sendChunks(p *pace, r io.Reader, size int64, send func(data []byte) error) 
 		if err != nil {
 			return err
 		}
-		if _, err := wait(p.ctx, p.throttle.networkLimit(), len(buf)); err != nil {
+		if _, err := wait(p.ctx, p.throttle.networkLimiter(), len(buf)); err != nil {
 			return err
 		}
-		began := time.Now()
 		if err := awaitSend(p, send, buf); err != nil {
 			return err
 		}
@@ -195,7 +201,7 @@ func sendChunks(p *pace, r io.Reader, size int64, send func(data []byte) error) 
 	return nil
 }
 
-// nextChunk returns the size of the message after one that took some time to send. It grows slowly, because buffers take the
+// nextChunk returns the size of the message after one that took some time to read and send. It grows slowly, because buffers take the
 // first messages at once on any link.
 func nextChunk(last int, took time.Duration) int {
 	growth := min(1.5, messageTime.Seconds()/took.Seconds())

@@ -86,7 +86,7 @@ func send(ctx context.Context, to Peer, h header, r io.Reader, t *Throttle) (rec
 		return record.Envelope{}, fmt.Errorf("send blob %s: %w", short(h.blob.Digest), err)
 	}
 	if h.onProgress != nil && (r != nil || h.isForwarded()) {
-		h.onProgress(progress{received: h.blob.Size, isRateLimited: reply.GetRateLimited()})
+		h.onProgress(progress{received: h.blob.Size, rateLimit: reply.GetRateLimit()})
 	}
 	e, err := record.FromProto(reply.GetReceipt())
 	if err != nil {
@@ -116,8 +116,8 @@ func put(ctx context.Context, conn grpc.ClientConnInterface, h header, r io.Read
 
 // progress is the receiver's view of a Put.
 type progress struct {
-	received      int64
-	isRateLimited bool
+	received  int64
+	rateLimit int64 // see meter.rateLimit
 }
 
 // follow polls the receiver of a Put, and counts the bytes that it has received as progress, until stop is called. A receiver
@@ -153,7 +153,7 @@ func follow(p *pace, conn grpc.ClientConnInterface, h header) (stop func()) {
 func askProgress(ctx context.Context, conn grpc.ClientConnInterface, h header, counted int64) (now progress, ok bool) {
 	reply, err := gridv1.NewBlobsClient(conn).Progress(ctx, &gridv1.PutProgressRequest{Digest: h.blob.Digest[:]})
 	if jobs.KindOf(err) != jobs.Unsupported {
-		return progress{received: reply.GetReceived(), isRateLimited: reply.GetRateLimited()}, err == nil
+		return progress{received: reply.GetReceived(), rateLimit: reply.GetRateLimit()}, err == nil
 	}
 	// An older peer has shown that it is alive. It ends a download of its own that stalls, so a forwarded Put may count on it.
 	if h.isForwarded() {

@@ -133,7 +133,7 @@ func (r *round) isReservedForOthers(bundle uint64) bool {
 	if r.now.Sub(r.leases.backlog[bundle]) >= otherAgentsFirst {
 		return false
 	}
-	if last := r.leases.lastEnded(bundle); last.agent == r.ask.Agent && r.isOverdue(bundle, last.since, r.now) {
+	if last := r.leases.lastEnded(bundle); last.agent == r.ask.Agent && r.isOverdue(bundle, last.overdueFrom(), r.now) {
 		return r.ask.Others(nil)
 	}
 	failures := r.failedRuns(bundle)

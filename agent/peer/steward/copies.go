@@ -28,6 +28,7 @@ func (r *round) assignCopies(slots int) {
 		// All runs of a bundle share an attempt number, so that their failures cost one retry.
 		g := r.leases.grants[bundle][0]
 		g.agent, g.since, g.headStart, g.attempt = r.ask.Agent, r.now, 0, min(g.attempt, r.ledger.Attempt(bundle))
+		g.transferBytes = 0
 		r.leases.add(bundle, g)
 		// A copy must not fail a unit permanently while the original may still succeed.
 		r.announce(bundle, g.attempt, g.attempt >= r.job.Retries, int(r.job.Bundle))
@@ -54,12 +55,14 @@ func (r *round) lateBundles() []uint64 {
 }
 
 // isLate reports whether a lease has lasted longer than expected, or a copy on the asking agent would finish well before it.
-// work is the seconds that the bundle takes at the typical speed, or 0 if that is not known yet.
+// work is the seconds that the bundle takes at the typical speed, or 0 if that is not known yet. A copy would have
+// the same transfers as the lessee, so the lease also gets the time that the asking agent needs for those.
 func (r *round) isLate(g grant, work float64) bool {
-	if r.now.Sub(g.since) <= minLateAge {
+	transfers := time.Duration(lateFactor * float64(TransferTime(g.transferBytes, r.ask.NetworkLimit)))
+	if r.now.Sub(g.since) <= max(minLateAge, transfers) {
 		return false
 	}
-	age := g.heldFor(r.now).Seconds()
+	age := (g.heldFor(r.now) - transfers).Seconds()
 	theirs, ours := r.leases.sessions[g.agent].capability.speed(), r.session.capability.speed()
 	if work == 0 {
 		return ours >= muchFaster*theirs

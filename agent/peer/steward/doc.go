@@ -17,7 +17,8 @@
 // Agents rarely poll a job that had no work for them, so the steward notifies them of a new job and of a backlog (wake.go).
 //
 // One agent cannot block a shard. It gets at most MaxLease bundles, and a lease ends despite heartbeats once it is much older than
-// its units' timeouts allow. An agent that claims a bundle without a lease may run it until another agent gets the lease (renew.go).
+// its units' timeouts and its transfers allow. An agent that claims a bundle without a lease may run it until another agent gets the
+// lease (renew.go).
 //
 // # Which units an agent gets
 //
@@ -27,7 +28,8 @@
 //     and resume them. Among the released bundles, the one with the least progress comes first.
 //   - When few units are left, they are reserved for up to 2 s for idle servers and for faster or prepared PCs (ranking.go).
 //   - A lease is late when it is older than 15 s and than 1.25 times its expected duration. An idle agent then gets a copy of it, with
-//     the same attempt number. A much faster agent gets the copy earlier (copies.go).
+//     the same attempt number. A much faster agent gets the copy earlier (copies.go). The expected duration includes the time
+//     that the idle agent's own network limit would need for the lessee's transfers (transfers.go).
 //
 // # Failures
 //

@@ -12,10 +12,11 @@ func (r *round) renew() {
 	}
 	r.session.renewedAt, r.session.exchangedAt, r.session.claimed = r.now, r.now, claimed
 	for bundle := range r.session.leased {
-		switch {
+		g := r.leases.grantOf(bundle, r.ask.Agent)
+		switch g.transferBytes = max(g.transferBytes, r.ask.TransferBytes); {
 		case !claimed[bundle]:
 			r.leases.release(bundle, r.ask.Agent, true, r.now)
-		case r.isOverdue(bundle, r.leases.grantOf(bundle, r.ask.Agent).since, r.now):
+		case r.isOverdue(bundle, g.overdueFrom(), r.now):
 			r.leases.release(bundle, r.ask.Agent, false, r.now)
 		}
 	}
@@ -53,5 +54,5 @@ func (r *round) restorableGrant(bundle uint64, attempt uint32) (g grant, ok bool
 	if heldThroughout := r.session.claimed[bundle]; !heldThroughout && r.now.Sub(former.endedAt) >= r.leases.ttl {
 		g.since, g.headStart = r.now, former.heldFor(former.endedAt)
 	}
-	return g, !r.isOverdue(bundle, g.since, r.now)
+	return g, !r.isOverdue(bundle, g.overdueFrom(), r.now)
 }

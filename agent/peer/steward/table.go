@@ -33,6 +33,8 @@ type grant struct {
 	failures int
 	// headStart is how long the lessee had held the bundle before since, if it has resumed a unit that it kept frozen.
 	headStart time.Duration
+	// transferBytes is the most that the lessee has had to transfer during the lease.
+	transferBytes uint64
 }
 
 // heldFor returns how long the lessee may have worked on the bundle.

@@ -73,7 +73,7 @@ type handOver struct {
 	agents  int                     // that it was handed to; 0: not yet
 	waits   int                     // blobs that had no holders yet in the last attempt
 	why     error                   // the error of the last attempt
-	// downloads has an entry for each blob that waits for its placement while units run. It is nil until an agent fetches the blob.
+	// downloads has an entry for each blob that waits for its placement. It is nil until an agent fetches the blob.
 	downloads map[jobs.Digest]*download
 }
 
@@ -298,7 +298,7 @@ func (s *Seeder) handOver(ctx context.Context, job records.Job, h *handOver, fre
 	}
 	p := &placement{seeder: s, job: job.ID, state: h, perUnit: perUnitBlobs(job.Manifest, inputs)}
 	before, after := splitForEarlyStart(s.withoutReused(ctx, job.ID, all, members), p.perUnit, len(members))
-	defer p.watchDownloads(after)()
+	defer p.watchDownloads(slices.Concat(before, after))() // The stewards start a job by themselves if this takes long.
 	if placed, err := p.placeAll(ctx, before); err != nil {
 		return 0, len(before) + len(after) - placed, err
 	}

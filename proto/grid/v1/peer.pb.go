@@ -769,6 +769,10 @@ type ExchangeRequest struct {
 	FailedTrials []uint64 `protobuf:"varint,10,rep,packed,name=failed_trials,json=failedTrials,proto3" json:"failed_trials,omitempty"`
 	// The first unit that failed since the last answered exchange, under any lease.
 	FailureSample *FailureSample `protobuf:"bytes,11,opt,name=failure_sample,json=failureSample,proto3" json:"failure_sample,omitempty"`
+	// The size of the agent's running downloads and undelivered results, which delay its held bundles.
+	TransferBytes uint64 `protobuf:"varint,12,opt,name=transfer_bytes,json=transferBytes,proto3" json:"transfer_bytes,omitempty"`
+	// With copy_slots: the agent's network limit in bytes a second; 0: none.
+	NetworkLimit  uint64 `protobuf:"varint,13,opt,name=network_limit,json=networkLimit,proto3" json:"network_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -878,6 +882,20 @@ func (x *ExchangeRequest) GetFailureSample() *FailureSample {
 		return x.FailureSample
 	}
 	return nil
+}
+
+func (x *ExchangeRequest) GetTransferBytes() uint64 {
+	if x != nil {
+		return x.TransferBytes
+	}
+	return 0
+}
+
+func (x *ExchangeRequest) GetNetworkLimit() uint64 {
+	if x != nil {
+		return x.NetworkLimit
+	}
+	return 0
 }
 
 // FailureSample shows a submitter the error while a job's failures do not count. It is not a record, and only a steward's memory
@@ -2618,8 +2636,8 @@ type PutReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A signed Receipt.
 	Receipt *Envelope `protobuf:"bytes,1,opt,name=receipt,proto3" json:"receipt,omitempty"`
-	// The transfer waited longer for the receiver's own rate limit than for the network.
-	RateLimited   bool `protobuf:"varint,2,opt,name=rate_limited,json=rateLimited,proto3" json:"rate_limited,omitempty"`
+	// The receiver's network limit in bytes a second, if the transfer waited longer for that than for the network. Otherwise 0.
+	RateLimit     int64 `protobuf:"varint,2,opt,name=rate_limit,json=rateLimit,proto3" json:"rate_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2661,11 +2679,11 @@ func (x *PutReply) GetReceipt() *Envelope {
 	return nil
 }
 
-func (x *PutReply) GetRateLimited() bool {
+func (x *PutReply) GetRateLimit() int64 {
 	if x != nil {
-		return x.RateLimited
+		return x.RateLimit
 	}
-	return false
+	return 0
 }
 
 type PutProgressRequest struct {
@@ -2717,7 +2735,7 @@ type PutProgressReply struct {
 	// Zero if the caller has no such Put here.
 	Received int64 `protobuf:"varint,1,opt,name=received,proto3" json:"received,omitempty"`
 	// As in PutReply.
-	RateLimited   bool `protobuf:"varint,2,opt,name=rate_limited,json=rateLimited,proto3" json:"rate_limited,omitempty"`
+	RateLimit     int64 `protobuf:"varint,2,opt,name=rate_limit,json=rateLimit,proto3" json:"rate_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2759,11 +2777,11 @@ func (x *PutProgressReply) GetReceived() int64 {
 	return 0
 }
 
-func (x *PutProgressReply) GetRateLimited() bool {
+func (x *PutProgressReply) GetRateLimit() int64 {
 	if x != nil {
-		return x.RateLimited
+		return x.RateLimit
 	}
-	return false
+	return 0
 }
 
 type ListRequest struct {
@@ -3630,7 +3648,7 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\x05scope\x18\x01 \x01(\v2\x0e.grid.v1.ScopeR\x05scope\x12\x10\n" +
 	"\x03ids\x18\x02 \x03(\fR\x03ids\"6\n" +
 	"\tPullReply\x12)\n" +
-	"\arecords\x18\x01 \x03(\v2\x0f.grid.v1.RecordR\arecords\"\x86\x03\n" +
+	"\arecords\x18\x01 \x03(\v2\x0f.grid.v1.RecordR\arecords\"\xd2\x03\n" +
 	"\x0fExchangeRequest\x12$\n" +
 	"\x05shard\x18\x01 \x01(\v2\x0e.grid.v1.ScopeR\x05shard\x12 \n" +
 	"\x04held\x18\x02 \x03(\v2\f.grid.v1.RunR\x04held\x12\x14\n" +
@@ -3644,7 +3662,9 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"copy_slots\x18\t \x01(\rR\tcopySlots\x12#\n" +
 	"\rfailed_trials\x18\n" +
 	" \x03(\x04R\ffailedTrials\x12=\n" +
-	"\x0efailure_sample\x18\v \x01(\v2\x16.grid.v1.FailureSampleR\rfailureSample\"O\n" +
+	"\x0efailure_sample\x18\v \x01(\v2\x16.grid.v1.FailureSampleR\rfailureSample\x12%\n" +
+	"\x0etransfer_bytes\x18\f \x01(\x04R\rtransferBytes\x12#\n" +
+	"\rnetwork_limit\x18\r \x01(\x04R\fnetworkLimit\"O\n" +
 	"\rFailureSample\x12\x12\n" +
 	"\x04unit\x18\x01 \x01(\x04R\x04unit\x12*\n" +
 	"\afailure\x18\x02 \x01(\v2\x10.grid.v1.FailureR\afailure\"w\n" +
@@ -3785,15 +3805,17 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\x0eReleaseRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\fR\x03job\x12\x14\n" +
 	"\x05units\x18\x02 \x03(\x04R\x05units\"\x0e\n" +
-	"\fReleaseReply\"Z\n" +
+	"\fReleaseReply\"V\n" +
 	"\bPutReply\x12+\n" +
-	"\areceipt\x18\x01 \x01(\v2\x11.grid.v1.EnvelopeR\areceipt\x12!\n" +
-	"\frate_limited\x18\x02 \x01(\bR\vrateLimited\",\n" +
+	"\areceipt\x18\x01 \x01(\v2\x11.grid.v1.EnvelopeR\areceipt\x12\x1d\n" +
+	"\n" +
+	"rate_limit\x18\x02 \x01(\x03R\trateLimit\",\n" +
 	"\x12PutProgressRequest\x12\x16\n" +
-	"\x06digest\x18\x01 \x01(\fR\x06digest\"Q\n" +
+	"\x06digest\x18\x01 \x01(\fR\x06digest\"M\n" +
 	"\x10PutProgressReply\x12\x1a\n" +
-	"\breceived\x18\x01 \x01(\x03R\breceived\x12!\n" +
-	"\frate_limited\x18\x02 \x01(\bR\vrateLimited\"\r\n" +
+	"\breceived\x18\x01 \x01(\x03R\breceived\x12\x1d\n" +
+	"\n" +
+	"rate_limit\x18\x02 \x01(\x03R\trateLimit\"\r\n" +
 	"\vListRequest\"s\n" +
 	"\tListReply\x12)\n" +
 	"\amembers\x18\x01 \x03(\v2\x0f.grid.v1.MemberR\amembers\x12\x18\n" +

@@ -1,0 +1,49 @@
+package worker
+
+import (
+	"time"
+
+	"idlegrid/agent/peer/steward"
+)
+
+// notableTransfer is the estimated transfer time from which stewards are notified at once. The next regular heartbeat could come
+// after they have judged the lease to be late.
+const notableTransfer = 5 * time.Second
+
+// transferBytes returns the size of the running downloads and of the results that are not durable yet. They share one link,
+// so each delays the leases of all jobs.
+func (w *Worker) transferBytes() uint64 {
+	return uint64(w.downloading.Load() + int64(w.outbox.Backlog()))
+}
+
+// networkLimit returns the agent's limit in bytes a second, or 0.
+func (w *Worker) networkLimit() uint64 {
+	if w.o.Storage.NetworkLimit == nil {
+		return 0
+	}
+	return uint64(w.o.Storage.NetworkLimit())
+}
+
+func (w *Worker) isNotable(bytes uint64) bool {
+	return steward.TransferTime(bytes, w.networkLimit()) >= notableTransfer
+}
+
+// beginDownload counts a download until end is called. Any goroutine may call it.
+func (w *Worker) beginDownload(size int64) (end func()) {
+	if w.isNotable(uint64(w.downloading.Add(size))) {
+		w.loop.Nudge()
+	}
+	return func() { w.downloading.Add(-size) }
+}
+
+// announceTransfers schedules a heartbeat for the shards whose steward knows of much less than the pending transfers.
+func (w *Worker) announceTransfers(shards []*shard) {
+	bytes := w.transferBytes()
+	for _, s := range shards {
+		if s.leases.Held() > 0 && bytes >= 2*s.announcedBytes && w.isNotable(bytes) {
+			s.announcedBytes = bytes
+			s.link.MarkChanged()
+			w.loop.Nudge()
+		}
+	}
+}
