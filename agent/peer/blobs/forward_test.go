@@ -13,6 +13,8 @@ import (
 	"idlegrid/agent/peer/blobs/blobstest"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/jobs"
+	"idlegrid/jobs/record"
+	gridv1 "idlegrid/proto/grid/v1"
 )
 
 // forwardPool is three servers in the order of their choice for one blob, and a coordinator that has it.
@@ -108,6 +110,41 @@ func TestForwardWaitsForPCsInUse(t *testing.T) {
 			p.nodes[i].throttle.Set(96<<10, 1<<40) // Their downloads take longer than a silent Put may.
 		}
 		p.forward(t, blobs.Forwarding{}, 2, 0, 1, 2)
+	})
+}
+
+// Each holder has one place, which a forwarded Put must leave to the next holder's download.
+func TestForwardAtTheLowestLimit(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		p := newForwardPool(t, n, 4*forwardedSize, nil)
+		for _, holder := range p.nodes {
+			holder.throttle.Set(32<<10, 1<<40)
+		}
+		blobstest.Put(t, p.nodes[0].store, job, make([]byte, p.blob.Size))
+		small := blobstest.Put(t, p.nodes[1].store, job, []byte("small"))
+		time.AfterFunc(10*time.Second, func() {
+			if _, err := get(t, n, p.nodes[1], job, small.Digest); err != nil {
+				t.Errorf("a download from a holder that is fetching: %v", err)
+			}
+		})
+		p.forward(t, blobs.Forwarding{Source: p.nodes[0].ID}, 3, 0, 1, 2)
+	})
+}
+
+func TestForwardWaitsForAnOlderHoldersDownload(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		var p *forwardPool
+		var puts atomic.Int32
+		older := &fake{progress: olderRelease, get: sendsAll(make([]byte, 4*forwardedSize))}
+		older.put = func(gridv1.Blobs_PutServer) (*gridv1.PutReply, error) {
+			puts.Add(1)
+			time.Sleep(time.Minute)
+			return &gridv1.PutReply{Receipt: receipt(p.nodes[1], record.Receipt{Holder: p.nodes[1].ID, Blob: p.blob, Job: job}).ToProto()}, nil
+		}
+		p = newForwardPool(t, n, 4*forwardedSize, map[int]*fake{1: older})
+		if receipts, err := p.client.Forward(t.Context(), job, p.blob, p.members, blobs.Forwarding{}); len(receipts) != 3 || puts.Load() != 1 {
+			t.Errorf("%d receipts after %d Puts to the older holder: %v", len(receipts), puts.Load(), err)
+		}
 	})
 }
 

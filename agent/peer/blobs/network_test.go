@@ -10,9 +10,12 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"golang.org/x/time/rate"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/test/bufconn"
@@ -41,7 +44,9 @@ func inBubble(t *testing.T, test func(t *testing.T, n *network)) {
 
 // network connects peers by buffers in memory. It is their Dialer.
 type network struct {
-	t testing.TB
+	t     testing.TB
+	bytes atomic.Int64                 // that have crossed it
+	link  atomic.Pointer[rate.Limiter] // nil: no limit
 
 	mu        sync.Mutex // guards everything below
 	listeners map[string]*bufconn.Listener
@@ -50,6 +55,33 @@ type network struct {
 
 func newNetwork(t testing.TB) *network {
 	return &network{t: t, listeners: map[string]*bufconn.Listener{}, conns: map[string]*grpc.ClientConn{}}
+}
+
+// limitLink makes all connections share some bytes a second.
+func (n *network) limitLink(bytes int) { n.link.Store(rate.NewLimiter(rate.Limit(bytes), 1<<16)) }
+
+// linkConn is the caller's end of a connection.
+type linkConn struct {
+	net.Conn
+	network *network
+}
+
+func (c linkConn) cross(bytes int) {
+	c.network.bytes.Add(int64(bytes))
+	if link := c.network.link.Load(); link != nil {
+		time.Sleep(link.ReserveN(time.Now(), bytes).Delay())
+	}
+}
+
+func (c linkConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.cross(n)
+	return n, err
+}
+
+func (c linkConn) Write(p []byte) (int, error) {
+	c.cross(len(p))
+	return c.Conn.Write(p)
 }
 
 // node is one peer: with a store and a service, or one that behaves as a test wants.
@@ -65,6 +97,7 @@ type node struct {
 // rules is a Policy whose answers a test may set.
 type rules struct {
 	allow, read, write error
+	until              time.Time  // unless zero, when writing is allowed again
 	crowd              bool       // each call is another caller's
 	caller             jobs.KeyID // zero: some agent
 }
@@ -81,8 +114,14 @@ func (r *rules) check(context.Context, string) (identity.Caller, error) {
 	return c, r.allow
 }
 
-func (r *rules) MayRead(identity.Caller, jobs.JobID) error              { return r.read }
-func (r *rules) MayWrite(identity.Caller, blobs.Claim, jobs.Blob) error { return r.write }
+func (r *rules) MayRead(identity.Caller, jobs.JobID) error { return r.read }
+
+func (r *rules) MayWrite(identity.Caller, blobs.Claim, jobs.Blob) error {
+	if !r.until.IsZero() && time.Now().After(r.until) {
+		return nil
+	}
+	return r.write
+}
 
 func (n *network) node(name string) *node {
 	seed := sha256.Sum256([]byte(name))
@@ -184,7 +223,8 @@ func (n *network) Conn(addr string, _ jobs.KeyID) (grpc.ClientConnInterface, err
 			if !ok {
 				return nil, fmt.Errorf("nobody listens at %s", addr)
 			}
-			return l.DialContext(ctx)
+			c, err := l.DialContext(ctx)
+			return linkConn{c, n}, err
 		}))
 	if err != nil {
 		return nil, err

@@ -86,6 +86,26 @@ func TestRelay(t *testing.T) {
 	}
 }
 
+// Two downloads that resumed at each other would wait forever.
+func TestRelayResumesOnlyReadersThatAreBehind(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		const half = blobs.LargeBlob / 2
+		d := startDownload(t, n, blobs.Input, half)
+		resumeAt := func(offset int64) (*gridv1.GetReply, error) {
+			stream, err := n.raw(d.node).Get(t.Context(), &gridv1.GetRequest{Job: job[:], Digest: d.blob.Digest[:], Resume: offset})
+			if err != nil {
+				return nil, err
+			}
+			return stream.Recv()
+		}
+		_, err := resumeAt(half)
+		expectKind(t, err, jobs.NotFound)
+		if reply, err := resumeAt(3); err != nil || !reply.GetResumed() || !bytes.HasPrefix(d.data[3:], reply.GetData()) {
+			t.Errorf("a reader that is behind got other bytes: %v", err)
+		}
+	})
+}
+
 func TestWhatIsNotRelayed(t *testing.T) {
 	for name, test := range map[string]struct {
 		kind     blobs.Kind

@@ -1,0 +1,184 @@
+package blobs_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"idlegrid/agent/peer/blobs"
+	"idlegrid/agent/peer/blobs/blobstest"
+	"idlegrid/jobs"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+func randomBytes(seed byte, size int) []byte {
+	data := make([]byte, size)
+	_, _ = rand.NewChaCha8([32]byte{seed}).Read(data) // It never fails.
+	return data
+}
+
+// sendsAll is the Get of a peer that cannot resume.
+func sendsAll(data []byte) func(gridv1.Blobs_GetServer) error {
+	return sends(false, slices.Collect(slices.Chunk(data, blobs.ChunkSize))...)
+}
+
+func breaksOffAfter(data []byte) func(gridv1.Blobs_GetServer) error {
+	return func(s gridv1.Blobs_GetServer) error {
+		return errors.Join(sendsAll(data)(s), jobs.Errorf(jobs.Internal, "disk"))
+	}
+}
+
+func TestDownloadResumes(t *testing.T) {
+	const size = 2 << 20
+	data, wrong := randomBytes(1, size), randomBytes(2, size)
+	for name, test := range map[string]struct {
+		first, second func(gridv1.Blobs_GetServer) error // nil: an honest peer
+		copies        float64                            // that cross the network
+	}{
+		"after a failure":       {breaksOffAfter(data[:size/2]), nil, 1},
+		"after a stall":         {sends(true, data[:size/2]), nil, 1},
+		"at an older peer":      {breaksOffAfter(data[:size/2]), sendsAll(data), 1.5},
+		"after the last byte":   {breaksOffAfter(data), nil, 1},
+		"after wrong bytes":     {breaksOffAfter(wrong[:size/2]), nil, 2},
+		"after admitted damage": {breaksOffAfter(wrong), nil, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, n *network) {
+				first, second := n.fake("first", &fake{get: test.first}), n.honest("second")
+				b := blobstest.Put(t, second.store, job, data)
+				if test.second != nil {
+					second = n.fake("older", &fake{get: test.second})
+				}
+				_, c := n.client(0)
+				var got bytes.Buffer
+				for i := range blobs.MaxStrikes + 1 { // The honest peer must not be blamed.
+					err := c.FetchTo(t.Context(), job, b, members(first, second), func() (io.Writer, error) { got.Reset(); return &got, nil })
+					if err != nil || !bytes.Equal(got.Bytes(), data) {
+						t.Fatalf("got %d bytes: %v", got.Len(), err)
+					}
+					if copies := float64(n.bytes.Load()) / size; i == 0 && (copies < test.copies || copies > test.copies+0.05) {
+						t.Errorf("%.2f copies crossed the network, expected %.1f", copies, test.copies)
+					}
+					time.Sleep(2 * time.Minute) // Both peers are asked in their order again.
+				}
+			})
+		})
+	}
+}
+
+func TestDownloadEndsIfAllPeersBreakOff(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		data := randomBytes(1, 1<<20)
+		a, z := n.fake("a", &fake{get: breaksOffAfter(data[:1<<18])}), n.fake("z", &fake{get: breaksOffAfter(randomBytes(2, 1<<20))})
+		_, c := n.client(0)
+		began := time.Now()
+		if expectKind(t, c.Fetch(t.Context(), blobs.For(job), blobstest.BlobOf(data), members(a, z)), jobs.Unavailable); time.Since(began) > time.Minute {
+			t.Errorf("it took %s", time.Since(began))
+		}
+	})
+}
+
+func TestResumeOutsideTheBlobIsRefused(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		p := n.honest("p")
+		b := blobstest.Put(t, p.store, job, content)
+		for _, resume := range []int64{-1, b.Size, b.Size + 1} {
+			stream, err := n.raw(p).Get(t.Context(), &gridv1.GetRequest{Job: job[:], Digest: b.Digest[:], Resume: resume})
+			if err == nil {
+				_, err = stream.Recv()
+			}
+			expectKind(t, err, jobs.Invalid)
+		}
+	})
+}
+
+func TestDownloadWaitsForABusyPeerInItsSubnet(t *testing.T) {
+	for busyFor, leavesSubnet := range map[time.Duration]bool{20 * time.Second: false, time.Hour: true} {
+		inBubble(t, func(t *testing.T, n *network) {
+			began := time.Now()
+			near := n.fake("10.0.1.2:1", &fake{get: func(s gridv1.Blobs_GetServer) error {
+				if time.Since(began) < busyFor {
+					return jobs.Errorf(jobs.Exhausted, "busy")
+				}
+				return sendsAll(content)(s)
+			}})
+			near.Cores = 1 // It is not in use.
+			far := &fake{get: sendsAll(content)}
+			_, c := n.client(0)
+			c.Address = func() string { return "10.0.1.1:1" }
+			err := c.Fetch(t.Context(), blobs.For(job), blobstest.BlobOf(content), members(near, n.fake("10.0.2.1:1", far)))
+			if err != nil || (far.gets > 0) != leavesSubnet || time.Since(began) > 70*time.Second {
+				t.Errorf("busy for %s: it took %s and asked the far peer %d times: %v", busyFor, time.Since(began), far.gets, err)
+			}
+		})
+	}
+}
+
+// Four transfers at once share the lowest limit or a link that is as slow, so each moves 8 KiB a second. No byte travels twice.
+func TestSlowTransfersFinish(t *testing.T) {
+	const size, rate, transfers = 2 << 20, 32 << 10, 4
+	for name, slowDown := range map[string]func(n *network, self, other *node){
+		"this peer's limit":      func(_ *network, self, _ *node) { self.throttle.Set(rate, 1<<40) },
+		"the other peer's limit": func(_ *network, _, other *node) { other.throttle.Set(rate, 1<<40) },
+		"the link":               func(n *network, _, _ *node) { n.limitLink(rate) },
+		"a limit that falls": func(_ *network, _, other *node) {
+			other.throttle.Set(1<<20, 1<<40)
+			time.AfterFunc(time.Second, func() { other.throttle.Set(rate, 1<<40) })
+		},
+	} {
+		for _, direction := range []string{"upload", "download"} {
+			t.Run(name+"/"+direction, func(t *testing.T) {
+				inBubble(t, func(t *testing.T, n *network) {
+					self, c := n.client(0)
+					other := n.honest("other")
+					slowDown(n, self, other)
+					ctx, cancel := blobs.WithStallTimeout(t.Context(), 10*time.Minute)
+					defer cancel()
+					began := time.Now()
+					var group sync.WaitGroup
+					for i := range transfers {
+						group.Go(func() {
+							var err error
+							if data := randomBytes(byte(i), size); direction == "upload" {
+								_, err = c.Replicate(ctx, blobs.For(job), blobstest.Put(t, self.store, job, data), members(other), 1)
+							} else {
+								err = c.Fetch(ctx, blobs.For(job), blobstest.Put(t, other.store, job, data), members(other))
+							}
+							if err != nil {
+								t.Error(err)
+							}
+						})
+					}
+					group.Wait()
+					if ideal := transfers * size / rate * time.Second; time.Since(began) > ideal*5/4 {
+						t.Errorf("it took %s, and ideally %s", time.Since(began), ideal)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestStallTimeout(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		self, c := n.client(0)
+		p := n.honest("p")
+		self.throttle.Set(32<<10, 1<<40)
+		ctx, cancel := blobs.WithStallTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		if err := c.Fetch(ctx, blobs.For(job), blobstest.Put(t, p.store, job, make([]byte, 2<<20)), members(p)); err != nil {
+			t.Errorf("a download of a minute: %v", err)
+		}
+		began := time.Now()
+		err := c.Fetch(ctx, blobs.For(job), blobstest.BlobOf(content), members(n.fake("hung", &fake{get: sends(true)})))
+		if !errors.Is(err, context.DeadlineExceeded) || time.Since(began) != 10*time.Second {
+			t.Errorf("a hung download ended after %s: %v", time.Since(began), err)
+		}
+	})
+}

@@ -1,0 +1,131 @@
+package blobs_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/blobs"
+	"idlegrid/agent/peer/blobs/blobstest"
+	"idlegrid/jobs"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+func TestSlowThirdReplicaContinuesInTheBackground(t *testing.T) {
+	for name, test := range map[string]struct {
+		after   func(*testing.T, *node, *blobs.Client)
+		arrives bool
+	}{
+		"to its end":             {func(*testing.T, *node, *blobs.Client) {}, true},
+		"until the client stops": {func(_ *testing.T, _ *node, c *blobs.Client) { c.Close() }, false},
+		"until the job ends": {func(t *testing.T, self *node, _ *blobs.Client) {
+			if err := blobs.Forget(self.store, job); err != nil {
+				t.Error(err)
+			}
+		}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, n *network) {
+				self, c := n.client(0)
+				a, z, slow := n.honest("a"), n.honest("z"), n.honest("slow")
+				slow.throttle.Set(64<<10, 1<<40)
+				b, began := blobstest.Put(t, self.store, job, make([]byte, 8<<20)), time.Now()
+				receipts, err := c.Place(t.Context(), blobs.For(job), b, office(a, z, slow))
+				if expectReceipts(t, receipts, b, a, z); err != nil || time.Since(began) > blobs.MinGrace+time.Second {
+					t.Errorf("it took %s: %v", time.Since(began), err)
+				}
+				test.after(t, self, c)
+				if time.Sleep(3 * time.Minute); slow.store.Has(b.Digest) != test.arrives {
+					t.Errorf("the slow holder has the blob: %t", !test.arrives)
+				}
+			})
+		})
+	}
+}
+
+func TestPlaceWaitsForBusyHolders(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		self, c := n.client(0)
+		a, z := n.honest("a"), n.honest("z")
+		z.rules.write = jobs.Errorf(jobs.Exhausted, "too many transfers at once")
+		z.rules.until = time.Now().Add(time.Hour)
+		b := blobstest.Put(t, self.store, job, content)
+		receipts, err := c.Place(t.Context(), blobs.For(job), b, office(a, z))
+		if expectReceipts(t, receipts, b, a, z); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// claimsProgress is a holder that takes no bytes, but reports just enough progress.
+func claimsProgress() *fake {
+	began := time.Now()
+	return &fake{put: hang, progress: func() (*gridv1.PutProgressReply, error) {
+		return &gridv1.PutProgressReply{Received: int64(time.Since(began).Seconds()) * 4096}, nil
+	}}
+}
+
+func TestHoldersThatClaimProgressGetSubstitutes(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		self, c := n.client(0)
+		b := blobstest.Put(t, self.store, job, make([]byte, 1<<20))
+		ranked := peer.Holders(b.Digest, office(n.node("a"), n.node("b"), n.node("c"), n.node("d")), 4)
+		n.fake(ranked[0].Address, claimsProgress())
+		n.fake(ranked[1].Address, claimsProgress())
+		third, substitute, began := n.honest(ranked[2].Address), n.honest(ranked[3].Address), time.Now()
+		receipts, err := c.Place(t.Context(), blobs.For(job), b, ranked)
+		if expectReceipts(t, receipts, b, third, substitute); err != nil || time.Since(began) > 90*time.Second {
+			t.Errorf("it took %s: %v", time.Since(began), err)
+		}
+	})
+}
+
+func TestAReceiverCannotKeepAPutOpen(t *testing.T) {
+	for name, test := range map[string]struct {
+		receiver func() *fake
+		within   time.Duration
+	}{
+		"with endless progress": {claimsProgress, 5 * time.Minute},
+		"with answers alone": {func() *fake {
+			return &fake{put: hang, progress: func() (*gridv1.PutProgressReply, error) { return &gridv1.PutProgressReply{}, nil }}
+		}, blobs.MaxStall},
+		"as an older release": {func() *fake { return &fake{put: hang, progress: olderRelease} }, blobs.MaxStall},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, n *network) {
+				self, c := n.client(0)
+				b, began := blobstest.Put(t, self.store, job, make([]byte, 1<<20)), time.Now()
+				_, err := c.Replicate(t.Context(), blobs.For(job), b, members(n.fake("liar", test.receiver())), 1)
+				if expectKind(t, err, jobs.Unavailable); time.Since(began) > test.within {
+					t.Errorf("it took %s", time.Since(began))
+				}
+			})
+		})
+	}
+}
+
+func olderRelease() (*gridv1.PutProgressReply, error) {
+	return nil, jobs.Errorf(jobs.Unsupported, "unknown method Progress")
+}
+
+func TestProgressIsOnlyOfTheCallersOwnPut(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		p, b := n.honest("p"), blobstest.BlobOf(content)
+		stream, err := n.raw(p).Put(t.Context())
+		for _, m := range []*gridv1.PutRequest{header(job, b), {Data: content[:1000]}} {
+			if err == nil {
+				err = stream.Send(m)
+			}
+		}
+		if synctest.Wait(); err != nil {
+			t.Fatal(err)
+		}
+		for caller, want := range map[jobs.KeyID]int64{{1}: 1000, {2}: 0} {
+			p.rules.caller = caller
+			if reply, err := n.raw(p).Progress(t.Context(), &gridv1.PutProgressRequest{Digest: b.Digest[:]}); err != nil || reply.GetReceived() != want {
+				t.Errorf("%s is told %v, %v", caller.Short(), reply, err)
+			}
+		}
+	})
+}

@@ -1,0 +1,67 @@
+package blobs
+
+import (
+	"slices"
+	"testing"
+
+	"idlegrid/agent/peer"
+	"idlegrid/jobs"
+)
+
+func TestUplink(t *testing.T) {
+	for name, test := range map[string]struct {
+		size   int64
+		groups [][]bool // of concurrent transfers: whether the receiver's limit set the speed
+		want   bool
+	}{
+		"one at a time":          {minMeasured, [][]bool{{true}, {true}, {true}}, false},
+		"three at once":          {minMeasured, [][]bool{{true, true, true}}, true},
+		"small blobs":            {minMeasured - 1, [][]bool{{true, true, true}}, false},
+		"a link that was full":   {minMeasured, [][]bool{{false}, {true, true, true}}, false},
+		"a link that fills then": {minMeasured, [][]bool{{true, true, true}, {false}}, false},
+	} {
+		var u Uplink
+		for _, group := range test.groups {
+			var ends []func(bool, bool)
+			for range group {
+				ends = append(ends, u.begin(test.size))
+			}
+			for i, end := range ends {
+				end(true, group[i])
+			}
+		}
+		if u.hasSpareCapacity() != test.want {
+			t.Errorf("%s: spare capacity is %t", name, !test.want)
+		}
+	}
+}
+
+func TestChainOrder(t *testing.T) {
+	const home, branch, other = "10.0.0.2:1", "10.0.1.2:1", "10.0.2.2:1"
+	c := &Client{Address: func() string { return "10.0.0.1:1" }}
+	for name, test := range map[string]struct {
+		holders []string
+		source  string
+		inUse   int // a position, from 1
+		want    []byte
+	}{
+		"the coordinator's subnet first": {[]string{branch, home, branch}, "", 0, []byte{1, 0, 2}},
+		"each subnet in one piece":       {[]string{branch, other, branch}, "", 0, []byte{0, 2, 1}},
+		"the source's subnet first":      {[]string{home, other, branch}, branch, 0, []byte{2, 0, 1}},
+		"a PC in use last":               {[]string{home, branch, home}, "", 1, []byte{2, 1, 0}},
+	} {
+		var holders []peer.Member
+		for i, address := range test.holders {
+			if holders = append(holders, peer.Member{ID: jobs.AgentID{byte(i)}, Address: address, Cores: 1}); i+1 == test.inUse {
+				holders[i].Cores = 0
+			}
+		}
+		var got []byte
+		for _, m := range c.chainOrder(holders, peer.Member{Address: test.source}) {
+			got = append(got, m.ID[0])
+		}
+		if !slices.Equal(got, test.want) {
+			t.Errorf("%s: %v, expected %v", name, got, test.want)
+		}
+	}
+}
