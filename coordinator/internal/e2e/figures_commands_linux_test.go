@@ -3,6 +3,7 @@ package e2e_test
 import (
 	"fmt"
 	"os/exec"
+	"slices"
 	"testing"
 	"time"
 
@@ -21,6 +22,7 @@ func BenchmarkFiguresCommands(b *testing.B) {
 		writeSample(b, g, line, 300*time.Millisecond)
 		f.againstXargs(b, g, line, benchsize.Scale(b, 200, need), "0.95", "inputs: [sample]")
 	})
+	b.Run("sequence", f.jobSequence)
 	b.Run("numpy", f.numpy)
 	b.Run("packages", f.secondPythonJob)
 	f.print()
@@ -60,6 +62,34 @@ func (f *figures) againstXargs(b *testing.B, g *grid, line string, units int, re
 		direct = append(direct, timeXargs(b, g, line, units))
 	}
 	f.addComparison(fmt.Sprintf("%d units of `%s`", units, line), reach, direct, runs)
+}
+
+// jobSequence runs one-unit jobs one after another, each with a new gridctl, and shows whether earlier jobs slow later ones. It
+// seals each job, because a submitter may have only 100 live jobs by default.
+func (f *figures) jobSequence(b *testing.B) {
+	count := benchsize.Scale(b, 300, benchsize.Room{Memory: 0.2, Files: 0.1})
+	g := nativeGridOf(patientGrid(b, 4*time.Hour), 2)
+	var runs []jobUsage
+	var seconds []float64
+	for n := range count {
+		run := g.measureJob(g.nativeJob(fmt.Sprint("job", n), fmt.Sprint("echo ", n), 1), "--seal")
+		runs, seconds = append(runs, run), append(seconds, run.seconds)
+	}
+	slowest := slices.Max(seconds)
+	f.add(fmt.Sprintf("%d one-unit jobs in a row: the slowest, from submit to results", count), "3 s", "%.2f s (job %d)",
+		slowest, slices.Index(seconds, slowest)+1)
+	const parts = 6
+	size := (count + parts - 1) / parts
+	byPart := func(value func(jobUsage) float64) (medians []float64) {
+		for part := range slices.Chunk(runs, size) {
+			medians = append(medians, medianOf(part, value))
+		}
+		return medians
+	}
+	each := fmt.Sprintf("The same, median of each %d jobs: ", size)
+	f.add(each+"seconds", "", "%.3f", byPart(func(u jobUsage) float64 { return u.seconds }))
+	f.add(each+"CPU-seconds of gridctl", "", "%.3f", byPart(func(u jobUsage) float64 { return u.processes[0].cpu }))
+	f.add(each+"CPU-seconds of all processes", "", "%.3f", byPart(jobUsage.totalCPU))
 }
 
 func (f *figures) numpy(b *testing.B) {

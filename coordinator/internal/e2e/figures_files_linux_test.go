@@ -32,6 +32,39 @@ func BenchmarkFiguresFiles(b *testing.B) {
 	f.print()
 }
 
+// BenchmarkFiguresOverhead compares the CPU time and the bytes of the grid's own processes with those of a release, for the jobs
+// of BenchmarkFiguresFiles and for one with 100,000 tiny files. It takes the same environment variables.
+func BenchmarkFiguresOverhead(b *testing.B) {
+	needDisk(b)
+	f := &figures{}
+	filtered := func(b *testing.B, filter string, files int, size int64) {
+		f.compareOverhead(b, describeFilterJob(filter, files, size), func(g *grid) {
+			writeRandomText(b, g, files, size)
+			g.writeData("job.yaml", filterJob(filter))
+		})
+	}
+	b.Run("small", func(b *testing.B) {
+		filtered(b, "gzip", benchsize.Scale(b, 1000, benchsize.Room{Memory: 0.3, Files: 1.5}), 200_000)
+	})
+	b.Run("large", func(b *testing.B) {
+		filtered(b, "gzip -1", benchsize.Scale(b, 40, benchsize.Room{Memory: 0.3, Files: 5.5}), 20_000_000)
+	})
+	b.Run("tiny", func(b *testing.B) {
+		folders := benchsize.Scale(b, 100, benchsize.Room{Memory: 0.4, Files: 0.7})
+		f.compareOverhead(b, fmt.Sprintf("%d tiny files", folders*filesPerFolder), func(g *grid) { g.writeTinyFilesJob("job.yaml", folders) })
+	})
+	f.print()
+}
+
+// filterJob returns a job that passes each file of "data" through a filter.
+func filterJob(filter string) []byte {
+	return fmt.Appendf(nil, "name: files\ncommand: [sh, -c, '%s <$0 >out.gz', '${file}']\nunits: {files: data/*}\n", filter)
+}
+
+func describeFilterJob(filter string, files int, size int64) string {
+	return fmt.Sprintf("%d files of %g MB through `%s`", files, float64(size)/1e6, filter)
+}
+
 // benchSetting returns the positive number in an environment variable, or the default if the variable is not set.
 func benchSetting(b *testing.B, name string, standard float64) float64 {
 	text := os.Getenv(name)
@@ -61,7 +94,7 @@ func (f *figures) filesAgainstXargs(b *testing.B, filter string, files int, size
 			g := nativeGridOf(patientGrid(b, 4*time.Hour), 2)
 			g.must("gridctl", "submit", g.nativeJob("warm", "true", 2), "--wait")
 			writeRandomText(b, g, files, size)
-			g.writeData("files.yaml", fmt.Appendf(nil, "name: files\ncommand: [sh, -c, '%s <$0 >out.gz', '${file}']\nunits: {files: data/*}\n", filter))
+			g.writeData("files.yaml", filterJob(filter))
 			direct = append(direct, filterWithXargs(b, g, filter))
 			runs = append(runs, g.measureJob("files.yaml"))
 			if round == comparisons-1 {
@@ -72,8 +105,7 @@ func (f *figures) filesAgainstXargs(b *testing.B, filter string, files int, size
 			return
 		}
 	}
-	what := fmt.Sprintf("%d files of %g MB through `%s`", files, float64(size)/1e6, filter)
-	f.addComparison(what, "0.7", direct, runs)
+	f.addComparison(describeFilterJob(filter, files, size), "0.7", direct, runs)
 }
 
 // needDisk fails if temporary files are in memory, where writes and syncs cost almost nothing.
@@ -88,9 +120,9 @@ func needDisk(b *testing.B) {
 }
 
 // writeRandomText fills the folder "data" with files that gzip shrinks by a quarter.
-func writeRandomText(b *testing.B, g *grid, files int, size int64) {
+func writeRandomText(t testing.TB, g *grid, files int, size int64) {
 	if err := os.Mkdir(g.path("data"), 0o700); err != nil {
-		b.Fatal(err)
+		t.Fatal(err)
 	}
 	random := mathrand.NewChaCha8([32]byte([]byte(rand.Text() + rand.Text())))
 	raw := make([]byte, 3<<16)
@@ -103,7 +135,7 @@ func writeRandomText(b *testing.B, g *grid, files int, size int64) {
 			}
 		}
 		if err := errors.Join(err, file.Close()); err != nil {
-			b.Fatal(err)
+			t.Fatal(err)
 		}
 	}
 }

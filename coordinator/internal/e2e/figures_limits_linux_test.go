@@ -17,14 +17,10 @@ func BenchmarkFiguresLimits(b *testing.B) {
 	needDisk(b)
 	f := &figures{}
 	b.Run("files", func(b *testing.B) {
-		const perFolder = 1000
-		folders := min(benchsize.Scale(b, 160, benchsize.Room{Memory: 0.5, Files: 1}), manifest.MaxFiles/perFolder)
+		folders := min(benchsize.Scale(b, 160, benchsize.Room{Memory: 0.5, Files: 1}), manifest.MaxFiles/filesPerFolder)
 		g := nativeGridOf(patientGrid(b, 4*time.Hour), 2)
-		for n := range folders * perFolder {
-			g.put(g.path("data", fmt.Sprintf("site-%04d", n/perFolder), fmt.Sprintf("reading-%07d.csv", n)), fmt.Sprintf("value\n%d\n", n))
-		}
-		g.writeData("limit.yaml", []byte("name: limit\ncommand: [sh, -c, 'cat $0/* | cksum', '${folder}']\nunits: {folders: data/*}\n"))
-		f.addLimit(g, fmt.Sprintf("%d tiny files, a unit for each %d", folders*perFolder, perFolder), "cat data/site-0000/* | cksum")
+		g.writeTinyFilesJob("limit.yaml", folders)
+		f.addLimit(g, fmt.Sprintf("%d tiny files, a unit for each %d", folders*filesPerFolder, filesPerFolder), "cat data/site-0000/* | cksum")
 	})
 	b.Run("size", func(b *testing.B) {
 		mebibytes := min(benchsize.Scale(b, 1280, benchsize.Room{Memory: 0.3, Files: 8.1}), manifest.MaxSplitFile>>20)
@@ -35,6 +31,16 @@ func BenchmarkFiguresLimits(b *testing.B) {
 		f.addLimit(g, fmt.Sprintf("One file of %d MiB", mebibytes), line)
 	})
 	f.print()
+}
+
+const filesPerFolder = 1000
+
+// writeTinyFilesJob fills "data" with folders of tiny files, and writes a job with a unit for each folder.
+func (g *grid) writeTinyFilesJob(file string, folders int) {
+	for n := range folders * filesPerFolder {
+		g.put(g.path("data", fmt.Sprintf("site-%04d", n/filesPerFolder), fmt.Sprintf("reading-%07d.csv", n)), fmt.Sprintf("value\n%d\n", n))
+	}
+	g.writeData(file, []byte("name: limit\ncommand: [sh, -c, 'cat $0/* | cksum', '${folder}']\nunits: {folders: data/*}\n"))
 }
 
 // addLimit measures limit.yaml, whose first unit must print what the shell line prints.

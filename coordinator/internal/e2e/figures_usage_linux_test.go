@@ -34,14 +34,14 @@ func (u jobUsage) totalCPU() float64 {
 }
 
 // measureJob submits a job and waits for its results.
-func (g *grid) measureJob(file string) jobUsage {
+func (g *grid) measureJob(file string, flags ...string) jobUsage {
 	g.t.Helper()
 	daemons := append([]*daemon{g.coordinator}, g.agents...)
 	var pids []int
 	for _, d := range daemons {
 		pids = append(pids, d.cmd.Process.Pid)
 	}
-	gridctl := exec.CommandContext(g.ctx, g.program("gridctl"), "submit", file, "--wait")
+	gridctl := exec.CommandContext(g.ctx, g.program("gridctl"), append([]string{"submit", file, "--wait"}, flags...)...)
 	gridctl.Dir = g.dir
 	gridctl.Env = append(os.Environ(), "GRID_CONFIG="+g.path(g.submitter), "XDG_CACHE_HOME="+g.path("cache"))
 	syscall.Sync()
@@ -99,7 +99,7 @@ func (g *grid) descendantTicks(roots []int) int {
 	return below(roots)
 }
 
-func medianOf(runs []jobUsage, value func(jobUsage) float64) float64 {
+func medianOf[T any](runs []T, value func(T) float64) float64 {
 	var values []float64
 	for _, run := range runs {
 		values = append(values, value(run))
