@@ -40,8 +40,8 @@ func afterSilence(ctx context.Context, silence time.Duration, f func()) (_ conte
 	return observed(ctx, func(activity) { timer.Reset(silence) }), func() { timer.Stop() }
 }
 
-// WithStallTimeout is context.WithTimeout for work that transfers blobs. The timeout restarts whenever one of its transfers is
-// active, so it does not depend on the size of the blobs or the speed of the link.
+// WithStallTimeout returns a context for work that transfers blobs. It is cancelled when none of its transfers has been active for
+// the timeout, so it does not depend on the size of the blobs or the speed of the link. The cause is context.DeadlineExceeded.
 func WithStallTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	ctx, stop := afterSilence(ctx, timeout, func() { cancel(fmt.Errorf("no progress for %v: %w", timeout, context.DeadlineExceeded)) })

@@ -59,7 +59,7 @@ func (c *Client) PlaceCheckpoint(ctx context.Context, p Parts, members []peer.Me
 	}
 	err := supersede(c.store, c.OwnCheckpoint(p.Unit), p.Keep)
 	if len(receipts) == 0 {
-		why := jobs.Errorf(jobs.Unavailable, "no agent took the checkpoint of %s: %w", p.Unit, cmp.Or(errors.Join(reasons...), errNobody))
+		why := jobs.Errorf(jobs.Unavailable, "no agent took the checkpoint of %s: %w", p.Unit, cmp.Or(errors.Join(reasons...), errNoHolder))
 		err = errors.Join(err, why)
 	}
 	return receipts, err

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"io"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -37,10 +39,10 @@ type Client struct {
 	key    ed25519.PrivateKey
 	self   jobs.AgentID
 
-	fetches   *gate[jobs.Digest]  // one fetch of a blob at a time
-	peers     *gate[jobs.AgentID] // a few transfers a peer at a time
-	forwards  *gate[jobs.AgentID] // the same for forwarded Puts, which only wait
-	downloads sync.Map            // from the digest of a running Fetch to its *meter
+	fetches   *gate[jobs.Digest] // one fetch of a blob at a time
+	peers     *gate[queueKey]    // a few transfers of each kind a peer at a time
+	transfers atomic.Int64       // that move bytes through the throttle
+	downloads sync.Map           // from the digest of a running Fetch to its *meter
 
 	strikes    strikes
 	late       late // in uploads
@@ -54,23 +56,53 @@ func NewClient(store Store, dialer Dialer, key ed25519.PrivateKey) *Client {
 		store: store, dialer: dialer, key: key,
 		self:       identity.KeyIDOf(key.Public().(ed25519.PublicKey)), // an ed25519.PrivateKey has no other
 		fetches:    newGate[jobs.Digest](1),
-		peers:      newGate[jobs.AgentID](maxPeerTransfers),
-		forwards:   newGate[jobs.AgentID](maxPeerTransfers),
+		peers:      newGate[queueKey](maxPeerTransfers),
 		background: background{closing: make(chan struct{})},
 	}
+}
+
+// The kinds of transfers queue separately, so that slow uploads do not hold up a download.
+const (
+	gets = iota
+	puts
+	forwardedPuts
+)
+
+type queueKey struct {
+	peer jobs.AgentID
+	kind int
+}
+
+// enter waits until a transfer may begin. With a low limit, only as many begin as can each make progress.
+func (c *Client) enter(ctx context.Context, m peer.Member, kind int) (leave func(), err error) {
+	leavePeer, err := c.peers.enter(ctx, queueKey{m.ID, kind})
+	if err != nil || kind == forwardedPuts {
+		return leavePeer, err
+	}
+	for c.transfers.Add(1) > c.Throttle.ownPlaces() {
+		c.transfers.Add(-1)
+		report(ctx, waiting)
+		select {
+		case <-time.After(backoff(0)):
+		case <-ctx.Done():
+			leavePeer()
+			return nil, context.Cause(ctx)
+		}
+	}
+	return func() { c.transfers.Add(-1); leavePeer() }, nil
 }
 
 // Close ends the transfers that continue in the background, and waits for them. Call it before closing the store.
 func (c *Client) Close() { c.background.stop() }
 
-// isClose reports whether a member is known to be in this peer's subnet.
-func (c *Client) isClose(m peer.Member) bool {
+// isInSubnet reports whether a member is known to be in this peer's subnet.
+func (c *Client) isInSubnet(m peer.Member) bool {
 	return c.Address != nil && peer.SameSubnet(peer.Member{Address: c.Address()}, m)
 }
 
-// Fetch brings the blob into the local store as the claim says, unless it is there, from the first of the members
-// that gives the right bytes. If that one fails or is slow, the download resumes at the next. The error is of kind NotFound when all of them said that they have not got it,
-// of kind Unavailable when one of them might have it, and otherwise the local store's.
+// Fetch brings the blob into the local store as the claim says, unless it is there, from the first of the members that gives the
+// right bytes. If that one fails or is slow, the download resumes at the next. The error is of kind NotFound if none of them has
+// the blob, of kind Unavailable if one of them might have it, and otherwise the local store's.
 func (c *Client) Fetch(ctx context.Context, claim Claim, b jobs.Blob, from []peer.Member) error {
 	leave, err := c.fetches.enter(ctx, b.Digest)
 	if err != nil {

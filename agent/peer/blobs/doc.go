@@ -20,8 +20,8 @@
 //     that all of this job's readers may read (ReusePolicy).
 //   - One peer cannot block the others. Sizes are checked before a transfer, the number of transfers is bounded, and a stalled
 //     transfer is ended.
-//   - A transfer that makes progress is not ended, however slow it is; transfer.go has the rule. A download may move to a faster
-//     peer, and keeps its bytes.
+//   - A transfer that makes progress is not ended, however long it takes; transfer.go defines progress. A download may move to a
+//     faster peer, and keeps its bytes.
 //
 // The caller's Policy decides who may read and write, and peer.Holders decides where a blob belongs. Package replica decides when to
 // add or delete a replica, with the help of EvictionOrder.

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// maxBusy is how long a download without progress keeps asking busy peers.
+	// maxBusy is how long a transfer without progress keeps asking busy peers.
 	maxBusy = 5 * time.Minute
 	// busyLong is how long a download waits for a busy peer, rather than ask the coordinator or leave its subnet.
 	busyLong = time.Minute
@@ -51,36 +51,38 @@ type download struct {
 	client *Client
 	ctx    context.Context
 	wanted
-	from  []peer.Member
-	begun time.Time
+	from     []peer.Member
+	excluded []error // why members were removed from it
+	begun    time.Time
 
 	round  sourceRound
 	rounds int
 	source *source // nil between two
 	err    error   // why no source is left
 
-	position  int64          // bytes that take has read
-	suppliers []jobs.AgentID // of those bytes
-	// needsOneSupplier is set after bytes from several peers were wrong, so that the next wrong bytes identify their source.
+	position  int64     // bytes that take has read
+	suppliers []*source // of those bytes
+	// needsOneSupplier is set after bytes from several streams were wrong, so that the next wrong bytes identify their source.
 	needsOneSupplier bool
 	// furthest is the highest position at which a source was left after progress, and progressAt the time of that.
 	furthest   int64
 	progressAt time.Time
+	speed      speed
 }
 
 // sourceRound is one pass over the members.
 type sourceRound struct {
-	queue     []peer.Member
-	failures  []error
-	mayExist  bool // not every failure was NotFound
-	isWorthy  bool // another round may succeed
-	busy      bool // a member was busy or slow
-	busyClose bool // a member in this subnet was busy
+	queue        []peer.Member
+	failures     []error
+	mayExist     bool // not every failure was NotFound
+	shouldRetry  bool // another round may succeed
+	busy         bool // a member was busy or slow
+	busyInSubnet bool // a member in this subnet was busy
 }
 
 // read passes the blob to w.take until that accepts it. The error is take's own, or says why no member supplied the blob.
 func (c *Client) read(ctx context.Context, w wanted, from []peer.Member) error {
-	d := &download{client: c, ctx: ctx, wanted: w, from: from, begun: time.Now(), progressAt: time.Now()}
+	d := &download{client: c, ctx: ctx, wanted: w, from: slices.Clone(from), begun: time.Now(), progressAt: time.Now()}
 	d.beginRound()
 	defer d.disconnect()
 	for d.source != nil || d.connect() == nil {
@@ -114,9 +116,13 @@ func (d *download) Read(p []byte) (int, error) {
 		if d.position > 0 && d.mustRestartAt(d.source.member) {
 			return 0, errRestart
 		}
+		if d.speed.isSlow(d.source, d.blob.Size, time.Since(d.begun)) {
+			d.leaveSource(errSlow)
+			continue
+		}
 		n, err := d.source.readAt(p, d.position)
-		if n > 0 && !slices.Contains(d.suppliers, d.source.member.ID) {
-			d.suppliers = append(d.suppliers, d.source.member.ID)
+		if last := len(d.suppliers) - 1; n > 0 && (last < 0 || d.suppliers[last] != d.source) {
+			d.suppliers = append(d.suppliers, d.source)
 		}
 		if d.position += int64(n); err == nil || err == io.EOF {
 			return n, err
@@ -127,7 +133,7 @@ func (d *download) Read(p []byte) (int, error) {
 }
 
 func (d *download) mustRestartAt(m peer.Member) bool {
-	return d.needsOneSupplier && !slices.Contains(d.suppliers, m.ID)
+	return d.needsOneSupplier && len(d.suppliers) > 0 && d.suppliers[0].member.ID != m.ID
 }
 
 // connect sets d.source to the next member that starts to send the blob, or sets and returns d.err.
@@ -146,8 +152,8 @@ func (d *download) connect() error {
 			resume = 0
 		}
 		var err error
-		if d.source, err = d.client.openSource(d.ctx, d.wanted, m, resume, d.begun); err != nil {
-			d.noteFailure(m, err)
+		if d.source, err = d.client.openSource(d.ctx, d.wanted, m, resume); err != nil {
+			d.recordFailure(m, err)
 		}
 	}
 	return d.err
@@ -158,11 +164,11 @@ func (d *download) skips(m peer.Member) bool {
 	if m.ID == d.client.self {
 		return true
 	}
-	return time.Since(d.begun) <= busyLong && (d.round.busy && m.Role == peer.Coordinator || d.round.busyClose && !d.client.isClose(m))
+	return time.Since(d.begun) <= busyLong && (d.round.busy && m.Role == peer.Coordinator || d.round.busyInSubnet && !d.client.isInSubnet(m))
 }
 
 func (d *download) beginRound() {
-	d.round = sourceRound{queue: d.client.stalled.last(slices.Clone(d.from))}
+	d.round = sourceRound{queue: d.client.stalled.last(slices.Clone(d.from)), failures: slices.Clone(d.excluded), mayExist: len(d.excluded) > 0}
 }
 
 // awaitNextRound pauses and begins a round, or returns the download's error.
@@ -174,9 +180,10 @@ func (d *download) awaitNextRound() error {
 	if len(r.failures) == 0 {
 		return jobs.Errorf(kind, "fetch blob %s: no peer is there that could have it", short(d.blob.Digest))
 	}
-	if !r.isWorthy || time.Since(d.progressAt) > maxBusy {
+	if !r.shouldRetry || time.Since(d.progressAt) > maxBusy {
 		return jobs.Errorf(kind, "fetch blob %s: none of %d peers gave it: %w", short(d.blob.Digest), len(r.failures), errors.Join(r.failures...))
 	}
+	report(d.ctx, waiting)
 	select {
 	case <-d.ctx.Done():
 		return context.Cause(d.ctx)
@@ -187,7 +194,7 @@ func (d *download) awaitNextRound() error {
 	return nil
 }
 
-func (d *download) noteFailure(m peer.Member, err error) {
+func (d *download) recordFailure(m peer.Member, err error) {
 	if d.ctx.Err() != nil {
 		d.err = context.Cause(d.ctx)
 		return
@@ -197,8 +204,8 @@ func (d *download) noteFailure(m peer.Member, err error) {
 	}
 	r := &d.round
 	if jobs.KindOf(err) == jobs.Exhausted {
-		r.busy, r.isWorthy = true, true
-		r.busyClose = r.busyClose || !errors.Is(err, errSlow) && !m.InUse() && d.client.isClose(m)
+		r.busy, r.shouldRetry = true, true
+		r.busyInSubnet = r.busyInSubnet || !errors.Is(err, errSlow) && !m.InUse() && d.client.isInSubnet(m)
 	}
 	r.mayExist = r.mayExist || jobs.KindOf(err) != jobs.NotFound
 	r.failures = append(r.failures, fmt.Errorf("%s: %w", m.ID.Short(), err))
@@ -209,35 +216,47 @@ func (d *download) noteFailure(m peer.Member, err error) {
 func (d *download) leaveSource(err error) {
 	m := d.source.member
 	d.disconnect()
-	d.noteFailure(m, err)
+	d.recordFailure(m, err)
 	if errors.Is(err, errSlow) {
 		d.progressAt = time.Now()
 	}
 	if d.position < d.furthest+minProgress || d.position == d.blob.Size {
 		return
 	}
-	d.furthest, d.progressAt, d.round.isWorthy = d.position, time.Now(), true
+	d.furthest, d.progressAt, d.round.shouldRetry = d.position, time.Now(), true
 	if jobs.KindOf(err) == jobs.Unavailable && !errors.Is(err, errStalled) {
 		d.round.queue = slices.Insert(d.round.queue, 0, m)
 	}
 }
 
-// reject handles bytes that were not the blob's. A peer gets a strike only if it sent all of them, and reported no error itself.
+// reject handles bytes that were not the blob's. A peer gets a strike only if it sent all of them in one stream, and reported no
+// error itself. It may otherwise have relayed another peer's bytes, or have had no chance to notice damage.
 func (d *download) reject(err error) {
-	switch s := d.source; {
-	case s == nil && len(d.suppliers) <= 1:
-	case s == nil || slices.ContainsFunc(d.suppliers, func(id jobs.AgentID) bool { return id != s.member.ID }):
-		for _, id := range d.suppliers[:max(1, len(d.suppliers)-1)] { // They broke off.
-			d.client.stalled.add(id)
-		}
-		d.needsOneSupplier, d.furthest = true, 0
-		d.beginRound()
-	default:
-		d.client.strikes.add(s.member.ID)
-		d.noteFailure(s.member, err)
-	}
+	last := d.source // nil if it has failed, which is recorded already
 	d.disconnect()
-	d.position, d.suppliers = 0, nil
+	switch {
+	case len(d.suppliers) > 1 && !d.needsOneSupplier:
+		for _, s := range d.suppliers[:len(d.suppliers)-1] { // They broke off.
+			d.client.stalled.add(s.member.ID)
+		}
+		d.needsOneSupplier = true
+		d.beginRound()
+	case last != nil:
+		if !slices.ContainsFunc(d.suppliers, func(s *source) bool { return s != last }) {
+			d.client.strikes.add(last.member.ID)
+		}
+		d.recordFailure(last.member, err)
+		d.exclude(last.member, err)
+	case len(d.suppliers) > 0:
+		d.exclude(d.suppliers[0].member, err)
+	}
+	d.position, d.suppliers, d.furthest = 0, nil, 0
+}
+
+// exclude keeps a member out of later rounds.
+func (d *download) exclude(m peer.Member, why error) {
+	d.excluded = append(d.excluded, fmt.Errorf("%s: %w", m.ID.Short(), why))
+	d.from = slices.DeleteFunc(d.from, func(other peer.Member) bool { return other.ID == m.ID })
 }
 
 func (d *download) disconnect() {

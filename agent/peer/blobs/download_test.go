@@ -2,8 +2,10 @@ package blobs_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"slices"
@@ -11,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/blobs/blobstest"
 	"idlegrid/jobs"
@@ -181,4 +184,88 @@ func TestStallTimeout(t *testing.T) {
 			t.Errorf("a hung download ended after %s: %v", time.Since(began), err)
 		}
 	})
+}
+
+func TestSlowSourceIsLeftAlthoughItReconnects(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		data, offset := randomBytes(1, 8<<20), 0
+		bad := n.fake("bad", &fake{get: func(s gridv1.Blobs_GetServer) error {
+			time.Sleep(9 * time.Second)
+			from := offset
+			offset += 32 << 10
+			return cmp.Or(s.Send(&gridv1.GetReply{Data: data[from:offset], Resumed: from > 0}), jobs.Errorf(jobs.Unavailable, "again"))
+		}})
+		good := n.honest("good")
+		b := blobstest.Put(t, good.store, job, data)
+		_, c := n.client(0)
+		began := time.Now()
+		if err := c.Fetch(t.Context(), blobs.For(job), b, members(bad, good)); err != nil || time.Since(began) > time.Minute {
+			t.Errorf("it took %s: %v", time.Since(began), err)
+		}
+	})
+}
+
+func TestResumedSourceFindsItsDamage(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		p := n.honest("p")
+		p.throttle.Set(64<<10, 1<<40)
+		b, other := blobstest.Put(t, p.store, job, randomBytes(1, 16<<20)), blobstest.Put(t, p.store, job, content)
+		p.store.Flip(b.Digest)
+		_, c := n.client(0)
+		for range blobs.MaxStrikes {
+			if c.Fetch(t.Context(), blobs.For(job), b, members(p)) == nil {
+				t.Error("damaged bytes were accepted")
+			}
+		}
+		if p.store.Has(b.Digest) {
+			t.Error("the holder has not noticed the damage")
+		}
+		if err := c.Fetch(t.Context(), blobs.For(job), other, members(p)); err != nil {
+			t.Errorf("an intact blob: %v", err)
+		}
+	})
+}
+
+// The relay breaks off because its own source sent wrong bytes. Then it has the right ones.
+func TestRelayIsNotBlamedForItsSource(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		data, calls := randomBytes(1, 1<<20), 0
+		relay := n.fake("relay", &fake{get: func(s gridv1.Blobs_GetServer) error {
+			if calls++; calls%3 == 1 {
+				return cmp.Or(sendsAll(randomBytes(2, 1<<19))(s), jobs.Errorf(jobs.Unavailable, "its own download has failed"))
+			}
+			return sendsAll(data)(s)
+		}})
+		_, c := n.client(0)
+		for i := range blobs.MaxStrikes + 1 {
+			if err := c.FetchTo(t.Context(), job, blobstest.BlobOf(data), members(relay), func() (io.Writer, error) { return io.Discard, nil }); err != nil {
+				t.Errorf("fetch %d: %v", i, err)
+			}
+		}
+	})
+}
+
+func TestSlowRangesFinish(t *testing.T) {
+	for _, size := range []int{256 << 10, 1 << 20, 4 << 20} {
+		t.Run(fmt.Sprint(size), func(t *testing.T) {
+			inBubble(t, func(t *testing.T, n *network) {
+				self, c := n.client(0)
+				p := n.honest("p")
+				p.Revision = peer.RevisionRanges
+				self.throttle.Set(32<<10, 1<<40)
+				var group sync.WaitGroup
+				for i := range 4 {
+					group.Go(func() {
+						data := randomBytes(byte(i), size+1)
+						r := blobs.Range{Within: blobstest.Put(t, p.store, job, data).Digest, Offset: 1, Content: blobstest.BlobOf(data[1:])}
+						_, err := c.CopyRange(t.Context(), job, r, func() []peer.Member { return members(p) }, func() (io.Writer, error) { return io.Discard, nil })
+						if err != nil {
+							t.Error(err)
+						}
+					})
+				}
+				group.Wait()
+			})
+		})
+	}
 }

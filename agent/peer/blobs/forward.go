@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"idlegrid/agent/peer"
-	"idlegrid/agent/peer/identity"
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
 )
@@ -69,7 +68,7 @@ func (c *Client) chainOrder(holders []peer.Member, source peer.Member) []peer.Me
 		p := 2 + slices.IndexFunc(holders, func(other peer.Member) bool { return peer.SameSubnet(m, other) })
 		if source.Address != "" && peer.SameSubnet(m, source) {
 			p = 0
-		} else if c.isClose(m) {
+		} else if c.isInSubnet(m) {
 			p = 1
 		}
 		if m.InUse() {
@@ -90,9 +89,9 @@ type chain struct {
 	hops   map[jobs.AgentID]hop // of the first choices
 	// hasDirectHop is set if a holder gets the bytes from here although another one could supply them.
 	hasDirectHop bool
-	// isUrgent is set if all holders but the last get the bytes directly. Units need not wait for that one.
-	isUrgent bool
-	sent     func()
+	// onlyLastHopFetches is set if an urgent blob goes directly to all holders but the last. Units need not wait for that one.
+	onlyLastHopFetches bool
+	sent               func()
 
 	mu      sync.Mutex    // guards sources
 	sources []peer.Member // the agents that have the blob and can pass it on, in the order in which they got it
@@ -100,9 +99,10 @@ type chain struct {
 
 // hop is a holder's place in a chain.
 type hop struct {
-	isDirect bool
-	after    <-chan struct{} // closed when the holder before it has settled; nil for the first
-	settle   func()          // is called when this one has the blob, has failed, or is not worth waiting for
+	isDirect     bool
+	sharesSubnet bool            // with another holder
+	after        <-chan struct{} // closed when the holder before it has settled; nil for the first
+	settle       func()          // is called when this one has the blob, has failed, or is not worth waiting for
 }
 
 // plan links the holders in their order.
@@ -110,12 +110,14 @@ func (f *chain) plan(holders []peer.Member, prefersDirect bool) {
 	f.hops = map[jobs.AgentID]hop{}
 	var previous chan struct{}
 	for i, m := range holders {
-		isLastInRemoteSubnet := i == peer.Copies-1 && !f.client.isClose(m) &&
+		isLastInRemoteSubnet := i == peer.Copies-1 && !f.client.isInSubnet(m) &&
 			!slices.ContainsFunc(holders, func(other peer.Member) bool { return !peer.SameSubnet(m, other) })
 		isDirect := !canFetch(m) || prefersDirect && !isLastInRemoteSubnet
-		f.hasDirectHop, f.isUrgent = f.hasDirectHop || isDirect, prefersDirect && !isDirect
+		f.hasDirectHop = f.hasDirectHop || isDirect
+		f.onlyLastHopFetches = f.onlyLastHopFetches || prefersDirect && !isDirect
+		isNeighbour := func(other peer.Member) bool { return other.ID != m.ID && peer.SameSubnet(m, other) }
 		settled := make(chan struct{})
-		f.hops[m.ID] = hop{isDirect: isDirect, after: previous, settle: sync.OnceFunc(func() { close(settled) })}
+		f.hops[m.ID] = hop{isDirect: isDirect, sharesSubnet: slices.ContainsFunc(holders, isNeighbour), after: previous, settle: sync.OnceFunc(func() { close(settled) })}
 		if !m.InUse() {
 			previous = settled
 		}
@@ -123,7 +125,7 @@ func (f *chain) plan(holders []peer.Member, prefersDirect bool) {
 }
 
 func (f *chain) grace(took time.Duration) time.Duration {
-	if f.isUrgent {
+	if f.onlyLastHopFetches {
 		return checkEvery // It is time enough for the last hop to begin.
 	}
 	return usualGrace(chainGrace * took)
@@ -152,28 +154,30 @@ func (f *chain) sourceFor(m peer.Member) (source jobs.AgentID) {
 	return source
 }
 
-// give gives the blob to one holder. The next holder does not wait for one that is silent, or that a low rate limit slows.
+// give gives the blob to one holder. The next holder does not wait for one that is silent or slow.
 func (f *chain) give(ctx context.Context, m peer.Member) (receipt record.Envelope, err error) {
-	place, isInChain := f.hops[m.ID]
+	own, isInChain := f.hops[m.ID]
 	if !isInChain { // It stands in for a first choice.
-		place = hop{isDirect: !canFetch(m), settle: func() {}}
+		own = hop{isDirect: !canFetch(m), settle: func() {}}
 	}
-	defer place.settle()
+	defer own.settle()
 	// The first holder fetches from Forwarding.Source in any case, because that agent's copy has come from here too.
-	isDirect := func() bool { return place.isDirect || place.after != nil && f.uplink.hasSpareCapacity() }
-	if place.after != nil && !isDirect() {
-		if err := awaitTurn(ctx, place.after); err != nil {
+	isDirect := func() bool { return own.isDirect || own.after != nil && f.uplink.hasSpareCapacity() }
+	if own.after != nil && !isDirect() {
+		if err := awaitTurn(ctx, own.after); err != nil {
 			return receipt, err
 		}
 	}
-	ctx, stop := afterSilence(ctx, nextAfter, place.settle)
+	ctx, stop := afterSilence(ctx, nextAfter, own.settle)
 	defer stop()
 	var isSlow, isRateLimited atomic.Bool
-	h := f.header
+	h, began := f.header, time.Now()
 	h.onProgress = func(p progress) {
-		if isRateLimited.Store(p.rateLimit > 0); p.rateLimit > 0 && p.rateLimit < fairRate {
+		isRateLimited.Store(p.rateLimit > 0)
+		lags := f.uplink.lags(m, p.received, time.Since(began), own.sharesSubnet)
+		if lags || p.rateLimit > 0 && p.rateLimit < fairRate {
 			isSlow.Store(true)
-			place.settle()
+			own.settle()
 		}
 	}
 	if !isDirect() {
@@ -195,10 +199,7 @@ func (f *chain) give(ctx context.Context, m peer.Member) (receipt record.Envelop
 }
 
 // fetchForPut stores the blob of a Put that names a source instead of bringing the bytes.
-func (s *Service) fetchForPut(ctx context.Context, caller identity.Caller, h header) error {
-	if caller.Role != peer.Coordinator || h.claim.Kind != Input {
-		return jobs.Errorf(jobs.Denied, "only the coordinator may name the source of a blob, and only of an input")
-	}
+func (s *Service) fetchForPut(ctx context.Context, h header) error {
 	if s.o.Fetch == nil {
 		return jobs.Errorf(jobs.Unsupported, "this peer fetches no blobs for others")
 	}

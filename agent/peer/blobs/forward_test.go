@@ -127,7 +127,8 @@ func TestForwardAtTheLowestLimit(t *testing.T) {
 				t.Errorf("a download from a holder that is fetching: %v", err)
 			}
 		})
-		p.forward(t, blobs.Forwarding{Source: p.nodes[0].ID}, 3, 0, 1, 2)
+		p.members = p.members[:2]
+		p.forward(t, blobs.Forwarding{Source: p.nodes[0].ID}, 2, 0, 1)
 	})
 }
 
@@ -142,7 +143,7 @@ func TestForwardWaitsForAnOlderHoldersDownload(t *testing.T) {
 			return &gridv1.PutReply{Receipt: receipt(p.nodes[1], record.Receipt{Holder: p.nodes[1].ID, Blob: p.blob, Job: job}).ToProto()}, nil
 		}
 		p = newForwardPool(t, n, 4*forwardedSize, map[int]*fake{1: older})
-		if receipts, err := p.client.Forward(t.Context(), job, p.blob, p.members, blobs.Forwarding{}); len(receipts) != 3 || puts.Load() != 1 {
+		if receipts, err := p.client.Forward(t.Context(), job, p.blob, p.members[:2], blobs.Forwarding{}); len(receipts) != 2 || puts.Load() != 1 {
 			t.Errorf("%d receipts after %d Puts to the older holder: %v", len(receipts), puts.Load(), err)
 		}
 	})
@@ -286,4 +287,59 @@ func TestAnAgentWithRoomKeepsAReplicaOfItsPack(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestForwardPastASlowFirstHolder(t *testing.T) {
+	slowLink := func() *fake { // It takes 64 KiB/s, has no limit of its own, and reports the truth.
+		var got atomic.Int64
+		return &fake{put: func(s gridv1.Blobs_PutServer) (*gridv1.PutReply, error) {
+			for {
+				m, err := s.Recv()
+				if err != nil {
+					return nil, err
+				}
+				select {
+				case <-time.After(time.Duration(len(m.GetData())) * time.Second / (64 << 10)):
+				case <-s.Context().Done():
+				}
+				got.Add(int64(len(m.GetData())))
+			}
+		}, progress: func() (*gridv1.PutProgressReply, error) { return &gridv1.PutProgressReply{Received: got.Load()}, nil }}
+	}
+	for name, first := range map[string]func() *fake{"slow link": slowLink, "claims progress": claimsProgress} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, n *network) {
+				p := newForwardPool(t, n, 16<<20, map[int]*fake{0: first()})
+				began := time.Now()
+				if _, err := p.client.Forward(t.Context(), job, p.blob, p.members, blobs.Forwarding{}); err != nil || time.Since(began) > time.Minute {
+					t.Errorf("two fast holders had it after %s: %v", time.Since(began), err)
+				}
+			})
+		})
+	}
+}
+
+func TestForwardFromASlowSourceThatCannotResume(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		const size = 32 << 20
+		older := &fake{put: hang, get: func(s gridv1.Blobs_GetServer) error {
+			for sent := 0; sent < size; sent += blobs.ChunkSize {
+				select {
+				case <-time.After(4 * time.Second):
+				case <-s.Context().Done():
+					return nil
+				}
+				if err := s.Send(&gridv1.GetReply{Data: make([]byte, blobs.ChunkSize)}); err != nil {
+					return err
+				}
+			}
+			return nil
+		}}
+		p := newForwardPool(t, n, size, map[int]*fake{2: older})
+		began := time.Now()
+		_, err := p.client.Forward(t.Context(), job, p.blob, p.members[:1], blobs.Forwarding{Source: p.members[2].ID})
+		if err != nil || p.fetches.Load() != 1 {
+			t.Errorf("the fetch was abandoned after %s, and %.2f copies travelled: %v", time.Since(began), float64(n.bytes.Load())/size, err)
+		}
+	})
 }

@@ -9,8 +9,8 @@ import (
 	"idlegrid/jobs"
 )
 
-// How many transfers a Service serves at a time, unless its Throttle allows fewer. A Client keeps to half of what one
-// caller may have, as the two ends do not see a transfer end at the same moment.
+// How many transfers a Service serves at a time, unless its Throttle allows fewer. A Client uses half of what one
+// caller may have for downloads, and half for uploads.
 const (
 	maxTransfers       = 64
 	maxCallerTransfers = 8

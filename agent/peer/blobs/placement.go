@@ -31,7 +31,7 @@ const (
 // try something else as well. Use WithStallTimeout to decide when to give up.
 func Patience(size int64) time.Duration { return time.Duration(size/(64<<10)) * time.Second }
 
-var errNobody = errors.New("no agent is here that could hold it")
+var errNoHolder = errors.New("no agent is here that could hold it")
 
 // Replicate gives a blob, which must be in the local store for the job, to all the members at the same time and returns the
 // verified receipts. This peer may be among the members. Once need of them have it, Replicate waits as long again for the others,
@@ -86,15 +86,15 @@ type placement struct {
 
 // candidate is a member that may get the blob.
 type candidate struct {
-	member   peer.Member
-	cancel   context.CancelFunc // of its transfer; nil without one
-	askedAt  time.Time
-	activeAt atomic.Int64 // the transfer's last activity, in nanoseconds since askedAt
-	hasBegun atomic.Bool
-	isDone   bool // it has the blob, or will not take it
-	refusals int  // because it was busy
-	retryAt  time.Time
-	err      error
+	member             peer.Member
+	cancel             context.CancelFunc // of its transfer; nil without one
+	askedAt            time.Time
+	activeAt           atomic.Int64 // the transfer's last activity, in nanoseconds since askedAt
+	hasBegun           atomic.Bool
+	isDone             bool // it has the blob, or will not take it
+	refusals           int  // because it was busy
+	busySince, retryAt time.Time
+	err                error
 }
 
 type answer struct {
@@ -128,7 +128,7 @@ func (p *placement) run() {
 	for p.ask(); p.isWaiting(); p.ask() {
 		select {
 		case a := <-p.answers:
-			p.note(a)
+			p.record(a)
 		case <-check.C:
 		}
 	}
@@ -191,10 +191,13 @@ func (p *placement) send(c *candidate) {
 	}()
 }
 
-func (p *placement) note(a answer) {
+func (p *placement) record(a answer) {
 	c := a.from
 	p.transfers--
-	c.cancel, c.err, c.isDone = nil, a.err, !IsBusy(a.err)
+	if c.refusals == 0 {
+		c.busySince = time.Now()
+	}
+	c.cancel, c.err, c.isDone = nil, a.err, !IsBusy(a.err) || time.Since(c.busySince) > maxBusy
 	if !c.isDone {
 		c.retryAt = time.Now().Add(backoff(c.refusals))
 		c.refusals++
@@ -219,7 +222,7 @@ func (p *placement) failure() error {
 		}
 	}
 	return jobs.Errorf(jobs.Unavailable, "blob %s is held by %d agents, %d are needed: %w",
-		short(p.route.blob.Digest), len(p.receipts), p.need, cmp.Or(reasons, context.Cause(p.ctx), errNobody))
+		short(p.route.blob.Digest), len(p.receipts), p.need, cmp.Or(reasons, context.Cause(p.ctx), errNoHolder))
 }
 
 // finish lets the transfers that have begun continue in the background while copies are missing. It cancels the queued ones, so
@@ -241,7 +244,7 @@ func (p *placement) finish(cancel func()) {
 			}
 			select {
 			case a := <-p.answers:
-				p.note(a)
+				p.record(a)
 			case <-closing:
 				cancel()
 				closing = nil

@@ -1,6 +1,9 @@
 package blobs_test
 
 import (
+	"fmt"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -44,18 +47,18 @@ func TestSlowThirdReplicaContinuesInTheBackground(t *testing.T) {
 	}
 }
 
-func TestPlaceWaitsForBusyHolders(t *testing.T) {
-	inBubble(t, func(t *testing.T, n *network) {
-		self, c := n.client(0)
-		a, z := n.honest("a"), n.honest("z")
-		z.rules.write = jobs.Errorf(jobs.Exhausted, "too many transfers at once")
-		z.rules.until = time.Now().Add(time.Hour)
-		b := blobstest.Put(t, self.store, job, content)
-		receipts, err := c.Place(t.Context(), blobs.For(job), b, office(a, z))
-		if expectReceipts(t, receipts, b, a, z); err != nil {
-			t.Error(err)
-		}
-	})
+func TestPlaceWaitsForABusyHolderWithinALimit(t *testing.T) {
+	for busyFor, holders := range map[time.Duration]int{4 * time.Minute: 2, time.Hour: 1} {
+		inBubble(t, func(t *testing.T, n *network) {
+			self, c := n.client(0)
+			a, z, began := n.honest("a"), n.honest("z"), time.Now()
+			z.rules.write, z.rules.until = jobs.Errorf(jobs.Exhausted, "too many transfers at once"), began.Add(busyFor)
+			receipts, err := c.Place(t.Context(), blobs.For(job), blobstest.Put(t, self.store, job, content), office(a, z))
+			if len(receipts) != holders || blobs.IsBusy(err) != (holders == 1) || time.Since(began) > 6*time.Minute {
+				t.Errorf("busy for %s: %d receipts after %s: %v", busyFor, len(receipts), time.Since(began), err)
+			}
+		})
+	}
 }
 
 // claimsProgress is a holder that takes no bytes, but reports just enough progress.
@@ -86,7 +89,7 @@ func TestAReceiverCannotKeepAPutOpen(t *testing.T) {
 		receiver func() *fake
 		within   time.Duration
 	}{
-		"with endless progress": {claimsProgress, 5 * time.Minute},
+		"with endless progress": {claimsProgress, 3 * time.Minute},
 		"with answers alone": {func() *fake {
 			return &fake{put: hang, progress: func() (*gridv1.PutProgressReply, error) { return &gridv1.PutProgressReply{}, nil }}
 		}, blobs.MaxStall},
@@ -126,6 +129,51 @@ func TestProgressIsOnlyOfTheCallersOwnPut(t *testing.T) {
 			if reply, err := n.raw(p).Progress(t.Context(), &gridv1.PutProgressRequest{Digest: b.Digest[:]}); err != nil || reply.GetReceived() != want {
 				t.Errorf("%s is told %v, %v", caller.Short(), reply, err)
 			}
+		}
+	})
+}
+
+func TestBackgroundReplicasDoNotDelayAFetch(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		self, c := n.client(0)
+		a, z, slow := n.honest("a"), n.honest("z"), n.honest("slow")
+		slow.throttle.Set(128<<10, 1<<40)
+		for i := range 4 {
+			if _, err := c.Place(t.Context(), blobs.For(job), blobstest.Put(t, self.store, job, randomBytes(byte(i), 8<<20)), office(a, z, slow)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		b := blobstest.Put(t, a.store, job, content)
+		began := time.Now()
+		if err := c.Fetch(t.Context(), blobs.For(job), b, members(slow, a)); err != nil || time.Since(began) > 25*time.Second {
+			t.Errorf("a small fetch took %s: %v", time.Since(began), err)
+		}
+	})
+}
+
+func TestManyTransfersShareTheLowestLimit(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		self, c := n.client(0)
+		self.throttle.Set(32<<10, 1<<40)
+		var group sync.WaitGroup
+		var failed atomic.Int32
+		for i := range 6 {
+			p := n.honest(fmt.Sprint("p", i))
+			for k := range 4 {
+				group.Go(func() {
+					data := randomBytes(byte(4*i+k), 512<<10)
+					if i < 4 { // 16 slots download, and four packs go to two holders each.
+						if err := c.Fetch(t.Context(), blobs.For(job), blobstest.Put(t, p.store, job, data), members(p)); err != nil {
+							t.Error(err)
+						}
+					} else if _, err := c.Replicate(t.Context(), blobs.For(job), blobstest.Put(t, self.store, job, data), members(p), 1); err != nil {
+						failed.Add(1)
+					}
+				})
+			}
+		}
+		if group.Wait(); failed.Load() > 0 {
+			t.Errorf("%d of 8 uploads were abandoned", failed.Load())
 		}
 	})
 }

@@ -86,9 +86,7 @@ func (s *Service) sendRange(d jobs.Digest, req *gridv1.GetRequest, stream gridv1
 	}
 	hash := sha256.New()
 	err = readRange(s.o.Store, Range{Within: d, Offset: req.GetOffset(), Content: content}, func(r io.Reader) error {
-		return sendChunks(newPace(stream.Context(), s.o.Throttle), io.TeeReader(r, hash), content.Size, func(data []byte) error {
-			return stream.Send(&gridv1.GetReply{Data: data})
-		})
+		return s.stream(r, content.Size, req.GetResume(), hash, stream)
 	})
 	if err == nil && jobs.Digest(hash.Sum(nil)) != content.Digest || jobs.KindOf(err) == jobs.Corrupt {
 		return cmp.Or(s.o.Store.Verify(stream.Context(), d), jobs.Errorf(jobs.Invalid, "that range of blob %s has another digest", short(d)))

@@ -11,8 +11,8 @@ import (
 	"idlegrid/jobs"
 )
 
-// arrival is a large blob that this peer is receiving, as an input's holder or for its own units. Other peers may read it as it arrives, so a file
-// that a whole office needs flows through a tree of PCs at once, instead of reaching one level of the tree after another.
+// arrival is a large blob that this peer is receiving, as an input's holder or for its own units. Other peers may read it as
+// it arrives, so a file that a whole office needs flows through a tree of PCs at once, instead of one level after another.
 //
 // A peer relays only to readers that it is ahead of, so readers never wait for each other in a circle. It withholds the last byte
 // until it has verified the blob, so it is never blamed for the wrong bytes of its own source.

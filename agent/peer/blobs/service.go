@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"hash"
 	"io"
 	"slices"
 	"sync"
@@ -68,7 +69,12 @@ type Service struct {
 	gridv1.UnimplementedBlobsServer
 	o     ServiceOptions
 	limit limiter
-	puts  sync.Map // from the putKey of a running Put to its *meter, which is nil if the Put is forwarded
+	puts  sync.Map // from the putKey of a running Put to its *runningPut
+}
+
+type runningPut struct {
+	meter       *meter
+	isForwarded bool
 }
 
 type putKey struct {
@@ -79,8 +85,8 @@ type putKey struct {
 // NewService returns a service on a store, which the caller closes after the server has stopped.
 func NewService(o ServiceOptions) *Service { return &Service{o: o} }
 
-// Get streams a blob that is kept for the job, or is arriving for it. It hashes a whole blob that it sends, unless it has just
-// verified it: bytes that have changed on the disk end in an error of kind Corrupt, and the blob is gone from the store.
+// Get streams a blob that is kept for the job, or is arriving for it. It hashes the blob, unless it has just verified it or
+// resumes far into it: bytes that have changed on the disk end in an error of kind Corrupt, and the blob is gone from the store.
 func (s *Service) Get(req *gridv1.GetRequest, stream gridv1.Blobs_GetServer) error {
 	caller, err := s.o.Allow(stream.Context(), gridv1.Blobs_Get_FullMethodName)
 	if err != nil {
@@ -136,28 +142,38 @@ func (s *Service) send(caller jobs.KeyID, d jobs.Digest, resume int64, open open
 		return errors.Join(err, r.Close())
 	}
 	defer leave()
-	if resume < 0 || resume > 0 && resume >= size {
-		return errors.Join(jobs.Errorf(jobs.Invalid, "blob %s has no byte at offset %d", short(d), resume), r.Close())
+	// Hashing a long start of the blob would keep the reader waiting.
+	var hashed hash.Hash
+	if resume <= maxReread && !isRecentlyVerified(s.o.Store, d, trustedForSending) {
+		hashed = sha256.New()
 	}
-	h, source, trusted := sha256.New(), io.Reader(r), resume > 0 || isRecentlyVerified(s.o.Store, d, trustedForSending)
-	if !trusted {
-		source = io.TeeReader(r, h)
-	}
-	if err = skipTo(r, resume); err == nil {
-		isFirst := true
-		err = sendChunks(newPace(stream.Context(), s.o.Throttle), source, size-resume, func(data []byte) error {
-			resumed := isFirst && resume > 0
-			isFirst = false
-			return stream.Send(&gridv1.GetReply{Data: data, Resumed: resumed})
-		})
-	}
+	err = s.stream(r, size, resume, hashed, stream)
 	if cerr := r.Close(); err == nil {
 		err = cerr
 	}
-	if err == nil && !trusted && jobs.Digest(h.Sum(nil)) != d || jobs.KindOf(err) == jobs.Corrupt {
+	if err == nil && hashed != nil && jobs.Digest(hashed.Sum(nil)) != d || jobs.KindOf(err) == jobs.Corrupt {
 		return s.o.Store.Verify(context.WithoutCancel(stream.Context()), d) // reads it again, and deletes it if the disk was at fault
 	}
 	return err
+}
+
+// stream sends the size bytes of r, except the first resume. It writes all of them to hashed, unless that is nil.
+func (s *Service) stream(r io.Reader, size, resume int64, hashed hash.Hash, to gridv1.Blobs_GetServer) error {
+	if resume < 0 || resume > 0 && resume >= size {
+		return jobs.Errorf(jobs.Invalid, "cannot resume at offset %d of %d bytes", resume, size)
+	}
+	if hashed != nil {
+		r = io.TeeReader(r, hashed)
+	}
+	if err := skipTo(r, resume); errors.Is(err, io.EOF) {
+		return jobs.Errorf(jobs.Corrupt, "the blob ends before its %d bytes", size)
+	} else if err != nil {
+		return err
+	}
+	p := newPace(to.Context(), s.o.Throttle)
+	return sendChunks(p, r, size-resume, func(data []byte) error {
+		return to.Send(&gridv1.GetReply{Data: data, Resumed: resume > 0 && p.moved.Load() == 0})
+	})
 }
 
 // Have tells which blobs are kept for the job, and stay.
@@ -213,34 +229,46 @@ func (s *Service) Put(stream gridv1.Blobs_PutServer) error {
 	if caller.Role == peer.Agent {
 		h.claim.Author = caller.ID
 	}
-	end, err := s.beginPut(caller.ID, h, in.pace.meter)
+	end, err := s.beginPut(caller, h, in.pace.meter)
 	if err != nil {
 		return err
 	}
 	defer end()
-	if err := s.store(stream.Context(), caller, h, in); err != nil {
+	if err := s.store(stream.Context(), h, in); err != nil {
 		return err
 	}
 	failpoint.Hit("blob.receipt")
 	receipt := makeReceipt(s.o.Key, h.claim.Job, h.blob)
-	return stream.SendAndClose(&gridv1.PutReply{Receipt: receipt.ToProto(), RateLimit: in.pace.meter.rateLimit(s.o.Throttle)})
+	return stream.SendAndClose(&gridv1.PutReply{Receipt: receipt.ToProto(), RateLimit: s.rateLimit(caller, in.pace.meter)})
 }
 
 // beginPut takes a transfer place, and lets Progress report the Put until end is called. A forwarded Put takes no place: peers
 // that fetch from each other would otherwise use up the places that their downloads need.
-func (s *Service) beginPut(caller jobs.KeyID, h header, m *meter) (end func(), err error) {
+func (s *Service) beginPut(caller identity.Caller, h header, m *meter) (end func(), err error) {
 	leave := func() {}
-	if h.isForwarded() {
-		m = nil
-	} else if leave, err = s.limit.enter(caller, s.o.Throttle.places()); err != nil {
+	if !h.isForwarded() {
+		leave, err = s.limit.enter(caller.ID, s.o.Throttle.places())
+	} else if caller.Role != peer.Coordinator || h.claim.Kind != Input {
+		err = jobs.Errorf(jobs.Denied, "only the coordinator may name the source of a blob, and only of an input")
+	}
+	if err != nil {
 		return nil, err
 	}
-	key := putKey{caller, h.blob.Digest}
-	s.puts.Store(key, m)
+	key, put := putKey{caller.ID, h.blob.Digest}, &runningPut{m, h.isForwarded()}
+	s.puts.Store(key, put)
 	return func() {
-		s.puts.CompareAndDelete(key, m)
+		s.puts.CompareAndDelete(key, put)
 		leave()
 	}, nil
+}
+
+// rateLimit returns this peer's network limit if that sets a transfer's speed, and otherwise 0. The limit shows whether the owner is
+// present, so only the coordinator gets it.
+func (s *Service) rateLimit(caller identity.Caller, m *meter) int64 {
+	if caller.Role != peer.Coordinator || !m.isRateLimited() {
+		return 0
+	}
+	return s.o.Throttle.NetworkLimit()
 }
 
 // Progress reports how much of the caller's running Put of a blob has arrived.
@@ -253,19 +281,22 @@ func (s *Service) Progress(ctx context.Context, req *gridv1.PutProgressRequest) 
 	if err != nil {
 		return nil, jobs.Errorf(jobs.Invalid, "progress: %w", err)
 	}
-	value, isRunning := s.puts.Load(putKey{caller.ID, d})
-	m, _ := value.(*meter)
-	if isRunning && m == nil && caller.Role == peer.Coordinator && s.o.Fetcher != nil {
-		value, _ = s.o.Fetcher.downloads.Load(d) // It may be a download for a unit, for which the Put's own fetch waits.
-		m, _ = value.(*meter)
-	}
-	if m == nil {
+	value, _ := s.puts.Load(putKey{caller.ID, d})
+	put, isRunning := value.(*runningPut)
+	if !isRunning {
 		return &gridv1.PutProgressReply{}, nil
 	}
-	return &gridv1.PutProgressReply{Received: m.received.Load(), RateLimit: m.rateLimit(s.o.Throttle)}, nil
+	m := put.meter
+	if put.isForwarded && s.o.Fetcher != nil {
+		value, _ = s.o.Fetcher.downloads.Load(d) // It may be a download for a unit, for which the Put's own fetch waits.
+		if download, ok := value.(*meter); ok {
+			m = download
+		}
+	}
+	return &gridv1.PutProgressReply{Received: m.received.Load(), RateLimit: s.rateLimit(caller, m)}, nil
 }
 
-func (s *Service) store(ctx context.Context, caller identity.Caller, h header, r io.Reader) error {
+func (s *Service) store(ctx context.Context, h header, r io.Reader) error {
 	if h.blob.Size <= maxReread && s.o.Store.Holds(h.claim.Job, h.blob.Digest) {
 		// Where it has rotted, or cannot be read, Put below asks for its bytes.
 		_ = s.o.Store.Verify(ctx, h.blob.Digest)
@@ -274,7 +305,7 @@ func (s *Service) store(ctx context.Context, caller identity.Caller, h header, r
 		return nil
 	}
 	if h.isForwarded() {
-		return s.fetchForPut(ctx, caller, h)
+		return s.fetchForPut(ctx, h)
 	}
 	if err := s.o.Store.Put(h.claim, h.blob, r); err != nil || h.claim.Kind != Checkpoint {
 		return err

@@ -32,10 +32,14 @@ type source struct {
 	in     *incoming
 	offset int64 // in the blob, of the next byte of the stream
 	close  func()
+
+	// The stream's bytes and the meter's waiting time, as far as speed has counted them.
+	judgedBytes int64
+	judgedWait  time.Duration
 }
 
 // openSource asks a member for a blob's bytes after the first resume, and waits for the first message.
-func (c *Client) openSource(ctx context.Context, w wanted, m peer.Member, resume int64, begun time.Time) (*source, error) {
+func (c *Client) openSource(ctx context.Context, w wanted, m peer.Member, resume int64) (*source, error) {
 	if !c.strikes.trusted(m.ID) {
 		return nil, jobs.Errorf(jobs.Unavailable, "not asked: gave %d wrong blobs within %v", maxStrikes, strikeTerm)
 	}
@@ -43,7 +47,7 @@ func (c *Client) openSource(ctx context.Context, w wanted, m peer.Member, resume
 	if err != nil {
 		return nil, err
 	}
-	leave, err := c.peers.enter(ctx, m.ID)
+	leave, err := c.enter(ctx, m, gets)
 	if err != nil {
 		return nil, err
 	}
@@ -51,9 +55,10 @@ func (c *Client) openSource(ctx context.Context, w wanted, m peer.Member, resume
 	s := &source{member: m, close: func() { cancel(); leave() }}
 	p := newPace(ctx, c.Throttle)
 	p.meter = cmp.Or(w.meter, p.meter)
+	s.judgedWait = time.Duration(p.meter.net.Load())
 	request := w.request()
 	request.Resume = resume
-	stream := &getStream{ctx: ctx, conn: conn, request: request, speed: speed{begun: begun, left: w.blob.Size}}
+	stream := &getStream{ctx: ctx, conn: conn, request: request}
 	s.in = &incoming{pace: p, next: stream.next}
 	if s.in.fill(); s.in.err != nil && s.in.err != io.EOF {
 		s.close()
@@ -85,7 +90,6 @@ type getStream struct {
 	request *gridv1.GetRequest
 	stream  gridv1.Blobs_GetClient
 	reply   gridv1.GetReply // reused, with its buffer
-	speed   speed
 }
 
 func (g *getStream) next() (data []byte, err error) {
@@ -94,39 +98,31 @@ func (g *getStream) next() (data []byte, err error) {
 			return nil, err
 		}
 	}
-	if g.speed.isSlow() {
-		return nil, errSlow
-	}
-	asked := time.Now()
-	if err := g.stream.RecvMsg(&g.reply); err != nil {
-		return nil, err
-	}
-	if g.reply.GetResumed() {
-		g.speed.left -= g.request.GetResume()
-	}
-	g.speed.add(len(g.reply.GetData()), time.Since(asked))
-	return g.reply.GetData(), nil
+	err = g.stream.RecvMsg(&g.reply)
+	return g.reply.GetData(), err
 }
 
-// speed measures how fast a source sends. The time that this end takes does not count.
+// speed measures how fast a member sends, over one stream or several in a row. The time that this end takes does not count.
 type speed struct {
-	begun  time.Time     // of the download, at any source
-	left   int64         // bytes to come
+	member jobs.AgentID
 	moved  int64         // since it was last judged
 	waited time.Duration // for these
 }
 
-func (s *speed) add(bytes int, waited time.Duration) {
-	s.left, s.moved, s.waited = s.left-int64(bytes), s.moved+int64(bytes), s.waited+waited
-}
-
-// isSlow reports whether other peers are worth asking.
-func (s *speed) isSlow() bool {
-	if s.waited < judgeEvery {
+// isSlow counts what a source has sent since the last call, and reports whether other peers are worth asking. elapsed is the age
+// of the download.
+func (v *speed) isSlow(s *source, size int64, elapsed time.Duration) bool {
+	if v.member != s.member.ID {
+		*v = speed{member: s.member.ID}
+	}
+	moved, waited := s.in.pace.moved.Load(), time.Duration(s.in.pace.meter.net.Load())
+	v.moved, v.waited = v.moved+moved-s.judgedBytes, v.waited+waited-s.judgedWait
+	s.judgedBytes, s.judgedWait = moved, waited
+	if v.waited < judgeEvery || len(s.in.rest) > 0 {
 		return false
 	}
-	rate := float64(s.moved) / s.waited.Seconds()
-	isStalling := s.moved < minProgress/2 // The stall rule ends that, and does not ask the peer again.
-	s.moved, s.waited = 0, 0
-	return !isStalling && rate < fairRate && float64(s.left)/rate > worthLeaving*time.Since(s.begun).Seconds()
+	rate := float64(v.moved) / v.waited.Seconds()
+	isStalling := v.moved < minProgress/2 // The stall rule ends that, and does not ask the peer again.
+	v.moved, v.waited = 0, 0
+	return !isStalling && rate < fairRate && float64(size-s.offset)/rate > worthLeaving*elapsed.Seconds()
 }

@@ -1,6 +1,7 @@
 package blobs
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"sync/atomic"
@@ -72,6 +73,12 @@ func (t *Throttle) places() int {
 		return maxTransfers
 	}
 	return min(maxTransfers, int(l.Limit()/leastRate))
+}
+
+// ownPlaces is how many transfers this peer begins at once. Each then gets more than twice the bytes that the stall rule demands.
+func (t *Throttle) ownPlaces() int64 {
+	const leastShare = 4 << 10 // bytes a second
+	return cmp.Or(t.NetworkLimit(), noBound) / leastShare
 }
 
 // turnSize returns how many bytes a transfer moves before the others get their turn. With a low bound the turns are short, so that

@@ -51,7 +51,7 @@ func TestThrottleOfTheNetwork(t *testing.T) {
 				}
 				left := newPace(t.Context(), throttle)
 				in := &incoming{pace: left, next: func() ([]byte, error) {
-					if left.moved == size {
+					if left.moved.Load() == size {
 						return nil, io.EOF
 					}
 					return make([]byte, chunkSize), nil

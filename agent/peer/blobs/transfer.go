@@ -36,14 +36,8 @@ type meter struct {
 	throttled, net atomic.Int64 // nanoseconds spent waiting for the throttle, and for the stream
 }
 
-// rateLimit returns the receiver's own limit if that, rather than the network or the sender, sets the transfer's speed. Otherwise
-// it returns 0.
-func (m *meter) rateLimit(t *Throttle) int64 {
-	if m.throttled.Load() <= m.net.Load() {
-		return 0
-	}
-	return t.NetworkLimit()
-}
+// isRateLimited reports whether the receiver's own limit, rather than the network or the sender, sets the transfer's speed.
+func (m *meter) isRateLimited() bool { return m.throttled.Load() > m.net.Load() }
 
 // pace applies the stall rule and the throttle to one end of a stream. A gRPC stream has no deadline for one message, so each
 // step that blocks on it runs in a goroutine of its own. After a stall, that step ends only with the stream: the caller must
@@ -52,7 +46,7 @@ type pace struct {
 	ctx      context.Context // of the stream
 	throttle *Throttle       // of this end
 	meter    *meter
-	moved    int64 // bytes that this end has sent or received
+	moved    atomic.Int64 // bytes that this end has sent or received
 
 	mu       sync.Mutex // guards the fields below
 	credit   int64      // bytes since the stall timeout last restarted
@@ -113,7 +107,7 @@ func awaitStep[T any](p *pace, step func() (T, error)) (T, error) {
 		}
 	}
 	var zero T
-	return zero, fmt.Errorf("%w: no progress for %v after %d bytes", errStalled, maxStall, p.moved)
+	return zero, fmt.Errorf("%w: no progress for %v after %d bytes", errStalled, maxStall, p.moved.Load())
 }
 
 // awaitSend is awaitStep for sending one message.
@@ -159,7 +153,7 @@ func (r *incoming) receive() ([]byte, error) {
 		return nil, jobs.Errorf(jobs.Invalid, "a message without data")
 	}
 	p.meter.net.Add(int64(time.Since(asked)))
-	p.moved += int64(len(data))
+	p.moved.Add(int64(len(data)))
 	for left := len(data); left > 0; {
 		n := min(left, p.throttle.turnSize())
 		took, err := wait(p.ctx, p.throttle.networkLimiter(), n)
@@ -177,9 +171,9 @@ func (r *incoming) receive() ([]byte, error) {
 // sendChunks cuts the size bytes of r into messages. The data of a message is valid until send returns.
 func sendChunks(p *pace, r io.Reader, size int64, send func(data []byte) error) error {
 	whole := buffers.Get().(*[chunkSize]byte)
-	for next := firstChunk; p.moved < size; {
+	for next := firstChunk; p.moved.Load() < size; {
 		began := time.Now()
-		buf := whole[:min(size-p.moved, int64(min(next, p.throttle.turnSize())))]
+		buf := whole[:min(size-p.moved.Load(), int64(min(next, p.throttle.turnSize())))]
 		_, err := io.ReadFull(r, buf)
 		if errors.Is(err, io.EOF) || err == io.ErrUnexpectedEOF {
 			return jobs.Errorf(jobs.Corrupt, "the blob ends before its %d bytes", size)
@@ -193,7 +187,7 @@ func sendChunks(p *pace, r io.Reader, size int64, send func(data []byte) error) 
 		if err := awaitSend(p, send, buf); err != nil {
 			return err
 		}
-		p.moved += int64(len(buf))
+		p.moved.Add(int64(len(buf)))
 		p.advance(int64(len(buf)))
 		next = nextChunk(len(buf), time.Since(began))
 	}

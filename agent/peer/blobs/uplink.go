@@ -2,8 +2,10 @@ package blobs
 
 import (
 	"sync"
+	"time"
 
 	"idlegrid/agent/peer"
+	"idlegrid/jobs"
 )
 
 // minMeasured is the size from which a transfer shows what limits it. The throttle lets a smaller one pass almost at once.
@@ -18,6 +20,12 @@ type Uplink struct {
 	mu                      sync.Mutex // guards the fields below
 	running                 int
 	wasShared, wasSaturated bool
+	rates                   map[jobs.AgentID]holderRate // the latest of each holder
+}
+
+type holderRate struct {
+	holder peer.Member
+	rate   float64 // bytes a second
 }
 
 func (u *Uplink) hasSpareCapacity() bool {
@@ -44,4 +52,35 @@ func (u *Uplink) begin(size int64) (end func(succeeded, isRateLimited bool)) {
 		}
 		u.running--
 	}
+}
+
+// lagFactor is how many times slower than another holder a lagging one is. Transfers that share a link differ by less.
+const lagFactor = 8
+
+// lags records a holder's progress, and reports whether the next holder would probably get the blob much faster. That is not so if
+// other holders are as slow, because they share the bottleneck. With inSubnet, only those in the holder's subnet are compared.
+// Without any to compare, the next holder is worth a try.
+func (u *Uplink) lags(holder peer.Member, received int64, elapsed time.Duration, inSubnet bool) bool {
+	if elapsed < askEvery && received < minMeasured {
+		return false
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.rates == nil {
+		u.rates = map[jobs.AgentID]holderRate{}
+	}
+	rate := float64(received) / elapsed.Seconds()
+	if u.rates[holder.ID] = (holderRate{holder, rate}); rate >= fairRate || elapsed < nextAfter {
+		return false
+	}
+	hasComparison := false
+	for id, other := range u.rates {
+		if id == holder.ID || inSubnet && !peer.SameSubnet(holder, other.holder) {
+			continue
+		}
+		if hasComparison = true; other.rate > lagFactor*rate {
+			return true
+		}
+	}
+	return !hasComparison
 }

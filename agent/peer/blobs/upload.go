@@ -23,11 +23,11 @@ func (c *Client) giveTo(ctx context.Context, h header, m peer.Member) (record.En
 	if m.ID == c.self {
 		return makeReceipt(c.key, h.claim.Job, h.blob), c.store.Keep(h.claim, h.blob)
 	}
-	places := c.peers
+	kind := puts
 	if h.isForwarded() {
-		places = c.forwards
+		kind = forwardedPuts
 	}
-	leave, err := places.enter(ctx, m.ID)
+	leave, err := c.enter(ctx, m, kind)
 	if err != nil {
 		return record.Envelope{}, err
 	}
@@ -61,19 +61,19 @@ func (c *Client) upload(ctx context.Context, h header, to Peer) (record.Envelope
 	}
 	receipt, err := send(ctx, to, h, r, c.Throttle)
 	if err = errors.Join(err, r.Close()); jobs.KindOf(err) == jobs.Corrupt {
-		err = errors.Join(err, c.store.Verify(ctx, h.blob.Digest)) // if it has rotted here, others' copies are used from now on
+		err = errors.Join(err, c.store.Verify(ctx, h.blob.Digest)) // It deletes a damaged copy, so that others are used.
 	}
 	return receipt, err
 }
 
-// Peer is a connection and who is at its other end.
+// Peer is a connection and the key of its other end.
 type Peer struct {
 	Conn grpc.ClientConnInterface
 	ID   jobs.KeyID
 }
 
 // Send gives a program or an input, whose bytes r has, to one peer and returns the peer's receipt, verified. It is
-// for those who have no store of their own; others call Replicate.
+// for callers without a store of their own; others call Replicate.
 func Send(ctx context.Context, to Peer, job jobs.JobID, b jobs.Blob, r io.Reader) (record.Envelope, error) {
 	return send(ctx, to, header{claim: For(job), blob: b}, r, nil)
 }
@@ -117,11 +117,12 @@ func put(ctx context.Context, conn grpc.ClientConnInterface, h header, r io.Read
 // progress is the receiver's view of a Put.
 type progress struct {
 	received  int64
-	rateLimit int64 // see meter.rateLimit
+	rateLimit int64 // see Service.rateLimit
 }
 
 // follow polls the receiver of a Put, and counts the bytes that it has received as progress, until stop is called. A receiver
-// cannot claim more than the blob's size, so it cannot keep a transfer open forever.
+// cannot claim more than it was sent, so it cannot keep a transfer open forever. A holder that fetches the blob may get some of its
+// bytes twice.
 func follow(p *pace, conn grpc.ClientConnInterface, h header) (stop func()) {
 	ctx, cancel := context.WithCancel(p.ctx)
 	ended := make(chan struct{})
@@ -129,7 +130,11 @@ func follow(p *pace, conn grpc.ClientConnInterface, h header) (stop func()) {
 		defer close(ended)
 		for counted := int64(0); ctx.Err() == nil; {
 			if now, ok := askProgress(ctx, conn, h, counted); ok {
-				now.received = min(max(now.received, counted), h.blob.Size)
+				most := p.moved.Load() + chunkSize // A message is on its way.
+				if h.isForwarded() {
+					most = 2 * h.blob.Size
+				}
+				now.received = min(max(now.received, counted), most)
 				p.advance(now.received - counted)
 				if counted = now.received; h.onProgress != nil {
 					h.onProgress(now)
@@ -157,7 +162,7 @@ func askProgress(ctx context.Context, conn grpc.ClientConnInterface, h header, c
 	}
 	// An older peer has shown that it is alive. It ends a download of its own that stalls, so a forwarded Put may count on it.
 	if h.isForwarded() {
-		counted += minProgress
+		counted += 2 * minProgress
 	}
 	return progress{received: counted}, true
 }

@@ -28,7 +28,7 @@ func (r *round) assignCopies(slots int) {
 		// All runs of a bundle share an attempt number, so that their failures cost one retry.
 		g := r.leases.grants[bundle][0]
 		g.agent, g.since, g.headStart, g.attempt = r.ask.Agent, r.now, 0, min(g.attempt, r.ledger.Attempt(bundle))
-		g.transferBytes = 0
+		g.transferBytes, g.transferTime = 0, 0
 		r.leases.add(bundle, g)
 		// A copy must not fail a unit permanently while the original may still succeed.
 		r.announce(bundle, g.attempt, g.attempt >= r.job.Retries, int(r.job.Bundle))

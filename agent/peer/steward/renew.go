@@ -10,10 +10,12 @@ func (r *round) renew() {
 			r.answer.drop = append(r.answer.drop, Run{First: bundle, Count: 1})
 		}
 	}
+	lastRenewal := r.session.renewedAt
 	r.session.renewedAt, r.session.exchangedAt, r.session.claimed = r.now, r.now, claimed
 	for bundle := range r.session.leased {
 		g := r.leases.grantOf(bundle, r.ask.Agent)
-		switch g.transferBytes = max(g.transferBytes, r.ask.TransferBytes); {
+		g.addTransfers(r.ask.TransferBytes, lastRenewal, r.now)
+		switch {
 		case !claimed[bundle]:
 			r.leases.release(bundle, r.ask.Agent, true, r.now)
 		case r.isOverdue(bundle, g.overdueFrom(), r.now):

@@ -33,8 +33,9 @@ type grant struct {
 	failures int
 	// headStart is how long the lessee had held the bundle before since, if it has resumed a unit that it kept frozen.
 	headStart time.Duration
-	// transferBytes is the most that the lessee has had to transfer during the lease.
+	// transferBytes is the most that the lessee has had to transfer during the lease, and transferTime how long it has had any.
 	transferBytes uint64
+	transferTime  time.Duration
 }
 
 // heldFor returns how long the lessee may have worked on the bundle.

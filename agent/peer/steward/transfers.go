@@ -7,10 +7,11 @@ import (
 )
 
 const (
-	// maxTransferBytes caps the pending transfers that an agent reports, and with that the time by which a lie delays a copy.
+	// maxTransferBytes caps the pending transfers that an agent reports. A lie thus delays a copy by at most 16 minutes at the
+	// default network limit.
 	maxTransferBytes = 1 << 30
-	// minTransferRate, in bytes a second, is half of the lowest network limit. Transfers extend a lease as if they ran at this
-	// rate, up to maxTransferTime.
+	// minTransferRate, in bytes a second, is half of the lowest network limit. Transfers extend a lease by the time that they
+	// take, but by no more than they would take at this rate, or than maxTransferTime.
 	minTransferRate = 16 << 10
 	maxTransferTime = 6 * time.Hour
 )
@@ -25,7 +26,15 @@ func TransferTime(bytes, limit uint64) time.Duration {
 	return time.Duration(2 * peer.Copies * float64(min(bytes, maxTransferBytes)) / float64(limit) * float64(time.Second))
 }
 
+// addTransfers applies the pending bytes that a heartbeat reports.
+func (g *grant) addTransfers(bytes uint64, lastHeartbeat, now time.Time) {
+	if bytes > 0 {
+		g.transferBytes = max(g.transferBytes, bytes)
+		g.transferTime += min(now.Sub(lastHeartbeat), now.Sub(g.since))
+	}
+}
+
 // overdueFrom returns the time from which a lease's age counts for lender.isOverdue.
 func (g grant) overdueFrom() time.Time {
-	return g.since.Add(min(TransferTime(g.transferBytes, minTransferRate), maxTransferTime))
+	return g.since.Add(min(g.transferTime, TransferTime(g.transferBytes, minTransferRate), maxTransferTime))
 }

@@ -38,14 +38,35 @@ func TestCopyWaitsForTransfersThatItWouldNeedToo(t *testing.T) {
 	}
 }
 
-func TestTransfersExtendALeaseWithinALimit(t *testing.T) {
-	for bytes, extension := range map[uint64]time.Duration{0: 0, 16 << 20: 6144 * time.Second, math.MaxUint64: maxTransferTime} {
-		b := newTable(t, 1, 1)
-		b.m.Copies = manifest.NoCopies
-		b.lends(1, 1, nil, 0)
-		b.transferFor(2*b.m.Timeout+leaseMargin+extension, bytes)
-		b.lends(2, 1, nil)
-		b.holdFor(2*time.Second, 1)
-		b.lends(2, 1, nil, 0)
+func TestTransfersExtendALeaseWithinLimits(t *testing.T) {
+	for name, c := range map[string]struct {
+		bytes            uint64
+		lasts, extension time.Duration
+	}{
+		"none":             {0, time.Hour, 0},
+		"by their time":    {64 << 20, time.Minute, time.Minute},
+		"by their size":    {16 << 20, 24 * time.Hour, 6144 * time.Second},
+		"a lessee's claim": {math.MaxUint64, 24 * time.Hour, maxTransferTime},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newTable(t, 1, 1)
+			b.m.Copies = manifest.NoCopies
+			b.lends(1, 1, nil, 0)
+			began := b.now
+			heartbeats := func(until time.Duration) {
+				for b.now.Sub(began) < until {
+					ask := Ask{Agent: agent(1), Held: runs(0)}
+					if b.after(2 * time.Second); b.now.Sub(began) <= c.lasts {
+						ask.TransferBytes = c.bytes
+					}
+					b.send(ask)
+				}
+			}
+			limit := 2*b.m.Timeout + leaseMargin + c.extension
+			heartbeats(limit)
+			b.lends(2, 1, nil)
+			heartbeats(limit + time.Second)
+			b.lends(2, 1, nil, 0)
+		})
 	}
 }
