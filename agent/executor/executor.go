@@ -121,6 +121,14 @@ type File struct {
 	Digest jobs.Digest
 }
 
+// Extent is the part of a file of this machine that has the content of one of a unit's files.
+type Extent struct {
+	Offset, Size int64
+	// CRC32C, unless zero, is the checksum of bytes that the caller has verified against their digest. The pool then detects damage
+	// with it, and does not hash them again.
+	CRC32C uint32
+}
+
 // Limits bound what one unit may write. A zero field means the default.
 type Limits struct {
 	Stdout   int64 // bytes
@@ -184,6 +192,8 @@ type Unit struct {
 	Seed [32]byte          // of the random numbers
 	// Inputs are this unit's own files, in addition to Program.Inputs.
 	Inputs []File
+	// Extents locates some of Inputs and Stdin within their files, by digest. Only native units may have them.
+	Extents map[jobs.Digest]Extent
 	// Stdin, unless empty, replaces Program.Stdin.
 	Stdin string
 	// StdinDigest is to Stdin what File.Digest is to an input.

@@ -136,7 +136,7 @@ func (d *nativeDriver) load(ctx context.Context, c *process, prog *Program, setu
 	request := loadRequest(prog)
 	request.Sandbox, setup.Folder, setup.DiskBytes = setup, c.stage.Dir(), prog.limits().Disk
 	stdin := sandbox.Source{Path: prog.Stdin, Digest: prog.StdinDigest}
-	if request.Stdin, err = stageFiles(c.stage, prog.Inputs, stdin, prog.Command); err != nil {
+	if request.Stdin, err = stageFiles(c.stage, prog.Inputs, stdin, nil, prog.Command); err != nil {
 		return err
 	}
 	for _, folder := range prog.Folders {
@@ -165,7 +165,7 @@ func (d *nativeDriver) run(ctx context.Context, c *process, u *Unit) (_ Result, 
 	request.Restart = u.Succeeded == nil || !u.Succeeded(sandbox.ExitCheckpoint)
 	request.Inputs, request.ObserveUs = filesToProto(u.Inputs), uint64(u.observeBudget().Microseconds())
 	stdin := sandbox.Source{Path: u.Stdin, Digest: u.StdinDigest}
-	if request.Stdin, err = stageFiles(c.stage, u.Inputs, stdin, u.Args[0]); err != nil {
+	if request.Stdin, err = stageFiles(c.stage, u.Inputs, stdin, u.Extents, u.Args[0]); err != nil {
 		return Result{}, err
 	}
 	for _, f := range request.GetResume() {
@@ -173,6 +173,7 @@ func (d *nativeDriver) run(ctx context.Context, c *process, u *Unit) (_ Result, 
 			return Result{}, &ResumeError{Why: err.Error()}
 		}
 	}
+	c.stage.CloseSource()
 	result, err := c.run(ctx, u, request, d.pool.scratch, d.pool.options.Log)
 	if err == nil {
 		err = c.verifyFiles(ctx, result.Times.Wall, result.Failure.Failed())
@@ -191,16 +192,23 @@ func (d *nativeDriver) run(ctx context.Context, c *process, u *Unit) (_ Result, 
 
 // stageFiles stages inputs and standard input, and returns the staged name of the latter. The input that is the command
 // becomes executable, because files from Windows have no such permission.
-func stageFiles(stage *sandbox.Stage, inputs []File, stdin sandbox.Source, command string) (stagedStdin string, err error) {
+func stageFiles(stage *sandbox.Stage, inputs []File, stdin sandbox.Source, extents map[jobs.Digest]Extent, command string) (stagedStdin string, err error) {
+	locate := func(s sandbox.Source) sandbox.Source {
+		if e, ok := extents[s.Digest]; ok {
+			s.Extent = (*sandbox.Extent)(&e)
+		}
+		return s
+	}
 	for _, f := range inputs {
 		err := stage.AddInput(sandbox.Input{
-			Source: sandbox.Source{Path: f.Source, Digest: f.Digest}, Name: f.Path, Size: f.Size, Executable: f.Executable || isCommand(f.Path, command),
+			Source: locate(sandbox.Source{Path: f.Source, Digest: f.Digest}), Name: f.Path, Size: f.Size,
+			Executable: f.Executable || isCommand(f.Path, command),
 		})
 		if err != nil {
 			return "", stagingError(err)
 		}
 	}
-	if stagedStdin, err = stage.AddPrivate("standard input", stdin); err != nil {
+	if stagedStdin, err = stage.AddPrivate("standard input", locate(stdin)); err != nil {
 		return "", stagingError(err)
 	}
 	return stagedStdin, nil

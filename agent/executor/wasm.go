@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 
+	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -50,6 +51,9 @@ func (d *wasmDriver) start(ctx context.Context, prog *Program, frozen func(bool)
 }
 
 func (d *wasmDriver) run(ctx context.Context, c *process, u *Unit) (_ Result, err error) {
+	if len(u.Extents) > 0 {
+		return Result{}, jobs.Errorf(jobs.Invalid, "a WebAssembly unit needs whole files, not extents")
+	}
 	request := runRequest(u)
 	if request.Inputs, err = d.verifiedInputs(ctx, u.Inputs); err != nil {
 		return Result{}, err

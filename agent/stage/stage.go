@@ -214,20 +214,28 @@ func (fetch Fetch) files(ctx context.Context, inputs []manifest.Input) ([]execut
 	if len(inputs) == 0 {
 		return nil, nil
 	}
-	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(parallelFetches)
 	sources := make(map[jobs.Blob]*string, len(inputs))
-	for _, in := range inputs {
+	queue := make(chan *manifest.Input, len(inputs))
+	for i, in := range inputs {
 		if sources[in.Blob] == nil {
-			source := new(string)
-			sources[in.Blob] = source
-			g.Go(func() (err error) {
-				if err = context.Cause(ctx); err == nil {
-					*source, err = fetch.named(ctx, "input "+in.Path, in.Blob)
-				}
-				return err
-			})
+			sources[in.Blob] = new(string)
+			queue <- &inputs[i]
 		}
+	}
+	close(queue)
+	g, ctx := errgroup.WithContext(ctx)
+	for range min(parallelFetches, len(sources)) {
+		g.Go(func() (err error) {
+			for in := range queue {
+				if err = context.Cause(ctx); err == nil {
+					*sources[in.Blob], err = fetch.named(ctx, "input "+in.Path, in.Blob)
+				}
+				if err != nil {
+					break
+				}
+			}
+			return err
+		})
 	}
 	if err := g.Wait(); err != nil {
 		return nil, err

@@ -5,12 +5,15 @@ import (
 	"crypto/sha256"
 	"errors"
 	"io"
+	"sync"
 
 	"idlegrid/jobs"
 )
 
 // copyBuffer bounds the memory that reading one Content takes.
 const copyBuffer = 128 << 10
+
+var copyBuffers = sync.Pool{New: func() any { return new([copyBuffer]byte) }}
 
 // Content is a sequence of bytes of known length that can be read repeatedly without being held in memory. The zero
 // Content is empty.
@@ -36,9 +39,10 @@ func (c Content) WriteTo(w io.Writer) (int64, error) {
 	if c.Size <= 0 {
 		return 0, nil
 	}
-	r := c.Reader()
+	r, buffer := c.Reader(), copyBuffers.Get().(*[copyBuffer]byte)
+	defer copyBuffers.Put(buffer)
 	// The wrapper hides a file's ReadFrom, which would allocate 32 KiB for every small content.
-	n, err := io.CopyBuffer(struct{ io.Writer }{w}, r, make([]byte, min(c.Size, copyBuffer)))
+	n, err := io.CopyBuffer(struct{ io.Writer }{w}, r, buffer[:])
 	return n, errors.Join(err, r.Close())
 }
 

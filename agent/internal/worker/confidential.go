@@ -90,20 +90,21 @@ func (w *Worker) removeDecrypted(files *stage.Decrypted) {
 	}
 }
 
-// unitFetch returns the source of one unit's own files, for stage.Job.UnitFrom, and the function to call after the unit has ended.
-func (w *Worker) unitFetch(job records.Job, p *loadedProgram) (wrap func(stage.Fetch) stage.Fetch, release func()) {
+// stageUnit fetches a unit's own files, and describes it for the executor. Call release after the unit has ended, also after an error.
+func (w *Worker) stageUnit(ctx context.Context, job records.Job, p *loadedProgram, n uint64) (u *executor.Unit, release func(), err error) {
 	if p.secret == nil {
 		files := &unitFiles{worker: w, job: job, plan: p.Plan}
-		return files.before, files.release
+		u, err = files.unit(ctx, p.Job, n)
+		return u, files.release, err
 	}
 	own := p.secret.NewDecrypted()
-	wrap = func(shared stage.Fetch) stage.Fetch {
+	u, err = p.UnitFrom(ctx, n, func(shared stage.Fetch) stage.Fetch {
 		return func(ctx context.Context, file jobs.Blob) (string, error) {
 			if p.Plan.IsShared(file) {
 				return shared(ctx, file)
 			}
 			return own.Fetch(ctx, file)
 		}
-	}
-	return wrap, func() { w.removeDecrypted(own) }
+	})
+	return u, func() { w.removeDecrypted(own) }, err
 }

@@ -104,10 +104,9 @@ func (w *Worker) runBatch(ctx context.Context, sl *slot) (results []result) {
 func (w *Worker) runUnit(ctx context.Context, sl *slot) result {
 	r := result{unit: sl.Current()}
 	id, began := jobs.UnitID{Job: sl.shard.id.Job, Unit: r.unit.Number}, time.Now()
-	ownFiles, release := w.unitFetch(sl.job, sl.program)
-	defer release()
 	sl.staging.Store(true)
-	u, err := sl.program.UnitFrom(ctx, id.Unit, ownFiles)
+	u, release, err := w.stageUnit(ctx, sl.job, sl.program, id.Unit)
+	defer release()
 	sl.staging.Store(false)
 	r.staging = time.Since(began)
 	if unusable, ok := errors.AsType[*executor.UnusableError](err); ok {

@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"os"
@@ -140,6 +141,10 @@ func (s *Dir) receive(c Claim, b jobs.Blob, r io.Reader) (fresh bool, err error)
 	temp := s.tempName()
 	relay, end := s.beginArrival(c, b, temp)
 	defer end()
+	crc := crc32.New(crc32.MakeTable(crc32.Castagnoli))
+	if c.Kind == Input || c.Kind == Cached || c.Kind == Unpacked {
+		r = io.TeeReader(r, crc)
+	}
 	if err := s.write(temp, b, r, relay); err != nil {
 		return false, errors.Join(err, s.removeFile(temp))
 	}
@@ -148,7 +153,10 @@ func (s *Dir) receive(c Claim, b jobs.Blob, r io.Reader) (fresh bool, err error)
 		return false, errors.Join(err, s.removeFile(temp))
 	}
 	failpoint.Hit("blob.named")
-	return s.settle(c, b)
+	if fresh, err = s.settle(c, b); fresh {
+		s.setCRC32C(b.Digest, crc.Sum32())
+	}
+	return fresh, err
 }
 
 // steadyFile syncs as it goes: the sync at the end of a large blob would else keep the sender, who waits for

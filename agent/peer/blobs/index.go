@@ -32,6 +32,7 @@ type entry struct {
 	claims   []Held // few
 	used     time.Time
 	verified time.Time // zero: it cannot be read
+	crc      uint32    // CRC-32C of the bytes as they arrived; 0: unknown
 	doubts   int       // how many think of letting go of it
 }
 
@@ -179,6 +180,25 @@ func (x *index) saw(d jobs.Digest, at time.Time) {
 	defer x.mu.Unlock()
 	if e, ok := x.blobs[d]; ok {
 		e.verified = at
+	}
+}
+
+// CRC32C returns the checksum of an input whose bytes were verified as they arrived, or 0 if it is not known. It lets a later
+// check for damage do without SHA-256.
+func (x *index) CRC32C(d jobs.Digest) uint32 {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if e, ok := x.blobs[d]; ok {
+		return e.crc
+	}
+	return 0
+}
+
+func (x *index) setCRC32C(d jobs.Digest, crc uint32) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if e, ok := x.blobs[d]; ok {
+		e.crc = crc
 	}
 }
 

@@ -6,10 +6,11 @@ import (
 	"fmt"
 	"io"
 
+	"idlegrid/agent/peer/failpoint"
 	"idlegrid/jobs"
 )
 
-// PutNew is Put for at most maxSize bytes that this peer makes, and whose digest is known only afterwards, such as a ciphertext.
+// PutNew is Put for at most maxSize bytes that this peer makes, and whose digest is known only afterwards, such as a pack.
 func (s *Dir) PutNew(c Claim, maxSize int64, r io.Reader) (b jobs.Blob, err error) {
 	if err := s.reserveMakingRoom(c, maxSize); err != nil {
 		return b, err
@@ -32,11 +33,13 @@ func (s *Dir) PutNew(c Claim, maxSize int64, r io.Reader) (b jobs.Blob, err erro
 		return err
 	})
 	if err == nil {
+		failpoint.Hit("blob.synced")
 		err = s.name(c, b, temp)
 	}
 	if err != nil {
 		return jobs.Blob{}, s.explainFullDisk(errors.Join(fmt.Errorf("store a new blob: %w", err), s.removeFile(temp)))
 	}
+	failpoint.Hit("blob.named")
 	fresh, err = s.settle(c, b)
 	return b, s.explainFullDisk(err)
 }

@@ -1,15 +1,18 @@
 // Package integrity detects files that are damaged on disk while units use them.
 //
-// A file is compared with its SHA-256 digest once. That pass also computes a CRC-32C of each block. Later checks use those
+// A file is compared with its SHA-256 digest once, or with a CRC-32C from a caller that has done so. That pass
+// also computes a CRC-32C of each block. Later checks use those
 // checksums, which are several times faster and can verify a part of a file. They guard against accidents, not attackers.
 package integrity
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash"
 	"hash/crc32"
 	"io"
 	"os"
@@ -65,11 +68,15 @@ func (c Checksums) compare(ctx context.Context, path string) error {
 	return err
 }
 
-// computeChecksums returns the checksums of a file, or an error unless it has the given digest.
-func computeChecksums(ctx context.Context, path string, digest jobs.Digest) (Checksums, error) {
-	hash, checksums := sha256.New(), make(Checksums, headerSize)
+// computeChecksums returns the checksums of a file, or an error unless it has the given CRC-32C, or the digest if that is zero.
+func computeChecksums(ctx context.Context, path string, digest jobs.Digest, crc uint32) (Checksums, error) {
+	var whole hash.Hash = crc32.New(castagnoli)
+	want, checksums := binary.BigEndian.AppendUint32(nil, crc), make(Checksums, headerSize)
+	if crc == 0 {
+		whole, want = sha256.New(), digest[:]
+	}
 	size, err := readChunks(ctx, path, func(chunk []byte, _ int64) error {
-		hash.Write(chunk)
+		whole.Write(chunk)
 		for ; len(chunk) > 0; chunk = chunk[min(len(chunk), blockSize):] {
 			checksums = binary.LittleEndian.AppendUint32(checksums, crc32.Checksum(chunk[:min(len(chunk), blockSize)], castagnoli))
 		}
@@ -78,7 +85,7 @@ func computeChecksums(ctx context.Context, path string, digest jobs.Digest) (Che
 	if err != nil {
 		return nil, err
 	}
-	if jobs.Digest(hash.Sum(nil)) != digest {
+	if !bytes.Equal(whole.Sum(nil), want) {
 		return nil, fmt.Errorf("%w: it does not match its digest", ErrDamaged)
 	}
 	binary.LittleEndian.PutUint64(checksums, uint64(size))

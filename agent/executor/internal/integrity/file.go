@@ -38,6 +38,14 @@ func readMetadata(path string) (metadata, error) {
 	return m, nil
 }
 
+// Expect sets the CRC-32C of the file's whole content, unless it is zero. The first check then needs no SHA-256. The caller must
+// have computed it from bytes that have the file's digest.
+func (f *File) Expect(crc uint32) {
+	if crc != 0 {
+		f.content.crc.Store(crc)
+	}
+}
+
 // observe starts a new version if the file's metadata has changed. The caller holds f.mu.
 func (f *File) observe(path string) error {
 	current, err := readMetadata(path)

@@ -3,6 +3,7 @@ package integrity
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 
 	"idlegrid/jobs"
 )
@@ -32,6 +33,7 @@ type content struct {
 	digest    jobs.Digest
 	mu        sync.Mutex // held while computing, so that concurrent units hash a file only once
 	checksums Checksums
+	crc       atomic.Uint32 // of the whole content; 0: unknown
 }
 
 // Checksums returns the checksums of the content with the given digest. Unless they are known, it computes them from the file
@@ -51,7 +53,7 @@ func (v *Verifier) checksumsOf(ctx context.Context, c *content, path string) (_ 
 	if c.checksums != nil {
 		return c.checksums, false, nil
 	}
-	if c.checksums, err = computeChecksums(ctx, path, c.digest); err != nil {
+	if c.checksums, err = computeChecksums(ctx, path, c.digest, c.crc.Load()); err != nil {
 		return nil, false, err
 	}
 	v.mu.Lock()

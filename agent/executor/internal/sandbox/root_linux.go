@@ -129,7 +129,11 @@ func (b *rootBuilder) addProc() {
 	b.mount("proc", "/proc", unix.MS_RDONLY|unix.MS_NOEXEC|unix.MS_NODEV, "")
 	b.create(emptyFolder, makeFolder)
 	// Libraries read the processors and the boot time from stat, which also counts interrupts.
-	if b.create(statCopy, func(path string) error { return copyFile(path, b.root+"/proc/stat", 0o444) }); b.err != nil {
+	b.create(statCopy, func(path string) error {
+		stat, err := os.ReadFile(b.root + "/proc/stat")
+		return errors.Join(err, os.WriteFile(path, stat, 0o444)) //nolint:gosec // Units must be able to read it.
+	})
+	if b.err != nil {
 		return
 	}
 	var entries []fs.DirEntry

@@ -1,10 +1,10 @@
 package sandbox
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -39,6 +39,13 @@ var ErrPath = errors.New("the inputs do not fit together")
 type Source struct {
 	Path   string
 	Digest jobs.Digest // zero: the file is not verified
+	Extent *Extent     // nil: the whole file
+}
+
+// Extent is executor.Extent.
+type Extent struct {
+	Offset, Size int64
+	CRC32C       uint32
 }
 
 // Input is a file that units see in InputDir.
@@ -52,13 +59,20 @@ type Input struct {
 // Stage is the agent's side of a sandbox's folder. It makes files of this machine visible in the sandbox.
 type Stage struct {
 	dir     string
-	files   map[string]string // the source of each staged file; empty for a folder
+	files   map[string]origin // of each staged file; zero for a folder
 	current []string          // files and folders that Clear removes, in the order of creation
 	budget  int64             // what is left of copyBudget
+	source  sourceFile
 
 	verifier *integrity.Verifier
 	// The staged files that have digests: those that stay for all units, and those that Clear removes.
 	shared, own integrity.Set
+}
+
+// origin is where the bytes of a staged file come from.
+type origin struct {
+	path   string
+	offset int64
 }
 
 // NewStage creates a sandbox's folder in parent.
@@ -67,7 +81,7 @@ func NewStage(parent string, verifier *integrity.Verifier) (*Stage, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Stage{dir: dir, files: map[string]string{".": "", inputsPart: ""}, verifier: verifier}
+	s := &Stage{dir: dir, files: map[string]origin{".": {}, inputsPart: {}}, verifier: verifier}
 	if err = errors.Join(os.MkdirAll(s.path(inputsPart), 0o700), os.Mkdir(filepath.Join(dir, writablePart), 0o700)); err == nil {
 		err = createProfile(dir)
 	}
@@ -115,52 +129,55 @@ func (s *Stage) AddPrivate(label string, source Source) (string, error) {
 }
 
 func (s *Stage) add(name, label string, source Source, executable bool) (size int64, err error) {
-	if source.Path, err = filepath.EvalSymlinks(source.Path); err != nil {
+	if err := s.source.use(source.Path); err != nil {
 		return 0, err
 	}
-	info, err := os.Stat(source.Path)
-	if err != nil {
-		return 0, err
-	}
-	if other, taken := s.files[name]; other == source.Path {
-		return info.Size(), nil
+	extent := cmp.Or(source.Extent, &Extent{Size: s.source.info.Size()})
+	from := origin{s.source.path, extent.Offset}
+	if other, taken := s.files[name]; other == from {
+		return extent.Size, nil
 	} else if taken {
 		return 0, fmt.Errorf("%w: another input has this path", ErrPath)
 	}
 	if err := s.addFolder(path.Dir(name)); err != nil {
 		return 0, err
 	}
-	file, err := s.linkOrCopy(s.path(name), source, info, executable)
-	s.record(name, source.Path, err)
+	target := s.path(name)
+	file, err := s.linkOrCopy(target, source.Digest, *extent, executable)
+	s.record(name, from, err)
 	if err == nil && source.Digest != (jobs.Digest{}) {
-		s.own.Members = append(s.own.Members, integrity.Member{File: file, Name: label, Path: s.path(name), Size: info.Size()})
+		file.Expect(extent.CRC32C)
+		s.own.Members = append(s.own.Members, integrity.Member{File: file, Name: label, Path: target, Size: extent.Size})
 	}
-	return info.Size(), err
+	return extent.Size, err
 }
 
-// linkOrCopy creates target, and returns the state by which it is verified. Either way, target has the modification time of its
-// source. Setting another time on a link would change the source, which may be a user's own file.
-func (s *Stage) linkOrCopy(target string, source Source, info fs.FileInfo, executable bool) (*integrity.File, error) {
-	mode := fs.FileMode(0o600)
+// linkOrCopy creates target from s.source, and returns the state by which it is verified. Either way, target has the modification
+// time of its source. Setting another time on a link would change the source, which may be a user's own file.
+func (s *Stage) linkOrCopy(target string, digest jobs.Digest, extent Extent, executable bool) (*integrity.File, error) {
+	info, mode := s.source.info, fs.FileMode(0o600)
 	if executable {
 		mode = 0o700
 	}
 	// A link shares its owner and mode with the source, which must not change.
-	if info.Size() >= s.budget && info.Mode()&0o700 == mode && isOwn(info) {
-		original := s.verifier.Original(source.Path, source.Digest)
-		if original.ChangeLinks(func() error { return os.Link(source.Path, target) }) == nil {
+	if extent.Size == info.Size() && info.Size() >= s.budget && info.Mode()&0o700 == mode && isOwn(info) {
+		original := s.verifier.Original(s.source.path, digest)
+		if original.ChangeLinks(func() error { return os.Link(s.source.path, target) }) == nil {
 			return original, nil
 		}
 	}
-	s.budget -= info.Size()
-	if err := copyFile(target, source.Path, mode); err != nil {
+	s.budget -= extent.Size
+	if err := s.source.copyTo(target, extent, mode); err != nil {
 		return nil, err
 	}
-	return s.verifier.Copy(source.Digest), copyTime(target, info)
+	return s.verifier.Copy(digest), copyTime(target, info)
 }
 
+// CloseSource closes the file from which the last one was staged. Windows could not delete it otherwise.
+func (s *Stage) CloseSource() { s.source.close() }
+
 func (s *Stage) addFolder(name string) error {
-	if source, exists := s.files[name]; source != "" {
+	if from, exists := s.files[name]; from.path != "" {
 		return fmt.Errorf("%w: %s is both a file and a folder", ErrPath, path.Base(name))
 	} else if exists {
 		return nil
@@ -169,20 +186,21 @@ func (s *Stage) addFolder(name string) error {
 		return err
 	}
 	err := os.Mkdir(s.path(name), 0o700)
-	s.record(name, "", err)
+	s.record(name, origin{}, err)
 	return err
 }
 
 // record has Clear remove a file or folder, even if its creation failed halfway. A name that already existed belongs to another
 // input, which differs only by case.
-func (s *Stage) record(name, source string, created error) {
+func (s *Stage) record(name string, from origin, created error) {
 	if !errors.Is(created, fs.ErrExist) {
-		s.files[name], s.current = source, append(s.current, name)
+		s.files[name], s.current = from, append(s.current, name)
 	}
 }
 
 // Keep makes the files added so far stay for all units.
 func (s *Stage) Keep() {
+	s.CloseSource()
 	s.shared.Members = append(s.shared.Members, s.own.Members...)
 	s.current, s.budget, s.own = nil, copyBudget, integrity.Set{}
 }
@@ -198,12 +216,19 @@ func (s *Stage) Verify(ctx context.Context, ran time.Duration, thorough bool) er
 
 // Clear removes the files added since Keep.
 func (s *Stage) Clear() error {
+	s.CloseSource()
+	removed := make(map[string]bool, len(s.own.Members))
+	for _, m := range s.own.Members {
+		removed[m.Path] = true
+	}
 	if err := removeMembers(&s.own); err != nil {
 		return err
 	}
 	for _, name := range slices.Backward(s.current) {
-		if err := removeIfPresent(s.path(name)); err != nil {
-			return err
+		if path := s.path(name); !removed[path] {
+			if err := removeIfPresent(path); err != nil {
+				return err
+			}
 		}
 		delete(s.files, name)
 	}
@@ -213,6 +238,7 @@ func (s *Stage) Clear() error {
 
 // Remove deletes the sandbox's folder. The sandbox must have ended.
 func (s *Stage) Remove() error {
+	s.CloseSource()
 	return errors.Join(removeMembers(&s.own), removeMembers(&s.shared), deleteProfile(s.dir), RemoveTree(s.dir))
 }
 
@@ -239,20 +265,6 @@ func RemoveAbandoned(parent string) error {
 		err = errors.Join(err, deleteProfile(filepath.Join(parent, name)))
 	}
 	return errors.Join(err, RemoveTree(parent))
-}
-
-func copyFile(target, source string, mode fs.FileMode) error {
-	in, err := os.Open(source)
-	if err != nil {
-		return err
-	}
-	defer in.Close()
-	out, err := os.OpenFile(target, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(out, in)
-	return errors.Join(err, out.Close())
 }
 
 // copyTime gives a copy the modification time of its original. Otherwise the order of copying would decide which input is newer,

@@ -2,7 +2,9 @@ package outbox
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
+	"io"
 	"time"
 
 	"idlegrid/agent/internal/worker/lease"
@@ -190,18 +192,36 @@ func (o *Outbox) storePack(ctx context.Context, b batch, report *record.Report) 
 	return receipts, nil
 }
 
-// storeLocally puts a batch's pack into this agent's store.
-func (o *Outbox) storeLocally(b batch, contents []record.UnitContent) (jobs.Blob, error) {
+// storedPack remembers a pack in the local store, so that a retry does not write it again. An encrypted one would even have other
+// bytes each time.
+type storedPack struct {
+	outcomes jobs.Digest // identifies the pack's content
+	blob     jobs.Blob
+}
+
+// storeLocally puts a batch's pack into this agent's store, encrypted if the job is confidential. It hashes the pack as it writes it.
+func (o *Outbox) storeLocally(b batch, contents []record.UnitContent) (blob jobs.Blob, err error) {
+	var list []byte
+	for _, c := range contents {
+		list = append(binary.BigEndian.AppendUint64(list, c.Unit), c.Digest[:]...)
+	}
 	claim := blobs.Claim{Job: b.shard.ID.Job, Kind: blobs.Own}
-	if b.key != nil {
-		return o.storeEncrypted(b, claim, contents)
+	earlier, outcomes := &b.parts[0].pack, jobs.DigestOf(list)
+	if earlier.outcomes == outcomes && o.o.Dir.Keep(claim, earlier.blob) == nil {
+		return earlier.blob, nil
 	}
 	pack := record.StreamPack(contents)
-	blob, err := pack.Blob()
-	if err != nil {
-		return blob, err
+	plaintext := pack.Reader()
+	defer plaintext.Close() // It is only read.
+	data, maxSize := io.Reader(plaintext), pack.Size
+	if b.key != nil {
+		if data, err = b.key.Encrypt(plaintext); err != nil {
+			return blob, err
+		}
+		maxSize = confidential.MaxEncryptedSize(pack.Size)
 	}
-	data := pack.Reader()
-	defer data.Close()
-	return blob, o.o.Dir.Put(claim, blob, data)
+	if blob, err = o.o.Dir.PutNew(claim, maxSize, data); err == nil {
+		*earlier = storedPack{outcomes, blob}
+	}
+	return blob, err
 }

@@ -23,6 +23,8 @@ const (
 	// A unit takes at most unitBytes in a report, plus its texts, plus originBytes for each run that it resumed from.
 	unitBytes   = 64
 	originBytes = 48
+	// minShared is the size from which an encoded outcome refers to the result's bytes. A smaller one takes less memory as a copy.
+	minShared = 16 << 10
 )
 
 // Outcome is a unit's encoded outcome. A large one is in a temporary file, which the outbox removes.
@@ -34,10 +36,10 @@ type Outcome struct {
 
 // Encode encodes the outcome of a run. It reads all of a large outcome, so the worker's goroutine must not call it for one.
 func Encode(r *executor.Result) (Outcome, error) {
-	if r.Spooled == nil {
+	content := r.Data().Encoded()
+	if content.Size < minShared && r.Spooled == nil {
 		return inMemory(r.Outcome.Encode()), nil
 	}
-	content := r.Data().Encoded()
 	blob, err := content.Blob()
 	if err != nil {
 		return Outcome{}, fmt.Errorf("read a unit's output: %w", err)
@@ -64,7 +66,7 @@ type part struct {
 	bytes       int // of the outcomes, as counted in the backlog
 	reportBytes int // estimated
 
-	encrypted encryptedPack // of the last batch that began with this part
+	pack storedPack // of the last batch that began with this part
 
 	openedAt      time.Time
 	firstFailedAt time.Time // when it could first not be stored
