@@ -161,7 +161,7 @@ func (r *receiver) complete(result Result) (Result, error) {
 		result.Outcome = *r.inMemory()
 		return result, nil
 	}
-	if err := r.spool.flush(); err != nil {
+	if err := r.spool.flush(nil); err != nil {
 		return Result{Times: result.Times}, err
 	}
 	result.Outcome.ExitCode, result.Spooled = r.exitCode, r.spool.handOver(r.onDisk())

@@ -7,12 +7,16 @@ import (
 	"os"
 	"sync"
 
+	"idlegrid/agent/executor/internal/wire"
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
 )
 
 // spoolMemory is how much output of a unit with Unit.Spool is held in memory.
 const spoolMemory = 1 << 20
+
+// minWrite is how many bytes are collected for one write to the file. A whole piece is written without a copy.
+const minWrite = wire.Piece
 
 var errSpool = jobs.Errorf(jobs.Exhausted, "cannot write a unit's output to disk")
 
@@ -46,18 +50,22 @@ type spool struct {
 }
 
 func (s *spool) append(b []byte) error {
-	s.buf, s.size = append(s.buf, b...), s.size+int64(len(b))
-	if s.scratch == nil || len(s.buf) <= spoolMemory {
-		return nil
+	s.size += int64(len(b))
+	if s.scratch != nil && s.size > spoolMemory && len(s.buf)+len(b) >= minWrite {
+		return s.flush(b)
 	}
-	return s.flush()
+	s.buf = append(s.buf, b...)
+	return nil
 }
 
-func (s *spool) flush() error {
+// flush appends the buffered bytes to the file, followed by more.
+func (s *spool) flush(more []byte) error {
 	f, err := s.openFile()
 	if err == nil {
 		s.path = f.Name()
-		_, err = f.Write(s.buf)
+		if _, err = f.Write(s.buf); err == nil {
+			_, err = f.Write(more)
+		}
 		err = errors.Join(err, f.Close())
 	}
 	if err != nil {

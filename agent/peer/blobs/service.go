@@ -217,8 +217,7 @@ func (s *Service) Put(stream gridv1.Blobs_PutServer) error {
 	if err != nil {
 		return err
 	}
-	var chunk gridv1.PutRequest
-	in := &incoming{pace: newPace(stream.Context(), s.o.Throttle), next: func() ([]byte, error) { return nextData(stream, &chunk) }}
+	in := &incoming{pace: newPace(stream.Context(), s.o.Throttle), next: func(buffer []byte) ([]byte, error) { return nextData(stream, buffer) }}
 	h, err := readHeader(in.pace, stream, caller.ID)
 	if err != nil {
 		return err
@@ -419,8 +418,9 @@ func readHeader(p *pace, stream gridv1.Blobs_PutServer, author jobs.KeyID) (head
 	return h, nil
 }
 
-// nextData receives a chunk into m, whose buffer it may reuse.
-func nextData(stream gridv1.Blobs_PutServer, m *gridv1.PutRequest) ([]byte, error) {
+// nextData receives a chunk, which the codec of package rpc puts into buffer.
+func nextData(stream gridv1.Blobs_PutServer, buffer []byte) ([]byte, error) {
+	m := &gridv1.PutRequest{Data: buffer}
 	if err := stream.RecvMsg(m); err != nil {
 		return nil, err
 	}

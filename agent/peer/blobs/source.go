@@ -89,15 +89,16 @@ type getStream struct {
 	conn    grpc.ClientConnInterface
 	request *gridv1.GetRequest
 	stream  gridv1.Blobs_GetClient
-	reply   gridv1.GetReply // reused, with its buffer
+	reply   gridv1.GetReply
 }
 
-func (g *getStream) next() (data []byte, err error) {
+func (g *getStream) next(buffer []byte) (data []byte, err error) {
 	if g.stream == nil {
 		if g.stream, err = gridv1.NewBlobsClient(g.conn).Get(g.ctx, g.request); err != nil {
 			return nil, err
 		}
 	}
+	g.reply.Data = buffer
 	err = g.stream.RecvMsg(&g.reply)
 	return g.reply.GetData(), err
 }

@@ -50,7 +50,7 @@ func TestThrottleOfTheNetwork(t *testing.T) {
 					t.Errorf("took %s, expected %s: %v", took, test.want, err)
 				}
 				left := newPace(t.Context(), throttle)
-				in := &incoming{pace: left, next: func() ([]byte, error) {
+				in := &incoming{pace: left, next: func([]byte) ([]byte, error) {
 					if left.moved.Load() == size {
 						return nil, io.EOF
 					}

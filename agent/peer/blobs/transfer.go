@@ -39,13 +39,14 @@ type meter struct {
 // isRateLimited reports whether the receiver's own limit, rather than the network or the sender, sets the transfer's speed.
 func (m *meter) isRateLimited() bool { return m.throttled.Load() > m.net.Load() }
 
-// pace applies the stall rule and the throttle to one end of a stream. A gRPC stream has no deadline for one message, so each
-// step that blocks on it runs in a goroutine of its own. After a stall, that step ends only with the stream: the caller must
+// pace applies the stall rule and the throttle to one end of a stream. A gRPC stream has no deadline for one message, so the
+// steps that block on it run in a second goroutine. After a stall, that step ends only with the stream: the caller must
 // return from the handler, or cancel the stream's context.
 type pace struct {
 	ctx      context.Context // of the stream
 	throttle *Throttle       // of this end
 	meter    *meter
+	steps    chan func()  // nil until the first
 	moved    atomic.Int64 // bytes that this end has sent or received
 
 	mu       sync.Mutex // guards the fields below
@@ -86,27 +87,51 @@ func (p *pace) setWaiting(isWaiting bool) time.Duration {
 	return p.left
 }
 
+// start passes a step to the second goroutine, which ends with the stream. A new one for each message would have to grow its
+// stack each time.
+func (p *pace) start(step func()) {
+	if p.steps == nil {
+		p.steps = make(chan func())
+		go func() {
+			for {
+				select {
+				case step := <-p.steps:
+					step()
+				case <-p.ctx.Done():
+					return
+				}
+			}
+		}()
+	}
+	select {
+	case p.steps <- step:
+	case <-p.ctx.Done():
+	}
+}
+
 // awaitStep runs a step and returns its result, or errStalled. The step then keeps running, so it must return its result instead
-// of writing to the caller's variables.
+// of writing to the caller's variables, and no other step may follow.
 func awaitStep[T any](p *pace, step func() (T, error)) (T, error) {
 	type result struct {
 		value T
 		err   error
 	}
 	done := make(chan result, 1)
-	go func() {
+	p.start(func() {
 		value, err := step()
 		done <- result{value, err}
-	}()
+	})
+	var zero T
 	defer p.setWaiting(false)
 	for left := p.setWaiting(true); left > 0; left = p.setWaiting(true) {
 		select {
 		case r := <-done:
 			return r.value, r.err
+		case <-p.ctx.Done():
+			return zero, context.Cause(p.ctx)
 		case <-time.After(left):
 		}
 	}
-	var zero T
 	return zero, fmt.Errorf("%w: no progress for %v after %d bytes", errStalled, maxStall, p.moved.Load())
 }
 
@@ -119,9 +144,11 @@ func awaitSend[M any](p *pace, send func(M) error, message M) error {
 // incoming reads a stream of data messages as bytes.
 type incoming struct {
 	pace *pace
-	next func() ([]byte, error) // blocks on the stream; io.EOF after the last message; the next call may overwrite the data
-	rest []byte
-	err  error // why the stream ended, io.EOF included
+	// next blocks on the stream, and returns io.EOF after the last message. It may put the data into buffer.
+	next   func(buffer []byte) ([]byte, error)
+	buffer *[chunkSize]byte // from buffers; nil before the first message
+	rest   []byte
+	err    error // why the stream ended, io.EOF included
 }
 
 // Read implements io.Reader.
@@ -138,14 +165,20 @@ func (r *incoming) Read(p []byte) (int, error) {
 
 // fill receives the next message into r.rest, or sets r.err.
 func (r *incoming) fill() {
-	if r.err == nil {
-		r.rest, r.err = r.receive()
+	if r.err != nil {
+		return
+	}
+	if r.buffer == nil {
+		r.buffer = buffers.Get().(*[chunkSize]byte)
+	}
+	if r.rest, r.err = r.receive(); r.err == io.EOF { // After another error, a step may still write to the buffer.
+		buffers.Put(r.buffer)
 	}
 }
 
 func (r *incoming) receive() ([]byte, error) {
 	p, asked := r.pace, time.Now()
-	data, err := awaitStep(p, r.next)
+	data, err := awaitStep(p, func() ([]byte, error) { return r.next(r.buffer[:0]) })
 	if err != nil {
 		return nil, err
 	}

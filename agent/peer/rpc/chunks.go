@@ -40,6 +40,34 @@ func (p *chunkPool) Get(length int) *[]byte {
 
 func (p *chunkPool) Put(buffer *[]byte) { p.pool.Put(buffer) }
 
+// frameSize is the most data in an HTTP/2 frame of gRPC.
+const frameSize = 16 << 10
+
+// framePool is gRPC's own pool of buffers, but does not clear those for full frames, in which blobs arrive.
+type framePool struct{ frames sync.Pool }
+
+var frameBuffers framePool
+
+func (p *framePool) Get(length int) *[]byte {
+	if length != frameSize {
+		return mem.DefaultBufferPool().Get(length)
+	}
+	buffer, ok := p.frames.Get().(*[]byte)
+	if !ok {
+		buffer = new(make([]byte, frameSize, frameSize+1)) // The capacity identifies it.
+	}
+	*buffer = (*buffer)[:frameSize]
+	return buffer
+}
+
+func (p *framePool) Put(buffer *[]byte) {
+	if cap(*buffer) == frameSize+1 {
+		p.frames.Put(buffer)
+	} else {
+		mem.DefaultBufferPool().Put(buffer)
+	}
+}
+
 // Marshal encodes the chunks of blobs into pooled buffers.
 func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 	switch v.(type) {

@@ -74,7 +74,17 @@ func (w *workspace) unmount() error {
 	if err := unconfined(func() error { return unix.Unmount(WorkDir, unix.MNT_DETACH) }); err != nil {
 		return fmt.Errorf("unmount the working directory: %w", err)
 	}
-	return errors.Join(os.RemoveAll(overlayStateDir), w.changes.empty())
+	return errors.Join(emptyOverlayState(), w.changes.empty())
+}
+
+// emptyOverlayState deletes what the kernel has left in overlayStateDir. Naming the usual entries saves searching for them.
+func emptyOverlayState() error {
+	const work = overlayStateDir + "/work"
+	if unix.Unlink(work+"/incompat/volatile/dirty") == nil && unix.Rmdir(work+"/incompat/volatile") == nil &&
+		unix.Rmdir(work+"/incompat") == nil && unix.Rmdir(work) == nil {
+		return nil
+	}
+	return os.RemoveAll(overlayStateDir)
 }
 
 // reset deletes all files of a unit except its checkpoint.

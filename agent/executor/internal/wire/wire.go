@@ -2,7 +2,7 @@
 // bytes of length, big-endian, then the message.
 //
 // It promises that no more than the reader's bound is ever held for a frame, whatever the other side
-// writes. It does not know what the messages mean, and it is not safe for concurrent use.
+// writes. It is not safe for concurrent use.
 package wire
 
 import (
@@ -13,6 +13,8 @@ import (
 	"io"
 
 	"google.golang.org/protobuf/proto"
+
+	gridv1 "idlegrid/proto/grid/v1"
 )
 
 // Bounds of a frame, in bytes. Requests come from the agent, which is trusted, and name every input of a
@@ -65,7 +67,7 @@ func NewReader(r io.Reader, limit int) *Reader {
 }
 
 // Receive reads one message into m. It returns io.EOF where the other side ended between two frames, and
-// io.ErrUnexpectedEOF where it ended within one.
+// io.ErrUnexpectedEOF where it ended within one. The data of a piece of a file is valid only until the next call.
 func (r *Reader) Receive(m proto.Message) error {
 	var header [headerSize]byte
 	if _, err := io.ReadFull(r.r, header[:]); err != nil {
@@ -84,6 +86,9 @@ func (r *Reader) Receive(m proto.Message) error {
 			err = io.ErrUnexpectedEOF
 		}
 		return err
+	}
+	if reply, ok := m.(*gridv1.ExecutorReply); ok && decodeFilePiece(buf, reply) {
+		return nil
 	}
 	if err := proto.Unmarshal(buf, m); err != nil {
 		return fmt.Errorf("decode a message to or from an executor: %w", err)
