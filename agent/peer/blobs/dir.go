@@ -141,11 +141,8 @@ func (s *Dir) receive(c Claim, b jobs.Blob, r io.Reader) (fresh bool, err error)
 	temp := s.tempName()
 	relay, end := s.beginArrival(c, b, temp)
 	defer end()
-	crc := crc32.New(crc32.MakeTable(crc32.Castagnoli))
-	if c.Kind == Input || c.Kind == Cached || c.Kind == Unpacked {
-		r = io.TeeReader(r, crc)
-	}
-	if err := s.write(temp, b, r, relay); err != nil {
+	crc, err := s.write(temp, b, r, relay)
+	if err != nil {
 		return false, errors.Join(err, s.removeFile(temp))
 	}
 	failpoint.Hit("blob.synced")
@@ -154,7 +151,7 @@ func (s *Dir) receive(c Claim, b jobs.Blob, r io.Reader) (fresh bool, err error)
 	}
 	failpoint.Hit("blob.named")
 	if fresh, err = s.settle(c, b); fresh {
-		s.setCRC32C(b.Digest, crc.Sum32())
+		s.setCRC32C(b.Digest, crc)
 	}
 	return fresh, err
 }
@@ -204,8 +201,8 @@ func (s *Dir) name(c Claim, b jobs.Blob, temp string) error {
 func (s *Dir) tempName() string { return fmt.Sprintf("%d%s", s.temps.Add(1), tempSuffix) }
 
 // write leaves a synced file with exactly b's bytes, or an error and perhaps a file.
-func (s *Dir) write(temp string, b jobs.Blob, r io.Reader, relay *arrival) error {
-	err := s.writeSynced(temp, func(w io.Writer) error {
+func (s *Dir) write(temp string, b jobs.Blob, r io.Reader, relay *arrival) (crc uint32, err error) {
+	crc, err = s.writeSynced(temp, func(w io.Writer) error {
 		err := copyVerified(io.MultiWriter(w, relay), b, paced{Reader: r, throttle: s.Throttle})
 		if err == nil {
 			relay.verified()
@@ -214,31 +211,32 @@ func (s *Dir) write(temp string, b jobs.Blob, r io.Reader, relay *arrival) error
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("store blob %s: %w", short(b.Digest), err)
+		return 0, fmt.Errorf("store blob %s: %w", short(b.Digest), err)
 	}
-	return nil
+	return crc, nil
 }
 
-// writeSynced creates a file, calls fill to write it, and syncs it.
-func (s *Dir) writeSynced(temp string, fill func(io.Writer) error) error {
+// writeSynced creates a file, calls fill to write it, and syncs it. It returns the CRC-32C of the bytes.
+func (s *Dir) writeSynced(temp string, fill func(io.Writer) error) (crc uint32, err error) {
 	var f *os.File
-	err := s.Disk.Do(func() (err error) {
+	err = s.Disk.Do(func() (err error) {
 		f, err = s.root.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 		return err
 	})
 	if err != nil {
-		return err
+		return 0, err
 	}
-	if err = fill(&steadyFile{File: f, disk: s.Disk}); err == nil {
+	sum := crc32.New(castagnoli)
+	if err = fill(io.MultiWriter(&steadyFile{File: f, disk: s.Disk}, sum)); err == nil {
 		err = s.Disk.Do(f.Sync)
 	}
 	if cerr := f.Close(); err == nil {
 		err = cerr
 	}
 	if err != nil {
-		return err
+		return 0, err
 	}
-	return s.Disk.Do(func() error { return s.setFileTime(temp) })
+	return sum.Sum32(), s.Disk.Do(func() error { return s.setFileTime(temp) })
 }
 
 func (s *Dir) setFileTime(name string) error {

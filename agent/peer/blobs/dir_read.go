@@ -54,11 +54,15 @@ func (s *Dir) Open(d jobs.Digest) (io.ReadCloser, int64, error) {
 // Verify implements Store. A file that somebody removed counts as changed, so that the blob is fetched again. One that
 // cannot be read stays, for it may be read another time, or be the last copy.
 func (s *Dir) Verify(ctx context.Context, d jobs.Digest) error {
+	return s.verify(ctx, d, damageChecker(s, d))
+}
+
+func (s *Dir) verify(ctx context.Context, d jobs.Digest, check *checker) error {
 	size, err := s.size(d)
 	if err != nil {
 		return err
 	}
-	err = s.reread(ctx, jobs.Blob{Digest: d, Size: size})
+	err = s.reread(ctx, jobs.Blob{Digest: d, Size: size}, check)
 	if err == nil {
 		s.saw(d, time.Now())
 		return nil
@@ -76,7 +80,7 @@ func (s *Dir) Verify(ctx context.Context, d jobs.Digest) error {
 // Scrub is Verify by whoever goes through all blobs: when a blob was right is written down, as the time of its
 // refs, for a PC that is seldom on for long.
 func (s *Dir) Scrub(ctx context.Context, d jobs.Digest) error {
-	if err := s.Verify(ctx, d); err != nil {
+	if err := s.verify(ctx, d, digestChecker(d)); err != nil {
 		return err
 	}
 	now := time.Now()
@@ -108,7 +112,7 @@ func (u until) Read(p []byte) (int, error) {
 	return u.Reader.Read(p)
 }
 
-func (s *Dir) reread(ctx context.Context, b jobs.Blob) error {
+func (s *Dir) reread(ctx context.Context, b jobs.Blob, check *checker) error {
 	f, err := s.root.Open(b.Digest.String())
 	if errors.Is(err, fs.ErrNotExist) {
 		return jobs.Errorf(jobs.Corrupt, "the file of blob %s is gone", short(b.Digest))
@@ -116,5 +120,5 @@ func (s *Dir) reread(ctx context.Context, b jobs.Blob) error {
 	if err != nil {
 		return fmt.Errorf("verify blob %s: %w", short(b.Digest), err)
 	}
-	return errors.Join(copyVerified(io.Discard, b, Until(ctx, paced{f, s.Throttle, true})), f.Close())
+	return errors.Join(copyChecked(io.Discard, b, Until(ctx, paced{f, s.Throttle, true}), check), f.Close())
 }

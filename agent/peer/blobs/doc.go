@@ -11,7 +11,7 @@
 // The package gives these guarantees:
 //
 //   - A Store has a blob completely or not at all. A blob is verified and on disk before it is acknowledged. Later corruption is
-//     found by Store.Verify, which callers use before they read a blob. The Service also hashes what it sends, unless it has just
+//     found by Store.Verify, which callers use before they read a blob. The Service also checks what it sends, unless it has just
 //     verified the blob. The receiver always verifies it.
 //   - A Claim records why a blob is kept, for example as a job's input. A blob can have several claims. Dropping the last one
 //     deletes it.

@@ -183,25 +183,6 @@ func (x *index) saw(d jobs.Digest, at time.Time) {
 	}
 }
 
-// CRC32C returns the checksum of an input whose bytes were verified as they arrived, or 0 if it is not known. It lets a later
-// check for damage do without SHA-256.
-func (x *index) CRC32C(d jobs.Digest) uint32 {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if e, ok := x.blobs[d]; ok {
-		return e.crc
-	}
-	return 0
-}
-
-func (x *index) setCRC32C(d jobs.Digest, crc uint32) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if e, ok := x.blobs[d]; ok {
-		e.crc = crc
-	}
-}
-
 // VerifiedAfter reports whether the blob's bytes were received or verified after a time.
 func (x *index) VerifiedAfter(d jobs.Digest, t time.Time) bool {
 	x.mu.Lock()

@@ -23,7 +23,7 @@ func (s *Dir) PutNew(c Claim, maxSize int64, r io.Reader) (b jobs.Blob, err erro
 		s.release(maxSize)
 	}()
 	temp := s.tempName()
-	err = s.writeSynced(temp, func(w io.Writer) error {
+	crc, err := s.writeSynced(temp, func(w io.Writer) error {
 		hash, buffer := sha256.New(), buffers.Get().(*[chunkSize]byte)
 		defer buffers.Put(buffer)
 		size, err := io.CopyBuffer(io.MultiWriter(w, hash), io.LimitReader(paced{Reader: r, throttle: s.Throttle}, maxSize+1), buffer[:])
@@ -40,6 +40,8 @@ func (s *Dir) PutNew(c Claim, maxSize int64, r io.Reader) (b jobs.Blob, err erro
 		return jobs.Blob{}, s.explainFullDisk(errors.Join(fmt.Errorf("store a new blob: %w", err), s.removeFile(temp)))
 	}
 	failpoint.Hit("blob.named")
-	fresh, err = s.settle(c, b)
+	if fresh, err = s.settle(c, b); fresh {
+		s.setCRC32C(b.Digest, crc)
+	}
 	return b, s.explainFullDisk(err)
 }

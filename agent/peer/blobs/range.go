@@ -3,7 +3,6 @@ package blobs
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"io"
 	"slices"
@@ -84,11 +83,11 @@ func (s *Service) sendRange(d jobs.Digest, req *gridv1.GetRequest, stream gridv1
 	if err != nil {
 		return jobs.Errorf(jobs.Invalid, "get blob: range: %w", err)
 	}
-	hash := sha256.New()
+	check := digestChecker(content.Digest)
 	err = readRange(s.o.Store, Range{Within: d, Offset: req.GetOffset(), Content: content}, func(r io.Reader) error {
-		return s.stream(r, content.Size, req.GetResume(), hash, stream)
+		return s.stream(r, content.Size, req.GetResume(), check, stream)
 	})
-	if err == nil && jobs.Digest(hash.Sum(nil)) != content.Digest || jobs.KindOf(err) == jobs.Corrupt {
+	if err == nil && !check.matches() || jobs.KindOf(err) == jobs.Corrupt {
 		return cmp.Or(s.o.Store.Verify(stream.Context(), d), jobs.Errorf(jobs.Invalid, "that range of blob %s has another digest", short(d)))
 	}
 	return err

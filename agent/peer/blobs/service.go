@@ -3,10 +3,8 @@ package blobs
 import (
 	"context"
 	"crypto/ed25519"
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"hash"
 	"io"
 	"slices"
 	"sync"
@@ -31,7 +29,7 @@ const (
 	// maxReread is how large a blob may be that is read again when it comes once more: on a busy disk that takes as long as
 	// the sender waits for. Larger ones are taken to be as they were; they are read once a week.
 	maxReread = 16 << 20
-	// trustedForSending is how long a verified blob is sent without hashing it again. The receiver verifies it in any case.
+	// trustedForSending is how long a verified blob is sent without checking it again. The receiver verifies it in any case.
 	trustedForSending = time.Minute
 )
 
@@ -85,7 +83,7 @@ type putKey struct {
 // NewService returns a service on a store, which the caller closes after the server has stopped.
 func NewService(o ServiceOptions) *Service { return &Service{o: o} }
 
-// Get streams a blob that is kept for the job, or is arriving for it. It hashes the blob, unless it has just verified it or
+// Get streams a blob that is kept for the job, or is arriving for it. It checks the blob, unless it has just verified it or
 // resumes far into it: bytes that have changed on the disk end in an error of kind Corrupt, and the blob is gone from the store.
 func (s *Service) Get(req *gridv1.GetRequest, stream gridv1.Blobs_GetServer) error {
 	caller, err := s.o.Allow(stream.Context(), gridv1.Blobs_Get_FullMethodName)
@@ -142,28 +140,28 @@ func (s *Service) send(caller jobs.KeyID, d jobs.Digest, resume int64, open open
 		return errors.Join(err, r.Close())
 	}
 	defer leave()
-	// Hashing a long start of the blob would keep the reader waiting.
-	var hashed hash.Hash
+	// Reading a long start of the blob would keep the reader waiting.
+	var check *checker
 	if resume <= maxReread && !isRecentlyVerified(s.o.Store, d, trustedForSending) {
-		hashed = sha256.New()
+		check = damageChecker(s.o.Store, d)
 	}
-	err = s.stream(r, size, resume, hashed, stream)
+	err = s.stream(r, size, resume, check, stream)
 	if cerr := r.Close(); err == nil {
 		err = cerr
 	}
-	if err == nil && hashed != nil && jobs.Digest(hashed.Sum(nil)) != d || jobs.KindOf(err) == jobs.Corrupt {
+	if err == nil && check != nil && !check.matches() || jobs.KindOf(err) == jobs.Corrupt {
 		return s.o.Store.Verify(context.WithoutCancel(stream.Context()), d) // reads it again, and deletes it if the disk was at fault
 	}
 	return err
 }
 
-// stream sends the size bytes of r, except the first resume. It writes all of them to hashed, unless that is nil.
-func (s *Service) stream(r io.Reader, size, resume int64, hashed hash.Hash, to gridv1.Blobs_GetServer) error {
+// stream sends the size bytes of r, except the first resume. It writes all of them to check, unless that is nil.
+func (s *Service) stream(r io.Reader, size, resume int64, check *checker, to gridv1.Blobs_GetServer) error {
 	if resume < 0 || resume > 0 && resume >= size {
 		return jobs.Errorf(jobs.Invalid, "cannot resume at offset %d of %d bytes", resume, size)
 	}
-	if hashed != nil {
-		r = io.TeeReader(r, hashed)
+	if check != nil {
+		r = io.TeeReader(r, check)
 	}
 	if err := skipTo(r, resume); errors.Is(err, io.EOF) {
 		return jobs.Errorf(jobs.Corrupt, "the blob ends before its %d bytes", size)

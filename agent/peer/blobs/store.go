@@ -2,7 +2,6 @@ package blobs
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"io"
 	"math"
@@ -78,7 +77,10 @@ var buffers = sync.Pool{New: func() any { return new([chunkSize]byte) }}
 // copyVerified copies r to w and fails, with kind Corrupt, unless r gave exactly b's bytes. At most one byte
 // more than b.Size is read.
 func copyVerified(w io.Writer, b jobs.Blob, r io.Reader) error {
-	h := sha256.New()
+	return copyChecked(w, b, r, digestChecker(b.Digest))
+}
+
+func copyChecked(w io.Writer, b jobs.Blob, r io.Reader, h *checker) error {
 	buf := buffers.Get().(*[chunkSize]byte)
 	defer buffers.Put(buf)
 	n, err := io.CopyBuffer(io.MultiWriter(w, h), io.LimitReader(r, b.Size+1), buf[:])
@@ -89,7 +91,7 @@ func copyVerified(w io.Writer, b jobs.Blob, r io.Reader) error {
 		return jobs.Errorf(jobs.Corrupt, "blob %s ends after %d of %d bytes", short(b.Digest), n, b.Size)
 	case n > b.Size:
 		return jobs.Errorf(jobs.Corrupt, "blob %s is longer than its %d bytes", short(b.Digest), b.Size)
-	case jobs.Digest(h.Sum(nil)) != b.Digest:
+	case !h.matches():
 		return jobs.Errorf(jobs.Corrupt, "the bytes of blob %s have another digest", short(b.Digest))
 	}
 	return nil
