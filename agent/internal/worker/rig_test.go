@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -39,6 +40,8 @@ type rig struct {
 	fetch   func(context.Context) error
 	trial   bool
 
+	limit atomic.Int64 // of the network
+
 	mu       sync.Mutex // guards the fields below
 	requests []*gridv1.ExchangeRequest
 	drop     []*gridv1.Run
@@ -64,8 +67,9 @@ func withRig(t *testing.T, test func(*rig)) {
 		started := time.Now()
 		r.Worker = New(Options{
 			Slots: 1, Author: Author{ID: a.Self.ID(), Key: a.Self.Key, Chain: a.Chain, Platform: "p"},
-			Storage: Storage{Store: a.Store, Dir: a.Dir, Blobs: r, Disk: a.Disk.Err}, Pool: Pool{Members: a.Members, Steward: r},
-			Runner: runner{r}, Output: liveoutput.NewBoard(false), Runtime: "r", Log: a.Log, Overhead: func() time.Duration { return time.Since(time.Unix(0, 0)) / 100 },
+			Storage: Storage{Store: a.Store, Dir: a.Dir, Blobs: r, Disk: a.Disk.Err, NetworkLimit: r.limit.Load},
+			Pool:    Pool{Members: a.Members, Steward: r},
+			Runner:  runner{r}, Output: liveoutput.NewBoard(false), Runtime: "r", Log: a.Log, Overhead: func() time.Duration { return time.Since(time.Unix(0, 0)) / 100 },
 			KeptAwake: func() time.Duration { return time.Since(started) },
 			Hooks: Hooks{
 				Working: func(yes bool) { r.locked(func() { r.working = append(r.working, yes) }) },
