@@ -2,6 +2,7 @@ package manifest
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -11,8 +12,6 @@ import (
 
 	"idlegrid/jobs"
 )
-
-const hashBatch = 4096
 
 // Build is a job that is ready to be signed and uploaded.
 type Build struct {
@@ -27,6 +26,7 @@ type Build struct {
 	Packed []File
 
 	progress Progress
+	packs    packDigests
 }
 
 // ID returns the job's ID.
@@ -101,7 +101,7 @@ func (b *builder) finish(pack bool) (_ *Build, err error) {
 func (b *Build) derive(inputs []Input) *builder {
 	m := *b.Manifest
 	m.Inputs, m.Features = jobs.Blob{}, slices.DeleteFunc(slices.Clone(m.Features), func(name string) bool { return name == featurePacked })
-	derived := &builder{build: &Build{Manifest: &m, Inputs: inputs, progress: b.progress}}
+	derived := &builder{build: &Build{Manifest: &m, Inputs: inputs, progress: b.progress, packs: b.packs}}
 	named := make(map[jobs.Blob]bool, len(inputs))
 	for _, blob := range m.Blobs() {
 		named[blob] = true
@@ -151,20 +151,18 @@ func (b *builder) files() (err error) {
 func (b *builder) inputs() error {
 	names := slices.Concat(b.spec.Inputs, b.spec.UnitInputs)
 	b.build.Files, b.build.Inputs = slices.Grow(b.build.Files, len(names)+1), slices.Grow(b.build.Inputs, len(names)+1)
-	for batch := range slices.Chunk(names, hashBatch) {
-		files, err := b.hashAll(batch)
-		if err != nil {
-			return err
+	files := b.build.Files[len(b.build.Files):][:len(names)] // add moves the distinct ones to the front, which saves a copy.
+	if err := b.hashAll(names, files); err != nil {
+		return err
+	}
+	for i, f := range files {
+		name := names[i]
+		in := Input{Path: name, Blob: f.Blob, Executable: b.spec.executable[name], Imported: b.spec.implicit[name], CompanionOf: b.spec.companionOf[name]}
+		if i >= len(b.spec.Inputs) {
+			in.Role = RolePerUnit
 		}
-		for i, f := range files {
-			name := batch[i]
-			in := Input{Path: name, Blob: f.Blob, Executable: b.spec.executable[name], Imported: b.spec.implicit[name], CompanionOf: b.spec.companionOf[name]}
-			if len(b.build.Inputs) >= len(b.spec.Inputs) {
-				in.Role = RolePerUnit
-			}
-			b.add(f)
-			b.build.Inputs = append(b.build.Inputs, in)
-		}
+		b.add(f)
+		b.build.Inputs = append(b.build.Inputs, in)
 	}
 	if b.spec.Table != nil {
 		table, err := b.spec.Table.Encode()
@@ -221,37 +219,67 @@ func (b *builder) program(name string, command []string) (jobs.Blob, error) {
 
 // file adds a file as it is now.
 func (b *builder) file(name string) (jobs.Blob, error) {
-	f, err := b.hash(name)
+	f, err := b.hash(b.dir, name, io.Discard)
 	if err == nil {
 		b.add(f)
 	}
 	return f.Blob, err
 }
 
-func (b *builder) hashAll(names []string) ([]File, error) {
-	files := make([]File, len(names))
-	return files, hashConcurrently(len(names), func(i int) (err error) {
-		files[i], err = b.hash(names[i])
+// hashAll fills files. It also hashes the packs that they will probably form.
+func (b *builder) hashAll(names []string, files []File) error {
+	groups := b.spec.expectedPacks(names)
+	packs := make([]hashedPack, len(groups))
+	err := hashConcurrently(len(groups), func(i int) (err error) {
+		if group := groups[i]; len(group) == 1 {
+			files[group[0]], err = b.hash(b.dir, names[group[0]], io.Discard)
+		} else {
+			packs[i], err = b.hashPack(names, files, group)
+		}
 		return err
 	})
+	b.build.packs = packDigests{}
+	for _, p := range packs {
+		if !p.digest.IsZero() {
+			b.build.packs[p.members] = p.digest
+		}
+	}
+	return err
 }
 
-func (b *builder) hash(name string) (_ File, err error) {
+// hashPack is hashAll for the files at some positions.
+func (b *builder) hashPack(names []string, files []File, positions []int) (hashedPack, error) {
+	dir, err := openFolder(b.spec.Dir, b.spec.allowed) // Other goroutines read other subfolders.
+	if err != nil {
+		return hashedPack{}, err
+	}
+	defer dir.close()
+	content, members := sha256.New(), newMemberList()
+	for _, i := range positions {
+		if files[i], err = b.hash(dir, names[i], content); err != nil {
+			return hashedPack{}, err
+		}
+		members.add(&files[i].Blob)
+	}
+	return hashedPack{members.digest(), jobs.Digest(content.Sum(nil))}, nil
+}
+
+// hash reads a file and copies its bytes to pack, unless it is a block.
+func (b *builder) hash(dir *folder, name string, pack io.Writer) (_ File, err error) {
 	if b.spec.split.has(name) {
 		f := b.block(name)
 		f.Blob, err = f.hashPackOrPart(b.build.progress)
 		return f, err
 	}
-	r, err := b.dir.open(name)
+	r, info, err := dir.reopen(name)
+	if err == nil {
+		defer r.Close()
+		err = checkSize(info.Size(), MaxSplitFile)
+	}
 	if err != nil {
 		return File{}, jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s: %w", b.path(name), err), "%s", jobs.HintOf(err))
 	}
-	defer r.Close()
-	info, err := r.Stat()
-	if err != nil {
-		return File{}, jobs.Errorf(jobs.Invalid, "%s: %w", b.path(name), err)
-	}
-	blob, err := blobOf(r, b.build.progress)
+	blob, err := blobOf(io.TeeReader(r, pack), b.build.progress)
 	if err != nil {
 		return File{}, jobs.Errorf(jobs.Invalid, "read %s: %w", b.path(name), err)
 	}

@@ -49,32 +49,65 @@ func (f File) IsPart() bool { return f.source().fileSize > 0 }
 
 // Open returns the blob's bytes. When they are no longer those that were hashed, reading ends in an error
 // of kind jobs.Invalid instead of io.EOF; never trust what was read before io.EOF.
-func (f File) Open() (io.ReadCloser, error) {
-	if members := f.source().members; members != nil {
-		return concatenate(members, File.Open), nil
+func (f File) Open() (io.ReadCloser, error) { return f.open((*fileOpener).verified) }
+
+// OpenUnverified is Open without the hashing, for a reader that verifies the blob itself.
+func (f File) OpenUnverified() (io.ReadCloser, error) { return f.open((*fileOpener).unverified) }
+
+// open applies a method of fileOpener to the file, or to each member of a pack.
+func (f File) open(method func(*fileOpener, File) (io.ReadCloser, error)) (io.ReadCloser, error) {
+	opener, members := &fileOpener{}, f.source().members
+	if members == nil {
+		defer opener.close() // An open file outlives its root.
+		return method(opener, f)
 	}
-	r, err := f.OpenUnverified()
+	parts := make([]record.Content, len(members))
+	for i := range members {
+		parts[i] = record.Content{Size: members[i].Blob.Size, Open: func() (io.ReadCloser, error) { return method(opener, members[i]) }}
+	}
+	return packReader{record.Concatenate(parts).Reader(), opener}, nil
+}
+
+type packReader struct {
+	io.ReadCloser
+	opener *fileOpener
+}
+
+func (r packReader) Close() error {
+	defer r.opener.close()
+	return r.ReadCloser.Close()
+}
+
+// fileOpener opens files that are not packs, and keeps the folder of the last one open.
+type fileOpener struct{ dir *folder }
+
+func (o *fileOpener) close() {
+	if o.dir != nil {
+		o.dir.close()
+		o.dir = nil
+	}
+}
+
+func (o *fileOpener) verified(f File) (io.ReadCloser, error) {
+	r, err := o.unverified(f)
 	if err != nil || f.name == "" {
 		return r, err
 	}
 	return &verifier{ReadCloser: r, file: f, hash: sha256.New()}, nil
 }
 
-// OpenUnverified is Open without the hashing, for a reader that verifies the blob itself.
-func (f File) OpenUnverified() (io.ReadCloser, error) {
+func (o *fileOpener) unverified(f File) (_ io.ReadCloser, err error) {
 	from := f.source()
-	switch {
-	case from.members != nil:
-		return concatenate(from.members, File.OpenUnverified), nil
-	case f.name == "":
+	if f.name == "" {
 		return io.NopCloser(bytes.NewReader(from.data)), nil
 	}
-	dir, err := openFolder(from.dir, from.allowed)
-	if err != nil {
-		return nil, err
+	if o.dir == nil || o.dir.dir != from.dir {
+		o.close()
+		if o.dir, err = openFolder(from.dir, from.allowed); err != nil {
+			return nil, err
+		}
 	}
-	defer dir.close() // An open file outlives its root.
-	r, _, err := dir.openAnySize(f.name)
+	r, _, err := o.dir.reopen(f.name)
 	if err != nil {
 		return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s: %w", f.Path, err), "it has changed since it was checked: submit again")
 	}
@@ -85,14 +118,6 @@ func (f File) OpenUnverified() (io.ReadCloser, error) {
 		io.Reader
 		io.Closer
 	}{io.MultiReader(bytes.NewReader(from.data), io.NewSectionReader(r, from.offset, f.Blob.Size-int64(len(from.data)))), r}, nil
-}
-
-func concatenate(files []File, open func(File) (io.ReadCloser, error)) io.ReadCloser {
-	parts := make([]record.Content, len(files))
-	for i := range files {
-		parts[i] = record.Content{Size: files[i].Blob.Size, Open: func() (io.ReadCloser, error) { return open(files[i]) }}
-	}
-	return record.Concatenate(parts).Reader()
 }
 
 // Unchanged returns an error, of kind jobs.Invalid, if the file was written to since it was hashed, as far as its size and time

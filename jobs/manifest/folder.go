@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"strings"
+	"syscall"
 
 	"idlegrid/jobs"
 )
@@ -147,6 +148,21 @@ func (d *folder) openAnySize(name string) (*os.File, fs.FileInfo, error) {
 		return nil, nil, unreadable(err)
 	}
 	return f, info, nil
+}
+
+// reopen is openAnySize for a file that has been checked before, so it need not be checked before it is opened. The flag keeps
+// a named pipe that has replaced it from blocking, and saves package os four system calls.
+func (d *folder) reopen(name string) (*os.File, fs.FileInfo, error) {
+	f, err := inRoot(d.root, name, func(root *os.Root, name string) (*os.File, error) {
+		return root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	})
+	if err == nil {
+		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
+			return f, info, nil
+		}
+		_ = f.Close() // It was not even read.
+	}
+	return d.openAnySize(name) // It explains the fault, or waits for a file server's lease.
 }
 
 func unreadable(err error) error {

@@ -14,7 +14,7 @@ const hashWorkers = 4
 
 // Progress receives the progress of hashing a job's files. Both functions are optional, and are called concurrently.
 type Progress struct {
-	// OnExpect announces bytes that will be read. Packing reads files a second time.
+	// OnExpect announces bytes that will be read. Packing may read files a second time.
 	OnExpect func(bytes int64)
 	OnRead   func(bytes int64)
 }

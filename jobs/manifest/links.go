@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/yamlfile"
@@ -57,6 +59,14 @@ func resolveAllowed(dirs []string) (allowed []allowedFolder, err error) {
 type linkRoot struct {
 	job     *os.Root
 	folders func() ([]allowedFolder, error) // the job's folder first
+	last    atomic.Pointer[openedFolder]    // the parent of the last path; nil at first
+}
+
+// openedFolder is a folder of a job. An os.Root opens every element of a path, which costs more than reading a small file, and
+// most paths have the same parent as the one before.
+type openedFolder struct {
+	path string // with a final slash
+	root *os.Root
 }
 
 func openLinkRoot(dir string, allowed []allowedFolder) (*linkRoot, error) {
@@ -70,7 +80,29 @@ func openLinkRoot(dir string, allowed []allowedFolder) (*linkRoot, error) {
 	})}, nil
 }
 
-func (r *linkRoot) Close() error { return r.job.Close() }
+func (r *linkRoot) Close() error { return errors.Join(r.last.Swap(nil).close(), r.job.Close()) }
+
+func (f *openedFolder) close() error {
+	if f == nil {
+		return nil
+	}
+	return f.root.Close()
+}
+
+// parent returns the folder with a path that ends in a slash. Another goroutine may close it at any time.
+func (r *linkRoot) parent(dir string) (*os.Root, error) {
+	if last := r.last.Load(); last != nil && last.path == dir {
+		return last.root, nil
+	}
+	root, err := throughLinks(r, strings.TrimSuffix(dir, "/"), openSubfolder)
+	if err != nil {
+		return nil, err
+	}
+	return root, r.last.Swap(&openedFolder{dir, root}).close()
+}
+
+// openSubfolder appends a dot, because OpenRoot would block on a named pipe.
+func openSubfolder(root *os.Root, name string) (*os.Root, error) { return root.OpenRoot(name + "/.") }
 
 func (r *linkRoot) Open(name string) (*os.File, error) { return inRoot(r, name, (*os.Root).Open) }
 
@@ -87,6 +119,18 @@ func (f linkFS) Open(name string) (fs.File, error) {
 // inRoot applies an operation to a path in the folder to which its links lead. The operation always goes through an os.Root, so a
 // link that changes meanwhile cannot lead anywhere else.
 func inRoot[T any](r *linkRoot, name string, operation func(*os.Root, string) (T, error)) (T, error) {
+	if dir, base := path.Split(name); dir != "" && fs.ValidPath(name) {
+		if parent, err := r.parent(dir); err == nil {
+			if result, err := operation(parent, base); err == nil {
+				return result, nil
+			}
+		}
+	}
+	return throughLinks(r, name, operation) // The path may be a link that leaves its parent. Errors also name the whole path.
+}
+
+// throughLinks is inRoot for the whole path.
+func throughLinks[T any](r *linkRoot, name string, operation func(*os.Root, string) (T, error)) (T, error) {
 	result, err := operation(r.job, name)
 	if err == nil || !strings.HasSuffix(err.Error(), "path escapes from parent") { // Package os does not export this error.
 		return result, err
@@ -141,9 +185,9 @@ func followLinks(folders []allowedFolder, name string) (dir, inside string, err 
 }
 
 // innermost returns the deepest folder that contains a path, or "", and the path inside it.
-func innermost(folders []allowedFolder, path string) (dir, inside string) {
+func innermost(folders []allowedFolder, name string) (dir, inside string) {
 	for _, f := range folders {
-		if relative := relativeTo(f.resolved, path); relative != "" && len(f.resolved) > len(dir) {
+		if relative := relativeTo(f.resolved, name); relative != "" && len(f.resolved) > len(dir) {
 			dir, inside = f.resolved, relative
 		}
 	}
@@ -151,8 +195,8 @@ func innermost(folders []allowedFolder, path string) (dir, inside string) {
 }
 
 // relativeTo returns a path relative to dir, or "" if it is outside.
-func relativeTo(dir, path string) string {
-	if relative, err := filepath.Rel(dir, path); err == nil && filepath.IsLocal(relative) {
+func relativeTo(dir, name string) string {
+	if relative, err := filepath.Rel(dir, name); err == nil && filepath.IsLocal(relative) {
 		return relative
 	}
 	return ""

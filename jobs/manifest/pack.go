@@ -95,7 +95,7 @@ func (b *builder) pack() (list []Input, err error) {
 			list, isOwnBlob[in.Blob.Digest] = append(list, in), true
 		}
 	}
-	p := &packer{meanSize: meanPackSize(build.Files), packed: make([]File, 0, len(build.Files)), places: make([]location, 0, len(build.Files))}
+	p := &packer{meanSize: meanPackSize(totalWeight(build.Files)), packed: make([]File, 0, len(build.Files)), places: make([]location, 0, len(build.Files))}
 	p.addAll(b, isOwnBlob)
 	files := build.Files // They are replaced before the index is encoded, so that both are never in memory together.
 	build.Files, build.Packed, b.positions = nil, p.packed, filePositions{}
@@ -104,7 +104,7 @@ func (b *builder) pack() (list []Input, err error) {
 			b.add(f)
 		}
 	}
-	if err := p.hashData(build.progress); err != nil {
+	if err := p.hashData(build.packs, build.progress); err != nil {
 		return nil, err
 	}
 	index, err := p.encodeIndex(build.Inputs)
@@ -127,11 +127,17 @@ func (b *builder) pack() (list []Input, err error) {
 	return append(list, Input{Path: ".grid/index", Blob: b.generated(index), Role: RoleIndex}), nil
 }
 
-func meanPackSize(files []File) int64 {
-	var total int64
-	for _, f := range files {
-		total += max(f.Blob.Size, minWeight)
+// weightOf returns the size that a file counts as.
+func weightOf(size int64) int64 { return max(size, minWeight) }
+
+func totalWeight(files []File) (total int64) {
+	for i := range files {
+		total += weightOf(files[i].Blob.Size)
 	}
+	return total
+}
+
+func meanPackSize(total int64) int64 {
 	size := int64(minPackSize)
 	for total/size > meanPacks && size*packOvershoot < MaxFile/2 {
 		size *= 2
@@ -168,15 +174,19 @@ func (p *packer) addAll(b *builder, isOwnBlob map[jobs.Digest]bool) {
 	}
 }
 
-// addSmall ends a pack after a file with a probability that depends only on that file's path and size. Adding, removing or
-// editing a file thus changes its own pack, and rarely the next, while the others keep their digests and are not uploaded again.
 func (p *packer) addSmall(f File, path string) {
-	weight := max(f.Blob.Size, minWeight)
-	p.packed, p.open, p.weight = append(p.packed, f), p.open+1, p.weight+weight
-	hash := jobs.DigestOf([]byte(path))
-	if int64(binary.BigEndian.Uint32(hash[:]))%p.meanSize < weight || p.weight >= packOvershoot*p.meanSize {
+	p.packed, p.open, p.weight = append(p.packed, f), p.open+1, p.weight+weightOf(f.Blob.Size)
+	if endsPack(path, f.Blob.Size, p.weight, p.meanSize) {
 		p.closePack()
 	}
+}
+
+// endsPack reports whether a file is the last of its pack, whose weight includes it. The probability depends only on that file's
+// path and size. Adding, removing or editing a file thus changes its own pack, and rarely the next, while the others keep their
+// digests and are not uploaded again.
+func endsPack(path string, size, packWeight, meanSize int64) bool {
+	hash := jobs.DigestOf([]byte(path))
+	return int64(binary.BigEndian.Uint32(hash[:]))%meanSize < weightOf(size) || packWeight >= packOvershoot*meanSize
 }
 
 func (p *packer) closePack() {
@@ -208,13 +218,20 @@ func (p *packer) split(f File) {
 }
 
 // hashData gives the packs and parts their digests. It is an error if a file has changed since it was first hashed.
-func (p *packer) hashData(progress Progress) error {
+func (p *packer) hashData(known packDigests, progress Progress) error {
 	var pending []*File
 	for i := range p.data {
 		if f := &p.data[i]; f.Blob.Digest.IsZero() {
 			pending = append(pending, f)
-			progress.expect(f.Blob.Size)
 		}
+	}
+	_ = hashConcurrently(len(pending), func(i int) error { // There is no error.
+		pending[i].Blob.Digest = known.find(pending[i].source().members)
+		return nil
+	})
+	pending = slices.DeleteFunc(pending, func(f *File) bool { return !f.Blob.Digest.IsZero() })
+	for _, f := range pending {
+		progress.expect(f.Blob.Size)
 	}
 	return hashConcurrently(len(pending), func(i int) error {
 		blob, err := pending[i].hashPackOrPart(progress)
