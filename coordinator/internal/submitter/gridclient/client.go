@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
 
 	"idlegrid/agent/peer"
@@ -62,6 +63,8 @@ type Client struct {
 	poller    poller
 	sleepers  sleepers
 
+	packBudget *semaphore.Weighted // see packMemory
+
 	refreshing chan struct{} // a lock that a caller can stop waiting for; guards everything below
 	known      node.Grid
 	renewed    time.Time // last attempt to renew the certificate
@@ -83,7 +86,7 @@ func (e *NoLoginError) Unwrap() error { return e.Cause }
 
 // New loads a login without contacting any peer. The pool is empty until Refresh is called.
 func New(o Options) (*Client, error) {
-	g := &Client{options: o, refreshing: make(chan struct{}, 1)}
+	g := &Client{options: o, refreshing: make(chan struct{}, 1), packBudget: semaphore.NewWeighted(packMemory)}
 	g.pool.Store(&poolView{})
 	err := g.loadLogin()
 	if err == nil {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"syscall"
 	"time"
@@ -23,7 +22,7 @@ import (
 const (
 	// maxSources bounds the agents that are asked for one blob.
 	maxSources = 64
-	// smallPack is the size up to which a pack is read in memory. Larger ones go through a temporary file.
+	// smallPack is the size up to which a pack is always read in memory.
 	smallPack = 4 << 20
 	// viewListTimeout is how long a view of a job's state searches for its input list or unit table, which no peer may have after
 	// the job has ended. One silent holder can use up this time, so commands that need the data ask all sources instead.
@@ -56,21 +55,17 @@ func (g *Client) BlobReader(ctx context.Context, job jobs.JobID) plan.ReadBlob {
 				ctx, cancel = blobs.WithStallTimeout(ctx, viewListTimeout)
 				defer cancel()
 			}
-			data, err = g.readBlob(ctx, job, b, g.sourcesOfFile(b))
+			var buffer bytes.Buffer
+			err = g.transfers.FetchTo(ctx, job, b, g.sourcesOfFile(b), func() (io.Writer, error) {
+				buffer.Reset()
+				buffer.Grow(int(min(b.Size, smallPack)))
+				return &buffer, nil
+			})
+			data = buffer.Bytes()
 			return err
 		})
 		return data, err
 	}
-}
-
-func (g *Client) readBlob(ctx context.Context, job jobs.JobID, b jobs.Blob, from []peer.Member) ([]byte, error) {
-	var data bytes.Buffer
-	err := g.transfers.FetchTo(ctx, job, b, from, func() (io.Writer, error) {
-		data.Reset()
-		data.Grow(int(min(b.Size, smallPack)))
-		return &data, nil
-	})
-	return data.Bytes(), err
 }
 
 // UnfetchedError means that no peer supplied a pack. Unlike a fault in the pack's content, that may change.
@@ -86,29 +81,19 @@ func (g *Client) WithPack(ctx context.Context, of records.Job, report ledger.Rep
 		return err
 	}
 	job, b := of.ID, report.Pack
-	var content io.ReaderAt
-	switch {
-	case b.Size > manifest.MaxFile:
+	if b.Size > manifest.MaxFile {
 		return jobs.Errorf(jobs.Invalid, "pack of %d bytes, expected at most %d", b.Size, manifest.MaxFile)
-	case b.Size <= smallPack:
-		err = g.fetchWaking(ctx, job, report, func() error {
-			data, err := g.readBlob(ctx, job, b, g.sourcesOf(b, report))
-			content = bytes.NewReader(data)
-			return err
-		})
-	default:
-		var file *os.File
-		if file, err = os.CreateTemp(g.temp.Path, "pack-"); err != nil {
-			return err
-		}
-		defer func() { err = errors.Join(err, file.Close(), os.Remove(file.Name())) }()
-		err = g.fetchWaking(ctx, job, report, func() error {
-			return g.transfers.FetchTo(ctx, job, b, g.sourcesOf(b, report), func() (io.Writer, error) {
-				return io.MultiWriter(io.NewOffsetWriter(file, 0), counted.restart()), nil
-			})
-		})
-		content = file
 	}
+	content, err := newPackCopy(b.Size, g.packBudget, g.temp.Path)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, content.Close()) }()
+	err = g.fetchWaking(ctx, job, report, func() error {
+		return g.transfers.FetchTo(ctx, job, b, g.sourcesOf(b, report), func() (io.Writer, error) {
+			return io.MultiWriter(io.NewOffsetWriter(content, 0), counted.restart()), nil
+		})
+	})
 	if err != nil {
 		return UnfetchedError{g.explainMissingPack(job, b, err)}
 	}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/node"
@@ -15,6 +17,7 @@ import (
 // it does so.
 func ForNode(n *node.Node) (*Client, error) {
 	g := &Client{dialer: n.Dialer, node: n, transfers: blobs.NewClient(n.Blobs, n.Dialer, n.Identity().Key)}
+	g.packBudget = semaphore.NewWeighted(0) // A server keeps only small packs in memory.
 	g.id.Store(n.Identity())
 	g.usePoolOfNode()
 	if err := g.openCopies(); err != nil {
