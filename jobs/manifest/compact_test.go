@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"idlegrid/jobs"
+	gridv1 "idlegrid/proto/grid/v1"
 )
 
 func TestOpenIndexFindsEveryFile(t *testing.T) {
@@ -52,6 +53,25 @@ func TestEncodedPathAgreesWithTheDecoder(t *testing.T) {
 	if require(t, err); string(encodedPath(entry)) != in.Path {
 		t.Errorf("got %q, want %q", encodedPath(entry), in.Path)
 	}
+}
+
+func FuzzEncodedInputAgreesWithTheDecoder(f *testing.F) {
+	if fields := (&gridv1.Input{}).ProtoReflect().Descriptor().Fields().Len(); fields != 8 {
+		f.Fatalf("an Input has %d fields: add the new ones to encodedInput and here", fields)
+	}
+	all := Input{Path: "a", Blob: jobs.Blob{Digest: jobs.Digest{1}, Size: 3}, Role: RolePerUnit, Executable: true, Imported: true, CompanionOf: "b"}.toProto()
+	all.Parts, all.Offset = []uint32{1, 2}, 7
+	first, err := marshal(all)
+	require(f, err)
+	second, err := marshal(&gridv1.Input{Path: "c", Blob: &gridv1.Blob{Size: 9}})
+	require(f, err)
+	f.Add(first)
+	f.Add(slices.Concat(first, second, protowire.AppendFixed32(protowire.AppendTag(nil, roleField, protowire.Fixed32Type), 5)))
+	f.Fuzz(func(t *testing.T, entry []byte) {
+		if want, _, err := decodeEntry(entry); err == nil && encodedInput(entry) != want {
+			t.Errorf("got %+v, want %+v", encodedInput(entry), want)
+		}
+	})
 }
 
 func TestOpenTableKeepsGroupsEncoded(t *testing.T) {

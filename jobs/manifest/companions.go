@@ -117,9 +117,13 @@ func (f *companionFinder) candidatesIn(dir string) map[string][]string {
 	if known {
 		return candidates
 	}
-	entries, _ := fs.ReadDir(f.fsys, dir) // A folder may allow opening its files, but not listing them.
+	isCandidate := func(name string) bool { return f.endings[lastEnding(strings.ToLower(name))] }
+	var entries []fs.DirEntry
+	if job, ok := f.fsys.(linkFS); !ok || job.mayContain(dir, isCandidate) {
+		entries, _ = fs.ReadDir(f.fsys, dir) // A folder may allow opening its files, but not listing them.
+	}
 	for _, e := range entries {
-		if name := strings.ToLower(e.Name()); !e.IsDir() && f.endings[lastEnding(name)] {
+		if name := strings.ToLower(e.Name()); !e.IsDir() && isCandidate(name) {
 			if candidates == nil {
 				candidates = map[string][]string{}
 			}

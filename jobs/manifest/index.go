@@ -26,8 +26,18 @@ const (
 	maxParts = MaxSplitFile / splitSize
 	// listField is the number of InputList.inputs. An index is encoded entry by entry, because it may have a million.
 	listField protowire.Number = 1
-	// pathField is the number of Input.path.
-	pathField protowire.Number = 1
+)
+
+// The field numbers of the messages Input and Blob.
+const (
+	pathField        protowire.Number = 1
+	blobField        protowire.Number = 2
+	roleField        protowire.Number = 3
+	executableField  protowire.Number = 4
+	importedField    protowire.Number = 5
+	companionOfField protowire.Number = 8
+	digestField      protowire.Number = 1
+	sizeField        protowire.Number = 2
 )
 
 // IsPacked reports whether the job's files are listed in an Index.
@@ -62,10 +72,7 @@ func (x *Index) hash(file jobs.Blob) uint32 { return uint32(maphash.Comparable(x
 func (x *Index) Len() int { return len(x.starts) }
 
 // At returns the entry at a position in the order of the paths.
-func (x *Index) At(i int) Input {
-	in, _ := x.decodeAgain(i)
-	return in
-}
+func (x *Index) At(i int) Input { return encodedInput(x.entryAt(x.starts[i])) }
 
 // Find returns the position of the entry with a path.
 func (x *Index) Find(path string) (position int, found bool) {
@@ -189,16 +196,78 @@ func (x *Index) decodeAgain(i int) (Input, *gridv1.Input) {
 	return in, p
 }
 
+// field is a field of a valid message: a number or bytes, depending on the type in its tag.
+type field struct {
+	tag    uint64
+	number uint64
+	bytes  []byte
+}
+
+func (f field) is(number protowire.Number, typ protowire.Type) bool {
+	return f.tag == protowire.EncodeTag(number, typ)
+}
+
+// fieldsOf yields the fields of a valid message without allocating.
+func fieldsOf(message []byte) iter.Seq[field] {
+	return func(yield func(field) bool) {
+		for rest := message; len(rest) > 0; {
+			number, typ, size := protowire.ConsumeTag(rest)
+			f, value := field{tag: protowire.EncodeTag(number, typ)}, rest[size:]
+			switch typ {
+			case protowire.VarintType:
+				f.number, size = protowire.ConsumeVarint(value)
+			case protowire.BytesType:
+				f.bytes, size = protowire.ConsumeBytes(value)
+			default:
+				size = protowire.ConsumeFieldValue(number, typ, value)
+			}
+			if rest = value[size:]; !yield(f) {
+				return
+			}
+		}
+	}
+}
+
 // encodedPath returns the path of a valid entry without allocating. As in proto.Unmarshal, the last of several values counts.
 func encodedPath(entry []byte) (path []byte) {
-	for len(entry) > 0 {
-		field, typ, tagSize := protowire.ConsumeTag(entry)
-		if field == pathField && typ == protowire.BytesType {
-			path, _ = protowire.ConsumeBytes(entry[tagSize:])
+	for f := range fieldsOf(entry) {
+		if f.is(pathField, protowire.BytesType) {
+			path = f.bytes
 		}
-		entry = entry[tagSize+protowire.ConsumeFieldValue(field, typ, entry[tagSize:]):]
 	}
 	return path
+}
+
+// encodedInput is decodeEntry for a valid entry. It allocates only the strings, because a plan visits each entry several times.
+func encodedInput(entry []byte) (in Input) {
+	for f := range fieldsOf(entry) {
+		switch {
+		case f.is(pathField, protowire.BytesType):
+			in.Path = string(f.bytes)
+		case f.is(blobField, protowire.BytesType):
+			mergeBlob(&in.Blob, f.bytes)
+		case f.is(roleField, protowire.VarintType):
+			in.Role = Role(f.number)
+		case f.is(executableField, protowire.VarintType):
+			in.Executable = f.number != 0
+		case f.is(importedField, protowire.VarintType):
+			in.Imported = f.number != 0
+		case f.is(companionOfField, protowire.BytesType):
+			in.CompanionOf = string(f.bytes)
+		}
+	}
+	return in
+}
+
+func mergeBlob(b *jobs.Blob, message []byte) {
+	for f := range fieldsOf(message) {
+		switch {
+		case f.is(digestField, protowire.BytesType):
+			copy(b.Digest[:], f.bytes)
+		case f.is(sizeField, protowire.VarintType):
+			b.Size = int64(f.number)
+		}
+	}
 }
 
 // rangesOf returns where an entry says that its file is, or nil if that place does not exist.

@@ -110,6 +110,17 @@ func (r *linkRoot) Stat(name string) (fs.FileInfo, error) { return inRoot(r, nam
 
 func (r *linkRoot) FS() fs.FS { return linkFS{r} }
 
+// mayContain returns false if no name in a folder matches. That is much cheaper than ReadDir, which in an os.Root examines each file.
+func (r *linkRoot) mayContain(dir string, matches func(name string) bool) bool {
+	f, err := r.Open(dir)
+	if err != nil {
+		return true
+	}
+	defer f.Close() // It was only read.
+	names, err := f.Readdirnames(-1)
+	return err != nil || slices.ContainsFunc(names, matches)
+}
+
 type linkFS struct{ *linkRoot }
 
 func (f linkFS) Open(name string) (fs.File, error) {

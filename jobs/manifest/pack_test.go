@@ -302,10 +302,12 @@ func TestPackingReportsProgressAndChangedFiles(t *testing.T) {
 	dir := smallProject(t)
 	build := buildIn(t, dir, filesAndShared)
 	var expected, read atomic.Int64
+	build.packs = nil // All predictions were wrong.
 	build.progress = Progress{OnExpect: func(n int64) { expected.Add(n) }, OnRead: func(n int64) { read.Add(n) }}
 	if _, err := build.Pack(); err != nil || read.Load() == 0 || read.Load() != expected.Load() {
 		t.Errorf("%d of %d bytes: %v", read.Load(), expected.Load(), err)
 	}
+	build = buildIn(t, dir, filesAndShared)
 	for _, edit := range []struct {
 		name string
 		size int

@@ -117,8 +117,10 @@ func patternOf(name string) string {
 // PatternsOf returns the value for Review.SentPatterns.
 func PatternsOf(files []string) map[string]bool {
 	patterns := map[string]bool{}
-	for _, name := range files {
-		patterns[patternOf(name)] = true
+	for i, name := range files {
+		if i == 0 || path.Ext(name) != path.Ext(files[i-1]) || path.Dir(name) != path.Dir(files[i-1]) { // Most are like the last.
+			patterns[patternOf(name)] = true
+		}
 	}
 	return patterns
 }

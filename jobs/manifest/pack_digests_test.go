@@ -1,0 +1,77 @@
+package manifest
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+// distinctProject has several packs in several folders, with a large file and some empty ones among the small.
+func distinctProject(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	for i := range 200 {
+		name := fmt.Sprintf("%d/%03d.csv", i/30, i)
+		require(t, os.MkdirAll(filepath.Join(dir, filepath.Dir(name)), 0o700))
+		writeRandom(t, dir, name, i, []int{70_000, 5, 140_000, 0}[i%4])
+	}
+	writeRandom(t, dir, "3/large.csv", 1000, minPackSize)
+	writeRandom(t, dir, "a.txt", 1001, 10)
+	writeRandom(t, dir, "b.txt", 1002, 10)
+	return dir
+}
+
+const foldersAndShared = "units: {files: '*/*.csv'}\ninputs: '*.txt'"
+
+// packCounting packs a build, and returns the bytes that it has read for that.
+func packCounting(build *Build) (*Build, int64, error) {
+	var read atomic.Int64
+	build.progress = Progress{OnRead: func(n int64) { read.Add(n) }}
+	packed, err := build.Pack()
+	return packed, read.Load(), err
+}
+
+func TestPredictedPacksAreNotReadAgainAndKeepTheJobID(t *testing.T) {
+	for _, c := range []struct {
+		dir, keys     string
+		hasEqualFiles bool
+	}{{distinctProject(t), foldersAndShared, false}, {smallProject(t), filesAndShared, true}} {
+		build := buildIn(t, c.dir, c.keys)
+		predicted, little, err := packCounting(build)
+		require(t, err)
+		build.packs = nil
+		reread, all, err := packCounting(build)
+		require(t, err)
+		if predicted.ID() != reread.ID() || (little > 0) != c.hasEqualFiles || little >= all {
+			t.Errorf("%s: job %s after reading %d bytes, and %s after %d", c.keys, predicted.ID(), little, reread.ID(), all)
+		}
+	}
+}
+
+func TestAPredictedPackIsVerifiedAfterAWrite(t *testing.T) {
+	dir := distinctProject(t)
+	build, file := buildIn(t, dir, foldersAndShared), filepath.Join(dir, "0", "000.csv")
+	info, err := os.Stat(file)
+	require(t, err)
+	require(t, os.Chtimes(file, time.Time{}, time.Now().Add(time.Hour)))
+	if _, read, err := packCounting(build); err != nil || read == 0 {
+		t.Errorf("a file with a new time: read %d bytes, %v", read, err)
+	}
+
+	writeRandom(t, dir, "0/000.csv", 3000, int(info.Size()))
+	require(t, os.Chtimes(file, time.Time{}, info.ModTime()))
+	packed, err := build.Pack()
+	require(t, err)
+	for _, f := range packed.Files {
+		if _, err = packed.ReadBlob(f.Blob); err != nil {
+			break
+		}
+	}
+	if err == nil || !strings.Contains(err.Error(), "000.csv changed") {
+		t.Errorf("uploading other bytes with the old time: %v", err)
+	}
+}
