@@ -26,8 +26,14 @@ func TestTheOpenParentChangesNoResult(t *testing.T) {
 	require(t, err)
 	defer d.close()
 	cases := [][2]string{
-		{"a/file", "in a"}, {"b/file", "in b"}, {"a/sibling", "in b"}, {"a/out/file", "needs the link a/out"}, {"a/out", "needs the link a/out"},
-		{"a/pipe", "is no regular file"}, {"a/pipe/file", "cannot be read"}, {"a/none", "does not exist"},
+		{"a/file", "in a"},
+		{"b/file", "in b"},
+		{"a/sibling", "in b"},
+		{"a/out/file", "needs the link a/out"},
+		{"a/out", "needs the link a/out"},
+		{"a/pipe", "is no regular file"},
+		{"a/pipe/file", "cannot be read"},
+		{"a/none", "does not exist"},
 	}
 	require(t, hashConcurrently(200*len(cases), func(i int) error { // The goroutines close each other's parents.
 		name, want := cases[i%len(cases)][0], cases[i%len(cases)][1]

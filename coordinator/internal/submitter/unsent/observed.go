@@ -117,9 +117,10 @@ func patternOf(name string) string {
 // PatternsOf returns the value for Review.SentPatterns.
 func PatternsOf(files []string) map[string]bool {
 	patterns := map[string]bool{}
-	for i, name := range files {
-		if i == 0 || path.Ext(name) != path.Ext(files[i-1]) || path.Dir(name) != path.Dir(files[i-1]) { // Most are like the last.
-			patterns[patternOf(name)] = true
+	var last [2]string
+	for _, name := range files {
+		if kind := [2]string{path.Dir(name), path.Ext(name)}; kind != last { // Most files are like the one before.
+			patterns[patternOf(name)], last = true, kind
 		}
 	}
 	return patterns
