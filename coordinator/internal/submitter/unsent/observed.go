@@ -117,8 +117,11 @@ func patternOf(name string) string {
 // PatternsOf returns the value for Review.SentPatterns.
 func PatternsOf(files []string) map[string]bool {
 	patterns := map[string]bool{}
+	var last [2]string
 	for _, name := range files {
-		patterns[patternOf(name)] = true
+		if kind := [2]string{path.Dir(name), path.Ext(name)}; kind != last { // Most files are like the one before.
+			patterns[patternOf(name)], last = true, kind
+		}
 	}
 	return patterns
 }
