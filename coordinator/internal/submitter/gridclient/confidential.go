@@ -73,14 +73,16 @@ func (g *Client) explain(job records.Job, failures []records.Why) error {
 	return nil
 }
 
-// ResultPack is an opened pack of results.
+// ResultPack is an opened pack of results. Each outcome is verified by the digest in its signed report, so the pack's own digest
+// matters only after an error: it distinguishes a damaged copy from a pack that its author made wrong.
 type ResultPack struct {
-	pack *record.Pack
-	job  jobs.JobID
-	key  *confidential.Key // nil: the job is not confidential
+	unverified *record.Pack
+	verified   func() (*record.Pack, error) // it replaces a damaged copy
+	job        jobs.JobID
+	key        *confidential.Key // nil: the job is not confidential
 }
 
-func openResultPack(job jobs.JobID, key *confidential.Key, stored io.ReaderAt, size int64) (_ *ResultPack, err error) {
+func openPack(key *confidential.Key, stored io.ReaderAt, size int64) (*record.Pack, error) {
 	if key != nil {
 		plaintext, err := key.Decrypt(stored, size)
 		if err != nil {
@@ -95,17 +97,26 @@ func openResultPack(job jobs.JobID, key *confidential.Key, stored io.ReaderAt, s
 			stored = bytes.NewReader(data)
 		}
 	}
-	p := &ResultPack{job: job, key: key}
-	p.pack, err = record.OpenPack(stored, size)
-	return p, err
+	return record.OpenPack(stored, size)
 }
 
 // Outcome verifies and opens the outcome that a report names. It also returns the outcome's own digest, which differs from the
 // reported one in a confidential job.
 func (p *ResultPack) Outcome(unit uint64, reported jobs.Digest) (*record.OutcomeStream, jobs.Digest, error) {
-	for _, digest := range p.pack.Digests(unit) {
+	if s, digest, err := p.outcomeIn(p.unverified, unit, reported); err == nil {
+		return s, digest, nil
+	}
+	pack, err := p.verified()
+	if err != nil {
+		return nil, jobs.Digest{}, err
+	}
+	return p.outcomeIn(pack, unit, reported)
+}
+
+func (p *ResultPack) outcomeIn(pack *record.Pack, unit uint64, reported jobs.Digest) (*record.OutcomeStream, jobs.Digest, error) {
+	for _, digest := range pack.Digests(unit) {
 		if p.key.ReportedDigest(jobs.UnitID{Job: p.job, Unit: unit}, digest) == reported {
-			s, err := p.pack.OpenOutcome(unit, digest)
+			s, err := pack.OpenOutcome(unit, digest)
 			return s, digest, err
 		}
 	}

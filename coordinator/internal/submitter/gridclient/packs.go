@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync"
 	"syscall"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/plan"
+	"idlegrid/jobs/record"
 )
 
 const (
@@ -84,25 +86,51 @@ func (g *Client) WithPack(ctx context.Context, of records.Job, report ledger.Rep
 	if b.Size > manifest.MaxFile {
 		return jobs.Errorf(jobs.Invalid, "pack of %d bytes, expected at most %d", b.Size, manifest.MaxFile)
 	}
-	content, err := newPackCopy(b.Size, g.packBudget, g.temp.Path)
+	var copies []packCopy
+	defer func() {
+		for _, c := range copies {
+			err = errors.Join(err, c.Close())
+		}
+	}()
+	download := func(fetch fetchTo) (packCopy, error) {
+		content, err := newPackCopy(b.Size, g.packBudget, g.temp.Path)
+		if err != nil {
+			return nil, err
+		}
+		copies = append(copies, content)
+		if err := g.fetchWaking(ctx, job, report, func() error {
+			return fetch(ctx, job, b, g.sourcesOf(b, report), func() (io.Writer, error) {
+				return io.MultiWriter(io.NewOffsetWriter(content, 0), counted.restart()), nil
+			})
+		}); err != nil {
+			return nil, UnfetchedError{g.explainMissingPack(job, b, err)}
+		}
+		return content, nil
+	}
+	content, err := download(g.transfers.FetchUnverified)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, content.Close()) }()
-	err = g.fetchWaking(ctx, job, report, func() error {
-		return g.transfers.FetchTo(ctx, job, b, g.sourcesOf(b, report), func() (io.Writer, error) {
-			return io.MultiWriter(io.NewOffsetWriter(content, 0), counted.restart()), nil
-		})
-	})
-	if err != nil {
-		return UnfetchedError{g.explainMissingPack(job, b, err)}
-	}
-	pack, err := openResultPack(job, key, content, b.Size)
-	if err != nil {
-		return err
+	pack := &ResultPack{job: job, key: key, verified: sync.OnceValues(func() (_ *record.Pack, err error) {
+		found, err := record.SectionContent(content, 0, b.Size).Blob()
+		if err == nil && found != b {
+			content, err = download(g.transfers.FetchTo)
+		}
+		if err != nil {
+			return nil, err
+		}
+		return openPack(key, content, b.Size)
+	})}
+	if pack.unverified, err = openPack(key, content, b.Size); err != nil {
+		if pack.unverified, err = pack.verified(); err != nil {
+			return err
+		}
 	}
 	return use(pack)
 }
+
+// fetchTo is blobs.Client.FetchTo or FetchUnverified.
+type fetchTo func(context.Context, jobs.JobID, jobs.Blob, []peer.Member, func() (io.Writer, error)) error
 
 func (g *Client) sourcesOf(b jobs.Blob, report ledger.ReportRef) []peer.Member {
 	return sources(b.Digest, g.Members(), append(g.receiptsOf(report.ID), report.Author))
