@@ -108,7 +108,7 @@ func (p *process) start() error {
 	if err != nil {
 		return errors.Join(err, stdinChild.Close(), stdin.Close())
 	}
-	host.GrowPipe(stdoutChild, 2*wire.Piece)
+	host.GrowPipe(stdoutChild, wire.Piece)
 	p.pipes = []*os.File{stdin, stdout}
 	p.out, p.in = wire.NewWriter(stdin), wire.NewReader(stdout, wire.MaxReply)
 	p.cmd.Stdin, p.cmd.Stdout = stdinChild, stdoutChild

@@ -94,7 +94,11 @@ func (w *Worker) removeDecrypted(files *stage.Decrypted) {
 func (w *Worker) stageUnit(ctx context.Context, job records.Job, p *loadedProgram, n uint64) (u *executor.Unit, release func(), err error) {
 	if p.secret == nil {
 		files := &unitFiles{worker: w, job: job, plan: p.Plan}
-		u, err = files.unit(ctx, p.Job, n)
+		if u, err = files.unit(ctx, p.Job, n); errors.Is(err, errDamagedPack) {
+			files.release()
+			files = &unitFiles{worker: w, job: job, plan: p.Plan, avoidsPacks: true} // It has the pack repaired, and asks other agents.
+			u, err = files.unit(ctx, p.Job, n)
+		}
 		return u, files.release, err
 	}
 	own := p.secret.NewDecrypted()

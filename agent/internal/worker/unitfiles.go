@@ -38,6 +38,8 @@ type unitFiles struct {
 	worker *Worker
 	job    records.Job
 	plan   *plan.Plan
+	// avoidsPacks is set after a local pack was found damaged. Its repair deletes it, so no extent may point into it.
+	avoidsPacks bool
 
 	mu      sync.Mutex // guards the fields below
 	bytes   int64      // reserved, of maxScratchInputs
@@ -48,6 +50,8 @@ type unitFiles struct {
 	sources map[jobs.Digest]string // of the files that have extents
 	unpins  []func()
 }
+
+var errDamagedPack = errors.New("a local pack is damaged")
 
 // unit describes a unit for the executor.
 func (f *unitFiles) unit(ctx context.Context, job *stage.Job, n uint64) (*executor.Unit, error) {
@@ -83,7 +87,7 @@ func (f *unitFiles) before(fetch stage.Fetch) stage.Fetch {
 		}
 		if ranges := f.plan.Ranges(file); len(ranges) == 1 {
 			path, err := f.supplyRange(ctx, file, ranges[0])
-			if err == nil || ctx.Err() != nil {
+			if err == nil || ctx.Err() != nil || errors.Is(err, errDamagedPack) {
 				return path, err
 			}
 			f.worker.log.Debug("cannot copy a range; fetching its whole blob", "job", f.job.ID, "err", err)
@@ -104,10 +108,8 @@ func (f *unitFiles) supplyRange(ctx context.Context, file jobs.Blob, r manifest.
 	if !ok {
 		return "", errNoScratch
 	}
-	if f.usesExtents() {
-		if path, ok := f.verifyInPack(file, r); ok {
-			return path, nil
-		}
+	if pack := f.openPack(r.Blob); pack != nil {
+		return pack.Name(), f.verifyInPack(pack, file, r.Offset)
 	}
 	return f.copyRange(ctx, blobs.Range{Within: r.Blob.Digest, Offset: r.Offset, Content: file}, offset)
 }
@@ -150,28 +152,27 @@ func (f *unitFiles) reserve(size int64) (offset int64, ok bool) {
 	return offset, true
 }
 
-// verifyInPack locates a file in a pack that is stored here, and returns the pack's path. If that fails for any reason, copyRange
-// has the pack verified and asks other agents.
-func (f *unitFiles) verifyInPack(file jobs.Blob, r manifest.Range) (path string, ok bool) {
-	pack := f.openPack(r.Blob)
-	if pack == nil {
-		return "", false
-	}
+// verifyInPack locates a file in a pack that is stored here.
+func (f *unitFiles) verifyInPack(pack *os.File, file jobs.Blob, offset int64) error {
 	digest, crc := sha256.New(), crc32.New(castagnoli)
-	if _, err := record.SectionContent(pack, r.Offset, file.Size).WriteTo(io.MultiWriter(digest, crc)); err != nil || jobs.Digest(digest.Sum(nil)) != file.Digest {
-		return "", false
+	_, err := record.SectionContent(pack, offset, file.Size).WriteTo(io.MultiWriter(digest, crc))
+	if err != nil || jobs.Digest(digest.Sum(nil)) != file.Digest {
+		return errors.Join(errDamagedPack, err)
 	}
-	f.locate(file, pack.Name(), r.Offset, crc.Sum32())
-	return pack.Name(), true
+	f.locate(file, pack.Name(), offset, crc.Sum32())
+	return nil
 }
 
-// openPack returns nil unless the job's pack is stored here, and can be read.
+// openPack returns nil unless files can stay in the pack, which is stored here for the job and can be read.
 func (f *unitFiles) openPack(b jobs.Blob) *os.File {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	dir := f.worker.o.Storage.Dir
-	if pack := f.packs[b.Digest]; pack != nil || !dir.Vouches(f.job.ID, b.Digest) {
+	if pack := f.packs[b.Digest]; pack != nil || !f.usesExtents() || f.avoidsPacks || !dir.Vouches(f.job.ID, b.Digest) {
 		return pack
+	}
+	if !f.plan.IsShared(b) {
+		f.unpins = append(f.unpins, dir.Pin(f.job.ID, b.Digest))
 	}
 	path, err := dir.Path(b.Digest)
 	if err != nil {
@@ -184,9 +185,7 @@ func (f *unitFiles) openPack(b jobs.Blob) *os.File {
 	if f.packs == nil {
 		f.packs = map[jobs.Digest]*os.File{}
 	}
-	if f.packs[b.Digest] = pack; !f.plan.IsShared(b) {
-		f.unpins = append(f.unpins, dir.Pin(f.job.ID, b.Digest))
-	}
+	f.packs[b.Digest] = pack
 	return pack
 }
 

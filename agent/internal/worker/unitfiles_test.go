@@ -94,7 +94,7 @@ func TestPackedFilesReachTheExecutor(t *testing.T) {
 				}
 				path, err := fetch(t.Context(), jobs.Blob{Digest: d})
 				if a.Must(err); test.isDamaged {
-					a.Must(os.WriteFile(path, make([]byte, len(data)), 0o600))
+					a.Must(os.WriteFile(path, append(bytes.Clone(data[:len(data)-1]), 0), 0o600))
 				}
 			}
 			if test.isWasm {
@@ -110,6 +110,9 @@ func TestPackedFilesReachTheExecutor(t *testing.T) {
 			for _, f := range u.Inputs {
 				data, err := os.ReadFile(f.Source)
 				a.Must(err)
+				if isInPack := filepath.Dir(f.Source) != scratch; isInPack != (test.scratchFiles == 0) {
+					t.Fatalf("%s is in %s", f.Path, f.Source)
+				}
 				extent, hasExtent := u.Extents[f.Digest]
 				if hasExtent {
 					data = data[extent.Offset:][:extent.Size]

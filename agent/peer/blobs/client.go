@@ -61,7 +61,7 @@ func NewClient(store Store, dialer Dialer, key ed25519.PrivateKey) *Client {
 	}
 }
 
-// The kinds of transfers queue separately, so that slow uploads do not hold up a download.
+// The kinds of transfers queue separately for each peer, so that uploads to a slow one do not hold up a download from it.
 const (
 	gets = iota
 	puts

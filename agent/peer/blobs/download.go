@@ -124,7 +124,7 @@ func (d *download) Read(p []byte) (int, error) {
 		if last := len(d.suppliers) - 1; n > 0 && (last < 0 || d.suppliers[last] != d.source) {
 			d.suppliers = append(d.suppliers, d.source)
 		}
-		if d.position += int64(n); err == nil || err == io.EOF {
+		if d.position += int64(n); err == nil || isEnd(err) {
 			return n, err
 		}
 		d.leaveSource(err)

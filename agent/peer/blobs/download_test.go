@@ -168,6 +168,28 @@ func TestSlowTransfersFinish(t *testing.T) {
 	}
 }
 
+// Each transfer gets 8 KiB a second, the least that networks.md promises to work.
+func TestTransfersOnTheSlowestLink(t *testing.T) {
+	for _, transfers := range []int{1, 8} {
+		inBubble(t, func(t *testing.T, n *network) {
+			self, c := n.client(0)
+			n.limitLink(transfers * 8 << 10)
+			var group sync.WaitGroup
+			for i := range transfers {
+				p := n.honest(fmt.Sprint("p", i))
+				up, down := blobstest.Put(t, self.store, job, randomBytes(0, 1<<20)), blobstest.Put(t, p.store, job, randomBytes(byte(1+i), 1<<20))
+				group.Go(func() {
+					_, err := c.Replicate(t.Context(), blobs.For(job), up, members(p), 1)
+					if err := errors.Join(err, c.Fetch(t.Context(), blobs.For(job), down, members(p))); err != nil {
+						t.Errorf("%d transfers: %v", transfers, err)
+					}
+				})
+			}
+			group.Wait()
+		})
+	}
+}
+
 func TestStallTimeout(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *network) {
 		self, c := n.client(0)

@@ -8,8 +8,8 @@ import (
 	"idlegrid/jobs"
 )
 
-// FetchUnverified is FetchTo without the hashing, for a caller that verifies the parts that it uses by their own digests. It checks
-// only the size. If a part is wrong, the caller must use FetchTo, which skips the members with damaged copies.
+// FetchUnverified is FetchTo without the hashing, for a caller that verifies the parts that it uses by their own digests. Of a
+// download it checks only the size. If a part is wrong, the caller must use FetchTo, which skips the members with damaged copies.
 func (c *Client) FetchUnverified(ctx context.Context, job jobs.JobID, b jobs.Blob, from []peer.Member, restart func() (io.Writer, error)) error {
 	if err := checkName(job, b); err != nil {
 		return err

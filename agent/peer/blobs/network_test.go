@@ -44,9 +44,9 @@ func inBubble(t *testing.T, test func(t *testing.T, n *network)) {
 
 // network connects peers by buffers in memory. It is their Dialer.
 type network struct {
-	t     testing.TB
-	bytes atomic.Int64                 // that have crossed it
-	link  atomic.Pointer[rate.Limiter] // nil: no limit
+	t        testing.TB
+	bytes    atomic.Int64                 // that have crossed it
+	up, down atomic.Pointer[rate.Limiter] // nil: no limit
 
 	mu        sync.Mutex // guards everything below
 	listeners map[string]*bufconn.Listener
@@ -57,8 +57,13 @@ func newNetwork(t testing.TB) *network {
 	return &network{t: t, listeners: map[string]*bufconn.Listener{}, conns: map[string]*grpc.ClientConn{}}
 }
 
-// limitLink makes all connections share some bytes a second.
-func (n *network) limitLink(bytes int) { n.link.Store(rate.NewLimiter(rate.Limit(bytes), 1<<16)) }
+// limitLink makes all connections share some bytes a second in each direction.
+func (n *network) limitLink(bytes int) {
+	n.up.Store(rate.NewLimiter(rate.Limit(bytes), 2*packetSize))
+	n.down.Store(rate.NewLimiter(rate.Limit(bytes), 2*packetSize))
+}
+
+const packetSize = 1400
 
 // linkConn is the caller's end of a connection.
 type linkConn struct {
@@ -66,22 +71,27 @@ type linkConn struct {
 	network *network
 }
 
-func (c linkConn) cross(bytes int) {
-	c.network.bytes.Add(int64(bytes))
-	if link := c.network.link.Load(); link != nil {
-		time.Sleep(link.ReserveN(time.Now(), bytes).Delay())
+// transfer passes at most a packet of p through a limited link, and all of it otherwise.
+func (c linkConn) transfer(link *rate.Limiter, p []byte, move func([]byte) (int, error)) (int, error) {
+	if link != nil {
+		p = p[:min(len(p), packetSize)]
 	}
-}
-
-func (c linkConn) Read(p []byte) (int, error) {
-	n, err := c.Conn.Read(p)
-	c.cross(n)
+	n, err := move(p)
+	if c.network.bytes.Add(int64(n)); link != nil {
+		time.Sleep(link.ReserveN(time.Now(), n).Delay())
+	}
 	return n, err
 }
 
-func (c linkConn) Write(p []byte) (int, error) {
-	c.cross(len(p))
-	return c.Conn.Write(p)
+func (c linkConn) Read(p []byte) (int, error) {
+	return c.transfer(c.network.down.Load(), p, c.Conn.Read)
+}
+
+func (c linkConn) Write(p []byte) (done int, err error) {
+	for n := 0; done < len(p) && err == nil; done += n {
+		n, err = c.transfer(c.network.up.Load(), p[done:], c.Conn.Write)
+	}
+	return done, err
 }
 
 // node is one peer: with a store and a service, or one that behaves as a test wants.

@@ -60,7 +60,7 @@ func (c *Client) openSource(ctx context.Context, w wanted, m peer.Member, resume
 	request.Resume = resume
 	stream := &getStream{ctx: ctx, conn: conn, request: request}
 	s.in = &incoming{pace: p, next: stream.next}
-	if s.in.fill(); s.in.err != nil && s.in.err != io.EOF {
+	if s.in.fill(); s.in.err != nil && !isEnd(s.in.err) {
 		s.close()
 		return nil, s.in.err
 	}

@@ -20,12 +20,14 @@ const (
 	minProgress = 32 << 10
 )
 
-// The receiver sees only whole messages. They start small, and grow up to chunkSize while each takes less than messageTime.
+// The receiver sees only whole messages. They start small, and grow up to chunkSize while each takes less than messageTime. Buffers
+// take the first bufferedBytes at once on any link, so those show nothing.
 const (
-	chunkSize   = 256 << 10
-	firstChunk  = 2 * minChunk
-	minChunk    = minProgress / 2
-	messageTime = time.Second
+	chunkSize     = 256 << 10
+	firstChunk    = 2 * minChunk
+	minChunk      = minProgress / 2
+	messageTime   = time.Second
+	bufferedBytes = 256 << 10
 )
 
 var errStalled = jobs.Errorf(jobs.Unavailable, "the transfer has stalled")
@@ -141,6 +143,9 @@ func awaitSend[M any](p *pace, send func(M) error, message M) error {
 	return err
 }
 
+// isEnd reports whether a stream has ended regularly. The error of a lost connection may wrap io.EOF too.
+func isEnd(err error) bool { return err == io.EOF } //nolint:errorlint // See above.
+
 // incoming reads a stream of data messages as bytes.
 type incoming struct {
 	pace *pace
@@ -171,7 +176,7 @@ func (r *incoming) fill() {
 	if r.buffer == nil {
 		r.buffer = buffers.Get().(*[chunkSize]byte)
 	}
-	if r.rest, r.err = r.receive(); r.err == io.EOF { // After another error, a step may still write to the buffer.
+	if r.rest, r.err = r.receive(); isEnd(r.err) { // After another error, a step may still write to the buffer.
 		buffers.Put(r.buffer)
 	}
 }
@@ -222,15 +227,15 @@ func sendChunks(p *pace, r io.Reader, size int64, send func(data []byte) error) 
 		}
 		p.moved.Add(int64(len(buf)))
 		p.advance(int64(len(buf)))
-		next = nextChunk(len(buf), time.Since(began))
+		next = nextChunk(len(buf), time.Since(began), p.moved.Load())
 	}
 	buffers.Put(whole) // Not after an error: a send that timed out may still read it.
 	return nil
 }
 
-// nextChunk returns the size of the message after one that took some time to read and send. It grows slowly, because buffers take the
-// first messages at once on any link.
-func nextChunk(last int, took time.Duration) int {
-	growth := min(1.5, messageTime.Seconds()/took.Seconds())
-	return min(max(int(float64(last)*growth), minChunk), chunkSize)
+// nextChunk returns the size of the message after one that took some time to read and send.
+func nextChunk(last int, took time.Duration, sent int64) int {
+	growth := min(2, messageTime.Seconds()/took.Seconds())
+	most := int(min(max(sent-bufferedBytes, firstChunk), chunkSize))
+	return min(max(int(float64(last)*growth), minChunk), most)
 }
