@@ -171,25 +171,25 @@ func (f *chain) give(ctx context.Context, m peer.Member) (receipt record.Envelop
 	ctx, stop := afterSilence(ctx, nextAfter, own.settle)
 	defer stop()
 	var isSlow, isRateLimited atomic.Bool
-	h, began := f.header, time.Now()
-	h.onProgress = func(p progress) {
-		isRateLimited.Store(p.rateLimit > 0)
-		lags := f.uplink.lags(m, p.received, time.Since(began), own.sharesSubnet)
-		if lags || p.rateLimit > 0 && p.rateLimit < fairRate {
-			isSlow.Store(true)
-			own.settle()
+	send := func(source jobs.AgentID, rates *holderRates) (record.Envelope, error) {
+		h, began := f.header, time.Now()
+		h.source, h.onProgress = source, func(p progress) {
+			isRateLimited.Store(p.rateLimit > 0)
+			if rates.lags(m, p.received, time.Since(began), own.sharesSubnet) || p.rateLimit > 0 && p.rateLimit < fairRate {
+				isSlow.Store(true)
+				own.settle()
+			}
 		}
+		return f.client.giveTo(ctx, h, m)
 	}
-	if !isDirect() {
-		h.source = f.sourceFor(m)
+	source := f.sourceFor(m)
+	fetches := !source.IsZero() && !isDirect()
+	if fetches {
+		receipt, err = send(source, &f.uplink.forwarded)
 	}
-	if h.isForwarded() {
-		receipt, err = f.client.giveTo(ctx, h, m)
-	}
-	if !h.isForwarded() || err != nil && ctx.Err() == nil {
-		h.source = jobs.AgentID{}
-		end := f.uplink.begin(h.blob.Size)
-		receipt, err = f.client.giveTo(ctx, h, m)
+	if !fetches || err != nil && ctx.Err() == nil {
+		end := f.uplink.begin(f.header.blob.Size)
+		receipt, err = send(jobs.AgentID{}, &f.uplink.direct)
 		end(err == nil, isRateLimited.Load())
 	}
 	if err == nil && !isSlow.Load() && !m.InUse() {

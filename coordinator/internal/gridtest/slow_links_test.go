@@ -135,7 +135,7 @@ func TestSlowLinksInputs(t *testing.T) {
 		mostCopies  float64 // that the coordinator sends
 	}{
 		{"8 slow PCs", site{pcs: 8, network: "512KiB/s"}, 8, 16 << 20, 0, 400 * time.Second, threeCopies},
-		{"3 PCs", site{pcs: 3}, 12, 4 << 20, 0, 11 * time.Second, threeCopies},
+		{"3 PCs", site{pcs: 3}, 12, 4 << 20, 0, 13 * time.Second, threeCopies}, // It takes 9 to 11 s, and 15 s or more with chains.
 		{"8 PCs", site{pcs: 8}, 8, 16 << 20, 0, 34 * time.Second, threeCopies}, // Placement varies the time by several seconds.
 		{"2 servers and 4 PCs", site{servers: 2, pcs: 4}, 12, 4 << 20, 0, 7 * time.Second, threeCopies},
 		{"3 PCs and a slow server", site{pcs: 3}, 12, 4 << 20, 2 << 20, 32 * time.Second, 1.2},
