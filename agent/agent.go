@@ -214,7 +214,7 @@ func (a *Agent) newWorker(cores int) *worker.Worker {
 		},
 		Storage: worker.Storage{
 			Store: n.Store, Dir: n.Blobs, Blobs: n.Client, Rereplicate: n.Mend, Disk: n.Disk, Scratch: filepath.Join(a.o.State, ScratchFolder),
-			NetworkLimit: n.Throttle.NetworkLimit,
+			NetworkRate: n.Throttle.ExpectedRate,
 		},
 		Pool: worker.Pool{
 			Members: n.Members, Steward: a.steward, Lease: a.o.Lease,

@@ -57,8 +57,11 @@ func (w *Worker) newRequest(s *shard, e schedule.Exchange) *gridv1.ExchangeReque
 		Shard: records.ShardToProto(s.id), Held: s.leases.HeldRuns(), FailedTrials: slices.Clone(s.failedTrials),
 		Slots: uint32(e.Slots), CopySlots: uint32(e.CopySlots), FailureSample: s.failureSample, TransferBytes: s.announcedBytes,
 	}
-	if e.CopySlots > 0 {
-		req.NetworkLimit = w.networkLimit()
+	if w.isNotable(uint64(w.outbox.Backlog())) {
+		req.CopySlots = 0 // A copy's result would wait behind these.
+	}
+	if req.GetCopySlots() > 0 {
+		req.NetworkRate = w.networkRate()
 	}
 	if e.Slots == 0 {
 		return req

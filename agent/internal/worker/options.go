@@ -69,8 +69,8 @@ type Storage struct {
 	Blobs Blobs
 	// Rereplicate copies the pack of a journalled report to its current holders, and returns their receipts.
 	Rereplicate func(ctx context.Context, report jobs.Digest) ([]record.Envelope, error)
-	// NetworkLimit returns the bytes a second at which blobs may travel, or 0 for no limit. It is optional.
-	NetworkLimit func() int64
+	// NetworkRate returns the bytes a second at which blobs can travel, or 0 if no bound is known. It is optional.
+	NetworkRate func() int64
 	// Disk returns why nothing can be written, or nil.
 	Disk func() error
 	// Scratch is a folder for checkpoints until they are in Dir, and for the packed or decrypted inputs of running units. If it

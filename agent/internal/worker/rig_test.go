@@ -67,7 +67,7 @@ func withRig(t *testing.T, test func(*rig)) {
 		started := time.Now()
 		r.Worker = New(Options{
 			Slots: 1, Author: Author{ID: a.Self.ID(), Key: a.Self.Key, Chain: a.Chain, Platform: "p"},
-			Storage: Storage{Store: a.Store, Dir: a.Dir, Blobs: r, Disk: a.Disk.Err, NetworkLimit: r.limit.Load},
+			Storage: Storage{Store: a.Store, Dir: a.Dir, Blobs: r, Disk: a.Disk.Err, NetworkRate: r.limit.Load},
 			Pool:    Pool{Members: a.Members, Steward: r},
 			Runner:  runner{r}, Output: liveoutput.NewBoard(false), Runtime: "r", Log: a.Log, Overhead: func() time.Duration { return time.Since(time.Unix(0, 0)) / 100 },
 			KeptAwake: func() time.Duration { return time.Since(started) },

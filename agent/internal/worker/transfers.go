@@ -10,22 +10,24 @@ import (
 // after they have judged the lease to be late.
 const notableTransfer = 5 * time.Second
 
+// notableBytes is the size from which that is done on any link, because its speed may not be known yet.
+const notableBytes = 1 << 20
+
 // transferBytes returns the size of the running downloads and of the results that are not durable yet. They share one link,
 // so each delays the leases of all jobs.
 func (w *Worker) transferBytes() uint64 {
 	return uint64(w.downloading.Load() + int64(w.outbox.Backlog()))
 }
 
-// networkLimit returns the agent's limit in bytes a second, or 0.
-func (w *Worker) networkLimit() uint64 {
-	if w.o.Storage.NetworkLimit == nil {
+func (w *Worker) networkRate() uint64 {
+	if w.o.Storage.NetworkRate == nil {
 		return 0
 	}
-	return uint64(w.o.Storage.NetworkLimit())
+	return uint64(w.o.Storage.NetworkRate())
 }
 
 func (w *Worker) isNotable(bytes uint64) bool {
-	return steward.TransferTime(bytes, w.networkLimit()) >= notableTransfer
+	return bytes >= notableBytes || steward.TransferTime(bytes, w.networkRate()) >= notableTransfer
 }
 
 // beginDownload counts a download until end is called. Any goroutine may call it.

@@ -53,7 +53,7 @@ func (c *Client) openSource(ctx context.Context, w wanted, m peer.Member, resume
 	}
 	ctx, cancel := context.WithCancel(ctx) // It ends the stream.
 	s := &source{member: m, close: func() { cancel(); leave() }}
-	p := newPace(ctx, c.Throttle)
+	p := newCallerPace(ctx, c.Throttle)
 	p.meter = cmp.Or(w.meter, p.meter)
 	s.judgedWait = time.Duration(p.meter.net.Load())
 	request := w.request()

@@ -23,6 +23,7 @@ const (
 type Throttle struct {
 	network, disk atomic.Pointer[rate.Limiter] // nil: no bound
 	written       atomic.Int64
+	speed         linkSpeed
 }
 
 // Written returns how many bytes of blobs were given to the disk so far.
@@ -51,8 +52,8 @@ func limiterOf(bytes int64) *rate.Limiter {
 	return rate.NewLimiter(rate.Limit(max(bytes, leastRate)), chunkSize)
 }
 
-// NetworkLimit returns the network's bound in bytes a second, or 0 if there is none.
-func (t *Throttle) NetworkLimit() int64 {
+// networkLimit returns the network's bound in bytes a second, or 0 if there is none.
+func (t *Throttle) networkLimit() int64 {
 	if l := t.networkLimiter(); l != nil {
 		return int64(l.Limit())
 	}
@@ -78,13 +79,13 @@ func (t *Throttle) places() int {
 // ownPlaces is how many transfers this peer begins at once. Each then gets more than twice the bytes that the stall rule demands.
 func (t *Throttle) ownPlaces() int64 {
 	const leastShare = 4 << 10 // bytes a second
-	return cmp.Or(t.NetworkLimit(), noBound) / leastShare
+	return cmp.Or(t.networkLimit(), noBound) / leastShare
 }
 
 // turnSize returns how many bytes a transfer moves before the others get their turn. With a low bound the turns are short, so that
 // each of many transfers shows progress.
 func (t *Throttle) turnSize() int {
-	if limit := t.NetworkLimit(); limit > 0 {
+	if limit := t.networkLimit(); limit > 0 {
 		return int(min(max(limit/turnsPerSecond, minChunk), chunkSize))
 	}
 	return chunkSize

@@ -48,6 +48,7 @@ type pace struct {
 	ctx      context.Context // of the stream
 	throttle *Throttle       // of this end
 	meter    *meter
+	began    time.Time    // zero unless this end began the transfer
 	steps    chan func()  // nil until the first
 	moved    atomic.Int64 // bytes that this end has sent or received
 
@@ -59,6 +60,20 @@ type pace struct {
 
 func newPace(ctx context.Context, t *Throttle) *pace {
 	return &pace{ctx: ctx, throttle: t, meter: new(meter), left: maxStall}
+}
+
+// newCallerPace is newPace for the end that begins a transfer, which measures its link.
+func newCallerPace(ctx context.Context, t *Throttle) *pace {
+	p := newPace(ctx, t)
+	p.began = time.Now()
+	return p
+}
+
+// count adds a message to p.moved.
+func (p *pace) count(bytes int) {
+	if moved := p.moved.Add(int64(bytes)); !p.began.IsZero() && p.throttle != nil {
+		p.throttle.speed.measure(moved, time.Since(p.began))
+	}
 }
 
 // advance counts bytes that have moved. Any goroutine may call it.
@@ -191,7 +206,7 @@ func (r *incoming) receive() ([]byte, error) {
 		return nil, jobs.Errorf(jobs.Invalid, "a message without data")
 	}
 	p.meter.net.Add(int64(time.Since(asked)))
-	p.moved.Add(int64(len(data)))
+	p.count(len(data))
 	for left := len(data); left > 0; {
 		n := min(left, p.throttle.turnSize())
 		took, err := wait(p.ctx, p.throttle.networkLimiter(), n)
@@ -225,7 +240,7 @@ func sendChunks(p *pace, r io.Reader, size int64, send func(data []byte) error) 
 		if err := awaitSend(p, send, buf); err != nil {
 			return err
 		}
-		p.moved.Add(int64(len(buf)))
+		p.count(len(buf))
 		p.advance(int64(len(buf)))
 		next = nextChunk(len(buf), time.Since(began), p.moved.Load())
 	}

@@ -15,6 +15,7 @@ func TestUplink(t *testing.T) {
 		want   bool
 	}{
 		"one at a time":          {minMeasured, [][]bool{{true}, {true}, {true}}, false},
+		"two at once":            {minMeasured, [][]bool{{true, true}, {true, true}}, false},
 		"three at once":          {minMeasured, [][]bool{{true, true, true}}, true},
 		"small blobs":            {minMeasured - 1, [][]bool{{true, true, true}}, false},
 		"a link that was full":   {minMeasured, [][]bool{{false}, {true, true, true}}, false},

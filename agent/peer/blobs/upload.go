@@ -97,7 +97,7 @@ func send(ctx context.Context, to Peer, h header, r io.Reader, t *Throttle) (rec
 
 // put runs a Put; with a nil r it sends only the header. The stream ends with ctx.
 func put(ctx context.Context, conn grpc.ClientConnInterface, h header, r io.Reader, t *Throttle) (*gridv1.PutReply, error) {
-	p := newPace(ctx, t)
+	p := newCallerPace(ctx, t)
 	stream, err := awaitStep(p, func() (gridv1.Blobs_PutClient, error) { return gridv1.NewBlobsClient(conn).Put(ctx) })
 	if err != nil {
 		return nil, err // it may wrap io.EOF, too

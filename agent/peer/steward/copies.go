@@ -58,7 +58,7 @@ func (r *round) lateBundles() []uint64 {
 // work is the seconds that the bundle takes at the typical speed, or 0 if that is not known yet. A copy would have
 // the same transfers as the lessee, so the lease also gets the time that the asking agent needs for those.
 func (r *round) isLate(g grant, work float64) bool {
-	transfers := time.Duration(lateFactor * float64(TransferTime(g.transferBytes, r.ask.NetworkLimit)))
+	transfers := time.Duration(lateFactor * float64(TransferTime(g.transferBytes, r.ask.NetworkRate)))
 	if r.now.Sub(g.since) <= max(minLateAge, transfers) {
 		return false
 	}

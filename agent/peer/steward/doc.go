@@ -29,7 +29,7 @@
 //   - When few units are left, they are reserved for up to 2 s for idle servers and for faster or prepared PCs (ranking.go).
 //   - A lease is late when it is older than 15 s and than 1.25 times its expected duration. An idle agent then gets a copy of it, with
 //     the same attempt number. A much faster agent gets the copy earlier (copies.go). The expected duration includes the time
-//     that the idle agent's own network limit would need for the lessee's transfers (transfers.go).
+//     that the idle agent's own link would need for the lessee's transfers (transfers.go).
 //
 // # Failures
 //

@@ -84,7 +84,7 @@ func askFromProto(agent jobs.AgentID, req *gridv1.ExchangeRequest, members []pee
 		Agent: agent, Held: held, Slots: req.GetSlots(), CopySlots: req.GetCopySlots(),
 		UnitTime: time.Duration(min(req.GetUnitUs(), maxUnitUs)) * time.Microsecond,
 		Speed:    req.GetSpeed(), Prepared: req.GetPrepared(),
-		TransferBytes: req.GetTransferBytes(), NetworkLimit: req.GetNetworkLimit(),
+		TransferBytes: req.GetTransferBytes(), NetworkRate: req.GetNetworkRate(),
 		FailedTrials: req.GetFailedTrials(), Others: othersIn(members, agent), failureSample: req.GetFailureSample(),
 	}
 	// An agent whose class is not known yet cannot be compared with the other members.

@@ -31,8 +31,9 @@ type Ask struct {
 	Prepared  bool          // the job is installed on the agent
 	Server    bool          // the agent has no owner
 	Pool      []peer.Member // the current members; optional
-	// TransferBytes is the size of the agent's pending transfers, and NetworkLimit its limit in bytes a second, or 0.
-	TransferBytes, NetworkLimit uint64
+	// TransferBytes is the size of the agent's pending transfers, and NetworkRate the bytes a second that it can move, or 0 if
+	// it knows no bound.
+	TransferBytes, NetworkRate uint64
 	// FailedTrials lists the bundles in which a unit failed under a trial lease.
 	FailedTrials []uint64
 	// Others reports whether the pool has an agent that offers cores, apart from this one and the listed ones.

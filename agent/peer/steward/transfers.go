@@ -16,14 +16,13 @@ const (
 	maxTransferTime = 6 * time.Hour
 )
 
-// TransferTime estimates how long an agent with a network limit needs for some bytes of inputs or results. It sends each result
-// to several holders, and receives as much from the other agents. The limit is in bytes a second; without one the time is zero.
-func TransferTime(bytes, limit uint64) time.Duration {
-	if limit == 0 {
+// TransferTime estimates how long an agent needs for some bytes of inputs or results. It sends each result to several holders, and
+// receives as much from the other agents. The rate is in bytes a second; without one the time is zero.
+func TransferTime(bytes, rate uint64) time.Duration {
+	if rate == 0 {
 		return 0
 	}
-	limit = max(limit, minTransferRate)
-	return time.Duration(2 * peer.Copies * float64(min(bytes, maxTransferBytes)) / float64(limit) * float64(time.Second))
+	return time.Duration(2 * peer.Copies * float64(min(bytes, maxTransferBytes)) / float64(max(rate, minTransferRate)) * float64(time.Second))
 }
 
 // addTransfers applies the pending bytes that a heartbeat reports.

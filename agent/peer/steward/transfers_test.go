@@ -31,7 +31,7 @@ func TestCopyWaitsForTransfersThatItWouldNeedToo(t *testing.T) {
 		b.lends(1, 1, nil, 0)
 		b.transferFor(c.age, c.bytes)
 		ask := idle(2)
-		ask.NetworkLimit = c.limit
+		ask.NetworkRate = c.limit
 		if lend, _ := b.send(ask); (len(lend) == 1) != c.want {
 			t.Errorf("%s: %+v", name, lend)
 		}

@@ -98,21 +98,28 @@ func expectFiles(g *gridtest.Grid, j *gridtest.Job, size int) {
 func TestSlowLinksResults(t *testing.T) {
 	testenv.Slow(t)
 	for _, test := range []struct {
-		network     string
+		name        string
+		pool        site
+		linkRate    int64 // of each agent's link; 0: unlimited
 		units, size int
 	}{
-		{"64KiB/s", 6, 2 << 20},
-		{"32KiB/s", 3, 8 << 20},
+		{"a limit of 64 KiB/s", site{pcs: 3, network: "64KiB/s"}, 0, 6, 2 << 20},
+		{"idle PCs with that limit", site{pcs: 8, network: "64KiB/s"}, 0, 6, 2 << 20},
+		{"a limit of 32 KiB/s", site{pcs: 3, network: "32KiB/s"}, 0, 3, 8 << 20},
+		{"links of 64 KiB/s", site{servers: 3}, 64 << 10, 6, 2 << 20},
 	} {
-		t.Run(fmt.Sprintf("%d results of %d MiB", test.units, test.size>>20), func(t *testing.T) {
-			runSites(t, []site{{pcs: 3, network: test.network}}, func(g *gridtest.Grid) {
+		t.Run(test.name, func(t *testing.T) {
+			runSites(t, []site{test.pool}, func(g *gridtest.Grid) {
+				for _, m := range g.Agents {
+					g.Net.AddLink(m.IP+"/32", test.linkRate)
+				}
 				g.Work(writesFile(test.size))
 				began, j := time.Now(), g.Submit(uint64(test.units))
 				for !j.Done() && time.Since(began) < time.Hour {
 					time.Sleep(time.Second)
 				}
-				g.T.Logf("figure: 3 PCs at %s: %d of %d units are accepted after %.0f s and %d starts",
-					test.network, j.Accepted(), test.units, time.Since(began).Seconds(), g.Started())
+				g.T.Logf("figure: %s: %d of %d units are accepted after %.0f s and %d starts",
+					test.name, j.Accepted(), test.units, time.Since(began).Seconds(), g.Started())
 				if expectFiles(g, j, test.size); g.Started() != test.units {
 					g.T.Errorf("%d starts, expected %d", g.Started(), test.units)
 				}
@@ -135,7 +142,7 @@ func TestSlowLinksInputs(t *testing.T) {
 		mostCopies  float64 // that the coordinator sends
 	}{
 		{"8 slow PCs", site{pcs: 8, network: "512KiB/s"}, 8, 16 << 20, 0, 400 * time.Second, threeCopies},
-		{"3 PCs", site{pcs: 3}, 12, 4 << 20, 0, 13 * time.Second, threeCopies}, // It takes 9 to 11 s, and 15 s or more with chains.
+		{"3 PCs", site{pcs: 3}, 12, 4 << 20, 0, 13 * time.Second, threeCopies}, // It takes 9 to 12 s, and 15 s or more with chains.
 		{"8 PCs", site{pcs: 8}, 8, 16 << 20, 0, 34 * time.Second, threeCopies}, // Placement varies the time by several seconds.
 		{"2 servers and 4 PCs", site{servers: 2, pcs: 4}, 12, 4 << 20, 0, 7 * time.Second, threeCopies},
 		{"3 PCs and a slow server", site{pcs: 3}, 12, 4 << 20, 2 << 20, 32 * time.Second, 1.2},

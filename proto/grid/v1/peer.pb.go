@@ -771,8 +771,8 @@ type ExchangeRequest struct {
 	FailureSample *FailureSample `protobuf:"bytes,11,opt,name=failure_sample,json=failureSample,proto3" json:"failure_sample,omitempty"`
 	// The size of the agent's running downloads and undelivered results, which delay its held bundles.
 	TransferBytes uint64 `protobuf:"varint,12,opt,name=transfer_bytes,json=transferBytes,proto3" json:"transfer_bytes,omitempty"`
-	// With copy_slots: the agent's network limit in bytes a second; 0: none.
-	NetworkLimit  uint64 `protobuf:"varint,13,opt,name=network_limit,json=networkLimit,proto3" json:"network_limit,omitempty"`
+	// With copy_slots: the bytes a second that the agent's network limit or slow link allows; 0: no known bound.
+	NetworkRate   uint64 `protobuf:"varint,13,opt,name=network_rate,json=networkRate,proto3" json:"network_rate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -891,9 +891,9 @@ func (x *ExchangeRequest) GetTransferBytes() uint64 {
 	return 0
 }
 
-func (x *ExchangeRequest) GetNetworkLimit() uint64 {
+func (x *ExchangeRequest) GetNetworkRate() uint64 {
 	if x != nil {
-		return x.NetworkLimit
+		return x.NetworkRate
 	}
 	return 0
 }
@@ -3649,7 +3649,7 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\x05scope\x18\x01 \x01(\v2\x0e.grid.v1.ScopeR\x05scope\x12\x10\n" +
 	"\x03ids\x18\x02 \x03(\fR\x03ids\"6\n" +
 	"\tPullReply\x12)\n" +
-	"\arecords\x18\x01 \x03(\v2\x0f.grid.v1.RecordR\arecords\"\xd2\x03\n" +
+	"\arecords\x18\x01 \x03(\v2\x0f.grid.v1.RecordR\arecords\"\xd0\x03\n" +
 	"\x0fExchangeRequest\x12$\n" +
 	"\x05shard\x18\x01 \x01(\v2\x0e.grid.v1.ScopeR\x05shard\x12 \n" +
 	"\x04held\x18\x02 \x03(\v2\f.grid.v1.RunR\x04held\x12\x14\n" +
@@ -3664,8 +3664,8 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\rfailed_trials\x18\n" +
 	" \x03(\x04R\ffailedTrials\x12=\n" +
 	"\x0efailure_sample\x18\v \x01(\v2\x16.grid.v1.FailureSampleR\rfailureSample\x12%\n" +
-	"\x0etransfer_bytes\x18\f \x01(\x04R\rtransferBytes\x12#\n" +
-	"\rnetwork_limit\x18\r \x01(\x04R\fnetworkLimit\"O\n" +
+	"\x0etransfer_bytes\x18\f \x01(\x04R\rtransferBytes\x12!\n" +
+	"\fnetwork_rate\x18\r \x01(\x04R\vnetworkRate\"O\n" +
 	"\rFailureSample\x12\x12\n" +
 	"\x04unit\x18\x01 \x01(\x04R\x04unit\x12*\n" +
 	"\afailure\x18\x02 \x01(\v2\x10.grid.v1.FailureR\afailure\"w\n" +
