@@ -88,8 +88,10 @@ func (c linkConn) Read(p []byte) (int, error) {
 }
 
 func (c linkConn) Write(p []byte) (done int, err error) {
-	for n := 0; done < len(p) && err == nil; done += n {
+	for done < len(p) && err == nil {
+		var n int
 		n, err = c.transfer(c.network.up.Load(), p[done:], c.Conn.Write)
+		done += n
 	}
 	return done, err
 }
