@@ -145,6 +145,11 @@ func (s *Dir) receive(c Claim, b jobs.Blob, r io.Reader) (fresh bool, err error)
 	if err != nil {
 		return false, errors.Join(err, s.removeFile(temp))
 	}
+	return s.commit(c, b, temp, crc)
+}
+
+// commit makes a synced temporary file a blob of the store, and reports whether the blob is new.
+func (s *Dir) commit(c Claim, b jobs.Blob, temp string, crc uint32) (fresh bool, err error) {
 	failpoint.Hit("blob.synced")
 	if err := s.name(c, b, temp); err != nil {
 		return false, errors.Join(err, s.removeFile(temp))

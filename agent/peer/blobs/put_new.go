@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 
-	"idlegrid/agent/peer/failpoint"
 	"idlegrid/jobs"
 )
 
@@ -32,16 +31,9 @@ func (s *Dir) PutNew(c Claim, maxSize int64, r io.Reader) (b jobs.Blob, err erro
 		}
 		return err
 	})
-	if err == nil {
-		failpoint.Hit("blob.synced")
-		err = s.name(c, b, temp)
-	}
 	if err != nil {
 		return jobs.Blob{}, s.explainFullDisk(errors.Join(fmt.Errorf("store a new blob: %w", err), s.removeFile(temp)))
 	}
-	failpoint.Hit("blob.named")
-	if fresh, err = s.settle(c, b); fresh {
-		s.setCRC32C(b.Digest, crc)
-	}
+	fresh, err = s.commit(c, b, temp, crc)
 	return b, s.explainFullDisk(err)
 }
