@@ -42,7 +42,7 @@ type wanted struct {
 	meter  *meter // optional
 }
 
-// errRestart tells take's caller that the bytes so far must be discarded.
+// errRestart ends a call of take whose bytes must be discarded.
 var errRestart = errors.New("the download restarts at another peer")
 
 // download is an io.Reader of a blob's unverified bytes. It asks the members in rounds. When its source fails or is slow, it
@@ -80,7 +80,7 @@ type sourceRound struct {
 	busyInSubnet bool // a member in this subnet was busy
 }
 
-// read passes the blob to w.take until that accepts it. The error is take's own, or says why no member supplied the blob.
+// read passes the blob to w.take until that accepts it. The error is take's own, or explains why no member supplied the blob.
 func (c *Client) read(ctx context.Context, w wanted, from []peer.Member) error {
 	d := &download{client: c, ctx: ctx, wanted: w, from: slices.Clone(from), begun: time.Now(), progressAt: time.Now()}
 	d.beginRound()
@@ -262,6 +262,7 @@ func (d *download) exclude(m peer.Member, why error) {
 func (d *download) disconnect() {
 	if d.source != nil {
 		d.source.close()
+		d.source.in = nil // d.suppliers must not keep the stream's buffer.
 		d.source = nil
 	}
 }

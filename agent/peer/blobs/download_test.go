@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"sync"
 	"testing"
@@ -290,4 +291,38 @@ func TestSlowRangesFinish(t *testing.T) {
 			})
 		})
 	}
+}
+
+// heapAtEnd is a destination that measures the live heap when its last byte arrives.
+type heapAtEnd struct{ left, heap int64 }
+
+func liveHeap() int64 {
+	var stats runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&stats)
+	return int64(stats.HeapAlloc)
+}
+
+func (h *heapAtEnd) Write(p []byte) (int, error) {
+	if h.left -= int64(len(p)); h.left == 0 {
+		h.heap = liveHeap()
+	}
+	return len(p), nil
+}
+
+func TestBrokenStreamsKeepNoBuffers(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		const size, piece = 16 << 20, 32 << 10 // A buffer for each stream would take 128 MiB.
+		offset := 0
+		flaky := n.fake("flaky", &fake{get: func(s gridv1.Blobs_GetServer) error {
+			offset += piece
+			return cmp.Or(s.Send(&gridv1.GetReply{Data: make([]byte, piece), Resumed: offset > piece}), jobs.Errorf(jobs.Unavailable, "again"))
+		}})
+		_, c := n.client(0)
+		b, to, before := blobstest.BlobOf(make([]byte, size)), &heapAtEnd{left: size}, liveHeap()
+		err := c.FetchTo(t.Context(), job, b, members(flaky), func() (io.Writer, error) { return to, nil })
+		if err != nil || to.heap-before > 32<<20 {
+			t.Errorf("the heap grew by %d MiB: %v", (to.heap-before)>>20, err)
+		}
+	})
 }

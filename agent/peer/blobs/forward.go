@@ -145,10 +145,10 @@ func (f *chain) offer(source peer.Member) {
 func (f *chain) sourceFor(m peer.Member) (source jobs.AgentID) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	isClose := false
+	isNeighbour := false
 	for _, s := range f.sources {
-		if same := peer.SameSubnet(s, m); same || !isClose {
-			source, isClose = s.ID, same
+		if same := peer.SameSubnet(s, m); same || !isNeighbour {
+			source, isNeighbour = s.ID, same
 		}
 	}
 	return source

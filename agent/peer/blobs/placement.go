@@ -36,7 +36,7 @@ var errNoHolder = errors.New("no agent is here that could hold it")
 // Replicate gives a blob, which must be in the local store for the job, to all the members at the same time and returns the
 // verified receipts. This peer may be among the members. Once need of them have it, Replicate waits as long again for the others,
 // and at least two seconds. Transfers that have begun by then continue in the background. When fewer than need have the blob, the
-// error says why, and is of kind Unavailable.
+// error has the reasons, and is of kind Unavailable.
 func (c *Client) Replicate(ctx context.Context, claim Claim, b jobs.Blob, to []peer.Member, need int) ([]record.Envelope, error) {
 	return c.place(ctx, c.directly(header{claim: claim, blob: b}), to, len(to), need)
 }

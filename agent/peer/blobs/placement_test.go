@@ -127,7 +127,7 @@ func TestProgressIsOnlyOfTheCallersOwnPut(t *testing.T) {
 		for caller, want := range map[jobs.KeyID]int64{{1}: 1000, {2}: 0} {
 			p.rules.caller = caller
 			if reply, err := n.raw(p).Progress(t.Context(), &gridv1.PutProgressRequest{Digest: b.Digest[:]}); err != nil || reply.GetReceived() != want {
-				t.Errorf("%s is told %v, %v", caller.Short(), reply, err)
+				t.Errorf("%s got %v, %v", caller.Short(), reply, err)
 			}
 		}
 	})
