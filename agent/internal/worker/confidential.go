@@ -95,6 +95,7 @@ func (w *Worker) stageUnit(ctx context.Context, job records.Job, p *loadedProgra
 	if p.secret == nil {
 		files := &unitFiles{worker: w, job: job, plan: p.Plan}
 		if u, err = files.unit(ctx, p.Job, n); errors.Is(err, errDamagedPack) {
+			w.log.Warn("a pack does not match a unit's input; checking it and asking other agents", "job", job.ID, "err", err)
 			files.release()
 			files = &unitFiles{worker: w, job: job, plan: p.Plan, avoidsPacks: true} // It has the pack repaired, and asks other agents.
 			u, err = files.unit(ctx, p.Job, n)

@@ -8,7 +8,8 @@ import (
 // speedTerm is how long a measured speed counts.
 const speedTerm = 10 * time.Minute
 
-// linkSpeed is the best speed of the recent transfers that this peer began. One slow peer does not lower it, but a slow link does.
+// linkSpeed is the best speed of the recent transfers that this peer began. A slow link lowers it. So does one slow peer,
+// if no large transfer was faster lately.
 type linkSpeed struct {
 	mu   sync.Mutex // guards the fields below
 	rate int64      // bytes a second
