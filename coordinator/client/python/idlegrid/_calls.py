@@ -5,13 +5,13 @@ import linecache
 import re
 import sys
 from collections.abc import Callable
-from concurrent.futures import Future, InvalidStateError
+from concurrent.futures import InvalidStateError
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
 
 from ._decode import UntrustedResultError, decode
 from ._errors import CallFailedError, RemoteTraceback
+from ._failures import CallFuture, Failures
 from ._files import Attachment
 from ._pickling import Pickled, References
 from ._progress import printable
@@ -33,6 +33,7 @@ class Function:
     distributions: set[str]
     attribute_digests: dict[str, str]  # of the local modules' computed attributes
     settings: list[object]  # the variables, changed attributes, initializer and precision, which a named map must keep
+    failures: Failures = field(default_factory=Failures)
 
     def file_name(self) -> str:
         return re.sub(r"[^A-Za-z0-9_]", "", self.name.rpartition(".")[2])[:40]
@@ -56,8 +57,11 @@ class Call:
     arguments: Pickled
     index: int = 0  # in its map; in a named one, as that was saved
     item: int | None = None  # its position in a map
-    future: Future[Any] = field(default_factory=Future)
+    future: CallFuture = field(init=False)
     alone: bool = False  # It was running when a unit failed, so it gets a unit of its own.
+
+    def __post_init__(self) -> None:
+        self.future = CallFuture(self.function.name, self.function.failures)
 
     def describe(self) -> str:
         return f"the call of {self.function.name}" + ("" if self.item is None else f" for item {self.item}")

@@ -7,7 +7,7 @@ import sys
 import threading
 import time
 
-# Work that ends sooner than this shows no progress.
+# Work that ends sooner than this shows no progress, unless a call fails.
 QUIET_SECONDS = 2.0
 # The time between two updates of a line on a screen, and between two lines in a log.
 SCREEN_SECONDS = 0.5
@@ -56,12 +56,12 @@ class Progress:
             if text:
                 self._write(printable(text).removesuffix("\n") + "\n")
 
-    def update(self, done: int, total: int, reason: str, is_over: bool) -> None:
-        """reason explains why calls wait, or is empty. Cancelled calls are not done."""
+    def update(self, done: int, total: int, reason: str, is_over: bool, failed: int = 0) -> None:
+        """reason explains why calls wait, or is empty. Failed and cancelled calls are not done."""
         with self._lock:
-            now, line = time.monotonic(), f"idlegrid: {done} of {total} calls done"
+            now, line = time.monotonic(), f"idlegrid: {done} of {total} calls done" + (f", {failed} failed" if failed else "")
             if is_over:
-                if self._shown:
+                if self._shown or failed and self._enabled:
                     self._write(line + "\n")
                 self._due, self._shown, self._reason = None, False, ""
             elif self._due is None:

@@ -20,6 +20,7 @@ from ._calls import Call
 from ._chunks import MAX_JOB_UNITS, Backlog, Unit
 from ._environment import Environment
 from ._errors import CallFailedError, GridError
+from ._failures import CallFuture, Failures, unread_warning
 from ._files import Attachment, files_in
 from ._jobfolder import Changes, read_changes, read_output, read_position, read_results, write_job
 from ._named import NamedMap
@@ -77,7 +78,8 @@ class Scheduler:
         self._actions: queue.SimpleQueue[Callable[[], None]] = queue.SimpleQueue()
         self._lock = threading.RLock()  # guards the fields up to _crash, which other threads use too
         self._open: dict[Future[Any], NamedMap | None] = {}  # the unfinished futures
-        self._total = self._cancelled = 0  # since the executor was idle
+        self._total = self._cancelled = self._failed = 0  # since the executor was idle
+        self._failures: dict[Failures, None] = {}  # an ordered set
         self._closed = False
         self._crash: BaseException | None = None
         self._cancellations = threading.Event()
@@ -153,6 +155,9 @@ class Scheduler:
         with self._lock:
             del self._open[future]
             self._cancelled += future.cancelled()
+            if isinstance(future, CallFuture) and future.has_failed():
+                self._failed += 1
+                self._failures[future.failures] = None
         if future.cancelled():
             future.set_running_or_notify_cancel()  # This wakes wait and as_completed.
             if not self._cancellations.is_set():
@@ -173,18 +178,20 @@ class Scheduler:
         finally:
             self._unsent.settle()
             self._progress.repeat_warnings()
+            if warning := unread_warning(self._failures):
+                self._progress.note(warning)
             self._server.close()
 
     def _step(self) -> bool:
         delay = self._submit_if_due()
         with self._lock:
-            done, total, cancelled = self._total - len(self._open), self._total, self._cancelled
+            done, total, cancelled, failed = self._total - len(self._open), self._total, self._cancelled, self._failed
             if done == total:
-                self._total = self._cancelled = 0
+                self._total = self._cancelled = self._failed = 0
             finished = self._closed and done == total and not self._jobs and self._actions.empty()
         reasons = [job.reason for job in self._jobs if not job.closed_with]  # A job may be waiting just for another of these.
         reason = self._refusal or (max(reasons) if reasons and all(reasons) else "")
-        self._progress.update(done - cancelled, total, reason, is_over=done == total)
+        self._progress.update(done - cancelled - failed, total, reason, is_over=done == total, failed=failed)
         for named in list(self._starting):
             if not self._backlogs[named].waiting and all(job.state for job in self._jobs if job.named is named):
                 self._starting.pop(named).set_result(None)

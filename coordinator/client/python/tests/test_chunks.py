@@ -2,6 +2,7 @@ import random
 import unittest
 from collections import deque
 from pathlib import Path
+from unittest import mock
 
 from idlegrid import _chunks, _pacing
 from idlegrid._calls import Call
@@ -9,9 +10,11 @@ from idlegrid._chunks import Backlog
 from idlegrid._files import Attachment
 from idlegrid._pickling import Pickled
 
+FUNCTION = mock.Mock()
+
 
 def backlog(calls, seconds=None, attachments=lambda n: ()):
-    return Backlog(deque(Call(None, Pickled(b"x", attachments(n)), n) for n in range(calls)), call_seconds=seconds)
+    return Backlog(deque(Call(FUNCTION, Pickled(b"x", attachments(n)), n) for n in range(calls)), call_seconds=seconds)
 
 
 class Chunks(unittest.TestCase):

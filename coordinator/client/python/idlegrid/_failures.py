@@ -1,0 +1,59 @@
+"""Tracks failed calls, so that a script which ignores its results still gets a warning."""
+
+import traceback
+from collections.abc import Iterable
+from concurrent.futures import Future
+from dataclasses import dataclass
+from typing import Any
+
+MAX_ERROR_LENGTH = 300
+
+
+@dataclass(eq=False)
+class Failures:
+    """The failed calls of one map or submit. A map raises only one error, so reading one counts for all."""
+
+    count: int = 0
+    first: str = ""
+    were_read: bool = False
+
+
+class CallFuture(Future[Any]):
+    """A future that records its failure, and whether the script has read it."""
+
+    def __init__(self, function_name: str, failures: Failures) -> None:
+        super().__init__()
+        self._function_name, self.failures = function_name, failures
+
+    def has_failed(self) -> bool:
+        return self.done() and not self.cancelled() and super().exception() is not None
+
+    def set_exception(self, exception: BaseException | None) -> None:
+        super().set_exception(exception)
+        self.failures.count += 1
+        if not self.failures.first:
+            # The indented lines of a SyntaxError come before its message.
+            message = next(line for line in traceback.format_exception_only(exception) if not line.startswith(" "))
+            self.failures.first = f"{self._function_name}: {message.splitlines()[0][:MAX_ERROR_LENGTH]}"
+
+    def exception(self, timeout: float | None = None) -> BaseException | None:
+        if (error := super().exception(timeout)) is not None:
+            self.failures.were_read = True
+        return error
+
+    def result(self, timeout: float | None = None) -> Any:
+        self.exception(timeout)
+        try:
+            return super().result()
+        finally:
+            del self  # The error's traceback would keep the future in a reference cycle.
+
+
+def unread_warning(failures: Iterable[Failures]) -> str:
+    """Return a warning about the failures that the script has not read, or "" if there are none."""
+    if not (unread := [entry for entry in failures if not entry.were_read]):
+        return ""
+    count = sum(entry.count for entry in unread)
+    calls = "1 call failed in" if count == 1 else f"{count} calls failed, the first in"
+    return (f"warning: {calls} {unread[0].first}\n"
+            "hint: a call's error is raised only when you read its result, as with list(grid.map(...)) or future.result()")
