@@ -5,7 +5,19 @@ import (
 	"io/fs"
 	"path"
 	"strings"
+	"time"
 	"unicode"
+)
+
+// An Observation comes from a trial run, which repeats the beginning of a finished unit. These limits keep the trial runs of a job,
+// three of units and one of its combine step, below ten seconds of CPU time.
+const (
+	// FirstTrialCPU applies to a job's first unit. It is longer, so that one trial run gets past slow imports.
+	FirstTrialCPU = 4 * time.Second
+	// TrialCPU applies to all other trial runs.
+	TrialCPU = 1800 * time.Millisecond
+	// TrialWait is how much longer than its limit on CPU time a trial run may last.
+	TrialWait = 3 * time.Second
 )
 
 // MaxObservation bounds an encoded Observation, in bytes. A confidential job's report can carry an encrypted text of this size.
@@ -15,9 +27,11 @@ const MaxObservation = 2800
 // some units are observed, and only on some PCs. The paths are relative, slash-separated and untrusted.
 type Observation struct {
 	// Missing lists the files and folders that the unit looked for in vain, the most important first.
-	Missing []string  `json:"missing,omitempty"`
-	Listed  []Listing `json:"listed,omitempty"`
-	// Partial is set if the unit may have looked for other paths too.
+	Missing []string `json:"missing,omitempty"`
+	// Opened counts the first entries of Missing that the unit tried to read or extend. It only tested whether the others exist.
+	Opened int       `json:"opened,omitempty"`
+	Listed []Listing `json:"listed,omitempty"`
+	// Partial is set if the unit may have looked for other paths too, as when the trial run was cut short.
 	Partial bool `json:"partial,omitempty"`
 }
 

@@ -31,6 +31,12 @@
 // Windows. Freezing, limits and CPU time cover all processes of a unit. Native units see the machine's clock and installed
 // programs, so their outcomes may differ between runs. deploy/docs/programs.md describes their files and checkpoints.
 //
+// # Trial runs
+//
+// A run whose result counts is never observed. With Unit.Observe, the sandbox repeats the finished unit for a few seconds, records its
+// file lookups, and discards its output. Pool.Allow, Unit.Now and the context kill such a trial run. Whatever happens to it, Run
+// returns the unit's result.
+//
 // # WebAssembly checkpoints
 //
 // The module determines how it is checkpointed, and Inspect reports the method:

@@ -52,12 +52,11 @@ func (p *process) memory() (uint64, bool) {
 	return host.MemoryOf(p.cmd.Process.Pid)
 }
 
-// chargeUnit returns the CPU time of the unit that has just ended, given what the child reports. A cgroup also counts
+// unchargedCPU returns the CPU time of the run that has just ended, given what the child reports. A cgroup also counts
 // the processes that nobody waited for.
-func (p *process) chargeUnit(reported time.Duration) time.Duration {
+func (p *process) unchargedCPU(reported time.Duration) time.Duration {
 	if p.tree != nil && p.tree.Contained() {
 		reported = max(reported, p.tree.CPU()-p.units-time.Duration(p.besides.Load()))
 	}
-	p.units += reported
 	return reported
 }

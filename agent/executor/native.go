@@ -163,7 +163,7 @@ func (d *nativeDriver) run(ctx context.Context, c *process, u *Unit) (_ Result, 
 	}()
 	request := runRequest(u)
 	request.Restart = u.Succeeded == nil || !u.Succeeded(sandbox.ExitCheckpoint)
-	request.Inputs, request.ObserveUs = filesToProto(u.Inputs), uint64(u.observeBudget().Microseconds())
+	request.Inputs = filesToProto(u.Inputs)
 	stdin := sandbox.Source{Path: u.Stdin, Digest: u.StdinDigest}
 	if request.Stdin, err = stageFiles(c.stage, u.Inputs, stdin, u.Extents, u.Args[0]); err != nil {
 		return Result{}, err
@@ -185,7 +185,12 @@ func (d *nativeDriver) run(ctx context.Context, c *process, u *Unit) (_ Result, 
 	}
 	if err != nil {
 		result.Spooled.Release()
-		return Result{Times: result.Times, Memory: result.Memory, Observation: result.Observation}, err
+		return Result{Times: result.Times, Memory: result.Memory}, err
+	}
+	if u.needsTrial(&result) {
+		if result.Observation, err = c.runTrial(ctx, u, request); err != nil {
+			d.pool.options.Log.Info("a trial run gave no observation; the unit's result is not affected", "why", err)
+		}
 	}
 	return result, nil
 }

@@ -136,13 +136,6 @@ func (p *Pool) Run(ctx context.Context, prog *Program, u *Unit) (Result, error) 
 		return Result{}, err
 	}
 	defer p.freeSlots(p.cores(prog))
-	if u.Observe {
-		return p.runObserved(ctx, d, prog, *u)
-	}
-	return p.runOnce(ctx, d, prog, u)
-}
-
-func (p *Pool) runOnce(ctx context.Context, d driver, prog *Program, u *Unit) (Result, error) {
 	c, err := p.loaded(ctx, d, prog, u.Frozen)
 	if err != nil {
 		return asResult(Result{}, err)

@@ -44,7 +44,7 @@ type process struct {
 	program     *Program
 	warning     string        // what it could not do to step back
 	units       time.Duration // its CPU time that was units', as results have it
-	besides     atomic.Int64  // other CPU time that it told of, in nanoseconds: of loading and compiling
+	besides     atomic.Int64  // other CPU time that it told of, in nanoseconds: of loading, compiling and trial runs
 
 	mu     sync.Mutex          // guards everything below
 	dead   error               // why it was killed; nil: it was not
@@ -54,6 +54,8 @@ type process struct {
 	stood  time.Duration       // how long it was frozen before
 	timers map[*timer]struct{} // that stand still while it is frozen
 	tell   func(frozen bool)   // nil: nobody is told
+
+	inTrial bool // it runs a trial run
 }
 
 // childKind says what kind of child to start.

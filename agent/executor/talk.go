@@ -106,11 +106,7 @@ func (p *process) run(ctx context.Context, u *Unit, request *gridv1.ExecutorRun,
 		return Result{}, &ResumeError{Why: "it claims more CPU time than the unit may take"} // another machine may say anything
 	}
 	start := p.clock()
-	timeout := u.timeLeft(p.program)
-	if timeout > 0 { // Observing must not be the reason why a unit runs too long.
-		timeout += micros(request.GetObserveUs())
-	}
-	release := p.limited(ctx, timeout)
+	release := p.limited(ctx, u.timeLeft(p.program))
 	defer release()
 	r := receiver{limits: p.program.limits(), progress: u.Progress, output: u.Output}
 	if u.Spool {
@@ -133,7 +129,8 @@ func (p *process) run(ctx context.Context, u *Unit, request *gridv1.ExecutorRun,
 		p.besides.Add(int64(micros(done.GetCpuUs())))
 		return Result{}, &ResumeError{Why: child.Text(unfit)}
 	}
-	cpu := p.chargeUnit(micros(done.GetCpuUs()))
+	cpu := p.unchargedCPU(micros(done.GetCpuUs()))
+	p.units += cpu
 	if done.GetSpent() {
 		p.kill(errEnded)
 	}
@@ -142,10 +139,6 @@ func (p *process) run(ctx context.Context, u *Unit, request *gridv1.ExecutorRun,
 	}
 	if fault := done.GetFault(); fault != "" {
 		return Result{Times: jobs.Times{CPU: cpu}}, fmt.Errorf("%w: %s", ErrSource, child.Text(fault))
-	}
-	observation := child.Text(done.GetObservation())
-	if done.GetDisturbed() {
-		return Result{Times: jobs.Times{CPU: cpu}, Observation: observation}, errDisturbed
 	}
 	r.exitCode = done.GetExitCode()
 	failure := verdict(done, u.Succeeded)
@@ -161,8 +154,6 @@ func (p *process) run(ctx context.Context, u *Unit, request *gridv1.ExecutorRun,
 		Times:   jobs.Times{CPU: cpu, Wall: min(micros(done.GetWallUs()), p.clock()-start)},
 		Killed:  done.GetKilled(),
 		Memory:  min(done.GetMemoryBytes(), p.program.Memory), // a guest may have broken out into the child
-
-		Observation: observation,
 	})
 }
 

@@ -124,7 +124,7 @@ func CombineFor(ctx context.Context, environments Environments, p *plan.Plan, fe
 	if err != nil {
 		return nil, nil, err
 	}
-	return j.Program, &executor.Unit{Args: c.Args, Seed: p.Identity, Observe: true}, nil
+	return j.Program, &executor.Unit{Args: c.Args, Seed: p.Identity, Observe: !p.Manifest.Unobserved}, nil
 }
 
 // CheckPlatform returns an error unless the job's native commands are meant for this machine's platform.
@@ -188,6 +188,9 @@ func (j *Job) UnitFrom(ctx context.Context, n uint64, wrap func(fetch Fetch) Fet
 	u := &executor.Unit{
 		Args: planned.Args, Env: planned.Env, Seed: planned.Seed, Timeout: m.Timeout, Succeeded: m.Succeeded, StdinDigest: planned.Stdin.Blob.Digest,
 		Observe: m.Observes(n),
+	}
+	if n == 0 {
+		u.TrialCPU = jobs.FirstTrialCPU
 	}
 	if u.Inputs, err = fetch.files(ctx, planned.Inputs); err != nil {
 		return nil, err

@@ -112,6 +112,7 @@ func (m *Manifest) toProto() *gridv1.Manifest {
 		Folders:      m.Folders,
 
 		PrivatePackages: m.PrivatePackages,
+		Unobserved:      m.Unobserved,
 
 		RequiredOutputs: m.RequiredOutputs,
 		Avoid:           m.Avoid,
@@ -158,6 +159,7 @@ func fromProto(p *gridv1.Manifest) (*Manifest, error) {
 		Folders:      p.GetFolders(),
 
 		PrivatePackages: p.GetPrivatePackages(),
+		Unobserved:      p.GetUnobserved(),
 
 		RequiredOutputs: p.GetRequiredOutputs(),
 		Avoid:           p.GetAvoid(),

@@ -70,6 +70,8 @@ type Manifest struct {
 	Tolerance float64
 	// Group is nil unless the job is confidential.
 	Group *Group
+	// Unobserved is set if the submitter needs no observations; see Observes.
+	Unobserved bool
 }
 
 // MaxRuns returns how many agents a steward may set to run one unit at the same time.
@@ -80,10 +82,11 @@ func (m *Manifest) MaxRuns() int {
 	return 1 + int(min(max(m.Copies, 0), MaxCopies))
 }
 
-// Observes reports whether a unit is in the sample that gives a jobs.Observation: four units, spread evenly from the first to the last.
+// Observes reports whether a unit gets a trial run, which gives a jobs.Observation. The first, the last and one in between do. Earlier
+// releases expect observations from these units too.
 func (m *Manifest) Observes(unit uint64) bool {
 	last := m.Units - 1
-	return m.IsNative() && (unit == 0 || unit == last/3 || unit == last*2/3 || unit == last)
+	return m.IsNative() && !m.Unobserved && (unit == 0 || unit == last*2/3 || unit == last)
 }
 
 // IsNative reports whether the units are native commands.

@@ -133,8 +133,23 @@ func TestObservationsOfTheSampleAreReportedOutsideTheOutcome(t *testing.T) {
 				}
 			}
 		}
-		if !maps.Equal(got, map[uint64]string{0: "of 0", 3: "of 3", 6: "of 6", 9: "of 9"}) || outcomes[new(record.Outcome).Digest()] < 9 {
+		if !maps.Equal(got, map[uint64]string{0: "of 0", 6: "of 6", 9: "of 9"}) || outcomes[new(record.Outcome).Digest()] < 9 {
 			t.Errorf("observations %v, outcomes %v", got, outcomes)
+		}
+	})
+}
+
+func TestRunnerKnowsWhichFailureIsFinal(t *testing.T) {
+	withRig(t, func(r *rig) {
+		var retried []bool
+		r.unit = func(_ uint64, u *executor.Unit) (time.Duration, executor.Result, error) {
+			retried = append(retried, u.RetriedOnFailure)
+			return time.Second, executor.Result{Failure: jobs.Failure{Kind: jobs.FailureExit}}, nil
+		}
+		job := r.submit(1, func(m *manifest.Manifest) { m.Retries = 2 })
+		r.pass(5 * time.Minute)
+		if !slices.Equal(retried, []bool{true, true, false}) || r.counts(job).Failed != 1 {
+			t.Errorf("retried %v, counts %+v", retried, r.counts(job))
 		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 )
 
@@ -44,7 +45,8 @@ func (r *round) lateBundles() []uint64 {
 			continue
 		}
 		_, units := r.job.BundleUnits(bundle)
-		onTime := func(g grant) bool { return !r.isLate(g, usual.Seconds()*float64(units)) }
+		trial := r.trialRunTime(bundle)
+		onTime := func(g grant) bool { return !r.isLate(g, usual.Seconds()*float64(units), trial) }
 		if !slices.ContainsFunc(grants, onTime) && r.failedRuns(bundle)[r.ask.Agent] == 0 {
 			late = append(late, bundle)
 		}
@@ -54,10 +56,20 @@ func (r *round) lateBundles() []uint64 {
 	return late
 }
 
+// trialRunTime returns how long a trial run may delay a bundle's results. A copy would be delayed likewise.
+func (r *round) trialRunTime(bundle uint64) time.Duration {
+	for unit := range eachUnit(r.ledger, bundle) {
+		if r.job.Observes(unit) {
+			return jobs.FirstTrialCPU + jobs.TrialWait
+		}
+	}
+	return 0
+}
+
 // isLate reports whether a lease has lasted longer than expected, or a copy on the asking agent would finish well before it.
 // work is the seconds that the bundle takes at the typical speed, or 0 if that is not known yet. A copy would have
 // the same transfers as the lessee, so the lease also gets the time that the asking agent needs for those.
-func (r *round) isLate(g grant, work float64) bool {
+func (r *round) isLate(g grant, work float64, trial time.Duration) bool {
 	transfers := time.Duration(lateFactor * float64(TransferTime(g.transferBytes, r.ask.NetworkRate)))
 	if r.now.Sub(g.since) <= max(minLateAge, transfers) {
 		return false
@@ -68,7 +80,7 @@ func (r *round) isLate(g grant, work float64) bool {
 		return ours >= muchFaster*theirs
 	}
 	expected := work / theirs
-	return age > lateFactor*expected || expected-age > lateFactor*work/ours
+	return age > lateFactor*expected+trial.Seconds() || expected-age > lateFactor*work/ours
 }
 
 // listCopies tells the agent which of its bundles another agent has an earlier lease on.

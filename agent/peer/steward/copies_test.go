@@ -163,3 +163,15 @@ func TestSmallJobWaitsOnlyForBetterAgents(t *testing.T) {
 		}
 	}
 }
+
+func TestTrialRunDoesNotMakeAUnitLate(t *testing.T) {
+	for age, want := range map[time.Duration]int{82 * time.Second: 0, 83 * time.Second: 1} {
+		b := newTable(t, 1, 1)
+		b.m.Runtime = manifest.RuntimeNative
+		b.lends(1, 1, nil, 0)
+		b.holdFor(age, 1)
+		if a := b.l.exchange(idle(2), b.led, b.now); len(a.copies) != want {
+			t.Errorf("after %v: %+v", age, a)
+		}
+	}
+}

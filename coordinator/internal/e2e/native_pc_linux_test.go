@@ -68,8 +68,7 @@ func TestNativeJobOnAPC(t *testing.T) {
 	})
 	p.types()
 	g.until("the unit is frozen", func() bool {
-		// cgroup.events never reports it while a process waits for the sandbox's observer.
-		return anyUnit("cgroup.freeze", func(text string) bool { return text == "1\n" })
+		return anyUnit("cgroup.events", func(text string) bool { return strings.Contains(text, "frozen 1") })
 	})
 	p.locks()
 	if out := g.must("gridctl", "results", "pc", "--wait", "--concat").stdout; out != "done\n" {

@@ -523,7 +523,7 @@ type ExecutorRun struct {
 	Restart bool `protobuf:"varint,8,opt,name=restart,proto3" json:"restart,omitempty"`
 	// Like ExecutorFile.checksums, for stdin.
 	StdinChecksums []byte `protobuf:"bytes,9,opt,name=stdin_checksums,json=stdinChecksums,proto3" json:"stdin_checksums,omitempty"`
-	// Observe how a native unit looks for files, and delay it by at most this. 0: do not observe.
+	// Unless 0, this is a trial run with that limit on its CPU time. It repeats the previous run, and its only reply is ExecutorDone.
 	ObserveUs     uint64 `protobuf:"varint,10,opt,name=observe_us,json=observeUs,proto3" json:"observe_us,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1122,9 +1122,9 @@ type ExecutorDone struct {
 	MissingOutput string `protobuf:"bytes,15,opt,name=missing_output,json=missingOutput,proto3" json:"missing_output,omitempty"`
 	// Encoded jobs.Effects, or empty.
 	Effects string `protobuf:"bytes,16,opt,name=effects,proto3" json:"effects,omitempty"`
-	// An encoded jobs.Observation, or empty if the unit was not observed.
+	// An encoded jobs.Observation, from a trial run.
 	Observation string `protobuf:"bytes,17,opt,name=observation,proto3" json:"observation,omitempty"`
-	// Observing may have changed the run. Only its observation counts, and the unit must run again.
+	// Unused. It stays for the released Go API.
 	Disturbed     bool `protobuf:"varint,18,opt,name=disturbed,proto3" json:"disturbed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -439,7 +439,9 @@ type Manifest struct {
 	// A conda package is not known to be public, so agents delete the environment after the job. Older agents keep it.
 	PrivatePackages bool `protobuf:"varint,37,opt,name=private_packages,json=privatePackages,proto3" json:"private_packages,omitempty"`
 	// Set in a confidential job, whose program blob is an encrypted SecretContents. Feature "confidential".
-	Group         *JobGroup `protobuf:"bytes,38,opt,name=group,proto3" json:"group,omitempty"`
+	Group *JobGroup `protobuf:"bytes,38,opt,name=group,proto3" json:"group,omitempty"`
+	// The submitter needs no observations, so no unit gets a trial run. Older agents ignore it.
+	Unobserved    bool `protobuf:"varint,39,opt,name=unobserved,proto3" json:"unobserved,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -738,6 +740,13 @@ func (x *Manifest) GetGroup() *JobGroup {
 		return x.Group
 	}
 	return nil
+}
+
+func (x *Manifest) GetUnobserved() bool {
+	if x != nil {
+		return x.Unobserved
+	}
+	return false
 }
 
 // JobGroup names the machines that may run and read a job.
@@ -2455,7 +2464,7 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\fcertificates\x18\x01 \x03(\fR\fcertificates\"2\n" +
 	"\x04Blob\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x12\n" +
-	"\x04size\x18\x02 \x01(\x03R\x04size\"\xa2\t\n" +
+	"\x04size\x18\x02 \x01(\x03R\x04size\"\xc2\t\n" +
 	"\bManifest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tsubmitter\x18\x02 \x01(\fR\tsubmitter\x12\x18\n" +
@@ -2497,7 +2506,10 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\x0everify_percent\x18# \x01(\x01R\rverifyPercent\x12\x1c\n" +
 	"\ttolerance\x18$ \x01(\x01R\ttolerance\x12)\n" +
 	"\x10private_packages\x18% \x01(\bR\x0fprivatePackages\x12'\n" +
-	"\x05group\x18& \x01(\v2\x11.grid.v1.JobGroupR\x05group\"]\n" +
+	"\x05group\x18& \x01(\v2\x11.grid.v1.JobGroupR\x05group\x12\x1e\n" +
+	"\n" +
+	"unobserved\x18' \x01(\bR\n" +
+	"unobserved\"]\n" +
 	"\bJobGroup\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\amembers\x18\x02 \x01(\fR\amembers\x12#\n" +

@@ -208,7 +208,7 @@ func (s *Seat) Frozen() (bool, error) {
 		if errors.Is(err, os.ErrNotExist) || errors.Is(err, unix.ENODEV) {
 			return true, nil // it has ended and left
 		}
-		return bytes.Contains(events, []byte("frozen 1")) || bytes.Contains(events, []byte("populated 0")) || s.onlyWaits(), err
+		return bytes.Contains(events, []byte("frozen 1")) || bytes.Contains(events, []byte("populated 0")), err
 	}
 	var info unix.Siginfo
 	// It does not take the news away: who waits for the child's end hears of it too.
@@ -217,23 +217,6 @@ func (s *Seat) Frozen() (bool, error) {
 		return true, nil
 	}
 	return info.Signo != 0, err
-}
-
-// onlyWaits reports whether a cgroup is being frozen, and none of its threads runs. A thread that waits for the sandbox's frozen
-// observer never counts as frozen, but freezes before it runs its own code again.
-func (s *Seat) onlyWaits() bool {
-	freeze, freezeErr := os.ReadFile(filepath.Join(s.folder, "cgroup.freeze"))
-	threads, err := os.ReadFile(filepath.Join(s.folder, "cgroup.threads"))
-	if freezeErr != nil || err != nil || !bytes.HasPrefix(freeze, []byte("1")) {
-		return false
-	}
-	for thread := range strings.FieldsSeq(string(threads)) {
-		id, _ := strconv.Atoi(thread) // The kernel lists numbers.
-		if fields := statFields(id); len(fields) > 0 && fields[fieldState] == "R" {
-			return false
-		}
-	}
-	return true
 }
 
 // Limit asks the system to take memory from the child above so many bytes, where it can: what the child has read from

@@ -166,13 +166,16 @@ func (t *signalTree) Thaw() (err error) {
 }
 
 func (t *signalTree) CPU() time.Duration {
-	return t.cpu.update(func() (sum time.Duration) {
-		walkTree(t.process.Pid, func(pid int) {
-			cpu, _ := sumTicks(pid, fieldUser, fieldChildrenSystem) // a process that has ended counts in its parent
-			sum += cpu
-		})
-		return sum
+	return t.cpu.update(func() time.Duration { return TreeCPU(t.process.Pid) })
+}
+
+// TreeCPU returns the CPU time of a process and its descendants.
+func TreeCPU(root int) (sum time.Duration) {
+	walkTree(root, func(pid int) {
+		cpu, _ := sumTicks(pid, fieldUser, fieldChildrenSystem) // a process that has ended counts in its parent
+		sum += cpu
 	})
+	return sum
 }
 
 func (t *signalTree) Memory() uint64    { return treeMemory(t.process.Pid) }

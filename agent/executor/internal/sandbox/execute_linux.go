@@ -33,12 +33,11 @@ type execution struct {
 	// writers are this process's write ends of the output pipes. Holding them until the command exits saves a wakeup.
 	writers [2]int32
 	kills   *killWatcher
-
-	observer *observer // nil unless this start is observed
+	trial   *trial // nil unless this is a trial run
 }
 
 // execute runs the command once. Afterwards no process of the unit is left.
-func (u *unit) execute() error {
+func (u *unit) execute() (err error) {
 	e := &execution{unit: u, writers: [2]int32{-1, -1}, kills: newKillWatcher()}
 	defer e.kills.close()
 	for i := range e.watched {
@@ -46,20 +45,16 @@ func (u *unit) execute() error {
 	}
 	e.watched[watchAgent].Fd = int32(unix.Stdin)
 	defer closeAll(&e.writers[0], &e.writers[1], &e.watched[watchStdout].Fd, &e.watched[watchStderr].Fd, &e.watched[watchExit].Fd)
-	if budget := time.Duration(u.request.GetObserveUs()) * time.Microsecond; budget > 0 {
-		// Only the first start is observed, because a disturbed run is repeated from the beginning.
-		e.observer, u.request.ObserveUs = newObserver(budget), 0
-		defer e.reportObservation()
+	start := e.start
+	if u.isTrial() {
+		start = e.startTrial
+		defer func() { e.finishTrial(err != nil) }()
 	}
-	if err := e.observer.run(e.start); err != nil || e.pid == 0 {
-		if e.done.Disturbed = e.observer.hasDisturbed(); e.done.GetDisturbed() {
-			return nil // The observer may be the cause.
-		}
+	if err := start(); err != nil || e.pid == 0 {
 		return err
 	}
-	err := e.supervise()
-	e.checkKills()                               // before this process kills the rest
-	e.done.Disturbed = e.observer.hasDisturbed() // Killing a process would look like a disturbance too.
+	err = e.supervise()
+	e.checkKills() // before this process kills the rest
 	if err := errors.Join(err, e.killAll(unix.Kill)); err != nil {
 		return err
 	}
@@ -69,16 +64,6 @@ func (u *unit) execute() error {
 		}
 	}
 	return nil
-}
-
-func (e *execution) reportObservation() {
-	if e.observer == nil {
-		return
-	}
-	e.observer.close()
-	seen := e.observer.observation()
-	seen.Partial = seen.Partial || e.done.GetDisturbed() || e.done.GetExitCode() == ExitCheckpoint
-	e.done.Observation = seen.Encode()
 }
 
 func closeAll(fds ...*int32) {
@@ -138,15 +123,19 @@ func (e *execution) supervise() error {
 		if lingers {
 			timeout = checkInterval
 		}
+		if e.trial != nil {
+			timeout = min(timeout, trialInterval)
+		}
 		if _, err := e.poll(timeout); err != nil {
 			return err
 		}
 		if lingers {
 			lingered += min(time.Since(start), checkInterval) // any more was spent frozen
 		}
-		if left, err := e.reap(unix.WNOHANG); err != nil || !left || e.observer.isDisturbed() {
+		if left, err := e.reap(unix.WNOHANG); err != nil || !left {
 			return err
 		}
+		e.checkTrial()
 		if err := limits.check(); err != nil {
 			return err
 		}

@@ -237,5 +237,10 @@ func (l *lookups) observation() jobs.Observation {
 		return l.missing[name] == discarded || l.missing[name] < wanted && exists(l.project, name) || l.project == WorkDir && exists(InputDir, name)
 	})
 	slices.SortStableFunc(l.seen.Missing, func(a, b string) int { return int(max(l.missing[b], checked) - max(l.missing[a], checked)) })
+	for _, name := range l.seen.Missing {
+		if l.missing[name] == wanted {
+			l.seen.Opened++
+		}
+	}
 	return l.seen
 }

@@ -5,15 +5,11 @@ import (
 	"runtime"
 	"runtime/debug"
 	"sync/atomic"
-	"time"
 	"unsafe"
 
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 )
-
-// switchTime is a generous estimate of the time that a watched call takes on its way to the observer and back.
-const switchTime = 25 * time.Microsecond
 
 // notification is struct seccomp_notif.
 type notification struct {
@@ -28,20 +24,18 @@ type notification struct {
 //
 // A filter cannot be removed from a thread. The command is therefore started from a thread of its own, which ends with the command.
 //
-// A signal can interrupt a call that waits for the observer, which then fails with EINTR although it never would at home. The kernel
-// numbers the notifications, so the observer notices the one that it has not received, and marks the run as disturbed.
+// A signal can interrupt a call that waits for the observer, which then fails with EINTR although it never would at home. So only trial
+// runs are observed. The wait must stay interruptible: with SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV it keeps the machine from sleeping.
 type observer struct {
 	lookups
-	listener  int
-	onThread  chan func() // runs functions on the thread with the filter
-	ended     chan struct{}
-	ending    atomic.Bool // the next notification is the last
-	disturbed atomic.Bool // the run's result must not be used
+	listener int
+	onThread chan func() // runs functions on the thread with the filter
+	ended    chan struct{}
+	closing  atomic.Bool
 }
 
-// newObserver returns nil where the kernel (before 5.19) or the service's restrictions do not allow observing. A run also counts
-// as disturbed once the observer has delayed it by more than the budget.
-func newObserver(budget time.Duration) *observer {
+// newObserver fails if the service's restrictions do not allow observing.
+func newObserver() (*observer, error) {
 	o := &observer{lookups: newLookups(WorkDir), onThread: make(chan func()), ended: make(chan struct{})}
 	go func() {
 		runtime.LockOSThread() // It is never unlocked, so the thread ends with this goroutine.
@@ -63,17 +57,14 @@ func newObserver(budget time.Duration) *observer {
 	})
 	if err != nil {
 		close(o.onThread)
-		return nil
+		return nil, err
 	}
-	go o.receive(budget)
-	return o
+	go o.receive()
+	return o, nil
 }
 
-// run calls do on the thread with the filter, or without an observer on the calling thread.
+// run calls do on the thread with the filter.
 func (o *observer) run(do func() error) error {
-	if o == nil {
-		return do()
-	}
 	// While that thread waits in vfork, the garbage collector could not stop it, but would stop the receiver for which the child waits.
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	done := make(chan error)
@@ -92,7 +83,7 @@ func installListener() (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	const flags = unix.SECCOMP_FILTER_FLAG_NEW_LISTENER | unix.SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV
+	const flags = unix.SECCOMP_FILTER_FLAG_NEW_LISTENER
 	fd, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, flags, uintptr(unsafe.Pointer(filter))) //nolint:gosec // It takes a pointer.
 	if errno != 0 {
 		return 0, errno
@@ -102,39 +93,28 @@ func installListener() (int, error) {
 	return int(fd), nil
 }
 
-// receive handles the notifications until the last. It reads a unit's memory and paths, so its thread drops the capabilities that
+// receive handles the notifications until close. It reads a unit's memory and paths, so its thread drops the capabilities that
 // the server's has dropped.
-func (o *observer) receive(budget time.Duration) {
+func (o *observer) receive() {
 	defer close(o.ended)
 	defer closeAll(new(int32(o.listener))) // Any further call fails instead of waiting.
 	runtime.LockOSThread()
 	err := dropCapabilities()
-	for first, count, last := uint64(0), uint64(0), false; err == nil && !last; {
-		var n notification
-		if err = o.ioctl(unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(&n)); errors.Is(err, unix.ENOENT) { //nolint:gosec // It takes a pointer.
-			err = nil // The call was interrupted, as the next number will show.
-			continue
-		} else if err != nil {
-			break
-		}
-		if count++; count == 1 {
-			first = n.id
-		}
-		began := time.Now()
-		if last = o.ending.Load(); !last {
-			o.record(&n)
-		}
-		if budget -= switchTime + time.Since(began); n.id-first != count-1 || budget < 0 {
-			o.disturbed.Store(true)
-		}
-		reply := [3]uint64{n.id, 0, unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE << 32}                               // struct seccomp_notif_resp, little-endian
-		if err = o.ioctl(unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&reply)); errors.Is(err, unix.ENOENT) { //nolint:gosec // It takes a pointer.
-			err = nil // The process was killed.
-		}
+	for !o.closing.Load() && (err == nil || errors.Is(err, unix.ENOENT)) { // With ENOENT, the call no longer waits.
+		err = o.handleCall()
 	}
-	if err != nil {
-		o.disturbed.Store(true)
+	o.seen.Partial = o.seen.Partial || !o.closing.Load()
+}
+
+//nolint:gosec // The requests take pointers.
+func (o *observer) handleCall() error {
+	var n notification
+	if err := o.ioctl(unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(&n)); err != nil || o.closing.Load() {
+		return err
 	}
+	o.record(&n)
+	reply := [3]uint64{n.id, 0, unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE << 32} // struct seccomp_notif_resp, little-endian
+	return o.ioctl(unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&reply))
 }
 
 func (o *observer) ioctl(request uintptr, data unsafe.Pointer) error {
@@ -147,21 +127,10 @@ func (o *observer) ioctl(request uintptr, data unsafe.Pointer) error {
 	}
 }
 
-func (o *observer) isDisturbed() bool { return o != nil && o.disturbed.Load() }
-
-// hasDisturbed is isDisturbed, but also covers the latest call of the unit. It makes a call of its own, whose number follows that one.
-func (o *observer) hasDisturbed() bool {
-	if o == nil {
-		return false
-	}
-	_ = o.run(func() error { return unix.Access("/", unix.F_OK) }) // It fails only if the receiver has, which is a disturbance.
-	return o.isDisturbed()
-}
-
 // close ends the observer's threads. No process of the unit may be alive.
 func (o *observer) close() {
-	o.ending.Store(true)
-	o.hasDisturbed() // Its call wakes the receiver.
+	o.closing.Store(true)
+	_ = o.run(func() error { return unix.Access("/", unix.F_OK) }) // This call only wakes the receiver, which does not answer it.
 	close(o.onThread)
 	<-o.ended
 }

@@ -28,6 +28,8 @@ type server struct {
 	workspace   *workspace
 	buf         []byte
 	reported    time.Duration // CPU time in replies so far
+
+	previousEnding ending // of the last run
 }
 
 // paths are the files and folders of a sandbox, as the server sees them.

@@ -3,6 +3,7 @@
 package sandbox
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -26,12 +27,23 @@ type unit struct {
 
 	spaceAtStart int64         // bytes of the disk that were available to the unit
 	stdoutBytes  int64         // since the command started
+	stdoutLines  int           // likewise
 	content      jobs.Digest   // of the checkpoint folder when the command started
 	stopping     bool          // StopFile exists: the agent waits for a checkpoint
 	unsent       bool          // paths.saved holds a checkpoint that the agent has not asked for yet
 	savedCPU     time.Duration // of this run, at that checkpoint
 	progress     restartProgress
 }
+
+// ending describes how far a command got. Unlike the output itself, it rarely depends on the time or on random numbers.
+type ending struct {
+	exitCode    uint32
+	stdoutLines int
+}
+
+func (u *unit) ending() ending { return ending{u.done.GetExitCode(), u.stdoutLines} }
+
+func (u *unit) isTrial() bool { return u.request.GetObserveUs() > 0 }
 
 // fail records the unit's first failure.
 func (u *unit) fail(f *gridv1.Failure) {
@@ -59,8 +71,11 @@ func (u *unit) run() error {
 	if err := u.runToEnd(); err != nil {
 		return err
 	}
-	if err := u.sendResults(); err != nil {
-		return err
+	u.previousEnding = u.ending()
+	if !u.isTrial() {
+		if err := u.sendResults(); err != nil {
+			return err
+		}
 	}
 	if ownInputs {
 		if err := u.workspace.unmount(); err != nil {
@@ -76,7 +91,7 @@ func (u *unit) runToEnd() error {
 		if err := u.workspace.mount(); err != nil {
 			return err
 		}
-		u.stdoutBytes = 0
+		u.stdoutBytes, u.stdoutLines = 0, 0
 		if err := u.execute(); err != nil {
 			return err
 		}
@@ -84,7 +99,7 @@ func (u *unit) runToEnd() error {
 		if err := u.checkFreeSpace(); err != nil {
 			return err
 		}
-		if u.done.GetFailure() != nil || u.done.GetDisturbed() || u.done.GetExitCode() != ExitCheckpoint || !u.request.GetRestart() {
+		if u.done.GetFailure() != nil || u.done.GetExitCode() != ExitCheckpoint || !u.request.GetRestart() {
 			return nil
 		}
 		if err := u.saveCheckpoint(); err != nil || u.done.GetFailure() != nil {
@@ -113,7 +128,7 @@ func (u *unit) sendResults() error {
 
 func (u *unit) sendStderr(b []byte) error {
 	b = withoutJavaNotice(b, u.load.GetSandbox().GetVariables())
-	return u.out.Send(&gridv1.ExecutorReply{Reply: &gridv1.ExecutorReply_Stderr{Stderr: b}})
+	return u.sendOutput(&gridv1.ExecutorReply{Reply: &gridv1.ExecutorReply_Stderr{Stderr: b}})
 }
 
 func (u *unit) sendStdout(b []byte) error {
@@ -122,7 +137,16 @@ func (u *unit) sendStdout(b []byte) error {
 		u.fail(exitFailure(fmt.Errorf("wrote more than %s to standard output; write large results to a file", formatBytes(limit))))
 	}
 	u.stdoutBytes += int64(len(b))
-	return u.out.Send(&gridv1.ExecutorReply{Reply: &gridv1.ExecutorReply_Stdout{Stdout: b}})
+	u.stdoutLines += bytes.Count(b, []byte{'\n'})
+	return u.sendOutput(&gridv1.ExecutorReply{Reply: &gridv1.ExecutorReply_Stdout{Stdout: b}})
+}
+
+// sendOutput discards the output of a trial run.
+func (u *unit) sendOutput(reply *gridv1.ExecutorReply) error {
+	if u.isTrial() {
+		return nil
+	}
+	return u.out.Send(reply)
 }
 
 // handleRequest handles a request that arrives while the command runs.

@@ -74,7 +74,7 @@ func (d *delivery) showLacking(l *deliver.Lacking, units uint64) {
 		d.hintAtMissing(named, sent.Job{Group: d.manifest.Group.NameOrEmpty()}.Readers())
 	}
 	if l.ObservedUnits == 0 && d.manifest.IsNative() {
-		d.sayRoutine("no unit was observed throughout, so a missing file may have gone unnoticed")
+		d.sayRoutine("no trial run observed a unit to its end, so a missing file may have gone unnoticed")
 	} else if len(l.Observed) > 0 && l.ObservedUnits < units {
 		d.hint(fmt.Sprintf("only %d of %s were observed, and the others may lack similar files", l.ObservedUnits, count(units, "unit")))
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"idlegrid/agent/executor"
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/jobfile"
@@ -34,6 +35,7 @@ type runOptions struct {
 	fresh   bool // reuse no result
 	// interrupt is after how long one unit is stopped and goes on elsewhere, see interrupting; 0: it is not.
 	interrupt time.Duration
+	fullTrial bool // the one unit's trial run may go on to its end
 }
 
 func newRunCommand(a *app) *cobra.Command {
@@ -66,6 +68,7 @@ func newRunCommand(a *app) *cobra.Command {
 	exportFlags(cmd, &o.results.Exports)
 	f.BoolVar(&o.results.Partial, "partial", false, "combine even if units failed")
 	f.DurationVar(&o.interrupt, "interrupt", 0, "with --unit: stop it at checkpoints, the first after this time, and resume from them")
+	f.BoolVar(&o.fullTrial, "full-trial", false, "with --unit: repeat all of it, not only its first seconds, to find missing files (Linux)")
 	return cmd
 }
 
@@ -109,6 +112,10 @@ func (o *runOptions) check(m *manifest.Manifest) error {
 		return jobs.Errorf(jobs.Invalid, "--timeout %s: expected more than 0", o.results.timeout)
 	case o.interrupt < 0 || o.interrupt > 0 && !o.oneUnit:
 		return jobs.Errorf(jobs.Invalid, "--interrupt %s: expected more than 0, and --unit beside it", o.interrupt)
+	case o.fullTrial && !o.oneUnit:
+		return jobs.Errorf(jobs.Invalid, "--full-trial repeats one unit, so it needs --unit")
+	case o.fullTrial && (runtime.GOOS != "linux" || !m.IsNative()):
+		return jobs.Errorf(jobs.Invalid, "--full-trial: only native commands on Linux have trial runs; compare the unit with a direct run instead")
 	case o.oneUnit && o.results.Any():
 		return jobs.Errorf(jobs.Invalid, "--collect and --table need all units, so they do not go with --unit")
 	}
@@ -155,7 +162,12 @@ func (a *app) runUnit(ctx context.Context, j *localJob, pool results.Pool, o run
 	if o.interrupt > 0 { // only the last run's output counts
 		pool, output = often, nil
 	}
-	ran, err := j.Try(ctx, pool, o.unit, output)
+	ran, err := j.Try(ctx, pool, o.unit, func(u *executor.Unit) {
+		u.Output, u.Observe, u.TrialCPU = output, true, jobs.FirstTrialCPU
+		if o.fullTrial {
+			u.TrialCPU = max(u.TrialCPU, u.Timeout*time.Duration(j.build.Manifest.UnitCores()))
+		}
+	})
 	if err := cmp.Or(printer.flush(), j.Unchanged(), err); err != nil {
 		return err
 	}

@@ -58,7 +58,7 @@ func TestObservationsAreReadForTheSampleOfEachRun(t *testing.T) {
 	}
 	units[2].Failure.Kind, units[5].Failure.Kind, units[6].Observation = jobs.FailureTrap, jobs.FailureTrap, observed("last")
 	p.reportEmpty(p.job, units...)
-	p.expectObservations(a, "", a, "", a, "", observed("last"))
+	p.expectObservations(a, "", "", "", a, "", observed("last"))
 
 	retry := p.AddJob(rerunTemplate([]records.Job{p.job}, retrySuffix, Limits{}).RerunOf(p.job.ID, []uint64{2, 5}))
 	p.reportEmpty(retry, record.UnitReport{Unit: 0}, record.UnitReport{Unit: 1, Observation: b})

@@ -97,15 +97,15 @@ type Result struct {
 	file *executor.SpooledOutcome
 }
 
-// Try runs a unit once. output, unless nil, receives what it prints.
-func (j *Job) Try(ctx context.Context, pool results.Pool, n uint64, output func([]byte, bool)) (_ *Result, err error) {
+// Try runs a unit once. configure can change how the executor runs it.
+func (j *Job) Try(ctx context.Context, pool results.Pool, n uint64, configure func(*executor.Unit)) (_ *Result, err error) {
 	unit, release, err := j.Unit(ctx, n)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, release()) }()
-	unit.Spool, unit.Output = true, output
-	unit.Observe = unit.Observe || output != nil // A person is examining this unit.
+	unit.Spool = true
+	configure(unit)
 	ran, err := pool.Run(ctx, j.Staged.Program, unit)
 	if err == nil && ctx.Err() != nil {
 		ran.Spooled.Release()
@@ -132,12 +132,13 @@ func (j *Job) Try(ctx context.Context, pool results.Pool, n uint64, output func(
 // retry runs a unit as often as the manifest allows, until it succeeds.
 func (j *Job) retry(ctx context.Context, pool results.Pool, n uint64) (*Result, error) {
 	for attempt := uint32(0); ; attempt++ {
-		r, err := j.Try(ctx, pool, n, nil)
+		hasRetries := attempt < j.built.Manifest.Retries
+		r, err := j.Try(ctx, pool, n, func(u *executor.Unit) { u.RetriedOnFailure = hasRetries })
 		if err != nil {
 			return nil, err
 		}
 		r.Attempt = attempt
-		if !r.Failure.Failed() || attempt >= j.built.Manifest.Retries {
+		if !r.Failure.Failed() || !hasRetries {
 			return r, nil
 		}
 		r.file.Release()

@@ -99,7 +99,7 @@ func reviewUnit(start header, path string) (reviewEvent, error) {
 	review := unsent.Review{Dir: unit.Dir, Mentioned: unit.Mentioned}
 	review.Add(unit.Subject, unit.Observation, unit.Written)
 	observed, complete := review.Observed(false)
-	return reviewEvent{start, observed, review.Unsettled(complete > 0), review.Mentioned}, nil
+	return reviewEvent{start, observed, review.Unsettled(complete > 0), review.Mentioned, complete == 0}, nil
 }
 
 // withValues gives the client's variables the values that they had when it started this process.

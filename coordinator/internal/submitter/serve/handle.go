@@ -133,6 +133,7 @@ func (h *handle) start(ctx context.Context) (servedJob, error) {
 	if err != nil {
 		return nil, err
 	}
+	file.Spec.Job.Unobserved = h.Unobserved
 	return h.server.backend.submit(ctx, file, h.notify)
 }
 

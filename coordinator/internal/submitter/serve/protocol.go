@@ -46,6 +46,7 @@ type request struct {
 	Path         string   `json:"path"`
 	Allow        []string `json:"allow"`
 	CancelOnExit bool     `json:"cancel_on_exit"`
+	Unobserved   bool     `json:"unobserved"`
 	Job          string   `json:"job"`
 	Into         string   `json:"into"`
 	Replace      bool     `json:"replace"`
@@ -199,6 +200,7 @@ type reviewEvent struct {
 	Observed  []unsent.Missing `json:"observed,omitempty"`
 	Unsettled []unsent.Missing `json:"unsettled,omitempty"`
 	Mentioned []unsent.Missing `json:"mentioned,omitempty"`
+	Partial   bool             `json:"partial,omitempty"`
 }
 
 type describeEvent struct {

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"idlegrid/jobs"
 )
@@ -46,8 +47,22 @@ func (r *Review) Add(subject, observation string, files []string) []Missing {
 	if !ok {
 		return nil
 	}
-	r.Observations[subject] = observation
+	if o.Partial {
+		o = withoutOutputs(o, files)
+	}
+	r.Observations[subject] = o.Encode()
 	return r.compare(subject, o, false)
+}
+
+// withoutOutputs removes the files and folders that a trial run has only tested for, and that the unit has returned. Many programs
+// test for their outputs at the start, and a trial run that was cut short has not written them yet.
+func withoutOutputs(o jobs.Observation, returned []string) jobs.Observation {
+	opened := min(max(o.Opened, 0), len(o.Missing))
+	o.Missing = slices.Concat(o.Missing[:opened], slices.DeleteFunc(o.Missing[opened:], func(name string) bool {
+		folder := name + "/"
+		return slices.ContainsFunc(returned, func(file string) bool { return file == name || strings.HasPrefix(file, folder) })
+	}))
+	return o
 }
 
 // Continue takes over the results that an earlier review of the same job has seen.

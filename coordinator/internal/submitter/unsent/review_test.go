@@ -39,6 +39,10 @@ func TestObservationIsComparedWithTheFolder(t *testing.T) {
 		{`{"listed": [{"folder": "lists", "seen": {".csv": 1}}]}`, "", ""},
 		{`{"listed": [{"folder": ".", "seen": {".py": 1, "/": 1, ".dat": 1}}]}`, "", "*.dat: listed ./, and saw 1 of its 2 .dat files"},
 		{`{"listed": [{"folder": "pair", "seen": {".csv": 1}}]}`, "", "pair/*.json: listed pair/, and saw 0 of its 1 .json file"},
+		{`{"missing": ["a.png", "pair", "b.png"], "partial": true}`, "a.png pair/a.csv", "b.png: looked for b.png, which is here but was not sent"},
+		{`{"missing": ["a.dat", "a.png"], "opened": 1, "partial": true}`, "a.dat a.png", "a.dat: looked for a.dat, which is here but was not sent"},
+		{`{"missing": ["a.png"], "opened": -1, "partial": true}`, "a.png", ""},
+		{`{"opened": 7, "partial": true}`, "", ""},
 		{`{"missing": "data"}`, "", ""},
 	} {
 		r := Review{Dir: filepath.Join(dir, "job"), Ignored: []string{"results"}, Described: []string{"job.yaml", "lists/units.csv"}}

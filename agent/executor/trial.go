@@ -1,0 +1,76 @@
+package executor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"runtime"
+	"time"
+
+	"idlegrid/agent/executor/internal/child"
+	"idlegrid/jobs"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+// trialGrace is the time that a sandbox gets to set up a trial run and to end it, before it is killed.
+const trialGrace = 3 * time.Second
+
+var errTrialStopped = errors.New("the machine is needed for something else")
+
+// needsTrial reports whether a run with this result is followed by a trial run.
+func (u *Unit) needsTrial(r *Result) bool {
+	isRetried := r.Killed || r.Failure.Failed() && u.RetriedOnFailure
+	return u.Observe && runtime.GOOS == "linux" && !isRetried
+}
+
+// runTrial repeats the unit that a sandbox has just finished, from its beginning, and returns the encoded jobs.Observation. Observing
+// slows a program down and can make its system calls fail, so nothing else of this run is used. Its CPU time counts as overhead.
+func (p *process) runTrial(ctx context.Context, u *Unit, finished *gridv1.ExecutorRun) (string, error) {
+	if !p.beginTrial() {
+		return "", errTrialStopped
+	}
+	defer p.endTrial()
+	limit := cmp.Or(max(u.TrialCPU, 0), jobs.TrialCPU)
+	request := &gridv1.ExecutorRun{
+		Args: finished.GetArgs(), Env: finished.GetEnv(), Inputs: finished.GetInputs(), Stdin: finished.GetStdin(),
+		ObserveUs: uint64(limit.Microseconds()),
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go func(now <-chan struct{}) {
+		select {
+		case <-now: // The machine is about to sleep or shut down, and the unit's result is not stored yet.
+			cancel(errTrialStopped)
+		case <-ctx.Done():
+		}
+	}(u.Now)
+	defer p.limited(ctx, limit+jobs.TrialWait+trialGrace)()
+
+	done, err := p.exchange(request, new(receiver))
+	if err != nil {
+		p.kill(err)
+		return "", p.reason()
+	}
+	p.besides.Add(int64(p.unchargedCPU(micros(done.GetCpuUs()))))
+	if done.GetSpent() {
+		p.kill(errEnded)
+	}
+	if f := failureOf(done.GetFailure()); f.Failed() && done.GetObservation() == "" {
+		return "", errors.New(f.Text)
+	}
+	return child.Text(done.GetObservation()), nil
+}
+
+// beginTrial has freeze kill the child until endTrial. It reports false if the child is already frozen or dead.
+func (p *process) beginTrial() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.inTrial = !p.isFrozenNow() && p.dead == nil
+	return p.inTrial
+}
+
+func (p *process) endTrial() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.inTrial = false
+}
