@@ -56,6 +56,7 @@ class Job:
     closed_with: str = ""  # the request that ends the handle
     reason: str = ""  # why it waits
     has_cancelled_calls: bool = False
+    has_trials: bool = False
 
     def futures(self) -> Iterator[Future[Any]]:
         return (call.future for unit in self.units.values() for call in unit.calls)
@@ -252,10 +253,12 @@ class Scheduler:
         return 0
 
     def _submit(self, units: list[Unit], named: NamedMap | None) -> None:
+        unobserved = self._unsent.need_trials(unit.calls[0].function for unit in units)
+        units.sort(key=lambda unit: unit.calls[0].function not in unobserved)  # The first unit is sure to get a trial run.
         # The name of a confidential job is public.
         function = "calls" if "group" in self._environment.settings else units[0].calls[0].function.file_name()
         # The grid treats equal jobs of the same second as one, but equal calls may have different results.
-        job = Job(f"python-{function}-{secrets.token_hex(4)}", dict(enumerate(units)), named)
+        job = Job(f"python-{function}-{secrets.token_hex(4)}", dict(enumerate(units)), named, has_trials=bool(unobserved))
         try:
             self._unsent.report()
             if not self._local:
@@ -272,7 +275,7 @@ class Scheduler:
             return self._fail(job, GridError(f"cannot write the job's files: {error}", "internal"))
         except GridError as error:
             return self._fail(job, error)
-        self._start(job, "submit", path=str(path), allow=allow, cancel_on_exit=named is None)
+        self._start(job, "submit", path=str(path), allow=allow, cancel_on_exit=named is None, unobserved=not job.has_trials)
 
     def _fail_calls_with_changed_files(self, units: list[Unit]) -> bool:
         changed = functools.cache(lambda attachments: next((a.path for a in files_in(attachments) if a.has_changed()), None))
@@ -373,9 +376,10 @@ class Scheduler:
         except ValueError as error:
             results, failure = None, {"kind": "corrupt", "text": f"a PC returned malformed results: {error}"}
         if not all(call.future.done() for call in unit.calls):  # A resumed map gets results again whose files are here already.
-            self._unsent.review(unit.calls[0].function, event.get("observation", ""), folder / "out" / CHANGED_FILES, results is not None)
-        if event["unit"] == 0 and results and "observation" not in event and self._server.supports("review"):
-            self._progress.note("not all PCs observe the files that calls look for, so a missing file may go unnoticed")
+            written = folder / "out" / CHANGED_FILES
+            is_observed = self._unsent.review(unit.calls[0].function, event.get("observation", ""), written, results is not None)
+            if event["unit"] == 0 and results and job.has_trials and not is_observed and self._server.supports("review"):
+                self._progress.note("no trial run observed the first calls to their end, so a missing file may go unnoticed")
         if results is None:
             _isolate_failure(unit, folder, failure)
         else:

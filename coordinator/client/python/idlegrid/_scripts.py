@@ -21,11 +21,12 @@ class Script(NamedTuple):
     name: str
     text: str
     words: frozenset[str]  # the parts between slashes of its strings
+    version: int = 0  # changes with the code, but not with the values of its variables
 
 
 @functools.lru_cache(maxsize=4096)
 def script_of_module(path: Path, name: str, modified: int) -> Script:
-    return _script(name, parse_module(path, modified))
+    return _script(name, parse_module(path, modified), hash((path, modified)))
 
 
 def script_of_function(function: FunctionType) -> Script:
@@ -73,7 +74,7 @@ def _script_of_code(code: CodeType, filename: str, literals: tuple[tuple[str, st
         calls = ["open", "os.getenv"] if _names_in(code) & {"environ", "getenv"} else ["open"]
         lines += [f"{call}({text})" for text in strings for call in calls]
     body = [_Substitution(dict(literals)).visit(copy.deepcopy(node)) for node in definitions or ()]
-    return _script(code.co_name, ast.Module(body + ast.parse("\n".join(lines)).body, []))
+    return _script(code.co_name, ast.Module(body + ast.parse("\n".join(lines)).body, []), hash(code))
 
 
 @functools.lru_cache(maxsize=16)
@@ -119,10 +120,10 @@ def _environ_aliases(tree: ast.AST) -> dict[str, str]:
     return {name: value for name, value in bound if re.fullmatch(r"(os\.)?(environb?(\.get)?|getenvb?)", value)}
 
 
-def _script(name: str, tree: ast.AST) -> Script:
+def _script(name: str, tree: ast.AST, version: int) -> Script:
     if aliases := _environ_aliases(tree):
         tree = _Substitution(aliases).visit(copy.deepcopy(tree))
     strings = (node.value for node in ast.walk(tree) if isinstance(node, ast.Constant) and isinstance(node.value, str))
     words = frozenset(word for text in strings if len(text) <= MAX_NAME_LENGTH for word in re.split(r"[/\\]", text))
     source = re.sub(r"\b(environ|getenv)b(\[|\(|\.get\()b'", r"\1\2'", ast.unparse(tree))
-    return Script(name, source.replace("Path('.').glob(", "Path().glob("), words)
+    return Script(name, source.replace("Path('.').glob(", "Path().glob("), words, version)

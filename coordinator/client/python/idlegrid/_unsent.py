@@ -5,7 +5,8 @@ import os
 import posixpath
 import re
 import threading
-from collections.abc import Callable, Iterable, Mapping
+import weakref
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -19,6 +20,16 @@ from ._server import Event, Server
 
 # The reasons of observed files are sentences that start with this.
 SUBJECT = "a call"
+TRIALS_PER_JOB = 3
+
+
+@dataclass(eq=False)
+class _Trials:
+    """The trial runs of one version of a function's code."""
+
+    reviews: list[Mapping[str, object]] = field(default_factory=list)  # the requests that had their observations
+    found: set[str] = field(default_factory=set)  # the files that those have named
+    is_repeated: bool = False
 
 
 @dataclass
@@ -28,6 +39,7 @@ class _Work:
     shared: set[str] = field(default_factory=set)
     per_call: set[str] = field(default_factory=set)
     scripts: set[Script] = field(default_factory=set)
+    trials: dict[frozenset[int], _Trials] = field(default_factory=dict)  # by the versions of the scripts
     # Only the scheduler's thread uses the fields below.
     mentioned: list[dict[str, str]] = field(default_factory=list)  # unsent files that the calls may only write, in gridctl's form
     outputs: set[str] = field(default_factory=set)  # the mentioned names that a unit has returned
@@ -44,11 +56,12 @@ class Unsent:
         self._server, self._notify, self._variables, self._is_public = server, notify, variables, is_public
         self._lock = threading.Lock()
         self._work: dict[tuple[Path, str], _Work] = {}  # by folder and function
+        self._trials: weakref.WeakKeyDictionary[Function, _Trials] = weakref.WeakKeyDictionary()
         self._unchecked: set[tuple[Path, str]] = set()
         self._lacks: dict[Lack, str] = {}  # each with its cause
         self._reported: set[str] = set()  # names and causes
 
-    def add(self, function: Function, calls: list[Call], scripts: Iterable[Script], lacks: Iterable[Lack]) -> None:
+    def add(self, function: Function, calls: list[Call], scripts: Collection[Script], lacks: Iterable[Lack]) -> None:
         own = {attachment for call in calls for attachment in call.arguments.attachments}
         with self._lock:
             work = self._work.setdefault(key := (function.folder, function.name), _Work())
@@ -56,6 +69,7 @@ class Unsent:
             work.shared.update(_names([*function.attachments, *(attachment for attachment in own if not attachment.key)]))
             work.per_call.update(_names(attachment for attachment in own if attachment.key))
             work.scripts.update(scripts)
+            self._trials[function] = work.trials.setdefault(frozenset(script.version for script in scripts), _Trials())
             if work.size() > before:
                 self._unchecked.add(key)
             self._lacks.update((lack, f"{function.name}: {lack.reason}") for lack in lacks)
@@ -75,24 +89,53 @@ class Unsent:
             lacks |= self._find(key, job)
         self._warn(lacks)
 
-    def review(self, function: Function, observation: str, written: Path, has_results: bool) -> None:
-        """Warn about the files that a unit looked for. written is the folder with its returned files, which are not delivered yet."""
+    def need_trials(self, functions: Iterable[Function]) -> set[Function]:
+        """Return the functions that no trial run has observed yet.
+
+        A function is observed a second time if a file that it looked for has appeared since, such as one that its earlier calls wrote.
+        """
+        with self._lock:
+            trials_of = {function: self._trials[function] for function in functions}
+        for trials in set(trials_of.values()):
+            if not trials.is_repeated and self._has_new_files(trials):
+                trials.reviews, trials.is_repeated = [], True
+        return {function for function, trials in trials_of.items() if not trials.reviews}
+
+    def _has_new_files(self, trials: _Trials) -> bool:
+        answers = (self._ask("review", unit) for unit in trials.reviews if unit["observation"] != "{}")
+        try:
+            return any(missing["name"] not in trials.found for answer in answers for missing in answer.get("observed", ()))
+        except (OSError, GridError):  # The review of the next trial run reports a lasting error.
+            return True
+
+    def review(self, function: Function, observation: str, written: Path, has_results: bool) -> bool:
+        """Warn about the files that a unit looked for, and report whether it was observed to its end.
+
+        written is the folder with its returned files, which are not delivered yet.
+        """
         work = self._work.get((function.folder, function.name), _Work())
         mentioned = [missing for missing in work.mentioned if has_results and missing["name"] not in work.outputs]
         if not observation and not mentioned:
-            return
+            return False
         try:
             names = [path.relative_to(written).as_posix() for path in written.rglob("*") if path.is_file()]
             unit = {"dir": str(function.folder), "subject": SUBJECT, "observation": observation, "written": names, "mentioned": mentioned}
             answer = self._ask("review", unit)
         except (OSError, GridError) as error:
-            return self._notify(f"warning: cannot check which files the calls lacked: {error}")
+            self._notify(f"warning: cannot check which files the calls lacked: {error}")
+            return False
+        with self._lock:
+            trials = self._trials[function]
+        if observation and len(trials.reviews) < TRIALS_PER_JOB:
+            trials.reviews.append(unit)
+            trials.found.update(missing["name"] for missing in answer.get("observed", ()))
         work.outputs.update(missing["name"] for missing in mentioned if missing not in answer.get("mentioned", ()))
         work.unsettled.update((missing["name"], missing) for missing in answer.get("unsettled", ()))
         # Each call may look for a file of its own, so a function gets one warning for each extension.
         self._warn({
             _lack_of(m): f"{function.name}: *{re.sub('[0-9]', '', Path(m['name']).suffix)}" for m in answer.get("observed", ())
         })
+        return bool(observation) and not answer.get("partial")
 
     def settle(self) -> None:
         """Warn about the mentioned files that have not turned out to be outputs. Call this when no further results are expected."""

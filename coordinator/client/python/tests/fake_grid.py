@@ -128,10 +128,11 @@ class FakeServer:
             return emit("error", kind="invalid", message="", problems=[{"file": str(requirements), "line": line, "message": f"no {missing}"}])
         emit("checked", timeout_seconds=600, cores=1)
 
-    def submit(self, emit, requests, path, allow, cancel_on_exit):
+    def submit(self, emit, requests, path, allow, cancel_on_exit, unobserved):
         if self.grid.refusals:
             return emit("error", kind=self.grid.refusals.popleft(), message="refused")
         job = FakeJob(shutil.copytree(Path(path).parent, Path(tempfile.mkdtemp(dir=self.grid.folder), "job")))
+        job.unobserved = unobserved
         with self.grid.changed:
             self.grid.jobs.append(job)
             self.grid.changed.notify_all()
@@ -156,7 +157,7 @@ class FakeServer:
             folder = Path(tempfile.mkdtemp(dir=self.scratch))
             result = job.run(number, folder)
             self.grid.tamper(folder)
-            result |= {"observation": self.grid.observation} if self.grid.observation else {}
+            result |= {"observation": self.grid.observation} if self.grid.observation and not job.unobserved else {}
             emit("result", unit=number, folder=str(folder), **result)
         emit("done", state="done" if job.state == "running" else job.state)
         request = requests.get()

@@ -97,7 +97,7 @@ class Files(HomeTest):
         self.assertNotIn("warning", self.stderr.getvalue())
         self.assertEqual(self.call(f, "x.dat"), (False, None))
         self.assert_shown('a.ini (mentioned in f): use inputs=["a.ini"]', '$FACTOR (mentioned in f): use env=["FACTOR"]')
-        self.assert_shown("not all PCs observe", "this run had 2 warnings:")
+        self.assert_shown("no trial run observed", "this run had 2 warnings:")
 
     def test_a_file_that_any_unobserved_unit_returns_is_an_output(self):
         self.write("out.txt", "x")
@@ -115,6 +115,33 @@ class Files(HomeTest):
             self.stderr.seek(0), self.stderr.truncate()
             self.assertIs(self.call(f), False)
             self.assert_shown("a.ini (mentioned in f)", "this run had 1 warning:")
+
+    def rounds_with_trials(self):
+        return [number for number, job in enumerate(self.grid.jobs) if not job.unobserved]
+
+    def test_later_rounds_of_a_function_get_no_trials(self):
+        with self.executor() as grid:
+            for self.grid.observation, label in [(None, "a"), ("{}", "b"), ("{}", "c"), ("{}", "d")]:
+                grid.submit(lambda: label).result()
+            for _ in range(2):
+                grid.submit(lambda: "other code of the same name").result()
+        self.assertEqual(self.rounds_with_trials(), [0, 1, 4])
+
+    def test_trials_are_repeated_once_if_a_missing_file_appears(self):
+        self.grid.observation = '{"missing": ["1.ini", "3.ini"]}'
+        with self.executor() as grid:
+            for number in range(5):
+                grid.submit(abs, number).result()
+                self.write(f"{number}.ini", "")
+        self.assertEqual(self.rounds_with_trials(), [0, 2])
+        self.assert_shown("a call looked for 1.ini")
+        self.assertNotIn("no trial run", self.stderr.getvalue())
+
+    def test_a_trial_that_was_cut_short_keeps_the_warning_about_a_mention(self):
+        self.write("a.ini", "")
+        self.grid.observation = '{"partial": true}'
+        self.call(self.script("import os\ndef f(): return os.path.exists('a.ini')")["f"])
+        self.assert_shown("a.ini (mentioned in f)", "no trial run observed")
 
     def test_a_failed_review_loses_no_result(self):
         self.grid.observation, ask = "{}", self.grid.files_server.ask

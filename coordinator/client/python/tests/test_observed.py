@@ -4,8 +4,6 @@ import contextlib
 import importlib
 import io
 import os
-import platform
-import re
 import shutil
 import subprocess
 import sys
@@ -15,12 +13,11 @@ from pathlib import Path
 from unittest import mock
 
 import idlegrid
+from idlegrid._unsent import Unsent
 from fake_grid import ProjectTest
 
-CAN_OBSERVE = sys.platform == "linux" and [int(n) for n in re.findall(r"\d+", platform.release())[:2]] >= [5, 19]
 
-
-@unittest.skipUnless(CAN_OBSERVE and shutil.which("gridctl"), "observing needs gridctl and Linux 5.19")
+@unittest.skipUnless(sys.platform == "linux" and shutil.which("gridctl"), "trial runs need gridctl and Linux")
 class Observed(ProjectTest):
     @classmethod
     def setUpClass(cls):
@@ -50,6 +47,11 @@ class Observed(ProjectTest):
         self.assertIn('a call looked for x.cal, which is here but was not sent: use inputs=["x.cal"]', shown)
         self.assertEqual(shown.count("warning"), 1)
         self.assertEqual(self.warnings_of(source, Path("x.dat"), inputs=["*.cal"]), "")
+
+    def test_only_the_first_round_is_observed(self):
+        with mock.patch.object(Unsent, "review", autospec=True, side_effect=Unsent.review) as review:
+            self.assertEqual(self.warnings_of("def f(n): return os.path.exists(f'absent{n}')", 1, 2, 3), "")
+        self.assertEqual([call.args[2] for call in review.call_args_list], ['{"missing":["absent1"]}', "", ""])
 
     def test_a_folder_is_listed_through_a_variable(self):
         shown = self.warnings_of("def f(path): return len(list(path.parent.glob('*.csv')))", Path("data/a.csv"), files=["data/a.csv", "data/b.csv"])
