@@ -237,7 +237,7 @@ func (p *Pool) loaded(ctx context.Context, d driver, prog *Program, tell func(bo
 		return nil, err
 	}
 	if c.warning != "" {
-		p.warned.Do(func() { p.options.Log.Warn("executor priority", slog.String("failed", c.warning)) })
+		p.warned.Do(func() { p.options.Log.Warn("executor setup", slog.String("failed", c.warning)) })
 	}
 	return c, nil
 }

@@ -42,7 +42,7 @@ type process struct {
 	ended       chan struct{}
 	born        time.Time
 	program     *Program
-	warning     string        // what it could not do to step back
+	warning     string        // the failures of its setup that do not keep units from running
 	units       time.Duration // its CPU time that was units', as results have it
 	besides     atomic.Int64  // other CPU time that it told of, in nanoseconds: of loading, compiling and trial runs
 

@@ -70,6 +70,7 @@ func enterRoot(l *gridv1.ExecutorLoad) error {
 	b.mount("tmpfs", "/", unix.MS_NODEV, "mode=755")
 	b.addSystem()
 	b.addProc()
+	b.addPythonFiles()
 	b.mount("tmpfs", sharedMemoryDir, unix.MS_NODEV, fmt.Sprintf("mode=755,size=%d,nr_inodes=%d", l.GetMemoryBytes(), maxScratchFiles))
 	// A new devpts has none of the machine's terminals. It is read-only so that a unit cannot change its modes for later units.
 	b.mount("devpts", terminalsDir, unix.MS_RDONLY|unix.MS_NOEXEC, fmt.Sprintf("mode=600,ptmxmode=666,max=%d", maxTerminals))

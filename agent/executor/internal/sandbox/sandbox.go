@@ -9,6 +9,8 @@
 // On Windows the child stays outside the sandbox. It starts each unit in an AppContainer without network access and in a Job
 // Object. There are no mounts, so a unit works on copies of its inputs.
 //
+// Units list folders in the order of package listing. On Linux that holds only for Python.
+//
 // Other systems have no sandbox: Attributes returns an error.
 package sandbox
 

@@ -28,6 +28,7 @@ type server struct {
 	workspace   *workspace
 	buf         []byte
 	reported    time.Duration // CPU time in replies so far
+	warning     error         // the failures of setUp that do not keep units from running
 
 	previousEnding ending // of the last run
 }
@@ -60,10 +61,7 @@ func (s *server) setUp(priority host.Priority) error {
 	if err := protectSelf(); err != nil {
 		return err
 	}
-	loaded := new(gridv1.ExecutorLoaded)
-	if err := host.StepBack(priority); err != nil {
-		loaded.Warning = err.Error()
-	}
+	s.warning = host.StepBack(priority)
 	var request gridv1.ExecutorRequest
 	if err := s.in.Receive(&request); err != nil {
 		return err
@@ -73,6 +71,10 @@ func (s *server) setUp(priority host.Priority) error {
 	}
 	if err := s.openSandbox(); err != nil {
 		return err
+	}
+	loaded := new(gridv1.ExecutorLoaded)
+	if s.warning != nil {
+		loaded.Warning = s.warning.Error()
 	}
 	if command := s.load.GetSandbox().GetCommand(); command != "" {
 		loaded.MissingCommand = s.missingCommand(command, s.environment(nil))

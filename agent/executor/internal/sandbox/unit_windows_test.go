@@ -44,6 +44,14 @@ func helperMain(action string, args []string) error {
 		if fmt.Printf("%s", text); len(text) < 2 && os.WriteFile(state, append(text, 'x'), 0o600) == nil {
 			os.Exit(85)
 		}
+	case "list":
+		dir, err := os.Open(args[0])
+		if err != nil {
+			return err
+		}
+		names, err := dir.Readdirnames(0)
+		fmt.Print(names)
+		return errors.Join(err, dir.Close())
 	case "expand":
 		fmt.Print(os.ExpandEnv(args[0]))
 	case "create":
@@ -195,6 +203,19 @@ func TestSubprocessesAreFrozenAndKilled(t *testing.T) {
 	cancel()
 	if err := <-ended; !errors.Is(err, context.Canceled) {
 		t.Errorf("after cancelling: %v", err)
+	}
+}
+
+// The sandbox relies on the file system for the order.
+func TestUnitsListInTheCommonOrder(t *testing.T) {
+	pool, prog, _ := setUp(t)
+	names, u := strings.Fields("z a_b Äb 9 B _ ab äa a.txt 10 ß Яб яа a"), helper("list", "texts")
+	for _, name := range names {
+		u.Inputs = append(u.Inputs, executor.File{Path: "texts/" + name, Source: prog.Stdin, Size: 5})
+	}
+	const want = "[10 9 a a.txt ab a_b B z _ äa Äb ß яа Яб]"
+	if r, err := pool.Run(t.Context(), prog, u); err != nil || string(r.Outcome.Stdout) != want {
+		t.Errorf("got %s, want %s; failure %v, error %v", r.Outcome.Stdout, want, r.Failure, err)
 	}
 }
 
