@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"path"
 	"slices"
 
 	"idlegrid/jobs"
@@ -16,7 +17,7 @@ func (m *Manifest) Reuses() bool { return slices.Contains(m.Features, featureReu
 func (m *Manifest) IsSubset() bool { return slices.Contains(m.Features, featureSubset) }
 
 // Subset returns a job that runs some units of b, which must reuse results. units are in ascending order. Of the per-unit inputs
-// it keeps only those whose paths are in needed.
+// it keeps only those whose paths are in needed. It has no values or file names of other units.
 func (b *Build) Subset(units []uint64, needed map[string]bool) (*Build, error) {
 	m := b.Manifest
 	if !m.Reuses() || m.IsSubset() || len(units) == 0 || units[len(units)-1] >= m.Units {
@@ -26,8 +27,7 @@ func (b *Build) Subset(units []uint64, needed map[string]bool) (*Build, error) {
 	if err != nil {
 		return nil, err
 	}
-	table.Subset = units
-	encoded, err := table.Encode()
+	encoded, err := table.only(units, m.First).Encode()
 	if err != nil {
 		return nil, err
 	}
@@ -39,6 +39,28 @@ func (b *Build) Subset(units []uint64, needed map[string]bool) (*Build, error) {
 	changed.Bundle = uint32(ceilDiv(uint64(m.Bundle)*uint64(len(units)), m.Units))
 	changed.Units, changed.Features = uint64(len(units)), append(changed.Features, featureSubset)
 	return subset.finish(false)
+}
+
+// only returns the table of a subset. The other units may have run in a confidential job, so their values are empty and their groups
+// are left out. Every value keeps its position, from which agents derive a unit's number.
+func (t *Table) only(units []uint64, first uint64) *Table {
+	kept := &Table{Product: t.Product, Inputs: t.Inputs, Stdin: t.Stdin, Groups: map[string][]string{}, Subset: units}
+	for _, c := range t.Columns {
+		kept.Columns = append(kept.Columns, Column{Name: c.Name, Values: make([]string, len(c.Values))})
+	}
+	for _, unit := range units {
+		for column, position := range t.positions(unit) {
+			kept.Columns[column].Values[position] = t.Columns[column].Values[position]
+		}
+		values := t.Values(first, unit)
+		for _, template := range t.Inputs { // Stdin is never a group.
+			name := path.Clean(values.Expand(template))
+			if files, ok := t.group(name); ok {
+				kept.Groups[name] = files
+			}
+		}
+	}
+	return kept
 }
 
 // table returns a copy of the job's unit table, or an empty one.

@@ -2,6 +2,7 @@ package manifest
 
 import (
 	"fmt"
+	"iter"
 	"maps"
 	"path"
 	"slices"
@@ -87,14 +88,26 @@ func (t *Table) Units() uint64 {
 // Row returns a unit's value in each column.
 func (t *Table) Row(unit uint64) []string {
 	row := make([]string, len(t.Columns))
-	for i, c := range slices.Backward(t.Columns) {
-		n := uint64(len(c.Values))
-		row[i] = c.Values[unit%n]
-		if t.Product {
-			unit /= n
-		}
+	for column, position := range t.positions(unit) {
+		row[column] = t.Columns[column].Values[position]
 	}
 	return row
+}
+
+// positions yields the index of each column, and of a unit's value in it.
+func (t *Table) positions(unit uint64) iter.Seq2[int, uint64] {
+	return func(yield func(int, uint64) bool) {
+		rest := unit
+		for i, c := range slices.Backward(t.Columns) {
+			n := uint64(len(c.Values))
+			if !yield(i, rest%n) {
+				return
+			}
+			if t.Product {
+				rest /= n
+			}
+		}
+	}
 }
 
 // Values returns all placeholders of a unit; first is Manifest.First.

@@ -134,3 +134,33 @@ func TestKeysNeverChange(t *testing.T) {
 		t.Errorf("key %s, variables %v", u.Key, u.Env)
 	}
 }
+
+func TestSubsetHasNothingOfOtherUnits(t *testing.T) {
+	for _, keys := range []string{
+		"units: {files: '*.tsv'}",
+		"units: {files: '*.tsv'}\ninputs: ['${file.stem}.*']\nstdin: ${file}",
+		"units: {parameters: {who: [hidden, open], size: [1, 2]}}\ninputs: ['${who}.*']",
+		"units: {table: [[who, pay], [hidden, hidden-pay], [open, 1]]}\nargs: ['${unit}']",
+	} {
+		build, whole := buildReusing(t, map[string]string{
+			"job.yaml": "name: j\nreuse: true\ncommand: env\n" + keys, "hidden.tsv": "hidden", "hidden.notes": "", "open.tsv": "",
+		})
+		last := whole.Manifest.Units - 1
+		subset, err := build.Subset([]uint64{last}, map[string]bool{"open.tsv": true})
+		noError(t, err)
+		uploaded := slices.Clone(subset.Payload)
+		for _, f := range subset.Files {
+			data, err := subset.ReadBlob(f.Blob)
+			noError(t, err)
+			uploaded = append(uploaded, data...)
+		}
+		if strings.Contains(string(uploaded), "hidden") {
+			t.Errorf("%q uploads %q", keys, uploaded)
+		}
+		p, err := plan.Open(subset.Manifest, subset.ReadBlob)
+		noError(t, err)
+		if got, want := allUnits(t, p)[0], allUnits(t, whole)[last]; !reflect.DeepEqual(got, want) {
+			t.Errorf("%q: got %+v, expected %+v", keys, got, want)
+		}
+	}
+}
