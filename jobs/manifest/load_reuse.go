@@ -14,7 +14,7 @@ import (
 // unitVariable has a native unit's number. With reuse, a unit that has parameters gets it only if the job mentions it.
 const unitVariable = "GRID_UNIT"
 
-// maxSearchedInputs bounds the bytes of shared inputs that are searched for unitVariable.
+// maxSearchedInputs bounds the bytes of shared inputs that are searched for a variable.
 const maxSearchedInputs = 64 << 20
 
 func (l *loader) reuse(f yamlfile.Field) {
@@ -41,7 +41,7 @@ func (l *loader) reuse(f yamlfile.Field) {
 		texts = append(texts, c.Values...)
 	}
 	mentioned := slices.ContainsFunc(append(texts, l.scriptText), func(text string) bool { return strings.Contains(text, unitVariable) }) ||
-		l.runsNative() && l.sharedInputContains(unitVariable)
+		l.runsNative() && l.anySharedInput(func(data []byte) bool { return bytes.Contains(data, []byte(unitVariable)) })
 	i, set := slices.BinarySearchFunc(j.Env, unitVariable, func(v EnvVar, name string) int { return strings.Compare(v.Name, name) })
 	if mentioned && !set && l.runsNative() {
 		j.Env, numbered = slices.Insert(j.Env, i, EnvVar{Name: unitVariable, Value: "${unit}"}), true
@@ -51,15 +51,15 @@ func (l *loader) reuse(f yamlfile.Field) {
 	}
 }
 
-// sharedInputContains searches the smallest shared inputs, which include scripts in any language and most compiled programs.
-func (l *loader) sharedInputContains(text string) bool {
+// anySharedInput searches the smallest shared inputs, which include scripts in any language and most compiled programs.
+func (l *loader) anySharedInput(matches func(data []byte) bool) bool {
 	sizes, left := l.spec.sizes, int64(maxSearchedInputs)
 	for _, name := range slices.SortedFunc(maps.Keys(l.shared), func(a, b string) int { return cmp.Or(cmp.Compare(sizes[a], sizes[b]), strings.Compare(a, b)) }) {
 		if left -= sizes[name]; left < 0 {
 			break
 		}
 		data, _ := l.dir.head(name, sizes[name]) // Build reports a file that cannot be read.
-		if bytes.Contains(data, []byte(text)) {
+		if matches(data) {
 			return true
 		}
 	}

@@ -107,7 +107,7 @@ func TestBlockArrivesWhereTheJobReadsIt(t *testing.T) {
 		"command: cat\nstdin: ${block}":                           {stdin: true},
 		"command: tool ${block.stem}":                             {stdin: true},
 		"command: [sh, -c, 'block=x; echo $${block}; cat']":       {stdin: true},
-		"command: [sh, -c, 'cat >>$GRID_PARAM_block']":            {stdin: true},
+		"command: [sh, -c, 'cat >>$GRID_PARAM_block']":            {stdin: true, warning: true},
 		"command: tool ${block}\nstdin: ${block}":                 {stdin: true, file: true},
 		"command: cat\nenv: {stdin: '${block}'}\nstdin: ${block}": {stdin: true, file: true},
 		"command: cat\ninputs: ['${block}']\nstdin: ${block}":     {stdin: true, file: true},

@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -55,6 +56,7 @@ func (f *File) Missing() (certain []unsent.Missing, _ *unsent.Review, err error)
 			j.Scripts = append(j.Scripts, unsent.Script{Name: name, Text: text})
 		}
 	}
+	j.Arguments = append(j.Arguments, indirectArguments(s, j.Scripts)...)
 	for _, found := range unsent.Find(j, unsent.CurrentEnvironment()) {
 		if found.MayBeOutput == "" {
 			certain = append(certain, found)
@@ -97,11 +99,8 @@ func commandsOf(s *manifest.Spec) (scripts []unsent.Script, arguments []unsent.A
 		if !strings.Contains(words[i], unsent.Placeholder) || !classified[i].Role.MayBeRead() {
 			continue
 		}
-		argument := unsent.Argument{Template: template}
-		for unit := range min(m.Units, sampledUnits) {
-			argument.Values = append(argument.Values, table.Values(m.First, unit).Expand(template))
-		}
-		if words[i] == unsent.Placeholder && strings.HasSuffix(words[0], "sh") && strings.HasSuffix(m.Args[max(0, i-1)], "c") { // Each value is a script.
+		argument := sampleArgument(template, m, table)
+		if words[i] == unsent.Placeholder && isShellScript(m.Args, i) { // Each value is a script.
 			for _, value := range argument.Values {
 				scripts = append(scripts, unsent.Script{Text: value})
 			}
@@ -110,6 +109,56 @@ func commandsOf(s *manifest.Spec) (scripts []unsent.Script, arguments []unsent.A
 		}
 	}
 	return scripts, arguments
+}
+
+// isShellScript reports whether an argument follows the -c of a shell.
+func isShellScript(args []string, i int) bool {
+	return strings.HasSuffix(args[0], "sh") && strings.HasSuffix(args[max(0, i-1)], "c")
+}
+
+func sampleArgument(template string, m *manifest.Manifest, table *manifest.Table) unsent.Argument {
+	argument := unsent.Argument{Template: template}
+	for unit := range min(m.Units, sampledUnits) {
+		argument.Values = append(argument.Values, table.Values(m.First, unit).Expand(template))
+	}
+	return argument
+}
+
+// indirectArguments returns the parameters that reach a program through a variable, or as a word of a shell's command line.
+func indirectArguments(s *manifest.Spec, scripts []unsent.Script) (arguments []unsent.Argument) {
+	if s.Table == nil {
+		return nil
+	}
+	m := &s.Job
+	var shell, files strings.Builder
+	for i, arg := range m.Args {
+		if isShellScript(m.Args, i) && !onePlaceholder.MatchString(arg) {
+			shell.WriteString(arg + "\n")
+		}
+	}
+	for _, script := range scripts {
+		if script.Name != "" {
+			files.WriteString(script.Text + "\n")
+		}
+	}
+	code := strings.Join(m.Args, " ") + "\n" + files.String()
+	for _, c := range s.Table.Columns {
+		if template := "${" + c.Name + "}"; hasWord(code, c.Variable()) || hasWord(shell.String(), template) {
+			arguments = append(arguments, sampleArgument(template, m, s.Table))
+		}
+	}
+	for _, v := range m.Env { // gridctl parallel has already classified the variables in its command line.
+		if strings.Contains(v.Value, "${") && hasWord(files.String(), v.Name) {
+			arguments = append(arguments, sampleArgument(v.Value, m, s.Table))
+		}
+	}
+	return arguments
+}
+
+// hasWord reports whether a text has a word that is not part of a longer name or path.
+func hasWord(text, word string) bool {
+	return strings.Contains(text, word) &&
+		regexp.MustCompile(`(^|[^\w/.$-])\$?`+regexp.QuoteMeta(strings.ToValidUTF8(word, "\ufffd"))+`($|[^\w.-])`).MatchString(text)
 }
 
 // DescribeMissing lists the first few things that units lack on one line, and returns those things.

@@ -35,6 +35,11 @@ func TestMissing(t *testing.T) {
 		"command: e settings.ini\nunits: 1\noutputs: settings.ini":                                                       "",
 		"command: e ${line}\nunits: {lines: list.txt}":                                                                   "| ${line} (the command names data)",
 		"command: e ${line}\nunits: {lines: list.txt}\ninputs: ${line}":                                                  "",
+		"command: [sh, -c, 'ls \"$GRID_PARAM_line\"']\nunits: {lines: list.txt}":                                         "| ${line} (the command names data)",
+		"command: [sh, -c, 'ls ${line} | wc']\nunits: {lines: list.txt}":                                                 "| ${line} (the command names data)",
+		"command: [sh, -c, 'id >$GRID_PARAM_line.txt']\nunits: {lines: list.txt}":                                        "",
+		"command: sh in.sh\nenv: {IN: '${line}'}\nunits: {lines: list.txt}":                                              "| ${line} (the command names data)",
+		"command: sh in.sh\nenv: {IN: '${line}'}\nunits: {lines: list.txt}\ninputs: ${line}":                             "",
 		"command: e list.txt\nunits: {lines: list.txt}":                                                                  "| list.txt (mentioned in the command)",
 		"command: sh -c ${c}\nunits: {parameters: {c: 'wc <settings.ini'}}":                                              "| settings.ini (mentioned in the command)",
 		"command: [sh, -c, 'cat data/${m}.csv']\nunits: {parameters: {m: [a, b]}}\ninputs: data/${m}.csv":                "",
@@ -42,6 +47,7 @@ func TestMissing(t *testing.T) {
 		dir := t.TempDir()
 		if err := os.CopyFS(dir, fstest.MapFS{
 			"job.yaml": {Data: []byte("name: j\n" + job)}, "data/a.csv": {}, "data/b.csv": {}, "settings.ini": {}, "list.txt": {Data: []byte("data\n")},
+			"in.sh":    {Data: []byte(`ls "$IN"`)},
 			"share.py": {Data: []byte("import helpers\nglob.glob('data/*.csv')")}, "helpers.py": {Data: []byte("read('settings.ini')\nos.getenv('FACTOR')")},
 		}); err != nil {
 			t.Fatal(err)
