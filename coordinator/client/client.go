@@ -108,12 +108,13 @@ func (c *Client) Submit(ctx context.Context, path string) (*Job, error) {
 	return &Job{client: c, job: submitted.Job}, nil
 }
 
-func (c *Client) announce(j sent.Job) {
+func (c *Client) announce(j sent.Job) error {
 	d := sent.Describe(j)
 	if d.Warning != "" {
 		c.notify("warning: " + d.Warning)
 	}
 	c.notify("sending " + d.Summary)
+	return nil
 }
 
 // Job finds a job by six or more digits of its ID, or the newest job with that name. For a retry it returns the original job.

@@ -33,6 +33,7 @@ class Function:
     distributions: set[str]
     attribute_digests: dict[str, str]  # of the local modules' computed attributes
     settings: list[object]  # the variables, changed attributes, initializer and precision, which a named map must keep
+    user_files: dict[str, list[Attachment]]  # of all its calls, by the reason for which they are sent
     failures: Failures = field(default_factory=Failures)
 
     def file_name(self) -> str:

@@ -18,7 +18,7 @@ from concurrent.futures import Future
 from types import TracebackType
 from typing import Any, ParamSpec, TypeVar
 
-from ._calls import Call
+from ._calls import Call, Function
 from ._environment import Environment
 from ._files import FileAccess, PathLike, expand
 from ._fingerprint import digest_files, fingerprint
@@ -28,7 +28,7 @@ from ._prepare import Preparer, Settings
 from ._progress import Progress
 from ._runner_settings import Snapshot, read_settings
 from ._scheduler import Policy, Scheduler
-from ._sent import Sent
+from ._sent import Destination, Sent
 from ._server import INTERRUPT_SECONDS, Server, error_of
 from ._state import Env, Variables
 
@@ -85,7 +85,8 @@ class Executor(concurrent.futures.Executor):
         access, input_patterns = FileAccess(_as_list(allow)), _as_list(inputs)
         for_calls = Settings(access, access.locate_inputs(input_patterns), variables,
                              initializer and functools.partial(initializer, *initargs), is_public=group is None and not local)
-        wheel_files = expand(_as_list(wheels), "wheels")
+        wheel_patterns = _as_list(wheels)
+        wheel_files = expand(wheel_patterns, "wheels")
         self._block = contextlib.ExitStack()
         self._group = group
         self._trusted = trust_results
@@ -97,12 +98,11 @@ class Executor(concurrent.futures.Executor):
         except BaseException:
             self._server.close()
             raise
-        sent = Sent(self._server, self._progress.note, variables.names, group, input_patterns)
-        for wheel in wheel_files:
-            sent.add_file(wheel.name, wheel.stat().st_size, "matches wheels=")
-        self._preparer = Preparer(self._server, self._progress.note, for_calls, sent)
+        self._sent = Sent(self._server, self._progress, variables.names, Destination(local, context, group),
+                          input_patterns + wheel_patterns, wheel_files)
+        self._preparer = Preparer(self._server, self._progress.note, for_calls)
         policy = Policy(trust_results, local, replace_files, max_workers)
-        self._scheduler = Scheduler(self._server, self._environment, self._progress, sent, self._preparer.unsent, policy)
+        self._scheduler = Scheduler(self._server, self._environment, self._progress, self._sent, self._preparer.unsent, policy)
         _schedulers[self._scheduler] = os.getpid()
         self._close = weakref.finalize(self, self._scheduler.close)
         self._close.atexit = False
@@ -136,7 +136,7 @@ class Executor(concurrent.futures.Executor):
         for call in calls:
             call.item = call.index
         if named is None:
-            self._environment.require(calls[0].function.distributions)
+            self._admit(calls[0].function)
             self._scheduler.add(_backlog_key(fn, snapshot), calls)
         else:
             self._start_named(named, fn, items, calls, ignore_changes, deadline)
@@ -175,9 +175,14 @@ class Executor(concurrent.futures.Executor):
         self._scheduler.check_open()
         return self._preparer.new_pickler()
 
+    def _admit(self, function: Function, ask: bool = True) -> None:
+        """Check that a function's files may be sent, and that its packages exist."""
+        self._sent.add(function, ask)
+        self._environment.require(function.distributions)
+
     def _submit(self, pickler: CallPickler, fn: Callable[..., T], arguments: Pickled, timed_as: object, snapshot: Snapshot) -> Future[T]:
         [call] = self._preparer.prepare(pickler, fn, [arguments], snapshot, name_of(timed_as))
-        self._environment.require(call.function.distributions)
+        self._admit(call.function)
         self._scheduler.add(_backlog_key(timed_as, snapshot), [call])
         return call.future
 
@@ -186,15 +191,16 @@ class Executor(concurrent.futures.Executor):
     ) -> None:
         function = calls[0].function
         if not named.folder.exists():  # A map that cannot start leaves nothing to forget.
-            self._environment.require(function.distributions)
+            self._admit(function)
         self._open_named(named, fn, items, calls, ignore_changes)
         calls = sorted(calls, key=lambda call: call.index)
         # An executor saves a job's results before it removes the job, so reading the jobs first misses no finished call.
         jobs = named.unsealed_jobs(len(calls))
         for index, result in named.saved_results(len(calls)):
             calls[index].deliver(result, self._trusted)
-        if not all(call.future.done() for call in calls):
-            self._environment.require(function.distributions)
+        if unfinished := {call.index for call in calls if not call.future.done()}:
+            on_grid = {index for units in jobs.values() for unit in units for index in unit}
+            self._admit(function, ask=ignore_changes or not unfinished <= on_grid)
         try:
             _result(self._scheduler.add_named(named, calls, jobs), deadline)
         except BaseException:

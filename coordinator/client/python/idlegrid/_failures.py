@@ -31,9 +31,9 @@ class CallFuture(Future[Any]):
     def set_exception(self, exception: BaseException | None) -> None:
         super().set_exception(exception)
         self.failures.count += 1
-        if not self.failures.first:
+        if exception is not None and not self.failures.first:
             # The indented lines of a SyntaxError come before its message.
-            message = next(line for line in traceback.format_exception_only(exception) if not line.startswith(" "))
+            message = next(line for line in traceback.format_exception_only(type(exception), exception) if not line.startswith(" "))
             self.failures.first = f"{self._function_name}: {message.splitlines()[0][:MAX_ERROR_LENGTH]}"
 
     def exception(self, timeout: float | None = None) -> BaseException | None:

@@ -23,7 +23,6 @@ from ._progress import listing
 from ._runner_settings import ARITHMETIC_SETTINGS, Snapshot
 from ._runner_state import digest_attributes
 from ._scripts import Script, script_of_function, script_of_module
-from ._sent import Sent
 from ._server import Server
 from ._state import Variables, new_seeds, process_state
 from ._unsent import Unsent
@@ -43,9 +42,9 @@ class Settings(NamedTuple):
 
 
 class Preparer:
-    def __init__(self, server: Server, notify: Callable[[str], None], settings: Settings, sent: Sent) -> None:
+    def __init__(self, server: Server, notify: Callable[[str], None], settings: Settings) -> None:
         self.unsent = Unsent(server, notify, settings.variables.names, settings.is_public)
-        self._notify, self._settings, self._sent = notify, settings, sent
+        self._notify, self._settings = notify, settings
         self._values, self._listings = ValueStore(server.scratch), Listings(server)
         self._generators: dict[int, object] = {}  # by id()
 
@@ -77,13 +76,15 @@ class Preparer:
             attribute_digests=digest_attributes(attributes.computed),
             settings=[*sorted(variables.items()), *attributes.changed, *filter(None, [self._settings.initializer]),
                       *(pickle.loads(values) for setting, values in snapshot.settings if values and setting in ARITHMETIC_SETTINGS)],
+            user_files={
+                "matches inputs=": inputs,
+                f"an argument of {name} has its path": [file for pickled in arguments for file in pickled.attachments if file.name],
+                f"a variable of {name} has its path": [*stored.attachments, *changed.attachments],
+                "an imported module": [file for file in modules if not file.name.startswith(f"{__package__}/")],
+                "part of an imported package": additions,
+            },
         )
         calls = [Call(function, pickled, index) for index, pickled in enumerate(arguments)]
-        self._sent.add(inputs, "matches inputs=")
-        self._sent.add((file for pickled in arguments for file in pickled.attachments), f"an argument of {name} has its path")
-        self._sent.add((*stored.attachments, *changed.attachments), f"a variable of {name} has its path")
-        self._sent.add((file for file in modules if not file.name.startswith(f"{__package__}/")), "an imported module")
-        self._sent.add(additions, "part of an imported package")
         self._announce_attributes(attributes)
         self._warn_of_variables(name, pickler.environ)
         self._warn_of_generators(name, [*stored.generators], attributes, arguments)

@@ -1,11 +1,14 @@
-"""Shows progress, notes and the calls' output on standard error."""
+"""Shows progress, notes, questions and the calls' output on standard error."""
 
 import contextlib
+import os
 import re
 import shutil
+import stat
 import sys
 import threading
 import time
+from typing import TextIO
 
 # Work that ends sooner than this shows no progress, unless a call fails.
 QUIET_SECONDS = 2.0
@@ -56,6 +59,13 @@ class Progress:
             if text:
                 self._write(printable(text).removesuffix("\n") + "\n")
 
+    def ask(self, question: str, keyboard: TextIO) -> bool:
+        """Report whether the user answers yes. Other output waits meanwhile."""
+        with self._lock:
+            self._write(f"idlegrid: {question} [y/N] ")
+            self._width = 0  # The answer ends the line.
+            return keyboard.readline().strip().lower() in ("y", "yes")
+
     def update(self, done: int, total: int, reason: str, is_over: bool, failed: int = 0) -> None:
         """reason explains why calls wait, or is empty. Failed and cancelled calls are not done."""
         with self._lock:
@@ -82,6 +92,14 @@ class Progress:
             with contextlib.suppress(OSError, ValueError):  # The calls must finish even if standard error is closed.
                 sys.stderr.write(erase + text)
                 sys.stderr.flush()
+
+
+def open_keyboard() -> contextlib.AbstractContextManager[TextIO | None]:
+    """Open the terminal for an answer, or give None if there is no user to ask. As in gridctl, piped data is never the answer."""
+    with contextlib.suppress(OSError, ValueError, AttributeError):  # A stream is closed or replaced, or the process has no terminal.
+        if sys.stderr.isatty() and (sys.stdin.isatty() or not stat.S_ISCHR(os.fstat(sys.stdin.fileno()).st_mode)):
+            return open("CONIN$" if os.name == "nt" else "/dev/tty", errors="replace")
+    return contextlib.nullcontext()
 
 
 def _is_screen() -> bool:

@@ -1,6 +1,7 @@
 package ctl
 
 import (
+	"bytes"
 	"context"
 	"path/filepath"
 	"strings"
@@ -105,9 +106,13 @@ func (a *app) readJob(ctx context.Context, path string, download bool) (*loadedJ
 	if err != nil {
 		return nil, err
 	}
+	stdin := a.stdin
+	if a.oneLine != nil {
+		stdin = bytes.NewReader(a.oneLine.YAML)
+	}
 	var job *loadedJob
 	if err := jobfile.Interruptibly(ctx, func() error {
-		file, err := jobfile.Read(a.stdin, path, a.allow...)
+		file, err := jobfile.Read(stdin, path, a.allow...)
 		if err != nil {
 			return err
 		}

@@ -2,7 +2,6 @@ package ctl
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
@@ -120,7 +119,7 @@ func (a *app) parallel(ctx context.Context, args []string, o parallelOptions) (e
 	if err != nil {
 		return err
 	}
-	a.stdin, a.env = bytes.NewReader(translated.YAML), nil
+	a.env = nil
 	a.oneLine = &oneLineJob{Job: translated, printCommands: o.printCommands}
 	for _, note := range translated.Notes {
 		a.sayRoutine("%s", note)
@@ -190,7 +189,7 @@ func (a *app) printCommands(ctx context.Context) error {
 		return err
 	}
 	contents := loaded.file.Sent(nil)
-	a.say("would send %s", a.reviewSent(&contents))
+	a.say("would send %s", a.reviewSent(&contents).Summary)
 	rows := sentRows(contents, len(contents.Files))
 	if _, named := jobfile.DescribeMissing(loaded.notSent()); len(named) < len(loaded.notSent()) {
 		rows = append(rows, missingRows(loaded.notSent())...)

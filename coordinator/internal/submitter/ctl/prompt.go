@@ -4,7 +4,9 @@ import (
 	"bufio"
 	"context"
 	"fmt"
+	"io"
 	"os"
+	"runtime"
 	"strings"
 
 	"golang.org/x/term"
@@ -21,13 +23,39 @@ func (a *app) ask(ctx context.Context, question string, unasked bool) (bool, err
 	if !a.mayAsk() {
 		return unasked, nil
 	}
+	return a.askOn(ctx, a.stdin, question)
+}
+
+// askDespitePipe is ask for a command that takes data from standard input. If that is a pipe or a file, the answer comes from the
+// process's terminal. A script prevents the question by redirecting standard error, or standard input from the null device.
+func (a *app) askDespitePipe(ctx context.Context, question string, unasked bool) (bool, error) {
+	in, isFile := a.stdin.(*os.File)
+	if !isFile || !isTerminal(a.stderr) {
+		return unasked, nil
+	}
+	if info, err := in.Stat(); err != nil || info.Mode()&os.ModeCharDevice != 0 {
+		return a.ask(ctx, question, unasked)
+	}
+	device := "/dev/tty"
+	if runtime.GOOS == "windows" {
+		device = "CONIN$"
+	}
+	keyboard, err := os.Open(device)
+	if err != nil {
+		return unasked, nil //nolint:nilerr // The process is detached from its terminal.
+	}
+	defer func() { go keyboard.Close() }() // After an interrupt, Close may wait for the pending read.
+	return a.askOn(ctx, keyboard, question)
+}
+
+func (a *app) askOn(ctx context.Context, keyboard io.Reader, question string) (bool, error) {
 	if _, err := fmt.Fprintf(a.stderr, "%s [y/N] ", question); err != nil {
 		return false, fmt.Errorf("ask: %w", err)
 	}
 	answer := make(chan string, 1)
 	// Nothing ends the reading of a terminal: after an interrupt it goes on until the process has ended.
 	go func() {
-		line, _ := bufio.NewReader(a.stdin).ReadString('\n') // no line is no yes
+		line, _ := bufio.NewReader(keyboard).ReadString('\n') // no line is no yes
 		answer <- line
 	}()
 	select {

@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -41,6 +44,18 @@ func openTerminal(t *testing.T) (person, program *os.File) {
 // onTerminal runs gridctl for a person who answers its question, and returns what they saw.
 func onTerminal(t *testing.T, answer string, args ...string) string {
 	t.Helper()
+	var stdout bytes.Buffer
+	var code int
+	seen := answering(t, answer, func(terminal *os.File) { code = ctl.Main(args, terminal, &stdout, terminal) })
+	if code != 0 || stdout.Len() > 0 {
+		t.Errorf("%q: exit code %d, standard output %q, on the terminal %q", args, code, &stdout, seen)
+	}
+	return seen
+}
+
+// answering calls run with a terminal, answers the first question there, and returns the terminal's text.
+func answering(t *testing.T, answer string, run func(terminal *os.File)) string {
+	t.Helper()
 	person, program := openTerminal(t)
 	screen := make(chan string)
 	go func() {
@@ -58,16 +73,11 @@ func onTerminal(t *testing.T, answer string, args ...string) string {
 			}
 		}
 	}()
-	var stdout bytes.Buffer
-	code := ctl.Main(args, program, &stdout, program)
+	run(program)
 	if err := program.Close(); err != nil {
 		t.Error(err)
 	}
-	seen := <-screen
-	if code != 0 || stdout.Len() > 0 {
-		t.Errorf("%q: exit code %d, standard output %q, on the terminal %q", args, code, &stdout, seen)
-	}
-	return seen
+	return <-screen
 }
 
 // TestAPersonIsAsked: at a terminal, cancel and results ask before they end a job, and anything but yes is no.
@@ -100,6 +110,51 @@ func TestAPersonIsAsked(t *testing.T) {
 	} {
 		if seen := onTerminal(t, step.answer, step.args...); !strings.Contains(seen, "? [y/N] ") || !strings.Contains(seen, step.want) {
 			t.Errorf("%q, answered %q: %q, expected %q", step.args, step.answer, seen, step.want)
+		}
+	}
+}
+
+func TestQuestionBeforeSendingPrivateFiles(t *testing.T) {
+	grid, dir := ctl.NewGrid(t), t.TempDir()
+	t.Setenv("GRID_CONFIG", filepath.Join(t.TempDir(), "login"))
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	t.Setenv("TERM", "xterm")
+	const job = "name: private\nprogram: nothing.wasm\nunits: 1\nreuse: true\n"
+	writeFile(t, filepath.Join(dir, "nothing.wasm"), modules["nothing.wasm"])
+	writeFile(t, filepath.Join(dir, "credentials.json"), "{}")
+	writeFile(t, filepath.Join(dir, "job.yaml"), job+"inputs: '*.json'")
+	writeFile(t, filepath.Join(dir, "named.yaml"), job+"inputs: ['*.json', credentials.json]")
+	const refused, submitted = `(?s)credentials.json.*hint: .*\[y/N\].*nothing was sent.*exit code 1`, `(?s)submitted private.*exit code 0`
+	for _, step := range []struct {
+		command, answer string
+		asks            bool
+		want            string
+	}{
+		{"gridctl login " + grid.Token(identity.Grant{Role: peer.Submitter}, time.Hour), "", false, "exit code 0"},
+		{"gridctl submit job.yaml", "", true, refused},
+		{"yes | gridctl submit job.yaml", "n", true, refused},
+		{"gridctl parallel 'cat *.json' ::: 1", "", true, refused},
+		{"echo y | gridctl parallel 'cat *.json'", "", true, refused},
+		{"echo y | gridctl parallel --pipe 'cat - *.json'", "", true, refused},
+		{"gridctl submit job.yaml --dry-run", "", false, "may be private"},
+		{"gridctl status -o name 2>/dev/null", "", false, "^exit code 0"},
+		{"gridctl submit -f - <job.yaml", "y", true, submitted},
+		{"gridctl submit named.yaml && gridctl cancel private --yes", "", false, submitted},
+		{"gridctl submit job.yaml </dev/null", "", false, "(?s)may be private.*" + submitted},
+		{"gridctl submit job.yaml 2>&1 | cat", "", false, "(?s)may be private.*" + submitted},
+		{"gridctl run job.yaml", "", false, "exit code 0"},
+		{"gridctl submit job.yaml", "", false, "no unit has to run"},
+	} {
+		seen := answering(t, step.answer, func(terminal *os.File) {
+			cmd := exec.CommandContext(t.Context(), "sh", "-c", step.command+"; echo exit code $?")
+			cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr = dir, terminal, terminal, terminal
+			cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
+			if err := cmd.Run(); err != nil {
+				t.Error(err)
+			}
+		})
+		if strings.Contains(seen, "[y/N]") != step.asks || !regexp.MustCompile(step.want).MatchString(seen) {
+			t.Errorf("%s, answered %q: %q, expected %q and a question: %t", step.command, step.answer, seen, step.want, step.asks)
 		}
 	}
 }

@@ -1,6 +1,8 @@
 package ctl
 
 import (
+	"context"
+	"errors"
 	"fmt"
 
 	"idlegrid/coordinator/internal/submitter/sent"
@@ -9,8 +11,8 @@ import (
 // listedFiles is the number of files that validate lists without -o wide.
 const listedFiles = 20
 
-// reviewSent prints the warnings about a job's files, and returns the job's summary. For a one-line job it updates the files' reasons.
-func (a *app) reviewSent(j *sent.Job) (summary string) {
+// reviewSent prints the warnings about a job's files, and returns the job's description. For a one-line job it updates the files' reasons.
+func (a *app) reviewSent(j *sent.Job) sent.Description {
 	remedy := "give it an entry of its own in inputs"
 	if a.oneLine != nil {
 		j.Files = a.oneLine.Explain(j.Files)
@@ -22,7 +24,22 @@ func (a *app) reviewSent(j *sent.Job) (summary string) {
 		a.warn(d.Warning)
 		a.hint("to keep such a file here, move it or narrow the folder or glob; to send it without this warning, " + remedy)
 	}
-	return clean(d.Summary)
+	d.Summary = clean(d.Summary)
+	return d
+}
+
+// confirmUpload describes a job before its upload. On a terminal, the user must first agree to send files that look private.
+func (a *app) confirmUpload(ctx context.Context, j sent.Job) error {
+	d := a.reviewSent(&j)
+	if d.Warning != "" {
+		if yes, err := a.askDespitePipe(ctx, "send the job with these files?", true); err != nil {
+			return err
+		} else if !yes {
+			return errors.New("nothing was sent, because the job includes files that may be private")
+		}
+	}
+	a.say("sending %s", d.Summary)
+	return nil
 }
 
 // sentRows lists the first files of a job with their reasons, and the folders that are sent without files.

@@ -141,7 +141,7 @@ func (a *app) submitLoaded(ctx context.Context, g *gridclient.Client, loaded *lo
 		Select: func(build *manifest.Build) (*job.Selection, error) {
 			return a.selectUnits(ctx, g, build, job.SelectOptions{Fresh: o.fresh})
 		},
-		Announce: func(j sent.Job) { a.say("sending %s", a.reviewSent(&j)) },
+		Announce: func(j sent.Job) error { return a.confirmUpload(ctx, j) },
 		Upload: func(m *manifest.Manifest, upload func() error) error {
 			if advice := loaded.support[spec.Program].Advice; advice != "" && m.CheckpointEvery() != 0 {
 				a.say("%s: %s", spec.Program, advice)

@@ -166,7 +166,7 @@ func (a *app) newJobView(job *loadedJob) *jobView {
 		}
 	}
 	v.Sent, v.NotSent = job.file.Sent(build), job.notSent()
-	v.summary = a.reviewSent(&v.Sent)
+	v.summary = a.reviewSent(&v.Sent).Summary
 	if m.Combine != nil {
 		c := newProgramView(spec.CombineProgram, m.Combine.Program, m.Combine.Args)
 		v.Combine = &c

@@ -21,8 +21,8 @@ type SubmitOptions struct {
 	Select func(*manifest.Build) (*Selection, error)
 	// Read runs a step that reads the job's files, for example to show its progress. action describes the step.
 	Read func(action string, step func() error) error
-	// Announce receives the files and variables that are about to be uploaded.
-	Announce func(sent.Job)
+	// Announce receives the files and variables that are about to be uploaded. Its error ends the submission before that.
+	Announce func(sent.Job) error
 	// Upload runs the upload of a job with this public manifest.
 	Upload func(m *manifest.Manifest, upload func() error) error
 	// Withdraw is that of gridclient.SubmitOptions.
@@ -96,7 +96,9 @@ func Submit(ctx context.Context, client *gridclient.Client, file *jobfile.File, 
 	if o.Announce != nil {
 		contents := file.Sent(changed)
 		contents.Machines = len(s.group.GetMachines())
-		o.Announce(contents)
+		if err := o.Announce(contents); err != nil {
+			return nil, err
+		}
 	}
 	return &s.Submitted, s.upload(ctx, changed)
 }
