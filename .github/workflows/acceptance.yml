@@ -10,7 +10,7 @@ permissions:
   contents: read
 
 env:
-  PREVIOUS_RELEASE: b0002533
+  PREVIOUS_RELEASE: 432b12d1
 
 jobs:
   packages:

@@ -9,6 +9,7 @@ releases=(
   cd536ab336b297fc59e481c82ff5afe95ebc2971
   83480f6fe5ba9f91578605f8a3ee72268cd7b420
   b00025338ce2f844d1988a52c4125fe4546c4bcc
+  432b12d1ca1d109d30cbe1e85558dff5adc17ece
 )
 
 # Regular expressions for the lines of apidiff that are accepted.

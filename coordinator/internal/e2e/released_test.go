@@ -20,9 +20,18 @@ const (
 	secondRelease = "cd536ab336b297fc59e481c82ff5afe95ebc2971"
 	thirdRelease  = "83480f6fe5ba9f91578605f8a3ee72268cd7b420"
 	fourthRelease = "b00025338ce2f844d1988a52c4125fe4546c4bcc"
+	fifthRelease  = "432b12d1ca1d109d30cbe1e85558dff5adc17ece"
 )
 
-var releases = []string{firstRelease, secondRelease, thirdRelease, fourthRelease}
+var releases = []string{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease}
+
+// nightlyIfSuperseded moves a test to the nightly suite if a later release has the same protocol revision.
+func nightlyIfSuperseded(t *testing.T, commit string) {
+	t.Helper()
+	if commit == fourthRelease {
+		testenv.Nightly(t)
+	}
+}
 
 // buildingRelease keeps parallel tests from building a release twice.
 var buildingRelease sync.Mutex
