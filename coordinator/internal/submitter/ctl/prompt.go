@@ -42,7 +42,7 @@ func (a *app) askDespitePipe(ctx context.Context, question string, unasked bool)
 	}
 	keyboard, err := os.Open(device)
 	if err != nil {
-		return unasked, nil //nolint:nilerr // The process is detached from its terminal.
+		return unasked, nil // The process is detached from its terminal.
 	}
 	defer func() { go keyboard.Close() }() // After an interrupt, Close may wait for the pending read.
 	return a.askOn(ctx, keyboard, question)
