@@ -205,7 +205,7 @@ func (l *loader) job(top yamlfile.Field) {
 	l.platforms(f)
 	l.packages(f)
 	l.imports()
-	l.stdinAsFile()
+	l.warnOfStdinName()
 	l.reuse(f["reuse"])
 	l.companions()
 	l.folders(f["folders"])

@@ -7,10 +7,9 @@ import (
 	"strings"
 )
 
-// stdinAsFile handles a job that refers by name to a file which its units get only as standard input. If the job evidently opens the
-// file, the units get it too. Otherwise there is a warning: the name may be a label or an output, and a further input would change the
-// seeds and saved results of such a job.
-func (l *loader) stdinAsFile() {
+// warnOfStdinName warns about a job that refers by name to a file which its units get only as standard input. The file is not added,
+// because the name may be a label or an output, and a further input would change the seeds or results of such a job.
+func (l *loader) warnOfStdinName() {
 	stdin := l.table.Stdin
 	if len(l.Problems) > 0 || stdin == "" || slices.Contains(l.table.Inputs, stdin) || !l.someUnitLacksStdinFile() {
 		return
@@ -25,17 +24,15 @@ func (l *loader) stdinAsFile() {
 	mention := slices.IndexFunc(names, func(name string) bool {
 		return regexp.MustCompile(`(^|[^$]|\$\b)`+regexp.QuoteMeta(name)+`($|\W)`).MatchString(code) || name != stdin && l.inputsMention(name)
 	})
+	if mention < 0 {
+		return
+	}
 	label := "ignore this warning"
-	if l.spec.split != nil && stdin == "${"+blockColumn+"}" { // A block's path has no folder.
-		names, label = append(names, "${block.name}", Column{Name: "block.name"}.Variable()), "use ${block.name} instead"
+	if l.spec.split != nil && stdin == "${"+blockColumn+"}" {
+		label = "use ${block.name} instead"
 	}
-	switch {
-	case evidentlyReads(code, names):
-		l.table.Inputs = append(l.table.Inputs, stdin)
-	case mention >= 0:
-		l.note(`the job uses %s, but that file is only the unit's standard input and cannot be opened: to open it, write inputs: [%q] `+
-			"and stdin: %[2]s; if it needs only the name, %s", names[mention], stdin, label)
-	}
+	l.note(`the job uses %s, but that file is only the unit's standard input and cannot be opened: to open it, write inputs: [%q] `+
+		"and stdin: %[2]s; if it needs only the name, %s", names[mention], stdin, label)
 }
 
 func (l *loader) someUnitLacksStdinFile() bool {

@@ -16,19 +16,18 @@ func TestStandardInputThatIsUsedByName(t *testing.T) {
 		rows  = "units: {parameters: {in: [a.txt]}}\nstdin: ${in}\n"
 	)
 	for _, c := range []struct{ keys, script, want string }{
-		{split + `command: [sh, -c, 'sort -u "$GRID_PARAM_block" | wc -l']`, "", "file"},
-		{split + `command: [sh, -c, 'tool <$${GRID_PARAM_block}']`, "", "file"},
-		{split + `command: sort ${block.name}`, "", "file"},
-		{shell, `LC_ALL=C awk '$1 > 2 {n++; print}' "${GRID_PARAM_block}" >"$GRID_PARAM_block.out"`, "file"},
-		{shell, "f=\"$GRID_PARAM_block\" # the input\nn=$(wc -l $f)", "file"},
-		{shell + "\nenv: {IN: '${block.name}'}", `cat "$IN"`, "file"},
-		{py, `rows = open(os.environ["GRID_PARAM_block"], newline="")`, "file"},
-		{py, "path: Path = Path(os.getenv('GRID_PARAM_block'))\nprint(path.read_text())", "file"},
-		{split + "command: Rscript s.R", "f <- Sys.getenv(\"GRID_PARAM_block\")\nread.csv(f)", "file"},
-		{rows + "command: sort ${in}", "", "file"},
-		{rows + "command: sh s.sh", `sort "$GRID_PARAM_in"`, "file"},
+		{split + `command: [sh, -c, 'sort -u "$GRID_PARAM_block" | wc -l']`, "", "warning"},
+		{split + `command: [sh, -c, 'tool <$${GRID_PARAM_block}']`, "", "warning"},
+		{shell, `LC_ALL=C awk '$1 > 2 {n++; print}' "${GRID_PARAM_block}" >"$GRID_PARAM_block.out"`, "warning"},
+		{shell, "f=\"$GRID_PARAM_block\" # the input\nn=$(wc -l $f)", "warning"},
+		{py, `rows = open(os.environ["GRID_PARAM_block"], newline="")`, "warning"},
+		{py, "path: Path = Path(os.getenv('GRID_PARAM_block'))\nprint(path.read_text())", "warning"},
+		{split + "command: Rscript s.R", "f <- Sys.getenv(\"GRID_PARAM_block\")\nread.csv(f)", "warning"},
+		{rows + "command: sort ${in}", "", "warning"},
+		{rows + "command: sh s.sh", `sort "$GRID_PARAM_in"`, "warning"},
 
 		// These may be correct as they are, so their seeds must stay.
+		{shell, `awk -v o="$GRID_PARAM_block" '{print >> o}'; wc -l "$GRID_PARAM_block"`, "warning"},
 		{shell, `tool "$GRID_PARAM_block"`, "warning"},
 		{shell, `wc -l; echo cat "$GRID_PARAM_block"`, "warning"},
 		{shell, `awk -v label="$GRID_PARAM_block" 1`, "warning"},
@@ -41,6 +40,7 @@ func TestStandardInputThatIsUsedByName(t *testing.T) {
 		{split + "program: s.wasm", "\x00GRID_PARAM_blockHOME", "warning"},
 		{rows + "command: tool ${in}", "", "warning"},
 
+		{shell + "\ninputs: ['${block}']\nstdin: ${block}", `sort "$GRID_PARAM_block"`, "file"},
 		{shell, `block=a; sort ${block}`, ""},
 		{shell + " ${block.name}", `sort >"$GRID_PARAM_block_name"`, ""},
 		{rows + "command: sort ${in}\ninputs: a.txt", "", ""},

@@ -19,6 +19,8 @@ func TestReleasedAgentsReadCurrentTables(t *testing.T) {
 	job := g.path("project", "job.yaml")
 	g.put(job, `name: blocks
 command: [sh, -c, 'echo $GRID_UNIT $(sort -u "$GRID_PARAM_block" | wc -l) $(wc -l)']
+inputs: ['${block}']
+stdin: ${block}
 units: {split: words.txt, records: 3, header: 0}
 reuse: true
 `)
