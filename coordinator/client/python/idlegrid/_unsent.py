@@ -27,6 +27,7 @@ TRIALS_PER_JOB = 3
 class _Trials:
     """The trial runs of one version of a function's code."""
 
+    first_round: "weakref.ref[Function]"  # A map may take several jobs, of which the first runs only its first calls.
     reviews: list[Mapping[str, object]] = field(default_factory=list)  # the requests that had their observations
     found: set[str] = field(default_factory=set)  # the files that those have named
     is_repeated: bool = False
@@ -69,7 +70,8 @@ class Unsent:
             work.shared.update(_names([*function.attachments, *(attachment for attachment in own if not attachment.key)]))
             work.per_call.update(_names(attachment for attachment in own if attachment.key))
             work.scripts.update(scripts)
-            self._trials[function] = work.trials.setdefault(frozenset(script.version for script in scripts), _Trials())
+            versions = frozenset(script.version for script in scripts)
+            self._trials[function] = work.trials.setdefault(versions, _Trials(weakref.ref(function)))
             if work.size() > before:
                 self._unchecked.add(key)
             self._lacks.update((lack, f"{function.name}: {lack.reason}") for lack in lacks)
@@ -90,7 +92,7 @@ class Unsent:
         self._warn(lacks)
 
     def need_trials(self, functions: Iterable[Function]) -> set[Function]:
-        """Return the functions that no trial run has observed yet.
+        """Return the functions that are in their first round, or that no trial run has observed yet.
 
         A function is observed a second time if a file that it looked for has appeared since, such as one that its earlier calls wrote.
         """
@@ -99,7 +101,7 @@ class Unsent:
         for trials in set(trials_of.values()):
             if not trials.is_repeated and self._has_new_files(trials):
                 trials.reviews, trials.is_repeated = [], True
-        return {function for function, trials in trials_of.items() if not trials.reviews}
+        return {function for function, trials in trials_of.items() if not trials.reviews or trials.first_round() is function}
 
     def _has_new_files(self, trials: _Trials) -> bool:
         answers = (self._ask("review", unit) for unit in trials.reviews if unit["observation"] != "{}")

@@ -127,6 +127,15 @@ class Files(HomeTest):
                 grid.submit(lambda: "other code of the same name").result()
         self.assertEqual(self.rounds_with_trials(), [0, 1, 4])
 
+    def test_all_jobs_of_the_first_map_get_trials(self):
+        self.grid.observation = "{}"
+        with mock.patch("idlegrid._chunks.PROBE_SECONDS", 0), self.executor() as grid:
+            list(grid.map(abs, range(10)))
+            jobs = len(self.grid.jobs)
+            list(grid.map(abs, range(10)))
+        self.assertGreater(jobs, 1)
+        self.assertEqual(self.rounds_with_trials(), list(range(jobs)))
+
     def test_trials_are_repeated_once_if_a_missing_file_appears(self):
         self.grid.observation = '{"missing": ["1.ini", "3.ini"]}'
         with self.executor() as grid:
