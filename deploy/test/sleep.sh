@@ -9,9 +9,9 @@ cd "$(dirname "$0")/../.."
 scripts=deploy/test/sleep
 folder=bin/sleep-test
 run=$folder/run
-limit=$((23 * 60 + 30)) # The report and the clean-up fit into the rest of 25 minutes.
+limit=$((28 * 60 + 30)) # The report and the clean-up fit into the rest of 30 minutes.
 export PACKAGE=$PWD/bin/packages/gridagent_${VERSION:?run this script with make sleep-test}_amd64.deb
-read -ra parts <<<"${PARTS-busy unannounced timer paused}"
+read -ra parts <<<"${PARTS-busy unannounced timer paused lookups}"
 fail() { echo "sleep.sh: $*" >&2 && exit 1; }
 
 [ "$(uname -sm)" = 'Linux x86_64' ] || fail "the guest's image can be built only on Linux for amd64"

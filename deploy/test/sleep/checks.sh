@@ -7,6 +7,7 @@
 #   late          the same if the agent sees logind's signal only after the resume; not run by default
 #   timer         the PC wakes by its timer, finds no work, and sleeps again
 #   paused        neither a packet nor the timer wakes a paused PC
+#   lookups       the PC suspends at once under a running and under a paused unit that looks up files in a loop
 #
 # usage: checks.sh [--validate] PART...
 set -Eeuo pipefail
@@ -199,6 +200,32 @@ part_paused() {
   wake_by_key
   guest 'gridagent resume'
   expect_results
+}
+
+# suspend_under_lookups COMMAND submits a unit that looks up a file in a loop, and then suspends the guest with the command.
+suspend_under_lookups() {
+  local values=(1) unit=": {}; ln -s /bin/sh /tmp/lookups; /tmp/lookups -c 'while [ ! -e stop ]; do :; done'"
+  begin $rare_spacing
+  submit
+  suspend_guest "until pgrep -x lookups; do sleep 0.2; done; $1"
+  wake_by_key
+  guest 'ethtool -s eth0 wol g; gridagent resume >/dev/null; dmesg | grep "Freezing user space processes .*elapsed" | tail -n 1'
+  [ "$(guest 'cat /sys/power/suspend_stats/failed_freeze')" = 0 ] || fail "the kernel could not freeze all tasks"
+}
+
+cancel_lookups() {
+  vm gridctl cancel --yes "$job_name"
+  within 90 "the loop did not end" guest '! pgrep -x lookups >/dev/null'
+  within 60 "gridctl did not end" job_ended
+}
+
+part_lookups() {
+  check "the guest suspends under a running unit"
+  suspend_under_lookups 'echo mem >/sys/power/state' # Through logind, the agent would first freeze the unit.
+  cancel_lookups
+  check "the guest suspends under a paused unit"
+  suspend_under_lookups 'gridagent pause && pgrep -x lookups && systemctl suspend'
+  cancel_lookups
 }
 
 for part in "$@"; do
