@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"runtime"
+	"sync"
 	"time"
 
 	"idlegrid/agent/executor/internal/child"
@@ -15,7 +16,10 @@ import (
 // trialGrace is the time that a sandbox gets to set up a trial run and to end it, before it is killed.
 const trialGrace = 3 * time.Second
 
-var errTrialStopped = errors.New("the machine is needed for something else")
+var (
+	errTrialStopped = errors.New("the agent is pausing, suspending or stopping its units")
+	errSandboxEnded = errors.New("the sandbox ended with the unit")
+)
 
 // needsTrial reports whether a run with this result is followed by a trial run.
 func (u *Unit) needsTrial(r *Result) bool {
@@ -26,6 +30,9 @@ func (u *Unit) needsTrial(r *Result) bool {
 // runTrial repeats the unit that a sandbox has just finished, from its beginning, and returns the encoded jobs.Observation. Observing
 // slows a program down and can make its system calls fail, so nothing else of this run is used. Its CPU time counts as overhead.
 func (p *process) runTrial(ctx context.Context, u *Unit, finished *gridv1.ExecutorRun) (string, error) {
+	if !p.usable() {
+		return "", errSandboxEnded
+	}
 	if !p.beginTrial() {
 		return "", errTrialStopped
 	}
@@ -35,15 +42,17 @@ func (p *process) runTrial(ctx context.Context, u *Unit, finished *gridv1.Execut
 		Args: finished.GetArgs(), Env: finished.GetEnv(), Inputs: finished.GetInputs(), Stdin: finished.GetStdin(),
 		ObserveUs: uint64(limit.Microseconds()),
 	}
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	go func(now <-chan struct{}) {
+	watcher.Go(func() {
 		select {
-		case <-now: // The machine is about to sleep or shut down, and the unit's result is not stored yet.
+		case <-u.Now: // The machine is about to sleep or shut down, and the unit's result is not stored yet.
 			cancel(errTrialStopped)
 		case <-ctx.Done():
 		}
-	}(u.Now)
+	})
 	defer p.limited(ctx, limit+jobs.TrialWait+trialGrace)()
 
 	done, err := p.exchange(request, new(receiver))
@@ -61,11 +70,11 @@ func (p *process) runTrial(ctx context.Context, u *Unit, finished *gridv1.Execut
 	return child.Text(done.GetObservation()), nil
 }
 
-// beginTrial has freeze kill the child until endTrial. It reports false if the child is already frozen or dead.
+// beginTrial has freeze kill the child until endTrial. It reports false if the child is already frozen.
 func (p *process) beginTrial() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.inTrial = !p.isFrozenNow() && p.dead == nil
+	p.inTrial = !p.isFrozenNow()
 	return p.inTrial
 }
 

@@ -48,18 +48,17 @@ func (l *loader) someUnitLacksStdinFile() bool {
 	return false
 }
 
-// code returns the job's command, its variables as assignments, and its scripts.
+// code returns the job's command, its variables' values, and its scripts.
 func (l *loader) code() string {
 	j := &l.spec.Job
 	lines := []string{strings.Join(j.Args, " ")}
 	if j.IsNative() {
-		lines = append(lines, shellScript(j.Args))
 		if i := slices.IndexFunc(l.table.Columns, func(c Column) bool { return c.Name == commandColumn(j.Args) }); i >= 0 {
 			lines = append(lines, l.table.Columns[i].Values...)
 		}
 	}
 	for _, v := range j.Env {
-		lines = append(lines, v.Name+"="+v.Value)
+		lines = append(lines, v.Value)
 	}
 	// A script has no placeholders, so its ${ is escaped as in job.yaml.
 	return strings.Join(append(lines, strings.ReplaceAll(l.scriptText, "${", "$${")), "\n")

@@ -202,7 +202,7 @@ part_paused() {
   expect_results
 }
 
-# suspend_under_lookups COMMAND submits a unit that looks up a file in a loop, and then suspends the guest with the command.
+# suspend_under_lookups COMMAND submits a unit that looks up a file in a loop, suspends the guest with the command, and cancels the job.
 suspend_under_lookups() {
   local values=(1) unit=": {}; ln -s /bin/sh /tmp/lookups; /tmp/lookups -c 'while [ ! -e stop ]; do :; done'"
   begin $rare_spacing
@@ -211,9 +211,6 @@ suspend_under_lookups() {
   wake_by_key
   guest 'ethtool -s eth0 wol g; gridagent resume >/dev/null; dmesg | grep "Freezing user space processes .*elapsed" | tail -n 1'
   [ "$(guest 'cat /sys/power/suspend_stats/failed_freeze')" = 0 ] || fail "the kernel could not freeze all tasks"
-}
-
-cancel_lookups() {
   vm gridctl cancel --yes "$job_name"
   within 90 "the loop did not end" guest '! pgrep -x lookups >/dev/null'
   within 60 "gridctl did not end" job_ended
@@ -222,10 +219,8 @@ cancel_lookups() {
 part_lookups() {
   check "the guest suspends under a running unit"
   suspend_under_lookups 'echo mem >/sys/power/state' # Through logind, the agent would first freeze the unit.
-  cancel_lookups
   check "the guest suspends under a paused unit"
   suspend_under_lookups 'gridagent pause && pgrep -x lookups && systemctl suspend'
-  cancel_lookups
 }
 
 for part in "$@"; do

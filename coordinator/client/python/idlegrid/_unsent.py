@@ -98,7 +98,7 @@ class Unsent:
         """
         with self._lock:
             trials_of = {function: self._trials[function] for function in functions}
-        for trials in set(trials_of.values()):
+        for trials in {trials for function, trials in trials_of.items() if trials.first_round() is not function}:
             if not trials.is_repeated and self._has_new_files(trials):
                 trials.reviews, trials.is_repeated = [], True
         return {function for function, trials in trials_of.items() if not trials.reviews or trials.first_round() is function}
