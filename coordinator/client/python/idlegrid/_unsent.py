@@ -17,20 +17,10 @@ from ._files import OUTSIDE_FOLDER, Attachment, files_in
 from ._progress import MAX_LISTED, listing
 from ._scripts import Script
 from ._server import Event, Server
+from ._trials import Trials, new_trials
 
 # The reasons of observed files are sentences that start with this.
 SUBJECT = "a call"
-TRIALS_PER_JOB = 3
-
-
-@dataclass(eq=False)
-class _Trials:
-    """The trial runs of one version of a function's code."""
-
-    first_round: "weakref.ref[Function]"  # A map may take several jobs, of which the first runs only its first calls.
-    reviews: list[Mapping[str, object]] = field(default_factory=list)  # the requests that had their observations
-    found: set[str] = field(default_factory=set)  # the files that those have named
-    is_repeated: bool = False
 
 
 @dataclass
@@ -40,7 +30,7 @@ class _Work:
     shared: set[str] = field(default_factory=set)
     per_call: set[str] = field(default_factory=set)
     scripts: set[Script] = field(default_factory=set)
-    trials: dict[frozenset[int], _Trials] = field(default_factory=dict)  # by the versions of the scripts
+    trials: dict[frozenset[int], Trials] = field(default_factory=dict)  # by the versions of the scripts
     # Only the scheduler's thread uses the fields below.
     mentioned: list[dict[str, str]] = field(default_factory=list)  # unsent files that the calls may only write, in gridctl's form
     outputs: set[str] = field(default_factory=set)  # the mentioned names that a unit has returned
@@ -57,7 +47,7 @@ class Unsent:
         self._server, self._notify, self._variables, self._is_public = server, notify, variables, is_public
         self._lock = threading.Lock()
         self._work: dict[tuple[Path, str], _Work] = {}  # by folder and function
-        self._trials: weakref.WeakKeyDictionary[Function, _Trials] = weakref.WeakKeyDictionary()
+        self._trials: weakref.WeakKeyDictionary[Function, Trials] = weakref.WeakKeyDictionary()
         self._unchecked: set[tuple[Path, str]] = set()
         self._lacks: dict[Lack, str] = {}  # each with its cause
         self._reported: set[str] = set()  # names and causes
@@ -71,7 +61,11 @@ class Unsent:
             work.per_call.update(_names(attachment for attachment in own if attachment.key))
             work.scripts.update(scripts)
             versions = frozenset(script.version for script in scripts)
-            self._trials[function] = work.trials.setdefault(versions, _Trials(weakref.ref(function)))
+            if versions not in work.trials:
+                files = frozenset((file.name, file.key, file.stamp) for file in files_in([*function.attachments, *own]) if file.name)
+                work.trials[versions] = new_trials((key, versions), hash((files, *self._variables)))
+            self._trials[function] = work.trials[versions]
+            self._trials[function].add_calls(calls)
             if work.size() > before:
                 self._unchecked.add(key)
             self._lacks.update((lack, f"{function.name}: {lack.reason}") for lack in lacks)
@@ -98,12 +92,12 @@ class Unsent:
         """
         with self._lock:
             trials_of = {function: self._trials[function] for function in functions}
-        for trials in {trials for function, trials in trials_of.items() if trials.first_round() is not function}:
+        for trials in {trials for function, trials in trials_of.items() if function not in trials.first_round}:
             if not trials.is_repeated and self._has_new_files(trials):
                 trials.reviews, trials.is_repeated = [], True
-        return {function for function, trials in trials_of.items() if not trials.reviews or trials.first_round() is function}
+        return {function for function, trials in trials_of.items() if not trials.reviews or function in trials.first_round}
 
-    def _has_new_files(self, trials: _Trials) -> bool:
+    def _has_new_files(self, trials: Trials) -> bool:
         answers = (self._ask("review", unit) for unit in trials.reviews if unit["observation"] != "{}")
         try:
             return any(missing["name"] not in trials.found for answer in answers for missing in answer.get("observed", ()))
@@ -126,11 +120,9 @@ class Unsent:
         except (OSError, GridError) as error:
             self._notify(f"warning: cannot check which files the calls lacked: {error}")
             return False
-        with self._lock:
-            trials = self._trials[function]
-        if observation and len(trials.reviews) < TRIALS_PER_JOB:
-            trials.reviews.append(unit)
-            trials.found.update(missing["name"] for missing in answer.get("observed", ()))
+        if observation:
+            with self._lock:
+                self._trials[function].add_review(unit, [missing["name"] for missing in answer.get("observed", ())])
         work.outputs.update(missing["name"] for missing in mentioned if missing not in answer.get("mentioned", ()))
         work.unsettled.update((missing["name"], missing) for missing in answer.get("unsettled", ()))
         # Each call may look for a file of its own, so a function gets one warning for each extension.

@@ -136,6 +136,35 @@ class Files(HomeTest):
         self.assertGreater(jobs, 1)
         self.assertEqual(self.rounds_with_trials(), list(range(jobs)))
 
+    def test_all_jobs_of_the_first_loop_of_submit_calls_get_trials(self):
+        self.grid.observation = "{}"
+        with mock.patch("idlegrid._chunks.PROBE_SECONDS", 0), self.executor() as grid:
+            self.assertEqual([future.result() for future in [grid.submit(abs, -n) for n in range(10)]], list(range(10)))
+            jobs = len(self.grid.jobs)
+            for n in range(10):
+                grid.submit(abs, n)
+        self.assertGreater(jobs, 1)
+        self.assertEqual(self.rounds_with_trials(), list(range(jobs)))
+
+    def test_a_new_executor_repeats_trials_only_for_other_files_or_a_warning(self):
+        self.grid.observation = '{"missing": ["a.ini"]}'
+        for number, changed in enumerate(["input.txt", "other.txt", "other.txt", "input.txt", "other.txt", "a.ini", "other.txt"]):
+            self.write(changed, "x" * number)
+            with self.executor(inputs="input.txt") as grid:
+                grid.submit(abs, number).result()
+        self.assertEqual(self.rounds_with_trials(), [0, 3, 5, 6])
+        self.assertEqual(self.stderr.getvalue().count("this run had 1 warning"), 2)
+
+    def test_a_later_round_may_read_a_mentioned_file(self):
+        self.write("a.ini", "")
+        self.grid.observation = "{}"
+        f = self.script("import os\ndef f(is_final): return is_final and os.path.exists('a.ini')")["f"]
+        with self.executor() as grid:
+            grid.submit(f, False).result()
+            self.assertNotIn("warning", self.stderr.getvalue())
+            grid.submit(f, True).result()
+        self.assert_shown("a.ini (mentioned in f)")
+
     def test_trials_are_repeated_once_if_a_missing_file_appears(self):
         self.grid.observation = '{"missing": ["1.ini", "3.ini"]}'
         with self.executor() as grid:
