@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -28,16 +29,21 @@ func onlyInTrial(t *testing.T, p *executor.Pool, script string) *executor.Unit {
 	return observed(shell(fmt.Sprintf(`echo result; [ "$(%s)" != '%s' ] || exit 0; %s`, countFilters, plain, script)))
 }
 
-// stateOfProcess returns the state of the process with that name, such as "R", or "" if there is none.
-func stateOfProcess(name string) string {
+// findProcess describes the process with that name. Its state is a letter such as "R", or "" if there is no such process.
+func findProcess(name string) (pid int, state string, parent int) {
 	paths, _ := filepath.Glob("/proc/[0-9]*/stat")
 	for _, path := range paths {
 		stat, _ := os.ReadFile(path) // It may have ended.
-		if _, rest, found := strings.Cut(string(stat), "("+name+") "); found {
-			return rest[:1]
+		if _, err := fmt.Sscanf(string(stat), "%d ("+name+") %s %d", &pid, &state, &parent); err == nil {
+			return pid, state, parent
 		}
 	}
-	return ""
+	return 0, "", 0
+}
+
+func stateOfProcess(name string) string {
+	_, state, _ := findProcess(name)
+	return state
 }
 
 // namedLookupLoop returns a script that looks up a file for ever, and the unique name of its process.
@@ -156,6 +162,30 @@ func TestPausesLeaveNoUninterruptibleThread(t *testing.T) {
 			time.Sleep(time.Millisecond) // for some lookups
 		}
 	})
+}
+
+// The kernel cannot freeze a wait that only SIGKILL ends. After a signal, such a wait shows as the state D.
+func TestObservedLookupsWaitInterruptibly(t *testing.T) {
+	p := newPool(t, executor.Options{})
+	script, name := namedLookupLoop()
+	defer background(t, p, program(), onlyInTrial(t, p, script))()
+	var loop, observer int
+	eventually(t, "the trial run", func() bool {
+		loop, _, observer = findProcess(name)
+		return loop != 0
+	})
+	for round := range 100 {
+		// The stopped observer cannot answer a call that it has received, as when the kernel has frozen it first.
+		for _, pid := range []int{observer, loop} {
+			must(t, syscall.Kill(pid, syscall.SIGSTOP))
+			time.Sleep(time.Millisecond)
+		}
+		eventually(t, fmt.Sprint("the loop's stop in round ", round), func() bool { return stateOfProcess(name) == "T" })
+		for _, pid := range []int{observer, loop} {
+			must(t, syscall.Kill(pid, syscall.SIGCONT))
+		}
+		time.Sleep(time.Millisecond) // for some lookups
+	}
 }
 
 // Python's signal handlers do not restart system calls, and os.path.exists takes EINTR for a missing file.
