@@ -129,7 +129,7 @@ func (l *loader) cutFile(name string, s splitter) (names []string, err error) {
 	}
 	split := &splitFile{name: name, info: info, header: head[:c.header], blocks: map[string]section{}}
 	for i, offset := 0, c.header; i < len(c.blocks); i, offset = i+1, c.blocks[i] {
-		block, size := fmt.Sprintf("%s.block-%05d%s", stem(name), i+1, path.Ext(name)), c.blocks[i]-offset
+		block, size := blockName(name, fmt.Sprintf("%05d", i+1)), c.blocks[i]-offset
 		if err := CheckFile(c.header + size); err != nil {
 			return nil, fault(fmt.Sprintf("gives a block that %v", err), "use smaller blocks, or check that the file has line breaks")
 		}
@@ -137,6 +137,17 @@ func (l *loader) cutFile(name string, s splitter) (names []string, err error) {
 	}
 	l.spec.split, l.spec.Described = split, append(l.spec.Described, name)
 	return names, nil
+}
+
+func blockName(file, number string) string { return stem(file) + ".block-" + number + path.Ext(file) }
+
+// StdinBlocks returns a pattern for path.Match that covers the names of the job's blocks, if units get them only as standard input.
+// Otherwise it returns "".
+func (s *Spec) StdinBlocks() string {
+	if s.split == nil || slices.Contains(s.Table.Inputs, "${"+blockColumn+"}") {
+		return ""
+	}
+	return blockName(escapeGlob(s.split.name), "[0-9]*[0-9]")
 }
 
 // cutAsTableOrLines cuts a file as CSV. Unless its name says that it is a table, that is a guess, which is noted where it matters.

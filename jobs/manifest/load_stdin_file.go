@@ -21,14 +21,20 @@ func (l *loader) warnOfStdinName() {
 		}
 	}
 	code := l.code()
-	mention := slices.IndexFunc(names, func(name string) bool {
-		return regexp.MustCompile(`(^|[^$]|\$\b)`+regexp.QuoteMeta(name)+`($|\W)`).MatchString(code) || name != stdin && l.inputsMention(name)
-	})
+	isUsed := func(name string) bool {
+		isVariable := !strings.Contains(name, "${")
+		return regexp.MustCompile(`(^|[^$]|\$\b)`+regexp.QuoteMeta(name)+`($|\W)`).MatchString(code) || isVariable && l.inputsMention(name)
+	}
+	mention, isBlock := slices.IndexFunc(names, isUsed), l.spec.split != nil && stdin == "${"+blockColumn+"}"
 	if mention < 0 {
+		// This name is meant for labels, so only a trial run can warn about it.
+		if isBlock && (isUsed("${block.name}") || isUsed("GRID_PARAM_block_name")) {
+			l.spec.Info = append(l.spec.Info, "${block.name} is only a name, and the block is standard input: to open it as a file, pass ${block}")
+		}
 		return
 	}
 	label := "ignore this warning"
-	if l.spec.split != nil && stdin == "${"+blockColumn+"}" {
+	if isBlock {
 		label = "use ${block.name} instead"
 	}
 	l.note(`the job uses %s, but that file is only the unit's standard input and cannot be opened: to open it, write inputs: [%q] `+

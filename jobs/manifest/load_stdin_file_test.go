@@ -2,6 +2,7 @@ package manifest
 
 import (
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -42,7 +43,9 @@ func TestStandardInputThatIsUsedByName(t *testing.T) {
 
 		{shell + "\ninputs: ['${block}']\nstdin: ${block}", `sort "$GRID_PARAM_block"`, "file"},
 		{shell, `block=a; sort ${block}`, ""},
-		{shell + " ${block.name}", `sort >"$GRID_PARAM_block_name"`, ""},
+		{shell + " ${block.name}", `sort >"$1"`, "information"},
+		{shell, `sort >"$GRID_PARAM_block_name"`, "information"},
+		{shell + " ${block} ${block.name}\nstdin: ${block}", "", "file"},
 		{rows + "command: sort ${in}\ninputs: a.txt", "", ""},
 		{rows + "command: sort ${in}\ninputs: ['${in.stem}.*']", "", ""},
 	} {
@@ -59,6 +62,12 @@ func TestStandardInputThatIsUsedByName(t *testing.T) {
 		}
 		if strings.Contains(strings.Join(spec.Notes, "\n"), "cannot be opened") {
 			got += "warning"
+		}
+		if strings.Contains(strings.Join(spec.Info, "\n"), "is only a name") {
+			got += "information"
+		}
+		if matched, _ := path.Match(spec.StdinBlocks(), "a.block-00001.txt"); matched != (strings.HasPrefix(c.keys, split) && got != "file") {
+			t.Errorf("%q: the blocks on standard input are %q", c.keys, spec.StdinBlocks())
 		}
 		if got != c.want || spec.Table.Stdin == "" {
 			t.Errorf("%q with the script %q: got %q, want %q; stdin %q", c.keys, c.script, got, c.want, spec.Table.Stdin)

@@ -77,7 +77,7 @@ func (d *delivery) run(ctx context.Context, source deliver.Source, hooks deliver
 		return d.explainFill(err)
 	}
 	incomplete := d.showUnits(ctx)
-	d.showLacking(d.Lacking, d.Rows.Len())
+	d.showLacking(d.Lacking, d.Rows.Len(), d.howToCheckUnit(runOptions{}))
 	needsChange := d.showReview()
 	if d.Stage == deliver.Verifying || d.Verification != nil {
 		if err := d.showVerification(d.Verification, err); d.Stage == deliver.Verifying {

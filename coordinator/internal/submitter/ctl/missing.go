@@ -2,6 +2,7 @@ package ctl
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,6 +19,7 @@ var unsendable = map[unsent.Kind]string{
 	unsent.Outside:   "a file must be in the job's folder, and be opened by a relative path",
 	unsent.Attribute: "files keep only their contents and executable bit on the way to the PCs and back, so run that step here",
 	unsent.Private:   "a PC can report any name, so add a hidden file or a credential to the inputs only if you know that your program reads it",
+	unsent.Block:     `to get each block as a file too, write inputs: ["${block}"] and stdin: ${block} in a job.yaml`,
 	unsent.Locale:    "a PC without that locale silently uses C; set LC_ALL=C.UTF-8 to get one result everywhere",
 }
 
@@ -46,9 +48,20 @@ func (a *app) noteMissing(job *loadedJob) {
 func (j *loadedJob) notSent() []unsent.Missing { return slices.Concat(j.review.Mentioned, j.missing) }
 
 // warnOfLacking prints the warnings about the files that one unit lacked.
-func (a *app) warnOfLacking(job *loadedJob, unit uint64, r *results.Result) {
+func (a *app) warnOfLacking(job *loadedJob, o runOptions, r *results.Result) {
 	d := &delivery{app: a, manifest: job.build.Manifest}
-	d.showLacking(deliver.ReviewUnit(job.review, unit, r, d.warnOfObserved), 1)
+	d.showLacking(deliver.ReviewUnit(job.review, o.unit, r, d.warnOfObserved), 1, a.howToCheckUnit(o))
+}
+
+// howToCheckUnit returns the next way to find the files that a unit lacks, after a run with these options.
+func (a *app) howToCheckUnit(o runOptions) string {
+	switch {
+	case o.fullTrial || runtime.GOOS != "linux" || a.oneLine != nil:
+		return "compare one unit's result with a direct run"
+	case o.oneUnit:
+		return "to observe the whole unit, add --full-trial"
+	}
+	return "to observe a whole unit, use gridctl run with --unit 0 --full-trial"
 }
 
 // warnOfObserved prints a warning about a file that an observed unit lacked.
@@ -59,7 +72,7 @@ func (d *delivery) warnOfObserved(m unsent.Missing) {
 }
 
 // showLacking prints the rest of what the units lacked, and how to send it.
-func (d *delivery) showLacking(l *deliver.Lacking, units uint64) {
+func (d *delivery) showLacking(l *deliver.Lacking, units uint64, howToCheck string) {
 	if l == nil {
 		return
 	}
@@ -74,7 +87,7 @@ func (d *delivery) showLacking(l *deliver.Lacking, units uint64) {
 		d.hintAtMissing(named, sent.Job{Group: d.manifest.Group.NameOrEmpty()}.Readers())
 	}
 	if l.ObservedUnits == 0 && d.manifest.IsNative() {
-		d.sayRoutine("no trial run observed a unit to its end, so a missing file may have gone unnoticed")
+		d.sayRoutine("no trial run observed a unit to its end, so a missing file may have gone unnoticed; %s", howToCheck)
 	} else if len(l.Observed) > 0 && l.ObservedUnits < units {
 		d.hint(fmt.Sprintf("only %d of %s were observed, and the others may lack similar files", l.ObservedUnits, count(units, "unit")))
 	}

@@ -177,7 +177,7 @@ func (a *app) runUnit(ctx context.Context, j *localJob, pool results.Pool, o run
 			return err
 		}
 	}
-	a.warnOfLacking(j.loadedJob, o.unit, r)
+	a.warnOfLacking(j.loadedJob, o, r)
 	switch {
 	case o.interrupt > 0 && often.stops == 0:
 		a.say("it was never stopped: it made no checkpoint before its end")

@@ -37,6 +37,7 @@ func (f *File) Missing() (certain []unsent.Missing, _ *unsent.Review, err error)
 	}
 	review := &unsent.Review{Ignored: j.Ignored, Described: append(slices.Clone(s.Described), filepath.Base(f.path), s.Stdin)}
 	review.SentPatterns = unsent.PatternsOf(slices.Concat(s.Inputs, s.UnitInputs))
+	review.StdinBlocks = s.StdinBlocks()
 	if review.Dir, err = filepath.Abs(s.Dir); err != nil {
 		return nil, nil, err
 	}

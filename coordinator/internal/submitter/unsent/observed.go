@@ -28,7 +28,10 @@ func (r *Review) compare(subject string, o jobs.Observation, isFinal bool) (foun
 		if !r.mayExamine(name) || name == "." || strings.HasSuffix(name, "-shm") { // SQLite rebuilds its -shm file.
 			continue
 		}
-		if info, err := fs.Stat(os.DirFS(r.Dir), name); err == nil && info.IsDir() {
+		if isBlock, _ := path.Match(r.StdinBlocks, name); isBlock { // The pattern is valid.
+			reason := subject + " looked for its block as a file, but the block is only its standard input"
+			found = append(found, Missing{Kind: Block, Name: r.StdinBlocks, Reason: reason})
+		} else if info, err := fs.Stat(os.DirFS(r.Dir), name); err == nil && info.IsDir() {
 			shown[name] = name + "/"
 		} else if err == nil {
 			shown[name] = name

@@ -22,6 +22,8 @@ type Review struct {
 	Described []string
 	// SentPatterns is the result of PatternsOf for the job's files, or nil if they are not known.
 	SentPatterns map[string]bool
+	// StdinBlocks is the result of manifest.Spec.StdinBlocks.
+	StdinBlocks string
 	// Mentioned has the results of Find that may be outputs.
 	Mentioned []Missing
 

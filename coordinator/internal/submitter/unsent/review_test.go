@@ -42,10 +42,12 @@ func TestObservationIsComparedWithTheFolder(t *testing.T) {
 		{`{"missing": ["a.png", "pair", "b.png"], "partial": true}`, "a.png pair/a.csv", "b.png: looked for b.png, which is here but was not sent"},
 		{`{"missing": ["a.dat", "a.png"], "opened": 1, "partial": true}`, "a.dat a.png", "a.dat: looked for a.dat, which is here but was not sent"},
 		{`{"missing": ["a.png"], "opened": -1, "partial": true}`, "a.png", ""},
+		{`{"missing": ["a.block-1.txt", "a.block-1.out"]}`, "", "a.block-*.txt: looked for its block as a file, but the block is only its standard input"},
 		{`{"opened": 7, "partial": true}`, "", ""},
 		{`{"missing": "data"}`, "", ""},
 	} {
 		r := Review{Dir: filepath.Join(dir, "job"), Ignored: []string{"results"}, Described: []string{"job.yaml", "lists/units.csv"}}
+		r.StdinBlocks = "a.block-*.txt"
 		if got := describe(r.Add("it", c.observation, strings.Fields(c.written))); got != c.want {
 			t.Errorf("%s\n got %s\nwant %s", c.observation, got, c.want)
 		}

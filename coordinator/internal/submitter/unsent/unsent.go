@@ -53,6 +53,7 @@ const (
 	Attribute Kind = "attribute" // an attribute that files lose, and that a script reads or sets
 	Locale    Kind = "locale"    // one that the job sets, and that a PC may lack
 	Private   Kind = "private"   // a file that only a PC has named, and that is hidden or named like a credential
+	Block     Kind = "block"     // a block of a split file, which is only standard input
 )
 
 // Missing is one thing that units lack.
