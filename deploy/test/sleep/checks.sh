@@ -7,7 +7,7 @@
 #   late          the same if the agent sees logind's signal only after the resume; not run by default
 #   timer         the PC wakes by its timer, finds no work, and sleeps again
 #   paused        neither a packet nor the timer wakes a paused PC
-#   lookups       the PC suspends at once under a running and under a paused unit that looks up files in a loop
+#   lookups       the PC suspends at once under a loop of file lookups in a running unit, a paused unit and a trial run
 #
 # usage: checks.sh [--validate] PART...
 set -Eeuo pipefail
@@ -202,15 +202,18 @@ part_paused() {
   expect_results
 }
 
-# suspend_under_lookups COMMAND submits a unit that looks up a file in a loop, suspends the guest with the command, and cancels the job.
+# suspend_under_lookups COMMAND submits a unit that looks up a file in a loop, suspends the guest with the command, and wakes it.
 suspend_under_lookups() {
-  local values=(1) unit=": {}; ln -s /bin/sh /tmp/lookups; /tmp/lookups -c 'while [ ! -e stop ]; do :; done'"
+  local values=(1) unit="ln -s /bin/sh /tmp/lookups; /tmp/lookups -c 'while [ ! -e stop ]; do :; done'; echo {}"
   begin $rare_spacing
   submit
   suspend_guest "until pgrep -x lookups; do sleep 0.2; done; $1"
   wake_by_key
   guest 'ethtool -s eth0 wol g; gridagent resume >/dev/null; dmesg | grep "Freezing user space processes .*elapsed" | tail -n 1'
   [ "$(guest 'cat /sys/power/suspend_stats/failed_freeze')" = 0 ] || fail "the kernel could not freeze all tasks"
+}
+
+cancel_lookups() {
   vm gridctl cancel --yes "$job_name"
   within 90 "the loop did not end" guest '! pgrep -x lookups >/dev/null'
   within 60 "gridctl did not end" job_ended
@@ -219,8 +222,22 @@ suspend_under_lookups() {
 part_lookups() {
   check "the guest suspends under a running unit"
   suspend_under_lookups 'echo mem >/sys/power/state' # Through logind, the agent would first freeze the unit.
+  cancel_lookups
   check "the guest suspends under a paused unit"
   suspend_under_lookups 'gridagent pause && pgrep -x lookups && systemctl suspend'
+  cancel_lookups
+  check "the guest suspends under a trial run, and the unit's result is kept"
+  # The end of the unit's loop starts the trial run, which lasts only seconds. Polling with pgrep would starve it in the emulator.
+  # shellcheck disable=SC2016 # the guest's shell expands it
+  suspend_under_lookups 'echo 0 >/sys/power/sync_on_suspend; unit=$(pgrep -x lookups)
+    group=/sys/fs/cgroup$(cut -d: -f3 /proc/$unit/cgroup); kill $unit
+    until [ "$name" = lookups ]; do
+      sleep 0.5
+      while [ "$name" != lookups ] && read pid; do [ $pid = $unit ] || read name </proc/$pid/comm; done <$group/cgroup.procs
+    done
+    echo mem >/sys/power/state; echo 1 >/sys/power/sync_on_suspend'
+  within 240 "the job did not end" job_ended
+  wait "$job" && [ "$(cat "$run/job.out")" = 1 ] || fail "the unit's result was lost"
 }
 
 for part in "$@"; do
