@@ -255,6 +255,8 @@ class Scheduler:
     def _submit(self, units: list[Unit], named: NamedMap | None) -> None:
         unobserved = self._unsent.need_trials(unit.calls[0].function for unit in units)
         units.sort(key=lambda unit: unit.calls[0].function not in unobserved)  # The first unit is sure to get a trial run.
+        if not unobserved:
+            self._progress.note("only a function's first round is checked for missing files by trial runs; a new executor checks it again")
         # The name of a confidential job is public.
         function = "calls" if "group" in self._environment.settings else units[0].calls[0].function.file_name()
         # The grid treats equal jobs of the same second as one, but equal calls may have different results.
@@ -377,7 +379,7 @@ class Scheduler:
             results, failure = None, {"kind": "corrupt", "text": f"a PC returned malformed results: {error}"}
         if not all(call.future.done() for call in unit.calls):  # A resumed map gets results again whose files are here already.
             written = folder / "out" / CHANGED_FILES
-            is_observed = self._unsent.review(unit.calls[0].function, event.get("observation", ""), written, results is not None)
+            is_observed = self._unsent.review(unit.calls[0].function, event.get("observation", ""), written, results.outcomes if results else [])
             if event["unit"] == 0 and results and job.has_trials and not is_observed and self._server.supports("review"):
                 self._progress.note("no trial run observed the first calls to their end, so a missing file may go unnoticed")
         if results is None:

@@ -1,7 +1,7 @@
 """Remembers the trial runs of functions, so that later rounds of the same function need none."""
 
 import weakref
-from collections.abc import Collection, Hashable, Mapping
+from collections.abc import Collection, Mapping
 from concurrent.futures import Future
 from dataclasses import dataclass, field
 from typing import Any
@@ -15,7 +15,10 @@ MAX_FIRST_ROUND_TRIALS = 30
 
 @dataclass(eq=False)
 class Trials:
-    """The trial runs of one version of a function's code, in one executor."""
+    """The trial runs of one version of a function's code.
+
+    Executors do not share them, because another executor's files, variables and arguments may lead the same code to other files.
+    """
 
     reviews: list[Mapping[str, object]] = field(default_factory=list)  # the requests with the first observations
     found: set[str] = field(default_factory=set)  # the files that any observation has named
@@ -35,19 +38,5 @@ class Trials:
     def add_review(self, request: Mapping[str, object], found: Collection[str]) -> None:
         self._count += 1
         self.found.update(found)
-        self.reviews = [*self.reviews, request][:KEPT_REVIEWS]
-
-
-_latest: dict[Hashable, tuple[int, Trials]] = {}  # of all executors, by the function's code
-
-
-def new_trials(code: Hashable, inputs_hash: int) -> Trials:
-    """Start an executor's record of a function.
-
-    Many scripts create an executor for each round. So the previous executor's trial runs count if they had the same inputs and found
-    nothing. Otherwise they are repeated, and a notebook's cell that runs again shows its warnings again.
-    """
-    previous_hash, previous = _latest.get(code, (inputs_hash, Trials()))
-    trials = Trials(previous.reviews if previous_hash == inputs_hash and not previous.found else [])
-    _latest[code] = inputs_hash, trials
-    return trials
+        if len(self.reviews) < KEPT_REVIEWS:
+            self.reviews.append(request)

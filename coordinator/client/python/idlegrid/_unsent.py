@@ -17,7 +17,7 @@ from ._files import OUTSIDE_FOLDER, Attachment, files_in
 from ._progress import MAX_LISTED, listing
 from ._scripts import Script
 from ._server import Event, Server
-from ._trials import Trials, new_trials
+from ._trials import Trials
 
 # The reasons of observed files are sentences that start with this.
 SUBJECT = "a call"
@@ -61,10 +61,7 @@ class Unsent:
             work.per_call.update(_names(attachment for attachment in own if attachment.key))
             work.scripts.update(scripts)
             versions = frozenset(script.version for script in scripts)
-            if versions not in work.trials:
-                files = frozenset((file.name, file.key, file.stamp) for file in files_in([*function.attachments, *own]) if file.name)
-                work.trials[versions] = new_trials((key, versions), hash((files, *self._variables)))
-            self._trials[function] = work.trials[versions]
+            self._trials[function] = work.trials.setdefault(versions, Trials())
             self._trials[function].add_calls(calls)
             if work.size() > before:
                 self._unchecked.add(key)
@@ -104,13 +101,13 @@ class Unsent:
         except (OSError, GridError):  # The review of the next trial run reports a lasting error.
             return True
 
-    def review(self, function: Function, observation: str, written: Path, has_results: bool) -> bool:
+    def review(self, function: Function, observation: str, written: Path, outcomes: list[bytes]) -> bool:
         """Warn about the files that a unit looked for, and report whether it was observed to its end.
 
-        written is the folder with its returned files, which are not delivered yet.
+        written is the folder with its returned files, which are not delivered yet. A unit that has failed has no outcomes.
         """
         work = self._work.get((function.folder, function.name), _Work())
-        mentioned = [missing for missing in work.mentioned if has_results and missing["name"] not in work.outputs]
+        mentioned = [missing for missing in work.mentioned if outcomes and missing["name"] not in work.outputs]
         if not observation and not mentioned:
             return False
         try:
@@ -120,7 +117,7 @@ class Unsent:
         except (OSError, GridError) as error:
             self._notify(f"warning: cannot check which files the calls lacked: {error}")
             return False
-        if observation:
+        if observation and any(data.startswith(b"R") for data in outcomes):  # A call that raised may not have reached its files.
             with self._lock:
                 self._trials[function].add_review(unit, [missing["name"] for missing in answer.get("observed", ())])
         work.outputs.update(missing["name"] for missing in mentioned if missing not in answer.get("mentioned", ()))

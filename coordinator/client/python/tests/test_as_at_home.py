@@ -146,14 +146,20 @@ class Files(HomeTest):
         self.assertGreater(jobs, 1)
         self.assertEqual(self.rounds_with_trials(), list(range(jobs)))
 
-    def test_a_new_executor_repeats_trials_only_for_other_files_or_a_warning(self):
-        self.grid.observation = '{"missing": ["a.ini"]}'
-        for number, changed in enumerate(["input.txt", "other.txt", "other.txt", "input.txt", "other.txt", "a.ini", "other.txt"]):
-            self.write(changed, "x" * number)
-            with self.executor(inputs="input.txt") as grid:
-                grid.submit(abs, number).result()
-        self.assertEqual(self.rounds_with_trials(), [0, 3, 5, 6])
-        self.assertEqual(self.stderr.getvalue().count("this run had 1 warning"), 2)
+    def test_a_new_executor_gets_trials_again(self):
+        self.grid.observation = "{}"
+        for number in range(2):
+            self.call(abs, number)
+        self.assertEqual(self.rounds_with_trials(), [0, 1])
+        self.assertNotIn("first round", self.stderr.getvalue())
+
+    def test_a_round_whose_calls_raised_does_not_count(self):
+        self.grid.observation = "{}"
+        with self.executor() as grid:
+            for text in ["typo", "1", "2", "3"]:
+                grid.submit(int, text).exception()
+        self.assertEqual(self.rounds_with_trials(), [0, 1])
+        self.assertEqual(self.stderr.getvalue().count("only a function's first round"), 1)
 
     def test_a_later_round_may_read_a_mentioned_file(self):
         self.write("a.ini", "")
