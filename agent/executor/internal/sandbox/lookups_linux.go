@@ -164,6 +164,9 @@ func readLink(pid uint32, name string) string {
 
 func (l *lookups) inProject(name string) (relative string, ok bool) {
 	relative, ok = strings.CutPrefix(path.Clean(name)+"/", l.project+"/")
+	if !ok && l.project == WorkDir { // The working directory shows the same inputs.
+		relative, ok = strings.CutPrefix(relative, InputDir+"/")
+	}
 	return path.Clean(relative), ok && !l.suspended && !strings.Contains(relative, "__pycache__/") && !strings.Contains(relative, "/__init__.")
 }
 

@@ -30,6 +30,7 @@ type observer struct {
 	lookups
 	listener int
 	onThread chan func() // runs functions on the thread with the filter
+	thread   int         // the ID of that thread
 	ended    chan struct{}
 	closing  atomic.Bool
 }
@@ -44,6 +45,7 @@ func newObserver() (*observer, error) {
 		}
 	}()
 	err := o.run(func() (err error) {
+		o.thread = unix.Gettid()
 		if err := dropCapabilities(); err != nil {
 			return err
 		}
@@ -112,7 +114,9 @@ func (o *observer) handleCall() error {
 	if err := o.ioctl(unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(&n)); err != nil || o.closing.Load() {
 		return err
 	}
-	o.record(&n)
+	if int(n.pid) != o.thread { // The sandbox's own search for the command is not a lookup of the unit.
+		o.record(&n)
+	}
 	reply := [3]uint64{n.id, 0, unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE << 32} // struct seccomp_notif_resp, little-endian
 	return o.ioctl(unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&reply))
 }
