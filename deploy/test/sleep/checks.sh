@@ -238,6 +238,8 @@ part_lookups() {
     echo mem >/sys/power/state; echo 1 >/sys/power/sync_on_suspend'
   within 240 "the job did not end" job_ended
   wait "$job" && [ "$(cat "$run/job.out")" = 1 ] || fail "the unit's result was lost"
+  guest 'journalctl -o cat | grep -E "PM: suspend entry|a trial run gave no" | tail -n 1 | grep -q "trial run.*suspending"' ||
+    fail "the sleep did not interrupt the trial run"
 }
 
 for part in "$@"; do
