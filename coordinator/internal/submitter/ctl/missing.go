@@ -19,8 +19,9 @@ var unsendable = map[unsent.Kind]string{
 	unsent.Outside:   "a file must be in the job's folder, and be opened by a relative path",
 	unsent.Attribute: "files keep only their contents and executable bit on the way to the PCs and back, so run that step here",
 	unsent.Private:   "a PC can report any name, so add a hidden file or a credential to the inputs only if you know that your program reads it",
-	unsent.Block:     `to get each block as a file too, write inputs: ["${block}"] and stdin: ${block} in a job.yaml`,
-	unsent.Locale:    "a PC without that locale silently uses C; set LC_ALL=C.UTF-8 to get one result everywhere",
+	unsent.Block: `if your program reads that file, write inputs: ["${block}"] and stdin: ${block} in a job.yaml; ` +
+		"if it only writes the file or needs its name, change nothing",
+	unsent.Locale: "a PC without that locale silently uses C; set LC_ALL=C.UTF-8 to get one result everywhere",
 }
 
 // maxObserved bounds the warnings about files that observed units lacked.
