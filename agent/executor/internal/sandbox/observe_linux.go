@@ -65,10 +65,17 @@ func newObserver() (*observer, error) {
 	return o, nil
 }
 
+// fork is like run, for a function that starts a process. The garbage collector cannot stop a thread that waits in vfork, but would
+// stop the receiver for which the child waits. So no part of a collection may overlap it.
+func (o *observer) fork(start func() error) error {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	runtime.GC()                                // A collection that another goroutine has just triggered would still begin.
+	runtime.ReadMemStats(new(runtime.MemStats)) // This waits for the collection's last step, which also needs every running thread.
+	return o.run(start)
+}
+
 // run calls do on the thread with the filter.
 func (o *observer) run(do func() error) error {
-	// While that thread waits in vfork, the garbage collector could not stop it, but would stop the receiver for which the child waits.
-	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	done := make(chan error)
 	o.onThread <- func() { done <- do() }
 	return <-done

@@ -29,7 +29,7 @@ func (e *execution) startTrial() error {
 		return nil
 	}
 	e.trial = &trial{observer: o, started: time.Now(), checked: time.Now(), cpuBefore: host.TreeCPU(os.Getpid())}
-	return o.run(e.start)
+	return o.fork(e.start)
 }
 
 // checkTrial ends a trial run that has reached its limits. The observer's CPU time counts too.
