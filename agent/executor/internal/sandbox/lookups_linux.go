@@ -115,7 +115,11 @@ func (l *lookups) record(n *notification) {
 	if call.opens && flags&unix.O_DIRECTORY != 0 && len(l.byAbsolutePath) < maxLookups {
 		l.byAbsolutePath[relative] = isAbsolute
 	}
-	if errors.Is(unix.Access(path.Join(l.project, relative), unix.F_OK), unix.ENOENT) {
+	switch name = path.Clean(name); {
+	case !errors.Is(unix.Access(name, unix.F_OK), unix.ENOENT):
+	case strings.HasPrefix(name, InputDir+"/"): // The folder is read-only, so this is no test for an output.
+		l.addMissing(relative, wanted)
+	default:
 		l.addMissing(relative, call.interest(relative, flags, l.missing[relative]))
 	}
 }

@@ -67,7 +67,8 @@ func TestObservations(t *testing.T) {
 		`PYTHONPATH=lib /usr/bin/python3 -c 'import m, json'`: "",
 		`/usr/bin/python3 -c 'import os; os.listdir("lib")'`:  "lib/=map[.py:1]",
 		`cat /in/data/a.csv /in/b.ini /inner; ls /in/lib`:     "b.ini lib/=map[.py:1]",
-		`ls /work/lib`: "lib/=map[.py:1]",
+		`sort /in/a >a; test -e /in/b; date >b`:               "a b",
+		`ls /work/lib`:                                        "lib/=map[.py:1]",
 		`m=/run/grid/project; cat before; test -e $m/tmp/p; cat /tmp/p/a later; test -e $m; cat /tmp/p/b; test -e $m/tmp/p; cat /tmp/p/c`: "a c",
 		`test -e /run/grid/project/usr; cat /usr/none a`: "a",
 	} {
