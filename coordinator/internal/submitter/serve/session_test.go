@@ -130,8 +130,12 @@ func (s *session) send(r request) {
 // next returns the next event of a handle, which must have that name. It skips notice, waiting and pool events unless they are wanted.
 func (s *session) next(id, name string) event {
 	s.t.Helper()
+	skipped := []string{"notice", "waiting", "pool"}
+	if name == "waiting" { // The status is polled, so a result can overtake it.
+		skipped = append(skipped, "result")
+	}
 	relevant := func(e event) bool {
-		return e.ID == id && (e.Event == name || !slices.Contains([]string{"notice", "waiting", "pool"}, e.Event))
+		return e.ID == id && (e.Event == name || !slices.Contains(skipped, e.Event))
 	}
 	for timeout := time.After(30 * time.Minute); ; {
 		if i := slices.IndexFunc(s.unread, relevant); i >= 0 {
