@@ -23,7 +23,8 @@ class Announcements(GridTest):
         with self.executor(**options) as grid:
             for item in items:
                 grid.submit(function, item).result()
-        return [line.removeprefix("idlegrid: ") for line in self.stderr.getvalue().splitlines() if "calls done" not in line]
+        lines = self.stderr.getvalue().splitlines()
+        return [line.removeprefix("idlegrid: ") for line in lines if "calls done" not in line and "trial runs" not in line]
 
     def test_named_files_get_one_line(self):
         self.assertEqual(self.messages(str, "data/a.csv", "data/a.csv", inputs=".env", env={"RATE": "2"}, group="hr"), [
