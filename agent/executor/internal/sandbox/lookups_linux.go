@@ -117,7 +117,7 @@ func (l *lookups) record(n *notification) {
 	}
 	switch name = path.Clean(name); {
 	case !errors.Is(unix.Access(name, unix.F_OK), unix.ENOENT):
-	case strings.HasPrefix(name, InputDir+"/"): // The folder is read-only, so this is no test for an output.
+	case strings.HasPrefix(name, InputDir+"/"): // The folder is read-only, so the path cannot be an output.
 		l.addMissing(relative, wanted)
 	default:
 		l.addMissing(relative, call.interest(relative, flags, l.missing[relative]))

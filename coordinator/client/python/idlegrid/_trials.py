@@ -28,7 +28,7 @@ class Trials:
     _last_call: "weakref.ref[Future[Any]] | None" = None  # of the first round
 
     def add_calls(self, calls: list[Call]) -> None:
-        """Record a map or submit. The first round goes on while its last call is unfinished, as in a loop of submit calls."""
+        """Record a map or submit. The first round continues while its last call is unfinished, as in a loop of submit calls."""
         last = self._last_call() if self._last_call else None
         is_continued = last is not None and not last.done() and self._count < MAX_FIRST_ROUND_TRIALS
         if calls and (is_continued or not self.reviews):
