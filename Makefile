@@ -55,6 +55,13 @@ $(QUEENS)/queens.wasm: $(QUEENS)/queens.c jobs/guest/grid.h
 demo: build examples ## run a real job on a throw-away grid on this machine; KEEP=1 leaves the grid running
 	deploy/demo/demo.sh
 
+.PHONY: demo-stop demo-test
+demo-stop: ## stop and delete the grids that make demo KEEP=1 left running
+	@deploy/demo/stop.sh
+
+demo-test: ## test the demo and the README's first steps in a copy of this checkout (needs python3)
+	deploy/test/demo.sh
+
 # The end-to-end tests run after the others, because their real processes have deadlines. Package jobs/testenv defines the suites.
 # GOGC trades memory for CPU time in the compiler and the simulations.
 E2E := ./coordinator/internal/e2e
@@ -62,25 +69,35 @@ PACKAGES = $$($(GO) list ./... | grep -v /e2e$$)
 # The tests of these packages build programs. go test does not know the programs' sources, so it must not cache the results.
 BUILDERS := idlegrid/agent/executor idlegrid/coordinator/internal/submitter/ctl
 SIMULATIONS := idlegrid/coordinator/internal/gridtest
-test: $(TOOLS)/gotestsum ## run the fast tests
-	@$(MAKE) --no-print-directory -j2 test-simulations test-programs
+ALL_TEST_PARTS := simulations packages builders e2e
+TEST_PARTS = $(or $(PARTS),$(ALL_TEST_PARTS))
+test: $(TOOLS)/gotestsum ## run the fast tests; PARTS selects among simulations, packages, builders and e2e
+	$(if $(filter-out $(ALL_TEST_PARTS),$(TEST_PARTS)),$(error PARTS is "$(PARTS)", expected some of: $(ALL_TEST_PARTS)))
+	@$(MAKE) --no-print-directory --keep-going -j2 $(addprefix test-,$(filter simulations,$(TEST_PARTS))) test-programs
 
 # Virtual time has no deadlines, so the simulations use the CPU time that the other tests leave.
-.PHONY: test-simulations test-programs
+.PHONY: test-programs $(addprefix test-,$(ALL_TEST_PARTS))
 test-simulations:
 	@echo "testing simulations, in the background"
 	@GOGC=400 nice -n 19 deploy/tools/test.sh simulations -timeout 60m $(SIMULATIONS)
 
 test-programs:
+	@status=0; for part in $(filter-out simulations,$(TEST_PARTS)); do $(MAKE) test-$$part || status=1; done; exit $$status
+
+test-packages:
 	@echo "testing packages"
 	@GOGC=400 deploy/tools/test.sh packages $$($(GO) list ./... | grep -v /e2e$$ | grep -vxF $(addprefix -e ,$(BUILDERS) $(SIMULATIONS)))
+
+test-builders:
 	@echo "testing the executor and gridctl's scripts"
 	@GOGC=400 deploy/tools/test.sh builders -count 1 $(BUILDERS)
+
+test-e2e:
 	@echo "testing real processes"
 	@deploy/tools/test.sh e2e -count 1 -timeout 60m $(E2E)
 
 test-root: $(TOOLS)/gotestsum ## as root, run the tests that the last make test skipped because they need root
-	@deploy/tools/test-root.sh simulations packages builders e2e
+	@deploy/tools/test-root.sh $(ALL_TEST_PARTS)
 
 test-slow: ## run the fast and the slow tests, as CI does
 	@TEST_SUITE=slow $(MAKE) --no-print-directory test
@@ -264,5 +281,5 @@ soak: $(TOOLS)/gotestsum ## run the long versions of the fault tests, before a r
 	$(MAKE) fuzz FUZZTIME=60s
 	$(MAKE) days DAYS=200
 
-clean: ## remove what was built
+clean: demo-stop ## remove what was built
 	rm -rf bin $(EXAMPLE) $(MANDELBROT)/mandelbrot.wasm $(QUEENS)/queens.wasm

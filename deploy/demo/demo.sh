@@ -1,33 +1,25 @@
 #!/usr/bin/env bash
 # A throw-away grid on this machine: a coordinator and three agents on loopback, each a process with a state
 # folder of its own, joined by one-time tokens over mutual TLS; the web UI and metrics; a real job and its results.
-# The script stops all of it, also on Ctrl-C and on failure, unless KEEP=1 leaves the grid running.
+# The script stops all of it, also on Ctrl-C and on failure, unless KEEP=1 leaves the grid running for stop.sh.
 #
 # usage: demo.sh [job.yaml]     with bin/ and the job's program built (see make demo)
 set -euo pipefail
 cd "$(dirname "$0")/../.."
+source deploy/demo/processes.sh
 job=${1:-jobs/examples/tour/demo.yaml}
 agents=3
 
 dir=$(mktemp -d "${TMPDIR:-/tmp}/idlegrid-demo.XXXXXX")
 grid=$dir/grid
 mkdir "$grid"
-pids=()
+touch "$grid/pids"
 keep=
 
 stop() {
   trap - EXIT INT TERM
   if [ "$keep" ]; then return; fi
-  if [ ${#pids[@]} -gt 0 ]; then
-    kill "${pids[@]}" 2>/dev/null || true
-    # A daemon leaves within five seconds; one that does not is a fault and is killed.
-    for _ in $(seq 100); do
-      kill -0 "${pids[@]}" 2>/dev/null || break
-      sleep 0.1
-    done
-    kill -9 "${pids[@]}" 2>/dev/null || true
-    wait "${pids[@]}" 2>/dev/null || true
-  fi
+  stop_processes "$dir"
   rm -rf "$grid"
   rmdir "$dir" 2>/dev/null || true # stays where it holds results
 }
@@ -42,13 +34,12 @@ start() {
   shift 2
   setsid "$@" --state "$folder" --listen 127.0.0.1:0 >"$log" 2>&1 &
   local pid=$!
-  pids+=("$pid")
+  echo "$pid" >>"$grid/pids"
   for _ in $(seq 300); do
     [ -f "$folder/addresses.json" ] && return
     if ! kill -0 "$pid" 2>/dev/null; then break; fi
     sleep 0.1
   done
-  kill -0 "$pid" 2>/dev/null || unset 'pids[-1]'
   echo "demo: $name does not start:" >&2
   tail -n 20 "$log" >&2
   return 1
@@ -79,42 +70,29 @@ echo
 echo "== gridctl submit $job --wait"
 # In the background, so that a signal to this script is acted on at once.
 bin/gridctl submit "$job" --wait -d "$dir/results" ${DEMO_TIMEOUT:+--timeout "$DEMO_TIMEOUT"} &
-pids+=($!)
+echo $! >>"$grid/pids"
 wait $!
-unset 'pids[-1]'
 pictures=$(find "$dir/results/combined/out" -name '*.png' 2>/dev/null || true)
 [ -z "$pictures" ] || printf '\n== the picture\n%s\n' "$pictures"
 harvested=$(bin/gridctl status -o json | field useful_cpu_seconds)
 
 LC_ALL=C printf '\n== harvested %.1f seconds of CPU time on %d agents\n' "$harvested" "$agents"
 
-# python_job [FLAG]: prints the Python job to try next, or the reason why this machine cannot run it.
-python_job() {
-  local failure
-  if failure=$(grep -m 1 'sandbox self-test failed' "$grid/agent1.log"); then
-    echo "# Python jobs cannot run on this machine: $failure"
-    return
-  fi
-  command -v micromamba >/dev/null || echo "# The next line needs micromamba 2 on PATH: see deploy/docs/programs.md"
-  echo "(cd jobs/examples/delays && ../../../bin/gridctl parallel ${1:+$1 }--rows --table worst.csv python summary.py {} ::: data/*.csv)"
-}
+if failure=$(grep -m 1 'sandbox self-test failed' "$grid/agent1.log"); then
+  printf '\n== Python and other native jobs cannot run on this machine\n%s\n' "$failure"
+fi
 
 if [ "${KEEP:-}" = 1 ]; then
+  echo "$dir" >>bin/demo.grids
+  printf 'export GRID_CONFIG=%q\nexport PATH=%q:"$PATH"\n' "$GRID_CONFIG" "$PWD/bin" >bin/demo.env
   keep=1
   cat <<END
 
-== the grid is still running; try:
-export GRID_CONFIG=$GRID_CONFIG
-bin/gridctl open
-bin/gridctl status
-$(python_job)
-# and stop it:
-kill ${pids[*]}; rm -rf $dir
+== the grid is still running
+To use it in a terminal:  source bin/demo.env
+To see its web UI then:   gridctl open
+To stop and delete it:    make demo-stop
 END
 else
-  cat <<END
-
-== the grid and its web UI stop now (make demo KEEP=1 leaves them running); try a Python job without a grid:
-$(python_job --local)
-END
+  printf '\n== the grid and its web UI stop now; make demo KEEP=1 leaves them running for your own jobs\n'
 fi

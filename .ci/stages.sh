@@ -1,0 +1,148 @@
+# shellcheck shell=bash
+# Runs the stages of .ci/run, and reports their times and failures. The stage NAME is the function stage_NAME. A stage ends at
+# its first failed command, and the run continues with the next stage.
+#
+# A stage has one of these modes:
+#   always        runs in the foreground, also if other stages were named
+#   foreground    runs in the foreground
+#   background:N  starts in the background, with niceness N
+#   alone         waits for the background stages first
+#   named         runs only if it was named, because it is a part of another stage
+
+stage_names=()
+declare -A stage_modes stage_descriptions
+declare -A background_sessions=()
+
+# define_stage NAME MODE DESCRIPTION adds a stage. Stages start in the order of their definitions.
+define_stage() {
+  stage_names+=("$1")
+  stage_modes[$1]=$2
+  stage_descriptions[$1]=$3
+}
+
+# note prints a line now and again in the summary.
+note() { echo "$*" | tee -a "$scratch/notes"; }
+
+# suggest_stage NAME tells the summary which of its parts a failing stage needs repeated.
+suggest_stage() { echo "$1" >>"$scratch/$current_stage.parts"; }
+
+print_usage() {
+  local name
+  printf 'usage: bash %s [STAGE...]\n\nWithout arguments, every check runs. The stages are:\n' "$0"
+  for name in "${stage_names[@]}"; do printf '  %-17s %s\n' "$name" "${stage_descriptions[$name]}"; done
+}
+
+# run_timed NAME runs a stage, and records its times and whether it passed. The subshell keeps out the CPU time of background
+# stages. Do not call it in a condition or before ||, because bash would then ignore set -e inside the stage.
+run_timed() (
+  set +e
+  current_stage=$1
+  TIMEFORMAT='%0R %0U %0S'
+  { time { (set -euo pipefail; "stage_$1") 2>&3 3>&-; }; } 3>&2 2>"$scratch/$1.times"
+  if [ $? = 0 ]; then touch "$scratch/$1.passed"; else echo "FAILED: $1"; fi
+)
+
+has_passed() { [ -e "$scratch/$1.passed" ]; }
+
+print_heading() { printf '\n== %s: %s (%ss)\n' "$1" "${stage_descriptions[$1]}" "$SECONDS"; }
+
+# start_in_background NAME NICENESS starts a stage in a session of its own, so that all of it can be ended. Between sessions
+# it is the autogroup's niceness that counts, where the kernel has those.
+start_in_background() {
+  scratch=$scratch setsid nice -n "$2" bash -c "$(declare -f)"'
+    [ ! -w /proc/self/autogroup ] || echo "$2" >/proc/self/autogroup
+    run_timed "$1"' bash "$@" >"$scratch/$1.log" 2>&1 &
+  background_sessions[$1]=$!
+}
+
+await_background() {
+  local name
+  for name in "${selected_stages[@]}"; do
+    [ "${background_sessions[$name]:-}" ] || continue
+    print_heading "$name"
+    wait "${background_sessions[$name]}" || echo "FAILED: $name ended with status $?"
+    unset "background_sessions[$name]"
+    if has_passed "$name"; then tail -n 2 "$scratch/$name.log"; else cat "$scratch/$name.log"; fi
+  done
+}
+
+# print_summary fails unless every selected stage has passed.
+print_summary() {
+  local name result wall user system total_user=0 total_system=0 to_repeat=() row='%7s %7s %7s  %-17s %s\n'
+  printf "\n== summary, with times in seconds\n$row" wall user system stage result
+  for name in "${selected_stages[@]}"; do
+    wall=0 user=0 system=0 result=UNFINISHED
+    if [ -s "$scratch/$name.times" ]; then
+      read -r wall user system < <(tail -n 1 "$scratch/$name.times") # a message about a signal may precede the times
+      result=FAILED
+    fi
+    if has_passed "$name"; then
+      result=passed
+    elif [ -s "$scratch/$name.parts" ]; then
+      mapfile -t -O ${#to_repeat[@]} to_repeat <"$scratch/$name.parts"
+    else
+      to_repeat+=("$name")
+    fi
+    printf "$row" "$wall" "$user" "$system" "$name" "$result"
+    total_user=$((total_user + user)) total_system=$((total_system + system))
+  done
+  printf "$row" "$SECONDS" "$total_user" "$total_system" total ''
+  cat "$scratch/notes"
+  if [ ${#to_repeat[@]} != 0 ]; then
+    echo "NOT PASSED. To repeat the stages that did not pass: bash $0 ${to_repeat[*]}"
+    return 1
+  fi
+  echo "$success_message"
+}
+
+finish_run() {
+  local status=$? session
+  for session in "${background_sessions[@]}"; do kill -- "-$session" 2>/dev/null || true; done # it may have ended
+  print_summary || [ $status != 0 ] || status=1
+  rm -rf "$scratch"
+  exit $status
+}
+
+select_stages() {
+  local name
+  for name in "$@"; do
+    if [[ $name == -h || $name == --help ]]; then
+      print_usage
+      exit 0
+    elif [[ -z $name || -z ${stage_modes[$name]:-} ]]; then
+      { echo "There is no stage \"$name\"." && print_usage; } >&2
+      exit 2
+    fi
+  done
+  selected_stages=()
+  for name in "${stage_names[@]}"; do
+    if [[ ${stage_modes[$name]} == always || " $* " == *" $name "* || ($# == 0 && ${stage_modes[$name]} != named) ]]; then
+      selected_stages+=("$name")
+    fi
+  done
+  success_message=passed
+  [ $# = 0 ] || success_message='The named stages passed. The others did not run.'
+}
+
+# run_stages [NAME...] runs the named stages, or all of them, and exits.
+run_stages() {
+  local name mode
+  select_stages "$@"
+  scratch=$(mktemp -d)
+  touch "$scratch/notes"
+  trap finish_run EXIT
+  trap 'exit 130' INT
+  trap 'exit 143' TERM
+  for name in "${selected_stages[@]}"; do
+    mode=${stage_modes[$name]}
+    if [[ $mode == background:* ]]; then
+      start_in_background "$name" "${mode#*:}"
+      continue
+    fi
+    [ "$mode" != alone ] || await_background
+    print_heading "$name"
+    run_timed "$name"
+  done
+  await_background
+  exit 0
+}

@@ -1,0 +1,27 @@
+package deploy_test
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/rogpeppe/go-internal/testscript"
+)
+
+// TestCIScripts runs CI's stage runner and the Makefile's test target with made-up stages and tests.
+func TestCIScripts(t *testing.T) {
+	// Reading the files here also makes go test repeat this test when they change.
+	files := map[string][]byte{"stages.sh": read(t, "../.ci/stages.sh"), "Makefile": read(t, "../Makefile")}
+	testscript.Run(t, testscript.Params{
+		Dir:                 "testdata/ci",
+		RequireExplicitExec: true,
+		Setup: func(env *testscript.Env) error {
+			for name, content := range files {
+				if err := os.WriteFile(filepath.Join(env.WorkDir, name), content, 0o600); err != nil {
+					return err
+				}
+			}
+			return nil
+		},
+	})
+}

@@ -1,0 +1,17 @@
+#!/usr/bin/env bash
+# Stops and deletes the grids that demo.sh left running. Each line of bin/demo.grids is the folder of one grid.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+source deploy/demo/processes.sh
+
+if [ ! -e bin/demo.grids ]; then
+  echo "No demo grid is running."
+  exit 0
+fi
+while IFS= read -r dir; do
+  [ -O "$dir" ] || continue # It was deleted, for example at a restart.
+  stop_processes "$dir"
+  rm -rf "$dir"
+  echo "Stopped and deleted the demo grid in $dir."
+done <bin/demo.grids
+rm -f bin/demo.grids bin/demo.env
