@@ -2,6 +2,7 @@ package e2e_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -240,6 +241,8 @@ type daemon struct {
 	state   string
 	flags   []string
 	env     []string // beside the test's own
+	// executable replaces the grid's build of the program. It is optional.
+	executable string
 	// on moves the daemon's process to another host; nil: it stays.
 	on func(*exec.Cmd) error
 
@@ -283,7 +286,7 @@ func (d *daemon) launch() {
 	}
 	defer log.Close() // The process has a copy.
 	args := append([]string{"run", "--state", d.state, "--listen", "127.0.0.1:0"}, d.flags...)
-	cmd, ended := exec.Command(d.g.program(d.program), args...), make(chan struct{})
+	cmd, ended := exec.Command(cmp.Or(d.executable, d.g.program(d.program)), args...), make(chan struct{})
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Env = append(os.Environ(), d.env...)
 	if d.on != nil {

@@ -145,8 +145,19 @@ func newKiller(g *grid, points []string, random *rand.Rand) *killer {
 		scribe: newScribe(g), own: map[jobs.Digest]bool{}, intact: map[string]bool{},
 	}
 	k.id = g.idOf(k.victim)
+	k.victim.executable = buildAgentWithFailPoints(g.t)
 	k.victim.env = []string{"IDLEGRID_FAILPOINT=" + g.path("armed")}
 	return k
+}
+
+// buildAgentWithFailPoints returns the path of a gridagent that can kill itself at a fail point.
+func buildAgentWithFailPoints(t testing.TB) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), filepath.Base(program("gridagent")))
+	if err := goBuild(nil, "-tags", "failpoints", "-ldflags=-w", "-o", path, "./agent/cmd/gridagent"); err != nil {
+		t.Fatal(err)
+	}
+	return path
 }
 
 // arm names the point at which the victim dies, or none.
@@ -339,10 +350,6 @@ func (k *killer) finish() {
 func TestOrdinaryBuild(t *testing.T) {
 	testenv.Nightly(t)
 	t.Parallel()
-	ordinary := filepath.Join(t.TempDir(), "gridagent")
-	if err := goBuild(nil, "-o", ordinary, "./agent/cmd/gridagent"); err != nil {
-		t.Fatal(err)
-	}
 	has := func(path string) bool {
 		text, err := os.ReadFile(path)
 		if err != nil {
@@ -350,10 +357,10 @@ func TestOrdinaryBuild(t *testing.T) {
 		}
 		return strings.Contains(string(text), "IDLEGRID_FAILPOINT")
 	}
-	if has(ordinary) {
+	if has(program("gridagent")) {
 		t.Error("an ordinary build has fail points")
 	}
-	if !has(program("gridagent")) {
-		t.Error("the build under test has none")
+	if !has(buildAgentWithFailPoints(t)) {
+		t.Error("a build with the tag failpoints has none")
 	}
 }

@@ -48,7 +48,7 @@ func run(m *testing.M) int {
 func build(dir string) error {
 	wasip1 := []string{"GOOS=wasip1", "GOARCH=wasm"}
 	return errors.Join(
-		goBuild(nil, "-tags", "failpoints", "-ldflags=-w", "-o", dir+string(filepath.Separator),
+		goBuild(nil, "-ldflags=-w", "-o", dir+string(filepath.Separator),
 			"./agent/cmd/gridagent", "./coordinator/cmd/gridcoordinator", "./coordinator/cmd/gridctl"),
 		goBuild(wasip1, "-buildmode=c-shared", "-ldflags=-s -w", "-o", filepath.Join(dir, "tour.wasm"), "./jobs/examples/tour"),
 		goBuild(wasip1, "-ldflags=-s -w", "-o", filepath.Join(dir, "guest.wasm"), "./agent/executor/testdata/guest"),
