@@ -15,12 +15,12 @@ import (
 func BenchmarkFiguresCommands(b *testing.B) {
 	f := &figures{}
 	need := benchsize.Room{Memory: 0.2, Files: 0.1}
-	b.Run("true", func(b *testing.B) { f.againstXargs(b, nativeGrid(b, 2), "true", benchsize.Scale(b, 3000, need), "0.8") })
+	b.Run("true", func(b *testing.B) { f.againstXargs(b, nativeGrid(b, 2), "true", benchsize.Scale(b, 3000, need)) })
 	b.Run("gzip", func(b *testing.B) {
 		g := nativeGrid(b, 2)
 		const line = "sh -c 'gzip -7 <sample | cksum'"
 		writeSample(b, g, line, 300*time.Millisecond)
-		f.againstXargs(b, g, line, benchsize.Scale(b, 200, need), "0.95", "inputs: [sample]")
+		f.againstXargs(b, g, line, benchsize.Scale(b, 200, need), "inputs: [sample]")
 	})
 	b.Run("sequence", f.jobSequence)
 	b.Run("numpy", f.numpy)
@@ -54,14 +54,14 @@ func timed(do func()) float64 {
 }
 
 // againstXargs compares each job with the mean of the xargs runs before and after it, because a machine's speed drifts.
-func (f *figures) againstXargs(b *testing.B, g *grid, line string, units int, reach string, more ...string) {
+func (f *figures) againstXargs(b *testing.B, g *grid, line string, units int, more ...string) {
 	var runs []jobUsage
 	direct := []float64{timeXargs(b, g, line, units)}
 	for round := range benchRounds(b, 7) {
 		runs = append(runs, g.measureJob(g.nativeJob(fmt.Sprint("round", round), line, units, more...)))
 		direct = append(direct, timeXargs(b, g, line, units))
 	}
-	f.addComparison(fmt.Sprintf("%d units of `%s`", units, line), reach, direct, runs)
+	f.addComparison(fmt.Sprintf("%d units of `%s`", units, line), direct, runs)
 }
 
 // jobSequence runs one-unit jobs one after another, each with a new gridctl, and shows whether earlier jobs slow later ones. It
@@ -76,7 +76,7 @@ func (f *figures) jobSequence(b *testing.B) {
 		runs, seconds = append(runs, run), append(seconds, run.seconds)
 	}
 	slowest := slices.Max(seconds)
-	f.add(fmt.Sprintf("%d one-unit jobs in a row: the slowest, from submit to results", count), "3 s", "%.2f s (job %d)",
+	f.add(fmt.Sprintf("%d one-unit jobs in a row: the slowest, from submit to results", count), "%.2f s (job %d)",
 		slowest, slices.Index(seconds, slowest)+1)
 	const parts = 6
 	size := (count + parts - 1) / parts
@@ -87,9 +87,9 @@ func (f *figures) jobSequence(b *testing.B) {
 		return medians
 	}
 	each := fmt.Sprintf("The same, median of each %d jobs: ", size)
-	f.add(each+"seconds", "", "%.3f", byPart(func(u jobUsage) float64 { return u.seconds }))
-	f.add(each+"CPU-seconds of gridctl", "", "%.3f", byPart(func(u jobUsage) float64 { return u.processes[0].cpu }))
-	f.add(each+"CPU-seconds of all processes", "", "%.3f", byPart(jobUsage.totalCPU))
+	f.add(each+"seconds", "%.3f", byPart(func(u jobUsage) float64 { return u.seconds }))
+	f.add(each+"CPU-seconds of gridctl", "%.3f", byPart(func(u jobUsage) float64 { return u.processes[0].cpu }))
+	f.add(each+"CPU-seconds of all processes", "%.3f", byPart(jobUsage.totalCPU))
 }
 
 func (f *figures) numpy(b *testing.B) {
@@ -101,7 +101,7 @@ func (f *figures) numpy(b *testing.B) {
 	g.must("gridctl", "run", job("download"), "--unit", "0")
 	first := timed(func() { g.must("gridctl", "submit", job("first"), "--wait") })
 	second := timed(func() { g.must("gridctl", "submit", job("second"), "--wait") })
-	f.add("Python with numpy, submit to results: first job / second", "20 s / 2 s", "%.1f s / %.1f s", first, second)
+	f.add("Python with numpy, submit to results: first job / second", "%.1f s / %.1f s", first, second)
 }
 
 // secondPythonJob measures one-unit jobs whose large environment is already installed on both agents.
@@ -123,6 +123,6 @@ func (f *figures) secondPythonJob(b *testing.B) {
 		runs = append(runs, g.measureJob(g.nativeJob(fmt.Sprint("round", round), "python -c pass", 1, packages)))
 	}
 	f.add("A second one-unit Python job, SciPy, pandas, Matplotlib and scikit-learn installed: CPU time of all processes / elapsed",
-		"0.3 s / 0.7 s", "%.2f s / %.2f s", medianOf(runs, jobUsage.totalCPU), medianOf(runs, func(u jobUsage) float64 { return u.seconds }))
+		"%.2f s / %.2f s", medianOf(runs, jobUsage.totalCPU), medianOf(runs, func(u jobUsage) float64 { return u.seconds }))
 	f.addUsage(runs)
 }

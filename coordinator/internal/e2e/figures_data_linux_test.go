@@ -1,7 +1,6 @@
 package e2e_test
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"os/exec"
@@ -11,10 +10,9 @@ import (
 	"time"
 )
 
-// BenchmarkFiguresData measures uploads and downloads with real processes.
+// BenchmarkFiguresData measures downloads, and the refusal of a job that is too large, with real processes.
 func BenchmarkFiguresData(b *testing.B) {
 	needDisk(b)
-	b.Run("upload", benchmarkUpload)
 	b.Run("refusal", benchmarkRefusal)
 	b.Run("table", benchmarkTable)
 	b.Run("6x50MiB", func(b *testing.B) { benchmarkDownload(b, 6, 50, 20) })
@@ -45,41 +43,6 @@ func (g *grid) writeData(name string, data []byte) {
 func (g *grid) writeNoopJob(keys string) {
 	g.writeData("noop.wasm", counter(1))
 	g.writeData("data.yaml", []byte("name: data\nprogram: noop.wasm\nargs: ['${unit}', none]\n"+keys))
-}
-
-// benchmarkUpload submits 2,000 files of 100 KiB to three agents twice, with the released programs and with this tree's.
-func benchmarkUpload(b *testing.B) {
-	released, err := buildReleased(firstRelease)
-	if err != nil {
-		b.Skip(err)
-	}
-	submit := func(programs string) (first, second float64) {
-		g := emptyGridOf(b, time.Hour, programs)
-		g.coordinator.start()
-		g.must("gridctl", "login", g.token("--role", "submitter"))
-		for range 3 {
-			g.addAgent(always)
-		}
-		g.awaitEligible(3)
-		for n := range 2000 {
-			g.writeData(fmt.Sprint(n, ".in"), bytes.Repeat(fmt.Appendf(nil, "%4d", n), 25<<10))
-		}
-		g.writeNoopJob("units: {count: 1}\ninputs: ['*.in']")
-		syscall.Sync()
-		first, _ = g.timeGridctl("submit", "data.yaml")
-		g.must("gridctl", "wait", "data")
-		second, _ = g.timeGridctl("submit", "data.yaml")
-		for _, d := range append(g.agents, g.coordinator) {
-			d.kill()
-		}
-		return first, second
-	}
-	before, beforeAgain := submit(released)
-	now, again := submit("")
-	b.ReportMetric(now, "first-s")
-	b.ReportMetric(before/now, "first-speedup")
-	b.ReportMetric(again, "second-s")
-	b.ReportMetric(beforeAgain/again, "second-speedup")
 }
 
 func benchmarkRefusal(b *testing.B) {

@@ -26,7 +26,7 @@ func (f *figures) failover(b *testing.B) {
 			took = append(took, g.failover(fmt.Sprintf("failover-%d", round)))
 		}
 		slices.Sort(took)
-		f.add("SIGKILL → its unit runs elsewhere, leases of "+leases.name, "", "%.1f s (%.1f to %.1f)",
+		f.add("SIGKILL → its unit runs elsewhere, leases of "+leases.name, "%.1f s (%.1f to %.1f)",
 			middle(took).Seconds(), took[0].Seconds(), took[len(took)-1].Seconds())
 		b.ReportMetric(middle(took).Seconds(), leases.name[:2]+"s-lease-s")
 		for _, d := range append(g.agents, g.coordinator) {

@@ -32,13 +32,13 @@ func BenchmarkFiguresFiles(b *testing.B) {
 	f.print()
 }
 
-// BenchmarkFiguresOverhead compares the CPU time and the bytes of the grid's own processes with those of a release, for the jobs
-// of BenchmarkFiguresFiles and for one with 100,000 tiny files. It takes the same environment variables.
+// BenchmarkFiguresOverhead measures the CPU time and the bytes of the grid's own processes, for the jobs of BenchmarkFiguresFiles
+// and for one with 100,000 tiny files. It takes the same environment variables.
 func BenchmarkFiguresOverhead(b *testing.B) {
 	needDisk(b)
 	f := &figures{}
 	filtered := func(b *testing.B, filter string, files int, size int64) {
-		f.compareOverhead(b, describeFilterJob(filter, files, size), func(g *grid) {
+		f.jobOverhead(b, describeFilterJob(filter, files, size), func(g *grid) {
 			writeRandomText(b, g, files, size)
 			g.writeData("job.yaml", filterJob(filter))
 		})
@@ -51,7 +51,7 @@ func BenchmarkFiguresOverhead(b *testing.B) {
 	})
 	b.Run("tiny", func(b *testing.B) {
 		folders := benchsize.Scale(b, 100, benchsize.Room{Memory: 0.4, Files: 0.7})
-		f.compareOverhead(b, fmt.Sprintf("%d tiny files", folders*filesPerFolder), func(g *grid) { g.writeTinyFilesJob("job.yaml", folders) })
+		f.jobOverhead(b, fmt.Sprintf("%d tiny files", folders*filesPerFolder), func(g *grid) { g.writeTinyFilesJob("job.yaml", folders) })
 	})
 	f.print()
 }
@@ -105,7 +105,7 @@ func (f *figures) filesAgainstXargs(b *testing.B, filter string, files int, size
 			return
 		}
 	}
-	f.addComparison(describeFilterJob(filter, files, size), "0.7", direct, runs)
+	f.addComparison(describeFilterJob(filter, files, size), direct, runs)
 }
 
 // needDisk fails if temporary files are in memory, where writes and syncs cost almost nothing.
@@ -153,12 +153,12 @@ func filterWithXargs(b *testing.B, g *grid, filter string) float64 {
 }
 
 // addComparison adds the rows for jobs that each ran between two runs of xargs.
-func (f *figures) addComparison(what, reach string, direct []float64, runs []jobUsage) {
+func (f *figures) addComparison(what string, direct []float64, runs []jobUsage) {
 	var ratios []float64
 	for i, run := range runs {
 		ratios = append(ratios, (direct[i]+direct[i+1])/2/run.seconds)
 	}
-	f.add(what+": speed relative to xargs", reach, "%.3f (%.2f to %.2f; grid: %.1f s, xargs: %.1f s)",
+	f.add(what+": speed relative to xargs", "%.3f (%.2f to %.2f; grid: %.1f s, xargs: %.1f s)",
 		middle(ratios), slices.Min(ratios), slices.Max(ratios), medianOf(runs, func(u jobUsage) float64 { return u.seconds }), middle(direct))
 	f.addUsage(runs)
 }

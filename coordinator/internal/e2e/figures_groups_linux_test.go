@@ -36,7 +36,7 @@ func BenchmarkFiguresConfidential(b *testing.B) {
 			}
 		})
 		if len(ratios) > 0 {
-			f.add(job.what+": speed with a group relative to without", "0.9", "%.2f (%.2f to %.2f; without: %.1f s)",
+			f.add(job.what+": speed with a group relative to without", "%.2f (%.2f to %.2f; without: %.1f s)",
 				middle(ratios), slices.Min(ratios), slices.Max(ratios), middle(seconds))
 		}
 	}

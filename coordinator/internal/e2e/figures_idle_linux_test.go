@@ -18,12 +18,12 @@ func (f *figures) first(b *testing.B) {
 	// At this level an agent says when the first unit of a job ended.
 	g := benchGrid(b, 3, "--cores", "1", "--log-level", "debug")
 	kinds := []struct {
-		what, reach, name, args string
-		program                 []byte
-		times                   int
-		warm                    bool
+		what, name, args string
+		program          []byte
+		times            int
+		warm             bool
 	}{
-		{what: what + ", C, cold cache", reach: "500 ms", name: "c", args: `[echo, "${unit}"]`, program: f.loops(b, what).wasm, times: 20},
+		{what: what + ", C, cold cache", name: "c", args: `[echo, "${unit}"]`, program: f.loops(b, what).wasm, times: 20},
 		{what: "the same, Go, cold cache", name: "go", args: "[]", program: goNoop(b), times: 5},
 		{what: "the same, Go, warm cache", name: "gowarm", args: "[]", program: goNoop(b), times: 20, warm: true},
 	}
@@ -43,7 +43,7 @@ func (f *figures) first(b *testing.B) {
 		}
 	}
 	for i, k := range kinds {
-		f.add(k.what, k.reach, "%d ms", middle(took[i]).Milliseconds())
+		f.add(k.what, "%d ms", middle(took[i]).Milliseconds())
 		b.ReportMetric(float64(middle(took[i]).Milliseconds()), k.name+"-ms")
 	}
 }
@@ -101,7 +101,7 @@ func (f *figures) native(b *testing.B) {
 			})
 			ratios = append(ratios, wasm.cpu.Seconds()/nativeAlone(b, loops.native, kind.name, kind.n).cpu.Seconds())
 		}
-		f.add(what+kind.name+" loop", "", "%.2f", middle(ratios))
+		f.add(what+kind.name+" loop", "%.2f", middle(ratios))
 		b.ReportMetric(middle(ratios), kind.name+"-ratio")
 	}
 }
@@ -137,18 +137,18 @@ func (f *figures) idle(b *testing.B) {
 	for i := range agents {
 		most, memory = max(most, perMinute(i)), max(memory, g.memory(pids[i], "Rss:"))
 	}
-	f.add(fmt.Sprintf("idle agent, the most of three in a pool of four with a coordinator, %s: memory", length), "40 MiB", "%.0f MiB", float64(memory)/1024)
-	f.add("the same: CPU", "0.05 s a minute", "%.3f s a minute", most)
+	f.add(fmt.Sprintf("idle agent, the most of three in a pool of four with a coordinator, %s: memory", length), "%.0f MiB", float64(memory)/1024)
+	f.add("the same: CPU", "%.3f s a minute", most)
 	b.ReportMetric(most, "idle-cpu-s/min")
 	b.ReportMetric(float64(memory)/1024, "idle-MiB")
 	const what = "idle agent of class office, with its signals and a helper under X11, in the same pool: "
 	if missing != nil {
-		f.add(what, "", "not measured: %v", missing)
+		f.add(what, "not measured: %v", missing)
 		return
 	}
-	f.add(what+"memory", "40 MiB", "%.0f MiB, its helper %.0f MiB", float64(g.memory(pids[agents], "Rss:"))/1024, float64(g.memory(helper, "Rss:"))/1024)
-	f.add("the same: CPU", "0.05 s a minute", "%.3f s a minute, its helper %.3f s", perMinute(agents), perMinute(agents+1))
-	f.add("the same: written to disk", "nothing in an hour", "%d KiB", (after[agents].written-before[agents].written)>>10)
+	f.add(what+"memory", "%.0f MiB, its helper %.0f MiB", float64(g.memory(pids[agents], "Rss:"))/1024, float64(g.memory(helper, "Rss:"))/1024)
+	f.add("the same: CPU", "%.3f s a minute, its helper %.3f s", perMinute(agents), perMinute(agents+1))
+	f.add("the same: written to disk", "%d KiB", (after[agents].written-before[agents].written)>>10)
 	b.ReportMetric(perMinute(agents), "office-cpu-s/min")
 }
 

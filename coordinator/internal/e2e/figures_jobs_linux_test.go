@@ -125,16 +125,16 @@ func (f *figures) noop(b *testing.B) {
 	g := benchGrid(b, 2, "--cores", "1")
 	l := g.ledgers()
 	kinds := []struct {
-		what, reach string
+		what string
 		measured
 	}{
-		{what, "5,000", measured{name: "noop", program: counter(1), args: `["${unit}", none]`, units: 20000}},
-		{"the same in bundles of 100", "", measured{name: "bundled", program: counter(1), args: `["${unit}", none]`, units: 20000, bundle: 100}},
-		{"the same, a Go no-op, 4,000 units", "", measured{name: "gonoop", program: goNoop(b), args: "[]", units: 4000}},
+		{what, measured{name: "noop", program: counter(1), args: `["${unit}", none]`, units: 20000}},
+		{"the same in bundles of 100", measured{name: "bundled", program: counter(1), args: `["${unit}", none]`, units: 20000, bundle: 100}},
+		{"the same, a Go no-op, 4,000 units", measured{name: "gonoop", program: goNoop(b), args: "[]", units: 4000}},
 	}
 	if _, err := exec.LookPath("clang"); err == nil {
 		c := kinds[0]
-		c.what, c.reach, c.name, c.program, c.args = "the same, C with printf", "", "cnoop", f.loops(b, c.what).wasm, `[echo, "${unit}"]`
+		c.what, c.name, c.program, c.args = "the same, C with printf", "cnoop", f.loops(b, c.what).wasm, `[echo, "${unit}"]`
 		kinds = append(kinds, c)
 	}
 	rates := make([][]float64, len(kinds))
@@ -151,7 +151,7 @@ func (f *figures) noop(b *testing.B) {
 	}
 	for i, k := range kinds {
 		rate := middle(rates[i])
-		f.add(k.what, k.reach, "%.0f", rate)
+		f.add(k.what, "%.0f", rate)
 		b.ReportMetric(rate, k.name+"-units/s")
 	}
 }
@@ -240,8 +240,8 @@ func (f *figures) efficiency(b *testing.B) {
 		alones = append(alones, alone.wall)
 		xargs = append(xargs, efficiency(nativeAlone(b, loops.native, "float", unitRounds).wall, byXargs(b, loops.native)))
 	}
-	f.add(what, fmt.Sprintf("%.3f (xargs − 0.02)", middle(xargs)-0.02), "%.3f", middle(grid))
-	f.add(fmt.Sprintf("the same natively by `xargs -P2`; one unit takes %d ms", middle(alones).Milliseconds()), "", "%.3f", middle(xargs))
+	f.add(what, "%.3f", middle(grid))
+	f.add(fmt.Sprintf("the same natively by `xargs -P2`; one unit takes %d ms", middle(alones).Milliseconds()), "%.3f", middle(xargs))
 	b.ReportMetric(middle(grid), "grid-efficiency")
 	b.ReportMetric(middle(xargs), "xargs-efficiency")
 }

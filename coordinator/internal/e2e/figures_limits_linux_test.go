@@ -52,6 +52,6 @@ func (f *figures) addLimit(g *grid, what, line string) {
 	if got := g.read("limit-results", "units", "000000", "stdout"); err != nil || got != string(want) {
 		g.t.Fatalf("the unit printed %q, expected %q: %v", strings.TrimSpace(got), want, err)
 	}
-	f.add(what+": submit to results", "completes", "%.0f s", usage.seconds)
+	f.add(what+": submit to results", "%.0f s", usage.seconds)
 	f.addUsage([]jobUsage{usage})
 }

@@ -42,16 +42,16 @@ func benchGrid(b *testing.B, agents int, flags ...string) *grid {
 }
 
 // figures are the rows of the table.
-type figures struct{ rows [][3]string }
+type figures struct{ rows [][2]string }
 
-func (f *figures) add(what, reach, format string, args ...any) {
-	f.rows = append(f.rows, [3]string{what, fmt.Sprintf(format, args...), reach})
+func (f *figures) add(what, format string, args ...any) {
+	f.rows = append(f.rows, [2]string{what, fmt.Sprintf(format, args...)})
 }
 
 func (f *figures) print() {
-	fmt.Printf("\n| what | figure | reach |\n|---|---|---|\n")
+	fmt.Printf("\n| Measurement | Result |\n|---|---|\n")
 	for _, r := range f.rows {
-		fmt.Printf("| %s | %s | %s |\n", r[0], r[1], r[2])
+		fmt.Printf("| %s | %s |\n", r[0], r[1])
 	}
 	fmt.Printf("\n%s, %d cores, %s, %s, %s\n", fact("/proc/cpuinfo", "model name"), runtime.NumCPU(),
 		fact("/etc/os-release", "PRETTY_NAME"), runtime.Version(), time.Now().Format(time.DateOnly))
@@ -86,7 +86,7 @@ func (f *figures) loops(b *testing.B, what string) compiled {
 	const source = "testdata/loops.c"
 	clang, err := exec.LookPath("clang")
 	if err != nil {
-		f.add(what, "", "not measured: %v", err)
+		f.add(what, "not measured: %v", err)
 		b.SkipNow()
 	}
 	sysroot := os.Getenv("WASI_SYSROOT")

@@ -45,52 +45,34 @@ func (o overhead) total() consumption {
 	return o.gridctl.plus(o.coordinator).plus(o.agents).plus(o.executors)
 }
 
-// compareOverhead runs a job with the released programs and with this tree's in turns, each time on a new grid of two one-core
-// agents. prepare writes job.yaml and its inputs into the folder of a grid that does not run.
-func (f *figures) compareOverhead(b *testing.B, what string, prepare func(*grid)) {
-	released, err := buildReleased(fourthRelease)
-	if err != nil {
-		b.Skip(err)
-	}
+// jobOverhead runs a job several times, each on a new grid of two one-core agents. prepare writes job.yaml and its inputs into the
+// folder of a grid that does not run.
+func (f *figures) jobOverhead(b *testing.B, what string, prepare func(*grid)) {
 	inputs := &grid{t: b, dir: b.TempDir()}
 	prepare(inputs)
-	versions := [2]struct{ name, programs string }{{"released", released}, {"current", ""}}
-	var runs [2][]overhead
+	var runs []overhead
 	var outcomes []row
 	for round := range benchRounds(b, rounds) {
-		for turn := range versions {
-			v := (round + turn) % len(versions) // Neither version is always the first.
-			ok := b.Run(fmt.Sprint(versions[v].name, round), func(b *testing.B) {
-				g := emptyGridOf(b, 4*time.Hour, versions[v].programs)
-				g.coordinator.start()
-				g.must("gridctl", "login", g.token("--role", "submitter", "--owner", alice))
-				nativeGridOf(g, 2).must("gridctl", "submit", g.nativeJob("warm", "true", 2), "--wait")
-				runs[v] = append(runs[v], g.measureOverhead(inputs.path("job.yaml")))
-				if got := g.units("results"); outcomes == nil {
-					outcomes = got
-				} else if !slices.Equal(got, outcomes) {
-					b.Fatal("the outcomes differ from those of the first run")
-				}
-			})
-			if !ok || len(runs[v]) <= round {
-				return
+		ok := b.Run(fmt.Sprint("round", round), func(b *testing.B) {
+			g := nativeGridOf(patientGrid(b, 4*time.Hour), 2)
+			g.must("gridctl", "submit", g.nativeJob("warm", "true", 2), "--wait")
+			runs = append(runs, g.measureOverhead(inputs.path("job.yaml")))
+			if got := g.units("results"); outcomes == nil {
+				outcomes = got
+			} else if !slices.Equal(got, outcomes) {
+				b.Fatal("the outcomes differ from those of the first run")
 			}
+		})
+		if !ok || len(runs) <= round {
+			return
 		}
 	}
-	f.addOverhead(what, runs[0], runs[1])
+	f.addOverhead(what, runs)
 }
 
-// addOverhead adds the median ratio of the rounds, and each kind's medians.
-func (f *figures) addOverhead(what string, released, current []overhead) {
-	var ratios []float64
-	for i := range current {
-		ratios = append(ratios, current[i].total().cpu/released[i].total().cpu)
-	}
-	f.add(what+": CPU time of the grid's own processes, current / "+fourthRelease[:8], "0.67", "%.3f (%.2f to %.2f)",
-		middle(ratios), slices.Min(ratios), slices.Max(ratios))
-	change := func(format string, value func(overhead) float64) string {
-		return fmt.Sprintf(format+" → "+format, medianOf(released, value), medianOf(current, value))
-	}
+// addOverhead adds the medians of each kind of process.
+func (f *figures) addOverhead(what string, runs []overhead) {
+	f.add(what+": submit to results", "%.1f s", medianOf(runs, func(o overhead) float64 { return o.seconds }))
 	for _, kind := range []struct {
 		name string
 		of   func(overhead) consumption
@@ -102,14 +84,14 @@ func (f *figures) addOverhead(what string, released, current []overhead) {
 		{"total", overhead.total},
 		{"units, not in the total", func(o overhead) consumption { return o.units }},
 	} {
-		figure := change("%.2f", func(o overhead) float64 { return kind.of(o).cpu }) + " CPU-s"
+		figure := fmt.Sprintf("%.2f CPU-s", medianOf(runs, func(o overhead) float64 { return kind.of(o).cpu }))
 		if os.Geteuid() == 0 { // Only root may read the byte counts of a sandbox or of an ended process.
-			figure += ", read " + change("%.0f", func(o overhead) float64 { return kind.of(o).read / 1e6 }) + " MB" +
-				", written " + change("%.0f", func(o overhead) float64 { return kind.of(o).written / 1e6 }) + " MB"
+			figure += fmt.Sprintf(", read %.0f MB, written %.0f MB",
+				medianOf(runs, func(o overhead) float64 { return kind.of(o).read / 1e6 }),
+				medianOf(runs, func(o overhead) float64 { return kind.of(o).written / 1e6 }))
 		}
-		f.add("The same: "+kind.name, "", "%s", figure)
+		f.add("The same: "+kind.name, "%s", figure)
 	}
-	f.add("The same: submit to results", "", "%s s", change("%.1f", func(o overhead) float64 { return o.seconds }))
 }
 
 // measureOverhead submits a job and fetches its results into the folder "results". It also counts the work that the daemons do

@@ -66,8 +66,8 @@ func (f *figures) scrape(b *testing.B, g *grid) {
 		took = append(took, time.Since(began))
 	}
 	cpu := float64(g.costs(pid)[0].ticks-before[0].ticks) * 10 / scrapes
-	f.add("/metrics then: size", "", "%d bytes", size)
-	f.add(fmt.Sprintf("the same: time, the median of %d; CPU time", scrapes), "50 ms", "%.1f ms; %.1f ms", middle(took).Seconds()*1000, cpu)
+	f.add("/metrics then: size", "%d bytes", size)
+	f.add(fmt.Sprintf("the same: time, the median of %d; CPU time", scrapes), "%.1f ms; %.1f ms", middle(took).Seconds()*1000, cpu)
 	b.ReportMetric(middle(took).Seconds()*1000, "metrics-ms")
 	b.ReportMetric(float64(size), "metrics-bytes")
 }
@@ -97,9 +97,9 @@ func (f *figures) watch(p *stewards, what, name string) {
 		g.t.Fatal(err)
 	}
 	fiveMinutes := strings.Fields(string(load))[1]
-	f.add(fmt.Sprintf("%s, %s (%d there at the end, load %s): CPU", what, poolLooks, here, fiveMinutes), "5 % of a core", "%.2f %%", cpu)
-	f.add("the same: memory", "150 MiB", "%.0f MiB", memory)
-	f.add("the same: both ways, TLS included", "", "%.0f bytes a second", rate)
+	f.add(fmt.Sprintf("%s, %s (%d there at the end, load %s): CPU", what, poolLooks, here, fiveMinutes), "%.2f %%", cpu)
+	f.add("the same: memory", "%.0f MiB", memory)
+	f.add("the same: both ways, TLS included", "%.0f bytes a second", rate)
 	g.t.(*testing.B).ReportMetric(cpu, name+"-cpu-%")
 	g.t.(*testing.B).ReportMetric(memory, name+"-MiB")
 	g.t.(*testing.B).ReportMetric(rate, name+"-B/s")

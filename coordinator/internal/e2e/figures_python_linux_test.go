@@ -25,10 +25,10 @@ type pythonSamples struct {
 // BENCH_ROUNDS sets the number of comparisons.
 func BenchmarkFiguresPython(b *testing.B) {
 	f := &figures{}
-	for _, c := range []struct{ name, what, reach string }{
-		{"trivial", "`map` of 10,000 trivial calls", "above 1"},
-		{"numeric", "`map` of 200 numpy calls of 0.5 s", "0.9"},
-		{"search", "`GridSearchCV` with 120 CPU-seconds of fits", "0.85"},
+	for _, c := range []struct{ name, what string }{
+		{"trivial", "`map` of 10,000 trivial calls"},
+		{"numeric", "`map` of 200 numpy calls of 0.5 s"},
+		{"search", "`GridSearchCV` with 120 CPU-seconds of fits"},
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			s := startPythonBenchmark(b, c.name).samples()
@@ -36,7 +36,7 @@ func BenchmarkFiguresPython(b *testing.B) {
 			for i := range s.Grid {
 				ratios = append(ratios, s.Dask[i]/s.Grid[i])
 			}
-			f.add(c.what+": speed relative to Dask", c.reach, "%.2f (%.2f to %.2f; Dask: %.1f s)",
+			f.add(c.what+": speed relative to Dask", "%.2f (%.2f to %.2f; Dask: %.1f s)",
 				middle(ratios), slices.Min(ratios), slices.Max(ratios), middle(s.Dask))
 		})
 	}
@@ -45,20 +45,20 @@ func BenchmarkFiguresPython(b *testing.B) {
 		accepted := p.watchAcceptance("latency-")
 		s := p.samples()
 		for _, from := range []struct {
-			what, reach string
-			times       []float64
-		}{{"a unit's acceptance", "0.5 s", accepted}, {"the end of a call", "", s.Ended}} {
+			what  string
+			times []float64
+		}{{"a unit's acceptance", accepted}, {"the end of a call", s.Ended}} {
 			var delays []float64
 			for i, completed := range s.Grid {
 				delays = append(delays, completed-from.times[i])
 			}
-			f.add("from "+from.what+" to its future: median / p95", from.reach, "%.2f s / %.2f s", middle(delays), percentile95(delays))
+			f.add("from "+from.what+" to its future: median / p95", "%.2f s / %.2f s", middle(delays), percentile95(delays))
 		}
 	})
 	b.Run("steady", func(b *testing.B) {
 		p := startPythonBenchmark(b, "steady")
 		s := p.samples()
-		f.add("2,000 `submit` calls over ten minutes", "no refusal", "%d jobs, %d refusals", len(p.g.allJobs()), s.Refusals)
+		f.add("2,000 `submit` calls over ten minutes", "%d jobs, %d refusals", len(p.g.allJobs()), s.Refusals)
 	})
 	f.print()
 }

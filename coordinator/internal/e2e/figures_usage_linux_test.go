@@ -118,7 +118,7 @@ func (f *figures) addUsage(runs []jobUsage) {
 		written = append(written, fmt.Sprintf("%s %.0f", p.name, medianOf(runs, func(u jobUsage) float64 { return u.processes[i].written })))
 		peaks = append(peaks, fmt.Sprintf("%s %.0f", p.name, p.peak))
 	}
-	f.add("The same: CPU-seconds", "", "%s, units and sandboxes %.2f", strings.Join(cpu, ", "), medianOf(runs, func(u jobUsage) float64 { return u.unitsCPU }))
-	f.add("The same: peak memory in MiB", "120", "%s", strings.Join(peaks, ", "))
-	f.add("The same: MB written", "", "%s", strings.Join(written, ", "))
+	f.add("The same: CPU-seconds", "%s, units and sandboxes %.2f", strings.Join(cpu, ", "), medianOf(runs, func(u jobUsage) float64 { return u.unitsCPU }))
+	f.add("The same: peak memory in MiB", "%s", strings.Join(peaks, ", "))
+	f.add("The same: MB written", "%s", strings.Join(written, ", "))
 }
