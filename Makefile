@@ -1,6 +1,6 @@
 # make help lists what there is to make.
 GO      ?= go
-TOOLS   := $(CURDIR)/bin/tools
+TOOLS   := bin/tools
 EXAMPLE := jobs/examples/tour/tour.wasm
 MANDELBROT := jobs/examples/mandelbrot
 QUEENS  := jobs/examples/queens
@@ -14,6 +14,10 @@ VERSION ?= 0.0.$(or $(COMMITS),$(warning cannot read the full git history so the
 export CGO_ENABLED ?= 0
 # Every target, and every program that a test builds, uses -trimpath. They then share compiled packages, also between checkouts.
 export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS)) -trimpath
+
+# The compiler needs less CPU time if it collects garbage less often. The grid's programs must not inherit this setting.
+build examples cross vet api bin/api/apidiff: export GOGC ?= 400
+$(TOOLS)/%: export GOGC ?= 400
 
 # Debian installs wasi-libc into /usr, others into a folder of its own; newer versions call it wasip1.
 CLANG ?= clang
@@ -122,7 +126,7 @@ dashboards: ## generate the Grafana dashboards from deploy/grafana/generate
 dashboard-pictures: ## draw the dashboards and the web UI for a modelled month into bin/pictures (needs prometheus, npm, chromium)
 	@mkdir -p bin/pictures
 	@# With CI set, a missing tool is an error.
-	@CI=true TEST_SUITE=nightly PICTURES=$(CURDIR)/bin/pictures $(GO) test -p 1 -count 1 -run '^TestPictureOf' \
+	@CI=true TEST_SUITE=nightly PICTURES="$(CURDIR)/bin/pictures" $(GO) test -p 1 -count 1 -run '^TestPictureOf' \
 		./coordinator/internal/officemodel ./coordinator/internal/web
 	@ls bin/pictures/*.png
 
@@ -155,7 +159,7 @@ sleep-test: build packages-linux ## test sleep and waking in a guest that really
 # The packages' tool has a module of its own: it brings a hundred others.
 bin/packages/nfpm: deploy/packages/go.mod deploy/packages/go.sum
 	@mkdir -p bin/packages
-	cd deploy/packages && GOBIN=$(CURDIR)/bin/packages $(GO) install tool
+	cd deploy/packages && GOBIN="$(CURDIR)/bin/packages" $(GO) install tool
 
 ARCH ?= amd64
 .PHONY: packages-linux packages-windows packages-macos packages-python msi-test acceptance-wine
@@ -225,7 +229,7 @@ vet: ## go vet for every system
 # Pinned tools have a module of their own.
 $(TOOLS)/%: deploy/tools/go.mod deploy/tools/go.sum
 	@mkdir -p $(TOOLS)
-	@cd deploy/tools && CGO_ENABLED=0 GOBIN=$(TOOLS) $(GO) install $$($(GO) list tool | grep '/$*$$')
+	@cd deploy/tools && CGO_ENABLED=0 GOBIN="$(CURDIR)/$(TOOLS)" $(GO) install $$($(GO) list tool | grep '/$*$$')
 	@touch $@
 
 lint: $(TOOLS)/golangci-lint $(TOOLS)/gofumpt ## run golangci-lint and gofumpt
@@ -236,7 +240,7 @@ fmt: $(TOOLS)/gofumpt ## format the sources
 	@$(TOOLS)/gofumpt -w $(GOFILES)
 
 proto: $(TOOLS)/protoc-gen-go $(TOOLS)/protoc-gen-go-grpc ## generate Go from the .proto files (needs protoc)
-	PATH=$(TOOLS):$$PATH protoc -I proto --go_out=. --go_opt=module=idlegrid \
+	PATH="$(CURDIR)/$(TOOLS):$$PATH" protoc -I proto --go_out=. --go_opt=module=idlegrid \
 		--go-grpc_out=. --go-grpc_opt=module=idlegrid $(PROTOS)
 
 verify: proto ## fail if generated code or go.mod is stale
@@ -247,7 +251,7 @@ verify: proto ## fail if generated code or go.mod is stale
 # apidiff has a module of its own: it needs a newer golang.org/x/tools than the other tools.
 bin/api/apidiff: deploy/api/go.mod deploy/api/go.sum
 	@mkdir -p bin/api
-	cd deploy/api && GOBIN=$(CURDIR)/bin/api $(GO) install tool
+	cd deploy/api && GOBIN="$(CURDIR)/bin/api" $(GO) install tool
 	@touch $@
 
 api: bin/api/apidiff ## fail if the exported Go API is incompatible with a release

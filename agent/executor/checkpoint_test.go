@@ -190,6 +190,7 @@ func evicted(t testing.TB, prog *executor.Program, u executor.Unit, after int) *
 // TestP6BrokenCheckpoint flips bits of checkpoints, and spoils them otherwise. None is gone on from, and the error is
 // not one of the unit.
 func TestP6BrokenCheckpoint(t *testing.T) {
+	testenv.Slow(t)
 	notShort(t)
 	for _, k := range keptPrograms() {
 		t.Run(k.name, func(t *testing.T) {
@@ -308,6 +309,7 @@ func TestClosedOutput(t *testing.T) {
 
 // TestNow checks that a checkpoint is made when it is asked for, and else none without an interval.
 func TestNow(t *testing.T) {
+	testenv.Slow(t)
 	notShort(t)
 	for _, k := range keptPrograms() {
 		t.Run(k.name, func(t *testing.T) {
@@ -413,6 +415,7 @@ func TestUnkept(t *testing.T) {
 
 // TestCallInC runs a program in C, with wasi-libc's allocator and output, through wasm-opt.
 func TestCallInC(t *testing.T) {
+	testenv.Slow(t)
 	notShort(t)
 	for _, tool := range []string{"clang", "wasm-opt"} {
 		if _, err := exec.LookPath(tool); err != nil {

@@ -15,6 +15,7 @@ import (
 
 	"idlegrid/agent/executor"
 	"idlegrid/jobs"
+	"idlegrid/jobs/testenv"
 )
 
 // stat is what /proc tells of a process or thread.
@@ -218,6 +219,7 @@ func TestParentDies(t *testing.T) {
 
 // TestPriority looks at the threads of a child.
 func TestPriority(t *testing.T) {
+	testenv.Slow(t)
 	const other, idle = 0, 5 // SCHED_OTHER, SCHED_IDLE
 	before, noGroups := os.ReadFile("/proc/self/autogroup")
 	for _, background := range []bool{false, true} {

@@ -248,6 +248,7 @@ func withTimeout(t *testing.T, d time.Duration) context.Context {
 
 // TestFrozenTimeDoesNotCount: for the timeout, for checkpoints, and in the result.
 func TestFrozenTimeDoesNotCount(t *testing.T) {
+	testenv.Slow(t)
 	yields(t, 1, func(t *testing.T, p *executor.Pool) {
 		const timeout = 2 * time.Second
 		u := unit("spin")
@@ -299,6 +300,7 @@ func TestUsed(t *testing.T) {
 // TestOverhead: what children use is either of units, as results say, those of ended units among them, or overhead, as
 // compiling is.
 func TestOverhead(t *testing.T) {
+	testenv.Slow(t)
 	p := newPool(t, 1)
 	before := p.Overhead()
 	if err := p.Prepare(t.Context(), program(t, module{pages: 78}.bytes())); err != nil {

@@ -18,7 +18,7 @@ windows_go() {
   sed 's/windows\.SIO_UDP_NETRESET/syscall.SIO_UDP_CONNRESET/' "$source" >"$overlay/fd.go"
   echo 'func init() { windows.TestDeleteatFallback = true }' >>"$overlay/fd.go"
   printf '{"Replace":{"%s":"%s"}}\n' "$source" "$overlay/fd.go" >"$overlay/overlay.json"
-  GOOS=windows GOARCH=amd64 CGO_ENABLED=0 go "$1" -overlay "$overlay/overlay.json" "${@:2}"
+  GOOS=windows GOARCH=amd64 CGO_ENABLED=0 GOGC=400 go "$1" -overlay "$overlay/overlay.json" "${@:2}"
 }
 
 use_prefix() {

@@ -30,7 +30,7 @@ share_build_cache() (
 )
 
 # Build what the tests would otherwise write into the checkout.
-make -s "$PWD/bin/tools/gotestsum"
+make -s bin/tools/gotestsum
 if command -v clang >/dev/null; then make -s examples-c; fi
 go mod download
 

@@ -13,6 +13,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 // account walks over all units and reports.
@@ -261,6 +262,7 @@ func TestTimesOfAUnitThatWentOn(t *testing.T) {
 // TestP11ForgedLineage: liars that write many runs of a unit, each with the longest lineage, make nobody look through
 // all of them for each.
 func TestP11ForgedLineage(t *testing.T) {
+	testenv.Slow(t)
 	l := ledger.New(terms(1, 0))
 	const runs = 2000
 	for i := range runs {

@@ -11,6 +11,7 @@ import (
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 const u0 = uint64(firstUnit) // the unit that most of these tests are about
@@ -113,6 +114,7 @@ func TestP11ManyReportsOfOneUnit(t *testing.T) {
 // TestP11ManyReportsOfALargeBundle: whoever speaks again and again of all units of the largest bundle, until some of it
 // goes again, keeps nobody busy for long.
 func TestP11ManyReportsOfALargeBundle(t *testing.T) {
+	testenv.Slow(t)
 	const size, most = manifest.MaxBundle, 2 * time.Second // far more than it takes, far less than if each unit took a look at all
 	l := ledger.New(ledger.Terms{Job: theJob, Units: size, Bundle: size, Retries: 2, Expires: expires})
 	timed := func(what string, f func()) {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/testenv"
 	"idlegrid/jobs/yamlfile"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -138,6 +139,7 @@ func TestAChangeAffectsFewPacks(t *testing.T) {
 }
 
 func TestMoreFilesThanAListHolds(t *testing.T) {
+	testenv.Slow(t)
 	dir := t.TempDir()
 	for i := range MaxInputs { // The unit table is one more entry.
 		require(t, os.WriteFile(filepath.Join(dir, fmt.Sprintf("%05d.csv", i)), fmt.Append(nil, i), 0o600))

@@ -7,6 +7,7 @@ import (
 	"idlegrid/agent/internal/replica"
 	"idlegrid/agent/peer"
 	"idlegrid/jobs"
+	"idlegrid/jobs/testenv"
 )
 
 // counted returns what the job's steward says of its blob, and how many say something.
@@ -26,6 +27,7 @@ func (o *office) counted() (counts peer.BlobCounts, stewards int) {
 // TestCountedBlobs: the first steward, and nobody else, says how many copies there are: while nobody has one, while there
 // is one, and when there are enough again.
 func TestCountedBlobs(t *testing.T) {
+	testenv.Slow(t)
 	inOffice(t, 5, [2]int{17, 1}, func(o *office) { // at a time of the day at which a third copy is not made
 		want := func(what string, want peer.BlobCounts) {
 			t.Helper()

@@ -32,6 +32,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -524,6 +525,7 @@ func TestServeAndClose(t *testing.T) {
 }
 
 func TestRenewal(t *testing.T) {
+	testenv.Slow(t)
 	t.Run("at half life, and gossip shows it", func(t *testing.T) {
 		inPool(t, func(p *pool) {
 			a, stopA := p.serve(1, p.folder())

@@ -158,6 +158,7 @@ func until(hour, minute int) {
 // TestI16SecondCopyIsAdded: two of three holders go. Within ten minutes there are two copies again, at any time of the
 // day, and while it is still believed that the others come back there is no third.
 func TestI16SecondCopyIsAdded(t *testing.T) {
+	testenv.Slow(t)
 	inOffice(t, 6, [2]int{16, 55}, func(o *office) {
 		who := o.place()
 		time.Sleep(30 * time.Minute)
@@ -246,6 +247,7 @@ func TestRoomIsMadeBesideAHungPeer(t *testing.T) {
 // TestRestartedStewardAddsNothing: who stewards anew after a restart knows of a holder that was off before, as long as its
 // copy counts.
 func TestRestartedStewardAddsNothing(t *testing.T) {
+	testenv.Slow(t)
 	inOffice(t, 5, [2]int{10, 0}, func(o *office) {
 		who := o.place()
 		time.Sleep(15 * time.Minute) // who was here is on disk
@@ -292,6 +294,7 @@ func TestAttack15EveningAndMorning(t *testing.T) {
 
 // TestRushHour: what is not urgent waits for the end of the hours at which PCs go off and on.
 func TestRushHour(t *testing.T) {
+	testenv.Slow(t)
 	inOffice(t, 4, [2]int{17, 1}, func(o *office) {
 		who := o.place()
 		o.must(o.nodes[who[2]].Blobs.Delete(o.blob.Digest)) // there never was a third
@@ -330,6 +333,7 @@ func TestI16AgentsWithoutRoom(t *testing.T) {
 
 // TestI16LargeBlobsByDay: while owners need the network a large blob takes long, gets there, and others do not wait for it.
 func TestI16LargeBlobsByDay(t *testing.T) {
+	testenv.Slow(t)
 	inOffice(t, 6, [2]int{10, 0}, func(o *office) {
 		small := []byte("small")
 		o.data = make([]byte, 80<<20)
@@ -585,6 +589,7 @@ func TestRoomIsMade(t *testing.T) {
 // TestDeadJobsMakeRoom: a program that a live job needs takes the place of those of jobs that were cancelled, at once, and of
 // those that have expired, whoever asked this peer to keep them. The coordinator does that too.
 func TestDeadJobsMakeRoom(t *testing.T) {
+	testenv.Slow(t)
 	for _, role := range []peer.Role{peer.Agent, peer.Coordinator} {
 		t.Run(role.String(), func(t *testing.T) {
 			inPool(t, func(p *pool) {
@@ -635,6 +640,7 @@ func TestDeadJobsMakeRoom(t *testing.T) {
 // TestP6QuotaShrinks: with less room, or none at all, what others have goes within minutes and nothing else comes; the last
 // copies stay.
 func TestP6QuotaShrinks(t *testing.T) {
+	testenv.Slow(t)
 	for name, quota := range map[string]int64{"less": 4 << 20, "none": 1} {
 		t.Run(name, func(t *testing.T) {
 			inOffice(t, 4, [2]int{11, 0}, func(o *office) {

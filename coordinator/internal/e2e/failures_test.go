@@ -81,6 +81,7 @@ func (g *grid) allReports(id jobs.JobID) map[jobs.Digest]*record.Report {
 
 // TestAgentKilled kills one of three agents halfway through a job, while it holds units that another lent it.
 func TestAgentKilled(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	g := newGrid(t, always, always, always)
 	job := g.job("killed", 40, 200e6, "")

@@ -25,6 +25,8 @@ const (
 	patience = 8 * time.Minute
 	// look is how often a test asks whether what it waits for is there.
 	look = 50 * time.Millisecond
+	// longestPause bounds the pause between two expensive checks.
+	longestPause = 300 * time.Millisecond
 	// logTail bounds what a test that failed shows of each daemon's log, in bytes.
 	logTail = 16 << 10
 
@@ -222,13 +224,13 @@ func (o output) says(t testing.TB, texts ...string) {
 // until asks for something until it is so.
 func (g *grid) until(what string, so func() bool) {
 	g.t.Helper()
-	ticker := time.NewTicker(look)
-	defer ticker.Stop()
-	for !so() {
+	for began := time.Now(); !so(); began = time.Now() {
+		// A check that starts a program would keep a core busy, so the pause grows with the check's duration.
+		pause := min(max(look, 4*time.Since(began)), longestPause)
 		select {
 		case <-g.ctx.Done():
 			g.t.Fatalf("the test's time is up, waiting until %s", what)
-		case <-ticker.C:
+		case <-time.After(pause):
 		}
 	}
 }

@@ -55,11 +55,14 @@ func build(dir string) error {
 	)
 }
 
+// buildEnvironment returns the variables with which make builds programs. They also hold if the tests use the race detector.
+func buildEnvironment() []string { return append(os.Environ(), "CGO_ENABLED=0", "GOGC=400") }
+
 // goBuild runs go build in the module's folder.
 func goBuild(env []string, args ...string) error {
 	c := exec.Command("go", append([]string{"build"}, args...)...)
 	c.Dir = filepath.FromSlash("../../..")
-	c.Env = append(append(os.Environ(), "CGO_ENABLED=0"), env...) // as make builds them, with the race detector on or off
+	c.Env = append(buildEnvironment(), env...)
 	if out, err := c.CombinedOutput(); err != nil {
 		return fmt.Errorf("%v: %w\n%s", c.Args, err, out)
 	}

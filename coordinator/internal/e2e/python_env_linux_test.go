@@ -92,7 +92,8 @@ func runPythonTool(args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*patience) // The longest module of tests shares the CPU with seven grids.
 	defer cancel()
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-	cmd.Env = append(os.Environ(), "PYTHONPATH=", "PYTHONNOUSERSITE=1", "PATH="+os.Getenv(binVariable)+":"+os.Getenv("PATH"))
+	cmd.Env = append(os.Environ(), "PYTHONPATH=", "PYTHONNOUSERSITE=1", "OMP_NUM_THREADS=1", // idle BLAS threads spin
+		"PATH="+os.Getenv(binVariable)+":"+os.Getenv("PATH"))
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("%v: %w\n%s", args, err, out)

@@ -60,10 +60,10 @@ func buildReleased(commit string) (string, error) {
 	for _, args := range [][]string{
 		{"git", "-C", "../../..", "archive", "-o", archive, commit},
 		{"tar", "-xf", archive, "-C", source},
-		{"go", "-C", source, "build", "-buildvcs=false", "-o", built + string(filepath.Separator), "./agent/cmd/...", "./coordinator/cmd/..."},
+		{"go", "-C", source, "build", "-buildvcs=false", "-ldflags=-w", "-o", built + string(filepath.Separator), "./agent/cmd/...", "./coordinator/cmd/..."},
 	} {
 		cmd := exec.Command(args[0], args[1:]...)
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+		cmd.Env = buildEnvironment()
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return "", fmt.Errorf("%v: %w\n%s", args, err, out)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/testenv"
 )
 
 func TestMain(m *testing.M) {
@@ -15,6 +16,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestTheMonthIsRepeatableAndUsesOnlyOfferedTime(t *testing.T) {
+	testenv.Slow(t)
 	var totals [2]ledger.Spend
 	for run := range totals {
 		synctest.Test(t, func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/testenv"
 )
 
 const environmentSize = 100_000
@@ -192,6 +193,7 @@ func TestVerifyAfterUnits(t *testing.T) {
 }
 
 func TestSlowBuildDelaysOnlyItsOwnEnvironment(t *testing.T) {
+	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
 		c := New(f.dir, func() int64 { return 2.5 * environmentSize })

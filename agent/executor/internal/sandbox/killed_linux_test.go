@@ -14,6 +14,7 @@ import (
 
 	"idlegrid/agent/executor"
 	"idlegrid/jobs"
+	"idlegrid/jobs/testenv"
 )
 
 // needExitStatuses skips a test on kernels that do not keep the exit status of a reaped process.
@@ -51,6 +52,7 @@ func descendantNamed(t *testing.T, parent int, name string) int {
 }
 
 func TestKilledCommandOfAScriptIsNotASuccess(t *testing.T) {
+	testenv.Slow(t)
 	needExitStatuses(t)
 	withAndWithoutCgroup(t, 1, func(t *testing.T, p *executor.Pool) {
 		for _, script := range []string{`./producer 600 | wc -l`, `set -o pipefail; ./producer 600 | wc -l`, `n=$(./producer 600); sleep 600`} {

@@ -14,6 +14,7 @@ import (
 
 // A deadlock with the garbage collector stops all goroutines, so the commands are started in another process.
 func TestObservedCommandsStartDuringFrequentCollections(t *testing.T) {
+	testenv.Slow(t)
 	const inChild = "TEST_OBSERVED_STARTS"
 	if os.Getenv(inChild) == "" {
 		if err := exec.CommandContext(t.Context(), "unshare", "--map-root-user", "true").Run(); err != nil {

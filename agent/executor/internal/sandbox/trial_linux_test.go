@@ -15,6 +15,7 @@ import (
 
 	"idlegrid/agent/executor"
 	"idlegrid/jobs"
+	"idlegrid/jobs/testenv"
 )
 
 const (
@@ -98,6 +99,7 @@ func TestTrialThatEndsDifferently(t *testing.T) {
 }
 
 func TestTrialEndsAtItsLimitsAndCountsAsOverhead(t *testing.T) {
+	testenv.Slow(t)
 	const limit = 200 * time.Millisecond
 	for name, script := range map[string]string{"busy": lookupLoop + " & " + lookupLoop, "asleep": "test ! -e none; sleep 1000"} {
 		t.Run(name, func(t *testing.T) {
@@ -151,6 +153,7 @@ func TestStoppedTrialIsKilledAndTheResultKept(t *testing.T) {
 
 // An uninterruptible thread would keep the machine from sleeping.
 func TestPausesLeaveNoUninterruptibleThread(t *testing.T) {
+	testenv.Slow(t)
 	withAndWithoutCgroup(t, 1, func(t *testing.T, p *executor.Pool) {
 		script, name := namedLookupLoop()
 		defer background(t, p, program(), observed(shell(script)))()
@@ -166,6 +169,7 @@ func TestPausesLeaveNoUninterruptibleThread(t *testing.T) {
 
 // The kernel cannot freeze a wait that only SIGKILL ends. After a signal, such a wait shows as the state D.
 func TestObservedLookupsWaitInterruptibly(t *testing.T) {
+	testenv.Slow(t)
 	p := newPool(t, executor.Options{})
 	script, name := namedLookupLoop()
 	defer background(t, p, program(), onlyInTrial(t, p, script))()
@@ -190,6 +194,7 @@ func TestObservedLookupsWaitInterruptibly(t *testing.T) {
 
 // Python's signal handlers do not restart system calls, and os.path.exists takes EINTR for a missing file.
 func TestSignalsNeitherChangeNorRepeatAUnit(t *testing.T) {
+	testenv.Slow(t)
 	needPython(t, "signal")
 	u := command("/usr/bin/python3", "-c", `if True:
 		import os, signal
@@ -234,6 +239,7 @@ func TestOnlyAFinalFailureGetsATrial(t *testing.T) {
 
 // The signals of the background processes interrupt observed lookups.
 func TestLongStepCompletesOncePerUnit(t *testing.T) {
+	testenv.Slow(t)
 	p := newPool(t, executor.Options{})
 	var live strings.Builder
 	for range 4 {

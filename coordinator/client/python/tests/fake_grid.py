@@ -37,7 +37,8 @@ class FakeJob:
         for name in [*self.keys["inputs"], f"units/{self.units[number].name}"]:
             shutil.copytree(self.folder / name, work / name)
         command = [sys.executable, "-E", "-B", *self.keys["command"][1:-1], f"units/{self.units[number].name}"]
-        ran = subprocess.run(command, cwd=work, capture_output=True, env={"PATH": os.environ["PATH"], "TMPDIR": str(work), "TZ": "UTC"})
+        env = {"PATH": os.environ["PATH"], "TMPDIR": str(work), "TZ": "UTC", "OMP_NUM_THREADS": "1"}  # as on a PC
+        ran = subprocess.run(command, cwd=work, capture_output=True, env=env)
         (results / "out").mkdir()
         (results / "stdout").write_bytes(ran.stdout)
         (results / "stderr").write_bytes(ran.stderr)

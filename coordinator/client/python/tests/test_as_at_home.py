@@ -1,4 +1,7 @@
-"""A call gives the same answer as at home, or a message says why not."""
+"""A call gives the same answer as at home, or a message says why not.
+
+Many units import this module, so each test imports the large libraries that it needs.
+"""
 
 import contextlib
 import importlib
@@ -15,13 +18,8 @@ import warnings
 from pathlib import Path
 from unittest import mock
 
-import dask.bag
 import joblib
 import numpy as np
-import scipy.optimize
-import scipy.stats
-import sklearn.pipeline
-import sklearn.utils.parallel
 
 import idlegrid
 from fake_grid import GridTest
@@ -60,6 +58,8 @@ class Files(HomeTest):
         self.assert_shown('data/.key (hidden): use inputs=["data/.key"]')
 
     def test_dask_writes_files(self) -> None:
+        import dask.bag
+
         table = importlib.import_module("dask.dataframe").from_dict({"key": range(4)}, npartitions=2)
         with self.executor() as grid:
             names = table.to_csv("export/part-*.csv", index=False, compute_kwargs={"scheduler": grid})
@@ -69,6 +69,8 @@ class Files(HomeTest):
         self.assertNotIn("warning", self.stderr.getvalue())
 
     def test_the_hint_for_the_readers_of_dask_works(self) -> None:
+        import dask.bag
+
         frames, pandas = importlib.import_module("dask.dataframe"), importlib.import_module("pandas")
         self.write("a.csv", "key\n1\n")
         with self.executor() as grid:
@@ -240,6 +242,8 @@ class Files(HomeTest):
         self.assert_shown("changed here since the call was submitted")
 
     def test_hidden_dependencies_of_a_function_are_named(self):
+        import sklearn.pipeline
+
         for name in ("data/a.csv", "data/b.csv", "train/x", "dir"):
             self.write(name, "")
         self.enterContext(mock.patch.dict(os.environ, RATE="5"))
@@ -369,12 +373,16 @@ class Libraries(HomeTest):
         self.assertEqual(self.call(f), ("7", "2.5"))
 
     def test_a_recent_environment_is_reused(self):
+        import scipy.stats
+
         self.call(scipy.stats.sem, [1, 2])
         larger = self.grid.requirements[-1]
         self.call(abs, 1)
         self.assertEqual(self.grid.requirements[-1], larger)
 
     def test_a_shuffle_is_right_or_refused(self):
+        import dask.bag
+
         key, total = self.script("both = lambda n: n % 2, lambda group: sum(group[1])")["both"]
 
         def groups():
@@ -391,6 +399,9 @@ class Libraries(HomeTest):
             self.assertEqual(sorted(table.merge(table + 0, on="key", broadcast=False).compute(scheduler=grid)["key"]), list(range(300)))
 
     def test_results_of_scipy_are_data(self):
+        import scipy.optimize
+        import scipy.stats
+
         test = scipy.stats.ttest_1samp([1.0, 2, 4], 0)
         values = [test, scipy.stats.linregress([1, 2, 3], [2, 4, 7]), {1: 2}.keys(), {1: 2}.items(),
                   scipy.optimize.minimize(lambda x: x @ x, [1.0], method="L-BFGS-B")]
@@ -399,6 +410,7 @@ class Libraries(HomeTest):
 
     def test_scipy_results_cannot_select_other_classes_or_special_names(self):
         for module, name, key in [("subprocess", "Popen", "a"), ("scipy.stats", "norm", "a"), ("scipy.optimize", "OptimizeResult", "__array_interface__")]:
+            importlib.import_module(module)
             data = b"RS" + pickle.dumps((("dict", key, 1), ("scipy.result", module, name, False, (0,))), 4)
             self.assertRaises(ValueError, decode, data, lambda *_: None, False)
 
@@ -407,6 +419,8 @@ class Libraries(HomeTest):
         self.assertEqual((error.load(), pickle.loads(error.path.read_bytes())), (len, len))
 
     def test_joblib_nests_by_name_and_needs_no_package_for_a_filter(self):
+        import sklearn.utils.parallel
+
         def nested():
             return joblib.Parallel(2, backend="idlegrid")(joblib.delayed(abs)(n) for n in (-1, -2))
 

@@ -11,7 +11,6 @@ from pathlib import Path
 from unittest import mock
 
 import numpy as np
-import pandas
 
 import fake_grid
 import idlegrid
@@ -256,6 +255,8 @@ class Arguments(GridTest):
         self.assertIsInstance(self.executor().submit(names["make"]).exception(TIMEOUT), idlegrid.UntrustedResultError)
 
     def test_a_later_import_adds_an_optional_package(self):
+        import pandas  # Many units import this module, and would each pay for pandas.
+
         grid = self.executor()
         grid.submit(pandas.isna, 1)
         with mock.patch.dict(vars(sys.modules["__main__"]), templates=importlib.import_module("jinja2")):

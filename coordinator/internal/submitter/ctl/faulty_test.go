@@ -12,11 +12,13 @@ import (
 	"idlegrid/agent/executor"
 	"idlegrid/coordinator/internal/submitter/ctl"
 	"idlegrid/jobs"
+	"idlegrid/jobs/testenv"
 )
 
 // TestFaultyAgentScript runs a script on a grid of two agents. On one, every unit fails. The other takes only as many steps as
 // the script grants with "allow N"; a step is the preparation of a program or the run of a unit.
 func TestFaultyAgentScript(t *testing.T) {
+	testenv.Slow(t)
 	notShort(t)
 	t.Parallel()
 	steps := make(chan struct{}, 1000)

@@ -21,18 +21,21 @@ import (
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/node"
 	"idlegrid/coordinator/internal/submitter/ctl"
+	"idlegrid/jobs/testenv"
 )
 
 // TestGridScripts runs the scripts that need a grid, all of them the same one. Each is a submitter of its own,
 // with $TOKEN and $SECOND_TOKEN to log in, $OPERATOR_TOKEN to log in as the operator, and $AGENT_TOKEN and
 // $EXPIRED_TOKEN that are of no use.
 func TestGridScripts(t *testing.T) {
+	testenv.Slow(t)
 	notShort(t)
 	testscript.Run(t, gridParams(t, ctl.NewGrid(t), testscript.Params{Dir: filepath.Join("testdata", "grid")}))
 }
 
 // TestScriptsWithAGridEach runs the scripts that change the grid, such as by stopping the coordinator.
 func TestScriptsWithAGridEach(t *testing.T) {
+	testenv.Slow(t)
 	notShort(t)
 	files, err := filepath.Glob(filepath.Join("testdata", "alone", "*.txtar"))
 	if err != nil || len(files) == 0 {

@@ -14,6 +14,7 @@ import (
 
 // TestObservedScripts runs the scripts whose units are observed in real sandboxes, on this machine and on a grid.
 func TestObservedScripts(t *testing.T) {
+	testenv.Slow(t)
 	notShort(t)
 	grid := ctl.NewGridWith(t, func(_ int, pool *executor.Pool, o *agent.Options) {
 		if err := pool.CheckNative(t.Context(), false); err != nil {

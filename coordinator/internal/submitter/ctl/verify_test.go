@@ -14,11 +14,13 @@ import (
 	"idlegrid/agent"
 	"idlegrid/agent/executor"
 	"idlegrid/coordinator/internal/submitter/ctl"
+	"idlegrid/jobs/testenv"
 )
 
 // TestVerifyScript runs a script on a grid of three agents. After "spoil", one of them prints a wrong result for every unit. "revoke"
 // does what the last command's messages ask of the operator.
 func TestVerifyScript(t *testing.T) {
+	testenv.Slow(t)
 	notShort(t)
 	t.Parallel()
 	faults := &spoiler{}

@@ -10,6 +10,7 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/verify"
 	"idlegrid/jobs"
+	"idlegrid/jobs/testenv"
 )
 
 // model is a grid whose PCs are numbered from 0. The first of them are the faulty ones.
@@ -168,6 +169,7 @@ func TestVerdicts(t *testing.T) {
 
 // TestRandomProgramsConvictNoPC uses programs with two possible outputs, for which majorities are common.
 func TestRandomProgramsConvictNoPC(t *testing.T) {
+	testenv.Slow(t)
 	const seeds = 30
 	for _, pcs := range []int{3, 4, 5, 8, 20} {
 		for _, chance := range []float64{0.5, 0.2, 0.05, -1} {
