@@ -1,12 +1,12 @@
 package simnet
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"net"
 	"net/netip"
 	"os"
-	"slices"
 	"syscall"
 	"time"
 )
@@ -19,11 +19,11 @@ type pipe struct {
 	from, to *Host
 	back     *pipe // the other direction
 
-	state                 // guards everything below
-	flight        []piece // sent, in order, not there yet
-	ready         []byte  // there, not read
-	size          int     // bytes in flight and ready
-	ended         bool    // the reader has all that ever comes
+	state                      // guards everything below
+	flight        []piece      // sent, in order, not there yet
+	unread        bytes.Buffer // the bytes that have arrived, followed by those in flight
+	ready         int          // how many of them have arrived
+	ended         bool         // the reader has all that ever comes
 	writerClosed  bool
 	readerClosed  bool
 	refused       bool // something came after the reader had gone, and word of it went back
@@ -35,7 +35,7 @@ type pipe struct {
 
 // piece is what one Write sent, the end of the stream, or word that the other direction has no reader any more.
 type piece struct {
-	data  []byte
+	size  int
 	end   bool
 	reset bool
 	due   time.Time
@@ -53,10 +53,9 @@ func (p *pipe) read(b []byte) (int, error) {
 			return 0, os.ErrDeadlineExceeded
 		case len(b) == 0:
 			return 0, nil
-		case len(p.ready) > 0:
-			n := copy(b, p.ready)
-			p.ready = p.ready[n:]
-			p.size -= n
+		case p.ready > 0:
+			n := copy(b, p.unread.Next(min(len(b), p.ready)))
+			p.ready -= n
 			p.broadcast()
 			return n, nil
 		case p.ended:
@@ -84,8 +83,9 @@ func (p *pipe) write(b []byte) (int, error) {
 		case sent == len(b):
 			return sent, nil
 		}
-		if n := min(window-p.size, len(b)-sent); n > 0 {
-			p.send(piece{data: slices.Clone(b[sent : sent+n])})
+		if n := min(window-p.unread.Len(), len(b)-sent); n > 0 {
+			p.unread.Write(b[sent : sent+n])
+			p.send(piece{size: n})
 			sent += n
 			continue
 		}
@@ -97,11 +97,10 @@ func (p *pipe) write(b []byte) (int, error) {
 
 // send puts a piece on its way. The lock is held.
 func (p *pipe) send(x piece) {
-	d := p.from.net.delay(p.from.ip, p.to.ip) + p.from.net.cross(p.from.ip, p.to.ip, len(x.data))
+	d := p.from.net.delay(p.from.ip, p.to.ip) + p.from.net.cross(p.from.ip, p.to.ip, x.size)
 	x.due = time.Now().Add(d)
 	p.flight = append(p.flight, x)
-	p.size += len(x.data)
-	p.from.sent.Add(int64(len(x.data)))
+	p.from.sent.Add(int64(x.size))
 	time.AfterFunc(d, p.arrive)
 }
 
@@ -137,7 +136,7 @@ func (p *pipe) takeIn(connected bool) (refused, reset bool) {
 		p.flight = p.flight[1:]
 		p.ended = p.ended || x.end
 		reset = reset || x.reset
-		p.ready = append(p.ready, x.data...)
+		p.ready += x.size
 	}
 	p.broadcast()
 	return p.unwanted(), reset
@@ -145,7 +144,7 @@ func (p *pipe) takeIn(connected bool) (refused, reset bool) {
 
 // unwanted reports, once, that something came after the reader had gone. The lock is held.
 func (p *pipe) unwanted() bool {
-	if p.refused || !p.readerClosed || len(p.ready) == 0 {
+	if p.refused || !p.readerClosed || p.ready == 0 {
 		return false
 	}
 	p.refused = true
