@@ -45,7 +45,8 @@ func BenchmarkSign(b *testing.B) {
 	}
 }
 
-func BenchmarkVerify(b *testing.B) {
+// All but the first verification find the signature in the cache.
+func BenchmarkVerifyAgain(b *testing.B) {
 	e, by := record.Sign(record.TypeReport, busyReport().Encode(), key(1)), signer(1)
 	for b.Loop() {
 		if err := e.Verify(by); err != nil {

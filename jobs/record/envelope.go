@@ -61,7 +61,7 @@ func (e Envelope) Verify(signer jobs.KeyID) error {
 		if s.Signer() != signer {
 			continue
 		}
-		if !ed25519.Verify(s.Key, dsse.PAE(e.Type, e.Payload), s.Sig) {
+		if !s.isValidFor(dsse.PAE(e.Type, e.Payload)) {
 			return jobs.Errorf(jobs.Corrupt, "signature of %s over the %s does not match", signer.Short(), e.Type)
 		}
 		return nil

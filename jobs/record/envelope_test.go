@@ -33,8 +33,10 @@ func TestVerify(t *testing.T) {
 	} {
 		e := record.Sign(record.TypeCancel, []byte("payload"), key(1))
 		spoil(&e)
-		if err := e.Verify(e.Signatures[0].Signer()); jobs.KindOf(err) != jobs.Corrupt {
-			t.Errorf("changed %s: %v", name, err)
+		for range 2 { // The cache has the original, and must not gain the changed one.
+			if err := e.Verify(e.Signatures[0].Signer()); jobs.KindOf(err) != jobs.Corrupt {
+				t.Errorf("changed %s: %v", name, err)
+			}
 		}
 	}
 }
