@@ -5,6 +5,7 @@ import (
 	"errors"
 	"iter"
 	"maps"
+	"slices"
 	"time"
 
 	"idlegrid/agent/peer"
@@ -53,29 +54,29 @@ func (j *Job) Counts(m *Machine) ledger.Counts {
 
 // Stewards returns the machines that are on and keep a shard, by their own view of the pool.
 func (j *Job) Stewards(shard jobs.ShardID) []*Machine {
-	var out []*Machine
-	for _, m := range j.grid.On() {
-		for _, s := range peer.Stewards(shard, m.node.Members()) {
-			if s.ID == m.node.ID() {
-				out = append(out, m)
-			}
-		}
-	}
-	return out
+	return slices.DeleteFunc(j.grid.On(), func(m *Machine) bool { return !m.isSteward(shard) })
+}
+
+func (m *Machine) isSteward(shard jobs.ShardID) bool {
+	return slices.ContainsFunc(peer.Stewards(shard, m.node.Members()), func(s peer.Member) bool { return s.ID == m.node.ID() })
 }
 
 // Done reports whether each shard has stewards that are on, and none of them has an open unit of it.
 func (j *Job) Done() bool {
 	for shard := range j.shards() {
-		stewards := j.Stewards(shard)
-		for _, m := range stewards {
+		hasSteward := false
+		for _, m := range j.grid.Agents { // Tests poll this, so it stops ranking at the first steward with an open unit.
+			if !m.On() || !m.isSteward(shard) {
+				continue
+			}
+			hasSteward = true
 			open := true
 			err := m.node.Store.WithLedger(shard, func(l *ledger.Ledger) { open = l.Counts(time.Now()).Open > 0 })
 			if err != nil || open {
 				return false
 			}
 		}
-		if len(stewards) == 0 {
+		if !hasSteward {
 			return false
 		}
 	}
