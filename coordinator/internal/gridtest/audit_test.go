@@ -20,6 +20,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -57,6 +58,7 @@ func auditedRuns(g *gridtest.Grid, j *gridtest.Job) (machines []string, units ui
 }
 
 func TestAuditCoversAnOutageOfTheCoordinator(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		g.Work(gridtest.Takes(10 * time.Second))
 		forOperator := *g.Submit(1000, func(m *manifest.Manifest) { m.Name = "cancelled" })
@@ -97,6 +99,7 @@ func TestAuditCoversAnOutageOfTheCoordinator(t *testing.T) {
 
 // The log must be the same whenever the PCs were on, so a job gets no line while it runs, and a PC none by itself.
 func TestAuditShowsNoPresence(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		g.Work(gridtest.Takes(time.Minute))
 		j := g.Submit(10_000, func(m *manifest.Manifest) { m.Expires = m.Created.Add(time.Hour) })
@@ -130,6 +133,7 @@ func TestAuditShowsNoPresence(t *testing.T) {
 }
 
 func TestAuditOfAJobThatIsNeverSealed(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		g.Work(gridtest.Takes(5 * time.Second))
 		j := g.Submit(30, func(m *manifest.Manifest) { m.Expires = m.Created.Add(time.Hour) })

@@ -15,6 +15,7 @@ import (
 	"idlegrid/jobs/confidential"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 func missingLibrary(gridtest.Unit) gridtest.Result {
@@ -49,6 +50,7 @@ func expectUndecided(g *gridtest.Grid, j *gridtest.Job) {
 
 // The broken PC is also the job's only steward, and restarts during the night.
 func TestBrokenPCAloneAtNightFailsNoUnit(t *testing.T) {
+	testenv.Slow(t)
 	for _, test := range []struct {
 		units   uint64
 		retries uint32
@@ -88,6 +90,7 @@ func TestBrokenPCAloneAtNightFailsNoUnit(t *testing.T) {
 }
 
 func TestBrokenJobFailsOnceThreePCsHaveTriedIt(t *testing.T) {
+	testenv.Slow(t)
 	for _, retries := range []uint32{0, 2} {
 		t.Run(fmt.Sprint(retries, " retries"), func(t *testing.T) {
 			gridtest.Run(t, 4, func(g *gridtest.Grid) {

@@ -46,6 +46,7 @@ func goesOn(g *gridtest.Grid, j *gridtest.Job, before int, within time.Duration)
 
 // TestCheckpointOfAnAgentThatStops: its unit goes on elsewhere within seconds, from where it was.
 func TestCheckpointOfAnAgentThatStops(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		g.Work(saves(20 * time.Minute))
 		j := g.Submit(1, saved)
@@ -85,6 +86,7 @@ func TestCheckpointOfAKilledAgent(t *testing.T) {
 // TestP12CheckpointsOutliveTheirSteward: agents note their checkpoints on disk, and tell of them after a power cut that
 // took the stewards, too.
 func TestP12CheckpointsOutliveTheirSteward(t *testing.T) {
+	testenv.Slow(t)
 	for name, agents := range map[string]int{"alone": 1, "three": 3} {
 		t.Run(name, func(t *testing.T) {
 			gridtest.Run(t, agents, func(g *gridtest.Grid) {
@@ -143,6 +145,7 @@ func TestCheckpointsOutliveARestartedSteward(t *testing.T) {
 // job's stewards, who knew of the other, leave one after the other, as PCs do in the evening, all but a last one who keeps
 // a checkpoint.
 func TestCheckpointsOutliveAllWhoKnewThem(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 9, func(g *gridtest.Grid) {
 		g.Work(saves(time.Hour))
 		j := g.Submit(1, func(m *manifest.Manifest) { m.Checkpoint = 10 * time.Minute })
@@ -167,6 +170,7 @@ func TestCheckpointsOutliveAllWhoKnewThem(t *testing.T) {
 // TestCheckpointsOfTheEvening: the PC that ran a unit is switched off while all others are in use, and so are the job's
 // stewards, one after the other, but for those who keep the checkpoint. Who is left at night goes on from it.
 func TestCheckpointsOfTheEvening(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 9, func(g *gridtest.Grid) {
 		g.Work(saves(time.Hour))
 		j := g.Submit(1, saved)
@@ -253,6 +257,7 @@ func TestCheckpointsOfANight(t *testing.T) {
 // TestWaitingCheckpointIsReplaced: one of two who keep the checkpoint of a unit that waits lets go of it, for its disk got
 // full. Somebody else gets it.
 func TestWaitingCheckpointIsReplaced(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 6, func(g *gridtest.Grid) {
 		waiting(g)
 		keep := func() []*gridtest.Machine {
@@ -310,6 +315,7 @@ func TestLostBase(t *testing.T) {
 
 // TestBrokenCheckpoint: the one before is good, or the beginning.
 func TestBrokenCheckpoint(t *testing.T) {
+	testenv.Slow(t)
 	for name, test := range map[string]struct {
 		spoils int
 		from   time.Duration
@@ -350,6 +356,7 @@ func TestBrokenCheckpoint(t *testing.T) {
 // TestLongUnitAmongShortOnes: of thousands of units that take a millisecond one takes twenty minutes. It is saved as any
 // other, and whoever has it next goes on from there, though that PC took it for a short one as well.
 func TestLongUnitAmongShortOnes(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Long(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		const units, long = 3000, 1500

@@ -17,6 +17,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 // command is a client that has looked up a job, as gridctl does before it changes anything.
@@ -112,6 +113,7 @@ func TestControlsApplyToRetries(t *testing.T) {
 var overlaps = []time.Duration{0, time.Millisecond, 3 * time.Millisecond, 2 * time.Second}
 
 func TestSimultaneousRetriesRunUnitsOnce(t *testing.T) {
+	testenv.Slow(t)
 	for _, delay := range overlaps {
 		t.Run(fmt.Sprint(delay), func(t *testing.T) {
 			gridtest.Run(t, 2, func(g *gridtest.Grid) {
@@ -128,6 +130,7 @@ func TestSimultaneousRetriesRunUnitsOnce(t *testing.T) {
 }
 
 func TestHoldDuringARetryHoldsIt(t *testing.T) {
+	testenv.Slow(t)
 	for _, delay := range overlaps {
 		t.Run(fmt.Sprint(delay), func(t *testing.T) {
 			gridtest.Run(t, 2, func(g *gridtest.Grid) {
@@ -143,6 +146,7 @@ func TestHoldDuringARetryHoldsIt(t *testing.T) {
 }
 
 func TestSimultaneousHoldAndPriorityBothTakeEffect(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 4, func(g *gridtest.Grid) {
 		g.Work(gridtest.Takes(time.Hour))
 		hold := controlCommand(g, func(c *record.Control) { c.Held = true })

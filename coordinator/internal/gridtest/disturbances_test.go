@@ -10,6 +10,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/testenv"
 )
 
 // disturbancesOfMonth returns the sum that the Harvest dashboard shows.
@@ -32,6 +33,7 @@ func disturbancesOfMonth(t *testing.T, g *gridtest.Grid) (sum float64) {
 }
 
 func TestADisturbanceReachesTheCoordinatorOnTheNextDay(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 0, func(g *gridtest.Grid) {
 		sleepUntilMorning := func() {
 			g.Coordinator.Stop()

@@ -18,10 +18,12 @@ import (
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 // Results reach the folder while the job runs. Agents learn that they may evict them only if the submitter allows it.
 func TestDownloadWhileRunning(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 1, func(g *gridtest.Grid) {
 		large := record.Outcome{Files: []record.File{{Path: "large", Data: make([]byte, 33<<20)}}}
 		g.Work(func(u gridtest.Unit) gridtest.Result {
@@ -132,6 +134,7 @@ func TestResultsOfADrainedPool(t *testing.T) {
 }
 
 func TestDownloadOfSeveralWindows(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Long(t)
 	const units = 16384 + 100
 	gridtest.Run(t, 1, func(g *gridtest.Grid) {

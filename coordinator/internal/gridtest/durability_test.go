@@ -9,6 +9,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/steward"
 	"idlegrid/coordinator/internal/gridtest"
+	"idlegrid/jobs/testenv"
 )
 
 // again returns the units that ran to their end more than once on machines that are on.
@@ -28,6 +29,7 @@ func again(g *gridtest.Grid, j *gridtest.Job) []uint64 {
 // but the authors has the reports then. The new stewards hear of them before they lend: no unit runs again whose
 // author lives, and the job completes.
 func TestP1AllStewardsAreReplaced(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 8, func(g *gridtest.Grid) {
 		g.Work(gridtest.Takes(2 * time.Second))
 		j := g.Submit(300)
@@ -58,6 +60,7 @@ func TestP1AllStewardsAreReplaced(t *testing.T) {
 // TestP1NewcomerWithAnEmptyDisk: a steward is replaced by a machine that has just enrolled and knows nothing. What
 // the others know it learns before it lends: no unit runs again.
 func TestP1NewcomerWithAnEmptyDisk(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		g.Work(gridtest.Takes(2 * time.Second))
 		j := g.Submit(200)
@@ -112,6 +115,7 @@ func TestP1HoldersAreGone(t *testing.T) {
 // TestP12AuthorRestartsWithoutItsPacks: an author that was cut, and lost its blobs but not its journal, offers its
 // reports to stewards that never heard of them.
 func TestP12AuthorRestartsWithoutItsPacks(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 4, func(g *gridtest.Grid) {
 		j := g.Submit(100)
 		j.Await(time.Minute)
@@ -144,6 +148,7 @@ func TestP12AuthorRestartsWithoutItsPacks(t *testing.T) {
 // TestDiskFull: the disk of an agent fills up in the middle of a job. The agent says so and takes no work and no
 // stewardship until it can write again; nothing that was accepted is lost, and the job completes.
 func TestDiskFull(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 4, func(g *gridtest.Grid) {
 		g.Work(gridtest.Takes(2 * time.Second))
 		j := g.Submit(200)

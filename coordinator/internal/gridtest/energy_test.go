@@ -11,11 +11,13 @@ import (
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/testenv"
 )
 
 // TestEnergyOfPCs: two PCs with two cores each work for half an hour. That is two CPU-hours at 8 W, and with keep_awake also one
 // PC-hour at 23 W.
 func TestEnergyOfPCs(t *testing.T) {
+	testenv.Slow(t)
 	const allCores = "away: {cores: 100%}\n"
 	const keepAwake = allCores + "keep_awake: true\n"
 	for name, test := range map[string]struct {

@@ -111,6 +111,7 @@ func TestP1AllStewardsStopAndReturn(t *testing.T) {
 // TestCoordinatorOff: a job that was seeded completes without the coordinator, and is there for its submitter;
 // and the coordinator comes back and takes the next one.
 func TestCoordinatorOff(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 4, func(g *gridtest.Grid) {
 		g.Work(gridtest.Takes(time.Second))
 		j := g.Submit(100)
@@ -176,6 +177,7 @@ func ranSince(j *gridtest.Job, on []*gridtest.Machine, within time.Duration) int
 
 // TestNewAddress: a machine comes back with its ID at another address, and is one agent as before.
 func TestNewAddress(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		g.Work(gridtest.Takes(time.Second))
 		j := g.Submit(600)
@@ -289,6 +291,7 @@ func TestPoolOfTwoLosesOne(t *testing.T) {
 
 // TestPacketLoss: a fifth of all packets is lost, and no unit needs to run again for that.
 func TestPacketLoss(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 6, func(g *gridtest.Grid) {
 		g.Net.SetLoss(0.2)
 		g.Work(gridtest.Takes(time.Second))

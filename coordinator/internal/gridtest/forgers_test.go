@@ -19,6 +19,7 @@ import (
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -151,6 +152,7 @@ const maxGrowth = 200 << 20
 // TestP11HugeMessages: what is larger than the protocol's bounds is refused without being kept, whatever the
 // call, and the villain alone has to do with that.
 func TestP11HugeMessages(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		v := g.AddVillain(func(*gridtest.Villain) gridtest.Services { return gridtest.Services{} })
 		g.Work(gridtest.Takes(time.Second))
@@ -289,6 +291,7 @@ func (f *flood) Pull(_ *gridv1.PullRequest, stream gridv1.Records_PullServer) er
 
 // TestP11FloodOfRecords: comparisons with a peer that claims to have endless records end, and keep nothing of it.
 func TestP11FloodOfRecords(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		bad := &flood{}
 		v := g.AddVillain(func(*gridtest.Villain) gridtest.Services { return gridtest.Services{Records: bad} })
@@ -311,6 +314,7 @@ func TestP11FloodOfRecords(t *testing.T) {
 // TestP11FloodThatDiffers: who tells each peer something else, up to its bound, and leaves, does not keep the others
 // comparing: they agree within minutes, and are quiet then.
 func TestP11FloodThatDiffers(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 4, func(g *gridtest.Grid) {
 		v := g.AddVillain(func(*gridtest.Villain) gridtest.Services { return gridtest.Services{} })
 		g.Work(gridtest.Takes(time.Second))
@@ -350,6 +354,7 @@ func TestP11FloodThatDiffers(t *testing.T) {
 // TestP11FloodOfWakes: wakes for jobs that nobody knows, from one who does not tell, do not keep the pool from
 // its work, nor from a new job.
 func TestP11FloodOfWakes(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		bad := &silent{}
 		v := g.AddVillain(func(*gridtest.Villain) gridtest.Services { return gridtest.Services{Records: bad} })

@@ -23,6 +23,7 @@ import (
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -86,6 +87,7 @@ func submitToGroup(g *gridtest.Grid, units uint64, change ...func(*manifest.Mani
 }
 
 func TestGroupsJobRunsOnlyOnItsMachines(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 50, func(g *gridtest.Grid) { // more than a steward wakes for a small job
 		g.Work(gridtest.Takes(time.Second))
 		members := g.Agents[7:9]
@@ -162,6 +164,7 @@ func TestConfidentialFailuresCountSoonAndOnlyTheSubmitterReadsThem(t *testing.T)
 }
 
 func TestConfidentialUnitResumesOnAnotherMember(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 6, func(g *gridtest.Grid) {
 		g.Work(saves(10 * time.Minute))
 		changeGroup(g, true, g.Agents[:3]...)
@@ -220,6 +223,7 @@ func TestRestoredSnapshotSuspendsGroups(t *testing.T) {
 }
 
 func TestRetriedPackIsEncryptedOnce(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 12, func(g *gridtest.Grid) {
 		const size = 1 << 20
 		g.Work(func(gridtest.Unit) gridtest.Result {
@@ -242,6 +246,7 @@ func TestRetriedPackIsEncryptedOnce(t *testing.T) {
 }
 
 func TestIdleMemberRemovesDecryptedFilesAndLoadsThemAgain(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		var decrypted atomic.Pointer[string]
 		g.Prepare(func(p *executor.Program) error {

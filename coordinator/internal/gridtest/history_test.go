@@ -81,6 +81,7 @@ func hearing(t *testing.T, agents int, f func(*gridtest.Grid, map[*gridtest.Mach
 // TestHistoryHearsOfBytes: those who should hold a job's program have it before they run anything, and others fetch it
 // once; who goes on with a unit fetches its checkpoint.
 func TestHistoryHearsOfBytes(t *testing.T) {
+	testenv.Slow(t)
 	hearing(t, 8, func(g *gridtest.Grid, all map[*gridtest.Machine]*heard) {
 		g.Work(gridtest.Takes(5 * time.Second))
 		program := []byte(strings.Repeat("a program ", 1000))

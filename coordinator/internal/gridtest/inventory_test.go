@@ -16,6 +16,7 @@ import (
 	"idlegrid/agent/peer/identity"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/jobs"
+	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -93,6 +94,7 @@ func TestInventoryShowsNoPresence(t *testing.T) {
 }
 
 func TestRemoteDrain(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		m := g.Agents[0]
 		id := m.Node().ID()

@@ -15,6 +15,7 @@ import (
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/jobs"
+	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -77,6 +78,7 @@ func TestLeave(t *testing.T) {
 // TestLeaveHandsOverCheckpoints: the author of a checkpoint is off and those who hold it leave, one after the other. The unit
 // goes on from there all the same.
 func TestLeaveHandsOverCheckpoints(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 5, func(g *gridtest.Grid) {
 		g.Work(saves(20 * time.Minute))
 		var j *gridtest.Job
@@ -163,6 +165,7 @@ func TestTheLastHolderLeaves(t *testing.T) {
 
 // TestP1LeaveAtOnce: agents that leave at the same moment do not hand over to each other and go.
 func TestP1LeaveAtOnce(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct{ agents, leave int }{{2, 2}, {4, 3}, {6, 4}} {
 		t.Run(fmt.Sprintf("%d of %d", c.leave, c.agents), func(t *testing.T) {
 			gridtest.Run(t, c.agents, func(g *gridtest.Grid) { leaveAtOnce(t, g, c.leave) })

@@ -15,6 +15,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -89,6 +90,7 @@ func TestReplacedOldAgentBlocksNoJob(t *testing.T) {
 }
 
 func TestReplaceKeepsResultsAndStrandsTheRest(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 4, func(g *gridtest.Grid) {
 		pc, bystander := g.Agents[0], g.Agents[1].Node().ID()
 		g.Work(gridtest.Takes(time.Second))
@@ -238,6 +240,7 @@ func TestNightSleepingPCIsNotReplacedByANamesake(t *testing.T) {
 }
 
 func TestNightRevokingAGhostRerunsNoFinishedUnit(t *testing.T) {
+	testenv.Slow(t)
 	runNight(t, func(t *testing.T, o *nightOffice) {
 		ghosts := []jobs.KeyID{o.Identity(identity.Grant{Role: peer.Agent, Class: peer.Office}).ID(), o.Identity(identity.Grant{Role: peer.Agent, Class: peer.Office}).ID()}
 		o.addPCs(3, homeSubnet, wakePolicy)
@@ -261,6 +264,7 @@ func TestNightRevokingAGhostRerunsNoFinishedUnit(t *testing.T) {
 }
 
 func TestClearedFaultReturnsOnlyWithALaterJob(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		broken := g.Agents[0]
 		id := broken.Node().ID()

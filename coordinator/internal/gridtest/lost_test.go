@@ -18,6 +18,7 @@ import (
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 // packHolders returns the packs of a job of one shard, each with the running agents that have it.
@@ -82,6 +83,7 @@ func TestLostResultsAreRecomputed(t *testing.T) {
 
 // TestResultsOfVanishedServers takes away all holders of one pack. Its units run again, but not during a reboot.
 func TestResultsOfVanishedServers(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 6, func(g *gridtest.Grid) {
 		g.Work(gridtest.Takes(2 * time.Second))
 		j := g.Submit(120, singleUnits)
@@ -131,6 +133,7 @@ func TestThirdCopyFollowsSoon(t *testing.T) {
 
 // The download that finds all copies of some results damaged starts their recomputation, and can wait for it.
 func TestReaderOfDamagedResultsStartsRecomputation(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 4, func(g *gridtest.Grid) {
 		for _, waits := range []bool{false, true} {
 			g.Work(gridtest.Takes(2 * time.Second))
@@ -179,6 +182,7 @@ func TestReaderOfDamagedResultsStartsRecomputation(t *testing.T) {
 
 // After several losses a unit has several runs. The download must report all their packs, and not only the last that it tried.
 func TestResultsThatAreLostRepeatedlyAreRecomputed(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 4, func(g *gridtest.Grid) {
 		g.Work(func(u gridtest.Unit) gridtest.Result { // Each run gives another pack.
 			return gridtest.Result{Takes: 2 * time.Second, Outcome: record.Outcome{Stdout: fmt.Append(nil, u.Number, time.Now())}}
@@ -205,6 +209,7 @@ func TestResultsThatAreLostRepeatedlyAreRecomputed(t *testing.T) {
 // The second download rules on the recomputed outcome, so the result of a third run cannot replace it. The failed unit is
 // delivered again in every round, which must not look like progress.
 func TestWaitEndsIfARuledResultIsLost(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		g.Work(func(u gridtest.Unit) gridtest.Result {
 			if u.Number == 1 {

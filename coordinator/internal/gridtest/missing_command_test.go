@@ -10,6 +10,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/jobs/testenv"
 )
 
 func expectCommandMissing(g *gridtest.Grid, j *gridtest.Job, when string, want bool) {
@@ -50,6 +51,7 @@ func TestCommandIsMissingOnceEveryPCHasDeclined(t *testing.T) {
 }
 
 func TestAbsentMachineMayHaveTheCommand(t *testing.T) {
+	testenv.Slow(t)
 	for _, class := range []peer.Class{peer.Office, peer.Laptop, peer.AlwaysOn} {
 		t.Run(class.String(), func(t *testing.T) {
 			gridtest.Run(t, 1, func(g *gridtest.Grid) {

@@ -10,6 +10,7 @@ import (
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/jobs/environment"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/testenv"
 )
 
 // allowNative restarts the agents with a sandbox whose self-test returns the given result.
@@ -31,6 +32,7 @@ func nativeJob(cores uint32, memory uint64) func(*manifest.Manifest) {
 
 // TestLargeUnitIsNotStarved submits units that need a whole machine while small units end at different times.
 func TestLargeUnitIsNotStarved(t *testing.T) {
+	testenv.Slow(t)
 	const memory = 1 << 30
 	for name, test := range map[string]struct {
 		large func(*manifest.Manifest)

@@ -7,12 +7,14 @@ import (
 	"time"
 
 	"idlegrid/agent/peer"
+	"idlegrid/jobs/testenv"
 )
 
 // These tests check that the progress of a job outlasts a sleep.
 
 // All stewards sleep at once and without warning, so the remaining PC cannot fetch the reports afterwards.
 func TestNightStewardsHandOverBeforeTheySleep(t *testing.T) {
+	testenv.Slow(t)
 	runNight(t, func(t *testing.T, o *nightOffice) {
 		for range peer.Copies + 1 {
 			o.addPC(peer.Office, homeSubnet, "keep_awake: true", unannounced)
@@ -46,6 +48,7 @@ func TestNightLastPCWorksAloneAfterAnUnannouncedSleep(t *testing.T) {
 
 // A copy of a lost result turns up, which closes its unit without a new record.
 func TestNightRecoveredResultsStayFinished(t *testing.T) {
+	testenv.Slow(t)
 	runNight(t, func(t *testing.T, o *nightOffice) {
 		server := o.Add(peer.AlwaysOn)
 		server.Start()

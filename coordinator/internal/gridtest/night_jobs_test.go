@@ -16,11 +16,13 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 // These tests check the commands that act on a job while the PCs sleep.
 
 func TestNightVerifyWakesPCs(t *testing.T) {
+	testenv.Slow(t)
 	runNight(t, func(t *testing.T, o *nightOffice) {
 		o.addStoringAgent()
 		o.addPCs(3, homeSubnet, wakePolicy)
@@ -56,6 +58,7 @@ func TestNightPartlyBrokenPCDoesNotFailAJob(t *testing.T) {
 }
 
 func TestNightReleaseWakesPCs(t *testing.T) {
+	testenv.Slow(t)
 	runNight(t, func(t *testing.T, o *nightOffice) {
 		o.addPCs(3, homeSubnet, wakePolicy)
 		for _, m := range o.pcs {
@@ -76,6 +79,7 @@ func TestNightReleaseWakesPCs(t *testing.T) {
 }
 
 func TestNightOnlyAHoldForFailuresKeepsPCsAsleep(t *testing.T) {
+	testenv.Slow(t)
 	for name, test := range map[string]struct {
 		result    gridtest.Work
 		wantWoken bool

@@ -9,12 +9,14 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/coordinator/internal/gridtest"
 	userjob "idlegrid/coordinator/internal/submitter/job"
+	"idlegrid/jobs/testenv"
 )
 
 // These tests check that the grid wakes no PC in vain, and does not disturb an owner.
 
 // Each PC waits five minutes for its other programs, once. It may also serve as a steward, and wake by its timer for two minutes.
 func TestNightBusyPCsDoNotWakeEachOther(t *testing.T) {
+	testenv.Slow(t)
 	runNight(t, func(t *testing.T, o *nightOffice) {
 		const pcs, night = 8, time.Hour
 		o.addPCs(pcs, homeSubnet, wakePolicy)
@@ -34,6 +36,7 @@ func TestNightBusyPCsDoNotWakeEachOther(t *testing.T) {
 
 // The last reports are on a PC that cannot be woken, while two that can have older ones.
 func TestNightWaitingReaderBacksOff(t *testing.T) {
+	testenv.Slow(t)
 	runNight(t, func(t *testing.T, o *nightOffice) {
 		const night = 2 * time.Hour
 		o.addPCs(2, homeSubnet, wakePolicy)
@@ -93,6 +96,7 @@ func TestNightOwnersKeyComesWithAPacket(t *testing.T) {
 
 // GNOME resets its idle time at every resume. Only an unlocked PC must then wait for its owner to count as away.
 func TestNightDesktopsThatResetTheirIdleTime(t *testing.T) {
+	testenv.Slow(t)
 	t.Run("locked", func(t *testing.T) { testIdleTimeReset(t, true, time.Minute) })
 	t.Run("unlocked", func(t *testing.T) { testIdleTimeReset(t, false, 7*time.Minute) })
 }

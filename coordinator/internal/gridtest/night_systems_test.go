@@ -11,6 +11,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/jobs"
+	"idlegrid/jobs/testenv"
 )
 
 // These tests give the PCs the faults of real operating systems.
@@ -40,6 +41,7 @@ func withAndWithoutServer(t *testing.T, f func(*testing.T, *nightOffice)) {
 
 // The PCs' own power plan would need 15 minutes, so it is the agents that put them back to sleep.
 func TestNightFaultySystemsWorkAndSleepAgain(t *testing.T) {
+	testenv.Slow(t)
 	for name, fault := range map[string]func(*gridtest.Machine){
 		"unannounced": unannounced, "late warning": lateWarning, "slow link": slowLink, "busy": busyAfterResume(100 * time.Second),
 		"lost requests": func(m *gridtest.Machine) { m.Power.LostRequests = 2 },
@@ -82,6 +84,7 @@ func (o *nightOffice) waitAndRead(j *gridtest.Job, within time.Duration) {
 }
 
 func TestNightResultsOnARoutedSubnet(t *testing.T) {
+	testenv.Slow(t)
 	runNight(t, func(t *testing.T, o *nightOffice) {
 		o.addPCs(6, 4, wakePolicy)
 		o.goHome(0)
@@ -96,6 +99,7 @@ func TestNightResultsOnARoutedSubnet(t *testing.T) {
 }
 
 func TestNightPermissionIsWithdrawnInAdvance(t *testing.T) {
+	testenv.Slow(t)
 	runNight(t, func(t *testing.T, o *nightOffice) {
 		o.addStoringAgent()
 		closed := fmt.Sprintf("{mon-sun: %02d:00-%02[1]d:30}", (time.Now().Hour()+12)%24)
@@ -140,6 +144,7 @@ func TestNightPermissionIsWithdrawnInAdvance(t *testing.T) {
 
 // The stewards were asleep when the owner pressed the button.
 func TestNightDelayOutlastsAChangeOfStewards(t *testing.T) {
+	testenv.Slow(t)
 	runNight(t, func(t *testing.T, o *nightOffice) {
 		for range 5 {
 			o.addPC(peer.Office, homeSubnet, wakePolicy, noTimers, unannounced)
@@ -160,6 +165,7 @@ func TestNightDelayOutlastsAChangeOfStewards(t *testing.T) {
 }
 
 func TestNightLongMaintenanceAfterEveryResume(t *testing.T) {
+	testenv.Slow(t)
 	runNight(t, func(_ *testing.T, o *nightOffice) {
 		o.addPC(peer.Office, homeSubnet, wakePolicy, noTimers, busyAfterResume(8*time.Minute))
 		o.goHome(0)
@@ -204,6 +210,7 @@ func TestNightOwnerCancelsAPendingSuspend(t *testing.T) {
 }
 
 func TestNightRefusalExpires(t *testing.T) {
+	testenv.Slow(t)
 	withAndWithoutServer(t, func(t *testing.T, o *nightOffice) {
 		pc := o.addPC(peer.Office, homeSubnet, wakePolicy, noTimers)
 		o.goHome(0)
@@ -216,6 +223,7 @@ func TestNightRefusalExpires(t *testing.T) {
 }
 
 func TestNightKeptPCSleepsWhenItsDesktopWould(t *testing.T) {
+	testenv.Slow(t)
 	for _, policy := range []string{"keep_awake: true", wakePolicy} {
 		for work, want := range map[time.Duration]time.Duration{time.Minute: sleepAfter, 20 * time.Minute: 25 * time.Minute} {
 			t.Run(fmt.Sprint(policy, "/", work), func(t *testing.T) {
@@ -236,6 +244,7 @@ func TestNightKeptPCSleepsWhenItsDesktopWould(t *testing.T) {
 const idleSlack = 10 * time.Second
 
 func TestNightKeptPCSendsItsResultsFirst(t *testing.T) {
+	testenv.Slow(t)
 	runNight(t, func(t *testing.T, o *nightOffice) {
 		o.addStoringAgent()
 		pc := o.addPC(peer.Office, homeSubnet, "keep_awake: true\naway: {network: 64KiB/s}")
@@ -256,6 +265,7 @@ func TestNightKeptPCSendsItsResultsFirst(t *testing.T) {
 }
 
 func TestNightBackupOutlastsTheJob(t *testing.T) {
+	testenv.Slow(t)
 	runNight(t, func(t *testing.T, o *nightOffice) {
 		pc := o.addPC(peer.Office, homeSubnet, wakePolicy, asksOnce)
 		o.goHome(0)
@@ -268,6 +278,7 @@ func TestNightBackupOutlastsTheJob(t *testing.T) {
 }
 
 func TestNightFrozenUnitsContinueOnTheirPC(t *testing.T) {
+	testenv.Slow(t)
 	for _, byOwner := range []bool{false, true} {
 		t.Run(fmt.Sprint("by its owner: ", byOwner), func(t *testing.T) {
 			withAndWithoutServer(t, func(t *testing.T, o *nightOffice) {
@@ -295,6 +306,7 @@ func TestNightFrozenUnitsContinueOnTheirPC(t *testing.T) {
 }
 
 func TestNightWorkContinuesWhenTheHoursOpen(t *testing.T) {
+	testenv.Slow(t)
 	withAndWithoutServer(t, func(_ *testing.T, o *nightOffice) {
 		now := time.Now()
 		opens := time.Date(now.Year(), now.Month(), now.Day(), now.Hour()+3, 0, 0, 0, now.Location())

@@ -19,6 +19,7 @@ import (
 	userjob "idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -176,6 +177,7 @@ func timeToRead(j *gridtest.Job) time.Duration {
 }
 
 func TestNightJobWakesTheOfficeAndLetsItSleep(t *testing.T) {
+	testenv.Slow(t)
 	runNight(t, func(t *testing.T, o *nightOffice) {
 		o.addPCs(6, homeSubnet, wakePolicy)
 		o.goHome(0)
@@ -204,6 +206,7 @@ func TestNightJobWakesTheOfficeAndLetsItSleep(t *testing.T) {
 }
 
 func TestNightWithoutCoordinator(t *testing.T) {
+	testenv.Slow(t)
 	runNight(t, func(t *testing.T, o *nightOffice) {
 		o.addPCs(4, homeSubnet, wakePolicy)
 		o.addPCs(3, 4, wakePolicy)
@@ -230,6 +233,7 @@ func TestNightWithoutCoordinator(t *testing.T) {
 }
 
 func TestNightSmallJobWakesFewPCs(t *testing.T) {
+	testenv.Slow(t)
 	runNight(t, func(t *testing.T, o *nightOffice) {
 		o.addPCs(10, homeSubnet, wakePolicy)
 		o.goHome(0)
@@ -245,6 +249,7 @@ func TestNightSmallJobWakesFewPCs(t *testing.T) {
 }
 
 func TestNightLeavesOthersAsleep(t *testing.T) {
+	testenv.Slow(t)
 	runNight(t, func(t *testing.T, o *nightOffice) {
 		hour := time.Now().Hour() // The bubble's clock starts at a whole hour.
 		untouchable := map[string]*gridtest.Machine{
@@ -283,6 +288,7 @@ func TestNightLeavesOthersAsleep(t *testing.T) {
 
 // Without wake, the results are out of reach until the owners return. The first to return must not cause any repetition.
 func TestNightMorningWithoutWake(t *testing.T) {
+	testenv.Slow(t)
 	runNight(t, func(t *testing.T, o *nightOffice) {
 		o.addPCs(6, homeSubnet, "keep_awake: true")
 		early := o.addPC(peer.Office, homeSubnet, "") // It sleeps through the job.
@@ -320,6 +326,7 @@ func TestNightMorningWithoutWake(t *testing.T) {
 }
 
 func TestNightFrozenUnitSurvivesSleep(t *testing.T) {
+	testenv.Slow(t)
 	runNight(t, func(t *testing.T, o *nightOffice) {
 		pc := o.addPC(peer.Office, homeSubnet, wakePolicy)
 		o.goHome(0)
@@ -355,6 +362,7 @@ func TestNightPCStaysAsleepAfterItsOwnerSuspendsIt(t *testing.T) {
 
 // A reader who waits, and the web UI, wake the PCs too. Another submitter can neither wake them nor see the progress.
 func TestNightReaders(t *testing.T) {
+	testenv.Slow(t)
 	runNight(t, func(t *testing.T, o *nightOffice) {
 		o.addPCs(2, homeSubnet, wakePolicy)
 		o.goHome(0)
@@ -411,6 +419,7 @@ func TestNightOwnerTakesOverAWokenPC(t *testing.T) {
 }
 
 func TestNightPCsThatIgnorePackets(t *testing.T) {
+	testenv.Slow(t)
 	runNight(t, func(t *testing.T, o *nightOffice) {
 		for range 3 {
 			o.addPC(peer.Office, homeSubnet, wakePolicy, func(m *gridtest.Machine) { m.Speed, m.Power.IgnoresPackets, m.Power.NoTimers = 2, true, true })
@@ -460,6 +469,7 @@ func TestNightForwardedSubnet(t *testing.T) {
 
 // A job that no PC can run must not keep the office awake.
 func TestNightStuckJob(t *testing.T) {
+	testenv.Slow(t)
 	runNight(t, func(t *testing.T, o *nightOffice) {
 		o.addStoringAgent()
 		o.addPCs(4, homeSubnet, "wake: true\nrefuse: {jobs: [job]}")

@@ -8,6 +8,7 @@ import (
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/testenv"
 )
 
 func withoutCopies(m *manifest.Manifest) { m.Copies = manifest.NoCopies }
@@ -18,6 +19,7 @@ func withTimeout(d time.Duration) func(*manifest.Manifest) {
 
 // One of three PCs is ten times slower, for a reason that its speed index does not show. The others alone need 15 minutes.
 func TestOfficeWithASlowPC(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		g.Work(func(u gridtest.Unit) gridtest.Result {
 			if u.On == g.Agents[2] {
@@ -54,6 +56,7 @@ func TestOfficeOwnerReturns(t *testing.T) {
 
 // The owner types for so long that the lease is released, 25 minutes into a unit. No other PC is free.
 func TestOfficeOwnerVisits(t *testing.T) {
+	testenv.Slow(t)
 	office(t, func(g *gridtest.Grid, pc *gridtest.Machine) {
 		for _, server := range g.Agents[:2] {
 			server.Offer(agent.Offer{})
@@ -77,6 +80,7 @@ func TestOfficeOwnerVisits(t *testing.T) {
 
 // All units fail at once on four PCs of five.
 func TestOfficeWithMostPCsBroken(t *testing.T) {
+	testenv.Slow(t)
 	for name, retries := range map[string]uint32{"with retries": 2, "without": 0} {
 		t.Run(name, func(t *testing.T) {
 			gridtest.Run(t, 5, func(g *gridtest.Grid) {

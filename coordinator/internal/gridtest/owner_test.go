@@ -8,10 +8,12 @@ import (
 	"idlegrid/agent"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/testenv"
 )
 
 // TestP9OwnerComesAndGoes: what runs stands still while the owner is there, and goes on where it was. Its lease is kept.
 func TestP9OwnerComesAndGoes(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		const takes, stays = 10 * time.Minute, time.Hour
 		g.Work(saves(takes))
@@ -61,6 +63,7 @@ func TestP9OneSlotLeft(t *testing.T) {
 // TestP3GivenBack: an owner who stays has the work back with the newest checkpoint there is, and another PC goes on
 // from it within seconds. Nothing is thawed for that.
 func TestP3GivenBack(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		g.Work(saves(20 * time.Minute))
 		j := g.Submit(1, saved)
@@ -137,6 +140,7 @@ func TestMemoryOfLargeUnits(t *testing.T) {
 // TestMemoryShrinks: an owner who leaves less memory has at once what one unit too many may have: it goes on elsewhere from
 // its newest checkpoint. The others go on here.
 func TestMemoryShrinks(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 2, func(g *gridtest.Grid) {
 		g.Work(saves(20 * time.Minute))
 		on := g.Agents[0]

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"idlegrid/coordinator/internal/gridtest"
+	"idlegrid/jobs/testenv"
 )
 
 // ends are the ways in which a machine goes off.
@@ -38,6 +39,7 @@ func TestUnitsOfAnAgentThatStops(t *testing.T) {
 // TestP1PowerComesBack is promises P1 and P12: what was acknowledged is there when all have restarted, and the
 // job goes on.
 func TestP1PowerComesBack(t *testing.T) {
+	testenv.Slow(t)
 	for name, end := range ends() {
 		t.Run(name, func(t *testing.T) {
 			gridtest.Run(t, 3, func(g *gridtest.Grid) {

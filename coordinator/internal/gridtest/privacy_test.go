@@ -312,6 +312,7 @@ func (s *said) begin() map[string]bool {
 // TestOutsideNothingFrozen: while the owner is there for less than it takes to give work back, a unit that stands still
 // looks from outside like one that runs: what the PC asks, what it answers, and what stewards answer about it.
 func TestOutsideNothingFrozen(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Long(t)
 	office(t, func(g *gridtest.Grid, pc *gridtest.Machine) {
 		said := &said{}

@@ -9,6 +9,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 // noMatch is a run of grep -c that finds nothing.
@@ -47,6 +48,7 @@ func expectFaulty(g *gridtest.Grid, broken *gridtest.Machine) {
 }
 
 func TestQuietExitsNeitherHoldNorDelayAJob(t *testing.T) {
+	testenv.Slow(t)
 	for _, test := range []struct {
 		agents, on    int
 		retries       uint32
@@ -103,6 +105,7 @@ func TestMaxFailuresCountsQuietExits(t *testing.T) {
 }
 
 func TestPCThatFailsEverythingQuietlyIsFaulty(t *testing.T) {
+	testenv.Slow(t)
 	for _, retries := range []uint32{0, 2} {
 		t.Run(fmt.Sprint(retries, " retries"), func(t *testing.T) {
 			gridtest.Run(t, 3, func(g *gridtest.Grid) {
@@ -125,6 +128,7 @@ func TestPCThatFailsEverythingQuietlyIsFaulty(t *testing.T) {
 }
 
 func TestQuietPCAloneFailsNoUnitOfAJobThatHasOnlySucceeded(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		broken := g.Agents[0]
 		g.Work(func(u gridtest.Unit) gridtest.Result {

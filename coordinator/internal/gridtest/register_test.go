@@ -13,6 +13,7 @@ import (
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/jobs"
+	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -88,6 +89,7 @@ func TestLapsedLoginCanBeApprovedAfterTheRecordsWereLost(t *testing.T) {
 }
 
 func TestLeavingRevokesTheKeyAndKeepsTheResults(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 4, func(g *gridtest.Grid) {
 		g.Work(gridtest.Takes(5 * time.Second))
 		m, away := g.Agents[0], g.Agents[3]
@@ -180,6 +182,7 @@ func TestRevocationsOutliveTheirIssuer(t *testing.T) {
 }
 
 func TestRestoredSnapshot(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		spec := identity.TokenSpec{Grant: identity.Grant{Role: peer.Submitter}}
 		used, revoked, gone := g.Token(spec), g.Token(spec), jobs.KeyID{1}

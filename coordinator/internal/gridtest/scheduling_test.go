@@ -17,6 +17,7 @@ import (
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
 )
 
 func inBundlesOf(n uint32) func(*manifest.Manifest) {
@@ -57,6 +58,7 @@ func clientStatus(g *gridtest.Grid, j *gridtest.Job) (s gridclient.Status) {
 }
 
 func TestSmallJobOvertakesALargeBundle(t *testing.T) {
+	testenv.Slow(t)
 	for _, unit := range []time.Duration{time.Second, time.Minute} {
 		for _, owner := range []string{"", "other"} {
 			t.Run(fmt.Sprint(unit, owner), func(t *testing.T) {
@@ -94,6 +96,7 @@ func TestPriorityOrdersOwnJobs(t *testing.T) {
 }
 
 func TestHoldSurvivesRestartsAndLosesNoWork(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 5, func(g *gridtest.Grid) {
 		g.Work(gridtest.Takes(10 * time.Second))
 		j := g.Submit(200, inBundlesOf(20))
@@ -117,6 +120,7 @@ func TestHoldSurvivesRestartsAndLosesNoWork(t *testing.T) {
 }
 
 func TestFailureLimit(t *testing.T) {
+	testenv.Slow(t)
 	for name, test := range map[string]struct {
 		limit    int64
 		bundle   uint32
@@ -212,6 +216,7 @@ func TestWhy(t *testing.T) {
 }
 
 func TestAgentsFetchOnlyTheirOwnUnitsFiles(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 8, func(g *gridtest.Grid) {
 		table, err := (&manifest.Table{Inputs: []string{"${unit}"}}).Encode()
 		inputs := []manifest.Input{{Path: "table", Role: manifest.RoleTable, Blob: g.User.AddFile(table)}}

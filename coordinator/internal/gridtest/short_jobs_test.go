@@ -78,6 +78,7 @@ func TestDisplacedUnitMovesToAnIdleAgent(t *testing.T) {
 
 // In each round, three people submit a one-unit job at the same time to three idle one-core agents.
 func TestSimultaneousJobsSpreadOverIdleAgents(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		for _, m := range g.Agents {
 			m.Offer(agent.Offer{Slots: 1})
@@ -126,6 +127,7 @@ func TestUnitBehindAnOverdueRunMovesToAnIdleAgent(t *testing.T) {
 
 // Alice has had the pool for two hours. Now Bob's units fill it, and she submits another job.
 func TestHeavyUsersFirstUnitsGetTheNextFreeCores(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Long(t)
 	for name, test := range map[string]struct {
 		units uint64
@@ -156,6 +158,7 @@ func TestHeavyUsersFirstUnitsGetTheNextFreeCores(t *testing.T) {
 
 // Alice has had the pool for two hours, and now submits more units of two hours while Bob's short ones fill it.
 func TestHeavyUsersLongUnitsDoNotTakeThePool(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Long(t)
 	for units, bobsShare := range map[uint64]float64{8: 0.5, 100: 1} {
 		t.Run(fmt.Sprint(units, " units"), func(t *testing.T) {
@@ -178,6 +181,7 @@ func TestHeavyUsersLongUnitsDoNotTakeThePool(t *testing.T) {
 
 // Alice always has one-unit jobs waiting, and never seals them. Bob has one large job.
 func TestFairShareAgainstAStreamOfTinyJobs(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Long(t)
 	for name, test := range map[string]struct {
 		unit, period time.Duration

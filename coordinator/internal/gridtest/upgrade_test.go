@@ -79,9 +79,15 @@ func testBrokenRelease(t *testing.T, pcs, size int) {
 	})
 }
 
-func TestUpgradeDuringAJob(t *testing.T) { testGoodRelease(t, 6, 1<<20) }
+func TestUpgradeDuringAJob(t *testing.T) {
+	testenv.Slow(t)
+	testGoodRelease(t, 6, 1<<20)
+}
 
-func TestUpgradeThatDoesNotStart(t *testing.T) { testBrokenRelease(t, 4, smallPackage) }
+func TestUpgradeThatDoesNotStart(t *testing.T) {
+	testenv.Slow(t)
+	testBrokenRelease(t, 4, smallPackage)
+}
 
 func TestUpgradeOf100PCs(t *testing.T) {
 	testenv.Nightly(t)
@@ -94,6 +100,7 @@ func TestUpgradeThatDoesNotStartOn100PCs(t *testing.T) {
 }
 
 func TestUpgradeRefusals(t *testing.T) {
+	testenv.Slow(t)
 	runUpgrade(t, func(t *testing.T, o *upgradeOffice) {
 		pcs := o.addAwake(2)
 		o.systems[pcs[1]].Pin(t)
@@ -165,6 +172,7 @@ func TestUpgradeIsForOperators(t *testing.T) {
 }
 
 func TestUpgradeWaitsForAGoodMoment(t *testing.T) {
+	testenv.Slow(t)
 	runUpgrade(t, func(t *testing.T, o *upgradeOffice) {
 		pcs := o.addAwake(5)
 		pcs[0].Owner.Types(true)
@@ -191,6 +199,7 @@ func TestUpgradeWaitsForAGoodMoment(t *testing.T) {
 }
 
 func TestUpgradeYieldsToAReturningOwner(t *testing.T) {
+	testenv.Slow(t)
 	runUpgrade(t, func(t *testing.T, o *upgradeOffice) {
 		pc := o.addAwake(1)[0]
 		o.wait(untilAway + 5*time.Second) // The updater has just run.
@@ -238,6 +247,7 @@ func TestUpgradeStopsLongUnitsOnlyAfterADay(t *testing.T) {
 }
 
 func TestUpgradePauseResumeAndCancel(t *testing.T) {
+	testenv.Slow(t)
 	runUpgrade(t, func(t *testing.T, o *upgradeOffice) {
 		pcs := o.addAwake(3)
 		o.start(releasetest.New(smallPackage, brokenVersion, oldVersion))
@@ -270,6 +280,7 @@ func TestUpgradePauseResumeAndCancel(t *testing.T) {
 }
 
 func TestUpgradeHaltsWhileAMachineIsSilent(t *testing.T) {
+	testenv.Slow(t)
 	runUpgrade(t, func(t *testing.T, o *upgradeOffice) {
 		o.addAwake(3)
 		var first *gridtest.Machine
@@ -395,6 +406,7 @@ func TestUpgradedPCThatTheGridHadWokenSleepsAgain(t *testing.T) {
 }
 
 func TestUpgradeStartedAgainKeepsItsFirstStage(t *testing.T) {
+	testenv.Slow(t)
 	for _, cancels := range []bool{false, true} {
 		t.Run(fmt.Sprint("cancelled first: ", cancels), func(t *testing.T) {
 			runUpgrade(t, func(t *testing.T, o *upgradeOffice) {

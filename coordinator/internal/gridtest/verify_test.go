@@ -126,6 +126,7 @@ func TestVerifyNamesFaultyPCs(t *testing.T) {
 }
 
 func TestVerifyListsUnitsResumedFromAFaultyPC(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 4, func(g *gridtest.Grid) {
 		bad, work := g.Agents[0], wrongOn(g.Agents[:1], time.Minute)
 		g.Work(func(u gridtest.Unit) gridtest.Result {
@@ -151,6 +152,7 @@ func TestVerifyListsUnitsResumedFromAFaultyPC(t *testing.T) {
 }
 
 func TestVerifyTellsARandomProgramFromAFaultyPC(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		g.Work(func(gridtest.Unit) gridtest.Result {
 			return gridtest.Result{Takes: time.Second, Outcome: record.Outcome{Stdout: fmt.Appendf(nil, "1.00000%d\n", rand.N(2))}}
@@ -165,6 +167,7 @@ func TestVerifyTellsARandomProgramFromAFaultyPC(t *testing.T) {
 }
 
 func TestVerifyingAgainKeepsAnEarlierDifference(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		var ran atomic.Bool
 		g.Work(func(u gridtest.Unit) gridtest.Result {
@@ -183,6 +186,7 @@ func TestVerifyingAgainKeepsAnEarlierDifference(t *testing.T) {
 }
 
 func TestVerifySamplesUnitsWhoseRunsDiffered(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 4, func(g *gridtest.Grid) {
 		g.Work(func(u gridtest.Unit) gridtest.Result {
 			r := gridtest.Result{Takes: 5 * time.Second}
@@ -206,6 +210,7 @@ func TestVerifySamplesUnitsWhoseRunsDiffered(t *testing.T) {
 
 // TestVerifyRetriedNativeJob has units that succeed only with the longer timeout of their retry.
 func TestVerifyRetriedNativeJob(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		allowNative(g, func() error { return nil })
 		g.Work(func(u gridtest.Unit) gridtest.Result {
@@ -267,6 +272,7 @@ func TestVerifyWithTooFewPCs(t *testing.T) {
 }
 
 func TestVerifyWaitsForBusyPCs(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 2, func(g *gridtest.Grid) {
 		g.Work(gridtest.Takes(5 * time.Second))
 		j := finished(g.Submit(8))
@@ -278,6 +284,7 @@ func TestVerifyWaitsForBusyPCs(t *testing.T) {
 }
 
 func TestInterruptedVerifyLeavesNoJob(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 2, func(g *gridtest.Grid) {
 		g.Work(gridtest.Takes(5 * time.Second))
 		j := finished(g.Submit(8))
@@ -320,6 +327,7 @@ func TestInterruptedVerifyLeavesNoJob(t *testing.T) {
 }
 
 func TestVerifyConfidentialJob(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 6, func(g *gridtest.Grid) {
 		members := g.Agents[:3]
 		changeGroup(g, true, members...)
@@ -333,6 +341,7 @@ func TestVerifyConfidentialJob(t *testing.T) {
 }
 
 func TestTwoBrokenPCsDoNotOutvoteAHealthyOne(t *testing.T) {
+	testenv.Slow(t)
 	for _, crash := range []record.Outcome{{ExitCode: 127}, {ExitCode: 1, Stderr: []byte("no such library")}} {
 		t.Run(fmt.Sprint(crash.ExitCode), func(t *testing.T) {
 			gridtest.Run(t, 3, func(g *gridtest.Grid) {

@@ -166,6 +166,7 @@ func (b *badSteward) Sync(context.Context, *gridv1.SyncRequest) (*gridv1.SyncRep
 
 // TestBadStewards: the first steward of a job lies. The others keep what is reported, and the job is done.
 func TestBadStewards(t *testing.T) {
+	testenv.Slow(t)
 	hang := func(ctx context.Context, _ *gridv1.ExchangeRequest) (*gridv1.ExchangeReply, error) {
 		<-ctx.Done()
 		return nil, ctx.Err()

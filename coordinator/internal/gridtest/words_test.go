@@ -43,6 +43,7 @@ func push(t *testing.T, by *gridtest.User, to *gridtest.Machine, o records.Offer
 // TestP5EndSpreadsAtOnce pushes a cancel or seal to one steward only: within two seconds no unit of the job runs
 // anywhere, and none starts any more.
 func TestP5EndSpreadsAtOnce(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct {
 		name, typ string
 		role      peer.Role
@@ -83,6 +84,7 @@ func TestP5EndSpreadsAtOnce(t *testing.T) {
 // TestP5EndedBlobsGo: what a job has on disk is gone an hour after it was cancelled or sealed and not before, also
 // at the coordinator; its records stay, late reports too.
 func TestP5EndedBlobsGo(t *testing.T) {
+	testenv.Slow(t)
 	for _, typ := range []string{record.TypeCancel, record.TypeSeal} {
 		t.Run(typ, func(t *testing.T) {
 			gridtest.Run(t, 3, func(g *gridtest.Grid) {
@@ -233,6 +235,7 @@ func TestP5FewKnow(t *testing.T) {
 
 // TestP5ExpiryEndsUnits: units that run when their job expires end at that moment, and no other starts.
 func TestP5ExpiryEndsUnits(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		g.Work(gridtest.Takes(40 * time.Minute))
 		j := g.Submit(100, func(m *manifest.Manifest) { m.Expires = m.Created.Add(30 * time.Minute) })
@@ -419,6 +422,7 @@ func TestReissue(t *testing.T) {
 // TestP5LaptopAtHome: a laptop that starts where it finds nobody of its pool does not take itself for the pool. It cannot ask
 // what was cancelled or done meanwhile, and runs nothing until it can.
 func TestP5LaptopAtHome(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 1, func(g *gridtest.Grid) {
 		laptop, j := laptopAfterWork(g)
 		g.Partition([]*gridtest.Machine{laptop}, []*gridtest.Machine{g.Coordinator, g.Agents[0]})
@@ -437,6 +441,7 @@ func TestP5LaptopAtHome(t *testing.T) {
 
 // TestP5LaptopWakesAlone: neither does one that wakes without a network, when gossip has given up on all whom it knew.
 func TestP5LaptopWakesAlone(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 1, func(g *gridtest.Grid) {
 		laptop, j := laptopAfterWork(g)
 		laptop.Start()

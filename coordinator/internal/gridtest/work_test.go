@@ -14,6 +14,7 @@ import (
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/testenv"
 )
 
 // TestP3EachUnitRunsOnce: with no faults and unchanged membership each unit runs exactly once. It also holds that
@@ -44,6 +45,7 @@ func TestP3EachUnitRunsOnce(t *testing.T) {
 }
 
 func TestBundlesAndShards(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Long(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		g.Work(gridtest.Takes(time.Millisecond))
@@ -105,6 +107,7 @@ func TestNobodyWaitsBehindLongUnits(t *testing.T) {
 // TestResultsOutliveAnOutage: units end on a PC that has no network for three minutes. Their results count when it is back,
 // long before those do that other agents have begun meanwhile.
 func TestResultsOutliveAnOutage(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 5, func(g *gridtest.Grid) {
 		g.Work(gridtest.Takes(10 * time.Minute))
 		j := g.Submit(5 * gridtest.Slots)
@@ -121,6 +124,7 @@ func TestResultsOutliveAnOutage(t *testing.T) {
 
 // TestJobBehindAnother: jobs are submitted while all are at work, and each begins as soon as they are not.
 func TestJobBehindAnother(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		const units, takes = 3 * gridtest.Slots, 37 * time.Second
 		g.Work(gridtest.Takes(takes))
@@ -171,6 +175,7 @@ func TestShortUnitsBehindLongOnes(t *testing.T) {
 // TestLargeOutcomes holds that units of a large bundle are reported before it ends, and that it stays lent to
 // whoever runs the rest.
 func TestLargeOutcomes(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		g.Work(func(u gridtest.Unit) gridtest.Result {
 			o := gridtest.Compute(u.Program, u.Number)
@@ -233,6 +238,7 @@ func TestP8FairShare(t *testing.T) {
 
 // TestP8LongUnits: who has units that no owner's absence is long enough for gets no more than others.
 func TestP8LongUnits(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Long(t)
 	gridtest.Run(t, 1, func(g *gridtest.Grid) {
 		g.Work(saves(100 * time.Hour))
@@ -259,6 +265,7 @@ func TestP8LongUnits(t *testing.T) {
 
 // TestLongBundle: a kill in the middle of a bundle costs what ended lately, not all of it.
 func TestLongBundle(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		g.Work(gridtest.Takes(time.Minute))
 		j := g.Submit(400, func(m *manifest.Manifest) { m.Bundle = 400 })
@@ -276,6 +283,7 @@ func TestLongBundle(t *testing.T) {
 // TestIdleHour holds that an agent with nothing to do does nothing: neither with a job that is done nor while
 // a unit runs for long.
 func TestIdleHour(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Long(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		g.Submit(20).Await(time.Minute)
@@ -328,6 +336,7 @@ func TestUnitsThatFail(t *testing.T) {
 }
 
 func TestUnusableProgram(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		g.Prepare(func(*executor.Program) error {
 			return &executor.UnusableError{Failure: jobs.Failure{Kind: jobs.FailureInput, Text: "no wasm"}}
@@ -364,6 +373,7 @@ func TestFaultsOfAgents(t *testing.T) {
 // TestLenderOfBefore: a steward lends a shard again that another lent since. What runs by that one's leases runs on where it
 // does, and nowhere else.
 func TestLenderOfBefore(t *testing.T) {
+	testenv.Slow(t)
 	for name, test := range map[string]struct {
 		away, back func(*gridtest.Grid, *gridtest.Machine)
 		lost       int // runs that do not come to their end each time
