@@ -188,8 +188,8 @@ acceptance-wine: build ## run gridaccept under wine (needs the same, zip and mic
 # The detector cannot see into the programs that the end-to-end tests start, and has nothing to find in sequential packages.
 SEQUENTIAL := /(deploy|jobs/(examples/.*|ledger|manifest|record|yamlfile)|internal/(e2e|costs|guestfs|snapshot))$$
 RACEFLAGS ?= -short
-race: $(TOOLS)/gotestsum ## run the short tests with the race detector (needs a C compiler)
-	@deploy/tools/race.sh $(RACEFLAGS) $$($(GO) list ./... | grep -vE '$(SEQUENTIAL)')
+race: $(TOOLS)/gotestsum ## run the slow suite with -short and the race detector (needs a C compiler)
+	@TEST_SUITE=$${TEST_SUITE:-slow} deploy/tools/race.sh $(RACEFLAGS) $$($(GO) list ./... | grep -vE '$(SEQUENTIAL)')
 
 race-core: $(TOOLS)/gotestsum ## run the race detector on scheduling, gossip and blob transfer, as CI does
 	@deploy/tools/race.sh $(RACEFLAGS) ./agent/internal/worker/... ./agent/internal/replica ./agent/peer/steward ./agent/peer/gossip ./agent/peer/blobs ./agent/peer/rpc

@@ -16,7 +16,7 @@ import (
 
 const suiteVariable = "TEST_SUITE"
 
-// Slow skips a test in the fast suite. It is for tests that take more than a few seconds.
+// Slow skips a test in the fast suite. It is for tests that take seconds, and for most simulations.
 func Slow(t testing.TB) {
 	t.Helper()
 	require(t, "slow")

@@ -29,6 +29,11 @@ from idlegrid._server import Server
 
 
 class HomeTest(GridTest):
+    def tearDown(self):
+        # Importing dask.dataframe changes this option. The units of all later tests would import pandas only to set it.
+        if pandas := sys.modules.get("pandas"):
+            pandas.reset_option("compute.use_numexpr")
+
     def call(self, function, *args, **options):
         with self.executor(**options) as grid:
             return grid.submit(function, *args).result()
