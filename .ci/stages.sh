@@ -23,7 +23,13 @@ define_stage() {
 # note prints a line now and again in the summary.
 note() { echo "$*" | tee -a "$scratch/notes"; }
 
-# suggest_stage NAME tells the summary which of its parts a failing stage needs repeated.
+# report_not_run TEXT records that this machine cannot run the current stage. That does not fail the run.
+report_not_run() {
+  note "NOT RUN: $*"
+  touch "$scratch/$current_stage.not-run"
+}
+
+# suggest_stage NAME makes the summary advise NAME instead of the current stage, if that fails. It can be called repeatedly.
 suggest_stage() { echo "$1" >>"$scratch/$current_stage.parts"; }
 
 print_usage() {
@@ -46,11 +52,21 @@ has_passed() { [ -e "$scratch/$1.passed" ]; }
 
 print_heading() { printf '\n== %s: %s (%ss)\n' "$1" "${stage_descriptions[$1]}" "$SECONDS"; }
 
-# start_in_background NAME NICENESS starts a stage in a session of its own, so that all of it can be ended. Between sessions
-# it is the autogroup's niceness that counts, where the kernel has those.
+# Between sessions it is the autogroup's niceness that counts, where the kernel has those. Ordinary users may set one only
+# every 0.1 s.
+set_session_niceness() {
+  [[ $1 != 0 && -w /proc/self/autogroup ]] || return 0
+  for _ in {1..20}; do
+    echo "$1" 2>/dev/null >/proc/self/autogroup && return
+    sleep 0.1
+  done
+  note "A background stage could not lower its priority, so it competed with the tests."
+}
+
+# start_in_background NAME NICENESS starts a stage in a session of its own, so that all of it can be ended.
 start_in_background() {
   scratch=$scratch setsid nice -n "$2" bash -c "$(declare -f)"'
-    [ ! -w /proc/self/autogroup ] || echo "$2" >/proc/self/autogroup
+    set_session_niceness "$2"
     run_timed "$1"' bash "$@" >"$scratch/$1.log" 2>&1 &
   background_sessions[$1]=$!
 }
@@ -78,6 +94,7 @@ print_summary() {
     fi
     if has_passed "$name"; then
       result=passed
+      [ ! -e "$scratch/$name.not-run" ] || result='NOT RUN'
     elif [ -s "$scratch/$name.parts" ]; then
       mapfile -t -O ${#to_repeat[@]} to_repeat <"$scratch/$name.parts"
     else
@@ -89,7 +106,7 @@ print_summary() {
   printf "$row" "$SECONDS" "$total_user" "$total_system" total ''
   cat "$scratch/notes"
   if [ ${#to_repeat[@]} != 0 ]; then
-    echo "NOT PASSED. To repeat the stages that did not pass: bash $0 ${to_repeat[*]}"
+    echo "NOT PASSED. To check a fix, run: bash $0 $(printf '%s\n' "${to_repeat[@]}" | sort -u | paste -sd ' ')"
     return 1
   fi
   echo "$success_message"

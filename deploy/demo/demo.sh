@@ -85,6 +85,8 @@ fi
 if [ "${KEEP:-}" = 1 ]; then
   echo "$dir" >>bin/demo.grids
   printf 'export GRID_CONFIG=%q\nexport PATH=%q:"$PATH"\n' "$GRID_CONFIG" "$PWD/bin" >bin/demo.env
+  # A native job would wait for ever, so the file's status stops a list of commands such as the README's.
+  [ -z "$failure" ] || echo 'echo "This demo grid has no sandbox, so it runs only WebAssembly jobs." >&2; false' >>bin/demo.env
   keep=1
   cat <<END
 
@@ -93,6 +95,7 @@ To use it in a terminal:  source bin/demo.env
 To see its web UI then:   gridctl open
 To stop and delete it:    make demo-stop
 END
+  [ "$(wc -l <bin/demo.grids)" = 1 ] || echo "Earlier demo grids were left running too. make demo-stop stops all of them."
 else
   printf '\n== the grid and its web UI stop now; make demo KEEP=1 leaves them running for your own jobs\n'
 fi

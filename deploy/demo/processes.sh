@@ -4,6 +4,7 @@
 # running_processes FOLDER prints the listed processes that still run. It leaves out a pid that another program has got since.
 running_processes() {
   local pid
+  [ -e "$1/grid/pids" ] || return 0
   while read -r pid; do
     if grep -qsF -- "$1/" "/proc/$pid/cmdline"; then echo "$pid"; fi
   done <"$1/grid/pids"
@@ -23,5 +24,5 @@ signal_processes() {
 # stop_processes FOLDER ends the grid's processes, and makes their read-only folders removable.
 stop_processes() {
   signal_processes "$1" TERM || signal_processes "$1" KILL
-  chmod -R u+rwX "$1/grid"
+  chmod -R u+rwX "$1"
 }

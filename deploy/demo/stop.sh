@@ -9,9 +9,13 @@ if [ ! -e bin/demo.grids ]; then
   exit 0
 fi
 while IFS= read -r dir; do
-  [ -O "$dir" ] || continue # It was deleted, for example at a restart.
+  if [[ $dir != */idlegrid-demo.* || ! -O $dir ]]; then
+    echo "Skipped $dir: the folder is gone, or is not a demo grid of yours."
+    continue
+  fi
   stop_processes "$dir"
   rm -rf "$dir"
   echo "Stopped and deleted the demo grid in $dir."
+  [[ ${GRID_CONFIG:-} != "$dir"/* ]] || echo "Before you log in to another grid in this terminal, run: unset GRID_CONFIG"
 done <bin/demo.grids
 rm -f bin/demo.grids bin/demo.env

@@ -33,7 +33,7 @@ block=$(sed -n '/^```sh$/,/^```$/{/^```/!p}' README.md)
 promised=$(sed -n '/^    unit,arg/,/^$/s/^    //p' README.md)
 [[ $block && $promised ]] || fail "found no block with its output in README.md"
 # The block arrives on standard input, as a paste does, so a command that consumed the later lines would fail this test.
-timeout --foreground 20m bash -e <<<"$block" 2>&1 | tee "$work/output"
+timeout --foreground 20m bash <<<"$block" 2>&1 | tee "$work/output"
 [[ $(<"$work/output") == *"$promised" ]] || fail "the block's output does not end as the README says"
 for file in jobs/examples/delays/data/*.csv; do
   echo "$file,accepted,,$(python3 mean.py "$file")"
@@ -56,4 +56,10 @@ assert_no_grid "the demo"
 
 if KEEP=1 deploy/demo/demo.sh missing.yaml >"$work/output" 2>&1; then fail "the demo succeeded without its job"; fi
 assert_no_grid "a failed demo"
+
+# The reader may be logged in to a real grid, so the block must not submit anything after a failure.
+printf '#!/bin/sh\ntouch submitted\n' >"$work/tools/gridctl"
+chmod +x "$work/tools/gridctl"
+ln -s /bin/false "$work/tools/make"
+if bash <<<"$block" || [ -e submitted ]; then fail "the block continued after make had failed"; fi
 echo "demo-test: passed"

@@ -54,10 +54,12 @@ func TestP12Kills(t *testing.T) {
 		t.Fatalf("%d kills are too few for %d fail points", kills, len(points))
 	}
 	t.Logf("%d kills, %d fail points; repeat with %s=%d", kills, len(points), seedVariable, seed)
+	agentWithFailPoints := buildAgentWithFailPoints(t)
 	g := patientGrid(t, patience+time.Duration(kills)*killPatience, always, always, always)
 	k := newKiller(g, points, rand.New(rand.NewPCG(uint64(seed), 0)))
 	g.must("gridctl", "run", g.job("local", streamUnits, 30e6, ""), "-d", "local-results")
 	k.victim.stop()
+	k.victim.executable = agentWithFailPoints
 	began := time.Now()
 	for n := range kills {
 		k.feed()
@@ -145,7 +147,6 @@ func newKiller(g *grid, points []string, random *rand.Rand) *killer {
 		scribe: newScribe(g), own: map[jobs.Digest]bool{}, intact: map[string]bool{},
 	}
 	k.id = g.idOf(k.victim)
-	k.victim.executable = buildAgentWithFailPoints(g.t)
 	k.victim.env = []string{"IDLEGRID_FAILPOINT=" + g.path("armed")}
 	return k
 }

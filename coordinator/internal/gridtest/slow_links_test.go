@@ -223,7 +223,6 @@ func TestSlowLinksBranchSharedFile(t *testing.T) {
 	}
 }
 
-// This figure has no target.
 func TestSlowLinksBranchOwnFiles(t *testing.T) {
 	testenv.Slow(t)
 	const units, size = 12, 4 << 20
