@@ -20,7 +20,7 @@ define_stage() {
   stage_descriptions[$1]=$3
 }
 
-# note prints a line now and again in the summary.
+# note prints a line, and repeats it in the summary.
 note() { echo "$*" | tee -a "$scratch/notes"; }
 
 # report_not_run TEXT records that this machine cannot run the current stage. That does not fail the run.

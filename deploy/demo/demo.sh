@@ -78,15 +78,15 @@ harvested=$(bin/gridctl status -o json | field useful_cpu_seconds)
 
 LC_ALL=C printf '\n== harvested %.1f seconds of CPU time on %d agents\n' "$harvested" "$agents"
 
-if failure=$(grep -m 1 'sandbox self-test failed' "$grid/agent1.log"); then
-  printf '\n== Python and other native jobs cannot run on this machine\n%s\n' "$failure"
+if sandbox_failure=$(grep -m 1 'sandbox self-test failed' "$grid/agent1.log"); then
+  printf '\n== Python and other native jobs cannot run on this machine\n%s\n' "$sandbox_failure"
 fi
 
 if [ "${KEEP:-}" = 1 ]; then
   echo "$dir" >>bin/demo.grids
   printf 'export GRID_CONFIG=%q\nexport PATH=%q:"$PATH"\n' "$GRID_CONFIG" "$PWD/bin" >bin/demo.env
-  # A native job would wait for ever, so the file's status stops a list of commands such as the README's.
-  [ -z "$failure" ] || echo 'echo "This demo grid has no sandbox, so it runs only WebAssembly jobs." >&2; false' >>bin/demo.env
+  # Without a sandbox, the README's Python job would never start. Sourcing the file then fails, which skips that job.
+  [ -z "$sandbox_failure" ] || echo 'echo "This demo grid has no sandbox, so it runs only WebAssembly jobs." >&2; false' >>bin/demo.env
   keep=1
   cat <<END
 

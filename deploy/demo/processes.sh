@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # The processes of a demo grid. FOLDER/grid/pids lists them, and each has a path below FOLDER among its arguments.
 
-# running_processes FOLDER prints the listed processes that still run. It leaves out a pid that another program has got since.
+# running_processes FOLDER prints the listed processes that still run. It skips a pid that another program has reused.
 running_processes() {
   local pid
   [ -e "$1/grid/pids" ] || return 0
