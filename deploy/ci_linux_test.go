@@ -8,14 +8,20 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// TestCIScripts runs CI's stage runner and the Makefile's test target with made-up stages and tests.
+// TestCIScripts runs CI's scripts and the Makefile's test target with made-up stages and tests.
 func TestCIScripts(t *testing.T) {
 	// Reading the files here also makes go test repeat this test when they change.
-	files := map[string][]byte{"stages.sh": read(t, "../.ci/stages.sh"), "Makefile": read(t, "../Makefile")}
+	files := map[string][]byte{}
+	for _, name := range []string{".ci/run", ".ci/stages.sh", "Makefile"} {
+		files[name] = read(t, "../"+name)
+	}
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/ci",
 		RequireExplicitExec: true,
 		Setup: func(env *testscript.Env) error {
+			if err := os.Mkdir(filepath.Join(env.WorkDir, ".ci"), 0o700); err != nil {
+				return err
+			}
 			for name, content := range files {
 				if err := os.WriteFile(filepath.Join(env.WorkDir, name), content, 0o600); err != nil {
 					return err
