@@ -173,3 +173,32 @@ func TestPackagesAreFetchedOnlyForAnInstallation(t *testing.T) {
 	must(t, os.Remove(files[0]))
 	prepare("after damage", true, 2)
 }
+
+// TestHintWithoutUserNamespaces runs itself again in a user namespace that may not create further ones.
+func TestHintWithoutUserNamespaces(t *testing.T) {
+	const inNamespace = "EXECUTOR_TEST_IN_NAMESPACE"
+	p, _ := newNativePool(t)
+	if os.Getenv(inNamespace) == "" {
+		cmd := exec.Command("unshare", "--map-root-user", os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")
+		cmd.Env = append(os.Environ(), inNamespace+"=1")
+		if out, err := cmd.CombinedOutput(); err != nil || !bytes.Contains(out, []byte("--- PASS")) {
+			t.Fatalf("%v\n%s", err, out)
+		}
+		return
+	}
+	// The limit must never be set for the whole machine, whose namespace maps all users.
+	users, err := os.ReadFile("/proc/self/uid_map")
+	must(t, err)
+	if !bytes.HasSuffix(users, []byte(" 1\n")) {
+		t.Fatalf("not in the test's user namespace: %s", users)
+	}
+	must(t, os.WriteFile("/proc/sys/user/max_user_namespaces", []byte("0"), 0))
+
+	_, runErr := p.Run(t.Context(), nativeProgram(), &executor.Unit{Args: []string{"true"}})
+	installErr := p.Prepare(t.Context(), programWithPackage(t, map[string]string{"file": "text"}))
+	for _, err := range []error{runErr, installErr} {
+		if hint := jobs.HintOf(err); !strings.Contains(hint, "user namespaces") {
+			t.Errorf("the error %q has the hint %q", err, hint)
+		}
+	}
+}

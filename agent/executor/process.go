@@ -18,6 +18,7 @@ import (
 	"idlegrid/agent/executor/internal/host"
 	"idlegrid/agent/executor/internal/sandbox"
 	"idlegrid/agent/executor/internal/wire"
+	"idlegrid/jobs"
 )
 
 // endWait bounds how long the end of a child may take after its death: what it said is still read.
@@ -95,9 +96,18 @@ func startProcess(group *host.Group, priority host.Priority, kind childKind) (*p
 	p.cmd.SysProcAttr = attributes
 	p.cmd.WaitDelay = endWait
 	if err := p.start(); err != nil {
+		if kind.sandbox {
+			return nil, sandboxSetupError(err)
+		}
 		return nil, fmt.Errorf("start an executor: %w", err)
 	}
 	return p, nil
+}
+
+// sandboxSetupError adds a hint to the system's error, which can mislead. For example, Linux reports disabled user namespaces as
+// "no space left on device".
+func sandboxSetupError(err error) error {
+	return jobs.WithHint(fmt.Errorf("set up the sandbox: %w", err), "%s", sandbox.StartHint)
 }
 
 // start makes the pipes, starts the child and closes the child's ends here.

@@ -44,7 +44,7 @@ func (p *process) load(ctx context.Context, prog *Program, request *gridv1.Execu
 			return fmt.Errorf("load a program: %w", why)
 		}
 		if p.kind.sandbox { // no code of the job has run yet
-			return fmt.Errorf("set up the sandbox: %s", p.obituary())
+			return sandboxSetupError(errors.New(p.obituary()))
 		}
 		return &UnusableError{
 			Failure: jobs.Failure{Kind: jobs.FailureCrash, Text: child.Text("while compiling, " + p.obituary())}, Killed: p.wasKilled(),

@@ -16,6 +16,9 @@ import (
 // Requirements is the hint for a machine on which no sandbox can be created.
 const Requirements = "it needs Windows 10 or later with AppContainer support and an NTFS disk: see deploy/docs/windows.md"
 
+// StartHint is the hint for a sandbox that did not start.
+const StartHint = "check that this computer supports the sandbox for native programs; " + Requirements
+
 // Attributes returns the attributes that start a child as a sandbox's server.
 func Attributes() (*syscall.SysProcAttr, error) {
 	if runtime.GOARCH != "amd64" {
