@@ -17,13 +17,14 @@ touch "$grid/pids"
 keep=
 
 stop() {
-  trap - EXIT INT TERM
+  trap '' HUP INT TERM # A closing terminal sends two signals, and the second must not end the cleanup.
   if [ "$keep" ]; then return; fi
   stop_processes "$dir"
   rm -rf "$grid"
   rmdir "$dir" 2>/dev/null || true # stays where it holds results
 }
 trap stop EXIT
+trap 'exit 129' HUP
 trap 'exit 130' INT
 trap 'exit 143' TERM
 
@@ -79,7 +80,14 @@ harvested=$(bin/gridctl status -o json | field useful_cpu_seconds)
 LC_ALL=C printf '\n== harvested %.1f seconds of CPU time on %d agents\n' "$harvested" "$agents"
 
 if sandbox_failure=$(grep -m 1 'sandbox self-test failed' "$grid/agent1.log"); then
-  printf '\n== Python and other native jobs cannot run on this machine\n%s\n' "$sandbox_failure"
+  cat <<END
+
+== Python and other native jobs cannot run in this demo
+Their sandbox needs Linux 5.14 or later with user namespaces. If this system restricts those, an administrator can
+install an agent: see "Enabling native programs" in deploy/docs/install.md.
+
+The agent logged: ${sandbox_failure%%; it needs *}
+END
 fi
 
 if [ "${KEEP:-}" = 1 ]; then

@@ -57,6 +57,29 @@ assert_no_grid "the demo"
 if KEEP=1 deploy/demo/demo.sh missing.yaml >"$work/output" 2>&1; then fail "the demo succeeded without its job"; fi
 assert_no_grid "a failed demo"
 
+# A closing terminal sends several signals.
+KEEP=1 env --default-signal=HUP deploy/demo/demo.sh >"$work/output" 2>&1 &
+demo=$!
+until grep -q '^submitted ' "$work/output"; do
+  kill -0 $demo || fail "the demo ended before it submitted its job: $(<"$work/output")"
+  sleep 0.1
+done
+while kill -HUP $demo 2>/dev/null; do sleep 0.001; done
+assert_no_grid "a closed terminal"
+
+# Without user namespaces, the block stops with the reason instead of submitting a job that cannot start. The limit applies only
+# inside the new namespace.
+without_user_namespaces() {
+  unshare --map-root-user sh -ec 'echo 0 >/proc/sys/user/max_user_namespaces; exec timeout --foreground 5m "$@"' sh "$@"
+}
+cp jobs/examples/tour/{small,demo}.yaml
+if without_user_namespaces bash <<<"$block" >"$work/output" 2>&1; then fail "the block succeeded without a sandbox"; fi
+[[ $(<"$work/output") == *'runs only WebAssembly jobs.' ]] || fail "the block did not stop without a sandbox: $(<"$work/output")"
+if without_user_namespaces bin/gridctl parallel --local echo ::: 1 >"$work/output" 2>&1; then fail "--local ran without a sandbox"; fi
+grep -q '^hint: .*user namespaces' "$work/output" || fail "--local does not explain the missing sandbox: $(<"$work/output")"
+make -s demo-stop
+assert_no_grid "a demo without a sandbox"
+
 # The reader may be logged in to a real grid, so the block must not submit anything after a failure.
 printf '#!/bin/sh\ntouch submitted\n' >"$work/tools/gridctl"
 chmod +x "$work/tools/gridctl"
