@@ -1,6 +1,7 @@
 package record_test
 
 import (
+	"crypto/rand"
 	"testing"
 	"time"
 
@@ -49,6 +50,19 @@ func BenchmarkSign(b *testing.B) {
 func BenchmarkVerifyAgain(b *testing.B) {
 	e, by := record.Sign(record.TypeReport, busyReport().Encode(), key(1)), signer(1)
 	for b.Loop() {
+		if err := e.Verify(by); err != nil {
+			b.Fatal(err)
+		}
+	}
+}
+
+// BenchmarkVerifyFirst signs different bytes in each round, so that no signature is cached.
+func BenchmarkVerifyFirst(b *testing.B) {
+	report, private, by := busyReport(), key(1), signer(1)
+	for b.Loop() {
+		b.StopTimer()
+		e := record.Sign(record.TypeReport, append(report.Encode(), rand.Text()...), private)
+		b.StartTimer()
 		if err := e.Verify(by); err != nil {
 			b.Fatal(err)
 		}
