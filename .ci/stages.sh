@@ -114,6 +114,7 @@ print_summary() {
 
 finish_run() {
   local status=$? session
+  trap '' HUP INT TERM # A second signal must not end the cleanup.
   for session in "${background_sessions[@]}"; do kill -- "-$session" 2>/dev/null || true; done # it may have ended
   print_summary || [ $status != 0 ] || status=1
   rm -rf "$scratch"
@@ -148,6 +149,7 @@ run_stages() {
   scratch=$(mktemp -d)
   touch "$scratch/notes"
   trap finish_run EXIT
+  trap 'exit 129' HUP
   trap 'exit 130' INT
   trap 'exit 143' TERM
   for name in "${selected_stages[@]}"; do

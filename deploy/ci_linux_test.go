@@ -12,18 +12,19 @@ import (
 func TestCIScripts(t *testing.T) {
 	// Reading the files here also makes go test repeat this test when they change.
 	files := map[string][]byte{}
-	for _, name := range []string{".ci/run", ".ci/stages.sh", "Makefile"} {
+	for _, name := range []string{".ci/run", ".ci/stages.sh", "Makefile", "deploy/tools/test-root.sh"} {
 		files[name] = read(t, "../"+name)
 	}
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/ci",
 		RequireExplicitExec: true,
 		Setup: func(env *testscript.Env) error {
-			if err := os.Mkdir(filepath.Join(env.WorkDir, ".ci"), 0o700); err != nil {
-				return err
-			}
 			for name, content := range files {
-				if err := os.WriteFile(filepath.Join(env.WorkDir, name), content, 0o600); err != nil {
+				path := filepath.Join(env.WorkDir, name)
+				if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+					return err
+				}
+				if err := os.WriteFile(path, content, 0o600); err != nil {
 					return err
 				}
 			}

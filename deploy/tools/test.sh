@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # Runs go test. Prints the output of failed tests, the totals, and the tests that were
 # skipped for a reason other than their suite. The full log, with timings, goes to bin/test-logs/NAME.json, and the
-# tests that need root are listed in NAME.root for test-root.sh. After a failure, NAME.failed lists the failed tests.
+# tests that need root are listed in NAME.SUITE.root for test-root.sh. After a failure, NAME.failed lists the failed tests.
 # usage: test.sh NAME [arguments of go test]
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 log=bin/test-logs/$1.json
-root_tests=bin/test-logs/$1.root
+root_tests=bin/test-logs/$1.${TEST_SUITE:-fast}.root
 failed_tests=bin/test-logs/$1.failed
 shift
 mkdir -p bin/test-logs
