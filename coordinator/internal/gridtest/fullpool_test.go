@@ -18,6 +18,7 @@ import (
 // has fetched some, and after a cancel its results make room for the next job.
 func TestResultsLargerThanThePool(t *testing.T) {
 	testenv.Slow(t)
+	gridtest.Long(t)
 	const quota, result, units = 64 << 20, 2 << 20, 36
 	gridtest.Run(t, 0, func(g *gridtest.Grid) {
 		for range 2 {

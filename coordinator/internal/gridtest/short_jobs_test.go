@@ -231,6 +231,7 @@ func TestSmallJobGetsASlotBetweenUnitsOfAnyLength(t *testing.T) {
 // Each job is submitted when the result of the one before it has been downloaded, and that job has been sealed.
 func TestSlowLinksOneUnitJobsInARow(t *testing.T) {
 	testenv.Slow(t)
+	gridtest.Long(t)
 	const count, unit, mostDelay = 300, time.Second, 3 * time.Second
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		g.Work(gridtest.Takes(unit))

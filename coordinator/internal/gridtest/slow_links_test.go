@@ -132,6 +132,7 @@ func TestSlowLinksResults(t *testing.T) {
 // applies from the job's admission, so it does not slow the upload.
 func TestSlowLinksInputs(t *testing.T) {
 	testenv.Slow(t)
+	gridtest.Long(t)
 	const threeCopies = 3 * 1.01 // with the protocol's overhead
 	for _, test := range []struct {
 		name        string
@@ -212,6 +213,7 @@ func expectBranchCopies(rate int64, seed int) func(*gridtest.Grid) {
 // Each case runs with three files, because a file's digest decides which agents hold it.
 func TestSlowLinksBranchSharedFile(t *testing.T) {
 	testenv.Slow(t)
+	gridtest.Long(t)
 	for name, sites := range map[string][]site{"only the coordinator": {branchOffice}, "mixed": mixedOffices} {
 		t.Run(name, func(t *testing.T) {
 			forBranchRates(t, func(t *testing.T, rate int64) {
@@ -225,6 +227,7 @@ func TestSlowLinksBranchSharedFile(t *testing.T) {
 
 func TestSlowLinksBranchOwnFiles(t *testing.T) {
 	testenv.Slow(t)
+	gridtest.Long(t)
 	const units, size = 12, 4 << 20
 	forBranchRates(t, func(t *testing.T, rate int64) {
 		runSites(t, mixedOffices, func(g *gridtest.Grid) {
@@ -258,6 +261,7 @@ func hangFirst(g *gridtest.Grid, receives bool, bytes int64) <-chan *gridtest.Ma
 // accepted all units.
 func TestSlowLinksHungPeer(t *testing.T) {
 	testenv.Slow(t)
+	gridtest.Long(t)
 	const size, mostDelay = 16 << 20, 65 * time.Second // A lease lasts for a minute.
 	sharedInput := func(g *gridtest.Grid) *gridtest.Job {
 		g.Work(gridtest.Takes(10 * time.Second)) // All PCs get units.

@@ -70,6 +70,7 @@ func TestSharedInputSpreadsThroughAnOffice(t *testing.T) {
 // Three holders serve two readers each, so half of the other twelve PCs get the input from a PC that is still receiving it.
 func TestSharedInputIsRelayed(t *testing.T) {
 	testenv.Slow(t)
+	gridtest.Long(t)
 	if s := measureSpread(t, 15, 16<<20); s.mostCopies > 2.5 || s.allBusy == 0 || s.allBusy > 11*time.Second {
 		t.Errorf("one PC sent %.1f copies and all slots ran after %s, expected at most 2.5 and 11 s", s.mostCopies, s.allBusy)
 	}

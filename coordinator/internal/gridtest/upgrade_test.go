@@ -217,6 +217,7 @@ func TestUpgradeYieldsToAReturningOwner(t *testing.T) {
 
 func TestUpgradeStopsLongUnitsOnlyAfterADay(t *testing.T) {
 	testenv.Slow(t)
+	gridtest.Long(t)
 	runUpgrade(t, func(t *testing.T, o *upgradeOffice) {
 		m := o.Add(peer.AlwaysOn)
 		o.install(m)

@@ -71,6 +71,7 @@ func (b *badBlobs) Get(_ *gridv1.GetRequest, stream gridv1.Blobs_GetServer) erro
 // packs do, too.
 func TestP6WrongBlobs(t *testing.T) {
 	testenv.Slow(t)
+	gridtest.Long(t)
 	const longest = 64 << 20 // that an endless answer may get, of all agents together
 	var sent atomic.Int64
 	send := func(stream gridv1.Blobs_GetServer, data []byte) error {

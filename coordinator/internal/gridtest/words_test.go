@@ -131,6 +131,7 @@ func holds(m *gridtest.Machine, j *gridtest.Job) bool {
 // that job when it is back, whether it stewards the job or not. Of a job that goes on it does.
 func TestP5Away(t *testing.T) {
 	testenv.Slow(t)
+	gridtest.Long(t)
 	for _, c := range []struct {
 		name    string
 		ends    string
@@ -182,6 +183,7 @@ func TestP5Away(t *testing.T) {
 // power so lately that gossip still lists them, or were away themselves. Nothing of that job starts, and another one goes on.
 func TestP5FewKnow(t *testing.T) {
 	testenv.Slow(t)
+	gridtest.Long(t)
 	const agents, units = 12, 2000
 	for _, c := range []struct {
 		name        string
