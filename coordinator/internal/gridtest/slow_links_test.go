@@ -142,8 +142,8 @@ func TestSlowLinksInputs(t *testing.T) {
 		within      time.Duration
 		mostCopies  float64 // that the coordinator sends
 	}{
-		// About half of these units read their input from the coordinator, and their PCs pass it on to a holder. A slow PC can be too
-		// busy for that, and the coordinator may then send a fourth copy. The bound allows that for three of the eight inputs.
+		// About half of these units read their input from the coordinator, and their PCs pass it on to a holder. Occasionally the
+		// coordinator supplies all three holders as well, which makes four copies. The bound allows that for three inputs.
 		// Placement varies the time between four and seven minutes.
 		{"8 slow PCs", site{pcs: 8, network: "512KiB/s"}, 8, 16 << 20, 0, 8 * time.Minute, threeCopies + 3.0/8},
 		{"3 PCs", site{pcs: 3}, 12, 4 << 20, 0, 13 * time.Second, threeCopies}, // It takes 9 to 12 s, and 15 s or more with chains.

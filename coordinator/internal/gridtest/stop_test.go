@@ -1,6 +1,7 @@
 package gridtest_test
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -12,11 +13,19 @@ import (
 // TestStopAmongTheDead: a stop takes no longer than its bounds add up to, with units at work and nobody who answers.
 func TestStopAmongTheDead(t *testing.T) {
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
+		var longerStarts atomic.Int64 // of units that take the first agent three seconds or more
 		g.Work(func(u gridtest.Unit) gridtest.Result {
-			return gridtest.Result{Takes: time.Duration(1+u.Number%7) * time.Second, Outcome: gridtest.Compute(u.Program, u.Number)}
+			takes := time.Duration(1+u.Number%7) * time.Second
+			if u.On == g.Agents[0] && takes >= 3*time.Second {
+				longerStarts.Add(1)
+			}
+			return gridtest.Takes(takes)(u)
 		})
 		g.Submit(1000)
 		time.Sleep(10 * time.Second)
+		// The agent gets no new leases after the partition, so it needs a unit that lasts until the stop.
+		before := longerStarts.Load()
+		g.Eventually(time.Minute, "a longer unit starts", func() bool { return longerStarts.Load() > before })
 		g.Partition(g.Agents[:1], []*gridtest.Machine{g.Agents[1], g.Agents[2], g.Coordinator})
 		time.Sleep(1500 * time.Millisecond) // something is finished that nobody could be told of
 		if n := len(statusOf(t, g.Agents[0]).GetAgent().GetRunning()); n == 0 {
