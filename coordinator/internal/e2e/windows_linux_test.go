@@ -198,8 +198,7 @@ func TestWindowsPython(t *testing.T) {
 	needMicromamba(t)
 	w := newWinePC(patientGrid(t, 20*time.Minute))
 	w.goCommand("build", "-tags=unconfined", "-o", w.drive("Program Files/idlegrid")+"/", "./agent/cmd/gridagent")
-	// numpy needs the C library from the packages instead of wine's.
-	w.expect(0, w.windows("reg", "add", `HKCU\Software\Wine\AppDefaults\python.exe\DllOverrides`, "/v", "ucrtbase", "/d", "native,builtin"))
+	w.useOwnRuntime("python.exe")
 	w.expect(0, w.windows(installedAgent, "install", "--join-token", w.token("--class", always), "--", "--listen", "127.0.0.1:0", "--cores", "2", "--native"))
 	w.awaitEligible(1)
 	if err := os.CopyFS(w.dir, os.DirFS(filepath.Join(examples, "delays"))); err != nil {

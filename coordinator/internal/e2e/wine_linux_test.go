@@ -21,6 +21,7 @@ type winePC struct {
 	script, prefix, display string
 	service                 *daemon // wine's service manager starts it
 	moves                   int
+	env                     []string // additional variables of its programs
 }
 
 func newWinePC(g *grid) *winePC {
@@ -35,7 +36,7 @@ func newWinePC(g *grid) *winePC {
 		if out, err := exec.Command(script, "stop", w.prefix).CombinedOutput(); err != nil {
 			g.t.Errorf("stop wine: %v\n%s", err, out)
 		}
-		if text, err := os.ReadFile(filepath.Join(w.service.state, "gridagent.log")); g.t.Failed() {
+		if text, err := os.ReadFile(filepath.Join(w.service.state, "gridagent.log")); g.t.Failed() && !os.IsNotExist(err) {
 			g.t.Logf("the log of the Windows service (%v):\n%s", err, text[max(0, len(text)-logTail):])
 		}
 	})
@@ -51,12 +52,19 @@ func (w *winePC) drive(path string) string { return filepath.Join(w.prefix, "dri
 
 func (w *winePC) command(name string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(w.ctx, name, args...)
-	cmd.Dir, cmd.Env = w.dir, append(os.Environ(), "DISPLAY="+w.display, "GRID_CONFIG=", "GRID_SERVICE=1")
+	cmd.Dir, cmd.Env = w.dir, slices.Concat(os.Environ(), []string{"DISPLAY=" + w.display, "GRID_CONFIG=", "GRID_SERVICE=1"}, w.env)
 	return cmd
 }
 
 func (w *winePC) windows(args ...string) *exec.Cmd {
 	return w.command(w.script, append([]string{"run", w.prefix}, args...)...)
+}
+
+// useOwnRuntime makes a program load Microsoft's C and C++ libraries from its packages. numpy and micromamba fail with wine's.
+func (w *winePC) useOwnRuntime(program string) {
+	for _, library := range []string{"ucrtbase", "msvcp140"} {
+		w.expect(0, w.windows("reg", "add", `HKCU\Software\Wine\AppDefaults\`+program+`\DllOverrides`, "/v", library, "/d", "native,builtin"))
+	}
 }
 
 // output runs a command and returns all that it wrote. It uses a file, because wine's own processes keep pipes open.

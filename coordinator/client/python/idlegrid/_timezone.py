@@ -1,5 +1,6 @@
 """Describes this process's time zone as a TZif file (RFC 8536), on any system and however the zone was chosen."""
 
+import calendar
 import functools
 import os
 import re
@@ -17,13 +18,15 @@ SAMPLES = (1_736_000_000, 1_751_500_000)
 
 def current_zone() -> tuple[bytes, dict[int, int]]:
     """Return the file, and the offsets from UTC in seconds at some times."""
-    offsets = {moment: time.localtime(moment).tm_gmtoff for moment in SAMPLES}
+    offsets = {moment: _rule_at(moment)[0] for moment in SAMPLES}
     return _encode((os.environ.get("TZ"), time.tzname, *offsets.values())), offsets
 
 
 def _rule_at(moment: int) -> tuple[int, bool, str]:
     local = time.localtime(moment)
-    return local.tm_gmtoff, local.tm_isdst > 0, local.tm_zone
+    # On Windows, tm_gmtoff overflows from 2038. Elsewhere it is better, because some zones count leap seconds.
+    offset = local.tm_gmtoff if abs(local.tm_gmtoff) < DAY else calendar.timegm(local) - moment
+    return offset, local.tm_isdst > 0, local.tm_zone
 
 
 @functools.lru_cache(maxsize=4)

@@ -38,6 +38,8 @@ class FakeJob:
             shutil.copytree(self.folder / name, work / name)
         command = [sys.executable, "-E", "-B", *self.keys["command"][1:-1], f"units/{self.units[number].name}"]
         env = {"PATH": os.environ["PATH"], "TMPDIR": str(work), "TZ": "UTC", "OMP_NUM_THREADS": "1"}  # as on a PC
+        if os.name == "nt":
+            env |= {"SystemRoot": os.environ["SystemRoot"], "USERPROFILE": str(work)}
         ran = subprocess.run(command, cwd=work, capture_output=True, env=env)
         (results / "out").mkdir()
         (results / "stdout").write_bytes(ran.stdout)
