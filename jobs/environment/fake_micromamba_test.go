@@ -34,6 +34,7 @@ func TestMain(m *testing.M) {
 var fakeChannel = map[string][]string{
 	"python": {"3.12.4", "3.11.9"}, "pip": {"24.0"}, "numpy": {"2.1.0", "1.26.4"}, "graphviz": {"12.0"}, "python-graphviz": {"0.20"},
 	"zope.event": {"0.18"}, "legacy": {"1.0"}, "geo": {"2.0"}, "geo-py": {"3.0", "2.0"}, "ninja": {"1.0"},
+	"r-base": {"4.4"}, "r-doparallel": {"1.0"}, "r-geo": {"1.0"}, "bioconductor-deseq2": {"1.0"},
 }
 
 // fakePrograms are the packages that do not depend on Python.

@@ -89,7 +89,7 @@ func (s *solver) solveWith(ctx context.Context, entries []pipEntry, further []st
 		case len(missing) > 0:
 			return nil, s.unavailablePip(missing, pypi.Target{Platform: s.platform, Python: s.python})
 		default:
-			return nil, s.explain(c, entries)
+			return nil, s.explain(ctx, c, entries)
 		}
 	}
 }
@@ -129,7 +129,7 @@ func (s *solver) loosenExport(c *conflict, missing []pipEntry) bool {
 }
 
 // explain attributes a conflict to the first entry of the request that the solver blames.
-func (s *solver) explain(c *conflict, entries []pipEntry) error {
+func (s *solver) explain(ctx context.Context, c *conflict, entries []pipEntry) error {
 	e := &SolveError{Hint: "loosen the version constraints"}
 	subject := "the packages"
 	for _, name := range c.blamed {
@@ -144,6 +144,10 @@ func (s *solver) explain(c *conflict, entries []pipEntry) error {
 	}
 	if s.export != nil {
 		e.Hint = exportHint
+	} else if hint, err := s.rHint(ctx, c); err != nil {
+		s.logf("warning: cannot look for R packages with these names: %v", err)
+	} else if hint != "" {
+		e.Hint = hint
 	}
 	e.Message = fmt.Sprintf("cannot install %s on %s: %s", subject, s.platform, c.explanation)
 	return e
@@ -156,6 +160,10 @@ func (s *solver) hintFor(c *conflict, name string) string {
 	if hint := pypi.NameHint(name, true); hint != "" && c.isMissing(name) {
 		return hint
 	}
-	return fmt.Sprintf("check the name and version with: micromamba search -c %s --platform %s %s",
+	var forR string
+	if c.isMissing(name) && !isRSpec(name) && slices.ContainsFunc(s.specs, isRSpec) {
+		forR = fmt.Sprintf("an R package is named r-%s, or bioconductor-%[1]s in the channel bioconda; ", name)
+	}
+	return forR + fmt.Sprintf("check the name and version with: micromamba search -c %s --platform %s %s",
 		redact(strings.Join(s.channels, " -c ")), s.platform, name)
 }
