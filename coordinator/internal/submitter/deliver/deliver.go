@@ -176,6 +176,7 @@ func (d *delivery) throughFolder(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	defer d.warnOfRenames(folder) // The combine step may add some, and they matter after a failed step too.
 	for _, step := range []func(context.Context, *results.Folder) error{d.review, d.verify, d.replace, d.exportFolder, d.combine, d.sync} {
 		if err := step(ctx, folder); err != nil {
 			return err
@@ -253,6 +254,17 @@ func (d *delivery) review(_ context.Context, folder *results.Folder) (err error)
 		d.FailureTail, err = folder.StderrTail(row.Unit)
 	}
 	return err
+}
+
+func (d *delivery) warnOfRenames(folder *results.Folder) {
+	if d.hooks.Notify == nil {
+		return
+	}
+	if warning, err := folder.RenameWarning(); err != nil {
+		d.hooks.Notify("warning: cannot check for renamed result files: " + err.Error())
+	} else if warning != "" {
+		d.hooks.Notify("warning: " + warning)
+	}
 }
 
 func (d *delivery) verify(ctx context.Context, _ *results.Folder) (err error) {
