@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"idlegrid/agent/program"
+	"idlegrid/coordinator/internal/submitter/parallel"
 	"idlegrid/jobs"
 )
 
@@ -53,7 +54,10 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	a := &app{stdin: stdin, stdout: stdout, stderr: stderr, format: formatTable}
 	root := newRoot(a)
 	root.SetArgs(append([]string{}, args...)) // A nil slice would mean os.Args.
-	err := root.ExecuteContext(ctx)
+	err := parallel.CheckPowerShell(args)     // The rewritten flags would not parse.
+	if err == nil {
+		err = root.ExecuteContext(ctx)
+	}
 	if errors.Is(err, context.Canceled) && !errors.Is(err, context.Cause(ctx)) {
 		err = because(ctx, err)
 	}

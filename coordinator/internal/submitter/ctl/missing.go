@@ -17,6 +17,7 @@ import (
 // unsendable has the advice for the kinds of missing things for which gridctl offers no flag or key.
 var unsendable = map[unsent.Kind]string{
 	unsent.Outside:   "a file must be in the job's folder, and be opened by a relative path",
+	unsent.Spelling:  "Linux PCs need / between folders, and the exact letter case; such a path also works on Windows",
 	unsent.Attribute: "files keep only their contents and executable bit on the way to the PCs and back, so run that step here",
 	unsent.Private:   "a PC can report any name, so add a hidden file or a credential to the inputs only if you know that your program reads it",
 	unsent.Block: `if your program reads that file, write inputs: ["${block}"] and stdin: ${block} in a job.yaml; ` +

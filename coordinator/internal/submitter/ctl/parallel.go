@@ -107,6 +107,7 @@ func (a *app) parallel(ctx context.Context, args []string, o parallelOptions) (e
 	if in, isFile := a.stdin.(*os.File); len(args)+len(o.job.ArgFiles) == 0 && isFile && isTerminal(in) {
 		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "gridctl parallel: expected a command and values"), "gridctl parallel --help has examples")
 	}
+	o.export.From = filepath.ToSlash(o.export.From)
 	dir := parallel.ResultsPrefix + strings.ToLower(rand.Text()[:6])
 	if o.pipe && !o.job.PipePart {
 		if o.save != "" {
@@ -149,6 +150,9 @@ func (a *app) translate(ctx context.Context, args []string, o parallelOptions) (
 	o.job.Result, o.job.Env = o.export.From, a.env
 	var translated *parallel.Job
 	if err := jobfile.Interruptibly(ctx, func() (err error) {
+		if o.job.Caller, err = parallel.CurrentCaller(); err != nil {
+			return err
+		}
 		if translated, err = parallel.Translate(args, a.stdin, o.job); err != nil || o.job.PipedFile == "" {
 			return err
 		}

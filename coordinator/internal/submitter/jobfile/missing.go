@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -30,6 +31,7 @@ const (
 func (f *File) Missing() (certain []unsent.Missing, _ *unsent.Review, err error) {
 	s, m := f.Spec, &f.Spec.Job
 	j := unsent.Job{Dir: s.Dir, Shared: s.Inputs, PerUnit: s.UnitInputs, Ignored: slices.Clone(s.Results)}
+	j.RunsOnLinux, j.IgnoresCase = !slices.Equal(m.Platforms, []string{manifest.WindowsPlatform}), runtime.GOOS == "windows"
 	for _, output := range slices.Concat(m.Outputs, m.RequiredOutputs) {
 		if !strings.ContainsAny(output, "*?[") && output != "." {
 			j.Ignored = append(j.Ignored, output)

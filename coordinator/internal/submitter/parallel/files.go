@@ -158,7 +158,11 @@ func shouldSend(name string) (bool, error) {
 	case info.IsDir(): // It may be plain text, such as "/" or "..".
 		return false, nil
 	}
-	return false, jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s cannot be sent: units see only paths that are relative to the current folder and below it", name),
+	return false, outsideError(name)
+}
+
+func outsideError(name string) error {
+	return jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s cannot be sent: units see only paths that are relative to the current folder and below it", name),
 		"run gridctl in a folder that contains all files, and use relative paths; "+
 			"or link their folder here (ln -s DIR data; on Windows, mklink /J data DIR) and pass --allow DIR")
 }

@@ -15,13 +15,15 @@ type Job struct {
 	Notes    []string // routine information for the user
 	Warnings []string // about possible differences from a direct run
 
-	line   string // the command, with GNU parallel's replacement strings; empty if each value is a command
-	tag    string // the same for --tag
-	values *values
+	line    string // the command, with GNU parallel's replacement strings; empty if each value is a command
+	tag     string // the same for --tag
+	values  *values
+	windows *windowsLine
 	// madeRelative is set if an absolute path in the command or its values was replaced.
 	madeRelative bool
 
 	origins    map[string]origin // by file or folder that the command names
+	matchedBy  map[string]string // the pattern of each file or folder that comes from a wildcard on Windows
 	excluded   []string          // the patterns of options such as --exclude
 	valueFiles []sent.File
 	pipedFile  string // see Options.PipedFile

@@ -26,6 +26,8 @@ func (j *Job) recordOrigin(file, text string, isOneOfMany bool) {
 	o := origin{"named in the command", true}
 	if file != path.Clean(filepath.ToSlash(text)) {
 		o = origin{reason: "matches " + text}
+	} else if pattern := j.matchedBy[file]; pattern != "" {
+		o = origin{reason: "matches " + pattern}
 	} else if isOneOfMany {
 		o = origin{reason: "named by a value"}
 	}

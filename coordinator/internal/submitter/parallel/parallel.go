@@ -25,6 +25,8 @@ const ResultsPrefix = "parallel-results-"
 
 // Options are the flags of the command line.
 type Options struct {
+	Caller
+
 	// The keys of job.yaml.
 	Name         string
 	Packages     []string // each may list several, separated by commas
@@ -66,7 +68,13 @@ func (o *Options) splits() bool { return o.PipePart || o.PipedFile != "" }
 
 // Translate returns the job for "COMMAND ::: VALUES…". Without any source the values are the lines of stdin.
 func Translate(args []string, stdin io.Reader, o Options) (*Job, error) {
-	j, units := &Job{values: &values{}, origins: map[string]origin{}, pipedFile: o.PipedFile}, &writer{}
+	j, units := &Job{values: &values{}, origins: map[string]origin{}, matchedBy: map[string]string{}, pipedFile: o.PipedFile}, &writer{}
+	j.windows = newWindowsLine(j, args, &o)
+	j.windows.convertOptions()
+	args, err := j.windows.expandSources(args)
+	if err != nil {
+		return nil, err
+	}
 	words, err := j.readUnits(args, stdin, &o, units)
 	if err != nil {
 		return nil, err
@@ -138,7 +146,11 @@ func (j *Job) readUnits(args []string, stdin io.Reader, o *Options, w *writer) (
 		return nil, err
 	}
 	j.recordValueFiles(args, o)
-	for _, s := range sources {
+	for i, s := range sources {
+		j.windows.decodeLines(s.values)
+		if err := cmp.Or(s.checkEncoding(i+1), s.checkPowerShellListing()); err != nil {
+			return nil, err
+		}
 		if !o.SkipEmpty {
 			j.warn(s.invisibleText(o.Colsep != ""))
 		}
@@ -147,7 +159,7 @@ func (j *Job) readUnits(args []string, stdin io.Reader, o *Options, w *writer) (
 		return nil, err
 	}
 	for i := range j.values.Columns {
-		j.values.Columns[i].Values = j.relativePaths(j.values.Columns[i].Values)
+		j.values.Columns[i].Values = j.relativePaths(j.windows.convertValues(i+1, j.values.Columns[i].Values))
 	}
 	if o.Colsep != "" {
 		j.warn(j.values.quotedCell())
@@ -161,11 +173,42 @@ func (j *Job) relativePaths(texts []string) []string {
 	relative, prefix := slices.Clone(texts), currentFolderPrefix()
 	for i, text := range texts {
 		if relative[i] = prefix.ReplaceAllString(text, "$1./$2"); relative[i] != text {
-			j.madeRelative = true
-			j.warn("absolute paths below the current folder are relative in the units, and in their output")
+			j.noteRelative()
 		}
 	}
 	return relative
+}
+
+// noteRelative records that an absolute path was replaced.
+func (j *Job) noteRelative() {
+	j.madeRelative = true
+	j.warn("absolute paths below the current folder are relative in the units, and in their output")
+}
+
+// withPositions replaces the placeholders of -I and --header by the standard ones.
+func (j *Job) withPositions(text string, o *Options) string {
+	return j.values.withPositions(strings.ReplaceAll(text, cmp.Or(o.Placeholder, "{}"), "{}"))
+}
+
+// shellWordsOf returns the command's words in the syntax of a shell, with relative paths and standard placeholders.
+func (j *Job) shellWordsOf(typed []string, o *Options) ([]string, error) {
+	if o.WindowsDir == "" {
+		typed = j.relativePaths(typed)
+	}
+	var words []string
+	for _, word := range typed {
+		if o.Placeholder != "" && o.Placeholder != "{}" && strings.Contains(word, "{}") {
+			return nil, unsupported("-I with a literal {}", "put the command into a script")
+		}
+		words = append(words, j.withPositions(word, o))
+	}
+	words, err := j.windows.convertCommand(words)
+	if o.Quote {
+		for i := range words {
+			words[i] = quoteLiterals(words[i])
+		}
+	}
+	return words, err
 }
 
 var folderChange = regexp.MustCompile(`\b(cd|pushd|chdir|setwd)\b|\b(tar|make|git|env)\s(.*\s)?(-C|--directory)\b`)
@@ -184,17 +227,9 @@ func (j *Job) commandLine(words []string, o *Options) (string, error) {
 	if !utf8.ValidString(strings.Join(words, "")) {
 		return "", jobs.Errorf(jobs.Invalid, "the command is not UTF-8 text")
 	}
-	words = j.relativePaths(words)
-	for i, word := range words {
-		if o.Placeholder != "" && o.Placeholder != "{}" {
-			if strings.Contains(word, "{}") {
-				return "", unsupported("-I with a literal {}", "put the command into a script")
-			}
-			word = strings.ReplaceAll(word, o.Placeholder, "{}")
-		}
-		if words[i] = j.values.withPositions(word); o.Quote {
-			words[i] = quoteLiterals(words[i])
-		}
+	words, err := j.shellWordsOf(words, o)
+	if err != nil {
+		return "", err
 	}
 	line := strings.Join(words, " ")
 	j.warn(j.values.unknownName(line))
@@ -208,6 +243,9 @@ func (j *Job) commandLine(words []string, o *Options) (string, error) {
 		return "", unsupported("{} with --pipe, --pipepart or -N0", "the command gets no value; a block is its standard input")
 	case hasValues && !replacement.MatchString(line):
 		line += " {}"
+	}
+	if o.isPowerShell() { // The dropped word leaves no trace, so only the user can notice it.
+		j.note(fmt.Sprintf("PowerShell drops an unquoted word such as {}.txt, so check the command: %.200s", line))
 	}
 	return line, nil
 }

@@ -46,23 +46,20 @@ func writeSplit(w *writer, file string, o *Options) error {
 
 // fileToSplit returns the command's words, and the file whose blocks are the units.
 func fileToSplit(args []string, o *Options) (words []string, file string, err error) {
-	end := slices.IndexFunc(args, isSeparator)
-	if end < 0 {
-		end = len(args)
-	}
+	words, rest := cutCommand(args)
 	files := slices.Clone(o.ArgFiles)
-	if end < len(args) && args[end] == "::::" {
-		files = append(files, args[end+1:]...)
-	} else if end < len(args) {
-		return nil, "", unsupported(args[end]+" with --pipe or --pipepart", "write a job.yaml with units: {split: FILE, parameters: …}")
+	if len(rest) > 0 && rest[0] == "::::" {
+		files = append(files, rest[1:]...)
+	} else if len(rest) > 0 {
+		return nil, "", unsupported(rest[0]+" with --pipe or --pipepart", "write a job.yaml with units: {split: FILE, parameters: …}")
 	}
 	switch {
 	case o.Colsep != "" || o.Delimiter != "" || o.Link || o.SkipFirstLine || o.Tag:
 		return nil, "", unsupported("--colsep, -0, -d, --link, --skip-first-line or --tag with --pipe or --pipepart", "a block has no values; --tagstring {#} gives its number")
 	case o.PipePart && len(files) == 1:
-		return args[:end], filepath.ToSlash(currentFolderPrefix().ReplaceAllString(files[0], "$1$2")), nil
+		return words, filepath.ToSlash(currentFolderPrefix().ReplaceAllString(files[0], "$1$2")), nil
 	case !o.PipePart && len(files) == 0:
-		return args[:end], o.PipedFile, nil
+		return words, o.PipedFile, nil
 	}
 	return nil, "", jobs.WithHint(jobs.Errorf(jobs.Invalid, "--pipe reads standard input, and --pipepart one file"), "gridctl parallel --pipepart -a FILE COMMAND")
 }

@@ -41,18 +41,22 @@ func isSeparator(word string) bool {
 	return slices.Contains([]string{":::", "::::", ":::+", "::::+"}, word)
 }
 
+// cutCommand splits the arguments before the first separator.
+func cutCommand(args []string) (command, rest []string) {
+	if end := slices.IndexFunc(args, isSeparator); end >= 0 {
+		return args[:end], args[end:]
+	}
+	return args, nil
+}
+
 // splitSources separates the command's words from the sources after them. The files of -a come first.
 func splitSources(args []string, stdin io.Reader, o *Options) (command []string, sources []source, err error) {
-	end := slices.IndexFunc(args, isSeparator)
-	if end < 0 {
-		end = len(args)
-	}
-	if command, args = args[:end], args[end:]; len(o.ArgFiles) > 0 {
+	if command, args = cutCommand(args); len(o.ArgFiles) > 0 {
 		args = slices.Concat([]string{"::::"}, o.ArgFiles, args)
 	} else if len(args) == 0 {
 		args = []string{"::::", "-"}
 	}
-	for ; len(args) > 0; args = args[end:] {
+	for end := 0; len(args) > 0; args = args[end:] {
 		if end = 1 + slices.IndexFunc(args[1:], isSeparator); end == 0 {
 			end = len(args)
 		}
@@ -72,12 +76,17 @@ func splitSources(args []string, stdin io.Reader, o *Options) (command []string,
 			}
 		}
 	}
-	for i := range sources {
-		if n := slices.IndexFunc(sources[i].values, func(v string) bool { return !utf8.ValidString(v) || strings.Contains(v, "\x00") }); n >= 0 {
-			return nil, nil, jobs.Errorf(jobs.Invalid, "value %d of source %d is not UTF-8 text: %.60q", n+1, i+1, sources[i].values[n])
-		}
-	}
 	return command, sources, nil
+}
+
+// checkEncoding refuses values that are not text. number is the position of the source, counted from 1.
+func (s source) checkEncoding(number int) error {
+	n := slices.IndexFunc(s.values, func(v string) bool { return !utf8.ValidString(v) || strings.Contains(v, "\x00") })
+	if n < 0 {
+		return nil
+	}
+	return jobs.WithHint(jobs.Errorf(jobs.Invalid, "value %d of source %d is not UTF-8 text: %.60q", n+1, number, s.values[n]),
+		"save the list as UTF-8; in cmd.exe, run chcp 65001 first")
 }
 
 // readLines reads a file, or stdin for "-". As in GNU parallel, an empty line is a value. Unlike there, Windows' line endings

@@ -73,6 +73,7 @@ func (f *finder) checkPath(m mention) {
 		return
 	}
 	f.checked[m] = true
+	f.checkSpelling(m)
 	name := path.Clean(strings.ReplaceAll(m.text, `\`, "/"))
 	if !fs.ValidPath(name) || strings.HasPrefix(name, "~/") || filepath.VolumeName(m.text) != "" {
 		f.checkOutside(m)

@@ -25,6 +25,9 @@ type Job struct {
 
 	// Ignored lists the files, folders and globs that no unit needs.
 	Ignored []string
+
+	RunsOnLinux bool // some units may
+	IgnoresCase bool // a direct run does, in the names of files
 }
 
 // Script is a text that the units run.
@@ -50,6 +53,7 @@ const (
 	File      Kind = "file"      // a file, folder or glob that a script mentions
 	Variable  Kind = "variable"  // a variable that a script mentions, and that is set
 	Outside   Kind = "outside"   // a mentioned file that is outside the job's folder, and so cannot be sent by that name
+	Spelling  Kind = "spelling"  // a mentioned path that finds its files on Windows, but not on Linux
 	Attribute Kind = "attribute" // an attribute that files lose, and that a script reads or sets
 	Locale    Kind = "locale"    // one that the job sets, and that a PC may lack
 	Private   Kind = "private"   // a file that only a PC has named, and that is hidden or named like a credential
@@ -108,7 +112,7 @@ func Find(j Job, env Environment) []Missing {
 		f.checkArgument(argument)
 	}
 	f.checkLinks()
-	order := []Kind{File, Variable, Outside, Attribute, Locale}
+	order := []Kind{Spelling, File, Variable, Outside, Attribute, Locale}
 	return slices.SortedFunc(maps.Values(f.found), func(a, b Missing) int {
 		return cmp.Or(slices.Index(order, a.Kind)-slices.Index(order, b.Kind), strings.Compare(a.Name, b.Name))
 	})

@@ -1,0 +1,53 @@
+package unsent
+
+import (
+	"io/fs"
+	"path"
+	"regexp"
+	"strings"
+
+	"idlegrid/coordinator/internal/submitter/winpath"
+)
+
+// appendedGlob matches the text that a script appends to a computed folder, as in folder + r"\*.csv".
+var appendedGlob = regexp.MustCompile(`^\*?\\[\w-]*\*[\w-]*\.\w+$`)
+
+// checkSpelling adds a path or glob that finds files only on Windows, even if they are sent.
+func (f *finder) checkSpelling(m mention) {
+	switch {
+	case !f.job.RunsOnLinux:
+	case strings.Contains(m.text, `\`) && f.isWindowsPath(m):
+		f.add(Spelling, m.text, m.reason()+", with a backslash")
+	case f.job.IgnoresCase && !m.computed && f.dependsOnCase(m):
+		f.add(Spelling, m.text, m.reason()+", in another letter case than some of its files")
+	}
+}
+
+func (f *finder) isWindowsPath(m mention) bool {
+	switch winpath.Classify(f.files, m.text) {
+	case winpath.Existing: // In f"{a}\t{b}", the wildcards match by chance.
+		return hasFixedPart(m.text) || winpath.HasExtension(m.text) || m.use == useList
+	case winpath.New: // "results\nTotal" is a message, even if there is such a folder.
+		return winpath.HasExtension(m.text) || strings.HasSuffix(m.text, `\*`)
+	default:
+		return appendedGlob.MatchString(m.text)
+	}
+}
+
+// dependsOnCase reports whether a name or glob matches a sent file only if case is ignored.
+func (f *finder) dependsOnCase(m mention) bool {
+	pattern := path.Clean(m.text)
+	if _, isSent := f.sent[pattern]; isSent || m.use != useList && !winpath.HasExtension(pattern) {
+		return false
+	}
+	if _, err := fs.Stat(f.files, pattern); err != nil && !winpath.HasWildcard(pattern) {
+		return false
+	}
+	lowerCase := strings.ToLower(pattern)
+	for name := range f.sent {
+		if !matches(pattern, name) && matches(lowerCase, strings.ToLower(name)) {
+			return true
+		}
+	}
+	return false
+}
