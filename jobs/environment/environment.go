@@ -49,12 +49,19 @@ type Options struct {
 	Log      func(string) // receives progress and warnings; optional
 }
 
+// IsProgress reports whether a message for Options.Log announces a slow step.
+func IsProgress(message string) bool {
+	return strings.HasPrefix(message, "solving ") || strings.HasPrefix(message, "downloading ")
+}
+
 // Set is the environment for one platform.
 type Set struct {
 	Platform string
 	Packages []Package // in link order, wheels last
 	// Private is set if a conda package comes from a channel that is not known to be public.
 	Private bool
+	// Namesakes lists the pip projects whose conda packages are not Python packages, and so may be other software.
+	Namesakes []string
 }
 
 // Package is a conda package or a wheel.
@@ -112,7 +119,9 @@ func Resolve(ctx context.Context, request Request, options Options) ([]Set, erro
 		for _, w := range wheels {
 			files = append(files, w.Package)
 		}
-		sets = append(sets, Set{Platform: platform, Packages: files, Private: slices.ContainsFunc(packages, lockedPackage.isPrivate)})
+		sets = append(sets, Set{
+			Platform: platform, Packages: files, Private: slices.ContainsFunc(packages, lockedPackage.isPrivate), Namesakes: r.namesakes(platform, packages),
+		})
 	}
 	if r.downloaded {
 		if err := trimCache(r.Cache, maxCacheBytes, time.Now()); err != nil {

@@ -84,3 +84,13 @@ func (s *solver) lockSolution(packages []solvedPackage, entries []pipEntry) []lo
 	}
 	return locked
 }
+
+// namesakes returns the required projects for which a solution has only a namesake.
+func (r *resolver) namesakes(platform string, packages []lockedPackage) (projects []string) {
+	for _, e := range r.pipFor(platform, packages) {
+		if !e.isConstraint && e.condaPackage(packages).NoPython {
+			projects = append(projects, e.Project)
+		}
+	}
+	return projects
+}

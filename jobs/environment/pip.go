@@ -92,13 +92,13 @@ func (r *resolver) reportPip(platform string, packages []lockedPackage) {
 			} else {
 				taken = append(taken, e.Project)
 			}
-			if e.condaPackage(packages).NoPython { // That is right for a project that only wraps a program, such as cmake.
-				r.logf("warning: the conda package for %s is not a Python package; if the job imports it, send its wheel", e.Project)
-			}
 			if e.Extras != "" {
 				extras = append(extras, e.Project+"["+e.Extras+"]")
 			}
 		}
+	}
+	for _, project := range r.namesakes(platform, packages) { // That is right for a project that only wraps a program, such as cmake.
+		r.logf("warning: the conda package for %s is not a Python package; if the job imports it, send its wheel", project)
 	}
 	r.logList("conda packages provide these pip requirements on "+platform, taken)
 	r.logList("left out, because conda packages for "+platform+" do not need them", foreign)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -17,6 +18,7 @@ type specEnvironment struct {
 	request  environment.Request
 	places   map[string]Problem // where each requirement is written; "": the requirements as a whole
 	sets     []environment.Set
+	wheels   []Source
 	portable bool // see Spec.MayAddWindows
 }
 
@@ -69,8 +71,20 @@ func (l *loader) packages(f map[string]yamlfile.Field) {
 	if len(e.request.Packages)+len(e.request.Wheels)+len(e.request.Pip) > 0 {
 		e.request.Platforms = l.spec.Job.Platforms
 		e.portable = !f["platforms"].Present() && l.looksPortable()
+		e.wheels = l.wheelSources(e.request.Wheels)
 		l.spec.environment = e
 	}
+}
+
+// wheelSources describes the wheels at some local paths. Resolving the packages reports those that cannot be read.
+func (l *loader) wheelSources(paths []string) (sources []Source) {
+	for _, local := range slices.Compact(slices.Sorted(slices.Values(paths))) {
+		name, nameErr := filepath.Rel(l.dir.dir, local)
+		if info, err := os.Stat(local); err == nil && nameErr == nil {
+			sources = append(sources, Source{filepath.ToSlash(name), info.Size(), SourceListed, filepath.ToSlash(name)})
+		}
+	}
+	return sources
 }
 
 func (l *loader) environmentFile(f yamlfile.Field, e *specEnvironment) {

@@ -44,8 +44,8 @@ func (s *Spec) Sources(build *Build) iter.Seq[Source] {
 				return
 			}
 		}
-		for name, size := range s.valueFiles {
-			if _, isInput := s.sizes[name]; !isInput && !yield(Source{name, size, SourceValues, name}) {
+		for _, source := range s.valuesAndWheels() {
+			if _, isInput := s.sizes[source.Path]; !isInput && !yield(source) {
 				return
 			}
 		}
@@ -53,6 +53,17 @@ func (s *Spec) Sources(build *Build) iter.Seq[Source] {
 			yield(Source{s.split.name, blockBytes, SourceSplit, s.split.name})
 		}
 	}
+}
+
+// valuesAndWheels returns the files that a job carries even if they are not inputs.
+func (s *Spec) valuesAndWheels() (sources []Source) {
+	for name, size := range s.valueFiles {
+		sources = append(sources, Source{name, size, SourceValues, name})
+	}
+	if s.environment != nil {
+		sources = append(sources, s.environment.wheels...)
+	}
+	return sources
 }
 
 // isLeftOut reports whether a file belongs only to units that a build lacks.

@@ -51,7 +51,7 @@ def difference_from_release(name: str) -> str:
     return ""
 
 
-def _files_of(distribution: Distribution) -> dict[str, Path]:
+def installed_files(distribution: Distribution) -> dict[str, Path]:
     """Return the installed files by their names below site-packages. Some system packages list none, but name their modules."""
     root = Path(str(distribution.locate_file("")))
     paths = [root / file for file in distribution.files or () if file.parts[0] != ".." and not file.is_absolute()]
@@ -63,7 +63,7 @@ def _files_of(distribution: Distribution) -> dict[str, Path]:
 
 def is_pure(name: str) -> bool:
     """Report whether an installed distribution consists of Python source and data, and so runs on any PC."""
-    files = _files_of(importlib.metadata.distribution(name))
+    files = installed_files(importlib.metadata.distribution(name))
     return any(file.endswith(".py") for file in files) and not any(map(_COMPILED.search, files))
 
 
@@ -71,19 +71,28 @@ def write_archive(name: str, target: Path) -> None:
     """Write a zip file with a distribution's modules, data and metadata. Equal contents give an equal file."""
     distribution = importlib.metadata.distribution(name)
     with zipfile.ZipFile(target, "w") as archive:
-        for member, path in sorted(_files_of(distribution).items()):
+        for member, path in sorted(installed_files(distribution).items()):
             archive.writestr(zipfile.ZipInfo(member), path.read_bytes())
         for member, data in metadata_of(distribution):
             archive.writestr(zipfile.ZipInfo(member), data)
 
 
+def file_stem(distribution: Distribution) -> str:
+    """Return the start of the names of a distribution's wheel and metadata folder."""
+    return re.sub(r"[-_.]+", "_", distribution.name) + f"-{distribution.version}"
+
+
 def metadata_of(distribution: Distribution) -> Iterator[tuple[str, bytes]]:
     """Yield the files that importlib.metadata needs. direct_url.json stays here, because its URL may contain a login."""
-    folder = re.sub(r"[-_.]+", "_", distribution.name) + f"-{distribution.version}.dist-info"
     for name in ("METADATA", "entry_points.txt", "top_level.txt"):
         sources = [name, "PKG-INFO", ""] if name == "METADATA" else [name]  # An egg-info may be a single file.
         if text := next(filter(None, map(distribution.read_text, sources)), None):
-            yield f"{folder}/{name}", text.encode()
+            yield f"{file_stem(distribution)}.dist-info/{name}", text.encode()
+
+
+def is_editable(distribution: Distribution) -> bool:
+    folder = _origin(distribution).get("dir_info")
+    return isinstance(folder, dict) and bool(folder.get("editable"))
 
 
 @functools.lru_cache(maxsize=256)
@@ -93,7 +102,7 @@ def editable_distribution(top: str, location: Path, search_path: tuple[str, ...]
     for distribution in importlib.metadata.distributions(path=list(search_path)):
         url = urllib.parse.urlparse(str(_origin(distribution).get("url", "")))
         names = (distribution.read_text("top_level.txt") or "").split()
-        if url.scheme == "file" and "editable" in str(_origin(distribution).get("dir_info")):
+        if url.scheme == "file" and is_editable(distribution):
             if location.is_relative_to(Path(urllib.request.url2pathname(url.path)).resolve()) and (
                     top in names or not names and location.name == "__init__.py"):
                 in_project.append(distribution)

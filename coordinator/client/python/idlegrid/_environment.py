@@ -1,4 +1,4 @@
-"""Chooses the packages for an executor's jobs, and has gridctl check them and the other settings."""
+"""Keeps the packages of an executor's jobs, and has gridctl check them and the other settings."""
 
 import contextlib
 import importlib.metadata
@@ -9,31 +9,24 @@ import shutil
 import sys
 import tempfile
 import threading
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from pathlib import Path
 from types import ModuleType
 
-from ._distributions import difference_from_release, is_pure, write_archive
+from ._distributions import write_archive
 from ._errors import GridError
-from ._imports import distributions_of, normalize
+from ._imports import distributions_of
+from ._packages import DATA_PACKAGES, PackageChooser, Unavailable, project_of, project_of_package
 from ._recent import RecentEnvironments
 from ._runner import PACKAGES
 from ._server import Event, Server, error_of
 
-# Values of these packages' types pass between the caller and the PCs, so both need the same versions.
-DATA_PACKAGES = ("numpy", "pandas", "pyarrow", "scipy")
-# The conda packages with the projects' own names would add a GUI toolkit or a cluster scheduler.
-SMALLER_PACKAGES = {"dask": "dask-core", "matplotlib": "matplotlib-base"}
-
 # These notes of gridctl are about files that the user has not written.
 _INTERNAL_NOTES = ("conda packages provide", "wrote ")
 _NAMESAKE_NOTE = re.compile(r"warning: the conda package for (\S+) is not a Python package")
+_COMPILED_HINT = 'send yours with wheels=, or accept that with packages=["{name}={version}"]'
 _PACKAGE_HINT = ('hint: choose another version with packages=["NAME=1.2"], send a wheel with wheels=["wheels/*.whl"], '
                  'or use exclude=["NAME"] if the calls do not need it')
-
-
-def project_of(requirement: str) -> str:
-    return normalize(re.split(r"[^\w.-]", requirement.strip(), maxsplit=1)[0])
 
 
 def imported_modules() -> set[str]:
@@ -44,60 +37,13 @@ def imported_modules() -> set[str]:
     return in_script | {name for name in DATA_PACKAGES if name in sys.modules}
 
 
-def pin_versions(distributions: Iterable[str], from_wheels: set[str], skipped: set[str]) -> set[str]:
-    """Return requirements for the distributions in the caller's versions, and for those dependencies that conda would not get right.
-
-    These are the dependencies of wheels, and the optional or required ones that hold data or that the main script has imported.
-    """
-    in_use = {name for module in imported_modules() for name in distributions_of(module)}
-    pins, seen, todo = set(), {__package__, *skipped}, list(distributions)
-    while todo:
-        if (name := todo.pop()) in seen:
-            continue
-        seen.add(name)
-        try:
-            installed = importlib.metadata.distribution(name)
-        except importlib.metadata.PackageNotFoundError:  # a dependency for another platform
-            continue
-        if (package := name if name in from_wheels else SMALLER_PACKAGES.get(name, name)) not in skipped:
-            pins.add(f"{package}=={installed.version}")
-        for requirement in installed.requires or ():
-            if project_of(requirement) in in_use or name in from_wheels and not re.search(r";.*\bextra\b", requirement):
-                todo.append(project_of(requirement))
-    return pins
-
-
 def _is_installed(pin: str) -> bool:
     """Report whether a pin of pin_versions has the version that is installed now."""
     package, _, version = pin.partition("==")
     try:
-        return bool(package) and importlib.metadata.version(_project_of_package(package)) == version
+        return bool(package) and importlib.metadata.version(project_of_package(package)) == version
     except importlib.metadata.PackageNotFoundError:
         return False
-
-
-def _project_of_package(package: str) -> str:
-    return next((name for name, smaller in SMALLER_PACKAGES.items() if smaller == package), package)
-
-
-def required_by(distributions: Iterable[str], skipped: set[str]) -> set[str]:
-    """Return the installed distributions among these and their required dependencies, at any depth."""
-    found, todo = set(), list(distributions)
-    while todo:
-        if (name := todo.pop()) not in found and name not in skipped and name != __package__:
-            try:
-                requirements = importlib.metadata.requires(name) or ()
-            except importlib.metadata.PackageNotFoundError:  # a dependency for another platform
-                continue
-            found.add(name)
-            todo += [project_of(requirement) for requirement in requirements if not re.search(r";.*\bextra\b", requirement)]
-    return found
-
-
-class _Unavailable(GridError):
-    """conda-forge does not provide a project in the caller's version."""
-
-    project = ""
 
 
 class Environment:
@@ -109,8 +55,9 @@ class Environment:
             raise GridError(f"the PCs run CPython, which cannot load functions from {platform.python_implementation()}")
         self._server, self._notify = server, notify
         self._wheels = [wheel.resolve() for wheel in wheels]
-        self._from_wheels = {project_of(wheel.name.partition("-")[0]) for wheel in self._wheels}
-        self._skipped = set(map(project_of, [*packages, *exclude])).union(*map(distributions_of, exclude))
+        from_wheels = {project_of(wheel.name.partition("-")[0]) for wheel in self._wheels}
+        skipped = set(map(project_of, [*packages, *exclude])).union(*map(distributions_of, exclude))
+        self._chooser = PackageChooser(notify, _COMPILED_HINT, from_wheels, skipped)
         self._distributions: set[str] = set()
         self._imported: set[str] = set()
         self._lock = threading.Lock()
@@ -123,7 +70,7 @@ class Environment:
             self.settings["wheels"] = ["wheels/*.whl"]
         self._pins: set[str] = set()
         self._copied: set[str] = set()  # the distributions that are sent from this machine's disk
-        self._recent = RecentEnvironments(server.cache, [self.settings["packages"], settings.get("platforms"), sorted(self._skipped)])
+        self._recent = RecentEnvironments(server.cache, [self.settings["packages"], settings.get("platforms"), sorted(skipped)])
         # The files that each job's folder needs: the requirements, their lock file, the wheels and the copied distributions.
         self.files: dict[str, Path] = {}
 
@@ -134,37 +81,12 @@ class Environment:
             imported = imported_modules()
             if (wanted, imported) == (self._distributions, self._imported):
                 return
-            copied = self._copied | self._find_patched(wanted)
-            while True:
-                pins = {pin for pin in self._pins if project_of(pin) not in copied} | self._pin(wanted, copied)
-                try:
-                    self._install(pins, copied)
-                    break
-                except _Unavailable as error:
-                    if error.project in copied or not required_by([error.project], {"", *self._from_wheels}) or not is_pure(error.project):
-                        raise GridError(str(error)) from None
-                    self._notify(f"sending your copy of {error.project}, because conda-forge lacks it")
-                    copied.add(error.project)
+            self._chooser.choose(wanted, imported, self._copied, self._install)
             self._distributions, self._imported = wanted, imported
 
-    def _pin(self, wanted: set[str], copied: set[str]) -> set[str]:
-        pins = pin_versions(wanted | self._from_wheels | copied, self._from_wheels | copied, self._skipped)
-        return {pin for pin in pins if project_of(pin) not in copied}
-
-    def _find_patched(self, wanted: set[str]) -> set[str]:
-        """Return the distributions for which the release with the same version number would give other results."""
-        patched = set()
-        for name in sorted(required_by(wanted | set(map(project_of, self._pin(wanted, set()))), self._skipped) - self._from_wheels):
-            if (reason := difference_from_release(name)) and is_pure(name):
-                self._notify(f"sending your copy of {name}, because {reason}")
-                patched.add(name)
-            elif reason:
-                self._notify(f"warning: the PCs get conda-forge's {name}, which may differ from yours, because {reason}; "
-                             f'send yours with wheels=, or accept that with packages=["{name}={importlib.metadata.version(name)}"]')
-        return patched
-
     def _install(self, pins: set[str], copied: set[str]) -> None:
-        """Switch to an environment with these packages, unless the current one has them."""
+        """Switch to an environment with these packages and the earlier ones, unless the current one has them."""
+        pins = pins | {pin for pin in self._pins if project_of(pin) not in copied}
         if self.files and pins <= self._pins and copied == self._copied:
             return
         files: dict[str, Path] = {}
@@ -215,6 +137,4 @@ def _explain(event: Event, pins: list[str]) -> GridError:
 
 
 def _unavailable(project: str, reason: str) -> GridError:
-    error = _Unavailable(f"the calls need a package that the PCs cannot get: {reason}\n{_PACKAGE_HINT}")
-    error.project = _project_of_package(project)
-    return error
+    return Unavailable(project, f"the calls need a package that the PCs cannot get: {reason}\n{_PACKAGE_HINT}")

@@ -143,15 +143,23 @@ def _own_modules() -> Iterator[tuple[str, tuple[Path, str]]]:
 def parse_module(path: Path, modified: int) -> ast.Module:
     """Return a module's code without the parts that an import skips. modified is part of the cache's key."""
     try:
-        tree: ast.Module = _ImportedCode().visit(ast.parse(path.read_bytes(), path))
+        return executed_code(ast.parse(path.read_bytes(), path), is_main=False)
     except SyntaxError as error:
         raise GridError(f"the local module {path} cannot be sent: line {error.lineno}: {error.msg}") from None
-    return tree
 
 
-class _ImportedCode(ast.NodeTransformer):
+def executed_code(tree: ast.Module, is_main: bool) -> ast.Module:
+    """Remove the parts that never run in a main script, or in an imported module."""
+    executed: ast.Module = _ExecutedCode(is_main).visit(tree)
+    return executed
+
+
+class _ExecutedCode(ast.NodeTransformer):
+    def __init__(self, is_main: bool) -> None:
+        self._false_conditions = ["TYPE_CHECKING", "typing.TYPE_CHECKING", *([] if is_main else ["__name__ == '__main__'"])]
+
     def visit_If(self, node: ast.If) -> ast.AST:
-        if ast.unparse(node.test) in ("__name__ == '__main__'", "TYPE_CHECKING", "typing.TYPE_CHECKING"):
+        if ast.unparse(node.test) in self._false_conditions:
             node.body = [ast.Pass()]
         return self.generic_visit(node)
 
@@ -162,8 +170,13 @@ class _ImportedCode(ast.NodeTransformer):
 @functools.lru_cache(maxsize=4096)
 def _imported_by_file(path: Path, package: str, modified: int) -> list[str]:
     """Return the modules that a file may import. modified is part of the cache's key."""
+    return imported_by_tree(parse_module(path, modified), package)
+
+
+def imported_by_tree(tree: ast.Module, package: str) -> list[str]:
+    """Return the modules that some code may import. Its relative imports start from package."""
     names = []
-    for node in ast.walk(parse_module(path, modified)):
+    for node in ast.walk(tree):
         if isinstance(node, ast.Import):
             names += [alias.name for alias in node.names]
         elif isinstance(node, ast.ImportFrom):

@@ -8,7 +8,8 @@ import scipy.special
 
 import idlegrid
 from fake_grid import ProjectTest
-from idlegrid._environment import pin_versions
+from idlegrid._environment import imported_modules
+from idlegrid._packages import pin_versions
 from idlegrid._attach import Attacher
 from idlegrid._files import FileAccess, ValueStore
 from idlegrid._imports import find_dependencies
@@ -66,9 +67,9 @@ class Versions(ProjectTest):
         self.install("excel")
         sys.path.append(str(self.project / "site-packages"))
         base = {"tool==1.5", f"numpy=={numpy.__version__}"}
-        self.assertEqual(pin_versions(["tool"], set(), set()), base)
-        self.assertEqual(pin_versions(["tool"], set(), {"numpy"}), {"tool==1.5"})
-        self.assertEqual(pin_versions(["tool"], {"tool"}, set()), base | {"helper==1.5"})
+        self.assertEqual(pin_versions(["tool"], imported_modules(), set(), set()), base)
+        self.assertEqual(pin_versions(["tool"], imported_modules(), set(), {"numpy"}), {"tool==1.5"})
+        self.assertEqual(pin_versions(["tool"], imported_modules(), {"tool"}, set()), base | {"helper==1.5"})
         with mock.patch.dict(vars(sys.modules["__main__"]), xl=importlib.import_module("excel")):
-            self.assertEqual(pin_versions(["tool"], set(), set()), base | {"excel==1.5"})
-        self.assertIn(f"dask-core=={importlib.metadata.version('dask')}", pin_versions(["dask"], set(), set()))
+            self.assertEqual(pin_versions(["tool"], imported_modules(), set(), set()), base | {"excel==1.5"})
+        self.assertIn(f"dask-core=={importlib.metadata.version('dask')}", pin_versions(["dask"], set(), set(), set()))

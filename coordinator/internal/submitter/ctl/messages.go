@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"idlegrid/jobs/environment"
 )
 
 // warningPrefix starts every warning, including those from other packages.
@@ -64,7 +66,7 @@ func (a *app) flushRoutine() {
 
 // notifyPreparing writes a message about a job that is being loaded. Only warnings and the start of a slow step must appear at once.
 func (a *app) notifyPreparing(message string) {
-	if first, _, _ := strings.Cut(message, " "); first+" " == warningPrefix || first == "solving" || first == "downloading" {
+	if strings.HasPrefix(message, warningPrefix) || environment.IsProgress(message) {
 		a.notify(message)
 	} else {
 		a.sayRoutine("%s", message)

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -46,11 +45,12 @@ func newParallelCommand(a *app) *cobra.Command {
 		Long: "parallel runs a command once for each value, or for each combination if there are several :::. :::+ pairs\n" +
 			"values with those before it, and :::: reads them from files. Without any, they are the lines of standard input.\n\n" +
 			"{} is the value, {.} lacks its extension, {/} is its file name, {//} its folder, and {/.} its file name without\n" +
-			"the extension. {1} and {2/.} choose a source or column, and {#} counts from 1.\n\n" +
+			"the extension. {1} and {2/.} choose a source or column, and {#} counts from 1. In PowerShell, put each word\n" +
+			"with braces in quotes.\n\n" +
 			"Arguments that are files or folders are sent, and --dry-run lists them. Without --in-group, all machines of the\n" +
 			"grid can read them. At the end the output is printed in order, and new files appear below the current folder.\n\n" +
 			"Units are independent of each other. GNU parallel's -j, -k, --eta and similar options have no effect.",
-		Example: "  gridctl parallel -p python=3.12,pandas python fit.py {} ::: data/*.csv\n" +
+		Example: "  gridctl parallel -p python=3.12,pandas python fit.py \"{}\" ::: data/*.csv\n" +
 			"  ls *.log | gridctl parallel --local 'sort {} > {.}.sorted'\n" +
 			"  gridctl parallel --pipepart -a big.csv --header : --block 50M python count.py",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -67,7 +67,7 @@ func newParallelCommand(a *app) *cobra.Command {
 	f := cmd.Flags()
 	f.SetInterspersed(false) // Later flags are the command's.
 	f.StringArrayVarP(&o.job.Packages, "packages", "p", nil, "conda packages, as a `LIST` with commas")
-	f.StringVar(&o.job.Environment, "environment", "", "`FILE` that lists the packages (default for Python: the project's, such as requirements.txt)")
+	f.StringVar(&o.job.Environment, "environment", "", "`FILE` that lists the packages (default for Python: the project's, or else the active environment)")
 	f.StringArrayVar(&o.job.Inputs, "input", nil, "also send this file, folder or `GLOB`; may be repeated")
 	f.StringVar(&o.job.Memory, "memory", "", "memory limit of each unit, a `SIZE` such as 2GiB (default 1GiB)")
 	f.UintVar(&o.job.Cores, "cores", 0, "`NUMBER` of cores for each unit (default 1)")
@@ -107,12 +107,12 @@ func (a *app) parallel(ctx context.Context, args []string, o parallelOptions) (e
 	if in, isFile := a.stdin.(*os.File); len(args)+len(o.job.ArgFiles) == 0 && isFile && isTerminal(in) {
 		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "gridctl parallel: expected a command and values"), "gridctl parallel --help has examples")
 	}
+	if err := o.checkSave(); err != nil {
+		return err
+	}
 	o.export.From = filepath.ToSlash(o.export.From)
 	dir := parallel.ResultsPrefix + strings.ToLower(rand.Text()[:6])
 	if o.pipe && !o.job.PipePart {
-		if o.save != "" {
-			return jobs.WithHint(jobs.Errorf(jobs.Invalid, "--save cannot keep the input of --pipe"), "write it to a file, and pass --pipepart -a FILE")
-		}
 		o.job.PipedFile = dir + "-input/stdin"
 		defer func() { err = errors.Join(err, os.RemoveAll(filepath.Dir(o.job.PipedFile))) }()
 	}
@@ -125,8 +125,25 @@ func (a *app) parallel(ctx context.Context, args []string, o parallelOptions) (e
 	for _, note := range translated.Notes {
 		a.sayRoutine("%s", note)
 	}
+	packagesDir := strings.TrimSuffix(o.save, filepath.Ext(o.save)) + "-packages"
+	if o.save == "" {
+		packagesDir = "." + dir + "-packages" // The job's globs skip a hidden folder.
+		defer func() { err = errors.Join(err, os.RemoveAll(packagesDir)) }()
+	}
+	err = a.addActivePackages(ctx, filepath.Clean(packagesDir), o)
+	for _, warning := range translated.Warnings {
+		a.warn(warning)
+	}
+	if err != nil {
+		return a.endParallel(dir, err)
+	}
+	return a.runOneLine(ctx, dir, o)
+}
+
+// runOneLine saves, prints or runs the one-line job. dir is its temporary results folder.
+func (a *app) runOneLine(ctx context.Context, dir string, o parallelOptions) (err error) {
 	if o.save != "" {
-		return a.saveJob(translated.YAML, o)
+		return a.saveJob(a.oneLine.YAML, o)
 	}
 	if o.dryRun {
 		return a.endParallel(dir, a.printCommands(ctx))
@@ -145,7 +162,7 @@ func (a *app) parallel(ctx context.Context, args []string, o parallelOptions) (e
 	return a.endParallel(dir, a.submit(ctx, submitOptions{job: stdinPath, results: wanted}))
 }
 
-// translate reads the values or the piped input, and prints the warnings about the job.
+// translate reads the values or the piped input, and returns the job.
 func (a *app) translate(ctx context.Context, args []string, o parallelOptions) (*parallel.Job, error) {
 	o.job.Result, o.job.Env = o.export.From, a.env
 	var translated *parallel.Job
@@ -159,9 +176,6 @@ func (a *app) translate(ctx context.Context, args []string, o parallelOptions) (
 		return savePipedInput(o.job.PipedFile, a.stdin)
 	}); err != nil {
 		return nil, err
-	}
-	for _, warning := range translated.Warnings {
-		a.warn(warning)
 	}
 	return translated, nil
 }
@@ -230,18 +244,31 @@ func (a *app) endParallel(dir string, err error) error {
 	return err
 }
 
-func (a *app) saveJob(yaml []byte, o parallelOptions) error {
-	if filepath.Dir(o.save) != "." {
+// checkSave refuses --save before any of the job's files is written.
+func (o *parallelOptions) checkSave() error {
+	switch _, err := os.Lstat(o.save); {
+	case o.save == "":
+	case o.pipe && !o.job.PipePart:
+		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "--save cannot keep the input of --pipe"), "write it to a file, and pass --pipepart -a FILE")
+	case filepath.Dir(o.save) != ".":
 		return jobs.Errorf(jobs.Invalid, "--save %s: expected a name in the current folder, because the job's paths are relative to it", o.save)
+	case err == nil && !o.replace:
+		return existsError(o.save)
 	}
+	return nil
+}
+
+func existsError(name string) error {
+	return jobs.WithHint(jobs.Errorf(jobs.Exists, "%s exists", name), "--replace overwrites it")
+}
+
+func (a *app) saveJob(yaml []byte, o parallelOptions) error {
 	mode := os.O_EXCL
 	if o.replace {
 		mode = os.O_TRUNC
 	}
 	f, err := os.OpenFile(o.save, os.O_WRONLY|os.O_CREATE|mode, 0o666) //nolint:gosec // The user's umask applies.
-	if errors.Is(err, fs.ErrExist) {
-		return jobs.WithHint(jobs.Errorf(jobs.Exists, "%s exists", o.save), "--replace overwrites it")
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 	_, err = f.Write(yaml)

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"idlegrid/coordinator/internal/submitter/pythonenv"
 	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/jobs/manifest"
 )
@@ -14,6 +15,8 @@ type Job struct {
 	YAML     []byte
 	Notes    []string // routine information for the user
 	Warnings []string // about possible differences from a direct run
+	// Python is the name by which the command runs Python from PATH. It is empty if the job lists its packages.
+	Python string
 
 	line    string // the command, with GNU parallel's replacement strings; empty if each value is a command
 	tag     string // the same for --tag
@@ -27,6 +30,9 @@ type Job struct {
 	excluded   []string          // the patterns of options such as --exclude
 	valueFiles []sent.File
 	pipedFile  string // see Options.PipedFile
+
+	pythonSources pythonenv.Sources          // those on the command line
+	wheels        map[string]pythonenv.Wheel // by path; see UsePackages
 }
 
 // Command returns a unit's command as a shell would get it.

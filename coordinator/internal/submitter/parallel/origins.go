@@ -80,7 +80,7 @@ func (j *Job) Explain(files []sent.File) []sent.File {
 			f.Path = "standard input"
 		}
 	}
-	return files
+	return j.withContentsOfWheels(files)
 }
 
 // CheckExclusions returns a warning if the command excludes files that are sent all the same, or "". A folder is always sent whole,

@@ -105,6 +105,7 @@ func Translate(args []string, stdin io.Reader, o Options) (*Job, error) {
 		return nil, err
 	}
 	if len(o.Packages) == 0 && o.Environment == "" {
+		j.findPython(c)
 		for _, name := range c.programs {
 			j.warn(ownProgram(name))
 		}

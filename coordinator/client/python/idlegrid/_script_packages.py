@@ -1,0 +1,124 @@
+"""Chooses the packages for the scripts of gridctl parallel, which runs this module in the user's Python.
+
+It only parses the scripts, and their folders are never added to sys.path. gridctl contains this module and the modules that it imports,
+so they may use only the standard library. The messages are lines of JSON, which gridctl's package pythonenv defines.
+"""
+
+import ast
+import importlib.machinery
+import importlib.metadata
+import json
+import re
+import sys
+import zipfile
+from pathlib import Path
+from typing import Any
+
+from ._distributions import editable_distribution, file_stem, installed_files, is_editable, metadata_of, package_files
+from ._errors import GridError
+from ._imports import Dependencies, executed_code, find_dependencies, imported_by_tree, normalize
+from ._packages import DATA_PACKAGES, PackageChooser, Unavailable, required_by
+
+# The modules that pandas imports only when a script uses one of these names.
+_OPTIONAL_IN_PANDAS = {
+    "openpyxl": "read_excel to_excel ExcelFile ExcelWriter", "xlrd": "read_excel ExcelFile", "xlsxwriter": "to_excel ExcelWriter",
+    "matplotlib": "plot hist boxplot",
+}
+_WHEEL = b"Wheel-Version: 1.0\nGenerator: idlegrid\nRoot-Is-Purelib: true\nTag: py3-none-any\n"
+
+Files = dict[str, Path]  # by their names below site-packages
+
+
+def _send(**message: object) -> None:
+    print("\n" + json.dumps(message), flush=True)  # Start-up code of the environment may have printed a part of a line.
+
+
+def _receive() -> dict[str, Any]:
+    message: dict[str, Any] = json.loads(sys.stdin.buffer.readline())
+    return message
+
+
+def _imported_modules(request: dict[str, Any]) -> set[str]:
+    """Return the modules that the command and its files import, without those that Python finds beside a script."""
+    scripts, modules, code = (request.get(key, []) for key in ("scripts", "modules", "code"))
+    trees = [ast.parse(text, "the command") for text in code]
+    for name in scripts + request.get("imports", []):
+        dotted = ".".join(Path(name).with_suffix("").parts).removesuffix(".__main__")
+        trees.append(executed_code(ast.parse(Path(name).read_bytes(), name), is_main=name in scripts or dotted in modules))
+    # gridctl has followed the relative imports, and find_dependencies skips the package __main__.
+    imported = set(modules).union(*(imported_by_tree(tree, "__main__") for tree in trees))
+    if "pandas" in imported:
+        used = {node.attr for tree in trees for node in ast.walk(tree) if isinstance(node, ast.Attribute)}
+        used |= {name.removeprefix("pandas.") for name in imported}
+        imported |= {module for module, names in _OPTIONAL_IN_PANDAS.items() if used.intersection(names.split())}
+    folders = [str(Path(name).resolve().parent) for name in scripts] + ([str(Path.cwd())] if modules or code else [])
+    specs = {name: importlib.machinery.PathFinder.find_spec(name.partition(".")[0], folders) for name in imported}
+    return {name for name, spec in specs.items() if spec is None or not spec.has_location}
+
+
+def _find_needed(modules: set[str]) -> Dependencies:
+    """Also follow the editable installs that other distributions require, because their records do not list their modules."""
+    needed, more = find_dependencies(modules), set()
+    for name in required_by(needed.distributions, set()):
+        if is_editable(distribution := importlib.metadata.distribution(name)):
+            more.update((distribution.read_text("top_level.txt") or name.replace("-", "_")).split())
+    return needed if more <= modules else _find_needed(modules | more)
+
+
+def _editable_installs(needed: Dependencies, sent: set[Path]) -> dict[str, Files]:
+    """Return the files of each editable install. Warn about the other modules that neither a package nor the job provides."""
+    installs: dict[str, Files] = {}
+    handled = set()
+    for module, (path, name) in sorted(needed.files.items()):
+        if (top := module.partition(".")[0]) in handled:
+            continue
+        handled.add(top)
+        if module == top and (distribution := editable_distribution(top, path, tuple(sys.path))):
+            files = installs.setdefault(normalize(distribution.name), {})
+            files[name] = path
+            if path.name == "__init__.py":
+                files.update({f"{top}/{file.relative_to(path.parent).as_posix()}": file for file in package_files(path.parent)})
+        elif path not in sent:
+            _send(note=f"warning: the units will not have the module {top} ({path}); install it with pip, or copy it beside the script")
+    return installs
+
+
+def _write_wheel(project: str, files: Files, folder: Path) -> dict[str, object]:
+    """Write a wheel, and describe it. Equal contents give an equal file, so that results can be reused."""
+    distribution = importlib.metadata.distribution(project)
+    stem, contents = file_stem(distribution), {name: path.read_bytes() for name, path in files.items()}
+    members, info = contents | dict(metadata_of(distribution)), f"{stem}.dist-info/"
+    # The pins cover the dependencies. pip would try to download one that has a URL, and that URL may contain a login.
+    members[info + "METADATA"] = re.sub(rb"(?mi)^Requires-Dist:.*\n?", b"", members[info + "METADATA"])
+    members |= {info + "WHEEL": _WHEEL, info + "RECORD": b""}  # pip records the files that it installs.
+    with zipfile.ZipFile(path := folder / f"{stem}-py3-none-any.whl", "w") as archive:
+        for name, data in sorted(members.items()):
+            archive.writestr(zipfile.ZipInfo(name), data)
+    return {"name": path.name, "project": project, "files": {name: len(data) for name, data in contents.items()}}
+
+
+def _choose(request: dict[str, Any]) -> None:
+    imported = _imported_modules(request)
+    needed = _find_needed(imported)
+    editable = _editable_installs(needed, {Path(name).resolve() for name in request.get("imports", [])})
+    for name in editable:
+        _send(note=f"sending your copy of {name}, because it is an editable install")
+
+    def propose(pins: set[str], copied: set[str]) -> None:
+        copies = editable | {name: installed_files(importlib.metadata.distribution(name)) for name in copied}
+        wheels = [_write_wheel(name, files, Path(request["folder"])) for name, files in sorted(copies.items())]
+        _send(proposal={"python": "{}.{}".format(*sys.version_info), "pins": sorted(pins), "wheels": wheels})
+        if refusal := _receive():
+            raise Unavailable(refusal["package"], refusal["reason"])
+
+    chooser = PackageChooser(lambda text: _send(note=text), "to send yours, use --save and add its wheel to the job", set(), set(editable))
+    chooser.choose(needed.distributions, imported.union(DATA_PACKAGES), set(), propose)
+
+
+def main() -> None:
+    try:
+        _choose(_receive())
+    except SyntaxError as error:
+        _send(error=f"{error.filename}, line {error.lineno}: {error.msg}")
+    except (GridError, OSError) as error:
+        _send(error=str(error).partition("\nhint: ")[0])  # The hints are about the executor's options.

@@ -1,0 +1,119 @@
+package parallel
+
+import (
+	"bufio"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"idlegrid/coordinator/internal/submitter/pythonenv"
+	"idlegrid/coordinator/internal/submitter/sent"
+	"idlegrid/jobs/manifest"
+)
+
+var (
+	pythonName    = regexp.MustCompile(`^python(3(\.\d+)?)?(\.exe)?$`)
+	pythonShebang = regexp.MustCompile(`^#! ?/usr/bin/env (?:-S )?(python[\d.]*)`)
+	// computedText matches the parts of a word that differ between units.
+	computedText = regexp.MustCompile(`\$\{[^}]*\}|` + unknownPart)
+)
+
+// findPython records how a command without a list of packages runs Python.
+func (j *Job) findPython(c *command) {
+	for i, w := range c.words {
+		switch {
+		case !w.Role.MayBeRead() || !pythonName.MatchString(path.Base(w.Value)):
+		case !strings.Contains(w.Value, "/"):
+			j.Python = w.Value
+			j.addPythonArguments(valuesOf(c.words[i+1 : min(i+maxPythonOptions, len(c.words))]))
+		case filepath.IsLocal(w.Value) && pythonenv.DirOf(w.Value) != "":
+			j.warn(w.Value + " works only on this computer; activate its environment, and write python instead")
+		}
+	}
+	for _, name := range c.programs {
+		if j.Python == "" && filepath.IsLocal(name) {
+			j.Python = pythonInShebang(name)
+		}
+	}
+}
+
+// maxPythonOptions bounds the words after python that are searched for -m and -c.
+const maxPythonOptions = 16
+
+// addPythonArguments records the module of -m, or the code of -c.
+func (j *Job) addPythonArguments(args []string) {
+	for ; len(args) > 1 && strings.HasPrefix(args[0], "-"); args = args[1:] {
+		switch option := strings.TrimLeft(args[0], "-bBdEiIOPqsSuv"); option {
+		case "m":
+			j.pythonSources.Modules = append(j.pythonSources.Modules, args[1])
+			return
+		case "c":
+			j.pythonSources.Code = append(j.pythonSources.Code, computedText.ReplaceAllString(args[1], "x"))
+			return
+		case "W", "X":
+			args = args[1:]
+		}
+	}
+}
+
+// pythonInShebang returns the Python that a script takes from PATH, or "". Loading the job reports a script that cannot be read.
+func pythonInShebang(script string) string {
+	f, err := os.Open(script)
+	if err != nil {
+		return ""
+	}
+	defer f.Close() // It is only read.
+	if lines := bufio.NewScanner(f); lines.Scan() && pythonShebang.Match(lines.Bytes()) {
+		return pythonShebang.FindStringSubmatch(lines.Text())[1]
+	}
+	return ""
+}
+
+// PythonSources returns the Python code that the units run. spec is the loaded YAML.
+func (j *Job) PythonSources(spec *manifest.Spec) pythonenv.Sources {
+	sources := j.pythonSources
+	for _, name := range spec.Scripts {
+		switch {
+		case !strings.EqualFold(path.Ext(name), ".py") && pythonInShebang(name) == "":
+		case slices.Contains(spec.Imports, name):
+			sources.Imports = append(sources.Imports, name)
+		default:
+			sources.Scripts = append(sources.Scripts, name)
+		}
+	}
+	return sources
+}
+
+// UsePackages adds packages to the job, and writes their files into dir, a name in the current folder.
+func (j *Job) UsePackages(choice *pythonenv.Choice, dir string) error {
+	if err := choice.Write(dir); err != nil {
+		return err
+	}
+	j.wheels = map[string]pythonenv.Wheel{}
+	for _, wheel := range choice.Wheels {
+		j.wheels[path.Join(dir, wheel.Name)] = wheel
+	}
+	w := &writer{}
+	w.list("packages", choice.CondaPackages())
+	w.value("environment", quoted(path.Join(dir, pythonenv.RequirementsFile)), len(choice.Pins) > 0)
+	w.list("wheels", slices.Sorted(maps.Keys(j.wheels)))
+	j.YAML = append(j.YAML, w.Bytes()...)
+	j.Warnings = slices.DeleteFunc(j.Warnings, func(warning string) bool { return warning == ownProgram(j.Python) })
+	return nil
+}
+
+// withContentsOfWheels replaces each wheel of UsePackages by its files, because the user has not chosen those.
+func (j *Job) withContentsOfWheels(files []sent.File) []sent.File {
+	for _, file := range slices.Sorted(maps.Keys(j.wheels)) {
+		wheel := j.wheels[file]
+		files = slices.DeleteFunc(files, func(f sent.File) bool { return f.Path == file })
+		for _, name := range slices.Sorted(maps.Keys(wheel.Files)) {
+			files = append(files, sent.File{Path: wheel.Name + "/" + name, Bytes: wheel.Files[name], Reason: "in your installed package " + wheel.Project})
+		}
+	}
+	return files
+}

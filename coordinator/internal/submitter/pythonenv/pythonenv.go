@@ -1,0 +1,152 @@
+// Package pythonenv chooses a script's packages from the Python environment in which the user would run it. The rules are those of the
+// Python executor, whose code runs in that environment. The script itself does not run.
+package pythonenv
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+
+	"idlegrid/jobs/environment"
+)
+
+// RequirementsFile is the name of the file with a choice's pins.
+const RequirementsFile = "requirements.txt"
+
+// Environment is an installation of Python.
+type Environment struct {
+	Dir         string
+	interpreter string
+	command     string
+}
+
+// Active returns the venv or conda environment whose interpreter a command such as python3 starts, or nil. On Windows any installation
+// counts, because none comes with the system.
+func Active(command string) *Environment {
+	isWindows, name := runtime.GOOS == "windows", command
+	if isWindows && command == "python3" { // Environments have only python.exe, and the grid's Windows PCs use that too.
+		name = "python"
+	}
+	interpreter, err := exec.LookPath(name)
+	if err != nil {
+		return nil
+	}
+	dir := DirOf(interpreter)
+	if dir == "" && isWindows {
+		dir = filepath.Dir(interpreter)
+	} else if dir == "" {
+		return nil
+	}
+	return &Environment{dir, interpreter, command}
+}
+
+// DirOf returns the folder of the venv or conda environment that has an interpreter, or "".
+func DirOf(interpreter string) string {
+	for _, dir := range []string{filepath.Dir(interpreter), filepath.Dir(filepath.Dir(interpreter))} {
+		for _, marker := range []string{"pyvenv.cfg", "conda-meta"} {
+			if _, err := os.Stat(filepath.Join(dir, marker)); err == nil {
+				return dir
+			}
+		}
+	}
+	return ""
+}
+
+// Sources lists the Python code of a job. Paths are relative to the current folder.
+type Sources struct {
+	Scripts []string `json:"scripts,omitempty"`
+	Imports []string `json:"imports,omitempty"` // the files of the local modules that are sent
+	Modules []string `json:"modules,omitempty"` // after -m
+	Code    []string `json:"code,omitempty"`    // after -c
+}
+
+// Choice is a set of packages that the PCs can install.
+type Choice struct {
+	Python string   `json:"python"` // a minor version, such as 3.12
+	Pins   []string `json:"pins"`   // pip requirements that conda-forge meets
+	Wheels []Wheel  `json:"wheels"` // the packages from the user's disk
+}
+
+// Wheel is a copy of an installed package.
+type Wheel struct {
+	Name    string           `json:"name"`
+	Project string           `json:"project"`
+	Files   map[string]int64 `json:"files"` // the sizes of its modules and data files
+	data    []byte
+}
+
+// Options configure Choose.
+type Options struct {
+	Platform string
+	Download bool
+	Notify   func(message string)
+}
+
+// Choose returns the packages that some code needs. It returns nil if the PCs' own Python is enough, or the user has none.
+func (e *Environment) Choose(ctx context.Context, sources Sources, o Options) (*Choice, error) {
+	needsNothing := func(c *Choice) bool { return len(c.Pins)+len(c.Wheels) == 0 && e.command == "python3" } // Few PCs have "python".
+	choice, notes, err := e.discover(ctx, sources, func(c *Choice) (*refusal, error) {
+		if needsNothing(c) {
+			return nil, nil
+		}
+		return c.resolve(ctx, o)
+	})
+	if err != nil || choice == nil {
+		return nil, err
+	}
+	for _, note := range notes {
+		o.Notify(note)
+	}
+	if needsNothing(choice) {
+		o.Notify("the script imports no installed package, so the PCs run their own python3")
+		return nil, nil
+	}
+	o.Notify(fmt.Sprintf("the packages come from %s: %s", e.Dir, strings.Join(append(choice.CondaPackages(), choice.Pins...), ", ")))
+	return choice, nil
+}
+
+// CondaPackages returns the value for the key packages of a job.yaml.
+func (c *Choice) CondaPackages() []string { return []string{"python=" + c.Python} }
+
+// resolve solves and optionally downloads the conda packages. The job finds both in the cache.
+func (c *Choice) resolve(ctx context.Context, o Options) (*refusal, error) {
+	request := environment.Request{Packages: c.CondaPackages(), Pip: c.Pins, Platforms: []string{o.Platform}}
+	sets, err := environment.Resolve(ctx, request, environment.Options{Download: o.Download, Log: func(message string) {
+		if environment.IsProgress(message) { // Loading the job repeats the other messages.
+			o.Notify(message)
+		}
+	}})
+	if unsolved, ok := errors.AsType[*environment.SolveError](err); ok {
+		name, _, _ := strings.Cut(unsolved.Spec, "==")
+		return &refusal{name, unsolved.Message}, nil
+	} else if err != nil || len(sets[0].Namesakes) == 0 {
+		return nil, err
+	}
+	name := sets[0].Namesakes[0]
+	return &refusal{name, "the conda package for " + name + " is other software"}, nil
+}
+
+// Write stores RequirementsFile and the wheels in a folder. It creates the folder only if there are any.
+func (c *Choice) Write(dir string) error {
+	files := map[string][]byte{}
+	if len(c.Pins) > 0 {
+		files[RequirementsFile] = []byte(strings.Join(c.Pins, "\n") + "\n")
+	}
+	for _, w := range c.Wheels {
+		files[w.Name] = w.data
+	}
+	for name, data := range files {
+		if err := os.MkdirAll(dir, 0o777); err != nil { //nolint:gosec // The user's umask applies.
+			return err
+		}
+		if err := os.WriteFile(filepath.Join(dir, name), data, 0o666); err != nil { //nolint:gosec // The same.
+			return err
+		}
+	}
+	return nil
+}
