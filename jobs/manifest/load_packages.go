@@ -18,8 +18,8 @@ type specEnvironment struct {
 	request  environment.Request
 	places   map[string]Problem // where each requirement is written; "": the requirements as a whole
 	sets     []environment.Set
-	wheels   []Source
-	portable bool // see Spec.MayAddWindows
+	wheels   []Source // those that the environment file names
+	portable bool     // see Spec.MayAddWindows
 }
 
 // ResolvePackages solves the job's package requirements, if it has any, and must precede Build. A requirement that cannot be
@@ -71,7 +71,6 @@ func (l *loader) packages(f map[string]yamlfile.Field) {
 	if len(e.request.Packages)+len(e.request.Wheels)+len(e.request.Pip) > 0 {
 		e.request.Platforms = l.spec.Job.Platforms
 		e.portable = !f["platforms"].Present() && l.looksPortable()
-		e.wheels = l.wheelSources(e.request.Wheels)
 		l.spec.environment = e
 	}
 }
@@ -79,12 +78,19 @@ func (l *loader) packages(f map[string]yamlfile.Field) {
 // wheelSources describes the wheels at some local paths. Resolving the packages reports those that cannot be read.
 func (l *loader) wheelSources(paths []string) (sources []Source) {
 	for _, local := range slices.Compact(slices.Sorted(slices.Values(paths))) {
-		name, nameErr := filepath.Rel(l.dir.dir, local)
-		if info, err := os.Stat(local); err == nil && nameErr == nil {
-			sources = append(sources, Source{filepath.ToSlash(name), info.Size(), SourceListed, filepath.ToSlash(name)})
+		if info, err := os.Stat(local); err == nil {
+			sources = append(sources, Source{l.nameOf(local), info.Size(), SourceListed, l.nameOf(local)})
 		}
 	}
 	return sources
+}
+
+// nameOf returns a local path with slashes, and relative to the job's folder if possible.
+func (l *loader) nameOf(local string) string {
+	if relative, err := filepath.Rel(l.dir.dir, local); err == nil {
+		local = relative
+	}
+	return filepath.ToSlash(local)
 }
 
 func (l *loader) environmentFile(f yamlfile.Field, e *specEnvironment) {
@@ -102,6 +108,7 @@ func (l *loader) environmentFile(f yamlfile.Field, e *specEnvironment) {
 	for spec, at := range e.request.Positions {
 		e.places[spec] = Problem{File: cmp.Or(e.request.IncludedFrom[spec], l.localPath(name)), Line: at.Line, Column: at.Column}
 	}
+	e.wheels = l.wheelSources(e.request.Wheels)
 	l.spec.Notes = append(l.spec.Notes, e.request.Notes...)
 	if l.shared[name] != "" && e.request.HasCredentials() {
 		l.note("%s holds a login and is sent to the PCs as an input: move the login to micromamba auth login", name)
@@ -110,10 +117,7 @@ func (l *loader) environmentFile(f yamlfile.Field, e *specEnvironment) {
 
 // includedFile reads a file that the environment file names. Like that, it must be in the job's folder.
 func (l *loader) includedFile(local string) ([]byte, error) {
-	if relative, err := filepath.Rel(l.dir.dir, local); err == nil {
-		local = relative
-	}
-	name, err := cleanPath(filepath.ToSlash(local))
+	name, err := cleanPath(l.nameOf(local))
 	if err != nil {
 		return nil, err
 	}

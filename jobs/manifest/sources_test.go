@@ -9,8 +9,8 @@ import (
 )
 
 func TestSources(t *testing.T) {
-	dir, tree := t.TempDir(), fstest.MapFS{"fit.py": {Data: []byte("import lib")}}
-	for name := range strings.FieldsSeq("lib.py data/a data/b x.db x.db-wal list unused") {
+	dir, tree := t.TempDir(), fstest.MapFS{"fit.py": {Data: []byte("import lib")}, "requirements.txt": {Data: []byte("./a.whl")}}
+	for name := range strings.FieldsSeq("lib.py data/a data/b x.db x.db-wal list unused a.whl") {
 		tree[name] = &fstest.MapFile{Data: []byte("a\n")}
 	}
 	if err := os.CopyFS(dir, tree); err != nil {
@@ -21,6 +21,7 @@ func TestSources(t *testing.T) {
 		"command: cat\ninputs: [data, data/b]\nunits: 1":           {{"data/a", 2, SourceListed, "data"}, {"data/b", 2, SourceListed, "data/b"}},
 		"command: cat\nunits: {files: '*.db'}":                     {{"x.db", 2, SourceListed, "*.db"}, {"x.db-wal", 2, SourceCompanion, ""}},
 		"command: cat\ninputs: data/${line}\nunits: {lines: list}": {{"data/a", 2, SourceListed, "data/${line}"}, {"list", 2, SourceValues, "list"}},
+		"command: cat\nenvironment: requirements.txt\nunits: 1":    {{"a.whl", 2, SourceListed, "a.whl"}},
 		"command: cat\nunits: {split: list, header: 0}":            {{"list", 2, SourceSplit, "list"}},
 	} {
 		spec, err := Read(strings.NewReader("name: a\n"+job), "job.yaml", dir, nil)

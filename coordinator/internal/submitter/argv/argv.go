@@ -92,9 +92,12 @@ func programName(word string) string {
 	return strings.TrimSuffix(word, ".exe")
 }
 
+// IsWrapper reports whether a program runs the command in its arguments, as timeout does.
+func IsWrapper(program string) bool { return isListed(program, wrappers) }
+
 // wrappedCommandStart returns the position of a known program that another one runs, as in timeout 5 grep, or else len(words).
 func wrappedCommandStart(program string, words []string) int {
-	for i := 1; i < len(words) && isListed(program, wrappers); i++ {
+	for i := 1; i < len(words) && IsWrapper(program); i++ {
 		word := words[i]
 		if program == "find" {
 			if isListed(words[i-1], "-exec -execdir") {
@@ -102,7 +105,7 @@ func wrappedCommandStart(program string, words []string) int {
 			}
 		} else if _, isKnown := grammars[programName(word)]; isKnown {
 			return i
-		} else if !wrapperArgument.MatchString(word) && !isListed(word, wrappers) {
+		} else if !wrapperArgument.MatchString(word) && !IsWrapper(word) {
 			break
 		}
 	}

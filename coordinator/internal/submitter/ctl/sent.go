@@ -18,6 +18,9 @@ func (a *app) reviewSent(j *sent.Job) sent.Description {
 		j.Files = a.oneLine.Explain(j.Files)
 		a.warn(a.oneLine.CheckExclusions(j.Files))
 		remedy = "name it with --input"
+		if a.oneLine.HasCopiedPackages() {
+			remedy += " or, if it is in a package, submit the job that --save writes"
+		}
 	}
 	d := sent.Describe(*j)
 	if d.Warning != "" {

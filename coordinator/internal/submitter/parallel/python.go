@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"idlegrid/coordinator/internal/submitter/argv"
 	"idlegrid/coordinator/internal/submitter/pythonenv"
 	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/jobs/manifest"
@@ -27,6 +28,7 @@ func (j *Job) findPython(c *command) {
 	for i, w := range c.words {
 		switch {
 		case !w.Role.MayBeRead() || !pythonName.MatchString(path.Base(w.Value)):
+		case !slices.Contains(c.programs, w.Value) && !slices.ContainsFunc(c.programs, argv.IsWrapper):
 		case !strings.Contains(w.Value, "/"):
 			j.Python = w.Value
 			j.addPythonArguments(valuesOf(c.words[i+1 : min(i+maxPythonOptions, len(c.words))]))
@@ -105,6 +107,9 @@ func (j *Job) UsePackages(choice *pythonenv.Choice, dir string) error {
 	j.Warnings = slices.DeleteFunc(j.Warnings, func(warning string) bool { return warning == ownProgram(j.Python) })
 	return nil
 }
+
+// HasCopiedPackages reports whether the job sends packages from the user's disk.
+func (j *Job) HasCopiedPackages() bool { return len(j.wheels) > 0 }
 
 // withContentsOfWheels replaces each wheel of UsePackages by its files, because the user has not chosen those.
 func (j *Job) withContentsOfWheels(files []sent.File) []sent.File {

@@ -56,7 +56,8 @@ func splitSources(args []string, stdin io.Reader, o *Options) (command []string,
 	} else if len(args) == 0 {
 		args = []string{"::::", "-"}
 	}
-	for end := 0; len(args) > 0; args = args[end:] {
+	var end int
+	for ; len(args) > 0; args = args[end:] {
 		if end = 1 + slices.IndexFunc(args[1:], isSeparator); end == 0 {
 			end = len(args)
 		}

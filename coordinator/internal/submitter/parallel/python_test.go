@@ -1,0 +1,36 @@
+package parallel
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"testing"
+
+	"idlegrid/jobs/manifest"
+)
+
+func TestPythonOfACommand(t *testing.T) {
+	inProject(t)
+	must(t, os.WriteFile("tool", []byte("#!/usr/bin/env python3\n"), 0o600))
+	for command, want := range map[string]string{
+		"python fit.py -m x":                    "python {[fit.py] [helpers.py] [] []}",
+		"timeout 5 python3.12 fit.py {} | sort": "python3.12 {[fit.py] [helpers.py] [] []}",
+		"python -W ignore -u -m helpers":        "python {[] [helpers.py] [helpers] []}",
+		"python -c 'import a; f({})'":           "python {[] [] [] [import a; f(x)]}",
+		"./tool":                                "python3 {[tool] [] [] []}",
+		"/usr/bin/python3 fit.py":               "",
+		"grep python fit.py":                    "",
+		"search --language python":              "",
+	} {
+		j, err := Translate([]string{command, ":::", "1"}, nil, Options{})
+		must(t, err)
+		spec, err := manifest.Read(bytes.NewReader(j.YAML), "job.yaml", ".", nil)
+		must(t, err)
+		if got := fmt.Sprint(j.Python, " ", j.PythonSources(spec)); got != want && j.Python+want != "" {
+			t.Errorf("%s: %s, want %s", command, got, want)
+		}
+		if j, err = Translate([]string{command, ":::", "1"}, nil, Options{Packages: []string{"numpy"}}); err != nil || j.Python != "" {
+			t.Errorf("%s with -p: %+v, %v", command, j, err)
+		}
+	}
+}

@@ -1,0 +1,155 @@
+//go:build unix
+
+package pythonenv
+
+import (
+	"archive/zip"
+	"bytes"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"idlegrid/jobs/testenv"
+)
+
+// mustNotRun is the start of every module in these tests.
+const mustNotRun = "raise SystemExit('the module ran')\n"
+
+func put(t *testing.T, name, text string) {
+	t.Helper()
+	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// activateVenv makes a venv with some packages the only folder on PATH, and changes to an empty project.
+func activateVenv(t *testing.T) {
+	dir := t.TempDir()
+	const create = "import sys, venv; assert sys.version_info >= (3, 11); venv.create(sys.argv[1], symlinks=True); print(*sys.version_info[:2], sep='.')"
+	version, err := exec.CommandContext(t.Context(), "/usr/bin/python3", "-c", create, dir).Output()
+	if err != nil {
+		testenv.Missing(t, "/usr/bin/python3 in version 3.11 or later: %v", err)
+	}
+	site, source := filepath.Join(dir, "lib", "python"+strings.TrimSpace(string(version)), "site-packages"), t.TempDir()
+	for _, p := range []struct{ name, files, requires, origin string }{
+		{name: "public", files: "public.py"},
+		{name: "pandas", files: "pandas.py"},
+		{name: "openpyxl", files: "openpyxl.py"},
+		{name: "ours", files: "ours/__init__.py ours/rates.csv", requires: "public @ https://user:password@example.com/public.zip"},
+		{name: "ours_compiled", files: "ours_compiled/__init__.py ours_compiled/fast.so"},
+		{name: "built", files: "built.py", requires: "draft", origin: `{"url": "file:///built", "dir_info": {"editable": false}}`},
+		{name: "draft", origin: `{"url": "file://` + source + `", "dir_info": {"editable": true}}`},
+	} {
+		info, record := filepath.Join(site, p.name+"-1.0.dist-info"), ""
+		for name := range strings.FieldsSeq(p.files) {
+			put(t, filepath.Join(site, name), mustNotRun)
+			record += name + ",,\n"
+		}
+		put(t, info+"/RECORD", record)
+		put(t, info+"/direct_url.json", p.origin)
+		put(t, info+"/METADATA", strings.TrimSuffix("Metadata-Version: 2.1\nName: "+p.name+"\nVersion: 1.0\nRequires-Dist: "+p.requires, "Requires-Dist: "))
+	}
+	put(t, site+"/draft.pth", source+"\nimport sys; print('start-up text', end='')\n")
+	for _, name := range []string{"draft/__init__.py", "draft/table.csv", "draft/.env", "notes.txt", "loose.py"} {
+		put(t, filepath.Join(source, name), mustNotRun+"import public")
+	}
+	t.Setenv("PATH", filepath.Join(dir, "bin"))
+	t.Setenv("PYTHONPATH", "")
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	t.Chdir(t.TempDir())
+}
+
+// refuseOurs stands for conda-forge.
+func refuseOurs(c *Choice) (*refusal, error) {
+	for _, pin := range c.Pins {
+		if name, _, _ := strings.Cut(pin, "=="); strings.HasPrefix(name, "ours") {
+			return &refusal{name, "no channel has " + name}, nil
+		}
+	}
+	return nil, nil
+}
+
+func TestDiscovery(t *testing.T) {
+	activateVenv(t)
+	put(t, "lib.py", mustNotRun+"if __name__ == '__main__':\n  import pandas")
+	put(t, "csv.py", mustNotRun)
+	put(t, "sub/public.py", mustNotRun)
+	script := Sources{Scripts: []string{"main.py"}, Imports: []string{"lib.py"}}
+	for _, c := range []struct {
+		sources          Sources
+		code, want, note string
+	}{
+		{script, "import csv, json, lib, not_installed", "[]", ""},
+		{script, "if __name__ == '__main__':\n  from public import f", "[public==1.0]", ""},
+		{script, "if TYPE_CHECKING:\n  import public\nfrom . import ours", "[]", ""},
+		{script, "import pandas as pd", "[pandas==1.0]", ""},
+		{script, "import pandas as pd; pd.read_excel(f)", "[openpyxl==1.0 pandas==1.0]", ""},
+		{script, "import ours", "[public==1.0][ours/__init__.py ours/rates.csv]", "your copy of ours, because conda-forge lacks it"},
+		{script, "import draft", "[public==1.0][draft/__init__.py draft/table.csv]", "editable install"},
+		{script, "import built", "[public==1.0][built.py][draft/__init__.py draft/table.csv]", "not installed from a package index"},
+		{script, "import loose", "[public==1.0]", "warning: the units will not have the module loose"},
+		{script, "import ours_compiled", "no channel has ours-compiled", ""},
+		{script, "def (", "main.py, line 2: invalid syntax", ""},
+		{Sources{Scripts: []string{"sub/main.py"}}, "import public", "[]", ""},
+		{Sources{Modules: []string{"lib", "public"}, Imports: script.Imports}, "", "[pandas==1.0 public==1.0]", ""},
+		{Sources{Code: []string{"import public"}}, "", "[public==1.0]", ""},
+	} {
+		put(t, "main.py", mustNotRun+c.code)
+		put(t, "sub/main.py", mustNotRun+c.code)
+		choice, notes, err := Active("python").discover(t.Context(), c.sources, refuseOurs)
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = fmt.Sprint(choice.Pins)
+			for _, w := range choice.Wheels {
+				got += fmt.Sprint(slices.Sorted(maps.Keys(w.Files)))
+			}
+		}
+		if got != c.want || !strings.Contains(strings.Join(notes, "\n"), c.note) || c.note == "" && len(notes) > 0 {
+			t.Errorf("%+v with %q\ngot  %s, %q\nwant %s, %q", c.sources, c.code, got, notes, c.want, c.note)
+		}
+	}
+}
+
+func TestWheelsAreReproducibleAndHaveNoLogins(t *testing.T) {
+	activateVenv(t)
+	choice, _, err := Active("python").discover(t.Context(), Sources{Modules: []string{"ours"}}, refuseOurs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := choice.Write("packages"); err != nil {
+		t.Fatal(err)
+	}
+	archive, err := zip.OpenReader("packages/ours-1.0-py3-none-any.whl")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer archive.Close()
+	for _, f := range archive.File {
+		if data, err := fs.ReadFile(archive, f.Name); err != nil || bytes.Contains(data, []byte("password")) || f.Modified.Year() != 1980 {
+			t.Errorf("%s of %s: %q, %v", f.Name, f.Modified, data, err)
+		}
+	}
+}
+
+func TestChooseWithoutMicromamba(t *testing.T) {
+	activateVenv(t)
+	o := Options{Platform: "linux-64", Notify: func(string) {}}
+	if choice, err := Active("python3").Choose(t.Context(), Sources{Modules: []string{"json"}}, o); choice != nil || err != nil {
+		t.Errorf("for the standard library: %+v, %v", choice, err)
+	}
+	if _, err := Active("python3").Choose(t.Context(), Sources{Modules: []string{"public"}}, o); !strings.Contains(fmt.Sprint(err), "micromamba is needed") {
+		t.Errorf("for a package: %v", err)
+	}
+	if t.Setenv("PATH", "/usr/bin"); Active("python3") != nil {
+		t.Error("the system's Python counts as an environment")
+	}
+}
