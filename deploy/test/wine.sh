@@ -24,8 +24,8 @@ windows_go() {
 use_prefix() {
   WINEPREFIX=$(realpath -m "$1")
   export WINEPREFIX WINEARCH=win64 WINEDEBUG=${WINEDEBUG:--all} LC_ALL=C.UTF-8
-  # No Mono or Gecko downloads, and no menu entries in the user's home folder.
-  export WINEDLLOVERRIDES='mscoree,mshtml,winemenubuilder.exe='
+  # No Mono or Gecko downloads, no menu entries in the user's home folder, and no debugger that waits after a crash.
+  export WINEDLLOVERRIDES='mscoree,mshtml,winemenubuilder.exe,winedbg.exe='
   # Wine finds its server through the temporary folder, so every caller must use the same one.
   unset TMPDIR
 }

@@ -19,6 +19,7 @@ import (
 
 const (
 	pythonTestPackages = "python=3.12 cloudpickle numpy pandas scipy scikit-learn joblib dask-core distributed pyarrow matplotlib-base pip setuptools"
+	pythonTests        = "../../client/python/tests"
 	testWheelVersion   = "0.0.1"
 )
 
@@ -101,6 +102,15 @@ func runPythonTool(args ...string) (string, error) {
 	return string(out), nil
 }
 
+func pythonTestModules(t *testing.T) []string {
+	t.Helper()
+	modules, err := fs.Glob(os.DirFS(pythonTests), "test_*.py")
+	if err != nil || len(modules) == 0 {
+		t.Fatalf("found no tests in %s: %v", pythonTests, err)
+	}
+	return modules
+}
+
 // TestPythonPackage runs the Python package's own tests against the installed wheel.
 func TestPythonPackage(t *testing.T) {
 	testenv.Slow(t)
@@ -112,14 +122,9 @@ print(version.__version__, version.__file__.startswith(sys.prefix), (importlib.r
 	if out, err := runPythonTool(python, "-c", describe); err != nil || out != testWheelVersion+" True True\n" {
 		t.Fatalf("the package's version, whether it is the installed one, and whether it has py.typed: %q, %v", out, err)
 	}
-	const folder = "../../client/python/tests"
-	modules, err := fs.Glob(os.DirFS(folder), "test_*.py")
-	if err != nil || len(modules) == 0 {
-		t.Fatalf("found no tests in %s: %v", folder, err)
-	}
-	for _, module := range modules { // On a busy machine, all of them together take longer than one command may.
+	for _, module := range pythonTestModules(t) { // On a busy machine, all of them together take longer than one command may.
 		t.Run(module, func(t *testing.T) {
-			out, err := runPythonTool(python, "-B", "-m", "unittest", "discover", "-v", "-s", folder, "-p", module)
+			out, err := runPythonTool(python, "-B", "-m", "unittest", "discover", "-v", "-s", pythonTests, "-p", module)
 			if err != nil {
 				t.Fatal(err)
 			}

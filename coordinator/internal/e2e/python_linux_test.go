@@ -79,17 +79,24 @@ type pythonJob struct {
 	Units           int
 }
 
-func (g *grid) allJobs() (list []pythonJob) {
+func (j pythonJob) hasEnded() bool { return j.State == "sealed" || j.State == "cancelled" }
+
+func (g *grid) allJobs() []pythonJob {
 	g.t.Helper()
-	if err := json.Unmarshal([]byte(g.must("gridctl", "status", "-o", "json").stdout), &list); err != nil {
-		g.t.Fatal(err)
+	return g.parseJobs(g.must("gridctl", "status", "-o", "json").stdout)
+}
+
+func (g *grid) parseJobs(status string) (list []pythonJob) {
+	g.t.Helper()
+	if err := json.Unmarshal([]byte(status), &list); err != nil {
+		g.t.Fatalf("%v\n%s", err, status)
 	}
 	return list
 }
 
 func (g *grid) liveJobs() []pythonJob {
 	g.t.Helper()
-	return slices.DeleteFunc(g.allJobs(), func(j pythonJob) bool { return j.State == "sealed" || j.State == "cancelled" })
+	return slices.DeleteFunc(g.allJobs(), pythonJob.hasEnded)
 }
 
 // TestPythonOnTheGrid uses the wheel with two agents. Its parts share a grid, because installing the packages takes most of the time.

@@ -3,19 +3,23 @@
 import dataclasses
 import functools
 import os
+import re
 from collections.abc import Iterable, Iterator, Set
 from pathlib import Path
 from typing import NamedTuple
 
-from ._files import OUTSIDE_FOLDER, Attachment, FileAccess, ValueStore, folder_named, is_settled, looks_like_path
+from ._files import OUTSIDE_FOLDER, Attachment, FileAccess, ValueStore, below_current_folder, folder_named, is_settled, looks_like_path
 from ._server import Server
+from ._windows import IS_WINDOWS, is_on_other_server
 
 # No result depends on these hidden names.
-_UNNEEDED = (".git", ".gitignore", ".gitkeep", ".gitattributes", ".keep", ".DS_Store", ".ipynb_checkpoints")
+_UNNEEDED = (".git", ".gitignore", ".gitkeep", ".gitattributes", ".keep", ".DS_Store", ".ipynb_checkpoints",
+             *(("desktop.ini", "Thumbs.db") if IS_WINDOWS else ()))
 # The PCs have their own versions of these folders' contents.
 _SYSTEM_FOLDERS = ("/bin", "/dev", "/etc", "/lib", "/lib64", "/proc", "/sbin", "/sys", "/usr")
 # They also have these folders, but not the user's files in them.
-_COMMON_FOLDERS = [Path(os.path.abspath(folder)) for folder in ("/", "/run", "/tmp", "/var", "/var/tmp")]
+_COMMON_FOLDERS = [Path(folder) for folder in ("/", "/run", "/tmp", "/var", "/var/tmp")]
+USE_SLASHES = "on Linux, a backslash does not separate folders; use pathlib.Path or forward slashes"
 _PASS_A_PATH = ("pass it as a pathlib.Path; if a library such as Dask turns that into a string, pass the Path to a function "
                 "that opens the file, as in dask.dataframe.from_map(pd.read_csv, paths)")
 
@@ -27,6 +31,14 @@ class Lack(NamedTuple):
     reason: str
     option: str  # the option that sends it, or other advice
     value: str = ""  # for the option
+
+
+def _respell(companion: str, listed: str, given: str) -> str:
+    """Give a companion the letter case in which the call names its file, because libraries derive one name from the other."""
+    for length in (len(listed), len(os.path.splitext(listed)[0])):
+        if companion.startswith(listed[:length]):
+            return given[:length] + companion[length:]
+    return companion
 
 
 class Listings:
@@ -56,7 +68,7 @@ class Listings:
         else:
             entries = os.scandir(folder) if os.access(folder, os.R_OK) else ()
             listing = {entry.name: [] for entry in entries if kind == "entries" or entry.is_dir()}
-        if is_settled(status):
+        if is_settled(status.st_mtime_ns, status.st_ctime_ns):
             self._known[kind, folder] = status.st_mtime_ns, listing
         return listing
 
@@ -66,9 +78,10 @@ class Attacher:
 
     def __init__(self, store: ValueStore, access: FileAccess, listings: Listings) -> None:
         self.patterns: set[str] = set()  # the strings that may be globs
+        self.with_backslashes: list[str] = []  # the strings that are relative Windows paths
         self._store, self._access, self._listings = store, access, listings
         self._lacks: dict[Lack, None] = {}
-        self._paths: dict[Path, tuple[str, Attachment | None]] = {}
+        self._paths: dict[str, tuple[str, Attachment | None]] = {}  # As keys, Windows paths would ignore case.
         self._strings: dict[str, Attachment | None] = {}
         self._companions: dict[str, dict[str, list[str]]] = {}
 
@@ -82,14 +95,14 @@ class Attacher:
 
     def for_path(self, path: Path) -> tuple[str, Attachment | None]:
         """Return the path's name on the PCs, and what makes that name usable there."""
-        if path not in self._paths:
+        if (key := str(path)) not in self._paths:
             located = self._access.locate(path)
             if located and (os.path.exists(path) or not located[1].startswith(OUTSIDE_FOLDER + "/")):
-                self._paths[path] = located[1], self._attach(os.path.abspath(path), *located)
+                self._paths[key] = located[1], self._attach(os.path.abspath(path), *located)
             else:
                 self._note_unreachable(path)
-                self._paths[path] = path.as_posix(), None
-        return self._paths[path]
+                self._paths[key] = path.as_posix(), None
+        return self._paths[key]
 
     def for_string(self, text: str) -> Attachment | None:
         """Is for_path for a string. That may be data too, so it is never rewritten and must work on the PCs as it is."""
@@ -110,7 +123,9 @@ class Attacher:
         if folder not in self._companions:
             self._companions[folder] = self._listings.companions(folder)
         prefix = name[:max(name.rfind("/"), name.rfind("\\")) + 1]
-        members = tuple(self._members((os.path.join(folder, other), prefix + other) for other in self._companions[folder].get(base, ())))
+        listed = real.name if os.path.normcase(real.name) == os.path.normcase(base) else base
+        others = self._companions[folder].get(listed, ())
+        members = tuple(self._members((os.path.join(folder, other), prefix + _respell(other, listed, base)) for other in others))
         return dataclasses.replace(file, members=members, snapshot=file) if members else file
 
     def mentioned_folders(self, words: Set[str], below: str = "") -> Iterator[Attachment]:
@@ -121,6 +136,10 @@ class Attacher:
                 yield from () if os.path.islink(name) else self.mentioned_folders(words, name + "/")
 
     def _attach_string(self, text: str) -> Attachment | None:
+        if is_on_other_server(text):
+            if re.match(r"\\\\[\w.-]+\\|//[\w-]+/", text):  # The others are more likely web addresses or comments.
+                self._lacks[Lack(text, "a string with a network path", _PASS_A_PATH)] = None
+            return None
         path = Path(text)
         if not os.path.exists(text):
             if "*" in text and len(self.patterns) < 100:
@@ -129,7 +148,9 @@ class Attacher:
                 return None
         located = self._access.locate(text)
         if located and not path.anchor and ".." not in path.parts:
-            # On Linux, a Windows path becomes a file name with backslashes.
+            # On Linux, a Windows path becomes a file name with backslashes. It can be opened, but not split or listed.
+            if "\\" in text and (path.suffix[1:].isalnum() or os.path.exists(text)):
+                self.with_backslashes.append(text)
             return self._attach(os.path.abspath(text), located[0], text if os.path.isfile(text) else located[1])
         if located:
             self._lacks[Lack(text, "a string that is not a path below the current folder", _PASS_A_PATH)] = None
@@ -164,8 +185,8 @@ class Attacher:
 
     def _note_unreachable(self, path: Path) -> None:
         real, absolute = Path(os.path.realpath(path)), Path(os.path.abspath(path))
-        is_inside = absolute.is_relative_to(Path.cwd())
-        name = absolute.relative_to(Path.cwd()).as_posix() if is_inside else str(path)
+        relative = below_current_folder(absolute)
+        is_inside, name = relative is not None, relative.as_posix() if relative else str(path)
         if not is_inside and (any(map(absolute.is_relative_to, _SYSTEM_FOLDERS)) or absolute in _COMMON_FOLDERS):
             return
         if not os.path.exists(real):

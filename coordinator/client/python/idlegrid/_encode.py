@@ -58,7 +58,18 @@ def encode_result(value: object, own_modules: Container[str], trusted: bool) -> 
             name = f"deeply nested {objects.type_name(type(value))}"
     output = io.BytesIO()
     output.write(b"RP" + name.replace("\n", " ").encode(errors="replace") + b"\n")
-    cloudpickle.dump(value, output)
+    return _pickle(value, output)
+
+
+class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
+    def reducer_override(self, obj: Any) -> Any:
+        if type(obj) in (pathlib.PosixPath, pathlib.WindowsPath):  # A caller with another system cannot create these.
+            return pathlib.Path, (obj.as_posix(),)
+        return super().reducer_override(obj)
+
+
+def _pickle(value: object, output: io.BytesIO) -> bytes:
+    _Pickler(output).dump(value)
     return output.getvalue()
 
 
@@ -67,7 +78,7 @@ def encode_exception(error: BaseException, traceback_text: str, own_modules: Con
     pickled = None
     if trusted:
         with contextlib.suppress(BaseException):  # The caller then uses the safe form.
-            pickled = cloudpickle.dumps(error)
+            pickled = _pickle(error, io.BytesIO())
     try:
         return _Table(own_modules, with_exceptions=True).dump(b"ES", (error, traceback_text, pickled))
     except BaseException:  # For example, there is no memory for a copy of its arguments.

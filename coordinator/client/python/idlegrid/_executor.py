@@ -31,6 +31,7 @@ from ._scheduler import Policy, Scheduler
 from ._sent import Destination, Sent
 from ._server import INTERRUPT_SECONDS, Server, error_of
 from ._state import Env, Variables
+from ._windows import IS_WINDOWS
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -84,7 +85,8 @@ class Executor(concurrent.futures.Executor):
         }
         access, input_patterns = FileAccess(_as_list(allow)), _as_list(inputs)
         for_calls = Settings(access, access.locate_inputs(input_patterns), variables,
-                             initializer and functools.partial(initializer, *initargs), is_public=group is None and not local)
+                             initializer and functools.partial(initializer, *initargs), is_public=group is None and not local,
+                             leaves_windows=IS_WINDOWS and not local and settings["platforms"] != ["win-64"])
         wheel_patterns = _as_list(wheels)
         wheel_files = expand(wheel_patterns, "wheels")
         self._block = contextlib.ExitStack()

@@ -1,10 +1,13 @@
 """Tracks failed calls, so that a script which ignores its results still gets a warning."""
 
+import contextlib
 import traceback
 from collections.abc import Iterable
 from concurrent.futures import Future
 from dataclasses import dataclass
 from typing import Any
+
+from ._windows import InterruptibleEvent, wait_steps
 
 MAX_ERROR_LENGTH = 300
 
@@ -18,12 +21,22 @@ class Failures:
     were_read: bool = False
 
 
+class _Waiters(list[Any]):
+    """Lets Ctrl-C interrupt concurrent.futures.wait and as_completed. They add their waiter before anything can set its event."""
+
+    def append(self, waiter: Any) -> None:
+        if not isinstance(waiter.event, InterruptibleEvent):
+            waiter.event = InterruptibleEvent()
+        super().append(waiter)
+
+
 class CallFuture(Future[Any]):
     """A future that records its failure, and whether the script has read it."""
 
     def __init__(self, function_name: str, failures: Failures) -> None:
         super().__init__()
         self._function_name, self.failures = function_name, failures
+        self._waiters = _Waiters()
 
     def has_failed(self) -> bool:
         return self.done() and not self.cancelled() and super().exception() is not None
@@ -37,9 +50,12 @@ class CallFuture(Future[Any]):
             self.failures.first = f"{self._function_name}: {message.splitlines()[0][:MAX_ERROR_LENGTH]}"
 
     def exception(self, timeout: float | None = None) -> BaseException | None:
-        if (error := super().exception(timeout)) is not None:
-            self.failures.were_read = True
-        return error
+        for step in wait_steps(timeout):
+            with contextlib.suppress(TimeoutError):
+                if (error := super().exception(step)) is not None:
+                    self.failures.were_read = True
+                return error
+        raise TimeoutError
 
     def result(self, timeout: float | None = None) -> Any:
         self.exception(timeout)

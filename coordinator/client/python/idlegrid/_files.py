@@ -1,5 +1,6 @@
 """The files that travel with calls: the user's own, and large pickled values."""
 
+import contextlib
 import filecmp
 import gc
 import glob
@@ -18,7 +19,9 @@ from pathlib import Path
 from types import BuiltinFunctionType, CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
 
+from ._environ import ENVIRON_NAMES
 from ._errors import GridError
+from ._windows import change_time
 
 PathLike = str | os.PathLike[str]
 
@@ -66,13 +69,26 @@ def files_in(attachments: Iterable[Attachment]) -> Iterator[Attachment]:
         yield from (file for file in (attachment, *attachment.members) if file.key)
 
 
-def is_settled(status: os.stat_result) -> bool:
-    return time.time_ns() - max(status.st_mtime_ns, status.st_ctime_ns) > SETTLED_NANOSECONDS
+def is_settled(modified: int, changed: int) -> bool:
+    return time.time_ns() - max(modified, changed) > SETTLED_NANOSECONDS
 
 
 def _stamp_of(path: Path) -> Stamp:
     status = path.stat()
-    return status.st_size, status.st_mtime_ns, status.st_ctime_ns, status.st_ino
+    return status.st_size, status.st_mtime_ns, change_time(path, status), status.st_ino
+
+
+def delete_scratch_file(path: Path) -> None:
+    with contextlib.suppress(PermissionError):  # Windows refuses while the file is open. gridctl deletes any remains when it ends.
+        path.unlink(missing_ok=True)
+
+
+def _has_hidden_attribute(path: Path, root: Path) -> bool:
+    """Report whether Windows hides path or one of its folders below root, such as AppData."""
+    if sys.platform == "win32":
+        parts = filter(os.path.exists, [path, *path.parents][:len(path.parts) - len(root.parts)])
+        return any(part.stat().st_file_attributes & stat.FILE_ATTRIBUTE_HIDDEN for part in parts)
+    return False
 
 
 def looks_like_path(text: str) -> bool:
@@ -91,7 +107,7 @@ def strings_in(value: object) -> set[str]:
 
     A bare word counts only in containers and records of settings. In other objects, such as a pipeline, it is a label.
     """
-    seen: set[int] = set()
+    seen = set(ENVIRON_NAMES)  # The environment is not sent, so neither are the files that it names.
     names, todo = set(), deque([(value, True)])
     while todo and len(seen) < MAX_SEARCHED:
         part, in_settings = todo.popleft()
@@ -116,14 +132,20 @@ def _may_be_file_key(key: object) -> bool:
     return not isinstance(key, str) or looks_like_path(key)
 
 
-def expand(patterns: Iterable[PathLike], option: str) -> list[Path]:
-    """Return the files that an option's names, folders and globs stand for. Folders leave out hidden files."""
+def expand(patterns: Iterable[PathLike], option: str, empty_folders: bool = False) -> list[Path]:
+    """Return the files that an option's names, folders and globs stand for. Folders leave out hidden files.
+
+    With empty_folders, a pattern that has no files stands for its folders.
+    """
     found: list[str] = []
     for pattern in (os.fspath(pattern) for pattern in patterns):
         matches = [pattern] if os.path.exists(pattern) else glob.glob(pattern, recursive=True)
         for folder in list(filter(os.path.isdir, matches)):
-            matches += glob.glob(os.path.join(glob.escape(folder), "**"), recursive=True)
+            below = glob.glob(os.path.join(glob.escape(folder), "**"), recursive=True)
+            matches += (name for name in below if not _has_hidden_attribute(Path(name), Path(folder)))
         files = list(filter(os.path.isfile, matches))
+        if not files and empty_folders:
+            files = list(filter(os.path.isdir, matches))
         if not files:
             raise GridError(f"{option}: {pattern!r} matches no file in {os.getcwd()}")
         found += files
@@ -145,7 +167,7 @@ class ValueStore:
             if (value := self._stored.get(key)) is None:
                 descriptor, name = tempfile.mkstemp(prefix="value-", dir=self._folder)
                 value = Attachment(key, Path(name), len(data))
-                weakref.finalize(value, value.path.unlink, missing_ok=True).atexit = False  # Jobs may still be written at exit.
+                weakref.finalize(value, delete_scratch_file, value.path).atexit = False  # Jobs may still be written at exit.
                 with open(descriptor, "wb") as file:
                     file.write(data)
                 self._stored[key] = value
@@ -162,7 +184,7 @@ class ValueStore:
         else:
             copy = self.put(path.read_bytes())
             file = Attachment(copy.key, copy.path, copy.size, name, snapshot=copy, is_executable=is_executable)
-        if is_settled(status):
+        if is_settled(stamp[1], stamp[2]):
             self._files[path, name, stamp] = file
         return file
 
@@ -171,6 +193,14 @@ def _is_program(path: Path) -> bool:
     """On a Windows drive, every file has the executable bit."""
     with path.open("rb") as file:
         return file.read(4).startswith((b"#!", b"\x7fELF"))
+
+
+def below_current_folder(absolute: Path) -> Path | None:
+    """Return the relative path, if any. On a mapped drive of Windows, resolve() gives the current folder a second name."""
+    current = Path.cwd()
+    if not absolute.is_relative_to(current):
+        current = current.resolve()
+    return absolute.relative_to(current) if absolute.is_relative_to(current) else None
 
 
 class FileAccess:
@@ -184,20 +214,20 @@ class FileAccess:
 
     def locate(self, path: PathLike, hidden: bool = False) -> tuple[Path, str] | None:
         """Return the real path of a file or folder that may be sent, and its name on the PCs. Hidden ones often hold secrets."""
-        current, real, absolute = Path.cwd(), Path(os.path.realpath(path)), Path(os.path.abspath(path))
-        if absolute.is_relative_to(current):
-            name = absolute.relative_to(current)
-        else:
+        real, absolute = Path(os.path.realpath(path)), Path(os.path.abspath(path))
+        if (name := below_current_folder(absolute)) is None:
             name = Path(OUTSIDE_FOLDER, hashlib.sha256(os.fsencode(absolute.parent)).hexdigest()[:12], absolute.name)
-        for root in [current.resolve(), *self._allowed]:
-            if real.is_relative_to(root) and (hidden or not any(p.startswith(".") for p in real.relative_to(root).parts + name.parts)):
-                return real, name.as_posix()
+        for root in [Path.cwd().resolve(), *self._allowed]:
+            if real.is_relative_to(root):
+                has_dot = any(part.startswith(".") for part in real.relative_to(root).parts + name.parts)
+                if hidden or not (has_dot or _has_hidden_attribute(real, root)):
+                    return real, name.as_posix()
         return None
 
     def locate_inputs(self, patterns: Iterable[PathLike]) -> list[tuple[Path, str]]:
         files = []
-        for path in expand(patterns, "inputs"):
-            if not Path(os.path.abspath(path)).is_relative_to(Path.cwd()):
+        for path in expand(patterns, "inputs", empty_folders=True):
+            if below_current_folder(Path(os.path.abspath(path))) is None:
                 raise GridError(f"inputs: {path} is outside the current folder\nhint: link its folder here, and list it in allow=")
             if (file := self.locate(path, hidden=True)) is None:
                 raise GridError(f"inputs: {path} leads out of the current folder\nhint: add allow=[{str(path.resolve().parent)!r}]")

@@ -1,5 +1,6 @@
 """Writes a job's folder, and reads the folders of its results. A PC may have written anything into those."""
 
+import contextlib
 import functools
 import json
 import os
@@ -13,7 +14,7 @@ from pathlib import Path
 from ._calls import Function
 from ._chunks import Unit
 from ._environment import Environment, write_job_file
-from ._files import Attachment, files_in
+from ._files import Attachment, delete_scratch_file, files_in
 from ._runner import CALLS, CHANGED_FILES, CHANGES, PACKAGES, RECORD, REPORT, RESULTS
 from ._runner_files import FileList
 
@@ -71,13 +72,12 @@ def _names(attachments: Iterable[Attachment]) -> FileList:
 
 def _link(path: Path, target: Path, is_ours: bool) -> None:
     target.parent.mkdir(exist_ok=True)
-    try:
+    with contextlib.suppress(OSError):  # The file system has no links.
         if is_ours:
-            os.link(path, target)
-        else:
-            os.symlink(path, target)
-    except OSError:  # Windows allows symbolic links only in Developer Mode.
-        shutil.copyfile(path, target)
+            return os.link(path, target)
+        if os.name == "posix":  # Windows allows symbolic links only in Developer Mode.
+            return os.symlink(path, target)
+    shutil.copyfile(path, target)
 
 
 def _outermost(folders: set[Path]) -> list[str]:
@@ -107,7 +107,7 @@ def read_results(folder: Path, calls: int) -> UnitResults | None:
                 raise ValueError("a record has an impossible size or duration")
             results.durations.append(seconds)
             results.outcomes.append(file.read(size))
-    path.unlink()
+    delete_scratch_file(path)
     if remaining or not results.outcomes:
         raise ValueError("the number of records is wrong")
     return results
@@ -118,6 +118,7 @@ class Changes:
     """The effects of a unit's calls."""
 
     files: Path  # the folder with their new and changed files; it need not exist
+    renamed: dict[str, str]  # the new names of those whose own names this system cannot store
     executable: list[str] = field(default_factory=list)
     omitted: list[str] = field(default_factory=list)
     deleted: list[str] = field(default_factory=list)
@@ -128,10 +129,12 @@ class Changes:
 
 def read_changes(folder: Path) -> Changes:
     """Raise ValueError if the unit's report is malformed. A job of an earlier release has none."""
-    path = folder / "out" / REPORT
+    path, renames = folder / "out" / REPORT, folder / "renamed.json"  # gridctl writes the second.
+    names = json.loads(renames.read_bytes()) if renames.is_file() else {}
+    renamed = {old.removeprefix(CHANGED_FILES + "/"): new.removeprefix(CHANGED_FILES + "/") for old, new in names.items()}
     try:
         report = json.loads(path.read_bytes()) if path.is_file() else {}
-        changes = Changes(folder / "out" / CHANGED_FILES, **report)
+        changes = Changes(folder / "out" / CHANGED_FILES, renamed, **report)
     except (TypeError, RecursionError) as error:
         raise ValueError("the report has the wrong fields") from error
     lists = (changes.executable, changes.omitted, changes.deleted, changes.links, changes.folders)

@@ -19,6 +19,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from ._errors import GridError
+from ._windows import when_unlocked
 
 FORMAT = 1
 RECORD = struct.Struct("<QQ")  # a call's index and the size of its encoded result
@@ -93,7 +94,7 @@ class NamedMap:
         return units
 
     def remove_job(self, job: str) -> None:
-        (self.folder / "jobs" / job).unlink(missing_ok=True)
+        when_unlocked(lambda: (self.folder / "jobs" / job).unlink(missing_ok=True))
 
     def record_written(self, files: dict[str, tuple[Path, Path]]) -> None:
         """Record returned files before they are delivered. Each name has its path here, and that of the returned version."""
@@ -128,7 +129,8 @@ class NamedMap:
 
     def delete(self) -> None:
         if self.folder.exists():  # An executor may still be saving a result, so the folder is moved away first.
-            shutil.rmtree(self.folder.rename(self.folder.with_name("." + secrets.token_hex(8))))
+            moved = when_unlocked(lambda: self.folder.rename(self.folder.with_name("." + secrets.token_hex(8))))
+            when_unlocked(lambda: shutil.rmtree(moved))
 
     def _read_json(self, path: Path) -> object:
         try:
@@ -161,4 +163,4 @@ def _write_durably(path: Path, data: bytes) -> None:
         file.write(data)
         file.flush()
         os.fsync(file.fileno())
-    temporary.replace(path)
+    when_unlocked(lambda: temporary.replace(path))

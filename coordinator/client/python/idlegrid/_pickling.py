@@ -22,6 +22,7 @@ from ._errors import GridError
 from ._files import Attachment, ValueStore, is_output_file, looks_like_path, strings_in
 from ._imports import imported_by_code
 from ._state import global_generator_of, is_generator
+from ._windows import name_in_os
 
 # A value of this size is stored by itself, so that calls share it.
 LARGE_BYTES = 64 << 10
@@ -207,7 +208,7 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
     def persistent_id(self, obj: Any) -> tuple[str, int] | str | list[str] | bytes | None:
         """Return the key and serial number of a stored value, the name of a path, or the module and name of a category.
 
-        For the environment, return its name in the module os as bytes, so that the PC uses its own.
+        For the environment and for functions of Windows, return the name in the module os as bytes, so that the PC uses its own.
         """
         kind = type(obj)
         if kind in _NUMBERS:
@@ -237,6 +238,8 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         if kind is OptionalCategory:
             return [obj.category.__module__, obj.category.__qualname__]
         if kind not in _PLAIN:
+            if member := name_in_os(obj, self._call.references.names):
+                return member.encode()
             self._call.references.add(obj)
             if is_generator(obj):
                 self._generators[id(obj)] = obj

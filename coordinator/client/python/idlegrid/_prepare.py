@@ -2,6 +2,7 @@
 
 import dataclasses
 import pickle
+import re
 import sys
 import time
 from collections.abc import Callable, Iterator
@@ -9,7 +10,7 @@ from pathlib import Path
 from types import FunctionType
 from typing import NamedTuple
 
-from ._attach import Attacher, Lack, Listings
+from ._attach import USE_SLASHES, Attacher, Lack, Listings
 from ._attributes import Attributes, find_attributes
 from ._calls import Call, Function
 from ._contents import variables_set_by
@@ -21,14 +22,16 @@ from ._imports import Dependencies, find_dependencies, is_library_file
 from ._pickling import CallPickler, Pickled, name_of
 from ._progress import listing
 from ._runner_settings import ARITHMETIC_SETTINGS, Snapshot
-from ._runner_state import digest_attributes
+from ._runner_state import UTF8_ENCODINGS, digest_attributes
 from ._scripts import Script, script_of_function, script_of_module
 from ._server import Server
-from ._state import Variables, new_seeds, process_state
+from ._state import Variables, default_encoding, new_seeds, process_state
 from ._unsent import Unsent
 
 # The number of recent generators in arguments that are remembered.
 MAX_GENERATORS = 1000
+# Unlike open, this class keeps the default encoding of the PC.
+_WRAPPER_WITHOUT_ENCODING = re.compile(r"TextIOWrapper\((?!.*(encoding=|, '[\w-]{3,}'))")
 
 
 class Settings(NamedTuple):
@@ -39,11 +42,12 @@ class Settings(NamedTuple):
     variables: Variables
     initializer: Callable[[], object] | None
     is_public: bool  # All PCs can read the calls.
+    leaves_windows: bool  # The caller runs Windows, and the PCs may run Linux.
 
 
 class Preparer:
     def __init__(self, server: Server, notify: Callable[[str], None], settings: Settings) -> None:
-        self.unsent = Unsent(server, notify, settings.variables.names, settings.is_public)
+        self.unsent = Unsent(server, notify, settings.variables.names, settings.is_public, settings.leaves_windows)
         self._notify, self._settings = notify, settings
         self._values, self._listings = ValueStore(server.scratch), Listings(server)
         self._generators: dict[int, object] = {}  # by id()
@@ -63,9 +67,10 @@ class Preparer:
         stored = pickler.function(fn, self._settings.initializer)
         _refuse_disk_shuffle(fn, pickler)
         needed, attributes, changed = self._store_attributes(pickler, variables)
-        state = self._values.put(pickle.dumps(process_state(variables) | {
-            "settings": snapshot.settings, "modules": attributes.computed, "attributes": changed.attachments[0].key if attributes.changed else ""}))
         scripts = list(_scripts(pickler, needed, in_arguments))
+        spellings = _other_spellings(variables, scripts) if self._settings.leaves_windows else {}
+        state = self._values.put(pickle.dumps(process_state(spellings | variables) | {
+            "settings": snapshot.settings, "modules": attributes.computed, "attributes": changed.attachments[0].key if attributes.changed else ""}))
         additions, lacks = self._additions(pickler, needed, scripts)
         inputs, modules = list(self._inputs(pickler)), [self._values.put_file(*file) for file in needed.files.values()]
         function = Function(
@@ -93,6 +98,11 @@ class Preparer:
         lacks += [Lack(setting, "it cannot be sent", "if calls depend on it, set it with initializer=") for setting in snapshot.unsendable]
         if sys.argv[1:] and any("sys.argv" in script.text for script in scripts if not script.name.endswith(".py")):
             lacks.append(Lack("sys.argv", f"mentioned in {name}", "read it before the call, and pass the values as arguments"))
+        if (encoding := default_encoding()) not in UTF8_ENCODINGS:
+            lacks += [Lack(f"your default encoding {encoding}", f"for TextIOWrapper in {script.name}", "pass encoding= to it")
+                      for script in scripts if _WRAPPER_WITHOUT_ENCODING.search(script.text)]
+        if self._settings.leaves_windows:
+            lacks += [Lack(f"the Windows path {text}", "a string among the arguments", USE_SLASHES) for text in pickler.files.with_backslashes[:1]]
         given = {name for _, name in self._settings.inputs}
         lacks += [lack for lack in pickler.files.take_lacks() if not (lack.option == "inputs" and _is_among(lack.value, given))]
         self.unsent.add(function, calls, scripts, lacks)
@@ -110,7 +120,8 @@ class Preparer:
                 return needed, attributes, changed
 
     def _inputs(self, pickler: CallPickler) -> Iterator[Attachment]:
-        return (pickler.files.with_companions(real, name, str(Path(name).absolute())) for real, name in self._settings.inputs)
+        for real, name in self._settings.inputs:
+            yield folder_named(name) if real.is_dir() else pickler.files.with_companions(real, name, str(Path(name).absolute()))
 
     def _additions(self, pickler: CallPickler, needed: Dependencies, scripts: list[Script]) -> tuple[list[Attachment], list[Lack]]:
         """Return the folders that the code mentions, and the data and metadata of the packages that are sent as local modules.
@@ -171,6 +182,12 @@ class Preparer:
                          "create the generator inside the function, or pass each call its own, as from rng.spawn(n)")
 
 
+def _other_spellings(variables: dict[str, str], scripts: list[Script]) -> dict[str, str]:
+    """Return the variables in upper case and as the code spells them, because Windows ignores the case of their names."""
+    upper = {name.upper(): value for name, value in variables.items()}
+    return upper | {word: upper[word.upper()] for script in scripts if upper for word in sorted(script.words) if word.upper() in upper}
+
+
 def _own_files(needed: Dependencies) -> dict[str, Path]:
     return {module: path for module, (path, _) in needed.files.items() if module.partition(".")[0] != __package__}
 
@@ -194,7 +211,7 @@ def _scripts(pickler: CallPickler, needed: Dependencies, in_arguments: set[Funct
     if names := pickler.environ.read_names():
         yield Script("a call", "\n".join(f"os.getenv({name!r})" for name in names), frozenset())
     if patterns := pickler.files.patterns:
-        yield Script("an argument", "\n".join(f"glob.glob({pattern!r})" for pattern in sorted(patterns)), frozenset())
+        yield Script("an argument", "\n".join(f"glob.glob({pattern!r})" for pattern in sorted(patterns)), frozenset(), strings=frozenset(patterns))
 
 
 def _refuse_disk_shuffle(fn: object, pickler: CallPickler) -> None:

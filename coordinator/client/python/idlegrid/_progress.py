@@ -10,6 +10,8 @@ import threading
 import time
 from typing import TextIO
 
+from ._windows import is_terminal
+
 # Work that ends sooner than this shows no progress, unless a call fails.
 QUIET_SECONDS = 2.0
 # The time between two updates of a line on a screen, and between two lines in a log.
@@ -90,14 +92,17 @@ class Progress:
         self._width = 0 if text.endswith("\n") else len(text)
         if sys.stderr is not None:
             with contextlib.suppress(OSError, ValueError):  # The calls must finish even if standard error is closed.
-                sys.stderr.write(erase + text)
+                try:
+                    sys.stderr.write(erase + text)
+                except UnicodeEncodeError:  # The script has replaced it with a file in a code page.
+                    sys.stderr.write(erase + text.encode("ascii", "backslashreplace").decode())
                 sys.stderr.flush()
 
 
 def open_keyboard() -> contextlib.AbstractContextManager[TextIO | None]:
     """Open the terminal for an answer, or give None if there is no user to ask. As in gridctl, piped data is never the answer."""
     with contextlib.suppress(OSError, ValueError, AttributeError):  # A stream is closed or replaced, or the process has no terminal.
-        if sys.stderr.isatty() and (sys.stdin.isatty() or not stat.S_ISCHR(os.fstat(sys.stdin.fileno()).st_mode)):
+        if is_terminal(sys.stderr) and (is_terminal(sys.stdin) or not stat.S_ISCHR(os.fstat(sys.stdin.fileno()).st_mode)):
             return open("CONIN$" if os.name == "nt" else "/dev/tty", errors="replace")
     return contextlib.nullcontext()
 

@@ -1,6 +1,7 @@
 """Brings back what calls have left on the PCs: their files, and results that are refused. A PC may have forged any of it."""
 
 import filecmp
+import functools
 import os
 import re
 import secrets
@@ -17,6 +18,7 @@ from ._jobfolder import Changes
 from ._named import NamedMap
 from ._progress import listing
 from ._server import Server
+from ._windows import when_unlocked
 
 # Python, its libraries or Windows may load or run such files without being asked to.
 _CODE = re.compile(
@@ -53,6 +55,9 @@ class Returned:
         if changes.omitted:
             self._notify(f"warning: calls wrote {_listed(changes.omitted)}, which cannot be returned: a unit returns up to 16,000 files "
                          "and 1,000 MiB, without backslashes in their names")
+        if changes.renamed:
+            self._notify(f"warning: calls wrote {_listed(list(changes.renamed))}, which this system can store only as "
+                         f"{_listed(list(changes.renamed.values()))}")
         if changes.links:
             self._notify(f"warning: calls made {_listed(changes.links)} as symbolic links; a link to a file returns as a copy, and others do not return")
         if folders := [name for name in changes.folders if not os.path.isdir(project / name.lstrip("/\\"))]:
@@ -109,7 +114,7 @@ class Returned:
             kept = project / self._kept / str(self._count) / re.sub(r"(?i)(^|/)(\.|(?=HEAD$))", r"\1_", name)
             kept.parent.mkdir(parents=True, exist_ok=True)
             (files / name).chmod((files / name).stat().st_mode & 0o666)
-            shutil.move(files / name, kept)
+            when_unlocked(functools.partial(shutil.move, files / name, kept))
         for reason, names in by_reason.items():
             self._notify(f"warning: calls wrote {_listed(names)}, which is kept in {self._kept} instead: {reason}")
 
@@ -128,11 +133,11 @@ def _is_among_programs(source: Path, path: Path, project: Path) -> bool:
     """
     real, root = Path(os.path.realpath(path)), project.resolve()
     prefixes = {Path(prefix).resolve() for prefix in (sys.prefix, sys.base_prefix)}
-    program_folders = {os.path.realpath(base / folder) for folder in os.get_exec_path() for base in (root, Path())}
+    program_folders = {Path(os.path.realpath(base / folder)) for folder in os.get_exec_path() for base in (root, Path())}
     if not any(file.is_file() and file.stat().st_mode & 0o111 for file in (source, path)):
-        program_folders.discard(str(root))
+        program_folders.discard(root)
     return (any(real.is_relative_to(prefix) and not root.is_relative_to(prefix) for prefix in prefixes)
-            or str(real.parent) in program_folders or str(real) in [os.path.abspath(entry) for entry in sys.path])
+            or real.parent in program_folders or real in [Path(os.path.abspath(entry)) for entry in sys.path])
 
 
 def _is_equal(source: Path, target: Path) -> bool:

@@ -45,7 +45,7 @@ class Unpickler(pickle.Unpickler):
         self._workspace, self._values = workspace, values
 
     def persistent_load(self, reference: Any) -> object:
-        if isinstance(reference, bytes):  # the environment
+        if isinstance(reference, bytes):  # a member of the module os
             return operator.attrgetter(reference.decode())(os)
         if isinstance(reference, str):
             return Path(reference)

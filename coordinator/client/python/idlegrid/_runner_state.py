@@ -1,9 +1,11 @@
 """Gives the process on a PC the caller's global state. It travels with each job; _state.py records the state."""
 
+import builtins
 import contextlib
 import dataclasses
 import hashlib
 import importlib
+import io
 import logging
 import os
 import random
@@ -19,12 +21,15 @@ from typing import Any
 MAX_COMPARED_PARTS = 2000
 MAX_COMPARED_BYTES = 64 << 10
 
+# The PCs use UTF-8, which reads text in these encodings correctly.
+UTF8_ENCODINGS = ("utf-8", "ascii")
+
 State = dict[str, Any]
 
 
 @contextlib.contextmanager
 def applied(state: State, load: Callable[[str], Any]) -> Iterator[None]:
-    """Set the variables, the time zone and the modules' attributes for a block. load returns the stored value with a key."""
+    """Set the variables, the time zone, the encoding and the modules' attributes for a block. load returns the stored value with a key."""
     with contextlib.ExitStack() as undo:
         for name, value in state["variables"].items():
             undo.callback(_set_variable, name, os.environ.get(name))
@@ -33,6 +38,8 @@ def applied(state: State, load: Callable[[str], Any]) -> Iterator[None]:
             _set_time_zone(state["zone"], state["offsets"])
         elif sys.platform != "win32":
             time.tzset()
+        if state["encoding"] not in UTF8_ENCODINGS:
+            _set_default_encoding(state["encoding"], undo)
         for name in state["modules"]:
             with contextlib.suppress(Exception):  # A call that needs the module imports it again, and reports the error.
                 importlib.import_module(name)
@@ -51,6 +58,22 @@ def _set_variable(name: str, value: str | None) -> None:
         os.environ.pop(name, None)
     else:
         os.environ[name] = value
+
+
+def _set_default_encoding(default: str, undo: contextlib.ExitStack) -> None:
+    """Python takes the encoding of text files from the locale, but Linux has no locales with the code pages of Windows."""
+    original = open
+
+    def text_encoding(encoding: str | None, stacklevel: int = 2) -> str:  # pathlib, gzip, tempfile and others call this.
+        return default if encoding is None or encoding == "locale" else encoding
+
+    def open_file(file: Any, mode: str = "r", buffering: int = -1, encoding: str | None = None, *args: Any, **kwargs: Any) -> Any:
+        return original(file, mode, buffering, encoding if "b" in mode else text_encoding(encoding), *args, **kwargs)
+
+    unbound_open = staticmethod(open_file)  # Like the built-in function, it must not become a method of a class that holds it.
+    for module, name, function in ((builtins, "open", unbound_open), (io, "open", unbound_open), (io, "text_encoding", text_encoding)):
+        undo.callback(setattr, module, name, getattr(module, name))
+        setattr(module, name, function)
 
 
 def _set_time_zone(zone: bytes, offsets: dict[int, int]) -> None:

@@ -22,6 +22,7 @@ class Script(NamedTuple):
     text: str
     words: frozenset[str]  # the parts between slashes of its strings
     version: int = 0  # changes with the code, but not with the values of its variables
+    strings: frozenset[str] = frozenset()
 
 
 @functools.lru_cache(maxsize=4096)
@@ -124,6 +125,7 @@ def _script(name: str, tree: ast.AST, version: int) -> Script:
     if aliases := _environ_aliases(tree):
         tree = _Substitution(aliases).visit(copy.deepcopy(tree))
     strings = (node.value for node in ast.walk(tree) if isinstance(node, ast.Constant) and isinstance(node.value, str))
-    words = frozenset(word for text in strings if len(text) <= MAX_NAME_LENGTH for word in re.split(r"[/\\]", text))
+    short = frozenset(text for text in strings if len(text) <= MAX_NAME_LENGTH)
+    words = frozenset(word for text in short for word in re.split(r"[/\\]", text))
     source = re.sub(r"\b(environ|getenv)b(\[|\(|\.get\()b'", r"\1\2'", ast.unparse(tree))
-    return Script(name, source.replace("Path('.').glob(", "Path().glob("), words, version)
+    return Script(name, source.replace("Path('.').glob(", "Path().glob("), words, version, short)

@@ -133,7 +133,7 @@ class _Process:
     def __init__(self, program: str, local: bool, context: str | None) -> None:
         self.users = 0  # guarded by _sharing
         command = [program, "serve", *(["--local"] if local else []), *([f"--context={context}"] if context else [])]
-        # Its own session keeps Ctrl-C from reaching gridctl, which is still needed to cancel the jobs.
+        # Its own session, or console on Windows, keeps Ctrl-C from reaching gridctl, which is still needed to cancel the jobs.
         self._process = subprocess.Popen(
             command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, start_new_session=True,
             creationflags=getattr(subprocess, "CREATE_NO_WINDOW", 0),

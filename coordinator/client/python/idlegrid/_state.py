@@ -1,7 +1,9 @@
 """Records the global state of the caller's process that calls depend on. _runner_state.py applies it on the PCs."""
 
+import codecs
 import hashlib
 import itertools
+import locale
 import logging
 import os
 import pickle
@@ -43,12 +45,17 @@ class Variables:
         return {name: value.replace("${", "$${") for name, value in self.current().items() if name.startswith(("PYTHON", "LD_"))}
 
 
+def default_encoding() -> str:
+    return codecs.lookup(locale.getpreferredencoding(False)).name
+
+
 def process_state(variables: dict[str, str]) -> State:
     zone, offsets = current_zone()
     loggers = [logging.root, *(item for item in list(logging.root.manager.loggerDict.values()) if isinstance(item, logging.Logger))]
     described = ((logger.name, logger.level, _describe_handlers(logger)) for logger in loggers)
     return {
         "variables": variables, "zone": zone, "offsets": offsets, "disabled_level": logging.root.manager.disable,
+        "encoding": default_encoding(),
         "loggers": [(name, int(level), handler) for name, level, handler in described if level or handler or name == "root"],
     }
 

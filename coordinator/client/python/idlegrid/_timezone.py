@@ -3,7 +3,6 @@
 import calendar
 import functools
 import os
-import re
 import struct
 import time
 
@@ -42,8 +41,9 @@ def _encode(cache_key: object) -> bytes:
     rules = list(dict.fromkeys(rule for _, rule in changes))
     types, names = b"", b""
     for offset, is_summer, name in rules:
-        types += struct.pack(">iBB", offset, is_summer, len(names))
-        names += re.sub("[^A-Za-z0-9+-]", "", name)[:6].encode() + b"\0"
+        entry = name.encode(errors="replace") + b"\0"  # Windows has full names instead of abbreviations.
+        names += b"" if entry in names else entry
+        types += struct.pack(">iBB", offset, is_summer, names.index(entry))
 
     def block(time_format: str, transitions: list[tuple[int, tuple[int, bool, str]]]) -> bytes:
         header = struct.pack(">5s15x6I", b"TZif2", 0, 0, 0, len(transitions), len(rules), len(names))

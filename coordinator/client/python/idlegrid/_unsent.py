@@ -17,6 +17,7 @@ from ._files import OUTSIDE_FOLDER, Attachment, files_in
 from ._progress import MAX_LISTED, listing
 from ._scripts import Script
 from ._server import Event, Server
+from ._spelling import find_windows_paths
 from ._trials import Trials
 
 # The reasons of observed files are sentences that start with this.
@@ -43,8 +44,9 @@ class _Work:
 class Unsent:
     """Gathers submissions, so that those which share a job get one warning. Any thread may call add."""
 
-    def __init__(self, server: Server, notify: Callable[[str], None], variables: list[str], is_public: bool) -> None:
+    def __init__(self, server: Server, notify: Callable[[str], None], variables: list[str], is_public: bool, leaves_windows: bool) -> None:
         self._server, self._notify, self._variables, self._is_public = server, notify, variables, is_public
+        self._leaves_windows = leaves_windows
         self._lock = threading.Lock()
         self._work: dict[tuple[Path, str], _Work] = {}  # by folder and function
         self._trials: weakref.WeakKeyDictionary[Function, Trials] = weakref.WeakKeyDictionary()
@@ -77,7 +79,10 @@ class Unsent:
         """Warn about what is new since the last report. A loop that keeps adding the same kind of argument gets one warning."""
         with self._lock:
             jobs = {key: self._describe(key) for key in self._unchecked}
+            from_windows = [(sorted(work.scripts), key[0], work.shared | work.per_call)
+                            for key, work in self._work.items() if self._leaves_windows and key in jobs]
             lacks, self._lacks, self._unchecked = self._lacks, {}, set()
+        lacks |= {lack: lack.name for arguments in from_windows for lack in find_windows_paths(*arguments)}
         for key, job in jobs.items():
             lacks |= self._find(key, job)
         self._warn(lacks)

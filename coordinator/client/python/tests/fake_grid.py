@@ -23,6 +23,8 @@ from idlegrid import _executor, _scheduler, _server
 # Tests never depend on time. This only ends one that hangs.
 TIMEOUT = 120
 
+needs_links = unittest.skipIf(os.name == "nt", "Windows allows symbolic links only in Developer Mode")
+
 
 class FakeJob:
     def __init__(self, folder):
@@ -36,7 +38,7 @@ class FakeJob:
         work = Path(tempfile.mkdtemp(dir=self.folder.parent))
         for name in [*self.keys["inputs"], f"units/{self.units[number].name}"]:
             shutil.copytree(self.folder / name, work / name)
-        command = [sys.executable, "-E", "-B", *self.keys["command"][1:-1], f"units/{self.units[number].name}"]
+        command = [sys.executable, "-E", "-B", "-Xutf8", *self.keys["command"][1:-1], f"units/{self.units[number].name}"]
         env = {"PATH": os.environ["PATH"], "TMPDIR": str(work), "TZ": "UTC", "OMP_NUM_THREADS": "1"}  # as on a PC
         if os.name == "nt":
             env |= {"SystemRoot": os.environ["SystemRoot"], "USERPROFILE": str(work)}
@@ -191,7 +193,7 @@ class ProjectTest(unittest.TestCase):
     def write(self, name, text):
         path = self.project / name
         path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_text(text)
+        path.write_text(text, encoding="utf-8", newline="")
         return path
 
     def cell(self, source, filename="<cell>"):

@@ -4,6 +4,7 @@ Many units import this module, so each test imports the large libraries that it 
 """
 
 import contextlib
+import gc
 import importlib
 import logging
 import os
@@ -22,7 +23,7 @@ import joblib
 import numpy as np
 
 import idlegrid
-from fake_grid import GridTest
+from fake_grid import GridTest, needs_links
 from idlegrid._decode import decode
 from idlegrid._encode import encode_result
 from idlegrid._server import Server
@@ -61,6 +62,16 @@ class Files(HomeTest):
         for folder in (Path("data"), "data/", self.project / "data"):
             self.assertEqual(self.call(names, folder), ["a.csv", "b.csv"])
         self.assert_shown('data/.key (hidden): use inputs=["data/.key"]')
+
+    def test_inputs_may_be_an_empty_folder(self) -> None:
+        Path("texts").mkdir()
+        self.assertFalse(self.call(os.path.isdir, "texts"))
+        self.assert_shown('use inputs=["texts"]')
+        self.stderr.truncate(0)
+        self.assertEqual(self.call(os.listdir, "texts", inputs=["texts"]), [])
+        self.assertNotIn("warning", self.stderr.getvalue())
+        for option in ({"inputs": "texts/*.txt"}, {"wheels": "texts"}):
+            self.assertRaisesRegex(idlegrid.GridError, "matches no file", self.executor, **option)
 
     def test_dask_writes_files(self) -> None:
         import dask.bag
@@ -260,6 +271,7 @@ class Files(HomeTest):
         self.call(len, sklearn.pipeline.Pipeline([("dir", "passthrough")]))
         self.assertNotIn("dir (", self.stderr.getvalue())
 
+    @needs_links
     def test_links_and_empty_folders_are_named(self):
         def work(large, empty):
             os.symlink("nowhere", "link")
@@ -311,6 +323,7 @@ class State(HomeTest):
         list(self.executor().map(lambda shared: shared.random(), [rng] * 2))
         self.assert_shown("generator in a variable of", "generator in an argument of several calls")
 
+    @unittest.skipIf(os.name == "nt", "a process cannot change its time zone")
     def test_the_time_zone_and_log_level_travel(self):
         def work():
             logging.getLogger("study").info("seen")
@@ -336,6 +349,7 @@ class State(HomeTest):
         self.assert_shown("other values of settings.THIRD,")
 
     def test_a_writable_memmap_is_refused(self):
+        self.addCleanup(gc.collect)  # Windows cannot delete a mapped file.
         array = np.memmap("m", float, "w+", shape=4)
         self.assertRaisesRegex(pickle.PicklingError, "writable memmap", self.call, np.sum, np.asarray(array)[1:])
         self.assertEqual(self.call(len, np.memmap("m", float, "r")), 4)

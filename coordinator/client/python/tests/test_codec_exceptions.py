@@ -70,7 +70,7 @@ ERRORS = [
     (MemoryError(), "args"),
     (StopIteration(3), "value"),
     (raised_by(open, "no such file"), "errno strerror filename filename2"),
-    (OSError(18, "cross-device link", "a", None, "b"), "errno filename filename2"),
+    (OSError(18, "cross-device link", "a", 17, "b"), "errno filename filename2"),  # Only Windows uses its own code, 17.
     (raised_by(__import__, "no_such_module"), "name msg"),
     (raised_by(getattr, 1, "missing"), "name"),
     (NameError("unknown", name="x"), "name"),

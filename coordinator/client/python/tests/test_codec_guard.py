@@ -304,7 +304,7 @@ class FuzzTest(unittest.TestCase):
     ROUNDS = 20_000
 
     def test_mutations(self):
-        results = values.VALUES + libraries.ARRAYS + libraries.SCALARS + libraries.INDEXES + libraries.FRAMES + libraries.MATRICES
+        results = values.VALUES + libraries.ARRAYS + libraries.SCALARS + libraries.INDEXES + libraries.FRAMES + libraries.matrices()
         corpus = [values.encode([value]) for value in results] + [exceptions.encode(error) for error, _ in exceptions.ERRORS]
         tables = [pickle.loads(data[2:]) for data in corpus]
         donors = [node for nodes in tables for node in nodes]

@@ -8,7 +8,6 @@ from unittest import mock
 
 import numpy as np
 import pandas as pd
-import scipy.sparse
 from test_codec_values import BERLIN, Box, encode, find_own_class, round_trip
 
 from idlegrid._decode import UntrustedResultError, decode
@@ -63,7 +62,12 @@ def make_frames():
 
 
 FRAMES = make_frames()
-MATRICES = [getattr(scipy.sparse, name)(dense) for name in sorted(SPARSE_CLASSES) for dense in (GRID * 0.5, GRID * 0)]
+
+
+def matrices() -> list[object]:
+    import scipy.sparse
+
+    return [getattr(scipy.sparse, name)(dense) for name in sorted(SPARSE_CLASSES) for dense in (GRID * 0.5, GRID * 0)]
 
 
 class LibraryTest(unittest.TestCase):
@@ -106,7 +110,7 @@ class LibraryTest(unittest.TestCase):
         self.assertEqual((frame.iloc[0, 0], series.iloc[0]), (9, 9))
 
     def test_sparse_matrices(self):
-        for matrix in MATRICES:
+        for matrix in matrices():
             with self.subTest(matrix=matrix):
                 copy = round_trip(matrix)
                 self.assertEqual((type(copy), copy.dtype, copy.nnz), (type(matrix), matrix.dtype, matrix.nnz))

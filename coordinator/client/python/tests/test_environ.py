@@ -14,9 +14,6 @@ SECRET = "marked-password"
 IMPORTS = "import os, copy, functools, types, collections\n"
 REFERENCES = {
     "os.environ": "e.get('MARK')",
-    "os.environb": "e.get(b'MARK')",
-    "os.environ._data": "e.get(b'MARK')",
-    "os.environ._data.get": "e(b'MARK')",
     "os.environ.get": "e('MARK')",
     "os.getenv": "e('MARK')",
     "os.environ.items()": "dict(e).get('MARK')",
@@ -25,6 +22,8 @@ REFERENCES = {
     "types.SimpleNamespace(v=os.environ)": "e.v.get('MARK')",
     "types.MappingProxyType(collections.ChainMap({}, os.environ))": "e.get('MARK')",
 }
+if os.supports_bytes_environ:
+    REFERENCES |= {"os.environb": "e.get(b'MARK')", "os.environ._data": "e.get(b'MARK')", "os.environ._data.get": "e(b'MARK')"}
 
 
 class Environ(GridTest):
@@ -60,7 +59,8 @@ class Environ(GridTest):
                     self.assertEqual(fingerprint(cell["g"], [cell["e"]], [], ()), before)
 
     def test_an_alias_in_the_source_gets_a_warning(self):
-        bodies = ["from os import environ as e; e.get('MARK')", "get = os.environ.get; get('MARK')", "os.environb.get(b'MARK')"]
+        bodies = ["from os import environ as e; e.get('MARK')", "get = os.environ.get; get('MARK')"]
+        bodies += ["os.environb.get(b'MARK')"] * os.supports_bytes_environ
         for number, body in enumerate(bodies):
             with self.subTest(body):
                 source = f"import os\ndef f(_): {body}"
@@ -69,7 +69,8 @@ class Environ(GridTest):
                     self.assertRegex(self.call(variables["f"], 0)[1], "(?s)warning.*MARK")
 
     def test_a_copy_gets_a_warning_without_values(self):
-        for value in ["os.environ.copy()", "[{**os.environ, 'X': '1'}]", "list(os.environb.items())", "list(map('='.join, os.environ.items()))"]:
+        copies = ["os.environ.copy()", "[{**os.environ, 'X': '1'}]", "list(map('='.join, os.environ.items()))"]
+        for value in copies + ["list(os.environb.items())"] * os.supports_bytes_environ:
             with self.subTest(value):
                 _, messages, _ = self.call(len, self.cell(f"{IMPORTS}e = {value}")["e"])
                 self.assertIn("warning: len or its arguments hold a copy of your environment", messages)

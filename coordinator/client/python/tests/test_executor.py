@@ -325,6 +325,7 @@ class Arguments(GridTest):
         self.executor(exclude="sklearn").submit(self.cell("def f(): import sklearn")["f"])
         self.assertNotIn("scikit-learn", str(self.grid.requirements))
 
+    @fake_grid.needs_links
     def test_files_elsewhere_need_allow(self):
         outside = self.root / "secret.txt"
         outside.write_text("S")

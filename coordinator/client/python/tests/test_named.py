@@ -99,7 +99,7 @@ class NamedMaps(GridTest):
     def test_a_finished_map_needs_no_packages(self):
         self.run_map()
         self.grid.missing_package = "cloudpickle"
-        self.enterContext(mock.patch.object(idlegrid._environment, "is_pure", return_value=False))
+        self.enterContext(mock.patch.object(idlegrid._packages, "is_pure", return_value=False))
         self.assertEqual(self.run_map(), [0, 2, 4])
         self.assertRaisesRegex(idlegrid.GridError, "no cloudpickle", self.executor().map, abs, [1], name="new")
         self.assertEqual(os.listdir(".idlegrid"), ["x"])
@@ -181,11 +181,11 @@ class Fingerprints(ProjectTest):
         return fingerprint(*self.cell(source)["value"], [], {"__main__"})
 
     def test_equal_in_other_processes(self):
-        digests = set()
+        digests = {str(self.of(NOTEBOOK))}
         for seed in range(2):
             script = self.write(f"kernel{seed}.py", "\n" * seed + NOTEBOOK + "from idlegrid._fingerprint import fingerprint\n"
                                                     "print(fingerprint(*value, [], {'__main__'}))")
-            digests.add(subprocess.check_output([sys.executable, script], env=os.environ | {"PYTHONHASHSEED": str(seed)}))
+            digests.add(subprocess.check_output([sys.executable, script], env=os.environ | {"PYTHONHASHSEED": str(seed)}, text=True).strip())
         self.assertEqual(len(digests), 1)
 
     def test_every_change_counts(self):

@@ -40,7 +40,7 @@ class Announcements(GridTest):
             self.assertIn(text, lines[0])
 
     def test_a_loop_repeats_the_summary_only_for_news(self):
-        names = [str(self.write(f"many/{n}.txt", "").relative_to(self.project)) for n in range(5)]
+        names = [self.write(f"many/{n}.txt", "").relative_to(self.project).as_posix() for n in range(5)]
         lines = self.messages(str, *names, Path("data/a.csv"))
         self.assertEqual([line.partition("): ")[2].partition(";")[0] for line in lines],
                          ["many/0.txt", "many/ (2 files)", "many/ (4 files)", "many/ (5 files), data/a.csv"])

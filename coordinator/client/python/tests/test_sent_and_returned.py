@@ -2,6 +2,7 @@
 
 import contextlib
 import importlib
+import json
 import os
 import shutil
 import sys
@@ -72,7 +73,7 @@ class Packages(CallTest):
         mylib = self.package("../lib")
         self.assertIs(self.call(mylib.f), False)
         self.assertFalse(self.was_sent(b"hunter2"))
-        self.assert_shown("mylib/credentials.json (data of mylib", f'use allow=["{self.root}/lib/mylib"]')
+        self.assert_shown("mylib/credentials.json (data of mylib", "use allow=" + json.dumps([str(self.root / "lib/mylib")]))
         self.assertIs(self.call(mylib.f, allow=self.root / "lib/mylib"), True)
 
     def test_data_inside_the_current_folder_is_sent(self):
@@ -119,6 +120,7 @@ class ReturnedFiles(CallTest):
         self.assertEqual(len(list(Path(".idlegrid/_kept").rglob("*.db*"))), 8)
         self.assert_shown("a database and its log are delivered only together")
 
+    @unittest.skipUnless(os.name == "posix", "needs the executable bit")
     def test_programs_stay_off_the_path_and_pickled_models_need_trust(self):
         def work():
             for name in ("hello", "data.txt", "x.pt", "x.pth", "x.ckpt"):
@@ -136,7 +138,7 @@ class ReturnedFiles(CallTest):
 
 
 class Arguments(CallTest):
-    @unittest.skipUnless(os.path.isdir("/home"), "needs a top-level folder with users' files")
+    @unittest.skipUnless(os.name == "posix" and os.path.isdir("/home"), "needs a top-level folder with users' files")
     def test_a_top_level_folder_is_named(self):
         self.call(len, [Path("/"), Path("/tmp"), Path("/dev"), Path("/dev/null"), Path("/no-such-folder")])
         self.assertEqual(self.stderr.getvalue(), "")

@@ -1,6 +1,8 @@
 """The package has the version of the checkout that it was built from."""
 
+import os
 import runpy
+import shutil
 import subprocess
 import tempfile
 import unittest
@@ -19,6 +21,7 @@ def git(folder, *args):
 
 
 class VersionTest(unittest.TestCase):
+    @unittest.skipIf(os.name == "nt" and not shutil.which("git"), "needs git")
     def test_a_checkout_counts_its_commits(self):
         root = Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.assertEqual(_find_version(root / PACKAGE), "0.0.0")
