@@ -36,10 +36,10 @@ func TestWindowsPythonPackage(t *testing.T) {
 		t.Skip("run by make windows-test, without -short")
 	}
 	w := newWineLaptop(t, "pandas", "joblib", "dask-core", "jinja2")
-	w.copyFolder(pythonTests, w.path("tests"))
+	w.copyFolder(filepath.Dir(pythonTests), w.path("source")) // One test reads the source beside it.
 	for _, module := range pythonTestModules(t) {
 		t.Run(module, func(t *testing.T) {
-			cmd := w.in("tests", "python", "run_without.py", module, "scipy", "sklearn", "pyarrow", "matplotlib", "distributed")
+			cmd := w.in("source/tests", "python", "run_without.py", module, "scipy", "sklearn", "pyarrow", "matplotlib", "distributed")
 			out, err := cmd.CombinedOutput()
 			if t.Log(string(out)); err != nil {
 				t.Error(err)

@@ -12,11 +12,18 @@ from typing import Any
 
 class Result(unittest.TextTestResult):
     def addError(self, test: unittest.TestCase, err: Any) -> None:
-        text = "".join(traceback.format_exception(*err))  # The loader and Dask wrap the original error.
+        if not self._skip(test, err):
+            super().addError(test, err)
+
+    def addSubTest(self, test: unittest.TestCase, subtest: unittest.TestCase, err: Any) -> None:
+        if err is None or not self._skip(subtest, err):
+            super().addSubTest(test, subtest, err)
+
+    def _skip(self, test: unittest.TestCase, err: Any) -> bool:
+        text = "".join(traceback.format_exception(*err))  # The loader, the decoder and Dask wrap the original error.
         if missing := [name for name in sys.argv[2:] if f"No module named {name!r}" in text]:
             self.addSkip(test, f"needs {missing[0]}")
-        else:
-            super().addError(test, err)
+        return bool(missing)
 
 
 if __name__ == "__main__":

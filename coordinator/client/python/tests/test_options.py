@@ -1,5 +1,6 @@
 """Every option is applied, or refused before any work is sent, whichever way it is given."""
 
+import os
 import pickle
 import unittest
 from collections.abc import Iterator
@@ -9,10 +10,7 @@ from unittest import mock
 
 import dask
 import joblib
-import sklearn.utils.parallel
 from joblib import Parallel, delayed, parallel_backend, parallel_config
-from sklearn.compose import make_column_transformer
-from sklearn.preprocessing import FunctionTransformer
 
 from fake_grid import GridTest
 from idlegrid import Executor, GridError, _joblib
@@ -41,6 +39,8 @@ class Joblib(OptionsTest):
 
     @needs_loop_options
     def test_options_of_a_loop(self) -> None:
+        import sklearn.utils.parallel
+
         run(Parallel(backend="idlegrid", group="finance"))
         run(Parallel(backend=GridBackend(), group="legal"))
         sklearn.utils.parallel.Parallel(backend="idlegrid", group="sales")([sklearn.utils.parallel.delayed(abs)(-1)])
@@ -81,6 +81,9 @@ class Joblib(OptionsTest):
         self.assertEqual(self.submitted(), ["legal", "finance", None])
 
     def test_worker_threads_keep_the_options(self) -> None:
+        from sklearn.compose import make_column_transformer
+        from sklearn.preprocessing import FunctionTransformer
+
         def transform(values: Any) -> Any:
             run_by_name()
             return values
@@ -98,6 +101,7 @@ class Joblib(OptionsTest):
         self.assertEqual(self.submitted(), ["finance"] * 4)
 
     def test_worker_processes_keep_the_options(self) -> None:
+        os.chdir(os.path.dirname(__file__))  # The workers outlast the test, and Windows locks their working directory.
         with parallel_config(backend="idlegrid", group="finance"):
             options = Parallel(2, backend="loky")([delayed(lambda: Parallel(backend="idlegrid")._backend._options)()])
         self.assertEqual(options, [{"group": "finance"}])
@@ -132,6 +136,8 @@ class Joblib(OptionsTest):
 
     @needs_loop_options
     def test_unusable_options_of_a_loop_are_refused(self) -> None:
+        import sklearn.utils.parallel
+
         self.assertRaisesRegex(TypeError, "no option grup", run, Parallel(backend="idlegrid", grup="finance"))
         for backend in ("idlegrid", GridBackend()):
             self.assertRaisesRegex(TypeError, "cannot pass context", Parallel, backend=backend, context="branch")
