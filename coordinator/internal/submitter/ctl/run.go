@@ -233,7 +233,9 @@ func (a *app) keepUnit(folder *results.Folder, r *results.Result, o runOptions) 
 	if err := folder.Put(o.unit, r); err != nil {
 		return err
 	}
-	return folder.Save()
+	warning, err := folder.RenameWarning()
+	a.warn(warning)
+	return errors.Join(err, folder.Save())
 }
 
 func (a *app) runAll(ctx context.Context, j *localJob, pool results.Pool, o runOptions) (err error) {
