@@ -112,8 +112,9 @@ def editable_distribution(top: str, location: Path, search_path: tuple[str, ...]
 
 
 def package_files(folder: Path) -> Iterator[Path]:
-    """Yield the modules and data below a package's folder, without hidden files, links and compiled code."""
+    """Yield the modules and data below a package's folder, without hidden files, links, venvs and compiled code."""
     for parent, subfolders, names in os.walk(folder):
-        subfolders[:] = sorted(name for name in subfolders if not name.startswith(".") and name != "__pycache__")
+        subfolders[:] = sorted(name for name in subfolders if not name.startswith(".") and name != "__pycache__"
+                               and not os.path.exists(os.path.join(parent, name, "pyvenv.cfg")))
         paths = (Path(parent, name) for name in sorted(names) if not name.startswith(".") and not _COMPILED.search(name))
         yield from (path for path in paths if path.is_file() and not path.is_symlink())

@@ -10,7 +10,7 @@ import os
 import re
 import site
 import sys
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, field
 from importlib.machinery import ModuleSpec
 from pathlib import Path
@@ -40,9 +40,12 @@ def imported_by_code(code: CodeType) -> frozenset[str]:
     return frozenset(names)
 
 
-def find_dependencies(modules: Iterable[str]) -> Dependencies:
-    """Follow the imports of local modules. A module that is not found is skipped: its import may be optional."""
-    found, seen, todo = Dependencies(), set(), list(modules)
+def find_dependencies(modules: Iterable[str], followed: Collection[str] = ()) -> Dependencies:
+    """Follow the imports of local modules, and of the pure-Python distributions in followed.
+
+    A module that is not found is skipped: its import may be optional.
+    """
+    found, seen, parsed, todo = Dependencies(), set(), set(), list(modules)
     while todo:
         name = todo.pop()
         top = name.partition(".")[0]
@@ -51,14 +54,15 @@ def find_dependencies(modules: Iterable[str]) -> Dependencies:
         seen.add(name)
         if top == __package__:  # A local module may import this package, which conda-forge does not have.
             found.files.update(_own_modules())
-        elif owners := distributions_of(name):
-            found.distributions.update(owners)
-        else:
-            for module, path in _source_files(name, spec):
-                if module not in found.files:
-                    is_package = path.name == "__init__.py"
+            continue
+        found.distributions.update(owners := distributions_of(name))
+        for module, path in _source_files(name, spec) if owners.issubset(followed) else ():
+            if module not in parsed:
+                parsed.add(module)
+                is_package = path.name == "__init__.py"
+                todo += _imported_by_file(path, module if is_package else module.rpartition(".")[0], path.stat().st_mtime_ns)
+                if not owners:
                     found.files[module] = path, module.replace(".", "/") + ("/__init__.py" if is_package else ".py")
-                    todo += _imported_by_file(path, module if is_package else module.rpartition(".")[0], path.stat().st_mtime_ns)
     return found
 
 

@@ -17,7 +17,7 @@ from typing import Any
 from ._distributions import editable_distribution, file_stem, installed_files, is_editable, metadata_of, package_files
 from ._errors import GridError
 from ._imports import Dependencies, executed_code, find_dependencies, imported_by_tree, normalize
-from ._packages import DATA_PACKAGES, PackageChooser, Unavailable, required_by
+from ._packages import DATA_PACKAGES, PackageChooser, Unavailable, project_of, required_by
 
 # The modules that pandas imports only when a script uses one of these names.
 _OPTIONAL_IN_PANDAS = {
@@ -39,7 +39,7 @@ def _receive() -> dict[str, Any]:
 
 
 def _imported_modules(request: dict[str, Any]) -> set[str]:
-    """Return the modules that the command and its files import, without those that Python finds beside a script."""
+    """Return the modules that the command and its files import, without those that Python finds in the project."""
     scripts, modules, code = (request.get(key, []) for key in ("scripts", "modules", "code"))
     trees = [ast.parse(text, "the command") for text in code]
     for name in scripts + request.get("imports", []):
@@ -47,39 +47,61 @@ def _imported_modules(request: dict[str, Any]) -> set[str]:
         trees.append(executed_code(ast.parse(Path(name).read_bytes(), name), is_main=name in scripts or dotted in modules))
     # gridctl has followed the relative imports, and find_dependencies skips the package __main__.
     imported = set(modules).union(*(imported_by_tree(tree, "__main__") for tree in trees))
-    if "pandas" in imported:
-        used = {node.attr for tree in trees for node in ast.walk(tree) if isinstance(node, ast.Attribute)}
-        used |= {name.removeprefix("pandas.") for name in imported}
-        imported |= {module for module, names in _OPTIONAL_IN_PANDAS.items() if used.intersection(names.split())}
-    folders = [str(Path(name).resolve().parent) for name in scripts] + ([str(Path.cwd())] if modules or code else [])
-    specs = {name: importlib.machinery.PathFinder.find_spec(name.partition(".")[0], folders) for name in imported}
+    nodes = [node for tree in trees for node in ast.walk(tree)]
+    imported |= _loaded_on_demand(nodes, imported)
+    folders = [Path(name).resolve().parent for name in scripts] + ([Path.cwd()] if modules or code else [])
+    if any(isinstance(node, ast.Call) and ast.unparse(node.func) == "sys.path.insert" for node in nodes):
+        folders += [_import_root(Path(name), imported) for name in request.get("imports", [])]
+    specs = {name: importlib.machinery.PathFinder.find_spec(name.partition(".")[0], list(map(str, folders))) for name in imported}
     return {name for name, spec in specs.items() if spec is None or not spec.has_location}
 
 
-def _find_needed(modules: set[str]) -> Dependencies:
+def _loaded_on_demand(nodes: list[ast.AST], imported: set[str]) -> set[str]:
+    """Return the modules that calls such as import_module("name") and pandas.read_excel load."""
+    modules, used = set(), {name.removeprefix("pandas.") for name in imported}
+    for node in nodes:
+        match node:
+            case ast.Attribute(attr=name):
+                used.add(name)
+            case ast.Call(func=ast.Name(id=name) | ast.Attribute(attr=name), args=[ast.Constant(value=str(module))]):
+                if name in ("import_module", "find_spec", "__import__") and module.partition(".")[0].isidentifier():
+                    modules.add(module)
+    return modules | {module for module, names in _OPTIONAL_IN_PANDAS.items() if "pandas" in imported and used.intersection(names.split())}
+
+
+def _import_root(file: Path, imported: set[str]) -> Path:
+    """Return the folder that must be on sys.path for a local module's file."""
+    packages = {part for name in imported for part in name.split(".")[:-1]}
+    roots = (folder for folder in file.parents if folder.name not in packages and not (folder / "__init__.py").exists())
+    return next(roots, Path()).resolve()
+
+
+def _find_needed(modules: set[str], followed: set[str]) -> Dependencies:
     """Also follow the editable installs that other distributions require, because their records do not list their modules."""
-    needed, more = find_dependencies(modules), set()
+    needed, more = find_dependencies(modules, followed), set()
     for name in required_by(needed.distributions, set()):
         if is_editable(distribution := importlib.metadata.distribution(name)):
             more.update((distribution.read_text("top_level.txt") or name.replace("-", "_")).split())
-    return needed if more <= modules else _find_needed(modules | more)
+    return needed if more <= modules else _find_needed(modules | more, followed)
 
 
 def _editable_installs(needed: Dependencies, sent: set[Path]) -> dict[str, Files]:
-    """Return the files of each editable install. Warn about the other modules that neither a package nor the job provides."""
+    """Return the files of each editable install that the job does not send yet. Warn about the other missing modules."""
     installs: dict[str, Files] = {}
     handled = set()
     for module, (path, name) in sorted(needed.files.items()):
         if (top := module.partition(".")[0]) in handled:
             continue
         handled.add(top)
+        if path in sent:
+            continue
         if module == top and (distribution := editable_distribution(top, path, tuple(sys.path))):
             files = installs.setdefault(normalize(distribution.name), {})
             files[name] = path
             if path.name == "__init__.py":
                 files.update({f"{top}/{file.relative_to(path.parent).as_posix()}": file for file in package_files(path.parent)})
-        elif path not in sent:
-            _send(note=f"warning: the units will not have the module {top} ({path}); install it with pip, or copy it beside the script")
+        else:
+            _send(note=f"warning: the units will not have the module {top} ({path}); install it with pip but without -e, or copy it here")
     return installs
 
 
@@ -97,27 +119,32 @@ def _write_wheel(project: str, files: Files, folder: Path) -> dict[str, object]:
     return {"name": path.name, "project": project, "files": {name: len(data) for name, data in contents.items()}}
 
 
-def _choose(request: dict[str, Any]) -> None:
-    imported = _imported_modules(request)
-    needed = _find_needed(imported)
+def _choose(request: dict[str, Any], imported: set[str], followed: set[str]) -> None:
+    """Propose packages until gridctl accepts them. followed has the distributions that are already known to be copied."""
+    needed = _find_needed(imported, followed)
     editable = _editable_installs(needed, {Path(name).resolve() for name in request.get("imports", [])})
     for name in editable:
         _send(note=f"sending your copy of {name}, because it is an editable install")
 
     def propose(pins: set[str], copied: set[str]) -> None:
+        if copied != followed:  # Private packages often declare no dependencies, so their imports count too.
+            return _choose(request, imported, set(copied))
         copies = editable | {name: installed_files(importlib.metadata.distribution(name)) for name in copied}
-        wheels = [_write_wheel(name, files, Path(request["folder"])) for name, files in sorted(copies.items())]
-        _send(proposal={"python": "{}.{}".format(*sys.version_info), "pins": sorted(pins), "wheels": wheels})
+        wheels = [_write_wheel(name, files, Path(request["folder"])) | {"editable": name in editable} for name, files in sorted(copies.items())]
+        unpinned = required_by(needed.distributions, set()).difference(copies, map(project_of, pins))
+        _send(proposal={"python": "{}.{}".format(*sys.version_info), "pins": sorted(pins), "wheels": wheels,
+                        "unpinned": {name: importlib.metadata.version(name) for name in unpinned}})
         if refusal := _receive():
             raise Unavailable(refusal["package"], refusal["reason"])
 
-    chooser = PackageChooser(lambda text: _send(note=text), "to send yours, use --save and add its wheel to the job", set(), set(editable))
-    chooser.choose(needed.distributions, imported.union(DATA_PACKAGES), set(), propose)
+    skipped = {name for name in required_by(needed.distributions, set()) if is_editable(importlib.metadata.distribution(name))}
+    chooser = PackageChooser(lambda text: _send(note=text), "to send yours, use --save and add its wheel to the job", set(), skipped)
+    chooser.choose(needed.distributions, imported.union(DATA_PACKAGES), followed, propose)
 
 
 def main() -> None:
     try:
-        _choose(_receive())
+        _choose(request := _receive(), _imported_modules(request), set())
     except SyntaxError as error:
         _send(error=f"{error.filename}, line {error.lineno}: {error.msg}")
     except (GridError, OSError) as error:

@@ -27,9 +27,6 @@ func (a *app) addActivePackages(ctx context.Context, dir string, o parallelOptio
 	if active == nil || environment.Platform() == "linux-aarch64" { // Packages would keep the job off machines like this one.
 		return nil
 	}
-	if _, err := os.Lstat(dir); err == nil && !o.replace {
-		return existsError(dir)
-	}
 	var file *jobfile.File
 	if err := jobfile.Interruptibly(ctx, func() (err error) {
 		file, err = jobfile.Read(bytes.NewReader(job.YAML), stdinPath, a.allow...)
@@ -43,13 +40,32 @@ func (a *app) addActivePackages(ctx context.Context, dir string, o parallelOptio
 	choice, err := active.Choose(ctx, job.PythonSources(file.Spec), pythonenv.Options{
 		Platform: file.Spec.Job.Platforms[0], Download: o.save == "" && !o.dryRun, Notify: a.notifyPreparing,
 	})
-	if choice != nil {
-		err = job.UsePackages(choice, dir)
+	if ctx.Err() != nil || choice == nil && err == nil {
+		return context.Cause(ctx)
 	}
-	if err != nil && ctx.Err() == nil {
+	job.DropPythonWarning()
+	if err == nil {
+		err = a.usePackages(choice, dir, o)
+	}
+	switch {
+	case err == nil:
+		a.sayRoutine("the packages come from %s: %s", active.Dir, choice)
+	case jobs.KindOf(err) == jobs.Exists:
+		return err
+	default:
 		reason := strings.Join(strings.Fields(err.Error()), " ")
 		a.warn(fmt.Sprintf("the PCs run their own %s, because the packages of %s cannot be sent: %s", job.Python, active.Dir, reason))
 		a.hint(cmp.Or(jobs.HintOf(err), listPackagesHint))
 	}
-	return context.Cause(ctx)
+	return nil
+}
+
+func (a *app) usePackages(choice *pythonenv.Choice, dir string, o parallelOptions) error {
+	if _, err := os.Lstat(dir); err == nil && choice.HasFiles() && !o.replace {
+		return existsError(dir)
+	}
+	if o.save != "" && len(choice.Wheels) > 0 {
+		a.warn("the saved job runs the copies of your packages in " + dir + ", so save it again after you change one")
+	}
+	return a.oneLine.UsePackages(choice, dir)
 }

@@ -26,6 +26,7 @@ type Job struct {
 	madeRelative bool
 
 	origins    map[string]origin // by file or folder that the command names
+	arguments  map[string]bool   // the files and folders that the command or its values name, without those of --input
 	matchedBy  map[string]string // the pattern of each file or folder that comes from a wildcard on Windows
 	excluded   []string          // the patterns of options such as --exclude
 	valueFiles []sent.File

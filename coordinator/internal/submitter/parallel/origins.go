@@ -23,6 +23,7 @@ type origin struct {
 // recordOrigin remembers that a word with some text sends a file or folder. One of many values does not count as named, because such
 // a list usually comes from a glob or from find.
 func (j *Job) recordOrigin(file, text string, isOneOfMany bool) {
+	j.arguments[file] = true
 	o := origin{"named in the command", true}
 	if file != path.Clean(filepath.ToSlash(text)) {
 		o = origin{reason: "matches " + text}

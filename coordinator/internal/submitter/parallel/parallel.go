@@ -68,13 +68,14 @@ func (o *Options) splits() bool { return o.PipePart || o.PipedFile != "" }
 
 // Translate returns the job for "COMMAND ::: VALUES…". Without any source the values are the lines of stdin.
 func Translate(args []string, stdin io.Reader, o Options) (*Job, error) {
-	j, units := &Job{values: &values{}, origins: map[string]origin{}, matchedBy: map[string]string{}, pipedFile: o.PipedFile}, &writer{}
+	j := &Job{values: &values{}, origins: map[string]origin{}, arguments: map[string]bool{}, matchedBy: map[string]string{}, pipedFile: o.PipedFile}
 	j.windows = newWindowsLine(j, args, &o)
 	j.windows.convertOptions()
 	args, err := j.windows.expandSources(args)
 	if err != nil {
 		return nil, err
 	}
+	units := &writer{}
 	words, err := j.readUnits(args, stdin, &o, units)
 	if err != nil {
 		return nil, err

@@ -26,9 +26,7 @@ var (
 // Running that line would not be safe, because the rewriting loses information: "wc -c {}" arrives as "wc {}" does, and "out/{}" as
 // "out/ {}". PowerShell also redirects such a command's standard error, so gridctl could not ask before it sends a private file.
 func CheckPowerShell(args []string) error {
-	isFormatOption := func(arg string) bool { return arg == "-inputFormat" || arg == "-outputFormat" }
-	if !slices.Contains(args, "parallel") || !slices.Contains(args, "-inputFormat") || !slices.Contains(args, "-outputFormat") ||
-		!isFormatOption(args[len(args)-2]) {
+	if !isRewritten(args) {
 		return nil
 	}
 	for _, option := range []string{"-outputFormat", "-inputFormat"} { // PowerShell appends those that the line lacks.
@@ -45,6 +43,15 @@ func CheckPowerShell(args []string) error {
 	return jobs.WithHint(jobs.Errorf(jobs.Invalid, "PowerShell has rewritten a placeholder that is not in quotes, so nothing was run"),
 		"quote each word that has braces; compare this line with yours, because PowerShell may have dropped a -c or a word such as {}.txt: gridctl %s",
 		strings.Join(words, " "))
+}
+
+// isRewritten recognises PowerShell's two format options. It appends them, unless the line has -i or -o: "-i {} -o {}" makes both xml.
+func isRewritten(args []string) bool {
+	in, out := slices.Index(args, "-inputFormat"), slices.Index(args, "-outputFormat")
+	if !slices.Contains(args, "parallel") || min(in, out) < 0 || max(in, out) == len(args)-1 {
+		return false
+	}
+	return max(in, out) == len(args)-2 || args[in+1] == "xml" && args[out+1] == "xml" && !slices.ContainsFunc(args, replacement.MatchString)
 }
 
 // originalWords undoes PowerShell's rewriting as far as possible.

@@ -16,6 +16,7 @@ func TestPowerShellRewriting(t *testing.T) {
 		`parallel f out\ -encodedCommand LwAuAA== ::: a\*.csv` + formats:       `parallel f "out\{/.}" ::: a\*.csv`,
 		"parallel f -inputFormat xml ::: 1 -outputFormat text":                 `parallel f -i "{}" ::: 1`,
 		"parallel f -encodedCommand  -outputFormat xml ::: 1 -inputFormat xml": `parallel f "{}" -o xml ::: 1`,
+		"parallel f -inputFormat xml -outputFormat xml ::: 1":                  `parallel f -i "{}" -o "{}" ::: 1`,
 		"parallel tagger" + formats + " ::: a":                                 "",
 		"parallel pwsh -encodedCommand MQA= ::: a":                             "",
 		"status": "",

@@ -2,6 +2,7 @@ package parallel
 
 import (
 	"bufio"
+	"fmt"
 	"maps"
 	"os"
 	"path"
@@ -81,7 +82,7 @@ func (j *Job) PythonSources(spec *manifest.Spec) pythonenv.Sources {
 	for _, name := range spec.Scripts {
 		switch {
 		case !strings.EqualFold(path.Ext(name), ".py") && pythonInShebang(name) == "":
-		case slices.Contains(spec.Imports, name):
+		case !j.arguments[name]:
 			sources.Imports = append(sources.Imports, name)
 		default:
 			sources.Scripts = append(sources.Scripts, name)
@@ -102,10 +103,17 @@ func (j *Job) UsePackages(choice *pythonenv.Choice, dir string) error {
 	w := &writer{}
 	w.list("packages", choice.CondaPackages())
 	w.value("environment", quoted(path.Join(dir, pythonenv.RequirementsFile)), len(choice.Pins) > 0)
+	if j.HasCopiedPackages() {
+		fmt.Fprintln(w, "# These are copies. After you change one of these packages, save the job again.")
+	}
 	w.list("wheels", slices.Sorted(maps.Keys(j.wheels)))
 	j.YAML = append(j.YAML, w.Bytes()...)
-	j.Warnings = slices.DeleteFunc(j.Warnings, func(warning string) bool { return warning == ownProgram(j.Python) })
 	return nil
+}
+
+// DropPythonWarning removes the warning that the PCs run their own Python.
+func (j *Job) DropPythonWarning() {
+	j.Warnings = slices.DeleteFunc(j.Warnings, func(warning string) bool { return warning == ownProgram(j.Python) })
 }
 
 // HasCopiedPackages reports whether the job sends packages from the user's disk.
@@ -117,7 +125,10 @@ func (j *Job) withContentsOfWheels(files []sent.File) []sent.File {
 		wheel := j.wheels[file]
 		files = slices.DeleteFunc(files, func(f sent.File) bool { return f.Path == file })
 		for _, name := range slices.Sorted(maps.Keys(wheel.Files)) {
-			files = append(files, sent.File{Path: wheel.Name + "/" + name, Bytes: wheel.Files[name], Reason: "in your installed package " + wheel.Project})
+			files = append(files, sent.File{
+				Path: wheel.Name + "/" + name, Bytes: wheel.Files[name], Reason: "in your installed package " + wheel.Project,
+				MayBePrivate: wheel.Editable && !slices.Contains([]string{".py", ".pyi", ".typed"}, path.Ext(name)),
+			})
 		}
 	}
 	return files

@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 
+	"idlegrid/coordinator/internal/submitter/pythonenv"
+	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/jobs/manifest"
 )
 
@@ -22,7 +25,7 @@ func TestPythonOfACommand(t *testing.T) {
 		"grep python fit.py":                    "",
 		"search --language python":              "",
 	} {
-		j, err := Translate([]string{command, ":::", "1"}, nil, Options{})
+		j, err := Translate([]string{command, ":::", "1"}, nil, Options{Inputs: []string{"*.py"}})
 		must(t, err)
 		spec, err := manifest.Read(bytes.NewReader(j.YAML), "job.yaml", ".", nil)
 		must(t, err)
@@ -32,5 +35,15 @@ func TestPythonOfACommand(t *testing.T) {
 		if j, err = Translate([]string{command, ":::", "1"}, nil, Options{Packages: []string{"numpy"}}); err != nil || j.Python != "" {
 			t.Errorf("%s with -p: %+v, %v", command, j, err)
 		}
+	}
+}
+
+func TestDataOfAnEditablePackageNeedsConsent(t *testing.T) {
+	inProject(t)
+	j, files := &Job{}, map[string]int64{"a/__init__.py": 1, "a/patients.csv": 1}
+	must(t, j.UsePackages(&pythonenv.Choice{Wheels: []pythonenv.Wheel{{Name: "built.whl", Files: files}, {Name: "draft.whl", Files: files, Editable: true}}}, "p"))
+	d := sent.Describe(sent.Job{Files: j.Explain([]sent.File{{Path: "p/built.whl"}, {Path: "p/draft.whl"}})})
+	if !strings.HasPrefix(d.Summary, "4 files") || !strings.Contains(d.Warning, "1 file that") || !strings.Contains(d.Warning, "draft.whl/a/patients.csv") {
+		t.Errorf("%+v", d)
 	}
 }

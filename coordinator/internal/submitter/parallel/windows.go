@@ -11,6 +11,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/bmatcuk/doublestar/v4"
+
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/argv"
 	"idlegrid/coordinator/internal/submitter/winpath"
@@ -53,7 +55,19 @@ func (w *windowsLine) convertOptions() {
 	for _, names := range [][]string{w.Inputs, w.ArgFiles} {
 		for i := range names {
 			names[i] = convert(names[i])
+			w.checkCase(names[i])
 		}
+	}
+}
+
+// checkCase warns if a wildcard that is not expanded here matches more files on Windows than in the job.
+func (w *windowsLine) checkCase(pattern string) {
+	if w.isPOSIXShell() || !winpath.HasWildcard(pattern) {
+		return
+	}
+	matches, _ := winpath.Glob(w.folder, pattern) // Loading the job reports a folder that cannot be read.
+	if i := slices.IndexFunc(matches, func(name string) bool { return !doublestar.MatchUnvalidated(winpath.ToSlash(pattern), name) }); i >= 0 {
+		w.job.warn(fmt.Sprintf("%s does not match %s here, because the PCs compare names exactly; name that file too", pattern, matches[i]))
 	}
 }
 

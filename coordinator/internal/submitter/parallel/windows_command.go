@@ -95,8 +95,16 @@ func (w *windowsLine) convertCommand(words []string) ([]string, error) {
 	}
 	tokens := tokenize(words, w.Quote)
 	converted := w.convertTokens(tokens)
+	if len(tokens) > 0 && tokens[0].text == "py" && !w.exists("py") {
+		return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "the PCs do not have the launcher py"), "activate your environment, and write python")
+	}
 	// In a script, a wildcard may stand for files that an earlier command writes, so the unit's shell expands it.
 	if w.Quote || w.isPOSIXShell() || slices.ContainsFunc(tokens, func(t token) bool { return t.isOther }) {
+		for _, t := range tokens {
+			if t.role.MayBeRead() {
+				w.checkCase(t.text)
+			}
+		}
 		return converted, nil
 	}
 	for _, t := range tokens {
@@ -137,6 +145,9 @@ func (w *windowsLine) convertToken(t token) string {
 	if t.isOther {
 		return t.text
 	}
+	if t.role == argv.Output && strings.EqualFold(t.text, "nul") {
+		return "/dev/null"
+	}
 	option := optionPrefix.FindString(t.text)
 	if w.exists(t.text) { // such as year=2020\a.csv
 		option = ""
@@ -171,7 +182,7 @@ func (w *windowsLine) inFirstUnit(text string) string {
 		return text
 	}
 	return w.job.expand(first, 0, func(value string) string { return value }) + `\` +
-		w.job.expand(rest, 0, func(value string) string { return "#" + path.Ext(value) })
+		w.job.expand(rest, 0, func(value string) string { return "0" + path.Ext(value) })
 }
 
 // quoteIfNeeded avoids quotes where it can, because a command with quotes needs a shell, and so a Linux PC.

@@ -46,9 +46,12 @@ func TestWindowsCommandLines(t *testing.T) {
 		{`f¦new\{/}¦:::¦data\a.csv`, `f 'new\'a.csv`, "write it with /"},
 		{`f¦:::¦data\*.xls`, `f 'data/*.xls'`, "matches no file"},
 		{`f¦:::¦D:\data`, `f 'D:\data'`, "outside the current folder"},
+		{`f¦data\s{}.csv¦out\t{}¦:::¦1`, `f data/s1.csv out/t1`, ""},
+		{`f¦new\{/.}¦:::¦data\a.csv`, `f 'new\'a`, "write it with /"},
+		{`cat data\*.csv {} 2>NUL¦:::¦1`, `cat data/*.csv 1 2>/dev/null`, "does not match data/B.CSV"},
 
 		// Text stays text.
-		{`f¦(\d+)\s|x¦data\.csv¦CORP\{}¦:::¦name`, `f '(\d+)\s|x' 'data\.csv' 'CORP\'name`, ""},
+		{`f¦(\d+)\s|x¦data\.csv¦CORP\{}¦:::¦name`, `f '(\d+)\s|x' 'data\.csv' 'CORP\'name`, "write it with /"},
 		{`f¦:::¦data\d+¦why?¦https://host/a.csv?b`, `f 'data\d+' ¦ f 'why?' ¦ f 'https://host/a.csv?b'`, ""},
 		{`grep¦data\a.csv¦:::¦data\a.csv`, `grep 'data\a.csv' data/a.csv`, ""},
 		{`grep¦{1}¦{2}¦:::¦d*¦:::¦data\a*`, `grep 'd*' data/a.csv`, ""},
@@ -117,7 +120,7 @@ func TestRefusedWindowsLines(t *testing.T) {
 	const listing = "\r\n    Directory: C:\\data\r\n\r\nMode       LastWriteTime     Length Name\r\n"
 	for line, want := range map[string]string{
 		`f ::: D:\data\*.csv`: "cannot be sent", `f ..\*.csv ::: 1`: "cannot be sent", `f ::: data\**\*.csv`: "** is not supported",
-		`cd out && f ::: C:\My¦Work\data\*`: "changes its folder", `f`: "PowerShell's table",
+		`cd out && f ::: C:\My¦Work\data\*`: "changes its folder", `py a.py ::: 1`: "launcher", `f`: "PowerShell's table",
 	} {
 		args := strings.Fields(line)
 		args[len(args)-1] = strings.ReplaceAll(args[len(args)-1], "¦", " ")

@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"idlegrid/coordinator/client/python"
@@ -112,7 +113,7 @@ func negotiate(in io.Writer, out io.Reader, r request, check judge) (_ *Choice, 
 		switch {
 		case m.Error != "":
 			return nil, nil, errors.New(m.Error)
-		case m.Note != "":
+		case m.Note != "" && !slices.Contains(notes, m.Note):
 			notes = append(notes, m.Note)
 		case m.Proposal != nil:
 			refused, checkErr := check(m.Proposal)

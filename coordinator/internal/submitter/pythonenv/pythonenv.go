@@ -9,7 +9,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 
 	"idlegrid/jobs/environment"
@@ -70,6 +72,9 @@ type Choice struct {
 	Python string   `json:"python"` // a minor version, such as 3.12
 	Pins   []string `json:"pins"`   // pip requirements that conda-forge meets
 	Wheels []Wheel  `json:"wheels"` // the packages from the user's disk
+	// Unpinned has the installed versions of the dependencies that the solver chooses.
+	Unpinned map[string]string `json:"unpinned"`
+	solved   []environment.Package
 }
 
 // Wheel is a copy of an installed package.
@@ -77,7 +82,9 @@ type Wheel struct {
 	Name    string           `json:"name"`
 	Project string           `json:"project"`
 	Files   map[string]int64 `json:"files"` // the sizes of its modules and data files
-	data    []byte
+	// Editable is set if the files come from a working folder, which may also hold data that is not part of the package.
+	Editable bool `json:"editable"`
+	data     []byte
 }
 
 // Options configure Choose.
@@ -89,7 +96,10 @@ type Options struct {
 
 // Choose returns the packages that some code needs. It returns nil if the PCs' own Python is enough, or the user has none.
 func (e *Environment) Choose(ctx context.Context, sources Sources, o Options) (*Choice, error) {
-	needsNothing := func(c *Choice) bool { return len(c.Pins)+len(c.Wheels) == 0 && e.command == "python3" } // Few PCs have "python".
+	if len(sources.Scripts)+len(sources.Modules)+len(sources.Code) == 0 {
+		o.Notify("warning: the command names no .py file by its path from the current folder, so its imports are unknown")
+	}
+	needsNothing := func(c *Choice) bool { return !c.HasFiles() && e.command == "python3" } // Few PCs have "python".
 	choice, notes, err := e.discover(ctx, sources, func(c *Choice) (*refusal, error) {
 		if needsNothing(c) {
 			return nil, nil
@@ -103,10 +113,9 @@ func (e *Environment) Choose(ctx context.Context, sources Sources, o Options) (*
 		o.Notify(note)
 	}
 	if needsNothing(choice) {
-		o.Notify("the script imports no installed package, so the PCs run their own python3")
+		o.Notify("no import needs an installed package, so the PCs run their own python3")
 		return nil, nil
 	}
-	o.Notify(fmt.Sprintf("the packages come from %s: %s", e.Dir, strings.Join(append(choice.CondaPackages(), choice.Pins...), ", ")))
 	return choice, nil
 }
 
@@ -124,12 +133,34 @@ func (c *Choice) resolve(ctx context.Context, o Options) (*refusal, error) {
 	if unsolved, ok := errors.AsType[*environment.SolveError](err); ok {
 		name, _, _ := strings.Cut(unsolved.Spec, "==")
 		return &refusal{name, unsolved.Message}, nil
-	} else if err != nil || len(sets[0].Namesakes) == 0 {
+	} else if err != nil {
 		return nil, err
 	}
-	name := sets[0].Namesakes[0]
-	return &refusal{name, "the conda package for " + name + " is other software"}, nil
+	if names := sets[0].Namesakes; len(names) > 0 {
+		return &refusal{names[0], "the conda package for " + names[0] + " is other software"}, nil
+	}
+	c.solved = sets[0].Packages
+	return nil, nil
 }
+
+// condaFileName captures the name and version of a package.
+var condaFileName = regexp.MustCompile(`^(.+)-([^-]+)-[^-]+$`)
+
+// String lists the chosen versions, and the dependencies whose versions differ from the user's.
+func (c *Choice) String() string {
+	var others []string
+	for _, p := range c.solved {
+		if match := condaFileName.FindStringSubmatch(p.Name); match != nil {
+			if own := c.Unpinned[strings.NewReplacer("_", "-", ".", "-").Replace(match[1])]; own != "" && own != match[2] {
+				others = append(others, fmt.Sprintf("%s %s instead of your %s", match[1], match[2], own))
+			}
+		}
+	}
+	return strings.Join(slices.Concat(c.CondaPackages(), c.Pins, others), ", ")
+}
+
+// HasFiles reports whether the job needs more than Python itself.
+func (c *Choice) HasFiles() bool { return len(c.Pins)+len(c.Wheels) > 0 }
 
 // Write stores RequirementsFile and the wheels in a folder. It creates the folder only if there are any.
 func (c *Choice) Write(dir string) error {

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"testing"
 
+	"idlegrid/jobs/environment"
 	"idlegrid/jobs/testenv"
 )
 
@@ -31,7 +32,8 @@ func put(t *testing.T, name, text string) {
 	}
 }
 
-// activateVenv makes a venv with some packages the only folder on PATH, and changes to an empty project.
+// activateVenv makes a venv with some packages the only folder on PATH, and changes to a project. Its folder "source" is
+// an editable install.
 func activateVenv(t *testing.T) {
 	dir := t.TempDir()
 	const create = "import sys, venv; assert sys.version_info >= (3, 11); venv.create(sys.argv[1], symlinks=True); print(*sys.version_info[:2], sep='.')"
@@ -46,6 +48,7 @@ func activateVenv(t *testing.T) {
 		{name: "openpyxl", files: "openpyxl.py"},
 		{name: "ours", files: "ours/__init__.py ours/rates.csv", requires: "public @ https://user:password@example.com/public.zip"},
 		{name: "ours_compiled", files: "ours_compiled/__init__.py ours_compiled/fast.so"},
+		{name: "ours_undeclared", files: "undeclared.py"},
 		{name: "built", files: "built.py", requires: "draft", origin: `{"url": "file:///built", "dir_info": {"editable": false}}`},
 		{name: "draft", origin: `{"url": "file://` + source + `", "dir_info": {"editable": true}}`},
 	} {
@@ -58,14 +61,18 @@ func activateVenv(t *testing.T) {
 		put(t, info+"/direct_url.json", p.origin)
 		put(t, info+"/METADATA", strings.TrimSuffix("Metadata-Version: 2.1\nName: "+p.name+"\nVersion: 1.0\nRequires-Dist: "+p.requires, "Requires-Dist: "))
 	}
+	put(t, site+"/undeclared.py", mustNotRun+"import ours")
 	put(t, site+"/draft.pth", source+"\nimport sys; print('start-up text', end='')\n")
-	for _, name := range []string{"draft/__init__.py", "draft/table.csv", "draft/.env", "notes.txt", "loose.py"} {
+	for _, name := range []string{"draft/__init__.py", "draft/table.csv", "draft/.env", "draft/venv/pyvenv.cfg", "notes.txt", "loose.py"} {
 		put(t, filepath.Join(source, name), mustNotRun+"import public")
 	}
 	t.Setenv("PATH", filepath.Join(dir, "bin"))
 	t.Setenv("PYTHONPATH", "")
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	t.Chdir(t.TempDir())
+	if err := os.Symlink(source, "source"); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // refuseOurs stands for conda-forge.
@@ -83,7 +90,8 @@ func TestDiscovery(t *testing.T) {
 	put(t, "lib.py", mustNotRun+"if __name__ == '__main__':\n  import pandas")
 	put(t, "csv.py", mustNotRun)
 	put(t, "sub/public.py", mustNotRun)
-	script := Sources{Scripts: []string{"main.py"}, Imports: []string{"lib.py"}}
+	withImport := func(file string) Sources { return Sources{Scripts: []string{"main.py"}, Imports: []string{file}} }
+	script := withImport("lib.py")
 	for _, c := range []struct {
 		sources          Sources
 		code, want, note string
@@ -96,6 +104,11 @@ func TestDiscovery(t *testing.T) {
 		{script, "import ours", "[public==1.0][ours/__init__.py ours/rates.csv]", "your copy of ours, because conda-forge lacks it"},
 		{script, "import draft", "[public==1.0][draft/__init__.py draft/table.csv]", "editable install"},
 		{script, "import built", "[public==1.0][built.py][draft/__init__.py draft/table.csv]", "not installed from a package index"},
+		{script, "import undeclared", "[public==1.0][ours/__init__.py ours/rates.csv][undeclared.py]", "your copy of ours,"},
+		{script, "importlib.import_module('public'); print('pandas')", "[public==1.0]", ""},
+		{withImport("source/draft/__init__.py"), "sys.path.append('source'); import draft", "[public==1.0]", ""},
+		{withImport("sub/public.py"), "sys.path.insert(0, 'sub'); import public", "[]", ""},
+		{withImport("sub/public.py"), "sys.path.insert(0, '.'); import sub.public, public", "[public==1.0]", ""},
 		{script, "import loose", "[public==1.0]", "warning: the units will not have the module loose"},
 		{script, "import ours_compiled", "no channel has ours-compiled", ""},
 		{script, "def (", "main.py, line 2: invalid syntax", ""},
@@ -137,6 +150,14 @@ func TestWheelsAreReproducibleAndHaveNoLogins(t *testing.T) {
 		if data, err := fs.ReadFile(archive, f.Name); err != nil || bytes.Contains(data, []byte("password")) || f.Modified.Year() != 1980 {
 			t.Errorf("%s of %s: %q, %v", f.Name, f.Modified, data, err)
 		}
+	}
+}
+
+func TestOtherVersionsOfDependenciesAreNamed(t *testing.T) {
+	c := &Choice{Python: "3.12", Pins: []string{"a==1"}, Unpinned: map[string]string{"b-c": "1.0", "d": "3"}}
+	c.solved = []environment.Package{{Name: "a-1-0.conda"}, {Name: "b_c-2.0-py_0.conda"}, {Name: "d-3-0.tar.bz2"}}
+	if want := "python=3.12, a==1, b_c 2.0 instead of your 1.0"; c.String() != want {
+		t.Errorf("got %s, want %s", c, want)
 	}
 }
 

@@ -17,7 +17,7 @@ type Kind int
 // The kinds.
 const (
 	Text     Kind = iota // nothing suggests a path
-	Possible             // it is shaped like a file's path, but its first folder does not exist or it has an escape sequence
+	Possible             // it is shaped like a path, but its first folder does not exist or it has an escape sequence
 	Outside              // it is an absolute path, or starts in a parent folder
 	New                  // its first folder exists, so it may name an output
 	Existing             // it names or matches a file or folder
@@ -51,7 +51,7 @@ func Classify(folder fs.FS, text string) Kind {
 	case !hasFolder:
 	case isFolder && !isEscaped:
 		return New
-	case HasExtension(text) && (isFolder || !isEscaped):
+	case isFolder && HasExtension(text), !isEscaped && (HasExtension(text) || strings.Contains(text, `\`)):
 		return Possible
 	}
 	return Text
@@ -116,7 +116,10 @@ func namesIn(folder fs.FS, dir, element string) (names []string, err error) {
 	entries, err := fs.ReadDir(folder, path.Clean(dir))
 	pattern := strings.ToLower(strings.ReplaceAll(element, "[", `\[`))
 	for _, e := range entries {
-		isMatch, _ := path.Match(pattern, strings.ToLower(e.Name())) // Without brackets, every pattern is valid.
+		isMatch, _ := path.Match(pattern, strings.ToLower(e.Name()))                             // Without brackets, every pattern is valid.
+		if stem, anyExtension := strings.CutSuffix(pattern, "*.*"); anyExtension && !e.IsDir() { // That includes none.
+			isMatch, _ = path.Match(stem+"*", strings.ToLower(e.Name()))
+		}
 		if isMatch && (element[0] == '.' || e.Name()[0] != '.' && !hasHiddenAttribute(e)) {
 			names = append(names, e.Name())
 		}

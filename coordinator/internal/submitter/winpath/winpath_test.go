@@ -8,15 +8,15 @@ import (
 	"testing/fstest"
 )
 
-var folder = fstest.MapFS{"data/a.csv": {}, "data/B.CSV": {}, "data/[1].txt": {}, "data/.hidden.csv": {}, "data/d/x.csv": {}, ".git/a.csv": {}}
+var folder = fstest.MapFS{"data/a.csv": {}, "data/B.CSV": {}, "data/[1].txt": {}, "data/.hidden.csv": {}, "data/d/x.csv": {}, ".git/a.csv": {}, "data/d/y": {}}
 
 func TestClassify(t *testing.T) {
 	for want, texts := range map[Kind]string{
 		Existing: `data\a.csv .\data\ data\*.csv data\?.csv data\d data/d\x.csv data\[1].txt *\a.csv`,
 		New:      `data\new.csv data\run1 data\t1\b.csv .\new data\*.png`,
-		Possible: `new\a.csv data\t#.csv`,
+		Possible: `new\a.csv data\t#.csv CORP\name`,
 		Outside:  `D:\data c:/a \\server\share\a ..\a ..\..\*.csv`,
-		Text:     `\d+ data\d+ data\.csv data\. data\.* data\n .\S+ .*\.csv \\ \\d+\\. CORP\name a:\s+ https://host/a.csv?x word`,
+		Text:     `\d+ data\d+ data\.csv data\. data\.* data\n .\S+ .*\.csv \\ \\d+\\. a:\s+ https://host/a.csv?x word`,
 	} {
 		for text := range strings.FieldsSeq(texts) {
 			if got := Classify(folder, text); got != want {
@@ -29,7 +29,7 @@ func TestClassify(t *testing.T) {
 func TestGlob(t *testing.T) {
 	for pattern, want := range map[string]string{
 		`data\*.csv`: "data/B.CSV data/a.csv", `.\*\a.csv`: "./data/a.csv", `data\[1]*`: "data/[1].txt", `data\*\`: "data/d/",
-		`data\.*`: "data/.hidden.csv", `none\*`: "", `..\*`: "", `\*`: "",
+		`data\.*`: "data/.hidden.csv", `data\d\*.*`: "data/d/x.csv data/d/y", `none\*`: "", `..\*`: "", `\*`: "",
 	} {
 		if got, err := Glob(folder, pattern); err != nil || strings.Join(got, " ") != want {
 			t.Errorf("%s matches %q (%v), want %q", pattern, got, err, want)
