@@ -106,8 +106,7 @@ class Executor(concurrent.futures.Executor):
         policy = Policy(trust_results, local, replace_files, max_workers)
         self._scheduler = Scheduler(self._server, self._environment, self._progress, self._sent, self._preparer.unsent, policy)
         _schedulers[self._scheduler] = os.getpid()
-        self._close = weakref.finalize(self, self._scheduler.close)
-        self._close.atexit = False
+        weakref.finalize(self, self._scheduler.close).atexit = False
 
     def submit(self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
         """Queue fn(*args, **kwargs). The future stays pending, and can be cancelled, until its outcome arrives."""
@@ -146,7 +145,7 @@ class Executor(concurrent.futures.Executor):
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         """Refuse further calls. cancel_futures, and Ctrl-C while waiting, also stop the running ones, except those of named maps."""
-        self._close()
+        self._scheduler.close()
         _finish(self._scheduler, wait, cancel_futures)
 
     def __call__(self, graph: object, keys: object, **arguments: Any) -> Any:

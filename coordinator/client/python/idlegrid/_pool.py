@@ -134,7 +134,6 @@ class Pool:
         with self._changed:
             self._closed = self._terminated = True
             self._changed.notify_all()
-        self._executor._scheduler.close()  # shutdown uses a finalizer for this, which may do nothing at exit.
         in_callback = threading.current_thread() is self._executor._scheduler._thread
         self._executor.shutdown(wait=not in_callback, cancel_futures=True)
 

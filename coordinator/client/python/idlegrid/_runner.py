@@ -79,6 +79,7 @@ class Functions:
         self.digests: dict[str, str] | None = None  # of the modules' attributes before the first call
         self._workspace = workspace
         self._loaded: dict[str, Any] = {}
+        self._initialized: dict[str, list[type]] = {}  # by function: the script's classes, which its initializer may have changed
         self._state_key, self._undo = "", contextlib.ExitStack()
         self._settings: tuple[tuple[str, bytes], ...] = ()  # All calls of a unit have the same.
 
@@ -93,13 +94,26 @@ class Functions:
             if self.digests is None:
                 self.digests = digest_attributes(state["modules"])
         if key not in self._loaded:
-            function, initializer = self._load(key)
+            with self._workspace.find(key).open("rb") as file:
+                unpickler: Any = Unpickler(file, self._workspace, {})
+                function, initializer = unpickler.load()
             if not self._loaded:  # The function's imports go first, as they usually do in the caller.
                 apply_settings(self._settings)
             if initializer is not None:
                 initializer()
+                parts = unpickler.memo.copy().values()
+                self._initialized[key] = [part for part in parts if issubclass(type(part), type) and part.__module__ == "__main__"]
             self._loaded[key] = function
         return self._loaded[key]
+
+    def load_arguments(self, key: str, pickled: bytes) -> Any:
+        """An instance of a script's class brings the caller's attributes of that class, which must not undo the initializer."""
+        before = [(cls, name, value) for cls in self._initialized.get(key, ()) for name, value in vars(cls).items()]
+        arguments = Unpickler(io.BytesIO(pickled), self._workspace, {}).load()
+        for cls, name, value in before:
+            if vars(cls).get(name) is not value:
+                setattr(cls, name, value)
+        return arguments
 
     def _load(self, key: str) -> Any:
         return load_value(key, 0, self._workspace, {})
@@ -143,7 +157,7 @@ def run_unit(unit: Path, positions: int) -> None:
             started = time.monotonic()
             try:
                 function = functions.prepare(*keys)
-                args, kwargs = Unpickler(io.BytesIO(arguments), workspace, {}).load()
+                args, kwargs = functions.load_arguments(keys[0], arguments)
                 _register_joblib_backend()
                 seed_generators(seeds, index)
                 if position == 0:  # Loading the first call imports its packages.

@@ -54,6 +54,28 @@ if __name__ == "__main__":
     with Pool(1, start, (10,)) as pool:
         print(pool.map(scale, [1]), pool.starmap(scale, [(2, 2)]), list(pool.imap(scale, iter([3]))), pool.apply(scale, [4]), factor)
 """
+CLASS_SCRIPT = """
+import dataclasses, enum
+
+class Kind(enum.Enum):
+    FIXED = 100
+
+@dataclasses.dataclass
+class Loan:
+    kind: Kind
+    rate, fees = 0, []
+
+def start(rate):
+    Loan.rate = rate
+    Loan.fees.append(1)
+
+def cost(loan):
+    return loan.kind.value * loan.rate + sum(loan.fees)
+
+if __name__ == "__main__":
+    with Pool(1, start, (8,)) as pool:
+        print(pool.map(cost, [Loan(Kind.FIXED), Loan(Kind.FIXED)]))
+"""
 UNJOINED_SCRIPT = """
 import atexit, time, weakref
 if __name__ == "__main__":
@@ -220,6 +242,9 @@ class Cases:
 
     def test_an_initializer_sets_globals_of_the_script(self):
         self.assertEqual(self.run_script(INITIALIZING_SCRIPT).stdout, "[11] [23] [31] 41 None\n")
+
+    def test_arguments_do_not_reset_a_class_that_the_initializer_changed(self):
+        self.assertEqual(self.run_script(CLASS_SCRIPT).stdout, "[801, 801]\n")
 
     def test_a_script_ends_without_waiting(self):
         ran = self.run_script(UNJOINED_SCRIPT)
