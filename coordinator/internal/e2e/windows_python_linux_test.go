@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// TestWindowsExecutor uses the Python package in Windows Python, with Linux agents.
-func TestWindowsExecutor(t *testing.T) {
+// TestWindowsSubmitter uses the Python package and one-line jobs on Windows, with Linux agents. They share the laptop, which is slow to set up.
+func TestWindowsSubmitter(t *testing.T) {
 	w := newWineLaptop(t, "pandas", "joblib")
 	w.runFirstPythonExample()
 
@@ -28,6 +28,7 @@ func TestWindowsExecutor(t *testing.T) {
 	if live := w.liveJobs(); len(live) > 0 {
 		t.Errorf("jobs after forget: %+v", live)
 	}
+	w.submitFromShells()
 }
 
 // TestWindowsPythonPackage runs the package's own tests in Windows Python. Their units run there too.

@@ -82,19 +82,24 @@ func (w wineLaptop) submitWindowsPaths() {
 	w.inCmd(`gridctl parallel --dry-run --input "my data" python3 count.py ::: 1`, "with a backslash", "in another letter case")
 }
 
-// submitFromWindowsVenv runs the manual's line for Windows, which is also valid in cmd.exe, with pandas and a private package.
+// submitFromWindowsVenv runs the manual's line for Windows, which is also valid in cmd.exe, with pandas and private packages.
 func (w wineLaptop) submitFromWindowsVenv() {
 	w.inCmd("python -m venv --system-site-packages --without-pip .venv")
 	site := w.path("project/.venv/Lib/site-packages")
 	w.put(site+"/rates.py", "DIGITS = 1\n")
 	w.put(site+"/office_rates-1.0.dist-info/METADATA", "Metadata-Version: 2.1\nName: office-rates\nVersion: 1.0\n")
 	w.put(site+"/office_rates-1.0.dist-info/RECORD", "rates.py,,\n")
-	w.put(w.path("project", "mean.py"), "import sys, pandas, rates\nprint(pandas.read_csv(sys.argv[1]).delay.mean().round(rates.DIGITS))\n")
+	w.put(site+"/draft.pth", `T:\source`)
+	w.put(site+"/draft-1.0.dist-info/METADATA", "Metadata-Version: 2.1\nName: draft\nVersion: 1.0\n")
+	w.put(site+"/draft-1.0.dist-info/direct_url.json", `{"url": "file:///T:/source", "dir_info": {"editable": true}}`)
+	w.put(w.path("source", "draft", "__init__.py"), "")
+	w.put(w.path("source", "draft", "hidden.csv"), "")
+	w.inCmd(`attrib +h T:\source\draft\hidden.csv`)
+	w.put(w.path("project", "mean.py"), "import sys, draft, pandas, rates\nprint(pandas.read_csv(sys.argv[1]).delay.mean().round(rates.DIGITS))\n")
 	w.copyFolder(filepath.Join(examples, "delays", "data"), w.path("project", "data"))
-	w.inCmd("call .venv\\Scripts\\activate.bat\n"+w.findInManual("deploy/docs/submit.md", "```powershell\n(gridctl parallel .*)"), "pandas==", "your copy of office-rates")
+	w.inCmd("call .venv\\Scripts\\activate.bat\n"+w.findInManual("deploy/docs/submit.md", "```powershell\n(gridctl parallel .*)"),
+		"pandas==", "your copy of office-rates", "sending 15 files")
 	if table := w.takeTable(); !strings.Contains(table, "0,data/ATL.csv,accepted,,7.8") {
 		w.t.Errorf("the table from a Windows venv:\n%s", table)
 	}
 }
-
-func TestWindowsShells(t *testing.T) { newWineLaptop(t, "pandas").submitFromShells() }

@@ -7,6 +7,8 @@ import importlib.metadata
 import json
 import os
 import re
+import stat
+import sys
 import urllib.parse
 import urllib.request
 import zipfile
@@ -114,7 +116,15 @@ def editable_distribution(top: str, location: Path, search_path: tuple[str, ...]
 def package_files(folder: Path) -> Iterator[Path]:
     """Yield the modules and data below a package's folder, without hidden files, links, venvs and compiled code."""
     for parent, subfolders, names in os.walk(folder):
-        subfolders[:] = sorted(name for name in subfolders if not name.startswith(".") and name != "__pycache__"
+        subfolders[:] = sorted(name for name in subfolders if not _is_hidden_or_link(Path(parent, name)) and name != "__pycache__"
                                and not os.path.exists(os.path.join(parent, name, "pyvenv.cfg")))
-        paths = (Path(parent, name) for name in sorted(names) if not name.startswith(".") and not _COMPILED.search(name))
-        yield from (path for path in paths if path.is_file() and not path.is_symlink())
+        paths = (Path(parent, name) for name in sorted(names) if not _COMPILED.search(name))
+        yield from (path for path in paths if path.is_file() and not _is_hidden_or_link(path))
+
+
+def _is_hidden_or_link(path: Path) -> bool:
+    if sys.platform == "win32":
+        status = path.lstat()
+        if status.st_file_attributes & stat.FILE_ATTRIBUTE_HIDDEN or status.st_reparse_tag == stat.IO_REPARSE_TAG_MOUNT_POINT:  # a junction
+            return True
+    return path.name.startswith(".") or path.is_symlink()
