@@ -79,7 +79,8 @@ func (w wineLaptop) submitWindowsPaths() {
 	w.inCmd(`dir /b /s "my data" | gridctl parallel --tag python3 %CD%\mean.py`, "sending 2 files", "./my data/März.CSV\t4.0")
 	w.put(w.path("project", "my data", "~$lock.csv"), "")
 	w.inCmd(`attrib +h "my data\~$lock.csv"`+"\n"+`gridctl parallel --tag grep -cP "^\d+$" ::: "my data\*.csv"`, "sending 1 file", "März.CSV\t1")
-	w.inCmd(`gridctl parallel --dry-run --input "my data" python3 count.py ::: 1`, "with a backslash", "in another letter case")
+	w.inCmd(`gridctl parallel --dry-run --input "my data" python3 count.py ::: 1`, "with a backslash", "in another letter case",
+		"can read: my data/~$lock.csv")
 }
 
 // submitFromWindowsVenv runs the manual's line for Windows, which is also valid in cmd.exe, with pandas and private packages.

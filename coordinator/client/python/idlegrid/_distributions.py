@@ -4,6 +4,7 @@ import base64
 import functools
 import hashlib
 import importlib.metadata
+import itertools
 import json
 import os
 import re
@@ -113,18 +114,32 @@ def editable_distribution(top: str, location: Path, search_path: tuple[str, ...]
     return next(iter(in_project), None)
 
 
-def package_files(folder: Path) -> Iterator[Path]:
-    """Yield the modules and data below a package's folder, without hidden files, links, venvs and compiled code."""
+def package_files(folder: Path) -> tuple[list[Path], list[Path]]:
+    """Return the modules and data below a package's folder, without hidden files, venvs and compiled code.
+
+    The second list has the links. They may lead anywhere, so they are not followed.
+    """
+    files, links = [], []
     for parent, subfolders, names in os.walk(folder):
-        subfolders[:] = sorted(name for name in subfolders if not _is_hidden_or_link(Path(parent, name)) and name != "__pycache__"
-                               and not os.path.exists(os.path.join(parent, name, "pyvenv.cfg")))
-        paths = (Path(parent, name) for name in sorted(names) if not _COMPILED.search(name))
-        yield from (path for path in paths if path.is_file() and not _is_hidden_or_link(path))
+        paths = [Path(parent, name) for name in sorted(names + subfolders) if name != "__pycache__"]
+        subfolders.clear()
+        for path in itertools.filterfalse(_is_hidden, paths):
+            if _is_link(path):
+                links.append(path)
+            elif path.is_dir() and not os.path.exists(path / "pyvenv.cfg"):
+                subfolders.append(path.name)
+            elif path.is_file() and not _COMPILED.search(path.name):
+                files.append(path)
+    return files, links
 
 
-def _is_hidden_or_link(path: Path) -> bool:
-    if sys.platform == "win32":
-        status = path.lstat()
-        if status.st_file_attributes & stat.FILE_ATTRIBUTE_HIDDEN or status.st_reparse_tag == stat.IO_REPARSE_TAG_MOUNT_POINT:  # a junction
-            return True
-    return path.name.startswith(".") or path.is_symlink()
+def _is_hidden(path: Path) -> bool:
+    if sys.platform == "win32" and path.lstat().st_file_attributes & stat.FILE_ATTRIBUTE_HIDDEN:
+        return True
+    return path.name.startswith(".")
+
+
+def _is_link(path: Path) -> bool:
+    if sys.platform == "win32" and path.lstat().st_reparse_tag == stat.IO_REPARSE_TAG_MOUNT_POINT:  # a junction
+        return True
+    return path.is_symlink()

@@ -1,6 +1,7 @@
 """Keeps the packages of an executor's jobs, and has gridctl check them and the other settings."""
 
 import contextlib
+import functools
 import importlib.metadata
 import json
 import platform
@@ -15,8 +16,8 @@ from types import ModuleType
 
 from ._distributions import write_archive
 from ._errors import GridError
-from ._imports import distributions_of
-from ._packages import DATA_PACKAGES, PackageChooser, Unavailable, project_of, project_of_package
+from ._imports import distributions_of, find_dependencies
+from ._packages import DATA_PACKAGES, PackageChooser, Unavailable, project_of, project_of_package, required_by
 from ._recent import RecentEnvironments
 from ._runner import PACKAGES
 from ._server import Event, Server, error_of
@@ -60,6 +61,7 @@ class Environment:
         self._chooser = PackageChooser(notify, _COMPILED_HINT, from_wheels, skipped)
         self._distributions: set[str] = set()
         self._imported: set[str] = set()
+        self._checked_modules: set[str] = set()
         self._lock = threading.Lock()
         checked, _ = self._check(settings, set())
         self.timeout: float = checked["timeout_seconds"]
@@ -74,17 +76,33 @@ class Environment:
         # The files that each job's folder needs: the requirements, their lock file, the wheels and the copied distributions.
         self.files: dict[str, Path] = {}
 
-    def require(self, distributions: set[str]) -> None:
-        """Add distributions, or raise an error that names one which the PCs cannot get."""
+    def require(self, distributions: set[str], modules: set[str], approve: Callable[[set[str]], None]) -> None:
+        """Add the distributions that some modules need, or raise an error that names one which the PCs cannot get.
+
+        approve gets the distributions that are about to be sent from this machine's disk, and may raise an error to prevent that.
+        """
         with self._lock:
             wanted = self._distributions | distributions | {"cloudpickle"}
             imported = imported_modules()
-            if (wanted, imported) == (self._distributions, self._imported):
-                return
-            self._chooser.choose(wanted, imported, self._copied, self._install)
-            self._distributions, self._imported = wanted, imported
+            if (wanted, imported) != (self._distributions, self._imported):
+                self._chooser.choose(wanted, imported, self._copied, functools.partial(self._install, approve))
+                self._distributions, self._imported = wanted, imported
+            if self._copied and not modules <= self._checked_modules:
+                self._checked_modules |= modules
+                self._warn_of_undeclared(modules)
 
-    def _install(self, pins: set[str], copied: set[str]) -> None:
+    def _warn_of_undeclared(self, modules: set[str]) -> None:
+        """Adding these packages instead could fail, or send private ones, for calls that work without them."""
+        try:
+            imported = find_dependencies(modules, followed=self._copied).distributions
+        except GridError as error:
+            return self._notify(f"warning: cannot check the imports of your copied packages: {error}")
+        provided = required_by({project_of_package(project_of(pin)) for pin in self._pins} | self._copied, set())
+        if missing := sorted(imported - provided - self._chooser.skipped):
+            self._notify(f"warning: the PCs will not have {', '.join(missing)}, which your copied packages import but do not require\n"
+                         "hint: if the calls need such a package, import it inside their function")
+
+    def _install(self, approve: Callable[[set[str]], None], pins: set[str], copied: set[str]) -> None:
         """Switch to an environment with these packages and the earlier ones, unless the current one has them."""
         pins = pins | {pin for pin in self._pins if project_of(pin) not in copied}
         if self.files and pins <= self._pins and copied == self._copied:
@@ -94,6 +112,7 @@ class Environment:
             with contextlib.suppress(GridError):  # One of its other packages is no longer available, so use only the needed ones.
                 files, pins = self._check(self.settings, larger)[1], larger
         files = files or self._check(self.settings, pins)[1]
+        approve(copied - self._copied)
         for name in copied:
             files[f"{PACKAGES}/{name}.zip"] = archive = files["requirements.txt"].with_name(name + ".zip")
             write_archive(name, archive)

@@ -179,7 +179,7 @@ class Executor(concurrent.futures.Executor):
     def _admit(self, function: Function, ask: bool = True) -> None:
         """Check that a function's files may be sent, and that its packages exist."""
         self._sent.add(function, ask)
-        self._environment.require(function.distributions)
+        self._environment.require(function.distributions, set(function.references.modules), lambda names: self._sent.add_packages(names, ask))
 
     def _submit(self, pickler: CallPickler, fn: Callable[..., T], arguments: Pickled, timed_as: object, snapshot: Snapshot) -> Future[T]:
         [call] = self._preparer.prepare(pickler, fn, [arguments], snapshot, name_of(timed_as))

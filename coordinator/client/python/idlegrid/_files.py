@@ -5,6 +5,7 @@ import filecmp
 import gc
 import glob
 import hashlib
+import itertools
 import os
 import stat
 import sys
@@ -132,6 +133,12 @@ def _may_be_file_key(key: object) -> bool:
     return not isinstance(key, str) or looks_like_path(key)
 
 
+def _visible_matches(pattern: str) -> list[str]:
+    """Expand a glob. Its wildcards skip the files that Windows hides, as they skip names that start with a dot."""
+    fixed = Path(*itertools.takewhile(lambda part: "*" not in part and "?" not in part, Path(pattern).parts))
+    return [name for name in glob.glob(pattern, recursive=True) if not _has_hidden_attribute(Path(name), fixed)]
+
+
 def expand(patterns: Iterable[PathLike], option: str, empty_folders: bool = False) -> list[Path]:
     """Return the files that an option's names, folders and globs stand for. Folders leave out hidden files.
 
@@ -139,10 +146,9 @@ def expand(patterns: Iterable[PathLike], option: str, empty_folders: bool = Fals
     """
     found: list[str] = []
     for pattern in (os.fspath(pattern) for pattern in patterns):
-        matches = [pattern] if os.path.exists(pattern) else glob.glob(pattern, recursive=True)
+        matches = [pattern] if os.path.exists(pattern) else _visible_matches(pattern)
         for folder in list(filter(os.path.isdir, matches)):
-            below = glob.glob(os.path.join(glob.escape(folder), "**"), recursive=True)
-            matches += (name for name in below if not _has_hidden_attribute(Path(name), Path(folder)))
+            matches += _visible_matches(os.path.join(glob.escape(folder), "**"))
         files = list(filter(os.path.isfile, matches))
         if not files and empty_folders:
             files = list(filter(os.path.isdir, matches))

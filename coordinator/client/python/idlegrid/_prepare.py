@@ -140,7 +140,9 @@ class Preparer:
             # In the current folder, inputs= can choose a package's data.
             if path.name == "__init__.py" and (distribution or path.parent.parent != Path.cwd().resolve()):
                 may_send = distribution or self._settings.access.locate(path.parent, hidden=True)
-                for file in package_files(path.parent):
+                files, links = package_files(path.parent)
+                lacks += [Lack(str(link), f"a link in the package {module}", "replace it by a copy") for link in links if link.suffix != ".py"]
+                for file in files:
                     name = f"{module}/{file.relative_to(path.parent).as_posix()}"
                     if may_send:
                         found.append(self._values.put_file(file, name))

@@ -24,6 +24,7 @@ _OPTIONAL_IN_PANDAS = {
     "openpyxl": "read_excel to_excel ExcelFile ExcelWriter", "xlrd": "read_excel ExcelFile", "xlsxwriter": "to_excel ExcelWriter",
     "matplotlib": "plot hist boxplot",
 }
+_CODE_SUFFIXES = (".py", ".pyi", ".typed")
 _WHEEL = b"Wheel-Version: 1.0\nGenerator: idlegrid\nRoot-Is-Purelib: true\nTag: py3-none-any\n"
 
 Files = dict[str, Path]  # by their names below site-packages
@@ -99,10 +100,25 @@ def _editable_installs(needed: Dependencies, sent: set[Path]) -> dict[str, Files
             files = installs.setdefault(normalize(distribution.name), {})
             files[name] = path
             if path.name == "__init__.py":
-                files.update({f"{top}/{file.relative_to(path.parent).as_posix()}": file for file in package_files(path.parent)})
+                members, links = package_files(path.parent)
+                files.update({f"{top}/{file.relative_to(path.parent).as_posix()}": file for file in members})
+                if links:
+                    _send(note=f"warning: the units will not have the links in the package {top}, such as {links[0]}; replace them by copies")
         else:
             _send(note=f"warning: the units will not have the module {top} ({path}); install it with pip but without -e, or copy it here")
     return installs
+
+
+def _warn_of_unsent_data(request: dict[str, Any]) -> None:
+    """An editable install that the scripts import from the job's folder is sent as local modules, so the user chooses its data."""
+    sent = set(map(Path, request.get("inputs", [])))
+    for path in map(Path, request.get("imports", [])):
+        is_top = path.name == "__init__.py" and not (path.parent.parent / path.name).exists()
+        if is_top and editable_distribution(path.parent.name, path.resolve(), tuple(sys.path)):
+            files, links = package_files(path.parent)
+            if data := [file for file in files + links if file.is_file() and file.suffix not in _CODE_SUFFIXES and file not in sent]:
+                _send(note=f"warning: the units will not have the data of the package {path.parent.name}, such as {data[0].as_posix()}; "
+                           "if they need it, send it with --input")
 
 
 def _write_wheel(project: str, files: Files, folder: Path) -> dict[str, object]:
@@ -144,7 +160,8 @@ def _choose(request: dict[str, Any], imported: set[str], followed: set[str]) -> 
 
 def main() -> None:
     try:
-        _choose(request := _receive(), _imported_modules(request), set())
+        _warn_of_unsent_data(request := _receive())
+        _choose(request, _imported_modules(request), set())
     except SyntaxError as error:
         _send(error=f"{error.filename}, line {error.lineno}: {error.msg}")
     except (GridError, OSError) as error:

@@ -1,5 +1,6 @@
 """Says which files and variables leave this computer. gridctl chooses the words, as it does for its own jobs."""
 
+import importlib.metadata
 import json
 import os
 import posixpath
@@ -9,6 +10,7 @@ from pathlib import Path
 from typing import NamedTuple, TypedDict
 
 from ._calls import Function
+from ._distributions import installed_files
 from ._errors import GridError
 from ._files import OUTSIDE_FOLDER, Attachment, PathLike
 from ._progress import Progress, open_keyboard
@@ -67,6 +69,16 @@ class Sent:
             if (folder, file.name) not in files:
                 files[folder, file.name] = self._files.get((folder, file.name)) or _File(
                     path=_shown_name(file.name), bytes=file.size, reason=reason, named=os.path.abspath(file.name) in self._named)
+        self._record(files, ask)
+
+    def add_packages(self, distributions: Iterable[str], ask: bool) -> None:
+        """Like add, for the files of installed packages."""
+        files = {(name, member): _File(path=member, bytes=path.stat().st_size, reason=f"in your installed package {name}", named=False)
+                 for name in sorted(distributions) for member, path in installed_files(importlib.metadata.distribution(name)).items()}
+        if files and not self._destination.local:
+            self._record(files, ask)
+
+    def _record(self, files: _Files, ask: bool) -> None:
         if ask and self._server.supports("describe"):
             self._confirm(files)
         with self._lock:

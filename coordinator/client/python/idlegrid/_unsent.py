@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from ._attach import Lack
+from ._attach import USE_SLASHES, Lack
 from ._calls import Call, Function
 from ._errors import GridError
 from ._files import OUTSIDE_FOLDER, Attachment, files_in
@@ -178,6 +178,7 @@ def _lack_of(missing: dict[str, str]) -> Lack:
         "variable": Lack("$" + name, reason, "env", name),
         "outside": Lack(name, reason, "pass files outside the current folder as pathlib.Path arguments, with allow="),
         "attribute": Lack(name, reason, "files keep only their contents and executable bit; pass other attributes as arguments"),
+        "spelling": Lack(name, reason, USE_SLASHES),
         "locale": Lack(name, reason, "a PC without that locale uses C"),
         "private": Lack(name, reason, "a PC can report any name, so put a hidden file or a credential into inputs= only if calls do read it"),
     }.get(missing["kind"], Lack(name, reason, "inputs", name))

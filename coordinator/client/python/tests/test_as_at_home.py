@@ -380,6 +380,21 @@ class Libraries(HomeTest):
             self.assertEqual(self.call(self.install(name, origin)), "7")
             self.assertNotIn(name, str(self.grid.requirements[-1]))
 
+    def test_undeclared_imports_of_a_copied_package_are_named(self):
+        self.install("undeclared")
+        f = self.install("copied", '{"url": "file:///src/copied"}')
+        self.write("site-packages/copied/__init__.py", "try: import undeclared\nexcept ImportError: pass")
+        self.call(f)
+        self.assert_shown("will not have undeclared, which your copied packages import")
+
+    @unittest.skipUnless(sys.platform == "linux", "needs links")
+    def test_links_in_a_local_package_are_named(self):
+        self.write("src/linking/__init__.py", "")
+        (self.project / "src/linking/rate.txt").symlink_to("__init__.py")
+        sys.path.append(str(self.project / "src"))
+        self.call(self.script("import linking\ndef f(): return linking.__name__")["f"])
+        self.assert_shown("a link in the package linking")
+
     def test_an_editable_install_brings_its_data_and_version(self):
         source = self.root / "elsewhere"
         for name, text in {

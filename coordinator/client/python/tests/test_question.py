@@ -36,6 +36,22 @@ class Questions(GridTest):
         self.assertEqual(([job.calls for job in self.grid.jobs], self.questions()), ([[1]], 1))
         self.assertRegex(self.stderr.getvalue(), r"(?s)credentials.json.*\[y/N\].*values, and no files")
 
+    def test_the_data_of_a_copied_package_needs_an_answer(self):
+        for name, text in {
+            "/__init__.py": "def f(): return 1", "/token.txt": "", "-1.dist-info/METADATA": "Name: vault\nVersion: 1\n",
+            "-1.dist-info/direct_url.json": '{"url": "file:///vault"}', "-1.dist-info/RECORD": "vault/__init__.py,,\nvault/token.txt,,\n",
+        }.items():
+            self.write("site-packages/vault" + name, text)
+        sys.path.append(str(self.project / "site-packages"))
+        f = self.cell("from vault import f")["f"]
+        with self.executor() as grid:
+            self.assertRaisesRegex(idlegrid.GridError, "not sent, because .*vault/token.txt", grid.submit, f)
+            self.assertEqual(grid.submit(eval, "__import__('importlib.util').util.find_spec('vault') is None").result(), True)
+        self.answer = "y\n"
+        with self.executor() as grid:
+            self.assertEqual(grid.submit(f).result(), 1)
+        self.assertIn("vault/ (2 files)", self.stderr.getvalue())
+
     def test_yes_holds_for_the_same_files_and_readers(self):
         self.answer = "y\n"
         for group, file, questions in [("hr", "a.csv", 1), ("hr", "b.csv", 1), (None, "c.csv", 2), (None, "token.txt", 3)]:

@@ -1,6 +1,7 @@
 package jobfile
 
 import (
+	"os"
 	"path"
 	"regexp"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/coordinator/internal/submitter/unsent"
+	"idlegrid/coordinator/internal/submitter/winpath"
 	"idlegrid/jobs/manifest"
 )
 
@@ -19,10 +21,12 @@ var onePlaceholder = regexp.MustCompile(`^\$\{[^}]*\}$`)
 func (f *File) Sent(build *manifest.Build) sent.Job {
 	m := &f.Spec.Job
 	j := sent.Job{Files: make([]sent.File, 0, len(f.Spec.Inputs)+len(f.Spec.UnitInputs)), Variables: []string{}, Folders: []string{}, Group: f.GroupName()}
-	hasFiles := map[string]bool{}
+	hasFiles, folder := map[string]bool{}, os.DirFS(f.Spec.Dir)
 	for source := range f.Spec.Sources(build) {
 		reason := unique.Make(reasonFor(source)).Value() // A million files may share one.
-		j.Files = append(j.Files, sent.File{Path: source.Path, Bytes: source.Size, Reason: reason, Named: source.Entry == source.Path})
+		file := sent.File{Path: source.Path, Bytes: source.Size, Reason: reason, Named: source.Entry == source.Path}
+		file.MayBePrivate = !file.Named && path.Base(file.Path) != "desktop.ini" && winpath.IsHidden(folder, file.Path) // Explorer writes that file.
+		j.Files = append(j.Files, file)
 		for dir := path.Dir(source.Path); !hasFiles[dir]; dir = path.Dir(dir) {
 			hasFiles[dir] = true
 		}

@@ -79,6 +79,7 @@ func pythonInShebang(script string) string {
 // PythonSources returns the Python code that the units run. spec is the loaded YAML.
 func (j *Job) PythonSources(spec *manifest.Spec) pythonenv.Sources {
 	sources := j.pythonSources
+	sources.Inputs = spec.Inputs
 	for _, name := range spec.Scripts {
 		switch {
 		case !strings.EqualFold(path.Ext(name), ".py") && pythonInShebang(name) == "":

@@ -29,7 +29,8 @@ func TestPythonOfACommand(t *testing.T) {
 		must(t, err)
 		spec, err := manifest.Read(bytes.NewReader(j.YAML), "job.yaml", ".", nil)
 		must(t, err)
-		if got := fmt.Sprint(j.Python, " ", j.PythonSources(spec)); got != want && j.Python+want != "" {
+		s := j.PythonSources(spec)
+		if got := fmt.Sprintf("%s {%s %s %s %s}", j.Python, s.Scripts, s.Imports, s.Modules, s.Code); got != want && j.Python+want != "" {
 			t.Errorf("%s: %s, want %s", command, got, want)
 		}
 		if j, err = Translate([]string{command, ":::", "1"}, nil, Options{Packages: []string{"numpy"}}); err != nil || j.Python != "" {

@@ -65,6 +65,7 @@ type Sources struct {
 	Imports []string `json:"imports,omitempty"` // the files of the local modules that are sent
 	Modules []string `json:"modules,omitempty"` // after -m
 	Code    []string `json:"code,omitempty"`    // after -c
+	Inputs  []string `json:"inputs,omitempty"`  // all files that every unit gets
 }
 
 // Choice is a set of packages that the PCs can install.

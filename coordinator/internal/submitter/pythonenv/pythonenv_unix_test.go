@@ -5,6 +5,7 @@ package pythonenv
 import (
 	"archive/zip"
 	"bytes"
+	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -70,7 +71,7 @@ func activateVenv(t *testing.T) {
 	t.Setenv("PYTHONPATH", "")
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	t.Chdir(t.TempDir())
-	if err := os.Symlink(source, "source"); err != nil {
+	if err := errors.Join(os.Symlink(source, "source"), os.Symlink("../notes.txt", "source/draft/link.txt")); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -102,11 +103,11 @@ func TestDiscovery(t *testing.T) {
 		{script, "import pandas as pd", "[pandas==1.0]", ""},
 		{script, "import pandas as pd; pd.read_excel(f)", "[openpyxl==1.0 pandas==1.0]", ""},
 		{script, "import ours", "[public==1.0][ours/__init__.py ours/rates.csv]", "your copy of ours, because conda-forge lacks it"},
-		{script, "import draft", "[public==1.0][draft/__init__.py draft/table.csv]", "editable install"},
+		{script, "import draft", "[public==1.0][draft/__init__.py draft/table.csv]", "the links in the package draft"},
 		{script, "import built", "[public==1.0][built.py][draft/__init__.py draft/table.csv]", "not installed from a package index"},
 		{script, "import undeclared", "[public==1.0][ours/__init__.py ours/rates.csv][undeclared.py]", "your copy of ours,"},
 		{script, "importlib.import_module('public'); print('pandas')", "[public==1.0]", ""},
-		{withImport("source/draft/__init__.py"), "sys.path.append('source'); import draft", "[public==1.0]", ""},
+		{withImport("source/draft/__init__.py"), "sys.path.append('source'); import draft", "[public==1.0]", "such as source/draft/table.csv"},
 		{withImport("sub/public.py"), "sys.path.insert(0, 'sub'); import public", "[]", ""},
 		{withImport("sub/public.py"), "sys.path.insert(0, '.'); import sub.public, public", "[public==1.0]", ""},
 		{script, "import loose", "[public==1.0]", "warning: the units will not have the module loose"},

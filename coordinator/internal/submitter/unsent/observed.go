@@ -43,6 +43,7 @@ func (r *Review) compare(subject string, o jobs.Observation, isFinal bool) (foun
 			found = append(found, r.observedFile(name, fmt.Sprintf("%s looked for %s, which is here but was not sent", subject, shown[name])))
 		}
 	}
+	found = append(found, r.observedBackslash(subject, o.Missing)...)
 	for _, listing := range o.Listed {
 		if r.mayExamine(listing.Folder) {
 			found = append(found, r.compareListing(subject, listing, isFinal)...)

@@ -43,6 +43,7 @@ func TestObservationIsComparedWithTheFolder(t *testing.T) {
 		{`{"missing": ["a.dat", "a.png"], "opened": 1, "partial": true}`, "a.dat a.png", "a.dat: looked for a.dat, which is here but was not sent"},
 		{`{"missing": ["a.png"], "opened": -1, "partial": true}`, "a.png", ""},
 		{`{"missing": ["a.block-1.txt", "a.block-1.out"]}`, "", "a.block-*.txt: looked for its block as a file, but the block is only its standard input"},
+		{`{"missing": ["..\\secret.txt", "data\\x", "data\\a.csv"]}`, "", `data\a.csv: looked for data\a.csv, which a Linux PC does not find because of its backslash`},
 		{`{"opened": 7, "partial": true}`, "", ""},
 		{`{"missing": "data"}`, "", ""},
 	} {

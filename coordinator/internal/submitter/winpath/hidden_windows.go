@@ -2,8 +2,19 @@ package winpath
 
 import (
 	"io/fs"
+	"path"
 	"syscall"
 )
+
+// IsHidden reports whether Windows hides a file or one of its folders.
+func IsHidden(folder fs.FS, name string) bool {
+	for ; name != "." && fs.ValidPath(name); name = path.Dir(name) {
+		if info, err := fs.Stat(folder, name); err == nil && hasHiddenAttribute(fs.FileInfoToDirEntry(info)) {
+			return true
+		}
+	}
+	return false
+}
 
 func hasHiddenAttribute(e fs.DirEntry) bool {
 	info, err := e.Info()

@@ -88,7 +88,7 @@ class FromWindows(ProjectTest):
             self.write(name, "")
         subprocess.run(["attrib", "+h", r"data\AppData", "/d"], check=True)
         self.enterContext(mock.patch.dict(os.environ, TABLE="salaries.txt"))
-        with idlegrid.Executor(inputs="data") as grid:
+        with idlegrid.Executor(inputs=["data", "data/**/*.*"]) as grid:
             names = grid.submit(self.function("[p.name for p in Path().rglob('*.*')]"), [Path("data"), os.environ]).result()
         self.assertEqual(names, [self.file.name])
         self.assertIn("data/AppData (hidden)", self.stderr.getvalue())
