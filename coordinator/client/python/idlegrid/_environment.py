@@ -95,7 +95,7 @@ class Environment:
         """Adding these packages instead could fail, or send private ones, for calls that work without them."""
         try:
             imported = find_dependencies(modules, followed=self._copied).distributions
-        except GridError as error:
+        except (GridError, OSError, RecursionError) as error:
             return self._notify(f"warning: cannot check the imports of your copied packages: {error}")
         provided = required_by({project_of_package(project_of(pin)) for pin in self._pins} | self._copied, set())
         if missing := sorted(imported - provided - self._chooser.skipped):

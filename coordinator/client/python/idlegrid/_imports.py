@@ -162,6 +162,10 @@ class _ExecutedCode(ast.NodeTransformer):
     def __init__(self, is_main: bool) -> None:
         self._false_conditions = ["TYPE_CHECKING", "typing.TYPE_CHECKING", *([] if is_main else ["__name__ == '__main__'"])]
 
+    def generic_visit(self, node: ast.AST) -> ast.AST:
+        """An expression has no statements, and a long formula would exceed the recursion limit."""
+        return node if isinstance(node, ast.expr) else super().generic_visit(node)
+
     def visit_If(self, node: ast.If) -> ast.AST:
         if ast.unparse(node.test) in self._false_conditions:
             node.body = [ast.Pass()]

@@ -141,7 +141,8 @@ class Preparer:
             if path.name == "__init__.py" and (distribution or path.parent.parent != Path.cwd().resolve()):
                 may_send = distribution or self._settings.access.locate(path.parent, hidden=True)
                 files, links = package_files(path.parent)
-                lacks += [Lack(str(link), f"a link in the package {module}", "replace it by a copy") for link in links if link.suffix != ".py"]
+                imported = {path.parent.parent / name for _, name in needed.files.values()}
+                lacks += [Lack(str(link), f"a link in the package {module}", "replace it by a copy") for link in links if link not in imported]
                 for file in files:
                     name = f"{module}/{file.relative_to(path.parent).as_posix()}"
                     if may_send:

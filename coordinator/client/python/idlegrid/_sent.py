@@ -17,7 +17,7 @@ from ._progress import Progress, open_keyboard
 from ._server import Event, Server
 
 PRIVATE_HINT = ("hint: to keep such a file here, move it or do not pass it or its folder; "
-                "to send it without this warning, name it in inputs=")
+                "to send it without this warning, name it in inputs=, or its package's wheel in wheels=")
 
 
 class _File(TypedDict):
@@ -50,7 +50,7 @@ class Sent:
                  named: Iterable[PathLike], wheels: Iterable[Path]) -> None:
         self._server, self._progress, self._variables, self._destination = server, progress, variables, destination
         self._named = {os.path.abspath(path) for path in named}
-        self._wheels = {(str(wheel.parent), wheel.name): _File(
+        self._packages = {(str(wheel.parent), wheel.name): _File(
             path=wheel.name, bytes=wheel.stat().st_size, reason="matches wheels=", named=os.path.abspath(wheel) in self._named,
         ) for wheel in wheels}
         self._lock = threading.Lock()  # guards changes and copies of _files
@@ -64,7 +64,7 @@ class Sent:
         """Record the files of a function's calls before they are queued. Raise GridError if the user refuses to send them."""
         if self._destination.local:
             return
-        folder, files = str(function.folder), dict(self._wheels)
+        folder, files = str(function.folder), dict(self._packages)
         for file, reason in _with_reasons(function):
             if (folder, file.name) not in files:
                 files[folder, file.name] = self._files.get((folder, file.name)) or _File(
@@ -77,6 +77,7 @@ class Sent:
                  for name in sorted(distributions) for member, path in installed_files(importlib.metadata.distribution(name)).items()}
         if files and not self._destination.local:
             self._record(files, ask)
+            self._packages = self._packages | files  # Later calls send them again, so those must ask if this one has not.
 
     def _record(self, files: _Files, ask: bool) -> None:
         if ask and self._server.supports("describe"):

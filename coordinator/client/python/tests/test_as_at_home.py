@@ -383,14 +383,14 @@ class Libraries(HomeTest):
     def test_undeclared_imports_of_a_copied_package_are_named(self):
         self.install("undeclared")
         f = self.install("copied", '{"url": "file:///src/copied"}')
-        self.write("site-packages/copied/__init__.py", "try: import undeclared\nexcept ImportError: pass")
+        self.write("site-packages/copied/__init__.py", "try: import undeclared\nexcept ImportError: pass\nformula = 1" + "+1" * 600)
         self.call(f)
         self.assert_shown("will not have undeclared, which your copied packages import")
 
     @unittest.skipUnless(sys.platform == "linux", "needs links")
     def test_links_in_a_local_package_are_named(self):
         self.write("src/linking/__init__.py", "")
-        (self.project / "src/linking/rate.txt").symlink_to("__init__.py")
+        (self.project / "src/linking/plugin.py").symlink_to("__init__.py")
         sys.path.append(str(self.project / "src"))
         self.call(self.script("import linking\ndef f(): return linking.__name__")["f"])
         self.assert_shown("a link in the package linking")

@@ -47,6 +47,8 @@ class Questions(GridTest):
         with self.executor() as grid:
             self.assertRaisesRegex(idlegrid.GridError, "not sent, because .*vault/token.txt", grid.submit, f)
             self.assertEqual(grid.submit(eval, "__import__('importlib.util').util.find_spec('vault') is None").result(), True)
+            grid._sent.add_packages(["vault"], ask=False)  # as for a named map that is already on the grid
+            self.assertRaisesRegex(idlegrid.GridError, "not sent, because .*vault/token.txt", grid.submit, abs, 1)
         self.answer = "y\n"
         with self.executor() as grid:
             self.assertEqual(grid.submit(f).result(), 1)

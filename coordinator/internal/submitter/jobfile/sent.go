@@ -25,7 +25,7 @@ func (f *File) Sent(build *manifest.Build) sent.Job {
 	for source := range f.Spec.Sources(build) {
 		reason := unique.Make(reasonFor(source)).Value() // A million files may share one.
 		file := sent.File{Path: source.Path, Bytes: source.Size, Reason: reason, Named: source.Entry == source.Path}
-		file.MayBePrivate = !file.Named && path.Base(file.Path) != "desktop.ini" && winpath.IsHidden(folder, file.Path) // Explorer writes that file.
+		file.MayBePrivate = path.Base(file.Path) != "desktop.ini" && winpath.IsHidden(folder, file.Path) // Explorer writes that file.
 		j.Files = append(j.Files, file)
 		for dir := path.Dir(source.Path); !hasFiles[dir]; dir = path.Dir(dir) {
 			hasFiles[dir] = true

@@ -24,7 +24,7 @@ type File struct {
 	Reason string `json:"reason"` // a phrase such as "matches data/*.csv"
 	// Named is set if the user has written the name of this very file, and not only its folder or a glob.
 	Named bool `json:"named"`
-	// MayBePrivate is set if the file needs the user's consent whatever its name.
+	// MayBePrivate is set if the file looks private for another reason than its name.
 	MayBePrivate bool `json:"-"`
 }
 
@@ -53,7 +53,7 @@ func Describe(j Job) Description {
 	var bytes int64
 	var private, labels []string
 	for _, f := range j.Files {
-		if bytes += f.Bytes; f.MayBePrivate || !f.Named && LooksPrivate(f.Path) {
+		if bytes += f.Bytes; !f.Named && (f.MayBePrivate || LooksPrivate(f.Path)) {
 			private = append(private, fmt.Sprintf("%s (%s)", f.Path, f.Reason))
 		}
 	}
