@@ -33,6 +33,7 @@ type manualCommand struct {
 }
 
 // parseManualPage refuses a fenced block that no test would run, except for set-up commands in an sh block.
+// TestWindowsSubmitter runs the gridctl line of the powershell block.
 func parseManualPage(text string) (manualPage, error) {
 	page := manualPage{files: map[string]string{}}
 	for _, block := range fencedBlock.FindAllStringSubmatch(text, -1) {
@@ -40,7 +41,7 @@ func parseManualPage(text string) (manualPage, error) {
 		switch name := fileNameComment.FindStringSubmatch(body); {
 		case name != nil && page.files[name[1]] == "":
 			page.files[name[1]] = body
-		case name == nil && language == "sh":
+		case name == nil && (language == "sh" || language == "powershell"):
 		case language == "console" && strings.HasPrefix(body, "$ "):
 			commands, err := parseTranscript(body)
 			if err != nil {
