@@ -2,7 +2,6 @@
 
 import atexit
 import functools
-import math
 import mmap
 import multiprocessing
 import operator
@@ -10,7 +9,6 @@ import os
 import pickle
 import sys
 import threading
-import time
 import weakref
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping
@@ -23,7 +21,7 @@ from ._executor import Executor, _backlog_key
 from ._failures import CallFuture, Failures
 from ._pickling import CallPickler, Pickled, References, name_of
 from ._runner_settings import read_settings
-from ._server import INTERRUPT_SECONDS
+from ._windows import wait_steps
 
 S = TypeVar("S")
 T = TypeVar("T")
@@ -167,15 +165,15 @@ class Pool:
 
         is_coming reports whether is_done will hold even in a terminated pool.
         """
-        deadline = math.inf if timeout is None else time.monotonic() + timeout
+        steps = wait_steps(timeout)
         with self._changed:
             while not is_done():
                 if timeout is None and self._terminated and not is_coming():  # multiprocessing would wait forever.
                     raise GridError("the pool was terminated before this result arrived\n"
                                     "hint: read results inside the with block, or end it with close() and join()", "cancelled")
-                if (remaining := deadline - time.monotonic()) <= 0:
+                if (step := next(steps, None)) is None:
                     return False
-                self._changed.wait(min(remaining, INTERRUPT_SECONDS))
+                self._changed.wait_for(is_done, step)
         return True
 
     def _imap(self, func: Callable[[S], T], iterable: Iterable[S], chunksize: int, ordered: bool) -> "IMapIterator[T]":

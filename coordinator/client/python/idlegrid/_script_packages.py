@@ -24,6 +24,8 @@ _OPTIONAL_IN_PANDAS = {
     "openpyxl": "read_excel to_excel ExcelFile ExcelWriter", "xlrd": "read_excel ExcelFile", "xlsxwriter": "to_excel ExcelWriter",
     "matplotlib": "plot hist boxplot",
 }
+# A copy is held in memory, and the folder of an editable install may contain whole data sets.
+MAX_COPY_MIB = 500
 _CODE_SUFFIXES = (".py", ".pyi", ".typed")
 _WHEEL = b"Wheel-Version: 1.0\nGenerator: idlegrid\nRoot-Is-Purelib: true\nTag: py3-none-any\n"
 
@@ -123,6 +125,8 @@ def _warn_of_unsent_data(request: dict[str, Any]) -> None:
 
 def _write_wheel(project: str, files: Files, folder: Path) -> dict[str, object]:
     """Write a wheel, and describe it. Equal contents give an equal file, so that results can be reused."""
+    if sum(path.stat().st_size for path in files.values()) > MAX_COPY_MIB << 20:
+        raise GridError(f"the package {project} has more than {MAX_COPY_MIB} MiB; move its data out, and send that with --input")
     distribution = importlib.metadata.distribution(project)
     stem, contents = file_stem(distribution), {name: path.read_bytes() for name, path in files.items()}
     members, info = contents | dict(metadata_of(distribution)), f"{stem}.dist-info/"

@@ -2,7 +2,6 @@ package parallel
 
 import (
 	"fmt"
-	"io/fs"
 	"path"
 	"path/filepath"
 	"regexp"
@@ -29,26 +28,26 @@ var (
 
 // token is an argument of a command, or the shell syntax between two.
 type token struct {
-	text    string
-	quote   string // around the text
-	word    int    // the position of its word on gridctl's command line
-	isWhole bool   // the text is that whole word, and means no shell syntax
-	isOther bool   // it is white space or an operator
-	role    argv.Role
+	text     string
+	quote    string // around the text
+	word     int    // the position of its word on gridctl's command line
+	isWhole  bool   // the text is that whole word, and means no shell syntax
+	isSyntax bool   // it is white space or an operator
+	role     argv.Role
 }
 
 // tokenize splits the words of a command. With quoteAll, which is -q, none of them is a script.
 func tokenize(words []string, quoteAll bool) (tokens []token) {
 	for i, word := range words {
 		isScript := scriptWord.MatchString(word) || i == 0 && strings.Contains(word, " ")
-		if quoteAll || !isScript || filepath.IsLocal(word) && exists(winpath.ToSlash(word)) {
+		if quoteAll || !isScript || existsInProject(word) {
 			tokens = append(tokens, token{text: word, word: i, isWhole: true})
 			continue
 		}
 		for _, match := range scriptToken.FindAllStringSubmatch(word, -1) {
 			t := token{text: match[1] + match[2] + match[3], word: i}
 			if t.text == "" {
-				t.text, t.isOther = match[0], true
+				t.text, t.isSyntax = match[0], true
 			} else if t.text != match[0] {
 				t.quote = match[0][:1]
 			}
@@ -72,11 +71,11 @@ func assignRoles(tokens []token) {
 	redirection := ""
 	for i := range tokens {
 		switch t := &tokens[i]; {
-		case t.isOther && strings.ContainsAny(t.text, "<>"):
+		case t.isSyntax && strings.ContainsAny(t.text, "<>"):
 			redirection = t.text
-		case t.isOther && strings.ContainsAny(t.text, "|&;()\n"):
+		case t.isSyntax && strings.ContainsAny(t.text, "|&;()\n"):
 			endCommand()
-		case t.isOther:
+		case t.isSyntax:
 		case redirection == ">":
 			t.role, redirection = argv.Output, ""
 		case redirection == "<":
@@ -95,11 +94,11 @@ func (w *windowsLine) convertCommand(words []string) ([]string, error) {
 	}
 	tokens := tokenize(words, w.Quote)
 	converted := w.convertTokens(tokens)
-	if len(tokens) > 0 && tokens[0].text == "py" && !w.exists("py") {
+	if len(tokens) > 0 && tokens[0].text == "py" && !existsInProject("py") {
 		return nil, jobs.WithHint(jobs.Errorf(jobs.Invalid, "the PCs do not have the launcher py"), "activate your environment, and write python")
 	}
 	// In a script, a wildcard may stand for files that an earlier command writes, so the unit's shell expands it.
-	if w.Quote || w.isPOSIXShell() || slices.ContainsFunc(tokens, func(t token) bool { return t.isOther }) {
+	if w.Quote || w.isPOSIXShell() || slices.ContainsFunc(tokens, func(t token) bool { return t.isSyntax }) {
 		for _, t := range tokens {
 			if t.role.MayBeRead() {
 				w.checkCase(t.text)
@@ -142,18 +141,18 @@ func (w *windowsLine) convertTokens(tokens []token) (words []string) {
 
 // convertToken converts a path, and protects the backslashes of any other text from the unit's shell.
 func (w *windowsLine) convertToken(t token) string {
-	if t.isOther {
+	if t.isSyntax {
 		return t.text
 	}
 	if t.role == argv.Output && strings.EqualFold(t.text, "nul") {
 		return "/dev/null"
 	}
 	option := optionPrefix.FindString(t.text)
-	if w.exists(t.text) { // such as year=2020\a.csv
+	if existsInProject(t.text) { // such as year=2020\a.csv
 		option = ""
 	}
 	text, isPath := w.convertPath(t.text[len(option):], w.inFirstUnit(t.text[len(option):]), t.role)
-	isPath = isPath || w.exists(text)
+	isPath = isPath || existsInProject(text)
 	switch text = option + text; {
 	case w.Quote || t.quote != "":
 	case t.isWhole && isPath:
@@ -169,9 +168,10 @@ func (w *windowsLine) convertToken(t token) string {
 
 var betweenWildcards = regexp.MustCompile(`[^*?]+`)
 
-func (w *windowsLine) exists(text string) bool {
-	_, err := fs.Stat(w.folder, path.Clean(winpath.ToSlash(text)))
-	return err == nil
+// existsInProject reports whether a Windows path names a file or folder below the current one.
+func existsInProject(text string) bool {
+	name := winpath.ToSlash(text)
+	return filepath.IsLocal(name) && exists(name)
 }
 
 // inFirstUnit returns a text with the first unit's values. Only a leading placeholder is evidence of a path, as in {}\a.csv. The

@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"idlegrid/coordinator/client/python"
 )
@@ -30,6 +31,9 @@ main()
 
 // notInstalledCode is the exit code of the python.exe with which Windows refers users to its store.
 const notInstalledCode = 9009
+
+// pipeTimeout bounds the wait for standard error after Python has exited. A process that it has started may keep that pipe open.
+const pipeTimeout = 10 * time.Second
 
 // request is the first line that Python reads.
 type request struct {
@@ -65,7 +69,7 @@ func (e *Environment) discover(ctx context.Context, sources Sources, check judge
 	}
 	var stderr strings.Builder
 	cmd := exec.CommandContext(ctx, e.interpreter, "-B", temp)
-	cmd.Stderr = &stderr
+	cmd.Stderr, cmd.WaitDelay = &stderr, pipeTimeout
 	in, inErr := cmd.StdinPipe()
 	out, outErr := cmd.StdoutPipe()
 	if err := cmp.Or(inErr, outErr); err != nil {

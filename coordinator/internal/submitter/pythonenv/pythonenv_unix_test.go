@@ -154,6 +154,17 @@ func TestWheelsAreReproducibleAndHaveNoLogins(t *testing.T) {
 	}
 }
 
+func TestOversizedPackageIsRefused(t *testing.T) {
+	activateVenv(t)
+	if err := os.Truncate("source/draft/table.csv", 501<<20); err != nil { // The file is sparse.
+		t.Fatal(err)
+	}
+	_, _, err := Active("python").discover(t.Context(), Sources{Modules: []string{"draft"}}, refuseOurs)
+	if !strings.Contains(fmt.Sprint(err), "draft has more than 500 MiB") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestOtherVersionsOfDependenciesAreNamed(t *testing.T) {
 	c := &Choice{Python: "3.12", Pins: []string{"a==1"}, Unpinned: map[string]string{"b-c": "1.0", "d": "3"}}
 	c.solved = []environment.Package{{Name: "a-1-0.conda"}, {Name: "b_c-2.0-py_0.conda"}, {Name: "d-3-0.tar.bz2"}}
