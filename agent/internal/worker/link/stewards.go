@@ -14,8 +14,6 @@ import (
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
-const exchangeTimeout = 10 * time.Second
-
 // LocalSteward is the steward on this agent, which is called without the network.
 type LocalSteward interface {
 	Local(*gridv1.ExchangeRequest) (*gridv1.ExchangeReply, error)
@@ -36,14 +34,15 @@ type Options struct {
 // SendManifests; everything else belongs to the worker's goroutine.
 type Stewards struct {
 	Options
-	places peer.Places
-	idle   census
+	places   peer.Places
+	idle     census
+	timeouts timeouts
 }
 
 // NewStewards returns a Stewards.
 func NewStewards(o Options) *Stewards {
 	o.Lease = o.Lease.OrDefault()
-	return &Stewards{Options: o}
+	return &Stewards{Options: o, timeouts: timeouts{extended: map[jobs.AgentID]time.Duration{}}}
 }
 
 // Of returns a shard's current stewards, in order of preference.
@@ -61,10 +60,13 @@ func (s *Stewards) Exchange(ctx context.Context, to peer.Member, req *gridv1.Exc
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.timeouts.of(to.ID))
 	defer cancel()
-	client := gridv1.NewStewardClient(conn)
+	client, began := gridv1.NewStewardClient(conn), time.Now()
 	reply, err := client.Exchange(ctx, req)
+	if err == nil {
+		s.timeouts.recordAnswer(to.ID, time.Since(began))
+	}
 	if jobs.KindOf(err) != jobs.NotFound {
 		return reply, err
 	}
