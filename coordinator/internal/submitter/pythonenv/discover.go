@@ -33,7 +33,7 @@ main()
 const notInstalledCode = 9009
 
 // pipeTimeout bounds the wait for standard error after Python has exited. A process that it has started may keep that pipe open.
-const pipeTimeout = 10 * time.Second
+const pipeTimeout = 2 * time.Second
 
 // request is the first line that Python reads.
 type request struct {
@@ -79,7 +79,7 @@ func (e *Environment) discover(ctx context.Context, sources Sources, check judge
 		return nil, nil, err
 	}
 	choice, notes, err = negotiate(in, out, request{sources, temp}, check)
-	exitErr := errors.Join(in.Close(), cmd.Wait())
+	exitErr := errors.Join(in.Close(), awaitExit(cmd))
 	switch text := strings.TrimSpace(stderr.String()); {
 	case cmd.ProcessState.ExitCode() == notInstalledCode:
 		return nil, nil, nil
@@ -94,6 +94,14 @@ func (e *Environment) discover(ctx context.Context, sources Sources, check judge
 		}
 	}
 	return choice, notes, nil
+}
+
+// awaitExit accepts a Python that succeeded, even if one of its children still has the pipe.
+func awaitExit(cmd *exec.Cmd) error {
+	if err := cmd.Wait(); !errors.Is(err, exec.ErrWaitDelay) {
+		return err
+	}
+	return nil
 }
 
 func writeProgram(dir string) error {

@@ -165,6 +165,25 @@ func TestOversizedPackageIsRefused(t *testing.T) {
 	}
 }
 
+func TestDiscoveryDoesNotWaitForAChildOfPython(t *testing.T) {
+	activateVenv(t)
+	put(t, "startup/sitecustomize.py", `import os, time
+if os.fork() == 0:
+    while os.path.exists(__file__):  # until the test removes its folder
+        time.sleep(0.1)
+    os._exit(0)
+open("forked", "w").close()
+`)
+	t.Setenv("PYTHONPATH", "startup")
+	choice, _, err := Active("python").discover(t.Context(), Sources{Modules: []string{"public"}}, refuseOurs)
+	if err != nil || !slices.Equal(choice.Pins, []string{"public==1.0"}) {
+		t.Errorf("got %+v, %v", choice, err)
+	}
+	if _, err := os.Stat("forked"); err != nil {
+		t.Errorf("Python started no child: %v", err)
+	}
+}
+
 func TestOtherVersionsOfDependenciesAreNamed(t *testing.T) {
 	c := &Choice{Python: "3.12", Pins: []string{"a==1"}, Unpinned: map[string]string{"b-c": "1.0", "d": "3"}}
 	c.solved = []environment.Package{{Name: "a-1-0.conda"}, {Name: "b_c-2.0-py_0.conda"}, {Name: "d-3-0.tar.bz2"}}
