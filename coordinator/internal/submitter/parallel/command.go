@@ -36,6 +36,8 @@ type command struct {
 	words    []word
 	programs []string // that it runs
 	numbered bool     // it needs the number of its unit
+
+	pythonCalls []pythonCall
 }
 
 // parseCommand translates a line that GNU parallel would give to a shell. A shell runs it only if it needs one, because a plain
@@ -62,15 +64,21 @@ func parseCommand(line string, v *values, grouped bool) (*command, error) {
 	}
 	if v.counts == nil && len(functions) == 0 && !shellSyntax.MatchString(replacement.ReplaceAllString(line, "x")) {
 		c.argv, c.env = strings.Fields(template), nil
-		c.words = plainWords(c.argv)
+		c.addWords(plainWords(c.argv))
 		return c, nil
 	}
 	if c.env = append(c.env, functions...); mentions(line, functions, "PARALLEL_SEQ") {
 		c.env, c.numbered = append(c.env, manifest.EnvVar{Name: "PARALLEL_SEQ", Value: "${unit}"}), true
 	}
 	text, err := insertVariables(script)
-	c.argv, c.words = []string{"bash", "-c", escapePlaceholders(c.unsetAbsent(v) + text)}, append(shellWords(script, c.env), functionWords(functions)...)
+	c.argv = []string{"bash", "-c", escapePlaceholders(c.unsetAbsent(v) + text)}
+	c.addWords(shellWords(script, c.env))
+	c.addWords(functionWords(functions))
 	return c, cmp.Or(err, checkEvaluation(line, v))
+}
+
+func (c *command) addWords(words []word) {
+	c.words, c.pythonCalls = append(c.words, words...), append(c.pythonCalls, pythonCallsIn(words)...)
 }
 
 // listOfCommands runs each value as a script.
@@ -78,14 +86,16 @@ func listOfCommands(scripts manifest.Column) *command {
 	c := &command{argv: []string{"bash", "-c", "${" + scripts.Name + "}"}, env: exportedFunctions(scripts.Values...)}
 	seen := map[word]bool{}
 	for _, script := range scripts.Values {
-		for _, w := range shellWords(script, nil) {
+		words := shellWords(script, nil)
+		c.pythonCalls = append(c.pythonCalls, pythonCallsIn(words)...) // c.words lacks the repeated python and -m.
+		for _, w := range words {
 			if !seen[w] {
 				c.words, seen[w] = append(c.words, w), true
 			}
 		}
 		c.programs = append(c.programs, unsent.Commands(script)...)
 	}
-	c.words = append(c.words, functionWords(c.env)...)
+	c.addWords(functionWords(c.env))
 	slices.Sort(c.programs)
 	c.programs = slices.Compact(c.programs)
 	return c

@@ -24,18 +24,47 @@ var (
 	computedText = regexp.MustCompile(`\$\{[^}]*\}|` + unknownPart)
 )
 
+// maxPythonOptions bounds the words after python that are searched for -m and -c.
+const maxPythonOptions = 16
+
+// pythonCall is a word that may run Python, with the module of -m or the code of -c.
+type pythonCall struct{ program, module, code string }
+
+func pythonCallsIn(words []word) (calls []pythonCall) {
+	for i, w := range words {
+		if w.Role.MayBeRead() && pythonName.MatchString(path.Base(w.Value)) {
+			calls = append(calls, parsePythonCall(w.Value, valuesOf(words[i+1:min(i+maxPythonOptions, len(words))])))
+		}
+	}
+	return calls
+}
+
+func parsePythonCall(program string, args []string) pythonCall {
+	for ; len(args) > 1 && strings.HasPrefix(args[0], "-"); args = args[1:] {
+		switch option := strings.TrimLeft(args[0], "-bBdEiIOPqsSuv"); option {
+		case "m":
+			return pythonCall{program: program, module: args[1]}
+		case "c":
+			return pythonCall{program: program, code: computedText.ReplaceAllString(args[1], "x")}
+		case "W", "X":
+			args = args[1:]
+		}
+	}
+	return pythonCall{program: program}
+}
+
 // findPython records how a command without a list of packages runs Python.
 func (j *Job) findPython(c *command) {
-	for i, w := range c.words {
+	seen, hasWrapper := map[pythonCall]bool{}, slices.ContainsFunc(c.programs, argv.IsWrapper)
+	for _, call := range c.pythonCalls {
 		switch {
-		case !w.Role.MayBeRead() || !pythonName.MatchString(path.Base(w.Value)):
-		case !slices.Contains(c.programs, w.Value) && !slices.ContainsFunc(c.programs, argv.IsWrapper):
-		case !strings.Contains(w.Value, "/"):
-			j.Python = w.Value
-			j.addPythonArguments(valuesOf(c.words[i+1 : min(i+maxPythonOptions, len(c.words))]))
-		case filepath.IsLocal(w.Value) && pythonenv.DirOf(w.Value) != "":
-			j.warn(w.Value + " works only on this computer; activate its environment, and write python instead")
+		case seen[call] || !hasWrapper && !slices.Contains(c.programs, call.program):
+		case !strings.Contains(call.program, "/"):
+			j.addPythonCall(call)
+		case filepath.IsLocal(call.program) && pythonenv.DirOf(call.program) != "":
+			j.warn(call.program + " works only on this computer; activate its environment, and write python instead")
 		}
+		seen[call] = true
 	}
 	for _, name := range c.programs {
 		if j.Python == "" && filepath.IsLocal(name) {
@@ -44,22 +73,13 @@ func (j *Job) findPython(c *command) {
 	}
 }
 
-// maxPythonOptions bounds the words after python that are searched for -m and -c.
-const maxPythonOptions = 16
-
-// addPythonArguments records the module of -m, or the code of -c.
-func (j *Job) addPythonArguments(args []string) {
-	for ; len(args) > 1 && strings.HasPrefix(args[0], "-"); args = args[1:] {
-		switch option := strings.TrimLeft(args[0], "-bBdEiIOPqsSuv"); option {
-		case "m":
-			j.pythonSources.Modules = append(j.pythonSources.Modules, args[1])
-			return
-		case "c":
-			j.pythonSources.Code = append(j.pythonSources.Code, computedText.ReplaceAllString(args[1], "x"))
-			return
-		case "W", "X":
-			args = args[1:]
-		}
+func (j *Job) addPythonCall(call pythonCall) {
+	j.Python = call.program
+	if call.module != "" {
+		j.pythonSources.Modules = append(j.pythonSources.Modules, call.module)
+	}
+	if call.code != "" {
+		j.pythonSources.Code = append(j.pythonSources.Code, call.code)
 	}
 }
 

@@ -39,6 +39,15 @@ func TestPythonOfACommand(t *testing.T) {
 	}
 }
 
+func TestEveryCommandOfAListIsSearchedForPython(t *testing.T) {
+	inProject(t)
+	j, err := Translate([]string{":::", "python -m a 1", "python -m a 2", "python -c 'import b'", "python -m c", "python -c 'import d'"}, nil, Options{})
+	must(t, err)
+	if got, want := fmt.Sprint(j.pythonSources.Modules, j.pythonSources.Code), "[a c] [import b import d]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 func TestDataOfAnEditablePackageNeedsConsent(t *testing.T) {
 	inProject(t)
 	j, files := &Job{}, map[string]int64{"a/__init__.py": 1, "a/patients.csv": 1}
