@@ -62,4 +62,7 @@ func TestScriptGetsThePackagesOfItsVenv(t *testing.T) {
 			t.Errorf("%s printed %q, want %q\n%s", c.script, out.stdout, c.stdout, out.stderr)
 		}
 	}
+	if out := inVenv("rm -rf .empty; gridctl parallel --dry-run --input ." + line); strings.Contains(out.stderr, "starts with a dot") {
+		t.Errorf("gridctl warns about its own temporary folder:\n%s", out.stderr)
+	}
 }

@@ -127,7 +127,7 @@ func (a *app) parallel(ctx context.Context, args []string, o parallelOptions) (e
 	}
 	packagesDir := strings.TrimSuffix(o.save, filepath.Ext(o.save)) + "-packages"
 	if o.save == "" {
-		packagesDir = "." + dir + "-packages" // The job's globs skip a hidden folder.
+		packagesDir = ".gridctl-" + dir + "-packages" // The job's globs skip such a name without a warning.
 		defer func() { err = errors.Join(err, os.RemoveAll(packagesDir)) }()
 	}
 	err = a.addActivePackages(ctx, filepath.Clean(packagesDir), o)
