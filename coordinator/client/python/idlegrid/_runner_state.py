@@ -60,6 +60,19 @@ def _set_variable(name: str, value: str | None) -> None:
         os.environ[name] = value
 
 
+class _Open:
+    """Replaces the built-in open. Like that function, it is pickled by name, and does not become a method of a class that holds it."""
+
+    def __init__(self, function: Callable[..., Any]) -> None:
+        self._function, self.__module__, self.__name__, self.__qualname__ = function, "io", "open", "open"
+
+    def __call__(self, *args: Any, **kwargs: Any) -> Any:
+        return self._function(*args, **kwargs)
+
+    def __reduce__(self) -> str:
+        return self.__name__
+
+
 def _set_default_encoding(default: str, undo: contextlib.ExitStack) -> None:
     """Python takes the encoding of text files from the locale, but Linux has no locales with the code pages of Windows."""
     original = open
@@ -70,8 +83,8 @@ def _set_default_encoding(default: str, undo: contextlib.ExitStack) -> None:
     def open_file(file: Any, mode: str = "r", buffering: int = -1, encoding: str | None = None, *args: Any, **kwargs: Any) -> Any:
         return original(file, mode, buffering, encoding if "b" in mode else text_encoding(encoding), *args, **kwargs)
 
-    unbound_open = staticmethod(open_file)  # Like the built-in function, it must not become a method of a class that holds it.
-    for module, name, function in ((builtins, "open", unbound_open), (io, "open", unbound_open), (io, "text_encoding", text_encoding)):
+    replacement = _Open(open_file)
+    for module, name, function in ((builtins, "open", replacement), (io, "open", replacement), (io, "text_encoding", text_encoding)):
         undo.callback(setattr, module, name, getattr(module, name))
         setattr(module, name, function)
 

@@ -78,6 +78,7 @@ class Calls(GridTest):
         self.enterContext(mock.patch("locale.getpreferredencoding", return_value="cp1252"))
         reads = "open(x).read(), x.read_text(), open(x, encoding='utf-8').read(), gzip.open(io.BytesIO(gzip.compress(x.read_bytes())), 'rt').read()"
         self.assertEqual(self.call(f"def f(x): return {reads}", self.write("a.txt", "é")), ("Ã©", "Ã©", "é", "Ã©"))
+        self.assertTrue(self.call("import pickle\ndef f(): return pickle.loads(pickle.dumps(open)) is open is type('C', (), {'o': open})().o"))
         for arguments, warns in (("", True), (", 'utf-8'", False), (", encoding='utf-8'", False)):
             self.call(f"def f(): io.TextIOWrapper(io.BytesIO(){arguments})")
             self.assertEqual("your default encoding cp1252" in self.stderr.getvalue(), warns)
