@@ -42,7 +42,7 @@ type Stewards struct {
 // NewStewards returns a Stewards.
 func NewStewards(o Options) *Stewards {
 	o.Lease = o.Lease.OrDefault()
-	return &Stewards{Options: o, timeouts: timeouts{extended: map[jobs.AgentID]time.Duration{}}}
+	return &Stewards{Options: o, timeouts: timeouts{slowAt: map[jobs.AgentID]time.Time{}}}
 }
 
 // Of returns a shard's current stewards, in order of preference.

@@ -7,33 +7,37 @@ import (
 	"idlegrid/jobs"
 )
 
-// An exchange may take timeoutRoundTrips times as long as the steward's last answer did, within these bounds. With the upper
-// bound, an agent still calls the next steward within a lease's default time to live.
 const (
-	timeoutRoundTrips = 3
-	minTimeout        = 10 * time.Second
-	maxTimeout        = 20 * time.Second
+	exchangeTimeout = 10 * time.Second
+	// slowTimeout applies instead after an answer that took longer than slowRoundTrip. It has a price: if such a steward then
+	// hangs, this agent fails over later than the others, and the next steward may have leased its units again.
+	slowTimeout   = 2 * exchangeTimeout
+	slowRoundTrip = 2 * time.Second
+	// slowTerm is how long a slow answer counts. It spans the gaps between transfers, in which answers are fast.
+	slowTerm = time.Minute
 )
 
-// timeouts adapts the timeout of exchanges to each steward's round trip. On a saturated link, exchanges queue behind transfers
-// for many seconds. A timeout there would make the agent leave a healthy steward, which would then lease the same units again.
+// timeouts chooses the timeout of each steward's exchanges. On a saturated link, exchanges queue behind transfers for many
+// seconds. A timeout there would make the agent leave a healthy steward, which would then lease the same units again.
 type timeouts struct {
-	mu       sync.Mutex
-	extended map[jobs.AgentID]time.Duration // only the timeouts above minTimeout
+	mu     sync.Mutex
+	slowAt map[jobs.AgentID]time.Time // the last slow answer; by the wall clock, so that it also ages during a suspend
 }
 
 func (t *timeouts) of(steward jobs.AgentID) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return max(t.extended[steward], minTimeout)
+	if time.Since(t.slowAt[steward]).Abs() <= slowTerm {
+		return slowTimeout
+	}
+	delete(t.slowAt, steward)
+	return exchangeTimeout
 }
 
 func (t *timeouts) recordAnswer(steward jobs.AgentID, roundTrip time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if timeout := timeoutRoundTrips * roundTrip; timeout > minTimeout {
-		t.extended[steward] = min(timeout, maxTimeout)
-	} else {
-		delete(t.extended, steward)
+	if roundTrip > slowRoundTrip {
+		t.slowAt[steward] = time.Now().Round(0)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc"
 
 	"idlegrid/agent/peer"
-	"idlegrid/agent/peer/steward"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -39,14 +38,14 @@ func (f *fixture) exchange(ctx context.Context, to peer.Member, delay time.Durat
 func TestTimeoutFollowsTheRoundTrip(t *testing.T) {
 	const s = time.Second
 	for name, test := range map[string]struct {
-		roundTrips []time.Duration
-		want       time.Duration
+		roundTrips  []time.Duration
+		pause, want time.Duration
 	}{
-		"no answer yet":         {nil, 10 * s},
-		"a fast link":           {[]time.Duration{s}, 10 * s},
-		"a busy link":           {[]time.Duration{5 * s}, 15 * s},
-		"a saturated link":      {[]time.Duration{5 * s, 12 * s, 19 * s}, 20 * s},
-		"a link that recovered": {[]time.Duration{9 * s, s}, 10 * s},
+		"no answer yet":           {nil, 0, 10 * s},
+		"a fast link":             {[]time.Duration{s}, 0, 10 * s},
+		"a saturated link":        {[]time.Duration{3 * s, 19 * s, 19 * s, 19 * s, 19 * s, 19 * s}, 0, 20 * s},
+		"a gap between transfers": {[]time.Duration{9 * s, s, 12 * s, s}, 0, 20 * s},
+		"a link that recovered":   {[]time.Duration{9 * s, s}, time.Minute, 10 * s},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFixture()
@@ -55,6 +54,7 @@ func TestTimeoutFollowsTheRoundTrip(t *testing.T) {
 					t.Errorf("%s: an answer after %s is lost: %v", name, roundTrip, err)
 				}
 			}
+			time.Sleep(test.pause)
 			for range 2 { // A timeout does not extend the next one.
 				for rank, want := range []time.Duration{test.want, 10 * s} {
 					if took, err := f.exchange(t.Context(), f.order[rank], time.Hour); err == nil || took != want {
@@ -63,18 +63,5 @@ func TestTimeoutFollowsTheRoundTrip(t *testing.T) {
 				}
 			}
 		})
-	}
-}
-
-func TestLongestTimeoutsEndBeforeTheLeases(t *testing.T) {
-	f := newFixture()
-	f.ask(1, Effect{GotWork: true})
-	renewed := f.now
-	for f.now = f.Status(true, f.now).HeartbeatAt; f.begin() == 0; f.now = f.Status(true, f.now).HeartbeatAt {
-		f.wait(maxTimeout)
-		f.Failed(context.DeadlineExceeded, true, f.now)
-	}
-	if took := f.now.Sub(renewed); took >= steward.DefaultTTL {
-		t.Errorf("the next steward is called %s after the last renewal", took)
 	}
 }
