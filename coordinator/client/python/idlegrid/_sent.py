@@ -77,7 +77,8 @@ class Sent:
                  for name in sorted(distributions) for member, path in installed_files(importlib.metadata.distribution(name)).items()}
         if files and not self._destination.local:
             self._record(files, ask)
-            self._packages = self._packages | files  # Later calls send them again, so those must ask if this one has not.
+            if not ask:  # Later calls send these files again, so those calls must ask.
+                self._packages = self._packages | files
 
     def _record(self, files: _Files, ask: bool) -> None:
         if ask and self._server.supports("describe"):
