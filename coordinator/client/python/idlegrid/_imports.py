@@ -153,26 +153,26 @@ def parse_module(path: Path, modified: int) -> ast.Module:
 
 
 def executed_code(tree: ast.Module, is_main: bool) -> ast.Module:
-    """Remove the parts that never run in a main script, or in an imported module."""
-    executed: ast.Module = _ExecutedCode(is_main).visit(tree)
-    return executed
-
-
-class _ExecutedCode(ast.NodeTransformer):
-    def __init__(self, is_main: bool) -> None:
-        self._false_conditions = ["TYPE_CHECKING", "typing.TYPE_CHECKING", *([] if is_main else ["__name__ == '__main__'"])]
-
-    def generic_visit(self, node: ast.AST) -> ast.AST:
-        """An expression has no statements, and a long formula would exceed the recursion limit."""
-        return node if isinstance(node, ast.expr) else super().generic_visit(node)
-
-    def visit_If(self, node: ast.If) -> ast.AST:
-        if ast.unparse(node.test) in self._false_conditions:
+    """Remove docstrings, and the parts that never run in a main script or in an imported module."""
+    pending: list[ast.AST] = [tree]  # Recursion would overflow on a long formula or a long chain of elif.
+    while pending:
+        node = pending.pop()
+        if isinstance(node, ast.If) and _is_never_true(node.test, is_main):
             node.body = [ast.Pass()]
-        return self.generic_visit(node)
+        for _, block in ast.iter_fields(node):
+            if isinstance(block, list):
+                block[:] = [ast.Pass() if isinstance(part, ast.Expr) and isinstance(part.value, ast.Constant) else part for part in block]
+        pending += [child for child in ast.iter_child_nodes(node) if not isinstance(child, ast.expr)]
+    return tree
 
-    def visit_Expr(self, node: ast.Expr) -> ast.AST:
-        return ast.Pass() if isinstance(node.value, ast.Constant) else node  # a docstring
+
+def _is_never_true(condition: ast.expr, is_main: bool) -> bool:
+    match condition:
+        case ast.Name("TYPE_CHECKING") | ast.Attribute(ast.Name("typing"), "TYPE_CHECKING"):
+            return True
+        case ast.Compare(ast.Name("__name__"), [ast.Eq()], [ast.Constant("__main__")]):
+            return not is_main
+    return False
 
 
 @functools.lru_cache(maxsize=4096)

@@ -100,6 +100,8 @@ func TestDiscovery(t *testing.T) {
 		{script, "import csv, json, lib, not_installed", "[]", ""},
 		{script, "if __name__ == '__main__':\n  from public import f", "[public==1.0]", ""},
 		{script, "if TYPE_CHECKING:\n  import public\nfrom . import ours", "[]", ""},
+		{script, "if typing.TYPE_CHECKING:\n  import ours\nelse:\n  import public", "[public==1.0]", ""},
+		{script, "if x" + strings.Repeat("+x", 600) + strings.Repeat(": pass\nelif x", 400) + ": import public", "[public==1.0]", ""},
 		{script, "import pandas as pd", "[pandas==1.0]", ""},
 		{script, "import pandas as pd; pd.read_excel(f)", "[openpyxl==1.0 pandas==1.0]", ""},
 		{script, "import ours", "[public==1.0][ours/__init__.py ours/rates.csv]", "your copy of ours, because conda-forge lacks it"},
