@@ -12,7 +12,7 @@ const (
 	// slowTimeout applies instead after an answer that took longer than slowRoundTrip. It has a price: if such a steward then
 	// hangs, this agent fails over later than the others, and the next steward may have leased its units again.
 	slowTimeout   = 2 * exchangeTimeout
-	slowRoundTrip = 2 * time.Second
+	slowRoundTrip = time.Second // An answer usually takes milliseconds.
 	// slowTerm is how long a slow answer counts. It spans the gaps between transfers, in which answers are fast.
 	slowTerm = time.Minute
 )

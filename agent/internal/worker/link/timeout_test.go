@@ -41,11 +41,12 @@ func TestTimeoutFollowsTheRoundTrip(t *testing.T) {
 		roundTrips  []time.Duration
 		pause, want time.Duration
 	}{
-		"no answer yet":           {nil, 0, 10 * s},
-		"a fast link":             {[]time.Duration{s}, 0, 10 * s},
-		"a saturated link":        {[]time.Duration{3 * s, 19 * s, 19 * s, 19 * s, 19 * s, 19 * s}, 0, 20 * s},
-		"a gap between transfers": {[]time.Duration{9 * s, s, 12 * s, s}, 0, 20 * s},
-		"a link that recovered":   {[]time.Duration{9 * s, s}, time.Minute, 10 * s},
+		"no answer yet":              {nil, 0, 10 * s},
+		"a fast link":                {[]time.Duration{s}, 0, 10 * s},
+		"a saturated link":           {[]time.Duration{3 * s, 19 * s, 19 * s, 19 * s, 19 * s, 19 * s}, 0, 20 * s},
+		"a link that begins to fill": {[]time.Duration{3 * s / 2, 11 * s}, 0, 20 * s},
+		"a gap between transfers":    {[]time.Duration{9 * s, s, 12 * s, s}, 0, 20 * s},
+		"a link that recovered":      {[]time.Duration{9 * s, s}, time.Minute, 10 * s},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFixture()
