@@ -18,12 +18,12 @@ func (l *loader) imports() {
 	if len(l.Problems) > 0 {
 		return
 	}
-	var commands [][]string
+	var commands []commandLine
 	if j.IsNative() {
 		commands = l.distinctCommands()
 	}
 	if j.Combine != nil && j.Combine.Native {
-		commands = append(commands, j.Combine.Args)
+		commands = append(commands, newCommandLine(j.Combine.Args, nil))
 	}
 	var text strings.Builder
 	project := imports.Project{
@@ -43,9 +43,10 @@ func (l *loader) imports() {
 	var loaded []string
 	var lines strings.Builder
 	searched := map[string]bool{}
-	for _, words := range commands {
-		loaded, searched[scriptOf(words)] = append(loaded, project.LoadedBy(words, scriptOf(words))...), true
-		lines.WriteString(shellScript(words) + "\n")
+	for _, c := range commands {
+		script := scriptOf(c.words)
+		loaded, searched[script] = append(loaded, project.LoadedBy(c.words, script, c.python...)...), true
+		lines.WriteString(shellScript(c.words) + "\n")
 	}
 	for _, script := range l.scriptsNamedIn(lines.String() + text.String()) {
 		if !searched[script] {
@@ -67,24 +68,59 @@ func (l *loader) imports() {
 	l.withinFileLimit(l.top)
 }
 
-// distinctCommands returns the command of the first unit, and of each unit that starts other scripts than those before it.
-func (l *loader) distinctCommands() (commands [][]string) {
+// commandLine is a command, with the Python that it or its shell runs with -m and -c.
+type commandLine struct {
+	words  []string
+	python []imports.Inline
+}
+
+func newCommandLine(words []string, env []EnvVar) commandLine {
+	getenv := func(name string) string {
+		if i := slices.IndexFunc(env, func(v EnvVar) bool { return v.Name == name }); i >= 0 {
+			return env[i].Value
+		}
+		return ""
+	}
+	return commandLine{words, append(imports.InlineOf(words), imports.InlineOfShell(shellScript(words), getenv)...)}
+}
+
+// directImports returns a project that reads no script, and looks up each name once. A search in it is cheap enough for each unit.
+func (l *loader) directImports() imports.Project {
+	isFile := map[string]bool{}
+	return imports.Project{
+		IsFile: func(name string) bool {
+			if _, known := isFile[name]; !known {
+				isFile[name] = l.dir.check(name) == nil
+			}
+			return isFile[name]
+		},
+		Read: func(string) []byte { return nil },
+	}
+}
+
+// distinctCommands returns the command of the first unit, and of each unit that starts other scripts or local modules than those
+// before it.
+func (l *loader) distinctCommands() (commands []commandLine) {
 	j, units := &l.spec.Job, uint64(1)
+	templates := []string{scriptOf(j.Args), shellScript(j.Args)}
+	for _, python := range newCommandLine(j.Args, j.Env).python {
+		templates = append(templates, python.Module)
+	}
 	mayNameScripts := func(c Column) bool {
-		return strings.Contains(scriptOf(j.Args)+shellScript(j.Args), "${"+c.Name+"}") || slices.ContainsFunc(c.Values, isScript)
+		return strings.Contains(strings.Join(templates, " "), "${"+c.Name+"}") || slices.ContainsFunc(c.Values, isScript)
 	}
 	if slices.ContainsFunc(l.table.Columns, mayNameScripts) {
 		units = j.Units
 	}
-	seen := map[string]bool{}
+	seen, direct := map[string]bool{}, l.directImports()
 	for n := range units {
-		words, _ := l.table.Values(j.First, n).Command(j)
-		scripts := l.scriptsNamedIn(shellScript(words))
-		if script := scriptOf(words); l.shared[script] != "" || l.perUnit[script] {
+		c := newCommandLine(l.table.Values(j.First, n).Command(j))
+		scripts := append(l.scriptsNamedIn(shellScript(c.words)), direct.LoadedBy(nil, "", c.python...)...)
+		if script := scriptOf(c.words); l.shared[script] != "" || l.perUnit[script] {
 			scripts = append(scripts, script)
 		}
 		if key := strings.Join(scripts, "\n"); !seen[key] {
-			commands, seen[key] = append(commands, words), true
+			commands, seen[key] = append(commands, c), true
 		}
 	}
 	return commands

@@ -31,3 +31,29 @@ func TestImportsOfEveryUnitsScript(t *testing.T) {
 		}
 	}
 }
+
+func TestImportsOfInlinePython(t *testing.T) {
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"a.py": "import helper", "b.py": "", "helper.py": "", "unused.py": "", "modules.txt": "a\nb\n",
+		"commands.txt": "python -m a 1\npython -m a 2\necho python -m unused\npython -c 'import b' > log\n",
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, keys := range []string{
+		"command: [sh, -c, '${line}']\nunits: {lines: commands.txt}",
+		"command: [sh, -c, 'python -m a | python -m b']\nunits: 1",
+		"command: timeout 5 python -m ${line}\nunits: {lines: modules.txt}",
+		"command: [sh, -c, 'python -m $M']\nenv: {M: '${line}'}\nunits: {lines: modules.txt}",
+	} {
+		spec, err := Read(strings.NewReader("name: j\nplatforms: [linux-64]\n"+keys), "job.yaml", dir, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !slices.Equal(spec.Imports, []string{"a.py", "b.py", "helper.py"}) {
+			t.Errorf("%s: imports %q", keys, spec.Imports)
+		}
+	}
+}

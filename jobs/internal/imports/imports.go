@@ -26,13 +26,16 @@ type search struct {
 }
 
 // LoadedBy returns the sorted files that a command line loads, directly or indirectly. script is the file that it starts, or "".
-func (p Project) LoadedBy(command []string, script string) []string {
+// inline is the Python that it runs with -m and -c.
+func (p Project) LoadedBy(command []string, script string, inline ...Inline) []string {
 	s := &search{Project: p, found: map[string]bool{}, roots: []string{path.Dir(script)}}
 	s.add(script)
-	if module := pythonOption(command, "-m"); module != "" {
-		s.addModule(".", module+".__main__")
+	for _, python := range inline {
+		if python.Module != "" {
+			s.addModule(".", python.Module+".__main__")
+		}
+		s.addPythonImports("", python.Code)
 	}
-	s.addPythonImports("", pythonOption(command, "-c"))
 	if script == "" {
 		s.addSourced("", strings.Join(command, " "))
 	}

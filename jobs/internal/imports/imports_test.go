@@ -37,7 +37,8 @@ func TestLoadedBy(t *testing.T) {
 			"pkg/run.py": "from .sub.deep import x", "pkg/sub/deep.py": "from .. import util", "pkg/util.py": "",
 			"R/a.R": `source(file = "c.R", chdir = TRUE)`, "R/c.R": "", "b.R": "", c.script: c.source,
 		}
-		if got := strings.Join(project(files).LoadedBy(strings.Fields(c.command), c.script), " "); got != c.want {
+		command := strings.Fields(c.command)
+		if got := strings.Join(project(files).LoadedBy(command, c.script, InlineOf(command)...), " "); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}

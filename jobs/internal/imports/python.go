@@ -17,15 +17,6 @@ var (
 	stringLiteral = regexp.MustCompile(`"([^"]*)"|'([^']*)'`)
 )
 
-// pythonOption returns the value of -m or -c in a command line of Python.
-func pythonOption(command []string, option string) string {
-	i := slices.IndexFunc(command, func(word string) bool { return word == option || strings.HasSuffix(word, ".py") })
-	if i < 1 || i+1 == len(command) || command[i] != option || !strings.HasPrefix(path.Base(command[0]), "py") {
-		return ""
-	}
-	return command[i+1]
-}
-
 // addPythonImports adds the local modules that the source of a file imports.
 func (s *search) addPythonImports(file, source string) {
 	source = strings.ReplaceAll(strings.ReplaceAll(source, "\r\n", "\n"), "\\\n", " ")
