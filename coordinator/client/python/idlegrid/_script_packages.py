@@ -41,10 +41,25 @@ def _receive() -> dict[str, Any]:
     return message
 
 
+def _parse_inline(code: list[str]) -> list[ast.Module]:
+    """Parse the values of -c. One that is wrong, or that only the shell completes, must not cost the others their packages."""
+    trees, unparsed = [], []
+    for text in code:
+        try:
+            trees.append(ast.parse(text, "the command"))
+        except SyntaxError:
+            unparsed.append(text)
+    if unparsed:
+        others = f" and {len(unparsed) - 1} more" if unparsed[1:] else ""
+        _send(note=f"warning: cannot read the imports of -c {unparsed[0][:60]!r}{others}, so packages may be missing; "
+                   "correct the code, and pass values to it as arguments")
+    return trees
+
+
 def _imported_modules(request: dict[str, Any]) -> set[str]:
     """Return the modules that the command and its files import, without those that Python finds in the project."""
     scripts, modules, code = (request.get(key, []) for key in ("scripts", "modules", "code"))
-    trees = [ast.parse(text, "the command") for text in code]
+    trees = _parse_inline(code)
     for name in scripts + request.get("imports", []):
         dotted = ".".join(Path(name).with_suffix("").parts).removesuffix(".__main__")
         trees.append(executed_code(ast.parse(Path(name).read_bytes(), name), is_main=name in scripts or dotted in modules))

@@ -20,6 +20,8 @@ import (
 var (
 	pythonName    = regexp.MustCompile(`^python(3(\.\d+)?)?(\.exe)?$`)
 	pythonShebang = regexp.MustCompile(`^#! ?/usr/bin/env (?:-S )?(python[\d.]*)`)
+	// pythonOption matches an option that takes a value, which may be part of the same word.
+	pythonOption = regexp.MustCompile(`(?s)^-[bBdEiIOPqsSuv]*([mcWX])(.*)`)
 	// computedText matches the parts of a word that differ between units.
 	computedText = regexp.MustCompile(`\$\{[^}]*\}|` + unknownPart)
 )
@@ -40,14 +42,20 @@ func pythonCallsIn(words []word) (calls []pythonCall) {
 }
 
 func parsePythonCall(program string, args []string) pythonCall {
-	for ; len(args) > 1 && strings.HasPrefix(args[0], "-"); args = args[1:] {
-		switch option := strings.TrimLeft(args[0], "-bBdEiIOPqsSuv"); option {
+	for ; len(args) > 0 && strings.HasPrefix(args[0], "-"); args = args[1:] {
+		match := pythonOption.FindStringSubmatch(args[0])
+		if match == nil {
+			continue
+		}
+		value := match[2]
+		if value == "" && len(args) > 1 {
+			value, args = args[1], args[1:]
+		}
+		switch match[1] {
 		case "m":
-			return pythonCall{program: program, module: args[1]}
+			return pythonCall{program: program, module: value}
 		case "c":
-			return pythonCall{program: program, code: computedText.ReplaceAllString(args[1], "x")}
-		case "W", "X":
-			args = args[1:]
+			return pythonCall{program: program, code: computedText.ReplaceAllString(value, "x")}
 		}
 	}
 	return pythonCall{program: program}
@@ -74,9 +82,11 @@ func (j *Job) findPython(c *command) {
 }
 
 func (j *Job) addPythonCall(call pythonCall) {
-	j.Python = call.program
+	if j.Python == "" || j.Python == "python3" { // Only python3 can do without an environment, so any other name decides.
+		j.Python = call.program
+	}
 	if call.module != "" {
-		j.pythonSources.Modules = append(j.pythonSources.Modules, call.module)
+		j.pythonSources.Modules = append(j.pythonSources.Modules, expansions(call.module, j.values)...)
 	}
 	if call.code != "" {
 		j.pythonSources.Code = append(j.pythonSources.Code, call.code)
@@ -134,7 +144,9 @@ func (j *Job) UsePackages(choice *pythonenv.Choice, dir string) error {
 
 // DropPythonWarning removes the warning that the PCs run their own Python.
 func (j *Job) DropPythonWarning() {
-	j.Warnings = slices.DeleteFunc(j.Warnings, func(warning string) bool { return warning == ownProgram(j.Python) })
+	for _, name := range []string{j.Python, "python", "python3"} { // An environment has both.
+		j.Warnings = slices.DeleteFunc(j.Warnings, func(warning string) bool { return warning == ownProgram(name) })
+	}
 }
 
 // HasCopiedPackages reports whether the job sends packages from the user's disk.
