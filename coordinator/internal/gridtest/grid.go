@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"math/bits"
 	"math/rand/v2"
 	"net"
 	"net/netip"
@@ -164,7 +165,8 @@ func (g *Grid) Machine(member peer.Member) *Machine {
 // AwaitPool waits until all machines that are on see so many agents that may keep records.
 func (g *Grid) AwaitPool(agents int) {
 	g.T.Helper()
-	const within = 3 * time.Minute
+	// A peer that missed a join learns of it by a push-pull. memberlist adds a minute to that interval for each doubling above 32 members.
+	within := 3 * time.Minute * time.Duration(1+bits.Len(uint(agents/32)))
 	for begun := time.Now(); ; time.Sleep(look) {
 		seen, all := "", true
 		for _, m := range append(g.On(), g.Coordinator) {
