@@ -84,10 +84,11 @@ func newCommandLine(words []string, env []EnvVar) commandLine {
 	return commandLine{words, append(imports.InlineOf(words), imports.InlineOfShell(shellScript(words), getenv)...)}
 }
 
-// directImports returns a project that reads no script, and looks up each name once. A search in it is cheap enough for each unit.
-func (l *loader) directImports() imports.Project {
+// newModuleFinder returns a function that lists the local modules which inline Python names. It runs for each unit, so it reads no
+// script, looks up each name once, and remembers its last answer.
+func (l *loader) newModuleFinder() func([]imports.Inline) []string {
 	isFile := map[string]bool{}
-	return imports.Project{
+	project := imports.Project{
 		IsFile: func(name string) bool {
 			if _, known := isFile[name]; !known {
 				isFile[name] = l.dir.check(name) == nil
@@ -95,6 +96,14 @@ func (l *loader) directImports() imports.Project {
 			return isFile[name]
 		},
 		Read: func(string) []byte { return nil },
+	}
+	var last []imports.Inline
+	var modules []string
+	return func(python []imports.Inline) []string {
+		if !slices.Equal(python, last) {
+			last, modules = python, project.LoadedBy(nil, "", python...)
+		}
+		return modules
 	}
 }
 
@@ -112,10 +121,10 @@ func (l *loader) distinctCommands() (commands []commandLine) {
 	if slices.ContainsFunc(l.table.Columns, mayNameScripts) {
 		units = j.Units
 	}
-	seen, direct := map[string]bool{}, l.directImports()
+	seen, modulesOf := map[string]bool{}, l.newModuleFinder()
 	for n := range units {
 		c := newCommandLine(l.table.Values(j.First, n).Command(j))
-		scripts := append(l.scriptsNamedIn(shellScript(c.words)), direct.LoadedBy(nil, "", c.python...)...)
+		scripts := append(l.scriptsNamedIn(shellScript(c.words)), modulesOf(c.python)...)
 		if script := scriptOf(c.words); l.shared[script] != "" || l.perUnit[script] {
 			scripts = append(scripts, script)
 		}

@@ -13,52 +13,65 @@ import (
 type Inline struct{ Module, Code string }
 
 var (
-	// inlineOption matches -m and -c, also after other letters as in -um, and before their value as in -mfit.
-	inlineOption = regexp.MustCompile(`(?s)^-[bBdEiIOPqsSuv]*([mc])(.*)`)
-	pythonName   = regexp.MustCompile(`^python[\d.]*(\.exe)?$`)
-	shellEscape  = regexp.MustCompile("\\\\([\"\\\\$`])")
+	// valueOption matches Python's options that take a value, also after other letters as in -um, and with that value as in -mfit.
+	valueOption = regexp.MustCompile(`^-[bBdEiIOPqsSuv]*([mcWX])`)
+	// mayHaveInline saves parsing most scripts of a long list.
+	mayHaveInline = regexp.MustCompile(`-[bBdEiIOPqsSuv]*[mc]`)
+	pythonName    = regexp.MustCompile(`^python[\d.]*(\.exe)?$`)
+	shellEscapes  = strings.NewReplacer(`\"`, `"`, `\\`, `\`, `\$`, `$`, "\\`", "`")
+	// wrappers run the command among their arguments.
+	wrappers = strings.Fields("command env exec find ionice nice nohup pyenv stdbuf time timeout xargs")
 )
 
-// InlineOf returns the inline Python of a command line, if it has any. A program such as timeout or env may start that Python.
+// InlineOf returns the inline Python of a command line, if it has any.
 func InlineOf(command []string) []Inline {
-	if len(command) == 0 || command[0] == "echo" || command[0] == "printf" {
-		return nil
-	}
-	start := slices.IndexFunc(command, func(word string) bool { return pythonName.MatchString(path.Base(word)) })
-	if strings.HasPrefix(path.Base(command[0]), "py") {
-		start = 0
-	} else if start < 0 {
-		return nil
-	}
-	for args := command[start+1:]; len(args) > 0 && !strings.HasSuffix(args[0], ".py"); args = args[1:] {
-		match := inlineOption.FindStringSubmatch(args[0])
+	for args := pythonArguments(command); len(args) > 0 && strings.HasPrefix(args[0], "-"); args = args[1:] {
+		match := valueOption.FindStringSubmatch(args[0])
 		if match == nil {
 			continue
 		}
-		value := match[2]
+		value := args[0][len(match[0]):]
 		if value == "" && len(args) > 1 {
-			value = args[1]
+			value, args = args[1], args[1:]
 		}
-		if match[1] == "m" {
+		switch match[1] {
+		case "m":
 			return []Inline{{Module: value}}
+		case "c":
+			return []Inline{{Code: value}}
 		}
-		return []Inline{{Code: value}}
 	}
 	return nil
 }
 
-// InlineOfShell returns the inline Python of a shell script's commands, up to its first syntax error. getenv returns the value of
-// an environment variable.
+// pythonArguments returns the words after the Python that a command line starts, or nil.
+func pythonArguments(command []string) []string {
+	switch {
+	case len(command) == 0:
+	case slices.Contains(wrappers, path.Base(command[0])):
+		if i := slices.IndexFunc(command, func(word string) bool { return pythonName.MatchString(path.Base(word)) }); i >= 0 {
+			return command[i+1:]
+		}
+	case strings.HasPrefix(path.Base(command[0]), "py"):
+		return command[1:]
+	}
+	return nil
+}
+
+// InlineOfShell returns the inline Python of a shell script's commands, up to its first syntax error or change of folder.
+// getenv returns the value of an environment variable.
 func InlineOfShell(script string, getenv func(name string) string) (found []Inline) {
-	if !strings.Contains(script, "py") { // A list may have very many scripts.
+	if !strings.Contains(script, "py") || !mayHaveInline.MatchString(script) {
 		return nil
 	}
+	leftFolder := false
 	visit := func(node syntax.Node) bool {
-		if call, ok := node.(*syntax.CallExpr); ok {
+		if call, ok := node.(*syntax.CallExpr); ok && !leftFolder && len(call.Args) > 0 {
 			var command []string
 			for _, word := range call.Args {
 				command = append(command, shellText(word.Parts, getenv))
 			}
+			leftFolder = command[0] == "cd" || command[0] == "pushd"
 			found = append(found, InlineOf(command)...)
 		}
 		return true
@@ -78,7 +91,7 @@ func shellText(parts []syntax.WordPart, getenv func(string) string) string {
 		value := "?"
 		switch part := part.(type) {
 		case *syntax.Lit:
-			value = shellEscape.ReplaceAllString(part.Value, "$1")
+			value = shellEscapes.Replace(part.Value)
 		case *syntax.SglQuoted:
 			value = part.Value
 		case *syntax.DblQuoted:

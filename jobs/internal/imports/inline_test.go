@@ -9,16 +9,19 @@ func getenv(name string) string { return map[string]string{"MODULE": "a"}[name] 
 
 func TestInlineOfShell(t *testing.T) {
 	for script, want := range map[string][]Inline{
-		"python -m a -c b | sort":           {{Module: "a"}},
-		"python3 -um a; x=$(python -mb)":    {{Module: "a"}, {Module: "b"}},
-		"timeout 5 python -W ignore -m a":   {{Module: "a"}},
-		`python -m "models.$MODULE"`:        {{Module: "models.a"}},
-		"python -m a$i":                     {{Module: "a?"}},
-		`python -c "print(\"x\")" > out`:    {{Code: `print("x")`}},
-		"python -c 'import a'\nif ( fi":     {{Code: "import a"}},
-		"python fit.py -m a":                nil,
-		"echo python -m a # ; python -m b":  nil,
-		"grep -c 'import a' copy; x=python": nil,
+		"python -m a -c b | sort":            {{Module: "a"}},
+		"python3 -um a; x=$(python -mb)":     {{Module: "a"}, {Module: "b"}},
+		"timeout 5 python -W ignore -m a":    {{Module: "a"}},
+		`python -m "models.$MODULE"`:         {{Module: "models.a"}},
+		"python -m a$i":                      {{Module: "a?"}},
+		`python -c "print(\"x\")" > out`:     {{Code: `print("x")`}},
+		"python -c 'import a'\nif ( fi":      {{Code: "import a"}},
+		"python -m a; cd sub && python -m b": {{Module: "a"}},
+		"python tool -m a":                   nil,
+		"grep python -c 'import a'":          nil,
+		"python fit.py -m a":                 nil,
+		"echo python -m a # ; python -m b":   nil,
+		"grep -c 'import a' copy; x=python":  nil,
 	} {
 		if got := InlineOfShell(script, getenv); !slices.Equal(got, want) {
 			t.Errorf("%s: got %q, want %q", script, got, want)

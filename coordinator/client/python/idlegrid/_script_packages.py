@@ -7,6 +7,7 @@ so they may use only the standard library. The messages are lines of JSON, which
 import ast
 import importlib.machinery
 import importlib.metadata
+import importlib.util
 import json
 import re
 import sys
@@ -52,14 +53,24 @@ def _parse_inline(code: list[str]) -> list[ast.Module]:
     if unparsed:
         others = f" and {len(unparsed) - 1} more" if unparsed[1:] else ""
         _send(note=f"warning: cannot read the imports of -c {unparsed[0][:60]!r}{others}, so packages may be missing; "
-                   "correct the code, and pass values to it as arguments")
+                   "x stands for a computed part; pass values as arguments, or list the packages with -p")
     return trees
+
+
+def _warn_of_unread(modules: set[str], files: list[str]) -> None:
+    """Name the modules of -m and -c that are neither installed nor among the files that gridctl has found, as after cd."""
+    found = {part for name in files for part in Path(name).with_suffix("").parts} | {"__main__"}
+    tops = {module.partition(".")[0] for module in modules} - found
+    if unread := sorted(top for top in tops if not top.isidentifier() or not importlib.util.find_spec(top)):
+        _send(note=f"warning: cannot follow the module {unread[0].replace(chr(0), 'x')} of -m or -c, so files and packages may be missing; "
+                   "send it with --input, and list its packages with -p")
 
 
 def _imported_modules(request: dict[str, Any]) -> set[str]:
     """Return the modules that the command and its files import, without those that Python finds in the project."""
     scripts, modules, code = (request.get(key, []) for key in ("scripts", "modules", "code"))
     trees = _parse_inline(code)
+    _warn_of_unread(set(modules).union(*(imported_by_tree(tree, "__main__") for tree in trees)), scripts + request.get("imports", []))
     for name in scripts + request.get("imports", []):
         dotted = ".".join(Path(name).with_suffix("").parts).removesuffix(".__main__")
         trees.append(executed_code(ast.parse(Path(name).read_bytes(), name), is_main=name in scripts or dotted in modules))

@@ -82,7 +82,9 @@ func (j *Job) findPython(c *command) {
 }
 
 func (j *Job) addPythonCall(call pythonCall) {
-	if j.Python == "" || j.Python == "python3" { // Only python3 can do without an environment, so any other name decides.
+	// Every environment has both names, but only python3 can do without one. A name with a version may be another installation.
+	preference := []string{"python3", "python"}
+	if slices.Index(preference, call.program) >= slices.Index(preference, j.Python) {
 		j.Python = call.program
 	}
 	if call.module != "" {

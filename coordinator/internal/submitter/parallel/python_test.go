@@ -16,14 +16,14 @@ func TestPythonOfACommand(t *testing.T) {
 	inProject(t)
 	must(t, os.WriteFile("tool", []byte("#!/usr/bin/env python3\n"), 0o600))
 	for command, want := range map[string]string{
-		"python fit.py -m x":                      "python {[fit.py] [helpers.py] [] []}",
-		"timeout 5 python3.12 fit.py {} | sort":   "python3.12 {[fit.py] [helpers.py] [] []}",
-		"python -W ignore -u -m helpers":          "python {[] [helpers.py] [helpers] []}",
-		"python -c 'import a; f({})'":             "python {[] [] [] [import a; f(x)]}",
-		"python -m helpers {} | cat":              "python {[] [helpers.py] [helpers] []}",
-		"python -mhelpers":                        "python {[] [helpers.py] [helpers] []}",
-		"python -m a{}":                           "python {[] [] [a1] []}",
-		"python3 -m a; python -m b; python3 -m c": "python {[] [] [a b c] []}",
+		"python fit.py -m x":                        "python {[fit.py] [helpers.py] [] []}",
+		"timeout 5 python3.12 fit.py {} | sort":     "python3.12 {[fit.py] [helpers.py] [] []}",
+		"python -W ignore -u -m helpers":            "python {[] [helpers.py] [helpers] []}",
+		"python -c 'import a; f({})'":               "python {[] [] [] [import a; f(x)]}",
+		"python -m helpers {} | cat":                "python {[] [helpers.py] [helpers] []}",
+		"python -mhelpers":                          "python {[] [helpers.py] [helpers] []}",
+		"python -m a{}":                             "python {[] [] [a1] []}",
+		"python3.9 -m a; python -m b; python3 -m c": "python {[] [] [a b c] []}",
 		"./tool":                   "python3 {[tool] [] [] []}",
 		"/usr/bin/python3 fit.py":  "",
 		"grep python fit.py":       "",

@@ -114,7 +114,7 @@ func (e *Environment) Choose(ctx context.Context, sources Sources, o Options) (*
 		o.Notify(note)
 	}
 	if needsNothing(choice) {
-		o.Notify("no import needs an installed package, so the PCs run their own python3")
+		o.Notify("no known import needs an installed package, so the PCs run their own python3")
 		return nil, nil
 	}
 	return choice, nil
