@@ -137,7 +137,7 @@ page-test: ## test the web UI and the owner's panel in a browser (needs node, np
 	PAGE_TEST=1 $(GO) test -count 1 -timeout 10m -v -run '^TestBrowser$$' ./coordinator/internal/e2e
 
 .PHONY: windows-test
-windows-test: ## run the Windows programs under wine (needs wine, wine64, xvfb, xdotool, binutils); SHORT=1 for the form in CI
+windows-test: ## run the Windows programs under wine (needs wine, wine64-preloader, xvfb, xdotool, binutils); SHORT=1 for the form in CI
 	WINDOWS_TEST=1 $(GO) test $(if $(SHORT),-short) -count 1 -vet off -timeout 45m -v -run '^TestWindows' $(E2E)
 
 # uPlot draws the charts of the page. Its files are in the tree as they come from npm; to renew them change the version, make

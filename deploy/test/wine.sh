@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds and runs the Windows programs for tests under wine. Needs Debian's wine, wine64 and binutils.
+# Builds and runs the Windows programs for tests under wine. Needs Debian's wine, wine64-preloader and binutils.
 #
 #   wine.sh go build|test|vet ARGS...   run the go command for Windows, with the workarounds below
 #   wine.sh start PREFIX                create a wine prefix and start its server
@@ -31,6 +31,11 @@ use_prefix() {
 }
 
 start() {
+  # The preloader reserves the addresses that Windows programs need. Without it, the randomly placed heap sometimes covers one.
+  if [ -e /usr/lib/wine/wine64 ] && [ ! -e /usr/lib/wine/wine64-preloader ]; then
+    echo "wine would fail to start programs at random: apt install wine64-preloader" >&2
+    exit 1
+  fi
   mkdir -p "$WINEPREFIX"
   # The server and wine's own services outlive this script, and must not hold its output open.
   if ! { wineserver -p && wine wineboot -u && wine winecfg -v win10; } </dev/null >"$WINEPREFIX/wine.log" 2>&1; then
