@@ -9,7 +9,7 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// Inline is what Python runs instead of a script: the module of -m, or the code of -c.
+// Inline is the module of -m or the code of -c, which Python runs instead of a script.
 type Inline struct{ Module, Code string }
 
 var (
@@ -20,7 +20,9 @@ var (
 	pythonName    = regexp.MustCompile(`^python[\d.]*(\.exe)?$`)
 	shellEscapes  = strings.NewReplacer(`\"`, `"`, `\\`, `\`, `\$`, `$`, "\\`", "`")
 	// wrappers run the command among their arguments.
-	wrappers = strings.Fields("command env exec find ionice nice nohup pyenv stdbuf time timeout xargs")
+	wrappers = strings.Fields("command env exec find ionice nice nohup pyenv setsid stdbuf taskset time timeout xargs")
+	// changesFolder matches the options with which env and find run their command in another folder.
+	changesFolder = regexp.MustCompile(`^(-i?C|--chdir|-execdir)`)
 )
 
 // InlineOf returns the inline Python of a command line, if it has any.
@@ -44,12 +46,13 @@ func InlineOf(command []string) []Inline {
 	return nil
 }
 
-// pythonArguments returns the words after the Python that a command line starts, or nil.
+// pythonArguments returns the words after the Python that a command line starts in the current folder, or nil.
 func pythonArguments(command []string) []string {
 	switch {
 	case len(command) == 0:
 	case slices.Contains(wrappers, path.Base(command[0])):
-		if i := slices.IndexFunc(command, func(word string) bool { return pythonName.MatchString(path.Base(word)) }); i >= 0 {
+		i := slices.IndexFunc(command, func(word string) bool { return pythonName.MatchString(path.Base(word)) })
+		if i >= 0 && !slices.ContainsFunc(command[:i], changesFolder.MatchString) {
 			return command[i+1:]
 		}
 	case strings.HasPrefix(path.Base(command[0]), "py"):

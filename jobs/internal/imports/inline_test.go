@@ -17,6 +17,8 @@ func TestInlineOfShell(t *testing.T) {
 		`python -c "print(\"x\")" > out`:     {{Code: `print("x")`}},
 		"python -c 'import a'\nif ( fi":      {{Code: "import a"}},
 		"python -m a; cd sub && python -m b": {{Module: "a"}},
+		"taskset 1 python -m a -C":           {{Module: "a"}},
+		"env -C sub python -m a":             nil,
 		"python tool -m a":                   nil,
 		"grep python -c 'import a'":          nil,
 		"python fit.py -m a":                 nil,
