@@ -29,6 +29,7 @@ platforms: [linux-64]
 env: {CANARY_NAME: CANARY-value}
 inputs: [CANARY-shared]
 outputs: [CANARY-output]
+restart_files: [CANARY-restart]
 units: {files: 'CANARY-*.csv'}
 seed: 7
 combine: {command: [cat, CANARY-combine]}
@@ -116,7 +117,7 @@ func TestEncryptedJobRevealsNothingAndOpensToTheSameUnits(t *testing.T) {
 
 // A new field of the manifest must be listed here or in copyPublicFields.
 func TestEveryManifestFieldIsPublicOrSecret(t *testing.T) {
-	secret := []string{"Program", "Args", "Env", "Stdin", "Inputs", "Combine", "First", "Seed", "Outputs", "RequiredOutputs", "Folders", "PrivatePackages", "Group"}
+	secret := []string{"Program", "Args", "Env", "Stdin", "Inputs", "Combine", "First", "Seed", "Outputs", "RequiredOutputs", "RestartFiles", "Folders", "PrivatePackages", "Group"}
 	for field := range reflect.TypeFor[manifest.Manifest]().Fields() {
 		var from, to manifest.Manifest
 		setNonZero(reflect.ValueOf(&from).Elem().FieldByIndex(field.Index))

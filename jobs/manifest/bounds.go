@@ -179,8 +179,8 @@ func (m *Manifest) checkOptions() string {
 		return "cores: expected at most 1024, and a native job"
 	case !validTexts(m.Outputs) || !validTexts(m.Platforms):
 		return "outputs, platforms: expected UTF-8 text without NUL"
-	case !validTexts(m.RequiredOutputs):
-		return "required_outputs: expected UTF-8 text without NUL"
+	case !validTexts(m.RequiredOutputs) || !validTexts(m.RestartFiles):
+		return "required_outputs, restart_files: expected UTF-8 text without NUL"
 	case slices.ContainsFunc(m.Folders, func(name string) bool { return !validPath(name) }):
 		return "folders: expected clean relative paths"
 	case m.Priority < -MaxPriority || m.Priority > MaxPriority:

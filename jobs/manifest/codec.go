@@ -65,6 +65,7 @@ func (m *Manifest) sizes() (total int, largest string, most int) {
 		{"env", &gridv1.Manifest{Env: p.GetEnv()}},
 		{"outputs", &gridv1.Manifest{Outputs: p.GetOutputs()}},
 		{"required_outputs", &gridv1.Manifest{RequiredOutputs: p.GetRequiredOutputs()}},
+		{"restart_files", &gridv1.Manifest{RestartFiles: p.GetRestartFiles()}},
 		{"folders", &gridv1.Manifest{Folders: p.GetFolders()}},
 		{"combine", &gridv1.Manifest{Combine: p.GetCombine()}},
 	}
@@ -115,6 +116,7 @@ func (m *Manifest) toProto() *gridv1.Manifest {
 		Unobserved:      m.Unobserved,
 
 		RequiredOutputs: m.RequiredOutputs,
+		RestartFiles:    m.RestartFiles,
 		Avoid:           m.Avoid,
 		VerifyPercent:   m.VerifyPercent,
 		Tolerance:       m.Tolerance,
@@ -162,6 +164,7 @@ func fromProto(p *gridv1.Manifest) (*Manifest, error) {
 		Unobserved:      p.GetUnobserved(),
 
 		RequiredOutputs: p.GetRequiredOutputs(),
+		RestartFiles:    p.GetRestartFiles(),
 		Avoid:           p.GetAvoid(),
 		VerifyPercent:   p.GetVerifyPercent(),
 		Tolerance:       p.GetTolerance(),

@@ -22,6 +22,7 @@ const (
 	featureAvoid           = "avoid"
 	featureConfidential    = "confidential" // see Group
 	featureCompanions      = "companions"   // see Input.CompanionOf
+	featureRestartFiles    = "restart-files"
 )
 
 // RequireRedirection keeps the job from older agents, on which a WebAssembly program cannot redirect its standard streams.
@@ -48,6 +49,7 @@ func (m *Manifest) knownFeatures(inputs []Input) map[string]bool {
 		featureAvoid:           len(m.Avoid) > 0,
 		featureConfidential:    m.Group != nil,
 		featureCompanions:      slices.ContainsFunc(inputs, func(in Input) bool { return in.CompanionOf != "" }),
+		featureRestartFiles:    len(m.RestartFiles) > 0,
 	}
 }
 

@@ -165,7 +165,7 @@ func Keys() []string {
 	return []string{
 		"name", "command", "program", "args", "env", "stdin", "inputs", "outputs", "units", "seed", "packages", "environment",
 		"wheels", "platforms", "cores", "memory", "timeout", "retries", "checkpoint", "success_codes", "bundle", "keep", "combine",
-		"priority", "max_failures", "copies", "required_outputs", "folders", "reuse", "verify", "compare", "group",
+		"priority", "max_failures", "copies", "required_outputs", "folders", "reuse", "verify", "compare", "group", "restart_files",
 	}
 }
 
@@ -193,6 +193,7 @@ func (l *loader) job(top yamlfile.Field) {
 	j.Memory = l.memory(f["memory"])
 	j.Timeout = l.timeout(f["timeout"])
 	j.Checkpoint = l.checkpoint(f["checkpoint"])
+	j.RestartFiles = l.restartFiles(f["restart_files"])
 	j.Retries = uint32(l.optionalNumber(f["retries"], 2, 0, MaxRetries))
 	j.SuccessCodes = l.successCodes(f["success_codes"])
 	l.spec.Keep = l.keep(f["keep"])

@@ -72,6 +72,8 @@ type Manifest struct {
 	Group *Group
 	// Unobserved is set if the submitter needs no observations; see Observes.
 	Unobserved bool
+	// RestartFiles are the files, folders and globs from which a native program resumes by itself.
+	RestartFiles []string
 }
 
 // MaxRuns returns how many agents a steward may set to run one unit at the same time.

@@ -95,6 +95,7 @@ func Options(m *manifest.Manifest, inputs []manifest.Input) (rows [][]string) {
 	add(m.Cores > 1, "cores", fmt.Sprint(m.Cores, " a unit"))
 	add(len(m.Outputs) > 0, "outputs", Words(m.Outputs))
 	add(len(m.RequiredOutputs) > 0, "required outputs", Words(m.RequiredOutputs))
+	add(len(m.RestartFiles) > 0, "restart files", Words(m.RestartFiles))
 	add(len(imports) > 0, "imports", Words(imports))
 	add(len(companions) > 0, "companion files", program.Count(len(companions), "file")+", such as "+Words(companions[:min(len(companions), 3)]))
 	add(len(m.Folders) > 0, "folders", Words(m.Folders))

@@ -279,7 +279,9 @@ type ExecutorSandbox struct {
 	// A command that must exist; empty: none.
 	Command string `protobuf:"bytes,5,opt,name=command,proto3" json:"command,omitempty"`
 	// Limit for all files that one unit writes.
-	DiskBytes     int64 `protobuf:"varint,6,opt,name=disk_bytes,json=diskBytes,proto3" json:"disk_bytes,omitempty"`
+	DiskBytes int64 `protobuf:"varint,6,opt,name=disk_bytes,json=diskBytes,proto3" json:"disk_bytes,omitempty"`
+	// Files, folders and globs from which the command resumes by itself.
+	RestartFiles  []string `protobuf:"bytes,7,rep,name=restart_files,json=restartFiles,proto3" json:"restart_files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -354,6 +356,13 @@ func (x *ExecutorSandbox) GetDiskBytes() int64 {
 		return x.DiskBytes
 	}
 	return 0
+}
+
+func (x *ExecutorSandbox) GetRestartFiles() []string {
+	if x != nil {
+		return x.RestartFiles
+	}
+	return nil
 }
 
 type ExecutorFile struct {
@@ -1554,7 +1563,7 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\asandbox\x18\n" +
 	" \x01(\v2\x18.grid.v1.ExecutorSandboxR\asandbox\x12'\n" +
 	"\x0fstdin_checksums\x18\v \x01(\fR\x0estdinChecksums\x12)\n" +
-	"\x10required_outputs\x18\f \x03(\tR\x0frequiredOutputs\"\xbc\x01\n" +
+	"\x10required_outputs\x18\f \x03(\tR\x0frequiredOutputs\"\xe1\x01\n" +
 	"\x0fExecutorSandbox\x12\x16\n" +
 	"\x06folder\x18\x01 \x01(\tR\x06folder\x12 \n" +
 	"\venvironment\x18\x02 \x01(\tR\venvironment\x12\x18\n" +
@@ -1562,7 +1571,8 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\tvariables\x18\x04 \x03(\tR\tvariables\x12\x18\n" +
 	"\acommand\x18\x05 \x01(\tR\acommand\x12\x1d\n" +
 	"\n" +
-	"disk_bytes\x18\x06 \x01(\x03R\tdiskBytes\"\x8c\x01\n" +
+	"disk_bytes\x18\x06 \x01(\x03R\tdiskBytes\x12#\n" +
+	"\rrestart_files\x18\a \x03(\tR\frestartFiles\"\x8c\x01\n" +
 	"\fExecutorFile\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12\x12\n" +

@@ -441,7 +441,9 @@ type Manifest struct {
 	// Set in a confidential job, whose program blob is an encrypted SecretContents. Feature "confidential".
 	Group *JobGroup `protobuf:"bytes,38,opt,name=group,proto3" json:"group,omitempty"`
 	// The submitter needs no observations, so no unit gets a trial run. Older agents ignore it.
-	Unobserved    bool `protobuf:"varint,39,opt,name=unobserved,proto3" json:"unobserved,omitempty"`
+	Unobserved bool `protobuf:"varint,39,opt,name=unobserved,proto3" json:"unobserved,omitempty"`
+	// Files, folders and globs from which a native program resumes by itself. Feature "restart-files".
+	RestartFiles  []string `protobuf:"bytes,40,rep,name=restart_files,json=restartFiles,proto3" json:"restart_files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -747,6 +749,13 @@ func (x *Manifest) GetUnobserved() bool {
 		return x.Unobserved
 	}
 	return false
+}
+
+func (x *Manifest) GetRestartFiles() []string {
+	if x != nil {
+		return x.RestartFiles
+	}
+	return nil
 }
 
 // JobGroup names the machines that may run and read a job.
@@ -2464,7 +2473,7 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\fcertificates\x18\x01 \x03(\fR\fcertificates\"2\n" +
 	"\x04Blob\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x12\n" +
-	"\x04size\x18\x02 \x01(\x03R\x04size\"\xc2\t\n" +
+	"\x04size\x18\x02 \x01(\x03R\x04size\"\xe7\t\n" +
 	"\bManifest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tsubmitter\x18\x02 \x01(\fR\tsubmitter\x12\x18\n" +
@@ -2509,7 +2518,8 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\x05group\x18& \x01(\v2\x11.grid.v1.JobGroupR\x05group\x12\x1e\n" +
 	"\n" +
 	"unobserved\x18' \x01(\bR\n" +
-	"unobserved\"]\n" +
+	"unobserved\x12#\n" +
+	"\rrestart_files\x18( \x03(\tR\frestartFiles\"]\n" +
 	"\bJobGroup\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\amembers\x18\x02 \x01(\fR\amembers\x12#\n" +

@@ -69,6 +69,7 @@ type manifestView struct {
 	KeepSeconds       float64       `json:"keep_seconds"`
 	Combine           *combineView  `json:"combine"`
 	Group             string        `json:"group,omitempty"`
+	RestartFiles      []string      `json:"restart_files,omitempty"`
 }
 
 type contentView struct {
@@ -144,7 +145,7 @@ func newManifestView(m *manifest.Manifest) manifestView {
 		Program: content(m.Program), Args: append([]string{}, m.Args...), Env: []envView{},
 		Bundle: m.Bundle, Bundles: m.Bundles(), Shards: m.Shards(), Quorum: m.Quorum, MemoryBytes: m.Memory,
 		TimeoutSeconds: m.Timeout.Seconds(), CheckpointSeconds: m.CheckpointEvery().Seconds(), Retries: m.Retries, SuccessCodes: m.SuccessCodes,
-		KeepSeconds: m.Expires.Sub(m.Created).Seconds(),
+		KeepSeconds: m.Expires.Sub(m.Created).Seconds(), RestartFiles: m.RestartFiles,
 	}
 	for _, e := range m.Env {
 		v.Env = append(v.Env, envView(e))

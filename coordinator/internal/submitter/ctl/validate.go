@@ -100,6 +100,7 @@ type jobView struct {
 		EverySeconds float64      `json:"every_seconds"` // 0: none is made
 		Way          executor.Way `json:"way"`
 		Advice       string       `json:"advice"`
+		RestartFiles []string     `json:"restart_files,omitempty"`
 	} `json:"checkpoints"`
 	Combine *programView `json:"combine"`
 
@@ -150,7 +151,7 @@ func (a *app) newJobView(job *loadedJob) *jobView {
 	}
 	v.Runtime, v.Cores, v.Platforms, v.options = m.Runtime, m.UnitCores(), m.Platforms, terms.Options(m, build.Inputs)
 	if m.IsNative() {
-		v.Checkpoints.Way = executor.WayFiles
+		v.Checkpoints.Way, v.Checkpoints.RestartFiles = executor.WayFiles, m.RestartFiles
 	}
 	for n := range min(m.Units, shownCommands) {
 		words := job.plan.Args(n)
@@ -236,8 +237,10 @@ func (v *jobView) checkpoints() string {
 	case executor.WayCall:
 		text = "its memory, at calls of grid.checkpoint"
 	case executor.WayFiles:
-		if v.Runtime == manifest.RuntimeNative {
-			text = "only if it saves into $GRID_CHECKPOINT and exits with 85"
+		if len(v.Checkpoints.RestartFiles) > 0 {
+			text = "its files and output, if it has written new restart files"
+		} else if v.Runtime == manifest.RuntimeNative {
+			text = "only with restart_files, or if it saves into $GRID_CHECKPOINT and exits with 85"
 		}
 	}
 	if v.Checkpoints.Advice != "" {
