@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"iter"
 	"slices"
+	"time"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/record"
 )
 
 // History summarises one agent's results in a shard. Stewards use it to tell a faulty agent from a faulty job; it has no
@@ -68,6 +70,7 @@ func compareAge(a, b *report) int {
 type history struct {
 	successes, failures uint64
 	quietExits          uint64
+	longestSuccess      time.Duration
 	latestSuccess       *report
 	recent              []*report // those with trailing failures, from latestSuccess onwards, oldest first
 }
@@ -76,6 +79,7 @@ func (h *history) add(r *report) {
 	h.successes += r.results.successes
 	h.failures += r.results.failures
 	h.quietExits += r.results.quietExits
+	h.longestSuccess = max(h.longestSuccess, r.longestSuccess)
 	if h.latestSuccess != nil && compareAge(r, h.latestSuccess) < 0 {
 		return
 	}
@@ -111,7 +115,7 @@ func (l *Ledger) addToHistory(r *report) {
 // removeFromHistory undoes addToHistory for a report that is no longer in the ledger.
 func (l *Ledger) removeFromHistory(gone *report) {
 	h := l.histories[gone.author]
-	if gone != h.latestSuccess {
+	if wasLongest := gone.longestSuccess > 0 && gone.longestSuccess == h.longestSuccess; gone != h.latestSuccess && !wasLongest {
 		h.successes -= gone.results.successes
 		h.failures -= gone.results.failures
 		h.quietExits -= gone.results.quietExits
@@ -186,4 +190,26 @@ func (l *Ledger) FailedRuns(bundle uint64) map[jobs.AgentID]int {
 		most[agent] = max(most[agent], ofUnit[agent])
 	}
 	return most
+}
+
+// LongestSuccess returns the elapsed time of the slowest successful run, or 0 if there is none. A resumed run also counts the CPU
+// time of its checkpoint. It is available without loading an unloaded ledger.
+func (l *Ledger) LongestSuccess() (longest time.Duration) {
+	for a, h := range l.histories {
+		if !a.revoked {
+			longest = max(longest, h.longestSuccess)
+		}
+	}
+	return longest
+}
+
+func longestSuccessIn(r *record.Report) (longest time.Duration) {
+	for _, b := range r.Bundles {
+		for i := range b.Units {
+			if u := &b.Units[i]; !u.Failure.Failed() {
+				longest = max(longest, u.Times.Wall+u.Lineage.Before())
+			}
+		}
+	}
+	return longest
 }

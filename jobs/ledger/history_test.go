@@ -3,6 +3,7 @@ package ledger_test
 import (
 	"maps"
 	"testing"
+	"time"
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
@@ -75,4 +76,25 @@ func TestFailedRuns(t *testing.T) {
 	if got, want := l.FailedRuns(u0/bundleSize), map[jobs.AgentID]int{agent("a"): 2, agent("b"): 1}; !maps.Equal(got, want) {
 		t.Errorf("got %v, expected %v", got, want)
 	}
+}
+
+func TestLongestSuccess(t *testing.T) {
+	reports := []*record.Report{reportOf("a", u0, 0, ""), reportOf("a", u0+1, 0, "x"), reportOf("a", u0+2, 0, "x"), reportOf("b", u0+3, 0, "x")}
+	var all []said
+	for i, r := range reports {
+		r.Counter, r.Bundles[0].Units[0].Times.Wall = uint64(i), time.Duration(4-i)*time.Hour
+		all = append(all, by("", r))
+	}
+	l := told(t, terms(1, 1), all)
+	expect := func(when string, want time.Duration) {
+		t.Helper()
+		if got := l.LongestSuccess(); got != want {
+			t.Errorf("%s: got %s, expected %s", when, got, want)
+		}
+	}
+	expect("beside a longer failure", 3*time.Hour)
+	l.Forget(reportID(reports[1]), reports[1])
+	expect("after Forget", 2*time.Hour)
+	l.Revoke(agent("a"))
+	expect("after Revoke", time.Hour)
 }

@@ -65,7 +65,8 @@ type report struct {
 	said     Said
 	results  results
 
-	unavailable bool // its pack is lost
+	longestSuccess time.Duration
+	unavailable    bool // its pack is lost
 }
 
 type author struct {
@@ -141,7 +142,7 @@ func (l *Ledger) AddReport(id jobs.Digest, r *record.Report, owner string) (bool
 	added := l.addReport(report{
 		id: id, author: by, platform: &platform{r.Runtime, r.Platform}, pack: r.Pack, hour: l.hour(r.Hour),
 		lost: micros(r.Lost), overhead: micros(r.Overhead), awake: micros(r.Awake),
-		said: saidIn(r), results: resultsOf(entries, r.Hour, r.Counter),
+		said: saidIn(r), results: resultsOf(entries, r.Hour, r.Counter), longestSuccess: longestSuccessIn(r),
 	})
 	l.addLineages(added, r)
 	l.insert(added, entries)

@@ -56,6 +56,7 @@ func (w *Worker) newRequest(s *shard, e schedule.Exchange) *gridv1.ExchangeReque
 	req := &gridv1.ExchangeRequest{
 		Shard: records.ShardToProto(s.id), Held: s.leases.HeldRuns(), FailedTrials: slices.Clone(s.failedTrials),
 		Slots: uint32(e.Slots), CopySlots: uint32(e.CopySlots), FailureSample: s.failureSample, TransferBytes: s.announcedBytes,
+		NotStarted: s.leases.Running() == 0,
 	}
 	if w.isNotable(uint64(w.outbox.Backlog())) {
 		req.CopySlots = 0 // A copy's result would wait behind these.

@@ -78,6 +78,12 @@
 //   - A steward does not know an absent agent's platform, memory or policy. A broken job that only one or two agents can run
 //     therefore waits for the full four days, unless it is cancelled or expires.
 //
+// # Runaways and restarts
+//
+// The steward times long units by their lessees' heartbeats, because a killed agent reports nothing (runlog.go). From those times it
+// counts restarts, and finds the units that run far longer than the finished ones (runaway.go). It copies the times to the other
+// stewards once a minute (runlog_share.go).
+//
 // # A change of stewards
 //
 // An agent that becomes a shard's first steward takes the shard over without waiting for a request, because all its workers may have

@@ -61,6 +61,9 @@ func (s *Steward) exchange(agent jobs.AgentID, req *gridv1.ExchangeRequest) (*gr
 	}
 	checkpoints := s.vet(at.shard, job.Manifest, agent, req.GetCheckpoints())
 	if req.GetAside() {
+		if at.keptBy(agent) {
+			s.adoptRunLog(at.shard, req.GetRunLog())
+		}
 		return reply, s.aside(job, at, agent, checkpoints, reply)
 	}
 	if s.behind(time.Now()) {
@@ -83,7 +86,7 @@ func askFromProto(agent jobs.AgentID, req *gridv1.ExchangeRequest, members []pee
 	ask := Ask{
 		Agent: agent, Held: held, Slots: req.GetSlots(), CopySlots: req.GetCopySlots(),
 		UnitTime: time.Duration(min(req.GetUnitUs(), maxUnitUs)) * time.Microsecond,
-		Speed:    req.GetSpeed(), Prepared: req.GetPrepared(),
+		Speed:    req.GetSpeed(), Prepared: req.GetPrepared(), notStarted: req.GetNotStarted(),
 		TransferBytes: req.GetTransferBytes(), NetworkRate: req.GetNetworkRate(),
 		FailedTrials: req.GetFailedTrials(), Others: othersIn(members, agent), failureSample: req.GetFailureSample(),
 	}
@@ -121,6 +124,7 @@ func (s *Steward) lend(job records.Job, at place, ask Ask, checkpoints brought, 
 			ask.Slots = 0
 		}
 		ask.hasCheckpoint = s.notes.checkpointed(at.shard, job.Manifest)
+		ask.savedCPU = s.notes.savedCPU(at.shard, job.Manifest, led)
 		answer := l.exchange(ask, led, now)
 		if len(answer.wake) > 0 {
 			s.spawn(func() { s.o.Wake(answer.wake, job.ID) })
@@ -136,6 +140,7 @@ func (s *Steward) lend(job records.Job, at place, ask Ask, checkpoints brought, 
 		reply.Settled = s.takeNotes(l, job.Manifest, led, ask.Agent, checkpoints, false, now)
 		reply.Checkpoints = s.notes.of(at.shard, job.Manifest, led, answer.lend)
 	})
+	s.shareRunLog(at, l.runs, now)
 	if wait := l.opensIn(now); wait > 0 {
 		reply.AgainMs = uint32(wait.Milliseconds()) + 1
 		if ask.Slots > 0 {

@@ -41,8 +41,10 @@ type Ask struct {
 	// Absent is like Others, for agents that the job is open to and that are off, asleep or in use. It is optional.
 	Absent func(but []jobs.AgentID) bool
 
-	hasCheckpoint func(bundle uint64) bool // optional
-	failureSample *gridv1.FailureSample    // optional
+	hasCheckpoint func(bundle uint64) bool                       // optional
+	failureSample *gridv1.FailureSample                          // optional
+	notStarted    bool                                           // none of the held units has started
+	savedCPU      func(unit uint64) (cpu time.Duration, ok bool) // of a unit's newest checkpoint; optional
 }
 
 // answer is the lender's reply to an Ask.
@@ -67,6 +69,7 @@ type lender struct {
 	claimsUntil time.Time // until then such leases may be alive, so agents may claim them
 	original    bool      // no other lender has leased any of the shard
 
+	runs   *runLog
 	trials *trialLog
 	doubt  doubt
 	pace   pace
@@ -89,7 +92,7 @@ func newLender(job *manifest.Manifest, shard uint32, opensAt time.Time, ttl time
 	first, _ := job.ShardRange(shard)
 	return &lender{
 		job: job, leases: newLeaseTable(ttl), nextNew: first, opensAt: opensAt, claimsUntil: opensAt.Add(ttl),
-		trials: newTrialLog(), probes: map[jobs.AgentID]*probeSchedule{}, sync: newSyncState(),
+		runs: newRunLog(), trials: newTrialLog(), probes: map[jobs.AgentID]*probeSchedule{}, sync: newSyncState(),
 	}
 }
 
@@ -112,9 +115,11 @@ func (l *lender) exchange(ask Ask, led *ledger.Ledger, now time.Time) answer {
 	l.lastExchange = now
 	l.leases.expire(now)
 	r := round{lender: l, ask: ask, session: l.leases.session(ask.Agent, now), ledger: led, now: now}
+	lastHeartbeat := r.session.renewedAt
 	r.recordFailedTrials()
 	r.keepFailureSample()
 	r.renew()
+	r.timeRuns(lastHeartbeat)
 	l.pruneBacklog(led, now)
 
 	r.blame = l.assessBlame(led, ask, now)
@@ -132,6 +137,7 @@ func (l *lender) exchange(ask Ask, led *ledger.Ledger, now time.Time) answer {
 	default:
 		r.assign()
 	}
+	r.countRestarts()
 	r.listCopies()
 	return r.answer
 }

@@ -34,6 +34,8 @@ type table struct {
 	now     time.Time
 	counter uint64
 	others  int
+
+	unitTime time.Duration // in reports
 }
 
 func newTable(t tester, units uint64, bundle uint32) *table {
@@ -130,7 +132,7 @@ func (b *table) reportAttempt(who int, bundle uint64, attempt uint32, failed boo
 	b.counter++
 	br := record.BundleReport{Bundle: bundle, Attempt: attempt}
 	for _, u := range units {
-		r := record.UnitReport{Unit: u, Outcome: jobs.DigestOf([]byte("outcome"))}
+		r := record.UnitReport{Unit: u, Outcome: jobs.DigestOf([]byte("outcome")), Times: jobs.Times{Wall: b.unitTime}}
 		if failed {
 			r.Failure = jobs.Failure{Kind: jobs.FailureTrap}
 		}

@@ -183,6 +183,16 @@ func (b *notebook) checkpointed(shard jobs.ShardID, m *manifest.Manifest) func(b
 	return func(bundle uint64) bool { return bundles()[bundle] }
 }
 
+// savedCPU returns the Ask.savedCPU function for a shard.
+func (b *notebook) savedCPU(shard jobs.ShardID, m *manifest.Manifest, led *ledger.Ledger) func(unit uint64) (time.Duration, bool) {
+	return func(unit uint64) (time.Duration, bool) {
+		if notes := b.units[shard][unit]; len(notes) > 0 && isUsable(notes[0], m, led) {
+			return notes[0].CPU.Truncate(time.Millisecond), true
+		}
+		return 0, false
+	}
+}
+
 // all returns the notes of a shard.
 func (b *notebook) all(shard jobs.ShardID) (out []*gridv1.Record) {
 	for _, unit := range b.units[shard] {

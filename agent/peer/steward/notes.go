@@ -1,6 +1,7 @@
 package steward
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -253,7 +254,13 @@ func (s *Steward) Notes(req *gridv1.NotesRequest, stream grpc.ServerStreamingSer
 	if l := s.shards[scope.Shard]; l != nil {
 		leases = l.exportLeases(time.Now())
 	}
+	runs := s.runLogs[scope.Shard].toProto()
 	s.mu.Unlock()
+	if runs != nil {
+		if err := stream.Send(&gridv1.NotesReply{RunLog: runs}); err != nil {
+			return err
+		}
+	}
 	for _, l := range leases {
 		if err := stream.Send(&gridv1.NotesReply{Leases: []*gridv1.Lease{l}}); err != nil {
 			return err
@@ -287,6 +294,7 @@ func NotesOf(ctx context.Context, conn grpc.ClientConnInterface, shard jobs.Shar
 			return out, err
 		}
 		out.Checkpoints = append(out.GetCheckpoints(), reply.GetCheckpoints()[:min(len(reply.GetCheckpoints()), maxLearned-len(out.GetCheckpoints()))]...)
+		out.RunLog = cmp.Or(out.GetRunLog(), reply.GetRunLog())
 		for _, l := range reply.GetLeases() {
 			bundles++ // each costs something
 			for _, r := range l.GetRuns() {

@@ -3,6 +3,7 @@ package steward
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -48,6 +49,7 @@ type Steward struct {
 	shards map[jobs.ShardID]*lender
 	// pastTrials keeps the failed trials of jobs that are over, until they expire.
 	pastTrials map[jobs.ShardID]*trialLog
+	runLogs    map[jobs.ShardID]*runLog // also of shards that another steward leases
 	examples   exampleCache
 	notes      notebook
 	places     peer.Places // as Watch last looked
@@ -67,7 +69,7 @@ func New(o Options) *Steward {
 	}
 	s := &Steward{
 		o: o, log: o.Log.With("component", "steward"), shards: map[jobs.ShardID]*lender{}, notes: newNotebook(),
-		pastTrials: map[jobs.ShardID]*trialLog{}, examples: exampleCache{},
+		pastTrials: map[jobs.ShardID]*trialLog{}, examples: exampleCache{}, runLogs: map[jobs.ShardID]*runLog{},
 	}
 	s.life, s.end = context.WithCancel(context.Background())
 	return s
@@ -188,6 +190,7 @@ func (s *Steward) Sweep() {
 			delete(s.shards, shard)
 		}
 	}
+	maps.DeleteFunc(s.runLogs, func(shard jobs.ShardID, _ *runLog) bool { return s.o.Store.Runnable(shard.Job) != nil })
 	s.notes.dropAll(func(shard jobs.ShardID) bool { return s.o.Store.Runnable(shard.Job) != nil })
 }
 
@@ -196,6 +199,7 @@ func (s *Steward) forget(shard jobs.ShardID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.shards, shard)
+	delete(s.runLogs, shard)
 	s.notes.dropShard(shard, func(*note) bool { return true })
 }
 
@@ -228,6 +232,7 @@ func (s *Steward) lender(job records.Job, at place, now time.Time) *lender {
 		l.wake.initial = true
 		s.o.Sleepers.Refresh() // The previous steward may just have gone to sleep.
 	}
+	l.runs = s.runLog(at.shard)
 	s.shards[at.shard] = l
 	return l
 }

@@ -69,9 +69,12 @@ func (s *Steward) summary(req *gridv1.SummaryRequest, submitter jobs.KeyID) (*gr
 		for _, id := range l.leases.lessees() {
 			reply.Lessees = append(reply.Lessees, id[:])
 		}
-		if most := min(int(req.GetLentUnits()), MaxLentUnits); most > 0 {
-			err = s.o.Store.WithLedger(scope.Shard, func(led *ledger.Ledger) { reply.LentUnits = s.lentUnits(l, led, scope.Shard, most, now) })
-		}
+		err = s.o.Store.WithLedger(scope.Shard, func(led *ledger.Ledger) {
+			reply.RunTimes = l.runTimes(led, now)
+			if most := min(int(req.GetLentUnits()), MaxLentUnits); most > 0 {
+				reply.LentUnits = s.lentUnits(l, led, scope.Shard, most, now)
+			}
+		})
 	}
 	if err != nil {
 		return nil, err

@@ -117,6 +117,7 @@ func (s *Steward) syncWith(ctx context.Context, shard jobs.ShardID, l *lender, f
 		}
 	}
 	s.adoptNotes(shard, from.ID, state.GetCheckpoints())
+	s.adoptRunLog(shard, state.GetRunLog())
 	var retryAt time.Time
 	if err == nil {
 		s.adoptLeases(shard, l, state.GetLeases())

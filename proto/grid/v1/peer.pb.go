@@ -772,7 +772,11 @@ type ExchangeRequest struct {
 	// The size of the agent's running downloads and undelivered results, which delay its held bundles.
 	TransferBytes uint64 `protobuf:"varint,12,opt,name=transfer_bytes,json=transferBytes,proto3" json:"transfer_bytes,omitempty"`
 	// With copy_slots: the bytes a second that the agent's network limit or slow link allows; 0: no known bound.
-	NetworkRate   uint64 `protobuf:"varint,13,opt,name=network_rate,json=networkRate,proto3" json:"network_rate,omitempty"`
+	NetworkRate uint64 `protobuf:"varint,13,opt,name=network_rate,json=networkRate,proto3" json:"network_rate,omitempty"`
+	// No held unit has started: the agent is installing the job or making room for it. A frozen unit has started.
+	NotStarted bool `protobuf:"varint,20,opt,name=not_started,json=notStarted,proto3" json:"not_started,omitempty"`
+	// Only with aside, from another steward of the shard.
+	RunLog        *RunLog `protobuf:"bytes,21,opt,name=run_log,json=runLog,proto3" json:"run_log,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -896,6 +900,20 @@ func (x *ExchangeRequest) GetNetworkRate() uint64 {
 		return x.NetworkRate
 	}
 	return 0
+}
+
+func (x *ExchangeRequest) GetNotStarted() bool {
+	if x != nil {
+		return x.NotStarted
+	}
+	return false
+}
+
+func (x *ExchangeRequest) GetRunLog() *RunLog {
+	if x != nil {
+		return x.RunLog
+	}
+	return nil
 }
 
 // FailureSample shows a submitter the error while a job's failures do not count. It is not a record, and only a steward's memory
@@ -1278,6 +1296,7 @@ type NotesReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Checkpoints   []*Record              `protobuf:"bytes,1,rep,name=checkpoints,proto3" json:"checkpoints,omitempty"`
 	Leases        []*Lease               `protobuf:"bytes,2,rep,name=leases,proto3" json:"leases,omitempty"`
+	RunLog        *RunLog                `protobuf:"bytes,3,opt,name=run_log,json=runLog,proto3" json:"run_log,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1326,6 +1345,260 @@ func (x *NotesReply) GetLeases() []*Lease {
 	return nil
 }
 
+func (x *NotesReply) GetRunLog() *RunLog {
+	if x != nil {
+		return x.RunLog
+	}
+	return nil
+}
+
+// RunLog is a steward's timing of a shard's long units. The other stewards keep a copy in memory, to continue it.
+type RunLog struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A log replaces one with a lower sequence.
+	Sequence uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	// Of open bundles, at most 1024.
+	Units []*TimedUnit `protobuf:"bytes,2,rep,name=units,proto3" json:"units,omitempty"`
+	// These also cover units that have finished since.
+	Restarts      uint32 `protobuf:"varint,3,opt,name=restarts,proto3" json:"restarts,omitempty"`
+	LostMs        uint64 `protobuf:"varint,4,opt,name=lost_ms,json=lostMs,proto3" json:"lost_ms,omitempty"`
+	Checkpointed  bool   `protobuf:"varint,5,opt,name=checkpointed,proto3" json:"checkpointed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunLog) Reset() {
+	*x = RunLog{}
+	mi := &file_grid_v1_peer_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunLog) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunLog) ProtoMessage() {}
+
+func (x *RunLog) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_peer_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunLog.ProtoReflect.Descriptor instead.
+func (*RunLog) Descriptor() ([]byte, []int) {
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *RunLog) GetSequence() uint64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
+func (x *RunLog) GetUnits() []*TimedUnit {
+	if x != nil {
+		return x.Units
+	}
+	return nil
+}
+
+func (x *RunLog) GetRestarts() uint32 {
+	if x != nil {
+		return x.Restarts
+	}
+	return 0
+}
+
+func (x *RunLog) GetLostMs() uint64 {
+	if x != nil {
+		return x.LostMs
+	}
+	return 0
+}
+
+func (x *RunLog) GetCheckpointed() bool {
+	if x != nil {
+		return x.Checkpointed
+	}
+	return false
+}
+
+// TimedUnit is the first open unit of a bundle. Its times count from the unit's beginning.
+type TimedUnit struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Unit  uint64                 `protobuf:"varint,1,opt,name=unit,proto3" json:"unit,omitempty"`
+	// The bundle's failed runs when the timing began.
+	Failures uint32 `protobuf:"varint,2,opt,name=failures,proto3" json:"failures,omitempty"`
+	Restarts uint32 `protobuf:"varint,3,opt,name=restarts,proto3" json:"restarts,omitempty"`
+	// The furthest that any run has come.
+	LongestMs uint64 `protobuf:"varint,4,opt,name=longest_ms,json=longestMs,proto3" json:"longest_ms,omitempty"`
+	// The time at the newest checkpoint, and that checkpoint's CPU time.
+	SavedMs       uint64      `protobuf:"varint,5,opt,name=saved_ms,json=savedMs,proto3" json:"saved_ms,omitempty"`
+	SavedCpuMs    uint64      `protobuf:"varint,6,opt,name=saved_cpu_ms,json=savedCpuMs,proto3" json:"saved_cpu_ms,omitempty"`
+	Runs          []*TimedRun `protobuf:"bytes,7,rep,name=runs,proto3" json:"runs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TimedUnit) Reset() {
+	*x = TimedUnit{}
+	mi := &file_grid_v1_peer_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TimedUnit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TimedUnit) ProtoMessage() {}
+
+func (x *TimedUnit) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_peer_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TimedUnit.ProtoReflect.Descriptor instead.
+func (*TimedUnit) Descriptor() ([]byte, []int) {
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *TimedUnit) GetUnit() uint64 {
+	if x != nil {
+		return x.Unit
+	}
+	return 0
+}
+
+func (x *TimedUnit) GetFailures() uint32 {
+	if x != nil {
+		return x.Failures
+	}
+	return 0
+}
+
+func (x *TimedUnit) GetRestarts() uint32 {
+	if x != nil {
+		return x.Restarts
+	}
+	return 0
+}
+
+func (x *TimedUnit) GetLongestMs() uint64 {
+	if x != nil {
+		return x.LongestMs
+	}
+	return 0
+}
+
+func (x *TimedUnit) GetSavedMs() uint64 {
+	if x != nil {
+		return x.SavedMs
+	}
+	return 0
+}
+
+func (x *TimedUnit) GetSavedCpuMs() uint64 {
+	if x != nil {
+		return x.SavedCpuMs
+	}
+	return 0
+}
+
+func (x *TimedUnit) GetRuns() []*TimedRun {
+	if x != nil {
+		return x.Runs
+	}
+	return nil
+}
+
+// TimedRun is an agent's latest run of a unit.
+type TimedRun struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Agent     []byte                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
+	ElapsedMs uint64                 `protobuf:"varint,2,opt,name=elapsed_ms,json=elapsedMs,proto3" json:"elapsed_ms,omitempty"`
+	// The unit was leased again after this run was interrupted.
+	Replaced bool `protobuf:"varint,3,opt,name=replaced,proto3" json:"replaced,omitempty"`
+	// What that added to RunLog.lost_ms.
+	LostMs        uint64 `protobuf:"varint,4,opt,name=lost_ms,json=lostMs,proto3" json:"lost_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TimedRun) Reset() {
+	*x = TimedRun{}
+	mi := &file_grid_v1_peer_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TimedRun) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TimedRun) ProtoMessage() {}
+
+func (x *TimedRun) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_peer_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TimedRun.ProtoReflect.Descriptor instead.
+func (*TimedRun) Descriptor() ([]byte, []int) {
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *TimedRun) GetAgent() []byte {
+	if x != nil {
+		return x.Agent
+	}
+	return nil
+}
+
+func (x *TimedRun) GetElapsedMs() uint64 {
+	if x != nil {
+		return x.ElapsedMs
+	}
+	return 0
+}
+
+func (x *TimedRun) GetReplaced() bool {
+	if x != nil {
+		return x.Replaced
+	}
+	return false
+}
+
+func (x *TimedRun) GetLostMs() uint64 {
+	if x != nil {
+		return x.LostMs
+	}
+	return 0
+}
+
 // Lease is what an agent was lent of a shard.
 type Lease struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1337,7 +1610,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_grid_v1_peer_proto_msgTypes[16]
+	mi := &file_grid_v1_peer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1349,7 +1622,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[16]
+	mi := &file_grid_v1_peer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1362,7 +1635,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{16}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Lease) GetAgent() []byte {
@@ -1390,7 +1663,7 @@ type SummaryRequest struct {
 
 func (x *SummaryRequest) Reset() {
 	*x = SummaryRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[17]
+	mi := &file_grid_v1_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1402,7 +1675,7 @@ func (x *SummaryRequest) String() string {
 func (*SummaryRequest) ProtoMessage() {}
 
 func (x *SummaryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[17]
+	mi := &file_grid_v1_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1415,7 +1688,7 @@ func (x *SummaryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SummaryRequest.ProtoReflect.Descriptor instead.
 func (*SummaryRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{17}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SummaryRequest) GetShard() *Scope {
@@ -1473,13 +1746,15 @@ type SummaryReply struct {
 	AwaitsOtherAgents bool `protobuf:"varint,21,opt,name=awaits_other_agents,json=awaitsOtherAgents,proto3" json:"awaits_other_agents,omitempty"`
 	// One of those failures. Absent: none since this steward started, or the agents are older.
 	FailureSample *FailureSample `protobuf:"bytes,22,opt,name=failure_sample,json=failureSample,proto3" json:"failure_sample,omitempty"`
+	// Absent: no unit has been leased for a minute, or the steward is older.
+	RunTimes      *RunTimes `protobuf:"bytes,24,opt,name=run_times,json=runTimes,proto3" json:"run_times,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SummaryReply) Reset() {
 	*x = SummaryReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[18]
+	mi := &file_grid_v1_peer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1491,7 +1766,7 @@ func (x *SummaryReply) String() string {
 func (*SummaryReply) ProtoMessage() {}
 
 func (x *SummaryReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[18]
+	mi := &file_grid_v1_peer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1504,7 +1779,7 @@ func (x *SummaryReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SummaryReply.ProtoReflect.Descriptor instead.
 func (*SummaryReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{18}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SummaryReply) GetOpen() uint64 {
@@ -1668,6 +1943,181 @@ func (x *SummaryReply) GetFailureSample() *FailureSample {
 	return nil
 }
 
+func (x *SummaryReply) GetRunTimes() *RunTimes {
+	if x != nil {
+		return x.RunTimes
+	}
+	return nil
+}
+
+// RunTimes summarises a shard's long and restarted units. It names no agent. Times are those of leases, and so include short freezes.
+type RunTimes struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The leased unit whose run has lasted longest.
+	Longest *UnitTime `protobuf:"bytes,1,opt,name=longest,proto3" json:"longest,omitempty"`
+	// The open units that have run far longer than the finished ones: their number, and at most five, in ascending order.
+	RunawayCount uint32      `protobuf:"varint,2,opt,name=runaway_count,json=runawayCount,proto3" json:"runaway_count,omitempty"`
+	Runaways     []*UnitTime `protobuf:"bytes,3,rep,name=runaways,proto3" json:"runaways,omitempty"`
+	// The time of the slowest unit that has succeeded.
+	LongestSuccessSeconds uint32 `protobuf:"varint,4,opt,name=longest_success_seconds,json=longestSuccessSeconds,proto3" json:"longest_success_seconds,omitempty"`
+	// How often a unit started again after an interruption that lost work, and an estimate of that work.
+	Restarts    uint32 `protobuf:"varint,5,opt,name=restarts,proto3" json:"restarts,omitempty"`
+	LostMinutes uint32 `protobuf:"varint,6,opt,name=lost_minutes,json=lostMinutes,proto3" json:"lost_minutes,omitempty"`
+	// The open unit with the most restarts.
+	MostRestarted *UnitTime `protobuf:"bytes,7,opt,name=most_restarted,json=mostRestarted,proto3" json:"most_restarted,omitempty"`
+	// A unit of the shard has saved a checkpoint.
+	Checkpointed  bool `protobuf:"varint,8,opt,name=checkpointed,proto3" json:"checkpointed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunTimes) Reset() {
+	*x = RunTimes{}
+	mi := &file_grid_v1_peer_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunTimes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunTimes) ProtoMessage() {}
+
+func (x *RunTimes) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_peer_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunTimes.ProtoReflect.Descriptor instead.
+func (*RunTimes) Descriptor() ([]byte, []int) {
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *RunTimes) GetLongest() *UnitTime {
+	if x != nil {
+		return x.Longest
+	}
+	return nil
+}
+
+func (x *RunTimes) GetRunawayCount() uint32 {
+	if x != nil {
+		return x.RunawayCount
+	}
+	return 0
+}
+
+func (x *RunTimes) GetRunaways() []*UnitTime {
+	if x != nil {
+		return x.Runaways
+	}
+	return nil
+}
+
+func (x *RunTimes) GetLongestSuccessSeconds() uint32 {
+	if x != nil {
+		return x.LongestSuccessSeconds
+	}
+	return 0
+}
+
+func (x *RunTimes) GetRestarts() uint32 {
+	if x != nil {
+		return x.Restarts
+	}
+	return 0
+}
+
+func (x *RunTimes) GetLostMinutes() uint32 {
+	if x != nil {
+		return x.LostMinutes
+	}
+	return 0
+}
+
+func (x *RunTimes) GetMostRestarted() *UnitTime {
+	if x != nil {
+		return x.MostRestarted
+	}
+	return nil
+}
+
+func (x *RunTimes) GetCheckpointed() bool {
+	if x != nil {
+		return x.Checkpointed
+	}
+	return false
+}
+
+// UnitTime is how long an open unit has run, and how often it has restarted.
+type UnitTime struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Unit          uint64                 `protobuf:"varint,1,opt,name=unit,proto3" json:"unit,omitempty"`
+	Minutes       uint32                 `protobuf:"varint,2,opt,name=minutes,proto3" json:"minutes,omitempty"`
+	Restarts      uint32                 `protobuf:"varint,3,opt,name=restarts,proto3" json:"restarts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnitTime) Reset() {
+	*x = UnitTime{}
+	mi := &file_grid_v1_peer_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnitTime) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnitTime) ProtoMessage() {}
+
+func (x *UnitTime) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_peer_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnitTime.ProtoReflect.Descriptor instead.
+func (*UnitTime) Descriptor() ([]byte, []int) {
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *UnitTime) GetUnit() uint64 {
+	if x != nil {
+		return x.Unit
+	}
+	return 0
+}
+
+func (x *UnitTime) GetMinutes() uint32 {
+	if x != nil {
+		return x.Minutes
+	}
+	return 0
+}
+
+func (x *UnitTime) GetRestarts() uint32 {
+	if x != nil {
+		return x.Restarts
+	}
+	return 0
+}
+
 // LentUnit is an open unit that an agent has borrowed.
 type LentUnit struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1685,7 +2135,7 @@ type LentUnit struct {
 
 func (x *LentUnit) Reset() {
 	*x = LentUnit{}
-	mi := &file_grid_v1_peer_proto_msgTypes[19]
+	mi := &file_grid_v1_peer_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1697,7 +2147,7 @@ func (x *LentUnit) String() string {
 func (*LentUnit) ProtoMessage() {}
 
 func (x *LentUnit) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[19]
+	mi := &file_grid_v1_peer_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1710,7 +2160,7 @@ func (x *LentUnit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LentUnit.ProtoReflect.Descriptor instead.
 func (*LentUnit) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{19}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *LentUnit) GetUnit() uint64 {
@@ -1761,7 +2211,7 @@ type HourlySpend struct {
 
 func (x *HourlySpend) Reset() {
 	*x = HourlySpend{}
-	mi := &file_grid_v1_peer_proto_msgTypes[20]
+	mi := &file_grid_v1_peer_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1773,7 +2223,7 @@ func (x *HourlySpend) String() string {
 func (*HourlySpend) ProtoMessage() {}
 
 func (x *HourlySpend) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[20]
+	mi := &file_grid_v1_peer_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1786,7 +2236,7 @@ func (x *HourlySpend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HourlySpend.ProtoReflect.Descriptor instead.
 func (*HourlySpend) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{20}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *HourlySpend) GetHour() uint32 {
@@ -1827,7 +2277,7 @@ type Spend struct {
 
 func (x *Spend) Reset() {
 	*x = Spend{}
-	mi := &file_grid_v1_peer_proto_msgTypes[21]
+	mi := &file_grid_v1_peer_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1839,7 +2289,7 @@ func (x *Spend) String() string {
 func (*Spend) ProtoMessage() {}
 
 func (x *Spend) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[21]
+	mi := &file_grid_v1_peer_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1852,7 +2302,7 @@ func (x *Spend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spend.ProtoReflect.Descriptor instead.
 func (*Spend) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{21}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Spend) GetUsefulUs() uint64 {
@@ -1933,7 +2383,7 @@ type BlobCounts struct {
 
 func (x *BlobCounts) Reset() {
 	*x = BlobCounts{}
-	mi := &file_grid_v1_peer_proto_msgTypes[22]
+	mi := &file_grid_v1_peer_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1945,7 +2395,7 @@ func (x *BlobCounts) String() string {
 func (*BlobCounts) ProtoMessage() {}
 
 func (x *BlobCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[22]
+	mi := &file_grid_v1_peer_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1958,7 +2408,7 @@ func (x *BlobCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobCounts.ProtoReflect.Descriptor instead.
 func (*BlobCounts) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{22}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *BlobCounts) GetEnough() uint64 {
@@ -1993,7 +2443,7 @@ type FailuresRequest struct {
 
 func (x *FailuresRequest) Reset() {
 	*x = FailuresRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[23]
+	mi := &file_grid_v1_peer_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2005,7 +2455,7 @@ func (x *FailuresRequest) String() string {
 func (*FailuresRequest) ProtoMessage() {}
 
 func (x *FailuresRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[23]
+	mi := &file_grid_v1_peer_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2018,7 +2468,7 @@ func (x *FailuresRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailuresRequest.ProtoReflect.Descriptor instead.
 func (*FailuresRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{23}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *FailuresRequest) GetShard() *Scope {
@@ -2044,7 +2494,7 @@ type FailuresReply struct {
 
 func (x *FailuresReply) Reset() {
 	*x = FailuresReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[24]
+	mi := &file_grid_v1_peer_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2056,7 +2506,7 @@ func (x *FailuresReply) String() string {
 func (*FailuresReply) ProtoMessage() {}
 
 func (x *FailuresReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[24]
+	mi := &file_grid_v1_peer_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2069,7 +2519,7 @@ func (x *FailuresReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailuresReply.ProtoReflect.Descriptor instead.
 func (*FailuresReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{24}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *FailuresReply) GetUnits() []*FailedUnit {
@@ -2096,7 +2546,7 @@ type FailedUnit struct {
 
 func (x *FailedUnit) Reset() {
 	*x = FailedUnit{}
-	mi := &file_grid_v1_peer_proto_msgTypes[25]
+	mi := &file_grid_v1_peer_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2108,7 +2558,7 @@ func (x *FailedUnit) String() string {
 func (*FailedUnit) ProtoMessage() {}
 
 func (x *FailedUnit) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[25]
+	mi := &file_grid_v1_peer_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2121,7 +2571,7 @@ func (x *FailedUnit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedUnit.ProtoReflect.Descriptor instead.
 func (*FailedUnit) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{25}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *FailedUnit) GetUnit() uint64 {
@@ -2181,7 +2631,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[26]
+	mi := &file_grid_v1_peer_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2193,7 +2643,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[26]
+	mi := &file_grid_v1_peer_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2206,7 +2656,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{26}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *GetRequest) GetJob() []byte {
@@ -2255,7 +2705,7 @@ type GetReply struct {
 
 func (x *GetReply) Reset() {
 	*x = GetReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[27]
+	mi := &file_grid_v1_peer_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2267,7 +2717,7 @@ func (x *GetReply) String() string {
 func (*GetReply) ProtoMessage() {}
 
 func (x *GetReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[27]
+	mi := &file_grid_v1_peer_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2280,7 +2730,7 @@ func (x *GetReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReply.ProtoReflect.Descriptor instead.
 func (*GetReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{27}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *GetReply) GetData() []byte {
@@ -2309,7 +2759,7 @@ type HaveRequest struct {
 
 func (x *HaveRequest) Reset() {
 	*x = HaveRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[28]
+	mi := &file_grid_v1_peer_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2321,7 +2771,7 @@ func (x *HaveRequest) String() string {
 func (*HaveRequest) ProtoMessage() {}
 
 func (x *HaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[28]
+	mi := &file_grid_v1_peer_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2334,7 +2784,7 @@ func (x *HaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HaveRequest.ProtoReflect.Descriptor instead.
 func (*HaveRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{28}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *HaveRequest) GetJob() []byte {
@@ -2368,7 +2818,7 @@ type HaveReply struct {
 
 func (x *HaveReply) Reset() {
 	*x = HaveReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[29]
+	mi := &file_grid_v1_peer_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2380,7 +2830,7 @@ func (x *HaveReply) String() string {
 func (*HaveReply) ProtoMessage() {}
 
 func (x *HaveReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[29]
+	mi := &file_grid_v1_peer_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2393,7 +2843,7 @@ func (x *HaveReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HaveReply.ProtoReflect.Descriptor instead.
 func (*HaveReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{29}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *HaveReply) GetHave() []bool {
@@ -2414,7 +2864,7 @@ type PutRequest struct {
 
 func (x *PutRequest) Reset() {
 	*x = PutRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[30]
+	mi := &file_grid_v1_peer_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2426,7 +2876,7 @@ func (x *PutRequest) String() string {
 func (*PutRequest) ProtoMessage() {}
 
 func (x *PutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[30]
+	mi := &file_grid_v1_peer_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2439,7 +2889,7 @@ func (x *PutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutRequest.ProtoReflect.Descriptor instead.
 func (*PutRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{30}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *PutRequest) GetHeader() *PutHeader {
@@ -2474,7 +2924,7 @@ type PutHeader struct {
 
 func (x *PutHeader) Reset() {
 	*x = PutHeader{}
-	mi := &file_grid_v1_peer_proto_msgTypes[31]
+	mi := &file_grid_v1_peer_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2486,7 +2936,7 @@ func (x *PutHeader) String() string {
 func (*PutHeader) ProtoMessage() {}
 
 func (x *PutHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[31]
+	mi := &file_grid_v1_peer_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2499,7 +2949,7 @@ func (x *PutHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutHeader.ProtoReflect.Descriptor instead.
 func (*PutHeader) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{31}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *PutHeader) GetJob() []byte {
@@ -2554,7 +3004,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[32]
+	mi := &file_grid_v1_peer_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2566,7 +3016,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[32]
+	mi := &file_grid_v1_peer_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2579,7 +3029,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{32}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ReleaseRequest) GetJob() []byte {
@@ -2604,7 +3054,7 @@ type ReleaseReply struct {
 
 func (x *ReleaseReply) Reset() {
 	*x = ReleaseReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[33]
+	mi := &file_grid_v1_peer_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2616,7 +3066,7 @@ func (x *ReleaseReply) String() string {
 func (*ReleaseReply) ProtoMessage() {}
 
 func (x *ReleaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[33]
+	mi := &file_grid_v1_peer_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2629,7 +3079,7 @@ func (x *ReleaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseReply.ProtoReflect.Descriptor instead.
 func (*ReleaseReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{33}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{38}
 }
 
 type PutReply struct {
@@ -2645,7 +3095,7 @@ type PutReply struct {
 
 func (x *PutReply) Reset() {
 	*x = PutReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[34]
+	mi := &file_grid_v1_peer_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2657,7 +3107,7 @@ func (x *PutReply) String() string {
 func (*PutReply) ProtoMessage() {}
 
 func (x *PutReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[34]
+	mi := &file_grid_v1_peer_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2670,7 +3120,7 @@ func (x *PutReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutReply.ProtoReflect.Descriptor instead.
 func (*PutReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{34}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *PutReply) GetReceipt() *Envelope {
@@ -2696,7 +3146,7 @@ type PutProgressRequest struct {
 
 func (x *PutProgressRequest) Reset() {
 	*x = PutProgressRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[35]
+	mi := &file_grid_v1_peer_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2708,7 +3158,7 @@ func (x *PutProgressRequest) String() string {
 func (*PutProgressRequest) ProtoMessage() {}
 
 func (x *PutProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[35]
+	mi := &file_grid_v1_peer_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2721,7 +3171,7 @@ func (x *PutProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutProgressRequest.ProtoReflect.Descriptor instead.
 func (*PutProgressRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{35}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *PutProgressRequest) GetDigest() []byte {
@@ -2743,7 +3193,7 @@ type PutProgressReply struct {
 
 func (x *PutProgressReply) Reset() {
 	*x = PutProgressReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[36]
+	mi := &file_grid_v1_peer_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2755,7 +3205,7 @@ func (x *PutProgressReply) String() string {
 func (*PutProgressReply) ProtoMessage() {}
 
 func (x *PutProgressReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[36]
+	mi := &file_grid_v1_peer_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2768,7 +3218,7 @@ func (x *PutProgressReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutProgressReply.ProtoReflect.Descriptor instead.
 func (*PutProgressReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{36}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *PutProgressReply) GetReceived() int64 {
@@ -2793,7 +3243,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[37]
+	mi := &file_grid_v1_peer_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2805,7 +3255,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[37]
+	mi := &file_grid_v1_peer_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2818,7 +3268,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{37}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{42}
 }
 
 type ListReply struct {
@@ -2834,7 +3284,7 @@ type ListReply struct {
 
 func (x *ListReply) Reset() {
 	*x = ListReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[38]
+	mi := &file_grid_v1_peer_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2846,7 +3296,7 @@ func (x *ListReply) String() string {
 func (*ListReply) ProtoMessage() {}
 
 func (x *ListReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[38]
+	mi := &file_grid_v1_peer_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2859,7 +3309,7 @@ func (x *ListReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReply.ProtoReflect.Descriptor instead.
 func (*ListReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{38}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ListReply) GetMembers() []*Member {
@@ -2903,7 +3353,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_grid_v1_peer_proto_msgTypes[39]
+	mi := &file_grid_v1_peer_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2915,7 +3365,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[39]
+	mi := &file_grid_v1_peer_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2928,7 +3378,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{39}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Member) GetId() []byte {
@@ -3003,7 +3453,7 @@ type DialBackRequest struct {
 
 func (x *DialBackRequest) Reset() {
 	*x = DialBackRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[40]
+	mi := &file_grid_v1_peer_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3015,7 +3465,7 @@ func (x *DialBackRequest) String() string {
 func (*DialBackRequest) ProtoMessage() {}
 
 func (x *DialBackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[40]
+	mi := &file_grid_v1_peer_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3028,7 +3478,7 @@ func (x *DialBackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DialBackRequest.ProtoReflect.Descriptor instead.
 func (*DialBackRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{40}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *DialBackRequest) GetAddress() string {
@@ -3048,7 +3498,7 @@ type DialBackReply struct {
 
 func (x *DialBackReply) Reset() {
 	*x = DialBackReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[41]
+	mi := &file_grid_v1_peer_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3060,7 +3510,7 @@ func (x *DialBackReply) String() string {
 func (*DialBackReply) ProtoMessage() {}
 
 func (x *DialBackReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[41]
+	mi := &file_grid_v1_peer_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3073,7 +3523,7 @@ func (x *DialBackReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DialBackReply.ProtoReflect.Descriptor instead.
 func (*DialBackReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{41}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *DialBackReply) GetUnlisted() bool {
@@ -3098,7 +3548,7 @@ type RevocationList struct {
 
 func (x *RevocationList) Reset() {
 	*x = RevocationList{}
-	mi := &file_grid_v1_peer_proto_msgTypes[42]
+	mi := &file_grid_v1_peer_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3110,7 +3560,7 @@ func (x *RevocationList) String() string {
 func (*RevocationList) ProtoMessage() {}
 
 func (x *RevocationList) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[42]
+	mi := &file_grid_v1_peer_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3123,7 +3573,7 @@ func (x *RevocationList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevocationList.ProtoReflect.Descriptor instead.
 func (*RevocationList) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{42}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *RevocationList) GetRevocations() []byte {
@@ -3157,7 +3607,7 @@ type Revocations struct {
 
 func (x *Revocations) Reset() {
 	*x = Revocations{}
-	mi := &file_grid_v1_peer_proto_msgTypes[43]
+	mi := &file_grid_v1_peer_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3169,7 +3619,7 @@ func (x *Revocations) String() string {
 func (*Revocations) ProtoMessage() {}
 
 func (x *Revocations) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[43]
+	mi := &file_grid_v1_peer_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3182,7 +3632,7 @@ func (x *Revocations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocations.ProtoReflect.Descriptor instead.
 func (*Revocations) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{43}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Revocations) GetRevoked() []*Revocation {
@@ -3210,7 +3660,7 @@ type Revocation struct {
 
 func (x *Revocation) Reset() {
 	*x = Revocation{}
-	mi := &file_grid_v1_peer_proto_msgTypes[44]
+	mi := &file_grid_v1_peer_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3222,7 +3672,7 @@ func (x *Revocation) String() string {
 func (*Revocation) ProtoMessage() {}
 
 func (x *Revocation) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[44]
+	mi := &file_grid_v1_peer_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3235,7 +3685,7 @@ func (x *Revocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocation.ProtoReflect.Descriptor instead.
 func (*Revocation) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{44}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Revocation) GetKey() []byte {
@@ -3283,7 +3733,7 @@ type InspectRequest struct {
 
 func (x *InspectRequest) Reset() {
 	*x = InspectRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[45]
+	mi := &file_grid_v1_peer_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3295,7 +3745,7 @@ func (x *InspectRequest) String() string {
 func (*InspectRequest) ProtoMessage() {}
 
 func (x *InspectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[45]
+	mi := &file_grid_v1_peer_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3308,7 +3758,7 @@ func (x *InspectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectRequest.ProtoReflect.Descriptor instead.
 func (*InspectRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{45}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *InspectRequest) GetViewer() string {
@@ -3337,7 +3787,7 @@ type InspectReply struct {
 
 func (x *InspectReply) Reset() {
 	*x = InspectReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[46]
+	mi := &file_grid_v1_peer_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3349,7 +3799,7 @@ func (x *InspectReply) String() string {
 func (*InspectReply) ProtoMessage() {}
 
 func (x *InspectReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[46]
+	mi := &file_grid_v1_peer_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3362,7 +3812,7 @@ func (x *InspectReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectReply.ProtoReflect.Descriptor instead.
 func (*InspectReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{46}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *InspectReply) GetBuild() string {
@@ -3448,7 +3898,7 @@ type NodeMeta struct {
 
 func (x *NodeMeta) Reset() {
 	*x = NodeMeta{}
-	mi := &file_grid_v1_peer_proto_msgTypes[47]
+	mi := &file_grid_v1_peer_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3460,7 +3910,7 @@ func (x *NodeMeta) String() string {
 func (*NodeMeta) ProtoMessage() {}
 
 func (x *NodeMeta) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[47]
+	mi := &file_grid_v1_peer_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3473,7 +3923,7 @@ func (x *NodeMeta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeMeta.ProtoReflect.Descriptor instead.
 func (*NodeMeta) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{47}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *NodeMeta) GetPublicKey() []byte {
@@ -3572,7 +4022,7 @@ type Wake struct {
 
 func (x *Wake) Reset() {
 	*x = Wake{}
-	mi := &file_grid_v1_peer_proto_msgTypes[48]
+	mi := &file_grid_v1_peer_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3584,7 +4034,7 @@ func (x *Wake) String() string {
 func (*Wake) ProtoMessage() {}
 
 func (x *Wake) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[48]
+	mi := &file_grid_v1_peer_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3597,7 +4047,7 @@ func (x *Wake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wake.ProtoReflect.Descriptor instead.
 func (*Wake) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{48}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Wake) GetJob() []byte {
@@ -3649,7 +4099,7 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\x05scope\x18\x01 \x01(\v2\x0e.grid.v1.ScopeR\x05scope\x12\x10\n" +
 	"\x03ids\x18\x02 \x03(\fR\x03ids\"6\n" +
 	"\tPullReply\x12)\n" +
-	"\arecords\x18\x01 \x03(\v2\x0f.grid.v1.RecordR\arecords\"\xd0\x03\n" +
+	"\arecords\x18\x01 \x03(\v2\x0f.grid.v1.RecordR\arecords\"\x9b\x04\n" +
 	"\x0fExchangeRequest\x12$\n" +
 	"\x05shard\x18\x01 \x01(\v2\x0e.grid.v1.ScopeR\x05shard\x12 \n" +
 	"\x04held\x18\x02 \x03(\v2\f.grid.v1.RunR\x04held\x12\x14\n" +
@@ -3665,7 +4115,10 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	" \x03(\x04R\ffailedTrials\x12=\n" +
 	"\x0efailure_sample\x18\v \x01(\v2\x16.grid.v1.FailureSampleR\rfailureSample\x12%\n" +
 	"\x0etransfer_bytes\x18\f \x01(\x04R\rtransferBytes\x12!\n" +
-	"\fnetwork_rate\x18\r \x01(\x04R\vnetworkRate\"O\n" +
+	"\fnetwork_rate\x18\r \x01(\x04R\vnetworkRate\x12\x1f\n" +
+	"\vnot_started\x18\x14 \x01(\bR\n" +
+	"notStarted\x12(\n" +
+	"\arun_log\x18\x15 \x01(\v2\x0f.grid.v1.RunLogR\x06runLog\"O\n" +
 	"\rFailureSample\x12\x12\n" +
 	"\x04unit\x18\x01 \x01(\x04R\x04unit\x12*\n" +
 	"\afailure\x18\x02 \x01(\v2\x10.grid.v1.FailureR\afailure\"w\n" +
@@ -3694,18 +4147,41 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\bfailures\x18\x03 \x01(\rR\bfailures\x12\x18\n" +
 	"\aexample\x18\x04 \x01(\tR\aexample\"4\n" +
 	"\fNotesRequest\x12$\n" +
-	"\x05shard\x18\x01 \x01(\v2\x0e.grid.v1.ScopeR\x05shard\"g\n" +
+	"\x05shard\x18\x01 \x01(\v2\x0e.grid.v1.ScopeR\x05shard\"\x91\x01\n" +
 	"\n" +
 	"NotesReply\x121\n" +
 	"\vcheckpoints\x18\x01 \x03(\v2\x0f.grid.v1.RecordR\vcheckpoints\x12&\n" +
-	"\x06leases\x18\x02 \x03(\v2\x0e.grid.v1.LeaseR\x06leases\"?\n" +
+	"\x06leases\x18\x02 \x03(\v2\x0e.grid.v1.LeaseR\x06leases\x12(\n" +
+	"\arun_log\x18\x03 \x01(\v2\x0f.grid.v1.RunLogR\x06runLog\"\xa7\x01\n" +
+	"\x06RunLog\x12\x1a\n" +
+	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12(\n" +
+	"\x05units\x18\x02 \x03(\v2\x12.grid.v1.TimedUnitR\x05units\x12\x1a\n" +
+	"\brestarts\x18\x03 \x01(\rR\brestarts\x12\x17\n" +
+	"\alost_ms\x18\x04 \x01(\x04R\x06lostMs\x12\"\n" +
+	"\fcheckpointed\x18\x05 \x01(\bR\fcheckpointed\"\xda\x01\n" +
+	"\tTimedUnit\x12\x12\n" +
+	"\x04unit\x18\x01 \x01(\x04R\x04unit\x12\x1a\n" +
+	"\bfailures\x18\x02 \x01(\rR\bfailures\x12\x1a\n" +
+	"\brestarts\x18\x03 \x01(\rR\brestarts\x12\x1d\n" +
+	"\n" +
+	"longest_ms\x18\x04 \x01(\x04R\tlongestMs\x12\x19\n" +
+	"\bsaved_ms\x18\x05 \x01(\x04R\asavedMs\x12 \n" +
+	"\fsaved_cpu_ms\x18\x06 \x01(\x04R\n" +
+	"savedCpuMs\x12%\n" +
+	"\x04runs\x18\a \x03(\v2\x11.grid.v1.TimedRunR\x04runs\"t\n" +
+	"\bTimedRun\x12\x14\n" +
+	"\x05agent\x18\x01 \x01(\fR\x05agent\x12\x1d\n" +
+	"\n" +
+	"elapsed_ms\x18\x02 \x01(\x04R\telapsedMs\x12\x1a\n" +
+	"\breplaced\x18\x03 \x01(\bR\breplaced\x12\x17\n" +
+	"\alost_ms\x18\x04 \x01(\x04R\x06lostMs\"?\n" +
 	"\x05Lease\x12\x14\n" +
 	"\x05agent\x18\x01 \x01(\fR\x05agent\x12 \n" +
 	"\x04runs\x18\x02 \x03(\v2\f.grid.v1.RunR\x04runs\"U\n" +
 	"\x0eSummaryRequest\x12$\n" +
 	"\x05shard\x18\x01 \x01(\v2\x0e.grid.v1.ScopeR\x05shard\x12\x1d\n" +
 	"\n" +
-	"lent_units\x18\x02 \x01(\rR\tlentUnits\"\xa2\x06\n" +
+	"lent_units\x18\x02 \x01(\rR\tlentUnits\"\xd2\x06\n" +
 	"\fSummaryReply\x12\x12\n" +
 	"\x04open\x18\x01 \x01(\x04R\x04open\x12\x1a\n" +
 	"\baccepted\x18\x02 \x01(\x04R\baccepted\x12\x16\n" +
@@ -3731,7 +4207,21 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\x0eoffline_failed\x18\x14 \x01(\x04R\rofflineFailed\x12'\n" +
 	"\x0foffline_keepers\x18\x17 \x03(\fR\x0eofflineKeepers\x12.\n" +
 	"\x13awaits_other_agents\x18\x15 \x01(\bR\x11awaitsOtherAgents\x12=\n" +
-	"\x0efailure_sample\x18\x16 \x01(\v2\x16.grid.v1.FailureSampleR\rfailureSample\"\xaf\x01\n" +
+	"\x0efailure_sample\x18\x16 \x01(\v2\x16.grid.v1.FailureSampleR\rfailureSample\x12.\n" +
+	"\trun_times\x18\x18 \x01(\v2\x11.grid.v1.RunTimesR\brunTimes\"\xe0\x02\n" +
+	"\bRunTimes\x12+\n" +
+	"\alongest\x18\x01 \x01(\v2\x11.grid.v1.UnitTimeR\alongest\x12#\n" +
+	"\rrunaway_count\x18\x02 \x01(\rR\frunawayCount\x12-\n" +
+	"\brunaways\x18\x03 \x03(\v2\x11.grid.v1.UnitTimeR\brunaways\x126\n" +
+	"\x17longest_success_seconds\x18\x04 \x01(\rR\x15longestSuccessSeconds\x12\x1a\n" +
+	"\brestarts\x18\x05 \x01(\rR\brestarts\x12!\n" +
+	"\flost_minutes\x18\x06 \x01(\rR\vlostMinutes\x128\n" +
+	"\x0emost_restarted\x18\a \x01(\v2\x11.grid.v1.UnitTimeR\rmostRestarted\x12\"\n" +
+	"\fcheckpointed\x18\b \x01(\bR\fcheckpointed\"T\n" +
+	"\bUnitTime\x12\x12\n" +
+	"\x04unit\x18\x01 \x01(\x04R\x04unit\x12\x18\n" +
+	"\aminutes\x18\x02 \x01(\rR\aminutes\x12\x1a\n" +
+	"\brestarts\x18\x03 \x01(\rR\brestarts\"\xaf\x01\n" +
 	"\bLentUnit\x12\x12\n" +
 	"\x04unit\x18\x01 \x01(\x04R\x04unit\x12\x14\n" +
 	"\x05agent\x18\x02 \x01(\fR\x05agent\x12%\n" +
@@ -3934,7 +4424,7 @@ func file_grid_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_grid_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_grid_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
+var file_grid_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
 var file_grid_v1_peer_proto_goTypes = []any{
 	(AgentHealth)(0),           // 0: grid.v1.AgentHealth
 	(BlobKind)(0),              // 1: grid.v1.BlobKind
@@ -3956,50 +4446,55 @@ var file_grid_v1_peer_proto_goTypes = []any{
 	(*UnhealthyAgent)(nil),     // 17: grid.v1.UnhealthyAgent
 	(*NotesRequest)(nil),       // 18: grid.v1.NotesRequest
 	(*NotesReply)(nil),         // 19: grid.v1.NotesReply
-	(*Lease)(nil),              // 20: grid.v1.Lease
-	(*SummaryRequest)(nil),     // 21: grid.v1.SummaryRequest
-	(*SummaryReply)(nil),       // 22: grid.v1.SummaryReply
-	(*LentUnit)(nil),           // 23: grid.v1.LentUnit
-	(*HourlySpend)(nil),        // 24: grid.v1.HourlySpend
-	(*Spend)(nil),              // 25: grid.v1.Spend
-	(*BlobCounts)(nil),         // 26: grid.v1.BlobCounts
-	(*FailuresRequest)(nil),    // 27: grid.v1.FailuresRequest
-	(*FailuresReply)(nil),      // 28: grid.v1.FailuresReply
-	(*FailedUnit)(nil),         // 29: grid.v1.FailedUnit
-	(*GetRequest)(nil),         // 30: grid.v1.GetRequest
-	(*GetReply)(nil),           // 31: grid.v1.GetReply
-	(*HaveRequest)(nil),        // 32: grid.v1.HaveRequest
-	(*HaveReply)(nil),          // 33: grid.v1.HaveReply
-	(*PutRequest)(nil),         // 34: grid.v1.PutRequest
-	(*PutHeader)(nil),          // 35: grid.v1.PutHeader
-	(*ReleaseRequest)(nil),     // 36: grid.v1.ReleaseRequest
-	(*ReleaseReply)(nil),       // 37: grid.v1.ReleaseReply
-	(*PutReply)(nil),           // 38: grid.v1.PutReply
-	(*PutProgressRequest)(nil), // 39: grid.v1.PutProgressRequest
-	(*PutProgressReply)(nil),   // 40: grid.v1.PutProgressReply
-	(*ListRequest)(nil),        // 41: grid.v1.ListRequest
-	(*ListReply)(nil),          // 42: grid.v1.ListReply
-	(*Member)(nil),             // 43: grid.v1.Member
-	(*DialBackRequest)(nil),    // 44: grid.v1.DialBackRequest
-	(*DialBackReply)(nil),      // 45: grid.v1.DialBackReply
-	(*RevocationList)(nil),     // 46: grid.v1.RevocationList
-	(*Revocations)(nil),        // 47: grid.v1.Revocations
-	(*Revocation)(nil),         // 48: grid.v1.Revocation
-	(*InspectRequest)(nil),     // 49: grid.v1.InspectRequest
-	(*InspectReply)(nil),       // 50: grid.v1.InspectReply
-	(*NodeMeta)(nil),           // 51: grid.v1.NodeMeta
-	(*Wake)(nil),               // 52: grid.v1.Wake
-	(*Envelope)(nil),           // 53: grid.v1.Envelope
-	(*Chain)(nil),              // 54: grid.v1.Chain
-	(*Failure)(nil),            // 55: grid.v1.Failure
-	(*Blob)(nil),               // 56: grid.v1.Blob
+	(*RunLog)(nil),             // 20: grid.v1.RunLog
+	(*TimedUnit)(nil),          // 21: grid.v1.TimedUnit
+	(*TimedRun)(nil),           // 22: grid.v1.TimedRun
+	(*Lease)(nil),              // 23: grid.v1.Lease
+	(*SummaryRequest)(nil),     // 24: grid.v1.SummaryRequest
+	(*SummaryReply)(nil),       // 25: grid.v1.SummaryReply
+	(*RunTimes)(nil),           // 26: grid.v1.RunTimes
+	(*UnitTime)(nil),           // 27: grid.v1.UnitTime
+	(*LentUnit)(nil),           // 28: grid.v1.LentUnit
+	(*HourlySpend)(nil),        // 29: grid.v1.HourlySpend
+	(*Spend)(nil),              // 30: grid.v1.Spend
+	(*BlobCounts)(nil),         // 31: grid.v1.BlobCounts
+	(*FailuresRequest)(nil),    // 32: grid.v1.FailuresRequest
+	(*FailuresReply)(nil),      // 33: grid.v1.FailuresReply
+	(*FailedUnit)(nil),         // 34: grid.v1.FailedUnit
+	(*GetRequest)(nil),         // 35: grid.v1.GetRequest
+	(*GetReply)(nil),           // 36: grid.v1.GetReply
+	(*HaveRequest)(nil),        // 37: grid.v1.HaveRequest
+	(*HaveReply)(nil),          // 38: grid.v1.HaveReply
+	(*PutRequest)(nil),         // 39: grid.v1.PutRequest
+	(*PutHeader)(nil),          // 40: grid.v1.PutHeader
+	(*ReleaseRequest)(nil),     // 41: grid.v1.ReleaseRequest
+	(*ReleaseReply)(nil),       // 42: grid.v1.ReleaseReply
+	(*PutReply)(nil),           // 43: grid.v1.PutReply
+	(*PutProgressRequest)(nil), // 44: grid.v1.PutProgressRequest
+	(*PutProgressReply)(nil),   // 45: grid.v1.PutProgressReply
+	(*ListRequest)(nil),        // 46: grid.v1.ListRequest
+	(*ListReply)(nil),          // 47: grid.v1.ListReply
+	(*Member)(nil),             // 48: grid.v1.Member
+	(*DialBackRequest)(nil),    // 49: grid.v1.DialBackRequest
+	(*DialBackReply)(nil),      // 50: grid.v1.DialBackReply
+	(*RevocationList)(nil),     // 51: grid.v1.RevocationList
+	(*Revocations)(nil),        // 52: grid.v1.Revocations
+	(*Revocation)(nil),         // 53: grid.v1.Revocation
+	(*InspectRequest)(nil),     // 54: grid.v1.InspectRequest
+	(*InspectReply)(nil),       // 55: grid.v1.InspectReply
+	(*NodeMeta)(nil),           // 56: grid.v1.NodeMeta
+	(*Wake)(nil),               // 57: grid.v1.Wake
+	(*Envelope)(nil),           // 58: grid.v1.Envelope
+	(*Chain)(nil),              // 59: grid.v1.Chain
+	(*Failure)(nil),            // 60: grid.v1.Failure
+	(*Blob)(nil),               // 61: grid.v1.Blob
 }
 var file_grid_v1_peer_proto_depIdxs = []int32{
 	4,  // 0: grid.v1.SyncRequest.scope:type_name -> grid.v1.Scope
 	8,  // 1: grid.v1.PushRequest.records:type_name -> grid.v1.Record
-	53, // 2: grid.v1.Record.envelope:type_name -> grid.v1.Envelope
-	54, // 3: grid.v1.Record.chains:type_name -> grid.v1.Chain
-	53, // 4: grid.v1.Record.receipts:type_name -> grid.v1.Envelope
+	58, // 2: grid.v1.Record.envelope:type_name -> grid.v1.Envelope
+	59, // 3: grid.v1.Record.chains:type_name -> grid.v1.Chain
+	58, // 4: grid.v1.Record.receipts:type_name -> grid.v1.Envelope
 	10, // 5: grid.v1.PushReply.refused:type_name -> grid.v1.Refusal
 	4,  // 6: grid.v1.PullRequest.scope:type_name -> grid.v1.Scope
 	8,  // 7: grid.v1.PullReply.records:type_name -> grid.v1.Record
@@ -4007,76 +4502,84 @@ var file_grid_v1_peer_proto_depIdxs = []int32{
 	15, // 9: grid.v1.ExchangeRequest.held:type_name -> grid.v1.Run
 	8,  // 10: grid.v1.ExchangeRequest.checkpoints:type_name -> grid.v1.Record
 	14, // 11: grid.v1.ExchangeRequest.failure_sample:type_name -> grid.v1.FailureSample
-	55, // 12: grid.v1.FailureSample.failure:type_name -> grid.v1.Failure
-	15, // 13: grid.v1.ExchangeReply.lend:type_name -> grid.v1.Run
-	15, // 14: grid.v1.ExchangeReply.drop:type_name -> grid.v1.Run
-	8,  // 15: grid.v1.ExchangeReply.checkpoints:type_name -> grid.v1.Record
-	15, // 16: grid.v1.ExchangeReply.copies:type_name -> grid.v1.Run
-	0,  // 17: grid.v1.ExchangeReply.health:type_name -> grid.v1.AgentHealth
-	0,  // 18: grid.v1.UnhealthyAgent.health:type_name -> grid.v1.AgentHealth
-	4,  // 19: grid.v1.NotesRequest.shard:type_name -> grid.v1.Scope
-	8,  // 20: grid.v1.NotesReply.checkpoints:type_name -> grid.v1.Record
-	20, // 21: grid.v1.NotesReply.leases:type_name -> grid.v1.Lease
-	15, // 22: grid.v1.Lease.runs:type_name -> grid.v1.Run
-	4,  // 23: grid.v1.SummaryRequest.shard:type_name -> grid.v1.Scope
-	24, // 24: grid.v1.SummaryReply.account:type_name -> grid.v1.HourlySpend
-	26, // 25: grid.v1.SummaryReply.blobs:type_name -> grid.v1.BlobCounts
-	23, // 26: grid.v1.SummaryReply.lent_units:type_name -> grid.v1.LentUnit
-	17, // 27: grid.v1.SummaryReply.unhealthy:type_name -> grid.v1.UnhealthyAgent
-	14, // 28: grid.v1.SummaryReply.failure_sample:type_name -> grid.v1.FailureSample
-	25, // 29: grid.v1.HourlySpend.spend:type_name -> grid.v1.Spend
-	4,  // 30: grid.v1.FailuresRequest.shard:type_name -> grid.v1.Scope
-	29, // 31: grid.v1.FailuresReply.units:type_name -> grid.v1.FailedUnit
-	55, // 32: grid.v1.FailedUnit.failure:type_name -> grid.v1.Failure
-	56, // 33: grid.v1.FailedUnit.pack:type_name -> grid.v1.Blob
-	56, // 34: grid.v1.GetRequest.range:type_name -> grid.v1.Blob
-	35, // 35: grid.v1.PutRequest.header:type_name -> grid.v1.PutHeader
-	56, // 36: grid.v1.PutHeader.blob:type_name -> grid.v1.Blob
-	1,  // 37: grid.v1.PutHeader.kind:type_name -> grid.v1.BlobKind
-	53, // 38: grid.v1.PutReply.receipt:type_name -> grid.v1.Envelope
-	43, // 39: grid.v1.ListReply.members:type_name -> grid.v1.Member
-	2,  // 40: grid.v1.Member.role:type_name -> grid.v1.Role
-	3,  // 41: grid.v1.Member.class:type_name -> grid.v1.Class
-	48, // 42: grid.v1.Revocations.revoked:type_name -> grid.v1.Revocation
-	2,  // 43: grid.v1.NodeMeta.role:type_name -> grid.v1.Role
-	3,  // 44: grid.v1.NodeMeta.class:type_name -> grid.v1.Class
-	5,  // 45: grid.v1.Records.Sync:input_type -> grid.v1.SyncRequest
-	7,  // 46: grid.v1.Records.Push:input_type -> grid.v1.PushRequest
-	11, // 47: grid.v1.Records.Pull:input_type -> grid.v1.PullRequest
-	13, // 48: grid.v1.Steward.Exchange:input_type -> grid.v1.ExchangeRequest
-	21, // 49: grid.v1.Steward.Summary:input_type -> grid.v1.SummaryRequest
-	27, // 50: grid.v1.Steward.Failures:input_type -> grid.v1.FailuresRequest
-	18, // 51: grid.v1.Steward.Notes:input_type -> grid.v1.NotesRequest
-	30, // 52: grid.v1.Blobs.Get:input_type -> grid.v1.GetRequest
-	32, // 53: grid.v1.Blobs.Have:input_type -> grid.v1.HaveRequest
-	34, // 54: grid.v1.Blobs.Put:input_type -> grid.v1.PutRequest
-	39, // 55: grid.v1.Blobs.Progress:input_type -> grid.v1.PutProgressRequest
-	36, // 56: grid.v1.Blobs.Release:input_type -> grid.v1.ReleaseRequest
-	41, // 57: grid.v1.Members.List:input_type -> grid.v1.ListRequest
-	44, // 58: grid.v1.Members.DialBack:input_type -> grid.v1.DialBackRequest
-	46, // 59: grid.v1.Members.Revoked:input_type -> grid.v1.RevocationList
-	49, // 60: grid.v1.Machine.Inspect:input_type -> grid.v1.InspectRequest
-	6,  // 61: grid.v1.Records.Sync:output_type -> grid.v1.SyncReply
-	9,  // 62: grid.v1.Records.Push:output_type -> grid.v1.PushReply
-	12, // 63: grid.v1.Records.Pull:output_type -> grid.v1.PullReply
-	16, // 64: grid.v1.Steward.Exchange:output_type -> grid.v1.ExchangeReply
-	22, // 65: grid.v1.Steward.Summary:output_type -> grid.v1.SummaryReply
-	28, // 66: grid.v1.Steward.Failures:output_type -> grid.v1.FailuresReply
-	19, // 67: grid.v1.Steward.Notes:output_type -> grid.v1.NotesReply
-	31, // 68: grid.v1.Blobs.Get:output_type -> grid.v1.GetReply
-	33, // 69: grid.v1.Blobs.Have:output_type -> grid.v1.HaveReply
-	38, // 70: grid.v1.Blobs.Put:output_type -> grid.v1.PutReply
-	40, // 71: grid.v1.Blobs.Progress:output_type -> grid.v1.PutProgressReply
-	37, // 72: grid.v1.Blobs.Release:output_type -> grid.v1.ReleaseReply
-	42, // 73: grid.v1.Members.List:output_type -> grid.v1.ListReply
-	45, // 74: grid.v1.Members.DialBack:output_type -> grid.v1.DialBackReply
-	46, // 75: grid.v1.Members.Revoked:output_type -> grid.v1.RevocationList
-	50, // 76: grid.v1.Machine.Inspect:output_type -> grid.v1.InspectReply
-	61, // [61:77] is the sub-list for method output_type
-	45, // [45:61] is the sub-list for method input_type
-	45, // [45:45] is the sub-list for extension type_name
-	45, // [45:45] is the sub-list for extension extendee
-	0,  // [0:45] is the sub-list for field type_name
+	20, // 12: grid.v1.ExchangeRequest.run_log:type_name -> grid.v1.RunLog
+	60, // 13: grid.v1.FailureSample.failure:type_name -> grid.v1.Failure
+	15, // 14: grid.v1.ExchangeReply.lend:type_name -> grid.v1.Run
+	15, // 15: grid.v1.ExchangeReply.drop:type_name -> grid.v1.Run
+	8,  // 16: grid.v1.ExchangeReply.checkpoints:type_name -> grid.v1.Record
+	15, // 17: grid.v1.ExchangeReply.copies:type_name -> grid.v1.Run
+	0,  // 18: grid.v1.ExchangeReply.health:type_name -> grid.v1.AgentHealth
+	0,  // 19: grid.v1.UnhealthyAgent.health:type_name -> grid.v1.AgentHealth
+	4,  // 20: grid.v1.NotesRequest.shard:type_name -> grid.v1.Scope
+	8,  // 21: grid.v1.NotesReply.checkpoints:type_name -> grid.v1.Record
+	23, // 22: grid.v1.NotesReply.leases:type_name -> grid.v1.Lease
+	20, // 23: grid.v1.NotesReply.run_log:type_name -> grid.v1.RunLog
+	21, // 24: grid.v1.RunLog.units:type_name -> grid.v1.TimedUnit
+	22, // 25: grid.v1.TimedUnit.runs:type_name -> grid.v1.TimedRun
+	15, // 26: grid.v1.Lease.runs:type_name -> grid.v1.Run
+	4,  // 27: grid.v1.SummaryRequest.shard:type_name -> grid.v1.Scope
+	29, // 28: grid.v1.SummaryReply.account:type_name -> grid.v1.HourlySpend
+	31, // 29: grid.v1.SummaryReply.blobs:type_name -> grid.v1.BlobCounts
+	28, // 30: grid.v1.SummaryReply.lent_units:type_name -> grid.v1.LentUnit
+	17, // 31: grid.v1.SummaryReply.unhealthy:type_name -> grid.v1.UnhealthyAgent
+	14, // 32: grid.v1.SummaryReply.failure_sample:type_name -> grid.v1.FailureSample
+	26, // 33: grid.v1.SummaryReply.run_times:type_name -> grid.v1.RunTimes
+	27, // 34: grid.v1.RunTimes.longest:type_name -> grid.v1.UnitTime
+	27, // 35: grid.v1.RunTimes.runaways:type_name -> grid.v1.UnitTime
+	27, // 36: grid.v1.RunTimes.most_restarted:type_name -> grid.v1.UnitTime
+	30, // 37: grid.v1.HourlySpend.spend:type_name -> grid.v1.Spend
+	4,  // 38: grid.v1.FailuresRequest.shard:type_name -> grid.v1.Scope
+	34, // 39: grid.v1.FailuresReply.units:type_name -> grid.v1.FailedUnit
+	60, // 40: grid.v1.FailedUnit.failure:type_name -> grid.v1.Failure
+	61, // 41: grid.v1.FailedUnit.pack:type_name -> grid.v1.Blob
+	61, // 42: grid.v1.GetRequest.range:type_name -> grid.v1.Blob
+	40, // 43: grid.v1.PutRequest.header:type_name -> grid.v1.PutHeader
+	61, // 44: grid.v1.PutHeader.blob:type_name -> grid.v1.Blob
+	1,  // 45: grid.v1.PutHeader.kind:type_name -> grid.v1.BlobKind
+	58, // 46: grid.v1.PutReply.receipt:type_name -> grid.v1.Envelope
+	48, // 47: grid.v1.ListReply.members:type_name -> grid.v1.Member
+	2,  // 48: grid.v1.Member.role:type_name -> grid.v1.Role
+	3,  // 49: grid.v1.Member.class:type_name -> grid.v1.Class
+	53, // 50: grid.v1.Revocations.revoked:type_name -> grid.v1.Revocation
+	2,  // 51: grid.v1.NodeMeta.role:type_name -> grid.v1.Role
+	3,  // 52: grid.v1.NodeMeta.class:type_name -> grid.v1.Class
+	5,  // 53: grid.v1.Records.Sync:input_type -> grid.v1.SyncRequest
+	7,  // 54: grid.v1.Records.Push:input_type -> grid.v1.PushRequest
+	11, // 55: grid.v1.Records.Pull:input_type -> grid.v1.PullRequest
+	13, // 56: grid.v1.Steward.Exchange:input_type -> grid.v1.ExchangeRequest
+	24, // 57: grid.v1.Steward.Summary:input_type -> grid.v1.SummaryRequest
+	32, // 58: grid.v1.Steward.Failures:input_type -> grid.v1.FailuresRequest
+	18, // 59: grid.v1.Steward.Notes:input_type -> grid.v1.NotesRequest
+	35, // 60: grid.v1.Blobs.Get:input_type -> grid.v1.GetRequest
+	37, // 61: grid.v1.Blobs.Have:input_type -> grid.v1.HaveRequest
+	39, // 62: grid.v1.Blobs.Put:input_type -> grid.v1.PutRequest
+	44, // 63: grid.v1.Blobs.Progress:input_type -> grid.v1.PutProgressRequest
+	41, // 64: grid.v1.Blobs.Release:input_type -> grid.v1.ReleaseRequest
+	46, // 65: grid.v1.Members.List:input_type -> grid.v1.ListRequest
+	49, // 66: grid.v1.Members.DialBack:input_type -> grid.v1.DialBackRequest
+	51, // 67: grid.v1.Members.Revoked:input_type -> grid.v1.RevocationList
+	54, // 68: grid.v1.Machine.Inspect:input_type -> grid.v1.InspectRequest
+	6,  // 69: grid.v1.Records.Sync:output_type -> grid.v1.SyncReply
+	9,  // 70: grid.v1.Records.Push:output_type -> grid.v1.PushReply
+	12, // 71: grid.v1.Records.Pull:output_type -> grid.v1.PullReply
+	16, // 72: grid.v1.Steward.Exchange:output_type -> grid.v1.ExchangeReply
+	25, // 73: grid.v1.Steward.Summary:output_type -> grid.v1.SummaryReply
+	33, // 74: grid.v1.Steward.Failures:output_type -> grid.v1.FailuresReply
+	19, // 75: grid.v1.Steward.Notes:output_type -> grid.v1.NotesReply
+	36, // 76: grid.v1.Blobs.Get:output_type -> grid.v1.GetReply
+	38, // 77: grid.v1.Blobs.Have:output_type -> grid.v1.HaveReply
+	43, // 78: grid.v1.Blobs.Put:output_type -> grid.v1.PutReply
+	45, // 79: grid.v1.Blobs.Progress:output_type -> grid.v1.PutProgressReply
+	42, // 80: grid.v1.Blobs.Release:output_type -> grid.v1.ReleaseReply
+	47, // 81: grid.v1.Members.List:output_type -> grid.v1.ListReply
+	50, // 82: grid.v1.Members.DialBack:output_type -> grid.v1.DialBackReply
+	51, // 83: grid.v1.Members.Revoked:output_type -> grid.v1.RevocationList
+	55, // 84: grid.v1.Machine.Inspect:output_type -> grid.v1.InspectReply
+	69, // [69:85] is the sub-list for method output_type
+	53, // [53:69] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_grid_v1_peer_proto_init() }
@@ -4085,14 +4588,14 @@ func file_grid_v1_peer_proto_init() {
 		return
 	}
 	file_grid_v1_records_proto_init()
-	file_grid_v1_peer_proto_msgTypes[19].OneofWrappers = []any{}
+	file_grid_v1_peer_proto_msgTypes[24].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_grid_v1_peer_proto_rawDesc), len(file_grid_v1_peer_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   49,
+			NumMessages:   54,
 			NumExtensions: 0,
 			NumServices:   5,
 		},
