@@ -113,6 +113,7 @@ func copyPublicFields(to, from *manifest.Manifest) {
 	to.Runtime, to.Platforms, to.MinVersion, to.Features = from.Runtime, from.Platforms, from.MinVersion, from.Features
 	to.Units, to.Bundle, to.Quorum, to.Rerun = from.Units, from.Bundle, from.Quorum, from.Rerun
 	to.Memory, to.Cores, to.Timeout, to.Checkpoint = from.Memory, from.Cores, from.Timeout, from.Checkpoint
+	to.MemoryCeiling, to.TimeoutIsDefault = from.MemoryCeiling, from.TimeoutIsDefault
 	to.Retries, to.SuccessCodes, to.MaxFailures = from.Retries, from.SuccessCodes, from.MaxFailures
 	to.Priority, to.Copies, to.Unobserved = from.Priority, from.Copies, from.Unobserved
 	to.Avoid, to.VerifyPercent, to.Tolerance = from.Avoid, from.VerifyPercent, from.Tolerance

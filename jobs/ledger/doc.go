@@ -19,7 +19,7 @@
 //	accepted  a ruling names an outcome that some report has, or enough owners reported one outcome
 //	conflict  two outcomes have enough, and the difference cannot be the platform's
 //	failed    failures in at least retries + 1 attempts, by at least quorum owners; or in four times as many attempts by
-//	          fewer, if nobody succeeded
+//	          fewer, if nobody succeeded; or one timeout, if the job states none
 //	open      none of these
 //
 //	           failures, retries + 1         a success

@@ -65,7 +65,9 @@ func (l *Ledger) judge(entries []entry, unit uint64) verdict {
 		v.status = Conflict
 	default:
 		v.from = lastFailure(entries)
-		if l.terms.isFailed(entries, failures) {
+		if final := l.terms.finalFailure(entries); final != nil {
+			v.status, v.from = Failed, final
+		} else if l.terms.isFailed(entries, failures) {
 			v.status = Failed
 		}
 	}
@@ -99,6 +101,16 @@ func (v *verdict) look(entries []entry) (failures uint32) {
 		}
 	}
 	return failures
+}
+
+// finalFailure returns a failure after which the unit gets no retries, or nil. With a quorum, no single report is final.
+func (t *Terms) finalFailure(entries []entry) *entry {
+	for i := 0; t.TimeoutIsFinal && t.Quorum == 1 && i < len(entries); i++ {
+		if e := &entries[i]; e.failure == jobs.FailureTimeout && !e.report.author.revoked {
+			return e
+		}
+	}
+	return nil
 }
 
 // isFailed reports whether a unit without an accepted outcome, with failures in so many attempts, has failed for good.

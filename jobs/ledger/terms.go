@@ -29,6 +29,8 @@ type Terms struct {
 	Retries   uint32 // a unit fails for good after one failed attempt more than this
 	Created   time.Time
 	Expires   time.Time
+	// TimeoutIsFinal means that a unit gets no retries after a timeout.
+	TimeoutIsFinal bool
 }
 
 // TermsOf returns the terms of one of a job's shards. A manifest does not know its own ID: that is the digest
@@ -39,6 +41,7 @@ func TermsOf(job jobs.JobID, m *manifest.Manifest, shard uint32) Terms {
 	t := Terms{
 		Job: job, Submitter: m.Submitter, Shard: shard, First: firstBundle * uint64(m.Bundle), Bundle: m.Bundle,
 		Quorum: m.Quorum, Retries: m.Retries, Created: m.Created, Expires: m.Expires,
+		TimeoutIsFinal: m.IsFinalFailure(jobs.FailureTimeout),
 	}
 	if bundles > 0 {
 		first, n := m.BundleUnits(firstBundle + bundles - 1)

@@ -154,6 +154,8 @@ func (m *Manifest) checkLimits() string {
 		return "quorum: expected 1 to 16"
 	case m.Memory < page || m.Memory > m.maxMemory() || m.Memory%page != 0:
 		return "memory: expected a multiple of 64KiB up to 4GiB, or 4TiB for a native job"
+	case m.MemoryCeiling > MaxNativeMemory:
+		return "memory ceiling: expected at most 4TiB"
 	case m.Timeout < time.Millisecond || m.Timeout > MaxTimeout || m.Timeout%time.Millisecond != 0:
 		return "timeout: expected whole milliseconds up to 24h"
 	case !validCheckpoint(m.Checkpoint):

@@ -115,6 +115,9 @@ func (m *Manifest) toProto() *gridv1.Manifest {
 		PrivatePackages: m.PrivatePackages,
 		Unobserved:      m.Unobserved,
 
+		MemoryCeilingBytes: m.MemoryCeiling,
+		TimeoutIsDefault:   m.TimeoutIsDefault,
+
 		RequiredOutputs: m.RequiredOutputs,
 		RestartFiles:    m.RestartFiles,
 		Avoid:           m.Avoid,
@@ -162,6 +165,9 @@ func fromProto(p *gridv1.Manifest) (*Manifest, error) {
 
 		PrivatePackages: p.GetPrivatePackages(),
 		Unobserved:      p.GetUnobserved(),
+
+		MemoryCeiling:    p.GetMemoryCeilingBytes(),
+		TimeoutIsDefault: p.GetTimeoutIsDefault(),
 
 		RequiredOutputs: p.GetRequiredOutputs(),
 		RestartFiles:    p.GetRestartFiles(),

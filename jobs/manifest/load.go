@@ -190,8 +190,8 @@ func (l *loader) job(top yamlfile.Field) {
 		l.checkShellScript(f["command"])
 	}
 	j.Bundle = l.bundle(f["bundle"], j.Units)
-	j.Memory = l.memory(f["memory"])
-	j.Timeout = l.timeout(f["timeout"])
+	j.Memory, j.MemoryCeiling = l.memory(f["memory"])
+	j.Timeout, j.TimeoutIsDefault = l.timeout(f["timeout"]), !f["timeout"].Present()
 	j.Checkpoint = l.checkpoint(f["checkpoint"])
 	j.RestartFiles = l.restartFiles(f["restart_files"])
 	j.Retries = uint32(l.optionalNumber(f["retries"], 2, 0, MaxRetries))

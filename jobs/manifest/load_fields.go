@@ -96,18 +96,20 @@ func (l *loader) successCodes(f yamlfile.Field) []uint32 {
 	return slices.Compact(codes)
 }
 
-func (l *loader) memory(f yamlfile.Field) uint64 {
+// memory returns a unit's first limit, and the ceiling up to which it grows. The limit of WebAssembly never grows: a module can
+// observe it, and must give the same result on every agent.
+func (l *loader) memory(f yamlfile.Field) (limit, ceiling uint64) {
 	native := l.spec.Job.IsNative()
 	switch {
 	case f.Present():
 	case native:
-		return 1 << 30
+		return defaultNativeMemory, defaultMemoryCeiling
 	default:
-		return 256 << 20
+		return defaultWasmMemory, 0
 	}
 	text, ok := l.Text(f)
 	if !ok {
-		return 0
+		return 0, 0
 	}
 	size, err := ParseMemory(text)
 	switch {
@@ -119,7 +121,7 @@ func (l *loader) memory(f yamlfile.Field) uint64 {
 	default:
 		l.Wrong(f, fmt.Sprintf("is %s, expected 64KiB to 4GiB", yamlfile.Clip(text)), "a WebAssembly module has pages of 64KiB and can address 4GiB")
 	}
-	return size
+	return size, 0
 }
 
 // ParseMemory parses a memory limit such as 1.5GB. A size of at least one page (64 KiB) is rounded up to whole pages.
@@ -133,7 +135,7 @@ func ParseMemory(text string) (uint64, error) {
 
 func (l *loader) timeout(f yamlfile.Field) time.Duration {
 	if !f.Present() {
-		return 10 * time.Minute
+		return MaxTimeout
 	}
 	text, ok := l.Text(f)
 	if !ok {

@@ -72,6 +72,11 @@ type Manifest struct {
 	Group *Group
 	// Unobserved is set if the submitter needs no observations; see Observes.
 	Unobserved bool
+	// MemoryCeiling is set if the submitter stated no memory limit. It is the most that Memory may grow to; see MemoryGrows.
+	MemoryCeiling uint64
+	// TimeoutIsDefault is set if the submitter stated no timeout. Timeout is then the grid's maximum, and says nothing about how
+	// long a unit should take.
+	TimeoutIsDefault bool
 	// RestartFiles are the files, folders and globs from which a native program resumes by itself.
 	RestartFiles []string
 }

@@ -15,6 +15,8 @@ import (
 const (
 	// worthACore is the least work for which a core is woken. A PC needs about as long to wake and to go back to sleep.
 	worthACore = time.Minute
+	// unprovenShare: a job that may be an endless loop gets only one in so many PCs woken.
+	unprovenShare = 10
 	// maxRelays is how many peers take turns in sending the packets for one PC.
 	maxRelays = 3
 	// typicalSpeed is assumed for a PC that has not measured its own.
@@ -49,6 +51,9 @@ type Work struct {
 	Running  int    // cores that work on the shard
 	Lessees  []jobs.AgentID
 	UnitTime time.Duration // measured, or else how long the oldest lease has lasted
+	Memory   uint64        // bytes that each waiting unit needs, if that is known to be more than the manifest's
+	// MayBeEndless means that the job states no timeout, and has not shown yet that its units end.
+	MayBeEndless bool
 }
 
 // Situation is all that Choose knows apart from the need.
@@ -229,8 +234,9 @@ func (need Need) workers(candidates []Call, coming []*Notice, now time.Time) (ca
 			cores, pcs = cores+need.slotsOn(n, now)*unitCores, pcs+min(1, need.slotsOn(n, now))
 		}
 	}
+	mostPCs := need.Work.mostPCs(pcs + len(candidates))
 	for _, c := range candidates {
-		if cores >= usable || cores >= worthwhile && pcs >= leastPCs {
+		if pcs >= mostPCs || cores >= usable || cores >= worthwhile && pcs >= leastPCs {
 			break
 		}
 		if slots := need.slotsOn(c.PC, now); slots > 0 {
@@ -238,6 +244,14 @@ func (need Need) workers(candidates []Call, coming []*Notice, now time.Time) (ca
 		}
 	}
 	return calls
+}
+
+// mostPCs returns how many of the sleeping PCs may be woken.
+func (w Work) mostPCs(sleeping int) int {
+	if !w.MayBeEndless {
+		return sleeping
+	}
+	return max(peer.Copies, (sleeping+len(w.Lessees))/unprovenShare) - len(w.Lessees)
 }
 
 // coresFor returns how many more cores the waiting units could use, and how many of them are worth waking. While nothing runs,
@@ -259,7 +273,7 @@ func (need Need) slotsOn(pc *Notice, now time.Time) int {
 	if pc.byJob[KeyOf(need.Job)].declinesAt(now) || !m.MayRunOn(pc.Agent) || m.IsNative() && !slices.Contains(m.Platforms, offer.NativePlatform) {
 		return 0
 	}
-	return int(min(uint64(offer.Cores/m.UnitCores()), offer.Memory/max(1, m.Memory)))
+	return int(min(uint64(offer.Cores/m.UnitCores()), offer.Memory/max(1, m.Memory, need.Work.Memory)))
 }
 
 // keepers picks the PCs that have the job's data. For each shard's reports, those are the PCs with the most progress, and then

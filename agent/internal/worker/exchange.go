@@ -42,6 +42,7 @@ func (w *Worker) startExchange(ctx context.Context, s *shard, e schedule.Exchang
 			default:
 				confirmCheckpoints(now)
 				s.failedTrials = s.failedTrials[len(req.GetFailedTrials()):]
+				s.outgrown = s.outgrown[len(req.GetMemory().GetOutgrown()):]
 				if req.GetFailureSample() != nil {
 					s.failureSample = nil
 				}
@@ -56,7 +57,7 @@ func (w *Worker) newRequest(s *shard, e schedule.Exchange) *gridv1.ExchangeReque
 	req := &gridv1.ExchangeRequest{
 		Shard: records.ShardToProto(s.id), Held: s.leases.HeldRuns(), FailedTrials: slices.Clone(s.failedTrials),
 		Slots: uint32(e.Slots), CopySlots: uint32(e.CopySlots), FailureSample: s.failureSample, TransferBytes: s.announcedBytes,
-		NotStarted: s.leases.Running() == 0,
+		NotStarted: s.leases.Running() == 0, Memory: w.memoryReport(s),
 	}
 	if w.isNotable(uint64(w.outbox.Backlog())) {
 		req.CopySlots = 0 // A copy's result would wait behind these.
@@ -94,6 +95,7 @@ func (w *Worker) applyReply(s *shard, reply *gridv1.ExchangeReply, requestedWork
 	w.checkpoints.Receive(s.checkpoints, reply, now)
 	switch {
 	case gotWork:
+		w.applyMemoryAdvice(s.job, reply)
 		s.starvedSince = time.Time{}
 		if wasIdle {
 			s.job.program.forgetOldFailure(now)

@@ -42,6 +42,7 @@ type job struct {
 	shards  []*shard
 	program program
 	backoff backoff
+	memory  learnedMemory
 
 	refusal error // why the job does not run here; nil: it may
 	// discardedBytes is the size of results for which the store had no room. No work is requested until they would fit.
@@ -62,10 +63,11 @@ type shard struct {
 	outbox      *outbox.Shard
 	checkpoints *checkpoints.Shard
 
-	succeeded, failed uint64                // runs on this agent
-	exitedQuietly     bool                  // one of the failed runs was a quiet exit
-	failedTrials      []uint64              // bundles; the steward has not acknowledged them yet
-	failureSample     *gridv1.FailureSample // likewise; may be nil
+	succeeded, failed uint64                   // runs on this agent
+	exitedQuietly     bool                     // one of the failed runs was a quiet exit
+	failedTrials      []uint64                 // bundles; the steward has not acknowledged them yet
+	failureSample     *gridv1.FailureSample    // likewise; may be nil
+	outgrown          []*gridv1.OutgrownBundle // likewise
 
 	announcedBytes uint64 // Worker.transferBytes, as of the last exchange or the next
 

@@ -41,6 +41,7 @@ func (w *Worker) slotEnded(sl *slot, results []result, cancelled bool, now time.
 		if r.Killed && s.job.countKill(r.unit.Number, sl.saver) < maxKills {
 			r.err = errKilled
 		}
+		w.learnMemory(sl, r)
 		w.reportKeptAndCopied(sl, r)
 		if r.err != nil {
 			w.unitInterrupted(sl, r, cancelled, now)
@@ -79,6 +80,9 @@ func (w *Worker) unitInterrupted(sl *slot, r *result, cancelled bool, now time.T
 	case errors.Is(r.err, errLongUnit):
 		w.log.Info("restarting a unit", "unit", jobs.UnitID{Job: s.id.Job, Unit: r.unit.Number}, "why", r.err)
 		s.job.program.hasLongUnits = true
+	case errors.Is(r.err, errOutgrown):
+		w.log.Info("restarting a unit", "unit", jobs.UnitID{Job: s.id.Job, Unit: r.unit.Number}, "why", r.err, "bytes", w.memoryLimit(s.job))
+		s.link.MarkChanged()
 	case errors.Is(r.err, executor.ErrDropped):
 		w.release(s, lease.Bundles(bundle.Number), lease.MemoryNeeded, now)
 	case errors.Is(r.err, errKilled):
@@ -107,7 +111,7 @@ func (w *Worker) discardRun(s *shard, saver *checkpoints.Saver, r *result, now t
 	s.leases.Requeue(r.unit)
 }
 
-// finishUnit passes a unit's result to the outbox, unless it is a failure under a trial lease.
+// finishUnit passes a unit's result to the outbox, unless it is a failure under a trial lease that allows another try.
 func (w *Worker) finishUnit(s *shard, saver *checkpoints.Saver, r *result, now time.Time) {
 	bundle, failed := r.unit.Bundle, r.Failure.Failed()
 	if failed {
@@ -115,7 +119,7 @@ func (w *Worker) finishUnit(s *shard, saver *checkpoints.Saver, r *result, now t
 		w.sampleFailure(s, r)
 		s.exitedQuietly = s.exitedQuietly || ledger.IsQuietExit(r.Failure)
 	}
-	if failed && bundle.Trial {
+	if failed && bundle.Trial && !s.job.Manifest.IsFinalFailure(r.Failure.Kind) {
 		w.failTrial(s, saver, r, now)
 		return
 	}

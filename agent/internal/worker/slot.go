@@ -26,6 +26,7 @@ type slot struct {
 	shard    *shard
 	job      records.Job // a copy, because the loop updates the shard's
 	program  *loadedProgram
+	memory   uint64 // the limit of its units
 	batched  bool
 	hidden   bool // its output cannot be read, because it is parked
 	keptWork keptWork
@@ -47,7 +48,8 @@ type result struct {
 	executed bool          // it got as far as the Runner
 	err      error         // the unit has no result
 
-	outputTail string // of a unit that failed
+	outputTail  string // of a unit that failed
+	outOfMemory bool   // see ranOutOfMemory
 }
 
 // startUnits starts the first units of a shard's queue in one slot.
@@ -62,6 +64,7 @@ func (w *Worker) startUnits(ctx context.Context, s *shard, count int, now time.T
 	}
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(ctx)) // A shutdown asks for checkpoints before it cancels.
 	sl := &slot{Run: s.leases.Start(count, cancel, now), shard: s, job: s.job.Job, program: s.job.program.ready, batched: s.batched()}
+	sl.memory = w.memoryLimit(s.job)
 	if !sl.batched {
 		sl.saver = w.checkpoints.NewSaver(s.checkpoints, sl.Current())
 	}
@@ -81,6 +84,9 @@ func (w *Worker) runBatch(ctx context.Context, sl *slot) (results []result) {
 	bytes, began := 0, time.Now().Round(0) // The wall clock ends a batch after a suspend, so that the steward is asked first.
 	for {
 		r := w.runUnit(ctx, sl)
+		if r.err == nil && sl.job.Manifest.MemoryGrows() {
+			r.outOfMemory, r.err = ranOutOfMemory(&r.Result)
+		}
 		if r.err == nil {
 			r.Failure = withInputNames(r.Failure, sl.program.Program)
 			if isQuietExit(&r.Result) {
@@ -93,7 +99,7 @@ func (w *Worker) runBatch(ctx context.Context, sl *slot) (results []result) {
 		}
 		results = append(results, r)
 		bytes += r.outcome.Size()
-		if r.err != nil || r.Killed || bytes >= outbox.PackBytes || time.Since(began) >= schedule.BatchTimeout ||
+		if r.err != nil || r.Killed || r.outOfMemory || bytes >= outbox.PackBytes || time.Since(began) >= schedule.BatchTimeout ||
 			w.o.Storage.Store.Runnable(sl.shard.id.Job) != nil || !sl.Advance() {
 			return results
 		}
@@ -138,7 +144,12 @@ func (w *Worker) execute(ctx context.Context, sl *slot, id jobs.UnitID, u *execu
 	} else {
 		u.Used = sl.activity.observe
 	}
-	run := func() (executor.Result, error) { return w.o.Runner.Run(ctx, sl.program.Program, u) }
+	program := sl.program.Program
+	if sl.memory > program.Memory {
+		program = new(*program)
+		program.Memory = sl.memory
+	}
+	run := func() (executor.Result, error) { return w.o.Runner.Run(ctx, program, u) }
 	if sl.saver != nil {
 		r, err = sl.saver.Run(ctx, u, run)
 	} else {
@@ -148,6 +159,8 @@ func (w *Worker) execute(ctx context.Context, sl *slot, id jobs.UnitID, u *execu
 	case r.Failure.Kind == jobs.FailureTimeout && u.Timeout < jobTimeout:
 		r.Spooled.Release()
 		return executor.Result{Times: r.Times}, errLongUnit
+	case sl.job.Manifest.IsFinalFailure(r.Failure.Kind):
+		r.Failure.Text += ", which is this grid's maximum; look for an endless loop, or use smaller units"
 	case errors.Is(err, executor.ErrScratchFull):
 		// As a fault of this agent it would stop the whole job here, and then on every other agent in turn. As a failure it is
 		// retried on agents with more space, and names the unit if none has enough.

@@ -40,7 +40,7 @@ func (w *Worker) view(shards []*shard, now time.Time) schedule.View {
 	for i, sl := range w.slots {
 		bundle := sl.Current().Bundle
 		v.Runs[i] = schedule.Run{
-			Shard: sl.shard.id, Bundle: bundle.Number, Demand: sl.shard.job.demand(), Pending: sl.Pending(),
+			Shard: sl.shard.id, Bundle: bundle.Number, Demand: sl.shard.job.demand(sl.memory), Pending: sl.Pending(),
 			Started: sl.Started, FrozenAt: sl.FrozenAt(), ParkedAt: bundle.ParkedAt(), CheckpointedAt: sl.saver.Status().StoredAt,
 			IsCopy: bundle.IsCopy(), Stopping: bundle.Ended(),
 		}
@@ -73,7 +73,7 @@ func (w *Worker) shardView(s *shard, now time.Time) schedule.Shard {
 		WaitingSince: s.waitingSince, StarvedSince: s.starvedSince, StarvedReleases: s.starvedReleases,
 	}
 	v.Job = schedule.Job{
-		Demand: j.demand(), Native: j.Manifest.IsNative(), Batched: s.batched(), Overtakes: j.turn.Overtakes(),
+		Demand: j.demand(w.memoryLimit(j)), Native: j.Manifest.IsNative(), Batched: s.batched(), Overtakes: j.turn.Overtakes(),
 		Program: j.program.state(), LoadingSince: j.program.loadStarted,
 		BackoffUntil: j.backoff.deadline(now, func() int64 { return w.roomFor(j) }),
 		Conditions: schedule.Held.If(j.Control().Held) |
@@ -84,8 +84,8 @@ func (w *Worker) shardView(s *shard, now time.Time) schedule.Shard {
 	return v
 }
 
-func (j *job) demand() schedule.Demand {
-	return schedule.Demand{Cores: j.Manifest.UnitCores(), Memory: max(1, j.Manifest.Memory), Time: j.program.unitTime}
+func (j *job) demand(memory uint64) schedule.Demand {
+	return schedule.Demand{Cores: j.Manifest.UnitCores(), Memory: memory, Time: j.program.unitTime}
 }
 
 // batched reports whether a shard's units are so short that they share a slot, without checkpoints or a check for stalls.

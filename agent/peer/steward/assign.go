@@ -13,6 +13,8 @@ const (
 	LeaseWork = 5 * time.Second
 	// MinWorkToKeep is the least work for which an agent keeps a frozen unit after it has released the lease.
 	MinWorkToKeep = 10 * time.Second
+	// MinPreemption is the least time that a unit gets if its agent pauses another unit for it.
+	MinPreemption = 30 * time.Second
 	// otherAgentsFirst is how long a bundle is reserved for agents that have not failed it. Without this, an agent on which
 	// everything fails would take the bundle again while the others are still busy.
 	otherAgentsFirst = time.Minute
@@ -28,6 +30,9 @@ func (r *round) assign() {
 		r.assignCopies(min(idleSlots(), int(min(r.ask.CopySlots, MaxLease))))
 	}
 	r.session.capability.idleSlots = idleSlots()
+	if r.ask.preempting {
+		r.session.capability.idleSlots = 0
+	}
 	if !r.yielded || idleSlots() == 0 {
 		r.session.yieldingSince = time.Time{}
 	}
@@ -72,16 +77,22 @@ func (r *round) leaseSize() int {
 // doubt itself gets them last: it needs units that are likely to succeed. Released bundles without a checkpoint come after new
 // ones, because their last lessee may have kept them frozen and may yet resume them. Those with the least progress come first.
 // A bundle that was released at once, for lack of a slot, keeps its place before the new ones.
+//
+// A bundle that was released for lack of memory comes last if the agent would have to raise its limit. A few large units would
+// otherwise make one agent after another run fewer units at once.
 func (r *round) candidates() iter.Seq[uint64] {
 	backlog := r.leases.backlogByAge()
 	hasFailed := func(bundle uint64) bool { return len(r.failedRuns(bundle)) > 0 }
 	failed := filter(backlog, hasFailed)
-	mayBeFrozen := func(bundle uint64) bool {
+	postponed := func(bundle uint64) bool {
+		if r.memory.outgrown[bundle] > 0 {
+			return r.memory.raisesLimit(r.ask.Agent, bundle)
+		}
 		return r.leases.mayBeKept(bundle) && (r.ask.hasCheckpoint == nil || !r.ask.hasCheckpoint(bundle))
 	}
-	interrupted := filter(backlog, func(bundle uint64) bool { return !mayBeFrozen(bundle) && !hasFailed(bundle) })
+	interrupted := filter(backlog, func(bundle uint64) bool { return !postponed(bundle) && !hasFailed(bundle) })
 	released := func(yield func(uint64) bool) {
-		bundles := filter(backlog, func(bundle uint64) bool { return mayBeFrozen(bundle) && !hasFailed(bundle) })
+		bundles := filter(backlog, func(bundle uint64) bool { return postponed(bundle) && !hasFailed(bundle) })
 		byProgress := func(a, b uint64) int { return cmp.Compare(r.leases.keptWork(a), r.leases.keptWork(b)) }
 		slices.Values(slices.SortedStableFunc(bundles, byProgress))(yield)
 	}
@@ -128,8 +139,11 @@ func filter(bundles []uint64, keep func(uint64) bool) iter.Seq[uint64] {
 }
 
 // isReservedForOthers reports whether another agent should have the chance to take a bundle of the backlog, because it has failed
-// or the asking agent held it for too long.
+// or the asking agent held it for too long, or it does not suit that agent.
 func (r *round) isReservedForOthers(bundle uint64) bool {
+	if r.awaitsLargerAgent(bundle) || r.ask.preempting && r.hasRunLong(bundle) {
+		return true
+	}
 	if r.now.Sub(r.leases.backlog[bundle]) >= otherAgentsFirst {
 		return false
 	}
@@ -143,13 +157,19 @@ func (r *round) isReservedForOthers(bundle uint64) bool {
 	return r.blame.excuses(r.ask.Agent) || r.ask.Others(slices.AppendSeq(r.blame.withheldAgents(), maps.Keys(failures)))
 }
 
+// hasRunLong reports whether a bundle was interrupted after MinPreemption or more. Such a bundle must wait for a free slot.
+// Otherwise one agent after another would pause a unit for it, and stop it again when the pause ends.
+func (r *round) hasRunLong(bundle uint64) bool {
+	failures := totalRuns(r.failedRuns(bundle))
+	return slices.ContainsFunc(r.leases.ended[bundle], func(e endedLease) bool {
+		return e.failures == failures && e.heldFor(e.endedAt) >= MinPreemption
+	})
+}
+
 // lease grants the agent a bundle of the backlog, to run at most maxUnits of its open units.
 func (r *round) lease(bundle uint64, maxUnits int) {
 	last, failures := r.leases.lastEnded(bundle), r.failedRuns(bundle)
-	g := grant{agent: r.ask.Agent, since: r.now, attempt: r.nextAttempt(bundle, failures)}
-	for _, runs := range failures {
-		g.failures += runs
-	}
+	g := grant{agent: r.ask.Agent, since: r.now, attempt: r.nextAttempt(bundle, failures), failures: totalRuns(failures)}
 	if g.failures > 0 && g.failures == last.failures {
 		g.attempt = min(last.attempt, r.ledger.Attempt(bundle)) // The last run was interrupted, and its checkpoints are valid only under its number.
 	}
@@ -157,7 +177,7 @@ func (r *round) lease(bundle uint64, maxUnits int) {
 		g.since = last.resumedSince(r.now)
 	}
 	r.leases.add(bundle, g)
-	r.announce(bundle, g.attempt, r.needsTrial(g.attempt, failures), maxUnits)
+	r.announce(bundle, g.attempt, r.needsTrial(bundle, g.attempt, failures), maxUnits)
 }
 
 // announce adds a new lease to the answer.

@@ -21,6 +21,13 @@ func (r *round) failedRuns(bundle uint64) map[jobs.AgentID]int {
 	return runs
 }
 
+func totalRuns(byAgent map[jobs.AgentID]int) (total int) {
+	for _, runs := range byAgent {
+		total += runs
+	}
+	return total
+}
+
 // nextAttempt returns the attempt number for a lease on a bundle of the backlog.
 //
 // The ledger fails a unit permanently when it has failures under retries + 1 different numbers. The number therefore advances
@@ -29,6 +36,7 @@ func (r *round) nextAttempt(bundle uint64, failures map[jobs.AgentID]int) uint32
 	counted, doubtful, failedOnProven := 0, 0, r.failedOnProven(failures)
 	for agent, runs := range failures {
 		switch s := r.blame.standings[agent]; {
+		case r.memory.isTooSmall(agent, bundle) && !r.memory.isTooSmall(r.ask.Agent, bundle): // This run gets more memory.
 		case !r.blame.excuses(agent):
 			counted += runs
 		case !s.faulty && (s.Successes > 0 || failedOnProven):
@@ -63,9 +71,12 @@ func (r *round) awaitsProvenAgent(failures map[jobs.AgentID]int) bool {
 }
 
 // needsTrial reports whether a failure under this lease would be final although the agent may be its cause.
-func (r *round) needsTrial(attempt uint32, failures map[jobs.AgentID]int) bool {
+func (r *round) needsTrial(bundle uint64, attempt uint32, failures map[jobs.AgentID]int) bool {
 	if attempt < r.job.Retries {
 		return false
+	}
+	if len(failures) == 0 && r.hasLargerAgent(bundle) {
+		return true // Even without retries, a unit that is too large here must get to that agent.
 	}
 	if r.blame.excuses(r.ask.Agent) {
 		return r.standing.faulty || !r.failedOnProven(failures) || len(failures) <= maxDoubtfulExcuses

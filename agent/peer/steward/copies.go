@@ -47,13 +47,18 @@ func (r *round) lateBundles() []uint64 {
 		_, units := r.job.BundleUnits(bundle)
 		trial := r.trialRunTime(bundle)
 		onTime := func(g grant) bool { return !r.isLate(g, usual.Seconds()*float64(units), trial) }
-		if !slices.ContainsFunc(grants, onTime) && r.failedRuns(bundle)[r.ask.Agent] == 0 {
+		if !slices.ContainsFunc(grants, onTime) && r.copyMayHelp(bundle) {
 			late = append(late, bundle)
 		}
 	}
 	newest := func(bundle uint64) time.Time { return r.leases.grants[bundle][len(r.leases.grants[bundle])-1].since }
 	slices.SortFunc(late, func(a, b uint64) int { return cmp.Or(newest(a).Compare(newest(b)), cmp.Compare(a, b)) })
 	return late
+}
+
+// copyMayHelp reports whether a late bundle could finish on the asking agent.
+func (r *round) copyMayHelp(bundle uint64) bool {
+	return r.failedRuns(bundle)[r.ask.Agent] == 0 && !r.memory.isTooSmall(r.ask.Agent, bundle) && !r.isLongEverywhere(bundle)
 }
 
 // trialRunTime returns how long a trial run may delay a bundle's results. A copy would be delayed likewise.
@@ -97,14 +102,15 @@ func (r *round) listCopies() {
 }
 
 // mayOverrideFailure reports whether a closed bundle has a unit that failed permanently, but not on the asking agent. Its run
-// may still succeed, and a success overrides failures.
+// may still succeed, and a success overrides failures. A unit that has reached the grid's maximum time is not worth that.
 func (r *round) mayOverrideFailure(bundle uint64) bool {
 	if r.ledger.Counts(r.now).Failed == 0 {
 		return false
 	}
 	byAsker := func(try ledger.Try) bool { return try.From.Author == r.ask.Agent }
 	for unit := range eachUnit(r.ledger, bundle) {
-		if r.ledger.Unit(unit, r.now).Status == ledger.Failed && !slices.ContainsFunc(r.ledger.Tries(unit), byAsker) {
+		u := r.ledger.Unit(unit, r.now)
+		if u.Status == ledger.Failed && !r.job.IsFinalFailure(u.Failure.Kind) && !slices.ContainsFunc(r.ledger.Tries(unit), byAsker) {
 			return true
 		}
 	}

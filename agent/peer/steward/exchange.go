@@ -89,6 +89,7 @@ func askFromProto(agent jobs.AgentID, req *gridv1.ExchangeRequest, members []pee
 		Speed:    req.GetSpeed(), Prepared: req.GetPrepared(), notStarted: req.GetNotStarted(),
 		TransferBytes: req.GetTransferBytes(), NetworkRate: req.GetNetworkRate(),
 		FailedTrials: req.GetFailedTrials(), Others: othersIn(members, agent), failureSample: req.GetFailureSample(),
+		memory: req.GetMemory(), preempting: req.GetPreempting(),
 	}
 	// An agent whose class is not known yet cannot be compared with the other members.
 	if i := slices.IndexFunc(members, func(m peer.Member) bool { return m.ID == agent }); i >= 0 {
@@ -131,6 +132,7 @@ func (s *Steward) lend(job records.Job, at place, ask Ask, checkpoints brought, 
 		}
 		reply.Lend, reply.Drop, reply.Copies = runsToProto(answer.lend), runsToProto(answer.drop), runsToProto(answer.copies)
 		reply.Open, reply.OnHold, reply.Health = l.unfinishedUnits(led, now), l.onHold, answer.health
+		reply.UsualMemoryBytes, reply.OutgrownMemoryBytes = answer.usualMemory, answer.outgrownMemory
 		if answer.askAgainIn > 0 {
 			reply.AgainMs = min(reply.GetAgainMs(), uint32(answer.askAgainIn.Milliseconds())+1)
 		}

@@ -45,6 +45,8 @@ type Ask struct {
 	failureSample *gridv1.FailureSample                          // optional
 	notStarted    bool                                           // none of the held units has started
 	savedCPU      func(unit uint64) (cpu time.Duration, ok bool) // of a unit's newest checkpoint; optional
+	memory        *gridv1.AgentMemory                            // optional
+	preempting    bool                                           // see gridv1.ExchangeRequest
 }
 
 // answer is the lender's reply to an Ask.
@@ -56,6 +58,8 @@ type answer struct {
 
 	health     gridv1.AgentHealth
 	askAgainIn time.Duration // when the agent may get work that it was refused now; 0 if unknown
+
+	usualMemory, outgrownMemory uint64 // see gridv1.ExchangeReply
 }
 
 // lender decides which agent runs which bundle of one shard. It reads no clock and does no I/O, and it is not safe for
@@ -73,6 +77,7 @@ type lender struct {
 	trials *trialLog
 	doubt  doubt
 	pace   pace
+	memory memoryNeeds
 	probes map[jobs.AgentID]*probeSchedule // of the agents from which work is withheld
 
 	failureSample *gridv1.FailureSample // the latest; may be nil
@@ -93,6 +98,7 @@ func newLender(job *manifest.Manifest, shard uint32, opensAt time.Time, ttl time
 	return &lender{
 		job: job, leases: newLeaseTable(ttl), nextNew: first, opensAt: opensAt, claimsUntil: opensAt.Add(ttl),
 		runs: newRunLog(), trials: newTrialLog(), probes: map[jobs.AgentID]*probeSchedule{}, sync: newSyncState(),
+		memory: memoryNeeds{outgrown: map[uint64]uint64{}, agents: map[jobs.AgentID]agentMemory{}},
 	}
 }
 
@@ -118,6 +124,7 @@ func (l *lender) exchange(ask Ask, led *ledger.Ledger, now time.Time) answer {
 	lastHeartbeat := r.session.renewedAt
 	r.recordFailedTrials()
 	r.keepFailureSample()
+	r.recordMemory()
 	r.renew()
 	r.timeRuns(lastHeartbeat)
 	l.pruneBacklog(led, now)
@@ -139,6 +146,7 @@ func (l *lender) exchange(ask Ask, led *ledger.Ledger, now time.Time) answer {
 	}
 	r.countRestarts()
 	r.listCopies()
+	r.adviseMemory()
 	return r.answer
 }
 

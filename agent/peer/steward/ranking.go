@@ -1,6 +1,7 @@
 package steward
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -64,7 +65,7 @@ func (p *pace) usualTime(sessions map[jobs.AgentID]*session) time.Duration {
 func (r *round) updateCapability() {
 	c := &r.session.capability
 	isFirst := c.score == 0
-	c.speedIndex = min(r.ask.Speed, 100*typicalSpeed)
+	c.speedIndex = min(cmp.Or(r.ask.Speed, c.speedIndex), 100*typicalSpeed) // A heartbeat has no speed.
 	c.score = c.speed()
 	if r.ask.Server {
 		c.score *= serverBonus

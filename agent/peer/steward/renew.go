@@ -32,7 +32,7 @@ func (r *round) acceptClaim(bundle uint64, attempt uint32) bool {
 	}
 	if r.session.leased[bundle] {
 		r.leases.grantOf(bundle, r.ask.Agent).attempt = attempt // An adopted lease lacks it.
-		return true
+		return !r.isFutileCopy(bundle)
 	}
 	if g, ok := r.restorableGrant(bundle, attempt); ok && len(r.session.leased) < MaxLease {
 		r.leases.add(bundle, g)

@@ -69,7 +69,7 @@ func (s *Steward) attendToSleepers(now time.Time) {
 	var members []peer.Member
 	needs := 0
 	for shard, l := range s.shards {
-		waiting := s.waitingUnits(shard, l, now)
+		waiting, mayBeEndless := s.waitingUnits(shard, l, now)
 		if waiting == 0 {
 			l.waitingSince = time.Time{}
 			continue
@@ -84,34 +84,43 @@ func (s *Steward) attendToSleepers(now time.Time) {
 		if members == nil {
 			members = s.o.Members()
 		}
-		s.o.Sleepers.Wake(wake.Need{Job: shard.Job, Manifest: l.job, Purpose: wake.RunUnits, Work: l.work(waiting, members, now)})
+		work := l.work(waiting, members, now)
+		work.MayBeEndless = mayBeEndless
+		s.o.Sleepers.Wake(wake.Need{Job: shard.Job, Manifest: l.job, Purpose: wake.RunUnits, Work: work})
 	}
 }
 
-// waitingUnits returns how many units this agent would lease now, as the first steward of a shard. The caller holds the lock.
-func (s *Steward) waitingUnits(shard jobs.ShardID, l *lender, now time.Time) (waiting uint64) {
+// waitingUnits returns how many units this agent would wake PCs for, as the first steward of a shard, and lender.mayBeEndless. The
+// caller holds the lock.
+func (s *Steward) waitingUnits(shard jobs.ShardID, l *lender, now time.Time) (waiting uint64, mayBeEndless bool) {
 	job, err := s.o.Store.Job(shard.Job)
 	if err != nil {
-		return 0 // The job has just expired.
+		return 0, false // The job has just expired.
 	}
 	var counts ledger.Counts
-	if s.o.Store.WithLedger(shard, func(led *ledger.Ledger) { counts = led.Counts(now) }) != nil || counts.Open == 0 {
+	var runaways uint64
+	l.leases.expire(now)
+	err = s.o.Store.WithLedger(shard, func(led *ledger.Ledger) {
+		if counts = led.Counts(now); counts.Open > 0 {
+			runaways, mayBeEndless = l.waitingRunaways(led, now), l.mayBeEndless(led, now)
+		}
+	})
+	if err != nil || counts.Open == 0 {
 		l.offline = wake.Offline{}
-		return 0
+		return 0, false
 	}
 	s.updateOffline(shard, l, now)
-	l.leases.expire(now)
 	stewards := s.places.Stewards(shard)
 	onHold := job.Control().Held || job.HeldForFailures(counts)
 	if len(stewards) == 0 || stewards[0].ID != s.o.Self || onHold || s.o.Behind() {
-		return 0
+		return 0, false
 	}
-	return counts.Open - min(counts.Open, l.offline.Units+l.leasedUnits())
+	return counts.Open - min(counts.Open, l.offline.Units+l.leasedUnits()+runaways), mayBeEndless
 }
 
 // work describes a shard for the choice of the PCs to wake.
 func (l *lender) work(waiting uint64, members []peer.Member, now time.Time) wake.Work {
-	w := wake.Work{Waiting: waiting, UnitTime: l.pace.usualTime(l.leases.sessions)}
+	w := wake.Work{Waiting: waiting, UnitTime: l.pace.usualTime(l.leases.sessions), Memory: l.neededMemory(waiting)}
 	measured := w.UnitTime > 0
 	for agent, s := range l.leases.sessions {
 		if len(s.leased) == 0 || l.probes[agent] != nil { // A probe of a suspect agent is no progress.

@@ -51,12 +51,20 @@ func (s *Steward) addBlame(reply *gridv1.SummaryReply, shard jobs.ShardID, membe
 	if err != nil {
 		return err
 	}
+	job, err := s.o.Store.Job(shard.Job)
+	if err != nil {
+		return err
+	}
 	agents := b.withheldAgents()
 	slices.SortFunc(agents, jobs.AgentID.Compare)
 	for _, agent := range agents[:min(len(agents), maxUnhealthy)] {
 		history := b.standings[agent].History
+		health, example := b.health(agent), s.example(history.Example)
+		if job.Manifest.MemoryGrows() && strings.HasPrefix(example, jobs.FailureMemory.String()) {
+			health = gridv1.AgentHealth_AGENT_HEALTH_SUSPECT // The PC is only smaller than the others, and needs no repair.
+		}
 		reply.Unhealthy = append(reply.Unhealthy, &gridv1.UnhealthyAgent{
-			Agent: agent[:], Health: b.health(agent), Failures: uint32(min(history.Refuted, math.MaxUint32)), Example: s.example(history.Example),
+			Agent: agent[:], Health: health, Failures: uint32(min(history.Refuted, math.MaxUint32)), Example: example,
 		})
 	}
 	return nil

@@ -63,7 +63,7 @@ max_jobs_per_submitter: 100
 # Units of one job. gridctl submits at most 4000000, and 87381 for a job with a combine step.
 max_units: 10000000
 
-# The highest memory and timeout of a unit.
+# The highest memory and timeout of a unit. A job that states no limits may reach these.
 max_memory_mib: 65536
 max_timeout_minutes: 1440
 
@@ -161,19 +161,21 @@ func DefaultConfig() (Config, error) {
 	return c, c.read([]byte(configText))
 }
 
+func (c *Config) maxTimeout() time.Duration { return time.Duration(c.MaxTimeoutMinutes) * time.Minute }
+
 // admit says why a manifest is over the limits.
 func (c *Config) admit(m *manifest.Manifest, now time.Time) error {
 	over := func(what string, got, most any) error {
 		return jobs.WithHint(jobs.Errorf(jobs.Denied, "%s: %v, this grid admits at most %v", what, got, most),
 			"the operator sets the limits in the coordinator's %s", ConfigFile)
 	}
-	timeout := time.Duration(c.MaxTimeoutMinutes) * time.Minute
+	memory, timeout := max(m.Memory, m.MemoryCeiling), c.maxTimeout()
 	keep := time.Duration(c.MaxKeepDays) * 24 * time.Hour
 	switch {
 	case m.Units > c.MaxUnits:
 		return over("units", m.Units, c.MaxUnits)
-	case m.Memory > c.MaxMemoryMiB<<20:
-		return over("memory in MiB", (m.Memory+1<<20-1)>>20, c.MaxMemoryMiB)
+	case memory > c.MaxMemoryMiB<<20:
+		return over("memory in MiB", (memory+1<<20-1)>>20, c.MaxMemoryMiB)
 	case m.Timeout > timeout:
 		return over("timeout", m.Timeout, timeout)
 	case m.Expires.Sub(m.Created) > keep:

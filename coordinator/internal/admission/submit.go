@@ -49,7 +49,8 @@ func (s *Service) Submit(ctx context.Context, req *gridv1.SubmitRequest) (*gridv
 		return nil, err
 	}
 	if req.GetManifest() == nil && req.GetCheckBytes() > 0 {
-		return &gridv1.SubmitReply{}, s.checkSize(req.GetCheckBytes())
+		limits := &gridv1.SubmitReply{MaxMemoryBytes: s.o.Config.MaxMemoryMiB << 20, MaxTimeoutMs: s.o.Config.maxTimeout().Milliseconds()}
+		return limits, s.checkSize(req.GetCheckBytes())
 	}
 	env, err := record.FromProto(req.GetManifest())
 	if err != nil {

@@ -42,8 +42,8 @@ func Rows(m *manifest.Manifest, inputs []manifest.Input) [][]string {
 		[]string{"inputs", inputsText(m, inputs)},
 		[]string{"bundle", fmt.Sprintf("%s, %s in %s",
 			program.Count(m.Bundle, "unit"), program.Count(m.Bundles(), "bundle"), program.Count(m.Shards(), "shard"))},
-		[]string{"memory", program.Bytes(m.Memory) + " a unit"},
-		[]string{"timeout", m.Timeout.String() + " a unit"},
+		[]string{"memory", Memory(m)},
+		[]string{"timeout", Timeout(m)},
 		[]string{"checkpoint", Checkpoint(m.CheckpointEvery())},
 		[]string{"retries", fmt.Sprint(m.Retries)},
 		[]string{"success codes", strings.Trim(fmt.Sprint(m.SuccessCodes), "[]")},
@@ -67,6 +67,22 @@ func Rows(m *manifest.Manifest, inputs []manifest.Input) [][]string {
 		what += ", args " + Words(m.Combine.Args)
 	}
 	return append(rows, []string{"combine", what})
+}
+
+// Memory describes a unit's memory limit.
+func Memory(m *manifest.Manifest) string {
+	if m.MemoryGrows() {
+		return program.Bytes(m.Memory) + " a unit, and more if it needs more"
+	}
+	return program.Bytes(m.Memory) + " a unit"
+}
+
+// Timeout describes a unit's time limit.
+func Timeout(m *manifest.Manifest) string {
+	if m.TimeoutIsDefault {
+		return "the grid's maximum, up to " + m.Timeout.String() + " a unit"
+	}
+	return m.Timeout.String() + " a unit"
 }
 
 // Options returns a row for each optional setting that the job uses.

@@ -424,9 +424,12 @@ type SubmitReply struct {
 	// How many agents hold the manifest now; 0: none yet, the coordinator goes on seeding.
 	Seeded uint32 `protobuf:"varint,3,opt,name=seeded,proto3" json:"seeded,omitempty"`
 	// With 0: what keeps the job from the agents that are here; empty: none is.
-	Why           string `protobuf:"bytes,4,opt,name=why,proto3" json:"why,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Why string `protobuf:"bytes,4,opt,name=why,proto3" json:"why,omitempty"`
+	// In the reply to check_bytes: the highest limits of a unit. Older coordinators leave them out.
+	MaxMemoryBytes uint64 `protobuf:"varint,5,opt,name=max_memory_bytes,json=maxMemoryBytes,proto3" json:"max_memory_bytes,omitempty"`
+	MaxTimeoutMs   int64  `protobuf:"varint,6,opt,name=max_timeout_ms,json=maxTimeoutMs,proto3" json:"max_timeout_ms,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *SubmitReply) Reset() {
@@ -485,6 +488,20 @@ func (x *SubmitReply) GetWhy() string {
 		return x.Why
 	}
 	return ""
+}
+
+func (x *SubmitReply) GetMaxMemoryBytes() uint64 {
+	if x != nil {
+		return x.MaxMemoryBytes
+	}
+	return 0
+}
+
+func (x *SubmitReply) GetMaxTimeoutMs() int64 {
+	if x != nil {
+		return x.MaxTimeoutMs
+	}
+	return 0
 }
 
 type OpenRequest struct {
@@ -1190,12 +1207,14 @@ const file_grid_v1_coordinator_proto_rawDesc = "" +
 	"\vcheck_bytes\x18\x03 \x01(\x03R\n" +
 	"checkBytes\x12\x1d\n" +
 	"\n" +
-	"known_runs\x18\x04 \x03(\fR\tknownRuns\"\x8f\x01\n" +
+	"known_runs\x18\x04 \x03(\fR\tknownRuns\"\xdf\x01\n" +
 	"\vSubmitReply\x12'\n" +
 	"\amissing\x18\x01 \x03(\v2\r.grid.v1.BlobR\amissing\x12-\n" +
 	"\badmitted\x18\x02 \x01(\v2\x11.grid.v1.EnvelopeR\badmitted\x12\x16\n" +
 	"\x06seeded\x18\x03 \x01(\rR\x06seeded\x12\x10\n" +
-	"\x03why\x18\x04 \x01(\tR\x03why\"\x1f\n" +
+	"\x03why\x18\x04 \x01(\tR\x03why\x12(\n" +
+	"\x10max_memory_bytes\x18\x05 \x01(\x04R\x0emaxMemoryBytes\x12$\n" +
+	"\x0emax_timeout_ms\x18\x06 \x01(\x03R\fmaxTimeoutMs\"\x1f\n" +
 	"\vOpenRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\fR\x03job\"X\n" +
 	"\tOpenReply\x12\x10\n" +

@@ -773,6 +773,10 @@ type ExchangeRequest struct {
 	TransferBytes uint64 `protobuf:"varint,12,opt,name=transfer_bytes,json=transferBytes,proto3" json:"transfer_bytes,omitempty"`
 	// With copy_slots: the bytes a second that the agent's network limit or slow link allows; 0: no known bound.
 	NetworkRate uint64 `protobuf:"varint,13,opt,name=network_rate,json=networkRate,proto3" json:"network_rate,omitempty"`
+	// Only for a job with memory_ceiling_bytes. Older agents leave it out.
+	Memory *AgentMemory `protobuf:"bytes,14,opt,name=memory,proto3" json:"memory,omitempty"`
+	// The agent has no free slot, and would pause a long unit for a few minutes. It wants no bundle that is known to be long.
+	Preempting bool `protobuf:"varint,15,opt,name=preempting,proto3" json:"preempting,omitempty"`
 	// No held unit has started: the agent is installing the job or making room for it. A frozen unit has started.
 	NotStarted bool `protobuf:"varint,20,opt,name=not_started,json=notStarted,proto3" json:"not_started,omitempty"`
 	// Only with aside, from another steward of the shard.
@@ -902,6 +906,20 @@ func (x *ExchangeRequest) GetNetworkRate() uint64 {
 	return 0
 }
 
+func (x *ExchangeRequest) GetMemory() *AgentMemory {
+	if x != nil {
+		return x.Memory
+	}
+	return nil
+}
+
+func (x *ExchangeRequest) GetPreempting() bool {
+	if x != nil {
+		return x.Preempting
+	}
+	return false
+}
+
 func (x *ExchangeRequest) GetNotStarted() bool {
 	if x != nil {
 		return x.NotStarted
@@ -914,6 +932,123 @@ func (x *ExchangeRequest) GetRunLog() *RunLog {
 		return x.RunLog
 	}
 	return nil
+}
+
+// AgentMemory lets a steward match bundles to agents, in a job whose memory limit grows.
+type AgentMemory struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The limit with which the job's units start on the agent; 0: it has not learned one.
+	LimitBytes uint64 `protobuf:"varint,1,opt,name=limit_bytes,json=limitBytes,proto3" json:"limit_bytes,omitempty"`
+	// The highest limit that a unit can get there.
+	CapacityBytes uint64 `protobuf:"varint,2,opt,name=capacity_bytes,json=capacityBytes,proto3" json:"capacity_bytes,omitempty"`
+	// Since the last answered exchange.
+	Outgrown      []*OutgrownBundle `protobuf:"bytes,3,rep,name=outgrown,proto3" json:"outgrown,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AgentMemory) Reset() {
+	*x = AgentMemory{}
+	mi := &file_grid_v1_peer_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AgentMemory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AgentMemory) ProtoMessage() {}
+
+func (x *AgentMemory) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_peer_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AgentMemory.ProtoReflect.Descriptor instead.
+func (*AgentMemory) Descriptor() ([]byte, []int) {
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *AgentMemory) GetLimitBytes() uint64 {
+	if x != nil {
+		return x.LimitBytes
+	}
+	return 0
+}
+
+func (x *AgentMemory) GetCapacityBytes() uint64 {
+	if x != nil {
+		return x.CapacityBytes
+	}
+	return 0
+}
+
+func (x *AgentMemory) GetOutgrown() []*OutgrownBundle {
+	if x != nil {
+		return x.Outgrown
+	}
+	return nil
+}
+
+// OutgrownBundle is a bundle in which a unit has exceeded a memory limit.
+type OutgrownBundle struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bundle        uint64                 `protobuf:"varint,1,opt,name=bundle,proto3" json:"bundle,omitempty"`
+	LimitBytes    uint64                 `protobuf:"varint,2,opt,name=limit_bytes,json=limitBytes,proto3" json:"limit_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OutgrownBundle) Reset() {
+	*x = OutgrownBundle{}
+	mi := &file_grid_v1_peer_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OutgrownBundle) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OutgrownBundle) ProtoMessage() {}
+
+func (x *OutgrownBundle) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_peer_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OutgrownBundle.ProtoReflect.Descriptor instead.
+func (*OutgrownBundle) Descriptor() ([]byte, []int) {
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *OutgrownBundle) GetBundle() uint64 {
+	if x != nil {
+		return x.Bundle
+	}
+	return 0
+}
+
+func (x *OutgrownBundle) GetLimitBytes() uint64 {
+	if x != nil {
+		return x.LimitBytes
+	}
+	return 0
 }
 
 // FailureSample shows a submitter the error while a job's failures do not count. It is not a record, and only a steward's memory
@@ -929,7 +1064,7 @@ type FailureSample struct {
 
 func (x *FailureSample) Reset() {
 	*x = FailureSample{}
-	mi := &file_grid_v1_peer_proto_msgTypes[10]
+	mi := &file_grid_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -941,7 +1076,7 @@ func (x *FailureSample) String() string {
 func (*FailureSample) ProtoMessage() {}
 
 func (x *FailureSample) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[10]
+	mi := &file_grid_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -954,7 +1089,7 @@ func (x *FailureSample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailureSample.ProtoReflect.Descriptor instead.
 func (*FailureSample) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{10}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *FailureSample) GetUnit() uint64 {
@@ -988,7 +1123,7 @@ type Run struct {
 
 func (x *Run) Reset() {
 	*x = Run{}
-	mi := &file_grid_v1_peer_proto_msgTypes[11]
+	mi := &file_grid_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1000,7 +1135,7 @@ func (x *Run) String() string {
 func (*Run) ProtoMessage() {}
 
 func (x *Run) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[11]
+	mi := &file_grid_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1013,7 +1148,7 @@ func (x *Run) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Run.ProtoReflect.Descriptor instead.
 func (*Run) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{11}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Run) GetFirst() uint64 {
@@ -1071,14 +1206,18 @@ type ExchangeReply struct {
 	// when another job needs the slots.
 	Copies []*Run `protobuf:"bytes,9,rep,name=copies,proto3" json:"copies,omitempty"`
 	// Whether the steward withholds units because of the caller's failures.
-	Health        AgentHealth `protobuf:"varint,10,opt,name=health,proto3,enum=grid.v1.AgentHealth" json:"health,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Health AgentHealth `protobuf:"varint,10,opt,name=health,proto3,enum=grid.v1.AgentHealth" json:"health,omitempty"`
+	// With lend, for a caller that has not learned a memory limit: the median limit of the other agents.
+	UsualMemoryBytes uint64 `protobuf:"varint,11,opt,name=usual_memory_bytes,json=usualMemoryBytes,proto3" json:"usual_memory_bytes,omitempty"`
+	// The highest memory limit that a unit of the bundles in lend has exceeded.
+	OutgrownMemoryBytes uint64 `protobuf:"varint,12,opt,name=outgrown_memory_bytes,json=outgrownMemoryBytes,proto3" json:"outgrown_memory_bytes,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *ExchangeReply) Reset() {
 	*x = ExchangeReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[12]
+	mi := &file_grid_v1_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1090,7 +1229,7 @@ func (x *ExchangeReply) String() string {
 func (*ExchangeReply) ProtoMessage() {}
 
 func (x *ExchangeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[12]
+	mi := &file_grid_v1_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1103,7 +1242,7 @@ func (x *ExchangeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeReply.ProtoReflect.Descriptor instead.
 func (*ExchangeReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{12}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ExchangeReply) GetLend() []*Run {
@@ -1176,6 +1315,20 @@ func (x *ExchangeReply) GetHealth() AgentHealth {
 	return AgentHealth_AGENT_HEALTH_GOOD
 }
 
+func (x *ExchangeReply) GetUsualMemoryBytes() uint64 {
+	if x != nil {
+		return x.UsualMemoryBytes
+	}
+	return 0
+}
+
+func (x *ExchangeReply) GetOutgrownMemoryBytes() uint64 {
+	if x != nil {
+		return x.OutgrownMemoryBytes
+	}
+	return 0
+}
+
 // UnhealthyAgent is an agent from which a steward withholds a job's units.
 type UnhealthyAgent struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1192,7 +1345,7 @@ type UnhealthyAgent struct {
 
 func (x *UnhealthyAgent) Reset() {
 	*x = UnhealthyAgent{}
-	mi := &file_grid_v1_peer_proto_msgTypes[13]
+	mi := &file_grid_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1204,7 +1357,7 @@ func (x *UnhealthyAgent) String() string {
 func (*UnhealthyAgent) ProtoMessage() {}
 
 func (x *UnhealthyAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[13]
+	mi := &file_grid_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1217,7 +1370,7 @@ func (x *UnhealthyAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnhealthyAgent.ProtoReflect.Descriptor instead.
 func (*UnhealthyAgent) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{13}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *UnhealthyAgent) GetAgent() []byte {
@@ -1257,7 +1410,7 @@ type NotesRequest struct {
 
 func (x *NotesRequest) Reset() {
 	*x = NotesRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[14]
+	mi := &file_grid_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1269,7 +1422,7 @@ func (x *NotesRequest) String() string {
 func (*NotesRequest) ProtoMessage() {}
 
 func (x *NotesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[14]
+	mi := &file_grid_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1282,7 +1435,7 @@ func (x *NotesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotesRequest.ProtoReflect.Descriptor instead.
 func (*NotesRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *NotesRequest) GetShard() *Scope {
@@ -1303,7 +1456,7 @@ type NotesReply struct {
 
 func (x *NotesReply) Reset() {
 	*x = NotesReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[15]
+	mi := &file_grid_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1315,7 +1468,7 @@ func (x *NotesReply) String() string {
 func (*NotesReply) ProtoMessage() {}
 
 func (x *NotesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[15]
+	mi := &file_grid_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1328,7 +1481,7 @@ func (x *NotesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotesReply.ProtoReflect.Descriptor instead.
 func (*NotesReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *NotesReply) GetCheckpoints() []*Record {
@@ -1369,7 +1522,7 @@ type RunLog struct {
 
 func (x *RunLog) Reset() {
 	*x = RunLog{}
-	mi := &file_grid_v1_peer_proto_msgTypes[16]
+	mi := &file_grid_v1_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1381,7 +1534,7 @@ func (x *RunLog) String() string {
 func (*RunLog) ProtoMessage() {}
 
 func (x *RunLog) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[16]
+	mi := &file_grid_v1_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1394,7 +1547,7 @@ func (x *RunLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunLog.ProtoReflect.Descriptor instead.
 func (*RunLog) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{16}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RunLog) GetSequence() uint64 {
@@ -1451,7 +1604,7 @@ type TimedUnit struct {
 
 func (x *TimedUnit) Reset() {
 	*x = TimedUnit{}
-	mi := &file_grid_v1_peer_proto_msgTypes[17]
+	mi := &file_grid_v1_peer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1463,7 +1616,7 @@ func (x *TimedUnit) String() string {
 func (*TimedUnit) ProtoMessage() {}
 
 func (x *TimedUnit) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[17]
+	mi := &file_grid_v1_peer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1476,7 +1629,7 @@ func (x *TimedUnit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimedUnit.ProtoReflect.Descriptor instead.
 func (*TimedUnit) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{17}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *TimedUnit) GetUnit() uint64 {
@@ -1543,7 +1696,7 @@ type TimedRun struct {
 
 func (x *TimedRun) Reset() {
 	*x = TimedRun{}
-	mi := &file_grid_v1_peer_proto_msgTypes[18]
+	mi := &file_grid_v1_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1555,7 +1708,7 @@ func (x *TimedRun) String() string {
 func (*TimedRun) ProtoMessage() {}
 
 func (x *TimedRun) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[18]
+	mi := &file_grid_v1_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1568,7 +1721,7 @@ func (x *TimedRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimedRun.ProtoReflect.Descriptor instead.
 func (*TimedRun) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{18}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *TimedRun) GetAgent() []byte {
@@ -1610,7 +1763,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_grid_v1_peer_proto_msgTypes[19]
+	mi := &file_grid_v1_peer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1622,7 +1775,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[19]
+	mi := &file_grid_v1_peer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1635,7 +1788,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{19}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Lease) GetAgent() []byte {
@@ -1663,7 +1816,7 @@ type SummaryRequest struct {
 
 func (x *SummaryRequest) Reset() {
 	*x = SummaryRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[20]
+	mi := &file_grid_v1_peer_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1675,7 +1828,7 @@ func (x *SummaryRequest) String() string {
 func (*SummaryRequest) ProtoMessage() {}
 
 func (x *SummaryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[20]
+	mi := &file_grid_v1_peer_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1688,7 +1841,7 @@ func (x *SummaryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SummaryRequest.ProtoReflect.Descriptor instead.
 func (*SummaryRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{20}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SummaryRequest) GetShard() *Scope {
@@ -1754,7 +1907,7 @@ type SummaryReply struct {
 
 func (x *SummaryReply) Reset() {
 	*x = SummaryReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[21]
+	mi := &file_grid_v1_peer_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1766,7 +1919,7 @@ func (x *SummaryReply) String() string {
 func (*SummaryReply) ProtoMessage() {}
 
 func (x *SummaryReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[21]
+	mi := &file_grid_v1_peer_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1779,7 +1932,7 @@ func (x *SummaryReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SummaryReply.ProtoReflect.Descriptor instead.
 func (*SummaryReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{21}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SummaryReply) GetOpen() uint64 {
@@ -1973,7 +2126,7 @@ type RunTimes struct {
 
 func (x *RunTimes) Reset() {
 	*x = RunTimes{}
-	mi := &file_grid_v1_peer_proto_msgTypes[22]
+	mi := &file_grid_v1_peer_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1985,7 +2138,7 @@ func (x *RunTimes) String() string {
 func (*RunTimes) ProtoMessage() {}
 
 func (x *RunTimes) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[22]
+	mi := &file_grid_v1_peer_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1998,7 +2151,7 @@ func (x *RunTimes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunTimes.ProtoReflect.Descriptor instead.
 func (*RunTimes) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{22}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RunTimes) GetLongest() *UnitTime {
@@ -2069,7 +2222,7 @@ type UnitTime struct {
 
 func (x *UnitTime) Reset() {
 	*x = UnitTime{}
-	mi := &file_grid_v1_peer_proto_msgTypes[23]
+	mi := &file_grid_v1_peer_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2081,7 +2234,7 @@ func (x *UnitTime) String() string {
 func (*UnitTime) ProtoMessage() {}
 
 func (x *UnitTime) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[23]
+	mi := &file_grid_v1_peer_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2094,7 +2247,7 @@ func (x *UnitTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnitTime.ProtoReflect.Descriptor instead.
 func (*UnitTime) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{23}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *UnitTime) GetUnit() uint64 {
@@ -2135,7 +2288,7 @@ type LentUnit struct {
 
 func (x *LentUnit) Reset() {
 	*x = LentUnit{}
-	mi := &file_grid_v1_peer_proto_msgTypes[24]
+	mi := &file_grid_v1_peer_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2147,7 +2300,7 @@ func (x *LentUnit) String() string {
 func (*LentUnit) ProtoMessage() {}
 
 func (x *LentUnit) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[24]
+	mi := &file_grid_v1_peer_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2160,7 +2313,7 @@ func (x *LentUnit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LentUnit.ProtoReflect.Descriptor instead.
 func (*LentUnit) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{24}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *LentUnit) GetUnit() uint64 {
@@ -2211,7 +2364,7 @@ type HourlySpend struct {
 
 func (x *HourlySpend) Reset() {
 	*x = HourlySpend{}
-	mi := &file_grid_v1_peer_proto_msgTypes[25]
+	mi := &file_grid_v1_peer_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2223,7 +2376,7 @@ func (x *HourlySpend) String() string {
 func (*HourlySpend) ProtoMessage() {}
 
 func (x *HourlySpend) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[25]
+	mi := &file_grid_v1_peer_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2236,7 +2389,7 @@ func (x *HourlySpend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HourlySpend.ProtoReflect.Descriptor instead.
 func (*HourlySpend) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{25}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *HourlySpend) GetHour() uint32 {
@@ -2277,7 +2430,7 @@ type Spend struct {
 
 func (x *Spend) Reset() {
 	*x = Spend{}
-	mi := &file_grid_v1_peer_proto_msgTypes[26]
+	mi := &file_grid_v1_peer_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2289,7 +2442,7 @@ func (x *Spend) String() string {
 func (*Spend) ProtoMessage() {}
 
 func (x *Spend) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[26]
+	mi := &file_grid_v1_peer_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2302,7 +2455,7 @@ func (x *Spend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spend.ProtoReflect.Descriptor instead.
 func (*Spend) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{26}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Spend) GetUsefulUs() uint64 {
@@ -2383,7 +2536,7 @@ type BlobCounts struct {
 
 func (x *BlobCounts) Reset() {
 	*x = BlobCounts{}
-	mi := &file_grid_v1_peer_proto_msgTypes[27]
+	mi := &file_grid_v1_peer_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2395,7 +2548,7 @@ func (x *BlobCounts) String() string {
 func (*BlobCounts) ProtoMessage() {}
 
 func (x *BlobCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[27]
+	mi := &file_grid_v1_peer_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2408,7 +2561,7 @@ func (x *BlobCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobCounts.ProtoReflect.Descriptor instead.
 func (*BlobCounts) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{27}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *BlobCounts) GetEnough() uint64 {
@@ -2443,7 +2596,7 @@ type FailuresRequest struct {
 
 func (x *FailuresRequest) Reset() {
 	*x = FailuresRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[28]
+	mi := &file_grid_v1_peer_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2455,7 +2608,7 @@ func (x *FailuresRequest) String() string {
 func (*FailuresRequest) ProtoMessage() {}
 
 func (x *FailuresRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[28]
+	mi := &file_grid_v1_peer_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2468,7 +2621,7 @@ func (x *FailuresRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailuresRequest.ProtoReflect.Descriptor instead.
 func (*FailuresRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{28}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *FailuresRequest) GetShard() *Scope {
@@ -2494,7 +2647,7 @@ type FailuresReply struct {
 
 func (x *FailuresReply) Reset() {
 	*x = FailuresReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[29]
+	mi := &file_grid_v1_peer_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2506,7 +2659,7 @@ func (x *FailuresReply) String() string {
 func (*FailuresReply) ProtoMessage() {}
 
 func (x *FailuresReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[29]
+	mi := &file_grid_v1_peer_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2519,7 +2672,7 @@ func (x *FailuresReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailuresReply.ProtoReflect.Descriptor instead.
 func (*FailuresReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{29}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *FailuresReply) GetUnits() []*FailedUnit {
@@ -2546,7 +2699,7 @@ type FailedUnit struct {
 
 func (x *FailedUnit) Reset() {
 	*x = FailedUnit{}
-	mi := &file_grid_v1_peer_proto_msgTypes[30]
+	mi := &file_grid_v1_peer_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2558,7 +2711,7 @@ func (x *FailedUnit) String() string {
 func (*FailedUnit) ProtoMessage() {}
 
 func (x *FailedUnit) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[30]
+	mi := &file_grid_v1_peer_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2571,7 +2724,7 @@ func (x *FailedUnit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedUnit.ProtoReflect.Descriptor instead.
 func (*FailedUnit) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{30}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *FailedUnit) GetUnit() uint64 {
@@ -2631,7 +2784,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[31]
+	mi := &file_grid_v1_peer_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2643,7 +2796,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[31]
+	mi := &file_grid_v1_peer_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2656,7 +2809,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{31}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *GetRequest) GetJob() []byte {
@@ -2705,7 +2858,7 @@ type GetReply struct {
 
 func (x *GetReply) Reset() {
 	*x = GetReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[32]
+	mi := &file_grid_v1_peer_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2717,7 +2870,7 @@ func (x *GetReply) String() string {
 func (*GetReply) ProtoMessage() {}
 
 func (x *GetReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[32]
+	mi := &file_grid_v1_peer_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2730,7 +2883,7 @@ func (x *GetReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReply.ProtoReflect.Descriptor instead.
 func (*GetReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{32}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *GetReply) GetData() []byte {
@@ -2759,7 +2912,7 @@ type HaveRequest struct {
 
 func (x *HaveRequest) Reset() {
 	*x = HaveRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[33]
+	mi := &file_grid_v1_peer_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2771,7 +2924,7 @@ func (x *HaveRequest) String() string {
 func (*HaveRequest) ProtoMessage() {}
 
 func (x *HaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[33]
+	mi := &file_grid_v1_peer_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2784,7 +2937,7 @@ func (x *HaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HaveRequest.ProtoReflect.Descriptor instead.
 func (*HaveRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{33}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *HaveRequest) GetJob() []byte {
@@ -2818,7 +2971,7 @@ type HaveReply struct {
 
 func (x *HaveReply) Reset() {
 	*x = HaveReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[34]
+	mi := &file_grid_v1_peer_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2830,7 +2983,7 @@ func (x *HaveReply) String() string {
 func (*HaveReply) ProtoMessage() {}
 
 func (x *HaveReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[34]
+	mi := &file_grid_v1_peer_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2843,7 +2996,7 @@ func (x *HaveReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HaveReply.ProtoReflect.Descriptor instead.
 func (*HaveReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{34}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *HaveReply) GetHave() []bool {
@@ -2864,7 +3017,7 @@ type PutRequest struct {
 
 func (x *PutRequest) Reset() {
 	*x = PutRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[35]
+	mi := &file_grid_v1_peer_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2876,7 +3029,7 @@ func (x *PutRequest) String() string {
 func (*PutRequest) ProtoMessage() {}
 
 func (x *PutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[35]
+	mi := &file_grid_v1_peer_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2889,7 +3042,7 @@ func (x *PutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutRequest.ProtoReflect.Descriptor instead.
 func (*PutRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{35}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *PutRequest) GetHeader() *PutHeader {
@@ -2924,7 +3077,7 @@ type PutHeader struct {
 
 func (x *PutHeader) Reset() {
 	*x = PutHeader{}
-	mi := &file_grid_v1_peer_proto_msgTypes[36]
+	mi := &file_grid_v1_peer_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2936,7 +3089,7 @@ func (x *PutHeader) String() string {
 func (*PutHeader) ProtoMessage() {}
 
 func (x *PutHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[36]
+	mi := &file_grid_v1_peer_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2949,7 +3102,7 @@ func (x *PutHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutHeader.ProtoReflect.Descriptor instead.
 func (*PutHeader) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{36}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *PutHeader) GetJob() []byte {
@@ -3004,7 +3157,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[37]
+	mi := &file_grid_v1_peer_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3016,7 +3169,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[37]
+	mi := &file_grid_v1_peer_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3029,7 +3182,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{37}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ReleaseRequest) GetJob() []byte {
@@ -3054,7 +3207,7 @@ type ReleaseReply struct {
 
 func (x *ReleaseReply) Reset() {
 	*x = ReleaseReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[38]
+	mi := &file_grid_v1_peer_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3066,7 +3219,7 @@ func (x *ReleaseReply) String() string {
 func (*ReleaseReply) ProtoMessage() {}
 
 func (x *ReleaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[38]
+	mi := &file_grid_v1_peer_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3079,7 +3232,7 @@ func (x *ReleaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseReply.ProtoReflect.Descriptor instead.
 func (*ReleaseReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{38}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{40}
 }
 
 type PutReply struct {
@@ -3095,7 +3248,7 @@ type PutReply struct {
 
 func (x *PutReply) Reset() {
 	*x = PutReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[39]
+	mi := &file_grid_v1_peer_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3107,7 +3260,7 @@ func (x *PutReply) String() string {
 func (*PutReply) ProtoMessage() {}
 
 func (x *PutReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[39]
+	mi := &file_grid_v1_peer_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3120,7 +3273,7 @@ func (x *PutReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutReply.ProtoReflect.Descriptor instead.
 func (*PutReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{39}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *PutReply) GetReceipt() *Envelope {
@@ -3146,7 +3299,7 @@ type PutProgressRequest struct {
 
 func (x *PutProgressRequest) Reset() {
 	*x = PutProgressRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[40]
+	mi := &file_grid_v1_peer_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3158,7 +3311,7 @@ func (x *PutProgressRequest) String() string {
 func (*PutProgressRequest) ProtoMessage() {}
 
 func (x *PutProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[40]
+	mi := &file_grid_v1_peer_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3171,7 +3324,7 @@ func (x *PutProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutProgressRequest.ProtoReflect.Descriptor instead.
 func (*PutProgressRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{40}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *PutProgressRequest) GetDigest() []byte {
@@ -3193,7 +3346,7 @@ type PutProgressReply struct {
 
 func (x *PutProgressReply) Reset() {
 	*x = PutProgressReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[41]
+	mi := &file_grid_v1_peer_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3205,7 +3358,7 @@ func (x *PutProgressReply) String() string {
 func (*PutProgressReply) ProtoMessage() {}
 
 func (x *PutProgressReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[41]
+	mi := &file_grid_v1_peer_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3218,7 +3371,7 @@ func (x *PutProgressReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutProgressReply.ProtoReflect.Descriptor instead.
 func (*PutProgressReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{41}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *PutProgressReply) GetReceived() int64 {
@@ -3243,7 +3396,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[42]
+	mi := &file_grid_v1_peer_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3255,7 +3408,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[42]
+	mi := &file_grid_v1_peer_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3268,7 +3421,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{42}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{44}
 }
 
 type ListReply struct {
@@ -3284,7 +3437,7 @@ type ListReply struct {
 
 func (x *ListReply) Reset() {
 	*x = ListReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[43]
+	mi := &file_grid_v1_peer_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3296,7 +3449,7 @@ func (x *ListReply) String() string {
 func (*ListReply) ProtoMessage() {}
 
 func (x *ListReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[43]
+	mi := &file_grid_v1_peer_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3309,7 +3462,7 @@ func (x *ListReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReply.ProtoReflect.Descriptor instead.
 func (*ListReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{43}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ListReply) GetMembers() []*Member {
@@ -3353,7 +3506,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_grid_v1_peer_proto_msgTypes[44]
+	mi := &file_grid_v1_peer_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3365,7 +3518,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[44]
+	mi := &file_grid_v1_peer_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3378,7 +3531,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{44}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Member) GetId() []byte {
@@ -3453,7 +3606,7 @@ type DialBackRequest struct {
 
 func (x *DialBackRequest) Reset() {
 	*x = DialBackRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[45]
+	mi := &file_grid_v1_peer_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3465,7 +3618,7 @@ func (x *DialBackRequest) String() string {
 func (*DialBackRequest) ProtoMessage() {}
 
 func (x *DialBackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[45]
+	mi := &file_grid_v1_peer_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3478,7 +3631,7 @@ func (x *DialBackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DialBackRequest.ProtoReflect.Descriptor instead.
 func (*DialBackRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{45}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *DialBackRequest) GetAddress() string {
@@ -3498,7 +3651,7 @@ type DialBackReply struct {
 
 func (x *DialBackReply) Reset() {
 	*x = DialBackReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[46]
+	mi := &file_grid_v1_peer_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3510,7 +3663,7 @@ func (x *DialBackReply) String() string {
 func (*DialBackReply) ProtoMessage() {}
 
 func (x *DialBackReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[46]
+	mi := &file_grid_v1_peer_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3523,7 +3676,7 @@ func (x *DialBackReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DialBackReply.ProtoReflect.Descriptor instead.
 func (*DialBackReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{46}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *DialBackReply) GetUnlisted() bool {
@@ -3548,7 +3701,7 @@ type RevocationList struct {
 
 func (x *RevocationList) Reset() {
 	*x = RevocationList{}
-	mi := &file_grid_v1_peer_proto_msgTypes[47]
+	mi := &file_grid_v1_peer_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3560,7 +3713,7 @@ func (x *RevocationList) String() string {
 func (*RevocationList) ProtoMessage() {}
 
 func (x *RevocationList) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[47]
+	mi := &file_grid_v1_peer_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3573,7 +3726,7 @@ func (x *RevocationList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevocationList.ProtoReflect.Descriptor instead.
 func (*RevocationList) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{47}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *RevocationList) GetRevocations() []byte {
@@ -3607,7 +3760,7 @@ type Revocations struct {
 
 func (x *Revocations) Reset() {
 	*x = Revocations{}
-	mi := &file_grid_v1_peer_proto_msgTypes[48]
+	mi := &file_grid_v1_peer_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3619,7 +3772,7 @@ func (x *Revocations) String() string {
 func (*Revocations) ProtoMessage() {}
 
 func (x *Revocations) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[48]
+	mi := &file_grid_v1_peer_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3632,7 +3785,7 @@ func (x *Revocations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocations.ProtoReflect.Descriptor instead.
 func (*Revocations) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{48}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Revocations) GetRevoked() []*Revocation {
@@ -3660,7 +3813,7 @@ type Revocation struct {
 
 func (x *Revocation) Reset() {
 	*x = Revocation{}
-	mi := &file_grid_v1_peer_proto_msgTypes[49]
+	mi := &file_grid_v1_peer_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3672,7 +3825,7 @@ func (x *Revocation) String() string {
 func (*Revocation) ProtoMessage() {}
 
 func (x *Revocation) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[49]
+	mi := &file_grid_v1_peer_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3685,7 +3838,7 @@ func (x *Revocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocation.ProtoReflect.Descriptor instead.
 func (*Revocation) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{49}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Revocation) GetKey() []byte {
@@ -3733,7 +3886,7 @@ type InspectRequest struct {
 
 func (x *InspectRequest) Reset() {
 	*x = InspectRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[50]
+	mi := &file_grid_v1_peer_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3745,7 +3898,7 @@ func (x *InspectRequest) String() string {
 func (*InspectRequest) ProtoMessage() {}
 
 func (x *InspectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[50]
+	mi := &file_grid_v1_peer_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3758,7 +3911,7 @@ func (x *InspectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectRequest.ProtoReflect.Descriptor instead.
 func (*InspectRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{50}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *InspectRequest) GetViewer() string {
@@ -3787,7 +3940,7 @@ type InspectReply struct {
 
 func (x *InspectReply) Reset() {
 	*x = InspectReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[51]
+	mi := &file_grid_v1_peer_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3799,7 +3952,7 @@ func (x *InspectReply) String() string {
 func (*InspectReply) ProtoMessage() {}
 
 func (x *InspectReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[51]
+	mi := &file_grid_v1_peer_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3812,7 +3965,7 @@ func (x *InspectReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectReply.ProtoReflect.Descriptor instead.
 func (*InspectReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{51}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *InspectReply) GetBuild() string {
@@ -3898,7 +4051,7 @@ type NodeMeta struct {
 
 func (x *NodeMeta) Reset() {
 	*x = NodeMeta{}
-	mi := &file_grid_v1_peer_proto_msgTypes[52]
+	mi := &file_grid_v1_peer_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3910,7 +4063,7 @@ func (x *NodeMeta) String() string {
 func (*NodeMeta) ProtoMessage() {}
 
 func (x *NodeMeta) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[52]
+	mi := &file_grid_v1_peer_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3923,7 +4076,7 @@ func (x *NodeMeta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeMeta.ProtoReflect.Descriptor instead.
 func (*NodeMeta) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{52}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *NodeMeta) GetPublicKey() []byte {
@@ -4022,7 +4175,7 @@ type Wake struct {
 
 func (x *Wake) Reset() {
 	*x = Wake{}
-	mi := &file_grid_v1_peer_proto_msgTypes[53]
+	mi := &file_grid_v1_peer_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4034,7 +4187,7 @@ func (x *Wake) String() string {
 func (*Wake) ProtoMessage() {}
 
 func (x *Wake) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[53]
+	mi := &file_grid_v1_peer_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4047,7 +4200,7 @@ func (x *Wake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wake.ProtoReflect.Descriptor instead.
 func (*Wake) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{53}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Wake) GetJob() []byte {
@@ -4099,7 +4252,7 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\x05scope\x18\x01 \x01(\v2\x0e.grid.v1.ScopeR\x05scope\x12\x10\n" +
 	"\x03ids\x18\x02 \x03(\fR\x03ids\"6\n" +
 	"\tPullReply\x12)\n" +
-	"\arecords\x18\x01 \x03(\v2\x0f.grid.v1.RecordR\arecords\"\x9b\x04\n" +
+	"\arecords\x18\x01 \x03(\v2\x0f.grid.v1.RecordR\arecords\"\xe9\x04\n" +
 	"\x0fExchangeRequest\x12$\n" +
 	"\x05shard\x18\x01 \x01(\v2\x0e.grid.v1.ScopeR\x05shard\x12 \n" +
 	"\x04held\x18\x02 \x03(\v2\f.grid.v1.RunR\x04held\x12\x14\n" +
@@ -4115,10 +4268,23 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	" \x03(\x04R\ffailedTrials\x12=\n" +
 	"\x0efailure_sample\x18\v \x01(\v2\x16.grid.v1.FailureSampleR\rfailureSample\x12%\n" +
 	"\x0etransfer_bytes\x18\f \x01(\x04R\rtransferBytes\x12!\n" +
-	"\fnetwork_rate\x18\r \x01(\x04R\vnetworkRate\x12\x1f\n" +
+	"\fnetwork_rate\x18\r \x01(\x04R\vnetworkRate\x12,\n" +
+	"\x06memory\x18\x0e \x01(\v2\x14.grid.v1.AgentMemoryR\x06memory\x12\x1e\n" +
+	"\n" +
+	"preempting\x18\x0f \x01(\bR\n" +
+	"preempting\x12\x1f\n" +
 	"\vnot_started\x18\x14 \x01(\bR\n" +
 	"notStarted\x12(\n" +
-	"\arun_log\x18\x15 \x01(\v2\x0f.grid.v1.RunLogR\x06runLog\"O\n" +
+	"\arun_log\x18\x15 \x01(\v2\x0f.grid.v1.RunLogR\x06runLog\"\x8a\x01\n" +
+	"\vAgentMemory\x12\x1f\n" +
+	"\vlimit_bytes\x18\x01 \x01(\x04R\n" +
+	"limitBytes\x12%\n" +
+	"\x0ecapacity_bytes\x18\x02 \x01(\x04R\rcapacityBytes\x123\n" +
+	"\boutgrown\x18\x03 \x03(\v2\x17.grid.v1.OutgrownBundleR\boutgrown\"I\n" +
+	"\x0eOutgrownBundle\x12\x16\n" +
+	"\x06bundle\x18\x01 \x01(\x04R\x06bundle\x12\x1f\n" +
+	"\vlimit_bytes\x18\x02 \x01(\x04R\n" +
+	"limitBytes\"O\n" +
 	"\rFailureSample\x12\x12\n" +
 	"\x04unit\x18\x01 \x01(\x04R\x04unit\x12*\n" +
 	"\afailure\x18\x02 \x01(\v2\x10.grid.v1.FailureR\afailure\"w\n" +
@@ -4127,7 +4293,7 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\x05count\x18\x02 \x01(\rR\x05count\x12\x18\n" +
 	"\aattempt\x18\x03 \x01(\rR\aattempt\x12\x14\n" +
 	"\x05units\x18\x04 \x03(\x04R\x05units\x12\x14\n" +
-	"\x05trial\x18\x05 \x01(\bR\x05trial\"\xdd\x02\n" +
+	"\x05trial\x18\x05 \x01(\bR\x05trial\"\xbf\x03\n" +
 	"\rExchangeReply\x12 \n" +
 	"\x04lend\x18\x01 \x03(\v2\f.grid.v1.RunR\x04lend\x12 \n" +
 	"\x04drop\x18\x02 \x03(\v2\f.grid.v1.RunR\x04drop\x12\x19\n" +
@@ -4140,7 +4306,9 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\aon_hold\x18\b \x01(\bR\x06onHold\x12$\n" +
 	"\x06copies\x18\t \x03(\v2\f.grid.v1.RunR\x06copies\x12,\n" +
 	"\x06health\x18\n" +
-	" \x01(\x0e2\x14.grid.v1.AgentHealthR\x06health\"\x8a\x01\n" +
+	" \x01(\x0e2\x14.grid.v1.AgentHealthR\x06health\x12,\n" +
+	"\x12usual_memory_bytes\x18\v \x01(\x04R\x10usualMemoryBytes\x122\n" +
+	"\x15outgrown_memory_bytes\x18\f \x01(\x04R\x13outgrownMemoryBytes\"\x8a\x01\n" +
 	"\x0eUnhealthyAgent\x12\x14\n" +
 	"\x05agent\x18\x01 \x01(\fR\x05agent\x12,\n" +
 	"\x06health\x18\x02 \x01(\x0e2\x14.grid.v1.AgentHealthR\x06health\x12\x1a\n" +
@@ -4424,7 +4592,7 @@ func file_grid_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_grid_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_grid_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
+var file_grid_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
 var file_grid_v1_peer_proto_goTypes = []any{
 	(AgentHealth)(0),           // 0: grid.v1.AgentHealth
 	(BlobKind)(0),              // 1: grid.v1.BlobKind
@@ -4440,146 +4608,150 @@ var file_grid_v1_peer_proto_goTypes = []any{
 	(*PullRequest)(nil),        // 11: grid.v1.PullRequest
 	(*PullReply)(nil),          // 12: grid.v1.PullReply
 	(*ExchangeRequest)(nil),    // 13: grid.v1.ExchangeRequest
-	(*FailureSample)(nil),      // 14: grid.v1.FailureSample
-	(*Run)(nil),                // 15: grid.v1.Run
-	(*ExchangeReply)(nil),      // 16: grid.v1.ExchangeReply
-	(*UnhealthyAgent)(nil),     // 17: grid.v1.UnhealthyAgent
-	(*NotesRequest)(nil),       // 18: grid.v1.NotesRequest
-	(*NotesReply)(nil),         // 19: grid.v1.NotesReply
-	(*RunLog)(nil),             // 20: grid.v1.RunLog
-	(*TimedUnit)(nil),          // 21: grid.v1.TimedUnit
-	(*TimedRun)(nil),           // 22: grid.v1.TimedRun
-	(*Lease)(nil),              // 23: grid.v1.Lease
-	(*SummaryRequest)(nil),     // 24: grid.v1.SummaryRequest
-	(*SummaryReply)(nil),       // 25: grid.v1.SummaryReply
-	(*RunTimes)(nil),           // 26: grid.v1.RunTimes
-	(*UnitTime)(nil),           // 27: grid.v1.UnitTime
-	(*LentUnit)(nil),           // 28: grid.v1.LentUnit
-	(*HourlySpend)(nil),        // 29: grid.v1.HourlySpend
-	(*Spend)(nil),              // 30: grid.v1.Spend
-	(*BlobCounts)(nil),         // 31: grid.v1.BlobCounts
-	(*FailuresRequest)(nil),    // 32: grid.v1.FailuresRequest
-	(*FailuresReply)(nil),      // 33: grid.v1.FailuresReply
-	(*FailedUnit)(nil),         // 34: grid.v1.FailedUnit
-	(*GetRequest)(nil),         // 35: grid.v1.GetRequest
-	(*GetReply)(nil),           // 36: grid.v1.GetReply
-	(*HaveRequest)(nil),        // 37: grid.v1.HaveRequest
-	(*HaveReply)(nil),          // 38: grid.v1.HaveReply
-	(*PutRequest)(nil),         // 39: grid.v1.PutRequest
-	(*PutHeader)(nil),          // 40: grid.v1.PutHeader
-	(*ReleaseRequest)(nil),     // 41: grid.v1.ReleaseRequest
-	(*ReleaseReply)(nil),       // 42: grid.v1.ReleaseReply
-	(*PutReply)(nil),           // 43: grid.v1.PutReply
-	(*PutProgressRequest)(nil), // 44: grid.v1.PutProgressRequest
-	(*PutProgressReply)(nil),   // 45: grid.v1.PutProgressReply
-	(*ListRequest)(nil),        // 46: grid.v1.ListRequest
-	(*ListReply)(nil),          // 47: grid.v1.ListReply
-	(*Member)(nil),             // 48: grid.v1.Member
-	(*DialBackRequest)(nil),    // 49: grid.v1.DialBackRequest
-	(*DialBackReply)(nil),      // 50: grid.v1.DialBackReply
-	(*RevocationList)(nil),     // 51: grid.v1.RevocationList
-	(*Revocations)(nil),        // 52: grid.v1.Revocations
-	(*Revocation)(nil),         // 53: grid.v1.Revocation
-	(*InspectRequest)(nil),     // 54: grid.v1.InspectRequest
-	(*InspectReply)(nil),       // 55: grid.v1.InspectReply
-	(*NodeMeta)(nil),           // 56: grid.v1.NodeMeta
-	(*Wake)(nil),               // 57: grid.v1.Wake
-	(*Envelope)(nil),           // 58: grid.v1.Envelope
-	(*Chain)(nil),              // 59: grid.v1.Chain
-	(*Failure)(nil),            // 60: grid.v1.Failure
-	(*Blob)(nil),               // 61: grid.v1.Blob
+	(*AgentMemory)(nil),        // 14: grid.v1.AgentMemory
+	(*OutgrownBundle)(nil),     // 15: grid.v1.OutgrownBundle
+	(*FailureSample)(nil),      // 16: grid.v1.FailureSample
+	(*Run)(nil),                // 17: grid.v1.Run
+	(*ExchangeReply)(nil),      // 18: grid.v1.ExchangeReply
+	(*UnhealthyAgent)(nil),     // 19: grid.v1.UnhealthyAgent
+	(*NotesRequest)(nil),       // 20: grid.v1.NotesRequest
+	(*NotesReply)(nil),         // 21: grid.v1.NotesReply
+	(*RunLog)(nil),             // 22: grid.v1.RunLog
+	(*TimedUnit)(nil),          // 23: grid.v1.TimedUnit
+	(*TimedRun)(nil),           // 24: grid.v1.TimedRun
+	(*Lease)(nil),              // 25: grid.v1.Lease
+	(*SummaryRequest)(nil),     // 26: grid.v1.SummaryRequest
+	(*SummaryReply)(nil),       // 27: grid.v1.SummaryReply
+	(*RunTimes)(nil),           // 28: grid.v1.RunTimes
+	(*UnitTime)(nil),           // 29: grid.v1.UnitTime
+	(*LentUnit)(nil),           // 30: grid.v1.LentUnit
+	(*HourlySpend)(nil),        // 31: grid.v1.HourlySpend
+	(*Spend)(nil),              // 32: grid.v1.Spend
+	(*BlobCounts)(nil),         // 33: grid.v1.BlobCounts
+	(*FailuresRequest)(nil),    // 34: grid.v1.FailuresRequest
+	(*FailuresReply)(nil),      // 35: grid.v1.FailuresReply
+	(*FailedUnit)(nil),         // 36: grid.v1.FailedUnit
+	(*GetRequest)(nil),         // 37: grid.v1.GetRequest
+	(*GetReply)(nil),           // 38: grid.v1.GetReply
+	(*HaveRequest)(nil),        // 39: grid.v1.HaveRequest
+	(*HaveReply)(nil),          // 40: grid.v1.HaveReply
+	(*PutRequest)(nil),         // 41: grid.v1.PutRequest
+	(*PutHeader)(nil),          // 42: grid.v1.PutHeader
+	(*ReleaseRequest)(nil),     // 43: grid.v1.ReleaseRequest
+	(*ReleaseReply)(nil),       // 44: grid.v1.ReleaseReply
+	(*PutReply)(nil),           // 45: grid.v1.PutReply
+	(*PutProgressRequest)(nil), // 46: grid.v1.PutProgressRequest
+	(*PutProgressReply)(nil),   // 47: grid.v1.PutProgressReply
+	(*ListRequest)(nil),        // 48: grid.v1.ListRequest
+	(*ListReply)(nil),          // 49: grid.v1.ListReply
+	(*Member)(nil),             // 50: grid.v1.Member
+	(*DialBackRequest)(nil),    // 51: grid.v1.DialBackRequest
+	(*DialBackReply)(nil),      // 52: grid.v1.DialBackReply
+	(*RevocationList)(nil),     // 53: grid.v1.RevocationList
+	(*Revocations)(nil),        // 54: grid.v1.Revocations
+	(*Revocation)(nil),         // 55: grid.v1.Revocation
+	(*InspectRequest)(nil),     // 56: grid.v1.InspectRequest
+	(*InspectReply)(nil),       // 57: grid.v1.InspectReply
+	(*NodeMeta)(nil),           // 58: grid.v1.NodeMeta
+	(*Wake)(nil),               // 59: grid.v1.Wake
+	(*Envelope)(nil),           // 60: grid.v1.Envelope
+	(*Chain)(nil),              // 61: grid.v1.Chain
+	(*Failure)(nil),            // 62: grid.v1.Failure
+	(*Blob)(nil),               // 63: grid.v1.Blob
 }
 var file_grid_v1_peer_proto_depIdxs = []int32{
 	4,  // 0: grid.v1.SyncRequest.scope:type_name -> grid.v1.Scope
 	8,  // 1: grid.v1.PushRequest.records:type_name -> grid.v1.Record
-	58, // 2: grid.v1.Record.envelope:type_name -> grid.v1.Envelope
-	59, // 3: grid.v1.Record.chains:type_name -> grid.v1.Chain
-	58, // 4: grid.v1.Record.receipts:type_name -> grid.v1.Envelope
+	60, // 2: grid.v1.Record.envelope:type_name -> grid.v1.Envelope
+	61, // 3: grid.v1.Record.chains:type_name -> grid.v1.Chain
+	60, // 4: grid.v1.Record.receipts:type_name -> grid.v1.Envelope
 	10, // 5: grid.v1.PushReply.refused:type_name -> grid.v1.Refusal
 	4,  // 6: grid.v1.PullRequest.scope:type_name -> grid.v1.Scope
 	8,  // 7: grid.v1.PullReply.records:type_name -> grid.v1.Record
 	4,  // 8: grid.v1.ExchangeRequest.shard:type_name -> grid.v1.Scope
-	15, // 9: grid.v1.ExchangeRequest.held:type_name -> grid.v1.Run
+	17, // 9: grid.v1.ExchangeRequest.held:type_name -> grid.v1.Run
 	8,  // 10: grid.v1.ExchangeRequest.checkpoints:type_name -> grid.v1.Record
-	14, // 11: grid.v1.ExchangeRequest.failure_sample:type_name -> grid.v1.FailureSample
-	20, // 12: grid.v1.ExchangeRequest.run_log:type_name -> grid.v1.RunLog
-	60, // 13: grid.v1.FailureSample.failure:type_name -> grid.v1.Failure
-	15, // 14: grid.v1.ExchangeReply.lend:type_name -> grid.v1.Run
-	15, // 15: grid.v1.ExchangeReply.drop:type_name -> grid.v1.Run
-	8,  // 16: grid.v1.ExchangeReply.checkpoints:type_name -> grid.v1.Record
-	15, // 17: grid.v1.ExchangeReply.copies:type_name -> grid.v1.Run
-	0,  // 18: grid.v1.ExchangeReply.health:type_name -> grid.v1.AgentHealth
-	0,  // 19: grid.v1.UnhealthyAgent.health:type_name -> grid.v1.AgentHealth
-	4,  // 20: grid.v1.NotesRequest.shard:type_name -> grid.v1.Scope
-	8,  // 21: grid.v1.NotesReply.checkpoints:type_name -> grid.v1.Record
-	23, // 22: grid.v1.NotesReply.leases:type_name -> grid.v1.Lease
-	20, // 23: grid.v1.NotesReply.run_log:type_name -> grid.v1.RunLog
-	21, // 24: grid.v1.RunLog.units:type_name -> grid.v1.TimedUnit
-	22, // 25: grid.v1.TimedUnit.runs:type_name -> grid.v1.TimedRun
-	15, // 26: grid.v1.Lease.runs:type_name -> grid.v1.Run
-	4,  // 27: grid.v1.SummaryRequest.shard:type_name -> grid.v1.Scope
-	29, // 28: grid.v1.SummaryReply.account:type_name -> grid.v1.HourlySpend
-	31, // 29: grid.v1.SummaryReply.blobs:type_name -> grid.v1.BlobCounts
-	28, // 30: grid.v1.SummaryReply.lent_units:type_name -> grid.v1.LentUnit
-	17, // 31: grid.v1.SummaryReply.unhealthy:type_name -> grid.v1.UnhealthyAgent
-	14, // 32: grid.v1.SummaryReply.failure_sample:type_name -> grid.v1.FailureSample
-	26, // 33: grid.v1.SummaryReply.run_times:type_name -> grid.v1.RunTimes
-	27, // 34: grid.v1.RunTimes.longest:type_name -> grid.v1.UnitTime
-	27, // 35: grid.v1.RunTimes.runaways:type_name -> grid.v1.UnitTime
-	27, // 36: grid.v1.RunTimes.most_restarted:type_name -> grid.v1.UnitTime
-	30, // 37: grid.v1.HourlySpend.spend:type_name -> grid.v1.Spend
-	4,  // 38: grid.v1.FailuresRequest.shard:type_name -> grid.v1.Scope
-	34, // 39: grid.v1.FailuresReply.units:type_name -> grid.v1.FailedUnit
-	60, // 40: grid.v1.FailedUnit.failure:type_name -> grid.v1.Failure
-	61, // 41: grid.v1.FailedUnit.pack:type_name -> grid.v1.Blob
-	61, // 42: grid.v1.GetRequest.range:type_name -> grid.v1.Blob
-	40, // 43: grid.v1.PutRequest.header:type_name -> grid.v1.PutHeader
-	61, // 44: grid.v1.PutHeader.blob:type_name -> grid.v1.Blob
-	1,  // 45: grid.v1.PutHeader.kind:type_name -> grid.v1.BlobKind
-	58, // 46: grid.v1.PutReply.receipt:type_name -> grid.v1.Envelope
-	48, // 47: grid.v1.ListReply.members:type_name -> grid.v1.Member
-	2,  // 48: grid.v1.Member.role:type_name -> grid.v1.Role
-	3,  // 49: grid.v1.Member.class:type_name -> grid.v1.Class
-	53, // 50: grid.v1.Revocations.revoked:type_name -> grid.v1.Revocation
-	2,  // 51: grid.v1.NodeMeta.role:type_name -> grid.v1.Role
-	3,  // 52: grid.v1.NodeMeta.class:type_name -> grid.v1.Class
-	5,  // 53: grid.v1.Records.Sync:input_type -> grid.v1.SyncRequest
-	7,  // 54: grid.v1.Records.Push:input_type -> grid.v1.PushRequest
-	11, // 55: grid.v1.Records.Pull:input_type -> grid.v1.PullRequest
-	13, // 56: grid.v1.Steward.Exchange:input_type -> grid.v1.ExchangeRequest
-	24, // 57: grid.v1.Steward.Summary:input_type -> grid.v1.SummaryRequest
-	32, // 58: grid.v1.Steward.Failures:input_type -> grid.v1.FailuresRequest
-	18, // 59: grid.v1.Steward.Notes:input_type -> grid.v1.NotesRequest
-	35, // 60: grid.v1.Blobs.Get:input_type -> grid.v1.GetRequest
-	37, // 61: grid.v1.Blobs.Have:input_type -> grid.v1.HaveRequest
-	39, // 62: grid.v1.Blobs.Put:input_type -> grid.v1.PutRequest
-	44, // 63: grid.v1.Blobs.Progress:input_type -> grid.v1.PutProgressRequest
-	41, // 64: grid.v1.Blobs.Release:input_type -> grid.v1.ReleaseRequest
-	46, // 65: grid.v1.Members.List:input_type -> grid.v1.ListRequest
-	49, // 66: grid.v1.Members.DialBack:input_type -> grid.v1.DialBackRequest
-	51, // 67: grid.v1.Members.Revoked:input_type -> grid.v1.RevocationList
-	54, // 68: grid.v1.Machine.Inspect:input_type -> grid.v1.InspectRequest
-	6,  // 69: grid.v1.Records.Sync:output_type -> grid.v1.SyncReply
-	9,  // 70: grid.v1.Records.Push:output_type -> grid.v1.PushReply
-	12, // 71: grid.v1.Records.Pull:output_type -> grid.v1.PullReply
-	16, // 72: grid.v1.Steward.Exchange:output_type -> grid.v1.ExchangeReply
-	25, // 73: grid.v1.Steward.Summary:output_type -> grid.v1.SummaryReply
-	33, // 74: grid.v1.Steward.Failures:output_type -> grid.v1.FailuresReply
-	19, // 75: grid.v1.Steward.Notes:output_type -> grid.v1.NotesReply
-	36, // 76: grid.v1.Blobs.Get:output_type -> grid.v1.GetReply
-	38, // 77: grid.v1.Blobs.Have:output_type -> grid.v1.HaveReply
-	43, // 78: grid.v1.Blobs.Put:output_type -> grid.v1.PutReply
-	45, // 79: grid.v1.Blobs.Progress:output_type -> grid.v1.PutProgressReply
-	42, // 80: grid.v1.Blobs.Release:output_type -> grid.v1.ReleaseReply
-	47, // 81: grid.v1.Members.List:output_type -> grid.v1.ListReply
-	50, // 82: grid.v1.Members.DialBack:output_type -> grid.v1.DialBackReply
-	51, // 83: grid.v1.Members.Revoked:output_type -> grid.v1.RevocationList
-	55, // 84: grid.v1.Machine.Inspect:output_type -> grid.v1.InspectReply
-	69, // [69:85] is the sub-list for method output_type
-	53, // [53:69] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	16, // 11: grid.v1.ExchangeRequest.failure_sample:type_name -> grid.v1.FailureSample
+	14, // 12: grid.v1.ExchangeRequest.memory:type_name -> grid.v1.AgentMemory
+	22, // 13: grid.v1.ExchangeRequest.run_log:type_name -> grid.v1.RunLog
+	15, // 14: grid.v1.AgentMemory.outgrown:type_name -> grid.v1.OutgrownBundle
+	62, // 15: grid.v1.FailureSample.failure:type_name -> grid.v1.Failure
+	17, // 16: grid.v1.ExchangeReply.lend:type_name -> grid.v1.Run
+	17, // 17: grid.v1.ExchangeReply.drop:type_name -> grid.v1.Run
+	8,  // 18: grid.v1.ExchangeReply.checkpoints:type_name -> grid.v1.Record
+	17, // 19: grid.v1.ExchangeReply.copies:type_name -> grid.v1.Run
+	0,  // 20: grid.v1.ExchangeReply.health:type_name -> grid.v1.AgentHealth
+	0,  // 21: grid.v1.UnhealthyAgent.health:type_name -> grid.v1.AgentHealth
+	4,  // 22: grid.v1.NotesRequest.shard:type_name -> grid.v1.Scope
+	8,  // 23: grid.v1.NotesReply.checkpoints:type_name -> grid.v1.Record
+	25, // 24: grid.v1.NotesReply.leases:type_name -> grid.v1.Lease
+	22, // 25: grid.v1.NotesReply.run_log:type_name -> grid.v1.RunLog
+	23, // 26: grid.v1.RunLog.units:type_name -> grid.v1.TimedUnit
+	24, // 27: grid.v1.TimedUnit.runs:type_name -> grid.v1.TimedRun
+	17, // 28: grid.v1.Lease.runs:type_name -> grid.v1.Run
+	4,  // 29: grid.v1.SummaryRequest.shard:type_name -> grid.v1.Scope
+	31, // 30: grid.v1.SummaryReply.account:type_name -> grid.v1.HourlySpend
+	33, // 31: grid.v1.SummaryReply.blobs:type_name -> grid.v1.BlobCounts
+	30, // 32: grid.v1.SummaryReply.lent_units:type_name -> grid.v1.LentUnit
+	19, // 33: grid.v1.SummaryReply.unhealthy:type_name -> grid.v1.UnhealthyAgent
+	16, // 34: grid.v1.SummaryReply.failure_sample:type_name -> grid.v1.FailureSample
+	28, // 35: grid.v1.SummaryReply.run_times:type_name -> grid.v1.RunTimes
+	29, // 36: grid.v1.RunTimes.longest:type_name -> grid.v1.UnitTime
+	29, // 37: grid.v1.RunTimes.runaways:type_name -> grid.v1.UnitTime
+	29, // 38: grid.v1.RunTimes.most_restarted:type_name -> grid.v1.UnitTime
+	32, // 39: grid.v1.HourlySpend.spend:type_name -> grid.v1.Spend
+	4,  // 40: grid.v1.FailuresRequest.shard:type_name -> grid.v1.Scope
+	36, // 41: grid.v1.FailuresReply.units:type_name -> grid.v1.FailedUnit
+	62, // 42: grid.v1.FailedUnit.failure:type_name -> grid.v1.Failure
+	63, // 43: grid.v1.FailedUnit.pack:type_name -> grid.v1.Blob
+	63, // 44: grid.v1.GetRequest.range:type_name -> grid.v1.Blob
+	42, // 45: grid.v1.PutRequest.header:type_name -> grid.v1.PutHeader
+	63, // 46: grid.v1.PutHeader.blob:type_name -> grid.v1.Blob
+	1,  // 47: grid.v1.PutHeader.kind:type_name -> grid.v1.BlobKind
+	60, // 48: grid.v1.PutReply.receipt:type_name -> grid.v1.Envelope
+	50, // 49: grid.v1.ListReply.members:type_name -> grid.v1.Member
+	2,  // 50: grid.v1.Member.role:type_name -> grid.v1.Role
+	3,  // 51: grid.v1.Member.class:type_name -> grid.v1.Class
+	55, // 52: grid.v1.Revocations.revoked:type_name -> grid.v1.Revocation
+	2,  // 53: grid.v1.NodeMeta.role:type_name -> grid.v1.Role
+	3,  // 54: grid.v1.NodeMeta.class:type_name -> grid.v1.Class
+	5,  // 55: grid.v1.Records.Sync:input_type -> grid.v1.SyncRequest
+	7,  // 56: grid.v1.Records.Push:input_type -> grid.v1.PushRequest
+	11, // 57: grid.v1.Records.Pull:input_type -> grid.v1.PullRequest
+	13, // 58: grid.v1.Steward.Exchange:input_type -> grid.v1.ExchangeRequest
+	26, // 59: grid.v1.Steward.Summary:input_type -> grid.v1.SummaryRequest
+	34, // 60: grid.v1.Steward.Failures:input_type -> grid.v1.FailuresRequest
+	20, // 61: grid.v1.Steward.Notes:input_type -> grid.v1.NotesRequest
+	37, // 62: grid.v1.Blobs.Get:input_type -> grid.v1.GetRequest
+	39, // 63: grid.v1.Blobs.Have:input_type -> grid.v1.HaveRequest
+	41, // 64: grid.v1.Blobs.Put:input_type -> grid.v1.PutRequest
+	46, // 65: grid.v1.Blobs.Progress:input_type -> grid.v1.PutProgressRequest
+	43, // 66: grid.v1.Blobs.Release:input_type -> grid.v1.ReleaseRequest
+	48, // 67: grid.v1.Members.List:input_type -> grid.v1.ListRequest
+	51, // 68: grid.v1.Members.DialBack:input_type -> grid.v1.DialBackRequest
+	53, // 69: grid.v1.Members.Revoked:input_type -> grid.v1.RevocationList
+	56, // 70: grid.v1.Machine.Inspect:input_type -> grid.v1.InspectRequest
+	6,  // 71: grid.v1.Records.Sync:output_type -> grid.v1.SyncReply
+	9,  // 72: grid.v1.Records.Push:output_type -> grid.v1.PushReply
+	12, // 73: grid.v1.Records.Pull:output_type -> grid.v1.PullReply
+	18, // 74: grid.v1.Steward.Exchange:output_type -> grid.v1.ExchangeReply
+	27, // 75: grid.v1.Steward.Summary:output_type -> grid.v1.SummaryReply
+	35, // 76: grid.v1.Steward.Failures:output_type -> grid.v1.FailuresReply
+	21, // 77: grid.v1.Steward.Notes:output_type -> grid.v1.NotesReply
+	38, // 78: grid.v1.Blobs.Get:output_type -> grid.v1.GetReply
+	40, // 79: grid.v1.Blobs.Have:output_type -> grid.v1.HaveReply
+	45, // 80: grid.v1.Blobs.Put:output_type -> grid.v1.PutReply
+	47, // 81: grid.v1.Blobs.Progress:output_type -> grid.v1.PutProgressReply
+	44, // 82: grid.v1.Blobs.Release:output_type -> grid.v1.ReleaseReply
+	49, // 83: grid.v1.Members.List:output_type -> grid.v1.ListReply
+	52, // 84: grid.v1.Members.DialBack:output_type -> grid.v1.DialBackReply
+	53, // 85: grid.v1.Members.Revoked:output_type -> grid.v1.RevocationList
+	57, // 86: grid.v1.Machine.Inspect:output_type -> grid.v1.InspectReply
+	71, // [71:87] is the sub-list for method output_type
+	55, // [55:71] is the sub-list for method input_type
+	55, // [55:55] is the sub-list for extension type_name
+	55, // [55:55] is the sub-list for extension extendee
+	0,  // [0:55] is the sub-list for field type_name
 }
 
 func init() { file_grid_v1_peer_proto_init() }
@@ -4588,14 +4760,14 @@ func file_grid_v1_peer_proto_init() {
 		return
 	}
 	file_grid_v1_records_proto_init()
-	file_grid_v1_peer_proto_msgTypes[24].OneofWrappers = []any{}
+	file_grid_v1_peer_proto_msgTypes[26].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_grid_v1_peer_proto_rawDesc), len(file_grid_v1_peer_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   54,
+			NumMessages:   56,
 			NumExtensions: 0,
 			NumServices:   5,
 		},

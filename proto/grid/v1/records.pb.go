@@ -443,9 +443,15 @@ type Manifest struct {
 	// The submitter needs no observations, so no unit gets a trial run. Older agents ignore it.
 	Unobserved bool `protobuf:"varint,39,opt,name=unobserved,proto3" json:"unobserved,omitempty"`
 	// Files, folders and globs from which a native program resumes by itself. Feature "restart-files".
-	RestartFiles  []string `protobuf:"bytes,40,rep,name=restart_files,json=restartFiles,proto3" json:"restart_files,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	RestartFiles []string `protobuf:"bytes,40,rep,name=restart_files,json=restartFiles,proto3" json:"restart_files,omitempty"`
+	// The submitter stated no memory limit, so a native unit that exceeds memory_bytes runs again with more, up to this. Older agents
+	// ignore it, and report the failure.
+	MemoryCeilingBytes uint64 `protobuf:"varint,41,opt,name=memory_ceiling_bytes,json=memoryCeilingBytes,proto3" json:"memory_ceiling_bytes,omitempty"`
+	// The submitter stated no timeout, so timeout_ms is the grid's maximum. A unit that reaches it has failed, whatever retries says.
+	// Older peers ignore it, and retry the unit.
+	TimeoutIsDefault bool `protobuf:"varint,42,opt,name=timeout_is_default,json=timeoutIsDefault,proto3" json:"timeout_is_default,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Manifest) Reset() {
@@ -756,6 +762,20 @@ func (x *Manifest) GetRestartFiles() []string {
 		return x.RestartFiles
 	}
 	return nil
+}
+
+func (x *Manifest) GetMemoryCeilingBytes() uint64 {
+	if x != nil {
+		return x.MemoryCeilingBytes
+	}
+	return 0
+}
+
+func (x *Manifest) GetTimeoutIsDefault() bool {
+	if x != nil {
+		return x.TimeoutIsDefault
+	}
+	return false
 }
 
 // JobGroup names the machines that may run and read a job.
@@ -2473,7 +2493,8 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\fcertificates\x18\x01 \x03(\fR\fcertificates\"2\n" +
 	"\x04Blob\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x12\n" +
-	"\x04size\x18\x02 \x01(\x03R\x04size\"\xe7\t\n" +
+	"\x04size\x18\x02 \x01(\x03R\x04size\"\xc7\n" +
+	"\n" +
 	"\bManifest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tsubmitter\x18\x02 \x01(\fR\tsubmitter\x12\x18\n" +
@@ -2519,7 +2540,9 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\n" +
 	"unobserved\x18' \x01(\bR\n" +
 	"unobserved\x12#\n" +
-	"\rrestart_files\x18( \x03(\tR\frestartFiles\"]\n" +
+	"\rrestart_files\x18( \x03(\tR\frestartFiles\x120\n" +
+	"\x14memory_ceiling_bytes\x18) \x01(\x04R\x12memoryCeilingBytes\x12,\n" +
+	"\x12timeout_is_default\x18* \x01(\bR\x10timeoutIsDefault\"]\n" +
 	"\bJobGroup\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\amembers\x18\x02 \x01(\fR\amembers\x12#\n" +

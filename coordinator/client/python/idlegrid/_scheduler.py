@@ -86,6 +86,7 @@ class Scheduler:
         self._cancellations = threading.Event()
         self._backlogs: dict[Hashable, Backlog] = {}  # by NamedMap, or by the key of a function
         self._jobs: set[Job] = set()
+        self._has_expired_job = False
         self._starting: dict[NamedMap, Future[None]] = {}
         self._pacer = Pacer(deque() if policy.local else _job_times)
         self._refusal = ""
@@ -271,7 +272,7 @@ class Scheduler:
             if named and not self._local:
                 job.name = named.new_job([[call.index for call in unit.calls] for unit in units])
             # Short-lived jobs have a limit of their own. The calls of a job that expires are submitted again.
-            keep = {} if named or self._environment.timeout > 6 * 3600 else {"keep": "1d"}
+            keep = {} if named or self._may_outlast_a_day(units) else {"keep": "1d"}
             path, allow = write_job(job.folder, units, {"name": job.name, **keep}, self._environment, self._trusted)
         except OSError as error:
             return self._fail(job, GridError(f"cannot write the job's files: {error}", "internal"))
@@ -323,8 +324,14 @@ class Scheduler:
         elif kind == "done":
             self._end(job, event["state"])
 
+    def _may_outlast_a_day(self, units: list[Unit]) -> bool:
+        if not self._environment.timeout_is_default:
+            return self._environment.timeout > 6 * 3600
+        return self._has_expired_job or any((unit.backlog.call_seconds or 0) > 3600 for unit in units)
+
     def _end(self, job: Job, state: str) -> None:
         """Handle a job that has ended with results missing. Their calls run again, unless someone has just cancelled the job."""
+        self._has_expired_job |= state == "expired"
         is_resumed, just_cancelled = job.folder is None, state == "cancelled" and job.state != "cancelled"
         if just_cancelled or state != "expired" and not is_resumed:
             cause = f" ({job.reason})" if state == "held" and job.reason else ""

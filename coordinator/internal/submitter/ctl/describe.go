@@ -63,6 +63,8 @@ type manifestView struct {
 	Quorum            uint32        `json:"quorum"`
 	MemoryBytes       uint64        `json:"memory_bytes"`
 	TimeoutSeconds    float64       `json:"timeout_seconds"`
+	MemoryGrows       bool          `json:"memory_grows,omitempty"`
+	TimeoutIsDefault  bool          `json:"timeout_is_default,omitempty"`
 	CheckpointSeconds float64       `json:"checkpoint_seconds"` // 0: none
 	Retries           uint32        `json:"retries"`
 	SuccessCodes      []uint32      `json:"success_codes"`
@@ -144,6 +146,7 @@ func newManifestView(m *manifest.Manifest) manifestView {
 	v := manifestView{
 		Program: content(m.Program), Args: append([]string{}, m.Args...), Env: []envView{},
 		Bundle: m.Bundle, Bundles: m.Bundles(), Shards: m.Shards(), Quorum: m.Quorum, MemoryBytes: m.Memory,
+		MemoryGrows: m.MemoryGrows(), TimeoutIsDefault: m.TimeoutIsDefault,
 		TimeoutSeconds: m.Timeout.Seconds(), CheckpointSeconds: m.CheckpointEvery().Seconds(), Retries: m.Retries, SuccessCodes: m.SuccessCodes,
 		KeepSeconds: m.Expires.Sub(m.Created).Seconds(), RestartFiles: m.RestartFiles,
 	}

@@ -146,10 +146,18 @@ func (pool *poolFacts) readAccounts(reply *gridv1.AccountsReply) error {
 }
 
 func (a *app) warnAboutLimits(m *manifest.Manifest, s *estimate.Sample) {
-	if s.Longest > m.Timeout/2 {
+	switch {
+	case s.Longest <= m.Timeout/2:
+	case m.TimeoutIsDefault:
+		a.say("warning: a unit used more than half of the longest timeout, and may exceed it on a slower PC; use smaller units")
+	default:
 		a.say("warning: a unit used more than half of its timeout, and may exceed it on a slower PC; raise timeout")
 	}
-	if s.PeakMemory > m.Memory/10*9 {
+	switch {
+	case s.PeakMemory <= m.Memory/10*9:
+	case m.MemoryGrows():
+		a.say("hint: units start with %s and restart if they need more; set memory above the peak to avoid that", bytesText(m.Memory))
+	default:
 		a.say("warning: a unit used more than 90 %% of its memory limit; raise memory")
 	}
 }

@@ -29,6 +29,8 @@ type estimateView struct {
 	DefaultPrices  bool            `json:"default_prices"` // the coordinator could not be asked
 	// AwakeHours is the expected time for which PCs are kept awake, which the energy includes; null: unknown, and not included.
 	AwakeHours *float64 `json:"awake_pc_hours"`
+
+	memoryLimit string
 }
 
 func newEstimateView(m *manifest.Manifest, s *estimate.Sample, pool poolFacts) *estimateView {
@@ -40,7 +42,7 @@ func newEstimateView(m *manifest.Manifest, s *estimate.Sample, pool poolFacts) *
 	bill := newSavingsOf(m.Name, spend, pool.prices)
 	v := &estimateView{
 		Name: m.Name, Units: m.Units, Sampled: s.Count, CPUHours: bill.Useful, LongestSeconds: s.Longest.Seconds(),
-		PeakMemory: s.PeakMemory, MemoryLimit: m.Memory, PoolCores: pool.slots * m.UnitCores(),
+		PeakMemory: s.PeakMemory, MemoryLimit: m.Memory, memoryLimit: memoryLimitText(m), PoolCores: pool.slots * m.UnitCores(),
 		EnergyKWh: bill.EnergyKWh, EnergyCost: bill.EnergyCost, Elsewhere: bill.Elsewhere,
 		Currency: pool.prices.Currency, DefaultPrices: pool.pricesAreDefaults,
 	}
@@ -67,7 +69,7 @@ func (v *estimateView) data() data {
 	rows := [][]string{
 		{"sample", fmt.Sprintf("%d of %s; the longest took %s", v.Sampled, count(v.Units, "unit"), roughDuration(v.LongestSeconds))},
 		{"CPU-hours", cpu},
-		{"peak memory", fmt.Sprintf("%s per unit; the limit is %s", bytesText(v.PeakMemory), bytesText(v.MemoryLimit))},
+		{"peak memory", fmt.Sprintf("%s per unit; the limit is %s", bytesText(v.PeakMemory), v.memoryLimit)},
 		{"finish time", finish},
 		{"energy cost", fmt.Sprintf("%s %s (%s kWh), %s", roughly(v.EnergyCost), v.Currency, roughly(v.EnergyKWh), v.awakeAssumption())},
 	}

@@ -2,6 +2,7 @@ package ctl
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 
 	"idlegrid/coordinator/internal/submitter/deliver"
@@ -60,13 +61,42 @@ func raisedLimits(j *job.Job, rows *results.Rows) (flags string) {
 	}
 	runs := j.Runs()
 	last := runs[len(runs)-1].Manifest
-	if timeout := min(2*last.Timeout, manifest.MaxTimeout); exceeded(jobs.FailureTimeout) && timeout > last.Timeout {
+	if timeout := min(2*last.Timeout, manifest.MaxTimeout); exceeded(jobs.FailureTimeout) && timeout > last.Timeout && !last.TimeoutIsDefault {
 		flags += " --unit-timeout " + timeout.String()
 	}
-	if memory := 2 * last.Memory; exceeded(jobs.FailureMemory) && (last.IsNative() || memory <= manifest.MaxMemory) {
+	if memory, ok := raisedMemory(last, rows); ok && exceeded(jobs.FailureMemory) {
 		flags += fmt.Sprintf(" --memory %dMiB", max(1, memory>>20))
 	}
 	return flags
+}
+
+// exceededMemory matches the limit in the reason for a native unit's failure.
+var exceededMemory = regexp.MustCompile(`used more than its (\d+ MiB) of memory`)
+
+// raisedMemory returns twice the memory that the failed units had, and whether a job may have that. If their limit has grown, only
+// their failures name it.
+func raisedMemory(last *manifest.Manifest, rows *results.Rows) (memory uint64, ok bool) {
+	had := last.Memory
+	if !last.MemoryGrows() {
+		return 2 * had, last.IsNative() || 2*had <= manifest.MaxMemory
+	}
+	atCeiling := rows.Any(func(r results.Row) bool {
+		if match := exceededMemory.FindStringSubmatch(r.Reason); match != nil {
+			if limit, err := manifest.ParseMemory(match[1]); err == nil {
+				had = max(had, limit)
+			}
+		}
+		return had >= last.MemoryCeiling
+	})
+	return min(2*had, last.MemoryCeiling), !atCeiling
+}
+
+// memoryLimitText names a unit's memory limit within a sentence.
+func memoryLimitText(m *manifest.Manifest) string {
+	if m.MemoryGrows() {
+		return bytesText(m.Memory) + " (more if needed)"
+	}
+	return bytesText(m.Memory)
 }
 
 // andThen separates two commands in a hint.

@@ -54,7 +54,7 @@ func (a *app) retry(ctx context.Context, j *job.Job, limits job.Limits, o result
 	retries, err := j.Retry(ctx, limits)
 	for _, r := range retries {
 		m := r.Manifest
-		a.say("submitted %s: %s, each with %s and %s", m.Name, count(m.Units, "failed unit"), bytesText(m.Memory), m.Timeout)
+		a.say("submitted %s: %s, each with %s and %s", m.Name, count(m.Units, "failed unit"), memoryLimitText(m), m.Timeout)
 		err = errors.Join(err, a.show(submittedData(r.ID, m)))
 	}
 	if err != nil {

@@ -90,11 +90,13 @@ type jobView struct {
 		Count int   `json:"count"`
 		Bytes int64 `json:"bytes"`
 	} `json:"inputs"`
-	MemoryBytes    uint64   `json:"memory_bytes"`
-	TimeoutSeconds float64  `json:"timeout_seconds"`
-	Retries        uint32   `json:"retries"`
-	SuccessCodes   []uint32 `json:"success_codes"`
-	KeepSeconds    float64  `json:"keep_seconds"`
+	MemoryBytes      uint64   `json:"memory_bytes"`
+	TimeoutSeconds   float64  `json:"timeout_seconds"`
+	MemoryGrows      bool     `json:"memory_grows,omitempty"`
+	TimeoutIsDefault bool     `json:"timeout_is_default,omitempty"`
+	Retries          uint32   `json:"retries"`
+	SuccessCodes     []uint32 `json:"success_codes"`
+	KeepSeconds      float64  `json:"keep_seconds"`
 	// Checkpoints are those of the program; what it combines is not checkpointed.
 	Checkpoints struct {
 		EverySeconds float64      `json:"every_seconds"` // 0: none is made
@@ -117,7 +119,8 @@ type jobView struct {
 	summary string     // of Sent
 	options [][]string // rows for the keys that only some jobs have
 
-	timeout, keep, checkpoint time.Duration
+	memory, timeout  string
+	keep, checkpoint time.Duration
 }
 
 type programView struct {
@@ -139,7 +142,8 @@ func (a *app) newJobView(job *loadedJob) *jobView {
 		Program:     newProgramView(spec.Program, m.Program, m.Args),
 		MemoryBytes: m.Memory, TimeoutSeconds: m.Timeout.Seconds(), Retries: m.Retries,
 		SuccessCodes: m.SuccessCodes, KeepSeconds: spec.Keep.Seconds(),
-		timeout: m.Timeout, keep: spec.Keep, checkpoint: m.CheckpointEvery(),
+		MemoryGrows: m.MemoryGrows(), TimeoutIsDefault: m.TimeoutIsDefault,
+		memory: terms.Memory(m), timeout: terms.Timeout(m), keep: spec.Keep, checkpoint: m.CheckpointEvery(),
 	}
 	support := job.support[spec.Program]
 	v.Checkpoints.EverySeconds, v.Checkpoints.Way, v.Checkpoints.Advice = v.checkpoint.Seconds(), support.Way, support.Advice
@@ -211,8 +215,8 @@ func (v *jobView) rows(wide bool) [][]string {
 		{"bundle", strconv.FormatUint(uint64(v.Bundle), 10)},
 		{kind, v.Program.String()},
 		{"inputs", fmt.Sprintf("%s, %s", count(v.Inputs.Count, "file"), bytesText(v.Inputs.Bytes))},
-		{"memory", bytesText(v.MemoryBytes) + " a unit"},
-		{"timeout", v.timeout.String() + " a unit"},
+		{"memory", v.memory},
+		{"timeout", v.timeout},
 		{"retries", strconv.FormatUint(uint64(v.Retries), 10)},
 		{"keep", terms.Keep(v.keep)},
 		{"checkpoints", v.checkpoints()},

@@ -158,27 +158,28 @@ func (g *Client) CreationTime(name string) time.Time {
 
 // CheckSize returns an error if the coordinator is certain to refuse a job for the size of its files. It saves hashing them.
 func (g *Client) CheckSize(ctx context.Context, spec *manifest.Spec) error {
-	if err := g.checkBytes(ctx, spec.Size()); jobs.KindOf(err) != jobs.Denied {
+	if _, err := g.checkBytes(ctx, spec.Size()); jobs.KindOf(err) != jobs.Denied {
 		return err
 	}
 	size, err := spec.MinSize() // The limit counts equal files once.
 	if err != nil {
 		return err
 	}
-	return g.checkBytes(ctx, size)
+	_, err = g.checkBytes(ctx, size)
+	return err
 }
 
 // checkBytes asks the coordinator whether it admits so many bytes. An older one rejects the request as invalid, and applies its
 // limit in Submit.
-func (g *Client) checkBytes(ctx context.Context, size int64) error {
-	err := g.CallCoordinator(ctx, "submit", func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		_, err := gridv1.NewCoordinatorClient(conn).Submit(ctx, &gridv1.SubmitRequest{CheckBytes: size})
+func (g *Client) checkBytes(ctx context.Context, size int64) (reply *gridv1.SubmitReply, err error) {
+	err = g.CallCoordinator(ctx, "submit", func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
+		reply, err = gridv1.NewCoordinatorClient(conn).Submit(ctx, &gridv1.SubmitRequest{CheckBytes: size})
 		return err
 	})
 	if jobs.KindOf(err) == jobs.Invalid {
-		return nil
+		return &gridv1.SubmitReply{}, nil
 	}
-	return err
+	return reply, err
 }
 
 // upload sends the blobs that the coordinator lacks.

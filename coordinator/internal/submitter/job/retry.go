@@ -1,7 +1,6 @@
 package job
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -24,6 +23,18 @@ const maxRetryAttempts = 4
 type Limits struct {
 	Memory  uint64 // bytes
 	Timeout time.Duration
+}
+
+// apply gives a retry these limits, and otherwise those of the last run.
+func (l Limits) apply(retry, last *manifest.Manifest) {
+	retry.Memory, retry.MemoryCeiling = last.Memory, last.MemoryCeiling
+	if l.Memory != 0 {
+		retry.Memory, retry.MemoryCeiling = l.Memory, 0
+	}
+	retry.Timeout, retry.TimeoutIsDefault = last.Timeout, last.TimeoutIsDefault
+	if l.Timeout != 0 {
+		retry.Timeout, retry.TimeoutIsDefault = l.Timeout, false
+	}
 }
 
 // Retry submits a run with the job's failed units, or several if their list does not fit into one manifest. It returns the runs that
@@ -93,7 +104,11 @@ func (j *Job) submitRetries(ctx context.Context, limits Limits) (admitted []reco
 	if id := j.ID().Short(); runs[0].Control().Held { // A new run cannot be held before its first units start.
 		return nil, jobs.WithHint(jobs.Errorf(jobs.Denied, "job %s is held and cannot be retried", id), "gridctl release %s", id)
 	}
-	template := rerunTemplate(runs, retrySuffix, limits)
+	template := rerunTemplate(runs, retrySuffix)
+	limits.apply(template, runs[len(runs)-1].Manifest)
+	if _, err := j.client.FitDefaultLimits(ctx, template); err != nil { // The operator may have changed the maximums.
+		return nil, err
+	}
 	payloads, err := encodeReruns(failed, func(units []uint64) *manifest.Manifest { return template.RerunOf(j.ID(), units) })
 	if err != nil {
 		return nil, err
@@ -115,12 +130,10 @@ func (j *Job) submitRetries(ctx context.Context, limits Limits) (admitted []reco
 	return admitted, nil
 }
 
-// rerunTemplate returns the original manifest with the name, time, priority and limits of the next retry or check. It expires with
-// the original.
-func rerunTemplate(family []records.Job, suffix string, limits Limits) *manifest.Manifest {
+// rerunTemplate returns the original manifest with the name, time and priority of the next retry or check. It expires with the original.
+func rerunTemplate(family []records.Job, suffix string) *manifest.Manifest {
 	m, last := *family[0].Manifest, family[len(family)-1].Manifest
 	m.Name = m.Name[:min(len(m.Name), manifest.MaxName-len(suffix))] + suffix
-	m.Memory, m.Timeout = cmp.Or(limits.Memory, last.Memory), cmp.Or(limits.Timeout, last.Timeout)
 	m.Priority = family[0].Control().Priority
 	m.MaxFailures = 0 // A hold would leave units open, where no further retry could take them.
 	// A strictly later time orders the retries, and gives two otherwise equal ones different IDs.

@@ -107,6 +107,11 @@ func (s *submission) build(ctx context.Context, file *jobfile.File) (*manifest.B
 	if err := file.CoverPlatforms(ctx, s.client.PackagePlatforms); err != nil {
 		return nil, err
 	}
+	if warning, err := s.client.FitDefaultLimits(ctx, &file.Spec.Job); err != nil {
+		return nil, err
+	} else if warning != "" {
+		s.options.Notify(warning)
+	}
 	if !s.options.SkipJobList {
 		if err := s.client.LoadAdmitted(ctx); err != nil {
 			return nil, err

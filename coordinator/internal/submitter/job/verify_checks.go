@@ -44,7 +44,7 @@ func (j *Job) checks() []records.Job {
 
 // Check implements verify.Grid.
 func (v *verifier) Check(ctx context.Context, batches []verify.Batch) ([][]verify.Run, error) {
-	template, err := v.checkTemplate()
+	template, err := v.checkTemplate(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -71,16 +71,19 @@ func (v *verifier) Check(ctx context.Context, batches []verify.Batch) ([][]verif
 }
 
 // checkTemplate has the highest limits with which any of the job's units ran.
-func (v *verifier) checkTemplate() (*manifest.Manifest, error) {
+func (v *verifier) checkTemplate(ctx context.Context) (*manifest.Manifest, error) {
 	family, err := v.job.currentRuns()
 	if err != nil {
 		return nil, err
 	}
-	var limits Limits
+	m := rerunTemplate(append(family[:1:1], v.job.checks()...), checkSuffix)
 	for _, run := range family {
-		limits = Limits{Memory: max(limits.Memory, run.Manifest.Memory), Timeout: max(limits.Timeout, run.Manifest.Timeout)}
+		m.Memory, m.Timeout = max(m.Memory, run.Manifest.Memory), max(m.Timeout, run.Manifest.Timeout)
 	}
-	return rerunTemplate(append(family[:1], v.job.checks()...), checkSuffix, limits), nil
+	if _, err := v.g.FitDefaultLimits(ctx, m); err != nil { // The operator may have changed the maximums.
+		return nil, explainCheckRefusal(err)
+	}
+	return m, nil
 }
 
 // runChecks submits as many of the checks as the coordinator admits, adds their runs to those of their batches, and ends them.

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/shirou/gopsutil/v3/mem"
+
 	"idlegrid/agent/executor"
 	"idlegrid/agent/stage"
 	"idlegrid/coordinator/internal/submitter/results"
@@ -41,6 +43,15 @@ func Stage(ctx context.Context, build *manifest.Build, p *plan.Plan) (*Job, erro
 	staged, err := stage.Load(ctx, p, Fetch(build))
 	if err != nil {
 		return nil, err
+	}
+	if m := build.Manifest; m.MemoryGrows() {
+		// Units get at once the most that this machine would offer them as a PC of the grid.
+		machine, err := mem.VirtualMemoryWithContext(ctx)
+		if err != nil {
+			return nil, jobs.WithHint(fmt.Errorf("read the size of this computer's memory: %w", err), "set memory in the job file")
+		}
+		const mebibyte = 1 << 20
+		staged.Program.Memory = max(m.Memory, machine.Total/2/mebibyte*mebibyte)
 	}
 	j := &Job{Staged: staged, built: build, parts: map[jobs.Blob]manifest.File{}}
 	for _, f := range slices.Concat(build.Files, build.Packed) {
@@ -138,7 +149,7 @@ func (j *Job) retry(ctx context.Context, pool results.Pool, n uint64) (*Result, 
 			return nil, err
 		}
 		r.Attempt = attempt
-		if !r.Failure.Failed() || !hasRetries {
+		if !r.Failure.Failed() || !hasRetries || j.built.Manifest.IsFinalFailure(r.Failure.Kind) {
 			return r, nil
 		}
 		r.file.Release()

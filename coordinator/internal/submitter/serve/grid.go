@@ -34,6 +34,10 @@ func (b *gridBackend) check(ctx context.Context, file *jobfile.File) error {
 	if _, err := b.client.GroupOf(ctx, &file.Spec.Job); err != nil {
 		return err
 	}
+	// The submission repeats the warning. Results of earlier jobs can be read without the coordinator.
+	if _, err := b.client.FitDefaultLimits(ctx, &file.Spec.Job); err != nil && jobs.KindOf(err) != jobs.Unavailable {
+		return err
+	}
 	return file.CoverPlatforms(ctx, b.client.PackagePlatforms)
 }
 

@@ -119,7 +119,7 @@ func (h *handle) check(ctx context.Context) error {
 	}
 	if err == nil && ctx.Err() == nil {
 		m := &file.Spec.Job
-		h.last = checkedEvent{header{"checked", h.ID}, m.Timeout.Seconds(), m.UnitCores()}
+		h.last = checkedEvent{header{"checked", h.ID}, m.Timeout.Seconds(), m.TimeoutIsDefault, m.UnitCores()}
 	}
 	return err
 }

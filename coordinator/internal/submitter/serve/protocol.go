@@ -151,8 +151,9 @@ type poolEvent struct {
 
 type checkedEvent struct {
 	header
-	TimeoutSeconds float64 `json:"timeout_seconds"`
-	Cores          int     `json:"cores"`
+	TimeoutSeconds   float64 `json:"timeout_seconds"`
+	TimeoutIsDefault bool    `json:"timeout_is_default,omitempty"`
+	Cores            int     `json:"cores"`
 }
 
 type submittedEvent struct {

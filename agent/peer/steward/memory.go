@@ -1,0 +1,133 @@
+package steward
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"idlegrid/jobs"
+)
+
+const (
+	// awaitLargerAgents is how long after its last exchange an agent is awaited for the bundles that only it has the memory for.
+	awaitLargerAgents = time.Hour
+	// maxWaitForMemory bounds that wait for an agent that keeps exchanging, but never takes the bundle.
+	maxWaitForMemory = 24 * time.Hour
+)
+
+// memoryNeeds matches bundles to agents, in a job whose memory limit grows. It is empty for other jobs.
+type memoryNeeds struct {
+	outgrown map[uint64]uint64 // by open bundle: the highest limit that one of its units has exceeded
+	agents   map[jobs.AgentID]agentMemory
+}
+
+// agentMemory is an agent's last gridv1.AgentMemory. It is zero for an older agent, which never raises a limit.
+type agentMemory struct {
+	limit, capacity uint64
+	reportedAt      time.Time
+}
+
+// nextLimit returns the lowest limit that is worth another run after one was exceeded. PCs of one size differ a little.
+func nextLimit(exceeded uint64) uint64 { return exceeded + exceeded/8 }
+
+func clearlyMore(limit, exceeded uint64) bool { return limit >= nextLimit(exceeded) }
+
+// recordMemory takes the agent's memory report. It must run before renew ends the leases that the report refers to.
+func (r *round) recordMemory() {
+	if !r.job.MemoryGrows() {
+		return
+	}
+	needs, report, ceiling := &r.memory, r.ask.memory, r.job.MemoryCeiling
+	if report == nil {
+		delete(needs.agents, r.ask.Agent)
+		r.inferOutgrown()
+	} else {
+		needs.agents[r.ask.Agent] = agentMemory{min(report.GetLimitBytes(), ceiling), min(report.GetCapacityBytes(), ceiling), r.now}
+	}
+	for _, o := range report.GetOutgrown() {
+		if bundle := o.GetBundle(); r.session.leased[bundle] {
+			needs.outgrown[bundle] = max(needs.outgrown[bundle], min(o.GetLimitBytes(), ceiling))
+		}
+	}
+	maps.DeleteFunc(needs.outgrown, func(bundle, _ uint64) bool { return !isOpen(r.ledger, bundle, r.now) })
+}
+
+// inferOutgrown finds the bundles that have exceeded the first limit on an older agent, which reports that as a failure.
+func (r *round) inferOutgrown() {
+	sample := r.ask.failureSample // A failed trial is not in the ledger.
+	for bundle := range r.session.leased {
+		sampled := jobs.FailureKind(sample.GetFailure().GetKind()) == jobs.FailureMemory && r.job.BundleOf(sample.GetUnit()) == bundle
+		if sampled || r.ledger.HasOpenFailure(bundle, jobs.FailureMemory) {
+			r.memory.outgrown[bundle] = max(r.memory.outgrown[bundle], r.job.Memory)
+		}
+	}
+}
+
+// isTooSmall reports whether a bundle has exceeded about as much memory as an agent can give it.
+func (n *memoryNeeds) isTooSmall(agent jobs.AgentID, bundle uint64) bool {
+	return n.outgrown[bundle] > 0 && !clearlyMore(n.agents[agent].capacity, n.outgrown[bundle])
+}
+
+// raisesLimit reports whether a bundle would make an agent raise its limit, and so run fewer units at once.
+func (n *memoryNeeds) raisesLimit(agent jobs.AgentID, bundle uint64) bool {
+	return n.outgrown[bundle] > 0 && !clearlyMore(n.agents[agent].limit, n.outgrown[bundle])
+}
+
+// hasLargerAgent reports whether a healthy agent that has not failed a bundle has more memory than the asking one.
+func (r *round) hasLargerAgent(bundle uint64) bool {
+	exceeded := max(r.job.Memory, r.memory.agents[r.ask.Agent].capacity, r.memory.outgrown[bundle])
+	for agent, m := range r.memory.agents {
+		if clearlyMore(m.capacity, exceeded) && r.now.Sub(m.reportedAt) < awaitLargerAgents &&
+			!r.blame.withholds(agent) && r.failedRuns(bundle)[agent] == 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// awaitsLargerAgent reports whether a bundle of the backlog is too large for the asking agent, but perhaps not for another.
+func (r *round) awaitsLargerAgent(bundle uint64) bool {
+	return r.memory.isTooSmall(r.ask.Agent, bundle) && r.now.Sub(r.leases.backlog[bundle]) < maxWaitForMemory && r.hasLargerAgent(bundle)
+}
+
+// adviseMemory adds to an answer with new leases the limits that other agents have found.
+func (r *round) adviseMemory() {
+	if r.ask.memory == nil || len(r.answer.lend) == 0 {
+		return
+	}
+	for bundle := range eachBundle(r.answer.lend) {
+		r.answer.outgrownMemory = max(r.answer.outgrownMemory, r.memory.outgrown[bundle])
+	}
+	if r.ask.memory.GetLimitBytes() == 0 {
+		r.answer.usualMemory = r.memory.medianLimit()
+	}
+}
+
+// medianLimit returns the median of the agents' limits, or 0 if none has learned one.
+func (n *memoryNeeds) medianLimit() uint64 {
+	var limits []uint64
+	for _, m := range n.agents {
+		if m.limit > 0 {
+			limits = append(limits, m.limit)
+		}
+	}
+	if len(limits) == 0 {
+		return 0
+	}
+	slices.Sort(limits)
+	return limits[(len(limits)-1)/2]
+}
+
+// neededMemory returns the least memory with which an agent could run one of the waiting units, or 0 if the first limit may do.
+func (l *lender) neededMemory(waitingUnits uint64) uint64 {
+	var limits []uint64
+	for bundle, limit := range l.memory.outgrown {
+		if !l.leases.isLeased(bundle) {
+			limits = append(limits, limit)
+		}
+	}
+	if uint64(len(limits))*uint64(l.job.Bundle) < max(1, waitingUnits) {
+		return 0
+	}
+	return nextLimit(slices.Min(limits))
+}
