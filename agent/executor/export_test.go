@@ -23,7 +23,7 @@ func (p *Pool) Pids() []int {
 func (p *Pool) PurgeCompiled() { p.purgeCompiled() }
 
 // Free returns how many slots are free.
-func (p *Pool) Free() int { return cap(p.slots) - len(p.slots) }
+func (p *Pool) Free() int { return p.slots.available() }
 
 // Usable reports whether all children that run nothing live, as far as the pool knows.
 func (p *Pool) Usable() bool {

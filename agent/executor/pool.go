@@ -40,8 +40,7 @@ type Pool struct {
 	native  *nativeDriver
 	scratch *scratch
 	group   *host.Group
-	slots   chan struct{} // a token for each slot in use
-	queue   chan struct{} // held while a unit collects its slots
+	slots   *slotCounter
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
 	warned  sync.Once
@@ -55,6 +54,7 @@ type Pool struct {
 	active   sync.WaitGroup        // calls of Prepare and Run; none is added once closed
 	children map[*process]struct{} // all of them
 	busy     []*process            // those that load, compile or run, in the order in which they began
+	running  map[*Unit]*process    // the busy ones that run a unit
 	idle     []*process            // loaded children that run nothing, the newest last; at most one for each free slot
 	allowed  int                   // how many of them may go on; as many as there are slots, or more: all
 	changed  chan struct{}         // closed when one more may go on; nil: nobody waits for that
@@ -70,11 +70,12 @@ func NewPool(o Options) *Pool {
 	}
 	ctx, cancel := context.WithCancelCause(context.Background())
 	p := &Pool{
-		options: o, slots: make(chan struct{}, o.Slots), ctx: ctx, cancel: cancel, children: map[*process]struct{}{}, allowed: o.Slots,
+		options: o, slots: newSlotCounter(o.Slots), ctx: ctx, cancel: cancel, children: map[*process]struct{}{}, allowed: o.Slots,
+		running: map[*Unit]*process{},
 	}
 	p.speed.on = !o.Background
 	p.group = host.OpenGroup(o.Cgroup, p.priority())
-	p.queue, p.scratch = make(chan struct{}, 1), &scratch{parent: o.Scratch, log: o.Log}
+	p.scratch = &scratch{parent: o.Scratch, log: o.Log}
 	p.wasm, p.native = newWasmDriver(p), newNativeDriver(p)
 	return p
 }
@@ -132,15 +133,17 @@ func (p *Pool) Run(ctx context.Context, prog *Program, u *Unit) (Result, error) 
 	if err != nil {
 		return Result{}, err
 	}
-	if err := p.takeSlots(ctx, p.cores(prog)); err != nil {
+	if err := p.slots.acquire(ctx, p.cores(prog)); err != nil {
 		return Result{}, err
 	}
-	defer p.freeSlots(p.cores(prog))
+	defer p.slots.release(p.cores(prog))
 	c, err := p.loaded(ctx, d, prog, u.Frozen)
 	if err != nil {
 		return asResult(Result{}, err)
 	}
+	untrack := p.track(u, c)
 	result, err := d.run(ctx, c, u)
+	untrack()
 	if result.Failure.Kind == jobs.FailureCrash && !c.usable() {
 		p.options.Log.Warn("executor died", slog.String("why", result.Failure.Text))
 	}
@@ -158,31 +161,6 @@ func asResult(r Result, err error) (Result, error) {
 
 // cores returns how many slots a unit of the program takes. One that asks for more than there are gets all of them.
 func (p *Pool) cores(prog *Program) int { return min(max(prog.Cores, 1), p.options.Slots) }
-
-// takeSlots waits for n slots. Units take turns, so that two of them never each hold a part of what they need.
-func (p *Pool) takeSlots(ctx context.Context, n int) error {
-	select {
-	case p.queue <- struct{}{}:
-		defer func() { <-p.queue }()
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-	for taken := range n {
-		select {
-		case p.slots <- struct{}{}:
-		case <-ctx.Done():
-			p.freeSlots(taken)
-			return context.Cause(ctx)
-		}
-	}
-	return nil
-}
-
-func (p *Pool) freeSlots(n int) {
-	for range n {
-		<-p.slots
-	}
-}
 
 // Close ends all units and children, and returns when they have ended. Later calls of Run and Prepare, and
 // those under way, return an error. Closing twice is harmless.
@@ -249,7 +227,7 @@ func (p *Pool) take(prog *Program) *process {
 	defer p.mu.Unlock()
 	i := slices.IndexFunc(p.idle, func(c *process) bool { return prog == nil || c.program.same(prog) })
 	if i < 0 {
-		if len(p.idle) == 0 || len(p.idle)+len(p.slots) <= p.options.Slots {
+		if len(p.idle) == 0 || len(p.idle) <= p.slots.available() {
 			return nil
 		}
 		i = 0

@@ -36,6 +36,7 @@ type process struct {
 	environment *envcache.Lease // of a sandbox with packages
 	cleanups    []func()        // free what the child used, after its end
 	idleSince   time.Time       // guarded by the pool's lock
+	paused      bool            // likewise; see Pool.SetPaused
 	out         *wire.Writer
 	in          *wire.Reader
 	pipes       []*os.File // our ends

@@ -117,13 +117,13 @@ type frozenChild struct {
 	memory uint64
 }
 
-// frozen returns the frozen children in the order in which they are dropped.
+// frozen returns the frozen children in the order in which they are dropped. Paused ones are left out: their caller accounts for them.
 func (p *Pool) frozen() []frozenChild {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var out []frozenChild
 	for c := range p.children {
-		if memory, ok := c.memory(); ok && c.isFrozen() {
+		if memory, ok := c.memory(); ok && c.isFrozen() && !c.paused {
 			out = append(out, frozenChild{c, !slices.Contains(p.busy, c), memory})
 		}
 	}
@@ -166,7 +166,7 @@ func (p *Pool) allot(until *process) (left int) {
 		if c == until {
 			break
 		}
-		if c.kind.cores <= left {
+		if c.kind.cores <= left && !c.paused {
 			left -= c.kind.cores
 		}
 	}
@@ -174,7 +174,7 @@ func (p *Pool) allot(until *process) (left int) {
 }
 
 func (p *Pool) mayGoOn(c *process) bool {
-	return p.allowed >= p.options.Slots || slices.Contains(p.busy, c) && c.kind.cores <= p.allot(c)
+	return !c.paused && (p.allowed >= p.options.Slots || slices.Contains(p.busy, c) && c.kind.cores <= p.allot(c))
 }
 
 // hasRoom reports whether one more child with so many cores may run. The caller holds p.mu.

@@ -27,6 +27,16 @@
 //   - These units spend an allowance of five minutes of slot time. Each spends at least ten seconds.
 //   - The allowance refills by five minutes an hour. A long unit can overdraw it, but refilling never takes more than eight hours.
 //
+// If long units fill the agent, an express unit may pause one of them (schedule/preempt.go). Agents with free slots get two seconds
+// to take the unit first. The pause ends when the express unit does, or another slot frees up. If the allowance runs out or the
+// owner's offer shrinks before that, the express unit is stopped and released. The paused unit loses no work.
+//
+// # Memory
+//
+// If a native job states no memory limit, a unit that exceeds its limit restarts with the next higher one, without using up a retry
+// (memory.go). The job's later units start with that limit here, until several in a row have needed less. Every run counts against
+// the owner's offer with its own limit. A unit fails only when it exceeds the whole offer.
+//
 // # Waiting
 //
 // Units should wait at the steward, where any agent can get them. A leased unit that gets no slot is therefore released after half a

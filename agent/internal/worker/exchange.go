@@ -46,7 +46,7 @@ func (w *Worker) startExchange(ctx context.Context, s *shard, e schedule.Exchang
 				if req.GetFailureSample() != nil {
 					s.failureSample = nil
 				}
-				w.applyReply(s, reply, e.Slots > 0, now)
+				w.applyReply(s, reply, e, now)
 			}
 		}
 	})
@@ -57,7 +57,7 @@ func (w *Worker) newRequest(s *shard, e schedule.Exchange) *gridv1.ExchangeReque
 	req := &gridv1.ExchangeRequest{
 		Shard: records.ShardToProto(s.id), Held: s.leases.HeldRuns(), FailedTrials: slices.Clone(s.failedTrials),
 		Slots: uint32(e.Slots), CopySlots: uint32(e.CopySlots), FailureSample: s.failureSample, TransferBytes: s.announcedBytes,
-		NotStarted: s.leases.Running() == 0, Memory: w.memoryReport(s),
+		NotStarted: s.leases.Running() == 0, Memory: w.memoryReport(s), Preempting: e.Preempting,
 	}
 	if w.isNotable(uint64(w.outbox.Backlog())) {
 		req.CopySlots = 0 // A copy's result would wait behind these.
@@ -86,11 +86,12 @@ func (w *Worker) isPrepared(j *job) bool {
 }
 
 // applyReply applies a steward's reply. Like any message from a peer, it may be wrong in every field.
-func (w *Worker) applyReply(s *shard, reply *gridv1.ExchangeReply, requestedWork bool, now time.Time) {
+func (w *Worker) applyReply(s *shard, reply *gridv1.ExchangeReply, e schedule.Exchange, now time.Time) {
 	s.link.Answered(reply)
 	w.release(s, lease.Bundles(lease.Numbers(reply.GetDrop())...), lease.Revoked, now)
 	wasIdle := s.leases.Queued() == 0
 	gotWork := w.acceptLeases(s, reply.GetLend(), now)
+	s.preempt.answered(e.Preempting, gotWork, now)
 	s.leases.SetCopies(reply.GetCopies())
 	w.checkpoints.Receive(s.checkpoints, reply, now)
 	switch {
@@ -100,12 +101,13 @@ func (w *Worker) applyReply(s *shard, reply *gridv1.ExchangeReply, requestedWork
 		if wasIdle {
 			s.job.program.forgetOldFailure(now)
 		}
-	case requestedWork && s.leases.Held() == 0:
+	case e.Slots > 0 && !e.Preempting && s.leases.Held() == 0:
 		s.waitingSince = now
 	}
 	v := w.view([]*shard{s}, now)
 	s.link.Evaluate(reply, link.Effect{
 		GotWork: gotWork, Held: s.leases.Held(), CouldRun: v.CouldRun(&v.Shards[0]), SlotsFullAt: w.condition.slotsFullAt,
+		Preempting: e.Preempting,
 	}, now)
 }
 

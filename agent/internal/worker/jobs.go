@@ -69,6 +69,8 @@ type shard struct {
 	failureSample     *gridv1.FailureSample    // likewise; may be nil
 	outgrown          []*gridv1.OutgrownBundle // likewise
 
+	preempt preemptPolling
+
 	announcedBytes uint64 // Worker.transferBytes, as of the last exchange or the next
 
 	waitingSince, starvedSince time.Time // see schedule.Shard
@@ -134,6 +136,7 @@ func (w *Worker) wakeJob(id jobs.JobID, now time.Time) {
 	if j := w.jobs.byID[id]; j != nil {
 		for _, s := range j.shards {
 			s.link.Wake(now)
+			s.preempt.wake(now)
 		}
 	}
 }
@@ -181,6 +184,7 @@ func (w *Worker) openJob(stored records.Job, now time.Time) *job {
 
 func (w *Worker) openShard(j *job, number uint32, now time.Time) *shard {
 	s := &shard{id: jobs.ShardID{Job: j.ID, Shard: number}, job: j, waitingSince: now}
+	s.preempt.wake(now)
 	s.link = w.stewards.New(s.id, j.Manifest)
 	s.leases = lease.NewTable(j.Manifest, number, func(bundle uint64) {
 		s.link.MarkChanged()

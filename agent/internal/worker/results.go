@@ -32,6 +32,9 @@ func (w *Worker) slotEnded(sl *slot, results []result, cancelled bool, now time.
 	w.slots = slices.DeleteFunc(w.slots, func(other *slot) bool { return other == sl })
 	s.leases.End(sl.Run)
 	w.jobs.runEnded(sl.express, now)
+	if w.preempts(s) {
+		w.resumePaused(now)
+	}
 	if sl.saver != nil {
 		sl.saver.Close()
 	}

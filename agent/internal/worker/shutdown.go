@@ -82,6 +82,7 @@ type pendingCheckpoints map[*slot]int
 
 // requestCheckpoints asks long units for a checkpoint now. Frozen units are not thawed for that.
 func (w *Worker) requestCheckpoints() pendingCheckpoints {
+	w.abortPreemption(time.Now())
 	pending := pendingCheckpoints{}
 	for _, sl := range w.slots {
 		saved := sl.saver.Status()

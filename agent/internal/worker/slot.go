@@ -35,6 +35,10 @@ type slot struct {
 	saver    *checkpoints.Saver // nil: the unit gets no checkpoints
 	activity activity
 	staging  atomic.Bool // the unit's own files are being fetched
+
+	unit         atomic.Pointer[executor.Unit] // the last one that was passed to the Runner
+	pausedMemory uint64                        // see schedule.Run
+	measuredAt   time.Time
 }
 
 func (sl *slot) parked() bool { return !sl.Current().Bundle.ParkedAt().IsZero() }
@@ -68,7 +72,11 @@ func (w *Worker) startUnits(ctx context.Context, s *shard, count int, now time.T
 	if !sl.batched {
 		sl.saver = w.checkpoints.NewSaver(s.checkpoints, sl.Current())
 	}
-	sl.express = w.jobs.runStarted(s.job, now)
+	if w.preempts(s) {
+		sl.express, w.preemption.express = w.preemption.express, nil
+	} else {
+		sl.express = w.jobs.runStarted(s.job, now)
+	}
 	w.slots = append(w.slots, sl)
 	w.o.Hooks.Started(s.job.Job)
 	w.loop.Go(func() loop.Event {
@@ -149,6 +157,7 @@ func (w *Worker) execute(ctx context.Context, sl *slot, id jobs.UnitID, u *execu
 		program = new(*program)
 		program.Memory = sl.memory
 	}
+	sl.unit.Store(u)
 	run := func() (executor.Result, error) { return w.o.Runner.Run(ctx, program, u) }
 	if sl.saver != nil {
 		r, err = sl.saver.Run(ctx, u, run)

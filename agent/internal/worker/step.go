@@ -43,17 +43,20 @@ func (w *Worker) step(ctx context.Context, now time.Time) time.Time {
 	return slices.MinFunc([]time.Time{latest, plan.WakeAt, deliverAt, meterAt, flushAt, w.nextExpiry(shards)}, time.Time.Compare)
 }
 
-// decide asks the scheduler for a plan, and applies releases until a plan has no more of them. It also returns the shards
+// decide asks the scheduler for a plan, and applies releases and pauses until a plan has no more of them. It also returns the shards
 // that the scheduler saw, which include all that have leases.
 func (w *Worker) decide(now time.Time) ([]*shard, schedule.Plan) {
 	for {
 		shards := w.busyShards(now)
+		if slices.ContainsFunc(shards, func(s *shard) bool { return s.mayPreemptBy(now.Add(idleAgentsFirst)) }) {
+			w.measureSlots(now)
+		}
 		plan := schedule.Decide(w.view(shards, now))
 		released := 0
 		for _, r := range plan.Releases {
 			released += w.release(w.jobs.shard(r.Shard), r.Selector, r.Reason, now)
 		}
-		if released == 0 {
+		if changed := w.applyPreemption(&plan, now); !changed && released == 0 {
 			return shards, plan
 		}
 	}

@@ -14,7 +14,7 @@ const maxCandidates = 8
 // busyShards returns the shards that may need attention before the next regular step, in the order of their turns. Thousands
 // of others may be waiting for their next poll.
 func (w *Worker) busyShards(now time.Time) (shards []*shard) {
-	horizon, candidates := now.Add(link.PollInterval), 0
+	horizon, candidates, preempting := now.Add(link.PollInterval), 0, 0
 	agent := w.view(nil, now)
 	for _, j := range w.jobs.sorted(now) {
 		for _, s := range j.shards {
@@ -26,6 +26,8 @@ func (w *Worker) busyShards(now time.Time) (shards []*shard) {
 				if sv := w.shardView(s, now); agent.Pollable(&sv) {
 					candidates++
 				}
+			case preempting < maxCandidates && len(w.slots) > 0 && s.mayPreemptBy(now.Add(idleAgentsFirst)):
+				shards, preempting = append(shards, s), preempting+1 // A full agent does not work through the other candidates.
 			}
 		}
 	}
@@ -43,7 +45,14 @@ func (w *Worker) view(shards []*shard, now time.Time) schedule.View {
 			Shard: sl.shard.id, Bundle: bundle.Number, Demand: sl.shard.job.demand(sl.memory), Pending: sl.Pending(),
 			Started: sl.Started, FrozenAt: sl.FrozenAt(), ParkedAt: bundle.ParkedAt(), CheckpointedAt: sl.saver.Status().StoredAt,
 			IsCopy: bundle.IsCopy(), Stopping: bundle.Ended(),
+			PausedMemory: sl.pausedMemory, FrozenFor: sl.FrozenFor(), Preferred: sl.shard.job.turn.Preferred,
 		}
+		if w.preemption != nil && w.preemption.paused == sl {
+			v.Runs[i].Paused, v.Runs[i].FrozenAt = true, time.Time{}
+		}
+	}
+	if w.preemption != nil {
+		v.Preemption = &w.preemption.Preemption
 	}
 	for i, s := range shards {
 		v.Shards[i] = w.shardView(s, now)
@@ -71,9 +80,11 @@ func (w *Worker) shardView(s *shard, now time.Time) schedule.Shard {
 	v := schedule.Shard{
 		ID: s.id, Link: s.link.Status(held > 0, now), Held: held, Queued: queued, NextIsCopy: s.leases.NextIsCopy(),
 		WaitingSince: s.waitingSince, StarvedSince: s.starvedSince, StarvedReleases: s.starvedReleases,
+		Preempts: s.preempt.granted, PreemptAt: s.preempt.nextAt,
 	}
 	v.Job = schedule.Job{
 		Demand: j.demand(w.memoryLimit(j)), Native: j.Manifest.IsNative(), Batched: s.batched(), Overtakes: j.turn.Overtakes(),
+		Allowance: s.allowance(), Preferred: j.turn.Preferred,
 		Program: j.program.state(), LoadingSince: j.program.loadStarted,
 		BackoffUntil: j.backoff.deadline(now, func() int64 { return w.roomFor(j) }),
 		Conditions: schedule.Held.If(j.Control().Held) |

@@ -34,6 +34,7 @@ type Worker struct {
 	jobs        jobList
 	slots       []*slot                 // in the order in which they started
 	decrypted   map[*loadedProgram]*job // programs of confidential jobs whose files have yet to be removed
+	preemption  *preemption             // nil: no slot is paused
 	meter       meter
 	awake       awakeMeter
 	condition   condition

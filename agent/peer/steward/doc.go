@@ -78,11 +78,20 @@
 //   - A steward does not know an absent agent's platform, memory or policy. A broken job that only one or two agents can run
 //     therefore waits for the full four days, unless it is cancelled or expires.
 //
+// # Memory
+//
+// If a job's memory limit grows, agents report the bundles that have exceeded a limit, and the most that they can give (memory.go).
+// The steward passes both lessons on with new leases. A bundle that is too large for one agent is reserved for larger ones that have
+// asked about the shard within an hour, and its failure on the smaller agent is excused. An older agent counts as the smallest.
+//
 // # Runaways and restarts
 //
 // The steward times long units by their lessees' heartbeats, because a killed agent reports nothing (runlog.go). From those times it
 // counts restarts, and finds the units that run far longer than the finished ones (runaway.go). It copies the times to the other
 // stewards once a minute (runlog_share.go).
+//
+// If the job states no timeout, the copies of a unit end once it has run that long on two agents. No PC is woken for a runaway, and
+// only a tenth of the PCs until the job's units are known to end (endless.go).
 //
 // # A change of stewards
 //

@@ -1,6 +1,7 @@
 package gridtest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,6 +51,8 @@ type Machine struct {
 	// Speed is what the agent measures of its processor, from its next start on, where 1 is typical; 0: unknown. How long
 	// units take is up to the grid's Work.
 	Speed float64
+	// Cores is the number of slots, from its next start on; 0: Slots.
+	Cores int
 	// StoreOnly gives an always-on agent no cores, from its next start on.
 	StoreOnly bool
 	// Updater and Version are those of agent.Options, from its next start on.
@@ -200,12 +203,12 @@ func (m *Machine) open(network node.Network, log *slog.Logger) (daemon, error) {
 	}
 	var err error
 	owner := m.agentOwner()
-	cores := Slots
+	cores := cmp.Or(m.Cores, Slots)
 	if m.StoreOnly {
 		cores = 0
 	}
 	m.Power.attach(m, &owner)
-	m.runner = &runner{m: m, allowed: Slots, speed: uint32(1000 * m.Speed)}
+	m.runner = &runner{m: m, allowed: cmp.Or(m.Cores, Slots), speed: uint32(1000 * m.Speed)}
 	m.agent, err = agent.New(m.grid.T.Context(), agent.Options{
 		State: m.State, Network: network, Quota: m.Quota, Cores: cores, Lease: m.grid.Lease, Runner: m.runner, Runtime: "gridtest 1",
 		Owner: owner, OwnerAway: m.grid.OwnersAway && m.Owner == nil, Hooks: m.Hooks, Native: m.Native, SandboxChecks: m.SandboxChecks, Overhead: m.Used, BeforeWrite: m.beforeWrite, Wall: m.wall, Log: log,

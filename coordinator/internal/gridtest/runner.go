@@ -32,6 +32,7 @@ type Result struct {
 	Saves   bool          // it gives checkpoints
 	Blocks  time.Duration // how long it takes CPU time, and none after that; 0: nobody says whether it does
 	Spoils  int           // checkpoints from this one on are garbage, if above zero
+	Memory  uint64        // bytes that it needs after half of its time; it is killed then if its limit is lower
 
 	Observation string // an encoded jobs.Observation, or empty
 }
@@ -143,6 +144,9 @@ type pace struct {
 	since   time.Time     // when it began to go on; zero: it is frozen
 	changed chan struct{}
 	tell    func(frozen bool)
+	unit    *executor.Unit
+	memory  uint64
+	paused  bool
 }
 
 // Speed implements an optional method of the worker's Runner.
@@ -159,11 +163,41 @@ func (r *runner) Allow(n int) error {
 
 // apply freezes and thaws units as they are allowed to go on.
 func (r *runner) apply() {
-	for i, p := range r.paces {
-		if frozen := i >= r.allowed; frozen != p.since.IsZero() {
+	running := 0
+	for _, p := range r.paces {
+		frozen := p.paused || running >= r.allowed
+		if frozen != p.since.IsZero() {
 			p.set(frozen)
 		}
+		if !frozen {
+			running++
+		}
 	}
+}
+
+// SetPaused implements an optional method of the worker's Runner.
+func (r *runner) SetPaused(u *executor.Unit, paused bool) bool {
+	return r.withPace(u, func(p *pace) {
+		p.paused = paused
+		r.apply()
+	})
+}
+
+// PausedMemory implements an optional method of the worker's Runner.
+func (r *runner) PausedMemory(u *executor.Unit) (bytes uint64, ok bool) {
+	ok = r.withPace(u, func(p *pace) { bytes = p.memory })
+	return bytes, ok
+}
+
+// withPace calls use under the runner's mutex, and reports whether the unit is running.
+func (r *runner) withPace(u *executor.Unit, use func(*pace)) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	i := slices.IndexFunc(r.paces, func(p *pace) bool { return p.unit == u })
+	if i >= 0 {
+		use(r.paces[i])
+	}
+	return i >= 0
 }
 
 // set freezes a unit or lets it go on.
@@ -184,10 +218,10 @@ func (p *pace) set(frozen bool) {
 }
 
 // begin lets a unit begin, or wait to.
-func (r *runner) begin(u *executor.Unit) *pace {
+func (r *runner) begin(u *executor.Unit, memory uint64) *pace {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	p := &pace{runner: r, changed: make(chan struct{}, 1), tell: u.Frozen}
+	p := &pace{runner: r, changed: make(chan struct{}, 1), tell: u.Frozen, unit: u, memory: memory}
 	r.paces = append(r.paces, p)
 	if r.apply(); p.since.IsZero() && p.tell != nil {
 		p.tell(true)
@@ -257,7 +291,11 @@ func (r *runner) Run(ctx context.Context, prog *executor.Program, u *executor.Un
 	run, work := runs.start(prog.Digest, number, r.m, from, of)
 	res := work(Unit{Program: prog.Digest, Number: number, On: r.m})
 	s := &saves{unit: u, program: prog.Digest, number: number, run: run.ID, spoils: res.Spoils, last: executor.Checkpoint{}}
-	p := r.begin(u)
+	if res.Memory > prog.Memory {
+		res.Takes, res.Memory, res.Outcome = res.Takes/2, prog.Memory, record.Outcome{}
+		res.Failure = jobs.Failure{Kind: jobs.FailureMemory, Text: "used too much memory"}
+	}
+	p := r.begin(u, res.Memory)
 	defer p.end()
 	reached, err := s.runFor(ctx, p, from, res)
 	if errors.Is(err, errTimeout) {
@@ -268,7 +306,7 @@ func (r *runner) Run(ctx context.Context, prog *executor.Program, u *executor.Un
 	if err != nil {
 		return executor.Result{Times: times}, err
 	}
-	return executor.Result{Outcome: res.Outcome, Failure: res.Failure, Times: times, Observation: res.Observation}, nil
+	return executor.Result{Outcome: res.Outcome, Failure: res.Failure, Times: times, Memory: res.Memory, Observation: res.Observation}, nil
 }
 
 func (r *runs) start(program jobs.Digest, unit uint64, on *Machine, from time.Duration, of int) (*UnitRun, Work) {

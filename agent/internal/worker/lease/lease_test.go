@@ -53,7 +53,7 @@ func TestEveryReason(t *testing.T) {
 		Revoked: stop, Unconfirmed: stop, JobEnded: stop, OnHold: drain, RetryFirst: drain, TrialFailed: stop,
 		OwnerReturned: stop, OwnerReturnedKeep: park, KeptTooLong: stop, MemoryNeeded: stop, CoresNeeded: stop, Refused: stop,
 		NoSlotSoon: drain, Displaced: stop, AgentFault: stop, Stalled: stop, Killed: stop, StorageUnavailable: stop, Leaving: stop,
-		Upgrading: drain,
+		Upgrading: drain, PauseEnded: stop,
 	}
 	for reason := Revoked; reason <= lastReason; reason++ {
 		f := newFixture(3, 3)

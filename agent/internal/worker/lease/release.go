@@ -25,6 +25,7 @@ const (
 	Refused
 	NoSlotSoon
 	Displaced
+	PauseEnded
 	AgentFault
 	Stalled
 	Killed
@@ -60,6 +61,7 @@ func (r Reason) rule() rule {
 		Refused:            {ended, "this machine refuses the job"},
 		NoSlotSoon:         {draining, "no slot will be free soon"},
 		Displaced:          {ended, "another job needs the slot of this copy"},
+		PauseEnded:         {ended, "the unit that was paused for this one needs its slot back"},
 		AgentFault:         {ended, "this agent failed to run the job"},
 		Stalled:            {ended, "the unit uses no CPU time here"},
 		Killed:             {ended, "the system killed the unit's executor"},

@@ -85,6 +85,7 @@ type progress struct {
 	countedUntil time.Time
 }
 
+// stallTimeout uses even a default timeout in full. With a shorter time, each steward in turn would lease an endless loop again.
 func stallTimeout(m *manifest.Manifest) time.Duration {
 	if m.Timeout > maxBundleTime/time.Duration(m.Bundle) {
 		return maxBundleTime + stallMargin
@@ -102,7 +103,7 @@ func (p *progress) restartTimer(now time.Time) { p.stalledFor, p.countedUntil = 
 
 // observe takes the steward's count of open units and reports whether the shard has stalled.
 func (p *progress) observe(open uint64, e Effect, now time.Time) (stalled bool) {
-	if e.CouldRun {
+	if e.CouldRun && !e.Preempting {
 		since := p.countedUntil
 		if now.Sub(since) > maxPollInterval { // The shard is one of very many, so others may have had the slots meanwhile.
 			since = when.Later(since, e.SlotsFullAt)

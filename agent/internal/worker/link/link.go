@@ -189,6 +189,8 @@ type Effect struct {
 	CouldRun bool
 	// SlotsFullAt is when the agent last had no free slot.
 	SlotsFullAt time.Time
+	// Preempting means that the agent had no free slot, so the steward may have withheld open units.
+	Preempting bool
 }
 
 // Evaluate schedules the next request for work, and fails over if the steward seems stale or dishonest:
@@ -200,7 +202,7 @@ type Effect struct {
 func (l *Link) Evaluate(r *gridv1.ExchangeReply, e Effect, now time.Time) {
 	if e.GotWork {
 		l.polling.setCounts(0, 0)
-	} else if l.requesting {
+	} else if l.requesting && (!e.Preempting || r.GetOpen() == 0) {
 		l.polling.backOff(r, e.Held, l.sentAt, now)
 	}
 	stalled := l.progress.observe(r.GetOpen(), e, now)

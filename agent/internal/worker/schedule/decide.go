@@ -31,10 +31,13 @@ const (
 	BatchTimeout = 100 * time.Millisecond
 )
 
-// Plan is a decision. The worker applies the releases first. If they change anything, it decides again instead of carrying
-// out the rest.
+// Plan is a decision. The worker applies Releases, Pause and Resume first. If they change anything, it decides again instead of
+// carrying out the rest.
 type Plan struct {
 	Releases []Release
+	// Pause, if set, starts a preemption, and Resume ends one.
+	Pause  *Pause
+	Resume bool
 	// Loads are the jobs whose programs should start loading.
 	Loads []jobs.JobID
 	// StopFetching cancels the downloads of programs, inputs and checkpoints.
@@ -71,6 +74,8 @@ type Exchange struct {
 	Shard     jobs.ShardID
 	Slots     int // to fill with work; 0: the call is only a heartbeat
 	CopySlots int // how many of them may get copies of late units
+	// Preempting means that the slot is that of a run which would be paused.
+	Preempting bool
 }
 
 // planner builds a Plan. Its View shows the agent as it will be after the starts and the request that are planned so far.
@@ -89,19 +94,24 @@ func Decide(v View) Plan {
 
 	p.yieldToOwner()
 	p.releaseUnusableLeases()
+	if p.preempt(); p.plan.Pause != nil || p.plan.Resume {
+		return p.plan
+	}
 	// A job whose turn has come asks before units start, so that they can leave it a free slot.
 	p.requestOutOfTurn()
 	reserving := p.startUnits()
 	// The remaining steps depend on the slots that the starts leave.
 	p.displaceCopy()
 	p.releaseStarved(reserving)
+	preemptAt := when.Never()
 	if !p.overtook {
+		preemptAt = p.requestPreempting()
 		p.requestWork()
 	}
 	p.sendHeartbeats()
 
 	p.plan.SlotsFull = p.FreeSlots() <= 0
-	if p.plan.WakeAt = p.nextWakeup(); p.overtook {
+	if p.plan.WakeAt = when.Earlier(preemptAt, p.nextWakeup()); p.overtook {
 		p.plan.WakeAt = p.Now.Add(time.Millisecond)
 	}
 	return p.plan
@@ -214,6 +224,9 @@ func (p *planner) exchange(s *Shard, e Exchange) {
 func (p *planner) nextWakeup() time.Time {
 	next := p.Now.Add(link.PollInterval)
 	wakeAt := func(t time.Time) { next = when.Earlier(next, t) }
+	if p.Preemption != nil {
+		wakeAt(p.Preemption.Until)
+	}
 	demand := p.demand()
 	for i := range p.Shards {
 		s := &p.Shards[i]

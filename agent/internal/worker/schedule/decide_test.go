@@ -72,6 +72,12 @@ func describe(p Plan) (actions []string) {
 		which := [...]string{fmt.Sprint(r.Selector.Bundles), "all", "leased", "queued", "waiting"}[r.Selector.Scope]
 		actions = append(actions, released(fmt.Sprintf("%c %s", r.Shard.Job[0], which), r.Reason))
 	}
+	if p.Pause != nil {
+		actions = append(actions, fmt.Sprintf("pause run %d for %s", p.Pause.Run, p.Pause.Until.Sub(now)))
+	}
+	if p.Resume {
+		actions = append(actions, "resume")
+	}
 	if len(actions) > 0 {
 		return actions // The worker decides again.
 	}
@@ -83,6 +89,9 @@ func describe(p Plan) (actions []string) {
 	}
 	for _, e := range p.Exchanges {
 		actions = append(actions, fmt.Sprintf("ask %c %d/%d", e.Shard.Job[0], e.Slots, e.CopySlots))
+		if e.Preempting {
+			actions[len(actions)-1] += " to preempt"
+		}
 	}
 	return actions
 }
@@ -107,7 +116,7 @@ func (c cases) check(t *testing.T) {
 		if got := strings.Join(describe(plan), ", "); got != test.want {
 			t.Errorf("%s:\n     got %s\nexpected %s", name, got, test.want)
 		}
-		if len(plan.Releases) == 0 && !plan.WakeAt.After(now) {
+		if len(plan.Releases) == 0 && plan.Pause == nil && !plan.Resume && !plan.WakeAt.After(now) {
 			t.Errorf("%s: the next decision is due at once, which is a busy loop", name)
 		}
 		if !reflect.DeepEqual(shards, s.Shards) || !reflect.DeepEqual(runs, s.Runs) {

@@ -8,8 +8,9 @@ import (
 // wait for one test unit until all others had caught up.
 //
 // Express runs count as usage like any others, so they only borrow time. Those that overtake another person also spend an
-// allowance, which bounds how far a stream of small jobs can get ahead. A run is never stopped, and may take hours, so a person
-// overtakes with only one at a time on each agent, and no slots stay empty for it.
+// allowance, which bounds how far a stream of small jobs can get ahead. A run in a free slot is never stopped, and may take
+// hours, so a person overtakes with only one at a time on each agent, and no slots stay empty for it. A run that pauses another
+// always spends the allowance, and ends with it; see preempt.go.
 const (
 	// smallJobUnits is the size up to which a job gets express turns.
 	smallJobUnits = 8
@@ -26,6 +27,9 @@ const (
 // Overtakes reports whether a job comes before a person with work who has used less.
 func (t *Turn) Overtakes() bool { return t.overtakes }
 
+// Allowance returns the slot time that is left for the job's express runs, or 0 if it has no express turn.
+func (t *Turn) Allowance() time.Duration { return t.allowance }
+
 // allowance tracks one person's express runs.
 type allowance struct {
 	spent   time.Duration // by runs that have ended, as of at
@@ -37,11 +41,14 @@ func (a allowance) spentAt(now time.Time) time.Duration {
 	return max(0, a.spent-now.Sub(a.at)/(allowanceRefill/expressAllowance))
 }
 
-func (a allowance) available(now time.Time) bool {
-	return !a.running && a.spentAt(now) < expressAllowance
+func (a allowance) available(now time.Time) time.Duration {
+	if a.running {
+		return 0
+	}
+	return max(0, expressAllowance-a.spentAt(now))
 }
 
-// ExpressRun is a run that has overtaken another person's work.
+// ExpressRun is a run that has overtaken another person's work, or paused a run.
 type ExpressRun struct {
 	person  string
 	cores   int
@@ -53,13 +60,19 @@ func (r *ExpressRun) slotTime(now time.Time) time.Duration {
 }
 
 // Start records that a job's unit starts. If it returns a run, the caller must rank the turns again, and later pass the run to End.
-func (s *Share) Start(t *Turn, cores int, now time.Time) (run *ExpressRun) {
-	if u, known := s.usage[t.Person]; known && t.overtakes {
-		run = &ExpressRun{t.Person, cores, now}
-		u.express.running = true
-		s.usage[t.Person] = u
+func (s *Share) Start(t *Turn, cores int, now time.Time) *ExpressRun {
+	if !t.overtakes {
+		return nil
 	}
-	return run
+	return s.Borrow(t.Person, cores, now)
+}
+
+// Borrow starts to spend a person's allowance. The caller must rank the turns again, and later pass the run to End.
+func (s *Share) Borrow(person string, cores int, now time.Time) *ExpressRun {
+	u := s.usageOf(person, now)
+	u.express.running = true
+	s.usage[person] = u
+	return &ExpressRun{person, cores, now}
 }
 
 // End spends the allowance for an express run that has ended, with or without a result.

@@ -92,7 +92,7 @@ func (p *planner) releaseBeyondMemory() (left uint64) {
 	slots := p.Machine.Offered.Slots // Runs beyond these are about to be frozen.
 	for i := 0; i < len(p.Runs) && slots > 0; i++ {
 		r := &p.Runs[i]
-		if r.frozen() {
+		if r.frozen() || r.Paused {
 			continue
 		}
 		slots--

@@ -61,7 +61,7 @@ func (p *planner) releaseStarved(reserving *Shard) {
 	}
 	for i := range p.Shards {
 		s := &p.Shards[i]
-		if s == reserving || !p.starved(i) {
+		if s == reserving || p.Preemption != nil && p.Preemption.For == s.ID || !p.starved(i) {
 			continue
 		}
 		p.plan.Starved = append(p.plan.Starved, s.ID)

@@ -137,8 +137,8 @@ func (p *planner) slotsForCopies(s *Shard) int {
 // over, so that no unit waits here for minutes while another agent has a free slot. An overdue run is of unknown length
 // again, so that the agent does not ask for the units that it has just released.
 func (p *planner) supply(shards []Shard) time.Duration {
-	if p.anyFrozen() {
-		return forever // A frozen unit gets the next free slot.
+	if p.anyFrozen() || p.Preemption != nil {
+		return forever // A frozen or paused unit gets the next free slot.
 	}
 	claimedSlots, queuedWork := 0, time.Duration(0)
 	for i := range shards {

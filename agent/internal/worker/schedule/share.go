@@ -42,16 +42,22 @@ func NewShare() *Share { return &Share{usage: map[string]usage{}, seed: maphash.
 // Charge adds slot time to a person's usage. Their standing changes only once the charges of all their jobs add up to a slice,
 // and Charge reports whether it has.
 func (s *Share) Charge(person string, used, slice time.Duration, now time.Time) (changed bool) {
-	u, known := s.usage[person]
-	if !known && len(s.usage) >= maxPeople {
-		s.forgetLightestUser(now)
-	}
+	u := s.usageOf(person, now)
 	u.pending += used
 	if changed = u.pending >= slice; changed {
 		u.seconds, u.at, u.pending = u.decayed(now)+u.pending.Seconds(), now, 0
 	}
 	s.usage[person] = u
 	return changed
+}
+
+// usageOf returns a person's usage, and makes room to store it.
+func (s *Share) usageOf(person string, now time.Time) usage {
+	u, known := s.usage[person]
+	if !known && len(s.usage) >= maxPeople {
+		s.forgetLightestUser(now)
+	}
+	return u
 }
 
 func (s *Share) forgetLightestUser(now time.Time) {
@@ -75,10 +81,10 @@ type Turn struct {
 	Units     uint64
 	HasWork   bool // the job may have units for this agent
 
-	usedSeconds float64 // by the person
-	lot         uint64  // breaks ties between people, differently on each agent
-	express     bool    // see express.go
-	overtakes   bool    // it is an express turn, and a person with work has used less
+	usedSeconds float64       // by the person
+	lot         uint64        // breaks ties between people, differently on each agent
+	allowance   time.Duration // above 0 for an express turn; see express.go
+	overtakes   bool          // it is an express turn, and a person with work has used less
 }
 
 // Rank brings the turns of all jobs up to date. Only turns that were ranked together are comparable.
@@ -96,8 +102,11 @@ func (s *Share) Rank(turns []*Turn, now time.Time) {
 	}
 	for _, t := range turns {
 		top, known := topPriority[t.Person]
-		t.express = t.Units <= smallJobUnits && (!known || t.Priority >= top) && s.usage[t.Person].express.available(now)
-		t.overtakes = t.express && t.usedSeconds > leastUsed
+		t.allowance = 0
+		if t.Units <= smallJobUnits && (!known || t.Priority >= top) {
+			t.allowance = s.usage[t.Person].express.available(now)
+		}
+		t.overtakes = t.allowance > 0 && t.usedSeconds > leastUsed
 	}
 }
 
@@ -106,7 +115,7 @@ func (s *Share) Rank(turns []*Turn, now time.Time) {
 func (t *Turn) Compare(other *Turn) int {
 	return cmp.Or(
 		trueFirst(t.Preferred, other.Preferred),
-		trueFirst(t.express, other.express),
+		trueFirst(t.allowance > 0, other.allowance > 0),
 		cmp.Compare(t.usedSeconds, other.usedSeconds),
 		cmp.Compare(t.lot, other.lot),
 		cmp.Compare(other.Priority, t.Priority),

@@ -25,6 +25,8 @@ type View struct {
 	Runs []Run
 	// Shards are in the order of their Turn. Shards with nothing to do before the next decision may be left out.
 	Shards []Shard
+	// Preemption is nil unless a run is paused.
+	Preemption *Preemption
 }
 
 // Machine describes the agent and the resources that its owner offers.
@@ -83,6 +85,10 @@ type Job struct {
 	Batched bool
 	// Overtakes means that the job has its place only by an express turn; see express.go.
 	Overtakes bool
+	// Allowance is the slot time for which the job may pause a run; see preempt.go.
+	Allowance time.Duration
+	// Preferred means that this machine's policy prefers the submitter.
+	Preferred bool
 
 	Program      ProgramState
 	LoadingSince time.Time
@@ -100,6 +106,9 @@ type Shard struct {
 	Held       int // bundles
 	Queued     int // units
 	NextIsCopy bool
+	// Preempts means that the queued units came from a preempting request. PreemptAt is the earliest time for the next one.
+	Preempts  bool
+	PreemptAt time.Time
 
 	// WaitingSince is when the shard last ran here, was new, or had no work.
 	WaitingSince time.Time
@@ -123,6 +132,11 @@ type Run struct {
 
 	IsCopy   bool
 	Stopping bool // its lease has ended, and its process is about to
+
+	Paused       bool          // for an express unit; it does not count as frozen
+	PausedMemory uint64        // the bytes that it keeps if it is paused; 0: it cannot be paused
+	FrozenFor    time.Duration // by the freezes and pauses that have ended
+	Preferred    bool          // as in Job
 }
 
 func (r *Run) frozen() bool { return !r.FrozenAt.IsZero() }
@@ -133,7 +147,7 @@ func (r *Run) parked() bool { return !r.ParkedAt.IsZero() }
 // more than the tolerance.
 func (r *Run) remaining(now time.Time, tolerance time.Duration) time.Duration {
 	left := time.Duration(1+r.Pending)*r.Time - now.Sub(r.Started)
-	if r.Time == 0 || left <= -tolerance {
+	if r.Time == 0 || r.Paused || left <= -tolerance {
 		return forever
 	}
 	return max(0, left)
