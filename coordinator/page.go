@@ -16,6 +16,7 @@ import (
 	"idlegrid/coordinator/internal/costs"
 	"idlegrid/coordinator/internal/groups"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/timing"
 	"idlegrid/coordinator/internal/web"
 	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs"
@@ -161,6 +162,7 @@ func (c *Coordinator) details(ctx context.Context, id jobs.JobID) (*web.Details,
 	if original, ok := f.originals[id]; ok {
 		j, d.Whole = original, c.webJob(original, f)
 	}
+	d.Timing = c.timingNotices(j, f.retries[j.ID], d.Whole)
 	counts := browse.Counts{Job: j, Retries: d.Whole.Retries, Failing: d.Whole.Failed + d.Whole.Conflict}
 	for _, s := range c.gather.Shards(j, j.Manifest.Shards()) {
 		counts.ByShard = append(counts.ByShard, s.GetFailed()+s.GetConflict())
@@ -171,6 +173,24 @@ func (c *Coordinator) details(ctx context.Context, id jobs.JobID) (*web.Details,
 	}
 	d.Inputs, d.Failures, d.Problems = found.Inputs, found.Failures, found.Problems
 	return d, nil
+}
+
+// timingNotices returns the notices about the long and restarted units of a job and its retries. whole has their counts.
+func (c *Coordinator) timingNotices(j records.Job, retries []records.Job, whole web.Job) []timing.Notice {
+	var report timing.Report
+	for _, run := range append([]records.Job{j}, retries...) {
+		if cancelled, sealed := c.node.Store.Over(run.ID); cancelled || sealed {
+			continue
+		}
+		number := run.Manifest.Original
+		if run.ID == j.ID {
+			number = func(unit uint64) uint64 { return unit }
+		}
+		for _, s := range c.gather.Shards(run, run.Manifest.Shards()) {
+			report.Add(s.GetRunTimes(), run.Manifest.Units, number)
+		}
+	}
+	return report.Notices(timing.Job{ID: j.ID, Manifest: j.Manifest, Open: whole.Open, UsefulCPU: whole.CPU})
 }
 
 // activeRun returns the first of a job and its retries that agents should be running, or else the job.

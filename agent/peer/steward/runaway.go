@@ -9,6 +9,11 @@ import (
 // runawayFactor is how many times longer than the slowest successful unit a runaway has run.
 const runawayFactor = 4
 
+// RunawayAfter returns the time beyond which a unit has run far longer than the slowest success.
+func RunawayAfter(longestSuccess time.Duration) time.Duration {
+	return max(maxFrozen, runawayFactor*longestSuccess)
+}
+
 // runawayLimit caches the time beyond which a unit is a runaway.
 type runawayLimit struct {
 	after   time.Duration
@@ -37,7 +42,7 @@ func (log *runLog) runawayLimit(led *ledger.Ledger, now time.Time) runawayLimit 
 	if log.limit.at.Equal(now) && log.limit.accepted == accepted {
 		return log.limit
 	}
-	after := max(maxFrozen, runawayFactor*led.LongestSuccess())
+	after := RunawayAfter(led.LongestSuccess())
 	var beyond uint64
 	for bundle, u := range log.units {
 		if u.longest > after && isOpen(led, bundle, now) {

@@ -11,9 +11,9 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
-	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
+	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/confidential"
 	"idlegrid/jobs/ledger"
@@ -24,9 +24,8 @@ import (
 const (
 	// maxFailures bounds the failed units in a job's findings.
 	maxFailures = 20
-	// maxStderr and maxParameters bound what is kept of each, in bytes.
-	maxStderr     = 2 << 10
-	maxParameters = 200
+	// maxStderr bounds what is kept of each, in bytes.
+	maxStderr = 2 << 10
 )
 
 // Failure is a unit that has failed, or of which two outcomes have enough reports.
@@ -174,21 +173,9 @@ func (s *session) addParameters(ctx context.Context, failures, earlier []Failure
 		if err != nil {
 			return err
 		}
-		f.Parameters = joinParameters(parameters.Columns(), parameters.Values(f.Unit))
+		f.Parameters = results.DescribeParameters(parameters, f.Unit)
 	}
 	return nil
-}
-
-func joinParameters(columns, values []string) string {
-	pairs := make([]string, len(columns))
-	for i, name := range columns {
-		pairs[i] = name + "=" + values[i]
-	}
-	text := strings.Join(pairs, ", ")
-	if start := program.Brief(text, maxParameters); start != text {
-		return start + "…"
-	}
-	return text
 }
 
 // stderrExcerpt keeps both ends of a long text, because Go names the cause of a failure first, and Python and R last.

@@ -8,6 +8,7 @@ import (
 	"idlegrid/coordinator/internal/accounts"
 	"idlegrid/coordinator/internal/browse"
 	"idlegrid/coordinator/internal/costs"
+	"idlegrid/coordinator/internal/timing"
 	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -100,6 +101,7 @@ type Details struct {
 	Shards   []Shard          // the first few
 	Whole    Job              // the original of a retry, or else the job itself
 	Failures []browse.Failure // the first few of Whole
+	Timing   []timing.Notice  // about the long and restarted units of Whole
 	Reasons  []why.Reason     // why agents do not run it, unless it is held or over
 	Offline  why.Offline      // PCs that could run it
 	Problems []string         // what could not be found out

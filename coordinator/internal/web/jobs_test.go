@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"idlegrid/coordinator/internal/timing"
 	"idlegrid/jobs"
 )
 
@@ -129,4 +130,13 @@ func TestCommandIsShownAndSearched(t *testing.T) {
 	f := some()
 	f.jobs[0].Command = "gzip " + hostile
 	logIn(t, newPage(t, f, nil), submitter()).sees("/jobs?q=gzip", []string{`<code class="command">gzip &lt;script`}, "020202")
+}
+
+func TestJobPageNamesRunaways(t *testing.T) {
+	f := some()
+	b, d := logIn(t, newPage(t, f, nil), submitter()), f.details
+	b.sees("/jobs/"+d.ID.String(), nil, `id="timing"`)
+	report := timing.Report{RunawayCount: 1, Runaways: []timing.Unit{{Number: 77, Seconds: 7200}}}
+	d.Timing = report.Notices(timing.Job{ID: d.ID, Manifest: d.Manifest, Open: 1})
+	b.sees("/jobs/"+d.ID.String(), []string{"unit 77 has run for 2h00m", "and then: gridctl cancel", `/units/77"`})
 }

@@ -30,6 +30,7 @@ from ._returned import Returned
 from ._runner import CHANGED_FILES
 from ._sent import Sent
 from ._server import LAST_EVENTS, Event, Server, error_of
+from ._timing import TimingNotes
 from ._unsent import Unsent
 
 # A submission that fails in these ways is repeated, for example while the coordinator restarts.
@@ -76,6 +77,7 @@ class Scheduler:
         self._server, self._environment, self._progress, self._sent, self._unsent = server, environment, progress, sent, unsent
         self._trusted, self._local, self._max_units = policy.trusted, policy.local, policy.max_units
         self._returned = Returned(server, progress.note, policy.trusted, policy.replace_files)
+        self._timing = TimingNotes(progress)
         self._actions: queue.SimpleQueue[Callable[[], None]] = queue.SimpleQueue()
         self._lock = threading.RLock()  # guards the fields up to _crash, which other threads use too
         self._open: dict[Future[Any], NamedMap | None] = {}  # the unfinished futures
@@ -305,6 +307,8 @@ class Scheduler:
         kind = event["event"]
         if kind in LAST_EVENTS:
             self._remove(job, error_of(event) if kind == "error" else None)
+        elif kind == "notice" and "template" in event:
+            self._timing.show(event, job.name, job.units)
         elif kind == "notice":
             self._progress.note(event["message"])
         elif job.closed_with:

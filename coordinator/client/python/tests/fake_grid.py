@@ -69,6 +69,7 @@ class FakeGrid:
         self.tamper = lambda folder: None
         self.files_server = None  # a real gridctl for the requests about files; without it, there are no companions and no lacks
         self.observation = None  # of every unit
+        self.notice = None  # the fields of a notice that every job gets
         self.is_old = False
         self.paused = False
         self.changed = threading.Condition()
@@ -154,6 +155,8 @@ class FakeServer:
         emit("submitted", state=job.state)
         if self.grid.endings:
             job.state = self.grid.endings.popleft()
+        if self.grid.notice:
+            emit("notice", **self.grid.notice)
         if self.grid.paused:
             emit("waiting", message="the owners are at their PCs")
         for number in range(len(job.units)):

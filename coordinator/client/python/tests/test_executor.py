@@ -134,6 +134,28 @@ class Futures(GridTest):
         self.assertIn("hello \ufffd[2J\n", self.stderr.getvalue())
 
 
+class Timing(GridTest):
+    def test_a_runaway_is_named_even_without_progress(self):
+        self.grid.notice = {"kind": "runaway", "template": "{units} has run for 2h", "named_units": [1]}
+        for items, name in (2, "the call of abs for item 1"), (4, "a batch of 2 calls of abs (items 1, 3)"):
+            list(self.executor(progress=False).map(abs, range(items), timeout=TIMEOUT))
+            self.assertIn(f"warning: {name} has run for 2h\nhint: ", self.stderr.getvalue())
+            self.assertIn(f"gridctl cancel {self.grid.jobs[-1].keys['name']};", self.stderr.getvalue())
+
+    def test_a_pool_names_a_long_call(self):
+        self.grid.notice = {"kind": "long", "template": "{units} has run for 2h", "named_units": [0]}
+        with idlegrid.Pool() as pool:
+            pool.map(abs, [1])
+        self.assertIn("idlegrid: the call of abs for item 0 has run for 2h", self.stderr.getvalue())
+
+    def test_the_jobs_of_one_function_share_a_notice_of_restarts(self):
+        grid = self.executor()
+        for count in 3, 4:
+            self.grid.notice = {"kind": "restarts", "template": f"{count} restarts"}
+            grid.submit(abs, 1).result(TIMEOUT)
+        self.assertEqual(self.stderr.getvalue().count("restarts\nhint: calls have no checkpoints"), 1)
+
+
 class Faults(GridTest):
     def test_a_submission_is_repeated_while_the_coordinator_is_off(self):
         self.grid.refusals.append("unavailable")

@@ -111,6 +111,7 @@ func (a *app) describe(ctx context.Context, name string) error {
 			a.say("%s", clean(problem))
 		}
 		a.note(s)
+		a.noteTiming(s, unitValues(ctx, s.Of))
 		return a.show(data{value: v, sections: v.sections(), names: []string{v.ID}})
 	})
 }

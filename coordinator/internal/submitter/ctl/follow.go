@@ -25,7 +25,7 @@ type waitDisplay struct {
 }
 
 func (a *app) newWaitDisplay(j *job.Job, o resultsOptions) *waitDisplay {
-	w := &waitDisplay{app: a, downloads: &j.Client().Downloads, quiet: o.Follow}
+	w := &waitDisplay{app: a, downloads: &j.Client().Downloads, quiet: o.Follow, notices: notices{collecting: true, oneLine: a.oneLine}}
 	if !o.Wait {
 		w.showDownload()
 	}

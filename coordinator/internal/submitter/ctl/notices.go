@@ -9,6 +9,7 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
+	"idlegrid/coordinator/internal/timing"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 )
@@ -18,20 +19,25 @@ const (
 	failureLines = 15
 )
 
-// notices finds what a person who waits for jobs should see at once: the first failure, and why a job is held up. The zero value is
-// ready for use.
+// notices finds what a person who waits for jobs should see at once: the first failure, why a job is held up, and its long and
+// restarted units. The zero value is ready for use.
 type notices struct {
 	reasons    map[jobs.JobID]string // last shown
 	failedRuns map[jobs.JobID]uint64 // look for a failure when a job has more failed runs than this
 	stall      gridclient.Stall
 	// giveUp is optional. It reports whether it has ended the wait for a job, whose reason is then not shown.
 	giveUp func(gridclient.Status) bool
+
+	timings    map[jobs.JobID]*timing.Filter
+	collecting bool        // see timing.Job
+	oneLine    *oneLineJob // nil except for gridctl parallel
 }
 
 // next returns the lines to print after a poll.
 func (n *notices) next(ctx context.Context, all []job.Status) (lines []string) {
 	if n.reasons == nil {
 		n.reasons, n.failedRuns = map[jobs.JobID]string{}, map[jobs.JobID]uint64{}
+		n.timings = map[jobs.JobID]*timing.Filter{}
 	}
 	var done uint64
 	for _, s := range all {
@@ -54,6 +60,22 @@ func (n *notices) next(ctx context.Context, all []job.Status) (lines []string) {
 		if reason := waitReason(s.Status); reason != "" && reason != n.reasons[s.Job] {
 			lines, n.reasons[s.Job] = append(lines, reason), reason
 		}
+		lines = append(lines, n.nextTimings(ctx, s)...)
+	}
+	return lines
+}
+
+func (n *notices) nextTimings(ctx context.Context, s job.Status) (lines []string) {
+	if n.timings[s.Job] == nil {
+		n.timings[s.Job] = &timing.Filter{}
+	}
+	for _, notice := range n.timings[s.Job].Fresh(s.TimingNotices(n.collecting)) {
+		values := unitValues(ctx, s.Of)
+		if n.oneLine != nil {
+			values = func(unit uint64) string { return brief(n.oneLine.Command(unit)) }
+			notice.Hint = strings.Replace(notice.Hint, "in job.yaml", "in the job.yaml that --save writes", 1)
+		}
+		lines = append(lines, timingText(s, notice, values))
 	}
 	return lines
 }

@@ -54,12 +54,18 @@ func (a *app) status(ctx context.Context, args []string) error {
 		if len(args) == 1 {
 			return a.showOneStatus(ctx, all[0])
 		}
+		for _, s := range all {
+			if !s.Of.IsRetry() && !s.Over() { // An original's notices cover its retries.
+				a.noteTiming(s, nil)
+			}
+		}
 		return a.show(statusData(all))
 	})
 }
 
 func (a *app) showOneStatus(ctx context.Context, s job.Status) error {
 	a.note(s)
+	a.noteTiming(s, unitValues(ctx, s.Of))
 	if s.Accepted > 0 {
 		a.warnOfSampledOmission(ctx, s.Of)
 	}

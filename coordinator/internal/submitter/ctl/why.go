@@ -9,6 +9,7 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
+	"idlegrid/coordinator/internal/timing"
 	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs"
 )
@@ -38,6 +39,7 @@ type whyView struct {
 	Offline why.Offline  `json:"offline,omitzero"` // only while the job waits
 
 	Undecided gridclient.Undecided `json:"undecided,omitzero"`
+	RunTimes  timing.Report        `json:"run_times,omitzero"`
 	// CommandMissing is set if every machine that could run the job lacks its command.
 	CommandMissing bool `json:"command_missing,omitempty"`
 	// OfflineKeepers are the absent PCs that keep reports of finished units. Only operators see them.
@@ -51,8 +53,9 @@ func (a *app) why(ctx context.Context, names []string) error {
 
 func (a *app) explain(ctx context.Context, g *gridclient.Client, status job.Status) error {
 	s := status.Status
-	v := &whyView{ID: s.ID, State: s.State, Reasons: []why.Reason{}}
+	v := &whyView{ID: s.ID, State: s.State, Reasons: []why.Reason{}, RunTimes: status.RunTimes()}
 	d := data{value: v}
+	a.noteTiming(status, unitValues(ctx, status.Of))
 	switch s.State {
 	case gridclient.StateHeld:
 		a.say("%s", waitReason(s))

@@ -78,8 +78,17 @@ type Status struct {
 	// Confirmed is set if enough stewards of every shard agree that nothing is open; see standing.
 	Confirmed bool `json:"-"`
 
-	perhaps bool // nothing is open: by one steward of each shard
-	told    bool // some steward knows what ended the job
+	perhaps bool                // nothing is open: by one steward of each shard
+	told    bool                // some steward knows what ended the job
+	times   *[]*gridv1.RunTimes // a pointer keeps Status comparable
+}
+
+// ShardTimes returns the run times of the shards that have any, unless the job has ended.
+func (s *Status) ShardTimes() []*gridv1.RunTimes {
+	if s.times == nil || s.Ended() {
+		return nil
+	}
+	return *s.times
 }
 
 // Done returns how many units will not run any more.
@@ -193,6 +202,9 @@ func (s *Status) add(shards []standing) {
 		s.Keepers = int(r.GetStewards())
 		for _, hour := range r.GetAccount() {
 			s.FailedRuns += hour.GetSpend().GetFailedRuns()
+		}
+		if times := r.GetRunTimes(); times != nil {
+			s.times = new(append(s.ShardTimes(), times))
 		}
 		if open == 0 {
 			continue // who holds leases has not been told yet
@@ -319,6 +331,7 @@ func unite(replies []*gridv1.SummaryReply) standing {
 	reply.Lent, reply.Lessees = lender.GetLent(), lender.GetLessees() // the first one lends
 	reply.Held, reply.FailureLimitReached = lender.GetHeld(), lender.GetFailureLimitReached()
 	reply.AwaitsOtherAgents, reply.FailureSample = lender.GetAwaitsOtherAgents(), lender.GetFailureSample()
+	reply.RunTimes = lender.GetRunTimes()
 	return standing{reply: reply, agreed: closed >= min(2, len(replies)), perhaps: closed > 0}
 }
 
@@ -372,7 +385,7 @@ func (g *Client) Settle(ctx context.Context, job records.Job, s *Status) {
 // Same reports whether two states show the same.
 func (s *Status) Same(o Status) bool {
 	o.Confirmed, o.perhaps, o.told, o.Spent, o.Lessees = s.Confirmed, s.perhaps, s.told, s.Spent, s.Lessees
-	o.FailedRuns, o.Undecided = s.FailedRuns, s.Undecided
+	o.FailedRuns, o.Undecided, o.times = s.FailedRuns, s.Undecided, s.times
 	return *s == o
 }
 

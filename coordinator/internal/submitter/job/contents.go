@@ -16,8 +16,8 @@ import (
 
 // Parameters returns the file or parameter values of the units. It fetches them once.
 func (j *Job) Parameters(ctx context.Context) (results.Parameters, error) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
+	j.fetching <- struct{}{}
+	defer func() { <-j.fetching }()
 	switch {
 	case j.parameters != nil:
 	case j.reuse != nil:

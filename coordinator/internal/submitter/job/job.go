@@ -11,7 +11,6 @@ package job
 import (
 	"context"
 	"slices"
-	"sync"
 
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/submitter/gridclient"
@@ -43,8 +42,12 @@ type Job struct {
 	reuse    *reuse.Job // nil unless the job reuses results and was submitted from this cache
 	reuseErr error      // why reuse could not be loaded
 
-	mu         sync.Mutex // guards parameters
+	fetching   chan struct{} // guards parameters; waiting for a mutex during the fetch would stop simulated time
 	parameters results.Parameters
+}
+
+func newJob(client *gridclient.Client, run records.Job, o Options) *Job {
+	return &Job{client: client, options: o, original: run, selected: run, fetching: make(chan struct{}, 1)}
 }
 
 // Open finds a job by a prefix of its ID, or by its name, which means the newest job of that name.
@@ -70,7 +73,7 @@ func Of(client *gridclient.Client, run records.Job, o Options) *Job {
 	if o.Notify == nil {
 		o.Notify = func(string) {}
 	}
-	j := &Job{client: client, options: o, original: run, selected: run}
+	j := newJob(client, run, o)
 	if r := run.Manifest.Rerun; r != nil {
 		if original, err := client.Store.Job(r.Of); err == nil && IsRetryOf(run, original) {
 			j.original = original

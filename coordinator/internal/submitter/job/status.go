@@ -7,6 +7,7 @@ import (
 
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/timing"
 	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs/ledger"
 )
@@ -21,7 +22,8 @@ type Status struct {
 // Document is a Status in JSON. Its own fields count one manifest, as they always have, and Total counts the whole job.
 type Document struct {
 	gridclient.Status
-	Total Total `json:"total"`
+	Total    Total         `json:"total"`
+	RunTimes timing.Report `json:"run_times,omitzero"` // of the whole job
 }
 
 // Total counts the units of a job with its retries and reused results.
@@ -39,7 +41,7 @@ type Total struct {
 
 // Document returns the status for JSON.
 func (s *Status) Document() Document {
-	return Document{Status: s.Runs.Statuses[0], Total: Total{
+	return Document{Status: s.Runs.Statuses[0], RunTimes: s.RunTimes(), Total: Total{
 		State: s.State, Units: s.Units, Open: s.Open, Accepted: s.Accepted, Failed: s.Failed, Conflict: s.Conflict,
 		Reused: s.Of.selectedReused(), Retries: len(s.Runs.Runs) - 1, Partial: s.Of.Partial(),
 	}}

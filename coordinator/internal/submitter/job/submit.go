@@ -163,7 +163,8 @@ func (s *submission) open(id jobs.JobID) error {
 	if err != nil {
 		return err
 	}
-	s.Job = &Job{client: s.client, options: Options{Notify: s.options.Notify}, original: run, selected: run, reuse: s.Selection}
+	s.Job = newJob(s.client, run, Options{Notify: s.options.Notify})
+	s.Job.reuse = s.Selection
 	if s.Selection == nil {
 		if p, err := plan.OpenCompact(s.Build.Manifest, s.Build.ViewBlob); err == nil { // Otherwise Parameters fetches it.
 			s.Job.parameters = p

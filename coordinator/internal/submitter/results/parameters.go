@@ -7,7 +7,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 
+	"idlegrid/agent/program"
 	"idlegrid/jobs"
 )
 
@@ -26,6 +28,21 @@ func (NoParameters) Columns() []string { return nil }
 
 // Values implements Parameters.
 func (NoParameters) Values(uint64) []string { return nil }
+
+// DescribeParameters returns a unit's parameters as one short line, such as "rate=0.5, city=Bern".
+func DescribeParameters(p Parameters, unit uint64) string {
+	const maxBytes = 200
+	var pairs []string
+	values := p.Values(unit)
+	for i, name := range p.Columns() {
+		pairs = append(pairs, name+"="+values[i])
+	}
+	text := strings.Join(pairs, ", ")
+	if start := program.Brief(text, maxBytes); start != text {
+		return start + "…"
+	}
+	return text
+}
 
 // SetParameters makes units.json and each new meta.json show the units' parameters. Call it before Put and Save.
 func (f *Folder) SetParameters(p Parameters) { f.parameters = p }

@@ -11,6 +11,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/jobfile"
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/timing"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 )
@@ -80,7 +81,14 @@ func (j *gridJob) describe() (results.Job, string) { return j.job.Label(), j.sta
 
 func (j *gridJob) follow(ctx context.Context, folder *results.Folder, h *handle) (string, error) {
 	waiting := &waitReporter{send: h.sendWaiting}
-	result, err := collect.Run(ctx, j.job, h.sink(folder), collect.Options{Until: collect.Delivered, Notify: h.notify, OnStatus: waiting.update})
+	var shown timing.Filter
+	onStatus := func(ctx context.Context, s job.Status) {
+		waiting.update(ctx, s)
+		for _, n := range shown.Fresh(s.TimingNotices(true)) {
+			h.sendTiming(n)
+		}
+	}
+	result, err := collect.Run(ctx, j.job, h.sink(folder), collect.Options{Until: collect.Delivered, Notify: h.notify, OnStatus: onStatus})
 	if err != nil || result.Undelivered == nil {
 		return result.State, err
 	}

@@ -466,3 +466,21 @@ func TestConfidentialJob(t *testing.T) {
 		expectEnded(g, job, false, true)
 	})
 }
+
+func TestRunawayNotice(t *testing.T) {
+	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+		g.Work(func(u gridtest.Unit) gridtest.Result {
+			return gridtest.Takes(time.Second + time.Duration(u.Number)*time.Hour)(u)
+		})
+		submitted := g.Submit(2, func(m *manifest.Manifest) { m.Timeout = 24 * time.Hour })
+		time.Sleep(16 * time.Minute)
+		s := gridSession(g)
+		s.attach("a", submitted.ID.Short())
+		e := s.next("a", "notice")
+		if e.Kind != "runaway" || fmt.Sprint(e.Named) != "[1]" || e.Message != strings.Replace(e.Template, "{units}", "unit 1", 1) {
+			g.T.Errorf("got %+v", e)
+		}
+		submitted.Cancel()
+		s.finish("a", "cancelled", 1, 0)
+	})
+}

@@ -11,6 +11,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/jobfile"
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/timing"
 	"idlegrid/jobs/ledger"
 )
 
@@ -173,6 +174,10 @@ func (h *handle) notify(message string) {
 
 func (h *handle) sendWaiting(message string) {
 	h.server.out.send(messageEvent{header{"waiting", h.ID}, message})
+}
+
+func (h *handle) sendTiming(n timing.Notice) {
+	h.server.out.send(timingEvent{messageEvent{header{"notice", h.ID}, n.Message(nil)}, n.Kind, n.Text, n.Units, n.Hint})
 }
 
 // sink returns the sink that writes each unit into the folder and reports it.

@@ -13,6 +13,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/coordinator/internal/submitter/unsent"
+	"idlegrid/coordinator/internal/timing"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 )
@@ -168,6 +169,15 @@ type submittedEvent struct {
 type messageEvent struct {
 	header
 	Message string `json:"message"`
+}
+
+// timingEvent is a notice about long or restarted units.
+type timingEvent struct {
+	messageEvent
+	Kind     timing.Kind `json:"kind"`
+	Template string      `json:"template"`
+	Named    []uint64    `json:"named_units,omitempty"`
+	Hint     string      `json:"hint"`
 }
 
 type resultEvent struct {

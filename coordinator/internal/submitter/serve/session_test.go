@@ -57,6 +57,9 @@ type event struct {
 	Observation                    string
 	Observed, Unsettled, Mentioned []unsent.Missing
 
+	Template string
+	Named    []uint64 `json:"named_units"`
+
 	at time.Time
 }
 

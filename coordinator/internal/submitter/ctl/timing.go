@@ -1,0 +1,42 @@
+package ctl
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/job"
+	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/timing"
+)
+
+// valuesTimeout limits how long a notice waits for the job's parameters.
+const valuesTimeout = 10 * time.Second
+
+// noteTiming prints the notices about a job's long and restarted units. values may be nil.
+func (a *app) noteTiming(s job.Status, values func(unit uint64) string) {
+	for _, n := range s.TimingNotices(false) {
+		a.say("%s", timingText(s, n, values))
+	}
+}
+
+func timingText(s job.Status, n timing.Notice, values func(unit uint64) string) string {
+	return clean(fmt.Sprintf("job %s (%s): %s\nhint: %s", s.Job.Short(), s.Name, n.Message(values), n.Hint))
+}
+
+// unitValues returns a function that describes a unit's parameters, and fetches them when it is first called.
+func unitValues(ctx context.Context, j *job.Job) func(unit uint64) string {
+	var parameters results.Parameters
+	return func(unit uint64) string {
+		if parameters == nil {
+			ctx, cancel := context.WithTimeout(gridclient.WithoutWaking(ctx), valuesTimeout)
+			defer cancel()
+			var err error
+			if parameters, err = j.Parameters(ctx); err != nil { // They are confidential or offline. The number still names the unit.
+				parameters = results.NoParameters{}
+			}
+		}
+		return results.DescribeParameters(parameters, unit)
+	}
+}
