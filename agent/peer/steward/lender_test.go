@@ -35,13 +35,15 @@ type table struct {
 	counter uint64
 	others  int
 
-	unitTime time.Duration // in reports
+	unitTime time.Duration    // in reports
+	failure  jobs.FailureKind // likewise
 }
 
 func newTable(t tester, units uint64, bundle uint32) *table {
 	m := &manifest.Manifest{Units: units, Bundle: bundle, Quorum: 1, Retries: 2, Expires: epoch.Add(24 * time.Hour)}
 	return &table{
 		t: t, m: m, led: ledger.New(ledger.TermsOf(jobs.JobID{1}, m, 0)), l: newLender(m, 0, epoch, DefaultTTL), now: epoch, others: 5,
+		failure: jobs.FailureTrap,
 	}
 }
 
@@ -134,7 +136,7 @@ func (b *table) reportAttempt(who int, bundle uint64, attempt uint32, failed boo
 	for _, u := range units {
 		r := record.UnitReport{Unit: u, Outcome: jobs.DigestOf([]byte("outcome")), Times: jobs.Times{Wall: b.unitTime}}
 		if failed {
-			r.Failure = jobs.Failure{Kind: jobs.FailureTrap}
+			r.Failure = jobs.Failure{Kind: b.failure}
 		}
 		br.Units = append(br.Units, r)
 	}

@@ -13,6 +13,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/storetest"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
 )
 
@@ -90,5 +91,16 @@ func TestLogsOfRunsThatAreGone(t *testing.T) {
 	err := (&app{stdout: &stdout, stderr: &stderr}).printTries(t.Context(), c.Client, loggedUnit{Place: job.Place{Run: &run}}, tries, logsOptions{})
 	if err == nil || stdout.String() != "first\nthird\n" || strings.Count(stderr.String(), "output is unavailable") != 1 {
 		t.Errorf("%v, printed %q, said %q", err, &stdout, &stderr)
+	}
+}
+
+func TestRaisedMemoryExceedsTheGrownLimit(t *testing.T) {
+	last := &manifest.Manifest{Runtime: manifest.RuntimeNative, Memory: 1 << 30, MemoryCeiling: 10000 << 20}
+	for had, want := range map[string]uint64{"1024": 2048, "3950": 7900, "7900": 10000, "10000": 0} {
+		rows := results.NewRows(1)
+		rows.Set(results.Row{Status: ledger.Failed, Reason: "memory: used more than its " + had + " MiB of memory"})
+		if got, ok := raisedMemory(last, rows); ok != (want > 0) || ok && got != want<<20 {
+			t.Errorf("after %s MiB: got %d MiB, %v; expected %d", had, got>>20, ok, want)
+		}
 	}
 }

@@ -114,7 +114,7 @@ func TestOneListOfUnitsFromRunsAndTheCache(t *testing.T) {
 	j := Of(c.Client.Client, c.original, Options{})
 	c.expect(j, "a", "b", "c", "failed trap: bad", "open")
 
-	retry := c.AddJob(rerunTemplate(j.Runs(), retrySuffix, Limits{}).RerunOf(j.ID(), []uint64{1}))
+	retry := c.AddJob(rerunTemplate(j.Runs(), retrySuffix).RerunOf(j.ID(), []uint64{1}))
 	c.expect(j, "a", "b", "c", "open", "open")
 	c.finish(retry, 0, "d")
 	c.finish(c.original, 2, "e")

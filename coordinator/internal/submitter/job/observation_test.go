@@ -60,7 +60,7 @@ func TestObservationsAreReadForTheSampleOfEachRun(t *testing.T) {
 	p.reportEmpty(p.job, units...)
 	p.expectObservations(a, "", "", "", a, "", observed("last"))
 
-	retry := p.AddJob(rerunTemplate([]records.Job{p.job}, retrySuffix, Limits{}).RerunOf(p.job.ID, []uint64{2, 5}))
+	retry := p.AddJob(rerunTemplate([]records.Job{p.job}, retrySuffix).RerunOf(p.job.ID, []uint64{2, 5}))
 	p.reportEmpty(retry, record.UnitReport{Unit: 0}, record.UnitReport{Unit: 1, Observation: b})
 	p.expectObservations(a, "", "", "", a, b, observed("last"))
 }

@@ -22,7 +22,7 @@ func TestManyFailedUnitsAreSplit(t *testing.T) {
 	for n := range uint64(30_000) {
 		failed = append(failed, 3*n)
 	}
-	template := rerunTemplate([]records.Job{job}, retrySuffix, Limits{})
+	template := rerunTemplate([]records.Job{job}, retrySuffix)
 	payloads, err := encodeReruns(failed, func(units []uint64) *manifest.Manifest { return template.RerunOf(job.ID, units) })
 	if err != nil {
 		t.Fatal(err)
@@ -39,5 +39,16 @@ func TestManyFailedUnitsAreSplit(t *testing.T) {
 	}
 	if !slices.Equal(retried, failed) {
 		t.Errorf("%d jobs retry %d of %d units", len(payloads), len(retried), len(failed))
+	}
+}
+
+func TestRetryFixesOnlyTheStatedLimit(t *testing.T) {
+	last := manifest.Manifest{Runtime: manifest.RuntimeNative, Memory: 1 << 30, MemoryCeiling: 8 << 30, Timeout: time.Hour, TimeoutIsDefault: true}
+	for _, limits := range []Limits{{}, {Memory: 2 << 30}, {Timeout: time.Minute}} {
+		retry := manifest.Manifest{Runtime: manifest.RuntimeNative}
+		limits.apply(&retry, &last)
+		if retry.MemoryGrows() != (limits.Memory == 0) || retry.TimeoutIsDefault != (limits.Timeout == 0) {
+			t.Errorf("%+v: got %+v", limits, retry)
+		}
 	}
 }
