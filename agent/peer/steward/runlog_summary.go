@@ -30,9 +30,10 @@ func (l *lender) runTimes(led *ledger.Ledger, now time.Time) *gridv1.RunTimes {
 		if most := times.GetMostRestarted(); u.outranks(most, u.restarts, most.GetRestarts()) {
 			times.MostRestarted = u.unitTime(u.longest)
 		}
-		run, longest := u.furthest(), times.GetLongest()
-		if run != nil && l.leases.isLeased(bundle) && u.outranks(longest, wholeMinutes(run.elapsed), longest.GetMinutes()) {
-			times.Longest = u.unitTime(run.elapsed)
+		for _, g := range l.leases.grants[bundle] {
+			if run, longest := u.runOf(g.agent), times.GetLongest(); run != nil && u.outranks(longest, wholeMinutes(run.elapsed), longest.GetMinutes()) {
+				times.Longest = u.unitTime(run.elapsed)
+			}
 		}
 	}
 	slices.SortFunc(runaways, func(a, b *timedUnit) int { return cmp.Compare(a.unit, b.unit) })

@@ -139,7 +139,11 @@ func TestCopyIsNotARestart(t *testing.T) {
 	if lend, _ := b.send(Ask{Agent: agent(2), Slots: 1, CopySlots: 1, UnitTime: 2 * time.Minute}); len(lend) != 1 {
 		t.Fatalf("got %v, expected a copy", lend)
 	}
+	b.runFor(2, 2*time.Minute, 0)
 	b.expectRestarts(0, 0)
+	if got := b.l.runTimes(b.led, b.now).GetLongest(); got.GetMinutes() != 2 {
+		t.Errorf("got %v, expected the 2 minutes of the copy, because the original's lease has expired", got)
+	}
 }
 
 func TestRestartFromACheckpoint(t *testing.T) {
