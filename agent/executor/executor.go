@@ -79,6 +79,9 @@ type Program struct {
 	Outputs []string
 	// RequiredOutputs select result files too. A unit fails unless each of them matches a file.
 	RequiredOutputs []string
+	// RestartFiles are the files, folders and globs from which a native program resumes by itself. With them, a checkpoint is a
+	// copy of the running unit's files and output, and exit code 85 has no special meaning.
+	RestartFiles []string
 	// Folders exist in the working directory of a native unit, even if no input is in them.
 	Folders []string
 	// Packages are the environment of a native program, in link order, with wheels last.
@@ -182,7 +185,7 @@ func (p *Program) same(q *Program) bool {
 	return p.Path == q.Path && p.Digest == q.Digest && p.Memory == q.Memory && p.Stdin == q.Stdin && p.StdinDigest == q.StdinDigest &&
 		p.Limits == q.Limits && slices.Equal(p.Inputs, q.Inputs) && p.Runtime == q.Runtime && p.Cores == q.Cores &&
 		p.Command == q.Command && slices.Equal(p.Outputs, q.Outputs) && slices.Equal(p.Packages, q.Packages) &&
-		slices.Equal(p.RequiredOutputs, q.RequiredOutputs) && slices.Equal(p.Folders, q.Folders)
+		slices.Equal(p.RequiredOutputs, q.RequiredOutputs) && slices.Equal(p.Folders, q.Folders) && slices.Equal(p.RestartFiles, q.RestartFiles)
 }
 
 // Unit is one run of a program.

@@ -9,6 +9,7 @@ import (
 
 	"idlegrid/agent/executor/internal/child"
 	"idlegrid/agent/executor/internal/wire"
+	"idlegrid/jobs"
 	"idlegrid/jobs/record"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -32,6 +33,8 @@ type receiver struct {
 	stderrHead []byte
 	stderrTail wire.Tail // beyond the limit
 	flood      int       // cost of receiving that, since the last pause
+
+	restartProblem string
 }
 
 type receivedFile struct {
@@ -51,6 +54,9 @@ func (r *receiver) take(reply *gridv1.ExecutorReply) error {
 	case *gridv1.ExecutorReply_Restarted:
 		r.spool.discard()
 		r.stdout, r.files, r.stderrHead, r.stderrTail = section{}, nil, nil, wire.Tail{}
+		return nil
+	case *gridv1.ExecutorReply_RestartProblem:
+		r.restartProblem = m.RestartProblem
 		return nil
 	case *gridv1.ExecutorReply_File:
 		return r.file(m.File)
@@ -103,6 +109,14 @@ func (r *receiver) appendNotice(format func(string) string, message string) {
 	}
 	r.show([]byte(line), true)
 	r.takeStderr([]byte(line))
+}
+
+// appendRestartNotices reports a resumption from restart files, and why they give no checkpoint.
+func (r *receiver) appendRestartNotices(prog *Program, u *Unit) {
+	if len(prog.RestartFiles) > 0 && u.Resume != nil {
+		r.appendNotice(jobs.RestartLine, "resumed after an interruption; parts of its earlier output, such as lines of a log, may be repeated or missing")
+	}
+	r.appendNotice(jobs.RestartLine, r.restartProblem)
 }
 
 // progressPause is how often Unit.Progress is called at most. A child keeps a longer pause.

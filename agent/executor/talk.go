@@ -143,6 +143,7 @@ func (p *process) run(ctx context.Context, u *Unit, request *gridv1.ExecutorRun,
 	r.exitCode = done.GetExitCode()
 	failure := verdict(done, u.Succeeded)
 	if !failure.Failed() { // A failed unit is not expected to have its files.
+		r.appendRestartNotices(p.program, u)
 		r.appendNotice(jobs.EffectsLine, done.GetEffects())
 		r.appendNotice(jobs.OmissionLine, done.GetOmission())
 		if missing := done.GetMissingOutput(); missing != "" {
@@ -234,6 +235,7 @@ func (p *process) lost(ctx context.Context, u *Unit, r *receiver, by lostBy) (Re
 		}
 		result.Failure = jobs.Failure{Kind: jobs.FailureCrash, Text: child.Text(text)}
 	}
+	r.appendRestartNotices(p.program, u)
 	return r.complete(result)
 }
 

@@ -84,7 +84,7 @@ func LoadFor(ctx context.Context, environments Environments, p *plan.Plan, fetch
 	m := p.Manifest
 	j := &Job{Plan: p, fetch: fetch, environments: environments, Program: &executor.Program{
 		Digest: m.Program.Digest, Memory: m.Memory, Cores: int(m.Cores), Outputs: m.Outputs, StdinDigest: m.Stdin.Digest,
-		RequiredOutputs: m.RequiredOutputs, Folders: m.Folders,
+		RequiredOutputs: m.RequiredOutputs, Folders: m.Folders, RestartFiles: m.RestartFiles,
 	}}
 	var err error
 	if m.IsNative() {

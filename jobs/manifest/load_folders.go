@@ -62,7 +62,7 @@ func (l *loader) folders(f yamlfile.Field) {
 	if !l.runsNative() {
 		return
 	}
-	text := strings.Join(slices.Concat(j.Args, j.Outputs, j.RequiredOutputs, j.RestartFiles, []string{l.scriptText}), "\n")
+	text := strings.Join(slices.Concat(j.Args, j.Outputs, j.RequiredOutputs, []string{l.scriptText}), "\n")
 	isMentioned := func(name string) bool { return strings.Contains(text, path.Base(name)) }
 	creations := strings.Join(createsFolder.FindAllString(stringOrComment.ReplaceAllString(text, "$1"), -1), "\n")
 	isCreated := func(name string) bool { return endsPathIn(creations, path.Base(name)) } // mkdir would fail on it.

@@ -55,7 +55,7 @@ func TestP3GoesOnElsewhere(t *testing.T) {
 }
 
 // saved returns who made a checkpoint of a job of which another agent was told: it outlives its author.
-func (s *scribe) saved(job jobs.JobID) (author jobs.AgentID, known bool) {
+func (s *scribe) saved(job jobs.JobID, except ...jobs.AgentID) (author jobs.AgentID, known bool) {
 	s.g.t.Helper()
 	dialer := s.dialer()
 	defer dialer.Close()
@@ -74,7 +74,7 @@ func (s *scribe) saved(job jobs.JobID) (author jobs.AgentID, known bool) {
 			if err != nil {
 				s.g.t.Fatal(err)
 			}
-			if n.Author != id {
+			if n.Author != id && !slices.Contains(except, n.Author) {
 				return n.Author, true
 			}
 		}

@@ -766,6 +766,7 @@ type ExecutorReply struct {
 	//	*ExecutorReply_Progress
 	//	*ExecutorReply_Checkpoint
 	//	*ExecutorReply_Restarted
+	//	*ExecutorReply_RestartProblem
 	Reply         isExecutorReply_Reply `protobuf_oneof:"reply"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -880,6 +881,15 @@ func (x *ExecutorReply) GetRestarted() bool {
 	return false
 }
 
+func (x *ExecutorReply) GetRestartProblem() string {
+	if x != nil {
+		if x, ok := x.Reply.(*ExecutorReply_RestartProblem); ok {
+			return x.RestartProblem
+		}
+	}
+	return ""
+}
+
 type isExecutorReply_Reply interface {
 	isExecutorReply_Reply()
 }
@@ -922,6 +932,11 @@ type ExecutorReply_Restarted struct {
 	Restarted bool `protobuf:"varint,8,opt,name=restarted,proto3,oneof"`
 }
 
+type ExecutorReply_RestartProblem struct {
+	// Why the unit's restart files give no checkpoint. It replaces the previous such reply; empty: there is no obstacle.
+	RestartProblem string `protobuf:"bytes,9,opt,name=restart_problem,json=restartProblem,proto3,oneof"`
+}
+
 func (*ExecutorReply_Loaded) isExecutorReply_Reply() {}
 
 func (*ExecutorReply_Stdout) isExecutorReply_Reply() {}
@@ -937,6 +952,8 @@ func (*ExecutorReply_Progress) isExecutorReply_Reply() {}
 func (*ExecutorReply_Checkpoint) isExecutorReply_Reply() {}
 
 func (*ExecutorReply_Restarted) isExecutorReply_Reply() {}
+
+func (*ExecutorReply_RestartProblem) isExecutorReply_Reply() {}
 
 type ExecutorLoaded struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1605,7 +1622,7 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\x06digest\x18\x03 \x01(\fR\x06digest\"@\n" +
 	"\fExecutorSave\x12\x14\n" +
 	"\x05whole\x18\x01 \x01(\bR\x05whole\x12\x1a\n" +
-	"\bperiodic\x18\x02 \x01(\bR\bperiodic\"\xd1\x02\n" +
+	"\bperiodic\x18\x02 \x01(\bR\bperiodic\"\xfc\x02\n" +
 	"\rExecutorReply\x121\n" +
 	"\x06loaded\x18\x01 \x01(\v2\x17.grid.v1.ExecutorLoadedH\x00R\x06loaded\x12\x18\n" +
 	"\x06stdout\x18\x02 \x01(\fH\x00R\x06stdout\x12\x18\n" +
@@ -1616,7 +1633,8 @@ const file_grid_v1_executor_proto_rawDesc = "" +
 	"\n" +
 	"checkpoint\x18\a \x01(\v2\x1b.grid.v1.ExecutorCheckpointH\x00R\n" +
 	"checkpoint\x12\x1e\n" +
-	"\trestarted\x18\b \x01(\bH\x00R\trestartedB\a\n" +
+	"\trestarted\x18\b \x01(\bH\x00R\trestarted\x12)\n" +
+	"\x0frestart_problem\x18\t \x01(\tH\x00R\x0erestartProblemB\a\n" +
 	"\x05reply\"\xac\x01\n" +
 	"\x0eExecutorLoaded\x12*\n" +
 	"\afailure\x18\x01 \x01(\v2\x10.grid.v1.FailureR\afailure\x12\x15\n" +
@@ -1755,6 +1773,7 @@ func file_grid_v1_executor_proto_init() {
 		(*ExecutorReply_Progress)(nil),
 		(*ExecutorReply_Checkpoint)(nil),
 		(*ExecutorReply_Restarted)(nil),
+		(*ExecutorReply_RestartProblem)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -162,3 +162,15 @@ func (t *jobTree) Leave() error {
 	t.seat = nil
 	return err
 }
+
+// Suspend suspends all processes of the job, independently of a Tree that contains them. Call resume even after an error.
+func (j *Job) Suspend() (resume func() error, err error) {
+	const maxRounds = 100
+	t := &jobTree{seat: &Seat{job: j}, suspended: map[uintptr]windows.Handle{}}
+	for range maxRounds {
+		if all, err := t.Frozen(); all || err != nil {
+			return t.Thaw, err
+		}
+	}
+	return t.Thaw, errors.New("the program starts processes faster than they can be suspended")
+}

@@ -8,8 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/bmatcuk/doublestar/v4"
-
+	"idlegrid/jobs/manifest"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -32,14 +31,9 @@ func New(load *gridv1.ExecutorLoad) *Selection {
 	return &Selection{outputs: load.GetOutputs(), required: load.GetRequiredOutputs(), matched: map[string]bool{}}
 }
 
-// matches reports whether an entry names a file. An entry that is no glob may also name one of the file's folders.
-func matches(entry, name string) bool {
-	return doublestar.MatchUnvalidated(entry, name) || entry == "." || name == entry || strings.HasPrefix(name, entry+"/")
-}
-
 // Selects reports whether a new file would be a result.
 func (s *Selection) Selects(name string) bool {
-	matchesName := func(entry string) bool { return matches(entry, name) }
+	matchesName := func(entry string) bool { return manifest.EntryMatches(entry, name) }
 	return len(s.outputs) == 0 || slices.ContainsFunc(s.outputs, matchesName) || slices.ContainsFunc(s.required, matchesName)
 }
 
@@ -63,7 +57,7 @@ func (s *Selection) Add(name string) bool {
 // AddUnchanged records a file that the submitter has already, because it equals an input.
 func (s *Selection) AddUnchanged(name string) {
 	for _, entry := range slices.Concat(s.outputs, s.required) {
-		s.matched[entry] = s.matched[entry] || matches(entry, name)
+		s.matched[entry] = s.matched[entry] || manifest.EntryMatches(entry, name)
 	}
 }
 

@@ -16,6 +16,13 @@ import (
 )
 
 // A checkpoint is a digest that identifies the unit and the platform, followed by a tar archive of the checkpoint folder.
+// With restart files, the archive holds an inventory instead.
+
+// archiveEntry is a file, folder or link for an archive. open is only called for a file that is not empty.
+type archiveEntry struct {
+	header *tar.Header
+	open   func() (io.ReadCloser, error)
+}
 
 // archiveBudget counts the entries of a checkpoint against the limits for result files.
 type archiveBudget struct {
@@ -36,48 +43,66 @@ var emptyContent = jobs.DigestOf(nil)
 
 // writeArchive writes a checkpoint of dir. It returns a digest of the names and contents, which ignores the files' times.
 func writeArchive(to io.Writer, dir string, unit jobs.Digest, limits *gridv1.ExecutorLimits) (content jobs.Digest, err error) {
-	if _, err := to.Write(unit[:]); err != nil {
-		return content, err
-	}
-	archive, sum, budget := tar.NewWriter(to), sha256.New(), archiveBudget{limits: limits}
+	var entries []archiveEntry
+	sum, budget := sha256.New(), archiveBudget{limits: limits}
 	err = filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
 		if err != nil || path == dir {
 			return err
 		}
-		h, err := headerOf(path, filepath.ToSlash(path[len(dir)+1:]), e)
+		info, err := e.Info()
 		if err != nil {
 			return err
 		}
-		if err := budget.take(h); err != nil {
+		h, err := headerOf(filepath.ToSlash(path[len(dir)+1:]), info, func() (string, error) { return os.Readlink(path) })
+		if err != nil {
 			return err
 		}
 		fmt.Fprintf(sum, "%c %q %q %d\n", h.Typeflag, h.Name, h.Linkname, h.Size)
-		if err := archive.WriteHeader(h); err != nil || h.Typeflag != tar.TypeReg {
-			return err
-		}
-		return appendFile(io.MultiWriter(archive, sum), path)
+		entries = append(entries, archiveEntry{h, func() (io.ReadCloser, error) { return os.Open(path) }})
+		return budget.take(h)
 	})
-	if err != nil {
-		return content, err
+	if err == nil {
+		err = writeEntries(to, unit, entries, sum)
 	}
-	return jobs.Digest(sum.Sum(nil)), archive.Close()
+	return jobs.Digest(sum.Sum(nil)), err
 }
 
-func headerOf(path, name string, e fs.DirEntry) (*tar.Header, error) {
-	info, err := e.Info()
-	if err != nil {
-		return nil, err
+// writeEntries writes a checkpoint. It also writes the files' contents to sum.
+func writeEntries(to io.Writer, unit jobs.Digest, entries []archiveEntry, sum io.Writer) error {
+	if _, err := to.Write(unit[:]); err != nil {
+		return err
 	}
+	archive := tar.NewWriter(to)
+	for _, e := range entries {
+		if err := archive.WriteHeader(e.header); err != nil {
+			return err
+		}
+		if e.header.Size == 0 {
+			continue
+		}
+		f, err := e.open()
+		if err != nil {
+			return err
+		}
+		_, err = io.Copy(io.MultiWriter(archive, sum), f)
+		if err := errors.Join(err, f.Close()); err != nil {
+			return err
+		}
+	}
+	return archive.Close()
+}
+
+func headerOf(name string, info fs.FileInfo, readLink func() (string, error)) (_ *tar.Header, err error) {
 	// PAX keeps fractions of seconds, for programs that resume from their newest file.
 	h := &tar.Header{Name: name, Mode: int64(info.Mode().Perm()), ModTime: info.ModTime(), Format: tar.FormatPAX}
-	switch e.Type() {
+	switch info.Mode().Type() {
 	case 0:
 		h.Typeflag, h.Size = tar.TypeReg, info.Size()
 	case fs.ModeDir:
 		h.Typeflag = tar.TypeDir
 	case fs.ModeSymlink:
 		h.Typeflag = tar.TypeSymlink
-		h.Linkname, err = os.Readlink(path)
+		h.Linkname, err = readLink()
 	default:
 		err = fmt.Errorf("%s is not a file, folder or symbolic link", name)
 	}
@@ -86,6 +111,16 @@ func headerOf(path, name string, e fs.DirEntry) (*tar.Header, error) {
 
 // readArchive unpacks a checkpoint into the empty folder dir. The checkpoint is untrusted: another machine wrote it.
 func readArchive(from io.Reader, dir string, unit jobs.Digest, limits *gridv1.ExecutorLimits) error {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	return readEntries(from, unit, limits, func(h *tar.Header, content io.Reader) error { return unpackEntry(root, h, content) })
+}
+
+// readEntries passes the entries of a unit's checkpoint to use, as long as they are within the limits.
+func readEntries(from io.Reader, unit jobs.Digest, limits *gridv1.ExecutorLimits, use func(*tar.Header, io.Reader) error) error {
 	var owner jobs.Digest
 	if _, err := io.ReadFull(from, owner[:]); err != nil {
 		return err
@@ -93,11 +128,6 @@ func readArchive(from io.Reader, dir string, unit jobs.Digest, limits *gridv1.Ex
 	if owner != unit {
 		return errors.New("the checkpoint belongs to another unit or platform")
 	}
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return err
-	}
-	defer root.Close()
 	archive, budget := tar.NewReader(bufio.NewReader(from)), archiveBudget{limits: limits}
 	for {
 		h, err := archive.Next()
@@ -109,7 +139,7 @@ func readArchive(from io.Reader, dir string, unit jobs.Digest, limits *gridv1.Ex
 		if err := budget.take(h); err != nil {
 			return err
 		}
-		if err := unpackEntry(root, h, archive); err != nil {
+		if err := use(h, archive); err != nil {
 			return err
 		}
 	}

@@ -17,23 +17,32 @@ import (
 
 // identity returns the digest that ties a checkpoint to this unit and platform.
 func (u *unit) identity() jobs.Digest {
-	return jobs.DigestOf(fmt.Appendf(nil, "native checkpoint 1 %s/%s %x %x %q",
-		runtime.GOOS, runtime.GOARCH, u.load.GetDigest(), u.request.GetSeed(), u.request.GetArgs()))
+	format := "native checkpoint 1"
+	if u.restart != nil {
+		format = "restart files 1"
+	}
+	return jobs.DigestOf(fmt.Appendf(nil, "%s %s/%s %x %x %q",
+		format, runtime.GOOS, runtime.GOARCH, u.load.GetDigest(), u.request.GetSeed(), u.request.GetArgs()))
+}
+
+// openCheckpoint verifies and opens the checkpoint of a request that has one.
+func (u *unit) openCheckpoint() (*os.File, error) {
+	files := u.request.GetResume()
+	path := filepath.Join(u.paths.staged, files[0].GetSource())
+	if digest, err := digestFile(path); err != nil {
+		return nil, err
+	} else if len(files) > 1 || !bytes.Equal(digest[:], files[0].GetDigest()) {
+		return nil, errors.New("the checkpoint is damaged")
+	}
+	return os.Open(path)
 }
 
 // resume fills the checkpoint folder from the request. An error means that the checkpoint is unusable.
 func (u *unit) resume() error {
-	files := u.request.GetResume()
-	if len(files) == 0 {
+	if len(u.request.GetResume()) == 0 {
 		return nil
 	}
-	path := filepath.Join(u.paths.staged, files[0].GetSource())
-	if digest, err := digestFile(path); err != nil {
-		return err
-	} else if len(files) > 1 || !bytes.Equal(digest[:], files[0].GetDigest()) {
-		return errors.New("the checkpoint is damaged")
-	}
-	f, err := os.Open(path)
+	f, err := u.openCheckpoint()
 	if err != nil {
 		return err
 	}
@@ -47,6 +56,9 @@ func (u *unit) resume() error {
 
 // requestCheckpoint handles the agent's request for a checkpoint.
 func (u *unit) requestCheckpoint(periodic bool) error {
+	if u.restart != nil {
+		return u.restart.answerRequest(periodic)
+	}
 	if u.unsent {
 		return u.sendCheckpoint()
 	}
@@ -88,11 +100,14 @@ func (u *unit) saveCheckpoint() error {
 }
 
 func (u *unit) sendCheckpoint() error {
-	err := readPieces(u.paths.saved, u.buf, func(piece []byte, last bool) error {
+	return errors.Join(u.sendArchive(u.paths.saved), u.forgetCheckpoint())
+}
+
+func (u *unit) sendArchive(path string) error {
+	return readPieces(path, u.buf, func(piece []byte, last bool) error {
 		c := &gridv1.ExecutorCheckpoint{Whole: true, Data: piece, Last: last, CpuUs: micros(u.savedCPU)}
 		return u.out.Send(&gridv1.ExecutorReply{Reply: &gridv1.ExecutorReply_Checkpoint{Checkpoint: c}})
 	})
-	return errors.Join(err, u.forgetCheckpoint())
 }
 
 // forgetCheckpoint deletes the saved checkpoint and withdraws the request for one.

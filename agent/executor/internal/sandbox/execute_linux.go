@@ -122,6 +122,8 @@ func (e *execution) supervise() error {
 		start, timeout, lingers := time.Now(), limits.untilDue()+time.Millisecond, e.pid == 0 // poll rounds down
 		if lingers {
 			timeout = checkInterval
+		} else if e.restart != nil {
+			timeout = min(timeout, e.restart.watcher.UntilDue()+time.Millisecond)
 		}
 		if e.trial != nil {
 			timeout = min(timeout, trialInterval)
@@ -136,7 +138,7 @@ func (e *execution) supervise() error {
 			return err
 		}
 		e.checkTrial()
-		if err := limits.check(); err != nil {
+		if err := errors.Join(limits.check(), e.watchRestartFiles()); err != nil {
 			return err
 		}
 	}
@@ -220,7 +222,7 @@ func (e *execution) exited(status unix.WaitStatus) {
 	e.fail(failure(gridv1.FailureKind_FAILURE_KIND_CRASH, fmt.Sprintf("ended by signal %s (%v)", unix.SignalName(signal), signal)))
 }
 
-var errNotProcessOne = errors.New("refusing to kill the unit's processes: the sandbox is not process 1 of a PID namespace")
+var errNotProcessOne = errors.New("refusing to signal the unit's processes: the sandbox is not process 1 of a PID namespace")
 
 // killAll ends every other process of the sandbox's PID namespace. Outside such a namespace, the signal would reach all of the
 // user's processes, so only process 1 may send it. kill is the system call.
@@ -231,9 +233,20 @@ func (e *execution) killAll(kill func(pid int, signal unix.Signal) error) error 
 	if left, err := e.reap(unix.WNOHANG); err != nil || !left {
 		return err
 	}
-	if err := kill(-1, unix.SIGKILL); err != nil && !errors.Is(err, unix.ESRCH) {
+	if err := signalAll(kill, unix.SIGKILL); err != nil {
 		return fmt.Errorf("kill the unit's processes: %w", err)
 	}
 	_, err := e.reap(0)
 	return err
+}
+
+// signalAll sends a signal to every other process of the sandbox's PID namespace; see killAll.
+func signalAll(kill func(pid int, signal unix.Signal) error, signal unix.Signal) error {
+	if os.Getpid() != 1 {
+		return errNotProcessOne
+	}
+	if err := kill(-1, signal); !errors.Is(err, unix.ESRCH) {
+		return err
+	}
+	return nil
 }

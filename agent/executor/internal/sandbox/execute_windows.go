@@ -156,6 +156,8 @@ func (e *execution) supervise(limits *limiter) (err error) {
 				return e.receiveErr
 			}
 			err = e.handleRequest(request)
+		case <-e.restartFilesDue():
+			err = e.watchRestartFiles()
 		case <-tick:
 			if e.exited {
 				lingered += checkInterval

@@ -137,8 +137,12 @@ func readPieces(path string, buf []byte, use func(piece []byte, last bool) error
 		return err
 	}
 	defer f.Close()
+	return splitPieces(f, buf, use)
+}
+
+func splitPieces(from io.Reader, buf []byte, use func(piece []byte, last bool) error) error {
 	for {
-		n, err := io.ReadFull(f, buf)
+		n, err := io.ReadFull(from, buf)
 		last := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 		if err != nil && !last {
 			return err
@@ -153,15 +157,17 @@ func readPieces(path string, buf []byte, use func(piece []byte, last bool) error
 // a result like any other, and differs by its time.
 func isUntouched(path string, file fs.FileInfo, original string) (bool, error) {
 	info, err := os.Lstat(original)
-	if err != nil || !info.Mode().IsRegular() {
+	if err != nil || !hasMetadataOf(file, info) {
 		return false, nil //nolint:nilerr // there is no such original
-	}
-	if info.Size() != file.Size() || !info.ModTime().Equal(file.ModTime()) || isExecutable(file) && !isExecutable(info) {
-		return false, nil
 	}
 	a, errA := digestFile(path)
 	b, errB := digestFile(original)
 	return a == b, errors.Join(errA, errB)
+}
+
+func hasMetadataOf(file, original fs.FileInfo) bool {
+	return original.Mode().IsRegular() && original.Size() == file.Size() && original.ModTime().Equal(file.ModTime()) &&
+		(!isExecutable(file) || isExecutable(original))
 }
 
 func digestFile(path string) (jobs.Digest, error) {

@@ -33,6 +33,7 @@ type unit struct {
 	unsent       bool          // paths.saved holds a checkpoint that the agent has not asked for yet
 	savedCPU     time.Duration // of this run, at that checkpoint
 	progress     restartProgress
+	restart      *restartRun // nil without restart files, and in a trial run
 }
 
 // ending describes how far a command got. Unlike the output itself, it rarely depends on the time or on random numbers.
@@ -64,15 +65,15 @@ func (u *unit) run() error {
 	if u.spaceAtStart, err = u.availableSpace(); err != nil {
 		return err
 	}
-	if err := u.resume(); err != nil {
-		u.done.Unfit = child.Text(err.Error())
-		return u.workspace.checkpoint.empty()
+	run := u.runToEnd
+	if len(u.load.GetSandbox().GetRestartFiles()) > 0 && !u.isTrial() {
+		run = u.runWithRestartFiles
 	}
-	if err := u.runToEnd(); err != nil {
+	if err := run(); err != nil {
 		return err
 	}
 	u.previousEnding = u.ending()
-	if !u.isTrial() {
+	if !u.isTrial() && u.done.GetUnfit() == "" {
 		if err := u.sendResults(); err != nil {
 			return err
 		}
@@ -87,6 +88,10 @@ func (u *unit) run() error {
 }
 
 func (u *unit) runToEnd() error {
+	if err := u.resume(); err != nil {
+		u.done.Unfit = child.Text(err.Error())
+		return nil
+	}
 	for {
 		if err := u.workspace.mount(); err != nil {
 			return err
@@ -145,6 +150,11 @@ func (u *unit) sendStdout(b []byte) error {
 func (u *unit) sendOutput(reply *gridv1.ExecutorReply) error {
 	if u.isTrial() {
 		return nil
+	}
+	if r := u.restart; r != nil {
+		if err := errors.Join(r.stdout.append(reply.GetStdout()), r.stderr.append(reply.GetStderr())); err != nil {
+			return err
+		}
 	}
 	return u.out.Send(reply)
 }

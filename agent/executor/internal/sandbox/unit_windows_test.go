@@ -44,6 +44,8 @@ func helperMain(action string, args []string) error {
 		if fmt.Printf("%s", text); len(text) < 2 && os.WriteFile(state, append(text, 'x'), 0o600) == nil {
 			os.Exit(85)
 		}
+	case "solve":
+		return solve()
 	case "list":
 		dir, err := os.Open(args[0])
 		if err != nil {

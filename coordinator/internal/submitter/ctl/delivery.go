@@ -123,7 +123,10 @@ func (d *delivery) afterRelease(command string) string {
 // showReview prints what the user should know about the units beyond their status. It reports whether the failures need a change of
 // the job.
 func (d *delivery) showReview() (needsChange bool) {
-	if o := d.Omissions; o.Units > 0 {
+	for _, n := range d.Notices.RestartFiles {
+		d.warnOfRestartFiles(n)
+	}
+	if o := d.Notices.Omissions; o.Units > 0 {
 		d.say("warning: files are missing from the results of %s; unit %d: %s", count(o.Units, "unit"), o.FirstUnit, clean(o.Message))
 		d.hint(omissionHint)
 	} else if !d.options.Temporary && allSame(d.Rows) {

@@ -2,9 +2,11 @@ package ctl
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"idlegrid/coordinator/internal/submitter/job"
+	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 )
 
@@ -17,8 +19,8 @@ const (
 	omissionHint = "a unit returns the regular files that it writes below its working directory; outputs narrows them"
 )
 
-// warnOfSampledOmission warns of files that the units of a job did not return. It checks one unit, and gives up quietly, because
-// the job's status must appear even if no holder answers.
+// warnOfSampledOmission warns of files that the units of a job did not return, and about their restart files. It checks one unit, and
+// gives up quietly, because the job's status must appear even if no holder answers.
 func (a *app) warnOfSampledOmission(ctx context.Context, j *job.Job) {
 	g, run := j.Client(), j.Selected()
 	if !run.Manifest.IsNative() && len(run.Manifest.Outputs) == 0 && !run.Manifest.IsEncrypted() {
@@ -36,6 +38,17 @@ func (a *app) warnOfSampledOmission(ctx context.Context, j *job.Job) {
 			a.say("warning: files are missing from the result of unit %d: %s", j.NumberOf(run, unit), clean(message))
 			a.hint(omissionHint)
 		}
+		for _, message := range jobs.RestartMessagesIn(outcome.Stderr) {
+			a.warnOfRestartFiles(results.Notice{Units: 1, FirstUnit: j.NumberOf(run, unit), Message: message})
+		}
 		return
 	}
+}
+
+func (a *app) warnOfRestartFiles(n results.Notice) {
+	units := fmt.Sprint("unit ", n.FirstUnit)
+	if n.Units > 1 {
+		units += fmt.Sprintf(" and %d more", n.Units-1)
+	}
+	a.say("warning: restart_files: %s: %s", units, clean(n.Message))
 }

@@ -77,7 +77,7 @@ type Report struct {
 	// Replaced is set if the results have replaced those of another job.
 	Replaced bool
 
-	Omissions    results.Omissions
+	Notices      results.Notices
 	Lacking      *Lacking          // nil if the job's folder is not known
 	FailureTail  []byte            // the end of the standard error of the first failed unit
 	Verification *job.Verification // nil if none has ended
@@ -247,7 +247,7 @@ func (d *delivery) follow(ctx context.Context, sink *collect.Folder, o collect.O
 
 // review finds what the user should know about the units beyond their status.
 func (d *delivery) review(_ context.Context, folder *results.Folder) (err error) {
-	if d.Omissions, err = folder.Omissions(); err != nil {
+	if d.Notices, err = folder.Notices(); err != nil {
 		return err
 	}
 	if row, found := d.Rows.Find(func(r results.Row) bool { return r.Status == ledger.Failed }); found {

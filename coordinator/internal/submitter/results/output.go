@@ -6,13 +6,14 @@ import (
 	"errors"
 	"io"
 	"path"
+	"slices"
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 )
 
-// maxStderrTail is more than the longest jobs.EffectsLine and jobs.OmissionLine together.
-const maxStderrTail = jobs.MaxEffects + 2*jobs.MaxFailureText
+// maxStderrTail is more than the lines that an agent appends: see jobs.RestartLine.
+const maxStderrTail = jobs.MaxEffects + 3*jobs.MaxFailureText
 
 // StderrTail returns the end of a unit's standard error, or nothing if the folder does not have the unit.
 func (f *Folder) StderrTail(unit uint64) (tail []byte, err error) {
@@ -57,28 +58,50 @@ func (f *Folder) ReadMeta(unit uint64) (meta Meta, err error) {
 	return meta, json.Unmarshal(text, &meta)
 }
 
-// Omissions describes the accepted units whose results lack files that the submitter probably expects.
-type Omissions struct {
+// maxRestartNotices bounds the different messages about restart files, which may name each unit's own file.
+const maxRestartNotices = 3
+
+// Notice summarizes a message that agents have appended to the standard error of units.
+type Notice struct {
 	Units     int
 	FirstUnit uint64
 	Message   string // of that unit; untrusted
 }
 
-// Omissions finds the accepted units that report missing files.
-func (f *Folder) Omissions() (o Omissions, err error) {
+// Notices are the agents' messages about the units in a folder.
+type Notices struct {
+	// Omissions covers the accepted units whose results lack files that the submitter probably expects.
+	Omissions Notice
+	// RestartFiles covers the units that resumed from their restart files, or could not use them.
+	RestartFiles []Notice
+}
+
+// Notices reads the messages of the accepted and failed units.
+func (f *Folder) Notices() (n Notices, err error) {
 	for row := range f.Rows().All() {
-		if row.Status != ledger.Accepted {
+		if row.Status != ledger.Accepted && row.Status != ledger.Failed {
 			continue
 		}
 		tail, err := f.StderrTail(row.Unit)
 		if err != nil {
-			return o, err
+			return n, err
 		}
-		if message := jobs.OmissionIn(tail); message != "" {
-			if o.Units++; o.Units == 1 {
-				o.FirstUnit, o.Message = row.Unit, message
+		if message := jobs.OmissionIn(tail); message != "" && row.Status == ledger.Accepted {
+			if n.Omissions.Units++; n.Omissions.Units == 1 {
+				n.Omissions.FirstUnit, n.Omissions.Message = row.Unit, message
 			}
 		}
+		for _, message := range jobs.RestartMessagesIn(tail) {
+			n.addRestartMessage(row.Unit, message)
+		}
 	}
-	return o, nil
+	return n, nil
+}
+
+func (n *Notices) addRestartMessage(unit uint64, message string) {
+	if i := slices.IndexFunc(n.RestartFiles, func(known Notice) bool { return known.Message == message }); i >= 0 {
+		n.RestartFiles[i].Units++
+	} else if len(n.RestartFiles) < maxRestartNotices {
+		n.RestartFiles = append(n.RestartFiles, Notice{Units: 1, FirstUnit: unit, Message: message})
+	}
 }

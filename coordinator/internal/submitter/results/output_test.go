@@ -2,6 +2,7 @@ package results
 
 import (
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -10,14 +11,15 @@ import (
 	"idlegrid/jobs/record"
 )
 
-func TestOmissionsAreThoseOfAcceptedUnits(t *testing.T) {
+func TestNotices(t *testing.T) {
 	f := open(t, t.TempDir(), squares)
 	for unit, status := range []ledger.Status{ledger.Failed, ledger.Accepted, ledger.Accepted} {
-		stderr := strings.Repeat("log\n", maxStderrTail) + jobs.OmissionLine(fmt.Sprint("file ", unit))
+		stderr := strings.Repeat("log\n", maxStderrTail) + jobs.RestartLine(status.String()) + jobs.OmissionLine(fmt.Sprint("file ", unit))
 		put(t, f, uint64(unit), Result{Status: status, Outcome: record.Outcome{Stderr: []byte(stderr)}})
 	}
 	put(t, f, 3, Result{Status: ledger.Accepted})
-	if got, err := f.Omissions(); got != (Omissions{Units: 2, FirstUnit: 1, Message: "file 1"}) || err != nil {
+	want := Notices{Omissions: Notice{2, 1, "file 1"}, RestartFiles: []Notice{{1, 0, "failed"}, {2, 1, "accepted"}}}
+	if got, err := f.Notices(); !reflect.DeepEqual(got, want) || err != nil {
 		t.Errorf("got %+v, %v", got, err)
 	}
 }

@@ -1,0 +1,65 @@
+package e2e_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"idlegrid/jobs"
+	"idlegrid/jobs/testenv"
+)
+
+// ownRestartSolver knows nothing of the grid. It writes its restart file in two parts, and a half-written one changes its result.
+// In its first three starts it stalls after two steps, so it can only finish by resuming three times.
+const ownRestartSolver = `
+step=0 x=1
+if [ -e solver.rst ]; then . ./solver.rst; fi
+echo "start at $step"
+while [ $step -lt 7 ]; do
+	step=$((step + 1)) x=$((x * 3))
+	echo "$step $x" >> trajectory
+	echo "step=$step" > solver.rst
+	sleep 0.3
+	echo "x=$x" >> solver.rst
+	if [ $((step % 2)) = 0 ]; then sleep 3600; fi
+done
+echo "result $x"
+`
+
+func TestRestartFilesSurviveThreeKilledAgents(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	g := nativeGridOf(patientGrid(t, 6*time.Minute), 5, "--lease-period", "1s", "--lease-ttl", "5s")
+	g.put(g.path("solver.sh"), ownRestartSolver)
+	id := g.submit(g.nativeJob("solver", "sh solver.sh", 1, "restart_files: solver.rst", "checkpoint: 1s", "copies: 0", "retries: 0"))
+	s, all := newScribe(g), g.agents
+	var killed []jobs.AgentID
+	for range 3 {
+		var author jobs.AgentID
+		g.until("a new checkpoint is known to a second agent", func() (known bool) {
+			author, known = s.saved(id, killed...)
+			return known
+		})
+		victim := g.agent(author)
+		victim.kill()
+		killed, g.agents = append(killed, author), slices.DeleteFunc(slices.Clone(g.agents), func(d *daemon) bool { return d == victim })
+	}
+	out := g.must("gridctl", "results", id.String(), "--wait", "-d", "results")
+	from := g.wentOnFrom(id)
+	g.agents = all
+	if slices.ContainsFunc(killed, func(a jobs.AgentID) bool { return !slices.Contains(from, a) }) {
+		t.Errorf("the unit resumed from checkpoints of %v, want %v", from, killed)
+	}
+	for file, want := range map[string]string{
+		"stdout":         "start at 0\nstart at 2\nstart at 4\nstart at 6\nresult 2187\n",
+		"out/trajectory": "1 3\n2 9\n3 27\n4 81\n5 243\n6 729\n7 2187\n",
+	} {
+		if got := g.read("results", "units", "000000", file); got != want {
+			t.Errorf("%s: got %q, want %q", file, got, want)
+		}
+	}
+	if !strings.Contains(out.stderr, "restart_files: unit 0: resumed after an interruption") {
+		t.Errorf("the submitter is not notified: %s", out.stderr)
+	}
+}
