@@ -29,6 +29,9 @@ const (
 // Programs rarely check the result of freopen, so those agents would report wrong results.
 func (m *Manifest) RequireRedirection() { m.Features = append(m.Features, featureRedirect) }
 
+// HasRestartFiles reports whether a built job has RestartFiles. The public manifest of a confidential job omits their names.
+func (m *Manifest) HasRestartFiles() bool { return slices.Contains(m.Features, featureRestartFiles) }
+
 // knownFeatures reports for each feature of this build whether the job uses it.
 func (m *Manifest) knownFeatures(inputs []Input) map[string]bool {
 	return map[string]bool{

@@ -31,7 +31,7 @@ func TestRestartFilesNeedAFeatureAndKeepTheSeeds(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !slices.Equal(m.RestartFiles, want) || slices.Contains(m.Features, "restart-files") != (want != nil) {
+		if !slices.Equal(m.RestartFiles, want) || m.HasRestartFiles() != (want != nil) {
 			t.Errorf("%q: got %q with the features %q", line, m.RestartFiles, m.Features)
 		}
 		identity, err := m.Identity()

@@ -32,7 +32,9 @@ func (w *workspace) areas() []area {
 func (e *execution) hasExited() bool { return e.pid == 0 }
 
 // cpu returns the CPU time of this run so far, including that of live processes.
-func (e *execution) cpu() time.Duration { return host.TreeCPU(os.Getpid()) - e.reported }
+func (e *execution) cpu() time.Duration {
+	return max(host.TreeCPU(os.Getpid())-e.reported, e.unreportedCPU()) // TreeCPU rounds down to clock ticks.
+}
 
 // pause stops all processes of the unit. The caller calls resume even after an error.
 func (e *execution) pause() (resume func() error, err error) {

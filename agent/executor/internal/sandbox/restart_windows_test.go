@@ -51,3 +51,30 @@ func TestUnitsResumeFromRestartFiles(t *testing.T) {
 		t.Errorf("got %s, want %s; stderr %q, error %v", got, want, r.Outcome.Stderr, err)
 	}
 }
+
+// iterate saves often, in place and by renaming in turn. Either fails if the sandbox has the file open.
+func iterate() (err error) {
+	if state, err := os.ReadFile("state"); err == nil {
+		fmt.Printf("%.4s", state)
+		return nil
+	}
+	for step := 0; err == nil; step++ {
+		if state := fmt.Append(nil, "step ", step, "."); step%2 == 0 {
+			err = os.WriteFile("state", state, 0o600)
+		} else {
+			err = errors.Join(os.WriteFile("next", state, 0o600), os.Rename("next", "state"))
+		}
+		time.Sleep(2 * time.Second)
+	}
+	return err
+}
+
+func TestUnitsResumeFromAFrequentlyRewrittenFile(t *testing.T) {
+	pool, prog, _ := setUp(t)
+	prog.RestartFiles = []string{"state"}
+	u := helper("iterate")
+	interrupt(t, pool, prog, u)
+	if r, err := pool.Run(t.Context(), prog, u); string(r.Outcome.Stdout) != "step" || err != nil {
+		t.Errorf("stdout %q, stderr %q, error %v", r.Outcome.Stdout, r.Outcome.Stderr, err)
+	}
+}

@@ -46,6 +46,8 @@ func helperMain(action string, args []string) error {
 		}
 	case "solve":
 		return solve()
+	case "iterate":
+		return iterate()
 	case "list":
 		dir, err := os.Open(args[0])
 		if err != nil {

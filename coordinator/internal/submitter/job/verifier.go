@@ -224,6 +224,7 @@ func (v *verifier) fetchRuns(ctx context.Context, of *Job, w *Window, whyOpen st
 			if run.PCs, err = of.computedBy(&u, known); err != nil {
 				return nil, err
 			}
+			run.Restarted = m.HasRestartFiles() && len(known[u.From.ID][u.Index]) > 0
 		}
 		if m.IsNative() && len(m.Platforms) > 1 { // Their packages and line endings differ.
 			run.Platform = u.From.Platform

@@ -25,7 +25,7 @@ func (q *inquiry) outvoted(alone bool) map[jobs.AgentID]int {
 		}
 		for _, r := range t.runs {
 			for _, pc := range r.PCs {
-				if t.behind(r) && (!alone || len(r.PCs) == 1) {
+				if t.behind(r) && (!alone || r.blamesOnePC()) {
 					losses[pc]++
 				}
 			}
@@ -51,7 +51,7 @@ func (q *inquiry) convict() {
 		}
 		others.differ, others.of = others.differ+len(t.runs)-t.top, others.of+len(t.runs)-1
 		for _, r := range u.runs {
-			if len(r.PCs) != 1 || r.Problem != "" || losses[r.PCs[0]] < minLosses {
+			if !r.blamesOnePC() || r.Problem != "" || losses[r.PCs[0]] < minLosses {
 				continue
 			}
 			own := suspects[r.PCs[0]]

@@ -19,6 +19,8 @@ type Run struct {
 	Unit uint64
 	// PCs are the PC that reported the run, and those from whose checkpoints it resumed.
 	PCs []jobs.AgentID
+	// Restarted is set if the program resumed from its own restart files, which can change its output on a healthy PC.
+	Restarted bool
 	// Platform is set if only runs on equal platforms can be compared.
 	Platform string
 	// Answer is equal for runs of a unit whose results agree.
@@ -27,6 +29,9 @@ type Run struct {
 	// an exit code has both, and its Answer counts once another PC has failed in the same way.
 	Problem string
 }
+
+// blamesOnePC reports whether a wrong answer can only be the fault of the PC that reported it.
+func (r Run) blamesOnePC() bool { return len(r.PCs) == 1 && !r.Restarted }
 
 // Batch asks for one run of each unit on any PC that is not in Avoid.
 type Batch struct {

@@ -22,6 +22,7 @@ type model struct {
 	greedy             bool    // faulty PCs take every check that they may
 	intruding          bool    // PC 0 reports every check, even if it is avoided
 	resumed            bool    // the next PC finishes each unit from a checkpoint
+	restarted          bool    // the wrong runs have resumed from restart files
 	idle, off          int     // the last PCs take no check, or are not even available
 	platforms          int     // if set, results depend on a PC's number modulo this
 	noise              func(*rand.Rand, uint64) int
@@ -40,6 +41,7 @@ func (m *model) run(unit uint64, pcs ...int) verify.Run {
 	for _, pc := range pcs {
 		r.PCs = append(r.PCs, pcOf(pc))
 		if pc < m.faulty && (m.wrong == 0 || m.random.Float64() < m.wrong) {
+			r.Restarted = m.restarted
 			if answer = "wrong"; !m.sameWrong {
 				answer += fmt.Sprint(pc)
 			}
@@ -164,6 +166,13 @@ func TestVerdicts(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestRestartedRunsConvictNoPC(t *testing.T) {
+	m := model{pcs: 3, units: 12, faulty: 1, restarted: true}
+	if r := m.verify(t, 0); len(r.Faults) > 0 || len(r.Disputes) == 0 {
+		t.Errorf("%s with %d PCs named and %d disputes", r.Verdict, len(r.Faults), len(r.Disputes))
 	}
 }
 
