@@ -53,7 +53,7 @@ func TestQuickJobPausesALongUnit(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	g := nativeGridOf(patientGrid(t, 5*time.Minute), 1)
-	g.submit(g.nativeJob("long", "sh -c 'echo started; sleep 3600'", 1))
+	g.submit(g.nativeJob("long", "sh -c 'echo started; sleep 3600'", 9))
 	g.until("the long unit runs", func() bool { return strings.Contains(g.run("gridctl", "logs", "long", "0").stdout, "started") })
 	if out := g.must("gridctl", "parallel", "echo", ":::", "quick"); out.stdout != "quick\n" {
 		t.Errorf("got %q", out.stdout)

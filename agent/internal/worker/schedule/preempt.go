@@ -45,13 +45,12 @@ func (p *planner) pauseFor(s *Shard) (best *Pause) {
 	}
 	for i := range p.Runs {
 		r := &p.Runs[i]
-		cores := max(s.Cores, r.Cores)
-		length := s.Allowance / time.Duration(cores)
+		length := s.Allowance / time.Duration(r.Cores)
 		if length < max(steward.MinPreemption, s.Time) || !p.mayPause(r, s) || !p.withPaused(i).fitsNow(s) {
 			continue
 		}
-		if best == nil || cores < best.Cores || cores == best.Cores && r.FrozenFor < p.Runs[best.Run].FrozenFor {
-			best = &Pause{Preemption{For: s.ID, Until: p.Now.Add(length)}, i, cores}
+		if best == nil || r.Cores < best.Cores || r.Cores == best.Cores && r.FrozenFor < p.Runs[best.Run].FrozenFor {
+			best = &Pause{Preemption{For: s.ID, Until: p.Now.Add(length)}, i, r.Cores}
 		}
 	}
 	return best
@@ -69,9 +68,12 @@ func (p *planner) getsSlotSoon(s *Shard) bool {
 // mayPause reports whether a run may be paused for a shard. However many people run tests, it runs for half of the time, which also
 // keeps its lease from becoming overdue.
 func (p *planner) mayPause(r *Run, s *Shard) bool {
-	age := p.Now.Sub(r.Started)
-	return r.PausedMemory > 0 && !r.Stopping && (s.Preferred || !r.Preferred) &&
-		max(age, r.Time) >= longWait && r.FrozenFor <= max(age/2, steward.MinPreemption)
+	age, long := p.Now.Sub(r.Started), longWait
+	if r.JobUnits <= smallJobUnits {
+		long = time.Minute // It may be a quick test itself.
+	}
+	return r.PausedMemory > 0 && !r.Stopping && r.Cores >= s.Cores && (s.Preferred || !r.Preferred) &&
+		max(age, r.Time) >= long && r.FrozenFor <= max(age/2, steward.MinPreemption)
 }
 
 // preemptingRequestAt returns when a shard may be asked for a unit that would pause a run.

@@ -49,6 +49,8 @@ func TestPreemptingRequests(t *testing.T) {
 		"no memory":               {full(func(s *scene) { s.Machine.Offered.Memory = 209 * mib }), ""},
 		"only memory is full":     {full(func(s *scene) { s.Machine.Offered = Resources{3, 250 * mib} }), ask},
 		"young runs":              {both(func(r *Run) { r.Started = now.Add(-second) }), ""},
+		"other quick tests":       {both(func(r *Run) { r.Started, r.JobUnits = now.Add(-30*second), 8 }), ""},
+		"a large job":             {both(func(r *Run) { r.Started, r.JobUnits = now.Add(-30*second), 9 }), ask},
 		"preferred runs":          {both(func(r *Run) { r.Preferred = true }), ""},
 		"runs that often paused":  {both(func(r *Run) { r.FrozenFor = 6 * minute }), ""},
 		"runs that can not pause": {both(func(r *Run) { r.PausedMemory = 0 }), ""},

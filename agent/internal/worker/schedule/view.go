@@ -137,6 +137,7 @@ type Run struct {
 	PausedMemory uint64        // the bytes that it keeps if it is paused; 0: it cannot be paused
 	FrozenFor    time.Duration // by the freezes and pauses that have ended
 	Preferred    bool          // as in Job
+	JobUnits     uint64
 }
 
 func (r *Run) frozen() bool { return !r.FrozenAt.IsZero() }
