@@ -164,6 +164,17 @@ func settled(m proto.Message) proto.Message {
 		m.NowMs = 0
 	case *gridv1.ExchangeReply:
 		m.AgainMs = 0
+	case *gridv1.SummaryReply:
+		if longest := m.GetRunTimes().GetLongest(); longest != nil {
+			longest.Minutes = 0 // TestOutsideNothingFrozen checks that these times follow the clock.
+		}
+	case *gridv1.NotesReply:
+		for _, u := range m.GetRunLog().GetUnits() {
+			m.RunLog.Sequence, u.LongestMs = 0, 0
+			for _, run := range u.GetRuns() {
+				run.ElapsedMs = 0
+			}
+		}
 	case *gridv1.InspectReply:
 		m.ClockAheadMs = 0
 	case *gridv1.ListReply:
@@ -370,6 +381,11 @@ func TestOutsideNothingFrozen(t *testing.T) {
 		}
 		if asked == 0 {
 			t.Error("it has spoken to no steward: this shows nothing")
+		}
+		status := clientStatus(g, j)
+		shown := time.Duration(status.ShardTimes()[0].GetLongest().GetMinutes()) * time.Minute
+		if age := time.Since(j.Runs(0)[0].Started); age-shown > 2*time.Minute {
+			t.Errorf("the unit's time of %s after %s reveals that it is frozen", shown, age)
 		}
 	})
 }
