@@ -54,13 +54,16 @@ func TestP3GoesOnElsewhere(t *testing.T) {
 	}
 }
 
-// saved returns who made a checkpoint of a job of which another agent was told: it outlives its author.
-func (s *scribe) saved(job jobs.JobID, except ...jobs.AgentID) (author jobs.AgentID, known bool) {
+// saved returns who made a checkpoint of a job of which another agent was told: it outlives its author. It ignores dead agents.
+func (s *scribe) saved(job jobs.JobID, dead ...jobs.AgentID) (author jobs.AgentID, known bool) {
 	s.g.t.Helper()
 	dialer := s.dialer()
 	defer dialer.Close()
 	for _, a := range s.g.agents {
 		id := s.g.idOf(a)
+		if slices.Contains(dead, id) {
+			continue
+		}
 		conn, err := dialer.Conn(a.addresses().Grid, id)
 		if err != nil {
 			s.g.t.Fatal(err)
@@ -74,7 +77,7 @@ func (s *scribe) saved(job jobs.JobID, except ...jobs.AgentID) (author jobs.Agen
 			if err != nil {
 				s.g.t.Fatal(err)
 			}
-			if n.Author != id && !slices.Contains(except, n.Author) {
+			if n.Author != id && !slices.Contains(dead, n.Author) {
 				return n.Author, true
 			}
 		}

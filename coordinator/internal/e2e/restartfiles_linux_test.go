@@ -30,10 +30,15 @@ echo "result $x"
 func TestRestartFilesSurviveThreeKilledAgents(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	g := nativeGridOf(patientGrid(t, 6*time.Minute), 5, "--lease-period", "1s", "--lease-ttl", "5s")
+	// Only one agent at a time can run the unit. After a steward's death two might, and the second would stall forever.
+	g := patientGrid(t, 6*time.Minute, always, always, always)
+	g.needSandbox()
+	addRunner := func() { g.addAgent(always, "--cores", "1", "--native", "--lease-period", "2s", "--lease-ttl", "10s") }
+	addRunner()
+	g.awaitEligible(len(g.agents))
 	g.put(g.path("solver.sh"), ownRestartSolver)
 	id := g.submit(g.nativeJob("solver", "sh solver.sh", 1, "restart_files: solver.rst", "checkpoint: 1s", "copies: 0", "retries: 0"))
-	s, all := newScribe(g), g.agents
+	s := newScribe(g)
 	var killed []jobs.AgentID
 	for range 3 {
 		var author jobs.AgentID
@@ -41,13 +46,13 @@ func TestRestartFilesSurviveThreeKilledAgents(t *testing.T) {
 			author, known = s.saved(id, killed...)
 			return known
 		})
-		victim := g.agent(author)
-		victim.kill()
-		killed, g.agents = append(killed, author), slices.DeleteFunc(slices.Clone(g.agents), func(d *daemon) bool { return d == victim })
+		g.agent(author).kill()
+		killed = append(killed, author)
+		addRunner()
 	}
 	out := g.must("gridctl", "results", id.String(), "--wait", "-d", "results")
+	g.agents = slices.DeleteFunc(g.agents, func(a *daemon) bool { return slices.Contains(killed, g.idOf(a)) })
 	from := g.wentOnFrom(id)
-	g.agents = all
 	if slices.ContainsFunc(killed, func(a jobs.AgentID) bool { return !slices.Contains(from, a) }) {
 		t.Errorf("the unit resumed from checkpoints of %v, want %v", from, killed)
 	}
