@@ -73,6 +73,9 @@ type Program struct {
 	// Runtime is RuntimeWasm (or empty) or RuntimeNative. A native program has no Path, its Digest identifies the job,
 	// and its Memory covers all processes of a unit. No sandbox is shared between digests.
 	Runtime string
+	// MemoryCeiling, if set, is the most that the caller will give a native unit that fails for exceeding Memory. Java's heap follows
+	// it, because a Java program that runs out of heap is not killed, and may even succeed with a wrong result.
+	MemoryCeiling uint64
 	// Cores is how many slots one unit takes; 0 means 1. It also sets the thread variables of native units.
 	Cores int
 	// Outputs are folders, or globs with **, that select the result files. Empty: all new files.
@@ -183,7 +186,7 @@ func (p *Program) same(q *Program) bool {
 		return p == q
 	}
 	return p.Path == q.Path && p.Digest == q.Digest && p.Memory == q.Memory && p.Stdin == q.Stdin && p.StdinDigest == q.StdinDigest &&
-		p.Limits == q.Limits && slices.Equal(p.Inputs, q.Inputs) && p.Runtime == q.Runtime && p.Cores == q.Cores &&
+		p.MemoryCeiling == q.MemoryCeiling && p.Limits == q.Limits && slices.Equal(p.Inputs, q.Inputs) && p.Runtime == q.Runtime && p.Cores == q.Cores &&
 		p.Command == q.Command && slices.Equal(p.Outputs, q.Outputs) && slices.Equal(p.Packages, q.Packages) &&
 		slices.Equal(p.RequiredOutputs, q.RequiredOutputs) && slices.Equal(p.Folders, q.Folders) && slices.Equal(p.RestartFiles, q.RestartFiles)
 }

@@ -34,8 +34,8 @@
 // # Memory
 //
 // If a native job states no memory limit, a unit that exceeds its limit restarts with the next higher one, without using up a retry
-// (memory.go). The job's later units start with that limit here, until several in a row have needed less. Every run counts against
-// the owner's offer with its own limit. A unit fails only when it exceeds the whole offer.
+// (memory.go). The job's later units start with that limit here, unless the unit is an exception among the latest eight. Every run
+// counts against the owner's offer with its own limit. A unit fails only when it exceeds the whole offer.
 //
 // # Waiting
 //

@@ -42,7 +42,7 @@ func (w *Worker) startExchange(ctx context.Context, s *shard, e schedule.Exchang
 			default:
 				confirmCheckpoints(now)
 				s.failedTrials = s.failedTrials[len(req.GetFailedTrials()):]
-				s.outgrown = s.outgrown[len(req.GetMemory().GetOutgrown()):]
+				s.memory.outgrown = s.memory.outgrown[len(req.GetMemory().GetOutgrown()):]
 				if req.GetFailureSample() != nil {
 					s.failureSample = nil
 				}
@@ -91,12 +91,14 @@ func (w *Worker) applyReply(s *shard, reply *gridv1.ExchangeReply, e schedule.Ex
 	w.release(s, lease.Bundles(lease.Numbers(reply.GetDrop())...), lease.Revoked, now)
 	wasIdle := s.leases.Queued() == 0
 	gotWork := w.acceptLeases(s, reply.GetLend(), now)
+	if e.Slots > 0 {
+		w.applyMemoryAdvice(s, reply)
+	}
 	s.preempt.answered(e.Preempting, gotWork, now)
 	s.leases.SetCopies(reply.GetCopies())
 	w.checkpoints.Receive(s.checkpoints, reply, now)
 	switch {
 	case gotWork:
-		w.applyMemoryAdvice(s.job, reply)
 		s.starvedSince = time.Time{}
 		if wasIdle {
 			s.job.program.forgetOldFailure(now)

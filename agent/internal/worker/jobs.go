@@ -63,12 +63,12 @@ type shard struct {
 	outbox      *outbox.Shard
 	checkpoints *checkpoints.Shard
 
-	succeeded, failed uint64                   // runs on this agent
-	exitedQuietly     bool                     // one of the failed runs was a quiet exit
-	failedTrials      []uint64                 // bundles; the steward has not acknowledged them yet
-	failureSample     *gridv1.FailureSample    // likewise; may be nil
-	outgrown          []*gridv1.OutgrownBundle // likewise
+	succeeded, failed uint64                // runs on this agent
+	exitedQuietly     bool                  // one of the failed runs was a quiet exit
+	failedTrials      []uint64              // bundles; the steward has not acknowledged them yet
+	failureSample     *gridv1.FailureSample // likewise; may be nil
 
+	memory  shardMemory
 	preempt preemptPolling
 
 	announcedBytes uint64 // Worker.transferBytes, as of the last exchange or the next

@@ -1,24 +1,24 @@
 package worker
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
-	"idlegrid/agent/executor"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
 const (
-	// successesToShrink is how many units in a row must fit into a lower limit before it applies again. Without that, one large
-	// unit would leave slots empty for the rest of its job.
-	successesToShrink = 4
-	// javaErrorWindow is how much of the end of standard error is searched for Java's message, which precedes a stack trace.
-	javaErrorWindow = 64 << 10
-	mebibyte        = 1 << 20
+	// recentUnits is how many units decide the limit of the next one.
+	recentUnits = 8
+	// maxRaised is the size of shardMemory.raised beyond which released bundles are forgotten.
+	maxRaised = 256
+	// leastExpressMemory is the lowest limit with which an express unit starts, if a pause frees less than the job's first limit.
+	leastExpressMemory = 256 * mebibyte
+	mebibyte           = 1 << 20
 )
 
 var errOutgrown = errors.New("it needs more memory")
@@ -44,6 +44,15 @@ func (s memorySteps) atLeast(bytes uint64) uint64 {
 	return max(s.first, min(step/mebibyte*mebibyte, s.last))
 }
 
+// after returns the step for a unit that has exceeded a limit, here or on another agent.
+func (s memorySteps) after(exceeded uint64) uint64 {
+	if exceeded < s.first {
+		return s.first
+	}
+	exceeded = min(exceeded, s.last)
+	return s.atLeast(exceeded + exceeded/2)
+}
+
 // memorySteps returns a job's steps. A job that states its memory has only one.
 func (w *Worker) memorySteps(j *job) memorySteps {
 	m, capacity := j.Manifest, w.capacity()
@@ -59,77 +68,106 @@ func (w *Worker) memorySteps(j *job) memorySteps {
 
 // learnedMemory is this agent's estimate of the limit that a job's units need.
 type learnedMemory struct {
-	bytes uint64 // 0: nothing is known yet
-
-	// The latest successes in a row that would have fitted into a lower limit, and the highest limit that one of them needed.
-	smallerUnits int
-	smallerLimit uint64
+	recent  []unitMemory // oldest first
+	adopted uint64       // the estimate of other agents, which applies while recent is empty
 }
 
-// limit returns the limit of the next unit.
+// unitMemory is the limit that one unit needed, or needs for its next run.
+type unitMemory struct {
+	unit, limit uint64
+	succeeded   bool
+}
+
+func (l *learnedMemory) record(m unitMemory) {
+	l.recent = append(slices.DeleteFunc(l.recent, func(earlier unitMemory) bool { return earlier.unit == m.unit }), m)
+	l.recent = l.recent[max(0, len(l.recent)-recentUnits):]
+}
+
+// limit returns the limit for a new unit, which is the highest recent one. A single large unit among successful ones is ignored if
+// its limit would leave slots empty.
 func (l *learnedMemory) limit(steps memorySteps) uint64 {
-	return max(steps.first, min(l.bytes, steps.last))
+	if len(l.recent) == 0 {
+		return steps.atLeast(l.adopted - l.adopted/8) // The steps of other agents differ a little from ours.
+	}
+	var highest, second uint64
+	for _, m := range l.recent {
+		highest, second = max(highest, m.limit), max(second, min(highest, m.limit))
+	}
+	if highest > steps.fairShare && slices.ContainsFunc(l.recent, func(m unitMemory) bool { return m.succeeded && m.limit < highest }) {
+		highest = second
+	}
+	return steps.atLeast(highest)
 }
 
-// outgrew raises the estimate after a unit has exceeded a limit, here or on another agent.
-func (l *learnedMemory) outgrew(limit uint64, steps memorySteps) {
-	limit = min(limit, steps.last)
-	*l = learnedMemory{bytes: max(l.bytes, steps.atLeast(limit+limit/2))}
+// shardMemory tracks a shard's bundles that need more than the job's other ones.
+type shardMemory struct {
+	// raised has their limits. It outlasts their leases, because an older steward returns a bundle without that advice.
+	raised map[uint64]uint64
+	// awaited is the highest limit among the latest leases. Stewards lease large bundles last, so the agent asks for more only when
+	// such a bundle would fit.
+	awaited uint64
+	// outgrown lists the exceeded limits that the steward has not acknowledged yet.
+	outgrown []*gridv1.OutgrownBundle
 }
 
-// adopt takes the estimate of other agents, unless this one has its own. Their steps differ a little from ours.
-func (l *learnedMemory) adopt(usual uint64, steps memorySteps) {
-	if l.bytes == 0 && usual > steps.first {
-		l.bytes = steps.atLeast(usual - usual/8)
+func (m *shardMemory) raise(bundle, limit uint64) {
+	if m.raised == nil {
+		m.raised = map[uint64]uint64{}
 	}
+	m.raised[bundle] = max(m.raised[bundle], limit)
 }
 
-// succeeded records a unit's success under a limit, and lowers the estimate if it was too high for several units in a row.
-func (l *learnedMemory) succeeded(limit, peak uint64, steps memorySteps) {
-	if limit != l.limit(steps) {
-		return // The unit started before the last change.
+// highestQueuedLimit returns the highest raised limit among the queued units, or 0.
+func (s *shard) highestQueuedLimit() (highest uint64) {
+	for bundle, limit := range s.memory.raised {
+		if limit > highest && s.leases.HasQueued(bundle) {
+			highest = limit
+		}
 	}
-	needed := steps.atLeast(peak + peak/4)
-	if peak == 0 || needed >= limit || limit <= steps.fairShare {
-		*l = learnedMemory{bytes: limit}
-		return
-	}
-	l.smallerUnits, l.smallerLimit = l.smallerUnits+1, max(l.smallerLimit, needed)
-	if l.smallerUnits == successesToShrink {
-		*l = learnedMemory{bytes: l.smallerLimit}
-	}
+	return highest
 }
 
-func (w *Worker) memoryLimit(j *job) uint64 { return j.memory.limit(w.memorySteps(j)) }
+// memoryLimit returns the limit with which the units of a leased bundle start.
+func (w *Worker) memoryLimit(s *shard, bundle uint64) uint64 {
+	steps := w.memorySteps(s.job)
+	return max(s.job.memory.limit(steps), min(s.memory.raised[bundle], steps.last))
+}
 
-// ranOutOfMemory reports whether a run failed because of its memory limit. Java's heap follows that limit, so Java fails by itself
-// before it is killed. The worker's goroutine must not call this, because it may read a file.
-func ranOutOfMemory(r *executor.Result) (bool, error) {
-	if r.Failure.Kind != jobs.FailureExit {
-		return r.Failure.Kind == jobs.FailureMemory, nil
+// memoryDemand returns the highest limit among a shard's next units, and the least that is worth trying for an express unit.
+func (w *Worker) memoryDemand(s *shard) (limit, least uint64) {
+	raised := s.memory.awaited
+	if s.leases.Queued() > 0 {
+		raised = s.highestQueuedLimit()
 	}
-	tail, err := readTail(r.Data().Stderr, javaErrorWindow)
-	return bytes.Contains(tail, []byte("java.lang.OutOfMemoryError")), err
+	steps := w.memorySteps(s.job)
+	limit = max(s.job.memory.limit(steps), min(raised, steps.last))
+	if s.job.Manifest.MemoryGrows() && raised == 0 && limit == steps.first {
+		return limit, min(limit, leastExpressMemory)
+	}
+	return limit, limit
 }
 
 // learnMemory updates a job's estimate with a run's result. If the unit can get more memory here than it had, the result becomes
 // errOutgrown, so that the unit runs again without using up a retry.
 func (w *Worker) learnMemory(sl *slot, r *result) {
-	s := sl.shard
+	s, bundle := sl.shard, r.unit.Bundle.Number
 	if r.err != nil || !s.job.Manifest.MemoryGrows() {
 		return
 	}
 	switch steps := w.memorySteps(s.job); {
-	case r.outOfMemory:
-		s.job.memory.outgrew(sl.memory, steps)
-		s.outgrown = append(s.outgrown, &gridv1.OutgrownBundle{Bundle: r.unit.Bundle.Number, LimitBytes: sl.memory})
-		if s.job.memory.limit(steps) > sl.memory {
+	case r.Failure.Kind == jobs.FailureMemory:
+		next := steps.after(sl.memory)
+		s.job.memory.record(unitMemory{unit: r.unit.Number, limit: next})
+		s.memory.outgrown = append(s.memory.outgrown, &gridv1.OutgrownBundle{Bundle: bundle, LimitBytes: sl.memory})
+		if next > sl.memory {
+			s.memory.raise(bundle, next)
 			r.err = errOutgrown
-		} else if r.Failure.Kind == jobs.FailureMemory {
+		} else {
 			r.Failure.Text = lastStepText(sl.memory, s.job.Manifest.MemoryCeiling)
 		}
 	case !r.Failure.Failed():
-		s.job.memory.succeeded(sl.memory, r.Memory, steps)
+		peak := cmp.Or(r.Memory, sl.memory)
+		s.job.memory.record(unitMemory{unit: r.unit.Number, limit: steps.atLeast(min(sl.memory, peak+peak/4)), succeeded: true})
 	}
 }
 
@@ -148,16 +186,22 @@ func (w *Worker) memoryReport(s *shard) *gridv1.AgentMemory {
 		return nil
 	}
 	steps := w.memorySteps(s.job)
-	return &gridv1.AgentMemory{
-		LimitBytes: min(s.job.memory.bytes, steps.last), CapacityBytes: steps.last, Outgrown: slices.Clone(s.outgrown),
+	report := &gridv1.AgentMemory{CapacityBytes: steps.last, Outgrown: slices.Clone(s.memory.outgrown)}
+	if len(s.job.memory.recent) > 0 {
+		report.LimitBytes = s.job.memory.limit(steps)
 	}
+	return report
 }
 
-// applyMemoryAdvice saves newly leased units from repeating the failed runs of other agents.
-func (w *Worker) applyMemoryAdvice(j *job, reply *gridv1.ExchangeReply) {
-	steps := w.memorySteps(j)
-	j.memory.adopt(reply.GetUsualMemoryBytes(), steps)
-	if limit := reply.GetOutgrownMemoryBytes(); limit > 0 {
-		j.memory.outgrew(limit, steps)
+// applyMemoryAdvice takes the reply to a request for work, and saves its units from repeating the failed runs of other agents.
+func (w *Worker) applyMemoryAdvice(s *shard, reply *gridv1.ExchangeReply) {
+	m, steps := &s.memory, w.memorySteps(s.job)
+	s.job.memory.adopted = cmp.Or(reply.GetUsualMemoryBytes(), s.job.memory.adopted)
+	for _, o := range reply.GetOutgrown() {
+		m.raise(o.GetBundle(), steps.after(o.GetLimitBytes()))
 	}
+	if len(m.raised) > maxRaised {
+		maps.DeleteFunc(m.raised, func(bundle, _ uint64) bool { return !s.leases.Has(bundle) })
+	}
+	m.awaited = s.highestQueuedLimit()
 }

@@ -3,14 +3,10 @@ package worker
 import (
 	"math"
 	"slices"
-	"strings"
 	"testing"
 
-	"idlegrid/agent/executor"
 	"idlegrid/agent/internal/worker/schedule"
-	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
-	"idlegrid/jobs/record"
 )
 
 // stepsOf returns the steps of a job on a machine with eight slots and 32,000 MiB. The arguments are in MiB.
@@ -32,53 +28,45 @@ func TestMemoryGrowsInSteps(t *testing.T) {
 		"a server":              {0, 65536, []uint64{1024, 3000, 6000, 12000, 24000}},
 		"a stated limit":        {8192, 0, []uint64{1024}},
 	} {
-		var learned learnedMemory
-		var got []uint64
 		steps := stepsOf(c.offer, c.ceiling)
-		for range 10 {
-			got = append(got, learned.limit(steps)>>20)
-			learned.outgrew(learned.limit(steps), steps)
+		var got []uint64
+		for limit := uint64(leastExpressMemory); len(got) < 10; got = append(got, limit>>20) {
+			limit = steps.after(limit)
 		}
-		learned.outgrew(math.MaxUint64, steps) // A steward may send any number.
-		if got = slices.Compact(append(got, learned.limit(steps)>>20)); !slices.Equal(got, c.want) {
+		got = append(got, steps.after(math.MaxUint64)>>20) // A steward may send any number.
+		if got = slices.Compact(got); !slices.Equal(got, c.want) {
 			t.Errorf("%s: got %v, expected %v", name, got, c.want)
 		}
 	}
 }
 
-func TestMemoryShrinksAfterSmallUnits(t *testing.T) {
-	for name, c := range map[string]struct {
-		offer, ranWith uint64
-		peaks          []uint64
-		want           uint64
-	}{
-		"four small units":        {8192, 4096, []uint64{100, 100, 100, 100}, 1024},
-		"the largest one decides": {8192, 4096, []uint64{100, 1000, 100, 100}, 2048},
-		"a large one in between":  {8192, 4096, []uint64{100, 100, 3000, 100, 100}, 4096},
-		"unknown peaks":           {8192, 4096, []uint64{0, 0, 0, 0}, 4096},
-		"earlier units":           {8192, 1024, []uint64{100, 100, 100, 100}, 4096},
-		"no slot is empty":        {32768, 4096, []uint64{100, 100, 100, 100}, 4096},
-	} {
-		learned, steps := learnedMemory{bytes: 4 << 30}, stepsOf(c.offer, 65536)
-		for _, peak := range c.peaks {
-			learned.succeeded(c.ranWith<<20, peak<<20, steps)
-		}
-		if got := learned.limit(steps) >> 20; got != c.want {
-			t.Errorf("%s: got %d MiB, expected %d", name, got, c.want)
-		}
-	}
-}
-
-func TestRanOutOfMemory(t *testing.T) {
-	java := "java.lang.OutOfMemoryError: Java heap space\n" + strings.Repeat("\tat Main.main(Main.java:3)\n", 500)
+// In a history, s is a small unit that succeeded, L a large one that did, and k a unit that was killed and needs as much as L.
+func TestLearnedMemory(t *testing.T) {
 	for _, c := range []struct {
-		kind   jobs.FailureKind
-		stderr string
-		want   bool
-	}{{jobs.FailureMemory, "", true}, {jobs.FailureExit, java, true}, {jobs.FailureExit, "no such file", false}, {0, java, false}} {
-		r := executor.Result{Failure: jobs.Failure{Kind: c.kind}, Outcome: record.Outcome{Stderr: []byte(c.stderr)}}
-		if got, err := ranOutOfMemory(&r); got != c.want || err != nil {
-			t.Errorf("%v, %.30q: got %v, %v", c.kind, c.stderr, got, err)
+		history     string
+		offer, want uint64
+	}{
+		{"", 7900, 1975}, // adopted from agents that offer 8192 MiB
+		{"k", 8192, 4096},
+		{"L", 8192, 4096},
+		{"ks", 8192, 1024},
+		{"sssk", 8192, 1024},
+		{"sssk", 32768, 4096}, // No slot stays empty.
+		{"sLsk", 8192, 4096},
+		{"LLssssss", 8192, 4096},
+		{"LLsssssss", 8192, 1024},
+	} {
+		learned := learnedMemory{adopted: 2 << 30}
+		for i, kind := range c.history {
+			m := unitMemory{unit: uint64(i), limit: 4 << 30, succeeded: kind != 'k'}
+			if kind == 's' {
+				m.limit = 1 << 30
+			}
+			learned.record(m)
+			learned.record(m) // A unit counts once, however often it runs.
+		}
+		if got := learned.limit(stepsOf(c.offer, 65536)) >> 20; got != c.want {
+			t.Errorf("%+v: got %d MiB", c, got)
 		}
 	}
 }

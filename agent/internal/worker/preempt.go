@@ -80,7 +80,7 @@ func (s *shard) mayPreemptBy(t time.Time) bool {
 func (w *Worker) measureSlots(now time.Time) {
 	runner, ok := w.o.Runner.(pauser)
 	for _, sl := range w.slots {
-		if ok && now.Sub(when.Later(sl.Started, sl.measuredAt)) >= measurementLife {
+		if ok && !sl.Frozen() && now.Sub(when.Later(sl.Started, sl.measuredAt)) >= measurementLife {
 			sl.measure(runner, now)
 		}
 	}

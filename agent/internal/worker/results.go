@@ -84,7 +84,7 @@ func (w *Worker) unitInterrupted(sl *slot, r *result, cancelled bool, now time.T
 		w.log.Info("restarting a unit", "unit", jobs.UnitID{Job: s.id.Job, Unit: r.unit.Number}, "why", r.err)
 		s.job.program.hasLongUnits = true
 	case errors.Is(r.err, errOutgrown):
-		w.log.Info("restarting a unit", "unit", jobs.UnitID{Job: s.id.Job, Unit: r.unit.Number}, "why", r.err, "bytes", w.memoryLimit(s.job))
+		w.log.Info("restarting a unit", "unit", jobs.UnitID{Job: s.id.Job, Unit: r.unit.Number}, "why", r.err, "bytes", w.memoryLimit(s, bundle.Number))
 		s.link.MarkChanged()
 	case errors.Is(r.err, executor.ErrDropped):
 		w.release(s, lease.Bundles(bundle.Number), lease.MemoryNeeded, now)

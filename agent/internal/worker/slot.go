@@ -23,14 +23,15 @@ var errLongUnit = errors.New("it takes much longer than the job's other units")
 // slot is a run and the means to supervise it. Its goroutine runs the methods in this file, except for startUnits.
 type slot struct {
 	*lease.Run
-	shard    *shard
-	job      records.Job // a copy, because the loop updates the shard's
-	program  *loadedProgram
-	memory   uint64 // the limit of its units
-	batched  bool
-	hidden   bool // its output cannot be read, because it is parked
-	keptWork keptWork
-	express  *schedule.ExpressRun // nil: it overtook no other person's work
+	shard         *shard
+	job           records.Job // a copy, because the loop updates the shard's
+	program       *loadedProgram
+	memory        uint64 // the limit of its units
+	memoryCeiling uint64 // the most that a restart could give them here
+	batched       bool
+	hidden        bool // its output cannot be read, because it is parked
+	keptWork      keptWork
+	express       *schedule.ExpressRun // nil: it overtook no other person's work
 
 	saver    *checkpoints.Saver // nil: the unit gets no checkpoints
 	activity activity
@@ -52,12 +53,12 @@ type result struct {
 	executed bool          // it got as far as the Runner
 	err      error         // the unit has no result
 
-	outputTail  string // of a unit that failed
-	outOfMemory bool   // see ranOutOfMemory
+	outputTail string // of a unit that failed
 }
 
 // startUnits starts the first units of a shard's queue in one slot.
-func (w *Worker) startUnits(ctx context.Context, s *shard, count int, now time.Time) {
+func (w *Worker) startUnits(ctx context.Context, start schedule.Start, now time.Time) {
+	s, count := w.jobs.shard(start.Shard), start.Units
 	s.starvedSince, s.starvedReleases = time.Time{}, 0
 	if failure := s.job.program.failure; failure.Failed() {
 		for _, u := range s.leases.Take(count) {
@@ -68,7 +69,7 @@ func (w *Worker) startUnits(ctx context.Context, s *shard, count int, now time.T
 	}
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(ctx)) // A shutdown asks for checkpoints before it cancels.
 	sl := &slot{Run: s.leases.Start(count, cancel, now), shard: s, job: s.job.Job, program: s.job.program.ready, batched: s.batched()}
-	sl.memory = w.memoryLimit(s.job)
+	sl.memory, sl.memoryCeiling = min(start.Memory, w.memoryLimit(s, sl.Current().Bundle.Number)), w.memorySteps(s.job).last
 	if !sl.batched {
 		sl.saver = w.checkpoints.NewSaver(s.checkpoints, sl.Current())
 	}
@@ -92,9 +93,6 @@ func (w *Worker) runBatch(ctx context.Context, sl *slot) (results []result) {
 	bytes, began := 0, time.Now().Round(0) // The wall clock ends a batch after a suspend, so that the steward is asked first.
 	for {
 		r := w.runUnit(ctx, sl)
-		if r.err == nil && sl.job.Manifest.MemoryGrows() {
-			r.outOfMemory, r.err = ranOutOfMemory(&r.Result)
-		}
 		if r.err == nil {
 			r.Failure = withInputNames(r.Failure, sl.program.Program)
 			if isQuietExit(&r.Result) {
@@ -107,7 +105,7 @@ func (w *Worker) runBatch(ctx context.Context, sl *slot) (results []result) {
 		}
 		results = append(results, r)
 		bytes += r.outcome.Size()
-		if r.err != nil || r.Killed || r.outOfMemory || bytes >= outbox.PackBytes || time.Since(began) >= schedule.BatchTimeout ||
+		if r.err != nil || r.Killed || r.Failure.Kind == jobs.FailureMemory || bytes >= outbox.PackBytes || time.Since(began) >= schedule.BatchTimeout ||
 			w.o.Storage.Store.Runnable(sl.shard.id.Job) != nil || !sl.Advance() {
 			return results
 		}
@@ -153,9 +151,9 @@ func (w *Worker) execute(ctx context.Context, sl *slot, id jobs.UnitID, u *execu
 		u.Used = sl.activity.observe
 	}
 	program := sl.program.Program
-	if sl.memory > program.Memory {
+	if sl.job.Manifest.MemoryGrows() {
 		program = new(*program)
-		program.Memory = sl.memory
+		program.Memory, program.MemoryCeiling = sl.memory, sl.memoryCeiling
 	}
 	sl.unit.Store(u)
 	run := func() (executor.Result, error) { return w.o.Runner.Run(ctx, program, u) }

@@ -87,7 +87,7 @@ func (w *Worker) carryOut(ctx context.Context, plan *schedule.Plan, now time.Tim
 		w.startLoading(ctx, w.jobs.byID[id], now)
 	}
 	for _, start := range plan.Starts {
-		w.startUnits(ctx, w.jobs.shard(start.Shard), start.Units, now)
+		w.startUnits(ctx, start, now)
 	}
 	for _, e := range plan.Exchanges {
 		w.startExchange(ctx, w.jobs.shard(e.Shard), e, now)

@@ -82,9 +82,10 @@ func (w *Worker) shardView(s *shard, now time.Time) schedule.Shard {
 		WaitingSince: s.waitingSince, StarvedSince: s.starvedSince, StarvedReleases: s.starvedReleases,
 		Preempts: s.preempt.granted, PreemptAt: s.preempt.nextAt,
 	}
+	memory, leastMemory := w.memoryDemand(s)
 	v.Job = schedule.Job{
-		Demand: j.demand(w.memoryLimit(j)), Native: j.Manifest.IsNative(), Batched: s.batched(), Overtakes: j.turn.Overtakes(),
-		Allowance: s.allowance(), Preferred: j.turn.Preferred,
+		Demand: j.demand(memory), Native: j.Manifest.IsNative(), Batched: s.batched(), Overtakes: j.turn.Overtakes(),
+		Allowance: s.allowance(), LeastMemory: leastMemory, Preferred: j.turn.Preferred,
 		Program: j.program.state(), LoadingSince: j.program.loadStarted,
 		BackoffUntil: j.backoff.deadline(now, func() int64 { return w.roomFor(j) }),
 		Conditions: schedule.Held.If(j.Control().Held) |

@@ -78,11 +78,14 @@ func (r *round) leaseSize() int {
 // ones, because their last lessee may have kept them frozen and may yet resume them. Those with the least progress come first.
 // A bundle that was released at once, for lack of a slot, keeps its place before the new ones.
 //
-// A bundle that was released for lack of memory comes last if the agent would have to raise its limit. A few large units would
-// otherwise make one agent after another run fewer units at once.
+// A bundle that needs more memory than the agent's other units comes last, even if it has failed. One agent after another would
+// otherwise leave slots empty for it. That does not apply to a job without a success, whose retries may put it on hold.
 func (r *round) candidates() iter.Seq[uint64] {
 	backlog := r.leases.backlogByAge()
-	hasFailed := func(bundle uint64) bool { return len(r.failedRuns(bundle)) > 0 }
+	jobWorks := r.ledger.Counts(r.now).Accepted > 0
+	hasFailed := func(bundle uint64) bool {
+		return len(r.failedRuns(bundle)) > 0 && (!jobWorks || !r.memory.raisesLimit(r.ask.Agent, bundle))
+	}
 	failed := filter(backlog, hasFailed)
 	postponed := func(bundle uint64) bool {
 		if r.memory.outgrown[bundle] > 0 {

@@ -82,7 +82,7 @@
 //
 // If a job's memory limit grows, agents report the bundles that have exceeded a limit, and the most that they can give (memory.go).
 // The steward passes both lessons on with new leases. A bundle that is too large for one agent is reserved for larger ones that have
-// asked about the shard within an hour, and its failure on the smaller agent is excused. An older agent counts as the smallest.
+// asked about the shard within a day, and its failure on the smaller agent is excused. An older agent counts as the smallest.
 //
 // # Runaways and restarts
 //

@@ -59,7 +59,8 @@ type answer struct {
 	health     gridv1.AgentHealth
 	askAgainIn time.Duration // when the agent may get work that it was refused now; 0 if unknown
 
-	usualMemory, outgrownMemory uint64 // see gridv1.ExchangeReply
+	usualMemory uint64                   // see gridv1.ExchangeReply
+	outgrown    []*gridv1.OutgrownBundle // likewise
 }
 
 // lender decides which agent runs which bundle of one shard. It reads no clock and does no I/O, and it is not safe for

@@ -6,14 +6,12 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	gridv1 "idlegrid/proto/grid/v1"
 )
 
-const (
-	// awaitLargerAgents is how long after its last exchange an agent is awaited for the bundles that only it has the memory for.
-	awaitLargerAgents = time.Hour
-	// maxWaitForMemory bounds that wait for an agent that keeps exchanging, but never takes the bundle.
-	maxWaitForMemory = 24 * time.Hour
-)
+// awaitLargerAgents bounds a bundle's wait for an agent with more memory, and the time since that agent's last exchange. It
+// outlasts its owner's working day.
+const awaitLargerAgents = 24 * time.Hour
 
 // memoryNeeds matches bundles to agents, in a job whose memory limit grows. It is empty for other jobs.
 type memoryNeeds struct {
@@ -21,7 +19,7 @@ type memoryNeeds struct {
 	agents   map[jobs.AgentID]agentMemory
 }
 
-// agentMemory is an agent's last gridv1.AgentMemory. It is zero for an older agent, which never raises a limit.
+// agentMemory is an agent's last gridv1.AgentMemory. An older agent's capacity is the job's first limit.
 type agentMemory struct {
 	limit, capacity uint64
 	reportedAt      time.Time
@@ -39,7 +37,7 @@ func (r *round) recordMemory() {
 	}
 	needs, report, ceiling := &r.memory, r.ask.memory, r.job.MemoryCeiling
 	if report == nil {
-		delete(needs.agents, r.ask.Agent)
+		needs.agents[r.ask.Agent] = agentMemory{capacity: r.job.Memory, reportedAt: r.now}
 		r.inferOutgrown()
 	} else {
 		needs.agents[r.ask.Agent] = agentMemory{min(report.GetLimitBytes(), ceiling), min(report.GetCapacityBytes(), ceiling), r.now}
@@ -68,7 +66,7 @@ func (n *memoryNeeds) isTooSmall(agent jobs.AgentID, bundle uint64) bool {
 	return n.outgrown[bundle] > 0 && !clearlyMore(n.agents[agent].capacity, n.outgrown[bundle])
 }
 
-// raisesLimit reports whether a bundle would make an agent raise its limit, and so run fewer units at once.
+// raisesLimit reports whether a bundle needs more than an agent gives the job's other units.
 func (n *memoryNeeds) raisesLimit(agent jobs.AgentID, bundle uint64) bool {
 	return n.outgrown[bundle] > 0 && !clearlyMore(n.agents[agent].limit, n.outgrown[bundle])
 }
@@ -87,7 +85,18 @@ func (r *round) hasLargerAgent(bundle uint64) bool {
 
 // awaitsLargerAgent reports whether a bundle of the backlog is too large for the asking agent, but perhaps not for another.
 func (r *round) awaitsLargerAgent(bundle uint64) bool {
-	return r.memory.isTooSmall(r.ask.Agent, bundle) && r.now.Sub(r.leases.backlog[bundle]) < maxWaitForMemory && r.hasLargerAgent(bundle)
+	return r.memory.isTooSmall(r.ask.Agent, bundle) && r.now.Sub(r.leases.backlog[bundle]) < awaitLargerAgents && r.hasLargerAgent(bundle)
+}
+
+// bundlesAwaitingMemory counts the bundles that were too large for their last lessee, and have had no other for a while.
+func (l *lender) bundlesAwaitingMemory(now time.Time) (count uint32) {
+	for bundle := range l.memory.outgrown {
+		since, waits := l.leases.backlog[bundle]
+		if waits && now.Sub(since) > 2*otherAgentsFirst && l.memory.isTooSmall(l.leases.lastEnded(bundle).agent, bundle) {
+			count++
+		}
+	}
+	return count
 }
 
 // adviseMemory adds to an answer with new leases the limits that other agents have found.
@@ -96,7 +105,9 @@ func (r *round) adviseMemory() {
 		return
 	}
 	for bundle := range eachBundle(r.answer.lend) {
-		r.answer.outgrownMemory = max(r.answer.outgrownMemory, r.memory.outgrown[bundle])
+		if limit := r.memory.outgrown[bundle]; limit > 0 {
+			r.answer.outgrown = append(r.answer.outgrown, &gridv1.OutgrownBundle{Bundle: bundle, LimitBytes: limit})
+		}
 	}
 	if r.ask.memory.GetLimitBytes() == 0 {
 		r.answer.usualMemory = r.memory.medianLimit()

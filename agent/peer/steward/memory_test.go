@@ -5,12 +5,15 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
 func newGrowingTable(t tester, units uint64) *table {
 	b := newTimedTable(t, units, 1, time.Second)
+	b.m.Expires = epoch.Add(4 * awaitLargerAgents)
+	b.led = ledger.New(ledger.TermsOf(jobs.JobID{1}, b.m, 0))
 	b.m.Runtime, b.m.Memory, b.m.MemoryCeiling, b.failure = manifest.RuntimeNative, 1<<30, 64<<30, jobs.FailureMemory
 	return b
 }
@@ -29,9 +32,12 @@ func TestUnitOutgrowsAnOlderAgent(t *testing.T) {
 		b.report(1, 1, true)
 		b.lends(1, 1, nil)
 		b.after(10*time.Minute).lends(2, 1, nil)
+		if n := b.l.runTimes(b.led, b.now).GetAwaitingMemory(); n != 1 {
+			t.Errorf("%d bundles are reported to wait for memory", n)
+		}
 		return b
 	}
-	if got := failed().askWithMemory(3, 1, upgraded); len(got.lend) != 1 || got.lend[0].Attempt != 0 || got.outgrownMemory != 1<<30 {
+	if got := failed().askWithMemory(3, 1, upgraded); len(got.lend) != 1 || got.lend[0].Attempt != 0 || len(got.outgrown) != 1 {
 		t.Errorf("got %+v, expected the same attempt with more memory", got)
 	}
 	if lend, _ := failed().after(awaitLargerAgents).ask(2, 1); len(lend) != 1 || lend[0].Attempt != 1 {
@@ -49,7 +55,7 @@ func TestOutgrownBundleGoesToAnAgentWithAHigherLimit(t *testing.T) {
 	if all, last := b.l.neededMemory(3), b.l.neededMemory(1); all != 0 || last <= 1<<30 {
 		t.Errorf("woken PCs need %d bytes for all units, and %d for that one", all, last)
 	}
-	if got := b.askWithMemory(2, 1, fresh); got.lend[0].First != 1 || got.usualMemory != 2<<30 || got.outgrownMemory != 0 {
+	if got := b.askWithMemory(2, 1, fresh); got.lend[0].First != 1 || got.usualMemory != 2<<30 || len(got.outgrown) != 0 {
 		t.Errorf("a new agent got %+v", got)
 	}
 	if got := b.askWithMemory(1, 1, raised); got.lend[0].First != 0 {

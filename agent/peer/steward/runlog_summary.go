@@ -14,13 +14,13 @@ const MaxRunaways = 5
 
 // runTimes summarises the run log. It returns nil if there is nothing to report.
 func (l *lender) runTimes(led *ledger.Ledger, now time.Time) *gridv1.RunTimes {
-	log := l.runs
-	if log.prune(led, now); len(log.units) == 0 && log.restarts == 0 {
+	log, awaitingMemory := l.runs, l.bundlesAwaitingMemory(now)
+	if log.prune(led, now); len(log.units) == 0 && log.restarts == 0 && awaitingMemory == 0 {
 		return nil
 	}
 	times := &gridv1.RunTimes{
 		LongestSuccessSeconds: uint32(led.LongestSuccess() / time.Second),
-		Restarts:              log.restarts, LostMinutes: wholeMinutes(log.lost), Checkpointed: log.checkpointed,
+		Restarts:              log.restarts, LostMinutes: wholeMinutes(log.lost), Checkpointed: log.checkpointed, AwaitingMemory: awaitingMemory,
 	}
 	var runaways []*timedUnit
 	for bundle, u := range log.units {

@@ -152,6 +152,21 @@ func TestLargeUnitFindsTheLargePC(t *testing.T) {
 	}
 }
 
+func TestFewLargeUnitsDoNotThrottleTheirJob(t *testing.T) {
+	testenv.Slow(t)
+	gridtest.Run(t, 0, func(g *gridtest.Grid) {
+		addNativePCs(g, 3, 8, 7900<<20)
+		g.Work(func(u gridtest.Unit) gridtest.Result {
+			r := gridtest.Takes(time.Minute + time.Duration(u.Number*37%30)*time.Second)(u)
+			if r.Memory = 200 << 20; u.Number%50 == 3 {
+				r.Takes, r.Memory = 10*time.Second, 5*gibibyte
+			}
+			return r
+		})
+		awaitAccepted(g, g.Submit(150, defaultLimits), 150, 13*time.Minute) // The small units alone take ten minutes.
+	})
+}
+
 func TestEndlessLoopRunsOnceToTheGridsMaximum(t *testing.T) {
 	testenv.Slow(t)
 	gridtest.Run(t, 0, func(g *gridtest.Grid) {

@@ -27,6 +27,7 @@ const (
 	Runaway  Kind = "runaway"
 	Long     Kind = "long" // a unit is long, but too few have finished for a comparison
 	Restarts Kind = "restarts"
+	Memory   Kind = "memory" // units wait for a PC with more memory
 )
 
 // Job is what the notices need to know of a job.
@@ -76,6 +77,13 @@ func (r *Report) Notices(j Job) (all []Notice) {
 	if r.LostSeconds >= minLostSeconds && lostCPU >= minLostShare*j.UsefulCPU.Seconds() || r.MostRestarted.Restarts >= manyRestarts {
 		all = append(all, r.restartNotice(j))
 	}
+	if j.Open > 0 && r.AwaitingMemory > 0 {
+		all = append(all, Notice{
+			Kind: Memory, size: r.AwaitingMemory,
+			Text: program.Count(r.AwaitingMemory, "unit") + " outgrew all the memory that a PC offers, and may wait up to a day for a larger PC",
+			Hint: "if that is unexpected, look for a memory leak. " + cancelHint(j),
+		})
+	}
 	return all
 }
 
@@ -104,11 +112,14 @@ func (r *Report) longNotice(j Job) Notice {
 	return n
 }
 
-// stopHint puts the download first, because the grid deletes the results of a cancelled job.
 func stopHint(j Job, unit uint64) string {
+	return fmt.Sprintf("gridctl logs %s %d shows the output so far. %s", j.ID.Short(), unit, cancelHint(j))
+}
+
+// cancelHint puts the download first, because the grid deletes the results of a cancelled job.
+func cancelHint(j Job) string {
 	id := j.ID.Short()
-	hint := fmt.Sprintf("gridctl logs %s %d shows the output so far. To stop the whole job (%s) and keep the finished results",
-		id, unit, program.Count(j.Open, "unfinished unit"))
+	hint := fmt.Sprintf("To stop the whole job (%s) and keep the finished results", program.Count(j.Open, "unfinished unit"))
 	if j.Collecting {
 		return hint + ", leave this command running and type in another terminal: gridctl cancel " + id
 	}

@@ -20,6 +20,7 @@ type Report struct {
 	LostSeconds           uint64 `json:"lost_seconds"`
 	MostRestarted         Unit   `json:"most_restarted,omitzero"` // of the open units
 	Checkpointed          bool   `json:"checkpointed"`
+	AwaitingMemory        uint64 `json:"awaiting_memory,omitempty"` // at least so many units wait for a larger PC
 }
 
 // Unit is an open unit, with the number that the user knows.
@@ -52,6 +53,7 @@ func (r *Report) Add(times *gridv1.RunTimes, units uint64, number func(unit uint
 	r.Runaways = r.Runaways[:min(len(r.Runaways), steward.MaxRunaways)]
 	r.RunawayCount += uint64(times.GetRunawayCount())
 	r.LongestSuccessSeconds = max(r.LongestSuccessSeconds, uint64(times.GetLongestSuccessSeconds()))
+	r.AwaitingMemory += uint64(times.GetAwaitingMemory())
 	r.Restarts += uint64(times.GetRestarts())
 	r.LostSeconds += 60 * uint64(times.GetLostMinutes())
 	r.Checkpointed = r.Checkpointed || times.GetCheckpointed()

@@ -25,6 +25,7 @@ func TestNotices(t *testing.T) {
 		"a normal spread": {Report{Longest: Unit{Seconds: 3 * hour}, LongestSuccessSeconds: hour}, ""},
 		"a small loss":    {Report{Restarts: 9, LostSeconds: 2 * hour}, ""},
 		"a large loss":    {Report{Restarts: 9, LostSeconds: 30 * hour}, "interruptions caused 9 restarts, which lost about 30h00m of work"},
+		"large units":     {Report{AwaitingMemory: 2}, "2 units outgrew all the memory that a PC offers, and may wait up to a day for a larger PC"},
 		"one unit keeps restarting": {
 			Report{Restarts: 5, LostSeconds: 600, MostRestarted: Unit{Number: 2, Restarts: 5}},
 			"interruptions caused 5 restarts, which lost about 10m of work; unit 2 restarted 5 times",

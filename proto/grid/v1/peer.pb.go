@@ -1209,10 +1209,10 @@ type ExchangeReply struct {
 	Health AgentHealth `protobuf:"varint,10,opt,name=health,proto3,enum=grid.v1.AgentHealth" json:"health,omitempty"`
 	// With lend, for a caller that has not learned a memory limit: the median limit of the other agents.
 	UsualMemoryBytes uint64 `protobuf:"varint,11,opt,name=usual_memory_bytes,json=usualMemoryBytes,proto3" json:"usual_memory_bytes,omitempty"`
-	// The highest memory limit that a unit of the bundles in lend has exceeded.
-	OutgrownMemoryBytes uint64 `protobuf:"varint,12,opt,name=outgrown_memory_bytes,json=outgrownMemoryBytes,proto3" json:"outgrown_memory_bytes,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// The bundles in lend that have exceeded a memory limit.
+	Outgrown      []*OutgrownBundle `protobuf:"bytes,12,rep,name=outgrown,proto3" json:"outgrown,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ExchangeReply) Reset() {
@@ -1322,11 +1322,11 @@ func (x *ExchangeReply) GetUsualMemoryBytes() uint64 {
 	return 0
 }
 
-func (x *ExchangeReply) GetOutgrownMemoryBytes() uint64 {
+func (x *ExchangeReply) GetOutgrown() []*OutgrownBundle {
 	if x != nil {
-		return x.OutgrownMemoryBytes
+		return x.Outgrown
 	}
-	return 0
+	return nil
 }
 
 // UnhealthyAgent is an agent from which a steward withholds a job's units.
@@ -2119,9 +2119,11 @@ type RunTimes struct {
 	// The open unit with the most restarts.
 	MostRestarted *UnitTime `protobuf:"bytes,7,opt,name=most_restarted,json=mostRestarted,proto3" json:"most_restarted,omitempty"`
 	// A unit of the shard has saved a checkpoint.
-	Checkpointed  bool `protobuf:"varint,8,opt,name=checkpointed,proto3" json:"checkpointed,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Checkpointed bool `protobuf:"varint,8,opt,name=checkpointed,proto3" json:"checkpointed,omitempty"`
+	// The bundles that have exceeded all the memory of an agent, and have waited two minutes or more for a larger one.
+	AwaitingMemory uint32 `protobuf:"varint,9,opt,name=awaiting_memory,json=awaitingMemory,proto3" json:"awaiting_memory,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *RunTimes) Reset() {
@@ -2208,6 +2210,13 @@ func (x *RunTimes) GetCheckpointed() bool {
 		return x.Checkpointed
 	}
 	return false
+}
+
+func (x *RunTimes) GetAwaitingMemory() uint32 {
+	if x != nil {
+		return x.AwaitingMemory
+	}
+	return 0
 }
 
 // UnitTime is how long an open unit has run, and how often it has restarted.
@@ -4293,7 +4302,7 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\x05count\x18\x02 \x01(\rR\x05count\x12\x18\n" +
 	"\aattempt\x18\x03 \x01(\rR\aattempt\x12\x14\n" +
 	"\x05units\x18\x04 \x03(\x04R\x05units\x12\x14\n" +
-	"\x05trial\x18\x05 \x01(\bR\x05trial\"\xbf\x03\n" +
+	"\x05trial\x18\x05 \x01(\bR\x05trial\"\xc0\x03\n" +
 	"\rExchangeReply\x12 \n" +
 	"\x04lend\x18\x01 \x03(\v2\f.grid.v1.RunR\x04lend\x12 \n" +
 	"\x04drop\x18\x02 \x03(\v2\f.grid.v1.RunR\x04drop\x12\x19\n" +
@@ -4307,8 +4316,8 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\x06copies\x18\t \x03(\v2\f.grid.v1.RunR\x06copies\x12,\n" +
 	"\x06health\x18\n" +
 	" \x01(\x0e2\x14.grid.v1.AgentHealthR\x06health\x12,\n" +
-	"\x12usual_memory_bytes\x18\v \x01(\x04R\x10usualMemoryBytes\x122\n" +
-	"\x15outgrown_memory_bytes\x18\f \x01(\x04R\x13outgrownMemoryBytes\"\x8a\x01\n" +
+	"\x12usual_memory_bytes\x18\v \x01(\x04R\x10usualMemoryBytes\x123\n" +
+	"\boutgrown\x18\f \x03(\v2\x17.grid.v1.OutgrownBundleR\boutgrown\"\x8a\x01\n" +
 	"\x0eUnhealthyAgent\x12\x14\n" +
 	"\x05agent\x18\x01 \x01(\fR\x05agent\x12,\n" +
 	"\x06health\x18\x02 \x01(\x0e2\x14.grid.v1.AgentHealthR\x06health\x12\x1a\n" +
@@ -4376,7 +4385,7 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\x0foffline_keepers\x18\x17 \x03(\fR\x0eofflineKeepers\x12.\n" +
 	"\x13awaits_other_agents\x18\x15 \x01(\bR\x11awaitsOtherAgents\x12=\n" +
 	"\x0efailure_sample\x18\x16 \x01(\v2\x16.grid.v1.FailureSampleR\rfailureSample\x12.\n" +
-	"\trun_times\x18\x18 \x01(\v2\x11.grid.v1.RunTimesR\brunTimes\"\xe0\x02\n" +
+	"\trun_times\x18\x18 \x01(\v2\x11.grid.v1.RunTimesR\brunTimes\"\x89\x03\n" +
 	"\bRunTimes\x12+\n" +
 	"\alongest\x18\x01 \x01(\v2\x11.grid.v1.UnitTimeR\alongest\x12#\n" +
 	"\rrunaway_count\x18\x02 \x01(\rR\frunawayCount\x12-\n" +
@@ -4385,7 +4394,8 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\brestarts\x18\x05 \x01(\rR\brestarts\x12!\n" +
 	"\flost_minutes\x18\x06 \x01(\rR\vlostMinutes\x128\n" +
 	"\x0emost_restarted\x18\a \x01(\v2\x11.grid.v1.UnitTimeR\rmostRestarted\x12\"\n" +
-	"\fcheckpointed\x18\b \x01(\bR\fcheckpointed\"T\n" +
+	"\fcheckpointed\x18\b \x01(\bR\fcheckpointed\x12'\n" +
+	"\x0fawaiting_memory\x18\t \x01(\rR\x0eawaitingMemory\"T\n" +
 	"\bUnitTime\x12\x12\n" +
 	"\x04unit\x18\x01 \x01(\x04R\x04unit\x12\x18\n" +
 	"\aminutes\x18\x02 \x01(\rR\aminutes\x12\x1a\n" +
@@ -4681,77 +4691,78 @@ var file_grid_v1_peer_proto_depIdxs = []int32{
 	8,  // 18: grid.v1.ExchangeReply.checkpoints:type_name -> grid.v1.Record
 	17, // 19: grid.v1.ExchangeReply.copies:type_name -> grid.v1.Run
 	0,  // 20: grid.v1.ExchangeReply.health:type_name -> grid.v1.AgentHealth
-	0,  // 21: grid.v1.UnhealthyAgent.health:type_name -> grid.v1.AgentHealth
-	4,  // 22: grid.v1.NotesRequest.shard:type_name -> grid.v1.Scope
-	8,  // 23: grid.v1.NotesReply.checkpoints:type_name -> grid.v1.Record
-	25, // 24: grid.v1.NotesReply.leases:type_name -> grid.v1.Lease
-	22, // 25: grid.v1.NotesReply.run_log:type_name -> grid.v1.RunLog
-	23, // 26: grid.v1.RunLog.units:type_name -> grid.v1.TimedUnit
-	24, // 27: grid.v1.TimedUnit.runs:type_name -> grid.v1.TimedRun
-	17, // 28: grid.v1.Lease.runs:type_name -> grid.v1.Run
-	4,  // 29: grid.v1.SummaryRequest.shard:type_name -> grid.v1.Scope
-	31, // 30: grid.v1.SummaryReply.account:type_name -> grid.v1.HourlySpend
-	33, // 31: grid.v1.SummaryReply.blobs:type_name -> grid.v1.BlobCounts
-	30, // 32: grid.v1.SummaryReply.lent_units:type_name -> grid.v1.LentUnit
-	19, // 33: grid.v1.SummaryReply.unhealthy:type_name -> grid.v1.UnhealthyAgent
-	16, // 34: grid.v1.SummaryReply.failure_sample:type_name -> grid.v1.FailureSample
-	28, // 35: grid.v1.SummaryReply.run_times:type_name -> grid.v1.RunTimes
-	29, // 36: grid.v1.RunTimes.longest:type_name -> grid.v1.UnitTime
-	29, // 37: grid.v1.RunTimes.runaways:type_name -> grid.v1.UnitTime
-	29, // 38: grid.v1.RunTimes.most_restarted:type_name -> grid.v1.UnitTime
-	32, // 39: grid.v1.HourlySpend.spend:type_name -> grid.v1.Spend
-	4,  // 40: grid.v1.FailuresRequest.shard:type_name -> grid.v1.Scope
-	36, // 41: grid.v1.FailuresReply.units:type_name -> grid.v1.FailedUnit
-	62, // 42: grid.v1.FailedUnit.failure:type_name -> grid.v1.Failure
-	63, // 43: grid.v1.FailedUnit.pack:type_name -> grid.v1.Blob
-	63, // 44: grid.v1.GetRequest.range:type_name -> grid.v1.Blob
-	42, // 45: grid.v1.PutRequest.header:type_name -> grid.v1.PutHeader
-	63, // 46: grid.v1.PutHeader.blob:type_name -> grid.v1.Blob
-	1,  // 47: grid.v1.PutHeader.kind:type_name -> grid.v1.BlobKind
-	60, // 48: grid.v1.PutReply.receipt:type_name -> grid.v1.Envelope
-	50, // 49: grid.v1.ListReply.members:type_name -> grid.v1.Member
-	2,  // 50: grid.v1.Member.role:type_name -> grid.v1.Role
-	3,  // 51: grid.v1.Member.class:type_name -> grid.v1.Class
-	55, // 52: grid.v1.Revocations.revoked:type_name -> grid.v1.Revocation
-	2,  // 53: grid.v1.NodeMeta.role:type_name -> grid.v1.Role
-	3,  // 54: grid.v1.NodeMeta.class:type_name -> grid.v1.Class
-	5,  // 55: grid.v1.Records.Sync:input_type -> grid.v1.SyncRequest
-	7,  // 56: grid.v1.Records.Push:input_type -> grid.v1.PushRequest
-	11, // 57: grid.v1.Records.Pull:input_type -> grid.v1.PullRequest
-	13, // 58: grid.v1.Steward.Exchange:input_type -> grid.v1.ExchangeRequest
-	26, // 59: grid.v1.Steward.Summary:input_type -> grid.v1.SummaryRequest
-	34, // 60: grid.v1.Steward.Failures:input_type -> grid.v1.FailuresRequest
-	20, // 61: grid.v1.Steward.Notes:input_type -> grid.v1.NotesRequest
-	37, // 62: grid.v1.Blobs.Get:input_type -> grid.v1.GetRequest
-	39, // 63: grid.v1.Blobs.Have:input_type -> grid.v1.HaveRequest
-	41, // 64: grid.v1.Blobs.Put:input_type -> grid.v1.PutRequest
-	46, // 65: grid.v1.Blobs.Progress:input_type -> grid.v1.PutProgressRequest
-	43, // 66: grid.v1.Blobs.Release:input_type -> grid.v1.ReleaseRequest
-	48, // 67: grid.v1.Members.List:input_type -> grid.v1.ListRequest
-	51, // 68: grid.v1.Members.DialBack:input_type -> grid.v1.DialBackRequest
-	53, // 69: grid.v1.Members.Revoked:input_type -> grid.v1.RevocationList
-	56, // 70: grid.v1.Machine.Inspect:input_type -> grid.v1.InspectRequest
-	6,  // 71: grid.v1.Records.Sync:output_type -> grid.v1.SyncReply
-	9,  // 72: grid.v1.Records.Push:output_type -> grid.v1.PushReply
-	12, // 73: grid.v1.Records.Pull:output_type -> grid.v1.PullReply
-	18, // 74: grid.v1.Steward.Exchange:output_type -> grid.v1.ExchangeReply
-	27, // 75: grid.v1.Steward.Summary:output_type -> grid.v1.SummaryReply
-	35, // 76: grid.v1.Steward.Failures:output_type -> grid.v1.FailuresReply
-	21, // 77: grid.v1.Steward.Notes:output_type -> grid.v1.NotesReply
-	38, // 78: grid.v1.Blobs.Get:output_type -> grid.v1.GetReply
-	40, // 79: grid.v1.Blobs.Have:output_type -> grid.v1.HaveReply
-	45, // 80: grid.v1.Blobs.Put:output_type -> grid.v1.PutReply
-	47, // 81: grid.v1.Blobs.Progress:output_type -> grid.v1.PutProgressReply
-	44, // 82: grid.v1.Blobs.Release:output_type -> grid.v1.ReleaseReply
-	49, // 83: grid.v1.Members.List:output_type -> grid.v1.ListReply
-	52, // 84: grid.v1.Members.DialBack:output_type -> grid.v1.DialBackReply
-	53, // 85: grid.v1.Members.Revoked:output_type -> grid.v1.RevocationList
-	57, // 86: grid.v1.Machine.Inspect:output_type -> grid.v1.InspectReply
-	71, // [71:87] is the sub-list for method output_type
-	55, // [55:71] is the sub-list for method input_type
-	55, // [55:55] is the sub-list for extension type_name
-	55, // [55:55] is the sub-list for extension extendee
-	0,  // [0:55] is the sub-list for field type_name
+	15, // 21: grid.v1.ExchangeReply.outgrown:type_name -> grid.v1.OutgrownBundle
+	0,  // 22: grid.v1.UnhealthyAgent.health:type_name -> grid.v1.AgentHealth
+	4,  // 23: grid.v1.NotesRequest.shard:type_name -> grid.v1.Scope
+	8,  // 24: grid.v1.NotesReply.checkpoints:type_name -> grid.v1.Record
+	25, // 25: grid.v1.NotesReply.leases:type_name -> grid.v1.Lease
+	22, // 26: grid.v1.NotesReply.run_log:type_name -> grid.v1.RunLog
+	23, // 27: grid.v1.RunLog.units:type_name -> grid.v1.TimedUnit
+	24, // 28: grid.v1.TimedUnit.runs:type_name -> grid.v1.TimedRun
+	17, // 29: grid.v1.Lease.runs:type_name -> grid.v1.Run
+	4,  // 30: grid.v1.SummaryRequest.shard:type_name -> grid.v1.Scope
+	31, // 31: grid.v1.SummaryReply.account:type_name -> grid.v1.HourlySpend
+	33, // 32: grid.v1.SummaryReply.blobs:type_name -> grid.v1.BlobCounts
+	30, // 33: grid.v1.SummaryReply.lent_units:type_name -> grid.v1.LentUnit
+	19, // 34: grid.v1.SummaryReply.unhealthy:type_name -> grid.v1.UnhealthyAgent
+	16, // 35: grid.v1.SummaryReply.failure_sample:type_name -> grid.v1.FailureSample
+	28, // 36: grid.v1.SummaryReply.run_times:type_name -> grid.v1.RunTimes
+	29, // 37: grid.v1.RunTimes.longest:type_name -> grid.v1.UnitTime
+	29, // 38: grid.v1.RunTimes.runaways:type_name -> grid.v1.UnitTime
+	29, // 39: grid.v1.RunTimes.most_restarted:type_name -> grid.v1.UnitTime
+	32, // 40: grid.v1.HourlySpend.spend:type_name -> grid.v1.Spend
+	4,  // 41: grid.v1.FailuresRequest.shard:type_name -> grid.v1.Scope
+	36, // 42: grid.v1.FailuresReply.units:type_name -> grid.v1.FailedUnit
+	62, // 43: grid.v1.FailedUnit.failure:type_name -> grid.v1.Failure
+	63, // 44: grid.v1.FailedUnit.pack:type_name -> grid.v1.Blob
+	63, // 45: grid.v1.GetRequest.range:type_name -> grid.v1.Blob
+	42, // 46: grid.v1.PutRequest.header:type_name -> grid.v1.PutHeader
+	63, // 47: grid.v1.PutHeader.blob:type_name -> grid.v1.Blob
+	1,  // 48: grid.v1.PutHeader.kind:type_name -> grid.v1.BlobKind
+	60, // 49: grid.v1.PutReply.receipt:type_name -> grid.v1.Envelope
+	50, // 50: grid.v1.ListReply.members:type_name -> grid.v1.Member
+	2,  // 51: grid.v1.Member.role:type_name -> grid.v1.Role
+	3,  // 52: grid.v1.Member.class:type_name -> grid.v1.Class
+	55, // 53: grid.v1.Revocations.revoked:type_name -> grid.v1.Revocation
+	2,  // 54: grid.v1.NodeMeta.role:type_name -> grid.v1.Role
+	3,  // 55: grid.v1.NodeMeta.class:type_name -> grid.v1.Class
+	5,  // 56: grid.v1.Records.Sync:input_type -> grid.v1.SyncRequest
+	7,  // 57: grid.v1.Records.Push:input_type -> grid.v1.PushRequest
+	11, // 58: grid.v1.Records.Pull:input_type -> grid.v1.PullRequest
+	13, // 59: grid.v1.Steward.Exchange:input_type -> grid.v1.ExchangeRequest
+	26, // 60: grid.v1.Steward.Summary:input_type -> grid.v1.SummaryRequest
+	34, // 61: grid.v1.Steward.Failures:input_type -> grid.v1.FailuresRequest
+	20, // 62: grid.v1.Steward.Notes:input_type -> grid.v1.NotesRequest
+	37, // 63: grid.v1.Blobs.Get:input_type -> grid.v1.GetRequest
+	39, // 64: grid.v1.Blobs.Have:input_type -> grid.v1.HaveRequest
+	41, // 65: grid.v1.Blobs.Put:input_type -> grid.v1.PutRequest
+	46, // 66: grid.v1.Blobs.Progress:input_type -> grid.v1.PutProgressRequest
+	43, // 67: grid.v1.Blobs.Release:input_type -> grid.v1.ReleaseRequest
+	48, // 68: grid.v1.Members.List:input_type -> grid.v1.ListRequest
+	51, // 69: grid.v1.Members.DialBack:input_type -> grid.v1.DialBackRequest
+	53, // 70: grid.v1.Members.Revoked:input_type -> grid.v1.RevocationList
+	56, // 71: grid.v1.Machine.Inspect:input_type -> grid.v1.InspectRequest
+	6,  // 72: grid.v1.Records.Sync:output_type -> grid.v1.SyncReply
+	9,  // 73: grid.v1.Records.Push:output_type -> grid.v1.PushReply
+	12, // 74: grid.v1.Records.Pull:output_type -> grid.v1.PullReply
+	18, // 75: grid.v1.Steward.Exchange:output_type -> grid.v1.ExchangeReply
+	27, // 76: grid.v1.Steward.Summary:output_type -> grid.v1.SummaryReply
+	35, // 77: grid.v1.Steward.Failures:output_type -> grid.v1.FailuresReply
+	21, // 78: grid.v1.Steward.Notes:output_type -> grid.v1.NotesReply
+	38, // 79: grid.v1.Blobs.Get:output_type -> grid.v1.GetReply
+	40, // 80: grid.v1.Blobs.Have:output_type -> grid.v1.HaveReply
+	45, // 81: grid.v1.Blobs.Put:output_type -> grid.v1.PutReply
+	47, // 82: grid.v1.Blobs.Progress:output_type -> grid.v1.PutProgressReply
+	44, // 83: grid.v1.Blobs.Release:output_type -> grid.v1.ReleaseReply
+	49, // 84: grid.v1.Members.List:output_type -> grid.v1.ListReply
+	52, // 85: grid.v1.Members.DialBack:output_type -> grid.v1.DialBackReply
+	53, // 86: grid.v1.Members.Revoked:output_type -> grid.v1.RevocationList
+	57, // 87: grid.v1.Machine.Inspect:output_type -> grid.v1.InspectReply
+	72, // [72:88] is the sub-list for method output_type
+	56, // [56:72] is the sub-list for method input_type
+	56, // [56:56] is the sub-list for extension type_name
+	56, // [56:56] is the sub-list for extension extendee
+	0,  // [0:56] is the sub-list for field type_name
 }
 
 func init() { file_grid_v1_peer_proto_init() }

@@ -2,9 +2,11 @@ package sandbox_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"idlegrid/agent/executor"
+	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/testenv"
 )
@@ -45,4 +47,20 @@ func TestJavaStaysWithinItsLimits(t *testing.T) {
 	expect(t, p, prog, command("java", "-Xmx140m", "Garbage.java"), "1 false\n") // the command line overrides the default
 	expect(t, p, prog, command("java", "Garbage.java"), "1 true\n")
 	expect(t, p, prog, command("java", "-Xms400m", "-version"), "") // more than the default maximum
+}
+
+// The script hides Java's own error, so only a kill can show that the unit needs more memory.
+func TestJavaOutgrowsALimitBelowTheCeiling(t *testing.T) {
+	testenv.Nightly(t)
+	large := strings.Replace(garbageProgram, "byte[160][]", "byte[3000][]", 1)
+	p, prog := newPool(t, executor.Options{}), program(input(t, "Garbage.java", garbageProgram), input(t, "Large.java", large))
+	prog.Command, prog.Memory, prog.MemoryCeiling = "java", 1<<30, 8<<30
+	if err := p.Prepare(t.Context(), prog); errors.Is(err, executor.ErrNoCommand) {
+		testenv.Missing(t, "a JDK: %v", err)
+	}
+	expect(t, p, prog, command("java", "Garbage.java"), "1 true\n")
+	r, err := p.Run(t.Context(), prog, shell("java Large.java >log 2>&1; echo end"))
+	if err != nil || r.Failure.Kind != jobs.FailureMemory {
+		t.Errorf("got %v, %v", r.Failure, err)
+	}
 }

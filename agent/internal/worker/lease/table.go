@@ -110,6 +110,11 @@ func (t *Table) Empty() bool { return len(t.bundles) == 0 }
 // Has reports whether a bundle is leased or parked.
 func (t *Table) Has(bundle uint64) bool { return t.bundles[bundle] != nil }
 
+// HasQueued reports whether a unit of a bundle waits for a slot.
+func (t *Table) HasQueued(bundle uint64) bool {
+	return t.Has(bundle) && slices.ContainsFunc(t.queue, func(u Unit) bool { return u.Bundle.Number == bundle })
+}
+
 // NextIsCopy reports whether the first queued unit is a copy.
 func (t *Table) NextIsCopy() bool { return len(t.queue) > 0 && t.queue[0].Bundle.isCopy }
 

@@ -65,8 +65,9 @@ type Release struct {
 
 // Start starts a shard's first queued units in one slot.
 type Start struct {
-	Shard jobs.ShardID
-	Units int
+	Shard  jobs.ShardID
+	Units  int
+	Memory uint64 // the highest limit that they may get
 }
 
 // Exchange is a call to a shard's steward.
@@ -164,7 +165,7 @@ func (p *planner) start(s *Shard) {
 	}
 	s.Queued -= units
 	s.StarvedSince, s.StarvedReleases = time.Time{}, 0
-	p.plan.Starts = append(p.plan.Starts, Start{s.ID, units})
+	p.plan.Starts = append(p.plan.Starts, Start{s.ID, units, s.Memory})
 }
 
 // batchSize returns how many queued units one slot takes. It leaves enough for the other slots.

@@ -37,6 +37,12 @@ func (v *View) withPaused(i int) *View {
 	return &paused
 }
 
+func (s *Shard) withMemory(bytes uint64) *Shard {
+	changed := *s
+	changed.Memory = bytes
+	return &changed
+}
+
 // pauseFor returns the pause that makes room for a shard's unit, or nil if none is needed or possible. It prefers a run with few
 // cores, and then the one that was frozen least.
 func (p *planner) pauseFor(s *Shard) (best *Pause) {
@@ -46,7 +52,7 @@ func (p *planner) pauseFor(s *Shard) (best *Pause) {
 	for i := range p.Runs {
 		r := &p.Runs[i]
 		length := s.Allowance / time.Duration(r.Cores)
-		if length < max(steward.MinPreemption, s.Time) || !p.mayPause(r, s) || !p.withPaused(i).fitsNow(s) {
+		if length < max(steward.MinPreemption, s.Time) || !p.mayPause(r, s) || !p.withPaused(i).fitsNow(s.withMemory(s.LeastMemory)) {
 			continue
 		}
 		if best == nil || r.Cores < best.Cores || r.Cores == best.Cores && r.FrozenFor < p.Runs[best.Run].FrozenFor {
@@ -133,17 +139,23 @@ func (p *planner) continuePreemption() {
 	}
 	s, others := &p.Shards[shard], p.View
 	express := slices.IndexFunc(p.Runs, func(r Run) bool { return r.Shard == s.ID })
+	whole, least := s, s.withMemory(s.LeastMemory)
 	if express >= 0 {
+		whole = s.withMemory(p.Runs[express].Memory)
+		least = whole
 		others.Runs = slices.Clone(p.Runs)
 		others.Runs[express].Demand = Demand{}
 	}
 	switch {
-	case others.fitsNow(s) || express < 0 && !p.awaitsPause(s):
+	case others.fitsNow(whole) || express < 0 && !p.awaitsPause(s):
 		p.plan.Resume = true
-	case !p.Now.Before(p.Preemption.Until) || !others.withPaused(paused).fitsNow(s):
+	case !p.Now.Before(p.Preemption.Until) || !others.withPaused(paused).fitsNow(least):
 		p.release(s, lease.All, lease.PauseEnded)
 		p.plan.Resume = true
 	case express < 0 && p.startable(s):
+		limit := s.Memory
+		s.Memory = min(limit, others.withPaused(paused).FreeMemory(s))
 		p.start(s)
+		s.Memory = limit
 	}
 }

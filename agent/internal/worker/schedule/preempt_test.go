@@ -11,7 +11,7 @@ func full(change func(*scene)) func(*scene) {
 	return func(s *scene) {
 		s.run(s.b, 10*minute).PausedMemory = 10 * mib
 		s.run(s.b, 10*minute).PausedMemory = 50 * mib
-		s.a.Allowance = expressAllowance
+		s.a.Allowance, s.a.LeastMemory = expressAllowance, s.a.Memory
 		change(s)
 	}
 }
@@ -47,6 +47,7 @@ func TestPreemptingRequests(t *testing.T) {
 		"a copy can yield":        {full(func(s *scene) { s.Runs[1].IsCopy = true }), "ask a 1/0"},
 		"memory for one more":     {full(func(s *scene) { s.Machine.Offered.Memory = 210 * mib }), ask},
 		"no memory":               {full(func(s *scene) { s.Machine.Offered.Memory = 209 * mib }), ""},
+		"a limit that can grow":   {full(func(s *scene) { s.Machine.Offered.Memory, s.a.LeastMemory = 200*mib, 90*mib }), ask},
 		"only memory is full":     {full(func(s *scene) { s.Machine.Offered = Resources{3, 250 * mib} }), ask},
 		"young runs":              {both(func(r *Run) { r.Started = now.Add(-second) }), ""},
 		"other quick tests":       {both(func(r *Run) { r.Started, r.JobUnits = now.Add(-30*second), 8 }), ""},
@@ -74,4 +75,12 @@ func TestPauses(t *testing.T) {
 		"the owner returns":       {borrowed(func(s *scene) { s.Machine.Offered.Slots = 0 }), stop},
 		"less memory is on offer": {borrowed(func(s *scene) { s.Machine.Offered.Memory = 200 * mib }), stop},
 	}.check(t)
+}
+
+func TestExpressUnitGetsTheMemoryThatIsLeft(t *testing.T) {
+	s := newScene()
+	paused(func(s *scene) { s.Machine.Offered.Memory, s.a.LeastMemory = 200*mib, 20*mib })(s)
+	if got := Decide(s.View).Starts; len(got) != 1 || got[0].Memory != 90*mib {
+		t.Errorf("got %+v", got)
+	}
 }

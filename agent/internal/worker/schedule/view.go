@@ -87,6 +87,8 @@ type Job struct {
 	Overtakes bool
 	// Allowance is the slot time for which the job may pause a run; see preempt.go.
 	Allowance time.Duration
+	// LeastMemory is the lowest limit with which such a unit may start. It is below Memory if the limit can grow.
+	LeastMemory uint64
 	// Preferred means that this machine's policy prefers the submitter.
 	Preferred bool
 
