@@ -1,6 +1,7 @@
 package sandbox
 
 import (
+	_ "embed" // for completeWritesSource
 	"errors"
 	"fmt"
 	"os"
@@ -12,22 +13,28 @@ import (
 	"idlegrid/agent/executor/internal/listing"
 )
 
-// pythonFilesDir holds listing.PythonFiles.
+// pythonFilesDir holds the files that every Python runs at its start.
 const pythonFilesDir = privateDir + "/python"
 
 // sitePackages matches the folders from which Python 3.6 and later run .pth files. Packages choose the names in EnvironmentDir, so it
 // must not match a character that has a meaning in mount options.
 var sitePackages = regexp.MustCompile(`/(python|pypy)3(\.([6-9]|\d\d)t?)?/(site|dist)-packages$`)
 
+//go:embed complete_writes.py
+var completeWritesSource string
+
 func (b *rootBuilder) addPythonFiles() {
-	for name, text := range listing.PythonFiles() {
+	const module = "_idlegrid_writes"
+	files := listing.PythonFiles()
+	files[module+".py"], files["!"+module+".pth"] = completeWritesSource, "import "+module+"\n"
+	for name, text := range files {
 		b.create(filepath.Join(pythonFilesDir, name), func(path string) error { return os.WriteFile(path, []byte(text), 0o600) })
 	}
 }
 
-// sortPythonListings shows listing.PythonFiles in the site-packages of the job's and the machine's Pythons. Overlays do that without
+// customizePythons shows pythonFilesDir in the site-packages of the job's and the machine's Pythons. Overlays do that without
 // changing an installation. Unlike a sitecustomize on PYTHONPATH, they take no name from the job, and also apply to python -I.
-func sortPythonListings() (failures error) {
+func customizePythons() (failures error) {
 	for _, library := range []string{EnvironmentDir + "/lib", "/usr/lib", "/usr/lib64", "/usr/local/lib", "/usr/local/lib64"} {
 		dirs, err := filepath.Glob(library + "/py*/*-packages")
 		failures = errors.Join(failures, err)

@@ -58,3 +58,17 @@ func TestPythonThatCannotListInOrderIsLogged(t *testing.T) {
 		}
 	})
 }
+
+func TestStoppedPythonLosesNoOutput(t *testing.T) {
+	needPython(t, "os")
+	p := newPool(t, executor.Options{})
+	for _, write := range []string{
+		`print("x" * 3999999)`, `sys.stderr.write("x" * 4000000)`, `sys.stdout.buffer.write(array.array("d", [1] * 500000))`,
+	} {
+		// After the first byte, Python is inside a write that cannot end before wc starts.
+		expect(t, p, program(), shell(`mkfifo pipe; `+systemPython+` -c 'import array, sys; `+write+`' &>pipe &
+			exec <pipe; dd bs=1 count=1 &>/dev/null
+			kill -STOP $!; until grep -q stopped /proc/$!/status; do sleep 0.01; done; kill -CONT $!
+			wc -c`), "3999999\n")
+	}
+}

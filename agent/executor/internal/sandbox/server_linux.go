@@ -32,7 +32,7 @@ func (s *server) openSandbox() (err error) {
 	if s.workspace, err = openWorkspace(); err != nil {
 		return err
 	}
-	s.warning = errors.Join(s.warning, sortPythonListings())
+	s.warning = errors.Join(s.warning, customizePythons())
 	return confine(s.load.GetSandbox().GetDiskBytes())
 }
 
