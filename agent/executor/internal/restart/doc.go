@@ -5,7 +5,8 @@
 // once the program has evidently gone back to computing:
 //
 //   - the files have stayed unchanged for half of the longest recent gap between two changes, or for maxQuiet; and
-//   - either that lasted at least minQuiet, or there is only one file and the next change rewrote it instead of extending it.
+//   - either that lasted at least minQuiet, or there is only one file, such gaps are regular, and the next change rewrote the file
+//     instead of extending it.
 //
 // This misjudges only a program that closes all its restart files in the middle of a save, and then pauses for that long.
 // All durations are running time, which excludes the time in which the unit was frozen.

@@ -11,6 +11,8 @@ const (
 	maxQuiet = time.Minute
 	// gapMemory is for how many times its length a gap is remembered. A slow start must not rule out frequent saves forever.
 	gapMemory = 10
+	// minRepeats is how many recent gaps must resemble a short one, to show that it is not a stall.
+	minRepeats = 3
 )
 
 // moment is the running time and the CPU time of a command since it started.
@@ -46,4 +48,15 @@ func (r *rhythm) isBetweenSaves() bool {
 	return !slices.ContainsFunc(r.gaps, func(g gap) bool {
 		return r.quiet() < g.length/2 || g.wasBusy && r.now.cpu-r.changed.cpu < g.length/4
 	})
+}
+
+// isRegular reports whether several recent gaps lasted at least half as long as the current one, and at least minLength.
+func (r *rhythm) isRegular(minLength time.Duration) bool {
+	repeats := 0
+	for _, g := range r.gaps {
+		if g.length >= max(minLength, r.quiet()/2) {
+			repeats++
+		}
+	}
+	return repeats >= minRepeats
 }

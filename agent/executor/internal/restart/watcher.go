@@ -140,9 +140,9 @@ func (w *Watcher) advance() (isComplete bool) {
 }
 
 // confirmByChange judges a copy whose files have changed again, within the unobserved time since the previous poll. If that
-// time is long, the program may have both finished the copied save and begun the next.
+// time is longer than its usual gap, the program may have both finished the copied save and begun the next.
 func (w *Watcher) confirmByChange(files Files, unobserved time.Duration) bool {
-	if len(w.files) == 1 && len(files) == 1 && w.now.wall >= minQuiet && w.isBetweenSaves() && unobserved <= 2*w.quiet() {
+	if len(w.files) == 1 && len(files) == 1 && w.now.wall >= minQuiet && w.isBetweenSaves() && w.isRegular(unobserved) {
 		return w.confirm(w.unit.ConfirmRewritten)
 	}
 	w.fail(ErrChanging)

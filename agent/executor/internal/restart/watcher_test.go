@@ -111,8 +111,10 @@ func TestOnlyCompleteSavesBecomeCheckpoints(t *testing.T) {
 			repeat(2, step{file: "a", unfinished: true, starved: true, wait: 2 * minute}, step{file: "b", wait: 3 * minute})), 2, nil},
 		"two files, too often": {repeat(20, half(second), step{file: "b", wait: second}), 0, ErrChanging},
 		"faster than polls":    {repeat(2000, half(5*ms)), 0, ErrChanging},
-		"always open":          {repeat(3, step{file: "a", open: true, unfinished: true, wait: minute}), 0, errOpen},
-		"ends after its save":  {repeat(1, step{wait: second}, step{file: "a"}), 0, nil},
+		"faster than polls, stalls in a save": {repeat(5, slices.Concat(repeat(600, step{file: "a", wait: 5 * ms}),
+			[]step{half(503 * ms), {file: "a", appends: true, wait: ms}})...), 0, ErrChanging},
+		"always open":         {repeat(3, step{file: "a", open: true, unfinished: true, wait: minute}), 0, errOpen},
+		"ends after its save": {repeat(1, step{wait: second}, step{file: "a"}), 0, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var s solver
