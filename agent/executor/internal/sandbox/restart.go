@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"strings"
 	"time"
 
 	"idlegrid/agent/executor/internal/child"
@@ -30,6 +31,7 @@ type restartRun struct {
 	inputSizes  map[int64]int // how many inputs have each size; nil until needed
 	requested   bool          // the agent waits for a checkpoint
 	resumedFrom string        // the file of the checkpoint that the run began with, until one is sent
+	unflushed   []string      // the files that were open for writing in that checkpoint
 	problem     string        // as last reported
 	fault       error         // of the sandbox, during a copy
 }
@@ -84,7 +86,7 @@ func (r *restartRun) Scan() (restart.Files, time.Duration) {
 		if a.name == homeArea {
 			continue
 		}
-		r.entries.Find(r.root.FS(), a.written, func(name string, info fs.FileInfo) {
+		r.entries.Find(r, a.written, func(name string, info fs.FileInfo) {
 			if !a.resemblesInput(name, info) {
 				files[a.written+"/"+name] = restart.File{Name: name, Size: info.Size(), Modified: info.ModTime().UnixNano()}
 			}
@@ -132,10 +134,18 @@ func (r *restartRun) answerRequest(periodic bool) error {
 
 // reportProblem keeps the agent up to date, because a unit that reaches its timeout is killed without a last reply.
 func (r *restartRun) reportProblem() error {
-	problem := ""
-	if err := r.watcher.Problem(); err != nil {
-		problem = child.Text(fmt.Sprintf("cannot make a checkpoint: %v", err))
+	var problems []string
+	if len(r.unflushed) > 0 {
+		files := fmt.Sprintf("%.80q", r.unflushed[0])
+		if len(r.unflushed) > 1 {
+			files += fmt.Sprintf(" and %d more", len(r.unflushed)-1)
+		}
+		problems = append(problems, "data may be missing from "+files+", which the program had open; it must flush its files before each save")
 	}
+	if err := r.watcher.Problem(); err != nil {
+		problems = append(problems, fmt.Sprintf("cannot make a checkpoint: %v", err))
+	}
+	problem := child.Text(strings.Join(problems, "; "))
 	if problem == r.problem {
 		return nil
 	}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -149,6 +150,9 @@ func (r *restartRun) digestOnlyFile() (jobs.Digest, error) {
 func (r *restartRun) open(path string) (*os.File, error) {
 	return r.root.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 }
+
+// Open implements fs.FS. Listing a folder of r.root.FS would block if the unit has just replaced it by a named pipe.
+func (r *restartRun) Open(path string) (fs.File, error) { return r.open(path) }
 
 func (r *restartRun) isOpenForWriting(path string) (bool, error) {
 	f, err := r.open(path)

@@ -19,6 +19,9 @@ import (
 // typeDeleted is the type of an archive entry for an input that the unit has deleted.
 const typeDeleted = tar.TypeChar
 
+// openRecord is the PAX record that marks a possible result file which was open for writing.
+const openRecord = "IDLEGRID.open"
+
 // inventory lists what a paused unit has written, changed and deleted.
 type inventory struct {
 	entries []archiveEntry
@@ -37,7 +40,7 @@ func (v *inventory) add(e archiveEntry) error {
 func (r *restartRun) takeInventory() (*inventory, error) {
 	v := &inventory{budget: archiveBudget{limits: r.load.GetLimits()}, isOpen: map[string]bool{}}
 	for _, a := range r.workspace.areas() {
-		err := fs.WalkDir(r.root.FS(), a.written, func(path string, _ fs.DirEntry, err error) error {
+		err := fs.WalkDir(r, a.written, func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || path == a.written {
 				return err
 			}
@@ -68,6 +71,9 @@ func (r *restartRun) listFile(v *inventory, a area, path string) error {
 	}
 	if err != nil {
 		return err
+	}
+	if v.isOpen[path] && a.name != homeArea {
+		h.PAXRecords = map[string]string{openRecord: "1"}
 	}
 	return v.add(archiveEntry{h, func() (io.ReadCloser, error) { return r.open(path) }})
 }

@@ -151,3 +151,14 @@ func TestShortUnitWithRestartFilesIsObservedAndGetsNoNotice(t *testing.T) {
 		t.Errorf("observation %q, stderr %q", r.Observation, r.Outcome.Stderr)
 	}
 }
+
+func TestResumedUnitNamesTheFilesThatWereOpen(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	p, u := newPool(t, executor.Options{}), shell(`test -e state && exit; exec 3>rows.csv 4>~/cache; echo 1 >closed; echo 1 >state; sleep 600`)
+	interrupt(t, p, solver(), u)
+	messages := jobs.RestartMessagesIn(expect(t, p, solver(), u, "").Outcome.Stderr)
+	if len(messages) != 2 || !strings.HasPrefix(messages[1], `data may be missing from "rows.csv", which`) {
+		t.Errorf("messages %q", messages)
+	}
+}

@@ -31,6 +31,9 @@ func (r *restartRun) restore() error {
 			return r.replay(content, r.sendStderr)
 		case h.Typeflag == tar.TypeDir:
 			folders = append(folders, h)
+		case h.PAXRecords[openRecord] != "":
+			_, name, _ := strings.Cut(h.Name, "/")
+			r.unflushed = append(r.unflushed, name)
 		}
 		return r.inArea(*h, func(root *os.Root, h *tar.Header) error {
 			if err := root.RemoveAll(h.Name); err != nil || h.Typeflag == typeDeleted {
