@@ -204,6 +204,7 @@ func (d *delivery) withoutFolder(ctx context.Context) (err error) {
 	if err := d.fill(ctx, sink); err != nil {
 		return err
 	}
+	d.Notices = spool.Notices(d.Rows)
 	if err := d.verify(ctx, nil); err != nil {
 		return err
 	}

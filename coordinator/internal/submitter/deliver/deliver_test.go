@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -161,6 +162,23 @@ func TestAFileCreatedDuringTheWaitIsNotOverwritten(t *testing.T) {
 		p.hooks.OnFilled = func() { p.must(os.WriteFile(p.options.Table, []byte("mine"), 0o600)) }
 		if _, err := p.deliver(1, old); jobs.KindOf(err) != jobs.Exists || p.files()["t.csv"] != "mine" {
 			t.Errorf("%v; the files are now %q", err, p.files())
+		}
+	})
+}
+
+func TestTableWithoutAFolderReportsResumedUnits(t *testing.T) {
+	inProject(t, func(p *project) {
+		p.Work(func(u gridtest.Unit) gridtest.Result {
+			stderr := strings.Repeat(jobs.RestartLine("resumed"), int(u.Number%2))
+			return gridtest.Result{Takes: time.Second, Outcome: record.Outcome{Stderr: []byte(stderr)}}
+		})
+		j, err := job.Open(p.T.Context(), p.client, p.Submit(4).ID.String(), job.Options{})
+		p.must(err)
+		p.options.NoFolder = true
+		report, err := deliver.Run(p.T.Context(), deliver.Grid{Job: j}, p.options, p.hooks)
+		p.must(err)
+		if got := report.Notices.RestartFiles; !slices.Equal(got, []results.Notice{{Units: 2, FirstUnit: 1, Message: "resumed"}}) {
+			t.Errorf("got %+v", got)
 		}
 	})
 }

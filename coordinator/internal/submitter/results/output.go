@@ -68,7 +68,7 @@ type Notice struct {
 	Message   string // of that unit; untrusted
 }
 
-// Notices are the agents' messages about the units in a folder.
+// Notices are the agents' messages about the units in a folder or spool.
 type Notices struct {
 	// Omissions covers the accepted units whose results lack files that the submitter probably expects.
 	Omissions Notice

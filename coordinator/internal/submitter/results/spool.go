@@ -31,6 +31,8 @@ type Spool struct {
 	spans   []extent // by unit
 	present []bool   // by unit
 	ascii   []bool   // by unit: its output is ASCII
+
+	restartMessages map[uint64][]string // by unit; see jobs.RestartLine
 }
 
 // extent is the place of a unit's output in the file.
@@ -44,7 +46,7 @@ func NewSpool(units uint64, from string) (*Spool, error) {
 		return nil, err
 	}
 	return &Spool{
-		file: file, from: from, buffer: bufio.NewWriter(file),
+		file: file, from: from, buffer: bufio.NewWriter(file), restartMessages: map[uint64][]string{},
 		spans: make([]extent, units), present: make([]bool, units), ascii: make([]bool, units),
 	}, nil
 }
@@ -58,8 +60,16 @@ func (s *Spool) Put(unit uint64, r *Result) error {
 	if err != nil {
 		return err
 	}
+	stderr, err := r.Data().Stderr.Bytes() // Agents keep only about 1 MiB of it.
+	if err != nil {
+		return err
+	}
+	messages := jobs.RestartMessagesIn(stderr[max(0, len(stderr)-maxStderrTail):])
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if delete(s.restartMessages, unit); len(messages) > 0 {
+		s.restartMessages[unit] = messages
+	}
 	w := asciiWriter{Writer: s.buffer, ascii: true}
 	n, err := output.WriteTo(&w)
 	if err == nil {
@@ -67,6 +77,19 @@ func (s *Spool) Put(unit uint64, r *Result) error {
 	}
 	s.size += n
 	return err
+}
+
+// Notices returns the messages about the restart files of the accepted units.
+func (s *Spool) Notices(rows *Rows) (n Notices) {
+	for row := range rows.All() {
+		if !s.has(row) {
+			continue
+		}
+		for _, message := range s.restartMessages[row.Unit] {
+			n.addRestartMessage(row.Unit, message)
+		}
+	}
+	return n
 }
 
 // PutFolder stores the output of a folder's accepted units.
