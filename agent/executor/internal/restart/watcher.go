@@ -114,8 +114,8 @@ func (w *Watcher) accept(files Files, hasUnsent bool) {
 	switch err := w.entries.check(files); {
 	case err != nil && w.missing != nil:
 		w.missing = err
-	case err != nil:
-		w.fail(err)
+	case err != nil: // The files were complete before, so the program is replacing them.
+		w.fail(ErrChanging)
 	case hasUnsent && w.now.wall-w.savedAt < refreshInterval:
 		w.state, w.failure = deferred, nil
 	default:

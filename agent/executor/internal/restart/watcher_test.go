@@ -19,6 +19,7 @@ const ms, second, minute = time.Millisecond, time.Second, time.Minute
 type step struct {
 	file                      string // written; empty: none
 	appends, open, unfinished bool
+	empties                   bool
 	wait                      time.Duration
 	frozen, starved           bool // during the wait
 }
@@ -65,6 +66,9 @@ func (s *solver) run(t *testing.T, entries Entries, steps []step, hasUnsent bool
 		for i, step := range steps {
 			if s.current = step; step.file != "" {
 				s.files[step.file], s.rewritten = File{Name: step.file, Size: 1, Modified: int64(i)}, s.rewritten || !step.appends
+			}
+			if step.empties {
+				s.files[step.file] = File{Name: step.file}
 			}
 			for left := step.wait; left > 0; {
 				wait := min(left, w.UntilDue())
@@ -113,6 +117,8 @@ func TestOnlyCompleteSavesBecomeCheckpoints(t *testing.T) {
 		"faster than polls":    {repeat(2000, half(5*ms)), 0, ErrChanging},
 		"faster than polls, stalls in a save": {repeat(5, slices.Concat(repeat(600, step{file: "a", wait: 5 * ms}),
 			[]step{half(503 * ms), {file: "a", appends: true, wait: ms}})...), 0, ErrChanging},
+		"too often, once seen empty": {slices.Concat(repeat(9, half(5*ms)), repeat(1, step{file: "a", empties: true, wait: 30 * ms}),
+			repeat(2000, half(5*ms))), 0, ErrChanging},
 		"always open":         {repeat(3, step{file: "a", open: true, unfinished: true, wait: minute}), 0, errOpen},
 		"ends after its save": {repeat(1, step{wait: second}, step{file: "a"}), 0, nil},
 	} {
