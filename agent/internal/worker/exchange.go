@@ -23,7 +23,7 @@ func (w *Worker) startExchange(ctx context.Context, s *shard, e schedule.Exchang
 		w.loop.Nudge() // The plan counted on a reply.
 		return
 	}
-	req := w.newRequest(s, e)
+	req := w.newRequest(s, e, now)
 	confirmCheckpoints := w.checkpoints.Announce(req, s.checkpoints, steward.ID, now)
 	w.loop.Go(func() loop.Event {
 		if runner, ok := w.o.Runner.(interface{ Speed() uint32 }); ok && e.Slots > 0 {
@@ -46,18 +46,18 @@ func (w *Worker) startExchange(ctx context.Context, s *shard, e schedule.Exchang
 				if req.GetFailureSample() != nil {
 					s.failureSample = nil
 				}
-				w.applyReply(s, reply, e, now)
+				w.applyReply(s, req, reply, now)
 			}
 		}
 	})
 }
 
-func (w *Worker) newRequest(s *shard, e schedule.Exchange) *gridv1.ExchangeRequest {
+func (w *Worker) newRequest(s *shard, e schedule.Exchange, now time.Time) *gridv1.ExchangeRequest {
 	s.announcedBytes = w.transferBytes()
 	req := &gridv1.ExchangeRequest{
 		Shard: records.ShardToProto(s.id), Held: s.leases.HeldRuns(), FailedTrials: slices.Clone(s.failedTrials),
 		Slots: uint32(e.Slots), CopySlots: uint32(e.CopySlots), FailureSample: s.failureSample, TransferBytes: s.announcedBytes,
-		NotStarted: s.leases.Running() == 0, Memory: w.memoryReport(s), Preempting: e.Preempting,
+		NotStarted: s.leases.Running() == 0, Memory: w.memoryReport(s, e.Slots > 0, now), Preempting: e.Preempting,
 	}
 	if w.isNotable(uint64(w.outbox.Backlog())) {
 		req.CopySlots = 0 // A copy's result would wait behind these.
@@ -86,30 +86,29 @@ func (w *Worker) isPrepared(j *job) bool {
 }
 
 // applyReply applies a steward's reply. Like any message from a peer, it may be wrong in every field.
-func (w *Worker) applyReply(s *shard, reply *gridv1.ExchangeReply, e schedule.Exchange, now time.Time) {
+func (w *Worker) applyReply(s *shard, req *gridv1.ExchangeRequest, reply *gridv1.ExchangeReply, now time.Time) {
 	s.link.Answered(reply)
 	w.release(s, lease.Bundles(lease.Numbers(reply.GetDrop())...), lease.Revoked, now)
 	wasIdle := s.leases.Queued() == 0
 	gotWork := w.acceptLeases(s, reply.GetLend(), now)
-	if e.Slots > 0 {
-		w.applyMemoryAdvice(s, reply)
-	}
-	s.preempt.answered(e.Preempting, gotWork, now)
+	s.preempt.answered(req.GetPreempting(), gotWork, now)
 	s.leases.SetCopies(reply.GetCopies())
 	w.checkpoints.Receive(s.checkpoints, reply, now)
 	switch {
 	case gotWork:
+		s.applyMemoryAdvice(reply)
 		s.starvedSince = time.Time{}
 		if wasIdle {
 			s.job.program.forgetOldFailure(now)
 		}
-	case e.Slots > 0 && !e.Preempting && s.leases.Held() == 0:
+	case req.GetPreempting() || req.GetMemory().GetNoRoomBytes() > 0: // The steward may have units that wait for room here.
+	case req.GetSlots() > 0 && s.leases.Held() == 0:
 		s.waitingSince = now
 	}
 	v := w.view([]*shard{s}, now)
 	s.link.Evaluate(reply, link.Effect{
 		GotWork: gotWork, Held: s.leases.Held(), CouldRun: v.CouldRun(&v.Shards[0]), SlotsFullAt: w.condition.slotsFullAt,
-		Preempting: e.Preempting,
+		Preempting: req.GetPreempting(),
 	}, now)
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -14,8 +15,8 @@ import (
 const (
 	// recentUnits is how many units decide the limit of the next one.
 	recentUnits = 8
-	// maxRaised is the size of shardMemory.raised beyond which released bundles are forgotten.
-	maxRaised = 256
+	// maxExceeded is the size of shardMemory.exceeded beyond which released bundles are forgotten.
+	maxExceeded = 256
 	// leastExpressMemory is the lowest limit with which an express unit starts, if a pause frees less than the job's first limit.
 	leastExpressMemory = 256 * mebibyte
 	mebibyte           = 1 << 20
@@ -101,25 +102,25 @@ func (l *learnedMemory) limit(steps memorySteps) uint64 {
 
 // shardMemory tracks a shard's bundles that need more than the job's other ones.
 type shardMemory struct {
-	// raised has their limits. It outlasts their leases, because an older steward returns a bundle without that advice.
-	raised map[uint64]uint64
-	// awaited is the highest limit among the latest leases. Stewards lease large bundles last, so the agent asks for more only when
-	// such a bundle would fit.
-	awaited uint64
+	// exceeded has the highest limit that each has exceeded. It outlasts the lease, because an older steward returns a bundle without
+	// that advice.
+	exceeded map[uint64]uint64
+	// lastLeased is that limit for the large bundle that was leased last. The agent declines such bundles until one would fit.
+	lastLeased uint64
 	// outgrown lists the exceeded limits that the steward has not acknowledged yet.
 	outgrown []*gridv1.OutgrownBundle
 }
 
-func (m *shardMemory) raise(bundle, limit uint64) {
-	if m.raised == nil {
-		m.raised = map[uint64]uint64{}
+func (m *shardMemory) recordExceeded(bundle, limit uint64) {
+	if m.exceeded == nil {
+		m.exceeded = map[uint64]uint64{}
 	}
-	m.raised[bundle] = max(m.raised[bundle], limit)
+	m.exceeded[bundle] = max(m.exceeded[bundle], limit)
 }
 
-// highestQueuedLimit returns the highest raised limit among the queued units, or 0.
-func (s *shard) highestQueuedLimit() (highest uint64) {
-	for bundle, limit := range s.memory.raised {
+// exceededByQueue returns the highest limit that a bundle with queued units has exceeded, or 0.
+func (s *shard) exceededByQueue() (highest uint64) {
+	for bundle, limit := range s.memory.exceeded {
 		if limit > highest && s.leases.HasQueued(bundle) {
 			highest = limit
 		}
@@ -130,18 +131,14 @@ func (s *shard) highestQueuedLimit() (highest uint64) {
 // memoryLimit returns the limit with which the units of a leased bundle start.
 func (w *Worker) memoryLimit(s *shard, bundle uint64) uint64 {
 	steps := w.memorySteps(s.job)
-	return max(s.job.memory.limit(steps), min(s.memory.raised[bundle], steps.last))
+	return max(s.job.memory.limit(steps), steps.after(s.memory.exceeded[bundle]))
 }
 
 // memoryDemand returns the highest limit among a shard's next units, and the least that is worth trying for an express unit.
 func (w *Worker) memoryDemand(s *shard) (limit, least uint64) {
-	raised := s.memory.awaited
-	if s.leases.Queued() > 0 {
-		raised = s.highestQueuedLimit()
-	}
-	steps := w.memorySteps(s.job)
-	limit = max(s.job.memory.limit(steps), min(raised, steps.last))
-	if s.job.Manifest.MemoryGrows() && raised == 0 && limit == steps.first {
+	steps, exceeded := w.memorySteps(s.job), s.exceededByQueue()
+	limit = max(s.job.memory.limit(steps), steps.after(exceeded))
+	if s.job.Manifest.MemoryGrows() && exceeded == 0 && limit == steps.first {
 		return limit, min(limit, leastExpressMemory)
 	}
 	return limit, limit
@@ -160,7 +157,7 @@ func (w *Worker) learnMemory(sl *slot, r *result) {
 		s.job.memory.record(unitMemory{unit: r.unit.Number, limit: next})
 		s.memory.outgrown = append(s.memory.outgrown, &gridv1.OutgrownBundle{Bundle: bundle, LimitBytes: sl.memory})
 		if next > sl.memory {
-			s.memory.raise(bundle, next)
+			s.memory.recordExceeded(bundle, sl.memory)
 			r.err = errOutgrown
 		} else {
 			r.Failure.Text = lastStepText(sl.memory, s.job.Manifest.MemoryCeiling)
@@ -181,27 +178,32 @@ func lastStepText(limit, ceiling uint64) string {
 }
 
 // memoryReport returns the part of an exchange that lets the steward match bundles to agents, or nil if the job's limit is fixed.
-func (w *Worker) memoryReport(s *shard) *gridv1.AgentMemory {
+func (w *Worker) memoryReport(s *shard, requestsWork bool, now time.Time) *gridv1.AgentMemory {
 	if !s.job.Manifest.MemoryGrows() {
 		return nil
 	}
 	steps := w.memorySteps(s.job)
 	report := &gridv1.AgentMemory{CapacityBytes: steps.last, Outgrown: slices.Clone(s.memory.outgrown)}
-	if len(s.job.memory.recent) > 0 {
+	if len(s.job.memory.recent) > 1 { // One unit may be an exception.
 		report.LimitBytes = s.job.memory.limit(steps)
+	}
+	if exceeded := s.memory.lastLeased; requestsWork && exceeded > 0 {
+		if v := w.view([]*shard{s}, now); !v.FitsSoon(&v.Shards[0], steps.after(exceeded)) {
+			report.NoRoomBytes = exceeded
+		}
 	}
 	return report
 }
 
-// applyMemoryAdvice takes the reply to a request for work, and saves its units from repeating the failed runs of other agents.
-func (w *Worker) applyMemoryAdvice(s *shard, reply *gridv1.ExchangeReply) {
-	m, steps := &s.memory, w.memorySteps(s.job)
+// applyMemoryAdvice saves newly leased units from repeating the failed runs of other agents.
+func (s *shard) applyMemoryAdvice(reply *gridv1.ExchangeReply) {
+	m := &s.memory
 	s.job.memory.adopted = cmp.Or(reply.GetUsualMemoryBytes(), s.job.memory.adopted)
 	for _, o := range reply.GetOutgrown() {
-		m.raise(o.GetBundle(), steps.after(o.GetLimitBytes()))
+		m.recordExceeded(o.GetBundle(), o.GetLimitBytes())
 	}
-	if len(m.raised) > maxRaised {
-		maps.DeleteFunc(m.raised, func(bundle, _ uint64) bool { return !s.leases.Has(bundle) })
+	if len(m.exceeded) > maxExceeded {
+		maps.DeleteFunc(m.exceeded, func(bundle, _ uint64) bool { return !s.leases.Has(bundle) })
 	}
-	m.awaited = s.highestQueuedLimit()
+	m.lastLeased = cmp.Or(s.exceededByQueue(), m.lastLeased)
 }

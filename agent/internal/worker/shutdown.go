@@ -119,7 +119,7 @@ func (w *Worker) sendFarewells(ctx context.Context) {
 			if backup := w.checkpoints.BackupCall(s.checkpoints, now); backup != nil {
 				send(s, backup.To, backup.Request)
 			}
-			req := &gridv1.ExchangeRequest{Shard: records.ShardToProto(s.id), FailedTrials: s.failedTrials, Memory: w.memoryReport(s)}
+			req := &gridv1.ExchangeRequest{Shard: records.ShardToProto(s.id), FailedTrials: s.failedTrials, Memory: w.memoryReport(s, false, now)}
 			w.checkpoints.Announce(req, s.checkpoints, s.link.Steward(), now)
 			steward := slices.IndexFunc(members, func(m peer.Member) bool { return m.ID == s.link.Steward() })
 			if steward >= 0 && (s.leases.Held() > 0 || s.link.Changed() || len(req.GetCheckpoints()) > 0) {

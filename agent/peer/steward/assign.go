@@ -84,12 +84,12 @@ func (r *round) candidates() iter.Seq[uint64] {
 	backlog := r.leases.backlogByAge()
 	jobWorks := r.ledger.Counts(r.now).Accepted > 0
 	hasFailed := func(bundle uint64) bool {
-		return len(r.failedRuns(bundle)) > 0 && (!jobWorks || !r.memory.raisesLimit(r.ask.Agent, bundle))
+		return len(r.failedRuns(bundle)) > 0 && (!jobWorks || !r.runs.memory.raisesLimit(r.ask.Agent, bundle))
 	}
 	failed := filter(backlog, hasFailed)
 	postponed := func(bundle uint64) bool {
-		if r.memory.outgrown[bundle] > 0 {
-			return r.memory.raisesLimit(r.ask.Agent, bundle)
+		if r.runs.memory.outgrown[bundle] > 0 {
+			return r.runs.memory.raisesLimit(r.ask.Agent, bundle)
 		}
 		return r.leases.mayBeKept(bundle) && (r.ask.hasCheckpoint == nil || !r.ask.hasCheckpoint(bundle))
 	}
@@ -144,7 +144,7 @@ func filter(bundles []uint64, keep func(uint64) bool) iter.Seq[uint64] {
 // isReservedForOthers reports whether another agent should have the chance to take a bundle of the backlog, because it has failed
 // or the asking agent held it for too long, or it does not suit that agent.
 func (r *round) isReservedForOthers(bundle uint64) bool {
-	if r.awaitsLargerAgent(bundle) || r.ask.preempting && r.hasRunLong(bundle) {
+	if r.lacksRoomFor(bundle) || r.awaitsLargerAgent(bundle) || r.ask.preempting && r.hasRunLong(bundle) {
 		return true
 	}
 	if r.now.Sub(r.leases.backlog[bundle]) >= otherAgentsFirst {

@@ -36,7 +36,7 @@ func (r *round) nextAttempt(bundle uint64, failures map[jobs.AgentID]int) uint32
 	counted, doubtful, failedOnProven := 0, 0, r.failedOnProven(failures)
 	for agent, runs := range failures {
 		switch s := r.blame.standings[agent]; {
-		case r.memory.isTooSmall(agent, bundle) && !r.memory.isTooSmall(r.ask.Agent, bundle): // This run gets more memory.
+		case r.runs.memory.isTooSmall(agent, bundle) && !r.runs.memory.isTooSmall(r.ask.Agent, bundle): // This run gets more memory.
 		case !r.blame.excuses(agent):
 			counted += runs
 		case !s.faulty && (s.Successes > 0 || failedOnProven):

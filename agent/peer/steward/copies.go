@@ -58,7 +58,8 @@ func (r *round) lateBundles() []uint64 {
 
 // copyMayHelp reports whether a late bundle could finish on the asking agent.
 func (r *round) copyMayHelp(bundle uint64) bool {
-	return r.failedRuns(bundle)[r.ask.Agent] == 0 && !r.memory.isTooSmall(r.ask.Agent, bundle) && !r.isLongEverywhere(bundle)
+	return r.failedRuns(bundle)[r.ask.Agent] == 0 && !r.runs.memory.isTooSmall(r.ask.Agent, bundle) &&
+		!r.lacksRoomFor(bundle) && !r.isLongEverywhere(bundle)
 }
 
 // trialRunTime returns how long a trial run may delay a bundle's results. A copy would be delayed likewise.

@@ -78,7 +78,6 @@ type lender struct {
 	trials *trialLog
 	doubt  doubt
 	pace   pace
-	memory memoryNeeds
 	probes map[jobs.AgentID]*probeSchedule // of the agents from which work is withheld
 
 	failureSample *gridv1.FailureSample // the latest; may be nil
@@ -99,7 +98,6 @@ func newLender(job *manifest.Manifest, shard uint32, opensAt time.Time, ttl time
 	return &lender{
 		job: job, leases: newLeaseTable(ttl), nextNew: first, opensAt: opensAt, claimsUntil: opensAt.Add(ttl),
 		runs: newRunLog(), trials: newTrialLog(), probes: map[jobs.AgentID]*probeSchedule{}, sync: newSyncState(),
-		memory: memoryNeeds{outgrown: map[uint64]uint64{}, agents: map[jobs.AgentID]agentMemory{}},
 	}
 }
 

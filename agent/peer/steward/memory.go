@@ -19,6 +19,10 @@ type memoryNeeds struct {
 	agents   map[jobs.AgentID]agentMemory
 }
 
+func newMemoryNeeds() memoryNeeds {
+	return memoryNeeds{outgrown: map[uint64]uint64{}, agents: map[jobs.AgentID]agentMemory{}}
+}
+
 // agentMemory is an agent's last gridv1.AgentMemory. An older agent's capacity is the job's first limit.
 type agentMemory struct {
 	limit, capacity uint64
@@ -35,7 +39,7 @@ func (r *round) recordMemory() {
 	if !r.job.MemoryGrows() {
 		return
 	}
-	needs, report, ceiling := &r.memory, r.ask.memory, r.job.MemoryCeiling
+	needs, report, ceiling := &r.runs.memory, r.ask.memory, r.job.MemoryCeiling
 	if report == nil {
 		needs.agents[r.ask.Agent] = agentMemory{capacity: r.job.Memory, reportedAt: r.now}
 		r.inferOutgrown()
@@ -48,6 +52,7 @@ func (r *round) recordMemory() {
 		}
 	}
 	maps.DeleteFunc(needs.outgrown, func(bundle, _ uint64) bool { return !isOpen(r.ledger, bundle, r.now) })
+	r.runs.changed = r.runs.changed || len(needs.outgrown) > 0
 }
 
 // inferOutgrown finds the bundles that have exceeded the first limit on an older agent, which reports that as a failure.
@@ -56,7 +61,7 @@ func (r *round) inferOutgrown() {
 	for bundle := range r.session.leased {
 		sampled := jobs.FailureKind(sample.GetFailure().GetKind()) == jobs.FailureMemory && r.job.BundleOf(sample.GetUnit()) == bundle
 		if sampled || r.ledger.HasOpenFailure(bundle, jobs.FailureMemory) {
-			r.memory.outgrown[bundle] = max(r.memory.outgrown[bundle], r.job.Memory)
+			r.runs.memory.outgrown[bundle] = max(r.runs.memory.outgrown[bundle], r.job.Memory)
 		}
 	}
 }
@@ -73,8 +78,8 @@ func (n *memoryNeeds) raisesLimit(agent jobs.AgentID, bundle uint64) bool {
 
 // hasLargerAgent reports whether a healthy agent that has not failed a bundle has more memory than the asking one.
 func (r *round) hasLargerAgent(bundle uint64) bool {
-	exceeded := max(r.job.Memory, r.memory.agents[r.ask.Agent].capacity, r.memory.outgrown[bundle])
-	for agent, m := range r.memory.agents {
+	exceeded := max(r.job.Memory, r.runs.memory.agents[r.ask.Agent].capacity, r.runs.memory.outgrown[bundle])
+	for agent, m := range r.runs.memory.agents {
 		if clearlyMore(m.capacity, exceeded) && r.now.Sub(m.reportedAt) < awaitLargerAgents &&
 			!r.blame.withholds(agent) && r.failedRuns(bundle)[agent] == 0 {
 			return true
@@ -85,14 +90,26 @@ func (r *round) hasLargerAgent(bundle uint64) bool {
 
 // awaitsLargerAgent reports whether a bundle of the backlog is too large for the asking agent, but perhaps not for another.
 func (r *round) awaitsLargerAgent(bundle uint64) bool {
-	return r.memory.isTooSmall(r.ask.Agent, bundle) && r.now.Sub(r.leases.backlog[bundle]) < awaitLargerAgents && r.hasLargerAgent(bundle)
+	return r.runs.memory.isTooSmall(r.ask.Agent, bundle) && r.now.Sub(r.leases.backlog[bundle]) < awaitLargerAgents && r.hasLargerAgent(bundle)
 }
 
-// bundlesAwaitingMemory counts the bundles that were too large for their last lessee, and have had no other for a while.
+// lacksRoomFor reports whether the asking agent's other units leave too little memory for a bundle.
+func (r *round) lacksRoomFor(bundle uint64) bool {
+	limit := r.ask.memory.GetNoRoomBytes()
+	return limit > 0 && r.runs.memory.outgrown[bundle] >= limit
+}
+
+// bundlesAwaitingMemory counts the bundles that have waited for a while, and fit only the larger agents.
 func (l *lender) bundlesAwaitingMemory(now time.Time) (count uint32) {
-	for bundle := range l.memory.outgrown {
+	smallest, largest := l.job.MemoryCeiling, uint64(0)
+	for _, m := range l.runs.memory.agents {
+		smallest, largest = min(smallest, m.capacity), max(largest, m.capacity)
+	}
+	for bundle, exceeded := range l.runs.memory.outgrown {
 		since, waits := l.leases.backlog[bundle]
-		if waits && now.Sub(since) > 2*otherAgentsFirst && l.memory.isTooSmall(l.leases.lastEnded(bundle).agent, bundle) {
+		last := l.leases.lastEnded(bundle).agent // It is unknown after a change of stewards, and then counts as too small.
+		if waits && now.Sub(since) > 2*otherAgentsFirst && l.runs.memory.isTooSmall(last, bundle) &&
+			!clearlyMore(smallest, exceeded) && clearlyMore(largest, exceeded) {
 			count++
 		}
 	}
@@ -105,12 +122,12 @@ func (r *round) adviseMemory() {
 		return
 	}
 	for bundle := range eachBundle(r.answer.lend) {
-		if limit := r.memory.outgrown[bundle]; limit > 0 {
+		if limit := r.runs.memory.outgrown[bundle]; limit > 0 {
 			r.answer.outgrown = append(r.answer.outgrown, &gridv1.OutgrownBundle{Bundle: bundle, LimitBytes: limit})
 		}
 	}
 	if r.ask.memory.GetLimitBytes() == 0 {
-		r.answer.usualMemory = r.memory.medianLimit()
+		r.answer.usualMemory = r.runs.memory.medianLimit()
 	}
 }
 
@@ -132,7 +149,7 @@ func (n *memoryNeeds) medianLimit() uint64 {
 // neededMemory returns the least memory with which an agent could run one of the waiting units, or 0 if the first limit may do.
 func (l *lender) neededMemory(waitingUnits uint64) uint64 {
 	var limits []uint64
-	for bundle, limit := range l.memory.outgrown {
+	for bundle, limit := range l.runs.memory.outgrown {
 		if !l.leases.isLeased(bundle) {
 			limits = append(limits, limit)
 		}

@@ -31,6 +31,8 @@ func TestUnitOutgrowsAnOlderAgent(t *testing.T) {
 		b.done(1, 0)
 		b.report(1, 1, true)
 		b.lends(1, 1, nil)
+		b.l.runs.sequence++
+		b.l.runs = runLogFromProto(b.l.runs.toProto(), b.m) // as after a change of stewards
 		b.after(10*time.Minute).lends(2, 1, nil)
 		if n := b.l.runTimes(b.led, b.now).GetAwaitingMemory(); n != 1 {
 			t.Errorf("%d bundles are reported to wait for memory", n)

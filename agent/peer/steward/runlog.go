@@ -21,12 +21,13 @@ const (
 	maxTimedRuns = 8
 )
 
-// runLog times the long units of a shard across their leases.
+// runLog times the long units of a shard across their leases, and records their needs for memory.
 type runLog struct {
 	units        map[uint64]*timedUnit // by bundle
 	restarts     uint32
 	lost         time.Duration
 	checkpointed bool // a unit has had a checkpoint
+	memory       memoryNeeds
 
 	limit    runawayLimit
 	prunedAt time.Time
@@ -54,7 +55,7 @@ type timedRun struct {
 	lost     time.Duration // if that counted as a restart
 }
 
-func newRunLog() *runLog { return &runLog{units: map[uint64]*timedUnit{}} }
+func newRunLog() *runLog { return &runLog{units: map[uint64]*timedUnit{}, memory: newMemoryNeeds()} }
 
 // prune forgets the bundles that are closed.
 func (log *runLog) prune(led *ledger.Ledger, now time.Time) {

@@ -19,6 +19,8 @@ const (
 	sharePeriod = time.Minute
 	// maxSharedUnits limits a copy to the longest units. One takes about 60 bytes.
 	maxSharedUnits = 1024
+	// maxSharedAgents limits a copy to the agents with the most memory.
+	maxSharedAgents = 16
 )
 
 // runLog returns a shard's run log, and creates it if needed. The caller holds the lock.
@@ -82,6 +84,7 @@ func (log *runLog) toProto() *gridv1.RunLog {
 		}
 		shared.Units = append(shared.Units, unit)
 	}
+	log.memory.addTo(shared)
 	return shared
 }
 
@@ -104,7 +107,34 @@ func runLogFromProto(shared *gridv1.RunLog, job *manifest.Manifest) *runLog {
 		}
 		log.units[job.BundleOf(u.unit)] = u
 	}
+	log.memory.readFrom(shared, job.MemoryCeiling)
 	return log
+}
+
+// addTo adds the facts without which the next steward would fail the units that wait for a larger agent.
+func (n *memoryNeeds) addTo(shared *gridv1.RunLog) {
+	bundles := slices.SortedFunc(maps.Keys(n.outgrown), func(a, b uint64) int { return cmp.Or(cmp.Compare(n.outgrown[b], n.outgrown[a]), cmp.Compare(a, b)) })
+	for _, bundle := range bundles[:min(len(bundles), maxSharedUnits)] {
+		shared.Outgrown = append(shared.Outgrown, &gridv1.OutgrownBundle{Bundle: bundle, LimitBytes: n.outgrown[bundle]})
+	}
+	agents := slices.SortedFunc(maps.Keys(n.agents), func(a, b jobs.AgentID) int {
+		return cmp.Or(cmp.Compare(n.agents[b].capacity, n.agents[a].capacity), a.Compare(b))
+	})
+	for _, agent := range agents[:min(len(agents), maxSharedAgents)] {
+		m := n.agents[agent]
+		shared.LargestAgents = append(shared.LargestAgents, &gridv1.AgentCapacity{Agent: agent[:], CapacityBytes: m.capacity, Hour: uint32(m.reportedAt.Unix() / 3600)})
+	}
+}
+
+func (n *memoryNeeds) readFrom(shared *gridv1.RunLog, ceiling uint64) {
+	for _, o := range shared.GetOutgrown()[:min(len(shared.GetOutgrown()), maxSharedUnits)] {
+		n.outgrown[o.GetBundle()] = min(o.GetLimitBytes(), ceiling)
+	}
+	for _, a := range shared.GetLargestAgents()[:min(len(shared.GetLargestAgents()), maxSharedAgents)] {
+		if agent, err := jobs.KeyIDFromBytes(a.GetAgent()); err == nil {
+			n.agents[agent] = agentMemory{capacity: min(a.GetCapacityBytes(), ceiling), reportedAt: time.Unix(int64(a.GetHour())*3600, 0)}
+		}
+	}
 }
 
 func toMillis(d time.Duration) uint64 { return uint64(d.Milliseconds()) }

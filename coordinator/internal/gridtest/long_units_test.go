@@ -167,6 +167,30 @@ func TestFewLargeUnitsDoNotThrottleTheirJob(t *testing.T) {
 	})
 }
 
+func TestWaitingLargeUnitDoesNotBlockSmallOnes(t *testing.T) {
+	testenv.Slow(t)
+	gridtest.Run(t, 0, func(g *gridtest.Grid) {
+		addNativePCs(g, 2, 4, 8*gibibyte)
+		g.Work(func(u gridtest.Unit) gridtest.Result {
+			r := gridtest.Takes(20 * time.Second)(u)
+			switch r.Memory = 200 << 20; u.Number {
+			case 0, 4: // one on each PC
+				r.Takes = time.Hour
+			case 20:
+				r.Memory = 5 * gibibyte
+			}
+			return r
+		})
+		j := g.Submit(30, defaultLimits, func(m *manifest.Manifest) { m.Copies = manifest.NoCopies })
+		time.Sleep(5 * time.Minute)
+		if j.Accepted() != 27 {
+			g.T.Fatalf("%d units are accepted, expected all but the long ones and the large one", j.Accepted())
+		}
+		j.Runs(0)[0].On.Offer(agent.Offer{GiveBack: true})
+		g.Eventually(time.Minute, "the released unit starts on the other PC", func() bool { return len(j.Runs(0)) == 2 })
+	})
+}
+
 func TestEndlessLoopRunsOnceToTheGridsMaximum(t *testing.T) {
 	testenv.Slow(t)
 	gridtest.Run(t, 0, func(g *gridtest.Grid) {

@@ -942,7 +942,9 @@ type AgentMemory struct {
 	// The highest limit that a unit can get there.
 	CapacityBytes uint64 `protobuf:"varint,2,opt,name=capacity_bytes,json=capacityBytes,proto3" json:"capacity_bytes,omitempty"`
 	// Since the last answered exchange.
-	Outgrown      []*OutgrownBundle `protobuf:"bytes,3,rep,name=outgrown,proto3" json:"outgrown,omitempty"`
+	Outgrown []*OutgrownBundle `protobuf:"bytes,3,rep,name=outgrown,proto3" json:"outgrown,omitempty"`
+	// If set, the agent has no room now for a bundle that has exceeded this limit or a higher one.
+	NoRoomBytes   uint64 `protobuf:"varint,4,opt,name=no_room_bytes,json=noRoomBytes,proto3" json:"no_room_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -996,6 +998,13 @@ func (x *AgentMemory) GetOutgrown() []*OutgrownBundle {
 		return x.Outgrown
 	}
 	return nil
+}
+
+func (x *AgentMemory) GetNoRoomBytes() uint64 {
+	if x != nil {
+		return x.NoRoomBytes
+	}
+	return 0
 }
 
 // OutgrownBundle is a bundle in which a unit has exceeded a memory limit.
@@ -1513,9 +1522,12 @@ type RunLog struct {
 	// Of open bundles, at most 1024.
 	Units []*TimedUnit `protobuf:"bytes,2,rep,name=units,proto3" json:"units,omitempty"`
 	// These also cover units that have finished since.
-	Restarts      uint32 `protobuf:"varint,3,opt,name=restarts,proto3" json:"restarts,omitempty"`
-	LostMs        uint64 `protobuf:"varint,4,opt,name=lost_ms,json=lostMs,proto3" json:"lost_ms,omitempty"`
-	Checkpointed  bool   `protobuf:"varint,5,opt,name=checkpointed,proto3" json:"checkpointed,omitempty"`
+	Restarts     uint32 `protobuf:"varint,3,opt,name=restarts,proto3" json:"restarts,omitempty"`
+	LostMs       uint64 `protobuf:"varint,4,opt,name=lost_ms,json=lostMs,proto3" json:"lost_ms,omitempty"`
+	Checkpointed bool   `protobuf:"varint,5,opt,name=checkpointed,proto3" json:"checkpointed,omitempty"`
+	// For a job whose memory limit grows: at most 1024 open bundles, and the 16 agents with the most memory.
+	Outgrown      []*OutgrownBundle `protobuf:"bytes,6,rep,name=outgrown,proto3" json:"outgrown,omitempty"`
+	LargestAgents []*AgentCapacity  `protobuf:"bytes,7,rep,name=largest_agents,json=largestAgents,proto3" json:"largest_agents,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1585,6 +1597,82 @@ func (x *RunLog) GetCheckpointed() bool {
 	return false
 }
 
+func (x *RunLog) GetOutgrown() []*OutgrownBundle {
+	if x != nil {
+		return x.Outgrown
+	}
+	return nil
+}
+
+func (x *RunLog) GetLargestAgents() []*AgentCapacity {
+	if x != nil {
+		return x.LargestAgents
+	}
+	return nil
+}
+
+// AgentCapacity is the capacity in an agent's last AgentMemory.
+type AgentCapacity struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Agent         []byte                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
+	CapacityBytes uint64                 `protobuf:"varint,2,opt,name=capacity_bytes,json=capacityBytes,proto3" json:"capacity_bytes,omitempty"`
+	// Hours since 1970.
+	Hour          uint32 `protobuf:"varint,3,opt,name=hour,proto3" json:"hour,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AgentCapacity) Reset() {
+	*x = AgentCapacity{}
+	mi := &file_grid_v1_peer_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AgentCapacity) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AgentCapacity) ProtoMessage() {}
+
+func (x *AgentCapacity) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_peer_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AgentCapacity.ProtoReflect.Descriptor instead.
+func (*AgentCapacity) Descriptor() ([]byte, []int) {
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *AgentCapacity) GetAgent() []byte {
+	if x != nil {
+		return x.Agent
+	}
+	return nil
+}
+
+func (x *AgentCapacity) GetCapacityBytes() uint64 {
+	if x != nil {
+		return x.CapacityBytes
+	}
+	return 0
+}
+
+func (x *AgentCapacity) GetHour() uint32 {
+	if x != nil {
+		return x.Hour
+	}
+	return 0
+}
+
 // TimedUnit is the first open unit of a bundle. Its times count from the unit's beginning.
 type TimedUnit struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1604,7 +1692,7 @@ type TimedUnit struct {
 
 func (x *TimedUnit) Reset() {
 	*x = TimedUnit{}
-	mi := &file_grid_v1_peer_proto_msgTypes[19]
+	mi := &file_grid_v1_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1616,7 +1704,7 @@ func (x *TimedUnit) String() string {
 func (*TimedUnit) ProtoMessage() {}
 
 func (x *TimedUnit) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[19]
+	mi := &file_grid_v1_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1629,7 +1717,7 @@ func (x *TimedUnit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimedUnit.ProtoReflect.Descriptor instead.
 func (*TimedUnit) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{19}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *TimedUnit) GetUnit() uint64 {
@@ -1696,7 +1784,7 @@ type TimedRun struct {
 
 func (x *TimedRun) Reset() {
 	*x = TimedRun{}
-	mi := &file_grid_v1_peer_proto_msgTypes[20]
+	mi := &file_grid_v1_peer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1708,7 +1796,7 @@ func (x *TimedRun) String() string {
 func (*TimedRun) ProtoMessage() {}
 
 func (x *TimedRun) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[20]
+	mi := &file_grid_v1_peer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1721,7 +1809,7 @@ func (x *TimedRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimedRun.ProtoReflect.Descriptor instead.
 func (*TimedRun) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{20}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *TimedRun) GetAgent() []byte {
@@ -1763,7 +1851,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_grid_v1_peer_proto_msgTypes[21]
+	mi := &file_grid_v1_peer_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1775,7 +1863,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[21]
+	mi := &file_grid_v1_peer_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1788,7 +1876,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{21}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Lease) GetAgent() []byte {
@@ -1816,7 +1904,7 @@ type SummaryRequest struct {
 
 func (x *SummaryRequest) Reset() {
 	*x = SummaryRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[22]
+	mi := &file_grid_v1_peer_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1828,7 +1916,7 @@ func (x *SummaryRequest) String() string {
 func (*SummaryRequest) ProtoMessage() {}
 
 func (x *SummaryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[22]
+	mi := &file_grid_v1_peer_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1841,7 +1929,7 @@ func (x *SummaryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SummaryRequest.ProtoReflect.Descriptor instead.
 func (*SummaryRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{22}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SummaryRequest) GetShard() *Scope {
@@ -1907,7 +1995,7 @@ type SummaryReply struct {
 
 func (x *SummaryReply) Reset() {
 	*x = SummaryReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[23]
+	mi := &file_grid_v1_peer_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1919,7 +2007,7 @@ func (x *SummaryReply) String() string {
 func (*SummaryReply) ProtoMessage() {}
 
 func (x *SummaryReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[23]
+	mi := &file_grid_v1_peer_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1932,7 +2020,7 @@ func (x *SummaryReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SummaryReply.ProtoReflect.Descriptor instead.
 func (*SummaryReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{23}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SummaryReply) GetOpen() uint64 {
@@ -2128,7 +2216,7 @@ type RunTimes struct {
 
 func (x *RunTimes) Reset() {
 	*x = RunTimes{}
-	mi := &file_grid_v1_peer_proto_msgTypes[24]
+	mi := &file_grid_v1_peer_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2140,7 +2228,7 @@ func (x *RunTimes) String() string {
 func (*RunTimes) ProtoMessage() {}
 
 func (x *RunTimes) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[24]
+	mi := &file_grid_v1_peer_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2153,7 +2241,7 @@ func (x *RunTimes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunTimes.ProtoReflect.Descriptor instead.
 func (*RunTimes) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{24}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RunTimes) GetLongest() *UnitTime {
@@ -2231,7 +2319,7 @@ type UnitTime struct {
 
 func (x *UnitTime) Reset() {
 	*x = UnitTime{}
-	mi := &file_grid_v1_peer_proto_msgTypes[25]
+	mi := &file_grid_v1_peer_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2243,7 +2331,7 @@ func (x *UnitTime) String() string {
 func (*UnitTime) ProtoMessage() {}
 
 func (x *UnitTime) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[25]
+	mi := &file_grid_v1_peer_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2256,7 +2344,7 @@ func (x *UnitTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnitTime.ProtoReflect.Descriptor instead.
 func (*UnitTime) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{25}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *UnitTime) GetUnit() uint64 {
@@ -2297,7 +2385,7 @@ type LentUnit struct {
 
 func (x *LentUnit) Reset() {
 	*x = LentUnit{}
-	mi := &file_grid_v1_peer_proto_msgTypes[26]
+	mi := &file_grid_v1_peer_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2309,7 +2397,7 @@ func (x *LentUnit) String() string {
 func (*LentUnit) ProtoMessage() {}
 
 func (x *LentUnit) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[26]
+	mi := &file_grid_v1_peer_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2322,7 +2410,7 @@ func (x *LentUnit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LentUnit.ProtoReflect.Descriptor instead.
 func (*LentUnit) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{26}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *LentUnit) GetUnit() uint64 {
@@ -2373,7 +2461,7 @@ type HourlySpend struct {
 
 func (x *HourlySpend) Reset() {
 	*x = HourlySpend{}
-	mi := &file_grid_v1_peer_proto_msgTypes[27]
+	mi := &file_grid_v1_peer_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2385,7 +2473,7 @@ func (x *HourlySpend) String() string {
 func (*HourlySpend) ProtoMessage() {}
 
 func (x *HourlySpend) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[27]
+	mi := &file_grid_v1_peer_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2398,7 +2486,7 @@ func (x *HourlySpend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HourlySpend.ProtoReflect.Descriptor instead.
 func (*HourlySpend) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{27}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *HourlySpend) GetHour() uint32 {
@@ -2439,7 +2527,7 @@ type Spend struct {
 
 func (x *Spend) Reset() {
 	*x = Spend{}
-	mi := &file_grid_v1_peer_proto_msgTypes[28]
+	mi := &file_grid_v1_peer_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2451,7 +2539,7 @@ func (x *Spend) String() string {
 func (*Spend) ProtoMessage() {}
 
 func (x *Spend) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[28]
+	mi := &file_grid_v1_peer_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2464,7 +2552,7 @@ func (x *Spend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spend.ProtoReflect.Descriptor instead.
 func (*Spend) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{28}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Spend) GetUsefulUs() uint64 {
@@ -2545,7 +2633,7 @@ type BlobCounts struct {
 
 func (x *BlobCounts) Reset() {
 	*x = BlobCounts{}
-	mi := &file_grid_v1_peer_proto_msgTypes[29]
+	mi := &file_grid_v1_peer_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2557,7 +2645,7 @@ func (x *BlobCounts) String() string {
 func (*BlobCounts) ProtoMessage() {}
 
 func (x *BlobCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[29]
+	mi := &file_grid_v1_peer_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2570,7 +2658,7 @@ func (x *BlobCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobCounts.ProtoReflect.Descriptor instead.
 func (*BlobCounts) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{29}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *BlobCounts) GetEnough() uint64 {
@@ -2605,7 +2693,7 @@ type FailuresRequest struct {
 
 func (x *FailuresRequest) Reset() {
 	*x = FailuresRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[30]
+	mi := &file_grid_v1_peer_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2617,7 +2705,7 @@ func (x *FailuresRequest) String() string {
 func (*FailuresRequest) ProtoMessage() {}
 
 func (x *FailuresRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[30]
+	mi := &file_grid_v1_peer_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2630,7 +2718,7 @@ func (x *FailuresRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailuresRequest.ProtoReflect.Descriptor instead.
 func (*FailuresRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{30}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *FailuresRequest) GetShard() *Scope {
@@ -2656,7 +2744,7 @@ type FailuresReply struct {
 
 func (x *FailuresReply) Reset() {
 	*x = FailuresReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[31]
+	mi := &file_grid_v1_peer_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2668,7 +2756,7 @@ func (x *FailuresReply) String() string {
 func (*FailuresReply) ProtoMessage() {}
 
 func (x *FailuresReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[31]
+	mi := &file_grid_v1_peer_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2681,7 +2769,7 @@ func (x *FailuresReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailuresReply.ProtoReflect.Descriptor instead.
 func (*FailuresReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{31}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *FailuresReply) GetUnits() []*FailedUnit {
@@ -2708,7 +2796,7 @@ type FailedUnit struct {
 
 func (x *FailedUnit) Reset() {
 	*x = FailedUnit{}
-	mi := &file_grid_v1_peer_proto_msgTypes[32]
+	mi := &file_grid_v1_peer_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2720,7 +2808,7 @@ func (x *FailedUnit) String() string {
 func (*FailedUnit) ProtoMessage() {}
 
 func (x *FailedUnit) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[32]
+	mi := &file_grid_v1_peer_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2733,7 +2821,7 @@ func (x *FailedUnit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedUnit.ProtoReflect.Descriptor instead.
 func (*FailedUnit) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{32}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *FailedUnit) GetUnit() uint64 {
@@ -2793,7 +2881,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[33]
+	mi := &file_grid_v1_peer_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2805,7 +2893,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[33]
+	mi := &file_grid_v1_peer_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2818,7 +2906,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{33}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *GetRequest) GetJob() []byte {
@@ -2867,7 +2955,7 @@ type GetReply struct {
 
 func (x *GetReply) Reset() {
 	*x = GetReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[34]
+	mi := &file_grid_v1_peer_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2879,7 +2967,7 @@ func (x *GetReply) String() string {
 func (*GetReply) ProtoMessage() {}
 
 func (x *GetReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[34]
+	mi := &file_grid_v1_peer_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2892,7 +2980,7 @@ func (x *GetReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReply.ProtoReflect.Descriptor instead.
 func (*GetReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{34}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *GetReply) GetData() []byte {
@@ -2921,7 +3009,7 @@ type HaveRequest struct {
 
 func (x *HaveRequest) Reset() {
 	*x = HaveRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[35]
+	mi := &file_grid_v1_peer_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2933,7 +3021,7 @@ func (x *HaveRequest) String() string {
 func (*HaveRequest) ProtoMessage() {}
 
 func (x *HaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[35]
+	mi := &file_grid_v1_peer_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2946,7 +3034,7 @@ func (x *HaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HaveRequest.ProtoReflect.Descriptor instead.
 func (*HaveRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{35}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *HaveRequest) GetJob() []byte {
@@ -2980,7 +3068,7 @@ type HaveReply struct {
 
 func (x *HaveReply) Reset() {
 	*x = HaveReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[36]
+	mi := &file_grid_v1_peer_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2992,7 +3080,7 @@ func (x *HaveReply) String() string {
 func (*HaveReply) ProtoMessage() {}
 
 func (x *HaveReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[36]
+	mi := &file_grid_v1_peer_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3005,7 +3093,7 @@ func (x *HaveReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HaveReply.ProtoReflect.Descriptor instead.
 func (*HaveReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{36}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *HaveReply) GetHave() []bool {
@@ -3026,7 +3114,7 @@ type PutRequest struct {
 
 func (x *PutRequest) Reset() {
 	*x = PutRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[37]
+	mi := &file_grid_v1_peer_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3038,7 +3126,7 @@ func (x *PutRequest) String() string {
 func (*PutRequest) ProtoMessage() {}
 
 func (x *PutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[37]
+	mi := &file_grid_v1_peer_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3051,7 +3139,7 @@ func (x *PutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutRequest.ProtoReflect.Descriptor instead.
 func (*PutRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{37}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *PutRequest) GetHeader() *PutHeader {
@@ -3086,7 +3174,7 @@ type PutHeader struct {
 
 func (x *PutHeader) Reset() {
 	*x = PutHeader{}
-	mi := &file_grid_v1_peer_proto_msgTypes[38]
+	mi := &file_grid_v1_peer_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3098,7 +3186,7 @@ func (x *PutHeader) String() string {
 func (*PutHeader) ProtoMessage() {}
 
 func (x *PutHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[38]
+	mi := &file_grid_v1_peer_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3111,7 +3199,7 @@ func (x *PutHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutHeader.ProtoReflect.Descriptor instead.
 func (*PutHeader) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{38}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *PutHeader) GetJob() []byte {
@@ -3166,7 +3254,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[39]
+	mi := &file_grid_v1_peer_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3178,7 +3266,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[39]
+	mi := &file_grid_v1_peer_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3191,7 +3279,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{39}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ReleaseRequest) GetJob() []byte {
@@ -3216,7 +3304,7 @@ type ReleaseReply struct {
 
 func (x *ReleaseReply) Reset() {
 	*x = ReleaseReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[40]
+	mi := &file_grid_v1_peer_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3228,7 +3316,7 @@ func (x *ReleaseReply) String() string {
 func (*ReleaseReply) ProtoMessage() {}
 
 func (x *ReleaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[40]
+	mi := &file_grid_v1_peer_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3241,7 +3329,7 @@ func (x *ReleaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseReply.ProtoReflect.Descriptor instead.
 func (*ReleaseReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{40}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{41}
 }
 
 type PutReply struct {
@@ -3257,7 +3345,7 @@ type PutReply struct {
 
 func (x *PutReply) Reset() {
 	*x = PutReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[41]
+	mi := &file_grid_v1_peer_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3269,7 +3357,7 @@ func (x *PutReply) String() string {
 func (*PutReply) ProtoMessage() {}
 
 func (x *PutReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[41]
+	mi := &file_grid_v1_peer_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3282,7 +3370,7 @@ func (x *PutReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutReply.ProtoReflect.Descriptor instead.
 func (*PutReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{41}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *PutReply) GetReceipt() *Envelope {
@@ -3308,7 +3396,7 @@ type PutProgressRequest struct {
 
 func (x *PutProgressRequest) Reset() {
 	*x = PutProgressRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[42]
+	mi := &file_grid_v1_peer_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3320,7 +3408,7 @@ func (x *PutProgressRequest) String() string {
 func (*PutProgressRequest) ProtoMessage() {}
 
 func (x *PutProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[42]
+	mi := &file_grid_v1_peer_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3333,7 +3421,7 @@ func (x *PutProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutProgressRequest.ProtoReflect.Descriptor instead.
 func (*PutProgressRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{42}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *PutProgressRequest) GetDigest() []byte {
@@ -3355,7 +3443,7 @@ type PutProgressReply struct {
 
 func (x *PutProgressReply) Reset() {
 	*x = PutProgressReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[43]
+	mi := &file_grid_v1_peer_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3367,7 +3455,7 @@ func (x *PutProgressReply) String() string {
 func (*PutProgressReply) ProtoMessage() {}
 
 func (x *PutProgressReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[43]
+	mi := &file_grid_v1_peer_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3380,7 +3468,7 @@ func (x *PutProgressReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutProgressReply.ProtoReflect.Descriptor instead.
 func (*PutProgressReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{43}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *PutProgressReply) GetReceived() int64 {
@@ -3405,7 +3493,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[44]
+	mi := &file_grid_v1_peer_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3417,7 +3505,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[44]
+	mi := &file_grid_v1_peer_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3430,7 +3518,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{44}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{45}
 }
 
 type ListReply struct {
@@ -3446,7 +3534,7 @@ type ListReply struct {
 
 func (x *ListReply) Reset() {
 	*x = ListReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[45]
+	mi := &file_grid_v1_peer_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3458,7 +3546,7 @@ func (x *ListReply) String() string {
 func (*ListReply) ProtoMessage() {}
 
 func (x *ListReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[45]
+	mi := &file_grid_v1_peer_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3471,7 +3559,7 @@ func (x *ListReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReply.ProtoReflect.Descriptor instead.
 func (*ListReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{45}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ListReply) GetMembers() []*Member {
@@ -3515,7 +3603,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_grid_v1_peer_proto_msgTypes[46]
+	mi := &file_grid_v1_peer_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3527,7 +3615,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[46]
+	mi := &file_grid_v1_peer_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3540,7 +3628,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{46}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Member) GetId() []byte {
@@ -3615,7 +3703,7 @@ type DialBackRequest struct {
 
 func (x *DialBackRequest) Reset() {
 	*x = DialBackRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[47]
+	mi := &file_grid_v1_peer_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3627,7 +3715,7 @@ func (x *DialBackRequest) String() string {
 func (*DialBackRequest) ProtoMessage() {}
 
 func (x *DialBackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[47]
+	mi := &file_grid_v1_peer_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3640,7 +3728,7 @@ func (x *DialBackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DialBackRequest.ProtoReflect.Descriptor instead.
 func (*DialBackRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{47}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *DialBackRequest) GetAddress() string {
@@ -3660,7 +3748,7 @@ type DialBackReply struct {
 
 func (x *DialBackReply) Reset() {
 	*x = DialBackReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[48]
+	mi := &file_grid_v1_peer_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3672,7 +3760,7 @@ func (x *DialBackReply) String() string {
 func (*DialBackReply) ProtoMessage() {}
 
 func (x *DialBackReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[48]
+	mi := &file_grid_v1_peer_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3685,7 +3773,7 @@ func (x *DialBackReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DialBackReply.ProtoReflect.Descriptor instead.
 func (*DialBackReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{48}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *DialBackReply) GetUnlisted() bool {
@@ -3710,7 +3798,7 @@ type RevocationList struct {
 
 func (x *RevocationList) Reset() {
 	*x = RevocationList{}
-	mi := &file_grid_v1_peer_proto_msgTypes[49]
+	mi := &file_grid_v1_peer_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3722,7 +3810,7 @@ func (x *RevocationList) String() string {
 func (*RevocationList) ProtoMessage() {}
 
 func (x *RevocationList) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[49]
+	mi := &file_grid_v1_peer_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3735,7 +3823,7 @@ func (x *RevocationList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevocationList.ProtoReflect.Descriptor instead.
 func (*RevocationList) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{49}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *RevocationList) GetRevocations() []byte {
@@ -3769,7 +3857,7 @@ type Revocations struct {
 
 func (x *Revocations) Reset() {
 	*x = Revocations{}
-	mi := &file_grid_v1_peer_proto_msgTypes[50]
+	mi := &file_grid_v1_peer_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3781,7 +3869,7 @@ func (x *Revocations) String() string {
 func (*Revocations) ProtoMessage() {}
 
 func (x *Revocations) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[50]
+	mi := &file_grid_v1_peer_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3794,7 +3882,7 @@ func (x *Revocations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocations.ProtoReflect.Descriptor instead.
 func (*Revocations) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{50}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Revocations) GetRevoked() []*Revocation {
@@ -3822,7 +3910,7 @@ type Revocation struct {
 
 func (x *Revocation) Reset() {
 	*x = Revocation{}
-	mi := &file_grid_v1_peer_proto_msgTypes[51]
+	mi := &file_grid_v1_peer_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3834,7 +3922,7 @@ func (x *Revocation) String() string {
 func (*Revocation) ProtoMessage() {}
 
 func (x *Revocation) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[51]
+	mi := &file_grid_v1_peer_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3847,7 +3935,7 @@ func (x *Revocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocation.ProtoReflect.Descriptor instead.
 func (*Revocation) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{51}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Revocation) GetKey() []byte {
@@ -3895,7 +3983,7 @@ type InspectRequest struct {
 
 func (x *InspectRequest) Reset() {
 	*x = InspectRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[52]
+	mi := &file_grid_v1_peer_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3907,7 +3995,7 @@ func (x *InspectRequest) String() string {
 func (*InspectRequest) ProtoMessage() {}
 
 func (x *InspectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[52]
+	mi := &file_grid_v1_peer_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3920,7 +4008,7 @@ func (x *InspectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectRequest.ProtoReflect.Descriptor instead.
 func (*InspectRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{52}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *InspectRequest) GetViewer() string {
@@ -3949,7 +4037,7 @@ type InspectReply struct {
 
 func (x *InspectReply) Reset() {
 	*x = InspectReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[53]
+	mi := &file_grid_v1_peer_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3961,7 +4049,7 @@ func (x *InspectReply) String() string {
 func (*InspectReply) ProtoMessage() {}
 
 func (x *InspectReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[53]
+	mi := &file_grid_v1_peer_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3974,7 +4062,7 @@ func (x *InspectReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectReply.ProtoReflect.Descriptor instead.
 func (*InspectReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{53}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *InspectReply) GetBuild() string {
@@ -4060,7 +4148,7 @@ type NodeMeta struct {
 
 func (x *NodeMeta) Reset() {
 	*x = NodeMeta{}
-	mi := &file_grid_v1_peer_proto_msgTypes[54]
+	mi := &file_grid_v1_peer_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4072,7 +4160,7 @@ func (x *NodeMeta) String() string {
 func (*NodeMeta) ProtoMessage() {}
 
 func (x *NodeMeta) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[54]
+	mi := &file_grid_v1_peer_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4085,7 +4173,7 @@ func (x *NodeMeta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeMeta.ProtoReflect.Descriptor instead.
 func (*NodeMeta) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{54}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *NodeMeta) GetPublicKey() []byte {
@@ -4184,7 +4272,7 @@ type Wake struct {
 
 func (x *Wake) Reset() {
 	*x = Wake{}
-	mi := &file_grid_v1_peer_proto_msgTypes[55]
+	mi := &file_grid_v1_peer_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4196,7 +4284,7 @@ func (x *Wake) String() string {
 func (*Wake) ProtoMessage() {}
 
 func (x *Wake) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[55]
+	mi := &file_grid_v1_peer_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4209,7 +4297,7 @@ func (x *Wake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wake.ProtoReflect.Descriptor instead.
 func (*Wake) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{55}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Wake) GetJob() []byte {
@@ -4284,12 +4372,13 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"preempting\x12\x1f\n" +
 	"\vnot_started\x18\x14 \x01(\bR\n" +
 	"notStarted\x12(\n" +
-	"\arun_log\x18\x15 \x01(\v2\x0f.grid.v1.RunLogR\x06runLog\"\x8a\x01\n" +
+	"\arun_log\x18\x15 \x01(\v2\x0f.grid.v1.RunLogR\x06runLog\"\xae\x01\n" +
 	"\vAgentMemory\x12\x1f\n" +
 	"\vlimit_bytes\x18\x01 \x01(\x04R\n" +
 	"limitBytes\x12%\n" +
 	"\x0ecapacity_bytes\x18\x02 \x01(\x04R\rcapacityBytes\x123\n" +
-	"\boutgrown\x18\x03 \x03(\v2\x17.grid.v1.OutgrownBundleR\boutgrown\"I\n" +
+	"\boutgrown\x18\x03 \x03(\v2\x17.grid.v1.OutgrownBundleR\boutgrown\x12\"\n" +
+	"\rno_room_bytes\x18\x04 \x01(\x04R\vnoRoomBytes\"I\n" +
 	"\x0eOutgrownBundle\x12\x16\n" +
 	"\x06bundle\x18\x01 \x01(\x04R\x06bundle\x12\x1f\n" +
 	"\vlimit_bytes\x18\x02 \x01(\x04R\n" +
@@ -4329,13 +4418,19 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"NotesReply\x121\n" +
 	"\vcheckpoints\x18\x01 \x03(\v2\x0f.grid.v1.RecordR\vcheckpoints\x12&\n" +
 	"\x06leases\x18\x02 \x03(\v2\x0e.grid.v1.LeaseR\x06leases\x12(\n" +
-	"\arun_log\x18\x03 \x01(\v2\x0f.grid.v1.RunLogR\x06runLog\"\xa7\x01\n" +
+	"\arun_log\x18\x03 \x01(\v2\x0f.grid.v1.RunLogR\x06runLog\"\x9b\x02\n" +
 	"\x06RunLog\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12(\n" +
 	"\x05units\x18\x02 \x03(\v2\x12.grid.v1.TimedUnitR\x05units\x12\x1a\n" +
 	"\brestarts\x18\x03 \x01(\rR\brestarts\x12\x17\n" +
 	"\alost_ms\x18\x04 \x01(\x04R\x06lostMs\x12\"\n" +
-	"\fcheckpointed\x18\x05 \x01(\bR\fcheckpointed\"\xda\x01\n" +
+	"\fcheckpointed\x18\x05 \x01(\bR\fcheckpointed\x123\n" +
+	"\boutgrown\x18\x06 \x03(\v2\x17.grid.v1.OutgrownBundleR\boutgrown\x12=\n" +
+	"\x0elargest_agents\x18\a \x03(\v2\x16.grid.v1.AgentCapacityR\rlargestAgents\"`\n" +
+	"\rAgentCapacity\x12\x14\n" +
+	"\x05agent\x18\x01 \x01(\fR\x05agent\x12%\n" +
+	"\x0ecapacity_bytes\x18\x02 \x01(\x04R\rcapacityBytes\x12\x12\n" +
+	"\x04hour\x18\x03 \x01(\rR\x04hour\"\xda\x01\n" +
 	"\tTimedUnit\x12\x12\n" +
 	"\x04unit\x18\x01 \x01(\x04R\x04unit\x12\x1a\n" +
 	"\bfailures\x18\x02 \x01(\rR\bfailures\x12\x1a\n" +
@@ -4602,7 +4697,7 @@ func file_grid_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_grid_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_grid_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
+var file_grid_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
 var file_grid_v1_peer_proto_goTypes = []any{
 	(AgentHealth)(0),           // 0: grid.v1.AgentHealth
 	(BlobKind)(0),              // 1: grid.v1.BlobKind
@@ -4627,54 +4722,55 @@ var file_grid_v1_peer_proto_goTypes = []any{
 	(*NotesRequest)(nil),       // 20: grid.v1.NotesRequest
 	(*NotesReply)(nil),         // 21: grid.v1.NotesReply
 	(*RunLog)(nil),             // 22: grid.v1.RunLog
-	(*TimedUnit)(nil),          // 23: grid.v1.TimedUnit
-	(*TimedRun)(nil),           // 24: grid.v1.TimedRun
-	(*Lease)(nil),              // 25: grid.v1.Lease
-	(*SummaryRequest)(nil),     // 26: grid.v1.SummaryRequest
-	(*SummaryReply)(nil),       // 27: grid.v1.SummaryReply
-	(*RunTimes)(nil),           // 28: grid.v1.RunTimes
-	(*UnitTime)(nil),           // 29: grid.v1.UnitTime
-	(*LentUnit)(nil),           // 30: grid.v1.LentUnit
-	(*HourlySpend)(nil),        // 31: grid.v1.HourlySpend
-	(*Spend)(nil),              // 32: grid.v1.Spend
-	(*BlobCounts)(nil),         // 33: grid.v1.BlobCounts
-	(*FailuresRequest)(nil),    // 34: grid.v1.FailuresRequest
-	(*FailuresReply)(nil),      // 35: grid.v1.FailuresReply
-	(*FailedUnit)(nil),         // 36: grid.v1.FailedUnit
-	(*GetRequest)(nil),         // 37: grid.v1.GetRequest
-	(*GetReply)(nil),           // 38: grid.v1.GetReply
-	(*HaveRequest)(nil),        // 39: grid.v1.HaveRequest
-	(*HaveReply)(nil),          // 40: grid.v1.HaveReply
-	(*PutRequest)(nil),         // 41: grid.v1.PutRequest
-	(*PutHeader)(nil),          // 42: grid.v1.PutHeader
-	(*ReleaseRequest)(nil),     // 43: grid.v1.ReleaseRequest
-	(*ReleaseReply)(nil),       // 44: grid.v1.ReleaseReply
-	(*PutReply)(nil),           // 45: grid.v1.PutReply
-	(*PutProgressRequest)(nil), // 46: grid.v1.PutProgressRequest
-	(*PutProgressReply)(nil),   // 47: grid.v1.PutProgressReply
-	(*ListRequest)(nil),        // 48: grid.v1.ListRequest
-	(*ListReply)(nil),          // 49: grid.v1.ListReply
-	(*Member)(nil),             // 50: grid.v1.Member
-	(*DialBackRequest)(nil),    // 51: grid.v1.DialBackRequest
-	(*DialBackReply)(nil),      // 52: grid.v1.DialBackReply
-	(*RevocationList)(nil),     // 53: grid.v1.RevocationList
-	(*Revocations)(nil),        // 54: grid.v1.Revocations
-	(*Revocation)(nil),         // 55: grid.v1.Revocation
-	(*InspectRequest)(nil),     // 56: grid.v1.InspectRequest
-	(*InspectReply)(nil),       // 57: grid.v1.InspectReply
-	(*NodeMeta)(nil),           // 58: grid.v1.NodeMeta
-	(*Wake)(nil),               // 59: grid.v1.Wake
-	(*Envelope)(nil),           // 60: grid.v1.Envelope
-	(*Chain)(nil),              // 61: grid.v1.Chain
-	(*Failure)(nil),            // 62: grid.v1.Failure
-	(*Blob)(nil),               // 63: grid.v1.Blob
+	(*AgentCapacity)(nil),      // 23: grid.v1.AgentCapacity
+	(*TimedUnit)(nil),          // 24: grid.v1.TimedUnit
+	(*TimedRun)(nil),           // 25: grid.v1.TimedRun
+	(*Lease)(nil),              // 26: grid.v1.Lease
+	(*SummaryRequest)(nil),     // 27: grid.v1.SummaryRequest
+	(*SummaryReply)(nil),       // 28: grid.v1.SummaryReply
+	(*RunTimes)(nil),           // 29: grid.v1.RunTimes
+	(*UnitTime)(nil),           // 30: grid.v1.UnitTime
+	(*LentUnit)(nil),           // 31: grid.v1.LentUnit
+	(*HourlySpend)(nil),        // 32: grid.v1.HourlySpend
+	(*Spend)(nil),              // 33: grid.v1.Spend
+	(*BlobCounts)(nil),         // 34: grid.v1.BlobCounts
+	(*FailuresRequest)(nil),    // 35: grid.v1.FailuresRequest
+	(*FailuresReply)(nil),      // 36: grid.v1.FailuresReply
+	(*FailedUnit)(nil),         // 37: grid.v1.FailedUnit
+	(*GetRequest)(nil),         // 38: grid.v1.GetRequest
+	(*GetReply)(nil),           // 39: grid.v1.GetReply
+	(*HaveRequest)(nil),        // 40: grid.v1.HaveRequest
+	(*HaveReply)(nil),          // 41: grid.v1.HaveReply
+	(*PutRequest)(nil),         // 42: grid.v1.PutRequest
+	(*PutHeader)(nil),          // 43: grid.v1.PutHeader
+	(*ReleaseRequest)(nil),     // 44: grid.v1.ReleaseRequest
+	(*ReleaseReply)(nil),       // 45: grid.v1.ReleaseReply
+	(*PutReply)(nil),           // 46: grid.v1.PutReply
+	(*PutProgressRequest)(nil), // 47: grid.v1.PutProgressRequest
+	(*PutProgressReply)(nil),   // 48: grid.v1.PutProgressReply
+	(*ListRequest)(nil),        // 49: grid.v1.ListRequest
+	(*ListReply)(nil),          // 50: grid.v1.ListReply
+	(*Member)(nil),             // 51: grid.v1.Member
+	(*DialBackRequest)(nil),    // 52: grid.v1.DialBackRequest
+	(*DialBackReply)(nil),      // 53: grid.v1.DialBackReply
+	(*RevocationList)(nil),     // 54: grid.v1.RevocationList
+	(*Revocations)(nil),        // 55: grid.v1.Revocations
+	(*Revocation)(nil),         // 56: grid.v1.Revocation
+	(*InspectRequest)(nil),     // 57: grid.v1.InspectRequest
+	(*InspectReply)(nil),       // 58: grid.v1.InspectReply
+	(*NodeMeta)(nil),           // 59: grid.v1.NodeMeta
+	(*Wake)(nil),               // 60: grid.v1.Wake
+	(*Envelope)(nil),           // 61: grid.v1.Envelope
+	(*Chain)(nil),              // 62: grid.v1.Chain
+	(*Failure)(nil),            // 63: grid.v1.Failure
+	(*Blob)(nil),               // 64: grid.v1.Blob
 }
 var file_grid_v1_peer_proto_depIdxs = []int32{
 	4,  // 0: grid.v1.SyncRequest.scope:type_name -> grid.v1.Scope
 	8,  // 1: grid.v1.PushRequest.records:type_name -> grid.v1.Record
-	60, // 2: grid.v1.Record.envelope:type_name -> grid.v1.Envelope
-	61, // 3: grid.v1.Record.chains:type_name -> grid.v1.Chain
-	60, // 4: grid.v1.Record.receipts:type_name -> grid.v1.Envelope
+	61, // 2: grid.v1.Record.envelope:type_name -> grid.v1.Envelope
+	62, // 3: grid.v1.Record.chains:type_name -> grid.v1.Chain
+	61, // 4: grid.v1.Record.receipts:type_name -> grid.v1.Envelope
 	10, // 5: grid.v1.PushReply.refused:type_name -> grid.v1.Refusal
 	4,  // 6: grid.v1.PullRequest.scope:type_name -> grid.v1.Scope
 	8,  // 7: grid.v1.PullReply.records:type_name -> grid.v1.Record
@@ -4685,7 +4781,7 @@ var file_grid_v1_peer_proto_depIdxs = []int32{
 	14, // 12: grid.v1.ExchangeRequest.memory:type_name -> grid.v1.AgentMemory
 	22, // 13: grid.v1.ExchangeRequest.run_log:type_name -> grid.v1.RunLog
 	15, // 14: grid.v1.AgentMemory.outgrown:type_name -> grid.v1.OutgrownBundle
-	62, // 15: grid.v1.FailureSample.failure:type_name -> grid.v1.Failure
+	63, // 15: grid.v1.FailureSample.failure:type_name -> grid.v1.Failure
 	17, // 16: grid.v1.ExchangeReply.lend:type_name -> grid.v1.Run
 	17, // 17: grid.v1.ExchangeReply.drop:type_name -> grid.v1.Run
 	8,  // 18: grid.v1.ExchangeReply.checkpoints:type_name -> grid.v1.Record
@@ -4695,74 +4791,76 @@ var file_grid_v1_peer_proto_depIdxs = []int32{
 	0,  // 22: grid.v1.UnhealthyAgent.health:type_name -> grid.v1.AgentHealth
 	4,  // 23: grid.v1.NotesRequest.shard:type_name -> grid.v1.Scope
 	8,  // 24: grid.v1.NotesReply.checkpoints:type_name -> grid.v1.Record
-	25, // 25: grid.v1.NotesReply.leases:type_name -> grid.v1.Lease
+	26, // 25: grid.v1.NotesReply.leases:type_name -> grid.v1.Lease
 	22, // 26: grid.v1.NotesReply.run_log:type_name -> grid.v1.RunLog
-	23, // 27: grid.v1.RunLog.units:type_name -> grid.v1.TimedUnit
-	24, // 28: grid.v1.TimedUnit.runs:type_name -> grid.v1.TimedRun
-	17, // 29: grid.v1.Lease.runs:type_name -> grid.v1.Run
-	4,  // 30: grid.v1.SummaryRequest.shard:type_name -> grid.v1.Scope
-	31, // 31: grid.v1.SummaryReply.account:type_name -> grid.v1.HourlySpend
-	33, // 32: grid.v1.SummaryReply.blobs:type_name -> grid.v1.BlobCounts
-	30, // 33: grid.v1.SummaryReply.lent_units:type_name -> grid.v1.LentUnit
-	19, // 34: grid.v1.SummaryReply.unhealthy:type_name -> grid.v1.UnhealthyAgent
-	16, // 35: grid.v1.SummaryReply.failure_sample:type_name -> grid.v1.FailureSample
-	28, // 36: grid.v1.SummaryReply.run_times:type_name -> grid.v1.RunTimes
-	29, // 37: grid.v1.RunTimes.longest:type_name -> grid.v1.UnitTime
-	29, // 38: grid.v1.RunTimes.runaways:type_name -> grid.v1.UnitTime
-	29, // 39: grid.v1.RunTimes.most_restarted:type_name -> grid.v1.UnitTime
-	32, // 40: grid.v1.HourlySpend.spend:type_name -> grid.v1.Spend
-	4,  // 41: grid.v1.FailuresRequest.shard:type_name -> grid.v1.Scope
-	36, // 42: grid.v1.FailuresReply.units:type_name -> grid.v1.FailedUnit
-	62, // 43: grid.v1.FailedUnit.failure:type_name -> grid.v1.Failure
-	63, // 44: grid.v1.FailedUnit.pack:type_name -> grid.v1.Blob
-	63, // 45: grid.v1.GetRequest.range:type_name -> grid.v1.Blob
-	42, // 46: grid.v1.PutRequest.header:type_name -> grid.v1.PutHeader
-	63, // 47: grid.v1.PutHeader.blob:type_name -> grid.v1.Blob
-	1,  // 48: grid.v1.PutHeader.kind:type_name -> grid.v1.BlobKind
-	60, // 49: grid.v1.PutReply.receipt:type_name -> grid.v1.Envelope
-	50, // 50: grid.v1.ListReply.members:type_name -> grid.v1.Member
-	2,  // 51: grid.v1.Member.role:type_name -> grid.v1.Role
-	3,  // 52: grid.v1.Member.class:type_name -> grid.v1.Class
-	55, // 53: grid.v1.Revocations.revoked:type_name -> grid.v1.Revocation
-	2,  // 54: grid.v1.NodeMeta.role:type_name -> grid.v1.Role
-	3,  // 55: grid.v1.NodeMeta.class:type_name -> grid.v1.Class
-	5,  // 56: grid.v1.Records.Sync:input_type -> grid.v1.SyncRequest
-	7,  // 57: grid.v1.Records.Push:input_type -> grid.v1.PushRequest
-	11, // 58: grid.v1.Records.Pull:input_type -> grid.v1.PullRequest
-	13, // 59: grid.v1.Steward.Exchange:input_type -> grid.v1.ExchangeRequest
-	26, // 60: grid.v1.Steward.Summary:input_type -> grid.v1.SummaryRequest
-	34, // 61: grid.v1.Steward.Failures:input_type -> grid.v1.FailuresRequest
-	20, // 62: grid.v1.Steward.Notes:input_type -> grid.v1.NotesRequest
-	37, // 63: grid.v1.Blobs.Get:input_type -> grid.v1.GetRequest
-	39, // 64: grid.v1.Blobs.Have:input_type -> grid.v1.HaveRequest
-	41, // 65: grid.v1.Blobs.Put:input_type -> grid.v1.PutRequest
-	46, // 66: grid.v1.Blobs.Progress:input_type -> grid.v1.PutProgressRequest
-	43, // 67: grid.v1.Blobs.Release:input_type -> grid.v1.ReleaseRequest
-	48, // 68: grid.v1.Members.List:input_type -> grid.v1.ListRequest
-	51, // 69: grid.v1.Members.DialBack:input_type -> grid.v1.DialBackRequest
-	53, // 70: grid.v1.Members.Revoked:input_type -> grid.v1.RevocationList
-	56, // 71: grid.v1.Machine.Inspect:input_type -> grid.v1.InspectRequest
-	6,  // 72: grid.v1.Records.Sync:output_type -> grid.v1.SyncReply
-	9,  // 73: grid.v1.Records.Push:output_type -> grid.v1.PushReply
-	12, // 74: grid.v1.Records.Pull:output_type -> grid.v1.PullReply
-	18, // 75: grid.v1.Steward.Exchange:output_type -> grid.v1.ExchangeReply
-	27, // 76: grid.v1.Steward.Summary:output_type -> grid.v1.SummaryReply
-	35, // 77: grid.v1.Steward.Failures:output_type -> grid.v1.FailuresReply
-	21, // 78: grid.v1.Steward.Notes:output_type -> grid.v1.NotesReply
-	38, // 79: grid.v1.Blobs.Get:output_type -> grid.v1.GetReply
-	40, // 80: grid.v1.Blobs.Have:output_type -> grid.v1.HaveReply
-	45, // 81: grid.v1.Blobs.Put:output_type -> grid.v1.PutReply
-	47, // 82: grid.v1.Blobs.Progress:output_type -> grid.v1.PutProgressReply
-	44, // 83: grid.v1.Blobs.Release:output_type -> grid.v1.ReleaseReply
-	49, // 84: grid.v1.Members.List:output_type -> grid.v1.ListReply
-	52, // 85: grid.v1.Members.DialBack:output_type -> grid.v1.DialBackReply
-	53, // 86: grid.v1.Members.Revoked:output_type -> grid.v1.RevocationList
-	57, // 87: grid.v1.Machine.Inspect:output_type -> grid.v1.InspectReply
-	72, // [72:88] is the sub-list for method output_type
-	56, // [56:72] is the sub-list for method input_type
-	56, // [56:56] is the sub-list for extension type_name
-	56, // [56:56] is the sub-list for extension extendee
-	0,  // [0:56] is the sub-list for field type_name
+	24, // 27: grid.v1.RunLog.units:type_name -> grid.v1.TimedUnit
+	15, // 28: grid.v1.RunLog.outgrown:type_name -> grid.v1.OutgrownBundle
+	23, // 29: grid.v1.RunLog.largest_agents:type_name -> grid.v1.AgentCapacity
+	25, // 30: grid.v1.TimedUnit.runs:type_name -> grid.v1.TimedRun
+	17, // 31: grid.v1.Lease.runs:type_name -> grid.v1.Run
+	4,  // 32: grid.v1.SummaryRequest.shard:type_name -> grid.v1.Scope
+	32, // 33: grid.v1.SummaryReply.account:type_name -> grid.v1.HourlySpend
+	34, // 34: grid.v1.SummaryReply.blobs:type_name -> grid.v1.BlobCounts
+	31, // 35: grid.v1.SummaryReply.lent_units:type_name -> grid.v1.LentUnit
+	19, // 36: grid.v1.SummaryReply.unhealthy:type_name -> grid.v1.UnhealthyAgent
+	16, // 37: grid.v1.SummaryReply.failure_sample:type_name -> grid.v1.FailureSample
+	29, // 38: grid.v1.SummaryReply.run_times:type_name -> grid.v1.RunTimes
+	30, // 39: grid.v1.RunTimes.longest:type_name -> grid.v1.UnitTime
+	30, // 40: grid.v1.RunTimes.runaways:type_name -> grid.v1.UnitTime
+	30, // 41: grid.v1.RunTimes.most_restarted:type_name -> grid.v1.UnitTime
+	33, // 42: grid.v1.HourlySpend.spend:type_name -> grid.v1.Spend
+	4,  // 43: grid.v1.FailuresRequest.shard:type_name -> grid.v1.Scope
+	37, // 44: grid.v1.FailuresReply.units:type_name -> grid.v1.FailedUnit
+	63, // 45: grid.v1.FailedUnit.failure:type_name -> grid.v1.Failure
+	64, // 46: grid.v1.FailedUnit.pack:type_name -> grid.v1.Blob
+	64, // 47: grid.v1.GetRequest.range:type_name -> grid.v1.Blob
+	43, // 48: grid.v1.PutRequest.header:type_name -> grid.v1.PutHeader
+	64, // 49: grid.v1.PutHeader.blob:type_name -> grid.v1.Blob
+	1,  // 50: grid.v1.PutHeader.kind:type_name -> grid.v1.BlobKind
+	61, // 51: grid.v1.PutReply.receipt:type_name -> grid.v1.Envelope
+	51, // 52: grid.v1.ListReply.members:type_name -> grid.v1.Member
+	2,  // 53: grid.v1.Member.role:type_name -> grid.v1.Role
+	3,  // 54: grid.v1.Member.class:type_name -> grid.v1.Class
+	56, // 55: grid.v1.Revocations.revoked:type_name -> grid.v1.Revocation
+	2,  // 56: grid.v1.NodeMeta.role:type_name -> grid.v1.Role
+	3,  // 57: grid.v1.NodeMeta.class:type_name -> grid.v1.Class
+	5,  // 58: grid.v1.Records.Sync:input_type -> grid.v1.SyncRequest
+	7,  // 59: grid.v1.Records.Push:input_type -> grid.v1.PushRequest
+	11, // 60: grid.v1.Records.Pull:input_type -> grid.v1.PullRequest
+	13, // 61: grid.v1.Steward.Exchange:input_type -> grid.v1.ExchangeRequest
+	27, // 62: grid.v1.Steward.Summary:input_type -> grid.v1.SummaryRequest
+	35, // 63: grid.v1.Steward.Failures:input_type -> grid.v1.FailuresRequest
+	20, // 64: grid.v1.Steward.Notes:input_type -> grid.v1.NotesRequest
+	38, // 65: grid.v1.Blobs.Get:input_type -> grid.v1.GetRequest
+	40, // 66: grid.v1.Blobs.Have:input_type -> grid.v1.HaveRequest
+	42, // 67: grid.v1.Blobs.Put:input_type -> grid.v1.PutRequest
+	47, // 68: grid.v1.Blobs.Progress:input_type -> grid.v1.PutProgressRequest
+	44, // 69: grid.v1.Blobs.Release:input_type -> grid.v1.ReleaseRequest
+	49, // 70: grid.v1.Members.List:input_type -> grid.v1.ListRequest
+	52, // 71: grid.v1.Members.DialBack:input_type -> grid.v1.DialBackRequest
+	54, // 72: grid.v1.Members.Revoked:input_type -> grid.v1.RevocationList
+	57, // 73: grid.v1.Machine.Inspect:input_type -> grid.v1.InspectRequest
+	6,  // 74: grid.v1.Records.Sync:output_type -> grid.v1.SyncReply
+	9,  // 75: grid.v1.Records.Push:output_type -> grid.v1.PushReply
+	12, // 76: grid.v1.Records.Pull:output_type -> grid.v1.PullReply
+	18, // 77: grid.v1.Steward.Exchange:output_type -> grid.v1.ExchangeReply
+	28, // 78: grid.v1.Steward.Summary:output_type -> grid.v1.SummaryReply
+	36, // 79: grid.v1.Steward.Failures:output_type -> grid.v1.FailuresReply
+	21, // 80: grid.v1.Steward.Notes:output_type -> grid.v1.NotesReply
+	39, // 81: grid.v1.Blobs.Get:output_type -> grid.v1.GetReply
+	41, // 82: grid.v1.Blobs.Have:output_type -> grid.v1.HaveReply
+	46, // 83: grid.v1.Blobs.Put:output_type -> grid.v1.PutReply
+	48, // 84: grid.v1.Blobs.Progress:output_type -> grid.v1.PutProgressReply
+	45, // 85: grid.v1.Blobs.Release:output_type -> grid.v1.ReleaseReply
+	50, // 86: grid.v1.Members.List:output_type -> grid.v1.ListReply
+	53, // 87: grid.v1.Members.DialBack:output_type -> grid.v1.DialBackReply
+	54, // 88: grid.v1.Members.Revoked:output_type -> grid.v1.RevocationList
+	58, // 89: grid.v1.Machine.Inspect:output_type -> grid.v1.InspectReply
+	74, // [74:90] is the sub-list for method output_type
+	58, // [58:74] is the sub-list for method input_type
+	58, // [58:58] is the sub-list for extension type_name
+	58, // [58:58] is the sub-list for extension extendee
+	0,  // [0:58] is the sub-list for field type_name
 }
 
 func init() { file_grid_v1_peer_proto_init() }
@@ -4771,14 +4869,14 @@ func file_grid_v1_peer_proto_init() {
 		return
 	}
 	file_grid_v1_records_proto_init()
-	file_grid_v1_peer_proto_msgTypes[26].OneofWrappers = []any{}
+	file_grid_v1_peer_proto_msgTypes[27].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_grid_v1_peer_proto_rawDesc), len(file_grid_v1_peer_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   56,
+			NumMessages:   57,
 			NumExtensions: 0,
 			NumServices:   5,
 		},

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 def _complete_writes(file: "Any") -> None:
     write_once, view = file.write, memoryview  # Global names may be gone while Python exits.
 
-    def write(data: bytes) -> "int | None":
+    def write(_file: object, data: bytes) -> "int | None":
         written: "int | None" = write_once(data)
         while written and written < view(data).nbytes:
             more = write_once(view(data).cast("B")[written:])
@@ -24,7 +24,7 @@ def _complete_writes(file: "Any") -> None:
             written += more
         return written
 
-    file.write = write
+    file.write = write.__get__(file)  # A plain function would be bound again if a program kept it in a class.
 
 
 for _stream in sys.stdout, sys.stderr:

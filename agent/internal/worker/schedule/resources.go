@@ -57,6 +57,9 @@ func (v *View) fitSoon(s *Shard) int {
 	return int(min(memory/s.Memory, math.MaxInt32))
 }
 
+// FitsSoon reports whether a shard's unit with another memory limit would fit once the runs worth waiting for have ended.
+func (v *View) FitsSoon(s *Shard, memory uint64) bool { return v.fitSoon(s.withMemory(memory)) > 0 }
+
 // slotsSoon returns the number of slots that are free once the runs worth waiting for have ended.
 func (v *View) slotsSoon(s *Shard) int {
 	free := v.Machine.Offered.Slots
