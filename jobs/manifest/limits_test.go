@@ -1,6 +1,7 @@
 package manifest_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -25,7 +26,7 @@ func TestDefaultLimitsFollowTheGrid(t *testing.T) {
 		{"memory: 1GiB", 8 << 30, limits{1 << 30, time.Hour, false, true}},
 		{"timeout: 24h", 8 << 30, limits{1 << 30, 24 * time.Hour, true, false}},
 	} {
-		spec, err := load(t, folder(t, nil), "name: job\ncommand: echo\nunits: 1\n"+c.keys)
+		spec, err := manifest.Options{GridLimits: true}.Read(strings.NewReader("name: job\ncommand: echo\nunits: 1\n"+c.keys), "job.yaml", t.TempDir())
 		if err != nil {
 			t.Fatal(err)
 		}

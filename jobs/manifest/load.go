@@ -112,7 +112,7 @@ func (o Options) Read(from io.Reader, name, dir string) (*Spec, error) {
 	}
 	defer d.close()
 	l := loader{
-		Reader: r, dir: d, check: o.Check, readWorkbook: o.ReadWorkbook, table: &Table{}, shared: map[string]string{}, perUnit: map[string]bool{},
+		Reader: r, dir: d, check: o.Check, readWorkbook: o.ReadWorkbook, gridLimits: o.GridLimits, table: &Table{}, shared: map[string]string{}, perUnit: map[string]bool{},
 		spec: &Spec{
 			Dir: d.dir, allowed: allowed, checked: map[string]jobs.Digest{}, executable: map[string]bool{}, sizes: map[string]int64{},
 			implicit: map[string]bool{}, companionOf: map[string]string{}, entries: map[string]string{}, valueFiles: map[string]int64{},
@@ -153,6 +153,7 @@ type loader struct {
 	perUnit   map[string]bool   // files that some units see
 
 	readWorkbook WorkbookReader    // may be nil
+	gridLimits   bool              // see Options
 	origins      map[string]origin // by column
 
 	emptyFolders []emptyFolder // that inputs names
@@ -192,6 +193,9 @@ func (l *loader) job(top yamlfile.Field) {
 	j.Bundle = l.bundle(f["bundle"], j.Units)
 	j.Memory, j.MemoryCeiling = l.memory(f["memory"])
 	j.Timeout, j.TimeoutIsDefault = l.timeout(f["timeout"]), !f["timeout"].Present()
+	if !l.gridLimits {
+		j.UseFixedLimits()
+	}
 	j.Checkpoint = l.checkpoint(f["checkpoint"])
 	j.RestartFiles = l.restartFiles(f["restart_files"])
 	j.Retries = uint32(l.optionalNumber(f["retries"], 2, 0, MaxRetries))

@@ -26,7 +26,7 @@ func TestLongAndLargeUnitsNeedNoOption(t *testing.T) {
 }
 
 func TestDefaultLimitsEndAtTheGridsMaximums(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Nightly(t)
 	t.Parallel()
 	g := emptyGrid(t, 6*time.Minute)
 	g.put(filepath.Join(g.coordinator.state, admission.ConfigFile), "max_memory_mib: 1200\nmax_timeout_minutes: 1\n")

@@ -9,9 +9,6 @@ import (
 	"idlegrid/jobs/manifest"
 )
 
-// legacyTimeout is the default timeout of the releases whose coordinators do not report their maximums.
-const legacyTimeout = 10 * time.Minute
-
 // FitDefaultLimits sets the limits that a job does not state to the grid's maximums. It returns a warning if the coordinator is too
 // old to report those.
 func (g *Client) FitDefaultLimits(ctx context.Context, m *manifest.Manifest) (warning string, err error) {
@@ -33,13 +30,13 @@ func (g *Client) FitDefaultLimits(ctx context.Context, m *manifest.Manifest) (wa
 // and cannot apply its operator's maximum to a memory limit that grows.
 func useLegacyLimits(m *manifest.Manifest) (warning string) {
 	var limits, keys []string
-	if m.MemoryGrows() {
-		m.MemoryCeiling = 0
+	defaultMemory, defaultTimeout := m.MemoryGrows(), m.TimeoutIsDefault
+	m.UseFixedLimits()
+	if defaultMemory {
 		limits, keys = append(limits, program.Bytes(m.Memory)), append(keys, "memory")
 	}
-	if m.TimeoutIsDefault {
-		m.Timeout, m.TimeoutIsDefault = legacyTimeout, false
-		limits, keys = append(limits, legacyTimeout.String()), append(keys, "timeout")
+	if defaultTimeout {
+		limits, keys = append(limits, m.Timeout.String()), append(keys, "timeout")
 	}
 	return "warning: the coordinator is too old to report its limits, so each unit gets only " + strings.Join(limits, " and ") +
 		"; set " + strings.Join(keys, " and ") + ", or ask the operator to upgrade it"

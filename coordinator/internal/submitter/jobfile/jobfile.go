@@ -44,7 +44,7 @@ func Read(stdin io.Reader, path string, allow ...string) (f *File, err error) {
 		f.Support[name], err = executor.Inspect(wasm)
 		return err
 	}
-	options := manifest.Options{Check: inspect, ReadWorkbook: workbook.Read, Allow: allow}
+	options := manifest.Options{Check: inspect, ReadWorkbook: workbook.Read, Allow: allow, GridLimits: true}
 	if path == Stdin && stdin != nil {
 		path = StdinName
 		f.Spec, err = options.Read(stdin, path, ".")
