@@ -94,10 +94,7 @@ func (r *round) timedUnit(bundle uint64) *timedUnit {
 	if len(open) == 0 {
 		return nil
 	}
-	var failures uint32
-	for _, runs := range r.failedRuns(bundle) {
-		failures += uint32(runs)
-	}
+	failures := uint32(totalRuns(r.failedRuns(bundle)))
 	u := r.runs.units[bundle]
 	if u == nil || u.unit != open[0] || u.failures < failures {
 		u = &timedUnit{unit: open[0], failures: failures}

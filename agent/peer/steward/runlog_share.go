@@ -11,6 +11,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/record"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -122,7 +123,7 @@ func (n *memoryNeeds) addTo(shared *gridv1.RunLog) {
 	})
 	for _, agent := range agents[:min(len(agents), maxSharedAgents)] {
 		m := n.agents[agent]
-		shared.LargestAgents = append(shared.LargestAgents, &gridv1.AgentCapacity{Agent: agent[:], CapacityBytes: m.capacity, Hour: uint32(m.reportedAt.Unix() / 3600)})
+		shared.LargestAgents = append(shared.LargestAgents, &gridv1.AgentCapacity{Agent: agent[:], CapacityBytes: m.capacity, Hour: record.HourOf(m.reportedAt)})
 	}
 }
 

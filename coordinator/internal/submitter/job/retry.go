@@ -106,7 +106,7 @@ func (j *Job) submitRetries(ctx context.Context, limits Limits) (admitted []reco
 	}
 	template := rerunTemplate(runs, retrySuffix)
 	limits.apply(template, runs[len(runs)-1].Manifest)
-	if _, err := j.client.FitDefaultLimits(ctx, template); err != nil { // The operator may have changed the maximums.
+	if err := j.refitDefaultLimits(ctx, template); err != nil {
 		return nil, err
 	}
 	payloads, err := encodeReruns(failed, func(units []uint64) *manifest.Manifest { return template.RerunOf(j.ID(), units) })
@@ -128,6 +128,15 @@ func (j *Job) submitRetries(ctx context.Context, limits Limits) (admitted []reco
 		admitted = append(admitted, retry)
 	}
 	return admitted, nil
+}
+
+// refitDefaultLimits applies the grid's current maximums to a rerun, because the operator may have changed them.
+func (j *Job) refitDefaultLimits(ctx context.Context, rerun *manifest.Manifest) error {
+	warning, err := j.client.FitDefaultLimits(ctx, rerun)
+	if warning != "" {
+		j.options.Notify(warning)
+	}
+	return err
 }
 
 // rerunTemplate returns the original manifest with the name, time and priority of the next retry or check. It expires with the original.

@@ -80,7 +80,7 @@ func (v *verifier) checkTemplate(ctx context.Context) (*manifest.Manifest, error
 	for _, run := range family {
 		m.Memory, m.Timeout = max(m.Memory, run.Manifest.Memory), max(m.Timeout, run.Manifest.Timeout)
 	}
-	if _, err := v.g.FitDefaultLimits(ctx, m); err != nil { // The operator may have changed the maximums.
+	if err := v.job.refitDefaultLimits(ctx, m); err != nil {
 		return nil, explainCheckRefusal(err)
 	}
 	return m, nil
