@@ -2,12 +2,8 @@ package records
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"slices"
 	"time"
 
-	"idlegrid/agent/peer/failpoint"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
@@ -79,46 +75,6 @@ func (s *Store) add(ctx context.Context, offers []Offer, fresh bool) (kept []job
 		}
 	}
 	return kept, refused, nil
-}
-
-// keep writes verified records, then brings them into memory and tells of them.
-func (s *Store) keep(ctx context.Context, add []accepted) error {
-	err := ctx.Err()
-	if err == nil {
-		failpoint.Hit("records.writing")
-		err = s.write(add)
-	}
-	if err == nil {
-		failpoint.Hit("records.written")
-	}
-	changes := map[Change]struct{}{}
-	var displaced []key
-	s.mu.Lock()
-	for _, a := range add {
-		if err != nil {
-			s.release(a)
-			continue
-		}
-		s.apply(a)
-		changes[a.change()] = struct{}{}
-	}
-	for _, a := range add {
-		var e error
-		displaced, e = s.displace(a.account, displaced)
-		err = errors.Join(err, e)
-	}
-	s.mu.Unlock()
-	err = errors.Join(err, s.erase(displaced))
-	if err != nil {
-		return fmt.Errorf("write records: %w", err)
-	}
-	for c := range changes {
-		s.changed(c)
-	}
-	if s.o.OnStatement != nil && slices.ContainsFunc(add, accepted.isStatement) {
-		s.o.OnStatement()
-	}
-	return nil
 }
 
 func (a accepted) isStatement() bool {

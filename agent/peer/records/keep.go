@@ -1,0 +1,50 @@
+package records
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"idlegrid/agent/peer/failpoint"
+)
+
+// keep writes verified records, then brings them into memory and tells of them.
+func (s *Store) keep(ctx context.Context, add []accepted) error {
+	err := ctx.Err()
+	if err == nil {
+		failpoint.Hit("records.writing")
+		err = s.write(add)
+	}
+	if err == nil {
+		failpoint.Hit("records.written")
+	}
+	changes := map[Change]struct{}{}
+	var displaced []key
+	s.mu.Lock()
+	for _, a := range add {
+		if err != nil {
+			s.release(a)
+			continue
+		}
+		s.apply(a)
+		changes[a.change()] = struct{}{}
+	}
+	for _, a := range add {
+		var e error
+		displaced, e = s.displace(a.account, displaced)
+		err = errors.Join(err, e)
+	}
+	s.mu.Unlock()
+	err = errors.Join(err, s.erase(displaced))
+	if err != nil {
+		return fmt.Errorf("write records: %w", err)
+	}
+	for c := range changes {
+		s.changed(c)
+	}
+	if s.o.OnStatement != nil && slices.ContainsFunc(add, accepted.isStatement) {
+		s.o.OnStatement()
+	}
+	return nil
+}
