@@ -141,10 +141,11 @@ func (s *Store) apply(a accepted) {
 	}
 	scope := s.scopes[a.scope()]
 	if scope == nil {
-		scope = &scopeIDs{ids: map[jobs.Digest]struct{}{}}
+		scope = &scopeIDs{ids: map[jobs.Digest]uint64{}}
 		s.scopes[a.scope()] = scope
 	}
-	scope.ids[a.id] = struct{}{}
+	s.cursor.sequence++
+	scope.ids[a.id], scope.newest = s.cursor.sequence, s.cursor.sequence
 	scope.digest = nil
 	switch p := a.payload.(type) {
 	case *record.Ruling, *record.Cancel, *record.Seal:
@@ -205,7 +206,7 @@ func (s *Store) ledger(j *liveJob, shard uint32) *ledger.Ledger {
 }
 
 // reportsOf returns the IDs of a shard's reports. The caller holds the lock or is alone.
-func (s *Store) reportsOf(j *liveJob, shard uint32) map[jobs.Digest]struct{} {
+func (s *Store) reportsOf(j *liveJob, shard uint32) map[jobs.Digest]uint64 {
 	if scope := s.scopes[Scope{Shard: jobs.ShardID{Job: j.ID, Shard: shard}, Reports: true}]; scope != nil {
 		return scope.ids
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -100,6 +101,7 @@ type Store struct {
 	holders   holders
 	revoked   identity.Revocations
 	closed    bool
+	cursor    Cursor // after the newest record
 
 	loadedEntries int // see useLedger
 }
@@ -130,8 +132,9 @@ type commonRecord struct {
 }
 
 type scopeIDs struct {
-	ids    map[jobs.Digest]struct{}
-	digest *jobs.Digest // nil: must be computed again
+	ids    map[jobs.Digest]uint64 // with the sequence of each; see Cursor
+	newest uint64                 // the highest sequence
+	digest *jobs.Digest           // nil: must be computed again
 }
 
 // Open opens or creates the store and reads what it holds.
@@ -148,7 +151,7 @@ func Open(o Options) (*Store, error) {
 	}
 	db.bolt.NoSync = o.Reader
 	s := &Store{
-		o: o, log: o.Log.With("component", "records"), db: db,
+		o: o, log: o.Log.With("component", "records"), db: db, cursor: Cursor{epoch: rand.Uint64()},
 		jobs: map[jobs.JobID]*liveJob{}, authors: map[jobs.KeyID]author{},
 		index: map[jobs.Digest]key{}, scopes: map[Scope]*scopeIDs{},
 		used: map[account]*room{}, usedOfJob: map[account]uint64{}, ended: map[jobs.JobID]ended{},

@@ -16,7 +16,6 @@ import (
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/node"
-	"idlegrid/agent/peer/records"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -173,63 +172,4 @@ func needsCoordinator(what string, err error) error {
 	}
 	return jobs.WithHint(jobs.Errorf(jobs.Unavailable, "%s needs the coordinator: %w", what, err),
 		"submitted jobs keep running without it; try again when it runs")
-}
-
-// LoadJobs fetches the manifests of this person's live jobs, and what ended any, from two peers: of two one may
-// be behind.
-func (g *Client) LoadJobs(ctx context.Context) error { return g.loadJobsFrom(ctx, g.Members()) }
-
-// loadJobsFrom is LoadJobs from the first two of the given peers that answer.
-func (g *Client) loadJobsFrom(ctx context.Context, members []peer.Member) error {
-	ask := func(ctx context.Context, i int) error { return g.pull(ctx, members[i], records.Scope{}) }
-	answers, err := question{enough: 2, hedge: hedgeAfter, ask: ask}.of(ctx, len(members))
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	if answers == 0 {
-		if err == nil {
-			err = jobs.Errorf(jobs.Unavailable, "the pool is empty")
-		}
-		return fmt.Errorf("list the jobs: %w", err)
-	}
-	return nil
-}
-
-// pull fetches records from a peer that may take its time for many, as long as it goes on.
-func (g *Client) pull(ctx context.Context, from peer.Member, scope records.Scope) error {
-	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
-	defer cancel()
-	conn, err := g.dialer.Conn(from.Address, from.ID)
-	if err != nil {
-		return err
-	}
-	return g.Store.Pull(ctx, impatient{conn, g.silence.patience(from.ID), errSilent(from)}, scope)
-}
-
-// PullShard fetches the reports of a shard from its recordSources.
-func (g *Client) PullShard(ctx context.Context, shard jobs.ShardID) error {
-	offline := g.awaitRecords(ctx, shard)
-	stewards, enough := recordSources(shard, g.Members())
-	if offline > 0 && ctx.Err() == nil {
-		if len(stewards) == 0 {
-			return errOffline(ctx, offline)
-		}
-		if mayWake(ctx) {
-			g.noteSleepers(&g.sleepers.offline, unreachableText(offline))
-		}
-	}
-	ask := func(ctx context.Context, i int) error {
-		return g.pull(ctx, stewards[i], records.Scope{Shard: shard, Reports: true})
-	}
-	answers, err := question{enough: enough, hedge: hedgeAfter, ask: ask}.of(ctx, len(stewards))
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	if answers == 0 {
-		if err == nil {
-			err = jobs.Errorf(jobs.Unavailable, "the pool has no agent that could keep it")
-		}
-		return fmt.Errorf("no steward of %s answers: %w", shard, err)
-	}
-	return nil
 }

@@ -1,0 +1,38 @@
+package records
+
+import "idlegrid/jobs"
+
+// Cursor is a position in the order in which one Store has added its records. It is valid until that Store is closed. Any other
+// Store treats it like the zero value, which is the position before the first record.
+type Cursor struct {
+	epoch    uint64 // random, and chosen by Open
+	sequence uint64 // of the last record before this position
+}
+
+// sequenceIn returns the sequence of the last record that c covers in the store whose current position is now.
+func (c Cursor) sequenceIn(now Cursor) uint64 {
+	if c.epoch != now.epoch {
+		return 0
+	}
+	return c.sequence
+}
+
+// Since returns the IDs that were added to a scope after a cursor, in no particular order, and the cursor for the next call.
+func (s *Store) Since(scope Scope, after Cursor) ([]jobs.Digest, Cursor) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.scopes[scope].after(after.sequenceIn(s.cursor)), s.cursor
+}
+
+// after returns the IDs with a higher sequence. The receiver may be nil.
+func (s *scopeIDs) after(sequence uint64) (ids []jobs.Digest) {
+	if s == nil || s.newest <= sequence {
+		return nil
+	}
+	for id, added := range s.ids {
+		if added > sequence {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
