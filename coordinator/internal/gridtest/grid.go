@@ -128,7 +128,8 @@ func (g *Grid) end() {
 // Add makes a machine of an agent that has enrolled and is off.
 func (g *Grid) Add(class peer.Class) *Machine {
 	g.T.Helper()
-	m := g.machine(fmt.Sprintf("10.0.0.%d", len(g.Agents)+1), g.T.TempDir())
+	const perSubnet = 250
+	m := g.machine(fmt.Sprintf("10.%d.0.%d", len(g.Agents)/perSubnet, len(g.Agents)%perSubnet+1), g.T.TempDir())
 	g.Agents = append(g.Agents, m)
 	m.Enrol(identity.Grant{Role: peer.Agent, Class: class})
 	return m

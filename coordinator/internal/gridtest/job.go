@@ -10,6 +10,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/submitter/collect"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
@@ -163,11 +164,15 @@ func (j *Job) Outcomes() map[uint64]record.Outcome {
 
 // Read is Outcomes, with the error where that cannot be had now.
 func (j *Job) Read() (map[uint64]record.Outcome, error) {
+	return j.read(context.Background(), collect.Now)
+}
+
+func (j *Job) read(ctx context.Context, until collect.Until) (map[uint64]record.Outcome, error) {
 	r, err := j.By.reader()
 	if err != nil {
 		return nil, err
 	}
-	out, err := r.outcomes(j)
+	out, err := r.outcomes(ctx, j, until)
 	return out, errors.Join(err, r.close())
 }
 
@@ -175,6 +180,18 @@ func (j *Job) Read() (map[uint64]record.Outcome, error) {
 func (j *Job) Complete() {
 	j.grid.T.Helper()
 	j.Expect(j.Outcomes())
+}
+
+// CompleteWithin is Complete for a submitter who collects the results while the job runs. Any goroutine may call it.
+func (j *Job) CompleteWithin(timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	got, err := j.read(ctx, collect.Delivered)
+	if err != nil {
+		j.grid.T.Errorf("collect job %s: %v", j.ID.Short(), err)
+		return
+	}
+	j.Expect(got)
 }
 
 // Expect fails the test unless these are outcomes of every unit, each as Compute computes it.

@@ -224,6 +224,15 @@ func (m *Machine) Skew(by time.Duration) { m.skew.Store(int64(by)) }
 // Used returns the CPU time that the agent itself has taken.
 func (m *Machine) Used() time.Duration { return time.Duration(m.overhead.Load()) }
 
+// Commits returns the number of transactions that have written to the machine's records.
+func (m *Machine) Commits() (n int) {
+	m.grid.must(m.node.Store.DB().View(func(tx *bbolt.Tx) error {
+		n = tx.ID()
+		return nil
+	}))
+	return n
+}
+
 // Quiet reports whether all that has ended on the machine is in its reports: for a while nothing has, and what ended last
 // of each job had a result.
 func (m *Machine) Quiet() bool {

@@ -174,8 +174,7 @@ func (u *User) reader() (*reader, error) {
 func (r *reader) close() error { return r.Close() }
 
 // outcomes returns the outcomes of the accepted units.
-func (r *reader) outcomes(j *Job) (map[uint64]record.Outcome, error) {
-	ctx := context.Background()
+func (r *reader) outcomes(ctx context.Context, j *Job, until collect.Until) (map[uint64]record.Outcome, error) {
 	found, err := job.Open(ctx, r.Client, j.ID.String(), job.Options{Observer: true})
 	if err != nil {
 		return nil, err
@@ -187,7 +186,7 @@ func (r *reader) outcomes(j *Job) (map[uint64]record.Outcome, error) {
 		defer mu.Unlock()
 		out[unit], err = result.Stream.Load()
 		return err
-	}}, collect.Options{})
+	}}, collect.Options{Until: until})
 	if result.Undelivered != nil {
 		return nil, errors.Join(err, result.Undelivered)
 	}
