@@ -44,8 +44,7 @@ type Records interface {
 	Reports
 	Jobs(runnable bool) []records.Job
 	OwnShards() []jobs.ShardID
-	Digest(scope records.Scope) jobs.Digest
-	IDs(scope records.Scope) []jobs.Digest
+	Since(scope records.Scope, after records.Cursor) ([]jobs.Digest, records.Cursor)
 	SetUnavailable(shard jobs.ShardID, reports map[jobs.Digest]bool) (reopened uint64)
 	Lately(now time.Time) []peer.Member
 	SeenLately(id jobs.AgentID, now time.Time) bool
@@ -124,7 +123,8 @@ func (r *Repairer) Run(ctx context.Context, changed <-chan struct{}) {
 	}
 }
 
-// quickRound adds replicas only to packs that never had enough.
+// quickRound adds replicas only to packs that never had enough. Unless the pool has changed, it looks only at new packs and
+// at those that are being repaired.
 func (r *Repairer) quickRound(ctx context.Context) {
 	if r.IsDraining() || len(r.Records.OwnShards()) == 0 {
 		return
@@ -167,13 +167,14 @@ func (r *Repairer) census(b *blobState) census {
 	}
 }
 
-// replicate adds one replica to each selected blob that needs one, starting with those that have the fewest online. It returns
-// false if the time or the budget ran out.
+// replicate adds one replica to each unchecked, selected blob that needs one, starting with those that have the fewest online. It
+// returns false if the time or the budget ran out.
 func (r *Repairer) replicate(ctx context.Context, shards []jobs.ShardID, selected func(*blobState, census) bool) (finished bool) {
 	maps.DeleteFunc(r.failedAt, func(_ jobs.AgentID, at time.Time) bool { return time.Since(at) >= failureMemory })
 	var due []*blobState
 	for _, shard := range shards {
-		for _, b := range r.shards[shard].blobs {
+		s := r.shards[shard]
+		for d, b := range s.unchecked {
 			select {
 			case result := <-b.pending:
 				r.applyResult(b, result)
@@ -181,6 +182,8 @@ func (r *Repairer) replicate(ctx context.Context, shards []jobs.ShardID, selecte
 			}
 			if c := r.census(b); b.pending == nil && selected(b, c) && c.needsReplica(time.Now()) {
 				due = append(due, b)
+			} else if b.pending == nil {
+				delete(s.unchecked, d)
 			}
 		}
 	}
@@ -216,9 +219,12 @@ func (r *Repairer) startRepair(ctx context.Context, b *blobState, deadline time.
 	}
 	if b.Claim.Kind == blobs.Pack {
 		report := b.reports[0]
-		order.keepReceipts = func(receipts []record.Envelope) error {
-			_, err := r.Records.AddReceipts(report, receipts)
-			return err
+		order.keepReceipts = func(receipts []record.Envelope) {
+			r.background.Go(func() { // The next repair does not wait for the commit. A survey finds a replica without a receipt.
+				if _, err := r.Records.AddReceipts(report, receipts); err != nil {
+					r.Log.Info("cannot store the receipt of a new replica", "report", report, "err", err)
+				}
+			})
 		}
 	}
 	pending := make(chan repairResult, 1)

@@ -36,7 +36,7 @@ type repairOrder struct {
 	// isObsolete is asked right before each transfer. Optional.
 	isObsolete func() bool
 	// keepReceipts stores the receipts of a new holder. Optional.
-	keepReceipts func([]record.Envelope) error
+	keepReceipts func([]record.Envelope)
 }
 
 // repairResult is the result of a repairOrder.
@@ -94,8 +94,8 @@ func (r Replicator) copyTo(ctx context.Context, o repairOrder, target peer.Membe
 		}
 		receipts = append(receipts, receipt)
 	}
-	if o.keepReceipts == nil || len(receipts) == 0 {
-		return nil
+	if o.keepReceipts != nil && len(receipts) > 0 {
+		o.keepReceipts(receipts)
 	}
-	return o.keepReceipts(receipts)
+	return nil
 }

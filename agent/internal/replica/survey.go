@@ -20,13 +20,15 @@ const SurveyEvery = time.Hour
 
 // shardState is what a steward knows about the blobs of a shard.
 type shardState struct {
-	job           jobs.JobID
-	blobs         map[jobs.Digest]*blobState
-	reports       map[jobs.Digest]bool    // the reports that were read
-	reportsDigest jobs.Digest             // of all reports, when they were last read
-	boots         map[jobs.AgentID]uint64 // each agent's boot counter at its last answer
-	isLeader      bool                    // this agent was the first steward in the last round
-	inputsListed  bool                    // blobs includes the job's program and all its inputs
+	job          jobs.JobID
+	blobs        map[jobs.Digest]*blobState
+	unchecked    map[jobs.Digest]*blobState // those that may need a replica; only the first steward checks them
+	cursor       records.Cursor             // after the reports that were listed
+	unread       []jobs.Digest              // listed reports that could not be read
+	surveyedPool uint64                     // poolView.version at the last survey; 0: a survey is due
+	boots        map[jobs.AgentID]uint64    // each agent's boot counter at its last answer
+	isLeader     bool                       // this agent was the first steward in the last round
+	inputsListed bool                       // blobs includes the job's program and all its inputs
 }
 
 // blobState is what a steward knows about one program, input or pack.
@@ -47,7 +49,7 @@ type blobState struct {
 }
 
 // surveyShards updates the state of all shards that this agent stewards, and returns those of which it is the first steward.
-func (r *Repairer) surveyShards(ctx context.Context, withInputs bool) (led []jobs.ShardID) {
+func (r *Repairer) surveyShards(ctx context.Context, isFullRound bool) (led []jobs.ShardID) {
 	r.updatePool()
 	ranks := map[jobs.ShardID]int{}
 	for _, job := range r.Records.Jobs(true) {
@@ -61,10 +63,12 @@ func (r *Repairer) surveyShards(ctx context.Context, withInputs bool) (led []job
 				led = append(led, shard)
 			}
 			s := r.trackShard(shard, rank == 0)
-			if withInputs && rank == 0 && i == 0 && !s.inputsListed {
+			if isFullRound && rank == 0 && i == 0 && !s.inputsListed {
 				r.trackInputs(ctx, job, s)
 			}
-			r.surveyShard(ctx, shard, s)
+			if isFullRound || s.surveyedPool != r.pool.version {
+				r.surveyShard(ctx, shard, s)
+			}
 		}
 	}
 	for shard := range r.shards {
@@ -92,23 +96,21 @@ func (r *Repairer) surveyShard(ctx context.Context, shard jobs.ShardID, s *shard
 	r.askHolders(ctx, s)
 	r.searchPool(ctx, s)
 	r.reopenLost(shard, s)
+	s.unchecked, s.surveyedPool = maps.Clone(s.blobs), r.pool.version
 }
 
 // trackShard returns a shard's state, with the packs of all its reports.
 func (r *Repairer) trackShard(shard jobs.ShardID, isLeader bool) *shardState {
 	s, tracked := r.shards[shard]
 	if !tracked {
-		s = &shardState{job: shard.Job, blobs: map[jobs.Digest]*blobState{}, reports: map[jobs.Digest]bool{}}
+		s = &shardState{job: shard.Job, blobs: map[jobs.Digest]*blobState{}, unchecked: map[jobs.Digest]*blobState{}}
 		r.shards[shard] = s
 	}
-	scope := records.Scope{Shard: shard, Reports: true}
-	if digest := r.Records.Digest(scope); digest != s.reportsDigest {
-		for _, id := range r.Records.IDs(scope) {
-			if !s.reports[id] {
-				r.trackPack(s, id, tracked) // The receipts of a shard that was taken over may be days old.
-			}
-		}
-		s.reportsDigest = digest
+	added, cursor := r.Records.Since(records.Scope{Shard: shard, Reports: true}, s.cursor)
+	added = append(added, s.unread...)
+	s.cursor, s.unread = cursor, nil
+	for _, id := range added {
+		r.trackPack(s, id, tracked) // The receipts of a shard that was taken over may be days old.
 	}
 	if isLeader && !s.isLeader { // The previous first steward may have added replicas.
 		for _, b := range s.blobs {
@@ -123,9 +125,11 @@ func (r *Repairer) trackPack(s *shardState, id jobs.Digest, receiptsAreFresh boo
 	report, holders, _, err := r.Records.Holders(id)
 	if err != nil {
 		r.Log.Debug("cannot read the holders of a pack", "report", id, "err", err)
+		if jobs.KindOf(err) != jobs.NotFound {
+			s.unread = append(s.unread, id)
+		}
 		return
 	}
-	s.reports[id] = true
 	if report.Pack.IsZero() {
 		return
 	}
@@ -136,6 +140,10 @@ func (r *Repairer) trackPack(s *shardState, id jobs.Digest, receiptsAreFresh boo
 	}
 	b.reports = append(b.reports, id)
 	b.holders = b.holders.with(holders...).with(report.Author)
+	s.unchecked[report.Pack.Digest] = b
+	if b.lost || !slices.ContainsFunc(b.holders, r.pool.isOnline) {
+		s.surveyedPool = 0
+	}
 	if receiptsAreFresh {
 		b.surveyedAt = time.Now()
 	}
@@ -238,7 +246,7 @@ func (r *Repairer) ask(ctx context.Context, s *shardState, m peer.Member, list [
 	if err != nil {
 		r.Log.Debug("cannot ask a peer for its replicas", "peer", m.ID, "err", err)
 		r.pool.hung[m.ID] = errors.Is(err, context.DeadlineExceeded)
-		delete(s.boots, m.ID) // The next round asks again.
+		delete(s.boots, m.ID) // The next survey asks again.
 	}
 	for i, b := range list {
 		switch {

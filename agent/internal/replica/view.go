@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -14,6 +15,7 @@ type poolView struct {
 	recent    []peer.Member           // those, and the agents that are off and whose replicas still count
 	boots     map[jobs.AgentID]uint64 // the boot counter of every member, including draining ones
 	changedAt time.Time               // when online last changed
+	version   uint64                  // counts the changes of online and boots
 	places    peer.Places
 	hung      map[jobs.AgentID]bool // agents that timed out in this round; they are not asked again for other shards
 }
@@ -22,9 +24,16 @@ func (v *poolView) update(online, recent []peer.Member, boots map[jobs.AgentID]u
 	slices.SortFunc(online, func(a, b peer.Member) int { return a.ID.Compare(b.ID) })
 	if v.places.See(online) {
 		v.changedAt = time.Now()
+		v.version++
+	} else if !maps.Equal(v.boots, boots) {
+		v.version++
+	}
+	isRecent := make(map[jobs.AgentID]bool, len(recent))
+	for _, m := range recent {
+		isRecent[m.ID] = true
 	}
 	for _, m := range online {
-		if !slices.ContainsFunc(recent, func(seen peer.Member) bool { return seen.ID == m.ID }) {
+		if !isRecent[m.ID] {
 			recent = append(recent, m)
 		}
 	}
