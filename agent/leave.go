@@ -26,7 +26,7 @@ const (
 	leaveMost  = 24 * time.Hour
 	// leaveEvery spaces attempts to hand over what could not be.
 	leaveEvery = time.Second
-	// leaveCall bounds one comparison with a steward.
+	// leaveCall bounds one call to a steward.
 	leaveCall = 30 * time.Second
 )
 
@@ -235,8 +235,6 @@ func (h *handover) stays(ctx context.Context, m peer.Member) bool {
 
 // offer gives a steward the records of a scope that it lacks.
 func (h *handover) offer(ctx context.Context, to peer.Member, scope records.Scope) error {
-	ctx, cancel := context.WithTimeout(ctx, leaveCall)
-	defer cancel()
 	conn, err := h.agent.node.Dialer.Conn(to.Address, to.ID)
 	if err != nil {
 		return err
@@ -257,6 +255,8 @@ func (h *handover) offer(ctx context.Context, to peer.Member, scope records.Scop
 // refused for good, or has its pack elsewhere, is for its author to see to, who has it as well; this agent's own
 // packs are all here.
 func (h *handover) mend(ctx context.Context, conn grpc.ClientConnInterface, r records.Refusal) error {
+	ctx, cancel := context.WithTimeout(ctx, leaveCall)
+	defer cancel()
 	o, err := h.agent.node.Store.Get(r.ID)
 	if r.Final || jobs.KindOf(err) == jobs.NotFound || o.Envelope.Type != record.TypeReport {
 		return nil

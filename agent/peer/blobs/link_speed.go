@@ -32,7 +32,7 @@ func (s *linkSpeed) measure(moved int64, elapsed time.Duration) {
 // ExpectedRate returns the bytes a second that a transfer of this peer can expect: the measured speed if its link has lately been
 // slow, and otherwise the network's bound. It is 0 if neither limits the transfer.
 func (t *Throttle) ExpectedRate() int64 {
-	s, limit := &t.speed, t.networkLimit()
+	s, limit := &t.speed, t.NetworkLimit()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if time.Since(s.at) > speedTerm || s.rate >= fairRate || limit > 0 && limit <= s.rate {

@@ -265,7 +265,7 @@ func (s *Service) rateLimit(caller identity.Caller, m *meter) int64 {
 	if caller.Role != peer.Coordinator || !m.isRateLimited() {
 		return 0
 	}
-	return s.o.Throttle.networkLimit()
+	return s.o.Throttle.NetworkLimit()
 }
 
 // Progress reports how much of the caller's running Put of a blob has arrived.

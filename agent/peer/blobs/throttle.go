@@ -18,8 +18,8 @@ const (
 	turnsPerSecond = 32
 )
 
-// Throttle bounds how fast blobs move through this peer, so that its owner's programs have the network and the disk. The
-// zero Throttle and nil bound nothing.
+// Throttle bounds how fast blobs and bulk records move through this peer, so that its owner's programs have the network and the
+// disk. The zero Throttle and nil bound nothing.
 type Throttle struct {
 	network, disk atomic.Pointer[rate.Limiter] // nil: no bound
 	written       atomic.Int64
@@ -52,8 +52,8 @@ func limiterOf(bytes int64) *rate.Limiter {
 	return rate.NewLimiter(rate.Limit(max(bytes, leastRate)), chunkSize)
 }
 
-// networkLimit returns the network's bound in bytes a second, or 0 if there is none.
-func (t *Throttle) networkLimit() int64 {
+// NetworkLimit returns the network's bound in bytes a second, or 0 if there is none.
+func (t *Throttle) NetworkLimit() int64 {
 	if l := t.networkLimiter(); l != nil {
 		return int64(l.Limit())
 	}
@@ -65,6 +65,28 @@ func (t *Throttle) networkLimiter() *rate.Limiter {
 		return nil
 	}
 	return t.network.Load()
+}
+
+// Take counts bytes of other traffic against the network's bound. It takes turns with the transfers of blobs until the bytes may
+// move, or for maxWait. The bytes that are left then delay later transfers instead, by at most maxDebt.
+func (t *Throttle) Take(ctx context.Context, bytes int, maxWait time.Duration) error {
+	const maxDebt = 2 * time.Second
+	deadline := time.Now().Add(maxWait)
+	for l := t.networkLimiter(); l != nil && bytes > 0; l = t.networkLimiter() {
+		n, left := min(bytes, t.turnSize()), max(0, time.Until(deadline))
+		delay := time.Duration((float64(n) - l.Tokens()) / float64(l.Limit()) * float64(time.Second))
+		if delay <= left+maxDebt {
+			now := time.Now()
+			delay = l.ReserveN(now, n).DelayFrom(now)
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(min(delay, left)):
+		}
+		bytes -= n
+	}
+	return nil
 }
 
 // places is how many transfers at once have enough of the network's bound not to be given up by their other ends.
@@ -79,13 +101,13 @@ func (t *Throttle) places() int {
 // ownPlaces is how many transfers this peer begins at once. Each then gets more than twice the bytes that the stall rule demands.
 func (t *Throttle) ownPlaces() int64 {
 	const leastShare = 4 << 10 // bytes a second
-	return cmp.Or(t.networkLimit(), noBound) / leastShare
+	return cmp.Or(t.NetworkLimit(), noBound) / leastShare
 }
 
 // turnSize returns how many bytes a transfer moves before the others get their turn. With a low bound the turns are short, so that
 // each of many transfers shows progress.
 func (t *Throttle) turnSize() int {
-	if limit := t.networkLimit(); limit > 0 {
+	if limit := t.NetworkLimit(); limit > 0 {
 		return int(min(max(limit/turnsPerSecond, minChunk), chunkSize))
 	}
 	return chunkSize

@@ -149,7 +149,7 @@ type Node struct {
 	Store  *records.Store
 	Blobs  *blobs.Dir
 	Client *blobs.Client
-	// Throttle bounds how fast blobs move here.
+	// Throttle bounds how fast blobs and bulk records move here.
 	Throttle blobs.Throttle
 
 	life    context.Context // ends with Close
@@ -208,7 +208,7 @@ func (n *Node) open(ctx context.Context) error {
 	err = n.openStore(records.Options{
 		Path: filepath.Join(n.o.State, recordsFile), Root: id.Root, Self: id.ID(), Members: n.Members, Log: n.o.Log, Revoked: revoked,
 		Disk: n.disk, Wall: n.gridTime, Clock: n.o.Wall, OnChange: n.recordsChanged,
-		OnStatement: n.statementAdded,
+		OnStatement: n.statementAdded, Limiter: &n.Throttle, GroupCommits: true,
 	})
 	if err != nil {
 		return err

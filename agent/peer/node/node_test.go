@@ -422,7 +422,7 @@ func TestHungPeers(t *testing.T) {
 		busy := func(id jobs.AgentID) bool {
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			return s.busy[id]
+			return s.busy[lane{peer: id}]
 		}
 		other, _ := a.Member(b.ID())
 		s.visit(p.t.Context(), map[peer.Member][]errand{hung: {all}, other: {all}})
@@ -430,8 +430,14 @@ func TestHungPeers(t *testing.T) {
 		if !busy(hung.ID) {
 			t.Error("c answers: this tests nothing")
 		}
+		s.mu.Lock()
+		s.busy[lane{b.ID(), true}] = true // as during a slow sync of reports
+		s.mu.Unlock()
+		time.Sleep(time.Second)
+		job, offer = p.job()
+		p.add(a, offer)
 		s.visit(p.t.Context(), map[peer.Member][]errand{hung: {all}, other: {all}})
-		p.within(time.Second, "the second visit to b is over", func() bool { return !busy(b.ID()) })
+		p.within(time.Second, "the second visit brings b a new job", func() bool { return b.Store.Keeps(job) })
 		s.work.Wait()
 	})
 }

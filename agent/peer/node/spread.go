@@ -28,8 +28,6 @@ const (
 	relayFanout = 2
 	// maxVisits bounds the peers that records are compared with at once.
 	maxVisits = 32
-	// syncTimeout bounds one comparison. What came through until then stays.
-	syncTimeout = 30 * time.Second
 )
 
 // spreader compares records: what all know with one random peer, or a few while this one is behind, reports with their
@@ -37,14 +35,14 @@ const (
 // listen for a while before they lend, and what they do not hear of until then is run again.
 type spreader struct {
 	node  *Node
-	work  sync.WaitGroup // visits
-	slots chan struct{}  // one for each visit at once
+	work  sync.WaitGroup         // visits
+	slots map[bool]chan struct{} // one for each visit at once, by lane.reports
 	// unanswered counts the rounds since this peer is behind.
 	unanswered int
 	relayed    bool // since the last round
 
 	mu     sync.Mutex // guards everything below
-	busy   map[jobs.AgentID]bool
+	busy   map[lane]bool
 	missed bool // somebody was busy who should have been visited
 	given  map[jobs.ShardID]map[jobs.AgentID]bool
 	places peer.Places
@@ -56,9 +54,16 @@ type errand struct {
 	dir   records.Direction
 }
 
+// lane is a sequence of syncs with one peer. Reports have their own, so that a cancellation never waits for a rate-limited sync.
+type lane struct {
+	peer    jobs.AgentID
+	reports bool
+}
+
 func newSpreader(n *Node) *spreader {
 	return &spreader{
-		node: n, slots: make(chan struct{}, maxVisits), busy: map[jobs.AgentID]bool{},
+		node: n, busy: map[lane]bool{},
+		slots: map[bool]chan struct{}{false: make(chan struct{}, maxVisits), true: make(chan struct{}, maxVisits)},
 		given: map[jobs.ShardID]map[jobs.AgentID]bool{},
 	}
 }
@@ -128,7 +133,7 @@ func (s *spreader) round(ctx context.Context) time.Duration {
 		ask, wait = informants(others), settleTime
 	}
 	for _, m := range ask {
-		errands[m] = slices.Insert(errands[m], 0, errand{dir: records.Both})
+		errands[m] = append(errands[m], errand{dir: records.Both})
 	}
 	s.visit(ctx, errands)
 	return wait
@@ -214,31 +219,43 @@ func (s *spreader) errands(all bool) map[peer.Member][]errand {
 // visit calls on peers, on all at the same time, so that one that hangs holds up nothing that is for the others.
 func (s *spreader) visit(ctx context.Context, errands map[peer.Member][]errand) {
 	for m, list := range errands {
-		s.mu.Lock()
-		busy := s.busy[m.ID]
-		s.busy[m.ID], s.missed = true, s.missed || busy
-		s.mu.Unlock()
-		if busy {
-			continue
+		lanes := map[lane][]errand{}
+		for _, e := range list {
+			l := lane{m.ID, e.scope.Reports}
+			lanes[l] = append(lanes[l], e)
 		}
-		s.work.Go(func() {
-			select {
-			case s.slots <- struct{}{}:
-				s.call(ctx, m, list)
-				<-s.slots
-			case <-ctx.Done():
-			}
-			s.left(m.ID)
-		})
+		for l, list := range lanes {
+			s.startVisit(ctx, m, l, list)
+		}
 	}
 }
 
+// startVisit runs syncs in the background, unless their lane is busy.
+func (s *spreader) startVisit(ctx context.Context, m peer.Member, l lane, list []errand) {
+	s.mu.Lock()
+	busy := s.busy[l]
+	s.busy[l], s.missed = true, s.missed || busy
+	s.mu.Unlock()
+	if busy {
+		return
+	}
+	s.work.Go(func() {
+		select {
+		case s.slots[l.reports] <- struct{}{}:
+			s.call(ctx, m, list)
+			<-s.slots[l.reports]
+		case <-ctx.Done():
+		}
+		s.left(l)
+	})
+}
+
 // left ends a visit. Whoever was to be visited meanwhile is now.
-func (s *spreader) left(id jobs.AgentID) {
+func (s *spreader) left(l lane) {
 	s.mu.Lock()
 	missed := s.missed
 	s.missed = false
-	delete(s.busy, id)
+	delete(s.busy, l)
 	s.mu.Unlock()
 	if missed {
 		s.node.changed()
@@ -284,8 +301,6 @@ func (s *spreader) compare(ctx context.Context, with peer.Member, e errand) (don
 
 // sync compares one scope with one peer and returns what the peer refused for now.
 func (n *Node) sync(ctx context.Context, with peer.Member, e errand) ([]jobs.Digest, error) {
-	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
-	defer cancel()
 	conn, err := n.Dialer.Conn(with.Address, with.ID)
 	if err != nil {
 		return nil, err

@@ -15,10 +15,10 @@ const (
 )
 
 // push offers stored records in messages of bounded size.
-func (s *Store) push(ctx context.Context, client gridv1.RecordsClient, ids []jobs.Digest) ([]Refusal, error) {
+func (s *Store) push(ctx context.Context, client gridv1.RecordsClient, scope Scope, ids []jobs.Digest) ([]Refusal, error) {
 	var refused []Refusal
-	err := s.eachBatch(ids, func(batch []*gridv1.Record) error {
-		reply, err := client.Push(ctx, &gridv1.PushRequest{Records: batch})
+	err := s.eachBatch(ctx, scope, ids, func(batch []*gridv1.Record) error {
+		reply, err := client.Push(ctx, &gridv1.PushRequest{Records: batch, Bulk: scope.toProto()})
 		if err != nil {
 			return err
 		}
@@ -30,10 +30,18 @@ func (s *Store) push(ctx context.Context, client gridv1.RecordsClient, ids []job
 }
 
 // eachBatch reads records and hands them on in batches, a job's manifest before what needs it. A record that
-// was forgotten meanwhile is left out.
-func (s *Store) eachBatch(ids []jobs.Digest, send func([]*gridv1.Record) error) error {
+// was forgotten meanwhile is left out. The batches count against the owner's limit.
+func (s *Store) eachBatch(ctx context.Context, scope Scope, ids []jobs.Digest, send func([]*gridv1.Record) error) error {
 	var batch []*gridv1.Record
 	size := 0
+	flush := func() error {
+		if err := s.pace(ctx, scope, size, maxBatchWait); err != nil {
+			return err
+		}
+		return send(batch)
+	}
+	s.senders.Add(1)
+	defer s.senders.Add(-1)
 	for _, id := range s.inKeyOrder(ids) {
 		o, err := s.Get(id)
 		if jobs.KindOf(err) == jobs.NotFound {
@@ -44,10 +52,10 @@ func (s *Store) eachBatch(ids []jobs.Digest, send func([]*gridv1.Record) error) 
 		}
 		p := OfferToProto(o)
 		batch = append(batch, p)
-		if size += proto.Size(p); size < batchBytes {
+		if size += proto.Size(p); size < s.batchSize(ctx, scope) {
 			continue
 		}
-		if err := send(batch); err != nil {
+		if err := flush(); err != nil {
 			return err
 		}
 		batch, size = nil, 0
@@ -55,5 +63,5 @@ func (s *Store) eachBatch(ids []jobs.Digest, send func([]*gridv1.Record) error) 
 	if len(batch) == 0 {
 		return nil
 	}
-	return send(batch)
+	return flush()
 }

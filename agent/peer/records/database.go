@@ -16,9 +16,6 @@ import (
 	"idlegrid/jobs"
 )
 
-// batchDelay lets concurrent writers share one fsync.
-const batchDelay = time.Millisecond
-
 // database is a bbolt file whose damage is reported as an error. bbolt itself panics on a damaged file, sometimes while it
 // holds a lock, so that every later call would block for ever. After the first sign of damage, bbolt is not called again.
 type database struct {
@@ -26,22 +23,17 @@ type database struct {
 	bolt     *bbolt.DB
 	file     *os.File // bbolt's own
 	pageSize int64
+	groups   bool          // see Options.GroupCommits
 	size     atomic.Int64  // of the file when it was last checked
 	mapped   atomic.Int64  // see countMapped
 	writer   chan struct{} // holds a token during a write, so that other writers wait here and not inside bbolt
 	panicked atomic.Bool   // bbolt may still hold a lock
 	broken   chan struct{} // closed when damage is set
 
-	mu     sync.Mutex // guards everything below
-	damage error
-	batch  *batch // that writers can still join
-}
-
-// batch is the changes that share a transaction.
-type batch struct {
-	changes []func(*bbolt.Tx) error
-	done    chan struct{} // closed when err is set
-	err     error
+	mu         sync.Mutex // guards everything below
+	damage     error
+	batch      *batch    // that writers can still join
+	nextCommit time.Time // of changes that may wait
 }
 
 // openDB opens and verifies the bbolt file. Its lock is what keeps two programs off one state folder.
@@ -158,42 +150,6 @@ func (d *database) Update(change func(*bbolt.Tx) error) error {
 	d.writer <- struct{}{}
 	defer func() { <-d.writer }()
 	return d.transact(d.bolt.Update, change)
-}
-
-// Batch is Update in a transaction shared with concurrent callers, who succeed or fail together. bbolt's own Batch commits
-// in a timer's goroutine, where a panic cannot be recovered.
-func (d *database) Batch(change func(*bbolt.Tx) error) error {
-	d.mu.Lock()
-	first := d.batch == nil
-	if first {
-		d.batch = &batch{done: make(chan struct{})}
-	}
-	b := d.batch
-	b.changes = append(b.changes, change)
-	d.mu.Unlock()
-	if first {
-		d.commit(b)
-	}
-	<-b.done
-	return b.err
-}
-
-func (d *database) commit(b *batch) {
-	defer close(b.done)
-	time.Sleep(batchDelay)
-	d.writer <- struct{}{}
-	defer func() { <-d.writer }()
-	d.mu.Lock()
-	d.batch = nil
-	d.mu.Unlock()
-	b.err = d.transact(d.bolt.Update, func(tx *bbolt.Tx) error {
-		for _, change := range b.changes {
-			if err := change(tx); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
 }
 
 // Close closes the file. After a panic in bbolt, the file stays mapped until the process ends.

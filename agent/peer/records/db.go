@@ -129,7 +129,11 @@ func nextBoot(db *database, now time.Time) (uint64, error) {
 
 // write stores records and chains in one transaction that it may share with other callers.
 func (s *Store) write(accepted []accepted) error {
-	return s.update(s.db.Batch, func(tx *bbolt.Tx) error {
+	commit := s.db.Batch
+	if s.mayWait(accepted) {
+		commit = s.db.Grouped
+	}
+	return s.update(commit, func(tx *bbolt.Tx) error {
 		records, chains := tx.Bucket(bucketRecords), tx.Bucket(bucketChains)
 		for _, a := range accepted {
 			value, err := proto.Marshal(recordToProto(a.Record, nil))

@@ -1,6 +1,7 @@
 package records
 
 import (
+	"cmp"
 	"encoding/binary"
 	"maps"
 	"slices"
@@ -216,10 +217,14 @@ func (s *Store) AddReceipts(id jobs.Digest, receipts []record.Envelope) ([]recor
 		return nil, jobs.Errorf(jobs.NotFound, "no record %s is kept here", id)
 	}
 	var kept []record.Envelope
-	err := s.update(s.db.Update, func(tx *bbolt.Tx) error {
+	var readErr error // It must not fail the other changes of the transaction.
+	err := s.update(s.db.Grouped, func(tx *bbolt.Tx) error {
 		b := tx.Bucket(bucketRecords)
 		r, err := s.readIn(b, k)
-		if err != nil {
+		if jobs.KindOf(err) == jobs.NotFound {
+			readErr = err
+			return nil
+		} else if err != nil {
 			return err
 		}
 		kept = joinReceipts(receipts, r.Receipts)
@@ -229,7 +234,7 @@ func (s *Store) AddReceipts(id jobs.Digest, receipts []record.Envelope) ([]recor
 		}
 		return b.Put(k[:], value)
 	})
-	return kept, err
+	return kept, cmp.Or(err, readErr)
 }
 
 // joinReceipts unites receipts, one for each holder, within the bound.

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/failpoint"
 	"idlegrid/agent/peer/identity"
@@ -50,6 +52,9 @@ func (s *Service) Sync(ctx context.Context, req *gridv1.SyncRequest) (*gridv1.Sy
 		}
 		reply.Ids = DigestsToProto(window(ids, rand.IntN(len(ids)+1), maxIDs))
 	}
+	if err := s.store.pace(ctx, scope, proto.Size(req)+proto.Size(reply), maxMessageWait); err != nil {
+		return nil, err
+	}
 	return reply, nil
 }
 
@@ -74,6 +79,11 @@ func (s *Service) Push(ctx context.Context, req *gridv1.PushRequest) (*gridv1.Pu
 	kept, refused, err := s.store.Add(ctx, offers, req.GetFresh() && who.Role == peer.Coordinator)
 	if err != nil {
 		return nil, err
+	}
+	if bulk := req.GetBulk(); bulk != nil { // The sender's next batch waits for this reply.
+		if err := s.store.pace(ctx, Scope{Reports: len(bulk.GetJob()) > 0}, proto.Size(req), maxMessageWait); err != nil {
+			return nil, err
+		}
 	}
 	failpoint.Hit("records.answering")
 	return &gridv1.PushReply{Kept: DigestsToProto(kept), Refused: RefusalsToProto(refused)}, nil
@@ -111,7 +121,7 @@ func (s *Service) Pull(req *gridv1.PullRequest, stream gridv1.Records_PullServer
 		ids = keepOnly(ids, want)
 	}
 	ids = s.readable(who, ids)
-	return s.store.eachBatch(ids, func(batch []*gridv1.Record) error {
+	return s.store.eachBatch(stream.Context(), scope, ids, func(batch []*gridv1.Record) error {
 		if who.Role == peer.Submitter || who.Role == peer.Operator {
 			if batch = s.store.forPeople(batch); len(batch) == 0 {
 				return nil

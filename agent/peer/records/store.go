@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -40,6 +41,10 @@ type Options struct {
 	// Reader is set where the store is a reader's working copy, made anew each time: nothing needs to survive
 	// a crash, and receipts are left to the stewards that the records come from.
 	Reader bool
+	// GroupCommits limits how often reports are committed. Under load, Add then takes a fraction of a second longer.
+	GroupCommits bool
+	// Limiter slows syncs and the pulls that this store serves. Optional.
+	Limiter Limiter
 	// Revoked are the keys that are revoked at first; see Revoke.
 	Revoked identity.Revocations
 	Disk    *durable.Disk // written through; may be nil
@@ -88,6 +93,8 @@ type Store struct {
 	log  *slog.Logger
 	db   *database
 	boot uint64
+
+	senders atomic.Int64 // calls of eachBatch in progress
 
 	mu      sync.Mutex // guards everything below
 	jobs    map[jobs.JobID]*liveJob
@@ -149,7 +156,7 @@ func Open(o Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	db.bolt.NoSync = o.Reader
+	db.bolt.NoSync, db.groups = o.Reader, o.GroupCommits
 	s := &Store{
 		o: o, log: o.Log.With("component", "records"), db: db, cursor: Cursor{epoch: rand.Uint64()},
 		jobs: map[jobs.JobID]*liveJob{}, authors: map[jobs.KeyID]author{},

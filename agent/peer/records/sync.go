@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
 
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -31,8 +32,11 @@ const (
 // Sync makes this store and a peer agree on a scope: equal digests end it, else the peer's IDs come back,
 // what it lacks is pushed and, unless only offering, what this store lacks is pulled. It returns what the
 // peer refused. In a scope of more than maxIDs records they agree on a part, another one each time.
+// It takes as long as the owners' limits require, and fails if the peer stalls.
 func (s *Store) Sync(ctx context.Context, conn grpc.ClientConnInterface, scope Scope, dir Direction) ([]Refusal, error) {
-	client := gridv1.NewRecordsClient(conn)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	client := gridv1.NewRecordsClient(syncConn{conn, s, scope, cancel})
 	digest := s.Digest(scope)
 	req := &gridv1.SyncRequest{Scope: scope.toProto(), Digest: digest[:]}
 	// Who only offers has few of a shard's records, and would be told all of its IDs: when a shard gets a new steward,
@@ -41,6 +45,9 @@ func (s *Store) Sync(ctx context.Context, conn grpc.ClientConnInterface, scope S
 		if ids := s.IDs(scope); len(ids) < maxIDs {
 			req.Offered = DigestsToProto(ids)
 		}
+	}
+	if err := s.pace(ctx, scope, proto.Size(req), maxMessageWait); err != nil {
+		return nil, err
 	}
 	reply, err := client.Sync(ctx, req)
 	if err != nil {
@@ -53,7 +60,7 @@ func (s *Store) Sync(ctx context.Context, conn grpc.ClientConnInterface, scope S
 	if err != nil {
 		return nil, err
 	}
-	refused, err := s.push(ctx, client, push)
+	refused, err := s.push(ctx, client, scope, push)
 	if err != nil || dir == Offering || len(want) == 0 {
 		return refused, err
 	}

@@ -186,7 +186,7 @@ func (j *Job) Complete() {
 func (j *Job) CompleteWithin(timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	got, err := j.read(ctx, collect.Delivered)
+	got, err := j.read(ctx, collect.Finished)
 	if err != nil {
 		j.grid.T.Errorf("collect job %s: %v", j.ID.Short(), err)
 		return

@@ -51,7 +51,9 @@ func runBusyOffice(t *testing.T, pcs, submitters int) {
 		g.AwaitPool(pcs)
 		o := &busyOffice{Grid: g}
 		g.Work(gridtest.Takes(time.Second))
-		t.Logf("figure: 16 units of a second take %s on the idle pool", g.Submit(16).Await(time.Minute))
+		for _, units := range []int{16, pcs * officeSlots} {
+			t.Logf("figure: %d units of a second take %s on the idle pool", units, g.Submit(uint64(units)).Await(time.Minute))
+		}
 
 		o.work(1, 20*time.Second) // All reports go to the same three stewards.
 		o.work(submitters, 2*time.Minute)

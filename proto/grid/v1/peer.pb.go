@@ -423,7 +423,9 @@ type PushRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Records []*Record              `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
 	// The coordinator's word that these manifests are new to the grid: nobody else can have lent their units.
-	Fresh         bool `protobuf:"varint,2,opt,name=fresh,proto3" json:"fresh,omitempty"`
+	Fresh bool `protobuf:"varint,2,opt,name=fresh,proto3" json:"fresh,omitempty"`
+	// The scope, if this push is part of a sync. It then counts against the receiver's network limit.
+	Bulk          *Scope `protobuf:"bytes,3,opt,name=bulk,proto3" json:"bulk,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -470,6 +472,13 @@ func (x *PushRequest) GetFresh() bool {
 		return x.Fresh
 	}
 	return false
+}
+
+func (x *PushRequest) GetBulk() *Scope {
+	if x != nil {
+		return x.Bulk
+	}
+	return nil
 }
 
 type Record struct {
@@ -4330,10 +4339,11 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\x05equal\x18\x01 \x01(\bR\x05equal\x12\x10\n" +
 	"\x03ids\x18\x02 \x03(\fR\x03ids\x12\x15\n" +
 	"\x06now_ms\x18\x03 \x01(\x03R\x05nowMs\x12\x18\n" +
-	"\arevoked\x18\x04 \x01(\fR\arevoked\"N\n" +
+	"\arevoked\x18\x04 \x01(\fR\arevoked\"r\n" +
 	"\vPushRequest\x12)\n" +
 	"\arecords\x18\x01 \x03(\v2\x0f.grid.v1.RecordR\arecords\x12\x14\n" +
-	"\x05fresh\x18\x02 \x01(\bR\x05fresh\"\x8e\x01\n" +
+	"\x05fresh\x18\x02 \x01(\bR\x05fresh\x12\"\n" +
+	"\x04bulk\x18\x03 \x01(\v2\x0e.grid.v1.ScopeR\x04bulk\"\x8e\x01\n" +
 	"\x06Record\x12-\n" +
 	"\benvelope\x18\x01 \x01(\v2\x11.grid.v1.EnvelopeR\benvelope\x12&\n" +
 	"\x06chains\x18\x02 \x03(\v2\x0e.grid.v1.ChainR\x06chains\x12-\n" +
@@ -4768,99 +4778,100 @@ var file_grid_v1_peer_proto_goTypes = []any{
 var file_grid_v1_peer_proto_depIdxs = []int32{
 	4,  // 0: grid.v1.SyncRequest.scope:type_name -> grid.v1.Scope
 	8,  // 1: grid.v1.PushRequest.records:type_name -> grid.v1.Record
-	61, // 2: grid.v1.Record.envelope:type_name -> grid.v1.Envelope
-	62, // 3: grid.v1.Record.chains:type_name -> grid.v1.Chain
-	61, // 4: grid.v1.Record.receipts:type_name -> grid.v1.Envelope
-	10, // 5: grid.v1.PushReply.refused:type_name -> grid.v1.Refusal
-	4,  // 6: grid.v1.PullRequest.scope:type_name -> grid.v1.Scope
-	8,  // 7: grid.v1.PullReply.records:type_name -> grid.v1.Record
-	4,  // 8: grid.v1.ExchangeRequest.shard:type_name -> grid.v1.Scope
-	17, // 9: grid.v1.ExchangeRequest.held:type_name -> grid.v1.Run
-	8,  // 10: grid.v1.ExchangeRequest.checkpoints:type_name -> grid.v1.Record
-	16, // 11: grid.v1.ExchangeRequest.failure_sample:type_name -> grid.v1.FailureSample
-	14, // 12: grid.v1.ExchangeRequest.memory:type_name -> grid.v1.AgentMemory
-	22, // 13: grid.v1.ExchangeRequest.run_log:type_name -> grid.v1.RunLog
-	15, // 14: grid.v1.AgentMemory.outgrown:type_name -> grid.v1.OutgrownBundle
-	63, // 15: grid.v1.FailureSample.failure:type_name -> grid.v1.Failure
-	17, // 16: grid.v1.ExchangeReply.lend:type_name -> grid.v1.Run
-	17, // 17: grid.v1.ExchangeReply.drop:type_name -> grid.v1.Run
-	8,  // 18: grid.v1.ExchangeReply.checkpoints:type_name -> grid.v1.Record
-	17, // 19: grid.v1.ExchangeReply.copies:type_name -> grid.v1.Run
-	0,  // 20: grid.v1.ExchangeReply.health:type_name -> grid.v1.AgentHealth
-	15, // 21: grid.v1.ExchangeReply.outgrown:type_name -> grid.v1.OutgrownBundle
-	0,  // 22: grid.v1.UnhealthyAgent.health:type_name -> grid.v1.AgentHealth
-	4,  // 23: grid.v1.NotesRequest.shard:type_name -> grid.v1.Scope
-	8,  // 24: grid.v1.NotesReply.checkpoints:type_name -> grid.v1.Record
-	26, // 25: grid.v1.NotesReply.leases:type_name -> grid.v1.Lease
-	22, // 26: grid.v1.NotesReply.run_log:type_name -> grid.v1.RunLog
-	24, // 27: grid.v1.RunLog.units:type_name -> grid.v1.TimedUnit
-	15, // 28: grid.v1.RunLog.outgrown:type_name -> grid.v1.OutgrownBundle
-	23, // 29: grid.v1.RunLog.largest_agents:type_name -> grid.v1.AgentCapacity
-	25, // 30: grid.v1.TimedUnit.runs:type_name -> grid.v1.TimedRun
-	17, // 31: grid.v1.Lease.runs:type_name -> grid.v1.Run
-	4,  // 32: grid.v1.SummaryRequest.shard:type_name -> grid.v1.Scope
-	32, // 33: grid.v1.SummaryReply.account:type_name -> grid.v1.HourlySpend
-	34, // 34: grid.v1.SummaryReply.blobs:type_name -> grid.v1.BlobCounts
-	31, // 35: grid.v1.SummaryReply.lent_units:type_name -> grid.v1.LentUnit
-	19, // 36: grid.v1.SummaryReply.unhealthy:type_name -> grid.v1.UnhealthyAgent
-	16, // 37: grid.v1.SummaryReply.failure_sample:type_name -> grid.v1.FailureSample
-	29, // 38: grid.v1.SummaryReply.run_times:type_name -> grid.v1.RunTimes
-	30, // 39: grid.v1.RunTimes.longest:type_name -> grid.v1.UnitTime
-	30, // 40: grid.v1.RunTimes.runaways:type_name -> grid.v1.UnitTime
-	30, // 41: grid.v1.RunTimes.most_restarted:type_name -> grid.v1.UnitTime
-	33, // 42: grid.v1.HourlySpend.spend:type_name -> grid.v1.Spend
-	4,  // 43: grid.v1.FailuresRequest.shard:type_name -> grid.v1.Scope
-	37, // 44: grid.v1.FailuresReply.units:type_name -> grid.v1.FailedUnit
-	63, // 45: grid.v1.FailedUnit.failure:type_name -> grid.v1.Failure
-	64, // 46: grid.v1.FailedUnit.pack:type_name -> grid.v1.Blob
-	64, // 47: grid.v1.GetRequest.range:type_name -> grid.v1.Blob
-	43, // 48: grid.v1.PutRequest.header:type_name -> grid.v1.PutHeader
-	64, // 49: grid.v1.PutHeader.blob:type_name -> grid.v1.Blob
-	1,  // 50: grid.v1.PutHeader.kind:type_name -> grid.v1.BlobKind
-	61, // 51: grid.v1.PutReply.receipt:type_name -> grid.v1.Envelope
-	51, // 52: grid.v1.ListReply.members:type_name -> grid.v1.Member
-	2,  // 53: grid.v1.Member.role:type_name -> grid.v1.Role
-	3,  // 54: grid.v1.Member.class:type_name -> grid.v1.Class
-	56, // 55: grid.v1.Revocations.revoked:type_name -> grid.v1.Revocation
-	2,  // 56: grid.v1.NodeMeta.role:type_name -> grid.v1.Role
-	3,  // 57: grid.v1.NodeMeta.class:type_name -> grid.v1.Class
-	5,  // 58: grid.v1.Records.Sync:input_type -> grid.v1.SyncRequest
-	7,  // 59: grid.v1.Records.Push:input_type -> grid.v1.PushRequest
-	11, // 60: grid.v1.Records.Pull:input_type -> grid.v1.PullRequest
-	13, // 61: grid.v1.Steward.Exchange:input_type -> grid.v1.ExchangeRequest
-	27, // 62: grid.v1.Steward.Summary:input_type -> grid.v1.SummaryRequest
-	35, // 63: grid.v1.Steward.Failures:input_type -> grid.v1.FailuresRequest
-	20, // 64: grid.v1.Steward.Notes:input_type -> grid.v1.NotesRequest
-	38, // 65: grid.v1.Blobs.Get:input_type -> grid.v1.GetRequest
-	40, // 66: grid.v1.Blobs.Have:input_type -> grid.v1.HaveRequest
-	42, // 67: grid.v1.Blobs.Put:input_type -> grid.v1.PutRequest
-	47, // 68: grid.v1.Blobs.Progress:input_type -> grid.v1.PutProgressRequest
-	44, // 69: grid.v1.Blobs.Release:input_type -> grid.v1.ReleaseRequest
-	49, // 70: grid.v1.Members.List:input_type -> grid.v1.ListRequest
-	52, // 71: grid.v1.Members.DialBack:input_type -> grid.v1.DialBackRequest
-	54, // 72: grid.v1.Members.Revoked:input_type -> grid.v1.RevocationList
-	57, // 73: grid.v1.Machine.Inspect:input_type -> grid.v1.InspectRequest
-	6,  // 74: grid.v1.Records.Sync:output_type -> grid.v1.SyncReply
-	9,  // 75: grid.v1.Records.Push:output_type -> grid.v1.PushReply
-	12, // 76: grid.v1.Records.Pull:output_type -> grid.v1.PullReply
-	18, // 77: grid.v1.Steward.Exchange:output_type -> grid.v1.ExchangeReply
-	28, // 78: grid.v1.Steward.Summary:output_type -> grid.v1.SummaryReply
-	36, // 79: grid.v1.Steward.Failures:output_type -> grid.v1.FailuresReply
-	21, // 80: grid.v1.Steward.Notes:output_type -> grid.v1.NotesReply
-	39, // 81: grid.v1.Blobs.Get:output_type -> grid.v1.GetReply
-	41, // 82: grid.v1.Blobs.Have:output_type -> grid.v1.HaveReply
-	46, // 83: grid.v1.Blobs.Put:output_type -> grid.v1.PutReply
-	48, // 84: grid.v1.Blobs.Progress:output_type -> grid.v1.PutProgressReply
-	45, // 85: grid.v1.Blobs.Release:output_type -> grid.v1.ReleaseReply
-	50, // 86: grid.v1.Members.List:output_type -> grid.v1.ListReply
-	53, // 87: grid.v1.Members.DialBack:output_type -> grid.v1.DialBackReply
-	54, // 88: grid.v1.Members.Revoked:output_type -> grid.v1.RevocationList
-	58, // 89: grid.v1.Machine.Inspect:output_type -> grid.v1.InspectReply
-	74, // [74:90] is the sub-list for method output_type
-	58, // [58:74] is the sub-list for method input_type
-	58, // [58:58] is the sub-list for extension type_name
-	58, // [58:58] is the sub-list for extension extendee
-	0,  // [0:58] is the sub-list for field type_name
+	4,  // 2: grid.v1.PushRequest.bulk:type_name -> grid.v1.Scope
+	61, // 3: grid.v1.Record.envelope:type_name -> grid.v1.Envelope
+	62, // 4: grid.v1.Record.chains:type_name -> grid.v1.Chain
+	61, // 5: grid.v1.Record.receipts:type_name -> grid.v1.Envelope
+	10, // 6: grid.v1.PushReply.refused:type_name -> grid.v1.Refusal
+	4,  // 7: grid.v1.PullRequest.scope:type_name -> grid.v1.Scope
+	8,  // 8: grid.v1.PullReply.records:type_name -> grid.v1.Record
+	4,  // 9: grid.v1.ExchangeRequest.shard:type_name -> grid.v1.Scope
+	17, // 10: grid.v1.ExchangeRequest.held:type_name -> grid.v1.Run
+	8,  // 11: grid.v1.ExchangeRequest.checkpoints:type_name -> grid.v1.Record
+	16, // 12: grid.v1.ExchangeRequest.failure_sample:type_name -> grid.v1.FailureSample
+	14, // 13: grid.v1.ExchangeRequest.memory:type_name -> grid.v1.AgentMemory
+	22, // 14: grid.v1.ExchangeRequest.run_log:type_name -> grid.v1.RunLog
+	15, // 15: grid.v1.AgentMemory.outgrown:type_name -> grid.v1.OutgrownBundle
+	63, // 16: grid.v1.FailureSample.failure:type_name -> grid.v1.Failure
+	17, // 17: grid.v1.ExchangeReply.lend:type_name -> grid.v1.Run
+	17, // 18: grid.v1.ExchangeReply.drop:type_name -> grid.v1.Run
+	8,  // 19: grid.v1.ExchangeReply.checkpoints:type_name -> grid.v1.Record
+	17, // 20: grid.v1.ExchangeReply.copies:type_name -> grid.v1.Run
+	0,  // 21: grid.v1.ExchangeReply.health:type_name -> grid.v1.AgentHealth
+	15, // 22: grid.v1.ExchangeReply.outgrown:type_name -> grid.v1.OutgrownBundle
+	0,  // 23: grid.v1.UnhealthyAgent.health:type_name -> grid.v1.AgentHealth
+	4,  // 24: grid.v1.NotesRequest.shard:type_name -> grid.v1.Scope
+	8,  // 25: grid.v1.NotesReply.checkpoints:type_name -> grid.v1.Record
+	26, // 26: grid.v1.NotesReply.leases:type_name -> grid.v1.Lease
+	22, // 27: grid.v1.NotesReply.run_log:type_name -> grid.v1.RunLog
+	24, // 28: grid.v1.RunLog.units:type_name -> grid.v1.TimedUnit
+	15, // 29: grid.v1.RunLog.outgrown:type_name -> grid.v1.OutgrownBundle
+	23, // 30: grid.v1.RunLog.largest_agents:type_name -> grid.v1.AgentCapacity
+	25, // 31: grid.v1.TimedUnit.runs:type_name -> grid.v1.TimedRun
+	17, // 32: grid.v1.Lease.runs:type_name -> grid.v1.Run
+	4,  // 33: grid.v1.SummaryRequest.shard:type_name -> grid.v1.Scope
+	32, // 34: grid.v1.SummaryReply.account:type_name -> grid.v1.HourlySpend
+	34, // 35: grid.v1.SummaryReply.blobs:type_name -> grid.v1.BlobCounts
+	31, // 36: grid.v1.SummaryReply.lent_units:type_name -> grid.v1.LentUnit
+	19, // 37: grid.v1.SummaryReply.unhealthy:type_name -> grid.v1.UnhealthyAgent
+	16, // 38: grid.v1.SummaryReply.failure_sample:type_name -> grid.v1.FailureSample
+	29, // 39: grid.v1.SummaryReply.run_times:type_name -> grid.v1.RunTimes
+	30, // 40: grid.v1.RunTimes.longest:type_name -> grid.v1.UnitTime
+	30, // 41: grid.v1.RunTimes.runaways:type_name -> grid.v1.UnitTime
+	30, // 42: grid.v1.RunTimes.most_restarted:type_name -> grid.v1.UnitTime
+	33, // 43: grid.v1.HourlySpend.spend:type_name -> grid.v1.Spend
+	4,  // 44: grid.v1.FailuresRequest.shard:type_name -> grid.v1.Scope
+	37, // 45: grid.v1.FailuresReply.units:type_name -> grid.v1.FailedUnit
+	63, // 46: grid.v1.FailedUnit.failure:type_name -> grid.v1.Failure
+	64, // 47: grid.v1.FailedUnit.pack:type_name -> grid.v1.Blob
+	64, // 48: grid.v1.GetRequest.range:type_name -> grid.v1.Blob
+	43, // 49: grid.v1.PutRequest.header:type_name -> grid.v1.PutHeader
+	64, // 50: grid.v1.PutHeader.blob:type_name -> grid.v1.Blob
+	1,  // 51: grid.v1.PutHeader.kind:type_name -> grid.v1.BlobKind
+	61, // 52: grid.v1.PutReply.receipt:type_name -> grid.v1.Envelope
+	51, // 53: grid.v1.ListReply.members:type_name -> grid.v1.Member
+	2,  // 54: grid.v1.Member.role:type_name -> grid.v1.Role
+	3,  // 55: grid.v1.Member.class:type_name -> grid.v1.Class
+	56, // 56: grid.v1.Revocations.revoked:type_name -> grid.v1.Revocation
+	2,  // 57: grid.v1.NodeMeta.role:type_name -> grid.v1.Role
+	3,  // 58: grid.v1.NodeMeta.class:type_name -> grid.v1.Class
+	5,  // 59: grid.v1.Records.Sync:input_type -> grid.v1.SyncRequest
+	7,  // 60: grid.v1.Records.Push:input_type -> grid.v1.PushRequest
+	11, // 61: grid.v1.Records.Pull:input_type -> grid.v1.PullRequest
+	13, // 62: grid.v1.Steward.Exchange:input_type -> grid.v1.ExchangeRequest
+	27, // 63: grid.v1.Steward.Summary:input_type -> grid.v1.SummaryRequest
+	35, // 64: grid.v1.Steward.Failures:input_type -> grid.v1.FailuresRequest
+	20, // 65: grid.v1.Steward.Notes:input_type -> grid.v1.NotesRequest
+	38, // 66: grid.v1.Blobs.Get:input_type -> grid.v1.GetRequest
+	40, // 67: grid.v1.Blobs.Have:input_type -> grid.v1.HaveRequest
+	42, // 68: grid.v1.Blobs.Put:input_type -> grid.v1.PutRequest
+	47, // 69: grid.v1.Blobs.Progress:input_type -> grid.v1.PutProgressRequest
+	44, // 70: grid.v1.Blobs.Release:input_type -> grid.v1.ReleaseRequest
+	49, // 71: grid.v1.Members.List:input_type -> grid.v1.ListRequest
+	52, // 72: grid.v1.Members.DialBack:input_type -> grid.v1.DialBackRequest
+	54, // 73: grid.v1.Members.Revoked:input_type -> grid.v1.RevocationList
+	57, // 74: grid.v1.Machine.Inspect:input_type -> grid.v1.InspectRequest
+	6,  // 75: grid.v1.Records.Sync:output_type -> grid.v1.SyncReply
+	9,  // 76: grid.v1.Records.Push:output_type -> grid.v1.PushReply
+	12, // 77: grid.v1.Records.Pull:output_type -> grid.v1.PullReply
+	18, // 78: grid.v1.Steward.Exchange:output_type -> grid.v1.ExchangeReply
+	28, // 79: grid.v1.Steward.Summary:output_type -> grid.v1.SummaryReply
+	36, // 80: grid.v1.Steward.Failures:output_type -> grid.v1.FailuresReply
+	21, // 81: grid.v1.Steward.Notes:output_type -> grid.v1.NotesReply
+	39, // 82: grid.v1.Blobs.Get:output_type -> grid.v1.GetReply
+	41, // 83: grid.v1.Blobs.Have:output_type -> grid.v1.HaveReply
+	46, // 84: grid.v1.Blobs.Put:output_type -> grid.v1.PutReply
+	48, // 85: grid.v1.Blobs.Progress:output_type -> grid.v1.PutProgressReply
+	45, // 86: grid.v1.Blobs.Release:output_type -> grid.v1.ReleaseReply
+	50, // 87: grid.v1.Members.List:output_type -> grid.v1.ListReply
+	53, // 88: grid.v1.Members.DialBack:output_type -> grid.v1.DialBackReply
+	54, // 89: grid.v1.Members.Revoked:output_type -> grid.v1.RevocationList
+	58, // 90: grid.v1.Machine.Inspect:output_type -> grid.v1.InspectReply
+	75, // [75:91] is the sub-list for method output_type
+	59, // [59:75] is the sub-list for method input_type
+	59, // [59:59] is the sub-list for extension type_name
+	59, // [59:59] is the sub-list for extension extendee
+	0,  // [0:59] is the sub-list for field type_name
 }
 
 func init() { file_grid_v1_peer_proto_init() }

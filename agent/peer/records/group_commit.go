@@ -1,0 +1,96 @@
+package records
+
+import (
+	"sync"
+	"time"
+
+	"go.etcd.io/bbolt"
+)
+
+const (
+	// batchDelay lets concurrent writers share one fsync.
+	batchDelay = time.Millisecond
+	// A quiet store commits up to commitBurst times without a pause. After that, reports share one commit per commitInterval.
+	commitBurst    = 8
+	commitInterval = time.Second / 6
+)
+
+// batch is the changes that share a transaction.
+type batch struct {
+	changes []func(*bbolt.Tx) error
+	hurry   func() // closes urgent, once
+	urgent  chan struct{}
+	done    chan struct{} // closed when err is set
+	err     error
+}
+
+// Batch is Update in a transaction shared with concurrent callers, who succeed or fail together. bbolt's own Batch commits
+// in a timer's goroutine, where a panic cannot be recovered.
+func (d *database) Batch(change func(*bbolt.Tx) error) error { return d.join(change, true) }
+
+// Grouped is Batch for a change that may wait up to commitInterval.
+func (d *database) Grouped(change func(*bbolt.Tx) error) error { return d.join(change, !d.groups) }
+
+func (d *database) join(change func(*bbolt.Tx) error, isUrgent bool) error {
+	d.mu.Lock()
+	first := d.batch == nil
+	if first {
+		urgent := make(chan struct{})
+		d.batch = &batch{urgent: urgent, hurry: sync.OnceFunc(func() { close(urgent) }), done: make(chan struct{})}
+	}
+	b, due := d.batch, d.nextCommit
+	b.changes = append(b.changes, change)
+	d.mu.Unlock()
+	if isUrgent {
+		b.hurry()
+	}
+	if first {
+		if !d.bolt.NoSync {
+			b.collect(due)
+		}
+		d.commit(b)
+	}
+	<-b.done
+	return b.err
+}
+
+// collect waits for more changes until the batch is due or urgent.
+func (b *batch) collect(due time.Time) {
+	time.Sleep(batchDelay)
+	select {
+	case <-b.urgent:
+	case <-time.After(time.Until(due)):
+	}
+}
+
+func (d *database) commit(b *batch) {
+	defer close(b.done)
+	d.writer <- struct{}{}
+	defer func() { <-d.writer }()
+	d.mu.Lock()
+	// A token bucket. Urgent commits take from it too, but cannot overdraw it.
+	credit := max(0, min(time.Since(d.nextCommit), (commitBurst-1)*commitInterval))
+	d.batch, d.nextCommit = nil, time.Now().Add(commitInterval-credit)
+	d.mu.Unlock()
+	b.err = d.transact(d.bolt.Update, func(tx *bbolt.Tx) error {
+		for _, change := range b.changes {
+			if err := change(tx); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// mayWait reports whether records can wait for a group commit. Only reports can, except for a shard's first: it is often all that
+// a short job has.
+func (s *Store) mayWait(add []accepted) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, a := range add {
+		if scope := a.scope(); !scope.Reports || s.scopes[scope] == nil {
+			return false
+		}
+	}
+	return true
+}
