@@ -84,7 +84,7 @@ type Decision struct {
 	GiveBack bool  // what does not run goes back with its newest checkpoint
 	Memory   int64 // bytes for all units, frozen ones too; math.MaxInt64: no limit
 	Disk     int64 // bytes of blobs written a second; policy.Unlimited: no limit, 0: as few as can be
-	Network  int64 // bytes of blobs a second, both ways together; likewise
+	Network  int64 // bytes of blobs and bulk records a second, both ways together; likewise
 	Kept     int64 // bytes of blobs that stay here; policy.Unlimited: as many as the agent was given
 
 	FullSpeed bool // units may use the performance cores: the owner is away, and the machine is not on battery

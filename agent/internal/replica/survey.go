@@ -13,6 +13,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 	"idlegrid/jobs/plan"
+	"idlegrid/jobs/record"
 )
 
 // SurveyEvery is how often a steward asks the holders of a blob whether they still have it.
@@ -144,7 +145,7 @@ func (r *Repairer) trackPack(s *shardState, id jobs.Digest, receiptsAreFresh boo
 	if b.lost || !slices.ContainsFunc(b.holders, r.pool.isOnline) {
 		s.surveyedPool = 0
 	}
-	if receiptsAreFresh {
+	if receiptsAreFresh && report.Hour >= record.HourOf(time.Now().Add(-fullRoundEvery)) { // A slow sync also brings old reports.
 		b.surveyedAt = time.Now()
 	}
 }
