@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
 )
 
@@ -207,6 +208,7 @@ func (d *download) recordFailure(m peer.Member, err error) {
 		r.busy, r.shouldRetry = true, true
 		r.busyInSubnet = r.busyInSubnet || !errors.Is(err, errSlow) && !m.InUse() && d.client.isInSubnet(m)
 	}
+	r.shouldRetry = r.shouldRetry || rpc.WorthRetrying(err, time.Since(d.progressAt))
 	r.mayExist = r.mayExist || jobs.KindOf(err) != jobs.NotFound
 	r.failures = append(r.failures, fmt.Errorf("%s: %w", m.ID.Short(), err))
 }

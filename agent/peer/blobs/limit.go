@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 
+	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
 )
 
@@ -21,11 +22,8 @@ const (
 	largeBlob  = 4 << 20
 )
 
-// busyText starts the error of a Service without a free place. It is part of the protocol: a full disk has the same error kind.
-const busyText = "too many transfers at once"
-
 // IsBusy reports whether a peer refused a transfer because it has too many, so that a retry may soon succeed.
-func IsBusy(err error) bool { return err != nil && strings.Contains(err.Error(), busyText) }
+func IsBusy(err error) bool { return err != nil && strings.Contains(err.Error(), rpc.BusyTransfers) }
 
 // limiter counts the transfers of a Service, in all, by caller, and of large blobs by reader, and refuses what is too
 // much.
@@ -71,7 +69,7 @@ func (l *limiter) enter(caller jobs.KeyID, places int) (leave func(), err error)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.total >= places || l.byCaller[caller] >= maxCallerTransfers {
-		return nil, jobs.Errorf(jobs.Exhausted, busyText+": %d, of which %d are yours; try again",
+		return nil, jobs.Errorf(jobs.Exhausted, rpc.BusyTransfers+": %d, of which %d are yours; try again",
 			l.total, l.byCaller[caller])
 	}
 	if l.byCaller == nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/ed25519"
 	"errors"
-	"math/rand/v2"
 	"os"
 	"time"
 
@@ -19,9 +18,8 @@ const (
 	// enrolTimeout bounds one pass over the coordinator's addresses. Each address gets its share, but at least minAddressTimeout.
 	enrolTimeout      = 30 * time.Second
 	minAddressTimeout = 2 * time.Second
-	// busyTimeout is how long enrolment is retried while the coordinator is busy, with random waits of at most maxBusyWait.
+	// busyTimeout is how long enrolment is retried while the coordinator is busy.
 	busyTimeout = 2 * time.Minute
-	maxBusyWait = 4 * time.Second
 )
 
 // Enrol turns a token into an identity and what belongs to it, and saves both in the folder. The
@@ -93,23 +91,16 @@ func enrol(ctx context.Context, token identity.Token, req *gridv1.EnrolRequest, 
 
 // enrolWithRetries sends the request, and retries while the coordinator drops connections: it serves only a few machines
 // without a certificate at a time.
-func enrolWithRetries(ctx context.Context, token identity.Token, req *gridv1.EnrolRequest) (*gridv1.EnrolReply, error) {
-	started := time.Now()
-	for wait := maxBusyWait / 16; ; wait = min(2*wait, maxBusyWait) {
+func enrolWithRetries(ctx context.Context, token identity.Token, req *gridv1.EnrolRequest) (reply *gridv1.EnrolReply, err error) {
+	err = rpc.RetryBusy(ctx, busyTimeout, func() (err error) {
 		dialer := rpc.NewDialer(rpc.DialOptions{Pin: token.Root})
-		reply, err := firstAnswer(ctx, dialer, token.Addresses, func(ctx context.Context, c gridv1.CoordinatorClient) (*gridv1.EnrolReply, error) {
+		defer dialer.Close()
+		reply, err = firstAnswer(ctx, dialer, token.Addresses, func(ctx context.Context, c gridv1.CoordinatorClient) (*gridv1.EnrolReply, error) {
 			return c.Enrol(ctx, req)
 		})
-		dialer.Close()
-		if !errors.Is(err, rpc.ErrDropped) || time.Since(started) > busyTimeout {
-			return reply, err
-		}
-		select {
-		case <-ctx.Done():
-			return nil, err
-		case <-time.After(rand.N(wait)):
-		}
-	}
+		return err
+	})
+	return reply, err
 }
 
 // CheckCoordinator makes a TLS handshake with the coordinator of the grid whose root certificate has the given digest.

@@ -1,10 +1,9 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
-	"errors"
-	"io"
 	"maps"
 	"net"
 	"sync"
@@ -51,6 +50,9 @@ type DialOptions struct {
 	Met func(tls.ConnectionState)
 	// Calls is told of each call that is made, and of its bytes; nil means nobody.
 	Calls stats.Handler
+	// SharedIdentity is for an identity that many processes use at once, such as a login. The dialer then uses one connection for
+	// calls with and without an expected key ID, and regularly closes it between calls so that the others get their turn.
+	SharedIdentity bool
 }
 
 // Dialer keeps one connection to each peer that was called lately, and makes gossip streams. It is safe for
@@ -61,10 +63,11 @@ type Dialer struct {
 	cancel context.CancelFunc
 	dials  sync.WaitGroup
 
-	mu     sync.Mutex // guards everything below
-	closed bool
-	pool   map[target]*pooled
-	swept  time.Time
+	mu        sync.Mutex // guards everything below
+	closed    bool
+	pool      map[target]*pooled
+	swept     time.Time
+	refusedAt map[string]time.Time // when the peer at an address last had too many connections
 }
 
 // target names a pooled connection: a connection to an address serves only those who expect the same peer.
@@ -75,9 +78,17 @@ type target struct {
 
 // pooled is a connection that comes and goes as gRPC sees fit.
 type pooled struct {
-	cc   *grpc.ClientConn
-	used time.Time             // guarded by the dialer's mu
-	last atomic.Pointer[error] // why it could not connect; nil after it could
+	traffic
+	target  target
+	cc      *grpc.ClientConn
+	last    atomic.Pointer[error] // why it could not connect; nil after it could
+	pinging atomic.Bool
+
+	// The dialer's mu guards these.
+	used          time.Time
+	calls         int        // in progress
+	server        jobs.KeyID // with SharedIdentity, the peer of the first connection
+	closeWhenIdle bool
 }
 
 // NewDialer returns a dialer with an empty pool.
@@ -88,7 +99,7 @@ func NewDialer(o DialOptions) *Dialer {
 		}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	return &Dialer{o: o, ctx: ctx, cancel: cancel, pool: map[target]*pooled{}}
+	return &Dialer{o: o, ctx: ctx, cancel: cancel, pool: map[target]*pooled{}, refusedAt: map[string]time.Time{}}
 }
 
 // Conn returns a connection to the peer with the given key ID at addr (zero: any agent or the coordinator). It
@@ -97,13 +108,16 @@ func NewDialer(o DialOptions) *Dialer {
 // whose key was revoked.
 func (d *Dialer) Conn(addr string, expect jobs.KeyID) (grpc.ClientConnInterface, error) {
 	c := &conn{dialer: d, target: target{addr, expect}}
-	_, err := d.pooled(c.target)
+	p, err := d.acquire(c.target)
+	if err == nil {
+		d.release(p)
+	}
 	return c, err
 }
 
 // Stream dials a gossip stream to the peer with the given key ID (zero: any agent or the coordinator).
 func (d *Dialer) Stream(ctx context.Context, addr string, expect jobs.KeyID) (net.Conn, error) {
-	c, _, err := d.dial(ctx, target{addr, expect}, protocolGossip, new(identity.Caller))
+	c, _, err := d.dial(ctx, target{addr, expect}, protocolGossip, new(identity.Caller), new(traffic))
 	return c, err
 }
 
@@ -111,7 +125,7 @@ func (d *Dialer) Stream(ctx context.Context, addr string, expect jobs.KeyID) (ne
 // certificate; the error is then an ErrRefused.
 func (d *Dialer) Probe(ctx context.Context, addr string) (identity.Caller, error) {
 	var server identity.Caller
-	_, raw, err := d.dial(ctx, target{addr: addr}, protocolGRPC, &server)
+	_, raw, err := d.dial(ctx, target{addr: addr}, protocolGRPC, &server, new(traffic))
 	if err == nil {
 		_ = raw.Close() // the peer may have closed it first
 	}
@@ -145,8 +159,8 @@ func (d *Dialer) Reconnect() {
 
 func errClosed() error { return jobs.Errorf(jobs.Unavailable, "this peer is shutting down") }
 
-// pooled returns the target's connection and keeps it from being forgotten.
-func (d *Dialer) pooled(t target) (*pooled, error) {
+// acquire returns the target's connection, and keeps it open until release is called.
+func (d *Dialer) acquire(t target) (*pooled, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.closed {
@@ -158,20 +172,23 @@ func (d *Dialer) pooled(t target) (*pooled, error) {
 		}
 	}
 	now := time.Now()
-	p := d.pool[t]
+	p := cmp.Or(d.connectedTo(t), d.pool[t])
 	if p == nil {
-		p = &pooled{}
+		p = &pooled{target: t}
 		var err error
 		// gRPC shall not read the address: it may come from a stranger, and the dial function has it.
-		if p.cc, err = grpc.NewClient("passthrough:///peer", d.callOptions(t, p)...); err != nil {
+		if p.cc, err = grpc.NewClient("passthrough:///peer", d.callOptions(p)...); err != nil {
 			return nil, jobs.Errorf(jobs.Internal, "make a gRPC connection: %w", err)
 		}
 		d.pool[t] = p
 	}
 	p.used = now
+	p.calls++
 	d.sweep(now)
 	return p, nil
 }
+
+func (d *Dialer) release(p *pooled) { d.update(p, func() { p.calls-- }) }
 
 // sweep forgets peers that nobody calls any more. One with a call under way is not idle.
 func (d *Dialer) sweep(now time.Time) {
@@ -187,21 +204,35 @@ func (d *Dialer) sweep(now time.Time) {
 	}
 }
 
-func (d *Dialer) callOptions(t target, p *pooled) []grpc.DialOption {
+// connect makes a network connection for p.
+func (d *Dialer) connect(ctx context.Context, p *pooled) (net.Conn, error) {
+	var server identity.Caller
+	c, raw, err := d.dial(ctx, p.target, protocolGRPC, &server, &p.traffic)
+	if err != nil {
+		return nil, err
+	}
+	endTurn, err := d.beginTurn(p, server.ID)
+	if err != nil {
+		_ = raw.Close() // Nothing was sent on it.
+		return nil, err
+	}
+	// gRPC takes five seconds to close a connection with unsent data to a peer that has gone. Close must not wait for that.
+	stop := context.AfterFunc(d.ctx, func() { _ = raw.Close() })
+	return &secured{Conn: c, below: raw, caller: server, release: func() { stop(); endTurn() }}, nil
+}
+
+func (d *Dialer) callOptions(p *pooled) []grpc.DialOption {
 	options := []grpc.DialOption{
 		grpc.WithTransportCredentials(handshaken{}),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
-			var server identity.Caller
-			c, raw, err := d.dial(ctx, t, protocolGRPC, &server)
+			c, err := d.connect(ctx, p)
 			if err != nil {
 				p.last.Store(&err)
+				d.dialFailed(p, err)
 				return nil, err
 			}
 			p.last.Store(nil)
-			// gRPC takes five seconds to say goodbye to a peer that was sent much and has gone. The dialer's end has no time
-			// for that.
-			stop := context.AfterFunc(d.ctx, func() { _ = raw.Close() })
-			return &secured{Conn: c, below: raw, caller: server, release: func() { stop() }}, nil
+			return c, nil
 		}),
 		grpc.WithIdleTimeout(idleTimeout),
 		grpc.WithReadBufferSize(readBuffer),
@@ -226,7 +257,9 @@ func (d *Dialer) callOptions(t target, p *pooled) []grpc.DialOption {
 }
 
 // dial returns a TLS connection to the target, for one protocol, and what it is on. It sets server to the peer that answered.
-func (d *Dialer) dial(ctx context.Context, t target, protocol string, server *identity.Caller) (c net.Conn, raw *coalescer, err error) {
+func (d *Dialer) dial(
+	ctx context.Context, t target, protocol string, server *identity.Caller, meter *traffic,
+) (c net.Conn, raw *coalescer, err error) {
 	if !d.begin() {
 		return nil, nil, errClosed()
 	}
@@ -234,10 +267,11 @@ func (d *Dialer) dial(ctx context.Context, t target, protocol string, server *id
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	defer context.AfterFunc(d.ctx, cancel)()
-	raw = &coalescer{}
-	if raw.Conn, err = d.o.Dial(ctx, t.addr); err != nil {
-		return nil, nil, unreachable(t, err)
+	network, err := d.o.Dial(ctx, t.addr)
+	if err != nil {
+		return nil, nil, unreachable(t, explainDrop(err, errHandshakeLimit))
 	}
+	raw = &coalescer{Conn: meteredConn{network, meter}}
 	conf := d.conf(t, server)
 	conf.NextProtos = []string{protocol}
 	if c, err = secure(ctx, raw, conf); err != nil {
@@ -287,16 +321,7 @@ func Server(p *grpcpeer.Peer) identity.Caller {
 	return info.caller
 }
 
-// ErrDropped means that a peer accepted a connection and closed it during the handshake, as it does when it is busy.
-var ErrDropped = errors.New("it closed the connection")
-
-// unreachable says that the peer could not be reached; the hint of the reason stays. Where the peer closed the
-// connection in the middle of the handshake the reason is told but not wrapped: whoever reads a stream takes io.EOF
-// for its good end.
+// unreachable returns the error for a peer that could not be reached. It keeps the hint of the reason.
 func unreachable(t target, err error) error {
-	op, isOp := errors.AsType[*net.OpError](err)
-	if reset := isOp && (op.Op == "read" || op.Op == "write") && !op.Timeout(); reset || errors.Is(err, io.EOF) {
-		return jobs.Errorf(jobs.Unavailable, "reach %s: %w: %s", t.addr, ErrDropped, err.Error())
-	}
 	return jobs.Errorf(jobs.Unavailable, "reach %s: %w", t.addr, err)
 }

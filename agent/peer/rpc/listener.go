@@ -15,21 +15,21 @@ import (
 
 // Caps on what others may hold here. A pool has at most 1,000 peers with one or two connections each.
 const (
-	maxHandshakes       = 128 // at once; the others wait in the system's queue
-	maxHandshakesByHost = 16
-	maxConnections      = 2048
-	maxByIdentity       = 32 // a submitter may run some gridctl side by side
-	maxStrangers        = 64 // connections of anonymous and expired callers
-	maxStrangersByHost  = 8
+	maxConnections     = 2048 // of peers, and as many of users, so that neither can lock the others out
+	maxByPeer          = 32
+	maxByLogin         = 256 // Each running command has one connection; an older gridctl has two.
+	maxStrangers       = 64  // connections of anonymous and expired callers
+	maxStrangersByHost = 8
 	// Calls that are under way at once, over all connections: each may hold a message of maxMessage before anybody has
 	// looked at who calls what, for as long as the caller leaves it half sent. An identity has those of one connection and of
 	// the one before it, or of some gridctl.
-	maxCallsByIdentity      = 2 * maxStreams
-	maxStrangersCalls       = maxStrangers
-	maxStrangersCallsByHost = 2 * maxStrangersByHost
+	maxCallsByIdentity         = 2 * maxStreams
+	maxLoginCallsAtCoordinator = 6 * maxStreams // Each relayed connection is a call too.
+	maxStrangersCalls          = maxStrangers
+	maxStrangersCallsByHost    = 2 * maxStrangersByHost
 	// memberlist buffers up to 20 MiB of a stream before it looks at it.
 	maxGossip       = 64
-	maxGossipByHost = 4
+	maxGossipByPeer = 4
 
 	// acceptRetry is how long to wait after an error of the system, such as no file descriptors left.
 	acceptRetry = time.Second
@@ -47,15 +47,15 @@ type ListenOptions struct {
 
 // Listener owns a TCP listener and shares its connections out. Close joins all its goroutines.
 type Listener struct {
-	inner  net.Listener
-	o      ListenOptions
-	conf   *tls.Config
-	limits limits
-	drops  drops
+	inner      net.Listener
+	o          ListenOptions
+	conf       *tls.Config
+	limits     limits
+	handshakes *handshakes
+	drops      drops
 
 	grpc   chan net.Conn
 	gossip chan net.Conn
-	slots  chan struct{} // one for each handshake
 
 	ctx    context.Context // until Close
 	cancel context.CancelFunc
@@ -70,12 +70,12 @@ func Listen(l net.Listener, o ListenOptions) *Listener {
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &Listener{
 		inner: l, o: o, conf: conf,
-		limits: limits{held: map[string]int{}},
-		drops:  drops{log: o.Log},
-		grpc:   make(chan net.Conn),
-		gossip: make(chan net.Conn),
-		slots:  make(chan struct{}, maxHandshakes),
-		ctx:    ctx, cancel: cancel,
+		limits:     limits{held: map[string]int{}},
+		drops:      drops{log: o.Log},
+		grpc:       make(chan net.Conn),
+		gossip:     make(chan net.Conn),
+		handshakes: newHandshakes(),
+		ctx:        ctx, cancel: cancel,
 	}
 	s.wg.Go(s.accept)
 	return s
@@ -107,21 +107,13 @@ func (l *Listener) Close() error {
 }
 
 func (l *Listener) accept() {
-	for {
-		select {
-		case l.slots <- struct{}{}:
-		case <-l.ctx.Done():
-			return
-		}
+	for l.handshakes.total.Acquire(l.ctx, 1) == nil {
 		c, err := l.inner.Accept()
 		if err == nil {
-			l.wg.Go(func() {
-				defer func() { <-l.slots }()
-				l.serve(c)
-			})
+			l.wg.Go(func() { l.serve(c) })
 			continue
 		}
-		<-l.slots
+		l.handshakes.total.Release(1)
 		if l.ctx.Err() != nil {
 			return
 		}
@@ -135,6 +127,12 @@ func (l *Listener) accept() {
 
 // serve takes a connection from accepted to handed over.
 func (l *Listener) serve(raw net.Conn) {
+	leave, err := l.handshakes.enter(l.ctx, hostOf(raw.RemoteAddr()))
+	if err != nil {
+		l.drop(raw, err)
+		return
+	}
+	defer leave()
 	ctx, cancel := context.WithTimeout(l.ctx, handshakeTimeout)
 	defer cancel()
 	c, to, err := l.handshake(ctx, raw)
@@ -159,11 +157,6 @@ func (l *Listener) drop(raw net.Conn, err error) {
 // handshake returns the secured connection and where it goes.
 func (l *Listener) handshake(ctx context.Context, raw net.Conn) (*secured, chan<- net.Conn, error) {
 	host := hostOf(raw.RemoteAddr())
-	done, full := l.limits.take(limit{"handshakes of " + host, maxHandshakesByHost})
-	if full != "" {
-		return nil, nil, jobs.Errorf(jobs.Exhausted, "too many %s", full)
-	}
-	defer done()
 	below := &coalescer{Conn: raw}
 	c := tls.Server(below, l.conf)
 	if err := c.HandshakeContext(ctx); err != nil {
@@ -186,7 +179,7 @@ func (l *Listener) handshake(ctx context.Context, raw net.Conn) (*secured, chan<
 		if !mayGossip(caller) {
 			return nil, nil, jobs.Errorf(jobs.Denied, "gossip is not for the role %s", caller.Role)
 		}
-		to, caps = l.gossip, []limit{{"gossip streams", maxGossip}, {"gossip streams of " + host, maxGossipByHost}}
+		to, caps = l.gossip, []limit{{"gossip streams", maxGossip}, {"gossip streams of " + caller.ID.String(), maxGossipByPeer}}
 	default:
 		return nil, nil, jobs.Errorf(jobs.Invalid, "no known protocol in the TLS handshake")
 	}
@@ -194,7 +187,7 @@ func (l *Listener) handshake(ctx context.Context, raw net.Conn) (*secured, chan<
 	if full != "" {
 		return nil, nil, jobs.Errorf(jobs.Exhausted, "too many %s", full)
 	}
-	calls := callLimits(caller, host)
+	calls := l.callLimits(caller, host)
 	begun := func(call context.Context) { l.begun(call, raw, calls) }
 	s := &secured{Conn: c, caller: caller, revoked: l.o.Accept.Revoked, begun: begun, release: release}
 	if state.NegotiatedProtocol == protocolGRPC { // It has a single writer.
@@ -220,17 +213,25 @@ func mayGossip(c identity.Caller) bool {
 
 func isStranger(c identity.Caller) bool { return c.Role == peer.Anonymous || c.Expired }
 
+func isUser(c identity.Caller) bool { return c.Role == peer.Submitter || c.Role == peer.Operator }
+
 // callCaps are those of connections for calls, and callLimits those of the calls.
 func callCaps(c identity.Caller, host string) []limit {
 	if isStranger(c) {
 		return []limit{{"strangers' connections", maxStrangers}, {"strangers' connections of " + host, maxStrangersByHost}}
 	}
-	return []limit{{"connections", maxConnections}, {"connections of " + c.ID.String(), maxByIdentity}}
+	if isUser(c) {
+		return []limit{{"users' connections", maxConnections}, {"connections of " + c.ID.String(), maxByLogin}}
+	}
+	return []limit{{"connections", maxConnections}, {"connections of " + c.ID.String(), maxByPeer}}
 }
 
-func callLimits(c identity.Caller, host string) []limit {
+func (l *Listener) callLimits(c identity.Caller, host string) []limit {
 	if isStranger(c) {
 		return []limit{{"strangers' calls", maxStrangersCalls}, {"strangers' calls of " + host, maxStrangersCallsByHost}}
+	}
+	if isUser(c) && l.o.Identity().Caller().Role == peer.Coordinator {
+		return []limit{{"calls of " + c.ID.String(), maxLoginCallsAtCoordinator}}
 	}
 	return []limit{{"calls of " + c.ID.String(), maxCallsByIdentity}}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"testing"
 	"testing/synctest"
@@ -101,11 +102,14 @@ func TestGossipStreams(t *testing.T) {
 func TestGossipCaps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMesh(t, identity.Accept{})
-		agent := m.grid.Agent()
+		agents := map[int]*identity.Identity{}
 		var held []net.Conn
 		open := func(host, port int, want bool) {
 			t.Helper()
-			m.stream(agent, fmt.Sprintf("10.0.0.%d:%d", host, port))
+			if agents[host] == nil {
+				agents[host] = m.grid.Agent()
+			}
+			m.stream(agents[host], fmt.Sprintf("[2001:db8::%d]:%d", host, port))
 			c, ok := m.taken()
 			if ok != want {
 				t.Fatalf("stream %d of host %d, with %d open: taken %v", port, host, len(held), ok)
@@ -134,8 +138,9 @@ func TestGossipCaps(t *testing.T) {
 func TestGossipThatNobodyTakesIsDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMesh(t, identity.Accept{})
-		for range 5 { // more than a host may hold
-			c := m.stream(m.grid.Agent(), "a:1")
+		agent := m.grid.Agent()
+		for range 5 { // more than an agent may hold
+			c := m.stream(agent, "a:1")
 			start := time.Now()
 			if _, err := c.Read(make([]byte, 1)); err == nil || time.Since(start) > 11*time.Second {
 				t.Errorf("after %s: %v", time.Since(start), err)
@@ -147,9 +152,10 @@ func TestGossipThatNobodyTakesIsDropped(t *testing.T) {
 func TestSilentConnectionsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMesh(t, identity.Accept{})
-		ended := make(chan time.Duration, 17)
+		const served, queued, refused = 16, 512, 3
+		ended := make(chan time.Duration, served+queued+refused)
 		start := time.Now()
-		for i := range 17 {
+		for i := range cap(ended) {
 			c, err := m.net.from(fmt.Sprintf("10.0.0.1:%d", i))(t.Context(), "p")
 			if err != nil {
 				t.Fatal(err)
@@ -159,17 +165,16 @@ func TestSilentConnectionsAreBounded(t *testing.T) {
 				ended <- time.Since(start)
 			}()
 		}
-		if after := <-ended; after > time.Second {
-			t.Errorf("the 17th of one host was held for %s", after)
-		}
 		c := connect(t, m.dialer(m.grid.Agent(), "10.0.0.2:1"), "p", m.peer.id.ID())
 		if err := call(t.Context(), c, list); err != nil || time.Since(start) > time.Second {
 			t.Errorf("another host waits for them: %v after %s", err, time.Since(start))
 		}
-		for range 16 {
-			if after := <-ended; after != 10*time.Second {
-				t.Errorf("a silent connection was dropped after %s", after)
-			}
+		got := map[time.Duration]int{}
+		for range cap(ended) {
+			got[<-ended]++
+		}
+		if want := (map[time.Duration]int{0: refused, 4 * time.Second: queued, 10 * time.Second: served}); !maps.Equal(got, want) {
+			t.Errorf("connections by the time for which they were held: %v, expected %v", got, want)
 		}
 	})
 }
@@ -185,7 +190,8 @@ func TestConnectionCaps(t *testing.T) {
 			time.Sleep(identity.CertificateLife + time.Hour)
 			return id
 		}},
-		"one identity": {32, func(m *mesh) *identity.Identity { return m.grid.Agent() }},
+		"one login": {256, func(m *mesh) *identity.Identity { return m.grid.Role(peer.Submitter, "a") }},
+		"one agent": {32, func(m *mesh) *identity.Identity { return m.grid.Agent() }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

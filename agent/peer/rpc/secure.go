@@ -17,7 +17,7 @@ var ErrRefused = errors.New("the peer refused this certificate")
 func secure(ctx context.Context, raw net.Conn, conf *tls.Config) (net.Conn, error) {
 	c := tls.Client(raw, conf)
 	if err := c.HandshakeContext(ctx); err != nil {
-		return nil, err
+		return nil, explainDrop(err, errHandshakeLimit)
 	}
 	protocol := conf.NextProtos[0]
 	if c.ConnectionState().NegotiatedProtocol != protocol {
@@ -46,7 +46,7 @@ func welcome(ctx context.Context, c *tls.Conn) (net.Conn, error) {
 		return nil, jobs.WithHint(jobs.Errorf(jobs.Denied, "%w: %w", ErrRefused, err),
 			"it was revoked, has ended, or is of another grid; or the clocks differ")
 	}
-	return nil, jobs.Errorf(jobs.Unavailable, "the peer closed the connection: %w", err)
+	return nil, explainDrop(err, errConnectionLimit)
 }
 
 // welcomed is a connection of which the first byte was read already.

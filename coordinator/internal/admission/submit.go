@@ -25,7 +25,7 @@ import (
 const (
 	// maxPending bounds the jobs whose blobs are being uploaded, in all and of one submitter.
 	maxPending            = 1000
-	maxPendingBySubmitter = 20
+	maxPendingBySubmitter = 64
 	// pendingLife is how long nothing may be heard of an upload, and givenUp how long where its submitter has as many as may
 	// be: a large file takes its time, and nobody says that they were interrupted.
 	pendingLife = time.Hour
@@ -138,7 +138,8 @@ func (s *Service) expect(id jobs.JobID, m *manifest.Manifest) (*pending, error) 
 		return p, nil
 	}
 	if len(s.pending) >= maxPending || s.pendingOf(m.Submitter) >= maxPendingBySubmitter {
-		return nil, jobs.Errorf(jobs.Exhausted, "%d jobs are being uploaded, try again later", len(s.pending))
+		return nil, jobs.Errorf(jobs.Exhausted, "%d "+rpc.BusySubmissions+", try again later (the limits are %d for a login and %d in total)",
+			len(s.pending), maxPendingBySubmitter, maxPending)
 	}
 	p := &pending{manifest: m, heard: time.Now(), allowed: map[jobs.Blob]bool{}}
 	s.pending[id] = p

@@ -10,6 +10,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/identity"
+	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
@@ -197,6 +198,9 @@ func TestTooManyUploads(t *testing.T) {
 	}
 	_, err := p.submit(p.job("one-more"))
 	refused(t, err, jobs.Exhausted, "jobs are being uploaded, try again later")
+	if !rpc.IsBusy(err) {
+		t.Errorf("a client would not retry: %v", err)
+	}
 	// Uploads that take too long make room.
 	p.service.pending[old.id(t)].heard = time.Now().Add(-pendingLife - time.Second)
 	if _, err = p.submit(p.job("one-more")); err != nil {

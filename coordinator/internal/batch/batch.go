@@ -5,14 +5,11 @@ package batch
 import (
 	"cmp"
 	"context"
-	"math/rand/v2"
 	"sync/atomic"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
 
-	"idlegrid/agent/peer/blobs"
 	"idlegrid/jobs"
 )
 
@@ -22,9 +19,6 @@ const (
 	// window is the maximum number of bytes in concurrent transfers, unless there are at most minWidth of them.
 	window   = 2 << 20
 	minWidth = 3
-	// busyTimeout is how long a transfer is retried while the peer has too many others, and busyPause the mean pause.
-	busyTimeout = time.Minute
-	busyPause   = 100 * time.Millisecond
 )
 
 // Transfer calls send for each blob and stops at the first error. It returns the number of blobs that were sent.
@@ -41,7 +35,7 @@ func Transfer(ctx context.Context, list []jobs.Blob, send func(context.Context, 
 			break
 		}
 		group.Go(func() error {
-			if err := retryBusy(running, func() error { return send(running, b) }); err != nil {
+			if err := send(running, b); err != nil {
 				return err // The room stays taken, so that no further transfer starts.
 			}
 			sent.Add(1)
@@ -51,19 +45,4 @@ func Transfer(ctx context.Context, list []jobs.Blob, send func(context.Context, 
 	}
 	err := cmp.Or(group.Wait(), context.Cause(ctx))
 	return int(sent.Load()), err
-}
-
-// retryBusy calls send again while the peer has too many other transfers.
-func retryBusy(ctx context.Context, send func() error) error {
-	for start := time.Now(); ; {
-		err := send()
-		if !blobs.IsBusy(err) || time.Since(start) > busyTimeout {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return err
-		case <-time.After(rand.N(2 * busyPause)):
-		}
-	}
 }

@@ -26,10 +26,10 @@ func TestFewerLargeBlobsTravelAtOnce(t *testing.T) {
 	}
 }
 
-func TestOnlyBusyPeersAreRetried(t *testing.T) {
+func TestTransferStopsAtTheFirstError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		busy, full := jobs.Errorf(jobs.Exhausted, "too many transfers at once: 8"), jobs.Errorf(jobs.Exhausted, "the disk is full")
-		replies := []error{busy, busy, nil, full, nil}
+		full := jobs.Errorf(jobs.Exhausted, "the disk is full")
+		replies := []error{nil, full, nil}
 		sent, err := Transfer(t.Context(), slices.Repeat([]jobs.Blob{{Size: window}}, 2), func(context.Context, jobs.Blob) (err error) {
 			err, replies = replies[0], replies[1:]
 			return err

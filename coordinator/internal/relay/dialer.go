@@ -3,6 +3,8 @@ package relay
 import (
 	"cmp"
 	"context"
+	"errors"
+	"io"
 	"net"
 	"slices"
 	"sync"
@@ -11,6 +13,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"idlegrid/agent/peer/rpc"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -46,7 +49,7 @@ func (t *tunnel) Read(p []byte) (int, error) {
 	return t.Conn.Read(p)
 }
 
-// Dial is a DialFunc. If both routes fail, it returns the error of the direct one.
+// Dial is a DialFunc. If both routes fail, it returns the error of the direct one, unless the relay is only busy.
 func (d *Dialer) Dial(ctx context.Context, address string) (net.Conn, error) {
 	via := d.Via(address)
 	if via == nil {
@@ -68,6 +71,12 @@ func (d *Dialer) Dial(ctx context.Context, address string) (net.Conn, error) {
 	case <-time.After(headStart):
 	}
 	relayed, relayErr := d.open(ctx, via, address)
+	if rpc.IsBusy(relayErr) {
+		defer time.AfterFunc(headStart, cancel).Stop() // The caller would take a longer wait for the agent's silence.
+		if <-done; err != nil {
+			return nil, relayErr
+		}
+	}
 	if relayErr != nil {
 		<-done
 		return direct, err
@@ -95,7 +104,7 @@ func (d *Dialer) open(ctx context.Context, via grpc.ClientConnInterface, address
 	if err == nil {
 		err = stream.Send(&gridv1.RelayChunk{Address: address})
 	}
-	if err == nil {
+	if err == nil || errors.Is(err, io.EOF) { // Recv returns the reason for io.EOF.
 		_, err = stream.Recv()
 	}
 	if err != nil || !detach() {

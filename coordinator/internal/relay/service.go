@@ -7,9 +7,8 @@ package relay
 import (
 	"context"
 	"net"
+	"sync"
 	"time"
-
-	"golang.org/x/sync/semaphore"
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/rpc"
@@ -18,8 +17,10 @@ import (
 )
 
 const (
-	// maxTunnels bounds the connections that a coordinator relays at once. The RPC server bounds those of one caller.
+	// maxTunnels bounds the connections that a coordinator relays at once.
 	maxTunnels = 512
+	// maxLoginTunnels leaves room for other logins, and for this login's other calls within the RPC server's limit.
+	maxLoginTunnels = 256
 	// connectTimeout bounds the setup of a tunnel.
 	connectTimeout = 3 * time.Second
 	chunkSize      = 32 << 10
@@ -48,13 +49,16 @@ type Options struct {
 type Service struct {
 	gridv1.UnimplementedRelayServer
 	o       Options
-	places  *semaphore.Weighted
 	stopped chan struct{}
+
+	mu      sync.Mutex // guards the counts of tunnels
+	total   int
+	byLogin map[jobs.KeyID]int
 }
 
 // NewService returns a relay without tunnels.
 func NewService(o Options) *Service {
-	return &Service{o: o, places: semaphore.NewWeighted(maxTunnels), stopped: make(chan struct{})}
+	return &Service{o: o, byLogin: map[jobs.KeyID]int{}, stopped: make(chan struct{})}
 }
 
 // Run waits until ctx ends and then closes all tunnels, which would otherwise delay the server's shutdown.
@@ -65,17 +69,18 @@ func (s *Service) Run(ctx context.Context) {
 
 // Connect implements gridv1.RelayServer.
 func (s *Service) Connect(stream gridv1.Relay_ConnectServer) error {
-	if _, err := rpc.Allow(stream.Context(), gridv1.Relay_Connect_FullMethodName); err != nil {
+	who, err := rpc.Allow(stream.Context(), gridv1.Relay_Connect_FullMethodName)
+	if err != nil {
 		return err
 	}
 	first, err := stream.Recv()
 	if err != nil {
 		return err
 	}
-	if !s.places.TryAcquire(1) {
-		return jobs.Errorf(jobs.Exhausted, "the coordinator already relays %d connections", maxTunnels)
+	if err := s.enter(who.ID); err != nil {
+		return err
 	}
-	defer s.places.Release(1)
+	defer s.leave(who.ID)
 	conn, err := s.dialAgent(stream.Context(), first.GetAddress())
 	if err != nil {
 		return err
@@ -89,6 +94,27 @@ func (s *Service) Connect(stream gridv1.Relay_ConnectServer) error {
 	case <-s.stopped:
 	}
 	return nil
+}
+
+// enter counts a tunnel, or refuses it.
+func (s *Service) enter(login jobs.KeyID) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.total >= maxTunnels || s.byLogin[login] >= maxLoginTunnels {
+		return jobs.Errorf(jobs.Exhausted, rpc.BusyRelay+" %d connections, %d of them for this login", s.total, s.byLogin[login])
+	}
+	s.total++
+	s.byLogin[login]++
+	return nil
+}
+
+func (s *Service) leave(login jobs.KeyID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.total--
+	if s.byLogin[login]--; s.byLogin[login] == 0 {
+		delete(s.byLogin, login)
+	}
 }
 
 // dialAgent connects only to an agent of the pool. Agents choose the address that they advertise, so an authenticated call
@@ -111,7 +137,7 @@ func (s *Service) dialAgent(ctx context.Context, address string) (net.Conn, erro
 func (s *Service) confirm(ctx context.Context, m peer.Member) error {
 	conn, err := s.o.Peers.Conn(m.Address, m.ID)
 	if err == nil {
-		_, err = gridv1.NewMembersClient(conn).List(ctx, &gridv1.ListRequest{})
+		err = rpc.Ping(ctx, conn)
 	}
 	return err
 }

@@ -19,9 +19,10 @@ func (a *app) openGrid(ctx context.Context) (*gridclient.Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	notify := func(text string) { a.say("%s", text) }
 	g, err := gridclient.Open(ctx, gridclient.Options{Login: l.folder(l.current), Dial: a.dial, OnRelay: func() {
 		a.sayRoutine("some agents cannot be reached from this machine: relaying through the coordinator")
-	}, OnSleepers: func(text string) { a.say("%s", text) }})
+	}, OnSleepers: notify, OnBusy: notify})
 	if missing, ok := errors.AsType[*gridclient.NoLoginError](err); ok {
 		return nil, l.notLoggedIn(missing.Cause)
 	}

@@ -9,16 +9,15 @@ import (
 	"google.golang.org/grpc"
 
 	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
 )
 
 const (
-	// CallTimeout bounds one question to one peer, and each wait for the next part of a long answer.
+	// CallTimeout is how long a peer may send nothing at all before it counts as off.
 	CallTimeout = 5 * time.Second
 	// hastyTimeout is CallTimeout for a peer that did not answer the last question.
 	hastyTimeout = time.Second
-	// pullTimeout bounds the fetching of a shard's records from one peer.
-	pullTimeout = 2 * time.Minute
 	// hedgeAfter is how long an answer is waited for before another peer is asked as well.
 	hedgeAfter = time.Second
 )
@@ -57,7 +56,9 @@ func (q question) of(ctx context.Context, n int) (answers int, err error) {
 				answers++
 				continue
 			}
-			err = e
+			if !isBusy(err) { // A busy peer explains more than one that is off.
+				err = e
+			}
 			next()
 		case <-hedge.C:
 			next()
@@ -103,78 +104,18 @@ func (s *silence) note(id jobs.AgentID, silent bool) {
 	s.silent[id] = silent
 }
 
-// Call makes one call to a peer, for a bounded time.
+// Call runs f with a connection to a peer. Calls and streams on it end only when they stall. While the peer is busy, f runs again,
+// so all its calls but the last must be safe to repeat.
 func (g *Client) Call(ctx context.Context, m peer.Member, f func(context.Context, grpc.ClientConnInterface) error) error {
-	conn, err := g.dialer.Conn(m.Address, m.ID)
-	if err != nil {
+	return g.retryBusy(ctx, m.Role, busyTimeout, func() error {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		err := f(ctx, g.dialer.WatchedConn(m.Address, m.ID, g.silence.patience(m.ID)))
+		if err == nil || ctx.Err() == nil { // A cancelled call shows nothing about the peer.
+			g.silence.note(m.ID, errors.Is(err, rpc.ErrSilent))
+		}
 		return err
-	}
-	within, cancel := context.WithTimeoutCause(ctx, g.silence.patience(m.ID), errSilent(m))
-	defer cancel()
-	if err = f(within, conn); err != nil && ctx.Err() != nil {
-		return err // broken off: that says nothing of the peer
-	}
-	silent := err != nil && within.Err() != nil
-	g.silence.note(m.ID, silent)
-	if silent {
-		return context.Cause(within)
-	}
-	return err
-}
-
-func errSilent(m peer.Member) error {
-	return jobs.Errorf(jobs.Unavailable, "%s does not answer", m.Address)
-}
-
-// impatient is a connection whose streams end when nothing comes for a while: a peer may take its time for a
-// long answer, but not hang.
-type impatient struct {
-	grpc.ClientConnInterface
-	wait time.Duration
-	err  error // the cause with which a stream ends
-}
-
-// NewStream implements grpc.ClientConnInterface.
-func (c impatient) NewStream(
-	ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption,
-) (grpc.ClientStream, error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	timer := time.AfterFunc(c.wait, func() { cancel(c.err) })
-	s, err := c.ClientConnInterface.NewStream(ctx, desc, method, opts...)
-	if err != nil {
-		err = causeOf(ctx, err)
-		timer.Stop()
-		cancel(err)
-		return nil, err
-	}
-	return &impatientStream{ClientStream: s, wait: c.wait, timer: timer, cancel: cancel}, nil
-}
-
-type impatientStream struct {
-	grpc.ClientStream
-	wait   time.Duration
-	timer  *time.Timer
-	cancel context.CancelCauseFunc
-}
-
-// RecvMsg implements grpc.ClientStream. After an error, such as the stream's end, the stream is done with.
-func (s *impatientStream) RecvMsg(m any) error {
-	s.timer.Reset(s.wait)
-	err := s.ClientStream.RecvMsg(m)
-	s.timer.Stop()
-	if err != nil {
-		err = causeOf(s.Context(), err)
-		s.cancel(err)
-	}
-	return err
-}
-
-// causeOf returns why ctx was ended, or err if it was not.
-func causeOf(ctx context.Context, err error) error {
-	if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, context.Canceled) {
-		return cause
-	}
-	return err
+	})
 }
 
 // CallCoordinator makes one call to the coordinator. If it is unavailable, the error says that purpose needs it.

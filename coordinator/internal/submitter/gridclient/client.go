@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -40,6 +41,8 @@ type Options struct {
 	OnRelay func()
 	// OnSleepers, if set, receives a message when a job's data is on PCs that are asleep or off.
 	OnSleepers func(text string)
+	// OnBusy, if set, receives one message when a busy peer causes a noticeable wait.
+	OnBusy func(text string)
 }
 
 // Client is one user's connection to a grid. Its methods, except Close, may be called concurrently.
@@ -50,18 +53,19 @@ type Client struct {
 	// Uploads counts the files of submitted jobs, and Downloads the packs of results.
 	Uploads, Downloads Meter
 
-	options   Options
-	config    *os.Root     // the login folder
-	temp      *tempdir.Dir // folder of Store and Blobs
-	id        atomic.Pointer[identity.Identity]
-	pool      atomic.Pointer[poolView]
-	dialer    *rpc.Dialer
-	node      *node.Node // the peer that owns the dialer and knows the pool; nil for a login
-	transfers *blobs.Client
-	silence   silence
-	revoked   revocations
-	poller    poller
-	sleepers  sleepers
+	options    Options
+	config     *os.Root     // the login folder
+	temp       *tempdir.Dir // folder of Store and Blobs
+	id         atomic.Pointer[identity.Identity]
+	pool       atomic.Pointer[poolView]
+	dialer     *rpc.Dialer
+	node       *node.Node // the peer that owns the dialer and knows the pool; nil for a login
+	transfers  *blobs.Client
+	silence    silence
+	revoked    revocations
+	poller     poller
+	sleepers   sleepers
+	busyNotice sync.Once
 
 	packBudget *semaphore.Weighted // see packMemory
 
@@ -96,7 +100,9 @@ func New(o Options) (*Client, error) {
 		return nil, errors.Join(err, g.Close())
 	}
 	routes := &relay.Dialer{Direct: o.Dial, Via: g.relayFor, OnRelay: o.OnRelay}
-	g.dialer = rpc.NewDialer(rpc.DialOptions{Identity: g.Identity, Root: g.Identity().Root, Dial: routes.Dial, Revoked: g.revoked.check})
+	g.dialer = rpc.NewDialer(rpc.DialOptions{
+		Identity: g.Identity, Root: g.Identity().Root, Dial: routes.Dial, Revoked: g.revoked.check, SharedIdentity: true,
+	})
 	g.transfers = blobs.NewClient(g.Blobs, g.dialer, g.Identity().Key)
 	return g, nil
 }
@@ -217,7 +223,14 @@ func (g *Client) renewExpired(ctx context.Context) error {
 	if time.Now().Before(ended) {
 		return nil
 	}
-	id, _, err := node.Renew(ctx, g.dialer, g.Identity(), g.known.Coordinators)
+	var id *identity.Identity
+	err := g.retryBusy(ctx, peer.Coordinator, busyTimeout, func() (err error) {
+		id, _, err = node.Renew(ctx, g.dialer, g.Identity(), g.known.Coordinators)
+		return err
+	})
+	if isBusy(err) {
+		return fmt.Errorf("renew the certificate of this login: %w", err)
+	}
 	if err == nil {
 		err = id.Save(g.config)
 	}

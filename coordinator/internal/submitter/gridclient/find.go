@@ -65,6 +65,9 @@ func (g *Client) firstListing(ctx context.Context, addresses []string) (*listing
 		if cause := refusal.Load(); cause != nil {
 			return nil, g.explainRefusal(*cause)
 		}
+		if isBusy(err) {
+			return nil, err
+		}
 		if err == nil {
 			err = jobs.Errorf(jobs.Unavailable, "no address of a peer is known")
 		}
@@ -144,11 +147,7 @@ func (g *Client) coordinator(ctx context.Context) (blobs.Peer, error) {
 	if err != nil {
 		return blobs.Peer{}, err
 	}
-	err = g.Call(ctx, m, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		_, err := gridv1.NewMembersClient(conn).List(ctx, &gridv1.ListRequest{})
-		return err
-	})
-	if err != nil {
+	if err := g.Call(ctx, m, rpc.Ping); err != nil {
 		return blobs.Peer{}, err
 	}
 	conn, err := g.dialer.Conn(m.Address, m.ID)
@@ -167,7 +166,7 @@ func (g *Client) coordinatorMember() (peer.Member, error) {
 
 // needsCoordinator explains an error that may come from the coordinator's absence.
 func needsCoordinator(what string, err error) error {
-	if jobs.KindOf(err) != jobs.Unavailable {
+	if jobs.KindOf(err) != jobs.Unavailable || isBusy(err) {
 		return err
 	}
 	return jobs.WithHint(jobs.Errorf(jobs.Unavailable, "%s needs the coordinator: %w", what, err),

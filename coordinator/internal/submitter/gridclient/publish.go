@@ -54,10 +54,10 @@ func (g *Client) Publish(ctx context.Context, job records.Job, typ string, paylo
 		}
 	}
 	switch {
-	case ctx.Err() != nil:
-		return t, context.Cause(ctx)
 	case t.agents >= need, t.coordinator:
 		return t, nil
+	case ctx.Err() != nil && !isBusy(t.refusal):
+		return t, context.Cause(ctx)
 	case t.refusal == nil:
 		t.refusal = jobs.Errorf(jobs.Unavailable, "no agent is in the pool")
 	}

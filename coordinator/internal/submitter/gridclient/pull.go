@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"google.golang.org/grpc"
+
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
@@ -31,13 +33,7 @@ func (g *Client) loadJobsFrom(ctx context.Context, members []peer.Member) error 
 
 // pull fetches records from a peer that may take its time for many, as long as it goes on.
 func (g *Client) pull(ctx context.Context, from peer.Member, scope records.Scope) error {
-	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
-	defer cancel()
-	conn, err := g.dialer.Conn(from.Address, from.ID)
-	if err != nil {
-		return err
-	}
-	return g.Store.Pull(ctx, impatient{conn, g.silence.patience(from.ID), errSilent(from)}, scope)
+	return g.Call(ctx, from, func(ctx context.Context, conn grpc.ClientConnInterface) error { return g.Store.Pull(ctx, conn, scope) })
 }
 
 // PullShard fetches the reports of a shard from its recordSources.

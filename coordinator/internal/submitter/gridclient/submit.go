@@ -14,6 +14,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/records"
+	"idlegrid/agent/peer/rpc"
 	"idlegrid/coordinator/internal/batch"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -103,12 +104,18 @@ func (g *Client) Submit(ctx context.Context, payload []byte, files map[jobs.Blob
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		reply, err := gridv1.NewCoordinatorClient(to.Conn).Submit(calls, req)
-		admitted := err == nil && len(reply.GetMissing()) == 0
-		if admitted {
-			err = g.Store.Pull(calls, to.Conn, records.Scope{}, jobs.Digest(id))
+		var reply *gridv1.SubmitReply
+		mayBeAdmitted := false
+		err := g.retryBusy(ctx, peer.Coordinator, uploadBusyTimeout, func() (err error) {
+			reply, err = gridv1.NewCoordinatorClient(to.Conn).Submit(calls, req)
+			mayBeAdmitted = mayBeAdmitted || jobs.KindOf(err) == jobs.Unavailable && !errors.Is(err, rpc.ErrDropped)
+			return err
+		})
+		if err == nil && len(reply.GetMissing()) == 0 {
+			mayBeAdmitted = true
+			err = g.retryBusy(calls, peer.Coordinator, busyTimeout, func() error { return g.Store.Pull(calls, to.Conn, records.Scope{}, jobs.Digest(id)) })
 		}
-		if err != nil && (admitted || jobs.KindOf(err) == jobs.Unavailable || calls.Err() != nil) {
+		if err != nil && mayBeAdmitted {
 			if o.Withdraw {
 				return nil, g.withdraw(ctx, id, err)
 			}
@@ -199,7 +206,9 @@ func (g *Client) upload(ctx context.Context, to blobs.Peer, job jobs.JobID, miss
 		defer transfers[b].End()
 	}
 	_, err = batch.Transfer(ctx, list, func(ctx context.Context, b jobs.Blob) error {
-		return files[b].send(ctx, to, job, b, transfers[b].restart())
+		return g.retryBusy(ctx, peer.Coordinator, uploadBusyTimeout, func() error {
+			return files[b].send(ctx, to, job, b, transfers[b].restart())
+		})
 	})
 	return err
 }

@@ -13,7 +13,10 @@ import (
 func (g *Client) SendPackage(ctx context.Context, data []byte) error {
 	to, err := g.coordinator(ctx)
 	if err == nil {
-		_, err = blobs.Send(ctx, to, peer.UpgradeJob(), jobs.Blob{Digest: jobs.DigestOf(data), Size: int64(len(data))}, bytes.NewReader(data))
+		err = g.retryBusy(ctx, peer.Coordinator, busyTimeout, func() error {
+			_, err := blobs.Send(ctx, to, peer.UpgradeJob(), jobs.Blob{Digest: jobs.DigestOf(data), Size: int64(len(data))}, bytes.NewReader(data))
+			return err
+		})
 	}
 	return needsCoordinator("upgrade start", err)
 }
