@@ -11,7 +11,10 @@ import (
 
 // Revision counts the compatible additions to protocol Version. Peers of all revisions share a pool; the first release has
 // revision 0.
-const Revision = 3
+const Revision = 4
+
+// RevisionListing is the first revision whose peers list the new records of selected jobs, instead of sending all records.
+const RevisionListing = 4
 
 // RevisionWake is the first revision whose peers keep sleep notices and wake PCs.
 const RevisionWake = 3

@@ -95,7 +95,7 @@ func (c *Client) Submit(ctx context.Context, path string) (*Job, error) {
 	if err := file.Prepare(ctx, true, c.notify); err != nil {
 		return nil, err
 	}
-	if err := c.grid.Refresh(ctx); err != nil {
+	if err := c.grid.RefreshPool(ctx); err != nil {
 		return nil, err
 	}
 	submitted, err := job.Submit(ctx, c.grid, file, job.SubmitOptions{Notify: c.notify, Announce: c.announce})
@@ -120,7 +120,7 @@ func (c *Client) announce(j sent.Job) error {
 // Job finds a job by six or more digits of its ID, or the newest job with that name. For a retry it returns the original job.
 // A job that gridctl has submitted with reuse includes its reused results if they are on this machine; see Progress.Partial.
 func (c *Client) Job(ctx context.Context, idOrName string) (*Job, error) {
-	if err := c.grid.Refresh(ctx); err != nil {
+	if err := c.grid.RefreshPool(ctx); err != nil {
 		return nil, err
 	}
 	found, err := job.Open(ctx, c.grid, idOrName, job.Options{Notify: c.notify})

@@ -54,7 +54,7 @@ func (j *Job) ID() jobs.JobID { return j.job.ID() }
 // If some of those records are on sleeping PCs, it wakes them, which may take minutes. If they stay out of reach, the error is of
 // kind jobs.Unavailable.
 func (j *Job) Progress(ctx context.Context) (p Progress, err error) {
-	if err := j.client.grid.Refresh(ctx); err != nil {
+	if err := j.job.Refresh(ctx); err != nil {
 		return p, err
 	}
 	p.Partial = j.job.Partial()
@@ -74,7 +74,7 @@ func (j *Job) Wait(ctx context.Context) (Progress, error) {
 // Download adds the finished units to a results folder, syncs it to disk and counts the units in it. It does not run the combine
 // step. If an accepted result cannot be fetched, the others are written and the error is of kind jobs.Unavailable.
 func (j *Job) Download(ctx context.Context, dir string) (p Progress, err error) {
-	if err := j.client.grid.Refresh(ctx); err != nil {
+	if err := j.job.Refresh(ctx); err != nil {
 		return p, err
 	}
 	report, err := deliver.Run(ctx, deliver.Grid{Job: j.job}, deliver.Options{Dir: dir, Partial: true, Sync: true}, deliver.Hooks{
@@ -96,7 +96,7 @@ func (j *Job) Download(ctx context.Context, dir string) (p Progress, err error) 
 
 // Retry reruns the failed units with their original parameters and random seeds, and returns their number.
 func (j *Job) Retry(ctx context.Context, o RetryOptions) (units uint64, err error) {
-	if err := j.client.grid.Refresh(ctx); err != nil {
+	if err := j.job.Refresh(ctx); err != nil {
 		return 0, err
 	}
 	retries, err := j.job.Retry(ctx, job.Limits(o))
@@ -108,7 +108,7 @@ func (j *Job) Retry(ctx context.Context, o RetryOptions) (units uint64, err erro
 
 // Cancel stops the job permanently. Its results can be fetched for another hour.
 func (j *Job) Cancel(ctx context.Context) error {
-	if err := j.client.grid.Refresh(ctx); err != nil {
+	if err := j.job.Refresh(ctx); err != nil {
 		return err
 	}
 	_, err := j.job.Cancel(ctx)

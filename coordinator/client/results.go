@@ -23,7 +23,7 @@ type Result struct {
 // is returned. If an accepted result cannot be fetched, the others are visited and the error is of kind jobs.Unavailable.
 // For a partial job, the units that ran are visited and the error is of kind jobs.NotFound; see Progress.Partial.
 func (j *Job) Results(ctx context.Context, visit func(Result) error) error {
-	if err := j.client.grid.Refresh(ctx); err != nil {
+	if err := j.job.Refresh(ctx); err != nil {
 		return err
 	}
 	return j.visitAll(ctx, collect.Now, visit)

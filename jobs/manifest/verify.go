@@ -13,7 +13,7 @@ import (
 // CheckOf is RerunOf for a job that verifies the results of m on other agents than those in avoid. Its Rerun.Of is a hash of id,
 // so that clients and coordinators of every release keep it apart from the job's retries.
 func (m *Manifest) CheckOf(id jobs.JobID, units []uint64, avoid []jobs.AgentID) *Manifest {
-	check := m.RerunOf(checkTarget(id), units)
+	check := m.RerunOf(CheckTarget(id), units)
 	check.VerifyPercent, check.Avoid, check.Unobserved = 0, nil, true
 	for _, agent := range avoid {
 		check.Avoid = append(check.Avoid, keyPrefix(agent))
@@ -25,7 +25,7 @@ func (m *Manifest) CheckOf(id jobs.JobID, units []uint64, avoid []jobs.AgentID) 
 
 // IsCheckOf reports whether the manifest comes from CheckOf for that job.
 func (m *Manifest) IsCheckOf(id jobs.JobID) bool {
-	return m.Rerun != nil && m.Rerun.Of == checkTarget(id)
+	return m.Rerun != nil && m.Rerun.Of == CheckTarget(id)
 }
 
 // Avoids reports whether an agent must not run the job.
@@ -34,7 +34,8 @@ func (m *Manifest) Avoids(agent jobs.AgentID) bool {
 	return found
 }
 
-func checkTarget(id jobs.JobID) jobs.JobID {
+// CheckTarget returns the Rerun.Of of the jobs that verify a job.
+func CheckTarget(id jobs.JobID) jobs.JobID {
 	return jobs.JobID(jobs.DigestOf(append([]byte("check of "), id[:]...)))
 }
 

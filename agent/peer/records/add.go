@@ -41,7 +41,7 @@ func (s *Store) add(ctx context.Context, offers []Offer, fresh bool) (kept []job
 		if done[id] {
 			continue
 		}
-		if s.has(id) {
+		if s.Has(id) {
 			done[id] = true
 			kept = append(kept, id)
 			if fresh {
@@ -68,7 +68,7 @@ func (s *Store) add(ctx context.Context, offers []Offer, fresh bool) (kept []job
 		return kept, refused, err
 	}
 	for _, a := range add {
-		if s.has(a.id) {
+		if s.Has(a.id) {
 			kept = append(kept, a.id)
 		} else { // others of its author's displaced it at once, or its job ended
 			refused = append(refused, Refusal{ID: a.id, Reason: jobs.Outside(tooMuch(a)), Final: true})
@@ -121,8 +121,7 @@ func (s *Store) apply(a accepted) {
 	}
 	if m, ok := a.payload.(*manifest.Manifest); ok {
 		if s.jobs[a.job] == nil {
-			s.jobs[a.job] = &liveJob{Job: Job{ID: a.job, Manifest: m}, ledgers: map[uint32]*ledger.Ledger{}, fetched: map[jobs.Digest]bool{}}
-			s.endRevoked(s.jobs[a.job])
+			s.addJob(a.job, m)
 		}
 		if a.fresh {
 			s.jobs[a.job].Fresh = time.Now()
@@ -147,6 +146,9 @@ func (s *Store) apply(a accepted) {
 	s.cursor.sequence++
 	scope.ids[a.id], scope.newest = s.cursor.sequence, s.cursor.sequence
 	scope.digest = nil
+	if a.isStatement() {
+		job.statements = append(job.statements, a.id)
+	}
 	switch p := a.payload.(type) {
 	case *record.Ruling, *record.Cancel, *record.Seal:
 		job.addCommon(commonRecord{a.id, p})
@@ -225,7 +227,8 @@ func (s *Store) addToLedger(l *ledger.Ledger, id jobs.Digest, r *record.Report, 
 	})
 }
 
-func (s *Store) has(id jobs.Digest) bool {
+// Has reports whether a record of a live job is stored.
+func (s *Store) Has(id jobs.Digest) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	_, ok := s.index[id]

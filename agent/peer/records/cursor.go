@@ -1,6 +1,13 @@
 package records
 
-import "idlegrid/jobs"
+import (
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/rand"
+	"encoding/binary"
+
+	"idlegrid/jobs"
+)
 
 // Cursor is a position in the order in which one Store has added its records. It is valid until that Store is closed. Any other
 // Store treats it like the zero value, which is the position before the first record.
@@ -35,4 +42,38 @@ func (s *scopeIDs) after(sequence uint64) (ids []jobs.Digest) {
 		}
 	}
 	return ids
+}
+
+// cursorCodec encrypts the sequences that a Store gives to other machines. A plain one would show how many records the PC has
+// written between two calls, and so whether it has worked.
+type cursorCodec struct{ block cipher.Block }
+
+// newCursorCodec returns a codec with a key of its own.
+func newCursorCodec() (cursorCodec, error) {
+	var key [16]byte
+	if _, err := rand.Read(key[:]); err != nil {
+		return cursorCodec{}, err
+	}
+	block, err := aes.NewCipher(key[:])
+	return cursorCodec{block}, err
+}
+
+// encode returns one block, which has the sequence and eight zero bytes.
+func (c cursorCodec) encode(sequence uint64) []byte {
+	cursor := make([]byte, aes.BlockSize)
+	binary.BigEndian.PutUint64(cursor, sequence)
+	c.block.Encrypt(cursor, cursor)
+	return cursor
+}
+
+// decode returns zero for a cursor that this codec has not encoded.
+func (c cursorCodec) decode(cursor []byte) (sequence uint64) {
+	if len(cursor) != aes.BlockSize {
+		return 0
+	}
+	plain := make([]byte, aes.BlockSize)
+	if c.block.Decrypt(plain, cursor); binary.BigEndian.Uint64(plain[8:]) != 0 {
+		return 0
+	}
+	return binary.BigEndian.Uint64(plain)
 }

@@ -21,6 +21,11 @@
 // records. A manifest is sent before the records that depend on it. Peers with the same records compute the same status for every
 // unit; see package ledger.
 //
+// # Listing
+//
+// A store numbers its records as it adds them. A reader asks Service.Pull for the IDs after a cursor, in one shard or in selected
+// jobs, and then pulls the records that it lacks. The numbers are only in memory, so a reopened store lists everything once.
+//
 // # Quotas
 //
 // Each author has a quota of records: an agent in each shard, and a submitter in each of its jobs. The quota grows with the job's

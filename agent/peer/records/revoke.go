@@ -63,8 +63,7 @@ func (s *Store) lateCancels(before identity.Revocations) (back []jobs.JobID) {
 		}
 	}
 	for _, id := range back {
-		delete(s.jobs, id)
-		s.dropIndex(id)
+		s.dropJob(id)
 	}
 	if len(back) == 0 {
 		return nil

@@ -94,6 +94,7 @@ func (s *Store) drop(id jobs.Digest, k key) error {
 	scope := s.scopes[a.scope()]
 	delete(scope.ids, id)
 	scope.digest = nil
+	job.statements = slices.DeleteFunc(job.statements, func(other jobs.Digest) bool { return other == id })
 	job.common = slices.DeleteFunc(job.common, func(c commonRecord) bool { return c.id == id })
 	switch p := a.payload.(type) {
 	case *record.Report:

@@ -2,6 +2,7 @@ package records
 
 import (
 	"context"
+	"maps"
 	"math/rand/v2"
 	"slices"
 
@@ -102,7 +103,7 @@ func mayPush(role peer.Role, typ string) error {
 	return jobs.Errorf(jobs.Denied, "the role %s may not push %.80q", role, typ)
 }
 
-// Pull streams records, all of a scope or by ID.
+// Pull streams records, all of a scope or by ID, or lists their IDs.
 func (s *Service) Pull(req *gridv1.PullRequest, stream gridv1.Records_PullServer) error {
 	who, err := rpc.Allow(stream.Context(), gridv1.Records_Pull_FullMethodName)
 	if err != nil {
@@ -112,15 +113,19 @@ func (s *Service) Pull(req *gridv1.PullRequest, stream gridv1.Records_PullServer
 	if err != nil {
 		return err
 	}
-	ids := s.store.IDs(scope)
-	if len(req.GetIds()) > 0 {
-		want, err := idSet(req.GetIds(), maxIDs)
-		if err != nil {
-			return err
-		}
-		ids = keepOnly(ids, want)
+	if req.GetListing() != nil {
+		return s.store.sendListing(who, scope, req.GetListing(), func(reply *gridv1.PullReply) error {
+			if err := s.store.pace(stream.Context(), scope, proto.Size(reply), maxBatchWait); err != nil {
+				return err
+			}
+			return stream.Send(reply)
+		})
 	}
-	ids = s.readable(who, ids)
+	wanted, err := idSet(req.GetIds(), maxIDs)
+	if err != nil {
+		return err
+	}
+	ids := s.store.readable(who, scope, wanted)
 	return s.store.eachBatch(stream.Context(), scope, ids, func(batch []*gridv1.Record) error {
 		if who.Role == peer.Submitter || who.Role == peer.Operator {
 			if batch = s.store.forPeople(batch); len(batch) == 0 {
@@ -131,29 +136,22 @@ func (s *Service) Pull(req *gridv1.PullRequest, stream gridv1.Records_PullServer
 	})
 }
 
-func keepOnly(ids []jobs.Digest, want map[jobs.Digest]bool) []jobs.Digest {
-	var out []jobs.Digest
-	for _, id := range ids {
-		if want[id] {
-			out = append(out, id)
+// readable returns those of the wanted records that are in a scope, and that a caller may read. An empty set wants all.
+func (s *Store) readable(who identity.Caller, scope Scope, wanted map[jobs.Digest]bool) (ids []jobs.Digest) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	stored := s.scopes[scope]
+	if stored == nil {
+		return nil
+	}
+	candidates := maps.Keys(wanted)
+	if len(wanted) == 0 {
+		candidates = maps.Keys(stored.ids)
+	}
+	for id := range candidates {
+		if k := s.index[id]; stored.ids[id] != 0 && mayRead(who, s.jobs[jobs.JobID(k[:32])]) {
+			ids = append(ids, id)
 		}
 	}
-	return out
-}
-
-// readable leaves a submitter the records of its own jobs.
-func (s *Service) readable(who identity.Caller, ids []jobs.Digest) []jobs.Digest {
-	if who.Role != peer.Submitter {
-		return ids
-	}
-	s.store.mu.Lock()
-	defer s.store.mu.Unlock()
-	var out []jobs.Digest
-	for _, id := range ids {
-		k := s.store.index[id]
-		if j := s.store.jobs[jobs.JobID(k[:32])]; j != nil && j.Manifest.Submitter == who.ID {
-			out = append(out, id)
-		}
-	}
-	return out
+	return ids
 }

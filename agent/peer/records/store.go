@@ -95,9 +95,11 @@ type Store struct {
 	boot uint64
 
 	senders atomic.Int64 // calls of eachBatch in progress
+	cursors cursorCodec
 
 	mu      sync.Mutex // guards everything below
 	jobs    map[jobs.JobID]*liveJob
+	byAge   []*liveJob // the values of jobs, oldest first
 	authors map[jobs.KeyID]author
 	index   map[jobs.Digest]key
 	scopes  map[Scope]*scopeIDs
@@ -115,13 +117,14 @@ type Store struct {
 
 type liveJob struct {
 	Job
-	common  []commonRecord // rulings, cancel, seal: applied to each ledger as it is made
-	ledgers map[uint32]*ledger.Ledger
-	fetched map[jobs.Digest]bool // packs that the submitter has
-	sealed  bool
-	dead    bool
-	ended   time.Time // when this process learned that it is one of these
-	freed   bool      // its blobs may go
+	common     []commonRecord // rulings, cancel, seal: applied to each ledger as it is made
+	statements []jobs.Digest  // IDs of all its records except the manifest and the reports
+	ledgers    map[uint32]*ledger.Ledger
+	fetched    map[jobs.Digest]bool // packs that the submitter has
+	sealed     bool
+	dead       bool
+	ended      time.Time // when this process learned that it is one of these
+	freed      bool      // its blobs may go
 }
 
 // over reports whether the job was cancelled or sealed: nothing of it runs any more.
@@ -152,13 +155,17 @@ func Open(o Options) (*Store, error) {
 	if o.Clock == nil {
 		o.Clock = o.Wall
 	}
+	cursors, err := newCursorCodec()
+	if err != nil {
+		return nil, err
+	}
 	db, err := openDB(o.Path)
 	if err != nil {
 		return nil, err
 	}
 	db.bolt.NoSync, db.groups = o.Reader, o.GroupCommits
 	s := &Store{
-		o: o, log: o.Log.With("component", "records"), db: db, cursor: Cursor{epoch: rand.Uint64()},
+		o: o, log: o.Log.With("component", "records"), db: db, cursors: cursors, cursor: Cursor{epoch: rand.Uint64()},
 		jobs: map[jobs.JobID]*liveJob{}, authors: map[jobs.KeyID]author{},
 		index: map[jobs.Digest]key{}, scopes: map[Scope]*scopeIDs{},
 		used: map[account]*room{}, usedOfJob: map[account]uint64{}, ended: map[jobs.JobID]ended{},
@@ -299,7 +306,7 @@ func (s *Store) loadReports(reports []storedReport, now time.Time) error {
 func (s *Store) learn(known []Record) error {
 	var add []accepted
 	for _, r := range known {
-		if s.has(r.Envelope.ID()) {
+		if s.Has(r.Envelope.ID()) {
 			continue
 		}
 		a, err := s.verify(Offer{Record: r}, s.o.Wall())
@@ -470,13 +477,24 @@ func (s *Store) end(id jobs.JobID, m *manifest.Manifest, now time.Time) {
 		s.ended[id] = ended{m.Expires, now}
 	}
 	if s.jobs[id] != nil {
-		delete(s.jobs, id)
-		s.dropIndex(id)
+		s.dropJob(id)
 	}
 }
 
-// dropIndex removes a job's records from memory; the caller holds the lock.
-func (s *Store) dropIndex(job jobs.JobID) {
+// addJob makes a job live; the caller holds the lock or is alone.
+func (s *Store) addJob(id jobs.JobID, m *manifest.Manifest) {
+	job := &liveJob{Job: Job{ID: id, Manifest: m}, ledgers: map[uint32]*ledger.Ledger{}, fetched: map[jobs.Digest]bool{}}
+	i, _ := slices.BinarySearchFunc(s.byAge, job, func(a, b *liveJob) int {
+		return cmp.Or(a.Manifest.Created.Compare(b.Manifest.Created), jobs.Digest(a.ID).Compare(jobs.Digest(b.ID)))
+	})
+	s.jobs[id], s.byAge = job, slices.Insert(s.byAge, i, job)
+	s.endRevoked(job)
+}
+
+// dropJob removes a job and its records from memory; the caller holds the lock.
+func (s *Store) dropJob(job jobs.JobID) {
+	delete(s.jobs, job)
+	s.byAge = slices.DeleteFunc(s.byAge, func(j *liveJob) bool { return j.ID == job })
 	for id, k := range s.index {
 		if jobs.JobID(k[:32]) == job {
 			delete(s.index, id)

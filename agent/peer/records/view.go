@@ -70,17 +70,14 @@ func (s *Store) Jobs(runnable bool) []Job {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var out []Job
-	for _, j := range s.jobs {
-		if !expired(j.Manifest, now) && (!runnable || !j.over()) {
+	if !runnable {
+		out = slices.Grow(out, len(s.byAge))
+	}
+	for _, j := range s.byAge {
+		if (!runnable || !j.over()) && !expired(j.Manifest, now) {
 			out = append(out, j.Job)
 		}
 	}
-	slices.SortFunc(out, func(a, b Job) int {
-		if c := a.Manifest.Created.Compare(b.Manifest.Created); c != 0 {
-			return c
-		}
-		return jobs.Digest(a.ID).Compare(jobs.Digest(b.ID))
-	})
 	return out
 }
 

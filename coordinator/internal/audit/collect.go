@@ -3,24 +3,22 @@ package audit
 import (
 	"cmp"
 	"context"
-	"errors"
-	"io"
 	"slices"
 	"time"
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/recordfetch"
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
-	gridv1 "idlegrid/proto/grid/v1"
 )
 
 const (
-	listTimeout = 5 * time.Second
-	pullTimeout = 2 * time.Minute
-	// maxListed is the length from which a steward's list of reports may be only a part of them.
-	maxListed = 64 << 10
+	// stallTimeout is how long a steward may send no further report.
+	stallTimeout = 30 * time.Second
+	// stewardTimeout keeps one steward from blocking the log. A tally has no quotas, so an agent could sign reports without end.
+	stewardTimeout = 10 * time.Minute
 )
 
 // tally counts the runs of each machine in a job's reports. It keeps no report.
@@ -66,51 +64,29 @@ func (t *tally) addFrom(ctx context.Context, steward peer.Member) error {
 	if err != nil {
 		return err
 	}
-	client, request := gridv1.NewRecordsClient(conn), &gridv1.PullRequest{Scope: records.ShardToProto(t.shard)}
-	listing, cancel := context.WithTimeout(ctx, listTimeout)
+	ctx, cancel := context.WithTimeout(ctx, stewardTimeout)
 	defer cancel()
-	none := jobs.DigestOf(nil)
-	list, err := client.Sync(listing, &gridv1.SyncRequest{Scope: request.GetScope(), Digest: none[:]})
-	if err != nil {
-		return err
-	}
-	if len(list.GetIds()) < maxListed {
-		request.Ids = slices.DeleteFunc(list.GetIds(), func(id []byte) bool { return len(id) != len(none) || t.counted[jobs.Digest(id)] })
-		if len(request.GetIds()) == 0 {
-			return nil
-		}
-	}
-	return t.pull(ctx, client, request)
+	return recordfetch.New(t, stallTimeout).Fetch(ctx, steward.ID, conn, recordfetch.Reports(t.shard))
 }
 
-func (t *tally) pull(ctx context.Context, client gridv1.RecordsClient, request *gridv1.PullRequest) error {
-	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
-	defer cancel()
-	stream, err := client.Pull(ctx, request)
-	if err != nil {
-		return err
-	}
-	for {
-		reply, err := stream.Recv()
-		if errors.Is(err, io.EOF) {
-			return nil
-		} else if err != nil {
-			return err
+// Has implements recordfetch.Sink.
+func (t *tally) Has(id jobs.Digest) bool { return t.counted[id] }
+
+// Add implements recordfetch.Sink. An invalid report is an error, so that its steward's answer does not count as complete.
+func (t *tally) Add(_ context.Context, offers []records.Offer, _ bool) (counted []jobs.Digest, _ []records.Refusal, _ error) {
+	for _, offer := range offers {
+		if err := t.countReport(offer); err != nil {
+			return counted, nil, err
 		}
-		offers, err := records.OffersFromProto(reply.GetRecords())
-		if err != nil {
-			return err
-		}
-		for _, offer := range offers {
-			if err := t.add(offer); err != nil {
-				return err
-			}
+		if id := offer.Envelope.ID(); t.counted[id] {
+			counted = append(counted, id)
 		}
 	}
+	return counted, nil, nil
 }
 
-// add counts a report. It verifies the signature, so that a steward cannot put another machine into the log.
-func (t *tally) add(offer records.Offer) error {
+// countReport verifies the signature, so that a steward cannot put another machine into the log.
+func (t *tally) countReport(offer records.Offer) error {
 	id := offer.Envelope.ID()
 	if t.counted[id] || offer.Envelope.Type != record.TypeReport {
 		return nil

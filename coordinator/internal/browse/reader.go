@@ -88,8 +88,8 @@ func (r *Reader) withSession(ctx context.Context, id jobs.JobID, use func(*sessi
 	}
 	return r.sessions.with(ctx, id, open, func(s *session) error {
 		if !opened {
-			if err := s.loadJobs(ctx); err != nil {
-				return err
+			if err := s.client.RefreshJobs(ctx, s.job.Selected()); err != nil {
+				return s.unavailable(ctx, "the job's records", err)
 			}
 		}
 		return use(s)
@@ -108,13 +108,9 @@ func (r *Reader) openSession(ctx context.Context, id jobs.JobID) (*session, erro
 	return s, nil
 }
 
-func (s *session) loadJobs(ctx context.Context) error {
-	return s.unavailable(ctx, "the job's records", s.client.LoadJobs(ctx))
-}
-
 func (s *session) open(ctx context.Context, id jobs.JobID) error {
-	if err := s.loadJobs(ctx); err != nil {
-		return err
+	if err := s.client.LoadNamed(ctx, id.String()); err != nil {
+		return s.unavailable(ctx, "the job's records", err)
 	}
 	run, err := s.client.Store.Job(id)
 	if err == nil {

@@ -140,7 +140,11 @@ func TestNightWatchingAllJobsEndsWithoutWaking(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		before := o.total().Packets
-		all, err := userjob.WatchAll(c).Await(ctx, nil)
+		monitor, err := userjob.WatchAll(ctx, c)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all, err := monitor.Await(ctx, nil)
 		if err != nil || !all[0].Complete() {
 			t.Errorf("%+v, %v", all, err)
 		}

@@ -235,7 +235,7 @@ func TestSlowLinksOneUnitJobsInARow(t *testing.T) {
 	const count, unit, mostDelay = 300, time.Second, 3 * time.Second
 	gridtest.Run(t, 3, func(g *gridtest.Grid) {
 		g.Work(gridtest.Takes(unit))
-		sealer, err := g.User.Connect() // A new client for each seal would verify the records of all earlier jobs again.
+		sealer, err := g.User.Connect()
 		if err != nil {
 			g.T.Fatal(err)
 		}

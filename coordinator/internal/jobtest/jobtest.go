@@ -5,6 +5,7 @@ package jobtest
 import (
 	"context"
 	"fmt"
+	"io"
 	"log/slog"
 	"path/filepath"
 	"slices"
@@ -162,7 +163,31 @@ func (c *conn) Invoke(ctx context.Context, method string, args, reply any, _ ...
 	return err
 }
 
-// NewStream implements grpc.ClientConnInterface.
-func (c *conn) NewStream(context.Context, *grpc.StreamDesc, string, ...grpc.CallOption) (grpc.ClientStream, error) {
-	return nil, jobs.Errorf(jobs.Unsupported, "the pool of the test has no streams")
+// NewStream implements grpc.ClientConnInterface for calls with one request. The stream has one reply.
+func (c *conn) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, _ ...grpc.CallOption) (grpc.ClientStream, error) {
+	if desc.ClientStreams {
+		return nil, jobs.Errorf(jobs.Unsupported, "the pool of the test takes no uploads")
+	}
+	return &stream{invoke: func(request, reply any) error { return c.Invoke(ctx, method, request, reply) }}, nil
+}
+
+type stream struct {
+	grpc.ClientStream
+	invoke  func(request, reply any) error
+	request any // nil once it is answered
+}
+
+func (s *stream) SendMsg(request any) error {
+	s.request = request
+	return nil
+}
+
+func (s *stream) CloseSend() error { return nil }
+
+func (s *stream) RecvMsg(reply any) error {
+	request := s.request
+	if s.request = nil; request == nil {
+		return io.EOF
+	}
+	return s.invoke(request, reply)
 }

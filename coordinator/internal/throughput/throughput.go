@@ -69,6 +69,7 @@ type Gatherer struct {
 	spent     map[jobs.ShardID]uint64   // all CPU time in the account that was handed on last; gather's own
 	sightings map[jobs.AgentID]sighting // of enrolled office PCs; used only by gather
 	silent    map[jobs.ShardID]bool     // shards whose stewards did not answer their last poll; used only by gather
+	settled   settledShards
 
 	mu    sync.Mutex                            // guards everything below
 	pool  pool                                  // of the last round
@@ -121,10 +122,11 @@ func (g *Gatherer) News(job jobs.JobID) {
 	}
 }
 
-// gather asks the first reachable steward of each shard of the live jobs that is not done, or whose turn this round is.
+// gather polls the shards of the live jobs. A shard that is done is polled only in its turn, and only if it is not settled.
 func (g *Gatherer) gather(ctx context.Context, round int) {
 	began := time.Now()
 	agents := g.surveyPool(began)
+	g.settled.expire(g.o.Store.Revoked().Digest())
 	live := g.o.Store.Jobs(false)
 	shards := map[jobs.ShardID]*gridv1.SummaryReply{}
 	look := accounts.Look{
@@ -138,7 +140,7 @@ func (g *Gatherer) gather(ctx context.Context, round int) {
 		}
 		for n := range j.Manifest.Shards() {
 			shard := jobs.ShardID{Job: j.ID, Shard: n}
-			if g.done(shard) && turn(shard) != round {
+			if g.done(shard) && (turn(shard) != round || g.isSettled(ctx, shard, agents.members)) {
 				if g.silent[shard] {
 					silent[shard] = true
 				}
@@ -310,6 +312,7 @@ func (g *Gatherer) ask(ctx context.Context, shard jobs.ShardID, members []peer.M
 	before, known := g.spent[shard]
 	var said [][]ledger.HourSpend
 	var firstTotal uint64
+	var firstID jobs.AgentID
 	for _, m := range peer.Stewards(shard, members) {
 		if hung[m.ID] {
 			continue
@@ -327,7 +330,7 @@ func (g *Gatherer) ask(ctx context.Context, shard jobs.ShardID, members []peer.M
 		if first == nil {
 			reply.Account = nil
 			reply.Open, reply.Accepted, reply.Failed = steward.ShownCounts(reply)
-			first, firstTotal = reply, totalOf(account)
+			first, firstTotal, firstID = reply, totalOf(account), m.ID
 		}
 		if reply.GetOffline() > 0 && (!known || totalOf(account) < before) {
 			continue // Sleeping PCs have the reports that its account lacks.
@@ -344,6 +347,7 @@ func (g *Gatherer) ask(ctx context.Context, shard jobs.ShardID, members []peer.M
 	if firstTotal > g.spent[shard] {
 		g.awaitLaggards(shard)
 	}
+	g.settled.note(shard, firstID, first, spent != nil && firstTotal == g.spent[shard])
 	return first, spent
 }
 

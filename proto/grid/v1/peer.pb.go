@@ -661,7 +661,9 @@ type PullRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Scope *Scope                 `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
 	// Empty: everything in the scope.
-	Ids           [][]byte `protobuf:"bytes,2,rep,name=ids,proto3" json:"ids,omitempty"`
+	Ids [][]byte `protobuf:"bytes,2,rep,name=ids,proto3" json:"ids,omitempty"`
+	// Asks for IDs instead of records. A peer before revision 4 ignores it.
+	Listing       *Listing `protobuf:"bytes,3,opt,name=listing,proto3" json:"listing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -710,16 +712,174 @@ func (x *PullRequest) GetIds() [][]byte {
 	return nil
 }
 
+func (x *PullRequest) GetListing() *Listing {
+	if x != nil {
+		return x.Listing
+	}
+	return nil
+}
+
+// Listing asks which records a peer has added to a scope since an earlier listing.
+type Listing struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// From this peer's reply to the same request. Any other cursor, such as one from before a restart, lists everything.
+	Cursor []byte `protobuf:"bytes,1,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// For the scope without a job. Absent: all jobs that the caller may read.
+	Jobs *JobFilter `protobuf:"bytes,2,opt,name=jobs,proto3" json:"jobs,omitempty"`
+	// Lists the jobs that have new reports, instead of the records of a scope. Only for the coordinator.
+	ReportedJobs  bool `protobuf:"varint,3,opt,name=reported_jobs,json=reportedJobs,proto3" json:"reported_jobs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Listing) Reset() {
+	*x = Listing{}
+	mi := &file_grid_v1_peer_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Listing) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Listing) ProtoMessage() {}
+
+func (x *Listing) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_peer_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Listing.ProtoReflect.Descriptor instead.
+func (*Listing) Descriptor() ([]byte, []int) {
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Listing) GetCursor() []byte {
+	if x != nil {
+		return x.Cursor
+	}
+	return nil
+}
+
+func (x *Listing) GetJobs() *JobFilter {
+	if x != nil {
+		return x.Jobs
+	}
+	return nil
+}
+
+func (x *Listing) GetReportedJobs() bool {
+	if x != nil {
+		return x.ReportedJobs
+	}
+	return false
+}
+
+// JobFilter selects jobs among those that the caller may read. An original, its retries and its verification jobs are
+// selected together.
+type JobFilter struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// IDs of originals.
+	Families [][]byte `protobuf:"bytes,1,rep,name=families,proto3" json:"families,omitempty"`
+	// The jobs whose IDs begin with these 24 bits.
+	IdPrefixes []uint32 `protobuf:"fixed32,2,rep,packed,name=id_prefixes,json=idPrefixes,proto3" json:"id_prefixes,omitempty"`
+	// The newest job of each name that has one of these checksums (CRC-32, IEEE).
+	NameChecksums []uint32 `protobuf:"fixed32,3,rep,packed,name=name_checksums,json=nameChecksums,proto3" json:"name_checksums,omitempty"`
+	// So many of the newest jobs, and the newest job of each of so many names.
+	Recent uint32 `protobuf:"varint,4,opt,name=recent,proto3" json:"recent,omitempty"`
+	// Leaves out the jobs' rulings, cancels and other statements.
+	ManifestsOnly bool `protobuf:"varint,5,opt,name=manifests_only,json=manifestsOnly,proto3" json:"manifests_only,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JobFilter) Reset() {
+	*x = JobFilter{}
+	mi := &file_grid_v1_peer_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JobFilter) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JobFilter) ProtoMessage() {}
+
+func (x *JobFilter) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_peer_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JobFilter.ProtoReflect.Descriptor instead.
+func (*JobFilter) Descriptor() ([]byte, []int) {
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *JobFilter) GetFamilies() [][]byte {
+	if x != nil {
+		return x.Families
+	}
+	return nil
+}
+
+func (x *JobFilter) GetIdPrefixes() []uint32 {
+	if x != nil {
+		return x.IdPrefixes
+	}
+	return nil
+}
+
+func (x *JobFilter) GetNameChecksums() []uint32 {
+	if x != nil {
+		return x.NameChecksums
+	}
+	return nil
+}
+
+func (x *JobFilter) GetRecent() uint32 {
+	if x != nil {
+		return x.Recent
+	}
+	return 0
+}
+
+func (x *JobFilter) GetManifestsOnly() bool {
+	if x != nil {
+		return x.ManifestsOnly
+	}
+	return false
+}
+
 type PullReply struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Records       []*Record              `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Records []*Record              `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
+	// The answer to a Listing. A manifest comes before its job's statements.
+	Ids [][]byte `protobuf:"bytes,2,rep,name=ids,proto3" json:"ids,omitempty"`
+	// Opaque. It is in the last message of a listing that is not empty.
+	Cursor        []byte `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PullReply) Reset() {
 	*x = PullReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[8]
+	mi := &file_grid_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -731,7 +891,7 @@ func (x *PullReply) String() string {
 func (*PullReply) ProtoMessage() {}
 
 func (x *PullReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[8]
+	mi := &file_grid_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -744,12 +904,26 @@ func (x *PullReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullReply.ProtoReflect.Descriptor instead.
 func (*PullReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{8}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PullReply) GetRecords() []*Record {
 	if x != nil {
 		return x.Records
+	}
+	return nil
+}
+
+func (x *PullReply) GetIds() [][]byte {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
+}
+
+func (x *PullReply) GetCursor() []byte {
+	if x != nil {
+		return x.Cursor
 	}
 	return nil
 }
@@ -796,7 +970,7 @@ type ExchangeRequest struct {
 
 func (x *ExchangeRequest) Reset() {
 	*x = ExchangeRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[9]
+	mi := &file_grid_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -808,7 +982,7 @@ func (x *ExchangeRequest) String() string {
 func (*ExchangeRequest) ProtoMessage() {}
 
 func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[9]
+	mi := &file_grid_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -821,7 +995,7 @@ func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{9}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ExchangeRequest) GetShard() *Scope {
@@ -960,7 +1134,7 @@ type AgentMemory struct {
 
 func (x *AgentMemory) Reset() {
 	*x = AgentMemory{}
-	mi := &file_grid_v1_peer_proto_msgTypes[10]
+	mi := &file_grid_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -972,7 +1146,7 @@ func (x *AgentMemory) String() string {
 func (*AgentMemory) ProtoMessage() {}
 
 func (x *AgentMemory) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[10]
+	mi := &file_grid_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -985,7 +1159,7 @@ func (x *AgentMemory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentMemory.ProtoReflect.Descriptor instead.
 func (*AgentMemory) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{10}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AgentMemory) GetLimitBytes() uint64 {
@@ -1027,7 +1201,7 @@ type OutgrownBundle struct {
 
 func (x *OutgrownBundle) Reset() {
 	*x = OutgrownBundle{}
-	mi := &file_grid_v1_peer_proto_msgTypes[11]
+	mi := &file_grid_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1039,7 +1213,7 @@ func (x *OutgrownBundle) String() string {
 func (*OutgrownBundle) ProtoMessage() {}
 
 func (x *OutgrownBundle) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[11]
+	mi := &file_grid_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1052,7 +1226,7 @@ func (x *OutgrownBundle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutgrownBundle.ProtoReflect.Descriptor instead.
 func (*OutgrownBundle) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{11}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *OutgrownBundle) GetBundle() uint64 {
@@ -1082,7 +1256,7 @@ type FailureSample struct {
 
 func (x *FailureSample) Reset() {
 	*x = FailureSample{}
-	mi := &file_grid_v1_peer_proto_msgTypes[12]
+	mi := &file_grid_v1_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1094,7 +1268,7 @@ func (x *FailureSample) String() string {
 func (*FailureSample) ProtoMessage() {}
 
 func (x *FailureSample) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[12]
+	mi := &file_grid_v1_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1107,7 +1281,7 @@ func (x *FailureSample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailureSample.ProtoReflect.Descriptor instead.
 func (*FailureSample) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{12}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *FailureSample) GetUnit() uint64 {
@@ -1141,7 +1315,7 @@ type Run struct {
 
 func (x *Run) Reset() {
 	*x = Run{}
-	mi := &file_grid_v1_peer_proto_msgTypes[13]
+	mi := &file_grid_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1153,7 +1327,7 @@ func (x *Run) String() string {
 func (*Run) ProtoMessage() {}
 
 func (x *Run) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[13]
+	mi := &file_grid_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1166,7 +1340,7 @@ func (x *Run) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Run.ProtoReflect.Descriptor instead.
 func (*Run) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{13}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Run) GetFirst() uint64 {
@@ -1235,7 +1409,7 @@ type ExchangeReply struct {
 
 func (x *ExchangeReply) Reset() {
 	*x = ExchangeReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[14]
+	mi := &file_grid_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1247,7 +1421,7 @@ func (x *ExchangeReply) String() string {
 func (*ExchangeReply) ProtoMessage() {}
 
 func (x *ExchangeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[14]
+	mi := &file_grid_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1260,7 +1434,7 @@ func (x *ExchangeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeReply.ProtoReflect.Descriptor instead.
 func (*ExchangeReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ExchangeReply) GetLend() []*Run {
@@ -1363,7 +1537,7 @@ type UnhealthyAgent struct {
 
 func (x *UnhealthyAgent) Reset() {
 	*x = UnhealthyAgent{}
-	mi := &file_grid_v1_peer_proto_msgTypes[15]
+	mi := &file_grid_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1375,7 +1549,7 @@ func (x *UnhealthyAgent) String() string {
 func (*UnhealthyAgent) ProtoMessage() {}
 
 func (x *UnhealthyAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[15]
+	mi := &file_grid_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1388,7 +1562,7 @@ func (x *UnhealthyAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnhealthyAgent.ProtoReflect.Descriptor instead.
 func (*UnhealthyAgent) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *UnhealthyAgent) GetAgent() []byte {
@@ -1428,7 +1602,7 @@ type NotesRequest struct {
 
 func (x *NotesRequest) Reset() {
 	*x = NotesRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[16]
+	mi := &file_grid_v1_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1440,7 +1614,7 @@ func (x *NotesRequest) String() string {
 func (*NotesRequest) ProtoMessage() {}
 
 func (x *NotesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[16]
+	mi := &file_grid_v1_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1453,7 +1627,7 @@ func (x *NotesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotesRequest.ProtoReflect.Descriptor instead.
 func (*NotesRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{16}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *NotesRequest) GetShard() *Scope {
@@ -1474,7 +1648,7 @@ type NotesReply struct {
 
 func (x *NotesReply) Reset() {
 	*x = NotesReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[17]
+	mi := &file_grid_v1_peer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1486,7 +1660,7 @@ func (x *NotesReply) String() string {
 func (*NotesReply) ProtoMessage() {}
 
 func (x *NotesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[17]
+	mi := &file_grid_v1_peer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1499,7 +1673,7 @@ func (x *NotesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotesReply.ProtoReflect.Descriptor instead.
 func (*NotesReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{17}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *NotesReply) GetCheckpoints() []*Record {
@@ -1543,7 +1717,7 @@ type RunLog struct {
 
 func (x *RunLog) Reset() {
 	*x = RunLog{}
-	mi := &file_grid_v1_peer_proto_msgTypes[18]
+	mi := &file_grid_v1_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1555,7 +1729,7 @@ func (x *RunLog) String() string {
 func (*RunLog) ProtoMessage() {}
 
 func (x *RunLog) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[18]
+	mi := &file_grid_v1_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1568,7 +1742,7 @@ func (x *RunLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunLog.ProtoReflect.Descriptor instead.
 func (*RunLog) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{18}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RunLog) GetSequence() uint64 {
@@ -1633,7 +1807,7 @@ type AgentCapacity struct {
 
 func (x *AgentCapacity) Reset() {
 	*x = AgentCapacity{}
-	mi := &file_grid_v1_peer_proto_msgTypes[19]
+	mi := &file_grid_v1_peer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1645,7 +1819,7 @@ func (x *AgentCapacity) String() string {
 func (*AgentCapacity) ProtoMessage() {}
 
 func (x *AgentCapacity) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[19]
+	mi := &file_grid_v1_peer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1658,7 +1832,7 @@ func (x *AgentCapacity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentCapacity.ProtoReflect.Descriptor instead.
 func (*AgentCapacity) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{19}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AgentCapacity) GetAgent() []byte {
@@ -1701,7 +1875,7 @@ type TimedUnit struct {
 
 func (x *TimedUnit) Reset() {
 	*x = TimedUnit{}
-	mi := &file_grid_v1_peer_proto_msgTypes[20]
+	mi := &file_grid_v1_peer_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1713,7 +1887,7 @@ func (x *TimedUnit) String() string {
 func (*TimedUnit) ProtoMessage() {}
 
 func (x *TimedUnit) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[20]
+	mi := &file_grid_v1_peer_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1726,7 +1900,7 @@ func (x *TimedUnit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimedUnit.ProtoReflect.Descriptor instead.
 func (*TimedUnit) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{20}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *TimedUnit) GetUnit() uint64 {
@@ -1793,7 +1967,7 @@ type TimedRun struct {
 
 func (x *TimedRun) Reset() {
 	*x = TimedRun{}
-	mi := &file_grid_v1_peer_proto_msgTypes[21]
+	mi := &file_grid_v1_peer_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1805,7 +1979,7 @@ func (x *TimedRun) String() string {
 func (*TimedRun) ProtoMessage() {}
 
 func (x *TimedRun) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[21]
+	mi := &file_grid_v1_peer_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1818,7 +1992,7 @@ func (x *TimedRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimedRun.ProtoReflect.Descriptor instead.
 func (*TimedRun) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{21}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *TimedRun) GetAgent() []byte {
@@ -1860,7 +2034,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_grid_v1_peer_proto_msgTypes[22]
+	mi := &file_grid_v1_peer_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1872,7 +2046,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[22]
+	mi := &file_grid_v1_peer_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1885,7 +2059,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{22}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Lease) GetAgent() []byte {
@@ -1913,7 +2087,7 @@ type SummaryRequest struct {
 
 func (x *SummaryRequest) Reset() {
 	*x = SummaryRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[23]
+	mi := &file_grid_v1_peer_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1925,7 +2099,7 @@ func (x *SummaryRequest) String() string {
 func (*SummaryRequest) ProtoMessage() {}
 
 func (x *SummaryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[23]
+	mi := &file_grid_v1_peer_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1938,7 +2112,7 @@ func (x *SummaryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SummaryRequest.ProtoReflect.Descriptor instead.
 func (*SummaryRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{23}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SummaryRequest) GetShard() *Scope {
@@ -2004,7 +2178,7 @@ type SummaryReply struct {
 
 func (x *SummaryReply) Reset() {
 	*x = SummaryReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[24]
+	mi := &file_grid_v1_peer_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2016,7 +2190,7 @@ func (x *SummaryReply) String() string {
 func (*SummaryReply) ProtoMessage() {}
 
 func (x *SummaryReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[24]
+	mi := &file_grid_v1_peer_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2029,7 +2203,7 @@ func (x *SummaryReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SummaryReply.ProtoReflect.Descriptor instead.
 func (*SummaryReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{24}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SummaryReply) GetOpen() uint64 {
@@ -2225,7 +2399,7 @@ type RunTimes struct {
 
 func (x *RunTimes) Reset() {
 	*x = RunTimes{}
-	mi := &file_grid_v1_peer_proto_msgTypes[25]
+	mi := &file_grid_v1_peer_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2237,7 +2411,7 @@ func (x *RunTimes) String() string {
 func (*RunTimes) ProtoMessage() {}
 
 func (x *RunTimes) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[25]
+	mi := &file_grid_v1_peer_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2250,7 +2424,7 @@ func (x *RunTimes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunTimes.ProtoReflect.Descriptor instead.
 func (*RunTimes) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{25}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RunTimes) GetLongest() *UnitTime {
@@ -2328,7 +2502,7 @@ type UnitTime struct {
 
 func (x *UnitTime) Reset() {
 	*x = UnitTime{}
-	mi := &file_grid_v1_peer_proto_msgTypes[26]
+	mi := &file_grid_v1_peer_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2340,7 +2514,7 @@ func (x *UnitTime) String() string {
 func (*UnitTime) ProtoMessage() {}
 
 func (x *UnitTime) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[26]
+	mi := &file_grid_v1_peer_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2353,7 +2527,7 @@ func (x *UnitTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnitTime.ProtoReflect.Descriptor instead.
 func (*UnitTime) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{26}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *UnitTime) GetUnit() uint64 {
@@ -2394,7 +2568,7 @@ type LentUnit struct {
 
 func (x *LentUnit) Reset() {
 	*x = LentUnit{}
-	mi := &file_grid_v1_peer_proto_msgTypes[27]
+	mi := &file_grid_v1_peer_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2406,7 +2580,7 @@ func (x *LentUnit) String() string {
 func (*LentUnit) ProtoMessage() {}
 
 func (x *LentUnit) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[27]
+	mi := &file_grid_v1_peer_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2419,7 +2593,7 @@ func (x *LentUnit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LentUnit.ProtoReflect.Descriptor instead.
 func (*LentUnit) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{27}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *LentUnit) GetUnit() uint64 {
@@ -2470,7 +2644,7 @@ type HourlySpend struct {
 
 func (x *HourlySpend) Reset() {
 	*x = HourlySpend{}
-	mi := &file_grid_v1_peer_proto_msgTypes[28]
+	mi := &file_grid_v1_peer_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2482,7 +2656,7 @@ func (x *HourlySpend) String() string {
 func (*HourlySpend) ProtoMessage() {}
 
 func (x *HourlySpend) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[28]
+	mi := &file_grid_v1_peer_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2495,7 +2669,7 @@ func (x *HourlySpend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HourlySpend.ProtoReflect.Descriptor instead.
 func (*HourlySpend) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{28}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *HourlySpend) GetHour() uint32 {
@@ -2536,7 +2710,7 @@ type Spend struct {
 
 func (x *Spend) Reset() {
 	*x = Spend{}
-	mi := &file_grid_v1_peer_proto_msgTypes[29]
+	mi := &file_grid_v1_peer_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2548,7 +2722,7 @@ func (x *Spend) String() string {
 func (*Spend) ProtoMessage() {}
 
 func (x *Spend) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[29]
+	mi := &file_grid_v1_peer_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2561,7 +2735,7 @@ func (x *Spend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spend.ProtoReflect.Descriptor instead.
 func (*Spend) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{29}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Spend) GetUsefulUs() uint64 {
@@ -2642,7 +2816,7 @@ type BlobCounts struct {
 
 func (x *BlobCounts) Reset() {
 	*x = BlobCounts{}
-	mi := &file_grid_v1_peer_proto_msgTypes[30]
+	mi := &file_grid_v1_peer_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2654,7 +2828,7 @@ func (x *BlobCounts) String() string {
 func (*BlobCounts) ProtoMessage() {}
 
 func (x *BlobCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[30]
+	mi := &file_grid_v1_peer_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2667,7 +2841,7 @@ func (x *BlobCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobCounts.ProtoReflect.Descriptor instead.
 func (*BlobCounts) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{30}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *BlobCounts) GetEnough() uint64 {
@@ -2702,7 +2876,7 @@ type FailuresRequest struct {
 
 func (x *FailuresRequest) Reset() {
 	*x = FailuresRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[31]
+	mi := &file_grid_v1_peer_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2714,7 +2888,7 @@ func (x *FailuresRequest) String() string {
 func (*FailuresRequest) ProtoMessage() {}
 
 func (x *FailuresRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[31]
+	mi := &file_grid_v1_peer_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2727,7 +2901,7 @@ func (x *FailuresRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailuresRequest.ProtoReflect.Descriptor instead.
 func (*FailuresRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{31}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *FailuresRequest) GetShard() *Scope {
@@ -2753,7 +2927,7 @@ type FailuresReply struct {
 
 func (x *FailuresReply) Reset() {
 	*x = FailuresReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[32]
+	mi := &file_grid_v1_peer_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2765,7 +2939,7 @@ func (x *FailuresReply) String() string {
 func (*FailuresReply) ProtoMessage() {}
 
 func (x *FailuresReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[32]
+	mi := &file_grid_v1_peer_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2778,7 +2952,7 @@ func (x *FailuresReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailuresReply.ProtoReflect.Descriptor instead.
 func (*FailuresReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{32}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *FailuresReply) GetUnits() []*FailedUnit {
@@ -2805,7 +2979,7 @@ type FailedUnit struct {
 
 func (x *FailedUnit) Reset() {
 	*x = FailedUnit{}
-	mi := &file_grid_v1_peer_proto_msgTypes[33]
+	mi := &file_grid_v1_peer_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2817,7 +2991,7 @@ func (x *FailedUnit) String() string {
 func (*FailedUnit) ProtoMessage() {}
 
 func (x *FailedUnit) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[33]
+	mi := &file_grid_v1_peer_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2830,7 +3004,7 @@ func (x *FailedUnit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedUnit.ProtoReflect.Descriptor instead.
 func (*FailedUnit) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{33}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *FailedUnit) GetUnit() uint64 {
@@ -2890,7 +3064,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[34]
+	mi := &file_grid_v1_peer_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2902,7 +3076,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[34]
+	mi := &file_grid_v1_peer_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2915,7 +3089,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{34}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *GetRequest) GetJob() []byte {
@@ -2964,7 +3138,7 @@ type GetReply struct {
 
 func (x *GetReply) Reset() {
 	*x = GetReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[35]
+	mi := &file_grid_v1_peer_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2976,7 +3150,7 @@ func (x *GetReply) String() string {
 func (*GetReply) ProtoMessage() {}
 
 func (x *GetReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[35]
+	mi := &file_grid_v1_peer_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2989,7 +3163,7 @@ func (x *GetReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReply.ProtoReflect.Descriptor instead.
 func (*GetReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{35}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *GetReply) GetData() []byte {
@@ -3018,7 +3192,7 @@ type HaveRequest struct {
 
 func (x *HaveRequest) Reset() {
 	*x = HaveRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[36]
+	mi := &file_grid_v1_peer_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3030,7 +3204,7 @@ func (x *HaveRequest) String() string {
 func (*HaveRequest) ProtoMessage() {}
 
 func (x *HaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[36]
+	mi := &file_grid_v1_peer_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3043,7 +3217,7 @@ func (x *HaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HaveRequest.ProtoReflect.Descriptor instead.
 func (*HaveRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{36}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *HaveRequest) GetJob() []byte {
@@ -3077,7 +3251,7 @@ type HaveReply struct {
 
 func (x *HaveReply) Reset() {
 	*x = HaveReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[37]
+	mi := &file_grid_v1_peer_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3089,7 +3263,7 @@ func (x *HaveReply) String() string {
 func (*HaveReply) ProtoMessage() {}
 
 func (x *HaveReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[37]
+	mi := &file_grid_v1_peer_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3102,7 +3276,7 @@ func (x *HaveReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HaveReply.ProtoReflect.Descriptor instead.
 func (*HaveReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{37}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *HaveReply) GetHave() []bool {
@@ -3123,7 +3297,7 @@ type PutRequest struct {
 
 func (x *PutRequest) Reset() {
 	*x = PutRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[38]
+	mi := &file_grid_v1_peer_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3135,7 +3309,7 @@ func (x *PutRequest) String() string {
 func (*PutRequest) ProtoMessage() {}
 
 func (x *PutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[38]
+	mi := &file_grid_v1_peer_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3148,7 +3322,7 @@ func (x *PutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutRequest.ProtoReflect.Descriptor instead.
 func (*PutRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{38}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *PutRequest) GetHeader() *PutHeader {
@@ -3183,7 +3357,7 @@ type PutHeader struct {
 
 func (x *PutHeader) Reset() {
 	*x = PutHeader{}
-	mi := &file_grid_v1_peer_proto_msgTypes[39]
+	mi := &file_grid_v1_peer_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3195,7 +3369,7 @@ func (x *PutHeader) String() string {
 func (*PutHeader) ProtoMessage() {}
 
 func (x *PutHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[39]
+	mi := &file_grid_v1_peer_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3208,7 +3382,7 @@ func (x *PutHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutHeader.ProtoReflect.Descriptor instead.
 func (*PutHeader) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{39}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *PutHeader) GetJob() []byte {
@@ -3263,7 +3437,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[40]
+	mi := &file_grid_v1_peer_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3275,7 +3449,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[40]
+	mi := &file_grid_v1_peer_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3288,7 +3462,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{40}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ReleaseRequest) GetJob() []byte {
@@ -3313,7 +3487,7 @@ type ReleaseReply struct {
 
 func (x *ReleaseReply) Reset() {
 	*x = ReleaseReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[41]
+	mi := &file_grid_v1_peer_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3325,7 +3499,7 @@ func (x *ReleaseReply) String() string {
 func (*ReleaseReply) ProtoMessage() {}
 
 func (x *ReleaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[41]
+	mi := &file_grid_v1_peer_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3338,7 +3512,7 @@ func (x *ReleaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseReply.ProtoReflect.Descriptor instead.
 func (*ReleaseReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{41}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{43}
 }
 
 type PutReply struct {
@@ -3354,7 +3528,7 @@ type PutReply struct {
 
 func (x *PutReply) Reset() {
 	*x = PutReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[42]
+	mi := &file_grid_v1_peer_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3366,7 +3540,7 @@ func (x *PutReply) String() string {
 func (*PutReply) ProtoMessage() {}
 
 func (x *PutReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[42]
+	mi := &file_grid_v1_peer_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3379,7 +3553,7 @@ func (x *PutReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutReply.ProtoReflect.Descriptor instead.
 func (*PutReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{42}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *PutReply) GetReceipt() *Envelope {
@@ -3405,7 +3579,7 @@ type PutProgressRequest struct {
 
 func (x *PutProgressRequest) Reset() {
 	*x = PutProgressRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[43]
+	mi := &file_grid_v1_peer_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3417,7 +3591,7 @@ func (x *PutProgressRequest) String() string {
 func (*PutProgressRequest) ProtoMessage() {}
 
 func (x *PutProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[43]
+	mi := &file_grid_v1_peer_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3430,7 +3604,7 @@ func (x *PutProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutProgressRequest.ProtoReflect.Descriptor instead.
 func (*PutProgressRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{43}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *PutProgressRequest) GetDigest() []byte {
@@ -3452,7 +3626,7 @@ type PutProgressReply struct {
 
 func (x *PutProgressReply) Reset() {
 	*x = PutProgressReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[44]
+	mi := &file_grid_v1_peer_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3464,7 +3638,7 @@ func (x *PutProgressReply) String() string {
 func (*PutProgressReply) ProtoMessage() {}
 
 func (x *PutProgressReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[44]
+	mi := &file_grid_v1_peer_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3477,7 +3651,7 @@ func (x *PutProgressReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutProgressReply.ProtoReflect.Descriptor instead.
 func (*PutProgressReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{44}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *PutProgressReply) GetReceived() int64 {
@@ -3502,7 +3676,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[45]
+	mi := &file_grid_v1_peer_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3514,7 +3688,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[45]
+	mi := &file_grid_v1_peer_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3527,7 +3701,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{45}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{47}
 }
 
 type ListReply struct {
@@ -3543,7 +3717,7 @@ type ListReply struct {
 
 func (x *ListReply) Reset() {
 	*x = ListReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[46]
+	mi := &file_grid_v1_peer_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3555,7 +3729,7 @@ func (x *ListReply) String() string {
 func (*ListReply) ProtoMessage() {}
 
 func (x *ListReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[46]
+	mi := &file_grid_v1_peer_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3568,7 +3742,7 @@ func (x *ListReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReply.ProtoReflect.Descriptor instead.
 func (*ListReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{46}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ListReply) GetMembers() []*Member {
@@ -3612,7 +3786,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_grid_v1_peer_proto_msgTypes[47]
+	mi := &file_grid_v1_peer_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3624,7 +3798,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[47]
+	mi := &file_grid_v1_peer_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3637,7 +3811,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{47}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Member) GetId() []byte {
@@ -3712,7 +3886,7 @@ type DialBackRequest struct {
 
 func (x *DialBackRequest) Reset() {
 	*x = DialBackRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[48]
+	mi := &file_grid_v1_peer_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3724,7 +3898,7 @@ func (x *DialBackRequest) String() string {
 func (*DialBackRequest) ProtoMessage() {}
 
 func (x *DialBackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[48]
+	mi := &file_grid_v1_peer_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3737,7 +3911,7 @@ func (x *DialBackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DialBackRequest.ProtoReflect.Descriptor instead.
 func (*DialBackRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{48}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *DialBackRequest) GetAddress() string {
@@ -3757,7 +3931,7 @@ type DialBackReply struct {
 
 func (x *DialBackReply) Reset() {
 	*x = DialBackReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[49]
+	mi := &file_grid_v1_peer_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3769,7 +3943,7 @@ func (x *DialBackReply) String() string {
 func (*DialBackReply) ProtoMessage() {}
 
 func (x *DialBackReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[49]
+	mi := &file_grid_v1_peer_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3782,7 +3956,7 @@ func (x *DialBackReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DialBackReply.ProtoReflect.Descriptor instead.
 func (*DialBackReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{49}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *DialBackReply) GetUnlisted() bool {
@@ -3807,7 +3981,7 @@ type RevocationList struct {
 
 func (x *RevocationList) Reset() {
 	*x = RevocationList{}
-	mi := &file_grid_v1_peer_proto_msgTypes[50]
+	mi := &file_grid_v1_peer_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3819,7 +3993,7 @@ func (x *RevocationList) String() string {
 func (*RevocationList) ProtoMessage() {}
 
 func (x *RevocationList) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[50]
+	mi := &file_grid_v1_peer_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3832,7 +4006,7 @@ func (x *RevocationList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevocationList.ProtoReflect.Descriptor instead.
 func (*RevocationList) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{50}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *RevocationList) GetRevocations() []byte {
@@ -3866,7 +4040,7 @@ type Revocations struct {
 
 func (x *Revocations) Reset() {
 	*x = Revocations{}
-	mi := &file_grid_v1_peer_proto_msgTypes[51]
+	mi := &file_grid_v1_peer_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3878,7 +4052,7 @@ func (x *Revocations) String() string {
 func (*Revocations) ProtoMessage() {}
 
 func (x *Revocations) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[51]
+	mi := &file_grid_v1_peer_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3891,7 +4065,7 @@ func (x *Revocations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocations.ProtoReflect.Descriptor instead.
 func (*Revocations) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{51}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Revocations) GetRevoked() []*Revocation {
@@ -3919,7 +4093,7 @@ type Revocation struct {
 
 func (x *Revocation) Reset() {
 	*x = Revocation{}
-	mi := &file_grid_v1_peer_proto_msgTypes[52]
+	mi := &file_grid_v1_peer_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3931,7 +4105,7 @@ func (x *Revocation) String() string {
 func (*Revocation) ProtoMessage() {}
 
 func (x *Revocation) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[52]
+	mi := &file_grid_v1_peer_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3944,7 +4118,7 @@ func (x *Revocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocation.ProtoReflect.Descriptor instead.
 func (*Revocation) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{52}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Revocation) GetKey() []byte {
@@ -3992,7 +4166,7 @@ type InspectRequest struct {
 
 func (x *InspectRequest) Reset() {
 	*x = InspectRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[53]
+	mi := &file_grid_v1_peer_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4004,7 +4178,7 @@ func (x *InspectRequest) String() string {
 func (*InspectRequest) ProtoMessage() {}
 
 func (x *InspectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[53]
+	mi := &file_grid_v1_peer_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4017,7 +4191,7 @@ func (x *InspectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectRequest.ProtoReflect.Descriptor instead.
 func (*InspectRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{53}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *InspectRequest) GetViewer() string {
@@ -4046,7 +4220,7 @@ type InspectReply struct {
 
 func (x *InspectReply) Reset() {
 	*x = InspectReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[54]
+	mi := &file_grid_v1_peer_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4058,7 +4232,7 @@ func (x *InspectReply) String() string {
 func (*InspectReply) ProtoMessage() {}
 
 func (x *InspectReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[54]
+	mi := &file_grid_v1_peer_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4071,7 +4245,7 @@ func (x *InspectReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectReply.ProtoReflect.Descriptor instead.
 func (*InspectReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{54}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *InspectReply) GetBuild() string {
@@ -4157,7 +4331,7 @@ type NodeMeta struct {
 
 func (x *NodeMeta) Reset() {
 	*x = NodeMeta{}
-	mi := &file_grid_v1_peer_proto_msgTypes[55]
+	mi := &file_grid_v1_peer_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4169,7 +4343,7 @@ func (x *NodeMeta) String() string {
 func (*NodeMeta) ProtoMessage() {}
 
 func (x *NodeMeta) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[55]
+	mi := &file_grid_v1_peer_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4182,7 +4356,7 @@ func (x *NodeMeta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeMeta.ProtoReflect.Descriptor instead.
 func (*NodeMeta) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{55}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *NodeMeta) GetPublicKey() []byte {
@@ -4281,7 +4455,7 @@ type Wake struct {
 
 func (x *Wake) Reset() {
 	*x = Wake{}
-	mi := &file_grid_v1_peer_proto_msgTypes[56]
+	mi := &file_grid_v1_peer_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4293,7 +4467,7 @@ func (x *Wake) String() string {
 func (*Wake) ProtoMessage() {}
 
 func (x *Wake) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[56]
+	mi := &file_grid_v1_peer_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4306,7 +4480,7 @@ func (x *Wake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wake.ProtoReflect.Descriptor instead.
 func (*Wake) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{56}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Wake) GetJob() []byte {
@@ -4354,12 +4528,26 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\aRefusal\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x14\n" +
-	"\x05final\x18\x03 \x01(\bR\x05final\"E\n" +
+	"\x05final\x18\x03 \x01(\bR\x05final\"q\n" +
 	"\vPullRequest\x12$\n" +
 	"\x05scope\x18\x01 \x01(\v2\x0e.grid.v1.ScopeR\x05scope\x12\x10\n" +
-	"\x03ids\x18\x02 \x03(\fR\x03ids\"6\n" +
+	"\x03ids\x18\x02 \x03(\fR\x03ids\x12*\n" +
+	"\alisting\x18\x03 \x01(\v2\x10.grid.v1.ListingR\alisting\"n\n" +
+	"\aListing\x12\x16\n" +
+	"\x06cursor\x18\x01 \x01(\fR\x06cursor\x12&\n" +
+	"\x04jobs\x18\x02 \x01(\v2\x12.grid.v1.JobFilterR\x04jobs\x12#\n" +
+	"\rreported_jobs\x18\x03 \x01(\bR\freportedJobs\"\xae\x01\n" +
+	"\tJobFilter\x12\x1a\n" +
+	"\bfamilies\x18\x01 \x03(\fR\bfamilies\x12\x1f\n" +
+	"\vid_prefixes\x18\x02 \x03(\aR\n" +
+	"idPrefixes\x12%\n" +
+	"\x0ename_checksums\x18\x03 \x03(\aR\rnameChecksums\x12\x16\n" +
+	"\x06recent\x18\x04 \x01(\rR\x06recent\x12%\n" +
+	"\x0emanifests_only\x18\x05 \x01(\bR\rmanifestsOnly\"`\n" +
 	"\tPullReply\x12)\n" +
-	"\arecords\x18\x01 \x03(\v2\x0f.grid.v1.RecordR\arecords\"\xe9\x04\n" +
+	"\arecords\x18\x01 \x03(\v2\x0f.grid.v1.RecordR\arecords\x12\x10\n" +
+	"\x03ids\x18\x02 \x03(\fR\x03ids\x12\x16\n" +
+	"\x06cursor\x18\x03 \x01(\fR\x06cursor\"\xe9\x04\n" +
 	"\x0fExchangeRequest\x12$\n" +
 	"\x05shard\x18\x01 \x01(\v2\x0e.grid.v1.ScopeR\x05shard\x12 \n" +
 	"\x04held\x18\x02 \x03(\v2\f.grid.v1.RunR\x04held\x12\x14\n" +
@@ -4707,7 +4895,7 @@ func file_grid_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_grid_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_grid_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
+var file_grid_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
 var file_grid_v1_peer_proto_goTypes = []any{
 	(AgentHealth)(0),           // 0: grid.v1.AgentHealth
 	(BlobKind)(0),              // 1: grid.v1.BlobKind
@@ -4721,157 +4909,161 @@ var file_grid_v1_peer_proto_goTypes = []any{
 	(*PushReply)(nil),          // 9: grid.v1.PushReply
 	(*Refusal)(nil),            // 10: grid.v1.Refusal
 	(*PullRequest)(nil),        // 11: grid.v1.PullRequest
-	(*PullReply)(nil),          // 12: grid.v1.PullReply
-	(*ExchangeRequest)(nil),    // 13: grid.v1.ExchangeRequest
-	(*AgentMemory)(nil),        // 14: grid.v1.AgentMemory
-	(*OutgrownBundle)(nil),     // 15: grid.v1.OutgrownBundle
-	(*FailureSample)(nil),      // 16: grid.v1.FailureSample
-	(*Run)(nil),                // 17: grid.v1.Run
-	(*ExchangeReply)(nil),      // 18: grid.v1.ExchangeReply
-	(*UnhealthyAgent)(nil),     // 19: grid.v1.UnhealthyAgent
-	(*NotesRequest)(nil),       // 20: grid.v1.NotesRequest
-	(*NotesReply)(nil),         // 21: grid.v1.NotesReply
-	(*RunLog)(nil),             // 22: grid.v1.RunLog
-	(*AgentCapacity)(nil),      // 23: grid.v1.AgentCapacity
-	(*TimedUnit)(nil),          // 24: grid.v1.TimedUnit
-	(*TimedRun)(nil),           // 25: grid.v1.TimedRun
-	(*Lease)(nil),              // 26: grid.v1.Lease
-	(*SummaryRequest)(nil),     // 27: grid.v1.SummaryRequest
-	(*SummaryReply)(nil),       // 28: grid.v1.SummaryReply
-	(*RunTimes)(nil),           // 29: grid.v1.RunTimes
-	(*UnitTime)(nil),           // 30: grid.v1.UnitTime
-	(*LentUnit)(nil),           // 31: grid.v1.LentUnit
-	(*HourlySpend)(nil),        // 32: grid.v1.HourlySpend
-	(*Spend)(nil),              // 33: grid.v1.Spend
-	(*BlobCounts)(nil),         // 34: grid.v1.BlobCounts
-	(*FailuresRequest)(nil),    // 35: grid.v1.FailuresRequest
-	(*FailuresReply)(nil),      // 36: grid.v1.FailuresReply
-	(*FailedUnit)(nil),         // 37: grid.v1.FailedUnit
-	(*GetRequest)(nil),         // 38: grid.v1.GetRequest
-	(*GetReply)(nil),           // 39: grid.v1.GetReply
-	(*HaveRequest)(nil),        // 40: grid.v1.HaveRequest
-	(*HaveReply)(nil),          // 41: grid.v1.HaveReply
-	(*PutRequest)(nil),         // 42: grid.v1.PutRequest
-	(*PutHeader)(nil),          // 43: grid.v1.PutHeader
-	(*ReleaseRequest)(nil),     // 44: grid.v1.ReleaseRequest
-	(*ReleaseReply)(nil),       // 45: grid.v1.ReleaseReply
-	(*PutReply)(nil),           // 46: grid.v1.PutReply
-	(*PutProgressRequest)(nil), // 47: grid.v1.PutProgressRequest
-	(*PutProgressReply)(nil),   // 48: grid.v1.PutProgressReply
-	(*ListRequest)(nil),        // 49: grid.v1.ListRequest
-	(*ListReply)(nil),          // 50: grid.v1.ListReply
-	(*Member)(nil),             // 51: grid.v1.Member
-	(*DialBackRequest)(nil),    // 52: grid.v1.DialBackRequest
-	(*DialBackReply)(nil),      // 53: grid.v1.DialBackReply
-	(*RevocationList)(nil),     // 54: grid.v1.RevocationList
-	(*Revocations)(nil),        // 55: grid.v1.Revocations
-	(*Revocation)(nil),         // 56: grid.v1.Revocation
-	(*InspectRequest)(nil),     // 57: grid.v1.InspectRequest
-	(*InspectReply)(nil),       // 58: grid.v1.InspectReply
-	(*NodeMeta)(nil),           // 59: grid.v1.NodeMeta
-	(*Wake)(nil),               // 60: grid.v1.Wake
-	(*Envelope)(nil),           // 61: grid.v1.Envelope
-	(*Chain)(nil),              // 62: grid.v1.Chain
-	(*Failure)(nil),            // 63: grid.v1.Failure
-	(*Blob)(nil),               // 64: grid.v1.Blob
+	(*Listing)(nil),            // 12: grid.v1.Listing
+	(*JobFilter)(nil),          // 13: grid.v1.JobFilter
+	(*PullReply)(nil),          // 14: grid.v1.PullReply
+	(*ExchangeRequest)(nil),    // 15: grid.v1.ExchangeRequest
+	(*AgentMemory)(nil),        // 16: grid.v1.AgentMemory
+	(*OutgrownBundle)(nil),     // 17: grid.v1.OutgrownBundle
+	(*FailureSample)(nil),      // 18: grid.v1.FailureSample
+	(*Run)(nil),                // 19: grid.v1.Run
+	(*ExchangeReply)(nil),      // 20: grid.v1.ExchangeReply
+	(*UnhealthyAgent)(nil),     // 21: grid.v1.UnhealthyAgent
+	(*NotesRequest)(nil),       // 22: grid.v1.NotesRequest
+	(*NotesReply)(nil),         // 23: grid.v1.NotesReply
+	(*RunLog)(nil),             // 24: grid.v1.RunLog
+	(*AgentCapacity)(nil),      // 25: grid.v1.AgentCapacity
+	(*TimedUnit)(nil),          // 26: grid.v1.TimedUnit
+	(*TimedRun)(nil),           // 27: grid.v1.TimedRun
+	(*Lease)(nil),              // 28: grid.v1.Lease
+	(*SummaryRequest)(nil),     // 29: grid.v1.SummaryRequest
+	(*SummaryReply)(nil),       // 30: grid.v1.SummaryReply
+	(*RunTimes)(nil),           // 31: grid.v1.RunTimes
+	(*UnitTime)(nil),           // 32: grid.v1.UnitTime
+	(*LentUnit)(nil),           // 33: grid.v1.LentUnit
+	(*HourlySpend)(nil),        // 34: grid.v1.HourlySpend
+	(*Spend)(nil),              // 35: grid.v1.Spend
+	(*BlobCounts)(nil),         // 36: grid.v1.BlobCounts
+	(*FailuresRequest)(nil),    // 37: grid.v1.FailuresRequest
+	(*FailuresReply)(nil),      // 38: grid.v1.FailuresReply
+	(*FailedUnit)(nil),         // 39: grid.v1.FailedUnit
+	(*GetRequest)(nil),         // 40: grid.v1.GetRequest
+	(*GetReply)(nil),           // 41: grid.v1.GetReply
+	(*HaveRequest)(nil),        // 42: grid.v1.HaveRequest
+	(*HaveReply)(nil),          // 43: grid.v1.HaveReply
+	(*PutRequest)(nil),         // 44: grid.v1.PutRequest
+	(*PutHeader)(nil),          // 45: grid.v1.PutHeader
+	(*ReleaseRequest)(nil),     // 46: grid.v1.ReleaseRequest
+	(*ReleaseReply)(nil),       // 47: grid.v1.ReleaseReply
+	(*PutReply)(nil),           // 48: grid.v1.PutReply
+	(*PutProgressRequest)(nil), // 49: grid.v1.PutProgressRequest
+	(*PutProgressReply)(nil),   // 50: grid.v1.PutProgressReply
+	(*ListRequest)(nil),        // 51: grid.v1.ListRequest
+	(*ListReply)(nil),          // 52: grid.v1.ListReply
+	(*Member)(nil),             // 53: grid.v1.Member
+	(*DialBackRequest)(nil),    // 54: grid.v1.DialBackRequest
+	(*DialBackReply)(nil),      // 55: grid.v1.DialBackReply
+	(*RevocationList)(nil),     // 56: grid.v1.RevocationList
+	(*Revocations)(nil),        // 57: grid.v1.Revocations
+	(*Revocation)(nil),         // 58: grid.v1.Revocation
+	(*InspectRequest)(nil),     // 59: grid.v1.InspectRequest
+	(*InspectReply)(nil),       // 60: grid.v1.InspectReply
+	(*NodeMeta)(nil),           // 61: grid.v1.NodeMeta
+	(*Wake)(nil),               // 62: grid.v1.Wake
+	(*Envelope)(nil),           // 63: grid.v1.Envelope
+	(*Chain)(nil),              // 64: grid.v1.Chain
+	(*Failure)(nil),            // 65: grid.v1.Failure
+	(*Blob)(nil),               // 66: grid.v1.Blob
 }
 var file_grid_v1_peer_proto_depIdxs = []int32{
 	4,  // 0: grid.v1.SyncRequest.scope:type_name -> grid.v1.Scope
 	8,  // 1: grid.v1.PushRequest.records:type_name -> grid.v1.Record
 	4,  // 2: grid.v1.PushRequest.bulk:type_name -> grid.v1.Scope
-	61, // 3: grid.v1.Record.envelope:type_name -> grid.v1.Envelope
-	62, // 4: grid.v1.Record.chains:type_name -> grid.v1.Chain
-	61, // 5: grid.v1.Record.receipts:type_name -> grid.v1.Envelope
+	63, // 3: grid.v1.Record.envelope:type_name -> grid.v1.Envelope
+	64, // 4: grid.v1.Record.chains:type_name -> grid.v1.Chain
+	63, // 5: grid.v1.Record.receipts:type_name -> grid.v1.Envelope
 	10, // 6: grid.v1.PushReply.refused:type_name -> grid.v1.Refusal
 	4,  // 7: grid.v1.PullRequest.scope:type_name -> grid.v1.Scope
-	8,  // 8: grid.v1.PullReply.records:type_name -> grid.v1.Record
-	4,  // 9: grid.v1.ExchangeRequest.shard:type_name -> grid.v1.Scope
-	17, // 10: grid.v1.ExchangeRequest.held:type_name -> grid.v1.Run
-	8,  // 11: grid.v1.ExchangeRequest.checkpoints:type_name -> grid.v1.Record
-	16, // 12: grid.v1.ExchangeRequest.failure_sample:type_name -> grid.v1.FailureSample
-	14, // 13: grid.v1.ExchangeRequest.memory:type_name -> grid.v1.AgentMemory
-	22, // 14: grid.v1.ExchangeRequest.run_log:type_name -> grid.v1.RunLog
-	15, // 15: grid.v1.AgentMemory.outgrown:type_name -> grid.v1.OutgrownBundle
-	63, // 16: grid.v1.FailureSample.failure:type_name -> grid.v1.Failure
-	17, // 17: grid.v1.ExchangeReply.lend:type_name -> grid.v1.Run
-	17, // 18: grid.v1.ExchangeReply.drop:type_name -> grid.v1.Run
-	8,  // 19: grid.v1.ExchangeReply.checkpoints:type_name -> grid.v1.Record
-	17, // 20: grid.v1.ExchangeReply.copies:type_name -> grid.v1.Run
-	0,  // 21: grid.v1.ExchangeReply.health:type_name -> grid.v1.AgentHealth
-	15, // 22: grid.v1.ExchangeReply.outgrown:type_name -> grid.v1.OutgrownBundle
-	0,  // 23: grid.v1.UnhealthyAgent.health:type_name -> grid.v1.AgentHealth
-	4,  // 24: grid.v1.NotesRequest.shard:type_name -> grid.v1.Scope
-	8,  // 25: grid.v1.NotesReply.checkpoints:type_name -> grid.v1.Record
-	26, // 26: grid.v1.NotesReply.leases:type_name -> grid.v1.Lease
-	22, // 27: grid.v1.NotesReply.run_log:type_name -> grid.v1.RunLog
-	24, // 28: grid.v1.RunLog.units:type_name -> grid.v1.TimedUnit
-	15, // 29: grid.v1.RunLog.outgrown:type_name -> grid.v1.OutgrownBundle
-	23, // 30: grid.v1.RunLog.largest_agents:type_name -> grid.v1.AgentCapacity
-	25, // 31: grid.v1.TimedUnit.runs:type_name -> grid.v1.TimedRun
-	17, // 32: grid.v1.Lease.runs:type_name -> grid.v1.Run
-	4,  // 33: grid.v1.SummaryRequest.shard:type_name -> grid.v1.Scope
-	32, // 34: grid.v1.SummaryReply.account:type_name -> grid.v1.HourlySpend
-	34, // 35: grid.v1.SummaryReply.blobs:type_name -> grid.v1.BlobCounts
-	31, // 36: grid.v1.SummaryReply.lent_units:type_name -> grid.v1.LentUnit
-	19, // 37: grid.v1.SummaryReply.unhealthy:type_name -> grid.v1.UnhealthyAgent
-	16, // 38: grid.v1.SummaryReply.failure_sample:type_name -> grid.v1.FailureSample
-	29, // 39: grid.v1.SummaryReply.run_times:type_name -> grid.v1.RunTimes
-	30, // 40: grid.v1.RunTimes.longest:type_name -> grid.v1.UnitTime
-	30, // 41: grid.v1.RunTimes.runaways:type_name -> grid.v1.UnitTime
-	30, // 42: grid.v1.RunTimes.most_restarted:type_name -> grid.v1.UnitTime
-	33, // 43: grid.v1.HourlySpend.spend:type_name -> grid.v1.Spend
-	4,  // 44: grid.v1.FailuresRequest.shard:type_name -> grid.v1.Scope
-	37, // 45: grid.v1.FailuresReply.units:type_name -> grid.v1.FailedUnit
-	63, // 46: grid.v1.FailedUnit.failure:type_name -> grid.v1.Failure
-	64, // 47: grid.v1.FailedUnit.pack:type_name -> grid.v1.Blob
-	64, // 48: grid.v1.GetRequest.range:type_name -> grid.v1.Blob
-	43, // 49: grid.v1.PutRequest.header:type_name -> grid.v1.PutHeader
-	64, // 50: grid.v1.PutHeader.blob:type_name -> grid.v1.Blob
-	1,  // 51: grid.v1.PutHeader.kind:type_name -> grid.v1.BlobKind
-	61, // 52: grid.v1.PutReply.receipt:type_name -> grid.v1.Envelope
-	51, // 53: grid.v1.ListReply.members:type_name -> grid.v1.Member
-	2,  // 54: grid.v1.Member.role:type_name -> grid.v1.Role
-	3,  // 55: grid.v1.Member.class:type_name -> grid.v1.Class
-	56, // 56: grid.v1.Revocations.revoked:type_name -> grid.v1.Revocation
-	2,  // 57: grid.v1.NodeMeta.role:type_name -> grid.v1.Role
-	3,  // 58: grid.v1.NodeMeta.class:type_name -> grid.v1.Class
-	5,  // 59: grid.v1.Records.Sync:input_type -> grid.v1.SyncRequest
-	7,  // 60: grid.v1.Records.Push:input_type -> grid.v1.PushRequest
-	11, // 61: grid.v1.Records.Pull:input_type -> grid.v1.PullRequest
-	13, // 62: grid.v1.Steward.Exchange:input_type -> grid.v1.ExchangeRequest
-	27, // 63: grid.v1.Steward.Summary:input_type -> grid.v1.SummaryRequest
-	35, // 64: grid.v1.Steward.Failures:input_type -> grid.v1.FailuresRequest
-	20, // 65: grid.v1.Steward.Notes:input_type -> grid.v1.NotesRequest
-	38, // 66: grid.v1.Blobs.Get:input_type -> grid.v1.GetRequest
-	40, // 67: grid.v1.Blobs.Have:input_type -> grid.v1.HaveRequest
-	42, // 68: grid.v1.Blobs.Put:input_type -> grid.v1.PutRequest
-	47, // 69: grid.v1.Blobs.Progress:input_type -> grid.v1.PutProgressRequest
-	44, // 70: grid.v1.Blobs.Release:input_type -> grid.v1.ReleaseRequest
-	49, // 71: grid.v1.Members.List:input_type -> grid.v1.ListRequest
-	52, // 72: grid.v1.Members.DialBack:input_type -> grid.v1.DialBackRequest
-	54, // 73: grid.v1.Members.Revoked:input_type -> grid.v1.RevocationList
-	57, // 74: grid.v1.Machine.Inspect:input_type -> grid.v1.InspectRequest
-	6,  // 75: grid.v1.Records.Sync:output_type -> grid.v1.SyncReply
-	9,  // 76: grid.v1.Records.Push:output_type -> grid.v1.PushReply
-	12, // 77: grid.v1.Records.Pull:output_type -> grid.v1.PullReply
-	18, // 78: grid.v1.Steward.Exchange:output_type -> grid.v1.ExchangeReply
-	28, // 79: grid.v1.Steward.Summary:output_type -> grid.v1.SummaryReply
-	36, // 80: grid.v1.Steward.Failures:output_type -> grid.v1.FailuresReply
-	21, // 81: grid.v1.Steward.Notes:output_type -> grid.v1.NotesReply
-	39, // 82: grid.v1.Blobs.Get:output_type -> grid.v1.GetReply
-	41, // 83: grid.v1.Blobs.Have:output_type -> grid.v1.HaveReply
-	46, // 84: grid.v1.Blobs.Put:output_type -> grid.v1.PutReply
-	48, // 85: grid.v1.Blobs.Progress:output_type -> grid.v1.PutProgressReply
-	45, // 86: grid.v1.Blobs.Release:output_type -> grid.v1.ReleaseReply
-	50, // 87: grid.v1.Members.List:output_type -> grid.v1.ListReply
-	53, // 88: grid.v1.Members.DialBack:output_type -> grid.v1.DialBackReply
-	54, // 89: grid.v1.Members.Revoked:output_type -> grid.v1.RevocationList
-	58, // 90: grid.v1.Machine.Inspect:output_type -> grid.v1.InspectReply
-	75, // [75:91] is the sub-list for method output_type
-	59, // [59:75] is the sub-list for method input_type
-	59, // [59:59] is the sub-list for extension type_name
-	59, // [59:59] is the sub-list for extension extendee
-	0,  // [0:59] is the sub-list for field type_name
+	12, // 8: grid.v1.PullRequest.listing:type_name -> grid.v1.Listing
+	13, // 9: grid.v1.Listing.jobs:type_name -> grid.v1.JobFilter
+	8,  // 10: grid.v1.PullReply.records:type_name -> grid.v1.Record
+	4,  // 11: grid.v1.ExchangeRequest.shard:type_name -> grid.v1.Scope
+	19, // 12: grid.v1.ExchangeRequest.held:type_name -> grid.v1.Run
+	8,  // 13: grid.v1.ExchangeRequest.checkpoints:type_name -> grid.v1.Record
+	18, // 14: grid.v1.ExchangeRequest.failure_sample:type_name -> grid.v1.FailureSample
+	16, // 15: grid.v1.ExchangeRequest.memory:type_name -> grid.v1.AgentMemory
+	24, // 16: grid.v1.ExchangeRequest.run_log:type_name -> grid.v1.RunLog
+	17, // 17: grid.v1.AgentMemory.outgrown:type_name -> grid.v1.OutgrownBundle
+	65, // 18: grid.v1.FailureSample.failure:type_name -> grid.v1.Failure
+	19, // 19: grid.v1.ExchangeReply.lend:type_name -> grid.v1.Run
+	19, // 20: grid.v1.ExchangeReply.drop:type_name -> grid.v1.Run
+	8,  // 21: grid.v1.ExchangeReply.checkpoints:type_name -> grid.v1.Record
+	19, // 22: grid.v1.ExchangeReply.copies:type_name -> grid.v1.Run
+	0,  // 23: grid.v1.ExchangeReply.health:type_name -> grid.v1.AgentHealth
+	17, // 24: grid.v1.ExchangeReply.outgrown:type_name -> grid.v1.OutgrownBundle
+	0,  // 25: grid.v1.UnhealthyAgent.health:type_name -> grid.v1.AgentHealth
+	4,  // 26: grid.v1.NotesRequest.shard:type_name -> grid.v1.Scope
+	8,  // 27: grid.v1.NotesReply.checkpoints:type_name -> grid.v1.Record
+	28, // 28: grid.v1.NotesReply.leases:type_name -> grid.v1.Lease
+	24, // 29: grid.v1.NotesReply.run_log:type_name -> grid.v1.RunLog
+	26, // 30: grid.v1.RunLog.units:type_name -> grid.v1.TimedUnit
+	17, // 31: grid.v1.RunLog.outgrown:type_name -> grid.v1.OutgrownBundle
+	25, // 32: grid.v1.RunLog.largest_agents:type_name -> grid.v1.AgentCapacity
+	27, // 33: grid.v1.TimedUnit.runs:type_name -> grid.v1.TimedRun
+	19, // 34: grid.v1.Lease.runs:type_name -> grid.v1.Run
+	4,  // 35: grid.v1.SummaryRequest.shard:type_name -> grid.v1.Scope
+	34, // 36: grid.v1.SummaryReply.account:type_name -> grid.v1.HourlySpend
+	36, // 37: grid.v1.SummaryReply.blobs:type_name -> grid.v1.BlobCounts
+	33, // 38: grid.v1.SummaryReply.lent_units:type_name -> grid.v1.LentUnit
+	21, // 39: grid.v1.SummaryReply.unhealthy:type_name -> grid.v1.UnhealthyAgent
+	18, // 40: grid.v1.SummaryReply.failure_sample:type_name -> grid.v1.FailureSample
+	31, // 41: grid.v1.SummaryReply.run_times:type_name -> grid.v1.RunTimes
+	32, // 42: grid.v1.RunTimes.longest:type_name -> grid.v1.UnitTime
+	32, // 43: grid.v1.RunTimes.runaways:type_name -> grid.v1.UnitTime
+	32, // 44: grid.v1.RunTimes.most_restarted:type_name -> grid.v1.UnitTime
+	35, // 45: grid.v1.HourlySpend.spend:type_name -> grid.v1.Spend
+	4,  // 46: grid.v1.FailuresRequest.shard:type_name -> grid.v1.Scope
+	39, // 47: grid.v1.FailuresReply.units:type_name -> grid.v1.FailedUnit
+	65, // 48: grid.v1.FailedUnit.failure:type_name -> grid.v1.Failure
+	66, // 49: grid.v1.FailedUnit.pack:type_name -> grid.v1.Blob
+	66, // 50: grid.v1.GetRequest.range:type_name -> grid.v1.Blob
+	45, // 51: grid.v1.PutRequest.header:type_name -> grid.v1.PutHeader
+	66, // 52: grid.v1.PutHeader.blob:type_name -> grid.v1.Blob
+	1,  // 53: grid.v1.PutHeader.kind:type_name -> grid.v1.BlobKind
+	63, // 54: grid.v1.PutReply.receipt:type_name -> grid.v1.Envelope
+	53, // 55: grid.v1.ListReply.members:type_name -> grid.v1.Member
+	2,  // 56: grid.v1.Member.role:type_name -> grid.v1.Role
+	3,  // 57: grid.v1.Member.class:type_name -> grid.v1.Class
+	58, // 58: grid.v1.Revocations.revoked:type_name -> grid.v1.Revocation
+	2,  // 59: grid.v1.NodeMeta.role:type_name -> grid.v1.Role
+	3,  // 60: grid.v1.NodeMeta.class:type_name -> grid.v1.Class
+	5,  // 61: grid.v1.Records.Sync:input_type -> grid.v1.SyncRequest
+	7,  // 62: grid.v1.Records.Push:input_type -> grid.v1.PushRequest
+	11, // 63: grid.v1.Records.Pull:input_type -> grid.v1.PullRequest
+	15, // 64: grid.v1.Steward.Exchange:input_type -> grid.v1.ExchangeRequest
+	29, // 65: grid.v1.Steward.Summary:input_type -> grid.v1.SummaryRequest
+	37, // 66: grid.v1.Steward.Failures:input_type -> grid.v1.FailuresRequest
+	22, // 67: grid.v1.Steward.Notes:input_type -> grid.v1.NotesRequest
+	40, // 68: grid.v1.Blobs.Get:input_type -> grid.v1.GetRequest
+	42, // 69: grid.v1.Blobs.Have:input_type -> grid.v1.HaveRequest
+	44, // 70: grid.v1.Blobs.Put:input_type -> grid.v1.PutRequest
+	49, // 71: grid.v1.Blobs.Progress:input_type -> grid.v1.PutProgressRequest
+	46, // 72: grid.v1.Blobs.Release:input_type -> grid.v1.ReleaseRequest
+	51, // 73: grid.v1.Members.List:input_type -> grid.v1.ListRequest
+	54, // 74: grid.v1.Members.DialBack:input_type -> grid.v1.DialBackRequest
+	56, // 75: grid.v1.Members.Revoked:input_type -> grid.v1.RevocationList
+	59, // 76: grid.v1.Machine.Inspect:input_type -> grid.v1.InspectRequest
+	6,  // 77: grid.v1.Records.Sync:output_type -> grid.v1.SyncReply
+	9,  // 78: grid.v1.Records.Push:output_type -> grid.v1.PushReply
+	14, // 79: grid.v1.Records.Pull:output_type -> grid.v1.PullReply
+	20, // 80: grid.v1.Steward.Exchange:output_type -> grid.v1.ExchangeReply
+	30, // 81: grid.v1.Steward.Summary:output_type -> grid.v1.SummaryReply
+	38, // 82: grid.v1.Steward.Failures:output_type -> grid.v1.FailuresReply
+	23, // 83: grid.v1.Steward.Notes:output_type -> grid.v1.NotesReply
+	41, // 84: grid.v1.Blobs.Get:output_type -> grid.v1.GetReply
+	43, // 85: grid.v1.Blobs.Have:output_type -> grid.v1.HaveReply
+	48, // 86: grid.v1.Blobs.Put:output_type -> grid.v1.PutReply
+	50, // 87: grid.v1.Blobs.Progress:output_type -> grid.v1.PutProgressReply
+	47, // 88: grid.v1.Blobs.Release:output_type -> grid.v1.ReleaseReply
+	52, // 89: grid.v1.Members.List:output_type -> grid.v1.ListReply
+	55, // 90: grid.v1.Members.DialBack:output_type -> grid.v1.DialBackReply
+	56, // 91: grid.v1.Members.Revoked:output_type -> grid.v1.RevocationList
+	60, // 92: grid.v1.Machine.Inspect:output_type -> grid.v1.InspectReply
+	77, // [77:93] is the sub-list for method output_type
+	61, // [61:77] is the sub-list for method input_type
+	61, // [61:61] is the sub-list for extension type_name
+	61, // [61:61] is the sub-list for extension extendee
+	0,  // [0:61] is the sub-list for field type_name
 }
 
 func init() { file_grid_v1_peer_proto_init() }
@@ -4880,14 +5072,14 @@ func file_grid_v1_peer_proto_init() {
 		return
 	}
 	file_grid_v1_records_proto_init()
-	file_grid_v1_peer_proto_msgTypes[27].OneofWrappers = []any{}
+	file_grid_v1_peer_proto_msgTypes[29].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_grid_v1_peer_proto_rawDesc), len(file_grid_v1_peer_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   57,
+			NumMessages:   59,
 			NumExtensions: 0,
 			NumServices:   5,
 		},

@@ -34,7 +34,7 @@ type RecordsClient interface {
 	Sync(ctx context.Context, in *SyncRequest, opts ...grpc.CallOption) (*SyncReply, error)
 	// Push offers records; the reply comes after they are on disk.
 	Push(ctx context.Context, in *PushRequest, opts ...grpc.CallOption) (*PushReply, error)
-	// Pull streams records, with their authors' chains: the named ones, or the whole scope.
+	// Pull streams records, with their authors' chains: the named ones, or the whole scope. With a Listing it streams IDs.
 	Pull(ctx context.Context, in *PullRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[PullReply], error)
 }
 
@@ -95,7 +95,7 @@ type RecordsServer interface {
 	Sync(context.Context, *SyncRequest) (*SyncReply, error)
 	// Push offers records; the reply comes after they are on disk.
 	Push(context.Context, *PushRequest) (*PushReply, error)
-	// Pull streams records, with their authors' chains: the named ones, or the whole scope.
+	// Pull streams records, with their authors' chains: the named ones, or the whole scope. With a Listing it streams IDs.
 	Pull(*PullRequest, grpc.ServerStreamingServer[PullReply]) error
 	mustEmbedUnimplementedRecordsServer()
 }

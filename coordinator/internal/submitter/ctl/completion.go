@@ -153,11 +153,13 @@ func (a *app) jobWords(ctx context.Context) (words []string, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, g.Close()) }()
-	if err := g.LoadJobs(ctx); err != nil {
+	const completedJobs = 50
+	recent, err := g.RecentJobs(ctx, completedJobs)
+	if err != nil {
 		return nil, err
 	}
 	seen := map[string]bool{}
-	for _, j := range slices.Backward(g.Store.Jobs(false)) {
+	for _, j := range slices.Backward(recent) {
 		m := j.Manifest
 		about := fmt.Sprintf("%s, %s", wording.Minute(m.Created), count(m.Units, "unit"))
 		if !seen[m.Name] {

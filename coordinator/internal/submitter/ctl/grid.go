@@ -60,6 +60,20 @@ func (a *app) withJobs(ctx context.Context, names []string, use func(*gridclient
 	})
 }
 
+// withMonitor is withJobs for a command that covers all of the user's jobs unless it names some.
+func (a *app) withMonitor(ctx context.Context, names []string, use func(*gridclient.Client, *job.Monitor) error) error {
+	if len(names) > 0 {
+		return a.withJobs(ctx, names, func(g *gridclient.Client, list []*job.Job) error { return use(g, job.Watch(g, list)) })
+	}
+	return a.withGrid(ctx, func(g *gridclient.Client) error {
+		monitor, err := job.WatchAll(ctx, g)
+		if err != nil {
+			return err
+		}
+		return use(g, monitor)
+	})
+}
+
 // within runs a command until its --timeout ends it.
 func within(ctx context.Context, timeout time.Duration, run func(context.Context) error) error {
 	if err := checkTimeout(timeout); err != nil {

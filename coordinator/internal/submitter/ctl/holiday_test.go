@@ -70,7 +70,7 @@ func TestCertificateOfAWait(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	job.WatchAll(g).Poll(t.Context())
+	job.Watch(g, nil).Poll(t.Context())
 	if left := time.Until(g.Identity().Caller().NotAfter); left < 24*time.Hour {
 		t.Errorf("peers are shown a certificate that ends in %s", left)
 	}

@@ -35,10 +35,8 @@ func newStatusCommand(a *app) *cobra.Command {
 
 func (a *app) status(ctx context.Context, args []string) error {
 	ctx = gridclient.WithoutWaking(ctx)
-	return a.withJobs(ctx, args, func(g *gridclient.Client, list []*job.Job) error {
-		if len(args) == 0 {
-			list = job.WatchAll(g).Jobs()
-		}
+	return a.withMonitor(ctx, args, func(g *gridclient.Client, monitor *job.Monitor) error {
+		list := monitor.Jobs()
 		all := job.Statuses(ctx, list)
 		if job.Explain(ctx, all); ctx.Err() != nil {
 			return context.Cause(ctx)

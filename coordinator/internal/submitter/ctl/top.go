@@ -56,10 +56,11 @@ func (a *app) top(ctx context.Context, o topOptions) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, g.Close()) }()
-	if err := g.LoadJobs(ctx); err != nil {
+	monitor, err := job.WatchAll(ctx, g)
+	if err != nil {
 		return err
 	}
-	f := topPoller(g)
+	f := topPoller(g, monitor)
 	if !isTerminal(a.stdout) || !takesEscapes(a.stdout) {
 		return a.printTop(ctx, f, o)
 	}
@@ -153,8 +154,7 @@ type topLook struct {
 }
 
 // topPoller returns the function that polls the pool and all jobs.
-func topPoller(g *gridclient.Client) func(context.Context) topLook {
-	monitor := job.WatchAll(g)
+func topPoller(g *gridclient.Client, monitor *job.Monitor) func(context.Context) topLook {
 	return func(ctx context.Context) topLook {
 		look := topLook{}
 		for _, s := range monitor.Poll(ctx) {

@@ -43,11 +43,7 @@ func newWatchCommand(a *app) *cobra.Command {
 
 func (a *app) watch(ctx context.Context, names []string, timeout time.Duration) error {
 	return within(ctx, timeout, func(ctx context.Context) error {
-		return a.withJobs(ctx, names, func(g *gridclient.Client, list []*job.Job) error {
-			monitor := job.Watch(g, list)
-			if len(names) == 0 {
-				monitor = job.WatchAll(g)
-			}
+		return a.withMonitor(ctx, names, func(g *gridclient.Client, monitor *job.Monitor) error {
 			if len(monitor.Jobs()) == 0 {
 				a.noJobs(g)
 				return nil

@@ -22,6 +22,7 @@ import (
 	"idlegrid/agent/peer/node"
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/peer/rpc"
+	"idlegrid/coordinator/internal/recordfetch"
 	"idlegrid/coordinator/internal/relay"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
@@ -61,11 +62,15 @@ type Client struct {
 	dialer     *rpc.Dialer
 	node       *node.Node // the peer that owns the dialer and knows the pool; nil for a login
 	transfers  *blobs.Client
+	fetcher    *recordfetch.Fetcher // fills Store
 	silence    silence
 	revoked    revocations
 	poller     poller
 	sleepers   sleepers
 	busyNotice sync.Once
+
+	hasAllJobs    atomic.Bool // LoadAllJobs was called
+	refreshedJobs refreshTimes
 
 	packBudget *semaphore.Weighted // see packMemory
 
@@ -123,15 +128,15 @@ func Open(ctx context.Context, o Options) (*Client, error) {
 	return g, nil
 }
 
-// Refresh updates the certificate, the list of members and the user's jobs. A long-lived client calls it periodically.
-func (g *Client) Refresh(ctx context.Context) error {
+// Refresh updates the certificate, the list of members and some jobs. A long-lived client calls it periodically.
+func (g *Client) Refresh(ctx context.Context, list ...records.Job) error {
 	if err := g.RefreshPool(ctx); err != nil {
 		return err
 	}
-	return g.LoadJobs(ctx)
+	return g.RefreshJobs(ctx, list...)
 }
 
-// RefreshPool is Refresh without the jobs, whose number determines its cost.
+// RefreshPool is Refresh without any job.
 func (g *Client) RefreshPool(ctx context.Context) error { return g.refreshPool(ctx, 0) }
 
 // refreshPool replaces the list of members, unless it is younger than maxAge.
@@ -199,6 +204,7 @@ func (g *Client) openCopies() (err error) {
 	if err != nil {
 		return err
 	}
+	g.fetcher = recordfetch.New(g.Store, pullStallTimeout)
 	g.Blobs, err = blobs.OpenDir(filepath.Join(g.temp.Path, "blobs"), 0)
 	return err
 }

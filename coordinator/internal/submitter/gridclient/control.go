@@ -104,7 +104,7 @@ func (g *Client) ReloadJob(ctx context.Context, job records.Job) (records.Job, e
 	if i := slices.IndexFunc(first, func(m peer.Member) bool { return m.Role == peer.Coordinator }); i > 0 {
 		first[0], first[i] = first[i], first[0]
 	}
-	if err := g.loadJobsFrom(ctx, append(first, others...)); err != nil {
+	if err := g.loadJobsFrom(ctx, append(costlySourcesLast(first), others...), familyFilter(job)); err != nil {
 		return job, err
 	}
 	return g.Store.Job(job.ID)

@@ -18,7 +18,7 @@ func TestDamagedCopiesOfAPackAreNotUsed(t *testing.T) {
 			j.Await(time.Minute)
 			time.Sleep(time.Minute)
 			c, ctx := connect(g), g.T.Context()
-			check(g, c.Refresh(ctx))
+			check(g, c.LoadNamed(ctx, j.ID.String()))
 			job, err := c.Store.Job(j.ID)
 			check(g, err)
 			tries, err := c.Tries(ctx, job, 0, false)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"slices"
 	"time"
 
 	"idlegrid/agent/peer/records"
@@ -18,7 +19,7 @@ const RefreshEvery = 10 * time.Second
 // loop that waits for jobs. It is not safe for concurrent use.
 type Follower struct {
 	g         *Client
-	refreshed time.Time // the pool and the list of jobs
+	refreshed time.Time // the pool and the polled jobs
 	settled   time.Time // when records were last read
 	woken     time.Time // when PCs were last asked to wake
 	over      map[jobs.JobID]Status
@@ -32,12 +33,14 @@ func (g *Client) NewFollower() *Follower {
 // Poll returns the current status of the manifests that list returns. Those that were over at an earlier poll are not asked for
 // again. With wake, it wakes the PCs whose reports would confirm that a job is over. Without, such a job counts as over.
 func (f *Follower) Poll(ctx context.Context, list func() []records.Job, wake bool) map[jobs.JobID]Status {
-	if time.Since(f.refreshed) > RefreshEvery && f.g.Refresh(ctx) == nil { // If no peer answers, the jobs keep running.
-		f.refreshed = time.Now()
+	runs := list()
+	due := time.Since(f.refreshed) > RefreshEvery || slices.ContainsFunc(runs, f.g.refreshedJobs.isStale)
+	if due && f.g.Refresh(ctx, runs...) == nil { // If no peer answers, the jobs keep running.
+		f.refreshed, runs = time.Now(), list()
 	}
 	all := map[jobs.JobID]Status{}
 	var ask []records.Job
-	for _, job := range list() {
+	for _, job := range runs {
 		if _, listed := all[job.ID]; listed {
 			continue
 		}

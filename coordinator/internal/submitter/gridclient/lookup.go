@@ -11,31 +11,30 @@ import (
 	"idlegrid/jobs"
 )
 
+// suggestedNames is how many of the user's last job names are compared with a mistyped one.
+const suggestedNames = 20
+
 // FindJob finds a job by a prefix of its ID, or by name, which means the newest of that name.
 func (g *Client) FindJob(ctx context.Context, name string) (records.Job, error) {
-	if err := g.LoadJobs(ctx); err != nil {
+	found, err := g.FindJobs(ctx, []string{name})
+	if err != nil {
 		return records.Job{}, err
 	}
-	return g.pickJob(name)
-}
-
-// pickJob is pickJob among those that are known here.
-func (g *Client) pickJob(name string) (records.Job, error) {
-	job, err := pickJob(g.Store.Jobs(false), name)
-	if jobs.KindOf(err) == jobs.NotFound && !HasStewards(g.Members()) {
-		err = jobs.WithHint(err, "no agent is here that may know it: try again when one is")
-	}
-	return job, err
+	return found[0], nil
 }
 
 // FindJobs finds several jobs, each once.
 func (g *Client) FindJobs(ctx context.Context, names []string) ([]records.Job, error) {
-	if err := g.LoadJobs(ctx); err != nil {
+	if err := g.LoadNamed(ctx, names...); err != nil {
 		return nil, err
 	}
+	known := g.Store.Jobs(false)
 	var found []records.Job
 	for _, name := range names {
-		job, err := g.pickJob(name)
+		job, err := pickJob(known, name)
+		if jobs.KindOf(err) == jobs.NotFound {
+			err = g.explainNotFound(ctx, name, err)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -43,17 +42,26 @@ func (g *Client) FindJobs(ctx context.Context, names []string) ([]records.Job, e
 			found = append(found, job)
 		}
 	}
+	g.refreshedJobs.add(found...)
 	return found, nil
 }
 
-// minPrefix is how many digits of an ID name a job at least.
-const minPrefix = 6
+// explainNotFound improves the hint for a name that means no job.
+func (g *Client) explainNotFound(ctx context.Context, name string, notFound error) error {
+	if !HasStewards(g.Members()) {
+		return jobs.WithHint(notFound, "no agent is here that may know it: try again when one is")
+	}
+	if recent, err := g.RecentJobs(ctx, suggestedNames); err == nil { // Otherwise there is no suggestion.
+		return errNoSuchJob(recent, name)
+	}
+	return notFound
+}
 
 // pickJob is how every verb finds a job that a person names; all come oldest first.
 func pickJob(all []records.Job, name string) (records.Job, error) {
 	var byID, byName []records.Job
 	for _, j := range all {
-		if len(name) >= minPrefix && strings.HasPrefix(j.ID.String(), strings.ToLower(name)) {
+		if len(name) >= records.MinIDPrefix && strings.HasPrefix(j.ID.String(), strings.ToLower(name)) {
 			byID = append(byID, j)
 		}
 		if j.Manifest.Name == name {
@@ -68,15 +76,20 @@ func pickJob(all []records.Job, name string) (records.Job, error) {
 	case len(byName) > 0:
 		return byName[len(byName)-1], nil
 	}
+	return records.Job{}, errNoSuchJob(all, name)
+}
+
+// errNoSuchJob suggests the similar names among some jobs.
+func errNoSuchJob(all []records.Job, name string) error {
 	err := jobs.Errorf(jobs.NotFound, "no live job %.80q of yours is known", name)
 	var names []string
 	for _, j := range all {
 		names = append(names, j.Manifest.Name)
 	}
 	if near := wording.Suggest(name, unique(names)); name != "" && len(near) > 0 {
-		return records.Job{}, jobs.WithHint(err, "did you mean %s?", wording.Either(near))
+		return jobs.WithHint(err, "did you mean %s?", wording.Either(near))
 	}
-	return records.Job{}, jobs.WithHint(err,
+	return jobs.WithHint(err,
 		"`gridctl status` lists your jobs; name one by six or more digits of its ID, or by its name; one that has expired is forgotten")
 }
 

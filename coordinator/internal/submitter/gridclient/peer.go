@@ -27,7 +27,7 @@ func ForNode(n *node.Node) (*Client, error) {
 	return g, nil
 }
 
-// usePoolOfNode copies the node's view of the pool. LoadJobs asks the first members, so the node itself comes first: agents may
+// usePoolOfNode copies the node's view of the pool. loadJobs asks the first members, so the node itself comes first: agents may
 // not have the newest jobs yet.
 func (g *Client) usePoolOfNode() {
 	members := slices.Clone(g.node.Members())

@@ -3,40 +3,48 @@ package gridclient
 import (
 	"context"
 	"fmt"
+	"time"
 
+	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
 
 	"idlegrid/agent/peer"
-	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/recordfetch"
 	"idlegrid/jobs"
 )
 
-// LoadJobs fetches the manifests of this person's live jobs, and what ended any, from two peers: of two one may
-// be behind.
-func (g *Client) LoadJobs(ctx context.Context) error { return g.loadJobsFrom(ctx, g.Members()) }
+const (
+	// pullStallTimeout ends a pull from a peer that keeps sending, but supplies no further valid record. A silent peer gets CallTimeout.
+	pullStallTimeout = 2 * time.Minute
+	// extraPulls bounds the peers that are asked in addition while a pull takes long. Each one makes a slow link slower.
+	extraPulls = 2
+)
 
-// loadJobsFrom is LoadJobs from the first two of the given peers that answer.
-func (g *Client) loadJobsFrom(ctx context.Context, members []peer.Member) error {
-	ask := func(ctx context.Context, i int) error { return g.pull(ctx, members[i], records.Scope{}) }
-	answers, err := question{enough: 2, hedge: hedgeAfter, ask: ask}.of(ctx, len(members))
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
+// pull fetches the selected records that a peer has and the client lacks.
+func (g *Client) pull(ctx context.Context, from peer.Member, q recordfetch.Query) error {
+	return g.Call(ctx, from, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		return g.fetcher.Fetch(ctx, from.ID, conn, q)
+	})
+}
+
+// pullFromFirst pulls from the first members that answer, until enough have. It fails only if none does.
+func (g *Client) pullFromFirst(ctx context.Context, members []peer.Member, enough int, q recordfetch.Query) error {
+	if len(members) == 0 {
+		return jobs.Errorf(jobs.Unavailable, "the pool has no agent that could keep it")
 	}
-	if answers == 0 {
-		if err == nil {
-			err = jobs.Errorf(jobs.Unavailable, "the pool is empty")
+	running := semaphore.NewWeighted(int64(enough + extraPulls))
+	ask := func(ctx context.Context, i int) error {
+		if err := running.Acquire(ctx, 1); err != nil {
+			return err
 		}
-		return fmt.Errorf("list the jobs: %w", err)
+		defer running.Release(1)
+		return g.pull(ctx, members[i], q)
 	}
-	return nil
+	_, err := question{enough: enough, hedge: hedgeAfter, ask: ask}.of(ctx, len(members))
+	return err
 }
 
-// pull fetches records from a peer that may take its time for many, as long as it goes on.
-func (g *Client) pull(ctx context.Context, from peer.Member, scope records.Scope) error {
-	return g.Call(ctx, from, func(ctx context.Context, conn grpc.ClientConnInterface) error { return g.Store.Pull(ctx, conn, scope) })
-}
-
-// PullShard fetches the reports of a shard from its recordSources.
+// PullShard fetches the new reports of a shard from its recordSources.
 func (g *Client) PullShard(ctx context.Context, shard jobs.ShardID) error {
 	offline := g.awaitRecords(ctx, shard)
 	stewards, enough := recordSources(shard, g.Members())
@@ -48,18 +56,8 @@ func (g *Client) PullShard(ctx context.Context, shard jobs.ShardID) error {
 			g.noteSleepers(&g.sleepers.offline, unreachableText(offline))
 		}
 	}
-	ask := func(ctx context.Context, i int) error {
-		return g.pull(ctx, stewards[i], records.Scope{Shard: shard, Reports: true})
-	}
-	answers, err := question{enough: enough, hedge: hedgeAfter, ask: ask}.of(ctx, len(stewards))
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	if answers == 0 {
-		if err == nil {
-			err = jobs.Errorf(jobs.Unavailable, "the pool has no agent that could keep it")
-		}
+	if err := g.pullFromFirst(ctx, stewards, enough, recordfetch.Reports(shard)); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("no steward of %s answers: %w", shard, err)
 	}
-	return nil
+	return context.Cause(ctx)
 }

@@ -126,7 +126,7 @@ func (g *Client) Statuses(ctx context.Context, list []records.Job) []Status {
 	}
 	_ = group.Wait() // there is no error
 	unheard := func(s Status) bool { return s.told && g.Ended(s.Job, s.Expires) == "" }
-	if slices.ContainsFunc(all, unheard) && g.LoadJobs(ctx) == nil {
+	if slices.ContainsFunc(all, unheard) && g.RefreshJobs(ctx, list...) == nil {
 		for i := range all {
 			all[i].State = cmp.Or(g.Ended(all[i].Job, all[i].Expires), all[i].State)
 		}

@@ -113,7 +113,7 @@ func (g *Client) Submit(ctx context.Context, payload []byte, files map[jobs.Blob
 		})
 		if err == nil && len(reply.GetMissing()) == 0 {
 			mayBeAdmitted = true
-			err = g.retryBusy(calls, peer.Coordinator, busyTimeout, func() error { return g.Store.Pull(calls, to.Conn, records.Scope{}, jobs.Digest(id)) })
+			err = g.retryBusy(calls, peer.Coordinator, busyTimeout, func() error { return g.loadSubmitted(calls, to.Conn, id) })
 		}
 		if err != nil && mayBeAdmitted {
 			if o.Withdraw {
@@ -141,11 +141,22 @@ func (g *Client) packed(build *manifest.Build) (*manifest.Build, error) {
 	return build.Pack()
 }
 
-// LoadAdmitted is LoadJobs from the coordinator, which alone is sure to know the newest jobs.
-func (g *Client) LoadAdmitted(ctx context.Context) error {
-	return g.CallCoordinator(ctx, "submit", func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		return g.Store.Pull(ctx, conn, records.Scope{})
-	})
+// LoadNewest fetches the manifest of the user's newest job with a name, for CreationTime.
+func (g *Client) LoadNewest(ctx context.Context, name string) error {
+	filter := records.NameFilter(name)
+	filter.IdPrefixes, filter.ManifestsOnly = nil, true
+	return g.loadAdmitted(ctx, filter)
+}
+
+// loadSubmitted fetches the countersigned manifest of a job that the coordinator has just admitted.
+func (g *Client) loadSubmitted(ctx context.Context, coordinator grpc.ClientConnInterface, id jobs.JobID) error {
+	if err := g.Store.Pull(ctx, coordinator, records.Scope{}, jobs.Digest(id)); err != nil {
+		return err
+	}
+	if job, err := g.Store.Job(id); err == nil { // Otherwise the caller does not find it either.
+		g.refreshedJobs.add(job)
+	}
+	return nil
 }
 
 // CreationTime returns the time to write into a new job. It is later than that of the submitter's known jobs with that name, because
@@ -153,14 +164,13 @@ func (g *Client) LoadAdmitted(ctx context.Context) error {
 func (g *Client) CreationTime(name string) time.Time {
 	const maxAhead = 30 * time.Second // well within the clock difference that the coordinator allows
 	now := time.Now()
-	created := now
+	var ahead time.Duration
 	for _, job := range g.Store.Jobs(false) {
-		m := job.Manifest
-		if next := m.Created.Add(time.Second); m.Name == name && m.Submitter == g.ID() && next.After(created) && next.Sub(now) <= maxAhead {
-			created = next
+		if m := job.Manifest; m.Name == name && m.Submitter == g.ID() {
+			ahead = max(ahead, m.Created.Add(time.Second).Sub(now))
 		}
 	}
-	return created
+	return now.Add(min(ahead, maxAhead))
 }
 
 // CheckSize returns an error if the coordinator is certain to refuse a job for the size of its files. It saves hashing them.

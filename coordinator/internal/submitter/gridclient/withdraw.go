@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	gridv1 "idlegrid/proto/grid/v1"
 )
 
 // withdrawTimeout bounds the wait for the coordinator's reply to an interrupted submission, and then the attempts to cancel the job.
@@ -52,9 +53,10 @@ func (g *Client) withdraw(ctx context.Context, id jobs.JobID, cause error) error
 
 func (g *Client) cancelIfAdmitted(ctx context.Context, id jobs.JobID) error {
 	// Only the coordinator knows that a job was not admitted. If it is down, the agents may have the job.
-	err := g.LoadAdmitted(ctx)
+	filter := &gridv1.JobFilter{Families: [][]byte{id[:]}}
+	err := g.loadAdmitted(ctx, filter)
 	if err != nil {
-		if err := g.LoadJobs(ctx); err != nil {
+		if err := g.loadJobs(ctx, filter); err != nil {
 			return err
 		}
 	}

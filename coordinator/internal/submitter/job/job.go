@@ -95,6 +95,9 @@ func IsRetryOf(retry, original records.Job) bool {
 	return r != nil && r.Of == original.ID && r.Total == m.Units && retry.Manifest.Submitter == m.Submitter
 }
 
+// Refresh updates the client's view of the pool and of this job.
+func (j *Job) Refresh(ctx context.Context) error { return j.client.Refresh(ctx, j.original) }
+
 // Client returns the client with which the job was opened.
 func (j *Job) Client() *gridclient.Client { return j.client }
 

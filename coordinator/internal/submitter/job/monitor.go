@@ -35,10 +35,13 @@ func Watch(client *gridclient.Client, list []*Job) *Monitor {
 
 // WatchAll returns a monitor of all of the user's jobs, including those that are submitted later. It lists each retry separately
 // as well.
-func WatchAll(client *gridclient.Client) *Monitor {
+func WatchAll(ctx context.Context, client *gridclient.Client) (*Monitor, error) {
+	if err := client.LoadAllJobs(ctx); err != nil {
+		return nil, err
+	}
 	m := Watch(client, nil)
 	m.all = true
-	return m
+	return m, nil
 }
 
 // Jobs returns the monitored jobs.

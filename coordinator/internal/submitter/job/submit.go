@@ -27,8 +27,8 @@ type SubmitOptions struct {
 	Upload func(m *manifest.Manifest, upload func() error) error
 	// Withdraw is that of gridclient.SubmitOptions.
 	Withdraw bool
-	// SkipJobList saves fetching all of the user's jobs, for a client that has submitted before. The job may then count as older
-	// than one of the same name that another client has submitted in the last seconds.
+	// SkipJobList is for a client that has submitted before. It saves a request that an older coordinator answers with all of the
+	// user's jobs. The job may then count as older than one of the same name that another client has submitted in the last seconds.
 	SkipJobList bool
 }
 
@@ -113,7 +113,7 @@ func (s *submission) build(ctx context.Context, file *jobfile.File) (*manifest.B
 		s.options.Notify(warning)
 	}
 	if !s.options.SkipJobList {
-		if err := s.client.LoadAdmitted(ctx); err != nil {
+		if err := s.client.LoadNewest(ctx, file.Spec.Job.Name); err != nil {
 			return nil, err
 		}
 	}

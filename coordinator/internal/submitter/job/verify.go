@@ -36,7 +36,7 @@ type Verification struct {
 // Verify runs a random sample of the accepted units again on other PCs, and compares the results. It changes none of them. It does
 // keep doubtful results from being reused, and reports faulty PCs to the operator.
 func (j *Job) Verify(ctx context.Context, o VerifyOptions) (*Verification, error) {
-	if err := j.client.LoadJobs(ctx); err != nil { // A download may just have ruled on which outcomes count.
+	if err := j.client.RefreshJobs(ctx, j.original); err != nil { // A download may just have ruled on which outcomes count.
 		return nil, err
 	}
 	if err := cmp.Or(j.reuseErr, j.checkVerifiable()); err != nil {
