@@ -36,7 +36,7 @@ var ErrDropped = errors.New("it closed the connection")
 // A listener closes a connection without giving a reason. The moment at which it does so identifies the limit.
 var (
 	errHandshakeLimit  = errors.New("too many connections from this address are being set up, or it is off behind a port forwarder")
-	errConnectionLimit = errors.New("it has too many connections of this login, or in total")
+	errConnectionLimit = errors.New("it has too many connections of this login or in total, or is stopping")
 	errCallLimit       = errors.New("it closed the connection, as it does when a login makes too many calls at once")
 )
 

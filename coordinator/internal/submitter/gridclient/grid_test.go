@@ -1,6 +1,7 @@
 package gridclient_test
 
 import (
+	"sync"
 	"testing"
 	"time"
 
@@ -42,6 +43,29 @@ func TestRefreshRecoversFromAnExpiredCertificate(t *testing.T) {
 				g.T.Error(err)
 			}
 		}
+	})
+}
+
+// The coordinator accepts only eight connections with an expired certificate from one host.
+func TestSimultaneousCommandsRenewOneLogin(t *testing.T) {
+	gridtest.Run(t, 0, func(g *gridtest.Grid) {
+		login := g.User.Login()
+		g.Coordinator.Stop()
+		time.Sleep(identity.CertificateLife + time.Hour)
+		g.Coordinator.Start()
+		var commands sync.WaitGroup
+		for range 30 {
+			commands.Go(func() {
+				c, err := gridclient.Open(g.T.Context(), login)
+				if err == nil {
+					err = c.Close()
+				}
+				if err != nil {
+					g.T.Error(err)
+				}
+			})
+		}
+		commands.Wait()
 	})
 }
 
