@@ -76,6 +76,7 @@ func TestSimultaneousCommandsFromOneHost(t *testing.T) {
 		"small":         {commands: 24, logins: 1},
 		"one login":     {commands: 60, logins: 1, unitTime: 5 * time.Second},
 		"twenty logins": {commands: 60, logins: 20},
+		"slow link":     {commands: 60, logins: 1, prepare: func(g *gridtest.Grid) { g.Net.AddLink("10.0.2.0/24", 500e3) }},
 		"released limits": {commands: 60, logins: 1, unitTime: 15 * time.Second, prepare: func(g *gridtest.Grid) {
 			for _, m := range append(g.On(), g.Coordinator) {
 				leaveConnections(g, m, 32)
