@@ -1,7 +1,9 @@
 package steward
 
 import (
+	"bytes"
 	"context"
+	"slices"
 	"time"
 
 	"idlegrid/agent/peer"
@@ -26,7 +28,19 @@ func (s *Steward) Summary(ctx context.Context, req *gridv1.SummaryRequest) (*gri
 	if err == nil && who.Role != peer.Coordinator && who.Role != peer.Operator {
 		reply.Unhealthy = nil // Only the operator may learn which PC has a problem.
 	}
+	if known := req.GetKnownLessees(); len(known) > 0 && bytes.Equal(known, LesseesDigest(reply.GetLessees())) {
+		reply.Lessees, reply.SameLessees = nil, true
+	}
 	return reply, err
+}
+
+// LesseesDigest returns the value for SummaryRequest.known_lessees, or nil for an empty list.
+func LesseesDigest(lessees [][]byte) []byte {
+	if len(lessees) == 0 {
+		return nil
+	}
+	digest := jobs.DigestOf(bytes.Join(slices.SortedFunc(slices.Values(lessees), bytes.Compare), nil))
+	return digest[:]
 }
 
 // summary answers a request. If submitter is not zero, the job must belong to it.

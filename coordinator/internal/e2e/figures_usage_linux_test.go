@@ -36,12 +36,18 @@ func (u jobUsage) totalCPU() float64 {
 // measureJob submits a job and waits for its results.
 func (g *grid) measureJob(file string, flags ...string) jobUsage {
 	g.t.Helper()
+	return g.measureCommand(append([]string{"submit", file, "--wait"}, flags...)...)
+}
+
+// measureCommand is measureJob for any arguments of gridctl.
+func (g *grid) measureCommand(args ...string) jobUsage {
+	g.t.Helper()
 	daemons := append([]*daemon{g.coordinator}, g.agents...)
 	var pids []int
 	for _, d := range daemons {
 		pids = append(pids, d.cmd.Process.Pid)
 	}
-	gridctl := exec.CommandContext(g.ctx, g.program("gridctl"), append([]string{"submit", file, "--wait"}, flags...)...)
+	gridctl := exec.CommandContext(g.ctx, g.program("gridctl"), args...)
 	gridctl.Dir = g.dir
 	gridctl.Env = append(os.Environ(), "GRID_CONFIG="+g.path(g.submitter), "XDG_CACHE_HOME="+g.path("cache"))
 	syscall.Sync()

@@ -13,15 +13,15 @@ type claims struct {
 	released map[jobs.Digest]chan struct{} // the IDs of one part share a channel
 }
 
-// take claims the first idsPerPull of ids that are neither present nor claimed. rest are the IDs that it has not examined.
-func (c *claims) take(ids []jobs.Digest, present func(jobs.Digest) bool) (part, rest []jobs.Digest) {
+// take claims the first n of ids that are neither present nor claimed. rest are the IDs that it has not examined.
+func (c *claims) take(ids []jobs.Digest, n int, present func(jobs.Digest) bool) (part, rest []jobs.Digest) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.released == nil {
 		c.released = map[jobs.Digest]chan struct{}{}
 	}
 	released := make(chan struct{})
-	for rest = ids; len(rest) > 0 && len(part) < idsPerPull; rest = rest[1:] {
+	for rest = ids; len(rest) > 0 && len(part) < n; rest = rest[1:] {
 		if id := rest[0]; c.released[id] == nil && !present(id) {
 			part, c.released[id] = append(part, id), released
 		}

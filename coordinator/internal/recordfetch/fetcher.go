@@ -88,7 +88,7 @@ func (f *Fetcher) Fetch(ctx context.Context, from jobs.AgentID, conn grpc.Client
 		cancel(jobs.Errorf(jobs.Unavailable, "peer %s has sent no further record for %s", from.Short(), f.stallTimeout))
 	})
 	defer stall.Stop()
-	t := &transfer{Fetcher: f, conn: conn, query: q, received: map[jobs.Digest]bool{}, progressed: func() { stall.Reset(f.stallTimeout) }}
+	t := &transfer{Fetcher: f, conn: conn, query: q, partSize: minPart, received: map[jobs.Digest]bool{}, progressed: func() { stall.Reset(f.stallTimeout) }}
 	cursor, err := t.run(ctx, f.cursor(from, q))
 	if err != nil && ctx.Err() != nil {
 		return context.Cause(ctx)

@@ -13,8 +13,12 @@ import (
 )
 
 const (
-	// idsPerPull is the size of the parts into which simultaneous fetches divide the missing records.
-	idsPerPull = 256
+	// Missing records are pulled in parts that take about partTime. So a slow peer gets a small share of them, and a slow link
+	// builds up no long queue.
+	partTime         = time.Second
+	minPart, maxPart = 16, 512
+	// minListed is the number of IDs from which a message counts as progress. A few at a time could go on for weeks.
+	minListed = 256
 	// claimTimeout is how long a fetch waits for the parts that others are pulling, before it asks its own peer for them.
 	claimTimeout = 5 * time.Second
 )
@@ -24,6 +28,7 @@ type transfer struct {
 	*Fetcher
 	conn       grpc.ClientConnInterface
 	query      Query
+	partSize   int
 	received   map[jobs.Digest]bool // valid records
 	progressed func()               // restarts the stall timeout
 }
@@ -41,7 +46,7 @@ func (t *transfer) run(ctx context.Context, cursor []byte) (next []byte, err err
 	}
 	next = listed.cursor
 	// Another fetch may have failed, or a statement may have arrived before its manifest.
-	for part := range slices.Chunk(slices.DeleteFunc(listed.ids, t.sink.Has), idsPerPull) {
+	for part := range slices.Chunk(slices.DeleteFunc(listed.ids, t.sink.Has), t.partSize) {
 		refused, err := t.pull(ctx, part)
 		if err != nil {
 			return nil, err
@@ -62,7 +67,7 @@ func (t *transfer) list(ctx context.Context, cursor []byte) (*listing, error) {
 		if _, err := t.keep(ctx, reply); err != nil {
 			return err
 		}
-		if len(reply.GetIds()) >= idsPerPull { // A few IDs at a time could go on for weeks.
+		if len(reply.GetIds()) >= minListed {
 			t.progressed()
 		}
 		return l.add(reply)
@@ -73,12 +78,18 @@ func (t *transfer) list(ctx context.Context, cursor []byte) (*listing, error) {
 func (t *transfer) pullShare(ctx context.Context, ids []jobs.Digest) error {
 	for rest := ids; len(rest) > 0; {
 		var part []jobs.Digest
-		if part, rest = t.claims.take(rest, t.sink.Has); len(part) == 0 {
+		if part, rest = t.claims.take(rest, t.partSize, t.sink.Has); len(part) == 0 {
 			break
 		}
+		start := time.Now()
 		_, err := t.pull(ctx, part)
 		if t.claims.release(part); err != nil {
 			return err
+		}
+		if took := time.Since(start); took < partTime/2 {
+			t.partSize = min(2*t.partSize, maxPart)
+		} else if took > partTime {
+			t.partSize = max(t.partSize/2, minPart)
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, claimTimeout)

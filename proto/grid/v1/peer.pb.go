@@ -2080,7 +2080,9 @@ type SummaryRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Shard *Scope                 `protobuf:"bytes,1,opt,name=shard,proto3" json:"shard,omitempty"`
 	// How many of the units that are lent are told of one by one, the first ones, at most 64; 0: none.
-	LentUnits     uint32 `protobuf:"varint,2,opt,name=lent_units,json=lentUnits,proto3" json:"lent_units,omitempty"`
+	LentUnits uint32 `protobuf:"varint,2,opt,name=lent_units,json=lentUnits,proto3" json:"lent_units,omitempty"`
+	// SHA-256 over the sorted lessees of an earlier reply. Optional.
+	KnownLessees  []byte `protobuf:"bytes,3,opt,name=known_lessees,json=knownLessees,proto3" json:"known_lessees,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2129,6 +2131,13 @@ func (x *SummaryRequest) GetLentUnits() uint32 {
 	return 0
 }
 
+func (x *SummaryRequest) GetKnownLessees() []byte {
+	if x != nil {
+		return x.KnownLessees
+	}
+	return nil
+}
+
 type SummaryReply struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Open     uint64                 `protobuf:"varint,1,opt,name=open,proto3" json:"open,omitempty"`
@@ -2147,6 +2156,8 @@ type SummaryReply struct {
 	CpuUs uint64 `protobuf:"varint,10,opt,name=cpu_us,json=cpuUs,proto3" json:"cpu_us,omitempty"`
 	// Agents that hold a lease at this moment, key IDs.
 	Lessees [][]byte `protobuf:"bytes,11,rep,name=lessees,proto3" json:"lessees,omitempty"`
+	// The lessees are left out, because they match known_lessees.
+	SameLessees bool `protobuf:"varint,25,opt,name=same_lessees,json=sameLessees,proto3" json:"same_lessees,omitempty"`
 	// Agents that keep this ledger as far as this steward knows.
 	Stewards uint32 `protobuf:"varint,12,opt,name=stewards,proto3" json:"stewards,omitempty"`
 	// CPU time by hour, in ascending order. At most as many hours as a job may live, and four.
@@ -2281,6 +2292,13 @@ func (x *SummaryReply) GetLessees() [][]byte {
 		return x.Lessees
 	}
 	return nil
+}
+
+func (x *SummaryReply) GetSameLessees() bool {
+	if x != nil {
+		return x.SameLessees
+	}
+	return false
 }
 
 func (x *SummaryReply) GetStewards() uint32 {
@@ -4647,11 +4665,12 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\alost_ms\x18\x04 \x01(\x04R\x06lostMs\"?\n" +
 	"\x05Lease\x12\x14\n" +
 	"\x05agent\x18\x01 \x01(\fR\x05agent\x12 \n" +
-	"\x04runs\x18\x02 \x03(\v2\f.grid.v1.RunR\x04runs\"U\n" +
+	"\x04runs\x18\x02 \x03(\v2\f.grid.v1.RunR\x04runs\"z\n" +
 	"\x0eSummaryRequest\x12$\n" +
 	"\x05shard\x18\x01 \x01(\v2\x0e.grid.v1.ScopeR\x05shard\x12\x1d\n" +
 	"\n" +
-	"lent_units\x18\x02 \x01(\rR\tlentUnits\"\xd2\x06\n" +
+	"lent_units\x18\x02 \x01(\rR\tlentUnits\x12#\n" +
+	"\rknown_lessees\x18\x03 \x01(\fR\fknownLessees\"\xf5\x06\n" +
 	"\fSummaryReply\x12\x12\n" +
 	"\x04open\x18\x01 \x01(\x04R\x04open\x12\x1a\n" +
 	"\baccepted\x18\x02 \x01(\x04R\baccepted\x12\x16\n" +
@@ -4664,7 +4683,8 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\ruseful_cpu_us\x18\t \x01(\x04R\vusefulCpuUs\x12\x15\n" +
 	"\x06cpu_us\x18\n" +
 	" \x01(\x04R\x05cpuUs\x12\x18\n" +
-	"\alessees\x18\v \x03(\fR\alessees\x12\x1a\n" +
+	"\alessees\x18\v \x03(\fR\alessees\x12!\n" +
+	"\fsame_lessees\x18\x19 \x01(\bR\vsameLessees\x12\x1a\n" +
 	"\bstewards\x18\f \x01(\rR\bstewards\x12.\n" +
 	"\aaccount\x18\r \x03(\v2\x14.grid.v1.HourlySpendR\aaccount\x12)\n" +
 	"\x05blobs\x18\x0e \x01(\v2\x13.grid.v1.BlobCountsR\x05blobs\x120\n" +

@@ -71,6 +71,7 @@ type Client struct {
 
 	hasAllJobs    atomic.Bool // LoadAllJobs was called
 	refreshedJobs refreshTimes
+	lessees       lesseeCache
 
 	packBudget *semaphore.Weighted // see packMemory
 

@@ -102,3 +102,24 @@ func TestBlobReaderWithSilentHolders(t *testing.T) {
 		})
 	}
 }
+
+func TestUnchangedLesseesAreNotSentAgain(t *testing.T) {
+	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+		g.Work(gridtest.Takes(time.Hour))
+		j, c := g.Submit(10), connect(g)
+		expect := func(lessees int, same bool) {
+			time.Sleep(2 * time.Minute)
+			check(g, c.RefreshPool(g.T.Context()))
+			shard := jobs.ShardID{Job: j.ID}
+			reply, err := c.Summary(g.T.Context(), shard, peer.Stewards(shard, c.Members())[0])
+			if err != nil || len(reply.GetLessees()) != lessees || reply.GetSameLessees() != same {
+				g.T.Errorf("expected %d lessees, unchanged %t: %v, %v", lessees, same, reply, err)
+			}
+		}
+		expect(1, false)
+		expect(1, true)
+		g.Add(peer.AlwaysOn).Start()
+		expect(2, false)
+		expect(2, true)
+	})
+}

@@ -9,9 +9,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc"
 
-	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/peer/steward"
 	"idlegrid/coordinator/internal/why"
@@ -343,18 +341,6 @@ func mostComplete(replies []*gridv1.SummaryReply) (best standing) {
 		}
 	}
 	return best
-}
-
-// Summary asks one steward for the counts of a shard.
-func (g *Client) Summary(ctx context.Context, shard jobs.ShardID, m peer.Member) (reply *gridv1.SummaryReply, err error) {
-	err = g.Call(ctx, m, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		reply, err = gridv1.NewStewardClient(conn).Summary(ctx, &gridv1.SummaryRequest{Shard: records.ShardToProto(shard)})
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	return reply, nil
 }
 
 // Settle looks at the records of a job themselves where one steward says that nothing of it is open and no other
