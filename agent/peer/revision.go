@@ -16,6 +16,9 @@ const Revision = 4
 // RevisionListing is the first revision whose peers list the new records of selected jobs, instead of sending all records.
 const RevisionListing = 4
 
+// RevisionManyConnections is the first revision whose peers allow a login hundreds of connections instead of 32.
+const RevisionManyConnections = 4
+
 // RevisionWake is the first revision whose peers keep sleep notices and wake PCs.
 const RevisionWake = 3
 

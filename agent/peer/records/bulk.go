@@ -17,7 +17,7 @@ const (
 // push offers stored records in messages of bounded size.
 func (s *Store) push(ctx context.Context, client gridv1.RecordsClient, scope Scope, ids []jobs.Digest) ([]Refusal, error) {
 	var refused []Refusal
-	err := s.eachBatch(ctx, scope, ids, func(batch []*gridv1.Record) error {
+	err := s.eachBatch(ctx, scope.Reports, ids, func(batch []*gridv1.Record) error {
 		reply, err := client.Push(ctx, &gridv1.PushRequest{Records: batch, Bulk: scope.toProto()})
 		if err != nil {
 			return err
@@ -31,11 +31,11 @@ func (s *Store) push(ctx context.Context, client gridv1.RecordsClient, scope Sco
 
 // eachBatch reads records and hands them on in batches, a job's manifest before what needs it. A record that
 // was forgotten meanwhile is left out. The batches count against the owner's limit.
-func (s *Store) eachBatch(ctx context.Context, scope Scope, ids []jobs.Digest, send func([]*gridv1.Record) error) error {
+func (s *Store) eachBatch(ctx context.Context, mayWait bool, ids []jobs.Digest, send func([]*gridv1.Record) error) error {
 	var batch []*gridv1.Record
 	size := 0
 	flush := func() error {
-		if err := s.pace(ctx, scope, size, maxBatchWait); err != nil {
+		if err := s.pace(ctx, mayWait, size, maxBatchWait); err != nil {
 			return err
 		}
 		return send(batch)
@@ -52,7 +52,7 @@ func (s *Store) eachBatch(ctx context.Context, scope Scope, ids []jobs.Digest, s
 		}
 		p := OfferToProto(o)
 		batch = append(batch, p)
-		if size += proto.Size(p); size < s.batchSize(ctx, scope) {
+		if size += proto.Size(p); size < s.batchSize(ctx, mayWait) {
 			continue
 		}
 		if err := flush(); err != nil {

@@ -31,14 +31,17 @@ const (
 	urgentWithin = 20 * time.Second
 	// minBulkBytes is the size from which a message counts. Comparing equal digests stays below it.
 	minBulkBytes = 512
+	// maxUrgentRecords is how many manifests and statements a user gets by ID without waiting. A pull of all never waits, because an
+	// older gridctl makes one before it cancels a job.
+	maxUrgentRecords = 64
 )
 
 var errSyncStalled = jobs.Errorf(jobs.Unavailable, "the peer has sent nothing for %s", stallTimeout)
 
-// allowedWait returns how much of maxWait a transfer may wait for the limit. Only reports wait: manifests, cancellations, rulings
-// and controls count against the limit, but go first.
-func allowedWait(ctx context.Context, scope Scope, maxWait time.Duration) time.Duration {
-	if !scope.Reports {
+// allowedWait returns how much of maxWait a transfer may wait for the limit. Only reports and long lists of jobs may
+// wait. Otherwise manifests, cancellations, rulings and controls count against the limit, but go first.
+func allowedWait(ctx context.Context, mayWait bool, maxWait time.Duration) time.Duration {
+	if !mayWait {
 		return 0
 	}
 	if deadline, ok := ctx.Deadline(); ok {
@@ -48,16 +51,16 @@ func allowedWait(ctx context.Context, scope Scope, maxWait time.Duration) time.D
 }
 
 // pace counts bytes that were received, or are about to be sent, against the owner's limit.
-func (s *Store) pace(ctx context.Context, scope Scope, bytes int, maxWait time.Duration) error {
+func (s *Store) pace(ctx context.Context, mayWait bool, bytes int, maxWait time.Duration) error {
 	if s.o.Limiter == nil || bytes < minBulkBytes {
 		return nil
 	}
-	return s.o.Limiter.Take(ctx, bytes, allowedWait(ctx, scope, maxWait))
+	return s.o.Limiter.Take(ctx, bytes, allowedWait(ctx, mayWait, maxWait))
 }
 
 // batchSize returns the size at which a batch is sent. Under a limit, each concurrent transfer sends about two batches a second.
-func (s *Store) batchSize(ctx context.Context, scope Scope) int {
-	if s.o.Limiter != nil && allowedWait(ctx, scope, maxBatchWait) > 0 {
+func (s *Store) batchSize(ctx context.Context, mayWait bool) int {
+	if s.o.Limiter != nil && allowedWait(ctx, mayWait, maxBatchWait) > 0 {
 		if limit := s.o.Limiter.NetworkLimit(); limit > 0 {
 			return int(min(limit/2/s.senders.Load(), batchBytes))
 		}
@@ -101,7 +104,7 @@ func (c syncConn) receive(ctx context.Context, reply any, step func() error) err
 	if err := c.await(step); err != nil {
 		return err
 	}
-	return c.store.pace(ctx, c.scope, proto.Size(reply.(proto.Message)), maxMessageWait)
+	return c.store.pace(ctx, c.scope.Reports, proto.Size(reply.(proto.Message)), maxMessageWait)
 }
 
 type syncStream struct {

@@ -144,3 +144,19 @@ func TestStalledSyncEnds(t *testing.T) {
 		}
 	})
 }
+
+func TestLongListOfJobsKeepsTheLimit(t *testing.T) {
+	inNetwork(t, func(t *testing.T, n *network) {
+		s, _ := n.limited()
+		for range 100 {
+			n.add(s, n.job().offer)
+		}
+		r, ids := &readable{network: n, to: n.serve("10.0.0.1", n.agents[3], records.NewService(s))}, s.IDs(records.Scope{})
+		for count, waits := range map[int]bool{10: false, 100: true} {
+			began := time.Now()
+			if got := r.pulled(n.submitter, records.Scope{}, ids[:count]...); got != count || (time.Since(began) > time.Second) != waits {
+				t.Errorf("%d of %d jobs after %s", got, count, time.Since(began))
+			}
+		}
+	})
+}

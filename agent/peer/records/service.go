@@ -53,7 +53,7 @@ func (s *Service) Sync(ctx context.Context, req *gridv1.SyncRequest) (*gridv1.Sy
 		}
 		reply.Ids = DigestsToProto(window(ids, rand.IntN(len(ids)+1), maxIDs))
 	}
-	if err := s.store.pace(ctx, scope, proto.Size(req)+proto.Size(reply), maxMessageWait); err != nil {
+	if err := s.store.pace(ctx, scope.Reports, proto.Size(req)+proto.Size(reply), maxMessageWait); err != nil {
 		return nil, err
 	}
 	return reply, nil
@@ -82,7 +82,7 @@ func (s *Service) Push(ctx context.Context, req *gridv1.PushRequest) (*gridv1.Pu
 		return nil, err
 	}
 	if bulk := req.GetBulk(); bulk != nil { // The sender's next batch waits for this reply.
-		if err := s.store.pace(ctx, Scope{Reports: len(bulk.GetJob()) > 0}, proto.Size(req), maxMessageWait); err != nil {
+		if err := s.store.pace(ctx, len(bulk.GetJob()) > 0, proto.Size(req), maxMessageWait); err != nil {
 			return nil, err
 		}
 	}
@@ -115,7 +115,7 @@ func (s *Service) Pull(req *gridv1.PullRequest, stream gridv1.Records_PullServer
 	}
 	if req.GetListing() != nil {
 		return s.store.sendListing(who, scope, req.GetListing(), func(reply *gridv1.PullReply) error {
-			if err := s.store.pace(stream.Context(), scope, proto.Size(reply), maxBatchWait); err != nil {
+			if err := s.store.pace(stream.Context(), scope.Reports, proto.Size(reply), maxBatchWait); err != nil {
 				return err
 			}
 			return stream.Send(reply)
@@ -126,8 +126,10 @@ func (s *Service) Pull(req *gridv1.PullRequest, stream gridv1.Records_PullServer
 		return err
 	}
 	ids := s.store.readable(who, scope, wanted)
-	return s.store.eachBatch(stream.Context(), scope, ids, func(batch []*gridv1.Record) error {
-		if who.Role == peer.Submitter || who.Role == peer.Operator {
+	isPerson := who.Role == peer.Submitter || who.Role == peer.Operator
+	mayWait := scope.Reports || isPerson && len(wanted) > maxUrgentRecords
+	return s.store.eachBatch(stream.Context(), mayWait, ids, func(batch []*gridv1.Record) error {
+		if isPerson {
 			if batch = s.store.forPeople(batch); len(batch) == 0 {
 				return nil
 			}

@@ -46,7 +46,7 @@ func (s *Store) Sync(ctx context.Context, conn grpc.ClientConnInterface, scope S
 			req.Offered = DigestsToProto(ids)
 		}
 	}
-	if err := s.pace(ctx, scope, proto.Size(req), maxMessageWait); err != nil {
+	if err := s.pace(ctx, scope.Reports, proto.Size(req), maxMessageWait); err != nil {
 		return nil, err
 	}
 	reply, err := client.Sync(ctx, req)

@@ -227,3 +227,23 @@ func TestWatchedCallEndsOnlyWhenItStalls(t *testing.T) {
 		})
 	}
 }
+
+func TestTurnsAreLongerAtAPeerWithManyConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMesh(t, identity.Accept{})
+		conn := connect(t, dialer(t, rpc.DialOptions{
+			Identity: always(m.grid.Role(peer.Submitter, "a")), Root: m.grid.Root(), Dial: m.net.from("a:1"), SharedIdentity: true,
+			AllowsManyConnections: func(id jobs.KeyID) bool { return id == m.peer.id.ID() },
+		}), "p", jobs.KeyID{})
+		before := m.net.dialled()
+		for range 120 {
+			if err := rpc.Ping(t.Context(), conn); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Second)
+		}
+		if n := m.net.dialled() - before; n != 2 {
+			t.Errorf("%d connections in two minutes, expected 2", n)
+		}
+	})
+}

@@ -16,6 +16,8 @@ const (
 	longTurn   = 10 * time.Second
 	shortTurn  = 200 * time.Millisecond
 	crowdedFor = 5 * time.Minute
+	// turnExtension saves handshakes; see DialOptions.AllowsManyConnections.
+	turnExtension = time.Minute
 )
 
 // connectedTo returns an established connection that suits the target, even if it was made for another one, or nil. It requires
@@ -48,7 +50,11 @@ func (d *Dialer) beginTurn(p *pooled, server jobs.KeyID) (end func(), err error)
 		delete(d.refusedAt, p.target.addr)
 		turn = longTurn
 	}
-	timer := time.AfterFunc(turn+rand.N(turn), func() { d.update(p, func() { p.closeWhenIdle = true }) })
+	duration := turn + rand.N(turn)
+	if turn == longTurn && d.o.AllowsManyConnections != nil && d.o.AllowsManyConnections(server) {
+		duration += turnExtension
+	}
+	timer := time.AfterFunc(duration, func() { d.update(p, func() { p.closeWhenIdle = true }) })
 	return func() {
 		timer.Stop()
 		d.update(p, func() { d.retire(p) })

@@ -33,10 +33,13 @@ type Dialer struct {
 	// OnRelay, if set, is called when the first connection is relayed.
 	OnRelay func()
 
-	notice  sync.Once
-	mu      sync.Mutex // guards tunnels
-	tunnels []*tunnel
+	hasRelayed atomic.Bool
+	mu         sync.Mutex // guards tunnels
+	tunnels    []*tunnel
 }
+
+// HasRelayed reports whether any connection has needed the relay.
+func (d *Dialer) HasRelayed() bool { return d.hasRelayed.Load() }
 
 // tunnel is the caller's end of a relayed connection.
 type tunnel struct {
@@ -85,8 +88,8 @@ func (d *Dialer) Dial(ctx context.Context, address string) (net.Conn, error) {
 	if <-done; err == nil {
 		return direct, relayed.Close()
 	}
-	if d.OnRelay != nil {
-		d.notice.Do(d.OnRelay)
+	if !d.hasRelayed.Swap(true) && d.OnRelay != nil {
+		d.OnRelay()
 	}
 	return relayed, nil
 }

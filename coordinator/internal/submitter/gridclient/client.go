@@ -108,6 +108,9 @@ func New(o Options) (*Client, error) {
 	routes := &relay.Dialer{Direct: o.Dial, Via: g.relayFor, OnRelay: o.OnRelay}
 	g.dialer = rpc.NewDialer(rpc.DialOptions{
 		Identity: g.Identity, Root: g.Identity().Root, Dial: routes.Dial, Revoked: g.revoked.check, SharedIdentity: true,
+		AllowsManyConnections: func(id jobs.KeyID) bool {
+			return !routes.HasRelayed() && g.hasRevision(id, peer.RevisionManyConnections)
+		},
 	})
 	g.transfers = blobs.NewClient(g.Blobs, g.dialer, g.Identity().Key)
 	return g, nil
@@ -170,6 +173,11 @@ func (g *Client) ID() jobs.KeyID { return g.Identity().ID() }
 
 // Members returns the pool as last seen. The caller must not modify it.
 func (g *Client) Members() []peer.Member { return g.pool.Load().members }
+
+// hasRevision reports whether a peer is in the pool with at least that revision.
+func (g *Client) hasRevision(id jobs.KeyID, revision int) bool {
+	return slices.ContainsFunc(g.Members(), func(m peer.Member) bool { return m.ID == id && m.Revision >= revision })
+}
 
 // TempDir returns a folder for temporary files, which Close deletes.
 func (g *Client) TempDir() string { return g.temp.Path }
