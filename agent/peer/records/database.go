@@ -30,10 +30,10 @@ type database struct {
 	panicked atomic.Bool   // bbolt may still hold a lock
 	broken   chan struct{} // closed when damage is set
 
-	mu         sync.Mutex // guards everything below
-	damage     error
-	batch      *batch    // that writers can still join
-	nextCommit time.Time // of changes that may wait
+	mu     sync.Mutex // guards everything below
+	damage error
+	batch  *batch // that writers can still join
+	budget commitBudget
 }
 
 // openDB opens and verifies the bbolt file. Its lock is what keeps two programs off one state folder.

@@ -10,10 +10,23 @@ import (
 const (
 	// batchDelay lets concurrent writers share one fsync.
 	batchDelay = time.Millisecond
-	// A quiet store commits up to commitBurst times without a pause. After that, reports share one commit per commitInterval.
-	commitBurst    = 8
+	// Under load, reports share one commit per commitInterval. A quiet store saves up to commitBurst more commits.
+	commitBurst    = 10
 	commitInterval = time.Second / 6
 )
+
+// commitBudget is a token bucket of commits. Each token that is left halves the pause after a commit. Without such pauses, the
+// reports of a short job would use up all tokens within milliseconds, and the last ones would wait for a whole interval.
+type commitBudget struct {
+	emptyAt time.Time // the bucket has a token for each commitInterval since then
+	next    time.Time // when the pause ends
+}
+
+// spend counts a commit. An urgent one cannot overdraw the bucket.
+func (b *commitBudget) spend(now time.Time) {
+	saved := max(0, min(now.Sub(b.emptyAt)-commitInterval, commitBurst*commitInterval))
+	b.emptyAt, b.next = now.Add(-saved), now.Add(commitInterval>>(saved/commitInterval))
+}
 
 // batch is the changes that share a transaction.
 type batch struct {
@@ -38,16 +51,14 @@ func (d *database) join(change func(*bbolt.Tx) error, isUrgent bool) error {
 		urgent := make(chan struct{})
 		d.batch = &batch{urgent: urgent, hurry: sync.OnceFunc(func() { close(urgent) }), done: make(chan struct{})}
 	}
-	b, due := d.batch, d.nextCommit
+	b, due := d.batch, d.budget.next
 	b.changes = append(b.changes, change)
 	d.mu.Unlock()
 	if isUrgent {
 		b.hurry()
 	}
 	if first {
-		if !d.bolt.NoSync {
-			b.collect(due)
-		}
+		b.collect(due)
 		d.commit(b)
 	}
 	<-b.done
@@ -68,9 +79,8 @@ func (d *database) commit(b *batch) {
 	d.writer <- struct{}{}
 	defer func() { <-d.writer }()
 	d.mu.Lock()
-	// A token bucket. Urgent commits take from it too, but cannot overdraw it.
-	credit := max(0, min(time.Since(d.nextCommit), (commitBurst-1)*commitInterval))
-	d.batch, d.nextCommit = nil, time.Now().Add(commitInterval-credit)
+	d.batch = nil
+	d.budget.spend(time.Now())
 	d.mu.Unlock()
 	b.err = d.transact(d.bolt.Update, func(tx *bbolt.Tx) error {
 		for _, change := range b.changes {

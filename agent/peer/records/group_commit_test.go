@@ -51,7 +51,7 @@ func TestReportsAreCommittedInGroups(t *testing.T) {
 	})
 }
 
-func TestReaderNeverWaitsToCommit(t *testing.T) {
+func TestReaderNeverWaitsForAGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		o := w.options()
@@ -60,7 +60,7 @@ func TestReaderNeverWaitsToCommit(t *testing.T) {
 		j, reports, _ := w.jobWithReports(20)
 		w.add(s, j.offer)
 		for _, r := range reports {
-			if took := w.timeToAdd(s, r); took > 0 {
+			if took := w.timeToAdd(s, r); took > time.Millisecond {
 				t.Errorf("a report took %s", took)
 			}
 		}

@@ -163,7 +163,7 @@ func Open(o Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	db.bolt.NoSync, db.groups = o.Reader, o.GroupCommits
+	db.bolt.NoSync, db.groups = o.Reader, o.GroupCommits && !o.Reader
 	s := &Store{
 		o: o, log: o.Log.With("component", "records"), db: db, cursors: cursors, cursor: Cursor{epoch: rand.Uint64()},
 		jobs: map[jobs.JobID]*liveJob{}, authors: map[jobs.KeyID]author{},
