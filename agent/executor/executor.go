@@ -186,9 +186,14 @@ func (p *Program) same(q *Program) bool {
 		return p == q
 	}
 	return p.Path == q.Path && p.Digest == q.Digest && p.Memory == q.Memory && p.Stdin == q.Stdin && p.StdinDigest == q.StdinDigest &&
-		p.MemoryCeiling == q.MemoryCeiling && p.Limits == q.Limits && slices.Equal(p.Inputs, q.Inputs) && p.Runtime == q.Runtime && p.Cores == q.Cores &&
+		p.MemoryCeiling == q.MemoryCeiling && p.Limits == q.Limits && sameFiles(p.Inputs, q.Inputs) && p.Runtime == q.Runtime && p.Cores == q.Cores &&
 		p.Command == q.Command && slices.Equal(p.Outputs, q.Outputs) && slices.Equal(p.Packages, q.Packages) &&
 		slices.Equal(p.RequiredOutputs, q.RequiredOutputs) && slices.Equal(p.Folders, q.Folders) && slices.Equal(p.RestartFiles, q.RestartFiles)
+}
+
+// sameFiles is slices.Equal with a shortcut for copies of one Program, which may share thousands of inputs.
+func sameFiles(a, b []File) bool {
+	return len(a) > 0 && len(a) == len(b) && &a[0] == &b[0] || slices.Equal(a, b)
 }
 
 // Unit is one run of a program.

@@ -147,12 +147,12 @@ func (w *Worker) refreshJobs(now time.Time) {
 	l.refreshAt, l.unsorted = now.Add(refreshInterval), true
 	live := map[jobs.JobID]bool{}
 	for _, stored := range w.o.Storage.Store.Jobs(true) {
-		if stored.Manifest.Supported() != nil {
+		j := l.byID[stored.ID]
+		if j == nil && stored.Manifest.Supported() != nil {
 			continue // A newer agent will run it.
 		}
 		live[stored.ID] = true
 		l.refreshAt = when.Earlier(l.refreshAt, when.Later(stored.Manifest.Expires.Add(1), now.Add(expiredRefreshInterval)))
-		j := l.byID[stored.ID]
 		if j == nil {
 			j = w.openJob(stored, now)
 		} else if j.refusal != nil {

@@ -53,7 +53,7 @@ func (s *Steward) exchange(agent jobs.AgentID, req *gridv1.ExchangeRequest) (*gr
 		return nil, err
 	}
 	reply := &gridv1.ExchangeReply{AgainMs: uint32(s.o.Lease.Period.Milliseconds())}
-	at := place{scope.Shard, peer.Stewards(scope.Shard, members)}
+	at := place{scope.Shard, s.placement.stewards(scope.Shard, members)}
 	if !at.keptBy(s.o.Self) {
 		s.forget(scope.Shard)
 		reply.NotSteward = true

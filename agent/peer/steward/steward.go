@@ -41,6 +41,8 @@ type Options struct {
 
 // Steward lends the shards that placement gives to this agent. It answers Steward calls.
 type Steward struct {
+	placement placement
+
 	gridv1.UnimplementedStewardServer
 	o   Options
 	log *slog.Logger

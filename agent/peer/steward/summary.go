@@ -57,7 +57,7 @@ func (s *Steward) summary(req *gridv1.SummaryRequest, submitter jobs.KeyID) (*gr
 		return nil, jobs.Errorf(jobs.Denied, "job %s is another submitter's", job.ID.Short())
 	}
 	members, now := s.o.Members(), time.Now()
-	reply := &gridv1.SummaryReply{Stewards: uint32(len(peer.Stewards(scope.Shard, members)))}
+	reply := &gridv1.SummaryReply{Stewards: uint32(len(s.placement.stewards(scope.Shard, members)))}
 	elsewhere := s.o.Sleepers.Progress(scope.Shard)
 	err = s.o.Store.WithLedger(scope.Shard, func(led *ledger.Ledger) {
 		counts := led.Counts(now)

@@ -22,6 +22,8 @@ type leaseTable struct {
 	ended    map[uint64][]endedLease // by open bundle, oldest first
 	sessions map[jobs.AgentID]*session
 	longest  map[jobs.AgentID]time.Duration // the duration of each agent's longest lease that has ended
+
+	nextExpiry time.Time // no session expires earlier
 }
 
 // grant is one agent's lease on one bundle.
@@ -172,9 +174,15 @@ func (t *leaseTable) endSession(agent jobs.AgentID, now time.Time) {
 
 // expire ends the sessions that were not renewed within the TTL.
 func (t *leaseTable) expire(now time.Time) {
+	if now.Before(t.nextExpiry) {
+		return
+	}
+	t.nextExpiry = now.Add(t.ttl)
 	for agent, s := range t.sessions {
-		if now.Sub(s.renewedAt) >= t.ttl {
+		if expiry := s.renewedAt.Add(t.ttl); !now.Before(expiry) {
 			t.endSession(agent, now)
+		} else if expiry.Before(t.nextExpiry) {
+			t.nextExpiry = expiry
 		}
 	}
 }

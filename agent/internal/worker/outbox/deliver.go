@@ -96,7 +96,7 @@ func (o *Outbox) journalled(b batch, offer records.Offer) {
 // Deliver settles the reports that have become durable, which may end leases, and starts the pushes that are due. It returns
 // when to call Deliver again.
 func (o *Outbox) Deliver(ctx context.Context, now time.Time) time.Time {
-	if !now.Before(o.checkAt) {
+	if len(o.reports) > 0 && !now.Before(o.checkAt) {
 		o.checkAt = now.Add(pushInterval)
 		maps.DeleteFunc(o.busyUntil, func(_ jobs.AgentID, until time.Time) bool { return !now.Before(until) })
 		for id, p := range o.planPushes(now) {
