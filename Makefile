@@ -27,7 +27,7 @@ WASI_SYSROOT ?= $(firstword $(patsubst %/include/wasm32-wasi,%,$(wildcard $(adds
 	/usr /usr/share/wasi-sysroot /usr/local /opt/wasi-sdk/share/wasi-sysroot))) /usr)
 
 .DELETE_ON_ERROR:
-.PHONY: help build examples examples-c demo test test-root test-slow test-all monitoring page-test vendor-charts systemd packages race race-core race-office fuzz bench microbench cross cross-main vet lint fmt proto verify api tidy days nightly soak clean
+.PHONY: help build examples examples-c demo test test-root test-slow test-all monitoring page-test vendor-charts systemd packages race race-core race-office large-office fuzz bench microbench cross cross-main vet lint fmt proto verify api tidy days nightly soak clean
 
 help: ## show this
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -272,9 +272,13 @@ days: ## simulate DAYS days of an office with faults, in virtual time
 # Each night simulates two days with new seeds. The last three targets have no deadlines, so they share the cores.
 NIGHTLY_FUZZTIME ?= 5s
 NIGHTLY_DAYS ?= 2
+large-office: ## simulate a busy office of OFFICE_PCS eight-core PCs (needs 4 GiB)
+	TEST_SUITE=nightly OFFICE_PCS=$(or $(OFFICE_PCS),175) GOMEMLIMIT=$(or $(GOMEMLIMIT),3500MiB) TMPDIR=$$(deploy/tools/scratch.sh) \
+		$(GO) test -count 1 -v -timeout 60m -run '^TestLargeOffice$$' $(SIMULATIONS)
+
 nightly: ## run what takes too long for every change
 	GRID_PROGRAM_MIB=50 CHAOS_SEEDS=3 $(MAKE) test-all
-	$(MAKE) cross race packages systemd sleep-test msi-test acceptance-wine windows-test
+	$(MAKE) large-office cross race packages systemd sleep-test msi-test acceptance-wine windows-test
 	$(MAKE) -j2 race-office fuzz days FUZZTIME=$(NIGHTLY_FUZZTIME) DAYS=$(NIGHTLY_DAYS) FIRST=$$(($$(date +%s) / 86400 * $(NIGHTLY_DAYS)))
 
 # The days come last, because they take the longest. After an interruption, continue with make days FIRST=N.

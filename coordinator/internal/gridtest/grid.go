@@ -168,7 +168,7 @@ func (g *Grid) AwaitPool(agents int) {
 	g.T.Helper()
 	// A peer that missed a join learns of it by a push-pull. memberlist adds a minute to that interval for each doubling above 32 members.
 	within := 3 * time.Minute * time.Duration(1+bits.Len(uint(agents/32)))
-	for begun := time.Now(); ; time.Sleep(look) {
+	for begun := time.Now(); ; time.Sleep(look * time.Duration(1+agents*agents/1024)) { // A check costs the square of the size.
 		seen, all := "", true
 		for _, m := range append(g.On(), g.Coordinator) {
 			if m.On() && m.Eligible() != agents {

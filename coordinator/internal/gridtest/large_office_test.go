@@ -24,12 +24,16 @@ const (
 // busyOffice is a pool of eight-slot PCs with more work than slots.
 type busyOffice struct{ *gridtest.Grid }
 
-// TestLargeOffice is the largest pool that fits the nightly run. OFFICE_PCS sets another size.
+// TestLargeOffice needs gigabytes of memory, so it has a process of its own.
 func TestLargeOffice(t *testing.T) {
 	testenv.Nightly(t)
-	pcs, err := strconv.Atoi(cmp.Or(os.Getenv("OFFICE_PCS"), "100"))
-	if err != nil || pcs < 3 {
-		t.Fatalf("OFFICE_PCS is %q, expected a number from 3", os.Getenv("OFFICE_PCS"))
+	size := os.Getenv("OFFICE_PCS")
+	if size == "" {
+		t.Skip("runs with TEST_SUITE=nightly and OFFICE_PCS: make large-office")
+	}
+	pcs, err := strconv.Atoi(size)
+	if err != nil || pcs < 10 {
+		t.Fatalf("OFFICE_PCS is %q, expected a number from 10", size)
 	}
 	runBusyOffice(t, pcs, 20)
 }
@@ -52,11 +56,18 @@ func runBusyOffice(t *testing.T, pcs, submitters int) {
 		o := &busyOffice{Grid: g}
 		g.Work(gridtest.Takes(time.Second))
 		for _, units := range []int{16, pcs * officeSlots} {
+			time.Sleep(5 * time.Second)
 			t.Logf("figure: %d units of a second take %s on the idle pool", units, g.Submit(uint64(units)).Await(time.Minute))
 		}
 
 		o.work(1, 20*time.Second) // All reports go to the same three stewards.
 		o.work(submitters, 2*time.Minute)
+
+		var stops sync.WaitGroup // One after another, each would hand its reports over to the next.
+		for _, m := range g.Agents {
+			stops.Go(m.Stop)
+		}
+		stops.Wait()
 	})
 }
 
