@@ -38,7 +38,7 @@ func (g *growingShard) Since(_ records.Scope, c records.Cursor) (ids []jobs.Dige
 func (g *growingShard) Holders(id jobs.Digest) (*record.Report, []jobs.AgentID, bool, error) {
 	pack := jobs.Blob{Digest: id, Size: int64(len(g.pool.content[id]))}
 	holders := g.pool.holders(liveJob, pack)
-	return &record.Report{Pack: pack, Author: holders[0]}, holders, true, nil
+	return &record.Report{Pack: pack, Author: holders[0], Hour: record.HourOf(time.Now())}, holders, true, nil
 }
 
 func (g *growingShard) Fetched(_ jobs.JobID, pack jobs.Digest) bool {

@@ -142,11 +142,11 @@ func (r *Repairer) trackPack(s *shardState, id jobs.Digest, receiptsAreFresh boo
 	b.reports = append(b.reports, id)
 	b.holders = b.holders.with(holders...).with(report.Author)
 	s.unchecked[report.Pack.Digest] = b
-	if b.lost || !slices.ContainsFunc(b.holders, r.pool.isOnline) {
-		s.surveyedPool = 0
-	}
 	if receiptsAreFresh && report.Hour >= record.HourOf(time.Now().Add(-fullRoundEvery)) { // A slow sync also brings old reports.
 		b.surveyedAt = time.Now()
+	}
+	if b.surveyedAt.IsZero() || b.lost || !slices.ContainsFunc(b.holders, r.pool.isOnline) {
+		s.surveyedPool = 0
 	}
 }
 

@@ -39,6 +39,7 @@ func TestLargeOffice(t *testing.T) {
 }
 
 func TestSmallBusyOffice(t *testing.T) {
+	testenv.Slow(t)
 	gridtest.Long(t)
 	runBusyOffice(t, 4, 3)
 }
