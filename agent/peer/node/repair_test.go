@@ -876,10 +876,14 @@ func TestI16OldReceipts(t *testing.T) {
 // TestI16ManyAtOnce: however many blobs turn out to have lost their copies at once, the budget is used to make up for all.
 func TestI16ManyAtOnce(t *testing.T) {
 	inOffice(t, 6, [2]int{11, 0}, func(o *office) {
-		var packs []func() []int
-		for i := range uint64(40) {
-			packs = append(packs, o.report(1+i, bytes.Repeat([]byte{byte(i)}, 100_000), o.nodes[1], o.nodes[2]))
+		packs := make([]func() []int, 40)
+		var reports sync.WaitGroup // They share a commit: without a worker, a node offers a shard to its stewards only once.
+		for i := range packs {
+			reports.Go(func() {
+				packs[i] = o.report(uint64(1+i), bytes.Repeat([]byte{byte(i)}, 100_000), o.nodes[1], o.nodes[2])
+			})
 		}
+		reports.Wait()
 		few := func() bool {
 			return slices.ContainsFunc(packs, func(have func() []int) bool { return len(have()) < 2 })
 		}
