@@ -120,3 +120,20 @@ func (p *pool) add(n *Node, offer records.Offer) {
 		p.t.Fatal(refused, err)
 	}
 }
+
+func TestPullUsesTheNodesThrottle(t *testing.T) {
+	inOffice(t, 4, [2]int{11, 0}, func(o *office) {
+		from, to := o.nodes[0], o.nodes[1]
+		o.report(1, []byte("pack"), to, o.nodes[2])
+		from.Throttle.Set(32<<10, 1<<40)
+		o.must(from.Throttle.Take(o.t.Context(), 1<<20, 0))
+		member, _ := from.Member(from.ID())
+		conn, err := to.Dialer.Conn(member.Address, member.ID)
+		o.must(err)
+		began := time.Now()
+		o.must(to.Store.Pull(o.t.Context(), conn, records.Scope{Shard: jobs.ShardID{Job: o.job}, Reports: true}))
+		if took := time.Since(began); took < time.Second {
+			t.Errorf("a report passed an exhausted limit in %s", took)
+		}
+	})
+}
