@@ -122,7 +122,7 @@ func TestResultsOfADrainedPool(t *testing.T) {
 		if err := c.FetchFile(g.T.Context(), job.ID, job.Manifest.Program); err != nil {
 			t.Error(err)
 		}
-		job, err := c.Store.Job(waiting.ID)
+		job, err := c.FindJob(g.T.Context(), waiting.ID.String())
 		if err != nil {
 			t.Fatal(err)
 		}
