@@ -115,8 +115,15 @@ func (g *globber) entry(name string, e fs.DirEntry, segments []string) error {
 	return nil
 }
 
+// TemporaryResultsPrefix starts the names of the folders that gridctl parallel uses while it runs, and leaves after a failure.
+// They are not part of the project.
+const TemporaryResultsPrefix = "parallel-results-"
+
 // holdsResults reports whether a folder is a results folder of gridctl. Earlier results are no inputs unless they are named.
 func holdsResults(fsys fs.FS, dir string) bool {
+	if strings.HasPrefix(path.Base(dir), TemporaryResultsPrefix) { // Another command may be creating or deleting it.
+		return true
+	}
 	job, err := fs.Stat(fsys, path.Join(dir, "job.json"))
 	if err != nil || !job.Mode().IsRegular() {
 		return false

@@ -104,3 +104,22 @@ func TestHintFitsWhyNothingMatches(t *testing.T) {
 		}
 	}
 }
+
+func TestFoldersOfRunningCommandsAreLeftOut(t *testing.T) {
+	dir := t.TempDir()
+	err := os.CopyFS(dir, fstest.MapFS{
+		"a.csv": {}, TemporaryResultsPrefix + "abc/.gridctl.lock": {}, TemporaryResultsPrefix + "abc-input/stdin": {},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, inputs := range []string{"a.csv", "'**'", "."} {
+		spec, err := Read(strings.NewReader("name: a\nunits: 1\ncommand: wc\ninputs: "+inputs), "job.yaml", dir, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(spec.Job.Folders) > 0 || strings.Join(spec.Inputs, " ") != "a.csv" {
+			t.Errorf("inputs %s: got the folders %q and the files %q", inputs, spec.Job.Folders, spec.Inputs)
+		}
+	}
+}

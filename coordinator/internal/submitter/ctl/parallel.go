@@ -111,7 +111,7 @@ func (a *app) parallel(ctx context.Context, args []string, o parallelOptions) (e
 		return err
 	}
 	o.export.From = filepath.ToSlash(o.export.From)
-	dir := parallel.ResultsPrefix + strings.ToLower(rand.Text()[:6])
+	dir := manifest.TemporaryResultsPrefix + strings.ToLower(rand.Text()[:6])
 	if o.pipe && !o.job.PipePart {
 		o.job.PipedFile = dir + "-input/stdin"
 		defer func() { err = errors.Join(err, os.RemoveAll(filepath.Dir(o.job.PipedFile))) }()

@@ -20,9 +20,6 @@ import (
 	"idlegrid/jobs/manifest"
 )
 
-// ResultsPrefix starts the name of the results folder that stays after a failed run. Such a folder is not part of the project.
-const ResultsPrefix = "parallel-results-"
-
 // Options are the flags of the command line.
 type Options struct {
 	Caller

@@ -26,8 +26,8 @@ func inProject(t *testing.T) {
 	t.Chdir(t.TempDir())
 	must(t, os.CopyFS(".", fstest.MapFS{
 		"fit.py": {Data: []byte("import helpers")}, "helpers.py": {}, "data/a.csv": {}, "data/a.idx": {}, "data/b c.csv": {}, "data/b c.idx": {},
-		ResultsPrefix + "failed/job.json": {},
-		"out/2020/a.txt":                  {}, "list.txt": {Data: []byte("one\ntwo words\n")}, "windows.txt": {Data: []byte("\xff\xfea\x00\r\x00\n\x00")},
+		manifest.TemporaryResultsPrefix + "failed/job.json": {},
+		"out/2020/a.txt": {}, "list.txt": {Data: []byte("one\ntwo words\n")}, "windows.txt": {Data: []byte("\xff\xfea\x00\r\x00\n\x00")},
 	}))
 }
 
