@@ -111,6 +111,7 @@ func (m *Manifest) toProto() *gridv1.Manifest {
 		MaxFailures:  m.MaxFailures,
 		Copies:       m.Copies,
 		Folders:      m.Folders,
+		Nonce:        m.Nonce,
 
 		PrivatePackages: m.PrivatePackages,
 		Unobserved:      m.Unobserved,
@@ -162,6 +163,7 @@ func fromProto(p *gridv1.Manifest) (*Manifest, error) {
 		MaxFailures:  p.GetMaxFailures(),
 		Copies:       p.GetCopies(),
 		Folders:      p.GetFolders(),
+		Nonce:        p.GetNonce(),
 
 		PrivatePackages: p.GetPrivatePackages(),
 		Unobserved:      p.GetUnobserved(),

@@ -223,12 +223,12 @@ func (l *loader) copies(f yamlfile.Field) int32 {
 	return NoCopies
 }
 
-// size reports a manifest that is too large, at its largest field. Blobs and times are not known yet and
+// size reports a manifest that is too large, at its largest field. Blobs, times and the nonce are not known yet and
 // count as the largest that they can be.
 func (l *loader) size(fields map[string]yamlfile.Field) {
 	m := l.spec.Job
 	largest := jobs.Blob{Digest: jobs.DigestOf(nil), Size: MaxBlob}
-	m.Program, m.Stdin, m.Inputs = largest, largest, largest
+	m.Program, m.Stdin, m.Inputs, m.Nonce = largest, largest, largest, 1
 	if m.Combine != nil {
 		m.Combine = &Combine{Program: largest, Args: m.Combine.Args}
 	}

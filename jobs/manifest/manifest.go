@@ -79,6 +79,8 @@ type Manifest struct {
 	TimeoutIsDefault bool
 	// RestartFiles are the files, folders and globs from which a native program resumes by itself.
 	RestartFiles []string
+	// Nonce gives equal submissions of the same second different IDs. It affects neither seeds nor reuse keys.
+	Nonce uint64
 }
 
 // MaxRuns returns how many agents a steward may set to run one unit at the same time.

@@ -450,8 +450,10 @@ type Manifest struct {
 	// The submitter stated no timeout, so timeout_ms is the grid's maximum. A unit that reaches it has failed, whatever retries says.
 	// Older peers ignore it, and retry the unit.
 	TimeoutIsDefault bool `protobuf:"varint,42,opt,name=timeout_is_default,json=timeoutIsDefault,proto3" json:"timeout_is_default,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Random. It gives equal submissions of the same second different IDs. Peers ignore it.
+	Nonce         uint64 `protobuf:"fixed64,43,opt,name=nonce,proto3" json:"nonce,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Manifest) Reset() {
@@ -776,6 +778,13 @@ func (x *Manifest) GetTimeoutIsDefault() bool {
 		return x.TimeoutIsDefault
 	}
 	return false
+}
+
+func (x *Manifest) GetNonce() uint64 {
+	if x != nil {
+		return x.Nonce
+	}
+	return 0
 }
 
 // JobGroup names the machines that may run and read a job.
@@ -2493,7 +2502,7 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"\fcertificates\x18\x01 \x03(\fR\fcertificates\"2\n" +
 	"\x04Blob\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x12\n" +
-	"\x04size\x18\x02 \x01(\x03R\x04size\"\xc7\n" +
+	"\x04size\x18\x02 \x01(\x03R\x04size\"\xdd\n" +
 	"\n" +
 	"\bManifest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
@@ -2542,7 +2551,8 @@ const file_grid_v1_records_proto_rawDesc = "" +
 	"unobserved\x12#\n" +
 	"\rrestart_files\x18( \x03(\tR\frestartFiles\x120\n" +
 	"\x14memory_ceiling_bytes\x18) \x01(\x04R\x12memoryCeilingBytes\x12,\n" +
-	"\x12timeout_is_default\x18* \x01(\bR\x10timeoutIsDefault\"]\n" +
+	"\x12timeout_is_default\x18* \x01(\bR\x10timeoutIsDefault\x12\x14\n" +
+	"\x05nonce\x18+ \x01(\x06R\x05nonce\"]\n" +
 	"\bJobGroup\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\amembers\x18\x02 \x01(\fR\amembers\x12#\n" +

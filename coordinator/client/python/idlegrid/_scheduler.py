@@ -262,7 +262,7 @@ class Scheduler:
             self._progress.note("only a function's first round is checked for missing files by trial runs; a new executor checks it again")
         # The name of a confidential job is public.
         function = "calls" if "group" in self._environment.settings else units[0].calls[0].function.file_name()
-        # The grid treats equal jobs of the same second as one, but equal calls may have different results.
+        # An older gridctl treats equal jobs of the same second as one, but equal calls may have different results.
         job = Job(f"python-{function}-{secrets.token_hex(4)}", dict(enumerate(units)), named, has_trials=bool(unobserved))
         try:
             self._unsent.report()

@@ -2,6 +2,7 @@ package job
 
 import (
 	"context"
+	"math/rand/v2"
 
 	"idlegrid/agent/peer"
 	"idlegrid/coordinator/internal/submitter/gridclient"
@@ -118,6 +119,7 @@ func (s *submission) build(ctx context.Context, file *jobfile.File) (*manifest.B
 		}
 	}
 	created := s.client.CreationTime(file.Spec.Job.Name)
+	file.Spec.Job.Nonce = rand.Uint64()
 	var build *manifest.Build
 	if err := s.options.Read("reading the job's files", func() (err error) {
 		build, err = file.Spec.Build(s.client.ID(), created)

@@ -54,8 +54,7 @@ func (b *gridBackend) submit(ctx context.Context, file *jobfile.File, notify fun
 		return nil, err
 	}
 	b.hasSubmitted.Store(true)
-	// An equal job of the same second is the same job, and may have ended.
-	return &gridJob{submitted.Job, cmp.Or(submitted.Job.Ended(), gridclient.StateRunning)}, nil
+	return &gridJob{submitted.Job, gridclient.StateRunning}, nil
 }
 
 func (b *gridBackend) attach(ctx context.Context, name string) (servedJob, error) {
