@@ -79,7 +79,7 @@ type Manifest struct {
 	TimeoutIsDefault bool
 	// RestartFiles are the files, folders and globs from which a native program resumes by itself.
 	RestartFiles []string
-	// Nonce gives equal submissions of the same second different IDs. It affects neither seeds nor reuse keys.
+	// Nonce orders the jobs of one second, and gives equal ones different IDs. It affects neither seeds nor reuse keys.
 	Nonce uint64
 }
 

@@ -485,7 +485,8 @@ func (s *Store) end(id jobs.JobID, m *manifest.Manifest, now time.Time) {
 func (s *Store) addJob(id jobs.JobID, m *manifest.Manifest) {
 	job := &liveJob{Job: Job{ID: id, Manifest: m}, ledgers: map[uint32]*ledger.Ledger{}, fetched: map[jobs.Digest]bool{}}
 	i, _ := slices.BinarySearchFunc(s.byAge, job, func(a, b *liveJob) int {
-		return cmp.Or(a.Manifest.Created.Compare(b.Manifest.Created), jobs.Digest(a.ID).Compare(jobs.Digest(b.ID)))
+		return cmp.Or(a.Manifest.Created.Compare(b.Manifest.Created), cmp.Compare(a.Manifest.Nonce, b.Manifest.Nonce),
+			jobs.Digest(a.ID).Compare(jobs.Digest(b.ID)))
 	})
 	s.jobs[id], s.byAge = job, slices.Insert(s.byAge, i, job)
 	s.endRevoked(job)

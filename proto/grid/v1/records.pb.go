@@ -450,7 +450,8 @@ type Manifest struct {
 	// The submitter stated no timeout, so timeout_ms is the grid's maximum. A unit that reaches it has failed, whatever retries says.
 	// Older peers ignore it, and retry the unit.
 	TimeoutIsDefault bool `protobuf:"varint,42,opt,name=timeout_is_default,json=timeoutIsDefault,proto3" json:"timeout_is_default,omitempty"`
-	// Random. It gives equal submissions of the same second different IDs. Peers ignore it.
+	// Orders the jobs of one second, and gives equal ones different IDs: the nanoseconds of created, followed by 32 random bits.
+	// Older peers ignore it.
 	Nonce         uint64 `protobuf:"fixed64,43,opt,name=nonce,proto3" json:"nonce,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -119,7 +119,7 @@ func (s *submission) build(ctx context.Context, file *jobfile.File) (*manifest.B
 		}
 	}
 	created := s.client.CreationTime(file.Spec.Job.Name)
-	file.Spec.Job.Nonce = rand.Uint64()
+	file.Spec.Job.Nonce = uint64(created.Nanosecond())<<32 | uint64(rand.Uint32())
 	var build *manifest.Build
 	if err := s.options.Read("reading the job's files", func() (err error) {
 		build, err = file.Spec.Build(s.client.ID(), created)

@@ -4,49 +4,81 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"testing/fstest"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"idlegrid/coordinator/internal/gridtest"
+	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/jobfile"
 	"idlegrid/jobs/plan"
 )
 
+func check(g *gridtest.Grid, err error) {
+	g.T.Helper()
+	if err != nil {
+		g.T.Fatal(err)
+	}
+}
+
+func connect(g *gridtest.Grid) *gridclient.Client {
+	client, err := g.User.Connect()
+	check(g, err)
+	g.T.Cleanup(func() { check(g, client.Close()) })
+	return client
+}
+
+// submitSame submits the same job each time.
+func submitSame(g *gridtest.Grid, client *gridclient.Client) (*job.Submitted, error) {
+	path := filepath.Join(g.T.TempDir(), "job.yaml")
+	if err := os.WriteFile(path, []byte("name: same\ncommand: date\nunits: 1"), 0o600); err != nil {
+		return nil, err
+	}
+	file, err := jobfile.Read(nil, path)
+	if err != nil {
+		return nil, err
+	}
+	return job.Submit(g.T.Context(), client, file, job.SubmitOptions{Notify: func(string) {}})
+}
+
 func TestIdenticalSubmissionsAreSeparateJobs(t *testing.T) {
 	gridtest.Run(t, 1, func(g *gridtest.Grid) {
-		check := func(err error) {
-			if g.T.Helper(); err != nil {
-				g.T.Fatal(err)
-			}
-		}
-		dir := g.T.TempDir()
-		check(os.CopyFS(dir, fstest.MapFS{"job.yaml": {Data: []byte("name: same\ncommand: date\nunits: 1")}}))
-		client, err := g.User.Connect()
-		check(err)
-		defer func() { check(client.Close()) }()
 		var submitted [2]*job.Submitted
 		var commands errgroup.Group
-		for i := range submitted {
-			file, err := jobfile.Read(nil, filepath.Join(dir, "job.yaml"))
-			check(err)
+		for i, client := range []*gridclient.Client{connect(g), connect(g)} {
 			commands.Go(func() (err error) {
-				submitted[i], err = job.Submit(g.T.Context(), client, file, job.SubmitOptions{Notify: func(string) {}})
+				submitted[i], err = submitSame(g, client)
 				return err
 			})
 		}
-		check(commands.Wait())
+		check(g, commands.Wait())
 		if submitted[0].Job.ID() == submitted[1].Job.ID() {
 			g.T.Error("both submissions have the same ID")
 		}
-		var plans [2]*plan.Plan
-		for i, s := range submitted {
-			plans[i], err = plan.Open(s.Build.Manifest, s.Build.ReadBlob)
-			check(err)
+		var plans []*plan.Plan
+		for _, s := range submitted {
+			p, err := plan.Open(s.Build.Manifest, s.Build.ReadBlob)
+			check(g, err)
+			plans = append(plans, p)
 		}
 		if plans[0].Identity != plans[1].Identity {
 			g.T.Error("the submissions have different seeds")
+		}
+	})
+}
+
+// A job's time can be only 30 s ahead, so the later jobs of a fast series share their seconds.
+func TestNameMeansTheLastJobOfAFastSeries(t *testing.T) {
+	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+		submitter, reader := connect(g), connect(g)
+		for i := range 50 {
+			time.Sleep(time.Millisecond)
+			last, err := submitSame(g, submitter)
+			check(g, err)
+			if found, err := reader.FindJob(g.T.Context(), "same"); err != nil || found.ID != last.Job.ID() {
+				g.T.Fatalf("after submission %d: found %s, expected %s: %v", i, found.ID.Short(), last.Job.ID().Short(), err)
+			}
 		}
 	})
 }
