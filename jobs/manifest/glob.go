@@ -107,6 +107,7 @@ func (g *globber) entry(name string, e fs.DirEntry, segments []string) error {
 		return g.expand(name, rest)
 	case !e.IsDir(): // Links may form a cycle.
 		g.links = append(g.links, name)
+	case isTemporary(name): // It gets no note, because it may hold this command's own standard input.
 	case holdsResults(g.fsys, name) || (name == "units" || name == "combined") && holdsResults(g.fsys, "."):
 		g.results = append(g.results, name)
 	default:
@@ -119,9 +120,11 @@ func (g *globber) entry(name string, e fs.DirEntry, segments []string) error {
 // They are not part of the project.
 const TemporaryResultsPrefix = "parallel-results-"
 
+func isTemporary(dir string) bool { return strings.HasPrefix(path.Base(dir), TemporaryResultsPrefix) }
+
 // holdsResults reports whether a folder is a results folder of gridctl. Earlier results are no inputs unless they are named.
 func holdsResults(fsys fs.FS, dir string) bool {
-	if strings.HasPrefix(path.Base(dir), TemporaryResultsPrefix) { // Another command may be creating or deleting it.
+	if isTemporary(dir) { // Another command may be creating or deleting it.
 		return true
 	}
 	job, err := fs.Stat(fsys, path.Join(dir, "job.json"))
