@@ -70,8 +70,8 @@ func TestIdenticalSubmissionsAreSeparateJobs(t *testing.T) {
 
 // A job's time can be only 30 s ahead, so the later jobs of a fast series share their seconds.
 func TestNameMeansTheLastJobOfAFastSeries(t *testing.T) {
-	gridtest.Run(t, 1, func(g *gridtest.Grid) {
-		submitter, reader := connect(g), connect(g)
+	gridtest.Run(t, 3, func(g *gridtest.Grid) {
+		submitter, reader, start := connect(g), connect(g), time.Now()
 		for i := range 50 {
 			time.Sleep(time.Millisecond)
 			last, err := submitSame(g, submitter)
@@ -79,6 +79,9 @@ func TestNameMeansTheLastJobOfAFastSeries(t *testing.T) {
 			if found, err := reader.FindJob(g.T.Context(), "same"); err != nil || found.ID != last.Job.ID() {
 				g.T.Fatalf("after submission %d: found %s, expected %s: %v", i, found.ID.Short(), last.Job.ID().Short(), err)
 			}
+		}
+		if took := time.Since(start); took > 15*time.Second {
+			g.T.Errorf("the series took %s of simulated time, which is too slow for this test", took)
 		}
 	})
 }
