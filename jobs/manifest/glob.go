@@ -117,8 +117,8 @@ func (g *globber) entry(name string, e fs.DirEntry, segments []string) error {
 }
 
 // TemporaryResultsPrefix starts the names of the folders that gridctl parallel uses while it runs, and leaves after a failure.
-// They are not part of the project.
-const TemporaryResultsPrefix = "parallel-results-"
+// They are not part of the project. They are skipped by name alone, so the prefix must be one that users do not choose.
+const TemporaryResultsPrefix = "parallel-results-gridctl-"
 
 func isTemporary(dir string) bool { return strings.HasPrefix(path.Base(dir), TemporaryResultsPrefix) }
 

@@ -105,6 +105,21 @@ func TestHintFitsWhyNothingMatches(t *testing.T) {
 	}
 }
 
+func TestUsersFolderOfParallelResultsIsSent(t *testing.T) {
+	const file = "data/parallel-results-backup/a.csv"
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, fstest.MapFS{file: {}}); err != nil {
+		t.Fatal(err)
+	}
+	spec, err := Read(strings.NewReader("name: a\nunits: 1\ncommand: wc\ninputs: data"), "job.yaml", dir, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if strings.Join(spec.Inputs, " ") != file {
+		t.Errorf("got the files %q", spec.Inputs)
+	}
+}
+
 func TestFoldersOfRunningCommandsAreLeftOut(t *testing.T) {
 	dir := t.TempDir()
 	err := os.CopyFS(dir, fstest.MapFS{

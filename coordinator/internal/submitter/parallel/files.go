@@ -63,7 +63,7 @@ func (j *Job) findFiles(words []word, result string) (inputs, folders []string, 
 	}
 	entries, err := os.ReadDir(".")
 	for _, e := range entries {
-		if e.IsDir() && !strings.HasPrefix(e.Name(), ".") && !strings.HasPrefix(e.Name(), manifest.TemporaryResultsPrefix) {
+		if e.IsDir() && !strings.HasPrefix(e.Name(), ".") && !strings.HasPrefix(e.Name(), resultsPrefix) {
 			folders = append(folders, e.Name())
 		}
 	}

@@ -20,6 +20,9 @@ import (
 	"idlegrid/jobs/manifest"
 )
 
+// resultsPrefix starts the name of a results folder of any version of gridctl parallel. See manifest.TemporaryResultsPrefix.
+const resultsPrefix = "parallel-results-"
+
 // Options are the flags of the command line.
 type Options struct {
 	Caller
