@@ -1,6 +1,7 @@
 package gridtest_test
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -190,8 +191,8 @@ func TestWaitTrafficIsLinear(t *testing.T) {
 		laptop, undisturbed := newMeteredLaptop(g, 0), func(*gridtest.Job, int) {}
 		small, large := laptop.streamResults(2500, undisturbed), laptop.streamResults(10_000, undisturbed)
 		t.Logf("figure: received besides the results, on 50 PCs: %.1f MB for 2,500 units, %.1f MB for 10,000", float64(small)/1e6, float64(large)/1e6)
-		if large > 5*small {
-			t.Error("expected at most five times as much")
+		if large > 5*small || large > 35e6 {
+			t.Error("expected at most five times as much, and 35 MB")
 		}
 	})
 }
@@ -229,6 +230,29 @@ func TestLongLivedClientLearnsOfRetriesAndRevocations(t *testing.T) {
 			}
 			if p, err := j.Wait(ctx); err != nil || !p.Complete() {
 				t.Errorf("after the units have run again: %+v, %v", p, err)
+			}
+		})
+	})
+}
+
+func TestWaitEndsWhenTheLoginIsRevoked(t *testing.T) {
+	gridtest.Long(t)
+	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+		g.Work(gridtest.Takes(time.Hour))
+		g.Submit(1)
+		ctx, cancel := context.WithTimeout(g.T.Context(), 10*time.Minute)
+		defer cancel()
+		laptop := newMeteredLaptop(g, 0)
+		laptop.command(func(c *client.Client) {
+			j, streamErr := laptop.open(c, "job"), make(chan error)
+			revoke(g, &gridv1.RevokeRequest{Key: g.User.Identity.ID().String()})
+			time.Sleep(2 * time.Minute) // No peer tells the client any more.
+			go func() { streamErr <- j.Stream(ctx, func(client.Result) error { return nil }) }()
+			_, waitErr := j.Wait(ctx)
+			for _, err := range []error{waitErr, <-streamErr} {
+				if jobs.KindOf(err) != jobs.Denied || !strings.Contains(err.Error(), "was revoked") {
+					t.Errorf("the wait ended with: %v", err)
+				}
 			}
 		})
 	})

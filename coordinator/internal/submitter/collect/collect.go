@@ -113,6 +113,9 @@ func (c *collector) follow(ctx context.Context) (Result, error) {
 		case <-ctx.Done():
 			return Result{}, context.Cause(ctx)
 		case poll := <-polls.Polls:
+			if poll.Refusal != nil {
+				return Result{}, poll.Refusal
+			}
 			status = polls.Status(poll)
 		}
 		now := progress{finished: status.Done(), over: status.Runs.Over(), ended: c.job.Ended() != ""}

@@ -15,6 +15,9 @@ import (
 // job whose stewards disagree.
 const RefreshEvery = 10 * time.Second
 
+// refusalTimeout is how long the grid must refuse a login before a wait ends. A peer that has just started may have the wrong date.
+const refusalTimeout = 5 * time.Minute
+
 // Follower polls manifests, and remembers between polls what saves work. The caller decides when to poll; see Watch for the
 // loop that waits for jobs. It is not safe for concurrent use.
 type Follower struct {
@@ -23,6 +26,9 @@ type Follower struct {
 	settled   time.Time // when records were last read
 	woken     time.Time // when PCs were last asked to wake
 	over      map[jobs.JobID]Status
+
+	refusedSince time.Time // zero unless the last refresh was refused
+	refusal      error     // set once that has lasted for refusalTimeout
 }
 
 // NewFollower returns a follower that has not polled yet.
@@ -35,7 +41,7 @@ func (g *Client) NewFollower() *Follower {
 func (f *Follower) Poll(ctx context.Context, list func() []records.Job, wake bool) map[jobs.JobID]Status {
 	runs := list()
 	due := time.Since(f.refreshed) > RefreshEvery || slices.ContainsFunc(runs, f.g.refreshedJobs.isStale)
-	if due && f.g.Refresh(ctx, runs...) == nil { // If no peer answers, the jobs keep running.
+	if due && f.refresh(ctx, runs) { // If no peer answers, the jobs keep running.
 		f.refreshed, runs = time.Now(), list()
 	}
 	all := map[jobs.JobID]Status{}
@@ -59,6 +65,17 @@ func (f *Follower) Poll(ctx context.Context, list func() []records.Job, wake boo
 		}
 	}
 	return all
+}
+
+// refresh updates the pool and some jobs, and reports whether that succeeded.
+func (f *Follower) refresh(ctx context.Context, runs []records.Job) bool {
+	err := f.g.Refresh(ctx, runs...)
+	if jobs.KindOf(err) != jobs.Denied {
+		f.refusedSince, f.refusal = time.Time{}, nil
+	} else if f.refusedSince = cmp.Or(f.refusedSince, time.Now()); time.Since(f.refusedSince) >= refusalTimeout {
+		f.refusal = err
+	}
+	return err == nil
 }
 
 func (f *Follower) ask(ctx context.Context, list []records.Job, wake bool) []Status {

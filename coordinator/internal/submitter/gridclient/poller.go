@@ -26,6 +26,8 @@ type Poll struct {
 	At       time.Time // when the poll began
 	Runs     []records.Job
 	Statuses []Status // of Runs
+	// Refusal ends a wait: the grid keeps refusing the login, usually because it was revoked.
+	Refusal error
 }
 
 // Watch is a subscription to the client's poll loop. The caller closes it.
@@ -137,6 +139,7 @@ func pollOnce(ctx context.Context, follower *Follower, watches []*Watch) time.Du
 	delay := maxPollDelay
 	for i, w := range watches {
 		poll := newPoll(began, runs[i], statuses)
+		poll.Refusal = follower.refusal
 		if w.options.Prompt {
 			delay = min(delay, promptDelay(time.Since(w.began), len(statuses), time.Since(began)))
 		} else {
@@ -164,6 +167,9 @@ func (g *Client) Await(ctx context.Context, o WatchOptions, show func(Poll) (ove
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case poll := <-w.Polls:
+			if poll.Refusal != nil {
+				return poll.Refusal
+			}
 			if over, err := show(poll); over || err != nil {
 				return err
 			}
