@@ -13,6 +13,8 @@ const (
 	// Under load, reports share one commit per commitInterval. A quiet store saves up to commitBurst more commits.
 	commitBurst    = 10
 	commitInterval = time.Second / 6
+	// urgentReports is how many of a shard's first reports never wait. They are often all that a short job has.
+	urgentReports = 16
 )
 
 // commitBudget is a token bucket of commits. Each token that is left halves the pause after a commit. Without such pauses, the
@@ -92,13 +94,12 @@ func (d *database) commit(b *batch) {
 	})
 }
 
-// mayWait reports whether records can wait for a group commit. Only reports can, except for a shard's first: it is often all that
-// a short job has.
+// mayWait reports whether records can wait for a group commit. Only reports can, except for a shard's urgentReports.
 func (s *Store) mayWait(add []accepted) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, a := range add {
-		if scope := a.scope(); !scope.Reports || s.scopes[scope] == nil {
+		if scope := a.scope(); !scope.Reports || s.scopes[scope] == nil || len(s.scopes[scope].ids) < urgentReports {
 			return false
 		}
 	}

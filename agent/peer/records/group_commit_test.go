@@ -23,18 +23,18 @@ func (w *world) timeToAdd(s *records.Store, o records.Offer) time.Duration {
 
 func TestReportsAreCommittedInGroups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const seconds, perSecond = 10, 40
+		const seconds, perSecond = 15, 40
 		w := newWorld(t)
 		o := w.options()
 		o.GroupCommits = true
 		s, short := w.open(o), w.job()
 		j, reports, _ := w.jobWithReports(seconds * perSecond)
 		w.add(s, j.offer)
-		urgent := map[int]records.Offer{100: short.offer, 101: short.offered(short.report()), 102: short.cancel()}
+		urgent := map[int]records.Offer{100: short.offer, 101: short.offered(short.report()), 102: short.offered(short.report()), 103: short.cancel()}
 		var workers sync.WaitGroup
 		for i, r := range reports {
 			workers.Go(func() {
-				if took := w.timeToAdd(s, r); took > 170*time.Millisecond || i < 7 && took > time.Millisecond {
+				if took := w.timeToAdd(s, r); took > 170*time.Millisecond || i < 16 && took > time.Millisecond {
 					t.Errorf("report %d took %s", i, took)
 				}
 			})
@@ -57,7 +57,7 @@ func TestReaderNeverWaitsForAGroup(t *testing.T) {
 		o := w.options()
 		o.Reader, o.GroupCommits = true, true
 		s := w.open(o)
-		j, reports, _ := w.jobWithReports(20)
+		j, reports, _ := w.jobWithReports(40)
 		w.add(s, j.offer)
 		for _, r := range reports {
 			if took := w.timeToAdd(s, r); took > time.Millisecond {
