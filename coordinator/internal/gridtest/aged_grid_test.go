@@ -15,6 +15,7 @@ import (
 	"idlegrid/agent/peer/simnet"
 	"idlegrid/coordinator/client"
 	"idlegrid/coordinator/internal/gridtest"
+	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
 	"idlegrid/jobs/testenv"
@@ -248,9 +249,13 @@ func TestWaitEndsWhenTheLoginIsRevoked(t *testing.T) {
 			revoke(g, &gridv1.RevokeRequest{Key: g.User.Identity.ID().String()})
 			time.Sleep(2 * time.Minute) // No peer tells the client any more.
 			go func() { streamErr <- j.Stream(ctx, func(client.Result) error { return nil }) }()
+			start := time.Now()
 			_, waitErr := j.Wait(ctx)
+			if time.Since(start) < 5*time.Minute {
+				t.Errorf("the wait ended after only %s", time.Since(start))
+			}
 			for _, err := range []error{waitErr, <-streamErr} {
-				if jobs.KindOf(err) != jobs.Denied || !strings.Contains(err.Error(), "was revoked") {
+				if jobs.KindOf(err) != jobs.Denied || !gridclient.IsRefusal(err) || !strings.Contains(err.Error(), "was revoked") {
 					t.Errorf("the wait ended with: %v", err)
 				}
 			}

@@ -140,6 +140,8 @@ func followUnit(ctx context.Context, g *gridclient.Client, u loggedUnit, p *unit
 			}
 		} else if status := monitor.Poll(ctx)[0]; status.Over() || g.UnitStatus(ctx, *u.Run, u.Index) != ledger.Open {
 			return context.Cause(ctx)
+		} else if err := monitor.Refusal(); err != nil {
+			return err
 		} else if first {
 			p.app.say("waiting for output of unit %d", u.number)
 		}

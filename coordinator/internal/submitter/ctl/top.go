@@ -77,6 +77,9 @@ func (a *app) printTop(ctx context.Context, poll func(context.Context) topLook, 
 		if ctx.Err() != nil {
 			return nil // who watches has seen enough
 		}
+		if l.refusal != nil {
+			return l.refusal
+		}
 		s.above = func() []string { return []string{s.summary(l), ""} }
 		if err := s.print(all.of(l.jobs)); err != nil || n == max(o.looks, 1) {
 			return err
@@ -130,8 +133,8 @@ func (a *app) drawTop(ctx context.Context, poll func(context.Context) topLook, o
 			v.keys(text)
 		case <-resized:
 		}
-		if v.quit {
-			return nil
+		if v.quit || l.refusal != nil {
+			return l.refusal
 		}
 		if n > 0 {
 			s.above = func() []string { return []string{s.summary(l), ""} }
@@ -151,6 +154,7 @@ type topLook struct {
 	members []peer.Member
 	jobs    []gridclient.Status
 	runs    []gridclient.Status // each manifest by itself, for sums in which a retry must count once
+	refusal error               // ends the command
 }
 
 // topPoller returns the function that polls the pool and all jobs.
@@ -161,7 +165,7 @@ func topPoller(g *gridclient.Client, monitor *job.Monitor) func(context.Context)
 			look.jobs = append(look.jobs, s.Status)
 			look.runs = append(look.runs, s.Runs.Statuses[0])
 		}
-		look.members = g.Members()
+		look.members, look.refusal = g.Members(), monitor.Refusal()
 		return look
 	}
 }

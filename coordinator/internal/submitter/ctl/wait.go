@@ -54,7 +54,9 @@ func (a *app) wait(ctx context.Context, names []string, timeout time.Duration) e
 				display.updateAll(ctx, all)
 				return nil
 			})
-			if display.close(); err != nil {
+			if display.close(); gridclient.IsRefusal(err) {
+				return err
+			} else if err != nil {
 				return jobs.WithHint(err, "the jobs keep running: gridctl status")
 			}
 			return a.verdict(all)

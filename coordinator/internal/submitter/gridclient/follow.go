@@ -3,6 +3,7 @@ package gridclient
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -67,13 +68,23 @@ func (f *Follower) Poll(ctx context.Context, list func() []records.Job, wake boo
 	return all
 }
 
+type refusalError struct{ error }
+
+func (e refusalError) Unwrap() error { return e.error }
+
+// IsRefusal reports whether a wait has ended because the grid keeps refusing the login. The error has its own hint.
+func IsRefusal(err error) bool { return errors.As(err, &refusalError{}) }
+
+// Refusal returns Poll.Refusal as of the last poll.
+func (f *Follower) Refusal() error { return f.refusal }
+
 // refresh updates the pool and some jobs, and reports whether that succeeded.
 func (f *Follower) refresh(ctx context.Context, runs []records.Job) bool {
 	err := f.g.Refresh(ctx, runs...)
 	if jobs.KindOf(err) != jobs.Denied {
 		f.refusedSince, f.refusal = time.Time{}, nil
 	} else if f.refusedSince = cmp.Or(f.refusedSince, time.Now()); time.Since(f.refusedSince) >= refusalTimeout {
-		f.refusal = err
+		f.refusal = refusalError{err}
 	}
 	return err == nil
 }

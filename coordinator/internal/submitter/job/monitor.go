@@ -129,6 +129,9 @@ func (m *Monitor) Poll(ctx context.Context) []Status {
 	return m.statusesFrom(ctx, poll)
 }
 
+// Refusal returns gridclient.Poll.Refusal as of the last call of Poll.
+func (m *Monitor) Refusal() error { return m.follower.Refusal() }
+
 // Await calls show after each poll, until no more units of the jobs will run. It returns their last status. show may be nil.
 func (m *Monitor) Await(ctx context.Context, show func([]Status) error) (all []Status, err error) {
 	err = m.client.Await(ctx, gridclient.WatchOptions{Runs: m.runs, Passive: m.all}, func(poll gridclient.Poll) (over bool, err error) {

@@ -27,7 +27,8 @@ func inProject(t *testing.T) {
 	must(t, os.CopyFS(".", fstest.MapFS{
 		"fit.py": {Data: []byte("import helpers")}, "helpers.py": {}, "data/a.csv": {}, "data/a.idx": {}, "data/b c.csv": {}, "data/b c.idx": {},
 		manifest.TemporaryResultsPrefix + "failed/job.json": {},
-		"out/2020/a.txt": {}, "list.txt": {Data: []byte("one\ntwo words\n")}, "windows.txt": {Data: []byte("\xff\xfea\x00\r\x00\n\x00")},
+		"parallel-results-abc234/job.json":                  {},
+		"out/2020/a.txt":                                    {}, "list.txt": {Data: []byte("one\ntwo words\n")}, "windows.txt": {Data: []byte("\xff\xfea\x00\r\x00\n\x00")},
 	}))
 }
 
