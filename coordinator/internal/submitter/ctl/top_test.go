@@ -35,7 +35,7 @@ func TestTop(t *testing.T) {
 	s := &screen{now: func() time.Time { return now }, paces: map[jobs.JobID]*pace.Pace{id(5): p}}
 	members := []peer.Member{{ID: agent, Role: peer.Agent, Cores: 4}, {Role: peer.Agent, Cores: 2}, {Role: peer.Coordinator}}
 	const want = "2 agents, 6 cores offered, 4 used, 2 running jobs, 8 units lent, 2.5 units/s, 75 % of CPU time useful"
-	if got := s.summary(topLook{members, all, all}); got != want {
+	if got := s.summary(topLook{members: members, jobs: all, runs: all}); got != want {
 		t.Errorf("%q, expected %q", got, want)
 	}
 }
