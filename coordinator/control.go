@@ -14,6 +14,7 @@ import (
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/program"
+	"idlegrid/coordinator/internal/admission"
 	"idlegrid/coordinator/internal/throughput"
 	"idlegrid/coordinator/internal/web"
 	"idlegrid/coordinator/internal/why"
@@ -149,6 +150,7 @@ type health struct {
 	audit       error // why audit events wait in memory
 	used        *gridv1.DiskStatus
 	jobs        []*gridv1.SeededJob
+	jobTable    admission.JobTable
 	machines    []*gridv1.EnrolledMachine
 	revoked     bool      // the gossip key has been rotated
 	old         int       // agents in the pool that cannot get a rotated key
@@ -161,7 +163,7 @@ func (c *Coordinator) health(reply *gridv1.StatusReply) health {
 	h := health{
 		now: time.Now(), issuer: c.issuer, clock: reply.GetClock(), disk: c.node.Disk(), used: reply.GetDisk(), jobs: reply.GetCoordinator().GetJobs(),
 		machines: c.inventory.Machines(), revoked: len(c.node.Revocations().All()) > 0,
-		restored: c.rollback.RestoredAt(), audit: c.audit.Err(), offline: c.gather.OfflinePCs(),
+		restored: c.rollback.RestoredAt(), audit: c.audit.Err(), offline: c.gather.OfflinePCs(), jobTable: c.admit.JobTable(),
 	}
 	for _, m := range c.node.Members() {
 		switch {
@@ -253,6 +255,8 @@ func problems(h health) []string {
 	add(h.clock.GetOff(), "this machine's clock is off: nothing is expired or deleted here until it is right")
 	add(h.now.After(h.issuer), "the issuing certificate ended on %s: gridcoordinator reissue", h.issuer.Format(time.DateOnly))
 	add(!h.now.After(h.issuer) && h.issuer.Sub(h.now) < issuerWarning, "the issuing certificate ends on %s: gridcoordinator reissue", h.issuer.Format(time.DateOnly))
+	add(h.jobTable.IsFilling(), "the pool keeps %d of at most %d jobs, and refuses new ones at that limit: lower max_keep_days in %s, so that new jobs expire sooner",
+		h.jobTable.Used(), h.jobTable.Limit, admission.ConfigFile)
 	quota, bytes := h.used.GetQuota(), h.used.GetBytes()
 	add(quota > 0 && bytes > quota/10*9, "blobs take %s of the %s that max_disk_mib allows", program.Bytes(bytes), program.Bytes(quota))
 	add(h.revoked && h.old > 0, "the gossip key from before the last revocation is still accepted by %s: upgrade gridagent", program.Count(h.old, "old agent"))

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/admission"
 	"idlegrid/coordinator/internal/throughput"
 	"idlegrid/coordinator/internal/why"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -51,6 +53,11 @@ func TestProblems(t *testing.T) {
 		"issuing key, ended": {func(h *health) { h.issuer = now.Add(-time.Hour) }, []string{"the issuing certificate ended on 2026-11-25: gridcoordinator reissue"}},
 		"clock":              {func(h *health) { h.clock.Off = true }, []string{"this machine's clock is off: nothing is expired or deleted here until it is right"}},
 		"disk":               {func(h *health) { h.disk = errors.New("no space left") }, []string{"this coordinator cannot write to its state folder: no space left"}},
+		"room for jobs":      {func(h *health) { h.jobTable = admission.JobTable{Jobs: make([]records.Job, 60), Limit: 100} }, nil},
+		"many jobs": {
+			func(h *health) { h.jobTable = admission.JobTable{Jobs: make([]records.Job, 61), Limit: 100} },
+			[]string{"the pool keeps 61 of at most 100 jobs, and refuses new ones at that limit: lower max_keep_days in coordinator.yaml, so that new jobs expire sooner"},
+		},
 		"audit log": {
 			func(h *health) { h.audit = errors.New("disk full") },
 			[]string{"the audit log cannot be written, so its events wait in memory: disk full"},

@@ -30,6 +30,8 @@ var (
 	diskSize     = desc("state_disk_size_bytes", "Size of the state folder's disk.")
 	blobBytes    = desc("coordinator_blob_bytes", "Size of the stored programs, inputs and results.")
 	blobQuota    = desc("coordinator_blob_quota_bytes", "Storage quota: max_disk_mib in coordinator.yaml.")
+	jobsUsed     = desc("job_table_used", "Jobs that count against the pool's limit.")
+	jobsLimit    = desc("job_table_limit", "The number of jobs at which the pool refuses new ones.")
 	faulty       = desc("faulty_agents", "Machines that gridctl nodes --all lists as faulty. Updated hourly.")
 	measuringPCs = desc("measuring_pcs", "Enrolled PCs that report this kind of disturbance. Agents of earlier releases report none.", "kind")
 	byVersion    = desc("agents_by_version", "Enrolled agents with each of the six most frequent versions, and all others together. Updated hourly.", "version")
@@ -91,7 +93,7 @@ func (h *hourlyValue[T]) at(now time.Time) T {
 // Describe implements prometheus.Collector.
 func (c collector) Describe(to chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
-		certificate, diskFree, diskSize, blobBytes, blobQuota, faulty, measuringPCs, byVersion, halted,
+		certificate, diskFree, diskSize, blobBytes, blobQuota, jobsUsed, jobsLimit, faulty, measuringPCs, byVersion, halted,
 		coreWatts, awakeWatts, energyPrice, energyCO2, elsewhere,
 	} {
 		to <- d
@@ -123,6 +125,9 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	for _, kind := range accounts.DisturbanceKinds() {
 		gauge(measuringPCs, float64(measuring[kind]), kind)
 	}
+	table := c.admit.JobTable()
+	gauge(jobsUsed, float64(table.Used()))
+	gauge(jobsLimit, float64(table.Limit))
 	used := c.node.Blobs.Usage()
 	gauge(blobBytes, float64(used.Bytes))
 	gauge(blobQuota, float64(used.Quota))

@@ -57,6 +57,8 @@ const (
 	MaxSuccessCodes = 64
 	// MaxKeep bounds a job's life, from created to expires.
 	MaxKeep = 30 * 24 * time.Hour
+	// DefaultKeep is the lifetime of a job that states none, unless the grid's maximum is shorter.
+	DefaultKeep = 14 * 24 * time.Hour
 	// MaxProgram bounds a program, in bytes: it is checked and compiled in memory.
 	MaxProgram = 128 << 20
 	// MaxFile bounds each blob of a job, in bytes: no peer takes a larger one. Larger inputs are split.

@@ -24,6 +24,8 @@ type Spec struct {
 	Job Manifest
 	// Keep is how long the job lives from the moment it is built.
 	Keep time.Duration
+	// KeepIsDefault means that job.yaml states no lifetime, so Keep may be lowered to a grid's maximum.
+	KeepIsDefault bool
 
 	// Dir is the folder of job.yaml. The paths below are relative to it, with slashes.
 	Dir            string
@@ -200,7 +202,7 @@ func (l *loader) job(top yamlfile.Field) {
 	j.RestartFiles = l.restartFiles(f["restart_files"])
 	j.Retries = uint32(l.optionalNumber(f["retries"], 2, 0, MaxRetries))
 	j.SuccessCodes = l.successCodes(f["success_codes"])
-	l.spec.Keep = l.keep(f["keep"])
+	l.spec.Keep, l.spec.KeepIsDefault = l.keep(f["keep"]), !f["keep"].Present()
 	l.combine(f["combine"])
 	j.Priority = l.priority(f["priority"])
 	j.MaxFailures = l.maxFailures(f["max_failures"])

@@ -171,9 +171,8 @@ func (l *loader) checkpoint(f yamlfile.Field) time.Duration {
 }
 
 func (l *loader) keep(f yamlfile.Field) time.Duration {
-	const day = 24 * time.Hour
 	if !f.Present() {
-		return 14 * day
+		return DefaultKeep
 	}
 	text, ok := l.Text(f)
 	if !ok {

@@ -67,7 +67,7 @@ max_units: 10000000
 max_memory_mib: 65536
 max_timeout_minutes: 1440
 
-# How long a job and its results may be kept. At most 30.
+# How long a job and its results may be kept. At most 30. A job that states no lifetime gets 14 days, or this if it is less.
 max_keep_days: 30
 
 # Program and inputs of one job together.
@@ -163,14 +163,15 @@ func DefaultConfig() (Config, error) {
 
 func (c *Config) maxTimeout() time.Duration { return time.Duration(c.MaxTimeoutMinutes) * time.Minute }
 
-// admit says why a manifest is over the limits.
+func (c *Config) maxKeep() time.Duration { return time.Duration(c.MaxKeepDays) * 24 * time.Hour }
+
+// admit says why a manifest is over the limits. Service.checkLifetime applies max_keep_days.
 func (c *Config) admit(m *manifest.Manifest, now time.Time) error {
 	over := func(what string, got, most any) error {
 		return jobs.WithHint(jobs.Errorf(jobs.Denied, "%s: %v, this grid admits at most %v", what, got, most),
 			"the operator sets the limits in the coordinator's %s", ConfigFile)
 	}
 	memory, timeout := max(m.Memory, m.MemoryCeiling), c.maxTimeout()
-	keep := time.Duration(c.MaxKeepDays) * 24 * time.Hour
 	switch {
 	case m.Units > c.MaxUnits:
 		return over("units", m.Units, c.MaxUnits)
@@ -178,8 +179,6 @@ func (c *Config) admit(m *manifest.Manifest, now time.Time) error {
 		return over("memory in MiB", (memory+1<<20-1)>>20, c.MaxMemoryMiB)
 	case m.Timeout > timeout:
 		return over("timeout", m.Timeout, timeout)
-	case m.Expires.Sub(m.Created) > keep:
-		return over("keep", m.Expires.Sub(m.Created), keep)
 	case !m.Expires.After(now):
 		return jobs.Errorf(jobs.Expired, "the job expired on %s", wording.ZonedMinute(m.Expires))
 	case m.Created.After(now.Add(maxSkew)):

@@ -17,7 +17,7 @@ func TestBusySubmittersCannotFillTheJobTable(t *testing.T) {
 	submit := func(submitter byte, keep time.Duration) (admitted int, err error) {
 		m := &manifest.Manifest{Submitter: jobs.KeyID{submitter}, Expires: time.Time{}.Add(keep)}
 		for ; ; admitted += batch {
-			if err := checkJobShare(m, all, guaranteed); err != nil {
+			if err := checkJobShare(m, JobTable{Jobs: all, Limit: records.MaxJobs}, guaranteed); err != nil {
 				return admitted, err
 			}
 			for range batch {

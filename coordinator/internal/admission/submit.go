@@ -49,7 +49,10 @@ func (s *Service) Submit(ctx context.Context, req *gridv1.SubmitRequest) (*gridv
 		return nil, err
 	}
 	if req.GetManifest() == nil && req.GetCheckBytes() > 0 {
-		limits := &gridv1.SubmitReply{MaxMemoryBytes: s.o.Config.MaxMemoryMiB << 20, MaxTimeoutMs: s.o.Config.maxTimeout().Milliseconds()}
+		limits := &gridv1.SubmitReply{
+			MaxMemoryBytes: s.o.Config.MaxMemoryMiB << 20, MaxTimeoutMs: s.o.Config.maxTimeout().Milliseconds(),
+			MaxKeepSeconds: int64(s.o.Config.maxKeep() / time.Second),
+		}
 		return limits, s.checkSize(req.GetCheckBytes())
 	}
 	env, err := record.FromProto(req.GetManifest())
@@ -113,12 +116,12 @@ func (s *Service) check(env record.Envelope, who identity.Caller, now time.Time)
 			return nil, err
 		}
 	}
-	return m, s.o.Config.admit(m, now)
+	return m, cmp.Or(s.o.Config.admit(m, now), s.checkLifetime(m))
 }
 
 // expect notes a job whose blobs may be uploaded from now on.
 func (s *Service) expect(id jobs.JobID, m *manifest.Manifest) (*pending, error) {
-	if err := checkJobShare(m, s.o.Store.Jobs(false), s.o.Config.MaxJobsPerSubmitter); err != nil {
+	if err := checkJobShare(m, s.JobTable(), s.o.Config.MaxJobsPerSubmitter); err != nil {
 		return nil, err
 	}
 	live := 0

@@ -234,7 +234,18 @@ func TestAuditOfMachinesAndGroups(t *testing.T) {
 
 func TestSizeCheckOfAJobWithoutFilesIsNoRefusal(t *testing.T) {
 	gridtest.Run(t, 1, func(g *gridtest.Grid) {
-		withClient(g, g.User, func(ctx context.Context, c *gridclient.Client) error { return c.CheckSize(ctx, &manifest.Spec{}) })
+		withClient(g, g.User, func(ctx context.Context, c *gridclient.Client) error {
+			conn, err := g.User.Conn(g.Coordinator)
+			if err != nil {
+				return err
+			}
+			// Older clients send an empty request for such a job.
+			if _, err := gridv1.NewCoordinatorClient(conn).Submit(ctx, &gridv1.SubmitRequest{}); jobs.KindOf(err) != jobs.Invalid {
+				t.Errorf("an empty request: %v", err)
+			}
+			_, err = c.CheckSize(ctx, &manifest.Spec{})
+			return err
+		})
 		if events := audited(g, audit.Filter{Kinds: []audit.Kind{audit.Refused}}); len(events) > 0 {
 			t.Errorf("logged %+v", events)
 		}

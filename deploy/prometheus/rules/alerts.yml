@@ -159,3 +159,13 @@ groups:
           summary: The rollout of an agent release has halted.
           description: No more machines install the release until an operator resumes it. A machine that has not reported may have no working agent.
           runbook_url: deploy/docs/operate.md#idlegridupgradehalted
+
+      # gridcoordinator status has the same threshold.
+      - alert: IdlegridJobTableFilling
+        expr: idlegrid_job_table_used / idlegrid_job_table_limit > 0.6
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $value | humanizePercentage }} of the pool''s room for jobs is used.'
+          description: The busiest submitters are refused first, and a full table refuses all new jobs. Lower max_keep_days now, because it affects only new jobs.
+          runbook_url: deploy/docs/operate.md#idlegridjobtablefilling

@@ -252,3 +252,20 @@ tests:
               description: No more machines install the release until an operator resumes it. A machine that has not reported may have no working agent.
               runbook_url: deploy/docs/operate.md#idlegridupgradehalted
       - {alertname: IdlegridUpgradeHalted, eval_time: 130m, exp_alerts: []}
+
+  - name: the job table fills, and then jobs expire
+    interval: 1m
+    input_series:
+      - {series: 'idlegrid_job_table_used{job="idlegrid-coordinator"}', values: '6000x29 6100x29 5000x9'}
+      - {series: 'idlegrid_job_table_limit{job="idlegrid-coordinator"}', values: '10000x69'}
+    alert_rule_test:
+      - {alertname: IdlegridJobTableFilling, eval_time: 40m, exp_alerts: []}
+      - alertname: IdlegridJobTableFilling
+        eval_time: 55m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: idlegrid-coordinator}
+            exp_annotations:
+              summary: '61% of the pool''s room for jobs is used.'
+              description: The busiest submitters are refused first, and a full table refuses all new jobs. Lower max_keep_days now, because it affects only new jobs.
+              runbook_url: deploy/docs/operate.md#idlegridjobtablefilling
+      - {alertname: IdlegridJobTableFilling, eval_time: 68m, exp_alerts: []}

@@ -428,6 +428,8 @@ type SubmitReply struct {
 	// In the reply to check_bytes: the highest limits of a unit. Older coordinators leave them out.
 	MaxMemoryBytes uint64 `protobuf:"varint,5,opt,name=max_memory_bytes,json=maxMemoryBytes,proto3" json:"max_memory_bytes,omitempty"`
 	MaxTimeoutMs   int64  `protobuf:"varint,6,opt,name=max_timeout_ms,json=maxTimeoutMs,proto3" json:"max_timeout_ms,omitempty"`
+	// In the reply to check_bytes: the longest lifetime of a job. Older coordinators leave it out.
+	MaxKeepSeconds int64 `protobuf:"varint,7,opt,name=max_keep_seconds,json=maxKeepSeconds,proto3" json:"max_keep_seconds,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -500,6 +502,13 @@ func (x *SubmitReply) GetMaxMemoryBytes() uint64 {
 func (x *SubmitReply) GetMaxTimeoutMs() int64 {
 	if x != nil {
 		return x.MaxTimeoutMs
+	}
+	return 0
+}
+
+func (x *SubmitReply) GetMaxKeepSeconds() int64 {
+	if x != nil {
+		return x.MaxKeepSeconds
 	}
 	return 0
 }
@@ -1207,14 +1216,15 @@ const file_grid_v1_coordinator_proto_rawDesc = "" +
 	"\vcheck_bytes\x18\x03 \x01(\x03R\n" +
 	"checkBytes\x12\x1d\n" +
 	"\n" +
-	"known_runs\x18\x04 \x03(\fR\tknownRuns\"\xdf\x01\n" +
+	"known_runs\x18\x04 \x03(\fR\tknownRuns\"\x89\x02\n" +
 	"\vSubmitReply\x12'\n" +
 	"\amissing\x18\x01 \x03(\v2\r.grid.v1.BlobR\amissing\x12-\n" +
 	"\badmitted\x18\x02 \x01(\v2\x11.grid.v1.EnvelopeR\badmitted\x12\x16\n" +
 	"\x06seeded\x18\x03 \x01(\rR\x06seeded\x12\x10\n" +
 	"\x03why\x18\x04 \x01(\tR\x03why\x12(\n" +
 	"\x10max_memory_bytes\x18\x05 \x01(\x04R\x0emaxMemoryBytes\x12$\n" +
-	"\x0emax_timeout_ms\x18\x06 \x01(\x03R\fmaxTimeoutMs\"\x1f\n" +
+	"\x0emax_timeout_ms\x18\x06 \x01(\x03R\fmaxTimeoutMs\x12(\n" +
+	"\x10max_keep_seconds\x18\a \x01(\x03R\x0emaxKeepSeconds\"\x1f\n" +
 	"\vOpenRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\fR\x03job\"X\n" +
 	"\tOpenReply\x12\x10\n" +

@@ -20,6 +20,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/parallel"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/quantity"
 )
 
 // groupFlag is not --group, which in GNU parallel takes no value and keeps each job's output together.
@@ -72,6 +73,7 @@ func newParallelCommand(a *app) *cobra.Command {
 	f.StringVar(&o.job.Memory, "memory", "", "memory limit of each unit, a `SIZE` such as 2GiB (default: 1GiB, and more if needed)")
 	f.UintVar(&o.job.Cores, "cores", 0, "`NUMBER` of cores for each unit (default 1)")
 	f.DurationVar(&o.job.Timeout, "unit-timeout", 0, "time limit of each unit, such as 3h (default: the grid's maximum)")
+	f.Func("keep", "`LIFETIME` of the job and its results, such as 2d (default 14d, or the grid's maximum if less)", o.setKeep)
 	f.StringSliceVar(&o.job.SuccessCodes, "success-codes", nil, "exit `CODES` that count as success, such as 0,1 for grep (default 0)")
 	f.BoolVar(&o.job.Reuse, "reuse", false, "run only the units whose command or files have changed since an earlier run")
 	f.StringVar(&o.job.Name, "name", "", "`NAME` of the job (default parallel)")
@@ -84,6 +86,15 @@ func newParallelCommand(a *app) *cobra.Command {
 	a.envFlag(cmd)
 	o.gnuFlags(cmd)
 	return cmd
+}
+
+// setKeep checks the syntax at once, because GNU parallel reads --keep as --keep-order, and the value would then be the command.
+func (o *parallelOptions) setKeep(text string) error {
+	if _, err := quantity.ParseDuration(text); err != nil {
+		return errors.New("expected a lifetime such as 12h or 2d; GNU parallel's option is --keep-order")
+	}
+	o.job.Keep = text
+	return nil
 }
 
 // checkGroupFlag refuses the mistakes that would send a confidential job unencrypted: an empty shell variable as the group, and the

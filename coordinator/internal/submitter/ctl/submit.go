@@ -98,7 +98,11 @@ func (a *app) dryRun(ctx context.Context, o submitOptions) error {
 		v.Blobs = append(v.Blobs, blobView{File: f.Path, Bytes: f.Blob.Size, Digest: f.Blob.Digest.String()})
 		v.UploadBytes += f.Blob.Size
 	}
-	a.say("nothing was submitted; it would be %s: %s, results kept until %s", m.Name, count(m.Units, "unit"), untilText(m.Expires))
+	until := untilText(m.Expires)
+	if loaded.spec.KeepIsDefault { // A dry run does not contact the coordinator.
+		until += " if the grid allows"
+	}
+	a.say("nothing was submitted; it would be %s: %s, results kept until %s", m.Name, count(m.Units, "unit"), until)
 	return a.show(data{value: v, rows: v.rows(a.format == formatWide), names: []string{m.Name}})
 }
 

@@ -6,24 +6,55 @@ import (
 	"time"
 
 	"idlegrid/agent/program"
+	"idlegrid/coordinator/internal/terms"
 	"idlegrid/jobs/manifest"
 )
 
-// FitDefaultLimits sets the limits that a job does not state to the grid's maximums. It returns a warning if the coordinator is too
+// Limits are a grid's maximums. Those that the coordinator is too old to report are zero.
+type Limits struct {
+	memory        uint64
+	timeout, keep time.Duration
+}
+
+// Limits asks the coordinator for the grid's maximums.
+func (g *Client) Limits(ctx context.Context) (Limits, error) { return g.checkBytes(ctx, 1) }
+
+// Fit adapts the memory, timeout and lifetime that a new job does not state, and returns warnings for its submitter.
+func (l Limits) Fit(spec *manifest.Spec) (warnings []string) {
+	if warning := l.fitUnits(&spec.Job); warning != "" {
+		warnings = append(warnings, warning)
+	}
+	if spec.KeepIsDefault && l.keep > 0 && l.keep < spec.Keep {
+		warnings = append(warnings, "warning: this grid keeps a job and its results for only "+terms.Keep(l.keep)+" after submission")
+		spec.Keep = l.keep
+	}
+	return warnings
+}
+
+// FitDefaultLimits sets the unit limits that a job does not state to the grid's maximums. It returns a warning if the coordinator is too
 // old to report those.
 func (g *Client) FitDefaultLimits(ctx context.Context, m *manifest.Manifest) (warning string, err error) {
-	if !m.TimeoutIsDefault && !m.MemoryGrows() {
+	if !hasDefaultLimits(m) {
 		return "", nil
 	}
-	reply, err := g.checkBytes(ctx, 1)
+	limits, err := g.Limits(ctx)
 	if err != nil {
 		return "", err
 	}
-	if reply.GetMaxTimeoutMs() == 0 {
-		return useLegacyLimits(m), nil
+	return limits.fitUnits(m), nil
+}
+
+func hasDefaultLimits(m *manifest.Manifest) bool { return m.TimeoutIsDefault || m.MemoryGrows() }
+
+func (l Limits) fitUnits(m *manifest.Manifest) (warning string) {
+	if !hasDefaultLimits(m) {
+		return ""
 	}
-	m.FitDefaultLimits(reply.GetMaxMemoryBytes(), time.Duration(reply.GetMaxTimeoutMs())*time.Millisecond)
-	return "", nil
+	if l.timeout == 0 {
+		return useLegacyLimits(m)
+	}
+	m.FitDefaultLimits(l.memory, l.timeout)
+	return ""
 }
 
 // useLegacyLimits gives a job the fixed defaults of an older coordinator's release. That coordinator may refuse a longer timeout,

@@ -174,29 +174,34 @@ func (g *Client) CreationTime(name string) time.Time {
 }
 
 // CheckSize returns an error if the coordinator is certain to refuse a job for the size of its files. It saves hashing them.
-func (g *Client) CheckSize(ctx context.Context, spec *manifest.Spec) error {
-	if _, err := g.checkBytes(ctx, spec.Size()); jobs.KindOf(err) != jobs.Denied {
-		return err
+// The same request returns the grid's limits.
+func (g *Client) CheckSize(ctx context.Context, spec *manifest.Spec) (Limits, error) {
+	if limits, err := g.checkBytes(ctx, spec.Size()); jobs.KindOf(err) != jobs.Denied {
+		return limits, err
 	}
 	size, err := spec.MinSize() // The limit counts equal files once.
 	if err != nil {
-		return err
+		return Limits{}, err
 	}
-	_, err = g.checkBytes(ctx, size)
-	return err
+	return g.checkBytes(ctx, size)
 }
 
 // checkBytes asks the coordinator whether it admits so many bytes. An older one rejects the request as invalid, and applies its
 // limit in Submit.
-func (g *Client) checkBytes(ctx context.Context, size int64) (reply *gridv1.SubmitReply, err error) {
-	err = g.CallCoordinator(ctx, "submit", func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
-		reply, err = gridv1.NewCoordinatorClient(conn).Submit(ctx, &gridv1.SubmitRequest{CheckBytes: size})
+func (g *Client) checkBytes(ctx context.Context, size int64) (Limits, error) {
+	var reply *gridv1.SubmitReply
+	err := g.CallCoordinator(ctx, "submit", func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
+		reply, err = gridv1.NewCoordinatorClient(conn).Submit(ctx, &gridv1.SubmitRequest{CheckBytes: max(size, 1)}) // Zero means no check.
 		return err
 	})
 	if jobs.KindOf(err) == jobs.Invalid {
-		return &gridv1.SubmitReply{}, nil
+		return Limits{}, nil
 	}
-	return reply, err
+	return Limits{
+		memory:  reply.GetMaxMemoryBytes(),
+		timeout: time.Duration(reply.GetMaxTimeoutMs()) * time.Millisecond,
+		keep:    time.Duration(reply.GetMaxKeepSeconds()) * time.Second,
+	}, err
 }
 
 // upload sends the blobs that the coordinator lacks.

@@ -60,6 +60,7 @@ type submission struct {
 	client  *gridclient.Client
 	options SubmitOptions
 	group   *gridv1.GroupState
+	limits  gridclient.Limits
 }
 
 // Submit submits a prepared job.yaml. It asks the coordinator for its limits, the job's group and the pool's platforms before it
@@ -73,10 +74,13 @@ func Submit(ctx context.Context, client *gridclient.Client, file *jobfile.File, 
 	if s.group, err = client.GroupOf(ctx, &file.Spec.Job); err != nil {
 		return nil, err
 	}
-	if o.Select == nil || !file.Spec.Job.Reuses() { // Otherwise only some of the files may be sent.
-		if err := client.CheckSize(ctx, file.Spec); err != nil {
-			return nil, err
-		}
+	if o.Select == nil || !file.Spec.Job.Reuses() {
+		s.limits, err = client.CheckSize(ctx, file.Spec)
+	} else { // Only some of the files may be sent.
+		s.limits, err = client.Limits(ctx)
+	}
+	if err != nil {
+		return nil, err
 	}
 	s.options.setDefaults()
 	if s.Build, err = s.build(ctx, file); err != nil {
@@ -108,9 +112,7 @@ func (s *submission) build(ctx context.Context, file *jobfile.File) (*manifest.B
 	if err := file.CoverPlatforms(ctx, s.client.PackagePlatforms); err != nil {
 		return nil, err
 	}
-	if warning, err := s.client.FitDefaultLimits(ctx, &file.Spec.Job); err != nil {
-		return nil, err
-	} else if warning != "" {
+	for _, warning := range s.limits.Fit(file.Spec) {
 		s.options.Notify(warning)
 	}
 	if !s.options.SkipJobList {

@@ -36,6 +36,7 @@ type Options struct {
 	Group        string
 	Memory       string
 	Timeout      time.Duration
+	Keep         string
 	Cores        uint
 	Reuse        bool
 	SuccessCodes []string
@@ -311,6 +312,7 @@ func (j *Job) writeSettings(w *writer, c *command, o *Options) error {
 	w.text("group", o.Group)
 	w.text("memory", o.Memory)
 	w.value("timeout", quoted(o.Timeout.String()), o.Timeout != 0)
+	w.text("keep", o.Keep)
 	w.value("cores", o.Cores, o.Cores != 0)
 	w.value("reuse", true, o.Reuse)
 	w.value("retries", o.Tries-1, o.Tries != 0)

@@ -1,0 +1,35 @@
+package admission
+
+import (
+	"slices"
+
+	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/terms"
+	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
+)
+
+// checkLifetime applies max_keep_days.
+//
+// Older clients ask for manifest.DefaultKeep whatever the maximum is. The coordinator cannot shorten a signed lifetime, and it makes
+// no exception for them, because the maximum may be the site's rule for how long data stays on its PCs.
+func (s *Service) checkLifetime(m *manifest.Manifest) error {
+	keep, limit := m.Expires.Sub(m.Created), s.o.Config.maxKeep()
+	if keep <= limit || s.expiresWithOriginal(m) {
+		return nil
+	}
+	err := jobs.Errorf(jobs.Denied, "keep: %s, this grid admits at most %s", terms.Keep(keep), terms.Keep(limit))
+	if keep == manifest.DefaultKeep {
+		return jobs.WithHint(err, "set keep: %s in job.yaml; if you set no lifetime, upgrade gridctl or the Python package, "+
+			"which then follow the grid's max_keep_days", terms.Keep(limit))
+	}
+	return jobs.WithHint(err, "choose %s or less, or ask the operator to raise max_keep_days in %s", terms.Keep(limit), ConfigFile)
+}
+
+// expiresWithOriginal reports whether m retries or verifies a job of the same submitter, and does not outlive it. That job may have
+// been admitted under a higher maximum, and it would lose results if its retries expired first.
+func (s *Service) expiresWithOriginal(m *manifest.Manifest) bool {
+	return m.Rerun != nil && slices.ContainsFunc(s.o.Store.Jobs(false), func(j records.Job) bool {
+		return j.Manifest.Submitter == m.Submitter && !m.Expires.After(j.Manifest.Expires) && (m.Rerun.Of == j.ID || m.IsCheckOf(j.ID))
+	})
+}
