@@ -11,7 +11,10 @@ import (
 
 // Revision counts the compatible additions to protocol Version. Peers of all revisions share a pool; the first release has
 // revision 0.
-const Revision = 4
+const Revision = 5
+
+// RevisionArchive is the first revision whose peers archive ended jobs, which then do not count towards their limit of jobs.
+const RevisionArchive = 5
 
 // RevisionListing is the first revision whose peers list the new records of selected jobs, instead of sending all records.
 const RevisionListing = 4

@@ -2,6 +2,7 @@ package records
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"time"
 
@@ -85,7 +86,7 @@ func (a accepted) scope() Scope {
 	if r, ok := a.payload.(*record.Report); ok {
 		return Scope{Shard: jobs.ShardID{Job: a.job, Shard: r.Shard}, Reports: true}
 	}
-	return Scope{}
+	return unarchived
 }
 
 // decodePayload reads what the envelope says it is, without looking at signatures.
@@ -144,8 +145,8 @@ func decodePayload(r Record) (accepted, error) {
 	return a, err
 }
 
-// verify checks an offer from scratch, whoever brought it.
-func (s *Store) verify(o Offer, now time.Time) (accepted, error) {
+// decodeOffer checks an offer's bounds and chains, but not its signatures.
+func (s *Store) decodeOffer(o Offer) (accepted, error) {
 	if len(o.Envelope.Signatures) > maxSigners || len(o.Chains) > maxSigners || len(o.Receipts) > maxReceipts {
 		return accepted{}, jobs.Errorf(jobs.Invalid, "record with %d signatures, %d chains, %d receipts is over the bounds",
 			len(o.Envelope.Signatures), len(o.Chains), len(o.Receipts))
@@ -165,9 +166,18 @@ func (s *Store) verify(o Offer, now time.Time) (accepted, error) {
 	if _, isReport := a.payload.(*record.Report); !isReport {
 		a.Receipts = nil // nobody looks at them, and they count for no account
 	}
+	return a, nil
+}
+
+// verify checks an offer from scratch, whoever brought it.
+func (s *Store) verify(o Offer, now time.Time) (accepted, error) {
+	a, err := s.decodeOffer(o)
+	if err != nil {
+		return accepted{}, err
+	}
 	switch p := a.payload.(type) {
 	case *manifest.Manifest:
-		err = s.verifyManifest(&a, p, now)
+		err = cmp.Or(s.verifyManifest(&a, p, now), s.checkRoomForJob())
 	case *record.Report:
 		err = s.verifyReport(&a, p, now)
 	default:
@@ -245,13 +255,14 @@ func (s *Store) verifyManifest(a *accepted, m *manifest.Manifest, now time.Time)
 	if who.Role != peer.Submitter {
 		return jobs.Errorf(jobs.Denied, "job %s is signed by the %s %s, expected a submitter", a.job.Short(), who.Role, who.ID.Short())
 	}
-	if err := s.verifyAdmission(a); err != nil {
-		return err
-	}
+	return s.verifyAdmission(a)
+}
+
+func (s *Store) checkRoomForJob() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.jobs) >= MaxJobs {
-		return jobs.Errorf(jobs.Exhausted, "%d live jobs are known here, no room for more", len(s.jobs))
+	if len(s.byAge) >= MaxJobs && !s.o.Reader { // A reader archives nothing.
+		return jobs.Errorf(jobs.Exhausted, "%d live jobs are known here, no room for more", len(s.byAge))
 	}
 	return nil
 }
@@ -276,6 +287,10 @@ func (s *Store) verifyCommon(a *accepted, now time.Time) error {
 	if err != nil {
 		return err
 	}
+	return s.verifyStatement(a, job)
+}
+
+func (s *Store) verifyStatement(a *accepted, job Job) (err error) {
 	switch p := a.payload.(type) {
 	case later:
 		err = s.verifyLater(a, job.Manifest)
@@ -337,7 +352,7 @@ func (s *Store) verifyCancel(a *accepted, m *manifest.Manifest) error {
 func (s *Store) live(id jobs.JobID, now time.Time) (Job, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	j := s.jobs[id]
+	j := s.loadedJob(id)
 	switch {
 	case j == nil:
 		return Job{}, jobs.Errorf(jobs.NotFound, "no live job %s is known here", id.Short())
@@ -382,7 +397,7 @@ func (s *Store) verifyReport(a *accepted, r *record.Report, now time.Time) error
 func (s *Store) isOver(id jobs.JobID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	j := s.jobs[id]
+	j := s.findJob(id)
 	return j != nil && j.over()
 }
 

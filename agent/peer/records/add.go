@@ -10,17 +10,23 @@ import (
 	"idlegrid/jobs/record"
 )
 
-// Add verifies offers and keeps the good ones; it returns after they are on disk. Manifests come first, so
-// that what else is offered with them finds its job. The error is that the disk failed or ctx has ended; what
-// kept names then is kept all the same.
+// Add verifies offers and keeps the good ones; it returns after they are on disk. Tallies come first, so that an archived job
+// is never runnable. Manifests come next, so that the other records find their job. An error means that the disk failed or ctx
+// has ended; the records in kept are stored all the same.
 func (s *Store) Add(ctx context.Context, offers []Offer, fresh bool) (kept []jobs.Digest, refused []Refusal, err error) {
-	var manifests, others []Offer
+	var manifests, others, tallies []Offer
 	for _, o := range offers {
-		if o.Envelope.Type == record.TypeManifest {
+		switch o.Envelope.Type {
+		case record.TypeManifest:
 			manifests = append(manifests, o)
-		} else {
+		case TypeTally:
+			tallies = append(tallies, o)
+		default:
 			others = append(others, o)
 		}
+	}
+	if kept, refused, err = s.addTallies(ctx, tallies, offers); err != nil {
+		return kept, refused, err
 	}
 	for _, part := range [][]Offer{manifests, others} {
 		k, r, err := s.add(ctx, part, fresh)
@@ -68,7 +74,7 @@ func (s *Store) add(ctx context.Context, offers []Offer, fresh bool) (kept []job
 		return kept, refused, err
 	}
 	for _, a := range add {
-		if s.Has(a.id) {
+		if s.Has(a.id) || s.hasArchivedKey(a.key) {
 			kept = append(kept, a.id)
 		} else { // others of its author's displaced it at once, or its job ended
 			refused = append(refused, Refusal{ID: a.id, Reason: jobs.Outside(tooMuch(a)), Final: true})
@@ -83,8 +89,10 @@ func (a accepted) isStatement() bool {
 
 // change is what to tell of a record that was added.
 func (a accepted) change() Change {
-	c := Change{Job: a.job, Scope: a.scope(), Fresh: a.fresh}
+	c := Change{Job: a.job, Fresh: a.fresh}
 	switch a.payload.(type) {
+	case *record.Report:
+		c.Scope = a.scope()
 	case *record.Cancel, *record.Seal:
 		c.Ended = a.id
 	case *record.Control:
@@ -116,9 +124,6 @@ func (s *Store) changed(c Change) {
 // apply brings a verified record, which is counted in its account, into memory. One that another caller has
 // brought meanwhile changes nothing. The caller holds the lock or is alone.
 func (s *Store) apply(a accepted) {
-	for id, author := range a.newAuthors {
-		s.authors[id] = author
-	}
 	if m, ok := a.payload.(*manifest.Manifest); ok {
 		if s.jobs[a.job] == nil {
 			s.addJob(a.job, m)
@@ -138,25 +143,34 @@ func (s *Store) apply(a accepted) {
 		job.ledgers[r.Shard] = l
 		s.addToLedger(l, a.id, r, a.owner)
 	}
-	scope := s.scopes[a.scope()]
-	if scope == nil {
-		scope = &scopeIDs{ids: map[jobs.Digest]uint64{}}
-		s.scopes[a.scope()] = scope
+	if scope := a.scope(); scope.Reports || !job.archived {
+		s.addToScope(scope, a.id)
+	}
+	if a.isStatement() {
+		job.addStatement(a)
+	}
+}
+
+func (s *Store) addToScope(scope Scope, id jobs.Digest) {
+	stored := s.scopes[scope]
+	if stored == nil {
+		stored = &scopeIDs{ids: map[jobs.Digest]uint64{}}
+		s.scopes[scope] = stored
 	}
 	s.cursor.sequence++
-	scope.ids[a.id], scope.newest = s.cursor.sequence, s.cursor.sequence
-	scope.digest = nil
-	if a.isStatement() {
-		job.statements = append(job.statements, a.id)
-	}
+	stored.ids[id], stored.newest, stored.digest = s.cursor.sequence, s.cursor.sequence, nil
+}
+
+func (j *liveJob) addStatement(a accepted) {
+	j.statements = append(j.statements, a.id)
 	switch p := a.payload.(type) {
 	case *record.Ruling, *record.Cancel, *record.Seal:
-		job.addCommon(commonRecord{a.id, p})
+		j.addCommon(commonRecord{a.id, p})
 	case *record.Control:
-		job.addControl(p, a.Envelope.Signatures[0].Signer())
+		j.addControl(p, a.Envelope.Signatures[0].Signer())
 	case *record.Fetched:
 		for _, pack := range p.Packs {
-			job.fetched[pack] = true
+			j.fetched[pack] = true
 		}
 	}
 }
@@ -227,10 +241,10 @@ func (s *Store) addToLedger(l *ledger.Ledger, id jobs.Digest, r *record.Report, 
 	})
 }
 
-// Has reports whether a record of a live job is stored.
+// Has reports whether a record of a live job is stored. It finds the reports of an archived job only while that is loaded.
 func (s *Store) Has(id jobs.Digest) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_, ok := s.index[id]
+	_, ok := s.findKey(id)
 	return ok
 }

@@ -1,7 +1,11 @@
 package records
 
 import (
+	"bytes"
+	"cmp"
 	"context"
+	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -15,9 +19,9 @@ const (
 )
 
 // push offers stored records in messages of bounded size.
-func (s *Store) push(ctx context.Context, client gridv1.RecordsClient, scope Scope, ids []jobs.Digest) ([]Refusal, error) {
+func (s *Store) push(ctx context.Context, client gridv1.RecordsClient, scope Scope, keys []key) ([]Refusal, error) {
 	var refused []Refusal
-	err := s.eachBatch(ctx, scope.Reports, ids, func(batch []*gridv1.Record) error {
+	err := s.eachBatch(ctx, scope.Reports, keys, s.withChains, func(batch []*gridv1.Record) error {
 		reply, err := client.Push(ctx, &gridv1.PushRequest{Records: batch, Bulk: scope.toProto()})
 		if err != nil {
 			return err
@@ -29,39 +33,83 @@ func (s *Store) push(ctx context.Context, client gridv1.RecordsClient, scope Sco
 	return refused, err
 }
 
-// eachBatch reads records and hands them on in batches, a job's manifest before what needs it. A record that
-// was forgotten meanwhile is left out. The batches count against the owner's limit.
-func (s *Store) eachBatch(ctx context.Context, mayWait bool, ids []jobs.Digest, send func([]*gridv1.Record) error) error {
+// keysIn returns the keys of records in a scope.
+func (s *Store) keysIn(scope Scope, ids []jobs.Digest) (keys []key) {
+	for _, id := range ids {
+		k, ok := keyOf(scope.Shard.Job, kindReport, scope.Shard.Shard, id), true
+		if !scope.Reports {
+			s.mu.Lock()
+			k, ok = s.findKey(id)
+			s.mu.Unlock()
+		}
+		if ok {
+			keys = append(keys, k)
+		}
+	}
+	return keys
+}
+
+// The order in which a job's records are sent.
+const (
+	sendManifest = iota
+	sendEnd      // in the manifest's batch, or the receiver could take the job for runnable
+	sendOthers
+)
+
+func sendOrder(k key) int {
+	switch k.kind() {
+	case kindManifest:
+		return sendManifest
+	case kindCancel, kindSeal, kindTally:
+		return sendEnd
+	default:
+		return sendOthers
+	}
+}
+
+// eachBatch reads records and hands them on in batches, which count against the owner's limit. A record that was forgotten
+// meanwhile is left out. It sorts keys.
+func (s *Store) eachBatch(ctx context.Context, mayWait bool, keys []key, offer func(Record) Offer, send func([]*gridv1.Record) error) error {
+	slices.SortFunc(keys, func(a, b key) int {
+		return cmp.Or(bytes.Compare(a[:32], b[:32]), cmp.Compare(sendOrder(a), sendOrder(b)), bytes.Compare(a[:], b[:]))
+	})
 	var batch []*gridv1.Record
 	size := 0
-	flush := func() error {
+	s.senders.Add(1)
+	defer s.senders.Add(-1)
+	for i, k := range keys {
+		if r, err := s.read(k); err == nil {
+			p := OfferToProto(offer(r))
+			batch, size = append(batch, p), size+proto.Size(p)
+		} else if jobs.KindOf(err) != jobs.NotFound {
+			return err
+		}
+		hasNext := i+1 < len(keys)
+		endFollows := hasNext && keys[i+1].job() == k.job() && sendOrder(keys[i+1]) == sendEnd
+		if len(batch) == 0 || endFollows || hasNext && size < s.batchSize(ctx, mayWait) {
+			continue
+		}
 		if err := s.pace(ctx, mayWait, size, maxBatchWait); err != nil {
 			return err
 		}
-		return send(batch)
-	}
-	s.senders.Add(1)
-	defer s.senders.Add(-1)
-	for _, id := range s.inKeyOrder(ids) {
-		o, err := s.Get(id)
-		if jobs.KindOf(err) == jobs.NotFound {
-			continue
-		}
-		if err != nil {
-			return err
-		}
-		p := OfferToProto(o)
-		batch = append(batch, p)
-		if size += proto.Size(p); size < s.batchSize(ctx, mayWait) {
-			continue
-		}
-		if err := flush(); err != nil {
+		if err := send(batch); err != nil {
 			return err
 		}
 		batch, size = nil, 0
 	}
-	if len(batch) == 0 {
-		return nil
+	return nil
+}
+
+// awaitDownloadTurn lets a returning PC, which syncs with several peers at once, download each job from only one of them. A small
+// download does not wait, and a large one waits no longer than a stalled sync lasts.
+func (s *Store) awaitDownloadTurn(ctx context.Context, records int) (done func()) {
+	if records > maxUrgentRecords {
+		select {
+		case s.download <- struct{}{}:
+			return func() { <-s.download }
+		case <-time.After(stallTimeout):
+		case <-ctx.Done():
+		}
 	}
-	return flush()
+	return func() {}
 }

@@ -9,6 +9,9 @@ import (
 	"idlegrid/jobs"
 )
 
+// firstSequence is the sequence of the records that were in the archive when the store was opened.
+const firstSequence = 1
+
 // Cursor is a position in the order in which one Store has added its records. It is valid until that Store is closed. Any other
 // Store treats it like the zero value, which is the position before the first record.
 type Cursor struct {
@@ -25,7 +28,9 @@ func (c Cursor) sequenceIn(now Cursor) uint64 {
 }
 
 // Since returns the IDs that were added to a scope after a cursor, in no particular order, and the cursor for the next call.
+// It is not meant for archived jobs.
 func (s *Store) Since(scope Scope, after Cursor) ([]jobs.Digest, Cursor) {
+	scope.Unarchived = !scope.Reports
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.scopes[scope].after(after.sequenceIn(s.cursor)), s.cursor

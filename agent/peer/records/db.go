@@ -7,9 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"iter"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -34,6 +36,8 @@ const (
 	kindLater // of a type that this version does not know
 	kindFetched
 	kindControl
+	// kindTally stands for a job's tally in a list of keys to send. It is not used in bucketRecords.
+	kindTally kind = 0xff
 )
 
 // The buckets of the bbolt file.
@@ -43,6 +47,9 @@ var (
 	bucketMeta    = []byte("meta")    // small values of this peer's own
 	bucketNotes   = []byte("notes")   // of checkpoints of this peer's own: job, unit, sequence → grid.v1.Record
 	bucketSeen    = []byte("seen")    // agent ID → when it could hold blobs last, in Unix seconds, and its class
+	// Releases without an archive ignore these two, and load all jobs from bucketRecords.
+	bucketTallies = []byte("tallies")       // job → the ID of its tally, and the tally as a grid.v1.Record without chains
+	bucketIndex   = []byte("archive-index") // see archive_index.go
 )
 
 // key is where a record lies: job, kind, shard (big endian), ID.
@@ -57,8 +64,22 @@ func keyOf(job jobs.JobID, k kind, shard uint32, id jobs.Digest) key {
 	return out
 }
 
+func (k key) job() jobs.JobID { return jobs.JobID(k[:32]) }
+func (k key) kind() kind      { return kind(k[32]) }
+func (k key) id() jobs.Digest { return jobs.Digest(k[37:]) }
+
+func (k key) shard() jobs.ShardID {
+	return jobs.ShardID{Job: k.job(), Shard: binary.BigEndian.Uint32(k[33:37])}
+}
+
+// reportPrefix is the start of the keys of a shard's reports.
+func reportPrefix(shard jobs.ShardID) []byte {
+	k := keyOf(shard.Job, kindReport, shard.Shard, jobs.Digest{})
+	return k[:37]
+}
+
 func createBuckets(tx *bbolt.Tx) error {
-	for _, name := range [][]byte{bucketRecords, bucketChains, bucketMeta, bucketSeen, bucketNotes} {
+	for _, name := range [][]byte{bucketRecords, bucketChains, bucketMeta, bucketSeen, bucketNotes, bucketTallies, bucketIndex} {
 		if _, err := tx.CreateBucketIfNotExists(name); err != nil {
 			return err
 		}
@@ -133,25 +154,31 @@ func (s *Store) write(accepted []accepted) error {
 	if s.mayWait(accepted) {
 		commit = s.db.Grouped
 	}
-	return s.update(commit, func(tx *bbolt.Tx) error {
-		records, chains := tx.Bucket(bucketRecords), tx.Bucket(bucketChains)
-		for _, a := range accepted {
-			value, err := proto.Marshal(recordToProto(a.Record, nil))
-			if err != nil {
+	return s.updateArchive(commit, func(tx *archiveTx) error {
+		keys := make([]key, len(accepted))
+		for i, a := range accepted {
+			keys[i] = a.key
+			if err := s.put(tx.records, a.key[:], nil, a); err != nil {
 				return err
-			}
-			if err := cmp.Or(records.Put(a.key[:], value), s.db.countMapped(tx, len(value))); err != nil {
-				return err
-			}
-			for id, chain := range a.newChains {
-				if err := putChain(chains, id, chain); err != nil {
-					return err
-				}
 			}
 		}
 		failpoint.Hit("records.committing")
-		return nil
+		return tx.recordsChanged(keys)
 	})
+}
+
+// put writes a record into a bucket behind an optional header, and the new chains of its signers.
+func (s *Store) put(b *bbolt.Bucket, k, header []byte, a accepted) error {
+	value, err := proto.Marshal(recordToProto(a.Record, nil))
+	if err != nil {
+		return err
+	}
+	for id, chain := range a.newChains {
+		if err := putChain(b.Tx().Bucket(bucketChains), id, chain); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(b.Put(k, slices.Concat(header, value)), s.db.countMapped(b.Tx(), len(value)))
 }
 
 func putChain(chains *bbolt.Bucket, id jobs.KeyID, chain [][]byte) error {
@@ -206,7 +233,11 @@ func (s *Store) read(k key) (Record, error) {
 	var r Record
 	err := s.db.View(func(tx *bbolt.Tx) error {
 		var err error
-		r, err = s.readIn(tx.Bucket(bucketRecords), k)
+		if k.kind() == kindTally {
+			r, err = s.readTallyRecord(tx.Bucket(bucketTallies), k.job())
+		} else {
+			r, err = s.readIn(tx.Bucket(bucketRecords), k)
+		}
 		return err
 	})
 	return r, err
@@ -267,23 +298,14 @@ func decodeStored(value []byte) (Record, error) {
 	return o.Record, nil
 }
 
-// forget removes a job's records from disk.
-func (s *Store) forget(job jobs.JobID) error {
-	return s.update(s.db.Update, func(tx *bbolt.Tx) error {
-		b := tx.Bucket(bucketRecords)
-		// Deleting under a moving cursor skips keys, so the keys are collected first.
-		var keys [][]byte
-		c := b.Cursor()
-		for k, _ := c.Seek(job[:]); k != nil && bytes.HasPrefix(k, job[:]); k, _ = c.Next() {
-			keys = append(keys, bytes.Clone(k))
+// forget removes the records of jobs from disk.
+func (s *Store) forget(list ...jobs.JobID) error {
+	for part := range slices.Chunk(list, MaxJobIDs) {
+		if err := s.updateArchive(s.db.Update, func(a *archiveTx) error { return a.deleteJobs(part) }); err != nil {
+			return err
 		}
-		for _, k := range keys {
-			if err := b.Delete(k); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	}
+	return nil
 }
 
 // erase removes records from disk.
@@ -291,12 +313,63 @@ func (s *Store) erase(keys []key) error {
 	if len(keys) == 0 {
 		return nil
 	}
-	return s.update(s.db.Batch, func(tx *bbolt.Tx) error {
+	return s.updateArchive(s.db.Batch, func(a *archiveTx) error {
 		for _, k := range keys {
-			if err := tx.Bucket(bucketRecords).Delete(k[:]); err != nil {
+			if err := cmp.Or(a.records.Delete(k[:]), a.index.Delete(statementKey(k.id()))); err != nil {
 				return err
 			}
 		}
-		return nil
+		return a.recordsChanged(keys)
 	})
+}
+
+// withPrefix iterates over the entries of a bucket whose keys have a prefix.
+func withPrefix(b *bbolt.Bucket, prefix []byte) iter.Seq2[[]byte, []byte] {
+	return ascend(b, prefix, prefix)
+}
+
+// ascend is withPrefix from the first key that is not lower than start.
+func ascend(b *bbolt.Bucket, prefix, start []byte) iter.Seq2[[]byte, []byte] {
+	return func(yield func(k, v []byte) bool) {
+		c := b.Cursor()
+		for k, v := c.Seek(start); bytes.HasPrefix(k, prefix) && yield(k, v); {
+			k, v = c.Next()
+		}
+	}
+}
+
+// descend is withPrefix in reverse order.
+func descend(b *bbolt.Bucket, prefix []byte) iter.Seq2[[]byte, []byte] {
+	return func(yield func(k, v []byte) bool) {
+		c := b.Cursor()
+		last := c.Prev
+		if k, _ := c.Seek(pastPrefix(prefix)); k == nil {
+			last = c.Last
+		}
+		for k, v := last(); bytes.HasPrefix(k, prefix) && yield(k, v); {
+			k, v = c.Prev()
+		}
+	}
+}
+
+// pastPrefix returns a key between those with a prefix and all higher ones.
+func pastPrefix(prefix []byte) []byte {
+	return slices.Concat(prefix, bytes.Repeat([]byte{0xff}, len(key{})))
+}
+
+func deletePrefix(b *bbolt.Bucket, prefix []byte) error {
+	var keys [][]byte // Deleting under a moving cursor skips keys.
+	for k := range withPrefix(b, prefix) {
+		keys = append(keys, bytes.Clone(k))
+	}
+	return deleteKeys(b, keys)
+}
+
+func deleteKeys(b *bbolt.Bucket, keys [][]byte) error {
+	for _, k := range keys {
+		if err := b.Delete(k); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -26,6 +26,13 @@
 // A store numbers its records as it adds them. A reader asks Service.Pull for the IDs after a cursor, in one shard or in selected
 // jobs, and then pulls the records that it lacks. The numbers are only in memory, so a reopened store lists everything once.
 //
+// # The archive
+//
+// A job that has ended and has a tally is archived. Its records stay where they are on disk, and are indexed there in the transaction
+// that writes them. They leave memory, Store.OwnShards and the scope Unarchived. Most methods read an archived job from disk without
+// keeping it. Those that need its ledgers or quotas load it until the next Store.Trim. Store.SyncArchive fetches the archived jobs that
+// a peer has missed.
+//
 // # Quotas
 //
 // Each author has a quota of records: an agent in each shard, and a submitter in each of its jobs. The quota grows with the job's

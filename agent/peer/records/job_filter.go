@@ -82,8 +82,8 @@ func (f *jobFilter) addFamily(id jobs.JobID) {
 	f.families[id], f.families[manifest.CheckTarget(id)] = true, true
 }
 
-// apply removes the jobs that are not selected from a list, which has the oldest first.
-func (f *jobFilter) apply(list []*liveJob, now time.Time) []*liveJob {
+// resolve adds the families that names, prefixes and recent select in a list, which has the oldest job first.
+func (f *jobFilter) resolve(list []*liveJob, now time.Time) {
 	chosenNames := map[string]bool{}
 	for i, job := range slices.Backward(list) {
 		name := job.Manifest.Name
@@ -96,5 +96,9 @@ func (f *jobFilter) apply(list []*liveJob, now time.Time) []*liveJob {
 			f.addFamily(job.Family())
 		}
 	}
-	return slices.DeleteFunc(list, func(job *liveJob) bool { return !f.families[job.ID] && !f.families[job.Family()] })
+}
+
+// excludes reports whether a job is in none of the selected families.
+func (f *jobFilter) excludes(job *liveJob) bool {
+	return !f.families[job.ID] && !f.families[job.Family()]
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"idlegrid/agent/peer/failpoint"
@@ -27,7 +28,7 @@ func (s *Store) keep(ctx context.Context, add []accepted) error {
 			s.release(a)
 			continue
 		}
-		s.apply(a)
+		s.applyWritten(a)
 		changes[a.change()] = struct{}{}
 	}
 	for _, a := range add {
@@ -47,4 +48,19 @@ func (s *Store) keep(ctx context.Context, add []accepted) error {
 		s.o.OnStatement()
 	}
 	return nil
+}
+
+// applyWritten brings a record that was just written into memory. Its job may have been archived or unloaded since the record was
+// verified. The caller holds the lock.
+func (s *Store) applyWritten(a accepted) {
+	maps.Copy(s.authors, a.newAuthors)
+	job := s.findJob(a.job)
+	if job != nil && job.archived && a.isStatement() {
+		s.relistArchive(job.Manifest.Submitter)
+	}
+	if job != nil && s.jobs[a.job] == nil {
+		s.release(a)
+		return
+	}
+	s.apply(a)
 }

@@ -28,24 +28,29 @@ func (l *listing) add(id jobs.Digest, sequence uint64) {
 
 // mayRead reports whether a caller may read a job's records. job may be nil.
 func mayRead(who identity.Caller, job *liveJob) bool {
-	return job != nil && (who.Role != peer.Submitter || job.Manifest.Submitter == who.ID)
+	return job != nil && visibleTo(who).includes(job.Manifest.Submitter)
+}
+
+// submitters selects the jobs of one submitter. The zero value selects those of all.
+type submitters jobs.KeyID
+
+func (s submitters) includes(id jobs.KeyID) bool { return s == submitters{} || s == submitters(id) }
+
+func visibleTo(who identity.Caller) submitters {
+	if who.Role == peer.Submitter {
+		return submitters(who.ID)
+	}
+	return submitters{}
 }
 
 // sendListing answers a Pull that has a Listing.
 func (s *Store) sendListing(who identity.Caller, scope Scope, req *gridv1.Listing, send func(*gridv1.PullReply) error) error {
 	after := s.cursors.decode(req.GetCursor())
 	l := &listing{after: after, newest: after}
-	switch {
-	case req.GetReportedJobs() && who.Role != peer.Coordinator:
-		return jobs.Errorf(jobs.Denied, "the role %s may not list the jobs that have new reports", who.Role)
-	case req.GetReportedJobs():
-		s.listReportedJobs(l)
-	case scope.Reports:
+	if scope.Reports {
 		s.listReports(l, who, scope.Shard)
-	default:
-		if err := s.listJobs(l, who, req.GetJobs()); err != nil {
-			return err
-		}
+	} else if err := s.listJobs(l, who, req.GetJobs()); err != nil {
+		return err
 	}
 	for part := range slices.Chunk(l.ids, listedPerMessage) {
 		if err := send(&gridv1.PullReply{Ids: DigestsToProto(part)}); err != nil {
@@ -61,7 +66,7 @@ func (s *Store) sendListing(who identity.Caller, scope Scope, req *gridv1.Listin
 // listReports lists a shard's reports by their IDs, because the order of their arrival would show when each PC has worked.
 func (s *Store) listReports(l *listing, who identity.Caller, shard jobs.ShardID) {
 	s.mu.Lock()
-	if job := s.jobs[shard.Job]; mayRead(who, job) {
+	if job := s.loadedJob(shard.Job); mayRead(who, job) {
 		for id, sequence := range s.reportsOf(job, shard.Shard) {
 			l.add(id, sequence)
 		}
@@ -70,39 +75,68 @@ func (s *Store) listReports(l *listing, who identity.Caller, shard jobs.ShardID)
 	slices.SortFunc(l.ids, jobs.Digest.Compare)
 }
 
-// listJobs lists the manifests of the selected jobs, each followed by its statements. A nil filter selects all jobs.
+// listJobs lists the manifests of the selected jobs, each followed by its statements. A nil filter selects up to MaxJobs, which
+// is all that a released client can store.
 func (s *Store) listJobs(l *listing, who identity.Caller, selection *gridv1.JobFilter) error {
 	filter, err := jobFilterFromProto(selection)
 	if err != nil {
 		return err
 	}
-	now := s.o.Wall()
+	of := visibleTo(who)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	selected := slices.DeleteFunc(slices.Clone(s.byAge), func(job *liveJob) bool { return !mayRead(who, job) })
-	if selection != nil {
-		selected = filter.apply(selected, now)
-	}
-	common := s.scopes[Scope{}]
-	for _, job := range selected {
-		l.add(jobs.Digest(job.ID), common.ids[jobs.Digest(job.ID)])
-		if selection.GetManifestsOnly() {
-			continue
+	return s.viewArchive(func(a *archiveTx) error {
+		selected := s.unarchivedOf(of)
+		if selection != nil {
+			selected = a.selectJobs(selected, of, filter)
+		} else {
+			for e := range a.newest(of, s.archivedToList(of, l.after, len(selected))) {
+				for _, k := range a.commonKeys(e.job) {
+					l.add(k.id(), s.archiveSequence(e.submitter))
+				}
+			}
 		}
-		for _, id := range job.statements {
-			l.add(id, common.ids[id])
+		for _, job := range selected {
+			l.add(jobs.Digest(job.ID), s.sequenceOf(job, jobs.Digest(job.ID)))
+			if selection.GetManifestsOnly() {
+				continue
+			}
+			for _, id := range job.statements {
+				l.add(id, s.sequenceOf(job, id))
+			}
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
-// listReportedJobs lists a job once for each of its shards that has new reports.
-func (s *Store) listReportedJobs(l *listing) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for scope, ids := range s.scopes {
-		if scope.Reports {
-			l.add(jobs.Digest(scope.Shard.Job), ids.newest)
+// archivedToList returns how many archived jobs a listing of all jobs must read. The caller holds the lock.
+func (s *Store) archivedToList(of submitters, after uint64, unarchivedJobs int) int {
+	newest := uint64(firstSequence)
+	for submitter, sequence := range s.archiveSequences {
+		if of.includes(submitter) {
+			newest = max(newest, sequence)
 		}
 	}
+	if newest <= after {
+		return 0
+	}
+	return MaxJobs - unarchivedJobs
+}
+
+// sequenceOf returns the sequence of a job's manifest or statement. The caller holds the lock.
+func (s *Store) sequenceOf(job *liveJob, id jobs.Digest) uint64 {
+	if job.archived {
+		return s.archiveSequence(job.Manifest.Submitter)
+	}
+	return s.scopes[unarchived].ids[id]
+}
+
+func (s *Store) archiveSequence(submitter jobs.KeyID) uint64 {
+	return max(firstSequence, s.archiveSequences[submitter])
+}
+
+// relistArchive makes the next listings include a submitter's archived jobs. The caller holds the lock.
+func (s *Store) relistArchive(submitter jobs.KeyID) {
+	s.cursor.sequence++
+	s.archiveSequences[submitter] = s.cursor.sequence
 }

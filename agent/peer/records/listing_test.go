@@ -112,20 +112,3 @@ func TestListingContinuesAfterItsCursor(t *testing.T) {
 		r.expectListed("after a restart", n.submitter, shard, &gridv1.Listing{Cursor: cursor}, first)
 	})
 }
-
-func TestListingOfReportedJobs(t *testing.T) {
-	inNetwork(t, func(t *testing.T, n *network) {
-		r := n.readable()
-		ids, cursor, err := r.tryListing(n.coordinator, nil, &gridv1.Listing{ReportedJobs: true})
-		if err != nil || len(ids) != 2 {
-			t.Fatalf("listed %v, %v", ids, err)
-		}
-		n.add(r.s, r.j.offered(r.j.report()), r.foreign.cancelByOperator())
-		r.expectListed("a late report", n.coordinator, nil, &gridv1.Listing{ReportedJobs: true, Cursor: cursor}, r.j.offer)
-		for _, id := range []*identity.Identity{n.submitter, n.operator, n.agents[0]} {
-			if _, _, err := r.tryListing(id, nil, &gridv1.Listing{ReportedJobs: true}); jobs.KindOf(err) != jobs.Denied {
-				t.Errorf("the role %s: %v", id.Caller().Role, err)
-			}
-		}
-	})
-}

@@ -72,9 +72,9 @@ func (s *Store) batchSize(ctx context.Context, mayWait bool) int {
 // no deadlines, which would make the calls urgent.
 type syncConn struct {
 	grpc.ClientConnInterface
-	store  *Store
-	scope  Scope
-	cancel context.CancelFunc // ends all calls of the sync
+	store   *Store
+	mayWait bool               // see allowedWait
+	cancel  context.CancelFunc // ends all calls of the sync
 }
 
 // Invoke implements grpc.ClientConnInterface.
@@ -104,7 +104,7 @@ func (c syncConn) receive(ctx context.Context, reply any, step func() error) err
 	if err := c.await(step); err != nil {
 		return err
 	}
-	return c.store.pace(ctx, c.scope.Reports, proto.Size(reply.(proto.Message)), maxMessageWait)
+	return c.store.pace(ctx, c.mayWait, proto.Size(reply.(proto.Message)), maxMessageWait)
 }
 
 type syncStream struct {

@@ -19,6 +19,7 @@ func (s *Store) Revoke(list identity.Revocations) {
 	digest := list.Digest()
 	changes := map[Change]struct{}{}
 	s.mu.Lock()
+	s.unloadArchived()
 	before := s.revoked
 	s.revoked = list
 	for _, r := range list.All() {
@@ -62,9 +63,7 @@ func (s *Store) lateCancels(before identity.Revocations) (back []jobs.JobID) {
 			back = append(back, job.ID)
 		}
 	}
-	for _, id := range back {
-		s.dropJob(id)
-	}
+	s.dropJobs(func(j *liveJob) bool { return slices.Contains(back, j.ID) })
 	if len(back) == 0 {
 		return nil
 	}

@@ -39,6 +39,10 @@ func (s *Service) Sync(ctx context.Context, req *gridv1.SyncRequest) (*gridv1.Sy
 	if err != nil {
 		return nil, err
 	}
+	if s.store.overfillsOlderPeers(scope) {
+		return nil, jobs.WithHint(jobs.Errorf(jobs.Unsupported, "the pool has more than the %d jobs that your version can store", MaxJobs),
+			"upgrade this machine")
+	}
 	reply := &gridv1.SyncReply{Equal: theirs == s.store.Digest(scope), NowMs: s.store.o.Clock().UnixMilli()}
 	revoked := s.store.Revoked().Digest()
 	reply.Revoked = revoked[:]
@@ -125,10 +129,13 @@ func (s *Service) Pull(req *gridv1.PullRequest, stream gridv1.Records_PullServer
 	if err != nil {
 		return err
 	}
-	ids := s.store.readable(who, scope, wanted)
+	ids, err := s.store.readable(who, scope, wanted)
+	if err != nil {
+		return err
+	}
 	isPerson := who.Role == peer.Submitter || who.Role == peer.Operator
 	mayWait := scope.Reports || isPerson && len(wanted) > maxUrgentRecords
-	return s.store.eachBatch(stream.Context(), mayWait, ids, func(batch []*gridv1.Record) error {
+	return s.store.eachBatch(stream.Context(), mayWait, s.store.keysIn(scope, ids), s.store.withChains, func(batch []*gridv1.Record) error {
 		if isPerson {
 			if batch = s.store.forPeople(batch); len(batch) == 0 {
 				return nil
@@ -139,21 +146,30 @@ func (s *Service) Pull(req *gridv1.PullRequest, stream gridv1.Records_PullServer
 }
 
 // readable returns those of the wanted records that are in a scope, and that a caller may read. An empty set wants all.
-func (s *Store) readable(who identity.Caller, scope Scope, wanted map[jobs.Digest]bool) (ids []jobs.Digest) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	stored := s.scopes[scope]
-	if stored == nil {
-		return nil
+func (s *Store) readable(who identity.Caller, scope Scope, wanted map[jobs.Digest]bool) (ids []jobs.Digest, err error) {
+	if len(wanted) == 0 && !scope.Reports {
+		var all listing
+		err := s.listJobs(&all, who, nil)
+		return all.ids, err
 	}
-	candidates := maps.Keys(wanted)
-	if len(wanted) == 0 {
-		candidates = maps.Keys(stored.ids)
+	if scope.Reports {
+		s.mu.Lock()
+		allowed := mayRead(who, s.findJob(scope.Shard.Job))
+		s.mu.Unlock()
+		switch {
+		case !allowed:
+			return nil, nil
+		case len(wanted) == 0:
+			return s.IDs(scope), nil
+		}
+		return slices.Collect(maps.Keys(wanted)), nil // keysIn looks only in this shard.
 	}
-	for id := range candidates {
-		if k := s.index[id]; stored.ids[id] != 0 && mayRead(who, s.jobs[jobs.JobID(k[:32])]) {
+	for id := range wanted {
+		s.mu.Lock()
+		if k, ok := s.findKey(id); ok && k.kind() != kindReport && mayRead(who, s.findJob(k.job())) {
 			ids = append(ids, id)
 		}
+		s.mu.Unlock()
 	}
-	return ids
+	return ids, nil
 }

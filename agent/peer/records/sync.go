@@ -36,13 +36,17 @@ const (
 func (s *Store) Sync(ctx context.Context, conn grpc.ClientConnInterface, scope Scope, dir Direction) ([]Refusal, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	client := gridv1.NewRecordsClient(syncConn{conn, s, scope, cancel})
-	digest := s.Digest(scope)
+	conn = syncConn{conn, s, scope.Reports, cancel}
+	client, ours := gridv1.NewRecordsClient(conn), scope
+	if s.overfillsOlderPeers(scope) {
+		ours = unarchived
+	}
+	digest := s.Digest(ours)
 	req := &gridv1.SyncRequest{Scope: scope.toProto(), Digest: digest[:]}
 	// Who only offers has few of a shard's records, and would be told all of its IDs: when a shard gets a new steward,
 	// by each agent that worked for it.
 	if dir == Offering {
-		if ids := s.IDs(scope); len(ids) < maxIDs {
+		if ids := s.IDs(ours); len(ids) < maxIDs {
 			req.Offered = DigestsToProto(ids)
 		}
 	}
@@ -56,13 +60,43 @@ func (s *Store) Sync(ctx context.Context, conn grpc.ClientConnInterface, scope S
 	if reply.GetEqual() {
 		return nil, nil
 	}
-	push, want, err := compare(s.IDs(scope), reply.GetIds(), maxIDs)
+	push, want, err := compare(s.IDs(ours), reply.GetIds(), maxIDs)
 	if err != nil {
 		return nil, err
 	}
-	refused, err := s.push(ctx, client, scope, push)
+	if !scope.Reports && dir == Both {
+		return s.exchangeJobs(ctx, conn, scope, s.keysIn(scope, push), want)
+	}
+	refused, err := s.push(ctx, client, scope, s.keysIn(scope, push))
 	if err != nil || dir == Offering || len(want) == 0 {
 		return refused, err
+	}
+	return refused, s.pull(ctx, client, &gridv1.PullRequest{Scope: scope.toProto(), Ids: want})
+}
+
+// exchangeJobs finishes a sync of manifests and statements, given the records that only this store lists and those that only the
+// peer lists. Either side may have archived a job that the other lists.
+func (s *Store) exchangeJobs(ctx context.Context, conn grpc.ClientConnInterface, scope Scope, onlyOurs []key, onlyTheirs [][]byte) ([]Refusal, error) {
+	client := gridv1.NewRecordsClient(conn)
+	if scope.Unarchived {
+		var err error
+		if onlyOurs, err = s.archiveLikePeer(ctx, conn, onlyOurs); err != nil {
+			return nil, err
+		}
+	}
+	ends, err := s.archivedNews(onlyTheirs, scope.Unarchived)
+	if err != nil {
+		return nil, err
+	}
+	refused, err := s.push(ctx, client, scope, append(onlyOurs, ends...))
+	if err != nil {
+		return refused, err
+	}
+	has := func(id []byte) bool { return s.Has(jobs.Digest(id)) }
+	want := slices.DeleteFunc(onlyTheirs, has)
+	defer s.awaitDownloadTurn(ctx, len(want))()
+	if want = slices.DeleteFunc(want, has); len(want) == 0 {
+		return refused, nil
 	}
 	return refused, s.pull(ctx, client, &gridv1.PullRequest{Scope: scope.toProto(), Ids: want})
 }
@@ -126,8 +160,13 @@ func (s *Store) pull(ctx context.Context, client gridv1.RecordsClient, req *grid
 	if err != nil {
 		return err
 	}
+	return s.addFrom(ctx, stream.Recv, len(req.GetIds()))
+}
+
+// addFrom keeps the valid records of a stream, which may have as many as were asked for. Zero means any number.
+func (s *Store) addFrom(ctx context.Context, receive func() (*gridv1.PullReply, error), asked int) error {
 	for got := 0; ; {
-		reply, err := stream.Recv()
+		reply, err := receive()
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
@@ -135,7 +174,7 @@ func (s *Store) pull(ctx context.Context, client gridv1.RecordsClient, req *grid
 			return err
 		}
 		got += len(reply.GetRecords())
-		if asked := len(req.GetIds()); len(reply.GetRecords()) == 0 || asked > 0 && got > asked {
+		if len(reply.GetRecords()) == 0 || asked > 0 && got > asked {
 			return jobs.Errorf(jobs.Corrupt, "the answer to a pull does not end: %d records asked for (0: all), %d came", asked, got)
 		}
 		offers, err := OffersFromProto(reply.GetRecords())
@@ -183,7 +222,7 @@ func idSet(list [][]byte, most int) (map[jobs.Digest]bool, error) {
 
 func (s Scope) toProto() *gridv1.Scope {
 	if !s.Reports {
-		return &gridv1.Scope{}
+		return &gridv1.Scope{Unarchived: s.Unarchived}
 	}
 	return &gridv1.Scope{Job: s.Shard.Job[:], Shard: s.Shard.Shard}
 }
@@ -194,7 +233,7 @@ func ShardToProto(s jobs.ShardID) *gridv1.Scope { return Scope{Shard: s, Reports
 // ScopeFromProto reads a scope from a request.
 func ScopeFromProto(p *gridv1.Scope) (Scope, error) {
 	if len(p.GetJob()) == 0 {
-		return Scope{}, nil
+		return Scope{Unarchived: p.GetUnarchived()}, nil
 	}
 	job, err := jobs.JobIDFromBytes(p.GetJob())
 	if err != nil {

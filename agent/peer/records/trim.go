@@ -38,11 +38,12 @@ func (s *Store) useLedger(l *ledger.Ledger, use func(*ledger.Ledger)) {
 // TrimEvery is how often Trim is meant to be called.
 const TrimEvery = 30 * time.Second
 
-// Trim frees the memory of ledgers that are not in use, and returns the number of entries freed. They are read from the file
-// again when they are needed. Trim also notices a file that was truncated or overwritten while the store was idle.
+// Trim frees the memory of archived jobs and of ledgers that are not in use, and returns the number of entries freed. They are
+// read from the file again when they are needed. Trim also notices a file that was truncated or overwritten while the store was idle.
 func (s *Store) Trim() (entries int, err error) {
 	now := s.o.Wall()
 	s.mu.Lock()
+	s.unloadArchived()
 	for _, job := range s.jobs {
 		for shard, l := range job.ledgers {
 			switch idle := l.Tick(); {

@@ -1,9 +1,8 @@
 package records
 
 import (
-	"bytes"
-	"crypto/sha256"
 	"maps"
+	"math"
 	"slices"
 
 	"idlegrid/agent/peer/identity"
@@ -15,7 +14,7 @@ import (
 func (s *Store) Job(id jobs.JobID) (Job, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	j := s.jobs[id]
+	j := s.findJob(id)
 	if j == nil || expired(j.Manifest, s.o.Wall()) {
 		return Job{}, jobs.Errorf(jobs.NotFound, "no live job %s is known here", id.Short())
 	}
@@ -26,7 +25,7 @@ func (s *Store) Job(id jobs.JobID) (Job, error) {
 func (s *Store) Runnable(id jobs.JobID) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	j := s.jobs[id]
+	j := s.findJob(id)
 	switch {
 	case j == nil || expired(j.Manifest, s.o.Wall()):
 		return jobs.Errorf(jobs.NotFound, "no live job %s is known here", id.Short())
@@ -42,7 +41,7 @@ func (s *Store) Runnable(id jobs.JobID) error {
 func (s *Store) Over(id jobs.JobID) (cancelled, sealed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if j := s.jobs[id]; j != nil {
+	if j := s.findJob(id); j != nil {
 		return j.dead, j.sealed
 	}
 	return false, false
@@ -52,7 +51,7 @@ func (s *Store) Over(id jobs.JobID) (cancelled, sealed bool) {
 func (s *Store) Fetched(id jobs.JobID, pack jobs.Digest) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	j := s.jobs[id]
+	j := s.findJob(id)
 	return j != nil && j.fetched[pack]
 }
 
@@ -64,17 +63,29 @@ func (s *Store) Expired(id jobs.JobID) bool {
 	return past
 }
 
-// Jobs returns the live jobs, oldest first. With runnable, only those that are neither cancelled nor sealed.
+// Jobs returns the live jobs, oldest first. With runnable, only those that are neither cancelled nor sealed. Without it, the whole
+// archive is read from disk; see UnarchivedJobs, NewestJobs and FamilyOf.
 func (s *Store) Jobs(runnable bool) []Job {
-	now := s.o.Wall()
+	if !runnable {
+		return s.NewestJobs(jobs.KeyID{}, math.MaxInt)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var out []Job
-	if !runnable {
-		out = slices.Grow(out, len(s.byAge))
-	}
-	for _, j := range s.byAge {
-		if (!runnable || !j.over()) && !expired(j.Manifest, now) {
+	return s.unexpired(slices.DeleteFunc(slices.Clone(s.byAge), (*liveJob).over))
+}
+
+// UnarchivedJobs returns the live jobs that are not archived, oldest first.
+func (s *Store) UnarchivedJobs() []Job {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.unexpired(s.byAge)
+}
+
+func (s *Store) unexpired(list []*liveJob) (out []Job) {
+	now := s.o.Wall()
+	out = slices.Grow(out, len(list))
+	for _, j := range list {
+		if !expired(j.Manifest, now) {
 			out = append(out, j.Job)
 		}
 	}
@@ -98,7 +109,7 @@ func (s *Store) Author(id jobs.KeyID) (who identity.Caller, known bool) {
 func (s *Store) WithLedger(shard jobs.ShardID, f func(*ledger.Ledger)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	j := s.jobs[shard.Job]
+	j := s.loadedJob(shard.Job)
 	if j == nil {
 		return jobs.Errorf(jobs.NotFound, "no live job %s is known here", shard.Job.Short())
 	}
@@ -129,61 +140,32 @@ func (s *Store) SetUnavailable(shard jobs.ShardID, reports map[jobs.Digest]bool)
 	return reopened
 }
 
-// OwnShards returns the shards of live jobs that hold at least one record.
+// OwnShards returns the shards that hold at least one record, of the live jobs that are not archived.
 func (s *Store) OwnShards() []jobs.ShardID {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var out []jobs.ShardID
 	for scope := range s.scopes {
-		if scope.Reports {
+		if scope.Reports && !s.jobs[scope.Shard.Job].archived {
 			out = append(out, scope.Shard)
 		}
 	}
 	return out
 }
 
-// Digest returns the SHA-256 over the sorted IDs of a scope: equal digests mean equal records.
-func (s *Store) Digest(scope Scope) jobs.Digest {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	ids := s.scopes[scope]
-	if ids == nil {
-		return jobs.DigestOf(nil)
-	}
-	if ids.digest == nil {
-		h := sha256.New()
-		for _, id := range slices.SortedFunc(maps.Keys(ids.ids), jobs.Digest.Compare) {
-			h.Write(id[:])
-		}
-		d := jobs.Digest(h.Sum(nil))
-		ids.digest = &d
-	}
-	return *ids.digest
-}
-
-// IDs returns the IDs of a scope, sorted.
-func (s *Store) IDs(scope Scope) []jobs.Digest {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	ids := s.scopes[scope]
-	if ids == nil {
-		return nil
-	}
-	return slices.SortedFunc(maps.Keys(ids.ids), jobs.Digest.Compare)
-}
-
 // Get returns a record with the chains of its signers, as it is offered to others.
 func (s *Store) Get(id jobs.Digest) (Offer, error) {
 	s.mu.Lock()
-	k, ok := s.index[id]
+	k, ok := s.findKey(id)
 	s.mu.Unlock()
 	if !ok {
 		return Offer{}, jobs.Errorf(jobs.NotFound, "no record %s is kept here", id)
 	}
 	r, err := s.read(k)
-	if err != nil {
-		return Offer{}, err
-	}
+	return s.withChains(r), err
+}
+
+func (s *Store) withChains(r Record) Offer {
 	o := Offer{Record: r}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -192,19 +174,5 @@ func (s *Store) Get(id jobs.Digest) (Offer, error) {
 			o.Chains = append(o.Chains, a.chain)
 		}
 	}
-	return o, nil
-}
-
-// inKeyOrder sorts IDs by where their records lie, which puts a manifest before what needs it.
-func (s *Store) inKeyOrder(ids []jobs.Digest) []jobs.Digest {
-	s.mu.Lock()
-	keys := make(map[jobs.Digest]key, len(ids))
-	for _, id := range ids {
-		keys[id] = s.index[id]
-	}
-	s.mu.Unlock()
-	return slices.SortedFunc(slices.Values(ids), func(a, b jobs.Digest) int {
-		ka, kb := keys[a], keys[b]
-		return bytes.Compare(ka[:], kb[:])
-	})
+	return o
 }

@@ -50,6 +50,9 @@ func Access() Table {
 		gridv1.Records_Sync_FullMethodName:           roles(agent, coordinator),
 		gridv1.Records_Push_FullMethodName:           roles(agent, coordinator, submitter, operator), // people: their own words only
 		gridv1.Records_Pull_FullMethodName:           roles(agent, coordinator, submitter, operator),
+		gridv1.Archive_List_FullMethodName:           roles(agent, coordinator),
+		gridv1.Archive_Pull_FullMethodName:           roles(agent, coordinator),
+		gridv1.Archiver_Recount_FullMethodName:       roles(agent),
 		gridv1.Steward_Exchange_FullMethodName:       roles(agent),
 		gridv1.Steward_Summary_FullMethodName:        roles(agent, coordinator, submitter, operator),
 		gridv1.Steward_Failures_FullMethodName:       roles(coordinator),

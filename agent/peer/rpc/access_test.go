@@ -26,6 +26,7 @@ import (
 func services() []grpc.ServiceDesc {
 	return []grpc.ServiceDesc{
 		gridv1.Coordinator_ServiceDesc, gridv1.Relay_ServiceDesc, gridv1.Scheduling_ServiceDesc, gridv1.Page_ServiceDesc, gridv1.Accounts_ServiceDesc, gridv1.Records_ServiceDesc,
+		gridv1.Archive_ServiceDesc, gridv1.Archiver_ServiceDesc,
 		gridv1.Output_ServiceDesc, gridv1.Inventory_ServiceDesc, gridv1.Managed_ServiceDesc, gridv1.Tokens_ServiceDesc,
 		gridv1.Replicas_ServiceDesc, gridv1.Groups_ServiceDesc, gridv1.Backups_ServiceDesc, gridv1.Lifecycle_ServiceDesc, gridv1.Upgrades_ServiceDesc,
 		gridv1.Notices_ServiceDesc, gridv1.Wakeup_ServiceDesc, gridv1.Night_ServiceDesc, gridv1.Verification_ServiceDesc,
@@ -48,6 +49,9 @@ const promised = `
 /grid.v1.Records/Sync            -      yes     yes         -         -       -
 /grid.v1.Records/Push            -      yes     yes         yes       yes     -
 /grid.v1.Records/Pull            -      yes     yes         yes       yes     -
+/grid.v1.Archive/List            -      yes     yes         -         -       -
+/grid.v1.Archive/Pull            -      yes     yes         -         -       -
+/grid.v1.Archiver/Recount        -      yes     -           -         -       -
 /grid.v1.Steward/Exchange        -      yes     -           -         -       -
 /grid.v1.Steward/Summary         -      yes     yes         yes       yes     -
 /grid.v1.Steward/Failures        -      -       yes         -         -       -

@@ -233,9 +233,11 @@ func (Class) EnumDescriptor() ([]byte, []int) {
 // Scope is what Sync and Pull speak of: without a job, what every peer knows (manifests, rulings, cancels,
 // seals); with one, the reports of a shard.
 type Scope struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Job           []byte                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
-	Shard         uint32                 `protobuf:"varint,2,opt,name=shard,proto3" json:"shard,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Job   []byte                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Shard uint32                 `protobuf:"varint,2,opt,name=shard,proto3" json:"shard,omitempty"`
+	// Without a job: leaves out the archived jobs. A peer before revision 5 ignores it.
+	Unarchived    bool `protobuf:"varint,3,opt,name=unarchived,proto3" json:"unarchived,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -282,6 +284,13 @@ func (x *Scope) GetShard() uint32 {
 		return x.Shard
 	}
 	return 0
+}
+
+func (x *Scope) GetUnarchived() bool {
+	if x != nil {
+		return x.Unarchived
+	}
+	return false
 }
 
 type SyncRequest struct {
@@ -725,9 +734,7 @@ type Listing struct {
 	// From this peer's reply to the same request. Any other cursor, such as one from before a restart, lists everything.
 	Cursor []byte `protobuf:"bytes,1,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// For the scope without a job. Absent: all jobs that the caller may read.
-	Jobs *JobFilter `protobuf:"bytes,2,opt,name=jobs,proto3" json:"jobs,omitempty"`
-	// Lists the jobs that have new reports, instead of the records of a scope. Only for the coordinator.
-	ReportedJobs  bool `protobuf:"varint,3,opt,name=reported_jobs,json=reportedJobs,proto3" json:"reported_jobs,omitempty"`
+	Jobs          *JobFilter `protobuf:"bytes,2,opt,name=jobs,proto3" json:"jobs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -774,13 +781,6 @@ func (x *Listing) GetJobs() *JobFilter {
 		return x.Jobs
 	}
 	return nil
-}
-
-func (x *Listing) GetReportedJobs() bool {
-	if x != nil {
-		return x.ReportedJobs
-	}
-	return false
 }
 
 // JobFilter selects jobs among those that the caller may read. An original, its retries and its verification jobs are
@@ -2082,7 +2082,9 @@ type SummaryRequest struct {
 	// How many of the units that are lent are told of one by one, the first ones, at most 64; 0: none.
 	LentUnits uint32 `protobuf:"varint,2,opt,name=lent_units,json=lentUnits,proto3" json:"lent_units,omitempty"`
 	// SHA-256 over the sorted lessees of an earlier reply. Optional.
-	KnownLessees  []byte `protobuf:"bytes,3,opt,name=known_lessees,json=knownLessees,proto3" json:"known_lessees,omitempty"`
+	KnownLessees []byte `protobuf:"bytes,3,opt,name=known_lessees,json=knownLessees,proto3" json:"known_lessees,omitempty"`
+	// Asks only for a new count of this steward's reports. Only for the coordinator. A peer before revision 5 ignores it.
+	Count         bool `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2138,6 +2140,13 @@ func (x *SummaryRequest) GetKnownLessees() []byte {
 	return nil
 }
 
+func (x *SummaryRequest) GetCount() bool {
+	if x != nil {
+		return x.Count
+	}
+	return false
+}
+
 type SummaryReply struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Open     uint64                 `protobuf:"varint,1,opt,name=open,proto3" json:"open,omitempty"`
@@ -2182,7 +2191,11 @@ type SummaryReply struct {
 	// One of those failures. Absent: none since this steward started, or the agents are older.
 	FailureSample *FailureSample `protobuf:"bytes,22,opt,name=failure_sample,json=failureSample,proto3" json:"failure_sample,omitempty"`
 	// Absent: no unit has been leased for a minute, or the steward is older.
-	RunTimes      *RunTimes `protobuf:"bytes,24,opt,name=run_times,json=runTimes,proto3" json:"run_times,omitempty"`
+	RunTimes *RunTimes `protobuf:"bytes,24,opt,name=run_times,json=runTimes,proto3" json:"run_times,omitempty"`
+	// The answer to SummaryRequest.count, without keepers.
+	Count *ShardTally `protobuf:"bytes,26,opt,name=count,proto3" json:"count,omitempty"`
+	// Set if the job is archived. The reply then comes from its tally, and these agents have the reports.
+	Keepers       [][]byte `protobuf:"bytes,27,rep,name=keepers,proto3" json:"keepers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2392,6 +2405,108 @@ func (x *SummaryReply) GetRunTimes() *RunTimes {
 	return nil
 }
 
+func (x *SummaryReply) GetCount() *ShardTally {
+	if x != nil {
+		return x.Count
+	}
+	return nil
+}
+
+func (x *SummaryReply) GetKeepers() [][]byte {
+	if x != nil {
+		return x.Keepers
+	}
+	return nil
+}
+
+// ShardTally counts the reports of one shard of an ended job.
+type ShardTally struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Reports uint64                 `protobuf:"varint,1,opt,name=reports,proto3" json:"reports,omitempty"`
+	// For each author, the XOR of the first four bytes of its reports' IDs. Ascending.
+	AuthorChecksums []uint32 `protobuf:"fixed32,2,rep,packed,name=author_checksums,json=authorChecksums,proto3" json:"author_checksums,omitempty"`
+	// As in SummaryReply.
+	UsefulCpuUs uint64         `protobuf:"varint,3,opt,name=useful_cpu_us,json=usefulCpuUs,proto3" json:"useful_cpu_us,omitempty"`
+	CpuUs       uint64         `protobuf:"varint,4,opt,name=cpu_us,json=cpuUs,proto3" json:"cpu_us,omitempty"`
+	Account     []*HourlySpend `protobuf:"bytes,5,rep,name=account,proto3" json:"account,omitempty"`
+	// The stewards that agreed on this count.
+	Keepers       [][]byte `protobuf:"bytes,6,rep,name=keepers,proto3" json:"keepers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShardTally) Reset() {
+	*x = ShardTally{}
+	mi := &file_grid_v1_peer_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShardTally) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShardTally) ProtoMessage() {}
+
+func (x *ShardTally) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_peer_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShardTally.ProtoReflect.Descriptor instead.
+func (*ShardTally) Descriptor() ([]byte, []int) {
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *ShardTally) GetReports() uint64 {
+	if x != nil {
+		return x.Reports
+	}
+	return 0
+}
+
+func (x *ShardTally) GetAuthorChecksums() []uint32 {
+	if x != nil {
+		return x.AuthorChecksums
+	}
+	return nil
+}
+
+func (x *ShardTally) GetUsefulCpuUs() uint64 {
+	if x != nil {
+		return x.UsefulCpuUs
+	}
+	return 0
+}
+
+func (x *ShardTally) GetCpuUs() uint64 {
+	if x != nil {
+		return x.CpuUs
+	}
+	return 0
+}
+
+func (x *ShardTally) GetAccount() []*HourlySpend {
+	if x != nil {
+		return x.Account
+	}
+	return nil
+}
+
+func (x *ShardTally) GetKeepers() [][]byte {
+	if x != nil {
+		return x.Keepers
+	}
+	return nil
+}
+
 // RunTimes summarises a shard's long and restarted units. It names no agent. Times are those of leases, and so include short freezes.
 type RunTimes struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2417,7 +2532,7 @@ type RunTimes struct {
 
 func (x *RunTimes) Reset() {
 	*x = RunTimes{}
-	mi := &file_grid_v1_peer_proto_msgTypes[27]
+	mi := &file_grid_v1_peer_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2429,7 +2544,7 @@ func (x *RunTimes) String() string {
 func (*RunTimes) ProtoMessage() {}
 
 func (x *RunTimes) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[27]
+	mi := &file_grid_v1_peer_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2442,7 +2557,7 @@ func (x *RunTimes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunTimes.ProtoReflect.Descriptor instead.
 func (*RunTimes) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{27}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RunTimes) GetLongest() *UnitTime {
@@ -2520,7 +2635,7 @@ type UnitTime struct {
 
 func (x *UnitTime) Reset() {
 	*x = UnitTime{}
-	mi := &file_grid_v1_peer_proto_msgTypes[28]
+	mi := &file_grid_v1_peer_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2532,7 +2647,7 @@ func (x *UnitTime) String() string {
 func (*UnitTime) ProtoMessage() {}
 
 func (x *UnitTime) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[28]
+	mi := &file_grid_v1_peer_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2545,7 +2660,7 @@ func (x *UnitTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnitTime.ProtoReflect.Descriptor instead.
 func (*UnitTime) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{28}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *UnitTime) GetUnit() uint64 {
@@ -2586,7 +2701,7 @@ type LentUnit struct {
 
 func (x *LentUnit) Reset() {
 	*x = LentUnit{}
-	mi := &file_grid_v1_peer_proto_msgTypes[29]
+	mi := &file_grid_v1_peer_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2598,7 +2713,7 @@ func (x *LentUnit) String() string {
 func (*LentUnit) ProtoMessage() {}
 
 func (x *LentUnit) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[29]
+	mi := &file_grid_v1_peer_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2611,7 +2726,7 @@ func (x *LentUnit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LentUnit.ProtoReflect.Descriptor instead.
 func (*LentUnit) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{29}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *LentUnit) GetUnit() uint64 {
@@ -2662,7 +2777,7 @@ type HourlySpend struct {
 
 func (x *HourlySpend) Reset() {
 	*x = HourlySpend{}
-	mi := &file_grid_v1_peer_proto_msgTypes[30]
+	mi := &file_grid_v1_peer_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2674,7 +2789,7 @@ func (x *HourlySpend) String() string {
 func (*HourlySpend) ProtoMessage() {}
 
 func (x *HourlySpend) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[30]
+	mi := &file_grid_v1_peer_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2687,7 +2802,7 @@ func (x *HourlySpend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HourlySpend.ProtoReflect.Descriptor instead.
 func (*HourlySpend) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{30}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *HourlySpend) GetHour() uint32 {
@@ -2728,7 +2843,7 @@ type Spend struct {
 
 func (x *Spend) Reset() {
 	*x = Spend{}
-	mi := &file_grid_v1_peer_proto_msgTypes[31]
+	mi := &file_grid_v1_peer_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2740,7 +2855,7 @@ func (x *Spend) String() string {
 func (*Spend) ProtoMessage() {}
 
 func (x *Spend) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[31]
+	mi := &file_grid_v1_peer_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2753,7 +2868,7 @@ func (x *Spend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spend.ProtoReflect.Descriptor instead.
 func (*Spend) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{31}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Spend) GetUsefulUs() uint64 {
@@ -2834,7 +2949,7 @@ type BlobCounts struct {
 
 func (x *BlobCounts) Reset() {
 	*x = BlobCounts{}
-	mi := &file_grid_v1_peer_proto_msgTypes[32]
+	mi := &file_grid_v1_peer_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2846,7 +2961,7 @@ func (x *BlobCounts) String() string {
 func (*BlobCounts) ProtoMessage() {}
 
 func (x *BlobCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[32]
+	mi := &file_grid_v1_peer_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2859,7 +2974,7 @@ func (x *BlobCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobCounts.ProtoReflect.Descriptor instead.
 func (*BlobCounts) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{32}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *BlobCounts) GetEnough() uint64 {
@@ -2894,7 +3009,7 @@ type FailuresRequest struct {
 
 func (x *FailuresRequest) Reset() {
 	*x = FailuresRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[33]
+	mi := &file_grid_v1_peer_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2906,7 +3021,7 @@ func (x *FailuresRequest) String() string {
 func (*FailuresRequest) ProtoMessage() {}
 
 func (x *FailuresRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[33]
+	mi := &file_grid_v1_peer_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2919,7 +3034,7 @@ func (x *FailuresRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailuresRequest.ProtoReflect.Descriptor instead.
 func (*FailuresRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{33}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *FailuresRequest) GetShard() *Scope {
@@ -2945,7 +3060,7 @@ type FailuresReply struct {
 
 func (x *FailuresReply) Reset() {
 	*x = FailuresReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[34]
+	mi := &file_grid_v1_peer_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2957,7 +3072,7 @@ func (x *FailuresReply) String() string {
 func (*FailuresReply) ProtoMessage() {}
 
 func (x *FailuresReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[34]
+	mi := &file_grid_v1_peer_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2970,7 +3085,7 @@ func (x *FailuresReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailuresReply.ProtoReflect.Descriptor instead.
 func (*FailuresReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{34}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *FailuresReply) GetUnits() []*FailedUnit {
@@ -2997,7 +3112,7 @@ type FailedUnit struct {
 
 func (x *FailedUnit) Reset() {
 	*x = FailedUnit{}
-	mi := &file_grid_v1_peer_proto_msgTypes[35]
+	mi := &file_grid_v1_peer_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3009,7 +3124,7 @@ func (x *FailedUnit) String() string {
 func (*FailedUnit) ProtoMessage() {}
 
 func (x *FailedUnit) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[35]
+	mi := &file_grid_v1_peer_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3022,7 +3137,7 @@ func (x *FailedUnit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedUnit.ProtoReflect.Descriptor instead.
 func (*FailedUnit) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{35}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *FailedUnit) GetUnit() uint64 {
@@ -3082,7 +3197,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[36]
+	mi := &file_grid_v1_peer_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3094,7 +3209,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[36]
+	mi := &file_grid_v1_peer_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3107,7 +3222,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{36}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *GetRequest) GetJob() []byte {
@@ -3156,7 +3271,7 @@ type GetReply struct {
 
 func (x *GetReply) Reset() {
 	*x = GetReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[37]
+	mi := &file_grid_v1_peer_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3168,7 +3283,7 @@ func (x *GetReply) String() string {
 func (*GetReply) ProtoMessage() {}
 
 func (x *GetReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[37]
+	mi := &file_grid_v1_peer_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3181,7 +3296,7 @@ func (x *GetReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReply.ProtoReflect.Descriptor instead.
 func (*GetReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{37}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *GetReply) GetData() []byte {
@@ -3210,7 +3325,7 @@ type HaveRequest struct {
 
 func (x *HaveRequest) Reset() {
 	*x = HaveRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[38]
+	mi := &file_grid_v1_peer_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3222,7 +3337,7 @@ func (x *HaveRequest) String() string {
 func (*HaveRequest) ProtoMessage() {}
 
 func (x *HaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[38]
+	mi := &file_grid_v1_peer_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3235,7 +3350,7 @@ func (x *HaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HaveRequest.ProtoReflect.Descriptor instead.
 func (*HaveRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{38}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *HaveRequest) GetJob() []byte {
@@ -3269,7 +3384,7 @@ type HaveReply struct {
 
 func (x *HaveReply) Reset() {
 	*x = HaveReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[39]
+	mi := &file_grid_v1_peer_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3281,7 +3396,7 @@ func (x *HaveReply) String() string {
 func (*HaveReply) ProtoMessage() {}
 
 func (x *HaveReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[39]
+	mi := &file_grid_v1_peer_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3294,7 +3409,7 @@ func (x *HaveReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HaveReply.ProtoReflect.Descriptor instead.
 func (*HaveReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{39}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *HaveReply) GetHave() []bool {
@@ -3315,7 +3430,7 @@ type PutRequest struct {
 
 func (x *PutRequest) Reset() {
 	*x = PutRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[40]
+	mi := &file_grid_v1_peer_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3327,7 +3442,7 @@ func (x *PutRequest) String() string {
 func (*PutRequest) ProtoMessage() {}
 
 func (x *PutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[40]
+	mi := &file_grid_v1_peer_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3340,7 +3455,7 @@ func (x *PutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutRequest.ProtoReflect.Descriptor instead.
 func (*PutRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{40}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *PutRequest) GetHeader() *PutHeader {
@@ -3375,7 +3490,7 @@ type PutHeader struct {
 
 func (x *PutHeader) Reset() {
 	*x = PutHeader{}
-	mi := &file_grid_v1_peer_proto_msgTypes[41]
+	mi := &file_grid_v1_peer_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3387,7 +3502,7 @@ func (x *PutHeader) String() string {
 func (*PutHeader) ProtoMessage() {}
 
 func (x *PutHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[41]
+	mi := &file_grid_v1_peer_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3400,7 +3515,7 @@ func (x *PutHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutHeader.ProtoReflect.Descriptor instead.
 func (*PutHeader) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{41}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *PutHeader) GetJob() []byte {
@@ -3455,7 +3570,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[42]
+	mi := &file_grid_v1_peer_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3467,7 +3582,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[42]
+	mi := &file_grid_v1_peer_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3480,7 +3595,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{42}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ReleaseRequest) GetJob() []byte {
@@ -3505,7 +3620,7 @@ type ReleaseReply struct {
 
 func (x *ReleaseReply) Reset() {
 	*x = ReleaseReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[43]
+	mi := &file_grid_v1_peer_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3517,7 +3632,7 @@ func (x *ReleaseReply) String() string {
 func (*ReleaseReply) ProtoMessage() {}
 
 func (x *ReleaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[43]
+	mi := &file_grid_v1_peer_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3530,7 +3645,7 @@ func (x *ReleaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseReply.ProtoReflect.Descriptor instead.
 func (*ReleaseReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{43}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{44}
 }
 
 type PutReply struct {
@@ -3546,7 +3661,7 @@ type PutReply struct {
 
 func (x *PutReply) Reset() {
 	*x = PutReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[44]
+	mi := &file_grid_v1_peer_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3558,7 +3673,7 @@ func (x *PutReply) String() string {
 func (*PutReply) ProtoMessage() {}
 
 func (x *PutReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[44]
+	mi := &file_grid_v1_peer_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3571,7 +3686,7 @@ func (x *PutReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutReply.ProtoReflect.Descriptor instead.
 func (*PutReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{44}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *PutReply) GetReceipt() *Envelope {
@@ -3597,7 +3712,7 @@ type PutProgressRequest struct {
 
 func (x *PutProgressRequest) Reset() {
 	*x = PutProgressRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[45]
+	mi := &file_grid_v1_peer_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3609,7 +3724,7 @@ func (x *PutProgressRequest) String() string {
 func (*PutProgressRequest) ProtoMessage() {}
 
 func (x *PutProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[45]
+	mi := &file_grid_v1_peer_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3622,7 +3737,7 @@ func (x *PutProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutProgressRequest.ProtoReflect.Descriptor instead.
 func (*PutProgressRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{45}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *PutProgressRequest) GetDigest() []byte {
@@ -3644,7 +3759,7 @@ type PutProgressReply struct {
 
 func (x *PutProgressReply) Reset() {
 	*x = PutProgressReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[46]
+	mi := &file_grid_v1_peer_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3656,7 +3771,7 @@ func (x *PutProgressReply) String() string {
 func (*PutProgressReply) ProtoMessage() {}
 
 func (x *PutProgressReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[46]
+	mi := &file_grid_v1_peer_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3669,7 +3784,7 @@ func (x *PutProgressReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutProgressReply.ProtoReflect.Descriptor instead.
 func (*PutProgressReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{46}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *PutProgressReply) GetReceived() int64 {
@@ -3694,7 +3809,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[47]
+	mi := &file_grid_v1_peer_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3706,7 +3821,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[47]
+	mi := &file_grid_v1_peer_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3719,7 +3834,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{47}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{48}
 }
 
 type ListReply struct {
@@ -3735,7 +3850,7 @@ type ListReply struct {
 
 func (x *ListReply) Reset() {
 	*x = ListReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[48]
+	mi := &file_grid_v1_peer_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3747,7 +3862,7 @@ func (x *ListReply) String() string {
 func (*ListReply) ProtoMessage() {}
 
 func (x *ListReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[48]
+	mi := &file_grid_v1_peer_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3760,7 +3875,7 @@ func (x *ListReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReply.ProtoReflect.Descriptor instead.
 func (*ListReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{48}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ListReply) GetMembers() []*Member {
@@ -3804,7 +3919,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_grid_v1_peer_proto_msgTypes[49]
+	mi := &file_grid_v1_peer_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3816,7 +3931,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[49]
+	mi := &file_grid_v1_peer_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3829,7 +3944,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{49}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Member) GetId() []byte {
@@ -3904,7 +4019,7 @@ type DialBackRequest struct {
 
 func (x *DialBackRequest) Reset() {
 	*x = DialBackRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[50]
+	mi := &file_grid_v1_peer_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3916,7 +4031,7 @@ func (x *DialBackRequest) String() string {
 func (*DialBackRequest) ProtoMessage() {}
 
 func (x *DialBackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[50]
+	mi := &file_grid_v1_peer_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3929,7 +4044,7 @@ func (x *DialBackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DialBackRequest.ProtoReflect.Descriptor instead.
 func (*DialBackRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{50}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *DialBackRequest) GetAddress() string {
@@ -3949,7 +4064,7 @@ type DialBackReply struct {
 
 func (x *DialBackReply) Reset() {
 	*x = DialBackReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[51]
+	mi := &file_grid_v1_peer_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3961,7 +4076,7 @@ func (x *DialBackReply) String() string {
 func (*DialBackReply) ProtoMessage() {}
 
 func (x *DialBackReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[51]
+	mi := &file_grid_v1_peer_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3974,7 +4089,7 @@ func (x *DialBackReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DialBackReply.ProtoReflect.Descriptor instead.
 func (*DialBackReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{51}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *DialBackReply) GetUnlisted() bool {
@@ -3999,7 +4114,7 @@ type RevocationList struct {
 
 func (x *RevocationList) Reset() {
 	*x = RevocationList{}
-	mi := &file_grid_v1_peer_proto_msgTypes[52]
+	mi := &file_grid_v1_peer_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4011,7 +4126,7 @@ func (x *RevocationList) String() string {
 func (*RevocationList) ProtoMessage() {}
 
 func (x *RevocationList) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[52]
+	mi := &file_grid_v1_peer_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4024,7 +4139,7 @@ func (x *RevocationList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevocationList.ProtoReflect.Descriptor instead.
 func (*RevocationList) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{52}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RevocationList) GetRevocations() []byte {
@@ -4058,7 +4173,7 @@ type Revocations struct {
 
 func (x *Revocations) Reset() {
 	*x = Revocations{}
-	mi := &file_grid_v1_peer_proto_msgTypes[53]
+	mi := &file_grid_v1_peer_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4070,7 +4185,7 @@ func (x *Revocations) String() string {
 func (*Revocations) ProtoMessage() {}
 
 func (x *Revocations) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[53]
+	mi := &file_grid_v1_peer_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4083,7 +4198,7 @@ func (x *Revocations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocations.ProtoReflect.Descriptor instead.
 func (*Revocations) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{53}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Revocations) GetRevoked() []*Revocation {
@@ -4111,7 +4226,7 @@ type Revocation struct {
 
 func (x *Revocation) Reset() {
 	*x = Revocation{}
-	mi := &file_grid_v1_peer_proto_msgTypes[54]
+	mi := &file_grid_v1_peer_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4123,7 +4238,7 @@ func (x *Revocation) String() string {
 func (*Revocation) ProtoMessage() {}
 
 func (x *Revocation) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[54]
+	mi := &file_grid_v1_peer_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4136,7 +4251,7 @@ func (x *Revocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocation.ProtoReflect.Descriptor instead.
 func (*Revocation) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{54}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Revocation) GetKey() []byte {
@@ -4184,7 +4299,7 @@ type InspectRequest struct {
 
 func (x *InspectRequest) Reset() {
 	*x = InspectRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[55]
+	mi := &file_grid_v1_peer_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4196,7 +4311,7 @@ func (x *InspectRequest) String() string {
 func (*InspectRequest) ProtoMessage() {}
 
 func (x *InspectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[55]
+	mi := &file_grid_v1_peer_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4209,7 +4324,7 @@ func (x *InspectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectRequest.ProtoReflect.Descriptor instead.
 func (*InspectRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{55}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *InspectRequest) GetViewer() string {
@@ -4238,7 +4353,7 @@ type InspectReply struct {
 
 func (x *InspectReply) Reset() {
 	*x = InspectReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[56]
+	mi := &file_grid_v1_peer_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4250,7 +4365,7 @@ func (x *InspectReply) String() string {
 func (*InspectReply) ProtoMessage() {}
 
 func (x *InspectReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[56]
+	mi := &file_grid_v1_peer_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4263,7 +4378,7 @@ func (x *InspectReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectReply.ProtoReflect.Descriptor instead.
 func (*InspectReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{56}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *InspectReply) GetBuild() string {
@@ -4349,7 +4464,7 @@ type NodeMeta struct {
 
 func (x *NodeMeta) Reset() {
 	*x = NodeMeta{}
-	mi := &file_grid_v1_peer_proto_msgTypes[57]
+	mi := &file_grid_v1_peer_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4361,7 +4476,7 @@ func (x *NodeMeta) String() string {
 func (*NodeMeta) ProtoMessage() {}
 
 func (x *NodeMeta) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[57]
+	mi := &file_grid_v1_peer_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4374,7 +4489,7 @@ func (x *NodeMeta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeMeta.ProtoReflect.Descriptor instead.
 func (*NodeMeta) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{57}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *NodeMeta) GetPublicKey() []byte {
@@ -4473,7 +4588,7 @@ type Wake struct {
 
 func (x *Wake) Reset() {
 	*x = Wake{}
-	mi := &file_grid_v1_peer_proto_msgTypes[58]
+	mi := &file_grid_v1_peer_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4485,7 +4600,7 @@ func (x *Wake) String() string {
 func (*Wake) ProtoMessage() {}
 
 func (x *Wake) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[58]
+	mi := &file_grid_v1_peer_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4498,7 +4613,7 @@ func (x *Wake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wake.ProtoReflect.Descriptor instead.
 func (*Wake) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{58}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Wake) GetJob() []byte {
@@ -4519,10 +4634,13 @@ var File_grid_v1_peer_proto protoreflect.FileDescriptor
 
 const file_grid_v1_peer_proto_rawDesc = "" +
 	"\n" +
-	"\x12grid/v1/peer.proto\x12\agrid.v1\x1a\x15grid/v1/records.proto\"/\n" +
+	"\x12grid/v1/peer.proto\x12\agrid.v1\x1a\x15grid/v1/records.proto\"O\n" +
 	"\x05Scope\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\fR\x03job\x12\x14\n" +
-	"\x05shard\x18\x02 \x01(\rR\x05shard\"e\n" +
+	"\x05shard\x18\x02 \x01(\rR\x05shard\x12\x1e\n" +
+	"\n" +
+	"unarchived\x18\x03 \x01(\bR\n" +
+	"unarchived\"e\n" +
 	"\vSyncRequest\x12$\n" +
 	"\x05scope\x18\x01 \x01(\v2\x0e.grid.v1.ScopeR\x05scope\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\fR\x06digest\x12\x18\n" +
@@ -4550,11 +4668,10 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\vPullRequest\x12$\n" +
 	"\x05scope\x18\x01 \x01(\v2\x0e.grid.v1.ScopeR\x05scope\x12\x10\n" +
 	"\x03ids\x18\x02 \x03(\fR\x03ids\x12*\n" +
-	"\alisting\x18\x03 \x01(\v2\x10.grid.v1.ListingR\alisting\"n\n" +
+	"\alisting\x18\x03 \x01(\v2\x10.grid.v1.ListingR\alisting\"O\n" +
 	"\aListing\x12\x16\n" +
 	"\x06cursor\x18\x01 \x01(\fR\x06cursor\x12&\n" +
-	"\x04jobs\x18\x02 \x01(\v2\x12.grid.v1.JobFilterR\x04jobs\x12#\n" +
-	"\rreported_jobs\x18\x03 \x01(\bR\freportedJobs\"\xae\x01\n" +
+	"\x04jobs\x18\x02 \x01(\v2\x12.grid.v1.JobFilterR\x04jobsJ\x04\b\x03\x10\x04\"\xae\x01\n" +
 	"\tJobFilter\x12\x1a\n" +
 	"\bfamilies\x18\x01 \x03(\fR\bfamilies\x12\x1f\n" +
 	"\vid_prefixes\x18\x02 \x03(\aR\n" +
@@ -4665,12 +4782,13 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\alost_ms\x18\x04 \x01(\x04R\x06lostMs\"?\n" +
 	"\x05Lease\x12\x14\n" +
 	"\x05agent\x18\x01 \x01(\fR\x05agent\x12 \n" +
-	"\x04runs\x18\x02 \x03(\v2\f.grid.v1.RunR\x04runs\"z\n" +
+	"\x04runs\x18\x02 \x03(\v2\f.grid.v1.RunR\x04runs\"\x90\x01\n" +
 	"\x0eSummaryRequest\x12$\n" +
 	"\x05shard\x18\x01 \x01(\v2\x0e.grid.v1.ScopeR\x05shard\x12\x1d\n" +
 	"\n" +
 	"lent_units\x18\x02 \x01(\rR\tlentUnits\x12#\n" +
-	"\rknown_lessees\x18\x03 \x01(\fR\fknownLessees\"\xf5\x06\n" +
+	"\rknown_lessees\x18\x03 \x01(\fR\fknownLessees\x12\x14\n" +
+	"\x05count\x18\x04 \x01(\bR\x05count\"\xba\a\n" +
 	"\fSummaryReply\x12\x12\n" +
 	"\x04open\x18\x01 \x01(\x04R\x04open\x12\x1a\n" +
 	"\baccepted\x18\x02 \x01(\x04R\baccepted\x12\x16\n" +
@@ -4698,7 +4816,17 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\x0foffline_keepers\x18\x17 \x03(\fR\x0eofflineKeepers\x12.\n" +
 	"\x13awaits_other_agents\x18\x15 \x01(\bR\x11awaitsOtherAgents\x12=\n" +
 	"\x0efailure_sample\x18\x16 \x01(\v2\x16.grid.v1.FailureSampleR\rfailureSample\x12.\n" +
-	"\trun_times\x18\x18 \x01(\v2\x11.grid.v1.RunTimesR\brunTimes\"\x89\x03\n" +
+	"\trun_times\x18\x18 \x01(\v2\x11.grid.v1.RunTimesR\brunTimes\x12)\n" +
+	"\x05count\x18\x1a \x01(\v2\x13.grid.v1.ShardTallyR\x05count\x12\x18\n" +
+	"\akeepers\x18\x1b \x03(\fR\akeepers\"\xd6\x01\n" +
+	"\n" +
+	"ShardTally\x12\x18\n" +
+	"\areports\x18\x01 \x01(\x04R\areports\x12)\n" +
+	"\x10author_checksums\x18\x02 \x03(\aR\x0fauthorChecksums\x12\"\n" +
+	"\ruseful_cpu_us\x18\x03 \x01(\x04R\vusefulCpuUs\x12\x15\n" +
+	"\x06cpu_us\x18\x04 \x01(\x04R\x05cpuUs\x12.\n" +
+	"\aaccount\x18\x05 \x03(\v2\x14.grid.v1.HourlySpendR\aaccount\x12\x18\n" +
+	"\akeepers\x18\x06 \x03(\fR\akeepers\"\x89\x03\n" +
 	"\bRunTimes\x12+\n" +
 	"\alongest\x18\x01 \x01(\v2\x11.grid.v1.UnitTimeR\alongest\x12#\n" +
 	"\rrunaway_count\x18\x02 \x01(\rR\frunawayCount\x12-\n" +
@@ -4915,7 +5043,7 @@ func file_grid_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_grid_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_grid_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
+var file_grid_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 60)
 var file_grid_v1_peer_proto_goTypes = []any{
 	(AgentHealth)(0),           // 0: grid.v1.AgentHealth
 	(BlobKind)(0),              // 1: grid.v1.BlobKind
@@ -4948,50 +5076,51 @@ var file_grid_v1_peer_proto_goTypes = []any{
 	(*Lease)(nil),              // 28: grid.v1.Lease
 	(*SummaryRequest)(nil),     // 29: grid.v1.SummaryRequest
 	(*SummaryReply)(nil),       // 30: grid.v1.SummaryReply
-	(*RunTimes)(nil),           // 31: grid.v1.RunTimes
-	(*UnitTime)(nil),           // 32: grid.v1.UnitTime
-	(*LentUnit)(nil),           // 33: grid.v1.LentUnit
-	(*HourlySpend)(nil),        // 34: grid.v1.HourlySpend
-	(*Spend)(nil),              // 35: grid.v1.Spend
-	(*BlobCounts)(nil),         // 36: grid.v1.BlobCounts
-	(*FailuresRequest)(nil),    // 37: grid.v1.FailuresRequest
-	(*FailuresReply)(nil),      // 38: grid.v1.FailuresReply
-	(*FailedUnit)(nil),         // 39: grid.v1.FailedUnit
-	(*GetRequest)(nil),         // 40: grid.v1.GetRequest
-	(*GetReply)(nil),           // 41: grid.v1.GetReply
-	(*HaveRequest)(nil),        // 42: grid.v1.HaveRequest
-	(*HaveReply)(nil),          // 43: grid.v1.HaveReply
-	(*PutRequest)(nil),         // 44: grid.v1.PutRequest
-	(*PutHeader)(nil),          // 45: grid.v1.PutHeader
-	(*ReleaseRequest)(nil),     // 46: grid.v1.ReleaseRequest
-	(*ReleaseReply)(nil),       // 47: grid.v1.ReleaseReply
-	(*PutReply)(nil),           // 48: grid.v1.PutReply
-	(*PutProgressRequest)(nil), // 49: grid.v1.PutProgressRequest
-	(*PutProgressReply)(nil),   // 50: grid.v1.PutProgressReply
-	(*ListRequest)(nil),        // 51: grid.v1.ListRequest
-	(*ListReply)(nil),          // 52: grid.v1.ListReply
-	(*Member)(nil),             // 53: grid.v1.Member
-	(*DialBackRequest)(nil),    // 54: grid.v1.DialBackRequest
-	(*DialBackReply)(nil),      // 55: grid.v1.DialBackReply
-	(*RevocationList)(nil),     // 56: grid.v1.RevocationList
-	(*Revocations)(nil),        // 57: grid.v1.Revocations
-	(*Revocation)(nil),         // 58: grid.v1.Revocation
-	(*InspectRequest)(nil),     // 59: grid.v1.InspectRequest
-	(*InspectReply)(nil),       // 60: grid.v1.InspectReply
-	(*NodeMeta)(nil),           // 61: grid.v1.NodeMeta
-	(*Wake)(nil),               // 62: grid.v1.Wake
-	(*Envelope)(nil),           // 63: grid.v1.Envelope
-	(*Chain)(nil),              // 64: grid.v1.Chain
-	(*Failure)(nil),            // 65: grid.v1.Failure
-	(*Blob)(nil),               // 66: grid.v1.Blob
+	(*ShardTally)(nil),         // 31: grid.v1.ShardTally
+	(*RunTimes)(nil),           // 32: grid.v1.RunTimes
+	(*UnitTime)(nil),           // 33: grid.v1.UnitTime
+	(*LentUnit)(nil),           // 34: grid.v1.LentUnit
+	(*HourlySpend)(nil),        // 35: grid.v1.HourlySpend
+	(*Spend)(nil),              // 36: grid.v1.Spend
+	(*BlobCounts)(nil),         // 37: grid.v1.BlobCounts
+	(*FailuresRequest)(nil),    // 38: grid.v1.FailuresRequest
+	(*FailuresReply)(nil),      // 39: grid.v1.FailuresReply
+	(*FailedUnit)(nil),         // 40: grid.v1.FailedUnit
+	(*GetRequest)(nil),         // 41: grid.v1.GetRequest
+	(*GetReply)(nil),           // 42: grid.v1.GetReply
+	(*HaveRequest)(nil),        // 43: grid.v1.HaveRequest
+	(*HaveReply)(nil),          // 44: grid.v1.HaveReply
+	(*PutRequest)(nil),         // 45: grid.v1.PutRequest
+	(*PutHeader)(nil),          // 46: grid.v1.PutHeader
+	(*ReleaseRequest)(nil),     // 47: grid.v1.ReleaseRequest
+	(*ReleaseReply)(nil),       // 48: grid.v1.ReleaseReply
+	(*PutReply)(nil),           // 49: grid.v1.PutReply
+	(*PutProgressRequest)(nil), // 50: grid.v1.PutProgressRequest
+	(*PutProgressReply)(nil),   // 51: grid.v1.PutProgressReply
+	(*ListRequest)(nil),        // 52: grid.v1.ListRequest
+	(*ListReply)(nil),          // 53: grid.v1.ListReply
+	(*Member)(nil),             // 54: grid.v1.Member
+	(*DialBackRequest)(nil),    // 55: grid.v1.DialBackRequest
+	(*DialBackReply)(nil),      // 56: grid.v1.DialBackReply
+	(*RevocationList)(nil),     // 57: grid.v1.RevocationList
+	(*Revocations)(nil),        // 58: grid.v1.Revocations
+	(*Revocation)(nil),         // 59: grid.v1.Revocation
+	(*InspectRequest)(nil),     // 60: grid.v1.InspectRequest
+	(*InspectReply)(nil),       // 61: grid.v1.InspectReply
+	(*NodeMeta)(nil),           // 62: grid.v1.NodeMeta
+	(*Wake)(nil),               // 63: grid.v1.Wake
+	(*Envelope)(nil),           // 64: grid.v1.Envelope
+	(*Chain)(nil),              // 65: grid.v1.Chain
+	(*Failure)(nil),            // 66: grid.v1.Failure
+	(*Blob)(nil),               // 67: grid.v1.Blob
 }
 var file_grid_v1_peer_proto_depIdxs = []int32{
 	4,  // 0: grid.v1.SyncRequest.scope:type_name -> grid.v1.Scope
 	8,  // 1: grid.v1.PushRequest.records:type_name -> grid.v1.Record
 	4,  // 2: grid.v1.PushRequest.bulk:type_name -> grid.v1.Scope
-	63, // 3: grid.v1.Record.envelope:type_name -> grid.v1.Envelope
-	64, // 4: grid.v1.Record.chains:type_name -> grid.v1.Chain
-	63, // 5: grid.v1.Record.receipts:type_name -> grid.v1.Envelope
+	64, // 3: grid.v1.Record.envelope:type_name -> grid.v1.Envelope
+	65, // 4: grid.v1.Record.chains:type_name -> grid.v1.Chain
+	64, // 5: grid.v1.Record.receipts:type_name -> grid.v1.Envelope
 	10, // 6: grid.v1.PushReply.refused:type_name -> grid.v1.Refusal
 	4,  // 7: grid.v1.PullRequest.scope:type_name -> grid.v1.Scope
 	12, // 8: grid.v1.PullRequest.listing:type_name -> grid.v1.Listing
@@ -5004,7 +5133,7 @@ var file_grid_v1_peer_proto_depIdxs = []int32{
 	16, // 15: grid.v1.ExchangeRequest.memory:type_name -> grid.v1.AgentMemory
 	24, // 16: grid.v1.ExchangeRequest.run_log:type_name -> grid.v1.RunLog
 	17, // 17: grid.v1.AgentMemory.outgrown:type_name -> grid.v1.OutgrownBundle
-	65, // 18: grid.v1.FailureSample.failure:type_name -> grid.v1.Failure
+	66, // 18: grid.v1.FailureSample.failure:type_name -> grid.v1.Failure
 	19, // 19: grid.v1.ExchangeReply.lend:type_name -> grid.v1.Run
 	19, // 20: grid.v1.ExchangeReply.drop:type_name -> grid.v1.Run
 	8,  // 21: grid.v1.ExchangeReply.checkpoints:type_name -> grid.v1.Record
@@ -5022,68 +5151,70 @@ var file_grid_v1_peer_proto_depIdxs = []int32{
 	27, // 33: grid.v1.TimedUnit.runs:type_name -> grid.v1.TimedRun
 	19, // 34: grid.v1.Lease.runs:type_name -> grid.v1.Run
 	4,  // 35: grid.v1.SummaryRequest.shard:type_name -> grid.v1.Scope
-	34, // 36: grid.v1.SummaryReply.account:type_name -> grid.v1.HourlySpend
-	36, // 37: grid.v1.SummaryReply.blobs:type_name -> grid.v1.BlobCounts
-	33, // 38: grid.v1.SummaryReply.lent_units:type_name -> grid.v1.LentUnit
+	35, // 36: grid.v1.SummaryReply.account:type_name -> grid.v1.HourlySpend
+	37, // 37: grid.v1.SummaryReply.blobs:type_name -> grid.v1.BlobCounts
+	34, // 38: grid.v1.SummaryReply.lent_units:type_name -> grid.v1.LentUnit
 	21, // 39: grid.v1.SummaryReply.unhealthy:type_name -> grid.v1.UnhealthyAgent
 	18, // 40: grid.v1.SummaryReply.failure_sample:type_name -> grid.v1.FailureSample
-	31, // 41: grid.v1.SummaryReply.run_times:type_name -> grid.v1.RunTimes
-	32, // 42: grid.v1.RunTimes.longest:type_name -> grid.v1.UnitTime
-	32, // 43: grid.v1.RunTimes.runaways:type_name -> grid.v1.UnitTime
-	32, // 44: grid.v1.RunTimes.most_restarted:type_name -> grid.v1.UnitTime
-	35, // 45: grid.v1.HourlySpend.spend:type_name -> grid.v1.Spend
-	4,  // 46: grid.v1.FailuresRequest.shard:type_name -> grid.v1.Scope
-	39, // 47: grid.v1.FailuresReply.units:type_name -> grid.v1.FailedUnit
-	65, // 48: grid.v1.FailedUnit.failure:type_name -> grid.v1.Failure
-	66, // 49: grid.v1.FailedUnit.pack:type_name -> grid.v1.Blob
-	66, // 50: grid.v1.GetRequest.range:type_name -> grid.v1.Blob
-	45, // 51: grid.v1.PutRequest.header:type_name -> grid.v1.PutHeader
-	66, // 52: grid.v1.PutHeader.blob:type_name -> grid.v1.Blob
-	1,  // 53: grid.v1.PutHeader.kind:type_name -> grid.v1.BlobKind
-	63, // 54: grid.v1.PutReply.receipt:type_name -> grid.v1.Envelope
-	53, // 55: grid.v1.ListReply.members:type_name -> grid.v1.Member
-	2,  // 56: grid.v1.Member.role:type_name -> grid.v1.Role
-	3,  // 57: grid.v1.Member.class:type_name -> grid.v1.Class
-	58, // 58: grid.v1.Revocations.revoked:type_name -> grid.v1.Revocation
-	2,  // 59: grid.v1.NodeMeta.role:type_name -> grid.v1.Role
-	3,  // 60: grid.v1.NodeMeta.class:type_name -> grid.v1.Class
-	5,  // 61: grid.v1.Records.Sync:input_type -> grid.v1.SyncRequest
-	7,  // 62: grid.v1.Records.Push:input_type -> grid.v1.PushRequest
-	11, // 63: grid.v1.Records.Pull:input_type -> grid.v1.PullRequest
-	15, // 64: grid.v1.Steward.Exchange:input_type -> grid.v1.ExchangeRequest
-	29, // 65: grid.v1.Steward.Summary:input_type -> grid.v1.SummaryRequest
-	37, // 66: grid.v1.Steward.Failures:input_type -> grid.v1.FailuresRequest
-	22, // 67: grid.v1.Steward.Notes:input_type -> grid.v1.NotesRequest
-	40, // 68: grid.v1.Blobs.Get:input_type -> grid.v1.GetRequest
-	42, // 69: grid.v1.Blobs.Have:input_type -> grid.v1.HaveRequest
-	44, // 70: grid.v1.Blobs.Put:input_type -> grid.v1.PutRequest
-	49, // 71: grid.v1.Blobs.Progress:input_type -> grid.v1.PutProgressRequest
-	46, // 72: grid.v1.Blobs.Release:input_type -> grid.v1.ReleaseRequest
-	51, // 73: grid.v1.Members.List:input_type -> grid.v1.ListRequest
-	54, // 74: grid.v1.Members.DialBack:input_type -> grid.v1.DialBackRequest
-	56, // 75: grid.v1.Members.Revoked:input_type -> grid.v1.RevocationList
-	59, // 76: grid.v1.Machine.Inspect:input_type -> grid.v1.InspectRequest
-	6,  // 77: grid.v1.Records.Sync:output_type -> grid.v1.SyncReply
-	9,  // 78: grid.v1.Records.Push:output_type -> grid.v1.PushReply
-	14, // 79: grid.v1.Records.Pull:output_type -> grid.v1.PullReply
-	20, // 80: grid.v1.Steward.Exchange:output_type -> grid.v1.ExchangeReply
-	30, // 81: grid.v1.Steward.Summary:output_type -> grid.v1.SummaryReply
-	38, // 82: grid.v1.Steward.Failures:output_type -> grid.v1.FailuresReply
-	23, // 83: grid.v1.Steward.Notes:output_type -> grid.v1.NotesReply
-	41, // 84: grid.v1.Blobs.Get:output_type -> grid.v1.GetReply
-	43, // 85: grid.v1.Blobs.Have:output_type -> grid.v1.HaveReply
-	48, // 86: grid.v1.Blobs.Put:output_type -> grid.v1.PutReply
-	50, // 87: grid.v1.Blobs.Progress:output_type -> grid.v1.PutProgressReply
-	47, // 88: grid.v1.Blobs.Release:output_type -> grid.v1.ReleaseReply
-	52, // 89: grid.v1.Members.List:output_type -> grid.v1.ListReply
-	55, // 90: grid.v1.Members.DialBack:output_type -> grid.v1.DialBackReply
-	56, // 91: grid.v1.Members.Revoked:output_type -> grid.v1.RevocationList
-	60, // 92: grid.v1.Machine.Inspect:output_type -> grid.v1.InspectReply
-	77, // [77:93] is the sub-list for method output_type
-	61, // [61:77] is the sub-list for method input_type
-	61, // [61:61] is the sub-list for extension type_name
-	61, // [61:61] is the sub-list for extension extendee
-	0,  // [0:61] is the sub-list for field type_name
+	32, // 41: grid.v1.SummaryReply.run_times:type_name -> grid.v1.RunTimes
+	31, // 42: grid.v1.SummaryReply.count:type_name -> grid.v1.ShardTally
+	35, // 43: grid.v1.ShardTally.account:type_name -> grid.v1.HourlySpend
+	33, // 44: grid.v1.RunTimes.longest:type_name -> grid.v1.UnitTime
+	33, // 45: grid.v1.RunTimes.runaways:type_name -> grid.v1.UnitTime
+	33, // 46: grid.v1.RunTimes.most_restarted:type_name -> grid.v1.UnitTime
+	36, // 47: grid.v1.HourlySpend.spend:type_name -> grid.v1.Spend
+	4,  // 48: grid.v1.FailuresRequest.shard:type_name -> grid.v1.Scope
+	40, // 49: grid.v1.FailuresReply.units:type_name -> grid.v1.FailedUnit
+	66, // 50: grid.v1.FailedUnit.failure:type_name -> grid.v1.Failure
+	67, // 51: grid.v1.FailedUnit.pack:type_name -> grid.v1.Blob
+	67, // 52: grid.v1.GetRequest.range:type_name -> grid.v1.Blob
+	46, // 53: grid.v1.PutRequest.header:type_name -> grid.v1.PutHeader
+	67, // 54: grid.v1.PutHeader.blob:type_name -> grid.v1.Blob
+	1,  // 55: grid.v1.PutHeader.kind:type_name -> grid.v1.BlobKind
+	64, // 56: grid.v1.PutReply.receipt:type_name -> grid.v1.Envelope
+	54, // 57: grid.v1.ListReply.members:type_name -> grid.v1.Member
+	2,  // 58: grid.v1.Member.role:type_name -> grid.v1.Role
+	3,  // 59: grid.v1.Member.class:type_name -> grid.v1.Class
+	59, // 60: grid.v1.Revocations.revoked:type_name -> grid.v1.Revocation
+	2,  // 61: grid.v1.NodeMeta.role:type_name -> grid.v1.Role
+	3,  // 62: grid.v1.NodeMeta.class:type_name -> grid.v1.Class
+	5,  // 63: grid.v1.Records.Sync:input_type -> grid.v1.SyncRequest
+	7,  // 64: grid.v1.Records.Push:input_type -> grid.v1.PushRequest
+	11, // 65: grid.v1.Records.Pull:input_type -> grid.v1.PullRequest
+	15, // 66: grid.v1.Steward.Exchange:input_type -> grid.v1.ExchangeRequest
+	29, // 67: grid.v1.Steward.Summary:input_type -> grid.v1.SummaryRequest
+	38, // 68: grid.v1.Steward.Failures:input_type -> grid.v1.FailuresRequest
+	22, // 69: grid.v1.Steward.Notes:input_type -> grid.v1.NotesRequest
+	41, // 70: grid.v1.Blobs.Get:input_type -> grid.v1.GetRequest
+	43, // 71: grid.v1.Blobs.Have:input_type -> grid.v1.HaveRequest
+	45, // 72: grid.v1.Blobs.Put:input_type -> grid.v1.PutRequest
+	50, // 73: grid.v1.Blobs.Progress:input_type -> grid.v1.PutProgressRequest
+	47, // 74: grid.v1.Blobs.Release:input_type -> grid.v1.ReleaseRequest
+	52, // 75: grid.v1.Members.List:input_type -> grid.v1.ListRequest
+	55, // 76: grid.v1.Members.DialBack:input_type -> grid.v1.DialBackRequest
+	57, // 77: grid.v1.Members.Revoked:input_type -> grid.v1.RevocationList
+	60, // 78: grid.v1.Machine.Inspect:input_type -> grid.v1.InspectRequest
+	6,  // 79: grid.v1.Records.Sync:output_type -> grid.v1.SyncReply
+	9,  // 80: grid.v1.Records.Push:output_type -> grid.v1.PushReply
+	14, // 81: grid.v1.Records.Pull:output_type -> grid.v1.PullReply
+	20, // 82: grid.v1.Steward.Exchange:output_type -> grid.v1.ExchangeReply
+	30, // 83: grid.v1.Steward.Summary:output_type -> grid.v1.SummaryReply
+	39, // 84: grid.v1.Steward.Failures:output_type -> grid.v1.FailuresReply
+	23, // 85: grid.v1.Steward.Notes:output_type -> grid.v1.NotesReply
+	42, // 86: grid.v1.Blobs.Get:output_type -> grid.v1.GetReply
+	44, // 87: grid.v1.Blobs.Have:output_type -> grid.v1.HaveReply
+	49, // 88: grid.v1.Blobs.Put:output_type -> grid.v1.PutReply
+	51, // 89: grid.v1.Blobs.Progress:output_type -> grid.v1.PutProgressReply
+	48, // 90: grid.v1.Blobs.Release:output_type -> grid.v1.ReleaseReply
+	53, // 91: grid.v1.Members.List:output_type -> grid.v1.ListReply
+	56, // 92: grid.v1.Members.DialBack:output_type -> grid.v1.DialBackReply
+	57, // 93: grid.v1.Members.Revoked:output_type -> grid.v1.RevocationList
+	61, // 94: grid.v1.Machine.Inspect:output_type -> grid.v1.InspectReply
+	79, // [79:95] is the sub-list for method output_type
+	63, // [63:79] is the sub-list for method input_type
+	63, // [63:63] is the sub-list for extension type_name
+	63, // [63:63] is the sub-list for extension extendee
+	0,  // [0:63] is the sub-list for field type_name
 }
 
 func init() { file_grid_v1_peer_proto_init() }
@@ -5092,14 +5223,14 @@ func file_grid_v1_peer_proto_init() {
 		return
 	}
 	file_grid_v1_records_proto_init()
-	file_grid_v1_peer_proto_msgTypes[29].OneofWrappers = []any{}
+	file_grid_v1_peer_proto_msgTypes[30].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_grid_v1_peer_proto_rawDesc), len(file_grid_v1_peer_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   59,
+			NumMessages:   60,
 			NumExtensions: 0,
 			NumServices:   5,
 		},
