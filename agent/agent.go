@@ -365,7 +365,7 @@ func (a *Agent) onWake(job jobs.JobID) {
 
 func (a *Agent) onChange(c records.Change) {
 	a.progress.forget(c.Job)
-	if c.Scope.Reports {
+	if c.Scope.Reports || c.Archived {
 		return
 	}
 	if c.Fresh {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -75,23 +76,18 @@ func (s *control) Leave(_ *gridv1.LeaveRequest, stream grpc.ServerStreamingServe
 
 // addJobs lists the live jobs, the newest first, and whose they are.
 func (c *Coordinator) addJobs(to *gridv1.CoordinatorStatus) {
-	live := c.node.Store.Jobs(false)
-	slices.Reverse(live)
-	owners := map[jobs.KeyID]*gridv1.JobOwner{}
-	for i, j := range live {
-		by := j.Manifest.Submitter
-		if owners[by] == nil && len(owners) < maxListed {
-			owners[by] = &gridv1.JobOwner{Submitter: by[:], Owner: c.node.Store.Owner(by)}
-			to.Owners = append(to.Owners, owners[by])
-		}
-		if owners[by] != nil {
-			owners[by].LiveJobs++
-		}
-		if i < maxListed {
-			to.Jobs = append(to.Jobs, c.jobOf(j))
-		}
+	newest := c.node.Store.NewestJobs(maxListed)
+	for _, j := range slices.Backward(newest[max(0, len(newest)-maxListed):]) {
+		to.Jobs = append(to.Jobs, c.jobOf(j))
 	}
-	slices.SortStableFunc(to.Owners, func(a, b *gridv1.JobOwner) int { return cmp.Compare(b.GetLiveJobs(), a.GetLiveJobs()) })
+	counts := map[jobs.KeyID]int{}
+	for share, n := range c.node.Store.Totals().ByShare {
+		counts[share.Submitter] += n
+	}
+	busiest := slices.SortedFunc(maps.Keys(counts), func(a, b jobs.KeyID) int { return cmp.Or(counts[b]-counts[a], a.Compare(b)) })
+	for _, by := range busiest[:min(len(busiest), maxListed)] {
+		to.Owners = append(to.Owners, &gridv1.JobOwner{Submitter: by[:], Owner: c.node.Store.Owner(by), LiveJobs: uint32(counts[by])})
+	}
 }
 
 func (c *Coordinator) jobOf(j records.Job) *gridv1.SeededJob {
@@ -150,7 +146,7 @@ type health struct {
 	audit       error // why audit events wait in memory
 	used        *gridv1.DiskStatus
 	jobs        []*gridv1.SeededJob
-	jobTable    admission.JobTable
+	jobTables   []admission.JobTable
 	machines    []*gridv1.EnrolledMachine
 	revoked     bool      // the gossip key has been rotated
 	old         int       // agents in the pool that cannot get a rotated key
@@ -163,7 +159,7 @@ func (c *Coordinator) health(reply *gridv1.StatusReply) health {
 	h := health{
 		now: time.Now(), issuer: c.issuer, clock: reply.GetClock(), disk: c.node.Disk(), used: reply.GetDisk(), jobs: reply.GetCoordinator().GetJobs(),
 		machines: c.inventory.Machines(), revoked: len(c.node.Revocations().All()) > 0,
-		restored: c.rollback.RestoredAt(), audit: c.audit.Err(), offline: c.gather.OfflinePCs(), jobTable: c.admit.JobTable(),
+		restored: c.rollback.RestoredAt(), audit: c.audit.Err(), offline: c.gather.OfflinePCs(), jobTables: c.admit.JobTables(),
 	}
 	for _, m := range c.node.Members() {
 		switch {
@@ -255,8 +251,12 @@ func problems(h health) []string {
 	add(h.clock.GetOff(), "this machine's clock is off: nothing is expired or deleted here until it is right")
 	add(h.now.After(h.issuer), "the issuing certificate ended on %s: gridcoordinator reissue", h.issuer.Format(time.DateOnly))
 	add(!h.now.After(h.issuer) && h.issuer.Sub(h.now) < issuerWarning, "the issuing certificate ends on %s: gridcoordinator reissue", h.issuer.Format(time.DateOnly))
-	add(h.jobTable.IsFilling(), "the pool keeps %d of at most %d jobs, and refuses new ones at that limit: lower max_keep_days in %s, so that new jobs expire sooner",
-		h.jobTable.Used(), h.jobTable.Limit, admission.ConfigFile)
+	for _, table := range h.jobTables {
+		if problem := table.Problem(); problem != "" {
+			add(true, "%s", problem)
+			break // In a pool with older agents, the second table may have the same jobs.
+		}
+	}
 	quota, bytes := h.used.GetQuota(), h.used.GetBytes()
 	add(quota > 0 && bytes > quota/10*9, "blobs take %s of the %s that max_disk_mib allows", program.Bytes(bytes), program.Bytes(quota))
 	add(h.revoked && h.old > 0, "the gossip key from before the last revocation is still accepted by %s: upgrade gridagent", program.Count(h.old, "old agent"))

@@ -53,9 +53,9 @@ func TestProblems(t *testing.T) {
 		"issuing key, ended": {func(h *health) { h.issuer = now.Add(-time.Hour) }, []string{"the issuing certificate ended on 2026-11-25: gridcoordinator reissue"}},
 		"clock":              {func(h *health) { h.clock.Off = true }, []string{"this machine's clock is off: nothing is expired or deleted here until it is right"}},
 		"disk":               {func(h *health) { h.disk = errors.New("no space left") }, []string{"this coordinator cannot write to its state folder: no space left"}},
-		"room for jobs":      {func(h *health) { h.jobTable = admission.JobTable{Jobs: make([]records.Job, 60), Limit: 100} }, nil},
+		"room for jobs":      {func(h *health) { h.jobTables = []admission.JobTable{{Totals: records.Totals{Jobs: 60}, Limit: 100}} }, nil},
 		"many jobs": {
-			func(h *health) { h.jobTable = admission.JobTable{Jobs: make([]records.Job, 61), Limit: 100} },
+			func(h *health) { h.jobTables = []admission.JobTable{{Totals: records.Totals{Jobs: 61}, Limit: 100}} },
 			[]string{"the pool keeps 61 of at most 100 jobs, and refuses new ones at that limit: lower max_keep_days in coordinator.yaml, so that new jobs expire sooner"},
 		},
 		"audit log": {

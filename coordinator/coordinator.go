@@ -30,6 +30,7 @@ import (
 	"idlegrid/agent/program/exporter"
 	"idlegrid/coordinator/internal/accounts"
 	"idlegrid/coordinator/internal/admission"
+	"idlegrid/coordinator/internal/archiver"
 	"idlegrid/coordinator/internal/audit"
 	"idlegrid/coordinator/internal/browse"
 	"idlegrid/coordinator/internal/groups"
@@ -123,23 +124,25 @@ type Options struct {
 
 // Coordinator is a running coordinator. New opens it, Run works until its context ends, Close releases all.
 type Coordinator struct {
-	o       Options
-	log     *slog.Logger
-	dir     *os.Root
-	node    *node.Node
-	admit   *admission.Service
-	seeder  *seeding.Seeder
-	relay   *relay.Service
-	gather  *throughput.Gatherer
-	why     *why.Service
-	night   *night.Service
-	book    *accounts.Book
-	metrics *prometheus.Registry // of the page for Prometheus
-	calls   *prometheus.CounterVec
-	page    *web.Page      // nil: none
-	results *browse.Reader // for the page
-	issuer  time.Time      // when the issuing certificate ends
-	handed  bool           // the network belongs to the node
+	o            Options
+	log          *slog.Logger
+	dir          *os.Root
+	node         *node.Node
+	admit        *admission.Service
+	seeder       *seeding.Seeder
+	relay        *relay.Service
+	gather       *throughput.Gatherer
+	archiver     *archiver.Archiver
+	archivedRuns archivedRuns
+	why          *why.Service
+	night        *night.Service
+	book         *accounts.Book
+	metrics      *prometheus.Registry // of the page for Prometheus
+	calls        *prometheus.CounterVec
+	page         *web.Page      // nil: none
+	results      *browse.Reader // for the page
+	issuer       time.Time      // when the issuing certificate ends
+	handed       bool           // the network belongs to the node
 
 	rollback    *rollback.Detector
 	inventory   *inventory.Service
@@ -260,6 +263,10 @@ func (c *Coordinator) open(ctx context.Context) error {
 		Store: c.node.Store, Members: c.node.Members, Dial: dial, Register: c.metrics, Saw: c.book.Saw, Log: c.o.Log,
 		Watched: func() bool { return c.page != nil && c.page.Followed() }, Health: c.inventory.UpdateFaults, Machines: c.inventory.Machines,
 	})
+	c.archiver = archiver.New(archiver.Options{
+		Store: c.node.Store, Identity: c.node.Identity, Members: c.node.Members, Dial: dial, Log: c.o.Log.With("component", "archiver"),
+	})
+	gridv1.RegisterArchiverServer(c.node.Server, c.archiver)
 	c.why = why.NewService(why.Options{
 		Store: c.node.Store, Members: c.node.Members, Dial: dial, Leases: c.gather.Leases, Excluded: c.gather.Excluded, Machines: c.inventory.Machines,
 		CanWake: c.node.Waker.CanWake,
@@ -291,7 +298,11 @@ func (c *Coordinator) onChange(change records.Change) {
 	if !change.Ended.IsZero() {
 		c.seeder.Ended(change.Job)
 	}
+	if change.Archived {
+		c.accountTally(change.Job)
+	}
 	if !change.Scope.Reports {
+		c.archivedRuns.forget(change.Job)
 		c.gather.News(change.Job)
 	}
 }
@@ -328,7 +339,11 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	work.Go(func() { c.upgrades.Run(ctx) })
 	work.Go(func() { c.relay.Run(ctx) })
 	work.Go(func() { c.night.Run(ctx) })
-	work.Go(func() { c.gather.Run(ctx) })
+	work.Go(func() {
+		c.accountArchive(ctx) // The first round may publish the counters.
+		c.gather.Run(ctx)
+	})
+	work.Go(func() { c.archiver.Run(ctx) })
 	work.Go(func() { c.book.Run(ctx) })
 	work.Go(func() { c.follower.Run(ctx) })
 	var metricsErr, pageErr error

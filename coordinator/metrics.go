@@ -126,7 +126,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 		gauge(measuringPCs, float64(measuring[kind]), kind)
 	}
 	table := c.admit.JobTable()
-	gauge(jobsUsed, float64(table.Used()))
+	gauge(jobsUsed, float64(table.Jobs))
 	gauge(jobsLimit, float64(table.Limit))
 	used := c.node.Blobs.Usage()
 	gauge(blobBytes, float64(used.Bytes))

@@ -36,7 +36,7 @@ func (c *Coordinator) openPage(dial func(string, jobs.AgentID) (grpc.ClientConnI
 		c.results = browse.New(func() (*gridclient.Client, error) { return gridclient.ForNode(c.node) }, c.log.With("component", "page"))
 		c.page, err = web.New(web.Options{
 			Settings: c.o.Page, State: c.dir, Own: at.Addr(), Log: c.o.Log, Audit: c.auditPage, Grid: web.Grid{
-				ID: program.ShortJob(identity.GridID(c.node.Identity().Root)), Jobs: c.pageJobs, Job: c.pageJob, Details: c.details,
+				ID: program.ShortJob(identity.GridID(c.node.Identity().Root)), Jobs: c.pageJobs, Job: c.pageJob, Find: c.findJobs, Details: c.details,
 				Members: c.node.Members, Revoked: func(id jobs.KeyID) bool { return c.node.Revocations().Has(id) }, Harvest: c.book.Harvest, Costs: prices,
 				Working: c.working, Problems: c.pageProblems, Results: c.results, Machines: c.inventory.Machines, Groups: machineGroups.ByMachine,
 				Rollout: c.upgrades.Describe,
@@ -77,7 +77,7 @@ func (c *Coordinator) working() (machines, cores int) {
 		}
 	}
 	var needed uint64
-	for _, j := range c.node.Store.Jobs(false) {
+	for _, j := range c.node.Store.Jobs(true) {
 		needed += c.gather.Job(j).Lent * uint64(j.Manifest.UnitCores())
 	}
 	return machines, int(min(uint64(cores), needed))
@@ -87,7 +87,7 @@ func (c *Coordinator) working() (machines, cores int) {
 func (c *Coordinator) pageProblems() []string { return problems(c.health(c.node.Status())) }
 
 func (c *Coordinator) pageJobs() []web.Job {
-	live := c.node.Store.Jobs(false)
+	live := c.listedJobs()
 	f := familiesOf(live)
 	out := make([]web.Job, len(live))
 	for i, j := range live {
@@ -102,7 +102,14 @@ func (c *Coordinator) pageJob(id jobs.JobID) (web.Job, error) {
 	if err != nil {
 		return web.Job{}, err
 	}
-	return c.webJob(j, familiesOf(c.node.Store.Jobs(false))), nil
+	return c.webJob(j, familiesOf(c.node.Store.FamilyOf(j.Family()))), nil
+}
+
+func (c *Coordinator) findJobs(prefix string) (found []web.Job) {
+	for _, j := range c.node.Store.WithIDPrefix(prefix) {
+		found = append(found, c.webJob(j, familiesOf(c.node.Store.FamilyOf(j.Family()))))
+	}
+	return found
 }
 
 // webJob returns a job with the counts of its retries, or a retry with its own counts.
@@ -121,6 +128,13 @@ func (c *Coordinator) webJob(j records.Job, f families) web.Job {
 
 // webRun returns the counts of one manifest.
 func (c *Coordinator) webRun(j records.Job) web.Job {
+	if row, cached := c.archivedRuns.row(j.ID); cached {
+		return row
+	}
+	return c.describeRun(j)
+}
+
+func (c *Coordinator) describeRun(j records.Job) web.Job {
 	m, n := j.Manifest, c.gather.Job(j)
 	out := web.Job{
 		ID: j.ID, Name: m.Name, Submitter: m.Submitter, Owner: c.node.Store.Owner(m.Submitter), State: c.stateOf(j, n),
@@ -142,7 +156,7 @@ func (c *Coordinator) details(ctx context.Context, id jobs.JobID) (*web.Details,
 	if err != nil {
 		return nil, err
 	}
-	f := familiesOf(c.node.Store.Jobs(false))
+	f := familiesOf(c.node.Store.FamilyOf(j.Family()))
 	d := &web.Details{Job: c.webJob(j, f), Manifest: j.Manifest}
 	if d.State == web.Running || d.State == web.Unknown {
 		active := c.activeRun(j, f)

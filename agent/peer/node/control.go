@@ -41,7 +41,7 @@ func (n *Node) Status() *gridv1.StatusReply {
 		Disk:  &gridv1.DiskStatus{Blobs: uint64(used.Blobs), Bytes: uint64(used.Bytes), Quota: uint64(used.Quota)},
 
 		CertificateEndsMs: id.Caller().NotAfter.UnixMilli(), CertificateRenewsMs: id.RenewAt().UnixMilli(),
-		LiveJobs: uint32(len(n.Store.Jobs(false))), Clones: n.cloneNames(),
+		LiveJobs: uint32(n.Store.Totals().Jobs), Clones: n.cloneNames(),
 	}
 	members := n.Members()
 	for _, m := range members {

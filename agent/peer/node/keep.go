@@ -183,12 +183,11 @@ func (n *Node) keepSwept(ctx context.Context) {
 			return sweepEvery
 		}
 		ended, free, err := n.Store.Sweep(n.o.Wall())
-		todo := slices.Concat(late, free)
+		archived := n.archivedWithOldBlobs()
+		ended, free = append(ended, archived...), append(free, late...)
 		late = nil
-		for _, job := range todo {
-			if ferr := blobs.Forget(n.Blobs, job); ferr != nil {
-				late, err = append(late, job), errors.Join(err, ferr)
-			}
+		if deleteErr := n.deleteBlobsOf(slices.Concat(free, archived)); deleteErr != nil {
+			late, err = free, errors.Join(err, deleteErr)
 		}
 		if err != nil {
 			n.log.Warn("cannot delete finished jobs", "err", err)
@@ -198,6 +197,18 @@ func (n *Node) keepSwept(ctx context.Context) {
 		}
 		return sweepEvery
 	})
+}
+
+// deleteBlobsOf removes the claims of some jobs, in one pass over the blobs.
+func (n *Node) deleteBlobsOf(list []jobs.JobID) error {
+	if len(list) == 0 {
+		return nil
+	}
+	listed := map[jobs.JobID]bool{}
+	for _, job := range list {
+		listed[job] = true
+	}
+	return n.Blobs.Drop(func(_ jobs.Digest, c blobs.Claim) bool { return listed[c.Job] })
 }
 
 // keepTrimmed frees the memory of ledgers that are not in use.

@@ -133,16 +133,19 @@ type Node struct {
 	knownUnreachable atomic.Bool
 	outcast          atomic.Bool // the peer must restart: others permanently count it as dead, or it could not resume
 	caughtUp         atomic.Bool // since the start or the last sleep, see Behind
-	news             atomic.Bool // a statement has arrived that the spreader has not relayed
-	roams            atomic.Bool // what mayBeAway said then
-	searched         atomic.Bool // the first join since the start has ended
-	saving           sync.Mutex  // held while saveSelf writes
-	issuers          issuers
-	revoked          revocations
-	keyRefused       atomic.Bool              // by the coordinator, since a peer was last seen
-	instance         uint64                   // random; see CheckInRequest
-	clones           atomic.Pointer[[]string] // from the last check-in
-	awakeAcked       atomic.Uint64            // PoolAwake at the last answered check-in, in microseconds
+	// archiveIsStale is set after an absence, until keepArchive starts to catch up.
+	archiveIsStale atomic.Bool
+	synced         chan peer.Member // see syncedJobs
+	news           atomic.Bool      // a statement has arrived that the spreader has not relayed
+	roams          atomic.Bool      // what mayBeAway said then
+	searched       atomic.Bool      // the first join since the start has ended
+	saving         sync.Mutex       // held while saveSelf writes
+	issuers        issuers
+	revoked        revocations
+	keyRefused     atomic.Bool              // by the coordinator, since a peer was last seen
+	instance       uint64                   // random; see CheckInRequest
+	clones         atomic.Pointer[[]string] // from the last check-in
+	awakeAcked     atomic.Uint64            // PoolAwake at the last answered check-in, in microseconds
 
 	Server *grpc.Server // register services before Serve
 	Dialer *rpc.Dialer
@@ -175,7 +178,7 @@ func New(ctx context.Context, o Options, hooks Hooks) (*Node, error) {
 		o: o, hooks: hooks, disk: durable.NewDisk(o.BeforeWrite), log: o.Log.With("component", "node"), started: time.Now(),
 		wakes: make(chan gossip.Wake, 64), instance: rand.Uint64(), drains: drains{cores: o.Cores},
 		moved: make(chan struct{}, 1), woke: make(chan struct{}, 1), serving: make(chan struct{}, 1),
-		recheck: make(chan struct{}, 1), freeable: make(chan struct{}, 1),
+		recheck: make(chan struct{}, 1), freeable: make(chan struct{}, 1), synced: make(chan peer.Member, 1),
 		night: night{transitions: make(chan transition), staleNotices: make(chan struct{}, 1)},
 	}
 	n.life, n.endLife = context.WithCancel(context.Background())
@@ -257,20 +260,11 @@ func (n *Node) forgetOrphans() error {
 	if n.Store.IsEmpty() {
 		return nil
 	}
-	seen := map[jobs.JobID]bool{peer.UpgradeJob(): true} // It has no record; the upgrade removes its own packages.
-	for _, kept := range n.Blobs.List() {
-		for _, job := range kept.Jobs() {
-			if seen[job] {
-				continue
-			}
-			seen[job] = true
-			if n.Store.Keeps(job) {
-				continue
-			}
-			if err := blobs.Forget(n.Blobs, job); err != nil {
-				return fmt.Errorf("remove blobs of a job that is gone: %w", err)
-			}
-		}
+	orphans := slices.DeleteFunc(n.jobsWithBlobs(), func(job jobs.JobID) bool {
+		return job == peer.UpgradeJob() || n.Store.Keeps(job) // An upgrade has no record, and removes its own packages.
+	})
+	if err := n.deleteBlobsOf(orphans); err != nil {
+		return fmt.Errorf("remove blobs of a job that is gone: %w", err)
 	}
 	return nil
 }
@@ -306,6 +300,7 @@ func (n *Node) listen(ctx context.Context, id *identity.Identity) error {
 	if policy == nil {
 		policy = PeerPolicy{n.Store, n.Draining}
 	}
+	gridv1.RegisterArchiveServer(n.Server, records.NewArchiveService(n.Store))
 	gridv1.RegisterRecordsServer(n.Server, watchedRecords{records.NewService(n.Store), n.hooks.OnReportsRead})
 	gridv1.RegisterMembersServer(n.Server, newMembers(n))
 	gridv1.RegisterWakeupServer(n.Server, n.Waker)

@@ -72,6 +72,7 @@ func newSpreader(n *Node) *spreader {
 // said meanwhile, at once.
 func (n *Node) Woke() {
 	n.caughtUp.Store(false)
+	n.archiveIsStale.Store(true)
 	notify(n.woke)
 }
 
@@ -133,7 +134,7 @@ func (s *spreader) round(ctx context.Context) time.Duration {
 		ask, wait = informants(others), settleTime
 	}
 	for _, m := range ask {
-		errands[m] = append(errands[m], errand{dir: records.Both})
+		errands[m] = append(errands[m], jobsErrand(m))
 	}
 	s.visit(ctx, errands)
 	return wait
@@ -148,7 +149,7 @@ func (s *spreader) withRelays(errands map[peer.Member][]errand) map[peer.Member]
 	s.relayed = true
 	others := s.node.others()
 	for _, i := range rand.Perm(len(others))[:min(len(others), relayFanout)] {
-		errands[others[i]] = append(errands[others[i]], errand{dir: records.Both})
+		errands[others[i]] = append(errands[others[i]], jobsErrand(others[i]))
 	}
 	return errands
 }
@@ -273,6 +274,7 @@ func (s *spreader) call(ctx context.Context, with peer.Member, list []errand) {
 		if !e.scope.Reports {
 			s.node.syncNotices(ctx, with) // A steward must know them before it grants leases.
 			s.node.caughtUp.Store(true)
+			s.node.syncedJobs(with)
 		}
 		s.mu.Lock()
 		if given := s.given[e.scope.Shard]; e.scope.Reports && given != nil {
@@ -291,7 +293,7 @@ func (s *spreader) compare(ctx context.Context, with peer.Member, e errand) (don
 	if err != nil || len(again) == 0 || !e.scope.Reports {
 		return len(again) == 0, err
 	}
-	if _, err := s.node.sync(ctx, with, errand{dir: records.Offering}); err != nil { // manifests that it lacks
+	if _, err := s.node.sync(ctx, with, errand{records.Scope{Unarchived: true}, records.Offering}); err != nil { // manifests that it lacks
 		return false, err
 	}
 	s.node.rereplicator.RereplicateAll(ctx, again)

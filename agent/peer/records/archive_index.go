@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"time"
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -28,13 +29,14 @@ type indexEntry struct {
 	job       jobs.JobID // the end of the key
 	submitter jobs.KeyID
 	expires   int64
+	lifetime  time.Duration
 	nameHash  uint64
 	units     uint64
 	checksum  uint64 // see gridv1.ArchivedJob
 	sealed    bool   // and not cancelled
 }
 
-const indexEntryLength = 32 + 4*8 + 1
+const indexEntryLength = 32 + 5*8 + 1
 
 func appendNumbers(b []byte, numbers ...uint64) []byte {
 	for _, n := range numbers {
@@ -44,7 +46,7 @@ func appendNumbers(b []byte, numbers ...uint64) []byte {
 }
 
 func (e indexEntry) encode() []byte {
-	value := append(appendNumbers(e.submitter[:], uint64(e.expires), e.nameHash, e.units, e.checksum), 0)
+	value := append(appendNumbers(e.submitter[:], uint64(e.expires), e.nameHash, e.units, e.checksum, uint64(e.lifetime)), 0)
 	if e.sealed {
 		value[indexEntryLength-1] = 1
 	}
@@ -65,7 +67,7 @@ func (a *archiveTx) entries(stored iter.Seq2[[]byte, []byte]) iter.Seq[indexEntr
 			number := func(i int) uint64 { return binary.BigEndian.Uint64(v[32+8*i:]) }
 			if !yield(indexEntry{
 				job: jobAtEnd(k), submitter: jobs.KeyID(v[:32]), expires: int64(number(0)), nameHash: number(1), units: number(2),
-				checksum: number(3), sealed: v[indexEntryLength-1] == 1,
+				checksum: number(3), lifetime: time.Duration(number(4)), sealed: v[indexEntryLength-1] == 1,
 			}) {
 				return
 			}
@@ -103,7 +105,7 @@ func (a *archiveTx) indexRows(job jobs.JobID, m *manifest.Manifest) map[string][
 	if !a.check(err) {
 		return nil
 	}
-	e := indexEntry{submitter: m.Submitter, expires: m.Expires.Unix(), nameHash: nameHash(m.Name), units: m.Units}
+	e := indexEntry{submitter: m.Submitter, expires: m.Expires.Unix(), lifetime: m.Expires.Sub(m.Created), nameHash: nameHash(m.Name), units: m.Units}
 	e.checksum = checksumOf(jobs.Digest(job)) ^ checksumOf(tally.Envelope.ID())
 	rows, kinds := map[string][]byte{}, map[kind]bool{}
 	for _, k := range a.commonKeys(job)[1:] {

@@ -6,18 +6,19 @@ import (
 	"iter"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/manifest"
 )
 
-// NewestJobs returns a submitter's live jobs that are not archived, and up to so many of the newest archived ones. The oldest comes
-// first. A zero submitter selects everybody's jobs.
-func (s *Store) NewestJobs(submitter jobs.KeyID, archived int) []Job {
+// NewestJobs returns the live jobs that are not archived, and up to so many of the newest archived ones. The oldest comes first.
+func (s *Store) NewestJobs(archived int) []Job {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	of := submitters(submitter)
+	var of submitters
 	list := s.unarchivedOf(of)
 	s.lookUp(func(a *archiveTx) {
 		var ids []jobs.JobID
@@ -29,14 +30,41 @@ func (s *Store) NewestJobs(submitter jobs.KeyID, archived int) []Job {
 	return s.unexpired(list)
 }
 
+// NewestArchived returns up to so many of each submitter's newest archived jobs that have not expired.
+func (s *Store) NewestArchived(perSubmitter int) (ids []jobs.JobID) {
+	now, counts := secondAtOrAfter(s.o.Wall()), map[jobs.KeyID]int{}
+	s.lookUp(func(a *archiveTx) {
+		for e := range a.newest(submitters{}, math.MaxInt) {
+			if e.expires >= now && counts[e.submitter] < perSubmitter {
+				counts[e.submitter]++
+				ids = append(ids, e.job)
+			}
+		}
+	})
+	return ids
+}
+
+// WithIDPrefix returns the live jobs whose IDs begin with at least MinIDPrefix lower-case hexadecimal digits.
+func (s *Store) WithIDPrefix(prefix string) []Job {
+	list := s.search(&jobFilter{families: map[jobs.JobID]bool{}, prefixes: setOf(NameFilter(prefix).GetIdPrefixes())})
+	return slices.DeleteFunc(list, func(job Job) bool { return !strings.HasPrefix(job.ID.String(), prefix) })
+}
+
 // FamilyOf returns the live jobs among an original, its retries and its verification jobs, oldest first. They may have any submitter.
 func (s *Store) FamilyOf(original jobs.JobID) []Job {
 	filter := &jobFilter{families: map[jobs.JobID]bool{}}
 	filter.addFamily(original)
+	return s.search(filter)
+}
+
+func (s *Store) search(filter *jobFilter) []Job {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	list := slices.DeleteFunc(slices.Clone(s.byAge), filter.excludes)
-	s.lookUp(func(a *archiveTx) { list = a.selectJobs(list, submitters{}, filter) })
+	var list []*liveJob
+	s.logReadError(s.viewArchive(func(a *archiveTx) error {
+		list = a.selectJobs(slices.Clone(s.byAge), submitters{}, filter)
+		return nil
+	}))
 	return s.unexpired(list)
 }
 
@@ -58,6 +86,32 @@ func (s *Store) ArchivedBetween(start, end time.Time) (ids []jobs.JobID, err err
 // ArchivedIDs returns the archived jobs that are not past their time.
 func (s *Store) ArchivedIDs() ([]jobs.JobID, error) {
 	return s.ArchivedBetween(s.earliestLiveExpiry(), time.Unix(math.MaxInt64/2, 0))
+}
+
+// Original returns the live job that a retry or a verification job runs again.
+func (s *Store) Original(m *manifest.Manifest) (Job, bool) {
+	if m.Rerun == nil {
+		return Job{}, false
+	}
+	if job, err := s.Job(m.Rerun.Of); err == nil {
+		return job, true
+	}
+	for _, job := range s.UnarchivedJobs() { // A verification job has only a hash of the ID.
+		if m.IsCheckOf(job.ID) {
+			return job, true
+		}
+	}
+	var id jobs.JobID
+	s.lookUp(func(a *archiveTx) {
+		for e := range a.newest(submitters(m.Submitter), math.MaxInt) {
+			if m.IsCheckOf(e.job) {
+				id = e.job
+				break
+			}
+		}
+	})
+	job, err := s.Job(id)
+	return job, err == nil
 }
 
 // unarchivedOf returns a new list, with the oldest job first. The caller holds the lock.

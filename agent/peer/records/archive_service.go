@@ -26,7 +26,7 @@ func (s *ArchiveService) List(ctx context.Context, req *gridv1.ListArchiveReques
 	if _, err := rpc.Allow(ctx, gridv1.Archive_List_FullMethodName); err != nil {
 		return nil, err
 	}
-	hours := slices.DeleteFunc(s.store.hoursSince(req.GetAfter().GetExpires()), func(hour ArchiveTotals) bool {
+	hours := slices.DeleteFunc(s.store.hoursSince(req.GetAfter().GetExpires()), func(hour Totals) bool {
 		return req.GetChecksums()[record.HourOf(hour.FirstExpiry)] == hour.checksum
 	})
 	reply := &gridv1.ListArchiveReply{}

@@ -5,49 +5,80 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
 )
 
 const secondsPerHour = int64(time.Hour / time.Second)
 
-// ArchiveTotals describes a set of archived jobs.
-type ArchiveTotals struct {
-	Jobs           int
-	BySubmitter    map[jobs.KeyID]int // jobs
-	SealedUnits    uint64
-	CancelledUnits uint64
-	FirstExpiry    time.Time // zero without jobs
+// ShortKeep is the longest lifetime of a short-lived job.
+const ShortKeep = 24 * time.Hour
 
-	checksum uint64
+// Share is a set of jobs that the coordinator limits together.
+type Share struct {
+	Submitter  jobs.KeyID
+	ShortLived bool
 }
 
-// addEntry adds a job that expires no earlier than the others.
-func (t *ArchiveTotals) addEntry(e indexEntry) {
-	one := ArchiveTotals{Jobs: 1, CancelledUnits: e.units, FirstExpiry: time.Unix(e.expires, 0), checksum: e.checksum}
+// ShareOf returns the share that a job counts towards.
+func ShareOf(m *manifest.Manifest) Share { return shareOf(m.Submitter, m.Expires.Sub(m.Created)) }
+
+func shareOf(submitter jobs.KeyID, lifetime time.Duration) Share {
+	return Share{submitter, lifetime <= ShortKeep}
+}
+
+// Totals describes a set of jobs. The zero value is the empty set.
+type Totals struct {
+	Jobs        int
+	ByShare     map[Share]int // jobs
+	FirstExpiry time.Time
+
+	// These cover only the archived jobs.
+	SealedUnits, CancelledUnits uint64
+	checksum                    uint64
+}
+
+// OverfillsOlderPeers reports whether there are clearly more jobs than a peer without an archive can store. The margin covers jobs
+// that were admitted at the same moment, or counted twice.
+func (t Totals) OverfillsOlderPeers() bool { return t.Jobs > MaxJobs+MaxJobs/10 }
+
+// AddJobs adds jobs that are not archived.
+func (t *Totals) AddJobs(list ...Job) {
+	for _, job := range list {
+		t.add(Totals{Jobs: 1, FirstExpiry: job.Manifest.Expires})
+		t.ByShare[ShareOf(job.Manifest)]++
+	}
+}
+
+func (t *Totals) addEntry(e indexEntry) {
+	one := Totals{Jobs: 1, CancelledUnits: e.units, FirstExpiry: time.Unix(e.expires, 0), checksum: e.checksum}
 	if e.sealed {
 		one.SealedUnits, one.CancelledUnits = e.units, 0
 	}
 	t.add(one)
-	t.BySubmitter[e.submitter]++
+	t.ByShare[shareOf(e.submitter, e.lifetime)]++
 }
 
-// add adds jobs that expire no earlier than the others.
-func (t *ArchiveTotals) add(other ArchiveTotals) {
+// add adds a set that is not empty.
+func (t *Totals) add(other Totals) {
 	if t.Jobs == 0 {
-		t.BySubmitter, t.FirstExpiry = map[jobs.KeyID]int{}, other.FirstExpiry
+		t.ByShare = map[Share]int{}
+	}
+	if t.Jobs == 0 || other.FirstExpiry.Before(t.FirstExpiry) {
+		t.FirstExpiry = other.FirstExpiry
 	}
 	t.Jobs += other.Jobs
 	t.SealedUnits += other.SealedUnits
 	t.CancelledUnits += other.CancelledUnits
 	t.checksum ^= other.checksum
-	for submitter, n := range other.BySubmitter {
-		t.BySubmitter[submitter] += n
+	for share, n := range other.ByShare {
+		t.ByShare[share] += n
 	}
 }
 
 // hourCache has the totals of the archived jobs by the hour of their expiry, so that a change causes a scan of only one hour.
 type hourCache struct {
 	mu     sync.Mutex // held during a scan, so that no outdated result is stored after an invalidation
-	totals map[uint32]ArchiveTotals
+	totals map[uint32]Totals
 }
 
 func (c *hourCache) invalidate(hours []uint32) {
@@ -61,10 +92,15 @@ func (c *hourCache) invalidate(hours []uint32) {
 	}
 }
 
-// Archived returns the totals of the archived jobs that have not expired.
-func (s *Store) Archived() ArchiveTotals { return s.archivedSince(s.o.Wall()) }
+// Totals returns the totals of all jobs that have not expired. A job that is being archived at this moment may count twice.
+func (s *Store) Totals() Totals {
+	inMemory := s.UnarchivedJobs()
+	totals := s.archivedSince(s.o.Wall())
+	totals.AddJobs(inMemory...)
+	return totals
+}
 
-func (s *Store) archivedSince(start time.Time) (sum ArchiveTotals) {
+func (s *Store) archivedSince(start time.Time) (sum Totals) {
 	for _, hour := range s.hoursSince(secondAtOrAfter(start)) {
 		sum.add(hour)
 	}
@@ -72,11 +108,11 @@ func (s *Store) archivedSince(start time.Time) (sum ArchiveTotals) {
 }
 
 // hoursSince returns the totals of the jobs that expire at or after a second, for each hour that has any, in ascending order.
-func (s *Store) hoursSince(start int64) (hours []ArchiveTotals) {
+func (s *Store) hoursSince(start int64) (hours []Totals) {
 	s.hours.mu.Lock()
 	defer s.hours.mu.Unlock()
 	if s.hours.totals == nil {
-		s.hours.totals = map[uint32]ArchiveTotals{}
+		s.hours.totals = map[uint32]Totals{}
 	}
 	s.lookUp(func(a *archiveTx) {
 		for {
@@ -93,7 +129,7 @@ func (s *Store) hoursSince(start int64) (hours []ArchiveTotals) {
 func endOfHour(second int64) int64 { return (second/secondsPerHour + 1) * secondsPerHour }
 
 // nextHour returns the totals from a second to the end of the next hour that has jobs. The caller holds the lock of the hourCache.
-func (a *archiveTx) nextHour(start int64) (totals ArchiveTotals) {
+func (a *archiveTx) nextHour(start int64) (totals Totals) {
 	cache := a.store.hours.totals
 	var hour uint32
 	var isWhole bool

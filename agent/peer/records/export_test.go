@@ -127,3 +127,24 @@ func (s *Store) Begin(t *testing.T, o Offer) (end func() error) {
 	}
 	return func() error { return s.keep(t.Context(), []accepted{a}) }
 }
+
+// InMemory returns the number of jobs, records and quotas in memory.
+func (s *Store) InMemory() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.jobs) + len(s.byAge) + len(s.index) + len(s.scopes) - 1 + len(s.used) + len(s.usedOfJob) + len(s.ended)
+}
+
+// OnDisk returns the number of records, tallies and index rows.
+func (s *Store) OnDisk() (n int) {
+	s.lookUp(func(a *archiveTx) { n = a.records.Stats().KeyN + a.tallies.Stats().KeyN + a.index.Stats().KeyN })
+	return n
+}
+
+// DeleteLikeOlderRelease deletes a job's records, but not its tally and index rows.
+func (s *Store) DeleteLikeOlderRelease(job jobs.JobID) error {
+	return s.db.Update(func(tx *bbolt.Tx) error { return deletePrefix(tx.Bucket(bucketRecords), job[:]) })
+}
+
+// ArchivePage is the length of a full list of archived jobs.
+const ArchivePage = archivePage

@@ -96,5 +96,5 @@ func (s *Store) StatementIDs(id jobs.JobID) []jobs.Digest {
 // overfillsOlderPeers reports whether a scope has more jobs than a peer without an archive can store. Such a peer would
 // fill up with ended jobs, and might get a manifest without its end.
 func (s *Store) overfillsOlderPeers(scope Scope) bool {
-	return scope == Scope{} && len(s.UnarchivedJobs())+s.Archived().Jobs > MaxJobs
+	return scope == Scope{} && s.Totals().OverfillsOlderPeers()
 }

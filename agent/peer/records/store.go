@@ -242,9 +242,12 @@ func newLiveJob(id jobs.JobID, m *manifest.Manifest) *liveJob {
 	return &liveJob{Job: Job{ID: id, Manifest: m}, ledgers: map[uint32]*ledger.Ledger{}, fetched: map[jobs.Digest]bool{}}
 }
 
-func compareAge(a, b *liveJob) int {
-	return cmp.Or(a.Manifest.Created.Compare(b.Manifest.Created), cmp.Compare(a.Manifest.Nonce, b.Manifest.Nonce),
-		jobs.Digest(a.ID).Compare(jobs.Digest(b.ID)))
+func compareAge(a, b *liveJob) int { return a.CompareAge(b.Job) }
+
+// CompareAge orders jobs as the store lists them, with the oldest first.
+func (j Job) CompareAge(other Job) int {
+	return cmp.Or(j.Manifest.Created.Compare(other.Manifest.Created), cmp.Compare(j.Manifest.Nonce, other.Manifest.Nonce),
+		jobs.Digest(j.ID).Compare(jobs.Digest(other.ID)))
 }
 
 // addJob makes a job live; the caller holds the lock or is alone.

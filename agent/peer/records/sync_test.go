@@ -57,7 +57,7 @@ func TestP5CancelBeforeItsManifest(t *testing.T) {
 }
 
 // serve answers calls at an address of its own.
-func (n *network) serve(host string, id *identity.Identity, service gridv1.RecordsServer) address {
+func (n *network) serve(host string, id *identity.Identity, service gridv1.RecordsServer, archives ...*records.Store) address {
 	n.t.Helper()
 	l, err := n.net.Host(host).Listen(1)
 	if err != nil {
@@ -67,6 +67,9 @@ func (n *network) serve(host string, id *identity.Identity, service gridv1.Recor
 	listener := rpc.Listen(l, rpc.ListenOptions{Identity: func() *identity.Identity { return id }, Log: log})
 	server := rpc.NewServer(log, rpc.Told{})
 	gridv1.RegisterRecordsServer(server, service)
+	for _, s := range archives {
+		gridv1.RegisterArchiveServer(server, records.NewArchiveService(s))
+	}
 	ended := make(chan error, 1)
 	go func() { ended <- server.Serve(listener.GRPC()) }()
 	n.t.Cleanup(func() {
@@ -120,7 +123,7 @@ type pair struct {
 
 func (n *network) pair() *pair {
 	p := &pair{network: n, a: n.store(), b: n.store()}
-	p.conn = n.dial(n.agents[2], n.serve("10.0.0.1", n.agents[3], &counting{Service: records.NewService(p.b), n: n}))
+	p.conn = n.dial(n.agents[2], n.serve("10.0.0.1", n.agents[3], &counting{Service: records.NewService(p.b), n: n}, p.b))
 	return p
 }
 

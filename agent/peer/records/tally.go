@@ -62,6 +62,13 @@ func (s *Store) Tally(job jobs.JobID) (t *gridv1.Tally) {
 
 // ShardTally returns a shard's part of its job's tally, or nil.
 func (s *Store) ShardTally(shard jobs.ShardID) (t *gridv1.ShardTally) {
+	s.mu.Lock()
+	job := s.jobs[shard.Job]
+	isUnarchived := job != nil && !job.archived
+	s.mu.Unlock()
+	if isUnarchived {
+		return nil
+	}
 	s.lookUp(func(a *archiveTx) { t = a.shardTally(shard) })
 	return t
 }
@@ -82,6 +89,17 @@ func Keepers(ids [][]byte, members []peer.Member) (keepers []peer.Member) {
 		}
 	}
 	return keepers
+}
+
+// WithKeepers returns the Keepers, followed by the other stewards.
+func WithKeepers(stewards []peer.Member, ids [][]byte, members []peer.Member) []peer.Member {
+	sources := Keepers(ids, members)
+	for _, m := range stewards {
+		if !slices.ContainsFunc(sources, func(keeper peer.Member) bool { return keeper.ID == m.ID }) {
+			sources = append(sources, m)
+		}
+	}
+	return sources
 }
 
 // readTallyRecord checks a stored tally against the ID in front of it.

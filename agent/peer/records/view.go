@@ -67,7 +67,7 @@ func (s *Store) Expired(id jobs.JobID) bool {
 // archive is read from disk; see UnarchivedJobs, NewestJobs and FamilyOf.
 func (s *Store) Jobs(runnable bool) []Job {
 	if !runnable {
-		return s.NewestJobs(jobs.KeyID{}, math.MaxInt)
+		return s.NewestJobs(math.MaxInt)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

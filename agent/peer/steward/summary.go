@@ -20,6 +20,9 @@ func (s *Steward) Summary(ctx context.Context, req *gridv1.SummaryRequest) (*gri
 	if err != nil {
 		return nil, err
 	}
+	if req.GetCount() && who.Role == peer.Coordinator {
+		return s.count(req)
+	}
 	var submitter jobs.KeyID
 	if who.Role == peer.Submitter {
 		submitter = who.ID
@@ -55,6 +58,9 @@ func (s *Steward) summary(req *gridv1.SummaryRequest, submitter jobs.KeyID) (*gr
 	}
 	if submitter != (jobs.KeyID{}) && submitter != job.Manifest.Submitter {
 		return nil, jobs.Errorf(jobs.Denied, "job %s is another submitter's", job.ID.Short())
+	}
+	if reply := ArchivedSummary(s.o.Store, job, scope.Shard.Shard); reply != nil {
+		return reply, nil
 	}
 	members, now := s.o.Members(), time.Now()
 	reply := &gridv1.SummaryReply{Stewards: uint32(len(s.placement.stewards(scope.Shard, members)))}

@@ -109,7 +109,8 @@ func (s *Steward) lastFailureIn(id jobs.Digest) (string, error) {
 	return "", nil
 }
 
-// retireTrials keeps the failed trials of a job that is over, and forgets those of expired jobs. The caller holds the lock.
+// retireTrials keeps the failed trials of a job that is over, and forgets those of archived and expired jobs. The caller holds
+// the lock.
 func (s *Steward) retireTrials() {
 	for shard, l := range s.shards {
 		if len(l.trials.streaks) > 0 && s.o.Store.Runnable(shard.Job) != nil {
@@ -118,6 +119,6 @@ func (s *Steward) retireTrials() {
 	}
 	maps.DeleteFunc(s.pastTrials, func(shard jobs.ShardID, _ *trialLog) bool {
 		_, err := s.o.Store.Job(shard.Job)
-		return err != nil
+		return err != nil || s.o.Store.Tally(shard.Job) != nil
 	})
 }

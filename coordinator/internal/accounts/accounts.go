@@ -12,8 +12,10 @@ import (
 	"go.etcd.io/bbolt"
 
 	"idlegrid/agent/peer/records"
+	"idlegrid/agent/peer/steward"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	gridv1 "idlegrid/proto/grid/v1"
 )
 
 const (
@@ -39,7 +41,7 @@ type Options struct {
 
 // Look is what was seen at one moment.
 type Look struct {
-	Jobs     []records.Job                       // all that have not expired
+	Jobs     []records.Job                       // all that have not expired and are not archived
 	Accounts map[jobs.ShardID][]ledger.HourSpend // of the shards whose stewards answered
 	Cores    int                                 // that agents offer
 	// OfflineCores is an estimate of the cores that office PCs would offer if they were not asleep or off.
@@ -104,6 +106,8 @@ type job struct {
 	shards  map[uint32][]ledger.HourSpend // since the start
 	all     uint32                        // shards that there are
 	dirty   bool                          // account is not on disk
+	tallied bool                          // account comes from a tally, so summaries no longer count
+	reports uint64                        // in that tally
 }
 
 // New opens the file, or makes one.
@@ -160,7 +164,7 @@ func (b *Book) Saw(l Look, now time.Time) {
 	whole := true
 	for _, seen := range l.Jobs {
 		j := b.jobOf(seen)
-		if j == nil {
+		if j == nil || j.tallied {
 			continue
 		}
 		for n := range j.all {
@@ -181,6 +185,29 @@ func (b *Book) Saw(l Look, now time.Time) {
 	}
 }
 
+// SawTally takes an archived job's account from its tally, unless it has seen one with more reports.
+func (b *Book) SawTally(seen records.Job, tally *gridv1.Tally) error {
+	if n := len(tally.GetShards()); n != int(seen.Manifest.Shards()) {
+		return jobs.Errorf(jobs.Invalid, "tally of %d shards, the job has %d", n, seen.Manifest.Shards())
+	}
+	var lists [][]ledger.HourSpend
+	var reports uint64
+	for _, shard := range tally.GetShards() {
+		account, err := steward.AccountFromProto(shard.GetAccount())
+		if err != nil {
+			return err
+		}
+		lists, reports = append(lists, account), reports+shard.GetReports()
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if j := b.jobOf(seen); j != nil && reports >= j.reports {
+		j.tallied, j.reports, j.shards = true, reports, nil
+		j.setAccount(addUp(lists))
+	}
+	return nil
+}
+
 // jobOf returns the account of a live job; nil: it was folded, and lives again by some clock.
 func (b *Book) jobOf(seen records.Job) *job {
 	if _, folded := b.folded[seen.ID]; folded {
@@ -192,7 +219,7 @@ func (b *Book) jobOf(seen records.Job) *job {
 		j = &job{whose: whose{m.Submitter, m.Runtime}, expires: m.Expires}
 		b.jobs[seen.ID] = j
 	}
-	if j.shards == nil {
+	if j.shards == nil && !j.tallied {
 		j.shards, j.all = map[uint32][]ledger.HourSpend{}, m.Shards()
 	}
 	if owner := b.o.Owner(m.Submitter); owner != "" && owner != j.owner {
@@ -213,7 +240,11 @@ func (j *job) sum() {
 	for _, account := range j.shards {
 		lists = append(lists, account)
 	}
-	if account := addUp(lists); j.account == nil || !slices.Equal(account, j.account) {
+	j.setAccount(addUp(lists))
+}
+
+func (j *job) setAccount(account []ledger.HourSpend) {
+	if j.account == nil || !slices.Equal(account, j.account) {
 		j.account, j.dirty = account, true
 	}
 }

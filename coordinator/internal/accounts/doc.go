@@ -14,6 +14,8 @@
 //	members ──cores──▶ offered time            ▼
 //	                       └────────────▶ counters (never fall) ──▶ Prometheus
 //
+// The account of an archived job comes from its tally, which every peer stores.
+//
 // What agents offered is this coordinator's own observation: cores by the time between two looks. What they offered
 // while it was off is not known.
 //

@@ -57,7 +57,7 @@ max_agents: 500
 renew_within: 90d
 
 # Live jobs of one submitter, which are those that are not expired, cancelled or sealed. Including cancelled and sealed
-# jobs, the limit is 5000, or this number if it is higher.
+# jobs, the limit is half of the pool's room for jobs, or this number if it is higher.
 max_jobs_per_submitter: 100
 
 # Units of one job. gridctl submits at most 4000000, and 87381 for a job with a combine step.

@@ -1,9 +1,6 @@
 package admission
 
 import (
-	"slices"
-
-	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/terms"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -29,7 +26,6 @@ func (s *Service) checkLifetime(m *manifest.Manifest) error {
 // expiresWithOriginal reports whether m retries or verifies a job of the same submitter, and does not outlive it. That job may have
 // been admitted under a higher maximum, and it would lose results if its retries expired first.
 func (s *Service) expiresWithOriginal(m *manifest.Manifest) bool {
-	return m.Rerun != nil && slices.ContainsFunc(s.o.Store.Jobs(false), func(j records.Job) bool {
-		return j.Manifest.Submitter == m.Submitter && !m.Expires.After(j.Manifest.Expires) && (m.Rerun.Of == j.ID || m.IsCheckOf(j.ID))
-	})
+	original, ok := s.o.Store.Original(m)
+	return ok && original.Manifest.Submitter == m.Submitter && !m.Expires.After(original.Manifest.Expires)
 }

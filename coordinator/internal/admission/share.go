@@ -1,37 +1,75 @@
 package admission
 
 import (
-	"time"
+	"cmp"
+	"fmt"
+	"slices"
 
+	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 )
 
-// shortKeep is the longest lifetime of the jobs that checkJobShare counts separately.
-const shortKeep = 24 * time.Hour
+// maxLiveJobs bounds the jobs that have not expired, including the archived ones. Each takes a few kilobytes of every PC's disk.
+const maxLiveJobs = 250_000
 
-func isShortLived(m *manifest.Manifest) bool { return m.Expires.Sub(m.Created) <= shortKeep }
-
-// JobTable is the pool's room for jobs.
+// JobTable is one of the pool's limits on jobs.
 type JobTable struct {
-	Jobs  []records.Job // those that count against Limit
-	Limit int
+	records.Totals // of the jobs that count against Limit
+	Limit          int
+	// Unfinished is set for the limit that archived jobs do not count against.
+	Unfinished bool
+	// OlderAgents names the agents that cannot archive jobs, if there are any.
+	OlderAgents error
 }
 
-// JobTable returns how full the table is, for admission, status and the metrics. Every peer, of any version, keeps a job until it
-// expires, even a sealed one, and refuses jobs beyond records.MaxJobs.
+// jobTables returns the limit on all live jobs, and that on the jobs in each peer's memory.
+//
+// An older agent keeps all live jobs in memory, so it lowers the first limit to the second. But one that appears when the pool has
+// far more jobs already must not lock everybody out.
+func jobTables(all records.Totals, unarchived []records.Job, agents []peer.Member) []JobTable {
+	live := JobTable{Totals: all, Limit: maxLiveJobs}
+	live.OlderAgents = peer.RequireStewards(agents, peer.RevisionArchive, fmt.Sprintf("keeping more than %d jobs", records.MaxJobs))
+	if live.OlderAgents != nil && !all.OverfillsOlderPeers() {
+		live.Limit = records.MaxJobs
+	}
+	inMemory := JobTable{Limit: records.MaxJobs, Unfinished: true}
+	inMemory.AddJobs(unarchived...)
+	return []JobTable{live, inMemory}
+}
+
+// JobTables returns the pool's limits, for admission and status.
+func (s *Service) JobTables() []JobTable {
+	return jobTables(s.o.Store.Totals(), s.o.Store.UnarchivedJobs(), append(s.o.Members(), s.o.Offline()...))
+}
+
+// JobTable returns the fullest of the JobTables.
 func (s *Service) JobTable() JobTable {
-	return JobTable{Jobs: s.o.Store.Jobs(false), Limit: records.MaxJobs}
+	return slices.MaxFunc(s.JobTables(), func(a, b JobTable) int { return cmp.Compare(a.fill(), b.fill()) })
 }
 
-// Used returns the number of jobs that count against the limit.
-func (t JobTable) Used() int { return len(t.Jobs) }
+func (t JobTable) fill() float64 { return float64(t.Jobs) / float64(t.Limit) }
 
-// IsFilling reports whether the operator should act. The alert IdlegridJobTableFilling has the same threshold. It is low, because a
-// shorter lifetime takes days to have an effect.
-func (t JobTable) IsFilling() bool { return t.Used() > t.Limit*6/10 }
+// Problem tells the operator what to do about the table, or is empty. The alert IdlegridJobTableFilling has the same threshold. It
+// is low, because a shorter lifetime takes days to have an effect.
+func (t JobTable) Problem() string {
+	filling := fmt.Sprintf("the pool keeps %d of at most %d jobs, and refuses new ones at that limit: lower max_keep_days in %s, so that new jobs expire sooner",
+		t.Jobs, t.Limit, ConfigFile)
+	switch {
+	case t.OlderAgents != nil && t.OverfillsOlderPeers():
+		return fmt.Sprintf("the pool keeps %d jobs, so older agents may miss new ones: %v", t.Jobs, t.OlderAgents)
+	case t.fill() <= 0.6:
+		return ""
+	case t.Unfinished:
+		return fmt.Sprintf("the pool has %d of at most %d unfinished jobs, and refuses new ones at that limit: have submitters seal or cancel jobs, "+
+			"or lower max_jobs_per_submitter in %s", t.Jobs, t.Limit, ConfigFile)
+	case t.OlderAgents != nil:
+		return fmt.Sprintf("%s; %v", filling, t.OlderAgents)
+	}
+	return filling
+}
 
 // checkJobShare refuses a job that would take too much of the pool's job table.
 //
@@ -39,28 +77,22 @@ func (t JobTable) IsFilling() bool { return t.Used() > t.Limit*6/10 }
 // table, two a third each, and so on, so places remain for others. Short-lived jobs count separately: a submitter who has reached
 // the limit can continue with those at once, and their places are free again within a day.
 func checkJobShare(m *manifest.Manifest, table JobTable, guaranteed int) error {
-	own, free := 0, table.Limit-table.Used()
-	for _, j := range table.Jobs {
-		if j.Manifest.Submitter == m.Submitter && isShortLived(j.Manifest) == isShortLived(m) {
-			own++
-		}
-	}
+	share, next := records.ShareOf(m), table.FirstExpiry
+	own, free := table.ByShare[share], table.Limit-table.Jobs
 	if free > 0 && own < max(free, guaranteed) {
 		return nil
 	}
-	next := table.Jobs[0].Manifest.Expires
-	for _, j := range table.Jobs {
-		if j.Manifest.Expires.Before(next) {
-			next = j.Manifest.Expires
-		}
+	if table.Unfinished {
+		return jobs.WithHint(jobs.Errorf(jobs.Exhausted, "the pool has %d of at most %d unfinished jobs, and %d are this submitter's", table.Jobs, table.Limit, own),
+			"seal or cancel jobs; they stop counting about a minute later")
 	}
 	if free <= 0 {
-		return jobs.WithHint(jobs.Errorf(jobs.Exhausted, "the pool keeps %d jobs, the limit; sealed and cancelled jobs count until they expire", table.Used()),
+		return jobs.WithHint(jobs.Errorf(jobs.Exhausted, "the pool keeps %d jobs, the limit; sealed and cancelled jobs count until they expire", table.Jobs),
 			"the next one expires at %s", wording.ZonedMinute(next))
 	}
 	err := jobs.Errorf(jobs.Exhausted, "this submitter has %d jobs that have not expired, and the pool has room for only %d more; "+
 		"sealed and cancelled jobs count until they expire", own, free)
-	if isShortLived(m) {
+	if share.ShortLived {
 		return jobs.WithHint(err, "submit fewer jobs of more units; the pool's next job expires at %s", wording.ZonedMinute(next))
 	}
 	return jobs.WithHint(err, "set keep: 1d in job.yaml or pass --keep 1d to gridctl parallel, because such jobs have a limit of their own; "+

@@ -1,10 +1,12 @@
 package admission
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -12,16 +14,16 @@ import (
 
 func TestBusySubmittersCannotFillTheJobTable(t *testing.T) {
 	const long, guaranteed, batch = 14 * 24 * time.Hour, 100, 50
-	var all []records.Job
+	var all records.Totals
 	// submit adds batches of jobs until one is refused.
 	submit := func(submitter byte, keep time.Duration) (admitted int, err error) {
 		m := &manifest.Manifest{Submitter: jobs.KeyID{submitter}, Expires: time.Time{}.Add(keep)}
 		for ; ; admitted += batch {
-			if err := checkJobShare(m, JobTable{Jobs: all, Limit: records.MaxJobs}, guaranteed); err != nil {
+			if err := checkJobShare(m, JobTable{Totals: all, Limit: records.MaxJobs}, guaranteed); err != nil {
 				return admitted, err
 			}
 			for range batch {
-				all = append(all, records.Job{Manifest: m})
+				all.AddJobs(records.Job{Manifest: m})
 			}
 		}
 	}
@@ -33,7 +35,7 @@ func TestBusySubmittersCannotFillTheJobTable(t *testing.T) {
 	}{
 		{1, long, 5000, "keep: 1d"},
 		{2, long, 2500, "keep: 1d"},
-		{1, shortKeep, 1250, "next job expires"},
+		{1, records.ShortKeep, 1250, "next job expires"},
 		{3, long, 650, "keep: 1d"},
 	} {
 		admitted, err := submit(step.submitter, step.keep)
@@ -42,8 +44,40 @@ func TestBusySubmittersCannotFillTheJobTable(t *testing.T) {
 		}
 	}
 	for submitter := range byte(20) {
-		if _, err := submit(4+submitter, long); len(all) > records.MaxJobs {
-			t.Fatalf("%d jobs are admitted, which agents refuse; then %v", len(all), err)
+		if _, err := submit(4+submitter, long); all.Jobs > records.MaxJobs {
+			t.Fatalf("%d jobs are admitted, which agents refuse; then %v", all.Jobs, err)
+		}
+	}
+}
+
+func TestOnlyOlderAgentsMakeArchivedJobsCount(t *testing.T) {
+	m := &manifest.Manifest{Submitter: jobs.KeyID{1}}
+	for _, c := range []struct {
+		live, unfinished, revision int
+		refusal, problem           string
+	}{
+		{140_000, 100, peer.Revision, "", ""},
+		{maxLiveJobs - 1, 100, peer.Revision, "", "lower max_keep_days"},
+		{maxLiveJobs, 100, peer.Revision, "the pool keeps 250000 jobs", "lower max_keep_days"},
+		{20_000, records.MaxJobs, peer.Revision, "10000 unfinished jobs", "seal or cancel"},
+		{6000, 100, peer.RevisionWake, "", ""},
+		{records.MaxJobs, 100, peer.RevisionWake, "the pool keeps 10000 jobs", "needs a newer gridagent"},
+		{records.MaxJobs + 60, 100, peer.RevisionWake, "the pool keeps 10060 jobs", "needs a newer gridagent"},
+		{140_000, 100, peer.RevisionWake, "", "older agents may miss"},
+	} {
+		unfinished := slices.Repeat([]records.Job{{Manifest: &manifest.Manifest{}}}, c.unfinished)
+		agents := []peer.Member{{Role: peer.Agent, Class: peer.Laptop, Revision: c.revision}}
+		var refusal, problem string
+		for _, table := range jobTables(records.Totals{Jobs: c.live}, unfinished, agents) {
+			if err := checkJobShare(m, table, 100); err != nil {
+				refusal += err.Error()
+			}
+			problem += table.Problem()
+		}
+		for _, text := range [][2]string{{refusal, c.refusal}, {problem, c.problem}} {
+			if got, want := text[0], text[1]; !strings.Contains(got, want) || want == "" && got != "" {
+				t.Errorf("%+v: got %q", c, got)
+			}
 		}
 	}
 }

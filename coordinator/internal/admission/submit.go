@@ -121,8 +121,10 @@ func (s *Service) check(env record.Envelope, who identity.Caller, now time.Time)
 
 // expect notes a job whose blobs may be uploaded from now on.
 func (s *Service) expect(id jobs.JobID, m *manifest.Manifest) (*pending, error) {
-	if err := checkJobShare(m, s.JobTable(), s.o.Config.MaxJobsPerSubmitter); err != nil {
-		return nil, err
+	for _, table := range s.JobTables() {
+		if err := checkJobShare(m, table, s.o.Config.MaxJobsPerSubmitter); err != nil {
+			return nil, err
+		}
 	}
 	live := 0
 	for _, j := range s.o.Store.Jobs(true) {

@@ -30,14 +30,15 @@ type tally struct {
 }
 
 // collect returns the machines that have worked on a job, by host name, and whether a steward of each shard has answered. It asks
-// all stewards, because a new one may lack reports. Those in silent are skipped, and those that fail are added to it.
+// all stewards and keepers, because a new steward may lack reports. Those in silent are skipped, and those that fail are added to it.
 func (f *Follower) collect(ctx context.Context, job records.Job, silent map[jobs.AgentID]bool) (machines []Machine, complete bool) {
 	t, members := &tally{grid: f.grid, units: map[jobs.AgentID]uint64{}}, f.grid.Members()
 	complete = true
 	for n := range job.Manifest.Shards() {
 		t.shard, t.counted = jobs.ShardID{Job: job.ID, Shard: n}, map[jobs.Digest]bool{}
+		archived := f.grid.Store.ShardTally(t.shard)
 		answered := false
-		for _, steward := range peer.Stewards(t.shard, members) {
+		for _, steward := range records.WithKeepers(peer.Stewards(t.shard, members), archived.GetKeepers(), members) {
 			if silent[steward.ID] {
 				continue
 			}
@@ -48,7 +49,7 @@ func (f *Follower) collect(ctx context.Context, job records.Job, silent map[jobs
 				answered = true
 			}
 		}
-		complete = complete && answered
+		complete = complete && answered && uint64(len(t.counted)) >= archived.GetReports()
 	}
 	machines = []Machine{}
 	for id, units := range t.units {

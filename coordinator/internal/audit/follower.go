@@ -11,6 +11,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
 )
@@ -41,19 +42,20 @@ type Follower struct {
 	audit *Log
 	log   *slog.Logger
 
-	submitting  sync.Map // from jobs.JobID to the address of the call that submits it
-	revocations revocations
+	submitting      sync.Map // from jobs.JobID to the address of the call that submits it
+	revocations     revocations
+	archiveSearched time.Time // up to this expiry; only Run uses it
 
 	mu   sync.Mutex
-	jobs map[jobs.JobID]*followedJob // until they expire
+	jobs map[jobs.JobID]*followedJob // until they expire, except while they are archived and collected
 }
 
 // NewFollower logs the records and revocations in the store that are not logged yet.
 func NewFollower(audit *Log, grid Grid, log *slog.Logger) *Follower {
-	f := &Follower{grid: grid, audit: audit, log: log, jobs: map[jobs.JobID]*followedJob{}}
+	f := &Follower{grid: grid, audit: audit, log: log, jobs: map[jobs.JobID]*followedJob{}, archiveSearched: time.Now().Add(-ledger.Skew)}
 	f.revocations.causes = map[jobs.KeyID]Event{}
 	var submissions, others []Event
-	for _, id := range grid.Store.IDs(records.Scope{}) {
+	for _, id := range append(grid.Store.IDs(records.Scope{Unarchived: true}), f.archivedRecords()...) {
 		if audit.has(Event{Record: id.String()}) {
 			continue
 		}
@@ -68,6 +70,21 @@ func NewFollower(audit *Log, grid Grid, log *slog.Logger) *Follower {
 	return f
 }
 
+// archivedRecords returns the statements of the archived jobs, and the manifests of those whose machines are not logged.
+func (f *Follower) archivedRecords() (ids []jobs.Digest) {
+	list, err := f.grid.Store.ArchivedIDs()
+	if err != nil {
+		f.log.Warn("cannot list the archived jobs for the audit log", "err", err)
+	}
+	for _, job := range list {
+		if !f.audit.has(Event{Kind: Ran, Job: Job{ID: job.String()}}) {
+			ids = append(ids, jobs.Digest(job))
+		}
+		ids = append(ids, f.grid.Store.StatementIDs(job)...)
+	}
+	return ids
+}
+
 // Submitting notes the address from which a job is being submitted, until done is called.
 func (f *Follower) Submitting(job jobs.JobID, address string) (done func()) {
 	f.submitting.Store(job, address)
@@ -79,8 +96,12 @@ func (f *Follower) OnChange(c records.Change) {
 	if c.Scope.Reports {
 		return
 	}
+	ids := []jobs.Digest{jobs.Digest(c.Job), c.Control, c.Ended}
+	if c.Archived {
+		ids = append(ids, f.grid.Store.StatementIDs(c.Job)...)
+	}
 	var events []Event
-	for _, id := range []jobs.Digest{jobs.Digest(c.Job), c.Control, c.Ended} {
+	for _, id := range ids {
 		if e, ok := f.eventOf(id); ok {
 			events = append(events, e)
 		}

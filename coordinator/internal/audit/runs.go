@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -41,11 +42,8 @@ func (f *Follower) DescribeJob(j records.Job) Job {
 		return described
 	}
 	described.RerunOf = m.Rerun.Of.String()
-	if !f.grid.Store.Keeps(m.Rerun.Of) { // A verification job has only a hash of its job's ID.
-		live := f.grid.Store.Jobs(false)
-		if i := slices.IndexFunc(live, func(other records.Job) bool { return m.IsCheckOf(other.ID) }); i >= 0 {
-			described.RerunOf = live[i].ID.String()
-		}
+	if original, ok := f.grid.Store.Original(m); ok {
+		described.RerunOf = original.ID.String()
 	}
 	return described
 }
@@ -68,9 +66,27 @@ func (f *Follower) isDue(j *followedJob, now time.Time) bool {
 	return ended && !now.Before(j.due)
 }
 
+// followExpiredArchive follows the archived jobs again that have expired since its last call.
+func (f *Follower) followExpiredArchive() {
+	now := time.Now()
+	ids, err := f.grid.Store.ArchivedBetween(f.archiveSearched, now)
+	for _, id := range ids {
+		if _, followErr := f.follow(id); jobs.KindOf(followErr) != jobs.NotFound {
+			err = cmp.Or(err, followErr)
+		}
+	}
+	if f.archiveSearched = now; err != nil {
+		f.log.Warn("cannot read expired jobs for the audit log", "err", err)
+	}
+}
+
 // logRuns logs the machines of the jobs that are due, starting with those that expire first.
 func (f *Follower) logRuns(ctx context.Context) {
+	f.followExpiredArchive()
 	f.mu.Lock()
+	maps.DeleteFunc(f.jobs, func(_ jobs.JobID, j *followedJob) bool {
+		return j.collected && j.Manifest.Expires.After(f.archiveSearched) && f.grid.Store.ShardTally(jobs.ShardID{Job: j.ID}) != nil
+	})
 	list := slices.Collect(maps.Values(f.jobs))
 	f.mu.Unlock()
 	list = slices.DeleteFunc(list, func(j *followedJob) bool { return !f.isDue(j, time.Now()) })

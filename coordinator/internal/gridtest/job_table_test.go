@@ -106,7 +106,7 @@ func TestJobTableRunbook(t *testing.T) {
 	testenv.Nightly(t)
 	gridtest.Run(t, 0, func(g *gridtest.Grid) {
 		warns := func() bool {
-			return strings.Contains(strings.Join(statusOf(t, g.Coordinator).GetCoordinator().GetProblems(), ""), "lower max_keep_days")
+			return strings.Contains(strings.Join(statusOf(t, g.Coordinator).GetCoordinator().GetProblems(), ""), "refuses new ones at that limit")
 		}
 		fillJobTable(g, records.MaxJobs*6/10+1, 2*time.Minute)
 		if !warns() {

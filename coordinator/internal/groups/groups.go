@@ -120,9 +120,10 @@ func (s *Service) checkUsable(ctx context.Context, group *gridv1.StoredGroup) er
 	return nil
 }
 
-// rerunsAdmittedJob reports whether m retries or checks a job of the same submitter. It has that job's key, and so its machines.
+// rerunsAdmittedJob reports whether m retries or checks a job of the same submitter. It has that job's key, and so its machines. An
+// archived job has ended, and is not run again.
 func (s *Service) rerunsAdmittedJob(m *manifest.Manifest) bool {
-	return m.Rerun != nil && slices.ContainsFunc(s.o.Store.Jobs(false), func(job records.Job) bool {
+	return m.Rerun != nil && slices.ContainsFunc(s.o.Store.UnarchivedJobs(), func(job records.Job) bool {
 		other := job.Manifest
 		return other.Submitter == m.Submitter && other.Program == m.Program && other.Group != nil &&
 			other.Group.Name == m.Group.Name && slices.Equal(other.Group.Members, m.Group.Members)

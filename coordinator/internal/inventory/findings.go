@@ -64,7 +64,7 @@ func (s *Service) verifiedJob(rawID []byte, submitter jobs.KeyID) (records.Job, 
 		return records.Job{}, jobs.Errorf(jobs.Denied, "job %s is another submitter's", id.Short())
 	}
 	verifies := func(j records.Job) bool { return j.Manifest.Submitter == submitter && j.Manifest.IsCheckOf(id) }
-	if !slices.ContainsFunc(s.store.Jobs(false), verifies) {
+	if !slices.ContainsFunc(s.store.FamilyOf(id), verifies) {
 		return records.Job{}, jobs.Errorf(jobs.Invalid, "job %s has no verification job", id.Short())
 	}
 	return job, nil

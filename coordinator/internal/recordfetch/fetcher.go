@@ -1,5 +1,5 @@
 // Package recordfetch brings a reader's records up to date from peers. It serves gridctl, the Go and Python clients, the web UI and
-// the coordinator's audit log and metrics.
+// the coordinator's audit log.
 //
 // A fetch has two steps. The peer lists the IDs that it has added since the reader's cursor, and the reader then pulls the records
 // that it lacks. So a second steward, a restarted one or a replacement costs only a list of IDs, and an interrupted fetch loses

@@ -65,17 +65,3 @@ func (l *listing) add(reply *gridv1.PullReply) error {
 	}
 	return nil
 }
-
-// ReportedJobs returns the jobs of which a peer has added reports since a cursor, which may be nil, and the cursor for the next
-// call. Only the coordinator may ask, and the peer must have peer.RevisionListing.
-func ReportedJobs(ctx context.Context, conn grpc.ClientConnInterface, cursor []byte) (_ map[jobs.JobID]bool, next []byte, _ error) {
-	l := listing{cursor: cursor}
-	if err := receive(ctx, conn, &gridv1.PullRequest{Listing: &gridv1.Listing{Cursor: cursor, ReportedJobs: true}}, l.add); err != nil {
-		return nil, nil, err
-	}
-	reported := make(map[jobs.JobID]bool, len(l.ids))
-	for _, id := range l.ids {
-		reported[jobs.JobID(id)] = true
-	}
-	return reported, l.cursor, nil
-}

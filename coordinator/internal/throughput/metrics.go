@@ -55,12 +55,13 @@ func newMetrics(r prometheus.Registerer) metrics {
 		silentShards: gauge("silent_shards", "Shards whose stewards are in the pool, but did not answer the last poll."),
 		enrolled:     vec("enrolled_agents", "Agents that have joined and have neither left nor been revoked, whether on or off.", "class"),
 	}
-	m.show(nil, pool{}, nil)
+	m.show(records.Totals{}, nil, pool{}, nil)
 	return m
 }
 
-func (m metrics) show(live []records.Job, p pool, shards map[jobs.ShardID]*gridv1.SummaryReply) {
-	m.jobs.Set(float64(len(live)))
+// show sets the gauges. live and shards leave out the archived jobs.
+func (m metrics) show(totals records.Totals, live []records.Job, p pool, shards map[jobs.ShardID]*gridv1.SummaryReply) {
+	m.jobs.Set(float64(totals.Jobs))
 	m.awaitingPCs.Set(float64(p.unitsAwaitingPCs(live, shards)))
 	enrolled, agents, reachable := map[peer.Class]int{}, map[peer.Class]int{}, map[peer.Class]int{}
 	for _, machine := range p.enrolled {
@@ -82,7 +83,7 @@ func (m metrics) show(live []records.Job, p pool, shards map[jobs.ShardID]*gridv
 		m.agents.WithLabelValues(class.String()).Set(float64(agents[class]))
 		m.reachable.WithLabelValues(class.String()).Set(float64(reachable[class]))
 	}
-	units := map[ledger.Status]uint64{}
+	units := map[ledger.Status]uint64{ledger.Sealed: totals.SealedUnits, ledger.Dead: totals.CancelledUnits}
 	var blobs peer.BlobCounts
 	var lent uint64
 	for _, s := range shards {

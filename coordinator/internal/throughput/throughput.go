@@ -69,7 +69,6 @@ type Gatherer struct {
 	spent     map[jobs.ShardID]uint64   // all CPU time in the account that was handed on last; gather's own
 	sightings map[jobs.AgentID]sighting // of enrolled office PCs; used only by gather
 	silent    map[jobs.ShardID]bool     // shards whose stewards did not answer their last poll; used only by gather
-	settled   settledShards
 
 	mu    sync.Mutex                            // guards everything below
 	pool  pool                                  // of the last round
@@ -122,12 +121,11 @@ func (g *Gatherer) News(job jobs.JobID) {
 	}
 }
 
-// gather polls the shards of the live jobs. A shard that is done is polled only in its turn, and only if it is not settled.
+// gather polls the shards of the live jobs that are not archived. A shard that is done is polled only in its turn.
 func (g *Gatherer) gather(ctx context.Context, round int) {
 	began := time.Now()
 	agents := g.surveyPool(began)
-	g.settled.expire(g.o.Store.Revoked().Digest())
-	live := g.o.Store.Jobs(false)
+	totals, live := g.o.Store.Totals(), g.o.Store.UnarchivedJobs()
 	shards := map[jobs.ShardID]*gridv1.SummaryReply{}
 	look := accounts.Look{
 		Jobs: live, Accounts: map[jobs.ShardID][]ledger.HourSpend{}, Cores: offered(agents.members), OfflineCores: agents.offlineCores(),
@@ -140,7 +138,7 @@ func (g *Gatherer) gather(ctx context.Context, round int) {
 		}
 		for n := range j.Manifest.Shards() {
 			shard := jobs.ShardID{Job: j.ID, Shard: n}
-			if g.done(shard) && (turn(shard) != round || g.isSettled(ctx, shard, agents.members)) {
+			if g.done(shard) && turn(shard) != round {
 				if g.silent[shard] {
 					silent[shard] = true
 				}
@@ -164,22 +162,23 @@ func (g *Gatherer) gather(ctx context.Context, round int) {
 	if g.o.Saw != nil && ctx.Err() == nil {
 		g.o.Saw(look, time.Now())
 	}
-	health := g.finishRound(live, agents, shards, began)
+	health := g.finishRound(totals, live, agents, shards, began)
 	if g.o.Health != nil && ctx.Err() == nil {
 		g.o.Health(health)
 	}
 }
 
 // finishRound stores the summaries of a round that started at began, and returns the health of the live jobs.
-func (g *Gatherer) finishRound(live []records.Job, agents pool, shards map[jobs.ShardID]*gridv1.SummaryReply, began time.Time) []JobHealth {
+func (g *Gatherer) finishRound(totals records.Totals, live []records.Job, agents pool, shards map[jobs.ShardID]*gridv1.SummaryReply, began time.Time) []JobHealth {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	maps.DeleteFunc(g.spent, func(shard jobs.ShardID, _ uint64) bool {
-		_, err := g.o.Store.Job(shard.Job)
-		return err != nil
-	})
+	polled := make(map[jobs.JobID]bool, len(live))
+	for _, job := range live {
+		polled[job.ID] = true
+	}
+	maps.DeleteFunc(g.spent, func(shard jobs.ShardID, _ uint64) bool { return !polled[shard.Job] })
 	for shard, old := range g.last {
-		if _, err := g.o.Store.Job(shard.Job); err == nil && shards[shard] == nil {
+		if polled[shard.Job] && shards[shard] == nil {
 			shards[shard] = old // nobody answered this time, or was asked
 		}
 	}
@@ -190,7 +189,7 @@ func (g *Gatherer) finishRound(live []records.Job, agents pool, shards map[jobs.
 	g.last, g.pool = shards, agents
 	maps.DeleteFunc(g.news, func(_ jobs.JobID, came time.Time) bool { return came.Before(began.Add(-newsFor)) })
 	g.keepPace(live, time.Now())
-	g.metrics.show(live, agents, shards)
+	g.metrics.show(totals, live, agents, shards)
 	return health
 }
 
@@ -249,12 +248,17 @@ func (g *Gatherer) Job(job records.Job) Count {
 	return c
 }
 
+// summary returns a shard's tally or else its last summary, or nil. The caller holds mu.
+func (g *Gatherer) summary(job records.Job, shard uint32) *gridv1.SummaryReply {
+	return cmp.Or(steward.ArchivedSummary(g.o.Store, job, shard), g.last[jobs.ShardID{Job: job.ID, Shard: shard}])
+}
+
 // count adds up the shards of a job. The caller holds mu.
 func (g *Gatherer) count(job records.Job) Count {
 	c := Count{Known: true, Held: true}
 	var lessees map[string]bool
 	for n := range job.Manifest.Shards() {
-		s := g.last[jobs.ShardID{Job: job.ID, Shard: n}]
+		s := g.summary(job, n)
 		c.Known = c.Known && s != nil
 		c.Open += s.GetOpen()
 		c.Accepted += s.GetAccepted() + s.GetSealed()
@@ -300,7 +304,7 @@ func (g *Gatherer) Shards(job records.Job, most uint32) []*gridv1.SummaryReply {
 	defer g.mu.Unlock()
 	out := make([]*gridv1.SummaryReply, min(most, job.Manifest.Shards()))
 	for n := range out {
-		out[n] = g.last[jobs.ShardID{Job: job.ID, Shard: uint32(n)}]
+		out[n] = g.summary(job, uint32(n))
 	}
 	return out
 }
@@ -312,7 +316,6 @@ func (g *Gatherer) ask(ctx context.Context, shard jobs.ShardID, members []peer.M
 	before, known := g.spent[shard]
 	var said [][]ledger.HourSpend
 	var firstTotal uint64
-	var firstID jobs.AgentID
 	for _, m := range peer.Stewards(shard, members) {
 		if hung[m.ID] {
 			continue
@@ -330,7 +333,7 @@ func (g *Gatherer) ask(ctx context.Context, shard jobs.ShardID, members []peer.M
 		if first == nil {
 			reply.Account = nil
 			reply.Open, reply.Accepted, reply.Failed = steward.ShownCounts(reply)
-			first, firstTotal, firstID = reply, totalOf(account), m.ID
+			first, firstTotal = reply, totalOf(account)
 		}
 		if reply.GetOffline() > 0 && (!known || totalOf(account) < before) {
 			continue // Sleeping PCs have the reports that its account lacks.
@@ -347,7 +350,6 @@ func (g *Gatherer) ask(ctx context.Context, shard jobs.ShardID, members []peer.M
 	if firstTotal > g.spent[shard] {
 		g.awaitLaggards(shard)
 	}
-	g.settled.note(shard, firstID, first, spent != nil && firstTotal == g.spent[shard])
 	return first, spent
 }
 

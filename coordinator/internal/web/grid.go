@@ -18,7 +18,9 @@ import (
 // Grid is what the page shows, as the coordinator knows it. Its functions may be called at the same time.
 type Grid struct {
 	ID   string       // of the grid, for its pages' heads
-	Jobs func() []Job // the live ones, the newest first; it must not block
+	Jobs func() []Job // the live ones within MaxEndedJobs, the newest first; it must not block
+	// Find returns the live jobs whose IDs have a prefix, including those that Jobs leaves out.
+	Find func(prefix string) []Job
 	// Job returns a live job; an error of kind jobs.NotFound says that there is none.
 	Job func(jobs.JobID) (Job, error)
 	// Details returns what there is to know of a job. It may ask agents.
@@ -125,3 +127,6 @@ type Machine struct {
 	Draining        string // why it takes nothing; empty: it does
 	Unreachable     string // why nobody can dial it; empty: somebody can
 }
+
+// MaxEndedJobs is how many of each submitter's archived jobs are listed.
+const MaxEndedJobs = 500

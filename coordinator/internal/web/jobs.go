@@ -60,6 +60,7 @@ type jobsView struct {
 	Rows     []jobRow
 	All      int  // that this person may see
 	Everyone bool // jobs of all submitters
+	Limit    int  // MaxEndedJobs, if a submitter has reached it
 	pager
 }
 
@@ -155,7 +156,7 @@ func (p *Page) jobs(query url.Values, l *login) *jobsView {
 		v.State = ""
 	}
 	var found []*Job
-	counts := map[string]int{}
+	counts, ended := map[string]int{}, map[jobs.KeyID]int{}
 	all := p.snapshot.get(p.o.Grid.Jobs)
 	for i := range all {
 		j := &all[i]
@@ -163,6 +164,11 @@ func (p *Page) jobs(query url.Values, l *login) *jobsView {
 			continue
 		}
 		v.All++
+		if j.Ended() {
+			if ended[j.Submitter]++; ended[j.Submitter] >= MaxEndedJobs {
+				v.Limit = MaxEndedJobs
+			}
+		}
 		if v.Search != "" && !matches(j, v.Search) {
 			continue
 		}
@@ -207,8 +213,8 @@ func (p *Page) findJob(name string, l *login) (Job, error) {
 		return Job{}, missing
 	}
 	var found []Job
-	for _, j := range p.snapshot.get(p.o.Grid.Jobs) {
-		if l.may(j.Submitter) && strings.HasPrefix(j.ID.String(), strings.ToLower(name)) {
+	for _, j := range p.o.Grid.Find(strings.ToLower(name)) {
+		if l.may(j.Submitter) {
 			found = append(found, j)
 		}
 	}

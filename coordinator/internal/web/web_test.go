@@ -12,6 +12,7 @@ import (
 	"net/netip"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -81,6 +82,9 @@ type fakeGrid struct {
 func (f *fakeGrid) grid() Grid {
 	return Grid{
 		ID: "0123456789ab", Jobs: func() []Job { return append([]Job{}, f.jobs...) },
+		Find: func(prefix string) []Job {
+			return slices.DeleteFunc(slices.Clone(f.jobs), func(j Job) bool { return !strings.HasPrefix(j.ID.String(), prefix) })
+		},
 		Job: func(id jobs.JobID) (Job, error) {
 			for _, j := range f.jobs {
 				if j.ID == id {

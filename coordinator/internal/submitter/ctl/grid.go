@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/jobs"
@@ -69,6 +70,9 @@ func (a *app) withMonitor(ctx context.Context, names []string, use func(*gridcli
 		monitor, err := job.WatchAll(ctx, g)
 		if err != nil {
 			return err
+		}
+		if len(monitor.Jobs()) >= records.MaxJobs {
+			a.say("only the newest %d jobs are listed; name an older one to see it", records.MaxJobs)
 		}
 		return use(g, monitor)
 	})

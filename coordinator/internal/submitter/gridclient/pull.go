@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/recordfetch"
 	"idlegrid/jobs"
 )
@@ -44,7 +45,7 @@ func (g *Client) pullFromFirst(ctx context.Context, members []peer.Member, enoug
 	return err
 }
 
-// PullShard fetches the new reports of a shard from its recordSources.
+// PullShard fetches the new reports of a shard from its recordSources, or first from its keepers if the job is archived.
 func (g *Client) PullShard(ctx context.Context, shard jobs.ShardID) error {
 	offline := g.awaitRecords(ctx, shard)
 	stewards, enough := recordSources(shard, g.Members())
@@ -55,6 +56,9 @@ func (g *Client) PullShard(ctx context.Context, shard jobs.ShardID) error {
 		if mayWake(ctx) {
 			g.noteSleepers(&g.sleepers.offline, unreachableText(offline))
 		}
+	}
+	if cancelled, sealed := g.Store.Over(shard.Job); cancelled || sealed {
+		stewards = records.WithKeepers(stewards, g.ShardSummary(ctx, shard).GetKeepers(), g.Members())
 	}
 	if err := g.pullFromFirst(ctx, stewards, enough, recordfetch.Reports(shard)); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("no steward of %s answers: %w", shard, err)

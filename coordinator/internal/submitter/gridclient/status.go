@@ -323,6 +323,9 @@ func unite(replies []*gridv1.SummaryReply) standing {
 	if len(answers) == 0 {
 		return standing{}
 	}
+	if i := slices.IndexFunc(answers, func(r *gridv1.SummaryReply) bool { return len(r.GetKeepers()) > 0 }); i >= 0 && closed == len(answers) {
+		return standing{reply: answers[i], agreed: closed >= min(2, len(replies)), perhaps: true} // A steward without the tally may lack reports.
+	}
 	lender := answers[0]
 	slices.SortStableFunc(answers, func(a, b *gridv1.SummaryReply) int { return cmp.Compare(a.GetOpen(), b.GetOpen()) })
 	reply := answers[(len(answers)-1)/2]

@@ -1,0 +1,288 @@
+package records_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+
+	"idlegrid/agent/peer/identity"
+	"idlegrid/agent/peer/records"
+	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/testenv"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+var unarchived = records.Scope{Unarchived: true}
+
+// tally returns the tally of a job with one shard.
+func (j *theJob) tally(count *gridv1.ShardTally) records.Offer {
+	return j.tallyBy(j.coordinator, count)
+}
+
+func (j *theJob) tallyBy(signer *identity.Identity, shards ...*gridv1.ShardTally) records.Offer {
+	o, err := records.SignTally(&gridv1.Tally{Job: j.id[:], Archived: j.manifest.Created.Unix(), Shards: shards}, signer)
+	j.must(err)
+	return o
+}
+
+func (w *world) must(err error) {
+	w.t.Helper()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// counted returns the tally of the reports in a store.
+func (j *theJob) counted(s *records.Store) records.Offer {
+	count, err := s.CountReports(j.shard(0), func(*ledger.Ledger) {})
+	j.must(err)
+	return j.tally(count)
+}
+
+func (j *theJob) archived() []records.Offer { return []records.Offer{j.offer, j.seal(), j.tally(nil)} }
+
+func TestArchivedJobLeavesMemoryAndStaysReadable(t *testing.T) {
+	w := newWorld(t)
+	o, j := w.options(), w.job()
+	s := w.open(o)
+	w.add(s, j.offer, j.offered(j.report()), j.seal())
+	view := func() []any {
+		job, err := s.Job(j.id)
+		cancelled, sealed := s.Over(j.id)
+		seal, sealErr := s.Get(j.seal().Envelope.ID())
+		return []any{
+			job, err, cancelled, sealed, seal, sealErr, s.Jobs(false), s.FamilyOf(j.id), s.WithIDPrefix(j.id.String()[:9]), jobs.KindOf(s.Runnable(j.id)),
+			s.Keeps(j.id), s.IsEmpty(), s.Totals().ByShare, s.Digest(records.Scope{}), s.Digest(j.reports(0)), j.units(s, 0),
+		}
+	}
+	want := view()
+	w.add(s, j.counted(s))
+	for _, step := range []string{"archived", "reopened"} {
+		if n := s.InMemory(); n > 0 {
+			t.Errorf("%s: %d entries are in memory", step, n)
+		}
+		if got := view(); !reflect.DeepEqual(got, want) {
+			t.Errorf("%s:\ngot  %v\nwant %v", step, got, want)
+		}
+		if n := len(s.OwnShards()) + len(s.IDs(unarchived)) + len(s.UnarchivedJobs()); n > 0 {
+			t.Errorf("%s: a read has brought the job back into the syncs", step)
+		}
+		if _, err := s.Trim(); err != nil || s.InMemory() > 0 {
+			t.Errorf("%s: %d entries after Trim, %v", step, s.InMemory(), err)
+		}
+		w.must(s.Close())
+		s = w.open(o)
+	}
+}
+
+func TestInvalidTalliesAreRefused(t *testing.T) {
+	w := newWorld(t)
+	s, running, sealed := w.store(), w.job(), w.job()
+	w.add(s, running.offer, sealed.offer, sealed.seal())
+	for name, offers := range map[string][]records.Offer{
+		"a running job":   {running.tally(nil)},
+		"a forged end":    {running.tally(nil), running.cancelBy(w.rival)},
+		"an unknown job":  {w.job().tally(nil)},
+		"an agent's":      {sealed.tallyBy(w.agents[0], nil)},
+		"the submitter's": {sealed.tallyBy(w.submitter, nil)},
+		"too many shards": {sealed.tallyBy(w.coordinator, nil, nil)},
+		"malformed":       {w.signed(records.TypeTally, []byte{10, 1, 1}, w.coordinator)},
+	} {
+		if _, refused, err := s.Add(t.Context(), offers, false); err != nil || len(refused) != len(offers) || len(s.UnarchivedJobs()) != 2 {
+			t.Errorf("%s: refused %v, %v", name, refused, err)
+		}
+	}
+}
+
+func TestLateReportsAreNoticedUntilTheyAreCounted(t *testing.T) {
+	w := newWorld(t)
+	keeper, worker, j := w.store(), w.store(), w.job()
+	first, second, late := j.offered(j.report()), j.offered(j.report(by(w.agents[1]))), j.offered(j.report())
+	w.add(keeper, j.offer, first, second, j.seal())
+	w.add(worker, j.offer, first, j.seal())
+	step := func(name string, mismatched int, o records.Offer) {
+		w.add(worker, o)
+		if shards, err := worker.MismatchedShards(); err != nil || len(shards) != mismatched {
+			t.Errorf("after %s: %v, %v", name, shards, err)
+		}
+	}
+	old := j.counted(keeper)
+	step("the tally", 0, old)
+	step("a counted report", 0, second)
+	step("a late report", 1, late)
+	step("a recount", 0, j.counted(worker))
+	step("the old tally", 0, old)
+	step("a tally of other reports", 1, j.tally(&gridv1.ShardTally{Reports: 9}))
+}
+
+func TestArchivedJobsAreDeletedAfterExpiry(t *testing.T) {
+	w := newWorld(t)
+	o, now := w.options(), time.Now()
+	o.Wall = func() time.Time { return now }
+	s, j := w.open(o), w.job()
+	retry := w.job(func(m *manifest.Manifest) { *m = *m.RerunOf(j.id, []uint64{1}) })
+	w.add(s, slices.Concat(j.archived(), retry.archived(), []records.Offer{j.offered(j.report())})...)
+	if s.MayDeleteBlobs(j.id, now.Add(59*time.Minute)) || !s.MayDeleteBlobs(j.id, now.Add(61*time.Minute)) {
+		t.Error("expected the blobs to stay for an hour")
+	}
+	sweep := func(passed time.Duration, live, deleted int) {
+		t.Helper()
+		now = now.Add(passed)
+		if _, free, err := s.Sweep(now); err != nil || len(free) != deleted || len(s.Jobs(false)) != live || s.Totals().Jobs != live {
+			t.Fatalf("%d jobs are live and %d deleted, %v", s.Totals().Jobs, len(free), err)
+		}
+	}
+	const year = 365 * 24 * time.Hour
+	sweep(0, 2, 0)
+	sweep(year, 0, 0) // a wrong clock
+	sweep(-year, 2, 0)
+	sweep(25*time.Hour, 0, 0)
+	w.must(s.DeleteLikeOlderRelease(retry.id))
+	sweep(records.KeepEnded-2*time.Hour, 0, 0)
+	sweep(2*time.Hour, 0, 2)
+	if n := s.OnDisk(); n > 0 || !s.IsEmpty() {
+		t.Errorf("%d entries are left", n)
+	}
+}
+
+// A store that archives jobs must answer every listing like one that does not.
+func TestListingsDoNotDependOnTheArchive(t *testing.T) {
+	inNetwork(t, func(t *testing.T, n *network) {
+		random := rand.New(rand.NewPCG(7, 4))
+		plain, archiving := &readable{network: n, s: n.store()}, &readable{network: n, s: n.store()}
+		for i, r := range []*readable{plain, archiving} {
+			r.to = n.serve(fmt.Sprint("10.0.0.", i+1), n.agents[3], records.NewService(r.s))
+		}
+		filters := []*gridv1.JobFilter{nil, {Recent: 1}, {Recent: 4}}
+		var earlier []*theJob
+		for i := range 40 {
+			time.Sleep(time.Duration(random.IntN(2)) * time.Second)
+			if random.IntN(4) == 0 {
+				n.submitter, n.rival = n.rival, n.submitter
+			}
+			j := n.job(func(m *manifest.Manifest) {
+				if i%5 == 4 {
+					*m = *m.RerunOf(earlier[random.IntN(i)].id, []uint64{1})
+				}
+				m.Name, m.Nonce = fmt.Sprint("name-", random.IntN(6)), random.Uint64()
+			})
+			earlier = append(earlier, j)
+			n.add(plain.s, j.offer, j.seal())
+			n.add(archiving.s, j.archived()[:2+min(1, random.IntN(4))]...)
+			if i%3 == 0 {
+				filters = append(filters, records.NameFilter(j.manifest.Name), records.NameFilter(j.id.String()), &gridv1.JobFilter{Families: [][]byte{j.id[:]}})
+			}
+		}
+		for _, who := range []*identity.Identity{n.submitter, n.operator} {
+			for _, filter := range filters {
+				list := func(r *readable) []jobs.Digest {
+					ids, _, err := r.tryListing(who, nil, &gridv1.Listing{Jobs: filter})
+					n.must(err)
+					return slices.SortedFunc(slices.Values(ids), jobs.Digest.Compare)
+				}
+				if got, want := list(archiving), list(plain); !slices.Equal(got, want) {
+					t.Errorf("%v: %d records, expected %d", filter, len(got), len(want))
+				}
+			}
+			all := plain.s.IDs(records.Scope{})
+			if got, want := archiving.pulled(who, records.Scope{}, all...), plain.pulled(who, records.Scope{}); got != want {
+				t.Errorf("pulled %d records, expected %d", got, want)
+			}
+		}
+	})
+}
+
+func TestCursorMissesNoArchivedRecord(t *testing.T) {
+	inNetwork(t, func(t *testing.T, n *network) {
+		r := n.readable()
+		var cursor []byte
+		step := func(name string, add []records.Offer, want ...records.Offer) {
+			n.add(r.s, add...)
+			cursor = r.expectListed(name, n.submitter, nil, &gridv1.Listing{Cursor: cursor}, want...)
+		}
+		step("at first", nil, r.j.offer)
+		n.add(r.s, r.j.seal())
+		step("sealed and archived", r.j.archived(), r.j.offer, r.j.seal())
+		step("no news", nil)
+		step("cancelled later", []records.Offer{r.j.cancel()}, r.j.offer, r.j.cancel(), r.j.seal())
+		if own, other := r.pulled(n.submitter, r.j.reports(0)), r.pulled(n.rival, r.j.reports(0)); own != 1 || other != 0 {
+			t.Errorf("the submitter got %d reports, and a colleague %d", own, other)
+		}
+	})
+}
+
+func TestI10SyncEndsJobsThatEitherSideHasArchived(t *testing.T) {
+	for _, scope := range []records.Scope{unarchived, {}} { // The second is that of older peers, which must get no tally.
+		inNetwork(t, func(t *testing.T, n *network) {
+			p, first, second := n.pair(), n.job(), n.job()
+			n.add(p.a, append(first.archived(), second.offer)...)
+			n.add(p.b, append(second.archived(), first.offer)...)
+			p.sync(scope, records.Both)
+			for _, s := range []*records.Store{p.a, p.b} {
+				if len(s.Jobs(true)) > 0 || (len(s.UnarchivedJobs()) == 0) != scope.Unarchived || s.Digest(scope) != p.a.Digest(scope) {
+					t.Errorf("%+v: %d jobs are runnable, and %d not archived", scope, len(s.Jobs(true)), len(s.UnarchivedJobs()))
+				}
+			}
+		})
+	}
+}
+
+func TestSyncArchiveFetchesOnlyWhatDiffers(t *testing.T) {
+	inNetwork(t, func(t *testing.T, n *network) {
+		p, o, changes := n.pair(), n.options(), 0
+		o.OnChange = func(records.Change) {
+			if changes++; len(p.a.Jobs(true)) > 0 {
+				t.Error("a job is runnable")
+			}
+		}
+		p.a = n.open(o)
+		var offers []records.Offer
+		var last *theJob
+		for i := range records.ArchivePage + 50 {
+			last = n.job(func(m *manifest.Manifest) { m.Expires = m.Expires.Add(time.Duration(i/100) * 25 * time.Minute) })
+			offers = append(offers, last.archived()...)
+		}
+		step := func(want int, offers ...records.Offer) {
+			t.Helper()
+			n.add(p.b, offers...)
+			changes = 0
+			n.must(p.a.SyncArchive(t.Context(), p.conn))
+			if changes != want || !reflect.DeepEqual(p.a.Totals(), p.b.Totals()) {
+				t.Errorf("%d changes, expected %d; the totals are %v and %v", changes, want, p.a.Totals(), p.b.Totals())
+			}
+		}
+		step(records.ArchivePage+50, offers...)
+		step(0)
+		step(1, last.tally(&gridv1.ShardTally{Reports: 1}))
+		step(1, last.cancel())
+	})
+}
+
+func TestOlderPeerIsNotOverfilled(t *testing.T) {
+	testenv.Nightly(t)
+	inNetwork(t, func(t *testing.T, n *network) {
+		p, stale, running := n.pair(), n.job(), n.job()
+		offers := stale.archived()
+		for range records.MaxJobs * 12 / 10 {
+			offers = append(offers, n.job().archived()...)
+		}
+		n.add(p.a, append(offers, running.offer)...)
+		n.add(p.b, stale.offer)
+		p.sync(records.Scope{}, records.Both)
+		if len(p.b.Jobs(false)) != 2 || p.b.Runnable(stale.id) == nil || p.b.Runnable(running.id) != nil {
+			t.Errorf("the older peer has %d jobs, and %d are runnable", len(p.b.Jobs(false)), len(p.b.Jobs(true)))
+		}
+		r := &readable{network: n, to: n.serve("10.0.0.2", n.agents[3], records.NewService(p.a))}
+		if _, err := p.b.Sync(t.Context(), n.dial(n.agents[0], r.to), records.Scope{}, records.Both); jobs.KindOf(err) != jobs.Unsupported {
+			t.Errorf("its own sync: %v", err)
+		}
+		if got := r.pulled(n.submitter, records.Scope{}); got != 2*records.MaxJobs-1 {
+			t.Errorf("an older client got %d records", got)
+		}
+	})
+}
