@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -21,11 +22,13 @@ const (
 	archiveStepTimeout = 10 * time.Minute
 )
 
-func hasNoArchive(m peer.Member) bool { return m.Revision < peer.RevisionArchive }
+func (n *Node) sharesNoArchive(with peer.Member) bool {
+	return min(with.Revision, cmp.Or(n.o.Network.Revision, peer.Revision)) < peer.RevisionArchive
+}
 
 // jobsErrand returns the sync of manifests and statements with a peer.
-func jobsErrand(with peer.Member) errand {
-	return errand{records.Scope{Unarchived: !hasNoArchive(with)}, records.Both}
+func (n *Node) jobsErrand(with peer.Member) errand {
+	return errand{records.Scope{Unarchived: !n.sharesNoArchive(with)}, records.Both}
 }
 
 // syncedJobs tells keepArchive of a peer that has just answered a sync, and whose connection is therefore open.
@@ -50,13 +53,13 @@ func (n *Node) keepArchive(ctx context.Context) {
 			sources = []peer.Member{with}
 		}
 		if n.archiveIsStale.Swap(false) {
-			others := slices.DeleteFunc(n.others(), hasNoArchive)
+			others := slices.DeleteFunc(n.others(), n.sharesNoArchive)
 			rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 			sources = append(sources, informants(others)...)
-		} else if time.Now().Before(due) || hasNoArchive(sources[0]) {
+		} else if time.Now().Before(due) || n.sharesNoArchive(sources[0]) {
 			continue
 		}
-		for _, m := range slices.DeleteFunc(sources, hasNoArchive) {
+		for _, m := range slices.DeleteFunc(sources, n.sharesNoArchive) {
 			if err := n.syncArchive(ctx, m); err != nil && ctx.Err() == nil {
 				n.log.Info("cannot sync the archive", "peer", m.ID, "err", err)
 			}
@@ -83,7 +86,7 @@ func (n *Node) syncArchive(ctx context.Context, with peer.Member) error {
 func (n *Node) deliverLateReports(ctx context.Context) error {
 	shards, err := n.Store.MismatchedShards()
 	members := n.Members()
-	i := slices.IndexFunc(members, func(m peer.Member) bool { return m.Role == peer.Coordinator && !hasNoArchive(m) })
+	i := slices.IndexFunc(members, func(m peer.Member) bool { return m.Role == peer.Coordinator && !n.sharesNoArchive(m) })
 	if err != nil || len(shards) == 0 || i < 0 || !n.isAgent() {
 		return err
 	}

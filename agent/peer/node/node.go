@@ -320,7 +320,9 @@ func (n *Node) startGossip(boot uint64, packets net.PacketConn) error {
 	defer n.drains.mu.Unlock()
 	g, err := gossip.New(gossip.Options{
 		Key: n.Identity().Key, Boot: boot, Advertise: n.place.address, Secrets: n.grid.Load().GossipKeys,
-		State:      gossip.State{Voucher: n.voucher(), Cores: n.offeredCores(), Draining: n.Grid().Drained || len(n.drains.why) > 0},
+		State: gossip.State{
+			Voucher: n.voucher(), Cores: n.offeredCores(), Draining: n.Grid().Drained || len(n.drains.why) > 0, Revision: n.o.Network.Revision,
+		},
 		CoresEvery: n.o.CoresEvery, PacketKey: n.Grid().PacketKey,
 		Packets: packets, Streams: n.listener.Gossip(), Dial: n.Dialer.Stream,
 		VerifyVoucher: n.verifyVoucher, Log: n.o.Log.With("component", "gossip"),

@@ -134,7 +134,7 @@ func (s *spreader) round(ctx context.Context) time.Duration {
 		ask, wait = informants(others), settleTime
 	}
 	for _, m := range ask {
-		errands[m] = append(errands[m], jobsErrand(m))
+		errands[m] = append(errands[m], s.node.jobsErrand(m))
 	}
 	s.visit(ctx, errands)
 	return wait
@@ -149,7 +149,7 @@ func (s *spreader) withRelays(errands map[peer.Member][]errand) map[peer.Member]
 	s.relayed = true
 	others := s.node.others()
 	for _, i := range rand.Perm(len(others))[:min(len(others), relayFanout)] {
-		errands[others[i]] = append(errands[others[i]], jobsErrand(others[i]))
+		errands[others[i]] = append(errands[others[i]], s.node.jobsErrand(others[i]))
 	}
 	return errands
 }

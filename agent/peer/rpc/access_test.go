@@ -136,7 +136,7 @@ func TestP10EveryMethodHasAnEntry(t *testing.T) {
 		t.Errorf("this test has\n%q, the protocol\n%q", in, methods)
 	}
 	files := gridv1.File_grid_v1_lifecycle_proto.Services().Len() + gridv1.File_grid_v1_upgrade_proto.Services().Len() +
-		gridv1.File_grid_v1_coordinator_proto.Services().Len() + gridv1.File_grid_v1_archive_proto, gridv1.File_grid_v1_peer_proto.Services().Len() +
+		gridv1.File_grid_v1_coordinator_proto.Services().Len() + gridv1.File_grid_v1_archive_proto.Services().Len() + gridv1.File_grid_v1_peer_proto.Services().Len() +
 		gridv1.File_grid_v1_records_proto.Services().Len() + gridv1.File_grid_v1_control_proto.Services().Len() +
 		gridv1.File_grid_v1_output_proto.Services().Len() + gridv1.File_grid_v1_scheduling_proto.Services().Len() +
 		gridv1.File_grid_v1_fleet_proto.Services().Len() + gridv1.File_grid_v1_replicas_proto.Services().Len() +

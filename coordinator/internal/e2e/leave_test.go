@@ -65,6 +65,7 @@ func (g *grid) agentStatus(a *daemon) (s struct {
 	ID       string
 	Draining string `json:"draining_why"`
 	Slots    int
+	LiveJobs int `json:"live_jobs"`
 	Units    []struct{ Name, Owner string }
 	Idle     []string
 },

@@ -167,9 +167,8 @@ type stewards struct {
 	digest  atomic.Pointer[[]byte]
 }
 
-// admit puts jobs into the records of the coordinator, which is off.
-func (s *stewards) admit() {
-	g := s.g
+// openCoordinatorRecords needs the coordinator to be off.
+func (g *grid) openCoordinatorRecords() (*identity.Identity, *records.Store) {
 	g.t.Helper()
 	dir, err := os.OpenRoot(g.coordinator.state)
 	if err != nil {
@@ -186,6 +185,14 @@ func (s *stewards) admit() {
 	if err != nil {
 		g.t.Fatal(err)
 	}
+	return self, store
+}
+
+// admit puts jobs into the records of the coordinator, which is off.
+func (s *stewards) admit() {
+	g := s.g
+	g.t.Helper()
+	self, store := g.openCoordinatorRecords()
 	for i := range submitters {
 		by, _ := g.enrolled(identity.Grant{Role: peer.Submitter, Owner: fmt.Sprintf("submitter%d", i)})
 		var offers []records.Offer

@@ -58,6 +58,8 @@ type Machine struct {
 	// Updater and Version are those of agent.Options, from its next start on.
 	Updater agent.Updater
 	Version string
+	// Revision is node.Network.Revision, from its next start on.
+	Revision int
 
 	prepareErr error // guarded by the lock of the grid's runs
 
@@ -169,6 +171,7 @@ func (m *Machine) Start() {
 	g.T.Helper()
 	m.mustBeOff()
 	network := g.network(m.IP)
+	network.Revision = m.Revision
 	if m.Sends != nil {
 		network.Calls = tap{&g.meter, m.Sends}
 	}

@@ -48,7 +48,7 @@ func NewPool(t testing.TB, agents int) *Pool {
 	p := &Pool{t: t, grid: grid, coordinator: grid.Role(peer.Coordinator, ""), submitter: grid.Role(peer.Submitter, "alice")}
 	for i := range agents {
 		p.agents = append(p.agents, peer.Member{
-			ID: grid.Agent().ID(), Role: peer.Agent, Class: peer.AlwaysOn, Reachable: true, Cores: 2,
+			ID: grid.Agent().ID(), Role: peer.Agent, Class: peer.AlwaysOn, Reachable: true, Cores: 2, Revision: peer.Revision,
 			Address: fmt.Sprintf("10.0.0.%d:1", i+1),
 		})
 	}
@@ -86,6 +86,9 @@ func (p *Pool) SetAgents(agents []peer.Member) {
 func (p *Pool) Members() []peer.Member {
 	return append(p.Agents(), peer.Member{ID: p.coordinator.ID(), Role: peer.Coordinator, Reachable: true, Address: "10.0.0.100:1"})
 }
+
+// Identity returns the coordinator's.
+func (p *Pool) Identity() *identity.Identity { return p.coordinator }
 
 // SubmitAs lets the jobs from now on be somebody else's.
 func (p *Pool) SubmitAs(owner string) { p.submitter = p.grid.Role(peer.Submitter, owner) }

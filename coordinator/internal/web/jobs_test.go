@@ -3,6 +3,7 @@ package web
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -139,4 +140,14 @@ func TestJobPageNamesRunaways(t *testing.T) {
 	report := timing.Report{RunawayCount: 1, Runaways: []timing.Unit{{Number: 77, Seconds: 7200}}}
 	d.Timing = report.Notices(timing.Job{ID: d.ID, Manifest: d.Manifest, Open: 1})
 	b.sees("/jobs/"+d.ID.String(), []string{"unit 77 has run for 2h00m", "and then: gridctl cancel", `/units/77"`})
+}
+
+func TestJobsPageSaysWhenEndedJobsAreLeftOut(t *testing.T) {
+	const notice = "last 500 sealed or cancelled jobs"
+	grid := some()
+	logIn(t, newPage(t, grid, nil), operator()).sees("/jobs", nil, notice)
+	grid.jobs = slices.Repeat([]Job{{State: Sealed}}, MaxEndedJobs)
+	p := newPage(t, grid, nil)
+	logIn(t, p, operator()).sees("/jobs", []string{notice})
+	logIn(t, p, submitter()).sees("/jobs", nil, notice)
 }

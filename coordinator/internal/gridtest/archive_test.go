@@ -1,0 +1,233 @@
+package gridtest_test
+
+import (
+	"testing"
+	"time"
+
+	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/gridtest"
+	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/record"
+	"idlegrid/jobs/testenv"
+)
+
+func keptTwoWeeks(m *manifest.Manifest) { m.Expires = m.Created.Add(14 * day) }
+
+func endJob(g *gridtest.Grid, j *gridtest.Job, typ string) {
+	g.Coordinator.Give(word(j, typ, g.User))
+	j.Stewards(jobs.ShardID{Job: j.ID})[0].Give(word(j, typ, g.User))
+}
+
+// awaitArchived waits until all peers that are on and can archive jobs have done so.
+func awaitArchived(g *gridtest.Grid, list ...*gridtest.Job) {
+	g.T.Helper()
+	for _, m := range append(g.On(), g.Coordinator) {
+		for _, j := range list {
+			g.Eventually(15*time.Minute, "a job is archived on "+m.IP, func() bool { return m.Revision != 0 || m.Node().Store.Tally(j.ID) != nil })
+		}
+	}
+}
+
+// replaceAgents stops all agents, and starts three that know nothing. It returns the stopped ones.
+func replaceAgents(g *gridtest.Grid) []*gridtest.Machine {
+	old := g.On()
+	for _, m := range old {
+		m.Stop()
+	}
+	for range 3 {
+		g.Add(peer.AlwaysOn).Start()
+	}
+	g.AwaitPool(3)
+	return old
+}
+
+func TestP7TotalsAndStatusOutliveAllStewards(t *testing.T) {
+	gridtest.Run(t, 3, func(g *gridtest.Grid) {
+		g.Work(gridtest.Takes(10 * time.Second))
+		j := g.Submit(12)
+		j.Await(time.Hour)
+		endJob(g, j, record.TypeSeal)
+		awaitArchived(g, j)
+		spent := g.Spent(g.User.Identity.ID())
+		keepers := replaceAgents(g)
+		awaitArchived(g, j)
+		g.Coordinator.Stop()
+		g.Coordinator.Wipe(keys...)
+		g.Coordinator.Join = []string{g.On()[0].Node().Address()}
+		g.Coordinator.Start()
+		awaitArchived(g, j)
+		g.AwaitPool(3)
+		if got := g.Spent(g.User.Identity.ID()); got != spent || got.CPU[ledger.UsefulCPU] != 120e6 {
+			t.Errorf("the restored coordinator has %v, expected %v", got, spent)
+		}
+		asSubmitter(g, j, func(c *gridclient.Client, job records.Job) error {
+			if s := c.Status(g.T.Context(), job); s.State != gridclient.StateSealed || s.Accepted != 12 || s.CPU != 120 {
+				t.Errorf("status: %+v", s)
+			}
+			return nil
+		})
+		newcomers, reports := g.On(), records.Scope{Shard: jobs.ShardID{Job: j.ID}, Reports: true}
+		for _, m := range keepers {
+			m.Start()
+			m.Node().Drain("test", "it must not be a steward")
+		}
+		time.Sleep(3 * time.Minute)
+		for _, m := range newcomers {
+			if n := len(m.Node().Store.IDs(reports)); n > 0 {
+				t.Errorf("%d reports were handed over", n)
+			}
+		}
+		asSubmitter(g, j, func(c *gridclient.Client, job records.Job) error {
+			return c.EachOwnUnit(g.T.Context(), job, func(number uint64, u ledger.Unit) {
+				if u.Outcome.IsZero() {
+					t.Errorf("unit %d was not read from a keeper", number)
+				}
+			})
+		})
+	})
+}
+
+// The first agents go home with their reports. Others repeat the units, and the job is archived without the first runs.
+func TestLateReportsOfAnArchivedJobCount(t *testing.T) {
+	gridtest.Long(t)
+	gridtest.Run(t, 3, func(g *gridtest.Grid) {
+		g.Work(gridtest.Takes(10 * time.Second))
+		j := g.Submit(12, func(m *manifest.Manifest) { m.Expires = m.Created.Add(2 * time.Hour) })
+		j.Await(time.Hour)
+		late := replaceAgents(g)
+		j.Await(time.Hour)
+		endJob(g, j, record.TypeSeal)
+		awaitArchived(g, j)
+		counted := func() int {
+			runs := g.Spent(g.User.Identity.ID()).Runs
+			return int(runs[ledger.UsefulCPU] + runs[ledger.RepeatedCPU])
+		}
+		want := 12 + j.Truth().Twice
+		if counted() > want-12 {
+			g.T.Fatalf("%d of %d runs are counted already", counted(), want)
+		}
+		for _, m := range late {
+			m.Start()
+		}
+		g.Eventually(20*time.Minute, "all runs are counted", func() bool { return counted() == want })
+		time.Sleep(time.Until(j.Manifest.Expires) - time.Minute)
+		for _, m := range g.On() {
+			if shards, err := m.Node().Store.MismatchedShards(); err != nil || len(shards) > 0 || len(m.Node().Blobs.List()) > 0 {
+				t.Errorf("%s has late reports of %v, and %d blobs; %v", m.IP, shards, len(m.Node().Blobs.List()), err)
+			}
+		}
+		time.Sleep(3 * time.Minute)
+		if _, units := auditedRuns(g, j); int(units) != want || g.Spent(g.User.Identity.ID()).CPU[ledger.UsefulCPU] != 120e6 {
+			t.Errorf("the audit log has %d of %d runs, and the accounts %v", units, want, g.Spent(g.User.Identity.ID()))
+		}
+	})
+}
+
+func TestI10PCThatReturnsAfterAWeekRevivesNothing(t *testing.T) {
+	gridtest.Long(t)
+	for name, revision := range map[string]int{"0.0.1507": peer.RevisionWake, "current": 0} {
+		t.Run(name, func(t *testing.T) {
+			gridtest.Run(t, 4, func(g *gridtest.Grid) {
+				others, pc := g.On(), g.Add(peer.AlwaysOn)
+				pc.Revision = revision
+				pc.Start()
+				g.AwaitPool(5)
+				g.Work(gridtest.Takes(20 * time.Second))
+				sealed, cancelled := g.Submit(100, keptTwoWeeks), g.Submit(5000, keptTwoWeeks)
+				g.Eventually(10*time.Minute, "the PC has worked on both", func() bool { return sealed.RanOn(pc) > 0 && cancelled.RanOn(pc) > 0 })
+				pc.Stop()
+				g.AwaitPool(4)
+				endJob(g, cancelled, record.TypeCancel)
+				missed := g.Submit(3, keptTwoWeeks)
+				for _, j := range []*gridtest.Job{sealed, missed} {
+					j.Await(time.Hour)
+					endJob(g, j, record.TypeSeal)
+				}
+				awaitArchived(g, sealed, cancelled, missed)
+				pause(g, 7*day)
+				for _, m := range others {
+					m.Start()
+				}
+				time.Sleep(10 * time.Minute)
+				spent, started := g.Spent(g.User.Identity.ID()), g.Started()
+				pc.Start()
+				time.Sleep(20 * time.Minute)
+				if got := g.Spent(g.User.Identity.ID()); got != spent || g.Started() != started || got.Runs[ledger.UsefulCPU] < 104 {
+					t.Errorf("%d units have started, and the totals went from %v to %v", g.Started()-started, spent, got)
+				}
+				for _, m := range g.On() {
+					if s := m.Node().Store; len(s.Jobs(true)) > 0 || len(s.Jobs(false)) != 3 || (len(s.UnarchivedJobs()) == 0) != (m.Revision == 0) {
+						t.Errorf("%s has %d jobs: %d runnable, %d not archived", m.IP, len(s.Jobs(false)), len(s.Jobs(true)), len(s.UnarchivedJobs()))
+					}
+				}
+				next := g.Submit(100)
+				if next.Await(time.Hour); next.RanOn(pc) == 0 {
+					t.Error("the PC does not work")
+				}
+			})
+		})
+	}
+}
+
+func TestReturningPCDownloadsEachJobOnce(t *testing.T) {
+	gridtest.Long(t)
+	for name, c := range map[string]struct {
+		archived bool
+		most     int64 // bytes for each job
+	}{"archived": {true, 2000}, "not archived": {false, 6000}} {
+		t.Run(name, func(t *testing.T) {
+			gridtest.Run(t, 4, func(g *gridtest.Grid) {
+				const count = 300
+				newMeteredLaptop(g, 0).addSealedJobs(count)
+				if c.archived {
+					time.Sleep(10 * time.Minute)
+				}
+				pc := g.Add(peer.AlwaysOn)
+				link := g.Net.AddLink(pc.IP+"/32", 0)
+				pc.Start()
+				g.Eventually(time.Minute, "the PC has all jobs", func() bool { return pc.Node().Store.Totals().Jobs == count })
+				time.Sleep(10 * time.Second)
+				received, _ := link.Bytes()
+				if t.Logf("figure: %d bytes for each job", received/count); received/count > c.most {
+					t.Errorf("expected at most %d", c.most)
+				}
+			})
+		})
+	}
+}
+
+// eveningAndMorning stops all agents but two, one after another, starts them again, and returns the bytes of all calls.
+func eveningAndMorning(g *gridtest.Grid) int64 {
+	before, pcs := g.Traffic(), g.On()[2:]
+	for _, change := range []func(*gridtest.Machine){(*gridtest.Machine).Stop, (*gridtest.Machine).Start} {
+		for _, m := range pcs {
+			change(m)
+			time.Sleep(time.Minute)
+		}
+		time.Sleep(10 * time.Minute)
+	}
+	return g.Traffic().Minus(before).Calls
+}
+
+func TestSealedJobsCostNoTrafficOvernight(t *testing.T) {
+	testenv.Nightly(t)
+	gridtest.Run(t, 12, func(g *gridtest.Grid) {
+		without := eveningAndMorning(g)
+		g.Work(gridtest.Takes(5 * time.Second))
+		for range 60 {
+			j := g.Submit(24)
+			j.Await(time.Hour)
+			endJob(g, j, record.TypeSeal)
+		}
+		time.Sleep(5 * time.Minute)
+		with := eveningAndMorning(g)
+		t.Logf("figure: calls of an evening and morning: %d kB without jobs, %d kB after 60 (%.2f times)", without/1000, with/1000, float64(with)/float64(without))
+		if with > 2*without {
+			t.Error("expected at most twice as many")
+		}
+	})
+}
