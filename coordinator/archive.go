@@ -4,8 +4,10 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"idlegrid/agent/peer/records"
+	"idlegrid/coordinator/internal/accounts"
 	"idlegrid/coordinator/internal/web"
 	"idlegrid/jobs"
 )
@@ -21,6 +23,11 @@ func (c *Coordinator) accountArchive(ctx context.Context) {
 			c.accountTally(id)
 		}
 	}
+}
+
+func (c *Coordinator) accountRound(look accounts.Look, now time.Time) {
+	look.Incomplete = c.node.MayLackArchivedJobs()
+	c.book.Saw(look, now)
 }
 
 func (c *Coordinator) accountTally(id jobs.JobID) {

@@ -260,7 +260,7 @@ func (c *Coordinator) open(ctx context.Context) error {
 	}
 	c.metrics.MustRegister(c.book)
 	c.gather = throughput.New(throughput.Options{
-		Store: c.node.Store, Members: c.node.Members, Dial: dial, Register: c.metrics, Saw: c.book.Saw, Log: c.o.Log,
+		Store: c.node.Store, Members: c.node.Members, Dial: dial, Register: c.metrics, Saw: c.accountRound, Log: c.o.Log,
 		Watched: func() bool { return c.page != nil && c.page.Followed() }, Health: c.inventory.UpdateFaults, Machines: c.inventory.Machines,
 	})
 	c.archiver = archiver.New(archiver.Options{

@@ -133,19 +133,20 @@ type Node struct {
 	knownUnreachable atomic.Bool
 	outcast          atomic.Bool // the peer must restart: others permanently count it as dead, or it could not resume
 	caughtUp         atomic.Bool // since the start or the last sleep, see Behind
-	// archiveIsStale is set after an absence, until keepArchive starts to catch up.
-	archiveIsStale atomic.Bool
-	synced         chan peer.Member // see syncedJobs
-	news           atomic.Bool      // a statement has arrived that the spreader has not relayed
-	roams          atomic.Bool      // what mayBeAway said then
-	searched       atomic.Bool      // the first join since the start has ended
-	saving         sync.Mutex       // held while saveSelf writes
-	issuers        issuers
-	revoked        revocations
-	keyRefused     atomic.Bool              // by the coordinator, since a peer was last seen
-	instance       uint64                   // random; see CheckInRequest
-	clones         atomic.Pointer[[]string] // from the last check-in
-	awakeAcked     atomic.Uint64            // PoolAwake at the last answered check-in, in microseconds
+	// absences counts the starts and wakes after which the archive has not caught up yet.
+	absences   atomic.Int64
+	doubts     chan struct{}    // see doubtJob
+	synced     chan peer.Member // see syncedJobs
+	news       atomic.Bool      // a statement has arrived that the spreader has not relayed
+	roams      atomic.Bool      // what mayBeAway said then
+	searched   atomic.Bool      // the first join since the start has ended
+	saving     sync.Mutex       // held while saveSelf writes
+	issuers    issuers
+	revoked    revocations
+	keyRefused atomic.Bool              // by the coordinator, since a peer was last seen
+	instance   uint64                   // random; see CheckInRequest
+	clones     atomic.Pointer[[]string] // from the last check-in
+	awakeAcked atomic.Uint64            // PoolAwake at the last answered check-in, in microseconds
 
 	Server *grpc.Server // register services before Serve
 	Dialer *rpc.Dialer
@@ -178,7 +179,7 @@ func New(ctx context.Context, o Options, hooks Hooks) (*Node, error) {
 		o: o, hooks: hooks, disk: durable.NewDisk(o.BeforeWrite), log: o.Log.With("component", "node"), started: time.Now(),
 		wakes: make(chan gossip.Wake, 64), instance: rand.Uint64(), drains: drains{cores: o.Cores},
 		moved: make(chan struct{}, 1), woke: make(chan struct{}, 1), serving: make(chan struct{}, 1),
-		recheck: make(chan struct{}, 1), freeable: make(chan struct{}, 1), synced: make(chan peer.Member, 1),
+		recheck: make(chan struct{}, 1), freeable: make(chan struct{}, 1), doubts: make(chan struct{}, 1), synced: make(chan peer.Member, 1),
 		night: night{transitions: make(chan transition), staleNotices: make(chan struct{}, 1)},
 	}
 	n.life, n.endLife = context.WithCancel(context.Background())
@@ -354,6 +355,8 @@ func (n *Node) newDialer() *rpc.Dialer {
 func (n *Node) recordsChanged(c records.Change) {
 	if c.Scope.Reports {
 		notify(n.recheck)
+	} else if c == (records.Change{Job: c.Job}) {
+		n.doubtJob(c.Job)
 	}
 	call(n.hooks.OnChange, c)
 }

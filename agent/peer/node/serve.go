@@ -59,6 +59,7 @@ func (n *Node) startDuties(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var work sync.WaitGroup
 	n.roams.Store(n.mayBeAway())
+	n.absences.Add(1)
 	if !n.place.nowhere { // else others would hear of an address that leads nowhere
 		work.Go(func() { n.keepJoined(ctx) })
 		work.Go(func() { n.keepReachable(ctx) })

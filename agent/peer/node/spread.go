@@ -72,7 +72,7 @@ func newSpreader(n *Node) *spreader {
 // said meanwhile, at once.
 func (n *Node) Woke() {
 	n.caughtUp.Store(false)
-	n.archiveIsStale.Store(true)
+	n.absences.Add(1)
 	notify(n.woke)
 }
 
@@ -107,6 +107,8 @@ func (n *Node) keepSpreading(ctx context.Context) {
 			due = false
 			n.see()
 			s.visit(ctx, s.withRelays(s.errands(false)))
+		case <-n.doubts:
+			s.visit(ctx, s.informantErrands())
 		case <-again:
 			if n.Behind() && s.insist() {
 				round.Reset(0)
@@ -122,13 +124,12 @@ func (n *Node) keepSpreading(ctx context.Context) {
 
 // round compares everything and returns when to do it again.
 func (s *spreader) round(ctx context.Context) time.Duration {
-	others := s.node.others()
+	others := s.node.shuffledOthers()
 	if len(others) == 0 {
 		return lookEvery
 	}
 	s.relayed = false
 	errands := s.withRelays(s.errands(true))
-	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	ask, wait := others[:1], spreadEvery
 	if s.node.Behind() {
 		ask, wait = informants(others), settleTime
@@ -182,6 +183,20 @@ func informants(others []peer.Member) (ask []peer.Member) {
 		}
 	}
 	return ask
+}
+
+func (s *spreader) informantErrands() map[peer.Member][]errand {
+	errands := map[peer.Member][]errand{}
+	for _, m := range informants(s.node.shuffledOthers()) {
+		errands[m] = []errand{s.node.jobsErrand(m)}
+	}
+	return errands
+}
+
+func (n *Node) shuffledOthers() []peer.Member {
+	others := n.others()
+	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+	return others
 }
 
 // errands returns what to compare with whom. A steward compares its shards' reports with the others, anyone else

@@ -108,7 +108,8 @@ func (s *Store) roomOfBystander(a accepted) error {
 	if used+a.cost <= a.limit || here != nil && here.used == used { // nothing of other shards
 		return nil
 	}
-	for _, m := range peer.Stewards(a.account.shard, s.o.Members()) {
+	shard, members := a.account.shard, s.o.Members()
+	for _, m := range append(peer.Stewards(shard, members), Keepers(s.ShardTally(shard).GetKeepers(), members)...) {
 		if m.ID == s.o.Self {
 			return nil
 		}

@@ -196,17 +196,20 @@ func (s *Store) findKey(id jobs.Digest) (k key, ok bool) {
 
 // loadedJob returns a job with all its records in memory, or nil. The caller holds the lock.
 func (s *Store) loadedJob(id jobs.JobID) *liveJob {
-	now := s.o.Wall()
+	if job := s.jobs[id]; job != nil {
+		job.unused = false
+		return job
+	}
 	found := s.findJob(id)
-	if found == nil || s.jobs[id] != nil {
-		return found
+	if found == nil {
+		return nil
 	}
 	if len(s.jobs)-len(s.byAge) >= maxLoadedArchived {
 		s.unloadArchived()
 	}
 	job := newLiveJob(id, found.Manifest)
 	job.archived, s.jobs[id] = true, job
-	_, err := s.loadFrom(now, func(tx *bbolt.Tx, visit func(k, v []byte) error) error {
+	_, err := s.loadFrom(s.o.Wall(), func(tx *bbolt.Tx, visit func(k, v []byte) error) error {
 		for k, v := range withPrefix(tx.Bucket(bucketRecords), id[:]) {
 			if err := visit(k, v); err != nil {
 				return err

@@ -21,7 +21,7 @@ const (
 	byName      = 'n' // name's checksum, name's hash, submitter, creation, nonce, job → expiry
 	byFamily    = 'f' // the job that is rerun, job → nothing
 	byStatement = 's' // statement's ID → job, kind
-	byMismatch  = 'm' // job, shard → nothing; see MismatchedShards
+	byMismatch  = 'm' // job, shard → nothing; see Mismatches
 )
 
 // indexEntry has the facts about an archived job that scans need.

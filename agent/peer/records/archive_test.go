@@ -72,6 +72,9 @@ func TestArchivedJobLeavesMemoryAndStaysReadable(t *testing.T) {
 		if n := len(s.OwnShards()) + len(s.IDs(unarchived)) + len(s.UnarchivedJobs()); n > 0 {
 			t.Errorf("%s: a read has brought the job back into the syncs", step)
 		}
+		if _, err := s.Trim(); err != nil || s.InMemory() == 0 {
+			t.Errorf("%s: a job in use was unloaded, %v", step, err)
+		}
 		if _, err := s.Trim(); err != nil || s.InMemory() > 0 {
 			t.Errorf("%s: %d entries after Trim, %v", step, s.InMemory(), err)
 		}
@@ -107,7 +110,7 @@ func TestLateReportsAreNoticedUntilTheyAreCounted(t *testing.T) {
 	w.add(worker, j.offer, first, j.seal())
 	step := func(name string, mismatched int, o records.Offer) {
 		w.add(worker, o)
-		if shards, err := worker.MismatchedShards(); err != nil || len(shards) != mismatched {
+		if shards, err := worker.Mismatches(); err != nil || len(shards) != mismatched {
 			t.Errorf("after %s: %v, %v", name, shards, err)
 		}
 	}

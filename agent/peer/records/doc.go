@@ -30,7 +30,7 @@
 //
 // A job that has ended and has a tally is archived. Its records stay where they are on disk, and are indexed there in the transaction
 // that writes them. They leave memory, Store.OwnShards and the scope Unarchived. Most methods read an archived job from disk without
-// keeping it. Those that need its ledgers or quotas load it until the next Store.Trim. Store.SyncArchive fetches the archived jobs that
+// keeping it. Those that need its ledgers or quotas load it, and Store.Trim unloads it. Store.SyncArchive fetches the archived jobs that
 // a peer has missed.
 //
 // # Quotas

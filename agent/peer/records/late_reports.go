@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"idlegrid/agent/peer"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
@@ -77,29 +78,43 @@ func (s *Store) CountReports(shard jobs.ShardID, f func(*ledger.Ledger)) (*gridv
 	return &gridv1.ShardTally{Reports: count.reports, AuthorChecksums: slices.Sorted(maps.Values(count.byAuthor))}, err
 }
 
-// matchesTally reports whether the stored reports of each author are exactly the counted ones.
-func (a *archiveTx) matchesTally(shard jobs.ShardID, counted *gridv1.ShardTally) bool {
+// Mismatch is a shard of an archived job whose stored reports differ from its tally. Some may be uncounted. Or the store has only a
+// part of an author's reports, or is a keeper that lacks some.
+type Mismatch struct {
+	Shard           jobs.ShardID
+	Stored, Counted uint64 // reports
+	// OnlyWorked is set if this peer is no keeper, and has only its own reports.
+	OnlyWorked bool
+}
+
+// mismatch compares the stored reports of a shard with its tally, and returns nil if they match.
+func (a *archiveTx) mismatch(shard jobs.ShardID, counted *gridv1.ShardTally) *Mismatch {
+	self := a.store.o.Self
 	count := a.countReports(shard, func(jobs.Digest) bool { return true })
-	for _, checksum := range count.byAuthor {
-		if _, found := slices.BinarySearch(counted.GetAuthorChecksums(), checksum); !found {
-			return false
-		}
+	isKeeper := len(Keepers(counted.GetKeepers(), []peer.Member{{ID: self}})) > 0
+	m := &Mismatch{Shard: shard, Stored: count.reports, Counted: counted.GetReports(), OnlyWorked: !isKeeper}
+	matches := !isKeeper || m.Stored >= m.Counted
+	for author, checksum := range count.byAuthor {
+		_, found := slices.BinarySearch(counted.GetAuthorChecksums(), checksum)
+		matches, m.OnlyWorked = matches && found, m.OnlyWorked && author == self
 	}
-	return true
+	if matches {
+		return nil
+	}
+	return m
 }
 
 // markMismatch brings a shard's row in byMismatch up to date.
 func (a *archiveTx) markMismatch(shard jobs.ShardID, counted *gridv1.ShardTally) {
-	if a.matchesTally(shard, counted) {
+	if a.mismatch(shard, counted) == nil {
 		a.check(a.index.Delete(mismatchKey(shard)))
 	} else {
 		a.check(a.index.Put(mismatchKey(shard), []byte{}))
 	}
 }
 
-// MismatchedShards returns the shards of live, archived jobs of which this store may have uncounted reports. It may also just have
-// a part of an author's counted reports, which a sync with a keeper completes.
-func (s *Store) MismatchedShards() (shards []jobs.ShardID, err error) {
+// Mismatches returns the mismatches of the live jobs.
+func (s *Store) Mismatches() (found []Mismatch, err error) {
 	var matching []jobs.ShardID
 	err = s.viewArchive(func(a *archiveTx) error {
 		for k := range withPrefix(a.index, []byte{byMismatch}) {
@@ -107,18 +122,18 @@ func (s *Store) MismatchedShards() (shards []jobs.ShardID, err error) {
 			if a.liveManifest(shard.Job) == nil {
 				continue
 			}
-			if a.matchesTally(shard, a.shardTally(shard)) {
+			if m := a.mismatch(shard, a.shardTally(shard)); m == nil {
 				matching = append(matching, shard)
 			} else {
-				shards = append(shards, shard)
+				found = append(found, *m)
 			}
 		}
 		return nil
 	})
 	if err != nil || len(matching) == 0 {
-		return shards, err
+		return found, err
 	}
-	return shards, s.updateArchive(s.db.Update, func(a *archiveTx) error {
+	return found, s.updateArchive(s.db.Update, func(a *archiveTx) error {
 		for _, shard := range matching {
 			a.markMismatch(shard, a.shardTally(shard)) // A report may have arrived meanwhile.
 		}

@@ -66,7 +66,11 @@ func (s *Store) sendListing(who identity.Caller, scope Scope, req *gridv1.Listin
 // listReports lists a shard's reports by their IDs, because the order of their arrival would show when each PC has worked.
 func (s *Store) listReports(l *listing, who identity.Caller, shard jobs.ShardID) {
 	s.mu.Lock()
-	if job := s.loadedJob(shard.Job); mayRead(who, job) {
+	switch job := s.findJob(shard.Job); {
+	case !mayRead(who, job):
+	case job.archived: // Its reports have no sequences.
+		l.ids = s.sortedIDs(Scope{Shard: shard, Reports: true})
+	default:
 		for id, sequence := range s.reportsOf(job, shard.Shard) {
 			l.add(id, sequence)
 		}

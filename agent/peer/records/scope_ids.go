@@ -9,11 +9,34 @@ import (
 	"idlegrid/jobs"
 )
 
-// allDigest caches the digest of the manifests and statements of all jobs, which only older peers compare.
-type allDigest struct {
-	unarchived jobs.Digest
-	archived   uint64 // the checksum of the archive
-	digest     jobs.Digest
+// allJobsCache serves the scope with the manifests and statements of all jobs, which only older peers compare.
+type allJobsCache struct {
+	archivedIDs []jobs.Digest // sorted
+	archive     uint64        // the checksum of the archive that has archivedIDs
+	unarchived  jobs.Digest   // the digest of the other records that digest covers
+	digest      jobs.Digest
+}
+
+// archivedRecordIDs brings allJobsCache.archivedIDs up to date, and returns it. The caller holds the lock.
+func (s *Store) archivedRecordIDs() []jobs.Digest {
+	if checksum := s.archivedSince(s.earliestLiveExpiry()).checksum; checksum != s.allJobs.archive {
+		var ids []jobs.Digest
+		s.lookUp(func(a *archiveTx) {
+			var list []jobs.JobID
+			for e := range a.newest(submitters{}, math.MaxInt) {
+				list, ids = append(list, e.job), append(ids, jobs.Digest(e.job))
+			}
+			live := setOf(list)
+			for k, place := range withPrefix(a.index, []byte{byStatement}) {
+				if live[jobs.JobID(place[:32])] {
+					ids = append(ids, jobs.Digest(k[1:]))
+				}
+			}
+		})
+		slices.SortFunc(ids, jobs.Digest.Compare)
+		s.allJobs = allJobsCache{archivedIDs: ids, archive: checksum}
+	}
+	return s.allJobs.archivedIDs
 }
 
 // Digest returns the SHA-256 over the sorted IDs of a scope: equal digests mean equal records.
@@ -26,11 +49,11 @@ func (s *Store) Digest(scope Scope) jobs.Digest {
 	if scope.Reports {
 		return digestOf(s.sortedIDs(scope))
 	}
-	inMemory, onDisk := s.scopes[unarchived].currentDigest(), s.archivedSince(s.earliestLiveExpiry()).checksum
-	if s.allDigest.unarchived != inMemory || s.allDigest.archived != onDisk {
-		s.allDigest = allDigest{inMemory, onDisk, digestOf(s.sortedIDs(scope))}
+	s.archivedRecordIDs()
+	if inMemory := s.scopes[unarchived].currentDigest(); s.allJobs.unarchived != inMemory {
+		s.allJobs.unarchived, s.allJobs.digest = inMemory, digestOf(s.sortedIDs(scope))
 	}
-	return s.allDigest.digest
+	return s.allJobs.digest
 }
 
 func (s *scopeIDs) currentDigest() jobs.Digest {
@@ -61,14 +84,7 @@ func (s *Store) sortedIDs(scope Scope) (ids []jobs.Digest) {
 	case stored != nil:
 		ids = slices.Collect(maps.Keys(stored.ids))
 	case !scope.Reports:
-		ids = slices.Collect(maps.Keys(s.scopes[unarchived].ids))
-		s.lookUp(func(a *archiveTx) {
-			for e := range a.newest(submitters{}, math.MaxInt) {
-				for _, k := range a.commonKeys(e.job) {
-					ids = append(ids, k.id())
-				}
-			}
-		})
+		ids = slices.AppendSeq(slices.Clone(s.archivedRecordIDs()), maps.Keys(s.scopes[unarchived].ids))
 	case s.jobs[scope.Shard.Job] == nil:
 		s.lookUp(func(a *archiveTx) {
 			if a.liveManifest(scope.Shard.Job) == nil {

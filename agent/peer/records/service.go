@@ -40,8 +40,11 @@ func (s *Service) Sync(ctx context.Context, req *gridv1.SyncRequest) (*gridv1.Sy
 		return nil, err
 	}
 	if s.store.overfillsOlderPeers(scope) {
-		return nil, jobs.WithHint(jobs.Errorf(jobs.Unsupported, "the pool has more than the %d jobs that your version can store", MaxJobs),
-			"upgrade this machine")
+		if len(req.GetOffered()) == 0 {
+			return nil, jobs.WithHint(jobs.Errorf(jobs.Unsupported, "the pool has more than the %d jobs that your version can store", MaxJobs),
+				"upgrade this machine")
+		}
+		scope = unarchived
 	}
 	reply := &gridv1.SyncReply{Equal: theirs == s.store.Digest(scope), NowMs: s.store.o.Clock().UnixMilli()}
 	revoked := s.store.Revoked().Digest()
@@ -117,6 +120,10 @@ func (s *Service) Pull(req *gridv1.PullRequest, stream gridv1.Records_PullServer
 	if err != nil {
 		return err
 	}
+	isPerson := who.Role == peer.Submitter || who.Role == peer.Operator
+	if isPerson && scope.Reports && len(req.GetIds()) == 0 && s.store.lacksCountedReports(who, scope) {
+		return ErrKeepersOff(scope.Shard.Job)
+	}
 	if req.GetListing() != nil {
 		return s.store.sendListing(who, scope, req.GetListing(), func(reply *gridv1.PullReply) error {
 			if err := s.store.pace(stream.Context(), scope.Reports, proto.Size(reply), maxBatchWait); err != nil {
@@ -133,7 +140,6 @@ func (s *Service) Pull(req *gridv1.PullRequest, stream gridv1.Records_PullServer
 	if err != nil {
 		return err
 	}
-	isPerson := who.Role == peer.Submitter || who.Role == peer.Operator
 	mayWait := scope.Reports || isPerson && len(wanted) > maxUrgentRecords
 	return s.store.eachBatch(stream.Context(), mayWait, s.store.keysIn(scope, ids), s.store.withChains, func(batch []*gridv1.Record) error {
 		if isPerson {

@@ -123,7 +123,7 @@ type Store struct {
 	// archiveSequences has one sequence for all archived jobs of a submitter: that of their newest manifest or statement.
 	archiveSequences map[jobs.KeyID]uint64
 	archiveExpiry    archiveExpiry
-	allDigest        allDigest
+	allJobs          allJobsCache
 }
 
 type liveJob struct {
@@ -136,7 +136,8 @@ type liveJob struct {
 	dead       bool
 	ended      time.Time // when this process learned that it is one of these
 	freed      bool      // its blobs may go
-	archived   bool      // it is in memory only until the next Trim
+	archived   bool      // it is in memory only while it is in use
+	unused     bool      // archived, and not needed since the last Trim
 }
 
 // over reports whether the job was cancelled or sealed: nothing of it runs any more.

@@ -91,15 +91,19 @@ func Keepers(ids [][]byte, members []peer.Member) (keepers []peer.Member) {
 	return keepers
 }
 
-// WithKeepers returns the Keepers, followed by the other stewards.
-func WithKeepers(stewards []peer.Member, ids [][]byte, members []peer.Member) []peer.Member {
-	sources := Keepers(ids, members)
-	for _, m := range stewards {
-		if !slices.ContainsFunc(sources, func(keeper peer.Member) bool { return keeper.ID == m.ID }) {
-			sources = append(sources, m)
-		}
-	}
-	return sources
+// ErrKeepersOff is the error for reading the units of an archived job while no keeper can supply its reports.
+func ErrKeepersOff(job jobs.JobID) error {
+	return jobs.WithHint(jobs.Errorf(jobs.Unavailable, "job %s has ended, and the PCs that keep the details of its units are out of reach", job.Short()),
+		"use its results folder, or try again when more PCs are on")
+}
+
+// lacksCountedReports reports whether this store would give a reader only a part of an archived shard. The reader would take the
+// other units for open.
+func (s *Store) lacksCountedReports(who identity.Caller, scope Scope) bool {
+	counted := s.ShardTally(scope.Shard).GetReports()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return counted > 0 && mayRead(who, s.findJob(scope.Shard.Job)) && uint64(len(s.sortedIDs(scope))) < counted
 }
 
 // readTallyRecord checks a stored tally against the ID in front of it.
@@ -277,7 +281,9 @@ func (s *Store) archive(add []archival) error {
 	for _, a := range written {
 		changes = append(changes, s.markArchived(a)...)
 	}
-	s.unloadArchived()
+	s.dropJobs(func(j *liveJob) bool {
+		return j.archived && slices.ContainsFunc(written, func(a archival) bool { return a.job == j.ID })
+	})
 	relay := len(s.byAge) < before
 	s.mu.Unlock()
 	for _, c := range changes {
@@ -309,7 +315,7 @@ func (a *archiveTx) putTally(add archival) bool {
 	return true
 }
 
-// markArchived prepares a job whose tally was written for unloadArchived, and returns its changes. The caller holds the lock.
+// markArchived prepares a job whose tally was written for leaving memory, and returns its changes. The caller holds the lock.
 func (s *Store) markArchived(a archival) (changes []Change) {
 	job := s.jobs[a.job]
 	maps.Copy(s.authors, a.newAuthors)

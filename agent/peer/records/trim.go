@@ -43,8 +43,9 @@ const TrimEvery = 30 * time.Second
 func (s *Store) Trim() (entries int, err error) {
 	now := s.o.Wall()
 	s.mu.Lock()
-	s.unloadArchived()
+	s.dropJobs(func(j *liveJob) bool { return j.unused })
 	for _, job := range s.jobs {
+		job.unused = job.archived
 		for shard, l := range job.ledgers {
 			switch idle := l.Tick(); {
 			case idle >= unloadFinishedAfter && job.over() && s.isCheapToRebuild(job, shard):

@@ -3,6 +3,7 @@ package steward
 import (
 	"time"
 
+	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
@@ -17,7 +18,7 @@ func ArchivedSummary(store *records.Store, job records.Job, shard uint32) *gridv
 	}
 	reply := &gridv1.SummaryReply{
 		UsefulCpuUs: tally.GetUsefulCpuUs(), CpuUs: tally.GetCpuUs(), Account: tally.GetAccount(),
-		Keepers: tally.GetKeepers(), Stewards: uint32(len(tally.GetKeepers())),
+		Keepers: tally.GetKeepers(), Stewards: uint32(min(len(tally.GetKeepers()), peer.Copies)),
 	}
 	units := ledger.TermsOf(job.ID, job.Manifest, shard).Units
 	if cancelled, _ := store.Over(job.ID); cancelled {

@@ -46,6 +46,8 @@ type Look struct {
 	Cores    int                                 // that agents offer
 	// OfflineCores is an estimate of the cores that office PCs would offer if they were not asleep or off.
 	OfflineCores int
+	// Incomplete is set while archived jobs may still be arriving from the agents.
+	Incomplete bool
 }
 
 // Book is the account book. It is safe for concurrent use.
@@ -161,7 +163,7 @@ func (b *Book) Saw(l Look, now time.Time) {
 		b.offline.add(now, uint64(l.OfflineCores)*uint64(gap.Microseconds()))
 	}
 	b.looked = now
-	whole := true
+	whole := !b.made || !l.Incomplete
 	for _, seen := range l.Jobs {
 		j := b.jobOf(seen)
 		if j == nil || j.tallied {

@@ -86,12 +86,15 @@ func checkJobShare(m *manifest.Manifest, table JobTable, guaranteed int) error {
 		return jobs.WithHint(jobs.Errorf(jobs.Exhausted, "the pool has %d of at most %d unfinished jobs, and %d are this submitter's", table.Jobs, table.Limit, own),
 			"seal or cancel jobs; they stop counting about a minute later")
 	}
+	reason := "sealed and cancelled jobs count until they expire"
+	if table.OlderAgents != nil {
+		reason += ", and the operator can make far more room by upgrading all agents"
+	}
 	if free <= 0 {
-		return jobs.WithHint(jobs.Errorf(jobs.Exhausted, "the pool keeps %d jobs, the limit; sealed and cancelled jobs count until they expire", table.Jobs),
+		return jobs.WithHint(jobs.Errorf(jobs.Exhausted, "the pool keeps %d jobs, the limit; %s", table.Jobs, reason),
 			"the next one expires at %s", wording.ZonedMinute(next))
 	}
-	err := jobs.Errorf(jobs.Exhausted, "this submitter has %d jobs that have not expired, and the pool has room for only %d more; "+
-		"sealed and cancelled jobs count until they expire", own, free)
+	err := jobs.Errorf(jobs.Exhausted, "this submitter has %d jobs that have not expired, and the pool has room for only %d more; %s", own, free, reason)
 	if share.ShortLived {
 		return jobs.WithHint(err, "submit fewer jobs of more units; the pool's next job expires at %s", wording.ZonedMinute(next))
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -76,18 +77,31 @@ func (r round) countShard(ctx context.Context, shard jobs.ShardID) *gridv1.Shard
 		}
 	}
 	for _, count := range counts {
-		var keepers [][]byte
+		var keepers []peer.Member
 		for i, other := range counts {
 			if count != nil && proto.Equal(count, other) {
-				keepers = append(keepers, stewards[i].ID[:])
+				keepers = append(keepers, stewards[i])
 			}
 		}
 		if 2*len(keepers) > len(stewards) {
-			count.Keepers = keepers
+			count.Keepers = r.keeperIDs(shard, keepers)
 			return count
 		}
 	}
 	return nil
+}
+
+// keeperIDs adds an always-on agent to keepers that have none, so that the reports stay readable at night.
+func (r round) keeperIDs(shard jobs.ShardID, keepers []peer.Member) (ids [][]byte) {
+	isServer := func(m peer.Member) bool { return m.Class == peer.AlwaysOn && m.Revision >= peer.RevisionArchive }
+	if !slices.ContainsFunc(keepers, isServer) {
+		servers := peer.Stewards(shard, slices.DeleteFunc(slices.Clone(r.members), func(m peer.Member) bool { return !isServer(m) }))
+		keepers = append(keepers, servers[:min(1, len(servers))]...)
+	}
+	for _, m := range keepers {
+		ids = append(ids, m.ID[:])
+	}
+	return ids
 }
 
 func (r round) ask(ctx context.Context, shard jobs.ShardID, m peer.Member) (*gridv1.ShardTally, error) {

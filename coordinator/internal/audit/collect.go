@@ -37,11 +37,12 @@ func (f *Follower) collect(ctx context.Context, job records.Job, silent map[jobs
 	for n := range job.Manifest.Shards() {
 		t.shard, t.counted = jobs.ShardID{Job: job.ID, Shard: n}, map[jobs.Digest]bool{}
 		archived := f.grid.Store.ShardTally(t.shard)
-		answered := false
-		for _, steward := range records.WithKeepers(peer.Stewards(t.shard, members), archived.GetKeepers(), members) {
-			if silent[steward.ID] {
+		asked, answered := map[jobs.AgentID]bool{}, false
+		for _, steward := range append(records.Keepers(archived.GetKeepers(), members), peer.Stewards(t.shard, members)...) {
+			if silent[steward.ID] || asked[steward.ID] {
 				continue
 			}
+			asked[steward.ID] = true
 			if err := t.addFrom(ctx, steward); err != nil {
 				f.log.Debug("a steward did not send its reports", "shard", t.shard, "steward", steward.ID, "err", err)
 				silent[steward.ID] = true

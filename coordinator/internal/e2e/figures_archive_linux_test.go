@@ -64,6 +64,7 @@ func (g *grid) generateArchive(people, count int, period time.Duration) {
 		user, _ := g.enrolled(identity.Grant{Role: peer.Submitter, Owner: fmt.Sprint("submitter", i)})
 		users = append(users, user)
 	}
+	g.coordinator.flags = append(g.coordinator.flags, "--listen", g.coordinator.addresses().Grid)
 	g.coordinator.stop()
 	self, store := g.openCoordinatorRecords()
 	store.DB().NoSync = true

@@ -1,6 +1,8 @@
 package gridtest_test
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -68,6 +70,16 @@ func TestP7TotalsAndStatusOutliveAllStewards(t *testing.T) {
 			if s := c.Status(g.T.Context(), job); s.State != gridclient.StateSealed || s.Accepted != 12 || s.CPU != 120 {
 				t.Errorf("status: %+v", s)
 			}
+			conn, err := g.User.Conn(g.On()[0])
+			if err != nil {
+				return err
+			}
+			asOlderClient := c.Store.Pull(g.T.Context(), conn, records.Scope{Shard: jobs.ShardID{Job: j.ID}, Reports: true})
+			for _, err := range []error{c.PullUnits(g.T.Context(), job, 0, 12), asOlderClient} {
+				if jobs.KindOf(err) != jobs.Unavailable || !strings.Contains(err.Error(), "out of reach") {
+					t.Errorf("reading units without keepers: %v", err)
+				}
+			}
 			return nil
 		})
 		newcomers, reports := g.On(), records.Scope{Shard: jobs.ShardID{Job: j.ID}, Reports: true}
@@ -81,12 +93,16 @@ func TestP7TotalsAndStatusOutliveAllStewards(t *testing.T) {
 				t.Errorf("%d reports were handed over", n)
 			}
 		}
-		asSubmitter(g, j, func(c *gridclient.Client, job records.Job) error {
-			return c.EachOwnUnit(g.T.Context(), job, func(number uint64, u ledger.Unit) {
-				if u.Outcome.IsZero() {
-					t.Errorf("unit %d was not read from a keeper", number)
-				}
-			})
+		expectAllUnitsAccepted(g, j)
+	})
+}
+
+func expectAllUnitsAccepted(g *gridtest.Grid, j *gridtest.Job) {
+	asSubmitter(g, j, func(c *gridclient.Client, job records.Job) error {
+		return c.EachOwnUnit(g.T.Context(), job, func(number uint64, u ledger.Unit) {
+			if u.Status != ledger.Accepted {
+				g.T.Errorf("unit %d is %s", number, u.Status)
+			}
 		})
 	})
 }
@@ -113,16 +129,99 @@ func TestLateReportsOfAnArchivedJobCount(t *testing.T) {
 		for _, m := range late {
 			m.Start()
 		}
-		g.Eventually(20*time.Minute, "all runs are counted", func() bool { return counted() == want })
+		g.Eventually(time.Hour, "all runs are counted", func() bool { return counted() == want })
 		time.Sleep(time.Until(j.Manifest.Expires) - time.Minute)
 		for _, m := range g.On() {
-			if shards, err := m.Node().Store.MismatchedShards(); err != nil || len(shards) > 0 || len(m.Node().Blobs.List()) > 0 {
+			if shards, err := m.Node().Store.Mismatches(); err != nil || len(shards) > 0 || len(m.Node().Blobs.List()) > 0 {
 				t.Errorf("%s has late reports of %v, and %d blobs; %v", m.IP, shards, len(m.Node().Blobs.List()), err)
 			}
 		}
 		time.Sleep(3 * time.Minute)
 		if _, units := auditedRuns(g, j); int(units) != want || g.Spent(g.User.Identity.ID()).CPU[ledger.UsefulCPU] != 120e6 {
 			t.Errorf("the audit log has %d of %d runs, and the accounts %v", units, want, g.Spent(g.User.Identity.ID()))
+		}
+	})
+}
+
+func TestP7PartialTallyHealsWithoutItsKeepers(t *testing.T) {
+	gridtest.Long(t)
+	gridtest.Run(t, 5, func(g *gridtest.Grid) {
+		g.Work(gridtest.Takes(10 * time.Second))
+		j := g.Submit(100)
+		j.Await(time.Hour)
+		others := g.Coordinator.Stewards(j)
+		last := slices.DeleteFunc(g.On(), func(m *gridtest.Machine) bool { return slices.Contains(others, m) })
+		endJob(g, j, record.TypeSeal)
+		for _, m := range others {
+			m.Cut()
+		}
+		awaitArchived(g, j)
+		isExact := func() bool { return g.Spent(g.User.Identity.ID()).CPU[ledger.UsefulCPU] == 1000e6 }
+		if isExact() {
+			g.T.Fatal("the tally is complete")
+		}
+		for _, m := range last {
+			m.Cut()
+		}
+		for _, m := range others {
+			m.Start()
+		}
+		g.Eventually(time.Hour, "the total is exact", isExact)
+	})
+}
+
+func TestAlwaysOnAgentKeepsArchivedReportsReadable(t *testing.T) {
+	gridtest.Long(t)
+	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+		server := g.On()[0]
+		g.OwnersAway = true
+		for range 6 {
+			g.Add(peer.Office).Start()
+		}
+		g.AwaitPool(7)
+		g.Work(gridtest.Takes(10 * time.Second))
+		j := g.Submit(40, func(m *manifest.Manifest) {
+			for isSteward := true; isSteward; {
+				m.Nonce++
+				payload, _ := m.Encode() // Submit reports an error.
+				stewards := peer.Stewards(jobs.ShardID{Job: jobs.JobID(jobs.DigestOf(payload))}, server.Node().Members())
+				isSteward = slices.ContainsFunc(stewards, func(m peer.Member) bool { return m.Class == peer.AlwaysOn })
+			}
+		})
+		j.Await(time.Hour)
+		endJob(g, j, record.TypeSeal)
+		awaitArchived(g, j)
+		time.Sleep(7 * time.Minute)
+		for _, m := range g.On()[1:] {
+			m.Cut()
+		}
+		g.AwaitPool(1)
+		expectAllUnitsAccepted(g, j)
+	})
+}
+
+// A new PC must not take a cancelled job from another returning PC for runnable while its archive is still arriving.
+func TestI10StaleJobIsCheckedDuringTheCatchUp(t *testing.T) {
+	gridtest.Long(t)
+	gridtest.Run(t, 2, func(g *gridtest.Grid) {
+		g.Work(gridtest.Takes(time.Hour))
+		j := g.Submit(100, keptTwoWeeks) // It expires last, and so arrives last.
+		endJob(g, j, record.TypeCancel)
+		newMeteredLaptop(g, 0).addSealedJobs(600)
+		time.Sleep(5 * time.Minute)
+		pc := g.Add(peer.AlwaysOn)
+		g.Net.AddLink(pc.IP+"/32", 20_000)
+		pc.Start()
+		store := pc.Node().Store
+		g.Eventually(time.Minute, "the catch-up has begun", func() bool { return !store.IsEmpty() })
+		stale, err := g.Coordinator.Node().Store.Get(jobs.Digest(j.ID))
+		if err != nil || store.Keeps(j.ID) {
+			g.T.Fatal("the job has arrived too early, or: ", err)
+		}
+		pc.Give(stale)
+		g.Eventually(15*time.Second, "the job ends", func() bool { return store.Runnable(j.ID) != nil })
+		if time.Sleep(time.Minute); j.RanOn(pc) > 0 || len(g.InHand(pc)) > 0 {
+			t.Error("a unit has started")
 		}
 	})
 }

@@ -2429,7 +2429,7 @@ type ShardTally struct {
 	UsefulCpuUs uint64         `protobuf:"varint,3,opt,name=useful_cpu_us,json=usefulCpuUs,proto3" json:"useful_cpu_us,omitempty"`
 	CpuUs       uint64         `protobuf:"varint,4,opt,name=cpu_us,json=cpuUs,proto3" json:"cpu_us,omitempty"`
 	Account     []*HourlySpend `protobuf:"bytes,5,rep,name=account,proto3" json:"account,omitempty"`
-	// The stewards that agreed on this count.
+	// The stewards that agreed on this count. If none is always on, an always-on agent follows, which fetches their reports.
 	Keepers       [][]byte `protobuf:"bytes,6,rep,name=keepers,proto3" json:"keepers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -45,8 +45,13 @@ func (g *Client) pullFromFirst(ctx context.Context, members []peer.Member, enoug
 	return err
 }
 
-// PullShard fetches the new reports of a shard from its recordSources, or first from its keepers if the job is archived.
+// PullShard fetches the new reports of a shard from its recordSources, or from its keepers if the job is archived.
 func (g *Client) PullShard(ctx context.Context, shard jobs.ShardID) error {
+	if cancelled, sealed := g.Store.Over(shard.Job); cancelled || sealed {
+		if keepers := g.ShardSummary(ctx, shard).GetKeepers(); len(keepers) > 0 {
+			return g.pullFromKeepers(ctx, shard, records.Keepers(keepers, g.Members()))
+		}
+	}
 	offline := g.awaitRecords(ctx, shard)
 	stewards, enough := recordSources(shard, g.Members())
 	if offline > 0 && ctx.Err() == nil {
@@ -57,11 +62,19 @@ func (g *Client) PullShard(ctx context.Context, shard jobs.ShardID) error {
 			g.noteSleepers(&g.sleepers.offline, unreachableText(offline))
 		}
 	}
-	if cancelled, sealed := g.Store.Over(shard.Job); cancelled || sealed {
-		stewards = records.WithKeepers(stewards, g.ShardSummary(ctx, shard).GetKeepers(), g.Members())
-	}
 	if err := g.pullFromFirst(ctx, stewards, enough, recordfetch.Reports(shard)); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("no steward of %s answers: %w", shard, err)
+	}
+	return context.Cause(ctx)
+}
+
+func (g *Client) pullFromKeepers(ctx context.Context, shard jobs.ShardID, keepers []peer.Member) error {
+	const enough = 2 // One may have lost its disk.
+	if len(keepers) == 0 {
+		return records.ErrKeepersOff(shard.Job)
+	}
+	if err := g.pullFromFirst(ctx, keepers, enough, recordfetch.Reports(shard)); err != nil && ctx.Err() == nil {
+		return fmt.Errorf("read the units of %s: %w", shard, err)
 	}
 	return context.Cause(ctx)
 }

@@ -1,0 +1,108 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/records"
+	"idlegrid/jobs"
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+// maxDeliveryPause bounds the pause after a delivery that has changed nothing. The pause doubles from archiveEvery.
+const maxDeliveryPause = 2 * time.Hour
+
+// lateReports has the reports counted that an agent stores and their job's tally lacks. They go to the shard's current stewards, which
+// add the keepers' reports and ask for a recount.
+type lateReports struct {
+	node     *Node
+	attempts map[records.Mismatch]deliveryAttempt
+
+	// These belong to one call of deliver.
+	members []peer.Member
+	failed  map[jobs.AgentID]error // peers that are not called again
+}
+
+type deliveryAttempt struct {
+	due   time.Time
+	pause time.Duration
+}
+
+// deliver works on all mismatches that are due.
+func (l *lateReports) deliver(ctx context.Context) error {
+	ctx, cancel := withArchiveTimeout(ctx)
+	defer cancel()
+	l.members, l.failed = l.node.Members(), map[jobs.AgentID]error{}
+	err := l.eachDue(func(m records.Mismatch) error {
+		if !m.OnlyWorked || l.isSteward(m.Shard) {
+			l.syncWithEach(ctx, records.Keepers(l.node.Store.ShardTally(m.Shard).GetKeepers(), l.members), m.Shard, records.Both)
+		}
+		return nil
+	})
+	i := slices.IndexFunc(l.members, func(m peer.Member) bool { return m.Role == peer.Coordinator && !l.node.sharesNoArchive(m) })
+	if err == nil && i >= 0 {
+		err = l.haveCounted(ctx, l.members[i])
+	}
+	return errors.Join(append(slices.Collect(maps.Values(l.failed)), err)...)
+}
+
+// haveCounted gives the reports that still differ to the stewards.
+func (l *lateReports) haveCounted(ctx context.Context, coordinator peer.Member) error {
+	return l.eachDue(func(m records.Mismatch) error {
+		stewards, dir := peer.Stewards(m.Shard, l.members), records.Offering
+		if l.isSteward(m.Shard) {
+			dir = records.Both
+		}
+		l.syncWithEach(ctx, stewards, m.Shard, dir)
+		if dir == records.Both && m.Stored > m.Counted {
+			if err := l.node.requestRecount(ctx, coordinator, m.Shard.Job); err != nil {
+				return err
+			}
+		}
+		pause := min(max(archiveEvery, 2*l.attempts[m].pause), maxDeliveryPause)
+		l.attempts[m] = deliveryAttempt{time.Now().Add(pause), pause}
+		return nil
+	})
+}
+
+// eachDue visits the mismatches that are new or have changed, or whose pause is over.
+func (l *lateReports) eachDue(visit func(records.Mismatch) error) error {
+	list, err := l.node.Store.Mismatches()
+	if err != nil {
+		return err
+	}
+	earlier := l.attempts
+	l.attempts = map[records.Mismatch]deliveryAttempt{}
+	for _, m := range list {
+		if l.attempts[m] = earlier[m]; err == nil && !time.Now().Before(earlier[m].due) {
+			err = visit(m)
+		}
+	}
+	return err
+}
+
+func (l *lateReports) isSteward(shard jobs.ShardID) bool {
+	return slices.ContainsFunc(peer.Stewards(shard, l.members), func(m peer.Member) bool { return m.ID == l.node.ID() })
+}
+
+func (l *lateReports) syncWithEach(ctx context.Context, peers []peer.Member, shard jobs.ShardID, dir records.Direction) {
+	for _, m := range peers {
+		if m.ID != l.node.ID() && l.failed[m.ID] == nil {
+			_, l.failed[m.ID] = l.node.sync(ctx, m, errand{records.Scope{Shard: shard, Reports: true}, dir})
+		}
+	}
+}
+
+func (n *Node) requestRecount(ctx context.Context, coordinator peer.Member, job jobs.JobID) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	conn, err := n.Dialer.Conn(coordinator.Address, coordinator.ID)
+	if err == nil {
+		_, err = gridv1.NewArchiverClient(conn).Recount(ctx, &gridv1.RecountRequest{Job: job[:]})
+	}
+	return err
+}
