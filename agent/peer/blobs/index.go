@@ -327,6 +327,31 @@ func (x *index) claimsOf(d jobs.Digest) []Claim {
 	return nil
 }
 
+// latestOtherJob returns the job of the blob's latest claim that is not for job.
+func (x *index) latestOtherJob(job jobs.JobID, d jobs.Digest) (jobs.JobID, bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if e, ok := x.blobs[d]; ok {
+		for _, h := range slices.Backward(e.claims) {
+			if h.Job != job {
+				return h.Job, true
+			}
+		}
+	}
+	return jobs.JobID{}, false
+}
+
+func (x *index) keptFor(ids map[jobs.JobID]bool) (list []jobs.Blob) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for d, e := range x.blobs {
+		if slices.ContainsFunc(e.claims, func(h Held) bool { return ids[h.Job] }) {
+			list = append(list, jobs.Blob{Digest: d, Size: e.size})
+		}
+	}
+	return list
+}
+
 // matching returns the claims that match, by blob.
 func (x *index) matching(match func(jobs.Digest, Claim) bool) map[jobs.Digest][]Claim {
 	x.mu.Lock()

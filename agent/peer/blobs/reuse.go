@@ -30,6 +30,34 @@ func OtherJobs(s Store, job jobs.JobID, d jobs.Digest) []jobs.JobID {
 	return slices.DeleteFunc(Kept{Claims: indexed.claimsOf(d)}.Jobs(), func(id jobs.JobID) bool { return id == job })
 }
 
+// HasOtherJob reports whether one of OtherJobs matches. A nil match accepts any. It tries the latest job first, because a loop's
+// packages are kept for thousands of jobs, which are slow to list.
+func HasOtherJob(s Store, job jobs.JobID, d jobs.Digest, match func(jobs.JobID) bool) bool {
+	indexed, ok := s.(interface {
+		latestOtherJob(jobs.JobID, jobs.Digest) (jobs.JobID, bool)
+	})
+	if !ok {
+		return false
+	}
+	latest, ok := indexed.latestOtherJob(job, d)
+	return ok && (match == nil || match(latest) || slices.ContainsFunc(OtherJobs(s, job, d), match))
+}
+
+// KeptFor returns the blobs that a store keeps for any of some jobs, in no order.
+func KeptFor(s Store, ids map[jobs.JobID]bool) (list []jobs.Blob) {
+	if indexed, ok := s.(interface {
+		keptFor(map[jobs.JobID]bool) []jobs.Blob
+	}); ok {
+		return indexed.keptFor(ids) // List sorts all claims.
+	}
+	for _, kept := range s.List() {
+		if slices.ContainsFunc(kept.Claims, func(c Claim) bool { return ids[c.Job] }) {
+			list = append(list, kept.Blob)
+		}
+	}
+	return list
+}
+
 // reuse adds the claim to an input that is stored for a related job, and reports whether it did.
 func (s *Service) reuse(ctx context.Context, h header) bool {
 	if h.claim.Kind != Input || !s.isStoredForRelatedJob(h.claim.Job, h.blob.Digest) {
@@ -44,7 +72,7 @@ func (s *Service) reuse(ctx context.Context, h header) bool {
 
 func (s *Service) isStoredForRelatedJob(job jobs.JobID, d jobs.Digest) bool {
 	policy, ok := s.o.Policy.(ReusePolicy)
-	return ok && slices.ContainsFunc(OtherJobs(s.o.Store, job, d), func(earlier jobs.JobID) bool { return policy.MayReuse(job, earlier) })
+	return ok && HasOtherJob(s.o.Store, job, d, func(earlier jobs.JobID) bool { return policy.MayReuse(job, earlier) })
 }
 
 // reuseAll is reuse for many inputs, at the request of the coordinator.
@@ -53,21 +81,23 @@ func (s *Service) reuseAll(caller identity.Caller, job jobs.JobID, digests []job
 		return jobs.Errorf(jobs.Denied, "only the coordinator may ask to reuse blobs")
 	}
 	indexed, ok := s.o.Store.(interface {
-		Entry(jobs.Digest) (Entry, bool)
+		size(jobs.Digest) (int64, error)
+		readable(jobs.Digest) bool
 	})
 	if !ok {
 		return nil
 	}
 	var list []jobs.Blob
 	for _, d := range digests {
-		entry, here := indexed.Entry(d)
-		if !here || entry.Verified.IsZero() || !s.isStoredForRelatedJob(job, d) {
+		size, err := indexed.size(d)
+		if err != nil || !indexed.readable(d) || !s.isStoredForRelatedJob(job, d) {
 			continue
 		}
-		if err := s.o.Policy.MayWrite(caller, For(job), entry.Blob); err != nil {
+		b := jobs.Blob{Digest: d, Size: size}
+		if err := s.o.Policy.MayWrite(caller, For(job), b); err != nil {
 			return err
 		}
-		list = append(list, entry.Blob)
+		list = append(list, b)
 	}
 	return KeepAll(s.o.Store, For(job), list)
 }
@@ -99,7 +129,7 @@ func Reuse(ctx context.Context, conn grpc.ClientConnInterface, job jobs.JobID, d
 // offer sends a Put without data for an input that other jobs use too, so the peer may already have it. If sendData is
 // true, the peer needs the bytes.
 func (c *Client) offer(ctx context.Context, to Peer, h header) (receipt record.Envelope, sendData bool, err error) {
-	if h.claim.Kind != Input || len(OtherJobs(c.store, h.claim.Job, h.blob.Digest)) == 0 {
+	if h.claim.Kind != Input || !HasOtherJob(c.store, h.claim.Job, h.blob.Digest, nil) {
 		return receipt, true, nil
 	}
 	receipt, err = send(ctx, to, h, nil, c.Throttle)

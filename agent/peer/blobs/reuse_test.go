@@ -65,3 +65,34 @@ func TestKeepAllIsDurableAndSkipsMissingBlobs(t *testing.T) {
 		}
 	}
 }
+
+func TestHasOtherJob(t *testing.T) {
+	store, current := blobs.NewMemory(0), blobstest.Job(3)
+	var shared jobs.Digest
+	for n := 1; n <= 3; n++ {
+		shared = blobstest.Put(t, store, blobstest.Job(n), []byte("shared")).Digest
+	}
+	for n, want := range []bool{false, true, true, false} {
+		if got := blobs.HasOtherJob(store, current, shared, func(id jobs.JobID) bool { return id == blobstest.Job(n) }); got != want {
+			t.Errorf("job %d: got %t", n, got)
+		}
+	}
+	own := blobstest.Put(t, store, current, []byte("own")).Digest
+	for d, want := range map[jobs.Digest]bool{shared: true, own: false, {9}: false} {
+		if got := blobs.HasOtherJob(store, current, d, nil); got != want {
+			t.Errorf("any job for blob %s: got %t", d, got)
+		}
+	}
+}
+
+func TestKeptFor(t *testing.T) {
+	store := blobs.NewMemory(0)
+	blobstest.Put(t, store, blobstest.Job(1), []byte("other"))
+	blobstest.Put(t, store, blobstest.Job(1), []byte("shared"))
+	want := []jobs.Blob{blobstest.Put(t, store, blobstest.Job(2), []byte("shared"))}
+	for _, s := range []blobs.Store{store, struct{ blobs.Store }{store}} {
+		if got := blobs.KeptFor(s, map[jobs.JobID]bool{blobstest.Job(1): false, blobstest.Job(2): true}); !slices.Equal(got, want) {
+			t.Errorf("%T: got %v, want %v", s, got, want)
+		}
+	}
+}

@@ -30,7 +30,7 @@ func (s *Service) reuse(ctx context.Context, id jobs.JobID, submitter jobs.KeyID
 	group.SetLimit(parallelReuse)
 	intact := make([]jobs.Blob, len(list))
 	for i, b := range list {
-		if s.o.Blobs.Holds(id, b.Digest) || !slices.ContainsFunc(blobs.OtherJobs(s.o.Blobs, id, b.Digest), own) {
+		if s.o.Blobs.Holds(id, b.Digest) || !blobs.HasOtherJob(s.o.Blobs, id, b.Digest, own) {
 			continue
 		}
 		group.Go(func() error {

@@ -286,10 +286,8 @@ func (s *Service) takenBy(submitter jobs.KeyID) (bytes uint64) {
 	for _, j := range s.o.Store.Jobs(true) {
 		live[j.ID] = j.Manifest.Submitter == submitter
 	}
-	for _, kept := range s.o.Blobs.List() {
-		if slices.ContainsFunc(kept.Jobs(), func(id jobs.JobID) bool { return live[id] }) {
-			needed[kept.Blob] = true
-		}
+	for _, b := range blobs.KeptFor(s.o.Blobs, live) {
+		needed[b] = true
 	}
 	for b := range needed {
 		bytes += uint64(b.Size)

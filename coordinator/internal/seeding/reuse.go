@@ -21,7 +21,7 @@ func (s *Seeder) withoutReused(ctx context.Context, job jobs.JobID, all []jobs.B
 	wanted := map[jobs.AgentID][]jobs.Digest{}
 	for _, b := range all {
 		holders := peer.Holders(b.Digest, members, peer.Copies)
-		if len(holders) < peer.Needed(members) || len(blobs.OtherJobs(s.o.Blobs, job, b.Digest)) == 0 {
+		if len(holders) < peer.Needed(members) || !blobs.HasOtherJob(s.o.Blobs, job, b.Digest, nil) {
 			continue
 		}
 		for _, m := range holders {
