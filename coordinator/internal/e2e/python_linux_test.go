@@ -6,10 +6,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
+	"idlegrid/coordinator/internal/benchsize"
 	"idlegrid/jobs/testenv"
 )
 
@@ -75,8 +78,9 @@ func (p *pythonRun) mustSucceed() {
 
 // pythonJob is a job in the output of gridctl status.
 type pythonJob struct {
-	ID, Name, State string
-	Units           int
+	ID, Name, State  string
+	Units            int
+	Created, Expires time.Time
 }
 
 func (j pythonJob) hasEnded() bool { return j.State == "sealed" || j.State == "cancelled" }
@@ -149,6 +153,28 @@ func TestPythonWithoutAGrid(t *testing.T) {
 	g := emptyGrid(t, patience)
 	g.needSandbox()
 	g.startWorkload("limits").mustSucceed()
+}
+
+// TestPythonEvolution runs an optimizer that makes one job for each generation. BENCH_SCALE multiplies their number.
+func TestPythonEvolution(t *testing.T) {
+	testenv.Nightly(t)
+	t.Parallel()
+	generations := benchsize.Scale(t, 300, benchsize.Room{Memory: 1, Files: 1})
+	g := nativeGridOf(patientGrid(t, 8*patience), 2)
+	p := g.startPython(filepath.Join(pythonScripts, "evolution.py"), strconv.Itoa(generations))
+	p.mustSucceed()
+	if strings.Contains(p.stderr.String(), "warning") {
+		t.Errorf("the run has warnings:\n%s", &p.stderr)
+	}
+	all := g.allJobs()
+	if len(all) <= generations {
+		t.Errorf("%d generations made only %d jobs", generations, len(all))
+	}
+	for _, job := range all {
+		if job.State != "sealed" || job.Expires.Sub(job.Created) != 24*time.Hour {
+			t.Fatalf("want a sealed job with a lifetime of a day: %+v", job)
+		}
+	}
 }
 
 func TestPythonNotebook(t *testing.T) {

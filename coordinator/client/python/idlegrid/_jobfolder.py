@@ -11,6 +11,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from ._bytecode import RUNNER_PACKAGE, write_runner
 from ._calls import Function
 from ._chunks import Unit
 from ._environment import Environment, write_job_file
@@ -18,7 +19,6 @@ from ._files import Attachment, delete_scratch_file, files_in
 from ._runner import CALLS, CHANGED_FILES, CHANGES, PACKAGES, RECORD, REPORT, RESULTS
 from ._runner_files import FileList
 
-RUNNER_PACKAGE = "idlegrid_runner"
 # No call can take longer than this, including the time that it is frozen.
 MAX_SECONDS = 30 * 86400
 
@@ -44,10 +44,7 @@ def write_job(folder: Path, units: list[Unit], keys: dict[str, object], environm
         ]
         (own / CALLS).write_bytes(pickle.dumps((unit.time_limit, trusted, calls), protocol=5))
         links.update(((own if users[a.key] == 1 else folder / "shared") / a.key, a.path) for a in attachments)
-    source = Path(__file__).resolve().parent
-    (folder / RUNNER_PACKAGE).mkdir()
-    for path in [*source.glob("_runner*.py"), *source.glob("_encode*.py")]:
-        shutil.copyfile(path, folder / RUNNER_PACKAGE / path.name)
+    write_runner(folder)
     for target, path in links.items():
         _link(path, target, is_ours=path.is_relative_to(folder.parent))
     keys = environment.settings | keys | {

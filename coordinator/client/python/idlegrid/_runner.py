@@ -17,7 +17,6 @@ import sys
 import tempfile
 import time
 import traceback
-import zipfile
 from pathlib import Path
 from typing import Any
 
@@ -129,6 +128,8 @@ def _register_joblib_backend() -> None:
 def _unpack_packages() -> None:
     folder = tempfile.mkdtemp()
     for path in Path(PACKAGES).glob("*.zip"):
+        import zipfile  # Most units do not need it, and it is slow to import.
+
         with zipfile.ZipFile(path) as archive:
             archive.extractall(folder)
     sys.path.insert(0, folder)

@@ -50,6 +50,7 @@ class Workspace:
 
     def place(self, lists: tuple[FileList, ...]) -> bool:
         """Add a call's files. Return False if that would overwrite a file that an earlier call has written."""
+        has_new_files = False
         for position, files in enumerate(lists):
             if self._latest.get(position) is files:
                 continue
@@ -64,6 +65,9 @@ class Workspace:
                     if self._has_changed(name):
                         return False
                     self._place(name, key, is_executable)
+                    has_new_files = True
+        if has_new_files:
+            importlib.invalidate_caches()
         return True
 
     def is_filling_up(self) -> bool:
@@ -110,7 +114,6 @@ class Workspace:
                 target.chmod(0o755)
             os.utime(target, (time.time() - 10,) * 2)  # Even an immediate write then changes the stamp.
         self._placed[name] = key, _stamp_of(target)
-        importlib.invalidate_caches()
 
     def _changed(self) -> Iterator[Path]:
         return filter(self._has_changed, self._entries())

@@ -23,6 +23,7 @@ from ._errors import CallFailedError, GridError
 from ._failures import CallFuture, Failures, unread_warning
 from ._files import Attachment, files_in
 from ._jobfolder import Changes, read_changes, read_output, read_position, read_results, write_job
+from ._lifetime import Lifetime
 from ._named import NamedMap
 from ._pacing import Pacer
 from ._progress import SCREEN_SECONDS, Progress, listing, printable
@@ -35,6 +36,7 @@ from ._unsent import Unsent
 
 # A submission that fails in these ways is repeated, for example while the coordinator restarts.
 TEMPORARY_ERRORS = ("unavailable", "exhausted")
+LIMIT_HINT = "hint: keep the script running, and it continues by itself. Each round of a loop takes a job, so prefer fewer and larger rounds"
 ERROR_OUTPUT_LINES = 15
 # An agent ends a unit's standard error with this, if the unit has left files in its home folder.
 OMISSION = re.compile(r"\[idlegrid: files outside the working directory are not returned: (.{1,2000})\]\n\Z")
@@ -42,8 +44,6 @@ OMISSION = re.compile(r"\[idlegrid: files outside the working directory are not 
 MAX_FAILED_UNITS = 4
 # Above this number, backlogs without calls are deleted, together with their measurements.
 MAX_BACKLOGS = 100
-
-_job_times: deque[float] = deque(maxlen=5000)
 
 
 @dataclass(eq=False)
@@ -88,16 +88,22 @@ class Scheduler:
         self._cancellations = threading.Event()
         self._backlogs: dict[Hashable, Backlog] = {}  # by NamedMap, or by the key of a function
         self._jobs: set[Job] = set()
-        self._has_expired_job = False
+        self._lifetime = Lifetime(None if environment.timeout_is_default else environment.timeout)
         self._starting: dict[NamedMap, Future[None]] = {}
-        self._pacer = Pacer(deque() if policy.local else _job_times)
+        self._pacer = Pacer()
         self._refusal = ""
         self._thread = threading.Thread(target=self._run, name="idlegrid-scheduler", daemon=True)
         self._thread.start()
 
     def add(self, key: Hashable, calls: list[Call]) -> None:
         """Queue calls. Those with equal keys are expected to take about equally long."""
-        self._accept(calls, None, lambda: self._queue(self._backlog_of(key), calls))
+
+        def enqueue() -> None:
+            if not any(backlog.waiting or backlog.running_units for backlog in self._backlogs.values()):
+                self._lifetime.begin_round(time.monotonic())
+            self._queue(self._backlog_of(key), calls)
+
+        self._accept(calls, None, enqueue)
 
     def add_named(self, named: NamedMap, calls: list[Call], unsealed_jobs: dict[str, list[list[int]]]) -> Future[None]:
         """Resume or start a named map, whose calls are in the order of their indices.
@@ -244,7 +250,7 @@ class Scheduler:
         now = time.monotonic()
         if not ready or room <= 0:
             return SCREEN_SECONDS
-        if (delay := self._pacer.next_job_at(now, len(self._jobs)) - now) > 0:
+        if (delay := self._pacer.next_job_at(len(self._jobs)) - now) > 0:
             return delay
         timeout = self._environment.timeout
         named = next((key for key in ready if isinstance(key, NamedMap)), None)
@@ -274,7 +280,8 @@ class Scheduler:
             if named and not self._local:
                 job.name = named.new_job([[call.index for call in unit.calls] for unit in units])
             # Short-lived jobs have a limit of their own. The calls of a job that expires are submitted again.
-            keep = {} if named or self._may_outlast_a_day(units) else {"keep": "1d"}
+            call_seconds = max(unit.backlog.call_seconds or 0 for unit in units)
+            keep = {"keep": "1d"} if not named and self._lifetime.is_short(time.monotonic(), call_seconds) else {}
             path, allow = write_job(job.folder, units, {"name": job.name, **keep}, self._environment, self._trusted)
         except OSError as error:
             return self._fail(job, GridError(f"cannot write the job's files: {error}", "internal"))
@@ -315,7 +322,7 @@ class Scheduler:
             pass
         elif kind == "submitted":
             job.state, self._refusal = event["state"], ""
-            self._pacer.admitted(time.monotonic())
+            self._pacer.admitted()
         elif kind == "waiting":
             job.reason = event.get("message", "")
         elif kind == "result":
@@ -328,14 +335,9 @@ class Scheduler:
         elif kind == "done":
             self._end(job, event["state"])
 
-    def _may_outlast_a_day(self, units: list[Unit]) -> bool:
-        if not self._environment.timeout_is_default:
-            return self._environment.timeout > 6 * 3600
-        return self._has_expired_job or any((unit.backlog.call_seconds or 0) > 3600 for unit in units)
-
     def _end(self, job: Job, state: str) -> None:
         """Handle a job that has ended with results missing. Their calls run again, unless someone has just cancelled the job."""
-        self._has_expired_job |= state == "expired"
+        self._lifetime.has_expired_job |= state == "expired"
         is_resumed, just_cancelled = job.folder is None, state == "cancelled" and job.state != "cancelled"
         if just_cancelled or state != "expired" and not is_resumed:
             cause = f" ({job.reason})" if state == "held" and job.reason else ""
@@ -358,6 +360,8 @@ class Scheduler:
             self._progress.note(f"warning: the job {job.name} may still be live: {error}")
         elif was_refused and error.kind in TEMPORARY_ERRORS:
             self._refusal = str(error)
+            if error.kind == "exhausted":  # This can last for hours, so it is shown even without progress.
+                self._progress.note(f"warning: calls wait until the grid has room for their job: {error}\n{LIMIT_HINT}", "exhausted")
             self._pacer.refused(time.monotonic())
             self._requeue(job)
         else:

@@ -18,7 +18,7 @@ from pathlib import Path
 from unittest import mock
 
 import idlegrid
-from idlegrid import _executor, _scheduler, _server
+from idlegrid import _executor, _server
 
 # Tests never depend on time. This only ends one that hangs.
 TIMEOUT = 120
@@ -216,7 +216,6 @@ class GridTest(ProjectTest):
         self.grid = FakeGrid(self.root)
         self.stderr = self.enterContext(contextlib.redirect_stderr(io.StringIO()))
         self.enterContext(mock.patch.object(_executor, "Server", lambda local, context: FakeServer(self.grid)))
-        self.enterContext(mock.patch.object(_scheduler, "_job_times", deque()))
 
     def executor(self, **options):
         executor = idlegrid.Executor(**options)

@@ -72,28 +72,23 @@ class Chunks(unittest.TestCase):
 
 
 class Pacing(unittest.TestCase):
-    def jobs_until(self, end, jobs_finish):
-        pacer, now, jobs = _pacing.Pacer(deque()), 0.0, 0
-        while (now := max(now, pacer.next_job_at(now, 0 if jobs_finish else jobs))) < end:
+    def test_only_live_jobs_delay_the_next_one(self):
+        pacer = _pacing.Pacer()
+        for now in range(5001):
             pacer.submitted(now)
-            pacer.admitted(now)
-            jobs += 1
-        return jobs
-
-    def test_a_busy_day_stays_within_the_coordinators_limits(self):
-        self.assertIn(self.jobs_until(86_400, jobs_finish=True), range(4000, 4300))
-        self.assertEqual(self.jobs_until(86_400, jobs_finish=False), _pacing.MAX_LIVE_JOBS)
+            pacer.admitted()
+        self.assertEqual([pacer.next_job_at(live) for live in (0, 10, _pacing.MAX_LIVE_JOBS)], [5000, 5005, float("inf")])
 
     def test_calls_are_gathered_but_not_forever(self):
-        pacer = _pacing.Pacer(deque())
+        pacer = _pacing.Pacer()
         pacer.calls_arrived(10)
-        self.assertEqual(pacer.next_job_at(10, 0), 10.05)
+        self.assertEqual(pacer.next_job_at(0), 10.05)
         pacer.calls_arrived(10.99)
-        self.assertEqual(pacer.next_job_at(10.99, 0), 11)
+        self.assertEqual(pacer.next_job_at(0), 11)
 
     def test_refusals_back_off(self):
-        pacer, delays = _pacing.Pacer(deque()), []
+        pacer, delays = _pacing.Pacer(), []
         for _ in range(8):
             pacer.refused(0)
-            delays.append(pacer.next_job_at(0, 0))
+            delays.append(pacer.next_job_at(0))
         self.assertEqual(delays, [1, 2, 4, 8, 16, 32, 60, 60])
