@@ -1,9 +1,10 @@
 package environment
 
 import (
-	"regexp"
 	"slices"
 	"strings"
+
+	"idlegrid/jobs/internal/lazy"
 )
 
 // conflict is the solver's explanation of why requirements cannot be met.
@@ -15,16 +16,16 @@ type conflict struct {
 
 var (
 	// explainedPackage captures a package name in the explanation, and what is said about it.
-	explainedPackage = regexp.MustCompile(`(?:─ |MatchSpec "|nothing provides requested )(?:\S*::)?([\w.+-]+)(.*)`)
-	saysInstallable  = regexp.MustCompile(`is installable|can be installed|would require`)
+	explainedPackage = lazy.Regexp(`(?:─ |MatchSpec "|nothing provides requested )(?:\S*::)?([\w.+-]+)(.*)`)
+	saysInstallable  = lazy.Regexp(`is installable|can be installed|would require`)
 )
 
 func parseConflict(explanation string) *conflict {
 	c := &conflict{explanation: explanation}
-	for _, m := range explainedPackage.FindAllStringSubmatch(explanation, -1) {
+	for _, m := range explainedPackage().FindAllStringSubmatch(explanation, -1) {
 		name, remark := strings.ToLower(m[1]), m[2]
 		c.mentioned = append(c.mentioned, name)
-		if saysInstallable.MatchString(remark) {
+		if saysInstallable().MatchString(remark) {
 			continue
 		}
 		c.blamed = append(c.blamed, name)

@@ -2,20 +2,21 @@ package environment
 
 import (
 	"net/url"
-	"regexp"
 	"strings"
+
+	"idlegrid/jobs/internal/lazy"
 )
 
 var (
 	// urlLogin matches user:password@ in a URL, even if the password has an unescaped slash or a message has been cut short.
-	urlLogin = regexp.MustCompile(`(\w://)(?:[^/\s]*@|[^/\s:]*:\d*[^/\s\d][^\s]*@|[^/\s:]*:[^/\s]*…)`)
+	urlLogin = lazy.Regexp(`(\w://)(?:[^/\s]*@|[^/\s:]*:\d*[^/\s\d][^\s]*@|[^/\s:]*:[^/\s]*…)`)
 	// urlToken matches conda's /t/TOKEN in a URL.
-	urlToken = regexp.MustCompile(`(https?://\S+?)/t/[^/\s]+`)
+	urlToken = lazy.Regexp(`(https?://\S+?)/t/[^/\s]+`)
 )
 
 // redact removes credentials from the URLs in text, so that they reach neither lock files nor messages.
 func redact(text string) string {
-	return urlToken.ReplaceAllString(urlLogin.ReplaceAllString(text, "$1"), "$1")
+	return urlToken().ReplaceAllString(urlLogin().ReplaceAllString(text, "$1"), "$1")
 }
 
 func redactAll(texts []string) []string {

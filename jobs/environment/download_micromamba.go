@@ -39,7 +39,7 @@ func (r *resolver) downloadWithMicromamba(ctx context.Context, platform string, 
 	}
 	paths := map[string]string{} // by file name; the layout of the folder depends on micromamba's version
 	err = filepath.WalkDir(folder, func(path string, entry fs.DirEntry, err error) error {
-		if err == nil && entry.Type().IsRegular() && packageFileName.MatchString(entry.Name()) {
+		if err == nil && entry.Type().IsRegular() && packageFileName().MatchString(entry.Name()) {
 			paths[entry.Name()] = path
 		}
 		return err

@@ -2,22 +2,23 @@ package environment
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"idlegrid/jobs/internal/lazy"
 )
 
 var (
 	// exportedSpec captures name=version=build and name=version, as conda env export writes them.
-	exportedSpec = regexp.MustCompile(`^([\w.+-]+)=([\w.+!]+)(?:=([\w.+]+))?$`)
+	exportedSpec = lazy.Regexp(`^([\w.+-]+)=([\w.+!]+)(?:=([\w.+]+))?$`)
 	// systemPackage matches the runtime libraries that conda adds for one operating system.
-	systemPackage = regexp.MustCompile(`^(vc|vc\d+_runtime|vcomp\d+|vs\d+_runtime|ucrt|m2w64-.*|msys2-.*|libwinpthread|pthreads-win32|` +
+	systemPackage = lazy.Regexp(`^(vc|vc\d+_runtime|vcomp\d+|vs\d+_runtime|ucrt|m2w64-.*|msys2-.*|libwinpthread|pthreads-win32|` +
 		`pywin32|pywinpty|winpty|win_inet_pton|wincertstore|icc_rt|intel-openmp|libintl|appnope|libcxx|llvm-openmp|pyobjc-.*|` +
 		`_libgcc_mutex|_openmp_mutex|ld_impl_.*|libgcc(-ng)?|libstdcxx(-ng)?|libgfortran.*|libgomp|libnsl|libuuid|libxcrypt)$`)
 	// libraryName matches common libraries, and the packages that tie Anaconda's numpy to MKL.
-	libraryName = regexp.MustCompile(`^(mkl.*|blas|openssl|sqlite|tk|xz|zlib|icu|ca-certificates|lib(ffi|png|tiff|xml2|curl|zlib|sqlite))$`)
+	libraryName = lazy.Regexp(`^(mkl.*|blas|openssl|sqlite|tk|xz|zlib|icu|ca-certificates|lib(ffi|png|tiff|xml2|curl|zlib|sqlite))$`)
 	// languageBuild matches the build strings of packages for Python and R.
-	languageBuild = regexp.MustCompile(`(^|_)(py|np\d|r\d)`)
+	languageBuild = lazy.Regexp(`(^|_)(py|np\d|r\d)`)
 )
 
 const exportHint = "list only the packages that the job uses: conda env export --from-history"
@@ -48,7 +49,7 @@ func parseExport(specs []string) export {
 	var e export
 	system := 0
 	for _, spec := range specs {
-		m := exportedSpec.FindStringSubmatch(spec)
+		m := exportedSpec().FindStringSubmatch(spec)
 		if spec == "pip" { // condaSpecs adds it for wheels and pip entries.
 			e = append(e, pin{spec: spec, name: spec, strictness: anyVersion})
 			continue
@@ -56,7 +57,7 @@ func parseExport(specs []string) export {
 			return nil
 		}
 		e = append(e, pin{spec: spec, name: specName(spec), version: m[2], build: m[3]})
-		if systemPackage.MatchString(specName(spec)) {
+		if systemPackage().MatchString(specName(spec)) {
 			system++
 		}
 	}
@@ -85,7 +86,7 @@ func (e export) isExact() bool {
 // if the solver names them.
 func (e export) loosen(c *conflict) bool {
 	if e.isExact() {
-		e.loosenTo(leftOut, func(p pin) bool { return systemPackage.MatchString(p.name) })
+		e.loosenTo(leftOut, func(p pin) bool { return systemPackage().MatchString(p.name) })
 		e.loosenTo(sameVersion, func(pin) bool { return true })
 		return true
 	}
@@ -147,12 +148,12 @@ func (p pin) isLanguage() bool { return p.name == "python" || p.name == "r-base"
 
 // isNative reports whether the package is a program or library that is not built for Python or R. Only its build tells.
 func (p pin) isNative() bool {
-	return p.build != "" && !p.isLanguage() && !languageBuild.MatchString(p.build)
+	return p.build != "" && !p.isLanguage() && !languageBuild().MatchString(p.build)
 }
 
 // isLibrary reports whether scripts use the package only through others, which bring it back if it is left out.
 func (p pin) isLibrary() bool {
-	return libraryName.MatchString(p.name) || p.isNative() && strings.HasPrefix(p.name, "lib")
+	return libraryName().MatchString(p.name) || p.isNative() && strings.HasPrefix(p.name, "lib")
 }
 
 // reportExport says how a solution differs from the export that was asked for.
@@ -160,7 +161,7 @@ func (r *resolver) reportExport(platform string, packages []lockedPackage) {
 	var changed, omitted []string
 	for _, p := range parseExport(r.specs) {
 		switch version := versionOf(packages, p.name); {
-		case systemPackage.MatchString(p.name), p.version == "":
+		case systemPackage().MatchString(p.name), p.version == "":
 		case version == "":
 			omitted = append(omitted, p.name)
 		case !strings.HasPrefix(version+".", p.version+"."):
@@ -175,7 +176,7 @@ func (r *resolver) reportExport(platform string, packages []lockedPackage) {
 func (r *resolver) checkExportIsComplete(platform string, packages, reference []lockedPackage) error {
 	e := parseExport(r.specs)
 	i := slices.IndexFunc(e, func(p pin) bool {
-		return !systemPackage.MatchString(p.name) && versionOf(packages, p.name) == "" && versionOf(reference, p.name) != ""
+		return !systemPackage().MatchString(p.name) && versionOf(packages, p.name) == "" && versionOf(reference, p.name) != ""
 	})
 	if i < 0 {
 		return nil

@@ -94,7 +94,7 @@ func fakeMicromamba() {
 }
 
 func fakeAllows(spec, version string) bool {
-	if m := exportedSpec.FindStringSubmatch(spec); m != nil {
+	if m := exportedSpec().FindStringSubmatch(spec); m != nil {
 		return m[3] != "win_0" && strings.HasPrefix(version+".", m[2]+".")
 	}
 	r, err := pypi.Parse(spec)

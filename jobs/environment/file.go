@@ -3,13 +3,13 @@ package environment
 import (
 	"errors"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
+	"idlegrid/jobs/internal/lazy"
 	"idlegrid/jobs/yamlfile"
 )
 
@@ -30,7 +30,7 @@ var otherFormats = map[string]string{
 const poetryExport = "poetry export -o requirements.txt"
 
 // condaKey recognizes an environment.yml whose name does not tell.
-var condaKey = regexp.MustCompile(`(?m)^[^#\n]*\bdependencies["']? *:`)
+var condaKey = lazy.Regexp(`(?m)^[^#\n]*\bdependencies["']? *:`)
 
 // ParseFile is ParseFiles for a file that includes no others.
 func ParseFile(name string, text []byte) (Request, error) {
@@ -105,7 +105,7 @@ func (p *fileParser) anyFile(name string, data []byte) (example string) {
 	case extension == ".toml":
 		example = `dependencies = ["numpy"] under [project]`
 		p.pyprojectFile(name, text)
-	case extension == ".yml", extension == ".yaml", condaKey.MatchString(text):
+	case extension == ".yml", extension == ".yaml", condaKey().MatchString(text):
 		p.condaFile(name, data)
 	default:
 		example = "numpy>=2"

@@ -3,11 +3,11 @@ package environment
 import (
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/environment/internal/pypi"
+	"idlegrid/jobs/internal/lazy"
 	"idlegrid/jobs/yamlfile"
 )
 
@@ -18,17 +18,17 @@ const (
 )
 
 var (
-	pipComment = regexp.MustCompile(`(^|\s)#.*`)
-	pipHash    = regexp.MustCompile(`\s+--hash[=\s]\s*\w+:\w+`)
+	pipComment = lazy.Regexp(`(^|\s)#.*`)
+	pipHash    = lazy.Regexp(`\s+--hash[=\s]\s*\w+:\w+`)
 	// pipOption captures the name and the value of -r FILE, -rFILE, --requirement FILE and --requirement=FILE.
-	pipOption = regexp.MustCompile(`(?s)^(--[\w-]*|-\w?)[=\s]*(.*)`)
+	pipOption = lazy.Regexp(`(?s)^(--[\w-]*|-\w?)[=\s]*(.*)`)
 	// pipLocation matches a URL or a path in place of a project name.
-	pipLocation = regexp.MustCompile(`^[^;]*[@/\\]|^\.|\.(zip|tar\.gz|tgz)$`)
-	publicIndex = regexp.MustCompile(`^https?://pypi\.(python\.)?org/simple/?$`)
+	pipLocation = lazy.Regexp(`^[^;]*[@/\\]|^\.|\.(zip|tar\.gz|tgz)$`)
+	publicIndex = lazy.Regexp(`^https?://pypi\.(python\.)?org/simple/?$`)
 	// condaBuilt captures a project that conda installed, for which pip freeze prints the build folder instead of the version.
-	condaBuilt = regexp.MustCompile(`^([\w.-]+) @ file://\S*_\d{10,}/work(/\S*)?$`)
+	condaBuilt = lazy.Regexp(`^([\w.-]+) @ file://\S*_\d{10,}/work(/\S*)?$`)
 	// condaListed captures the name, version and build in the output of conda list --export.
-	condaListed = regexp.MustCompile(`^(\w[\w.+-]*)=([\w.+!]+)(?:=([\w.+]+))?$`)
+	condaListed = lazy.Regexp(`^(\w[\w.+-]*)=([\w.+!]+)(?:=([\w.+]+))?$`)
 )
 
 // inclusion is a file together with the list that its requirements go to.
@@ -45,14 +45,14 @@ func (p *fileParser) requirementsFile(name, text string, list *[]string) {
 		at := place{File: name, Line: i + 1, Column: 1}
 		var joined strings.Builder
 		for ; ; i++ {
-			part, continues := strings.CutSuffix(strings.TrimRight(pipComment.ReplaceAllString(lines[i], ""), " \t"), `\`)
+			part, continues := strings.CutSuffix(strings.TrimRight(pipComment().ReplaceAllString(lines[i], ""), " \t"), `\`)
 			joined.WriteString(part)
 			if !continues || i == len(lines)-1 {
 				break
 			}
 		}
 		line := strings.TrimSpace(joined.String())
-		switch conda := condaListed.FindStringSubmatch(line); {
+		switch conda := condaListed().FindStringSubmatch(line); {
 		case line == "@EXPLICIT":
 			p.refuse(at, "a list of package URLs is not supported", "use the output of conda env export instead")
 			return
@@ -69,21 +69,21 @@ func (p *fileParser) requirementsFile(name, text string, list *[]string) {
 // pipLine reads a line of a requirements file, or an entry of another file that has the same syntax. Its problems never repeat
 // a URL, which may hold a password or a token.
 func (p *fileParser) pipLine(at place, line string, list *[]string) {
-	if pipHash.MatchString(line) {
+	if pipHash().MatchString(line) {
 		p.note(at, "--hash is ignored, because it describes files on PyPI; the lock file has the SHA-256 of each conda package")
 	}
-	line = strings.TrimSpace(pipHash.ReplaceAllString(line, ""))
+	line = strings.TrimSpace(pipHash().ReplaceAllString(line, ""))
 	switch {
 	case line == "":
 	case line[0] == '-':
-		option := pipOption.FindStringSubmatch(line)
+		option := pipOption().FindStringSubmatch(line)
 		p.pipOption(at, option[1], strings.Trim(option[2], `"'`), list)
-	case condaBuilt.MatchString(line):
+	case condaBuilt().MatchString(line):
 		p.note(at, `lines with "@ file://" have no version, so any is used; pip list --format=freeze writes the versions`)
-		p.add(list, at, condaBuilt.FindStringSubmatch(line)[1])
+		p.add(list, at, condaBuilt().FindStringSubmatch(line)[1])
 	case strings.HasSuffix(line, ".whl") && !strings.Contains(line, "://"):
 		p.add(&p.request.Wheels, at, relativeTo(p.folder, line))
-	case pipLocation.MatchString(line):
+	case pipLocation().MatchString(line):
 		p.refuse(at, "URLs, source folders and source archives are not supported", buildWheelHint)
 	default:
 		if _, err := pypi.Parse(line); err != nil {
@@ -105,7 +105,7 @@ func (p *fileParser) pipOption(at place, option, value string, list *[]string) {
 		// These only guide pip's choice among the files on PyPI.
 	case "-i", "--index-url", "--extra-index-url", "-f", "--find-links", "--no-index":
 		// A project of the same name on conda-forge may be someone else's, so another source cannot be ignored.
-		if !publicIndex.MatchString(value) {
+		if !publicIndex().MatchString(value) {
 			p.refuse(at, option+" is not supported, because packages come from conda channels",
 				`remove it; fetch private projects with pip download -d wheels, and add wheels: ["wheels/*.whl"] to job.yaml`)
 		}

@@ -10,12 +10,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"time"
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/environment/internal/pypi"
+	"idlegrid/jobs/internal/lazy"
 )
 
 const (
@@ -49,12 +49,12 @@ type lockedPackage struct {
 	Project  string `json:"project,omitempty"`   // the pip project that it provides in place of a namesake
 }
 
-var packageFileName = regexp.MustCompile(`^\w[\w.+!-]*\.(conda|tar\.bz2)$`)
+var packageFileName = lazy.Regexp(`^\w[\w.+!-]*\.(conda|tar\.bz2)$`)
 
 // asPackage validates the record and returns it without a Path.
 func (p lockedPackage) asPackage() (Package, error) {
 	digest, err := jobs.ParseDigest(p.SHA256)
-	if err != nil || p.Size <= 0 || !packageFileName.MatchString(p.File) {
+	if err != nil || p.Size <= 0 || !packageFileName().MatchString(p.File) {
 		return Package{}, fmt.Errorf("package %q lacks a valid file name, size or SHA-256", p.File)
 	}
 	return Package{Name: p.File, Blob: jobs.Blob{Digest: digest, Size: p.Size}}, nil

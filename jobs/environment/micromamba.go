@@ -9,11 +9,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/internal/lazy"
 )
 
 const installHint = "install it on this machine only, with conda install -c conda-forge micromamba, or as described at " +
@@ -21,11 +21,11 @@ const installHint = "install it on this machine only, with conda install -c cond
 
 var (
 	// oldVersion matches the versions that ignore CONDA_OVERRIDE_ARCHSPEC, and so choose builds for the submitter's processor.
-	oldVersion = regexp.MustCompile(`^[01]\.\S+`)
+	oldVersion = lazy.Regexp(`^[01]\.\S+`)
 	// logNoise matches what micromamba's log says besides the reason for a failure.
-	logNoise = regexp.MustCompile(`(?m)^(critical|error) +libmamba *|Could not solve for environment specs|^ *(If you|Please try running|https://github\.com/mamba-org/).*`)
+	logNoise = lazy.Regexp(`(?m)^(critical|error) +libmamba *|Could not solve for environment specs|^ *(If you|Please try running|https://github\.com/mamba-org/).*`)
 	// loginRefused matches micromamba's reports of the HTTP statuses 401 and 403.
-	loginRefused = regexp.MustCompile(`(?i)(response|status|code|error)\W{1,3}40[13]\b`)
+	loginRefused = lazy.Regexp(`(?i)(response|status|code|error)\W{1,3}40[13]\b`)
 )
 
 // findMicromamba returns the path of a micromamba that is recent enough.
@@ -38,7 +38,7 @@ func findMicromamba(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", jobs.WithHint(jobs.Errorf(jobs.Unavailable, "run %s --version: %w", program, err), installHint)
 	}
-	if old := oldVersion.Find(version); old != nil {
+	if old := oldVersion().Find(version); old != nil {
 		return "", jobs.WithHint(
 			jobs.Errorf(jobs.Unsupported, "%s is version %s, which may choose packages that older PCs cannot run; version 2 is needed", program, old),
 			"run micromamba self-update, or %s", installHint)
@@ -135,11 +135,11 @@ func (r *resolver) micromambaFailure(stdout []byte, stderr string, runErr error)
 		}
 	}
 	isConflict := len(output.Problems) > 0 || strings.Contains(text, "Could not solve") || strings.Contains(text, "MatchSpec")
-	if text = strings.TrimSpace(logNoise.ReplaceAllString(text, "")); text == "" {
+	if text = strings.TrimSpace(logNoise().ReplaceAllString(text, "")); text == "" {
 		text = strings.Join(output.Problems, "\n")
 	}
 	switch text = redact(text); {
-	case loginRefused.MatchString(text):
+	case loginRefused().MatchString(text):
 		return jobs.WithHint(jobs.Errorf(jobs.Denied, "micromamba failed (%w): %s", runErr, text), loginHint)
 	case isConflict:
 		return parseConflict(text)

@@ -41,7 +41,7 @@ func (s *solver) rHint(ctx context.Context, c *conflict) (string, error) {
 				return "", err
 			}
 			if found != "" && found != name {
-				hints = append(hints, "for the R package "+matchSpec.FindStringSubmatch(spec)[1]+", write "+found)
+				hints = append(hints, "for the R package "+matchSpec().FindStringSubmatch(spec)[1]+", write "+found)
 			}
 		}
 	}

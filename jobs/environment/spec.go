@@ -2,19 +2,20 @@ package environment
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"idlegrid/jobs/internal/lazy"
 )
 
 const defaultChannel = "conda-forge"
 
 // matchSpec captures the package name of [channel::]name[constraint]. The solver checks the constraint.
-var matchSpec = regexp.MustCompile(`^(?:\w\S*::)?(\w[\w.+-]*)(?: *[=<>!~\[].*| +[\d*].*)?$`)
+var matchSpec = lazy.Regexp(`^(?:\w\S*::)?(\w[\w.+-]*)(?: *[=<>!~\[].*| +[\d*].*)?$`)
 
 // specName returns the package name in a match spec, or "" if the spec is malformed.
 func specName(spec string) string {
-	if m := matchSpec.FindStringSubmatch(spec); m != nil {
+	if m := matchSpec().FindStringSubmatch(spec); m != nil {
 		return strings.ToLower(m[1])
 	}
 	return ""

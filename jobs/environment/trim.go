@@ -5,9 +5,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"time"
+
+	"idlegrid/jobs/internal/lazy"
 )
 
 // The limits of the cached downloads.
@@ -19,7 +20,7 @@ const (
 )
 
 // cacheEntryName matches the names that gridctl gives. Other files are not its own to delete.
-var cacheEntryName = regexp.MustCompile(`^([0-9a-f]{16}|[0-9a-f]{64}\.json)$`)
+var cacheEntryName = lazy.Regexp(`^([0-9a-f]{16}|[0-9a-f]{64}\.json)$`)
 
 // cacheEntry is a package's folder or a solution.
 type cacheEntry struct {
@@ -63,7 +64,7 @@ func listCacheEntries(folder string) (entries []cacheEntry, err error) {
 	found, err := os.ReadDir(folder)
 	err = ignoreMissing(err)
 	for _, f := range found {
-		if !cacheEntryName.MatchString(f.Name()) {
+		if !cacheEntryName().MatchString(f.Name()) {
 			continue
 		}
 		if e, readErr := readCacheEntry(filepath.Join(folder, f.Name())); readErr == nil {

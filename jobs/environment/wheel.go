@@ -4,16 +4,16 @@ import (
 	"archive/zip"
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"idlegrid/jobs/environment/internal/pypi"
+	"idlegrid/jobs/internal/lazy"
 )
 
 // wheelFileName captures the project, the version and the Python, ABI and platform tags.
-var wheelFileName = regexp.MustCompile(`^(\w[\w.]*)-(\d[\w.+!]*)(?:-\d[\w.]*)?-([\w.]+)-([\w.]+)-([\w.]+)\.whl$`)
+var wheelFileName = lazy.Regexp(`^(\w[\w.]*)-(\d[\w.+!]*)(?:-\d[\w.]*)?-([\w.]+)-([\w.]+)-([\w.]+)\.whl$`)
 
 type wheel struct {
 	Package
@@ -22,7 +22,7 @@ type wheel struct {
 }
 
 func readWheel(path string) (wheel, error) {
-	m := wheelFileName.FindStringSubmatch(filepath.Base(path))
+	m := wheelFileName().FindStringSubmatch(filepath.Base(path))
 	if m == nil {
 		return wheel{}, &SolveError{
 			Spec: path, Message: path + " is not named like a wheel",

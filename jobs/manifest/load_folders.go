@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"idlegrid/jobs/internal/lazy"
 	"idlegrid/jobs/yamlfile"
 )
 
@@ -21,10 +22,10 @@ const (
 )
 
 // createsFolder matches a statement that creates a folder, in a shell, Python or R.
-var createsFolder = regexp.MustCompile(`[^;&\n]*(mkdir|makedirs|dir\.create)[^;&\n]*`)
+var createsFolder = lazy.Regexp(`[^;&\n]*(mkdir|makedirs|dir\.create)[^;&\n]*`)
 
 // stringOrComment matches a string as its first group, or a comment.
-var stringOrComment = regexp.MustCompile(`("[^"\n]*"|'[^'\n]*')|(?:^|[\s;])#.*`)
+var stringOrComment = lazy.Regexp(`("[^"\n]*"|'[^'\n]*')|(?:^|[\s;])#.*`)
 
 // endsPathIn reports whether name is the whole last element of a path in text.
 func endsPathIn(text, name string) bool {
@@ -64,7 +65,7 @@ func (l *loader) folders(f yamlfile.Field) {
 	}
 	text := strings.Join(slices.Concat(j.Args, j.Outputs, j.RequiredOutputs, []string{l.scriptText}), "\n")
 	isMentioned := func(name string) bool { return strings.Contains(text, path.Base(name)) }
-	creations := strings.Join(createsFolder.FindAllString(stringOrComment.ReplaceAllString(text, "$1"), -1), "\n")
+	creations := strings.Join(createsFolder().FindAllString(stringOrComment().ReplaceAllString(text, "$1"), -1), "\n")
 	isCreated := func(name string) bool { return endsPathIn(creations, path.Base(name)) } // mkdir would fail on it.
 	found = append(found, l.dir.findEmptyFolders(".", isMentioned, maxFolderDepth)...)
 	found = l.limitFolders(slices.DeleteFunc(found, isCreated), isMentioned)

@@ -3,17 +3,17 @@ package manifest
 import (
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/bmatcuk/doublestar/v4"
 
+	"idlegrid/jobs/internal/lazy"
 	"idlegrid/jobs/yamlfile"
 )
 
 // folderExtension matches no extension, the end of a number as in alpha0.5, and the data formats that are folders.
-var folderExtension = regexp.MustCompile(`^(|\.\d+|\.(?i:d|dir|zarr|n5|gdb|ms|bp|lance|feat))$`)
+var folderExtension = lazy.Regexp(`^(|\.\d+|\.(?i:d|dir|zarr|n5|gdb|ms|bp|lance|feat))$`)
 
 // outputs reads the key outputs or required_outputs.
 func (l *loader) outputs(f yamlfile.Field) (entries []string) {
@@ -22,7 +22,7 @@ func (l *loader) outputs(f yamlfile.Field) (entries []string) {
 		if !ok {
 			continue
 		}
-		if !isGlob(entry) && (hasSlash || folderExtension.MatchString(path.Ext(entry)) || l.dir.isFolder(entry)) {
+		if !isGlob(entry) && (hasSlash || folderExtension().MatchString(path.Ext(entry)) || l.dir.isFolder(entry)) {
 			// Older agents would return none of a folder's files. They can still run jobs that name only files.
 			l.spec.Job.Features = append(l.spec.Job.Features, featureOutputFolders)
 		}
@@ -52,7 +52,7 @@ func (l *loader) writtenFiles(key string, item yamlfile.Field, example string) (
 func (l *loader) detectOutputFolders() {
 	j := &l.spec.Job
 	text := strings.Join(j.Args, " ") + "\n" + l.scriptText
-	creations := strings.Join(createsFolder.FindAllString(text, -1), "\n")
+	creations := strings.Join(createsFolder().FindAllString(text, -1), "\n")
 	if slices.ContainsFunc(j.Outputs, func(entry string) bool {
 		return !isGlob(entry) && (strings.Contains(text, entry+"/") || strings.Contains(creations, entry))
 	}) {

@@ -6,11 +6,11 @@ import (
 	"debug/pe"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"idlegrid/jobs/environment"
+	"idlegrid/jobs/internal/lazy"
 	"idlegrid/jobs/yamlfile"
 )
 
@@ -24,13 +24,13 @@ const (
 )
 
 // linuxPath matches a path into a folder that exists only in the Linux sandbox.
-var linuxPath = regexp.MustCompile(`(^|["'=\s])/(in|out|work|tmp|env|checkpoint|dev)($|["'/\s])`)
+var linuxPath = lazy.Regexp(`(^|["'=\s])/(in|out|work|tmp|env|checkpoint|dev)($|["'/\s])`)
 
 // R and Node resolve paths through every parent folder, which the Windows sandbox denies. rOrNodePackage matches their packages'
 // requirements and file names.
 var (
-	rOrNodeCommand = regexp.MustCompile(`^(R|Rscript|node|npm|npx)$|\.([Rr]|[cm]?js)$`)
-	rOrNodePackage = regexp.MustCompile(`(?i)^(\S+::)?(r-|bioconductor-|(r|rpy2|nodejs)\b)`)
+	rOrNodeCommand = lazy.Regexp(`^(R|Rscript|node|npm|npx)$|\.([Rr]|[cm]?js)$`)
+	rOrNodePackage = lazy.Regexp(`(?i)^(\S+::)?(r-|bioconductor-|(r|rpy2|nodejs)\b)`)
 )
 
 // platforms decides where native commands run: where job.yaml says, else where the executable or the packages do, else on
@@ -92,13 +92,13 @@ func (l *loader) looksPortable() bool {
 	if !j.IsNative() {
 		command = j.Combine.Args
 	}
-	if len(command) == 0 || isShell(command[0]) || strings.Contains(command[0], "/") || rOrNodeCommand.MatchString(command[0]) ||
-		slices.ContainsFunc(command, linuxPath.MatchString) {
+	if len(command) == 0 || isShell(command[0]) || strings.Contains(command[0], "/") || rOrNodeCommand().MatchString(command[0]) ||
+		slices.ContainsFunc(command, linuxPath().MatchString) {
 		return false
 	}
 	for name := range l.shared {
 		if isScript(name) {
-			if text, err := l.dir.head(name, maxScriptScan); err != nil || linuxPath.Match(text) {
+			if text, err := l.dir.head(name, maxScriptScan); err != nil || linuxPath().Match(text) {
 				return false
 			}
 		}
@@ -121,7 +121,7 @@ func (e *specEnvironment) hasROrNode() bool {
 			names = append(names, p.Name)
 		}
 	}
-	return slices.ContainsFunc(names, rOrNodePackage.MatchString)
+	return slices.ContainsFunc(names, rOrNodePackage().MatchString)
 }
 
 // AddWindows resolves the packages for Windows too, if MayAddWindows. After an error the job is unchanged.

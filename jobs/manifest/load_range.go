@@ -3,15 +3,15 @@ package manifest
 import (
 	"fmt"
 	"math/big"
-	"regexp"
 
+	"idlegrid/jobs/internal/lazy"
 	"idlegrid/jobs/yamlfile"
 )
 
 // maxRange bounds the values of one range.
 const maxRange = 1_000_000
 
-var decimalNumber = regexp.MustCompile(`^[-+]?(\d{1,20}(\.\d{0,20})?|\.\d{1,20})([eE][-+]?\d{1,2})?$`)
+var decimalNumber = lazy.Regexp(`^[-+]?(\d{1,20}(\.\d{0,20})?|\.\d{1,20})([eE][-+]?\d{1,2})?$`)
 
 // numberRange is count numbers. The arithmetic is exact, so three steps of 0.1 are 0.3.
 type numberRange struct {
@@ -67,7 +67,7 @@ func (l *loader) exactNumber(f yamlfile.Field) *big.Rat {
 	if !ok {
 		return nil
 	}
-	if decimalNumber.MatchString(text) {
+	if decimalNumber().MatchString(text) {
 		if n, ok := new(big.Rat).SetString(text); ok {
 			return n
 		}

@@ -3,10 +3,10 @@ package manifest
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
+	"idlegrid/jobs/internal/lazy"
 	"idlegrid/jobs/yamlfile"
 )
 
@@ -45,14 +45,14 @@ func (l *loader) checkShellScript(f yamlfile.Field) {
 }
 
 // commandStart matches the end of a script at which the shell expects a command.
-var commandStart = regexp.MustCompile(`(^|[;&|(\n])\s*$`)
+var commandStart = lazy.Regexp(`(^|[;&|(\n])\s*$`)
 
 func (l *loader) shellValueHint(script string, c Column) string {
 	before, _, _ := strings.Cut(script, "${"+c.Name+"}")
 	switch origin := l.origins[c.Name]; {
 	case origin.derived: // Its own variable exists only while the placeholder is used.
 		return fmt.Sprintf(`add env: {PART: "${%s}"}, and write "$PART" instead`, c.Name)
-	case !origin.isPath && commandStart.MatchString(before):
+	case !origin.isPath && commandStart().MatchString(before):
 		return fmt.Sprintf(`write eval "$%s" if the values are command lines, or "$%[1]s" if they name a program`, c.Variable())
 	}
 	return fmt.Sprintf(`write "$%s" instead`, c.Variable())
@@ -80,11 +80,11 @@ func (l *loader) noteCommandAsProgram(c Column) {
 }
 
 // dependentCommand matches a line that only makes sense together with the next ones.
-var dependentCommand = regexp.MustCompile(`^\s*(cd|export|source|set|module load|conda activate) [^;&|]*$|^\s*\w+=\S*$|(\\|&&|\||\b(do|then))\s*$`)
+var dependentCommand = lazy.Regexp(`^\s*(cd|export|source|set|module load|conda activate) [^;&|]*$|^\s*\w+=\S*$|(\\|&&|\||\b(do|then))\s*$`)
 
 // noteDependentCommands points out a file of commands that is really one script.
 func (l *loader) noteDependentCommands(c Column) {
-	if i := slices.IndexFunc(c.Values, dependentCommand.MatchString); i >= 0 {
+	if i := slices.IndexFunc(c.Values, dependentCommand().MatchString); i >= 0 {
 		l.note("%q runs as a unit of its own and has no effect on the other commands: join what belongs together on one line", yamlfile.Clip(c.Values[i]))
 	}
 }

@@ -10,11 +10,11 @@ import (
 	"math"
 	"os"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/internal/lazy"
 	"idlegrid/jobs/quantity"
 	"idlegrid/jobs/yamlfile"
 )
@@ -64,7 +64,7 @@ func (l *loader) unitBlocks(keys map[string]yamlfile.Field) []dimension {
 }
 
 // blockArgument matches an argument that probably passes the block as a file.
-var blockArgument = regexp.MustCompile(`^(--?[\w-]+=)?\$\{` + blockColumn + `\}$`)
+var blockArgument = lazy.Regexp(`^(--?[\w-]+=)?\$\{` + blockColumn + `\}$`)
 
 // deliverBlock decides whether a unit gets its block on standard input, as a file, or both. The default is standard input.
 func (l *loader) deliverBlock(f yamlfile.Field) {
@@ -76,7 +76,7 @@ func (l *loader) deliverBlock(f yamlfile.Field) {
 	switch stdin := cmp.Or(l.table.Stdin, l.spec.Stdin); {
 	case stdin == "" && !hasPlaceholder:
 		l.table.Stdin, l.paths = block.text, append(l.paths, block)
-	case stdin == "" && slices.ContainsFunc(l.spec.Job.Args, blockArgument.MatchString):
+	case stdin == "" && slices.ContainsFunc(l.spec.Job.Args, blockArgument().MatchString):
 		l.spec.Info = append(l.spec.Info, emptyStdin)
 	case stdin == "":
 		l.note(emptyStdin)
@@ -180,10 +180,10 @@ func (s *splitter) adapt(name string, head []byte) error {
 	}
 	firstLine, _, _ := bytes.Cut(head, []byte("\n"))
 	isJSON := bytes.HasPrefix(head, []byte("{")) && json.Valid(firstLine) // Its strings have no line breaks.
-	isFASTQ := fastqRecord.Match(head)                                    // A quote is one of its quality scores.
+	isFASTQ := fastqRecord().Match(head)                                  // A quote is one of its quality scores.
 	s.lineEnd, s.quotes, s.strict = '\n', !isJSON && !isFASTQ, isTableName(name)
 	// Excel for Mac ends lines with a carriage return alone, and writes line feeds only inside cells.
-	if endsWithCarriageReturn.Match(head) && (s.strict || !bytes.Contains(bytes.TrimSpace(quotedText.ReplaceAll(head, []byte("q"))), []byte("\n"))) {
+	if endsWithCarriageReturn().Match(head) && (s.strict || !bytes.Contains(bytes.TrimSpace(quotedText().ReplaceAll(head, []byte("q"))), []byte("\n"))) {
 		s.lineEnd = '\r'
 	}
 	switch {
@@ -201,28 +201,28 @@ func (s *splitter) adapt(name string, head []byte) error {
 }
 
 // endsWithCarriageReturn matches a text whose first line break outside quotes is a carriage return alone.
-var endsWithCarriageReturn = regexp.MustCompile(`^(?:"[^"]*"|[^"\r\n])*\r[^\r\n]|^[^\n]*\r[^\n]+$`)
+var endsWithCarriageReturn = lazy.Regexp(`^(?:"[^"]*"|[^"\r\n])*\r[^\r\n]|^[^\n]*\r[^\n]+$`)
 
 // quotedText matches a quoted field, which may be cut off.
-var quotedText = regexp.MustCompile(`\B"[^"]*("|$)(?:"[^"]*")*`)
+var quotedText = lazy.Regexp(`\B"[^"]*("|$)(?:"[^"]*")*`)
 
-var fastqRecord = regexp.MustCompile(`^@.*\n.*\n\+`)
+var fastqRecord = lazy.Regexp(`^@.*\n.*\n\+`)
 
 // numericField matches a field of a line that starts like a number or a date.
-var numericField = regexp.MustCompile(`(^|[,;\t|]) *"?[-+]?\.?\d`)
+var numericField = lazy.Regexp(`(^|[,;\t|]) *"?[-+]?\.?\d`)
 
 // hasEvidentHeader reports whether a table's first line has no number, and its second has. A single word may be a title.
 func hasEvidentHeader(head []byte, lineEnd byte) bool {
 	lines := bytes.SplitN(bytes.TrimPrefix(head, []byte("\xef\xbb\xbf")), []byte{lineEnd}, 3)
-	if len(lines) < 2 || numericField.Match(lines[0]) || !numericField.Match(lines[1]) {
+	if len(lines) < 2 || numericField().Match(lines[0]) || !numericField().Match(lines[1]) {
 		return false
 	}
 	// A column of text would have the same kind of value in both lines, so a missing number must not pass for a name.
-	return !missingValue.Match(lines[0]) && bytes.ContainsAny(lines[0], fieldSeparators) == bytes.ContainsAny(lines[1], fieldSeparators)
+	return !missingValue().Match(lines[0]) && bytes.ContainsAny(lines[0], fieldSeparators) == bytes.ContainsAny(lines[1], fieldSeparators)
 }
 
 // missingValue matches a field after the first that is empty or stands for no value.
-var missingValue = regexp.MustCompile(`(?i)[,;\t|] *"?(|na|n/a|nan|null|-)"? *([,;\t|]|\r?$)`)
+var missingValue = lazy.Regexp(`(?i)[,;\t|] *"?(|na|n/a|nan|null|-)"? *([,;\t|]|\r?$)`)
 
 // reportHeader says which header was chosen. That is a warning if the first lines also allow another choice.
 func (l *loader) reportHeader(name string, head []byte, s splitter) {
@@ -245,22 +245,22 @@ func (l *loader) reportHeader(name string, head []byte, s splitter) {
 }
 
 var (
-	separatorAndSpace = regexp.MustCompile(`[,;\t|] ?`)
-	yearField         = regexp.MustCompile(`(^|[,;\t|]) *"?(19|20)\d\d\b`)
+	separatorAndSpace = lazy.Regexp(`[,;\t|] ?`)
+	yearField         = lazy.Regexp(`(^|[,;\t|]) *"?(19|20)\d\d\b`)
 )
 
 // separatorsOf returns a line's field separators outside quotes, each with the space after it.
 func separatorsOf(line string) string {
-	return strings.Join(separatorAndSpace.FindAllString(quotedText.ReplaceAllString(line, ""), -1), "")
+	return strings.Join(separatorAndSpace().FindAllString(quotedText().ReplaceAllString(line, ""), -1), "")
 }
 
 // mayStartWithHeader reports whether lines look like a table whose first line has no numbers other than years.
 func mayStartWithHeader(lines []string) bool {
 	separators := separatorsOf(lines[0])
 	if separators != "" && separators == separatorsOf(lines[1]) {
-		return !numericField.MatchString(yearField.ReplaceAllString(lines[0], ""))
+		return !numericField().MatchString(yearField().ReplaceAllString(lines[0], ""))
 	}
-	return !numericField.MatchString(lines[0]) && slices.ContainsFunc(lines[1:], numericField.MatchString)
+	return !numericField().MatchString(lines[0]) && slices.ContainsFunc(lines[1:], numericField().MatchString)
 }
 
 // mayStartWithTitle reports whether the first line is laid out unlike the second, or the second seems to name columns by years.
@@ -269,7 +269,7 @@ func mayStartWithTitle(lines []string) bool {
 	if !strings.Contains(first, ",") {
 		second = strings.ReplaceAll(second, ",", "") // decimal commas
 	}
-	return first != second || yearField.MatchString(lines[1]) && lines[2] != "" && !yearField.MatchString(lines[2])
+	return first != second || yearField().MatchString(lines[1]) && lines[2] != "" && !yearField().MatchString(lines[2])
 }
 
 // block returns the source of a block, without its digest.

@@ -3,10 +3,10 @@ package manifest
 import (
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
+	"idlegrid/jobs/internal/lazy"
 	"idlegrid/jobs/internal/sheet"
 	"idlegrid/jobs/yamlfile"
 )
@@ -40,10 +40,10 @@ func (l *loader) noteValues(source string, c Column) {
 }
 
 // severalValues matches a list or a range of numbers as shells, R and Python write it.
-var severalValues = regexp.MustCompile(`^(-?[\d.]+((, |; ?| )-?[\d.]+)+|-?[\d.]+(,-?[\d.]+){2,}|\{?\d+\.\.\d+\}?|\d:\d+|(range|seq|(np\.)?(arange|linspace))\(.*\))$`)
+var severalValues = lazy.Regexp(`^(-?[\d.]+((, |; ?| )-?[\d.]+)+|-?[\d.]+(,-?[\d.]+){2,}|\{?\d+\.\.\d+\}?|\d:\d+|(range|seq|(np\.)?(arange|linspace))\(.*\))$`)
 
 func (l *loader) noteParameter(key string, c Column) {
-	if len(c.Values) == 1 && severalValues.MatchString(c.Values[0]) {
+	if len(c.Values) == 1 && severalValues().MatchString(c.Values[0]) {
 		l.note("%s: %q is one value: for several, write [1, 2, 3] or {from: 1, to: 3}", key, yamlfile.Clip(c.Values[0]))
 		return
 	}

@@ -4,11 +4,13 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"idlegrid/jobs/internal/lazy"
 )
 
 // patternToken matches the parts of a pattern that are not literal: a named part, which may also be written like a
 // placeholder, and the wildcards of a glob.
-var patternToken = regexp.MustCompile(`\$?\{(\pL[\pL\d_]*)\}|\*\*/|/\*\*$|\*|\?|\[\^?[^\]]+\]`)
+var patternToken = lazy.Regexp(`\$?\{(\pL[\pL\d_]*)\}|\*\*/|/\*\*$|\*|\?|\[\^?[^\]]+\]`)
 
 // namedPattern is a glob with named parts, such as reads/{sample}_R1.fq. A part matches one or more characters within a folder.
 type namedPattern struct {
@@ -22,7 +24,7 @@ func parsePattern(pattern string) (p namedPattern, err error) {
 	const part = `([^/]+)`
 	var glob, expression strings.Builder
 	end := 0
-	for _, match := range patternToken.FindAllStringSubmatchIndex(pattern, -1) {
+	for _, match := range patternToken().FindAllStringSubmatchIndex(pattern, -1) {
 		literal, token := pattern[end:match[0]], pattern[match[0]:match[1]]
 		end = match[1]
 		translated, isWildcard := map[string]string{"**/": `(?:[^/]+/)*`, "/**": `/.+`, "*": `[^/]*`, "?": `[^/]`}[token]

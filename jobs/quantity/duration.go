@@ -1,18 +1,19 @@
 package quantity
 
 import (
-	"regexp"
 	"strings"
 	"time"
+
+	"idlegrid/jobs/internal/lazy"
 )
 
 const day = 24 * time.Hour
 
 var (
-	durationTerm = regexp.MustCompile(`^(` + numberPattern + `) ?([a-zA-Z]+)(?:, | )?`)
+	durationTerm = lazy.Regexp(`^(` + numberPattern + `) ?([a-zA-Z]+)(?:, | )?`)
 	// clock matches hours:minutes:seconds, optionally after days and a dash, as batch schedulers write it.
-	clock      = regexp.MustCompile(`^(?:(\d+)-)?(\d+):([0-5]\d):([0-5]\d(?:\.\d+)?)$`)
-	shortClock = regexp.MustCompile(`^0?(\d{1,4}):([0-5]\d)$`)
+	clock      = lazy.Regexp(`^(?:(\d+)-)?(\d+):([0-5]\d):([0-5]\d(?:\.\d+)?)$`)
+	shortClock = lazy.Regexp(`^0?(\d{1,4}):([0-5]\d)$`)
 )
 
 // ParseDuration parses everything that time.ParseDuration does, and also 30min, 2 hours, 1d 12h, 01:30:00 and 2-12:00:00.
@@ -21,18 +22,18 @@ func ParseDuration(text string) (time.Duration, error) {
 	if d, err := time.ParseDuration(text); err == nil {
 		return d, nil
 	}
-	if m := shortClock.FindStringSubmatch(text); m != nil {
+	if m := shortClock().FindStringSubmatch(text); m != nil {
 		return 0, ambiguous(m[1]+"h"+m[2]+"m", m[1]+"m"+m[2]+"s")
 	}
-	if number.MatchString(text) {
+	if number().MatchString(text) {
 		return 0, ambiguous(text+"s, "+text+"m, "+text+"h", text+"d")
 	}
-	return sumTerms(clock.ReplaceAllString(text, "0${1}d${2}h${3}m${4}s"))
+	return sumTerms(clock().ReplaceAllString(text, "0${1}d${2}h${3}m${4}s"))
 }
 
 func sumTerms(text string) (total time.Duration, err error) {
 	for {
-		m := durationTerm.FindStringSubmatch(text)
+		m := durationTerm().FindStringSubmatch(text)
 		if m == nil || durationUnit(m[2]) == 0 {
 			return 0, expected("a duration such as 90s, 10m, 2h or 01:30:00")
 		}

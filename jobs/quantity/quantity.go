@@ -6,29 +6,29 @@ package quantity
 
 import (
 	"math/big"
-	"regexp"
 	"strings"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/internal/lazy"
 )
 
 // numberPattern is bounded so that no input makes the arithmetic slow.
 const numberPattern = `(?:\d[\d_]{0,30}(?:[.,]\d{1,20})?|\.\d{1,20})(?:[eE][+-]?\d{1,2})?`
 
 var (
-	number = regexp.MustCompile(`^` + numberPattern + `$`)
+	number = lazy.Regexp(`^` + numberPattern + `$`)
 	// groupedOrDecimal matches numbers whose separator marks thousands in some countries and decimals in others.
-	groupedOrDecimal = regexp.MustCompile(`^([1-9]\d{0,2})([.,])(\d{3})$`)
-	grouped          = regexp.MustCompile(`^[1-9]\d{0,2}(?:(?:,\d{3}){2,}|(?:\.\d{3}){2,}|(?:[ ']\d{3})+)$`)
+	groupedOrDecimal = lazy.Regexp(`^([1-9]\d{0,2})([.,])(\d{3})$`)
+	grouped          = lazy.Regexp(`^[1-9]\d{0,2}(?:(?:,\d{3}){2,}|(?:\.\d{3}){2,}|(?:[ ']\d{3})+)$`)
 )
 
 // ParseCount parses a non-negative whole number, such as 1000, 1_000, 1e3 or 1,000,000.
 func ParseCount(text string) (uint64, error) {
 	text = strings.TrimPrefix(normalizeSpaces(text), "+")
-	if m := groupedOrDecimal.FindStringSubmatch(text); m != nil {
+	if m := groupedOrDecimal().FindStringSubmatch(text); m != nil {
 		return 0, jobs.WithHint(expected("a whole number"), "write %s without a separator", m[1]+m[3])
 	}
-	if grouped.MatchString(text) {
+	if grouped().MatchString(text) {
 		text = strings.NewReplacer(",", "", ".", "", " ", "", "'", "").Replace(text)
 	}
 	n, err := parseNumber(text)
@@ -53,10 +53,10 @@ func ParseDecimal(text string) (float64, error) {
 }
 
 func parseNumber(text string) (*big.Rat, error) {
-	if m := groupedOrDecimal.FindStringSubmatch(text); m != nil && m[2] == "," {
+	if m := groupedOrDecimal().FindStringSubmatch(text); m != nil && m[2] == "," {
 		return nil, ambiguous(m[1]+m[3], m[1]+"."+m[3])
 	}
-	if number.MatchString(text) {
+	if number().MatchString(text) {
 		if n, ok := new(big.Rat).SetString(strings.NewReplacer("_", "", ",", ".").Replace(text)); ok {
 			return n, nil
 		}

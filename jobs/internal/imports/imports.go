@@ -5,9 +5,10 @@ package imports
 import (
 	"bytes"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
+
+	"idlegrid/jobs/internal/lazy"
 )
 
 // Project gives access to files by slash-separated paths, relative to the working directory of the commands.
@@ -64,13 +65,13 @@ func (s *search) add(name string) {
 
 // sourceCall matches R's source("file"), unless it is in a comment.
 var (
-	sourceCall = regexp.MustCompile(`\b(?:sys\.)?source\s*\(\s*(?:file\s*=\s*)?(?:"([^"\n]+)"|'([^'\n]+)')`)
-	rComment   = regexp.MustCompile(`(?m)^([^"'#\n]*)#.*$`)
+	sourceCall = lazy.Regexp(`\b(?:sys\.)?source\s*\(\s*(?:file\s*=\s*)?(?:"([^"\n]+)"|'([^'\n]+)')`)
+	rComment   = lazy.Regexp(`(?m)^([^"'#\n]*)#.*$`)
 )
 
 // addSourced adds the files that R code sources. Their paths are relative to the working directory or, with chdir, to the script.
 func (s *search) addSourced(script, source string) {
-	for _, match := range sourceCall.FindAllStringSubmatch(rComment.ReplaceAllString(source, "$1"), -1) {
+	for _, match := range sourceCall().FindAllStringSubmatch(rComment().ReplaceAllString(source, "$1"), -1) {
 		name := path.Clean(match[1] + match[2])
 		if !s.IsFile(name) {
 			name = path.Join(path.Dir(script), name)

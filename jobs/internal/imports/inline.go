@@ -2,11 +2,12 @@ package imports
 
 import (
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"mvdan.cc/sh/v3/syntax"
+
+	"idlegrid/jobs/internal/lazy"
 )
 
 // Inline is the module of -m or the code of -c, which Python runs instead of a script.
@@ -14,21 +15,21 @@ type Inline struct{ Module, Code string }
 
 var (
 	// valueOption matches Python's options that take a value, also after other letters as in -um, and with that value as in -mfit.
-	valueOption = regexp.MustCompile(`^-[bBdEiIOPqsSuv]*([mcWX])`)
+	valueOption = lazy.Regexp(`^-[bBdEiIOPqsSuv]*([mcWX])`)
 	// mayHaveInline saves parsing most scripts of a long list.
-	mayHaveInline = regexp.MustCompile(`-[bBdEiIOPqsSuv]*[mc]`)
-	pythonName    = regexp.MustCompile(`^python[\d.]*(\.exe)?$`)
+	mayHaveInline = lazy.Regexp(`-[bBdEiIOPqsSuv]*[mc]`)
+	pythonName    = lazy.Regexp(`^python[\d.]*(\.exe)?$`)
 	shellEscapes  = strings.NewReplacer(`\"`, `"`, `\\`, `\`, `\$`, `$`, "\\`", "`")
 	// wrappers run the command among their arguments.
 	wrappers = strings.Fields("command env exec find ionice nice nohup pyenv setsid stdbuf taskset time timeout xargs")
 	// changesFolder matches the options with which env and find run their command in another folder.
-	changesFolder = regexp.MustCompile(`^(-i?C|--chdir|-execdir)`)
+	changesFolder = lazy.Regexp(`^(-i?C|--chdir|-execdir)`)
 )
 
 // InlineOf returns the inline Python of a command line, if it has any.
 func InlineOf(command []string) []Inline {
 	for args := pythonArguments(command); len(args) > 0 && strings.HasPrefix(args[0], "-"); args = args[1:] {
-		match := valueOption.FindStringSubmatch(args[0])
+		match := valueOption().FindStringSubmatch(args[0])
 		if match == nil {
 			continue
 		}
@@ -51,8 +52,8 @@ func pythonArguments(command []string) []string {
 	switch {
 	case len(command) == 0:
 	case slices.Contains(wrappers, path.Base(command[0])):
-		i := slices.IndexFunc(command, func(word string) bool { return pythonName.MatchString(path.Base(word)) })
-		if i >= 0 && !slices.ContainsFunc(command[:i], changesFolder.MatchString) {
+		i := slices.IndexFunc(command, func(word string) bool { return pythonName().MatchString(path.Base(word)) })
+		if i >= 0 && !slices.ContainsFunc(command[:i], changesFolder().MatchString) {
 			return command[i+1:]
 		}
 	case strings.HasPrefix(path.Base(command[0]), "py"):
@@ -64,7 +65,7 @@ func pythonArguments(command []string) []string {
 // InlineOfShell returns the inline Python of a shell script's commands, up to its first syntax error or change of folder.
 // getenv returns the value of an environment variable.
 func InlineOfShell(script string, getenv func(name string) string) (found []Inline) {
-	if !strings.Contains(script, "py") || !mayHaveInline.MatchString(script) {
+	if !strings.Contains(script, "py") || !mayHaveInline().MatchString(script) {
 		return nil
 	}
 	leftFolder := false

@@ -2,26 +2,27 @@ package imports
 
 import (
 	"path"
-	"regexp"
 	"slices"
 	"strings"
+
+	"idlegrid/jobs/internal/lazy"
 )
 
 var (
 	// pythonText matches comments and string literals.
-	pythonText = regexp.MustCompile(`#[^\n]*|(?s:"""(?:\\.|[^\\])*?"""|'''(?:\\.|[^\\])*?''')|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'`)
+	pythonText = lazy.Regexp(`#[^\n]*|(?s:"""(?:\\.|[^\\])*?"""|'''(?:\\.|[^\\])*?''')|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'`)
 	// importStatement matches "import NAMES" and "from MODULE import NAMES".
-	importStatement = regexp.MustCompile(`(?m)(?:^|[;:])[ \t]*(?:from[ \t]+([.\pL\pN_]+)[ \t]+)?import\b[ \t]*(\([^)]*\)|[^\n;]*)`)
+	importStatement = lazy.Regexp(`(?m)(?:^|[;:])[ \t]*(?:from[ \t]+([.\pL\pN_]+)[ \t]+)?import\b[ \t]*(\([^)]*\)|[^\n;]*)`)
 	// pathChange matches a statement that adds a folder, named by string literals, to the module search path.
-	pathChange    = regexp.MustCompile(`sys\.path\.(?:append|insert)\(.*`)
-	stringLiteral = regexp.MustCompile(`"([^"]*)"|'([^']*)'`)
+	pathChange    = lazy.Regexp(`sys\.path\.(?:append|insert)\(.*`)
+	stringLiteral = lazy.Regexp(`"([^"]*)"|'([^']*)'`)
 )
 
 // addPythonImports adds the local modules that the source of a file imports.
 func (s *search) addPythonImports(file, source string) {
 	source = strings.ReplaceAll(strings.ReplaceAll(source, "\r\n", "\n"), "\\\n", " ")
 	s.extendRoots(file, source)
-	for _, match := range importStatement.FindAllStringSubmatch(pythonText.ReplaceAllString(source, " "), -1) {
+	for _, match := range importStatement().FindAllStringSubmatch(pythonText().ReplaceAllString(source, " "), -1) {
 		from := strings.TrimLeft(match[1], ".")
 		roots := s.roots
 		if dots := len(match[1]) - len(from); dots > 0 {
@@ -38,9 +39,9 @@ func (s *search) addPythonImports(file, source string) {
 
 // extendRoots follows changes of sys.path. It does not evaluate them, so it tries each folder that a statement may mean.
 func (s *search) extendRoots(file, source string) {
-	for _, statement := range pathChange.FindAllString(source, -1) {
+	for _, statement := range pathChange().FindAllString(source, -1) {
 		folder := "."
-		for _, literal := range stringLiteral.FindAllStringSubmatch(statement, -1) {
+		for _, literal := range stringLiteral().FindAllStringSubmatch(statement, -1) {
 			folder = path.Join(folder, literal[1]+literal[2])
 		}
 		for _, root := range []string{folder, path.Join(path.Dir(file), folder), path.Join(path.Dir(path.Dir(file)), folder)} {

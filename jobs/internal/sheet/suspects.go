@@ -3,12 +3,12 @@ package sheet
 import (
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode"
 
+	"idlegrid/jobs/internal/lazy"
 	"idlegrid/jobs/yamlfile"
 )
 
@@ -104,7 +104,7 @@ func (t *Table) duplicate() string {
 }
 
 // hashNumber matches a color or a ticket number, but also a number that is commented out.
-var hashNumber = regexp.MustCompile(`^\s*#[[:xdigit:]]+\s*$`)
+var hashNumber = lazy.Regexp(`^\s*#[[:xdigit:]]+\s*$`)
 
 // CommentNote describes the lines or first cells that start with #, and is empty if there are none. Values such as #12 count as
 // data only if all values have that form. subject introduces the first one, as in "the line".
@@ -112,10 +112,10 @@ func CommentNote(subject string, values []string) string {
 	var comments []string
 	allNumbers := true
 	for _, value := range values {
-		if isBlank(value) || spreadsheetError.MatchString(value) { // SuspectValues describes errors.
+		if isBlank(value) || spreadsheetError().MatchString(value) { // SuspectValues describes errors.
 			continue
 		}
-		allNumbers = allNumbers && hashNumber.MatchString(value)
+		allNumbers = allNumbers && hashNumber().MatchString(value)
 		if strings.HasPrefix(strings.TrimSpace(value), "#") {
 			comments = append(comments, value)
 		}

@@ -2,11 +2,12 @@ package pypi
 
 import (
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 
 	pep440 "github.com/aquasecurity/go-pep440-version"
+
+	"idlegrid/jobs/internal/lazy"
 )
 
 // Target is the interpreter that requirements are installed for.
@@ -42,7 +43,7 @@ func (t Target) variables() map[string]string {
 type marker func(Target) bool
 
 var (
-	markerToken     = regexp.MustCompile(`"[^"]*"|'[^']*'|[\w.]+|[=<>!~]+|\S`)
+	markerToken     = lazy.Regexp(`"[^"]*"|'[^']*'|[\w.]+|[=<>!~]+|\S`)
 	markerOperators = []string{"==", "===", "!=", "<", "<=", ">", ">=", "~=", "in", "not in"}
 )
 
@@ -51,7 +52,7 @@ type markerParser struct{ tokens []string }
 
 // parseMarker returns errors that continue a sentence about the marker.
 func parseMarker(text string) (marker, error) {
-	p := markerParser{markerToken.FindAllString(text, -1)}
+	p := markerParser{markerToken().FindAllString(text, -1)}
 	m, err := p.expression()
 	if err == nil && len(p.tokens) > 0 {
 		return nil, errors.New(`needs "and" or "or" between its comparisons`)

@@ -1,9 +1,10 @@
 package pypi
 
 import (
-	"regexp"
 	"slices"
 	"strings"
+
+	"idlegrid/jobs/internal/lazy"
 )
 
 // condaNames lists well-known projects that conda-forge names differently. It often uses the PyPI name for something else,
@@ -38,17 +39,17 @@ func (r Requirement) CondaNames() []string {
 }
 
 var (
-	windowsOnly = regexp.MustCompile(`^(pywin32|pypiwin32|pywinpty|win32-setctime|win-inet-pton|wincertstore|pyreadline3?|windows-curses)$`)
-	macOnly     = regexp.MustCompile(`^(appnope|pyobjc(-.*)?)$`)
+	windowsOnly = lazy.Regexp(`^(pywin32|pypiwin32|pywinpty|win32-setctime|win-inet-pton|wincertstore|pyreadline3?|windows-curses)$`)
+	macOnly     = lazy.Regexp(`^(appnope|pyobjc(-.*)?)$`)
 	// wheelsOnly matches the libraries that the wheels of PyTorch, TensorFlow and Qt depend on, and an entry that Ubuntu's pip invents.
-	wheelsOnly = regexp.MustCompile(`^(nvidia-.*-cu\d+|tensorflow-intel|tensorflow-io-gcs-filesystem|pyqt5-qt5|pkg-resources)$`)
+	wheelsOnly = lazy.Regexp(`^(nvidia-.*-cu\d+|tensorflow-intel|tensorflow-io-gcs-filesystem|pyqt5-qt5|pkg-resources)$`)
 )
 
 // IsForeign reports whether pip freeze lists the project only because of the machine that it ran on, so that a conda
 // environment for the platform has no use for it.
 func (r Requirement) IsForeign(platform string) bool {
-	return windowsOnly.MatchString(r.Project) && !strings.HasPrefix(platform, "win-") ||
-		macOnly.MatchString(r.Project) && !strings.HasPrefix(platform, "osx-") || wheelsOnly.MatchString(r.Project)
+	return windowsOnly().MatchString(r.Project) && !strings.HasPrefix(platform, "win-") ||
+		macOnly().MatchString(r.Project) && !strings.HasPrefix(platform, "osx-") || wheelsOnly().MatchString(r.Project)
 }
 
 // importNames maps modules to the projects that provide them.

@@ -4,10 +4,11 @@ package pypi
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	pep440 "github.com/aquasecurity/go-pep440-version"
+
+	"idlegrid/jobs/internal/lazy"
 )
 
 // maxLength bounds a requirement, and with it the nesting of its marker.
@@ -15,10 +16,10 @@ const maxLength = 8 << 10
 
 var (
 	// requirementSyntax captures the name, the extras and the version clauses of a requirement without its marker.
-	requirementSyntax = regexp.MustCompile(`^([A-Za-z0-9][\w.-]*)\s*(?:\[([\w\s,.-]*)\])?\s*(?:\(([^()]*)\)|([=<>!~].*))?$`)
-	clauseSyntax      = regexp.MustCompile(`^(===|==|~=|!=|<=|>=|<|>|=)\s*(\S+?)(\.\*)?$`)
-	releaseNumbers    = regexp.MustCompile(`^(\d+!)?\d+(\.\d+)*`)
-	nameSeparators    = regexp.MustCompile(`[-_.]+`)
+	requirementSyntax = lazy.Regexp(`^([A-Za-z0-9][\w.-]*)\s*(?:\[([\w\s,.-]*)\])?\s*(?:\(([^()]*)\)|([=<>!~].*))?$`)
+	clauseSyntax      = lazy.Regexp(`^(===|==|~=|!=|<=|>=|<|>|=)\s*(\S+?)(\.\*)?$`)
+	releaseNumbers    = lazy.Regexp(`^(\d+!)?\d+(\.\d+)*`)
+	nameSeparators    = lazy.Regexp(`[-_.]+`)
 )
 
 // Requirement is a project with optional extras, version limits and an environment marker.
@@ -41,7 +42,7 @@ type clause struct {
 
 // Normalize returns the form in which Python compares project names.
 func Normalize(name string) string {
-	return nameSeparators.ReplaceAllString(strings.ToLower(name), "-")
+	return nameSeparators().ReplaceAllString(strings.ToLower(name), "-")
 }
 
 // Parse reads a requirement such as tool[fast]>=1.2,<2; python_version>"3.9". Its errors do not repeat the text, which may
@@ -51,7 +52,7 @@ func Parse(text string) (Requirement, error) {
 		return Requirement{}, errors.New("it is longer than 8 KiB")
 	}
 	head, markerText, hasMarker := strings.Cut(text, ";")
-	m := requirementSyntax.FindStringSubmatch(strings.TrimSpace(head))
+	m := requirementSyntax().FindStringSubmatch(strings.TrimSpace(head))
 	if m == nil {
 		return Requirement{}, errors.New("expected one project name, optionally followed by a version limit")
 	}
@@ -76,7 +77,7 @@ func Parse(text string) (Requirement, error) {
 }
 
 func parseClause(text string) (clause, error) {
-	m := clauseSyntax.FindStringSubmatch(text)
+	m := clauseSyntax().FindStringSubmatch(text)
 	if m == nil {
 		return clause{}, errors.New("a version limit is an operator and a version, and commas separate several limits")
 	}
@@ -132,7 +133,7 @@ func (r Requirement) CondaSpec(name string) string {
 		}
 		switch {
 		case c.operator == "~=":
-			release := releaseNumbers.FindString(version)
+			release := releaseNumbers().FindString(version)
 			limits = append(limits, ">="+version, release[:strings.LastIndex(release, ".")]+".*")
 		case c.operator == "==" && c.wildcard != "":
 			limits = append(limits, version+c.wildcard)
