@@ -97,7 +97,7 @@ func (s *side) hooks(a func() *agent.Agent) agent.Hooks {
 			s.past.Ran(ran)
 		},
 		Started: func(j records.Job) {
-			s.past.Started(row(j), func() int64 { return storedInputs(a().Node().Blobs.Entries(), j.ID) })
+			s.past.Started(row(j), func() int64 { return storedInputs(a().Node().Blobs.EntriesFor(map[jobs.JobID]bool{j.ID: true}), j.ID) })
 		},
 		Interrupted: func(j records.Job, cpu time.Duration) {
 			ran := row(j)

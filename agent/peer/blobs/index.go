@@ -274,6 +274,24 @@ func (x *index) Entries() []Entry {
 	return list
 }
 
+// EntriesFor returns the blobs of some jobs, in no order, and with only the claims of those jobs.
+func (x *index) EntriesFor(ids map[jobs.JobID]bool) (list []Entry) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for d, e := range x.blobs {
+		var claims []Held
+		for i := range e.claims {
+			if ids[e.claims[i].Job] {
+				claims = append(claims, e.claims[i])
+			}
+		}
+		if claims != nil {
+			list = append(list, Entry{jobs.Blob{Digest: d, Size: e.size}, claims, e.used, e.verified})
+		}
+	}
+	return list
+}
+
 // Entry returns what is known of one blob.
 func (x *index) Entry(d jobs.Digest) (Entry, bool) {
 	x.mu.Lock()
@@ -339,17 +357,6 @@ func (x *index) latestOtherJob(job jobs.JobID, d jobs.Digest) (jobs.JobID, bool)
 		}
 	}
 	return jobs.JobID{}, false
-}
-
-func (x *index) keptFor(ids map[jobs.JobID]bool) (list []jobs.Blob) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	for d, e := range x.blobs {
-		if slices.ContainsFunc(e.claims, func(h Held) bool { return ids[h.Job] }) {
-			list = append(list, jobs.Blob{Digest: d, Size: e.size})
-		}
-	}
-	return list
 }
 
 // matching returns the claims that match, by blob.

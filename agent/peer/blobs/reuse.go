@@ -46,9 +46,12 @@ func HasOtherJob(s Store, job jobs.JobID, d jobs.Digest, match func(jobs.JobID) 
 // KeptFor returns the blobs that a store keeps for any of some jobs, in no order.
 func KeptFor(s Store, ids map[jobs.JobID]bool) (list []jobs.Blob) {
 	if indexed, ok := s.(interface {
-		keptFor(map[jobs.JobID]bool) []jobs.Blob
+		EntriesFor(map[jobs.JobID]bool) []Entry
 	}); ok {
-		return indexed.keptFor(ids) // List sorts all claims.
+		for _, e := range indexed.EntriesFor(ids) { // List sorts all claims.
+			list = append(list, e.Blob)
+		}
+		return list
 	}
 	for _, kept := range s.List() {
 		if slices.ContainsFunc(kept.Claims, func(c Claim) bool { return ids[c.Job] }) {
