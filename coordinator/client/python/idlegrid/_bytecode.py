@@ -9,8 +9,8 @@ from pathlib import Path
 
 RUNNER_PACKAGE = "idlegrid_runner"
 _ARCHIVE = "modules.zip"
-# The flags of a .pyc file that Python does not compare with its source (PEP 552).
-_UNCHECKED = (1).to_bytes(4, "little")
+# The flags and the unused hash of a .pyc file that Python does not compare with its source (PEP 552).
+_UNCHECKED = (1).to_bytes(4, "little") + bytes(8)
 
 
 def write_runner(folder: Path) -> None:
@@ -29,7 +29,6 @@ def _archive() -> bytes:
         for path in sorted([*folder.glob("_runner*.py"), *folder.glob("_encode*.py")]):
             source = path.read_bytes()
             code = compile(source, f"/{RUNNER_PACKAGE}/{path.name}", "exec", dont_inherit=True, optimize=0)
-            header = importlib.util.MAGIC_NUMBER + _UNCHECKED + importlib.util.source_hash(source)
             archive.writestr(zipfile.ZipInfo(path.name), source)
-            archive.writestr(zipfile.ZipInfo(path.name + "c"), header + marshal.dumps(code))
+            archive.writestr(zipfile.ZipInfo(path.name + "c"), importlib.util.MAGIC_NUMBER + _UNCHECKED + marshal.dumps(code))
     return buffer.getvalue()
