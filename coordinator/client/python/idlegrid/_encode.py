@@ -14,9 +14,7 @@ import array
 import collections
 import contextlib
 import datetime
-import decimal
 import enum
-import fractions
 import functools
 import importlib
 import io
@@ -26,8 +24,6 @@ import pickle
 import struct
 import sys
 import types
-import uuid
-import zoneinfo
 from collections.abc import Callable, Container, Iterable, Mapping
 from typing import Any
 
@@ -142,6 +138,8 @@ class _Table:
             if isinstance(value, enum.Enum):
                 return "enum", cls.__module__, cls.__qualname__, value.value if isinstance(value, enum.Flag) else value.name
             return objects.split_own_object(value, self.is_own)
+        if (split := _NAMED_SPLITTERS.get(objects.type_name(cls))) and cls is getattr(sys.modules.get(cls.__module__), cls.__name__, None):
+            return split(value)
         for encoder in _LIBRARY_ENCODERS.get(str(cls.__module__).partition(".")[0], ()):
             if node := _library_splitter(encoder)(value):
                 return node
@@ -213,12 +211,15 @@ _SPLITTERS: dict[type, Callable[[Any], Node | None]] = {
     datetime.datetime: lambda v: ("datetime", v.date(), v.timetz()),
     datetime.timedelta: lambda v: ("timedelta", v.days, v.seconds, v.microseconds),
     datetime.timezone: _split_timezone,
-    zoneinfo.ZoneInfo: lambda v: ("ZoneInfo", v.key) if v.key else None,
-    decimal.Decimal: lambda v: ("Decimal", str(v)),
-    fractions.Fraction: lambda v: ("Fraction", v.numerator, v.denominator),
-    uuid.UUID: lambda v: ("UUID", v.bytes),
     pathlib.PosixPath: lambda v: ("Path", v.as_posix()),
     pathlib.WindowsPath: lambda v: ("Path", v.as_posix()),
     pathlib.PurePosixPath: lambda v: ("PurePosixPath", str(v)),
     pathlib.PureWindowsPath: lambda v: ("PureWindowsPath", str(v)),
+}
+# Importing these modules would slow down the start of every unit.
+_NAMED_SPLITTERS: dict[str, Callable[[Any], Node | None]] = {
+    "zoneinfo.ZoneInfo": lambda v: ("ZoneInfo", v.key) if v.key else None,
+    "decimal.Decimal": lambda v: ("Decimal", str(v)),
+    "fractions.Fraction": lambda v: ("Fraction", v.numerator, v.denominator),
+    "uuid.UUID": lambda v: ("UUID", v.bytes),
 }

@@ -342,6 +342,8 @@ class Scheduler:
         if just_cancelled or state != "expired" and not is_resumed:
             cause = f" ({job.reason})" if state == "held" and job.reason else ""
             self._fail(job, GridError(f"the job {job.name} ended before the call had a result: it is {state}{cause}", state))
+        elif state == "expired" and job.units:
+            self._progress.note("warning: a job expired before all its calls had finished, so those calls start again")
         self._close(job, "cancel")
 
     def _remove(self, job: Job, error: GridError | None) -> None:

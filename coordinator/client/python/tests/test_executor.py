@@ -201,6 +201,7 @@ class Faults(GridTest):
         grid = self.executor()
         self.grid.endings.append("expired")
         self.assertEqual(grid.submit(abs, -1).result(TIMEOUT), 1)
+        self.assertIn("warning: a job expired", self.stderr.getvalue())
         self.grid.endings.append("cancelled")
         self.assertEqual(grid.submit(abs, -1).exception(TIMEOUT).kind, "cancelled")
 
