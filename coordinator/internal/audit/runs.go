@@ -17,6 +17,8 @@ const (
 	settleTime = 15 * time.Second
 	// retryInterval is the pause after a shard's stewards did not answer.
 	retryInterval = time.Minute
+	// archivedRetryInterval replaces it for an archived job, whose keepers may be off for days.
+	archivedRetryInterval = time.Hour
 	// lastAttempt is how long after a job's expiry its reports are asked for. Stewards serve them until ledger.Skew.
 	lastAttempt = ledger.Skew / 2
 )
@@ -29,6 +31,14 @@ type followedJob struct {
 	// Only Follower.Run uses these.
 	collected bool      // since it last had open units
 	due       time.Time // when to collect; zero: not planned
+	archived  bool
+}
+
+func (j *followedJob) retryPause() time.Duration {
+	if j.archived {
+		return max(retryInterval, min(archivedRetryInterval, time.Until(j.Manifest.Expires)))
+	}
+	return retryInterval
 }
 
 // DescribeJob returns a job as events name it.
@@ -51,7 +61,10 @@ func (f *Follower) DescribeJob(j records.Job) Job {
 // isDue reports whether to collect a job's machines now.
 func (f *Follower) isDue(j *followedJob, now time.Time) bool {
 	ended := now.After(j.Manifest.Expires)
-	if !ended {
+	j.archived = j.archived || f.grid.Store.ShardTally(jobs.ShardID{Job: j.ID}) != nil
+	if j.archived {
+		ended = ended || !j.collected
+	} else if !ended {
 		open, known := f.grid.Progress(j.Job)
 		cancelled, sealed := f.grid.Store.Over(j.ID)
 		over := cancelled || sealed
@@ -85,7 +98,7 @@ func (f *Follower) logRuns(ctx context.Context) {
 	f.followExpiredArchive()
 	f.mu.Lock()
 	maps.DeleteFunc(f.jobs, func(_ jobs.JobID, j *followedJob) bool {
-		return j.collected && j.Manifest.Expires.After(f.archiveSearched) && f.grid.Store.ShardTally(jobs.ShardID{Job: j.ID}) != nil
+		return j.archived && j.collected && j.Manifest.Expires.After(f.archiveSearched)
 	})
 	list := slices.Collect(maps.Values(f.jobs))
 	f.mu.Unlock()
@@ -99,7 +112,7 @@ func (f *Follower) logRuns(ctx context.Context) {
 			return
 		}
 		if !complete && expiredFor < lastAttempt {
-			j.due = time.Now().Add(retryInterval)
+			j.due = time.Now().Add(j.retryPause())
 			continue
 		}
 		f.audit.Record(Event{

@@ -374,8 +374,8 @@ func TestOutsideNothingFrozen(t *testing.T) {
 			if strings.HasPrefix(m, gridv1.Steward_Exchange_FullMethodName) {
 				asked++
 			}
-			// Others have it dial them back when they like.
-			if !while[m] && !strings.HasPrefix(m, gridv1.Members_List_FullMethodName) {
+			// Others have it dial them back when they like. The periodic sync of the archive names the current time.
+			if !while[m] && !strings.HasPrefix(m, gridv1.Members_List_FullMethodName) && !strings.HasPrefix(m, gridv1.Archive_List_FullMethodName) {
 				t.Errorf("while it stands still the PC says\n%s", m)
 			}
 		}
