@@ -15,12 +15,8 @@ import (
 	"idlegrid/jobs/manifest"
 )
 
-const (
-	// maxLoadedArchived bounds the archived jobs in memory.
-	maxLoadedArchived = 256
-	// lookupBytes is about how much of the file the system maps for one access at a random key.
-	lookupBytes = 64 << 10
-)
+// maxLoadedArchived bounds the archived jobs in memory.
+const maxLoadedArchived = 256
 
 // archiveTx is a transaction on the archived jobs. Its reading methods return nothing after they meet an error, which then fails
 // the transaction.
@@ -114,7 +110,8 @@ func (a *archiveTx) manifest(job jobs.JobID) *manifest.Manifest {
 	if !a.isArchived(job) {
 		return nil
 	}
-	a.countMapped(2 * lookupBytes)
+	a.countMapped(lookupBytes) // in the tallies
+	a.countMapped(lookupBytes)
 	if decoded, ok := a.decode(manifestKey(job)); ok {
 		return decoded.payload.(*manifest.Manifest)
 	}

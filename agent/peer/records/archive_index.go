@@ -63,7 +63,7 @@ func (a *archiveTx) entries(stored iter.Seq2[[]byte, []byte]) iter.Seq[indexEntr
 				a.checkDecoded(fmt.Errorf("index entry %x has only %d bytes", k, len(v)))
 				return
 			}
-			a.countMapped(4 * len(v)) // with its key, and the free part of its page
+			a.countMapped(len(v))
 			number := func(i int) uint64 { return binary.BigEndian.Uint64(v[32+8*i:]) }
 			if !yield(indexEntry{
 				job: jobAtEnd(k), submitter: jobs.KeyID(v[:32]), expires: int64(number(0)), nameHash: number(1), units: number(2),
@@ -130,6 +130,7 @@ func (a *archiveTx) indexJob(job jobs.JobID) {
 	if m := a.manifest(job); m != nil {
 		for k, v := range a.indexRows(job, m) {
 			a.check(a.index.Put([]byte(k), v))
+			a.countMapped(lookupBytes)
 		}
 		a.changedHours = append(a.changedHours, record.HourOf(m.Expires))
 	}
@@ -175,7 +176,7 @@ func (a *archiveTx) deleteJobs(list []jobs.JobID) error {
 func (a *archiveTx) deleteRowsOf(gone map[jobs.JobID]bool) error {
 	var keys [][]byte
 	err := a.index.ForEach(func(k, v []byte) error {
-		a.countMapped(len(k) + len(v))
+		a.countMapped(len(v))
 		if gone[jobAtEnd(k)] || k[0] == byStatement && gone[jobs.JobID(v[:32])] {
 			keys = append(keys, bytes.Clone(k))
 		}

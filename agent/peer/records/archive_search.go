@@ -210,7 +210,7 @@ func (a *archiveTx) named(of submitters, checksum uint32) (ids []jobs.JobID) {
 func (a *archiveTx) newestInGroup(group []byte) (ids []jobs.JobID) {
 	now := a.store.o.Wall()
 	for k, v := range descend(a.index, group) {
-		a.countMapped(2 * len(k))
+		a.countMapped(len(v))
 		left := time.Unix(int64(binary.BigEndian.Uint64(v)), 0).Sub(now)
 		if left >= -ledger.Skew {
 			ids = append(ids, jobAtEnd(k))

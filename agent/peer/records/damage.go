@@ -121,7 +121,22 @@ func (d *database) verify(tx *bbolt.Tx) error {
 			return d.markDamaged(fmt.Errorf("page %d has a wrong checksum", page))
 		}
 	}
+	if err := d.prefetch(tx.Size()); err != nil {
+		return d.markDamaged(err)
+	}
 	return tx.ForEach(d.checkEntries)
+}
+
+// prefetch reads the file in order. After a boot, that fills the page cache far faster than the random reads of verify would.
+func (d *database) prefetch(size int64) error {
+	cacheInSmallPages(d.file)
+	buffer := make([]byte, min(size, 1<<20))
+	for offset := int64(0); offset < size; offset += int64(len(buffer)) {
+		if _, err := d.file.ReadAt(buffer[:min(int64(len(buffer)), size-offset)], offset); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // checkBucketHeader detects a bucket whose header was zeroed. A cursor in such a bucket would loop until memory runs out.

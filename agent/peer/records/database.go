@@ -131,11 +131,20 @@ func (d *database) transact(run func(func(*bbolt.Tx) error) error, f func(*bbolt
 	})
 }
 
+// lookupBytes is the argument of countMapped for an access at a random key, which reads a whole page.
+const lookupBytes = 2 << 10
+
 // countMapped counts an access to a value, and releases the file's mapped pages when they may have grown large. Otherwise reading
 // all records would leave the whole file in this process's resident memory.
 func (d *database) countMapped(tx *bbolt.Tx, bytes int) error {
-	const most = 4 << 20
-	if d.mapped.Add(int64(bytes)) < most {
+	const (
+		most = 8 << 20
+		// The system maps this much around each page that is read. A page holds about 2 kB of entries, and the next page of a scan
+		// can be anywhere in the file.
+		aroundPage   = 64 << 10
+		keyAndHeader = 100
+	)
+	if d.mapped.Add(int64(bytes+min(aroundPage, (bytes+keyAndHeader)*aroundPage/lookupBytes))) < most {
 		return nil
 	}
 	d.mapped.Store(0)

@@ -298,9 +298,12 @@ func decodeStored(value []byte) (Record, error) {
 	return o.Record, nil
 }
 
+// jobsPerCommit bounds the jobs that one transaction archives or deletes, because it holds all their pages in memory.
+const jobsPerCommit = 25
+
 // forget removes the records of jobs from disk.
 func (s *Store) forget(list ...jobs.JobID) error {
-	for part := range slices.Chunk(list, MaxJobIDs) {
+	for part := range slices.Chunk(list, jobsPerCommit) {
 		if err := s.updateArchive(s.db.Update, func(a *archiveTx) error { return a.deleteJobs(part) }); err != nil {
 			return err
 		}

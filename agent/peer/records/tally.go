@@ -156,7 +156,7 @@ func (s *Store) addTallies(ctx context.Context, tallies, offers []Offer) (kept [
 			add = append(add, a)
 		}
 	}
-	for part := range slices.Chunk(add, MaxJobIDs) { // A transaction holds all its pages in memory.
+	for part := range slices.Chunk(add, jobsPerCommit) {
 		if err := ctx.Err(); err != nil {
 			return kept, refused, err
 		}

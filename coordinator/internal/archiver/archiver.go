@@ -22,7 +22,7 @@ import (
 const (
 	// archiveAfter lets the last reports of an ended job reach its stewards.
 	archiveAfter = time.Minute
-	// roundEvery is how often due jobs are counted. All tallies of a round cost each peer one commit.
+	// roundEvery is how often due jobs are counted. The tallies of a round share their commits.
 	roundEvery = 20 * time.Second
 	// maxRetryAfter bounds the pause after the stewards of a job did not agree. The pause doubles from roundEvery.
 	maxRetryAfter = 10 * time.Minute
