@@ -14,6 +14,7 @@ import (
 
 // accountArchive brings the accounts up to date with all tallies. The accounts may be older than the records, or lost.
 func (c *Coordinator) accountArchive(ctx context.Context) {
+	defer c.archiveAccounted.Store(true)
 	ids, err := c.node.Store.ArchivedIDs()
 	if err != nil {
 		c.log.Warn("cannot list the archived jobs", "err", err)
@@ -26,7 +27,7 @@ func (c *Coordinator) accountArchive(ctx context.Context) {
 }
 
 func (c *Coordinator) accountRound(look accounts.Look, now time.Time) {
-	look.Incomplete = c.node.MayLackArchivedJobs()
+	look.Incomplete = !c.archiveAccounted.Load() || c.node.MayLackArchivedJobs()
 	c.book.Saw(look, now)
 }
 

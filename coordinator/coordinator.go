@@ -18,6 +18,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -124,25 +125,26 @@ type Options struct {
 
 // Coordinator is a running coordinator. New opens it, Run works until its context ends, Close releases all.
 type Coordinator struct {
-	o            Options
-	log          *slog.Logger
-	dir          *os.Root
-	node         *node.Node
-	admit        *admission.Service
-	seeder       *seeding.Seeder
-	relay        *relay.Service
-	gather       *throughput.Gatherer
-	archiver     *archiver.Archiver
-	archivedRuns archivedRuns
-	why          *why.Service
-	night        *night.Service
-	book         *accounts.Book
-	metrics      *prometheus.Registry // of the page for Prometheus
-	calls        *prometheus.CounterVec
-	page         *web.Page      // nil: none
-	results      *browse.Reader // for the page
-	issuer       time.Time      // when the issuing certificate ends
-	handed       bool           // the network belongs to the node
+	o                Options
+	log              *slog.Logger
+	dir              *os.Root
+	node             *node.Node
+	admit            *admission.Service
+	seeder           *seeding.Seeder
+	relay            *relay.Service
+	gather           *throughput.Gatherer
+	archiver         *archiver.Archiver
+	archivedRuns     archivedRuns
+	archiveAccounted atomic.Bool // accountArchive has returned
+	why              *why.Service
+	night            *night.Service
+	book             *accounts.Book
+	metrics          *prometheus.Registry // of the page for Prometheus
+	calls            *prometheus.CounterVec
+	page             *web.Page      // nil: none
+	results          *browse.Reader // for the page
+	issuer           time.Time      // when the issuing certificate ends
+	handed           bool           // the network belongs to the node
 
 	rollback    *rollback.Detector
 	inventory   *inventory.Service
@@ -339,10 +341,8 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	work.Go(func() { c.upgrades.Run(ctx) })
 	work.Go(func() { c.relay.Run(ctx) })
 	work.Go(func() { c.night.Run(ctx) })
-	work.Go(func() {
-		c.accountArchive(ctx) // The first round may publish the counters.
-		c.gather.Run(ctx)
-	})
+	work.Go(func() { c.gather.Run(ctx) })
+	work.Go(func() { c.accountArchive(ctx) })
 	work.Go(func() { c.archiver.Run(ctx) })
 	work.Go(func() { c.book.Run(ctx) })
 	work.Go(func() { c.follower.Run(ctx) })

@@ -30,7 +30,7 @@ var (
 	diskSize     = desc("state_disk_size_bytes", "Size of the state folder's disk.")
 	blobBytes    = desc("coordinator_blob_bytes", "Size of the stored programs, inputs and results.")
 	blobQuota    = desc("coordinator_blob_quota_bytes", "Storage quota: max_disk_mib in coordinator.yaml.")
-	jobsUsed     = desc("job_table_used", "Jobs that count against the pool's limit.")
+	jobsUsed     = desc("job_table_used", "Jobs that count against the nearest of the pool's limits.")
 	jobsLimit    = desc("job_table_limit", "The number of jobs at which the pool refuses new ones.")
 	faulty       = desc("faulty_agents", "Machines that gridctl nodes --all lists as faulty. Updated hourly.")
 	measuringPCs = desc("measuring_pcs", "Enrolled PCs that report this kind of disturbance. Agents of earlier releases report none.", "kind")

@@ -122,7 +122,7 @@ func (s *Service) Pull(req *gridv1.PullRequest, stream gridv1.Records_PullServer
 	}
 	isPerson := who.Role == peer.Submitter || who.Role == peer.Operator
 	if isPerson && scope.Reports && len(req.GetIds()) == 0 && s.store.lacksCountedReports(who, scope) {
-		return ErrKeepersOff(scope.Shard.Job)
+		return ErrKeepersOff
 	}
 	if req.GetListing() != nil {
 		return s.store.sendListing(who, scope, req.GetListing(), func(reply *gridv1.PullReply) error {

@@ -91,11 +91,9 @@ func Keepers(ids [][]byte, members []peer.Member) (keepers []peer.Member) {
 	return keepers
 }
 
-// ErrKeepersOff is the error for reading the units of an archived job while no keeper can supply its reports.
-func ErrKeepersOff(job jobs.JobID) error {
-	return jobs.WithHint(jobs.Errorf(jobs.Unavailable, "job %s has ended, and the PCs that keep the details of its units are out of reach", job.Short()),
-		"use its results folder, or try again when more PCs are on")
-}
+// ErrKeepersOff is the error for reading the units of an ended job while no peer can supply its reports.
+var ErrKeepersOff = jobs.WithHint(jobs.Errorf(jobs.Unavailable, "the job has ended, and the PCs that keep the details of its units are out of reach"),
+	"use its results folder; if those PCs are only off and have not left the grid, you can also try again later")
 
 // lacksCountedReports reports whether this store would give a reader only a part of an archived shard. The reader would take the
 // other units for open.

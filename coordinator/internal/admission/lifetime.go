@@ -17,7 +17,7 @@ func (s *Service) checkLifetime(m *manifest.Manifest) error {
 	}
 	err := jobs.Errorf(jobs.Denied, "keep: %s, this grid admits at most %s", terms.Keep(keep), terms.Keep(limit))
 	if keep == manifest.DefaultKeep {
-		return jobs.WithHint(err, "set keep: %s in job.yaml; if you set no lifetime, upgrade gridctl or the Python package, "+
+		return jobs.WithHint(err, "set keep: %s in job.yaml, or pass that to --keep; if you set no lifetime, upgrade gridctl or the Python package, "+
 			"which then follow the grid's max_keep_days", terms.Keep(limit))
 	}
 	return jobs.WithHint(err, "choose %s or less, or ask the operator to raise max_keep_days in %s", terms.Keep(limit), ConfigFile)

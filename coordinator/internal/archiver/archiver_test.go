@@ -22,6 +22,7 @@ type office struct {
 	*jobtest.Pool
 	archiver *Archiver
 	reports  atomic.Pointer[[]int]
+	pushes   atomic.Int64
 	calls    atomic.Int64
 }
 
@@ -29,7 +30,11 @@ func inOffice(t *testing.T, reports []int, test func(*office)) {
 	synctest.Test(t, func(t *testing.T) {
 		o := &office{Pool: jobtest.NewPool(t, len(reports))}
 		o.reports.Store(&reports)
-		o.Answer = func(to jobs.AgentID, _ string, _ any) (proto.Message, error) {
+		o.Answer = func(to jobs.AgentID, method string, _ any) (proto.Message, error) {
+			if method == gridv1.Records_Push_FullMethodName {
+				o.pushes.Add(1)
+				return &gridv1.PushReply{}, nil
+			}
 			o.calls.Add(1)
 			n := (*o.reports.Load())[slices.IndexFunc(o.Agents(), func(m peer.Member) bool { return m.ID == to })]
 			if n < 0 {
@@ -84,6 +89,9 @@ func TestRecountNeverLowersATally(t *testing.T) {
 			if got := o.Store.Tally(shard.Job); err != nil || got.GetShards()[0].GetReports() != uint64(step[1]) || got.GetArchived() != archived {
 				t.Errorf("stewards with %d reports: %v, %v", step[0], got, err)
 			}
+		}
+		if n := o.pushes.Load(); n != 3 {
+			t.Errorf("the one new tally was sent %d times", n)
 		}
 	})
 }

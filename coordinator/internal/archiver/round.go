@@ -37,12 +37,37 @@ func (r round) archive(ctx context.Context, list []records.Job) error {
 			return err
 		}
 		offers = append(offers, offer)
+		if old != nil {
+			r.sendToKeepers(ctx, tally, offer)
+		}
 	}
 	_, refused, err := r.Store.Add(ctx, offers, false)
 	for _, refusal := range refused {
 		err = errors.Join(err, errors.New(refusal.Reason))
 	}
 	return err
+}
+
+// sendToKeepers gives a recount to the agents that clients ask. The others fetch it when they sync their archives.
+func (r round) sendToKeepers(ctx context.Context, tally *gridv1.Tally, offer records.Offer) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	var keepers [][]byte
+	for _, shard := range tally.GetShards() {
+		keepers = append(keepers, shard.GetKeepers()...)
+	}
+	for _, m := range records.Keepers(keepers, r.members) {
+		if m.Revision < peer.RevisionArchive { // It was downgraded.
+			continue
+		}
+		conn, err := r.Dial(m.Address, m.ID)
+		if err == nil {
+			_, err = records.Push(ctx, conn, []records.Offer{offer}, false)
+		}
+		if err != nil {
+			r.Log.Debug("cannot send a recount", "keeper", m.ID, "err", err)
+		}
+	}
 }
 
 // countJob returns a job's tally, or nil if a shard cannot be counted. A shard keeps its part of the old tally, which may be nil,

@@ -3,6 +3,7 @@ package audit
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -50,12 +51,12 @@ type Follower struct {
 	jobs map[jobs.JobID]*followedJob // until they expire, except while they are archived and collected
 }
 
-// NewFollower logs the records and revocations in the store that are not logged yet.
+// NewFollower logs the records and revocations in the store that are not logged yet. Run does that for archived jobs.
 func NewFollower(audit *Log, grid Grid, log *slog.Logger) *Follower {
 	f := &Follower{grid: grid, audit: audit, log: log, jobs: map[jobs.JobID]*followedJob{}, archiveSearched: time.Now().Add(-ledger.Skew)}
 	f.revocations.causes = map[jobs.KeyID]Event{}
 	var submissions, others []Event
-	for _, id := range append(grid.Store.IDs(records.Scope{Unarchived: true}), f.archivedRecords()...) {
+	for _, id := range grid.Store.IDs(records.Scope{Unarchived: true}) {
 		if audit.has(Event{Record: id.String()}) {
 			continue
 		}
@@ -70,19 +71,23 @@ func NewFollower(audit *Log, grid Grid, log *slog.Logger) *Follower {
 	return f
 }
 
-// archivedRecords returns the statements of the archived jobs, and the manifests of those whose machines are not logged.
-func (f *Follower) archivedRecords() (ids []jobs.Digest) {
+// logArchive logs the archived jobs whose machines are not in the log, for example because it was lost.
+func (f *Follower) logArchive(ctx context.Context) {
 	list, err := f.grid.Store.ArchivedIDs()
 	if err != nil {
 		f.log.Warn("cannot list the archived jobs for the audit log", "err", err)
 	}
-	for _, job := range list {
-		if !f.audit.has(Event{Kind: Ran, Job: Job{ID: job.String()}}) {
-			ids = append(ids, jobs.Digest(job))
+	list = slices.DeleteFunc(list, func(job jobs.JobID) bool { return f.audit.has(Event{Kind: Ran, Job: Job{ID: job.String()}}) })
+	for part := range slices.Chunk(list, records.MaxJobIDs) {
+		if ctx.Err() != nil {
+			return
 		}
-		ids = append(ids, f.grid.Store.StatementIDs(job)...)
+		var events []Event
+		for _, job := range part {
+			events = append(events, f.eventsOf(records.Change{Job: job, Archived: true})...)
+		}
+		f.audit.Record(events...)
 	}
-	return ids
 }
 
 // Submitting notes the address from which a job is being submitted, until done is called.
@@ -93,9 +98,12 @@ func (f *Follower) Submitting(job jobs.JobID, address string) (done func()) {
 
 // OnChange logs the records that the store has just added.
 func (f *Follower) OnChange(c records.Change) {
-	if c.Scope.Reports {
-		return
+	if !c.Scope.Reports {
+		f.audit.Record(f.eventsOf(c)...)
 	}
+}
+
+func (f *Follower) eventsOf(c records.Change) []Event {
 	ids := []jobs.Digest{jobs.Digest(c.Job), c.Control, c.Ended}
 	if c.Archived {
 		ids = append(ids, f.grid.Store.StatementIDs(c.Job)...)
@@ -106,7 +114,7 @@ func (f *Follower) OnChange(c records.Change) {
 			events = append(events, e)
 		}
 	}
-	f.audit.Record(events...)
+	return events
 }
 
 // eventOf returns the event for a stored record, if it has one.
@@ -183,6 +191,9 @@ func (f *Follower) follow(id jobs.JobID) (*followedJob, error) {
 
 // Run logs where jobs ran and the revocations that peers bring, and maintains the Log, until ctx ends.
 func (f *Follower) Run(ctx context.Context) {
+	var background sync.WaitGroup
+	defer background.Wait()
+	background.Go(func() { f.logArchive(ctx) })
 	maintained := time.Now()
 	for tick := time.Tick(pollInterval); ; {
 		select {

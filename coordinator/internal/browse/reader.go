@@ -153,6 +153,9 @@ func (s *session) unavailable(ctx context.Context, subject string, cause error) 
 		return context.Cause(ctx)
 	}
 	s.log.Info("cannot fetch results for the web UI", "subject", subject, "err", cause)
+	if errors.Is(cause, gridclient.ErrKeepersOff) {
+		return gridclient.ErrKeepersOff
+	}
 	if state := s.ended(); state != "" {
 		return errGone(subject, state)
 	}

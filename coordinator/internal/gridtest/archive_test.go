@@ -1,6 +1,10 @@
 package gridtest_test
 
 import (
+	"bytes"
+	"errors"
+	"io"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +13,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/gridtest"
+	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
@@ -329,4 +334,43 @@ func TestSealedJobsCostNoTrafficOvernight(t *testing.T) {
 			t.Error("expected at most twice as many")
 		}
 	})
+}
+
+func TestSealedResultsComeFromTheFolderWhileTheReportsAreOutOfReach(t *testing.T) {
+	gridtest.Long(t)
+	for name, archivedFirst := range map[string]bool{"keepers off": true, "empty tally": false} {
+		t.Run(name, func(t *testing.T) {
+			gridtest.Run(t, 3, func(g *gridtest.Grid) {
+				j, dir := g.Submit(4), filepath.Join(t.TempDir(), "results")
+				fetch := func(o deliver.Options) (output string, err error) {
+					asSubmitter(g, j, func(c *gridclient.Client, job records.Job) error {
+						var stdout bytes.Buffer
+						o.Concat = true
+						_, err = deliver.Run(g.T.Context(), deliver.Grid{Job: whole(c, job)}, o, deliver.Hooks{Stdout: &stdout, Stderr: io.Discard})
+						output = stdout.String()
+						return nil
+					})
+					return output, err
+				}
+				j.Await(time.Hour)
+				want, err := fetch(deliver.Options{Dir: dir})
+				if err != nil || want == "" {
+					g.T.Fatal(want, err)
+				}
+				if endJob(g, j, record.TypeSeal); archivedFirst {
+					awaitArchived(g, j)
+				}
+				replaceAgents(g)
+				awaitArchived(g, j)
+				for _, noFolder := range []bool{false, true} {
+					if got, err := fetch(deliver.Options{Dir: dir, NoFolder: noFolder}); err != nil || got != want {
+						t.Errorf("got %q, %v; expected %q", got, err, want)
+					}
+					if got, err := fetch(deliver.Options{Dir: dir + "-new", NoFolder: noFolder}); !errors.Is(err, gridclient.ErrKeepersOff) {
+						t.Errorf("without the folder: %q, %v", got, err)
+					}
+				}
+			})
+		})
+	}
 }

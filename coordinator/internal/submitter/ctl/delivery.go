@@ -106,7 +106,7 @@ func (d *delivery) explainFill(err error) error {
 		elsewhere := d.options
 		elsewhere.Dir = "FOLDER"
 		return jobs.WithHint(err, "get the results into another folder: %s", elsewhere.fetchCommand(d.job))
-	case jobs.KindOf(err) == jobs.Invalid, gridclient.IsRefusal(err): // The same command would fail again.
+	case jobs.KindOf(err) == jobs.Invalid, gridclient.IsRefusal(err), errors.Is(err, gridclient.ErrKeepersOff): // The same command would fail again.
 		return err
 	case d.waiting.state == gridclient.StateHeld && !d.waiting.stranded:
 		return jobs.WithHint(err, "the job is held; to continue it: %s", d.afterRelease(d.options.fetchCommand(d.job)))

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/jobs"
@@ -71,8 +70,8 @@ func (a *app) withMonitor(ctx context.Context, names []string, use func(*gridcli
 		if err != nil {
 			return err
 		}
-		if len(monitor.Jobs()) >= records.MaxJobs {
-			a.say("only the newest %d jobs are listed; name an older one to see it", records.MaxJobs)
+		if len(monitor.Jobs()) >= gridclient.MaxListedJobs {
+			a.say("only the newest %d jobs are listed; name an older one to see it", gridclient.MaxListedJobs)
 		}
 		return use(g, monitor)
 	})

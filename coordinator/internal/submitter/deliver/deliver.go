@@ -224,7 +224,10 @@ func (d *delivery) fill(ctx context.Context, sink collect.Sink) (err error) {
 			return err
 		}
 	}
-	if d.Result, err = d.source.Fill(ctx, d.reviewed(sink), o); err == nil && d.reviewer != nil {
+	if d.Result, err = d.source.Fill(ctx, d.reviewed(sink), o); errors.Is(err, gridclient.ErrKeepersOff) {
+		return d.fillFromFolder(ctx, sink, err)
+	}
+	if err == nil && d.reviewer != nil {
 		d.reviewer.finishUnits(d.Complete())
 	}
 	return err

@@ -8,6 +8,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/collect"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
+	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/verify"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -28,6 +29,28 @@ func (g Grid) Describe() Description {
 // Fill implements Source.
 func (g Grid) Fill(ctx context.Context, sink collect.Sink, o collect.Options) (collect.Result, error) {
 	return collect.Run(ctx, g.Job, sink, o)
+}
+
+// fillFromFolder delivers a sealed job from a complete results folder. Without one, it returns gridErr.
+func (d *delivery) fillFromFolder(ctx context.Context, sink collect.Sink, gridErr error) (err error) {
+	saved := sink.Fallback()
+	if own, ok := sink.(*collect.Folder); ok && results.Holds(own.Dir, own.Label.ID) {
+		if saved, err = own.Open(); err != nil {
+			return err
+		}
+	}
+	grid, ok := d.source.(Grid)
+	if !ok || saved == nil || !d.description.Sealed {
+		return gridErr
+	}
+	var complete bool
+	if d.Result, complete, err = collect.FromFolder(ctx, grid.Job, saved, sink); !complete {
+		return gridErr
+	}
+	if d.hooks.Notify != nil {
+		d.hooks.Notify("using the results in " + d.Dir + " without comparing them with the grid's records, which are out of reach")
+	}
+	return err
 }
 
 // Inputs implements Source.

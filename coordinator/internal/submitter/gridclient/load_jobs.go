@@ -19,6 +19,9 @@ import (
 // jobSources is how many peers are asked for manifests and statements, because one may be behind.
 const jobSources = 2
 
+// MaxListedJobs bounds LoadAllJobs. Peers leave out the oldest archived jobs.
+const MaxListedJobs = records.MaxJobs
+
 // LoadAllJobs fetches all of the user's live jobs, so its cost grows with their number. From then on, RefreshJobs also fetches new ones.
 func (g *Client) LoadAllJobs(ctx context.Context) error {
 	g.hasAllJobs.Store(true)

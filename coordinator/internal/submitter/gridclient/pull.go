@@ -1,6 +1,7 @@
 package gridclient
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -47,9 +48,17 @@ func (g *Client) pullFromFirst(ctx context.Context, members []peer.Member, enoug
 
 // PullShard fetches the new reports of a shard from its recordSources, or from its keepers if the job is archived.
 func (g *Client) PullShard(ctx context.Context, shard jobs.ShardID) error {
+	err := g.pullReports(ctx, shard)
+	if err == nil && g.isSealedWithoutReports(shard) {
+		return ErrKeepersOff
+	}
+	return err
+}
+
+func (g *Client) pullReports(ctx context.Context, shard jobs.ShardID) error {
 	if cancelled, sealed := g.Store.Over(shard.Job); cancelled || sealed {
 		if keepers := g.ShardSummary(ctx, shard).GetKeepers(); len(keepers) > 0 {
-			return g.pullFromKeepers(ctx, shard, records.Keepers(keepers, g.Members()))
+			return g.pullArchived(ctx, shard, keepers)
 		}
 	}
 	offline := g.awaitRecords(ctx, shard)
@@ -68,13 +77,32 @@ func (g *Client) PullShard(ctx context.Context, shard jobs.ShardID) error {
 	return context.Cause(ctx)
 }
 
-func (g *Client) pullFromKeepers(ctx context.Context, shard jobs.ShardID, keepers []peer.Member) error {
+// ErrKeepersOff means that the units of an ended job cannot be read now.
+var ErrKeepersOff = records.ErrKeepersOff
+
+// pullArchived asks a shard's keepers, and then the stewards that have its tally. Those refuse if they lack reports, whereas any
+// other steward would send the part that it has.
+func (g *Client) pullArchived(ctx context.Context, shard jobs.ShardID, keepers [][]byte) error {
 	const enough = 2 // One may have lost its disk.
-	if len(keepers) == 0 {
-		return records.ErrKeepersOff(shard.Job)
+	members := g.Members()
+	err := g.pullFromFirst(ctx, records.Keepers(keepers, members), enough, recordfetch.Reports(shard))
+	for _, m := range peer.Stewards(shard, members) {
+		if err == nil {
+			break
+		}
+		if reply, askErr := g.Summary(ctx, shard, m); askErr == nil && len(reply.GetKeepers()) > 0 {
+			err = g.pull(ctx, m, recordfetch.Reports(shard))
+		}
 	}
-	if err := g.pullFromFirst(ctx, keepers, enough, recordfetch.Reports(shard)); err != nil && ctx.Err() == nil {
-		return fmt.Errorf("read the units of %s: %w", shard, err)
+	if jobs.KindOf(err) == jobs.Unavailable {
+		err = ErrKeepersOff
 	}
-	return context.Cause(ctx)
+	return cmp.Or(context.Cause(ctx), err)
+}
+
+// isSealedWithoutReports detects stewards that have never had a shard's reports. An original is sealed only after its units have run.
+func (g *Client) isSealedWithoutReports(shard jobs.ShardID) bool {
+	job, err := g.Store.Job(shard.Job)
+	_, sealed := g.Store.Over(shard.Job)
+	return sealed && err == nil && job.Manifest.Rerun == nil && len(g.Store.IDs(recordfetch.Reports(shard).Scope)) == 0
 }
