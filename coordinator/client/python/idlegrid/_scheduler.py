@@ -23,7 +23,6 @@ from ._errors import CallFailedError, GridError
 from ._failures import CallFuture, Failures, unread_warning
 from ._files import Attachment, files_in
 from ._jobfolder import Changes, read_changes, read_output, read_position, read_results, write_job
-from ._lifetime import Lifetime
 from ._named import NamedMap
 from ._pacing import Pacer
 from ._progress import SCREEN_SECONDS, Progress, listing, printable
@@ -36,7 +35,11 @@ from ._unsent import Unsent
 
 # A submission that fails in these ways is repeated, for example while the coordinator restarts.
 TEMPORARY_ERRORS = ("unavailable", "exhausted")
-LIMIT_HINT = "hint: keep the script running, and it continues by itself. Each round of a loop takes a job, so prefer fewer and larger rounds"
+# A job with a longer timeout, or with calls that have taken longer, may need more than a day.
+LONG_TIMEOUT_SECONDS = 6 * 3600
+LONG_CALL_SECONDS = 3600
+LIMIT_HINT = ("hint: the script continues when there is room. Each round of a loop takes a job, so prefer fewer and larger rounds. "
+              f"Jobs without name= expire after a day if timeout= is at most {LONG_TIMEOUT_SECONDS // 3600}h")
 ERROR_OUTPUT_LINES = 15
 # An agent ends a unit's standard error with this, if the unit has left files in its home folder.
 OMISSION = re.compile(r"\[idlegrid: files outside the working directory are not returned: (.{1,2000})\]\n\Z")
@@ -88,7 +91,7 @@ class Scheduler:
         self._cancellations = threading.Event()
         self._backlogs: dict[Hashable, Backlog] = {}  # by NamedMap, or by the key of a function
         self._jobs: set[Job] = set()
-        self._lifetime = Lifetime(None if environment.timeout_is_default else environment.timeout)
+        self._has_expired_job = False
         self._starting: dict[NamedMap, Future[None]] = {}
         self._pacer = Pacer()
         self._refusal = ""
@@ -97,13 +100,7 @@ class Scheduler:
 
     def add(self, key: Hashable, calls: list[Call]) -> None:
         """Queue calls. Those with equal keys are expected to take about equally long."""
-
-        def enqueue() -> None:
-            if not any(backlog.waiting or backlog.running_units for backlog in self._backlogs.values()):
-                self._lifetime.begin_round(time.monotonic())
-            self._queue(self._backlog_of(key), calls)
-
-        self._accept(calls, None, enqueue)
+        self._accept(calls, None, lambda: self._queue(self._backlog_of(key), calls))
 
     def add_named(self, named: NamedMap, calls: list[Call], unsealed_jobs: dict[str, list[list[int]]]) -> Future[None]:
         """Resume or start a named map, whose calls are in the order of their indices.
@@ -280,14 +277,18 @@ class Scheduler:
             if named and not self._local:
                 job.name = named.new_job([[call.index for call in unit.calls] for unit in units])
             # Short-lived jobs have a limit of their own. The calls of a job that expires are submitted again.
-            call_seconds = max(unit.backlog.call_seconds or 0 for unit in units)
-            keep = {"keep": "1d"} if not named and self._lifetime.is_short(time.monotonic(), call_seconds) else {}
+            keep = {} if named or self._may_outlast_a_day(units) else {"keep": "1d"}
             path, allow = write_job(job.folder, units, {"name": job.name, **keep}, self._environment, self._trusted)
         except OSError as error:
             return self._fail(job, GridError(f"cannot write the job's files: {error}", "internal"))
         except GridError as error:
             return self._fail(job, error)
         self._start(job, "submit", path=str(path), allow=allow, cancel_on_exit=named is None, unobserved=not job.has_trials)
+
+    def _may_outlast_a_day(self, units: list[Unit]) -> bool:
+        if not self._environment.timeout_is_default:
+            return self._environment.timeout > LONG_TIMEOUT_SECONDS
+        return self._has_expired_job or any((unit.backlog.call_seconds or 0) > LONG_CALL_SECONDS for unit in units)
 
     def _fail_calls_with_changed_files(self, units: list[Unit]) -> bool:
         changed = functools.cache(lambda attachments: next((a.path for a in files_in(attachments) if a.has_changed()), None))
@@ -337,7 +338,7 @@ class Scheduler:
 
     def _end(self, job: Job, state: str) -> None:
         """Handle a job that has ended with results missing. Their calls run again, unless someone has just cancelled the job."""
-        self._lifetime.has_expired_job |= state == "expired"
+        self._has_expired_job |= state == "expired"
         is_resumed, just_cancelled = job.folder is None, state == "cancelled" and job.state != "cancelled"
         if just_cancelled or state != "expired" and not is_resumed:
             cause = f" ({job.reason})" if state == "held" and job.reason else ""
