@@ -26,8 +26,12 @@ func (s *ArchiveService) List(ctx context.Context, req *gridv1.ListArchiveReques
 	if _, err := rpc.Allow(ctx, gridv1.Archive_List_FullMethodName); err != nil {
 		return nil, err
 	}
+	theirs := map[uint32]uint64{}
+	for _, hour := range req.GetHours() {
+		theirs[hour.GetHour()] = hour.GetChecksum()
+	}
 	hours := slices.DeleteFunc(s.store.hoursSince(req.GetAfter().GetExpires()), func(hour Totals) bool {
-		return req.GetChecksums()[record.HourOf(hour.FirstExpiry)] == hour.checksum
+		return theirs[record.HourOf(hour.FirstExpiry)] == hour.checksum
 	})
 	reply := &gridv1.ListArchiveReply{}
 	err := s.store.viewArchive(func(a *archiveTx) error {

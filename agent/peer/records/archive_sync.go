@@ -21,9 +21,9 @@ func (s *Store) SyncArchive(ctx context.Context, conn grpc.ClientConnInterface) 
 	defer cancel()
 	client := gridv1.NewArchiveClient(syncConn{conn, s, true, cancel})
 	start := s.o.Wall().Unix()
-	req := &gridv1.ListArchiveRequest{Checksums: map[uint32]uint64{}, After: &gridv1.ArchivedJob{Expires: start}}
+	req := &gridv1.ListArchiveRequest{After: &gridv1.ArchivedJob{Expires: start}}
 	for _, hour := range s.hoursSince(start) {
-		req.Checksums[record.HourOf(hour.FirstExpiry)] = hour.checksum
+		req.Hours = append(req.Hours, &gridv1.ArchivedHour{Hour: record.HourOf(hour.FirstExpiry), Checksum: hour.checksum})
 	}
 	for {
 		reply, err := client.List(ctx, req)

@@ -33,7 +33,7 @@ func TestLifetimesAfterTheMaximumIsLowered(t *testing.T) {
 	}{
 		"the maximum":               {keptFor(7 * day), ""},
 		"a second more":             {keptFor(7*day + time.Second), shorten},
-		"an older client's default": {keptFor(14 * day), "set keep: 7d in job.yaml; if you set no lifetime, upgrade"},
+		"an older client's default": {keptFor(14 * day), "set keep: 7d in job.yaml, or pass that to --keep; if you set no lifetime, upgrade"},
 		"a retry":                   {retry(func(*theJob) {}), ""},
 		"a verification": {retry(func(j *theJob) {
 			j.manifest = *original.manifest.CheckOf(original.id(t), []uint64{1}, []jobs.AgentID{{1}})

@@ -20,6 +20,7 @@ import (
 )
 
 // BenchmarkFiguresArchive gives a coordinator the jobs that twenty people have sealed in two weeks, and lets a new agent catch up.
+// The coordinator rebuilds its audit log meanwhile, so the grid is never idle.
 func BenchmarkFiguresArchive(b *testing.B) {
 	const people, days = 20, 14
 	count := benchsize.Scale(b, people*days*500, benchsize.Room{Memory: 1.5, Files: 2})
@@ -41,7 +42,6 @@ func BenchmarkFiguresArchive(b *testing.B) {
 		f.add("CPU-seconds of a restart of "+d.name, "%.1f", d.exactCPU().Seconds())
 	}
 	g.awaitEligible(1)
-	f.compareIdle([2]*grid{nativeGridOf(patientGrid(b, time.Hour), 1), g}, count)
 	f.add("A one-unit job, CPU-seconds of all processes", "%.2f", g.measureJob(g.nativeJob("after", "true", 1), "--seal").totalCPU())
 	f.add("The agent's peak memory since its restart, MiB", "%d", agent.peakMiB())
 	file, err := os.Stat(filepath.Join(agent.state, "records.db"))

@@ -86,8 +86,8 @@ func (x *Tally) GetShards() []*ShardTally {
 
 type ListArchiveRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// For each hour since 1970, the XOR of the checksums of the caller's archived jobs that expire in it.
-	Checksums map[uint32]uint64 `protobuf:"bytes,1,rep,name=checksums,proto3" json:"checksums,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
+	// The hours in which the caller's archived jobs expire.
+	Hours []*ArchivedHour `protobuf:"bytes,1,rep,name=hours,proto3" json:"hours,omitempty"`
 	// The list starts after this job, in the order of expiry and then ID.
 	After         *ArchivedJob `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -124,9 +124,9 @@ func (*ListArchiveRequest) Descriptor() ([]byte, []int) {
 	return file_grid_v1_archive_proto_rawDescGZIP(), []int{1}
 }
 
-func (x *ListArchiveRequest) GetChecksums() map[uint32]uint64 {
+func (x *ListArchiveRequest) GetHours() []*ArchivedHour {
 	if x != nil {
-		return x.Checksums
+		return x.Hours
 	}
 	return nil
 }
@@ -136,6 +136,60 @@ func (x *ListArchiveRequest) GetAfter() *ArchivedJob {
 		return x.After
 	}
 	return nil
+}
+
+type ArchivedHour struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Since 1970.
+	Hour uint32 `protobuf:"varint,1,opt,name=hour,proto3" json:"hour,omitempty"`
+	// The XOR of its jobs' checksums.
+	Checksum      uint64 `protobuf:"fixed64,2,opt,name=checksum,proto3" json:"checksum,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ArchivedHour) Reset() {
+	*x = ArchivedHour{}
+	mi := &file_grid_v1_archive_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ArchivedHour) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ArchivedHour) ProtoMessage() {}
+
+func (x *ArchivedHour) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_archive_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ArchivedHour.ProtoReflect.Descriptor instead.
+func (*ArchivedHour) Descriptor() ([]byte, []int) {
+	return file_grid_v1_archive_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ArchivedHour) GetHour() uint32 {
+	if x != nil {
+		return x.Hour
+	}
+	return 0
+}
+
+func (x *ArchivedHour) GetChecksum() uint64 {
+	if x != nil {
+		return x.Checksum
+	}
+	return 0
 }
 
 type ListArchiveReply struct {
@@ -148,7 +202,7 @@ type ListArchiveReply struct {
 
 func (x *ListArchiveReply) Reset() {
 	*x = ListArchiveReply{}
-	mi := &file_grid_v1_archive_proto_msgTypes[2]
+	mi := &file_grid_v1_archive_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -160,7 +214,7 @@ func (x *ListArchiveReply) String() string {
 func (*ListArchiveReply) ProtoMessage() {}
 
 func (x *ListArchiveReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_archive_proto_msgTypes[2]
+	mi := &file_grid_v1_archive_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -173,7 +227,7 @@ func (x *ListArchiveReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListArchiveReply.ProtoReflect.Descriptor instead.
 func (*ListArchiveReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_archive_proto_rawDescGZIP(), []int{2}
+	return file_grid_v1_archive_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ListArchiveReply) GetJobs() []*ArchivedJob {
@@ -196,7 +250,7 @@ type ArchivedJob struct {
 
 func (x *ArchivedJob) Reset() {
 	*x = ArchivedJob{}
-	mi := &file_grid_v1_archive_proto_msgTypes[3]
+	mi := &file_grid_v1_archive_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -208,7 +262,7 @@ func (x *ArchivedJob) String() string {
 func (*ArchivedJob) ProtoMessage() {}
 
 func (x *ArchivedJob) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_archive_proto_msgTypes[3]
+	mi := &file_grid_v1_archive_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -221,7 +275,7 @@ func (x *ArchivedJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchivedJob.ProtoReflect.Descriptor instead.
 func (*ArchivedJob) Descriptor() ([]byte, []int) {
-	return file_grid_v1_archive_proto_rawDescGZIP(), []int{3}
+	return file_grid_v1_archive_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ArchivedJob) GetJob() []byte {
@@ -257,7 +311,7 @@ type PullArchiveRequest struct {
 
 func (x *PullArchiveRequest) Reset() {
 	*x = PullArchiveRequest{}
-	mi := &file_grid_v1_archive_proto_msgTypes[4]
+	mi := &file_grid_v1_archive_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -269,7 +323,7 @@ func (x *PullArchiveRequest) String() string {
 func (*PullArchiveRequest) ProtoMessage() {}
 
 func (x *PullArchiveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_archive_proto_msgTypes[4]
+	mi := &file_grid_v1_archive_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -282,7 +336,7 @@ func (x *PullArchiveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullArchiveRequest.ProtoReflect.Descriptor instead.
 func (*PullArchiveRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_archive_proto_rawDescGZIP(), []int{4}
+	return file_grid_v1_archive_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PullArchiveRequest) GetJobs() [][]byte {
@@ -308,7 +362,7 @@ type RecountRequest struct {
 
 func (x *RecountRequest) Reset() {
 	*x = RecountRequest{}
-	mi := &file_grid_v1_archive_proto_msgTypes[5]
+	mi := &file_grid_v1_archive_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -320,7 +374,7 @@ func (x *RecountRequest) String() string {
 func (*RecountRequest) ProtoMessage() {}
 
 func (x *RecountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_archive_proto_msgTypes[5]
+	mi := &file_grid_v1_archive_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -333,7 +387,7 @@ func (x *RecountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecountRequest.ProtoReflect.Descriptor instead.
 func (*RecountRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_archive_proto_rawDescGZIP(), []int{5}
+	return file_grid_v1_archive_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RecountRequest) GetJob() []byte {
@@ -351,7 +405,7 @@ type RecountReply struct {
 
 func (x *RecountReply) Reset() {
 	*x = RecountReply{}
-	mi := &file_grid_v1_archive_proto_msgTypes[6]
+	mi := &file_grid_v1_archive_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -363,7 +417,7 @@ func (x *RecountReply) String() string {
 func (*RecountReply) ProtoMessage() {}
 
 func (x *RecountReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_archive_proto_msgTypes[6]
+	mi := &file_grid_v1_archive_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -376,7 +430,7 @@ func (x *RecountReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecountReply.ProtoReflect.Descriptor instead.
 func (*RecountReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_archive_proto_rawDescGZIP(), []int{6}
+	return file_grid_v1_archive_proto_rawDescGZIP(), []int{7}
 }
 
 var File_grid_v1_archive_proto protoreflect.FileDescriptor
@@ -387,13 +441,13 @@ const file_grid_v1_archive_proto_rawDesc = "" +
 	"\x05Tally\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\fR\x03job\x12\x1a\n" +
 	"\barchived\x18\x02 \x01(\x03R\barchived\x12+\n" +
-	"\x06shards\x18\x03 \x03(\v2\x13.grid.v1.ShardTallyR\x06shards\"\xc8\x01\n" +
-	"\x12ListArchiveRequest\x12H\n" +
-	"\tchecksums\x18\x01 \x03(\v2*.grid.v1.ListArchiveRequest.ChecksumsEntryR\tchecksums\x12*\n" +
-	"\x05after\x18\x02 \x01(\v2\x14.grid.v1.ArchivedJobR\x05after\x1a<\n" +
-	"\x0eChecksumsEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x06R\x05value:\x028\x01\"<\n" +
+	"\x06shards\x18\x03 \x03(\v2\x13.grid.v1.ShardTallyR\x06shards\"m\n" +
+	"\x12ListArchiveRequest\x12+\n" +
+	"\x05hours\x18\x01 \x03(\v2\x15.grid.v1.ArchivedHourR\x05hours\x12*\n" +
+	"\x05after\x18\x02 \x01(\v2\x14.grid.v1.ArchivedJobR\x05after\">\n" +
+	"\fArchivedHour\x12\x12\n" +
+	"\x04hour\x18\x01 \x01(\rR\x04hour\x12\x1a\n" +
+	"\bchecksum\x18\x02 \x01(\x06R\bchecksum\"<\n" +
 	"\x10ListArchiveReply\x12(\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x14.grid.v1.ArchivedJobR\x04jobs\"U\n" +
 	"\vArchivedJob\x12\x10\n" +
@@ -430,26 +484,26 @@ var file_grid_v1_archive_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_grid_v1_archive_proto_goTypes = []any{
 	(*Tally)(nil),              // 0: grid.v1.Tally
 	(*ListArchiveRequest)(nil), // 1: grid.v1.ListArchiveRequest
-	(*ListArchiveReply)(nil),   // 2: grid.v1.ListArchiveReply
-	(*ArchivedJob)(nil),        // 3: grid.v1.ArchivedJob
-	(*PullArchiveRequest)(nil), // 4: grid.v1.PullArchiveRequest
-	(*RecountRequest)(nil),     // 5: grid.v1.RecountRequest
-	(*RecountReply)(nil),       // 6: grid.v1.RecountReply
-	nil,                        // 7: grid.v1.ListArchiveRequest.ChecksumsEntry
+	(*ArchivedHour)(nil),       // 2: grid.v1.ArchivedHour
+	(*ListArchiveReply)(nil),   // 3: grid.v1.ListArchiveReply
+	(*ArchivedJob)(nil),        // 4: grid.v1.ArchivedJob
+	(*PullArchiveRequest)(nil), // 5: grid.v1.PullArchiveRequest
+	(*RecountRequest)(nil),     // 6: grid.v1.RecountRequest
+	(*RecountReply)(nil),       // 7: grid.v1.RecountReply
 	(*ShardTally)(nil),         // 8: grid.v1.ShardTally
 	(*PullReply)(nil),          // 9: grid.v1.PullReply
 }
 var file_grid_v1_archive_proto_depIdxs = []int32{
 	8, // 0: grid.v1.Tally.shards:type_name -> grid.v1.ShardTally
-	7, // 1: grid.v1.ListArchiveRequest.checksums:type_name -> grid.v1.ListArchiveRequest.ChecksumsEntry
-	3, // 2: grid.v1.ListArchiveRequest.after:type_name -> grid.v1.ArchivedJob
-	3, // 3: grid.v1.ListArchiveReply.jobs:type_name -> grid.v1.ArchivedJob
+	2, // 1: grid.v1.ListArchiveRequest.hours:type_name -> grid.v1.ArchivedHour
+	4, // 2: grid.v1.ListArchiveRequest.after:type_name -> grid.v1.ArchivedJob
+	4, // 3: grid.v1.ListArchiveReply.jobs:type_name -> grid.v1.ArchivedJob
 	1, // 4: grid.v1.Archive.List:input_type -> grid.v1.ListArchiveRequest
-	4, // 5: grid.v1.Archive.Pull:input_type -> grid.v1.PullArchiveRequest
-	5, // 6: grid.v1.Archiver.Recount:input_type -> grid.v1.RecountRequest
-	2, // 7: grid.v1.Archive.List:output_type -> grid.v1.ListArchiveReply
+	5, // 5: grid.v1.Archive.Pull:input_type -> grid.v1.PullArchiveRequest
+	6, // 6: grid.v1.Archiver.Recount:input_type -> grid.v1.RecountRequest
+	3, // 7: grid.v1.Archive.List:output_type -> grid.v1.ListArchiveReply
 	9, // 8: grid.v1.Archive.Pull:output_type -> grid.v1.PullReply
-	6, // 9: grid.v1.Archiver.Recount:output_type -> grid.v1.RecountReply
+	7, // 9: grid.v1.Archiver.Recount:output_type -> grid.v1.RecountReply
 	7, // [7:10] is the sub-list for method output_type
 	4, // [4:7] is the sub-list for method input_type
 	4, // [4:4] is the sub-list for extension type_name
