@@ -27,7 +27,8 @@ func (c *Coordinator) accountArchive(ctx context.Context) {
 }
 
 func (c *Coordinator) accountRound(look accounts.Look, now time.Time) {
-	look.Incomplete = !c.archiveAccounted.Load() || c.node.MayLackArchivedJobs()
+	look.Incomplete = c.node.MayLackArchivedJobs()
+	look.TalliesPending = !c.archiveAccounted.Load() && c.node.Store.Totals().Jobs > len(look.Jobs)
 	c.book.Saw(look, now)
 }
 

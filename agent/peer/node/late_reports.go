@@ -43,23 +43,23 @@ func (l *lateReports) deliver(ctx context.Context) error {
 		}
 		return nil
 	})
-	i := slices.IndexFunc(l.members, func(m peer.Member) bool { return m.Role == peer.Coordinator && !l.node.sharesNoArchive(m) })
-	if err == nil && i >= 0 {
-		err = l.haveCounted(ctx, l.members[i])
+	if err == nil {
+		err = l.haveCounted(ctx)
 	}
 	return errors.Join(append(slices.Collect(maps.Values(l.failed)), err)...)
 }
 
 // haveCounted gives the reports that still differ to the stewards.
-func (l *lateReports) haveCounted(ctx context.Context, coordinator peer.Member) error {
+func (l *lateReports) haveCounted(ctx context.Context) error {
+	coordinator := slices.IndexFunc(l.members, func(m peer.Member) bool { return m.Role == peer.Coordinator && !l.node.sharesNoArchive(m) })
 	return l.eachDue(func(m records.Mismatch) error {
 		stewards, dir := peer.Stewards(m.Shard, l.members), records.Offering
 		if l.isSteward(m.Shard) {
 			dir = records.Both
 		}
 		l.syncWithEach(ctx, stewards, m.Shard, dir)
-		if dir == records.Both && m.Stored > m.Counted {
-			if err := l.node.requestRecount(ctx, coordinator, m.Shard.Job); err != nil {
+		if dir == records.Both && m.Stored > m.Counted && coordinator >= 0 {
+			if err := l.node.requestRecount(ctx, l.members[coordinator], m.Shard.Job); err != nil {
 				return err
 			}
 		}

@@ -48,6 +48,8 @@ type Look struct {
 	OfflineCores int
 	// Incomplete is set while archived jobs may still be arriving from the agents.
 	Incomplete bool
+	// TalliesPending is set while stored tallies have yet to be passed to SawTally.
+	TalliesPending bool
 }
 
 // Book is the account book. It is safe for concurrent use.
@@ -163,7 +165,7 @@ func (b *Book) Saw(l Look, now time.Time) {
 		b.offline.add(now, uint64(l.OfflineCores)*uint64(gap.Microseconds()))
 	}
 	b.looked = now
-	whole := !b.made || !l.Incomplete
+	whole := !l.TalliesPending && (!b.made || !l.Incomplete)
 	for _, seen := range l.Jobs {
 		j := b.jobOf(seen)
 		if j == nil || j.tallied {

@@ -345,7 +345,7 @@ func TestSealedResultsComeFromTheFolderWhileTheReportsAreOutOfReach(t *testing.T
 				fetch := func(o deliver.Options) (output string, err error) {
 					asSubmitter(g, j, func(c *gridclient.Client, job records.Job) error {
 						var stdout bytes.Buffer
-						o.Concat = true
+						o.Concat = !o.Follow
 						_, err = deliver.Run(g.T.Context(), deliver.Grid{Job: whole(c, job)}, o, deliver.Hooks{Stdout: &stdout, Stderr: io.Discard})
 						output = stdout.String()
 						return nil
@@ -362,6 +362,9 @@ func TestSealedResultsComeFromTheFolderWhileTheReportsAreOutOfReach(t *testing.T
 				}
 				replaceAgents(g)
 				awaitArchived(g, j)
+				if _, err := fetch(deliver.Options{Dir: dir, Follow: true, Wait: true}); !errors.Is(err, gridclient.ErrKeepersOff) {
+					t.Errorf("following: %v", err)
+				}
 				for _, noFolder := range []bool{false, true} {
 					if got, err := fetch(deliver.Options{Dir: dir, NoFolder: noFolder}); err != nil || got != want {
 						t.Errorf("got %q, %v; expected %q", got, err, want)

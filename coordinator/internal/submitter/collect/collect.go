@@ -149,7 +149,7 @@ func (c *collector) checkRound(ctx context.Context, now progress, err error) err
 	switch local := err != nil && gridclient.IsLocalError(err); {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
-	case refused, local && c.options.Until == Delivered, c.options.Until == Finished && (now.over || now.ended):
+	case refused, errors.Is(err, gridclient.ErrKeepersOff), local && c.options.Until == Delivered, c.options.Until == Finished && (now.over || now.ended):
 		return err
 	case local:
 		c.note("cannot save results yet: " + err.Error())

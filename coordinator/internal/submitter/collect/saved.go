@@ -1,10 +1,11 @@
 package collect
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 
+	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
@@ -12,25 +13,40 @@ import (
 )
 
 // FromFolder is Run for a sealed job whose reports are out of reach. It takes all units from the job's results folder, which may be
-// the sink's own. If that lacks a unit, it returns false and leaves the sink alone.
-func FromFolder(ctx context.Context, j *job.Job, saved *results.Folder, sink Sink) (_ Result, complete bool, err error) {
+// the sink's own. If that lacks a unit, it returns gridclient.ErrKeepersOff and leaves the sink alone.
+func FromFolder(ctx context.Context, j *job.Job, saved *results.Folder, sink Sink) (Result, error) {
 	for unit := range j.Units() {
 		if _, ok := saved.Verified(unit); !ok || ctx.Err() != nil {
-			return Result{}, false, nil
+			return Result{}, cmp.Or(context.Cause(ctx), gridclient.ErrKeepersOff)
 		}
 	}
 	r := Round{Rows: results.NewRows(j.Units()), Last: true}
 	r.Parameters, r.ParametersErr = j.Parameters(ctx)
 	if err := sink.Begin(r); err != nil {
-		return Result{}, true, err
+		return Result{}, err
 	}
-	for unit := uint64(0); unit < j.Units() && err == nil; unit++ {
-		var digest jobs.Digest
-		if digest, err = copyUnit(saved, sink, unit); err == nil {
+	result, err := copyUnits(ctx, j, saved, sink, r)
+	if _, isOwn := sink.(*Folder); isOwn && err != nil { // End would save an index without the remaining units.
+		return result, err
+	}
+	return result, errors.Join(err, sink.End(r))
+}
+
+func copyUnits(ctx context.Context, j *job.Job, saved *results.Folder, sink Sink, r Round) (Result, error) {
+	result := Result{Rows: r.Rows, State: j.Ended()}
+	for unit := range j.Units() {
+		digest, err := copyUnit(saved, sink, unit)
+		switch _, refused := errors.AsType[sinkError](err); {
+		case ctx.Err() != nil, refused, err != nil && gridclient.IsLocalError(err):
+			return result, cmp.Or(context.Cause(ctx), err)
+		case err != nil:
+			r.Rows.Set(results.Row{Unit: unit, Status: ledger.Open, Reason: err.Error()})
+			result.Undelivered = cmp.Or(result.Undelivered, jobs.Errorf(jobs.Unavailable, "unit %d: %w", unit, err))
+		default:
 			r.Rows.Set(results.Row{Unit: unit, Status: ledger.Accepted, Digest: digest})
 		}
 	}
-	return Result{Rows: r.Rows, State: j.Ended()}, true, errors.Join(err, sink.End(r))
+	return result, nil
 }
 
 func copyUnit(saved *results.Folder, sink Sink, unit uint64) (jobs.Digest, error) {
@@ -41,8 +57,5 @@ func copyUnit(saved *results.Folder, sink Sink, unit uint64) (jobs.Digest, error
 	if !ok {
 		return digest, jobs.Errorf(jobs.Corrupt, "%s has changed while it was read", saved.UnitDir(unit))
 	}
-	if err := sink.Put(unit, &results.Result{Status: ledger.Accepted, Stream: outcome, Digest: digest}); err != nil {
-		return digest, fmt.Errorf("unit %d: %w", unit, err)
-	}
-	return digest, nil
+	return digest, sink.Put(unit, &results.Result{Status: ledger.Accepted, Stream: outcome, Digest: digest})
 }

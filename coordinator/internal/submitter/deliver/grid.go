@@ -43,11 +43,7 @@ func (d *delivery) fillFromFolder(ctx context.Context, sink collect.Sink, gridEr
 	if !ok || saved == nil || !d.description.Sealed {
 		return gridErr
 	}
-	var complete bool
-	if d.Result, complete, err = collect.FromFolder(ctx, grid.Job, saved, sink); !complete {
-		return gridErr
-	}
-	if d.hooks.Notify != nil {
+	if d.Result, err = collect.FromFolder(ctx, grid.Job, saved, sink); err == nil && d.hooks.Notify != nil {
 		d.hooks.Notify("using the results in " + d.Dir + " without comparing them with the grid's records, which are out of reach")
 	}
 	return err
