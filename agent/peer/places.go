@@ -2,12 +2,21 @@ package peer
 
 import (
 	"slices"
+	"time"
 
 	"idlegrid/jobs"
 )
 
 // maxPlaces bounds the shards that are remembered: more than there are live jobs, most of which have one.
 const maxPlaces = 1 << 14
+
+// forgetPlacesEvery is how often the shards are forgotten that nobody has asked about meanwhile. Most of their jobs have ended.
+const forgetPlacesEvery = 90 * time.Second
+
+type ranking struct {
+	stewards []jobs.AgentID
+	used     bool
+}
 
 // Places remembers who stewards which shards. To rank a large pool takes a tenth of a millisecond, and a peer may have to do
 // with thousands of shards. Where somebody came, the stewards are among those before and who came; only where one of them has
@@ -18,12 +27,14 @@ type Places struct {
 	members     []Member
 	pool        map[jobs.AgentID]Member // those of them that are eligible
 	came        map[jobs.AgentID]bool   // with the last change
-	now, before map[jobs.ShardID][]jobs.AgentID
+	now, before map[jobs.ShardID]*ranking
+	forgot      time.Time
 }
 
 // See takes the members as they are now, which must not change any more, and reports whether stewards may be others than
 // before.
 func (p *Places) See(members []Member) (changed bool) {
+	p.forgetUnused()
 	if slices.Equal(members, p.members) {
 		return false
 	}
@@ -38,17 +49,32 @@ func (p *Places) See(members []Member) (changed bool) {
 		}
 	}
 	if changed = len(came) > 0 || len(pool) < len(p.pool); changed {
-		p.came, p.before, p.now = came, p.now, map[jobs.ShardID][]jobs.AgentID{}
+		p.came, p.before, p.now = came, p.now, map[jobs.ShardID]*ranking{}
 	}
 	p.members, p.pool = members, pool
 	return changed
 }
 
+// forgetUnused makes a new map, because a map never returns its memory.
+func (p *Places) forgetUnused() {
+	if p.now == nil || time.Since(p.forgot) < forgetPlacesEvery {
+		return
+	}
+	kept := map[jobs.ShardID]*ranking{}
+	for shard, r := range p.now {
+		if r.used {
+			r.used, kept[shard] = false, r
+		}
+	}
+	p.now, p.before, p.forgot = kept, nil, time.Now()
+}
+
 // Stewards returns what Stewards does for the members that were seen last.
 func (p *Places) Stewards(s jobs.ShardID) []Member {
-	if ids, known := p.now[s]; known {
-		stewards := make([]Member, len(ids))
-		for i, id := range ids {
+	if known := p.now[s]; known != nil {
+		known.used = true
+		stewards := make([]Member, len(known.stewards))
+		for i, id := range known.stewards {
 			stewards[i] = p.pool[id]
 		}
 		return stewards
@@ -62,7 +88,7 @@ func (p *Places) Stewards(s jobs.ShardID) []Member {
 		clear(p.now) // most of their jobs have ended
 	}
 	if p.now != nil { // somebody was seen
-		p.now[s] = ids
+		p.now[s] = &ranking{ids, true}
 	}
 	return stewards
 }
@@ -73,11 +99,11 @@ func (p *Places) candidates(s jobs.ShardID) []Member {
 	if !known {
 		return p.members
 	}
-	few := make([]Member, 0, len(p.came)+len(before))
+	few := make([]Member, 0, len(p.came)+len(before.stewards))
 	for id := range p.came {
 		few = append(few, p.pool[id]) // it may have another address since
 	}
-	for _, id := range before {
+	for _, id := range before.stewards {
 		m, here := p.pool[id]
 		if !here || p.came[id] {
 			return p.members

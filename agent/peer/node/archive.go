@@ -111,11 +111,6 @@ func withArchiveTimeout(ctx context.Context) (context.Context, context.CancelFun
 	}
 }
 
-// archivedWithOldBlobs returns the archived jobs whose blobs are still here, and can go.
-func (n *Node) archivedWithOldBlobs() []jobs.JobID {
-	return slices.DeleteFunc(n.jobsWithBlobs(), func(job jobs.JobID) bool { return !n.Store.MayDeleteBlobs(job, n.o.Wall()) })
-}
-
 func (n *Node) jobsWithBlobs() []jobs.JobID {
 	found := map[jobs.JobID]bool{}
 	for _, kept := range n.Blobs.List() {

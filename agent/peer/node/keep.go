@@ -183,7 +183,7 @@ func (n *Node) keepSwept(ctx context.Context) {
 			return sweepEvery
 		}
 		ended, free, err := n.Store.Sweep(n.o.Wall())
-		archived := n.archivedWithOldBlobs()
+		archived := n.Store.WithDeletableBlobs(n.jobsWithBlobs(), n.o.Wall())
 		ended, free = append(ended, archived...), append(free, late...)
 		late = nil
 		if deleteErr := n.deleteBlobsOf(slices.Concat(free, archived)); deleteErr != nil {

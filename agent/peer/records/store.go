@@ -119,6 +119,7 @@ type Store struct {
 	cursor    Cursor // after the newest record
 
 	loadedEntries int // see useLedger
+	peakRecords   int // see shrinkMaps
 
 	// archiveSequences has one sequence for all archived jobs of a submitter: that of their newest manifest or statement.
 	archiveSequences map[jobs.KeyID]uint64

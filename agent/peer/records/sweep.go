@@ -1,6 +1,7 @@
 package records
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 	"time"
@@ -82,10 +83,17 @@ func (e *archiveExpiry) advance(now time.Time) time.Time {
 	return slices.MinFunc([]time.Time{e.confirmed.Add(-ledger.Skew), now.Add(-keepEnded)}, time.Time.Compare)
 }
 
-// MayDeleteBlobs reports whether a job has been archived for so long that its blobs can go. Sweep does not name such a job.
-func (s *Store) MayDeleteBlobs(job jobs.JobID, now time.Time) bool {
-	tally := s.Tally(job)
-	return tally != nil && now.Sub(time.Unix(tally.GetArchived(), 0)) >= keepOver
+// WithDeletableBlobs returns those of some jobs that have been archived for so long that their blobs can go. Sweep does not name them.
+func (s *Store) WithDeletableBlobs(list []jobs.JobID, now time.Time) (found []jobs.JobID) {
+	s.lookUp(func(a *archiveTx) {
+		inKeyOrder := slices.SortedFunc(slices.Values(list), func(x, y jobs.JobID) int { return bytes.Compare(x[:], y[:]) })
+		for _, job := range inKeyOrder {
+			if tally, _ := a.tally(job); tally != nil && now.Sub(time.Unix(tally.GetArchived(), 0)) >= keepOver {
+				found = append(found, job)
+			}
+		}
+	})
+	return found
 }
 
 // end notes that a job is past its time; the caller holds the lock or is alone.

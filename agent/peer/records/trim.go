@@ -1,6 +1,7 @@
 package records
 
 import (
+	"maps"
 	"time"
 
 	"idlegrid/jobs"
@@ -44,6 +45,7 @@ func (s *Store) Trim() (entries int, err error) {
 	now := s.o.Wall()
 	s.mu.Lock()
 	s.dropJobs(func(j *liveJob) bool { return j.unused })
+	s.shrinkMaps()
 	for _, job := range s.jobs {
 		job.unused = job.archived
 		for shard, l := range job.ledgers {
@@ -59,6 +61,18 @@ func (s *Store) Trim() (entries int, err error) {
 	s.mu.Unlock()
 	return entries, s.db.View(releasePages)
 }
+
+// shrinkMaps copies the maps after most of their jobs were archived, because a map never returns its memory. The caller holds the lock.
+func (s *Store) shrinkMaps() {
+	if s.peakRecords = max(s.peakRecords, len(s.index)); len(s.index) >= s.peakRecords/4 {
+		return
+	}
+	s.jobs, s.index, s.scopes = shrunk(s.jobs), shrunk(s.index), shrunk(s.scopes)
+	s.used, s.usedOfJob, s.scopes[unarchived].ids = shrunk(s.used), shrunk(s.usedOfJob), shrunk(s.scopes[unarchived].ids)
+	s.peakRecords = len(s.index)
+}
+
+func shrunk[K comparable, V any](m map[K]V) map[K]V { return maps.Collect(maps.All(m)) }
 
 // isCheapToRebuild reports whether a ledger may be dropped altogether. Even without its entries it takes over a kilobyte, which
 // matters for thousands of small jobs. A large one stays, because a listing of all jobs would otherwise read all their reports.

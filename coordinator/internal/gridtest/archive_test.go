@@ -48,6 +48,7 @@ func replaceAgents(g *gridtest.Grid) []*gridtest.Machine {
 	for range 3 {
 		g.Add(peer.AlwaysOn).Start()
 	}
+	time.Sleep(2 * time.Minute) // Until then, some peers may count a stopped agent among the three.
 	g.AwaitPool(3)
 	return old
 }

@@ -40,7 +40,7 @@ func (d *delivery) fillFromFolder(ctx context.Context, sink collect.Sink, gridEr
 		}
 	}
 	grid, ok := d.source.(Grid)
-	if !ok || saved == nil || !d.description.Sealed {
+	if !ok || saved == nil || !d.description.Sealed || d.options.Follow { // Follow would have printed no unit.
 		return gridErr
 	}
 	if d.Result, err = collect.FromFolder(ctx, grid.Job, saved, sink); err == nil && d.hooks.Notify != nil {
