@@ -23,7 +23,7 @@ import (
 // The coordinator rebuilds its audit log meanwhile, so the grid is never idle.
 func BenchmarkFiguresArchive(b *testing.B) {
 	const people, days = 20, 14
-	count := benchsize.Scale(b, people*days*500, benchsize.Room{Memory: 1.5, Files: 2})
+	count := benchsize.Scale(b, people*days*500, benchsize.Room{Memory: 1.9, Files: 2.3})
 	g, f := patientGrid(b, time.Hour), &figures{}
 	g.generateArchive(people, count, days*24*time.Hour)
 	start := time.Now()
