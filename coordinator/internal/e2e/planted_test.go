@@ -29,7 +29,7 @@ type plantedBug struct {
 
 var plantedBugs = []plantedBug{
 	{
-		name: "node.last", what: "the last copy is deleted", file: "node/keep.go", before: "todo := slices.Concat(late, free)",
+		name: "node.last", what: "the last copy is deleted", file: "node/keep.go", before: "late = nil",
 		code:  "for _, kept := range n.Blobs.List() { err = errors.Join(err, n.Blobs.Delete(kept.Blob.Digest)) }",
 		fault: "kill", finds: []string{"is not here", "has no outcome", "I16: ", "has open units"},
 	},
