@@ -15,6 +15,8 @@ import (
 const (
 	// archiveEvery is how often a peer syncs its archive, and delivers late reports.
 	archiveEvery = 5 * time.Minute
+	// cutOffAfter is the time without a sync in the coordinator's part of the network after which a peer may have missed whole jobs.
+	cutOffAfter = 2*spreadEvery + spreadEvery/2
 	// archiveStepTimeout keeps one peer from holding up that work. The next step continues where this one has stopped.
 	archiveStepTimeout = 10 * time.Minute
 )
@@ -54,7 +56,7 @@ func (n *Node) doubtJob(id jobs.JobID) {
 // turn, because some have been away too.
 func (n *Node) keepArchive(ctx context.Context) {
 	late := lateReports{node: n}
-	var due time.Time
+	var due, inTouch time.Time
 	for {
 		var sources []peer.Member
 		select {
@@ -62,6 +64,12 @@ func (n *Node) keepArchive(ctx context.Context) {
 			return
 		case with := <-n.synced:
 			sources = slices.DeleteFunc([]peer.Member{with}, n.sharesNoArchive)
+		}
+		if slices.ContainsFunc(n.Members(), func(m peer.Member) bool { return m.Role == peer.Coordinator }) {
+			if time.Since(inTouch) > cutOffAfter {
+				n.absences.Add(1)
+			}
+			inTouch = time.Now()
 		}
 		absences := n.absences.Load()
 		if absences > 0 {

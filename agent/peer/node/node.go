@@ -133,7 +133,7 @@ type Node struct {
 	knownUnreachable atomic.Bool
 	outcast          atomic.Bool // the peer must restart: others permanently count it as dead, or it could not resume
 	caughtUp         atomic.Bool // since the start or the last sleep, see Behind
-	// absences counts the starts and wakes after which the archive has not caught up yet.
+	// absences counts the starts, wakes and network splits after which the archive has not caught up yet.
 	absences   atomic.Int64
 	doubts     chan struct{}    // see doubtJob
 	synced     chan peer.Member // see syncedJobs

@@ -378,3 +378,25 @@ func TestSealedResultsComeFromTheFolderWhileTheReportsAreOutOfReach(t *testing.T
 		})
 	}
 }
+
+func TestI6ArchivesAgreeAfterANetworkSplit(t *testing.T) {
+	gridtest.Long(t)
+	gridtest.Run(t, 6, func(g *gridtest.Grid) {
+		office, branch := []*gridtest.Machine{g.Coordinator, g.Agents[0]}, g.Agents[1:]
+		g.Partition(office, branch)
+		time.Sleep(3 * time.Minute)
+		j := g.Submit(1)
+		g.Coordinator.Give(word(j, record.TypeCancel, g.User))
+		g.Eventually(10*time.Minute, "the job is archived", func() bool { return g.Agents[0].Node().Store.Tally(j.ID) != nil })
+		g.Heal()
+		g.Eventually(15*time.Minute, "the pool is whole", func() bool {
+			return !slices.ContainsFunc(branch, func(m *gridtest.Machine) bool { return len(m.Node().Members()) < 7 })
+		})
+		time.Sleep(3 * time.Minute)
+		for _, m := range branch {
+			if m.Node().Store.Tally(j.ID) == nil {
+				t.Errorf("%s lacks the job", m.IP)
+			}
+		}
+	})
+}
