@@ -117,7 +117,9 @@ func (s *Steward) Seeded(job jobs.JobID) {
 		}
 		first = true
 		s.mu.Lock()
-		s.lender(j, at, time.Now()).wake.initial = true
+		l := s.lender(j, at, time.Now())
+		// An exchange that read the job before it was fresh may have made this lender just now.
+		l.opensAt, l.sync.blocksUntil, l.wake.initial = time.Time{}, time.Time{}, true
 		s.mu.Unlock()
 	}
 	if first {
