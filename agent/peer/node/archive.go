@@ -17,7 +17,7 @@ const (
 	archiveEvery = 5 * time.Minute
 	// cutOffAfter is the time without a sync in the coordinator's part of the network after which a peer may have missed whole jobs.
 	cutOffAfter = 2*spreadEvery + spreadEvery/2
-	// archiveStepTimeout keeps one peer from holding up that work. The next step continues where this one has stopped.
+	// archiveStepTimeout keeps one peer from blocking keepArchive. The next step continues where this one has stopped.
 	archiveStepTimeout = 10 * time.Minute
 )
 
@@ -109,7 +109,7 @@ func (n *Node) syncArchive(ctx context.Context, with peer.Member) error {
 	return n.Store.SyncArchive(ctx, conn)
 }
 
-// withArchiveTimeout sets no deadline, which would exempt the last seconds from the owner's limit.
+// withArchiveTimeout cancels after archiveStepTimeout. A deadline would exempt the last seconds from the owner's limit.
 func withArchiveTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	timer := time.AfterFunc(archiveStepTimeout, cancel)

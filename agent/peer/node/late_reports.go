@@ -16,7 +16,7 @@ import (
 // maxDeliveryPause bounds the pause after a delivery that has changed nothing. The pause doubles from archiveEvery.
 const maxDeliveryPause = 2 * time.Hour
 
-// lateReports has the reports counted that an agent stores and their job's tally lacks. They go to the shard's current stewards, which
+// lateReports delivers the stored reports that their job's tally lacks. They go to the shard's current stewards, which
 // add the keepers' reports and ask for a recount.
 type lateReports struct {
 	node     *Node
@@ -44,13 +44,13 @@ func (l *lateReports) deliver(ctx context.Context) error {
 		return nil
 	})
 	if err == nil {
-		err = l.haveCounted(ctx)
+		err = l.giveToStewards(ctx)
 	}
 	return errors.Join(append(slices.Collect(maps.Values(l.failed)), err)...)
 }
 
-// haveCounted gives the reports that still differ to the stewards.
-func (l *lateReports) haveCounted(ctx context.Context) error {
+// giveToStewards syncs the reports that still differ. If this agent is a steward, it then asks for a recount.
+func (l *lateReports) giveToStewards(ctx context.Context) error {
 	coordinator := slices.IndexFunc(l.members, func(m peer.Member) bool { return m.Role == peer.Coordinator && !l.node.sharesNoArchive(m) })
 	return l.eachDue(func(m records.Mismatch) error {
 		stewards, dir := peer.Stewards(m.Shard, l.members), records.Offering

@@ -141,7 +141,7 @@ func (a *archiveTx) commonKeys(job jobs.JobID) (keys []key) {
 	return keys
 }
 
-// job reads a live, archived job with its end and its settings, or returns nil. The caller holds the store's lock.
+// job reads a live, archived job without its reports and rulings, or returns nil. The caller holds the store's lock.
 func (a *archiveTx) job(id jobs.JobID) *liveJob {
 	m := a.liveManifest(id)
 	if m == nil {
@@ -149,7 +149,7 @@ func (a *archiveTx) job(id jobs.JobID) *liveJob {
 	}
 	job := newLiveJob(id, m)
 	for _, k := range a.commonKeys(id)[1:] {
-		if !slices.Contains([]kind{kindCancel, kindSeal, kindControl}, k.kind()) {
+		if !slices.Contains([]kind{kindCancel, kindSeal, kindControl, kindFetched}, k.kind()) {
 			job.statements = append(job.statements, k.id())
 		} else if statement, ok := a.decode(k); ok {
 			job.addStatement(statement)

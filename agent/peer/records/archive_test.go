@@ -13,6 +13,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/record"
 	"idlegrid/jobs/testenv"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -50,13 +51,15 @@ func TestArchivedJobLeavesMemoryAndStaysReadable(t *testing.T) {
 	w := newWorld(t)
 	o, j := w.options(), w.job()
 	s := w.open(o)
-	w.add(s, j.offer, j.offered(j.report()), j.seal())
+	fetched := record.Fetched{Job: j.id, Packs: []jobs.Digest{{1}}}
+	w.add(s, j.offer, j.offered(j.report()), j.seal(), w.signed(record.TypeFetched, fetched.Encode(), w.submitter))
 	view := func() []any {
 		job, err := s.Job(j.id)
 		cancelled, sealed := s.Over(j.id)
 		seal, sealErr := s.Get(j.seal().Envelope.ID())
 		return []any{
 			job, err, cancelled, sealed, seal, sealErr, s.Jobs(false), s.FamilyOf(j.id), s.WithIDPrefix(j.id.String()[:9]), jobs.KindOf(s.Runnable(j.id)),
+			s.Fetched(j.id, fetched.Packs[0]),
 			s.Keeps(j.id), s.IsEmpty(), s.Totals().ByShare, s.Digest(records.Scope{}), s.Digest(j.reports(0)), j.units(s, 0),
 		}
 	}
