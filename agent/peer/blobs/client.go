@@ -33,6 +33,8 @@ type Client struct {
 	Introduce func(ctx context.Context, to grpc.ClientConnInterface, job jobs.JobID) error
 	// Address, if set before the first call, returns this peer's address. Transfers then stay within its subnet if they can.
 	Address func() string
+	// Health records the peers that were silent or failed. Other callers of the same peers share it.
+	Health peer.Health
 
 	store  Store
 	dialer Dialer
@@ -45,8 +47,6 @@ type Client struct {
 	downloads sync.Map           // from the digest of a running Fetch to its *meter
 
 	strikes    strikes
-	late       late // in uploads
-	stalled    late // in downloads
 	background background
 }
 

@@ -169,7 +169,7 @@ func (d *download) skips(m peer.Member) bool {
 }
 
 func (d *download) beginRound() {
-	d.round = sourceRound{queue: d.client.stalled.last(slices.Clone(d.from)), failures: slices.Clone(d.excluded), mayExist: len(d.excluded) > 0}
+	d.round = sourceRound{queue: d.client.Health.SortForReading(slices.Clone(d.from)), failures: slices.Clone(d.excluded), mayExist: len(d.excluded) > 0}
 }
 
 // awaitNextRound pauses and begins a round, or returns the download's error.
@@ -201,7 +201,7 @@ func (d *download) recordFailure(m peer.Member, err error) {
 		return
 	}
 	if errors.Is(err, errStalled) {
-		d.client.stalled.add(m.ID)
+		d.client.Health.TimedOut(m.ID)
 	}
 	r := &d.round
 	if jobs.KindOf(err) == jobs.Exhausted {
@@ -239,7 +239,7 @@ func (d *download) reject(err error) {
 	switch {
 	case len(d.suppliers) > 1 && !d.needsOneSupplier:
 		for _, s := range d.suppliers[:len(d.suppliers)-1] { // They broke off.
-			d.client.stalled.add(s.member.ID)
+			d.client.Health.TimedOut(s.member.ID)
 		}
 		d.needsOneSupplier = true
 		d.beginRound()

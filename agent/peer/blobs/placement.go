@@ -53,7 +53,7 @@ func (c *Client) Place(ctx context.Context, claim Claim, b jobs.Blob, members []
 }
 
 func (c *Client) rankHolders(b jobs.Blob, members []peer.Member) []peer.Member {
-	return c.late.last(peer.Holders(b.Digest, members, 2*peer.Copies))
+	return c.Health.SortForStoring(peer.Holders(b.Digest, members, 2*peer.Copies))
 }
 
 // route is a way to give one blob to members.
@@ -232,7 +232,7 @@ func (p *placement) finish(cancel func()) {
 		if c.cancel == nil {
 			continue
 		}
-		if p.client.late.add(c.member.ID); !c.hasBegun.Load() {
+		if p.client.Health.FailedToStore(c.member.ID); !c.hasBegun.Load() {
 			c.cancel()
 		}
 	}
