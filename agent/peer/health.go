@@ -1,7 +1,6 @@
 package peer
 
 import (
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -9,11 +8,15 @@ import (
 	"idlegrid/jobs"
 )
 
-// healthTerm is how long a peer's last failure counts.
-const healthTerm = time.Minute
+const (
+	// failureTerm is how long other peers are preferred to one that has failed.
+	failureTerm = time.Minute
+	// repairFailureTerm spans many rounds of repair, because every failed attempt uses up some of the repair budget.
+	repairFailureTerm = time.Hour
+)
 
-// Health records the recent failures of other peers, so that one faulty peer does not delay each of many calls. Gossip takes up to
-// minutes to find a peer that is off, and never finds one whose disk hangs. The record is neither stored nor shared.
+// Health records the failures of other peers, so that one faulty peer does not delay each of many calls. Gossip takes up to
+// minutes to find a peer that is off, and never finds one whose disk hangs. The record is neither stored nor sent to peers.
 //
 // The zero value takes all peers to be healthy. All methods may be called concurrently.
 type Health struct {
@@ -22,20 +25,14 @@ type Health struct {
 }
 
 type failures struct {
-	timeouts      int // since the last answer
-	timedOutAt    time.Time
-	storeFailedAt time.Time
+	timeouts                                            int // since the last answer
+	timedOutAt, silentAt, storeFailedAt, repairFailedAt time.Time
 }
 
-// current returns the failures that still count.
-func (f failures) current() failures {
-	if time.Since(f.timedOutAt) >= healthTerm {
-		f.timeouts, f.timedOutAt = 0, time.Time{}
-	}
-	if time.Since(f.storeFailedAt) >= healthTerm {
-		f.storeFailedAt = time.Time{}
-	}
-	return f
+func (h *Health) of(id jobs.AgentID) failures {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.peers[id]
 }
 
 func (h *Health) update(id jobs.AgentID, change func(*failures)) {
@@ -44,20 +41,28 @@ func (h *Health) update(id jobs.AgentID, change func(*failures)) {
 	if h.peers == nil {
 		h.peers = map[jobs.AgentID]failures{}
 	}
-	f := h.peers[id].current()
+	f := h.peers[id]
 	change(&f)
 	h.peers[id] = f
-	maps.DeleteFunc(h.peers, func(_ jobs.AgentID, f failures) bool { return f.current() == failures{} })
 }
 
-// TimedOut records that a peer did not answer in time, or stopped in the middle of an answer.
+// TimedOut records that a peer did not answer a request for blobs in time, or stopped in the middle of an answer.
 func (h *Health) TimedOut(id jobs.AgentID) {
 	h.update(id, func(f *failures) { f.timeouts, f.timedOutAt = f.timeouts+1, time.Now() })
 }
 
-// Answered clears a peer's timeouts.
+// Answered clears a peer's timeouts and its silence.
 func (h *Health) Answered(id jobs.AgentID) {
-	h.update(id, func(f *failures) { f.timeouts, f.timedOutAt = 0, time.Time{} })
+	h.update(id, func(f *failures) { f.timeouts, f.timedOutAt, f.silentAt = 0, time.Time{}, time.Time{} })
+}
+
+// SetSilent records whether a peer failed to answer even pings. It leaves the timeouts: a peer whose disk hangs answers pings.
+func (h *Health) SetSilent(id jobs.AgentID, silent bool) {
+	h.update(id, func(f *failures) {
+		if f.silentAt = (time.Time{}); silent {
+			f.silentAt = time.Now()
+		}
+	})
 }
 
 // FailedToStore records that a peer did not take a blob, or took far longer than the other holders.
@@ -65,33 +70,45 @@ func (h *Health) FailedToStore(id jobs.AgentID) {
 	h.update(id, func(f *failures) { f.storeFailedAt = time.Now() })
 }
 
-// Timeouts returns how many of a peer's recent calls in a row have timed out.
-func (h *Health) Timeouts(id jobs.AgentID) int {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.peers[id].current().timeouts
+// FailedRepair records that repair could not add a replica at a peer. The fault may be the source's, so only repair avoids the peer.
+func (h *Health) FailedRepair(id jobs.AgentID) {
+	h.update(id, func(f *failures) { f.repairFailedAt = time.Now() })
 }
 
-// SortForReading moves the peers that have timed out to the end of a list, and returns the list.
-func (h *Health) SortForReading(list []Member) []Member {
-	return h.sort(list, func(f failures) time.Time { return f.timedOutAt })
-}
+// IsSilent reports whether a peer was silent at the last contact, however long ago that was.
+func (h *Health) IsSilent(id jobs.AgentID) bool { return !h.of(id).silentAt.IsZero() }
 
-// SortForStoring moves the peers that have timed out or failed to store a blob to the end of a list, and returns the list.
-func (h *Health) SortForStoring(list []Member) []Member {
-	return h.sort(list, func(f failures) time.Time {
-		return slices.MaxFunc([]time.Time{f.timedOutAt, f.storeFailedAt}, time.Time.Compare)
-	})
-}
-
-// sort puts the peer with the latest failure last.
-func (h *Health) sort(list []Member, failedAt func(failures) time.Time) []Member {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	at := make(map[jobs.AgentID]time.Time, len(h.peers))
-	for id, f := range h.peers {
-		at[id] = failedAt(f.current())
+// Timeouts returns how many requests to a peer have timed out in a row, or zero if none has done so after the given time.
+func (h *Health) Timeouts(id jobs.AgentID, after time.Time) int {
+	if f := h.of(id); f.timedOutAt.After(after) {
+		return f.timeouts
 	}
-	slices.SortStableFunc(list, func(a, b Member) int { return at[a.ID].Compare(at[b.ID]) })
+	return 0
+}
+
+// SortForReading moves the peers that have recently timed out or been silent to the end of a list, and returns the list.
+func (h *Health) SortForReading(list []Member) []Member {
+	return h.sort(list, failureTerm, func(f failures) time.Time { return latest(f.timedOutAt, f.silentAt) })
+}
+
+// SortForStoring is like SortForReading, but also moves the peers that have recently failed to store a blob.
+func (h *Health) SortForStoring(list []Member) []Member {
+	return h.sort(list, failureTerm, func(f failures) time.Time { return latest(f.timedOutAt, f.silentAt, f.storeFailedAt) })
+}
+
+// SortForRepair moves the peers at which repair has failed to the end of a list, and returns the list. Slow peers keep their rank.
+func (h *Health) SortForRepair(list []Member) []Member {
+	return h.sort(list, repairFailureTerm, func(f failures) time.Time { return f.repairFailedAt })
+}
+
+// sort puts the peer with the latest failure last. It ignores failures that are older than term.
+func (h *Health) sort(list []Member, term time.Duration, failedAt func(failures) time.Time) []Member {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	oldest := time.Now().Add(-term)
+	key := func(m Member) time.Time { return latest(oldest, failedAt(h.peers[m.ID])) }
+	slices.SortStableFunc(list, func(a, b Member) int { return key(a).Compare(key(b)) })
 	return list
 }
+
+func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }

@@ -21,6 +21,7 @@ type Env struct {
 	Policy  Policy
 	Local   LocalReader
 	Peers   Transport
+	Health  *peer.Health
 	Log     *slog.Logger
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -35,7 +34,6 @@ type eviction struct {
 	turn           chan struct{} // holds a token while MakeRoom runs; guards lastFailure
 	lastFailure    time.Time
 	largestRefused atomic.Int64 // bytes
-	timeouts       timeouts
 }
 
 // keepHeadroom evicts in the background, so that arriving blobs seldom wait.
@@ -153,19 +151,19 @@ func (j *Janitor) dropIfConfirmed(ctx context.Context, b jobs.Blob, claims []blo
 
 // confirmations asks other agents in turn until enough have confirmed a replica, and returns how many did. Draining agents do
 // not count: they may be about to leave, or their disk may be failing. A hung agent is skipped, because waiting for it for every
-// blob would use up MakeRoomTimeout.
+// blob would use up MakeRoomTimeout. One slow reply is tolerated, because a small pool needs the confirmation of every peer.
 func (j *Janitor) confirmations(ctx context.Context, job jobs.JobID, b jobs.Blob, others []peer.Member, enough int) (n int) {
 	for _, m := range others {
 		if n == enough || ctx.Err() != nil {
 			break
 		}
-		if j.isSelf(m) || m.Draining || j.timeouts.isHung(m.ID) {
+		if j.isSelf(m) || m.Draining || j.Health.Timeouts(m.ID, time.Now().Add(-MakeRoomTimeout)) >= 2 {
 			continue
 		}
 		call, cancel := context.WithTimeout(ctx, confirmTimeout)
 		have, err := j.holds(call, m, job, []jobs.Blob{b})
-		if ctx.Err() == nil {
-			j.timeouts.record(m.ID, call.Err() != nil)
+		if ctx.Err() == nil && call.Err() != nil {
+			j.Health.TimedOut(m.ID)
 		}
 		cancel()
 		if err != nil {
@@ -175,36 +173,4 @@ func (j *Janitor) confirmations(ctx context.Context, job jobs.JobID, b jobs.Blob
 		}
 	}
 	return n
-}
-
-// timeouts remembers the peers whose latest confirmations timed out.
-type timeouts struct {
-	mu     sync.Mutex
-	byPeer map[jobs.AgentID]timeoutRun
-}
-
-type timeoutRun struct {
-	count int // consecutive
-	last  time.Time
-}
-
-func (t *timeouts) record(id jobs.AgentID, timedOut bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if !timedOut {
-		delete(t.byPeer, id)
-		return
-	}
-	if t.byPeer == nil {
-		t.byPeer = map[jobs.AgentID]timeoutRun{}
-	}
-	t.byPeer[id] = timeoutRun{t.byPeer[id].count + 1, time.Now()}
-}
-
-// isHung tolerates one slow reply, because a small pool needs the confirmation of every peer.
-func (t *timeouts) isHung(id jobs.AgentID) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	run := t.byPeer[id]
-	return run.count >= 2 && time.Since(run.last) < MakeRoomTimeout
 }

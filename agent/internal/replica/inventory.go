@@ -28,6 +28,7 @@ func (e Env) holds(ctx context.Context, m peer.Member, job jobs.JobID, list []jo
 		if err != nil {
 			return nil, err
 		}
+		e.Health.Answered(m.ID)
 		have = append(have, answers...)
 	}
 	return have, nil

@@ -96,7 +96,7 @@ func (a *fakeAgent) store(c blobs.Claim, b jobs.Blob) error {
 
 func (a *fakeAgent) replicator() Replicator {
 	members := func() []peer.Member { return slices.Clone(a.pool.members) }
-	env := Env{Self: a.id, Members: members, Policy: policy, Local: a, Peers: a, Log: slog.New(slog.DiscardHandler)}
+	env := Env{Self: a.id, Members: members, Policy: policy, Local: a, Peers: a, Health: &peer.Health{}, Log: slog.New(slog.DiscardHandler)}
 	return Replicator{Env: env, Budget: &Budget{Rate: 1 << 20}}
 }
 

@@ -3,7 +3,6 @@ package replica
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -26,8 +25,6 @@ const (
 	roundLimit = 2 * time.Minute
 	// maxTargets bounds the agents that are offered one blob in a round.
 	maxTargets = 16
-	// failureMemory is how long an agent that failed to store a blob is tried last.
-	failureMemory = time.Hour
 	// maxTransfers bounds the concurrent transfers: the current one, and those that outlasted their round.
 	maxTransfers = 4
 )
@@ -67,7 +64,6 @@ type Repairer struct {
 	RepairerOptions
 	pool        poolView
 	shards      map[jobs.ShardID]*shardState
-	failedAt    map[jobs.AgentID]time.Time // when an agent last failed to store a blob
 	checkpoints checkpointRepairer
 
 	rechecks   chan recheck
@@ -79,7 +75,7 @@ type Repairer struct {
 // NewRepairer returns a Repairer, which does nothing until Run.
 func NewRepairer(o RepairerOptions) *Repairer {
 	return &Repairer{
-		RepairerOptions: o, shards: map[jobs.ShardID]*shardState{}, failedAt: map[jobs.AgentID]time.Time{},
+		RepairerOptions: o, shards: map[jobs.ShardID]*shardState{},
 		rechecks:    make(chan recheck, maxQueuedRechecks),
 		checkpoints: checkpointRepairer{Replicator: o.Replicator, newest: o.Checkpoints, units: map[jobs.UnitID]*checkpointState{}},
 	}
@@ -170,7 +166,6 @@ func (r *Repairer) census(b *blobState) census {
 // replicate adds one replica to each unchecked, selected blob that needs one, starting with those that have the fewest online. It
 // returns false if the time or the budget ran out.
 func (r *Repairer) replicate(ctx context.Context, shards []jobs.ShardID, selected func(*blobState, census) bool) (finished bool) {
-	maps.DeleteFunc(r.failedAt, func(_ jobs.AgentID, at time.Time) bool { return time.Since(at) >= failureMemory })
 	var due []*blobState
 	for _, shard := range shards {
 		s := r.shards[shard]
@@ -210,8 +205,7 @@ func (r *Repairer) replicate(ctx context.Context, shards []jobs.ShardID, selecte
 
 // startRepair adds a replica in the background. The result arrives on b.pending.
 func (r *Repairer) startRepair(ctx context.Context, b *blobState, deadline time.Time) {
-	targets := slices.DeleteFunc(b.placement(r.pool.online, len(r.pool.online)), b.holders.hasMember)
-	slices.SortStableFunc(targets, func(x, y peer.Member) int { return r.failedAt[x.ID].Compare(r.failedAt[y.ID]) })
+	targets := r.Health.SortForRepair(slices.DeleteFunc(b.placement(r.pool.online, len(r.pool.online)), b.holders.hasMember))
 	sources := b.holders.among(peer.Sources(r.Self, b.digest(), r.pool.online))
 	order := repairOrder{
 		set: b.Set, missing: 1, targets: targets[:min(len(targets), maxTargets)], deadline: deadline,
@@ -241,7 +235,7 @@ func (r *Repairer) applyResult(b *blobState, result repairResult) {
 	b.pending, b.lastRepairFailed = nil, len(result.added) == 0
 	b.holders = b.holders.with(result.added...)
 	for _, id := range result.failed {
-		r.failedAt[id] = time.Now()
+		r.Health.FailedRepair(id)
 		b.surveyedAt = time.Time{} // The fault may be that the sources no longer have the blob.
 	}
 }

@@ -241,12 +241,13 @@ func (r *Repairer) ask(ctx context.Context, s *shardState, m peer.Member, list [
 	}
 	var have []bool
 	err := context.DeadlineExceeded
-	if !r.pool.hung[m.ID] {
-		have, err = r.holds(ctx, m, s.job, names)
+	if r.Health.Timeouts(m.ID, r.pool.updatedAt) == 0 { // A hung agent delays a round once, and not for each shard.
+		if have, err = r.holds(ctx, m, s.job, names); errors.Is(err, context.DeadlineExceeded) {
+			r.Health.TimedOut(m.ID)
+		}
 	}
 	if err != nil {
 		r.Log.Debug("cannot ask a peer for its replicas", "peer", m.ID, "err", err)
-		r.pool.hung[m.ID] = errors.Is(err, context.DeadlineExceeded)
 		delete(s.boots, m.ID) // The next survey asks again.
 	}
 	for i, b := range list {

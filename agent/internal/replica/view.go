@@ -17,7 +17,7 @@ type poolView struct {
 	changedAt time.Time               // when online last changed
 	version   uint64                  // counts the changes of online and boots
 	places    peer.Places
-	hung      map[jobs.AgentID]bool // agents that timed out in this round; they are not asked again for other shards
+	updatedAt time.Time // when the round began
 }
 
 func (v *poolView) update(online, recent []peer.Member, boots map[jobs.AgentID]uint64) {
@@ -37,7 +37,7 @@ func (v *poolView) update(online, recent []peer.Member, boots map[jobs.AgentID]u
 			recent = append(recent, m)
 		}
 	}
-	v.online, v.recent, v.boots, v.hung = online, recent, boots, map[jobs.AgentID]bool{}
+	v.online, v.recent, v.boots, v.updatedAt = online, recent, boots, time.Now()
 }
 
 func (v *poolView) isOnline(id jobs.AgentID) bool {

@@ -25,7 +25,10 @@ type replicas struct {
 // openReplicas requires the record store, the blob store and the blob client.
 func (n *Node) openReplicas() {
 	n.replicator = replica.Replicator{
-		Env:    replica.Env{Self: n.ID(), Members: n.Members, Policy: replica.Policy{Jobs: n.Store}, Local: n.Blobs, Peers: n.Client, Log: n.log},
+		Env: replica.Env{
+			Self: n.ID(), Members: n.Members, Policy: replica.Policy{Jobs: n.Store}, Local: n.Blobs,
+			Peers: n.Client, Health: &n.Client.Health, Log: n.log,
+		},
 		Budget: &replica.Budget{Rate: cmp.Or(n.o.RepairRate, RepairRate)},
 	}
 	n.janitor = replica.NewJanitor(replica.JanitorOptions{

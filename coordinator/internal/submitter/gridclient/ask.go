@@ -3,14 +3,12 @@ package gridclient
 import (
 	"context"
 	"errors"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc"
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/rpc"
-	"idlegrid/jobs"
 )
 
 const (
@@ -76,43 +74,19 @@ func (q question) of(ctx context.Context, n int) (answers int, err error) {
 	return answers, err
 }
 
-// silence remembers the peers that did not answer in time. Its zero value knows of none.
-type silence struct {
-	mu     sync.Mutex // guards silent
-	silent map[jobs.AgentID]bool
-}
-
-// patience returns how long an answer of a peer is waited for.
-func (s *silence) patience(id jobs.AgentID) time.Duration {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.silent[id] {
-		return hastyTimeout
-	}
-	return CallTimeout
-}
-
-func (s *silence) note(id jobs.AgentID, silent bool) {
-	if id.IsZero() {
-		return // an address that anybody may answer at
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.silent == nil {
-		s.silent = map[jobs.AgentID]bool{}
-	}
-	s.silent[id] = silent
-}
-
 // Call runs f with a connection to a peer. Calls and streams on it end only when they stall. While the peer is busy, f runs again,
 // so all its calls but the last must be safe to repeat.
 func (g *Client) Call(ctx context.Context, m peer.Member, f func(context.Context, grpc.ClientConnInterface) error) error {
 	return g.retryBusy(ctx, m.Role, busyTimeout, func() error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		err := f(ctx, g.dialer.WatchedConn(m.Address, m.ID, g.silence.patience(m.ID)))
+		timeout := CallTimeout
+		if !m.ID.IsZero() && g.transfers.Health.IsSilent(m.ID) { // Without an ID, m is only an address.
+			timeout = hastyTimeout
+		}
+		err := f(ctx, g.dialer.WatchedConn(m.Address, m.ID, timeout))
 		if err == nil || ctx.Err() == nil { // A cancelled call shows nothing about the peer.
-			g.silence.note(m.ID, errors.Is(err, rpc.ErrSilent))
+			g.transfers.Health.SetSilent(m.ID, errors.Is(err, rpc.ErrSilent))
 		}
 		return err
 	})

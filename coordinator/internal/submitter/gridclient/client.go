@@ -63,7 +63,6 @@ type Client struct {
 	node       *node.Node // the peer that owns the dialer and knows the pool; nil for a login
 	transfers  *blobs.Client
 	fetcher    *recordfetch.Fetcher // fills Store
-	silence    silence
 	revoked    revocations
 	poller     poller
 	sleepers   sleepers
