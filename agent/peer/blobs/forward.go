@@ -17,6 +17,8 @@ import (
 const (
 	// minForwarded is the size from which a blob is worth a second hop. A smaller one costs round trips, and hardly any bandwidth.
 	minForwarded = 64 << 10
+	// smallPool is the number of PCs that fill a gigabit link at their default limit.
+	smallPool = 14
 	// chainGrace lengthens the grace period of a chain, whose last transfer starts only when the one before it has ended.
 	chainGrace = 3
 	// storePause is how long a source gets to store a blob that it has just received.
@@ -29,18 +31,20 @@ type Forwarding struct {
 	Source jobs.AgentID
 	// Sent, if set, is called once, as soon as the remaining transfers are between agents or have ended.
 	Sent func()
-	// Urgent means that units wait for this blob. A PC's rate limit makes a second hop slower than a second copy, so PCs then get
-	// it directly, unless all of its copies would cross the link to one other subnet.
+	// Urgent means that units wait for this blob.
 	Urgent bool
-	// Uplink, if set, is shared by a series of calls. They send all copies directly once it has shown spare capacity.
+	// Uplink is ignored.
 	Uplink *Uplink
 }
 
+// Uplink has no effect. It exists so that callers of earlier releases compile.
+type Uplink struct{}
+
 // Forward is Place for a coordinator, whose one link all inputs must pass. The holders form a chain: the first gets the bytes from
 // here, and each further one fetches them from the one before it, so no machine sends them twice. A holder gets the bytes directly
-// if that is faster, if its fetch fails, or if it is too old to fetch them.
+// if prefersDirect applies, if its fetch fails, or if it is too old to fetch them.
 func (c *Client) Forward(ctx context.Context, job jobs.JobID, b jobs.Blob, members []peer.Member, o Forwarding) ([]record.Envelope, error) {
-	f := &chain{client: c, header: header{claim: For(job), blob: b}, uplink: cmp.Or(o.Uplink, new(Uplink)), sent: func() {}}
+	f := &chain{client: c, header: header{claim: For(job), blob: b}, sent: func() {}}
 	if o.Sent != nil {
 		f.sent = sync.OnceFunc(o.Sent)
 	}
@@ -53,12 +57,32 @@ func (c *Client) Forward(ctx context.Context, job jobs.JobID, b jobs.Blob, membe
 	if i := slices.IndexFunc(members, func(m peer.Member) bool { return m.ID == o.Source }); i >= 0 {
 		source = members[i]
 	}
-	f.plan(c.chainOrder(ranked[:min(peer.Copies, len(ranked))], source), o.Urgent && ranked[0].Class != peer.AlwaysOn)
+	holders := c.chainOrder(ranked[:min(peer.Copies, len(ranked))], source)
+	direct := prefersDirect(holders, members, o.Urgent)
+	f.plan(holders, direct, !o.Source.IsZero())
 	if !o.Source.IsZero() {
 		f.offer(source)
 	}
-	return c.place(ctx, route{header: f.header, give: f.give, grace: f.grace}, ranked, peer.Copies, peer.Needed(members))
+	grace := func(took time.Duration) time.Duration {
+		if f.hasSkipped.Load() || o.Urgent && direct && !f.hops[holders[len(holders)-1].ID].isDirect {
+			return checkEvery // The last transfer is not worth waiting for. This is time enough for it to begin.
+		}
+		return usualGrace(chainGrace * took)
+	}
+	return c.place(ctx, route{header: f.header, give: f.give, grace: grace}, ranked, peer.Copies, peer.Needed(members))
 }
+
+// prefersDirect reports whether to send several copies from here. A PC's limit counts both directions, so a chain of PCs is slow.
+// That matters if units wait for the blob, or if the whole pool takes less than the coordinator can send.
+func prefersDirect(holders, members []peer.Member, isUrgent bool) bool {
+	if isUrgent {
+		return !slices.ContainsFunc(holders, isAlwaysOn)
+	}
+	agents := slices.DeleteFunc(slices.Clone(members), func(m peer.Member) bool { return !m.Eligible() })
+	return len(agents) <= smallPool && !slices.ContainsFunc(agents, isAlwaysOn)
+}
+
+func isAlwaysOn(m peer.Member) bool { return m.Class == peer.AlwaysOn }
 
 // chainOrder sorts holders so that a blob enters each subnet once. It starts in the subnet of the source, or else of this peer. A PC
 // in use transfers slowly, so it ends the chain.
@@ -85,13 +109,11 @@ func canFetch(m peer.Member) bool { return m.Revision >= peer.RevisionForward }
 type chain struct {
 	client *Client
 	header header
-	uplink *Uplink
 	hops   map[jobs.AgentID]hop // of the first choices
 	// hasDirectHop is set if a holder gets the bytes from here although another one could supply them.
 	hasDirectHop bool
-	// onlyLastHopFetches is set if an urgent blob goes directly to all holders but the last. Units need not wait for that one.
-	onlyLastHopFetches bool
-	sent               func()
+	hasSkipped   atomic.Bool // a holder was silent or overdue
+	sent         func()
 
 	mu      sync.Mutex    // guards sources
 	sources []peer.Member // the agents that have the blob and can pass it on, in the order in which they got it
@@ -105,30 +127,22 @@ type hop struct {
 	settle       func()          // is called when this one has the blob, has failed, or is not worth waiting for
 }
 
-// plan links the holders in their order.
-func (f *chain) plan(holders []peer.Member, prefersDirect bool) {
+// plan links the holders in their order. With direct, they get the blob from here, with two exceptions: the first one uses a source
+// that exists already, and the link to another subnet never carries all copies.
+func (f *chain) plan(holders []peer.Member, direct, hasSource bool) {
 	f.hops = map[jobs.AgentID]hop{}
 	var previous chan struct{}
 	for i, m := range holders {
-		isLastInRemoteSubnet := i == peer.Copies-1 && !f.client.isInSubnet(m) &&
-			!slices.ContainsFunc(holders, func(other peer.Member) bool { return !peer.SameSubnet(m, other) })
-		isDirect := !canFetch(m) || prefersDirect && !isLastInRemoteSubnet
-		f.hasDirectHop = f.hasDirectHop || isDirect
-		f.onlyLastHopFetches = f.onlyLastHopFetches || prefersDirect && !isDirect
-		isNeighbour := func(other peer.Member) bool { return other.ID != m.ID && peer.SameSubnet(m, other) }
+		inSubnet := len(slices.DeleteFunc(slices.Clone(holders), func(other peer.Member) bool { return !peer.SameSubnet(m, other) }))
+		isLastOverLink := i == peer.Copies-1 && inSubnet == peer.Copies && !f.client.isInSubnet(m)
+		fetches := canFetch(m) && (!direct || i == 0 && hasSource || isLastOverLink)
 		settled := make(chan struct{})
-		f.hops[m.ID] = hop{isDirect: isDirect, sharesSubnet: slices.ContainsFunc(holders, isNeighbour), after: previous, settle: sync.OnceFunc(func() { close(settled) })}
+		f.hops[m.ID] = hop{isDirect: !fetches, sharesSubnet: inSubnet > 1, after: previous, settle: sync.OnceFunc(func() { close(settled) })}
+		f.hasDirectHop = f.hasDirectHop || !fetches
 		if !m.InUse() {
 			previous = settled
 		}
 	}
-}
-
-func (f *chain) grace(took time.Duration) time.Duration {
-	if f.onlyLastHopFetches {
-		return checkEvery // It is time enough for the last hop to begin.
-	}
-	return usualGrace(chainGrace * took)
 }
 
 // offer makes an agent that has the blob a source for the next holders.
@@ -136,63 +150,66 @@ func (f *chain) offer(source peer.Member) {
 	f.mu.Lock()
 	f.sources = append(f.sources, source)
 	f.mu.Unlock()
-	if !f.hasDirectHop && !f.uplink.hasSpareCapacity() {
+	if !f.hasDirectHop {
 		f.sent()
 	}
 }
 
 // sourceFor returns the newest source in a holder's subnet, or else the newest of all, or zero.
-func (f *chain) sourceFor(m peer.Member) (source jobs.AgentID) {
+func (f *chain) sourceFor(m peer.Member) (source peer.Member) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	isNeighbour := false
 	for _, s := range f.sources {
 		if same := peer.SameSubnet(s, m); same || !isNeighbour {
-			source, isNeighbour = s.ID, same
+			source, isNeighbour = s, same
 		}
 	}
 	return source
 }
 
-// give gives the blob to one holder. The next holder does not wait for one that is silent or slow.
+// isGateway reports whether the next holders must wait for a transfer however slow it is, because theirs would cross the same link:
+// the one from the coordinator to an always-on agent, or the one into their subnet.
+func (f *chain) isGateway(m, source peer.Member) bool {
+	if source.ID.IsZero() {
+		return isAlwaysOn(m) || f.hops[m.ID].sharesSubnet && !f.client.isInSubnet(m)
+	}
+	return f.hops[m.ID].sharesSubnet && !peer.SameSubnet(source, m)
+}
+
+// give gives the blob to one holder. The next holder stops waiting for it if it is silent, or overdue for the blob's size.
 func (f *chain) give(ctx context.Context, m peer.Member) (receipt record.Envelope, err error) {
 	own, isInChain := f.hops[m.ID]
 	if !isInChain { // It stands in for a first choice.
 		own = hop{isDirect: !canFetch(m), settle: func() {}}
 	}
 	defer own.settle()
-	// The first holder fetches from Forwarding.Source in any case, because that agent's copy has come from here too.
-	isDirect := func() bool { return own.isDirect || own.after != nil && f.uplink.hasSpareCapacity() }
-	if own.after != nil && !isDirect() {
+	if own.after != nil && !own.isDirect {
 		if err := awaitTurn(ctx, own.after); err != nil {
 			return receipt, err
 		}
 	}
-	ctx, stop := afterSilence(ctx, nextAfter, own.settle)
+	var source peer.Member
+	if !own.isDirect {
+		source = f.sourceFor(m)
+	}
+	skip := func() {
+		f.hasSkipped.Store(true)
+		own.settle()
+	}
+	ctx, stop := afterSilence(ctx, nextAfter, skip)
 	defer stop()
-	var isSlow, isRateLimited atomic.Bool
-	send := func(source jobs.AgentID, rates *holderRates) (record.Envelope, error) {
-		h, began := f.header, time.Now()
-		h.source, h.onProgress = source, func(p progress) {
-			isRateLimited.Store(p.rateLimit > 0)
-			if rates.lags(m, p.received, time.Since(began), own.sharesSubnet) || p.rateLimit > 0 && p.rateLimit < fairRate {
-				isSlow.Store(true)
-				own.settle()
-			}
-		}
-		return f.client.giveTo(ctx, h, m)
+	if !f.isGateway(m, source) {
+		overdue := time.AfterFunc(nextAfter+time.Duration(f.header.blob.Size/fairRate)*time.Second, skip)
+		defer overdue.Stop()
 	}
-	source := f.sourceFor(m)
-	fetches := !source.IsZero() && !isDirect()
-	if fetches {
-		receipt, err = send(source, &f.uplink.forwarded)
+	h := f.header
+	h.source = source.ID
+	receipt, err = f.client.giveTo(ctx, h, m)
+	if err != nil && h.isForwarded() && ctx.Err() == nil {
+		receipt, err = f.client.giveTo(ctx, f.header, m)
 	}
-	if !fetches || err != nil && ctx.Err() == nil {
-		end := f.uplink.begin(f.header.blob.Size)
-		receipt, err = send(jobs.AgentID{}, &f.uplink.direct)
-		end(err == nil, isRateLimited.Load())
-	}
-	if err == nil && !isSlow.Load() && !m.InUse() {
+	if err == nil && !m.InUse() {
 		f.offer(m)
 	}
 	return receipt, err

@@ -83,6 +83,18 @@ func (p *forwardPool) forward(t *testing.T, o blobs.Forwarding, fetches int32, h
 	return time.Since(began)
 }
 
+// usePCs makes the holders idle PCs in the coordinator's subnet. An always-on agent that takes no blobs keeps them in a chain.
+func (p *forwardPool) usePCs(n *network) {
+	p.client.Address = func() string { return "coordinator" }
+	for i := range p.members {
+		p.members[i].Class, p.members[i].Cores = peer.Office, 1
+	}
+	server := office(n.node("server"))[0]
+	server.Class = peer.AlwaysOn
+	p.members = append(p.members, server)
+	p.client.Health.FailedToStore(server.ID)
+}
+
 const forwardedSize = 1 << 20
 
 func TestForwardSendsABlobOnce(t *testing.T) {
@@ -166,14 +178,15 @@ func TestForwardKeepsItsPace(t *testing.T) {
 		third    time.Duration // by when the last holder has it
 		receipts int
 	}{
-		"a slow first holder":  {[3]int64{slow, fast, fast}, false, 15 * time.Second, 2},
-		"a slow second holder": {[3]int64{fast, slow, fast}, false, 40 * time.Second, 2},
+		"a slow first holder":  {[3]int64{slow, fast, fast}, false, 35 * time.Second, 2},
+		"a slow second holder": {[3]int64{fast, slow, fast}, false, time.Minute, 2}, // All fetch as one caller here, so the source refuses the third.
 		"a slow source":        {[3]int64{slow, fast, fast}, true, 85 * time.Second, 3},
 		"a slower last hop":    {[3]int64{fast, fast, 6 << 20}, true, 10 * time.Second, 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, n *network) {
 				p, o := newForwardPool(t, n, size, nil), blobs.Forwarding{}
+				p.usePCs(n)
 				for i, holder := range p.nodes {
 					holder.throttle.Set(c.rates[i], 1<<40)
 				}
@@ -213,10 +226,10 @@ func TestForwardSendsDirectly(t *testing.T) {
 		change  func(*peer.Member)
 		fetches int32
 	}{
-		"a small blob":        {100, func(*peer.Member) {}, 0},
-		"to older agents":     {forwardedSize, func(m *peer.Member) { m.Revision = peer.RevisionForward - 1 }, 0},
-		"to PCs in use":       {forwardedSize, func(m *peer.Member) { m.Class = peer.Office }, 0},
-		"but not to idle PCs": {forwardedSize, func(m *peer.Member) { m.Class, m.Cores = peer.Office, 1 }, 2},
+		"a small blob":    {100, func(*peer.Member) {}, 0},
+		"to older agents": {forwardedSize, func(m *peer.Member) { m.Revision = peer.RevisionForward - 1 }, 0},
+		"to PCs in use":   {forwardedSize, func(m *peer.Member) { m.Class = peer.Office }, 0},
+		"to two idle PCs": {forwardedSize, func(m *peer.Member) { m.Class, m.Cores = peer.Office, 1 }, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, n *network) {
@@ -310,6 +323,7 @@ func TestForwardPastASlowFirstHolder(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, n *network) {
 				p := newForwardPool(t, n, 16<<20, map[int]*fake{0: first()})
+				p.usePCs(n)
 				began := time.Now()
 				if _, err := p.client.Forward(t.Context(), job, p.blob, p.members, blobs.Forwarding{}); err != nil || time.Since(began) > time.Minute {
 					t.Errorf("two fast holders had it after %s: %v", time.Since(began), err)

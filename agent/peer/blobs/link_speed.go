@@ -5,8 +5,12 @@ import (
 	"time"
 )
 
-// speedTerm is how long a measured speed counts.
-const speedTerm = 10 * time.Minute
+const (
+	// speedTerm is how long a measured speed counts.
+	speedTerm = 10 * time.Minute
+	// minMeasured is the size from which a short transfer shows the link's speed.
+	minMeasured = 4 * chunkSize
+)
 
 // linkSpeed is the best speed of the recent transfers that this peer began. A slow link lowers it. So does one slow peer,
 // if no large transfer was faster lately.

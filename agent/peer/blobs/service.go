@@ -236,7 +236,7 @@ func (s *Service) Put(stream gridv1.Blobs_PutServer) error {
 	}
 	failpoint.Hit("blob.receipt")
 	receipt := makeReceipt(s.o.Key, h.claim.Job, h.blob)
-	return stream.SendAndClose(&gridv1.PutReply{Receipt: receipt.ToProto(), RateLimit: s.rateLimit(caller, in.pace.meter)})
+	return stream.SendAndClose(&gridv1.PutReply{Receipt: receipt.ToProto()})
 }
 
 // beginPut takes a transfer place, and lets Progress report the Put until end is called. A forwarded Put takes no place: peers
@@ -257,15 +257,6 @@ func (s *Service) beginPut(caller identity.Caller, h header, m *meter) (end func
 		s.puts.CompareAndDelete(key, put)
 		leave()
 	}, nil
-}
-
-// rateLimit returns this peer's network limit if that sets a transfer's speed, and otherwise 0. The limit shows whether the owner is
-// present, so only the coordinator gets it.
-func (s *Service) rateLimit(caller identity.Caller, m *meter) int64 {
-	if caller.Role != peer.Coordinator || !m.isRateLimited() {
-		return 0
-	}
-	return s.o.Throttle.NetworkLimit()
 }
 
 // Progress reports how much of the caller's running Put of a blob has arrived.
@@ -290,7 +281,7 @@ func (s *Service) Progress(ctx context.Context, req *gridv1.PutProgressRequest) 
 			m = download
 		}
 	}
-	return &gridv1.PutProgressReply{Received: m.received.Load(), RateLimit: s.rateLimit(caller, m)}, nil
+	return &gridv1.PutProgressReply{Received: m.received.Load()}, nil
 }
 
 func (s *Service) store(ctx context.Context, h header, r io.Reader) error {
@@ -306,6 +297,9 @@ func (s *Service) store(ctx context.Context, h header, r io.Reader) error {
 	}
 	if err := s.o.Store.Put(h.claim, h.blob, r); err != nil || h.claim.Kind != Checkpoint {
 		return err
+	}
+	if ctx.Err() != nil { // The author has given up, and may have stored a newer checkpoint here since.
+		return context.Cause(ctx)
 	}
 	return supersede(s.o.Store, h.claim, append(h.keep, h.blob.Digest))
 }
@@ -340,8 +334,6 @@ type header struct {
 	keep  []jobs.Digest // of a checkpoint: what its author needs besides
 	// source, unless zero, is the agent from which the receiver fetches the bytes.
 	source jobs.AgentID
-	// onProgress, if set, gets the receiver's reports, the last one with the receipt. It does not travel.
-	onProgress func(progress)
 }
 
 func (h header) isForwarded() bool { return !h.source.IsZero() }

@@ -120,14 +120,12 @@ func (t *Throttle) diskLimit() *rate.Limiter {
 	return t.disk.Load()
 }
 
-// wait waits until n bytes, a chunk at most, may move, and returns how long that took.
-func wait(ctx context.Context, l *rate.Limiter, n int) (time.Duration, error) {
+// wait waits until n bytes, a chunk at most, may move.
+func wait(ctx context.Context, l *rate.Limiter, n int) error {
 	if l == nil {
-		return 0, nil
+		return nil
 	}
-	begun := time.Now()
-	err := l.WaitN(ctx, min(n, chunkSize))
-	return time.Since(begun), err
+	return l.WaitN(ctx, min(n, chunkSize))
 }
 
 // paced is what is written of a blob, or verified, as fast as the disk's bound lets it be read.
@@ -144,7 +142,7 @@ func (p paced) Read(b []byte) (int, error) {
 		p.throttle.written.Add(int64(n))
 	}
 	// A write to the disk has no context; a chunk waits for seconds at most.
-	_, werr := wait(context.Background(), p.throttle.diskLimit(), n)
+	werr := wait(context.Background(), p.throttle.diskLimit(), n)
 	if err == nil {
 		err = werr
 	}

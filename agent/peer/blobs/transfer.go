@@ -32,14 +32,11 @@ const (
 
 var errStalled = jobs.Errorf(jobs.Unavailable, "the transfer has stalled")
 
-// meter measures the receiving end of a transfer, for the sender.
+// meter measures the receiving end of a transfer.
 type meter struct {
-	received       atomic.Int64 // bytes that have passed the throttle
-	throttled, net atomic.Int64 // nanoseconds spent waiting for the throttle, and for the stream
+	received atomic.Int64 // bytes that have passed the throttle
+	net      atomic.Int64 // nanoseconds spent waiting for the stream
 }
-
-// isRateLimited reports whether the receiver's own limit, rather than the network or the sender, sets the transfer's speed.
-func (m *meter) isRateLimited() bool { return m.throttled.Load() > m.net.Load() }
 
 // pace applies the stall rule and the throttle to one end of a stream. A gRPC stream has no deadline for one message, so the
 // steps that block on it run in a second goroutine. After a stall, that step ends only with the stream: the caller must
@@ -209,11 +206,9 @@ func (r *incoming) receive() ([]byte, error) {
 	p.count(len(data))
 	for left := len(data); left > 0; {
 		n := min(left, p.throttle.turnSize())
-		took, err := wait(p.ctx, p.throttle.networkLimiter(), n)
-		if err != nil {
+		if err := wait(p.ctx, p.throttle.networkLimiter(), n); err != nil {
 			return nil, err
 		}
-		p.meter.throttled.Add(int64(took))
 		p.meter.received.Add(int64(n))
 		p.advance(int64(n))
 		left -= n
@@ -234,7 +229,7 @@ func sendChunks(p *pace, r io.Reader, size int64, send func(data []byte) error) 
 		if err != nil {
 			return err
 		}
-		if _, err := wait(p.ctx, p.throttle.networkLimiter(), len(buf)); err != nil {
+		if err := wait(p.ctx, p.throttle.networkLimiter(), len(buf)); err != nil {
 			return err
 		}
 		if err := awaitSend(p, send, buf); err != nil {

@@ -85,9 +85,6 @@ func send(ctx context.Context, to Peer, h header, r io.Reader, t *Throttle) (rec
 	if err != nil {
 		return record.Envelope{}, fmt.Errorf("send blob %s: %w", short(h.blob.Digest), err)
 	}
-	if h.onProgress != nil && (r != nil || h.isForwarded()) {
-		h.onProgress(progress{received: h.blob.Size, rateLimit: reply.GetRateLimit()})
-	}
 	e, err := record.FromProto(reply.GetReceipt())
 	if err != nil {
 		return record.Envelope{}, fmt.Errorf("receipt for blob %s: %w", short(h.blob.Digest), err)
@@ -114,12 +111,6 @@ func put(ctx context.Context, conn grpc.ClientConnInterface, h header, r io.Read
 	return awaitStep(p, stream.CloseAndRecv)
 }
 
-// progress is the receiver's view of a Put.
-type progress struct {
-	received  int64
-	rateLimit int64 // see Service.rateLimit
-}
-
 // follow polls the receiver of a Put, and counts the bytes that it has received as progress, until stop is called. A receiver
 // cannot claim more than it was sent, so it cannot keep a transfer open forever. A holder that fetches the blob may get some of its
 // bytes twice.
@@ -129,16 +120,14 @@ func follow(p *pace, conn grpc.ClientConnInterface, h header) (stop func()) {
 	poll := func() {
 		defer close(ended)
 		for counted := int64(0); ctx.Err() == nil; {
-			if now, ok := askProgress(ctx, conn, h, counted); ok {
+			if received, ok := askProgress(ctx, conn, h, counted); ok {
 				most := p.moved.Load() + chunkSize // A message is on its way.
 				if h.isForwarded() {
 					most = 2 * h.blob.Size
 				}
-				now.received = min(max(now.received, counted), most)
-				p.advance(now.received - counted)
-				if counted = now.received; h.onProgress != nil {
-					h.onProgress(now)
-				}
+				received = min(max(received, counted), most)
+				p.advance(received - counted)
+				counted = received
 			}
 			select {
 			case <-ctx.Done():
@@ -155,16 +144,16 @@ func follow(p *pace, conn grpc.ClientConnInterface, h header) (stop func()) {
 }
 
 // askProgress returns false if the receiver does not answer, which the stall rule handles.
-func askProgress(ctx context.Context, conn grpc.ClientConnInterface, h header, counted int64) (now progress, ok bool) {
+func askProgress(ctx context.Context, conn grpc.ClientConnInterface, h header, counted int64) (received int64, ok bool) {
 	reply, err := gridv1.NewBlobsClient(conn).Progress(ctx, &gridv1.PutProgressRequest{Digest: h.blob.Digest[:]})
 	if jobs.KindOf(err) != jobs.Unsupported {
-		return progress{received: reply.GetReceived(), rateLimit: reply.GetRateLimit()}, err == nil
+		return reply.GetReceived(), err == nil
 	}
 	// An older peer has shown that it is alive. It ends a download of its own that stalls, so a forwarded Put may count on it.
 	if h.isForwarded() {
 		counted += 2 * minProgress
 	}
-	return progress{received: counted}, true
+	return counted, true
 }
 
 // CheckReceipt returns nil if e is a receipt that says exactly what want says, signed by its holder.

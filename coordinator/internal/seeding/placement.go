@@ -30,7 +30,6 @@ type placement struct {
 	job     jobs.JobID
 	state   *handOver
 	perUnit map[jobs.Blob]bool
-	uplink  blobs.Uplink
 }
 
 // placeAll stops at the first error, and returns the number of blobs that have their holders. The next blob leaves the coordinator
@@ -67,7 +66,7 @@ func (p *placement) placeAll(ctx context.Context, list []jobs.Blob) (int, error)
 }
 
 func (p *placement) place(ctx context.Context, b jobs.Blob, sent func()) error {
-	o := blobs.Forwarding{Source: p.downloader(ctx, b, sent), Sent: sent, Urgent: !p.perUnit[b], Uplink: &p.uplink}
+	o := blobs.Forwarding{Source: p.downloader(ctx, b, sent), Sent: sent, Urgent: !p.perUnit[b]}
 	_, err := p.seeder.o.Holders.Forward(ctx, p.job, b, p.seeder.o.Members(), o) // Owners come and go during a long hand-over.
 	return err
 }

@@ -8,35 +8,6 @@ import (
 	"idlegrid/jobs"
 )
 
-func TestUplink(t *testing.T) {
-	for name, test := range map[string]struct {
-		size   int64
-		groups [][]bool // of concurrent transfers: whether the receiver's limit set the speed
-		want   bool
-	}{
-		"one at a time":          {minMeasured, [][]bool{{true}, {true}, {true}}, false},
-		"two at once":            {minMeasured, [][]bool{{true, true}, {true, true}}, false},
-		"three at once":          {minMeasured, [][]bool{{true, true, true}}, true},
-		"small blobs":            {minMeasured - 1, [][]bool{{true, true, true}}, false},
-		"a link that was full":   {minMeasured, [][]bool{{false}, {true, true, true}}, false},
-		"a link that fills then": {minMeasured, [][]bool{{true, true, true}, {false}}, false},
-	} {
-		var u Uplink
-		for _, group := range test.groups {
-			var ends []func(bool, bool)
-			for range group {
-				ends = append(ends, u.begin(test.size))
-			}
-			for i, end := range ends {
-				end(true, group[i])
-			}
-		}
-		if u.hasSpareCapacity() != test.want {
-			t.Errorf("%s: spare capacity is %t", name, !test.want)
-		}
-	}
-}
-
 func TestChainOrder(t *testing.T) {
 	const home, branch, other = "10.0.0.2:1", "10.0.1.2:1", "10.0.2.2:1"
 	c := &Client{Address: func() string { return "10.0.0.1:1" }}
