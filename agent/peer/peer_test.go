@@ -73,7 +73,7 @@ func TestRankMovesLittle(t *testing.T) {
 	})
 }
 
-// TestHolders: the copies are on always-on agents but one, and in different subnets, as far as there are any; all
+// TestHolders: the copies are on always-on agents but one, as far as there are any; all
 // peers agree on them, and who comes or goes that holds none moves none.
 func TestHolders(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
@@ -97,16 +97,6 @@ func TestHolders(t *testing.T) {
 		}
 		if on, can := count(holders, alwaysOn), count(all, alwaysOn); on < min(can, copies-1, len(holders)) {
 			t.Fatalf("%d copies on always-on agents, of which there are %d", on, can)
-		}
-		last := len(holders) - 1
-		for i, m := range holders {
-			taken := func(o peer.Member) bool {
-				return slices.ContainsFunc(holders[:i], func(h peer.Member) bool { return peer.SameSubnet(h, o) })
-			}
-			better := func(o peer.Member) bool { return !taken(o) && (i == last && last == copies-1 || o.Class == m.Class) }
-			if taken(m) && slices.ContainsFunc(all[i:], better) {
-				t.Fatalf("copy %d is in a subnet with another, and need not be: %v", i, holders)
-			}
 		}
 		if len(all) > len(holders) {
 			gone := rapid.SampledFrom(all[len(holders):]).Draw(t, "gone")
@@ -304,11 +294,12 @@ func TestSourcesAreNear(t *testing.T) {
 		if near < 4 || near > 4+2*peer.Copies {
 			t.Errorf("%d neighbours are asked before others", near)
 		}
-		if !holds(reader) && !holds(asked[0]) {
-			t.Errorf("a holder is in each subnet, and not the first that is asked")
+		isNearHolder := func(m peer.Member) bool { return holds(m) && peer.SameSubnet(m, reader) }
+		if slices.ContainsFunc(asked, isNearHolder) && !holds(asked[0]) {
+			t.Errorf("a holder is in the subnet, and not the first that is asked")
 		}
 		first[asked[near-1].ID]++
-		for _, m := range asked[near:min(len(asked), near+2)] {
+		for _, m := range asked[near : near+count(asked[near:], holds)] {
 			if !holds(m) {
 				t.Errorf("of those that are far one is asked early that should not have it")
 			}

@@ -11,7 +11,13 @@ import (
 
 // Revision counts the compatible additions to protocol Version. Peers of all revisions share a pool; the first release has
 // revision 0.
-const Revision = 5
+const Revision = 6
+
+// RevisionWeights is the first revision whose peers place blobs by Holders instead of LegacyHolders.
+const RevisionWeights = 6
+
+// RevisionNeighbours is the first revision whose agents track the downloads in their subnet.
+const RevisionNeighbours = 6
 
 // RevisionArchive is the first revision whose peers archive ended jobs, which then do not count towards their limit of jobs.
 const RevisionArchive = 5

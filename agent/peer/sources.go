@@ -1,0 +1,80 @@
+package peer
+
+import (
+	"cmp"
+	"slices"
+
+	"idlegrid/jobs"
+)
+
+const (
+	// maxSources bounds the agents that are asked for a blob.
+	maxSources = 64
+	// maxNeighbours bounds those in the reader's subnet that are asked before others who are more likely to have it.
+	maxNeighbours = 4
+)
+
+// Sources returns the peers that a reader asks for a blob, the nearest first: agents in its subnet, who may have it
+// since they need it too, then those of whom it is known that they had it, those that should have it, and others.
+// Since it was stored the pool may have grown, which moved its holders down the rank, and who is about to leave still
+// has what it held. Each reader has an order of its own, so that many do not all ask the same agent. Last comes the
+// coordinator, which keeps the programs and inputs of live jobs: their holders may all be off.
+func Sources(self jobs.AgentID, d jobs.Digest, members []Member, known ...jobs.AgentID) []Member {
+	var reader Member // without an address where it is not in the pool
+	var last []Member
+	able := make([]Member, 0, len(members))
+	for _, m := range members {
+		if m.ID == self {
+			reader = m
+			continue
+		}
+		if m.Role == Coordinator {
+			last = append(last, m)
+			continue
+		}
+		if m.Draining { // Its network may be metered, so it is ranked like a PC in use.
+			m.Draining, m.Cores = false, 0
+		}
+		m.Reachable = m.Reachable || slices.Contains(known, m.ID)
+		able = append(able, m)
+	}
+	likely := map[jobs.AgentID]int{}
+	for _, m := range LegacyHolders(d, able) {
+		likely[m.ID] = 2 // like the substitutes
+	}
+	for i, m := range Holders(d, able, 2*Copies) {
+		likely[m.ID] = 1 + i/Copies
+	}
+	for _, id := range known {
+		likely[id] = 0
+	}
+	return append(nearest(reader, Rank(append(self[:], d[:]...), able, len(able)), likely), last...)
+}
+
+// nearest sorts members for a reader: by how near they are and how likely to have something, a lower number for a
+// likelier one. A PC in use is near to nobody, and the last of those that are as likely.
+func nearest(reader Member, list []Member, likely map[jobs.AgentID]int) []Member {
+	const neighbour, far, rest = 3, 4, 8
+	order := map[jobs.AgentID]int{}
+	neighbours := 0
+	for _, m := range list {
+		likelihood, is := likely[m.ID]
+		near := reader.Address != "" && SameSubnet(reader, m) && !m.InUse()
+		switch {
+		case is && near:
+			order[m.ID] = likelihood
+		case is:
+			order[m.ID] = far + likelihood
+		case near && neighbours < maxNeighbours:
+			neighbours++
+			order[m.ID] = neighbour
+		default:
+			order[m.ID] = rest
+		}
+		if order[m.ID] *= 2; m.InUse() {
+			order[m.ID]++
+		}
+	}
+	slices.SortStableFunc(list, func(a, b Member) int { return cmp.Compare(order[a.ID], order[b.ID]) })
+	return list[:min(len(list), maxSources)]
+}
