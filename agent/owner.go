@@ -104,6 +104,7 @@ func (a *Agent) apply(d harvest.Decision) error {
 	a.node.Throttle.Set(d.Network, d.Disk)
 	a.disk.total.Store(quotaOf(a.o.Quota, d.Kept))
 	a.updateBlobQuota()
+	defer a.drainIfMetered(d.Metered) // Freezing comes first.
 	o := worker.Offer{
 		Slots: d.Cores, GiveBack: d.GiveBack, Metered: d.Network == 0, Takes: a.takes, Prefers: a.prefers,
 		KeepFrozen: d.KeepFrozen, KeptMemory: uint64(d.KeptMemory),
@@ -115,6 +116,15 @@ func (a *Agent) apply(d harvest.Decision) error {
 		defer runner.SetFullSpeed(d.FullSpeed) // Freezing comes first.
 	}
 	return a.worker.SetOffer(o)
+}
+
+// drainIfMetered keeps replicas and shards away from a metered network. Peers of all releases leave out a draining agent.
+func (a *Agent) drainIfMetered(isMetered bool) {
+	why := ""
+	if isMetered {
+		why = "the network is metered"
+	}
+	a.node.Drain("metered", why)
 }
 
 // quotaOf returns the quota of blobs from what the agent was given, 0 for no limit, and what the owner leaves. With nothing

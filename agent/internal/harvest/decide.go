@@ -87,6 +87,7 @@ type Decision struct {
 	Network  int64 // bytes of blobs and bulk records a second, both ways together; likewise
 	Kept     int64 // bytes of blobs that stay here; policy.Unlimited: as many as the agent was given
 
+	Metered   bool // the network is metered and the policy does not allow that, so the agent stores nothing for others
 	FullSpeed bool // units may use the performance cores: the owner is away, and the machine is not on battery
 
 	KeepFrozen time.Duration // how long frozen units stay in memory after GiveBack; 0: they end, as do those kept earlier
@@ -172,7 +173,7 @@ func Decide(in Input, s State) (Decision, State) {
 	if disk := in.Seen.Disk; !disk.Known(in.Now) || !(disk.Value < diskBusy) {
 		d.Disk = min(d.Disk, leastWrite)
 	}
-	if !ruleHolds(rules, RuleMetered) {
+	if d.Metered = !ruleHolds(rules, RuleMetered); d.Metered {
 		d.Network = 0
 	}
 	drop := in.Command.holds(in.Now) && in.Command.Drop || !ruleHolds(rules, RuleMemory)

@@ -248,7 +248,8 @@ func (h *Harvest) policy(now time.Time) *policy.Values {
 // policy is another decision: it may refuse other jobs.
 func (h *Harvest) apply(d Decision, p *policy.Values) {
 	if a := h.applied; a != nil && h.heeded == p && a.Cores == d.Cores && a.GiveBack == d.GiveBack && a.Memory == d.Memory &&
-		a.Disk == d.Disk && a.Network == d.Network && a.Kept == d.Kept && a.KeepFrozen == d.KeepFrozen && a.KeptMemory == d.KeptMemory &&
+		a.Disk == d.Disk && a.Network == d.Network && a.Metered == d.Metered &&
+		a.Kept == d.Kept && a.KeepFrozen == d.KeepFrozen && a.KeptMemory == d.KeptMemory &&
 		a.FullSpeed == d.FullSpeed {
 		return
 	}
