@@ -137,28 +137,41 @@ func (d *download) mustRestartAt(m peer.Member) bool {
 	return d.needsOneSupplier && len(d.suppliers) > 0 && d.suppliers[0].member.ID != m.ID
 }
 
-// connect sets d.source to the next member that starts to send the blob, or sets and returns d.err.
+// connect sets d.source to the next member that starts to send the blob, or sets and returns d.err. Each silent member adds a
+// concurrent request, so that a search stays short in the evening, when many PCs are off before gossip shows it.
 func (d *download) connect() error {
+	h := hedge{client: d.client, results: make(chan *attempt)}
 	for d.source == nil && d.err == nil {
-		if len(d.round.queue) == 0 {
+		switch live, lost := h.count(); {
+		case len(d.round.queue) > 0 && live < max(1, lost):
+			d.askNext(&h)
+		case live == 0 && (lost == 0 || d.mayRetry()):
 			d.err = d.awaitNextRound()
-			continue
-		}
-		m := d.round.queue[0]
-		if d.round.queue = d.round.queue[1:]; d.skips(m) {
-			continue
-		}
-		resume := d.position
-		if d.mustRestartAt(m) {
-			resume = 0
-		}
-		var err error
-		if d.source, err = d.client.openSource(d.ctx, d.wanted, m, resume); err != nil {
-			d.recordFailure(m, err)
+		default:
+			if a := h.next(checkEvery); a != nil {
+				if d.source = a.source; a.err != nil {
+					d.recordFailure(a.member, a.err)
+				}
+			}
 		}
 	}
+	d.round.queue = append(d.round.queue, h.stop()...) // They are needed if the source fails.
 	return d.err
 }
+
+func (d *download) askNext(h *hedge) {
+	m := d.round.queue[0]
+	if d.round.queue = d.round.queue[1:]; d.skips(m) || h.isAsking(m) {
+		return
+	}
+	resume := d.position
+	if d.mustRestartAt(m) {
+		resume = 0
+	}
+	h.start(d.ctx, d.wanted, m, resume)
+}
+
+func (d *download) mayRetry() bool { return d.round.shouldRetry && time.Since(d.progressAt) <= maxBusy }
 
 // skips spares the coordinator, and the link to other subnets, while a better source is only busy.
 func (d *download) skips(m peer.Member) bool {
@@ -181,7 +194,7 @@ func (d *download) awaitNextRound() error {
 	if len(r.failures) == 0 {
 		return jobs.Errorf(kind, "fetch blob %s: no peer is there that could have it", short(d.blob.Digest))
 	}
-	if !r.shouldRetry || time.Since(d.progressAt) > maxBusy {
+	if !d.mayRetry() {
 		return jobs.Errorf(kind, "fetch blob %s: none of %d peers gave it: %w", short(d.blob.Digest), len(r.failures), errors.Join(r.failures...))
 	}
 	report(d.ctx, waiting)

@@ -39,7 +39,8 @@ type source struct {
 }
 
 // openSource asks a member for a blob's bytes after the first resume, and waits for the first message.
-func (c *Client) openSource(ctx context.Context, w wanted, m peer.Member, resume int64) (*source, error) {
+func (c *Client) openSource(ctx context.Context, w wanted, a *attempt, resume int64) (_ *source, err error) {
+	m := a.member
 	if !c.strikes.trusted(m.ID) {
 		return nil, jobs.Errorf(jobs.Unavailable, "not asked: gave %d wrong blobs within %v", maxStrikes, strikeTerm)
 	}
@@ -47,18 +48,19 @@ func (c *Client) openSource(ctx context.Context, w wanted, m peer.Member, resume
 	if err != nil {
 		return nil, err
 	}
-	leave, err := c.enter(ctx, m, gets)
+	leave, err := c.enter(observed(ctx, func(activity) { a.state.Store(requestQueued) }), m, gets)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithCancel(ctx) // It ends the stream.
-	s := &source{member: m, close: func() { cancel(); leave() }}
+	end := a.watch(&c.Health)
+	defer func() { end(err) }()
+	s := &source{member: m, close: func() { a.cancel(); leave() }}
 	p := newCallerPace(ctx, c.Throttle)
 	p.meter = cmp.Or(w.meter, p.meter)
 	s.judgedWait = time.Duration(p.meter.net.Load())
 	request := w.request()
 	request.Resume = resume
-	stream := &getStream{ctx: ctx, conn: conn, request: request}
+	stream := &getStream{ctx: ctx, conn: conn, request: request, attempt: a}
 	s.in = &incoming{pace: p, next: stream.next}
 	if s.in.fill(); s.in.err != nil && !isEnd(s.in.err) {
 		s.close()
@@ -88,6 +90,7 @@ type getStream struct {
 	ctx     context.Context
 	conn    grpc.ClientConnInterface
 	request *gridv1.GetRequest
+	attempt *attempt
 	stream  gridv1.Blobs_GetClient
 	reply   gridv1.GetReply
 }
@@ -97,6 +100,8 @@ func (g *getStream) next(buffer []byte) (data []byte, err error) {
 		if g.stream, err = gridv1.NewBlobsClient(g.conn).Get(g.ctx, g.request); err != nil {
 			return nil, err
 		}
+		_, _ = g.stream.Header() // It precedes the first message. RecvMsg returns its error too.
+		g.attempt.state.Store(requestAnswered)
 	}
 	g.reply.Data = buffer
 	err = g.stream.RecvMsg(&g.reply)

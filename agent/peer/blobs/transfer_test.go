@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 )
 
 // lateConn is a connection, and its only stream, on which one step succeeds just after its timeout.
@@ -30,6 +31,8 @@ func (c lateConn) NewStream(context.Context, *grpc.StreamDesc, string, ...grpc.C
 
 func (c lateConn) Invoke(context.Context, string, any, any, ...grpc.CallOption) error { return nil }
 
+func (lateConn) Header() (metadata.MD, error) { return metadata.MD{}, nil }
+
 func (c lateConn) SendMsg(any) error { return c.step("send") }
 func (c lateConn) CloseSend() error  { return c.step("close") }
 func (c lateConn) RecvMsg(any) error { return c.step("receive") }
@@ -47,7 +50,7 @@ func TestStepEndsAfterItsTimeout(t *testing.T) {
 					}
 				}()
 				go func() {
-					get := &getStream{ctx: t.Context(), conn: conn}
+					get := &getStream{ctx: t.Context(), conn: conn, attempt: new(attempt)}
 					in := &incoming{pace: newPace(t.Context(), nil), next: get.next}
 					if n, err := in.Read(make([]byte, 1)); n != 0 || !errors.Is(err, errStalled) {
 						t.Errorf("receive returned %d bytes and %v, expected a timeout", n, err)

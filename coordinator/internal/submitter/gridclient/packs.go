@@ -9,7 +9,6 @@ import (
 	"slices"
 	"sync"
 	"syscall"
-	"time"
 
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
@@ -26,9 +25,6 @@ const (
 	maxSources = 64
 	// smallPack is the size up to which a pack is always read in memory.
 	smallPack = 4 << 20
-	// viewListTimeout is how long a view of a job's state searches for its input list or unit table, which no peer may have after
-	// the job has ended. One silent holder can use up this time, so commands that need the data ask all sources instead.
-	viewListTimeout = 10 * time.Second
 )
 
 // FetchFile copies a program, input or package of a job into g.Blobs. It asks the coordinator if no agent supplies it.
@@ -51,12 +47,6 @@ func (g *Client) sourcesOfFile(b jobs.Blob) []peer.Member {
 func (g *Client) BlobReader(ctx context.Context, job jobs.JobID) plan.ReadBlob {
 	return func(b jobs.Blob) (data []byte, err error) {
 		err = g.fetchWaking(ctx, job, ledger.ReportRef{}, func() (err error) {
-			ctx := ctx
-			if !mayWake(ctx) {
-				var cancel context.CancelFunc
-				ctx, cancel = blobs.WithStallTimeout(ctx, viewListTimeout)
-				defer cancel()
-			}
 			var buffer bytes.Buffer
 			err = g.transfers.FetchTo(ctx, job, b, g.sourcesOfFile(b), func() (io.Writer, error) {
 				buffer.Reset()
@@ -139,6 +129,9 @@ func (g *Client) sourcesOf(b jobs.Blob, report ledger.ReportRef) []peer.Member {
 // sources returns whom to ask for a blob: first the agents that placement names, then those likely to have it,
 // who reported it or signed for it, and then, for the pool may have changed since, all others within a bound.
 func sources(d jobs.Digest, members []peer.Member, likely []jobs.AgentID) []peer.Member {
+	for _, m := range peer.LegacyHolders(d, members) {
+		likely = append(likely, m.ID)
+	}
 	ranked := append(peer.Holders(d, members, len(members)), drainedAgents(d[:], members)...)
 	n := min(2*peer.Copies, len(ranked))
 	from := slices.Clone(ranked[:n])

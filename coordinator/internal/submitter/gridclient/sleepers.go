@@ -44,7 +44,7 @@ func (g *Client) noteSleepers(once *sync.Once, text string) {
 type withoutWakingKey struct{}
 
 // WithoutWaking returns a context in which reads use only the agents that are awake. It is for views of a job's state, whose
-// details are worth neither waking a PC nor a long search (see viewListTimeout).
+// details are not worth waking a PC.
 func WithoutWaking(ctx context.Context) context.Context {
 	return context.WithValue(ctx, withoutWakingKey{}, true)
 }
