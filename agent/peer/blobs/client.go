@@ -33,6 +33,9 @@ type Client struct {
 	Introduce func(ctx context.Context, to grpc.ClientConnInterface, job jobs.JobID) error
 	// Address, if set before the first call, returns this peer's address. Transfers then stay within its subnet if they can.
 	Address func() string
+	// Members, if set before the first call together with Address, returns a new list of the pool's members. This agent then
+	// shares its downloads with the others in its subnet.
+	Members func() []peer.Member
 	// Health records the peers that were silent or failed. Other callers of the same peers share it.
 	Health peer.Health
 
@@ -45,6 +48,8 @@ type Client struct {
 	peers     *gate[queueKey]    // a few transfers of each kind a peer at a time
 	transfers atomic.Int64       // that move bytes through the throttle
 	downloads sync.Map           // from the digest of a running Fetch to its *meter
+	tracked   sync.Map           // the arrivalKey of each running Fetch that other agents may wait for
+	tracker   tracker
 
 	strikes    strikes
 	background background
@@ -116,6 +121,10 @@ func (c *Client) Fetch(ctx context.Context, claim Claim, b jobs.Blob, from []pee
 	w := wanted{job: claim.Job, blob: b, meter: new(meter), take: func(r io.Reader) error { return c.store.Put(claim, b, r) }}
 	c.downloads.Store(b.Digest, w.meter)
 	defer c.downloads.Delete(b.Digest)
+	if w.mustAnnounce = c.isWorthTracking(claim, b); w.mustAnnounce {
+		c.tracked.Store(arrivalKey{claim.Job, b.Digest}, nil)
+		defer c.tracked.Delete(arrivalKey{claim.Job, b.Digest})
+	}
 	return c.read(ctx, w, from)
 }
 

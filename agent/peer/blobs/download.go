@@ -41,6 +41,8 @@ type wanted struct {
 	within jobs.Digest
 	offset int64
 	meter  *meter // optional
+	// mustAnnounce means that the subnet's tracker is asked before the first member outside the subnet; see neighbours.go.
+	mustAnnounce bool
 }
 
 // errRestart ends a call of take whose bytes must be discarded.
@@ -55,6 +57,8 @@ type download struct {
 	from     []peer.Member
 	excluded []error // why members were removed from it
 	begun    time.Time
+	// predecessors are the neighbours whose downloads this one waits for, until it has a source outside the subnet.
+	predecessors []peer.Member
 
 	round  sourceRound
 	rounds int
@@ -79,6 +83,7 @@ type sourceRound struct {
 	shouldRetry  bool // another round may succeed
 	busy         bool // a member was busy or slow
 	busyInSubnet bool // a member in this subnet was busy
+	awaited      int  // predecessors that were busy or slow
 }
 
 // read passes the blob to w.take until that accepts it. The error is take's own, or explains why no member supplied the blob.
@@ -143,7 +148,7 @@ func (d *download) connect() error {
 	h := hedge{client: d.client, results: make(chan *attempt)}
 	for d.source == nil && d.err == nil {
 		switch live, lost := h.count(); {
-		case len(d.round.queue) > 0 && live < max(1, lost):
+		case len(d.round.queue) > 0 && live < max(1, lost) && (live == 0 || len(d.predecessors) == 0):
 			d.askNext(&h)
 		case live == 0 && (lost == 0 || d.mayRetry()):
 			d.err = d.awaitNextRound()
@@ -156,26 +161,40 @@ func (d *download) connect() error {
 		}
 	}
 	d.round.queue = append(d.round.queue, h.stop()...) // They are needed if the source fails.
+	if d.source != nil && !d.client.isInSubnet(d.source.member) {
+		d.predecessors = nil // They may now read from here.
+	}
 	return d.err
 }
 
 func (d *download) askNext(h *hedge) {
 	m := d.round.queue[0]
+	if d.mustAnnounce && !d.client.isInSubnet(m) && !d.skips(m) {
+		d.mustAnnounce, d.predecessors = false, d.client.findPredecessors(d.ctx, arrivalKey{d.job, d.blob.Digest})
+		d.from = slices.Concat(d.predecessors, slices.DeleteFunc(d.from, d.isPredecessor))
+		d.round.queue = slices.Concat(d.predecessors, slices.DeleteFunc(d.round.queue, d.isPredecessor))
+		return
+	}
 	if d.round.queue = d.round.queue[1:]; d.skips(m) || h.isAsking(m) {
 		return
 	}
-	resume := d.position
-	if d.mustRestartAt(m) {
-		resume = 0
+	request := d.request()
+	if request.Wait = d.isPredecessor(m); !d.mustRestartAt(m) {
+		request.Resume = d.position
 	}
-	h.start(d.ctx, d.wanted, m, resume)
+	h.start(d.ctx, m, request, d.meter)
+}
+
+func (d *download) isPredecessor(m peer.Member) bool {
+	return slices.ContainsFunc(d.predecessors, func(other peer.Member) bool { return other.ID == m.ID })
 }
 
 func (d *download) mayRetry() bool { return d.round.shouldRetry && time.Since(d.progressAt) <= maxBusy }
 
-// skips spares the coordinator, and the link to other subnets, while a better source is only busy.
+// skips spares the coordinator, and the link to other subnets, while a better source is only busy. One slow predecessor may be at
+// fault itself. With two, the link is slow, and a third copy would slow it further.
 func (d *download) skips(m peer.Member) bool {
-	if m.ID == d.client.self {
+	if m.ID == d.client.self || d.round.awaited >= 2 && !d.client.isInSubnet(m) && time.Since(d.progressAt) < maxBusy-busyLong {
 		return true
 	}
 	return time.Since(d.begun) <= busyLong && (d.round.busy && m.Role == peer.Coordinator || d.round.busyInSubnet && !d.client.isInSubnet(m))
@@ -219,7 +238,10 @@ func (d *download) recordFailure(m peer.Member, err error) {
 	r := &d.round
 	if jobs.KindOf(err) == jobs.Exhausted {
 		r.busy, r.shouldRetry = true, true
-		r.busyInSubnet = r.busyInSubnet || !errors.Is(err, errSlow) && !m.InUse() && d.client.isInSubnet(m)
+		r.busyInSubnet = r.busyInSubnet || !errors.Is(err, errSlow) && (d.isPredecessor(m) || !m.InUse() && d.client.isInSubnet(m))
+		if d.isPredecessor(m) {
+			r.awaited++
+		}
 	}
 	r.shouldRetry = r.shouldRetry || rpc.WorthRetrying(err, time.Since(d.progressAt))
 	r.mayExist = r.mayExist || jobs.KindOf(err) != jobs.NotFound

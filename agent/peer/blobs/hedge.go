@@ -8,6 +8,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/jobs"
+	gridv1 "idlegrid/proto/grid/v1"
 )
 
 // hedgeAfter is how long a source may leave a request unanswered before the next one is asked too.
@@ -25,26 +26,20 @@ type hedge struct {
 type attempt struct {
 	member peer.Member
 	cancel context.CancelFunc
-	state  atomic.Int32
 	source *source
 	err    error
+
+	isOverdue   atomic.Bool
+	hasAnswered atomic.Bool // On a slow link, the first message may still take long.
 }
 
-// The states of an attempt.
-const (
-	requestSent   int32 = iota
-	requestQueued       // behind other transfers of this peer
-	requestSilent
-	requestAnswered // On a slow link, the first message may still take long.
-)
-
-// start asks a member for the bytes after the first resume.
-func (h *hedge) start(ctx context.Context, w wanted, m peer.Member, resume int64) {
+// start sends a request to a member. The meter is optional.
+func (h *hedge) start(ctx context.Context, m peer.Member, request *gridv1.GetRequest, meter *meter) {
 	ctx, cancel := context.WithCancel(ctx)
 	a := &attempt{member: m, cancel: cancel}
 	h.pending = append(h.pending, a)
 	go func() {
-		if a.source, a.err = h.client.openSource(ctx, w, a, resume); a.err != nil {
+		if a.source, a.err = h.client.openSource(ctx, a, request, meter); a.err != nil {
 			cancel()
 		}
 		h.results <- a
@@ -53,9 +48,8 @@ func (h *hedge) start(ctx context.Context, w wanted, m peer.Member, resume int64
 
 // watch records in health whether the request that is about to be sent gets a timely answer. Call end with the result.
 func (a *attempt) watch(health *peer.Health) (end func(error)) {
-	a.state.Store(requestSent)
 	timer := time.AfterFunc(hedgeAfter, func() {
-		if a.state.CompareAndSwap(requestSent, requestSilent) {
+		if a.isOverdue.Store(true); !a.hasAnswered.Load() {
 			health.TimedOut(a.member.ID)
 		}
 	})
@@ -73,7 +67,7 @@ func (h *hedge) isAsking(m peer.Member) bool {
 // count returns how many requests may soon succeed, and how many wait for a silent peer.
 func (h *hedge) count() (live, lost int) {
 	for _, a := range h.pending {
-		if state := a.state.Load(); state == requestSilent || state == requestQueued && h.client.Health.Timeouts(a.member.ID) > 0 {
+		if !a.hasAnswered.Load() && (a.isOverdue.Load() || h.client.Health.Timeouts(a.member.ID) > 0) {
 			lost++
 		}
 	}

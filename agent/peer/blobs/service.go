@@ -58,7 +58,7 @@ type ServiceOptions struct {
 	Allow func(ctx context.Context, method string) (identity.Caller, error)
 	// Fetch stores a blob that another agent has; see Client.Forward.
 	Fetch func(ctx context.Context, c Claim, b jobs.Blob, source jobs.AgentID) error
-	// Fetcher is the client that Fetch uses. Progress reports its downloads.
+	// Fetcher is the client that Fetch uses. Progress reports its downloads, and Announce uses its tracker.
 	Fetcher *Client
 }
 
@@ -100,6 +100,11 @@ func (s *Service) Get(req *gridv1.GetRequest, stream gridv1.Blobs_GetServer) err
 	}
 	if err := s.o.Policy.MayRead(caller, job); err != nil {
 		return err
+	}
+	if req.GetWait() {
+		if err := s.awaitDownload(arrivalKey{job, d}, req.GetResume()); err != nil {
+			return err
+		}
 	}
 	open := func(context.Context) (io.ReadCloser, int64, error) { return s.o.Store.Open(d) }
 	if !s.o.Store.Holds(job, d) {

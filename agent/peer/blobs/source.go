@@ -38,8 +38,8 @@ type source struct {
 	judgedWait  time.Duration
 }
 
-// openSource asks a member for a blob's bytes after the first resume, and waits for the first message.
-func (c *Client) openSource(ctx context.Context, w wanted, a *attempt, resume int64) (_ *source, err error) {
+// openSource sends the request of an attempt, and waits for the first message.
+func (c *Client) openSource(ctx context.Context, a *attempt, request *gridv1.GetRequest, meter *meter) (_ *source, err error) {
 	m := a.member
 	if !c.strikes.trusted(m.ID) {
 		return nil, jobs.Errorf(jobs.Unavailable, "not asked: gave %d wrong blobs within %v", maxStrikes, strikeTerm)
@@ -48,7 +48,7 @@ func (c *Client) openSource(ctx context.Context, w wanted, a *attempt, resume in
 	if err != nil {
 		return nil, err
 	}
-	leave, err := c.enter(observed(ctx, func(activity) { a.state.Store(requestQueued) }), m, gets)
+	leave, err := c.enter(ctx, m, gets)
 	if err != nil {
 		return nil, err
 	}
@@ -56,10 +56,8 @@ func (c *Client) openSource(ctx context.Context, w wanted, a *attempt, resume in
 	defer func() { end(err) }()
 	s := &source{member: m, close: func() { a.cancel(); leave() }}
 	p := newCallerPace(ctx, c.Throttle)
-	p.meter = cmp.Or(w.meter, p.meter)
+	p.meter = cmp.Or(meter, p.meter)
 	s.judgedWait = time.Duration(p.meter.net.Load())
-	request := w.request()
-	request.Resume = resume
 	stream := &getStream{ctx: ctx, conn: conn, request: request, attempt: a}
 	s.in = &incoming{pace: p, next: stream.next}
 	if s.in.fill(); s.in.err != nil && !isEnd(s.in.err) {
@@ -67,7 +65,7 @@ func (c *Client) openSource(ctx context.Context, w wanted, a *attempt, resume in
 		return nil, s.in.err
 	}
 	if stream.reply.GetResumed() {
-		s.offset = resume
+		s.offset = request.GetResume()
 	}
 	return s, nil
 }
@@ -101,7 +99,7 @@ func (g *getStream) next(buffer []byte) (data []byte, err error) {
 			return nil, err
 		}
 		_, _ = g.stream.Header() // It precedes the first message. RecvMsg returns its error too.
-		g.attempt.state.Store(requestAnswered)
+		g.attempt.hasAnswered.Store(true)
 	}
 	g.reply.Data = buffer
 	err = g.stream.RecvMsg(&g.reply)

@@ -241,6 +241,9 @@ func (n *Node) open(ctx context.Context) error {
 	}
 	n.Client = blobs.NewClient(n.Blobs, n.Dialer, id.Key)
 	n.Client.Throttle, n.Client.Introduce, n.Client.Address = &n.Throttle, n.introduce, n.Address
+	if n.isAgent() {
+		n.Client.Members = n.Members
+	}
 	n.openReplicas()
 	return n.listen(ctx, id)
 }

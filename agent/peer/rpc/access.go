@@ -60,6 +60,7 @@ func Access() Table {
 		gridv1.Blobs_Get_FullMethodName:              roles(agent, coordinator, submitter, operator),
 		gridv1.Blobs_Have_FullMethodName:             roles(agent, coordinator, submitter, operator),
 		gridv1.Blobs_Put_FullMethodName:              roles(agent, coordinator, submitter, operator), // an operator: only packages, at the coordinator
+		gridv1.Blobs_Announce_FullMethodName:         roles(agent),
 		gridv1.Blobs_Progress_FullMethodName:         roles(agent, coordinator, submitter, operator),
 		gridv1.Blobs_Release_FullMethodName:          roles(agent),
 		gridv1.Replicas_Recheck_FullMethodName:       roles(agent, coordinator, submitter, operator),

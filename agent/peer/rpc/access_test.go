@@ -56,6 +56,7 @@ const promised = `
 /grid.v1.Steward/Summary         -      yes     yes         yes       yes     -
 /grid.v1.Steward/Failures        -      -       yes         -         -       -
 /grid.v1.Steward/Notes           -      yes     -           -         -       -
+/grid.v1.Blobs/Announce          -      yes     -           -         -       -
 /grid.v1.Blobs/Get               -      yes     yes         yes       yes     -
 /grid.v1.Blobs/Have              -      yes     yes         yes       yes     -
 /grid.v1.Blobs/Progress          -      yes     yes         yes       yes     -

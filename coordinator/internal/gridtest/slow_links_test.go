@@ -196,12 +196,13 @@ func branchCopies(g *gridtest.Grid, rate int64, units, size int, inputs func(*ma
 func forBranchRates(t *testing.T, f func(t *testing.T, rate int64)) {
 	t.Run("unlimited", func(t *testing.T) { f(t, 0) })
 	t.Run("2 MiB a second", func(t *testing.T) { f(t, 2<<20) })
+	t.Run("128 KiB a second", func(t *testing.T) { f(t, 128<<10) })
 }
 
 func expectBranchCopies(rate int64, seed int) func(*gridtest.Grid) {
 	const size, mostCopies = 16 << 20, 2 * 1.02 // with the protocol's overhead
 	return func(g *gridtest.Grid) {
-		g.Work(gridtest.Takes(time.Minute)) // The head office must not finish the job before the branch has the file.
+		g.Work(gridtest.Takes(10 * time.Minute)) // The head office must not finish the job before the branch has the file.
 		file := withSharedFile(g, randomBytes(seed, size))
 		j, crossed := branchCopies(g, rate, len(g.Agents)*gridtest.Slots, size, file)
 		if crossed > mostCopies {
@@ -217,7 +218,10 @@ func expectBranchCopies(rate int64, seed int) func(*gridtest.Grid) {
 func TestSlowLinksBranchSharedFile(t *testing.T) {
 	testenv.Slow(t)
 	gridtest.Long(t)
-	for name, sites := range map[string][]site{"only the coordinator": {branchOffice}, "mixed": mixedOffices} {
+	for name, sites := range map[string][]site{
+		"only the coordinator": {branchOffice}, "mixed": mixedOffices,
+		"mostly no holder": {{subnet: homeSubnet, servers: 6}, branchOffice},
+	} {
 		t.Run(name, func(t *testing.T) {
 			forBranchRates(t, func(t *testing.T, rate int64) {
 				for seed := range 3 {

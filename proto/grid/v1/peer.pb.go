@@ -3182,6 +3182,103 @@ func (x *FailedUnit) GetAuthor() []byte {
 	return nil
 }
 
+type AnnounceDownloadRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Job           []byte                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Digest        []byte                 `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AnnounceDownloadRequest) Reset() {
+	*x = AnnounceDownloadRequest{}
+	mi := &file_grid_v1_peer_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AnnounceDownloadRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AnnounceDownloadRequest) ProtoMessage() {}
+
+func (x *AnnounceDownloadRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_peer_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AnnounceDownloadRequest.ProtoReflect.Descriptor instead.
+func (*AnnounceDownloadRequest) Descriptor() ([]byte, []int) {
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *AnnounceDownloadRequest) GetJob() []byte {
+	if x != nil {
+		return x.Job
+	}
+	return nil
+}
+
+func (x *AnnounceDownloadRequest) GetDigest() []byte {
+	if x != nil {
+		return x.Digest
+	}
+	return nil
+}
+
+type AnnounceDownloadReply struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The latest agents that announced the same blob before the caller, the oldest first.
+	Predecessors  [][]byte `protobuf:"bytes,1,rep,name=predecessors,proto3" json:"predecessors,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AnnounceDownloadReply) Reset() {
+	*x = AnnounceDownloadReply{}
+	mi := &file_grid_v1_peer_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AnnounceDownloadReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AnnounceDownloadReply) ProtoMessage() {}
+
+func (x *AnnounceDownloadReply) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_peer_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AnnounceDownloadReply.ProtoReflect.Descriptor instead.
+func (*AnnounceDownloadReply) Descriptor() ([]byte, []int) {
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *AnnounceDownloadReply) GetPredecessors() [][]byte {
+	if x != nil {
+		return x.Predecessors
+	}
+	return nil
+}
+
 type GetRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Job    []byte                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
@@ -3190,14 +3287,16 @@ type GetRequest struct {
 	Range  *Blob `protobuf:"bytes,3,opt,name=range,proto3" json:"range,omitempty"`
 	Offset int64 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"`
 	// The caller resumes a download, and has this many of the first bytes. The peer may send them all the same.
-	Resume        int64 `protobuf:"varint,5,opt,name=resume,proto3" json:"resume,omitempty"`
+	Resume int64 `protobuf:"varint,5,opt,name=resume,proto3" json:"resume,omitempty"`
+	// If the peer is downloading the blob itself, it waits a moment for the bytes, and then answers that it is busy.
+	Wait          bool `protobuf:"varint,6,opt,name=wait,proto3" json:"wait,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[37]
+	mi := &file_grid_v1_peer_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3209,7 +3308,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[37]
+	mi := &file_grid_v1_peer_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3222,7 +3321,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{37}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *GetRequest) GetJob() []byte {
@@ -3260,6 +3359,13 @@ func (x *GetRequest) GetResume() int64 {
 	return 0
 }
 
+func (x *GetRequest) GetWait() bool {
+	if x != nil {
+		return x.Wait
+	}
+	return false
+}
+
 type GetReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Data  []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
@@ -3271,7 +3377,7 @@ type GetReply struct {
 
 func (x *GetReply) Reset() {
 	*x = GetReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[38]
+	mi := &file_grid_v1_peer_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3283,7 +3389,7 @@ func (x *GetReply) String() string {
 func (*GetReply) ProtoMessage() {}
 
 func (x *GetReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[38]
+	mi := &file_grid_v1_peer_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3296,7 +3402,7 @@ func (x *GetReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReply.ProtoReflect.Descriptor instead.
 func (*GetReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{38}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *GetReply) GetData() []byte {
@@ -3325,7 +3431,7 @@ type HaveRequest struct {
 
 func (x *HaveRequest) Reset() {
 	*x = HaveRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[39]
+	mi := &file_grid_v1_peer_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3337,7 +3443,7 @@ func (x *HaveRequest) String() string {
 func (*HaveRequest) ProtoMessage() {}
 
 func (x *HaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[39]
+	mi := &file_grid_v1_peer_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3350,7 +3456,7 @@ func (x *HaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HaveRequest.ProtoReflect.Descriptor instead.
 func (*HaveRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{39}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *HaveRequest) GetJob() []byte {
@@ -3384,7 +3490,7 @@ type HaveReply struct {
 
 func (x *HaveReply) Reset() {
 	*x = HaveReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[40]
+	mi := &file_grid_v1_peer_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3396,7 +3502,7 @@ func (x *HaveReply) String() string {
 func (*HaveReply) ProtoMessage() {}
 
 func (x *HaveReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[40]
+	mi := &file_grid_v1_peer_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3409,7 +3515,7 @@ func (x *HaveReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HaveReply.ProtoReflect.Descriptor instead.
 func (*HaveReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{40}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *HaveReply) GetHave() []bool {
@@ -3430,7 +3536,7 @@ type PutRequest struct {
 
 func (x *PutRequest) Reset() {
 	*x = PutRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[41]
+	mi := &file_grid_v1_peer_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3442,7 +3548,7 @@ func (x *PutRequest) String() string {
 func (*PutRequest) ProtoMessage() {}
 
 func (x *PutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[41]
+	mi := &file_grid_v1_peer_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3455,7 +3561,7 @@ func (x *PutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutRequest.ProtoReflect.Descriptor instead.
 func (*PutRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{41}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *PutRequest) GetHeader() *PutHeader {
@@ -3490,7 +3596,7 @@ type PutHeader struct {
 
 func (x *PutHeader) Reset() {
 	*x = PutHeader{}
-	mi := &file_grid_v1_peer_proto_msgTypes[42]
+	mi := &file_grid_v1_peer_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3502,7 +3608,7 @@ func (x *PutHeader) String() string {
 func (*PutHeader) ProtoMessage() {}
 
 func (x *PutHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[42]
+	mi := &file_grid_v1_peer_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3515,7 +3621,7 @@ func (x *PutHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutHeader.ProtoReflect.Descriptor instead.
 func (*PutHeader) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{42}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *PutHeader) GetJob() []byte {
@@ -3570,7 +3676,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[43]
+	mi := &file_grid_v1_peer_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3582,7 +3688,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[43]
+	mi := &file_grid_v1_peer_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3595,7 +3701,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{43}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ReleaseRequest) GetJob() []byte {
@@ -3620,7 +3726,7 @@ type ReleaseReply struct {
 
 func (x *ReleaseReply) Reset() {
 	*x = ReleaseReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[44]
+	mi := &file_grid_v1_peer_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3632,7 +3738,7 @@ func (x *ReleaseReply) String() string {
 func (*ReleaseReply) ProtoMessage() {}
 
 func (x *ReleaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[44]
+	mi := &file_grid_v1_peer_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3645,7 +3751,7 @@ func (x *ReleaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseReply.ProtoReflect.Descriptor instead.
 func (*ReleaseReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{44}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{46}
 }
 
 type PutReply struct {
@@ -3661,7 +3767,7 @@ type PutReply struct {
 
 func (x *PutReply) Reset() {
 	*x = PutReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[45]
+	mi := &file_grid_v1_peer_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3673,7 +3779,7 @@ func (x *PutReply) String() string {
 func (*PutReply) ProtoMessage() {}
 
 func (x *PutReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[45]
+	mi := &file_grid_v1_peer_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3686,7 +3792,7 @@ func (x *PutReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutReply.ProtoReflect.Descriptor instead.
 func (*PutReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{45}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *PutReply) GetReceipt() *Envelope {
@@ -3712,7 +3818,7 @@ type PutProgressRequest struct {
 
 func (x *PutProgressRequest) Reset() {
 	*x = PutProgressRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[46]
+	mi := &file_grid_v1_peer_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3724,7 +3830,7 @@ func (x *PutProgressRequest) String() string {
 func (*PutProgressRequest) ProtoMessage() {}
 
 func (x *PutProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[46]
+	mi := &file_grid_v1_peer_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3737,7 +3843,7 @@ func (x *PutProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutProgressRequest.ProtoReflect.Descriptor instead.
 func (*PutProgressRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{46}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *PutProgressRequest) GetDigest() []byte {
@@ -3759,7 +3865,7 @@ type PutProgressReply struct {
 
 func (x *PutProgressReply) Reset() {
 	*x = PutProgressReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[47]
+	mi := &file_grid_v1_peer_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3771,7 +3877,7 @@ func (x *PutProgressReply) String() string {
 func (*PutProgressReply) ProtoMessage() {}
 
 func (x *PutProgressReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[47]
+	mi := &file_grid_v1_peer_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3784,7 +3890,7 @@ func (x *PutProgressReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutProgressReply.ProtoReflect.Descriptor instead.
 func (*PutProgressReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{47}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *PutProgressReply) GetReceived() int64 {
@@ -3809,7 +3915,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[48]
+	mi := &file_grid_v1_peer_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3821,7 +3927,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[48]
+	mi := &file_grid_v1_peer_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3834,7 +3940,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{48}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{50}
 }
 
 type ListReply struct {
@@ -3850,7 +3956,7 @@ type ListReply struct {
 
 func (x *ListReply) Reset() {
 	*x = ListReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[49]
+	mi := &file_grid_v1_peer_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3862,7 +3968,7 @@ func (x *ListReply) String() string {
 func (*ListReply) ProtoMessage() {}
 
 func (x *ListReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[49]
+	mi := &file_grid_v1_peer_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3875,7 +3981,7 @@ func (x *ListReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReply.ProtoReflect.Descriptor instead.
 func (*ListReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{49}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ListReply) GetMembers() []*Member {
@@ -3919,7 +4025,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_grid_v1_peer_proto_msgTypes[50]
+	mi := &file_grid_v1_peer_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3931,7 +4037,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[50]
+	mi := &file_grid_v1_peer_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3944,7 +4050,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{50}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Member) GetId() []byte {
@@ -4019,7 +4125,7 @@ type DialBackRequest struct {
 
 func (x *DialBackRequest) Reset() {
 	*x = DialBackRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[51]
+	mi := &file_grid_v1_peer_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4031,7 +4137,7 @@ func (x *DialBackRequest) String() string {
 func (*DialBackRequest) ProtoMessage() {}
 
 func (x *DialBackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[51]
+	mi := &file_grid_v1_peer_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4044,7 +4150,7 @@ func (x *DialBackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DialBackRequest.ProtoReflect.Descriptor instead.
 func (*DialBackRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{51}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *DialBackRequest) GetAddress() string {
@@ -4064,7 +4170,7 @@ type DialBackReply struct {
 
 func (x *DialBackReply) Reset() {
 	*x = DialBackReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[52]
+	mi := &file_grid_v1_peer_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4076,7 +4182,7 @@ func (x *DialBackReply) String() string {
 func (*DialBackReply) ProtoMessage() {}
 
 func (x *DialBackReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[52]
+	mi := &file_grid_v1_peer_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4089,7 +4195,7 @@ func (x *DialBackReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DialBackReply.ProtoReflect.Descriptor instead.
 func (*DialBackReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{52}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *DialBackReply) GetUnlisted() bool {
@@ -4114,7 +4220,7 @@ type RevocationList struct {
 
 func (x *RevocationList) Reset() {
 	*x = RevocationList{}
-	mi := &file_grid_v1_peer_proto_msgTypes[53]
+	mi := &file_grid_v1_peer_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4126,7 +4232,7 @@ func (x *RevocationList) String() string {
 func (*RevocationList) ProtoMessage() {}
 
 func (x *RevocationList) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[53]
+	mi := &file_grid_v1_peer_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4139,7 +4245,7 @@ func (x *RevocationList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevocationList.ProtoReflect.Descriptor instead.
 func (*RevocationList) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{53}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RevocationList) GetRevocations() []byte {
@@ -4173,7 +4279,7 @@ type Revocations struct {
 
 func (x *Revocations) Reset() {
 	*x = Revocations{}
-	mi := &file_grid_v1_peer_proto_msgTypes[54]
+	mi := &file_grid_v1_peer_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4185,7 +4291,7 @@ func (x *Revocations) String() string {
 func (*Revocations) ProtoMessage() {}
 
 func (x *Revocations) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[54]
+	mi := &file_grid_v1_peer_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4198,7 +4304,7 @@ func (x *Revocations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocations.ProtoReflect.Descriptor instead.
 func (*Revocations) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{54}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Revocations) GetRevoked() []*Revocation {
@@ -4226,7 +4332,7 @@ type Revocation struct {
 
 func (x *Revocation) Reset() {
 	*x = Revocation{}
-	mi := &file_grid_v1_peer_proto_msgTypes[55]
+	mi := &file_grid_v1_peer_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4238,7 +4344,7 @@ func (x *Revocation) String() string {
 func (*Revocation) ProtoMessage() {}
 
 func (x *Revocation) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[55]
+	mi := &file_grid_v1_peer_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4251,7 +4357,7 @@ func (x *Revocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocation.ProtoReflect.Descriptor instead.
 func (*Revocation) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{55}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Revocation) GetKey() []byte {
@@ -4299,7 +4405,7 @@ type InspectRequest struct {
 
 func (x *InspectRequest) Reset() {
 	*x = InspectRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[56]
+	mi := &file_grid_v1_peer_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4311,7 +4417,7 @@ func (x *InspectRequest) String() string {
 func (*InspectRequest) ProtoMessage() {}
 
 func (x *InspectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[56]
+	mi := &file_grid_v1_peer_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4324,7 +4430,7 @@ func (x *InspectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectRequest.ProtoReflect.Descriptor instead.
 func (*InspectRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{56}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *InspectRequest) GetViewer() string {
@@ -4353,7 +4459,7 @@ type InspectReply struct {
 
 func (x *InspectReply) Reset() {
 	*x = InspectReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[57]
+	mi := &file_grid_v1_peer_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4365,7 +4471,7 @@ func (x *InspectReply) String() string {
 func (*InspectReply) ProtoMessage() {}
 
 func (x *InspectReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[57]
+	mi := &file_grid_v1_peer_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4378,7 +4484,7 @@ func (x *InspectReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectReply.ProtoReflect.Descriptor instead.
 func (*InspectReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{57}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *InspectReply) GetBuild() string {
@@ -4464,7 +4570,7 @@ type NodeMeta struct {
 
 func (x *NodeMeta) Reset() {
 	*x = NodeMeta{}
-	mi := &file_grid_v1_peer_proto_msgTypes[58]
+	mi := &file_grid_v1_peer_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4476,7 +4582,7 @@ func (x *NodeMeta) String() string {
 func (*NodeMeta) ProtoMessage() {}
 
 func (x *NodeMeta) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[58]
+	mi := &file_grid_v1_peer_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4489,7 +4595,7 @@ func (x *NodeMeta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeMeta.ProtoReflect.Descriptor instead.
 func (*NodeMeta) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{58}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *NodeMeta) GetPublicKey() []byte {
@@ -4588,7 +4694,7 @@ type Wake struct {
 
 func (x *Wake) Reset() {
 	*x = Wake{}
-	mi := &file_grid_v1_peer_proto_msgTypes[59]
+	mi := &file_grid_v1_peer_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4600,7 +4706,7 @@ func (x *Wake) String() string {
 func (*Wake) ProtoMessage() {}
 
 func (x *Wake) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[59]
+	mi := &file_grid_v1_peer_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4613,7 +4719,7 @@ func (x *Wake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wake.ProtoReflect.Descriptor instead.
 func (*Wake) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{59}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Wake) GetJob() []byte {
@@ -4884,14 +4990,20 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\battempts\x18\x03 \x01(\rR\battempts\x12\x18\n" +
 	"\aoutcome\x18\x04 \x01(\fR\aoutcome\x12!\n" +
 	"\x04pack\x18\x05 \x01(\v2\r.grid.v1.BlobR\x04pack\x12\x16\n" +
-	"\x06author\x18\x06 \x01(\fR\x06author\"\x8b\x01\n" +
+	"\x06author\x18\x06 \x01(\fR\x06author\"C\n" +
+	"\x17AnnounceDownloadRequest\x12\x10\n" +
+	"\x03job\x18\x01 \x01(\fR\x03job\x12\x16\n" +
+	"\x06digest\x18\x02 \x01(\fR\x06digest\";\n" +
+	"\x15AnnounceDownloadReply\x12\"\n" +
+	"\fpredecessors\x18\x01 \x03(\fR\fpredecessors\"\x9f\x01\n" +
 	"\n" +
 	"GetRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\fR\x03job\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\fR\x06digest\x12#\n" +
 	"\x05range\x18\x03 \x01(\v2\r.grid.v1.BlobR\x05range\x12\x16\n" +
 	"\x06offset\x18\x04 \x01(\x03R\x06offset\x12\x16\n" +
-	"\x06resume\x18\x05 \x01(\x03R\x06resume\"8\n" +
+	"\x06resume\x18\x05 \x01(\x03R\x06resume\x12\x12\n" +
+	"\x04wait\x18\x06 \x01(\bR\x04wait\"8\n" +
 	"\bGetReply\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x18\n" +
 	"\aresumed\x18\x02 \x01(\bR\aresumed\"O\n" +
@@ -5016,13 +5128,14 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\bExchange\x12\x18.grid.v1.ExchangeRequest\x1a\x16.grid.v1.ExchangeReply\x129\n" +
 	"\aSummary\x12\x17.grid.v1.SummaryRequest\x1a\x15.grid.v1.SummaryReply\x12<\n" +
 	"\bFailures\x12\x18.grid.v1.FailuresRequest\x1a\x16.grid.v1.FailuresReply\x125\n" +
-	"\x05Notes\x12\x15.grid.v1.NotesRequest\x1a\x13.grid.v1.NotesReply0\x012\x9a\x02\n" +
+	"\x05Notes\x12\x15.grid.v1.NotesRequest\x1a\x13.grid.v1.NotesReply0\x012\xe8\x02\n" +
 	"\x05Blobs\x12/\n" +
 	"\x03Get\x12\x13.grid.v1.GetRequest\x1a\x11.grid.v1.GetReply0\x01\x120\n" +
 	"\x04Have\x12\x14.grid.v1.HaveRequest\x1a\x12.grid.v1.HaveReply\x12/\n" +
 	"\x03Put\x12\x13.grid.v1.PutRequest\x1a\x11.grid.v1.PutReply(\x01\x12B\n" +
 	"\bProgress\x12\x1b.grid.v1.PutProgressRequest\x1a\x19.grid.v1.PutProgressReply\x129\n" +
-	"\aRelease\x12\x17.grid.v1.ReleaseRequest\x1a\x15.grid.v1.ReleaseReply2\xb6\x01\n" +
+	"\aRelease\x12\x17.grid.v1.ReleaseRequest\x1a\x15.grid.v1.ReleaseReply\x12L\n" +
+	"\bAnnounce\x12 .grid.v1.AnnounceDownloadRequest\x1a\x1e.grid.v1.AnnounceDownloadReply2\xb6\x01\n" +
 	"\aMembers\x120\n" +
 	"\x04List\x12\x14.grid.v1.ListRequest\x1a\x12.grid.v1.ListReply\x12<\n" +
 	"\bDialBack\x12\x18.grid.v1.DialBackRequest\x1a\x16.grid.v1.DialBackReply\x12;\n" +
@@ -5043,84 +5156,86 @@ func file_grid_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_grid_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_grid_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 60)
+var file_grid_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
 var file_grid_v1_peer_proto_goTypes = []any{
-	(AgentHealth)(0),           // 0: grid.v1.AgentHealth
-	(BlobKind)(0),              // 1: grid.v1.BlobKind
-	(Role)(0),                  // 2: grid.v1.Role
-	(Class)(0),                 // 3: grid.v1.Class
-	(*Scope)(nil),              // 4: grid.v1.Scope
-	(*SyncRequest)(nil),        // 5: grid.v1.SyncRequest
-	(*SyncReply)(nil),          // 6: grid.v1.SyncReply
-	(*PushRequest)(nil),        // 7: grid.v1.PushRequest
-	(*Record)(nil),             // 8: grid.v1.Record
-	(*PushReply)(nil),          // 9: grid.v1.PushReply
-	(*Refusal)(nil),            // 10: grid.v1.Refusal
-	(*PullRequest)(nil),        // 11: grid.v1.PullRequest
-	(*Listing)(nil),            // 12: grid.v1.Listing
-	(*JobFilter)(nil),          // 13: grid.v1.JobFilter
-	(*PullReply)(nil),          // 14: grid.v1.PullReply
-	(*ExchangeRequest)(nil),    // 15: grid.v1.ExchangeRequest
-	(*AgentMemory)(nil),        // 16: grid.v1.AgentMemory
-	(*OutgrownBundle)(nil),     // 17: grid.v1.OutgrownBundle
-	(*FailureSample)(nil),      // 18: grid.v1.FailureSample
-	(*Run)(nil),                // 19: grid.v1.Run
-	(*ExchangeReply)(nil),      // 20: grid.v1.ExchangeReply
-	(*UnhealthyAgent)(nil),     // 21: grid.v1.UnhealthyAgent
-	(*NotesRequest)(nil),       // 22: grid.v1.NotesRequest
-	(*NotesReply)(nil),         // 23: grid.v1.NotesReply
-	(*RunLog)(nil),             // 24: grid.v1.RunLog
-	(*AgentCapacity)(nil),      // 25: grid.v1.AgentCapacity
-	(*TimedUnit)(nil),          // 26: grid.v1.TimedUnit
-	(*TimedRun)(nil),           // 27: grid.v1.TimedRun
-	(*Lease)(nil),              // 28: grid.v1.Lease
-	(*SummaryRequest)(nil),     // 29: grid.v1.SummaryRequest
-	(*SummaryReply)(nil),       // 30: grid.v1.SummaryReply
-	(*ShardTally)(nil),         // 31: grid.v1.ShardTally
-	(*RunTimes)(nil),           // 32: grid.v1.RunTimes
-	(*UnitTime)(nil),           // 33: grid.v1.UnitTime
-	(*LentUnit)(nil),           // 34: grid.v1.LentUnit
-	(*HourlySpend)(nil),        // 35: grid.v1.HourlySpend
-	(*Spend)(nil),              // 36: grid.v1.Spend
-	(*BlobCounts)(nil),         // 37: grid.v1.BlobCounts
-	(*FailuresRequest)(nil),    // 38: grid.v1.FailuresRequest
-	(*FailuresReply)(nil),      // 39: grid.v1.FailuresReply
-	(*FailedUnit)(nil),         // 40: grid.v1.FailedUnit
-	(*GetRequest)(nil),         // 41: grid.v1.GetRequest
-	(*GetReply)(nil),           // 42: grid.v1.GetReply
-	(*HaveRequest)(nil),        // 43: grid.v1.HaveRequest
-	(*HaveReply)(nil),          // 44: grid.v1.HaveReply
-	(*PutRequest)(nil),         // 45: grid.v1.PutRequest
-	(*PutHeader)(nil),          // 46: grid.v1.PutHeader
-	(*ReleaseRequest)(nil),     // 47: grid.v1.ReleaseRequest
-	(*ReleaseReply)(nil),       // 48: grid.v1.ReleaseReply
-	(*PutReply)(nil),           // 49: grid.v1.PutReply
-	(*PutProgressRequest)(nil), // 50: grid.v1.PutProgressRequest
-	(*PutProgressReply)(nil),   // 51: grid.v1.PutProgressReply
-	(*ListRequest)(nil),        // 52: grid.v1.ListRequest
-	(*ListReply)(nil),          // 53: grid.v1.ListReply
-	(*Member)(nil),             // 54: grid.v1.Member
-	(*DialBackRequest)(nil),    // 55: grid.v1.DialBackRequest
-	(*DialBackReply)(nil),      // 56: grid.v1.DialBackReply
-	(*RevocationList)(nil),     // 57: grid.v1.RevocationList
-	(*Revocations)(nil),        // 58: grid.v1.Revocations
-	(*Revocation)(nil),         // 59: grid.v1.Revocation
-	(*InspectRequest)(nil),     // 60: grid.v1.InspectRequest
-	(*InspectReply)(nil),       // 61: grid.v1.InspectReply
-	(*NodeMeta)(nil),           // 62: grid.v1.NodeMeta
-	(*Wake)(nil),               // 63: grid.v1.Wake
-	(*Envelope)(nil),           // 64: grid.v1.Envelope
-	(*Chain)(nil),              // 65: grid.v1.Chain
-	(*Failure)(nil),            // 66: grid.v1.Failure
-	(*Blob)(nil),               // 67: grid.v1.Blob
+	(AgentHealth)(0),                // 0: grid.v1.AgentHealth
+	(BlobKind)(0),                   // 1: grid.v1.BlobKind
+	(Role)(0),                       // 2: grid.v1.Role
+	(Class)(0),                      // 3: grid.v1.Class
+	(*Scope)(nil),                   // 4: grid.v1.Scope
+	(*SyncRequest)(nil),             // 5: grid.v1.SyncRequest
+	(*SyncReply)(nil),               // 6: grid.v1.SyncReply
+	(*PushRequest)(nil),             // 7: grid.v1.PushRequest
+	(*Record)(nil),                  // 8: grid.v1.Record
+	(*PushReply)(nil),               // 9: grid.v1.PushReply
+	(*Refusal)(nil),                 // 10: grid.v1.Refusal
+	(*PullRequest)(nil),             // 11: grid.v1.PullRequest
+	(*Listing)(nil),                 // 12: grid.v1.Listing
+	(*JobFilter)(nil),               // 13: grid.v1.JobFilter
+	(*PullReply)(nil),               // 14: grid.v1.PullReply
+	(*ExchangeRequest)(nil),         // 15: grid.v1.ExchangeRequest
+	(*AgentMemory)(nil),             // 16: grid.v1.AgentMemory
+	(*OutgrownBundle)(nil),          // 17: grid.v1.OutgrownBundle
+	(*FailureSample)(nil),           // 18: grid.v1.FailureSample
+	(*Run)(nil),                     // 19: grid.v1.Run
+	(*ExchangeReply)(nil),           // 20: grid.v1.ExchangeReply
+	(*UnhealthyAgent)(nil),          // 21: grid.v1.UnhealthyAgent
+	(*NotesRequest)(nil),            // 22: grid.v1.NotesRequest
+	(*NotesReply)(nil),              // 23: grid.v1.NotesReply
+	(*RunLog)(nil),                  // 24: grid.v1.RunLog
+	(*AgentCapacity)(nil),           // 25: grid.v1.AgentCapacity
+	(*TimedUnit)(nil),               // 26: grid.v1.TimedUnit
+	(*TimedRun)(nil),                // 27: grid.v1.TimedRun
+	(*Lease)(nil),                   // 28: grid.v1.Lease
+	(*SummaryRequest)(nil),          // 29: grid.v1.SummaryRequest
+	(*SummaryReply)(nil),            // 30: grid.v1.SummaryReply
+	(*ShardTally)(nil),              // 31: grid.v1.ShardTally
+	(*RunTimes)(nil),                // 32: grid.v1.RunTimes
+	(*UnitTime)(nil),                // 33: grid.v1.UnitTime
+	(*LentUnit)(nil),                // 34: grid.v1.LentUnit
+	(*HourlySpend)(nil),             // 35: grid.v1.HourlySpend
+	(*Spend)(nil),                   // 36: grid.v1.Spend
+	(*BlobCounts)(nil),              // 37: grid.v1.BlobCounts
+	(*FailuresRequest)(nil),         // 38: grid.v1.FailuresRequest
+	(*FailuresReply)(nil),           // 39: grid.v1.FailuresReply
+	(*FailedUnit)(nil),              // 40: grid.v1.FailedUnit
+	(*AnnounceDownloadRequest)(nil), // 41: grid.v1.AnnounceDownloadRequest
+	(*AnnounceDownloadReply)(nil),   // 42: grid.v1.AnnounceDownloadReply
+	(*GetRequest)(nil),              // 43: grid.v1.GetRequest
+	(*GetReply)(nil),                // 44: grid.v1.GetReply
+	(*HaveRequest)(nil),             // 45: grid.v1.HaveRequest
+	(*HaveReply)(nil),               // 46: grid.v1.HaveReply
+	(*PutRequest)(nil),              // 47: grid.v1.PutRequest
+	(*PutHeader)(nil),               // 48: grid.v1.PutHeader
+	(*ReleaseRequest)(nil),          // 49: grid.v1.ReleaseRequest
+	(*ReleaseReply)(nil),            // 50: grid.v1.ReleaseReply
+	(*PutReply)(nil),                // 51: grid.v1.PutReply
+	(*PutProgressRequest)(nil),      // 52: grid.v1.PutProgressRequest
+	(*PutProgressReply)(nil),        // 53: grid.v1.PutProgressReply
+	(*ListRequest)(nil),             // 54: grid.v1.ListRequest
+	(*ListReply)(nil),               // 55: grid.v1.ListReply
+	(*Member)(nil),                  // 56: grid.v1.Member
+	(*DialBackRequest)(nil),         // 57: grid.v1.DialBackRequest
+	(*DialBackReply)(nil),           // 58: grid.v1.DialBackReply
+	(*RevocationList)(nil),          // 59: grid.v1.RevocationList
+	(*Revocations)(nil),             // 60: grid.v1.Revocations
+	(*Revocation)(nil),              // 61: grid.v1.Revocation
+	(*InspectRequest)(nil),          // 62: grid.v1.InspectRequest
+	(*InspectReply)(nil),            // 63: grid.v1.InspectReply
+	(*NodeMeta)(nil),                // 64: grid.v1.NodeMeta
+	(*Wake)(nil),                    // 65: grid.v1.Wake
+	(*Envelope)(nil),                // 66: grid.v1.Envelope
+	(*Chain)(nil),                   // 67: grid.v1.Chain
+	(*Failure)(nil),                 // 68: grid.v1.Failure
+	(*Blob)(nil),                    // 69: grid.v1.Blob
 }
 var file_grid_v1_peer_proto_depIdxs = []int32{
 	4,  // 0: grid.v1.SyncRequest.scope:type_name -> grid.v1.Scope
 	8,  // 1: grid.v1.PushRequest.records:type_name -> grid.v1.Record
 	4,  // 2: grid.v1.PushRequest.bulk:type_name -> grid.v1.Scope
-	64, // 3: grid.v1.Record.envelope:type_name -> grid.v1.Envelope
-	65, // 4: grid.v1.Record.chains:type_name -> grid.v1.Chain
-	64, // 5: grid.v1.Record.receipts:type_name -> grid.v1.Envelope
+	66, // 3: grid.v1.Record.envelope:type_name -> grid.v1.Envelope
+	67, // 4: grid.v1.Record.chains:type_name -> grid.v1.Chain
+	66, // 5: grid.v1.Record.receipts:type_name -> grid.v1.Envelope
 	10, // 6: grid.v1.PushReply.refused:type_name -> grid.v1.Refusal
 	4,  // 7: grid.v1.PullRequest.scope:type_name -> grid.v1.Scope
 	12, // 8: grid.v1.PullRequest.listing:type_name -> grid.v1.Listing
@@ -5133,7 +5248,7 @@ var file_grid_v1_peer_proto_depIdxs = []int32{
 	16, // 15: grid.v1.ExchangeRequest.memory:type_name -> grid.v1.AgentMemory
 	24, // 16: grid.v1.ExchangeRequest.run_log:type_name -> grid.v1.RunLog
 	17, // 17: grid.v1.AgentMemory.outgrown:type_name -> grid.v1.OutgrownBundle
-	66, // 18: grid.v1.FailureSample.failure:type_name -> grid.v1.Failure
+	68, // 18: grid.v1.FailureSample.failure:type_name -> grid.v1.Failure
 	19, // 19: grid.v1.ExchangeReply.lend:type_name -> grid.v1.Run
 	19, // 20: grid.v1.ExchangeReply.drop:type_name -> grid.v1.Run
 	8,  // 21: grid.v1.ExchangeReply.checkpoints:type_name -> grid.v1.Record
@@ -5165,17 +5280,17 @@ var file_grid_v1_peer_proto_depIdxs = []int32{
 	36, // 47: grid.v1.HourlySpend.spend:type_name -> grid.v1.Spend
 	4,  // 48: grid.v1.FailuresRequest.shard:type_name -> grid.v1.Scope
 	40, // 49: grid.v1.FailuresReply.units:type_name -> grid.v1.FailedUnit
-	66, // 50: grid.v1.FailedUnit.failure:type_name -> grid.v1.Failure
-	67, // 51: grid.v1.FailedUnit.pack:type_name -> grid.v1.Blob
-	67, // 52: grid.v1.GetRequest.range:type_name -> grid.v1.Blob
-	46, // 53: grid.v1.PutRequest.header:type_name -> grid.v1.PutHeader
-	67, // 54: grid.v1.PutHeader.blob:type_name -> grid.v1.Blob
+	68, // 50: grid.v1.FailedUnit.failure:type_name -> grid.v1.Failure
+	69, // 51: grid.v1.FailedUnit.pack:type_name -> grid.v1.Blob
+	69, // 52: grid.v1.GetRequest.range:type_name -> grid.v1.Blob
+	48, // 53: grid.v1.PutRequest.header:type_name -> grid.v1.PutHeader
+	69, // 54: grid.v1.PutHeader.blob:type_name -> grid.v1.Blob
 	1,  // 55: grid.v1.PutHeader.kind:type_name -> grid.v1.BlobKind
-	64, // 56: grid.v1.PutReply.receipt:type_name -> grid.v1.Envelope
-	54, // 57: grid.v1.ListReply.members:type_name -> grid.v1.Member
+	66, // 56: grid.v1.PutReply.receipt:type_name -> grid.v1.Envelope
+	56, // 57: grid.v1.ListReply.members:type_name -> grid.v1.Member
 	2,  // 58: grid.v1.Member.role:type_name -> grid.v1.Role
 	3,  // 59: grid.v1.Member.class:type_name -> grid.v1.Class
-	59, // 60: grid.v1.Revocations.revoked:type_name -> grid.v1.Revocation
+	61, // 60: grid.v1.Revocations.revoked:type_name -> grid.v1.Revocation
 	2,  // 61: grid.v1.NodeMeta.role:type_name -> grid.v1.Role
 	3,  // 62: grid.v1.NodeMeta.class:type_name -> grid.v1.Class
 	5,  // 63: grid.v1.Records.Sync:input_type -> grid.v1.SyncRequest
@@ -5185,33 +5300,35 @@ var file_grid_v1_peer_proto_depIdxs = []int32{
 	29, // 67: grid.v1.Steward.Summary:input_type -> grid.v1.SummaryRequest
 	38, // 68: grid.v1.Steward.Failures:input_type -> grid.v1.FailuresRequest
 	22, // 69: grid.v1.Steward.Notes:input_type -> grid.v1.NotesRequest
-	41, // 70: grid.v1.Blobs.Get:input_type -> grid.v1.GetRequest
-	43, // 71: grid.v1.Blobs.Have:input_type -> grid.v1.HaveRequest
-	45, // 72: grid.v1.Blobs.Put:input_type -> grid.v1.PutRequest
-	50, // 73: grid.v1.Blobs.Progress:input_type -> grid.v1.PutProgressRequest
-	47, // 74: grid.v1.Blobs.Release:input_type -> grid.v1.ReleaseRequest
-	52, // 75: grid.v1.Members.List:input_type -> grid.v1.ListRequest
-	55, // 76: grid.v1.Members.DialBack:input_type -> grid.v1.DialBackRequest
-	57, // 77: grid.v1.Members.Revoked:input_type -> grid.v1.RevocationList
-	60, // 78: grid.v1.Machine.Inspect:input_type -> grid.v1.InspectRequest
-	6,  // 79: grid.v1.Records.Sync:output_type -> grid.v1.SyncReply
-	9,  // 80: grid.v1.Records.Push:output_type -> grid.v1.PushReply
-	14, // 81: grid.v1.Records.Pull:output_type -> grid.v1.PullReply
-	20, // 82: grid.v1.Steward.Exchange:output_type -> grid.v1.ExchangeReply
-	30, // 83: grid.v1.Steward.Summary:output_type -> grid.v1.SummaryReply
-	39, // 84: grid.v1.Steward.Failures:output_type -> grid.v1.FailuresReply
-	23, // 85: grid.v1.Steward.Notes:output_type -> grid.v1.NotesReply
-	42, // 86: grid.v1.Blobs.Get:output_type -> grid.v1.GetReply
-	44, // 87: grid.v1.Blobs.Have:output_type -> grid.v1.HaveReply
-	49, // 88: grid.v1.Blobs.Put:output_type -> grid.v1.PutReply
-	51, // 89: grid.v1.Blobs.Progress:output_type -> grid.v1.PutProgressReply
-	48, // 90: grid.v1.Blobs.Release:output_type -> grid.v1.ReleaseReply
-	53, // 91: grid.v1.Members.List:output_type -> grid.v1.ListReply
-	56, // 92: grid.v1.Members.DialBack:output_type -> grid.v1.DialBackReply
-	57, // 93: grid.v1.Members.Revoked:output_type -> grid.v1.RevocationList
-	61, // 94: grid.v1.Machine.Inspect:output_type -> grid.v1.InspectReply
-	79, // [79:95] is the sub-list for method output_type
-	63, // [63:79] is the sub-list for method input_type
+	43, // 70: grid.v1.Blobs.Get:input_type -> grid.v1.GetRequest
+	45, // 71: grid.v1.Blobs.Have:input_type -> grid.v1.HaveRequest
+	47, // 72: grid.v1.Blobs.Put:input_type -> grid.v1.PutRequest
+	52, // 73: grid.v1.Blobs.Progress:input_type -> grid.v1.PutProgressRequest
+	49, // 74: grid.v1.Blobs.Release:input_type -> grid.v1.ReleaseRequest
+	41, // 75: grid.v1.Blobs.Announce:input_type -> grid.v1.AnnounceDownloadRequest
+	54, // 76: grid.v1.Members.List:input_type -> grid.v1.ListRequest
+	57, // 77: grid.v1.Members.DialBack:input_type -> grid.v1.DialBackRequest
+	59, // 78: grid.v1.Members.Revoked:input_type -> grid.v1.RevocationList
+	62, // 79: grid.v1.Machine.Inspect:input_type -> grid.v1.InspectRequest
+	6,  // 80: grid.v1.Records.Sync:output_type -> grid.v1.SyncReply
+	9,  // 81: grid.v1.Records.Push:output_type -> grid.v1.PushReply
+	14, // 82: grid.v1.Records.Pull:output_type -> grid.v1.PullReply
+	20, // 83: grid.v1.Steward.Exchange:output_type -> grid.v1.ExchangeReply
+	30, // 84: grid.v1.Steward.Summary:output_type -> grid.v1.SummaryReply
+	39, // 85: grid.v1.Steward.Failures:output_type -> grid.v1.FailuresReply
+	23, // 86: grid.v1.Steward.Notes:output_type -> grid.v1.NotesReply
+	44, // 87: grid.v1.Blobs.Get:output_type -> grid.v1.GetReply
+	46, // 88: grid.v1.Blobs.Have:output_type -> grid.v1.HaveReply
+	51, // 89: grid.v1.Blobs.Put:output_type -> grid.v1.PutReply
+	53, // 90: grid.v1.Blobs.Progress:output_type -> grid.v1.PutProgressReply
+	50, // 91: grid.v1.Blobs.Release:output_type -> grid.v1.ReleaseReply
+	42, // 92: grid.v1.Blobs.Announce:output_type -> grid.v1.AnnounceDownloadReply
+	55, // 93: grid.v1.Members.List:output_type -> grid.v1.ListReply
+	58, // 94: grid.v1.Members.DialBack:output_type -> grid.v1.DialBackReply
+	59, // 95: grid.v1.Members.Revoked:output_type -> grid.v1.RevocationList
+	63, // 96: grid.v1.Machine.Inspect:output_type -> grid.v1.InspectReply
+	80, // [80:97] is the sub-list for method output_type
+	63, // [63:80] is the sub-list for method input_type
 	63, // [63:63] is the sub-list for extension type_name
 	63, // [63:63] is the sub-list for extension extendee
 	0,  // [0:63] is the sub-list for field type_name
@@ -5230,7 +5347,7 @@ func file_grid_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_grid_v1_peer_proto_rawDesc), len(file_grid_v1_peer_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   60,
+			NumMessages:   62,
 			NumExtensions: 0,
 			NumServices:   5,
 		},

@@ -452,6 +452,7 @@ const (
 	Blobs_Put_FullMethodName      = "/grid.v1.Blobs/Put"
 	Blobs_Progress_FullMethodName = "/grid.v1.Blobs/Progress"
 	Blobs_Release_FullMethodName  = "/grid.v1.Blobs/Release"
+	Blobs_Announce_FullMethodName = "/grid.v1.Blobs/Announce"
 )
 
 // BlobsClient is the client API for Blobs service.
@@ -469,6 +470,8 @@ type BlobsClient interface {
 	Progress(ctx context.Context, in *PutProgressRequest, opts ...grpc.CallOption) (*PutProgressReply, error)
 	// Release drops the checkpoints of units that the caller put here.
 	Release(ctx context.Context, in *ReleaseRequest, opts ...grpc.CallOption) (*ReleaseReply, error)
+	// Announce is called by an agent in this subnet before it downloads a blob from another subnet. Since revision 6.
+	Announce(ctx context.Context, in *AnnounceDownloadRequest, opts ...grpc.CallOption) (*AnnounceDownloadReply, error)
 }
 
 type blobsClient struct {
@@ -541,6 +544,16 @@ func (c *blobsClient) Release(ctx context.Context, in *ReleaseRequest, opts ...g
 	return out, nil
 }
 
+func (c *blobsClient) Announce(ctx context.Context, in *AnnounceDownloadRequest, opts ...grpc.CallOption) (*AnnounceDownloadReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AnnounceDownloadReply)
+	err := c.cc.Invoke(ctx, Blobs_Announce_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // BlobsServer is the server API for Blobs service.
 // All implementations must embed UnimplementedBlobsServer
 // for forward compatibility.
@@ -556,6 +569,8 @@ type BlobsServer interface {
 	Progress(context.Context, *PutProgressRequest) (*PutProgressReply, error)
 	// Release drops the checkpoints of units that the caller put here.
 	Release(context.Context, *ReleaseRequest) (*ReleaseReply, error)
+	// Announce is called by an agent in this subnet before it downloads a blob from another subnet. Since revision 6.
+	Announce(context.Context, *AnnounceDownloadRequest) (*AnnounceDownloadReply, error)
 	mustEmbedUnimplementedBlobsServer()
 }
 
@@ -580,6 +595,9 @@ func (UnimplementedBlobsServer) Progress(context.Context, *PutProgressRequest) (
 }
 func (UnimplementedBlobsServer) Release(context.Context, *ReleaseRequest) (*ReleaseReply, error) {
 	return nil, status.Error(codes.Unimplemented, "method Release not implemented")
+}
+func (UnimplementedBlobsServer) Announce(context.Context, *AnnounceDownloadRequest) (*AnnounceDownloadReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method Announce not implemented")
 }
 func (UnimplementedBlobsServer) mustEmbedUnimplementedBlobsServer() {}
 func (UnimplementedBlobsServer) testEmbeddedByValue()               {}
@@ -674,6 +692,24 @@ func _Blobs_Release_Handler(srv interface{}, ctx context.Context, dec func(inter
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Blobs_Announce_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AnnounceDownloadRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(BlobsServer).Announce(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Blobs_Announce_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(BlobsServer).Announce(ctx, req.(*AnnounceDownloadRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Blobs_ServiceDesc is the grpc.ServiceDesc for Blobs service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -692,6 +728,10 @@ var Blobs_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Release",
 			Handler:    _Blobs_Release_Handler,
+		},
+		{
+			MethodName: "Announce",
+			Handler:    _Blobs_Announce_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{
