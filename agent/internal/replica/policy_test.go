@@ -94,15 +94,7 @@ func TestRushHour(t *testing.T) {
 
 // An older steward would bring a deleted replica back.
 func TestLegacyHolderKeepsItsReplicaInAMixedPool(t *testing.T) {
-	p := newPool(30)
-	b := p.blob(1)
-	remote := p.ranked(b)[29].id
-	for i := range p.members {
-		m := &p.members[i]
-		if m.Address, m.Revision = "10.0.0.1:1", peer.Revision; m.ID == remote {
-			m.Address = "10.0.9.1:1"
-		}
-	}
+	p, b, remote := poolWithRemotePC()
 	e := blobs.Entry{Blob: b, Claims: []blobs.Held{{Claim: blobs.Claim{Job: liveJob, Kind: blobs.Pack}}}}
 	for revision, mayDelete := range map[int]bool{peer.RevisionWeights - 1: false, peer.RevisionWeights: true} {
 		p.members[0].Revision = revision

@@ -193,7 +193,7 @@ func (r *Repairer) askHolders(ctx context.Context, s *shardState) {
 		if isDue {
 			b.surveyedAt = now
 			if b.Claim.Kind == blobs.Input || len(asked) < peer.Copies { // Other peers may have added replicas.
-				asked = asked.withMembers(b.placement(r.pool.online, peer.Copies))
+				asked = asked.withMembers(b.placement(r.pool.online, peer.Copies)).withMembers(peer.LegacyHolders(b.digest(), r.pool.online))
 			}
 		}
 		for _, id := range asked {

@@ -145,7 +145,7 @@ func (d *download) mustRestartAt(m peer.Member) bool {
 // connect sets d.source to the next member that starts to send the blob, or sets and returns d.err. Each silent member adds a
 // concurrent request, so that a search stays short in the evening, when many PCs are off before gossip shows it.
 func (d *download) connect() error {
-	h := hedge{client: d.client, results: make(chan *attempt)}
+	h := hedge{client: d.client, since: time.Now(), results: make(chan *attempt)}
 	for d.source == nil && d.err == nil {
 		switch live, lost := h.count(); {
 		case len(d.round.queue) > 0 && live < max(1, lost) && (live == 0 || len(d.predecessors) == 0):

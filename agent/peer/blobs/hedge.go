@@ -18,6 +18,7 @@ const hedgeAfter = 2 * time.Second
 // only copy.
 type hedge struct {
 	client  *Client
+	since   time.Time // Timeouts of other downloads count from then on. This one may be queued behind them.
 	pending []*attempt
 	results chan *attempt
 }
@@ -67,7 +68,7 @@ func (h *hedge) isAsking(m peer.Member) bool {
 // count returns how many requests may soon succeed, and how many wait for a silent peer.
 func (h *hedge) count() (live, lost int) {
 	for _, a := range h.pending {
-		if !a.hasAnswered.Load() && (a.isOverdue.Load() || h.client.Health.Timeouts(a.member.ID) > 0) {
+		if !a.hasAnswered.Load() && (a.isOverdue.Load() || h.client.Health.Timeouts(a.member.ID, h.since) > 0) {
 			lost++
 		}
 	}

@@ -70,7 +70,7 @@ func TestLateHolderOfTheOnlyCopy(t *testing.T) {
 				if err := c.Fetch(t.Context(), blobs.For(job), blobstest.BlobOf(data), members(late, n.fake("other", &fake{get: other}))); err != nil {
 					t.Error(err)
 				}
-				if c.Health.Timeouts(late.ID) != 0 {
+				if c.Health.Timeouts(late.ID, time.Time{}) != 0 {
 					t.Error("the holder has answered, but still counts as silent")
 				}
 			})
