@@ -246,7 +246,7 @@ func problems(h health) []string {
 	add(h.upgradeHalt != "", "the upgrade of the agents has halted: %s; see gridctl upgrade status", h.upgradeHalt)
 	add(h.unreachable > 0, "peers cannot reach %d of %s: such agents store no data; open their port, or set --advertise",
 		h.unreachable, program.Count(h.agents, "agent"))
-	add(h.draining > 0, "%d of %s draining: such agents store no new data", h.draining, program.Count(h.agents, "agent"))
+	add(h.draining > 0, "%d of %s draining: such agents store no new data, for example on a metered network", h.draining, program.Count(h.agents, "agent"))
 	add(h.drained > 0, "%d of %s drained: such agents take no work or data until gridctl undrain", h.drained, program.Count(h.agents, "agent"))
 	add(h.clock.GetOff(), "this machine's clock is off: nothing is expired or deleted here until it is right")
 	add(h.now.After(h.issuer), "the issuing certificate ended on %s: gridcoordinator reissue", h.issuer.Format(time.DateOnly))

@@ -48,7 +48,7 @@ func TestProblems(t *testing.T) {
 			[]string{"peers cannot reach 2 of 3 agents: such agents store no data; open their port, or set --advertise"},
 		},
 		"drained":            {func(h *health) { h.drained = 1 }, []string{"1 of 3 agents drained: such agents take no work or data until gridctl undrain"}},
-		"draining":           {func(h *health) { h.draining = 1 }, []string{"1 of 3 agents draining: such agents store no new data"}},
+		"draining":           {func(h *health) { h.draining = 1 }, []string{"1 of 3 agents draining: such agents store no new data, for example on a metered network"}},
 		"issuing key, soon":  {func(h *health) { h.issuer = now.Add(89 * 24 * time.Hour) }, []string{"the issuing certificate ends on 2027-02-22: gridcoordinator reissue"}},
 		"issuing key, ended": {func(h *health) { h.issuer = now.Add(-time.Hour) }, []string{"the issuing certificate ended on 2026-11-25: gridcoordinator reissue"}},
 		"clock":              {func(h *health) { h.clock.Off = true }, []string{"this machine's clock is off: nothing is expired or deleted here until it is right"}},

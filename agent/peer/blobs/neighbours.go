@@ -105,7 +105,8 @@ func (c *Client) isWorthTracking(claim Claim, b jobs.Blob) bool {
 	return c.Members != nil && b.Size >= minTracked && (claim.Kind == Cached || claim.Kind == Input) && claim.Job != peer.UpgradeJob()
 }
 
-// findPredecessors announces a download. It returns none if no tracker answers.
+// findPredecessors announces a download, and returns its predecessors in the order in which to ask them. It returns none if no
+// tracker answers.
 func (c *Client) findPredecessors(ctx context.Context, blob arrivalKey) (predecessors []peer.Member) {
 	neighbours := slices.DeleteFunc(c.Members(), func(m peer.Member) bool {
 		return !m.Eligible() || m.Revision < peer.RevisionNeighbours || !c.isInSubnet(m)
@@ -122,7 +123,8 @@ func (c *Client) findPredecessors(ctx context.Context, blob arrivalKey) (predece
 		}
 		break
 	}
-	return predecessors
+	parent := max(0, len(predecessors)-1) / maxReaders // The readers form a tree, so they do not compete for one source.
+	return slices.Concat(predecessors[parent:], predecessors[:parent])
 }
 
 func (c *Client) announceAt(ctx context.Context, m peer.Member, blob arrivalKey) ([]jobs.AgentID, error) {

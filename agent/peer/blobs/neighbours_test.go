@@ -117,7 +117,7 @@ func TestSubnetWithoutAHolderSharesADownload(t *testing.T) {
 		"the tracker is frozen":   {4, large, 2 << 20, func(tracker, _ *branchPC, _ func()) { tracker.frozen.Store(true) }, 1, 5 * time.Second},
 		"the first is frozen":     {4, large, 2 << 20, func(_, first *branchPC, _ func()) { first.frozen.Store(true) }, 2, 10 * time.Second},
 		"the first gives up":      {4, large, 2 << 20, func(_, _ *branchPC, cancel func()) { time.AfterFunc(time.Second, cancel) }, 1.5, 5 * time.Second},
-		"the first is limited":    {4, large, 2 << 20, func(_, first *branchPC, _ func()) { first.throttle.Set(32<<10, 1<<40) }, 2, 40 * time.Second},
+		"the first is limited":    {4, 2 * large, 2 << 20, func(_, first *branchPC, _ func()) { first.throttle.Set(32<<10, 1<<40) }, 2, 40 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, n *network) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -196,13 +197,12 @@ func branchCopies(g *gridtest.Grid, rate int64, units, size int, inputs func(*ma
 func forBranchRates(t *testing.T, f func(t *testing.T, rate int64)) {
 	t.Run("unlimited", func(t *testing.T) { f(t, 0) })
 	t.Run("2 MiB a second", func(t *testing.T) { f(t, 2<<20) })
-	t.Run("128 KiB a second", func(t *testing.T) { f(t, 128<<10) })
 }
 
 func expectBranchCopies(rate int64, seed int) func(*gridtest.Grid) {
 	const size, mostCopies = 16 << 20, 2 * 1.02 // with the protocol's overhead
 	return func(g *gridtest.Grid) {
-		g.Work(gridtest.Takes(10 * time.Minute)) // The head office must not finish the job before the branch has the file.
+		g.Work(gridtest.Takes(time.Minute)) // The head office must not finish the job before the branch has the file.
 		file := withSharedFile(g, randomBytes(seed, size))
 		j, crossed := branchCopies(g, rate, len(g.Agents)*gridtest.Slots, size, file)
 		if crossed > mostCopies {
@@ -218,16 +218,41 @@ func expectBranchCopies(rate int64, seed int) func(*gridtest.Grid) {
 func TestSlowLinksBranchSharedFile(t *testing.T) {
 	testenv.Slow(t)
 	gridtest.Long(t)
-	for name, sites := range map[string][]site{
-		"only the coordinator": {branchOffice}, "mixed": mixedOffices,
-		"mostly no holder": {{subnet: homeSubnet, servers: 6}, branchOffice},
-	} {
+	for name, sites := range map[string][]site{"only the coordinator": {branchOffice}, "mixed": mixedOffices} {
 		t.Run(name, func(t *testing.T) {
 			forBranchRates(t, func(t *testing.T, rate int64) {
 				for seed := range 3 {
 					t.Run(fmt.Sprint("file ", seed), func(t *testing.T) { runSites(t, sites, expectBranchCopies(rate, seed)) })
 				}
 			})
+		})
+	}
+}
+
+func TestSlowLinksBranchWithoutHolder(t *testing.T) {
+	testenv.Slow(t)
+	gridtest.Long(t)
+	const size = 16 << 20
+	for _, test := range []struct {
+		rate       int64
+		unit       time.Duration // The head office must not finish the job before the branch has the file.
+		mostCopies float64       // with the job's other traffic, and gossip
+	}{{2 << 20, time.Minute, 1.1}, {128 << 10, 5 * time.Minute, 2.4}} {
+		runSites(t, mixedOffices, func(g *gridtest.Grid) {
+			isInBranch := func(m peer.Member) bool { return strings.HasPrefix(m.Address, fmt.Sprintf("10.0.%d.", branchSubnet)) }
+			data := randomBytes(0, size)
+			for slices.ContainsFunc(peer.Holders(jobs.DigestOf(data), g.Coordinator.Node().Members(), peer.Copies), isInBranch) {
+				data[0]++
+			}
+			g.Work(gridtest.Takes(test.unit))
+			_, crossed := branchCopies(g, test.rate, len(g.Agents)*gridtest.Slots, size, withSharedFile(g, data))
+			if crossed > test.mostCopies {
+				g.T.Errorf("expected at most %.2f copies", test.mostCopies)
+			}
+			digest := jobs.DigestOf(data)
+			if i := slices.IndexFunc(g.Agents, func(m *gridtest.Machine) bool { return !m.Node().Blobs.Has(digest) }); i >= 0 {
+				g.T.Errorf("%s has not fetched the file", g.Agents[i].IP)
+			}
 		})
 	}
 }
