@@ -157,6 +157,9 @@ func Decide(in Input, s State) (Decision, State) {
 	cores := min(most, s.yield(in, use))
 	rules := s.rules(in, p, known, who, most)
 	s.waits.update(rules, in, p)
+	if !ruleHolds(rules, RulePresenting) { // Transfers continue without cores, and must not disturb a call.
+		use = p.InUse.Least(p.Away, in.Cores)
+	}
 	d := Decision{Cores: cores, Disk: use.DiskWrite, Network: use.Network, Kept: p.Disk, Rules: rules, Input: who.input}
 	if first := slices.IndexFunc(rules, func(r Rule) bool { return !r.Holds }); first >= 0 {
 		d.Cores = 0

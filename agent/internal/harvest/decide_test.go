@@ -132,6 +132,28 @@ func TestResumeDelay(t *testing.T) {
 	}
 }
 
+func TestCallCountsAsPresence(t *testing.T) {
+	p := policy.Defaults()
+	for name, c := range map[string]struct {
+		change func(*Input)
+		cores  int
+		limits policy.Use
+	}{
+		"unlocked":              {func(*Input) {}, 0, p.InUse},
+		"locked":                {func(in *Input) { in.Seen.Sessions.Value[0].Locked = true }, 8, p.Away},
+		"logged out":            {func(in *Input) { in.Seen.Sessions.Value = nil }, 8, p.Away},
+		"allowed by the policy": {func(in *Input) { in.Policy.Presenting = true }, 8, p.Away},
+	} {
+		in, s := stateAfter(func(in *Input) {
+			in.Seen.Presenting.Value, in.Policy = true, new(p)
+			c.change(in)
+		})
+		if d, _ := Decide(in, s); d.Cores != c.cores || d.Network != c.limits.Network || d.Disk != c.limits.DiskWrite {
+			t.Errorf("%s: %d cores, network %d, disk %d: %s", name, d.Cores, d.Network, d.Disk, d.Why)
+		}
+	}
+}
+
 func TestLock(t *testing.T) {
 	w := newWorld()
 	w.see = func(o *signals.Observation) {
@@ -177,8 +199,9 @@ func TestRules(t *testing.T) {
 			why: "the battery has 43 %, less than 50 %", after: "waits 4 min more after: the battery is low",
 		},
 		"presentation": {
-			see: func(o *signals.Observation) { o.Presenting.Value = true },
-			why: "a full-screen program runs", after: "waits 4 min more after: a full-screen program runs",
+			see:   func(o *signals.Observation) { o.Presenting.Value = true },
+			why:   "a program keeps the screen on or fills it (a call, film, presentation or keep-awake tool)",
+			after: "waits 4 min more after: a program keeps the screen on or fills it",
 		},
 		"exclusive": {
 			see: func(o *signals.Observation) { o.Programs.Value = []string{"zoom"} },
@@ -602,7 +625,7 @@ func TestNewResumeAfterAppliesToAWaitInProgress(t *testing.T) {
 	w.pass(time.Minute)
 	w.in.Policy.Resume = 90 * time.Second
 	w.look()
-	w.expect(t, "shortened", 0, false, "Waiting: waits 30 s more after: a full-screen program runs")
+	w.expect(t, "shortened", 0, false, "Waiting: waits 30 s more after: a program keeps the screen on or fills it")
 	if w.pass(30*time.Second).Cores != 8 {
 		t.Fatalf("after the shorter wait: %s", w.d.Why)
 	}

@@ -30,8 +30,8 @@ func ineffectiveKeys(seen signals.Observation, system string) map[string]string 
 	}
 	// Without a desktop that reports, it is not yet known whether full-screen programs can be detected.
 	hasDesktop := slices.ContainsFunc(seen.Sessions.Value, func(s signals.Session) bool { return s.Kind == signals.Graphical && !s.Input.IsZero() })
-	if seen.Presenting.None && (hasDesktop || system == "darwin") {
-		reasons["presenting"] = "the desktop does not report full-screen programs"
+	if seen.Presenting.None && hasDesktop {
+		reasons["presenting"] = "the desktop does not report calls, films or full-screen programs"
 	}
 	if system != "linux" && system != "windows" {
 		reasons["native"] = "this system has no sandbox"

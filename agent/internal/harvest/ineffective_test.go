@@ -23,7 +23,7 @@ func TestIneffectiveKeys(t *testing.T) {
 		{signals.Observation{}, "linux", ""},
 		{blind, "windows", "max_temperature metered min_charge on_battery"},
 		{withDesktop, "linux", "max_temperature metered min_charge on_battery presenting"},
-		{blind, "darwin", "max_temperature metered min_charge native on_battery presenting wake"},
+		{blind, "darwin", "max_temperature metered min_charge native on_battery wake"},
 	} {
 		keys := slices.Sorted(maps.Keys(ineffectiveKeys(c.seen, c.system)))
 		if got := strings.Join(keys, " "); got != c.want {

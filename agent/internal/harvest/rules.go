@@ -37,7 +37,7 @@ func ruleHolds(rules []Rule, name string) bool {
 func (s *State) rules(in Input, p policy.Values, known bool, who presence, most int) []Rule {
 	rules := []Rule{
 		pauseRule(in), policyRule(known, who, most), seenRule(in, p), s.awayRule(who, most),
-		presentingRule(in, p, who), exclusiveRule(in, p), powerRule(in, p), meteredRule(in, p), hoursRule(in, p),
+		s.presentingRule(in, p), exclusiveRule(in, p), powerRule(in, p), meteredRule(in, p), hoursRule(in, p),
 		heatRule(in, p), memoryRule(in, p), s.othersRule(in),
 	}
 	end, cause := s.waits.longest(p)
@@ -109,10 +109,16 @@ func (s *State) awayRule(who presence, most int) Rule {
 	return r
 }
 
-func presentingRule(in Input, p policy.Values, who presence) Rule {
-	r := Rule{Name: RulePresenting, Holds: true, Text: "no full-screen program", wait: waitToResume}
-	if v := in.Seen.Presenting; v.Known(in.Now) && v.Value && !who.locked { // a locked screen shows nobody anything
-		r.Holds, r.Text = p.Presenting, "a full-screen program runs"
+// isPresenting reports whether a user may be watching the screen without giving input. That needs an unlocked session.
+func (s *State) isPresenting(in Input) bool {
+	return in.Seen.Presenting.Known(in.Now) && in.Seen.Presenting.Value && len(s.open) > 0
+}
+
+func (s *State) presentingRule(in Input, p policy.Values) Rule {
+	r := Rule{Name: RulePresenting, Holds: true, Text: "no call, film or full-screen program", wait: waitToResume}
+	if s.isPresenting(in) {
+		r.Holds, r.brief = p.Presenting, "a program keeps the screen on or fills it"
+		r.Text = r.brief + " (a call, film, presentation or keep-awake tool)"
 	}
 	return r
 }

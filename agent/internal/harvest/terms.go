@@ -97,8 +97,7 @@ func stayConditions(in Input, s State) wake.Conditions {
 		c.OthersLoad = float64(in.Cores)
 	}
 	if p := in.Policy; p != nil {
-		presenting := in.Seen.Presenting.Known(in.Now) && in.Seen.Presenting.Value && len(s.open) > 0
-		c.InHours, c.Reserved = p.Hours.Open(in.Now), presenting || !exclusiveRule(in, *p).Holds
+		c.InHours, c.Reserved = p.Hours.Open(in.Now), s.isPresenting(in) || !exclusiveRule(in, *p).Holds
 	}
 	return c
 }

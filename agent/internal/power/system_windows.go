@@ -53,6 +53,13 @@ func (System) Inhibit(context.Context) (release func() error, err error) {
 	return release, nil
 }
 
+// DisplayRequired reports whether a program in any session keeps the screen on. Unlike the list of power requests, their combined
+// state needs no administrator rights.
+func DisplayRequired(context.Context) (bool, error) {
+	state, err := powerInformation[uint32](systemExecutionState)
+	return state&esDisplayRequired != 0, err
+}
+
 // SleepTimeout returns the idle time after which the active plan sleeps or hibernates on mains power, or zero for never.
 func (System) SleepTimeout(context.Context) (timeout time.Duration, err error) {
 	for _, setting := range []*windows.GUID{&standbyTimeout, &hibernateTimeout} {

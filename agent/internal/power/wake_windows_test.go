@@ -148,3 +148,25 @@ func TestMagicPacketsOff(t *testing.T) {
 		}
 	}
 }
+
+// Otherwise keep_awake would stop the work that it protects.
+func TestOwnRequestDoesNotRequireTheDisplay(t *testing.T) {
+	required, err := DisplayRequired(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if required {
+		t.Skip("another program keeps the screen on")
+	}
+	release, err := System{}.Inhibit(t.Context())
+	if errors.Is(err, windows.ERROR_CALL_NOT_IMPLEMENTED) {
+		t.Skip("wine has no power requests")
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	required, err = DisplayRequired(t.Context())
+	if err = errors.Join(err, release()); required || err != nil {
+		t.Errorf("got %t, %v", required, err)
+	}
+}

@@ -19,13 +19,24 @@ const every = time.Second
 
 var idleTime = regexp.MustCompile(`"HIDIdleTime" = (\d+)`)
 
-// macDesktop asks ioreg; macOS ends the helper with the session.
+// macDesktop asks ioreg and pmset; macOS ends the helper with the session.
 type macDesktop struct {
-	last state
-	at   time.Time
+	display displayRequests
+	last    state
+	at      time.Time
 }
 
-func openDesktop(context.Context, *slog.Logger) (desktop, error) { return &macDesktop{}, nil }
+func openDesktop(_ context.Context, log *slog.Logger) (desktop, error) {
+	return &macDesktop{display: displayRequests{read: displayRequired, log: log}}, nil
+}
+
+func displayRequired(ctx context.Context) (bool, error) {
+	out, err := exec.CommandContext(ctx, "/usr/bin/pmset", "-g", "assertions").Output()
+	if err != nil {
+		return false, fmt.Errorf("pmset: %w", err)
+	}
+	return isDisplayRequiredInPmset(string(out))
+}
 
 func (d *macDesktop) look(ctx context.Context) (state, error) {
 	if time.Since(d.at) < every {
@@ -44,7 +55,7 @@ func (d *macDesktop) look(ctx context.Context) (state, error) {
 		return state{}, fmt.Errorf("ioreg: %w", err)
 	}
 	locked := isLockedInIoreg(string(root), os.Getuid())
-	d.last, d.at = state{input: ago(idle), locked: &locked}, time.Now()
+	d.last, d.at = state{input: ago(idle), locked: &locked, presenting: d.display.get(ctx)}, time.Now()
 	return d.last, nil
 }
 

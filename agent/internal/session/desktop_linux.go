@@ -65,11 +65,7 @@ func (d *linuxDesktop) look(ctx context.Context) (state, error) {
 	if err != nil {
 		return state{}, err
 	}
-	if s.presenting == nil || !*s.presenting {
-		if kept := keptAwake(ctx, d.bus); kept != nil {
-			s.presenting = kept
-		}
-	}
+	s.presenting = either(s.presenting, keptAwake(ctx, d.bus))
 	if s.input != nil {
 		s.sleepAfter = d.sleep.get(ctx, *s.input)
 	}

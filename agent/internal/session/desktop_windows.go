@@ -7,6 +7,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/windows"
+
+	"idlegrid/agent/internal/power"
 )
 
 const (
@@ -38,23 +40,23 @@ var (
 )
 
 // windowsDesktop is asked; Windows ends the helper with the session.
-type windowsDesktop struct{}
+type windowsDesktop struct{ display *displayRequests }
 
-func openDesktop(context.Context, *slog.Logger) (desktop, error) {
-	return windowsDesktop{}, nil
+func openDesktop(_ context.Context, log *slog.Logger) (desktop, error) {
+	return windowsDesktop{&displayRequests{read: power.DisplayRequired, log: log}}, nil
 }
 
-func (windowsDesktop) look(context.Context) (state, error) {
+func (d windowsDesktop) look(ctx context.Context) (state, error) {
 	info := struct{ size, tick uint32 }{size: 8}
 	if ok, _, err := lastInput.Call(uintptr(unsafe.Pointer(&info))); ok == 0 {
 		return state{}, fmt.Errorf("GetLastInputInfo: %w", err)
 	}
 	ticks, _, _ := tickCount.Call() // it cannot fail
-	s := state{input: ago(idleFromTicks(uint32(ticks), info.tick)), locked: lockState()}
+	s := state{input: ago(idleFromTicks(uint32(ticks), info.tick)), locked: lockState(), presenting: d.display.get(ctx)}
 	var shown uint32
 	if failed, _, _ := notification.Call(uintptr(unsafe.Pointer(&shown))); failed == 0 {
-		presenting := shown == stateBusy || shown == stateFullScreen || shown == statePresentation || shown == stateStoreApp
-		s.presenting = &presenting
+		fullScreen := shown == stateBusy || shown == stateFullScreen || shown == statePresentation || shown == stateStoreApp
+		s.presenting = either(s.presenting, &fullScreen)
 	}
 	return s, nil
 }

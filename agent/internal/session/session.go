@@ -1,5 +1,5 @@
 // Package session is the helper in a user's session: it tells the agent on the same PC when a key or the pointer was
-// used, whether the screen is locked, whether something is shown to others, and the desktop's sleep timeout. It tells
+// used, whether the screen is locked, whether a program fills it or keeps it on, and the desktop's sleep timeout. It tells
 // nothing else: no keys, no windows, no names. It never opens an input device; it asks the desktop.
 //
 // With no agent there, or no desktop that it knows, it tries again later. It ends when the session ends.

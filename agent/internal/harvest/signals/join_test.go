@@ -192,16 +192,20 @@ func TestHelpersOfOneUserAreBounded(t *testing.T) {
 }
 
 func TestPresenting(t *testing.T) {
+	logins := []login{{Session: Session{ID: "locked", Locked: true}}, {Session: Session{ID: "open"}}}
 	for name, c := range map[string]struct {
 		reports []report
 		want    Reading[bool]
 	}{
-		"no helper":           {nil, Reading[bool]{None: true}},
-		"one that cannot see": {[]report{{}}, Reading[bool]{None: true}},
-		"one says no":         {[]report{{presenting: no()}, {}}, Reading[bool]{At: noon}},
-		"one of two says yes": {[]report{{presenting: yes()}, {presenting: no()}}, Reading[bool]{Value: true, At: noon}},
+		"no helper":              {nil, Reading[bool]{None: true}},
+		"one that cannot see":    {[]report{{}}, Reading[bool]{None: true}},
+		"the system sees a lock": {[]report{{session: "locked", presenting: yes()}}, Reading[bool]{At: noon}},
+		"the helper sees a lock": {[]report{{session: "open", locked: yes(), presenting: yes()}}, Reading[bool]{At: noon}},
+		"another is locked":      {[]report{{session: "open", presenting: yes()}, {locked: yes()}}, Reading[bool]{Value: true, At: noon}},
+		"one says no":            {[]report{{presenting: no()}, {}}, Reading[bool]{At: noon}},
+		"one of two says yes":    {[]report{{presenting: yes()}, {presenting: no()}}, Reading[bool]{Value: true, At: noon}},
 	} {
-		if got := presenting(c.reports, noon); got != c.want {
+		if got := presenting(c.reports, logins, noon); got != c.want {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}

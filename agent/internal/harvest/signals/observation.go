@@ -34,7 +34,7 @@ type Observation struct {
 	Disk        Reading[float64]  // share of the last seconds in which others waited for the disk, 0 to 1
 	Power       Reading[Power]    // None: no battery
 	Temperature Reading[float64]  // °C of the hottest processor sensor; None: no sensor
-	Presenting  Reading[bool]     // a full-screen program or a presentation
+	Presenting  Reading[bool]     // a program fills an unlocked screen or keeps it on
 	Programs    Reading[[]string] // those of the programs asked for that run, by the names that were asked for
 	Metered     Reading[bool]     // the network costs by the byte
 }

@@ -36,6 +36,8 @@ type report struct {
 	at                 time.Time
 }
 
+func (r report) isLocked() bool { return r.locked != nil && *r.locked }
+
 // reports keeps the last report of each stream. It answers gRPC's service Session.
 type reports struct {
 	gridv1.UnimplementedSessionServer
@@ -241,7 +243,7 @@ func join(l login, reports []report, typed, now time.Time) Session {
 		if !speaksFor(r, l) {
 			continue
 		}
-		s.Locked = s.Locked || r.locked != nil && *r.locked
+		s.Locked = s.Locked || r.isLocked()
 		if !r.input.IsZero() && (s.Reported.IsZero() || r.input.After(s.Input)) {
 			s.Input, s.Reported, s.SleepAfter = r.input, r.at, r.sleepAfter
 		}
@@ -265,13 +267,14 @@ func speaksFor(r report, l login) bool {
 	return r.user != "" && l.only
 }
 
-// presenting says whether somebody shows something to others. Helpers that cannot see that are no reason against
-// working: what they see of the input is.
-func presenting(reports []report, now time.Time) Reading[bool] {
+// presenting reports whether a program fills the screen or keeps it on. A report from a locked session does not count, even if
+// a terminal or another desktop is open. A helper that cannot detect such programs does not prevent work.
+func presenting(reports []report, logins []login, now time.Time) Reading[bool] {
 	reading := Reading[bool]{None: true}
 	for _, r := range reports {
 		if r.presenting != nil {
-			reading = Reading[bool]{Value: reading.Value || *r.presenting, At: now}
+			locked := r.isLocked() || slices.ContainsFunc(logins, func(l login) bool { return l.Locked && speaksFor(r, l) })
+			reading = Reading[bool]{Value: reading.Value || *r.presenting && !locked, At: now}
 		}
 	}
 	return reading

@@ -129,28 +129,30 @@ func (w *Watcher) Observe(now time.Time) Observation {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	reports := w.reports.fresh(now)
+	sessions, logins := w.sessions(now, reports)
 	return Observation{
-		Sessions:    w.sessions(now, reports),
+		Sessions:    sessions,
 		Others:      w.others.at(now, w.o.Log),
 		Memory:      w.memory.at(now, w.o.Log),
 		Disk:        w.disk.at(now, w.o.Log),
 		Power:       w.power.at(now, w.o.Log),
 		Temperature: w.temperature.at(now, w.o.Log),
-		Presenting:  presenting(reports, now),
+		Presenting:  presenting(reports, logins, now),
 		Programs:    w.programs.at(now, w.o.Log),
 		Metered:     w.metered.at(now),
 	}
 }
 
-// sessions joins what the system says with what the helpers in the sessions do, and with the terminals.
-func (w *Watcher) sessions(now time.Time, reports []report) Reading[[]Session] {
+// sessions joins what the system says with what the helpers in the sessions do, and with the terminals. It also returns
+// the logins that it has joined.
+func (w *Watcher) sessions(now time.Time, reports []report) (Reading[[]Session], []login) {
 	logins, ok := w.logins.at(now)
 	if !ok && w.logins.missing() && len(reports) > 0 {
 		logins, ok = w.terminals.logins()
 		logins = append(loginsOf(reports, nil), logins...)
 	}
 	if !ok {
-		return Reading[[]Session]{}
+		return Reading[[]Session]{}, nil
 	}
 	logins = slices.Clone(logins)
 	markOnly(logins)
@@ -161,7 +163,7 @@ func (w *Watcher) sessions(now time.Time, reports []report) Reading[[]Session] {
 	for _, l := range logins {
 		all = append(all, join(l, reports, w.terminals.lastInput(l), now))
 	}
-	return Reading[[]Session]{Value: all, At: now}
+	return Reading[[]Session]{Value: all, At: now}, logins
 }
 
 // gauge keeps what one signal said last, and asks it again when that is due.
