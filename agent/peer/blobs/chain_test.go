@@ -37,3 +37,24 @@ func TestChainOrder(t *testing.T) {
 		}
 	}
 }
+
+func TestPrefersDirect(t *testing.T) {
+	for name, test := range map[string]struct {
+		pcs, servers    int // The first three hold the blob.
+		urgent, perUnit bool
+	}{
+		"a few PCs":                     {smallPool, 0, true, true},
+		"many PCs":                      {smallPool + 1, 0, true, false},
+		"a server among the holders":    {2, 1, false, false},
+		"a server that is not a holder": {3, 1, true, false},
+	} {
+		agents := func(class peer.Class, n int) []peer.Member {
+			return slices.Repeat([]peer.Member{{Role: peer.Agent, Class: class, Reachable: true}}, n)
+		}
+		all := slices.Concat(agents(peer.Office, test.pcs), agents(peer.AlwaysOn, test.servers), []peer.Member{{Role: peer.Coordinator}})
+		urgent, perUnit := prefersDirect(all[:peer.Copies], all, true), prefersDirect(all[:peer.Copies], all, false)
+		if urgent != test.urgent || perUnit != test.perUnit {
+			t.Errorf("%s: %t for an urgent blob, %t for another", name, urgent, perUnit)
+		}
+	}
+}

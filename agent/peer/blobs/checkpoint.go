@@ -1,12 +1,10 @@
 package blobs
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"sync"
-	"time"
 
 	"idlegrid/agent/peer"
 	"idlegrid/jobs"
@@ -27,76 +25,27 @@ func (c *Client) OwnCheckpoint(u jobs.UnitID) Claim {
 	return Claim{Job: u.Job, Kind: Checkpoint, Author: c.self, Unit: u.Unit}
 }
 
-// PlaceCheckpoint gives all parts of a checkpoint to the members that should hold it, this peer only where there is
-// no other. Where too few of the first choices take it the next are asked. Once one has it the others get as long again
-// and no longer: a checkpoint must not wait, and all that follow with it, for a machine that was switched off a moment
-// ago. It returns the receipts of those who have all of it, for each part; the error says why there are none.
+// PlaceCheckpoint is Place for all parts of a checkpoint. This peer is a holder only if there is no other. One holder is enough, but
+// substitutes are asked until there are two. It returns each complete holder's receipts, one for each part.
+//
+// No transfer continues after the call, because a late one would delete the holder's newer checkpoint, or undo a Release.
 func (c *Client) PlaceCheckpoint(ctx context.Context, p Parts, members []peer.Member) ([]record.Envelope, error) {
 	others := slices.DeleteFunc(slices.Clone(members), func(m peer.Member) bool { return m.ID == c.self })
 	ranked := peer.CheckpointHolders(p.Unit, others, 2*peer.CheckpointCopies)
 	if len(ranked) == 0 {
 		ranked = peer.CheckpointHolders(p.Unit, members, 1)
 	}
+	data := payload{
+		name: "the checkpoint of " + p.Unit.String(), busyTimeout: minGrace,
+		give: func(ctx context.Context, m peer.Member) ([]record.Envelope, error) { return c.giveParts(ctx, p, m) },
+	}
 	for _, b := range p.Blobs {
-		p.Keep = append(p.Keep[:len(p.Keep):len(p.Keep)], b.Digest)
+		p.Keep = append(slices.Clip(p.Keep), b.Digest)
+		data.size += b.Size
 	}
-	var receipts []record.Envelope
-	var reasons []error
-	var within time.Duration
-	for holders := 0; len(ranked) > 0 && holders < peer.CheckpointCopies; {
-		n := min(peer.CheckpointCopies-holders, len(ranked))
-		var all []took
-		all, within = c.givePartsTo(ctx, p, ranked[:n], within)
-		for _, a := range all {
-			if a.err != nil {
-				reasons = append(reasons, a.err)
-				continue
-			}
-			holders++
-			receipts = append(receipts, a.receipts...)
-		}
-		ranked = ranked[n:]
-	}
-	err := supersede(c.store, c.OwnCheckpoint(p.Unit), p.Keep)
-	if len(receipts) == 0 {
-		why := jobs.Errorf(jobs.Unavailable, "no agent took the checkpoint of %s: %w", p.Unit, cmp.Or(errors.Join(reasons...), errNoHolder))
-		err = errors.Join(err, why)
-	}
-	return receipts, err
-}
-
-// took is what came of giving a checkpoint to one member.
-type took struct {
-	receipts []record.Envelope
-	err      error
-}
-
-// givePartsTo gives a checkpoint to members, within a time if it is not zero. Else the first who has it sets the time
-// for the others, which is returned.
-func (c *Client) givePartsTo(ctx context.Context, p Parts, to []peer.Member, within time.Duration) ([]took, time.Duration) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	start := time.Now()
-	answers := make(chan took, len(to))
-	for _, m := range to {
-		go func() {
-			receipts, err := c.giveParts(ctx, p, m)
-			answers <- took{receipts, err}
-		}()
-	}
-	if within > 0 {
-		time.AfterFunc(within, cancel) // harmless once all have answered
-	}
-	all := make([]took, 0, len(to))
-	for range to { // every goroutine is waited for; cancel makes them quick
-		a := <-answers
-		if a.err == nil && within == 0 {
-			within = max(minGrace, time.Since(start))
-			time.AfterFunc(within, cancel)
-		}
-		all = append(all, a)
-	}
-	return all, within
+	g := goal{ranked: ranked, copies: peer.CheckpointCopies, need: 1, spare: peer.CheckpointCopies - 1, grace: usualGrace}
+	receipts, err := c.place(ctx, g, data)
+	return receipts, errors.Join(err, supersede(c.store, c.OwnCheckpoint(p.Unit), p.Keep))
 }
 
 // giveParts gives one member what it lacks of a checkpoint.

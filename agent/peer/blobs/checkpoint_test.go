@@ -4,6 +4,9 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -152,32 +155,83 @@ func TestPlaceCheckpointElsewhere(t *testing.T) {
 	})
 }
 
-// TestPlaceCheckpointDoesNotWait: a first choice that says nothing keeps a checkpoint, and those that follow, for
-// seconds, and another has it instead.
 func TestPlaceCheckpointDoesNotWait(t *testing.T) {
+	for _, test := range []struct {
+		choices string // in their order
+		holders int
+		within  time.Duration
+	}{
+		{"full ok ok ok", 2, 0},
+		{"ok busy ok ok", 2, 0},
+		{"hung ok ok ok", 2, blobs.MinGrace},
+		{"ok slow ok ok", 2, blobs.MinGrace},
+		{"ok hung hung ok", 2, 2 * blobs.MinGrace},
+		{"hung hung ok ok", 2, blobs.NextAfter},
+		{"ok slow", 1, blobs.MinGrace},
+		{"busy busy", 0, 10 * time.Second},
+	} {
+		t.Run(test.choices, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, n *network) {
+				self, client := n.client(0)
+				states := strings.Fields(test.choices)
+				ranked := peer.CheckpointHolders(unit, office(n.node("a"), n.node("b"), n.node("c"), n.node("d")), len(states))
+				var nodes []*node
+				for i, state := range states {
+					if state == "hung" {
+						n.fake(ranked[i].Address, &fake{put: hang})
+						continue
+					}
+					p := n.honest(ranked[i].Address)
+					switch nodes = append(nodes, p); state {
+					case "full":
+						p.rules.write = jobs.Errorf(jobs.Exhausted, "no room")
+					case "busy":
+						p.rules.write = jobs.Errorf(jobs.Exhausted, "too many transfers at once")
+					case "slow":
+						p.throttle.Set(32<<10, 1<<40)
+					}
+				}
+				parts, began := (&checkpointer{self, client}).saves(t, strings.Repeat("base", 128<<10), "changes"), time.Now()
+				receipts, err := client.PlaceCheckpoint(t.Context(), blobs.Parts{Unit: unit, Blobs: parts}, ranked)
+				if len(receipts) != 2*test.holders || (err == nil) != (test.holders > 0) || time.Since(began) > test.within {
+					t.Errorf("%d receipts after %s: %v", len(receipts), time.Since(began), err)
+				}
+				time.Sleep(time.Minute) // No transfer may continue.
+				if got := len(slices.DeleteFunc(nodes, func(p *node) bool { return len(p.store.List()) == 0 })); got != test.holders {
+					t.Errorf("%d members have parts", got)
+				}
+			})
+		})
+	}
+}
+
+// slowSync is a store that takes a minute to finish writing one blob.
+type slowSync struct {
+	blobs.Store
+	blob jobs.Blob
+}
+
+func (s slowSync) Put(c blobs.Claim, b jobs.Blob, r io.Reader) error {
+	if b == s.blob {
+		defer time.Sleep(time.Minute)
+	}
+	return s.Store.Put(c, b, r)
+}
+
+func TestAbandonedCheckpointKeepsTheNewerOne(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *network) {
 		self, client := n.client(0)
-		c := &checkpointer{self, client}
-		a, z := n.honest("a"), n.honest("z")
-		var slow *node
-		for i := 0; ; i++ {
-			name := fmt.Sprint("slow", i)
-			if first := peer.CheckpointHolders(unit, office(a, z, n.node(name)), 2); first[0].Address == name {
-				slow = n.fake(name, &fake{put: hang})
-				break
+		c, a := &checkpointer{self, client}, n.honest("a")
+		store := slowSync{a.store, blobstest.BlobOf([]byte("older"))}
+		n.serve("a", blobs.NewService(blobs.ServiceOptions{Store: store, Policy: &a.rules, Key: a.key, Allow: a.rules.check}))
+		all := office(a, n.honest("z"))
+		for _, data := range []string{"older", "newer"} {
+			if _, err := client.PlaceCheckpoint(t.Context(), blobs.Parts{Unit: unit, Blobs: c.saves(t, data)}, all); err != nil {
+				t.Fatal(err)
 			}
 		}
-		start := time.Now()
-		parts := blobs.Parts{Unit: unit, Blobs: c.saves(t, "base", "changes")}
-		receipts, err := client.PlaceCheckpoint(t.Context(), parts, office(self, slow, a, z))
-		if err != nil || len(receipts) != 4 {
-			t.Errorf("%d receipts, %v", len(receipts), err)
-		}
-		if took := time.Since(start); took < blobs.MinGrace || took > blobs.MinGrace+time.Second {
-			t.Errorf("it took %s", took)
-		}
-		expectHeld(t, "a", a.store, parts.Blobs...)
-		expectHeld(t, "z", z.store, parts.Blobs...)
+		time.Sleep(2 * time.Minute)
+		expectHeld(t, "a", a.store, blobstest.BlobOf([]byte("newer")))
 	})
 }
 

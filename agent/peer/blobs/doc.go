@@ -5,8 +5,9 @@
 //	Service  answers other peers' uploads and downloads, and signs receipts
 //	Client   fetches blobs from other peers, and sends blobs to their holders
 //
-// Client.Place sends a blob to each of its holders. Client.Forward sends it to one, and the others fetch it in a chain. A large blob
-// can be relayed to other readers while it is still arriving.
+// Client.Place sends a blob to each of its holders, and Client.PlaceCheckpoint the parts of a checkpoint. Client.Forward sends a blob
+// to one, and the others fetch it in a chain. All three use placement.go, which decides when to wait and when to ask a substitute.
+// A large blob can be relayed to other readers while it is still arriving.
 //
 // The package gives these guarantees:
 //

@@ -44,7 +44,7 @@ type Uplink struct{}
 // here, and each further one fetches them from the one before it, so no machine sends them twice. A holder gets the bytes directly
 // if prefersDirect applies, if its fetch fails, or if it is too old to fetch them.
 func (c *Client) Forward(ctx context.Context, job jobs.JobID, b jobs.Blob, members []peer.Member, o Forwarding) ([]record.Envelope, error) {
-	f := &chain{client: c, header: header{claim: For(job), blob: b}, sent: func() {}}
+	f := &chain{client: c, sent: func() {}}
 	if o.Sent != nil {
 		f.sent = sync.OnceFunc(o.Sent)
 	}
@@ -69,7 +69,7 @@ func (c *Client) Forward(ctx context.Context, job jobs.JobID, b jobs.Blob, membe
 		}
 		return usualGrace(chainGrace * took)
 	}
-	return c.place(ctx, route{header: f.header, give: f.give, grace: grace}, ranked, peer.Copies, peer.Needed(members))
+	return c.placeBlob(ctx, header{claim: For(job), blob: b}, f.give, goal{ranked: ranked, copies: peer.Copies, need: peer.Needed(members), grace: grace})
 }
 
 // prefersDirect reports whether to send several copies from here. A PC's limit counts both directions, so a chain of PCs is slow.
@@ -108,7 +108,6 @@ func canFetch(m peer.Member) bool { return m.Revision >= peer.RevisionForward }
 // chain is the state of one call of Forward.
 type chain struct {
 	client *Client
-	header header
 	hops   map[jobs.AgentID]hop // of the first choices
 	// hasDirectHop is set if a holder gets the bytes from here although another one could supply them.
 	hasDirectHop bool
@@ -178,7 +177,7 @@ func (f *chain) isGateway(m, source peer.Member) bool {
 }
 
 // give gives the blob to one holder. The next holder stops waiting for it if it is silent, or overdue for the blob's size.
-func (f *chain) give(ctx context.Context, m peer.Member) (receipt record.Envelope, err error) {
+func (f *chain) give(ctx context.Context, h header, m peer.Member) (receipt record.Envelope, err error) {
 	own, isInChain := f.hops[m.ID]
 	if !isInChain { // It stands in for a first choice.
 		own = hop{isDirect: !canFetch(m), settle: func() {}}
@@ -200,14 +199,14 @@ func (f *chain) give(ctx context.Context, m peer.Member) (receipt record.Envelop
 	ctx, stop := afterSilence(ctx, nextAfter, skip)
 	defer stop()
 	if !f.isGateway(m, source) {
-		overdue := time.AfterFunc(nextAfter+time.Duration(f.header.blob.Size/fairRate)*time.Second, skip)
+		overdue := time.AfterFunc(nextAfter+time.Duration(h.blob.Size/fairRate)*time.Second, skip)
 		defer overdue.Stop()
 	}
-	h := f.header
-	h.source = source.ID
-	receipt, err = f.client.giveTo(ctx, h, m)
-	if err != nil && h.isForwarded() && ctx.Err() == nil {
-		receipt, err = f.client.giveTo(ctx, f.header, m)
+	forwarded := h
+	forwarded.source = source.ID
+	receipt, err = f.client.giveTo(ctx, forwarded, m)
+	if err != nil && forwarded.isForwarded() && ctx.Err() == nil {
+		receipt, err = f.client.giveTo(ctx, h, m)
 	}
 	if err == nil && !m.InUse() {
 		f.offer(m)

@@ -333,6 +333,23 @@ func TestForwardPastASlowFirstHolder(t *testing.T) {
 	}
 }
 
+func TestForwardWaitsForASlowGateway(t *testing.T) {
+	for name, change := range map[string]func(*forwardPool){
+		"PCs in another subnet": func(p *forwardPool) { p.client.Address = func() string { return "10.0.1.1:1" } },
+		"an always-on agent":    func(p *forwardPool) { p.members[0].Class = peer.AlwaysOn },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, n *network) {
+				p := newForwardPool(t, n, forwardedSize, nil)
+				p.usePCs(n)
+				change(p)
+				p.client.Throttle.Set(32<<10, 1<<40)
+				p.forward(t, blobs.Forwarding{}, 2, 0, 1, 2)
+			})
+		})
+	}
+}
+
 func TestForwardFromASlowSourceThatCannotResume(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *network) {
 		const size = 32 << 20

@@ -3,7 +3,6 @@ package blobs
 import (
 	"context"
 	"slices"
-	"strings"
 	"sync"
 
 	"idlegrid/agent/peer/rpc"
@@ -22,8 +21,8 @@ const (
 	largeBlob  = 4 << 20
 )
 
-// IsBusy reports whether a peer refused a transfer because it has too many, so that a retry may soon succeed.
-func IsBusy(err error) bool { return err != nil && strings.Contains(err.Error(), rpc.BusyTransfers) }
+// IsBusy is rpc.IsBusy.
+func IsBusy(err error) bool { return rpc.IsBusy(err) }
 
 // limiter counts the transfers of a Service, in all, by caller, and of large blobs by reader, and refuses what is too
 // much.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/rpc"
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
 )
@@ -38,7 +39,7 @@ var errNoHolder = errors.New("no agent is here that could hold it")
 // and at least two seconds. Transfers that have begun by then continue in the background. When fewer than need have the blob, the
 // error has the reasons, and is of kind Unavailable.
 func (c *Client) Replicate(ctx context.Context, claim Claim, b jobs.Blob, to []peer.Member, need int) ([]record.Envelope, error) {
-	return c.place(ctx, c.directly(header{claim: claim, blob: b}), to, len(to), need)
+	return c.placeBlob(ctx, header{claim: claim, blob: b}, c.giveTo, goal{ranked: to, copies: len(to), need: need, grace: usualGrace})
 }
 
 // Place is Replicate for a pack, program or input, and the members that should hold it. If too few of the first choices take it,
@@ -49,39 +50,66 @@ func (c *Client) Place(ctx context.Context, claim Claim, b jobs.Blob, members []
 	if i := slices.IndexFunc(members, func(m peer.Member) bool { return m.ID == c.self }); i >= 0 && claim.Kind == Pack && isHalfEmpty(c.store) {
 		ranked = peer.PreferHolder(ranked, members[i])
 	}
-	return c.place(ctx, c.directly(header{claim: claim, blob: b}), ranked, peer.Copies, peer.Needed(members))
+	g := goal{ranked: ranked, copies: peer.Copies, need: peer.Needed(members), grace: usualGrace}
+	return c.placeBlob(ctx, header{claim: claim, blob: b}, c.giveTo, g)
 }
 
 func (c *Client) rankHolders(b jobs.Blob, members []peer.Member) []peer.Member {
 	return c.Health.SortForStoring(peer.Holders(b.Digest, members, 2*peer.Copies))
 }
 
-// route is a way to give one blob to members.
-type route struct {
-	header
-	give func(context.Context, peer.Member) (record.Envelope, error)
+// goal describes the holders that a placement should get.
+type goal struct {
+	ranked []peer.Member // the first choices, and then their substitutes
+	copies int           // the number of first choices
+	need   int           // With fewer holders, the placement fails.
+	spare  int           // Substitutes are asked while fewer than need+spare holders are expected.
 	// grace returns how long the remaining members are waited for, from the time that the last needed one took.
 	grace func(took time.Duration) time.Duration
 }
 
 func usualGrace(took time.Duration) time.Duration { return max(minGrace, took) }
 
-// directly returns the route on which the bytes are sent from here.
-func (c *Client) directly(h header) route {
-	return route{header: h, grace: usualGrace, give: func(ctx context.Context, m peer.Member) (record.Envelope, error) { return c.giveTo(ctx, h, m) }}
+// payload is the data of a placement: one blob, or the parts of a checkpoint.
+type payload struct {
+	name        string // for errors
+	size        int64
+	give        func(context.Context, peer.Member) ([]record.Envelope, error)
+	busyTimeout time.Duration // how long a busy member is asked again
+	// isWanted, if set, lets transfers continue in the background for as long as it returns true.
+	isWanted func() bool
+}
+
+// placeBlob is place for one blob of the local store.
+func (c *Client) placeBlob(
+	ctx context.Context, h header, give func(context.Context, header, peer.Member) (record.Envelope, error), g goal,
+) ([]record.Envelope, error) {
+	isHere := func() bool { return c.store.Holds(h.claim.Job, h.blob.Digest) }
+	if !isHere() {
+		return nil, notHere(h.blob.Digest)
+	}
+	return c.place(ctx, g, payload{
+		name: "blob " + short(h.blob.Digest), size: h.blob.Size, busyTimeout: maxBusy, isWanted: isHere,
+		give: func(ctx context.Context, m peer.Member) ([]record.Envelope, error) {
+			receipt, err := give(ctx, h, m)
+			return []record.Envelope{receipt}, err
+		},
+	})
 }
 
 // placement is the state of one call of place. One goroutine at a time uses it.
 type placement struct {
-	client       *Client
-	route        route
-	ctx          context.Context // of the transfers, which may outlive the call
-	candidates   []*candidate    // the first choices, and then their substitutes
-	copies, need int
-	answers      chan answer
-	transfers    int // without an answer
-	receipts     []record.Envelope
-	graceEnd     time.Time // zero until need is reached
+	goal
+	payload
+	client      *Client
+	ctx         context.Context // of the transfers, which may outlive the call
+	candidates  []*candidate    // in the order of ranked
+	answers     chan answer
+	transfers   int // without an answer
+	holders     int
+	receipts    []record.Envelope
+	graceStart  time.Time     // when need was reached, or a substitute was asked after that
+	gracePeriod time.Duration // zero until need is reached
 }
 
 // candidate is a member that may get the blob.
@@ -98,26 +126,27 @@ type candidate struct {
 }
 
 type answer struct {
-	from    *candidate
-	receipt record.Envelope
-	err     error
+	from     *candidate
+	receipts []record.Envelope
+	err      error
 }
 
-// place gives a blob to the first of the ranked members, up to a number of copies, and to the next ones if need is at risk.
-func (c *Client) place(ctx context.Context, way route, ranked []peer.Member, copies, need int) ([]record.Envelope, error) {
-	if !c.store.Holds(way.claim.Job, way.blob.Digest) {
-		return nil, notHere(way.blob.Digest)
-	}
+// place gives a payload to its holders, and returns their receipts.
+func (c *Client) place(ctx context.Context, g goal, data payload) ([]record.Envelope, error) {
 	transfers, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	detach := context.AfterFunc(ctx, func() { cancel(context.Cause(ctx)) })
 	defer detach()
-	p := &placement{client: c, route: way, ctx: transfers, copies: min(copies, len(ranked)), need: need, answers: make(chan answer)}
-	for _, m := range ranked {
+	g.copies = min(g.copies, len(g.ranked))
+	p := &placement{goal: g, payload: data, client: c, ctx: transfers, answers: make(chan answer)}
+	for _, m := range g.ranked {
 		p.candidates = append(p.candidates, &candidate{member: m})
 	}
 	p.run()
 	receipts, err := slices.Clone(p.receipts), p.failure()
-	p.finish(func() { cancel(nil) })
+	stop := func() { cancel(nil) }
+	if p.isWanted == nil || !p.continueInBackground(stop) {
+		p.abort(stop)
+	}
 	return receipts, err
 }
 
@@ -134,10 +163,14 @@ func (p *placement) run() {
 	}
 }
 
-func (p *placement) hasAllCopies() bool { return len(p.receipts) >= max(p.need, p.copies) }
+func (p *placement) hasAllCopies() bool { return p.holders >= max(p.need, p.copies) }
+
+func (p *placement) isGraceOver() bool {
+	return p.gracePeriod > 0 && time.Since(p.graceStart) >= p.gracePeriod
+}
 
 func (p *placement) isWaiting() bool {
-	if p.hasAllCopies() || !p.graceEnd.IsZero() && !time.Now().Before(p.graceEnd) {
+	if p.hasAllCopies() || p.isGraceOver() {
 		return false
 	}
 	busy := 0
@@ -146,22 +179,23 @@ func (p *placement) isWaiting() bool {
 			busy++
 		}
 	}
-	return p.transfers > 0 || busy > 0 && len(p.receipts)+busy >= p.need && p.ctx.Err() == nil
+	return p.transfers > 0 || busy > 0 && p.holders+busy >= p.need && p.ctx.Err() == nil
 }
 
-// ask starts the transfers that are due. Each transfer that seems lost adds a substitute, because the next PC may be off too.
+// ask starts the transfers that are due. While need is at risk, each transfer that seems lost adds a further substitute, because
+// the next PC may be off too.
 func (p *placement) ask() {
 	now, lost := time.Now(), 0
 	for _, c := range p.candidates {
 		elapsed := now.Sub(c.askedAt)
 		isSilent := elapsed-time.Duration(c.activeAt.Load()) >= nextAfter
-		if c.cancel != nil && (isSilent || elapsed >= maxStall+substituteAfter*Patience(p.route.blob.Size)) {
+		if c.cancel != nil && (isSilent || p.isGraceOver() || elapsed >= maxStall+substituteAfter*Patience(p.size)) {
 			lost++
 		}
 	}
-	expected, wanted := len(p.receipts)+p.transfers-lost, p.copies
-	needsSubstitutes := expected < p.need
-	if needsSubstitutes {
+	expected, wanted := p.holders+p.transfers-lost, p.copies
+	needsSubstitutes := expected < p.need+p.spare
+	if expected < p.need {
 		wanted += lost
 	}
 	for i, c := range p.candidates {
@@ -169,6 +203,9 @@ func (p *placement) ask() {
 		if isFree && expected < wanted && (i < p.copies || needsSubstitutes) && p.ctx.Err() == nil {
 			p.send(c)
 			expected++
+			if i >= p.copies && c.refusals == 0 {
+				p.graceStart = now
+			}
 		}
 	}
 }
@@ -186,8 +223,8 @@ func (p *placement) send(c *candidate) {
 	p.transfers++
 	go func() {
 		defer cancel()
-		receipt, err := p.route.give(ctx, c.member)
-		p.answers <- answer{c, receipt, err}
+		receipts, err := p.give(ctx, c.member)
+		p.answers <- answer{c, receipts, err}
 	}()
 }
 
@@ -197,7 +234,8 @@ func (p *placement) record(a answer) {
 	if c.refusals == 0 {
 		c.busySince = time.Now()
 	}
-	c.cancel, c.err, c.isDone = nil, a.err, !IsBusy(a.err) || time.Since(c.busySince) > maxBusy
+	busyFor := time.Since(c.busySince)
+	c.cancel, c.err, c.isDone = nil, a.err, !rpc.WorthRetrying(a.err, busyFor) || busyFor > p.busyTimeout
 	if !c.isDone {
 		c.retryAt = time.Now().Add(backoff(c.refusals))
 		c.refusals++
@@ -205,14 +243,15 @@ func (p *placement) record(a answer) {
 	if a.err != nil {
 		return
 	}
-	if p.receipts = append(p.receipts, a.receipt); len(p.receipts) == p.need {
-		p.graceEnd = time.Now().Add(p.route.grace(time.Since(c.askedAt)))
+	p.receipts = append(p.receipts, a.receipts...)
+	if p.holders++; p.holders == p.need {
+		p.graceStart, p.gracePeriod = time.Now(), p.grace(time.Since(c.askedAt))
 	}
 }
 
 // failure returns an error if too few members have the blob.
 func (p *placement) failure() error {
-	if len(p.receipts) >= p.need {
+	if p.holders >= p.need {
 		return nil
 	}
 	var reasons error
@@ -221,13 +260,21 @@ func (p *placement) failure() error {
 			reasons = errors.Join(reasons, fmt.Errorf("%s: %w", c.member.ID.Short(), c.err))
 		}
 	}
-	return jobs.Errorf(jobs.Unavailable, "blob %s is held by %d agents, %d are needed: %w",
-		short(p.route.blob.Digest), len(p.receipts), p.need, cmp.Or(reasons, context.Cause(p.ctx), errNoHolder))
+	return jobs.Errorf(jobs.Unavailable, "%s is held by %d agents, %d are needed: %w",
+		p.name, p.holders, p.need, cmp.Or(reasons, context.Cause(p.ctx), errNoHolder))
 }
 
-// finish lets the transfers that have begun continue in the background while copies are missing. It cancels the queued ones, so
-// that a slow holder collects no backlog. Repair adds their copies later.
-func (p *placement) finish(cancel func()) {
+// abort cancels the remaining transfers, and waits for them.
+func (p *placement) abort(cancel func()) {
+	cancel()
+	for p.transfers > 0 {
+		p.record(<-p.answers)
+	}
+}
+
+// continueInBackground lets the transfers that have begun continue while copies are missing, and reports whether any do. It cancels
+// the queued ones, so that a slow holder collects no backlog. Repair adds their copies later.
+func (p *placement) continueInBackground(cancel func()) bool {
 	for _, c := range p.candidates {
 		if c.cancel == nil {
 			continue
@@ -236,24 +283,17 @@ func (p *placement) finish(cancel func()) {
 			c.cancel()
 		}
 	}
-	drain := func(closing <-chan struct{}) {
-		defer cancel()
-		for p.transfers > 0 {
-			if p.hasAllCopies() || !p.client.store.Holds(p.route.claim.Job, p.route.blob.Digest) {
-				cancel()
-			}
+	isUseful := func() bool { return p.transfers > 0 && !p.hasAllCopies() && p.isWanted() }
+	return isUseful() && p.client.background.start(func(closing <-chan struct{}) {
+		defer p.abort(cancel)
+		for isUseful() {
 			select {
 			case a := <-p.answers:
 				p.record(a)
 			case <-closing:
-				cancel()
-				closing = nil
+				return
 			case <-time.After(checkEvery):
 			}
 		}
-	}
-	if p.transfers == 0 || p.hasAllCopies() || !p.client.background.start(drain) {
-		cancel()
-		drain(nil)
-	}
+	})
 }

@@ -57,14 +57,24 @@ var repeatable = []string{
 }
 
 // IsBusy reports whether a call failed at a peer's limit on concurrent work, and can safely be repeated.
+// Of joined errors, one is enough.
 func IsBusy(err error) bool {
-	for e, ok := errors.AsType[*jobs.Error](err); ok; e, ok = errors.AsType[*jobs.Error](e.Err) {
+	return isMarkedBusy(err) || errors.Is(err, ErrDropped) || errors.Is(err, errCallLimit)
+}
+
+func isMarkedBusy(err error) bool {
+	switch e := err.(type) { //nolint:errorlint // errors.As would find only the first of several.
+	case nil:
+		return false
+	case interface{ Unwrap() []error }:
+		return slices.ContainsFunc(e.Unwrap(), isMarkedBusy)
+	case *jobs.Error:
 		marked := func(text string) bool { return strings.Contains(e.Error(), text) }
 		if e.Kind == jobs.Exhausted && slices.ContainsFunc([]string{BusyTransfers, BusySubmissions, BusyRelay}, marked) {
 			return true
 		}
 	}
-	return errors.Is(err, ErrDropped) || errors.Is(err, errCallLimit)
+	return isMarkedBusy(errors.Unwrap(err))
 }
 
 // WorthRetrying reports whether a peer that has been failing with err for some time should still be treated as busy.

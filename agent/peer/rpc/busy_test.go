@@ -81,7 +81,8 @@ func TestIsBusyKnowsTheRefusalsOfReleasedPeers(t *testing.T) {
 		"this submitter has 100 live jobs, the limit":                    false,
 	} {
 		wrapped := jobs.Errorf(jobs.Unavailable, "reach p: %w", jobs.Errorf(jobs.Exhausted, "%s", text))
-		if rpc.IsBusy(wrapped) != want || rpc.IsBusy(jobs.Errorf(jobs.Invalid, "no file %q", text)) {
+		joined := jobs.Errorf(jobs.Unavailable, "%w, %w", jobs.Errorf(jobs.Unavailable, "q is off"), wrapped)
+		if rpc.IsBusy(wrapped) != want || rpc.IsBusy(joined) != want || rpc.IsBusy(jobs.Errorf(jobs.Invalid, "no file %q", text)) {
 			t.Errorf("%q is misjudged", text)
 		}
 	}
