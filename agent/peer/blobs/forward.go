@@ -59,7 +59,7 @@ func (c *Client) Forward(ctx context.Context, job jobs.JobID, b jobs.Blob, membe
 	}
 	holders := c.chainOrder(ranked[:min(peer.Copies, len(ranked))], source)
 	direct := prefersDirect(holders, members, o.Urgent)
-	f.plan(holders, direct, !o.Source.IsZero())
+	f.plan(holders, direct, o)
 	if !o.Source.IsZero() {
 		f.offer(source)
 	}
@@ -127,14 +127,14 @@ type hop struct {
 }
 
 // plan links the holders in their order. With direct, they get the blob from here, with two exceptions: the first one uses a source
-// that exists already, and the link to another subnet never carries all copies.
-func (f *chain) plan(holders []peer.Member, direct, hasSource bool) {
+// that exists already, and an urgent blob crosses the link to another subnet at most twice.
+func (f *chain) plan(holders []peer.Member, direct bool, o Forwarding) {
 	f.hops = map[jobs.AgentID]hop{}
 	var previous chan struct{}
 	for i, m := range holders {
 		inSubnet := len(slices.DeleteFunc(slices.Clone(holders), func(other peer.Member) bool { return !peer.SameSubnet(m, other) }))
-		isLastOverLink := i == peer.Copies-1 && inSubnet == peer.Copies && !f.client.isInSubnet(m)
-		fetches := canFetch(m) && (!direct || i == 0 && hasSource || isLastOverLink)
+		isLastOverLink := o.Urgent && i == peer.Copies-1 && inSubnet == peer.Copies && !f.client.isInSubnet(m)
+		fetches := canFetch(m) && (!direct || i == 0 && !o.Source.IsZero() || isLastOverLink)
 		settled := make(chan struct{})
 		f.hops[m.ID] = hop{isDirect: !fetches, sharesSubnet: inSubnet > 1, after: previous, settle: sync.OnceFunc(func() { close(settled) })}
 		f.hasDirectHop = f.hasDirectHop || !fetches

@@ -226,10 +226,10 @@ func TestForwardSendsDirectly(t *testing.T) {
 		change  func(*peer.Member)
 		fetches int32
 	}{
-		"a small blob":    {100, func(*peer.Member) {}, 0},
-		"to older agents": {forwardedSize, func(m *peer.Member) { m.Revision = peer.RevisionForward - 1 }, 0},
-		"to PCs in use":   {forwardedSize, func(m *peer.Member) { m.Class = peer.Office }, 0},
-		"to two idle PCs": {forwardedSize, func(m *peer.Member) { m.Class, m.Cores = peer.Office, 1 }, 1},
+		"a small blob":      {100, func(*peer.Member) {}, 0},
+		"to older agents":   {forwardedSize, func(m *peer.Member) { m.Revision = peer.RevisionForward - 1 }, 0},
+		"to PCs in use":     {forwardedSize, func(m *peer.Member) { m.Class = peer.Office }, 0},
+		"to a few idle PCs": {forwardedSize, func(m *peer.Member) { m.Class, m.Cores = peer.Office, 1 }, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, n *network) {
@@ -241,6 +241,15 @@ func TestForwardSendsDirectly(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestUrgentBlobEntersAnotherSubnetTwice(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		p := newForwardPool(t, n, forwardedSize, nil)
+		p.usePCs(n)
+		p.client.Address = func() string { return "10.0.1.1:1" }
+		p.forward(t, blobs.Forwarding{Urgent: true}, 1, 0, 1, 2)
+	})
 }
 
 func TestForwardPastAHungFirstHolder(t *testing.T) {
