@@ -3758,8 +3758,7 @@ type PutReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A signed Receipt.
 	Receipt *Envelope `protobuf:"bytes,1,opt,name=receipt,proto3" json:"receipt,omitempty"`
-	// The receiver's network limit in bytes a second, if the transfer waited longer for that than for the network. Otherwise 0,
-	// and always for a caller other than the coordinator.
+	// Never set, and ignored. Older agents send the coordinator their network limit here, in bytes a second.
 	RateLimit     int64 `protobuf:"varint,2,opt,name=rate_limit,json=rateLimit,proto3" json:"rate_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
