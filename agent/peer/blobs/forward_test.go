@@ -179,8 +179,8 @@ func TestForwardKeepsItsPace(t *testing.T) {
 		receipts int
 	}{
 		"a slow first holder":  {[3]int64{slow, fast, fast}, false, 35 * time.Second, 2},
-		"a slow second holder": {[3]int64{fast, slow, fast}, false, time.Minute, 2}, // All fetch as one caller here, so the source refuses the third.
-		"a slow source":        {[3]int64{slow, fast, fast}, true, 85 * time.Second, 3},
+		"a slow second holder": {[3]int64{fast, slow, fast}, false, time.Minute, 2},     // All fetch as one caller here, so the source refuses the third.
+		"a slow source":        {[3]int64{slow, fast, fast}, true, 85 * time.Second, 2}, // The overdue holder finishes in the background.
 		"a slower last hop":    {[3]int64{fast, fast, 6 << 20}, true, 10 * time.Second, 3},
 	} {
 		t.Run(name, func(t *testing.T) {
