@@ -238,10 +238,12 @@ func (d *download) recordFailure(m peer.Member, err error) {
 	r := &d.round
 	if jobs.KindOf(err) == jobs.Exhausted {
 		r.busy, r.shouldRetry = true, true
-		r.busyInSubnet = r.busyInSubnet || !errors.Is(err, errSlow) && (d.isPredecessor(m) || !m.InUse() && d.client.isInSubnet(m))
+		isWorthWaiting := !m.InUse() && d.client.isInSubnet(m)
 		if d.isPredecessor(m) {
 			r.awaited++
+			isWorthWaiting = !IsBusy(err) // A PC that has no free transfer has a low limit.
 		}
+		r.busyInSubnet = r.busyInSubnet || isWorthWaiting && !errors.Is(err, errSlow)
 	}
 	r.shouldRetry = r.shouldRetry || rpc.WorthRetrying(err, time.Since(d.progressAt))
 	r.mayExist = r.mayExist || jobs.KindOf(err) != jobs.NotFound

@@ -149,8 +149,9 @@ func TestSlowLinksInputs(t *testing.T) {
 		{"8 slow PCs", site{pcs: 8, network: "512KiB/s"}, 8, 16 << 20, 0, 8 * time.Minute, threeCopies + 3.0/8},
 		{"3 PCs", site{pcs: 3}, 12, 4 << 20, 0, 13 * time.Second, threeCopies}, // It takes 9 to 12 s, and 15 s or more with chains.
 		{"8 PCs", site{pcs: 8}, 8, 16 << 20, 0, 34 * time.Second, threeCopies}, // Placement varies the time by several seconds.
-		{"2 servers and 4 PCs", site{servers: 2, pcs: 4}, 12, 4 << 20, 0, 7 * time.Second, threeCopies},
-		{"3 PCs and a slow server", site{pcs: 3}, 12, 4 << 20, 2 << 20, 32 * time.Second, 1.2},
+		{"2 servers and 4 PCs", site{servers: 2, pcs: 4}, 12, 4 << 20, 0, 7 * time.Second, 1.2},
+		{"a server, 2 PCs and a slow coordinator", site{servers: 1, pcs: 2}, 12, 4 << 20, 2 << 20, 32 * time.Second, 1.2},
+		{"3 PCs and a slow server", site{pcs: 3}, 12, 4 << 20, 2 << 20, 80 * time.Second, threeCopies},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			runSites(t, []site{test.pool}, func(g *gridtest.Grid) {
