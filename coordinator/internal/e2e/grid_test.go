@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io/fs"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -52,6 +53,8 @@ type grid struct {
 	agents      []*daemon
 	// on moves the commands that the test runs, but not its daemons, to another host. It is optional.
 	on func(*exec.Cmd) error
+	// dial makes the test's own connections to peers. It is optional.
+	dial func(ctx context.Context, address string) (net.Conn, error)
 }
 
 // newGrid starts a grid with an agent of each class, and waits until all of them may keep records.

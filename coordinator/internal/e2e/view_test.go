@@ -50,7 +50,7 @@ func (g *grid) callWithin(timeout time.Duration, address string, f func(context.
 	if err != nil {
 		return err
 	}
-	dialer := dialer(id)
+	dialer := rpc.NewDialer(rpc.DialOptions{Identity: func() *identity.Identity { return id }, Root: id.Root, Dial: g.dial})
 	defer dialer.Close()
 	conn, err := dialer.Conn(address, jobs.KeyID{})
 	if err != nil {
