@@ -40,8 +40,9 @@ func (s *machine) Inspect(ctx context.Context, req *gridv1.InspectRequest) (*gri
 		Blobs: st.GetDisk().GetBlobs(), BlobBytes: st.GetDisk().GetBytes(),
 		DrainingWhy: st.GetDrainingWhy(), UnreachableWhy: st.GetUnreachableWhy(),
 	}
-	if a.node.Disk() != nil {
-		reply.DrainingWhy = "it cannot write to its state folder" // in which folder, only the machine says
+	if a.node.Disk() != nil || strings.Contains(reply.GetDrainingWhy(), meteredReason) {
+		// The folder's path and the owner's network stay on the machine.
+		reply.DrainingWhy = "it cannot write to its state folder, or its network is metered"
 	}
 	return reply, nil
 }

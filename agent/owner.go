@@ -118,11 +118,13 @@ func (a *Agent) apply(d harvest.Decision) error {
 	return a.worker.SetOffer(o)
 }
 
+const meteredReason = "the network is metered"
+
 // drainIfMetered keeps replicas and shards away from a metered network. Peers of all releases leave out a draining agent.
 func (a *Agent) drainIfMetered(isMetered bool) {
 	why := ""
 	if isMetered {
-		why = "the network is metered"
+		why = meteredReason
 	}
 	a.node.Drain("metered", why)
 }

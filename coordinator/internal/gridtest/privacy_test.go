@@ -219,7 +219,6 @@ func TestOutsideOnlyCores(t *testing.T) {
 				o.Power.None, o.Power.Value.Battery, o.Power.Value.Charge = false, true, 0.9
 			}),
 			"a film":    sees(func(o *agent.Observation) { o.Presenting.Value = true }),
-			"metered":   sees(func(o *agent.Observation) { o.Metered.Value = true }),
 			"no memory": sees(func(o *agent.Observation) { o.Memory.Value.Available = 1 << 20 }),
 			"hot":       sees(func(o *agent.Observation) { o.Temperature.None, o.Temperature.Value = false, 99 }),
 			"busy":      sees(func(o *agent.Observation) { o.Others.Value = 1000 }),
@@ -255,6 +254,24 @@ func TestOutsideOnlyCores(t *testing.T) {
 				t.Errorf("nobody is here, and %s is told the same as before: %t", question, same)
 			}
 		}
+	})
+}
+
+// A metered PC cannot hide that it takes no data. It answers like a PC that is in use and cannot write to its disk.
+func TestOutsideMetered(t *testing.T) {
+	testenv.Slow(t)
+	office(t, func(g *gridtest.Grid, pc *gridtest.Machine) {
+		j := g.Submit(20)
+		j.Await(time.Minute)
+		who, with := outsiders(g), requests(j)
+		pc.Owner.Sees(onMeteredNetwork)
+		time.Sleep(25 * time.Minute)
+		metered := answers(t, pc, who, with)
+		pc.Owner.Types(true)
+		pc.Node().Drain("test", "it cannot write to its state folder, or its network is metered")
+		pc.Owner.Sees(nil)
+		time.Sleep(time.Minute)
+		expectSame(t, "in use and draining", metered, answers(t, pc, who, with))
 	})
 }
 

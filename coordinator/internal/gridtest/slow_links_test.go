@@ -290,7 +290,7 @@ func hangFirst(g *gridtest.Grid, receives bool, bytes int64) <-chan *gridtest.Ma
 	return hung
 }
 
-// One of six PCs hangs after a quarter of a transfer. The time runs from the start of the submission until another PC has
+// One PC hangs after a quarter of a transfer. The time runs from the start of the submission until another PC has
 // accepted all units.
 func TestSlowLinksHungPeer(t *testing.T) {
 	testenv.Slow(t)
@@ -308,19 +308,20 @@ func TestSlowLinksHungPeer(t *testing.T) {
 	complete := func(_ *gridtest.Grid, j *gridtest.Job) { j.Complete() }
 	for _, test := range []struct {
 		name     string
+		pcs      int
 		submit   func(*gridtest.Grid) *gridtest.Job
 		receives bool
 		check    func(*gridtest.Grid, *gridtest.Job)
 	}{
-		{"receives a shared input", sharedInput, true, complete},
-		{"serves a shared input", sharedInput, false, complete},
-		{"receives a per-unit input", ownInputs, true, complete},
-		{"serves a per-unit input", ownInputs, false, complete},
-		{"receives a result", result, true, func(g *gridtest.Grid, j *gridtest.Job) { expectFiles(g, j, size) }},
+		{"receives a shared input", 6, sharedInput, true, complete},
+		{"serves a shared input", 6, sharedInput, false, complete},
+		{"receives a per-unit input", 6, ownInputs, true, complete},
+		{"serves a per-unit input", 15, ownInputs, false, complete}, // A smaller pool has no chains.
+		{"receives a result", 6, result, true, func(g *gridtest.Grid, j *gridtest.Job) { expectFiles(g, j, size) }},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			measure := func(hangs bool) (took time.Duration) {
-				runSites(t, []site{{pcs: 6}}, func(g *gridtest.Grid) {
+				runSites(t, []site{{pcs: test.pcs}}, func(g *gridtest.Grid) {
 					var fault <-chan *gridtest.Machine
 					if hangs {
 						fault = hangFirst(g, test.receives, size/4)
