@@ -91,9 +91,10 @@ func (h *Health) SortForReading(list []Member) []Member {
 	return h.sort(list, failureTerm, func(f failures) time.Time { return latest(f.timedOutAt, f.silentAt) })
 }
 
-// SortForStoring is like SortForReading, but also moves the peers that have recently failed to store a blob.
+// SortForStoring does the same for the peers that have recently failed to store a blob. A late read does not count, because it
+// would keep results off the only always-on agent.
 func (h *Health) SortForStoring(list []Member) []Member {
-	return h.sort(list, failureTerm, func(f failures) time.Time { return latest(f.timedOutAt, f.silentAt, f.storeFailedAt) })
+	return h.sort(list, failureTerm, func(f failures) time.Time { return f.storeFailedAt })
 }
 
 // SortForRepair moves the peers at which repair has failed to the end of a list, and returns the list. Slow peers keep their rank.

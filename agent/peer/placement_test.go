@@ -109,6 +109,9 @@ func TestMixedPoolFindsEveryBlob(t *testing.T) {
 
 func TestDrainingHolderIsAskedAfterTheOthers(t *testing.T) {
 	members := office(site{pcs: 10})
+	for i := range members {
+		members[i].Cores = 0
+	}
 	members[1].Draining = true
 	for i := range 20 {
 		if first := peer.Sources(members[0].ID, digest(i), members, members[1].ID, members[2].ID)[0]; first.ID != members[2].ID {

@@ -22,6 +22,7 @@ const (
 func Sources(self jobs.AgentID, d jobs.Digest, members []Member, known ...jobs.AgentID) []Member {
 	var reader Member // without an address where it is not in the pool
 	var last []Member
+	draining := map[jobs.AgentID]bool{}
 	able := make([]Member, 0, len(members))
 	for _, m := range members {
 		if m.ID == self {
@@ -32,8 +33,8 @@ func Sources(self jobs.AgentID, d jobs.Digest, members []Member, known ...jobs.A
 			last = append(last, m)
 			continue
 		}
-		if m.Draining { // Its network may be metered, so it is ranked like a PC in use.
-			m.Draining, m.Cores = false, 0
+		if m.Draining {
+			draining[m.ID], m.Draining = true, false // Rank would leave it out.
 		}
 		m.Reachable = m.Reachable || slices.Contains(known, m.ID)
 		able = append(able, m)
@@ -48,11 +49,16 @@ func Sources(self jobs.AgentID, d jobs.Digest, members []Member, known ...jobs.A
 	for _, id := range known {
 		likely[id] = 0
 	}
-	return append(nearest(reader, Rank(append(self[:], d[:]...), able, len(able)), likely), last...)
+	list := Rank(append(self[:], d[:]...), able, len(able))
+	for i := range list {
+		list[i].Draining = draining[list[i].ID]
+	}
+	return append(nearest(reader, list, likely), last...)
 }
 
 // nearest sorts members for a reader: by how near they are and how likely to have something, a lower number for a
-// likelier one. A PC in use is near to nobody, and the last of those that are as likely.
+// likelier one. A PC in use is near to nobody, and the last of those that are as likely. A draining one follows all other likely
+// sources, because its network may be metered.
 func nearest(reader Member, list []Member, likely map[jobs.AgentID]int) []Member {
 	const neighbour, far, rest = 3, 4, 8
 	order := map[jobs.AgentID]int{}
@@ -61,6 +67,10 @@ func nearest(reader Member, list []Member, likely map[jobs.AgentID]int) []Member
 		likelihood, is := likely[m.ID]
 		near := reader.Address != "" && SameSubnet(reader, m) && !m.InUse()
 		switch {
+		case is && m.Draining:
+			order[m.ID] = rest - 1
+		case m.Draining:
+			order[m.ID] = rest + 1
 		case is && near:
 			order[m.ID] = likelihood
 		case is:

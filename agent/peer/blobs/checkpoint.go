@@ -28,7 +28,8 @@ func (c *Client) OwnCheckpoint(u jobs.UnitID) Claim {
 // PlaceCheckpoint is Place for all parts of a checkpoint. This peer is a holder only if there is no other. One holder is enough, but
 // substitutes are asked until there are two. It returns each complete holder's receipts, one for each part.
 //
-// No transfer continues after the call, because a late one would delete the holder's newer checkpoint, or undo a Release.
+// No transfer continues after the call, because a late one would delete the holder's newer checkpoint, or undo a Release. Slow
+// transfers are not hedged: the units of a PC save at the same time, and further copies would slow all of them.
 func (c *Client) PlaceCheckpoint(ctx context.Context, p Parts, members []peer.Member) ([]record.Envelope, error) {
 	others := slices.DeleteFunc(slices.Clone(members), func(m peer.Member) bool { return m.ID == c.self })
 	ranked := peer.CheckpointHolders(p.Unit, others, 2*peer.CheckpointCopies)
@@ -41,7 +42,6 @@ func (c *Client) PlaceCheckpoint(ctx context.Context, p Parts, members []peer.Me
 	}
 	for _, b := range p.Blobs {
 		p.Keep = append(slices.Clip(p.Keep), b.Digest)
-		data.size += b.Size
 	}
 	g := goal{ranked: ranked, copies: peer.CheckpointCopies, need: 1, spare: peer.CheckpointCopies - 1, grace: usualGrace}
 	receipts, err := c.place(ctx, g, data)

@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -166,7 +167,7 @@ func TestPlaceCheckpointDoesNotWait(t *testing.T) {
 		{"hung ok ok ok", 2, blobs.MinGrace},
 		{"ok slow ok ok", 2, blobs.MinGrace},
 		{"ok hung hung ok", 2, 2 * blobs.MinGrace},
-		{"hung hung ok ok", 2, blobs.NextAfter},
+		{"hung hung ok ok", 2, blobs.MaxStall},
 		{"ok slow", 1, blobs.MinGrace},
 		{"busy busy", 0, 10 * time.Second},
 	} {
@@ -203,6 +204,29 @@ func TestPlaceCheckpointDoesNotWait(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestCheckpointsShareASlowLink(t *testing.T) {
+	const units, size = 4, 2 << 20
+	inBubble(t, func(t *testing.T, n *network) {
+		self, client := n.client(0)
+		pool := office(n.honest("a"), n.honest("b"), n.honest("c"), n.honest("d"), n.honest("e"), n.honest("f"))
+		n.limitLink(64 << 10)
+		var work sync.WaitGroup
+		for u := range uint64(units) {
+			parts := blobs.Parts{Unit: jobs.UnitID{Job: job, Unit: u}, Blobs: []jobs.Blob{blobstest.Put(t, self.store, job, randomBytes(byte(u), size))}}
+			work.Go(func() {
+				if _, err := client.PlaceCheckpoint(t.Context(), parts, pool); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		work.Wait()
+		if copies := float64(n.bytes.Load()) / (units * size); copies > 2.5 {
+			t.Errorf("%.2f copies were sent", copies)
+		}
+		time.Sleep(time.Minute) // The link's last packets arrive.
+	})
 }
 
 // slowSync is a store that takes a minute to finish writing one blob.

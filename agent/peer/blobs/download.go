@@ -83,7 +83,7 @@ type sourceRound struct {
 	shouldRetry  bool // another round may succeed
 	busy         bool // a member was busy or slow
 	busyInSubnet bool // a member in this subnet was busy
-	awaited      int  // predecessors that were busy or slow
+	awaited      int  // predecessors that were busy, or slow while downloading the blob themselves
 }
 
 // read passes the blob to w.take until that accepts it. The error is take's own, or explains why no member supplied the blob.
@@ -148,7 +148,7 @@ func (d *download) connect() error {
 	h := hedge{client: d.client, since: time.Now(), results: make(chan *attempt)}
 	for d.source == nil && d.err == nil {
 		switch live, lost := h.count(); {
-		case len(d.round.queue) > 0 && live < max(1, lost) && (live == 0 || len(d.predecessors) == 0):
+		case len(d.round.queue) > 0 && live < max(1, lost):
 			d.askNext(&h)
 		case live == 0 && (lost == 0 || d.mayRetry()):
 			d.err = d.awaitNextRound()
@@ -189,15 +189,22 @@ func (d *download) isPredecessor(m peer.Member) bool {
 	return slices.ContainsFunc(d.predecessors, func(other peer.Member) bool { return other.ID == m.ID })
 }
 
+// hasWholeBlob also returns true if the member does not answer, because it is not worth waiting for either way.
+func (d *download) hasWholeBlob(m peer.Member) bool {
+	have, err := d.client.Have(d.ctx, d.job, []jobs.Blob{d.blob}, m)
+	return err != nil || have[0]
+}
+
 func (d *download) mayRetry() bool { return d.round.shouldRetry && time.Since(d.progressAt) <= maxBusy }
 
-// skips spares the coordinator, and the link to other subnets, while a better source is only busy. One slow predecessor may be at
-// fault itself. With two, the link is slow, and a third copy would slow it further.
+// skips spares the coordinator, PCs that may be metered, and the link to other subnets, while a better source is only busy. One slow
+// predecessor may be at fault itself. With two, the link is slow, and a third copy would slow it further.
 func (d *download) skips(m peer.Member) bool {
 	if m.ID == d.client.self || d.round.awaited >= 2 && !d.client.isInSubnet(m) && time.Since(d.progressAt) < maxBusy-busyLong {
 		return true
 	}
-	return time.Since(d.begun) <= busyLong && (d.round.busy && m.Role == peer.Coordinator || d.round.busyInSubnet && !d.client.isInSubnet(m))
+	isLastResort := m.Role == peer.Coordinator || m.Draining
+	return time.Since(d.begun) <= busyLong && (d.round.busy && isLastResort || d.round.busyInSubnet && !d.client.isInSubnet(m))
 }
 
 func (d *download) beginRound() {
@@ -238,12 +245,11 @@ func (d *download) recordFailure(m peer.Member, err error) {
 	r := &d.round
 	if jobs.KindOf(err) == jobs.Exhausted {
 		r.busy, r.shouldRetry = true, true
-		isWorthWaiting := !m.InUse() && d.client.isInSubnet(m)
-		if d.isPredecessor(m) {
+		isSlow := errors.Is(err, errSlow) || d.isPredecessor(m) && IsBusy(err) // A PC without a free transfer has a low limit.
+		r.busyInSubnet = r.busyInSubnet || !isSlow && !m.InUse() && d.client.isInSubnet(m)
+		if d.isPredecessor(m) && (!isSlow || !d.hasWholeBlob(m)) {
 			r.awaited++
-			isWorthWaiting = !IsBusy(err) // A PC that has no free transfer has a low limit.
 		}
-		r.busyInSubnet = r.busyInSubnet || isWorthWaiting && !errors.Is(err, errSlow)
 	}
 	r.shouldRetry = r.shouldRetry || rpc.WorthRetrying(err, time.Since(d.progressAt))
 	r.mayExist = r.mayExist || jobs.KindOf(err) != jobs.NotFound
@@ -251,7 +257,8 @@ func (d *download) recordFailure(m peer.Member, err error) {
 }
 
 // leaveSource handles a stream that has ended early. A source that made progress is asked again. That happens at once if it was
-// the source that ended the stream, as it does when this end's throttle keeps it waiting.
+// the source that ended the stream, as it does when this end's throttle keeps it waiting, and for a predecessor, whose own source
+// may have stalled.
 func (d *download) leaveSource(err error) {
 	m := d.source.member
 	d.disconnect()
@@ -263,7 +270,7 @@ func (d *download) leaveSource(err error) {
 		return
 	}
 	d.furthest, d.progressAt, d.round.shouldRetry = d.position, time.Now(), true
-	if jobs.KindOf(err) == jobs.Unavailable && !errors.Is(err, errStalled) {
+	if jobs.KindOf(err) == jobs.Unavailable && (!errors.Is(err, errStalled) || d.isPredecessor(m)) {
 		d.round.queue = slices.Insert(d.round.queue, 0, m)
 	}
 }

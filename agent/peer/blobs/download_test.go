@@ -326,3 +326,22 @@ func TestBrokenStreamsKeepNoBuffers(t *testing.T) {
 		}
 	})
 }
+
+func TestBusyHolderIsPreferredToADrainingOne(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		data, began := randomBytes(1, 1000), time.Now()
+		busy := n.fake("busy", &fake{get: func(s gridv1.Blobs_GetServer) error {
+			if time.Since(began) < 10*time.Second {
+				return jobs.Errorf(jobs.Exhausted, "try again")
+			}
+			return sendsAll(data)(s)
+		}})
+		metered := &fake{get: sendsAll(data)}
+		from := members(busy, n.fake("metered", metered))
+		from[1].Draining = true
+		_, c := n.client(0)
+		if err := c.Fetch(t.Context(), blobs.For(job), blobstest.BlobOf(data), from); err != nil || metered.gets > 0 {
+			t.Errorf("%d requests to the draining holder: %v", metered.gets, err)
+		}
+	})
+}

@@ -44,7 +44,7 @@ type Uplink struct{}
 // here, and each further one fetches them from the one before it, so no machine sends them twice. A holder gets the bytes directly
 // if prefersDirect applies, if its fetch fails, or if it is too old to fetch them.
 func (c *Client) Forward(ctx context.Context, job jobs.JobID, b jobs.Blob, members []peer.Member, o Forwarding) ([]record.Envelope, error) {
-	f := &chain{client: c, sent: func() {}}
+	f := &chain{client: c, isUrgent: o.Urgent, sent: func() {}}
 	if o.Sent != nil {
 		f.sent = sync.OnceFunc(o.Sent)
 	}
@@ -107,8 +107,9 @@ func canFetch(m peer.Member) bool { return m.Revision >= peer.RevisionForward }
 
 // chain is the state of one call of Forward.
 type chain struct {
-	client *Client
-	hops   map[jobs.AgentID]hop // of the first choices
+	client   *Client
+	isUrgent bool
+	hops     map[jobs.AgentID]hop // of the first choices
 	// hasDirectHop is set if a holder gets the bytes from here although another one could supply them.
 	hasDirectHop bool
 	hasSkipped   atomic.Bool // a holder was silent or overdue
@@ -168,12 +169,12 @@ func (f *chain) sourceFor(m peer.Member) (source peer.Member) {
 }
 
 // isGateway reports whether the next holders must wait for a transfer however slow it is, because theirs would cross the same link:
-// the one from the coordinator to an always-on agent, or the one into their subnet.
+// the one from the coordinator to an always-on agent, or the one into their subnet. An urgent blob may enter a subnet twice instead.
 func (f *chain) isGateway(m, source peer.Member) bool {
 	if source.ID.IsZero() {
 		return isAlwaysOn(m) || f.hops[m.ID].sharesSubnet && !f.client.isInSubnet(m)
 	}
-	return f.hops[m.ID].sharesSubnet && !peer.SameSubnet(source, m)
+	return f.hops[m.ID].sharesSubnet && !peer.SameSubnet(source, m) && !f.isUrgent
 }
 
 // give gives the blob to one holder. The next holder stops waiting for it if it is silent, or overdue for the blob's size.

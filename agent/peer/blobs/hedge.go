@@ -55,7 +55,7 @@ func (a *attempt) watch(health *peer.Health) (end func(error)) {
 		}
 	})
 	return func(err error) {
-		if timer.Stop(); err == nil || jobs.KindOf(err) == jobs.NotFound {
+		if timer.Stop(); err == nil || jobs.KindOf(err) == jobs.NotFound || jobs.KindOf(err) == jobs.Exhausted {
 			health.Answered(a.member.ID)
 		}
 	}

@@ -105,8 +105,8 @@ func (c *Client) isWorthTracking(claim Claim, b jobs.Blob) bool {
 	return c.Members != nil && b.Size >= minTracked && (claim.Kind == Cached || claim.Kind == Input) && claim.Job != peer.UpgradeJob()
 }
 
-// findPredecessors announces a download, and returns its predecessors in the order in which to ask them. It returns none if no
-// tracker answers.
+// findPredecessors announces a download, and returns its predecessors in the order in which to ask them. It leaves out PCs in
+// use, and returns none if no tracker answers.
 func (c *Client) findPredecessors(ctx context.Context, blob arrivalKey) (predecessors []peer.Member) {
 	neighbours := slices.DeleteFunc(c.Members(), func(m peer.Member) bool {
 		return !m.Eligible() || m.Revision < peer.RevisionNeighbours || !c.isInSubnet(m)
@@ -117,13 +117,13 @@ func (c *Client) findPredecessors(ctx context.Context, blob arrivalKey) (predece
 			continue
 		}
 		for _, id := range ids[:min(len(ids), maxPredecessors)] {
-			if i := slices.IndexFunc(neighbours, func(m peer.Member) bool { return m.ID == id }); i >= 0 {
+			if i := slices.IndexFunc(neighbours, func(m peer.Member) bool { return m.ID == id && !m.InUse() }); i >= 0 {
 				predecessors = append(predecessors, neighbours[i])
 			}
 		}
 		break
 	}
-	parent := max(0, len(predecessors)-1) / maxReaders // The readers form a tree, so they do not compete for one source.
+	parent := max(0, len(predecessors)-1) / maxReaders // No source is then the first choice of more than maxReaders.
 	return slices.Concat(predecessors[parent:], predecessors[:parent])
 }
 

@@ -69,6 +69,7 @@ func (h *remoteHolder) Get(req *gridv1.GetRequest, stream gridv1.Blobs_GetServer
 type branchPC struct {
 	*node
 	client *blobs.Client
+	gossip *peer.Member
 	frozen atomic.Bool
 }
 
@@ -77,16 +78,17 @@ func startBranch(t *testing.T, n *network, count int) (pcs []*branchPC) {
 	var pool []peer.Member
 	for i := range count {
 		m := n.node(fmt.Sprintf("10.0.4.%d:1", i+1)).Member
-		m.Role, m.Class, m.Reachable, m.Revision = peer.Agent, peer.Office, true, peer.Revision
+		m.Role, m.Class, m.Reachable, m.Revision, m.Cores = peer.Agent, peer.Office, true, peer.Revision, 8
 		pool = append(pool, m)
 	}
-	for _, m := range peer.Rank(job[:], pool, count) {
+	pool = peer.Rank(job[:], pool, count)
+	for i, m := range pool {
 		dir, err := blobs.OpenDir(t.TempDir(), 0)
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { dir.Close() })
-		pc := &branchPC{node: n.node(m.Address)}
+		pc := &branchPC{node: n.node(m.Address), gossip: &pool[i]}
 		pc.client = blobs.NewClient(dir, namedDialer{network: n, caller: m.ID}, pc.key)
 		pc.client.Throttle = &pc.throttle
 		pc.client.Address, pc.client.Members = func() string { return m.Address }, func() []peer.Member { return slices.Clone(pool) }
@@ -151,6 +153,46 @@ func TestSubnetWithoutAHolderSharesADownload(t *testing.T) {
 			})
 		})
 	}
+}
+
+func (pc *branchPC) fetch(t *testing.T, b jobs.Blob, from ...*node) {
+	if err := pc.client.Fetch(t.Context(), blobs.Claim{Job: job, Kind: blobs.Cached}, b, members(from...)); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestPredecessorsWhoseOwnersHaveReturned(t *testing.T) {
+	for gossipedCores, within := range map[int]time.Duration{0: time.Second, 8: 30 * time.Second} {
+		inBubble(t, func(t *testing.T, n *network) {
+			holder, pcs := n.honest("10.0.0.1:1"), startBranch(t, n, 3)
+			b := blobstest.Put(t, holder.store, job, randomBytes(1, 3*blobs.LargeBlob))
+			pcs[0].fetch(t, b, holder)
+			pcs[1].fetch(t, b, holder)
+			for _, pc := range pcs[:2] {
+				pc.throttle.Set(32<<10, 1<<40)
+				pc.gossip.Cores = gossipedCores
+			}
+			began := time.Now()
+			if pcs[2].fetch(t, b, holder); time.Since(began) > within {
+				t.Errorf("with %d cores in gossip, it took %s", gossipedCores, time.Since(began))
+			}
+		})
+	}
+}
+
+func TestSubnetWaitsForAPredecessorWhoseSourceStalls(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *network) {
+		holder := &remoteHolder{data: randomBytes(1, blobs.LargeBlob), link: rate.NewLimiter(2<<20, 16<<10)}
+		n.serve("10.0.0.1:1", holder)
+		hangs := n.fake("10.0.0.2:1", &fake{get: sends(true, holder.data[:blobs.ChunkSize])})
+		var work sync.WaitGroup
+		for _, pc := range startBranch(t, n, 5) {
+			work.Go(func() { pc.fetch(t, blobstest.BlobOf(holder.data), hangs, n.node("10.0.0.1:1")) })
+		}
+		if work.Wait(); holder.sent.Load() > blobs.LargeBlob {
+			t.Errorf("%d bytes have crossed the link", holder.sent.Load())
+		}
+	})
 }
 
 func TestAnnounce(t *testing.T) {

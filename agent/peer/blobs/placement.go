@@ -73,6 +73,7 @@ func usualGrace(took time.Duration) time.Duration { return max(minGrace, took) }
 // payload is the data of a placement: one blob, or the parts of a checkpoint.
 type payload struct {
 	name        string // for errors
+	hedges      bool   // A holder that is silent, or overdue for the size, gets a substitute before it has failed.
 	size        int64
 	give        func(context.Context, peer.Member) ([]record.Envelope, error)
 	busyTimeout time.Duration // how long a busy member is asked again
@@ -89,7 +90,7 @@ func (c *Client) placeBlob(
 		return nil, notHere(h.blob.Digest)
 	}
 	return c.place(ctx, g, payload{
-		name: "blob " + short(h.blob.Digest), size: h.blob.Size, busyTimeout: maxBusy, isWanted: isHere,
+		name: "blob " + short(h.blob.Digest), hedges: true, size: h.blob.Size, busyTimeout: maxBusy, isWanted: isHere,
 		give: func(ctx context.Context, m peer.Member) ([]record.Envelope, error) {
 			receipt, err := give(ctx, h, m)
 			return []record.Envelope{receipt}, err
@@ -189,7 +190,8 @@ func (p *placement) ask() {
 	for _, c := range p.candidates {
 		elapsed := now.Sub(c.askedAt)
 		isSilent := elapsed-time.Duration(c.activeAt.Load()) >= nextAfter
-		if c.cancel != nil && (isSilent || p.isGraceOver() || elapsed >= maxStall+substituteAfter*Patience(p.size)) {
+		isOverdue := elapsed >= maxStall+substituteAfter*Patience(p.size)
+		if c.cancel != nil && (p.isGraceOver() || p.hedges && (isSilent || isOverdue)) {
 			lost++
 		}
 	}

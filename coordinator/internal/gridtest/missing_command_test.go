@@ -77,3 +77,13 @@ func TestAbsentMachineMayHaveTheCommand(t *testing.T) {
 		})
 	}
 }
+
+func TestMeteredPCMayHaveTheCommand(t *testing.T) {
+	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+		g.Prepare(func(*executor.Program) error { return executor.ErrNoCommand })
+		addRemote(g, peer.Office, "", onMeteredNetwork)
+		j := g.Submit(1)
+		time.Sleep(30 * time.Second)
+		expectCommandMissing(g, j, "while a PC is on a metered network", false)
+	})
+}

@@ -231,7 +231,7 @@ func TestSlowLinksBranchSharedFile(t *testing.T) {
 }
 
 func TestSlowLinksBranchWithoutHolder(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Nightly(t)
 	gridtest.Long(t)
 	const size = 16 << 20
 	for _, test := range []struct {

@@ -2,6 +2,7 @@ package why
 
 import (
 	"maps"
+	"slices"
 	"time"
 
 	"idlegrid/agent/peer"
@@ -42,7 +43,10 @@ func (l lackingCommand) forgetEnded(store *records.Store) {
 // and adds the offline machines that CountOffline ignores. It returns the offline PCs that have yet to try the job.
 func (s *Service) countCandidates(job records.Job, obstacles map[jobs.AgentID]gridv1.Obstacle, agents []peer.Member, machines []*gridv1.EnrolledMachine) Offline {
 	for _, m := range agents {
-		if m.Draining && !s.lacking[job.ID][m.ID] {
+		isDrained := func(e *gridv1.EnrolledMachine) bool {
+			return jobs.AgentID(e.GetId()) == m.ID && e.GetEntry().GetDrained()
+		}
+		if m.Draining && !s.lacking[job.ID][m.ID] && slices.ContainsFunc(machines, isDrained) { // A metered PC drains only for a while.
 			delete(obstacles, m.ID)
 		}
 	}
