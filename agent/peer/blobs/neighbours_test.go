@@ -181,15 +181,16 @@ func TestPredecessorsWhoseOwnersHaveReturned(t *testing.T) {
 }
 
 func TestSubnetWaitsForAPredecessorWhoseSourceStalls(t *testing.T) {
+	const half = blobs.LargeBlob / 2 // After an earlier stall, the predecessor would count as slow.
 	inBubble(t, func(t *testing.T, n *network) {
 		holder := &remoteHolder{data: randomBytes(1, blobs.LargeBlob), link: rate.NewLimiter(2<<20, 16<<10)}
 		n.serve("10.0.0.1:1", holder)
-		hangs := n.fake("10.0.0.2:1", &fake{get: sends(true, holder.data[:blobs.ChunkSize])})
+		hangs := n.fake("10.0.0.2:1", &fake{get: sends(true, slices.Collect(slices.Chunk(holder.data[:half], blobs.ChunkSize))...)})
 		var work sync.WaitGroup
 		for _, pc := range startBranch(t, n, 5) {
 			work.Go(func() { pc.fetch(t, blobstest.BlobOf(holder.data), hangs, n.node("10.0.0.1:1")) })
 		}
-		if work.Wait(); holder.sent.Load() > blobs.LargeBlob {
+		if work.Wait(); holder.sent.Load() > half {
 			t.Errorf("%d bytes have crossed the link", holder.sent.Load())
 		}
 	})
