@@ -13,6 +13,8 @@ const (
 	failureTerm = time.Minute
 	// repairFailureTerm spans many rounds of repair, because every failed attempt uses up some of the repair budget.
 	repairFailureTerm = time.Hour
+	// strikeTerm is how long a peer's strikes count after its last one.
+	strikeTerm = time.Hour
 )
 
 // Health records the failures of other peers, so that one faulty peer does not delay each of many calls. Gossip takes up to
@@ -27,6 +29,9 @@ type Health struct {
 type failures struct {
 	timeouts                                            int // since the last answer
 	timedOutAt, silentAt, storeFailedAt, repairFailedAt time.Time
+
+	strikes  int
+	struckAt time.Time
 }
 
 func (h *Health) of(id jobs.AgentID) failures {
@@ -73,6 +78,21 @@ func (h *Health) FailedToStore(id jobs.AgentID) {
 // FailedRepair records that repair could not add a replica at a peer. The fault may be the source's, so only repair avoids the peer.
 func (h *Health) FailedRepair(id jobs.AgentID) {
 	h.update(id, func(f *failures) { f.repairFailedAt = time.Now() })
+}
+
+// AddStrike records that a peer sent wrong bytes for a blob.
+func (h *Health) AddStrike(id jobs.AgentID) {
+	h.update(id, func(f *failures) { f.strikes, f.struckAt = f.recentStrikes()+1, time.Now() })
+}
+
+// Strikes returns how many wrong blobs a peer has sent recently.
+func (h *Health) Strikes(id jobs.AgentID) int { return h.of(id).recentStrikes() }
+
+func (f failures) recentStrikes() int {
+	if time.Since(f.struckAt) >= strikeTerm {
+		return 0
+	}
+	return f.strikes
 }
 
 // IsSilent reports whether a peer was silent at the last contact, however long ago that was.

@@ -51,3 +51,17 @@ func TestHealth(t *testing.T) {
 		})
 	}
 }
+
+func TestStrikesExpireAnHourAfterTheLast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var h peer.Health
+		id := jobs.AgentID{1}
+		for _, step := range []struct{ minutes, strikes int }{{59, 1}, {59, 2}, {60, 0}, {0, 1}} {
+			h.AddStrike(id)
+			h.Answered(id)
+			if time.Sleep(time.Duration(step.minutes) * time.Minute); h.Strikes(id) != step.strikes {
+				t.Errorf("%d strikes, expected %+v", h.Strikes(id), step)
+			}
+		}
+	})
+}

@@ -51,7 +51,6 @@ type Client struct {
 	tracked   sync.Map           // the arrivalKey of each running Fetch that other agents may wait for
 	tracker   tracker
 
-	strikes    strikes
 	background background
 }
 

@@ -289,7 +289,7 @@ func (d *download) reject(err error) {
 		d.beginRound()
 	case last != nil:
 		if !slices.ContainsFunc(d.suppliers, func(s *source) bool { return s != last }) {
-			d.client.strikes.add(last.member.ID)
+			d.client.Health.AddStrike(last.member.ID)
 		}
 		d.recordFailure(last.member, err)
 		d.exclude(last.member, err)

@@ -20,7 +20,7 @@ const (
 	MaxStrikes         = maxStrikes
 	MaxReaders         = maxReaders
 	LargeBlob          = largeBlob
-	StrikeTerm         = strikeTerm
+	StrikeTerm         = time.Hour
 	MaxKeep            = maxKeep
 )
 

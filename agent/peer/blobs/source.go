@@ -21,6 +21,8 @@ const (
 	// worthLeaving is how many times longer than the download so far the rest must take for a source to be left. That limits the
 	// search to the first tenth of a download, also where no peer is faster.
 	worthLeaving = 10
+	// maxStrikes is the number of wrong blobs after which a peer is not asked for a while.
+	maxStrikes = 3
 )
 
 // errSlow makes a download resume at another peer, which may be faster.
@@ -41,8 +43,8 @@ type source struct {
 // openSource sends the request of an attempt, and waits for the first message.
 func (c *Client) openSource(ctx context.Context, a *attempt, request *gridv1.GetRequest, meter *meter) (_ *source, err error) {
 	m := a.member
-	if !c.strikes.trusted(m.ID) {
-		return nil, jobs.Errorf(jobs.Unavailable, "not asked: gave %d wrong blobs within %v", maxStrikes, strikeTerm)
+	if c.Health.Strikes(m.ID) >= maxStrikes {
+		return nil, jobs.Errorf(jobs.Unavailable, "not asked: gave %d wrong blobs recently", maxStrikes)
 	}
 	conn, err := c.dialer.Conn(m.Address, m.ID)
 	if err != nil {
