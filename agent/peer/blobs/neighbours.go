@@ -44,7 +44,7 @@ type announcement struct {
 }
 
 // announce returns a reader's latest predecessors, the oldest first. A reader that tries again keeps its position, so that readers
-// do not wait for each other in a circle.
+// do not wait for each other in a circle. A circle through several trackers is ended by the time limits in download.skips.
 func (t *tracker) announce(blob arrivalKey, reader jobs.AgentID) (predecessors []jobs.AgentID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -141,7 +141,7 @@ func (a *app) noteOfflineKeepers(ctx context.Context, g *gridclient.Client, s jo
 
 // noteNoAgent reports that a new job waits for an agent, and counts the PCs that are asleep or off.
 func (a *app) noteNoAgent(ctx context.Context, j *job.Job) {
-	a.say("no agent is online yet: the coordinator delivers the job when one joins or is undrained")
+	a.say("no agent is online yet: the coordinator delivers the job when one joins, is undrained or leaves a metered network")
 	switch all, err := j.Client().Explanations(ctx, j.Runs()); {
 	case err == nil:
 		a.noteOffline(all[0].Offline)

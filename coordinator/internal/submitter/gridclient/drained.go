@@ -15,7 +15,11 @@ func drainedAgents(key []byte, members []peer.Member) []peer.Member {
 			drained = append(drained, m)
 		}
 	}
-	return peer.Rank(key, drained, len(drained))
+	drained = peer.Rank(key, drained, len(drained))
+	for i := range drained {
+		drained[i].Draining = true
+	}
+	return drained
 }
 
 // recordSources returns whom to ask about a shard, and how many answers are enough. Those are two of its stewards. A pool without

@@ -77,7 +77,7 @@ func TestBlobReaderWithSilentHolders(t *testing.T) {
 	}{
 		"the next holder supplies the blob": {silent: 1},
 		"the coordinator supplies the blob": {silent: 3},
-		"a status does not wait for it":     {silent: 3, forStatus: true},
+		"a status gets it too":              {silent: 3, forStatus: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			gridtest.Run(t, 3, func(g *gridtest.Grid) {
@@ -92,10 +92,7 @@ func TestBlobReaderWithSilentHolders(t *testing.T) {
 				}
 				start := time.Now()
 				data, err := c.BlobReader(ctx, j.ID)(blob)
-				switch took := time.Since(start); {
-				case test.forStatus && (err == nil || took > 20*time.Second):
-					g.T.Errorf("expected an early timeout, got %v after %s", err, took)
-				case !test.forStatus && (err != nil || jobs.DigestOf(data) != blob.Digest):
+				if took := time.Since(start); err != nil || jobs.DigestOf(data) != blob.Digest || took > 7*time.Second {
 					g.T.Errorf("%d bytes after %s: %v", len(data), took, err)
 				}
 			})

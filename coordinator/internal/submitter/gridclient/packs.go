@@ -135,7 +135,7 @@ func sources(d jobs.Digest, members []peer.Member, likely []jobs.AgentID) []peer
 	ranked := append(peer.Holders(d, members, len(members)), drainedAgents(d[:], members)...)
 	n := min(2*peer.Copies, len(ranked))
 	from := slices.Clone(ranked[:n])
-	for _, m := range members {
+	for _, m := range slices.Concat(ranked, members) { // In this order, an agent that may be metered follows the other holders.
 		if slices.Contains(likely, m.ID) && !slices.ContainsFunc(from, func(o peer.Member) bool { return o.ID == m.ID }) {
 			from = append(from, m)
 		}
