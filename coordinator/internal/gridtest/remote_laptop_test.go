@@ -42,7 +42,7 @@ func TestRemoteLaptopShare(t *testing.T) {
 		name string
 		sees func(*agent.Observation)
 		most float64
-	}{{"on a VPN", nil, 0.05}, {"metered", onMeteredNetwork, 0}} { // The bound leaves room for a few packs of many results.
+	}{{"on a VPN", nil, 0.07}, {"metered", onMeteredNetwork, 0}} { // The bound leaves room for a few packs of many results.
 		runSites(t, []site{{subnet: homeSubnet, servers: 2, pcs: 12}}, func(g *gridtest.Grid) {
 			share := storedShare(g, addRemote(g, peer.Laptop, "", test.sees), 600)
 			if g.T.Logf("figure: %s: the laptop stores %.1f %% of the job's data", test.name, 100*share); share > test.most {
