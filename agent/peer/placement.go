@@ -61,7 +61,7 @@ func rank(key []byte, members []Member, n int) []scored {
 	return all[:n]
 }
 
-// score is that of an agent's ID with the key behind it.
+// score returns the rendezvous score of text, which is an agent's ID followed by the key.
 func score(text []byte, class Class) float64 {
 	h := sha256.Sum256(text)
 	// 53 bits and a half: u lies strictly between 0 and 1, so its logarithm is finite and not zero.
@@ -156,7 +156,7 @@ func pick(ranked []scored, prefersAlwaysOn bool, taken []netip.Prefix, bonus flo
 // 64 of IPv6 in common. All of loopback is one subnet.
 func SameSubnet(a, b Member) bool { return subnet(a.Address) == subnet(b.Address) }
 
-// subnet returns what SameSubnet compares; the zero prefix for what is no address.
+// subnet returns the prefix that SameSubnet compares, or the zero prefix for an invalid address.
 func subnet(address string) netip.Prefix {
 	host, err := netip.ParseAddrPort(address)
 	if err != nil {

@@ -14,11 +14,10 @@ const (
 	maxNeighbours = 4
 )
 
-// Sources returns the peers that a reader asks for a blob, the nearest first: agents in its subnet, who may have it
-// since they need it too, then those of whom it is known that they had it, those that should have it, and others.
-// Since it was stored the pool may have grown, which moved its holders down the rank, and who is about to leave still
-// has what it held. Each reader has an order of its own, so that many do not all ask the same agent. Last comes the
-// coordinator, which keeps the programs and inputs of live jobs: their holders may all be off.
+// Sources returns the peers that a reader asks for a blob, in order: agents in its subnet, which may have downloaded the blob,
+// then known holders, assigned holders, and other agents. The other agents matter because a growing pool lowers the rank of the
+// original holders. Each reader has its own order, which spreads the load. The coordinator comes last: it keeps the programs and
+// inputs of live jobs, in case all of their holders are off.
 func Sources(self jobs.AgentID, d jobs.Digest, members []Member, known ...jobs.AgentID) []Member {
 	var reader Member // without an address where it is not in the pool
 	var last []Member
@@ -56,9 +55,8 @@ func Sources(self jobs.AgentID, d jobs.Digest, members []Member, known ...jobs.A
 	return append(nearest(reader, list, likely), last...)
 }
 
-// nearest sorts members for a reader: by how near they are and how likely to have something, a lower number for a
-// likelier one. A PC in use is near to nobody, and the last of those that are as likely. A draining one follows all other likely
-// sources, because its network may be metered.
+// nearest sorts members by their distance from the reader and by their value in likely, the lowest first. A PC in use never counts
+// as near, and follows the equally likely PCs. A draining PC follows all other likely sources, because its network may be metered.
 func nearest(reader Member, list []Member, likely map[jobs.AgentID]int) []Member {
 	const neighbour, far, rest = 3, 4, 8
 	order := map[jobs.AgentID]int{}

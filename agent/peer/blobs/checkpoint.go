@@ -36,12 +36,12 @@ func (c *Client) PlaceCheckpoint(ctx context.Context, p Parts, members []peer.Me
 	if len(ranked) == 0 {
 		ranked = peer.CheckpointHolders(p.Unit, members, 1)
 	}
+	for _, b := range p.Blobs {
+		p.Keep = append(slices.Clip(p.Keep), b.Digest)
+	}
 	data := payload{
 		name: "the checkpoint of " + p.Unit.String(), busyTimeout: minGrace,
 		give: func(ctx context.Context, m peer.Member) ([]record.Envelope, error) { return c.giveParts(ctx, p, m) },
-	}
-	for _, b := range p.Blobs {
-		p.Keep = append(slices.Clip(p.Keep), b.Digest)
 	}
 	g := goal{ranked: ranked, copies: peer.CheckpointCopies, need: 1, spare: peer.CheckpointCopies - 1, grace: usualGrace}
 	receipts, err := c.place(ctx, g, data)
