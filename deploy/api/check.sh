@@ -10,6 +10,7 @@ releases=(
   83480f6fe5ba9f91578605f8a3ee72268cd7b420
   b00025338ce2f844d1988a52c4125fe4546c4bcc
   432b12d1ca1d109d30cbe1e85558dff5adc17ece
+  41abe6e3b1fd46e7e490947c1ca7b7e7b7c16f60
 )
 
 # Regular expressions for the lines of apidiff that are accepted.

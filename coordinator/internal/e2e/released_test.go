@@ -21,9 +21,10 @@ const (
 	thirdRelease  = "83480f6fe5ba9f91578605f8a3ee72268cd7b420"
 	fourthRelease = "b00025338ce2f844d1988a52c4125fe4546c4bcc"
 	fifthRelease  = "432b12d1ca1d109d30cbe1e85558dff5adc17ece"
+	sixthRelease  = "41abe6e3b1fd46e7e490947c1ca7b7e7b7c16f60"
 )
 
-var releases = []string{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease}
+var releases = []string{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease}
 
 // nightlyIfSuperseded moves a test to the nightly suite if a later release has the same protocol revision.
 func nightlyIfSuperseded(t *testing.T, commit string) {
