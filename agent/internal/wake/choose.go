@@ -15,8 +15,6 @@ import (
 const (
 	// worthACore is the least work for which a core is woken. A PC needs about as long to wake and to go back to sleep.
 	worthACore = time.Minute
-	// unprovenShare: a job that may be an endless loop gets only one in so many PCs woken.
-	unprovenShare = 10
 	// maxRelays is how many peers take turns in sending the packets for one PC.
 	maxRelays = 3
 	// typicalSpeed is assumed for a PC that has not measured its own.
@@ -50,10 +48,8 @@ type Work struct {
 	Waiting  uint64 // open units without a lease
 	Running  int    // cores that work on the shard
 	Lessees  []jobs.AgentID
-	UnitTime time.Duration // measured, or else how long the oldest lease has lasted
+	UnitTime time.Duration // estimated from the finished units and the age of the leases
 	Memory   uint64        // bytes that each waiting unit needs, if that is known to be more than the manifest's
-	// MayBeEndless means that the job states no timeout, and has not shown yet that its units end.
-	MayBeEndless bool
 }
 
 // Situation is all that Choose knows apart from the need.
@@ -234,9 +230,8 @@ func (need Need) workers(candidates []Call, coming []*Notice, now time.Time) (ca
 			cores, pcs = cores+need.slotsOn(n, now)*unitCores, pcs+min(1, need.slotsOn(n, now))
 		}
 	}
-	mostPCs := need.Work.mostPCs(pcs + len(candidates))
 	for _, c := range candidates {
-		if pcs >= mostPCs || cores >= usable || cores >= worthwhile && pcs >= leastPCs {
+		if cores >= usable || cores >= worthwhile && pcs >= leastPCs {
 			break
 		}
 		if slots := need.slotsOn(c.PC, now); slots > 0 {
@@ -244,14 +239,6 @@ func (need Need) workers(candidates []Call, coming []*Notice, now time.Time) (ca
 		}
 	}
 	return calls
-}
-
-// mostPCs returns how many of the sleeping PCs may be woken.
-func (w Work) mostPCs(sleeping int) int {
-	if !w.MayBeEndless {
-		return sleeping
-	}
-	return max(peer.Copies, (sleeping+len(w.Lessees))/unprovenShare) - len(w.Lessees)
 }
 
 // coresFor returns how many more cores the waiting units could use, and how many of them are worth waking. While nothing runs,

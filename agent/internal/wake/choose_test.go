@@ -120,7 +120,6 @@ func TestChooseWhom(t *testing.T) {
 		"hours just end": {func(s *scene) { s.Notices[0].Offer.Windows = Windows{{Until: evening.Add(time.Minute)}} }, []int{1}},
 		"little memory":  {func(s *scene) { s.Notices[0].Offer.Memory = 1 << 29 }, []int{1}},
 		"grown units":    {func(s *scene) { s.Work.Memory, s.Notices[2].Offer.Memory = 1<<40, 1<<40 }, []int{2}},
-		"may be endless": {func(s *scene) { s.Work = Work{Waiting: 1000, UnitTime: time.Hour, MayBeEndless: true} }, []int{0, 1, 2}},
 		"few cores":      {func(s *scene) { s.Manifest.Cores, s.Notices[3].Offer.Cores = 4, 4 }, []int{3}},
 		"declines":       {func(s *scene) { s.setJob(0, JobState{Declines: true}) }, []int{1}},
 		"avoided":        {func(s *scene) { s.Manifest.Avoid = []uint32{0} }, []int{1}},

@@ -90,8 +90,8 @@
 // counts restarts, and finds the units that run far longer than the finished ones (runaway.go). It copies the times to the other
 // stewards once a minute (runlog_share.go).
 //
-// If the job states no timeout, the copies of a unit end once it has run that long on two agents. No PC is woken for a runaway, and
-// only a tenth of the PCs until the job's units are known to end (endless.go).
+// If the job states no timeout, the copies of a unit end once it has run that long on two agents, and no PC is woken for a
+// runaway (endless.go). Before the first success a loop looks like any long unit, so it wakes as many PCs.
 //
 // # A change of stewards
 //

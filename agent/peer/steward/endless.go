@@ -48,8 +48,3 @@ func (l *lender) waitingRunaways(led *ledger.Ledger, now time.Time) (units uint6
 	}
 	return units
 }
-
-// mayBeEndless reports whether too few units have succeeded to show that the others will end.
-func (l *lender) mayBeEndless(led *ledger.Ledger, now time.Time) bool {
-	return l.job.TimeoutIsDefault && l.offline.Units == 0 && !l.runs.runawayLimit(led, now).applies
-}

@@ -20,10 +20,9 @@ func TestEndlessLoopLosesItsCopiesAndWakesNoPC(t *testing.T) {
 			return len(lend) > 0
 		}
 		b.lends(1, 2, nil, 0, 1)
-		expect("may be endless", b.l.mayBeEndless(b.led, b.now))
 		b.done(1, 0)
 		b.runFor(1, time.Hour, 1)
-		if !getsCopy(2) || b.l.mayBeEndless(b.led, b.now) {
+		if !getsCopy(2) {
 			t.Fatal("the job works, and one PC may hang, so the unit needs a copy")
 		}
 		var dropped []Run

@@ -55,10 +55,15 @@ func (p *pace) usualTime(sessions map[jobs.AgentID]*session) time.Duration {
 		}
 	}
 	if len(times) > 0 {
-		slices.Sort(times)
-		p.usual = times[(len(times)-1)/2]
+		p.usual = median(times)
 	}
 	return p.usual
+}
+
+// median sorts the times, which must not be empty, and returns the middle one or the lower of the middle two.
+func median(times []time.Duration) time.Duration {
+	slices.Sort(times)
+	return times[(len(times)-1)/2]
 }
 
 // updateCapability records what the agent's request says about it.

@@ -69,7 +69,7 @@ func (s *Steward) attendToSleepers(now time.Time) {
 	var members []peer.Member
 	needs := 0
 	for shard, l := range s.shards {
-		waiting, mayBeEndless := s.waitingUnits(shard, l, now)
+		waiting := s.waitingUnits(shard, l, now)
 		if waiting == 0 {
 			l.waitingSince = time.Time{}
 			continue
@@ -84,44 +84,41 @@ func (s *Steward) attendToSleepers(now time.Time) {
 		if members == nil {
 			members = s.o.Members()
 		}
-		work := l.work(waiting, members, now)
-		work.MayBeEndless = mayBeEndless
-		s.o.Sleepers.Wake(wake.Need{Job: shard.Job, Manifest: l.job, Purpose: wake.RunUnits, Work: work})
+		s.o.Sleepers.Wake(wake.Need{Job: shard.Job, Manifest: l.job, Purpose: wake.RunUnits, Work: l.work(waiting, members, now)})
 	}
 }
 
-// waitingUnits returns how many units this agent would wake PCs for, as the first steward of a shard, and lender.mayBeEndless. The
-// caller holds the lock.
-func (s *Steward) waitingUnits(shard jobs.ShardID, l *lender, now time.Time) (waiting uint64, mayBeEndless bool) {
+// waitingUnits returns how many units this agent would wake PCs for, as the first steward of a shard. The caller holds the lock.
+func (s *Steward) waitingUnits(shard jobs.ShardID, l *lender, now time.Time) uint64 {
 	job, err := s.o.Store.Job(shard.Job)
 	if err != nil {
-		return 0, false // The job has just expired.
+		return 0 // The job has just expired.
 	}
 	var counts ledger.Counts
 	var runaways uint64
 	l.leases.expire(now)
 	err = s.o.Store.WithLedger(shard, func(led *ledger.Ledger) {
 		if counts = led.Counts(now); counts.Open > 0 {
-			runaways, mayBeEndless = l.waitingRunaways(led, now), l.mayBeEndless(led, now)
+			runaways = l.waitingRunaways(led, now)
 		}
 	})
 	if err != nil || counts.Open == 0 {
 		l.offline = wake.Offline{}
-		return 0, false
+		return 0
 	}
 	s.updateOffline(shard, l, now)
 	stewards := s.places.Stewards(shard)
 	onHold := job.Control().Held || job.HeldForFailures(counts)
 	if len(stewards) == 0 || stewards[0].ID != s.o.Self || onHold || s.o.Behind() {
-		return 0, false
+		return 0
 	}
-	return counts.Open - min(counts.Open, l.offline.Units+l.leasedUnits()+runaways), mayBeEndless
+	return counts.Open - min(counts.Open, l.offline.Units+l.leasedUnits()+runaways)
 }
 
 // work describes a shard for the choice of the PCs to wake.
 func (l *lender) work(waiting uint64, members []peer.Member, now time.Time) wake.Work {
-	w := wake.Work{Waiting: waiting, UnitTime: l.pace.usualTime(l.leases.sessions), Memory: l.neededMemory(waiting)}
-	measured := w.UnitTime > 0
+	w := wake.Work{Waiting: waiting, Memory: l.neededMemory(waiting)}
+	var ages []time.Duration
 	for agent, s := range l.leases.sessions {
 		if len(s.leased) == 0 || l.probes[agent] != nil { // A probe of a suspect agent is no progress.
 			continue
@@ -134,12 +131,27 @@ func (l *lender) work(waiting uint64, members []peer.Member, now time.Time) wake
 		w.Running += min(len(s.leased)*int(l.job.Bundle)*l.job.UnitCores(), max(offered, l.job.UnitCores()))
 		w.Lessees = append(w.Lessees, agent)
 		for bundle := range s.leased {
-			if !measured {
-				w.UnitTime = max(w.UnitTime, l.leases.grantOf(bundle, agent).heldFor(now))
-			}
+			ages = append(ages, l.leases.grantOf(bundle, agent).heldFor(now))
 		}
 	}
+	w.UnitTime = l.waitingUnitTime(ages)
 	return w
+}
+
+// waitingUnitTime estimates how long a waiting unit will take. The first units to finish are the shortest, so the ages of the
+// leases count too, once most of them are older than a queue of short units can explain.
+func (l *lender) waitingUnitTime(leaseAges []time.Duration) time.Duration {
+	usual := l.pace.usualTime(l.leases.sessions)
+	if len(leaseAges) == 0 {
+		return usual
+	}
+	if usual == 0 {
+		return slices.Max(leaseAges)
+	}
+	if age := median(leaseAges); age >= minTimed {
+		return max(usual, age/time.Duration(l.job.Bundle))
+	}
+	return usual
 }
 
 // Needed reports whether this machine should stay awake as a steward: it has granted leases, or is about to offer units.

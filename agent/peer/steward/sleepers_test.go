@@ -86,3 +86,26 @@ func TestShownCountsBoundsAStewardsFigures(t *testing.T) {
 		t.Errorf("%d open, %d accepted, %d failed", open, accepted, failed)
 	}
 }
+
+func TestWaitingUnitTime(t *testing.T) {
+	const s = time.Second
+	for name, c := range map[string]struct {
+		measured time.Duration
+		bundle   uint32
+		ages     []time.Duration
+		want     time.Duration
+	}{
+		"nothing runs":                   {s, 1, nil, s},
+		"nothing has finished":           {0, 1, []time.Duration{s, 9 * s, s}, 9 * s},
+		"short units are queued":         {s, 1, []time.Duration{10 * s, 10 * s}, s},
+		"one unit hangs":                 {s, 1, []time.Duration{s, time.Hour, s}, s},
+		"bundles of short units":         {s, 100, []time.Duration{90 * s}, s},
+		"the first units exited at once": {s, 1, []time.Duration{90 * s, s, 80 * s}, 80 * s},
+	} {
+		b := newTable(t, 1000, c.bundle)
+		b.send(Ask{Agent: agent(1), UnitTime: c.measured})
+		if got := b.l.waitingUnitTime(c.ages); got != c.want {
+			t.Errorf("%s: got %s, expected %s", name, got, c.want)
+		}
+	}
+}

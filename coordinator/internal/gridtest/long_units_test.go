@@ -19,10 +19,17 @@ const (
 	endless  = 1000 * time.Hour
 )
 
+// defaultSettings gives a job the scheduling settings of a job.yaml that states none.
+func defaultSettings(m *manifest.Manifest) {
+	m.Timeout, m.TimeoutIsDefault, m.Retries, m.MaxFailures = manifest.MaxTimeout, true, 2, manifest.HoldIfFirstFail
+	keptTwoWeeks(m)
+}
+
 // defaultLimits makes a job like a job.yaml with a command and no limits.
 func defaultLimits(m *manifest.Manifest) {
 	nativeJob(0, gibibyte)(m)
-	m.MemoryCeiling, m.Timeout, m.TimeoutIsDefault, m.Retries = 64*gibibyte, manifest.MaxTimeout, true, 2
+	defaultSettings(m)
+	m.MemoryCeiling = 64 * gibibyte
 }
 
 // addNativePCs adds machines that each offer so many cores and bytes.
@@ -214,20 +221,26 @@ func TestEndlessLoopRunsOnceToTheGridsMaximum(t *testing.T) {
 	})
 }
 
-func TestNightEndlessLoopsWakeFewPCs(t *testing.T) {
+func TestNightLongUnitsWakeAllPCs(t *testing.T) {
 	testenv.Slow(t)
-	runNight(t, func(t *testing.T, o *nightOffice) {
-		o.addStoringAgent()
-		o.addPCs(6, homeSubnet, wakePolicy)
-		o.goHome(time.Minute)
-		o.Work(gridtest.Takes(12 * time.Minute))
-		o.Submit(100, func(m *manifest.Manifest) { m.TimeoutIsDefault = true })
-		time.Sleep(11 * time.Minute)
-		if woken := o.total().ByPacket; woken != peer.Copies {
-			t.Errorf("%d PCs were woken before any unit had ended", woken)
-		}
-		o.until(5*time.Minute, "all PCs work after the first success", func() bool { return o.Running() == 6*gridtest.Slots })
-	})
+	for name, quickUnits := range map[string]uint64{"all are long": 0, "the first ones exit at once": 3} {
+		t.Run(name, func(t *testing.T) {
+			runNight(t, func(t *testing.T, o *nightOffice) {
+				const pcs = 6
+				o.addStoringAgent()
+				o.addPCs(pcs, homeSubnet, wakePolicy)
+				o.goHome(time.Minute)
+				o.Work(func(u gridtest.Unit) gridtest.Result {
+					if u.Number < quickUnits {
+						return gridtest.Takes(time.Second)(u)
+					}
+					return gridtest.Takes(2 * time.Hour)(u)
+				})
+				o.Submit(100, defaultSettings)
+				t.Log(o.until(3*time.Minute, "all PCs work", func() bool { return o.Running() == pcs*gridtest.Slots }))
+			})
+		})
+	}
 }
 
 // fillWithLongUnits fills three PCs of 16 GiB with a colleague's job. Units that start later take another time.

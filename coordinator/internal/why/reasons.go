@@ -30,7 +30,6 @@ type Explanation struct {
 func Explain(m *manifest.Manifest, counts *gridv1.JobObstacles) Explanation {
 	return Explanation{Reasons(m, counts), Offline{
 		WithWake: int(counts.GetOfflineWithWake()), WithoutWake: int(counts.GetOfflineWithoutWake()), NoneWakeable: counts.GetNoneWakeable(),
-		defaultTimeout: m.TimeoutIsDefault && counts.GetOfflineWithWake() > 0,
 	}}
 }
 

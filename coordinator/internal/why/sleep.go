@@ -22,15 +22,10 @@ type Offline struct {
 	WithoutWake int `json:"without_wake"`
 	// NoneWakeable is set if no packet can wake any of the PCs in WithWake to run the job now.
 	NoneWakeable bool `json:"none_wakeable,omitempty"`
-
-	defaultTimeout bool // the job states no timeout, so fewer PCs may be woken for it
 }
 
 // Wakeable reports whether the grid can wake a PC for the job now.
 func (o Offline) Wakeable() bool { return o.WithWake > 0 && !o.NoneWakeable }
-
-// WakesFew reports whether PCs may stay asleep until the job has shown that its units end.
-func (o Offline) WakesFew() bool { return o.Wakeable() && o.defaultTimeout }
 
 // CountOffline counts the offline PCs that a job is open to, or all of them if job is nil. It leaves out drained PCs and those
 // that the grid cannot wake whatever their policy is.
@@ -68,10 +63,6 @@ func IsOpenTo(job *manifest.Manifest, m *gridv1.EnrolledMachine) bool {
 func (o Offline) Notes() (notes []string) {
 	if o.Wakeable() {
 		notes = append(notes, program.Count(o.WithWake, "office PC")+" asleep or off; the grid wakes PCs when the work is worth it")
-		if o.WakesFew() {
-			notes = append(notes, "the job sets no timeout, so only a few PCs are woken until its first units succeed, and none for a unit "+
-				"that takes far longer than the others")
-		}
 	} else if o.WithWake > 0 {
 		notes = append(notes, program.Count(o.WithWake, "office PC")+" asleep or off, and none can be woken for this job now: each is off, paused, "+
 			"outside its hours, has too few cores or too little memory, or is where no packet reaches it and checks for work by its timer")

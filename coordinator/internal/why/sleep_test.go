@@ -91,12 +91,3 @@ func TestWakeLimits(t *testing.T) {
 		t.Errorf("a machine that has left: got %q", problem)
 	}
 }
-
-func TestJobWithoutATimeoutLearnsThatFewPCsAreWoken(t *testing.T) {
-	for _, isDefault := range []bool{true, false} {
-		got := why.Explain(&manifest.Manifest{TimeoutIsDefault: isDefault}, &gridv1.JobObstacles{OfflineWithWake: 50}).Summary()
-		if strings.Contains(got, "sets no timeout") != isDefault {
-			t.Errorf("default timeout: %v; got %q", isDefault, got)
-		}
-	}
-}

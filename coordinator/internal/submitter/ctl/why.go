@@ -66,8 +66,7 @@ func (a *app) explain(ctx context.Context, g *gridclient.Client, status job.Stat
 		if err != nil {
 			return err
 		}
-		awaitsSuccess := explanation.Offline.WakesFew() && s.Accepted == 0 && s.Open > s.Lent
-		if v.Reasons = explanation.Reasons; s.Undecided.Waits || awaitsSuccess || why.Waiting(v.Reasons, s.Agents) {
+		if v.Reasons = explanation.Reasons; s.Undecided.Waits || why.Waiting(v.Reasons, s.Agents) {
 			v.Offline = explanation.Offline
 		}
 		if len(v.Reasons) == 0 {
