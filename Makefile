@@ -165,21 +165,26 @@ bin/packages/nfpm: deploy/packages/go.mod deploy/packages/go.sum
 ARCH ?= amd64
 .PHONY: packages-linux packages-windows packages-macos packages-python msi-test acceptance-wine
 packages: packages-python packages-linux packages-windows packages-macos ## build the packages for all systems into bin/packages
+	@deploy/packages/warnings.sh linux-$(ARCH) windows-amd64 darwin-arm64 darwin-amd64
 
 packages-linux packages-windows packages-macos: $(TOOLS)/govulncheck
 
+# The choice depends on the network, so it is made once, on first use.
+PACKAGES_TOOLCHAIN = $(eval PACKAGES_TOOLCHAIN := $$(shell GO='$(GO)' PACKAGES_GO='$(PACKAGES_GO)' deploy/packages/toolchain.sh))$(PACKAGES_TOOLCHAIN)
+BUILD_PACKAGES = PACKAGES_GO=$(PACKAGES_TOOLCHAIN) deploy/packages/build.sh
+
 # These tests use the Go version of the packages. All other targets use the installed Go.
-nightly soak systemd sleep-test msi-test acceptance-wine: export GOTOOLCHAIN = $(shell GO='$(GO)' PACKAGES_GO='$(PACKAGES_GO)' deploy/packages/toolchain.sh)
+nightly soak systemd sleep-test msi-test acceptance-wine: export GOTOOLCHAIN = $(PACKAGES_TOOLCHAIN)
 
 packages-linux: bin/packages/nfpm ## build the deb and rpm packages for ARCH (amd64, arm64); SIGN_RPM_KEY signs the rpm
-	deploy/packages/build.sh linux $(ARCH) $(VERSION)
+	$(BUILD_PACKAGES) linux $(ARCH) $(VERSION)
 
 packages-windows: ## build the MSI and the Windows archives (needs wixl, msitools, zip); SIGN_PKCS12 and SIGN_PASSWORD_FILE sign them
-	deploy/packages/build.sh windows amd64 $(VERSION)
+	$(BUILD_PACKAGES) windows amd64 $(VERSION)
 
 packages-macos: ## build the macOS archives
-	deploy/packages/build.sh darwin arm64 $(VERSION)
-	deploy/packages/build.sh darwin amd64 $(VERSION)
+	$(BUILD_PACKAGES) darwin arm64 $(VERSION)
+	$(BUILD_PACKAGES) darwin amd64 $(VERSION)
 
 packages-python: ## build the Python wheel (needs Python 3.11 or later with pip; PYTHON selects one)
 	deploy/packages/wheel.sh $(VERSION) bin/packages $(PYTHON)
@@ -260,7 +265,7 @@ bin/api/apidiff: deploy/api/go.mod deploy/api/go.sum
 	cd deploy/api && GOBIN="$(CURDIR)/bin/api" $(GO) install tool
 	@touch $@
 
-api: bin/api/apidiff ## fail if the exported Go API is incompatible with a release
+api: bin/api/apidiff ## fail if the exported Go API is incompatible with the oldest or newest release; TEST_SUITE=nightly checks all
 	deploy/api/check.sh
 
 tidy: ## tidy all modules
@@ -284,7 +289,8 @@ large-office: ## simulate a busy office of OFFICE_PCS eight-core PCs (needs 4 Gi
 
 nightly: ## run what takes too long for every change
 	GRID_PROGRAM_MIB=50 CHAOS_SEEDS=3 $(MAKE) test-all
-	$(MAKE) large-office cross race packages systemd sleep-test msi-test acceptance-wine windows-test
+	TEST_SUITE=nightly $(MAKE) api
+	$(MAKE) large-office cross race packages systemd sleep-test msi-test acceptance-wine windows-test PACKAGES_GO=$(PACKAGES_TOOLCHAIN)
 	$(MAKE) -j2 race-office fuzz days FUZZTIME=$(NIGHTLY_FUZZTIME) DAYS=$(NIGHTLY_DAYS) FIRST=$$(($$(date +%s) / 86400 * $(NIGHTLY_DAYS)))
 
 # The days come last, because they take the longest. After an interruption, continue with make days FIRST=N.

@@ -8,11 +8,11 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// TestCIScripts runs CI's scripts and the Makefile's test target with made-up stages and tests.
+// TestCIScripts runs CI's scripts and the Makefile with made-up stages, tests and builds.
 func TestCIScripts(t *testing.T) {
 	// Reading the files here also makes go test repeat this test when they change.
 	files := map[string][]byte{}
-	for _, name := range []string{".ci/run", ".ci/stages.sh", "Makefile", "deploy/tools/test-root.sh"} {
+	for _, name := range []string{".ci/run", ".ci/stages.sh", "Makefile", "deploy/tools/test-root.sh", "deploy/packages/warnings.sh"} {
 		files[name] = read(t, "../"+name)
 	}
 	testscript.Run(t, testscript.Params{

@@ -10,7 +10,7 @@ permissions:
   contents: read
 
 env:
-  PREVIOUS_RELEASE: 432b12d1
+  PREVIOUS_RELEASE: 41abe6e3
 
 jobs:
   packages:
@@ -31,7 +31,8 @@ jobs:
         run: |
           git worktree add --detach /tmp/previous "$PREVIOUS_RELEASE"
           make packages-linux packages-windows packages-macos
-          make -C /tmp/previous packages-linux packages-windows packages-macos
+          # That release pins its Go, and by default stops at any advisory for it.
+          make -C /tmp/previous packages-linux packages-windows packages-macos ALLOW_VULNERABLE=1
           mkdir -p packages/previous
           cp bin/packages/grid*_* packages
           cp /tmp/previous/bin/packages/gridagent_* packages/previous

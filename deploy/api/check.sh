@@ -12,6 +12,8 @@ releases=(
   432b12d1ca1d109d30cbe1e85558dff5adc17ece
   41abe6e3b1fd46e7e490947c1ca7b7e7b7c16f60
 )
+# As in those tests, only the nightly suite checks the releases between the oldest and the newest.
+[ "${TEST_SUITE:-}" = nightly ] || releases=("${releases[0]}" "${releases[@]: -1}")
 
 # Regular expressions for the lines of apidiff that are accepted.
 accepted=(

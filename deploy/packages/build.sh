@@ -106,10 +106,10 @@ fi
 compile '' ./agent/cmd/gridagent ./coordinator/cmd/gridcoordinator ./coordinator/cmd/gridctl ./deploy/gridaccept
 if [ "$system" != darwin ]; then compile "-X main.version=$VERSION" ./agent/cmd/gridupdater; fi
 if [ "$system" = windows ]; then compile -H=windowsgui ./agent/cmd/gridagentw; fi
-warning=$(deploy/packages/vulnerabilities.sh "$with_symbols"/*)
+trap 'deploy/packages/warnings.sh "$system-$ARCH"' EXIT # last, so that they stay on the screen
+deploy/packages/vulnerabilities.sh "$system-$ARCH" "$with_symbols"/* >"$built/warnings.txt"
 "$system"
 if find "$out" -maxdepth 1 -name "gridagent[-_]${VERSION}[-_]*" -size +${max_agent_bytes}c | grep .; then
   echo "an agent package is larger than $max_agent_bytes bytes" >&2
   exit 1
 fi
-if [ -n "$warning" ]; then echo "$warning" >&2; fi # last, so that it stays on the screen
