@@ -30,6 +30,10 @@
 //   - A lease is late when it is older than 15 s and than 1.25 times its expected duration. An idle agent then gets a copy of it, with
 //     the same attempt number. A much faster agent gets the copy earlier (copies.go). The expected duration includes the time
 //     that the idle agent's own link would need for the lessee's transfers (transfers.go).
+//   - The expected duration is that of the longest success, scaled by speed, but at most ten times the usual one. Successes of a PC
+//     that is consistently twice as slow do not count. The first units to finish are the shortest, so the duration is extended in
+//     proportion to the units that have already run longer on other PCs (expected.go). A slow PC with uneven units cannot be told
+//     from a PC with the longest ones, so its units are copied only once most others have finished.
 //
 // # Failures
 //

@@ -98,6 +98,7 @@ func newLender(job *manifest.Manifest, shard uint32, opensAt time.Time, ttl time
 	return &lender{
 		job: job, leases: newLeaseTable(ttl), nextNew: first, opensAt: opensAt, claimsUntil: opensAt.Add(ttl),
 		runs: newRunLog(), trials: newTrialLog(), probes: map[jobs.AgentID]*probeSchedule{}, sync: newSyncState(),
+		pace: pace{measured: map[jobs.AgentID]capability{}},
 	}
 }
 

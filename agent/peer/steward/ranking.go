@@ -41,7 +41,8 @@ func (c capability) speed() float64 {
 
 // pace is what a lender has learned about the speeds of its agents.
 type pace struct {
-	usual          time.Duration // see usualTime
+	usual          time.Duration               // see usualTime
+	measured       map[jobs.AgentID]capability // the last one with a unit time; it outlives the agent's session
 	firstRequestAt time.Time
 	bestFirstScore float64 // the highest score with which an agent has started a session
 }
@@ -80,6 +81,7 @@ func (r *round) updateCapability() {
 	}
 	if r.ask.UnitTime > 0 && r.standing.RecentFailures == 0 {
 		c.unitTime = r.ask.UnitTime
+		r.pace.measured[r.ask.Agent] = *c
 	}
 	if isFirst {
 		r.pace.bestFirstScore = max(r.pace.bestFirstScore, c.score)

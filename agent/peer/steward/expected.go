@@ -1,0 +1,68 @@
+package steward
+
+import (
+	"cmp"
+	"slices"
+
+	"idlegrid/jobs"
+)
+
+// maxSpread limits the longest success that counts, as a multiple of the usual time. One outlier or false report would otherwise
+// turn off copies for the rest of the job.
+const maxSpread = 10
+
+// expectation estimates how long a bundle may take on a healthy PC. Its times are in seconds at the typical speed.
+type expectation struct {
+	usual, longest float64 // of a unit; 0 if not known yet
+	finished       float64 // bundles
+
+	// The bundles whose first lease has outlasted the finished ones: by lessee, and in total.
+	longerOn map[jobs.AgentID]int
+	longer   int
+}
+
+func (r *round) newExpectation() expectation {
+	usual := r.pace.usualTime(r.leases.sessions).Seconds()
+	e := expectation{
+		usual: usual, longest: r.longestHealthySuccess(usual), longerOn: map[jobs.AgentID]int{},
+		finished: max(1, float64(r.ledger.Counts(r.now).Accepted+r.offline.Units)/float64(r.job.Bundle)),
+	}
+	for bundle, grants := range r.leases.grants {
+		_, units := r.job.BundleUnits(bundle)
+		if g := grants[0]; g.heldFor(r.now).Seconds()*r.leases.sessions[g.agent].capability.speed() > e.observedTime(units) {
+			e.longerOn[g.agent]++
+			e.longer++
+		}
+	}
+	return e
+}
+
+// observedTime returns how long a bundle may take according to the finished units, or 0 if there are none.
+func (e expectation) observedTime(units uint64) float64 {
+	return max(e.usual*float64(units), e.longest)
+}
+
+// allowedTime extrapolates observedTime, because the first units to finish are the shortest: if only a quarter have finished within
+// some time, the others get four times as long. The lessee's own units are left out, because they show nothing if it hangs.
+func (e expectation) allowedTime(units uint64, lessee jobs.AgentID) float64 {
+	return e.observedTime(units) * (1 + float64(e.longer-e.longerOn[lessee])/e.finished)
+}
+
+// longestHealthySuccess returns the time of the longest success, without those of PCs that are slower than their speed index says.
+// A PC counts as such if its average unit takes much longer than the longest one of all quicker PCs.
+func (r *round) longestHealthySuccess(usual float64) float64 {
+	type agentTimes struct{ average, longest float64 }
+	var agents []agentTimes
+	for agent, longest := range r.ledger.LongestSuccesses() {
+		c := r.pace.measured[agent]
+		agents = append(agents, agentTimes{cmp.Or(c.unitTime, longest).Seconds() * c.speed(), longest.Seconds() * c.speed()})
+	}
+	slices.SortFunc(agents, func(a, b agentTimes) int { return cmp.Compare(a.average, b.average) })
+	longest := usual
+	for _, a := range agents {
+		if a.average < muchFaster*longest {
+			longest = max(longest, a.longest)
+		}
+	}
+	return min(longest, maxSpread*usual)
+}
