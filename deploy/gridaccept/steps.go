@@ -12,7 +12,7 @@ import (
 
 // phases returns all steps. Each phase has a grid of its own, and starts and ends on a PC without an agent.
 func (t *trial) phases() [][]step {
-	office, server := []string{"keep-awake"}, []string(nil)
+	var office, server []string
 	officeSteps := []step{
 		{name: "a damaged token installs no agent", run: t.refuseDamagedToken},
 		{name: "install", required: true, run: func() error { return t.install(t.agentPackage, "office", office...) }},

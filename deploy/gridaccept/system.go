@@ -106,7 +106,7 @@ func macOS(r *runner) system {
 func windows() system {
 	const account = `NT SERVICE\gridagent`
 	state := filepath.Join(cmp.Or(os.Getenv("ProgramData"), `C:\ProgramData`), "idlegrid", "agent")
-	properties := map[string]string{"native": "NATIVE=1", "keep-awake": "KEEP_AWAKE=1", "wake": "WAKE=1"}
+	properties := map[string]string{"native": "NATIVE=1", "wake": "WAKE=1"}
 	const log = "msiexec.log"
 	msiexec := func(action, file string) []string { return []string{"msiexec", action, file, "/qn", "/liwe+", log} }
 	return system{

@@ -173,6 +173,7 @@ check "an agent with an owner divides its cgroup"
 gridagent uninstall >/dev/null
 rm -rf /var/lib/idlegrid/agent
 gridcoordinator token --class office | gridagent install --join-token - -- --listen 127.0.0.1:7747
+grep -qx 'keep_awake: true' /var/lib/idlegrid/agent/setup.yaml || fail "a new office PC lacks keep_awake"
 [ "$(show ControlGroup gridagent.service)" = /idlegrid.slice/gridagent.service ] || fail "in $(show ControlGroup gridagent.service)"
 [ "$(show CPUWeight idlegrid.slice)" = 5 ] || fail "the slice weighs $(show CPUWeight idlegrid.slice)"
 group=/sys/fs/cgroup$(show ControlGroup gridagent.service)

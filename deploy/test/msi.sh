@@ -129,6 +129,8 @@ expect has_firewall_rules 1
 expect grep -q 'ProgramData.idlegrid: users can only read' "$setup_log"
 expect prints '^native +true +setup' agent policy show
 expect grep -Eq '^wake +true +setup' "$work/output"
+expect grep -Eq '^keep_awake +true +setup' "$work/output" # by default
+expect grep -q '^to decline: .*--keep-awake=false' "$setup_log"
 expect grep -Eq '^max_temperature +no readable' "$work/output"
 expect msiexec /i 1.0.1 "JOIN_TOKEN=$token"
 
@@ -208,5 +210,5 @@ expect msiexec /x 1.0.2
 refute has_boot_task
 expect_removed
 expect test -f "$drive/ProgramData/idlegrid/agent/key.pem"
-refute test -f "$drive/ProgramData/idlegrid/agent/setup.yaml"
+expect test "$(grep -v '^#' "$drive/ProgramData/idlegrid/agent/setup.yaml")" = 'keep_awake: true'
 echo PASS

@@ -37,7 +37,7 @@ type featureFlags struct {
 func (f *featureFlags) register(flags *pflag.FlagSet) {
 	f.flags = flags
 	flags.BoolVar(&f.values.Native, nativeFlag, false, "allow native jobs, such as Python, in a sandbox; =false undoes it")
-	flags.BoolVar(&f.values.KeepAwake, keepAwakeFlag, false, "keep this PC from sleeping while it works; =false undoes it")
+	flags.BoolVar(&f.values.KeepAwake, keepAwakeFlag, false, "keep this PC from sleeping while it works (on when an office PC joins); =false undoes it")
 	flags.BoolVar(&f.values.Wake, wakeFlag, false, "let the grid wake this PC for work, and keep it awake; =false undoes it")
 }
 
@@ -88,6 +88,44 @@ func (f *featureFlags) check(i program.Installation) error {
 	return err
 }
 
+// applyDefaults turns on keep_awake for an office PC that has just joined, unless the flag declines it. A PC that sleeps under its
+// units never finishes a long one. It must run before any other step that can fail, because a repeated command finds the PC joined.
+func (f *featureFlags) applyDefaults(to io.Writer, i program.Installation, class peer.Class) error {
+	if class != peer.Office || f.flags.Changed(keepAwakeFlag) {
+		return nil
+	}
+	state := i.Service.State
+	features, err := policy.LoadFeatures(state)
+	if err == nil {
+		features.KeepAwake = true
+		err = saveFeatures(io.Discard, state, features)
+	}
+	if err != nil {
+		return jobs.WithHint(err, "this machine has joined; correct the fault and run: %s", i.Command("join", "--keep-awake"))
+	}
+	warnings := overriddenFeatures(features, []string{"keep_awake"}, policy.DefaultPaths(state), class)
+	if len(warnings) > 0 {
+		printWarnings(to, warnings)
+		return nil
+	}
+	decline := []string{"--keep-awake=false"}
+	if f.values.Wake || features.Wake {
+		decline = append(decline, "--wake=false")
+	}
+	fmt.Fprintf(to, "turned on keep_awake: this PC does not sleep while it works\nto decline: %s\n", i.Command("join", decline...))
+	return nil
+}
+
+// uninstallFeatures turns off the features that the next installation must request again. keep_awake stays with the machine's
+// identity, because only joining turns it on by default. A reinstallation, or a second attempt after a rollback, would lose it.
+func uninstallFeatures(to io.Writer, state string) error {
+	features, err := policy.LoadFeatures(state)
+	if err != nil { // The package must stay removable.
+		fmt.Fprintf(to, "warning: cannot keep the setting keep_awake: %v\n", err)
+	}
+	return saveFeatures(to, state, policy.Features{KeepAwake: features.KeepAwake})
+}
+
 // apply prepares the service, if there is one, and stores the features.
 func (f *featureFlags) apply(ctx context.Context, to io.Writer, i program.Installation, class peer.Class) error {
 	if i.IsService && f.flags.Changed(nativeFlag) {
@@ -129,10 +167,14 @@ func (f *featureFlags) save(to io.Writer, i program.Installation, class peer.Cla
 	if f.values.Wake && class == peer.Office {
 		fmt.Fprintf(to, "to check the adapter and the wake timer once the agent runs: %s\n", i.Command("doctor"))
 	}
-	for _, warning := range overriddenFeatures(features, f.givenKeys(), policy.DefaultPaths(state), class) {
+	printWarnings(to, overriddenFeatures(features, f.givenKeys(), policy.DefaultPaths(state), class))
+	return nil
+}
+
+func printWarnings(to io.Writer, warnings []string) {
+	for _, warning := range warnings {
 		fmt.Fprintf(to, "warning: %s\n", warning)
 	}
-	return nil
 }
 
 func saveFeatures(to io.Writer, state string, features policy.Features) error {
@@ -176,6 +218,9 @@ func overriddenFeatures(features policy.Features, keys []string, paths policy.Pa
 	p, err := policy.Load(paths)
 	if err != nil {
 		return append(warnings, "the policy has errors: "+err.Error())
+	}
+	if p.Wake && !p.KeepAwake && slices.Contains(keys, "keep_awake") {
+		warnings = append(warnings, "this PC still stays awake while it works, because wake is on and implies keep_awake")
 	}
 	for _, key := range keys {
 		switch s, _ := p.Setting(key); {

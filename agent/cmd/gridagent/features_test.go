@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 
 	"idlegrid/agent/internal/harvest/policy"
 	"idlegrid/agent/peer"
+	"idlegrid/agent/program"
 )
 
 func TestOverriddenFeatures(t *testing.T) {
@@ -21,6 +23,10 @@ func TestOverriddenFeatures(t *testing.T) {
 		{peer.AlwaysOn, "flags.yaml", "disk-gib: 1TB", "keep_awake has no effect on an always-on agent; turn off sleep in the system's settings"},
 		{peer.Office, "machine.yaml", "idle: 1m", ""},
 		{peer.Office, "machine.yaml", "native: false", "native stays false, because machine.yaml:1 sets it"},
+		{
+			peer.Office, "machine.yaml", "wake: true\nkeep_awake: false",
+			"this PC still stays awake while it works, because wake is on and implies keep_awake\nkeep_awake stays false, because machine.yaml:2 sets it",
+		},
 		{peer.Laptop, "machine.yaml", "locked: [keep_awake]", "keep_awake stays false, because machine.yaml:1 locks it"},
 	} {
 		state, features := t.TempDir(), policy.Features{Native: true, KeepAwake: true}
@@ -72,6 +78,52 @@ func TestNeedsRestart(t *testing.T) {
 		f.register(pflag.NewFlagSet("", pflag.ContinueOnError))
 		if err := f.flags.Parse([]string{c.flag}); err != nil || f.needsRestart(c.class, c.systemd) != c.want {
 			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
+func TestDefaultsOfANewMachine(t *testing.T) {
+	for name, c := range map[string]struct {
+		class         peer.Class
+		flags, policy string
+		want          bool
+		lastWords     string
+	}{
+		"a desktop":  {class: peer.Office, want: true, lastWords: " --keep-awake=false\n"},
+		"with wake":  {class: peer.Office, flags: "--wake", want: true, lastWords: " --keep-awake=false --wake=false\n"},
+		"declined":   {class: peer.Office, flags: "--keep-awake=false"},
+		"by the MSI": {class: peer.Office, flags: "--keep-awake=0"},
+		"overridden": {class: peer.Office, policy: "keep_awake: false", want: true, lastWords: "policy.yaml:1 sets it\n"},
+		"a laptop":   {class: peer.Laptop},
+		"a server":   {class: peer.AlwaysOn},
+	} {
+		var f featureFlags
+		var out strings.Builder
+		f.register(pflag.NewFlagSet("", pflag.ContinueOnError))
+		state := t.TempDir()
+		err := errors.Join(
+			f.flags.Parse(strings.Fields(c.flags)),
+			os.WriteFile(filepath.Join(state, policy.LocalFile), []byte(c.policy), 0o600),
+			saveFeatures(io.Discard, state, policy.Features{Native: true}), // gridagent leave keeps this.
+			f.applyDefaults(&out, program.InstallationOf("gridagent", state), c.class),
+		)
+		if err != nil || !strings.HasSuffix(out.String(), c.lastWords) || (out.Len() > 0) != c.want {
+			t.Errorf("%s: printed %q, %v", name, &out, err)
+		}
+		if got, err := policy.LoadFeatures(state); err != nil || got != (policy.Features{Native: true, KeepAwake: c.want}) {
+			t.Errorf("%s: stored %+v, %v", name, got, err)
+		}
+	}
+}
+
+func TestUninstallKeepsOnlyKeepAwake(t *testing.T) {
+	for text, want := range map[string]bool{"native: true\nkeep_awake: true\nwake: true": true, "native: true": false, "keep_awake: [": false} {
+		state := t.TempDir()
+		if err := errors.Join(os.WriteFile(filepath.Join(state, policy.SetupFile), []byte(text), 0o600), uninstallFeatures(io.Discard, state)); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := policy.LoadFeatures(state); err != nil || got != (policy.Features{KeepAwake: want}) {
+			t.Errorf("%q: kept %+v, %v", text, got, err)
 		}
 	}
 }

@@ -29,6 +29,7 @@ func newJoin() *cobra.Command {
 		Long: "join creates a key on this machine and has the coordinator certify it. If the machine has joined the token's grid\n" +
 			"already, join succeeds and keeps its key, unless that was revoked. TOKEN - reads the token from standard input,\n" +
 			"which keeps it out of the process list.\n\n" +
+			"An office PC that joins gets --keep-awake, so it does not sleep while it works. --keep-awake=false declines that.\n\n" +
 			"On a machine that has joined, --native, --keep-awake, --wake, --upgrade-key and --start need no token. Policy\n" +
 			"files and Group Policy override the first three.\n\n" +
 			"--upgrade-key turns on upgrades through the grid: this machine installs the releases that one of the given keys has\n" +
@@ -79,11 +80,17 @@ func newJoin() *cobra.Command {
 		if isNew {
 			outcome, next = fmt.Sprintf("joined as %s agent %s", id.Caller().Class, id.ID().Short()), installation.HowToStart()
 		}
-		if !*start && !features.given() && !storeOnly.given() && !upgradeKeys.given() {
-			fmt.Fprintf(out, "%s; %s\n", outcome, next)
-			return nil
+		onlyJoins := !*start && !features.given() && !storeOnly.given() && !upgradeKeys.given()
+		if onlyJoins {
+			outcome += "; " + next
 		}
 		fmt.Fprintln(out, outcome)
+		if isNew {
+			err = features.applyDefaults(out, installation, id.Caller().Class)
+		}
+		if err != nil || onlyJoins {
+			return err
+		}
 		if err := storeOnly.apply(out, installation); err != nil {
 			return err
 		}

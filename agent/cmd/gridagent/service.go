@@ -11,7 +11,6 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"idlegrid/agent/internal/harvest/policy"
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/node"
 	"idlegrid/agent/program"
@@ -45,43 +44,47 @@ func agentService() program.Daemon {
 			if err := upgradeKeys.check(true); err != nil {
 				return err
 			}
-			class, err := prepare(ctx, to, state, token)
+			executable, err := os.Executable()
+			if err != nil {
+				return err
+			}
+			installation := program.InstallationOf("gridagent", state)
+			installation.Service.Program, installation.IsService = executable, true // when the user reads the hints
+			class, isNew, err := prepare(ctx, to, state, token)
+			if isNew {
+				err = features.applyDefaults(to, installation, class)
+			}
 			if err == nil {
 				err = upgradeKeys.apply(ctx, to)
 			}
 			if err != nil || !features.given() {
 				return err
 			}
-			installation := program.InstallationOf("gridagent", state)
-			if installation.Service.Program, err = os.Executable(); err != nil {
-				return err
-			}
-			installation.IsService = true // when the user reads the hints
 			return features.save(to, installation, class)
 		},
-		Uninstalled: func(to io.Writer, state string) error { return saveFeatures(to, state, policy.Features{}) },
+		Uninstalled: uninstallFeatures,
 	}
 }
 
-// prepare joins a grid, unless the state folder has.
-func prepare(ctx context.Context, to io.Writer, state, token string) (peer.Class, error) {
+// prepare joins a grid, unless the state folder has. isNew reports whether this call has joined.
+func prepare(ctx context.Context, to io.Writer, state, token string) (class peer.Class, isNew bool, err error) {
 	if err := service.SecureState(state); err != nil {
-		return 0, err
+		return 0, false, err
 	}
-	class, err := node.ClassOf(state)
+	class, err = node.ClassOf(state)
 	switch {
 	case err == nil:
 		fmt.Fprintf(to, "joined already, as %s agent\n", class)
-		return class, nil
+		return class, false, nil
 	case jobs.KindOf(err) != jobs.NotFound:
-		return class, err
+		return class, false, err
 	case token == "":
-		return class, jobs.WithHint(err, "add --join-token with a token from `gridcoordinator token`")
+		return class, false, jobs.WithHint(err, "add --join-token with a token from `gridcoordinator token`")
 	}
 	id, err := join(ctx, state, token)
 	if err != nil {
-		return class, err
+		return class, false, err
 	}
 	fmt.Fprintf(to, "joined as %s agent %s\n", id.Caller().Class, id.ID().Short())
-	return id.Caller().Class, nil
+	return id.Caller().Class, true, nil
 }

@@ -28,6 +28,11 @@ func (p fakePower) Inhibit(context.Context) (func() error, error) {
 
 func (p fakePower) SleepTimeout(context.Context) (time.Duration, error) { return p.timeout, p.err }
 
+// noSleepLocks is a system that refuses sleep locks, as one without the polkit rule does.
+type noSleepLocks struct{ fakePower }
+
+func (noSleepLocks) Inhibit(context.Context) (func() error, error) { return nil, errors.New("denied") }
+
 func TestChecks(t *testing.T) {
 	ctx, now, broken := t.Context(), time.Now(), errors.New("broken")
 	past, future := now.Add(-time.Hour), now.Add(time.Hour)
@@ -70,8 +75,10 @@ func TestChecks(t *testing.T) {
 			checkIdle(nil, nil, now),
 			checkPower(ctx, fakePower{timeout: time.Hour}, usual),
 			checkPower(ctx, fakePower{err: broken}, usual),
+			checkPower(ctx, noSleepLocks{}, awake),
 		},
 		Fault: {
+			checkPower(ctx, noSleepLocks{fakePower{timeout: time.Hour}}, awake),
 			checkClock(identity.ErrClock, nil),
 			checkClock(nil, &gridv1.ClockStatus{AheadMs: -3600_000, Compared: 1}),
 			checkCertificate(now, past, past),

@@ -182,7 +182,8 @@ func checkPower(ctx context.Context, system Power, p *policy.Values) *Finding {
 	return checkSleepTimeout(ctx, system, p)
 }
 
-// checkKeepAwake returns nil if the agent can take a sleep lock.
+// checkKeepAwake returns nil if the agent can take a sleep lock. Without a system-wide sleep timeout a failure is only a warning,
+// because the PC then sleeps only by a user's own settings.
 func checkKeepAwake(ctx context.Context, system Power) *Finding {
 	release, err := system.Inhibit(ctx)
 	if err == nil {
@@ -192,6 +193,9 @@ func checkKeepAwake(ctx context.Context, system Power) *Finding {
 		return nil
 	}
 	f := powerPlan.failed(fmt.Errorf("keep_awake does not work: %w", err), "turn off sleep on mains power instead")
+	if timeout, err := system.SleepTimeout(ctx); err == nil && timeout == 0 {
+		f.Result = Warning
+	}
 	return reported(f, gridv1.ProblemKind_PROBLEM_KIND_KEEP_AWAKE, "")
 }
 

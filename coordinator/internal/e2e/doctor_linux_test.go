@@ -26,7 +26,7 @@ func (p *pc) doctor() (int, map[string]string) {
 func TestDoctor(t *testing.T) {
 	testenv.Slow(t)
 	g := newGrid(t)
-	p := g.addPC(office)
+	p := g.addPCWith(office, "keep_awake: false\n", nil)
 	expect := func(wantCode int, want string, checks ...string) {
 		t.Helper()
 		code, results := p.doctor()

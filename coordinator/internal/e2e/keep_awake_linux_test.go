@@ -1,0 +1,73 @@
+package e2e_test
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"idlegrid/jobs/testenv"
+)
+
+// startWithLogind starts a PC that has joined, with a logind of its own.
+func (p *pc) startWithLogind(t *testing.T) *mockLogind {
+	t.Helper()
+	logind := newMockLogind(t)
+	p.agent.flags = append(p.agent.flags, "--signals-bus", logind.address)
+	p.agent.start()
+	p.g.awaitEligible(1)
+	return logind
+}
+
+func TestNewDesktopPreventsSleepOnlyWhileItHasWork(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	g := newGrid(t)
+	p := g.joinPC(office, "")
+	logind := p.startWithLogind(t)
+	maySleep := func() bool { return !logind.hasSleepLock("block") }
+	g.until("the PC is free", func() bool {
+		return strings.Contains(g.must("gridagent", "status", "--state", p.agent.state).stdout, "1 of 1 for work")
+	})
+	if !maySleep() {
+		t.Error("an idle PC prevents sleep")
+	}
+	g.submit(g.job("endless", 1, 4_000_000_000_000, ""))
+	g.until("a working PC prevents sleep", func() bool { return !maySleep() })
+
+	g.must("gridagent", "policy", "set", "keep_awake", "false", "--state", p.agent.state)
+	g.until("the owner can decline", maySleep)
+	g.must("gridagent", "policy", "unset", "keep_awake", "--state", p.agent.state)
+	g.until("the default applies again", func() bool { return !maySleep() })
+
+	g.must("gridctl", "cancel", "endless")
+	g.until("the PC may sleep after the work", maySleep)
+}
+
+func TestUpgradedDesktopStillSleeps(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	g := releasedGrid(t, sixthRelease, 0)
+	p := g.joinPC(office, "")
+	logind := p.startWithLogind(t)
+	g.upgrade(g.coordinator, p.agent)
+	g.must("gridagent", "join", "--state", p.agent.state, g.token("--class", office)).printed(t, "nothing changed")
+	g.submit(g.job("endless", 1, 4_000_000_000_000, ""))
+	p.works("it has a job")
+	g.must("gridagent", "policy", "show", "--state", p.agent.state).printed(t, `keep_awake +false +built in`)
+	if logind.hasSleepLock("block") {
+		t.Error("the upgraded PC prevents sleep")
+	}
+	g.must("gridagent", "join", "--state", p.agent.state, "--keep-awake")
+	g.until("the operator's remedy applies", func() bool { return logind.hasSleepLock("block") })
+}
+
+func TestJoinSetsKeepAwakeOnlyOnce(t *testing.T) {
+	t.Parallel()
+	g := newGrid(t)
+	state, token := g.path("pc"), g.token("--class", office)
+	decline := "gridagent join --state " + state + " --keep-awake=false"
+	g.must("gridagent", "join", "--state", state, token).printed(t, `turned on keep_awake.*\nto decline: .*`+regexp.QuoteMeta(decline))
+	g.must("gridagent", "join", "--state", state, "--native", token).printed(t, "turns on native and keep_awake\n")
+	g.must("gridagent", "join", "--state", state, "--keep-awake=false")
+	g.must("gridagent", "join", "--state", state, "--native", token).printed(t, "turns on native\n")
+}
