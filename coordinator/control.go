@@ -17,6 +17,7 @@ import (
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/admission"
 	"idlegrid/coordinator/internal/throughput"
+	"idlegrid/coordinator/internal/timing"
 	"idlegrid/coordinator/internal/web"
 	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs"
@@ -62,6 +63,7 @@ func (s *control) Status(ctx context.Context, _ *gridv1.StatusRequest) (*gridv1.
 	h := c.health(reply)
 	h.rootKey = identity.HasRootKey(c.dir) // Not in the web UI, where submitters would see it.
 	h.upgradeHalt = c.upgrades.Describe().GetReason()
+	h.sleep = c.sleepProblem(h.machines)
 	reply.Coordinator.Problems = problems(h)
 	return reply, nil
 }
@@ -153,6 +155,7 @@ type health struct {
 	restored    time.Time // when a rollback was last detected
 	rootKey     bool      // is in the state folder
 	upgradeHalt string    // why the rollout has halted
+	sleep       string    // see sleepProblem
 }
 
 func (c *Coordinator) health(reply *gridv1.StatusReply) health {
@@ -185,6 +188,20 @@ func (c *Coordinator) health(reply *gridv1.StatusReply) health {
 		}
 	}
 	return h
+}
+
+// sleepProblem returns the text of a running job's notice about PCs that sleep while they work, or "" if no job has one.
+func (c *Coordinator) sleepProblem(machines []*gridv1.EnrolledMachine) string {
+	for _, j := range c.node.Store.Jobs(true) {
+		if count := c.gather.Job(j); count.Open > 0 {
+			for _, n := range c.timingNotices(j, nil, web.Job{Open: count.Open, CPU: count.CPU}, machines) {
+				if n.Kind == timing.Sleep {
+					return n.Text
+				}
+			}
+		}
+	}
+	return ""
 }
 
 // onlyAsleep reports whether sleep alone explains a lack of agents: no always-on agent is missing, and the offline PCs would bring
@@ -248,6 +265,7 @@ func problems(h health) []string {
 		h.unreachable, program.Count(h.agents, "agent"))
 	add(h.draining > 0, "%d of %s draining: such agents store no new data, for example on a metered network", h.draining, program.Count(h.agents, "agent"))
 	add(h.drained > 0, "%d of %s drained: such agents take no work or data until gridctl undrain", h.drained, program.Count(h.agents, "agent"))
+	add(h.sleep != "", "%s: %s; gridctl nodes --all marks them with sleep_timeout", h.sleep, timing.KeepAwakeRemedy)
 	add(h.clock.GetOff(), "this machine's clock is off: nothing is expired or deleted here until it is right")
 	add(h.now.After(h.issuer), "the issuing certificate ended on %s: gridcoordinator reissue", h.issuer.Format(time.DateOnly))
 	add(!h.now.After(h.issuer) && h.issuer.Sub(h.now) < issuerWarning, "the issuing certificate ends on %s: gridcoordinator reissue", h.issuer.Format(time.DateOnly))

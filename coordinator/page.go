@@ -176,7 +176,7 @@ func (c *Coordinator) details(ctx context.Context, id jobs.JobID) (*web.Details,
 	if original, ok := f.originals[id]; ok {
 		j, d.Whole = original, c.webJob(original, f)
 	}
-	d.Timing = c.timingNotices(j, f.retries[j.ID], d.Whole)
+	d.Timing = c.timingNotices(j, f.retries[j.ID], d.Whole, c.inventory.Machines())
 	counts := browse.Counts{Job: j, Retries: d.Whole.Retries, Failing: d.Whole.Failed + d.Whole.Conflict}
 	for _, s := range c.gather.Shards(j, j.Manifest.Shards()) {
 		counts.ByShard = append(counts.ByShard, s.GetFailed()+s.GetConflict())
@@ -190,7 +190,7 @@ func (c *Coordinator) details(ctx context.Context, id jobs.JobID) (*web.Details,
 }
 
 // timingNotices returns the notices about the long and restarted units of a job and its retries. whole has their counts.
-func (c *Coordinator) timingNotices(j records.Job, retries []records.Job, whole web.Job) []timing.Notice {
+func (c *Coordinator) timingNotices(j records.Job, retries []records.Job, whole web.Job, machines []*gridv1.EnrolledMachine) []timing.Notice {
 	var report timing.Report
 	for _, run := range append([]records.Job{j}, retries...) {
 		if cancelled, sealed := c.node.Store.Over(run.ID); cancelled || sealed {
@@ -204,7 +204,9 @@ func (c *Coordinator) timingNotices(j records.Job, retries []records.Job, whole 
 			report.Add(s.GetRunTimes(), run.Manifest.Units, number)
 		}
 	}
-	return report.Notices(timing.Job{ID: j.ID, Manifest: j.Manifest, Open: whole.Open, UsefulCPU: whole.CPU})
+	return report.Notices(timing.Job{
+		ID: j.ID, Manifest: j.Manifest, Open: whole.Open, UsefulCPU: whole.CPU, WithoutKeepAwake: why.CountWithoutKeepAwake(machines, j.Manifest),
+	})
 }
 
 // activeRun returns the first of a job and its retries that agents should be running, or else the job.

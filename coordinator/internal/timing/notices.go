@@ -19,15 +19,19 @@ const (
 	manyRestarts   = 3
 )
 
+// minLostToSuggestKeepAwake is the loss, in seconds, from which that notice is worth a request to the operator.
+const minLostToSuggestKeepAwake = 60 * 60
+
 // Kind is the topic of a notice.
 type Kind string
 
-// The kinds are part of the protocol of gridctl serve.
+// All kinds but Sleep are part of the protocol of gridctl serve.
 const (
 	Runaway  Kind = "runaway"
 	Long     Kind = "long" // a unit is long, but too few have finished for a comparison
 	Restarts Kind = "restarts"
 	Memory   Kind = "memory" // units wait for a PC with more memory
+	Sleep    Kind = "sleep"  // restarts are costly, and PCs lack the policy key keep_awake
 )
 
 // Job is what the notices need to know of a job.
@@ -38,6 +42,8 @@ type Job struct {
 	UsefulCPU time.Duration
 	// Collecting is set if the reader's command is waiting for the results, and so will fetch them when the job is cancelled.
 	Collecting bool
+	// WithoutKeepAwake is the number of the job's PCs that are known to sleep while they work.
+	WithoutKeepAwake int
 }
 
 // Notice is a message about a job. Readers know units by different names, so they insert those themselves.
@@ -76,6 +82,9 @@ func (r *Report) Notices(j Job) (all []Notice) {
 	lostCPU := float64(r.LostSeconds) * float64(j.Manifest.UnitCores())
 	if r.LostSeconds >= minLostSeconds && lostCPU >= minLostShare*j.UsefulCPU.Seconds() || r.MostRestarted.Restarts >= manyRestarts {
 		all = append(all, r.restartNotice(j))
+		if r.LostSeconds >= minLostToSuggestKeepAwake && j.Open > 0 && j.WithoutKeepAwake > 0 {
+			all = append(all, sleepNotice(j))
+		}
 	}
 	if j.Open > 0 && r.AwaitingMemory > 0 {
 		all = append(all, Notice{
@@ -134,6 +143,17 @@ func (r *Report) restartNotice(j Job) Notice {
 		n.Units, n.Text = []uint64{u.Number}, fmt.Sprintf("%s; {units} restarted %d times", n.Text, u.Restarts)
 	}
 	return n
+}
+
+// KeepAwakeRemedy is the operator's remedy for a notice of the kind Sleep.
+const KeepAwakeRemedy = "turn on the policy key keep_awake, for example with gridagent join --keep-awake on each PC"
+
+// sleepNotice describes only the administrator's settings, so it reveals nothing about owners.
+func sleepNotice(j Job) Notice {
+	return Notice{
+		Kind: Sleep, Text: program.Count(j.WithoutKeepAwake, "office PC") + " may go to sleep in the middle of a unit, which causes restarts",
+		Hint: "ask the operator to " + KeepAwakeRemedy,
+	}
 }
 
 func (r *Report) checkpointHint(m *manifest.Manifest) string {

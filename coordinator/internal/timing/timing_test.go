@@ -102,3 +102,23 @@ func TestFilterDuringADay(t *testing.T) {
 		}
 	}
 }
+
+func TestSleepNotice(t *testing.T) {
+	for name, c := range map[string]struct {
+		lost, open uint64
+		pcs        int
+		want       bool
+	}{
+		"hours are lost":     {9 * hour, 1, 3, true},
+		"minutes are lost":   {600, 1, 3, false},
+		"all PCs stay awake": {9 * hour, 1, 0, false},
+		"the job is done":    {9 * hour, 0, 3, false},
+	} {
+		report, j := Report{LostSeconds: c.lost, MostRestarted: Unit{Restarts: manyRestarts}}, testJob()
+		j.Open, j.WithoutKeepAwake = c.open, c.pcs
+		all := report.Notices(j)
+		if last := all[len(all)-1]; (last.Kind == Sleep && strings.HasPrefix(last.Text, "3 office PCs ")) != c.want {
+			t.Errorf("%s: got %+v", name, all)
+		}
+	}
+}

@@ -24,13 +24,16 @@ type Reason struct {
 type Explanation struct {
 	Reasons []Reason // of the agents that are online
 	Offline Offline
+	// WithoutKeepAwake is the result of CountWithoutKeepAwake, or 0 from an older coordinator.
+	WithoutKeepAwake int
 }
 
 // Explain describes a job's obstacles and the offline PCs that could run it.
 func Explain(m *manifest.Manifest, counts *gridv1.JobObstacles) Explanation {
-	return Explanation{Reasons(m, counts), Offline{
+	offline := Offline{
 		WithWake: int(counts.GetOfflineWithWake()), WithoutWake: int(counts.GetOfflineWithoutWake()), NoneWakeable: counts.GetNoneWakeable(),
-	}}
+	}
+	return Explanation{Reasons: Reasons(m, counts), Offline: offline, WithoutKeepAwake: int(counts.GetWithoutKeepAwake())}
 }
 
 // Summary explains a waiting job in one line. It is empty if no agent has an obstacle and no PC is offline.

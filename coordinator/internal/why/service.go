@@ -141,6 +141,7 @@ func (s *Service) survey(ctx context.Context, list []records.Job) {
 			tally[o]++
 		}
 		counts := &gridv1.JobObstacles{OfflineWithWake: uint32(offline.WithWake), OfflineWithoutWake: uint32(offline.WithoutWake)}
+		counts.WithoutKeepAwake = uint32(CountWithoutKeepAwake(machines, job.Manifest))
 		counts.NoneWakeable = offline.WithWake > 0 && !s.o.CanWake(job.ID, job.Manifest)
 		for _, o := range slices.Sorted(maps.Keys(tally)) {
 			counts.Counts = append(counts.Counts, &gridv1.ObstacleCount{Obstacle: o, Agents: tally[o], Causes: countCauses(o, obstacles, problems)})

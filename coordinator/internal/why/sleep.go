@@ -42,9 +42,26 @@ func CountOffline(machines []*gridv1.EnrolledMachine, job *manifest.Manifest) (o
 	return o
 }
 
+// CountWithoutKeepAwake counts the office PCs that a job is open to, and that go to sleep while they work. Agents report that as a
+// warning about their sleep timeout. A fault means that the PC sleeps before it starts to work, which keep_awake does not cure.
+func CountWithoutKeepAwake(machines []*gridv1.EnrolledMachine, job *manifest.Manifest) (pcs int) {
+	sleepsAtWork := func(p *gridv1.MachineProblem) bool {
+		return p.GetKind() == gridv1.ProblemKind_PROBLEM_KIND_SLEEP_TIMEOUT && !p.GetFault()
+	}
+	for _, m := range machines {
+		if peer.Class(m.GetClass()) == peer.Office && isInService(m) &&
+			slices.ContainsFunc(m.GetEntry().GetDetails().GetProblems(), sleepsAtWork) && IsOpenTo(job, m) {
+			pcs++
+		}
+	}
+	return pcs
+}
+
 // isAbsent reports whether a machine is offline, and would take work if it returned.
-func isAbsent(m *gridv1.EnrolledMachine) bool {
-	return !m.GetOn() && !m.GetLeft() && !m.GetEntry().GetDrained() && !IsReplaced(m)
+func isAbsent(m *gridv1.EnrolledMachine) bool { return !m.GetOn() && isInService(m) }
+
+func isInService(m *gridv1.EnrolledMachine) bool {
+	return !m.GetLeft() && !m.GetEntry().GetDrained() && !IsReplaced(m)
 }
 
 // supportsWake reports whether the policy key wake can have an effect on a machine. An unknown system is assumed to support it.

@@ -91,3 +91,27 @@ func TestWakeLimits(t *testing.T) {
 		t.Errorf("a machine that has left: got %q", problem)
 	}
 }
+
+func TestCountWithoutKeepAwake(t *testing.T) {
+	type machine = *gridv1.EnrolledMachine
+	for name, c := range map[string]struct {
+		change func(machine)
+		want   int
+	}{
+		"asleep":               {func(m machine) { m.On = false }, 1},
+		"awake":                {func(m machine) { m.On = true }, 1},
+		"stays awake":          {func(m machine) { m.Entry.Details.Problems = nil }, 0},
+		"sleeps before work":   {func(m machine) { m.Entry.Details.Problems[0].Fault = true }, 0},
+		"a laptop":             {func(m machine) { m.Class = gridv1.Class_CLASS_LAPTOP }, 0},
+		"drained":              {func(m machine) { m.Entry.Drained = new(true) }, 0},
+		"has another platform": {func(m machine) { m.Entry.Details.NativePlatform = "linux-64" }, 0},
+	} {
+		m := machineWith(&gridv1.MachineProblem{Kind: gridv1.ProblemKind_PROBLEM_KIND_SLEEP_TIMEOUT})
+		m.Id, m.Class, m.Entry.Details.NativePlatform = make([]byte, 32), gridv1.Class_CLASS_OFFICE, "win-64"
+		c.change(m)
+		job := &manifest.Manifest{Runtime: manifest.RuntimeNative, Platforms: []string{"win-64"}}
+		if got := why.CountWithoutKeepAwake([]machine{m}, job); got != c.want {
+			t.Errorf("%s: counted %d", name, got)
+		}
+	}
+}

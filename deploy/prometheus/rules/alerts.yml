@@ -123,7 +123,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Of the CPU time of the last day only {{ $value | humanizePercentage }} was useful.'
-          description: The rest went into failed units, into units that were run twice, into work that was lost when PCs were needed, or into the agents themselves.
+          description: The rest went into failed units, into units that were run twice, into work that was lost when PCs were needed, or into the agents themselves. If desktops sleep while they work, turn on the policy key keep_awake.
           runbook_url: deploy/docs/operate.md#idlegridgoodputlow
 
       # Single polls also fail when PCs wake or fall asleep, so idlegrid_gather_failures_total is no sign of a fault.

@@ -149,7 +149,7 @@ tests:
           - exp_labels: {severity: warning}
             exp_annotations:
               summary: Of the CPU time of the last day only 50% was useful.
-              description: The rest went into failed units, into units that were run twice, into work that was lost when PCs were needed, or into the agents themselves.
+              description: The rest went into failed units, into units that were run twice, into work that was lost when PCs were needed, or into the agents themselves. If desktops sleep while they work, turn on the policy key keep_awake.
               runbook_url: deploy/docs/operate.md#idlegridgoodputlow
       - {alertname: IdlegridStewardsSilent, eval_time: 58m, exp_alerts: []}
       - alertname: IdlegridStewardsSilent

@@ -227,9 +227,11 @@ type JobObstacles struct {
 	OfflineWithWake    uint32 `protobuf:"varint,2,opt,name=offline_with_wake,json=offlineWithWake,proto3" json:"offline_with_wake,omitempty"`
 	OfflineWithoutWake uint32 `protobuf:"varint,3,opt,name=offline_without_wake,json=offlineWithoutWake,proto3" json:"offline_without_wake,omitempty"`
 	// There are PCs with the key wake, but no packet can wake any of them to run the job now.
-	NoneWakeable  bool `protobuf:"varint,4,opt,name=none_wakeable,json=noneWakeable,proto3" json:"none_wakeable,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	NoneWakeable bool `protobuf:"varint,4,opt,name=none_wakeable,json=noneWakeable,proto3" json:"none_wakeable,omitempty"`
+	// The enrolled office PCs, online or not, that could run the job, have a sleep timeout, and lack the policy key keep_awake.
+	WithoutKeepAwake uint32 `protobuf:"varint,5,opt,name=without_keep_awake,json=withoutKeepAwake,proto3" json:"without_keep_awake,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *JobObstacles) Reset() {
@@ -288,6 +290,13 @@ func (x *JobObstacles) GetNoneWakeable() bool {
 		return x.NoneWakeable
 	}
 	return false
+}
+
+func (x *JobObstacles) GetWithoutKeepAwake() uint32 {
+	if x != nil {
+		return x.WithoutKeepAwake
+	}
+	return 0
 }
 
 type ObstacleCount struct {
@@ -536,12 +545,13 @@ const file_grid_v1_scheduling_proto_rawDesc = "" +
 	"\x0eWaitingRequest\x12\x12\n" +
 	"\x04jobs\x18\x01 \x03(\fR\x04jobs\"9\n" +
 	"\fWaitingReply\x12)\n" +
-	"\x04jobs\x18\x01 \x03(\v2\x15.grid.v1.JobObstaclesR\x04jobs\"\xc1\x01\n" +
+	"\x04jobs\x18\x01 \x03(\v2\x15.grid.v1.JobObstaclesR\x04jobs\"\xef\x01\n" +
 	"\fJobObstacles\x12.\n" +
 	"\x06counts\x18\x01 \x03(\v2\x16.grid.v1.ObstacleCountR\x06counts\x12*\n" +
 	"\x11offline_with_wake\x18\x02 \x01(\rR\x0fofflineWithWake\x120\n" +
 	"\x14offline_without_wake\x18\x03 \x01(\rR\x12offlineWithoutWake\x12#\n" +
-	"\rnone_wakeable\x18\x04 \x01(\bR\fnoneWakeable\"\x85\x01\n" +
+	"\rnone_wakeable\x18\x04 \x01(\bR\fnoneWakeable\x12,\n" +
+	"\x12without_keep_awake\x18\x05 \x01(\rR\x10withoutKeepAwake\"\x85\x01\n" +
 	"\rObstacleCount\x12-\n" +
 	"\bobstacle\x18\x01 \x01(\x0e2\x11.grid.v1.ObstacleR\bobstacle\x12\x16\n" +
 	"\x06agents\x18\x02 \x01(\rR\x06agents\x12-\n" +

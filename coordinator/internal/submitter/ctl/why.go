@@ -55,14 +55,20 @@ func (a *app) explain(ctx context.Context, g *gridclient.Client, status job.Stat
 	s := status.Status
 	v := &whyView{ID: s.ID, State: s.State, Reasons: []why.Reason{}, RunTimes: status.RunTimes()}
 	d := data{value: v}
+	var explanation why.Explanation
+	var err error
+	running := s.State == gridclient.StateRunning || s.State == gridclient.StateUnknown
+	if running {
+		explanation, err = status.Explanation(ctx)
+		status.WithoutKeepAwake = explanation.WithoutKeepAwake
+	}
 	a.noteTiming(status, unitValues(ctx, status.Of))
-	switch s.State {
-	case gridclient.StateHeld:
+	switch {
+	case s.State == gridclient.StateHeld:
 		a.say("%s", waitReason(s))
-	case gridclient.StateRunning, gridclient.StateUnknown:
+	case running:
 		v.Undecided = s.Undecided
 		a.noteUndecided(s) // It comes from the stewards, so the user sees it even if the coordinator is off.
-		explanation, err := status.Explanation(ctx)
 		if err != nil {
 			return err
 		}

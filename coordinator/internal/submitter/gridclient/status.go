@@ -65,6 +65,8 @@ type Status struct {
 	Waiting string `json:"waiting,omitempty"`
 	// CommandMissing is set by Explain if every machine that could run the job lacks its command. Waiting then names the command.
 	CommandMissing bool `json:"command_missing,omitempty"`
+	// WithoutKeepAwake is set by Explain; see why.Explanation.
+	WithoutKeepAwake int `json:"-"`
 	// Undecided is set while the job has only failed on one or two PCs, and waits for others.
 	Undecided Undecided `json:"undecided,omitzero"`
 

@@ -38,7 +38,7 @@ func (g *Client) Explanations(ctx context.Context, list []records.Job) (all []wh
 	return all, nil
 }
 
-// Explain sets Status.Waiting for the jobs that have open units and are being held up.
+// Explain sets Status.Waiting for the jobs that have open units and are being held up. It also sets Status.WithoutKeepAwake.
 func (g *Client) Explain(ctx context.Context, list []records.Job, all []Status) {
 	var open []records.Job
 	var statuses []*Status
@@ -53,6 +53,9 @@ func (g *Client) Explain(ctx context.Context, list []records.Job, all []Status) 
 	}
 	explanations, err := g.Explanations(ctx, open)
 	for i, s := range statuses {
+		if err == nil {
+			s.WithoutKeepAwake = explanations[i].WithoutKeepAwake
+		}
 		switch {
 		case s.Undecided.Waits:
 			s.Waiting = s.Undecided.Summary()

@@ -174,6 +174,7 @@ func Explain(ctx context.Context, all []Status) {
 		s := &all[i]
 		s.Runs.Statuses, poll.Statuses = poll.Statuses[:len(s.Runs.Runs)], poll.Statuses[len(s.Runs.Runs):]
 		for _, run := range s.Runs.Statuses {
+			s.WithoutKeepAwake = max(s.WithoutKeepAwake, run.WithoutKeepAwake)
 			if s.Waiting == "" {
 				s.Waiting, s.CommandMissing = run.Waiting, run.CommandMissing
 			}

@@ -16,10 +16,11 @@ func (s *Status) RunTimes() (report timing.Report) {
 	return report
 }
 
-// TimingNotices returns the notices about those units. See timing.Job for collecting.
+// TimingNotices returns the notices about those units. See timing.Job for collecting. The notice about sleep needs Explain.
 func (s *Status) TimingNotices(collecting bool) []timing.Notice {
 	report := s.RunTimes()
 	return report.Notices(timing.Job{
 		ID: s.Of.ID(), Manifest: s.Of.Manifest(), Open: s.Open, UsefulCPU: time.Duration(s.CPU * float64(time.Second)), Collecting: collecting,
+		WithoutKeepAwake: s.WithoutKeepAwake,
 	})
 }

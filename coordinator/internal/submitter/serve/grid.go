@@ -82,7 +82,7 @@ func (j *gridJob) follow(ctx context.Context, folder *results.Folder, h *handle)
 	waiting := &waitReporter{send: h.sendWaiting}
 	var shown timing.Filter
 	onStatus := func(ctx context.Context, s job.Status) {
-		waiting.update(ctx, s)
+		s = waiting.update(ctx, s)
 		for _, n := range shown.Fresh(s.TimingNotices(true)) {
 			h.sendTiming(n)
 		}

@@ -177,6 +177,10 @@ func (h *handle) sendWaiting(message string) {
 }
 
 func (h *handle) sendTiming(n timing.Notice) {
+	if n.Kind == timing.Sleep { // Released Python packages answer an unknown kind with the advice to cancel the job.
+		h.notify("warning: " + n.Text + "\nhint: " + n.Hint)
+		return
+	}
 	h.server.out.send(timingEvent{messageEvent{header{"notice", h.ID}, n.Message(nil)}, n.Kind, n.Text, n.Units, n.Hint})
 }
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"idlegrid/agent/executor"
+	"idlegrid/coordinator/internal/timing"
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
 )
@@ -198,4 +199,14 @@ func TestEventsAreWrittenWhole(t *testing.T) {
 	}
 	out.mu.Unlock()
 	out.close()
+}
+
+func TestSleepNoticeIsAPlainWarning(t *testing.T) {
+	var sent strings.Builder
+	h := &handle{server: &server{out: newOutput(&sent)}}
+	h.sendTiming(timing.Notice{Kind: timing.Sleep, Text: "PCs sleep", Hint: "ask"})
+	h.server.out.close()
+	if got := sent.String(); !strings.Contains(got, `"warning: PCs sleep\nhint: ask"`) || strings.Contains(got, "template") {
+		t.Errorf("sent %s", got)
+	}
 }

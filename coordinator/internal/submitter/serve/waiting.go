@@ -24,7 +24,8 @@ type activity struct {
 	held     bool
 }
 
-func (w *waitReporter) update(ctx context.Context, s job.Status) {
+// update handles a poll. It returns the status, completed by job.Explain if that was due.
+func (w *waitReporter) update(ctx context.Context, s job.Status) job.Status {
 	now := activity{finished: s.Done(), agents: s.Agents, held: s.State == gridclient.StateHeld}
 	message, due := w.message, w.stall.Due(s.Done())
 	switch {
@@ -37,10 +38,11 @@ func (w *waitReporter) update(ctx context.Context, s job.Status) {
 	case due || message != "" && now.agents != w.activity.agents:
 		all := []job.Status{s}
 		job.Explain(ctx, all)
-		message = all[0].Waiting
+		s, message = all[0], all[0].Waiting
 	}
 	if w.activity = now; message != w.message && ctx.Err() == nil {
 		w.message = message
 		w.send(message)
 	}
+	return s
 }
