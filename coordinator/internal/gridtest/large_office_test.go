@@ -58,7 +58,7 @@ func runBusyOffice(t *testing.T, pcs, submitters int) {
 		g.Work(gridtest.Takes(time.Second))
 		for _, units := range []int{16, pcs * officeSlots} {
 			time.Sleep(5 * time.Second)
-			t.Logf("figure: %d units of a second take %s on the idle pool", units, g.Submit(uint64(units)).Await(time.Minute))
+			t.Logf("figure: %d units of a second take %s on the idle pool", units, g.Submit(uint64(units), defaultSettings).Await(time.Minute))
 		}
 
 		o.work(1, 20*time.Second) // All reports go to the same three stewards.
@@ -84,7 +84,7 @@ func (o *busyOffice) work(submitters int, unitTime time.Duration) {
 	for i := range all {
 		name := fmt.Sprintf("person-%d-of-%d", i, submitters)
 		user := o.NewUser(peer.Submitter, name)
-		people.Go(func() { all[i] = user.SubmitProgram([]byte(name), uint64(4*slots/submitters), withoutCopies) })
+		people.Go(func() { all[i] = user.SubmitProgram([]byte(name), uint64(4*slots/submitters), defaultSettings) })
 	}
 	if people.Wait(); o.T.Failed() {
 		o.T.FailNow()

@@ -1,6 +1,7 @@
 package gridtest_test
 
 import (
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -34,7 +35,7 @@ func (o *nightOffice) evening() {
 
 // timeUntilBusy returns how long it takes until nine tenths of some PCs' cores work.
 func (o *nightOffice) timeUntilBusy(pcs []*gridtest.Machine) time.Duration {
-	return o.until(time.Hour, "the PCs work", func() bool { return 10*len(o.InHand(pcs...)) >= 9*len(pcs)*gridtest.Slots })
+	return o.until(4*time.Hour, "the PCs work", func() bool { return 10*len(o.InHand(pcs...)) >= 9*len(pcs)*gridtest.Slots })
 }
 
 // morning waits until 07:30, twelve hours after a submission, and reads the results.
@@ -149,6 +150,24 @@ func TestOfficeNightOneSubnet(t *testing.T) {
 				o.morning(j, submitted, setUp)
 			})
 		})
+	}
+}
+
+func TestOfficeNightLongUnits(t *testing.T) {
+	for _, setUp := range []string{"with a storing agent", "without a storing agent"} {
+		for _, units := range []uint64{officePCs * gridtest.Slots, nightUnits} {
+			t.Run(fmt.Sprintf("%d units %s", units, setUp), func(t *testing.T) {
+				runNightFigures(t, func(t *testing.T, o *nightOffice) {
+					if setUp == "with a storing agent" {
+						o.addStoringAgent()
+					}
+					o.addPCs(officePCs, homeSubnet, wakePolicy)
+					o.evening()
+					o.submit(units, 2*time.Hour)
+					t.Logf("figure: %d units of two hours %s: 90 %% of the cores work after %s", units, setUp, o.timeUntilBusy(o.pcs))
+				})
+			})
+		}
 	}
 }
 

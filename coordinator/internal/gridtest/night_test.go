@@ -122,7 +122,7 @@ func (o *nightOffice) awaitAllAsleep(within time.Duration) {
 
 func (o *nightOffice) submit(units uint64, each time.Duration, change ...func(*manifest.Manifest)) *gridtest.Job {
 	o.Work(gridtest.Takes(each))
-	return o.Submit(units, append(change, func(m *manifest.Manifest) { m.Timeout, m.Expires = 3*each+time.Minute, m.Created.Add(96*time.Hour) })...)
+	return o.Submit(units, slices.Insert(change, 0, defaultSettings)...)
 }
 
 // awaitRuns waits until every unit has run, whichever PCs are awake then.

@@ -16,7 +16,6 @@ import (
 	"idlegrid/agent"
 	"idlegrid/agent/peer"
 	"idlegrid/coordinator/internal/gridtest"
-	"idlegrid/jobs/manifest"
 )
 
 // The tests in this file are benchmarks. They are not Go benchmarks, because virtual time needs a testing.T.
@@ -128,9 +127,7 @@ func replay(t *testing.T, path string) (slowdown, waste float64) {
 		})
 		s.advance(g, 0)
 		time.Sleep(time.Minute)
-		j := g.Submit(uint64(len(s.work)), func(m *manifest.Manifest) {
-			m.Timeout, m.Expires = min(manifest.MaxTimeout, 3*time.Duration(slices.Max(s.work))*time.Second), m.Created.Add(96*time.Hour)
-		})
+		j := g.Submit(uint64(len(s.work)), defaultSettings)
 		began := time.Now()
 		for ; !j.Done(); time.Sleep(5 * time.Second) {
 			if s.advance(g, time.Since(began)); time.Since(began) > 5*s.bound {
@@ -206,7 +203,7 @@ func TestOfficeStart(t *testing.T) {
 		time.Sleep(6 * time.Minute)
 		g.Work(gridtest.Takes(10 * time.Second))
 		began, busyAfter := time.Now(), "never"
-		for j := g.Submit(6 * slots); !j.Done(); time.Sleep(time.Second) {
+		for j := g.Submit(6*slots, defaultSettings); !j.Done(); time.Sleep(time.Second) {
 			if busyAfter == "never" && g.Running() >= slots*95/100 {
 				busyAfter = time.Since(began).Round(time.Second).String()
 			}

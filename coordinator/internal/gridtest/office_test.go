@@ -13,10 +13,6 @@ import (
 
 func withoutCopies(m *manifest.Manifest) { m.Copies = manifest.NoCopies }
 
-func withTimeout(d time.Duration) func(*manifest.Manifest) {
-	return func(m *manifest.Manifest) { m.Timeout = d }
-}
-
 // One of three PCs is ten times slower, for a reason that its speed index does not show. The others alone need 15 minutes.
 func TestOfficeWithASlowPC(t *testing.T) {
 	testenv.Slow(t)
@@ -27,7 +23,7 @@ func TestOfficeWithASlowPC(t *testing.T) {
 			}
 			return gridtest.Takes(5 * time.Minute)(u)
 		})
-		j := g.Submit(12, withTimeout(time.Hour))
+		j := g.Submit(12, defaultSettings)
 		took := j.Await(3 * time.Hour)
 		j.Complete()
 		if t.Logf("figure: the job took %s", took.Round(time.Second)); took > 20*time.Minute {
@@ -41,7 +37,7 @@ func TestOfficeOwnerReturns(t *testing.T) {
 	office(t, func(g *gridtest.Grid, pc *gridtest.Machine) {
 		time.Sleep(16 * time.Minute)
 		g.Work(gridtest.Takes(30 * time.Second))
-		j, began := g.Submit(12), time.Now()
+		j, began := g.Submit(12, defaultSettings), time.Now()
 		g.Eventually(time.Minute, "the PC runs units", func() bool { return len(g.InHand(pc)) > 0 })
 		time.Sleep(15 * time.Second)
 		pc.Owner.Types(true)
@@ -62,7 +58,7 @@ func TestOfficeOwnerVisits(t *testing.T) {
 			server.Offer(agent.Offer{})
 		}
 		g.Work(gridtest.Takes(30 * time.Minute))
-		j := g.Submit(1, withTimeout(time.Hour))
+		j := g.Submit(1, defaultSettings)
 		g.Eventually(time.Hour, "the PC runs the unit", func() bool { return len(g.InHand(pc)) == 1 })
 		time.Sleep(25 * time.Minute)
 		pc.Owner.Types(true)
