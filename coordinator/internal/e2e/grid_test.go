@@ -94,6 +94,9 @@ func emptyGridOf(t testing.TB, patience time.Duration, programs string) *grid {
 	ctx, cancel := context.WithDeadline(context.Background(), end)
 	t.Cleanup(cancel)
 	g := &grid{t: t, ctx: ctx, dir: gridFolder(t), submitter: alice, programs: programs}
+	if err := sharePackageCache(g.path("cache")); err != nil {
+		t.Fatal(err)
+	}
 	g.coordinator = g.daemon("gridcoordinator", "coordinator")
 	g.must("gridcoordinator", "init", "--state", g.coordinator.state)
 	// 200 kills take more jobs than one person has at a time.

@@ -33,7 +33,9 @@ func TestManualWithLargePackages(t *testing.T) {
 	testenv.Nightly(t)
 	needMicromamba(t)
 	t.Run("README", func(t *testing.T) { nativeGrid(t, 1).followPage("README.md", ".") })
-	t.Run("programs", func(t *testing.T) { nativeGrid(t, 1).followPage("deploy/docs/programs.md", "data") })
+	t.Run("programs", func(t *testing.T) { // The page shows gridctl solving.
+		nativeGrid(t, 1).withEmptyPackageCache().followPage("deploy/docs/programs.md", "data")
+	})
 	t.Run("python", func(t *testing.T) {
 		python := filepath.Dir(pythonWithWheel(t))
 		nativeGrid(t, 1).followPage("deploy/docs/python.md", "data", python)

@@ -85,13 +85,11 @@ func submitAtNight(t *testing.T) *delaysNight {
 	t.Helper()
 	testenv.Root(t)
 	needMicromamba(t)
-	cache, err := delaysPackageCache()
-	if err != nil {
+	if err := cacheDelaysPackages(); err != nil {
 		t.Fatal(err)
 	}
 	n := &delaysNight{nightOffice: newNightOffice(t)}
-	err = errors.Join(os.RemoveAll(n.path("cache")), os.Symlink(cache, n.path("cache")), os.CopyFS(n.path("delays"), os.DirFS(filepath.Join(examples, "delays"))))
-	if err != nil {
+	if err := os.CopyFS(n.path("delays"), os.DirFS(filepath.Join(examples, "delays"))); err != nil {
 		t.Fatal(err)
 	}
 	n.first = n.addPC("first", homeSubnet, wakePolicy+nativePolicy, noTimer)
@@ -117,22 +115,21 @@ func submitAtNight(t *testing.T) *delaysNight {
 	return n
 }
 
-// delaysPackageCache downloads the example's packages, once for all tests, because a lan has no route to the internet. It
-// returns a folder for XDG_CACHE_HOME.
-var delaysPackageCache = sync.OnceValues(func() (string, error) {
+// cacheDelaysPackages downloads the example's packages into the shared cache, because a lan has no route to the internet.
+var cacheDelaysPackages = sync.OnceValue(func() error {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	dir := filepath.Join(os.Getenv(binVariable), "night") // TestMain removes it.
-	if err := os.CopyFS(dir, os.DirFS(filepath.Join(examples, "delays"))); err != nil {
-		return "", err
-	}
 	cache := filepath.Join(dir, "cache")
+	if err := errors.Join(os.CopyFS(dir, os.DirFS(filepath.Join(examples, "delays"))), sharePackageCache(cache)); err != nil {
+		return err
+	}
 	cmd := exec.CommandContext(ctx, program("gridctl"), "run", "job.yaml", "--unit", "0")
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), "GRID_CONFIG="+filepath.Join(dir, "login"), "XDG_CACHE_HOME="+cache)
 	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("%v: %w\n%s", cmd.Args, err, out)
+		return fmt.Errorf("%v: %w\n%s", cmd.Args, err, out)
 	}
-	return cache, nil
+	return nil
 })
 
 // awaitReady waits until the coordinator lists a number of agents, all of them ready.
