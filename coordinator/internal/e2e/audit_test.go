@@ -13,7 +13,6 @@ func TestAuditWithReleasedAgents(t *testing.T) {
 	t.Parallel()
 	for _, commit := range releases {
 		t.Run(commit[:7], func(t *testing.T) {
-			nightlyIfSuperseded(t, commit)
 			t.Parallel()
 			testAudit(t, releasedGrid(t, commit, 2))
 		})

@@ -130,7 +130,7 @@ func (g *grid) awaitCheckpoint(id jobs.JobID) *daemon {
 func TestConfidentialJobLeavesNoCanaryOutsideItsGroup(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	g, members, outsiders := canaryGrid(t, "", releasedPrograms(t, firstRelease), releasedPrograms(t, secondRelease))
+	g, members, outsiders := canaryGrid(t, "", releasedPrograms(t, firstRelease), releasedPrograms(t, newestRelease))
 	c, leaked := newCanaries(), map[string]string{}
 	id := g.submit(g.writeCanaryJob("secret", c, "group: finance"))
 	runner := g.awaitCheckpoint(id)
@@ -190,7 +190,7 @@ func TestConfidentialJobLeavesNoCanaryOutsideItsGroup(t *testing.T) {
 func TestOrdinaryJobLeavesEveryCanaryOnOtherMachines(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	g, _, outsiders := canaryGrid(t, releasedPrograms(t, firstRelease), releasedPrograms(t, secondRelease))
+	g, _, outsiders := canaryGrid(t, releasedPrograms(t, firstRelease), releasedPrograms(t, newestRelease))
 	c, leaked := newCanaries(), map[string]string{}
 	g.awaitCheckpoint(g.submit(g.writeCanaryJob("open", c, "")))
 	g.findCanaries(leaked, c, outsiders...)

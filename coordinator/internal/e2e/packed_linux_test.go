@@ -47,8 +47,8 @@ combine: {command: [sh, -c, 'cat units/*/stdout lib/* | cksum']}
 func TestPackedJobBesideTheLastRelease(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	g := nativeGrid(t, 1)
 	released := releasedPrograms(t, secondRelease)
+	g := nativeGrid(t, 1)
 	g.programs = released
 	g.addAgent(always, "--cores", "1", "--native")
 	g.programs = ""
@@ -78,6 +78,7 @@ combine: {command: [sh, -c, 'cat units/*/stdout shared | xargs']}
 func TestLastReleaseDoesNotMislabelChangedUnits(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
+	released := releasedPrograms(t, secondRelease)
 	g := nativeGrid(t, 1)
 	g.put(g.path("project", "job.yaml"), "name: changed\ncommand: cat ${file}\nunits: {files: data/*}\nreuse: true\n")
 	g.put(g.path("project", "data", "kept"), "1")
@@ -85,7 +86,7 @@ func TestLastReleaseDoesNotMislabelChangedUnits(t *testing.T) {
 		g.put(g.path("project", "data", "rewritten"), text)
 		g.inProject(0, "submit", "job.yaml", "--wait", "--replace")
 	}
-	g.programs = releasedPrograms(t, secondRelease)
+	g.programs = released
 	out := g.runIn(g.path("project"), "gridctl", "results", "changed", "-d", "older")
 	if index := g.read("project", "older", "units.json"); !strings.Contains(out.stderr, "upgrade gridctl") || strings.Contains(index, "data/kept") {
 		t.Errorf("the older gridctl: %+v\n%s", out, index)

@@ -14,7 +14,6 @@ func TestLeaveAnUpgradedGrid(t *testing.T) {
 	t.Parallel()
 	for _, commit := range releases {
 		t.Run(commit[:7], func(t *testing.T) {
-			nightlyIfSuperseded(t, commit)
 			t.Parallel()
 			g := releasedGrid(t, commit, 4)
 			released, state, leaving, off := g.programs, g.coordinator.state, g.agents[0], g.agents[3]

@@ -26,13 +26,7 @@ const (
 
 var releases = []string{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease}
 
-// nightlyIfSuperseded moves a test to the nightly suite if a later release has the same protocol revision.
-func nightlyIfSuperseded(t *testing.T, commit string) {
-	t.Helper()
-	if commit == fourthRelease {
-		testenv.Nightly(t)
-	}
-}
+var newestRelease = releases[len(releases)-1]
 
 // buildingRelease keeps parallel tests from building a release twice.
 var buildingRelease sync.Mutex
@@ -75,9 +69,13 @@ func buildReleased(commit string) (string, error) {
 	return programs, nil
 }
 
-// releasedPrograms returns the folder of a release's programs.
+// releasedPrograms returns the folder of a release's programs. A test that needs any but the oldest or the newest release runs
+// only in the nightly suite.
 func releasedPrograms(t *testing.T, commit string) string {
 	t.Helper()
+	if commit != firstRelease && commit != newestRelease {
+		testenv.Nightly(t)
+	}
 	if err := exec.Command("git", "cat-file", "-e", commit).Run(); err != nil {
 		t.Skipf("this checkout lacks the released commit (a shallow clone needs git fetch --unshallow): %v", err)
 	}
@@ -190,6 +188,41 @@ func testUpgrade(t *testing.T, g *grid) {
 		if after[id] == nil {
 			t.Errorf("report %s is gone", id)
 		}
+	}
+}
+
+// TestUpgradedAgentResumesAReleasedCheckpoint stops a released agent in the middle of a unit.
+func TestUpgradedAgentResumesAReleasedCheckpoint(t *testing.T) {
+	testenv.Nightly(t)
+	t.Parallel()
+	for _, commit := range releases {
+		t.Run(commit[:7], func(t *testing.T) {
+			t.Parallel()
+			g := releasedGrid(t, commit, 2)
+			old, upgraded := g.agents[0], g.agents[1]
+			oldID := g.idOf(old)
+			g.upgrade(g.coordinator, upgraded)
+			job := g.example("tour", "small.yaml", filepath.Join(examples, "tour", "airports.csv"), filepath.Join(os.Getenv(binVariable), "tour.wasm"))
+			if err := os.WriteFile(job, []byte(longTour), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			g.must("gridctl", "run", job, "-d", "expected")
+
+			g.must("gridagent", "pause", "--state", upgraded.state)
+			id, s := g.submit(job), newScribe(g)
+			g.until("the upgraded agent knows of a checkpoint", func() bool {
+				_, known := s.saved(id)
+				return known
+			})
+			old.stop()
+			g.agents = []*daemon{upgraded}
+			g.must("gridagent", "resume", "--state", upgraded.state)
+			g.must("gridctl", "results", id.String(), "--wait", "-d", "resumed")
+			g.sameUnits("resumed", "expected")
+			if from := g.wentOnFrom(id); !slices.Contains(from, oldID) {
+				t.Errorf("the unit resumed from checkpoints by %v, expected one by %s", from, oldID)
+			}
+		})
 	}
 }
 

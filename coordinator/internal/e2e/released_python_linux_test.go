@@ -1,0 +1,41 @@
+package e2e_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"idlegrid/jobs/testenv"
+)
+
+// namedMapScript prints the package's folder, and results that differ whenever the calls run again.
+const namedMapScript = `import os, idlegrid
+def draw(n): return os.urandom(n).hex()
+print(os.path.dirname(idlegrid.__file__))
+with idlegrid.Executor() as grid:
+    print(list(grid.map(draw, [8, 9], name="draws")))
+`
+
+// TestUpgradedPythonKeepsANamedMap runs a script with each released Python package, and again after a complete upgrade.
+func TestUpgradedPythonKeepsANamedMap(t *testing.T) {
+	testenv.Nightly(t)
+	t.Parallel()
+	for _, commit := range releases[slices.Index(releases, thirdRelease):] {
+		t.Run(commit[:7], func(t *testing.T) {
+			python := pythonWithWheel(t)
+			g := nativeGridOf(releasedGrid(t, commit, 0), 1)
+			released := g.path("released")
+			mustBash(t, "../../..", fmt.Sprintf("mkdir %[1]q; git archive %[2]s:coordinator/client/python idlegrid | tar -x -C %[1]q", released, commit))
+			g.put(g.path("project", "draws.py"), namedMapScript)
+			folder, before, _ := strings.Cut(g.asSubmitter(0, "env", "PYTHONPATH="+released, python, "draws.py").stdout, "\n")
+			if !strings.HasPrefix(folder, released) {
+				t.Fatalf("the script imported %s instead of the released package", folder)
+			}
+			g.upgrade(g.coordinator, g.agents[0])
+			if _, after, _ := strings.Cut(g.asSubmitter(0, python, "draws.py").stdout, "\n"); after != before {
+				t.Errorf("the map returned %q, and before the upgrade %q", after, before)
+			}
+		})
+	}
+}
