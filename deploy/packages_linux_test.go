@@ -112,10 +112,10 @@ func TestPackagesAreCheckedForVulnerabilities(t *testing.T) {
 		"a finding, then error": {checker: `case "$*" in *first) exit 3; esac; exit 1`, warning: "NOT CHECKED", detail: "first:"},
 		"a copy":                {checker: `[ "$1 $2" = "-db file:///copy" ]`, variable: "VULN_DB=file:///copy", passesStrict: true},
 	} {
-		for mode, passes := range map[string]bool{"": true, " VULN_STRICT=1": c.passesStrict} {
-			warning, details, err := runPackageScript(t, c.checker, c.variable+mode, "vulnerabilities.sh", "linux-amd64", "a/first", "a/second")
+		for mode, passes := range map[string]bool{"": true, "VULN_STRICT=1": c.passesStrict} {
+			warning, details, err := runPackageScript(t, c.checker, c.variable+" "+mode, "vulnerabilities.sh", "linux-amd64", "a/first", "a/second")
 			if (err == nil) != passes || !strings.Contains(warning, c.warning) || c.warning == "" && warning != "" || !strings.Contains(details, c.detail) {
-				t.Errorf("%s%s: %v\n%s%s", name, mode, err, warning, details)
+				t.Errorf("%s %s: %v\n%s%s", name, mode, err, warning, details)
 			}
 		}
 	}
