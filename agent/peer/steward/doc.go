@@ -32,8 +32,10 @@
 //     that the idle agent's own link would need for the lessee's transfers (transfers.go).
 //   - The expected duration is that of the longest success, scaled by speed, but at most ten times the usual one. Successes of a PC
 //     that is consistently twice as slow do not count. The first units to finish are the shortest, so the duration is extended in
-//     proportion to the units that have already run longer on other PCs (expected.go). A slow PC with uneven units cannot be told
-//     from a PC with the longest ones, so its units are copied only once most others have finished.
+//     proportion to the units that have already run longer on other PCs, at most threefold. While those outnumber the finished
+//     ones, each success allows only one copy (expected.go).
+//   - With uneven units, a PC that is slower than its speed index looks like one with the longest units. Its units are copied only
+//     once most others have finished, so the job can take about twice as long as its longest unit.
 //
 // # Failures
 //

@@ -7,25 +7,29 @@ import (
 	"idlegrid/jobs"
 )
 
-// maxSpread limits the longest success that counts, as a multiple of the usual time. One outlier or false report would otherwise
-// turn off copies for the rest of the job.
-const maxSpread = 10
+const (
+	// maxSpread limits the longest success that counts, as a multiple of the usual time. One outlier or false report would
+	// otherwise turn off copies for the rest of the job.
+	maxSpread = 10
+	// maxExtension limits allowedTime, as a multiple of observedTime, because PCs that hang extend each other's time.
+	maxExtension = 3
+)
 
 // expectation estimates how long a bundle may take on a healthy PC. Its times are in seconds at the typical speed.
 type expectation struct {
 	usual, longest float64 // of a unit; 0 if not known yet
-	finished       float64 // bundles
+	finished       int     // bundles, but at least 1
 
-	// The bundles whose first lease has outlasted the finished ones: by lessee, and in total.
-	longerOn map[jobs.AgentID]int
-	longer   int
+	longerOn map[jobs.AgentID]int // by lessee: the bundles whose first lease has outlasted the finished ones
+	longer   int                  // their sum
+	copies   int                  // that are running
 }
 
 func (r *round) newExpectation() expectation {
 	usual := r.pace.usualTime(r.leases.sessions).Seconds()
 	e := expectation{
 		usual: usual, longest: r.longestHealthySuccess(usual), longerOn: map[jobs.AgentID]int{},
-		finished: max(1, float64(r.ledger.Counts(r.now).Accepted+r.offline.Units)/float64(r.job.Bundle)),
+		finished: max(1, int((r.ledger.Counts(r.now).Accepted+r.offline.Units)/uint64(r.job.Bundle))),
 	}
 	for bundle, grants := range r.leases.grants {
 		_, units := r.job.BundleUnits(bundle)
@@ -33,6 +37,7 @@ func (r *round) newExpectation() expectation {
 			e.longerOn[g.agent]++
 			e.longer++
 		}
+		e.copies += len(grants) - 1
 	}
 	return e
 }
@@ -42,10 +47,23 @@ func (e expectation) observedTime(units uint64) float64 {
 	return max(e.usual*float64(units), e.longest)
 }
 
-// allowedTime extrapolates observedTime, because the first units to finish are the shortest: if only a quarter have finished within
-// some time, the others get four times as long. The lessee's own units are left out, because they show nothing if it hangs.
+// allowedTime extends observedTime, because the first units to finish are the shortest: if only half have finished within some
+// time, the others get twice as long. The lessee's own units are left out, because they show nothing if it hangs.
 func (e expectation) allowedTime(units uint64, lessee jobs.AgentID) float64 {
-	return e.observedTime(units) * (1 + float64(e.longer-e.longerOn[lessee])/e.finished)
+	return e.observedTime(units) * min(maxExtension, 1+float64(e.longer-e.longerOn[lessee])/float64(e.finished))
+}
+
+// allowedCopies returns how many more copies may start. If the longer runs outnumber the finished ones, even without those of the
+// worst PC, a few units have probably exited early. Each success then allows one copy, so that the job still ends if the PCs do hang.
+func (e expectation) allowedCopies() int {
+	onWorstPC := 0
+	for _, bundles := range e.longerOn {
+		onWorstPC = max(onWorstPC, bundles)
+	}
+	if e.usual == 0 || e.longer-onWorstPC <= e.finished {
+		return MaxLease
+	}
+	return max(0, e.finished-e.copies)
 }
 
 // longestHealthySuccess returns the time of the longest success, without those of PCs that are slower than their speed index says.

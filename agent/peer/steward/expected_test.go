@@ -20,7 +20,8 @@ func TestWhenUnevenUnitsAreCopied(t *testing.T) {
 		"even units":                  {[]pc{done(8, 8), {running: 1}}, 10},
 		"the longest success counts":  {[]pc{done(8, 40), {running: 1}}, 50},
 		"so does the lessee's own":    {[]pc{done(8), {finished: []time.Duration{8, 40}, running: 1}}, 50},
-		"most units take longer":      {[]pc{done(8), {running: 2}, {running: 2}, {running: 2}}, 50},
+		"most units take longer":      {[]pc{done(8), {running: 2}, {running: 2}, {running: 2}}, 30},
+		"some units take longer":      {[]pc{done(8, 8), {running: 1}, {running: 1}}, 15},
 		"one PC hangs with most":      {[]pc{done(8), {running: 8}}, 10},
 		"an outlier":                  {[]pc{done(4, 1000), {running: 1}}, 50},
 		"a success on a fast PC":      {[]pc{{speed: 2000, finished: []time.Duration{4, 20}}, {running: 1}}, 50},
@@ -54,4 +55,22 @@ func TestWhenUnevenUnitsAreCopied(t *testing.T) {
 			t.Errorf("%s: the first copy starts after %s, expected %d minutes", name, age, c.want)
 		}
 	}
+}
+
+func TestEarlyExitAllowsOneCopy(t *testing.T) {
+	b := newTimedTable(t, 9, 1, time.Second)
+	b.lends(1, 5, nil, 0, 1, 2, 3, 4)
+	b.lends(2, 4, nil, 5, 6, 7, 8)
+	b.done(1, 0)
+	b.after(30*time.Second).lends(1, 0, held(1, 2, 3, 4))
+	expectCopies := func(who int, want ...uint64) {
+		t.Helper()
+		if lend, _ := b.send(Ask{Agent: agent(who), Slots: 8, CopySlots: 8, UnitTime: time.Second}); !slices.Equal(bundles(lend), want) {
+			t.Fatalf("agent %d copies %v, expected %v", who, bundles(lend), want)
+		}
+	}
+	expectCopies(3, 1)
+	expectCopies(4)
+	b.done(3, 1) // The PCs do hang.
+	expectCopies(3, 2, 3)
 }

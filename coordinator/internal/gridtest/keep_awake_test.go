@@ -15,7 +15,7 @@ import (
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
-// One PC sleeps under two long units, which then restart on a second.
+// One PC sleeps while it runs two long units, which then restart on a second.
 func TestNightRestartsSuggestKeepAwake(t *testing.T) {
 	testenv.Slow(t)
 	runNight(t, func(t *testing.T, o *nightOffice) {

@@ -85,14 +85,19 @@ func TestOfficeUnevenUnits(t *testing.T) {
 	needFigures(t)
 	const seeds = 8
 	for _, c := range []struct {
-		cores    int
-		slowdown time.Duration
-	}{{2, 1}, {4, 1}, {8, 1}, {4, 10}} {
-		t.Run(fmt.Sprintf("%d cores, slowdown %d", c.cores, c.slowdown), func(t *testing.T) {
+		cores      int
+		slowdown   time.Duration
+		earlyExits int
+	}{{2, 1, 0}, {4, 1, 0}, {8, 1, 0}, {4, 1, 1}, {4, 10, 0}} {
+		t.Run(fmt.Sprintf("%d cores, slowdown %d, %d early exits", c.cores, c.slowdown, c.earlyExits), func(t *testing.T) {
 			var durations, wastes []float64
 			var meanWaste float64
 			for seed := range uint64(seeds) {
-				duration, waste := runUnevenJob(t, unevenTimes(seed, 15*time.Minute), c.cores, c.slowdown)
+				times := unevenTimes(seed, 15*time.Minute)
+				for i := range c.earlyExits {
+					times[i] = time.Second
+				}
+				duration, waste := runUnevenJob(t, times, c.cores, c.slowdown)
 				durations, wastes, meanWaste = append(durations, duration), append(wastes, 100*waste), meanWaste+100*waste/seeds
 			}
 			t.Logf("figure: %s took %.2f times the longest unit, and wasted %.1f %% (%.1f to %.1f)",
