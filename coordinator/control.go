@@ -265,7 +265,7 @@ func problems(h health) []string {
 		h.unreachable, program.Count(h.agents, "agent"))
 	add(h.draining > 0, "%d of %s draining: such agents store no new data, for example on a metered network", h.draining, program.Count(h.agents, "agent"))
 	add(h.drained > 0, "%d of %s drained: such agents take no work or data until gridctl undrain", h.drained, program.Count(h.agents, "agent"))
-	add(h.sleep != "", "%s: %s; gridctl nodes --all marks them with sleep_timeout", h.sleep, timing.KeepAwakeRemedy)
+	add(h.sleep != "", "%s: %s; gridctl nodes --all -o wide marks them with sleep_timeout", h.sleep, timing.KeepAwakeRemedy)
 	add(h.clock.GetOff(), "this machine's clock is off: nothing is expired or deleted here until it is right")
 	add(h.now.After(h.issuer), "the issuing certificate ended on %s: gridcoordinator reissue", h.issuer.Format(time.DateOnly))
 	add(!h.now.After(h.issuer) && h.issuer.Sub(h.now) < issuerWarning, "the issuing certificate ends on %s: gridcoordinator reissue", h.issuer.Format(time.DateOnly))

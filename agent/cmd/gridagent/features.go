@@ -88,24 +88,27 @@ func (f *featureFlags) check(i program.Installation) error {
 	return err
 }
 
-// applyDefaults turns on keep_awake for an office PC that has just joined, unless the flag declines it. A PC that sleeps under its
-// units never finishes a long one. It must run before any other step that can fail, because a repeated command finds the PC joined.
+// applyDefaults sets keep_awake for a machine that has just joined, unless the flag is given. It is on for an office PC, which might
+// otherwise never finish a long unit. It is off for other classes, even if the machine was an office PC before it left.
+//
+// It must run before any other step that can fail, because a repeated command finds the machine joined.
 func (f *featureFlags) applyDefaults(to io.Writer, i program.Installation, class peer.Class) error {
-	if class != peer.Office || f.flags.Changed(keepAwakeFlag) {
+	if f.flags.Changed(keepAwakeFlag) {
 		return nil
 	}
-	state := i.Service.State
+	state, on := i.Service.State, class == peer.Office
 	features, err := policy.LoadFeatures(state)
-	if err == nil {
-		features.KeepAwake = true
+	wasOn := features.KeepAwake
+	if features.KeepAwake = on; err == nil && on != wasOn {
 		err = saveFeatures(io.Discard, state, features)
 	}
 	if err != nil {
-		return jobs.WithHint(err, "this machine has joined; correct the fault and run: %s", i.Command("join", "--keep-awake"))
+		return jobs.WithHint(err, "this machine has joined; correct the fault and run: %s", i.Command("join", fmt.Sprintf("--keep-awake=%t", on)))
 	}
-	warnings := overriddenFeatures(features, []string{"keep_awake"}, policy.DefaultPaths(state), class)
-	if len(warnings) > 0 {
-		printWarnings(to, warnings)
+	if !on {
+		if wasOn {
+			fmt.Fprintf(to, "turned off keep_awake, because this machine is not an office PC\nto undo: %s\n", i.Command("join", "--keep-awake"))
+		}
 		return nil
 	}
 	decline := []string{"--keep-awake=false"}
@@ -113,6 +116,7 @@ func (f *featureFlags) applyDefaults(to io.Writer, i program.Installation, class
 		decline = append(decline, "--wake=false")
 	}
 	fmt.Fprintf(to, "turned on keep_awake: this PC does not sleep while it works\nto decline: %s\n", i.Command("join", decline...))
+	printWarnings(to, overriddenFeatures(features, []string{"keep_awake"}, policy.DefaultPaths(state), class))
 	return nil
 }
 

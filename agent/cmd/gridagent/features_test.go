@@ -86,16 +86,17 @@ func TestDefaultsOfANewMachine(t *testing.T) {
 	for name, c := range map[string]struct {
 		class         peer.Class
 		flags, policy string
-		want          bool
-		lastWords     string
+		before, want  bool
+		wantSuffix    string
 	}{
-		"a desktop":  {class: peer.Office, want: true, lastWords: " --keep-awake=false\n"},
-		"with wake":  {class: peer.Office, flags: "--wake", want: true, lastWords: " --keep-awake=false --wake=false\n"},
-		"declined":   {class: peer.Office, flags: "--keep-awake=false"},
-		"by the MSI": {class: peer.Office, flags: "--keep-awake=0"},
-		"overridden": {class: peer.Office, policy: "keep_awake: false", want: true, lastWords: "policy.yaml:1 sets it\n"},
-		"a laptop":   {class: peer.Laptop},
-		"a server":   {class: peer.AlwaysOn},
+		"a desktop":        {class: peer.Office, want: true, wantSuffix: " --keep-awake=false\n"},
+		"with wake":        {class: peer.Office, flags: "--wake", want: true, wantSuffix: " --keep-awake=false --wake=false\n"},
+		"declined":         {class: peer.Office, flags: "--keep-awake=false"},
+		"by the MSI":       {class: peer.Office, flags: "--keep-awake=0"},
+		"overridden":       {class: peer.Office, policy: "keep_awake: false", want: true, wantSuffix: "policy.yaml:1 sets it\n"},
+		"a laptop":         {class: peer.Laptop},
+		"a former desktop": {class: peer.Laptop, before: true, wantSuffix: " --keep-awake\n"},
+		"a server":         {class: peer.AlwaysOn},
 	} {
 		var f featureFlags
 		var out strings.Builder
@@ -104,10 +105,10 @@ func TestDefaultsOfANewMachine(t *testing.T) {
 		err := errors.Join(
 			f.flags.Parse(strings.Fields(c.flags)),
 			os.WriteFile(filepath.Join(state, policy.LocalFile), []byte(c.policy), 0o600),
-			saveFeatures(io.Discard, state, policy.Features{Native: true}), // gridagent leave keeps this.
+			saveFeatures(io.Discard, state, policy.Features{Native: true, KeepAwake: c.before}), // gridagent leave keeps this.
 			f.applyDefaults(&out, program.InstallationOf("gridagent", state), c.class),
 		)
-		if err != nil || !strings.HasSuffix(out.String(), c.lastWords) || (out.Len() > 0) != c.want {
+		if err != nil || !strings.HasSuffix(out.String(), c.wantSuffix) || (out.Len() == 0) != (c.wantSuffix == "") {
 			t.Errorf("%s: printed %q, %v", name, &out, err)
 		}
 		if got, err := policy.LoadFeatures(state); err != nil || got != (policy.Features{Native: true, KeepAwake: c.want}) {

@@ -55,7 +55,7 @@ type hiddenPC struct {
 
 func (g *grid) addHiddenPC(cgroups string) hiddenPC {
 	g.t.Helper()
-	p, run := g.joinPC(office, ""), g.path("run")
+	p, run := g.joinPC(office, "keep_awake: false\n"), g.path("run")
 	if err := errors.Join(os.Mkdir(run, 0o700), os.Chmod(run, 0o755), os.Chmod(cgroups, 0o755)); err != nil {
 		g.t.Fatal(err)
 	}

@@ -28,9 +28,7 @@ func TestNewDesktopPreventsSleepOnlyWhileItHasWork(t *testing.T) {
 	g.until("the PC is free", func() bool {
 		return strings.Contains(g.must("gridagent", "status", "--state", p.agent.state).stdout, "1 of 1 for work")
 	})
-	if !maySleep() {
-		t.Error("an idle PC prevents sleep")
-	}
+	g.until("an idle PC may sleep", maySleep) // The agent tries a lock briefly when it starts.
 	g.submit(g.job("endless", 1, 4_000_000_000_000, ""))
 	g.until("a working PC prevents sleep", func() bool { return !maySleep() })
 

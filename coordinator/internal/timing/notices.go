@@ -146,7 +146,7 @@ func (r *Report) restartNotice(j Job) Notice {
 }
 
 // KeepAwakeRemedy is the operator's remedy for a notice of the kind Sleep.
-const KeepAwakeRemedy = "turn on the policy key keep_awake, for example with gridagent join --keep-awake on each PC"
+const KeepAwakeRemedy = "turn on the policy key keep_awake, for example with gridagent join --keep-awake on each office PC"
 
 // sleepNotice describes only the administrator's settings, so it reveals nothing about owners.
 func sleepNotice(j Job) Notice {
