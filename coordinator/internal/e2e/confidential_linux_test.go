@@ -204,7 +204,13 @@ func TestOrdinaryJobLeavesEveryCanaryOnOtherMachines(t *testing.T) {
 func TestReleasedAgentsInAGroupNeverRunItsJobs(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	g, members, others := canaryGrid(t, releasedPrograms(t, firstRelease), releasedPrograms(t, secondRelease))
+	for _, commit := range []string{firstRelease, secondRelease} {
+		t.Run(commit[:7], func(t *testing.T) { testReleasedAgentsInAGroup(t, releasedPrograms(t, commit)) })
+	}
+}
+
+func testReleasedAgentsInAGroup(t *testing.T, programs string) {
+	g, members, others := canaryGrid(t, releasedPrograms(t, firstRelease), programs)
 	released := others[1:]
 	for _, d := range members {
 		d.stop()

@@ -44,7 +44,7 @@ combine: {command: [sh, -c, 'cat units/*/stdout lib/* | cksum']}
 
 // The last release does not know packs. Its agents store a packed job without running it, and its gridctl downloads the results but
 // refuses the combine step, which would lack the packed files.
-func TestPackedJobBesideTheLastRelease(t *testing.T) {
+func TestPackedJobBesideTheSecondRelease(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	released := releasedPrograms(t, secondRelease)
@@ -75,7 +75,7 @@ combine: {command: [sh, -c, 'cat units/*/stdout shared | xargs']}
 }
 
 // The last release does not know that a job may run only some of its units.
-func TestLastReleaseDoesNotMislabelChangedUnits(t *testing.T) {
+func TestSecondReleaseDoesNotMislabelChangedUnits(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	released := releasedPrograms(t, secondRelease)
