@@ -75,6 +75,7 @@ func TestPackagesUseTheNewestPatchRelease(t *testing.T) {
 		"installed is the newest":  {"INSTALLED=<0.1>-X:nodwarf5 LISTED=<0.1> SERVED=<0.1>", "local", ""},
 		"installed is unreleased":  {"INSTALLED=go1.99rc1 LISTED=<0.0> CACHED=<0.0>", "<0.0>", ""},
 		"no list":                  {"SERVED=<0.0>,<0.1>,<0.2>", "<0.2>", "cannot list"},
+		"no list, and behind":      {"INSTALLED=<0.-2> SERVED=<0.-1>", "<0.-1>", "warning: using <0.-1> instead of <0.0>"},
 		"a stale list":             {"LISTED=<0.0> SERVED=<0.0>,<0.1>", "<0.1>", "downloading"},
 		"listed but not served":    {"LISTED=<0.1>,<0.2> SERVED=<0.1>", "<0.1>", "cannot get <0.2>"},
 		"no download succeeds":     {"LISTED=<0.2>,<0.3>,<0.4> CACHED=<0.1>", "<0.1>", "cannot get <0.2>"},

@@ -54,10 +54,15 @@ while next=${wanted%.*}.$((${wanted##*.} + 1)) && try_go $query_seconds list -m 
   known+=" $next"
 done
 
-for version in $(eligible "$(eligible "$known" | sed -n "1,${max_downloads}p")" "$cached" "$installed"); do
+# Such a proxy may also be behind, so the patch releases just before that one are candidates too.
+candidates=$(eligible "$known" | sed -n "1,${max_downloads}p")
+for ((back = 1; back < max_downloads; back++)); do candidates+=" ${wanted%.*}.$((${wanted##*.} - back))"; done
+
+for version in $(eligible "$candidates" "$cached" "$installed"); do
   [ "$version" != "$installed" ] || break
-  grep -qxF "$version" <<<"$cached" || echo "downloading $version" >&2
+  grep -qxF "$version" <<<"$cached" || [ "${GOPROXY:-}" = off ] || echo "downloading $version" >&2
   if GOTOOLCHAIN=$version try_go $download_seconds version; then
+    [ "$version" = "$wanted" ] || echo "warning: using $version instead of $wanted, so the packages may lack security fixes" >&2
     echo "$version"
     exit
   fi
