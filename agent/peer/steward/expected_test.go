@@ -9,24 +9,24 @@ import (
 func TestWhenUnevenUnitsAreCopied(t *testing.T) {
 	type pc struct {
 		speed    uint32
-		finished []time.Duration // minutes; the agent reports the first as its average
+		finished []int // minutes; the agent reports the first as its average
 		running  uint32
 	}
-	done := func(minutes ...time.Duration) pc { return pc{finished: minutes} }
+	done := func(minutes ...int) pc { return pc{finished: minutes} }
 	for name, c := range map[string]struct {
 		pcs  []pc
-		want time.Duration // the age in minutes after which the first copy starts
+		want int // the age in minutes after which the first copy starts
 	}{
 		"even units":                  {[]pc{done(8, 8), {running: 1}}, 10},
 		"the longest success counts":  {[]pc{done(8, 40), {running: 1}}, 50},
-		"so does the lessee's own":    {[]pc{done(8), {finished: []time.Duration{8, 40}, running: 1}}, 50},
+		"so does the lessee's own":    {[]pc{done(8), {finished: []int{8, 40}, running: 1}}, 50},
 		"most units take longer":      {[]pc{done(8), {running: 2}, {running: 2}, {running: 2}}, 30},
 		"some units take longer":      {[]pc{done(8, 8), {running: 1}, {running: 1}}, 15},
 		"one PC hangs with most":      {[]pc{done(8), {running: 8}}, 10},
 		"an outlier":                  {[]pc{done(4, 1000), {running: 1}}, 50},
-		"a success on a fast PC":      {[]pc{{speed: 2000, finished: []time.Duration{4, 20}}, {running: 1}}, 50},
-		"a success on a slow PC":      {[]pc{{speed: 500, finished: []time.Duration{16, 80}}, {running: 1}}, 50},
-		"two PCs slower than claimed": {[]pc{done(8), done(8), done(40), {finished: []time.Duration{40}, running: 1}}, 10},
+		"a success on a fast PC":      {[]pc{{speed: 2000, finished: []int{4, 20}}, {running: 1}}, 50},
+		"a success on a slow PC":      {[]pc{{speed: 500, finished: []int{16, 80}}, {running: 1}}, 50},
+		"two PCs slower than claimed": {[]pc{done(8), done(8), done(40), {finished: []int{40}, running: 1}}, 10},
 		"a PC known to be slow":       {[]pc{done(8, 40), {speed: 250, running: 1}}, 0},
 	} {
 		var units uint64
@@ -39,7 +39,8 @@ func TestWhenUnevenUnitsAreCopied(t *testing.T) {
 			lend, _ := b.ask(who, uint32(len(p.finished))+p.running)
 			ask := Ask{Agent: agent(who), Speed: p.speed, Held: runs(bundles(lend)[len(p.finished):]...)}
 			for i, minutes := range slices.Backward(p.finished) {
-				b.unitTime, ask.UnitTime = minutes*time.Minute, minutes*time.Minute
+				b.unitTime = time.Duration(minutes) * time.Minute
+				ask.UnitTime = b.unitTime
 				b.done(who, bundles(lend)[i])
 			}
 			heartbeats = append(heartbeats, ask)
@@ -51,7 +52,7 @@ func TestWhenUnevenUnitsAreCopied(t *testing.T) {
 			}
 			copies, _ = b.send(Ask{Agent: agent(9), Slots: 1, CopySlots: 1})
 		}
-		if age := b.now.Sub(epoch); age.Truncate(time.Minute) != c.want*time.Minute {
+		if age := b.now.Sub(epoch); int(age.Minutes()) != c.want {
 			t.Errorf("%s: the first copy starts after %s, expected %d minutes", name, age, c.want)
 		}
 	}

@@ -33,7 +33,7 @@ func unevenTimes(seed uint64, shortest time.Duration) []time.Duration {
 
 // runUnevenJob runs a job on six idle PCs that report equal speeds. The first PC to start a unit is really slower by a factor.
 // It returns the job's duration relative to its longest unit, and the share of CPU time that was wasted.
-func runUnevenJob(t *testing.T, times []time.Duration, cores int, slowdown time.Duration) (duration, waste float64) {
+func runUnevenJob(t *testing.T, times []time.Duration, cores, slowdown int) (duration, waste float64) {
 	synctest.Test(t, func(t *testing.T) {
 		g := gridtest.New(t)
 		g.OwnersAway = true
@@ -46,7 +46,7 @@ func runUnevenJob(t *testing.T, times []time.Duration, cores int, slowdown time.
 		var slow atomic.Pointer[gridtest.Machine]
 		g.Work(func(u gridtest.Unit) gridtest.Result {
 			if slow.CompareAndSwap(nil, u.On); slow.Load() == u.On {
-				return gridtest.Takes(slowdown * times[u.Number])(u)
+				return gridtest.Takes(time.Duration(slowdown) * times[u.Number])(u)
 			}
 			return gridtest.Takes(times[u.Number])(u)
 		})
@@ -86,7 +86,7 @@ func TestOfficeUnevenUnits(t *testing.T) {
 	const seeds = 8
 	for _, c := range []struct {
 		cores      int
-		slowdown   time.Duration
+		slowdown   int
 		earlyExits int
 	}{{2, 1, 0}, {4, 1, 0}, {8, 1, 0}, {4, 1, 1}, {4, 10, 0}} {
 		t.Run(fmt.Sprintf("%d cores, slowdown %d, %d early exits", c.cores, c.slowdown, c.earlyExits), func(t *testing.T) {
