@@ -3,6 +3,7 @@ package steward
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"idlegrid/jobs"
 )
@@ -22,7 +23,7 @@ type expectation struct {
 
 	longerOn map[jobs.AgentID]int // by lessee: the bundles whose first lease has outlasted the finished ones
 	longer   int                  // their sum
-	copies   int                  // that are running
+	copies   int                  // that are running, except those that may hang themselves
 }
 
 func (r *round) newExpectation() expectation {
@@ -31,13 +32,18 @@ func (r *round) newExpectation() expectation {
 		usual: usual, longest: r.longestHealthySuccess(usual), longerOn: map[jobs.AgentID]int{},
 		finished: max(1, int((r.ledger.Counts(r.now).Accepted+r.offline.Units)/uint64(r.job.Bundle))),
 	}
+	runawayAfter := RunawayAfter(time.Duration(e.longest * float64(time.Second)))
 	for bundle, grants := range r.leases.grants {
 		_, units := r.job.BundleUnits(bundle)
 		if g := grants[0]; g.heldFor(r.now).Seconds()*r.leases.sessions[g.agent].capability.speed() > e.observedTime(units) {
 			e.longerOn[g.agent]++
 			e.longer++
 		}
-		e.copies += len(grants) - 1
+		for _, g := range grants[1:] {
+			if g.heldFor(r.now) <= runawayAfter {
+				e.copies++
+			}
+		}
 	}
 	return e
 }
@@ -53,15 +59,19 @@ func (e expectation) allowedTime(units uint64, lessee jobs.AgentID) float64 {
 	return e.observedTime(units) * min(maxExtension, 1+float64(e.longer-e.longerOn[lessee])/float64(e.finished))
 }
 
-// allowedCopies returns how many more copies may start. If the longer runs outnumber the finished ones, even without those of the
+// allowedCopies returns how many more copies an agent may start. If the longer runs outnumber the finished ones, even without those of the
 // worst PC, a few units have probably exited early. Each success then allows one copy, so that the job still ends if the PCs do hang.
-func (e expectation) allowedCopies() int {
+// For the same reason, those PCs get none of these copies.
+func (e expectation) allowedCopies(agent jobs.AgentID) int {
 	onWorstPC := 0
 	for _, bundles := range e.longerOn {
 		onWorstPC = max(onWorstPC, bundles)
 	}
 	if e.usual == 0 || e.longer-onWorstPC <= e.finished {
 		return MaxLease
+	}
+	if e.longerOn[agent] > 0 {
+		return 0
 	}
 	return max(0, e.finished-e.copies)
 }

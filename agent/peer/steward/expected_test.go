@@ -66,12 +66,26 @@ func TestEarlyExitAllowsOneCopy(t *testing.T) {
 	b.after(30*time.Second).lends(1, 0, held(1, 2, 3, 4))
 	expectCopies := func(who int, want ...uint64) {
 		t.Helper()
-		if lend, _ := b.send(Ask{Agent: agent(who), Slots: 8, CopySlots: 8, UnitTime: time.Second}); !slices.Equal(bundles(lend), want) {
+		b.l.leases.session(agent(who), b.now)
+		if lend, _ := b.send(Ask{Agent: agent(who), Held: b.l.leases.runsOf(agent(who)), Slots: 8, CopySlots: 8, UnitTime: time.Second}); !slices.Equal(bundles(lend), want) {
 			t.Fatalf("agent %d copies %v, expected %v", who, bundles(lend), want)
 		}
 	}
+	expectCopies(2) // It may hang itself.
 	expectCopies(3, 1)
 	expectCopies(4)
 	b.done(3, 1) // The PCs do hang.
+	b.lends(1, 0, held(2, 3, 4))
 	expectCopies(3, 2, 3)
+
+	for range maxFrozen/DefaultPeriod + 1 { // So do these copies.
+		b.after(DefaultPeriod)
+		for who := 1; who <= 3; who++ {
+			b.send(Ask{Agent: agent(who), Held: b.l.leases.runsOf(agent(who))})
+		}
+	}
+	expectCopies(4, 4, 5)
+
+	b.send(Ask{Agent: agent(2), Held: runs(5, 6, 7, 8), Speed: typicalSpeed / 4})
+	expectCopies(5, 6, 7, 8)
 }

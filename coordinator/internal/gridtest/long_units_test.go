@@ -247,7 +247,7 @@ func TestNightLongUnitsWakeAllPCs(t *testing.T) {
 func fillWithLongUnits(g *gridtest.Grid, units uint64, each, later time.Duration) *gridtest.Job {
 	addNativePCs(g, 3, 8, 7900<<20)
 	g.Work(needsMemory(each, func(uint64) uint64 { return gibibyte / 2 }))
-	long := g.NewUser(peer.Submitter, "colleague").Submit(units, defaultLimits, func(m *manifest.Manifest) { m.Copies = manifest.NoCopies })
+	long := g.NewUser(peer.Submitter, "colleague").Submit(units, defaultLimits)
 	time.Sleep(time.Minute)
 	g.Work(gridtest.Takes(later))
 	return long
