@@ -163,11 +163,19 @@ func (g *Grid) Machine(member peer.Member) *Machine {
 	return nil
 }
 
+// DetectionTime returns how long a peer may need to notice that some machines have vanished together. It may have to probe each
+// of them. It reshuffles them after every round, so it can need two rounds. The times follow from the settings in package gossip.
+func DetectionTime(vanished int) time.Duration {
+	const slowestProbe, longestSuspicion = 20 * time.Second, 2 * time.Minute
+	return 2*time.Duration(vanished)*slowestProbe + longestSuspicion
+}
+
 // AwaitPool waits until all machines that are on see so many agents that may keep records.
 func (g *Grid) AwaitPool(agents int) {
 	g.T.Helper()
 	// A peer that missed a join learns of it by a push-pull. memberlist adds a minute to that interval for each doubling above 32 members.
 	within := 3 * time.Minute * time.Duration(1+bits.Len(uint(agents/32)))
+	within = max(within, DetectionTime(len(g.Agents)-len(g.On())))
 	for begun := time.Now(); ; time.Sleep(look * time.Duration(1+agents*agents/1024)) { // A check costs the square of the size.
 		seen, all := "", true
 		for _, m := range append(g.On(), g.Coordinator) {

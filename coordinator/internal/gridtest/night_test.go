@@ -109,11 +109,7 @@ func (o *nightOffice) until(within time.Duration, what string, ok func() bool) t
 // awaitAllAsleep fails if PCs are awake for longer than within. It also waits until the coordinator has noticed that they sleep.
 func (o *nightOffice) awaitAllAsleep(within time.Duration) {
 	o.T.Helper()
-	// If the PCs leave together, the coordinator may have to probe each of them. It reshuffles them after every round, so it can
-	// need two rounds. The times follow from the settings in package gossip.
-	const slowestProbe, longestSuspicion = 20 * time.Second, 2 * time.Minute
-	detection := 2*time.Duration(len(o.pcs))*slowestProbe + longestSuspicion
-	o.until(within+detection, "the coordinator notices that all PCs sleep", func() bool {
+	o.until(within+gridtest.DetectionTime(len(o.pcs)), "the coordinator notices that all PCs sleep", func() bool {
 		o.T.Helper()
 		within -= o.until(within, "all PCs sleep", func() bool { return len(o.awake()) == 0 })
 		return !o.Coordinator.On() || o.Coordinator.Eligible() == len(o.Agents)-len(o.pcs)
