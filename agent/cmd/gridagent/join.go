@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"runtime"
@@ -19,10 +20,16 @@ import (
 	"idlegrid/jobs"
 )
 
+type joinFlags struct {
+	state       *string
+	start       bool
+	features    featureFlags
+	storeOnly   storeOnlySetup
+	upgradeKeys upgradeKeyFlags
+}
+
 func newJoin() *cobra.Command {
-	var features featureFlags
-	var storeOnly storeOnlySetup
-	var upgradeKeys upgradeKeyFlags
+	var f joinFlags
 	cmd := &cobra.Command{
 		Use:   "join TOKEN",
 		Short: "Join a grid with a token",
@@ -39,83 +46,100 @@ func newJoin() *cobra.Command {
 		Example: "  gridagent join --native --start grid1.eyJ...\n  gridagent join - <token\n  gridagent join --wake\n" +
 			"  gridagent join --store-only --start - <token\n  gridagent join --upgrade-key release.key.pub",
 	}
-	state := program.StateFlag(cmd, "agent")
-	start := cmd.Flags().Bool("start", false, "start or restart the installed service and wait until it answers")
-	features.register(cmd.Flags())
-	storeOnly.register(cmd)
-	upgradeKeys.register(cmd.Flags())
+	f.state = program.StateFlag(cmd, "agent")
+	cmd.Flags().BoolVar(&f.start, "start", false, "start or restart the installed service and wait until it answers")
+	f.features.register(cmd.Flags())
+	f.storeOnly.register(cmd)
+	f.upgradeKeys.register(cmd.Flags())
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		if len(args) == 0 && (*start || features.given() || storeOnly.given() || upgradeKeys.given()) {
+		if len(args) == 0 && f.given() {
 			return nil
 		}
 		return cobra.ExactArgs(1)(cmd, args)
 	}
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		ctx, out, installation := cmd.Context(), cmd.OutOrStdout(), program.InstallationOf("gridagent", *state)
-		if *start {
-			if err := installation.CheckStart(); err != nil {
-				return err
-			}
-		}
-		if err := service.SecureState(*state); err != nil { // before any file in it is read
-			return err
-		}
-		if features.given() {
-			if err := features.check(installation); err != nil {
-				return err
-			}
-		}
-		if err := upgradeKeys.check(installation.IsService); err != nil {
-			return err
-		}
-		if err := storeOnly.prepare(*state, args, features.values.Native); err != nil {
-			return err
-		}
-		id, isNew, err := joinOnce(ctx, *state, args)
-		if err != nil {
-			return err
-		}
-		outcome := fmt.Sprintf("already joined this grid as %s agent %s", id.Caller().Class, id.ID().Short())
-		next := "nothing changed"
-		if isNew {
-			outcome, next = fmt.Sprintf("joined as %s agent %s", id.Caller().Class, id.ID().Short()), installation.HowToStart()
-		}
-		onlyJoins := !*start && !features.given() && !storeOnly.given() && !upgradeKeys.given()
-		if onlyJoins {
-			outcome += "; " + next
-		}
-		fmt.Fprintln(out, outcome)
-		if isNew {
-			err = features.applyDefaults(out, installation, id.Caller().Class)
-		}
-		if err != nil || onlyJoins {
-			return err
-		}
-		if err := storeOnly.apply(out, installation); err != nil {
-			return err
-		}
-		if features.given() {
-			if err := features.apply(ctx, out, installation, id.Caller().Class); err != nil {
-				return err
-			}
-		}
-		if err := upgradeKeys.apply(ctx, out); err != nil {
-			return jobs.WithHint(err, "this machine has joined; correct the fault and run: %s", installation.Command("join", "--upgrade-key", "KEY"))
-		}
-		if *start {
-			return installation.Start(ctx, out)
-		}
-		running, err := node.Running(*state)
-		switch {
-		case err != nil:
-		case !running:
-			fmt.Fprintln(out, installation.HowToStart())
-		case storeOnly.changed(), features.needsRestart(id.Caller().Class, installation.IsService && runtime.GOOS == "linux"):
-			fmt.Fprintf(out, "the agent is running with its old settings; %s\n", installation.HowToRestart())
-		}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), cmd.OutOrStdout(), args) }
+	return cmd
+}
+
+// given reports whether a flag requests more than joining.
+func (f *joinFlags) given() bool {
+	return f.start || f.features.given() || f.storeOnly.given() || f.upgradeKeys.given()
+}
+
+func (f *joinFlags) run(ctx context.Context, out io.Writer, args []string) error {
+	installation := program.InstallationOf("gridagent", *f.state)
+	if err := f.prepare(installation, args); err != nil {
 		return err
 	}
-	return cmd
+	id, isNew, err := joinOnce(ctx, *f.state, args)
+	if err != nil {
+		return err
+	}
+	outcome := fmt.Sprintf("already joined this grid as %s agent %s", id.Caller().Class, id.ID().Short())
+	next := "nothing changed"
+	if isNew {
+		outcome, next = fmt.Sprintf("joined as %s agent %s", id.Caller().Class, id.ID().Short()), installation.HowToStart()
+	}
+	onlyJoins := !f.given()
+	if onlyJoins {
+		outcome += "; " + next
+	}
+	fmt.Fprintln(out, outcome)
+	if isNew {
+		err = f.features.applyDefaults(out, installation, id.Caller().Class)
+	}
+	if err != nil || onlyJoins {
+		return err
+	}
+	return f.apply(ctx, out, installation, id.Caller().Class)
+}
+
+// prepare secures the state folder and checks the flags, so that join can refuse before it uses the token.
+func (f *joinFlags) prepare(installation program.Installation, args []string) error {
+	if f.start {
+		if err := installation.CheckStart(); err != nil {
+			return err
+		}
+	}
+	if err := service.SecureState(*f.state); err != nil { // before any file in it is read
+		return err
+	}
+	if f.features.given() {
+		if err := f.features.check(installation); err != nil {
+			return err
+		}
+	}
+	if err := f.upgradeKeys.check(installation.IsService); err != nil {
+		return err
+	}
+	return f.storeOnly.prepare(*f.state, args, f.features.values.Native)
+}
+
+// apply stores the flags' settings on a machine that has joined, and starts its agent or prints how to do so.
+func (f *joinFlags) apply(ctx context.Context, out io.Writer, installation program.Installation, class peer.Class) error {
+	if err := f.storeOnly.apply(out, installation); err != nil {
+		return err
+	}
+	if f.features.given() {
+		if err := f.features.apply(ctx, out, installation, class); err != nil {
+			return err
+		}
+	}
+	if err := f.upgradeKeys.apply(ctx, out); err != nil {
+		return jobs.WithHint(err, "this machine has joined; correct the fault and run: %s", installation.Command("join", "--upgrade-key", "KEY"))
+	}
+	if f.start {
+		return installation.Start(ctx, out)
+	}
+	running, err := node.Running(*f.state)
+	switch {
+	case err != nil:
+	case !running:
+		fmt.Fprintln(out, installation.HowToStart())
+	case f.storeOnly.changed(), f.features.needsRestart(class, installation.IsService && runtime.GOOS == "linux"):
+		fmt.Fprintf(out, "the agent is running with its old settings; %s\n", installation.HowToRestart())
+	}
+	return err
 }
 
 // joinOnce returns this machine's identity. It joins with the token in args, unless the machine has joined already.
