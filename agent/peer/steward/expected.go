@@ -23,7 +23,7 @@ type expectation struct {
 
 	longerOn map[jobs.AgentID]int // by lessee: the bundles whose first lease has outlasted the finished ones
 	longer   int                  // their sum
-	copies   int                  // that are running, except those that may hang themselves
+	copies   int                  // the running copies, except those so old that they may be hanging too
 }
 
 func (r *round) newExpectation() expectation {
@@ -61,7 +61,7 @@ func (e expectation) allowedTime(units uint64, lessee jobs.AgentID) float64 {
 
 // allowedCopies returns how many more copies an agent may start. If the longer runs outnumber the finished ones, even without those of the
 // worst PC, a few units have probably exited early. Each success then allows one copy, so that the job still ends if the PCs do hang.
-// For the same reason, those PCs get none of these copies.
+// A PC with such a run may be hanging, so it gets none of these copies.
 func (e expectation) allowedCopies(agent jobs.AgentID) int {
 	onWorstPC := 0
 	for _, bundles := range e.longerOn {
