@@ -193,11 +193,13 @@ func (c *Coordinator) health(reply *gridv1.StatusReply) health {
 // sleepProblem returns the text of a running job's notice about PCs that sleep while they work, or "" if no job has one.
 func (c *Coordinator) sleepProblem(machines []*gridv1.EnrolledMachine) string {
 	for _, j := range c.node.Store.Jobs(true) {
-		if count := c.gather.Job(j); count.Open > 0 {
-			for _, n := range c.timingNotices(j, nil, web.Job{Open: count.Open, CPU: count.CPU}, machines) {
-				if n.Kind == timing.Sleep {
-					return n.Text
-				}
+		count := c.gather.Job(j)
+		if count.Open == 0 {
+			continue
+		}
+		for _, n := range c.timingNotices(j, nil, web.Job{Open: count.Open, CPU: count.CPU}, why.CountWithoutKeepAwake(machines, j.Manifest)) {
+			if n.Kind == timing.Sleep {
+				return n.Text
 			}
 		}
 	}

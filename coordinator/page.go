@@ -158,13 +158,14 @@ func (c *Coordinator) details(ctx context.Context, id jobs.JobID) (*web.Details,
 	}
 	f := familiesOf(c.node.Store.FamilyOf(j.Family()))
 	d := &web.Details{Job: c.webJob(j, f), Manifest: j.Manifest}
+	var explanation why.Explanation
 	if d.State == web.Running || d.State == web.Unknown {
 		active := c.activeRun(j, f)
 		counts, err := c.why.Count(ctx, []records.Job{active})
 		if err != nil {
 			return nil, err
 		}
-		explanation := why.Explain(active.Manifest, counts[0])
+		explanation = why.Explain(active.Manifest, counts[0])
 		d.Reasons, d.Offline = explanation.Reasons, explanation.Offline
 	}
 	for n, s := range c.gather.Shards(j, maxShards) {
@@ -176,7 +177,7 @@ func (c *Coordinator) details(ctx context.Context, id jobs.JobID) (*web.Details,
 	if original, ok := f.originals[id]; ok {
 		j, d.Whole = original, c.webJob(original, f)
 	}
-	d.Timing = c.timingNotices(j, f.retries[j.ID], d.Whole, c.inventory.Machines())
+	d.Timing = c.timingNotices(j, f.retries[j.ID], d.Whole, explanation.WithoutKeepAwake)
 	counts := browse.Counts{Job: j, Retries: d.Whole.Retries, Failing: d.Whole.Failed + d.Whole.Conflict}
 	for _, s := range c.gather.Shards(j, j.Manifest.Shards()) {
 		counts.ByShard = append(counts.ByShard, s.GetFailed()+s.GetConflict())
@@ -190,7 +191,7 @@ func (c *Coordinator) details(ctx context.Context, id jobs.JobID) (*web.Details,
 }
 
 // timingNotices returns the notices about the long and restarted units of a job and its retries. whole has their counts.
-func (c *Coordinator) timingNotices(j records.Job, retries []records.Job, whole web.Job, machines []*gridv1.EnrolledMachine) []timing.Notice {
+func (c *Coordinator) timingNotices(j records.Job, retries []records.Job, whole web.Job, withoutKeepAwake int) []timing.Notice {
 	var report timing.Report
 	for _, run := range append([]records.Job{j}, retries...) {
 		if cancelled, sealed := c.node.Store.Over(run.ID); cancelled || sealed {
@@ -205,7 +206,7 @@ func (c *Coordinator) timingNotices(j records.Job, retries []records.Job, whole 
 		}
 	}
 	return report.Notices(timing.Job{
-		ID: j.ID, Manifest: j.Manifest, Open: whole.Open, UsefulCPU: whole.CPU, WithoutKeepAwake: why.CountWithoutKeepAwake(machines, j.Manifest),
+		ID: j.ID, Manifest: j.Manifest, Open: whole.Open, UsefulCPU: whole.CPU, WithoutKeepAwake: withoutKeepAwake,
 	})
 }
 

@@ -19,7 +19,7 @@ const (
 	manyRestarts   = 3
 )
 
-// minLostToSuggestKeepAwake is the loss, in seconds, from which that notice is worth a request to the operator.
+// minLostToSuggestKeepAwake is the loss, in seconds, from which a notice of the kind Sleep follows the one about restarts.
 const minLostToSuggestKeepAwake = 60 * 60
 
 // Kind is the topic of a notice.
