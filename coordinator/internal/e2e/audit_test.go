@@ -11,12 +11,9 @@ import (
 func TestAuditWithReleasedAgents(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	for _, commit := range releases {
-		t.Run(commit[:7], func(t *testing.T) {
-			t.Parallel()
-			testAudit(t, releasedGrid(t, commit, 2))
-		})
-	}
+	forEachRelease(t, releases, func(t *testing.T, commit string) {
+		testAudit(t, releasedGrid(t, commit, 2))
+	})
 }
 
 func testAudit(t *testing.T, g *grid) {

@@ -25,21 +25,18 @@ func (g *grid) runJobOnAll(name string) {
 func TestRollback(t *testing.T) {
 	testenv.Nightly(t)
 	t.Parallel()
-	for _, commit := range releases[slices.Index(releases, secondRelease)+1:] {
-		t.Run(commit[:7], func(t *testing.T) {
-			t.Parallel()
-			g := releasedGrid(t, commit, 2)
-			released := g.programs
-			g.must("gridctl", "run", g.job("plain", 20, 1, ""), "-d", "expected")
-			g.upgrade(append([]*daemon{g.coordinator}, g.agents...)...)
-			g.must("gridctl", "wait", g.submit(g.job("upgraded", 20, 1, "")).String())
-			g.switchTo(released, g.agents...)
-			g.switchTo(released, g.coordinator)
-			g.must("gridctl", "results", "upgraded", "--wait", "-d", "upgraded-results")
-			g.sameUnits("upgraded-results", "expected")
-			g.runJobOnAll("rolled-back")
-		})
-	}
+	forEachRelease(t, releases[slices.Index(releases, secondRelease)+1:], func(t *testing.T, commit string) {
+		g := releasedGrid(t, commit, 2)
+		released := g.programs
+		g.must("gridctl", "run", g.job("plain", 20, 1, ""), "-d", "expected")
+		g.upgrade(append([]*daemon{g.coordinator}, g.agents...)...)
+		g.must("gridctl", "wait", g.submit(g.job("upgraded", 20, 1, "")).String())
+		g.switchTo(released, g.agents...)
+		g.switchTo(released, g.coordinator)
+		g.must("gridctl", "results", "upgraded", "--wait", "-d", "upgraded-results")
+		g.sameUnits("upgraded-results", "expected")
+		g.runJobOnAll("rolled-back")
+	})
 }
 
 // TestUpgradeAndDowngrade upgrades in the documented order, uses features that the second release lacks, goes back in the

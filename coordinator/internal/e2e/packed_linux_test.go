@@ -42,7 +42,7 @@ combine: {command: [sh, -c, 'cat units/*/stdout lib/* | cksum']}
 	}
 }
 
-// The last release does not know packs. Its agents store a packed job without running it, and its gridctl downloads the results but
+// The second release does not know packs. Its agents store a packed job without running it, and its gridctl downloads the results but
 // refuses the combine step, which would lack the packed files.
 func TestPackedJobBesideTheSecondRelease(t *testing.T) {
 	testenv.Slow(t)

@@ -28,6 +28,17 @@ var releases = []string{firstRelease, secondRelease, thirdRelease, fourthRelease
 
 var newestRelease = releases[len(releases)-1]
 
+// forEachRelease runs a parallel subtest for each commit.
+func forEachRelease(t *testing.T, commits []string, test func(t *testing.T, commit string)) {
+	t.Helper()
+	for _, commit := range commits {
+		t.Run(commit[:7], func(t *testing.T) {
+			t.Parallel()
+			test(t, commit)
+		})
+	}
+}
+
 // buildingRelease keeps parallel tests from building a release twice.
 var buildingRelease sync.Mutex
 
@@ -134,12 +145,9 @@ func (g *grid) hasRun(a *daemon, id jobs.JobID) bool {
 func TestUpgrade(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	for _, commit := range releases {
-		t.Run(commit[:7], func(t *testing.T) {
-			t.Parallel()
-			testUpgrade(t, releasedGrid(t, commit, 2))
-		})
-	}
+	forEachRelease(t, releases, func(t *testing.T, commit string) {
+		testUpgrade(t, releasedGrid(t, commit, 2))
+	})
 }
 
 func testUpgrade(t *testing.T, g *grid) {
@@ -195,35 +203,32 @@ func testUpgrade(t *testing.T, g *grid) {
 func TestUpgradedAgentResumesAReleasedCheckpoint(t *testing.T) {
 	testenv.Nightly(t)
 	t.Parallel()
-	for _, commit := range releases {
-		t.Run(commit[:7], func(t *testing.T) {
-			t.Parallel()
-			g := releasedGrid(t, commit, 2)
-			old, upgraded := g.agents[0], g.agents[1]
-			oldID := g.idOf(old)
-			g.upgrade(g.coordinator, upgraded)
-			job := g.example("tour", "small.yaml", filepath.Join(examples, "tour", "airports.csv"), filepath.Join(os.Getenv(binVariable), "tour.wasm"))
-			if err := os.WriteFile(job, []byte(longTour), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			g.must("gridctl", "run", job, "-d", "expected")
+	forEachRelease(t, releases, func(t *testing.T, commit string) {
+		g := releasedGrid(t, commit, 2)
+		old, upgraded := g.agents[0], g.agents[1]
+		oldID := g.idOf(old)
+		g.upgrade(g.coordinator, upgraded)
+		job := g.example("tour", "small.yaml", filepath.Join(examples, "tour", "airports.csv"), filepath.Join(os.Getenv(binVariable), "tour.wasm"))
+		if err := os.WriteFile(job, []byte(longTour), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		g.must("gridctl", "run", job, "-d", "expected")
 
-			g.must("gridagent", "pause", "--state", upgraded.state)
-			id, s := g.submit(job), newScribe(g)
-			g.until("the upgraded agent knows of a checkpoint", func() bool {
-				_, known := s.saved(id)
-				return known
-			})
-			old.stop()
-			g.agents = []*daemon{upgraded}
-			g.must("gridagent", "resume", "--state", upgraded.state)
-			g.must("gridctl", "results", id.String(), "--wait", "-d", "resumed")
-			g.sameUnits("resumed", "expected")
-			if from := g.wentOnFrom(id); !slices.Contains(from, oldID) {
-				t.Errorf("the unit resumed from checkpoints by %v, expected one by %s", from, oldID)
-			}
+		g.must("gridagent", "pause", "--state", upgraded.state)
+		id, s := g.submit(job), newScribe(g)
+		g.until("the upgraded agent knows of a checkpoint", func() bool {
+			_, known := s.saved(id)
+			return known
 		})
-	}
+		old.stop()
+		g.agents = []*daemon{upgraded}
+		g.must("gridagent", "resume", "--state", upgraded.state)
+		g.must("gridctl", "results", id.String(), "--wait", "-d", "resumed")
+		g.sameUnits("resumed", "expected")
+		if from := g.wentOnFrom(id); !slices.Contains(from, oldID) {
+			t.Errorf("the unit resumed from checkpoints by %v, expected one by %s", from, oldID)
+		}
+	})
 }
 
 // TestReleasedAgentsSkipNewJobs gives a mixed pool jobs with features that the released agent does not know. That agent stewards
