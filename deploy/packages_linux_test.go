@@ -19,7 +19,7 @@ case "$*" in
 'env GOEXPERIMENT') echo "$GOEXPERIMENT" ;;
 'env GOMODCACHE') [ -z "$CACHED" ] || mkdir -p "golang.org/toolchain@v0.0.1-$CACHED.linux-amd64"; pwd ;;
 *'-versions toolchain') [ -n "$LISTED" ] && echo "toolchain,$LISTED" | tr , ' ' ;;
-*toolchain@*) has "$SERVED" "${5#*@}" ;;
+*toolchain@*) [ -n "$CONFIRMS_ALL" ] || has "$SERVED" "${5#*@}" ;;
 *version) has "$SERVED,$CACHED" "$GOTOOLCHAIN" ;;
 esac`
 
@@ -76,6 +76,7 @@ func TestPackagesUseTheNewestPatchRelease(t *testing.T) {
 		"installed is unreleased":  {"INSTALLED=go1.99rc1 LISTED=<0.0> CACHED=<0.0>", "<0.0>", ""},
 		"no list":                  {"SERVED=<0.0>,<0.1>,<0.2>", "<0.2>", "cannot list"},
 		"no list, and behind":      {"INSTALLED=<0.-2> SERVED=<0.-1>", "<0.-1>", "warning: using <0.-1> instead of <0.0>"},
+		"any name is confirmed":    {"CONFIRMS_ALL=1 CACHED=<0.0>", "<0.0>", "cannot get <0.20>"},
 		"a stale list":             {"LISTED=<0.0> SERVED=<0.0>,<0.1>", "<0.1>", "downloading"},
 		"listed but not served":    {"LISTED=<0.1>,<0.2> SERVED=<0.1>", "<0.1>", "cannot get <0.2>"},
 		"no download succeeds":     {"LISTED=<0.2>,<0.3>,<0.4> CACHED=<0.1>", "<0.1>", "cannot get <0.2>"},

@@ -7,6 +7,7 @@ tested=go1.27.5
 query_seconds=20
 download_seconds=600
 max_downloads=3
+max_probes=20
 
 if [ -n "${PACKAGES_GO:-}" ]; then
   echo "$PACKAGES_GO"
@@ -49,7 +50,9 @@ series=$(series_of $tested "$installed" $oldest_supported)
 
 # Some proxies list no versions, or only those that they have served, so ask for further patch releases by name.
 wanted=$(newest "$(eligible "$known")")
-while next=${wanted%.*}.$((${wanted##*.} + 1)) && try_go $query_seconds list -m "toolchain@$next"; do
+for ((probe = 0; probe < max_probes; probe++)); do
+  next=${wanted%.*}.$((${wanted##*.} + 1))
+  try_go $query_seconds list -m "toolchain@$next" || break
   wanted=$next
   known+=" $next"
 done
