@@ -108,6 +108,7 @@ func (f *featureFlags) applyDefaults(to io.Writer, i program.Installation, class
 	if !on {
 		if wasOn {
 			fmt.Fprintf(to, "turned off keep_awake, because this machine is not an office PC\nto undo: %s\n", i.Command("join", "--keep-awake"))
+			printWarnings(to, overriddenFeatures(features, []string{"keep_awake"}, policy.DefaultPaths(state), class))
 		}
 		return nil
 	}

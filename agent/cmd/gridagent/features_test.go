@@ -128,3 +128,15 @@ func TestUninstallKeepsOnlyKeepAwake(t *testing.T) {
 		}
 	}
 }
+
+func TestFormerDesktopIsWarnedThatWakeKeepsItAwake(t *testing.T) {
+	f, state := featureFlags{flags: pflag.NewFlagSet("", pflag.ContinueOnError)}, t.TempDir()
+	var out strings.Builder
+	err := errors.Join(
+		saveFeatures(io.Discard, state, policy.Features{KeepAwake: true, Wake: true}),
+		f.applyDefaults(&out, program.InstallationOf("gridagent", state), peer.Laptop),
+	)
+	if err != nil || !strings.Contains(out.String(), "warning: this PC still stays awake") {
+		t.Errorf("printed %q, %v", &out, err)
+	}
+}

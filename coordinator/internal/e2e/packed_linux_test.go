@@ -74,7 +74,7 @@ combine: {command: [sh, -c, 'cat units/*/stdout shared | xargs']}
 	}
 }
 
-// The last release does not know that a job may run only some of its units.
+// The second release does not know that a job may run only some of its units.
 func TestSecondReleaseDoesNotMislabelChangedUnits(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
