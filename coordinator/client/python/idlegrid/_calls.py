@@ -15,6 +15,7 @@ from ._failures import CallFuture, Failures
 from ._files import Attachment
 from ._pickling import Pickled, References
 from ._progress import printable
+from ._stdout import Stdout
 
 
 @dataclass(eq=False)
@@ -34,6 +35,7 @@ class Function:
     attribute_digests: dict[str, str]  # of the local modules' computed attributes
     settings: list[object]  # the variables, changed attributes, initializer and precision, which a named map must keep
     user_files: dict[str, list[Attachment]]  # of all its calls, by the reason for which they are sent
+    stdout: Stdout
     failures: Failures = field(default_factory=Failures)
 
     def file_name(self) -> str:
@@ -70,6 +72,14 @@ class Call:
     def fail(self, error: BaseException) -> None:
         with contextlib.suppress(InvalidStateError):  # It was cancelled.
             self.future.set_exception(error)
+
+    def print_output(self, captured: bytes) -> None:
+        """Print the standard output of the run that is about to complete the future. As at home, a failed write fails the call."""
+        if captured and not self.future.done():
+            try:
+                self.function.stdout.write(captured)
+            except (OSError, ValueError) as error:
+                self.fail(error)
 
     def deliver(self, data: bytes, trusted: bool, keep: Callable[[Path, str, bytes], Path] | None = None) -> None:
         """Complete the future with an encoded outcome. keep saves the pickle of a refused result."""

@@ -102,7 +102,7 @@ class Executor(concurrent.futures.Executor):
             raise
         self._sent = Sent(self._server, self._progress, variables.names, Destination(local, context, group),
                           input_patterns + wheel_patterns, wheel_files)
-        self._preparer = Preparer(self._server, self._progress.note, for_calls)
+        self._preparer = Preparer(self._server, self._progress, for_calls)
         policy = Policy(trust_results, local, replace_files, max_workers)
         self._scheduler = Scheduler(self._server, self._environment, self._progress, self._sent, self._preparer.unsent, policy)
         _schedulers[self._scheduler] = os.getpid()
@@ -197,7 +197,8 @@ class Executor(concurrent.futures.Executor):
         calls = sorted(calls, key=lambda call: call.index)
         # An executor saves a job's results before it removes the job, so reading the jobs first misses no finished call.
         jobs = named.unsealed_jobs(len(calls))
-        for index, result in named.saved_results(len(calls)):
+        for index, result, printed in named.saved_results(len(calls)):
+            calls[index].print_output(printed)
             calls[index].deliver(result, self._trusted)
         if unfinished := {call.index for call in calls if not call.future.done()}:
             on_grid = {index for units in jobs.values() for unit in units for index in unit}
@@ -219,6 +220,7 @@ class Executor(concurrent.futures.Executor):
         context = fingerprint(function.settings, (), members, function.own_modules)[0] if function.settings or members else ""
         for call, index in zip(calls, named.open(*digests, ignore_changes, self._group, context)):
             call.index = index
+        function.stdout.format = named.text_format(function.stdout.format)
         if named.lacks_context:
             self._progress.note(f"warning: an earlier release started the map {named.name} without the folders, companion files or "
                                 f"settings that its calls get now; to compute it again, call idlegrid.forget({named.name!r})")

@@ -16,7 +16,7 @@ from ._calls import Function
 from ._chunks import Unit
 from ._environment import Environment, write_job_file
 from ._files import Attachment, delete_scratch_file, files_in
-from ._runner import CALLS, CHANGED_FILES, CHANGES, PACKAGES, RECORD, REPORT, RESULTS
+from ._runner import CALLS, CHANGED_FILES, CHANGES, PACKAGES, PRINTED, PRINTED_RECORD, PRINTING, RECORD, REPORT, RESULTS
 from ._runner_files import FileList
 
 # No call can take longer than this, including the time that it is frozen.
@@ -39,7 +39,7 @@ def write_job(folder: Path, units: list[Unit], keys: dict[str, object], environm
         calls = [
             ((c.function.stored.key, c.function.state.key), c.arguments.data, c.function.own_modules,
              (list_of(c.function), _names(c.arguments.attachments), *(members_of(a) for a in c.arguments.attachments if a.members)),
-             c.function.seeds, c.index)
+             c.function.seeds, c.index, c.function.stdout.format)
             for c in unit.calls
         ]
         (own / CALLS).write_bytes(pickle.dumps((unit.time_limit, trusted, calls), protocol=5))
@@ -89,6 +89,7 @@ def _outermost(folders: set[Path]) -> list[str]:
 class UnitResults:
     durations: list[float]
     outcomes: list[bytes]  # of the unit's first calls; at least one
+    printed: list[bytes]  # the captured standard output of the same calls
 
 
 def read_results(folder: Path, calls: int) -> UnitResults | None:
@@ -96,7 +97,7 @@ def read_results(folder: Path, calls: int) -> UnitResults | None:
     path = folder / "out" / RESULTS
     if not path.is_file():
         return None
-    results, remaining = UnitResults([], []), path.stat().st_size
+    results, remaining = UnitResults([], [], []), path.stat().st_size
     with path.open("rb") as file:
         while remaining >= RECORD.size and len(results.outcomes) < calls:
             seconds, size = RECORD.unpack(file.read(RECORD.size))
@@ -107,7 +108,31 @@ def read_results(folder: Path, calls: int) -> UnitResults | None:
     delete_scratch_file(path)
     if remaining or not results.outcomes:
         raise ValueError("the number of records is wrong")
+    results.printed = _read_printed(folder / "out" / PRINTED, len(results.outcomes))
     return results
+
+
+def _read_printed(path: Path, calls: int) -> list[bytes]:
+    printed = [b""] * calls
+    if not path.is_file():  # An earlier release has submitted the job.
+        return printed
+    remaining = path.stat().st_size
+    with path.open("rb") as file:
+        while remaining >= PRINTED_RECORD.size:
+            position, size = PRINTED_RECORD.unpack(file.read(PRINTED_RECORD.size))
+            if (remaining := remaining - PRINTED_RECORD.size - size) < 0 or position >= calls:
+                raise ValueError("a record of standard output has an impossible size or position")
+            printed[position] = file.read(size)
+    delete_scratch_file(path)
+    if remaining:
+        raise ValueError("the standard output is incomplete")
+    return printed
+
+
+def read_last_printed(folder: Path) -> bytes:
+    """Return the captured standard output of the call that was running when a unit ended."""
+    path = folder / "out" / PRINTING
+    return path.read_bytes() if path.is_file() else b""
 
 
 @dataclass

@@ -4,6 +4,7 @@ map.json identifies the calls. Each file in jobs/ has the name of a job that is 
 Each file in results/ has the results of one unit. Their names have the start of the map's fingerprint, so that a process which still
 runs an earlier map of this name cannot add to this one. Several processes may share a map.
 Each file in written/ lists files that calls have returned, so that those do not count as changed inputs.
+printed/ is like results/, with the calls' standard output. stdout.json has the text format of that output.
 """
 
 import contextlib
@@ -19,10 +20,11 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from ._errors import GridError
+from ._runner_stdout import TextFormat
 from ._windows import when_unlocked
 
 FORMAT = 1
-RECORD = struct.Struct("<QQ")  # a call's index and the size of its encoded result
+RECORD = struct.Struct("<QQ")  # a call's index and the size of its data
 
 
 class NamedMap:
@@ -41,7 +43,7 @@ class NamedMap:
         """
         path = self.folder / "map.json"
         restart = f"hint: use another name, or start again with idlegrid.forget({self.name!r})"
-        for part in ("jobs", "results"):
+        for part in ("jobs", "results", "printed"):
             (self.folder / part).mkdir(parents=True, exist_ok=True)
         if not path.exists():
             new = {"format": FORMAT, "fingerprint": fingerprint, "items": items, "group": group, "context": context}
@@ -66,6 +68,16 @@ class NamedMap:
             _write_durably(path, json.dumps(saved | {"mixed": True}).encode())
         self._version = saved["fingerprint"][:8]
         return _match(list(map(str, saved["items"])), items)
+
+    def text_format(self, current: TextFormat) -> TextFormat:
+        """Return the format of the map's standard output, which is that of its first run."""
+        path = self.folder / "stdout.json"
+        if not path.exists():
+            _write_durably(path, json.dumps(current).encode())
+        saved = self._read_json(path)
+        if not isinstance(saved, list) or list(map(type, saved)) != [str] * 3:
+            raise self._damaged(path)
+        return saved[0], saved[1], saved[2]
 
     def new_job(self, units: list[list[int]]) -> str:
         """Return a name for a job. It is saved before the submission, so that no interruption loses the job."""
@@ -112,20 +124,23 @@ class NamedMap:
             found.update({(str(name), str(new)): old and str(old) for name, new, old in entries})
         return found
 
-    def save(self, results: dict[int, bytes]) -> None:
+    def save(self, results: dict[int, tuple[bytes, bytes]]) -> None:
+        """Save the encoded result and the standard output of each index."""
         if results:
-            records = (RECORD.pack(index, len(data)) + data for index, data in results.items())
-            _write_durably(self.folder / "results" / f"{self._version}-{min(results)}-{len(results)}", b"".join(records))
+            name = f"{self._version}-{min(results)}-{len(results)}"
+            printed = {index: data for index, (_, data) in results.items()}
+            if any(printed.values()):
+                _write_records(self.folder / "printed" / name, printed)
+            _write_records(self.folder / "results" / name, {index: data for index, (data, _) in results.items()})
 
-    def saved_results(self, calls: int) -> Iterator[tuple[int, bytes]]:
-        """Yield the saved results. The calls in the damaged part of a file are left out, and so run again."""
-        for path in self.folder.glob(f"results/{self._version}-*"):
-            remaining = path.stat().st_size
-            with path.open("rb") as file:
-                while remaining >= RECORD.size:
-                    index, size = RECORD.unpack(file.read(RECORD.size))
-                    if (remaining := remaining - RECORD.size - size) >= 0 and index < calls and size > 0:
-                        yield index, file.read(size)
+    def saved_results(self, calls: int) -> Iterator[tuple[int, bytes, bytes]]:
+        """Yield each saved index, result and standard output. The calls whose records are damaged are left out, and so run again."""
+        for path in sorted(self.folder.glob(f"results/{self._version}-*"), key=lambda path: (len(path.name), path.name)):
+            output = self.folder / "printed" / path.name
+            printed = dict(_read_records(output, calls)) if output.exists() else None
+            for index, result in _read_records(path, calls):
+                if result and (printed is None or index in printed):
+                    yield index, result, printed[index] if printed else b""
 
     def delete(self) -> None:
         if self.folder.exists():  # An executor may still be saving a result, so the folder is moved away first.
@@ -155,6 +170,21 @@ def _match(saved: list[str], items: list[str]) -> list[int]:
     found = [indices[item].popleft() if indices[item] else None for item in items]
     unused = iter(sorted(index for remaining in indices.values() for index in remaining))
     return [next(unused) if index is None else index for index in found]
+
+
+def _write_records(path: Path, records: dict[int, bytes]) -> None:
+    _write_durably(path, b"".join(RECORD.pack(index, len(data)) + data for index, data in records.items()))
+
+
+def _read_records(path: Path, calls: int) -> Iterator[tuple[int, bytes]]:
+    """Yield the records up to the first damaged one."""
+    remaining = path.stat().st_size
+    with path.open("rb") as file:
+        while remaining >= RECORD.size:
+            index, size = RECORD.unpack(file.read(RECORD.size))
+            if (remaining := remaining - RECORD.size - size) < 0 or index >= calls:
+                return
+            yield index, file.read(size)
 
 
 def _write_durably(path: Path, data: bytes) -> None:

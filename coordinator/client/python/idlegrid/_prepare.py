@@ -20,12 +20,13 @@ from ._errors import GridError
 from ._files import Attachment, FileAccess, ValueStore, folder_named
 from ._imports import Dependencies, find_dependencies, is_library_file
 from ._pickling import CallPickler, Pickled, name_of
-from ._progress import listing
+from ._progress import Progress, listing
 from ._runner_settings import ARITHMETIC_SETTINGS, Snapshot
 from ._runner_state import UTF8_ENCODINGS, digest_attributes
 from ._scripts import Script, script_of_function, script_of_module
 from ._server import Server
 from ._state import Variables, default_encoding, new_seeds, process_state
+from ._stdout import Stdout
 from ._unsent import Unsent
 
 # The number of recent generators in arguments that are remembered.
@@ -46,9 +47,9 @@ class Settings(NamedTuple):
 
 
 class Preparer:
-    def __init__(self, server: Server, notify: Callable[[str], None], settings: Settings) -> None:
-        self.unsent = Unsent(server, notify, settings.variables.names, settings.is_public, settings.leaves_windows)
-        self._notify, self._settings = notify, settings
+    def __init__(self, server: Server, progress: Progress, settings: Settings) -> None:
+        self.unsent = Unsent(server, progress.note, settings.variables.names, settings.is_public, settings.leaves_windows)
+        self._progress, self._notify, self._settings = progress, progress.note, settings
         self._values, self._listings = ValueStore(server.scratch), Listings(server)
         self._generators: dict[int, object] = {}  # by id()
 
@@ -76,7 +77,7 @@ class Preparer:
         function = Function(
             name=name, folder=Path.cwd(), submitted=time.monotonic(), stored=stored.attachments[0], state=state, seeds=new_seeds(),
             attachments=(*stored.attachments, *inputs, *modules, state, folder_named(".", [*additions, *_flatten(changed.attachments)])),
-            references=pickler.references, distributions=needed.distributions,
+            references=pickler.references, distributions=needed.distributions, stdout=Stdout(self._progress),
             own_modules=frozenset({"__main__", *(module.partition(".")[0] for module in needed.files)} - {__package__}),
             attribute_digests=digest_attributes(attributes.computed),
             settings=[*sorted(variables.items()), *attributes.changed, *filter(None, [self._settings.initializer]),

@@ -1,4 +1,4 @@
-"""Shows progress, notes, questions and the calls' output on standard error."""
+"""Shows progress, notes, questions and the calls' error output on standard error."""
 
 import contextlib
 import os
@@ -8,6 +8,7 @@ import stat
 import sys
 import threading
 import time
+from collections.abc import Iterator
 from typing import TextIO
 
 from ._windows import is_terminal
@@ -38,6 +39,7 @@ class Progress:
         self._lock = threading.RLock()
         self._notes: dict[str, str] = {}  # by topic, in the order of their appearance
         self._width = 0  # of the unfinished line on the screen
+        self._line_is_open = False  # A call's standard output has left text on the screen's last line.
         self._due: float | None = None  # None while the executor is idle
         self._shown = False
         self._reason = ""
@@ -60,6 +62,15 @@ class Progress:
         with self._lock:
             if text:
                 self._write(printable(text).removesuffix("\n") + "\n")
+
+    @contextlib.contextmanager
+    def paused(self, leaves_line_open: bool) -> Iterator[None]:
+        """Erase the progress line for a block that writes to standard output, which may share the screen."""
+        with self._lock:
+            if self._width:
+                self._write("")
+            yield
+            self._line_is_open = leaves_line_open
 
     def ask(self, question: str, keyboard: TextIO) -> bool:
         """Report whether the user answers yes. Other output waits meanwhile."""
@@ -88,7 +99,8 @@ class Progress:
                     self._due, self._shown = now + (SCREEN_SECONDS if on_screen else LOG_SECONDS), True
 
     def _write(self, text: str) -> None:
-        erase = "\r" + " " * self._width + "\r" if self._width else ""
+        erase = "\r" + " " * self._width + "\r" if self._width else "\n" * self._line_is_open
+        self._line_is_open = False
         self._width = 0 if text.endswith("\n") else len(text)
         if sys.stderr is not None:
             with contextlib.suppress(OSError, ValueError):  # The calls must finish even if standard error is closed.

@@ -1,8 +1,8 @@
 """Runs one unit's calls on a PC. It travels with each job, together with the other _runner and _encode modules.
 
-Standard output has the position of each call as it starts, so that the caller can tell which one ended the unit. The calls' own
-output goes to standard error. RESULTS has the duration, size and encoded outcome of each call. CHANGED_FILES has the files that
-the calls wrote, and REPORT describes their other effects.
+Standard output has the position of each call as it starts, so that the caller can tell which one ended the unit. RESULTS has the
+duration, size and encoded outcome of each call. PRINTED has the position, size and standard output of each call that has any, and
+PRINTING that of the running call. CHANGED_FILES has the files that the calls wrote, and REPORT describes their other effects.
 """
 
 import contextlib
@@ -24,6 +24,7 @@ from ._encode import encode_exception, encode_result
 from ._runner_files import Workspace
 from ._runner_settings import apply_settings
 from ._runner_state import applied, configure_logging, digest_attributes, seed_generators
+from ._runner_stdout import Capture
 
 CALLS = "calls.pickle"
 PACKAGES = "packages"  # a folder with a zip file of each package from the caller's disk
@@ -31,8 +32,11 @@ RESULTS = "results.bin"
 CHANGES = "changes"
 CHANGED_FILES = CHANGES + "/files"
 REPORT = CHANGES + "/report.json"
+PRINTED = CHANGES + "/printed.bin"
+PRINTING = CHANGES + "/printing"
 RECORD = struct.Struct("<dQ")
-# No further call starts once the results have this size.
+PRINTED_RECORD = struct.Struct("<QQ")
+# No further call starts once the results and the standard output have this size.
 MAX_RESULT_BYTES = 128 << 20
 
 
@@ -74,9 +78,9 @@ def _warning_category(module: str, name: str) -> object:
 class Functions:
     """Loads the calls' functions, and keeps the process in the state that the caller had when it submitted the current one."""
 
-    def __init__(self, workspace: Workspace) -> None:
+    def __init__(self, workspace: Workspace, capture: Capture) -> None:
         self.digests: dict[str, str] | None = None  # of the modules' attributes before the first call
-        self._workspace = workspace
+        self._workspace, self._capture = workspace, capture
         self._loaded: dict[str, Any] = {}
         self._initialized: dict[str, list[type]] = {}  # by function: the script's classes, which its initializer may have changed
         self._state_key, self._undo = "", contextlib.ExitStack()
@@ -87,13 +91,14 @@ class Functions:
             self._state_key = ""
             self._undo.close()
             state = self._load(state_key)
-            self._undo.enter_context(applied(state, self._load))
+            with self._capture.loading():
+                self._undo.enter_context(applied(state, self._load))
             configure_logging(state)
             self._state_key, self._settings = state_key, state["settings"]
             if self.digests is None:
                 self.digests = digest_attributes(state["modules"])
         if key not in self._loaded:
-            with self._workspace.find(key).open("rb") as file:
+            with self._capture.loading(), self._workspace.find(key).open("rb") as file:
                 unpickler: Any = Unpickler(file, self._workspace, {})
                 function, initializer = unpickler.load()
             if not self._loaded:  # The function's imports go first, as they usually do in the caller.
@@ -108,7 +113,8 @@ class Functions:
     def load_arguments(self, key: str, pickled: bytes) -> Any:
         """An instance of a script's class brings the caller's attributes of that class, which must not undo the initializer."""
         before = [(cls, name, value) for cls in self._initialized.get(key, ()) for name, value in vars(cls).items()]
-        arguments = Unpickler(io.BytesIO(pickled), self._workspace, {}).load()
+        with self._capture.loading():
+            arguments = Unpickler(io.BytesIO(pickled), self._workspace, {}).load()
         for cls, name, value in before:
             if vars(cls).get(name) is not value:
                 setattr(cls, name, value)
@@ -143,13 +149,15 @@ def format_traceback(error: BaseException) -> str:
 def run_unit(unit: Path, positions: int) -> None:
     time_limit, trusted, calls = pickle.loads((unit / CALLS).read_bytes())
     workspace, start_folder = Workspace(unit), Path.cwd()
+    (start_folder / CHANGES).mkdir()
+    capture = Capture(start_folder / PRINTING)
     workspace.observe(True)  # This discards the lookups in the unit's own folder.
     _unpack_packages()
     sys.path.insert(0, str(workspace.folder))
-    functions, partial = Functions(workspace), start_folder / "results.partial"
+    functions, partial = Functions(workspace, capture), start_folder / "results.partial"
     first_started = None
-    with partial.open("wb") as output:
-        for position, (keys, arguments, own_modules, files, seeds, index) in enumerate(calls):
+    with partial.open("wb") as output, (start_folder / PRINTED).open("wb") as printed:
+        for position, (keys, arguments, own_modules, files, seeds, index, text_format) in enumerate(calls):
             os.write(positions, b"%d\n" % position)
             if not workspace.place(files):
                 break
@@ -157,6 +165,7 @@ def run_unit(unit: Path, positions: int) -> None:
             workspace.observe(True)
             started = time.monotonic()
             try:
+                capture.set_format(text_format)
                 function = functions.prepare(*keys)
                 args, kwargs = functions.load_arguments(keys[0], arguments)
                 _register_joblib_backend()
@@ -173,21 +182,20 @@ def run_unit(unit: Path, positions: int) -> None:
             output.write(RECORD.pack(ended - started, len(outcome)))
             output.write(outcome)
             output.flush()  # A process that the next call forks must not inherit buffered data.
-            if ended - first_started >= time_limit or output.tell() >= MAX_RESULT_BYTES or workspace.is_filling_up():
+            if captured := capture.take():
+                printed.writelines((PRINTED_RECORD.pack(position, len(captured)), captured))
+                printed.flush()
+            if ended - first_started >= time_limit or output.tell() + printed.tell() >= MAX_RESULT_BYTES or workspace.is_filling_up():
                 break
-    (start_folder / CHANGES).mkdir()
-    report = workspace.export(start_folder / CHANGED_FILES, partial.stat().st_size)
+    report = workspace.export(start_folder / CHANGED_FILES, partial.stat().st_size + (start_folder / PRINTED).stat().st_size)
     (start_folder / REPORT).write_text(json.dumps({**report, "attributes": functions.digests or {}}), encoding="ascii")
     partial.rename(start_folder / RESULTS)
 
 
 def main() -> None:
-    positions = os.dup(1)
-    os.dup2(2, 1)
-    run_unit(Path(sys.argv[1]), positions)
-    for stream in (sys.stdout, sys.stderr):
-        if stream and not stream.closed:
-            stream.flush()
+    run_unit(Path(sys.argv[1]), positions=os.dup(1))
+    if sys.stderr and not sys.stderr.closed:
+        sys.stderr.flush()
     os._exit(0)  # A thread that a call has left must not keep the unit running.
 
 

@@ -104,14 +104,14 @@ def _set_time_zone(zone: bytes, offsets: dict[int, int]) -> None:
 
 
 def configure_logging(state: State) -> None:
-    """Set the caller's levels. A logger that has a handler only there gets one for standard error."""
+    """Set the caller's levels. A logger that has handlers only there gets them for the standard streams."""
     logging.disable(state["disabled_level"])
-    for name, level, handler_settings in state["loggers"]:
+    for name, level, propagate, handlers in state["loggers"]:
         logger = logging.getLogger(name)
         logger.setLevel(level)
-        if handler_settings and not logger.handlers:
-            handler_level, logger.propagate, *format_arguments = handler_settings
-            handler = logging.StreamHandler()
+        for stream, (handler_level, *format_arguments) in () if logger.handlers else handlers.items():
+            logger.propagate = propagate
+            handler = logging.StreamHandler(getattr(sys, stream))
             handler.setLevel(handler_level)
             handler.setFormatter(logging.Formatter(*format_arguments))
             logger.addHandler(handler)

@@ -22,7 +22,7 @@ from ._environment import Environment
 from ._errors import CallFailedError, GridError
 from ._failures import CallFuture, Failures, unread_warning
 from ._files import Attachment, files_in
-from ._jobfolder import Changes, read_changes, read_output, read_position, read_results, write_job
+from ._jobfolder import Changes, read_changes, read_last_printed, read_output, read_position, read_results, write_job
 from ._named import NamedMap
 from ._pacing import Pacer
 from ._progress import SCREEN_SECONDS, Progress, listing, printable
@@ -406,10 +406,11 @@ class Scheduler:
             # A named map keeps the results of cancelled calls too. A saved call never runs again, so its files must be delivered first.
             futures = [call.future for call in unit.calls[:len(results.outcomes)]]
             is_needed = any(not future.done() or job.named and future.cancelled() for future in futures)
+            finished = list(zip(unit.calls, results.outcomes, results.printed))
             if is_needed:
                 self._apply(changes, unit.calls, job.named)
             if is_needed and job.named:  # Calls that raised an exception run again when the map is resumed.
-                job.named.save({call.index: data for call, data in zip(unit.calls, results.outcomes) if data.startswith(b"R")})
+                job.named.save({call.index: (data, printed) for call, data, printed in finished if data.startswith(b"R")})
             unit.backlog.record(results.durations)
             output, *omitted = OMISSION.split(read_output(folder / "stderr"))
             self._progress.output(output)
@@ -417,7 +418,8 @@ class Scheduler:
                 self._progress.note(f"warning: calls wrote files outside the current folder, which are not returned: {omitted[0]}", "omitted")
             if len(self._open) <= len(results.outcomes):  # These are the last calls.
                 self._unsent.settle()
-            for call, data in zip(unit.calls, results.outcomes):
+            for call, data, printed in finished:
+                call.print_output(printed)
                 call.deliver(data, self._trusted, None if job.named else self._returned.keep_result)
         self._queue(unit.backlog, self._take_unit(job, event["unit"]).calls, first=True)
 
@@ -450,6 +452,7 @@ def _isolate_failure(unit: Unit, folder: Path, failure: dict[str, str]) -> None:
     # The agent's remarks about job.yaml and the job's files mean nothing to the caller.
     output = [line for line in read_output(folder / "stderr").splitlines() if not line.startswith("[idlegrid:")]
     reason = failure["text"].partition("\nits inputs: ")[0].replace("memory: in the job file", "memory=")
+    unit.calls[0].print_output(read_last_printed(folder))
     for call in unit.calls if position is None else unit.calls[:1]:
         message = "\n  | ".join([f"{call.describe()} failed: {reason}", *output[-ERROR_OUTPUT_LINES:]])
         call.fail(CallFailedError(printable(message), failure["kind"]))

@@ -52,24 +52,28 @@ def default_encoding() -> str:
 def process_state(variables: dict[str, str]) -> State:
     zone, offsets = current_zone()
     loggers = [logging.root, *(item for item in list(logging.root.manager.loggerDict.values()) if isinstance(item, logging.Logger))]
-    described = ((logger.name, logger.level, _describe_handlers(logger)) for logger in loggers)
+    described = ((logger.name, logger.level, logger.propagate, _describe_handlers(logger)) for logger in loggers)
     return {
         "variables": variables, "zone": zone, "offsets": offsets, "disabled_level": logging.root.manager.disable,
         "encoding": default_encoding(),
-        "loggers": [(name, int(level), handler) for name, level, handler in described if level or handler or name == "root"],
+        "loggers": [(name, int(level), propagate, handlers) for name, level, propagate, handlers in described if level or handlers or name == "root"],
     }
 
 
-def _describe_handlers(logger: logging.Logger) -> tuple[object, ...] | None:
-    """Return the level and format of the logger's most verbose handler."""
-    handlers = [handler for handler in logger.handlers if not isinstance(handler, logging.NullHandler)]
-    if not handlers:
-        return None
-    handler = min(handlers, key=lambda handler: handler.level)
+def _describe_handlers(logger: logging.Logger) -> dict[str, tuple[object, ...]]:
+    """Describe the logger's most verbose handler for standard output as "stdout", and that among the others as "stderr"."""
+    described: dict[str, tuple[object, ...]] = {}
+    for handler in sorted(logger.handlers, key=lambda handler: handler.level):
+        if not isinstance(handler, logging.NullHandler):
+            described.setdefault("stdout" if getattr(handler, "stream", False) is sys.stdout else "stderr", _describe_handler(handler))
+    return described
+
+
+def _describe_handler(handler: logging.Handler) -> tuple[object, ...]:
     formatter = handler.formatter
     if formatter is None or type(formatter) is not logging.Formatter:  # A subclass may add fields of its own.
         formatter = logging.Formatter(logging.BASIC_FORMAT if formatter else None)
-    return int(handler.level), logger.propagate, formatter._fmt, formatter.datefmt, _STYLES.get(type(formatter._style), "%")
+    return int(handler.level), formatter._fmt, formatter.datefmt, _STYLES.get(type(formatter._style), "%")
 
 
 def new_seeds() -> dict[str, bytes]:

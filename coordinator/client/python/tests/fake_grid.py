@@ -38,7 +38,7 @@ class FakeJob:
         work = Path(tempfile.mkdtemp(dir=self.folder.parent))
         for name in [*self.keys["inputs"], f"units/{self.units[number].name}"]:
             shutil.copytree(self.folder / name, work / name)
-        command = [sys.executable, "-E", "-B", "-Xutf8", *self.keys["command"][1:-1], f"units/{self.units[number].name}"]
+        command = [sys.executable, "-E", "-B", "-u", "-Xutf8", *self.keys["command"][1:-1], f"units/{self.units[number].name}"]
         env = {"PATH": os.environ["PATH"], "TMPDIR": str(work), "TZ": "UTC", "OMP_NUM_THREADS": "1"}  # as on a PC
         if os.name == "nt":
             # This module is sent with some calls, where reading the variable by its name would cause a warning.
@@ -47,11 +47,12 @@ class FakeJob:
         (results / "out").mkdir()
         (results / "stdout").write_bytes(ran.stdout)
         (results / "stderr").write_bytes(ran.stderr)
+        if (work / "changes").exists():
+            shutil.copytree(work / "changes", results / "out/changes")
         if ran.returncode:
             return {"status": "failed", "failure": {"kind": "exit", "text": f"exit code {ran.returncode}"}}
         if (work / "results.bin").exists():
             shutil.copy(work / "results.bin", results / "out")
-            shutil.copytree(work / "changes", results / "out/changes")
         return {"status": "accepted"}
 
 

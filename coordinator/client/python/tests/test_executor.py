@@ -71,7 +71,7 @@ class Futures(GridTest):
         for code in (0, 9):
             with self.subTest(code=code):
                 grid = self.executor()
-                futures = [grid.submit(lambda n: (print("last words", flush=True), os._exit(code)) if n == 4 else n, n) for n in range(8)]
+                futures = [grid.submit(lambda n: (os.write(2, b"last words"), os._exit(code)) if n == 4 else n, n) for n in range(8)]
                 error = futures.pop(4).exception(TIMEOUT)
                 self.assertIsInstance(error, idlegrid.CallFailedError)
                 self.assertIn("  | last words", str(error))
@@ -129,8 +129,8 @@ class Futures(GridTest):
         grid.submit(abs, -2).add_done_callback(lambda done: chained.set_result(grid.submit(pow, done.result(), 3)))
         self.assertEqual(chained.result(TIMEOUT).result(TIMEOUT), 8)
 
-    def test_output_is_shown_without_control_characters(self):
-        self.executor().submit(print, "hello \x1b[2J").result(TIMEOUT)
+    def test_error_output_is_shown_without_control_characters(self):
+        self.executor().submit(os.write, 2, b"hello \x1b[2J").result(TIMEOUT)
         self.assertIn("hello \ufffd[2J\n", self.stderr.getvalue())
 
 

@@ -75,7 +75,7 @@ class NamedMaps(GridTest):
         earlier.open("0" * 64, list("abc"), False, None)
         idlegrid.forget("x")
         self.start_and_leave()
-        earlier.save({0: encode_result("old", (), False)})
+        earlier.save({0: (encode_result("old", (), False), b"")})
         self.assertEqual(self.run_map(), [0, 2, 4])
 
     def test_a_full_disk_fails_the_map_and_keeps_its_job(self):

@@ -76,6 +76,21 @@ if __name__ == "__main__":
     with Pool(1, start, (8,)) as pool:
         print(pool.map(cost, [Loan(Kind.FIXED), Loan(Kind.FIXED)]))
 """
+PRINTING_SCRIPT = """
+import logging, sys
+logging.basicConfig(stream=sys.stdout, format="%(message)s")
+
+def report(n):
+    for row in range(5000):
+        print(n, row, "x" * 100)
+    logging.warning("logged %d", n)
+
+if __name__ == "__main__":
+    print("header", flush=True)
+    with Pool(1) as pool:
+        pool.map(report, range(4))
+    print("footer")
+"""
 UNJOINED_SCRIPT = """
 import atexit, time, weakref
 if __name__ == "__main__":
@@ -245,6 +260,11 @@ class Cases:
 
     def test_arguments_do_not_reset_a_class_that_the_initializer_changed(self):
         self.assertEqual(self.run_script(CLASS_SCRIPT).stdout, "[801, 801]\n")
+
+    def test_a_report_on_standard_output(self):
+        rows = "".join("".join(f"{n} {row} {'x' * 100}\n" for row in range(5000)) + f"logged {n}\n" for n in range(4))
+        printed = self.run_script(PRINTING_SCRIPT).stdout
+        self.assertTrue(printed == f"header\n{rows}footer\n", f"{len(printed)} characters: {printed[:300]}")
 
     def test_a_script_ends_without_waiting(self):
         ran = self.run_script(UNJOINED_SCRIPT)
