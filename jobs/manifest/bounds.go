@@ -57,7 +57,10 @@ const (
 	MaxSuccessCodes = 64
 	// MaxKeep bounds a job's life, from created to expires.
 	MaxKeep = 30 * 24 * time.Hour
-	// DefaultKeep is the lifetime of a job that states none, unless the grid's maximum is shorter.
+	// defaultLifetime is the lifetime of a job that states none, unless the grid's maximum is shorter. It outlasts a holiday of
+	// two weeks with its weekends.
+	defaultLifetime = 21 * 24 * time.Hour
+	// DefaultKeep is the default lifetime up to version 0.0.1733. It still applies if a coordinator is too old to report its maximum.
 	DefaultKeep = 14 * 24 * time.Hour
 	// MaxProgram bounds a program, in bytes: it is checked and compiled in memory.
 	MaxProgram = 128 << 20

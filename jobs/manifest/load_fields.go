@@ -172,7 +172,7 @@ func (l *loader) checkpoint(f yamlfile.Field) time.Duration {
 
 func (l *loader) keep(f yamlfile.Field) time.Duration {
 	if !f.Present() {
-		return DefaultKeep
+		return defaultLifetime
 	}
 	text, ok := l.Text(f)
 	if !ok {

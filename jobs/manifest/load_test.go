@@ -80,7 +80,7 @@ func TestLoadDefaults(t *testing.T) {
 	if !reflect.DeepEqual(spec.Job, want) {
 		t.Errorf("got %+v, want %+v", spec.Job, want)
 	}
-	if spec.Keep != 14*24*time.Hour || !spec.KeepIsDefault || spec.Dir != dir || spec.Program != "job.wasm" || spec.Inputs != nil ||
+	if spec.Keep != 21*24*time.Hour || !spec.KeepIsDefault || spec.Dir != dir || spec.Program != "job.wasm" || spec.Inputs != nil ||
 		spec.Stdin != "" || spec.CombineProgram != "" {
 		t.Errorf("got %+v", spec)
 	}

@@ -22,6 +22,7 @@ func TestIdentity(t *testing.T) {
 		"timeout":    {func(m *manifest.Manifest) { m.Timeout += time.Second }, true},
 		"checkpoint": {func(m *manifest.Manifest) { m.Checkpoint = time.Hour }, true},
 		"created":    {func(m *manifest.Manifest) { m.Created = m.Created.Add(time.Hour) }, true},
+		"expires":    {func(m *manifest.Manifest) { m.Expires = m.Created.Add(manifest.MaxKeep) }, true},
 		"program":    {func(m *manifest.Manifest) { m.Program = blob("another program") }, false},
 		"args":       {func(m *manifest.Manifest) { m.Args = append(m.Args, "more") }, false},
 		"inputs":     {func(m *manifest.Manifest) { m.Inputs = blob("another list") }, false},

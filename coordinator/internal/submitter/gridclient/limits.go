@@ -1,6 +1,7 @@
 package gridclient
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -24,9 +25,13 @@ func (l Limits) Fit(spec *manifest.Spec) (warnings []string) {
 	if warning := l.fitUnits(&spec.Job); warning != "" {
 		warnings = append(warnings, warning)
 	}
-	if spec.KeepIsDefault && l.keep > 0 && l.keep < spec.Keep {
-		warnings = append(warnings, "warning: this grid keeps a job and its results for only "+terms.Keep(l.keep)+" after submission")
-		spec.Keep = l.keep
+	if !spec.KeepIsDefault {
+		return warnings
+	}
+	// A coordinator that does not report its maximum may refuse more than the default of its own release. Two weeks or more are
+	// not worth a warning on every submission.
+	if spec.Keep = min(spec.Keep, cmp.Or(l.keep, manifest.DefaultKeep)); spec.Keep < manifest.DefaultKeep {
+		warnings = append(warnings, "warning: this grid keeps a job and its results for only "+terms.Keep(spec.Keep)+" after submission")
 	}
 	return warnings
 }

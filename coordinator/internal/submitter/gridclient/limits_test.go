@@ -25,13 +25,14 @@ func TestOnlyADefaultLifetimeIsShortened(t *testing.T) {
 		limit, want time.Duration
 		warnings    int
 	}{
-		"a lower maximum":      {true, 7 * day, 7 * day, 1},
-		"an equal maximum":     {true, 14 * day, 14 * day, 0},
-		"a higher maximum":     {true, 30 * day, 14 * day, 0},
-		"an older coordinator": {true, 0, 14 * day, 0},
-		"a stated lifetime":    {false, 7 * day, 14 * day, 0},
+		"a lower maximum":                 {true, 7 * day, 7 * day, 1},
+		"two weeks":                       {true, 14 * day, 14 * day, 0},
+		"a higher maximum":                {true, 30 * day, 21 * day, 0},
+		"an older coordinator":            {true, 0, 14 * day, 0},
+		"a stated lifetime":               {false, 7 * day, 21 * day, 0},
+		"stated, to an older coordinator": {false, 0, 21 * day, 0},
 	} {
-		spec := manifest.Spec{Keep: 14 * day, KeepIsDefault: test.isDefault}
+		spec := manifest.Spec{Keep: 21 * day, KeepIsDefault: test.isDefault}
 		if warnings := (Limits{keep: test.limit}).Fit(&spec); spec.Keep != test.want || len(warnings) != test.warnings {
 			t.Errorf("%s: got %s and %q", name, spec.Keep, warnings)
 		}

@@ -117,6 +117,14 @@ func TestTenOfAThousandFilesChange(t *testing.T) {
 	}
 }
 
+func TestResultsWithTheEarlierDefaultLifetimeAreReused(t *testing.T) {
+	p := newProject(t, 0)
+	runMissing(p.selectUnits("3\nkeep: 14d"))
+	if j := p.selectUnits("3"); j.Reused() != 3 {
+		t.Errorf("%d of 3 units are reused", j.Reused())
+	}
+}
+
 func TestFailuresAreNotSaved(t *testing.T) {
 	p := newProject(t, 1)
 	p.selectUnits(perFile).Save(0, &results.Result{Status: ledger.Failed, Failure: jobs.Failure{Kind: jobs.FailureInput}})
