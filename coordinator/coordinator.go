@@ -229,7 +229,7 @@ func (c *Coordinator) open(ctx context.Context) error {
 		Config: config, Authority: authority.WithOrganisation(config.Organisation), Identity: c.node.Identity, Store: c.node.Store, Blobs: c.node.Blobs,
 		Members: c.node.Members, GossipKeys: c.node.Grid().GossipKeys, TokensSince: c.node.Grid().TokensSince,
 		PacketKey: c.node.PacketKeyFor, Enrolled: c.inventory.Enrolled, Offline: c.inventory.Offline,
-		Rollback: c.rollback, EarlierKeys: c.seenKeys, Retire: c.retire,
+		Rollback: c.rollback, EarlierKeys: c.seenKeys, Retire: c.retire, Count: c.countUnits,
 		AdmitToGroup: machineGroups.Admit, Seed: c.seeder.Seed, Seeding: c.seeder.Busy, Log: c.o.Log,
 	})
 	if err != nil {
@@ -242,7 +242,7 @@ func (c *Coordinator) open(ctx context.Context) error {
 	gridv1.RegisterCoordinatorServer(audited, c.admit)
 	c.relay = relay.NewService(relay.Options{Members: c.node.Members, Peers: c.node.Dialer, Dial: c.o.Network.Dial})
 	gridv1.RegisterRelayServer(c.node.Server, c.relay)
-	c.night = &night.Service{Node: c.node, Unseeded: c.seeder.Unseeded, Count: func(job records.Job) throughput.Count { return c.gather.Job(job) }}
+	c.night = &night.Service{Node: c.node, Unseeded: c.seeder.Unseeded, Count: c.countUnits}
 	gridv1.RegisterNightServer(c.node.Server, c.night)
 	gridv1.RegisterControlServer(audited, &control{coordinator: c})
 	gridv1.RegisterBackupsServer(audited, &backups{coordinator: c})
@@ -276,6 +276,9 @@ func (c *Coordinator) open(ctx context.Context) error {
 	gridv1.RegisterSchedulingServer(c.node.Server, c.why)
 	return c.openPage(dial, config.Costs, machineGroups)
 }
+
+// countUnits serves the components that are created before the gatherer.
+func (c *Coordinator) countUnits(job records.Job) throughput.Count { return c.gather.Job(job) }
 
 func (c *Coordinator) nodeOptions(authority *identity.Authority, config admission.Config, policy *latePolicy) node.Options {
 	o := node.Options{

@@ -78,7 +78,7 @@ func TestIsBusyKnowsTheRefusalsOfReleasedPeers(t *testing.T) {
 		"20 jobs are being uploaded, try again later":                    true,
 		"too many transfers at once: 8, of which 8 are yours; try again": true,
 		"the coordinator already relays 512 connections":                 true,
-		"this submitter has 100 live jobs, the limit":                    false,
+		"this submitter has 100 jobs with open units, the limit":         false,
 	} {
 		wrapped := jobs.Errorf(jobs.Unavailable, "reach p: %w", jobs.Errorf(jobs.Exhausted, "%s", text))
 		joined := jobs.Errorf(jobs.Unavailable, "%w, %w", jobs.Errorf(jobs.Unavailable, "q is off"), wrapped)

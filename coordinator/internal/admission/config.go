@@ -56,8 +56,8 @@ max_agents: 500
 # A PC or person that has not renewed its certificate for this long needs "gridcoordinator approve". From 14d to 3650d.
 renew_within: 90d
 
-# Live jobs of one submitter, which are those that are not expired, cancelled or sealed. Including cancelled and sealed
-# jobs, the limit is half of the pool's room for jobs, or this number if it is higher.
+# One submitter's jobs with open units. Including finished jobs that are neither sealed nor cancelled, the limit is five times
+# this number. Including all jobs that have not expired, it is half of the pool's room for jobs, or this number if it is higher.
 max_jobs_per_submitter: 100
 
 # Units of one job. gridctl submits at most 4000000, and 87381 for a job with a combine step.
@@ -67,7 +67,7 @@ max_units: 10000000
 max_memory_mib: 65536
 max_timeout_minutes: 1440
 
-# How long a job and its results may be kept. At most 30. A job that states no lifetime gets 14 days, or this if it is less.
+# How long a job and its results may be kept. At most 30. A job that states no lifetime gets 21 days, or this if it is less.
 max_keep_days: 30
 
 # Program and inputs of one job together.

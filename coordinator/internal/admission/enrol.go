@@ -16,6 +16,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/coordinator/internal/rollback"
+	"idlegrid/coordinator/internal/throughput"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -45,6 +46,8 @@ type Options struct {
 	Retire func(context.Context, identity.Caller) error
 	// AdmitToGroup returns why a submitter may not submit a job to its group, or nil.
 	AdmitToGroup func(*manifest.Manifest, identity.Caller) error
+	// Count returns a job's units according to its stewards' last answers.
+	Count func(records.Job) throughput.Count
 	// Seed hands a job to agents and returns to how many; with none, what keeps it from those that are here, or nil if none
 	// is. Fresh: it was admitted just now.
 	Seed func(ctx context.Context, job jobs.JobID, fresh bool) (agents int, why error)
@@ -62,6 +65,8 @@ type Service struct {
 	origin  origin // of the register
 	refused refusedKeys
 
+	jobsAtStart map[jobs.JobID]bool // never modified after New
+
 	enrolling sync.Mutex    // held from the look at a key's certificate until a new one is kept
 	retrying  chan struct{} // held from checking a retry against the others until it is stored
 
@@ -72,6 +77,10 @@ type Service struct {
 // New returns the service. What was uploaded of jobs that were never admitted, the node forgot when it started.
 func New(o Options) (*Service, error) {
 	s := &Service{o: o, log: o.Log.With("component", "admission"), retrying: make(chan struct{}, 1), pending: map[jobs.JobID]*pending{}}
+	s.jobsAtStart = map[jobs.JobID]bool{}
+	for _, j := range o.Store.Jobs(true) {
+		s.jobsAtStart[j.ID] = true
+	}
 	o.Rollback.AddPart("tokens", rollback.Part{Restored: s.revokeAllTokens})
 	return s, s.openRegister()
 }

@@ -16,6 +16,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/peer/rpc"
 	"idlegrid/coordinator/internal/rollback"
+	"idlegrid/coordinator/internal/throughput"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
@@ -62,6 +63,7 @@ func newPlace(t *testing.T) *place {
 		Offline:      func() []peer.Member { return nil },
 		AdmitToGroup: func(*manifest.Manifest, identity.Caller) error { return nil },
 		EarlierKeys:  func() map[jobs.KeyID]*gridv1.KeyEntry { return nil },
+		Count:        func(records.Job) throughput.Count { return throughput.Count{} },
 		Seeding:      func(jobs.JobID) bool { return false },
 		Seed: func(_ context.Context, id jobs.JobID, _ bool) (int, error) {
 			p.seeded = append(p.seeded, id)

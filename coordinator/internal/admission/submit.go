@@ -126,15 +126,8 @@ func (s *Service) expect(id jobs.JobID, m *manifest.Manifest) (*pending, error) 
 			return nil, err
 		}
 	}
-	live := 0
-	for _, j := range s.o.Store.Jobs(true) {
-		if j.Manifest.Submitter == m.Submitter {
-			live++
-		}
-	}
-	if live >= s.o.Config.MaxJobsPerSubmitter {
-		return nil, jobs.WithHint(jobs.Errorf(jobs.Exhausted, "this submitter has %d live jobs, the limit", live),
-			"seal or cancel those that are done with, or ask the operator to raise max_jobs_per_submitter in %s", ConfigFile)
+	if err := s.checkJobCount(m.Submitter); err != nil {
+		return nil, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

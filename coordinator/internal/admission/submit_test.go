@@ -152,7 +152,7 @@ func TestTooManyJobs(t *testing.T) {
 	p.admit(p.job("first"))
 	p.admit(p.job("second"))
 	_, err := p.submit(p.job("third"))
-	refused(t, err, jobs.Exhausted, "this submitter has 2 live jobs, the limit")
+	refused(t, err, jobs.Exhausted, "this submitter has 2 jobs with open units, the limit")
 	byBob := p.job("third", func(m *manifest.Manifest) { m.Submitter = p.bob.ID() })
 	byBob.submitter = p.bob
 	p.admit(byBob)

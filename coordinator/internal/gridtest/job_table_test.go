@@ -23,8 +23,10 @@ import (
 )
 
 // limitKeepToAWeek follows the runbook of IdlegridJobTableFilling.
-func limitKeepToAWeek(g *gridtest.Grid) {
-	if err := os.WriteFile(filepath.Join(g.Coordinator.State, admission.ConfigFile), []byte("max_keep_days: 7"), 0o600); err != nil {
+func limitKeepToAWeek(g *gridtest.Grid) { restartWithConfig(g, "max_keep_days: 7") }
+
+func restartWithConfig(g *gridtest.Grid, config string) {
+	if err := os.WriteFile(filepath.Join(g.Coordinator.State, admission.ConfigFile), []byte(config), 0o600); err != nil {
 		g.T.Fatal(err)
 	}
 	g.RestartWithMetrics()
@@ -60,6 +62,9 @@ func TestDefaultJobsAreAdmittedUnderALowerMaximum(t *testing.T) {
 		if err != nil || warnings != "" {
 			g.T.Fatalf("with the default maximum: %v, %q", err, warnings)
 		}
+		if keep := before.Manifest.Expires.Sub(before.Manifest.Created); keep != 21*day {
+			g.T.Errorf("the default lifetime is %s", keep)
+		}
 		limitKeepToAWeek(g)
 		for _, keys := range []string{"", "reuse: true", "memory: 1GiB\ntimeout: 1h"} {
 			p, warnings, err := submitWithKeys(g, keys)
@@ -79,6 +84,61 @@ func TestDefaultJobsAreAdmittedUnderALowerMaximum(t *testing.T) {
 		if m := g.Scrape(); m["idlegrid_job_table_used"] != 4 || m["idlegrid_job_table_limit"] != records.MaxJobs {
 			g.T.Errorf("the metrics show %v of %v jobs", m["idlegrid_job_table_used"], m["idlegrid_job_table_limit"])
 		}
+	})
+}
+
+func TestOnlyJobsWithOpenUnitsCountAgainstTheLimit(t *testing.T) {
+	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+		const config, counted = "max_jobs_per_submitter: 2", 15 * time.Second
+		restartWithConfig(g, config)
+		g.AwaitPool(1)
+		g.Work(func(gridtest.Unit) gridtest.Result {
+			return gridtest.Result{Failure: jobs.Failure{Kind: jobs.FailureTrap, Text: "bad"}}
+		})
+		for range 3 {
+			g.Submit(1).Await(time.Hour)
+			time.Sleep(counted)
+		}
+		expectRefusal := func(when string) {
+			if _, _, err := submitWithKeys(g, ""); jobs.KindOf(err) != jobs.Exhausted || !strings.Contains(err.Error(), "2 jobs with open units") {
+				g.T.Errorf("a third open job %s: %v", when, err)
+			}
+		}
+
+		g.Agents[0].Stop()
+		restartWithConfig(g, config)
+		for range 2 {
+			if _, _, err := submitWithKeys(g, ""); err != nil {
+				g.T.Fatalf("after a restart while the PCs are off: %v", err)
+			}
+		}
+		expectRefusal("while the PCs are off")
+
+		g.Agents[0].Start()
+		restartWithConfig(g, config)
+		g.AwaitPool(1)
+		time.Sleep(time.Minute)
+		expectRefusal("after a restart")
+	})
+}
+
+// All certificates expire during the holiday, and a PC that joins afterwards must still accept the job's records.
+func TestResultsOutliveTheCertificates(t *testing.T) {
+	gridtest.Run(t, 1, func(g *gridtest.Grid) {
+		j := g.Submit(2, func(m *manifest.Manifest) { m.Expires = m.Created.Add(21 * day) })
+		j.CompleteWithin(time.Minute)
+		old := g.Agents[0]
+		old.Stop()
+		g.Coordinator.Stop()
+		time.Sleep(20 * day)
+		g.Coordinator.Start()
+		old.Start()
+		g.Add(peer.AlwaysOn).Start()
+		g.AwaitPool(2)
+		g.Work(gridtest.Takes(time.Hour)) // Recomputing cannot hide a loss.
+		time.Sleep(10 * time.Minute)
+		old.Stop()
+		j.Expect(j.Outcomes())
 	})
 }
 
