@@ -31,7 +31,7 @@ var plantedBugs = []plantedBug{
 	{
 		name: "node.last", what: "the last copy is deleted", file: "node/keep.go", before: "late = nil",
 		code:  "for _, kept := range n.Blobs.List() { err = errors.Join(err, n.Blobs.Delete(kept.Blob.Digest)) }",
-		fault: "kill", finds: []string{"is not here", "has no outcome", "I16: ", "has open units"},
+		fault: "kill", finds: []string{"is not here", "no agent that is online has it", "off or out of reach", "has no outcome", "I16: ", "has open units"},
 	},
 	{
 		name: "node.offer", what: "acknowledged reports are not sent to new stewards", file: "node/spread.go",

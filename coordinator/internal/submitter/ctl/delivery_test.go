@@ -36,6 +36,12 @@ func TestMissingUnits(t *testing.T) {
 			"unit 0 not written: pack: bad", "1 open",
 			"fetch the missing results with: gridctl results " + id + " --wait -d dir",
 		},
+		"offline": {
+			results.Row{Status: ledger.Open, Reason: gridclient.HoldersOff},
+			"unit 0 not written: " + gridclient.HoldersOff,
+			"1 finished unit are on PCs that are asleep, off or out of reach; 0 failed, 0 open",
+			"fetch the missing results when those PCs are on: gridctl results " + id + " --wait -d dir",
+		},
 		"evicted": {
 			results.Row{Status: ledger.Open, Reason: gridclient.Evicted},
 			"unit 0 not written: " + gridclient.Evicted,

@@ -20,9 +20,9 @@ const maxListed = 10
 type tally struct {
 	units, failed, open int
 	// Of the open units, unwritten have a result that is not here. Of those, evicted are in an earlier download, and stale need
-	// another submission. The stewards were told to recompute those that are lost.
-	unwritten, evicted, stale, lost int
-	firstMissing                    uint64
+	// another submission. The stewards were told to recompute those that are lost. The offline ones are on absent PCs.
+	unwritten, evicted, stale, lost, offline int
+	firstMissing                             uint64
 }
 
 func (t tally) accepted() int { return t.units - t.failed - t.open }
@@ -53,6 +53,8 @@ func (a *app) listMissing(rows *results.Rows, index string) tally {
 			t.stale++
 		case row.Reason == job.Lost:
 			t.lost++
+		case row.Reason == gridclient.HoldersOff:
+			t.offline++
 		}
 		if t.unwritten++; t.unwritten <= maxListed {
 			a.say("unit %d not written: %s", row.Unit, brief(row.Reason))
@@ -102,6 +104,9 @@ func (d *delivery) explainMissing(ctx context.Context, t tally, place string) er
 	}
 	d.say("%d of %s accepted%s", t.accepted(), units, place)
 	id, ended := d.job.ID().Short(), d.job.Ended()
+	if unreported := t.open - t.unwritten; unreported > 0 && ended == "" { // Their reports may be on absent PCs too.
+		t.offline += min(unreported, int(d.job.Status(ctx).Offline))
+	}
 	err := jobs.Errorf(jobs.Internal, "job %s is not complete: %d of %s failed, %d open", id, t.failed, units, t.open)
 	switch {
 	case t.evicted > 0:
@@ -116,6 +121,10 @@ func (d *delivery) explainMissing(ctx context.Context, t tally, place string) er
 		return jobs.Errorf(jobs.Internal, "job %s is %s: %d of %s accepted", id, ended, t.accepted(), units)
 	case t.lost > 0 && d.options.Wait:
 		return jobs.WithHint(err, "the grid has not recomputed %s whose result is lost; submit the job again", count(t.lost, "unit"))
+	case t.offline > 0:
+		return jobs.WithHint(jobs.Errorf(jobs.Internal, "job %s is not complete here: the results of %s are on PCs that are asleep, off or out of reach; %d failed, %d open",
+			id, count(t.offline, "finished unit"), t.failed, t.open-t.offline),
+			"fetch the missing results when those PCs are on: %s", d.options.fetchCommand(d.job))
 	case t.unwritten > 0:
 		return jobs.WithHint(err, "fetch the missing results with: %s", d.options.fetchCommand(d.job))
 	case t.open > 0 && !d.job.IsStranded():

@@ -3,6 +3,7 @@ package gridclient_test
 import (
 	"errors"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -42,6 +43,32 @@ func TestDamagedCopiesOfAPackAreNotUsed(t *testing.T) {
 			o, err := c.Outcome(ctx, job, 0, tries[0])
 			if test.holders == 1 && (err != nil || o.Digest() != tries[0].Outcome) || test.holders > 1 && !errors.As(err, &gridclient.UnfetchedError{}) {
 				g.T.Errorf("%+v, with %d intact copies: %v", test, intact, err)
+			}
+			if err != nil && strings.Contains(err.Error(), gridclient.HoldersOff) {
+				g.T.Errorf("%+v: all PCs are on, but: %v", test, err)
+			}
+		}
+	})
+}
+
+func TestPackOnPCsThatAreOff(t *testing.T) {
+	gridtest.Run(t, 2, func(g *gridtest.Grid) {
+		j := g.Submit(1)
+		j.Await(time.Minute)
+		c, ctx := connect(g), g.T.Context()
+		check(g, c.LoadNamed(ctx, j.ID.String()))
+		job, err := c.Store.Job(j.ID)
+		check(g, err)
+		tries, err := c.Tries(ctx, job, 0, false)
+		check(g, err)
+		for _, m := range g.Agents {
+			m.Cut()
+		}
+		for _, after := range []time.Duration{0, 5 * time.Minute} { // At first, the pool still lists them.
+			time.Sleep(after)
+			check(g, c.RefreshPool(ctx))
+			if _, err := c.Outcome(ctx, job, 0, tries[0]); err == nil || !strings.Contains(err.Error(), gridclient.HoldersOff) {
+				g.T.Errorf("after %s: %v", after, err)
 			}
 		}
 	})

@@ -93,7 +93,7 @@ func (g *Client) WithPack(ctx context.Context, of records.Job, report ledger.Rep
 				return io.MultiWriter(io.NewOffsetWriter(content, 0), counted.restart()), nil
 			})
 		}); err != nil {
-			return nil, UnfetchedError{g.explainMissingPack(job, b, err)}
+			return nil, UnfetchedError{g.explainMissingPack(of, report, err)}
 		}
 		return content, nil
 	}
@@ -169,15 +169,37 @@ func (g *Client) receiptsOf(report jobs.Digest) []jobs.AgentID {
 // Evicted starts the error for a pack that no agent supplied after the submitter had released it.
 const Evicted = "it is in the folder of an earlier download, which allowed the agents to delete it"
 
+// HoldersOff is the error for a pack that an absent agent may have.
+const HoldersOff = "it is finished, but its result is on PCs that are asleep, off or out of reach"
+
 // explainMissingPack returns the error for a pack that could not be fetched.
-func (g *Client) explainMissingPack(job jobs.JobID, pack jobs.Blob, err error) error {
-	switch {
-	case !g.Store.Fetched(job, pack.Digest) || IsLocalError(err):
-		return fmt.Errorf("fetch its pack: %w", err)
-	case jobs.KindOf(err) == jobs.NotFound:
-		return jobs.Errorf(jobs.NotFound, "%s", Evicted)
+func (g *Client) explainMissingPack(job records.Job, report ledger.ReportRef, err error) error {
+	switch kind, released := jobs.KindOf(err), g.Store.Fetched(job.ID, report.Pack.Digest); {
+	case IsLocalError(err):
+	case released && kind == jobs.NotFound:
+		return jobs.Errorf(kind, "%s", Evicted)
+	case released:
+		return fmt.Errorf("%s; unreachable agents may still have it: %w", Evicted, err)
+	case g.Ended(job.ID, job.Manifest.Expires) == "" && (g.hasAbsentHolder(report) || hasSilentSource(err)):
+		return jobs.Errorf(kind, "%s", HoldersOff)
+	case kind == jobs.NotFound:
+		return jobs.Errorf(kind, "fetch its pack: no agent that is online has it")
 	}
-	return fmt.Errorf("%s; unreachable agents may still have it: %w", Evicted, err)
+	return fmt.Errorf("fetch its pack: %w", err)
+}
+
+// hasAbsentHolder reports whether an agent that has stored a report's pack is not in the pool, and may return.
+func (g *Client) hasAbsentHolder(report ledger.ReportRef) bool {
+	return slices.ContainsFunc(append(g.receiptsOf(report.ID), report.Author), func(id jobs.AgentID) bool {
+		return g.revoked.check(id) == nil && !slices.ContainsFunc(g.Members(), func(m peer.Member) bool { return m.ID == id })
+	})
+}
+
+// hasSilentSource reports whether an agent did not answer during a failed download. The pool lists a PC for a while after it has
+// lost power. The kind of the whole error does not show this, because it is also Unavailable if all copies are damaged.
+func hasSilentSource(err error) bool {
+	var perSource interface{ Unwrap() []error }
+	return errors.As(err, &perSource) && slices.ContainsFunc(perSource.Unwrap(), func(err error) bool { return jobs.KindOf(err) == jobs.Unavailable })
 }
 
 // IsLocalError reports whether an error is this machine's, such as a full disk. Peers' errors have a kind; a name

@@ -110,7 +110,7 @@ func TestBadPacksCostOnlyThemselves(t *testing.T) {
 	p.add(jobs.Digest{1}, record.EncodePack(nil))
 	bad("no outcome")
 	p.units = append(p.units, ledger.Unit{From: ledger.ReportRef{Pack: jobs.Blob{Digest: jobs.Digest{2}, Size: 5}}})
-	bad("no peer is there that could have it")
+	bad(gridclient.HoldersOff)
 	p.units = append(p.units, ledger.Unit{From: ledger.ReportRef{Pack: jobs.Blob{Digest: jobs.Digest{3}, Size: manifest.MaxFile + 1}}})
 	bad("expected at most")
 	p.addFiles("good", "too")
@@ -272,7 +272,7 @@ func TestEvictedResultsPointToTheEarlierDownload(t *testing.T) {
 	if err := p.fetchInto(folder); err != nil {
 		t.Fatal(err)
 	}
-	if rows := folder.Rows(); !strings.HasPrefix(rows.At(1).Reason, gridclient.Evicted) || !strings.HasPrefix(rows.At(2).Reason, "fetch its pack") {
+	if rows := folder.Rows(); !strings.HasPrefix(rows.At(1).Reason, gridclient.Evicted) || rows.At(2).Reason != gridclient.HoldersOff {
 		t.Errorf("%+v, %+v", rows.At(1), rows.At(2))
 	}
 }
