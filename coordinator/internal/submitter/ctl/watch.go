@@ -48,14 +48,31 @@ func (a *app) watch(ctx context.Context, names []string, timeout time.Duration) 
 				a.noJobs(g)
 				return nil
 			}
-			show, end := a.watcher()
-			all, err := monitor.Await(ctx, show)
-			if err := errors.Join(err, end()); err != nil {
+			all, err := a.showUntilOver(ctx, monitor)
+			if err != nil {
 				return a.unwatched(ctx, err)
 			}
 			return a.verdict(all)
 		})
 	})
+}
+
+// showUntilOver shows the status of jobs until they are over, and returns the last.
+func (a *app) showUntilOver(ctx context.Context, monitor *job.Monitor) ([]job.Status, error) {
+	show, end := a.watcher()
+	var outage gridclient.OutageNotice
+	all, err := monitor.Await(ctx, func(all []job.Status) error {
+		for _, s := range all {
+			if text := outage.Next(s.Runs); text != "" {
+				if err := end(); err != nil {
+					return err
+				}
+				a.notify(text)
+			}
+		}
+		return show(all)
+	})
+	return all, errors.Join(err, end())
 }
 
 // unwatched is how watch ends before its jobs: not badly if that was somebody's wish.
@@ -242,7 +259,9 @@ func (s *screen) print(all []gridclient.Status) error {
 	return err
 }
 
+// end leaves the table on the screen. A later show draws a new one below it.
 func (s *screen) end() error {
+	s.drawn = 0
 	_, err := io.WriteString(s.w, showCursor)
 	return err
 }

@@ -28,6 +28,7 @@ type Follower struct {
 	woken     time.Time // when PCs were last asked to wake
 	over      map[jobs.JobID]Status
 
+	outage       outage
 	refusedSince time.Time // zero unless the last refresh was refused
 	refusal      error     // set once that has lasted for refusalTimeout
 }
@@ -80,7 +81,11 @@ func (f *Follower) Refusal() error { return f.refusal }
 
 // refresh updates the pool and some jobs, and reports whether that succeeded.
 func (f *Follower) refresh(ctx context.Context, runs []records.Job) bool {
-	err := f.g.Refresh(ctx, runs...)
+	err := f.g.RefreshPool(ctx)
+	f.outage.recordAttempt(err == nil || isBusy(err) || jobs.KindOf(err) == jobs.Denied, time.Now())
+	if err == nil {
+		err = f.g.RefreshJobs(ctx, runs...)
+	}
 	if jobs.KindOf(err) != jobs.Denied {
 		f.refusedSince, f.refusal = time.Time{}, nil
 	} else if f.refusedSince = cmp.Or(f.refusedSince, time.Now()); time.Since(f.refusedSince) >= refusalTimeout {
@@ -91,6 +96,9 @@ func (f *Follower) refresh(ctx context.Context, runs []records.Job) bool {
 
 func (f *Follower) ask(ctx context.Context, list []records.Job, wake bool) []Status {
 	found := f.g.Statuses(ctx, list)
+	if slices.ContainsFunc(found, func(s Status) bool { return s.State != StateUnknown && !s.Ended() }) {
+		f.outage.recordAttempt(true, time.Now()) // The network may have returned since the refresh, and this may be the last poll.
+	}
 	settle := time.Since(f.settled) > RefreshEvery
 	for i := range found {
 		s := &found[i]

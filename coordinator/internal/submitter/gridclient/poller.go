@@ -28,6 +28,8 @@ type Poll struct {
 	Statuses []Status // of Runs
 	// Refusal ends a wait: the grid keeps refusing the login, usually because it was revoked.
 	Refusal error
+	// Unreachable is set once no peer has answered for outageAfter. The wait continues.
+	Unreachable bool
 }
 
 // Watch is a subscription to the client's poll loop. The caller closes it.
@@ -139,7 +141,7 @@ func pollOnce(ctx context.Context, follower *Follower, watches []*Watch) time.Du
 	delay := maxPollDelay
 	for i, w := range watches {
 		poll := newPoll(began, runs[i], statuses)
-		poll.Refusal = follower.refusal
+		poll.Refusal, poll.Unreachable = follower.refusal, follower.outage.isLong()
 		if w.options.Prompt {
 			delay = min(delay, promptDelay(time.Since(w.began), len(statuses), time.Since(began)))
 		} else {

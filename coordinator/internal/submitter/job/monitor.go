@@ -93,7 +93,7 @@ func (m *Monitor) statusesFrom(ctx context.Context, poll gridclient.Poll) (all [
 		if _, ok := polled[j.selected.ID]; !ok {
 			continue
 		}
-		own := gridclient.Poll{At: poll.At, Runs: j.selectedAmong(retries)}
+		own := gridclient.Poll{At: poll.At, Runs: j.selectedAmong(retries), Unreachable: poll.Unreachable}
 		for _, run := range own.Runs {
 			own.Statuses = append(own.Statuses, polled[run.ID])
 		}
