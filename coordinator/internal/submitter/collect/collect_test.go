@@ -175,7 +175,7 @@ func TestTeeAroundAFolderStillReleasesPacks(t *testing.T) {
 		check(g, err)
 		var stored atomic.Int32
 		folder := &collect.Folder{Dir: g.T.TempDir(), Label: j.Label()}
-		tee := collect.Tee{Sink: folder, Stored: func(uint64, *results.Result) { stored.Add(1) }}
+		tee := collect.Tee{Sink: folder, Storing: func(uint64, *results.Result) { stored.Add(1) }}
 		_, err = collect.Run(g.T.Context(), j, tee, collect.Options{Until: collect.Finished, Release: true})
 		check(g, errors.Join(err, folder.Close()))
 		w, err := j.Window(0, 1)

@@ -94,17 +94,14 @@ func (f *Func) Fallback() *results.Folder { return f.Saved }
 // End implements Sink.
 func (*Func) End(Round) error { return nil }
 
-// Tee is a sink that also shows a function each result that it has stored.
+// Tee is a sink that also shows a function each result, before it stores it.
 type Tee struct {
 	Sink
-	Stored func(unit uint64, r *results.Result)
+	Storing func(unit uint64, r *results.Result)
 }
 
 // Put implements Sink.
 func (t Tee) Put(unit uint64, r *results.Result) error {
-	err := t.Sink.Put(unit, r)
-	if err == nil {
-		t.Stored(unit, r)
-	}
-	return err
+	t.Storing(unit, r)
+	return t.Sink.Put(unit, r)
 }

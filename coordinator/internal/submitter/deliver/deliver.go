@@ -90,11 +90,24 @@ func (r *Report) Complete() bool {
 	return r.Rows != nil && !r.Rows.Any(func(row results.Row) bool { return row.Status != ledger.Accepted })
 }
 
+// IsFinal reports whether running the same delivery again would give the same result. err is that of Run. Failed units, a verdict
+// and unsuitable output are final. An unreachable PC or a full disk is not.
+func (r *Report) IsFinal(err error) bool {
+	switch {
+	case r.Stage <= Filling, r.Undelivered != nil && !(&gridclient.Status{State: r.State}).Ended():
+		return false
+	case r.Stage == Combining:
+		return r.Combined != nil || jobs.KindOf(err) == jobs.Unsupported
+	}
+	return err == nil || errors.Is(err, ErrNotVerified) || errors.Is(err, ErrWithheld) || jobs.KindOf(err) == jobs.Invalid
+}
+
 // Inspect looks at the user's files for Plan. label may be zero if the job is not known yet.
 func Inspect(o Options, label results.Job, written results.Written) Destination {
 	at := Destination{HoldsJob: results.Holds(o.Dir, label.ID)}
+	at.DirProtected = !at.HoldsJob && o.Protection.CoversResults(o.Dir)
 	if _, err := os.Lstat(o.Table); err == nil {
-		at.TableExists = true
+		at.TableExists, at.TableProtected = true, o.Protection.Covers(o.Table)
 		if record, ours := written.Table(o.Table); ours {
 			at.Table = &record
 		}
@@ -105,7 +118,7 @@ func Inspect(o Options, label results.Job, written results.Written) Destination 
 // CheckDestination reports, before any unit runs, what would keep the results from their table. With newJob it also checks that
 // Dir can take the results of a job that is not submitted yet.
 func CheckDestination(o Options, written results.Written, newJob bool) error {
-	if err := cmp.Or(o.Check(), o.checkTable(Inspect(o, results.Job{}, written))); err != nil {
+	if err := cmp.Or(o.Check(), o.checkTable(Description{}, Inspect(o, results.Job{}, written))); err != nil {
 		return err
 	}
 	if o.Table != "" {
@@ -209,7 +222,7 @@ func (d *delivery) withoutFolder(ctx context.Context) (err error) {
 		return err
 	}
 	d.Stage = Exporting
-	return d.exportOutput(spool, sink.Parameters)
+	return d.exportOutput(spool, sink.Parameters, results.CreateTable)
 }
 
 func (d *delivery) fill(ctx context.Context, sink collect.Sink) (err error) {
@@ -219,7 +232,9 @@ func (d *delivery) fill(ctx context.Context, sink collect.Sink) (err error) {
 	}
 	o := d.Steps.Collect
 	o.Notify, o.OnStatus = d.hooks.Notify, d.hooks.OnStatus
-	if folder, ok := sink.(*collect.Folder); ok && d.options.Follow {
+	folder, hasFolder := sink.(*collect.Folder)
+	continues := hasFolder && results.Holds(folder.Dir, folder.Label.ID)
+	if hasFolder && d.options.Follow {
 		if err := d.follow(ctx, folder, o); err != nil {
 			return err
 		}
@@ -227,9 +242,13 @@ func (d *delivery) fill(ctx context.Context, sink collect.Sink) (err error) {
 	if d.Result, err = d.source.Fill(ctx, d.reviewed(sink), o); errors.Is(err, gridclient.ErrKeepersOff) {
 		return d.fillFromFolder(ctx, sink, err)
 	}
-	if err == nil && d.reviewer != nil {
-		d.reviewer.finishUnits(d.Complete())
+	if err != nil || d.reviewer == nil {
+		return err
 	}
+	if continues {
+		err = d.reviewer.addSavedFiles(folder)
+	}
+	d.reviewer.finishUnits(d.Complete())
 	return err
 }
 
@@ -288,6 +307,9 @@ func (d *delivery) verify(ctx context.Context, _ *results.Folder) (err error) {
 func (d *delivery) replace(_ context.Context, folder *results.Folder) error {
 	if d.Stage = Replacing; !d.Staged || !d.Complete() {
 		return nil
+	}
+	if Inspect(d.options, d.description.Label, results.Written{}).DirProtected { // Another job may have arrived during the wait.
+		return ProtectedError(d.options.Dir)
 	}
 	if err := folder.ReplaceParent(); err != nil {
 		return err

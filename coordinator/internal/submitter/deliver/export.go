@@ -52,7 +52,7 @@ func (d *delivery) exportFolder(ctx context.Context, folder *results.Folder) (er
 
 // replay writes the standard output and error of all units that have ended, in order. It leaves out the output that the table has.
 func (d *delivery) replay(folder *results.Folder) error {
-	inTable, replay := d.options.Table != "" && d.options.From == "", d.hooks.Replay
+	inTable, replay := !d.options.PrintsOutput(), d.hooks.Replay
 	if replay == nil {
 		replay = (*results.Folder).CopyOutput
 	}
@@ -72,7 +72,8 @@ func (d *delivery) collectFiles(ctx context.Context, folder *results.Folder) err
 	o := &d.options
 	options := results.CollectOptions{
 		Replace: o.Replace && (d.Complete() || d.Steps.ReplaceIfIncomplete), Written: d.hooks.Written, Table: o.Table, IsInput: d.inputMatcher(ctx),
-		Submitted: d.description.Created.Add(-time.Minute), // A job's time may be somewhat ahead.
+		Submitted:  d.description.Created.Add(-time.Minute), // A job's time may be somewhat ahead.
+		Protection: o.Protection,
 	}
 	if filepath.Clean(o.Collect) == "." { // The inputs are probably here, and a moved file keeps its old time.
 		options.Submitted = time.Time{}
@@ -126,15 +127,18 @@ func (d *delivery) exportOutputOf(folder *results.Folder) (err error) {
 	if err := spool.PutFolder(folder); err != nil {
 		return err
 	}
-	return d.exportOutput(spool, folder.Parameters)
+	return d.exportOutput(spool, folder.Parameters, folder.CreateTable)
 }
 
+// tableCreator starts a table file.
+type tableCreator func(name string) (*results.Table, error)
+
 // exportOutput writes the table and the concatenated output.
-func (d *delivery) exportOutput(spool *results.Spool, parameters func() (results.Parameters, error)) error {
+func (d *delivery) exportOutput(spool *results.Spool, parameters func() (results.Parameters, error), create tableCreator) error {
 	if d.options.Table != "" {
 		p, err := parameters()
 		if err == nil {
-			err = d.writeTable(spool, p)
+			err = d.writeTable(spool, p, create)
 		}
 		if err != nil {
 			return err
@@ -149,7 +153,7 @@ func (d *delivery) exportOutput(spool *results.Spool, parameters func() (results
 	return nil
 }
 
-func (d *delivery) writeTable(spool *results.Spool, p results.Parameters) (err error) {
+func (d *delivery) writeTable(spool *results.Spool, p results.Parameters, create tableCreator) (err error) {
 	o, complete := &d.options, d.Complete()
 	// The user may have created or edited the file during the wait.
 	steps, err := Plan(*o, d.description, Inspect(*o, d.description.Label, d.hooks.Written))
@@ -159,11 +163,17 @@ func (d *delivery) writeTable(spool *results.Spool, p results.Parameters) (err e
 	if d.TableKept = !complete && !steps.TableIfIncomplete || d.Undelivered != nil && !steps.TableIfUndelivered; d.TableKept {
 		return nil
 	}
-	table, err := results.CreateTable(o.Table)
+	table, err := create(o.Table)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, table.Close()) }()
+	table.OnComplete = func(content jobs.Digest) {
+		record := results.TableRecord{Job: d.description.Label.ID, Complete: complete}
+		if err := d.hooks.Written.RecordTable(o.Table, content, record); err != nil && d.hooks.Notify != nil {
+			d.hooks.Notify(fmt.Sprintf("warning: the next command that writes %s will need --replace: %v", o.Table, err))
+		}
+	}
 	var changes results.Changes
 	if o.Rows {
 		changes, err = table.WriteRows(d.Rows, p, spool, o.Columns)
@@ -174,9 +184,6 @@ func (d *delivery) writeTable(spool *results.Spool, p results.Parameters) (err e
 		return err
 	}
 	d.TableChanges = &changes
-	if err := d.hooks.Written.RecordTable(o.Table, results.TableRecord{Job: d.description.Label.ID, Complete: complete}); err != nil && d.hooks.Notify != nil {
-		d.hooks.Notify(fmt.Sprintf("warning: the next command that writes %s will need --replace: %v", o.Table, err))
-	}
 	if o.Temporary && changes.Binary > 0 { // An error keeps the temporary results folder.
 		return jobs.Errorf(jobs.Invalid, "%s lacks some bytes of the units' output", o.Table)
 	}

@@ -50,7 +50,13 @@ func (d *delivery) reviewed(sink collect.Sink) collect.Sink {
 	if d.reviewer == nil {
 		return sink
 	}
-	return collect.Tee{Sink: sink, Stored: func(unit uint64, r *results.Result) { d.reviewer.add(fmt.Sprint("unit ", unit), r) }}
+	return collect.Tee{Sink: sink, Storing: func(unit uint64, r *results.Result) {
+		d.reviewer.add(fmt.Sprint("unit ", unit), r)
+		// The folder does not keep observations, and a later download skips the units that it has. Few units are observed.
+		if r.Observation != "" && !d.description.Label.Local {
+			d.saveReview()
+		}
+	}}
 }
 
 // finishReview completes the report, and saves the review for a later download.
@@ -58,9 +64,14 @@ func (d *delivery) finishReview() {
 	if d.Stage > Filling {
 		d.Lacking = d.reviewer.finish(d.Report)
 	}
-	if d.options.Temporary && d.Complete() {
-		return
+	if !d.options.Temporary || !d.Complete() {
+		d.saveReview()
 	}
+}
+
+func (d *delivery) saveReview() {
+	d.reviewer.mu.Lock()
+	defer d.reviewer.mu.Unlock()
 	if err := d.hooks.Written.SaveReview(d.description.Label.ID, d.reviewer.review); err != nil && d.hooks.Notify != nil {
 		d.hooks.Notify(err.Error())
 	}
@@ -74,6 +85,17 @@ func (r *reviewer) add(subject string, result *results.Result) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.report(r.review.Add(subject, result.Observation, files))
+}
+
+// addSavedFiles adds the files of the units that an earlier download has saved. If that was killed, its review lacks them.
+func (r *reviewer) addSavedFiles(sink *collect.Folder) error {
+	folder, err := sink.Open()
+	if err != nil {
+		return err
+	}
+	names, err := folder.FileNames()
+	r.review.Add("", "", names)
+	return err
 }
 
 func (r *reviewer) report(found []unsent.Missing) {

@@ -1,6 +1,7 @@
 package deliver
 
 import (
+	"errors"
 	"time"
 
 	"idlegrid/coordinator/internal/submitter/collect"
@@ -11,7 +12,7 @@ import (
 // Sealing is whether a job is sealed once all its results are here.
 type Sealing int
 
-// The choices for sealing.
+// The choices for sealing. Their numbers are stored.
 const (
 	SealNever Sealing = iota
 	SealAsk           // if the user agrees after seeing the results
@@ -19,42 +20,48 @@ const (
 	SealNow           // a failure to seal is an error
 )
 
-// Options are what the user wants done with a job's results.
+// Options are what the user wants done with a job's results. Package pending stores them, so their JSON form must stay readable.
 type Options struct {
 	// Dir is the results folder. With NoFolder it is only read, for results that the grid has deleted.
-	Dir      string
-	NoFolder bool
-	Wait     bool
-	Follow   bool // pass each unit to Hooks.OnUnit during the wait
+	Dir      string `json:"dir,omitempty"`
+	NoFolder bool   `json:"no_folder,omitempty"`
+	Wait     bool   `json:"wait,omitempty"`
+	Follow   bool   `json:"follow,omitempty"` // pass each unit to Hooks.OnUnit during the wait
 	// Partial accepts results that are not complete for combining, and a job whose reused results are elsewhere.
-	Partial bool
+	Partial bool `json:"partial,omitempty"`
 	// Replace allows the results to replace another job's in Dir, and other files in the way of the exports.
-	Replace    bool
-	SkipVerify bool
-	Seal       Sealing
-	Sync       bool // put the folder safely on disk even if no seal follows
+	Replace    bool    `json:"replace,omitempty"`
+	SkipVerify bool    `json:"skip_verify,omitempty"`
+	Seal       Sealing `json:"seal,omitempty"`
+	Sync       bool    `json:"sync,omitempty"` // put the folder safely on disk even if no seal follows
 	Exports
+
+	// Protection limits Replace in a resumed delivery, whose user gave that permission before some of the files existed.
+	Protection results.Protection `json:"-"`
 }
 
 // Exports are the forms in which results are wanted beside, or instead of, the results folder.
 type Exports struct {
-	Collect string   // a folder for the files of all units
-	Table   string   // a file
-	Rows    bool     // the table joins the units' own rows
-	Columns []string // the names for rows that have no header
-	From    string   // the result file that the table or Concat reads instead of standard output
-	Concat  bool     // write the units' output to Hooks.Stdout
+	Collect string   `json:"collect,omitempty"` // a folder for the files of all units
+	Table   string   `json:"table,omitempty"`   // a file
+	Rows    bool     `json:"rows,omitempty"`    // the table joins the units' own rows
+	Columns []string `json:"columns,omitempty"` // the names for rows that have no header
+	From    string   `json:"from,omitempty"`    // the result file that the table or Concat reads instead of standard output
+	Concat  bool     `json:"concat,omitempty"`  // write the units' output to Hooks.Stdout
 
 	// Overwrite replaces the table whoever wrote it, and without Replace also with the results of a job that is not complete.
-	Overwrite bool
-	// Temporary means that the user never sees Dir. The units' output is then replayed, and no earlier file counts as gridctl's.
-	Temporary bool
+	Overwrite bool `json:"overwrite,omitempty"`
+	// Temporary means that the user never sees Dir. The units' output is then replayed, and no other job's file counts as gridctl's.
+	Temporary bool `json:"temporary,omitempty"`
 }
 
 // Any reports whether any export is requested.
 func (e *Exports) Any() bool {
 	return e.Collect != "" || e.Table != "" || e.Rows || e.Columns != nil || e.From != "" || e.Concat
 }
+
+// PrintsOutput reports whether the standard output of accepted units is replayed, and kept nowhere else.
+func (e *Exports) PrintsOutput() bool { return e.Temporary && (e.Table == "" || e.From != "") }
 
 // Description is what Plan needs to know of a source.
 type Description struct {
@@ -72,6 +79,8 @@ type Description struct {
 type Destination struct {
 	HoldsJob    bool // Dir has results of this job
 	TableExists bool
+	// DirProtected is set if Options.Protection covers another job's results in Dir, and TableProtected if it covers the table.
+	DirProtected, TableProtected bool
 	// Table is set if gridctl has written the existing table, and nothing has changed it since.
 	Table *results.TableRecord
 }
@@ -112,12 +121,23 @@ func (o *Options) Check() error {
 
 // checkTable refuses a table in place of one of the user's files, such as an input of the job. A table of gridctl may be replaced,
 // so that a command can be repeated.
-func (o *Options) checkTable(at Destination) error {
-	if !at.TableExists || o.Replace || o.Overwrite || at.Table != nil && !o.Temporary {
+func (o *Options) checkTable(d Description, at Destination) error {
+	switch {
+	case !at.TableExists, at.hasTableOf(d):
+		return nil
+	case at.TableProtected:
+		return ProtectedError(o.Table)
+	case o.Replace, o.Overwrite, at.Table != nil && !o.Temporary:
 		return nil
 	}
 	return jobs.WithHint(jobs.Errorf(jobs.Exists, "--table: %s exists", o.Table), "choose another name, or pass --replace to overwrite it")
 }
+
+// ErrProtected means that Options.Protection has kept a file or a results folder from being replaced.
+var ErrProtected = errors.New("has changed since the job was submitted")
+
+// ProtectedError returns ErrProtected for a path.
+func ProtectedError(name string) error { return jobs.Errorf(jobs.Exists, "%s %w", name, ErrProtected) }
 
 // Plan decides what happens to a job's results.
 func Plan(o Options, d Description, at Destination) (Steps, error) {
@@ -127,7 +147,10 @@ func Plan(o Options, d Description, at Destination) (Steps, error) {
 	if d.Partial != nil && (!o.Partial || o.Replace) {
 		return Steps{}, d.Partial
 	}
-	if err := o.checkTable(at); err != nil {
+	if at.DirProtected {
+		return Steps{}, ProtectedError(o.Dir)
+	}
+	if err := o.checkTable(d, at); err != nil {
 		return Steps{}, err
 	}
 	unverified := d.Verifies && d.Own && !d.Sealed && !o.SkipVerify

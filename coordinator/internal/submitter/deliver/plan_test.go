@@ -34,7 +34,7 @@ func TestPlanKeepsItsPromises(t *testing.T) {
 	planned := 0
 	eachCase(func(o Options, d Description, at Destination) {
 		s, err := Plan(o, d, at)
-		foreignTable := at.TableExists && (at.Table == nil || o.Temporary)
+		foreignTable := at.TableExists && at.Table == nil
 		replaces := o.Replace || at.TableExists && at.Table == nil
 		unverifiable := d.Verifies && d.Own && !o.SkipVerify && !d.Live && !d.Sealed
 		if refused := o.Partial && o.Seal == SealNow || foreignTable && !o.Replace && !o.Overwrite || replaces && unverifiable; refused != (err != nil) {
@@ -94,6 +94,26 @@ func TestPlanForAPartialJob(t *testing.T) {
 	for o, refused := range map[*Options]bool{{}: true, {Partial: true}: false, {Partial: true, Replace: true}: true} {
 		if _, err := Plan(*o, Description{Partial: partial}, Destination{}); errors.Is(err, partial) != refused {
 			t.Errorf("%+v: %v", *o, err)
+		}
+	}
+}
+
+func TestPlanForFilesThatAppearedMeanwhile(t *testing.T) {
+	own, other := &results.TableRecord{Job: jobs.Digest{1}}, &results.TableRecord{Job: jobs.Digest{2}}
+	for name, test := range map[string]struct {
+		at               Destination
+		replace, refused bool
+	}{
+		"the job's own table":   {Destination{TableExists: true, TableProtected: true, Table: own}, false, false},
+		"an older job's table":  {Destination{TableExists: true, Table: other}, false, true},
+		"that with --replace":   {Destination{TableExists: true, Table: other}, true, false},
+		"a later job's table":   {Destination{TableExists: true, TableProtected: true, Table: other}, true, true},
+		"an edited table":       {Destination{TableExists: true, TableProtected: true}, true, true},
+		"a later job's results": {Destination{DirProtected: true}, true, true},
+	} {
+		o := Options{Replace: test.replace, Exports: Exports{Table: "t.csv", Temporary: true}}
+		if _, err := Plan(o, Description{Label: results.Job{ID: own.Job}}, test.at); (err != nil) != test.refused {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

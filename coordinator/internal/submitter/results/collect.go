@@ -28,13 +28,15 @@ type CollectOptions struct {
 	IsInput func(path string, content jobs.Digest) (isInput, certain bool)
 	// Replace keeps an input that the user has changed. A file that is older than Submitted counts as an earlier result instead.
 	Submitted time.Time
+	// Protection limits Replace.
+	Protection Protection
 }
 
 // Withheld is a result file that Collect did not deliver.
 type Withheld struct {
 	Path        string // in the target, with slashes; untrusted
 	Reason      string // a clause for the user
-	Replaceable bool   // CollectOptions.Replace would deliver it
+	Replaceable bool   // CollectOptions.Replace without a Protection would deliver it
 }
 
 // Collected is the result of Collect. Its lists are sorted by path.
@@ -154,6 +156,9 @@ func (c *collection) deliver(file *unitFile, others []unitFile) (reason string, 
 		if !c.options.Replace {
 			return difference, true, nil
 		}
+	}
+	if changed, err := c.findProtected(file); changed != "" || err != nil {
+		return fmt.Sprintf("%.200q has changed here since the job was submitted", changed), true, err
 	}
 	if file.written, err = c.target.write(file.path, c.from.content(file), file.executable, existing); err != nil {
 		return "", false, err

@@ -64,6 +64,16 @@ func (f *Folder) listUnitFiles(except []string) (files fileList, err error) {
 	return files, nil
 }
 
+// FileNames returns the paths of all accepted units' files, each below its unit's out folder.
+func (f *Folder) FileNames() ([]string, error) {
+	files, err := f.listUnitFiles(nil)
+	names := make([]string, len(files))
+	for i := range files {
+		names[i] = files[i].path
+	}
+	return names, err
+}
+
 // byKey iterates over the groups of files that have the same key.
 func (l fileList) byKey() iter.Seq[fileList] {
 	return func(yield func(fileList) bool) {

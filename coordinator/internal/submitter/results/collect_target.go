@@ -23,6 +23,7 @@ import (
 type target struct {
 	root *os.Root
 	dir  string // absolute
+	temp string // the name of the file that is being written
 
 	windows       bool
 	holdsSettings bool     // hidden names at its top level may configure the user's tools
@@ -42,7 +43,7 @@ func openTarget(dir string, from *Folder, table string) (*target, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &target{dir: dir, windows: from.system == "windows", holdsSettings: holdsSettings(info)}
+	t := &target{dir: dir, temp: from.exportTempName(), windows: from.system == "windows", holdsSettings: holdsSettings(info)}
 	if results, err := filepath.Rel(dir, from.dir); err == nil { // Otherwise it is on another drive.
 		for _, name := range []string{unitsFolder, combinedFolder, indexFile, jobFile, lockFile} {
 			t.reserved = append(t.reserved, strings.ToLower(path.Join(filepath.ToSlash(results), name))+"/")
@@ -192,7 +193,10 @@ func (t *target) write(name string, content record.Content, executable bool, rep
 	if err := t.root.MkdirAll(path.Dir(name), folderPerm); err != nil {
 		return jobs.Digest{}, err
 	}
-	temp, sum := path.Join(path.Dir(name), durable.TempName()), sha256.New()
+	temp, sum := path.Join(path.Dir(name), t.temp), sha256.New()
+	if err := t.remove(temp); err != nil {
+		return jobs.Digest{}, err
+	}
 	w, err := t.root.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, filePermissions(executable))
 	if err != nil {
 		return jobs.Digest{}, err

@@ -3,6 +3,7 @@ package results
 import (
 	"bufio"
 	"cmp"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -24,6 +25,9 @@ const maxCell = 16 << 20
 
 // Table is a table file that is being written. It replaces an existing file only when it is complete.
 type Table struct {
+	// OnComplete receives the digest of the complete table just before the file gets its name. It is optional.
+	OnComplete func(content jobs.Digest)
+
 	name string
 	temp *os.File
 	csv  bool // otherwise JSON Lines
@@ -41,13 +45,24 @@ type Changes struct {
 }
 
 // CreateTable starts a table whose format is given by the file name's extension.
-func CreateTable(name string) (*Table, error) {
+func CreateTable(name string) (*Table, error) { return createTable(name, durable.TempName()) }
+
+// CreateTable starts a table of this folder's results, and removes the partial one that a killed export has left.
+func (f *Folder) CreateTable(name string) (*Table, error) {
+	suffix := f.exportTempName()
+	if err := ignoreMissing(os.Remove(name + suffix)); err != nil {
+		return nil, err
+	}
+	return createTable(name, suffix)
+}
+
+func createTable(name, tempSuffix string) (*Table, error) {
 	extension := strings.ToLower(filepath.Ext(name))
 	if extension != ".csv" && extension != ".jsonl" {
 		return nil, jobs.Errorf(jobs.Invalid, "table %q: expected a file name that ends in .csv or .jsonl", name)
 	}
 	removeAbandonedTables(name)
-	temp, err := os.OpenFile(name+durable.TempName(), os.O_WRONLY|os.O_CREATE|os.O_EXCL, filePerm)
+	temp, err := os.OpenFile(name+tempSuffix, os.O_WRONLY|os.O_CREATE|os.O_EXCL, filePerm)
 	if err != nil {
 		return nil, fmt.Errorf("create %s: %w", name, errors.Unwrap(err))
 	}
@@ -96,9 +111,13 @@ func WriteCSV(w io.Writer, rows *Rows, p Parameters, s *Spool) error {
 }
 
 func (t *Table) commit(write func(io.Writer) error) error {
-	out := bufio.NewWriter(t.temp)
+	sum := sha256.New()
+	out := bufio.NewWriter(io.MultiWriter(t.temp, sum))
 	if err := cmp.Or(write(out), out.Flush(), t.temp.Sync(), t.temp.Close()); err != nil {
 		return fmt.Errorf("write %s: %w", t.name, err)
+	}
+	if t.OnComplete != nil {
+		t.OnComplete(jobs.Digest(sum.Sum(nil)))
 	}
 	if err := durable.RetryWhileOpen(func() error { return os.Rename(t.temp.Name(), t.name) }); err != nil {
 		return jobs.WithHint(fmt.Errorf("replace %s: %w", t.name, errors.Unwrap(err)), "close any program that has it open, or choose another name")

@@ -52,33 +52,45 @@ type TableRecord struct {
 
 // Table returns the record of a table. ours is true only if gridctl wrote that file and its content is unchanged.
 func (w Written) Table(path string) (r TableRecord, ours bool) {
-	path, err := filepath.Abs(path)
-	if err != nil {
-		return TableRecord{}, false
-	}
-	var content, job string
-	found := w.read(entryName("table", path), func(line string) error {
-		_, err := fmt.Sscan(line, &content, &job, &r.Complete)
-		return err
-	})
-	if r.Job, err = jobs.ParseDigest(job); !found || err != nil {
-		return TableRecord{}, false
-	}
-	if digest, err := digestOfTable(path); err != nil || digest.String() != content {
-		return TableRecord{}, false
-	}
-	return r, true
+	r, _, ours = w.findTable(path)
+	return r, ours
 }
 
-// RecordTable records a table with its current content. Call it after the table is written.
-func (w Written) RecordTable(path string, r TableRecord) error {
+// findTable also returns the line of the table's entry that describes its current content.
+func (w Written) findTable(path string) (r TableRecord, line string, ours bool) {
+	path, err := filepath.Abs(path)
+	if err != nil {
+		return TableRecord{}, "", false
+	}
+	digest, err := digestOfTable(path)
+	intact := err == nil && w.read(entryName("table", path), func(text string) error {
+		if strings.HasPrefix(text, digest.String()) {
+			line = text
+		}
+		return nil
+	})
+	var content, job string
+	_, scanErr := fmt.Sscan(line, &content, &job, &r.Complete)
+	if r.Job, err = jobs.ParseDigest(job); !intact || cmp.Or(scanErr, err) != nil {
+		return TableRecord{}, "", false
+	}
+	return r, line, true
+}
+
+// RecordTable records the content that a table is about to get. The record of its current content stays, so that the table counts
+// as gridctl's at whichever moment the process is killed.
+func (w Written) RecordTable(path string, content jobs.Digest, r TableRecord) error {
 	if w.Dir == "" {
 		return nil
 	}
-	absolute, pathErr := filepath.Abs(path)
-	digest, err := digestOfTable(path)
-	if err = cmp.Or(pathErr, err); err == nil {
-		err = w.write(entryName("table", absolute), slices.Values([]string{fmt.Sprintf("%s %s %t", digest, r.Job, r.Complete)}))
+	var lines []string
+	if _, current, ours := w.findTable(path); ours {
+		lines = append(lines, current)
+	}
+	lines = append(lines, fmt.Sprintf("%s %s %t", content, r.Job, r.Complete)) // Older releases use only the last line.
+	absolute, err := filepath.Abs(path)
+	if err == nil {
+		err = w.write(entryName("table", absolute), slices.Values(lines))
 	}
 	if err != nil {
 		return fmt.Errorf("record that gridctl wrote %s: %w", path, err)

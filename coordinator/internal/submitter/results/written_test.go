@@ -33,12 +33,13 @@ func TestOnlyARecordedAndUnchangedTableIsOurs(t *testing.T) {
 			t.Errorf("%s: got %+v, %t", name, got, ours)
 		}
 	}
+	first, second := jobs.DigestOf([]byte("unit,a\n")), jobs.DigestOf([]byte("unit,b\n"))
 	writeText(t, "t.csv", "unit,a\n")
 	writeText(t, "copy.csv", "unit,a\n")
-	must(t, Written{}.RecordTable("t.csv", record))
+	must(t, Written{}.RecordTable("t.csv", first, record))
 	check(Written{}, "t.csv", TableRecord{})
 	check(w, "t.csv", TableRecord{})
-	must(t, w.RecordTable("t.csv", record))
+	must(t, w.RecordTable("t.csv", first, record))
 	absolute, err := filepath.Abs("t.csv")
 	must(t, err)
 	check(w, absolute, record)
@@ -46,7 +47,11 @@ func TestOnlyARecordedAndUnchangedTableIsOurs(t *testing.T) {
 	writeText(t, "t.csv", "unit,b\n")
 	check(w, "t.csv", TableRecord{})
 
-	must(t, w.RecordTable("t.csv", record))
+	writeText(t, "t.csv", "unit,a\n")
+	must(t, w.RecordTable("t.csv", second, record))
+	check(w, "t.csv", record) // The process was killed before it replaced the table.
+	writeText(t, "t.csv", "unit,b\n")
+	check(w, "t.csv", record)
 	entry := filepath.Join(w.Dir, entryName("table", absolute))
 	if info, err := os.Stat(entry); err != nil || runtime.GOOS != "windows" && info.Mode() != 0o600 {
 		t.Errorf("the entry is %v, %v", info, err)
@@ -66,7 +71,7 @@ func TestOldEntriesAreDeleted(t *testing.T) {
 		writeText(t, filepath.Join(w.Dir, name), "kept")
 		must(t, os.Chtimes(filepath.Join(w.Dir, name), time.Time{}, time.Now().AddDate(0, 0, -age)))
 	}
-	must(t, w.RecordTable(table, TableRecord{}))
+	must(t, w.RecordTable(table, jobs.Digest{}, TableRecord{}))
 	for name := range days {
 		if kept := contentOf(w.Dir, name) == "kept"; kept == (name == entryName("old")) {
 			t.Errorf("%s: kept is %t", name, kept)
