@@ -29,6 +29,7 @@ func TestWindowsSubmitter(t *testing.T) {
 		t.Errorf("jobs after forget: %+v", live)
 	}
 	w.submitFromShells()
+	w.resumeInCmd()
 }
 
 // TestWindowsPythonPackage runs the package's own tests in Windows Python. Their units run there too.

@@ -1,6 +1,7 @@
 // Package submitter only documents the packages below it, which make up gridctl and the Go client. Imports point down this list:
 //
 //	ctl, serve    flags, the protocol for other languages, and wording; they decide nothing about results
+//	pending       the records from which an interrupted command is resumed
 //	deliver       the sequence of verifying, replacing, exporting, combining and sealing
 //	collect       the loop that moves finished units into a sink
 //	job           a job as its user sees it, with its retries and reused results

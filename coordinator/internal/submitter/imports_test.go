@@ -15,6 +15,7 @@ func TestImportRules(t *testing.T) {
 		"serve":        {"reuse", records, "ctl"},
 		"../../client": {"reuse", records, "ctl", "serve"},
 		"../browse":    {"reuse", "ctl", "serve", "deliver"}, // It needs records to ask the stewards for failed units.
+		"pending":      {records, "gridclient", "job", "ctl", "serve"},
 		"deliver":      {records, "ctl", "serve"},
 		"collect":      {records, "reuse", "ctl", "serve", "deliver"},
 		"job":          upper[:4],

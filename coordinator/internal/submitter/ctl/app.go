@@ -19,6 +19,7 @@ import (
 
 // app is what all verbs share.
 type app struct {
+	args   []string // the command line, without the program
 	stdin  io.Reader
 	stdout io.Writer // data
 	stderr io.Writer // messages
@@ -36,6 +37,8 @@ type app struct {
 	env   []string // see envFlag
 	// oneLine is set while the job comes from gridctl parallel.
 	oneLine *oneLineJob
+	// claim is set once the command has a record from which it can be resumed.
+	claim *resumableWait
 
 	// dial opens connections to peers; nil means TCP. Tests set it to use a simulated network.
 	dial func(ctx context.Context, address string) (net.Conn, error)
@@ -53,7 +56,7 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	context.AfterFunc(ctx, stop)
 	// Who reads no more, such as head, makes a write fail, and does not end the process before it has tidied up.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-	a := &app{stdin: stdin, stdout: stdout, stderr: stderr, format: formatTable}
+	a := &app{args: args, stdin: stdin, stdout: stdout, stderr: stderr, format: formatTable}
 	root := newRoot(a)
 	root.SetArgs(append([]string{}, args...)) // A nil slice would mean os.Args.
 	err := parallel.CheckPowerShell(args)     // The rewritten flags would not parse.
@@ -93,7 +96,8 @@ func newRoot(a *app) *cobra.Command {
 	root.CompletionOptions.DisableDefaultCmd = true // There is one with examples.
 	addGroups(root, []group{
 		{"Jobs on the grid", []*cobra.Command{
-			newSubmitCommand(a), newParallelCommand(a), newStatusCommand(a), newDescribeCommand(a), newWatchCommand(a), newTopCommand(a), newWaitCommand(a),
+			newSubmitCommand(a), newParallelCommand(a), newResumeCommand(a),
+			newStatusCommand(a), newDescribeCommand(a), newWatchCommand(a), newTopCommand(a), newWaitCommand(a),
 			newResultsCommand(a), newRetryCommand(a), newVerifyCommand(a), newLogsCommand(a), newCancelCommand(a),
 			newWhyCommand(a), newHoldCommand(a), newReleaseCommand(a), newPriorityCommand(a), newServeCommand(a),
 		}},
@@ -122,6 +126,14 @@ func exactly(usage string) cobra.PositionalArgs {
 		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s: expected %s, got %d",
 			cmd.CommandPath(), count(want, "argument"), len(args)), "%s %s", cmd.CommandPath(), usage)
 	}
+}
+
+// atMostOneJob refuses more than one argument.
+func atMostOneJob(cmd *cobra.Command, args []string) error {
+	if len(args) <= 1 {
+		return nil
+	}
+	return jobs.WithHint(jobs.Errorf(jobs.Invalid, "%s takes one job, not %d", cmd.CommandPath(), len(args)), "%s --help has an example", cmd.CommandPath())
 }
 
 // nothing refuses arguments.

@@ -35,6 +35,7 @@ func (a *app) cancel(ctx context.Context, names []string, yes bool) error {
 			if err := a.cancelJob(ctx, list[i:], s.Status, yes); err != nil {
 				return err
 			}
+			a.markEnded(list[i])
 		}
 		return nil
 	})

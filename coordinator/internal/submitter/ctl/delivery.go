@@ -11,7 +11,6 @@ import (
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
-	"idlegrid/coordinator/internal/submitter/jobfile"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/verify"
 	"idlegrid/jobs"
@@ -57,6 +56,7 @@ func (a *app) deliverJob(ctx context.Context, j *job.Job, o resultsOptions, load
 	}
 	d.waiting = a.newWaitDisplay(j, o)
 	defer d.waiting.close()
+	defer a.markEnded(j)
 	return d.runOnGrid(ctx, deliver.Hooks{OnStatus: d.waiting.update, OnFilled: d.waiting.close, OnUnit: a.printFollowed})
 }
 
@@ -73,12 +73,13 @@ func (d *delivery) run(ctx context.Context, source deliver.Source, hooks deliver
 	}
 	d.Report, err = deliver.Run(ctx, source, d.options.Options, hooks)
 	checks.close()
+	defer d.conclude(ctx, err)
 	if d.Stage <= deliver.Filling {
 		return d.explainFill(err)
 	}
 	incomplete := d.showUnits(ctx)
 	d.showLacking(d.Lacking, d.Rows.Len(), d.howToCheckUnit(runOptions{}))
-	needsChange := d.showReview()
+	needsChange := d.showReview(ctx)
 	if d.Stage == deliver.Verifying || d.Verification != nil {
 		if err := d.showVerification(d.Verification, err); d.Stage == deliver.Verifying {
 			return err
@@ -109,11 +110,11 @@ func (d *delivery) explainFill(err error) error {
 	case jobs.KindOf(err) == jobs.Invalid, gridclient.IsRefusal(err), errors.Is(err, gridclient.ErrKeepersOff): // The same command would fail again.
 		return err
 	case d.waiting.state == gridclient.StateHeld && !d.waiting.stranded:
-		return jobs.WithHint(err, "the job is held; to continue it: %s", d.afterRelease(d.options.fetchCommand(d.job)))
+		return jobs.WithHint(err, "the job is held; to continue it: %s", d.afterRelease(d.continueCommand()))
 	case d.options.Wait && !d.waiting.over:
-		return jobs.WithHint(err, "the job keeps running; get its results with: %s", d.options.fetchCommand(d.job))
+		return jobs.WithHint(err, "the job keeps running; get its results with: %s", d.continueCommand())
 	}
-	return jobs.WithHint(err, "fetch the missing results with: %s", d.options.fetchCommand(d.job))
+	return jobs.WithHint(err, "fetch the missing results with: %s", d.continueCommand())
 }
 
 func (d *delivery) afterRelease(command string) string {
@@ -122,7 +123,7 @@ func (d *delivery) afterRelease(command string) string {
 
 // showReview prints what the user should know about the units beyond their status. It reports whether the failures need a change of
 // the job.
-func (d *delivery) showReview() (needsChange bool) {
+func (d *delivery) showReview(ctx context.Context) (needsChange bool) {
 	for _, n := range d.Notices.RestartFiles {
 		d.warnOfRestartFiles(n)
 	}
@@ -133,10 +134,10 @@ func (d *delivery) showReview() (needsChange bool) {
 		d.say("warning: all units gave the same result")
 		d.hint("units differ only through placeholders such as ${unit} or ${file}")
 	}
-	if allQuiet := d.hintAtSuccessCodes(); d.loaded == nil || len(d.FailureTail) == 0 {
+	if allQuiet := d.hintAtSuccessCodes(); (d.loaded == nil && d.claim == nil) || len(d.FailureTail) == 0 {
 		return allQuiet
 	}
-	advice := jobfile.ExplainFailure(d.loaded.spec, d.FailureTail)
+	advice := d.failureAdvice(ctx)
 	if d.options.Temporary { // There is no job.yaml to edit.
 		advice = strings.ReplaceAll(strings.Split(advice, ";")[0], "add it to inputs", "send it with --input")
 	}

@@ -205,8 +205,9 @@ func (d *desk) runIn(ctx context.Context, term *terminal, command string) transc
 	a := &app{
 		stdin: cmp.Or[io.Reader](term.stdin, strings.NewReader("")), stdout: &term.stdout, stderr: &term.stderr, format: formatTable, dial: d.login.Dial,
 	}
+	a.args = strings.Fields(args)
 	root := newRoot(a)
-	root.SetArgs(append([]string{"--config", d.login.Login}, strings.Fields(args)...))
+	root.SetArgs(append([]string{"--config", d.login.Login}, a.args...))
 	err := root.ExecuteContext(bounded)
 	a.finish(err)
 	r := transcript{command, exitCode(err), term.stdout.text.String(), term.stderr.text.String()}

@@ -3,7 +3,6 @@ package ctl
 import (
 	"errors"
 	"io"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -118,7 +117,9 @@ func (d *delivery) explainExport(err error) error {
 	replacing := d.options
 	replacing.Replace = true
 	switch {
-	case !slices.ContainsFunc(withheld, func(w results.Withheld) bool { return w.Replaceable }):
+	case d.awaitsReplace():
+		return jobs.WithHint(err, "to overwrite the existing files: %s --replace", d.continueCommand())
+	case !d.hasReplaceable():
 		return jobs.WithHint(err, "copy the files that you want from there; if units clash, give each one's files their own names")
 	case !d.Complete():
 		return jobs.WithHint(err, "--replace overwrites files only with complete results, or with --partial and, if the job has verify, --verify=false")

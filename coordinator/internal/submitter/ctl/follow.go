@@ -4,18 +4,23 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/jobs"
 )
 
+// longWait is how long a command waits before it says that the computer may be switched off.
+const longWait = 30 * time.Second
+
 // waitDisplay shows the progress of jobs and their notices during a wait, and that of the download once they are over.
 type waitDisplay struct {
-	app       *app
-	downloads *gridclient.Meter // nil if nothing is downloaded
-	quiet     bool              // no progress, because the units' output is printed meanwhile
-	notices   notices
+	app          *app
+	downloads    *gridclient.Meter // nil if nothing is downloaded
+	quiet        bool              // no progress, because the units' output is printed meanwhile
+	notices      notices
+	leaveNoteDue time.Time // when to say that the computer may be switched off; zero if it was said, or is not true
 
 	bar       *progress // nil while none is shown
 	stopBytes func()    // nil while no download is shown
@@ -28,6 +33,9 @@ func (a *app) newWaitDisplay(j *job.Job, o resultsOptions) *waitDisplay {
 	w := &waitDisplay{app: a, downloads: &j.Client().Downloads, quiet: o.Follow, notices: notices{collecting: true, oneLine: a.oneLine}}
 	if !o.Wait {
 		w.showDownload()
+	}
+	if a.claim != nil {
+		w.leaveNoteDue = time.Now().Add(longWait)
 	}
 	return w
 }
@@ -48,6 +56,7 @@ func (w *waitDisplay) updateAll(ctx context.Context, all []job.Status) {
 		}
 		done, failed, total, agents = done+min(s.Done(), s.Units), failed+s.Failed, total+s.Units, max(agents, s.Agents)
 	}
+	w.noteLongWait()
 	if w.bar == nil && !w.over && !w.quiet {
 		w.close()
 		w.bar = w.app.startProgress("agent")
@@ -59,6 +68,15 @@ func (w *waitDisplay) updateAll(ctx context.Context, all []job.Status) {
 		w.close()
 		w.showDownload()
 	}
+}
+
+func (w *waitDisplay) noteLongWait() {
+	if w.over || w.leaveNoteDue.IsZero() || time.Now().Before(w.leaveNoteDue) {
+		return
+	}
+	w.leaveNoteDue = time.Time{}
+	w.close()
+	w.app.say("you may switch this computer off now; to get the results later: %s", w.app.resumeCommand(w.app.claim.Job))
 }
 
 func (w *waitDisplay) showDownload() {

@@ -15,6 +15,7 @@ import (
 	"idlegrid/agent/peer/durable"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/agent/peer/node"
+	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 )
@@ -204,5 +205,9 @@ func (l *logins) remove(name string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(node.Forget(dir), dir.Close())
+	commands, err := pending.Open(l.dir)
+	if err == nil {
+		err = commands.Remove()
+	}
+	return errors.Join(err, node.Forget(dir), dir.Close())
 }

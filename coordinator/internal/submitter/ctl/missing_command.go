@@ -44,5 +44,8 @@ func (d *delivery) runOnGrid(ctx context.Context, hooks deliver.Hooks) error {
 		return jobs.WithHint(fmt.Errorf("%w; cancel job %s: %w", missing, id, err), "try again: gridctl cancel %s", id)
 	}
 	d.say("cancelled job %s", id)
+	if d.claim != nil {
+		d.claim.concluded = true
+	}
 	return jobs.WithHint(errors.Join(missing, os.RemoveAll(d.options.Dir)), missingParallelCommandHint)
 }

@@ -72,7 +72,7 @@ func (n *notices) nextTimings(ctx context.Context, s job.Status) (lines []string
 	for _, notice := range n.timings[s.Job].Fresh(s.TimingNotices(n.collecting)) {
 		values := unitValues(ctx, s.Of)
 		if n.oneLine != nil {
-			values = func(unit uint64) string { return brief(n.oneLine.Command(unit)) }
+			values = func(unit uint64) string { return brief(n.oneLine.Units.Command(unit)) }
 			notice.Hint = strings.Replace(notice.Hint, "in job.yaml", "in the job.yaml that --save writes", 1)
 		}
 		lines = append(lines, timingText(s, notice, values))

@@ -18,6 +18,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/jobfile"
 	"idlegrid/coordinator/internal/submitter/parallel"
+	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/quantity"
@@ -49,7 +50,8 @@ func newParallelCommand(a *app) *cobra.Command {
 			"the extension. {1} and {2/.} choose a source or column, and {#} counts from 1. In PowerShell, put each word\n" +
 			"with braces in quotes.\n\n" +
 			"Arguments that are files or folders are sent, and --dry-run lists them. Without --in-group, all machines of the\n" +
-			"grid can read them. At the end the output is printed in order, and new files appear below the current folder.\n\n" +
+			"grid can read them. At the end the output is printed in order, and new files appear below the current folder.\n" +
+			"If the command is interrupted, the job keeps running, and gridctl resume finishes the command.\n\n" +
 			"Units are independent of each other. GNU parallel's -j, -k, --eta and similar options have no effect.",
 		Example: "  gridctl parallel -p python=3.12,pandas python fit.py \"{}\" ::: data/*.csv\n" +
 			"  ls *.log | gridctl parallel --local 'sort {} > {.}.sorted'\n" +
@@ -73,7 +75,7 @@ func newParallelCommand(a *app) *cobra.Command {
 	f.StringVar(&o.job.Memory, "memory", "", "memory limit of each unit, a `SIZE` such as 2GiB (default: 1GiB, and more if needed)")
 	f.UintVar(&o.job.Cores, "cores", 0, "`NUMBER` of cores for each unit (default 1)")
 	f.DurationVar(&o.job.Timeout, "unit-timeout", 0, "time limit of each unit, such as 3h (default: the grid's maximum)")
-	f.Func("keep", "`LIFETIME` of the job and its results, such as 2d (default 14d, or the grid's maximum if less)", o.setKeep)
+	f.Func("keep", "`LIFETIME` of the job and its results, such as 2d (default 21d, or the grid's maximum if less)", o.setKeep)
 	f.StringSliceVar(&o.job.SuccessCodes, "success-codes", nil, "exit `CODES` that count as success, such as 0,1 for grep (default 0)")
 	f.BoolVar(&o.job.Reuse, "reuse", false, "run only the units whose command or files have changed since an earlier run")
 	f.StringVar(&o.job.Name, "name", "", "`NAME` of the job (default parallel)")
@@ -124,7 +126,7 @@ func (a *app) parallel(ctx context.Context, args []string, o parallelOptions) (e
 	o.export.From = filepath.ToSlash(o.export.From)
 	dir := manifest.TemporaryResultsPrefix + strings.ToLower(rand.Text()[:6])
 	if o.pipe && !o.job.PipePart {
-		o.job.PipedFile = dir + "-input/stdin"
+		o.job.PipedFile = pipedInputFolder(dir) + "/stdin"
 		defer func() { err = errors.Join(err, os.RemoveAll(filepath.Dir(o.job.PipedFile))) }()
 	}
 	translated, err := a.translate(ctx, args, o)
@@ -132,13 +134,18 @@ func (a *app) parallel(ctx context.Context, args []string, o parallelOptions) (e
 		return err
 	}
 	a.env = nil
-	a.oneLine = &oneLineJob{Job: translated, printCommands: o.printCommands}
+	a.oneLine = &oneLineJob{Job: translated, Parallel: pending.Parallel{Units: translated.Commands(), PrintCommands: o.printCommands}}
+	if !o.local && !o.dryRun && o.save == "" {
+		if resumed, err := a.offerResume(ctx, 0); resumed || err != nil {
+			return err
+		}
+	}
 	for _, note := range translated.Notes {
 		a.sayRoutine("%s", note)
 	}
 	packagesDir := strings.TrimSuffix(o.save, filepath.Ext(o.save)) + "-packages"
 	if o.save == "" {
-		packagesDir = ".gridctl-" + dir + "-packages" // The job's globs skip such a name without a warning.
+		packagesDir = packagesFolder(dir)
 		defer func() { err = errors.Join(err, os.RemoveAll(packagesDir)) }()
 	}
 	err = a.addActivePackages(ctx, filepath.Clean(packagesDir), o)
@@ -150,6 +157,12 @@ func (a *app) parallel(ctx context.Context, args []string, o parallelOptions) (e
 	}
 	return a.runOneLine(ctx, dir, o)
 }
+
+// pipedInputFolder returns the folder for the input of --pipe. dir is the temporary results folder.
+func pipedInputFolder(dir string) string { return dir + "-input" }
+
+// packagesFolder returns the folder for the copies of the user's packages. The job's globs skip such a name without a warning.
+func packagesFolder(dir string) string { return ".gridctl-" + dir + "-packages" }
 
 // runOneLine saves, prints or runs the one-line job. dir is its temporary results folder.
 func (a *app) runOneLine(ctx context.Context, dir string, o parallelOptions) (err error) {
@@ -163,14 +176,15 @@ func (a *app) runOneLine(ctx context.Context, dir string, o parallelOptions) (er
 		if err := a.oneLine.startLog(o.joblog, o.replace); err != nil {
 			return err
 		}
-		defer func() { err = errors.Join(err, a.oneLine.saveLog()) }()
 	}
 	wanted := resultsOptions{Options: deliver.Options{Dir: dir, Wait: true, Seal: deliver.SealSoon, Replace: o.replace, Exports: o.export}}
 	wanted.Collect, wanted.Temporary = ".", true
 	if o.local {
-		return a.endParallel(dir, a.run(ctx, runOptions{job: stdinPath, cores: runtime.NumCPU(), results: wanted}))
+		err = a.run(ctx, runOptions{job: stdinPath, cores: runtime.NumCPU(), results: wanted})
+	} else {
+		err = a.submit(ctx, submitOptions{job: stdinPath, results: wanted})
 	}
-	return a.endParallel(dir, a.submit(ctx, submitOptions{job: stdinPath, results: wanted}))
+	return a.endParallel(dir, errors.Join(err, a.oneLine.saveLog(&wanted.Options)))
 }
 
 // translate reads the values or the piped input, and returns the job.
@@ -229,7 +243,7 @@ func (a *app) printCommands(ctx context.Context) error {
 	a.flushRoutine()
 	out := bufio.NewWriter(programOutput{a.stdout})
 	for unit := range loaded.spec.Job.Units {
-		if _, err := fmt.Fprintln(out, a.oneLine.Tag(unit)+a.oneLine.Command(unit)); err != nil {
+		if _, err := fmt.Fprintln(out, a.oneLine.Units.Tag(unit)+a.oneLine.Units.Command(unit)); err != nil {
 			return err
 		}
 	}
@@ -245,7 +259,7 @@ func (a *app) endParallel(dir string, err error) error {
 			}
 		}
 	}
-	if err == nil {
+	if err = a.endWait(err); err == nil {
 		return os.RemoveAll(dir)
 	}
 	a.flushRoutine()

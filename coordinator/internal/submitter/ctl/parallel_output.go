@@ -9,22 +9,23 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
+	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/parallel"
+	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 )
 
 // oneLineJob prints and logs the units of gridctl parallel.
 type oneLineJob struct {
-	*parallel.Job
-	printCommands bool
+	*parallel.Job // nil if the command was resumed
+	pending.Parallel
 
-	logPath string // empty without --joblog
-	log     bytes.Buffer
-	started time.Time
+	log bytes.Buffer
 }
 
 // replay is deliver.Hooks.Replay.
@@ -35,20 +36,20 @@ func (j *oneLineJob) replay(folder *results.Folder, unit uint64, stdout, stderr 
 	} else if err != nil {
 		return err
 	}
-	out := &taggedOutput{to: stdout, tag: j.Tag(unit)}
-	if j.printCommands {
-		if _, err := fmt.Fprintln(stdout, j.Command(unit)); err != nil {
+	out := &taggedOutput{to: stdout, tag: j.Units.Tag(unit)}
+	if j.PrintCommands {
+		if _, err := fmt.Fprintln(stdout, j.Units.Command(unit)); err != nil {
 			return err
 		}
 	}
 	err = folder.CopyOutput(unit, out, &taggedOutput{to: stderr, tag: out.tag})
-	if j.logPath != "" {
+	if j.LogPath != "" {
 		exit := int64(meta.ExitCode)
 		if meta.Failure != nil && exit == 0 { // It exceeded a limit.
 			exit = -1
 		}
 		fmt.Fprintf(&j.log, "%d\t%s\t%.3f\t%10.3f\t0\t%d\t%d\t0\t%s\n", unit+1, cmp.Or(fmt.Sprintf("%.12s", meta.Agent), ":"),
-			float64(j.started.UnixMilli())/1000, meta.WallSeconds, out.bytes, exit, strings.ReplaceAll(j.Command(unit), "\n", " "))
+			float64(j.LogStart.UnixMilli())/1000, meta.WallSeconds, out.bytes, exit, strings.ReplaceAll(j.Units.Command(unit), "\n", " "))
 	}
 	return err
 }
@@ -61,17 +62,44 @@ func (j *oneLineJob) startLog(path string, replace bool) error {
 	if _, err := os.Stat(filepath.Dir(path)); err != nil || strings.HasPrefix(path, "+") {
 		return jobs.Errorf(jobs.Invalid, "--joblog %s: expected a new file in an existing folder", path)
 	}
-	j.logPath, j.started = path, time.Now()
+	j.LogPath, j.LogStart = path, time.Now()
 	return nil
 }
 
+// joblogError means that the file of --joblog was not written.
+type joblogError struct{ error }
+
+func (e joblogError) Unwrap() error { return e.error }
+
 // saveLog writes the file of --joblog, in GNU parallel's columns, if any unit has ended.
-func (j *oneLineJob) saveLog() error {
+func (j *oneLineJob) saveLog(o *deliver.Options) error {
 	const header = "Seq\tHost\tStarttime\tJobRuntime\tSend\tReceive\tExitval\tSignal\tCommand\n"
 	if j.log.Len() == 0 {
 		return nil
 	}
-	return os.WriteFile(j.logPath, append([]byte(header), j.log.Bytes()...), 0o666) //nolint:gosec // The user's umask applies.
+	text := header + j.log.String()
+	if (!o.Replace || o.Protection.Covers(j.LogPath)) && hasOtherLines(j.LogPath, text) {
+		return joblogError{deliver.ProtectedError(j.LogPath)}
+	}
+	if err := os.WriteFile(j.LogPath, []byte(text), 0o666); err != nil { //nolint:gosec // The user's umask applies.
+		return joblogError{err}
+	}
+	return nil
+}
+
+// hasOtherLines reports whether a regular file may have a line that a text lacks. The log of an interrupted delivery has none.
+func hasOtherLines(path, text string) bool {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	lines := slices.Sorted(strings.Lines(text))
+	existing, err := os.ReadFile(path)
+	for line := range strings.Lines(string(existing)) {
+		if _, found := slices.BinarySearch(lines, line); !found {
+			return true
+		}
+	}
+	return err != nil
 }
 
 // taggedOutput starts each line with a tag, and counts the bytes without it.

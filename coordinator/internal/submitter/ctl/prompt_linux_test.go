@@ -145,16 +145,49 @@ func TestQuestionBeforeSendingPrivateFiles(t *testing.T) {
 		{"gridctl run job.yaml", "", false, "exit code 0"},
 		{"gridctl submit job.yaml", "", false, "no unit has to run"},
 	} {
-		seen := answering(t, step.answer, func(terminal *os.File) {
-			cmd := exec.CommandContext(t.Context(), "sh", "-c", step.command+"; echo exit code $?")
-			cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr = dir, terminal, terminal, terminal
-			cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
-			if err := cmd.Run(); err != nil {
-				t.Error(err)
-			}
-		})
+		seen := inShell(t, dir, step.command, step.answer)
 		if strings.Contains(seen, "[y/N]") != step.asks || !regexp.MustCompile(step.want).MatchString(seen) {
 			t.Errorf("%s, answered %q: %q, expected %q and a question: %t", step.command, step.answer, seen, step.want, step.asks)
+		}
+	}
+}
+
+// inShell runs a line on a terminal, and returns the terminal's text, which ends with the exit code.
+func inShell(t *testing.T, dir, command, answer string) string {
+	t.Helper()
+	return answering(t, answer, func(terminal *os.File) {
+		cmd := exec.CommandContext(t.Context(), "sh", "-c", command+"; echo exit code $?")
+		cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr = dir, terminal, terminal, terminal
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
+		if err := cmd.Run(); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestQuestionsAboutResuming(t *testing.T) {
+	grid, dir := ctl.NewEmptyGrid(t), t.TempDir() // Without agents, every wait lasts until it is interrupted.
+	t.Setenv("GRID_CONFIG", filepath.Join(t.TempDir(), "login"))
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	t.Setenv("TERM", "xterm")
+	writeFile(t, filepath.Join(dir, "nothing.wasm"), modules["nothing.wasm"])
+	writeFile(t, filepath.Join(dir, "job.yaml"), "name: night\nprogram: nothing.wasm\nunits: 1\n")
+	const (
+		submit = "gridctl submit job.yaml --wait"
+		killed = " >out 2>log & until grep -qs submitted log; do sleep 0.1; done; kill -9 $!; wait; rm log"
+	)
+	for _, step := range []struct{ command, answer, want string }{
+		{"gridctl login " + grid.Token(identity.Grant{Role: peer.Submitter}, time.Hour), "", "exit code 0"},
+		{submit + killed, "", "exit code 0"},
+		{"GRID_TIMEOUT=1ns " + submit, "y", `the same command submitted job .*\[y/N\].*resuming job .*exit code 124`},
+		{"GRID_TIMEOUT=1ns " + submit, "", `\[y/N\].*this command is a new job`},
+		{"gridctl parallel echo ::: 1" + killed, "", "exit code 0"},
+		{"gridctl resume parallel", "", `went to a file or a pipe.*\[y/N\].*hint: gridctl resume \w+ >FILE.*exit code 1\s`},
+		{"gridctl resume parallel --timeout 1ns", "y", `\[y/N\].*exit code 124`},
+		{"gridctl resume parallel --timeout 1ns >out", "", `^[^?]*exit code 124`},
+	} {
+		if seen := inShell(t, dir, step.command, step.answer); !regexp.MustCompile("(?s)" + step.want).MatchString(seen) {
+			t.Errorf("%s, answered %q: %q, expected %q", step.command, step.answer, seen, step.want)
 		}
 	}
 }

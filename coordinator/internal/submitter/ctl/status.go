@@ -10,7 +10,6 @@ import (
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/wording"
-	"idlegrid/jobs"
 )
 
 func newStatusCommand(a *app) *cobra.Command {
@@ -21,13 +20,8 @@ func newStatusCommand(a *app) *cobra.Command {
 			"ID, or its name, which means the newest of that name. For one job, -o wide also lists the first 64 leased\n" +
 			"units and the age of their newest checkpoints.",
 		Example: "  gridctl status tour\n  gridctl status tour -o wide",
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) > 1 {
-				return jobs.WithHint(jobs.Errorf(jobs.Invalid, "gridctl status takes one job, not %d", len(args)), "gridctl status --help has an example")
-			}
-			return nil
-		},
-		RunE: func(cmd *cobra.Command, args []string) error { return a.status(cmd.Context(), args) },
+		Args:    atMostOneJob,
+		RunE:    func(cmd *cobra.Command, args []string) error { return a.status(cmd.Context(), args) },
 	}
 	a.outputFlag(cmd)
 	return cmd
@@ -49,6 +43,9 @@ func (a *app) status(ctx context.Context, args []string) error {
 				a.say("%s", reason)
 			}
 		}
+		if err := a.noteInterrupted(list); err != nil {
+			return err
+		}
 		if len(args) == 1 {
 			return a.showOneStatus(ctx, all[0])
 		}
@@ -57,7 +54,7 @@ func (a *app) status(ctx context.Context, args []string) error {
 				a.noteTiming(s, nil)
 			}
 		}
-		return a.show(statusData(all))
+		return a.show(a.statusData(statusViews(ctx, all)))
 	})
 }
 
@@ -67,8 +64,9 @@ func (a *app) showOneStatus(ctx context.Context, s job.Status) error {
 	if s.Accepted > 0 {
 		a.warnOfSampledOmission(ctx, s.Of)
 	}
-	d := statusData([]job.Status{s})
-	d.value = s.Document()
+	views := statusViews(ctx, []job.Status{s})
+	d := a.statusData(views)
+	d.value = views[0]
 	if err := a.show(d); err != nil || a.format != formatWide || s.Lent == 0 {
 		return err
 	}
@@ -94,17 +92,20 @@ func (a *app) noJobs(g *gridclient.Client) {
 	a.hint("gridctl submit job.yaml")
 }
 
-// statusData is a table of jobs.
-func statusData(all []job.Status) data {
-	documents := make([]job.Document, len(all))
-	d := data{value: documents, narrow: 8, rows: [][]string{{
+// statusData is a table of jobs. The command comes last in both widths, because it has spaces.
+func (a *app) statusData(views []statusView) data {
+	header := []string{
 		"ID", "NAME", "STATE", "DONE", "FAILED", "AGENTS", "CPU", "KEPT UNTIL",
 		"OPEN", "RUNNING", "CONFLICT", "DIFFERS", "STEWARDS", "CREATED", "SUBMITTER",
-	}}}
-	for i, s := range all {
-		documents[i] = s.Document()
-		d.rows = append(d.rows, statusRow(s.Status))
-		d.names = append(d.names, s.ID)
+	}
+	columns, width := 8, shortCommandWidth
+	if a.format == formatWide {
+		columns, width = len(header), longCommandWidth
+	}
+	d := data{value: views, rows: [][]string{append(header[:columns], "COMMAND")}}
+	for _, v := range views {
+		d.rows = append(d.rows, append(statusRow(v.shown)[:columns], shortCommand(v.summary, width)))
+		d.names = append(d.names, v.shown.ID)
 	}
 	return d
 }

@@ -3,6 +3,7 @@ package ctl
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -36,7 +37,8 @@ func newSubmitCommand(a *app) *cobra.Command {
 		Short: "Submit a job to the grid",
 		Long: "submit checks a job, uploads its files, submits it to the coordinator and prints its ID. --wait follows the\n" +
 			"job and downloads its results. It then seals the job, so that the agents delete its files an hour later,\n" +
-			"unless you pass --seal=false. --dry-run checks and shows the job without contacting the grid.\n\n" +
+			"unless you pass --seal=false. If the wait is interrupted, gridctl resume finishes it. --dry-run checks and shows\n" +
+			"the job without contacting the grid.\n\n" +
 			"All machines of the grid can read a job's program and data, unless its job.yaml names a group.",
 		Example: "  gridctl submit tour/job.yaml --wait -d results\n" +
 			"  gridctl submit tour/job.yaml --dry-run\n" +
@@ -49,7 +51,12 @@ func newSubmitCommand(a *app) *cobra.Command {
 			if o.dryRun {
 				return a.dryRun(cmd.Context(), o)
 			}
-			return a.submit(cmd.Context(), o)
+			if o.results.Wait && o.job != stdinPath { // The same line may bring any job on standard input.
+				if resumed, err := a.offerResume(cmd.Context(), o.results.timeout); resumed || err != nil {
+					return err
+				}
+			}
+			return a.endWait(a.submit(cmd.Context(), o))
 		},
 	}
 	fileFlag(cmd, &o.job)
@@ -146,15 +153,16 @@ func (a *app) submitLoaded(ctx context.Context, g *gridclient.Client, loaded *lo
 			return a.selectUnits(ctx, g, build, job.SelectOptions{Fresh: o.fresh})
 		},
 		Announce: func(j sent.Job) error { return a.confirmUpload(ctx, j) },
-		Upload: func(m *manifest.Manifest, upload func() error) error {
+		Upload: func(id jobs.JobID, m *manifest.Manifest, upload func() error) error {
 			if advice := loaded.support[spec.Program].Advice; advice != "" && m.CheckpointEvery() != 0 {
 				a.say("%s: %s", spec.Program, advice)
 			}
 			if a.noteOlderAgents(m, g.Members()); o.results.Collect != "" {
 				a.noteUnreportedEffects(m, g.Members())
 			}
+			a.recordSubmission(id, m, o.results, loaded)
 			defer a.showBytes("uploading", g.Uploads.Bytes)()
-			return upload()
+			return a.explainUpload(upload())
 		},
 	})
 	if err != nil {
@@ -165,9 +173,6 @@ func (a *app) submitLoaded(ctx context.Context, g *gridclient.Client, loaded *lo
 		return a.deliverReused(ctx, submitted, o.results, loaded)
 	}
 	m := j.Manifest()
-	if err := results.UserWritten().SaveReview(j.Label().ID, loaded.review); err != nil {
-		a.notify(err.Error())
-	}
 	a.sayRoutine("submitted %s: %s, results kept until %s", m.Name, count(m.Units, "unit"), untilText(m.Expires))
 	a.flushRoutine()
 	switch why := submitted.Reply.GetWhy(); {
@@ -180,12 +185,43 @@ func (a *app) submitLoaded(ctx context.Context, g *gridclient.Client, loaded *lo
 	if m.VerifyPercent > 0 && !o.results.Wait {
 		a.say("verify takes effect when you get the results with: gridctl results %s --wait", j.ID().Short())
 	}
-	if !o.results.Temporary {
-		if err := a.show(submittedData(j.ID(), m)); err != nil || !o.results.Wait {
+	return a.deliverSubmitted(ctx, j, o.results, loaded)
+}
+
+// recordSubmission saves the state that a later command needs for a job. It comes before the upload, because the process may be
+// killed at any moment after that.
+func (a *app) recordSubmission(id jobs.JobID, m *manifest.Manifest, o resultsOptions, loaded *loadedJob) {
+	if err := results.UserWritten().SaveReview(jobs.Digest(id), loaded.review); err != nil {
+		a.notify(err.Error())
+	}
+	if !o.Wait {
+		return
+	}
+	if err := a.beginWait(id, m, o.Options, loaded.spec.Dir); err != nil {
+		a.warn("leave this command running, because gridctl resume could not finish it: " + err.Error())
+	}
+}
+
+// explainUpload keeps a command resumable after a failed upload only if its job may run.
+func (a *app) explainUpload(err error) error {
+	if err == nil || a.claim == nil {
+		return err
+	}
+	if _, mayRun := errors.AsType[*gridclient.MayRunError](err); mayRun {
+		return jobs.WithHint(err, "the coordinator may have admitted it anyway; to check that and continue: %s", a.resumeCommand(a.claim.Job))
+	}
+	a.claim.concluded = true
+	return err
+}
+
+// deliverSubmitted is the part of submit and parallel that follows the submission. loaded is nil if the command was resumed.
+func (a *app) deliverSubmitted(ctx context.Context, j *job.Job, o resultsOptions, loaded *loadedJob) error {
+	if !o.Temporary {
+		if err := a.show(submittedData(j.ID(), j.Manifest())); err != nil || !o.Wait {
 			return err
 		}
 	}
-	return a.deliverJob(ctx, j, o.results, loaded)
+	return a.deliverJob(ctx, j, o, loaded)
 }
 
 // deliverReused ends a submission in which no unit has to run.

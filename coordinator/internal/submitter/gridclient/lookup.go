@@ -57,11 +57,26 @@ func (g *Client) explainNotFound(ctx context.Context, name string, notFound erro
 	return notFound
 }
 
+// IsUnknown reports whether the grid certainly lacks a job: the coordinator and agents have answered, and none of them has it.
+func (g *Client) IsUnknown(ctx context.Context, id jobs.JobID) bool {
+	filter := records.NameFilter(id.String())
+	if !HasStewards(g.Members()) || g.loadAdmitted(ctx, filter) != nil || g.loadJobs(ctx, filter) != nil {
+		return false
+	}
+	_, err := g.Store.Job(id)
+	return jobs.KindOf(err) == jobs.NotFound
+}
+
+// IsIDPrefix reports whether a name that a person has typed means a job by its ID.
+func IsIDPrefix(name string, id jobs.JobID) bool {
+	return len(name) >= records.MinIDPrefix && strings.HasPrefix(id.String(), strings.ToLower(name))
+}
+
 // pickJob is how every verb finds a job that a person names; all come oldest first.
 func pickJob(all []records.Job, name string) (records.Job, error) {
 	var byID, byName []records.Job
 	for _, j := range all {
-		if len(name) >= records.MinIDPrefix && strings.HasPrefix(j.ID.String(), strings.ToLower(name)) {
+		if IsIDPrefix(name, j.ID) {
 			byID = append(byID, j)
 		}
 		if j.Manifest.Name == name {

@@ -119,7 +119,7 @@ func (g *Client) Submit(ctx context.Context, payload []byte, files map[jobs.Blob
 			if o.Withdraw {
 				return nil, g.withdraw(ctx, id, err)
 			}
-			return nil, jobs.WithHint(err, "the coordinator may have admitted it anyway: check with `gridctl status %s`, "+
+			return nil, jobs.WithHint(&MayRunError{err}, "the coordinator may have admitted it anyway: check with `gridctl status %s`, "+
 				"and if so continue with `gridctl results %s --wait`", id, id.Short())
 		}
 		if err != nil || len(reply.GetMissing()) == 0 {

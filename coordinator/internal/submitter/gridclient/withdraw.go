@@ -12,7 +12,7 @@ import (
 // withdrawTimeout bounds the wait for the coordinator's reply to an interrupted submission, and then the attempts to cancel the job.
 const withdrawTimeout = 10 * time.Second
 
-// MayRunError means that a submission failed, and that its job may have been admitted and could not be cancelled.
+// MayRunError means that a submission failed, and that its job may have been admitted and was not cancelled.
 type MayRunError struct{ error }
 
 func (e *MayRunError) Unwrap() error { return e.error }

@@ -24,8 +24,8 @@ type SubmitOptions struct {
 	Read func(action string, step func() error) error
 	// Announce receives the files and variables that are about to be uploaded. Its error ends the submission before that.
 	Announce func(sent.Job) error
-	// Upload runs the upload of a job with this public manifest.
-	Upload func(m *manifest.Manifest, upload func() error) error
+	// Upload runs the upload of a job with this ID and public manifest.
+	Upload func(id jobs.JobID, m *manifest.Manifest, upload func() error) error
 	// Withdraw is that of gridclient.SubmitOptions.
 	Withdraw bool
 	// SkipJobList is for a client that has submitted before. It saves a request that an older coordinator answers with all of the
@@ -41,7 +41,7 @@ func (o *SubmitOptions) setDefaults() {
 		o.Read = func(_ string, step func() error) error { return step() }
 	}
 	if o.Upload == nil {
-		o.Upload = func(_ *manifest.Manifest, upload func() error) error { return upload() }
+		o.Upload = func(_ jobs.JobID, _ *manifest.Manifest, upload func() error) error { return upload() }
 	}
 }
 
@@ -148,7 +148,7 @@ func (s *submission) upload(ctx context.Context, changed *manifest.Build) (err e
 	for _, warning := range gridclient.GroupWarnings(s.group) {
 		o.Notify(warning)
 	}
-	err = o.Upload(final.Manifest, func() (err error) {
+	err = o.Upload(final.ID(), final.Manifest, func() (err error) {
 		s.Reply, err = s.client.Submit(ctx, final.Payload, gridclient.SourcesOf(final.Build), gridclient.SubmitOptions{Withdraw: o.Withdraw})
 		return err
 	})

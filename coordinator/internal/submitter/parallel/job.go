@@ -1,13 +1,8 @@
 package parallel
 
 import (
-	"regexp"
-	"strconv"
-	"strings"
-
 	"idlegrid/coordinator/internal/submitter/pythonenv"
 	"idlegrid/coordinator/internal/submitter/sent"
-	"idlegrid/jobs/manifest"
 )
 
 // Job is a translated command line.
@@ -34,46 +29,4 @@ type Job struct {
 
 	pythonSources pythonenv.Sources          // those on the command line
 	wheels        map[string]pythonenv.Wheel // by path; see UsePackages
-}
-
-// Command returns a unit's command as a shell would get it.
-func (j *Job) Command(unit uint64) string {
-	if j.line == "" {
-		return strings.Join(j.values.row(unit), " ")
-	}
-	return j.expand(j.line, unit, shellQuoted)
-}
-
-// Tag returns the text before each line of a unit's output, or "".
-func (j *Job) Tag(unit uint64) string {
-	if j.tag == "" {
-		return ""
-	}
-	return j.expand(j.tag, unit, func(value string) string { return value }) + "\t"
-}
-
-func (j *Job) expand(text string, unit uint64, quote func(string) string) string {
-	return replacement.ReplaceAllStringFunc(text, func(found string) string {
-		if found == "{#}" {
-			return strconv.FormatUint(unit+1, 10)
-		}
-		match, row := replacement.FindStringSubmatch(found), j.values.row(unit)
-		if n, err := strconv.Atoi(match[1]); err == nil {
-			row = row[min(max(n-1, 0), len(row)):min(n, len(row))]
-		}
-		words := make([]string, len(row))
-		for i, value := range row {
-			words[i] = quote(manifest.Values{"v": value}.WithPathParts()["v"+pathParts[match[2]]])
-		}
-		return strings.Join(words, " ")
-	})
-}
-
-var plainWord = regexp.MustCompile(`^[-\w.+/]+$`)
-
-func shellQuoted(text string) string {
-	if plainWord.MatchString(text) {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'"'"'`) + "'"
 }

@@ -28,14 +28,6 @@ type values struct {
 	least  int
 }
 
-// row returns the values of a unit.
-func (v *values) row(unit uint64) []string {
-	if v.counts != nil {
-		return v.Row(unit)[:v.counts[unit]]
-	}
-	return v.Row(unit)
-}
-
 // arrange makes the units' values from the sources, as the options say.
 func arrange(sources []source, o *Options) (*values, error) {
 	split, err := columnSplitter(o)

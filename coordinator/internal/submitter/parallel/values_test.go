@@ -38,7 +38,7 @@ func TestOptionsArrangeTheValues(t *testing.T) {
 		}
 		var commands []string
 		for unit := range j.values.Units() {
-			commands = append(commands, j.Command(unit))
+			commands = append(commands, j.Commands().Command(unit))
 		}
 		if got, notes := strings.Join(commands, "; "), strings.Join(j.Warnings, "\n"); got != c.commands || notes != c.note {
 			t.Errorf("%s with %+v: got %q and the notes %q", c.line, c.options, got, notes)

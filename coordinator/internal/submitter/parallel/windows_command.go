@@ -181,8 +181,8 @@ func (w *windowsLine) inFirstUnit(text string) string {
 	if !hasBackslash || len(w.job.values.Columns) == 0 {
 		return text
 	}
-	return w.job.expand(first, 0, func(value string) string { return value }) + `\` +
-		w.job.expand(rest, 0, func(value string) string { return "0" + path.Ext(value) })
+	return w.job.Commands().expand(first, 0, func(value string) string { return value }) + `\` +
+		w.job.Commands().expand(rest, 0, func(value string) string { return "0" + path.Ext(value) })
 }
 
 // quoteIfNeeded avoids quotes where it can, because a command with quotes needs a shell, and so a Linux PC.

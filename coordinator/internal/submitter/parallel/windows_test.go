@@ -25,7 +25,7 @@ func inWindowsProject(t *testing.T) {
 func commandsOf(j *Job) string {
 	var commands []string
 	for unit := range j.values.Units() {
-		commands = append(commands, j.Command(unit))
+		commands = append(commands, j.Commands().Command(unit))
 	}
 	return strings.Join(commands, " ¦ ")
 }

@@ -1,0 +1,158 @@
+package ctl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/job"
+	"idlegrid/coordinator/internal/submitter/pending"
+	"idlegrid/coordinator/internal/wording"
+	"idlegrid/jobs"
+)
+
+type resumeOptions struct {
+	replace bool
+	timeout time.Duration
+}
+
+func newResumeCommand(a *app) *cobra.Command {
+	var o resumeOptions
+	cmd := &cobra.Command{
+		Use:   "resume [JOB]",
+		Short: "Finish an interrupted parallel or submit --wait",
+		Long: "resume finishes a parallel or submit --wait that was interrupted on this computer, for example by Ctrl-C or a\n" +
+			"shutdown. It waits for the job, and gives the output, files, table and exit code of that command. The files go\n" +
+			"to the folder in which the command was started. If you had redirected its output, redirect that of resume too.\n\n" +
+			"If several commands were interrupted, resume lists them. gridctl cancel abandons one.",
+		Example: "  gridctl resume\n  gridctl resume 841e1e >output.txt",
+		Args:    atMostOneJob,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			store, listing, err := a.listPending()
+			if err != nil {
+				return err
+			}
+			if len(args) == 1 {
+				listing = withName(listing, args[0])
+			}
+			if len(listing.Interrupted) != 1 {
+				return a.explainCandidates(listing)
+			}
+			return a.resume(cmd.Context(), store, listing.Interrupted[0].Job, o)
+		},
+	}
+	cmd.Flags().BoolVar(&o.replace, "replace", false, "overwrite existing files, also those that have changed since the submission")
+	addTimeout(cmd, &o.timeout)
+	return cmd
+}
+
+// withName returns the commands whose job has a name, or an ID that starts with it.
+func withName(l pending.Listing, name string) pending.Listing {
+	isOther := func(r pending.Record) bool { return r.Name != name && !gridclient.IsIDPrefix(name, r.Job) }
+	return pending.Listing{Interrupted: slices.DeleteFunc(l.Interrupted, isOther), Running: slices.DeleteFunc(l.Running, isOther)}
+}
+
+// explainCandidates returns the error for any other number of interrupted commands than one.
+func (a *app) explainCandidates(l pending.Listing) error {
+	switch {
+	case len(l.Interrupted) > 1:
+		rows := [][]string{{"JOB", "STARTED", "FOLDER", "COMMAND"}}
+		for _, r := range l.Interrupted {
+			rows = append(rows, []string{r.Job.Short(), wording.Minute(r.Started), r.Folder.Path, r.Line})
+		}
+		if err := showTable(a.stderr, rows, 0); err != nil { // Standard output may be redirected to the file for the results.
+			return err
+		}
+		return jobs.WithHint(jobs.Errorf(jobs.Invalid, "%d commands can be resumed", len(l.Interrupted)),
+			"choose one, such as the newest: %s", a.resumeCommand(l.Interrupted[len(l.Interrupted)-1].Job))
+	case len(l.Running) > 0:
+		return cannotResume(l.Running[0].Job, jobs.WithHint(pending.ErrRunning, "let that command finish, or end it and try again"))
+	}
+	return jobs.WithHint(jobs.Errorf(jobs.NotFound, "there is nothing to resume"),
+		"resume finishes a parallel or submit --wait of this computer and login; gridctl status lists your jobs, and gridctl results gets any of them")
+}
+
+func cannotResume(id jobs.JobID, cause error) error {
+	return fmt.Errorf("cannot resume job %s: %w", id.Short(), cause)
+}
+
+// resume takes the place of the interrupted command, and continues it from the point at which its job was submitted.
+func (a *app) resume(ctx context.Context, store pending.Store, id jobs.JobID, o resumeOptions) error {
+	claim, err := store.Claim(id)
+	if err != nil {
+		return cannotResume(id, err)
+	}
+	if err := a.adopt(ctx, claim); err != nil {
+		return errors.Join(cannotResume(id, err), claim.Release())
+	}
+	wanted := resultsOptions{Options: claim.Options}
+	if wanted.Replace = wanted.Replace || o.replace; !o.replace {
+		wanted.Protection.Since = claim.Started
+	}
+	err = within(ctx, o.timeout, func(ctx context.Context) error {
+		return a.withGrid(ctx, func(g *gridclient.Client) error {
+			j, err := job.Open(ctx, g, id.String(), job.Options{Notify: a.notify})
+			if jobs.KindOf(err) == jobs.NotFound {
+				return a.explainUnknownJob(ctx, g)
+			} else if err != nil {
+				return err
+			}
+			return a.deliverSubmitted(ctx, j, wanted, nil)
+		})
+	})
+	if a.oneLine == nil {
+		return a.endWait(err)
+	}
+	return a.endParallel(wanted.Dir, errors.Join(err, a.oneLine.saveLog(&wanted.Options)))
+}
+
+// adopt gives this process the working directory and the settings of an interrupted command.
+func (a *app) adopt(ctx context.Context, c *pending.Claim) (err error) {
+	if a.config != "" {
+		if a.config, err = filepath.Abs(a.config); err != nil {
+			return err
+		}
+	}
+	if err := c.Folder.Enter(); err != nil {
+		return jobs.WithHint(err, "connect its drive or move it back; to get the results elsewhere: gridctl results %s --wait%s",
+			c.Job.Short(), exportArguments(c.Options.Exports))
+	}
+	a.notify(fmt.Sprintf("resuming job %s in %s: %s", c.Job.Short(), c.Folder.Path, c.Line))
+	if err := a.confirmTerminalOutput(ctx, c); err != nil {
+		return err
+	}
+	a.claim, a.format, a.allow = &resumableWait{Claim: c, resumed: true}, c.OutputFormat, c.Allow
+	if c.Parallel != nil {
+		a.oneLine = &oneLineJob{Parallel: *c.Parallel}
+	}
+	return nil
+}
+
+// confirmTerminalOutput asks before output that was meant for a file goes to the screen, because no other copy of it remains.
+func (a *app) confirmTerminalOutput(ctx context.Context, c *pending.Claim) error {
+	if !c.Redirected || !c.Options.PrintsOutput() || !isTerminal(a.stdout) {
+		return nil
+	}
+	agreed, err := a.ask(ctx, "the command's output went to a file or a pipe. Print it on the screen instead?", true)
+	if agreed || err != nil {
+		return err
+	}
+	return jobs.WithHint(errors.New("its output is not redirected"), "%s >FILE", a.resumeCommand(c.Job))
+}
+
+// explainUnknownJob returns the error for a job that no peer knows. It abandons the command unless an absent peer may have the job.
+func (a *app) explainUnknownJob(ctx context.Context, g *gridclient.Client) error {
+	id := a.claim.Job
+	if !g.IsUnknown(ctx, id) {
+		return jobs.Errorf(jobs.Unavailable, "the machines that are online do not know job %s", id.Short())
+	}
+	a.claim.concluded = true
+	return jobs.WithHint(jobs.Errorf(jobs.NotFound, "the grid has no job %s: its upload was interrupted, or it was deleted", id.Short()),
+		"run the command again")
+}

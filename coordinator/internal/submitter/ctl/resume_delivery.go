@@ -1,0 +1,52 @@
+package ctl
+
+import (
+	"context"
+	"slices"
+
+	"idlegrid/coordinator/internal/submitter/jobfile"
+	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/jobs/manifest"
+)
+
+// conclude decides whether the command stays resumable if it fails. err is that of deliver.Run.
+func (d *delivery) conclude(ctx context.Context, err error) {
+	if d.claim != nil {
+		d.claim.concluded = ctx.Err() == nil && d.IsFinal(err) && !d.awaitsReplace()
+	}
+}
+
+// awaitsReplace reports whether resume --replace would deliver more files than this resume. A command that was never interrupted
+// does not stay resumable for that, because most users run it again, and the records would pile up.
+func (d *delivery) awaitsReplace() bool {
+	return d.claim != nil && d.claim.resumed && d.hasReplaceable() && (d.Complete() || d.Steps.ReplaceIfIncomplete)
+}
+
+func (d *delivery) hasReplaceable() bool {
+	return d.Collected != nil && slices.ContainsFunc(d.Collected.Withheld, func(w results.Withheld) bool { return w.Replaceable })
+}
+
+// continueCommand returns the command that completes a delivery which is not final.
+func (d *delivery) continueCommand() string {
+	if d.claim != nil {
+		return d.resumeCommand(d.job.ID())
+	}
+	return d.options.fetchCommand(d.job)
+}
+
+// failureAdvice explains the first failure, or returns "". A resumed command gets the list of sent files from the grid.
+func (d *delivery) failureAdvice(ctx context.Context) string {
+	if d.loaded != nil {
+		return jobfile.ExplainFailure(d.loaded.spec, d.FailureTail)
+	}
+	m, _, err := d.job.Client().Contents(ctx, d.job.Selected())
+	inputs, inputsErr := d.job.Inputs(ctx)
+	if err != nil || inputsErr != nil {
+		return "" // The failure itself is reported anyway.
+	}
+	spec := &manifest.Spec{Dir: d.claim.JobFolder, Job: *m}
+	for _, in := range inputs {
+		spec.Inputs = append(spec.Inputs, in.Path)
+	}
+	return jobfile.ExplainFailure(spec, d.FailureTail)
+}

@@ -1,0 +1,213 @@
+package ctl
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"idlegrid/agent/peer"
+	"idlegrid/coordinator/internal/gridtest"
+	"idlegrid/coordinator/internal/submitter/pending"
+	"idlegrid/jobs"
+)
+
+func TestResume(t *testing.T) {
+	for name, run := range map[string]func(*desk){
+		"from another folder":            resumeFromAnotherFolder,
+		"with reuse, verify and a group": resumeWithFeatures,
+		"failed units":                   resumeFailedUnits,
+		"after a retry":                  resumeAfterRetry,
+		"edited files":                   resumeWithEditedFiles,
+		"after a later job":              resumeAfterLaterJob,
+		"several commands":               resumeOneOfSeveral,
+		"during a long wait":             resumeDuringLongWait,
+		"a job that was not admitted":    resumeUnknownJob,
+	} {
+		t.Run(name, func(t *testing.T) { atDesk(t, 1, 3, run) })
+	}
+}
+
+// interrupt presses Ctrl-C when a command has submitted its job, and lets the job finish.
+func (d *desk) interrupt(command string) transcript {
+	d.t.Helper()
+	ctx, cancel := context.WithCancel(d.t.Context())
+	defer cancel()
+	term := &terminal{}
+	term.stderr.onWrite = func(message []byte) {
+		if strings.Contains(string(message), "results kept until") {
+			cancel()
+		}
+	}
+	r := d.runIn(ctx, term, command)
+	d.expectMessage(r, "get its results with: gridctl resume ")
+	time.Sleep(time.Minute)
+	return r
+}
+
+func (d *desk) expectMessage(r transcript, text string) {
+	d.t.Helper()
+	if strings.Count(r.stderr, text) != 1 {
+		d.t.Fatalf("%s: expected %q once", r.command, text)
+	}
+}
+
+func (d *desk) expectNothingToResume() {
+	d.t.Helper()
+	d.expectMessage(d.expect(exitError, "gridctl resume"), "nothing to resume")
+}
+
+// oneLine returns a one-line job for the inputs of writeJob(2).
+func oneLine(flags string) string {
+	return "gridctl parallel --memory 64MiB " + flags + " {} ::: 1002 1004"
+}
+
+func resumeFromAnotherFolder(d *desk) {
+	d.writeJob(2)
+	command := oneLine("--tag -v --joblog log")
+	want := d.expect(exitDone, command).stdout
+	d.must(os.Remove("log"))
+	files := d.files(".")
+	d.must(errors.Join(os.Remove("r1002.txt"), os.Remove("r1004.txt")))
+	d.expectNothingToResume()
+
+	d.interrupt(command)
+	status := d.expect(exitDone, "gridctl status")
+	d.must(os.Chdir("data"))
+	d.must(differs("the output", d.follow(status, "has not delivered its results").stdout, want))
+	d.must(errors.Join(differs("the log's lines", strings.Count(d.files("log")["log"], "\n"), 3), os.Remove("log")))
+	d.must(differs("the files", d.files("."), files))
+	d.change(func() { d.must(differs("the runs", d.runs, 4)) })
+	d.expectNothingToResume()
+}
+
+func resumeWithFeatures(d *desk) {
+	d.addGroup()
+	d.writeJob(6, "reuse: true", "verify: 100%", "group: hr", "combine: {program: combine.wasm}")
+	d.expect(exitDone, "gridctl submit job.yaml --wait")
+	d.setInput(d.units()[2], 2)
+	first := d.interrupt("gridctl submit job.yaml --wait -o json" + allExports)
+	d.must(os.Remove("job.yaml"))
+	r := d.expect(exitDone, "gridctl resume study")
+	d.expectMessage(r, "sampled unit")
+	d.expectMessage(r, "sealed job")
+	d.checkExports()
+	d.must(errors.Join(d.checkCombined("out"), differs("the output", r.stdout, first.stdout)))
+}
+
+func resumeFailedUnits(d *desk) {
+	d.writeJob(6)
+	d.fail(3)
+	d.interrupt("gridctl submit job.yaml --wait" + allExports)
+	r := d.expect(exitIncomplete, "gridctl resume")
+	d.expectNothingToResume()
+	d.repair()
+	d.follow(r, "to rerun the failed units")
+	d.checkExports()
+}
+
+func resumeAfterRetry(d *desk) {
+	d.writeJob(2)
+	d.fail(1)
+	d.interrupt(oneLine(""))
+	d.repair()
+	d.expect(exitDone, "gridctl retry parallel")
+	d.must(d.checkConcatenated(d.expect(exitDone, "gridctl resume").stdout))
+}
+
+func resumeWithEditedFiles(d *desk) {
+	d.writeJob(2)
+	d.write("r1004.txt", "older")
+	d.must(os.Chtimes("r1004.txt", time.Time{}, time.Now().Add(-time.Hour)))
+	d.interrupt(oneLine("--replace --table t.csv --joblog log"))
+	here := os.DirFS(".")
+	var r transcript
+	for _, name := range []string{"t.csv", "log", "r1002.txt"} {
+		d.write(name, "edited")
+		r = d.expect(exitError, "gridctl resume")
+		d.expectMessage(r, "since the job was submitted")
+		d.must(errors.Join(checkFile(here, name, "edited"), os.Remove(name)))
+	}
+	d.must(checkFile(here, "r1004.txt", "value 1\n"))
+	d.write("r1002.txt", "edited")
+	d.follow(r, "to overwrite")
+	kept, err := filepath.Glob("parallel-results-*")
+	d.must(errors.Join(err, checkFile(here, "r1002.txt", "value 1\n"), differs("the temporary folders", len(kept), 0)))
+}
+
+func resumeAfterLaterJob(d *desk) {
+	const command = "gridctl submit job.yaml --wait --replace -d out"
+	d.writeJob(2)
+	d.interrupt(command)
+	d.setInput(d.units()[0], 2)
+	d.expectMessage(d.expect(exitDone, command), "the same command submitted job")
+	d.expectMessage(d.expect(exitError, "gridctl resume"), "out has changed since the job was submitted")
+	d.must(d.checkFolder("out"))
+}
+
+func resumeOneOfSeveral(d *desk) {
+	d.writeJob(2)
+	d.interrupt(oneLine("--name first"))
+	if r := d.interrupt(oneLine("--name second")); strings.Contains(r.stderr, "the same command") {
+		d.t.Error("another command counts as the same")
+	}
+	r := d.expect(exitUsage, "gridctl resume")
+	d.expectMessage(r, "--name first")
+	d.expectMessage(d.follow(r, "choose one"), "--name second")
+	d.expect(exitDone, "gridctl cancel first --yes")
+	d.must(d.checkConcatenated(d.run("gridctl resume").stdout))
+	d.expectNothingToResume()
+}
+
+func resumeDuringLongWait(d *desk) {
+	d.writeJob(2)
+	d.grid.Work(func(u gridtest.Unit) gridtest.Result {
+		r := d.work(u)
+		r.Takes = 3 * time.Minute
+		return r
+	})
+	ended := make(chan transcript)
+	go func() { ended <- d.run(oneLine("")) }()
+	time.Sleep(time.Minute)
+	second := d.run("gridctl resume")
+	d.expectMessage(<-ended, "you may switch this computer off now")
+	d.expectMessage(second, "another gridctl is delivering it")
+}
+
+func resumeUnknownJob(d *desk) {
+	store, storeErr := pending.Open(d.login.Login)
+	folder, err := pending.CurrentFolder()
+	d.must(errors.Join(storeErr, err))
+	claim, err := store.Create(pending.Record{Job: jobs.JobID{1}, Expires: time.Now().Add(time.Hour), Folder: folder}, pending.Details{})
+	d.must(err)
+	d.must(claim.Release())
+	d.expect(exitDone, "gridctl status") // It saves the agents' addresses.
+	d.grid.Coordinator.Stop()
+	d.expectMessage(d.expect(exitError, "gridctl resume"), "to continue: gridctl resume")
+	d.grid.Coordinator.Start()
+	time.Sleep(time.Minute)
+	d.expectMessage(d.expect(exitError, "gridctl resume"), "run the command again")
+	d.expectNothingToResume()
+}
+
+func TestStatusShowsAConfidentialCommandOnlyToItsSubmitter(t *testing.T) {
+	atDesk(t, 1, 3, func(d *desk) {
+		d.addGroup()
+		d.writeJob(2)
+		d.interrupt("gridctl parallel --memory 64MiB --in-group hr {} salaries ::: 1002")
+		d.interrupt("gridctl parallel --memory 64MiB {} weather ::: 1004")
+		for _, isOperator := range []bool{false, true} {
+			if isOperator {
+				d.login = d.grid.NewUser(peer.Operator, "it").Login()
+			}
+			for _, format := range []string{formatTable, formatWide, formatJSON, formatYAML} {
+				if out := d.expect(exitDone, "gridctl status -o "+format).stdout; !strings.Contains(out, "weather") || strings.Contains(out, "salaries") == isOperator {
+					d.t.Errorf("operator: %t, got %s", isOperator, out)
+				}
+			}
+		}
+	})
+}
