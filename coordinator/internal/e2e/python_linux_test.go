@@ -2,12 +2,15 @@ package e2e_test
 
 import (
 	"encoding/json"
+	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -79,7 +82,7 @@ func (p *pythonRun) mustSucceed() {
 // pythonJob is a job in the output of gridctl status.
 type pythonJob struct {
 	ID, Name, State  string
-	Units            int
+	Units, Accepted  int
 	Created, Expires time.Time
 }
 
@@ -146,6 +149,69 @@ func TestPythonOnTheGrid(t *testing.T) {
 	}
 }
 
+// TestPythonPoolContinuesDuringSleep suspends a script and its gridctl until the grid has finished all calls.
+func TestPythonPoolContinuesDuringSleep(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	const calls = 40
+	pythonWithWheel(t)
+	g := nativeGrid(t, 2)
+	p := g.startWorkload("long_pool")
+	p.until("one job has all calls", func() bool {
+		live := g.liveJobs()
+		return len(live) == 1 && live[0].Units == calls
+	})
+	resume := p.suspend()
+	g.until("all calls have finished", func() bool { return g.liveJobs()[0].Accepted == calls })
+	submitted := g.allJobs()
+	resume()
+	p.mustSucceed()
+	for _, job := range submitted {
+		if job.Expires.Sub(job.Created) < 7*24*time.Hour {
+			t.Errorf("a job would not outlast a week's sleep: %+v", job)
+		}
+	}
+	if all := g.allJobs(); len(all) != len(submitted) || len(g.liveJobs()) > 0 {
+		t.Errorf("the script submitted or left jobs after it resumed: %+v\n%s", all, &p.stderr)
+	}
+	for n := range calls {
+		if count := strings.Count(p.stdout.String(), fmt.Sprintf("call %d\n", n)); count != 1 {
+			t.Errorf("the output of call %d appears %d times", n, count)
+		}
+	}
+	t.Log(&p.stderr)
+}
+
+// suspend stops the script and its gridctl, which has a session of its own.
+func (p *pythonRun) suspend() (resume func()) {
+	t := p.g.t
+	t.Helper()
+	children := childrenOf(p.cmd.Process.Pid)
+	if len(children) != 1 {
+		t.Fatalf("want gridctl as the script's only child, got the processes %v", children)
+	}
+	send := func(signal syscall.Signal) {
+		if err := errors.Join(syscall.Kill(children[0], signal), p.cmd.Process.Signal(signal)); err != nil {
+			t.Error(err)
+		}
+	}
+	send(syscall.SIGSTOP)
+	resume = sync.OnceFunc(func() { send(syscall.SIGCONT) })
+	t.Cleanup(resume)
+	return resume
+}
+
+func TestPythonStandardOutput(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	pythonWithWheel(t)
+	p := nativeGrid(t, 2).startWorkload("report")
+	p.mustSucceed()
+	if got := p.stdout.String(); got != strings.Repeat("x", 17<<20)+"\nchild\nappended\nC \xff\ncrash\n" {
+		t.Errorf("the output has %d bytes, and ends with %.200q\n%s", len(got), strings.TrimLeft(got, "x"), &p.stderr)
+	}
+}
+
 // TestPythonWithoutAGrid has no login, and checks that a limit fails only the call which exceeds it.
 func TestPythonWithoutAGrid(t *testing.T) {
 	testenv.Slow(t)
@@ -170,7 +236,9 @@ func TestPythonEvolution(t *testing.T) {
 	if len(all) <= generations {
 		t.Errorf("%d generations made only %d jobs", generations, len(all))
 	}
-	for _, job := range all {
+	slices.SortFunc(all, func(a, b pythonJob) int { return a.Created.Compare(b.Created) })
+	// The first jobs have the ordinary lifetime, and are replaced if the agents are slow to install the packages.
+	for _, job := range all[len(all)/10:] {
 		if job.State != "sealed" || job.Expires.Sub(job.Created) != 24*time.Hour {
 			t.Fatalf("want a sealed job with a lifetime of a day: %+v", job)
 		}

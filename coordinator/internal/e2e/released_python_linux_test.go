@@ -9,12 +9,16 @@ import (
 	"idlegrid/jobs/testenv"
 )
 
-// namedMapScript prints the package's folder, and results that differ whenever the calls run again.
-const namedMapScript = `import os, idlegrid
+// namedMapScript prints the package's folder, and results that differ whenever the calls run again. With an argument, it also
+// collects a second map; without one, it leaves that map running.
+const namedMapScript = `import os, sys, time, idlegrid
 def draw(n): return os.urandom(n).hex()
 print(os.path.dirname(idlegrid.__file__))
 with idlegrid.Executor() as grid:
     print(list(grid.map(draw, [8, 9], name="draws")))
+grid = idlegrid.Executor()
+pending = grid.map(time.sleep, [3], name="pending")
+assert not sys.argv[1:] or list(pending) == [None]
 `
 
 // TestUpgradedPythonKeepsANamedMap runs a script with each released Python package, and again after a complete upgrade.
@@ -33,8 +37,11 @@ func TestUpgradedPythonKeepsANamedMap(t *testing.T) {
 				t.Fatalf("the script imported %s instead of the released package", folder)
 			}
 			g.upgrade(g.coordinator, g.agents[0])
-			if _, after, _ := strings.Cut(g.asSubmitter(0, python, "draws.py").stdout, "\n"); after != before {
+			if _, after, _ := strings.Cut(g.asSubmitter(0, python, "draws.py", "collect").stdout, "\n"); after != before {
 				t.Errorf("the map returned %q, and before the upgrade %q", after, before)
+			}
+			if all := g.allJobs(); len(all) != 2 {
+				t.Errorf("want one job for each map, got %+v", all)
 			}
 		})
 	}

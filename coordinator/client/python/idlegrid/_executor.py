@@ -45,7 +45,8 @@ class Executor(concurrent.futures.Executor):
     memory, cores, timeout, retries, group, platforms, packages, wheels and inputs are the keys of job.yaml. The limits apply
     to each call; timeout may also be a number of seconds.
 
-    max_workers: the most calls that run at the same time. By default, calls use the whole grid.
+    max_workers: the most calls that run at the same time. By default, calls use the whole grid, and continue while this
+        computer sleeps.
     initializer, initargs: a function and its arguments, called in each process on the PCs before it runs the first call of a function.
     env: the environment variables to send: their names, or a mapping from names to values.
     replace_files: let the files that calls write overwrite files with other contents in the current folder.
@@ -126,7 +127,7 @@ class Executor(concurrent.futures.Executor):
             if name is not None:
                 raise ValueError("a named map is submitted whole, so it takes no buffersize")
             options: dict[str, Any] = {"timeout": timeout, "buffersize": buffersize}
-            return super().map(fn, *iterables, **options)
+            return super().map(fn, *map(self._buffered, iterables), **options)
         deadline = None if timeout is None else time.monotonic() + timeout
         named = None if name is None else NamedMap(name)
         pickler, items = self._new_pickler(), list(zip(*iterables))
@@ -153,8 +154,9 @@ class Executor(concurrent.futures.Executor):
         # Dask ignores arguments that it does not know, and passes them only to a scheduler that is callable.
         if misplaced := arguments.keys() & OPTIONS:
             raise TypeError(f"Dask cannot apply {', '.join(sorted(misplaced))}\nhint: pass the grid's options to idlegrid.Executor")
-        # An import statement would make Dask a requirement of calls that use this package.
-        return importlib.import_module("dask.local").get_async(self.submit, self._max_workers, graph, keys, **arguments)
+        with self._scheduler.feeders.feeding("Dask starts each task from here, when its inputs have arrived"):
+            # An import statement would make Dask a requirement of calls that use this package.
+            return importlib.import_module("dask.local").get_async(self.submit, self._max_workers, graph, keys, **arguments)
 
     def __enter__(self) -> "Executor":
         # Dask chooses how to shuffle before it calls the scheduler, and its default needs a shared folder.
@@ -171,6 +173,11 @@ class Executor(concurrent.futures.Executor):
 
     def __reduce__(self) -> str:
         raise TypeError("an Executor cannot be pickled, and calls cannot submit further calls")
+
+    def _buffered(self, items: Iterable[T]) -> Iterator[T]:
+        with self._scheduler.feeders.feeding("map reads further items as results arrive; omit buffersize= to send them all"):
+            for item in items:  # yield from would close the caller's generator.
+                yield item
 
     def _new_pickler(self) -> CallPickler:
         self._scheduler.check_open()

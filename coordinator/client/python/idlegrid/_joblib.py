@@ -123,6 +123,7 @@ class GridBackend(ParallelBackendBase):  # type: ignore[misc]
         self._futures.add(future)
         future.add_done_callback(self._futures.discard)
         if callback:
+            self._update_feeder(callback)
             future.add_done_callback(functools.partial(self._call_back, callback))
         return future
 
@@ -131,6 +132,18 @@ class GridBackend(ParallelBackendBase):  # type: ignore[misc]
     def _call_back(self, callback: Callable[[Future[Any]], None], future: Future[Any]) -> None:
         with self._nested_block():  # The callback advances the user's generator of tasks.
             callback(future)
+        self._update_feeder(callback)
+
+    def _update_feeder(self, callback: object) -> None:
+        """Record whether the callback's loop keeps tasks back. joblib has no public way to ask that."""
+        if self._executor is None:
+            return
+        loop = getattr(getattr(callback, "parallel", None), "__dict__", {})
+        has_items = loop.get("_original_iterator") is not None and not loop.get("_aborting")
+        if has_items and loop.get("n_dispatched_tasks", 0) >= loop.get("_pre_dispatch_amount", 0):
+            self._executor._scheduler.feeders.add(id(self), 'joblib sends further tasks as results arrive; pre_dispatch="all" sends them all')
+        else:
+            self._executor._scheduler.feeders.discard(id(self))
 
     def _run_locally(self, batch: Any) -> list[Any]:
         with self._nested_block():

@@ -7,6 +7,9 @@ GATHER_SECONDS = 0.05
 MAX_GATHER_SECONDS = 1.0
 # A submitter may have 100 live jobs, in all processes together.
 MAX_LIVE_JOBS = 32
+# A job that is submitted ahead, while the PCs still have enough units, gathers calls for longer and leaves room for other jobs.
+AHEAD_GATHER_FACTOR = 20
+MAX_JOBS_AHEAD = 24
 MAX_RETRY_SECONDS = 60.0
 
 
@@ -21,10 +24,12 @@ class Pacer:
     def calls_arrived(self, now: float) -> None:
         self._first_call, self._last_call = now if self._first_call is None else self._first_call, now
 
-    def next_job_at(self, live_jobs: int) -> float:
-        if live_jobs >= MAX_LIVE_JOBS:
+    def next_job_at(self, live_jobs: int, is_ahead: bool = False) -> float:
+        if live_jobs >= (MAX_JOBS_AHEAD if is_ahead else MAX_LIVE_JOBS):
             return math.inf
-        gathered = -math.inf if self._first_call is None else min(self._last_call + GATHER_SECONDS, self._first_call + MAX_GATHER_SECONDS)
+        factor, gathered = AHEAD_GATHER_FACTOR if is_ahead else 1, -math.inf
+        if self._first_call is not None:
+            gathered = min(self._last_call + factor * GATHER_SECONDS, self._first_call + factor * MAX_GATHER_SECONDS)
         return max(gathered, self._last_job + GATHER_SECONDS * live_jobs**2, self._retry_at)
 
     def submitted(self, now: float) -> None:

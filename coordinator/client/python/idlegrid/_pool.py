@@ -196,11 +196,12 @@ class Pool:
     def _read(self, iterable: Iterable[object], stream: "_Stream", results: "IMapIterator[Any]") -> None:
         """Read an iterable that may block, for example until the script has seen an earlier result."""
         try:
-            for item, value in enumerate(iterable):
-                results._add(stream.add((value,), {}, item))
-                self._wait(lambda: self._terminated or results._unfinished < READ_AHEAD)
-                if self._terminated:
-                    break
+            with self._executor._scheduler.feeders.feeding("imap is still reading its iterable; pass a list to send all items"):
+                for item, value in enumerate(iterable):
+                    results._add(stream.add((value,), {}, item))
+                    self._wait(lambda: self._terminated or results._unfinished < READ_AHEAD)
+                    if self._terminated:
+                        break
         except BaseException as error:  # It takes the place of the next item.
             results._add(stream.failed(error))
         finally:

@@ -10,9 +10,8 @@ import tempfile
 import threading
 import time
 from collections import deque
-from collections.abc import Callable, Hashable, Iterator
+from collections.abc import Callable, Hashable
 from concurrent.futures import Future, InvalidStateError
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -23,23 +22,22 @@ from ._errors import CallFailedError, GridError
 from ._failures import CallFuture, Failures, unread_warning
 from ._files import Attachment, files_in
 from ._jobfolder import Changes, read_changes, read_last_printed, read_output, read_position, read_results, write_job
+from ._jobs import Job
 from ._named import NamedMap
-from ._pacing import Pacer
+from ._pacing import MAX_JOBS_AHEAD, Pacer
 from ._progress import SCREEN_SECONDS, Progress, listing, printable
 from ._returned import Returned
 from ._runner import CHANGED_FILES
 from ._sent import Sent
 from ._server import LAST_EVENTS, Event, Server, error_of
+from ._sleep import Feeders, SleepNotes
 from ._timing import TimingNotes
 from ._unsent import Unsent
 
 # A submission that fails in these ways is repeated, for example while the coordinator restarts.
 TEMPORARY_ERRORS = ("unavailable", "exhausted")
-# A job with a longer timeout, or with calls that have taken longer, may need more than a day.
-LONG_TIMEOUT_SECONDS = 6 * 3600
-LONG_CALL_SECONDS = 3600
-LIMIT_HINT = ("hint: the script continues when there is room. Each round of a loop takes a job, so prefer fewer and larger rounds. "
-              f"Jobs without name= expire after a day if timeout= is at most {LONG_TIMEOUT_SECONDS // 3600}h")
+LIMIT_HINT = ("hint: the script continues when there is room. Each round of a loop takes a job, so prefer fewer and larger rounds, "
+              "and use one executor or pool for all of them")
 ERROR_OUTPUT_LINES = 15
 # An agent ends a unit's standard error with this, if the unit has left files in its home folder.
 OMISSION = re.compile(r"\[idlegrid: files outside the working directory are not returned: (.{1,2000})\]\n\Z")
@@ -47,23 +45,6 @@ OMISSION = re.compile(r"\[idlegrid: files outside the working directory are not 
 MAX_FAILED_UNITS = 4
 # Above this number, backlogs without calls are deleted, together with their measurements.
 MAX_BACKLOGS = 100
-
-
-@dataclass(eq=False)
-class Job:
-    name: str
-    units: dict[int, Unit]  # those without a result, by number
-    named: NamedMap | None = None
-    folder: Path | None = None  # None if an earlier process submitted the job
-    handle: str = ""
-    state: str = ""  # when it was submitted or attached; empty before that
-    closed_with: str = ""  # the request that ends the handle
-    reason: str = ""  # why it waits
-    has_cancelled_calls: bool = False
-    has_trials: bool = False
-
-    def futures(self) -> Iterator[Future[Any]]:
-        return (call.future for unit in self.units.values() for call in unit.calls)
 
 
 class Policy(NamedTuple):
@@ -80,7 +61,8 @@ class Scheduler:
         self._server, self._environment, self._progress, self._sent, self._unsent = server, environment, progress, sent, unsent
         self._trusted, self._local, self._max_units = policy.trusted, policy.local, policy.max_units
         self._returned = Returned(server, progress.note, policy.trusted, policy.replace_files)
-        self._timing = TimingNotes(progress)
+        self._timing, self._sleep = TimingNotes(progress), SleepNotes(progress.note)
+        self.feeders = Feeders()
         self._actions: queue.SimpleQueue[Callable[[], None]] = queue.SimpleQueue()
         self._lock = threading.RLock()  # guards the fields up to _crash, which other threads use too
         self._open: dict[Future[Any], NamedMap | None] = {}  # the unfinished futures
@@ -91,7 +73,6 @@ class Scheduler:
         self._cancellations = threading.Event()
         self._backlogs: dict[Hashable, Backlog] = {}  # by NamedMap, or by the key of a function
         self._jobs: set[Job] = set()
-        self._has_expired_job = False
         self._starting: dict[NamedMap, Future[None]] = {}
         self._pacer = Pacer()
         self._refusal = ""
@@ -190,6 +171,8 @@ class Scheduler:
             self._server.close()
 
     def _step(self) -> bool:
+        if not self._local and self._actions.empty():  # A job is not late if its results are waiting here.
+            self._review_jobs()
         delay = self._submit_if_due()
         with self._lock:
             done, total, cancelled, failed = self._total - len(self._open), self._total, self._cancelled, self._failed
@@ -216,7 +199,10 @@ class Scheduler:
     def _backlog_of(self, key: Hashable) -> Backlog:
         if key not in self._backlogs and len(self._backlogs) >= MAX_BACKLOGS:
             self._backlogs = {k: b for k, b in self._backlogs.items() if b.waiting or b.running_units or k in self._starting}
-        return self._backlogs.setdefault(key, Backlog())
+        backlog = self._backlogs.setdefault(key, Backlog())
+        if not backlog.waiting and not backlog.running_units:
+            backlog.was_regrouped = backlog.is_overdue = False
+        return backlog
 
     def _queue(self, backlog: Backlog, calls: list[Call], first: bool = False) -> None:
         if calls := [call for call in calls if not call.future.done()]:
@@ -239,26 +225,61 @@ class Scheduler:
         keeps_running = job.named is not None and (job.state or not job.folder) and not self._local
         self._close(job, "ack" if not job.units else "detach" if keeps_running else "cancel")
 
+    def _slots(self) -> int:
+        return min(max(1, self._server.cores // self._environment.cores), self._max_units or MAX_JOB_UNITS)
+
+    def _may_submit_all(self) -> bool:
+        """The grid cannot limit the units that run at once, so max_units is enforced by keeping calls here."""
+        return not self._local and (self._max_units is None or len(self._open) <= self._max_units)
+
+    def _review_jobs(self) -> None:
+        jobs = [job for job in self._jobs if not job.named and not job.closed_with]
+        for job in jobs:
+            self._replace_if_misjudged(job)
+        has_waiting_calls = any(backlog.waiting for key, backlog in self._backlogs.items() if not isinstance(key, NamedMap))
+        if not self._may_submit_all():
+            obstacle = f"it sends {self._max_units} at a time; omit processes= or max_workers= to send them all"
+        elif has_waiting_calls and (self._refusal or len(self._jobs) >= MAX_JOBS_AHEAD):
+            obstacle = "the grid cannot take more of its jobs yet"
+        else:
+            obstacle = self.feeders.reason()
+        self._sleep.update([job for job in jobs if not job.closed_with], has_waiting_calls, obstacle)
+
+    def _replace_if_misjudged(self, job: Job) -> None:
+        if not job.is_overdue and job.is_late():
+            job.is_overdue = True
+            for backlog in job.backlogs():
+                backlog.mark_overdue()
+            if job.may_be_replaced() and (job.is_short_lived or job.has_batches() and self._may_submit_all()):
+                self._close(job, "cancel")
+        elif job.has_tiny_units(self._slots()) and job.may_be_replaced() and not any(b.was_regrouped for b in job.backlogs()):
+            for backlog in job.backlogs():
+                backlog.was_regrouped = True  # Otherwise a long call among short ones could restart many times.
+            self._close(job, "cancel")
+
     def _submit_if_due(self) -> float:
         """Submit a job if it is time for one. Return the seconds until the next may be due."""
-        slots = min(max(1, self._server.cores // self._environment.cores), self._max_units or MAX_JOB_UNITS)
+        slots, timeout, now = self._slots(), self._environment.timeout, time.monotonic()
         room = MAX_JOB_UNITS if self._max_units is None else self._max_units - sum(len(job.units) for job in self._jobs)
-        ready = {key: b for key, b in self._backlogs.items() if (b.waiting if isinstance(key, NamedMap) else b.wants_units(slots))}
-        now = time.monotonic()
-        if not ready or room <= 0:
+        named = next((key for key, backlog in self._backlogs.items() if isinstance(key, NamedMap) and backlog.waiting), None)
+        wanted = [b for b in self._backlogs.values() if b.wants_units(slots)]
+        long = [b for b in self._backlogs.values() if b.waiting and b.is_long(slots) and self._may_submit_all()]
+        # Submitting ahead waits for other uploads. With a feeder, it would make a job for every few results.
+        may_go_ahead = all(job.state for job in self._jobs) and not self.feeders.reason()
+        if room <= 0 or not (named or wanted or long and may_go_ahead):
             return SCREEN_SECONDS
-        if (delay := self._pacer.next_job_at(len(self._jobs)) - now) > 0:
+        if (delay := self._pacer.next_job_at(len(self._jobs), is_ahead=not (named or wanted)) - now) > 0:
             return delay
-        timeout = self._environment.timeout
-        named = next((key for key in ready if isinstance(key, NamedMap)), None)
-        units: list[Unit] = ready[named].take_all(timeout, room) if named else []
-        for backlog in () if named else ready.values():
-            units += backlog.take_units(slots, timeout, room - len(units))
+        is_unattended = bool(named) or not wanted or any(backlog in long for backlog in wanted)
+        units: list[Unit] = self._backlogs[named].take_all(timeout, room) if named else []
+        for backlog in () if named else long if is_unattended else wanted:
+            take = backlog.take_unattended if is_unattended else backlog.take_units
+            units += take(slots, timeout, room - len(units))
         self._pacer.submitted(now)
-        self._submit(units, named)
+        self._submit(units, named, is_unattended)
         return 0
 
-    def _submit(self, units: list[Unit], named: NamedMap | None) -> None:
+    def _submit(self, units: list[Unit], named: NamedMap | None, is_unattended: bool) -> None:
         unobserved = self._unsent.need_trials(unit.calls[0].function for unit in units)
         units.sort(key=lambda unit: unit.calls[0].function not in unobserved)  # The first unit is sure to get a trial run.
         if not unobserved:
@@ -267,6 +288,9 @@ class Scheduler:
         function = "calls" if "group" in self._environment.settings else units[0].calls[0].function.file_name()
         # An older gridctl treats equal jobs of the same second as one, but equal calls may have different results.
         job = Job(f"python-{function}-{secrets.token_hex(4)}", dict(enumerate(units)), named, has_trials=bool(unobserved))
+        job.is_unattended, job.is_unmeasured = is_unattended, any(backlog.call_seconds is None for backlog in job.backlogs())
+        # Short-lived jobs have a limit of their own, which lets a loop have many rounds.
+        job.is_short_lived = not (is_unattended or job.is_unmeasured or any(b.is_long(self._slots()) for b in job.backlogs()))
         try:
             self._unsent.report()
             if not self._local:
@@ -276,19 +300,13 @@ class Scheduler:
             job.folder = Path(tempfile.mkdtemp(prefix="job-", dir=self._server.scratch))
             if named and not self._local:
                 job.name = named.new_job([[call.index for call in unit.calls] for unit in units])
-            # Short-lived jobs have a limit of their own. The calls of a job that expires are submitted again.
-            keep = {} if named or self._may_outlast_a_day(units) else {"keep": "1d"}
+            keep = {"keep": "1d"} if job.is_short_lived else {}
             path, allow = write_job(job.folder, units, {"name": job.name, **keep}, self._environment, self._trusted)
         except OSError as error:
             return self._fail(job, GridError(f"cannot write the job's files: {error}", "internal"))
         except GridError as error:
             return self._fail(job, error)
         self._start(job, "submit", path=str(path), allow=allow, cancel_on_exit=named is None, unobserved=not job.has_trials)
-
-    def _may_outlast_a_day(self, units: list[Unit]) -> bool:
-        if not self._environment.timeout_is_default:
-            return self._environment.timeout > LONG_TIMEOUT_SECONDS
-        return self._has_expired_job or any((unit.backlog.call_seconds or 0) > LONG_CALL_SECONDS for unit in units)
 
     def _fail_calls_with_changed_files(self, units: list[Unit]) -> bool:
         changed = functools.cache(lambda attachments: next((a.path for a in files_in(attachments) if a.has_changed()), None))
@@ -322,7 +340,10 @@ class Scheduler:
         elif job.closed_with:
             pass
         elif kind == "submitted":
-            job.state, self._refusal = event["state"], ""
+            job.admitted(event["state"], self._slots())
+            self._refusal = ""
+            if job.folder and not self._local:  # On Windows it has copies of the calls' files.
+                shutil.rmtree(job.folder, ignore_errors=True)  # _remove tries again.
             self._pacer.admitted()
         elif kind == "waiting":
             job.reason = event.get("message", "")
@@ -338,7 +359,6 @@ class Scheduler:
 
     def _end(self, job: Job, state: str) -> None:
         """Handle a job that has ended with results missing. Their calls run again, unless someone has just cancelled the job."""
-        self._has_expired_job |= state == "expired"
         is_resumed, just_cancelled = job.folder is None, state == "cancelled" and job.state != "cancelled"
         if just_cancelled or state != "expired" and not is_resumed:
             cause = f" ({job.reason})" if state == "held" and job.reason else ""
@@ -412,6 +432,7 @@ class Scheduler:
             if is_needed and job.named:  # Calls that raised an exception run again when the map is resumed.
                 job.named.save({call.index: (data, printed) for call, data, printed in finished if data.startswith(b"R")})
             unit.backlog.record(results.durations)
+            job.record(results.durations)
             output, *omitted = OMISSION.split(read_output(folder / "stderr"))
             self._progress.output(output)
             if omitted:

@@ -12,13 +12,14 @@ import subprocess
 import sys
 import tempfile
 import threading
+import types
 import unittest
 from collections import deque
 from pathlib import Path
 from unittest import mock
 
 import idlegrid
-from idlegrid import _executor, _server
+from idlegrid import _executor, _jobs, _server
 
 # Tests never depend on time. This only ends one that hangs.
 TIMEOUT = 120
@@ -73,6 +74,7 @@ class FakeGrid:
         self.notice = None  # the fields of a notice that every job gets
         self.is_old = False
         self.paused = False
+        self.pause_reason = "the owners are at their PCs"
         self.changed = threading.Condition()
 
     def resume(self):
@@ -159,7 +161,7 @@ class FakeServer:
         if self.grid.notice:
             emit("notice", **self.grid.notice)
         if self.grid.paused:
-            emit("waiting", message="the owners are at their PCs")
+            emit("waiting", message=self.grid.pause_reason)
         for number in range(len(job.units)):
             self.grid.wait_for(lambda: not self.grid.paused or not requests.empty())
             if not requests.empty() or job.state != "running":
@@ -215,6 +217,8 @@ class GridTest(ProjectTest):
     def setUp(self):
         super().setUp()
         self.grid = FakeGrid(self.root)
+        self.now = 0  # Jobs age only when a test changes this.
+        self.enterContext(mock.patch.object(_jobs, "time", types.SimpleNamespace(time=lambda: self.now)))
         self.stderr = self.enterContext(contextlib.redirect_stderr(io.StringIO()))
         self.enterContext(mock.patch.object(_executor, "Server", lambda local, context: FakeServer(self.grid)))
 

@@ -31,6 +31,23 @@ class Chunks(unittest.TestCase):
                 units = backlog(calls, seconds).take_units(slots, timeout)
                 self.assertEqual(([len(unit.calls) for unit in units], units[0].time_limit), (sizes, time_limit))
 
+    def test_long_work(self):
+        for calls, seconds, is_long in (9, None, False), (9, 1, False), (1, 60, True), (1000, 1, True), (1000, 0.01, False):
+            self.assertEqual(backlog(calls, seconds).is_long(2), is_long, (calls, seconds))
+
+    def test_unattended_sizes(self):
+        for name, calls, seconds, slots, count, size in [
+            ("overdue calls run singly", 1000, None, 1, 1000, 1),
+            ("unless they are very many", 20_000, None, 2, 1000, 20),
+            ("a large grid gets more units", 6400, None, 100, 6400, 1),
+            ("short calls keep their batches", 3000, 1, 2, 100, 30),
+            ("units grow to fit one job", 20_000, 60, 2, 10_000, 2),
+            ("calls of hours take several jobs instead", 20_000, 7200, 2, 10_000, 1),
+        ]:
+            with self.subTest(name):
+                units = backlog(calls, seconds).take_unattended(slots, 86400)
+                self.assertEqual((len(units), {(len(unit.calls), unit.time_limit) for unit in units}), (count, {(size, 3600)}))
+
     def test_only_a_calls_own_data_limits_a_unit(self):
         def file(key):
             return (Attachment(str(key), Path(), 10 << 20),)
@@ -59,7 +76,7 @@ class Chunks(unittest.TestCase):
                 call.alone = True
             taken = []
             while calls.wants_units(slots):
-                units = calls.take_units(slots, 600)
+                units = rng.choice([calls.take_units, calls.take_unattended])(slots, 600)
                 self.assertEqual(calls.running_units, len(units), seed)
                 self.assertTrue(units and all(u.calls and (len(u.calls) == 1 or not any(c.alone for c in u.calls)) for u in units), seed)
                 taken += [call.index for unit in units for call in unit.calls]
@@ -85,6 +102,12 @@ class Pacing(unittest.TestCase):
         self.assertEqual(pacer.next_job_at(0), 10.05)
         pacer.calls_arrived(10.99)
         self.assertEqual(pacer.next_job_at(0), 11)
+
+    def test_jobs_ahead_gather_longer_and_leave_room(self):
+        pacer = _pacing.Pacer()
+        pacer.calls_arrived(10)
+        self.assertEqual([pacer.next_job_at(live, is_ahead=True) for live in (0, _pacing.MAX_JOBS_AHEAD)], [11, float("inf")])
+        self.assertEqual(pacer.next_job_at(_pacing.MAX_JOBS_AHEAD), 10.05)
 
     def test_refusals_back_off(self):
         pacer, delays = _pacing.Pacer(), []

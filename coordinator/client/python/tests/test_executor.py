@@ -40,7 +40,7 @@ class Futures(GridTest):
         self.assertEqual(self.grid.jobs[0].calls, [250, 250])
         self.assertEqual(set(self.grid.states()), {"sealed"})
         keys = self.grid.jobs[0].keys
-        self.assertEqual([keys[k] for k in ("memory", "cores", "timeout", "group", "keep")], ["2GiB", 2, "90s", "lab", "1d"])
+        self.assertEqual([keys[k] for k in ("memory", "cores", "timeout", "group")], ["2GiB", 2, "90s", "lab"])
 
     def test_submit_and_as_completed(self):
         grid = self.executor()

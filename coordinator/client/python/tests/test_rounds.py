@@ -1,38 +1,20 @@
 """Loops that wait for each map before they start the next."""
 
 import importlib.util
-import time
 from pathlib import Path
 from unittest import mock
 
 from fake_grid import TIMEOUT, GridTest
-from idlegrid import _bytecode, _pacing, _scheduler
+from idlegrid import _bytecode, _pacing
 
 
 class Rounds(GridTest):
-    def test_each_job_is_sealed_at_once_and_expires_after_a_day(self):
+    def test_each_job_is_sealed_at_once_and_those_of_measured_calls_expire_after_a_day(self):
         grid = self.executor(timeout=600)
         for n in range(3):
             self.assertEqual(list(grid.map(abs, [-n])), [n])
             self.grid.wait_for(lambda: self.grid.states() == ["sealed"] * (n + 1))
-        self.assertEqual([job.keys.get("keep") for job in self.grid.jobs], ["1d"] * 3)
-
-    def test_a_long_timeout_keeps_the_full_lifetime_after_many_short_rounds(self):
-        self.enterContext(mock.patch.object(_scheduler, "LONG_TIMEOUT_SECONDS", 1))
-        grid = self.executor(timeout=600)
-        for n in range(22):
-            self.assertEqual(list(grid.map(abs, [-n])), [n])
-        self.assertEqual({job.keys.get("keep") for job in self.grid.jobs}, {None})
-
-    def test_the_default_timeout_gets_the_full_lifetime_after_long_calls_or_an_expiry(self):
-        for long_call, endings, lifetimes in [(3600, [], ["1d", "1d"]), (0, [], ["1d", None]), (3600, ["expired"], ["1d", None, None])]:
-            with self.subTest(long_call=long_call, endings=endings), mock.patch.object(_scheduler, "LONG_CALL_SECONDS", long_call):
-                grid, earlier = self.executor(), len(self.grid.jobs)
-                grid._scheduler._environment.timeout_is_default = True
-                self.grid.endings.extend(endings)
-                for _ in range(2):
-                    grid.submit(time.sleep, 0.05).result(TIMEOUT)
-                self.assertEqual([job.keys.get("keep") for job in self.grid.jobs[earlier:]], lifetimes)
+        self.assertEqual([job.keys.get("keep") for job in self.grid.jobs], [None, "1d", "1d"])
 
     def test_a_loop_waits_at_a_limit_and_warns_even_without_progress(self):
         self.enterContext(mock.patch.object(_pacing, "MAX_RETRY_SECONDS", 0))

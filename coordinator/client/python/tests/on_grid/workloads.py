@@ -1,5 +1,6 @@
 """Runs one workload on a real grid and compares it with a local run. The Go tests start it, and kill an agent meanwhile."""
 
+import ctypes
 import json
 import os
 import sys
@@ -92,6 +93,31 @@ def run_limits():
         futures = [grid.submit(lambda call: call(), call) for call in (lambda: 1, lambda: time.sleep(60), lambda: 3)]
     assert "time" in futures[1].exception().kind, futures[1].exception()
     assert [futures[0].result(), futures[2].result()] == [1, 3]
+
+
+def run_long_pool():
+    """The first calls take longer than the executor waits for a measurement. The others only need to outlast the test's reaction."""
+
+    def simulate(n):
+        time.sleep(30 if n < 4 else 3)
+        print("call", n)
+        return n
+
+    with idlegrid.Pool() as pool:
+        assert pool.map(simulate, range(40)) == list(range(40))
+
+
+def run_report():
+    """Print more than a unit's own standard output may hold."""
+
+    def report():
+        print("x" * (17 << 20))
+        os.system("echo child; echo appended >>/dev/stdout")
+        ctypes.CDLL(None).printf(b"C \xff\n")
+
+    with idlegrid.Executor(retries=1) as grid:
+        grid.submit(report).result()
+        assert isinstance(grid.submit(lambda: (print("crash"), os.abort())).exception(), idlegrid.CallFailedError)
 
 
 def run_notebook():

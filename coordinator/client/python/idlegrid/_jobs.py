@@ -1,0 +1,79 @@
+"""The scheduler's jobs, and the rules for replacing a job whose calls are much longer or shorter than expected.
+
+A job is replaced by cancelling it, which queues its unfinished calls again. That discards work, so it happens only to young jobs.
+Ages are measured on the wall clock, because a job keeps running while this computer sleeps.
+"""
+
+import math
+import time
+from collections.abc import Iterator
+from concurrent.futures import Future
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from ._chunks import Backlog, Unit
+from ._named import NamedMap
+
+# A job is overdue this long after its units should have ended.
+OVERDUE_SECONDS = 20.0
+MAX_REPLACED_AGE_SECONDS = 300.0
+# Starting a unit costs about this much. Shorter units are regrouped if each slot still has more than REGROUP_WAVES of them to run.
+TINY_UNIT_SECONDS = 1.0
+REGROUP_WAVES = 16
+
+
+@dataclass(eq=False)
+class Job:
+    name: str
+    units: dict[int, Unit]  # those without a result, by number
+    named: NamedMap | None = None
+    folder: Path | None = None  # None if an earlier process submitted the job
+    handle: str = ""
+    state: str = ""  # when it was submitted or attached; empty before that
+    closed_with: str = ""  # the request that ends the handle
+    reason: str = ""  # why it waits
+    has_cancelled_calls: bool = False
+    has_trials: bool = False
+    is_unattended: bool = True  # see _chunks.py
+    is_unmeasured: bool = False  # The length of its calls was unknown at submission.
+    is_short_lived: bool = False  # It expires after a day.
+    is_overdue: bool = False
+    _admitted_at: float = math.inf
+    _expected_seconds: float = 0.0
+    _measured_units: int = 0
+    _longest_unit: float = 0.0
+
+    def futures(self) -> Iterator[Future[Any]]:
+        return (call.future for unit in self.units.values() for call in unit.calls)
+
+    def backlogs(self) -> set[Backlog]:
+        return {unit.backlog for unit in self.units.values()}
+
+    def has_batches(self) -> bool:
+        return any(len(unit.calls) > 1 for unit in self.units.values())
+
+    def admitted(self, state: str, slots: int) -> None:
+        self.state, self._admitted_at = state, time.time()
+        limits = [unit.time_limit for unit in self.units.values()]
+        self._expected_seconds = max([*limits, sum(limits) / slots])
+
+    def record(self, durations: list[float]) -> None:
+        self._measured_units += 1
+        self._longest_unit = max(self._longest_unit, sum(durations))
+
+    def survives_sleep(self) -> bool:
+        """Report whether the grid can finish the job's calls, and keep their results, while this computer sleeps for days."""
+        return bool(self.state) and not self.is_short_lived and (self.is_unattended or not self.has_batches())
+
+    def is_late(self) -> bool:
+        return not self.is_unattended and time.time() - self._admitted_at > self._expected_seconds + OVERDUE_SECONDS
+
+    def has_tiny_units(self, slots: int) -> bool:
+        """Report whether calls were taken for long ones only because they had to wait, for example for their packages."""
+        return (self.is_unattended and self.is_unmeasured and self._measured_units >= slots
+                and self._longest_unit < TINY_UNIT_SECONDS and len(self.units) > REGROUP_WAVES * slots)
+
+    def may_be_replaced(self) -> bool:
+        """A replacement must not undo gridctl hold."""
+        return time.time() - self._admitted_at < MAX_REPLACED_AGE_SECONDS and not self.reason.startswith("the job is held")

@@ -1,0 +1,61 @@
+"""Notes during a long wait whether the calls continue while this computer sleeps."""
+
+import contextlib
+import time
+from collections.abc import Callable, Iterator
+
+from ._jobs import Job
+
+# A shorter wait gets no note.
+NOTE_SECONDS = 20.0
+
+
+class Feeders:
+    """The loops in this process that have more calls than they have submitted. All methods are thread-safe."""
+
+    def __init__(self) -> None:
+        self._reasons: dict[object, str] = {}
+
+    def add(self, owner: object, reason: str) -> None:
+        self._reasons[owner] = reason
+
+    def discard(self, owner: object) -> None:
+        self._reasons.pop(owner, None)
+
+    @contextlib.contextmanager
+    def feeding(self, reason: str) -> Iterator[None]:
+        self.add(owner := object(), reason)
+        try:
+            yield
+        finally:
+            self.discard(owner)
+
+    def reason(self) -> str:
+        """Describe one of the loops, or return "" if there is none."""
+        return min(self._reasons.copy().values(), default="")
+
+
+class SleepNotes:
+    def __init__(self, notify: Callable[[str, str], None]) -> None:
+        self._notify = notify
+        self._busy_since: float | None = None
+
+    def update(self, jobs: list[Job], has_waiting_calls: bool, obstacle: str) -> None:
+        """jobs are the open ones without a name. obstacle explains why not all calls can be submitted, or is empty."""
+        if not jobs and not has_waiting_calls:
+            self._busy_since = None
+        elif self._busy_since is None:
+            self._busy_since = time.monotonic()
+        elif time.monotonic() - self._busy_since >= NOTE_SECONDS:
+            if reason := obstacle or max(map(_obstacle_in, jobs), default=""):
+                self._notify(f"this computer must stay on for all calls to run: {reason}", "stay on")
+            elif not has_waiting_calls and all(job.survives_sleep() for job in jobs):
+                self._notify("the calls so far are all on the grid, and continue if this computer sleeps; keep the script running", "sleep")
+
+
+def _obstacle_in(job: Job) -> str:
+    if job.is_overdue and not job.survives_sleep():
+        return "some calls wait in batches that take longer than expected"
+    if job.is_unattended and job.is_unmeasured and job.has_batches():
+        return "they are so many that they run in batches, and the rest of a slow batch is sent again from here"
+    return ""
