@@ -2,13 +2,11 @@ package steward
 
 import (
 	"encoding/binary"
-	"log/slog"
 	"testing"
 	"time"
 
 	"idlegrid/agent/peer"
 	"idlegrid/jobs"
-	"idlegrid/jobs/manifest"
 )
 
 // BenchmarkLook is a steward's look at 10,000 shards that it lends in the largest pool, every few seconds: where nothing has
@@ -20,16 +18,22 @@ func BenchmarkLook(b *testing.B) {
 		binary.BigEndian.PutUint16(m.ID[:], n+1)
 		pool = append(pool, m)
 	}
+	fixture := newBench(b)
+	for range 10_000 {
+		fixture.job(false, 1, 1)
+	}
 	for name, changes := range map[string]bool{"same": false, "changed": true} {
 		b.Run(name, func(b *testing.B) {
 			members := pool
-			s := New(Options{Self: pool[0].ID, Members: func() []peer.Member { return members }, Log: slog.New(slog.DiscardHandler)})
-			m := &manifest.Manifest{Units: 1, Bundle: 1}
+			s := New(Options{
+				Store: fixture.store, Self: pool[0].ID, Members: func() []peer.Member { return members }, Behind: fixture.o.Behind, Log: fixture.o.Log,
+			})
+			defer s.Close()
 			now := time.Now()
-			for n := range uint32(10_000) {
-				l := newLender(m, 0, now, s.o.Lease.TTL)
+			for _, job := range fixture.store.Jobs(true) {
+				l := newLender(job.Manifest, 0, now, s.o.Lease.TTL)
 				l.lastExchange = now
-				s.shards[jobs.ShardID{Shard: n}] = l
+				s.shards[jobs.ShardID{Job: job.ID}] = l
 			}
 			s.look(now, func() {})
 			for n := 0; b.Loop(); n++ {

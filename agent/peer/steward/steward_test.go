@@ -27,7 +27,7 @@ import (
 // bench is a steward with its records, in a pool of four agents, of which it is the first.
 type bench struct {
 	*Steward
-	t           *testing.T
+	t           testing.TB
 	store       *records.Store
 	coordinator *identity.Identity
 	submitter   *identity.Identity
@@ -52,7 +52,7 @@ func inBench(t *testing.T, test func(t *testing.T, b *bench)) {
 	synctest.Test(t, func(t *testing.T) { test(t, newBench(t)) })
 }
 
-func newBench(t *testing.T) *bench {
+func newBench(t testing.TB) *bench {
 	t.Helper()
 	grid := identitytest.NewGrid(t)
 	b := &bench{t: t, coordinator: grid.Role(peer.Coordinator, ""), submitter: grid.Role(peer.Submitter, "alice")}
