@@ -70,8 +70,8 @@ func TestReportsOnPCsThatAreOff(t *testing.T) {
 		d.expect(exitDone, "gridctl submit job.yaml")
 		d.expect(exitDone, "gridctl wait study")
 		first.Stop()
-		d.grid.OwnersAway = false // The next PC must not recompute the units.
-		d.grid.Add(peer.Office).Start() // The new steward has no reports.
+		d.grid.OwnersAway = false // The next steward has no reports, and must not recompute the units.
+		d.grid.Add(peer.Office).Start()
 		time.Sleep(time.Minute)
 		r := d.expect(exitIncomplete, "gridctl results study")
 		if !strings.Contains(r.stderr, "4 finished units are on PCs that are asleep, off or out of reach; 0 failed, 0 open") {
