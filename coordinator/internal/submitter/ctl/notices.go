@@ -19,12 +19,13 @@ const (
 	failureLines = 15
 )
 
-// notices finds what a person who waits for jobs should see at once: the first failure, why a job is held up, and its long and
-// restarted units. The zero value is ready for use.
+// notices finds what a person who waits for jobs should see at once: an unreachable grid, the first failure, why a job is held up,
+// and its long and restarted units. The zero value is ready for use.
 type notices struct {
 	reasons    map[jobs.JobID]string // last shown
 	failedRuns map[jobs.JobID]uint64 // look for a failure when a job has more failed runs than this
 	stall      gridclient.Stall
+	outage     gridclient.OutageNotice
 	// giveUp is optional. It reports whether it has ended the wait for a job, whose reason is then not shown.
 	giveUp func(gridclient.Status) bool
 
@@ -42,6 +43,9 @@ func (n *notices) next(ctx context.Context, all []job.Status) (lines []string) {
 	var done uint64
 	for _, s := range all {
 		done += s.Done()
+		if text := n.outage.Next(s.Runs); text != "" {
+			lines = append(lines, text)
+		}
 	}
 	if n.stall.Due(done) {
 		job.Explain(ctx, all)
