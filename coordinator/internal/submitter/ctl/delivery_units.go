@@ -124,9 +124,9 @@ func (d *delivery) explainMissing(ctx context.Context, t tally, place string) er
 	case t.offline > 0:
 		return jobs.WithHint(jobs.Errorf(jobs.Internal, "job %s is not complete here: the results of %s are on PCs that are asleep, off or out of reach; %d failed, %d open",
 			id, count(t.offline, "finished unit"), t.failed, t.open-t.offline),
-			"fetch the missing results when those PCs are on: %s", d.options.fetchCommand(d.job))
+			"fetch the missing results when those PCs are on: %s", d.continueCommand())
 	case t.unwritten > 0:
-		return jobs.WithHint(err, "fetch the missing results with: %s", d.options.fetchCommand(d.job))
+		return jobs.WithHint(err, "fetch the missing results with: %s", d.continueCommand())
 	case t.open > 0 && !d.job.IsStranded():
 		return jobs.WithHint(err, "%s", d.unlessHeld(ctx, d.options.fetchCommand(d.job)))
 	}

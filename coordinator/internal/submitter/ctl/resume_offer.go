@@ -18,7 +18,7 @@ import (
 func (a *app) offerResume(ctx context.Context, timeout time.Duration) (resumed bool, _ error) {
 	store, listing, err := a.listPending()
 	if err != nil || len(listing.Interrupted) == 0 {
-		return false, nil //nolint:nilerr // The submission reports a missing login, after any mistakes in the job.
+		return false, nil // The submission reports a missing login, after any mistakes in the job.
 	}
 	folder, err := pending.CurrentFolder()
 	if err != nil {
