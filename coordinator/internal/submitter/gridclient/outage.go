@@ -29,6 +29,9 @@ func (o *outage) recordAttempt(answered bool, now time.Time) {
 
 func (o *outage) isLong() bool { return o.length >= outageAfter }
 
+// UnreachableMessage explains Poll.Unreachable to a person who waits.
+const UnreachableMessage = "cannot reach the grid, still trying: check the network; submitted jobs keep running without this computer"
+
 // OutageNotice produces one message when the grid becomes unreachable during a wait, and one when it is back. The zero value is
 // ready for use.
 type OutageNotice struct{ unreachable bool }
@@ -39,7 +42,7 @@ func (n *OutageNotice) Next(p Poll) string {
 		return ""
 	}
 	if n.unreachable = p.Unreachable; p.Unreachable {
-		return "cannot reach the grid, still trying: check the network; submitted jobs keep running without this computer"
+		return UnreachableMessage
 	}
 	return "the grid is reachable again"
 }

@@ -19,21 +19,24 @@ type waitReporter struct {
 
 // activity is the part of a poll that makes an earlier reason stale when it changes.
 type activity struct {
-	finished uint64
-	agents   int
-	held     bool
+	finished    uint64
+	agents      int
+	held        bool
+	unreachable bool
 }
 
 // update handles a poll. It returns the status, completed by job.Explain if that was due.
 func (w *waitReporter) update(ctx context.Context, s job.Status) job.Status {
-	now := activity{finished: s.Done(), agents: s.Agents, held: s.State == gridclient.StateHeld}
+	now := activity{finished: s.Done(), agents: s.Agents, held: s.State == gridclient.StateHeld, unreachable: s.Runs.Unreachable}
 	message, due := w.message, w.stall.Due(s.Done())
 	switch {
 	case now.held && s.Stranded:
 		message = "the job cannot finish: " + why.StrandedReason
 	case now.held:
 		message = "the job is held; to continue it: gridctl release " + s.Job.Short()
-	case now.finished != w.activity.finished || w.activity.held:
+	case now.unreachable:
+		message = gridclient.UnreachableMessage
+	case now.finished != w.activity.finished || w.activity.held || w.activity.unreachable:
 		message = ""
 	case due || message != "" && now.agents != w.activity.agents:
 		all := []job.Status{s}

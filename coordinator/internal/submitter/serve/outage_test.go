@@ -1,0 +1,20 @@
+package serve
+
+import (
+	"slices"
+	"testing"
+
+	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/job"
+)
+
+func TestAnOutageIsTheReasonForWaitingUntilItEnds(t *testing.T) {
+	var sent []string
+	w := waitReporter{send: func(message string) { sent = append(sent, message) }}
+	for _, unreachable := range []bool{true, true, false} {
+		w.update(t.Context(), job.Status{Runs: gridclient.Poll{Unreachable: unreachable}})
+	}
+	if !slices.Equal(sent, []string{gridclient.UnreachableMessage, ""}) {
+		t.Errorf("got %q", sent)
+	}
+}
