@@ -183,7 +183,7 @@ func TestTeeAroundAFolderStillReleasesPacks(t *testing.T) {
 		g.Eventually(time.Minute, "the pack is released", func() bool { return g.Agents[0].Node().Store.Fetched(j.ID(), w.Units[0].From.Pack.Digest) })
 
 		tee.Sink = &collect.Func{Store: func(uint64, *results.Result) error { return os.ErrInvalid }}
-		if err := tee.Put(0, &results.Result{}); !errors.Is(err, os.ErrInvalid) || stored.Load() != 2 {
+		if err := tee.Put(0, &results.Result{}); !errors.Is(err, os.ErrInvalid) || stored.Load() != 3 {
 			g.T.Errorf("after two stored results and a refused one: %d calls, %v", stored.Load(), err)
 		}
 	})
