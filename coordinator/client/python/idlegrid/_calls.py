@@ -62,6 +62,7 @@ class Call:
     item: int | None = None  # its position in a map
     future: CallFuture = field(init=False)
     alone: bool = False  # It was running when a unit failed, so it gets a unit of its own.
+    was_overdue: bool = False  # It has restarted because its job was overdue or expired, which must not happen again.
 
     def __post_init__(self) -> None:
         self.future = CallFuture(self.function.name, self.function.failures)

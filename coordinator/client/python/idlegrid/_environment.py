@@ -65,6 +65,7 @@ class Environment:
         self._lock = threading.Lock()
         checked, _ = self._check(settings, set())
         self.timeout: float = checked["timeout_seconds"]
+        self.timeout_is_default: bool = checked.get("timeout_is_default", False)
         self.cores: int = checked["cores"]
         python = "python={}.{}".format(*sys.version_info)
         self.settings = settings | {"packages": [python, *packages], "environment": "requirements.txt"}

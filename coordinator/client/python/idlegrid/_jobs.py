@@ -1,9 +1,11 @@
 """The scheduler's jobs, and the rules for replacing a job whose calls are much longer or shorter than expected.
 
-A job is replaced by cancelling it, which queues its unfinished calls again. That discards work, so it happens only to young jobs.
+A job is replaced by cancelling it, which queues its unfinished calls again. That discards work, so it happens only to young jobs,
+and to each call at most once for being too long and once for being too short.
 Ages are measured on the wall clock, because a job keeps running while this computer sleeps.
 """
 
+import functools
 import math
 import time
 from collections.abc import Iterator
@@ -12,7 +14,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from ._calls import Call
 from ._chunks import Backlog, Unit
+from ._files import files_in
 from ._named import NamedMap
 
 # A job is overdue this long after its units should have ended.
@@ -44,8 +48,24 @@ class Job:
     _measured_units: int = 0
     _longest_unit: float = 0.0
 
+    def calls(self) -> Iterator[Call]:
+        return (call for unit in self.units.values() for call in unit.calls)
+
     def futures(self) -> Iterator[Future[Any]]:
-        return (call.future for unit in self.units.values() for call in unit.calls)
+        return (call.future for call in self.calls())
+
+    def mark_calls_overdue(self) -> None:
+        for call in self.calls():
+            call.was_overdue = True
+
+    def has_overdue_calls(self) -> bool:
+        return any(call.was_overdue for call in self.calls())
+
+    def calls_with_changed_files(self) -> list[tuple[Call, Path]]:
+        """Return the calls that can no longer be sent, each with one of its files that has changed."""
+        changed = functools.cache(lambda attachments: next((a.path for a in files_in(attachments) if a.has_changed()), None))
+        changed_for = functools.cache(lambda function: changed(function.attachments))
+        return [(call, path) for call in self.calls() if (path := changed_for(call.function) or changed(call.arguments.attachments))]
 
     def backlogs(self) -> set[Backlog]:
         return {unit.backlog for unit in self.units.values()}
@@ -75,5 +95,6 @@ class Job:
                 and self._longest_unit < TINY_UNIT_SECONDS and len(self.units) > REGROUP_WAVES * slots)
 
     def may_be_replaced(self) -> bool:
-        """A replacement must not undo gridctl hold."""
-        return time.time() - self._admitted_at < MAX_REPLACED_AGE_SECONDS and not self.reason.startswith("the job is held")
+        """A replacement must not undo gridctl hold, and needs the calls' files again."""
+        is_young = time.time() - self._admitted_at < MAX_REPLACED_AGE_SECONDS
+        return is_young and not self.reason.startswith("the job is held") and not self.calls_with_changed_files()

@@ -39,6 +39,8 @@ TEMPORARY_ERRORS = ("unavailable", "exhausted")
 LIMIT_HINT = ("hint: the script continues when there is room. Each round of a loop takes a job, so prefer fewer and larger rounds, "
               "and use one executor or pool for all of them")
 ERROR_OUTPUT_LINES = 15
+# A caller who sets a longer timeout expects long calls, whatever the earlier ones took.
+LONG_TIMEOUT_SECONDS = 6 * 3600
 # An agent ends a unit's standard error with this, if the unit has left files in its home folder.
 OMISSION = re.compile(r"\[idlegrid: files outside the working directory are not returned: (.{1,2000})\]\n\Z")
 # After so many failed units in a row, most calls probably fail, and the calls of further failed units run singly.
@@ -250,12 +252,15 @@ class Scheduler:
             job.is_overdue = True
             for backlog in job.backlogs():
                 backlog.mark_overdue()
-            if job.may_be_replaced() and (job.is_short_lived or job.has_batches() and self._may_submit_all()):
+            enables_sleep = self._may_submit_all() and not self._refusal and not job.survives_sleep()
+            if enables_sleep and not job.has_overdue_calls() and job.may_be_replaced():
+                job.mark_calls_overdue()
                 self._close(job, "cancel")
-        elif job.has_tiny_units(self._slots()) and job.may_be_replaced() and not any(b.was_regrouped for b in job.backlogs()):
+        elif job.has_tiny_units(self._slots()) and not self._refusal and not any(b.was_regrouped for b in job.backlogs()):
             for backlog in job.backlogs():
                 backlog.was_regrouped = True  # Otherwise a long call among short ones could restart many times.
-            self._close(job, "cancel")
+            if job.may_be_replaced():
+                self._close(job, "cancel")
 
     def _submit_if_due(self) -> float:
         """Submit a job if it is time for one. Return the seconds until the next may be due."""
@@ -290,12 +295,14 @@ class Scheduler:
         job = Job(f"python-{function}-{secrets.token_hex(4)}", dict(enumerate(units)), named, has_trials=bool(unobserved))
         job.is_unattended, job.is_unmeasured = is_unattended, any(backlog.call_seconds is None for backlog in job.backlogs())
         # Short-lived jobs have a limit of their own, which lets a loop have many rounds.
-        job.is_short_lived = not (is_unattended or job.is_unmeasured or any(b.is_long(self._slots()) for b in job.backlogs()))
+        job.is_short_lived = not self._may_take_long(job)
         try:
             self._unsent.report()
             if not self._local:
                 self._sent.report()
-            if self._fail_calls_with_changed_files(units):
+            if changed := job.calls_with_changed_files():
+                for call, file in changed:
+                    call.fail(GridError(f"{file} was changed or deleted before it could be sent"))
                 return self._requeue(job)
             job.folder = Path(tempfile.mkdtemp(prefix="job-", dir=self._server.scratch))
             if named and not self._local:
@@ -308,15 +315,10 @@ class Scheduler:
             return self._fail(job, error)
         self._start(job, "submit", path=str(path), allow=allow, cancel_on_exit=named is None, unobserved=not job.has_trials)
 
-    def _fail_calls_with_changed_files(self, units: list[Unit]) -> bool:
-        changed = functools.cache(lambda attachments: next((a.path for a in files_in(attachments) if a.has_changed()), None))
-        changed_for = functools.cache(lambda function: changed(function.attachments))
-        failed = False
-        for call in (call for unit in units for call in unit.calls):
-            if path := changed_for(call.function) or changed(call.arguments.attachments):
-                call.fail(GridError(f"{path} was changed or deleted before it could be sent"))
-                failed = True
-        return failed
+    def _may_take_long(self, job: Job) -> bool:
+        if not self._environment.timeout_is_default and self._environment.timeout > LONG_TIMEOUT_SECONDS:
+            return True
+        return job.is_unattended or job.is_unmeasured or job.has_overdue_calls() or any(b.is_long(self._slots()) for b in job.backlogs())
 
     def _start(self, job: Job, request: str, /, **fields: object) -> None:
         self._jobs.add(job)
@@ -364,6 +366,7 @@ class Scheduler:
             cause = f" ({job.reason})" if state == "held" and job.reason else ""
             self._fail(job, GridError(f"the job {job.name} ended before the call had a result: it is {state}{cause}", state))
         elif state == "expired" and job.units:
+            job.mark_calls_overdue()
             self._progress.note("warning: a job expired before all its calls had finished, so those calls start again")
         self._close(job, "cancel")
 

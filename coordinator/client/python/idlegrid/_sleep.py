@@ -8,6 +8,8 @@ from ._jobs import Job
 
 # A shorter wait gets no note.
 NOTE_SECONDS = 20.0
+# Calls after so long without any are new work, such as a notebook cell that is run again.
+PAUSE_SECONDS = 10.0
 
 
 class Feeders:
@@ -36,21 +38,33 @@ class Feeders:
 
 
 class SleepNotes:
+    """Gives each piece of work its notes once. New work has other functions, or follows a pause, so a loop's rounds count as one."""
+
     def __init__(self, notify: Callable[[str, str], None]) -> None:
         self._notify = notify
         self._busy_since: float | None = None
+        self._idle_since = time.monotonic()
+        self._pauses = 0
+        self._work = ""  # identifies the work of the current wait, once that is long
+        self._must_stay_on: set[str] = set()
 
     def update(self, jobs: list[Job], has_waiting_calls: bool, obstacle: str) -> None:
         """jobs are the open ones without a name. obstacle explains why not all calls can be submitted, or is empty."""
+        now = time.monotonic()
         if not jobs and not has_waiting_calls:
-            self._busy_since = None
+            if self._busy_since is not None:
+                self._busy_since, self._idle_since, self._work = None, now, ""
         elif self._busy_since is None:
-            self._busy_since = time.monotonic()
-        elif time.monotonic() - self._busy_since >= NOTE_SECONDS:
+            self._busy_since = now
+            self._pauses += now - self._idle_since >= PAUSE_SECONDS
+        elif now - self._busy_since >= NOTE_SECONDS:
+            self._work = self._work or f"{self._pauses} {sorted({call.function.name for job in jobs for call in job.calls()})}"
             if reason := obstacle or max(map(_obstacle_in, jobs), default=""):
-                self._notify(f"this computer must stay on for all calls to run: {reason}", "stay on")
-            elif not has_waiting_calls and all(job.survives_sleep() for job in jobs):
-                self._notify("the calls so far are all on the grid, and continue if this computer sleeps; keep the script running", "sleep")
+                self._must_stay_on.add(self._work)
+                self._notify(f"this computer must stay on for all calls to run: {reason}", f"stay on {self._work}")
+            elif self._work not in self._must_stay_on and not has_waiting_calls and all(job.survives_sleep() for job in jobs):
+                self._notify("the calls so far are all on the grid, and continue if this computer sleeps; keep the script running",
+                             f"sleep {self._work}")
 
 
 def _obstacle_in(job: Job) -> str:

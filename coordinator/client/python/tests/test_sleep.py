@@ -1,6 +1,7 @@
 """Long work must reach the grid whole, so that it continues while the caller's computer sleeps."""
 
 import itertools
+import os
 import time
 from unittest import mock
 
@@ -8,7 +9,7 @@ import joblib
 
 import idlegrid
 from fake_grid import TIMEOUT, GridTest
-from idlegrid import _chunks, _joblib, _jobs, _pool, _sleep
+from idlegrid import _chunks, _joblib, _jobs, _pool, _scheduler, _sleep
 
 MAY_SLEEP, STAY_ON = "continue if this computer sleeps", "must stay on for all calls to run: "
 
@@ -78,6 +79,51 @@ class Sleep(GridTest):
         self.age_jobs(grid, 100)
         self.grid.wait_for(lambda: self.grid.states() == ["sealed", "cancelled", "running"])
         self.assertEqual([job.keys.get("keep") for job in self.grid.jobs], [None, "1d", None])
+
+    def test_a_long_call_among_short_ones_restarts_only_once(self):
+        self.enterContext(mock.patch.object(_chunks.Backlog, "mark_overdue"))  # as if a short call had returned just after it
+        grid = self.measured_executor()
+        grid.map(abs, range(6))
+        self.age_jobs(grid, 200)
+        self.expect_units([3, 3])
+        self.age_jobs(grid, 200)
+        self.expect_note(STAY_ON + "some calls wait")
+        self.assertEqual(self.grid.states(), ["sealed", "cancelled", "running"])
+
+    def test_a_long_timeout_or_an_expiry_gives_the_ordinary_lifetime(self):
+        self.grid.resume()
+        for threshold, endings, lifetimes in (1, [], [None]), (3600, ["expired"], ["1d", None]):
+            with mock.patch.object(_scheduler, "LONG_TIMEOUT_SECONDS", threshold), self.executor(timeout=600) as grid:
+                grid.submit(abs, 1).result(TIMEOUT)
+                earlier = len(self.grid.jobs)
+                self.grid.endings.extend(endings)
+                grid.submit(abs, 2).result(TIMEOUT)
+            self.assertEqual([job.keys.get("keep") for job in self.grid.jobs[earlier:]], lifetimes)
+
+    def test_a_job_whose_file_has_changed_is_not_replaced(self):
+        data = self.write("large.txt", "x" * (2 << 20)).relative_to(self.project)
+        grid = self.executor()
+        results = grid.map(os.path.getsize, [data] * 6)
+        self.age_jobs(grid, 0)
+        self.write("large.txt", "changed")
+        self.age_jobs(grid)
+        self.expect_note(STAY_ON + "some calls wait")
+        self.grid.resume()
+        self.assertEqual(list(results), [2 << 20] * 6)
+
+    def test_notes_repeat_for_new_work_but_not_for_rounds(self):
+        self.enterContext(mock.patch.object(_sleep, "time", mock.Mock(monotonic=lambda: self.now)))
+        shown = {}
+        notes = _sleep.SleepNotes(lambda message, topic: shown.setdefault(topic, STAY_ON in message))
+        for pause, name, obstacle, expected in [(0, "f", "", [False]), (0, "f", "", []), (60, "f", "", [False]),
+                                                (0, "g", "a limit", [True]), (0, "g", "", []), (0, "h", "", [False])]:
+            call, before = mock.Mock(), len(shown)
+            call.function.name = name
+            job = _jobs.Job("job", {0: _chunks.Unit(None, [call], 0)}, state="running")
+            self.now += pause
+            for jobs in [job], [job], []:
+                notes.update(jobs, False, obstacle)
+            self.assertEqual(list(shown.values())[before:], expected)
 
     def test_short_calls_that_only_waited_are_batched_again(self):
         self.enterContext(mock.patch.object(_jobs, "TINY_UNIT_SECONDS", TIMEOUT))
