@@ -91,6 +91,9 @@ func TestKilledOneLinerResumesLikeGNUParallel(t *testing.T) {
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
 	for resumed := 0; resumed < kills && !t.Failed(); submitted++ {
+		if submitted == 5*kills {
+			t.Fatalf("only %d of %d killed commands could be resumed", resumed, submitted)
+		}
 		folder := fmt.Sprint("project", submitted)
 		got := g.killGridctl(folder, append([]string{"parallel"}, g.putConversion(folder, units)...), func() {
 			if submitted%2 == 0 {
@@ -127,8 +130,9 @@ func TestResumeRepeatsTheWarningAboutAMissingFile(t *testing.T) {
 	g.killGridctl("project", []string{"parallel", "sh", "run.sh", "{}", "ni", ":::", "ates", "endless"}, func() {
 		g.awaitMatch(g.path("project", "parallel-results-*", "units", "000000"))
 	})
-	g.inProject(0, "cancel", "parallel")
-	if out := g.inProject(3, "resume"); !strings.Contains(out.stderr, "--input rates.ini") {
+	id := strings.TrimSpace(g.inProject(0, "status", "-o", "name").stdout)
+	g.inProject(0, "cancel", id)
+	if out := g.inProject(3, "resume", id); !strings.Contains(out.stderr, "--input rates.ini") {
 		t.Errorf("there is no warning:\n%s", out.stderr)
 	}
 }

@@ -35,7 +35,6 @@ func (a *app) cancel(ctx context.Context, names []string, yes bool) error {
 			if err := a.cancelJob(ctx, list[i:], s.Status, yes); err != nil {
 				return err
 			}
-			a.markEnded(list[i])
 		}
 		return nil
 	})
@@ -46,6 +45,7 @@ func (a *app) cancelJob(ctx context.Context, todo []*job.Job, s gridclient.Statu
 	name := fmt.Sprintf("job %s (%s)", s.Job.Short(), clean(s.Name))
 	switch s.State {
 	case gridclient.StateSealed:
+		a.markEnded(s.Job)
 		a.say("%s is sealed: nothing of it runs, and there is nothing to cancel", name)
 		return nil
 	case gridclient.StateExpired:
@@ -80,6 +80,7 @@ func (a *app) cancelJob(ctx context.Context, todo []*job.Job, s gridclient.Statu
 		}
 		return jobs.WithHint(fmt.Errorf("cancel %s: %w", name, err), "try again: gridctl cancel%s", again.String())
 	}
+	a.markEnded(s.Job)
 	if s.State == gridclient.StateCancelled {
 		a.say("%s: %s", name, t)
 		return nil

@@ -56,7 +56,6 @@ func (a *app) deliverJob(ctx context.Context, j *job.Job, o resultsOptions, load
 	}
 	d.waiting = a.newWaitDisplay(j, o)
 	defer d.waiting.close()
-	defer a.markEnded(j)
 	return d.runOnGrid(ctx, deliver.Hooks{OnStatus: d.waiting.update, OnFilled: d.waiting.close, OnUnit: a.printFollowed})
 }
 
@@ -246,6 +245,7 @@ func (d *delivery) publishSeal(ctx context.Context) error {
 	}
 	switch {
 	case err == nil:
+		d.markEnded(d.job.ID())
 		d.sayRoutine("sealed job %s: %s, and the agents delete its files in an hour", id, sealed.Delivery)
 		return nil
 	case !d.job.IsOwn():

@@ -56,11 +56,16 @@ func exitCode(err error) int {
 	return exitError
 }
 
+// isClosedOutput reports whether an error means that the reader of standard output has exited.
+func isClosedOutput(err error) bool {
+	write, ok := errors.AsType[*fs.PathError](err)
+	return ok && write.Path == os.Stdout.Name() && errors.Is(write, syscall.EPIPE)
+}
+
 // report prints an error the way scripts and people expect it.
 func (a *app) report(err error) {
-	var write *fs.PathError
-	if err == nil || errors.As(err, &write) && write.Path == os.Stdout.Name() && errors.Is(write, syscall.EPIPE) {
-		return // the second: nobody reads any more
+	if err == nil || isClosedOutput(err) {
+		return
 	}
 	var problems manifest.Problems
 	if errors.As(err, &problems) {

@@ -107,7 +107,7 @@ func (d *delivery) showCollected(c results.Collected) {
 // explainExport adds a hint to the error of an export.
 func (d *delivery) explainExport(err error) error {
 	if !errors.Is(err, deliver.ErrWithheld) {
-		if d.job != nil && !d.options.NoFolder {
+		if d.job != nil && !d.options.NoFolder && !d.staysResumable(err) {
 			d.say("no unit has to run again: the results are in %s, and gridctl results exports them", d.Dir)
 		}
 		return err

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -129,12 +130,14 @@ func (a *app) parallel(ctx context.Context, args []string, o parallelOptions) (e
 		o.job.PipedFile = pipedInputFolder(dir) + "/stdin"
 		defer func() { err = errors.Join(err, os.RemoveAll(filepath.Dir(o.job.PipedFile))) }()
 	}
-	translated, err := a.translate(ctx, args, o)
+	piped := sha256.New()
+	translated, err := a.translate(ctx, args, o, piped)
 	if err != nil {
 		return err
 	}
 	a.env = nil
 	a.oneLine = &oneLineJob{Job: translated, Parallel: pending.Parallel{Units: translated.Commands(), PrintCommands: o.printCommands}}
+	a.oneLine.pipedDigest = piped.Sum(nil)
 	if !o.local && !o.dryRun && o.save == "" {
 		if resumed, err := a.offerResume(ctx, 0); resumed || err != nil {
 			return err
@@ -187,8 +190,8 @@ func (a *app) runOneLine(ctx context.Context, dir string, o parallelOptions) (er
 	return a.endParallel(dir, errors.Join(err, a.oneLine.saveLog(&wanted.Options)))
 }
 
-// translate reads the values or the piped input, and returns the job.
-func (a *app) translate(ctx context.Context, args []string, o parallelOptions) (*parallel.Job, error) {
+// translate reads the values or the piped input, and returns the job. piped gets a copy of the input of --pipe.
+func (a *app) translate(ctx context.Context, args []string, o parallelOptions, piped io.Writer) (*parallel.Job, error) {
 	o.job.Result, o.job.Env = o.export.From, a.env
 	var translated *parallel.Job
 	if err := jobfile.Interruptibly(ctx, func() (err error) {
@@ -198,7 +201,7 @@ func (a *app) translate(ctx context.Context, args []string, o parallelOptions) (
 		if translated, err = parallel.Translate(args, a.stdin, o.job); err != nil || o.job.PipedFile == "" {
 			return err
 		}
-		return savePipedInput(o.job.PipedFile, a.stdin)
+		return savePipedInput(o.job.PipedFile, io.TeeReader(a.stdin, piped))
 	}); err != nil {
 		return nil, err
 	}

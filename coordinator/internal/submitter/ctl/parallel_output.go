@@ -25,7 +25,8 @@ type oneLineJob struct {
 	*parallel.Job // nil if the command was resumed
 	pending.Parallel
 
-	log bytes.Buffer
+	pipedDigest []byte // of the input of --pipe
+	log         bytes.Buffer
 }
 
 // replay is deliver.Hooks.Replay.

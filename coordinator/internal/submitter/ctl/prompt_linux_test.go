@@ -174,7 +174,8 @@ func TestQuestionsAboutResuming(t *testing.T) {
 	writeFile(t, filepath.Join(dir, "job.yaml"), "name: night\nprogram: nothing.wasm\nunits: 1\n")
 	const (
 		submit = "gridctl submit job.yaml --wait"
-		killed = " >out 2>log & until grep -qs submitted log; do sleep 0.1; done; kill -9 $!; wait; rm log"
+		killed = " >out 2>log & until grep -qsE 'kept until|^gridctl:' log; do sleep 0.1; done; kill -9 $!; wait; mv log last"
+		piped  = "gridctl parallel --pipe cat"
 	)
 	for _, step := range []struct{ command, answer, want string }{
 		{"gridctl login " + grid.Token(identity.Grant{Role: peer.Submitter}, time.Hour), "", "exit code 0"},
@@ -182,9 +183,13 @@ func TestQuestionsAboutResuming(t *testing.T) {
 		{"GRID_TIMEOUT=1ns " + submit, "y", `the same command submitted job .*\[y/N\].*resuming job .*exit code 124`},
 		{"GRID_TIMEOUT=1ns " + submit, "", `\[y/N\].*this command is a new job`},
 		{"gridctl parallel echo ::: 1" + killed, "", "exit code 0"},
-		{"gridctl resume parallel", "", `went to a file or a pipe.*\[y/N\].*hint: gridctl resume \w+ >FILE.*exit code 1\s`},
+		{"gridctl resume parallel", "", `went to a file or a pipe.*\[y/N\].*hint: gridctl resume \w+ >NEW-FILE.*exit code 1\s`},
 		{"gridctl resume parallel --timeout 1ns", "y", `\[y/N\].*exit code 124`},
 		{"gridctl resume parallel --timeout 1ns >out", "", `^[^?]*exit code 124`},
+		{"gridctl cancel night parallel --yes", "", "exit code 0"}, // The grid allows three jobs.
+		{"echo old | " + piped + killed, "", "exit code 0"},
+		{"echo new | " + piped + killed + "; grep -c same last", "", `\b0\s+exit code 1`},
+		{"echo old | " + piped + killed + "; grep -c same last", "", `\b1\s+exit code 0`},
 	} {
 		if seen := inShell(t, dir, step.command, step.answer); !regexp.MustCompile("(?s)" + step.want).MatchString(seen) {
 			t.Errorf("%s, answered %q: %q, expected %q", step.command, step.answer, seen, step.want)

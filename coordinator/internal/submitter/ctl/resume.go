@@ -29,19 +29,18 @@ func newResumeCommand(a *app) *cobra.Command {
 		Short: "Finish an interrupted parallel or submit --wait",
 		Long: "resume finishes a parallel or submit --wait that was interrupted on this computer, for example by Ctrl-C or a\n" +
 			"shutdown. It waits for the job, and gives the output, files, table and exit code of that command. The files go\n" +
-			"to the folder in which the command was started. If you had redirected its output, redirect that of resume too.\n\n" +
-			"If several commands were interrupted, resume lists them. gridctl cancel abandons one.",
-		Example: "  gridctl resume\n  gridctl resume 841e1e >output.txt",
+			"to the folder in which the command was started. If you had redirected its output, redirect that of resume to a\n" +
+			"new file, because the first one has the only copy if the command has finished after all.\n\n" +
+			"If several commands were interrupted, resume lists them. gridctl cancel abandons one; for an hour after that,\n" +
+			"resume with the job's ID still delivers the finished units.",
+		Example: "  gridctl resume\n  gridctl resume 841e1e >resumed.txt",
 		Args:    atMostOneJob,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			store, listing, err := a.listPending()
 			if err != nil {
 				return err
 			}
-			if len(args) == 1 {
-				listing = withName(listing, args[0])
-			}
-			if len(listing.Interrupted) != 1 {
+			if listing = candidates(listing, args); len(listing.Interrupted) != 1 {
 				return a.explainCandidates(listing)
 			}
 			return a.resume(cmd.Context(), store, listing.Interrupted[0].Job, o)
@@ -52,9 +51,14 @@ func newResumeCommand(a *app) *cobra.Command {
 	return cmd
 }
 
-// withName returns the commands whose job has a name, or an ID that starts with it.
-func withName(l pending.Listing, name string) pending.Listing {
-	isOther := func(r pending.Record) bool { return r.Name != name && !gridclient.IsIDPrefix(name, r.Job) }
+// candidates returns the commands that resume's arguments may mean. A job that was cancelled or sealed is meant only by its ID.
+func candidates(l pending.Listing, args []string) pending.Listing {
+	isOther := func(r pending.Record) bool {
+		if len(args) == 0 {
+			return r.Ended
+		}
+		return (r.Ended || r.Name != args[0]) && !gridclient.IsIDPrefix(args[0], r.Job)
+	}
 	return pending.Listing{Interrupted: slices.DeleteFunc(l.Interrupted, isOther), Running: slices.DeleteFunc(l.Running, isOther)}
 }
 
@@ -75,7 +79,7 @@ func (a *app) explainCandidates(l pending.Listing) error {
 		return cannotResume(l.Running[0].Job, jobs.WithHint(pending.ErrRunning, "let that command finish, or end it and try again"))
 	}
 	return jobs.WithHint(jobs.Errorf(jobs.NotFound, "there is nothing to resume"),
-		"resume finishes a parallel or submit --wait of this computer and login; gridctl status lists your jobs, and gridctl results gets any of them")
+		"the command may have finished, or have used another computer or login; gridctl status lists your jobs")
 }
 
 func cannotResume(id jobs.JobID, cause error) error {
@@ -143,7 +147,7 @@ func (a *app) confirmTerminalOutput(ctx context.Context, c *pending.Claim) error
 	if agreed || err != nil {
 		return err
 	}
-	return jobs.WithHint(errors.New("its output is not redirected"), "%s >FILE", a.resumeCommand(c.Job))
+	return jobs.WithHint(errors.New("its output is not redirected"), "%s >NEW-FILE", a.resumeCommand(c.Job))
 }
 
 // explainUnknownJob returns the error for a job that no peer knows. It abandons the command unless an absent peer may have the job.

@@ -12,8 +12,17 @@ import (
 // conclude decides whether the command stays resumable if it fails. err is that of deliver.Run.
 func (d *delivery) conclude(ctx context.Context, err error) {
 	if d.claim != nil {
-		d.claim.concluded = ctx.Err() == nil && d.IsFinal(err) && !d.awaitsReplace()
+		d.claim.concluded = ctx.Err() == nil && !d.staysResumable(err)
 	}
+}
+
+// staysResumable reports whether a resume could deliver more. A reader such as head, which wants no more output, ends only a
+// command that was never interrupted: a first look at a night's output must not discard the rest.
+func (d *delivery) staysResumable(err error) bool {
+	if d.claim == nil || isClosedOutput(err) && !d.claim.resumed {
+		return false
+	}
+	return !d.IsFinal(err) || d.awaitsReplace()
 }
 
 // awaitsReplace reports whether resume --replace would deliver more files than this resume. A command that was never interrupted

@@ -64,7 +64,7 @@ func (a *app) fingerprint() string {
 	sum := sha256.New()
 	fmt.Fprintf(sum, "%q", a.args)
 	if a.oneLine != nil {
-		fmt.Fprintf(sum, "%q", a.oneLine.Units.Columns)
+		fmt.Fprintf(sum, "%q %x", a.oneLine.Units.Columns, a.oneLine.pipedDigest)
 	}
 	return hex.EncodeToString(sum.Sum(nil))
 }

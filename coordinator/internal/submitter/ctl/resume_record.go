@@ -8,7 +8,6 @@ import (
 
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/deliver"
-	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -96,14 +95,14 @@ func (a *app) endWait(err error) error {
 	return err
 }
 
-// markEnded tells the store if a job, whose command may have been interrupted, is now cancelled or sealed.
-func (a *app) markEnded(j *job.Job) {
-	if a.claim != nil || j.Ended() == "" {
+// markEnded records that a job, whose command may have been interrupted, is now cancelled or sealed.
+func (a *app) markEnded(id jobs.JobID) {
+	if a.claim != nil { // The record is this command's own.
 		return
 	}
 	store, err := a.pendingStore()
 	if err == nil {
-		err = store.MarkEnded(j.ID())
+		err = store.MarkEnded(id)
 	}
 	if err != nil {
 		a.warn(err.Error())

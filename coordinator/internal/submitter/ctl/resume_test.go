@@ -3,14 +3,17 @@ package ctl
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"idlegrid/agent/peer"
 	"idlegrid/coordinator/internal/gridtest"
+	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/jobs"
 )
@@ -21,6 +24,7 @@ func TestResume(t *testing.T) {
 		"with reuse, verify and a group": resumeWithFeatures,
 		"failed units":                   resumeFailedUnits,
 		"after a retry":                  resumeAfterRetry,
+		"after a seal":                   resumeAfterSeal,
 		"edited files":                   resumeWithEditedFiles,
 		"after a later job":              resumeAfterLaterJob,
 		"several commands":               resumeOneOfSeveral,
@@ -150,7 +154,7 @@ func resumeAfterLaterJob(d *desk) {
 
 func resumeOneOfSeveral(d *desk) {
 	d.writeJob(2)
-	d.interrupt(oneLine("--name first"))
+	first := d.interrupt(oneLine("--name first"))
 	if r := d.interrupt(oneLine("--name second")); strings.Contains(r.stderr, "the same command") {
 		d.t.Error("another command counts as the same")
 	}
@@ -158,8 +162,25 @@ func resumeOneOfSeveral(d *desk) {
 	d.expectMessage(r, "--name first")
 	d.expectMessage(d.follow(r, "choose one"), "--name second")
 	d.expect(exitDone, "gridctl cancel first --yes")
-	d.must(d.checkConcatenated(d.run("gridctl resume").stdout))
 	d.expectNothingToResume()
+	d.must(d.checkConcatenated(d.follow(first, "get its results").stdout))
+}
+
+func resumeAfterSeal(d *desk) {
+	d.writeJob(2)
+	d.interrupt("gridctl submit job.yaml --wait")
+	d.expect(exitDone, "gridctl results study --seal")
+	d.expectNothingToResume()
+}
+
+func TestAClosedOutputConcludesOnlyTheOriginalCommand(t *testing.T) {
+	closed := &fs.PathError{Path: os.Stdout.Name(), Err: syscall.EPIPE}
+	for _, resumed := range []bool{false, true} {
+		d := &delivery{app: &app{claim: &resumableWait{resumed: resumed}}, Report: &deliver.Report{Stage: deliver.Exporting}}
+		if d.staysResumable(closed) != resumed || !d.staysResumable(syscall.ENOSPC) {
+			t.Errorf("wrong for resumed = %t", resumed)
+		}
+	}
 }
 
 func resumeDuringLongWait(d *desk) {
