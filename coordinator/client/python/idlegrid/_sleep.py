@@ -38,15 +38,19 @@ class Feeders:
 
 
 class SleepNotes:
-    """Gives each piece of work its notes once. New work has other functions, or follows a pause, so a loop's rounds count as one."""
+    """Prints a note for new work, and when the last one no longer holds.
 
-    def __init__(self, notify: Callable[[str, str], None]) -> None:
-        self._notify = notify
+    New work has other functions, or follows a pause, so the rounds of a loop count as one.
+    """
+
+    def __init__(self, notify: Callable[[str, str], None], has_worker_limit: bool) -> None:
+        self._notify, self._has_worker_limit = notify, has_worker_limit
         self._busy_since: float | None = None
         self._idle_since = time.monotonic()
         self._pauses = 0
         self._work = ""  # identifies the work of the current wait, once that is long
-        self._must_stay_on: set[str] = set()
+        self._last = ("", False)  # the work of the last note, and whether the computer must stay on for it
+        self._notes = 0
 
     def update(self, jobs: list[Job], has_waiting_calls: bool, obstacle: str) -> None:
         """jobs are the open ones without a name. obstacle explains why not all calls can be submitted, or is empty."""
@@ -60,11 +64,16 @@ class SleepNotes:
         elif now - self._busy_since >= NOTE_SECONDS:
             self._work = self._work or f"{self._pauses} {sorted({call.function.name for job in jobs for call in job.calls()})}"
             if reason := obstacle or max(map(_obstacle_in, jobs), default=""):
-                self._must_stay_on.add(self._work)
-                self._notify(f"this computer must stay on for all calls to run: {reason}", f"stay on {self._work}")
-            elif self._work not in self._must_stay_on and not has_waiting_calls and all(job.survives_sleep() for job in jobs):
-                self._notify("the calls so far are all on the grid, and continue if this computer sleeps; keep the script running",
-                             f"sleep {self._work}")
+                self._note(True, f"this computer must stay on for all calls to run: {reason}")
+            elif not has_waiting_calls and all(job.survives_sleep() for job in jobs):
+                self._note(False, "the calls so far are all on the grid, and continue if this computer sleeps; keep the script running")
+
+    def _note(self, must_stay_on: bool, message: str) -> None:
+        # With a limit on workers, the last calls of every round are all on the grid, so the notes would alternate.
+        is_settled = self._has_worker_limit and self._last == (self._work, True)
+        if self._last != (self._work, must_stay_on) and not is_settled:
+            self._last, self._notes = (self._work, must_stay_on), self._notes + 1
+            self._notify(message, f"sleep {self._notes}")
 
 
 def _obstacle_in(job: Job) -> str:

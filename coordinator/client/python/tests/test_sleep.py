@@ -114,9 +114,10 @@ class Sleep(GridTest):
     def test_notes_repeat_for_new_work_but_not_for_rounds(self):
         self.enterContext(mock.patch.object(_sleep, "time", mock.Mock(monotonic=lambda: self.now)))
         shown = {}
-        notes = _sleep.SleepNotes(lambda message, topic: shown.setdefault(topic, STAY_ON in message))
+        notes = _sleep.SleepNotes(lambda message, topic: shown.setdefault(topic, STAY_ON in message), False)
         for pause, name, obstacle, expected in [(0, "f", "", [False]), (0, "f", "", []), (60, "f", "", [False]),
-                                                (0, "g", "a limit", [True]), (0, "g", "", []), (0, "h", "", [False])]:
+                                                (0, "g", "a limit", [True]), (0, "g", "", [False]), (0, "h", "", [False]),
+                                                (0, "g", "a limit", [True]), (0, "g", "a limit", [])]:
             call, before = mock.Mock(), len(shown)
             call.function.name = name
             job = _jobs.Job("job", {0: _chunks.Unit(None, [call], 0)}, state="running")
@@ -156,6 +157,7 @@ class Sleep(GridTest):
 
     def test_max_workers_still_applies(self):
         self.expect_no_replacement(self.executor(max_workers=2), 30, "it sends 2 at a time")
+        self.assertNotIn(MAY_SLEEP, self.stderr.getvalue())
 
     def test_an_endless_iterable(self):
         with mock.patch.object(_pool, "READ_AHEAD", 4), idlegrid.Pool() as pool:
