@@ -20,6 +20,8 @@ type Folder struct {
 	Label results.Job
 	// Notify receives a warning if the units' parameters are unavailable. It is optional.
 	Notify func(message string)
+	// OnChanged, if set, keeps a unit's changed folder instead of repairing it, and receives its new path.
+	OnChanged func(unit uint64, movedTo string)
 
 	open     *results.Folder // nil between rounds
 	verified time.Time       // when the rows were last checked against the disk
@@ -81,6 +83,13 @@ func (*Folder) WantsFailure(r Round, _ uint64, _ ledger.Status) bool { return r.
 func (f *Folder) Put(unit uint64, r *results.Result) error {
 	if r.Stream == nil && r.Failure.Failed() {
 		return nil
+	}
+	if f.OnChanged != nil {
+		if movedTo, err := f.open.SetAsideIfChanged(unit); err != nil {
+			return err
+		} else if movedTo != "" {
+			f.OnChanged(unit, movedTo)
+		}
 	}
 	return f.open.Put(unit, r)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"slices"
 	"syscall"
 	"time"
 
@@ -56,8 +57,12 @@ func exitCode(err error) int {
 	return exitError
 }
 
-// isClosedOutput reports whether an error means that the reader of standard output has exited.
+// isClosedOutput reports whether an error means only that the reader of standard output has exited.
 func isClosedOutput(err error) bool {
+	var joined interface{ Unwrap() []error }
+	if errors.As(err, &joined) {
+		return !slices.ContainsFunc(joined.Unwrap(), func(part error) bool { return !isClosedOutput(part) })
+	}
 	write, ok := errors.AsType[*fs.PathError](err)
 	return ok && write.Path == os.Stdout.Name() && errors.Is(write, syscall.EPIPE)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -40,10 +41,16 @@ func newResumeCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if listing = candidates(listing, args); len(listing.Interrupted) != 1 {
-				return a.explainCandidates(listing)
+			meant := candidates(listing, args)
+			if len(meant.Interrupted) == 1 {
+				return a.resume(cmd.Context(), store, meant.Interrupted[0].Job, o)
 			}
-			return a.resume(cmd.Context(), store, listing.Interrupted[0].Job, o)
+			for _, r := range listing.Interrupted {
+				if r.Ended {
+					a.say("job %s has ended, but its finished units can be delivered until %s: %s", r.Job.Short(), untilText(r.Expires), a.resumeCommand(r.Job))
+				}
+			}
+			return a.explainCandidates(meant)
 		},
 	}
 	cmd.Flags().BoolVar(&o.replace, "replace", false, "overwrite existing files, also those that have changed since the submission")
@@ -59,7 +66,9 @@ func candidates(l pending.Listing, args []string) pending.Listing {
 		}
 		return (r.Ended || r.Name != args[0]) && !gridclient.IsIDPrefix(args[0], r.Job)
 	}
-	return pending.Listing{Interrupted: slices.DeleteFunc(l.Interrupted, isOther), Running: slices.DeleteFunc(l.Running, isOther)}
+	l.Interrupted = slices.DeleteFunc(slices.Clone(l.Interrupted), isOther)
+	l.Running = slices.DeleteFunc(slices.Clone(l.Running), isOther)
+	return l
 }
 
 // explainCandidates returns the error for any other number of interrupted commands than one.
@@ -126,6 +135,9 @@ func (a *app) adopt(ctx context.Context, c *pending.Claim) (err error) {
 	if err := c.Folder.Enter(); err != nil {
 		return jobs.WithHint(err, "connect its drive or move it back; to get the results elsewhere: gridctl results %s --wait%s",
 			c.Job.Short(), exportArguments(c.Options.Exports))
+	}
+	if info, err := os.Lstat(c.Options.Dir); c.Options.Temporary && err == nil && !info.IsDir() { // A link would direct the download.
+		return jobs.WithHint(fmt.Errorf("%s in %s is no longer a folder", c.Options.Dir, c.Folder.Path), "delete it, and resume again")
 	}
 	a.notify(fmt.Sprintf("resuming job %s in %s: %s", c.Job.Short(), c.Folder.Path, c.Line))
 	if err := a.confirmTerminalOutput(ctx, c); err != nil {

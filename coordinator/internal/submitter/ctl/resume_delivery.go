@@ -19,10 +19,15 @@ func (d *delivery) conclude(ctx context.Context, err error) {
 // staysResumable reports whether a resume could deliver more. A reader such as head, which wants no more output, ends only a
 // command that was never interrupted: a first look at a night's output must not discard the rest.
 func (d *delivery) staysResumable(err error) bool {
-	if d.claim == nil || isClosedOutput(err) && !d.claim.resumed {
+	switch {
+	case d.claim == nil:
 		return false
+	case d.claim.resumed:
+		return !d.IsFinal(err) || d.awaitsReplace() || d.TableKept
+	case isClosedOutput(err):
+		return !d.IsFinal(nil)
 	}
-	return !d.IsFinal(err) || d.awaitsReplace()
+	return !d.IsFinal(err)
 }
 
 // awaitsReplace reports whether resume --replace would deliver more files than this resume. A command that was never interrupted

@@ -45,6 +45,7 @@ func (a *app) listPending() (pending.Store, pending.Listing, error) {
 	}
 	for _, r := range listing.Lost {
 		a.notify(fmt.Sprintf("job %s expired on %s before its command was resumed: %s", r.Job.Short(), untilText(r.Expires), r.Line))
+		a.hint("any results that it had downloaded are in its results folder; it ran in " + r.Folder.Path)
 	}
 	return store, listing, nil
 }

@@ -25,6 +25,8 @@ func TestResume(t *testing.T) {
 		"failed units":                   resumeFailedUnits,
 		"after a retry":                  resumeAfterRetry,
 		"after a seal":                   resumeAfterSeal,
+		"an edited unit":                 resumeWithEditedUnit,
+		"a link for its folder":          resumeWithLinkedFolder,
 		"edited files":                   resumeWithEditedFiles,
 		"after a later job":              resumeAfterLaterJob,
 		"several commands":               resumeOneOfSeveral,
@@ -131,6 +133,7 @@ func resumeWithEditedFiles(d *desk) {
 	var r transcript
 	for _, name := range []string{"t.csv", "log", "r1002.txt"} {
 		d.write(name, "edited")
+		d.must(os.Chtimes(name, time.Time{}, time.Now().Add(-time.Second)))
 		r = d.expect(exitError, "gridctl resume")
 		d.expectMessage(r, "since the job was submitted")
 		d.must(errors.Join(checkFile(here, name, "edited"), os.Remove(name)))
@@ -140,6 +143,29 @@ func resumeWithEditedFiles(d *desk) {
 	d.follow(r, "to overwrite")
 	kept, err := filepath.Glob("parallel-results-*")
 	d.must(errors.Join(err, checkFile(here, "r1002.txt", "value 1\n"), differs("the temporary folders", len(kept), 0)))
+}
+
+func resumeWithEditedUnit(d *desk) {
+	d.writeJob(2)
+	d.interrupt("gridctl submit job.yaml --wait -d out")
+	d.expect(exitDone, "gridctl results study -d out")
+	d.write("out/units/000000/out/r1002.txt", "edited")
+	_, rest, _ := strings.Cut(d.expect(exitDone, "gridctl resume").stderr, "the changed ones are in ")
+	aside, _, _ := strings.Cut(rest, "\n")
+	d.must(errors.Join(checkFile(os.DirFS(aside), "out/r1002.txt", "edited"), d.checkFolder("out")))
+}
+
+func resumeWithLinkedFolder(d *desk) {
+	d.writeJob(2)
+	d.interrupt(oneLine(""))
+	d.write("r1002.txt", "in the way")
+	d.expect(exitError, "gridctl resume")
+	kept, err := filepath.Glob("parallel-results-*")
+	d.must(errors.Join(err, os.RemoveAll(kept[0])))
+	if err := os.Symlink("data", kept[0]); err != nil {
+		d.t.Skip("this needs symbolic links:", err)
+	}
+	d.expectMessage(d.expect(exitError, "gridctl resume"), "is no longer a folder")
 }
 
 func resumeAfterLaterJob(d *desk) {
@@ -154,7 +180,7 @@ func resumeAfterLaterJob(d *desk) {
 
 func resumeOneOfSeveral(d *desk) {
 	d.writeJob(2)
-	first := d.interrupt(oneLine("--name first"))
+	d.interrupt(oneLine("--name first"))
 	if r := d.interrupt(oneLine("--name second")); strings.Contains(r.stderr, "the same command") {
 		d.t.Error("another command counts as the same")
 	}
@@ -162,8 +188,7 @@ func resumeOneOfSeveral(d *desk) {
 	d.expectMessage(r, "--name first")
 	d.expectMessage(d.follow(r, "choose one"), "--name second")
 	d.expect(exitDone, "gridctl cancel first --yes")
-	d.expectNothingToResume()
-	d.must(d.checkConcatenated(d.follow(first, "get its results").stdout))
+	d.must(d.checkConcatenated(d.follow(d.expect(exitError, "gridctl resume"), "has ended, but").stdout))
 }
 
 func resumeAfterSeal(d *desk) {
@@ -177,7 +202,7 @@ func TestAClosedOutputConcludesOnlyTheOriginalCommand(t *testing.T) {
 	closed := &fs.PathError{Path: os.Stdout.Name(), Err: syscall.EPIPE}
 	for _, resumed := range []bool{false, true} {
 		d := &delivery{app: &app{claim: &resumableWait{resumed: resumed}}, Report: &deliver.Report{Stage: deliver.Exporting}}
-		if d.staysResumable(closed) != resumed || !d.staysResumable(syscall.ENOSPC) {
+		if d.staysResumable(errors.Join(closed)) != resumed || !d.staysResumable(errors.Join(closed, syscall.ENOSPC)) {
 			t.Errorf("wrong for resumed = %t", resumed)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -180,6 +181,8 @@ func (d *delivery) throughFolder(ctx context.Context) (err error) {
 	}
 	if d.Staged = sink.Dir != d.Dir; d.Staged {
 		d.Dir = filepath.Join(d.Dir, filepath.Base(sink.Dir))
+	} else if !d.options.Protection.Since.IsZero() && !d.options.Temporary {
+		sink.OnChanged = d.warnOfChangedUnit
 	}
 	defer func() { err = errors.Join(err, sink.Close()) }()
 	if err := d.fill(ctx, sink); err != nil {
@@ -277,6 +280,12 @@ func (d *delivery) review(_ context.Context, folder *results.Folder) (err error)
 		d.FailureTail, err = folder.StderrTail(row.Unit)
 	}
 	return err
+}
+
+func (d *delivery) warnOfChangedUnit(unit uint64, movedTo string) {
+	if d.hooks.Notify != nil {
+		d.hooks.Notify(fmt.Sprintf("warning: the files of unit %d had changed here and are downloaded again; the changed ones are in %s", unit, movedTo))
+	}
 }
 
 func (d *delivery) warnOfRenames(folder *results.Folder) {

@@ -2,9 +2,15 @@ package results
 
 import (
 	"cmp"
+	"crypto/rand"
+	"fmt"
 	"os"
+	"path"
 	"path/filepath"
+	"strings"
 	"time"
+
+	"idlegrid/agent/peer/durable"
 )
 
 // Protection keeps the files that were modified after a certain time from being replaced. The zero value protects nothing.
@@ -21,6 +27,23 @@ func (p Protection) Covers(name string) bool {
 
 // CoversResults reports whether a results folder is protected, because its job's results arrived there after that time.
 func (p Protection) CoversResults(dir string) bool { return p.Covers(filepath.Join(dir, jobFile)) }
+
+// SetAsideIfChanged moves the folder of a successful unit out of the way of Put, if it no longer holds exactly its result. It
+// returns the new path, or "".
+func (f *Folder) SetAsideIfChanged(unit uint64) (string, error) {
+	name := unitFolder(unit)
+	if _, err := f.root.Lstat(name); err != nil {
+		return "", ignoreMissing(err)
+	}
+	if _, meta, intact := f.read(name); intact || meta.Failure != nil {
+		return "", nil
+	}
+	aside := "changed-" + path.Base(name) + "-" + strings.ToLower(rand.Text()[:6])
+	if err := durable.RetryWhileOpen(func() error { return f.root.Rename(name, aside) }); err != nil {
+		return "", fmt.Errorf("keep the changed files of unit %d: %w", unit, err)
+	}
+	return filepath.Join(f.dir, aside), nil
+}
 
 // findProtected returns the path of a protected file that a result would overwrite, or "". A database and its logs count as one
 // file, because replacing only some of them would damage it.

@@ -40,3 +40,15 @@ func TestExportsRemoveThePartialFilesOfAKilledOne(t *testing.T) {
 	must(t, table.Close())
 	c.has("a=new")
 }
+
+func TestOnlyAChangedUnitIsSetAside(t *testing.T) {
+	f := newCollector(t).f
+	putFiles(t, f, "a", "b")
+	writeText(t, filepath.Join(f.UnitDir(1), "out", "b"), "edited")
+	for unit := range uint64(3) {
+		aside, err := f.SetAsideIfChanged(unit)
+		if err != nil || (aside != "") != (unit == 1) || unit == 1 && contentOf(aside, "out", "b") != "edited" {
+			t.Errorf("unit %d: %q, %v", unit, aside, err)
+		}
+	}
+}
