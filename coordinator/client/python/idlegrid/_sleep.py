@@ -2,6 +2,7 @@
 
 import contextlib
 import time
+from collections import Counter
 from collections.abc import Callable, Iterator
 
 from ._jobs import Job
@@ -51,6 +52,7 @@ class SleepNotes:
         self._work = ""  # identifies the work of the current wait, once that is long
         self._last = ("", False)  # the work of the last note, and whether the computer must stay on for it
         self._notes = 0
+        self._warnings: Counter[str] = Counter()  # the notes to stay on, by work
 
     def update(self, jobs: list[Job], has_waiting_calls: bool, obstacle: str) -> None:
         """jobs are the open ones without a name. obstacle explains why not all calls can be submitted, or is empty."""
@@ -69,10 +71,12 @@ class SleepNotes:
                 self._note(False, "the calls so far are all on the grid, and continue if this computer sleeps; keep the script running")
 
     def _note(self, must_stay_on: bool, message: str) -> None:
-        # With a limit on workers, the last calls of every round are all on the grid, so the notes would alternate.
-        is_settled = self._has_worker_limit and self._last == (self._work, True)
+        # In a loop, the last calls of every round are all on the grid. "Stay on" is therefore final once an obstacle has returned.
+        recurs = self._has_worker_limit or self._warnings[self._work] > 1
+        is_settled = recurs and self._last == (self._work, True)
         if self._last != (self._work, must_stay_on) and not is_settled:
             self._last, self._notes = (self._work, must_stay_on), self._notes + 1
+            self._warnings[self._work] += must_stay_on
             self._notify(message, f"sleep {self._notes}")
 
 

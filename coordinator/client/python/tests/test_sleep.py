@@ -117,7 +117,7 @@ class Sleep(GridTest):
         notes = _sleep.SleepNotes(lambda message, topic: shown.setdefault(topic, STAY_ON in message), False)
         for pause, name, obstacle, expected in [(0, "f", "", [False]), (0, "f", "", []), (60, "f", "", [False]),
                                                 (0, "g", "a limit", [True]), (0, "g", "", [False]), (0, "h", "", [False]),
-                                                (0, "g", "a limit", [True]), (0, "g", "a limit", [])]:
+                                                (0, "g", "a limit", [True]), (0, "g", "a limit", []), (0, "g", "", [])]:
             call, before = mock.Mock(), len(shown)
             call.function.name = name
             job = _jobs.Job("job", {0: _chunks.Unit(None, [call], 0)}, state="running")
