@@ -47,6 +47,9 @@ func (d *delivery) showExports() {
 	}
 	if d.TableKept {
 		d.say("%s was not replaced, because these results are not complete", d.options.Table)
+		if d.claim != nil && d.claim.resumed {
+			d.hint("to get a table anyway, move that file away and run: " + d.continueCommand())
+		}
 	}
 	if d.Collected != nil {
 		d.showCollected(*d.Collected)

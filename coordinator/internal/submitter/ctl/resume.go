@@ -46,7 +46,7 @@ func newResumeCommand(a *app) *cobra.Command {
 				return a.resume(cmd.Context(), store, meant.Interrupted[0].Job, o)
 			}
 			for _, r := range listing.Interrupted {
-				if r.Ended {
+				if r.Ended && (len(args) == 0 || args[0] == r.Name) {
 					a.say("job %s has ended, but its finished units can be delivered until %s: %s", r.Job.Short(), untilText(r.Expires), a.resumeCommand(r.Job))
 				}
 			}

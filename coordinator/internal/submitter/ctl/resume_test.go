@@ -27,6 +27,7 @@ func TestResume(t *testing.T) {
 		"after a seal":                   resumeAfterSeal,
 		"an edited unit":                 resumeWithEditedUnit,
 		"a link for its folder":          resumeWithLinkedFolder,
+		"an incomplete table":            resumeWithIncompleteTable,
 		"edited files":                   resumeWithEditedFiles,
 		"after a later job":              resumeAfterLaterJob,
 		"several commands":               resumeOneOfSeveral,
@@ -143,6 +144,17 @@ func resumeWithEditedFiles(d *desk) {
 	d.follow(r, "to overwrite")
 	kept, err := filepath.Glob("parallel-results-*")
 	d.must(errors.Join(err, checkFile(here, "r1002.txt", "value 1\n"), differs("the temporary folders", len(kept), 0)))
+}
+
+func resumeWithIncompleteTable(d *desk) {
+	d.writeJob(2)
+	d.fail(1)
+	d.interrupt(oneLine("--table t.csv"))
+	d.write("t.csv", "mine")
+	d.expectMessage(d.expect(exitIncomplete, "gridctl resume --replace"), "move that file away")
+	d.must(errors.Join(checkFile(os.DirFS("."), "t.csv", "mine"), os.Remove("t.csv")))
+	d.expectMessage(d.expect(exitIncomplete, "gridctl resume"), "wrote t.csv")
+	d.expectNothingToResume()
 }
 
 func resumeWithEditedUnit(d *desk) {

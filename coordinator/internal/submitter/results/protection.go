@@ -28,14 +28,14 @@ func (p Protection) Covers(name string) bool {
 // CoversResults reports whether a results folder is protected, because its job's results arrived there after that time.
 func (p Protection) CoversResults(dir string) bool { return p.Covers(filepath.Join(dir, jobFile)) }
 
-// SetAsideIfChanged moves the folder of a successful unit out of the way of Put, if it no longer holds exactly its result. It
+// SetAsideIfChanged moves the folder of a unit out of the way of Put, if it no longer holds exactly its result. It
 // returns the new path, or "".
 func (f *Folder) SetAsideIfChanged(unit uint64) (string, error) {
 	name := unitFolder(unit)
 	if _, err := f.root.Lstat(name); err != nil {
 		return "", ignoreMissing(err)
 	}
-	if _, meta, intact := f.read(name); intact || meta.Failure != nil {
+	if _, _, intact := f.read(name); intact {
 		return "", nil
 	}
 	aside := "changed-" + path.Base(name) + "-" + strings.ToLower(rand.Text()[:6])

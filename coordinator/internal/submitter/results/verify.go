@@ -33,7 +33,7 @@ func (f *Folder) NoteVerified() {
 // ReadUnit is Verified, and also returns the outcome. Its data can be read until the folder is closed.
 func (f *Folder) ReadUnit(unit uint64) (*record.OutcomeStream, jobs.Digest, bool) {
 	o, meta, ok := f.read(unitFolder(unit))
-	if !ok || meta.Unit == nil || *meta.Unit != unit {
+	if !ok || meta.Failure != nil || meta.Unit == nil || *meta.Unit != unit {
 		return nil, jobs.Digest{}, false
 	}
 	digest, err := jobs.ParseDigest(meta.Digest)
@@ -42,15 +42,15 @@ func (f *Folder) ReadUnit(unit uint64) (*record.OutcomeStream, jobs.Digest, bool
 
 // ReadCombined returns what is in combined/, if it is whole and did not fail.
 func (f *Folder) ReadCombined() (*Result, bool) {
-	s, _, ok := f.read(combinedFolder)
-	if !ok {
+	s, meta, ok := f.read(combinedFolder)
+	if !ok || meta.Failure != nil {
 		return nil, false
 	}
 	o, err := s.Load()
 	return &Result{Status: ledger.Accepted, Outcome: o}, err == nil
 }
 
-// read opens a folder that write made. It is false if the folder does not match its digest or records a failure.
+// read opens a folder that write made. It is false if the folder does not match its digest.
 func (f *Folder) read(name string) (o *record.OutcomeStream, meta Meta, ok bool) {
 	folder, err := f.root.OpenRoot(name)
 	if err != nil {
@@ -58,7 +58,7 @@ func (f *Folder) read(name string) (o *record.OutcomeStream, meta Meta, ok bool)
 	}
 	defer folder.Close() // It was only read.
 	text, err := readFile(folder, metaFile, maxMeta)
-	if err != nil || json.Unmarshal(text, &meta) != nil || meta.Failure != nil {
+	if err != nil || json.Unmarshal(text, &meta) != nil {
 		return nil, meta, false
 	}
 	content := func(file string, size int64) record.Content {
