@@ -1,6 +1,7 @@
 package ctl
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -16,8 +17,8 @@ func (d *delivery) conclude(ctx context.Context, err error) {
 	}
 }
 
-// staysResumable reports whether a resume could deliver more. A reader such as head, which wants no more output, ends only a
-// command that was never interrupted: a first look at a night's output must not discard the rest.
+// staysResumable reports whether a resume could deliver more. A closed pipe, as with head, concludes the original command. A resumed
+// command stays resumable, so that the user can still get the rest of its output.
 func (d *delivery) staysResumable(err error) bool {
 	switch {
 	case d.claim == nil:
@@ -55,8 +56,9 @@ func (d *delivery) failureAdvice(ctx context.Context) string {
 	}
 	m, _, err := d.job.Client().Contents(ctx, d.job.Selected())
 	inputs, inputsErr := d.job.Inputs(ctx)
-	if err != nil || inputsErr != nil {
-		return "" // The failure itself is reported anyway.
+	if err := cmp.Or(err, inputsErr); err != nil {
+		d.notify("cannot check whether the failed unit lacked a file: " + err.Error())
+		return ""
 	}
 	spec := &manifest.Spec{Dir: d.claim.JobFolder, Job: *m}
 	for _, in := range inputs {
