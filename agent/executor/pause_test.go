@@ -14,6 +14,9 @@ func TestPausedUnitLendsItsSlot(t *testing.T) {
 	testenv.Slow(t)
 	for _, slots := range []int{1, 2} { // With two, Allow is the limit.
 		yields(t, slots, func(t *testing.T, p *executor.Pool) {
+			if err := p.Prepare(t.Context(), goGuest(t)); err != nil { // Compiling at idle priority can outlast the wait below.
+				t.Fatal(err)
+			}
 			mustAllow(t, p, 1)
 			long := goes(t, p, goGuest(t), unit("spin"))
 			eventually(t, "it can be paused", func() bool {

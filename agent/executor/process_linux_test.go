@@ -156,6 +156,9 @@ func TestUsedByTheDead(t *testing.T) {
 // TestFrozenChildDies: that a frozen child is killed from outside is a crash of its unit, as ever, and no fault of Allow's.
 func TestFrozenChildDies(t *testing.T) {
 	yields(t, 1, func(t *testing.T, p *executor.Pool) {
+		if err := p.Prepare(t.Context(), goGuest(t)); err != nil { // Compiling at idle priority can outlast the wait below.
+			t.Fatal(err)
+		}
 		g := goes(t, p, goGuest(t), unit("spin"))
 		eventually(t, "it runs", g.runs)
 		mustAllow(t, p, 0)
