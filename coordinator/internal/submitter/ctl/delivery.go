@@ -73,6 +73,9 @@ func (d *delivery) run(ctx context.Context, source deliver.Source, hooks deliver
 	d.Report, err = deliver.Run(ctx, source, d.options.Options, hooks)
 	checks.close()
 	defer d.conclude(ctx, err)
+	if errors.Is(err, deliver.ErrUnverifiable) {
+		err = jobs.WithHint(err, "fetch them into another folder or table, or overwrite your files anyway: %s", d.unverifiedCommand())
+	}
 	if d.Stage <= deliver.Filling {
 		return d.explainFill(err)
 	}
@@ -172,12 +175,17 @@ func (d *delivery) showVerification(result *job.Verification, err error) error {
 		d.say("not sealed: the results in %s are not verified", d.Dir)
 	}
 	if !faulty && d.job.Ended() == "" {
-		unverified := d.options
-		unverified.SkipVerify = true
 		d.say("to verify again: %s", again)
-		d.say("to use the results anyway: %s", unverified.fetchCommand(d.job))
+		d.say("to use the results anyway: %s", d.unverifiedCommand())
 	}
 	return err
+}
+
+// unverifiedCommand returns the command that delivers the results without verifying them.
+func (d *delivery) unverifiedCommand() string {
+	unverified := d.options
+	unverified.SkipVerify = true
+	return unverified.fetchCommand(d.job)
 }
 
 // showCombined prints the output of the combine step. err is that of the delivery.

@@ -125,7 +125,8 @@ func (d *delivery) explainExport(err error) error {
 	case !d.hasReplaceable():
 		return jobs.WithHint(err, "copy the files that you want from there; if units clash, give each one's files their own names")
 	case !d.Complete():
-		return jobs.WithHint(err, "--replace overwrites files only with complete results, or with --partial and, if the job has verify, --verify=false")
+		return jobs.WithHint(err, "--replace overwrites files only with complete results; gridctl results accepts incomplete ones "+
+			"with --partial and, if the job has verify, --verify=false")
 	case d.job == nil:
 		return jobs.WithHint(err, "pass --replace to overwrite the existing files")
 	}

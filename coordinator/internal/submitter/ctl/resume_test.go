@@ -24,6 +24,8 @@ func TestResume(t *testing.T) {
 		"with reuse, verify and a group": resumeWithFeatures,
 		"failed units":                   resumeFailedUnits,
 		"after a retry":                  resumeAfterRetry,
+		"cancelled before verification":  resumeUnverifiable,
+		"without the job's files":        resumeWithoutPlan,
 		"after a seal":                   resumeAfterSeal,
 		"an edited unit":                 resumeWithEditedUnit,
 		"a link for its folder":          resumeWithLinkedFolder,
@@ -201,6 +203,33 @@ func resumeOneOfSeveral(d *desk) {
 	d.expectMessage(d.follow(r, "choose one"), "--name second")
 	d.expect(exitDone, "gridctl cancel first --yes")
 	d.must(d.checkConcatenated(d.follow(d.expect(exitError, "gridctl resume"), "has ended, but").stdout))
+}
+
+func resumeUnverifiable(d *desk) {
+	d.writeJob(2, "verify: 100%")
+	d.interrupt("gridctl submit job.yaml --wait --replace" + allExports)
+	id := d.jobID().Short()
+	d.expect(exitDone, "gridctl cancel study --yes")
+	d.follow(d.expect(exitUsage, "gridctl resume "+id), "anyway")
+	d.checkExports()
+}
+
+func resumeWithoutPlan(d *desk) {
+	d.writeJob(2)
+	d.fail(1)
+	d.grid.Work(func(u gridtest.Unit) gridtest.Result {
+		r := d.work(u)
+		r.Outcome.Stderr = []byte("model.txt: No such file or directory")
+		return r
+	})
+	d.interrupt("gridctl submit job.yaml --wait")
+	submitted := d.grid.Coordinator.Node().Store.Jobs(false)[0]
+	for _, m := range append([]*gridtest.Machine{d.grid.Coordinator}, d.grid.Agents...) {
+		for _, blob := range submitted.Manifest.Blobs() {
+			d.must(os.RemoveAll(filepath.Join(m.State, "blobs", blob.Digest.String())))
+		}
+	}
+	d.expectMessage(d.expect(exitIncomplete, "gridctl resume"), "cannot check whether the failed unit lacked a file")
 }
 
 func resumeAfterSeal(d *desk) {

@@ -139,6 +139,9 @@ var ErrProtected = errors.New("has changed since the job was submitted")
 // ProtectedError returns ErrProtected for a path.
 func ProtectedError(name string) error { return jobs.Errorf(jobs.Exists, "%s %w", name, ErrProtected) }
 
+// ErrUnverifiable refuses to replace files with the results of a job that asks for verification, but was cancelled or has expired.
+var ErrUnverifiable = jobs.Errorf(jobs.Invalid, "these results would replace others, but their job has ended and can no longer be verified")
+
 // Plan decides what happens to a job's results.
 func Plan(o Options, d Description, at Destination) (Steps, error) {
 	if err := o.Check(); err != nil {
@@ -156,8 +159,7 @@ func Plan(o Options, d Description, at Destination) (Steps, error) {
 	unverified := d.Verifies && d.Own && !d.Sealed && !o.SkipVerify
 	replaces := o.Replace || at.TableExists && !at.hasTableOf(d)
 	if unverified && replaces && !d.Live {
-		return Steps{}, jobs.WithHint(jobs.Errorf(jobs.Invalid, "these results would replace others, but their job has ended and can no longer be verified"),
-			"write them to another folder or table, or pass --verify=false to use them anyway")
+		return Steps{}, ErrUnverifiable
 	}
 	verifies := unverified && d.Live
 	s := Steps{TableIfIncomplete: o.mayReplaceWithIncomplete(d, at, verifies), TableIfUndelivered: !at.TableExists, ReplaceIfIncomplete: o.Partial && !verifies}
