@@ -289,7 +289,7 @@ func TestInterruptedVerifyLeavesNoJob(t *testing.T) {
 		g.Work(gridtest.Takes(5 * time.Second))
 		j := finished(g.Submit(8))
 		g.Work(gridtest.Takes(time.Hour))
-		interrupted := func(after time.Duration, meanwhile func([]gridclient.Status)) {
+		interrupted := func(after time.Duration, meanwhile func(gridclient.Poll)) {
 			t.Helper()
 			ctx, cancel := context.WithTimeout(g.T.Context(), after)
 			defer cancel()
@@ -310,7 +310,7 @@ func TestInterruptedVerifyLeavesNoJob(t *testing.T) {
 
 		// Ending the job ends its checks, whose gridctl may have been killed.
 		var sealed atomic.Bool
-		interrupted(time.Minute, func([]gridclient.Status) {
+		interrupted(time.Minute, func(gridclient.Poll) {
 			if sealed.Swap(true) {
 				return
 			}

@@ -14,7 +14,7 @@ import (
 	"idlegrid/jobs/testenv"
 )
 
-// holdersOfAPack returns the PCs that have one pack of the last job. The job's first steward is not among them.
+// holdersOfAPack returns the PCs that have a pack of the last job which its first steward lacks, or nil if it has all.
 func (d *desk) holdersOfAPack() []*gridtest.Machine {
 	steward := d.grid.Machine(peer.Stewards(jobs.ShardID{Job: d.jobID()}, d.grid.Coordinator.Node().Members())[0])
 	for choice := range d.units() {
@@ -27,7 +27,21 @@ func (d *desk) holdersOfAPack() []*gridtest.Machine {
 			return holders
 		}
 	}
-	d.t.Skip("by chance, the first steward has every pack")
+	return nil
+}
+
+// finishJobWithRemotePack runs a job whose first steward lacks one of its packs, and returns the PCs that have that pack. The
+// placement depends on the job's ID, which a test cannot choose.
+func (d *desk) finishJobWithRemotePack() []*gridtest.Machine {
+	d.writeJob(24)
+	for range 20 {
+		d.expect(exitDone, "gridctl submit job.yaml")
+		d.expect(exitDone, "gridctl wait "+d.job)
+		if holders := d.holdersOfAPack(); holders != nil {
+			return holders
+		}
+	}
+	d.t.Fatal("the first steward of every job has all its packs")
 	return nil
 }
 
@@ -36,15 +50,12 @@ func TestResultsOnPCsThatAreOff(t *testing.T) {
 	for name, offFor := range map[string]time.Duration{"still listed in the pool": 0, "known to be off": 2 * time.Minute} {
 		t.Run(name, func(t *testing.T) {
 			atDesk(t, 1, 8, func(d *desk) {
-				d.writeJob(24)
-				d.expect(exitDone, "gridctl submit job.yaml")
-				d.expect(exitDone, "gridctl wait study")
-				holders := d.holdersOfAPack()
+				holders := d.finishJobWithRemotePack()
 				for _, m := range holders {
 					m.Cut()
 				}
 				time.Sleep(offFor)
-				r := d.expect(exitIncomplete, "gridctl results study")
+				r := d.expect(exitIncomplete, "gridctl results "+d.job)
 				if !strings.Contains(r.stderr, "on PCs that are asleep, off or out of reach; 0 failed, 0 open") || strings.Contains(r.stderr, "blob") {
 					d.t.Error("the messages do not explain where the results are")
 				}
@@ -112,4 +123,18 @@ func TestWaitReportsAnOutageOnce(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestVerificationOutlastsAnOutage(t *testing.T) {
+	testenv.Slow(t)
+	atDesk(t, 1, 3, func(d *desk) {
+		d.grid.Work(gridtest.Takes(5 * time.Minute))
+		d.writeJob(2)
+		d.expect(exitDone, "gridctl submit job.yaml --wait --seal=false")
+		time.AfterFunc(time.Minute, func() { d.grid.Net.Unplug(d.grid.User.IP, true) })
+		time.AfterFunc(30*time.Minute, func() { d.grid.Net.Unplug(d.grid.User.IP, false) })
+		r := d.expect(exitDone, "gridctl verify study")
+		d.expectMessage(r, "cannot reach the grid")
+		d.expectMessage(r, "the grid is reachable again")
+	})
 }

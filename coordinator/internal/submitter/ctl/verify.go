@@ -111,12 +111,18 @@ func (a *app) verify(ctx context.Context, j *job.Job, o verifyOptions) error {
 
 // checkProgress shows each round of check jobs as a progress bar of its own.
 type checkProgress struct {
-	app   *app
-	first jobs.JobID // of the round that is shown
-	bar   *progress
+	app    *app
+	first  jobs.JobID // of the round that is shown
+	bar    *progress
+	outage gridclient.OutageNotice
 }
 
-func (p *checkProgress) update(all []gridclient.Status) {
+func (p *checkProgress) update(poll gridclient.Poll) {
+	if text := p.outage.Next(poll); text != "" {
+		p.close()
+		p.app.notify(text)
+	}
+	all := poll.Statuses
 	var done, total uint64
 	agents := 0
 	for _, s := range all {
@@ -125,7 +131,10 @@ func (p *checkProgress) update(all []gridclient.Status) {
 	if all[0].Job != p.first {
 		p.close()
 		p.app.say("verifying: running %s again on other PCs", count(total, "unit"))
-		p.first, p.bar = all[0].Job, p.app.startProgress("agent")
+		p.first = all[0].Job
+	}
+	if p.bar == nil {
+		p.bar = p.app.startProgress("agent")
 	}
 	p.bar.Update(done, 0, total, agents)
 }
@@ -133,6 +142,7 @@ func (p *checkProgress) update(all []gridclient.Status) {
 func (p *checkProgress) close() {
 	if p.bar != nil {
 		p.bar.Close()
+		p.bar = nil
 	}
 }
 

@@ -40,7 +40,7 @@ type Hooks struct {
 	// Replay, if set, writes a unit's output in place of results.Folder.CopyOutput; see Exports.Temporary.
 	Replay func(folder *results.Folder, unit uint64, stdout, stderr io.Writer) error
 	// OnChecks is job.VerifyOptions.Progress.
-	OnChecks func([]gridclient.Status)
+	OnChecks func(gridclient.Poll)
 	// Combine runs the job's combine step. It is nil if there is none, or if the caller wants none.
 	Combine Combiner
 	// Written remembers which files gridctl has written. The zero value remembers none.

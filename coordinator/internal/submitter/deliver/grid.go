@@ -56,7 +56,7 @@ func (g Grid) Inputs(ctx context.Context) ([]manifest.Input, error) { return g.J
 var ErrNotVerified = errors.New("the job is not verified")
 
 // verifyAsWritten verifies a job as its job.yaml asks.
-func verifyAsWritten(ctx context.Context, j *job.Job, progress func([]gridclient.Status)) (*job.Verification, error) {
+func verifyAsWritten(ctx context.Context, j *job.Job, progress func(gridclient.Poll)) (*job.Verification, error) {
 	m := j.Manifest()
 	v, err := j.Verify(ctx, job.VerifyOptions{Percent: m.VerifyPercent, Tolerance: m.Tolerance, Progress: progress})
 	if err == nil && v.Verdict != verify.Verified {
@@ -74,7 +74,7 @@ type Sealed struct {
 
 // Seal lets the agents delete a job whose results are all safely with its user. With verifyFirst, a job whose job.yaml has the key
 // verify must pass that first. progress may be nil.
-func Seal(ctx context.Context, j *job.Job, verifyFirst bool, progress func([]gridclient.Status)) (s Sealed, err error) {
+func Seal(ctx context.Context, j *job.Job, verifyFirst bool, progress func(gridclient.Poll)) (s Sealed, err error) {
 	id := j.ID().Short()
 	if !j.IsOwn() {
 		return s, jobs.Errorf(jobs.Denied, "job %s is another submitter's, who alone can seal it", id)

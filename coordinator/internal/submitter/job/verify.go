@@ -20,7 +20,7 @@ type VerifyOptions struct {
 	// Tolerance is that of verify.Comparer.
 	Tolerance float64
 	// Progress, if set, receives the status of the checks that are running.
-	Progress func([]gridclient.Status)
+	Progress func(gridclient.Poll)
 }
 
 // ErrUnfinished means that a job cannot be verified yet.

@@ -184,7 +184,11 @@ func (v *verifier) awaitChecks(ctx context.Context, list []records.Job) error {
 	return v.g.Await(ctx, gridclient.WatchOptions{Runs: func() []records.Job { return list }}, func(poll gridclient.Poll) (over bool, _ error) {
 		all := poll.Statuses
 		if v.options.Progress != nil {
-			v.options.Progress(all)
+			v.options.Progress(poll)
+		}
+		if poll.Unreachable { // The checks may be running, although this computer cannot see them.
+			idle, polled = 0, time.Now()
+			return poll.Over(), nil
 		}
 		leased, reported := false, 0.0
 		for _, s := range all {
