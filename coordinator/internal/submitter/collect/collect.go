@@ -30,7 +30,7 @@ const (
 	// Now collects the units that are finished now.
 	Now Until = iota
 	// Finished waits until no more units will run, also for lost results to be recomputed. It leaves out results that cannot be
-	// fetched then.
+	// fetched then, unless the whole grid is unreachable.
 	Finished
 	// Delivered is Finished, but notices each finished unit promptly, and keeps waiting for results that cannot be fetched.
 	Delivered
@@ -61,6 +61,8 @@ type Result struct {
 	State string
 	// Undelivered describes the first result that exists or existed, and that the sink did not get. It is of kind jobs.Unavailable.
 	Undelivered error
+	// FailuresWithoutOutput counts the failed units whose output the sink wanted in the last round, and did not get.
+	FailuresWithoutOutput uint64
 }
 
 // collector is one call of Run.
@@ -126,6 +128,7 @@ func (c *collector) follow(ctx context.Context) (Result, error) {
 			continue
 		}
 		left, err := c.round(ctx, roundOptions{last: now.over || now.ended, mayWait: !now.ended})
+		now.over = now.over && (now.ended || !c.wasCutOff(ctx, left, err))
 		if err := c.checkRound(ctx, now, err); err != nil {
 			return Result{}, err
 		}
@@ -141,6 +144,12 @@ func (c *collector) follow(ctx context.Context) (Result, error) {
 		behind := left.unreachable != nil || now.over || c.rows.Len()-left.open < now.finished
 		pace.after(now, behind, left.delivered > 0, c.pullTime)
 	}
+}
+
+// wasCutOff reports whether a round has missed something while no peer answers at all. Such a round must not end a wait, because
+// the results' holders may well be on.
+func (c *collector) wasCutOff(ctx context.Context, left remainder, err error) bool {
+	return (err != nil || left.unreachable != nil || left.withoutOutput > 0) && !c.job.Client().IsReachable(ctx)
 }
 
 // checkRound returns the error of a round if that ends the wait. Other errors are left to a later round.
@@ -171,7 +180,7 @@ func (c *collector) isFinal(now progress, held bool, left remainder) bool {
 }
 
 func (c *collector) result(left remainder, held bool) Result {
-	r := Result{Rows: c.rows, State: c.job.Ended(), Undelivered: left.undelivered}
+	r := Result{Rows: c.rows, State: c.job.Ended(), Undelivered: left.undelivered, FailuresWithoutOutput: left.withoutOutput}
 	switch {
 	case r.State != "":
 		r.Undelivered = cmp.Or(r.Undelivered, left.unreachable)

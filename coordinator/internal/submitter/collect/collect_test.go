@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -185,6 +186,28 @@ func TestTeeAroundAFolderStillReleasesPacks(t *testing.T) {
 		tee.Sink = &collect.Func{Store: func(uint64, *results.Result) error { return os.ErrInvalid }}
 		if err := tee.Put(0, &results.Result{}); !errors.Is(err, os.ErrInvalid) || stored.Load() != 3 {
 			g.T.Errorf("after two stored results and a refused one: %d calls, %v", stored.Load(), err)
+		}
+	})
+}
+
+func TestWaitOutlastsAnOutageDuringTheLastDownload(t *testing.T) {
+	gridtest.Run(t, 2, func(g *gridtest.Grid) {
+		j, err := job.Open(g.T.Context(), connect(g), g.Submit(2).ID.String(), job.Options{})
+		check(g, err)
+		unplug := sync.OnceFunc(func() {
+			g.Net.Unplug(g.User.IP, true)
+			time.AfterFunc(10*time.Minute, func() { g.Net.Unplug(g.User.IP, false) })
+		})
+		sink, reported := &collect.Folder{Dir: g.T.TempDir(), Label: j.Label()}, false
+		options := collect.Options{Until: collect.Finished, AtEnd: true, OnStatus: func(_ context.Context, s job.Status) {
+			if reported = reported || s.Runs.Unreachable; s.Runs.Over() {
+				unplug()
+			}
+		}}
+		result, err := collect.Run(g.T.Context(), j, sink, options)
+		check(g, errors.Join(err, result.Undelivered, sink.Close()))
+		if result.State != gridclient.StateDone || !reported {
+			g.T.Errorf("state %s; the outage was reported: %t", result.State, reported)
 		}
 	})
 }

@@ -29,6 +29,7 @@ type roundOptions struct {
 type remainder struct {
 	delivered          uint64 // accepted results, in this round
 	open, failed, lost uint64 // units
+	withoutOutput      uint64 // see Result.FailuresWithoutOutput
 	// undelivered is the first result that is missing, and unreachable the first that a later round may be able to fetch.
 	undelivered, unreachable error
 }
@@ -154,7 +155,11 @@ func (p *pass) inspect(u *job.Unit, row results.Row, receiver job.Receiver) erro
 		p.left.unreachable = cmp.Or(p.left.unreachable, errOutputMissing)
 		return nil
 	}
-	return receiver.Put(row.Unit, &results.Result{Status: u.Status, Failure: u.Failure, OutputMissing: !u.Outcome.IsZero() && !u.From.Pack.IsZero()})
+	missing := !u.Outcome.IsZero() && !u.From.Pack.IsZero()
+	if missing && u.Status == ledger.Failed {
+		p.left.withoutOutput++
+	}
+	return receiver.Put(row.Unit, &results.Result{Status: u.Status, Failure: u.Failure, OutputMissing: missing})
 }
 
 // noteUnavailable counts a result that was not delivered. Waiting does not help with a malformed pack, a file name that this system

@@ -82,7 +82,7 @@ func (f *Follower) Refusal() error { return f.refusal }
 // refresh updates the pool and some jobs, and reports whether that succeeded.
 func (f *Follower) refresh(ctx context.Context, runs []records.Job) bool {
 	err := f.g.RefreshPool(ctx)
-	f.outage.recordAttempt(err == nil || isBusy(err) || jobs.KindOf(err) == jobs.Denied, time.Now())
+	f.outage.recordAttempt(isAnswer(err), time.Now())
 	if err == nil {
 		err = f.g.RefreshJobs(ctx, runs...)
 	}

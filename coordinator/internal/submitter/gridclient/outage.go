@@ -1,6 +1,11 @@
 package gridclient
 
-import "time"
+import (
+	"context"
+	"time"
+
+	"idlegrid/jobs"
+)
 
 const (
 	// outageAfter is how long a client must try in vain before the grid counts as unreachable. A laptop that has just woken
@@ -9,6 +14,12 @@ const (
 	// maxAttemptGap bounds the time that counts between two attempts, because the computer may have slept in between.
 	maxAttemptGap = 15 * time.Second
 )
+
+// IsReachable reports whether any peer answers now.
+func (g *Client) IsReachable(ctx context.Context) bool { return isAnswer(g.RefreshPool(ctx)) }
+
+// isAnswer reports whether a call with this result has reached a peer.
+func isAnswer(err error) bool { return err == nil || isBusy(err) || jobs.KindOf(err) == jobs.Denied }
 
 // outage measures how long no peer has answered. The zero value means that the last attempt has succeeded.
 type outage struct {
