@@ -74,7 +74,7 @@ func (d *delivery) run(ctx context.Context, source deliver.Source, hooks deliver
 	checks.close()
 	defer d.conclude(ctx, err)
 	if errors.Is(err, deliver.ErrUnverifiable) {
-		err = jobs.WithHint(err, "fetch them into another folder or table, or overwrite your files anyway: %s", d.unverifiedCommand())
+		err = jobs.WithHint(err, "fetch them into another folder or table, or use them anyway%s: %s", d.options.overwriteCaveat(), d.unverifiedCommand())
 	}
 	if d.Stage <= deliver.Filling {
 		return d.explainFill(err)
@@ -129,6 +129,12 @@ func (d *delivery) showReview(ctx context.Context) (needsChange bool) {
 	for _, n := range d.Notices.RestartFiles {
 		d.warnOfRestartFiles(n)
 	}
+	if d.FailuresWithoutOutput > 0 {
+		d.say("warning: the output of %s could not be fetched", count(d.FailuresWithoutOutput, "failed unit"))
+		if d.job.Ended() == "" {
+			d.hint("its PCs may be off; to fetch it later: " + d.continueCommand())
+		}
+	}
 	if o := d.Notices.Omissions; o.Units > 0 {
 		d.say("warning: files are missing from the results of %s; unit %d: %s", count(o.Units, "unit"), o.FirstUnit, clean(o.Message))
 		d.hint(omissionHint)
@@ -156,6 +162,9 @@ func allSame(rows *results.Rows) bool {
 // showVerification prints a verification, which is nil if none has ended. It returns the error for the user.
 func (d *delivery) showVerification(result *job.Verification, err error) error {
 	again, faulty := d.options.fetchCommand(d.job), false
+	if d.claim != nil && d.claim.resumed && d.staysResumable(err) { // Only resume protects edited files.
+		again = d.continueCommand()
+	}
 	if result != nil {
 		v := newVerifyView(d.job, result)
 		d.say("%s", clean(strings.Join(v.lines(), "\n")))
@@ -176,7 +185,7 @@ func (d *delivery) showVerification(result *job.Verification, err error) error {
 	}
 	if !faulty && d.job.Ended() == "" {
 		d.say("to verify again: %s", again)
-		d.say("to use the results anyway: %s", d.unverifiedCommand())
+		d.say("to use the results anyway%s: %s", d.options.overwriteCaveat(), d.unverifiedCommand())
 	}
 	return err
 }
@@ -198,8 +207,8 @@ func (d *delivery) showCombined(ctx context.Context, err error) error {
 	}
 	switch {
 	case err != nil && d.Stage == deliver.Combining && d.job != nil && d.options.combine == "" && ctx.Err() == nil:
-		d.say("to run a corrected combine step on these results: gridctl results %s%s --combine job.yaml%s",
-			d.job.ID().Short(), d.options.folderArguments(d.job), allowArguments(d.allow))
+		d.say("to run a corrected combine step on these results: gridctl results %s%s --combine %s%s",
+			d.job.ID().Short(), d.options.folderArguments(d.job), argument(d.options.pathFromShell("job.yaml")), allowArguments(d.allow))
 	case err != nil:
 	case d.Combined != nil:
 		for _, file := range d.Combined.Files[:min(len(d.Combined.Files), maxListed)] {
@@ -259,7 +268,7 @@ func (d *delivery) publishSeal(ctx context.Context) error {
 	case !d.job.IsOwn():
 		return jobs.WithHint(err, "the results are in %s", d.Dir)
 	}
-	err = jobs.WithHint(err, "the results are in %s; try again: gridctl results %s --seal -d %s", d.Dir, id, argument(d.Dir))
+	err = jobs.WithHint(err, "the results are in %s; try again: gridctl results %s --seal -d %s", d.Dir, id, argument(d.options.pathFromShell(d.Dir)))
 	if d.Steps.Seal == deliver.SealNow || ctx.Err() != nil {
 		return err
 	}
@@ -286,7 +295,7 @@ func (d *delivery) showUnsealed(ctx context.Context, needsChange bool) {
 			d.say("%s", strandedText(d.job.ID(), d.job.Manifest().Name))
 		}
 	case !needsChange && d.job.IsOwn() && d.Rows.Any(hasFailed):
-		d.say("to rerun the failed units: %s", d.unlessHeld(ctx, d.options.retryCommand(d.job, d.Rows)))
+		d.say("to rerun the failed units%s: %s", d.options.overwriteCaveat(), d.unlessHeld(ctx, d.options.retryCommand(d.job, d.Rows)))
 	}
 }
 

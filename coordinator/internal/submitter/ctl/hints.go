@@ -2,7 +2,9 @@ package ctl
 
 import (
 	"fmt"
+	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 
 	"idlegrid/coordinator/internal/submitter/deliver"
@@ -36,7 +38,7 @@ func (o *resultsOptions) fetchCommand(j *job.Job) string {
 	if o.SkipVerify {
 		command += " --verify=false"
 	}
-	if command += exportArguments(o.Exports); o.NoFolder || o.Table == "" || hinted.needsFolder() {
+	if command += o.exportArguments(); o.NoFolder || o.Table == "" || hinted.needsFolder() {
 		return command
 	}
 	// With --table alone, results writes no folder.
@@ -49,7 +51,7 @@ func (o *resultsOptions) retryCommand(j *job.Job, rows *results.Rows) string {
 	if o.NoFolder || o.Concat || o.Follow || o.combine != "" || o.SkipVerify { // retry lacks these flags.
 		return command + andThen + o.fetchCommand(j)
 	}
-	return command + " --wait" + o.folderArguments(j) + exportArguments(o.Exports)
+	return command + " --wait" + o.folderArguments(j) + o.exportArguments()
 }
 
 // raisedLimits returns the flags of retry that double each limit which a failed unit has exceeded.
@@ -104,13 +106,39 @@ const andThen = ", and then: "
 
 // folderArguments returns the flags that another command needs to use the same folder.
 func (o *resultsOptions) folderArguments(j *job.Job) (flags string) {
-	if o.Dir != "" && o.Dir != defaultDir(j.Manifest()) {
-		flags = " -d " + argument(o.Dir)
+	if dir := o.pathFromShell(o.Dir); dir != "" && dir != defaultDir(j.Manifest()) {
+		flags = " -d " + argument(dir)
 	}
 	if o.Replace {
 		flags += " --replace"
 	}
 	return flags
+}
+
+// pathFromShell returns a path of this command as the user's next command must spell it. An empty path stays empty.
+func (o *resultsOptions) pathFromShell(name string) string {
+	if o.origin == "" || name == "" || filepath.IsAbs(name) {
+		return name
+	}
+	if full, err := filepath.Abs(name); err == nil && runtime.GOOS == "windows" { // It also completes \out and D:out.
+		return full
+	}
+	return filepath.Join(o.origin, name)
+}
+
+// exportArguments returns the flags that another command needs to write the same exports.
+func (o *resultsOptions) exportArguments() string {
+	exports := o.Exports
+	exports.Collect, exports.Table = o.pathFromShell(o.Collect), o.pathFromShell(o.Table)
+	return exportArguments(exports)
+}
+
+// overwriteCaveat ends the label of a suggested command that inherits --replace from a resumed one, but not its protection.
+func (o *resultsOptions) overwriteCaveat() string {
+	if !o.Replace || o.Protection.Since.IsZero() {
+		return ""
+	}
+	return ", overwriting even files that you have changed since the submission"
 }
 
 // exportArguments returns the flags for some exports.

@@ -22,6 +22,8 @@ type resultsOptions struct {
 	allow   []string // for that job.yaml
 
 	followJSON bool // --follow has -o json
+	// origin is the folder to which the paths are relative, if the user's shell is in another one, as it can be for resume.
+	origin string
 }
 
 func (o *resultsOptions) flags(cmd *cobra.Command) {

@@ -101,10 +101,13 @@ func (a *app) resume(ctx context.Context, store pending.Store, id jobs.JobID, o 
 	if err != nil {
 		return cannotResume(id, err)
 	}
+	wanted := resultsOptions{Options: claim.Options, origin: claim.Folder.Resolved}
+	if shell, err := pending.CurrentFolder(); err == nil && shell.Resolved == claim.Folder.Resolved { // Absolute paths work anywhere.
+		wanted.origin = ""
+	}
 	if err := a.adopt(ctx, claim); err != nil {
 		return errors.Join(cannotResume(id, err), claim.Release())
 	}
-	wanted := resultsOptions{Options: claim.Options}
 	if wanted.Replace = wanted.Replace || o.replace; !o.replace {
 		wanted.Protection.Since = claim.Started
 	}

@@ -3,8 +3,10 @@ package ctl
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
+	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/jobfile"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs/manifest"
@@ -24,7 +26,7 @@ func (d *delivery) staysResumable(err error) bool {
 	case d.claim == nil:
 		return false
 	case d.claim.resumed:
-		return !d.IsFinal(err) || d.awaitsReplace() || d.TableKept
+		return !d.IsFinal(err) || d.awaitsReplace() || d.TableKept || errors.Is(err, deliver.ErrNotVerified)
 	case isClosedOutput(err):
 		return !d.IsFinal(nil)
 	}

@@ -26,6 +26,9 @@ func TestResume(t *testing.T) {
 		"after a retry":                  resumeAfterRetry,
 		"cancelled before verification":  resumeUnverifiable,
 		"without the job's files":        resumeWithoutPlan,
+		"after a failed verification":    resumeAfterVerdict,
+		"and retry in another folder":    resumeAndRetryElsewhere,
+		"without a failure's output":     resumeWithoutFailureOutput,
 		"after a seal":                   resumeAfterSeal,
 		"an edited unit":                 resumeWithEditedUnit,
 		"a link for its folder":          resumeWithLinkedFolder,
@@ -116,6 +119,15 @@ func resumeFailedUnits(d *desk) {
 	d.repair()
 	d.follow(r, "to rerun the failed units")
 	d.checkExports()
+}
+
+func resumeAndRetryElsewhere(d *desk) {
+	d.writeJob(2)
+	d.fail(1)
+	d.interrupt("gridctl submit job.yaml --wait --replace --table t.csv")
+	d.repair()
+	d.followFromAnotherFolder(exitIncomplete, "gridctl resume", "to rerun the failed units")
+	d.must(errors.Join(d.checkFolder("study-results"), d.checkTable("t.csv")))
 }
 
 func resumeAfterRetry(d *desk) {
@@ -210,8 +222,33 @@ func resumeUnverifiable(d *desk) {
 	d.interrupt("gridctl submit job.yaml --wait --replace" + allExports)
 	id := d.jobID().Short()
 	d.expect(exitDone, "gridctl cancel study --yes")
-	d.follow(d.expect(exitUsage, "gridctl resume "+id), "anyway")
+	d.followFromAnotherFolder(exitUsage, "gridctl resume "+id, "anyway")
 	d.checkExports()
+}
+
+// followFromAnotherFolder runs resume and one of its hints in an unrelated folder, which must stay as it is.
+func (d *desk) followFromAnotherFolder(code int, command, hint string) {
+	d.t.Helper()
+	other := d.t.TempDir()
+	home, err := os.Getwd()
+	d.must(errors.Join(err, os.Chdir(other)))
+	d.write("t.csv", "unrelated")
+	r := d.expect(code, command)
+	d.must(os.Chdir(other)) // resume has moved this process, but would not move a shell.
+	d.follow(r, hint)
+	d.must(errors.Join(differs("the other folder", d.files("."), map[string]string{"t.csv": "unrelated"}), os.Chdir(home)))
+}
+
+func resumeAfterVerdict(d *desk) {
+	d.writeJob(2, "verify: 100%")
+	d.interrupt("gridctl submit job.yaml --wait --replace --collect .")
+	d.write("r1002.txt", "edited")
+	d.change(func() { d.noisy = true })
+	r := d.expect(exitIncomplete, "gridctl resume")
+	d.expectMessage(r, "anyway, overwriting even files that you have changed")
+	d.change(func() { d.noisy = false })
+	d.expectMessage(d.expect(exitError, r.hinted("to verify again")[0]), "has changed here since")
+	d.must(checkFile(os.DirFS("."), "r1002.txt", "edited"))
 }
 
 func resumeWithoutPlan(d *desk) {
@@ -230,6 +267,21 @@ func resumeWithoutPlan(d *desk) {
 		}
 	}
 	d.expectMessage(d.expect(exitIncomplete, "gridctl resume"), "cannot check whether the failed unit lacked a file")
+}
+
+func resumeWithoutFailureOutput(d *desk) {
+	d.writeJob(1)
+	d.fail(0)
+	d.grid.Work(func(u gridtest.Unit) gridtest.Result {
+		r := d.work(u)
+		r.Outcome.Stdout = []byte("the files differ")
+		return r
+	})
+	d.interrupt("gridctl submit job.yaml --wait")
+	d.losePack(0)
+	r := d.expect(exitIncomplete, "gridctl resume")
+	d.expectMessage(r, "the output of 1 failed unit could not be fetched\nhint")
+	d.expectMessage(d.expect(exitIncomplete, r.hinted("to fetch it later")[0]), "resuming job")
 }
 
 func resumeAfterSeal(d *desk) {

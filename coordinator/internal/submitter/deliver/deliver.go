@@ -95,7 +95,7 @@ func (r *Report) Complete() bool {
 // and unsuitable output are final. An unreachable PC or a full disk is not.
 func (r *Report) IsFinal(err error) bool {
 	switch {
-	case r.Stage <= Filling, r.Undelivered != nil && !(&gridclient.Status{State: r.State}).Ended():
+	case r.Stage <= Filling, (r.Undelivered != nil || r.FailuresWithoutOutput > 0) && !(&gridclient.Status{State: r.State}).Ended():
 		return false
 	case r.Stage == Combining:
 		return r.Combined != nil || jobs.KindOf(err) == jobs.Unsupported
