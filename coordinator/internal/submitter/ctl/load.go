@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"idlegrid/agent/executor"
+	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/jobfile"
 	"idlegrid/coordinator/internal/submitter/local"
 	"idlegrid/coordinator/internal/submitter/unsent"
@@ -68,9 +69,12 @@ func fileArgument(path string) string {
 	return argument(path)
 }
 
-// argument returns a path as a command line has it that is to be typed.
+// argument quotes a path for a suggested command. It prefers double quotes, which every shell understands.
 func argument(path string) string {
-	if strings.ContainsAny(path, " \t&;()'*") {
+	if strings.ContainsAny(path, "$`\"!") { // A Unix shell interprets these even within double quotes.
+		return program.QuoteArgument(path)
+	}
+	if strings.ContainsAny(path, " \t&;()'*?[{<>|#") {
 		return `"` + path + `"`
 	}
 	return path

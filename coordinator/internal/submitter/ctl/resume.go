@@ -136,7 +136,7 @@ func (a *app) adopt(ctx context.Context, c *pending.Claim) (err error) {
 		}
 	}
 	if err := c.Folder.Enter(); err != nil {
-		return jobs.WithHint(err, "connect its drive or move it back; to get the results elsewhere: gridctl results %s --wait%s",
+		return jobs.WithHint(err, "connect its drive or move it back, or run this in a new, empty folder: gridctl results %s --wait%s",
 			c.Job.Short(), exportArguments(c.Options.Exports))
 	}
 	if info, err := os.Lstat(c.Options.Dir); c.Options.Temporary && err == nil && !info.IsDir() { // A link would direct the download.

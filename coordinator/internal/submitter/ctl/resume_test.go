@@ -29,6 +29,7 @@ func TestResume(t *testing.T) {
 		"after a failed verification":    resumeAfterVerdict,
 		"and retry in another folder":    resumeAndRetryElsewhere,
 		"without a failure's output":     resumeWithoutFailureOutput,
+		"after its folder has moved":     resumeWithoutFolder,
 		"after a seal":                   resumeAfterSeal,
 		"an edited unit":                 resumeWithEditedUnit,
 		"a link for its folder":          resumeWithLinkedFolder,
@@ -282,6 +283,15 @@ func resumeWithoutFailureOutput(d *desk) {
 	r := d.expect(exitIncomplete, "gridctl resume")
 	d.expectMessage(r, "the output of 1 failed unit could not be fetched\nhint")
 	d.expectMessage(d.expect(exitIncomplete, r.hinted("to fetch it later")[0]), "resuming job")
+}
+
+func resumeWithoutFolder(d *desk) {
+	d.writeJob(2)
+	d.must(errors.Join(os.Mkdir("work", 0o700), os.Chdir("work")))
+	d.interrupt("gridctl submit ../job.yaml --wait --table t.csv")
+	d.must(errors.Join(os.Chdir(".."), os.Rename("work", "moved")))
+	d.follow(d.expect(exitError, "gridctl resume"), "in a new, empty folder")
+	d.must(d.checkTable("t.csv"))
 }
 
 func resumeAfterSeal(d *desk) {
