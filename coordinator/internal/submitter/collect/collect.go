@@ -128,7 +128,9 @@ func (c *collector) follow(ctx context.Context) (Result, error) {
 			continue
 		}
 		left, err := c.round(ctx, roundOptions{last: now.over || now.ended, mayWait: !now.ended})
-		now.over = now.over && (now.ended || !c.wasCutOff(ctx, left, err))
+		if now.over && !now.ended && c.wasCutOff(ctx, left, err) {
+			now.over = false // The last round is repeated, as if the job were still running.
+		}
 		if err := c.checkRound(ctx, now, err); err != nil {
 			return Result{}, err
 		}

@@ -162,7 +162,7 @@ func allSame(rows *results.Rows) bool {
 // showVerification prints a verification, which is nil if none has ended. It returns the error for the user.
 func (d *delivery) showVerification(result *job.Verification, err error) error {
 	again, faulty := d.options.fetchCommand(d.job), false
-	if d.claim != nil && d.claim.resumed && d.staysResumable(err) { // Only resume protects edited files.
+	if d.isResumed() && d.staysResumable(err) { // Only resume protects edited files.
 		again = d.continueCommand()
 	}
 	if result != nil {
@@ -207,8 +207,8 @@ func (d *delivery) showCombined(ctx context.Context, err error) error {
 	}
 	switch {
 	case err != nil && d.Stage == deliver.Combining && d.job != nil && d.options.combine == "" && ctx.Err() == nil:
-		d.say("to run a corrected combine step on these results: gridctl results %s%s --combine %s%s",
-			d.job.ID().Short(), d.options.folderArguments(d.job), argument(d.options.pathFromShell("job.yaml")), allowArguments(d.allow))
+		d.say("to run a corrected combine step on these results: gridctl results %s%s%s",
+			d.job.ID().Short(), d.options.folderArguments(d.job), d.options.combineArguments("job.yaml", d.allow))
 	case err != nil:
 	case d.Combined != nil:
 		for _, file := range d.Combined.Files[:min(len(d.Combined.Files), maxListed)] {

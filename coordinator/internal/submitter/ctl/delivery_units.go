@@ -112,7 +112,7 @@ func (d *delivery) explainMissing(ctx context.Context, t tally, place string) er
 	case t.evicted > 0:
 		return jobs.WithHint(jobs.Errorf(jobs.Internal, "job %s is not complete here: an earlier download has %s, which no agent supplies; %d failed, %d open",
 			id, count(t.evicted, "unit"), t.failed, t.open-t.evicted),
-			"name the folder of that download, by default %s: gridctl results %s -d FOLDER%s", defaultDir(d.job.Manifest()), id, d.options.exportArguments())
+			"name the folder of that download, by default %s: gridctl results %s -d FOLDER%s", defaultDir(d.job.Manifest()), id, exportArguments(d.options.exportsFromShell()))
 	case t.stale > 0:
 		return jobs.WithHint(err, resubmit)
 	case ended != "" && t.unwritten > 0:

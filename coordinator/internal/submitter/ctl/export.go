@@ -47,7 +47,7 @@ func (d *delivery) showExports() {
 	}
 	if d.TableKept {
 		d.say("%s was not replaced, because these results are not complete", d.options.Table)
-		if d.claim != nil && d.claim.resumed {
+		if d.isResumed() {
 			d.hint("to get a table anyway, move that file away and run: " + d.continueCommand())
 		}
 	}

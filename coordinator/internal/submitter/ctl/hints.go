@@ -28,7 +28,7 @@ func (o *resultsOptions) fetchCommand(j *job.Job) string {
 	}
 	command := "gridctl results " + j.ID().Short() + wait + o.folderArguments(j)
 	if o.combine != "" {
-		command += " --combine " + argument(o.combine) + allowArguments(o.allow)
+		command += o.combineArguments(o.combine, o.allow)
 	}
 	if o.Partial {
 		command += " --partial"
@@ -38,7 +38,7 @@ func (o *resultsOptions) fetchCommand(j *job.Job) string {
 	if o.SkipVerify {
 		command += " --verify=false"
 	}
-	if command += o.exportArguments(); o.NoFolder || o.Table == "" || hinted.needsFolder() {
+	if command += exportArguments(o.exportsFromShell()); o.NoFolder || o.Table == "" || hinted.needsFolder() {
 		return command
 	}
 	// With --table alone, results writes no folder.
@@ -51,7 +51,7 @@ func (o *resultsOptions) retryCommand(j *job.Job, rows *results.Rows) string {
 	if o.NoFolder || o.Concat || o.Follow || o.combine != "" || o.SkipVerify { // retry lacks these flags.
 		return command + andThen + o.fetchCommand(j)
 	}
-	return command + " --wait" + o.folderArguments(j) + o.exportArguments()
+	return command + " --wait" + o.folderArguments(j) + exportArguments(o.exportsFromShell())
 }
 
 // raisedLimits returns the flags of retry that double each limit which a failed unit has exceeded.
@@ -126,14 +126,24 @@ func (o *resultsOptions) pathFromShell(name string) string {
 	return filepath.Join(o.origin, name)
 }
 
-// exportArguments returns the flags that another command needs to write the same exports.
-func (o *resultsOptions) exportArguments() string {
+// exportsFromShell applies pathFromShell to the destinations of the exports.
+func (o *resultsOptions) exportsFromShell() deliver.Exports {
 	exports := o.Exports
 	exports.Collect, exports.Table = o.pathFromShell(o.Collect), o.pathFromShell(o.Table)
-	return exportArguments(exports)
+	return exports
 }
 
-// overwriteCaveat ends the label of a suggested command that inherits --replace from a resumed one, but not its protection.
+// combineArguments returns the flags that run the combine step of a job file.
+func (o *resultsOptions) combineArguments(jobFile string, allow []string) string {
+	folders := make([]string, len(allow))
+	for i, dir := range allow {
+		folders[i] = o.pathFromShell(dir)
+	}
+	return " --combine " + argument(o.pathFromShell(jobFile)) + allowArguments(folders)
+}
+
+// overwriteCaveat returns a clause for a hint of resume that repeats --replace, or "". Unlike resume, the suggested command does
+// not protect edited files.
 func (o *resultsOptions) overwriteCaveat() string {
 	if !o.Replace || o.Protection.Since.IsZero() {
 		return ""

@@ -102,7 +102,7 @@ func (a *app) resume(ctx context.Context, store pending.Store, id jobs.JobID, o 
 		return cannotResume(id, err)
 	}
 	wanted := resultsOptions{Options: claim.Options, origin: claim.Folder.Resolved}
-	if shell, err := pending.CurrentFolder(); err == nil && shell.Resolved == claim.Folder.Resolved { // Absolute paths work anywhere.
+	if shell, err := pending.CurrentFolder(); err == nil && shell.Resolved == claim.Folder.Resolved { // After an error, hints use absolute paths.
 		wanted.origin = ""
 	}
 	if err := a.adopt(ctx, claim); err != nil {

@@ -12,6 +12,8 @@ import (
 	"idlegrid/jobs/manifest"
 )
 
+func (d *delivery) isResumed() bool { return d.claim != nil && d.claim.resumed }
+
 // conclude decides whether the command stays resumable if it fails. err is that of deliver.Run.
 func (d *delivery) conclude(ctx context.Context, err error) {
 	if d.claim != nil {
@@ -36,7 +38,7 @@ func (d *delivery) staysResumable(err error) bool {
 // awaitsReplace reports whether resume --replace would deliver more files than this resume. A command that was never interrupted
 // does not stay resumable for that, because most users run it again, and the records would pile up.
 func (d *delivery) awaitsReplace() bool {
-	return d.claim != nil && d.claim.resumed && d.hasReplaceable() && (d.Complete() || d.Steps.ReplaceIfIncomplete)
+	return d.isResumed() && d.hasReplaceable() && (d.Complete() || d.Steps.ReplaceIfIncomplete)
 }
 
 func (d *delivery) hasReplaceable() bool {

@@ -94,8 +94,9 @@ func (r *Report) Complete() bool {
 // IsFinal reports whether running the same delivery again would give the same result. err is that of Run. Failed units, a verdict
 // and unsuitable output are final. An unreachable PC or a full disk is not.
 func (r *Report) IsFinal(err error) bool {
+	lacksResults := r.Undelivered != nil || r.FailuresWithoutOutput > 0
 	switch {
-	case r.Stage <= Filling, (r.Undelivered != nil || r.FailuresWithoutOutput > 0) && !(&gridclient.Status{State: r.State}).Ended():
+	case r.Stage <= Filling, lacksResults && !(&gridclient.Status{State: r.State}).Ended():
 		return false
 	case r.Stage == Combining:
 		return r.Combined != nil || jobs.KindOf(err) == jobs.Unsupported

@@ -14,3 +14,15 @@ func TestShellReadsAHintedPathUnchanged(t *testing.T) {
 		}
 	}
 }
+
+func TestCombineHintNamesTheFoldersOfTheResumedCommand(t *testing.T) {
+	for origin, want := range map[string]string{
+		"":           " --combine job.yaml --allow ../data --allow /models",
+		"/srv/study": " --combine /srv/study/job.yaml --allow /srv/data --allow /models",
+	} {
+		o := resultsOptions{origin: origin}
+		if got := o.combineArguments("job.yaml", []string{"../data", "/models"}); got != want {
+			t.Errorf("got %q, expected %q", got, want)
+		}
+	}
+}
