@@ -124,7 +124,7 @@ func (c *collector) follow(ctx context.Context) (Result, error) {
 		if now.over {
 			observer.show(status)
 		}
-		if c.options.AtEnd && !now.over || !pace.due(now) {
+		if c.options.AtEnd && !now.over || status.Runs.Unreachable && !now.ended || !pace.due(now) {
 			continue
 		}
 		left, err := c.round(ctx, roundOptions{last: now.over || now.ended, mayWait: !now.ended})

@@ -132,7 +132,7 @@ func TestVerificationOutlastsAnOutage(t *testing.T) {
 		d.writeJob(2)
 		d.expect(exitDone, "gridctl submit job.yaml --wait --seal=false")
 		time.AfterFunc(time.Minute, func() { d.grid.Net.Unplug(d.grid.User.IP, true) })
-		time.AfterFunc(30*time.Minute, func() { d.grid.Net.Unplug(d.grid.User.IP, false) })
+		time.AfterFunc(8*time.Minute, func() { d.grid.Net.Unplug(d.grid.User.IP, false) })
 		r := d.expect(exitDone, "gridctl verify study")
 		d.expectMessage(r, "cannot reach the grid")
 		d.expectMessage(r, "the grid is reachable again")

@@ -13,6 +13,9 @@ const (
 	outageAfter = time.Minute
 	// maxAttemptGap bounds the time that counts between two attempts, because the computer may have slept in between.
 	maxAttemptGap = 15 * time.Second
+	// reconnectTime delays the first poll after an outage. Each connection has its own backoff, so calls to most peers still fail
+	// when the first one answers. It covers the handshake timeout and the longest backoff of package rpc.
+	reconnectTime = 30 * time.Second
 )
 
 // IsReachable reports whether any peer answers now.

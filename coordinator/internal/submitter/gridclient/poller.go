@@ -132,12 +132,19 @@ func (g *Client) runPolls(ctx context.Context, loop *pollLoop) {
 // pollOnce polls for all watches together, and returns the shortest delay that any of them needs.
 func pollOnce(ctx context.Context, follower *Follower, watches []*Watch) time.Duration {
 	began, runs := time.Now(), make([][]records.Job, len(watches))
+	wasUnreachable := follower.outage.isLong()
 	statuses := follower.Poll(ctx, func() []records.Job {
 		for i, w := range watches {
 			runs[i] = w.options.Runs()
 		}
 		return slices.Concat(runs...)
 	}, slices.ContainsFunc(watches, func(w *Watch) bool { return !w.options.Passive }))
+	if wasUnreachable && !follower.outage.isLong() {
+		select {
+		case <-ctx.Done():
+		case <-time.After(reconnectTime):
+		}
+	}
 	delay := maxPollDelay
 	for i, w := range watches {
 		poll := newPoll(began, runs[i], statuses)
