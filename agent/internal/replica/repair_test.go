@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"maps"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -10,6 +11,7 @@ import (
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
 )
 
@@ -107,4 +109,48 @@ func TestInputOfAnOlderCoordinatorNeedsNoRepair(t *testing.T) {
 			t.Errorf("the steward has found %v", found)
 		}
 	})
+}
+
+// jobWithoutReports is the records of a job whose units have not run yet.
+type jobWithoutReports struct {
+	growingShard
+	manifest *manifest.Manifest
+}
+
+func (j *jobWithoutReports) Jobs(bool) []records.Job {
+	return []records.Job{{ID: liveJob, Manifest: j.manifest}}
+}
+
+func TestRepairLeavesANewJobToTheCoordinator(t *testing.T) {
+	for name, test := range map[string]struct {
+		age      time.Duration // of the job in the first round, by the steward's clock
+		replicas int           // after that round
+	}{
+		"a new job":                       {time.Second, 1},
+		"a slow placement":                {90 * time.Second, 1},
+		"a clock that is slightly behind": {-10 * time.Second, 1},
+		"an older job":                    {3 * time.Minute, 2},
+		"a clock that is far behind":      {-time.Hour, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := newPool(4)
+				program := p.blob("program")
+				must(t, p.ranked(program)[0].store(blobs.For(liveJob), program))
+				m := &manifest.Manifest{Units: 1, Bundle: 1, Program: program, Created: time.Now().Add(-test.age)}
+				r := p.agents[peer.Stewards(jobs.ShardID{Job: liveJob}, p.members)[0].ID].repairer()
+				r.Records, r.IsDraining = &jobWithoutReports{manifest: m}, func() bool { return false }
+				r.Boots = func() map[jobs.AgentID]uint64 { return maps.Clone(r.pool.boots) }
+				r.fullRound(t.Context())
+				if got := len(p.holders(liveJob, program)); got != test.replicas {
+					t.Errorf("%d replicas after the first round, expected %d", got, test.replicas)
+				}
+				time.Sleep(fullRoundEvery)
+				r.fullRound(t.Context())
+				if got := len(p.holders(liveJob, program)); got < minOnline {
+					t.Errorf("%d replicas after the second round, expected at least %d", got, minOnline)
+				}
+			})
+		})
+	}
 }
