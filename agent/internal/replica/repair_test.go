@@ -128,9 +128,9 @@ func TestRepairLeavesANewJobToTheCoordinator(t *testing.T) {
 	}{
 		"a new job":                       {time.Second, 1},
 		"a slow placement":                {90 * time.Second, 1},
-		"a clock that is slightly behind": {-10 * time.Second, 1},
+		"a clock that is slightly behind": {-59 * time.Second, 1},
 		"an older job":                    {3 * time.Minute, 2},
-		"a clock that is far behind":      {-time.Hour, 2},
+		"a clock that is far behind":      {-110 * time.Second, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -145,7 +145,7 @@ func TestRepairLeavesANewJobToTheCoordinator(t *testing.T) {
 				if got := len(p.holders(liveJob, program)); got != test.replicas {
 					t.Errorf("%d replicas after the first round, expected %d", got, test.replicas)
 				}
-				time.Sleep(fullRoundEvery)
+				time.Sleep(fullRoundEvery * 9 / 10) // the shortest pause that jitter gives
 				r.fullRound(t.Context())
 				if got := len(p.holders(liveJob, program)); got < minOnline {
 					t.Errorf("%d replicas after the second round, expected at least %d", got, minOnline)

@@ -19,9 +19,14 @@ import (
 // SurveyEvery is how often a steward asks the holders of a blob whether they still have it.
 const SurveyEvery = time.Hour
 
-// placementGrace is how long after a job's creation its program and inputs are left to the coordinator. A replica that is still in
-// transit looks missing, so repair would send it a second time. That can still happen if the upload and placement take longer.
-const placementGrace = 2 * time.Minute
+const (
+	// placementGrace is how long after a job's creation its program and inputs are left to the coordinator. A replica in transit looks
+	// missing, so repair would send it a second time. That can still happen if packing, upload and placement take longer.
+	placementGrace = 2 * time.Minute
+	// creationSkew is how far in the future a new job may be dated and still get that grace. The sum of both is less than the time
+	// between two full rounds, so a wrong clock delays repair by at most one round.
+	creationSkew = time.Minute
+)
 
 // shardState is what a steward knows about the blobs of a shard.
 type shardState struct {
@@ -157,7 +162,7 @@ func (r *Repairer) trackPack(s *shardState, id jobs.Digest, receiptsAreFresh boo
 // trackInputs adds a job's program and inputs, once placementGrace has passed. They have no stored receipts, so their holders are
 // first guessed from placement. The guess includes agents that are off and cannot be asked.
 func (r *Repairer) trackInputs(ctx context.Context, job records.Job, s *shardState) {
-	if time.Since(job.Manifest.Created).Abs() < placementGrace { // Without Abs, a clock that is far behind would prevent repair.
+	if age := time.Since(job.Manifest.Created); age > -creationSkew && age < placementGrace {
 		return
 	}
 	list := job.Manifest.Blobs()
