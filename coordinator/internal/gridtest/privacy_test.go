@@ -361,7 +361,7 @@ func TestOutsideNothingFrozen(t *testing.T) {
 			j = g.Submit(1)
 		}
 		g.Eventually(time.Minute, "its unit runs", func() bool { return len(g.InHand(pc)) == 1 })
-		time.Sleep(5 * time.Minute) // what is told of a new job is told
+		time.Sleep(10 * time.Minute) // The answers change until a repair round has counted the replicas of the new job.
 		said.begin()
 		who, with := outsiders(g), requests(j)
 		ask := func() map[string]string {
