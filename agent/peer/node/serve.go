@@ -112,6 +112,7 @@ func (n *Node) stopServer() {
 	select {
 	case <-done:
 	case <-time.After(stopTimeout):
+		n.listener.AbortGRPC()
 		n.Server.Stop()
 		<-done
 	}

@@ -61,6 +61,9 @@ type Listener struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 	close  sync.Once
+
+	grpcLife context.Context // until AbortGRPC
+	endGRPC  context.CancelFunc
 }
 
 // Listen starts to take connections from l, which it owns from now on.
@@ -77,6 +80,7 @@ func Listen(l net.Listener, o ListenOptions) *Listener {
 		handshakes: newHandshakes(),
 		ctx:        ctx, cancel: cancel,
 	}
+	s.grpcLife, s.endGRPC = context.WithCancel(context.Background())
 	s.wg.Go(s.accept)
 	return s
 }
@@ -92,6 +96,10 @@ func (l *Listener) Gossip() <-chan net.Conn { return l.gossip }
 func (l *Listener) GRPC() net.Listener {
 	return &grpcListener{from: l, closed: make(chan struct{})}
 }
+
+// AbortGRPC closes all gRPC connections, and any later ones. Call it before the server's Stop, which otherwise waits for
+// handshakeTimeout if a peer has fallen silent between the TLS and HTTP/2 handshakes.
+func (l *Listener) AbortGRPC() { l.endGRPC() }
 
 // Close stops listening, drops connections that nobody has taken yet, and returns when its goroutines have
 // ended. Connections that were taken stay open. A second call does nothing.
@@ -190,8 +198,10 @@ func (l *Listener) handshake(ctx context.Context, raw net.Conn) (*secured, chan<
 	calls := l.callLimits(caller, host)
 	begun := func(call context.Context) { l.begun(call, raw, calls) }
 	s := &secured{Conn: c, caller: caller, revoked: l.o.Accept.Revoked, begun: begun, release: release}
-	if state.NegotiatedProtocol == protocolGRPC { // It has a single writer.
-		s.below = below
+	if state.NegotiatedProtocol == protocolGRPC {
+		s.below = below // gRPC has a single writer.
+		stop := context.AfterFunc(l.grpcLife, func() { l.drop(raw, errClosed()) })
+		s.release = func() { stop(); release() }
 	}
 	return s, to, nil
 }
