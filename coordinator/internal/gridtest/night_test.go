@@ -316,6 +316,7 @@ func TestNightMorningWithoutWake(t *testing.T) {
 			m.Owner.Types(true)
 		}
 		o.until(2*time.Minute, "the job is over", func() bool { s := o.status(j); return s.Over() && s.Offline == 0 })
+		o.AwaitPool(7) // A steward may be back before the holders of the results.
 		j.Complete()
 		j.Each(1, 1)
 	})

@@ -2,7 +2,6 @@ package collect
 
 import (
 	"os"
-	"sync"
 
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
@@ -20,8 +19,9 @@ type Visitor struct {
 
 	visited *results.Rows // a unit is open there until it is visited
 
-	mu  sync.Mutex // serializes Visit, and guards err
-	err error      // of Visit
+	// turn serializes Visit, and guards err. Visit may block, and waiting for a mutex would stop the virtual time of tests.
+	turn chan struct{}
+	err  error // of Visit
 }
 
 // Begin implements Sink.
@@ -35,7 +35,7 @@ func (v *Visitor) Begin(r Round) (err error) {
 	if v.Folder != nil {
 		v.Folder.SetParameters(v.Parameters)
 	}
-	v.visited = results.NewRows(r.Rows.Len())
+	v.visited, v.turn = results.NewRows(r.Rows.Len()), make(chan struct{}, 1)
 	return nil
 }
 
@@ -60,8 +60,8 @@ func (v *Visitor) Put(unit uint64, r *results.Result) error {
 	if err := v.store(unit, r); err != nil {
 		return err
 	}
-	v.mu.Lock()
-	defer v.mu.Unlock()
+	v.turn <- struct{}{}
+	defer func() { <-v.turn }()
 	if v.err != nil {
 		return v.err
 	}
