@@ -130,7 +130,7 @@ func TestRepairLeavesANewJobToTheCoordinator(t *testing.T) {
 		"a slow placement":                {90 * time.Second, 1},
 		"a clock that is slightly behind": {-59 * time.Second, 1},
 		"an older job":                    {3 * time.Minute, 2},
-		"a clock that is far behind":      {-110 * time.Second, 2},
+		"a clock beyond the allowed skew": {-110 * time.Second, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -24,7 +24,7 @@ const (
 	// missing, so repair would send it a second time. That can still happen if packing, upload and placement take longer.
 	placementGrace = 2 * time.Minute
 	// creationSkew is how far in the future a new job may be dated and still get that grace. The sum of both is less than the time
-	// between two full rounds, so a wrong clock delays repair by at most one round.
+	// between two regular rounds, so a wrong clock delays repair by at most one round.
 	creationSkew = time.Minute
 )
 

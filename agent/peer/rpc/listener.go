@@ -97,8 +97,8 @@ func (l *Listener) GRPC() net.Listener {
 	return &grpcListener{from: l, closed: make(chan struct{})}
 }
 
-// AbortGRPC closes all gRPC connections, and any later ones. Call it before the server's Stop, which otherwise waits for
-// handshakeTimeout if a peer has fallen silent between the TLS and HTTP/2 handshakes.
+// AbortGRPC closes all current and later gRPC connections in the background. Call it before the server's Stop, which otherwise
+// waits for handshakeTimeout if a peer has fallen silent between the TLS and HTTP/2 handshakes.
 func (l *Listener) AbortGRPC() { l.endGRPC() }
 
 // Close stops listening, drops connections that nobody has taken yet, and returns when its goroutines have

@@ -19,7 +19,8 @@ type Visitor struct {
 
 	visited *results.Rows // a unit is open there until it is visited
 
-	// turn serializes Visit, and guards err. Visit may block, and waiting for a mutex would stop the virtual time of tests.
+	// turn is a lock that serializes Visit and guards err. It is a channel because Visit may block, and synctest's clock stands
+	// still while a goroutine waits for a mutex.
 	turn chan struct{}
 	err  error // of Visit
 }
