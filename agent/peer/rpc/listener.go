@@ -45,7 +45,7 @@ type ListenOptions struct {
 	Log *slog.Logger
 }
 
-// Listener owns a TCP listener and shares its connections out. Close joins all its goroutines.
+// Listener owns a TCP listener and shares its connections out. Close joins its goroutines, except those of AbortGRPC.
 type Listener struct {
 	inner      net.Listener
 	o          ListenOptions
@@ -200,7 +200,7 @@ func (l *Listener) handshake(ctx context.Context, raw net.Conn) (*secured, chan<
 	s := &secured{Conn: c, caller: caller, revoked: l.o.Accept.Revoked, begun: begun, release: release}
 	if state.NegotiatedProtocol == protocolGRPC {
 		s.below = below // gRPC has a single writer.
-		stop := context.AfterFunc(l.grpcLife, func() { l.drop(raw, errClosed()) })
+		stop := context.AfterFunc(l.grpcLife, func() { _ = raw.Close() }) // gRPC may have closed it already.
 		s.release = func() { stop(); release() }
 	}
 	return s, to, nil
