@@ -200,6 +200,7 @@ func (l *Listener) handshake(ctx context.Context, raw net.Conn) (*secured, chan<
 	s := &secured{Conn: c, caller: caller, revoked: l.o.Accept.Revoked, begun: begun, release: release}
 	if state.NegotiatedProtocol == protocolGRPC {
 		s.below = below // gRPC has a single writer.
+
 		stop := context.AfterFunc(l.grpcLife, func() { _ = raw.Close() }) // gRPC may have closed it already.
 		s.release = func() { stop(); release() }
 	}
