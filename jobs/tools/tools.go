@@ -1,0 +1,88 @@
+// Package tools is the short, reviewed table of common programs and the conda-forge packages that contain them. It never guesses a
+// package from a program's name. A nightly test runs each entry on a real file in the sandbox.
+//
+// This package is not part of the public API, and may change in any release. It is outside an internal folder only because both
+// the agent's and the coordinator's packages import it.
+package tools
+
+import (
+	"slices"
+	"strings"
+)
+
+// Tool is an entry of the table.
+type Tool struct {
+	Package  string   // its name on conda-forge
+	With     []string // further packages, without which common uses fail or silently differ
+	Programs []string
+
+	versionOption string
+	banner        string            // a regular expression for the output of versionOption; its group is the version
+	versionFrom   map[string]string // for the tool's own scripts: the program in the same folder that reports the version
+	ambiguous     []string          // the programs whose names other software uses too
+	marks         []string          // the file of an ambiguous program contains one of these texts
+}
+
+// Count is the number of PCs that have a program, that lack it, and that have not reported on it.
+type Count struct{ Have, Lack, Unknown int }
+
+// All returns the table. The caller may modify the result.
+func All() []Tool {
+	names := strings.Fields
+	return []Tool{
+		{Package: "ffmpeg", Programs: names("ffmpeg ffprobe"), versionOption: "-version", banner: `^ff\w+ version n?(\S+)`},
+		{
+			Package: "imagemagick", Programs: names("magick convert mogrify identify montage composite compare"),
+			versionOption: "-version", banner: `^Version: ImageMagick (\S+)`,
+			ambiguous: names("convert identify montage composite compare"), marks: names("Magick"),
+		},
+		{Package: "tesseract", Programs: names("tesseract"), versionOption: "--version", banner: `^tesseract v?(\S+)`},
+		{
+			Package: "poppler", Programs: names("pdftotext pdftoppm pdftocairo pdftohtml pdftops pdfinfo pdfimages pdffonts pdfseparate pdfunite"),
+			versionOption: "-v", banner: `^pdf\w+ version (\S+)\s+Copyright .* Poppler`,
+		},
+		{
+			Package: "ghostscript", Programs: names("gs ps2pdf pdf2ps"), versionOption: "-v", banner: `^\w+ Ghostscript (\S+)`,
+			versionFrom: map[string]string{"ps2pdf": "gs", "pdf2ps": "gs"}, ambiguous: names("gs"), marks: names("gsapi_ Ghostscript"),
+		},
+		{Package: "pandoc", Programs: names("pandoc"), versionOption: "--version", banner: `^pandoc(?:\.exe)? (\S+)`},
+		{
+			Package: "gdal", With: names("libgdal"), // the plugins for netCDF, HDF, GRIB, JPEG 2000 and other formats
+			Programs:      names("gdalinfo gdal_translate gdalwarp gdaldem gdalbuildvrt gdaladdo gdal_rasterize gdal_contour ogr2ogr ogrinfo"),
+			versionOption: "--version", banner: `^GDAL ([^\s,]+)`,
+		},
+		{Package: "gromacs", Programs: names("gmx"), versionOption: "--version", banner: `^GROMACS version:\s+(?:VERSION )?(\S+)`},
+		{
+			Package: "r-base", Programs: names("R Rscript"), versionOption: "--version",
+			banner:      `^(?:Rscript \(R\)|R scripting front-end) version (\S+(?: Under development)?)`,
+			versionFrom: map[string]string{"R": "Rscript"}, ambiguous: names("R"),
+		},
+		{Package: "sox", Programs: names("sox"), versionOption: "--version", banner: `\bSoX(?:_ng)? v(\S*)`},
+		{Package: "lame", Programs: names("lame"), versionOption: "--version", banner: `^LAME .*?version (\S+)`},
+		{Package: "libflac", Programs: names("flac metaflac"), versionOption: "--version", banner: `^(?:meta)?flac (\S+)`},
+		{Package: "jq", Programs: names("jq"), versionOption: "--version", banner: `^jq-(\S*)`},
+		{Package: "qpdf", Programs: names("qpdf"), versionOption: "--version", banner: `^qpdf(?:\.exe)? version (\S+)`},
+		{
+			Package: "graphviz", Programs: names("dot neato"), versionOption: "-V", banner: ` - graphviz version (\S+)`,
+			ambiguous: names("dot"), marks: names("gvParseArgs"),
+		},
+	}
+}
+
+// Lookup returns the tool that has a program of exactly this name. A path matches nothing.
+func Lookup(program string) (Tool, bool) {
+	for _, t := range All() {
+		if slices.Contains(t.Programs, program) {
+			return t, true
+		}
+	}
+	return Tool{}, false
+}
+
+// Programs returns the programs of all tools.
+func Programs() (programs []string) {
+	for _, t := range All() {
+		programs = append(programs, t.Programs...)
+	}
+	return programs
+}
