@@ -69,6 +69,9 @@ type Options struct {
 	// only the first call, or the first after a change of the machine's mounts, may take time. If it is nil,
 	// jobs with packages are accepted untested.
 	SandboxChecks func() executor.SandboxChecks
+	// InstalledPrograms returns the common tools, such as ffmpeg, that a unit without packages finds. It is called for each
+	// check-in while Native returns nil. If it is nil, the agent does not report on programs.
+	InstalledPrograms func() []string
 	// WatchProblems, if set, runs until ctx ends, and reports the machine's problems whenever they change. They are sent with each
 	// check-in, and urgent ones at once. Neither the problems nor their urgency may depend on the owner.
 	WatchProblems func(ctx context.Context, report func(problems []*gridv1.MachineProblem, urgent bool))

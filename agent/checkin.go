@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 	"idlegrid/agent/program"
 	"idlegrid/jobs"
 	"idlegrid/jobs/environment"
+	"idlegrid/jobs/tools"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -55,6 +57,16 @@ func (a *Agent) sandboxState() (state, platform string) {
 		return "unavailable", ""
 	}
 	return "ready", environment.Platform()
+}
+
+// programs divides the table of common tools into the programs that units find and those that they do not. The coordinator needs
+// both, because the table differs between releases.
+func (a *Agent) programs() (found, missing []string) {
+	if a.o.InstalledPrograms == nil {
+		return nil, nil
+	}
+	found = a.o.InstalledPrograms()
+	return found, slices.DeleteFunc(tools.Programs(), func(name string) bool { return slices.Contains(found, name) })
 }
 
 // allowsWake reports whether the policy key wake is on and has effect for a class. The store may be nil.
@@ -191,6 +203,9 @@ func (a *Agent) checkIn(ctx context.Context, left bool) error {
 		return err
 	}
 	details.Sandbox, details.NativePlatform = a.sandboxState()
+	if strings.HasPrefix(details.NativePlatform, "linux-") {
+		details.ProgramsFound, details.ProgramsMissing = a.programs()
+	}
 	details.Wake = allowsWake(a.Identity().Caller().Class, a.o.Owner.Policy)
 	if details.Wake && !left {
 		if details.WakeLimits, err = wakeLimits(ctx, a.o.Owner, a.Address()); err != nil {

@@ -213,6 +213,7 @@ func (c *Coordinator) open(ctx context.Context) error {
 	gridv1.RegisterVerificationServer(audited, c.inventory)
 	gridv1.RegisterTokensServer(audited, &tokens{coordinator: c})
 	machineGroups := groups.New(groups.Options{Store: c.node.Store, Machines: c.inventory.Machines, Rollback: c.rollback, Log: c.log.With("component", "groups")})
+	c.inventory.SetGroups(machineGroups)
 	gridv1.RegisterGroupsServer(audited, machineGroups)
 	gridv1.RegisterLifecycleServer(audited, &lifecycle{coordinator: c, groups: machineGroups})
 	c.upgrades, err = rollout.New(rollout.Options{

@@ -24,6 +24,7 @@ import (
 	"idlegrid/agent/program/exporter"
 	"idlegrid/agent/service"
 	"idlegrid/jobs"
+	"idlegrid/jobs/tools"
 )
 
 // An agent that could not begin anew for want of others, such as at home weeks after its certificate has ended, waits for
@@ -84,6 +85,7 @@ func (d *daemon) start(ctx context.Context) error {
 		State: f.state, Network: network, Advertise: f.advertise, Join: f.join, Cores: f.cores, Quota: int64(f.diskGiB) << 30, Free: spare(f.state), RepairRate: int64(f.repairKiB) << 10,
 		Lease: f.lease, Runner: d.pool, Runtime: executor.Runtime(), Overhead: d.pool.Overhead, Owner: d.side.sees(d.pool), Hooks: d.side.hooks(func() *agent.Agent { return d.agent }),
 		Memory: memory.Total, Native: monitor.Native, SandboxChecks: monitor.SandboxChecks, WatchProblems: monitor.Run, Updater: updaterOf(f.state), Metrics: page, Log: d.log,
+		InstalledPrograms: tools.Installed,
 	})
 	if err == nil {
 		monitor.Node = d.agent.Node()

@@ -46,6 +46,8 @@ type Machine struct {
 	Native func() error
 	// SandboxChecks is agent.Options.SandboxChecks, from its next start on.
 	SandboxChecks func() executor.SandboxChecks
+	// InstalledPrograms is agent.Options.InstalledPrograms, from its next start on.
+	InstalledPrograms func() []string
 	// WatchProblems is agent.Options.WatchProblems, from its next start on.
 	WatchProblems func(context.Context, func([]*gridv1.MachineProblem, bool))
 	// Speed is what the agent measures of its processor, from its next start on, where 1 is typical; 0: unknown. How long
@@ -215,7 +217,7 @@ func (m *Machine) open(network node.Network, log *slog.Logger) (daemon, error) {
 	m.agent, err = agent.New(m.grid.T.Context(), agent.Options{
 		State: m.State, Network: network, Quota: m.Quota, Cores: cores, Lease: m.grid.Lease, Runner: m.runner, Runtime: "gridtest 1",
 		Owner: owner, OwnerAway: m.grid.OwnersAway && m.Owner == nil, Hooks: m.Hooks, Native: m.Native, SandboxChecks: m.SandboxChecks, Overhead: m.Used, BeforeWrite: m.beforeWrite, Wall: m.wall, Log: log,
-		WatchProblems: m.WatchProblems, Updater: m.Updater, Version: m.Version,
+		InstalledPrograms: m.InstalledPrograms, WatchProblems: m.WatchProblems, Updater: m.Updater, Version: m.Version,
 	})
 	return m.agent, err
 }

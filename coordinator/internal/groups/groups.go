@@ -86,6 +86,19 @@ func (s *Service) Admit(m *manifest.Manifest, who identity.Caller) error {
 	return nil
 }
 
+// Members returns the machines of a group. It fails unless the caller may see the group.
+func (s *Service) Members(name string, who identity.Caller) (map[jobs.AgentID]bool, error) {
+	group, err := s.loadFor(name, who)
+	if err != nil {
+		return nil, err
+	}
+	members := map[jobs.AgentID]bool{}
+	for _, m := range s.machinesOf(group) {
+		members[idOf(m.GetPublicKey())] = true
+	}
+	return members, nil
+}
+
 // ByMachine returns the names of each machine's groups, in alphabetical order.
 func (s *Service) ByMachine() (map[jobs.AgentID][]string, error) {
 	groups := map[jobs.AgentID][]string{}

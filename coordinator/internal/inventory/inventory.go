@@ -44,6 +44,7 @@ type Service struct {
 	rollback  *rollback.Detector
 	retire    func(context.Context, identity.Caller) error
 	onCheckIn CheckInHook
+	groups    Groups
 
 	namesakesChanged chan struct{} // wakes Run
 
@@ -139,11 +140,13 @@ func (s *Service) MarkLeft(id jobs.AgentID) error {
 
 // sanitize returns the known fields of details, printable and of bounded length.
 func sanitize(d *gridv1.MachineDetails) *gridv1.MachineDetails {
+	found, missing := sanitizePrograms(d)
 	return &gridv1.MachineDetails{
 		Host: printable(d.GetHost()), Platform: printable(d.GetPlatform()), Version: printable(d.GetVersion()), Sandbox: printable(d.GetSandbox()),
 		Revision: d.GetRevision(), NativePlatform: printable(d.GetNativePlatform()), PackagesTested: d.GetPackagesTested(),
 		Wake: d.GetWake(), StoreOnly: d.GetStoreOnly(), WakeLimits: sanitizeWakeLimits(d.GetWakeLimits()),
 		Problems: sanitizeProblems(d.GetProblems()), Upgrade: sanitizeUpgrade(d.GetUpgrade()),
+		ProgramsFound: found, ProgramsMissing: missing,
 	}
 }
 

@@ -83,7 +83,7 @@ func (s *Service) List(ctx context.Context, req *gridv1.InventoryRequest) (*grid
 		return nil, err
 	}
 	if req.GetWithLeft() {
-		return &gridv1.InventoryReply{Machines: s.WithLeft()}, nil
+		return &gridv1.InventoryReply{Machines: withoutPrograms(s.WithLeft())}, nil
 	}
 	// Earlier versions of gridctl look up host names in this list, and would admit a successor to a group. Without successors,
 	// they find the name ambiguous and ask for an ID.
@@ -91,12 +91,14 @@ func (s *Service) List(ctx context.Context, req *gridv1.InventoryRequest) (*grid
 	for _, m := range machines {
 		m.Successors = nil
 	}
-	return &gridv1.InventoryReply{Machines: machines}, nil
+	return &gridv1.InventoryReply{Machines: withoutPrograms(machines)}, nil
 }
 
-// Platforms returns the platforms of the machines that run native jobs, and the cores that they offer.
-func (s *Service) Platforms(ctx context.Context, _ *gridv1.InventoryRequest) (*gridv1.PlatformsReply, error) {
-	if _, err := rpc.Allow(ctx, gridv1.Inventory_Platforms_FullMethodName); err != nil {
+// Platforms returns the platforms of the machines that run native jobs, the cores that they offer and, on request, how many of
+// them have each common tool.
+func (s *Service) Platforms(ctx context.Context, req *gridv1.InventoryRequest) (*gridv1.PlatformsReply, error) {
+	who, err := rpc.Allow(ctx, gridv1.Inventory_Platforms_FullMethodName)
+	if err != nil {
 		return nil, err
 	}
 	offered := map[string]int{}
@@ -105,7 +107,8 @@ func (s *Service) Platforms(ctx context.Context, _ *gridv1.InventoryRequest) (*g
 	}
 	var native, tested []string
 	var cores uint32
-	for _, m := range s.Machines() {
+	machines := s.Machines()
+	for _, m := range machines {
 		if why.IsReplaced(m) { // It may have another operating system now.
 			continue
 		}
@@ -121,7 +124,15 @@ func (s *Service) Platforms(ctx context.Context, _ *gridv1.InventoryRequest) (*g
 	}
 	slices.Sort(native)
 	slices.Sort(tested)
-	return &gridv1.PlatformsReply{Native: slices.Compact(native), NativeCores: &cores, PackagesTested: slices.Compact(tested)}, nil
+	reply := &gridv1.PlatformsReply{Native: slices.Compact(native), NativeCores: &cores, PackagesTested: slices.Compact(tested)}
+	if req.GetCountPrograms() {
+		candidates, err := s.candidates(machines, req.GetGroup(), who)
+		if err != nil {
+			return nil, err
+		}
+		reply.Programs = countPrograms(candidates)
+	}
+	return reply, nil
 }
 
 // Drain stores whether a machine is drained, and asks the machine to apply the setting.

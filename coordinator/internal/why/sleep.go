@@ -49,7 +49,7 @@ func CountWithoutKeepAwake(machines []*gridv1.EnrolledMachine, job *manifest.Man
 		return p.GetKind() == gridv1.ProblemKind_PROBLEM_KIND_SLEEP_TIMEOUT && !p.GetFault()
 	}
 	for _, m := range machines {
-		if peer.Class(m.GetClass()) == peer.Office && isInService(m) &&
+		if peer.Class(m.GetClass()) == peer.Office && IsInService(m) &&
 			slices.ContainsFunc(m.GetEntry().GetDetails().GetProblems(), sleepsAtWork) && IsOpenTo(job, m) {
 			pcs++
 		}
@@ -58,9 +58,10 @@ func CountWithoutKeepAwake(machines []*gridv1.EnrolledMachine, job *manifest.Man
 }
 
 // isAbsent reports whether a machine is offline, and would take work if it returned.
-func isAbsent(m *gridv1.EnrolledMachine) bool { return !m.GetOn() && isInService(m) }
+func isAbsent(m *gridv1.EnrolledMachine) bool { return !m.GetOn() && IsInService(m) }
 
-func isInService(m *gridv1.EnrolledMachine) bool {
+// IsInService reports whether a machine has not left, and is neither drained nor replaced.
+func IsInService(m *gridv1.EnrolledMachine) bool {
 	return !m.GetLeft() && !m.GetEntry().GetDrained() && !IsReplaced(m)
 }
 

@@ -47,9 +47,13 @@ type MachineDetails struct {
 	// The warnings and faults of gridagent doctor. Older agents send none.
 	Problems []*MachineProblem `protobuf:"bytes,11,rep,name=problems,proto3" json:"problems,omitempty"`
 	// Absent: the agent is older than upgrades through the grid.
-	Upgrade       *UpgradeReport `protobuf:"bytes,12,opt,name=upgrade,proto3" json:"upgrade,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Upgrade *UpgradeReport `protobuf:"bytes,12,opt,name=upgrade,proto3" json:"upgrade,omitempty"`
+	// With a ready sandbox on Linux: the programs of the agent's table of common tools that a unit without packages finds, and
+	// those that it does not find. Nothing is known about any other program. Inventory.List omits both.
+	ProgramsFound   []string `protobuf:"bytes,13,rep,name=programs_found,json=programsFound,proto3" json:"programs_found,omitempty"`
+	ProgramsMissing []string `protobuf:"bytes,14,rep,name=programs_missing,json=programsMissing,proto3" json:"programs_missing,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *MachineDetails) Reset() {
@@ -162,6 +166,20 @@ func (x *MachineDetails) GetProblems() []*MachineProblem {
 func (x *MachineDetails) GetUpgrade() *UpgradeReport {
 	if x != nil {
 		return x.Upgrade
+	}
+	return nil
+}
+
+func (x *MachineDetails) GetProgramsFound() []string {
+	if x != nil {
+		return x.ProgramsFound
+	}
+	return nil
+}
+
+func (x *MachineDetails) GetProgramsMissing() []string {
+	if x != nil {
+		return x.ProgramsMissing
 	}
 	return nil
 }
@@ -891,7 +909,11 @@ func (x *EnrolledMachine) GetAbsentSince() int64 {
 type InventoryRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// List also returns the machines that have left, and sets EnrolledMachine.successors.
-	WithLeft      bool `protobuf:"varint,1,opt,name=with_left,json=withLeft,proto3" json:"with_left,omitempty"`
+	WithLeft bool `protobuf:"varint,1,opt,name=with_left,json=withLeft,proto3" json:"with_left,omitempty"`
+	// Platforms also counts programs. The request names none, because a job's command may be confidential.
+	CountPrograms bool `protobuf:"varint,2,opt,name=count_programs,json=countPrograms,proto3" json:"count_programs,omitempty"`
+	// With count_programs: count only the machines of this group. The call fails unless the caller may see the group.
+	Group         string `protobuf:"bytes,3,opt,name=group,proto3" json:"group,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -931,6 +953,20 @@ func (x *InventoryRequest) GetWithLeft() bool {
 		return x.WithLeft
 	}
 	return false
+}
+
+func (x *InventoryRequest) GetCountPrograms() bool {
+	if x != nil {
+		return x.CountPrograms
+	}
+	return false
+}
+
+func (x *InventoryRequest) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
 }
 
 type InventoryReply struct {
@@ -984,8 +1020,10 @@ type PlatformsReply struct {
 	NativeCores *uint32 `protobuf:"varint,2,opt,name=native_cores,json=nativeCores,proto3,oneof" json:"native_cores,omitempty"`
 	// Those of native on which a machine reports packages_tested.
 	PackagesTested []string `protobuf:"bytes,3,rep,name=packages_tested,json=packagesTested,proto3" json:"packages_tested,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Absent: it was not requested, or the coordinator is older.
+	Programs      *ProgramCounts `protobuf:"bytes,4,opt,name=programs,proto3" json:"programs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PlatformsReply) Reset() {
@@ -1039,6 +1077,137 @@ func (x *PlatformsReply) GetPackagesTested() []string {
 	return nil
 }
 
+func (x *PlatformsReply) GetPrograms() *ProgramCounts {
+	if x != nil {
+		return x.Programs
+	}
+	return nil
+}
+
+// ProgramCounts covers the machines that could run a native job, including those that are asleep or were on recently.
+type ProgramCounts struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	LinuxMachines uint32                 `protobuf:"varint,1,opt,name=linux_machines,json=linuxMachines,proto3" json:"linux_machines,omitempty"`
+	// These run no job without packages, so they lack every program.
+	OtherMachines uint32 `protobuf:"varint,2,opt,name=other_machines,json=otherMachines,proto3" json:"other_machines,omitempty"`
+	// The programs on which a Linux machine has reported, ordered by name.
+	Reported      []*ProgramCount `protobuf:"bytes,3,rep,name=reported,proto3" json:"reported,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProgramCounts) Reset() {
+	*x = ProgramCounts{}
+	mi := &file_grid_v1_fleet_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProgramCounts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProgramCounts) ProtoMessage() {}
+
+func (x *ProgramCounts) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_fleet_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProgramCounts.ProtoReflect.Descriptor instead.
+func (*ProgramCounts) Descriptor() ([]byte, []int) {
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ProgramCounts) GetLinuxMachines() uint32 {
+	if x != nil {
+		return x.LinuxMachines
+	}
+	return 0
+}
+
+func (x *ProgramCounts) GetOtherMachines() uint32 {
+	if x != nil {
+		return x.OtherMachines
+	}
+	return 0
+}
+
+func (x *ProgramCounts) GetReported() []*ProgramCount {
+	if x != nil {
+		return x.Reported
+	}
+	return nil
+}
+
+// ProgramCount is the number of Linux machines that have reported a program as found, and as missing.
+type ProgramCount struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Found         uint32                 `protobuf:"varint,2,opt,name=found,proto3" json:"found,omitempty"`
+	Missing       uint32                 `protobuf:"varint,3,opt,name=missing,proto3" json:"missing,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProgramCount) Reset() {
+	*x = ProgramCount{}
+	mi := &file_grid_v1_fleet_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProgramCount) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProgramCount) ProtoMessage() {}
+
+func (x *ProgramCount) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_fleet_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProgramCount.ProtoReflect.Descriptor instead.
+func (*ProgramCount) Descriptor() ([]byte, []int) {
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ProgramCount) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ProgramCount) GetFound() uint32 {
+	if x != nil {
+		return x.Found
+	}
+	return 0
+}
+
+func (x *ProgramCount) GetMissing() uint32 {
+	if x != nil {
+		return x.Missing
+	}
+	return 0
+}
+
 type DrainRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -1049,7 +1218,7 @@ type DrainRequest struct {
 
 func (x *DrainRequest) Reset() {
 	*x = DrainRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[11]
+	mi := &file_grid_v1_fleet_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1061,7 +1230,7 @@ func (x *DrainRequest) String() string {
 func (*DrainRequest) ProtoMessage() {}
 
 func (x *DrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[11]
+	mi := &file_grid_v1_fleet_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1074,7 +1243,7 @@ func (x *DrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRequest.ProtoReflect.Descriptor instead.
 func (*DrainRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{11}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *DrainRequest) GetId() []byte {
@@ -1101,7 +1270,7 @@ type DrainReply struct {
 
 func (x *DrainReply) Reset() {
 	*x = DrainReply{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[12]
+	mi := &file_grid_v1_fleet_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1113,7 +1282,7 @@ func (x *DrainReply) String() string {
 func (*DrainReply) ProtoMessage() {}
 
 func (x *DrainReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[12]
+	mi := &file_grid_v1_fleet_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1126,7 +1295,7 @@ func (x *DrainReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainReply.ProtoReflect.Descriptor instead.
 func (*DrainReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{12}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DrainReply) GetApplied() bool {
@@ -1145,7 +1314,7 @@ type ClearFaultsRequest struct {
 
 func (x *ClearFaultsRequest) Reset() {
 	*x = ClearFaultsRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[13]
+	mi := &file_grid_v1_fleet_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1157,7 +1326,7 @@ func (x *ClearFaultsRequest) String() string {
 func (*ClearFaultsRequest) ProtoMessage() {}
 
 func (x *ClearFaultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[13]
+	mi := &file_grid_v1_fleet_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1170,7 +1339,7 @@ func (x *ClearFaultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearFaultsRequest.ProtoReflect.Descriptor instead.
 func (*ClearFaultsRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{13}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ClearFaultsRequest) GetId() []byte {
@@ -1190,7 +1359,7 @@ type ClearFaultsReply struct {
 
 func (x *ClearFaultsReply) Reset() {
 	*x = ClearFaultsReply{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[14]
+	mi := &file_grid_v1_fleet_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1202,7 +1371,7 @@ func (x *ClearFaultsReply) String() string {
 func (*ClearFaultsReply) ProtoMessage() {}
 
 func (x *ClearFaultsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[14]
+	mi := &file_grid_v1_fleet_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1215,7 +1384,7 @@ func (x *ClearFaultsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearFaultsReply.ProtoReflect.Descriptor instead.
 func (*ClearFaultsReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{14}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ClearFaultsReply) GetCleared() uint32 {
@@ -1237,7 +1406,7 @@ type ReportWakeRequest struct {
 
 func (x *ReportWakeRequest) Reset() {
 	*x = ReportWakeRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[15]
+	mi := &file_grid_v1_fleet_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1249,7 +1418,7 @@ func (x *ReportWakeRequest) String() string {
 func (*ReportWakeRequest) ProtoMessage() {}
 
 func (x *ReportWakeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[15]
+	mi := &file_grid_v1_fleet_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1262,7 +1431,7 @@ func (x *ReportWakeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportWakeRequest.ProtoReflect.Descriptor instead.
 func (*ReportWakeRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{15}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReportWakeRequest) GetAgent() []byte {
@@ -1287,7 +1456,7 @@ type ReportWakeReply struct {
 
 func (x *ReportWakeReply) Reset() {
 	*x = ReportWakeReply{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[16]
+	mi := &file_grid_v1_fleet_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1299,7 +1468,7 @@ func (x *ReportWakeReply) String() string {
 func (*ReportWakeReply) ProtoMessage() {}
 
 func (x *ReportWakeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[16]
+	mi := &file_grid_v1_fleet_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1312,7 +1481,7 @@ func (x *ReportWakeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportWakeReply.ProtoReflect.Descriptor instead.
 func (*ReportWakeReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{16}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{18}
 }
 
 type WrongResultsRequest struct {
@@ -1330,7 +1499,7 @@ type WrongResultsRequest struct {
 
 func (x *WrongResultsRequest) Reset() {
 	*x = WrongResultsRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[17]
+	mi := &file_grid_v1_fleet_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1342,7 +1511,7 @@ func (x *WrongResultsRequest) String() string {
 func (*WrongResultsRequest) ProtoMessage() {}
 
 func (x *WrongResultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[17]
+	mi := &file_grid_v1_fleet_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1355,7 +1524,7 @@ func (x *WrongResultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrongResultsRequest.ProtoReflect.Descriptor instead.
 func (*WrongResultsRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{17}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *WrongResultsRequest) GetJob() []byte {
@@ -1394,7 +1563,7 @@ type WrongResultsReply struct {
 
 func (x *WrongResultsReply) Reset() {
 	*x = WrongResultsReply{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[18]
+	mi := &file_grid_v1_fleet_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1406,7 +1575,7 @@ func (x *WrongResultsReply) String() string {
 func (*WrongResultsReply) ProtoMessage() {}
 
 func (x *WrongResultsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[18]
+	mi := &file_grid_v1_fleet_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1419,7 +1588,7 @@ func (x *WrongResultsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrongResultsReply.ProtoReflect.Descriptor instead.
 func (*WrongResultsReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{18}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{20}
 }
 
 type RefreshRequest struct {
@@ -1430,7 +1599,7 @@ type RefreshRequest struct {
 
 func (x *RefreshRequest) Reset() {
 	*x = RefreshRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[19]
+	mi := &file_grid_v1_fleet_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1442,7 +1611,7 @@ func (x *RefreshRequest) String() string {
 func (*RefreshRequest) ProtoMessage() {}
 
 func (x *RefreshRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[19]
+	mi := &file_grid_v1_fleet_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1455,7 +1624,7 @@ func (x *RefreshRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefreshRequest.ProtoReflect.Descriptor instead.
 func (*RefreshRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{19}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{21}
 }
 
 type RefreshReply struct {
@@ -1466,7 +1635,7 @@ type RefreshReply struct {
 
 func (x *RefreshReply) Reset() {
 	*x = RefreshReply{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[20]
+	mi := &file_grid_v1_fleet_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1478,7 +1647,7 @@ func (x *RefreshReply) String() string {
 func (*RefreshReply) ProtoMessage() {}
 
 func (x *RefreshReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[20]
+	mi := &file_grid_v1_fleet_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1491,7 +1660,7 @@ func (x *RefreshReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefreshReply.ProtoReflect.Descriptor instead.
 func (*RefreshReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{20}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{22}
 }
 
 type WitnessRequest struct {
@@ -1505,7 +1674,7 @@ type WitnessRequest struct {
 
 func (x *WitnessRequest) Reset() {
 	*x = WitnessRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[21]
+	mi := &file_grid_v1_fleet_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1517,7 +1686,7 @@ func (x *WitnessRequest) String() string {
 func (*WitnessRequest) ProtoMessage() {}
 
 func (x *WitnessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[21]
+	mi := &file_grid_v1_fleet_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1530,7 +1699,7 @@ func (x *WitnessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WitnessRequest.ProtoReflect.Descriptor instead.
 func (*WitnessRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{21}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *WitnessRequest) GetStamp() []byte {
@@ -1551,7 +1720,7 @@ type WitnessReply struct {
 
 func (x *WitnessReply) Reset() {
 	*x = WitnessReply{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[22]
+	mi := &file_grid_v1_fleet_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1563,7 +1732,7 @@ func (x *WitnessReply) String() string {
 func (*WitnessReply) ProtoMessage() {}
 
 func (x *WitnessReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[22]
+	mi := &file_grid_v1_fleet_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1576,7 +1745,7 @@ func (x *WitnessReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WitnessReply.ProtoReflect.Descriptor instead.
 func (*WitnessReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{22}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *WitnessReply) GetStamp() []byte {
@@ -1603,7 +1772,7 @@ type TokenRequest struct {
 
 func (x *TokenRequest) Reset() {
 	*x = TokenRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[23]
+	mi := &file_grid_v1_fleet_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1615,7 +1784,7 @@ func (x *TokenRequest) String() string {
 func (*TokenRequest) ProtoMessage() {}
 
 func (x *TokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[23]
+	mi := &file_grid_v1_fleet_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1628,7 +1797,7 @@ func (x *TokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenRequest.ProtoReflect.Descriptor instead.
 func (*TokenRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{23}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *TokenRequest) GetToken() string {
@@ -1646,7 +1815,7 @@ type TokenListRequest struct {
 
 func (x *TokenListRequest) Reset() {
 	*x = TokenListRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[24]
+	mi := &file_grid_v1_fleet_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1658,7 +1827,7 @@ func (x *TokenListRequest) String() string {
 func (*TokenListRequest) ProtoMessage() {}
 
 func (x *TokenListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[24]
+	mi := &file_grid_v1_fleet_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1671,7 +1840,7 @@ func (x *TokenListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenListRequest.ProtoReflect.Descriptor instead.
 func (*TokenListRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{24}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{26}
 }
 
 type TokenListReply struct {
@@ -1683,7 +1852,7 @@ type TokenListReply struct {
 
 func (x *TokenListReply) Reset() {
 	*x = TokenListReply{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[25]
+	mi := &file_grid_v1_fleet_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1695,7 +1864,7 @@ func (x *TokenListReply) String() string {
 func (*TokenListReply) ProtoMessage() {}
 
 func (x *TokenListReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[25]
+	mi := &file_grid_v1_fleet_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1708,7 +1877,7 @@ func (x *TokenListReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenListReply.ProtoReflect.Descriptor instead.
 func (*TokenListReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{25}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *TokenListReply) GetTokens() []*TokenState {
@@ -1738,7 +1907,7 @@ type TokenState struct {
 
 func (x *TokenState) Reset() {
 	*x = TokenState{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[26]
+	mi := &file_grid_v1_fleet_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1750,7 +1919,7 @@ func (x *TokenState) String() string {
 func (*TokenState) ProtoMessage() {}
 
 func (x *TokenState) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[26]
+	mi := &file_grid_v1_fleet_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1763,7 +1932,7 @@ func (x *TokenState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenState.ProtoReflect.Descriptor instead.
 func (*TokenState) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{26}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *TokenState) GetId() string {
@@ -1846,7 +2015,7 @@ type KeyEntry struct {
 
 func (x *KeyEntry) Reset() {
 	*x = KeyEntry{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[27]
+	mi := &file_grid_v1_fleet_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1858,7 +2027,7 @@ func (x *KeyEntry) String() string {
 func (*KeyEntry) ProtoMessage() {}
 
 func (x *KeyEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[27]
+	mi := &file_grid_v1_fleet_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1871,7 +2040,7 @@ func (x *KeyEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyEntry.ProtoReflect.Descriptor instead.
 func (*KeyEntry) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{27}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *KeyEntry) GetRole() Role {
@@ -1945,7 +2114,7 @@ type KeyListRequest struct {
 
 func (x *KeyListRequest) Reset() {
 	*x = KeyListRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[28]
+	mi := &file_grid_v1_fleet_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1957,7 +2126,7 @@ func (x *KeyListRequest) String() string {
 func (*KeyListRequest) ProtoMessage() {}
 
 func (x *KeyListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[28]
+	mi := &file_grid_v1_fleet_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1970,7 +2139,7 @@ func (x *KeyListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyListRequest.ProtoReflect.Descriptor instead.
 func (*KeyListRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{28}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{30}
 }
 
 type KeyListReply struct {
@@ -1982,7 +2151,7 @@ type KeyListReply struct {
 
 func (x *KeyListReply) Reset() {
 	*x = KeyListReply{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[29]
+	mi := &file_grid_v1_fleet_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1994,7 +2163,7 @@ func (x *KeyListReply) String() string {
 func (*KeyListReply) ProtoMessage() {}
 
 func (x *KeyListReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[29]
+	mi := &file_grid_v1_fleet_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2007,7 +2176,7 @@ func (x *KeyListReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyListReply.ProtoReflect.Descriptor instead.
 func (*KeyListReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{29}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *KeyListReply) GetKeys() []*ListedKey {
@@ -2031,7 +2200,7 @@ type ListedKey struct {
 
 func (x *ListedKey) Reset() {
 	*x = ListedKey{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[30]
+	mi := &file_grid_v1_fleet_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2043,7 +2212,7 @@ func (x *ListedKey) String() string {
 func (*ListedKey) ProtoMessage() {}
 
 func (x *ListedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[30]
+	mi := &file_grid_v1_fleet_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2056,7 +2225,7 @@ func (x *ListedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedKey.ProtoReflect.Descriptor instead.
 func (*ListedKey) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{30}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListedKey) GetId() []byte {
@@ -2097,7 +2266,7 @@ type ApproveRequest struct {
 
 func (x *ApproveRequest) Reset() {
 	*x = ApproveRequest{}
-	mi := &file_grid_v1_fleet_proto_msgTypes[31]
+	mi := &file_grid_v1_fleet_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2109,7 +2278,7 @@ func (x *ApproveRequest) String() string {
 func (*ApproveRequest) ProtoMessage() {}
 
 func (x *ApproveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_fleet_proto_msgTypes[31]
+	mi := &file_grid_v1_fleet_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2122,7 +2291,7 @@ func (x *ApproveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveRequest.ProtoReflect.Descriptor instead.
 func (*ApproveRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{31}
+	return file_grid_v1_fleet_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ApproveRequest) GetKey() string {
@@ -2136,7 +2305,7 @@ var File_grid_v1_fleet_proto protoreflect.FileDescriptor
 
 const file_grid_v1_fleet_proto_rawDesc = "" +
 	"\n" +
-	"\x13grid/v1/fleet.proto\x12\agrid.v1\x1a\x12grid/v1/peer.proto\x1a\x16grid/v1/problems.proto\x1a\x15grid/v1/upgrade.proto\"\x9d\x03\n" +
+	"\x13grid/v1/fleet.proto\x12\agrid.v1\x1a\x12grid/v1/peer.proto\x1a\x16grid/v1/problems.proto\x1a\x15grid/v1/upgrade.proto\"\xef\x03\n" +
 	"\x0eMachineDetails\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x1a\n" +
 	"\bplatform\x18\x02 \x01(\tR\bplatform\x12\x18\n" +
@@ -2152,7 +2321,9 @@ const file_grid_v1_fleet_proto_rawDesc = "" +
 	" \x03(\tR\n" +
 	"wakeLimits\x123\n" +
 	"\bproblems\x18\v \x03(\v2\x17.grid.v1.MachineProblemR\bproblems\x120\n" +
-	"\aupgrade\x18\f \x01(\v2\x16.grid.v1.UpgradeReportR\aupgrade\"9\n" +
+	"\aupgrade\x18\f \x01(\v2\x16.grid.v1.UpgradeReportR\aupgrade\x12%\n" +
+	"\x0eprograms_found\x18\r \x03(\tR\rprogramsFound\x12)\n" +
+	"\x10programs_missing\x18\x0e \x03(\tR\x0fprogramsMissing\"9\n" +
 	"\tPacketKey\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\rR\x05epoch\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\fR\x06secret\"\x85\x03\n" +
@@ -2222,16 +2393,27 @@ const file_grid_v1_fleet_proto_rawDesc = "" +
 	"\n" +
 	"successors\x18\b \x03(\fR\n" +
 	"successors\x12!\n" +
-	"\fabsent_since\x18\t \x01(\x03R\vabsentSince\"/\n" +
+	"\fabsent_since\x18\t \x01(\x03R\vabsentSince\"l\n" +
 	"\x10InventoryRequest\x12\x1b\n" +
-	"\twith_left\x18\x01 \x01(\bR\bwithLeft\"F\n" +
+	"\twith_left\x18\x01 \x01(\bR\bwithLeft\x12%\n" +
+	"\x0ecount_programs\x18\x02 \x01(\bR\rcountPrograms\x12\x14\n" +
+	"\x05group\x18\x03 \x01(\tR\x05group\"F\n" +
 	"\x0eInventoryReply\x124\n" +
-	"\bmachines\x18\x01 \x03(\v2\x18.grid.v1.EnrolledMachineR\bmachines\"\x8a\x01\n" +
+	"\bmachines\x18\x01 \x03(\v2\x18.grid.v1.EnrolledMachineR\bmachines\"\xbe\x01\n" +
 	"\x0ePlatformsReply\x12\x16\n" +
 	"\x06native\x18\x01 \x03(\tR\x06native\x12&\n" +
 	"\fnative_cores\x18\x02 \x01(\rH\x00R\vnativeCores\x88\x01\x01\x12'\n" +
-	"\x0fpackages_tested\x18\x03 \x03(\tR\x0epackagesTestedB\x0f\n" +
-	"\r_native_cores\"8\n" +
+	"\x0fpackages_tested\x18\x03 \x03(\tR\x0epackagesTested\x122\n" +
+	"\bprograms\x18\x04 \x01(\v2\x16.grid.v1.ProgramCountsR\bprogramsB\x0f\n" +
+	"\r_native_cores\"\x90\x01\n" +
+	"\rProgramCounts\x12%\n" +
+	"\x0elinux_machines\x18\x01 \x01(\rR\rlinuxMachines\x12%\n" +
+	"\x0eother_machines\x18\x02 \x01(\rR\rotherMachines\x121\n" +
+	"\breported\x18\x03 \x03(\v2\x15.grid.v1.ProgramCountR\breported\"R\n" +
+	"\fProgramCount\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05found\x18\x02 \x01(\rR\x05found\x12\x18\n" +
+	"\amissing\x18\x03 \x01(\rR\amissing\"8\n" +
 	"\fDrainRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x18\n" +
 	"\adrained\x18\x02 \x01(\bR\adrained\"&\n" +
@@ -2326,7 +2508,7 @@ func file_grid_v1_fleet_proto_rawDescGZIP() []byte {
 	return file_grid_v1_fleet_proto_rawDescData
 }
 
-var file_grid_v1_fleet_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_grid_v1_fleet_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_grid_v1_fleet_proto_goTypes = []any{
 	(*MachineDetails)(nil),      // 0: grid.v1.MachineDetails
 	(*PacketKey)(nil),           // 1: grid.v1.PacketKey
@@ -2339,88 +2521,92 @@ var file_grid_v1_fleet_proto_goTypes = []any{
 	(*InventoryRequest)(nil),    // 8: grid.v1.InventoryRequest
 	(*InventoryReply)(nil),      // 9: grid.v1.InventoryReply
 	(*PlatformsReply)(nil),      // 10: grid.v1.PlatformsReply
-	(*DrainRequest)(nil),        // 11: grid.v1.DrainRequest
-	(*DrainReply)(nil),          // 12: grid.v1.DrainReply
-	(*ClearFaultsRequest)(nil),  // 13: grid.v1.ClearFaultsRequest
-	(*ClearFaultsReply)(nil),    // 14: grid.v1.ClearFaultsReply
-	(*ReportWakeRequest)(nil),   // 15: grid.v1.ReportWakeRequest
-	(*ReportWakeReply)(nil),     // 16: grid.v1.ReportWakeReply
-	(*WrongResultsRequest)(nil), // 17: grid.v1.WrongResultsRequest
-	(*WrongResultsReply)(nil),   // 18: grid.v1.WrongResultsReply
-	(*RefreshRequest)(nil),      // 19: grid.v1.RefreshRequest
-	(*RefreshReply)(nil),        // 20: grid.v1.RefreshReply
-	(*WitnessRequest)(nil),      // 21: grid.v1.WitnessRequest
-	(*WitnessReply)(nil),        // 22: grid.v1.WitnessReply
-	(*TokenRequest)(nil),        // 23: grid.v1.TokenRequest
-	(*TokenListRequest)(nil),    // 24: grid.v1.TokenListRequest
-	(*TokenListReply)(nil),      // 25: grid.v1.TokenListReply
-	(*TokenState)(nil),          // 26: grid.v1.TokenState
-	(*KeyEntry)(nil),            // 27: grid.v1.KeyEntry
-	(*KeyListRequest)(nil),      // 28: grid.v1.KeyListRequest
-	(*KeyListReply)(nil),        // 29: grid.v1.KeyListReply
-	(*ListedKey)(nil),           // 30: grid.v1.ListedKey
-	(*ApproveRequest)(nil),      // 31: grid.v1.ApproveRequest
-	(*MachineProblem)(nil),      // 32: grid.v1.MachineProblem
-	(*UpgradeReport)(nil),       // 33: grid.v1.UpgradeReport
-	(*UpgradeNeeds)(nil),        // 34: grid.v1.UpgradeNeeds
-	(*UpgradeOffer)(nil),        // 35: grid.v1.UpgradeOffer
-	(Class)(0),                  // 36: grid.v1.Class
-	(Role)(0),                   // 37: grid.v1.Role
+	(*ProgramCounts)(nil),       // 11: grid.v1.ProgramCounts
+	(*ProgramCount)(nil),        // 12: grid.v1.ProgramCount
+	(*DrainRequest)(nil),        // 13: grid.v1.DrainRequest
+	(*DrainReply)(nil),          // 14: grid.v1.DrainReply
+	(*ClearFaultsRequest)(nil),  // 15: grid.v1.ClearFaultsRequest
+	(*ClearFaultsReply)(nil),    // 16: grid.v1.ClearFaultsReply
+	(*ReportWakeRequest)(nil),   // 17: grid.v1.ReportWakeRequest
+	(*ReportWakeReply)(nil),     // 18: grid.v1.ReportWakeReply
+	(*WrongResultsRequest)(nil), // 19: grid.v1.WrongResultsRequest
+	(*WrongResultsReply)(nil),   // 20: grid.v1.WrongResultsReply
+	(*RefreshRequest)(nil),      // 21: grid.v1.RefreshRequest
+	(*RefreshReply)(nil),        // 22: grid.v1.RefreshReply
+	(*WitnessRequest)(nil),      // 23: grid.v1.WitnessRequest
+	(*WitnessReply)(nil),        // 24: grid.v1.WitnessReply
+	(*TokenRequest)(nil),        // 25: grid.v1.TokenRequest
+	(*TokenListRequest)(nil),    // 26: grid.v1.TokenListRequest
+	(*TokenListReply)(nil),      // 27: grid.v1.TokenListReply
+	(*TokenState)(nil),          // 28: grid.v1.TokenState
+	(*KeyEntry)(nil),            // 29: grid.v1.KeyEntry
+	(*KeyListRequest)(nil),      // 30: grid.v1.KeyListRequest
+	(*KeyListReply)(nil),        // 31: grid.v1.KeyListReply
+	(*ListedKey)(nil),           // 32: grid.v1.ListedKey
+	(*ApproveRequest)(nil),      // 33: grid.v1.ApproveRequest
+	(*MachineProblem)(nil),      // 34: grid.v1.MachineProblem
+	(*UpgradeReport)(nil),       // 35: grid.v1.UpgradeReport
+	(*UpgradeNeeds)(nil),        // 36: grid.v1.UpgradeNeeds
+	(*UpgradeOffer)(nil),        // 37: grid.v1.UpgradeOffer
+	(Class)(0),                  // 38: grid.v1.Class
+	(Role)(0),                   // 39: grid.v1.Role
 }
 var file_grid_v1_fleet_proto_depIdxs = []int32{
-	32, // 0: grid.v1.MachineDetails.problems:type_name -> grid.v1.MachineProblem
-	33, // 1: grid.v1.MachineDetails.upgrade:type_name -> grid.v1.UpgradeReport
+	34, // 0: grid.v1.MachineDetails.problems:type_name -> grid.v1.MachineProblem
+	35, // 1: grid.v1.MachineDetails.upgrade:type_name -> grid.v1.UpgradeReport
 	0,  // 2: grid.v1.CheckInRequest.details:type_name -> grid.v1.MachineDetails
 	3,  // 3: grid.v1.CheckInRequest.disturbances:type_name -> grid.v1.DisturbanceCount
-	34, // 4: grid.v1.CheckInRequest.upgrade:type_name -> grid.v1.UpgradeNeeds
+	36, // 4: grid.v1.CheckInRequest.upgrade:type_name -> grid.v1.UpgradeNeeds
 	1,  // 5: grid.v1.CheckInReply.packet_key:type_name -> grid.v1.PacketKey
-	35, // 6: grid.v1.CheckInReply.upgrade:type_name -> grid.v1.UpgradeOffer
+	37, // 6: grid.v1.CheckInReply.upgrade:type_name -> grid.v1.UpgradeOffer
 	0,  // 7: grid.v1.MachineEntry.details:type_name -> grid.v1.MachineDetails
-	36, // 8: grid.v1.MachineEntry.class:type_name -> grid.v1.Class
+	38, // 8: grid.v1.MachineEntry.class:type_name -> grid.v1.Class
 	6,  // 9: grid.v1.MachineEntry.faults:type_name -> grid.v1.MachineFault
-	36, // 10: grid.v1.EnrolledMachine.class:type_name -> grid.v1.Class
+	38, // 10: grid.v1.EnrolledMachine.class:type_name -> grid.v1.Class
 	5,  // 11: grid.v1.EnrolledMachine.entry:type_name -> grid.v1.MachineEntry
 	7,  // 12: grid.v1.InventoryReply.machines:type_name -> grid.v1.EnrolledMachine
-	26, // 13: grid.v1.TokenListReply.tokens:type_name -> grid.v1.TokenState
-	37, // 14: grid.v1.TokenState.role:type_name -> grid.v1.Role
-	36, // 15: grid.v1.TokenState.class:type_name -> grid.v1.Class
-	37, // 16: grid.v1.KeyEntry.role:type_name -> grid.v1.Role
-	36, // 17: grid.v1.KeyEntry.class:type_name -> grid.v1.Class
-	30, // 18: grid.v1.KeyListReply.keys:type_name -> grid.v1.ListedKey
-	27, // 19: grid.v1.ListedKey.entry:type_name -> grid.v1.KeyEntry
-	2,  // 20: grid.v1.Inventory.CheckIn:input_type -> grid.v1.CheckInRequest
-	8,  // 21: grid.v1.Inventory.List:input_type -> grid.v1.InventoryRequest
-	8,  // 22: grid.v1.Inventory.Platforms:input_type -> grid.v1.InventoryRequest
-	11, // 23: grid.v1.Inventory.Drain:input_type -> grid.v1.DrainRequest
-	15, // 24: grid.v1.Inventory.ReportWake:input_type -> grid.v1.ReportWakeRequest
-	13, // 25: grid.v1.Inventory.ClearFaults:input_type -> grid.v1.ClearFaultsRequest
-	17, // 26: grid.v1.Verification.ReportWrongResults:input_type -> grid.v1.WrongResultsRequest
-	19, // 27: grid.v1.Managed.Refresh:input_type -> grid.v1.RefreshRequest
-	21, // 28: grid.v1.Managed.Witness:input_type -> grid.v1.WitnessRequest
-	23, // 29: grid.v1.Tokens.Register:input_type -> grid.v1.TokenRequest
-	24, // 30: grid.v1.Tokens.List:input_type -> grid.v1.TokenListRequest
-	23, // 31: grid.v1.Tokens.Revoke:input_type -> grid.v1.TokenRequest
-	28, // 32: grid.v1.Tokens.Keys:input_type -> grid.v1.KeyListRequest
-	31, // 33: grid.v1.Tokens.Approve:input_type -> grid.v1.ApproveRequest
-	4,  // 34: grid.v1.Inventory.CheckIn:output_type -> grid.v1.CheckInReply
-	9,  // 35: grid.v1.Inventory.List:output_type -> grid.v1.InventoryReply
-	10, // 36: grid.v1.Inventory.Platforms:output_type -> grid.v1.PlatformsReply
-	12, // 37: grid.v1.Inventory.Drain:output_type -> grid.v1.DrainReply
-	16, // 38: grid.v1.Inventory.ReportWake:output_type -> grid.v1.ReportWakeReply
-	14, // 39: grid.v1.Inventory.ClearFaults:output_type -> grid.v1.ClearFaultsReply
-	18, // 40: grid.v1.Verification.ReportWrongResults:output_type -> grid.v1.WrongResultsReply
-	20, // 41: grid.v1.Managed.Refresh:output_type -> grid.v1.RefreshReply
-	22, // 42: grid.v1.Managed.Witness:output_type -> grid.v1.WitnessReply
-	26, // 43: grid.v1.Tokens.Register:output_type -> grid.v1.TokenState
-	25, // 44: grid.v1.Tokens.List:output_type -> grid.v1.TokenListReply
-	26, // 45: grid.v1.Tokens.Revoke:output_type -> grid.v1.TokenState
-	29, // 46: grid.v1.Tokens.Keys:output_type -> grid.v1.KeyListReply
-	30, // 47: grid.v1.Tokens.Approve:output_type -> grid.v1.ListedKey
-	34, // [34:48] is the sub-list for method output_type
-	20, // [20:34] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	11, // 13: grid.v1.PlatformsReply.programs:type_name -> grid.v1.ProgramCounts
+	12, // 14: grid.v1.ProgramCounts.reported:type_name -> grid.v1.ProgramCount
+	28, // 15: grid.v1.TokenListReply.tokens:type_name -> grid.v1.TokenState
+	39, // 16: grid.v1.TokenState.role:type_name -> grid.v1.Role
+	38, // 17: grid.v1.TokenState.class:type_name -> grid.v1.Class
+	39, // 18: grid.v1.KeyEntry.role:type_name -> grid.v1.Role
+	38, // 19: grid.v1.KeyEntry.class:type_name -> grid.v1.Class
+	32, // 20: grid.v1.KeyListReply.keys:type_name -> grid.v1.ListedKey
+	29, // 21: grid.v1.ListedKey.entry:type_name -> grid.v1.KeyEntry
+	2,  // 22: grid.v1.Inventory.CheckIn:input_type -> grid.v1.CheckInRequest
+	8,  // 23: grid.v1.Inventory.List:input_type -> grid.v1.InventoryRequest
+	8,  // 24: grid.v1.Inventory.Platforms:input_type -> grid.v1.InventoryRequest
+	13, // 25: grid.v1.Inventory.Drain:input_type -> grid.v1.DrainRequest
+	17, // 26: grid.v1.Inventory.ReportWake:input_type -> grid.v1.ReportWakeRequest
+	15, // 27: grid.v1.Inventory.ClearFaults:input_type -> grid.v1.ClearFaultsRequest
+	19, // 28: grid.v1.Verification.ReportWrongResults:input_type -> grid.v1.WrongResultsRequest
+	21, // 29: grid.v1.Managed.Refresh:input_type -> grid.v1.RefreshRequest
+	23, // 30: grid.v1.Managed.Witness:input_type -> grid.v1.WitnessRequest
+	25, // 31: grid.v1.Tokens.Register:input_type -> grid.v1.TokenRequest
+	26, // 32: grid.v1.Tokens.List:input_type -> grid.v1.TokenListRequest
+	25, // 33: grid.v1.Tokens.Revoke:input_type -> grid.v1.TokenRequest
+	30, // 34: grid.v1.Tokens.Keys:input_type -> grid.v1.KeyListRequest
+	33, // 35: grid.v1.Tokens.Approve:input_type -> grid.v1.ApproveRequest
+	4,  // 36: grid.v1.Inventory.CheckIn:output_type -> grid.v1.CheckInReply
+	9,  // 37: grid.v1.Inventory.List:output_type -> grid.v1.InventoryReply
+	10, // 38: grid.v1.Inventory.Platforms:output_type -> grid.v1.PlatformsReply
+	14, // 39: grid.v1.Inventory.Drain:output_type -> grid.v1.DrainReply
+	18, // 40: grid.v1.Inventory.ReportWake:output_type -> grid.v1.ReportWakeReply
+	16, // 41: grid.v1.Inventory.ClearFaults:output_type -> grid.v1.ClearFaultsReply
+	20, // 42: grid.v1.Verification.ReportWrongResults:output_type -> grid.v1.WrongResultsReply
+	22, // 43: grid.v1.Managed.Refresh:output_type -> grid.v1.RefreshReply
+	24, // 44: grid.v1.Managed.Witness:output_type -> grid.v1.WitnessReply
+	28, // 45: grid.v1.Tokens.Register:output_type -> grid.v1.TokenState
+	27, // 46: grid.v1.Tokens.List:output_type -> grid.v1.TokenListReply
+	28, // 47: grid.v1.Tokens.Revoke:output_type -> grid.v1.TokenState
+	31, // 48: grid.v1.Tokens.Keys:output_type -> grid.v1.KeyListReply
+	32, // 49: grid.v1.Tokens.Approve:output_type -> grid.v1.ListedKey
+	36, // [36:50] is the sub-list for method output_type
+	22, // [22:36] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_grid_v1_fleet_proto_init() }
@@ -2439,7 +2625,7 @@ func file_grid_v1_fleet_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_grid_v1_fleet_proto_rawDesc), len(file_grid_v1_fleet_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   32,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

@@ -6,13 +6,14 @@ import (
 	"google.golang.org/grpc"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/tools"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
 // PackagePlatforms returns the platforms, such as win-64, of the enrolled machines whose self-test has run a package, whether
 // they are on or off. An older coordinator knows none.
 func (g *Client) PackagePlatforms(ctx context.Context) ([]string, error) {
-	reply, err := g.platforms(ctx)
+	reply, err := g.platforms(ctx, &gridv1.InventoryRequest{})
 	if jobs.KindOf(err) == jobs.Unsupported {
 		return nil, nil
 	}
@@ -22,7 +23,7 @@ func (g *Client) PackagePlatforms(ctx context.Context) ([]string, error) {
 // NativeCores returns the cores that agents which run native jobs offer now, in use or not. If the coordinator is older or does
 // not answer, it counts the cores of all agents in Members.
 func (g *Client) NativeCores(ctx context.Context) (cores int) {
-	if reply, err := g.platforms(ctx); err == nil && reply.NativeCores != nil {
+	if reply, err := g.platforms(ctx, &gridv1.InventoryRequest{}); err == nil && reply.NativeCores != nil {
 		return int(reply.GetNativeCores())
 	}
 	for _, m := range g.Members() {
@@ -33,9 +34,37 @@ func (g *Client) NativeCores(ctx context.Context) (cores int) {
 	return cores
 }
 
-func (g *Client) platforms(ctx context.Context) (reply *gridv1.PlatformsReply, err error) {
+// CountPrograms returns, for each program, how many PCs have it for a job without packages. It counts the PCs that could run a
+// native job of the group, even if they are asleep; an empty group means the whole grid. All counts are zero if there is no such
+// PC. An older coordinator yields one unknown PC. The programs' names are not sent to the coordinator.
+func (g *Client) CountPrograms(ctx context.Context, group string, programs []string) (map[string]tools.Count, error) {
+	reply, err := g.platforms(ctx, &gridv1.InventoryRequest{CountPrograms: true, Group: group})
+	if err != nil && jobs.KindOf(err) != jobs.Unsupported {
+		return nil, err
+	}
+	counts := map[string]tools.Count{}
+	for _, program := range programs {
+		counts[program] = programCount(reply.GetPrograms(), program)
+	}
+	return counts, nil
+}
+
+func programCount(all *gridv1.ProgramCounts, program string) tools.Count {
+	if all == nil {
+		return tools.Count{Unknown: 1}
+	}
+	var found, missing int
+	for _, c := range all.GetReported() {
+		if c.GetName() == program {
+			found, missing = int(c.GetFound()), int(c.GetMissing())
+		}
+	}
+	return tools.Count{Have: found, Lack: missing + int(all.GetOtherMachines()), Unknown: int(all.GetLinuxMachines()) - found - missing}
+}
+
+func (g *Client) platforms(ctx context.Context, req *gridv1.InventoryRequest) (reply *gridv1.PlatformsReply, err error) {
 	err = g.CallCoordinator(ctx, "submit", func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
-		reply, err = gridv1.NewInventoryClient(conn).Platforms(ctx, &gridv1.InventoryRequest{})
+		reply, err = gridv1.NewInventoryClient(conn).Platforms(ctx, req)
 		return err
 	})
 	return reply, err
