@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	// sandboxPath is the PATH of a unit without packages.
-	sandboxPath = "/usr/local/bin:/usr/bin:/bin"
-	// sandboxMounts are the folders with programs, or links to them, that the sandbox shares with its machine.
-	sandboxMounts = "/usr:/bin:/sbin:/lib:/lib32:/lib64:/etc/alternatives"
+	// SandboxPath is the PATH of a unit without packages.
+	SandboxPath = "/usr/local/bin:/usr/bin:/bin"
+	// SandboxMounts are the folders with programs, or links to them, that the sandbox shares with its machine.
+	SandboxMounts = "/usr:/bin:/sbin:/lib:/lib32:/lib64:/etc/alternatives"
 	// maxLinks is the number of links that Linux follows in one path.
 	maxLinks = 40
 )
@@ -28,7 +28,7 @@ func Installed() []string {
 }
 
 func installedIn(root fs.FS) (found []string) {
-	folders := strings.Split(sandboxPath, ":")
+	folders := strings.Split(SandboxPath, ":")
 	for _, program := range Programs() {
 		if slices.ContainsFunc(folders, func(folder string) bool { return runsInSandbox(root, folder+"/"+program) }) {
 			found = append(found, program)
@@ -72,7 +72,7 @@ func runsInSandbox(root fs.FS, file string) bool {
 
 // existsInSandbox reports whether a clean, absolute path is inside a mount, or is the parent folder of one.
 func existsInSandbox(file string) bool {
-	return slices.ContainsFunc(strings.Split(sandboxMounts, ":"), func(mount string) bool {
+	return slices.ContainsFunc(strings.Split(SandboxMounts, ":"), func(mount string) bool {
 		return strings.HasPrefix(file+"/", mount+"/") || file == path.Dir(mount)
 	})
 }

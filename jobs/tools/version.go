@@ -84,7 +84,7 @@ func (t Tool) safeToRun(program, file string) (bool, error) {
 	if ambiguous {
 		limit = maxBinaryBytes
 	}
-	f, err := os.Open(file) //nolint:gosec // It is a program on the user's PATH.
+	f, err := os.Open(file)
 	if err != nil {
 		return false, err
 	}
@@ -119,7 +119,7 @@ func runInEmptyFolder(ctx context.Context, file, option string) (string, error) 
 	ctx, cancel := context.WithTimeout(ctx, versionTimeout)
 	defer cancel()
 	var output boundedOutput
-	cmd := exec.CommandContext(ctx, file, option) //nolint:gosec // The name and the option are from the table.
+	cmd := exec.CommandContext(ctx, file, option)
 	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = folder, &output, &output, time.Second
 	err = cmd.Run()
 	return string(output), errors.Join(cmp.Or(ctx.Err(), err), os.RemoveAll(folder))
