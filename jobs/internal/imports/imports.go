@@ -100,15 +100,26 @@ func (s *search) add(name string) {
 	}
 }
 
-// sourceCall matches R's source("file"), unless it is in a comment.
+const (
+	rString = `(?:"[^"\n]+"|'[^'\n]+')`
+	// rJoinedPath matches file.path or here with literal parts. The working directory stands in for here's project root.
+	rJoinedPath = `(?:file\.path|(?:here::)?here)\s*\(\s*` + rString + `(?:\s*,\s*` + rString + `)*\s*\)`
+)
+
 var (
-	sourceCall = lazy.Regexp(`\b(?:sys\.)?source\s*\(\s*(?:file\s*=\s*)?(?:"([^"\n]+)"|'([^'\n]+)')`)
+	sourceCall = lazy.Regexp(`\b(?:sys\.)?source\s*\(\s*(?:file\s*=\s*)?(` + rString + `|` + rJoinedPath + `)`)
+	rPathPart  = lazy.Regexp(rString)
 	rComment   = lazy.Regexp(`(?m)^([^"'#\n]*)#.*$`)
 )
 
+// rReferences finds the files of R's source calls, except in comments.
 func rReferences(source string) (r references) {
 	for _, match := range sourceCall().FindAllStringSubmatch(rComment().ReplaceAllString(source, "$1"), -1) {
-		if name := match[1] + match[2]; !path.IsAbs(name) {
+		var parts []string
+		for _, quoted := range rPathPart().FindAllString(match[1], -1) {
+			parts = append(parts, quoted[1:len(quoted)-1])
+		}
+		if name := path.Join(parts...); !path.IsAbs(name) {
 			r.sourced = append(r.sourced, name)
 		}
 	}

@@ -40,6 +40,8 @@ func TestLoadedBy(t *testing.T) {
 		"a main module":     {"python3 -m pkg", "", "", "b.py pkg/__init__.py pkg/__main__.py"},
 		"the script's -m":   {"python fit.py -m a", "fit.py", "", ""},
 		"R":                 {"", "fit.R", "source('R/a.R')\n# source('b.R')\nsource(\"missing.R\")", "R/a.R R/c.R"},
+		"R with file.path":  {"", "fit.R", `source(file.path("R", 'c.R')); source(file.path("b.R", x))`, "R/c.R"},
+		"R with here":       {"", "fit.R", `source(here::here("R","c.R")); source(here("b.R"), echo = TRUE)`, "R/c.R b.R"},
 		"R with -e":         {`Rscript -e 'source("b.R")'`, "", "", "b.R"},
 		"another folder":    {`cd src; python -m lib; python -c 'import a'; cd ../R; R -e 'source("c.R")'`, "", "", "R/c.R src/lib.py"},
 	} {
