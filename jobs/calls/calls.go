@@ -52,7 +52,7 @@ type List struct {
 // Call is one start of a program. At most one of Script, Module and Code is set.
 type Call struct {
 	Program  string   // as the command or the script's #! line names it
-	Language Language // empty unless the program is an interpreter
+	Language Language // empty unless the program is an interpreter, or runs a notebook
 	Script   string   // the file of the job's folder that runs; with no Language, it is a compiled program
 	Module   string   // of python -m
 	Code     string   // of python -c, Rscript -e or a here-document; it may have Unknown parts

@@ -123,6 +123,8 @@ func (r *reader) start(words []string, isShebang bool) {
 		r.runWrapped(w, words, isShebang)
 	case len(words) > 2 && words[1] == "activate" && isListed(programName(program), condaPrograms):
 		r.activate(words[len(words)-1])
+	case isListed(programName(program), notebookRunners):
+		r.runNotebooks(program, programName(program), words[1:])
 	case isListed(program, "cp mv tee"):
 		r.recordOutput(words[len(words)-1])
 	case !isWrapper && takesCommands(program):

@@ -56,6 +56,8 @@ func (r *reader) runInterpreter(p interpreter, words []string, isShebang bool) {
 	switch script := slices.IndexFunc(args, func(arg string) bool { return isListed(call.Module, scriptRunners) && HasScriptExtension(r.peek(arg)) }); {
 	case script >= 0:
 		r.runProgram(slices.Concat(words[:1], args[script:]))
+	case isListed(call.Module, notebookRunners):
+		r.runNotebooks(call.Program, call.Module, args)
 	case p.language == Shell && found.source == fromCode:
 		r.runShellCode(found.text, args)
 	case p.language == Shell && call.Script != "":

@@ -47,6 +47,8 @@ type Options struct {
 	Cache    string       // folder for downloads and solutions; empty means idlegrid/packages in the user's cache folder
 	Download bool         // if false, conda packages are not downloaded and have no Path
 	Log      func(string) // receives progress and warnings; optional
+	// CacheAttempts also caches failures to solve, for a day. It is for callers that fall back to another request.
+	CacheAttempts bool
 }
 
 // IsProgress reports whether a message for Options.Log announces a slow step.
@@ -62,6 +64,10 @@ type Set struct {
 	Private bool
 	// Namesakes lists the pip projects whose conda packages are not Python packages, and so may be other software.
 	Namesakes []string
+	// Versions has the version of each conda package, by name.
+	Versions map[string]string
+	// Requested has the sorted names of the conda packages that the request asks for, without their dependencies.
+	Requested []string
 }
 
 // Package is a conda package or a wheel.
@@ -76,6 +82,8 @@ type SolveError struct {
 	Spec    string // the entry exactly as in the Request; empty if no single entry is at fault
 	Message string // may have several lines
 	Hint    string
+
+	conflict *conflict // nil unless the solver has found one
 }
 
 // Error returns the message without the hint.
@@ -121,8 +129,10 @@ func Resolve(ctx context.Context, request Request, options Options) ([]Set, erro
 		}
 		sets = append(sets, Set{
 			Platform: platform, Packages: files, Private: slices.ContainsFunc(packages, lockedPackage.isPrivate), Namesakes: r.namesakes(platform, packages),
+			Versions: versionsOf(packages), Requested: r.requested(platform, packages),
 		})
 	}
+	r.reportOtherVersions(sets)
 	if r.downloaded {
 		if err := trimCache(r.Cache, maxCacheBytes, time.Now()); err != nil {
 			r.logf("warning: cannot trim the package cache: %v", err)
@@ -140,7 +150,8 @@ type resolver struct {
 	wheels    []wheel
 	pip       []pipEntry
 
-	downloaded bool // the cache has grown
+	downloaded bool   // the cache has grown
+	solving    string // the platform of the last progress message
 }
 
 func newResolver(request Request, options Options) (*resolver, error) {

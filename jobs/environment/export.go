@@ -144,7 +144,7 @@ func (p pin) specAt(s strictness) string {
 	}
 }
 
-func (p pin) isLanguage() bool { return p.name == "python" || p.name == "r-base" }
+func (p pin) isLanguage() bool { return isLanguage(p.name) }
 
 // isNative reports whether the package is a program or library that is not built for Python or R. Only its build tells.
 func (p pin) isNative() bool {

@@ -148,13 +148,8 @@ func (r *resolver) lock(ctx context.Context) (*lockFile, error) {
 // cachedSolution returns a recent solution of the conda specs and the given pip entries, or calls solve. A damaged cache entry is
 // replaced.
 func (r *resolver) cachedSolution(platform string, pip []string, solve func() ([]lockedPackage, error)) ([]lockedPackage, error) {
-	lock := r.emptyLock(pip)
-	key := fmt.Appendf(nil, "%q %q %s %q", lock.Packages, lock.Channels, platform, baselineVariables(platform))
-	for _, entry := range pip {
-		key = fmt.Appendf(key, " %q", entry)
-	}
-	path := filepath.Join(r.Cache, "solutions", jobs.DigestOf(key).String()+".json")
-	if info, err := os.Stat(path); err == nil && time.Since(info.ModTime()) < solutionLifetime {
+	lock, path := r.emptyLock(pip), r.solutionPath(platform, r.specs, pip)
+	if isYoungerThan(path, solutionLifetime) {
 		if cached, err := readLock(path); err == nil && cached.Platforms[platform] != nil {
 			return cached.Platforms[platform], nil
 		}
@@ -165,6 +160,15 @@ func (r *resolver) cachedSolution(platform string, pip []string, solve func() ([
 	}
 	lock.Platforms[platform] = packages
 	return packages, lock.write(path)
+}
+
+// solutionPath returns the cache entry for some conda specs. details distinguish the entries for the same specs.
+func (r *resolver) solutionPath(platform string, specs, details []string) string {
+	key := fmt.Appendf(nil, "%q %q %s %q", redactAll(specs), redactAll(r.channels), platform, baselineVariables(platform))
+	for _, detail := range details {
+		key = fmt.Appendf(key, " %q", detail)
+	}
+	return filepath.Join(r.Cache, "solutions", jobs.DigestOf(key).String()+".json")
 }
 
 // readLockText reads a lock file, which may come from a project of someone else.

@@ -58,8 +58,11 @@ type solverOutput struct {
 	} `json:"log_history"`
 }
 
-// runSolver returns the packages that meet specs, in link order. If there are none, the error is a *conflict.
-func (r *resolver) runSolver(ctx context.Context, platform string, specs []string) ([]solvedPackage, error) {
+func (r *resolver) runSolverWithRetry(ctx context.Context, platform string, specs []string) ([]solvedPackage, error) {
+	if r.solving != platform {
+		r.solving = platform
+		r.logf("solving packages for %s", platform)
+	}
 	packages, err := r.runSolverOnce(ctx, platform, specs)
 	if jobs.KindOf(err) == jobs.Corrupt { // Another micromamba may have been writing to the cache.
 		return r.runSolverOnce(ctx, platform, specs)

@@ -60,7 +60,6 @@ func (s *solver) addPip(ctx context.Context, packages []lockedPackage) ([]locked
 // solveWith solves the conda specs together with pip entries and further specs. After a conflict it tries other spellings of the
 // pip projects, or looser pins of an export.
 func (s *solver) solveWith(ctx context.Context, entries []pipEntry, further []string) ([]lockedPackage, error) {
-	s.logf("solving packages for %s", s.platform)
 	for {
 		specs := slices.Clone(s.specs)
 		if s.export != nil {
@@ -130,7 +129,7 @@ func (s *solver) loosenExport(c *conflict, missing []pipEntry) bool {
 
 // explain attributes a conflict to the first entry of the request that the solver blames.
 func (s *solver) explain(ctx context.Context, c *conflict, entries []pipEntry) error {
-	e := &SolveError{Hint: "loosen the version constraints"}
+	e := &SolveError{Hint: "loosen the version constraints", conflict: c}
 	subject := "the packages"
 	for _, name := range c.blamed {
 		e.Spec = specNamed(s.specs, name)

@@ -43,6 +43,8 @@ type Spec struct {
 	Imports []string
 	// Scripts are the files that the commands are known to run or import, sorted.
 	Scripts []string
+	// Calls lists the programs that the commands are known to start, in order of appearance.
+	Calls []Call
 	// Described are the files from which the units are made, such as their table.
 	Described []string
 	// Notes describe decisions that the submitter should know of, such as a skipped title row.

@@ -9,6 +9,14 @@ import (
 	"idlegrid/jobs/calls"
 )
 
+// Call is a start of a program that a job's commands or shell scripts contain. At most one of Script, Module and Code is set.
+type Call struct {
+	Program string // as the command or the script's #! line names it
+	Script  string // the file of the job's folder that runs
+	Module  string // of python -m
+	Code    string // of python -c, Rscript -e or a here-document; a private character stands for each computed part
+}
+
 // followCommands lists the calls of the units and of the combine step.
 func (l *loader) followCommands(isFile func(name string) bool) (list calls.List) {
 	j := &l.spec.Job

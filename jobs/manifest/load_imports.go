@@ -32,6 +32,9 @@ func (l *loader) imports() {
 		return source
 	}}
 	list := l.followCommands(project.IsFile)
+	for _, c := range list.Calls {
+		l.spec.Calls = append(l.spec.Calls, Call{c.Program, c.Script, c.Module, c.Code})
+	}
 	// A compiled program is sent only if the job names it, because a script may build its own.
 	list.Calls = slices.DeleteFunc(list.Calls, func(c calls.Call) bool { return c.Language == "" && !l.isSent(c.Script) })
 	loaded := project.LoadedBy(list.Calls...)

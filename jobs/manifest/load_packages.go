@@ -41,6 +41,14 @@ func (s *Spec) ResolvePackages(ctx context.Context, o environment.Options) (err 
 	return err
 }
 
+// Packages returns the job's requirements and, after ResolvePackages, their solution for each platform. The caller must not change them.
+func (s *Spec) Packages() (environment.Request, []environment.Set) {
+	if s.environment == nil {
+		return environment.Request{}, nil
+	}
+	return s.environment.request, s.environment.sets
+}
+
 // packageKeys returns those of the keys that give a job an environment.
 func packageKeys(f map[string]yamlfile.Field) []yamlfile.Field {
 	return slices.DeleteFunc([]yamlfile.Field{f["packages"], f["environment"], f["wheels"]}, func(f yamlfile.Field) bool { return !f.Present() })

@@ -49,7 +49,7 @@ func TestScriptGetsThePackagesOfItsVenv(t *testing.T) {
 
 	const line = " python fit.py {} ::: 4 5"
 	for _, c := range []struct{ script, stdout, messages string }{
-		{"gridctl parallel --reuse" + line, direct, "scipy==¦your copy of office-rates¦office_rates-1.0-py3-none-any.whl/ (2 files)¦may be private"},
+		{"gridctl parallel --reuse" + line, direct, ", scipy 1.¦your copy of office-rates¦office_rates-1.0-py3-none-any.whl/ (2 files)¦may be private"},
 		{"gridctl parallel --reuse" + line + "; LC_ALL=C ls -A", direct + ".venv\nfit.py\noptional.py\n", "reus"},
 		{"gridctl parallel ::: 'python -m optional' 'python -m fit 4' 'python3 -m fit 5 | cat'", direct, "your copy of office-rates"},
 		{"gridctl parallel --save fit.yaml" + line + "; deactivate; gridctl submit fit.yaml --wait >&2; cat *-results/units/*/stdout", direct, "fit-packages/¦save it again"},

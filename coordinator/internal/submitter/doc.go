@@ -9,6 +9,6 @@
 //
 // The others each do one thing without the grid: jobfile and parallel make a job, sent and
 // unsent describe the files that it has and lacks, local runs it on this machine, results stores its results, reuse caches them, and
-// verify plans and judges checks. winpath recognises Windows paths, pythonenv finds the installed packages that a script needs, and
-// releasedir signs and reads agent releases.
+// verify plans and judges checks. winpath recognises Windows paths, and releasedir signs and reads agent releases.
+// software decides which of the user's programs go with a job, from the installations that pythonenv, condaenv and rlibrary read.
 package submitter

@@ -19,6 +19,7 @@ from ._distributions import editable_distribution, file_stem, installed_files, i
 from ._errors import GridError
 from ._imports import Dependencies, executed_code, find_dependencies, imported_by_tree, normalize
 from ._packages import DATA_PACKAGES, PackageChooser, Unavailable, project_of, required_by
+from ._program_imports import entry_modules, notebook_code
 
 # The modules that pandas imports only when a script uses one of these names.
 _OPTIONAL_IN_PANDAS = {
@@ -74,11 +75,13 @@ def _imported_modules(request: dict[str, Any]) -> set[str]:
     for name in scripts + request.get("imports", []):
         dotted = ".".join(Path(name).with_suffix("").parts).removesuffix(".__main__")
         trees.append(executed_code(ast.parse(Path(name).read_bytes(), name), is_main=name in scripts or dotted in modules))
+    notebooks = request.get("notebooks", [])
+    trees += [tree for name in notebooks for tree in notebook_code(name, lambda text: _send(note=text))]
     # gridctl has followed the relative imports, and find_dependencies skips the package __main__.
     imported = set(modules).union(*(imported_by_tree(tree, "__main__") for tree in trees))
     nodes = [node for tree in trees for node in ast.walk(tree)]
     imported |= _loaded_on_demand(nodes, imported)
-    folders = [Path(name).resolve().parent for name in scripts] + ([Path.cwd()] if modules or code else [])
+    folders = [Path(name).resolve().parent for name in scripts] + ([Path.cwd()] if modules or code or notebooks else [])
     if any(isinstance(node, ast.Call) and ast.unparse(node.func) == "sys.path.insert" for node in nodes):
         folders += [_import_root(Path(name), imported) for name in request.get("imports", [])]
     specs = {name: importlib.machinery.PathFinder.find_spec(name.partition(".")[0], list(map(str, folders))) for name in imported}
@@ -178,7 +181,7 @@ def _choose(request: dict[str, Any], imported: set[str], followed: set[str]) -> 
         copies = editable | {name: installed_files(importlib.metadata.distribution(name)) for name in copied}
         wheels = [_write_wheel(name, files, Path(request["folder"])) | {"editable": name in editable} for name, files in sorted(copies.items())]
         unpinned = required_by(needed.distributions, set()).difference(copies, map(project_of, pins))
-        _send(proposal={"python": "{}.{}".format(*sys.version_info), "pins": sorted(pins), "wheels": wheels,
+        _send(proposal={"python": "{}.{}".format(*sys.version_info), "pins": sorted(pins), "wheels": wheels, "programs": request["programs"],
                         "unpinned": {name: importlib.metadata.version(name) for name in unpinned}})
         if refusal := _receive():
             raise Unavailable(refusal["package"], refusal["reason"])
@@ -191,7 +194,8 @@ def _choose(request: dict[str, Any], imported: set[str], followed: set[str]) -> 
 def main() -> None:
     try:
         _warn_of_unsent_data(request := _receive())
-        _choose(request, _imported_modules(request), set())
+        entries = entry_modules(request.get("programs", []))
+        _choose(request | {"programs": list(entries)}, _imported_modules(request).union(*entries.values()), set())
     except SyntaxError as error:
         _send(error=f"{error.filename}, line {error.lineno}: {error.msg}")
     except (GridError, OSError) as error:

@@ -12,6 +12,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/rlibrary"
 	"idlegrid/coordinator/internal/submitter/verify"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
@@ -130,6 +131,7 @@ func (d *delivery) showReview(ctx context.Context) (needsChange bool) {
 		d.warnOfRestartFiles(n)
 	}
 	d.showMissingPrograms()
+	lacksRPackages := d.showMissingRPackages(ctx)
 	if d.FailuresWithoutOutput > 0 {
 		d.say("warning: the output of %s could not be fetched", count(d.FailuresWithoutOutput, "failed unit"))
 		if d.job.Ended() == "" {
@@ -145,6 +147,9 @@ func (d *delivery) showReview(ctx context.Context) (needsChange bool) {
 	}
 	if allQuiet := d.hintAtSuccessCodes(); (d.loaded == nil && d.claim == nil) || len(d.FailureTail) == 0 {
 		return allQuiet
+	}
+	if lacksRPackages && len(rlibrary.MissingIn(d.FailureTail)) > 0 {
+		return true
 	}
 	advice := d.failureAdvice(ctx)
 	if d.options.Temporary { // There is no job.yaml to edit.

@@ -98,6 +98,9 @@ func (a *app) loadJob(ctx context.Context, path string) (*loadedJob, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := a.reviewSoftware(ctx, job, nil); err != nil {
+		return nil, err
+	}
 	if err := job.file.CoverPlatforms(ctx, jobfile.ThisMachine); err != nil {
 		return nil, err
 	}

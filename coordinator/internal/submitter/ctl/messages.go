@@ -64,9 +64,9 @@ func (a *app) flushRoutine() {
 	}
 }
 
-// notifyPreparing writes a message about a job that is being loaded. Only warnings and the start of a slow step must appear at once.
+// notifyPreparing writes a message about a job that is being loaded. Only warnings, hints and the start of a slow step must appear at once.
 func (a *app) notifyPreparing(message string) {
-	if strings.HasPrefix(message, warningPrefix) || environment.IsProgress(message) {
+	if strings.HasPrefix(message, warningPrefix) || strings.HasPrefix(message, "hint: ") || environment.IsProgress(message) {
 		a.notify(message)
 	} else {
 		a.sayRoutine("%s", message)

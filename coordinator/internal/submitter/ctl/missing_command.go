@@ -1,6 +1,7 @@
 package ctl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,5 +48,5 @@ func (d *delivery) runOnGrid(ctx context.Context, hooks deliver.Hooks) error {
 	if d.claim != nil {
 		d.claim.concluded = true
 	}
-	return jobs.WithHint(errors.Join(missing, os.RemoveAll(d.options.Dir)), missingParallelCommandHint)
+	return jobs.WithHint(errors.Join(missing, os.RemoveAll(d.options.Dir)), "%s", cmp.Or(d.softwareRemedy(ctx, d.loaded, nil), missingParallelCommandHint))
 }

@@ -71,3 +71,22 @@ func TestQuietExitsSuggestSuccessCodes(t *testing.T) {
 		}
 	})
 }
+
+func TestHintsNameThePackagesOfKnownSoftware(t *testing.T) {
+	needsLinuxAgents(t)
+	t.Setenv("PATH", "")
+	atDesk(t, 1, 2, func(d *desk) {
+		d.grid.Work(func(gridtest.Unit) gridtest.Result {
+			return gridtest.Result{Outcome: record.Outcome{Stderr: []byte("there is no package called ‘MASS’\nsh: 1: gs: not found\n")}}
+		})
+		d.must(os.WriteFile("fit.R", []byte("library(yaml)"), 0o600))
+		d.expect(exitDone, "gridctl parallel Rscript fit.R ::: 1").mustMention(d.t, "hint: add -p r-base,r-yaml,r-mass\n", "gs is in the package ghostscript")
+
+		d.grid.Prepare(func(*executor.Program) error { return executor.ErrNoCommand })
+		d.expect(exitError, "gridctl parallel gmx ::: 1").mustMention(d.t, "hint: add -p gromacs\n")
+		d.must(os.WriteFile("job.yaml", []byte("name: study\ncommand: gmx\nunits: 1\n"), 0o600))
+		for _, verb := range []string{"validate", "submit"} {
+			d.expect(exitDone, "gridctl "+verb+" job.yaml").mustMention(d.t, "packages: [gromacs]")
+		}
+	})
+}

@@ -1,20 +1,50 @@
 package ctl
 
 import (
+	"cmp"
+	"context"
 	"fmt"
+	"slices"
+	"strings"
 
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/coordinator/internal/submitter/rlibrary"
+	"idlegrid/jobs/tools"
 )
 
 // showMissingPrograms prints one warning for each program that the units' scripts could not find, and how to supply it.
 func (d *delivery) showMissingPrograms() {
-	if len(d.Notices.MissingPrograms) == 0 {
-		return
-	}
+	var programs []string
 	for _, n := range d.Notices.MissingPrograms {
 		d.warnOfMissingProgram(unitsOf(n), n.Message)
+		programs = append(programs, n.Message)
 	}
-	d.hint(missingProgramHint(d.options.Temporary, d.manifest.Reuses()))
+	if len(programs) > 0 {
+		d.hint(packageOfTool(programs) + missingProgramHint(d.options.Temporary, d.manifest.Reuses()))
+	}
+}
+
+// packageOfTool returns a clause that names the package of the first known tool among some programs, or "".
+func packageOfTool(programs []string) string {
+	for _, name := range programs {
+		if tool, isKnown := tools.Lookup(name); isKnown {
+			return fmt.Sprintf("%s is in the package %s; ", name, tool.Package)
+		}
+	}
+	return ""
+}
+
+// showMissingRPackages is showMissingPrograms for R's packages. It reports whether any was missing.
+func (d *delivery) showMissingRPackages(ctx context.Context) bool {
+	var names, packages []string
+	for _, n := range d.Notices.MissingRPackages {
+		d.warn(fmt.Sprintf("%s could not find the R package %s", unitsOf(n), n.Message))
+		names, packages = append(names, n.Message), append(packages, rlibrary.CondaName(n.Message))
+	}
+	if len(names) > 0 {
+		d.hint(cmp.Or(d.softwareRemedy(ctx, d.loaded, names), "the job needs the packages "+strings.Join(slices.Insert(packages, 0, "r-base"), ", ")))
+	}
+	return len(names) > 0
 }
 
 // showMissingProgramsOf is showMissingPrograms for a single run, which caller names.
@@ -28,7 +58,7 @@ func (a *app) showMissingProgramsOf(caller string, r *results.Result) error {
 		a.warnOfMissingProgram(caller, program)
 	}
 	if len(programs) > 0 {
-		a.hint(missingProgramHint(false, false))
+		a.hint(packageOfTool(programs) + missingProgramHint(false, false))
 	}
 	return nil
 }

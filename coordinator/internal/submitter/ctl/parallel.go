@@ -71,7 +71,7 @@ func newParallelCommand(a *app) *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.SetInterspersed(false) // Later flags are the command's.
-	f.StringArrayVarP(&o.job.Packages, "packages", "p", nil, "conda packages, as a `LIST` with commas")
+	f.StringArrayVarP(&o.job.Packages, "packages", "p", nil, "conda packages, as a `LIST` with commas (default: the command's software, in your versions)")
 	f.StringVar(&o.job.Environment, "environment", "", "`FILE` that lists the packages (default for Python: the project's, or else the active environment)")
 	f.StringArrayVar(&o.job.Inputs, "input", nil, "also send this file, folder or `GLOB`; may be repeated")
 	f.StringVar(&o.job.Memory, "memory", "", "memory limit of each unit, a `SIZE` such as 2GiB (default: 1GiB, and more if needed)")
@@ -152,11 +152,10 @@ func (a *app) parallel(ctx context.Context, args []string, o parallelOptions) (e
 		packagesDir = packagesFolder(dir)
 		defer func() { err = errors.Join(err, os.RemoveAll(packagesDir)) }()
 	}
-	err = a.addActivePackages(ctx, filepath.Clean(packagesDir), o)
 	for _, warning := range translated.Warnings {
 		a.warn(warning)
 	}
-	if err != nil {
+	if err := a.addSoftware(ctx, filepath.Clean(packagesDir), o); err != nil {
 		return a.endParallel(dir, err)
 	}
 	return a.runOneLine(ctx, dir, o)
@@ -241,6 +240,9 @@ func savePipedInput(path string, stdin io.Reader) error {
 func (a *app) printCommands(ctx context.Context) error {
 	loaded, err := a.readJob(ctx, stdinPath, false)
 	if err != nil {
+		return err
+	}
+	if err := a.reviewSoftware(ctx, loaded, nil); err != nil {
 		return err
 	}
 	contents := loaded.file.Sent(nil)

@@ -18,6 +18,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
 )
 
 // oneLineJob prints and logs the units of gridctl parallel.
@@ -27,6 +28,7 @@ type oneLineJob struct {
 
 	pipedDigest []byte // of the input of --pipe
 	log         bytes.Buffer
+	typed       *manifest.Spec // the job without the packages of addSoftware; nil if that had nothing to decide
 }
 
 // replay is deliver.Hooks.Replay.

@@ -147,6 +147,9 @@ func (a *app) submit(ctx context.Context, o submitOptions) error {
 
 func (a *app) submitLoaded(ctx context.Context, g *gridclient.Client, loaded *loadedJob, o submitOptions) error {
 	spec := loaded.spec
+	if err := a.reviewSoftware(ctx, loaded, countOnGrid(ctx, g, spec)); err != nil {
+		return err
+	}
 	submitted, err := job.Submit(ctx, g, loaded.file, job.SubmitOptions{
 		Notify: a.notify, Read: a.readingProgress(ctx, spec),
 		Select: func(build *manifest.Build) (*job.Selection, error) {

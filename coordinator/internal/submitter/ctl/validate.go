@@ -50,6 +50,9 @@ func (a *app) validate(ctx context.Context, path string) error {
 func (a *app) checkJob(ctx context.Context, path string) (*loadedJob, error) {
 	job, err := a.readJob(ctx, path, false)
 	if err == nil {
+		err = a.reviewSoftware(ctx, job, nil)
+	}
+	if err == nil {
 		err = jobfile.Interruptibly(ctx, job.hash)
 	}
 	if problems := manifest.Problems(nil); errors.As(err, &problems) && (a.format == formatJSON || a.format == formatYAML) {

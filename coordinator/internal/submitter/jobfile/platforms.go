@@ -22,7 +22,9 @@ func (f *File) CoverPlatforms(ctx context.Context, list func(context.Context) ([
 	if err != nil || !slices.Contains(platforms, manifest.WindowsPlatform) {
 		return err
 	}
-	switch err := f.Spec.AddWindows(ctx, f.packages); {
+	options := f.packages
+	options.CacheAttempts = true
+	switch err := f.Spec.AddWindows(ctx, options); {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case err != nil:

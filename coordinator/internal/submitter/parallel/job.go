@@ -11,8 +11,10 @@ type Job struct {
 	YAML     []byte
 	Notes    []string // routine information for the user
 	Warnings []string // about possible differences from a direct run
-	// Python is the name by which the command runs Python from PATH. It is empty if the job lists its packages.
-	Python string
+	// Programs has the names of the programs that may need the user's software. It is empty if the flags list packages.
+	Programs []string
+	// ProjectFile is the file of the current folder from which the job takes its packages without a flag, or "".
+	ProjectFile string
 
 	line    string // the command, with GNU parallel's replacement strings; empty if each value is a command
 	tag     string // the same for --tag
@@ -31,3 +33,6 @@ type Job struct {
 	calls  calls.List                 // empty if the job lists its packages
 	wheels map[string]pythonenv.Wheel // by path; see UsePackages
 }
+
+// Arguments returns the files and folders that the command or its values name.
+func (j *Job) Arguments() map[string]bool { return j.arguments }

@@ -293,7 +293,7 @@ func (j *Job) writeSettings(w *writer, c *command, o *Options) error {
 		env, _ = appendFunction(env, name)
 	}
 	if len(o.Packages) == 0 && o.Environment == "" {
-		o.Environment = j.findSoftware(list, c.words)
+		j.findSoftware(list, c.words)
 	}
 	w.text("name", cmp.Or(o.Name, "parallel"))
 	w.list("command", c.argv)
@@ -302,7 +302,7 @@ func (j *Job) writeSettings(w *writer, c *command, o *Options) error {
 		fmt.Fprintf(w, "  %s: %s\n", quoted(v.Name), quoted(v.Value))
 	}
 	w.list("packages", splitPackages(o.Packages))
-	w.text("environment", o.Environment)
+	w.text("environment", cmp.Or(o.Environment, j.ProjectFile))
 	w.list("inputs", slices.Concat(o.Inputs, withoutCovered(inputs, o.Inputs)))
 	w.list("folders", folders)
 	w.text("group", o.Group)

@@ -144,7 +144,9 @@ func TestEnvironmentOfTheProject(t *testing.T) {
 	} {
 		t.Chdir(t.TempDir())
 		must(t, os.CopyFS(".", fstest.MapFS{"requirements.txt": {Data: []byte(c.requirements)}, "pyproject.toml": {Data: []byte(c.pyproject)}}))
-		if got := new(Job).findSoftware(calls.List{}, calls.Classify([]string{"python3"})); got != c.want {
+		j := &Job{}
+		j.findSoftware(calls.List{}, calls.Classify([]string{"python3"}))
+		if got := j.ProjectFile; got != c.want {
 			t.Errorf("%+v: got %q", c, got)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/pythonenv"
 	"idlegrid/coordinator/internal/submitter/sent"
+	"idlegrid/coordinator/internal/submitter/software"
 	"idlegrid/jobs/manifest"
 )
 
@@ -33,11 +34,11 @@ func TestPythonOfACommand(t *testing.T) {
 		must(t, err)
 		spec, err := manifest.Read(bytes.NewReader(j.YAML), "job.yaml", ".", nil)
 		must(t, err)
-		s := j.PythonSources(spec)
-		if got := fmt.Sprintf("%s {%s %s %s %s}", j.Python, s.Scripts, s.Imports, s.Modules, s.Code); got != want && j.Python+want != "" {
+		s := software.PythonSources(spec, j.Arguments())
+		if got := fmt.Sprintf("%s {%s %s %s %s}", software.PythonOf(j.Programs), s.Scripts, s.Imports, s.Modules, s.Code); got != want && software.PythonOf(j.Programs)+want != "" {
 			t.Errorf("%s: %s, want %s", command, got, want)
 		}
-		if j, err = Translate([]string{command, ":::", "1"}, nil, Options{Packages: []string{"numpy"}}); err != nil || j.Python != "" {
+		if j, err = Translate([]string{command, ":::", "1"}, nil, Options{Packages: []string{"numpy"}}); err != nil || software.PythonOf(j.Programs) != "" {
 			t.Errorf("%s with -p: %+v, %v", command, j, err)
 		}
 	}
@@ -47,7 +48,8 @@ func TestEveryCommandOfAListIsSearchedForPython(t *testing.T) {
 	inProject(t)
 	j, err := Translate([]string{":::", "python -m a 1", "python -m a 2", "python -c 'import b'", "python -m c", "python -c 'import d'"}, nil, Options{})
 	must(t, err)
-	sources := j.PythonSources(&manifest.Spec{})
+	spec, _ := loadPlan(t, j.YAML)
+	sources := software.PythonSources(spec, j.Arguments())
 	if got, want := fmt.Sprint(sources.Modules, sources.Code), "[a c] [import b import d]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
@@ -56,7 +58,7 @@ func TestEveryCommandOfAListIsSearchedForPython(t *testing.T) {
 func TestDataOfAnEditablePackageNeedsConsent(t *testing.T) {
 	inProject(t)
 	j, files := &Job{}, map[string]int64{"a/__init__.py": 1, "a/patients.csv": 1}
-	must(t, j.UsePackages(&pythonenv.Choice{Wheels: []pythonenv.Wheel{{Name: "built.whl", Files: files}, {Name: "draft.whl", Files: files, Editable: true}}}, "p"))
+	must(t, j.UsePackages(software.Choice{Python: pythonenv.Choice{Wheels: []pythonenv.Wheel{{Name: "built.whl", Files: files}, {Name: "draft.whl", Files: files, Editable: true}}}}, "p"))
 	d := sent.Describe(sent.Job{Files: j.Explain([]sent.File{{Path: "p/built.whl"}, {Path: "p/draft.whl"}})})
 	if !strings.HasPrefix(d.Summary, "4 files") || !strings.Contains(d.Warning, "1 file that") || !strings.Contains(d.Warning, "draft.whl/a/patients.csv") {
 		t.Errorf("%+v", d)

@@ -13,6 +13,7 @@ import (
 	"testing/fstest"
 
 	"idlegrid/coordinator/internal/submitter/jobfile"
+	"idlegrid/coordinator/internal/submitter/software"
 	"idlegrid/jobs/calls"
 )
 
@@ -71,15 +72,15 @@ func wrap(t *testing.T, random *rand.Rand, command string) (_ string, mayWarn bo
 }
 
 // softwareOf returns the modules of a one-line job with everything that decides its packages, and the warnings that these may be incomplete.
-func softwareOf(t *testing.T, command string) (software string, warnings []string) {
+func softwareOf(t *testing.T, command string) (_ string, warnings []string) {
 	j, err := Translate([]string{command, ":::", "1"}, nil, Options{NoValues: true})
 	must(t, err)
 	file, err := jobfile.Read(bytes.NewReader(j.YAML), jobfile.Stdin)
 	must(t, err)
-	s := j.PythonSources(file.Spec)
+	s := software.PythonSources(file.Spec, j.Arguments())
 	s.Inputs = slices.DeleteFunc(s.Inputs, func(name string) bool { return strings.HasPrefix(name, "layer") })
 	warnings = slices.DeleteFunc(append(j.Warnings, file.Spec.Notes...), func(w string) bool { return !strings.HasPrefix(w, "cannot tell") })
-	return fmt.Sprint(j.Python, s), warnings
+	return fmt.Sprint(software.PythonOf(j.Programs), s), warnings
 }
 
 func TestWrappingKeepsModulesAndPackages(t *testing.T) {

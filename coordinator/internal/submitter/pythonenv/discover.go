@@ -69,7 +69,7 @@ func (e *Environment) discover(ctx context.Context, sources Sources, check judge
 	}
 	var stderr strings.Builder
 	cmd := exec.CommandContext(ctx, e.interpreter, "-B", temp)
-	cmd.Stderr, cmd.WaitDelay = &stderr, pipeTimeout
+	cmd.Dir, cmd.Stderr, cmd.WaitDelay = sources.Dir, &stderr, pipeTimeout
 	in, inErr := cmd.StdinPipe()
 	out, outErr := cmd.StdoutPipe()
 	if err := cmp.Or(inErr, outErr); err != nil {

@@ -5,13 +5,10 @@ package pythonenv
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"runtime"
-	"slices"
 	"strings"
 
 	"idlegrid/jobs/environment"
@@ -24,7 +21,7 @@ const RequirementsFile = "requirements.txt"
 type Environment struct {
 	Dir         string
 	interpreter string
-	command     string
+	command     string // empty if the job does not call the interpreter itself
 }
 
 // Active returns the venv or conda environment whose interpreter a command such as python3 starts, or nil. On Windows any installation
@@ -45,6 +42,22 @@ func Active(command string) *Environment {
 		return nil
 	}
 	return &Environment{dir, interpreter, command}
+}
+
+// Providing returns the environment that has a program, such as papermill, beside its interpreter. It returns nil if there is none.
+func Providing(program string) *Environment {
+	folder := filepath.Dir(program)
+	dir, places := DirOf(program), []string{folder}
+	if runtime.GOOS == "windows" && strings.EqualFold(filepath.Base(folder), "Scripts") {
+		dir = filepath.Dir(folder)
+		places = append(places, dir) // Only a venv has its interpreter in Scripts.
+	}
+	for _, place := range places {
+		if interpreter, err := exec.LookPath(filepath.Join(place, "python")); err == nil && dir != "" {
+			return &Environment{Dir: dir, interpreter: interpreter}
+		}
+	}
+	return nil
 }
 
 // Is reports whether a folder, or a name for conda activate, means this environment.
@@ -72,13 +85,17 @@ func DirOf(interpreter string) string {
 	return ""
 }
 
-// Sources lists the Python code of a job. Paths are relative to the current folder.
+// Sources lists the Python code of a job. Paths are relative to Dir.
 type Sources struct {
+	Dir     string   `json:"-"` // empty means the current folder
 	Scripts []string `json:"scripts,omitempty"`
 	Imports []string `json:"imports,omitempty"` // the files of the local modules that are sent
 	Modules []string `json:"modules,omitempty"` // after -m
 	Code    []string `json:"code,omitempty"`    // after -c
 	Inputs  []string `json:"inputs,omitempty"`  // all files that every unit gets
+	// Programs are the names of the environment's programs that the job calls.
+	Programs  []string `json:"programs,omitempty"`
+	Notebooks []string `json:"notebooks,omitempty"`
 }
 
 // Choice is a set of packages that the PCs can install.
@@ -88,7 +105,8 @@ type Choice struct {
 	Wheels []Wheel  `json:"wheels"` // the packages from the user's disk
 	// Unpinned has the installed versions of the dependencies that the solver chooses.
 	Unpinned map[string]string `json:"unpinned"`
-	solved   []environment.Package
+	// Programs are those of Sources.Programs that the packages provide.
+	Programs []string `json:"programs"`
 }
 
 // Wheel is a copy of an installed package.
@@ -104,16 +122,15 @@ type Wheel struct {
 // Options configure Choose.
 type Options struct {
 	Platform string
-	Download bool
 	Notify   func(message string)
 }
 
 // Choose returns the packages that some code needs. It returns nil if the PCs' own Python is enough, or the user has none.
 func (e *Environment) Choose(ctx context.Context, sources Sources, o Options) (*Choice, error) {
-	if len(sources.Scripts)+len(sources.Modules)+len(sources.Code) == 0 {
+	if len(sources.Scripts)+len(sources.Modules)+len(sources.Code)+len(sources.Programs) == 0 {
 		o.Notify("warning: the command names no .py file by its path from the current folder, so its imports are unknown")
 	}
-	needsNothing := func(c *Choice) bool { return !c.HasFiles() && e.command == "python3" } // Few PCs have "python".
+	needsNothing := func(c *Choice) bool { return !c.HasFiles() && (e.command == "python3" || e.command == "") } // Few PCs have "python".
 	choice, notes, err := e.discover(ctx, sources, func(c *Choice) (*refusal, error) {
 		if needsNothing(c) {
 			return nil, nil
@@ -127,7 +144,6 @@ func (e *Environment) Choose(ctx context.Context, sources Sources, o Options) (*
 		o.Notify(note)
 	}
 	if needsNothing(choice) {
-		o.Notify("no known import needs an installed package, so the PCs run their own python3")
 		return nil, nil
 	}
 	return choice, nil
@@ -136,10 +152,10 @@ func (e *Environment) Choose(ctx context.Context, sources Sources, o Options) (*
 // CondaPackages returns the value for the key packages of a job.yaml.
 func (c *Choice) CondaPackages() []string { return []string{"python=" + c.Python} }
 
-// resolve solves and optionally downloads the conda packages. The job finds both in the cache.
+// resolve solves the conda packages. The job finds the solution in the cache.
 func (c *Choice) resolve(ctx context.Context, o Options) (*refusal, error) {
 	request := environment.Request{Packages: c.CondaPackages(), Pip: c.Pins, Platforms: []string{o.Platform}}
-	sets, err := environment.Resolve(ctx, request, environment.Options{Download: o.Download, Log: func(message string) {
+	sets, err := environment.Resolve(ctx, request, environment.Options{CacheAttempts: true, Log: func(message string) {
 		if environment.IsProgress(message) { // Loading the job repeats the other messages.
 			o.Notify(message)
 		}
@@ -153,24 +169,7 @@ func (c *Choice) resolve(ctx context.Context, o Options) (*refusal, error) {
 	if names := sets[0].Namesakes; len(names) > 0 {
 		return &refusal{names[0], "the conda package for " + names[0] + " is other software"}, nil
 	}
-	c.solved = sets[0].Packages
 	return nil, nil
-}
-
-// condaFileName captures the name and version of a package.
-var condaFileName = regexp.MustCompile(`^(.+)-([^-]+)-[^-]+$`)
-
-// String lists the chosen versions, and the dependencies whose versions differ from the user's.
-func (c *Choice) String() string {
-	var others []string
-	for _, p := range c.solved {
-		if match := condaFileName.FindStringSubmatch(p.Name); match != nil {
-			if own := c.Unpinned[strings.NewReplacer("_", "-", ".", "-").Replace(match[1])]; own != "" && own != match[2] {
-				others = append(others, fmt.Sprintf("%s %s instead of your %s", match[1], match[2], own))
-			}
-		}
-	}
-	return strings.Join(slices.Concat(c.CondaPackages(), c.Pins, others), ", ")
 }
 
 // HasFiles reports whether the job needs more than Python itself.

@@ -16,7 +16,6 @@ import (
 	"strings"
 	"testing"
 
-	"idlegrid/jobs/environment"
 	"idlegrid/jobs/testenv"
 )
 
@@ -45,6 +44,7 @@ func activateVenv(t *testing.T) {
 	site, source := filepath.Join(dir, "lib", "python"+strings.TrimSpace(string(version)), "site-packages"), t.TempDir()
 	for _, p := range []struct{ name, files, requires, origin string }{
 		{name: "public", files: "public.py"},
+		{name: "ipykernel", files: "ipykernel.py"},
 		{name: "pandas", files: "pandas.py"},
 		{name: "openpyxl", files: "openpyxl.py"},
 		{name: "ours", files: "ours/__init__.py ours/rates.csv", requires: "public @ https://user:password@example.com/public.zip"},
@@ -62,6 +62,8 @@ func activateVenv(t *testing.T) {
 		put(t, info+"/direct_url.json", p.origin)
 		put(t, info+"/METADATA", strings.TrimSuffix("Metadata-Version: 2.1\nName: "+p.name+"\nVersion: 1.0\nRequires-Dist: "+p.requires, "Requires-Dist: "))
 	}
+	put(t, site+"/public-1.0.dist-info/entry_points.txt", "[console_scripts]\ntool = public:main")
+	put(t, site+"/public-1.0.dist-info/INSTALLER", "pip\n")
 	put(t, site+"/undeclared.py", mustNotRun+"import ours")
 	put(t, site+"/draft.pth", source+"\nimport sys; print('start-up text', end='')\n")
 	for _, name := range []string{"draft/__init__.py", "draft/table.csv", "draft/.env", "draft/venv/pyvenv.cfg", "notes.txt", "loose.py"} {
@@ -139,6 +141,27 @@ func TestDiscovery(t *testing.T) {
 	}
 }
 
+func TestEntryPointWithANotebook(t *testing.T) {
+	activateVenv(t)
+	e := Providing(filepath.Join(os.Getenv("PATH"), "tool"))
+	for source, want := range map[string]string{
+		`["%matplotlib inline\n", "x = !ls\n", "import pandas as p; p.read_excel(x)"]`: "openpyxl==1.0 pandas==1.0 ",
+		`"%load_ext pandas"`: "pandas==1.0 ", `"len?\nimport pandas"`: "pandas==1.0 ", `"print('import pandas')"`: "", `[1`: "",
+	} {
+		put(t, "job/a.ipynb", `{"cells": [{"cell_type": "markdown", "source": "import ours"}, {"cell_type": "code", "source": `+source+`}]}`)
+		choice, notes, err := e.discover(t.Context(), Sources{Dir: "job", Programs: []string{"tool", "other"}, Notebooks: []string{"a.ipynb"}}, refuseOurs)
+		if err != nil || fmt.Sprint(choice.Pins, choice.Programs) != "[ipykernel==1.0 "+want+"public==1.0] [tool]" || (len(notes) > 0) != (source == "[1") {
+			t.Errorf("%s: %+v, %q, %v", source, choice, notes, err)
+		}
+	}
+	if all, err := e.Installed(); err != nil || !slices.Contains(all, Distribution{"public", "1.0", true}) || !slices.Contains(all, Distribution{"ours", "1.0", false}) {
+		t.Errorf("installed: %v, %v", all, err)
+	}
+	if Providing("/usr/bin/sort") != nil {
+		t.Error("a program of the system has an environment")
+	}
+}
+
 func TestWheelsAreReproducibleAndHaveNoLogins(t *testing.T) {
 	activateVenv(t)
 	choice, _, err := Active("python").discover(t.Context(), Sources{Modules: []string{"ours"}}, refuseOurs)
@@ -187,14 +210,6 @@ open("forked", "w").close()
 	}
 	if _, err := os.Stat("forked"); err != nil {
 		t.Errorf("Python started no child: %v", err)
-	}
-}
-
-func TestOtherVersionsOfDependenciesAreNamed(t *testing.T) {
-	c := &Choice{Python: "3.12", Pins: []string{"a==1"}, Unpinned: map[string]string{"b-c": "1.0", "d": "3"}}
-	c.solved = []environment.Package{{Name: "a-1-0.conda"}, {Name: "b_c-2.0-py_0.conda"}, {Name: "d-3-0.tar.bz2"}}
-	if want := "python=3.12, a==1, b_c 2.0 instead of your 1.0"; c.String() != want {
-		t.Errorf("got %s, want %s", c, want)
 	}
 }
 

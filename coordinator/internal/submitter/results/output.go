@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 
+	"idlegrid/coordinator/internal/submitter/rlibrary"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 )
@@ -84,6 +85,8 @@ type Notices struct {
 	RestartFiles []Notice
 	// MissingPrograms covers the units that called a program which their PC lacks. Each Message is a program's name.
 	MissingPrograms []Notice
+	// MissingRPackages is the same for the packages that R could not load.
+	MissingRPackages []Notice
 }
 
 // Notices reads the messages of the accepted and failed units.
@@ -107,17 +110,20 @@ func (f *Folder) Notices() (n Notices, err error) {
 }
 
 // unitMessages are one unit's contribution to Notices.
-type unitMessages struct{ restartFiles, missingPrograms []string }
+type unitMessages struct{ restartFiles, missingPrograms, missingRPackages []string }
 
 func messagesIn(stderr []byte) unitMessages {
-	return unitMessages{restartFiles: jobs.RestartMessagesIn(tailOf(stderr)), missingPrograms: MissingPrograms(stderr)}
+	return unitMessages{jobs.RestartMessagesIn(tailOf(stderr)), MissingPrograms(stderr), rlibrary.MissingIn(stderr)}
 }
 
-func (m unitMessages) isEmpty() bool { return len(m.restartFiles)+len(m.missingPrograms) == 0 }
+func (m unitMessages) isEmpty() bool {
+	return len(m.restartFiles)+len(m.missingPrograms)+len(m.missingRPackages) == 0
+}
 
 func (n *Notices) add(unit uint64, m unitMessages) {
 	n.RestartFiles = countMessages(n.RestartFiles, unit, m.restartFiles, maxRestartNotices)
 	n.MissingPrograms = countMessages(n.MissingPrograms, unit, m.missingPrograms, maxMissingPrograms)
+	n.MissingRPackages = countMessages(n.MissingRPackages, unit, m.missingRPackages, maxMissingPrograms)
 }
 
 // countMessages adds a unit's messages to a list of at most limit notices.

@@ -1,0 +1,187 @@
+package software
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"idlegrid/coordinator/internal/submitter/condaenv"
+	"idlegrid/coordinator/internal/submitter/pythonenv"
+	"idlegrid/jobs/environment"
+)
+
+// maxEnvironmentBytes bounds the download size of a conda environment that goes with a job.
+const maxEnvironmentBytes = 1 << 30
+
+// decisivePackages keep the user's versions even if they are only dependencies, because results depend on them most.
+var decisivePackages = []string{"python", "r-base", "numpy", "pandas", "scipy"}
+
+// plan lists the packages for some programs. Its messages are printed only if the job gets those packages.
+type plan struct {
+	*survey
+	programs []program // that the packages provide
+	failed   []program // whose packages cannot be sent
+	declined []program // in a Python environment, but not entry points
+
+	preferred []environment.Preferred
+	python    *pythonenv.Choice
+	isWhole   map[string]bool // by the folder of each conda environment that was examined
+	foreign   []string        // the R packages that the user has from elsewhere than CRAN
+	messages  []string
+}
+
+func (s *survey) plan(ctx context.Context, programs []program) *plan {
+	w := &plan{survey: s, isWhole: map[string]bool{}}
+	for _, p := range filter(programs, func(p program) bool { return p.origin == fromConda }) {
+		if err := w.addConda(p); err != nil {
+			w.warnOfFailure([]program{p}, err)
+		}
+	}
+	for _, p := range filter(programs, func(p program) bool { return p.origin == fromTable }) {
+		w.programs = append(w.programs, p)
+		for _, name := range p.packages {
+			w.prefer(environment.Preferred{Name: name, Version: s.own.of(name).version})
+		}
+	}
+	w.addPython(ctx, filter(programs, func(p program) bool { return p.origin == fromPython }))
+	w.addRPackages()
+	return w
+}
+
+func (w *plan) note(format string, args ...any) {
+	w.messages = append(w.messages, fmt.Sprintf(format, args...))
+}
+
+func (w *plan) prefers(name string) bool {
+	return slices.ContainsFunc(w.preferred, func(p environment.Preferred) bool { return p.Name == name })
+}
+
+// prefer adds a package, unless the job or the plan already has it.
+func (w *plan) prefer(p environment.Preferred) {
+	if w.listed.Versions[p.Name] == "" && !w.prefers(p.Name) {
+		w.preferred = append(w.preferred, p)
+	}
+}
+
+// addConda adds a program of a conda environment.
+func (w *plan) addConda(p program) error {
+	own, err := p.conda.Package(p.packages[0])
+	if err != nil {
+		return err
+	} else if own.IsPrivate {
+		return fmt.Errorf("%s is not from a public channel", own.Name)
+	}
+	if _, isExamined := w.isWhole[p.conda.Dir]; !isExamined && len(w.listed.Packages) == 0 {
+		err := w.addEnvironment(p.conda)
+		w.isWhole[p.conda.Dir] = err == nil
+		switch {
+		case errors.Is(err, errBase):
+			w.note("%s is conda's base environment, so only the packages of the job's programs are sent", p.conda.Dir)
+		case errors.Is(err, condaenv.ErrTooLarge):
+			w.note("%s is a download of more than %d GiB, so only the packages of the job's programs are sent", p.conda.Dir, maxEnvironmentBytes>>30)
+		case err != nil:
+			return err
+		}
+	}
+	w.prefer(own.Preferred)
+	w.programs = append(w.programs, p)
+	return nil
+}
+
+var errBase = errors.New("it is conda's base environment")
+
+func (w *plan) addEnvironment(e *condaenv.Environment) error {
+	if e.IsBase() {
+		return errBase
+	}
+	packages, err := e.Requested(maxEnvironmentBytes)
+	if err != nil {
+		return err
+	}
+	var private []string
+	for _, p := range packages {
+		if p.IsPrivate {
+			private = append(private, p.Name)
+		} else {
+			w.prefer(p.Preferred)
+		}
+	}
+	for _, name := range decisivePackages {
+		if version := e.Version(name); version != "" {
+			w.prefer(environment.Preferred{Name: name, Version: version})
+		}
+	}
+	if len(private) > 0 {
+		w.note("warning: these packages of %s are not sent, because they are not from a public channel: %s", e.Dir, strings.Join(private, ", "))
+		w.note("hint: if the job needs them, %s", w.listHint())
+	}
+	return nil
+}
+
+// keepOnlyPython removes the other programs from the plan, and returns them.
+func (w *plan) keepOnlyPython() (others []program) {
+	others = filter(w.programs, func(p program) bool { return p.origin != fromPython })
+	w.programs, w.preferred = filter(w.programs, func(p program) bool { return p.origin == fromPython }), nil
+	return others
+}
+
+// solution is a plan with the versions that the PCs can get.
+type solution struct {
+	Choice
+	set     environment.Set // includes the job's own packages
+	lacking []string
+}
+
+// prepare solves the packages, and downloads them if the job can run.
+func (w *plan) prepare(ctx context.Context) (solution, error) {
+	if solved, err := w.solve(ctx, false); err != nil || !w.WillRun || w.refusal(solved) != nil {
+		return solved, err
+	}
+	return w.solve(ctx, true)
+}
+
+func (w *plan) solve(ctx context.Context, download bool) (solved solution, _ error) {
+	if w.python == nil && len(w.preferred) == 0 {
+		return solution{set: w.listed}, nil
+	}
+	if w.python != nil {
+		if solved.Python = *w.python; !w.prefers("python") {
+			solved.Packages = w.python.CondaPackages()
+		}
+	}
+	request := w.request
+	request.Platforms = w.spec.Job.Platforms[:1]
+	request.Packages, request.Pip = slices.Concat(request.Packages, solved.Packages), slices.Concat(request.Pip, solved.Python.Pins)
+	match, err := environment.Closest(ctx, request, w.preferred, environment.Options{Download: download, Log: OnlyProgress(w.Notify)})
+	if err != nil {
+		return solution{}, err
+	}
+	for _, p := range w.programs {
+		if p.origin != fromPython && slices.Contains(match.Lacking, p.packages[0]) {
+			return solution{}, fmt.Errorf("conda-forge cannot provide %s for %s", p.packages[0], request.Platforms[0])
+		}
+	}
+	solved.Packages, solved.set, solved.lacking = append(solved.Packages, match.Specs...), match.Set, match.Lacking
+	return solved, nil
+}
+
+// environmentDirs returns the folders of the programs' environments.
+func environmentDirs(programs []program) []string {
+	dirs := map[string]bool{}
+	for _, p := range filter(programs, program.isInEnvironment) {
+		dirs[p.environmentDir()] = true
+	}
+	return slices.Sorted(maps.Keys(dirs))
+}
+
+// OnlyProgress filters the messages of a trial solution, because loading the job repeats the others.
+func OnlyProgress(notify func(message string)) func(message string) {
+	return func(message string) {
+		if environment.IsProgress(message) {
+			notify(message)
+		}
+	}
+}

@@ -1,0 +1,142 @@
+package software
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"idlegrid/coordinator/internal/submitter/rlibrary"
+	"idlegrid/jobs"
+	"idlegrid/jobs/calls"
+	"idlegrid/jobs/environment"
+	"idlegrid/jobs/manifest"
+)
+
+// maxRScript is the number of bytes of each script that are searched for packages.
+const maxRScript = 4 << 20
+
+// rPackages are those that a job's scripts load.
+type rPackages struct {
+	rlibrary.Uses
+	installed map[string]rlibrary.Package // the user's
+}
+
+func (r rPackages) names() []string { return slices.Concat(r.Required, r.Optional) }
+
+func (s *survey) surveyR(ctx context.Context) (err error) {
+	if !slices.ContainsFunc(s.programs, program.isR) {
+		return nil
+	}
+	if s.r.Uses, err = scanR(s.spec); err != nil {
+		return err
+	}
+	own, err := rlibrary.Installed(ctx, s.spec.Dir, s.r.names())
+	if err != nil || own == nil {
+		return err
+	}
+	// Code that mentions a package which the user lacks does not run at home, so it must not run on the grid.
+	s.r.Optional = slices.DeleteFunc(s.r.Optional, func(name string) bool { return own.Packages[name] == rlibrary.Package{} })
+	s.r.installed = own.Packages
+	s.own.add("r-base", own.Version)
+	for name, p := range own.Packages {
+		s.own.add(rlibrary.CondaName(name), p.Version)
+	}
+	return nil
+}
+
+// scanR reads a job's R code, and its documents if that code can render them.
+func scanR(spec *manifest.Spec) (rlibrary.Uses, error) {
+	var sources []rlibrary.Source
+	isRun := map[string]bool{}
+	for _, c := range spec.Calls {
+		if calls.LanguageOfProgram(c.Program) == calls.R {
+			sources, isRun[c.Script] = append(sources, rlibrary.Source{Name: "the command", Text: c.Code}), true
+		}
+	}
+	scripts, err := readSources(spec.Dir, spec.Scripts, func(name string) bool { return isRun[name] || calls.LanguageOfFile(name, "") == calls.R })
+	uses := rlibrary.Scan(slices.Concat(sources, scripts)...)
+	if names := (rPackages{Uses: uses}).names(); err != nil || !slices.Contains(names, "rmarkdown") && !slices.Contains(names, "knitr") {
+		return uses, err
+	}
+	documents, err := readSources(spec.Dir, slices.Concat(spec.Inputs, spec.UnitInputs), func(name string) bool { return strings.EqualFold(path.Ext(name), ".rmd") })
+	return rlibrary.Scan(slices.Concat(sources, scripts, documents)...), err
+}
+
+func readSources(dir string, names []string, isWanted func(name string) bool) (sources []rlibrary.Source, _ error) {
+	for _, name := range names {
+		if !isWanted(name) {
+			continue
+		}
+		f, err := os.Open(filepath.Join(dir, name))
+		if err != nil {
+			return nil, err
+		}
+		text, err := io.ReadAll(io.LimitReader(f, maxRScript))
+		if err := errors.Join(err, f.Close()); err != nil {
+			return nil, err
+		}
+		sources = append(sources, rlibrary.Source{Name: name, Text: string(text)})
+	}
+	return sources, nil
+}
+
+// addRPackages adds the scripts' packages if the job has R. They would not work with the R of a PC.
+func (w *plan) addRPackages() {
+	if !w.prefers("r-base") && w.listed.Versions["r-base"] == "" {
+		return
+	}
+	for _, name := range w.r.names() {
+		own, condaName, inBioconda := w.r.installed[name], rlibrary.CondaName(name), "bioconductor-"+strings.ToLower(name)
+		switch version := w.own.of(inBioconda).version; {
+		case version != "" || w.listed.Versions[inBioconda] != "":
+			w.prefer(environment.Preferred{Name: inBioconda, Version: version, Channel: "bioconda"})
+		case w.prefers(condaName):
+		case own.Origin != "" && w.listed.Versions[condaName] == "": // A package of that name may be other code.
+			w.foreign = append(w.foreign, name)
+		default:
+			w.prefer(environment.Preferred{Name: condaName, Version: own.Version})
+		}
+	}
+	if w.r.Doubt != "" {
+		w.note("warning: cannot tell which package %s loads: add a call of library with its name", w.r.Doubt)
+	}
+}
+
+// describeLacking names the packages that the job cannot get, or returns "". isRequired is set if an R script loads one for certain.
+func (w *plan) describeLacking(solved solution) (text string, isRequired bool) {
+	var names []string
+	loaded := w.r.names()
+	for _, name := range w.foreign {
+		names = append(names, fmt.Sprintf("your R package %s (from %s)", name, w.r.installed[name].Origin))
+		isRequired = isRequired || slices.Contains(w.r.Required, name)
+	}
+	for _, name := range solved.lacking {
+		if i := slices.IndexFunc(loaded, func(r string) bool { return rlibrary.CondaName(r) == name }); i >= 0 {
+			name, isRequired = "the R package "+loaded[i], isRequired || i < len(w.r.Required)
+		}
+		names = append(names, name)
+	}
+	if len(names) == 0 {
+		return "", false
+	}
+	return "conda-forge cannot provide " + strings.Join(names, ", "), isRequired
+}
+
+// refusal returns an error if a job is bound to fail for lack of an R package. That is not certain if the PCs may have R, or if a shell
+// script may not reach the call.
+func (w *plan) refusal(solved solution) error {
+	text, isRequired := w.describeLacking(solved)
+	isShellScript := func(c manifest.Call) bool { return c.Script != "" && calls.LanguageOfProgram(c.Program) == calls.Shell }
+	isMissingR := func(p program) bool { return p.isR() && p.isOnNoPC() }
+	if !isRequired || !w.WillRun || slices.ContainsFunc(w.spec.Calls, isShellScript) || !slices.ContainsFunc(w.programs, isMissingR) {
+		return nil
+	}
+	return jobs.WithHint(errors.New(text+"; nothing was sent"),
+		"to run with the other packages, %s; you can extend that list with r-NAME, or with bioconda::bioconductor-NAME", w.instruction(w.specsOf(solved)))
+}

@@ -1,0 +1,151 @@
+// Package software decides which of the user's software goes with a job. Each program that the job calls by its bare name, and that
+// the job's own packages do not provide, gets the first rule that applies:
+//
+//   - Python and the entry points that pip has installed bring the packages that package pythonenv finds.
+//   - Another program of a conda environment brings the packages that the user has requested there. It brings only its own package
+//     if that is conda's base environment, if all packages together are a download of more than 1 GiB, or if the job lists packages.
+//   - A program of package tools brings its package if no PC has the program.
+//   - Any other program is the PC's.
+//
+// R also brings the packages that the scripts load. Choose applies the rules to a one-line job. Review only prints their result, for
+// a job whose packages are the user's decision. No code of the job runs.
+package software
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"idlegrid/coordinator/internal/submitter/pythonenv"
+	"idlegrid/jobs"
+	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/tools"
+)
+
+// Options configure Choose, Review and Remedy. Only Notify is required.
+type Options struct {
+	// Notify receives progress and routine messages, and those that start with "warning: " or "hint: ".
+	Notify func(message string)
+	// Count asks how many PCs have some programs. Without it, that is unknown.
+	Count func(programs []string) (map[string]tools.Count, error)
+	// WillRun is set unless the job is only saved or checked. Choose then downloads the packages, and may refuse the job.
+	WillRun bool
+
+	// IsOneLine is set for gridctl parallel. The other fields describe such a job.
+	IsOneLine bool
+	// Arguments has the files that the command line names.
+	Arguments map[string]bool
+	// ProjectFile is the list of packages that the job has taken from its folder. -p would replace it.
+	ProjectFile string
+}
+
+// Choice is the software to add to a job.
+type Choice struct {
+	Packages []string         // conda specs
+	Python   pythonenv.Choice // the pins and wheels
+}
+
+// Choose returns the software that a job needs besides its resolved packages, and reports the versions that will run. A failure to
+// provide a program is only a warning, because the PCs may have it.
+func Choose(ctx context.Context, spec *manifest.Spec, o Options) (Choice, error) {
+	s := newSurvey(ctx, spec, o)
+	isBrought := func(p program) bool { return p.isInEnvironment() || p.isOnNoPC() }
+	wanted := s.plan(ctx, s.selected(isBrought))
+	solved, err := wanted.prepare(ctx)
+	if err != nil && wanted.python != nil && len(wanted.preferred) > 0 { // Python alone may still work.
+		others := wanted.keepOnlyPython()
+		wanted.warnOfFailure(others, err)
+		solved, err = wanted.prepare(ctx)
+	}
+	if ctx.Err() != nil {
+		return Choice{}, context.Cause(ctx)
+	}
+	if err != nil {
+		wanted.warnOfFailure(wanted.programs, err)
+		wanted.programs, solved = nil, solution{set: s.listed}
+	} else if err := wanted.refusal(solved); err != nil {
+		return Choice{}, err
+	} else if text, _ := wanted.describeLacking(solved); text != "" {
+		wanted.note("warning: %s, which the units will lack", text)
+	}
+	for _, message := range wanted.messages {
+		s.Notify(message)
+	}
+	s.warnOfPersonalPrograms(wanted.declined)
+	s.reportVersions(solved.set, wanted.programs)
+	if scarce := s.selected(func(p program) bool { return !isBrought(p) && p.mayBeMissing() }); len(scarce) > 0 {
+		s.hint(describeScarce(scarce), s.plan(ctx, slices.Concat(wanted.programs, scarce)).remedy(ctx))
+	}
+	return solved.Choice, context.Cause(ctx)
+}
+
+// Review reports the versions that a job with resolved packages will run, and the packages that Choose would add.
+func Review(ctx context.Context, spec *manifest.Spec, o Options) error {
+	s := newSurvey(ctx, spec, o)
+	s.reportVersions(s.listed, nil)
+	wanted := s.plan(ctx, s.selected(func(p program) bool { return p.isInEnvironment() || p.mayBeMissing() }))
+	if len(wanted.programs)+len(wanted.failed)+len(wanted.preferred) == 0 {
+		return context.Cause(ctx)
+	}
+	remedy := wanted.remedy(ctx)
+	switch own := filter(slices.Concat(wanted.programs, wanted.failed), program.isInEnvironment); {
+	case ctx.Err() != nil:
+	case len(own) > 0:
+		s.warn("the PCs run their own %s, without the packages of %s", namesOf(own), own[0].environmentDir())
+		s.Notify("hint: " + remedy)
+	case len(wanted.programs) > 0:
+		s.hint(describeScarce(wanted.programs), remedy)
+	default:
+		s.hint("the scripts load R packages that the job does not list", remedy)
+	}
+	return context.Cause(ctx)
+}
+
+// Remedy returns the change with which a job takes no known software from the PCs, or "" if it takes none. It is for a job whose
+// units have missed a program, or the given R packages.
+func Remedy(ctx context.Context, spec *manifest.Spec, rPackages []string, o Options) string {
+	o.Count = nil
+	s := newSurvey(ctx, spec, o)
+	s.r.Required = append(s.r.Required, rPackages...)
+	wanted := s.plan(ctx, s.selected(func(p program) bool { return p.origin != fromPC }))
+	if len(wanted.programs)+len(wanted.preferred) == 0 {
+		return ""
+	}
+	return wanted.remedy(ctx)
+}
+
+func (s *survey) warn(format string, args ...any) {
+	s.Notify("warning: " + fmt.Sprintf(format, args...))
+}
+
+func (s *survey) hint(reason, remedy string) { s.Notify("hint: " + reason + "; " + remedy) }
+
+// warnOfPersonalPrograms names the programs that the user has installed in a way that no rule covers.
+func (s *survey) warnOfPersonalPrograms(declined []program) {
+	isUncovered := func(p program) bool { return p.origin == fromPC || p.origin == fromTable && !p.isOnNoPC() }
+	for _, p := range append(s.selected(isUncovered), declined...) {
+		if isPersonal(p.path) && s.ProjectFile == "" {
+			s.warn("the PCs run their own %s, not %s; send a program in this folder by its relative path, or install it with -p", p.name, p.path)
+		}
+	}
+}
+
+// warnOfFailure records that some programs stay here.
+func (w *plan) warnOfFailure(programs []program, err error) {
+	subject := "the packages"
+	if own := filter(programs, program.isInEnvironment); len(own) > 0 {
+		subject += " of " + own[0].environmentDir()
+	}
+	if len(programs) > 0 {
+		subject = fmt.Sprintf("the PCs run their own %s, because %s", namesOf(programs), subject)
+	}
+	w.failed = append(w.failed, programs...)
+	w.note("warning: %s cannot be sent: %s", subject, oneLine(err))
+	w.note("hint: %s", cmp.Or(jobs.HintOf(err), w.listHint()))
+}
+
+func oneLine(err error) string {
+	return fmt.Sprintf("%.400s", strings.Join(strings.Fields(err.Error()), " "))
+}

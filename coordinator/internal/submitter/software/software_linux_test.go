@@ -1,0 +1,166 @@
+package software
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"idlegrid/jobs"
+	"idlegrid/jobs/tools"
+)
+
+var (
+	onAll     = tools.Count{Have: 3}
+	onSome    = tools.Count{Have: 1, Lack: 2}
+	withOldPC = tools.Count{Lack: 2, Unknown: 1}
+)
+
+// row is a job on a grid whose PCs, by default, have no programs.
+type row struct {
+	command, packages string
+	count             tools.Count
+	files             map[string]string
+	want              string // all messages and the result, with … for any text within a line
+}
+
+// check runs each row twice, and the second run must not solve.
+func check(t *testing.T, rows []row, decide func(*testing.T, row, Options) string) {
+	for _, r := range rows {
+		t.Run(r.command, func(t *testing.T) {
+			if atDesk(t); strings.Contains(r.command, "py") {
+				addVenv(t)
+			}
+			for name, text := range r.files {
+				put(t, name, text)
+			}
+			for run := range 2 {
+				var got string
+				result := decide(t, r, Options{Notify: func(message string) { got += message + "\n" }, Count: func([]string) (map[string]tools.Count, error) {
+					return map[string]tools.Count{"ffmpeg": r.count, "gmx": r.count, "Rscript": r.count, "pandoc": r.count}, nil
+				}})
+				got = strings.TrimSpace(strings.Replace(got, "solving packages for linux-64\n", "", 1-run) + result)
+				if !regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(r.want), "…", ".*") + "$").MatchString(got) {
+					t.Fatalf("run %d:\n%s\nwant:\n%s", run, got, r.want)
+				}
+			}
+		})
+	}
+}
+
+func choose(t *testing.T, r row, o Options) string {
+	o.IsOneLine = true
+	choice, err := Choose(t.Context(), load(t, r.command, r.packages), o)
+	if err != nil {
+		return err.Error() + "\n" + jobs.HintOf(err)
+	}
+	return fmt.Sprint(append(choice.Packages, choice.Python.Pins...))
+}
+
+func TestChooseTools(t *testing.T) {
+	const ofPCs = "warning: the PCs run their own ffmpeg, not …\nsoftware: the PCs' own ffmpeg (you have 5.1.6)\n"
+	check(t, []row{
+		{command: "nice ffmpeg | sort", want: "software: ffmpeg 5.1.2 (you have 5.1.6)\n[ffmpeg=5.1]"},
+		{command: "gmx", want: "software: gromacs 2026.3\n[gromacs]"},
+		{command: "ffmpeg", count: onAll, want: ofPCs + "[]"},
+		{command: "ffmpeg", count: onSome, want: ofPCs + "hint: ffmpeg is missing on 2 of 3 PCs; add -p ffmpeg=5.1\n[]"},
+		{command: "gmx", count: withOldPC, want: "hint: the PCs may lack gmx; add -p gromacs\n[]"},
+		{command: "/usr/bin/ffmpeg; gromacs; echo gmx", want: "[]"},
+		{command: "pandoc", want: "warning: the PCs run their own pandoc, because … cannot provide pandoc for linux-64\nhint: …\n[]"},
+		{command: "gmx; ffmpeg", packages: "ffmpeg", want: "software: gromacs 2026.3, ffmpeg 9.0 (you have 5.1.6)\n[gromacs]"},
+	}, choose)
+}
+
+func TestChooseCondaEnvironment(t *testing.T) {
+	const (
+		meta  = "../conda/conda-meta/"
+		whole = "software from …/conda: runner 1.0, kernel 1.0, numpy 1.0\n[kernel==1.0 runner==1.0 numpy==1.0]"
+		alone = ", so only the packages of the job's programs are sent\nsoftware from …: runner 1.0\n[runner==1.0]"
+	)
+	private := map[string]string{meta + "office-1.0-0.json": `{"channel": "ours", "files": ["bin/office"]}`, "../conda/bin/office": ""}
+	check(t, []row{
+		{command: "runner", count: onAll, want: whole},
+		{command: "xz", want: "warning: the PCs run their own xz, not …\n[]"},
+		{command: "runner", files: map[string]string{meta + "big-1-0.json": `{"size": 1073741825}`}, want: "… more than 1 GiB" + alone},
+		{command: "runner", files: map[string]string{meta + "conda-1-0.json": "{}", "../conda/pkgs/a": ""}, want: "… base environment" + alone},
+		{command: "runner", files: map[string]string{meta + "rare-1-0.json": `{"channel": "defaults"}`}, want: "warning: … cannot provide rare, …\n" + whole},
+		{command: "runner", files: private, want: "warning: … public channel: office\nhint: …\n" + whole},
+		{command: "office", files: private, want: "warning: the PCs run their own office, … not from a public channel\nhint: …\n[]"},
+		{command: "runner", files: map[string]string{meta + "cut-1-0.json": "{"}, want: "warning: … conda's record of cut: …\nhint: …\n[]"},
+	}, choose)
+}
+
+func TestChoosePython(t *testing.T) {
+	check(t, []row{
+		{command: "f2py", want: "software from …/venv: numpy 1.0, python 3.…\n[python=3.… numpy==1.0]"},
+		{command: "stray fit.py", want: "warning: the PCs run their own stray, not …\n[]"},
+		{command: "python3 -m json", want: "no known import needs …\n[]"},
+		{command: "python fit.py; gmx", want: "software from …/venv: python 3.…, gromacs 2026.3, numpy 1.0\n[python=3.… gromacs numpy==1.0]"},
+		{command: "python fit.py; gmx", count: onSome, want: "software …\nhint: …; add -p python=3.…,gromacs,numpy==1.0\n[python=3.… numpy==1.0]"},
+		{command: "python fit.py; pandoc", want: "warning: the PCs run their own pandoc, …\nhint: …\nsoftware …\n[python=3.… numpy==1.0]"},
+	}, choose)
+}
+
+func TestChooseR(t *testing.T) {
+	check(t, []row{
+		{command: "Rscript fit.R", want: "software: r-base 4.2.2, r-mass 7.3_60 (you have 7.3_58), r-yaml 2.3.7\n[r-base==4.2.2 r-yaml==2.3.7 r-mass=7]"},
+		{command: "Rscript fit.R", count: onAll, want: "software: the PCs' own Rscript (you have 4.2.2)\n[]"},
+		{command: "Rscript -e 'library(ours)'", want: "warning: … your R package ours (from GitHub), …\nsoftware: r-base 4.2.2\n[r-base==4.2.2]"},
+		{command: "Rscript -e 'library(f(), character.only = TRUE)'", want: "warning: cannot tell which package …\nsoftware: …\n[r-base==4.2.2]"},
+	}, choose)
+	check(t, []row{
+		{command: "Rscript -e 'library(noSuch)'", want: "conda-forge cannot provide the R package noSuch; nothing was sent\n… add -p r-base==4.2.2; …"},
+	}, func(t *testing.T, r row, o Options) string {
+		o.WillRun = true
+		return choose(t, r, o)
+	})
+}
+
+func TestReview(t *testing.T) {
+	check(t, []row{
+		{command: "python3 fit.py", want: "warning: the PCs run their own python3, without … …/venv\nhint: add to job.yaml: packages: [python=3.…, numpy==1.0]"},
+		{command: "python3 -m json; /usr/bin/python3 -c 'import numpy'"},
+		{command: "python3 fit.py", packages: "python=3.12, numpy", want: "software: python 3.12…, numpy 2.0 (you have 1.0)"},
+		{command: "runner", want: "warning: …\nhint: add to job.yaml: packages: [kernel==1.0, runner==1.0, numpy==1.0]"},
+		{command: "gmx", want: "hint: no PC has gmx; add to job.yaml: packages: [gromacs]"},
+		{command: "gmx", count: onAll},
+		{command: "ffmpeg", packages: "ffmpeg", want: "software: ffmpeg 9.0 (you have 5.1.6)"},
+		{command: "Rscript fit.R", packages: "r-base, r-mass", want: "software: …\nhint: …; add to packages in job.yaml: r-yaml==2.3.7"},
+	}, func(t *testing.T, r row, o Options) string {
+		must(t, Review(t.Context(), load(t, r.command, r.packages), o))
+		return ""
+	})
+}
+
+func TestRemedy(t *testing.T) {
+	check(t, []row{
+		{command: "Rscript lib.R", count: onAll, want: "add -p r-base==4.2.2,r-unused,r-mass=7 --environment requirements.txt"},
+		{command: "sort"},
+	}, func(t *testing.T, r row, o Options) string {
+		o.IsOneLine, o.ProjectFile = true, "requirements.txt"
+		return Remedy(t.Context(), load(t, r.command, ""), []string{"unused"}, o)
+	})
+}
+
+func TestWithoutGridOrMicromamba(t *testing.T) {
+	check(t, []row{{command: "gmx", want: "cannot ask the grid …: offline\nhint: the PCs may lack gmx; add -p gromacs\n[]"}}, func(t *testing.T, r row, o Options) string {
+		t.Setenv("PATH", "")
+		notify := o.Notify
+		o.Count = func([]string) (map[string]tools.Count, error) { return nil, errors.New("offline") }
+		o.Notify = func(message string) {
+			if !strings.HasPrefix(message, "solving") {
+				notify(message)
+			}
+		}
+		return choose(t, r, o)
+	})
+}
+
+func TestVersionsThatDiffer(t *testing.T) {
+	for pair, want := range map[[2]string]bool{{"1.0", "1.0.0"}: false, {"", "1"}: false, {"1.2", "1.20"}: true, {"1.2", "1.2.01"}: true, {"2", "1"}: true} {
+		if got := (ownVersion{version: pair[0]}).differs(pair[1]); got != want {
+			t.Errorf("%q: %t", pair, got)
+		}
+	}
+}
