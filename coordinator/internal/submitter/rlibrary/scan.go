@@ -186,14 +186,15 @@ func named(arguments []argument, name string) code {
 
 // isCharacterOnly reports whether a bare word is a variable rather than a package. R accepts any prefix of an argument's name.
 func isCharacterOnly(arguments []argument) bool {
+	fullName := "character.only"
 	return slices.ContainsFunc(arguments, func(a argument) bool {
-		return a.name != "" && strings.HasPrefix("character.only", a.name) && !a.value.at(0).is("FALSE") && !a.value.at(0).is("F")
+		return a.name != "" && strings.HasPrefix(fullName, a.name) && !a.value.at(0).is("FALSE") && !a.value.at(0).is("F")
 	})
 }
 
 // asLiteral turns a bare word into a string.
 func asLiteral(c code) code {
-	if len(c) == 1 && c[0].kind == word && !c[0].is("...") {
+	if len(c) == 1 && c[0].kind == word && !c[0].is("...") && !c[0].is("function") {
 		return code{{kind: literal, text: c[0].text}}
 	}
 	return c

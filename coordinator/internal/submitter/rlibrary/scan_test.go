@@ -22,7 +22,7 @@ func scripts() [][2]string {
 		{`suppressMessages(library(quietly = T, package = "aa")); loadNamespace("bb")`, "aa bb"},
 		{`aa::f(); "bb":::g; requireNamespace("cc"); library(aa); utils::head(1:n)`, "aa|bb cc"},
 		{"# library(aa)\n'\\' library(bb)'; r\"-()\" library(cc))-\"; `dd::x`; '#'; a %#% library(ee)", "ee"},
-		{`library(); library(help = aa); x$library(bb); my.library(cc); library("../a"); library(a_b)`, ""},
+		{`library(); library(help = aa); x$library(bb); my.library(cc); library("../a"); library(a_b); \::x`, ""},
 		{`pacman::p_load(aa, "bb", install = FALSE); v = "cc"; p_load(char = v)`, "aa bb cc pacman"},
 		{`foreach(i = 1:3, .packages = c("aa", "bb")) %dopar% i`, "aa bb"},
 		{"x <- 'no'\nx <-\n c('aa', # why\n'bb')\nlapply(x, library, character.only = TRUE)\nx <- 'never'", "aa bb"},
