@@ -100,7 +100,11 @@ func (d *nativeDriver) startWith(ctx context.Context, prog *Program, frozen func
 	}
 	d.startMaintenance()
 	cores := d.pool.cores(prog)
-	setup := &gridv1.ExecutorSandbox{Variables: sandbox.Variables(cores, max(prog.Memory, prog.MemoryCeiling)), Command: prog.Command, RestartFiles: prog.RestartFiles}
+	variables := sandbox.Variables(cores, prog.Memory)
+	if prog.MemoryCeiling > prog.Memory {
+		variables = sandbox.SetVariable(variables, sandbox.GrowingJavaVariable(cores, prog.MemoryCeiling))
+	}
+	setup := &gridv1.ExecutorSandbox{Variables: variables, Command: prog.Command, RestartFiles: prog.RestartFiles}
 	environment, err := d.addEnvironment(ctx, prog, setup, acquire)
 	if err != nil {
 		return nil, err

@@ -49,6 +49,35 @@ func TestJavaStaysWithinItsLimits(t *testing.T) {
 	expect(t, p, prog, command("java", "-Xms400m", "-version"), "") // more than the default maximum
 }
 
+func TestJavaLeavesTheCeilingUnusedIfItCan(t *testing.T) {
+	testenv.Nightly(t)
+	p, prog := newPool(t, executor.Options{}), program(input(t, "Garbage.java", garbageProgram))
+	prog.Command, prog.Memory, prog.MemoryCeiling = "java", 1<<30, 16<<30
+	if err := p.Prepare(t.Context(), prog); errors.Is(err, executor.ErrNoCommand) {
+		testenv.Missing(t, "a JDK: %v", err)
+	}
+	for option, want := range map[string]string{
+		"-XX:+UseG1GC": "1 true\n", "-XX:+UseSerialGC": "1 true\n", "-XX:ActiveProcessorCount=4": "4 true\n",
+		"-Xmx140m": "1 false\n", "-Xms400m": "1 true\n",
+	} {
+		if r := expect(t, p, prog, command("java", option, "Garbage.java"), want); len(r.Outcome.Stderr) > 0 {
+			t.Errorf("%s: stderr %q", option, r.Outcome.Stderr)
+		}
+	}
+}
+
+func TestJavaGrowsSlowlyOnlyBelowTheCeiling(t *testing.T) {
+	p := newPool(t, executor.Options{})
+	for ceiling, want := range map[uint64]string{
+		1 << 30: "Limit=768m\n",
+		8 << 30: "Limit=6144m\nG1ExpandByPercentOfAvailable=0\nInitialRAMPercentage=0.5\n",
+	} {
+		prog := program()
+		prog.Memory, prog.MemoryCeiling = 1<<30, ceiling
+		expect(t, p, prog, shell(`echo $JAVA_TOOL_OPTIONS | grep -oE '(Limit|G1|Initial)[^ ]*'`), want)
+	}
+}
+
 // The script hides Java's own error, so only a kill can show that the unit needs more memory.
 func TestJavaOutgrowsALimitBelowTheCeiling(t *testing.T) {
 	testenv.Nightly(t)
