@@ -75,7 +75,8 @@ func (w *winePC) logIn() {
 
 func (w *winePC) testPackages() {
 	args := []string{"-count=1", "-vet=off", "-tags=unconfined", "-exec", fmt.Sprintf("%q run %q", w.script, w.prefix)}
-	w.goCommand("test", append(args, "-run=^Test(Units|Subprocesses)", "./agent/executor/internal/sandbox")...)
+	w.goCommand("test", append(args, "-run=^Test(Units|Subprocesses|ExceededMemory)",
+		"./agent/executor/internal/sandbox", "./agent/executor/internal/host")...)
 	if !testing.Short() {
 		w.goCommand("test", append(args, "-run=^Test(ServiceOfWindows|Execute|WatchByHand|Rename|.*Folders|.*Access)",
 			"./agent/service", "./agent/peer/durable", "./coordinator/internal/submitter/results")...)

@@ -27,7 +27,8 @@ const (
 type Job struct {
 	handle, events windows.Handle
 	limits         windows.JOBOBJECT_EXTENDED_LIMIT_INFORMATION
-	outOfMemory    bool
+	memoryLimit    uint64
+	wasRefused     bool // Windows has reported a failed allocation
 }
 
 // NewJob creates an empty job for at most so many processes.
@@ -75,23 +76,26 @@ func (j *Job) Add(process windows.Handle) error {
 }
 
 // LimitMemory bounds the committed memory of all processes together. Call it once, before Add.
+//
+// Windows does not guarantee the message that reports a refused allocation. Allocations therefore only fail an eighth above the
+// limit, so that the peak shows an excess too. The caller must poll ExceededMemory, and end the job.
 func (j *Job) LimitMemory(bytes uint64) (err error) {
 	if j.events, err = windows.CreateIoCompletionPort(windows.InvalidHandle, 0, 0, 1); err != nil {
 		return fmt.Errorf("create a completion port: %w", err)
 	}
-	j.limits.JobMemoryLimit = uintptr(bytes)
+	j.memoryLimit, j.limits.JobMemoryLimit = bytes, uintptr(bytes+bytes/8)
 	association := struct{ key, port windows.Handle }{port: j.events}
 	return errors.Join(j.enforce(windows.JOB_OBJECT_LIMIT_JOB_MEMORY), setJob(j, windows.JobObjectAssociateCompletionPortInformation, &association))
 }
 
-// OutOfMemory reports whether an allocation has failed because of LimitMemory.
-func (j *Job) OutOfMemory() bool {
+// ExceededMemory reports whether the processes have used or requested more than LimitMemory allows, given their PeakMemory.
+func (j *Job) ExceededMemory(peak uint64) bool {
 	var message uint32
 	var key, pid uintptr // job events have a process ID in place of a pointer
 	for windows.GetQueuedCompletionStatus(j.events, &message, &key, (**windows.Overlapped)(unsafe.Pointer(&pid)), 0) == nil {
-		j.outOfMemory = j.outOfMemory || message == messageMemoryLimit
+		j.wasRefused = j.wasRefused || message == messageMemoryLimit
 	}
-	return j.outOfMemory
+	return j.wasRefused || peak > j.memoryLimit
 }
 
 // limitCPU caps the processor share and fixes the priority where Windows allows it: Remote Desktop servers refuse the

@@ -170,10 +170,10 @@ func (e *execution) supervise(limits *limiter) (err error) {
 
 // checkProcesses reports what the Job Object has enforced.
 func (l *limiter) checkProcesses() error {
-	if l.job.OutOfMemory() {
+	peak, err := l.job.PeakMemory()
+	if l.job.ExceededMemory(peak) {
 		l.fail(failure(gridv1.FailureKind_FAILURE_KIND_MEMORY, MemoryText(l.load.GetMemoryBytes())))
 	}
-	peak, err := l.job.PeakMemory()
 	l.done.MemoryBytes = max(l.done.GetMemoryBytes(), peak)
 	return err
 }
