@@ -89,7 +89,7 @@ func (w workload) start(t testing.TB) (run func(script string) output) {
 		g.put(g.path("project", name), text)
 	}
 	return func(script string) output {
-		return g.asSubmitter(0, "bash", "-ec", "prefix=$0\n"+w.install+"\nrm -f out*\n"+script, filepath.Dir(filepath.Dir(python)))
+		return g.asSubmitter(0, "bash", "-ec", "unset PYTHONPATH; prefix=$0\n"+w.install+"\nrm -f out*\n"+script, filepath.Dir(filepath.Dir(python)))
 	}
 }
 

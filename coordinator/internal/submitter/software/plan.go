@@ -28,7 +28,7 @@ type plan struct {
 
 	preferred []environment.Preferred
 	python    *pythonenv.Choice
-	isWhole   map[string]bool // by the folder of each conda environment that was examined
+	isWhole   map[string]bool // the folders of the conda environments that are sent
 	foreign   []string        // the R packages that the user has from elsewhere than CRAN
 	messages  []string
 }
@@ -48,6 +48,9 @@ func (s *survey) plan(ctx context.Context, programs []program) *plan {
 	}
 	w.addPython(ctx, filter(programs, func(p program) bool { return p.origin == fromPython }))
 	w.addRPackages()
+	if len(w.isWhole) > 0 && w.python == nil && s.own.hasPipPackages() {
+		w.note("the packages that pip has installed are not sent")
+	}
 	return w
 }
 
@@ -74,33 +77,31 @@ func (w *plan) addConda(p program) error {
 	} else if own.IsPrivate {
 		return fmt.Errorf("%s is not from a public channel", own.Name)
 	}
-	if _, isExamined := w.isWhole[p.conda.Dir]; !isExamined && len(w.listed.Packages) == 0 {
-		err := w.addEnvironment(p.conda)
-		w.isWhole[p.conda.Dir] = err == nil
-		switch {
-		case errors.Is(err, errBase):
-			w.note("%s is conda's base environment, so only the packages of the job's programs are sent", p.conda.Dir)
-		case errors.Is(err, condaenv.ErrTooLarge):
-			w.note("%s is a download of more than %d GiB, so only the packages of the job's programs are sent", p.conda.Dir, maxEnvironmentBytes>>30)
-		case err != nil:
-			return err
-		}
+	if err := w.addEnvironment(p.conda); err != nil {
+		return err
 	}
 	w.prefer(own.Preferred)
 	w.programs = append(w.programs, p)
 	return nil
 }
 
-var errBase = errors.New("it is conda's base environment")
-
+// addEnvironment adds the requested packages of a conda environment, if the rules allow that.
 func (w *plan) addEnvironment(e *condaenv.Environment) error {
-	if e.IsBase() {
-		return errBase
+	const consequence = ", so only the packages of the job's programs are sent"
+	if w.isWhole[e.Dir] || len(w.listed.Packages) > 0 {
+		return nil
+	} else if e.IsBase() {
+		w.note("%s is conda's base environment"+consequence, e.Dir)
+		return nil
 	}
 	packages, err := e.Requested(maxEnvironmentBytes)
-	if err != nil {
+	if errors.Is(err, condaenv.ErrTooLarge) {
+		w.note("%s is a download of more than %d GiB"+consequence, e.Dir, maxEnvironmentBytes>>30)
+		return nil
+	} else if err != nil {
 		return err
 	}
+	w.isWhole[e.Dir] = true
 	var private []string
 	for _, p := range packages {
 		if p.IsPrivate {

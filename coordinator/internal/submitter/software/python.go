@@ -2,6 +2,7 @@ package software
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -83,12 +84,19 @@ func (w *plan) addPython(ctx context.Context, programs []program) {
 			w.note("%s", message)
 		}
 	}})
+	for _, p := range programs {
+		// An entry point may need any package of its conda environment. So may a script whose imports are unknown.
+		if p.conda != nil && (err != nil && isPython(p.name) || err == nil && choice != nil && slices.Contains(choice.Programs, p.name)) {
+			err = errors.Join(err, w.addEnvironment(p.conda))
+		}
+	}
 	switch {
 	case err == nil:
 		w.usePython(choice, programs)
 	case w.hasAllOf(active):
 		w.programs = append(w.programs, programs...)
 	case w.isWhole[active.Dir] || len(programs) == 0:
+		w.programs = append(w.programs, filter(programs, func(p program) bool { return isPython(p.name) })...)
 		w.note("warning: the job may lack Python packages of %s: %s", active.Dir, oneLine(err))
 		w.note("hint: %s", w.listHint())
 	default:

@@ -4,6 +4,7 @@
 //   - Python and the entry points that pip has installed bring the packages that package pythonenv finds.
 //   - Another program of a conda environment brings the packages that the user has requested there. It brings only its own package
 //     if that is conda's base environment, if all packages together are a download of more than 1 GiB, or if the job lists packages.
+//     This also applies to an entry point there, and to its Python if the first rule fails.
 //   - A program of package tools brings its package if no PC has the program.
 //   - Any other program is the PC's.
 //

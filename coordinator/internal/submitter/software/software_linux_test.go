@@ -81,6 +81,9 @@ func TestChooseCondaEnvironment(t *testing.T) {
 	private := map[string]string{meta + "office-1.0-0.json": `{"channel": "ours", "files": ["bin/office"]}`, "../conda/bin/office": ""}
 	check(t, []row{
 		{command: "runner", count: onAll, want: whole},
+		{command: "./old", want: "software from …: python 3.9.1, …\n[kernel==1.0 python==3.9.1 runner==1.0 numpy==1.0]", files: map[string]string{
+			"old": "#!/usr/bin/env python", "../conda/bin/python": "#!/bin/sh\nexit 1", meta + "python-3.9.1-0.json": `{"channel": "defaults"}`,
+		}},
 		{command: "xz", want: "warning: the PCs run their own xz, not …\n[]"},
 		{command: "runner", files: map[string]string{meta + "big-1-0.json": `{"size": 1073741825}`}, want: "… more than 1 GiB" + alone},
 		{command: "runner", files: map[string]string{meta + "conda-1-0.json": "{}", "../conda/pkgs/a": ""}, want: "… base environment" + alone},
