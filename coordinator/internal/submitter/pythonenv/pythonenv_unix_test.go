@@ -143,7 +143,7 @@ func TestDiscovery(t *testing.T) {
 
 func TestEntryPointWithANotebook(t *testing.T) {
 	activateVenv(t)
-	e := Providing(filepath.Join(os.Getenv("PATH"), "tool"))
+	e := Providing(filepath.Join(Active("python").Dir, "bin", "tool"))
 	for source, want := range map[string]string{
 		`["%matplotlib inline\n", "x = !ls\n", "import pandas as p; p.read_excel(x)"]`: "openpyxl==1.0 pandas==1.0 ",
 		`"%load_ext pandas"`: "pandas==1.0 ", `"len?\nimport pandas"`: "pandas==1.0 ", `"print('import pandas')"`: "", `[1`: "",

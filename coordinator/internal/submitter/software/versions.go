@@ -112,7 +112,7 @@ func (s *survey) reportVersions(set environment.Set, brought []program) {
 			}
 		}
 	}
-	if items := append(ofPCs, s.own.describe(names, set.Versions)...); len(items) > 0 {
+	if items := slices.Concat(ofPCs, s.own.describe(names, set.Versions)); len(items) > 0 {
 		s.Notify(heading + ": " + strings.Join(items, ", "))
 	}
 }
