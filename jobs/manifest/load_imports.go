@@ -27,7 +27,11 @@ func (l *loader) imports() {
 			l.note("%s %v, so the modules that it imports are not sent", name, err)
 		} else if !isRead[name] {
 			l.spec.Scripts, isRead[name] = append(l.spec.Scripts, name), true
-			text.Write(source[:min(len(source), maxScript-text.Len())])
+			if !calls.IsNotebook(name) {
+				text.Write(source[:min(len(source), maxScript-text.Len())])
+			} else if len(source) == maxScript {
+				l.note("only the first %d MiB of %s are searched for local modules: clear its outputs", maxScript>>20, name)
+			}
 		}
 		return source
 	}}

@@ -15,12 +15,18 @@ _IMPORT = re.compile(r"(?m)^[ \t]*(?:import|from) +([^\W\d]\w*)")
 
 
 def entry_modules(programs: list[str]) -> dict[str, set[str]]:
-    """Return the modules that each program starts. Programs that are not entry points are left out."""
+    """Return the modules that each program starts, with its plugins. Programs that are not entry points are left out."""
     if not programs:
         return {}
-    modules = {entry.name: entry.module for entry in importlib.metadata.entry_points(group="console_scripts")}
-    return {program: {modules[name] for name in (program, *_SUBCOMMANDS.get(program, ())) if name in modules}
-            for program in programs if program in modules}
+    entries = [entry for distribution in importlib.metadata.distributions() for entry in distribution.entry_points]
+    scripts = {entry.name: entry.module for entry in reversed(entries) if entry.group == "console_scripts"}
+    found = {program: {scripts[name] for name in (program, *_SUBCOMMANDS.get(program, ())) if name in scripts}
+             for program in programs if program in scripts}
+    for modules in found.values():
+        # A group of plugins is named after its package, as pygments.lexers and pytest11 are.
+        packages = "|".join(re.escape(module.partition(".")[0].lstrip("_")) for module in modules)
+        modules.update(entry.module for entry in entries if re.match(rf"({packages})\d*(\.|$)", entry.group))
+    return found
 
 
 def notebook_code(name: str, notify: Callable[[str], None]) -> Iterator[ast.Module]:

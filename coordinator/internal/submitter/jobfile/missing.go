@@ -49,6 +49,9 @@ func (f *File) Missing() (certain []unsent.Missing, _ *unsent.Review, err error)
 		j.Scripts, j.Arguments = commandsOf(s)
 	}
 	for _, name := range s.Scripts {
+		if calls.IsNotebook(name) { // Most of its text is stored output.
+			continue
+		}
 		text, err := readHead(filepath.Join(s.Dir, filepath.FromSlash(name)))
 		if err != nil {
 			return nil, nil, err

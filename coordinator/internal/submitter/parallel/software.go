@@ -63,7 +63,7 @@ func (j *Job) CheckUncalledPython(files []sent.File) string {
 		return ""
 	}
 	for _, f := range files {
-		if calls.LanguageOfFile(f.Path, "") == calls.Python && !isInside(f.Path, j.arguments) {
+		if calls.LanguageOfFile(f.Path, "") == calls.Python && !isInside(f.Path, j.arguments) && !strings.Contains(f.Path, ".whl/") {
 			return fmt.Sprintf("cannot tell whether the command runs %s: if it does, list its packages with -p or --environment", f.Path)
 		}
 	}

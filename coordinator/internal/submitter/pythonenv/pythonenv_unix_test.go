@@ -45,6 +45,7 @@ func activateVenv(t *testing.T) {
 	for _, p := range []struct{ name, files, requires, origin string }{
 		{name: "public", files: "public.py"},
 		{name: "ipykernel", files: "ipykernel.py"},
+		{name: "plugin", files: "plugin.py"},
 		{name: "pandas", files: "pandas.py"},
 		{name: "openpyxl", files: "openpyxl.py"},
 		{name: "ours", files: "ours/__init__.py ours/rates.csv", requires: "public @ https://user:password@example.com/public.zip"},
@@ -64,6 +65,7 @@ func activateVenv(t *testing.T) {
 	}
 	put(t, site+"/public-1.0.dist-info/entry_points.txt", "[console_scripts]\ntool = public:main")
 	put(t, site+"/public-1.0.dist-info/INSTALLER", "pip\n")
+	put(t, site+"/plugin-1.0.dist-info/entry_points.txt", "[public.readers]\na = plugin\n[publicity]\nb = ours")
 	put(t, site+"/undeclared.py", mustNotRun+"import ours")
 	put(t, site+"/draft.pth", source+"\nimport sys; print('start-up text', end='')\n")
 	for _, name := range []string{"draft/__init__.py", "draft/table.csv", "draft/.env", "draft/venv/pyvenv.cfg", "notes.txt", "loose.py"} {
@@ -150,7 +152,7 @@ func TestEntryPointWithANotebook(t *testing.T) {
 	} {
 		put(t, "job/a.ipynb", `{"cells": [{"cell_type": "markdown", "source": "import ours"}, {"cell_type": "code", "source": `+source+`}]}`)
 		choice, notes, err := e.discover(t.Context(), Sources{Dir: "job", Programs: []string{"tool", "other"}, Notebooks: []string{"a.ipynb"}}, refuseOurs)
-		if err != nil || fmt.Sprint(choice.Pins, choice.Programs) != "[ipykernel==1.0 "+want+"public==1.0] [tool]" || (len(notes) > 0) != (source == "[1") {
+		if err != nil || fmt.Sprint(choice.Pins, choice.Programs) != "[ipykernel==1.0 "+want+"plugin==1.0 public==1.0] [tool]" || (len(notes) > 0) != (source == "[1") {
 			t.Errorf("%s: %+v, %q, %v", source, choice, notes, err)
 		}
 	}

@@ -15,9 +15,9 @@ type Source struct{ Name, Text string }
 
 // Uses has sorted, valid package names in R's spelling. It omits those of r-base, but not recommended packages such as MASS.
 type Uses struct {
-	// Required are loaded by library, require, loadNamespace, pacman's p_load or foreach's .packages.
+	// Required are loaded by library, loadNamespace, pacman's p_load or foreach's .packages.
 	Required []string
-	// Optional only appear in requireNamespace, or before :: or :::.
+	// Optional only appear in require or requireNamespace, or before :: or :::. The code may work without them.
 	Optional []string
 	// Doubt describes the first load whose name is computed, such as "library(p) in fit.R". It is empty if there is none.
 	Doubt string
@@ -33,9 +33,13 @@ func Scan(sources ...Source) (uses Uses) {
 	required := resolver{s.values, map[variable]bool{}, map[string]bool{}}
 	optional := resolver{s.values, map[variable]bool{}, map[string]bool{}}
 	for _, l := range s.loads {
+		into := required
+		if l.function == "require" {
+			into = optional
+		}
 		if l.function == "requireNamespace" || l.function == "::" {
 			optional.resolve(l.packages)
-		} else if isKnown := required.resolve(l.packages); !isKnown && uses.Doubt == "" {
+		} else if isKnown := into.resolve(l.packages); !isKnown && uses.Doubt == "" {
 			uses.Doubt = l.String()
 		}
 	}

@@ -18,7 +18,7 @@ func summary(u Uses) string {
 func scripts() [][2]string {
 	const load = "library(p, character.only = TRUE)"
 	return [][2]string{
-		{"\uFEFFlibrary(zoo)\r\nrequire(\r\n'MASS')\r\nlibrary(stats); base::library(`aa`)", "MASS aa zoo"},
+		{"\uFEFFlibrary(zoo)\r\nrequire(\r\n'MASS')\r\nlibrary(stats); base::library(`aa`)", "aa zoo|MASS"},
 		{`suppressMessages(library(quietly = T, package = "aa")); loadNamespace("bb")`, "aa bb"},
 		{`aa::f(); "bb":::g; requireNamespace("cc"); library(aa); utils::head(1:n)`, "aa|bb cc"},
 		{"# library(aa)\n'\\' library(bb)'; r\"-()\" library(cc))-\"; `dd::x`; '#'; a %#% library(ee)", "ee"},
@@ -26,17 +26,17 @@ func scripts() [][2]string {
 		{`pacman::p_load(aa, "bb", install = FALSE); v = "cc"; p_load(char = v)`, "aa bb cc pacman"},
 		{`foreach(i = 1:3, .packages = c("aa", "bb")) %dopar% i`, "aa bb"},
 		{"x <- 'no'\nx <-\n c('aa', # why\n'bb')\nlapply(x, library, character.only = TRUE)\nx <- 'never'", "aa bb"},
-		{`v <- "aa"; v <- c(v, "bb"); f(v = "no"); sapply(FUN = "require", v, char = T)`, "aa bb"},
+		{`v <- "aa"; v <- c(v, "bb"); f(v = "no"); sapply(FUN = "require", v, char = T)`, "|aa bb"},
 		{`p <- "aa"; if (x) { p <- "bb" }; ` + load, "aa bb"},
 		{"for (p in c('no')) f(p)\nfor (p in c('aa', 'bb'))\n{\n" + load + "\n}", "aa bb"},
-		{`v = c("aa", "bb"); for (i in 1:2) require(v[[i]], char = T)`, "aa bb"},
+		{`v = c("aa", "bb"); for (i in 1:2) require(v[[i]], char = T)`, "|aa bb"},
 		{`p <- "no"; v <- "aa"; v <- lapply(v, FUN = function(p) {` + load + `})`, "aa"},
 		{`v <- "aa"; v |> purrr::walk(\(p) ` + load + `)`, "aa|purrr"},
 		{`use <- function(p, why) ` + load + `; use("aa", "no"); use(why = "no", p = "bb"); lapply("cc", use)`, "aa bb cc"},
 		{`use <- function(...) for (p in c(...)) ` + load + `; use("aa", "bb")`, "aa bb"},
 		{`do.call(library, list("aa")); library(bb, character.only = FALSE)`, "aa bb"},
 		{`p <- commandArgs()[1]; ` + load + `; loadNamespace(q)`, "||library(p) in fit.R"},
-		{`lapply(c("aa", paste0("no", 1)), require, character.only = TRUE)`, "aa||require(...) in fit.R"},
+		{`lapply(c("aa", paste0("no", 1)), require, character.only = TRUE)`, "|aa|require(...) in fit.R"},
 		{`f() %>% lapply(library, character.only = TRUE)`, "||library(...) in fit.R"},
 		{"library(aa" + calls.Unknown + "); library(bb)", "bb||library(aa...) in fit.R"},
 	}

@@ -29,6 +29,7 @@ func TestMain(m *testing.M) {
 var channel = map[string]string{
 	"ffmpeg": "9.0 5.1.2", "gromacs": "2026.3", "r-base": "4.5.1 4.2.2", "r-yaml": "2.4 2.3.7", "r-mass": "7.3_60", "r-ours": "1.0", "r-unused": "1.0",
 	"runner": "2.0 1.0", "kernel": "2.0 1.0", "numpy": "2.0 1.0", "office": "1.0", "pip": "1.0",
+	"r-data.table": "1.0", "r-bit64": "1.0", "ipykernel": "1.0", "papermill": "1.0",
 }
 
 func fakeMicromamba() {
@@ -61,7 +62,7 @@ func put(t *testing.T, name, text string) {
 	must(t, os.WriteFile(name, []byte(text), 0o700))
 }
 
-// atDesk changes to a project. The user has ffmpeg, a conda environment in ../conda, and R packages according to renv.lock.
+// atDesk changes to a project. The user has some tools, a conda environment in ../conda, and R packages according to renv.lock.
 func atDesk(t *testing.T) {
 	if environment.Platform() != environment.DefaultPlatform {
 		t.Skip("environments stay at home on Arm")
@@ -70,12 +71,16 @@ func atDesk(t *testing.T) {
 	t.Chdir(home)
 	t.Setenv("XDG_CACHE_HOME", home)
 	t.Setenv("PYTHONPATH", "")
-	t.Setenv("PATH", home+"/venv/bin:"+home+"/conda/bin:"+filepath.SplitList(os.Getenv("PATH"))[0])
+	t.Setenv("PATH", home+"/venv/bin:"+home+"/conda/bin:"+home+"/bin:"+filepath.SplitList(os.Getenv("PATH"))[0])
 	for _, name := range []string{"runner", "kernel", "numpy", "xz"} {
 		put(t, "conda/bin/"+name, "")
 		put(t, "conda/conda-meta/"+name+"-1.0-0.json", `{"channel": "conda-forge", "depends": ["numpy", "xz"], "files": ["bin/`+name+`"]}`)
 	}
+	put(t, "bin/gmx", "#!/bin/sh\n# wraps gmx")
+	put(t, "bin/pandoc", "#!/bin/sh\n# wraps pandoc")
+	put(t, "bin/Rscript", "#!/bin/sh\n# Rscript\nprintf '<idlegrid>\\n4.2.2\\n</idlegrid>'")
 	put(t, "project/renv.lock", `{"R": {"Version": "4.2.2"}, "Packages": {"yaml": {"Version": "2.3.7", "Repository": "CRAN"},
+		"bit64": {"Version": "1.0", "Repository": "CRAN"},
 		"MASS": {"Version": "7.3-58", "Repository": "CRAN"}, "ours": {"Version": "1.0", "Source": "GitHub"}}}`)
 	t.Chdir("project")
 	put(t, "fit.R", `library(yaml); source("lib.R"); if (FALSE) unused::f()`)

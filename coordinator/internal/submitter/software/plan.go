@@ -10,6 +10,7 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/condaenv"
 	"idlegrid/coordinator/internal/submitter/pythonenv"
+	"idlegrid/jobs/calls"
 	"idlegrid/jobs/environment"
 )
 
@@ -81,6 +82,9 @@ func (w *plan) addConda(p program) error {
 		return err
 	}
 	w.prefer(own.Preferred)
+	if version := p.conda.Version("ipykernel"); version != "" && slices.ContainsFunc(w.spec.Scripts, calls.IsNotebook) {
+		w.prefer(environment.Preferred{Name: "ipykernel", Version: version}) // No runner depends on a kernel.
+	}
 	w.programs = append(w.programs, p)
 	return nil
 }

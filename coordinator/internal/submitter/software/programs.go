@@ -33,11 +33,15 @@ type program struct {
 	python *pythonenv.Environment // of an interpreter or a possible entry point
 	conda  *condaenv.Environment  // for fromConda
 	count  tools.Count            // for fromTable
+	// mayBeOptional is set if the user lacks the program, and a shell may test for it. Sending it could change which branch runs.
+	mayBeOptional bool
 }
 
 func (p program) isInEnvironment() bool { return p.origin == fromPython || p.origin == fromConda }
 
 func (p program) isOnNoPC() bool { return p.origin == fromTable && p.count.Have+p.count.Unknown == 0 }
+
+func (p program) goesWithJob() bool { return p.isInEnvironment() || p.isOnNoPC() && !p.mayBeOptional }
 
 func (p program) mayBeMissing() bool {
 	return p.origin == fromTable && (p.count.Have == 0 || p.count.Lack > 0)

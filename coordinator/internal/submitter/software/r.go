@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -24,7 +25,8 @@ const maxRScript = 4 << 20
 // rPackages are those that a job's scripts load.
 type rPackages struct {
 	rlibrary.Uses
-	installed map[string]rlibrary.Package // the user's
+	installed     map[string]rlibrary.Package // the user's
+	hasOwnLibrary bool                        // a script names a folder of packages
 }
 
 func (r rPackages) names() []string { return slices.Concat(r.Required, r.Optional) }
@@ -33,13 +35,18 @@ func (s *survey) surveyR(ctx context.Context) (err error) {
 	if !slices.ContainsFunc(s.programs, program.isR) {
 		return nil
 	}
-	if s.r.Uses, err = scanR(s.spec); err != nil {
+	if s.r, err = scanR(s.spec); err != nil {
 		return err
 	}
-	own, err := rlibrary.Installed(ctx, s.spec.Dir, s.r.names())
+	var onDemand []string
+	if names := s.r.names(); slices.Contains(names, "data.table") && !slices.Contains(names, "bit64") {
+		onDemand = []string{"bit64"} // Without it, sums of the large integers that fread returns are wrong.
+	}
+	own, err := rlibrary.Installed(ctx, s.spec.Dir, slices.Concat(s.r.names(), onDemand))
 	if err != nil || own == nil {
 		return err
 	}
+	s.r.Optional = append(s.r.Optional, onDemand...)
 	// Code that mentions a package which the user lacks does not run at home, so it must not run on the grid.
 	s.r.Optional = slices.DeleteFunc(s.r.Optional, func(name string) bool { return own.Packages[name] == rlibrary.Package{} })
 	s.r.installed = own.Packages
@@ -51,7 +58,7 @@ func (s *survey) surveyR(ctx context.Context) (err error) {
 }
 
 // scanR reads a job's R code, and its documents if that code can render them.
-func scanR(spec *manifest.Spec) (rlibrary.Uses, error) {
+func scanR(spec *manifest.Spec) (rPackages, error) {
 	var sources []rlibrary.Source
 	isRun := map[string]bool{}
 	for _, c := range spec.Calls {
@@ -60,12 +67,19 @@ func scanR(spec *manifest.Spec) (rlibrary.Uses, error) {
 		}
 	}
 	scripts, err := readSources(spec.Dir, spec.Scripts, func(name string) bool { return isRun[name] || calls.LanguageOfFile(name, "") == calls.R })
-	uses := rlibrary.Scan(slices.Concat(sources, scripts)...)
-	if names := (rPackages{Uses: uses}).names(); err != nil || !slices.Contains(names, "rmarkdown") && !slices.Contains(names, "knitr") {
-		return uses, err
+	r := packagesOf(slices.Concat(sources, scripts))
+	if names := r.names(); err != nil || !slices.Contains(names, "rmarkdown") && !slices.Contains(names, "knitr") {
+		return r, err
 	}
 	documents, err := readSources(spec.Dir, slices.Concat(spec.Inputs, spec.UnitInputs), func(name string) bool { return strings.EqualFold(path.Ext(name), ".rmd") })
-	return rlibrary.Scan(slices.Concat(sources, scripts, documents)...), err
+	return packagesOf(slices.Concat(sources, scripts, documents)), err
+}
+
+var ownLibrary = regexp.MustCompile(`(?m)^[^#\n]*(\.libPaths\([^)]|\blib\.loc *=)`)
+
+func packagesOf(sources []rlibrary.Source) rPackages {
+	namesLibrary := func(s rlibrary.Source) bool { return ownLibrary.MatchString(s.Text) }
+	return rPackages{Uses: rlibrary.Scan(sources...), hasOwnLibrary: slices.ContainsFunc(sources, namesLibrary)}
 }
 
 func readSources(dir string, names []string, isWanted func(name string) bool) (sources []rlibrary.Source, _ error) {
@@ -103,6 +117,9 @@ func (w *plan) addRPackages() {
 			w.prefer(environment.Preferred{Name: condaName, Version: own.Version})
 		}
 	}
+	if w.r.hasOwnLibrary {
+		w.note("warning: the script chooses its own R library, whose packages may differ from the job's: list the versions with -p")
+	}
 	if w.r.Doubt != "" {
 		w.note("warning: cannot tell which package %s loads: add a call of library with its name", w.r.Doubt)
 	}
@@ -132,7 +149,7 @@ func (w *plan) describeLacking(solved solution) (text string, isRequired bool) {
 // script may not reach the call.
 func (w *plan) refusal(solved solution) error {
 	text, isRequired := w.describeLacking(solved)
-	isShellScript := func(c manifest.Call) bool { return c.Script != "" && calls.LanguageOfProgram(c.Program) == calls.Shell }
+	isShellScript := func(c manifest.Call) bool { return c.Script != "" && isShellCall(c) }
 	isMissingR := func(p program) bool { return p.isR() && p.isOnNoPC() }
 	if !isRequired || !w.WillRun || slices.ContainsFunc(w.spec.Calls, isShellScript) || !slices.ContainsFunc(w.programs, isMissingR) {
 		return nil

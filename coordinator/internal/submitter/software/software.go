@@ -5,7 +5,7 @@
 //   - Another program of a conda environment brings the packages that the user has requested there. It brings only its own package
 //     if that is conda's base environment, if all packages together are a download of more than 1 GiB, or if the job lists packages.
 //     This also applies to an entry point there, and to its Python if the first rule fails.
-//   - A program of package tools brings its package if no PC has the program.
+//   - A program of package tools brings its package if no PC has the program. In a job with a shell, the user must have it.
 //   - Any other program is the PC's.
 //
 // R also brings the packages that the scripts load. Choose applies the rules to a one-line job. Review only prints their result, for
@@ -16,6 +16,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -52,8 +53,7 @@ type Choice struct {
 // provide a program is only a warning, because the PCs may have it.
 func Choose(ctx context.Context, spec *manifest.Spec, o Options) (Choice, error) {
 	s := newSurvey(ctx, spec, o)
-	isBrought := func(p program) bool { return p.isInEnvironment() || p.isOnNoPC() }
-	wanted := s.plan(ctx, s.selected(isBrought))
+	wanted := s.plan(ctx, s.selected(program.goesWithJob))
 	solved, err := wanted.prepare(ctx)
 	if err != nil && wanted.python != nil && len(wanted.preferred) > 0 { // Python alone may still work.
 		others := wanted.keepOnlyPython()
@@ -75,8 +75,9 @@ func Choose(ctx context.Context, spec *manifest.Spec, o Options) (Choice, error)
 		s.Notify(message)
 	}
 	s.warnOfPersonalPrograms(wanted.declined)
+	s.warnOfReplacedPython(solved)
 	s.reportVersions(solved.set, wanted.programs)
-	if scarce := s.selected(func(p program) bool { return !isBrought(p) && p.mayBeMissing() }); len(scarce) > 0 {
+	if scarce := s.selected(func(p program) bool { return !p.goesWithJob() && p.mayBeMissing() }); len(scarce) > 0 {
 		s.hint(describeScarce(scarce), s.plan(ctx, slices.Concat(wanted.programs, scarce)).remedy(ctx))
 	}
 	return solved.Choice, context.Cause(ctx)
@@ -107,6 +108,11 @@ func Review(ctx context.Context, spec *manifest.Spec, o Options) error {
 // Remedy returns the change with which a job takes no known software from the PCs, or "" if it takes none. It is for a job whose
 // units have missed a program, or the given R packages.
 func Remedy(ctx context.Context, spec *manifest.Spec, rPackages []string, o Options) string {
+	for _, c := range spec.Calls {
+		if _, isTool := tools.Lookup(path.Base(c.Program)); isTool && path.IsAbs(c.Program) {
+			return fmt.Sprintf("packages cannot provide %s: write %s instead, or /usr/bin/env %[2]s in a #! line", c.Program, path.Base(c.Program))
+		}
+	}
 	o.Count = nil
 	s := newSurvey(ctx, spec, o)
 	s.r.Required = append(s.r.Required, rPackages...)
@@ -130,6 +136,15 @@ func (s *survey) warnOfPersonalPrograms(declined []program) {
 		if isPersonal(p.path) && s.ProjectFile == "" {
 			s.warn("the PCs run their own %s, not %s; send a program in this folder by its relative path, or install it with -p", p.name, p.path)
 		}
+	}
+}
+
+// warnOfReplacedPython warns if another program's dependency hides the Python of the PCs, with its packages.
+func (s *survey) warnOfReplacedPython(solved solution) {
+	for _, p := range s.selected(func(p program) bool {
+		return p.origin == fromPC && isPython(p.name) && solved.set.Versions["python"] != ""
+	}) {
+		s.warn("the job's other software brings a %s without your packages: activate a venv, or write /usr/bin/python3 for the PCs' own", p.name)
 	}
 }
 

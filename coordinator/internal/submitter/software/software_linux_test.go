@@ -38,7 +38,7 @@ func check(t *testing.T, rows []row, decide func(*testing.T, row, Options) strin
 			for run := range 2 {
 				var got string
 				result := decide(t, r, Options{Notify: func(message string) { got += message + "\n" }, Count: func([]string) (map[string]tools.Count, error) {
-					return map[string]tools.Count{"ffmpeg": r.count, "gmx": r.count, "Rscript": r.count, "pandoc": r.count}, nil
+					return map[string]tools.Count{"ffmpeg": r.count, "gmx": r.count, "Rscript": r.count, "pandoc": r.count, "lame": r.count}, nil
 				}})
 				got = strings.TrimSpace(strings.Replace(got, "solving packages for linux-64\n", "", 1-run) + result)
 				if !regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(r.want), "…", ".*") + "$").MatchString(got) {
@@ -65,7 +65,8 @@ func TestChooseTools(t *testing.T) {
 		{command: "gmx", want: "software: gromacs 2026.3\n[gromacs]"},
 		{command: "ffmpeg", count: onAll, want: ofPCs + "[]"},
 		{command: "ffmpeg", count: onSome, want: ofPCs + "hint: ffmpeg is missing on 2 of 3 PCs; add -p ffmpeg=5.1\n[]"},
-		{command: "gmx", count: withOldPC, want: "hint: the PCs may lack gmx; add -p gromacs\n[]"},
+		{command: "gmx", count: withOldPC, want: "warning: … gmx, not …\nhint: the PCs may lack gmx; add -p gromacs\n[]"},
+		{command: "if type lame; then lame; fi", want: "hint: no PC has lame; add -p lame\n[]"},
 		{command: "/usr/bin/ffmpeg; gromacs; echo gmx", want: "[]"},
 		{command: "pandoc", want: "warning: the PCs run their own pandoc, because … cannot provide pandoc for linux-64\nhint: …\n[]"},
 		{command: "gmx; ffmpeg", packages: "ffmpeg", want: "software: gromacs 2026.3, ffmpeg 9.0 (you have 5.1.6)\n[gromacs]"},
@@ -84,6 +85,13 @@ func TestChooseCondaEnvironment(t *testing.T) {
 		{command: "./old", want: "software from …: python 3.9.1, …\n[kernel==1.0 python==3.9.1 runner==1.0 numpy==1.0]", files: map[string]string{
 			"old": "#!/usr/bin/env python", "../conda/bin/python": "#!/bin/sh\nexit 1", meta + "python-3.9.1-0.json": `{"channel": "defaults"}`,
 		}},
+		{command: "runner; ./plain", want: "warning: … brings a python3 without your packages…\nsoftware …\n[…]", files: map[string]string{
+			"plain": "#!/usr/bin/env python3", meta + "python-3.9.1-0.json": `{"channel": "defaults"}`,
+		}},
+		{command: "papermill a.ipynb", packages: "numpy", want: "software …\n[papermill==1.0 ipykernel==1.0]", files: map[string]string{
+			"a.ipynb": "", "../conda/bin/papermill": "", meta + "ipykernel-1.0-0.json": "{}",
+			meta + "papermill-1.0-0.json": `{"channel": "defaults", "files": ["bin/papermill"]}`,
+		}},
 		{command: "xz", want: "warning: the PCs run their own xz, not …\n[]"},
 		{command: "runner", files: map[string]string{meta + "big-1-0.json": `{"size": 1073741825}`}, want: "… more than 1 GiB" + alone},
 		{command: "runner", files: map[string]string{meta + "conda-1-0.json": "{}", "../conda/pkgs/a": ""}, want: "… base environment" + alone},
@@ -100,7 +108,7 @@ func TestChoosePython(t *testing.T) {
 		{command: "stray fit.py", want: "warning: the PCs run their own stray, not …\n[]"},
 		{command: "python3 -m json", want: "no known import needs …\n[]"},
 		{command: "python fit.py; gmx", want: "software from …/venv: python 3.…, gromacs 2026.3, numpy 1.0\n[python=3.… gromacs numpy==1.0]"},
-		{command: "python fit.py; gmx", count: onSome, want: "software …\nhint: …; add -p python=3.…,gromacs,numpy==1.0\n[python=3.… numpy==1.0]"},
+		{command: "python fit.py; gmx", count: onSome, want: "warning: … gmx, not …\nsoftware …\nhint: …; add -p python=3.…,gromacs,numpy==1.0\n[python=3.… numpy==1.0]"},
 		{command: "python fit.py; pandoc", want: "warning: the PCs run their own pandoc, …\nhint: …\nsoftware …\n[python=3.… numpy==1.0]"},
 	}, choose)
 }
@@ -108,7 +116,9 @@ func TestChoosePython(t *testing.T) {
 func TestChooseR(t *testing.T) {
 	check(t, []row{
 		{command: "Rscript fit.R", want: "software: r-base 4.2.2, r-mass 7.3_60 (you have 7.3_58), r-yaml 2.3.7\n[r-base==4.2.2 r-yaml==2.3.7 r-mass=7]"},
-		{command: "Rscript fit.R", count: onAll, want: "software: the PCs' own Rscript (you have 4.2.2)\n[]"},
+		{command: "Rscript fit.R", count: onAll, want: "warning: … Rscript, not …\nsoftware: the PCs' own Rscript (you have 4.2.2)\n[]"},
+		{command: "Rscript -e 'library(data.table); require(unused)'", want: "software: …\n[r-base==4.2.2 r-data.table r-bit64==1.0]"},
+		{command: "Rscript -e '.libPaths(lib)'", want: "warning: … its own R library, …\nsoftware: …\n[r-base==4.2.2]"},
 		{command: "Rscript -e 'library(ours)'", want: "warning: … your R package ours (from GitHub), …\nsoftware: r-base 4.2.2\n[r-base==4.2.2]"},
 		{command: "Rscript -e 'library(f(), character.only = TRUE)'", want: "warning: cannot tell which package …\nsoftware: …\n[r-base==4.2.2]"},
 	}, choose)
@@ -139,6 +149,7 @@ func TestReview(t *testing.T) {
 func TestRemedy(t *testing.T) {
 	check(t, []row{
 		{command: "Rscript lib.R", count: onAll, want: "add -p r-base==4.2.2,r-unused,r-mass=7 --environment requirements.txt"},
+		{command: "/usr/bin/Rscript lib.R", want: "… write Rscript instead, …"},
 		{command: "sort"},
 	}, func(t *testing.T, r row, o Options) string {
 		o.IsOneLine, o.ProjectFile = true, "requirements.txt"

@@ -7,6 +7,7 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/condaenv"
 	"idlegrid/coordinator/internal/submitter/pythonenv"
+	"idlegrid/jobs/calls"
 	"idlegrid/jobs/environment"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/tools"
@@ -32,12 +33,13 @@ func newSurvey(ctx context.Context, spec *manifest.Spec, o Options) *survey {
 	if s.request = request; len(sets) > 0 {
 		s.listed = sets[0]
 	}
+	hasShell := slices.ContainsFunc(spec.Calls, isShellCall)
 	for _, name := range programNames(spec) {
 		path, isLookedUp := locate(name)
 		if !isLookedUp {
 			continue
 		}
-		p := program{name: name, path: path}
+		p := program{name: name, path: path, mayBeOptional: path == "" && hasShell}
 		if err := s.classify(ctx, &p); err != nil && ctx.Err() == nil {
 			s.warn("cannot tell which %s you have: %s", name, oneLine(err))
 		}
@@ -49,6 +51,8 @@ func newSurvey(ctx context.Context, spec *manifest.Spec, o Options) *survey {
 	s.countPCs(ctx)
 	return s
 }
+
+func isShellCall(c manifest.Call) bool { return calls.LanguageOfProgram(c.Program) == calls.Shell }
 
 // withoutRepeats passes each message on once. Every attempt to solve announces itself.
 func withoutRepeats(notify func(message string)) func(message string) {

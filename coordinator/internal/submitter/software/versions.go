@@ -107,7 +107,7 @@ func (s *survey) reportVersions(set environment.Set, brought []program) {
 	if dirs := environmentDirs(brought); len(dirs) > 0 {
 		heading += " from " + strings.Join(dirs, " and ")
 		for _, name := range slices.Sorted(maps.Keys(set.Versions)) {
-			if own := s.own.of(name); own.isImportable && own.differs(set.Versions[name]) && !slices.Contains(names, name) {
+			if own := s.own.of(name); (own.isImportable || name == "python") && own.differs(set.Versions[name]) && !slices.Contains(names, name) {
 				names = append(names, name)
 			}
 		}
