@@ -1,6 +1,8 @@
 package calls
 
 import (
+	"bytes"
+	"encoding/json"
 	"slices"
 	"strings"
 )
@@ -28,4 +30,33 @@ func (r *reader) runNotebooks(program, runner string, args []string) {
 			return
 		}
 	}
+}
+
+// NotebookCode returns the code cells of a Jupyter notebook. It reads up to the first fault, because the text
+// may be only the start of a large file.
+func NotebookCode(text string) string {
+	var code strings.Builder
+	_, cells, _ := strings.Cut(text, `"cells"`)
+	decoder := json.NewDecoder(strings.NewReader(strings.TrimLeft(cells, ": \t\r\n")))
+	for _, err := decoder.Token(); err == nil && decoder.More(); {
+		var cell struct {
+			Type   string     `json:"cell_type"`
+			Source cellSource `json:"source"`
+		}
+		if err = decoder.Decode(&cell); err == nil && cell.Type == "code" {
+			code.WriteString(strings.Join(cell.Source, "") + "\n")
+		}
+	}
+	return code.String()
+}
+
+// cellSource is stored as one text, or as a list of lines.
+type cellSource []string
+
+func (s *cellSource) UnmarshalJSON(data []byte) error {
+	if bytes.HasPrefix(data, []byte(`"`)) {
+		*s = cellSource{""}
+		return json.Unmarshal(data, &(*s)[0])
+	}
+	return json.Unmarshal(data, (*[]string)(s))
 }

@@ -20,3 +20,15 @@ func TestNotebooksThatRun(t *testing.T) {
 		}
 	}
 }
+
+func TestNotebookCode(t *testing.T) {
+	const cells = `{"cells" : [{"cell_type": "markdown", "source": "import prose"}, {"cell_type": "code", "source": ["%time f()\n", "import a"]},
+		{"source": "from b import c", "cell_type": "code", "outputs": [{"text": "import printed"}]}`
+	for text, want := range map[string]string{
+		cells + `]}`: "%time f()\nimport a\nfrom b import c\n", cells + `, {"cell_type": "co`: "%time f()\nimport a\nfrom b import c\n", "": "", `{"cells": 1}`: "",
+	} {
+		if got := NotebookCode(text); got != want {
+			t.Errorf("%s: got %v, want %v", text, got, want)
+		}
+	}
+}

@@ -22,16 +22,12 @@ func (l *loader) imports() {
 	var text strings.Builder
 	isRead := map[string]bool{}
 	project := imports.Project{IsFile: l.newFileCheck(), Read: func(name string) []byte {
-		source, err := l.dir.head(name, maxScript)
+		source, err := l.readCode(name)
 		if err != nil {
 			l.note("%s %v, so the modules that it imports are not sent", name, err)
 		} else if !isRead[name] {
 			l.spec.Scripts, isRead[name] = append(l.spec.Scripts, name), true
-			if !calls.IsNotebook(name) {
-				text.Write(source[:min(len(source), maxScript-text.Len())])
-			} else if len(source) == maxScript {
-				l.note("only the first %d MiB of %s are searched for local modules: clear its outputs", maxScript>>20, name)
-			}
+			text.Write(source[:min(len(source), maxScript-text.Len())])
 		}
 		return source
 	}}
@@ -51,6 +47,18 @@ func (l *loader) imports() {
 	l.scriptText = text.String()
 	slices.Sort(l.spec.Scripts)
 	l.withinFileLimit(l.top)
+}
+
+// readCode returns the start of a script, or the code in the start of a notebook.
+func (l *loader) readCode(name string) ([]byte, error) {
+	source, err := l.dir.head(name, maxScript)
+	if err != nil || !calls.IsNotebook(name) {
+		return source, err
+	}
+	if len(source) == maxScript {
+		l.note("only the first %d MiB of %s are searched for local modules: clear its outputs", maxScript>>20, name)
+	}
+	return []byte(calls.NotebookCode(string(source))), nil
 }
 
 func (l *loader) isSent(name string) bool { return l.shared[name] != "" || l.perUnit[name] }

@@ -77,11 +77,7 @@ func (s *search) parse(name string, language calls.Language) references {
 		if language == "" || language == calls.Other { // An unknown program in a #! line may start Python.
 			language = calls.LanguageOfFile(name, source)
 		}
-		if calls.IsNotebook(name) {
-			s.parsed[name] = notebookReferences(source)
-		} else {
-			s.parsed[name] = referencesIn(source, language)
-		}
+		s.parsed[name] = referencesIn(source, language)
 	}
 	return s.parsed[name]
 }

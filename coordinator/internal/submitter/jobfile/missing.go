@@ -49,9 +49,6 @@ func (f *File) Missing() (certain []unsent.Missing, _ *unsent.Review, err error)
 		j.Scripts, j.Arguments = commandsOf(s)
 	}
 	for _, name := range s.Scripts {
-		if calls.IsNotebook(name) { // Most of its text is stored output.
-			continue
-		}
 		text, err := readHead(filepath.Join(s.Dir, filepath.FromSlash(name)))
 		if err != nil {
 			return nil, nil, err
@@ -59,7 +56,9 @@ func (f *File) Missing() (certain []unsent.Missing, _ *unsent.Review, err error)
 		if strings.HasSuffix(name, "/bin/activate") { // It names its own folder, which units do not need.
 			continue
 		}
-		if calls.LanguageOfFile(name, text) == "" && !strings.HasPrefix(text, "#!") { // A shell sources it, or runs it itself.
+		if calls.IsNotebook(name) {
+			text = "#!python\n" + calls.NotebookCode(text)
+		} else if calls.LanguageOfFile(name, text) == "" && !strings.HasPrefix(text, "#!") { // A shell sources it, or runs it itself.
 			text = "#!/bin/sh\n" + text
 		}
 		if !strings.Contains(text, "\x00") { // Otherwise it is a compiled program.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"idlegrid/coordinator/internal/submitter/jobfile"
 	"idlegrid/coordinator/internal/submitter/pythonenv"
 	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/coordinator/internal/submitter/software"
@@ -82,5 +83,18 @@ func TestPythonScriptWithoutAKnownCall(t *testing.T) {
 		if _, warnings := sentBy(t, line, Options{Inputs: []string{"src"}}); strings.Contains(warnings, "cannot tell whether") != want {
 			t.Errorf("%s: %s", line, warnings)
 		}
+	}
+}
+
+func TestNotebookIsReadLikeAScript(t *testing.T) {
+	inProject(t)
+	must(t, os.WriteFile("rate.csv", nil, 0o600))
+	must(t, os.WriteFile("a.ipynb", []byte(`{"cells": [{"cell_type": "code", "source": "import helpers\nopen('rate.csv')"}]}`), 0o600))
+	file, err := jobfile.Read(bytes.NewReader(pinnedJob(t, "papermill a.ipynb ::: out.ipynb")), jobfile.Stdin)
+	must(t, err)
+	certain, review, err := file.Missing()
+	must(t, err)
+	if got := fmt.Sprint(file.Spec.Imports, append(certain, review.Mentioned...)); got != "[helpers.py] [rate.csv]" {
+		t.Error(got)
 	}
 }

@@ -22,6 +22,7 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/pythonenv"
 	"idlegrid/jobs"
+	"idlegrid/jobs/calls"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/tools"
 )
@@ -108,8 +109,9 @@ func Review(ctx context.Context, spec *manifest.Spec, o Options) error {
 // Remedy returns the change with which a job takes no known software from the PCs, or "" if it takes none. It is for a job whose
 // units have missed a program, or the given R packages.
 func Remedy(ctx context.Context, spec *manifest.Spec, rPackages []string, o Options) string {
-	for _, c := range spec.Calls {
-		if _, isTool := tools.Lookup(path.Base(c.Program)); isTool && path.IsAbs(c.Program) {
+	for i, c := range spec.Calls {
+		isCause := i == 0 || len(rPackages) > 0 && calls.LanguageOfProgram(c.Program) == calls.R
+		if _, isTool := tools.Lookup(path.Base(c.Program)); isCause && isTool && path.IsAbs(c.Program) {
 			return fmt.Sprintf("packages cannot provide %s: write %s instead, or /usr/bin/env %[2]s in a #! line", c.Program, path.Base(c.Program))
 		}
 	}

@@ -150,7 +150,7 @@ func TestRemedy(t *testing.T) {
 	check(t, []row{
 		{command: "Rscript lib.R", count: onAll, want: "add -p r-base==4.2.2,r-unused,r-mass=7 --environment requirements.txt"},
 		{command: "/usr/bin/Rscript lib.R", want: "… write Rscript instead, …"},
-		{command: "sort"},
+		{command: "sort; /usr/bin/ffmpeg"},
 	}, func(t *testing.T, r row, o Options) string {
 		o.IsOneLine, o.ProjectFile = true, "requirements.txt"
 		return Remedy(t.Context(), load(t, r.command, ""), []string{"unused"}, o)
