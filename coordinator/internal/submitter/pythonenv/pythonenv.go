@@ -121,8 +121,9 @@ type Wheel struct {
 
 // Options configure Choose.
 type Options struct {
-	Platform string
-	Notify   func(message string)
+	Platform  string
+	Notify    func(message string)
+	SolverLog func(message string) // optional
 }
 
 // Choose returns the packages that some code needs. It returns nil if the PCs' own Python is enough, or the user has none.
@@ -155,11 +156,7 @@ func (c *Choice) CondaPackages() []string { return []string{"python=" + c.Python
 // resolve solves the conda packages. The job finds the solution in the cache.
 func (c *Choice) resolve(ctx context.Context, o Options) (*refusal, error) {
 	request := environment.Request{Packages: c.CondaPackages(), Pip: c.Pins, Platforms: []string{o.Platform}}
-	sets, err := environment.Resolve(ctx, request, environment.Options{CacheAttempts: true, Log: func(message string) {
-		if environment.IsProgress(message) { // Loading the job repeats the other messages.
-			o.Notify(message)
-		}
-	}})
+	sets, err := environment.Resolve(ctx, request, environment.Options{CacheAttempts: true, Log: o.SolverLog})
 	if unsolved, ok := errors.AsType[*environment.SolveError](err); ok {
 		name, _, _ := strings.Cut(unsolved.Spec, "==")
 		return &refusal{name, unsolved.Message}, nil

@@ -31,6 +31,7 @@ type Package struct {
 }
 
 const (
+	maxLockBytes = 16 << 20
 	queryTimeout = 20 * time.Second
 	// query prints R's version and library folders. The marks separate them from any output of the user's profile.
 	query = `writeLines(c("<idlegrid>", as.character(getRversion()), enc2utf8(.libPaths()), "</idlegrid>"), useBytes = TRUE)` + "\n"
@@ -112,6 +113,9 @@ type lockFile struct {
 
 // readLock returns the zero value if the file does not exist.
 func readLock(name string) (lock lockFile, err error) {
+	if info, err := os.Stat(name); err == nil && (!info.Mode().IsRegular() || info.Size() > maxLockBytes) { // Opening a pipe would block.
+		return lock, fmt.Errorf("%s is not a regular file of at most %d MiB", name, maxLockBytes>>20)
+	}
 	data, err := os.ReadFile(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return lock, nil

@@ -65,3 +65,13 @@ func TestInstalledWithoutR(t *testing.T) {
 		t.Error("a malformed lock was accepted")
 	}
 }
+
+func TestOversizedLockIsRefused(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "renv.lock")
+	if err := os.WriteFile(name, []byte("{}"+strings.Repeat(" ", maxLockBytes)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := readLock(name); err == nil || !strings.Contains(err.Error(), "16 MiB") {
+		t.Errorf("got %v", err)
+	}
+}

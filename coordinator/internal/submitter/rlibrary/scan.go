@@ -32,14 +32,19 @@ func Scan(sources ...Source) (uses Uses) {
 	}
 	required := resolver{s.values, map[variable]bool{}, map[string]bool{}}
 	optional := resolver{s.values, map[variable]bool{}, map[string]bool{}}
+	// A resolver reports an unknown variable only once, so the loads that cause no doubt need their own.
+	mentioned := resolver{s.values, map[variable]bool{}, optional.packages}
 	for _, l := range s.loads {
-		into := required
-		if l.function == "require" {
-			into = optional
+		isKnown := true
+		switch l.function {
+		case "requireNamespace", "::":
+			mentioned.resolve(l.packages)
+		case "require":
+			isKnown = optional.resolve(l.packages)
+		default:
+			isKnown = required.resolve(l.packages)
 		}
-		if l.function == "requireNamespace" || l.function == "::" {
-			optional.resolve(l.packages)
-		} else if isKnown := into.resolve(l.packages); !isKnown && uses.Doubt == "" {
+		if !isKnown && uses.Doubt == "" {
 			uses.Doubt = l.String()
 		}
 	}

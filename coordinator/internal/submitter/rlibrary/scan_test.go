@@ -36,6 +36,7 @@ func scripts() [][2]string {
 		{`use <- function(...) for (p in c(...)) ` + load + `; use("aa", "bb")`, "aa bb"},
 		{`do.call(library, list("aa")); library(bb, character.only = FALSE)`, "aa bb"},
 		{`p <- commandArgs()[1]; ` + load + `; loadNamespace(q)`, "||library(p) in fit.R"},
+		{`requireNamespace(p); require(p, character.only = TRUE)`, "||require(p) in fit.R"},
 		{`lapply(c("aa", paste0("no", 1)), require, character.only = TRUE)`, "|aa|require(...) in fit.R"},
 		{`f() %>% lapply(library, character.only = TRUE)`, "||library(...) in fit.R"},
 		{"library(aa" + calls.Unknown + "); library(bb)", "bb||library(aa...) in fit.R"},

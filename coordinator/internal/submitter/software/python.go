@@ -8,7 +8,6 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/pythonenv"
 	"idlegrid/jobs/calls"
-	"idlegrid/jobs/environment"
 	"idlegrid/jobs/manifest"
 )
 
@@ -77,13 +76,9 @@ func (w *plan) addPython(ctx context.Context, programs []program) {
 			sources.Programs = append(sources.Programs, p.name)
 		}
 	}
-	choice, err := active.Choose(ctx, sources, pythonenv.Options{Platform: w.spec.Job.Platforms[0], Notify: func(message string) {
-		if environment.IsProgress(message) {
-			w.Notify(message)
-		} else {
-			w.note("%s", message)
-		}
-	}})
+	choice, err := active.Choose(ctx, sources, pythonenv.Options{
+		Platform: w.spec.Job.Platforms[0], SolverLog: OnlyProgress(w.Notify), Notify: func(message string) { w.note("%s", message) },
+	})
 	for _, p := range programs {
 		// An entry point may need any package of its conda environment. So may a script whose imports are unknown.
 		if p.conda != nil && (err != nil && isPython(p.name) || err == nil && choice != nil && slices.Contains(choice.Programs, p.name)) {
@@ -94,6 +89,7 @@ func (w *plan) addPython(ctx context.Context, programs []program) {
 	case err == nil:
 		w.usePython(choice, programs)
 	case w.hasAllOf(active):
+		w.note("cannot choose the packages by their imports: %s", oneLine(err))
 		w.programs = append(w.programs, programs...)
 	case w.isWhole[active.Dir] || len(programs) == 0:
 		w.programs = append(w.programs, filter(programs, func(p program) bool { return isPython(p.name) })...)

@@ -143,9 +143,10 @@ func (s *survey) warnOfPersonalPrograms(declined []program) {
 
 // warnOfReplacedPython warns if another program's dependency hides the Python of the PCs, with its packages.
 func (s *survey) warnOfReplacedPython(solved solution) {
-	for _, p := range s.selected(func(p program) bool {
-		return p.origin == fromPC && isPython(p.name) && solved.set.Versions["python"] != ""
-	}) {
+	if solved.set.Versions["python"] == "" || solved.Python.Python != "" {
+		return
+	}
+	for _, p := range s.selected(func(p program) bool { return p.origin == fromPC && isPython(p.name) }) {
 		s.warn("the job's other software brings a %s without your packages: activate a venv, or write /usr/bin/python3 for the PCs' own", p.name)
 	}
 }

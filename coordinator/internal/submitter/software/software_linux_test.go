@@ -82,7 +82,7 @@ func TestChooseCondaEnvironment(t *testing.T) {
 	private := map[string]string{meta + "office-1.0-0.json": `{"channel": "ours", "files": ["bin/office"]}`, "../conda/bin/office": ""}
 	check(t, []row{
 		{command: "runner", count: onAll, want: whole},
-		{command: "./old", want: "software from …: python 3.9.1, …\n[kernel==1.0 python==3.9.1 runner==1.0 numpy==1.0]", files: map[string]string{
+		{command: "./old", want: "cannot choose …\nsoftware from …: python 3.9.1, …\n[kernel==1.0 python==3.9.1 runner==1.0 numpy==1.0]", files: map[string]string{
 			"old": "#!/usr/bin/env python", "../conda/bin/python": "#!/bin/sh\nexit 1", meta + "python-3.9.1-0.json": `{"channel": "defaults"}`,
 		}},
 		{command: "runner; ./plain", want: "warning: … brings a python3 without your packages…\nsoftware …\n[…]", files: map[string]string{
@@ -105,6 +105,7 @@ func TestChooseCondaEnvironment(t *testing.T) {
 func TestChoosePython(t *testing.T) {
 	check(t, []row{
 		{command: "f2py", want: "software from …/venv: numpy 1.0, python 3.…\n[python=3.… numpy==1.0]"},
+		{command: "python fit.py; python3.99 fit.py", want: "software …\n[python=3.… numpy==1.0]"},
 		{command: "stray fit.py", want: "warning: the PCs run their own stray, not …\n[]"},
 		{command: "python3 -m json", want: "no known import needs …\n[]"},
 		{command: "python fit.py; gmx", want: "software from …/venv: python 3.…, gromacs 2026.3, numpy 1.0\n[python=3.… gromacs numpy==1.0]"},
