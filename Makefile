@@ -27,7 +27,7 @@ WASI_SYSROOT ?= $(firstword $(patsubst %/include/wasm32-wasi,%,$(wildcard $(adds
 	/usr /usr/share/wasi-sysroot /usr/local /opt/wasi-sdk/share/wasi-sysroot))) /usr)
 
 .DELETE_ON_ERROR:
-.PHONY: help build examples examples-c demo test test-root test-slow test-all monitoring page-test vendor-charts systemd packages race race-core race-office large-office fuzz bench microbench cross cross-main vet lint fmt proto verify api tidy days nightly soak clean
+.PHONY: help build examples examples-c demo test test-root test-slow test-all monitoring page-test vendor-charts systemd packages race race-core race-office large-office fuzz bench microbench cross cross-main vet lint fmt proto verify api tidy days week nightly soak clean
 
 help: ## show this
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -280,7 +280,13 @@ FIRST ?= 1
 days: ## simulate DAYS days of an office with faults, in virtual time
 	deploy/tools/days.sh $(FIRST) $(DAYS)
 
-# Each night simulates two days with new seeds. The last three targets have no deadlines, so they share the cores.
+WEEKS ?= 3
+SCALE ?= 20
+week: ## print the waste and duration of WEEKS simulated weeks of long units; SCALE=1 does not shorten the office's times
+	OFFICE_FIGURES=1 WEEK_SEEDS=$(WEEKS) WEEK_SCALE=$(SCALE) GOMAXPROCS=1 TMPDIR=$$(deploy/tools/scratch.sh) \
+		$(GO) test -count 1 -v -timeout 3h -run '^TestWeek$$' $(SIMULATIONS)
+
+# Each night simulates two days with new seeds. The last four targets have no deadlines, so they share the cores.
 NIGHTLY_FUZZTIME ?= 5s
 NIGHTLY_DAYS ?= 2
 large-office: ## simulate a busy office of OFFICE_PCS eight-core PCs (needs 4 GiB)
@@ -291,7 +297,7 @@ nightly: ## run what takes too long for every change
 	GRID_PROGRAM_MIB=50 CHAOS_SEEDS=3 $(MAKE) test-all
 	TEST_SUITE=nightly $(MAKE) api
 	$(MAKE) large-office cross race packages systemd sleep-test msi-test acceptance-wine windows-test PACKAGES_GO=$(PACKAGES_TOOLCHAIN)
-	$(MAKE) -j2 race-office fuzz days FUZZTIME=$(NIGHTLY_FUZZTIME) DAYS=$(NIGHTLY_DAYS) FIRST=$$(($$(date +%s) / 86400 * $(NIGHTLY_DAYS)))
+	$(MAKE) -j2 race-office fuzz days week FUZZTIME=$(NIGHTLY_FUZZTIME) DAYS=$(NIGHTLY_DAYS) FIRST=$$(($$(date +%s) / 86400 * $(NIGHTLY_DAYS)))
 
 # The days come last, because they take the longest. After an interruption, continue with make days FIRST=N.
 soak: $(TOOLS)/gotestsum ## run the long versions of the fault tests, before a release (seven hours on two cores)

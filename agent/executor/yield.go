@@ -1,7 +1,6 @@
 package executor
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -9,6 +8,7 @@ import (
 	"time"
 
 	"idlegrid/agent/executor/internal/host"
+	"idlegrid/internal/eviction"
 )
 
 // ErrDropped is the error of units that were ended because frozen ones had too much memory.
@@ -57,7 +57,7 @@ func (p *Pool) Yielding() string { return p.group.String() }
 func (p *Pool) FrozenMemory() uint64 {
 	sum := uint64(0)
 	for _, f := range p.frozen() {
-		sum += f.memory
+		sum += f.Memory
 	}
 	return sum
 }
@@ -96,46 +96,20 @@ func (p *Pool) Overhead() time.Duration {
 // DropFrozen ends frozen children until those that are left have at most so many bytes of memory: first those without
 // a unit, then the largest. The error of their units' Run is ErrDropped.
 func (p *Pool) DropFrozen(most uint64) {
-	frozen := p.frozen()
-	sum := uint64(0)
-	for _, f := range frozen {
-		sum += f.memory
-	}
-	for _, f := range frozen {
-		if sum <= most {
-			return
-		}
-		f.child.kill(ErrDropped)
-		sum -= f.memory
+	for _, c := range eviction.Choose(p.frozen(), most) {
+		c.kill(ErrDropped)
 	}
 }
 
-// frozenChild is a child that is frozen, and what memory it has.
-type frozenChild struct {
-	child  *process
-	idle   bool
-	memory uint64
-}
-
-// frozen returns the frozen children in the order in which they are dropped. Paused ones are left out: their caller accounts for them.
-func (p *Pool) frozen() []frozenChild {
+// frozen returns the frozen children. Paused ones are left out: their caller accounts for them.
+func (p *Pool) frozen() (out []eviction.Candidate[*process]) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	var out []frozenChild
 	for c := range p.children {
 		if memory, ok := c.memory(); ok && c.isFrozen() && !c.paused {
-			out = append(out, frozenChild{c, !slices.Contains(p.busy, c), memory})
+			out = append(out, eviction.Candidate[*process]{Process: c, Memory: memory, Idle: !slices.Contains(p.busy, c)})
 		}
 	}
-	slices.SortFunc(out, func(a, b frozenChild) int {
-		if a.idle != b.idle {
-			if a.idle {
-				return -1
-			}
-			return 1
-		}
-		return cmp.Compare(b.memory, a.memory)
-	})
 	return out
 }
 

@@ -38,6 +38,14 @@ type Signals interface {
 	Changed() <-chan struct{} // something that cannot wait for the next look
 }
 
+// simulated is implemented by the Signals of a simulated PC.
+type simulated interface {
+	// Cores replaces the host's number of cores.
+	Cores() int
+	// PollSlowdown multiplies the intervals fast and policyEvery, which dominate the cost of simulating days.
+	PollSlowdown() int
+}
+
 // Options say how a Harvest is made.
 type Options struct {
 	Signals Signals       // nil: the machine has no owner
@@ -78,7 +86,9 @@ type Harvest struct {
 	pausing sync.Mutex                         // held while the pause is written
 	saving  sync.WaitGroup                     // the figures
 
-	lateAfter time.Duration // the threshold of Late
+	lateAfter   time.Duration // the threshold of Late
+	workingPoll time.Duration // fast, except in a simulation
+	policyPoll  time.Duration // policyEvery, except in a simulation
 
 	// Of the goroutine of Run.
 	state   State
@@ -120,6 +130,11 @@ func New(o Options) (*Harvest, error) {
 	h.write = func(name string, value any) error { return save(o.State, name, value) }
 	if o.Machine == 0 {
 		h.o.Machine = runtime.NumCPU()
+	}
+	h.workingPoll, h.policyPoll = fast, policyEvery
+	if pc, ok := o.Signals.(simulated); ok {
+		h.o.Machine = pc.Cores()
+		h.workingPoll, h.policyPoll = min(slow, fast*time.Duration(pc.PollSlowdown())), policyEvery*time.Duration(pc.PollSlowdown())
 	}
 	if o.OfferEvery == 0 && o.Signals != nil {
 		h.o.OfferEvery = OfferEvery
@@ -207,7 +222,7 @@ func (h *Harvest) step(now time.Time) time.Duration {
 	case in.NoOwner:
 		return lone
 	case working && d.Cores > 0, h.failing:
-		return fast
+		return h.workingPoll
 	}
 	return slow
 }
@@ -228,7 +243,7 @@ func (h *Harvest) sample(others signals.Reading[float64], now time.Time) {
 
 // policy returns what the policy says, nil where none ever was good.
 func (h *Harvest) policy(now time.Time) *policy.Values {
-	if now.Sub(h.looked) >= policyEvery || now.Before(h.looked) {
+	if now.Sub(h.looked) >= h.policyPoll || now.Before(h.looked) {
 		h.looked = now
 		h.o.Policy.Refresh()
 		h.zone = h.o.Policy.Zone()

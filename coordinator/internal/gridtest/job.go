@@ -28,6 +28,14 @@ type Job struct {
 
 func (j *Job) shard(n uint32) jobs.ShardID { return jobs.ShardID{Job: j.ID, Shard: n} }
 
+// program returns the Unit.Program of the job's units.
+func (j *Job) program() jobs.Digest {
+	if j.Manifest.IsNative() {
+		return jobs.Digest(j.ID)
+	}
+	return j.Manifest.Program.Digest
+}
+
 func (j *Job) shards() iter.Seq[jobs.ShardID] {
 	return func(yield func(jobs.ShardID) bool) {
 		for n := range j.Manifest.Shards() {
@@ -198,7 +206,7 @@ func (j *Job) CompleteWithin(timeout time.Duration) {
 func (j *Job) Expect(got map[uint64]record.Outcome) {
 	j.grid.T.Helper()
 	for unit := range j.Manifest.Units {
-		want := Compute(j.Manifest.Program.Digest, unit)
+		want := Compute(j.program(), unit)
 		if o, ok := got[unit]; !ok {
 			j.grid.T.Errorf("unit %d has no outcome", unit)
 		} else if o.Digest() != want.Digest() {

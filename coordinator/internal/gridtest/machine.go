@@ -213,6 +213,9 @@ func (m *Machine) open(network node.Network, log *slog.Logger) (daemon, error) {
 		cores = 0
 	}
 	m.Power.attach(m, &owner)
+	if m.Owner != nil {
+		owner.Signals = simulatedPC{Signals: owner.Signals, cores: cores, pollSlowdown: m.Owner.PollSlowdown}
+	}
 	m.runner = &runner{m: m, allowed: cmp.Or(m.Cores, Slots), speed: uint32(1000 * m.Speed)}
 	m.agent, err = agent.New(m.grid.T.Context(), agent.Options{
 		State: m.State, Network: network, Quota: m.Quota, Cores: cores, Lease: m.grid.Lease, Runner: m.runner, Runtime: "gridtest 1",

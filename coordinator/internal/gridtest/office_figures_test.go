@@ -21,7 +21,7 @@ import (
 // The tests in this file are benchmarks. They are not Go benchmarks, because virtual time needs a testing.T.
 func needFigures(t *testing.T) {
 	if os.Getenv("OFFICE_FIGURES") == "" {
-		t.Skip("make bench runs this")
+		t.Skip("make bench or make week runs this")
 	}
 	percent := debug.SetGCPercent(400)
 	t.Cleanup(func() { debug.SetGCPercent(percent) })

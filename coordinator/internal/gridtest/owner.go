@@ -17,6 +17,8 @@ import (
 // the PC from working.
 type Owner struct {
 	Policy string // the PC's policy as YAML, from the agent's next start on; empty: the defaults
+	// PollSlowdown makes the agent poll its owner and its policy so many times less often, which makes long simulations cheaper.
+	PollSlowdown int
 
 	policyFile string
 
@@ -39,6 +41,16 @@ func (m *Machine) agentOwner() (owner agent.Owner) {
 	}
 	return owner
 }
+
+// simulatedPC adds the optional methods by which an agent learns about a simulated PC.
+type simulatedPC struct {
+	agent.Signals
+	cores, pollSlowdown int
+}
+
+func (pc simulatedPC) Cores() int { return pc.cores }
+
+func (pc simulatedPC) PollSlowdown() int { return max(1, pc.pollSlowdown) }
 
 // RewritePolicy changes the policy of a running agent that was started with one.
 func (o *Owner) RewritePolicy(text string) error {

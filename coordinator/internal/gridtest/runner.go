@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"idlegrid/agent/executor"
+	"idlegrid/internal/eviction"
 	"idlegrid/jobs"
 	"idlegrid/jobs/record"
 )
@@ -63,6 +64,26 @@ type UnitRun struct {
 	Running       bool
 	Failed        bool
 	Cut           bool // the power of its machine was cut, or it ended while that was done: nobody hears of it
+
+	Stopped time.Time // when it ended, with or without a result
+	Err     error     // why it has no result
+	IsCopy  bool      // another run of the unit was computing when it started
+
+	pace *pace // nil until it has a slot or waits for one
+}
+
+// Progress returns the CPU time of this run so far, and whether it is computing now.
+func (r *UnitRun) Progress() (cpu time.Duration, computing bool) {
+	if r.Running && r.pace != nil {
+		return r.pace.so()
+	}
+	return max(0, r.Reached-r.From), false
+}
+
+// Computing reports whether the run has neither ended nor been frozen.
+func (r *UnitRun) Computing() bool {
+	_, computing := r.Progress()
+	return computing
 }
 
 // startCost is what CPU time an agent itself takes for each unit that it starts.
@@ -147,6 +168,8 @@ type pace struct {
 	unit    *executor.Unit
 	memory  uint64
 	paused  bool
+	kill    context.CancelCauseFunc
+	dropped bool
 }
 
 // Speed implements an optional method of the worker's Runner.
@@ -189,6 +212,22 @@ func (r *runner) PausedMemory(u *executor.Unit) (bytes uint64, ok bool) {
 	return bytes, ok
 }
 
+// DropFrozen implements an optional method of the worker's Runner.
+func (r *runner) DropFrozen(maxBytes uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var frozen []eviction.Candidate[*pace]
+	for _, p := range r.paces {
+		if p.since.IsZero() && !p.paused && !p.dropped {
+			frozen = append(frozen, eviction.Candidate[*pace]{Process: p, Memory: p.memory})
+		}
+	}
+	for _, p := range eviction.Choose(frozen, maxBytes) {
+		p.dropped = true
+		p.kill(executor.ErrDropped)
+	}
+}
+
 // withPace calls use under the runner's mutex, and reports whether the unit is running.
 func (r *runner) withPace(u *executor.Unit, use func(*pace)) bool {
 	r.mu.Lock()
@@ -218,10 +257,10 @@ func (p *pace) set(frozen bool) {
 }
 
 // begin lets a unit begin, or wait to.
-func (r *runner) begin(u *executor.Unit, memory uint64) *pace {
+func (r *runner) begin(u *executor.Unit, memory uint64, kill context.CancelCauseFunc) *pace {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	p := &pace{runner: r, changed: make(chan struct{}, 1), tell: u.Frozen, unit: u, memory: memory}
+	p := &pace{runner: r, changed: make(chan struct{}, 1), tell: u.Frozen, unit: u, memory: memory, kill: kill}
 	r.paces = append(r.paces, p)
 	if r.apply(); p.since.IsZero() && p.tell != nil {
 		p.tell(true)
@@ -295,8 +334,11 @@ func (r *runner) Run(ctx context.Context, prog *executor.Program, u *executor.Un
 		res.Takes, res.Memory, res.Outcome = res.Takes/2, prog.Memory, record.Outcome{}
 		res.Failure = jobs.Failure{Kind: jobs.FailureMemory, Text: "used too much memory"}
 	}
-	p := r.begin(u, res.Memory)
+	ctx, kill := context.WithCancelCause(ctx)
+	defer kill(nil)
+	p := r.begin(u, res.Memory, kill)
 	defer p.end()
+	runs.setPace(run, p)
 	reached, err := s.runFor(ctx, p, from, res)
 	if errors.Is(err, errTimeout) {
 		res.Outcome, res.Failure, err = record.Outcome{}, jobs.Failure{Kind: jobs.FailureTimeout, Text: err.Error()}, nil
@@ -320,10 +362,17 @@ func (r *runs) start(program jobs.Digest, unit uint64, on *Machine, from time.Du
 		r.all[program] = map[uint64][]*UnitRun{}
 	}
 	run := &UnitRun{Unit: Unit{Program: program, Number: unit, On: on}, ID: r.started, Of: of, Started: time.Now(), From: from, Running: true}
+	run.IsCopy = slices.ContainsFunc(r.all[program][unit], (*UnitRun).Computing)
 	r.now[run] = struct{}{}
 	on.overhead.Add(int64(startCost))
 	r.all[program][unit] = append(r.all[program][unit], run)
 	return run, r.work
+}
+
+func (r *runs) setPace(run *UnitRun, p *pace) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	run.pace = p
 }
 
 func (r *runs) end(run *UnitRun, reached time.Duration, failed bool, err error) {
@@ -331,6 +380,7 @@ func (r *runs) end(run *UnitRun, reached time.Duration, failed bool, err error) 
 	defer r.mu.Unlock()
 	delete(r.now, run)
 	run.Running, run.Reached, run.Cut = false, reached, run.On.cutting.Load()
+	run.Stopped, run.Err = time.Now(), err
 	run.On.lastEnd = time.Now()
 	if err == nil {
 		run.Ended, run.Failed = time.Now(), failed
@@ -350,12 +400,8 @@ func (j *Job) Runs(unit uint64) []UnitRun {
 	r := &j.grid.runs
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	program := j.Manifest.Program.Digest
-	if j.Manifest.IsNative() {
-		program = jobs.Digest(j.ID)
-	}
 	var out []UnitRun
-	for _, run := range r.all[program][unit] {
+	for _, run := range r.all[j.program()][unit] {
 		out = append(out, *run)
 	}
 	return out
