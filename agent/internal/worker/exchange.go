@@ -26,7 +26,7 @@ func (w *Worker) startExchange(ctx context.Context, s *shard, e schedule.Exchang
 	req := w.newRequest(s, e, now)
 	confirmCheckpoints := w.checkpoints.Announce(req, s.checkpoints, steward.ID, now)
 	w.loop.Go(func() loop.Event {
-		if runner, ok := w.o.Runner.(interface{ Speed() uint32 }); ok && e.Slots > 0 {
+		if runner, ok := w.o.Runner.(interface{ Speed() uint32 }); ok && (e.Slots > 0 || len(req.GetProgress()) > 0) {
 			req.Speed = runner.Speed() // The first call takes a measurement.
 		}
 		failpoint.Hit("worker.exchanging")
@@ -58,6 +58,7 @@ func (w *Worker) newRequest(s *shard, e schedule.Exchange, now time.Time) *gridv
 		Shard: records.ShardToProto(s.id), Held: s.leases.HeldRuns(), FailedTrials: slices.Clone(s.failedTrials),
 		Slots: uint32(e.Slots), CopySlots: uint32(e.CopySlots), FailureSample: s.failureSample, TransferBytes: s.announcedBytes,
 		NotStarted: s.leases.Running() == 0, Memory: w.memoryReport(s, e.Slots > 0, now), Preempting: e.Preempting,
+		Progress: s.leases.Progress(now),
 	}
 	if w.isNotable(uint64(w.outbox.Backlog())) {
 		req.CopySlots = 0 // A copy's result would wait behind these.

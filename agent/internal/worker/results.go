@@ -50,6 +50,9 @@ func (w *Worker) slotEnded(sl *slot, results []result, cancelled bool, now time.
 			w.unitInterrupted(sl, r, cancelled, now)
 			continue
 		}
+		if !r.Failure.Failed() && !sl.batched {
+			sl.Succeeded()
+		}
 		// Quick failures would get this agent far too many units once their cause is repaired.
 		if !r.Failure.Failed() || !s.failuresAreUrgent() {
 			s.job.program.measure(r.staging + r.Times.Wall)

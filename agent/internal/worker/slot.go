@@ -33,13 +33,28 @@ type slot struct {
 	keptWork      keptWork
 	express       *schedule.ExpressRun // nil: it overtook no other person's work
 
-	saver    *checkpoints.Saver // nil: the unit gets no checkpoints
-	activity activity
-	staging  atomic.Bool // the unit's own files are being fetched
+	saver     *checkpoints.Saver // nil: the unit gets no checkpoints
+	activity  activity
+	staging   atomic.Bool               // the unit's own files are being fetched
+	execution atomic.Pointer[execution] // nil until the Runner has a unit
 
 	unit         atomic.Pointer[executor.Unit] // the last one that was passed to the Runner
 	pausedMemory uint64                        // see schedule.Run
 	measuredAt   time.Time
+}
+
+// execution is the start of a unit in the Runner.
+type execution struct {
+	at         time.Time
+	checkpoint time.Duration // see lease.Sample
+}
+
+func (sl *slot) markExecuting(u *executor.Unit) {
+	started := &execution{at: time.Now()}
+	if u.Resume != nil {
+		started.checkpoint = u.Resume.CPU / time.Duration(sl.job.Manifest.UnitCores())
+	}
+	sl.execution.Store(started)
 }
 
 func (sl *slot) parked() bool { return !sl.Current().Bundle.ParkedAt().IsZero() }
@@ -156,7 +171,10 @@ func (w *Worker) execute(ctx context.Context, sl *slot, id jobs.UnitID, u *execu
 		program.Memory, program.MemoryCeiling = sl.memory, sl.memoryCeiling
 	}
 	sl.unit.Store(u)
-	run := func() (executor.Result, error) { return w.o.Runner.Run(ctx, program, u) }
+	run := func() (executor.Result, error) {
+		sl.markExecuting(u)
+		return w.o.Runner.Run(ctx, program, u)
+	}
 	if sl.saver != nil {
 		r, err = sl.saver.Run(ctx, u, run)
 	} else {

@@ -133,6 +133,7 @@ func (w *Worker) detectSuspend(now time.Time) {
 	w.log.Info("this machine was suspended; asking stewards to confirm its leases", "for", gap)
 	for _, sl := range w.slots {
 		sl.activity.reset()
+		sl.Interrupted(now)
 	}
 	for _, s := range w.busyShards(now) {
 		if s.leases.Held() > 0 {

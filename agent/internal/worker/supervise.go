@@ -22,6 +22,7 @@ const (
 func (w *Worker) superviseSlots(now time.Time) {
 	for _, sl := range w.slots {
 		leases := sl.shard.leases
+		sl.Observe(sl.sample(), now)
 		leases.UnparkIfThawed(sl.Run)
 		if now.Sub(sl.Started) >= schedule.BatchTimeout {
 			leases.Reclaim(sl.Run) // Other slots can run the units that wait behind a long one.
@@ -31,6 +32,15 @@ func (w *Worker) superviseSlots(now time.Time) {
 			w.backOff(sl.shard.job, fault{action: "cannot run a unit", err: fmt.Errorf("unit %d used no CPU time for %s", u.Number, stallTimeout)}, now)
 		}
 	}
+}
+
+// sample describes the slot's process.
+func (sl *slot) sample() lease.Sample {
+	s := lease.Sample{CPU: sl.activity.totalCPU()}
+	if started := sl.execution.Load(); started != nil {
+		s.ExecutingSince, s.Checkpoint = started.at, started.checkpoint
+	}
+	return s
 }
 
 // hideParkedOutput makes a kept unit look to its submitter like any other released unit.
@@ -64,7 +74,7 @@ type activity struct {
 func (a *activity) observe(cpu time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.at.IsZero() || cpu-a.cpu >= minActiveCPU {
+	if a.at.IsZero() || (cpu-a.cpu).Abs() >= minActiveCPU {
 		a.cpu, a.at = cpu, time.Now()
 	}
 }
@@ -80,4 +90,10 @@ func (a *activity) last() time.Time {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.at
+}
+
+func (a *activity) totalCPU() time.Duration {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.cpu
 }

@@ -121,7 +121,8 @@ func TestResumedUnitIsNotCopiedAsIfItHadJustStarted(t *testing.T) {
 		b.lends(1, 1, nil, 0)
 		b.holdFor(c.ranBefore, 1)
 		b.lends(1, 0, nil)
-		b.after(time.Hour).holdFor(time.Minute, 1)
+		b.after(time.Hour).heartbeat(1, progress{kept: c.ranBefore})
+		b.after(30*time.Second).heartbeat(1, progress{kept: c.ranBefore, running: 30 * time.Second})
 		twiceAsFast := Ask{Agent: agent(2), Slots: 1, CopySlots: 1, Speed: 2000, UnitTime: 30 * time.Minute}
 		if lend, _ := b.send(twiceAsFast); (len(lend) == 1) != c.want {
 			t.Errorf("%s: leased %v", name, lend)

@@ -17,8 +17,26 @@
 // Agents rarely poll a job that had no work for them, so the steward notifies them of a new job and of a backlog (wake.go).
 //
 // One agent cannot block a shard. It gets at most MaxLease bundles, and a lease ends despite heartbeats once it is much older than
-// its units' timeouts and its transfers allow. An agent that claims a bundle without a lease may run it until another agent gets the
-// lease (renew.go).
+// its units' timeouts and its transfers allow. An agent that claims a bundle without a lease or progress may run it until another agent
+// gets the lease (renew.go).
+//
+// # Several runs of one bundle
+//
+// A bundle has several runs after a network outage, when a kept unit resumes beside its replacement, or when it is copied. Heartbeats
+// carry each run's progress (gridv1.RunProgress), so a steward needs no history to choose between them. It ranks the runs by their time,
+// scaled by speed, keeps the furthest, and stops the others (contest.go). A run that is behind continues in these cases:
+//
+//   - It is a deliberate copy.
+//   - The further run may hang, and this one does not: it has stalled, or has run far longer than the finished units.
+//   - The further run has resumed or is a copy, and has run without interruption for less than this one, and less than 90 minutes.
+//     Its PC may be free only for a lunch break.
+//   - Either agent is too old to report progress.
+//
+// Such a run gives up its slot when another job needs it, unless it is itself a resumed one. In the third case it does so only once the
+// further run has lasted half as long as this one. No run is stopped before the further one has sent a fresh heartbeat.
+//
+// Progress cannot be verified. A lying agent can therefore stop honest runs, but not the copies that follow when its own lease is late.
+// Once four winners have given a bundle up, the steward stops no more of its runs (duplicates.go).
 //
 // # Which units an agent gets
 //
@@ -34,6 +52,8 @@
 //     that is consistently twice as slow do not count. The first units to finish are the shortest, so the duration is extended in
 //     proportion to the units that have already run longer on other PCs, at most threefold. While those outnumber the finished
 //     ones, each success allows only one copy (expected.go).
+//   - A bundle's only run is also late when it has stalled: it has used under 1 % of a core for ten minutes. Before the first success,
+//     a lease is late after a third of the default timeout. Until that success, these two rules give a shard only one copy.
 //   - With uneven units, a PC that is slower than its speed index looks like one with the longest units. Its units are copied only
 //     once most others have finished, so the job can take about twice as long as its longest unit.
 //
@@ -92,9 +112,9 @@
 //
 // # Runaways and restarts
 //
-// The steward times long units by their lessees' heartbeats, because a killed agent reports nothing (runlog.go). From those times it
-// counts restarts, and finds the units that run far longer than the finished ones (runaway.go). It copies the times to the other
-// stewards once a minute (runlog_share.go).
+// The steward times long units by their lessees' heartbeats, because a killed agent reports nothing, and older agents report no progress
+// (runlog.go). From those times it counts restarts, and finds the units that run far longer than the finished ones (runaway.go). It
+// copies the times to the other stewards once a minute (runlog_share.go).
 //
 // If the job states no timeout, the copies of a unit end once it has run that long on two agents, and no PC is woken for a
 // runaway (endless.go). Before the first success a loop looks like any long unit, so it wakes as many PCs.

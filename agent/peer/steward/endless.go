@@ -25,17 +25,6 @@ func (r *round) isLongEverywhere(bundle uint64) bool {
 	return limit.accepted > 0 && longRuns >= 2
 }
 
-// isFutileCopy reports whether the asking agent runs a copy of such a bundle, and will not overtake the original.
-func (r *round) isFutileCopy(bundle uint64) bool {
-	original := r.leases.grants[bundle][0].agent
-	if original == r.ask.Agent || !r.isLongEverywhere(bundle) {
-		return false
-	}
-	theirs, ours := r.runs.units[bundle].runOf(original), r.runs.units[bundle].runOf(r.ask.Agent)
-	return theirs != nil && ours != nil &&
-		ours.elapsed.Seconds()*r.session.capability.speed() < theirs.elapsed.Seconds()*r.leases.sessions[original].capability.speed()
-}
-
 // waitingRunaways counts the units without a lessee for which no PC should be woken. Awake agents still run them.
 func (l *lender) waitingRunaways(led *ledger.Ledger, now time.Time) (units uint64) {
 	if !l.job.TimeoutIsDefault {

@@ -89,7 +89,7 @@ func askFromProto(agent jobs.AgentID, req *gridv1.ExchangeRequest, members []pee
 		Speed:    req.GetSpeed(), Prepared: req.GetPrepared(), notStarted: req.GetNotStarted(),
 		TransferBytes: req.GetTransferBytes(), NetworkRate: req.GetNetworkRate(),
 		FailedTrials: req.GetFailedTrials(), Others: othersIn(members, agent), failureSample: req.GetFailureSample(),
-		memory: req.GetMemory(), preempting: req.GetPreempting(),
+		memory: req.GetMemory(), preempting: req.GetPreempting(), progress: progressFromProto(req.GetProgress()),
 	}
 	// An agent whose class is not known yet cannot be compared with the other members.
 	if i := slices.IndexFunc(members, func(m peer.Member) bool { return m.ID == agent }); i >= 0 {

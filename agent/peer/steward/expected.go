@@ -40,7 +40,7 @@ func (r *round) newExpectation() expectation {
 			e.longer++
 		}
 		for _, g := range grants[1:] {
-			if g.heldFor(r.now) <= runawayAfter {
+			if usual == 0 || g.heldFor(r.now) <= runawayAfter {
 				e.copies++
 			}
 		}
@@ -61,13 +61,16 @@ func (e expectation) allowedTime(units uint64, lessee jobs.AgentID) float64 {
 
 // allowedCopies returns how many more copies an agent may start. If the longer runs outnumber the finished ones, even without those of the
 // worst PC, a few units have probably exited early. Each success then allows one copy, so that the job still ends if the PCs do hang.
-// A PC with such a run may be hanging, so it gets none of these copies.
+// A PC with such a run may be hanging, so it gets none of these copies. Before the first success, a shard gets one copy.
 func (e expectation) allowedCopies(agent jobs.AgentID) int {
+	if e.usual == 0 {
+		return max(0, 1-e.copies)
+	}
 	onWorstPC := 0
 	for _, bundles := range e.longerOn {
 		onWorstPC = max(onWorstPC, bundles)
 	}
-	if e.usual == 0 || e.longer-onWorstPC <= e.finished {
+	if e.longer-onWorstPC <= e.finished {
 		return MaxLease
 	}
 	if e.longerOn[agent] > 0 {

@@ -41,6 +41,7 @@ type Ask struct {
 	// Absent is like Others, for agents that the job is open to and that are off, asleep or in use. It is optional.
 	Absent func(but []jobs.AgentID) bool
 
+	progress      map[uint64]progress                            // by held bundle; optional
 	hasCheckpoint func(bundle uint64) bool                       // optional
 	failureSample *gridv1.FailureSample                          // optional
 	notStarted    bool                                           // none of the held units has started
@@ -53,7 +54,7 @@ type Ask struct {
 type answer struct {
 	lend   []Run          // new leases
 	drop   []Run          // held bundles that the agent must stop running
-	copies []Run          // leased bundles on which another agent has an earlier lease
+	copies []Run          // leased bundles that must yield to other jobs
 	wake   []jobs.AgentID // better agents for which work was left
 
 	health     gridv1.AgentHealth
@@ -125,7 +126,9 @@ func (l *lender) exchange(ask Ask, led *ledger.Ledger, now time.Time) answer {
 	r.recordFailedTrials()
 	r.keepFailureSample()
 	r.recordMemory()
+	r.recordSpeed()
 	r.renew()
+	r.judgeDuplicates(lastHeartbeat)
 	r.timeRuns(lastHeartbeat)
 	l.pruneBacklog(led, now)
 
@@ -145,7 +148,6 @@ func (l *lender) exchange(ask Ask, led *ledger.Ledger, now time.Time) answer {
 		r.assign()
 	}
 	r.countRestarts()
-	r.listCopies()
 	r.adviseMemory()
 	return r.answer
 }

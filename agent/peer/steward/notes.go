@@ -103,7 +103,7 @@ func (s *Steward) takeNotes(l *lender, m *manifest.Manifest, led *ledger.Ledger,
 	}
 	for _, n := range b.fresh {
 		bundle := m.BundleOf(n.Unit)
-		lessee := b.had(l, bundle, who)
+		lessee := b.had(l, bundle, n.Attempt, who)
 		if open[n.Unit] && isUsable(n, m, led) && (lessee || n.Attempt == 0 && l.mayBeElsewhere(bundle, aside)) {
 			if n.backup = b.elsewhere; n.backup {
 				s.notes.markBackup(b.shard, n.Note)
@@ -117,7 +117,7 @@ func (s *Steward) takeNotes(l *lender, m *manifest.Manifest, led *ledger.Ledger,
 		case n.Author != who:
 		case b.elsewhere:
 			s.notes.markBackup(b.shard, n)
-		case b.had(l, m.BundleOf(n.Unit), who):
+		case b.had(l, m.BundleOf(n.Unit), n.Attempt, who):
 			s.notes.confirm(b.shard, n)
 		}
 	}
@@ -125,23 +125,27 @@ func (s *Steward) takeNotes(l *lender, m *manifest.Manifest, led *ledger.Ledger,
 }
 
 // had reports whether who brings notes has a bundle or had it last, from before the exchange.
-func (b *brought) had(l *lender, bundle uint64, who jobs.AgentID) bool {
+func (b *brought) had(l *lender, bundle uint64, attempt uint32, who jobs.AgentID) bool {
 	now := slices.ContainsFunc(b.lent, func(r Run) bool { return bundle >= r.First && bundle-r.First < uint64(r.Count) })
-	return !now && l.lentTo(bundle, who)
+	return !now && l.lentTo(bundle, attempt, who)
 }
 
-// lentTo reports whether an agent has a bundle or had it last.
-func (l *lender) lentTo(bundle uint64, who jobs.AgentID) bool {
+// lentTo reports whether an agent has a bundle or had it last. An unverified lease does not count for a retry, so that forged
+// checkpoints cannot spoil every attempt.
+func (l *lender) lentTo(bundle uint64, attempt uint32, who jobs.AgentID) bool {
 	if l == nil {
 		return false
 	}
-	return l.leases.grantOf(bundle, who) != nil || !l.leases.isLeased(bundle) && l.leases.lastEnded(bundle).agent == who
+	g := l.leases.grantOf(bundle, who)
+	if !l.leases.isLeased(bundle) {
+		g = new(l.leases.lastEnded(bundle).grant)
+	}
+	return g != nil && g.agent == who && (attempt == 0 || !g.unverified)
 }
 
 // mayBeElsewhere reports whether another steward may have lent a bundle that never failed: anyone may say then from where
 // it can go on, since its lessee and its steward were off, or this steward lends none of it. It may not of what was lent
-// here, nor where this steward lends since there is the job. Hence a forger spoils one attempt of what was not lent yet
-// when stewards changed at most.
+// here, nor where this steward lends since there is the job. Hence a forger spoils one attempt at most.
 func (l *lender) mayBeElsewhere(bundle uint64, aside bool) bool {
 	if l == nil {
 		return true

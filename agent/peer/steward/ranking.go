@@ -67,11 +67,16 @@ func median(times []time.Duration) time.Duration {
 	return times[(len(times)-1)/2]
 }
 
+// recordSpeed records the agent's speed. A heartbeat without progress does not have it.
+func (r *round) recordSpeed() {
+	c := &r.session.capability
+	c.speedIndex = min(cmp.Or(r.ask.Speed, c.speedIndex), 100*typicalSpeed)
+}
+
 // updateCapability records what the agent's request says about it.
 func (r *round) updateCapability() {
 	c := &r.session.capability
 	isFirst := c.score == 0
-	c.speedIndex = min(cmp.Or(r.ask.Speed, c.speedIndex), 100*typicalSpeed) // A heartbeat has no speed.
 	c.score = c.speed()
 	if r.ask.Server {
 		c.score *= serverBonus

@@ -20,6 +20,8 @@ func (r *round) renew() {
 			r.leases.release(bundle, r.ask.Agent, true, r.now)
 		case r.isOverdue(bundle, g.overdueFrom(), r.now):
 			r.leases.release(bundle, r.ask.Agent, false, r.now)
+		default:
+			r.recordProgress(bundle, g)
 		}
 	}
 }
@@ -32,7 +34,7 @@ func (r *round) acceptClaim(bundle uint64, attempt uint32) bool {
 	}
 	if r.session.leased[bundle] {
 		r.leases.grantOf(bundle, r.ask.Agent).attempt = attempt // An adopted lease lacks it.
-		return !r.isFutileCopy(bundle)
+		return true
 	}
 	if g, ok := r.restorableGrant(bundle, attempt); ok && len(r.session.leased) < MaxLease {
 		r.leases.add(bundle, g)
@@ -43,18 +45,20 @@ func (r *round) acceptClaim(bundle uint64, attempt uint32) bool {
 
 // restorableGrant returns the lease that the agent may have on a bundle which is not leased to it here.
 //
-// A former lessee has resumed a frozen unit or regained contact, and keeps the bundle even beside another lessee. Its lease starts
-// afresh only if other agents had a TTL in which to take the bundle. Any other claim is accepted only while leases from another
-// steward, or from before a restart, may be alive.
+// An agent that reports progress gets one even beside another lessee, and judgeDuplicates then chooses between them. So does a former
+// lessee, which has resumed a frozen unit or regained contact. Its lease starts afresh only if other agents had a TTL in which to take
+// the bundle. Any other claim is accepted only while leases from another steward, or from before a restart, may be alive.
 func (r *round) restorableGrant(bundle uint64, attempt uint32) (g grant, ok bool) {
 	former, wasLessee := r.leases.endedLeaseOf(bundle, r.ask.Agent)
 	if !wasLessee {
-		return grant{agent: r.ask.Agent, since: r.now, attempt: attempt}, r.now.Before(r.claimsUntil) && !r.leases.isLeased(bundle)
+		_, hasProgress := r.ask.progress[bundle]
+		expected := r.now.Before(r.claimsUntil) && !r.leases.isLeased(bundle)
+		return grant{agent: r.ask.Agent, since: r.now, attempt: attempt, unverified: !expected}, expected || hasProgress
 	}
 	g = former.grant
-	g.since = former.resumedSince(r.now)
+	g.since, g.hasWon = former.resumedSince(r.now), false
 	if heldThroughout := r.session.claimed[bundle]; !heldThroughout && r.now.Sub(former.endedAt) >= r.leases.ttl {
-		g.since, g.headStart = r.now, former.heldFor(former.endedAt)
+		g.since = r.now
 	}
 	return g, !r.isOverdue(bundle, g.overdueFrom(), r.now)
 }

@@ -63,6 +63,14 @@ func (log *runLog) prune(led *ledger.Ledger, now time.Time) {
 	log.prunedAt = now
 }
 
+// runOf returns an agent's latest run of a bundle, or nil.
+func (log *runLog) runOf(bundle uint64, agent jobs.AgentID) *timedRun {
+	if u := log.units[bundle]; u != nil {
+		return u.runOf(agent)
+	}
+	return nil
+}
+
 func (u *timedUnit) runOf(agent jobs.AgentID) *timedRun {
 	if i := slices.IndexFunc(u.runs, func(run *timedRun) bool { return run.agent == agent }); i >= 0 {
 		return u.runs[i]
@@ -133,23 +141,25 @@ func (r *round) timeRuns(lastHeartbeat time.Time) {
 			elapsed = minTimed
 		}
 		if u := r.timedUnit(bundle); u != nil {
-			r.runs.advance(u, r.ask.Agent, elapsed)
+			r.runs.advance(u, r.ask.Agent, elapsed, r.leases.grants[bundle][0].agent == r.ask.Agent)
 		}
 	}
 }
 
-// advance adds time to an agent's run. If that run was replaced, it was only frozen or out of contact, and has lost nothing.
-func (log *runLog) advance(u *timedUnit, agent jobs.AgentID, elapsed time.Duration) {
+// advance adds time to an agent's run. If that run was replaced but is still the furthest, it was only frozen or out of contact, and
+// has lost nothing.
+func (log *runLog) advance(u *timedUnit, agent jobs.AgentID, elapsed time.Duration, isFurthest bool) {
 	run := u.runOf(agent)
 	if run == nil {
 		run = u.start(agent)
 	}
-	if run.lost > 0 {
+	if run.lost > 0 && isFurthest {
 		u.restarts -= min(u.restarts, 1)
 		log.restarts -= min(log.restarts, 1)
 		log.lost -= min(log.lost, run.lost)
+		run.lost = 0
 	}
-	run.elapsed, run.replaced, run.lost = run.elapsed+elapsed, false, 0
+	run.elapsed, run.replaced = run.elapsed+elapsed, false
 	u.longest = max(u.longest, run.elapsed)
 }
 

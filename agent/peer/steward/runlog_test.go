@@ -107,6 +107,9 @@ func TestRunawayWithinABundle(t *testing.T) {
 
 func TestRestarts(t *testing.T) {
 	moveTo := func(b *table, who int) { b.after(2*DefaultTTL).lends(who, 1, nil, 1) }
+	resume := func(b *table) {
+		b.send(Ask{Agent: agent(1), Held: runs(1), progress: map[uint64]progress{1: {kept: time.Hour}}})
+	}
 	for name, c := range map[string]struct {
 		ran            time.Duration
 		then           func(*table)
@@ -119,7 +122,8 @@ func TestRestarts(t *testing.T) {
 		"a few seconds":                {30 * time.Second, func(b *table) { moveTo(b, 2) }, 0, 0},
 		"a short unit was frozen":      {11 * time.Minute, func(b *table) { moveTo(b, 2) }, 0, 0},
 		"a retry":                      {time.Hour, func(b *table) { b.report(1, 1, true); moveTo(b, 2) }, 0, 0},
-		"a kept unit resumes":          {time.Hour, func(b *table) { moveTo(b, 2); b.ask(1, 0, 1) }, 0, 0},
+		"a kept unit resumes":          {time.Hour, func(b *table) { moveTo(b, 2); resume(b) }, 0, 0},
+		"a kept unit was overtaken":    {time.Hour, func(b *table) { moveTo(b, 2); b.runFor(2, 2*time.Hour, 1); resume(b) }, 1, 60},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newTimedTable(t, 2, 1, 5*time.Second)

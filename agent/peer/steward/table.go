@@ -16,12 +16,13 @@ const maxEndedLeases = 4
 //
 // A bundle is leased, in the backlog, or neither: it is then new or closed.
 type leaseTable struct {
-	ttl      time.Duration           // how long a lease outlives its lessee's last exchange
-	grants   map[uint64][]grant      // by bundle; oldest first, and never empty
-	backlog  map[uint64]time.Time    // since when each bundle has been waiting for a lessee
-	ended    map[uint64][]endedLease // by open bundle, oldest first
-	sessions map[jobs.AgentID]*session
-	longest  map[jobs.AgentID]time.Duration // the duration of each agent's longest lease that has ended
+	ttl         time.Duration           // how long a lease outlives its lessee's last exchange
+	grants      map[uint64][]grant      // by bundle; the furthest first, and never empty
+	backlog     map[uint64]time.Time    // since when each bundle has been waiting for a lessee
+	ended       map[uint64][]endedLease // by open bundle, oldest first
+	lostWinners map[uint64]int          // by open bundle: the leases with hasWon that have ended
+	sessions    map[jobs.AgentID]*session
+	longest     map[jobs.AgentID]time.Duration // the duration of each agent's longest lease that has ended
 
 	nextExpiry time.Time // no session expires earlier
 }
@@ -33,15 +34,22 @@ type grant struct {
 	attempt uint32
 	// failures is the number of failed runs that the bundle had when the lease began. It is 0 for an adopted lease.
 	failures int
-	// headStart is how long the lessee had held the bundle before since, if it has resumed a unit that it kept frozen.
-	headStart time.Duration
+	// reported is the run's progress as of reportedAt. That time is zero if the last heartbeat said nothing about it.
+	reported   progress
+	reportedAt time.Time
+	// unverified means that the agent has the lease only because it reported progress.
+	unverified bool
+	// hasWon means that another run was told to stop or yield for this one, and was no deliberate copy.
+	hasWon bool
 	// transferBytes is the most that the lessee has had to transfer during the lease, and transferTime how long it has had any.
 	transferBytes uint64
 	transferTime  time.Duration
 }
 
-// heldFor returns how long the lessee may have worked on the bundle.
-func (g grant) heldFor(now time.Time) time.Duration { return g.headStart + now.Sub(g.since) }
+// heldFor returns how long the lessee may have worked on the bundle. An agent cannot shorten that by reporting less.
+func (g grant) heldFor(now time.Time) time.Duration {
+	return max(now.Sub(g.since), g.progressAt(now).ownTime())
+}
 
 // endedLease is a lease that was released or has expired.
 type endedLease struct {
@@ -69,7 +77,7 @@ type session struct {
 func newLeaseTable(ttl time.Duration) leaseTable {
 	return leaseTable{
 		ttl: ttl, grants: map[uint64][]grant{}, backlog: map[uint64]time.Time{}, ended: map[uint64][]endedLease{},
-		sessions: map[jobs.AgentID]*session{}, longest: map[jobs.AgentID]time.Duration{},
+		sessions: map[jobs.AgentID]*session{}, longest: map[jobs.AgentID]time.Duration{}, lostWinners: map[uint64]int{},
 	}
 }
 
@@ -115,6 +123,9 @@ func (t *leaseTable) release(bundle uint64, agent jobs.AgentID, voluntary bool, 
 	ended = append(ended, endedLease{grant: g, endedAt: now, voluntary: voluntary, speed: s.capability.speed()})
 	t.ended[bundle] = ended[max(0, len(ended)-maxEndedLeases):]
 	t.longest[agent] = max(t.longest[agent], g.heldFor(s.renewedAt)) // An agent may have failed at any time since it fell silent.
+	if g.hasWon {
+		t.lostWinners[bundle]++
+	}
 
 	delete(s.leased, bundle)
 	t.grants[bundle] = slices.DeleteFunc(t.grants[bundle], func(g grant) bool { return g.agent == agent })
@@ -160,6 +171,7 @@ func (t *leaseTable) keptWork(bundle uint64) (work float64) {
 func (t *leaseTable) forgetClosed(isOpen func(bundle uint64) bool) {
 	maps.DeleteFunc(t.backlog, func(bundle uint64, _ time.Time) bool { return !isOpen(bundle) })
 	maps.DeleteFunc(t.ended, func(bundle uint64, _ []endedLease) bool { return !isOpen(bundle) })
+	maps.DeleteFunc(t.lostWinners, func(bundle uint64, _ int) bool { return !isOpen(bundle) })
 }
 
 // endSession releases all leases of an agent and forgets it.
@@ -178,12 +190,17 @@ func (t *leaseTable) expire(now time.Time) {
 		return
 	}
 	t.nextExpiry = now.Add(t.ttl)
+	var expired []jobs.AgentID
 	for agent, s := range t.sessions {
 		if expiry := s.renewedAt.Add(t.ttl); !now.Before(expiry) {
-			t.endSession(agent, now)
+			expired = append(expired, agent)
 		} else if expiry.Before(t.nextExpiry) {
 			t.nextExpiry = expiry
 		}
+	}
+	slices.SortFunc(expired, jobs.AgentID.Compare) // The order decides which agent is a bundle's last lessee.
+	for _, agent := range expired {
+		t.endSession(agent, now)
 	}
 }
 

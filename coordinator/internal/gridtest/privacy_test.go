@@ -319,6 +319,13 @@ type said struct {
 }
 
 func (s *said) hear(method string, m proto.Message) {
+	if req, ok := m.(*gridv1.ExchangeRequest); ok {
+		req = proto.CloneOf(req)
+		for _, p := range req.GetProgress() { // A time that follows the clock says only when the run began.
+			p.RunningMs = uint64(time.Now().UnixMilli()) - p.GetRunningMs()
+		}
+		m = req
+	}
 	text, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
 	if err != nil {
 		panic(err) // it was sent

@@ -963,7 +963,9 @@ type ExchangeRequest struct {
 	// No held unit has started: the agent is installing the job or making room for it. A frozen unit has started.
 	NotStarted bool `protobuf:"varint,20,opt,name=not_started,json=notStarted,proto3" json:"not_started,omitempty"`
 	// Only with aside, from another steward of the shard.
-	RunLog        *RunLog `protobuf:"bytes,21,opt,name=run_log,json=runLog,proto3" json:"run_log,omitempty"`
+	RunLog *RunLog `protobuf:"bytes,21,opt,name=run_log,json=runLog,proto3" json:"run_log,omitempty"`
+	// Of the held bundles that started at least ten seconds ago. Older agents leave it out.
+	Progress      []*RunProgress `protobuf:"bytes,22,rep,name=progress,proto3" json:"progress,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1117,6 +1119,104 @@ func (x *ExchangeRequest) GetRunLog() *RunLog {
 	return nil
 }
 
+func (x *ExchangeRequest) GetProgress() []*RunProgress {
+	if x != nil {
+		return x.Progress
+	}
+	return nil
+}
+
+// RunProgress is how far an agent has come with a bundle: the sum of the three times. Stewards use it to choose between runs.
+type RunProgress struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Bundle uint64                 `protobuf:"varint,1,opt,name=bundle,proto3" json:"bundle,omitempty"`
+	// The CPU time, for each core, in the checkpoint from which the run started.
+	CheckpointMs uint64 `protobuf:"varint,2,opt,name=checkpoint_ms,json=checkpointMs,proto3" json:"checkpoint_ms,omitempty"`
+	// The run time before the last interruption, without frozen time. A run is interrupted when the agent releases the lease but keeps
+	// the frozen unit, or the PC sleeps.
+	KeptMs uint64 `protobuf:"varint,3,opt,name=kept_ms,json=keptMs,proto3" json:"kept_ms,omitempty"`
+	// The time since the run started or resumed. It includes frozen time, so that it does not show the owner's visits.
+	RunningMs uint64 `protobuf:"varint,4,opt,name=running_ms,json=runningMs,proto3" json:"running_ms,omitempty"`
+	// A steward granted the lease as a copy of another run.
+	Copy bool `protobuf:"varint,5,opt,name=copy,proto3" json:"copy,omitempty"`
+	// The run has used almost no CPU time for ten minutes in which it was not frozen.
+	Stalled       bool `protobuf:"varint,6,opt,name=stalled,proto3" json:"stalled,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunProgress) Reset() {
+	*x = RunProgress{}
+	mi := &file_grid_v1_peer_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunProgress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunProgress) ProtoMessage() {}
+
+func (x *RunProgress) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_peer_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunProgress.ProtoReflect.Descriptor instead.
+func (*RunProgress) Descriptor() ([]byte, []int) {
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *RunProgress) GetBundle() uint64 {
+	if x != nil {
+		return x.Bundle
+	}
+	return 0
+}
+
+func (x *RunProgress) GetCheckpointMs() uint64 {
+	if x != nil {
+		return x.CheckpointMs
+	}
+	return 0
+}
+
+func (x *RunProgress) GetKeptMs() uint64 {
+	if x != nil {
+		return x.KeptMs
+	}
+	return 0
+}
+
+func (x *RunProgress) GetRunningMs() uint64 {
+	if x != nil {
+		return x.RunningMs
+	}
+	return 0
+}
+
+func (x *RunProgress) GetCopy() bool {
+	if x != nil {
+		return x.Copy
+	}
+	return false
+}
+
+func (x *RunProgress) GetStalled() bool {
+	if x != nil {
+		return x.Stalled
+	}
+	return false
+}
+
 // AgentMemory lets a steward match bundles to agents, in a job whose memory limit grows.
 type AgentMemory struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1134,7 +1234,7 @@ type AgentMemory struct {
 
 func (x *AgentMemory) Reset() {
 	*x = AgentMemory{}
-	mi := &file_grid_v1_peer_proto_msgTypes[12]
+	mi := &file_grid_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1146,7 +1246,7 @@ func (x *AgentMemory) String() string {
 func (*AgentMemory) ProtoMessage() {}
 
 func (x *AgentMemory) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[12]
+	mi := &file_grid_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1159,7 +1259,7 @@ func (x *AgentMemory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentMemory.ProtoReflect.Descriptor instead.
 func (*AgentMemory) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{12}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *AgentMemory) GetLimitBytes() uint64 {
@@ -1201,7 +1301,7 @@ type OutgrownBundle struct {
 
 func (x *OutgrownBundle) Reset() {
 	*x = OutgrownBundle{}
-	mi := &file_grid_v1_peer_proto_msgTypes[13]
+	mi := &file_grid_v1_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1213,7 +1313,7 @@ func (x *OutgrownBundle) String() string {
 func (*OutgrownBundle) ProtoMessage() {}
 
 func (x *OutgrownBundle) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[13]
+	mi := &file_grid_v1_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1226,7 +1326,7 @@ func (x *OutgrownBundle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutgrownBundle.ProtoReflect.Descriptor instead.
 func (*OutgrownBundle) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{13}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *OutgrownBundle) GetBundle() uint64 {
@@ -1256,7 +1356,7 @@ type FailureSample struct {
 
 func (x *FailureSample) Reset() {
 	*x = FailureSample{}
-	mi := &file_grid_v1_peer_proto_msgTypes[14]
+	mi := &file_grid_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1268,7 +1368,7 @@ func (x *FailureSample) String() string {
 func (*FailureSample) ProtoMessage() {}
 
 func (x *FailureSample) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[14]
+	mi := &file_grid_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1281,7 +1381,7 @@ func (x *FailureSample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailureSample.ProtoReflect.Descriptor instead.
 func (*FailureSample) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *FailureSample) GetUnit() uint64 {
@@ -1315,7 +1415,7 @@ type Run struct {
 
 func (x *Run) Reset() {
 	*x = Run{}
-	mi := &file_grid_v1_peer_proto_msgTypes[15]
+	mi := &file_grid_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1327,7 +1427,7 @@ func (x *Run) String() string {
 func (*Run) ProtoMessage() {}
 
 func (x *Run) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[15]
+	mi := &file_grid_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1340,7 +1440,7 @@ func (x *Run) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Run.ProtoReflect.Descriptor instead.
 func (*Run) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Run) GetFirst() uint64 {
@@ -1394,7 +1494,7 @@ type ExchangeReply struct {
 	Settled []uint64 `protobuf:"varint,7,rep,packed,name=settled,proto3" json:"settled,omitempty"`
 	// The job is held, by a person or for its failures: start no more of its units.
 	OnHold bool `protobuf:"varint,8,opt,name=on_hold,json=onHold,proto3" json:"on_hold,omitempty"`
-	// The caller's bundles, held or in lend, that are copies: another agent has an earlier lease. The caller gives them up
+	// The caller's bundles, held or in lend, that are copies: another agent's run is further. The caller gives them up
 	// when another job needs the slots.
 	Copies []*Run `protobuf:"bytes,9,rep,name=copies,proto3" json:"copies,omitempty"`
 	// Whether the steward withholds units because of the caller's failures.
@@ -1409,7 +1509,7 @@ type ExchangeReply struct {
 
 func (x *ExchangeReply) Reset() {
 	*x = ExchangeReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[16]
+	mi := &file_grid_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1421,7 +1521,7 @@ func (x *ExchangeReply) String() string {
 func (*ExchangeReply) ProtoMessage() {}
 
 func (x *ExchangeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[16]
+	mi := &file_grid_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1434,7 +1534,7 @@ func (x *ExchangeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeReply.ProtoReflect.Descriptor instead.
 func (*ExchangeReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{16}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ExchangeReply) GetLend() []*Run {
@@ -1537,7 +1637,7 @@ type UnhealthyAgent struct {
 
 func (x *UnhealthyAgent) Reset() {
 	*x = UnhealthyAgent{}
-	mi := &file_grid_v1_peer_proto_msgTypes[17]
+	mi := &file_grid_v1_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1549,7 +1649,7 @@ func (x *UnhealthyAgent) String() string {
 func (*UnhealthyAgent) ProtoMessage() {}
 
 func (x *UnhealthyAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[17]
+	mi := &file_grid_v1_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1562,7 +1662,7 @@ func (x *UnhealthyAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnhealthyAgent.ProtoReflect.Descriptor instead.
 func (*UnhealthyAgent) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{17}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *UnhealthyAgent) GetAgent() []byte {
@@ -1602,7 +1702,7 @@ type NotesRequest struct {
 
 func (x *NotesRequest) Reset() {
 	*x = NotesRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[18]
+	mi := &file_grid_v1_peer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1614,7 +1714,7 @@ func (x *NotesRequest) String() string {
 func (*NotesRequest) ProtoMessage() {}
 
 func (x *NotesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[18]
+	mi := &file_grid_v1_peer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1627,7 +1727,7 @@ func (x *NotesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotesRequest.ProtoReflect.Descriptor instead.
 func (*NotesRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{18}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *NotesRequest) GetShard() *Scope {
@@ -1648,7 +1748,7 @@ type NotesReply struct {
 
 func (x *NotesReply) Reset() {
 	*x = NotesReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[19]
+	mi := &file_grid_v1_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1660,7 +1760,7 @@ func (x *NotesReply) String() string {
 func (*NotesReply) ProtoMessage() {}
 
 func (x *NotesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[19]
+	mi := &file_grid_v1_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1673,7 +1773,7 @@ func (x *NotesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotesReply.ProtoReflect.Descriptor instead.
 func (*NotesReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{19}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *NotesReply) GetCheckpoints() []*Record {
@@ -1717,7 +1817,7 @@ type RunLog struct {
 
 func (x *RunLog) Reset() {
 	*x = RunLog{}
-	mi := &file_grid_v1_peer_proto_msgTypes[20]
+	mi := &file_grid_v1_peer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1729,7 +1829,7 @@ func (x *RunLog) String() string {
 func (*RunLog) ProtoMessage() {}
 
 func (x *RunLog) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[20]
+	mi := &file_grid_v1_peer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1742,7 +1842,7 @@ func (x *RunLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunLog.ProtoReflect.Descriptor instead.
 func (*RunLog) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{20}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RunLog) GetSequence() uint64 {
@@ -1807,7 +1907,7 @@ type AgentCapacity struct {
 
 func (x *AgentCapacity) Reset() {
 	*x = AgentCapacity{}
-	mi := &file_grid_v1_peer_proto_msgTypes[21]
+	mi := &file_grid_v1_peer_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1819,7 +1919,7 @@ func (x *AgentCapacity) String() string {
 func (*AgentCapacity) ProtoMessage() {}
 
 func (x *AgentCapacity) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[21]
+	mi := &file_grid_v1_peer_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1832,7 +1932,7 @@ func (x *AgentCapacity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentCapacity.ProtoReflect.Descriptor instead.
 func (*AgentCapacity) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{21}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AgentCapacity) GetAgent() []byte {
@@ -1875,7 +1975,7 @@ type TimedUnit struct {
 
 func (x *TimedUnit) Reset() {
 	*x = TimedUnit{}
-	mi := &file_grid_v1_peer_proto_msgTypes[22]
+	mi := &file_grid_v1_peer_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1887,7 +1987,7 @@ func (x *TimedUnit) String() string {
 func (*TimedUnit) ProtoMessage() {}
 
 func (x *TimedUnit) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[22]
+	mi := &file_grid_v1_peer_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1900,7 +2000,7 @@ func (x *TimedUnit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimedUnit.ProtoReflect.Descriptor instead.
 func (*TimedUnit) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{22}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *TimedUnit) GetUnit() uint64 {
@@ -1967,7 +2067,7 @@ type TimedRun struct {
 
 func (x *TimedRun) Reset() {
 	*x = TimedRun{}
-	mi := &file_grid_v1_peer_proto_msgTypes[23]
+	mi := &file_grid_v1_peer_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1979,7 +2079,7 @@ func (x *TimedRun) String() string {
 func (*TimedRun) ProtoMessage() {}
 
 func (x *TimedRun) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[23]
+	mi := &file_grid_v1_peer_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1992,7 +2092,7 @@ func (x *TimedRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimedRun.ProtoReflect.Descriptor instead.
 func (*TimedRun) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{23}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *TimedRun) GetAgent() []byte {
@@ -2034,7 +2134,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_grid_v1_peer_proto_msgTypes[24]
+	mi := &file_grid_v1_peer_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2046,7 +2146,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[24]
+	mi := &file_grid_v1_peer_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2059,7 +2159,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{24}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Lease) GetAgent() []byte {
@@ -2091,7 +2191,7 @@ type SummaryRequest struct {
 
 func (x *SummaryRequest) Reset() {
 	*x = SummaryRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[25]
+	mi := &file_grid_v1_peer_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2103,7 +2203,7 @@ func (x *SummaryRequest) String() string {
 func (*SummaryRequest) ProtoMessage() {}
 
 func (x *SummaryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[25]
+	mi := &file_grid_v1_peer_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2116,7 +2216,7 @@ func (x *SummaryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SummaryRequest.ProtoReflect.Descriptor instead.
 func (*SummaryRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{25}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SummaryRequest) GetShard() *Scope {
@@ -2202,7 +2302,7 @@ type SummaryReply struct {
 
 func (x *SummaryReply) Reset() {
 	*x = SummaryReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[26]
+	mi := &file_grid_v1_peer_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2214,7 +2314,7 @@ func (x *SummaryReply) String() string {
 func (*SummaryReply) ProtoMessage() {}
 
 func (x *SummaryReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[26]
+	mi := &file_grid_v1_peer_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2227,7 +2327,7 @@ func (x *SummaryReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SummaryReply.ProtoReflect.Descriptor instead.
 func (*SummaryReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{26}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SummaryReply) GetOpen() uint64 {
@@ -2437,7 +2537,7 @@ type ShardTally struct {
 
 func (x *ShardTally) Reset() {
 	*x = ShardTally{}
-	mi := &file_grid_v1_peer_proto_msgTypes[27]
+	mi := &file_grid_v1_peer_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2449,7 +2549,7 @@ func (x *ShardTally) String() string {
 func (*ShardTally) ProtoMessage() {}
 
 func (x *ShardTally) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[27]
+	mi := &file_grid_v1_peer_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2462,7 +2562,7 @@ func (x *ShardTally) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardTally.ProtoReflect.Descriptor instead.
 func (*ShardTally) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{27}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ShardTally) GetReports() uint64 {
@@ -2532,7 +2632,7 @@ type RunTimes struct {
 
 func (x *RunTimes) Reset() {
 	*x = RunTimes{}
-	mi := &file_grid_v1_peer_proto_msgTypes[28]
+	mi := &file_grid_v1_peer_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2544,7 +2644,7 @@ func (x *RunTimes) String() string {
 func (*RunTimes) ProtoMessage() {}
 
 func (x *RunTimes) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[28]
+	mi := &file_grid_v1_peer_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2557,7 +2657,7 @@ func (x *RunTimes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunTimes.ProtoReflect.Descriptor instead.
 func (*RunTimes) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{28}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RunTimes) GetLongest() *UnitTime {
@@ -2635,7 +2735,7 @@ type UnitTime struct {
 
 func (x *UnitTime) Reset() {
 	*x = UnitTime{}
-	mi := &file_grid_v1_peer_proto_msgTypes[29]
+	mi := &file_grid_v1_peer_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2647,7 +2747,7 @@ func (x *UnitTime) String() string {
 func (*UnitTime) ProtoMessage() {}
 
 func (x *UnitTime) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[29]
+	mi := &file_grid_v1_peer_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2660,7 +2760,7 @@ func (x *UnitTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnitTime.ProtoReflect.Descriptor instead.
 func (*UnitTime) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{29}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *UnitTime) GetUnit() uint64 {
@@ -2701,7 +2801,7 @@ type LentUnit struct {
 
 func (x *LentUnit) Reset() {
 	*x = LentUnit{}
-	mi := &file_grid_v1_peer_proto_msgTypes[30]
+	mi := &file_grid_v1_peer_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2713,7 +2813,7 @@ func (x *LentUnit) String() string {
 func (*LentUnit) ProtoMessage() {}
 
 func (x *LentUnit) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[30]
+	mi := &file_grid_v1_peer_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2726,7 +2826,7 @@ func (x *LentUnit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LentUnit.ProtoReflect.Descriptor instead.
 func (*LentUnit) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{30}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *LentUnit) GetUnit() uint64 {
@@ -2777,7 +2877,7 @@ type HourlySpend struct {
 
 func (x *HourlySpend) Reset() {
 	*x = HourlySpend{}
-	mi := &file_grid_v1_peer_proto_msgTypes[31]
+	mi := &file_grid_v1_peer_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2789,7 +2889,7 @@ func (x *HourlySpend) String() string {
 func (*HourlySpend) ProtoMessage() {}
 
 func (x *HourlySpend) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[31]
+	mi := &file_grid_v1_peer_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2802,7 +2902,7 @@ func (x *HourlySpend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HourlySpend.ProtoReflect.Descriptor instead.
 func (*HourlySpend) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{31}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *HourlySpend) GetHour() uint32 {
@@ -2843,7 +2943,7 @@ type Spend struct {
 
 func (x *Spend) Reset() {
 	*x = Spend{}
-	mi := &file_grid_v1_peer_proto_msgTypes[32]
+	mi := &file_grid_v1_peer_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2855,7 +2955,7 @@ func (x *Spend) String() string {
 func (*Spend) ProtoMessage() {}
 
 func (x *Spend) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[32]
+	mi := &file_grid_v1_peer_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2868,7 +2968,7 @@ func (x *Spend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spend.ProtoReflect.Descriptor instead.
 func (*Spend) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{32}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Spend) GetUsefulUs() uint64 {
@@ -2949,7 +3049,7 @@ type BlobCounts struct {
 
 func (x *BlobCounts) Reset() {
 	*x = BlobCounts{}
-	mi := &file_grid_v1_peer_proto_msgTypes[33]
+	mi := &file_grid_v1_peer_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2961,7 +3061,7 @@ func (x *BlobCounts) String() string {
 func (*BlobCounts) ProtoMessage() {}
 
 func (x *BlobCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[33]
+	mi := &file_grid_v1_peer_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2974,7 +3074,7 @@ func (x *BlobCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobCounts.ProtoReflect.Descriptor instead.
 func (*BlobCounts) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{33}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *BlobCounts) GetEnough() uint64 {
@@ -3009,7 +3109,7 @@ type FailuresRequest struct {
 
 func (x *FailuresRequest) Reset() {
 	*x = FailuresRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[34]
+	mi := &file_grid_v1_peer_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3021,7 +3121,7 @@ func (x *FailuresRequest) String() string {
 func (*FailuresRequest) ProtoMessage() {}
 
 func (x *FailuresRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[34]
+	mi := &file_grid_v1_peer_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3034,7 +3134,7 @@ func (x *FailuresRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailuresRequest.ProtoReflect.Descriptor instead.
 func (*FailuresRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{34}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *FailuresRequest) GetShard() *Scope {
@@ -3060,7 +3160,7 @@ type FailuresReply struct {
 
 func (x *FailuresReply) Reset() {
 	*x = FailuresReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[35]
+	mi := &file_grid_v1_peer_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3072,7 +3172,7 @@ func (x *FailuresReply) String() string {
 func (*FailuresReply) ProtoMessage() {}
 
 func (x *FailuresReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[35]
+	mi := &file_grid_v1_peer_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3085,7 +3185,7 @@ func (x *FailuresReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailuresReply.ProtoReflect.Descriptor instead.
 func (*FailuresReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{35}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *FailuresReply) GetUnits() []*FailedUnit {
@@ -3112,7 +3212,7 @@ type FailedUnit struct {
 
 func (x *FailedUnit) Reset() {
 	*x = FailedUnit{}
-	mi := &file_grid_v1_peer_proto_msgTypes[36]
+	mi := &file_grid_v1_peer_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3124,7 +3224,7 @@ func (x *FailedUnit) String() string {
 func (*FailedUnit) ProtoMessage() {}
 
 func (x *FailedUnit) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[36]
+	mi := &file_grid_v1_peer_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3137,7 +3237,7 @@ func (x *FailedUnit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedUnit.ProtoReflect.Descriptor instead.
 func (*FailedUnit) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{36}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *FailedUnit) GetUnit() uint64 {
@@ -3192,7 +3292,7 @@ type AnnounceDownloadRequest struct {
 
 func (x *AnnounceDownloadRequest) Reset() {
 	*x = AnnounceDownloadRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[37]
+	mi := &file_grid_v1_peer_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3204,7 +3304,7 @@ func (x *AnnounceDownloadRequest) String() string {
 func (*AnnounceDownloadRequest) ProtoMessage() {}
 
 func (x *AnnounceDownloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[37]
+	mi := &file_grid_v1_peer_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3217,7 +3317,7 @@ func (x *AnnounceDownloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceDownloadRequest.ProtoReflect.Descriptor instead.
 func (*AnnounceDownloadRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{37}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *AnnounceDownloadRequest) GetJob() []byte {
@@ -3244,7 +3344,7 @@ type AnnounceDownloadReply struct {
 
 func (x *AnnounceDownloadReply) Reset() {
 	*x = AnnounceDownloadReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[38]
+	mi := &file_grid_v1_peer_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3256,7 +3356,7 @@ func (x *AnnounceDownloadReply) String() string {
 func (*AnnounceDownloadReply) ProtoMessage() {}
 
 func (x *AnnounceDownloadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[38]
+	mi := &file_grid_v1_peer_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3269,7 +3369,7 @@ func (x *AnnounceDownloadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceDownloadReply.ProtoReflect.Descriptor instead.
 func (*AnnounceDownloadReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{38}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *AnnounceDownloadReply) GetPredecessors() [][]byte {
@@ -3296,7 +3396,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[39]
+	mi := &file_grid_v1_peer_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3308,7 +3408,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[39]
+	mi := &file_grid_v1_peer_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3321,7 +3421,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{39}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *GetRequest) GetJob() []byte {
@@ -3377,7 +3477,7 @@ type GetReply struct {
 
 func (x *GetReply) Reset() {
 	*x = GetReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[40]
+	mi := &file_grid_v1_peer_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3389,7 +3489,7 @@ func (x *GetReply) String() string {
 func (*GetReply) ProtoMessage() {}
 
 func (x *GetReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[40]
+	mi := &file_grid_v1_peer_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3402,7 +3502,7 @@ func (x *GetReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReply.ProtoReflect.Descriptor instead.
 func (*GetReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{40}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *GetReply) GetData() []byte {
@@ -3431,7 +3531,7 @@ type HaveRequest struct {
 
 func (x *HaveRequest) Reset() {
 	*x = HaveRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[41]
+	mi := &file_grid_v1_peer_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3443,7 +3543,7 @@ func (x *HaveRequest) String() string {
 func (*HaveRequest) ProtoMessage() {}
 
 func (x *HaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[41]
+	mi := &file_grid_v1_peer_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3456,7 +3556,7 @@ func (x *HaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HaveRequest.ProtoReflect.Descriptor instead.
 func (*HaveRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{41}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *HaveRequest) GetJob() []byte {
@@ -3490,7 +3590,7 @@ type HaveReply struct {
 
 func (x *HaveReply) Reset() {
 	*x = HaveReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[42]
+	mi := &file_grid_v1_peer_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3502,7 +3602,7 @@ func (x *HaveReply) String() string {
 func (*HaveReply) ProtoMessage() {}
 
 func (x *HaveReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[42]
+	mi := &file_grid_v1_peer_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3515,7 +3615,7 @@ func (x *HaveReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HaveReply.ProtoReflect.Descriptor instead.
 func (*HaveReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{42}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *HaveReply) GetHave() []bool {
@@ -3536,7 +3636,7 @@ type PutRequest struct {
 
 func (x *PutRequest) Reset() {
 	*x = PutRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[43]
+	mi := &file_grid_v1_peer_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3548,7 +3648,7 @@ func (x *PutRequest) String() string {
 func (*PutRequest) ProtoMessage() {}
 
 func (x *PutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[43]
+	mi := &file_grid_v1_peer_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3561,7 +3661,7 @@ func (x *PutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutRequest.ProtoReflect.Descriptor instead.
 func (*PutRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{43}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *PutRequest) GetHeader() *PutHeader {
@@ -3596,7 +3696,7 @@ type PutHeader struct {
 
 func (x *PutHeader) Reset() {
 	*x = PutHeader{}
-	mi := &file_grid_v1_peer_proto_msgTypes[44]
+	mi := &file_grid_v1_peer_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3608,7 +3708,7 @@ func (x *PutHeader) String() string {
 func (*PutHeader) ProtoMessage() {}
 
 func (x *PutHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[44]
+	mi := &file_grid_v1_peer_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3621,7 +3721,7 @@ func (x *PutHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutHeader.ProtoReflect.Descriptor instead.
 func (*PutHeader) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{44}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *PutHeader) GetJob() []byte {
@@ -3676,7 +3776,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[45]
+	mi := &file_grid_v1_peer_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3688,7 +3788,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[45]
+	mi := &file_grid_v1_peer_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3701,7 +3801,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{45}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ReleaseRequest) GetJob() []byte {
@@ -3726,7 +3826,7 @@ type ReleaseReply struct {
 
 func (x *ReleaseReply) Reset() {
 	*x = ReleaseReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[46]
+	mi := &file_grid_v1_peer_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3738,7 +3838,7 @@ func (x *ReleaseReply) String() string {
 func (*ReleaseReply) ProtoMessage() {}
 
 func (x *ReleaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[46]
+	mi := &file_grid_v1_peer_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3751,7 +3851,7 @@ func (x *ReleaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseReply.ProtoReflect.Descriptor instead.
 func (*ReleaseReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{46}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{47}
 }
 
 type PutReply struct {
@@ -3766,7 +3866,7 @@ type PutReply struct {
 
 func (x *PutReply) Reset() {
 	*x = PutReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[47]
+	mi := &file_grid_v1_peer_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3778,7 +3878,7 @@ func (x *PutReply) String() string {
 func (*PutReply) ProtoMessage() {}
 
 func (x *PutReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[47]
+	mi := &file_grid_v1_peer_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3791,7 +3891,7 @@ func (x *PutReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutReply.ProtoReflect.Descriptor instead.
 func (*PutReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{47}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *PutReply) GetReceipt() *Envelope {
@@ -3817,7 +3917,7 @@ type PutProgressRequest struct {
 
 func (x *PutProgressRequest) Reset() {
 	*x = PutProgressRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[48]
+	mi := &file_grid_v1_peer_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3829,7 +3929,7 @@ func (x *PutProgressRequest) String() string {
 func (*PutProgressRequest) ProtoMessage() {}
 
 func (x *PutProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[48]
+	mi := &file_grid_v1_peer_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3842,7 +3942,7 @@ func (x *PutProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutProgressRequest.ProtoReflect.Descriptor instead.
 func (*PutProgressRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{48}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *PutProgressRequest) GetDigest() []byte {
@@ -3864,7 +3964,7 @@ type PutProgressReply struct {
 
 func (x *PutProgressReply) Reset() {
 	*x = PutProgressReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[49]
+	mi := &file_grid_v1_peer_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3876,7 +3976,7 @@ func (x *PutProgressReply) String() string {
 func (*PutProgressReply) ProtoMessage() {}
 
 func (x *PutProgressReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[49]
+	mi := &file_grid_v1_peer_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3889,7 +3989,7 @@ func (x *PutProgressReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutProgressReply.ProtoReflect.Descriptor instead.
 func (*PutProgressReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{49}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *PutProgressReply) GetReceived() int64 {
@@ -3914,7 +4014,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[50]
+	mi := &file_grid_v1_peer_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3926,7 +4026,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[50]
+	mi := &file_grid_v1_peer_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3939,7 +4039,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{50}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{51}
 }
 
 type ListReply struct {
@@ -3955,7 +4055,7 @@ type ListReply struct {
 
 func (x *ListReply) Reset() {
 	*x = ListReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[51]
+	mi := &file_grid_v1_peer_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3967,7 +4067,7 @@ func (x *ListReply) String() string {
 func (*ListReply) ProtoMessage() {}
 
 func (x *ListReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[51]
+	mi := &file_grid_v1_peer_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3980,7 +4080,7 @@ func (x *ListReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReply.ProtoReflect.Descriptor instead.
 func (*ListReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{51}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ListReply) GetMembers() []*Member {
@@ -4024,7 +4124,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_grid_v1_peer_proto_msgTypes[52]
+	mi := &file_grid_v1_peer_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4036,7 +4136,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[52]
+	mi := &file_grid_v1_peer_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4049,7 +4149,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{52}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Member) GetId() []byte {
@@ -4124,7 +4224,7 @@ type DialBackRequest struct {
 
 func (x *DialBackRequest) Reset() {
 	*x = DialBackRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[53]
+	mi := &file_grid_v1_peer_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4136,7 +4236,7 @@ func (x *DialBackRequest) String() string {
 func (*DialBackRequest) ProtoMessage() {}
 
 func (x *DialBackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[53]
+	mi := &file_grid_v1_peer_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4149,7 +4249,7 @@ func (x *DialBackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DialBackRequest.ProtoReflect.Descriptor instead.
 func (*DialBackRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{53}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *DialBackRequest) GetAddress() string {
@@ -4169,7 +4269,7 @@ type DialBackReply struct {
 
 func (x *DialBackReply) Reset() {
 	*x = DialBackReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[54]
+	mi := &file_grid_v1_peer_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4181,7 +4281,7 @@ func (x *DialBackReply) String() string {
 func (*DialBackReply) ProtoMessage() {}
 
 func (x *DialBackReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[54]
+	mi := &file_grid_v1_peer_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4194,7 +4294,7 @@ func (x *DialBackReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DialBackReply.ProtoReflect.Descriptor instead.
 func (*DialBackReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{54}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *DialBackReply) GetUnlisted() bool {
@@ -4219,7 +4319,7 @@ type RevocationList struct {
 
 func (x *RevocationList) Reset() {
 	*x = RevocationList{}
-	mi := &file_grid_v1_peer_proto_msgTypes[55]
+	mi := &file_grid_v1_peer_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4231,7 +4331,7 @@ func (x *RevocationList) String() string {
 func (*RevocationList) ProtoMessage() {}
 
 func (x *RevocationList) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[55]
+	mi := &file_grid_v1_peer_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4244,7 +4344,7 @@ func (x *RevocationList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevocationList.ProtoReflect.Descriptor instead.
 func (*RevocationList) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{55}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *RevocationList) GetRevocations() []byte {
@@ -4278,7 +4378,7 @@ type Revocations struct {
 
 func (x *Revocations) Reset() {
 	*x = Revocations{}
-	mi := &file_grid_v1_peer_proto_msgTypes[56]
+	mi := &file_grid_v1_peer_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4290,7 +4390,7 @@ func (x *Revocations) String() string {
 func (*Revocations) ProtoMessage() {}
 
 func (x *Revocations) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[56]
+	mi := &file_grid_v1_peer_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4303,7 +4403,7 @@ func (x *Revocations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocations.ProtoReflect.Descriptor instead.
 func (*Revocations) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{56}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Revocations) GetRevoked() []*Revocation {
@@ -4331,7 +4431,7 @@ type Revocation struct {
 
 func (x *Revocation) Reset() {
 	*x = Revocation{}
-	mi := &file_grid_v1_peer_proto_msgTypes[57]
+	mi := &file_grid_v1_peer_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4343,7 +4443,7 @@ func (x *Revocation) String() string {
 func (*Revocation) ProtoMessage() {}
 
 func (x *Revocation) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[57]
+	mi := &file_grid_v1_peer_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4356,7 +4456,7 @@ func (x *Revocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocation.ProtoReflect.Descriptor instead.
 func (*Revocation) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{57}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Revocation) GetKey() []byte {
@@ -4404,7 +4504,7 @@ type InspectRequest struct {
 
 func (x *InspectRequest) Reset() {
 	*x = InspectRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[58]
+	mi := &file_grid_v1_peer_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4416,7 +4516,7 @@ func (x *InspectRequest) String() string {
 func (*InspectRequest) ProtoMessage() {}
 
 func (x *InspectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[58]
+	mi := &file_grid_v1_peer_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4429,7 +4529,7 @@ func (x *InspectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectRequest.ProtoReflect.Descriptor instead.
 func (*InspectRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{58}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *InspectRequest) GetViewer() string {
@@ -4458,7 +4558,7 @@ type InspectReply struct {
 
 func (x *InspectReply) Reset() {
 	*x = InspectReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[59]
+	mi := &file_grid_v1_peer_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4470,7 +4570,7 @@ func (x *InspectReply) String() string {
 func (*InspectReply) ProtoMessage() {}
 
 func (x *InspectReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[59]
+	mi := &file_grid_v1_peer_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4483,7 +4583,7 @@ func (x *InspectReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectReply.ProtoReflect.Descriptor instead.
 func (*InspectReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{59}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *InspectReply) GetBuild() string {
@@ -4569,7 +4669,7 @@ type NodeMeta struct {
 
 func (x *NodeMeta) Reset() {
 	*x = NodeMeta{}
-	mi := &file_grid_v1_peer_proto_msgTypes[60]
+	mi := &file_grid_v1_peer_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4581,7 +4681,7 @@ func (x *NodeMeta) String() string {
 func (*NodeMeta) ProtoMessage() {}
 
 func (x *NodeMeta) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[60]
+	mi := &file_grid_v1_peer_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4594,7 +4694,7 @@ func (x *NodeMeta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeMeta.ProtoReflect.Descriptor instead.
 func (*NodeMeta) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{60}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *NodeMeta) GetPublicKey() []byte {
@@ -4693,7 +4793,7 @@ type Wake struct {
 
 func (x *Wake) Reset() {
 	*x = Wake{}
-	mi := &file_grid_v1_peer_proto_msgTypes[61]
+	mi := &file_grid_v1_peer_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4705,7 +4805,7 @@ func (x *Wake) String() string {
 func (*Wake) ProtoMessage() {}
 
 func (x *Wake) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[61]
+	mi := &file_grid_v1_peer_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4718,7 +4818,7 @@ func (x *Wake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wake.ProtoReflect.Descriptor instead.
 func (*Wake) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{61}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Wake) GetJob() []byte {
@@ -4787,7 +4887,7 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\tPullReply\x12)\n" +
 	"\arecords\x18\x01 \x03(\v2\x0f.grid.v1.RecordR\arecords\x12\x10\n" +
 	"\x03ids\x18\x02 \x03(\fR\x03ids\x12\x16\n" +
-	"\x06cursor\x18\x03 \x01(\fR\x06cursor\"\xe9\x04\n" +
+	"\x06cursor\x18\x03 \x01(\fR\x06cursor\"\x9b\x05\n" +
 	"\x0fExchangeRequest\x12$\n" +
 	"\x05shard\x18\x01 \x01(\v2\x0e.grid.v1.ScopeR\x05shard\x12 \n" +
 	"\x04held\x18\x02 \x03(\v2\f.grid.v1.RunR\x04held\x12\x14\n" +
@@ -4810,7 +4910,16 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"preempting\x12\x1f\n" +
 	"\vnot_started\x18\x14 \x01(\bR\n" +
 	"notStarted\x12(\n" +
-	"\arun_log\x18\x15 \x01(\v2\x0f.grid.v1.RunLogR\x06runLog\"\xae\x01\n" +
+	"\arun_log\x18\x15 \x01(\v2\x0f.grid.v1.RunLogR\x06runLog\x120\n" +
+	"\bprogress\x18\x16 \x03(\v2\x14.grid.v1.RunProgressR\bprogress\"\xb0\x01\n" +
+	"\vRunProgress\x12\x16\n" +
+	"\x06bundle\x18\x01 \x01(\x04R\x06bundle\x12#\n" +
+	"\rcheckpoint_ms\x18\x02 \x01(\x04R\fcheckpointMs\x12\x17\n" +
+	"\akept_ms\x18\x03 \x01(\x04R\x06keptMs\x12\x1d\n" +
+	"\n" +
+	"running_ms\x18\x04 \x01(\x04R\trunningMs\x12\x12\n" +
+	"\x04copy\x18\x05 \x01(\bR\x04copy\x12\x18\n" +
+	"\astalled\x18\x06 \x01(\bR\astalled\"\xae\x01\n" +
 	"\vAgentMemory\x12\x1f\n" +
 	"\vlimit_bytes\x18\x01 \x01(\x04R\n" +
 	"limitBytes\x12%\n" +
@@ -5155,7 +5264,7 @@ func file_grid_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_grid_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_grid_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
+var file_grid_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 63)
 var file_grid_v1_peer_proto_goTypes = []any{
 	(AgentHealth)(0),                // 0: grid.v1.AgentHealth
 	(BlobKind)(0),                   // 1: grid.v1.BlobKind
@@ -5173,164 +5282,166 @@ var file_grid_v1_peer_proto_goTypes = []any{
 	(*JobFilter)(nil),               // 13: grid.v1.JobFilter
 	(*PullReply)(nil),               // 14: grid.v1.PullReply
 	(*ExchangeRequest)(nil),         // 15: grid.v1.ExchangeRequest
-	(*AgentMemory)(nil),             // 16: grid.v1.AgentMemory
-	(*OutgrownBundle)(nil),          // 17: grid.v1.OutgrownBundle
-	(*FailureSample)(nil),           // 18: grid.v1.FailureSample
-	(*Run)(nil),                     // 19: grid.v1.Run
-	(*ExchangeReply)(nil),           // 20: grid.v1.ExchangeReply
-	(*UnhealthyAgent)(nil),          // 21: grid.v1.UnhealthyAgent
-	(*NotesRequest)(nil),            // 22: grid.v1.NotesRequest
-	(*NotesReply)(nil),              // 23: grid.v1.NotesReply
-	(*RunLog)(nil),                  // 24: grid.v1.RunLog
-	(*AgentCapacity)(nil),           // 25: grid.v1.AgentCapacity
-	(*TimedUnit)(nil),               // 26: grid.v1.TimedUnit
-	(*TimedRun)(nil),                // 27: grid.v1.TimedRun
-	(*Lease)(nil),                   // 28: grid.v1.Lease
-	(*SummaryRequest)(nil),          // 29: grid.v1.SummaryRequest
-	(*SummaryReply)(nil),            // 30: grid.v1.SummaryReply
-	(*ShardTally)(nil),              // 31: grid.v1.ShardTally
-	(*RunTimes)(nil),                // 32: grid.v1.RunTimes
-	(*UnitTime)(nil),                // 33: grid.v1.UnitTime
-	(*LentUnit)(nil),                // 34: grid.v1.LentUnit
-	(*HourlySpend)(nil),             // 35: grid.v1.HourlySpend
-	(*Spend)(nil),                   // 36: grid.v1.Spend
-	(*BlobCounts)(nil),              // 37: grid.v1.BlobCounts
-	(*FailuresRequest)(nil),         // 38: grid.v1.FailuresRequest
-	(*FailuresReply)(nil),           // 39: grid.v1.FailuresReply
-	(*FailedUnit)(nil),              // 40: grid.v1.FailedUnit
-	(*AnnounceDownloadRequest)(nil), // 41: grid.v1.AnnounceDownloadRequest
-	(*AnnounceDownloadReply)(nil),   // 42: grid.v1.AnnounceDownloadReply
-	(*GetRequest)(nil),              // 43: grid.v1.GetRequest
-	(*GetReply)(nil),                // 44: grid.v1.GetReply
-	(*HaveRequest)(nil),             // 45: grid.v1.HaveRequest
-	(*HaveReply)(nil),               // 46: grid.v1.HaveReply
-	(*PutRequest)(nil),              // 47: grid.v1.PutRequest
-	(*PutHeader)(nil),               // 48: grid.v1.PutHeader
-	(*ReleaseRequest)(nil),          // 49: grid.v1.ReleaseRequest
-	(*ReleaseReply)(nil),            // 50: grid.v1.ReleaseReply
-	(*PutReply)(nil),                // 51: grid.v1.PutReply
-	(*PutProgressRequest)(nil),      // 52: grid.v1.PutProgressRequest
-	(*PutProgressReply)(nil),        // 53: grid.v1.PutProgressReply
-	(*ListRequest)(nil),             // 54: grid.v1.ListRequest
-	(*ListReply)(nil),               // 55: grid.v1.ListReply
-	(*Member)(nil),                  // 56: grid.v1.Member
-	(*DialBackRequest)(nil),         // 57: grid.v1.DialBackRequest
-	(*DialBackReply)(nil),           // 58: grid.v1.DialBackReply
-	(*RevocationList)(nil),          // 59: grid.v1.RevocationList
-	(*Revocations)(nil),             // 60: grid.v1.Revocations
-	(*Revocation)(nil),              // 61: grid.v1.Revocation
-	(*InspectRequest)(nil),          // 62: grid.v1.InspectRequest
-	(*InspectReply)(nil),            // 63: grid.v1.InspectReply
-	(*NodeMeta)(nil),                // 64: grid.v1.NodeMeta
-	(*Wake)(nil),                    // 65: grid.v1.Wake
-	(*Envelope)(nil),                // 66: grid.v1.Envelope
-	(*Chain)(nil),                   // 67: grid.v1.Chain
-	(*Failure)(nil),                 // 68: grid.v1.Failure
-	(*Blob)(nil),                    // 69: grid.v1.Blob
+	(*RunProgress)(nil),             // 16: grid.v1.RunProgress
+	(*AgentMemory)(nil),             // 17: grid.v1.AgentMemory
+	(*OutgrownBundle)(nil),          // 18: grid.v1.OutgrownBundle
+	(*FailureSample)(nil),           // 19: grid.v1.FailureSample
+	(*Run)(nil),                     // 20: grid.v1.Run
+	(*ExchangeReply)(nil),           // 21: grid.v1.ExchangeReply
+	(*UnhealthyAgent)(nil),          // 22: grid.v1.UnhealthyAgent
+	(*NotesRequest)(nil),            // 23: grid.v1.NotesRequest
+	(*NotesReply)(nil),              // 24: grid.v1.NotesReply
+	(*RunLog)(nil),                  // 25: grid.v1.RunLog
+	(*AgentCapacity)(nil),           // 26: grid.v1.AgentCapacity
+	(*TimedUnit)(nil),               // 27: grid.v1.TimedUnit
+	(*TimedRun)(nil),                // 28: grid.v1.TimedRun
+	(*Lease)(nil),                   // 29: grid.v1.Lease
+	(*SummaryRequest)(nil),          // 30: grid.v1.SummaryRequest
+	(*SummaryReply)(nil),            // 31: grid.v1.SummaryReply
+	(*ShardTally)(nil),              // 32: grid.v1.ShardTally
+	(*RunTimes)(nil),                // 33: grid.v1.RunTimes
+	(*UnitTime)(nil),                // 34: grid.v1.UnitTime
+	(*LentUnit)(nil),                // 35: grid.v1.LentUnit
+	(*HourlySpend)(nil),             // 36: grid.v1.HourlySpend
+	(*Spend)(nil),                   // 37: grid.v1.Spend
+	(*BlobCounts)(nil),              // 38: grid.v1.BlobCounts
+	(*FailuresRequest)(nil),         // 39: grid.v1.FailuresRequest
+	(*FailuresReply)(nil),           // 40: grid.v1.FailuresReply
+	(*FailedUnit)(nil),              // 41: grid.v1.FailedUnit
+	(*AnnounceDownloadRequest)(nil), // 42: grid.v1.AnnounceDownloadRequest
+	(*AnnounceDownloadReply)(nil),   // 43: grid.v1.AnnounceDownloadReply
+	(*GetRequest)(nil),              // 44: grid.v1.GetRequest
+	(*GetReply)(nil),                // 45: grid.v1.GetReply
+	(*HaveRequest)(nil),             // 46: grid.v1.HaveRequest
+	(*HaveReply)(nil),               // 47: grid.v1.HaveReply
+	(*PutRequest)(nil),              // 48: grid.v1.PutRequest
+	(*PutHeader)(nil),               // 49: grid.v1.PutHeader
+	(*ReleaseRequest)(nil),          // 50: grid.v1.ReleaseRequest
+	(*ReleaseReply)(nil),            // 51: grid.v1.ReleaseReply
+	(*PutReply)(nil),                // 52: grid.v1.PutReply
+	(*PutProgressRequest)(nil),      // 53: grid.v1.PutProgressRequest
+	(*PutProgressReply)(nil),        // 54: grid.v1.PutProgressReply
+	(*ListRequest)(nil),             // 55: grid.v1.ListRequest
+	(*ListReply)(nil),               // 56: grid.v1.ListReply
+	(*Member)(nil),                  // 57: grid.v1.Member
+	(*DialBackRequest)(nil),         // 58: grid.v1.DialBackRequest
+	(*DialBackReply)(nil),           // 59: grid.v1.DialBackReply
+	(*RevocationList)(nil),          // 60: grid.v1.RevocationList
+	(*Revocations)(nil),             // 61: grid.v1.Revocations
+	(*Revocation)(nil),              // 62: grid.v1.Revocation
+	(*InspectRequest)(nil),          // 63: grid.v1.InspectRequest
+	(*InspectReply)(nil),            // 64: grid.v1.InspectReply
+	(*NodeMeta)(nil),                // 65: grid.v1.NodeMeta
+	(*Wake)(nil),                    // 66: grid.v1.Wake
+	(*Envelope)(nil),                // 67: grid.v1.Envelope
+	(*Chain)(nil),                   // 68: grid.v1.Chain
+	(*Failure)(nil),                 // 69: grid.v1.Failure
+	(*Blob)(nil),                    // 70: grid.v1.Blob
 }
 var file_grid_v1_peer_proto_depIdxs = []int32{
 	4,  // 0: grid.v1.SyncRequest.scope:type_name -> grid.v1.Scope
 	8,  // 1: grid.v1.PushRequest.records:type_name -> grid.v1.Record
 	4,  // 2: grid.v1.PushRequest.bulk:type_name -> grid.v1.Scope
-	66, // 3: grid.v1.Record.envelope:type_name -> grid.v1.Envelope
-	67, // 4: grid.v1.Record.chains:type_name -> grid.v1.Chain
-	66, // 5: grid.v1.Record.receipts:type_name -> grid.v1.Envelope
+	67, // 3: grid.v1.Record.envelope:type_name -> grid.v1.Envelope
+	68, // 4: grid.v1.Record.chains:type_name -> grid.v1.Chain
+	67, // 5: grid.v1.Record.receipts:type_name -> grid.v1.Envelope
 	10, // 6: grid.v1.PushReply.refused:type_name -> grid.v1.Refusal
 	4,  // 7: grid.v1.PullRequest.scope:type_name -> grid.v1.Scope
 	12, // 8: grid.v1.PullRequest.listing:type_name -> grid.v1.Listing
 	13, // 9: grid.v1.Listing.jobs:type_name -> grid.v1.JobFilter
 	8,  // 10: grid.v1.PullReply.records:type_name -> grid.v1.Record
 	4,  // 11: grid.v1.ExchangeRequest.shard:type_name -> grid.v1.Scope
-	19, // 12: grid.v1.ExchangeRequest.held:type_name -> grid.v1.Run
+	20, // 12: grid.v1.ExchangeRequest.held:type_name -> grid.v1.Run
 	8,  // 13: grid.v1.ExchangeRequest.checkpoints:type_name -> grid.v1.Record
-	18, // 14: grid.v1.ExchangeRequest.failure_sample:type_name -> grid.v1.FailureSample
-	16, // 15: grid.v1.ExchangeRequest.memory:type_name -> grid.v1.AgentMemory
-	24, // 16: grid.v1.ExchangeRequest.run_log:type_name -> grid.v1.RunLog
-	17, // 17: grid.v1.AgentMemory.outgrown:type_name -> grid.v1.OutgrownBundle
-	68, // 18: grid.v1.FailureSample.failure:type_name -> grid.v1.Failure
-	19, // 19: grid.v1.ExchangeReply.lend:type_name -> grid.v1.Run
-	19, // 20: grid.v1.ExchangeReply.drop:type_name -> grid.v1.Run
-	8,  // 21: grid.v1.ExchangeReply.checkpoints:type_name -> grid.v1.Record
-	19, // 22: grid.v1.ExchangeReply.copies:type_name -> grid.v1.Run
-	0,  // 23: grid.v1.ExchangeReply.health:type_name -> grid.v1.AgentHealth
-	17, // 24: grid.v1.ExchangeReply.outgrown:type_name -> grid.v1.OutgrownBundle
-	0,  // 25: grid.v1.UnhealthyAgent.health:type_name -> grid.v1.AgentHealth
-	4,  // 26: grid.v1.NotesRequest.shard:type_name -> grid.v1.Scope
-	8,  // 27: grid.v1.NotesReply.checkpoints:type_name -> grid.v1.Record
-	28, // 28: grid.v1.NotesReply.leases:type_name -> grid.v1.Lease
-	24, // 29: grid.v1.NotesReply.run_log:type_name -> grid.v1.RunLog
-	26, // 30: grid.v1.RunLog.units:type_name -> grid.v1.TimedUnit
-	17, // 31: grid.v1.RunLog.outgrown:type_name -> grid.v1.OutgrownBundle
-	25, // 32: grid.v1.RunLog.largest_agents:type_name -> grid.v1.AgentCapacity
-	27, // 33: grid.v1.TimedUnit.runs:type_name -> grid.v1.TimedRun
-	19, // 34: grid.v1.Lease.runs:type_name -> grid.v1.Run
-	4,  // 35: grid.v1.SummaryRequest.shard:type_name -> grid.v1.Scope
-	35, // 36: grid.v1.SummaryReply.account:type_name -> grid.v1.HourlySpend
-	37, // 37: grid.v1.SummaryReply.blobs:type_name -> grid.v1.BlobCounts
-	34, // 38: grid.v1.SummaryReply.lent_units:type_name -> grid.v1.LentUnit
-	21, // 39: grid.v1.SummaryReply.unhealthy:type_name -> grid.v1.UnhealthyAgent
-	18, // 40: grid.v1.SummaryReply.failure_sample:type_name -> grid.v1.FailureSample
-	32, // 41: grid.v1.SummaryReply.run_times:type_name -> grid.v1.RunTimes
-	31, // 42: grid.v1.SummaryReply.count:type_name -> grid.v1.ShardTally
-	35, // 43: grid.v1.ShardTally.account:type_name -> grid.v1.HourlySpend
-	33, // 44: grid.v1.RunTimes.longest:type_name -> grid.v1.UnitTime
-	33, // 45: grid.v1.RunTimes.runaways:type_name -> grid.v1.UnitTime
-	33, // 46: grid.v1.RunTimes.most_restarted:type_name -> grid.v1.UnitTime
-	36, // 47: grid.v1.HourlySpend.spend:type_name -> grid.v1.Spend
-	4,  // 48: grid.v1.FailuresRequest.shard:type_name -> grid.v1.Scope
-	40, // 49: grid.v1.FailuresReply.units:type_name -> grid.v1.FailedUnit
-	68, // 50: grid.v1.FailedUnit.failure:type_name -> grid.v1.Failure
-	69, // 51: grid.v1.FailedUnit.pack:type_name -> grid.v1.Blob
-	69, // 52: grid.v1.GetRequest.range:type_name -> grid.v1.Blob
-	48, // 53: grid.v1.PutRequest.header:type_name -> grid.v1.PutHeader
-	69, // 54: grid.v1.PutHeader.blob:type_name -> grid.v1.Blob
-	1,  // 55: grid.v1.PutHeader.kind:type_name -> grid.v1.BlobKind
-	66, // 56: grid.v1.PutReply.receipt:type_name -> grid.v1.Envelope
-	56, // 57: grid.v1.ListReply.members:type_name -> grid.v1.Member
-	2,  // 58: grid.v1.Member.role:type_name -> grid.v1.Role
-	3,  // 59: grid.v1.Member.class:type_name -> grid.v1.Class
-	61, // 60: grid.v1.Revocations.revoked:type_name -> grid.v1.Revocation
-	2,  // 61: grid.v1.NodeMeta.role:type_name -> grid.v1.Role
-	3,  // 62: grid.v1.NodeMeta.class:type_name -> grid.v1.Class
-	5,  // 63: grid.v1.Records.Sync:input_type -> grid.v1.SyncRequest
-	7,  // 64: grid.v1.Records.Push:input_type -> grid.v1.PushRequest
-	11, // 65: grid.v1.Records.Pull:input_type -> grid.v1.PullRequest
-	15, // 66: grid.v1.Steward.Exchange:input_type -> grid.v1.ExchangeRequest
-	29, // 67: grid.v1.Steward.Summary:input_type -> grid.v1.SummaryRequest
-	38, // 68: grid.v1.Steward.Failures:input_type -> grid.v1.FailuresRequest
-	22, // 69: grid.v1.Steward.Notes:input_type -> grid.v1.NotesRequest
-	43, // 70: grid.v1.Blobs.Get:input_type -> grid.v1.GetRequest
-	45, // 71: grid.v1.Blobs.Have:input_type -> grid.v1.HaveRequest
-	47, // 72: grid.v1.Blobs.Put:input_type -> grid.v1.PutRequest
-	52, // 73: grid.v1.Blobs.Progress:input_type -> grid.v1.PutProgressRequest
-	49, // 74: grid.v1.Blobs.Release:input_type -> grid.v1.ReleaseRequest
-	41, // 75: grid.v1.Blobs.Announce:input_type -> grid.v1.AnnounceDownloadRequest
-	54, // 76: grid.v1.Members.List:input_type -> grid.v1.ListRequest
-	57, // 77: grid.v1.Members.DialBack:input_type -> grid.v1.DialBackRequest
-	59, // 78: grid.v1.Members.Revoked:input_type -> grid.v1.RevocationList
-	62, // 79: grid.v1.Machine.Inspect:input_type -> grid.v1.InspectRequest
-	6,  // 80: grid.v1.Records.Sync:output_type -> grid.v1.SyncReply
-	9,  // 81: grid.v1.Records.Push:output_type -> grid.v1.PushReply
-	14, // 82: grid.v1.Records.Pull:output_type -> grid.v1.PullReply
-	20, // 83: grid.v1.Steward.Exchange:output_type -> grid.v1.ExchangeReply
-	30, // 84: grid.v1.Steward.Summary:output_type -> grid.v1.SummaryReply
-	39, // 85: grid.v1.Steward.Failures:output_type -> grid.v1.FailuresReply
-	23, // 86: grid.v1.Steward.Notes:output_type -> grid.v1.NotesReply
-	44, // 87: grid.v1.Blobs.Get:output_type -> grid.v1.GetReply
-	46, // 88: grid.v1.Blobs.Have:output_type -> grid.v1.HaveReply
-	51, // 89: grid.v1.Blobs.Put:output_type -> grid.v1.PutReply
-	53, // 90: grid.v1.Blobs.Progress:output_type -> grid.v1.PutProgressReply
-	50, // 91: grid.v1.Blobs.Release:output_type -> grid.v1.ReleaseReply
-	42, // 92: grid.v1.Blobs.Announce:output_type -> grid.v1.AnnounceDownloadReply
-	55, // 93: grid.v1.Members.List:output_type -> grid.v1.ListReply
-	58, // 94: grid.v1.Members.DialBack:output_type -> grid.v1.DialBackReply
-	59, // 95: grid.v1.Members.Revoked:output_type -> grid.v1.RevocationList
-	63, // 96: grid.v1.Machine.Inspect:output_type -> grid.v1.InspectReply
-	80, // [80:97] is the sub-list for method output_type
-	63, // [63:80] is the sub-list for method input_type
-	63, // [63:63] is the sub-list for extension type_name
-	63, // [63:63] is the sub-list for extension extendee
-	0,  // [0:63] is the sub-list for field type_name
+	19, // 14: grid.v1.ExchangeRequest.failure_sample:type_name -> grid.v1.FailureSample
+	17, // 15: grid.v1.ExchangeRequest.memory:type_name -> grid.v1.AgentMemory
+	25, // 16: grid.v1.ExchangeRequest.run_log:type_name -> grid.v1.RunLog
+	16, // 17: grid.v1.ExchangeRequest.progress:type_name -> grid.v1.RunProgress
+	18, // 18: grid.v1.AgentMemory.outgrown:type_name -> grid.v1.OutgrownBundle
+	69, // 19: grid.v1.FailureSample.failure:type_name -> grid.v1.Failure
+	20, // 20: grid.v1.ExchangeReply.lend:type_name -> grid.v1.Run
+	20, // 21: grid.v1.ExchangeReply.drop:type_name -> grid.v1.Run
+	8,  // 22: grid.v1.ExchangeReply.checkpoints:type_name -> grid.v1.Record
+	20, // 23: grid.v1.ExchangeReply.copies:type_name -> grid.v1.Run
+	0,  // 24: grid.v1.ExchangeReply.health:type_name -> grid.v1.AgentHealth
+	18, // 25: grid.v1.ExchangeReply.outgrown:type_name -> grid.v1.OutgrownBundle
+	0,  // 26: grid.v1.UnhealthyAgent.health:type_name -> grid.v1.AgentHealth
+	4,  // 27: grid.v1.NotesRequest.shard:type_name -> grid.v1.Scope
+	8,  // 28: grid.v1.NotesReply.checkpoints:type_name -> grid.v1.Record
+	29, // 29: grid.v1.NotesReply.leases:type_name -> grid.v1.Lease
+	25, // 30: grid.v1.NotesReply.run_log:type_name -> grid.v1.RunLog
+	27, // 31: grid.v1.RunLog.units:type_name -> grid.v1.TimedUnit
+	18, // 32: grid.v1.RunLog.outgrown:type_name -> grid.v1.OutgrownBundle
+	26, // 33: grid.v1.RunLog.largest_agents:type_name -> grid.v1.AgentCapacity
+	28, // 34: grid.v1.TimedUnit.runs:type_name -> grid.v1.TimedRun
+	20, // 35: grid.v1.Lease.runs:type_name -> grid.v1.Run
+	4,  // 36: grid.v1.SummaryRequest.shard:type_name -> grid.v1.Scope
+	36, // 37: grid.v1.SummaryReply.account:type_name -> grid.v1.HourlySpend
+	38, // 38: grid.v1.SummaryReply.blobs:type_name -> grid.v1.BlobCounts
+	35, // 39: grid.v1.SummaryReply.lent_units:type_name -> grid.v1.LentUnit
+	22, // 40: grid.v1.SummaryReply.unhealthy:type_name -> grid.v1.UnhealthyAgent
+	19, // 41: grid.v1.SummaryReply.failure_sample:type_name -> grid.v1.FailureSample
+	33, // 42: grid.v1.SummaryReply.run_times:type_name -> grid.v1.RunTimes
+	32, // 43: grid.v1.SummaryReply.count:type_name -> grid.v1.ShardTally
+	36, // 44: grid.v1.ShardTally.account:type_name -> grid.v1.HourlySpend
+	34, // 45: grid.v1.RunTimes.longest:type_name -> grid.v1.UnitTime
+	34, // 46: grid.v1.RunTimes.runaways:type_name -> grid.v1.UnitTime
+	34, // 47: grid.v1.RunTimes.most_restarted:type_name -> grid.v1.UnitTime
+	37, // 48: grid.v1.HourlySpend.spend:type_name -> grid.v1.Spend
+	4,  // 49: grid.v1.FailuresRequest.shard:type_name -> grid.v1.Scope
+	41, // 50: grid.v1.FailuresReply.units:type_name -> grid.v1.FailedUnit
+	69, // 51: grid.v1.FailedUnit.failure:type_name -> grid.v1.Failure
+	70, // 52: grid.v1.FailedUnit.pack:type_name -> grid.v1.Blob
+	70, // 53: grid.v1.GetRequest.range:type_name -> grid.v1.Blob
+	49, // 54: grid.v1.PutRequest.header:type_name -> grid.v1.PutHeader
+	70, // 55: grid.v1.PutHeader.blob:type_name -> grid.v1.Blob
+	1,  // 56: grid.v1.PutHeader.kind:type_name -> grid.v1.BlobKind
+	67, // 57: grid.v1.PutReply.receipt:type_name -> grid.v1.Envelope
+	57, // 58: grid.v1.ListReply.members:type_name -> grid.v1.Member
+	2,  // 59: grid.v1.Member.role:type_name -> grid.v1.Role
+	3,  // 60: grid.v1.Member.class:type_name -> grid.v1.Class
+	62, // 61: grid.v1.Revocations.revoked:type_name -> grid.v1.Revocation
+	2,  // 62: grid.v1.NodeMeta.role:type_name -> grid.v1.Role
+	3,  // 63: grid.v1.NodeMeta.class:type_name -> grid.v1.Class
+	5,  // 64: grid.v1.Records.Sync:input_type -> grid.v1.SyncRequest
+	7,  // 65: grid.v1.Records.Push:input_type -> grid.v1.PushRequest
+	11, // 66: grid.v1.Records.Pull:input_type -> grid.v1.PullRequest
+	15, // 67: grid.v1.Steward.Exchange:input_type -> grid.v1.ExchangeRequest
+	30, // 68: grid.v1.Steward.Summary:input_type -> grid.v1.SummaryRequest
+	39, // 69: grid.v1.Steward.Failures:input_type -> grid.v1.FailuresRequest
+	23, // 70: grid.v1.Steward.Notes:input_type -> grid.v1.NotesRequest
+	44, // 71: grid.v1.Blobs.Get:input_type -> grid.v1.GetRequest
+	46, // 72: grid.v1.Blobs.Have:input_type -> grid.v1.HaveRequest
+	48, // 73: grid.v1.Blobs.Put:input_type -> grid.v1.PutRequest
+	53, // 74: grid.v1.Blobs.Progress:input_type -> grid.v1.PutProgressRequest
+	50, // 75: grid.v1.Blobs.Release:input_type -> grid.v1.ReleaseRequest
+	42, // 76: grid.v1.Blobs.Announce:input_type -> grid.v1.AnnounceDownloadRequest
+	55, // 77: grid.v1.Members.List:input_type -> grid.v1.ListRequest
+	58, // 78: grid.v1.Members.DialBack:input_type -> grid.v1.DialBackRequest
+	60, // 79: grid.v1.Members.Revoked:input_type -> grid.v1.RevocationList
+	63, // 80: grid.v1.Machine.Inspect:input_type -> grid.v1.InspectRequest
+	6,  // 81: grid.v1.Records.Sync:output_type -> grid.v1.SyncReply
+	9,  // 82: grid.v1.Records.Push:output_type -> grid.v1.PushReply
+	14, // 83: grid.v1.Records.Pull:output_type -> grid.v1.PullReply
+	21, // 84: grid.v1.Steward.Exchange:output_type -> grid.v1.ExchangeReply
+	31, // 85: grid.v1.Steward.Summary:output_type -> grid.v1.SummaryReply
+	40, // 86: grid.v1.Steward.Failures:output_type -> grid.v1.FailuresReply
+	24, // 87: grid.v1.Steward.Notes:output_type -> grid.v1.NotesReply
+	45, // 88: grid.v1.Blobs.Get:output_type -> grid.v1.GetReply
+	47, // 89: grid.v1.Blobs.Have:output_type -> grid.v1.HaveReply
+	52, // 90: grid.v1.Blobs.Put:output_type -> grid.v1.PutReply
+	54, // 91: grid.v1.Blobs.Progress:output_type -> grid.v1.PutProgressReply
+	51, // 92: grid.v1.Blobs.Release:output_type -> grid.v1.ReleaseReply
+	43, // 93: grid.v1.Blobs.Announce:output_type -> grid.v1.AnnounceDownloadReply
+	56, // 94: grid.v1.Members.List:output_type -> grid.v1.ListReply
+	59, // 95: grid.v1.Members.DialBack:output_type -> grid.v1.DialBackReply
+	60, // 96: grid.v1.Members.Revoked:output_type -> grid.v1.RevocationList
+	64, // 97: grid.v1.Machine.Inspect:output_type -> grid.v1.InspectReply
+	81, // [81:98] is the sub-list for method output_type
+	64, // [64:81] is the sub-list for method input_type
+	64, // [64:64] is the sub-list for extension type_name
+	64, // [64:64] is the sub-list for extension extendee
+	0,  // [0:64] is the sub-list for field type_name
 }
 
 func init() { file_grid_v1_peer_proto_init() }
@@ -5339,14 +5450,14 @@ func file_grid_v1_peer_proto_init() {
 		return
 	}
 	file_grid_v1_records_proto_init()
-	file_grid_v1_peer_proto_msgTypes[30].OneofWrappers = []any{}
+	file_grid_v1_peer_proto_msgTypes[31].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_grid_v1_peer_proto_rawDesc), len(file_grid_v1_peer_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   62,
+			NumMessages:   63,
 			NumExtensions: 0,
 			NumServices:   5,
 		},

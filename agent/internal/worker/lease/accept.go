@@ -47,7 +47,7 @@ func (t *Table) acceptBundle(number uint64, r *gridv1.Run) *Bundle {
 	if len(units) == 0 {
 		return nil
 	}
-	b := &Bundle{Number: number, Attempt: r.GetAttempt(), Trial: r.GetTrial(), unfinished: len(units)}
+	b := &Bundle{Number: number, Attempt: r.GetAttempt(), Trial: r.GetTrial(), unfinished: len(units), isNew: true}
 	t.bundles[number] = b
 	for _, unit := range units {
 		t.queue = append(t.queue, Unit{b, unit})
@@ -89,15 +89,17 @@ func (t *Table) SkipClosed(accepted []*Bundle, openUnits func(bundle uint64) []u
 	})
 }
 
-// SetCopies records which bundles are copies. All others are not, or no longer. A unit that resumes after being parked never
-// counts as a copy, because it is usually further along than the other run.
+// SetCopies records which bundles are copies. All others are not, or no longer. It must follow each call of Accept. A unit that resumes
+// after being parked never counts as a copy, because older stewards list it as one even if it is the furthest run.
 func (t *Table) SetCopies(copies []*gridv1.Run) {
-	for _, b := range t.bundles {
-		b.isCopy = false
-	}
+	listed := map[uint64]bool{}
 	for _, number := range Numbers(copies) {
-		if b := t.bundles[number]; b != nil && b.state == active {
-			b.isCopy = true
+		listed[number] = true
+	}
+	for number, b := range t.bundles {
+		b.isCopy = listed[number] && b.state == active
+		if b.isNew {
+			b.isNew, b.grantedAsCopy = false, b.isCopy
 		}
 	}
 }

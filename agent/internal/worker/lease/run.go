@@ -8,7 +8,7 @@ import (
 )
 
 // Run is a unit in a slot, or a batch of very short units that use the slot one after another. The slot's goroutine and the
-// worker's goroutine share it, so its exported methods are safe for concurrent use.
+// worker's goroutine share it, so its exported methods are safe for concurrent use unless they say otherwise.
 type Run struct {
 	Started time.Time
 	// Cancel stops the current unit.
@@ -18,6 +18,8 @@ type Run struct {
 	pending   chan Unit // closed, so that the slot and Table.Reclaim can both take from it without blocking
 	frozenAt  atomic.Pointer[time.Time]
 	frozenFor atomic.Int64 // nanoseconds, of the freezes that have ended
+
+	clock clock // belongs to the worker's goroutine
 }
 
 // Current returns the unit that started last.

@@ -47,6 +47,10 @@ type Bundle struct {
 	unreported int // finished units that are in no durable report
 	failures   int
 	parkedAt   time.Time
+
+	isNew         bool // SetCopies has not seen it yet
+	grantedAsCopy bool
+	finishedTime  time.Duration // the run time of its successful units
 }
 
 // Complete reports whether no more units will finish under this lease.
@@ -58,7 +62,7 @@ func (b *Bundle) Ended() bool { return b.state == ended }
 // Failures returns the number of units that have failed under this lease.
 func (b *Bundle) Failures() int { return b.failures }
 
-// IsCopy reports whether another agent has an earlier lease of the bundle.
+// IsCopy reports whether the bundle must yield to other jobs, because another agent's run is further.
 func (b *Bundle) IsCopy() bool { return b.isCopy }
 
 // ParkedAt returns when the bundle was parked, or zero if it is not parked.

@@ -1,0 +1,116 @@
+package lease
+
+import (
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+const minuteMs = 60_000
+
+// timedFixture is a table with one bundle of two units, the first of which is running.
+type timedFixture struct {
+	*fixture
+	run    *Run
+	sample Sample
+	now    time.Time
+}
+
+func newTimedFixture() *timedFixture {
+	f := &timedFixture{fixture: newFixture(2, 2), sample: Sample{ExecutingSince: now}, now: now}
+	f.grant(0, 1)
+	f.run, _ = f.start(1)
+	return f
+}
+
+// pass lets minutes pass, in each of which the process uses some CPU time.
+func (f *timedFixture) pass(minutes int, cpu time.Duration) {
+	for range minutes {
+		f.now, f.sample.CPU = f.now.Add(time.Minute), f.sample.CPU+cpu
+		f.run.Observe(f.sample, f.now)
+	}
+}
+
+func (f *timedFixture) setFrozen(frozen bool) {
+	f.run.SetFrozen(frozen, f.now)
+	f.run.Observe(f.sample, f.now)
+	f.UnparkIfThawed(f.run)
+}
+
+func (f *timedFixture) expect(t *testing.T, want *gridv1.RunProgress) {
+	t.Helper()
+	if got := append(f.Progress(f.now), nil)[0]; !proto.Equal(got, want) {
+		t.Errorf("got %v, expected %v", got, want)
+	}
+}
+
+func TestProgressHidesTheOwnersVisitsUntilTheUnitIsParked(t *testing.T) {
+	f := newTimedFixture()
+	f.expect(t, nil)
+	f.pass(30, time.Minute)
+	f.setFrozen(true)
+	f.pass(20, 0)
+	f.expect(t, &gridv1.RunProgress{RunningMs: 50 * minuteMs})
+	f.Release(In(All), OwnerReturnedKeep, f.now)
+	f.pass(60, 0)
+	f.expect(t, nil)
+	f.setFrozen(false)
+	f.pass(5, time.Minute)
+	f.expect(t, &gridv1.RunProgress{KeptMs: 30 * minuteMs, RunningMs: 5 * minuteMs})
+}
+
+func TestProgressExcludesDownloadsAndSleep(t *testing.T) {
+	f := newTimedFixture()
+	f.sample = Sample{}
+	f.pass(20, 0)
+	f.expect(t, &gridv1.RunProgress{})
+	f.sample = Sample{ExecutingSince: f.now, Checkpoint: time.Hour}
+	f.pass(3, time.Minute)
+	f.now = f.now.Add(8 * time.Hour)
+	f.run.Interrupted(f.now)
+	f.pass(1, time.Minute)
+	f.expect(t, &gridv1.RunProgress{CheckpointMs: 60 * minuteMs, KeptMs: 3 * minuteMs, RunningMs: minuteMs})
+}
+
+func TestProgressIncludesABundlesFinishedUnits(t *testing.T) {
+	f := newTimedFixture()
+	f.pass(7, time.Minute)
+	f.End(f.run)
+	f.run.Succeeded()
+	f.expect(t, &gridv1.RunProgress{RunningMs: 7 * minuteMs})
+	f.run, _ = f.start(1)
+	f.sample = Sample{ExecutingSince: f.now}
+	f.pass(2, time.Minute)
+	f.expect(t, &gridv1.RunProgress{RunningMs: 9 * minuteMs})
+}
+
+func TestStalledRun(t *testing.T) {
+	for name, c := range map[string]struct {
+		cpuPerMinute time.Duration
+		want         bool
+	}{"blocked": {100 * time.Millisecond, true}, "mostly waiting": {2 * time.Second, false}, "not measured": {0, false}} {
+		t.Run(name, func(t *testing.T) {
+			f := newTimedFixture()
+			f.pass(11, c.cpuPerMinute)
+			f.setFrozen(true) // This must not show.
+			f.expect(t, &gridv1.RunProgress{RunningMs: 11 * minuteMs, Stalled: c.want})
+			f.setFrozen(false)
+			f.pass(1, time.Minute)
+			f.expect(t, &gridv1.RunProgress{RunningMs: 12 * minuteMs})
+		})
+	}
+}
+
+func TestOnlyTheGrantMakesADeliberateCopy(t *testing.T) {
+	listed := map[bool][]*gridv1.Run{true: {{Count: 1}}}
+	for _, granted := range []bool{true, false} {
+		f := newTimedFixture()
+		f.SetCopies(listed[granted])
+		f.SetCopies(listed[!granted])
+		f.pass(1, time.Minute)
+		f.expect(t, &gridv1.RunProgress{RunningMs: minuteMs, Copy: granted})
+	}
+}

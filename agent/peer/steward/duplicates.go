@@ -1,0 +1,78 @@
+package steward
+
+import (
+	"slices"
+	"time"
+)
+
+// maxLostWinners is how many runs of a bundle may win and then end without finishing it. After that, the steward ignores the bundle's
+// progress. It cannot verify progress, so a lying agent could otherwise stop every run before its end.
+const maxLostWinners = 4
+
+// judgeDuplicates stops the agent's runs that other runs have made useless, and lists those that must yield to other jobs.
+func (r *round) judgeDuplicates(lastHeartbeat time.Time) {
+	var shared []uint64
+	for bundle := range r.session.leased {
+		if len(r.leases.grants[bundle]) > 1 {
+			shared = append(shared, bundle)
+		}
+	}
+	slices.Sort(shared)
+	for _, bundle := range shared {
+		switch r.judgeLease(bundle, lastHeartbeat) {
+		case keepRun:
+		case yieldRun:
+			r.listCopy(bundle, r.leases.grantOf(bundle, r.ask.Agent).attempt)
+		case stopRun:
+			r.leases.release(bundle, r.ask.Agent, false, r.now)
+			r.answer.drop = append(r.answer.drop, Run{First: bundle, Count: 1})
+		}
+	}
+}
+
+// judgeLease decides about the agent's run of a bundle.
+func (r *round) judgeLease(bundle uint64, lastHeartbeat time.Time) verdict {
+	runs := r.rankLeases(bundle, lastHeartbeat)
+	own := slices.IndexFunc(runs, func(c contender) bool { return c.agent == r.ask.Agent })
+	v := judgeRun(runs[own], runs[:own])
+	if v != keepRun && !runs[own].copy {
+		if r.leases.lostWinners[bundle] >= maxLostWinners {
+			return keepRun
+		}
+		r.leases.grants[bundle][0].hasWon = true
+	}
+	return v
+}
+
+// rankLeases sorts a bundle's leases so that the furthest is first, and returns their runs in the same order. A lessee counts as
+// silent unless it has sent a heartbeat since the given time.
+func (r *round) rankLeases(bundle uint64, since time.Time) []contender {
+	_, units := r.job.BundleUnits(bundle)
+	limit, copiesHelp := r.runs.runawayLimit(r.ledger, r.now), !r.isLongEverywhere(bundle)
+	var runs []contender
+	for _, g := range r.leases.grants[bundle] {
+		s := r.leases.sessions[g.agent]
+		c := contender{
+			progress: g.progressAt(r.now), agent: g.agent, speed: s.capability.speed(),
+			silent: s.exchangedAt.Before(since), unknown: g.reportedAt.IsZero(),
+		}
+		if logged := r.runs.runOf(bundle, g.agent); c.unknown && logged != nil {
+			c.running, c.unknown = logged.elapsed, copiesHelp // The estimate is good enough to end an endless loop's copy.
+		}
+		c.copy = c.copy && copiesHelp
+		c.overrun = copiesHelp && limit.applies && (c.checkpoint+c.ownTime())/time.Duration(units) > limit.after
+		runs = append(runs, c)
+	}
+	rankRuns(runs)
+	ranked := make([]grant, len(runs))
+	for i, c := range runs {
+		ranked[i] = *r.leases.grantOf(bundle, c.agent)
+	}
+	r.leases.grants[bundle] = ranked
+	return runs
+}
+
+// listCopy tells the agent to give up a bundle when another job needs the slot.
+func (r *round) listCopy(bundle uint64, attempt uint32) {
+	r.answer.copies = appendRun(r.answer.copies, Run{First: bundle, Count: 1, Attempt: attempt})
+}

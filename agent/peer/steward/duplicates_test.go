@@ -1,0 +1,121 @@
+package steward
+
+import (
+	"math"
+	"testing"
+	"time"
+
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+// heartbeat reports an agent's progress with bundle 0, and returns the steward's verdict.
+func (b *table) heartbeat(who int, p progress) verdict {
+	b.t.Helper()
+	a := b.l.exchange(Ask{Agent: agent(who), Held: runs(0), progress: map[uint64]progress{0: p}, Others: others(b.others)}, b.led, b.now)
+	b.check()
+	switch {
+	case len(a.drop) > 0:
+		return stopRun
+	case len(a.copies) > 0:
+		return yieldRun
+	}
+	return keepRun
+}
+
+func (b *table) expectVerdict(who int, p progress, want verdict) {
+	b.t.Helper()
+	if got := b.after(time.Second).heartbeat(who, p); got != want {
+		b.t.Fatalf("agent %d with %+v gets verdict %d, expected %d", who, p, got, want)
+	}
+}
+
+func (b *table) copiesFor(who int) int {
+	lend, _ := b.send(Ask{Agent: agent(who), Slots: 8, CopySlots: 8})
+	return len(bundles(lend))
+}
+
+func TestFurthestRunWinsWithoutHistory(t *testing.T) {
+	b := newTimedTable(t, 1, 1, 0)
+	b.after(time.Hour).lends(2, 1, nil, 0)
+	b.expectVerdict(1, progress{running: time.Hour}, keepRun)
+	b.expectVerdict(2, progress{running: time.Minute}, stopRun)
+	b.expectVerdict(3, progress{running: time.Minute}, keepRun) // The leader may have gone since its heartbeat.
+	b.expectVerdict(3, progress{running: time.Minute}, keepRun)
+	b.expectVerdict(1, progress{running: time.Hour}, keepRun)
+	b.expectVerdict(3, progress{running: time.Minute}, stopRun)
+}
+
+func TestOlderAgentsResumedRunIsNotStopped(t *testing.T) {
+	b := newTimedTable(t, 1, 1, 0)
+	b.lends(1, 1, nil, 0)
+	b.lends(1, 0, nil)
+	b.after(time.Hour).lends(2, 1, nil, 0)
+	for range 3 {
+		b.expectVerdict(2, progress{running: time.Hour}, keepRun)
+		b.lends(1, 0, held(0))
+	}
+}
+
+func TestLiarStopsOnlyAFewRuns(t *testing.T) {
+	b := newTimedTable(t, 1, 1, 0)
+	lie := progressFromProto([]*gridv1.RunProgress{{CheckpointMs: math.MaxUint64, KeptMs: math.MaxUint64, RunningMs: math.MaxUint64}})[0]
+	for range maxLostWinners {
+		b.lends(1, 1, nil, 0)
+		b.expectVerdict(2, lie, keepRun)
+		b.expectVerdict(1, progress{running: time.Minute}, stopRun)
+		b.lends(2, 0, nil)
+	}
+	b.lends(1, 1, nil, 0)
+	b.expectVerdict(2, lie, keepRun)
+	b.expectVerdict(1, progress{running: time.Minute}, keepRun)
+}
+
+func TestLiarCannotAvoidOrStopACopy(t *testing.T) {
+	b := newTimedTable(t, 1, 1, 0)
+	for range 100 {
+		b.expectVerdict(1, progress{running: time.Second}, keepRun)
+	}
+	if lend, _ := b.send(idle(2)); len(lend) != 1 {
+		t.Fatalf("got %v, expected a copy", lend)
+	}
+	b.expectVerdict(1, progress{running: time.Hour}, keepRun)
+	b.expectVerdict(2, progress{running: time.Minute, copy: true}, yieldRun)
+}
+
+func TestStalledRunGetsOneCopy(t *testing.T) {
+	b := newTimedTable(t, 1, 1, 0)
+	b.lends(1, 1, nil, 0)
+	if b.heartbeat(1, progress{running: time.Hour}); b.copiesFor(2) != 0 {
+		t.Fatal("a healthy run was copied")
+	}
+	if b.heartbeat(1, progress{running: time.Hour, stalled: true}); b.copiesFor(2) != 1 {
+		t.Fatal("a stalled run was not copied")
+	}
+	if b.heartbeat(2, progress{running: 30 * time.Minute, copy: true, stalled: true}); b.copiesFor(3) != 0 {
+		t.Fatal("a program that stalls everywhere was copied again")
+	}
+}
+
+func TestShardWithoutASuccessGetsOneCopyBeforeTheFinalTimeout(t *testing.T) {
+	for isDefault, want := range map[bool]int{true: 1, false: 0} {
+		b := newTimedTable(t, 2, 1, 0)
+		b.m.TimeoutIsDefault = isDefault
+		b.lends(1, 2, nil, 0, 1)
+		b.runFor(1, 8*time.Hour, 0, 1)
+		early := b.copiesFor(2)
+		b.runFor(1, time.Minute, 0, 1)
+		if got := b.copiesFor(2) + b.copiesFor(3); early != 0 || got != want {
+			t.Errorf("default timeout: %v; got %d copies within eight hours and %d later, expected 0 and %d", isDefault, early, got, want)
+		}
+	}
+}
+
+func TestReportedProgressGivesNoSayInARetrysCheckpoints(t *testing.T) {
+	b := newTimedTable(t, 1, 1, 0)
+	b.lends(1, 1, nil, 0)
+	b.heartbeat(2, progress{running: time.Hour})
+	first, retry, granted := b.l.lentTo(0, 0, agent(2)), b.l.lentTo(0, 1, agent(2)), b.l.lentTo(0, 1, agent(1))
+	if !first || retry || !granted {
+		t.Errorf("trusted in the first attempt: %v; in a retry: %v; the real lessee in a retry: %v", first, retry, granted)
+	}
+}

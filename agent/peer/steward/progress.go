@@ -1,0 +1,57 @@
+package steward
+
+import (
+	"time"
+
+	gridv1 "idlegrid/proto/grid/v1"
+)
+
+// maxReportedMs caps each time in a heartbeat at a year, so that sums cannot overflow.
+const maxReportedMs = uint64(365 * 24 * time.Hour / time.Millisecond)
+
+// progress is how far an agent's run of a bundle has come. See gridv1.RunProgress.
+type progress struct {
+	checkpoint, kept, running time.Duration
+	copy, stalled             bool
+}
+
+// ownTime returns how long the run has lasted on its present agent.
+func (p progress) ownTime() time.Duration { return p.kept + p.running }
+
+// progressFromProto decodes a heartbeat's progress, by bundle. It ignores the entries beyond MaxLease.
+func progressFromProto(list []*gridv1.RunProgress) map[uint64]progress {
+	duration := func(ms uint64) time.Duration { return fromMillis(min(ms, maxReportedMs)) }
+	byBundle := map[uint64]progress{}
+	for _, p := range list[:min(len(list), MaxLease)] {
+		byBundle[p.GetBundle()] = progress{
+			checkpoint: duration(p.GetCheckpointMs()), kept: duration(p.GetKeptMs()), running: duration(p.GetRunningMs()),
+			copy: p.GetCopy(), stalled: p.GetStalled(),
+		}
+	}
+	return byBundle
+}
+
+// progressAt extrapolates the last reported progress. Without a report, the lease's age stands in for it.
+func (g grant) progressAt(now time.Time) progress {
+	p := g.reported
+	switch {
+	case g.reportedAt.IsZero():
+		return progress{running: now.Sub(g.since), copy: p.copy}
+	case p.ownTime() > 0:
+		p.running += now.Sub(g.reportedAt)
+	}
+	return p
+}
+
+// recordProgress applies a heartbeat to one of the agent's leases. If the heartbeat has progress only for other bundles, this one has
+// not started, or only just.
+func (r *round) recordProgress(bundle uint64, g *grant) {
+	switch p, listed := r.ask.progress[bundle]; {
+	case listed:
+		g.reported, g.reportedAt = p, r.now
+	case r.ask.notStarted || len(r.ask.progress) > 0:
+		g.reported, g.reportedAt = progress{copy: g.reported.copy}, r.now
+	default:
+		g.reported.stalled, g.reportedAt = false, time.Time{}
+	}
+}
