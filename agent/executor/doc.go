@@ -64,7 +64,7 @@
 // # Freezing
 //
 // Pool.Allow freezes and thaws children without their cooperation. It uses a delegated cgroup v2 on Linux if there is one, suspends
-// the processes on Windows, and uses signals otherwise. A frozen child keeps its memory; see Pool.FrozenMemory and Pool.DropFrozen.
+// the processes on Windows, and uses signals otherwise. A frozen child keeps its memory; see Pool.FrozenMemory and Pool.EvictFrozen.
 // Frozen time counts towards neither a unit's timeout nor its duration.
 //
 // # How a unit fails

@@ -56,7 +56,7 @@ func (p *Pool) Yielding() string { return p.group.String() }
 // FrozenMemory returns how many bytes of memory the frozen children have, as far as the system tells.
 func (p *Pool) FrozenMemory() uint64 {
 	sum := uint64(0)
-	for _, f := range p.frozen() {
+	for _, f := range p.frozen(nil) {
 		sum += f.Memory
 	}
 	return sum
@@ -95,19 +95,27 @@ func (p *Pool) Overhead() time.Duration {
 
 // DropFrozen ends frozen children until those that are left have at most so many bytes of memory: first those without
 // a unit, then the largest. The error of their units' Run is ErrDropped.
-func (p *Pool) DropFrozen(most uint64) {
-	for _, c := range eviction.Choose(p.frozen(), most) {
+func (p *Pool) DropFrozen(most uint64) { p.EvictFrozen(most, nil) }
+
+// EvictFrozen is DropFrozen for a caller that knows how much work each unit would lose. It ends the units that lose the least for
+// their memory. A unit that is not in the map loses nothing.
+func (p *Pool) EvictFrozen(maxBytes uint64, unsaved map[*Unit]time.Duration) {
+	for _, c := range eviction.Choose(p.frozen(unsaved), maxBytes) {
 		c.kill(ErrDropped)
 	}
 }
 
 // frozen returns the frozen children. Paused ones are left out: their caller accounts for them.
-func (p *Pool) frozen() (out []eviction.Candidate[*process]) {
+func (p *Pool) frozen(unsaved map[*Unit]time.Duration) (out []eviction.Candidate[*process]) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	unsavedBy := map[*process]time.Duration{}
+	for u, c := range p.running {
+		unsavedBy[c] = unsaved[u]
+	}
 	for c := range p.children {
 		if memory, ok := c.memory(); ok && c.isFrozen() && !c.paused {
-			out = append(out, eviction.Candidate[*process]{Process: c, Memory: memory, Idle: !slices.Contains(p.busy, c)})
+			out = append(out, eviction.Candidate[*process]{Process: c, Memory: memory, Unsaved: unsavedBy[c], Idle: !slices.Contains(p.busy, c)})
 		}
 	}
 	return out

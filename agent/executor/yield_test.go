@@ -407,6 +407,20 @@ func TestDropFrozen(t *testing.T) {
 	})
 }
 
+func TestEvictFrozenKeepsTheUnitWithMoreWork(t *testing.T) {
+	yields(t, 2, func(t *testing.T, p *executor.Pool) {
+		const largeBytes = 48 << 20
+		smallUnit, largeUnit := &executor.Unit{}, &executor.Unit{}
+		small, large := goes(t, p, dirtying(t, 16), smallUnit), goes(t, p, dirtying(t, largeBytes>>12), largeUnit)
+		eventually(t, "both have their memory", func() bool { return small.runs() && large.runs() && slices.Max(p.Memory()) > largeBytes })
+		mustAllow(t, p, 0)
+		p.EvictFrozen(p.FrozenMemory()-1<<20, map[*executor.Unit]time.Duration{smallUnit: time.Minute, largeUnit: time.Hour})
+		small.mustEnd(t, executor.ErrDropped)
+		large.end(errOwner)
+		large.mustEnd(t, errOwner)
+	})
+}
+
 // TestCloseFrozen: a pool is closed with frozen children, and nothing is left.
 func TestCloseFrozen(t *testing.T) {
 	yields(t, 2, func(t *testing.T, p *executor.Pool) {

@@ -138,7 +138,7 @@ func (w *Worker) refusal(j *job) error {
 
 // limitFrozenMemory makes the Runner end frozen processes beyond a limit. Frozen processes do not grow, so that is needed only
 // after the offer or the set of kept units has changed.
-func (w *Worker) limitFrozenMemory(maxBytes uint64) {
+func (w *Worker) limitFrozenMemory(maxBytes uint64, now time.Time) {
 	situation, stopping := frozenLimit{offer: w.offers.observed}, false
 	for _, sl := range w.slots {
 		if sl.parked() {
@@ -150,8 +150,8 @@ func (w *Worker) limitFrozenMemory(maxBytes uint64) {
 		return // Processes that are about to end must not cost a kept unit its place.
 	}
 	w.offers.enforced = situation
-	if runner, ok := w.o.Runner.(interface{ DropFrozen(maxBytes uint64) }); ok && maxBytes != schedule.NoLimit {
-		runner.DropFrozen(maxBytes)
+	if maxBytes != schedule.NoLimit {
+		w.evictFrozen(maxBytes, now)
 	}
 }
 

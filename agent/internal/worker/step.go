@@ -82,7 +82,7 @@ func (w *Worker) carryOut(ctx context.Context, plan *schedule.Plan, now time.Tim
 	if plan.StopFetching {
 		w.stopFetching()
 	}
-	w.limitFrozenMemory(plan.FrozenMemory)
+	w.limitFrozenMemory(plan.FrozenMemory, now)
 	for _, id := range plan.Loads {
 		w.startLoading(ctx, w.jobs.byID[id], now)
 	}

@@ -44,7 +44,7 @@ func (w *Worker) view(shards []*shard, now time.Time) schedule.View {
 		v.Runs[i] = schedule.Run{
 			Shard: sl.shard.id, Bundle: bundle.Number, Demand: sl.shard.job.demand(sl.memory), Pending: sl.Pending(),
 			Started: sl.Started, FrozenAt: sl.FrozenAt(), ParkedAt: bundle.ParkedAt(), CheckpointedAt: sl.saver.Status().StoredAt,
-			IsCopy: bundle.IsCopy(), Stopping: bundle.Ended(),
+			IsCopy: bundle.IsCopy(), Stopping: bundle.Ended(), Unsaved: sl.unsavedWork(now),
 			PausedMemory: sl.pausedMemory, FrozenFor: sl.FrozenFor(), Preferred: sl.shard.job.turn.Preferred, JobUnits: sl.job.Manifest.Units,
 		}
 		if w.preemption != nil && w.preemption.paused == sl {

@@ -212,14 +212,14 @@ func (r *runner) PausedMemory(u *executor.Unit) (bytes uint64, ok bool) {
 	return bytes, ok
 }
 
-// DropFrozen implements an optional method of the worker's Runner.
-func (r *runner) DropFrozen(maxBytes uint64) {
+// EvictFrozen implements an optional method of the worker's Runner.
+func (r *runner) EvictFrozen(maxBytes uint64, unsaved map[*executor.Unit]time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var frozen []eviction.Candidate[*pace]
 	for _, p := range r.paces {
 		if p.since.IsZero() && !p.paused && !p.dropped {
-			frozen = append(frozen, eviction.Candidate[*pace]{Process: p, Memory: p.memory})
+			frozen = append(frozen, eviction.Candidate[*pace]{Process: p, Memory: p.memory, Unsaved: unsaved[p.unit]})
 		}
 	}
 	for _, p := range eviction.Choose(frozen, maxBytes) {

@@ -7,6 +7,7 @@ import (
 
 	"idlegrid/agent/internal/worker/lease"
 	"idlegrid/agent/peer/steward"
+	"idlegrid/internal/eviction"
 	"idlegrid/jobs/manifest"
 )
 
@@ -83,28 +84,32 @@ func (p *planner) exceedsOffer(r *Run) bool {
 	return p.Machine.Offered.Slots > 0 && r.Cores > p.Machine.Offered.Slots
 }
 
-// releaseBeyondMemory releases running units whose limits exceed the offered memory, the youngest first. It returns the memory
-// that is left for frozen units, which count with their actual use because they cannot grow.
+// releaseBeyondMemory releases the running units that lose the least work, until the limits of the others fit into the offered
+// memory. It returns the memory that is left for frozen units, which count with their actual use because they cannot grow.
 func (p *planner) releaseBeyondMemory() (left uint64) {
-	if left = p.Machine.Offered.Memory; left == 0 {
+	offered := p.Machine.Offered
+	if offered.Memory == 0 {
 		return NoLimit
 	}
-	slots := p.Machine.Offered.Slots // Runs beyond these are about to be frozen.
+	var running []eviction.Candidate[*Run]
+	var used uint64
+	slots := offered.Slots // Runs beyond these are about to be frozen.
 	for i := 0; i < len(p.Runs) && slots > 0; i++ {
 		r := &p.Runs[i]
 		if r.frozen() || r.Paused {
 			continue
 		}
-		slots--
-		switch {
-		case r.Stopping:
-		case r.Memory <= left:
-			left -= r.Memory
-		default:
-			p.releaseRun(r, lease.MemoryNeeded)
+		if slots--; !r.Stopping {
+			running = append(running, eviction.Candidate[*Run]{Process: r, Memory: r.Memory, Unsaved: r.Unsaved})
+			used += r.Memory
 		}
 	}
-	return left
+	slices.Reverse(running) // Among equals, the youngest goes.
+	for _, r := range eviction.Choose(running, offered.Memory) {
+		p.releaseRun(r, lease.MemoryNeeded)
+		used -= r.Memory
+	}
+	return offered.Memory - used
 }
 
 // keptMemory returns the limit for frozen processes that follows from giving work back.

@@ -132,6 +132,8 @@ type Run struct {
 	ParkedAt       time.Time // zero: it is not parked
 	CheckpointedAt time.Time // zero: this run has stored no checkpoint
 
+	Unsaved time.Duration // the work that ending it would lose
+
 	IsCopy   bool
 	Stopping bool // its lease has ended, and its process is about to
 
