@@ -195,6 +195,7 @@ func (n *night) onSuspend(ctx context.Context) error {
 		return err
 	}
 	n.logFailure(ctx, n.setTimer(terms.Windows, now))
+	n.ready.setAddress(a.Address())
 	offer := n.offer(terms, terms.Windows)
 	var notice sync.WaitGroup
 	notice.Go(func() { n.logFailure(ctx, n.leaveNotice(ctx, offer, budget*4/5)) })

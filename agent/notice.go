@@ -46,7 +46,8 @@ func (a *Agent) behind() bool { return a.node.Behind() || a.node.Notices.Outdate
 // readiness is what a PC keeps prepared, so that it can be woken even if it gets no warning before it sleeps.
 type readiness struct {
 	refreshedAt time.Time
-	enabled     bool // as of the last refresh
+	enabled     bool   // as of the last refresh
+	address     string // to which adapter belongs
 	adapter     Adapter
 	turn        wake.Turn
 	offer       *wake.Offer // as of the last refresh
@@ -55,6 +56,14 @@ type readiness struct {
 	timer       time.Time // when it is due; zero: none is set
 	cancelTimer func() error
 	lastTimer   time.Time // the last one that woke the PC
+}
+
+// setAddress forgets the adapter of a former address, and makes a new notice due. A notice whose address is outside its subnet
+// would be invalid.
+func (r *readiness) setAddress(address string) {
+	if address != r.address {
+		r.address, r.adapter, r.refreshedAt = address, Adapter{}, time.Time{}
+	}
 }
 
 // wakeTerms returns the terms for waking this machine and keeping it awake. Only an office PC in service may be woken.
@@ -71,6 +80,7 @@ func (a *Agent) wakeTerms(ctx context.Context) (harvest.WakeTerms, error) {
 
 // stayReady keeps the timer and the notice of an awake PC up to date.
 func (n *night) stayReady(ctx context.Context, terms harvest.WakeTerms, now time.Time) (err error) {
+	n.ready.setAddress(n.agent.Address())
 	if n.permissionChanged(terms) || now.Sub(n.ready.refreshedAt).Abs() >= refreshEvery {
 		err = n.refreshNotice(ctx, terms, terms.Enabled)
 	}

@@ -34,7 +34,7 @@ const (
 	startLate = 10 * time.Minute
 )
 
-// daemon runs an agent through its machine's sleep, and restarts it when the machine has another address.
+// daemon runs an agent through its machine's sleep, and restarts it when its node must be reopened.
 type daemon struct {
 	flags runFlags
 	class peer.Class
@@ -153,7 +153,7 @@ func (d *daemon) sleeper() sleeper {
 	return nil
 }
 
-// once runs the agent until ctx ends, and anew wherever the machine's network moves it.
+// once runs the agent until ctx ends, and restarts it if its records are damaged or it cannot rejoin the pool.
 func (d *daemon) once(ctx context.Context) error {
 	for {
 		for wait := startSoon; d.agent == nil; wait = min(2*wait, startLate) {
@@ -172,12 +172,12 @@ func (d *daemon) once(ctx context.Context) error {
 		}
 		d.side.serve(d.log)
 		d.running.Store(d.agent)
-		moved, err := d.agent.Node().WhileHere(ctx, d.agent.Run)
+		restart, err := d.agent.Node().WhileHere(ctx, d.agent.Run)
 		d.running.Store(nil)
 		err = errors.Join(err, d.side.close(), d.agent.Close())
 		d.pool.Close()
 		d.agent = nil
-		if err != nil || !moved {
+		if err != nil || !restart {
 			return err
 		}
 	}

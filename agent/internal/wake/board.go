@@ -40,7 +40,7 @@ type Storage interface {
 // BoardOptions are the dependencies of a Board.
 type BoardOptions struct {
 	Key     ed25519.PrivateKey
-	Address string // IP:port of this peer
+	Address func() string // returns this peer's current IP:port
 	// Voucher returns this peer's current voucher and its signature.
 	Voucher       func() (identity.Voucher, []byte)
 	VerifyVoucher func(identity.Voucher, []byte) error
@@ -241,7 +241,7 @@ func (b *Board) Publish(c Content) (changed bool, err error) {
 func (b *Board) withHeader(p *gridv1.SleepNotice) *gridv1.SleepNotice {
 	v, signature := b.o.Voucher()
 	p.Voucher, p.VoucherNotAfter, p.Role, p.Class = signature, v.NotAfter.Unix(), gridv1.Role(v.Role), gridv1.Class(v.Class)
-	p.Address = b.o.Address
+	p.Address = b.o.Address()
 	if len(p.GetJobs()) > 0 {
 		p.ProgressUntil, p.Revocations = uint32(today()+1+progressDays), uint32(len(b.o.Revocations().All()))
 	}

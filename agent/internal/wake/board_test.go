@@ -60,8 +60,9 @@ func (p *pool) board(class peer.Class) *Board {
 	v := identity.Voucher{Key: id.Key.Public().(ed25519.PublicKey), Role: peer.Agent, Class: class, NotAfter: time.Now().Add(identity.CertificateLife)}
 	signature := must(p.grid.Voucher(v))
 	p.count++
+	address := fmt.Sprintf("10.0.1.%d:7745", p.count)
 	return must(OpenBoard(BoardOptions{
-		Key: id.Key, Address: fmt.Sprintf("10.0.1.%d:7745", p.count), Storage: noStorage{}, Log: quietLog,
+		Key: id.Key, Address: func() string { return address }, Storage: noStorage{}, Log: quietLog,
 		Voucher: func() (identity.Voucher, []byte) { return v, signature }, Revocations: func() identity.Revocations { return p.revoked },
 		VerifyVoucher: func(v identity.Voucher, signature []byte) error {
 			return identity.VerifyVoucher(v, signature, []ed25519.PublicKey{id.Issuer()}, v.NotAfter)

@@ -310,7 +310,7 @@ func (w *Waker) greet(ctx context.Context, pc *Notice) (reply *gridv1.GreetReply
 		address = members[i].Address
 	}
 	err = w.o.CallOnce(address, pc.Agent, func(conn grpc.ClientConnInterface) (err error) {
-		reply, err = gridv1.NewWakeupClient(conn).Greet(ctx, &gridv1.GreetRequest{Address: w.o.Board.o.Address})
+		reply, err = gridv1.NewWakeupClient(conn).Greet(ctx, &gridv1.GreetRequest{Address: w.o.Board.o.Address()})
 		return err
 	})
 	return reply, err

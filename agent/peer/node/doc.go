@@ -21,8 +21,9 @@
 // # Network changes and sleep
 //
 // A node can start without a network, because a PC often boots before its Wi-Fi connects. Its address is signed into its gossip
-// metadata, so the node must be reopened when that address changes. Node.WhileHere detects a new address, and tells its caller to
-// reopen the node. It does the same if the pool has declared this run of the node dead, or if records.db is damaged.
+// metadata, so gossip must restart under a new boot counter when that address changes, or the pool has declared the node dead.
+// Node.WhileHere does that for an agent, whose units keep running. It tells its caller to reopen the node if that fails, if the node
+// is a coordinator, or if records.db is damaged.
 //
 // Before the machine sleeps, Node.Suspend leaves the pool but keeps the files open. Node.Resume rejoins under a new boot counter.
 // Package wake keeps the notices of absent PCs, and wakes them.

@@ -29,7 +29,7 @@ const (
 	// so; reachAgain, how often a reachable one makes sure.
 	reachEvery = 5 * time.Second
 	// listedAgain is how soon a peer asks again that others reach and do not see in the pool, and maxUnlisted how often in a
-	// row that may be so: gossip gets round sooner. It begins anew at most once in outcastEvery, should that not help.
+	// row that may be so: gossip gets round sooner. It rejoins at most once in outcastEvery, should that not help.
 	listedAgain  = time.Minute
 	maxUnlisted  = 3
 	outcastEvery = time.Hour
@@ -69,7 +69,7 @@ func jitter(d time.Duration) time.Duration { return d - d/10 + rand.N(d/5) }
 // laptop that has met nobody since its start or its last sleep does not, see mayBeAway.
 //
 // Those who dial back also say whether they see this peer in the pool. Who holds the gossip key can make it look dead for
-// good, see package gossip: then it begins anew.
+// good, see package gossip: then WhileHere makes it rejoin.
 func (n *Node) keepReachable(ctx context.Context) {
 	begun := time.Now()
 	alone := begun

@@ -8,8 +8,6 @@ import (
 	"net/netip"
 	"regexp"
 	"strconv"
-	"sync"
-	"time"
 
 	"google.golang.org/grpc/stats"
 
@@ -27,7 +25,8 @@ type Network struct {
 	Packets  net.PacketConn
 	Dial     func(ctx context.Context, address string) (net.Conn, error) // nil: TCP
 	Calls    stats.Handler                                               // told of each call that the peer makes; nil: nobody
-	// ReopenPackets replaces Packets, which are closed while the peer is suspended; nil: the peer cannot be suspended.
+	// ReopenPackets replaces Packets, which are closed when gossip stops. Without it, the peer cannot be suspended, and must be
+	// reopened when its address changes.
 	ReopenPackets func() (net.PacketConn, error)
 	LAN           wake.LAN // for magic packets; nil: none are sent
 	// Revision lets a simulated peer announce an older revision, and sync its jobs as that one does; 0: peer.Revision.
@@ -79,13 +78,6 @@ func local(listener net.Addr) string {
 	}
 	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), a.Port()).String()
 }
-
-const (
-	// placeEvery is how often a peer looks whether others still reach it where it says, and networkEvery how often one does
-	// that waits for a network.
-	placeEvery   = 30 * time.Second
-	networkEvery = 2 * time.Second
-)
 
 // place is where others reach a peer.
 type place struct {
@@ -162,45 +154,6 @@ func wayTo(ctx context.Context, peers []string) (own netip.Addr, by string, ok b
 func (p place) left(ctx context.Context) bool {
 	own, _, ok := wayTo(ctx, p.by)
 	return ok && own != p.address.Addr()
-}
-
-// WhileHere runs something until it ends, or others reach this peer elsewhere than when it was opened: the machine has a
-// network at last, or another one than before; or they take this run for dead. Then it is ended, and moved says that the peer
-// is to begin anew, as after a night: its address is signed, and others have it. The same happens when its records are damaged.
-func (n *Node) WhileHere(ctx context.Context, run func(context.Context) error) (moved bool, err error) {
-	here, leave := context.WithCancel(ctx)
-	damaged := false
-	var watching sync.WaitGroup
-	watching.Go(func() {
-		every(here, func() time.Duration {
-			if n.place.left(here) {
-				n.log.Info("this machine's address has changed; restarting", "was", n.place.address)
-				moved = true
-				leave()
-			}
-			if n.outcast.Load() {
-				moved = true
-				leave()
-			}
-			if n.place.nowhere {
-				return networkEvery
-			}
-			return placeEvery
-		})
-	})
-	watching.Go(func() {
-		select {
-		case <-here.Done():
-		case <-n.damaged:
-			n.log.Error("restarting to recover from damaged records", "err", n.Store.Damage())
-			damaged = true
-			leave()
-		}
-	})
-	err = run(here)
-	leave()
-	watching.Wait()
-	return (moved || damaged) && ctx.Err() == nil, err
 }
 
 // hostOnly matches the interfaces that container and VM software creates for guests. Other machines cannot reach them.

@@ -56,7 +56,7 @@ func TestPlaceOf(t *testing.T) {
 	}
 }
 
-// TestWhileHere: a peer begins anew when the way to others begins elsewhere than before, and not while there is none.
+// TestWhileHere checks that a node without ReopenPackets is reopened at a new address, but not while it has no route.
 func TestWhileHere(t *testing.T) {
 	loopback, other := netip.MustParseAddrPort("127.0.0.1:7745"), netip.MustParseAddrPort("10.1.2.3:7745")
 	for name, test := range map[string]struct {
@@ -71,7 +71,8 @@ func TestWhileHere(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				n := &Node{place: test.place, log: slog.New(slog.DiscardHandler)}
+				n := &Node{log: slog.New(slog.DiscardHandler)}
+				n.setPlace(test.place)
 				ended := false
 				moved, err := n.WhileHere(t.Context(), func(ctx context.Context) error {
 					select {

@@ -49,11 +49,11 @@ type noLAN struct{}
 func (noLAN) Subnets() ([]netip.Prefix, error)       { return nil, nil }
 func (noLAN) Broadcast(netip.AddrPort, []byte) error { return errors.ErrUnsupported }
 
-// openNight requires the record store and this peer's address.
+// openNight requires the record store.
 func (n *Node) openNight() (err error) {
 	key := n.Identity().Key
 	n.Notices, err = wake.OpenBoard(wake.BoardOptions{
-		Key: key, Address: n.Address(), Revocations: n.Revocations, Storage: n.Store, Log: n.log,
+		Key: key, Address: n.Address, Revocations: n.Revocations, Storage: n.Store, Log: n.log,
 		Voucher: func() (identity.Voucher, []byte) {
 			v := n.voucher()
 			return identity.Voucher{Role: v.Role, Class: v.Class, NotAfter: v.NotAfter}, v.Signature

@@ -113,8 +113,8 @@ type Node struct {
 	id       atomic.Pointer[identity.Identity]
 	hooks    Hooks
 	listener *rpc.Listener
-	gossip   atomic.Pointer[gossip.Gossip] // replaced at each resume
-	place    place
+	gossip   atomic.Pointer[gossip.Gossip] // replaced at each resume or change of address
+	place    atomic.Pointer[place]
 	wakes    chan gossip.Wake
 	moved    chan struct{}   // the pool changed
 	woke     chan struct{}   // this machine has slept
@@ -131,7 +131,8 @@ type Node struct {
 	unreachable atomic.Pointer[string]
 	// knownUnreachable is the last verdict of keepReachable. It is false before the first one.
 	knownUnreachable atomic.Bool
-	outcast          atomic.Bool // the peer must restart: others permanently count it as dead, or it could not resume
+	outcast          atomic.Bool // others permanently count the current boot counter as dead
+	gossipFailed     atomic.Bool // gossip could not be restarted, so the node must be reopened
 	caughtUp         atomic.Bool // since the start or the last sleep, see Behind
 	// absences counts the starts, wakes and network splits after which the archive has not caught up yet.
 	absences   atomic.Int64
@@ -274,19 +275,11 @@ func (n *Node) forgetOrphans() error {
 }
 
 func (n *Node) listen(ctx context.Context, id *identity.Identity) error {
-	peers, err := n.knownPeers()
+	at, err := n.findPlace(ctx)
 	if err != nil {
 		return err
 	}
-	if n.place, err = placeOf(ctx, n.o.Network, n.o.Advertise, peers); err != nil {
-		return err
-	}
-	if n.place.nowhere {
-		why := fmt.Sprintf("this machine has no network yet: there is no route to any known peer (%d)", len(peers))
-		n.unreachable.Store(&why)
-		n.log.Warn("alone until this machine has a network: no route to any known peer", "peers", len(peers),
-			"hint", "if peers can reach it anyway, give its address with --advertise IP:port")
-	}
+	n.setPlace(at)
 	n.listener = rpc.Listen(n.o.Network.Listener, rpc.ListenOptions{Identity: n.Identity, Accept: n.o.Accept, Met: n.met, Log: n.o.Log})
 	if err := n.openNight(); err != nil {
 		return err
@@ -323,7 +316,7 @@ func (n *Node) startGossip(boot uint64, packets net.PacketConn) error {
 	n.drains.mu.Lock()
 	defer n.drains.mu.Unlock()
 	g, err := gossip.New(gossip.Options{
-		Key: n.Identity().Key, Boot: boot, Advertise: n.place.address, Secrets: n.grid.Load().GossipKeys,
+		Key: n.Identity().Key, Boot: boot, Advertise: n.place.Load().address, Secrets: n.grid.Load().GossipKeys,
 		State: gossip.State{
 			Voucher: n.voucher(), Cores: n.offeredCores(), Draining: n.Grid().Drained || len(n.drains.why) > 0, Revision: n.o.Network.Revision,
 		},
@@ -403,14 +396,14 @@ func (n *Node) Identity() *identity.Identity { return n.id.Load() }
 func (n *Node) ID() jobs.AgentID { return n.Identity().ID() }
 
 // Address returns where others reach this peer.
-func (n *Node) Address() string { return n.place.address.String() }
+func (n *Node) Address() string { return n.place.Load().address.String() }
 
 // NamedAddress returns Address with Options.DNSName as its host, or "" if there is no name.
 func (n *Node) NamedAddress() string {
 	if n.o.DNSName == "" {
 		return ""
 	}
-	return net.JoinHostPort(n.o.DNSName, strconv.Itoa(int(n.place.address.Port())))
+	return net.JoinHostPort(n.o.DNSName, strconv.Itoa(int(n.place.Load().address.Port())))
 }
 
 // Grid returns what this peer was told when it enrolled.

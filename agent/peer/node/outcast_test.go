@@ -35,53 +35,35 @@ func death(p *pool, n *Node) []byte {
 	return gcm.Seal([]byte{1}, nil, append([]byte{5}, body...), nil)
 }
 
-// TestOutcast: a member that a forged packet made look dead for good notices, and begins anew.
+// TestOutcast: a member that a forged packet made look dead for good notices, and rejoins without a restart.
 func TestOutcast(t *testing.T) {
 	inPool(t, func(p *pool) {
 		b, stopB := p.serve(2, p.folder(firstAddress))
 		defer stopB()
 		c, stopC := p.serve(3, p.folder(firstAddress))
 		defer stopC()
-		state := p.folder("10.0.0.2:7745")
-		a, err := p.open(1, state)
-		p.must(err)
-		type end struct {
-			moved bool
-			err   error
-		}
-		ended := make(chan end, 1)
-		go func() {
-			moved, err := a.WhileHere(p.t.Context(), a.Serve)
-			ended <- end{moved, err}
-		}()
+		a, stopA := p.serve(1, p.folder("10.0.0.2:7745"))
+		defer stopA()
+		mustReopen := p.watch(a)
 		p.within(time.Minute, "all are reachable", func() bool { return reachable(a, b, c) })
 		from, err := p.net.Host("10.0.0.9").ListenPacket(1)
 		p.must(err)
 		forged, begun := death(p, a), time.Now()
-		var last end
-		for over := false; !over; { // small pools forget the dead soon, and let it in again
+		for b.gossip.Load().Boots()[a.ID()] <= a.Store.Boot() { // small pools forget the dead soon, and let it in again
 			for _, host := range []byte{1, 2, 3} {
 				_, err := from.WriteTo(forged, &net.UDPAddr{IP: net.IPv4(10, 0, 0, host), Port: testPort})
 				p.must(err)
 			}
-			select {
-			case last = <-ended:
-				over = true
-			case <-time.After(5 * time.Second):
-			}
+			time.Sleep(5 * time.Second)
 			// Who happens to see it when asked puts it off by reachAgain, which can be so several times in a row.
 			if time.Since(begun) > outcastEvery+10*reachAgain {
 				t.Fatal("it goes on though nobody sees it")
 			}
 		}
 		p.must(from.Close())
-		if !last.moved || last.err != nil {
-			t.Errorf("it ended, to begin anew: %v, %v", last.moved, last.err)
+		if mustReopen() {
+			t.Error("it asks to be reopened")
 		}
-		p.must(a.Close())
-		p.net.Stop("10.0.0.1")
-		a, stopA := p.serve(1, state)
-		defer stopA()
 		p.within(time.Minute, "all see each other again", func() bool { return reachable(a, b, c) })
 	})
 }

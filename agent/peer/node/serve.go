@@ -35,10 +35,7 @@ func (n *Node) Serve(ctx context.Context) error {
 	n.stopDuties = n.startDuties(ctx)
 	failpoint.Hit("node.serving")
 	work.Go(func() { n.keepDisk(ctx) })
-	err := n.disk.Do(n.announce)
-	if n.Disk() != nil {
-		err = nil // what is here can be had all the same; it is announced when the disk works
-	}
+	err := n.announceIfWritable()
 	if err != nil {
 		cancel()
 	}
@@ -60,7 +57,7 @@ func (n *Node) startDuties(ctx context.Context) (stop func()) {
 	var work sync.WaitGroup
 	n.roams.Store(n.mayBeAway())
 	n.absences.Add(1)
-	if !n.place.nowhere { // else others would hear of an address that leads nowhere
+	if !n.place.Load().nowhere { // else others would hear of an address that leads nowhere
 		work.Go(func() { n.keepJoined(ctx) })
 		work.Go(func() { n.keepReachable(ctx) })
 	}
@@ -87,6 +84,15 @@ func (n *Node) startDuties(ctx context.Context) (stop func()) {
 // leavePool announces that this member leaves. The error only says that the timeout came before the last retransmission, which
 // is usual: the peers that have received the message pass it on.
 func (n *Node) leavePool() { _ = n.gossip.Load().Leave(leaveTimeout) }
+
+// announceIfWritable writes addresses.json. A failed disk is not an error: the node still serves its data, and keepDisk writes the
+// file when the disk works again.
+func (n *Node) announceIfWritable() error {
+	if err := n.disk.Do(n.announce); n.Disk() == nil {
+		return err
+	}
+	return nil
+}
 
 func (n *Node) announce() error {
 	return saveJSON(n.dir, addressesFile, Addresses{

@@ -8,10 +8,10 @@ import (
 	"idlegrid/jobs"
 )
 
-// transition asks Serve to suspend or resume the node.
+// transition asks Serve to suspend, resume or move the node.
 type transition struct {
-	suspend bool
-	done    chan error
+	apply func(serving context.Context) error
+	done  chan error
 }
 
 // Suspend makes this peer leave the pool and stop its background work, because its machine is about to sleep. It keeps its
@@ -20,15 +20,15 @@ func (n *Node) Suspend(ctx context.Context) error {
 	if n.o.Network.ReopenPackets == nil {
 		return jobs.Errorf(jobs.Unsupported, "this peer's network cannot be reopened after sleep")
 	}
-	return n.transit(ctx, true)
+	return n.transit(ctx, func(context.Context) error { return n.suspend() })
 }
 
 // Resume makes a suspended peer rejoin the pool. After an error it stays suspended, and must be closed and opened again, which
 // WhileHere reports. That happens, for example, if its certificate has expired.
-func (n *Node) Resume(ctx context.Context) error { return n.transit(ctx, false) }
+func (n *Node) Resume(ctx context.Context) error { return n.transit(ctx, n.resume) }
 
-func (n *Node) transit(ctx context.Context, suspend bool) error {
-	t := transition{suspend: suspend, done: make(chan error, 1)}
+func (n *Node) transit(ctx context.Context, apply func(context.Context) error) error {
+	t := transition{apply: apply, done: make(chan error, 1)}
 	select {
 	case n.transitions <- t:
 		return <-t.done
@@ -37,30 +37,22 @@ func (n *Node) transit(ctx context.Context, suspend bool) error {
 	}
 }
 
-// serveTransitions suspends and resumes the node on request, until ctx ends.
+// serveTransitions applies the requested transitions one at a time, until ctx ends.
 func (n *Node) serveTransitions(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case t := <-n.transitions:
-			switch {
-			case t.suspend == n.suspended.Load():
-				t.done <- nil
-			case t.suspend:
-				t.done <- n.suspend()
-			default:
-				err := n.resume(ctx)
-				if err != nil {
-					n.outcast.Store(true)
-				}
-				t.done <- err
-			}
+			t.done <- t.apply(ctx)
 		}
 	}
 }
 
 func (n *Node) suspend() error {
+	if n.suspended.Load() {
+		return nil
+	}
 	n.stopDuties()
 	n.suspended.Store(true)
 	n.leavePool()
@@ -72,6 +64,26 @@ func (n *Node) suspend() error {
 
 // resume starts gossip from scratch. The old list of members would name PCs that have gone to sleep since, for minutes.
 func (n *Node) resume(ctx context.Context) error {
+	if !n.suspended.Load() {
+		return nil
+	}
+	n.Dialer.Reconnect() // Connections are in back-off after a suspension, and dead after a change of address.
+	if err := n.restartGossip(); err != nil {
+		n.gossipFailed.Store(true)
+		return err
+	}
+	n.outcast.Store(false)
+	n.caughtUp.Store(false)
+	n.searched.Store(false)
+	n.suspended.Store(false)
+	n.membersChanged()
+	n.Notices.Resumed()
+	n.stopDuties = n.startDuties(ctx)
+	return nil
+}
+
+// restartGossip replaces the closed gossip by one with a new boot counter.
+func (n *Node) restartGossip() error {
 	boot, err := n.Store.NextBoot()
 	if err != nil {
 		return err
@@ -83,12 +95,5 @@ func (n *Node) resume(ctx context.Context) error {
 	if err := n.startGossip(boot, packets); err != nil {
 		return errors.Join(err, ignoreClosed(packets.Close()))
 	}
-	n.caughtUp.Store(false)
-	n.searched.Store(false)
-	n.Dialer.Reconnect() // Calls during the suspension have put connections into back-off.
-	n.suspended.Store(false)
-	n.membersChanged()
-	n.Notices.Resumed()
-	n.stopDuties = n.startDuties(ctx)
 	return nil
 }

@@ -38,6 +38,7 @@ func TestResumeFailsAfterTheCertificateHasExpired(t *testing.T) {
 		if err := n.Resume(p.t.Context()); jobs.KindOf(err) != jobs.Expired || len(n.Members()) > 0 {
 			t.Errorf("%v, with the members %v", err, n.Members())
 		}
+		p.within(time.Second, "it asks to be reopened", p.watch(n))
 	})
 }
 
