@@ -1,10 +1,8 @@
 package e2e_test
 
 import (
-	"context"
 	"fmt"
 	"maps"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -111,19 +109,7 @@ func TestMixedPoolOnTwoSubnets(t *testing.T) {
 func mixedSubnetsGrid(t *testing.T, versions []string) *grid {
 	t.Helper()
 	l := newLAN(t)
-	g, server := emptyGrid(t, patience+4*repairRound), l.addHost(homeSubnet)
-	g.needSandbox()
-	g.on, g.coordinator.on = server.command, server.command
-	g.dial = func(ctx context.Context, address string) (conn net.Conn, err error) {
-		err = inNamespace(server.netns, func() error {
-			conn, err = new(net.Dialer).DialContext(ctx, "tcp", address)
-			return err
-		})
-		return conn, err
-	}
-	g.coordinator.flags = []string{"--listen", server.addr.String() + ":4780"}
-	g.coordinator.start()
-	g.must("gridctl", "login", g.token("--role", "submitter", "--owner", alice))
+	g, _ := l.newGrid(patience + 4*repairRound)
 	for i, subnet := range append(slices.Repeat([]byte{homeSubnet}, 6), farSubnet, farSubnet) {
 		h := l.addHost(subnet)
 		g.programs = versions[i%2]

@@ -40,6 +40,19 @@ func delegateCgroup(t *testing.T) *os.File {
 	return group
 }
 
+// anyUnit reports whether a file matches in the cgroup of one of an agent's units.
+func anyUnit(group *os.File, file string, matches func(string) bool) bool {
+	paths, _ := filepath.Glob(filepath.Join(group.Name(), "units", "*", file))
+	return slices.ContainsFunc(paths, func(path string) bool {
+		text, _ := os.ReadFile(path) // A cgroup may vanish meanwhile.
+		return matches(string(text))
+	})
+}
+
+func hasFrozenUnit(group *os.File) bool {
+	return anyUnit(group, "cgroup.events", func(text string) bool { return strings.Contains(text, "frozen 1") })
+}
+
 // TestNativeJobOnAPC checks that the owner's input freezes a native unit's whole cgroup, and that the unit finishes later.
 func TestNativeJobOnAPC(t *testing.T) {
 	testenv.Slow(t)
@@ -50,13 +63,6 @@ func TestNativeJobOnAPC(t *testing.T) {
 		return nil
 	})
 	g.awaitEligible(1)
-	anyUnit := func(file string, matches func(string) bool) bool {
-		paths, _ := filepath.Glob(filepath.Join(group.Name(), "units", "*", file))
-		return slices.ContainsFunc(paths, func(path string) bool {
-			text, _ := os.ReadFile(path) // A cgroup may vanish meanwhile.
-			return matches(string(text))
-		})
-	}
 	// The sandboxes of the self-test have child processes too.
 	isSleep := func(pid string) bool {
 		name, _ := os.ReadFile("/proc/" + pid + "/comm") // A process may end meanwhile.
@@ -64,12 +70,10 @@ func TestNativeJobOnAPC(t *testing.T) {
 	}
 	g.submit(g.nativeJob("pc", "sh -c 'sleep 10 & wait; echo done'", 1, "memory: 64MiB"))
 	g.until("the unit has a child process", func() bool {
-		return anyUnit("cgroup.procs", func(text string) bool { return slices.ContainsFunc(strings.Fields(text), isSleep) })
+		return anyUnit(group, "cgroup.procs", func(text string) bool { return slices.ContainsFunc(strings.Fields(text), isSleep) })
 	})
 	p.types()
-	g.until("the unit is frozen", func() bool {
-		return anyUnit("cgroup.events", func(text string) bool { return strings.Contains(text, "frozen 1") })
-	})
+	g.until("the unit is frozen", func() bool { return hasFrozenUnit(group) })
 	p.locks()
 	if out := g.must("gridctl", "results", "pc", "--wait", "--concat").stdout; out != "done\n" {
 		t.Errorf("the unit printed %q", out)

@@ -2,6 +2,7 @@ package e2e_test
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -55,6 +57,25 @@ func newLAN(t *testing.T) *lan {
 	return l
 }
 
+// newGrid starts a grid for native jobs, without agents. It also returns the host of the coordinator and the submitter.
+func (l *lan) newGrid(timeout time.Duration) (*grid, *lanHost) {
+	l.t.Helper()
+	g, server := emptyGrid(l.t, timeout), l.addHost(homeSubnet)
+	g.needSandbox()
+	g.on, g.coordinator.on = server.command, server.command
+	g.dial = func(ctx context.Context, address string) (conn net.Conn, err error) {
+		err = inNamespace(server.netns, func() error {
+			conn, err = new(net.Dialer).DialContext(ctx, "tcp", address)
+			return err
+		})
+		return conn, err
+	}
+	g.coordinator.flags = []string{"--listen", server.addr.String() + ":4780"}
+	g.coordinator.start()
+	g.must("gridctl", "login", g.token("--role", "submitter", "--owner", alice))
+	return g, server
+}
+
 func (l *lan) must(err error) {
 	l.t.Helper()
 	if err != nil {
@@ -85,6 +106,26 @@ func (l *lan) addHost(subnet byte) *lanHost {
 	l.must(ipBatch(l.router, fmt.Sprintf("link add port%d up master br%d type veth peer name %s address %s netns %s", number, subnet, lanAdapter, h.mac, h.netns)))
 	l.must(h.connect())
 	return h
+}
+
+// setCut drops all of a host's traffic at the switch, or ends that. The host keeps its link and its address.
+func (l *lan) setCut(h *lanHost, cut bool) {
+	l.t.Helper()
+	subnet, number := h.addr.As4()[2], h.addr.As4()[3]
+	bridge := fmt.Sprint("master br", subnet)
+	if cut {
+		bridge = "nomaster"
+	}
+	l.must(ipBatch(l.router, fmt.Sprintf("link set port%d %s", number, bridge)))
+}
+
+// move gives a host an address in another subnet. Only homeSubnet and farSubnet have a router.
+func (l *lan) move(h *lanHost, subnet byte) {
+	l.t.Helper()
+	l.must(h.disconnect())
+	h.addr, h.gateway = netip.AddrFrom4([4]byte{198, 18, subnet, h.addr.As4()[3]}), fmt.Sprintf("198.18.%d.1", subnet)
+	l.setCut(h, subnet != homeSubnet && subnet != farSubnet)
+	l.must(h.connect())
 }
 
 // connect gives the host its address.

@@ -44,13 +44,8 @@ type nightOffice struct {
 func newNightOffice(t *testing.T) *nightOffice {
 	t.Helper()
 	o := &nightOffice{t: t, lan: newLAN(t), began: time.Now()}
-	o.grid, o.server = emptyGrid(t, patience), o.lan.addHost(homeSubnet)
+	o.grid, o.server = o.lan.newGrid(patience)
 	o.ctx, o.abort = context.WithCancel(o.ctx)
-	o.needSandbox()
-	o.on, o.coordinator.on = o.server.command, o.server.command
-	o.coordinator.flags = []string{"--listen", o.server.addr.String() + ":4780"}
-	o.coordinator.start()
-	o.must("gridctl", "login", o.token("--role", "submitter", "--owner", alice))
 	return o
 }
 
