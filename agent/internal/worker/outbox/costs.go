@@ -39,6 +39,8 @@ func (c *costs) worthReporting() bool {
 	return total >= minCostsToReport
 }
 
+func (c *costs) hasLostWork() bool { return c.lost > 0 || len(c.runs) > 0 }
+
 // take removes and returns as much as one report can carry.
 func (c *costs) take() (taken costs) {
 	taken.lost = min(c.lost, record.MaxSpend).Truncate(time.Microsecond)
@@ -100,12 +102,13 @@ func (o *Outbox) AddLostRun(s *Shard, r record.LostRun, now time.Time) {
 	o.addCosts(s, costs{runs: []record.LostRun{r}}, now)
 }
 
-// WithholdCosts delays the report of a shard's costs until the agent has leases of it again, or the job or the agent ends.
-// Otherwise the report would show the moment at which the owner ended a kept unit.
+// WithholdCosts delays the report of a shard's costs until the agent has leases of it again, the daily report is due, or the job
+// or the agent ends. Otherwise the report would show the moment at which the owner ended a kept unit.
 func (s *Shard) WithholdCosts() { s.costsWithheld = true }
 
 // reportCosts reports the costs of shards that have no results to carry them. It returns when the next such report is due.
 func (o *Outbox) reportCosts(ctx context.Context, leaving bool, now time.Time) time.Time {
+	o.markDailyCosts(now)
 	next := when.Never()
 	for s := range o.withCosts {
 		if !s.costs.worthReporting() || s.gone(now) {
@@ -116,7 +119,7 @@ func (o *Outbox) reportCosts(ctx context.Context, leaving bool, now time.Time) t
 			s.lastHeld, s.costsWithheld = now, false
 		}
 		if due := o.costsDueAt(s, leaving); now.Before(due) {
-			next = when.Earlier(next, due)
+			next = when.Earlier(next, when.Earlier(due, o.dailyReportAt))
 			continue
 		}
 		s.accountingEntries++
@@ -130,6 +133,8 @@ func (o *Outbox) costsDueAt(s *Shard, leaving bool) time.Time {
 	case o.flushes >= maxFlushes:
 		return when.Never()
 	case s.closed && s.Leases.Running() == 0: // The time of its last run is known.
+		return o.retryAt
+	case s.costsDue && o.mayReportCosts(s):
 		return o.retryAt
 	case s.Leases.Held() > 0 || s.costsWithheld || !o.mayReportCosts(s):
 		return when.Never()

@@ -84,6 +84,7 @@ func (o *Outbox) takeBatch(now time.Time) batch {
 
 func (o *Outbox) newBatch(s *Shard) batch {
 	o.counter++
+	s.costsDue = false
 	return batch{shard: s, key: s.Key, costs: s.costs.take(), counter: o.o.Store.Boot()<<32 | uint64(o.counter)}
 }
 

@@ -98,6 +98,8 @@ type Outbox struct {
 	counter  uint32    // reports since the agent started
 	stopping bool
 
+	dailyReportAt time.Time // see markDailyCosts
+
 	delivery
 }
 
@@ -197,7 +199,7 @@ func (o *Outbox) discard(p *part, now time.Time) {
 // the job made work useless, that CPU time is still reported.
 func (o *Outbox) CloseShard(s *Shard, now time.Time) {
 	s.closed = true
-	if !s.Leases.Empty() || s.costs.lost > 0 || len(s.costs.runs) > 0 {
+	if !s.Leases.Empty() || s.costs.hasLostWork() {
 		s.lingerUntil = when.Earlier(now.Add(lingerPeriod), s.Job.Manifest.Expires)
 	}
 	o.DiscardUnpacked(s, now)

@@ -37,6 +37,7 @@ type Shard struct {
 	lastHeld          time.Time // when a lease was last seen, while there were costs to report
 
 	costsWithheld bool // see WithholdCosts
+	costsDue      bool // see markDailyCosts
 
 	closed      bool
 	lingerUntil time.Time // until when a closed shard's costs are reported
