@@ -277,7 +277,7 @@ tidy: ## tidy all modules
 # FIRST is the seed of the first day, and of race-office.
 DAYS ?= 2
 FIRST ?= 1
-days: ## simulate DAYS days of an office with faults, in virtual time
+days: ## simulate DAYS days of a drawn office and of one with faults, in virtual time
 	deploy/tools/days.sh $(FIRST) $(DAYS)
 
 WEEKS ?= 3

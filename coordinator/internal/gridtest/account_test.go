@@ -19,6 +19,15 @@ import (
 // spends fails the test unless what the coordinator has of somebody's work is what the units of their jobs took.
 func spends(t *testing.T, g *gridtest.Grid, when string, by *gridtest.User, all ...*gridtest.Job) ledger.Spend {
 	t.Helper()
+	got, err := compareSpend(g, by, all)
+	if err != nil {
+		t.Errorf("%s: %v", when, err)
+	}
+	return got
+}
+
+// compareSpend returns the coordinator's account of a submitter, and an error if their units took a different time.
+func compareSpend(g *gridtest.Grid, by *gridtest.User, all []*gridtest.Job) (ledger.Spend, error) {
 	var want gridtest.Truth
 	for _, j := range all {
 		if j.By != by {
@@ -34,10 +43,10 @@ func spends(t *testing.T, g *gridtest.Grid, when string, by *gridtest.User, all 
 	}
 	if !near(got.CPU[ledger.UsefulCPU], want.Useful) || !near(got.CPU[ledger.FailedCPU], want.Failed) ||
 		!near(got.CPU[ledger.RepeatedCPU]+got.CPU[ledger.LostCPU], want.Rest) {
-		t.Errorf("%s: spent %d µs (useful, repeated, failed, lost, overhead) over %d runs, expected %s useful, %s failed, and %s repeated or lost",
-			when, got.CPU, want.Runs, want.Useful, want.Failed, want.Rest)
+		return got, fmt.Errorf("spent %d µs (useful, repeated, failed, lost, overhead) over %d runs, expected %s useful, %s failed, and %s repeated or lost",
+			got.CPU, want.Runs, want.Useful, want.Failed, want.Rest)
 	}
-	return got
+	return got, nil
 }
 
 // sameEverywhere fails the test unless each steward that is on computes of each job what the coordinator has.

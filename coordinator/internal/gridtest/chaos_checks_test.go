@@ -403,7 +403,7 @@ func (c *chaos) checkRuns() {
 			again++
 		}
 	}
-	c.t.Logf("executed %d, needed %d: %.3f, by their time %.3f; %d runs were cut off, %d of them were done again",
+	c.t.Logf("summary: executed %d, needed %d: %.3f, by their time %.3f; %d runs were cut off, %d of them were done again",
 		ran, needed, float64(ran)/float64(needed), float64(spent)/float64(least), len(c.hit), again)
 	if again == 0 {
 		c.t.Errorf("%d runs were cut off, and none was done again", len(c.hit))

@@ -20,8 +20,7 @@ const (
 	lastVisit = (17 - morning) * time.Hour
 )
 
-// ownedPCs returns the two desktops and the laptop whose owners come and go. Their agents apply the default policy. Each
-// polls its owner twenty times a second, which would take too long to simulate for every PC.
+// ownedPCs returns the two desktops and the laptop whose owners come and go. Their agents apply the default policy.
 func (c *chaos) ownedPCs() []*gridtest.Machine {
 	return c.Agents[servers+desktops-2 : servers+desktops+1]
 }
@@ -31,7 +30,7 @@ func (c *chaos) planOwners() {
 	random := rand.New(rand.NewPCG(c.seed, 9))
 	absence := func() time.Duration { return 6*time.Minute + time.Duration(random.Int64N(int64(c.length/16))) }
 	for _, m := range c.ownedPCs() {
-		m.Owner = &gridtest.Owner{}
+		m.Owner = &gridtest.Owner{PollSlowdown: 20}
 		c.at(absence(), func() { c.returnOwner(m, absence) })
 	}
 }

@@ -25,7 +25,7 @@
 //
 // A Machine with a Power sleeps when its Owner has left, and wakes by a key press, a magic packet or its timer.
 //
-// TestChaos draws all of this by a seed, for a day of an office.
+// TestChaos draws all of this by a seed, for a day of an office. TestDrawnDay also draws the office, and runs units of hours.
 //
 // Assert that a fault took effect: a simulation in which nothing went wrong shows nothing. In a bubble use neither
 // t.Run nor t.Parallel (Run does that), and no real sockets. memberlist and the order of goroutines are not

@@ -304,6 +304,14 @@ func (m *Machine) Computed() time.Duration {
 	return sum
 }
 
+// HasFreeSlot reports whether the agent of a machine that is on may run one more unit.
+func (m *Machine) HasFreeSlot() bool {
+	r := m.runner
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return !m.StoreOnly && len(r.paces) < r.allowed
+}
+
 // Prepare implements the worker's Runner.
 func (r *runner) Prepare(_ context.Context, p *executor.Program) error {
 	runs := &r.m.grid.runs

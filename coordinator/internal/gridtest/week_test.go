@@ -20,7 +20,7 @@ func TestWeek(t *testing.T) {
 				w := newWorkplace(t, uint64(seed), scale)
 				w.planWeek()
 				w.runJobs(plannedDays * 24)
-				use := w.cpuUse()
+				use := w.cpuUse(w.Agents)
 				t.Logf("figure: week %d took %.2f times the ideal, and wasted %.1f %%\n%s",
 					seed, w.totalDuration()/w.idealDuration(), use.percentWasted(), use.causes())
 			})

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"idlegrid/agent/peer"
+	"idlegrid/agent/peer/blobs"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
@@ -31,6 +32,7 @@ type workplace struct {
 	users     []*gridtest.User
 	jobs      []*longJob
 	byProgram sync.Map // from jobs.Digest to *longJob
+	afterStep func()   // optional
 }
 
 type workplaceEvent struct {
@@ -42,9 +44,12 @@ type workplaceEvent struct {
 type longJob struct {
 	*gridtest.Job // nil until it is submitted
 	submitAt      float64
-	lengths       []float64 // of its units
-	memory        uint64    // that a unit uses, roughly
+	lengths       []float64     // of its units
+	memory        uint64        // that a unit uses, roughly
+	inputBytes    int           // of the file that each unit reads; 0: none
+	sharedInputs  []jobs.Digest // that every unit needs
 	doneAt        float64
+	readAt        float64
 	readErr       error // of the last attempt to collect it
 	sealed        bool
 }
@@ -92,7 +97,11 @@ func (w *workplace) planJob(submitAt, cpuHours float64) *longJob {
 }
 
 func (w *workplace) submit(j *longJob, user *gridtest.User) {
-	j.Job = user.Submit(uint64(len(j.lengths)), defaultLimits, keptTwoWeeks, func(m *manifest.Manifest) {
+	inputs := func(*manifest.Manifest) {}
+	if j.inputBytes > 0 {
+		user, inputs = w.User, withOwnFiles(w.Grid, len(j.lengths), j.inputBytes) // Only this user has the files.
+	}
+	j.Job = user.Submit(uint64(len(j.lengths)), inputs, defaultLimits, keptTwoWeeks, func(m *manifest.Manifest) {
 		m.Timeout = w.duration(24)
 		payload, err := m.Encode()
 		if err != nil {
@@ -100,6 +109,21 @@ func (w *workplace) submit(j *longJob, user *gridtest.User) {
 		}
 		w.byProgram.Store(jobs.DigestOf(payload), j) // Units may start before Submit returns.
 	})
+	for _, m := range w.On() {
+		for _, stored := range m.Node().Blobs.List() {
+			if stored.Blob.Size != int64(j.inputBytes) && slices.ContainsFunc(stored.Claims, func(c blobs.Claim) bool { return c.Job == j.ID }) {
+				j.sharedInputs = append(j.sharedInputs, stored.Blob.Digest)
+			}
+		}
+	}
+}
+
+// inputsOf returns the blobs without which a unit cannot start.
+func (j *longJob) inputsOf(unit uint64) []jobs.Digest {
+	if j.inputBytes == 0 {
+		return nil
+	}
+	return append(slices.Clone(j.sharedInputs), jobs.DigestOf(randomBytes(int(unit), j.inputBytes)))
 }
 
 func (w *workplace) runUnit(u gridtest.Unit) gridtest.Result {
@@ -133,21 +157,24 @@ func (w *workplace) step() {
 			w.collectIfDone(j)
 		}
 	}
+	if w.afterStep != nil {
+		w.afterStep()
+	}
 	time.Sleep(w.duration(workplaceStep))
 }
 
-// collectIfDone checks a job's results half an hour after its end, or as soon as they can be read, and seals it.
+// collectIfDone checks a job's results and seals it. It tries every half hour after the job's end.
 func (w *workplace) collectIfDone(j *longJob) {
 	if !j.Done() {
 		return
 	}
 	j.doneAt = cmp.Or(j.doneAt, w.now())
-	if w.now() < j.doneAt+0.5 || !w.Coordinator.On() {
+	if w.now() < max(j.doneAt, j.readAt)+0.5 || !w.Coordinator.On() {
 		return
 	}
 	outcomes, err := j.Read()
 	if err != nil || len(outcomes) < len(j.lengths) { // The PCs that store them may be off.
-		j.readErr = err
+		j.readAt, j.readErr = w.now(), err
 		return
 	}
 	j.Expect(outcomes)

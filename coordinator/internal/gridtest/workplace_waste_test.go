@@ -16,13 +16,16 @@ type cpuUse struct {
 	wasted        map[string]time.Duration // by cause
 }
 
-// cpuUse adds up all runs. Every unit must have finished.
-func (w *workplace) cpuUse() cpuUse {
+// cpuUse adds up the runs on some machines. Every unit must have finished.
+func (w *workplace) cpuUse(on []*gridtest.Machine) cpuUse {
 	use := cpuUse{wasted: map[string]time.Duration{}}
 	for _, j := range w.jobs {
 		for unit := range j.Manifest.Units {
 			winner := slices.MinFunc(j.Ran(unit), func(a, b gridtest.UnitRun) int { return a.Ended.Compare(b.Ended) })
 			for _, run := range j.Runs(unit) {
+				if !slices.Contains(on, run.On) {
+					continue
+				}
 				cpu, _ := run.Progress()
 				use.total += cpu
 				if run.ID == winner.ID {
