@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"idlegrid/agent/executor/internal/host"
-	"idlegrid/internal/eviction"
+	"idlegrid/jobs/eviction"
 )
 
 // ErrDropped is the error of units that were ended because frozen ones had too much memory.

@@ -23,6 +23,7 @@ accepted=(
   '- \./proto/grid/v1\.[A-Za-z]+Client\.[A-Za-z]+: added'
   # This package is not part of the API. No internal folder is visible to both jobs/ and coordinator/.
   '- \./jobs/calls\..*'
+  '- \./jobs/eviction\..*'
   # Nor is this one, which agent/ and coordinator/ share.
   '- \./jobs/tools\..*'
 )

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"idlegrid/agent/executor"
-	"idlegrid/internal/eviction"
 	"idlegrid/jobs"
+	"idlegrid/jobs/eviction"
 	"idlegrid/jobs/record"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"idlegrid/agent/internal/worker/lease"
 	"idlegrid/agent/peer/steward"
-	"idlegrid/internal/eviction"
+	"idlegrid/jobs/eviction"
 	"idlegrid/jobs/manifest"
 )
 
