@@ -33,6 +33,12 @@ type fault struct {
 
 func (f *fault) isDiskFull() bool { return jobs.KindOf(f.err) == jobs.Exhausted }
 
+// isUnreachable reports whether a download failed because no peer that is online has the file.
+func isUnreachable(err error) bool {
+	kind := jobs.KindOf(err)
+	return (kind == jobs.Unavailable || kind == jobs.NotFound) && !errors.Is(err, executor.ErrSource)
+}
+
 // countsAsFailedTrial reports whether the steward should learn of an error of the Runner, so that the operator learns of a
 // machine that cannot run what others can. Full disks, lost files and missing commands have their own remedies.
 func countsAsFailedTrial(err error) bool {

@@ -96,6 +96,10 @@ func (w *Worker) unitInterrupted(sl *slot, r *result, cancelled bool, now time.T
 		w.backOff(s.job, fault{action: "cannot run a unit", err: fmt.Errorf("%w: unit %d: %s", r.err, r.unit.Number, r.Failure.Text)}, now)
 	case cancelled:
 		// The cancellation was meant for the batch's previous unit, or for a download. This unit waits in the queue again.
+	case !r.executed && isUnreachable(r.err): // The job's running units have their files, and continue.
+		w.release(s, lease.Bundles(bundle.Number), lease.AgentFault, now)
+		w.release(s, lease.In(lease.Waiting), lease.AgentFault, now)
+		w.backOff(s.job, fault{action: "cannot run a unit", err: r.err}, now)
 	default:
 		if r.executed && countsAsFailedTrial(r.err) {
 			s.failedTrials = append(s.failedTrials, bundle.Number)
