@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"idlegrid/agent/executor"
 	"idlegrid/agent/peer"
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/jobs/testenv"
@@ -32,17 +33,19 @@ func TestDrawnDay(t *testing.T) {
 		if waits.longest >= maxWaitBesideFreeSlot {
 			t.Errorf("for %s, %s", waits.longest, waits.description)
 		}
-		all, steady := d.cpuUse(d.Agents), d.cpuUse(d.nightWorkers)
-		t.Logf("summary: wasted %.1f %% of %.0f CPU-hours, and %.1f %% on machines that work at night; longest wait %s\n%s",
-			all.percentWasted(), all.total.Hours(), steady.percentWasted(), waits.longest.Round(time.Minute), all.causes())
-		if steady.percentWasted() > maxNightWorkerWaste {
-			t.Errorf("machines that work at night wasted more than %d %%:\n%s", maxNightWorkerWaste, steady.causes())
+		all, atNight := d.cpuUse(d.Agents), d.cpuUse(d.nightWorkers)
+		avoidable := atNight.percentOfTotal(atNight.total - atNight.useful - atNight.wasted[stoppedBy(executor.ErrDropped)])
+		t.Logf("summary: wasted %.1f %% of %.0f CPU-hours; avoidable waste %.1f %%; longest wait %s\n%s",
+			all.percentWasted(), all.total.Hours(), avoidable, waits.longest.Round(time.Minute), all.causes())
+		if avoidable > maxAvoidableWaste {
+			t.Errorf("the avoidable waste exceeds %d %%; the machines that work at night wasted:\n%s", maxAvoidableWaste, atNight.causes())
 		}
 	})
 }
 
-// maxNightWorkerWaste is in percent. The other PCs have no bound: they only get their owners' breaks, which few units fit into.
-const maxNightWorkerWaste = 15
+// maxAvoidableWaste is a percentage of the CPU time of the machines that work at night. It leaves out the waste that follows from
+// the drawn office: units that exceed an owner's memory limit, and those on PCs that only get their owners' breaks.
+const maxAvoidableWaste = 15
 
 type drawnDay struct {
 	*workplace

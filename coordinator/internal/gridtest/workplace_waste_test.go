@@ -46,12 +46,14 @@ func causeOfWaste(run, winner gridtest.UnitRun) string {
 	case run.IsCopy:
 		return "started while another run was computing"
 	case run.Err != nil && run.Stopped.Before(winner.Ended):
-		return "stopped: " + run.Err.Error()
+		return stoppedBy(run.Err)
 	case run.ID > winner.ID:
 		return "a replacement, beaten by the resumed run"
 	}
 	return "kept or resumed, beaten by its replacement"
 }
+
+func stoppedBy(err error) string { return "stopped: " + err.Error() }
 
 func (u cpuUse) percentOfTotal(cpu time.Duration) float64 {
 	return 100 * float64(cpu) / float64(u.total)
