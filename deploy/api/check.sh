@@ -23,8 +23,8 @@ accepted=(
   '- \./proto/grid/v1\.[A-Za-z]+Client\.[A-Za-z]+: added'
   # This package is not part of the API. No internal folder is visible to both jobs/ and coordinator/.
   '- \./jobs/calls\..*'
+  # Nor are these, which agent/ and coordinator/ share.
   '- \./jobs/eviction\..*'
-  # Nor is this one, which agent/ and coordinator/ share.
   '- \./jobs/tools\..*'
 )
 

@@ -94,6 +94,9 @@ func (w *Worker) applyReply(s *shard, req *gridv1.ExchangeRequest, reply *gridv1
 	gotWork := w.acceptLeases(s, reply.GetLend(), now)
 	s.preempt.answered(req.GetPreempting(), gotWork, now)
 	s.leases.SetCopies(reply.GetCopies())
+	if s.leases.SetContested(reply.GetContested()) {
+		s.link.MarkChanged()
+	}
 	w.checkpoints.Receive(s.checkpoints, reply, now)
 	switch {
 	case gotWork:

@@ -83,7 +83,7 @@ func (n *Node) keepReachable(ctx context.Context) {
 			}
 			if n.Behind() {
 				n.setReachable(false)
-				n.unreachable.Store(new("this laptop has reached no peer, and runs nothing until it does"))
+				n.unreachable.Store(new("this laptop has reached no peer, and starts no units until it does"))
 				return reachEvery
 			}
 			n.setReachable(true)

@@ -33,11 +33,13 @@ const (
 
 // rankRuns sorts runs so that the furthest is first. The order does not depend on the previous one.
 func rankRuns(runs []contender) {
-	// A checkpoint's time was measured on another PC. That was most likely the one whose own run began earliest in the unit.
+	// A checkpoint's CPU time was measured on another PC. That was most likely the one whose own run began earliest in the unit.
 	author := slices.MinFunc(runs, func(a, b contender) int {
 		return cmp.Or(cmp.Compare(a.checkpoint, b.checkpoint), cmp.Compare(b.ownTime(), a.ownTime()), a.agent.Compare(b.agent))
 	})
-	work := func(c contender) float64 { return c.checkpoint.Seconds()*author.speed + c.ownTime().Seconds()*c.speed }
+	work := func(c contender) float64 {
+		return c.checkpoint.Seconds()/cmp.Or(author.cpuShare, 1)*author.speed + (c.ownTime()+c.otherUnits).Seconds()*c.speed
+	}
 	slices.SortFunc(runs, func(a, b contender) int {
 		return cmp.Or(cmp.Compare(work(b), work(a)), cmp.Compare(a.copyRank(), b.copyRank()), a.agent.Compare(b.agent))
 	})
@@ -65,14 +67,19 @@ func (c contender) verdictBehind(leader contender) verdict {
 	// Running both has so far cost less than the work that this run had done when the leader resumed.
 	worthItsSlot := leader.running < c.running-leader.running
 	switch {
-	case c.copy || c.unknown:
-		return yieldRun
-	case leader.silent || unproven && worthItsSlot:
+	case leader.stalled && !c.stalled:
 		return keepRun
-	case leader.unknown || unproven || leader.mayHang() && !c.mayHang():
+	case c.copy || c.unknown || leader.unknown && !leader.silent:
+		return yieldRun
+	case leader.silent || !leader.exact || unproven && worthItsSlot:
+		return keepRun
+	case unproven || leader.overrun && !c.overrun:
 		return yieldRun
 	}
 	return stopRun
 }
 
-func (c contender) mayHang() bool { return c.stalled || c.overrun }
+// isContested reports whether one of the ranked runs might be stopped, so that exact progress is needed.
+func isContested(runs []contender) bool {
+	return slices.ContainsFunc(runs[1:], func(c contender) bool { return !c.copy && !c.unknown })
+}

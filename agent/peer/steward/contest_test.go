@@ -23,7 +23,7 @@ func verdicts(runs ...contender) []verdict {
 
 func TestContest(t *testing.T) {
 	run := func(minutes time.Duration, changes ...func(*contender)) contender {
-		c := contender{progress: progress{running: minutes * time.Minute}, speed: 1}
+		c := contender{progress: progress{running: minutes * time.Minute, exact: true}, speed: 1}
 		for _, change := range changes {
 			change(&c)
 		}
@@ -52,7 +52,10 @@ func TestContest(t *testing.T) {
 		"neither has started":                  {run(0), run(0, copied), yieldRun},
 		"a copy has just overtaken":            {run(40, copied, fast), run(60), yieldRun},
 		"a copy has long overtaken":            {run(100, copied, fast), run(120), stopRun},
-		"the leader has stalled":               {run(200, stalled), run(3), yieldRun},
+		"the leader has stalled":               {run(200, stalled), run(3, copied), keepRun},
+		"the leader may have been frozen":      {run(9, func(c *contender) { c.exact = false }), run(3), keepRun},
+		"a checkpoint of a waiting program":    {run(1, fromCheckpoint), run(400, func(c *contender) { c.cpuShare = 0.5 }), stopRun},
+		"a bundle's other units count":         {run(30, func(c *contender) { c.otherUnits = time.Hour }), run(31), stopRun},
 		"both have stalled":                    {run(200, stalled), run(30, stalled), stopRun},
 		"the leader may be in a loop":          {run(200, func(c *contender) { c.overrun = true }), run(3), yieldRun},
 		"the leader may be gone":               {run(200, func(c *contender) { c.silent = true }), run(3), keepRun},

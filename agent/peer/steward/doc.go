@@ -27,13 +27,16 @@
 // scaled by speed, keeps the furthest, and stops the others (contest.go). A run that is behind continues in these cases:
 //
 //   - It is a deliberate copy.
-//   - The further run may hang, and this one does not: it has stalled, or has run far longer than the finished units.
+//   - Only the further run has stalled, or has run far longer than the finished units.
 //   - The further run has resumed or is a copy, and has run without interruption for less than this one, and less than 90 minutes.
 //     Its PC may be free only for a lunch break.
 //   - Either agent is too old to report progress.
 //
-// Such a run gives up its slot when another job needs it, unless it is itself a resumed one. In the third case it does so only once the
-// further run has lasted half as long as this one. No run is stopped before the further one has sent a fresh heartbeat.
+// Such a run gives up its slot when another job needs it, unless it is itself a resumed one or the further run has stalled. In the third
+// case it does so only once the further run has lasted half as long as this one.
+//
+// Ordinary heartbeats count frozen time as progress, to hide the owner's visits. The steward therefore first tells the agents that the
+// bundle is contested, and stops a run only after the further one has sent a fresh heartbeat with its exact progress.
 //
 // Progress cannot be verified. A lying agent can therefore stop honest runs, but not the copies that follow when its own lease is late.
 // Once four winners have given a bundle up, the steward stops no more of its runs (duplicates.go).
@@ -142,7 +145,8 @@
 // calls them notes. They are kept only in memory, and their number is bounded. Their authors send them again every minute, and
 // stewards exchange them after a change.
 //
-// A reference is accepted from the unit's current or last lessee. It is accepted from any agent if the unit has never failed and
+// A reference is accepted from the unit's current or last lessee, but not in the last retry if that agent got its lease only by
+// reporting progress. It is accepted from any agent if the unit has never failed and
 // another steward may have leased it. A retry does not get the checkpoints of the failed run, because they may have caused the
 // failure. The steward never reads a checkpoint; the agent that resumes from it verifies it.
 package steward

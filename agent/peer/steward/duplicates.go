@@ -33,6 +33,9 @@ func (r *round) judgeDuplicates(lastHeartbeat time.Time) {
 // judgeLease decides about the agent's run of a bundle.
 func (r *round) judgeLease(bundle uint64, lastHeartbeat time.Time) verdict {
 	runs := r.rankLeases(bundle, lastHeartbeat)
+	if isContested(runs) {
+		r.answer.contested = append(r.answer.contested, bundle)
+	}
 	own := slices.IndexFunc(runs, func(c contender) bool { return c.agent == r.ask.Agent })
 	v := judgeRun(runs[own], runs[:own])
 	if v != keepRun && !runs[own].copy {
@@ -47,7 +50,6 @@ func (r *round) judgeLease(bundle uint64, lastHeartbeat time.Time) verdict {
 // rankLeases sorts a bundle's leases so that the furthest is first, and returns their runs in the same order. A lessee counts as
 // silent unless it has sent a heartbeat since the given time.
 func (r *round) rankLeases(bundle uint64, since time.Time) []contender {
-	_, units := r.job.BundleUnits(bundle)
 	limit, copiesHelp := r.runs.runawayLimit(r.ledger, r.now), !r.isLongEverywhere(bundle)
 	var runs []contender
 	for _, g := range r.leases.grants[bundle] {
@@ -57,10 +59,10 @@ func (r *round) rankLeases(bundle uint64, since time.Time) []contender {
 			silent: s.exchangedAt.Before(since), unknown: g.reportedAt.IsZero(),
 		}
 		if logged := r.runs.runOf(bundle, g.agent); c.unknown && logged != nil {
-			c.running, c.unknown = logged.elapsed, copiesHelp // The estimate is good enough to end an endless loop's copy.
+			c.running, c.unknown, c.exact = logged.elapsed, copiesHelp, !copiesHelp // The estimate is good enough to end an endless loop's copy.
 		}
 		c.copy = c.copy && copiesHelp
-		c.overrun = copiesHelp && limit.applies && (c.checkpoint+c.ownTime())/time.Duration(units) > limit.after
+		c.overrun = copiesHelp && limit.applies && c.checkpoint+c.ownTime() > limit.after
 		runs = append(runs, c)
 	}
 	rankRuns(runs)

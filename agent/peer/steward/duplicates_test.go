@@ -8,9 +8,10 @@ import (
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
-// heartbeat reports an agent's progress with bundle 0, and returns the steward's verdict.
+// heartbeat reports an agent's exact progress with bundle 0, and returns the steward's verdict.
 func (b *table) heartbeat(who int, p progress) verdict {
 	b.t.Helper()
+	p.exact = true
 	a := b.l.exchange(Ask{Agent: agent(who), Held: runs(0), progress: map[uint64]progress{0: p}, Others: others(b.others)}, b.led, b.now)
 	b.check()
 	switch {
@@ -110,12 +111,33 @@ func TestShardWithoutASuccessGetsOneCopyBeforeTheFinalTimeout(t *testing.T) {
 	}
 }
 
-func TestReportedProgressGivesNoSayInARetrysCheckpoints(t *testing.T) {
+func TestReportedProgressGivesNoSayInTheLastRetrysCheckpoints(t *testing.T) {
 	b := newTimedTable(t, 1, 1, 0)
 	b.lends(1, 1, nil, 0)
 	b.heartbeat(2, progress{running: time.Hour})
-	first, retry, granted := b.l.lentTo(0, 0, agent(2)), b.l.lentTo(0, 1, agent(2)), b.l.lentTo(0, 1, agent(1))
+	first, retry, granted := b.l.lentTo(0, 1, agent(2)), b.l.lentTo(0, 2, agent(2)), b.l.lentTo(0, 2, agent(1))
 	if !first || retry || !granted {
-		t.Errorf("trusted in the first attempt: %v; in a retry: %v; the real lessee in a retry: %v", first, retry, granted)
+		t.Errorf("trusted in the first retry: %v; in the last: %v; the real lessee in the last: %v", first, retry, granted)
+	}
+}
+
+func TestCopyDoesNotMakeTheOriginalRevealItsFreezes(t *testing.T) {
+	for isCopy, want := range map[bool]int{true: 0, false: 1} {
+		b := newTimedTable(t, 1, 1, 0)
+		b.heartbeat(2, progress{running: time.Minute, copy: isCopy})
+		a := b.l.exchange(Ask{Agent: agent(1), Held: runs(0), progress: map[uint64]progress{0: {running: time.Hour}}}, b.led, b.now)
+		if len(a.contested) != want {
+			t.Errorf("beside a copy: %v; contested: %v", isCopy, a.contested)
+		}
+	}
+}
+
+func TestDuplicateDoesNotUseUpTheCopyForAStalledRun(t *testing.T) {
+	b := newTimedTable(t, 2, 1, 0)
+	b.heartbeat(1, progress{running: time.Hour})
+	b.heartbeat(2, progress{kept: 2 * time.Hour})
+	b.send(Ask{Agent: agent(3), Held: runs(1), progress: map[uint64]progress{1: {running: time.Hour, stalled: true}}})
+	if got := b.copiesFor(4); got != 1 {
+		t.Errorf("got %d copies, expected 1", got)
 	}
 }

@@ -40,7 +40,7 @@ func (r *round) newExpectation() expectation {
 			e.longer++
 		}
 		for _, g := range grants[1:] {
-			if usual == 0 || g.heldFor(r.now) <= runawayAfter {
+			if g.reported.copy && (usual == 0 || g.heldFor(r.now) <= runawayAfter) {
 				e.copies++
 			}
 		}

@@ -57,6 +57,7 @@ type answer struct {
 	copies []Run          // leased bundles that must yield to other jobs
 	wake   []jobs.AgentID // better agents for which work was left
 
+	contested  []uint64 // see gridv1.ExchangeReply
 	health     gridv1.AgentHealth
 	askAgainIn time.Duration // when the agent may get work that it was refused now; 0 if unknown
 

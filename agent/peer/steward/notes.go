@@ -130,7 +130,7 @@ func (b *brought) had(l *lender, bundle uint64, attempt uint32, who jobs.AgentID
 	return !now && l.lentTo(bundle, attempt, who)
 }
 
-// lentTo reports whether an agent has a bundle or had it last. An unverified lease does not count for a retry, so that forged
+// lentTo reports whether an agent has a bundle or had it last. An unverified lease does not count for the last retry, so that forged
 // checkpoints cannot spoil every attempt.
 func (l *lender) lentTo(bundle uint64, attempt uint32, who jobs.AgentID) bool {
 	if l == nil {
@@ -140,12 +140,12 @@ func (l *lender) lentTo(bundle uint64, attempt uint32, who jobs.AgentID) bool {
 	if !l.leases.isLeased(bundle) {
 		g = new(l.leases.lastEnded(bundle).grant)
 	}
-	return g != nil && g.agent == who && (attempt == 0 || !g.unverified)
+	return g != nil && g.agent == who && (attempt < max(1, l.job.Retries) || !g.unverified)
 }
 
 // mayBeElsewhere reports whether another steward may have lent a bundle that never failed: anyone may say then from where
 // it can go on, since its lessee and its steward were off, or this steward lends none of it. It may not of what was lent
-// here, nor where this steward lends since there is the job. Hence a forger spoils one attempt at most.
+// here, nor where this steward lends since there is the job. This lets a forger spoil one attempt at most.
 func (l *lender) mayBeElsewhere(bundle uint64, aside bool) bool {
 	if l == nil {
 		return true

@@ -11,8 +11,9 @@ const maxReportedMs = uint64(365 * 24 * time.Hour / time.Millisecond)
 
 // progress is how far an agent's run of a bundle has come. See gridv1.RunProgress.
 type progress struct {
-	checkpoint, kept, running time.Duration
-	copy, stalled             bool
+	checkpoint, kept, running, otherUnits time.Duration
+	copy, stalled, exact                  bool
+	cpuShare                              float64 // CPU time for each core, relative to run time; 0: unknown
 }
 
 // ownTime returns how long the run has lasted on its present agent.
@@ -25,7 +26,8 @@ func progressFromProto(list []*gridv1.RunProgress) map[uint64]progress {
 	for _, p := range list[:min(len(list), MaxLease)] {
 		byBundle[p.GetBundle()] = progress{
 			checkpoint: duration(p.GetCheckpointMs()), kept: duration(p.GetKeptMs()), running: duration(p.GetRunningMs()),
-			copy: p.GetCopy(), stalled: p.GetStalled(),
+			otherUnits: duration(p.GetOtherUnitsMs()), cpuShare: float64(p.GetCpuMsPerSecond()) / 1000,
+			copy: p.GetCopy(), stalled: p.GetStalled(), exact: p.GetExact(),
 		}
 	}
 	return byBundle
@@ -37,7 +39,7 @@ func (g grant) progressAt(now time.Time) progress {
 	switch {
 	case g.reportedAt.IsZero():
 		return progress{running: now.Sub(g.since), copy: p.copy}
-	case p.ownTime() > 0:
+	case p.running > 0:
 		p.running += now.Sub(g.reportedAt)
 	}
 	return p

@@ -17,13 +17,14 @@ import (
 
 // simPC connects the packages that make an agent's decisions. It replaces only the worker's goroutines and the executor.
 type simPC struct {
-	sim     *simulation
-	number  int
-	speed   uint32
-	side    int  // of a partition
-	inUse   bool // by its owner
-	steward steward.SimulatedSteward
-	records map[*simResult]bool
+	sim        *simulation
+	number     int
+	speed      uint32
+	side       int       // of a partition
+	inUse      bool      // by its owner
+	giveBackAt time.Time // until then, frozen units keep their leases
+	steward    steward.SimulatedSteward
+	records    map[*simResult]bool
 
 	leases   *lease.Table
 	link     *link.Link
@@ -118,8 +119,9 @@ func (p *simPC) decide() {
 
 func (p *simPC) view() schedule.View {
 	demand, held := schedule.Demand{Cores: 1, Memory: 1, Time: p.unitTime}, p.leases.Held()
+	giveBack := p.inUse && !p.sim.now.Before(p.giveBackAt)
 	v := schedule.View{
-		Now: p.sim.now, Machine: schedule.Machine{Capacity: schedule.Resources{Slots: 2}, GiveBack: p.inUse, KeepFrozen: 12 * time.Hour},
+		Now: p.sim.now, Machine: schedule.Machine{Capacity: schedule.Resources{Slots: 2}, GiveBack: giveBack, KeepFrozen: 12 * time.Hour},
 		Shards: []schedule.Shard{{
 			Job: schedule.Job{Demand: demand, Program: schedule.Ready}, Link: p.link.Status(held > 0, p.sim.now),
 			Held: held, Queued: p.leases.Queued(), NextIsCopy: p.leases.NextIsCopy(),
@@ -158,6 +160,9 @@ func (p *simPC) exchange(e schedule.Exchange) {
 	p.removeEndedRuns()
 	accepted := p.leases.Accept(reply.GetLend())
 	p.leases.SetCopies(reply.GetCopies())
+	if p.leases.SetContested(reply.GetContested()) {
+		p.link.MarkChanged()
+	}
 	for _, b := range accepted {
 		p.copies[b] = b.IsCopy()
 	}

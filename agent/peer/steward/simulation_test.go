@@ -117,6 +117,7 @@ func (s *simulation) injectFault() {
 		}
 	case 2, 3:
 		p.inUse = !p.inUse
+		p.giveBackAt = s.now.Add(time.Duration(s.random.IntN(2)) * 10 * time.Minute) // A PC that sleeps releases its leases at once.
 		s.logf("PC %d is in use: %v", p.number, p.inUse)
 	default:
 		s.splitOrHeal()
@@ -205,7 +206,7 @@ func (s *simulation) checkDuplicates() {
 	for _, p := range s.pcs {
 		for _, r := range p.runs {
 			for _, leader := range s.rivals(r) {
-				if !r.Frozen() && !leader.Frozen() && !r.copy && !s.finished[r.unit] && leader.work > r.work+time.Minute && s.isAsSteady(leader, r) {
+				if !r.Frozen() && !leader.Frozen() && !r.copy && !s.finished[r.unit] && leader.work > r.work+time.Minute && s.mustWin(leader, r) {
 					s.failf("PC %d still runs unit %d behind PC %d", p.number, r.unit, leader.pc.number)
 				}
 			}
@@ -213,7 +214,11 @@ func (s *simulation) checkDuplicates() {
 	}
 }
 
-func (s *simulation) isAsSteady(leader, other *simRun) bool {
+// mustWin reports whether a further run is steady enough to stop another one.
+func (s *simulation) mustWin(leader, other *simRun) bool {
+	if leader.copy && other.FrozenFor() > 0 {
+		return false // A copy starts no contest, so the other run's frozen time may hide that it is behind.
+	}
 	uninterrupted := func(r *simRun) time.Duration { return min(s.now.Sub(r.Started), s.now.Sub(r.resumedAt)) }
 	return leader.resumedAt.IsZero() && !leader.copy || uninterrupted(leader) >= min(uninterrupted(other), steward.SteadyAfter+settleAfter)
 }

@@ -152,3 +152,15 @@ func TestOnlyUnitHangsOnOnePC(t *testing.T) {
 		})
 	}
 }
+
+func TestFrozenReplacementDoesNotStopTheFurthestRun(t *testing.T) {
+	testenv.Slow(t)
+	gridtest.Run(t, 0, func(g *gridtest.Grid) {
+		k := keepUnit(g, 8*time.Minute, 4*time.Minute)
+		time.Sleep(time.Minute)
+		k.second.Offer(agent.Offer{}) // The unit freezes, but keeps its lease.
+		time.Sleep(5 * time.Minute)
+		ownerLeaves(k.first)
+		awaitAccepted(g, k.Job, 1, 5*time.Minute)
+	})
+}

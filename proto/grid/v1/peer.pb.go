@@ -1126,23 +1126,29 @@ func (x *ExchangeRequest) GetProgress() []*RunProgress {
 	return nil
 }
 
-// RunProgress is how far an agent has come with a bundle: the sum of the three times. Stewards use it to choose between runs.
+// RunProgress is how far an agent has come with a bundle: the sum of the four times. Stewards use it to choose between runs.
 type RunProgress struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Bundle uint64                 `protobuf:"varint,1,opt,name=bundle,proto3" json:"bundle,omitempty"`
 	// The CPU time, for each core, in the checkpoint from which the run started.
 	CheckpointMs uint64 `protobuf:"varint,2,opt,name=checkpoint_ms,json=checkpointMs,proto3" json:"checkpoint_ms,omitempty"`
 	// The run time before the last interruption, without frozen time. A run is interrupted when the agent releases the lease but keeps
-	// the frozen unit, or the PC sleeps.
+	// the frozen unit, or the PC sleeps. With exact, every freeze counts.
 	KeptMs uint64 `protobuf:"varint,3,opt,name=kept_ms,json=keptMs,proto3" json:"kept_ms,omitempty"`
-	// The time since the run started or resumed. It includes frozen time, so that it does not show the owner's visits.
+	// The time since the run started or resumed. Without exact it includes frozen time, so that it does not show the owner's visits.
 	RunningMs uint64 `protobuf:"varint,4,opt,name=running_ms,json=runningMs,proto3" json:"running_ms,omitempty"`
 	// A steward granted the lease as a copy of another run.
 	Copy bool `protobuf:"varint,5,opt,name=copy,proto3" json:"copy,omitempty"`
 	// The run has used almost no CPU time for ten minutes in which it was not frozen.
-	Stalled       bool `protobuf:"varint,6,opt,name=stalled,proto3" json:"stalled,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Stalled bool `protobuf:"varint,6,opt,name=stalled,proto3" json:"stalled,omitempty"`
+	// The times above are of the bundle's furthest running unit. This is the time of its other running and finished units.
+	OtherUnitsMs uint64 `protobuf:"varint,7,opt,name=other_units_ms,json=otherUnitsMs,proto3" json:"other_units_ms,omitempty"`
+	// The times contain no frozen time. An agent reports that only for a bundle in ExchangeReply.contested.
+	Exact bool `protobuf:"varint,8,opt,name=exact,proto3" json:"exact,omitempty"`
+	// With exact: the run's CPU time for each core and second, in milliseconds; 0: unknown.
+	CpuMsPerSecond uint32 `protobuf:"varint,9,opt,name=cpu_ms_per_second,json=cpuMsPerSecond,proto3" json:"cpu_ms_per_second,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *RunProgress) Reset() {
@@ -1215,6 +1221,27 @@ func (x *RunProgress) GetStalled() bool {
 		return x.Stalled
 	}
 	return false
+}
+
+func (x *RunProgress) GetOtherUnitsMs() uint64 {
+	if x != nil {
+		return x.OtherUnitsMs
+	}
+	return 0
+}
+
+func (x *RunProgress) GetExact() bool {
+	if x != nil {
+		return x.Exact
+	}
+	return false
+}
+
+func (x *RunProgress) GetCpuMsPerSecond() uint32 {
+	if x != nil {
+		return x.CpuMsPerSecond
+	}
+	return 0
 }
 
 // AgentMemory lets a steward match bundles to agents, in a job whose memory limit grows.
@@ -1502,7 +1529,9 @@ type ExchangeReply struct {
 	// With lend, for a caller that has not learned a memory limit: the median limit of the other agents.
 	UsualMemoryBytes uint64 `protobuf:"varint,11,opt,name=usual_memory_bytes,json=usualMemoryBytes,proto3" json:"usual_memory_bytes,omitempty"`
 	// The bundles in lend that have exceeded a memory limit.
-	Outgrown      []*OutgrownBundle `protobuf:"bytes,12,rep,name=outgrown,proto3" json:"outgrown,omitempty"`
+	Outgrown []*OutgrownBundle `protobuf:"bytes,12,rep,name=outgrown,proto3" json:"outgrown,omitempty"`
+	// The caller's bundles between whose runs the steward must choose. It needs their exact progress for that.
+	Contested     []uint64 `protobuf:"varint,13,rep,packed,name=contested,proto3" json:"contested,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1617,6 +1646,13 @@ func (x *ExchangeReply) GetUsualMemoryBytes() uint64 {
 func (x *ExchangeReply) GetOutgrown() []*OutgrownBundle {
 	if x != nil {
 		return x.Outgrown
+	}
+	return nil
+}
+
+func (x *ExchangeReply) GetContested() []uint64 {
+	if x != nil {
+		return x.Contested
 	}
 	return nil
 }
@@ -4911,7 +4947,7 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\vnot_started\x18\x14 \x01(\bR\n" +
 	"notStarted\x12(\n" +
 	"\arun_log\x18\x15 \x01(\v2\x0f.grid.v1.RunLogR\x06runLog\x120\n" +
-	"\bprogress\x18\x16 \x03(\v2\x14.grid.v1.RunProgressR\bprogress\"\xb0\x01\n" +
+	"\bprogress\x18\x16 \x03(\v2\x14.grid.v1.RunProgressR\bprogress\"\x97\x02\n" +
 	"\vRunProgress\x12\x16\n" +
 	"\x06bundle\x18\x01 \x01(\x04R\x06bundle\x12#\n" +
 	"\rcheckpoint_ms\x18\x02 \x01(\x04R\fcheckpointMs\x12\x17\n" +
@@ -4919,7 +4955,10 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"running_ms\x18\x04 \x01(\x04R\trunningMs\x12\x12\n" +
 	"\x04copy\x18\x05 \x01(\bR\x04copy\x12\x18\n" +
-	"\astalled\x18\x06 \x01(\bR\astalled\"\xae\x01\n" +
+	"\astalled\x18\x06 \x01(\bR\astalled\x12$\n" +
+	"\x0eother_units_ms\x18\a \x01(\x04R\fotherUnitsMs\x12\x14\n" +
+	"\x05exact\x18\b \x01(\bR\x05exact\x12)\n" +
+	"\x11cpu_ms_per_second\x18\t \x01(\rR\x0ecpuMsPerSecond\"\xae\x01\n" +
 	"\vAgentMemory\x12\x1f\n" +
 	"\vlimit_bytes\x18\x01 \x01(\x04R\n" +
 	"limitBytes\x12%\n" +
@@ -4938,7 +4977,7 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\x05count\x18\x02 \x01(\rR\x05count\x12\x18\n" +
 	"\aattempt\x18\x03 \x01(\rR\aattempt\x12\x14\n" +
 	"\x05units\x18\x04 \x03(\x04R\x05units\x12\x14\n" +
-	"\x05trial\x18\x05 \x01(\bR\x05trial\"\xc0\x03\n" +
+	"\x05trial\x18\x05 \x01(\bR\x05trial\"\xde\x03\n" +
 	"\rExchangeReply\x12 \n" +
 	"\x04lend\x18\x01 \x03(\v2\f.grid.v1.RunR\x04lend\x12 \n" +
 	"\x04drop\x18\x02 \x03(\v2\f.grid.v1.RunR\x04drop\x12\x19\n" +
@@ -4953,7 +4992,8 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\x06health\x18\n" +
 	" \x01(\x0e2\x14.grid.v1.AgentHealthR\x06health\x12,\n" +
 	"\x12usual_memory_bytes\x18\v \x01(\x04R\x10usualMemoryBytes\x123\n" +
-	"\boutgrown\x18\f \x03(\v2\x17.grid.v1.OutgrownBundleR\boutgrown\"\x8a\x01\n" +
+	"\boutgrown\x18\f \x03(\v2\x17.grid.v1.OutgrownBundleR\boutgrown\x12\x1c\n" +
+	"\tcontested\x18\r \x03(\x04R\tcontested\"\x8a\x01\n" +
 	"\x0eUnhealthyAgent\x12\x14\n" +
 	"\x05agent\x18\x01 \x01(\fR\x05agent\x12,\n" +
 	"\x06health\x18\x02 \x01(\x0e2\x14.grid.v1.AgentHealthR\x06health\x12\x1a\n" +

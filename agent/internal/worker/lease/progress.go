@@ -20,75 +20,126 @@ const (
 // Sample is the state of a run's process.
 type Sample struct {
 	ExecutingSince time.Time     // zero while its files or its checkpoint are fetched
-	Checkpoint     time.Duration // the run time in the checkpoint from which it resumed
+	Checkpoint     time.Duration // the CPU time, for each core, in the checkpoint from which it resumed
 	CPU            time.Duration // the total so far; 0 if unknown
 }
 
 // clock measures a run's progress for heartbeats.
 //
 // Live CPU time would tell the steward's PC when the owner is at the desk. So the reported time also advances while a leased unit is
-// frozen. It is corrected after the unit was parked or the PC has slept, which the steward notices anyway.
+// frozen. It is corrected after the unit was parked or the PC has slept, which the steward notices anyway, and while the
+// steward must choose between this run and another.
 type clock struct {
 	sample    Sample
 	frozen    bool
 	sampledAt time.Time
 
-	unfrozen time.Duration // the true run time
-	kept     time.Duration // its value at the last interruption
-	running  time.Duration // since then, frozen or not
+	unfrozen      time.Duration // the true run time
+	steady        time.Duration // its part since the last freeze or interruption
+	kept, running time.Duration // as in gridv1.RunProgress
 
-	activeAt  time.Duration // the value of unfrozen when the process had last used minActiveCPU
-	activeCPU time.Duration // its CPU time then
+	first  cpuReading // The process may have run other units before.
+	active cpuReading // when it had last used minActiveCPU
 }
+
+// cpuReading is a process's CPU time at some value of clock.unfrozen.
+type cpuReading struct{ at, cpu time.Duration }
 
 func (c *clock) total() time.Duration { return c.sample.Checkpoint + c.kept + c.running }
 
-// Observe advances the run's clock. Only the worker's goroutine may call it, and must do so soon after the run freezes or thaws.
+func (c *clock) removeFrozenTime() { c.kept, c.running = c.unfrozen-c.steady, c.steady }
+
+// cpuMsPerSecond returns 0 until the CPU time has been measured for a while.
+func (c *clock) cpuMsPerSecond(cores int) uint32 {
+	elapsed := c.unfrozen - c.first.at
+	if c.first.cpu == 0 || elapsed < time.Minute {
+		return 0
+	}
+	return uint32(max(1, float64((c.sample.CPU-c.first.cpu).Milliseconds())/elapsed.Seconds()/float64(cores)))
+}
+
+// Observe advances the run's clock. Only the worker's goroutine may call it. It must do so soon after the run freezes or thaws, and
+// between SetContested and Progress.
 func (r *Run) Observe(s Sample, now time.Time) {
 	c := &r.clock
 	if !s.ExecutingSince.IsZero() {
 		elapsed := max(0, now.Sub(when.Later(c.sampledAt, s.ExecutingSince)))
 		c.running += elapsed
 		if !c.frozen {
-			c.unfrozen += elapsed
+			c.unfrozen, c.steady = c.unfrozen+elapsed, c.steady+elapsed
 		}
 	}
-	c.sample, c.frozen, c.sampledAt = s, r.Frozen(), now
-	if s.CPU == 0 || (s.CPU-c.activeCPU).Abs() >= minActiveCPU { // The total falls if a process ends without being waited for.
-		c.activeAt, c.activeCPU = c.unfrozen, s.CPU
+	if c.sample, c.frozen, c.sampledAt = s, r.Frozen(), now; c.frozen {
+		c.steady = 0
 	}
-	if r.Current().Bundle.state == parked {
+	if c.first.cpu == 0 {
+		c.first = cpuReading{c.unfrozen, s.CPU}
+	}
+	if s.CPU == 0 || (s.CPU-c.active.cpu).Abs() >= minActiveCPU { // The total falls if a process ends without being waited for.
+		c.active = cpuReading{c.unfrozen, s.CPU}
+	}
+	switch b := r.Current().Bundle; {
+	case b.state == parked:
 		r.Interrupted(now)
+	case b.contested:
+		c.removeFrozenTime()
 	}
 }
 
 // Interrupted records that the unit could not run since the last sample, and has lost its lease. It is for the worker's goroutine.
 func (r *Run) Interrupted(now time.Time) {
-	r.clock.kept, r.clock.running, r.clock.sampledAt = r.clock.unfrozen, 0, now
+	r.clock.steady, r.clock.sampledAt = 0, now
+	r.clock.removeFrozenTime()
 	r.Current().Bundle.finishedTime = 0 // The next lessee does not repeat those units.
 }
 
 // Succeeded adds an ended run's time to its bundle's progress. It is for the worker's goroutine.
-func (r *Run) Succeeded() { r.Current().Bundle.finishedTime += r.clock.total() }
+func (r *Run) Succeeded() {
+	r.Current().Bundle.finishedTime += r.clock.sample.Checkpoint + r.clock.unfrozen
+}
 
-// Progress describes the leased bundles that have run long enough to be worth keeping, in ascending order. If several units of a
-// bundle are running, the furthest one counts.
+// SetContested records the bundles whose exact progress the steward needs. It reports whether any of them is new.
+func (t *Table) SetContested(numbers []uint64) (added bool) {
+	numbers = slices.Sorted(slices.Values(numbers[:min(len(numbers), MaxHeld)]))
+	for number, b := range t.bundles {
+		_, listed := slices.BinarySearch(numbers, number)
+		added = added || listed && !b.contested
+		b.contested = listed
+	}
+	return added
+}
+
+// Progress describes the leased bundles that have run long enough to be worth keeping, in ascending order.
 func (t *Table) Progress(now time.Time) (list []*gridv1.RunProgress) {
-	furthest := map[*Bundle]clock{}
+	clocks := map[*Bundle][]clock{}
 	for _, r := range t.runs {
-		b := r.Current().Bundle
-		if best := furthest[b]; now.Sub(r.Started) >= steward.MinWorkToKeep && r.clock.total() >= best.total() {
-			furthest[b] = r.clock
+		if b := r.Current().Bundle; now.Sub(r.Started) >= steward.MinWorkToKeep {
+			clocks[b] = append(clocks[b], r.clock)
 		}
 	}
 	for _, b := range t.bundles {
-		if c, running := furthest[b]; b.state.isHeld() && (running || b.finishedTime >= steward.MinWorkToKeep) {
-			list = append(list, &gridv1.RunProgress{
-				Bundle: b.Number, CheckpointMs: uint64(c.sample.Checkpoint.Milliseconds()), KeptMs: uint64(c.kept.Milliseconds()),
-				RunningMs: uint64((b.finishedTime + c.running).Milliseconds()), Copy: b.grantedAsCopy, Stalled: c.unfrozen-c.activeAt >= stallAfter,
-			})
+		if b.state.isHeld() && (len(clocks[b]) > 0 || b.finishedTime >= steward.MinWorkToKeep) {
+			list = append(list, t.progressOf(b, clocks[b]))
 		}
 	}
 	slices.SortFunc(list, func(a, b *gridv1.RunProgress) int { return cmp.Compare(a.GetBundle(), b.GetBundle()) })
 	return list
+}
+
+func (t *Table) progressOf(b *Bundle, clocks []clock) *gridv1.RunProgress {
+	p := &gridv1.RunProgress{Bundle: b.Number, Copy: b.grantedAsCopy, Exact: b.contested}
+	furthest, sum := clock{}, b.finishedTime
+	for _, c := range clocks {
+		if sum += c.total(); c.total() > furthest.total() {
+			furthest = c
+		}
+		p.Stalled = p.GetStalled() || c.unfrozen-c.active.at >= stallAfter
+	}
+	millis := func(d time.Duration) uint64 { return uint64(d.Milliseconds()) }
+	p.CheckpointMs, p.KeptMs, p.RunningMs = millis(furthest.sample.Checkpoint), millis(furthest.kept), millis(furthest.running)
+	p.OtherUnitsMs = millis(sum - furthest.total())
+	if b.contested {
+		p.CpuMsPerSecond = furthest.cpuMsPerSecond(t.manifest.UnitCores())
+	}
+	return p
 }

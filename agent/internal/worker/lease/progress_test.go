@@ -80,11 +80,11 @@ func TestProgressIncludesABundlesFinishedUnits(t *testing.T) {
 	f.pass(7, time.Minute)
 	f.End(f.run)
 	f.run.Succeeded()
-	f.expect(t, &gridv1.RunProgress{RunningMs: 7 * minuteMs})
+	f.expect(t, &gridv1.RunProgress{OtherUnitsMs: 7 * minuteMs})
 	f.run, _ = f.start(1)
 	f.sample = Sample{ExecutingSince: f.now}
 	f.pass(2, time.Minute)
-	f.expect(t, &gridv1.RunProgress{RunningMs: 9 * minuteMs})
+	f.expect(t, &gridv1.RunProgress{RunningMs: 2 * minuteMs, OtherUnitsMs: 7 * minuteMs})
 }
 
 func TestStalledRun(t *testing.T) {
@@ -113,4 +113,30 @@ func TestOnlyTheGrantMakesADeliberateCopy(t *testing.T) {
 		f.pass(1, time.Minute)
 		f.expect(t, &gridv1.RunProgress{RunningMs: minuteMs, Copy: granted})
 	}
+}
+
+func TestProgressIncludesParallelUnits(t *testing.T) {
+	f := newTimedFixture()
+	blocked, _ := f.start(1)
+	f.pass(30, time.Minute)
+	blocked.Observe(Sample{ExecutingSince: f.now.Add(-20 * time.Minute), CPU: time.Second}, f.now)
+	f.expect(t, &gridv1.RunProgress{RunningMs: 30 * minuteMs, OtherUnitsMs: 20 * minuteMs, Stalled: true})
+}
+
+func TestProgressIsExactOnlyWhileContested(t *testing.T) {
+	f := newTimedFixture()
+	f.sample.CPU = time.Hour // of earlier units
+	f.pass(30, 15*time.Second)
+	f.setFrozen(true)
+	f.pass(8, 0)
+	f.setFrozen(false)
+	if first, again := f.SetContested([]uint64{7, 0}), f.SetContested([]uint64{0}); !first || again {
+		t.Errorf("the contest is new at first: %v; the second time: %v", first, again)
+	}
+	f.pass(2, 15*time.Second)
+	f.expect(t, &gridv1.RunProgress{KeptMs: 30 * minuteMs, RunningMs: 2 * minuteMs, Exact: true, CpuMsPerSecond: 250})
+	f.SetContested(nil)
+	f.setFrozen(true)
+	f.pass(5, 0)
+	f.expect(t, &gridv1.RunProgress{KeptMs: 30 * minuteMs, RunningMs: 7 * minuteMs})
 }

@@ -50,6 +50,7 @@ type Bundle struct {
 
 	isNew         bool // SetCopies has not seen it yet
 	grantedAsCopy bool
+	contested     bool          // see SetContested
 	finishedTime  time.Duration // the run time of its successful units
 }
 
