@@ -422,7 +422,7 @@ func TestReissue(t *testing.T) {
 }
 
 // TestP5LaptopAtHome: a laptop that starts where it finds nobody of its pool does not take itself for the pool. It cannot ask
-// what was cancelled or done meanwhile, and runs nothing until it can.
+// what was cancelled or done meanwhile, and starts no units until it can.
 func TestP5LaptopAtHome(t *testing.T) {
 	testenv.Slow(t)
 	gridtest.Run(t, 1, func(g *gridtest.Grid) {
@@ -478,7 +478,7 @@ func waitsForItsPool(t *testing.T, laptop *gridtest.Machine, j *gridtest.Job) {
 	if n := j.RanOn(laptop) - before; n > 0 {
 		t.Errorf("it ran %d units alone", n)
 	}
-	if why := statusOf(t, laptop).GetUnreachableWhy(); !strings.Contains(why, "runs nothing until") {
+	if why := statusOf(t, laptop).GetUnreachableWhy(); !strings.Contains(why, "starts no units until") {
 		t.Errorf("its status says %q", why)
 	}
 }
