@@ -30,6 +30,7 @@ type waitWatch struct {
 type missedSlot struct {
 	job  int
 	unit uint64
+	runs int // A new run ends the wait, even if its owner freezes it before the next sample.
 	on   *gridtest.Machine
 }
 
@@ -61,7 +62,7 @@ func (w *workplace) missedSlots() (missed []missedSlot) {
 				continue
 			}
 			for _, m := range free {
-				missed = append(missed, missedSlot{i, unit, m})
+				missed = append(missed, missedSlot{i, unit, len(j.Runs(unit)), m})
 			}
 		}
 	}
