@@ -36,7 +36,8 @@
 // case it does so only once the further run has lasted half as long as this one.
 //
 // Ordinary heartbeats count frozen time as progress, to hide the owner's visits. The steward therefore first tells the agents that the
-// bundle is contested, and stops a run only after the further one has sent a fresh heartbeat with its exact progress.
+// bundle is contested, and stops a run only after the further one has sent a fresh heartbeat with its exact progress. A frozen
+// run stops no other. A checkpoint holds only CPU time, so its run time is an estimate that assumes an even use of the CPU.
 //
 // Progress cannot be verified. A lying agent can therefore stop honest runs, but not the copies that follow when its own lease is late.
 // Once four winners have given a bundle up, the steward stops no more of its runs (duplicates.go).

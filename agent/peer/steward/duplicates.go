@@ -33,13 +33,14 @@ func (r *round) judgeDuplicates(lastHeartbeat time.Time) {
 // judgeLease decides about the agent's run of a bundle.
 func (r *round) judgeLease(bundle uint64, lastHeartbeat time.Time) verdict {
 	runs := r.rankLeases(bundle, lastHeartbeat)
-	if isContested(runs) {
+	trusted := r.leases.lostWinners[bundle] < maxLostWinners
+	if trusted && isContested(runs) {
 		r.answer.contested = append(r.answer.contested, bundle)
 	}
 	own := slices.IndexFunc(runs, func(c contender) bool { return c.agent == r.ask.Agent })
 	v := judgeRun(runs[own], runs[:own])
 	if v != keepRun && !runs[own].copy {
-		if r.leases.lostWinners[bundle] >= maxLostWinners {
+		if !trusted {
 			return keepRun
 		}
 		r.leases.grants[bundle][0].hasWon = true

@@ -131,7 +131,7 @@ func (b *brought) had(l *lender, bundle uint64, attempt uint32, who jobs.AgentID
 }
 
 // lentTo reports whether an agent has a bundle or had it last. An unverified lease does not count for the last retry, so that forged
-// checkpoints cannot spoil every attempt.
+// checkpoints cannot spoil every attempt of a job with retries.
 func (l *lender) lentTo(bundle uint64, attempt uint32, who jobs.AgentID) bool {
 	if l == nil {
 		return false

@@ -26,7 +26,7 @@ func progressFromProto(list []*gridv1.RunProgress) map[uint64]progress {
 	for _, p := range list[:min(len(list), MaxLease)] {
 		byBundle[p.GetBundle()] = progress{
 			checkpoint: duration(p.GetCheckpointMs()), kept: duration(p.GetKeptMs()), running: duration(p.GetRunningMs()),
-			otherUnits: duration(p.GetOtherUnitsMs()), cpuShare: float64(p.GetCpuMsPerSecond()) / 1000,
+			otherUnits: duration(p.GetOtherUnitsMs()), cpuShare: float64(p.GetCpuUsPerSecond()) / 1e6,
 			copy: p.GetCopy(), stalled: p.GetStalled(), exact: p.GetExact(),
 		}
 	}

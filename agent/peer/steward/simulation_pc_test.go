@@ -39,7 +39,7 @@ type simRun struct {
 	pc        *simPC
 	unit      uint64
 	work      time.Duration // at the typical speed
-	resumedAt time.Time     // zero if it was never frozen
+	keptWork  time.Duration // its work when it was last parked
 	copy      bool
 	cancelled bool
 }
@@ -66,8 +66,8 @@ func (p *simPC) compute() {
 		if !r.Frozen() {
 			r.work += simTick * time.Duration(p.speed) / 1000
 		}
-		if r.SetFrozen(p.inUse, now) && !p.inUse {
-			r.resumedAt = now
+		if r.SetFrozen(p.inUse, now); r.Current().Bundle.Kept() {
+			r.keptWork = r.work
 		}
 		r.Observe(lease.Sample{ExecutingSince: r.Started, CPU: r.work}, now)
 		p.leases.UnparkIfThawed(r.Run)

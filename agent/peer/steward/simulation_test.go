@@ -219,8 +219,8 @@ func (s *simulation) mustWin(leader, other *simRun) bool {
 	if leader.copy && other.FrozenFor() > 0 {
 		return false // A copy starts no contest, so the other run's frozen time may hide that it is behind.
 	}
-	uninterrupted := func(r *simRun) time.Duration { return min(s.now.Sub(r.Started), s.now.Sub(r.resumedAt)) }
-	return leader.resumedAt.IsZero() && !leader.copy || uninterrupted(leader) >= min(uninterrupted(other), steward.SteadyAfter+settleAfter)
+	uninterrupted := func(r *simRun) time.Duration { return (r.work - r.keptWork) * 1000 / time.Duration(r.pc.speed) }
+	return leader.keptWork == 0 && !leader.copy || uninterrupted(leader) >= min(uninterrupted(other), steward.SteadyAfter+settleAfter)
 }
 
 func TestFurthestRunSurvivesRestartsAndPartitions(t *testing.T) {

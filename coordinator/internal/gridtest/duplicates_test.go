@@ -66,7 +66,11 @@ func TestLunchBreakDoesNotStopASteadyRun(t *testing.T) {
 		k := keepUnit(g, 2*time.Hour, 40*time.Minute)
 		time.Sleep(20 * time.Minute)
 		ownerLeaves(k.first)
-		time.Sleep(time.Hour)
+		time.Sleep(10 * time.Minute)
+		k.second.Offer(agent.Offer{}) // A short freeze does not make the run less steady.
+		time.Sleep(20 * time.Second)
+		ownerLeaves(k.second)
+		time.Sleep(50 * time.Minute)
 		ownerReturns(k.first)
 		awaitAccepted(g, k.Job, 1, 42*time.Minute)
 	})

@@ -1133,7 +1133,7 @@ type RunProgress struct {
 	// The CPU time, for each core, in the checkpoint from which the run started.
 	CheckpointMs uint64 `protobuf:"varint,2,opt,name=checkpoint_ms,json=checkpointMs,proto3" json:"checkpoint_ms,omitempty"`
 	// The run time before the last interruption, without frozen time. A run is interrupted when the agent releases the lease but keeps
-	// the frozen unit, or the PC sleeps. With exact, every freeze counts.
+	// the frozen unit, or the PC sleeps.
 	KeptMs uint64 `protobuf:"varint,3,opt,name=kept_ms,json=keptMs,proto3" json:"kept_ms,omitempty"`
 	// The time since the run started or resumed. Without exact it includes frozen time, so that it does not show the owner's visits.
 	RunningMs uint64 `protobuf:"varint,4,opt,name=running_ms,json=runningMs,proto3" json:"running_ms,omitempty"`
@@ -1143,10 +1143,10 @@ type RunProgress struct {
 	Stalled bool `protobuf:"varint,6,opt,name=stalled,proto3" json:"stalled,omitempty"`
 	// The times above are of the bundle's furthest running unit. This is the time of its other running and finished units.
 	OtherUnitsMs uint64 `protobuf:"varint,7,opt,name=other_units_ms,json=otherUnitsMs,proto3" json:"other_units_ms,omitempty"`
-	// The times contain no frozen time. An agent reports that only for a bundle in ExchangeReply.contested.
+	// The times contain no frozen time, and the run is not frozen. An agent reports that only for a bundle in ExchangeReply.contested.
 	Exact bool `protobuf:"varint,8,opt,name=exact,proto3" json:"exact,omitempty"`
-	// With exact: the run's CPU time for each core and second, in milliseconds; 0: unknown.
-	CpuMsPerSecond uint32 `protobuf:"varint,9,opt,name=cpu_ms_per_second,json=cpuMsPerSecond,proto3" json:"cpu_ms_per_second,omitempty"`
+	// For a contested bundle: the run's CPU time for each core and second, in microseconds; 0: unknown.
+	CpuUsPerSecond uint32 `protobuf:"varint,9,opt,name=cpu_us_per_second,json=cpuUsPerSecond,proto3" json:"cpu_us_per_second,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1237,9 +1237,9 @@ func (x *RunProgress) GetExact() bool {
 	return false
 }
 
-func (x *RunProgress) GetCpuMsPerSecond() uint32 {
+func (x *RunProgress) GetCpuUsPerSecond() uint32 {
 	if x != nil {
-		return x.CpuMsPerSecond
+		return x.CpuUsPerSecond
 	}
 	return 0
 }
@@ -4958,7 +4958,7 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\astalled\x18\x06 \x01(\bR\astalled\x12$\n" +
 	"\x0eother_units_ms\x18\a \x01(\x04R\fotherUnitsMs\x12\x14\n" +
 	"\x05exact\x18\b \x01(\bR\x05exact\x12)\n" +
-	"\x11cpu_ms_per_second\x18\t \x01(\rR\x0ecpuMsPerSecond\"\xae\x01\n" +
+	"\x11cpu_us_per_second\x18\t \x01(\rR\x0ecpuUsPerSecond\"\xae\x01\n" +
 	"\vAgentMemory\x12\x1f\n" +
 	"\vlimit_bytes\x18\x01 \x01(\x04R\n" +
 	"limitBytes\x12%\n" +

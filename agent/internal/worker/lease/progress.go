@@ -35,7 +35,6 @@ type clock struct {
 	sampledAt time.Time
 
 	unfrozen      time.Duration // the true run time
-	steady        time.Duration // its part since the last freeze or interruption
 	kept, running time.Duration // as in gridv1.RunProgress
 
 	first  cpuReading // The process may have run other units before.
@@ -47,15 +46,13 @@ type cpuReading struct{ at, cpu time.Duration }
 
 func (c *clock) total() time.Duration { return c.sample.Checkpoint + c.kept + c.running }
 
-func (c *clock) removeFrozenTime() { c.kept, c.running = c.unfrozen-c.steady, c.steady }
-
-// cpuMsPerSecond returns 0 until the CPU time has been measured for a while.
-func (c *clock) cpuMsPerSecond(cores int) uint32 {
+// cpuUsPerSecond returns 0 until the CPU time has been measured for a while.
+func (c *clock) cpuUsPerSecond(cores int) uint32 {
 	elapsed := c.unfrozen - c.first.at
 	if c.first.cpu == 0 || elapsed < time.Minute {
 		return 0
 	}
-	return uint32(max(1, float64((c.sample.CPU-c.first.cpu).Milliseconds())/elapsed.Seconds()/float64(cores)))
+	return uint32(max(0, float64((c.sample.CPU-c.first.cpu).Microseconds())/elapsed.Seconds()/float64(cores)))
 }
 
 // Observe advances the run's clock. Only the worker's goroutine may call it. It must do so soon after the run freezes or thaws, and
@@ -66,12 +63,10 @@ func (r *Run) Observe(s Sample, now time.Time) {
 		elapsed := max(0, now.Sub(when.Later(c.sampledAt, s.ExecutingSince)))
 		c.running += elapsed
 		if !c.frozen {
-			c.unfrozen, c.steady = c.unfrozen+elapsed, c.steady+elapsed
+			c.unfrozen += elapsed
 		}
 	}
-	if c.sample, c.frozen, c.sampledAt = s, r.Frozen(), now; c.frozen {
-		c.steady = 0
-	}
+	c.sample, c.frozen, c.sampledAt = s, r.Frozen(), now
 	if c.first.cpu == 0 {
 		c.first = cpuReading{c.unfrozen, s.CPU}
 	}
@@ -82,14 +77,13 @@ func (r *Run) Observe(s Sample, now time.Time) {
 	case b.state == parked:
 		r.Interrupted(now)
 	case b.contested:
-		c.removeFrozenTime()
+		c.running = c.unfrozen - c.kept
 	}
 }
 
 // Interrupted records that the unit could not run since the last sample, and has lost its lease. It is for the worker's goroutine.
 func (r *Run) Interrupted(now time.Time) {
-	r.clock.steady, r.clock.sampledAt = 0, now
-	r.clock.removeFrozenTime()
+	r.clock.kept, r.clock.running, r.clock.sampledAt = r.clock.unfrozen, 0, now
 	r.Current().Bundle.finishedTime = 0 // The next lessee does not repeat those units.
 }
 
@@ -127,7 +121,7 @@ func (t *Table) Progress(now time.Time) (list []*gridv1.RunProgress) {
 }
 
 func (t *Table) progressOf(b *Bundle, clocks []clock) *gridv1.RunProgress {
-	p := &gridv1.RunProgress{Bundle: b.Number, Copy: b.grantedAsCopy, Exact: b.contested}
+	p := &gridv1.RunProgress{Bundle: b.Number, Copy: b.grantedAsCopy}
 	furthest, sum := clock{}, b.finishedTime
 	for _, c := range clocks {
 		if sum += c.total(); c.total() > furthest.total() {
@@ -139,7 +133,7 @@ func (t *Table) progressOf(b *Bundle, clocks []clock) *gridv1.RunProgress {
 	p.CheckpointMs, p.KeptMs, p.RunningMs = millis(furthest.sample.Checkpoint), millis(furthest.kept), millis(furthest.running)
 	p.OtherUnitsMs = millis(sum - furthest.total())
 	if b.contested {
-		p.CpuMsPerSecond = furthest.cpuMsPerSecond(t.manifest.UnitCores())
+		p.Exact, p.CpuUsPerSecond = !furthest.frozen, furthest.cpuUsPerSecond(t.manifest.UnitCores())
 	}
 	return p
 }

@@ -134,9 +134,11 @@ func TestProgressIsExactOnlyWhileContested(t *testing.T) {
 		t.Errorf("the contest is new at first: %v; the second time: %v", first, again)
 	}
 	f.pass(2, 15*time.Second)
-	f.expect(t, &gridv1.RunProgress{KeptMs: 30 * minuteMs, RunningMs: 2 * minuteMs, Exact: true, CpuMsPerSecond: 250})
-	f.SetContested(nil)
+	f.expect(t, &gridv1.RunProgress{RunningMs: 32 * minuteMs, Exact: true, CpuUsPerSecond: 250_000})
 	f.setFrozen(true)
+	f.pass(1, 0)
+	f.expect(t, &gridv1.RunProgress{RunningMs: 32 * minuteMs, CpuUsPerSecond: 250_000})
+	f.SetContested(nil)
 	f.pass(5, 0)
-	f.expect(t, &gridv1.RunProgress{KeptMs: 30 * minuteMs, RunningMs: 7 * minuteMs})
+	f.expect(t, &gridv1.RunProgress{RunningMs: 37 * minuteMs})
 }
