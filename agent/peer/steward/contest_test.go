@@ -22,8 +22,8 @@ func verdicts(runs ...contender) []verdict {
 }
 
 func TestContest(t *testing.T) {
-	run := func(minutes time.Duration, changes ...func(*contender)) contender {
-		c := contender{progress: progress{running: minutes * time.Minute, exact: true}, speed: 1}
+	run := func(minutes int, changes ...func(*contender)) contender {
+		c := contender{progress: progress{running: time.Duration(minutes) * time.Minute, exact: true}, speed: 1}
 		for _, change := range changes {
 			change(&c)
 		}
