@@ -60,7 +60,8 @@ func (r *round) rankLeases(bundle uint64, since time.Time) []contender {
 			silent: s.exchangedAt.Before(since), unknown: g.reportedAt.IsZero(),
 		}
 		if logged := r.runs.runOf(bundle, g.agent); c.unknown && logged != nil {
-			c.running, c.unknown, c.exact = logged.elapsed, copiesHelp, !copiesHelp // The estimate is good enough to end an endless loop's copy.
+			// An older agent reports no progress. The run log's estimate ranks its run, but stops only the copies of an endless loop.
+			c.running, c.unknown, c.exact = logged.elapsed, copiesHelp, !copiesHelp
 		}
 		c.copy = c.copy && copiesHelp
 		c.overrun = copiesHelp && limit.applies && c.checkpoint+c.ownTime() > limit.after

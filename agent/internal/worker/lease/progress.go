@@ -37,7 +37,7 @@ type clock struct {
 	unfrozen      time.Duration // the true run time
 	kept, running time.Duration // as in gridv1.RunProgress
 
-	first  cpuReading // The process may have run other units before.
+	first  cpuReading // the baseline, because the process may have run other units before
 	active cpuReading // when it had last used minActiveCPU
 }
 
