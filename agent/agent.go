@@ -131,6 +131,7 @@ type Agent struct {
 
 	departures chan struct{}       // members changed
 	ends       chan records.Change // jobs were cancelled or sealed
+	stops      chan struct{}       // units may have been stopped
 }
 
 // New opens an agent. It takes over o.Network and o.Metrics. When ctx ends it waits for no others any more, see node.New.
@@ -138,7 +139,7 @@ func New(ctx context.Context, o Options) (*Agent, error) {
 	a := &Agent{
 		o: o, log: o.Log, leaving: make(chan struct{}, 1), departed: make(chan struct{}),
 		poolChanged: make(chan struct{}, 1), checkingIn: make(chan struct{}, 1), problemsChanged: make(chan struct{}, 1),
-		departures: make(chan struct{}, 1), ends: make(chan records.Change, maxEnds),
+		departures: make(chan struct{}, 1), ends: make(chan records.Change, maxEnds), stops: make(chan struct{}, 1),
 	}
 	a.night, a.sleepLock.set = newNight(a), o.Owner.KeepAwake
 	cores, err := a.offered()
@@ -304,6 +305,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	work.Go(func() { a.watchLessees(ctx) })
 	defer context.AfterFunc(ctx, a.node.Throttle.Lift)() // the last packs and checkpoints have little time
 	work.Go(func() { a.passEndsOn(ctx) })
+	work.Go(func() { a.newStopper().Run(ctx) })
 	work.Go(func() { a.steward.Watch(ctx, a.node.Woke) })
 	served := make(chan error, 1)
 	go func() {
@@ -376,6 +378,7 @@ func (a *Agent) onChange(c records.Change) {
 	}
 	a.onWake(c.Job) // the worker looks which jobs live, at once
 	if !c.Control.IsZero() {
+		a.wakeStopper()
 		a.onEnd(c)
 	}
 	if !c.Ended.IsZero() {

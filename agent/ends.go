@@ -22,7 +22,7 @@ const (
 	sweepDelay = 30 * time.Second
 )
 
-// onEnd queues a cancel, seal or control record that is new here.
+// onEnd queues a cancel, seal, control or stop record that is new here.
 func (a *Agent) onEnd(c records.Change) {
 	select {
 	case a.ends <- c:

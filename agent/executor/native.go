@@ -179,6 +179,9 @@ func (d *nativeDriver) run(ctx context.Context, c *process, u *Unit) (_ Result, 
 	}
 	c.stage.CloseSource()
 	result, err := c.run(ctx, u, request, d.pool.scratch, d.pool.options.Log)
+	if err == nil && result.Failure.Failed() && errors.Is(context.Cause(ctx), ErrStopped) {
+		return result, nil // The failure does not depend on the files.
+	}
 	if err == nil {
 		err = c.verifyFiles(ctx, result.Times.Wall, result.Failure.Failed())
 	}

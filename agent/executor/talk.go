@@ -19,6 +19,9 @@ const loadTimeout = 10 * time.Minute
 // errTimeout is why a child is killed whose unit ran too long, or whose program took too long.
 var errTimeout = errors.New("timeout")
 
+// ErrStopped, as the cause of a cancelled context, ends a running unit like a timeout: Run returns its output so far.
+var ErrStopped = errors.New("the unit was stopped")
+
 // ErrSource is in the error of a program or a unit for which a file is not here as it was when it was given to the Pool.
 var ErrSource = jobs.Errorf(jobs.Unavailable, "a file that units need is gone or has changed")
 
@@ -220,6 +223,8 @@ func (p *process) lost(ctx context.Context, u *Unit, r *receiver, by lostBy) (Re
 	switch {
 	case errors.Is(why, errTimeout):
 		result.Failure = jobs.Failure{Kind: jobs.FailureTimeout, Text: fmt.Sprintf("ran longer than %v", u.Timeout)}
+	case errors.Is(why, ErrStopped):
+		result.Failure = jobs.Failure{Kind: jobs.FailureTimeout, Text: why.Error()}
 	case ctx.Err() != nil:
 		return Result{Times: result.Times, Memory: p.memoryAtKill()}, context.Cause(ctx)
 	case ownFault(why):

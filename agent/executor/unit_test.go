@@ -173,6 +173,22 @@ func TestTimeout(t *testing.T) {
 	succeed(t, p, guest, unit("echo"))
 }
 
+func TestStopKeepsTheOutput(t *testing.T) {
+	p, guest := newPool(t, 1), goGuest(t)
+	ctx, stop := context.WithCancelCause(t.Context())
+	defer stop(nil)
+	u := unit("spin")
+	u.Output = func(_ []byte, stderr bool) {
+		if !stderr {
+			stop(executor.ErrStopped)
+		}
+	}
+	if r, err := p.Run(ctx, guest, u); err != nil || r.Failure.Kind != jobs.FailureTimeout || string(r.Outcome.Stdout) != "before\n" {
+		t.Errorf("got %+v, %v", r, err)
+	}
+	succeed(t, p, guest, unit("echo"))
+}
+
 func TestCancel(t *testing.T) {
 	p, spin := newPool(t, 1), program(t, module{body: bodySpin, pages: 1}.bytes())
 	if err := p.Prepare(t.Context(), spin); err != nil {

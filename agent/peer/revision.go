@@ -11,7 +11,10 @@ import (
 
 // Revision counts the compatible additions to protocol Version. Peers of all revisions share a pool; the first release has
 // revision 0.
-const Revision = 6
+const Revision = 7
+
+// RevisionStop is the first revision whose agents list unfinished units, and stop single ones.
+const RevisionStop = 7
 
 // RevisionWeights is the first revision whose peers place blobs by Holders instead of LegacyHolders.
 const RevisionWeights = 6

@@ -56,6 +56,11 @@
 // work, because that number may be in use already, and the unit would then be retried forever. The highest number plus one would let
 // a single false report exhaust the numbers.
 //
+// # Stopped units
+//
+// A ledger does not read Stop records, because released peers would then disagree about a status. Agents report a stopped unit as
+// a timeout that leaves no retries (MakeStopsFinal). As after any failure, a success still wins.
+//
 // # Accounting
 //
 // Account adds up CPU time by the hour in which reports were signed, and by its use:

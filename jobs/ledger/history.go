@@ -13,7 +13,7 @@ import (
 // History summarises one agent's results in a shard. Stewards use it to tell a faulty agent from a faulty job; it has no
 // influence on the status of any unit. It is available without loading an unloaded ledger.
 //
-// Results are ordered by the hour and counter of their reports, and within a report by unit.
+// Results are ordered by the hour and counter of their reports, and within a report by unit. Stopped units do not count.
 type History struct {
 	Successes       uint64
 	EarlierFailures uint64 // failures before the agent's latest success
@@ -44,11 +44,13 @@ func resultsOf(entries []entry, hour uint32, counter uint64) results {
 		if e := &entries[i]; e.failure == 0 {
 			r.successes++
 			r.afterSuccesses = max(r.afterSuccesses, e.unit+1)
-		} else if e.quiet {
-			r.quietExits++
+		} else if !e.stopped {
+			r.failures++
+			if e.quiet {
+				r.quietExits++
+			}
 		}
 	}
-	r.failures = uint64(len(entries)) - r.successes
 	for i := range entries {
 		if entries[i].isTrailingFailure(&r) {
 			r.trailingFailures++
@@ -58,7 +60,7 @@ func resultsOf(entries []entry, hour uint32, counter uint64) results {
 }
 
 func (e *entry) isTrailingFailure(of *results) bool {
-	return e.failure != 0 && e.unit >= of.afterSuccesses
+	return e.failure != 0 && !e.stopped && e.unit >= of.afterSuccesses
 }
 
 // compareAge orders the reports of one author, oldest first.

@@ -50,6 +50,7 @@ type entry struct {
 	attempt uint32
 	failure jobs.FailureKind // zero: the unit succeeded
 	quiet   bool             // the failure is a quiet exit
+	stopped bool             // the failure is StoppedFailure
 }
 
 // report is what all entries of one report share.
@@ -92,6 +93,7 @@ type tally struct {
 	units     [Conflict + 1]uint64
 	differs   uint64
 	quiet     uint64
+	stopped   uint64
 	usefulCPU uint64 // microseconds: in nanoseconds false reports could make it overflow
 	cpu       uint64
 }
@@ -171,7 +173,8 @@ func (l *Ledger) entriesOf(r *record.Report) ([]entry, error) {
 					u.Unit, b.Bundle, r.Shard, r.Job.Short())
 			}
 			entries = append(entries, entry{
-				unit: u.Unit, attempt: b.Attempt, outcome: u.Outcome, times: u.Times, failure: u.Failure.Kind, quiet: reportsQuietExit(u),
+				unit: u.Unit, attempt: b.Attempt, outcome: u.Outcome, times: u.Times, failure: u.Failure.Kind,
+				quiet: reportsQuietExit(u), stopped: IsStopped(u.Failure),
 			})
 		}
 	}
@@ -396,6 +399,9 @@ func (l *Ledger) count(i uint64, entries []entry, unit uint64, by int) {
 	}
 	if v.status == Failed && v.from.quiet {
 		l.tally.quiet += n
+	}
+	if v.status == Failed && v.from.stopped {
+		l.tally.stopped += n
 	}
 	for i := range entries {
 		l.tally.cpu += n * micros(entries[i].times.CPU)

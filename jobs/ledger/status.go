@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -70,6 +71,7 @@ func (l *Ledger) judge(entries []entry, unit uint64) verdict {
 		} else if l.terms.isFailed(entries, failures) {
 			v.status = Failed
 		}
+		v.from = cmp.Or(furthestStop(entries), v.from)
 	}
 	v.differs = v.differs && v.status == Accepted
 	return v
@@ -84,10 +86,10 @@ func (v *verdict) look(entries []entry) (failures uint32) {
 		if e.report.author.revoked {
 			continue
 		}
-		if seen == nil || seen.attempt != e.attempt {
+		if e.isRun() && (seen == nil || seen.attempt != e.attempt) {
 			v.attempts++
+			seen = e
 		}
-		seen = e
 		switch {
 		case e.failure != 0:
 			if failed == nil || failed.attempt != e.attempt {

@@ -17,6 +17,7 @@ type Unit struct {
 	Failure  jobs.Failure // the last one, of a unit without an accepted outcome; its text is in the report
 	Differs  bool         // accepted, and there are other outcomes as well
 	Ruled    bool         // accepted by a ruling
+	Stopped  bool         // Failure is StoppedFailure
 	Attempts uint32       // attempts that anything was reported of
 	From     ReportRef    // where Outcome and Failure come from; zero if there is neither
 }
@@ -33,11 +34,12 @@ type ReportRef struct {
 }
 
 // Counts are the units of a shard by status, and what they cost. The first six add up to its units, Differs
-// is a part of Accepted, and QuietExits a part of Failed.
+// is a part of Accepted, and QuietExits and Stopped are parts of Failed.
 type Counts struct {
 	Open, Accepted, Failed, Conflict, Sealed, Dead uint64
 	Differs                                        uint64
 	QuietExits                                     uint64        // by the unit's last failure; see QuietExitText
+	Stopped                                        uint64        // see StoppedFailure
 	UsefulCPU                                      time.Duration // of the accepted outcomes, as Account has it
 	CPU                                            time.Duration // of all reports
 }
@@ -72,7 +74,7 @@ func (l *Ledger) Unit(unit uint64, now time.Time) Unit {
 		Differs: v.differs, Ruled: v.ruled, Attempts: v.attempts,
 	}
 	if v.from != nil {
-		u.Outcome, u.From, u.Failure.Kind = v.from.outcome, l.ref(v.from), v.from.failure
+		u.Outcome, u.From, u.Failure.Kind, u.Stopped = v.from.outcome, l.ref(v.from), v.from.failure, v.from.stopped
 	}
 	if s := l.whole(now); s != 0 {
 		u.Status = s
@@ -81,10 +83,13 @@ func (l *Ledger) Unit(unit uint64, now time.Time) Unit {
 }
 
 func (l *Ledger) ref(e *entry) ReportRef {
-	r, times := e.report, e.times
+	r, times, pack := e.report, e.times, e.report.pack
+	if !e.isRun() {
+		pack = jobs.Blob{} // It has only the report's other units.
+	}
 	times.CPU += l.lineages[e.end()].Before()
 	return ReportRef{
-		ID: r.id, Author: r.author.id, Pack: r.pack, Runtime: r.platform.runtime, Platform: r.platform.system,
+		ID: r.id, Author: r.author.id, Pack: pack, Runtime: r.platform.runtime, Platform: r.platform.system,
 		Times: times, Attempt: e.attempt,
 	}
 }
@@ -100,7 +105,7 @@ func (l *Ledger) Counts(now time.Time) Counts {
 	default:
 		c.Open, c.Accepted = l.tally.units[Open], l.tally.units[Accepted]
 		c.Failed, c.Conflict = l.tally.units[Failed], l.tally.units[Conflict]
-		c.Differs, c.QuietExits = l.tally.differs, l.tally.quiet
+		c.Differs, c.QuietExits, c.Stopped = l.tally.differs, l.tally.quiet, l.tally.stopped
 	}
 	return c
 }
@@ -220,15 +225,18 @@ func (l *Ledger) HadSuccess(unit uint64) bool {
 	return ok && slices.ContainsFunc(l.load(i).of(unit), func(e entry) bool { return e.failure == 0 })
 }
 
-// Tries returns all that was reported of a unit, in the order of attempts.
+// Tries returns all that was reported of a unit, in the order of attempts. A stop without a run is included only if it is
+// the unit's failure.
 func (l *Ledger) Tries(unit uint64) []Try {
 	i, ok := l.terms.index(unit)
 	if !ok {
 		return nil
 	}
 	var tries []Try
-	for _, e := range l.load(i).of(unit) {
-		if e.report.author.revoked {
+	entries := l.load(i).of(unit)
+	shown := l.judge(entries, unit).from
+	for k, e := range entries {
+		if e.report.author.revoked || !e.isRun() && &entries[k] != shown {
 			continue
 		}
 		tries = append(tries, Try{Outcome: e.outcome, Failure: jobs.Failure{Kind: e.failure}, From: l.ref(&e)})

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"idlegrid/agent/internal/worker/internal/workertest"
+	"idlegrid/agent/internal/workertest"
 )
 
 // BenchmarkDecision measures one decision of an agent that may ask very many jobs for work.

@@ -54,7 +54,7 @@ func (w *Worker) slotEnded(sl *slot, results []result, cancelled bool, now time.
 			sl.Succeeded()
 		}
 		// Quick failures would get this agent far too many units once their cause is repaired.
-		if !r.Failure.Failed() || !s.failuresAreUrgent() {
+		if !r.Failure.Failed() || !s.failuresAreUrgent() && !ledger.IsStopped(r.Failure) {
 			s.job.program.measure(r.staging + r.Times.Wall)
 		}
 		w.finishUnit(s, sl.saver, r, now)
@@ -123,7 +123,8 @@ func (w *Worker) discardRun(s *shard, saver *checkpoints.Saver, r *result, now t
 
 // finishUnit passes a unit's result to the outbox, unless it is a failure under a trial lease that allows another try.
 func (w *Worker) finishUnit(s *shard, saver *checkpoints.Saver, r *result, now time.Time) {
-	bundle, failed := r.unit.Bundle, r.Failure.Failed()
+	bundle, stopped := r.unit.Bundle, ledger.IsStopped(r.Failure)
+	failed := r.Failure.Failed() && !stopped // A stop says nothing about the job or this agent.
 	if failed {
 		w.log.Info("unit failed", "unit", jobs.UnitID{Job: s.id.Job, Unit: r.unit.Number}, "failure", firstLine(r.Failure.String()), "trial", bundle.Trial)
 		w.sampleFailure(s, r)
@@ -142,7 +143,9 @@ func (w *Worker) finishUnit(s *shard, saver *checkpoints.Saver, r *result, now t
 		finished.Report.Lineage = saver.Lineage()
 	}
 	w.outbox.Add(s.outbox, bundle, finished, now)
-	w.reportEarlyIfAwaited(s, bundle, failed, now)
+	if !stopped {
+		w.reportEarlyIfAwaited(s, bundle, failed, now)
+	}
 	w.o.Hooks.Ended(Ended{Job: s.job.Job, Unit: r.unit.Number, Times: r.Times, Failure: r.Failure, Memory: r.Memory, Bytes: r.outcome.Size()})
 }
 

@@ -14,8 +14,8 @@ import (
 
 	"idlegrid/agent/executor"
 	"idlegrid/agent/internal/liveoutput"
-	"idlegrid/agent/internal/worker/internal/workertest"
 	"idlegrid/agent/internal/worker/lease"
+	"idlegrid/agent/internal/workertest"
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/records"

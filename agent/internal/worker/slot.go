@@ -108,7 +108,7 @@ func (w *Worker) runBatch(ctx context.Context, sl *slot) (results []result) {
 	bytes, began := 0, time.Now().Round(0) // The wall clock ends a batch after a suspend, so that the steward is asked first.
 	for {
 		r := w.runUnit(ctx, sl)
-		if r.err == nil {
+		if markIfStopped(ctx, &r); r.err == nil {
 			r.Failure = withInputNames(r.Failure, sl.program.Program)
 			if isQuietExit(&r.Result) {
 				r.Failure.Text = ledger.QuietExitText

@@ -23,6 +23,7 @@ func (w *Worker) step(ctx context.Context, now time.Time) time.Time {
 	deliverAt := w.outbox.Deliver(ctx, now)
 	w.checkStoreRoom()
 	w.superviseSlots(now)
+	w.stopUnits(now)
 
 	shards, plan := w.decide(now)
 	w.carryOut(ctx, &plan, now)

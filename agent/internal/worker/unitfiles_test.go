@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"idlegrid/agent/internal/worker/internal/workertest"
+	"idlegrid/agent/internal/workertest"
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/records"

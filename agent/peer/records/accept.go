@@ -59,7 +59,7 @@ type author struct {
 }
 
 // payload is one of *manifest.Manifest, *record.Report, *record.Ruling, *record.Cancel, *record.Seal, *record.Fetched,
-// *record.Control, later.
+// *record.Control, *record.Stop, later.
 type payload any
 
 // later is a record of a type that this version does not know. It is kept and handed on byte for byte, within a bound
@@ -129,6 +129,11 @@ func decodePayload(r Record) (accepted, error) {
 		var p *record.Control
 		if p, err = record.DecodeControl(r.Envelope.Payload); err == nil {
 			k, a.job, a.payload = kindControl, p.Job, p
+		}
+	case record.TypeStop:
+		var p *record.Stop
+		if p, err = record.DecodeStop(r.Envelope.Payload); err == nil {
+			k, a.job, a.payload = kindStop, p.Job, p
 		}
 	case record.TypeReceipt, record.TypeCheckpoint:
 		err = jobs.Errorf(jobs.Invalid, "%s cannot be stored as a record", r.Envelope.Type)
@@ -295,6 +300,11 @@ func (s *Store) verifyStatement(a *accepted, job Job) (err error) {
 	case later:
 		err = s.verifyLater(a, job.Manifest)
 	case *record.Cancel, *record.Control:
+		err = s.verifyCancel(a, job.Manifest)
+	case *record.Stop:
+		if last := p.Units[len(p.Units)-1]; last >= job.Manifest.Units {
+			return jobs.Errorf(jobs.Invalid, "stop of unit %d, the job has %d", last, job.Manifest.Units)
+		}
 		err = s.verifyCancel(a, job.Manifest)
 	case *record.Ruling:
 		if last := p.Units[len(p.Units)-1].Unit; last >= job.Manifest.Units {

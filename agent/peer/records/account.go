@@ -66,7 +66,7 @@ func (a *accepted) charge(m *manifest.Manifest) {
 	case *record.Cancel:
 		a.account.author = a.Envelope.Signatures[0].Signer()
 		a.limit = spareLater
-	case *record.Control:
+	case *record.Control, *record.Stop:
 		a.account.author, a.limit = a.Envelope.Signatures[0].Signer(), maxControls
 	case *record.Seal:
 		a.limit = spareLater

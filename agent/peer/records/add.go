@@ -95,7 +95,7 @@ func (a accepted) change() Change {
 		c.Scope = a.scope()
 	case *record.Cancel, *record.Seal:
 		c.Ended = a.id
-	case *record.Control:
+	case *record.Control, *record.Stop:
 		c.Control = a.id
 	}
 	return c
@@ -168,6 +168,8 @@ func (j *liveJob) addStatement(a accepted) {
 		j.addCommon(commonRecord{a.id, p})
 	case *record.Control:
 		j.addControl(p, a.Envelope.Signatures[0].Signer())
+	case *record.Stop:
+		j.addStop(p)
 	case *record.Fetched:
 		for _, pack := range p.Packs {
 			j.fetched[pack] = true

@@ -7,7 +7,7 @@ import (
 	"idlegrid/jobs/record"
 )
 
-// maxControls bounds the Control records that one person can add to a job.
+// maxControls bounds the Control records, and the Stop records, that one person can add to a job.
 const maxControls = 1000
 
 // addControl folds a verified record into the job. A signer other than the submitter is an operator.
@@ -76,13 +76,13 @@ func (j Job) FailureLimitReached(accepted, failed uint64) bool {
 }
 
 // HeldForFailures reports whether a shard with these counts of units is on hold for its failures. The default limit looks for a
-// broken program, so it ignores quiet exits.
+// broken program, so it ignores quiet exits. Stopped units never count.
 func (j Job) HeldForFailures(c ledger.Counts) bool {
 	if !j.HasFailureLimit() {
 		return false
 	}
 	if limit := j.Manifest.MaxFailures; limit > 0 {
-		return c.Failed >= uint64(limit)
+		return c.Failed-c.Stopped >= uint64(limit)
 	}
-	return c.Accepted == 0 && c.Failed-c.QuietExits >= manifest.FirstFailures
+	return c.Accepted == 0 && c.Failed-c.Stopped-c.QuietExits >= manifest.FirstFailures
 }

@@ -35,6 +35,7 @@ const (
 	kindLater // of a type that this version does not know
 	kindFetched
 	kindControl
+	kindStop
 	// kindTally stands for a job's tally in a list of keys to send. It is not used in bucketRecords.
 	kindTally kind = 0xff
 )

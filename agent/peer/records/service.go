@@ -103,7 +103,7 @@ func mayPush(role peer.Role, typ string) error {
 	switch {
 	case role == peer.Agent, role == peer.Coordinator,
 		role == peer.Submitter && (typ == record.TypeRuling || typ == record.TypeCancel || typ == record.TypeSeal || typ == record.TypeFetched),
-		(role == peer.Submitter || role == peer.Operator) && typ == record.TypeControl,
+		(role == peer.Submitter || role == peer.Operator) && (typ == record.TypeControl || typ == record.TypeStop),
 		role == peer.Operator && typ == record.TypeCancel:
 		return nil
 	}

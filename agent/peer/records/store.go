@@ -63,7 +63,7 @@ type Change struct {
 	Fresh bool // the coordinator has just handed the job's manifest over
 	// Ended is the cancel or seal that ended the job, or the digest of the list of revoked keys that did, where one did.
 	Ended jobs.Digest
-	// Control is the ID of a new Control record, if there is one.
+	// Control is the ID of a new Control or Stop record, if there is one.
 	Control jobs.Digest
 	// Archived is set if the job has a new tally. If the job itself is new here, its manifest and its end cause no other Change.
 	Archived bool
@@ -89,6 +89,7 @@ type Job struct {
 
 	control         *record.Control // the newest; see Control
 	operatorControl *record.Control // the newest that an operator signed
+	stopped         *[]uint64       // see StoppedUnits; a pointer keeps Job comparable
 }
 
 // Store is the records of one peer.

@@ -2,6 +2,7 @@ package steward
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -83,24 +84,37 @@ func (s *Steward) summary(req *gridv1.SummaryRequest, submitter jobs.KeyID) (*gr
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if l := s.shards[scope.Shard]; l != nil {
-		l.leases.expire(now)
-		reply.Lent = min(reply.Open, l.leasedUnits())
-		for _, id := range l.leases.lessees() {
-			reply.Lessees = append(reply.Lessees, id[:])
-		}
-		err = s.o.Store.WithLedger(scope.Shard, func(led *ledger.Ledger) {
-			reply.RunTimes = l.runTimes(led, now)
-			if most := min(int(req.GetLentUnits()), MaxLentUnits); most > 0 {
-				reply.LentUnits = s.lentUnits(l, led, scope.Shard, most, now)
-			}
-		})
-	}
-	if err != nil {
+	if err := s.addLeases(reply, req, job, scope.Shard, now); err != nil {
 		return nil, err
 	}
 	err = s.addBlame(reply, scope.Shard, runnersOf(job.Manifest, members), now)
 	return reply, err
+}
+
+// addLeases adds the shard's leases and run times to a summary. The caller holds the lock.
+func (s *Steward) addLeases(reply *gridv1.SummaryReply, req *gridv1.SummaryRequest, job records.Job, shard jobs.ShardID, now time.Time) error {
+	l, listed := s.shards[shard], int(min(req.GetUnfinishedUnits(), MaxUnfinishedUnits))
+	if l == nil {
+		if listed == 0 {
+			return nil
+		}
+		l = newLender(job.Manifest, shard.Shard, now, s.o.Lease.TTL) // It is not kept. Without leases, all open units are waiting.
+		l.runs = cmp.Or(s.runLogs[shard], l.runs)
+	}
+	l.leases.expire(now)
+	reply.Lent = min(reply.Open, l.leasedUnits())
+	for _, id := range l.leases.lessees() {
+		reply.Lessees = append(reply.Lessees, id[:])
+	}
+	return s.o.Store.WithLedger(shard, func(led *ledger.Ledger) {
+		reply.RunTimes = l.runTimes(led, now)
+		if most := min(int(req.GetLentUnits()), MaxLentUnits); most > 0 {
+			reply.LentUnits = s.lentUnits(l, led, shard, most, now)
+		}
+		if listed > 0 {
+			reply.UnfinishedUnits = l.listUnfinished(led, listed, now)
+		}
+	})
 }
 
 func countsToProto(c ledger.Counts, r *gridv1.SummaryReply) {

@@ -11,6 +11,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/coordinator/internal/recordfetch"
 	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
 )
 
@@ -100,6 +101,7 @@ func (t *tally) countReport(offer records.Offer) error {
 	if err := offer.Envelope.Verify(report.Author); err != nil {
 		return err
 	}
+	_, wasListed := t.units[report.Author]
 	if report.Job != t.shard.Job || report.Shard != t.shard.Shard || !t.include(report.Author, offer.Chains) {
 		return jobs.Errorf(jobs.Invalid, "report %s is not from an agent of this grid, or not about %s", id, t.shard)
 	}
@@ -108,10 +110,15 @@ func (t *tally) countReport(offer records.Offer) error {
 		t.includeLineage(lost.Lineage)
 	}
 	for _, bundle := range report.Bundles {
-		t.units[report.Author] += uint64(len(bundle.Units))
 		for _, unit := range bundle.Units {
+			if !ledger.IsStopped(unit.Failure) || !unit.Outcome.IsZero() {
+				t.units[report.Author]++
+			}
 			t.includeLineage(unit.Lineage)
 		}
+	}
+	if !wasListed && t.units[report.Author] == 0 && len(report.LostRuns) == 0 && report.Lost+report.Overhead == 0 {
+		delete(t.units, report.Author) // It has only reported stopped units that it never ran.
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"idlegrid/agent/peer/identity/identitytest"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
 )
 
@@ -25,6 +26,7 @@ func TestTallyCountsOnlyGenuineReports(t *testing.T) {
 		return record.UnitReport{Unit: n, Failure: jobs.Failure{Kind: jobs.FailureTrap}, Lineage: record.Lineage{{From: from, Before: time.Second}}}
 	}
 	bundles := []record.BundleReport{{Units: []record.UnitReport{unit(0, enrolled), unit(1, invented)}}}
+	steward, stops := grid.Identity(grant), []record.BundleReport{{Units: []record.UnitReport{{Failure: ledger.StoppedFailure()}}}}
 	for _, c := range []struct {
 		name   string
 		report record.Report
@@ -34,6 +36,7 @@ func TestTallyCountsOnlyGenuineReports(t *testing.T) {
 		{"results", record.Report{Job: job, Author: worker.ID(), Bundles: bundles}, worker, true},
 		{"the same again", record.Report{Job: job, Author: worker.ID(), Bundles: bundles}, worker, true},
 		{"no result", record.Report{Job: job, Author: interrupted.ID(), Lost: time.Second}, interrupted, true},
+		{"a stop without a run", record.Report{Job: job, Author: steward.ID(), Bundles: stops}, steward, true},
 		{"another's name", record.Report{Job: job, Author: enrolled, Bundles: bundles}, worker, false},
 		{"another grid", record.Report{Job: job, Author: stranger.ID(), Bundles: bundles}, stranger, false},
 		{"another job", record.Report{Job: jobs.JobID{2}, Author: worker.ID(), Bundles: bundles}, worker, false},

@@ -36,6 +36,7 @@ const (
 	Submit      Kind = "submit"
 	Control     Kind = "control"
 	Cancel      Kind = "cancel"
+	StopUnits   Kind = "stop_units"
 	Seal        Kind = "seal"
 	Ran         Kind = "ran"
 	Login       Kind = "login"
@@ -56,7 +57,7 @@ var streamOfKind = map[Kind]streamName{
 	Approve: access, GroupAdd: access, GroupRemove: access, Backup: access, Restored: access, ClearFaults: access,
 	UpgradeStart: access, UpgradePause: access, UpgradeResume: access, UpgradeCancel: access,
 	Start: activity, Submit: activity, Control: activity, Cancel: activity, Seal: activity, Ran: activity, Login: activity, Inspect: activity,
-	WrongResults: activity, Refused: refusals,
+	StopUnits: activity, WrongResults: activity, Refused: refusals,
 }
 
 // Kinds returns all kinds in alphabetical order.
@@ -85,6 +86,7 @@ type Event struct {
 	Job        Job       `json:"job,omitzero"`
 	Record     string    `json:"record,omitempty"` // the ID of the signed record
 	Settings   *Settings `json:"settings,omitempty"`
+	Units      []uint64  `json:"units,omitempty"` // that were stopped
 	Machines   []Machine `json:"machines,omitzero"`
 	Incomplete bool      `json:"incomplete,omitempty"`
 	Wrong      uint32    `json:"wrong,omitempty"` // runs on Target, according to By

@@ -129,7 +129,9 @@ func (f *Follower) eventOf(id jobs.Digest) (e Event, ok bool) {
 	return e, err == nil && e.Kind != ""
 }
 
-var kindOfRecord = map[string]Kind{record.TypeManifest: Submit, record.TypeControl: Control, record.TypeCancel: Cancel, record.TypeSeal: Seal}
+var kindOfRecord = map[string]Kind{
+	record.TypeManifest: Submit, record.TypeControl: Control, record.TypeCancel: Cancel, record.TypeStop: StopUnits, record.TypeSeal: Seal,
+}
 
 func (f *Follower) describeRecord(env record.Envelope) (e Event, err error) {
 	if e.Kind = kindOfRecord[env.Type]; e.Kind == "" {
@@ -148,8 +150,8 @@ func (f *Follower) describeRecord(env record.Envelope) (e Event, err error) {
 	}
 	submitter := job.Manifest.Submitter
 	e.Job, e.By = job.description, f.grid.Describe(submitter)
-	// Anybody can add a signature to a manifest or a seal, but a cancel or a control record has only one.
-	if signer := env.Signatures[0].Signer(); signer != submitter && (e.Kind == Cancel || e.Kind == Control) {
+	// Anybody can add a signature to a manifest or a seal, but the other records have only one.
+	if signer := env.Signatures[0].Signer(); signer != submitter && e.Kind != Submit && e.Kind != Seal {
 		e.By, e.Target = f.grid.Describe(signer), e.By
 	}
 	if address, ok := f.submitting.Load(id); ok && e.Kind == Submit {
@@ -161,6 +163,13 @@ func (f *Follower) describeRecord(env record.Envelope) (e Event, err error) {
 			return e, err
 		}
 		e.Settings = &Settings{Sequence: c.Sequence, Held: c.Held, Priority: c.Priority}
+	}
+	if e.Kind == StopUnits {
+		stop, err := record.DecodeStop(env.Payload)
+		if err != nil {
+			return e, err
+		}
+		e.Units = stop.Units
 	}
 	return e, nil
 }

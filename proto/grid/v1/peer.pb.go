@@ -73,6 +73,58 @@ func (AgentHealth) EnumDescriptor() ([]byte, []int) {
 	return file_grid_v1_peer_proto_rawDescGZIP(), []int{0}
 }
 
+// UnitState is how far an open unit has come.
+type UnitState int32
+
+const (
+	UnitState_UNIT_STATE_WAITING UnitState = 0
+	// An agent has it, but is not known to have started it.
+	UnitState_UNIT_STATE_LEASED UnitState = 1
+	// It may be frozen.
+	UnitState_UNIT_STATE_RUNNING UnitState = 2
+)
+
+// Enum value maps for UnitState.
+var (
+	UnitState_name = map[int32]string{
+		0: "UNIT_STATE_WAITING",
+		1: "UNIT_STATE_LEASED",
+		2: "UNIT_STATE_RUNNING",
+	}
+	UnitState_value = map[string]int32{
+		"UNIT_STATE_WAITING": 0,
+		"UNIT_STATE_LEASED":  1,
+		"UNIT_STATE_RUNNING": 2,
+	}
+)
+
+func (x UnitState) Enum() *UnitState {
+	p := new(UnitState)
+	*p = x
+	return p
+}
+
+func (x UnitState) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (UnitState) Descriptor() protoreflect.EnumDescriptor {
+	return file_grid_v1_peer_proto_enumTypes[1].Descriptor()
+}
+
+func (UnitState) Type() protoreflect.EnumType {
+	return &file_grid_v1_peer_proto_enumTypes[1]
+}
+
+func (x UnitState) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use UnitState.Descriptor instead.
+func (UnitState) EnumDescriptor() ([]byte, []int) {
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{1}
+}
+
 type BlobKind int32
 
 const (
@@ -107,11 +159,11 @@ func (x BlobKind) String() string {
 }
 
 func (BlobKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_grid_v1_peer_proto_enumTypes[1].Descriptor()
+	return file_grid_v1_peer_proto_enumTypes[2].Descriptor()
 }
 
 func (BlobKind) Type() protoreflect.EnumType {
-	return &file_grid_v1_peer_proto_enumTypes[1]
+	return &file_grid_v1_peer_proto_enumTypes[2]
 }
 
 func (x BlobKind) Number() protoreflect.EnumNumber {
@@ -120,7 +172,7 @@ func (x BlobKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BlobKind.Descriptor instead.
 func (BlobKind) EnumDescriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{1}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{2}
 }
 
 type Role int32
@@ -162,11 +214,11 @@ func (x Role) String() string {
 }
 
 func (Role) Descriptor() protoreflect.EnumDescriptor {
-	return file_grid_v1_peer_proto_enumTypes[2].Descriptor()
+	return file_grid_v1_peer_proto_enumTypes[3].Descriptor()
 }
 
 func (Role) Type() protoreflect.EnumType {
-	return &file_grid_v1_peer_proto_enumTypes[2]
+	return &file_grid_v1_peer_proto_enumTypes[3]
 }
 
 func (x Role) Number() protoreflect.EnumNumber {
@@ -175,7 +227,7 @@ func (x Role) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Role.Descriptor instead.
 func (Role) EnumDescriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{2}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{3}
 }
 
 type Class int32
@@ -214,11 +266,11 @@ func (x Class) String() string {
 }
 
 func (Class) Descriptor() protoreflect.EnumDescriptor {
-	return file_grid_v1_peer_proto_enumTypes[3].Descriptor()
+	return file_grid_v1_peer_proto_enumTypes[4].Descriptor()
 }
 
 func (Class) Type() protoreflect.EnumType {
-	return &file_grid_v1_peer_proto_enumTypes[3]
+	return &file_grid_v1_peer_proto_enumTypes[4]
 }
 
 func (x Class) Number() protoreflect.EnumNumber {
@@ -227,7 +279,7 @@ func (x Class) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Class.Descriptor instead.
 func (Class) EnumDescriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{3}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{4}
 }
 
 // Scope is what Sync and Pull speak of: without a job, what every peer knows (manifests, rulings, cancels,
@@ -2220,9 +2272,11 @@ type SummaryRequest struct {
 	// SHA-256 over the sorted lessees of an earlier reply. Optional.
 	KnownLessees []byte `protobuf:"bytes,3,opt,name=known_lessees,json=knownLessees,proto3" json:"known_lessees,omitempty"`
 	// Asks only for a new count of this steward's reports. Only for the coordinator. A peer before revision 5 ignores it.
-	Count         bool `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Count bool `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"`
+	// How many unfinished units to list, at most 10000. A peer before revision 7 ignores it.
+	UnfinishedUnits uint32 `protobuf:"varint,5,opt,name=unfinished_units,json=unfinishedUnits,proto3" json:"unfinished_units,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *SummaryRequest) Reset() {
@@ -2283,6 +2337,13 @@ func (x *SummaryRequest) GetCount() bool {
 	return false
 }
 
+func (x *SummaryRequest) GetUnfinishedUnits() uint32 {
+	if x != nil {
+		return x.UnfinishedUnits
+	}
+	return 0
+}
+
 type SummaryReply struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Open     uint64                 `protobuf:"varint,1,opt,name=open,proto3" json:"open,omitempty"`
@@ -2331,9 +2392,11 @@ type SummaryReply struct {
 	// The answer to SummaryRequest.count, without keepers.
 	Count *ShardTally `protobuf:"bytes,26,opt,name=count,proto3" json:"count,omitempty"`
 	// Set if the job is archived. The reply then comes from its tally, and these agents have the reports.
-	Keepers       [][]byte `protobuf:"bytes,27,rep,name=keepers,proto3" json:"keepers,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Keepers [][]byte `protobuf:"bytes,27,rep,name=keepers,proto3" json:"keepers,omitempty"`
+	// Those with the longest run times first.
+	UnfinishedUnits []*UnfinishedUnit `protobuf:"bytes,28,rep,name=unfinished_units,json=unfinishedUnits,proto3" json:"unfinished_units,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *SummaryReply) Reset() {
@@ -2555,6 +2618,83 @@ func (x *SummaryReply) GetKeepers() [][]byte {
 	return nil
 }
 
+func (x *SummaryReply) GetUnfinishedUnits() []*UnfinishedUnit {
+	if x != nil {
+		return x.UnfinishedUnits
+	}
+	return nil
+}
+
+// UnfinishedUnit is an open unit. It names no agent.
+type UnfinishedUnit struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Unit  uint64                 `protobuf:"varint,1,opt,name=unit,proto3" json:"unit,omitempty"`
+	State UnitState              `protobuf:"varint,2,opt,name=state,proto3,enum=grid.v1.UnitState" json:"state,omitempty"`
+	// The furthest that any run has come. As in RunTimes, it includes short freezes.
+	Minutes       uint32 `protobuf:"varint,3,opt,name=minutes,proto3" json:"minutes,omitempty"`
+	Restarts      uint32 `protobuf:"varint,4,opt,name=restarts,proto3" json:"restarts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnfinishedUnit) Reset() {
+	*x = UnfinishedUnit{}
+	mi := &file_grid_v1_peer_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnfinishedUnit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnfinishedUnit) ProtoMessage() {}
+
+func (x *UnfinishedUnit) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_peer_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnfinishedUnit.ProtoReflect.Descriptor instead.
+func (*UnfinishedUnit) Descriptor() ([]byte, []int) {
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *UnfinishedUnit) GetUnit() uint64 {
+	if x != nil {
+		return x.Unit
+	}
+	return 0
+}
+
+func (x *UnfinishedUnit) GetState() UnitState {
+	if x != nil {
+		return x.State
+	}
+	return UnitState_UNIT_STATE_WAITING
+}
+
+func (x *UnfinishedUnit) GetMinutes() uint32 {
+	if x != nil {
+		return x.Minutes
+	}
+	return 0
+}
+
+func (x *UnfinishedUnit) GetRestarts() uint32 {
+	if x != nil {
+		return x.Restarts
+	}
+	return 0
+}
+
 // ShardTally counts the reports of one shard of an ended job.
 type ShardTally struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -2573,7 +2713,7 @@ type ShardTally struct {
 
 func (x *ShardTally) Reset() {
 	*x = ShardTally{}
-	mi := &file_grid_v1_peer_proto_msgTypes[28]
+	mi := &file_grid_v1_peer_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2585,7 +2725,7 @@ func (x *ShardTally) String() string {
 func (*ShardTally) ProtoMessage() {}
 
 func (x *ShardTally) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[28]
+	mi := &file_grid_v1_peer_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2598,7 +2738,7 @@ func (x *ShardTally) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardTally.ProtoReflect.Descriptor instead.
 func (*ShardTally) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{28}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ShardTally) GetReports() uint64 {
@@ -2668,7 +2808,7 @@ type RunTimes struct {
 
 func (x *RunTimes) Reset() {
 	*x = RunTimes{}
-	mi := &file_grid_v1_peer_proto_msgTypes[29]
+	mi := &file_grid_v1_peer_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2680,7 +2820,7 @@ func (x *RunTimes) String() string {
 func (*RunTimes) ProtoMessage() {}
 
 func (x *RunTimes) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[29]
+	mi := &file_grid_v1_peer_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2693,7 +2833,7 @@ func (x *RunTimes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunTimes.ProtoReflect.Descriptor instead.
 func (*RunTimes) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{29}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *RunTimes) GetLongest() *UnitTime {
@@ -2771,7 +2911,7 @@ type UnitTime struct {
 
 func (x *UnitTime) Reset() {
 	*x = UnitTime{}
-	mi := &file_grid_v1_peer_proto_msgTypes[30]
+	mi := &file_grid_v1_peer_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2783,7 +2923,7 @@ func (x *UnitTime) String() string {
 func (*UnitTime) ProtoMessage() {}
 
 func (x *UnitTime) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[30]
+	mi := &file_grid_v1_peer_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2796,7 +2936,7 @@ func (x *UnitTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnitTime.ProtoReflect.Descriptor instead.
 func (*UnitTime) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{30}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *UnitTime) GetUnit() uint64 {
@@ -2837,7 +2977,7 @@ type LentUnit struct {
 
 func (x *LentUnit) Reset() {
 	*x = LentUnit{}
-	mi := &file_grid_v1_peer_proto_msgTypes[31]
+	mi := &file_grid_v1_peer_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2849,7 +2989,7 @@ func (x *LentUnit) String() string {
 func (*LentUnit) ProtoMessage() {}
 
 func (x *LentUnit) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[31]
+	mi := &file_grid_v1_peer_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2862,7 +3002,7 @@ func (x *LentUnit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LentUnit.ProtoReflect.Descriptor instead.
 func (*LentUnit) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{31}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *LentUnit) GetUnit() uint64 {
@@ -2913,7 +3053,7 @@ type HourlySpend struct {
 
 func (x *HourlySpend) Reset() {
 	*x = HourlySpend{}
-	mi := &file_grid_v1_peer_proto_msgTypes[32]
+	mi := &file_grid_v1_peer_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2925,7 +3065,7 @@ func (x *HourlySpend) String() string {
 func (*HourlySpend) ProtoMessage() {}
 
 func (x *HourlySpend) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[32]
+	mi := &file_grid_v1_peer_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2938,7 +3078,7 @@ func (x *HourlySpend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HourlySpend.ProtoReflect.Descriptor instead.
 func (*HourlySpend) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{32}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *HourlySpend) GetHour() uint32 {
@@ -2979,7 +3119,7 @@ type Spend struct {
 
 func (x *Spend) Reset() {
 	*x = Spend{}
-	mi := &file_grid_v1_peer_proto_msgTypes[33]
+	mi := &file_grid_v1_peer_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2991,7 +3131,7 @@ func (x *Spend) String() string {
 func (*Spend) ProtoMessage() {}
 
 func (x *Spend) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[33]
+	mi := &file_grid_v1_peer_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3004,7 +3144,7 @@ func (x *Spend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spend.ProtoReflect.Descriptor instead.
 func (*Spend) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{33}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Spend) GetUsefulUs() uint64 {
@@ -3085,7 +3225,7 @@ type BlobCounts struct {
 
 func (x *BlobCounts) Reset() {
 	*x = BlobCounts{}
-	mi := &file_grid_v1_peer_proto_msgTypes[34]
+	mi := &file_grid_v1_peer_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3097,7 +3237,7 @@ func (x *BlobCounts) String() string {
 func (*BlobCounts) ProtoMessage() {}
 
 func (x *BlobCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[34]
+	mi := &file_grid_v1_peer_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3110,7 +3250,7 @@ func (x *BlobCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobCounts.ProtoReflect.Descriptor instead.
 func (*BlobCounts) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{34}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *BlobCounts) GetEnough() uint64 {
@@ -3145,7 +3285,7 @@ type FailuresRequest struct {
 
 func (x *FailuresRequest) Reset() {
 	*x = FailuresRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[35]
+	mi := &file_grid_v1_peer_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3157,7 +3297,7 @@ func (x *FailuresRequest) String() string {
 func (*FailuresRequest) ProtoMessage() {}
 
 func (x *FailuresRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[35]
+	mi := &file_grid_v1_peer_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3170,7 +3310,7 @@ func (x *FailuresRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailuresRequest.ProtoReflect.Descriptor instead.
 func (*FailuresRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{35}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *FailuresRequest) GetShard() *Scope {
@@ -3196,7 +3336,7 @@ type FailuresReply struct {
 
 func (x *FailuresReply) Reset() {
 	*x = FailuresReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[36]
+	mi := &file_grid_v1_peer_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3208,7 +3348,7 @@ func (x *FailuresReply) String() string {
 func (*FailuresReply) ProtoMessage() {}
 
 func (x *FailuresReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[36]
+	mi := &file_grid_v1_peer_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3221,7 +3361,7 @@ func (x *FailuresReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailuresReply.ProtoReflect.Descriptor instead.
 func (*FailuresReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{36}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *FailuresReply) GetUnits() []*FailedUnit {
@@ -3248,7 +3388,7 @@ type FailedUnit struct {
 
 func (x *FailedUnit) Reset() {
 	*x = FailedUnit{}
-	mi := &file_grid_v1_peer_proto_msgTypes[37]
+	mi := &file_grid_v1_peer_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3260,7 +3400,7 @@ func (x *FailedUnit) String() string {
 func (*FailedUnit) ProtoMessage() {}
 
 func (x *FailedUnit) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[37]
+	mi := &file_grid_v1_peer_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3273,7 +3413,7 @@ func (x *FailedUnit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedUnit.ProtoReflect.Descriptor instead.
 func (*FailedUnit) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{37}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *FailedUnit) GetUnit() uint64 {
@@ -3328,7 +3468,7 @@ type AnnounceDownloadRequest struct {
 
 func (x *AnnounceDownloadRequest) Reset() {
 	*x = AnnounceDownloadRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[38]
+	mi := &file_grid_v1_peer_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3340,7 +3480,7 @@ func (x *AnnounceDownloadRequest) String() string {
 func (*AnnounceDownloadRequest) ProtoMessage() {}
 
 func (x *AnnounceDownloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[38]
+	mi := &file_grid_v1_peer_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3353,7 +3493,7 @@ func (x *AnnounceDownloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceDownloadRequest.ProtoReflect.Descriptor instead.
 func (*AnnounceDownloadRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{38}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *AnnounceDownloadRequest) GetJob() []byte {
@@ -3380,7 +3520,7 @@ type AnnounceDownloadReply struct {
 
 func (x *AnnounceDownloadReply) Reset() {
 	*x = AnnounceDownloadReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[39]
+	mi := &file_grid_v1_peer_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3392,7 +3532,7 @@ func (x *AnnounceDownloadReply) String() string {
 func (*AnnounceDownloadReply) ProtoMessage() {}
 
 func (x *AnnounceDownloadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[39]
+	mi := &file_grid_v1_peer_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3405,7 +3545,7 @@ func (x *AnnounceDownloadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceDownloadReply.ProtoReflect.Descriptor instead.
 func (*AnnounceDownloadReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{39}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *AnnounceDownloadReply) GetPredecessors() [][]byte {
@@ -3432,7 +3572,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[40]
+	mi := &file_grid_v1_peer_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3444,7 +3584,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[40]
+	mi := &file_grid_v1_peer_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3457,7 +3597,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{40}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *GetRequest) GetJob() []byte {
@@ -3513,7 +3653,7 @@ type GetReply struct {
 
 func (x *GetReply) Reset() {
 	*x = GetReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[41]
+	mi := &file_grid_v1_peer_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3525,7 +3665,7 @@ func (x *GetReply) String() string {
 func (*GetReply) ProtoMessage() {}
 
 func (x *GetReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[41]
+	mi := &file_grid_v1_peer_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3538,7 +3678,7 @@ func (x *GetReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReply.ProtoReflect.Descriptor instead.
 func (*GetReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{41}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *GetReply) GetData() []byte {
@@ -3567,7 +3707,7 @@ type HaveRequest struct {
 
 func (x *HaveRequest) Reset() {
 	*x = HaveRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[42]
+	mi := &file_grid_v1_peer_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3579,7 +3719,7 @@ func (x *HaveRequest) String() string {
 func (*HaveRequest) ProtoMessage() {}
 
 func (x *HaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[42]
+	mi := &file_grid_v1_peer_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3592,7 +3732,7 @@ func (x *HaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HaveRequest.ProtoReflect.Descriptor instead.
 func (*HaveRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{42}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *HaveRequest) GetJob() []byte {
@@ -3626,7 +3766,7 @@ type HaveReply struct {
 
 func (x *HaveReply) Reset() {
 	*x = HaveReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[43]
+	mi := &file_grid_v1_peer_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3638,7 +3778,7 @@ func (x *HaveReply) String() string {
 func (*HaveReply) ProtoMessage() {}
 
 func (x *HaveReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[43]
+	mi := &file_grid_v1_peer_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3651,7 +3791,7 @@ func (x *HaveReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HaveReply.ProtoReflect.Descriptor instead.
 func (*HaveReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{43}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *HaveReply) GetHave() []bool {
@@ -3672,7 +3812,7 @@ type PutRequest struct {
 
 func (x *PutRequest) Reset() {
 	*x = PutRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[44]
+	mi := &file_grid_v1_peer_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3684,7 +3824,7 @@ func (x *PutRequest) String() string {
 func (*PutRequest) ProtoMessage() {}
 
 func (x *PutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[44]
+	mi := &file_grid_v1_peer_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3697,7 +3837,7 @@ func (x *PutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutRequest.ProtoReflect.Descriptor instead.
 func (*PutRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{44}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *PutRequest) GetHeader() *PutHeader {
@@ -3732,7 +3872,7 @@ type PutHeader struct {
 
 func (x *PutHeader) Reset() {
 	*x = PutHeader{}
-	mi := &file_grid_v1_peer_proto_msgTypes[45]
+	mi := &file_grid_v1_peer_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3744,7 +3884,7 @@ func (x *PutHeader) String() string {
 func (*PutHeader) ProtoMessage() {}
 
 func (x *PutHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[45]
+	mi := &file_grid_v1_peer_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3757,7 +3897,7 @@ func (x *PutHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutHeader.ProtoReflect.Descriptor instead.
 func (*PutHeader) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{45}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *PutHeader) GetJob() []byte {
@@ -3812,7 +3952,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[46]
+	mi := &file_grid_v1_peer_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3824,7 +3964,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[46]
+	mi := &file_grid_v1_peer_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3837,7 +3977,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{46}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ReleaseRequest) GetJob() []byte {
@@ -3862,7 +4002,7 @@ type ReleaseReply struct {
 
 func (x *ReleaseReply) Reset() {
 	*x = ReleaseReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[47]
+	mi := &file_grid_v1_peer_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3874,7 +4014,7 @@ func (x *ReleaseReply) String() string {
 func (*ReleaseReply) ProtoMessage() {}
 
 func (x *ReleaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[47]
+	mi := &file_grid_v1_peer_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3887,7 +4027,7 @@ func (x *ReleaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseReply.ProtoReflect.Descriptor instead.
 func (*ReleaseReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{47}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{48}
 }
 
 type PutReply struct {
@@ -3902,7 +4042,7 @@ type PutReply struct {
 
 func (x *PutReply) Reset() {
 	*x = PutReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[48]
+	mi := &file_grid_v1_peer_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3914,7 +4054,7 @@ func (x *PutReply) String() string {
 func (*PutReply) ProtoMessage() {}
 
 func (x *PutReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[48]
+	mi := &file_grid_v1_peer_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3927,7 +4067,7 @@ func (x *PutReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutReply.ProtoReflect.Descriptor instead.
 func (*PutReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{48}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *PutReply) GetReceipt() *Envelope {
@@ -3953,7 +4093,7 @@ type PutProgressRequest struct {
 
 func (x *PutProgressRequest) Reset() {
 	*x = PutProgressRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[49]
+	mi := &file_grid_v1_peer_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3965,7 +4105,7 @@ func (x *PutProgressRequest) String() string {
 func (*PutProgressRequest) ProtoMessage() {}
 
 func (x *PutProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[49]
+	mi := &file_grid_v1_peer_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3978,7 +4118,7 @@ func (x *PutProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutProgressRequest.ProtoReflect.Descriptor instead.
 func (*PutProgressRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{49}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *PutProgressRequest) GetDigest() []byte {
@@ -4000,7 +4140,7 @@ type PutProgressReply struct {
 
 func (x *PutProgressReply) Reset() {
 	*x = PutProgressReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[50]
+	mi := &file_grid_v1_peer_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4012,7 +4152,7 @@ func (x *PutProgressReply) String() string {
 func (*PutProgressReply) ProtoMessage() {}
 
 func (x *PutProgressReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[50]
+	mi := &file_grid_v1_peer_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4025,7 +4165,7 @@ func (x *PutProgressReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutProgressReply.ProtoReflect.Descriptor instead.
 func (*PutProgressReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{50}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *PutProgressReply) GetReceived() int64 {
@@ -4050,7 +4190,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[51]
+	mi := &file_grid_v1_peer_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4062,7 +4202,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[51]
+	mi := &file_grid_v1_peer_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4075,7 +4215,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{51}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{52}
 }
 
 type ListReply struct {
@@ -4091,7 +4231,7 @@ type ListReply struct {
 
 func (x *ListReply) Reset() {
 	*x = ListReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[52]
+	mi := &file_grid_v1_peer_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4103,7 +4243,7 @@ func (x *ListReply) String() string {
 func (*ListReply) ProtoMessage() {}
 
 func (x *ListReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[52]
+	mi := &file_grid_v1_peer_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4116,7 +4256,7 @@ func (x *ListReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReply.ProtoReflect.Descriptor instead.
 func (*ListReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{52}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ListReply) GetMembers() []*Member {
@@ -4160,7 +4300,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_grid_v1_peer_proto_msgTypes[53]
+	mi := &file_grid_v1_peer_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4172,7 +4312,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[53]
+	mi := &file_grid_v1_peer_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4185,7 +4325,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{53}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Member) GetId() []byte {
@@ -4260,7 +4400,7 @@ type DialBackRequest struct {
 
 func (x *DialBackRequest) Reset() {
 	*x = DialBackRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[54]
+	mi := &file_grid_v1_peer_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4272,7 +4412,7 @@ func (x *DialBackRequest) String() string {
 func (*DialBackRequest) ProtoMessage() {}
 
 func (x *DialBackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[54]
+	mi := &file_grid_v1_peer_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4285,7 +4425,7 @@ func (x *DialBackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DialBackRequest.ProtoReflect.Descriptor instead.
 func (*DialBackRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{54}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *DialBackRequest) GetAddress() string {
@@ -4305,7 +4445,7 @@ type DialBackReply struct {
 
 func (x *DialBackReply) Reset() {
 	*x = DialBackReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[55]
+	mi := &file_grid_v1_peer_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4317,7 +4457,7 @@ func (x *DialBackReply) String() string {
 func (*DialBackReply) ProtoMessage() {}
 
 func (x *DialBackReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[55]
+	mi := &file_grid_v1_peer_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4330,7 +4470,7 @@ func (x *DialBackReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DialBackReply.ProtoReflect.Descriptor instead.
 func (*DialBackReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{55}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *DialBackReply) GetUnlisted() bool {
@@ -4355,7 +4495,7 @@ type RevocationList struct {
 
 func (x *RevocationList) Reset() {
 	*x = RevocationList{}
-	mi := &file_grid_v1_peer_proto_msgTypes[56]
+	mi := &file_grid_v1_peer_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4367,7 +4507,7 @@ func (x *RevocationList) String() string {
 func (*RevocationList) ProtoMessage() {}
 
 func (x *RevocationList) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[56]
+	mi := &file_grid_v1_peer_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4380,7 +4520,7 @@ func (x *RevocationList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevocationList.ProtoReflect.Descriptor instead.
 func (*RevocationList) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{56}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *RevocationList) GetRevocations() []byte {
@@ -4414,7 +4554,7 @@ type Revocations struct {
 
 func (x *Revocations) Reset() {
 	*x = Revocations{}
-	mi := &file_grid_v1_peer_proto_msgTypes[57]
+	mi := &file_grid_v1_peer_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4426,7 +4566,7 @@ func (x *Revocations) String() string {
 func (*Revocations) ProtoMessage() {}
 
 func (x *Revocations) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[57]
+	mi := &file_grid_v1_peer_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4439,7 +4579,7 @@ func (x *Revocations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocations.ProtoReflect.Descriptor instead.
 func (*Revocations) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{57}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Revocations) GetRevoked() []*Revocation {
@@ -4467,7 +4607,7 @@ type Revocation struct {
 
 func (x *Revocation) Reset() {
 	*x = Revocation{}
-	mi := &file_grid_v1_peer_proto_msgTypes[58]
+	mi := &file_grid_v1_peer_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4479,7 +4619,7 @@ func (x *Revocation) String() string {
 func (*Revocation) ProtoMessage() {}
 
 func (x *Revocation) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[58]
+	mi := &file_grid_v1_peer_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4492,7 +4632,7 @@ func (x *Revocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocation.ProtoReflect.Descriptor instead.
 func (*Revocation) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{58}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Revocation) GetKey() []byte {
@@ -4540,7 +4680,7 @@ type InspectRequest struct {
 
 func (x *InspectRequest) Reset() {
 	*x = InspectRequest{}
-	mi := &file_grid_v1_peer_proto_msgTypes[59]
+	mi := &file_grid_v1_peer_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4552,7 +4692,7 @@ func (x *InspectRequest) String() string {
 func (*InspectRequest) ProtoMessage() {}
 
 func (x *InspectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[59]
+	mi := &file_grid_v1_peer_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4565,7 +4705,7 @@ func (x *InspectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectRequest.ProtoReflect.Descriptor instead.
 func (*InspectRequest) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{59}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *InspectRequest) GetViewer() string {
@@ -4594,7 +4734,7 @@ type InspectReply struct {
 
 func (x *InspectReply) Reset() {
 	*x = InspectReply{}
-	mi := &file_grid_v1_peer_proto_msgTypes[60]
+	mi := &file_grid_v1_peer_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4606,7 +4746,7 @@ func (x *InspectReply) String() string {
 func (*InspectReply) ProtoMessage() {}
 
 func (x *InspectReply) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[60]
+	mi := &file_grid_v1_peer_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4619,7 +4759,7 @@ func (x *InspectReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectReply.ProtoReflect.Descriptor instead.
 func (*InspectReply) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{60}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *InspectReply) GetBuild() string {
@@ -4705,7 +4845,7 @@ type NodeMeta struct {
 
 func (x *NodeMeta) Reset() {
 	*x = NodeMeta{}
-	mi := &file_grid_v1_peer_proto_msgTypes[61]
+	mi := &file_grid_v1_peer_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4717,7 +4857,7 @@ func (x *NodeMeta) String() string {
 func (*NodeMeta) ProtoMessage() {}
 
 func (x *NodeMeta) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[61]
+	mi := &file_grid_v1_peer_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4730,7 +4870,7 @@ func (x *NodeMeta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeMeta.ProtoReflect.Descriptor instead.
 func (*NodeMeta) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{61}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *NodeMeta) GetPublicKey() []byte {
@@ -4829,7 +4969,7 @@ type Wake struct {
 
 func (x *Wake) Reset() {
 	*x = Wake{}
-	mi := &file_grid_v1_peer_proto_msgTypes[62]
+	mi := &file_grid_v1_peer_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4841,7 +4981,7 @@ func (x *Wake) String() string {
 func (*Wake) ProtoMessage() {}
 
 func (x *Wake) ProtoReflect() protoreflect.Message {
-	mi := &file_grid_v1_peer_proto_msgTypes[62]
+	mi := &file_grid_v1_peer_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4854,7 +4994,7 @@ func (x *Wake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wake.ProtoReflect.Descriptor instead.
 func (*Wake) Descriptor() ([]byte, []int) {
-	return file_grid_v1_peer_proto_rawDescGZIP(), []int{62}
+	return file_grid_v1_peer_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Wake) GetJob() []byte {
@@ -5036,13 +5176,14 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\alost_ms\x18\x04 \x01(\x04R\x06lostMs\"?\n" +
 	"\x05Lease\x12\x14\n" +
 	"\x05agent\x18\x01 \x01(\fR\x05agent\x12 \n" +
-	"\x04runs\x18\x02 \x03(\v2\f.grid.v1.RunR\x04runs\"\x90\x01\n" +
+	"\x04runs\x18\x02 \x03(\v2\f.grid.v1.RunR\x04runs\"\xbb\x01\n" +
 	"\x0eSummaryRequest\x12$\n" +
 	"\x05shard\x18\x01 \x01(\v2\x0e.grid.v1.ScopeR\x05shard\x12\x1d\n" +
 	"\n" +
 	"lent_units\x18\x02 \x01(\rR\tlentUnits\x12#\n" +
 	"\rknown_lessees\x18\x03 \x01(\fR\fknownLessees\x12\x14\n" +
-	"\x05count\x18\x04 \x01(\bR\x05count\"\xba\a\n" +
+	"\x05count\x18\x04 \x01(\bR\x05count\x12)\n" +
+	"\x10unfinished_units\x18\x05 \x01(\rR\x0funfinishedUnits\"\xfe\a\n" +
 	"\fSummaryReply\x12\x12\n" +
 	"\x04open\x18\x01 \x01(\x04R\x04open\x12\x1a\n" +
 	"\baccepted\x18\x02 \x01(\x04R\baccepted\x12\x16\n" +
@@ -5072,7 +5213,13 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\x0efailure_sample\x18\x16 \x01(\v2\x16.grid.v1.FailureSampleR\rfailureSample\x12.\n" +
 	"\trun_times\x18\x18 \x01(\v2\x11.grid.v1.RunTimesR\brunTimes\x12)\n" +
 	"\x05count\x18\x1a \x01(\v2\x13.grid.v1.ShardTallyR\x05count\x12\x18\n" +
-	"\akeepers\x18\x1b \x03(\fR\akeepers\"\xd6\x01\n" +
+	"\akeepers\x18\x1b \x03(\fR\akeepers\x12B\n" +
+	"\x10unfinished_units\x18\x1c \x03(\v2\x17.grid.v1.UnfinishedUnitR\x0funfinishedUnits\"\x84\x01\n" +
+	"\x0eUnfinishedUnit\x12\x12\n" +
+	"\x04unit\x18\x01 \x01(\x04R\x04unit\x12(\n" +
+	"\x05state\x18\x02 \x01(\x0e2\x12.grid.v1.UnitStateR\x05state\x12\x18\n" +
+	"\aminutes\x18\x03 \x01(\rR\aminutes\x12\x1a\n" +
+	"\brestarts\x18\x04 \x01(\rR\brestarts\"\xd6\x01\n" +
 	"\n" +
 	"ShardTally\x12\x18\n" +
 	"\areports\x18\x01 \x01(\x04R\areports\x12)\n" +
@@ -5251,7 +5398,11 @@ const file_grid_v1_peer_proto_rawDesc = "" +
 	"\vAgentHealth\x12\x15\n" +
 	"\x11AGENT_HEALTH_GOOD\x10\x00\x12\x18\n" +
 	"\x14AGENT_HEALTH_SUSPECT\x10\x01\x12\x17\n" +
-	"\x13AGENT_HEALTH_FAULTY\x10\x02*S\n" +
+	"\x13AGENT_HEALTH_FAULTY\x10\x02*R\n" +
+	"\tUnitState\x12\x16\n" +
+	"\x12UNIT_STATE_WAITING\x10\x00\x12\x15\n" +
+	"\x11UNIT_STATE_LEASED\x10\x01\x12\x16\n" +
+	"\x12UNIT_STATE_RUNNING\x10\x02*S\n" +
 	"\bBlobKind\x12\x19\n" +
 	"\x15BLOB_KIND_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eBLOB_KIND_PACK\x10\x01\x12\x18\n" +
@@ -5303,185 +5454,189 @@ func file_grid_v1_peer_proto_rawDescGZIP() []byte {
 	return file_grid_v1_peer_proto_rawDescData
 }
 
-var file_grid_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_grid_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 63)
+var file_grid_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
+var file_grid_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 64)
 var file_grid_v1_peer_proto_goTypes = []any{
 	(AgentHealth)(0),                // 0: grid.v1.AgentHealth
-	(BlobKind)(0),                   // 1: grid.v1.BlobKind
-	(Role)(0),                       // 2: grid.v1.Role
-	(Class)(0),                      // 3: grid.v1.Class
-	(*Scope)(nil),                   // 4: grid.v1.Scope
-	(*SyncRequest)(nil),             // 5: grid.v1.SyncRequest
-	(*SyncReply)(nil),               // 6: grid.v1.SyncReply
-	(*PushRequest)(nil),             // 7: grid.v1.PushRequest
-	(*Record)(nil),                  // 8: grid.v1.Record
-	(*PushReply)(nil),               // 9: grid.v1.PushReply
-	(*Refusal)(nil),                 // 10: grid.v1.Refusal
-	(*PullRequest)(nil),             // 11: grid.v1.PullRequest
-	(*Listing)(nil),                 // 12: grid.v1.Listing
-	(*JobFilter)(nil),               // 13: grid.v1.JobFilter
-	(*PullReply)(nil),               // 14: grid.v1.PullReply
-	(*ExchangeRequest)(nil),         // 15: grid.v1.ExchangeRequest
-	(*RunProgress)(nil),             // 16: grid.v1.RunProgress
-	(*AgentMemory)(nil),             // 17: grid.v1.AgentMemory
-	(*OutgrownBundle)(nil),          // 18: grid.v1.OutgrownBundle
-	(*FailureSample)(nil),           // 19: grid.v1.FailureSample
-	(*Run)(nil),                     // 20: grid.v1.Run
-	(*ExchangeReply)(nil),           // 21: grid.v1.ExchangeReply
-	(*UnhealthyAgent)(nil),          // 22: grid.v1.UnhealthyAgent
-	(*NotesRequest)(nil),            // 23: grid.v1.NotesRequest
-	(*NotesReply)(nil),              // 24: grid.v1.NotesReply
-	(*RunLog)(nil),                  // 25: grid.v1.RunLog
-	(*AgentCapacity)(nil),           // 26: grid.v1.AgentCapacity
-	(*TimedUnit)(nil),               // 27: grid.v1.TimedUnit
-	(*TimedRun)(nil),                // 28: grid.v1.TimedRun
-	(*Lease)(nil),                   // 29: grid.v1.Lease
-	(*SummaryRequest)(nil),          // 30: grid.v1.SummaryRequest
-	(*SummaryReply)(nil),            // 31: grid.v1.SummaryReply
-	(*ShardTally)(nil),              // 32: grid.v1.ShardTally
-	(*RunTimes)(nil),                // 33: grid.v1.RunTimes
-	(*UnitTime)(nil),                // 34: grid.v1.UnitTime
-	(*LentUnit)(nil),                // 35: grid.v1.LentUnit
-	(*HourlySpend)(nil),             // 36: grid.v1.HourlySpend
-	(*Spend)(nil),                   // 37: grid.v1.Spend
-	(*BlobCounts)(nil),              // 38: grid.v1.BlobCounts
-	(*FailuresRequest)(nil),         // 39: grid.v1.FailuresRequest
-	(*FailuresReply)(nil),           // 40: grid.v1.FailuresReply
-	(*FailedUnit)(nil),              // 41: grid.v1.FailedUnit
-	(*AnnounceDownloadRequest)(nil), // 42: grid.v1.AnnounceDownloadRequest
-	(*AnnounceDownloadReply)(nil),   // 43: grid.v1.AnnounceDownloadReply
-	(*GetRequest)(nil),              // 44: grid.v1.GetRequest
-	(*GetReply)(nil),                // 45: grid.v1.GetReply
-	(*HaveRequest)(nil),             // 46: grid.v1.HaveRequest
-	(*HaveReply)(nil),               // 47: grid.v1.HaveReply
-	(*PutRequest)(nil),              // 48: grid.v1.PutRequest
-	(*PutHeader)(nil),               // 49: grid.v1.PutHeader
-	(*ReleaseRequest)(nil),          // 50: grid.v1.ReleaseRequest
-	(*ReleaseReply)(nil),            // 51: grid.v1.ReleaseReply
-	(*PutReply)(nil),                // 52: grid.v1.PutReply
-	(*PutProgressRequest)(nil),      // 53: grid.v1.PutProgressRequest
-	(*PutProgressReply)(nil),        // 54: grid.v1.PutProgressReply
-	(*ListRequest)(nil),             // 55: grid.v1.ListRequest
-	(*ListReply)(nil),               // 56: grid.v1.ListReply
-	(*Member)(nil),                  // 57: grid.v1.Member
-	(*DialBackRequest)(nil),         // 58: grid.v1.DialBackRequest
-	(*DialBackReply)(nil),           // 59: grid.v1.DialBackReply
-	(*RevocationList)(nil),          // 60: grid.v1.RevocationList
-	(*Revocations)(nil),             // 61: grid.v1.Revocations
-	(*Revocation)(nil),              // 62: grid.v1.Revocation
-	(*InspectRequest)(nil),          // 63: grid.v1.InspectRequest
-	(*InspectReply)(nil),            // 64: grid.v1.InspectReply
-	(*NodeMeta)(nil),                // 65: grid.v1.NodeMeta
-	(*Wake)(nil),                    // 66: grid.v1.Wake
-	(*Envelope)(nil),                // 67: grid.v1.Envelope
-	(*Chain)(nil),                   // 68: grid.v1.Chain
-	(*Failure)(nil),                 // 69: grid.v1.Failure
-	(*Blob)(nil),                    // 70: grid.v1.Blob
+	(UnitState)(0),                  // 1: grid.v1.UnitState
+	(BlobKind)(0),                   // 2: grid.v1.BlobKind
+	(Role)(0),                       // 3: grid.v1.Role
+	(Class)(0),                      // 4: grid.v1.Class
+	(*Scope)(nil),                   // 5: grid.v1.Scope
+	(*SyncRequest)(nil),             // 6: grid.v1.SyncRequest
+	(*SyncReply)(nil),               // 7: grid.v1.SyncReply
+	(*PushRequest)(nil),             // 8: grid.v1.PushRequest
+	(*Record)(nil),                  // 9: grid.v1.Record
+	(*PushReply)(nil),               // 10: grid.v1.PushReply
+	(*Refusal)(nil),                 // 11: grid.v1.Refusal
+	(*PullRequest)(nil),             // 12: grid.v1.PullRequest
+	(*Listing)(nil),                 // 13: grid.v1.Listing
+	(*JobFilter)(nil),               // 14: grid.v1.JobFilter
+	(*PullReply)(nil),               // 15: grid.v1.PullReply
+	(*ExchangeRequest)(nil),         // 16: grid.v1.ExchangeRequest
+	(*RunProgress)(nil),             // 17: grid.v1.RunProgress
+	(*AgentMemory)(nil),             // 18: grid.v1.AgentMemory
+	(*OutgrownBundle)(nil),          // 19: grid.v1.OutgrownBundle
+	(*FailureSample)(nil),           // 20: grid.v1.FailureSample
+	(*Run)(nil),                     // 21: grid.v1.Run
+	(*ExchangeReply)(nil),           // 22: grid.v1.ExchangeReply
+	(*UnhealthyAgent)(nil),          // 23: grid.v1.UnhealthyAgent
+	(*NotesRequest)(nil),            // 24: grid.v1.NotesRequest
+	(*NotesReply)(nil),              // 25: grid.v1.NotesReply
+	(*RunLog)(nil),                  // 26: grid.v1.RunLog
+	(*AgentCapacity)(nil),           // 27: grid.v1.AgentCapacity
+	(*TimedUnit)(nil),               // 28: grid.v1.TimedUnit
+	(*TimedRun)(nil),                // 29: grid.v1.TimedRun
+	(*Lease)(nil),                   // 30: grid.v1.Lease
+	(*SummaryRequest)(nil),          // 31: grid.v1.SummaryRequest
+	(*SummaryReply)(nil),            // 32: grid.v1.SummaryReply
+	(*UnfinishedUnit)(nil),          // 33: grid.v1.UnfinishedUnit
+	(*ShardTally)(nil),              // 34: grid.v1.ShardTally
+	(*RunTimes)(nil),                // 35: grid.v1.RunTimes
+	(*UnitTime)(nil),                // 36: grid.v1.UnitTime
+	(*LentUnit)(nil),                // 37: grid.v1.LentUnit
+	(*HourlySpend)(nil),             // 38: grid.v1.HourlySpend
+	(*Spend)(nil),                   // 39: grid.v1.Spend
+	(*BlobCounts)(nil),              // 40: grid.v1.BlobCounts
+	(*FailuresRequest)(nil),         // 41: grid.v1.FailuresRequest
+	(*FailuresReply)(nil),           // 42: grid.v1.FailuresReply
+	(*FailedUnit)(nil),              // 43: grid.v1.FailedUnit
+	(*AnnounceDownloadRequest)(nil), // 44: grid.v1.AnnounceDownloadRequest
+	(*AnnounceDownloadReply)(nil),   // 45: grid.v1.AnnounceDownloadReply
+	(*GetRequest)(nil),              // 46: grid.v1.GetRequest
+	(*GetReply)(nil),                // 47: grid.v1.GetReply
+	(*HaveRequest)(nil),             // 48: grid.v1.HaveRequest
+	(*HaveReply)(nil),               // 49: grid.v1.HaveReply
+	(*PutRequest)(nil),              // 50: grid.v1.PutRequest
+	(*PutHeader)(nil),               // 51: grid.v1.PutHeader
+	(*ReleaseRequest)(nil),          // 52: grid.v1.ReleaseRequest
+	(*ReleaseReply)(nil),            // 53: grid.v1.ReleaseReply
+	(*PutReply)(nil),                // 54: grid.v1.PutReply
+	(*PutProgressRequest)(nil),      // 55: grid.v1.PutProgressRequest
+	(*PutProgressReply)(nil),        // 56: grid.v1.PutProgressReply
+	(*ListRequest)(nil),             // 57: grid.v1.ListRequest
+	(*ListReply)(nil),               // 58: grid.v1.ListReply
+	(*Member)(nil),                  // 59: grid.v1.Member
+	(*DialBackRequest)(nil),         // 60: grid.v1.DialBackRequest
+	(*DialBackReply)(nil),           // 61: grid.v1.DialBackReply
+	(*RevocationList)(nil),          // 62: grid.v1.RevocationList
+	(*Revocations)(nil),             // 63: grid.v1.Revocations
+	(*Revocation)(nil),              // 64: grid.v1.Revocation
+	(*InspectRequest)(nil),          // 65: grid.v1.InspectRequest
+	(*InspectReply)(nil),            // 66: grid.v1.InspectReply
+	(*NodeMeta)(nil),                // 67: grid.v1.NodeMeta
+	(*Wake)(nil),                    // 68: grid.v1.Wake
+	(*Envelope)(nil),                // 69: grid.v1.Envelope
+	(*Chain)(nil),                   // 70: grid.v1.Chain
+	(*Failure)(nil),                 // 71: grid.v1.Failure
+	(*Blob)(nil),                    // 72: grid.v1.Blob
 }
 var file_grid_v1_peer_proto_depIdxs = []int32{
-	4,  // 0: grid.v1.SyncRequest.scope:type_name -> grid.v1.Scope
-	8,  // 1: grid.v1.PushRequest.records:type_name -> grid.v1.Record
-	4,  // 2: grid.v1.PushRequest.bulk:type_name -> grid.v1.Scope
-	67, // 3: grid.v1.Record.envelope:type_name -> grid.v1.Envelope
-	68, // 4: grid.v1.Record.chains:type_name -> grid.v1.Chain
-	67, // 5: grid.v1.Record.receipts:type_name -> grid.v1.Envelope
-	10, // 6: grid.v1.PushReply.refused:type_name -> grid.v1.Refusal
-	4,  // 7: grid.v1.PullRequest.scope:type_name -> grid.v1.Scope
-	12, // 8: grid.v1.PullRequest.listing:type_name -> grid.v1.Listing
-	13, // 9: grid.v1.Listing.jobs:type_name -> grid.v1.JobFilter
-	8,  // 10: grid.v1.PullReply.records:type_name -> grid.v1.Record
-	4,  // 11: grid.v1.ExchangeRequest.shard:type_name -> grid.v1.Scope
-	20, // 12: grid.v1.ExchangeRequest.held:type_name -> grid.v1.Run
-	8,  // 13: grid.v1.ExchangeRequest.checkpoints:type_name -> grid.v1.Record
-	19, // 14: grid.v1.ExchangeRequest.failure_sample:type_name -> grid.v1.FailureSample
-	17, // 15: grid.v1.ExchangeRequest.memory:type_name -> grid.v1.AgentMemory
-	25, // 16: grid.v1.ExchangeRequest.run_log:type_name -> grid.v1.RunLog
-	16, // 17: grid.v1.ExchangeRequest.progress:type_name -> grid.v1.RunProgress
-	18, // 18: grid.v1.AgentMemory.outgrown:type_name -> grid.v1.OutgrownBundle
-	69, // 19: grid.v1.FailureSample.failure:type_name -> grid.v1.Failure
-	20, // 20: grid.v1.ExchangeReply.lend:type_name -> grid.v1.Run
-	20, // 21: grid.v1.ExchangeReply.drop:type_name -> grid.v1.Run
-	8,  // 22: grid.v1.ExchangeReply.checkpoints:type_name -> grid.v1.Record
-	20, // 23: grid.v1.ExchangeReply.copies:type_name -> grid.v1.Run
+	5,  // 0: grid.v1.SyncRequest.scope:type_name -> grid.v1.Scope
+	9,  // 1: grid.v1.PushRequest.records:type_name -> grid.v1.Record
+	5,  // 2: grid.v1.PushRequest.bulk:type_name -> grid.v1.Scope
+	69, // 3: grid.v1.Record.envelope:type_name -> grid.v1.Envelope
+	70, // 4: grid.v1.Record.chains:type_name -> grid.v1.Chain
+	69, // 5: grid.v1.Record.receipts:type_name -> grid.v1.Envelope
+	11, // 6: grid.v1.PushReply.refused:type_name -> grid.v1.Refusal
+	5,  // 7: grid.v1.PullRequest.scope:type_name -> grid.v1.Scope
+	13, // 8: grid.v1.PullRequest.listing:type_name -> grid.v1.Listing
+	14, // 9: grid.v1.Listing.jobs:type_name -> grid.v1.JobFilter
+	9,  // 10: grid.v1.PullReply.records:type_name -> grid.v1.Record
+	5,  // 11: grid.v1.ExchangeRequest.shard:type_name -> grid.v1.Scope
+	21, // 12: grid.v1.ExchangeRequest.held:type_name -> grid.v1.Run
+	9,  // 13: grid.v1.ExchangeRequest.checkpoints:type_name -> grid.v1.Record
+	20, // 14: grid.v1.ExchangeRequest.failure_sample:type_name -> grid.v1.FailureSample
+	18, // 15: grid.v1.ExchangeRequest.memory:type_name -> grid.v1.AgentMemory
+	26, // 16: grid.v1.ExchangeRequest.run_log:type_name -> grid.v1.RunLog
+	17, // 17: grid.v1.ExchangeRequest.progress:type_name -> grid.v1.RunProgress
+	19, // 18: grid.v1.AgentMemory.outgrown:type_name -> grid.v1.OutgrownBundle
+	71, // 19: grid.v1.FailureSample.failure:type_name -> grid.v1.Failure
+	21, // 20: grid.v1.ExchangeReply.lend:type_name -> grid.v1.Run
+	21, // 21: grid.v1.ExchangeReply.drop:type_name -> grid.v1.Run
+	9,  // 22: grid.v1.ExchangeReply.checkpoints:type_name -> grid.v1.Record
+	21, // 23: grid.v1.ExchangeReply.copies:type_name -> grid.v1.Run
 	0,  // 24: grid.v1.ExchangeReply.health:type_name -> grid.v1.AgentHealth
-	18, // 25: grid.v1.ExchangeReply.outgrown:type_name -> grid.v1.OutgrownBundle
+	19, // 25: grid.v1.ExchangeReply.outgrown:type_name -> grid.v1.OutgrownBundle
 	0,  // 26: grid.v1.UnhealthyAgent.health:type_name -> grid.v1.AgentHealth
-	4,  // 27: grid.v1.NotesRequest.shard:type_name -> grid.v1.Scope
-	8,  // 28: grid.v1.NotesReply.checkpoints:type_name -> grid.v1.Record
-	29, // 29: grid.v1.NotesReply.leases:type_name -> grid.v1.Lease
-	25, // 30: grid.v1.NotesReply.run_log:type_name -> grid.v1.RunLog
-	27, // 31: grid.v1.RunLog.units:type_name -> grid.v1.TimedUnit
-	18, // 32: grid.v1.RunLog.outgrown:type_name -> grid.v1.OutgrownBundle
-	26, // 33: grid.v1.RunLog.largest_agents:type_name -> grid.v1.AgentCapacity
-	28, // 34: grid.v1.TimedUnit.runs:type_name -> grid.v1.TimedRun
-	20, // 35: grid.v1.Lease.runs:type_name -> grid.v1.Run
-	4,  // 36: grid.v1.SummaryRequest.shard:type_name -> grid.v1.Scope
-	36, // 37: grid.v1.SummaryReply.account:type_name -> grid.v1.HourlySpend
-	38, // 38: grid.v1.SummaryReply.blobs:type_name -> grid.v1.BlobCounts
-	35, // 39: grid.v1.SummaryReply.lent_units:type_name -> grid.v1.LentUnit
-	22, // 40: grid.v1.SummaryReply.unhealthy:type_name -> grid.v1.UnhealthyAgent
-	19, // 41: grid.v1.SummaryReply.failure_sample:type_name -> grid.v1.FailureSample
-	33, // 42: grid.v1.SummaryReply.run_times:type_name -> grid.v1.RunTimes
-	32, // 43: grid.v1.SummaryReply.count:type_name -> grid.v1.ShardTally
-	36, // 44: grid.v1.ShardTally.account:type_name -> grid.v1.HourlySpend
-	34, // 45: grid.v1.RunTimes.longest:type_name -> grid.v1.UnitTime
-	34, // 46: grid.v1.RunTimes.runaways:type_name -> grid.v1.UnitTime
-	34, // 47: grid.v1.RunTimes.most_restarted:type_name -> grid.v1.UnitTime
-	37, // 48: grid.v1.HourlySpend.spend:type_name -> grid.v1.Spend
-	4,  // 49: grid.v1.FailuresRequest.shard:type_name -> grid.v1.Scope
-	41, // 50: grid.v1.FailuresReply.units:type_name -> grid.v1.FailedUnit
-	69, // 51: grid.v1.FailedUnit.failure:type_name -> grid.v1.Failure
-	70, // 52: grid.v1.FailedUnit.pack:type_name -> grid.v1.Blob
-	70, // 53: grid.v1.GetRequest.range:type_name -> grid.v1.Blob
-	49, // 54: grid.v1.PutRequest.header:type_name -> grid.v1.PutHeader
-	70, // 55: grid.v1.PutHeader.blob:type_name -> grid.v1.Blob
-	1,  // 56: grid.v1.PutHeader.kind:type_name -> grid.v1.BlobKind
-	67, // 57: grid.v1.PutReply.receipt:type_name -> grid.v1.Envelope
-	57, // 58: grid.v1.ListReply.members:type_name -> grid.v1.Member
-	2,  // 59: grid.v1.Member.role:type_name -> grid.v1.Role
-	3,  // 60: grid.v1.Member.class:type_name -> grid.v1.Class
-	62, // 61: grid.v1.Revocations.revoked:type_name -> grid.v1.Revocation
-	2,  // 62: grid.v1.NodeMeta.role:type_name -> grid.v1.Role
-	3,  // 63: grid.v1.NodeMeta.class:type_name -> grid.v1.Class
-	5,  // 64: grid.v1.Records.Sync:input_type -> grid.v1.SyncRequest
-	7,  // 65: grid.v1.Records.Push:input_type -> grid.v1.PushRequest
-	11, // 66: grid.v1.Records.Pull:input_type -> grid.v1.PullRequest
-	15, // 67: grid.v1.Steward.Exchange:input_type -> grid.v1.ExchangeRequest
-	30, // 68: grid.v1.Steward.Summary:input_type -> grid.v1.SummaryRequest
-	39, // 69: grid.v1.Steward.Failures:input_type -> grid.v1.FailuresRequest
-	23, // 70: grid.v1.Steward.Notes:input_type -> grid.v1.NotesRequest
-	44, // 71: grid.v1.Blobs.Get:input_type -> grid.v1.GetRequest
-	46, // 72: grid.v1.Blobs.Have:input_type -> grid.v1.HaveRequest
-	48, // 73: grid.v1.Blobs.Put:input_type -> grid.v1.PutRequest
-	53, // 74: grid.v1.Blobs.Progress:input_type -> grid.v1.PutProgressRequest
-	50, // 75: grid.v1.Blobs.Release:input_type -> grid.v1.ReleaseRequest
-	42, // 76: grid.v1.Blobs.Announce:input_type -> grid.v1.AnnounceDownloadRequest
-	55, // 77: grid.v1.Members.List:input_type -> grid.v1.ListRequest
-	58, // 78: grid.v1.Members.DialBack:input_type -> grid.v1.DialBackRequest
-	60, // 79: grid.v1.Members.Revoked:input_type -> grid.v1.RevocationList
-	63, // 80: grid.v1.Machine.Inspect:input_type -> grid.v1.InspectRequest
-	6,  // 81: grid.v1.Records.Sync:output_type -> grid.v1.SyncReply
-	9,  // 82: grid.v1.Records.Push:output_type -> grid.v1.PushReply
-	14, // 83: grid.v1.Records.Pull:output_type -> grid.v1.PullReply
-	21, // 84: grid.v1.Steward.Exchange:output_type -> grid.v1.ExchangeReply
-	31, // 85: grid.v1.Steward.Summary:output_type -> grid.v1.SummaryReply
-	40, // 86: grid.v1.Steward.Failures:output_type -> grid.v1.FailuresReply
-	24, // 87: grid.v1.Steward.Notes:output_type -> grid.v1.NotesReply
-	45, // 88: grid.v1.Blobs.Get:output_type -> grid.v1.GetReply
-	47, // 89: grid.v1.Blobs.Have:output_type -> grid.v1.HaveReply
-	52, // 90: grid.v1.Blobs.Put:output_type -> grid.v1.PutReply
-	54, // 91: grid.v1.Blobs.Progress:output_type -> grid.v1.PutProgressReply
-	51, // 92: grid.v1.Blobs.Release:output_type -> grid.v1.ReleaseReply
-	43, // 93: grid.v1.Blobs.Announce:output_type -> grid.v1.AnnounceDownloadReply
-	56, // 94: grid.v1.Members.List:output_type -> grid.v1.ListReply
-	59, // 95: grid.v1.Members.DialBack:output_type -> grid.v1.DialBackReply
-	60, // 96: grid.v1.Members.Revoked:output_type -> grid.v1.RevocationList
-	64, // 97: grid.v1.Machine.Inspect:output_type -> grid.v1.InspectReply
-	81, // [81:98] is the sub-list for method output_type
-	64, // [64:81] is the sub-list for method input_type
-	64, // [64:64] is the sub-list for extension type_name
-	64, // [64:64] is the sub-list for extension extendee
-	0,  // [0:64] is the sub-list for field type_name
+	5,  // 27: grid.v1.NotesRequest.shard:type_name -> grid.v1.Scope
+	9,  // 28: grid.v1.NotesReply.checkpoints:type_name -> grid.v1.Record
+	30, // 29: grid.v1.NotesReply.leases:type_name -> grid.v1.Lease
+	26, // 30: grid.v1.NotesReply.run_log:type_name -> grid.v1.RunLog
+	28, // 31: grid.v1.RunLog.units:type_name -> grid.v1.TimedUnit
+	19, // 32: grid.v1.RunLog.outgrown:type_name -> grid.v1.OutgrownBundle
+	27, // 33: grid.v1.RunLog.largest_agents:type_name -> grid.v1.AgentCapacity
+	29, // 34: grid.v1.TimedUnit.runs:type_name -> grid.v1.TimedRun
+	21, // 35: grid.v1.Lease.runs:type_name -> grid.v1.Run
+	5,  // 36: grid.v1.SummaryRequest.shard:type_name -> grid.v1.Scope
+	38, // 37: grid.v1.SummaryReply.account:type_name -> grid.v1.HourlySpend
+	40, // 38: grid.v1.SummaryReply.blobs:type_name -> grid.v1.BlobCounts
+	37, // 39: grid.v1.SummaryReply.lent_units:type_name -> grid.v1.LentUnit
+	23, // 40: grid.v1.SummaryReply.unhealthy:type_name -> grid.v1.UnhealthyAgent
+	20, // 41: grid.v1.SummaryReply.failure_sample:type_name -> grid.v1.FailureSample
+	35, // 42: grid.v1.SummaryReply.run_times:type_name -> grid.v1.RunTimes
+	34, // 43: grid.v1.SummaryReply.count:type_name -> grid.v1.ShardTally
+	33, // 44: grid.v1.SummaryReply.unfinished_units:type_name -> grid.v1.UnfinishedUnit
+	1,  // 45: grid.v1.UnfinishedUnit.state:type_name -> grid.v1.UnitState
+	38, // 46: grid.v1.ShardTally.account:type_name -> grid.v1.HourlySpend
+	36, // 47: grid.v1.RunTimes.longest:type_name -> grid.v1.UnitTime
+	36, // 48: grid.v1.RunTimes.runaways:type_name -> grid.v1.UnitTime
+	36, // 49: grid.v1.RunTimes.most_restarted:type_name -> grid.v1.UnitTime
+	39, // 50: grid.v1.HourlySpend.spend:type_name -> grid.v1.Spend
+	5,  // 51: grid.v1.FailuresRequest.shard:type_name -> grid.v1.Scope
+	43, // 52: grid.v1.FailuresReply.units:type_name -> grid.v1.FailedUnit
+	71, // 53: grid.v1.FailedUnit.failure:type_name -> grid.v1.Failure
+	72, // 54: grid.v1.FailedUnit.pack:type_name -> grid.v1.Blob
+	72, // 55: grid.v1.GetRequest.range:type_name -> grid.v1.Blob
+	51, // 56: grid.v1.PutRequest.header:type_name -> grid.v1.PutHeader
+	72, // 57: grid.v1.PutHeader.blob:type_name -> grid.v1.Blob
+	2,  // 58: grid.v1.PutHeader.kind:type_name -> grid.v1.BlobKind
+	69, // 59: grid.v1.PutReply.receipt:type_name -> grid.v1.Envelope
+	59, // 60: grid.v1.ListReply.members:type_name -> grid.v1.Member
+	3,  // 61: grid.v1.Member.role:type_name -> grid.v1.Role
+	4,  // 62: grid.v1.Member.class:type_name -> grid.v1.Class
+	64, // 63: grid.v1.Revocations.revoked:type_name -> grid.v1.Revocation
+	3,  // 64: grid.v1.NodeMeta.role:type_name -> grid.v1.Role
+	4,  // 65: grid.v1.NodeMeta.class:type_name -> grid.v1.Class
+	6,  // 66: grid.v1.Records.Sync:input_type -> grid.v1.SyncRequest
+	8,  // 67: grid.v1.Records.Push:input_type -> grid.v1.PushRequest
+	12, // 68: grid.v1.Records.Pull:input_type -> grid.v1.PullRequest
+	16, // 69: grid.v1.Steward.Exchange:input_type -> grid.v1.ExchangeRequest
+	31, // 70: grid.v1.Steward.Summary:input_type -> grid.v1.SummaryRequest
+	41, // 71: grid.v1.Steward.Failures:input_type -> grid.v1.FailuresRequest
+	24, // 72: grid.v1.Steward.Notes:input_type -> grid.v1.NotesRequest
+	46, // 73: grid.v1.Blobs.Get:input_type -> grid.v1.GetRequest
+	48, // 74: grid.v1.Blobs.Have:input_type -> grid.v1.HaveRequest
+	50, // 75: grid.v1.Blobs.Put:input_type -> grid.v1.PutRequest
+	55, // 76: grid.v1.Blobs.Progress:input_type -> grid.v1.PutProgressRequest
+	52, // 77: grid.v1.Blobs.Release:input_type -> grid.v1.ReleaseRequest
+	44, // 78: grid.v1.Blobs.Announce:input_type -> grid.v1.AnnounceDownloadRequest
+	57, // 79: grid.v1.Members.List:input_type -> grid.v1.ListRequest
+	60, // 80: grid.v1.Members.DialBack:input_type -> grid.v1.DialBackRequest
+	62, // 81: grid.v1.Members.Revoked:input_type -> grid.v1.RevocationList
+	65, // 82: grid.v1.Machine.Inspect:input_type -> grid.v1.InspectRequest
+	7,  // 83: grid.v1.Records.Sync:output_type -> grid.v1.SyncReply
+	10, // 84: grid.v1.Records.Push:output_type -> grid.v1.PushReply
+	15, // 85: grid.v1.Records.Pull:output_type -> grid.v1.PullReply
+	22, // 86: grid.v1.Steward.Exchange:output_type -> grid.v1.ExchangeReply
+	32, // 87: grid.v1.Steward.Summary:output_type -> grid.v1.SummaryReply
+	42, // 88: grid.v1.Steward.Failures:output_type -> grid.v1.FailuresReply
+	25, // 89: grid.v1.Steward.Notes:output_type -> grid.v1.NotesReply
+	47, // 90: grid.v1.Blobs.Get:output_type -> grid.v1.GetReply
+	49, // 91: grid.v1.Blobs.Have:output_type -> grid.v1.HaveReply
+	54, // 92: grid.v1.Blobs.Put:output_type -> grid.v1.PutReply
+	56, // 93: grid.v1.Blobs.Progress:output_type -> grid.v1.PutProgressReply
+	53, // 94: grid.v1.Blobs.Release:output_type -> grid.v1.ReleaseReply
+	45, // 95: grid.v1.Blobs.Announce:output_type -> grid.v1.AnnounceDownloadReply
+	58, // 96: grid.v1.Members.List:output_type -> grid.v1.ListReply
+	61, // 97: grid.v1.Members.DialBack:output_type -> grid.v1.DialBackReply
+	62, // 98: grid.v1.Members.Revoked:output_type -> grid.v1.RevocationList
+	66, // 99: grid.v1.Machine.Inspect:output_type -> grid.v1.InspectReply
+	83, // [83:100] is the sub-list for method output_type
+	66, // [66:83] is the sub-list for method input_type
+	66, // [66:66] is the sub-list for extension type_name
+	66, // [66:66] is the sub-list for extension extendee
+	0,  // [0:66] is the sub-list for field type_name
 }
 
 func init() { file_grid_v1_peer_proto_init() }
@@ -5490,14 +5645,14 @@ func file_grid_v1_peer_proto_init() {
 		return
 	}
 	file_grid_v1_records_proto_init()
-	file_grid_v1_peer_proto_msgTypes[31].OneofWrappers = []any{}
+	file_grid_v1_peer_proto_msgTypes[32].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_grid_v1_peer_proto_rawDesc), len(file_grid_v1_peer_proto_rawDesc)),
-			NumEnums:      4,
-			NumMessages:   63,
+			NumEnums:      5,
+			NumMessages:   64,
 			NumExtensions: 0,
 			NumServices:   5,
 		},

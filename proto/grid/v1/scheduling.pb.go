@@ -537,6 +537,60 @@ func (x *JobControl) GetPriority() int32 {
 	return 0
 }
 
+// StopUnits is a record by which a job's submitter or an operator ends some units. Since revision 7.
+type StopUnits struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Job   []byte                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	// At most 1000, in ascending order.
+	Units         []uint64 `protobuf:"varint,2,rep,packed,name=units,proto3" json:"units,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StopUnits) Reset() {
+	*x = StopUnits{}
+	mi := &file_grid_v1_scheduling_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StopUnits) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StopUnits) ProtoMessage() {}
+
+func (x *StopUnits) ProtoReflect() protoreflect.Message {
+	mi := &file_grid_v1_scheduling_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StopUnits.ProtoReflect.Descriptor instead.
+func (*StopUnits) Descriptor() ([]byte, []int) {
+	return file_grid_v1_scheduling_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *StopUnits) GetJob() []byte {
+	if x != nil {
+		return x.Job
+	}
+	return nil
+}
+
+func (x *StopUnits) GetUnits() []uint64 {
+	if x != nil {
+		return x.Units
+	}
+	return nil
+}
+
 var File_grid_v1_scheduling_proto protoreflect.FileDescriptor
 
 const file_grid_v1_scheduling_proto_rawDesc = "" +
@@ -567,7 +621,10 @@ const file_grid_v1_scheduling_proto_rawDesc = "" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x12\n" +
 	"\x04held\x18\x03 \x01(\bR\x04held\x12'\n" +
 	"\x0fignore_failures\x18\x04 \x01(\bR\x0eignoreFailures\x12\x1a\n" +
-	"\bpriority\x18\x05 \x01(\x11R\bpriority*\xf4\x03\n" +
+	"\bpriority\x18\x05 \x01(\x11R\bpriority\"3\n" +
+	"\tStopUnits\x12\x10\n" +
+	"\x03job\x18\x01 \x01(\fR\x03job\x12\x14\n" +
+	"\x05units\x18\x02 \x03(\x04R\x05units*\xf4\x03\n" +
 	"\bObstacle\x12\x11\n" +
 	"\rOBSTACLE_NONE\x10\x00\x12\x14\n" +
 	"\x10OBSTACLE_VERSION\x10\x01\x12\x15\n" +
@@ -609,7 +666,7 @@ func file_grid_v1_scheduling_proto_rawDescGZIP() []byte {
 }
 
 var file_grid_v1_scheduling_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_grid_v1_scheduling_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_grid_v1_scheduling_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_grid_v1_scheduling_proto_goTypes = []any{
 	(Obstacle)(0),          // 0: grid.v1.Obstacle
 	(*WaitingRequest)(nil), // 1: grid.v1.WaitingRequest
@@ -619,14 +676,15 @@ var file_grid_v1_scheduling_proto_goTypes = []any{
 	(*ProblemCount)(nil),   // 5: grid.v1.ProblemCount
 	(*ObstaclesReply)(nil), // 6: grid.v1.ObstaclesReply
 	(*JobControl)(nil),     // 7: grid.v1.JobControl
-	(*MachineProblem)(nil), // 8: grid.v1.MachineProblem
+	(*StopUnits)(nil),      // 8: grid.v1.StopUnits
+	(*MachineProblem)(nil), // 9: grid.v1.MachineProblem
 }
 var file_grid_v1_scheduling_proto_depIdxs = []int32{
 	3, // 0: grid.v1.WaitingReply.jobs:type_name -> grid.v1.JobObstacles
 	4, // 1: grid.v1.JobObstacles.counts:type_name -> grid.v1.ObstacleCount
 	0, // 2: grid.v1.ObstacleCount.obstacle:type_name -> grid.v1.Obstacle
 	5, // 3: grid.v1.ObstacleCount.causes:type_name -> grid.v1.ProblemCount
-	8, // 4: grid.v1.ProblemCount.problem:type_name -> grid.v1.MachineProblem
+	9, // 4: grid.v1.ProblemCount.problem:type_name -> grid.v1.MachineProblem
 	0, // 5: grid.v1.ObstaclesReply.obstacles:type_name -> grid.v1.Obstacle
 	1, // 6: grid.v1.Scheduling.Why:input_type -> grid.v1.WaitingRequest
 	1, // 7: grid.v1.Scheduling.Obstacles:input_type -> grid.v1.WaitingRequest
@@ -651,7 +709,7 @@ func file_grid_v1_scheduling_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_grid_v1_scheduling_proto_rawDesc), len(file_grid_v1_scheduling_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   7,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"idlegrid/agent/executor"
-	"idlegrid/agent/internal/worker/internal/workertest"
 	"idlegrid/agent/internal/worker/lease"
 	"idlegrid/agent/internal/worker/link"
 	"idlegrid/agent/internal/worker/loop"
+	"idlegrid/agent/internal/workertest"
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/records"
 	"idlegrid/agent/peer/steward"

@@ -70,6 +70,18 @@ func (t *Table) Take(count int) []Unit {
 	return units
 }
 
+// TakeMatching is Take for the queued units whose numbers match.
+func (t *Table) TakeMatching(matches func(unit uint64) bool) (units []Unit) {
+	t.queue = slices.DeleteFunc(t.queue, func(u Unit) bool {
+		if !matches(u.Number) {
+			return false
+		}
+		units = append(units, u)
+		return true
+	})
+	return units
+}
+
 // Start moves the first count units of the queue, at least one, into a new run.
 func (t *Table) Start(count int, cancel context.CancelCauseFunc, now time.Time) *Run {
 	units := t.Take(count)

@@ -14,9 +14,9 @@ func (o *Outbox) reportedText(s *Shard, text string) string {
 }
 
 // ProtectText encrypts a failure message or an observation if the shard's job is confidential. Stewards must be able to read the
-// mark of a quiet exit, which has nothing of the job's data.
+// marks of a quiet exit and a stop, which have nothing of the job's data.
 func (o *Outbox) ProtectText(s *Shard, text string) string {
-	if text == "" || text == ledger.QuietExitText || !s.Job.Manifest.IsEncrypted() {
+	if text == "" || text == ledger.QuietExitText || text == ledger.StoppedText || !s.Job.Manifest.IsEncrypted() {
 		return text
 	}
 	if s.Key == nil {

@@ -15,6 +15,7 @@ import (
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
 	"idlegrid/jobs/confidential"
+	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
 )
 
@@ -164,18 +165,21 @@ func (o *Outbox) journal(ctx context.Context, b batch) (records.Offer, error) {
 
 // storePack adds a batch's results to the report, stores their outcomes in one blob, and returns the receipts of its holders.
 func (o *Outbox) storePack(ctx context.Context, b batch, report *record.Report) ([]record.Envelope, error) {
-	if len(b.parts) == 0 {
-		return nil, nil
-	}
 	var contents []record.UnitContent
 	for _, p := range b.parts {
 		bundle := record.BundleReport{Bundle: p.bundle.Number, Attempt: p.bundle.Attempt}
 		for _, r := range p.results {
-			r.Report.Outcome = b.key.ReportedDigest(jobs.UnitID{Job: report.Job, Unit: r.Report.Unit}, r.Outcome.digest)
+			if !r.Outcome.digest.IsZero() {
+				r.Report.Outcome = b.key.ReportedDigest(jobs.UnitID{Job: report.Job, Unit: r.Report.Unit}, r.Outcome.digest)
+				contents = append(contents, record.UnitContent{Unit: r.Report.Unit, Digest: r.Outcome.digest, Encoded: r.Outcome.content})
+			}
 			bundle.Units = append(bundle.Units, r.Report)
-			contents = append(contents, record.UnitContent{Unit: r.Report.Unit, Digest: r.Outcome.digest, Encoded: r.Outcome.content})
 		}
 		report.Bundles = append(report.Bundles, bundle)
+	}
+	ledger.MakeStopsFinal(report, b.shard.Job.Manifest)
+	if len(contents) == 0 {
+		return nil, nil
 	}
 	var err error
 	if report.Pack, err = o.storeLocally(b, contents); err != nil {

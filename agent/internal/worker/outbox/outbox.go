@@ -37,6 +37,7 @@ import (
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/records"
 	"idlegrid/jobs"
+	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/record"
 )
 
@@ -114,14 +115,15 @@ func (o *Outbox) Backlog() int { return o.backlog }
 // Result is a finished unit.
 type Result struct {
 	Report  record.UnitReport // Add sets its Outcome
-	Outcome Outcome
+	Outcome Outcome           // zero for a unit that was stopped before it started
 	// Checkpointed is the unit's CPU time at the run's newest checkpoint; 0: the run stored none.
 	Checkpointed time.Duration
 }
 
 // Add takes over the result of a unit, and marks the unit as finished in its lease table.
 func (o *Outbox) Add(s *Shard, b *lease.Bundle, r Result, now time.Time) {
-	s.Leases.Finish(lease.Unit{Bundle: b, Number: r.Report.Unit}, r.Report.Failure.Failed())
+	stopped := ledger.IsStopped(r.Report.Failure)
+	s.Leases.Finish(lease.Unit{Bundle: b, Number: r.Report.Unit}, r.Report.Failure.Failed() && !stopped)
 	p := o.open[b]
 	if p == nil {
 		p = &part{shard: s, bundle: b, openedAt: now}
@@ -133,7 +135,7 @@ func (o *Outbox) Add(s *Shard, b *lease.Bundle, r Result, now time.Time) {
 	if s.closed {
 		delete(o.open, b)
 		o.discard(p, now)
-	} else if b.Complete() || p.bytes >= PackBytes {
+	} else if b.Complete() || p.bytes >= PackBytes || stopped {
 		o.Expedite(b, now)
 	}
 }

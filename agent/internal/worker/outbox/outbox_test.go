@@ -10,10 +10,10 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"idlegrid/agent/internal/worker/internal/workertest"
 	"idlegrid/agent/internal/worker/lease"
 	"idlegrid/agent/internal/worker/link"
 	"idlegrid/agent/internal/worker/loop"
+	"idlegrid/agent/internal/workertest"
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/agent/peer/records"

@@ -1,4 +1,4 @@
-// Package workertest sets up an agent's identity and storage for the tests of the worker's packages.
+// Package workertest sets up an agent's identity and storage for the tests of the worker's packages and the stopper.
 package workertest
 
 import (
@@ -109,4 +109,14 @@ func (a *Agent) Submit(person string, units uint64, changes ...func(*manifest.Ma
 	a.Must(err)
 	a.Put(job.ID, program)
 	return job
+}
+
+// Stop adds an operator's request to stop some units.
+func (a *Agent) Stop(job jobs.JobID, units ...uint64) {
+	a.t.Helper()
+	operator, stop := a.grid.Role(peer.Operator, "it"), record.Stop{Job: job, Units: units}
+	offer := records.Offer{Record: records.Record{Envelope: record.Sign(record.TypeStop, stop.Encode(), operator.Key)}, Chains: [][][]byte{operator.Chain}}
+	if _, refused, err := a.Store.Add(a.t.Context(), []records.Offer{offer}, false); err != nil || len(refused) > 0 {
+		a.t.Fatalf("cannot stop units: %v, %v", refused, err)
+	}
 }
