@@ -182,6 +182,11 @@ func (c *Coordinator) details(ctx context.Context, id jobs.JobID) (*web.Details,
 	for _, s := range c.gather.Shards(j, j.Manifest.Shards()) {
 		counts.ByShard = append(counts.ByShard, s.GetFailed()+s.GetConflict())
 	}
+	if d.Whole.Open > 0 {
+		if d.Unfinished, err = c.results.Unfinished(ctx, j.ID); err != nil {
+			return nil, err
+		}
+	}
 	found, err := c.results.Find(ctx, counts)
 	if err != nil {
 		return nil, err
@@ -206,7 +211,7 @@ func (c *Coordinator) timingNotices(j records.Job, retries []records.Job, whole 
 		}
 	}
 	return report.Notices(timing.Job{
-		ID: j.ID, Manifest: j.Manifest, Open: whole.Open, UsefulCPU: whole.CPU, WithoutKeepAwake: withoutKeepAwake,
+		ID: j.ID, Manifest: j.Manifest, Open: whole.Open, UsefulCPU: whole.CPU, WithoutKeepAwake: withoutKeepAwake, Renumbered: whole.Subset,
 	})
 }
 

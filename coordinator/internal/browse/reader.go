@@ -28,12 +28,13 @@ const (
 
 // Reader reads results from the agents. Its methods may be called concurrently.
 type Reader struct {
-	connect  func() (*gridclient.Client, error)
-	log      *slog.Logger
-	sessions *cache[jobs.JobID, *session]
-	units    *cache[jobs.UnitID, *Unit]
-	lists    *cache[listKey, cachedList]
-	findings *cache[jobs.JobID, *lastFindings]
+	connect    func() (*gridclient.Client, error)
+	log        *slog.Logger
+	sessions   *cache[jobs.JobID, *session]
+	units      *cache[jobs.UnitID, *Unit]
+	lists      *cache[listKey, cachedList]
+	findings   *cache[jobs.JobID, *lastFindings]
+	unfinished *cache[jobs.JobID, *lastUnfinished]
 
 	searching chan struct{} // holds a token while Find asks agents
 }
@@ -42,10 +43,11 @@ type Reader struct {
 func New(connect func() (*gridclient.Client, error), log *slog.Logger) *Reader {
 	return &Reader{
 		connect: connect, log: log,
-		sessions: newCache[jobs.JobID, *session](sessionLife, maxCached, log),
-		units:    newCache[jobs.UnitID, *Unit](unitLife, maxCached, log),
-		lists:    newCache[listKey, cachedList](listLife, maxLists, log),
-		findings: newCache[jobs.JobID, *lastFindings](findingsLife, maxFindings, log),
+		sessions:   newCache[jobs.JobID, *session](sessionLife, maxCached, log),
+		units:      newCache[jobs.UnitID, *Unit](unitLife, maxCached, log),
+		lists:      newCache[listKey, cachedList](listLife, maxLists, log),
+		findings:   newCache[jobs.JobID, *lastFindings](findingsLife, maxFindings, log),
+		unfinished: newCache[jobs.JobID, *lastUnfinished](findingsLife, maxFindings, log),
 
 		searching: make(chan struct{}, 1),
 	}
@@ -53,6 +55,7 @@ func New(connect func() (*gridclient.Client, error), log *slog.Logger) *Reader {
 
 // Close waits for running calls, whose contexts must have been cancelled, and deletes all temporary files.
 func (r *Reader) Close() {
+	r.unfinished.close()
 	r.findings.close()
 	r.lists.close()
 	r.units.close()

@@ -40,8 +40,10 @@ type Job struct {
 	Manifest  *manifest.Manifest
 	Open      uint64
 	UsefulCPU time.Duration
-	// Collecting is set if the reader's command is waiting for the results, and so will fetch them when the job is cancelled.
+	// Collecting is set if the reader's command is waiting for the results.
 	Collecting bool
+	// Renumbered is set if the reader's gridctl may number the units differently, because it knows the job's reused results.
+	Renumbered bool
 	// WithoutKeepAwake is the number of the job's PCs that are known to sleep while they work.
 	WithoutKeepAwake int
 }
@@ -60,14 +62,20 @@ type Notice struct {
 func (n Notice) Message(values func(unit uint64) string) string {
 	names := make([]string, len(n.Units))
 	for i, unit := range n.Units {
-		if names[i] = "unit " + strconv.FormatUint(unit, 10); values == nil {
-			continue
-		}
-		if text := values(unit); text != "" {
-			names[i] += " (" + text + ")"
-		}
+		names[i] = UnitName(unit, values)
 	}
 	return strings.Replace(n.Text, "{units}", strings.Join(names, ", "), 1)
+}
+
+// UnitName returns such as "unit 3 (file=a.csv)". See Notice.Message for values.
+func UnitName(unit uint64, values func(unit uint64) string) string {
+	name := "unit " + strconv.FormatUint(unit, 10)
+	if values != nil {
+		if text := values(unit); text != "" {
+			name += " (" + text + ")"
+		}
+	}
+	return name
 }
 
 // Notices returns what a user should know about the job, which is nothing for an ordinary one.
@@ -90,7 +98,7 @@ func (r *Report) Notices(j Job) (all []Notice) {
 		all = append(all, Notice{
 			Kind: Memory, size: r.AwaitingMemory,
 			Text: program.Count(r.AwaitingMemory, "unit") + " outgrew all the memory that a PC offers, and may wait up to a day for a larger PC",
-			Hint: "if that is unexpected, look for a memory leak. " + cancelHint(j),
+			Hint: "if that is unexpected, look for a memory leak. " + listHint(j),
 		})
 	}
 	return all
@@ -107,14 +115,14 @@ func (r *Report) runawayNotice(j Job) Notice {
 	} else if listed > 1 {
 		n.Text = "{units} have run for as long as "
 	}
-	n.Text += duration(longest) + ", but the slowest finished one took " + duration(r.LongestSuccessSeconds)
+	n.Text += Duration(longest) + ", but the slowest finished one took " + Duration(r.LongestSuccessSeconds)
 	n.Hint = stopHint(j, n.Units[0])
 	return n
 }
 
 func (r *Report) longNotice(j Job) Notice {
 	u := r.Longest
-	n := Notice{Kind: Long, Units: []uint64{u.Number}, Text: "{units} has run for " + duration(u.Seconds), Hint: stopHint(j, u.Number), size: u.Seconds}
+	n := Notice{Kind: Long, Units: []uint64{u.Number}, Text: "{units} has run for " + Duration(u.Seconds), Hint: stopHint(j, u.Number), size: u.Seconds}
 	if j.Open > 1 {
 		n.Text += ", and too few others have finished to tell whether that is normal"
 	}
@@ -122,23 +130,27 @@ func (r *Report) longNotice(j Job) Notice {
 }
 
 func stopHint(j Job, unit uint64) string {
-	return fmt.Sprintf("gridctl logs %s %d shows the output so far. %s", j.ID.Short(), unit, cancelHint(j))
+	if j.Renumbered {
+		return listHint(j)
+	}
+	return fmt.Sprintf("gridctl logs %[1]s %[2]d shows its output, and gridctl cancel %[1]s --unit %[2]d stops it", j.ID.Short(), unit) + j.terminalHint()
 }
 
-// cancelHint puts the download first, because the grid deletes the results of a cancelled job.
-func cancelHint(j Job) string {
-	id := j.ID.Short()
-	hint := fmt.Sprintf("To stop the whole job (%s) and keep the finished results", program.Count(j.Open, "unfinished unit"))
+func listHint(j Job) string {
+	return fmt.Sprintf("gridctl status %[1]s --units lists the units, and gridctl cancel %[1]s --unit N stops one", j.ID.Short()) + j.terminalHint()
+}
+
+func (j Job) terminalHint() string {
 	if j.Collecting {
-		return hint + ", leave this command running and type in another terminal: gridctl cancel " + id
+		return " (use another terminal)"
 	}
-	return hint + ": gridctl results " + id + ", and then: gridctl cancel " + id
+	return ""
 }
 
 // restartNotice names no cause: stewards do not know it, and it could reveal that an owner has returned.
 func (r *Report) restartNotice(j Job) Notice {
 	n := Notice{Kind: Restarts, Hint: r.checkpointHint(j.Manifest), size: r.LostSeconds}
-	n.Text = fmt.Sprintf("interruptions caused %s, which lost about %s of work", program.Count(r.Restarts, "restart"), duration(r.LostSeconds))
+	n.Text = fmt.Sprintf("interruptions caused %s, which lost about %s of work", program.Count(r.Restarts, "restart"), Duration(r.LostSeconds))
 	if u := r.MostRestarted; u.Restarts > 1 {
 		n.Units, n.Text = []uint64{u.Number}, fmt.Sprintf("%s; {units} restarted %d times", n.Text, u.Restarts)
 	}
@@ -171,8 +183,8 @@ func (r *Report) checkpointHint(m *manifest.Manifest) string {
 	return "checkpoints would keep that work: see WebAssembly in the manual's programs.md"
 }
 
-// duration returns such as "12s", "16m" or "30h05m".
-func duration(seconds uint64) string {
+// Duration returns such as "12s", "16m" or "30h05m".
+func Duration(seconds uint64) string {
 	switch {
 	case seconds == 0:
 		return "less than 1s"

@@ -109,6 +109,8 @@ type Details struct {
 	Reasons  []why.Reason     // why agents do not run it, unless it is held or over
 	Offline  why.Offline      // PCs that could run it
 	Problems []string         // what could not be found out
+
+	Unfinished *browse.Unfinished // of Whole; nil if no unit is open
 }
 
 // Shard is a part of a job with stewards of its own, as one of them told of it last. Agents have no names here.

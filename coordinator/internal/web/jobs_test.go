@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"idlegrid/coordinator/internal/browse"
+	userjob "idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/timing"
 	"idlegrid/jobs"
 )
@@ -139,7 +141,19 @@ func TestJobPageNamesRunaways(t *testing.T) {
 	b.sees("/jobs/"+d.ID.String(), nil, `id="timing"`)
 	report := timing.Report{RunawayCount: 1, Runaways: []timing.Unit{{Number: 77, Seconds: 7200}}}
 	d.Timing = report.Notices(timing.Job{ID: d.ID, Manifest: d.Manifest, Open: 1})
-	b.sees("/jobs/"+d.ID.String(), []string{"unit 77 has run for 2h00m", "and then: gridctl cancel", `/units/77"`})
+	b.sees("/jobs/"+d.ID.String(), []string{"unit 77 has run for 2h00m", "--unit 77 stops it", `/units/77"`})
+	d.Timing = report.Notices(timing.Job{ID: d.ID, Manifest: d.Manifest, Open: 1, Renumbered: true})
+	b.sees("/jobs/"+d.ID.String(), []string{"--unit N stops one"}, "--unit 77")
+}
+
+func TestJobPageListsUnfinishedUnits(t *testing.T) {
+	f := some()
+	b, d := logIn(t, newPage(t, f, nil), submitter()), f.details
+	b.sees("/jobs/"+d.ID.String(), nil, `id="unfinished"`)
+	d.Unfinished = &browse.Unfinished{Values: map[uint64]string{77: hostile}, Unfinished: userjob.Unfinished{
+		Total: 30, Units: []userjob.UnfinishedUnit{{Number: 77, State: "running", Seconds: new(uint64(7800)), Restarts: new(uint32(3))}},
+	}}
+	b.sees("/jobs/"+d.ID.String(), []string{"1 of 30", `77</th><td>running</td><td class="number">2h10m</td><td class="number">3</td><td class="long"><code>&lt;script`})
 }
 
 func TestJobsPageSaysWhenEndedJobsAreLeftOut(t *testing.T) {

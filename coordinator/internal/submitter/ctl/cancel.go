@@ -14,17 +14,26 @@ import (
 
 func newCancelCommand(a *app) *cobra.Command {
 	var yes bool
+	var units []string
 	cmd := &cobra.Command{
 		Use:   "cancel JOB...",
-		Short: "Cancel jobs permanently",
+		Short: "Cancel jobs permanently, or stop single units",
 		Long: "cancel stops jobs permanently, within seconds. Results that were accepted until then can be fetched for an\n" +
 			"hour.\n\n" +
+			"With --unit, only those units stop, and the job continues. They count as failed, keep their output so far, and\n" +
+			"can be retried. gridctl status JOB --units shows their numbers.\n\n" +
 			"On a terminal it asks for confirmation, unless you pass --yes. Without a terminal it cancels running jobs at\n" +
 			"once, but deletes the results of a finished job only with --yes. Operators may cancel any job.",
-		Example: "  gridctl cancel tour --yes",
+		Example: "  gridctl cancel tour --yes\n  gridctl cancel tour --unit 7",
 		Args:    someJobs,
-		RunE:    func(cmd *cobra.Command, args []string) error { return a.cancel(cmd.Context(), args, yes) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("unit") {
+				return a.cancelUnits(cmd.Context(), args, units, yes)
+			}
+			return a.cancel(cmd.Context(), args, yes)
+		},
 	}
+	cmd.Flags().StringArrayVar(&units, "unit", nil, "stop only the units with these `NUMBERS`, such as 3 or 3,7-9")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
 	return cmd
 }

@@ -13,16 +13,24 @@ import (
 )
 
 func newStatusCommand(a *app) *cobra.Command {
+	var units bool
 	cmd := &cobra.Command{
 		Use:   "status [JOB]",
 		Short: "Show your jobs, or one of them",
 		Long: "status shows the progress of your jobs, and why any of them is waiting. JOB is six or more digits of a job's\n" +
 			"ID, or its name, which means the newest of that name. For one job, -o wide also lists the first 64 leased\n" +
-			"units and the age of their newest checkpoints.",
-		Example: "  gridctl status tour\n  gridctl status tour -o wide",
+			"units and the age of their newest checkpoints.\n\n" +
+			"--units lists a job's unfinished units instead, longest first. RUN TIME is that of the unit's longest run.",
+		Example: "  gridctl status tour\n  gridctl status tour --units",
 		Args:    atMostOneJob,
-		RunE:    func(cmd *cobra.Command, args []string) error { return a.status(cmd.Context(), args) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if units {
+				return a.statusOfUnits(cmd.Context(), args)
+			}
+			return a.status(cmd.Context(), args)
+		},
 	}
+	cmd.Flags().BoolVar(&units, "units", false, "list the job's unfinished units")
 	a.outputFlag(cmd)
 	return cmd
 }

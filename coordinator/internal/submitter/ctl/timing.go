@@ -30,13 +30,19 @@ func unitValues(ctx context.Context, j *job.Job) func(unit uint64) string {
 	var parameters results.Parameters
 	return func(unit uint64) string {
 		if parameters == nil {
-			ctx, cancel := context.WithTimeout(gridclient.WithoutWaking(ctx), valuesTimeout)
-			defer cancel()
-			var err error
-			if parameters, err = j.Parameters(ctx); err != nil { // They are confidential or offline. The number still names the unit.
-				parameters = results.NoParameters{}
-			}
+			parameters, _ = fetchParameters(ctx, j) // If they are confidential or offline, the number still names the unit.
 		}
 		return results.DescribeParameters(parameters, unit)
 	}
+}
+
+// fetchParameters returns the units' parameters, or results.NoParameters with an error.
+func fetchParameters(ctx context.Context, j *job.Job) (results.Parameters, error) {
+	ctx, cancel := context.WithTimeout(gridclient.WithoutWaking(ctx), valuesTimeout)
+	defer cancel()
+	parameters, err := j.Parameters(ctx)
+	if err != nil {
+		return results.NoParameters{}, err
+	}
+	return parameters, nil
 }

@@ -2,6 +2,7 @@ package ctl
 
 import (
 	"encoding/json"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -26,14 +27,14 @@ func (d *desk) loopOn(input uint64) {
 }
 
 // cancelAsHinted runs a waiting command, and follows its hint in another terminal a minute after it appears.
-func (d *desk) cancelAsHinted(command string) transcript {
+func (d *desk) cancelAsHinted(command string, moreFlags ...string) transcript {
 	var term terminal
 	var other sync.WaitGroup
 	term.stderr.onWrite = func(p []byte) {
 		if hinted := (transcript{stderr: string(p)}).stopCommands(); hinted != nil {
 			other.Go(func() {
 				time.Sleep(time.Minute)
-				d.run(hinted[0])
+				d.run(strings.Join(append(hinted[:1], moreFlags...), " "))
 			})
 		}
 	}
@@ -42,8 +43,7 @@ func (d *desk) cancelAsHinted(command string) transcript {
 }
 
 func (r transcript) stopCommands() []string {
-	_, r.stderr, _ = strings.Cut(r.stderr, "To stop")
-	return r.hinted("the whole job")
+	return regexp.MustCompile(`gridctl cancel \w+ --unit \d+`).FindAllString(r.stderr, -1)
 }
 
 func (d *desk) expectResultFiles(dir string, want int) {
@@ -83,9 +83,10 @@ func TestRunawayInAConfidentialBundle(t *testing.T) {
 			d.run(command)
 		}
 		d.grid.Eventually(time.Minute, "the unit stops", func() bool { return d.grid.Running() == 0 })
+		d.expect(exitIncomplete, "gridctl results study")
 		d.expectResultFiles("study-results", 5)
 		if after := d.expect(exitDone, "gridctl status study"); after.stopCommands() != nil {
-			d.t.Error("a cancelled job has a runaway")
+			d.t.Error("a stopped unit is a runaway")
 		}
 	})
 }
@@ -106,7 +107,7 @@ func TestParallelNamesACommandIfAllAreRunaways(t *testing.T) {
 	needsLinuxAgents(t)
 	atDesk(t, 1, 2, func(d *desk) {
 		d.loopOn(8) // The simulator takes the command's name for the input.
-		d.cancelAsHinted("gridctl parallel --unit-timeout 24h 8 ::: a b").mustMention(d.t, "(8 ", "has run for 16m, and too few others")
+		d.cancelAsHinted("gridctl parallel --unit-timeout 24h 8 ::: a b", "--unit 0,1").mustMention(d.t, "(8 ", "has run for 16m, and too few others")
 	})
 }
 

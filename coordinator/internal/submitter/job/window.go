@@ -145,10 +145,17 @@ func (j *Job) EachUnit(ctx context.Context, visit func(number uint64, u Unit)) e
 	})
 }
 
+func (j *Job) checkNumber(number uint64) error {
+	if number >= j.Units() {
+		return jobs.Errorf(jobs.Invalid, "unit %d: job %s has the units 0 to %d", number, j.ID().Short(), j.Units()-1)
+	}
+	return nil
+}
+
 // Locate returns the place of a unit. It needs the unit's reports only if the job has retries.
 func (j *Job) Locate(ctx context.Context, number uint64) (Place, error) {
-	if number >= j.Units() {
-		return Place{}, jobs.Errorf(jobs.Invalid, "unit %d: job %s has the units 0 to %d", number, j.ID().Short(), j.Units()-1)
+	if err := j.checkNumber(number); err != nil {
+		return Place{}, err
 	}
 	if len(j.Runs()) > 1 {
 		if err := j.PullRange(ctx, number, number+1); err != nil {
