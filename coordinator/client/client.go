@@ -26,6 +26,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/jobfile"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/sent"
+	"idlegrid/jobs/notice"
 )
 
 // Options configure a Client.
@@ -43,7 +44,7 @@ type Options struct {
 // Client is one user's connection to a grid. Its methods, except Close, may be called concurrently.
 type Client struct {
 	grid   *gridclient.Client
-	notify func(string)
+	notify func(notice.Notice)
 	allow  []string
 }
 
@@ -62,14 +63,11 @@ func Login(ctx context.Context, folder, token string) error {
 
 // Open connects to the grid of a login. The client renews the login's certificate when that is due.
 func Open(ctx context.Context, o Options) (*Client, error) {
-	if o.Notify == nil {
-		o.Notify = func(string) {}
-	}
 	g, err := gridclient.Open(ctx, gridclient.Options{Login: o.Login, Dial: o.Dial})
 	if err != nil {
 		return nil, err
 	}
-	return &Client{grid: g, notify: o.Notify, allow: o.Allow}, nil
+	return &Client{grid: g, notify: notice.AsText(o.Notify), allow: o.Allow}, nil
 }
 
 // Close closes the connections and deletes temporary files. Jobs keep running.
@@ -87,10 +85,10 @@ func (c *Client) Submit(ctx context.Context, path string) (*Job, error) {
 		return nil, err
 	}
 	if list, named := jobfile.DescribeMissing(missing); len(named) > 0 {
-		c.notify("warning: the units will not have " + list)
+		c.notify(notice.Warningf("the units will not have %s", list))
 	}
 	if list, named := jobfile.DescribeMissing(review.Mentioned); len(named) > 0 {
-		c.notify(jobfile.MentionedNote + list)
+		c.notify(notice.Infof("%s%s", jobfile.MentionedNote, list))
 	}
 	if err := file.Prepare(ctx, true, c.notify); err != nil {
 		return nil, err
@@ -103,7 +101,7 @@ func (c *Client) Submit(ctx context.Context, path string) (*Job, error) {
 		return nil, err
 	}
 	if err := results.UserWritten().SaveReview(submitted.Job.Label().ID, review); err != nil {
-		c.notify(err.Error())
+		c.notify(notice.Infof("%v", err))
 	}
 	return &Job{client: c, job: submitted.Job}, nil
 }
@@ -111,9 +109,9 @@ func (c *Client) Submit(ctx context.Context, path string) (*Job, error) {
 func (c *Client) announce(j sent.Job) error {
 	d := sent.Describe(j)
 	if d.Warning != "" {
-		c.notify("warning: " + d.Warning)
+		c.notify(notice.Warningf("%s", d.Warning))
 	}
-	c.notify("sending " + d.Summary)
+	c.notify(notice.Infof("sending %s", d.Summary))
 	return nil
 }
 

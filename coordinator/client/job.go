@@ -11,6 +11,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/notice"
 )
 
 // Job is a submitted job together with its retries. It can be used until its Client is closed.
@@ -78,14 +79,14 @@ func (j *Job) Download(ctx context.Context, dir string) (p Progress, err error) 
 		return p, err
 	}
 	report, err := deliver.Run(ctx, deliver.Grid{Job: j.job}, deliver.Options{Dir: dir, Partial: true, Sync: true}, deliver.Hooks{
-		Notify: j.client.notify, Written: results.UserWritten(), OnMissing: func(m unsent.Missing) { j.client.notify("warning: " + m.Reason) },
+		Notify: j.client.notify, Written: results.UserWritten(), OnMissing: func(m unsent.Missing) { j.client.notify(notice.Warningf("%s", m.Reason)) },
 	})
 	if err != nil {
 		return p, err
 	}
 	if report.Lacking != nil && len(report.Lacking.Mentioned) > 0 {
 		list, _ := jobfile.DescribeMissing(report.Lacking.Mentioned)
-		j.client.notify("warning: the units did not have " + list)
+		j.client.notify(notice.Warningf("the units did not have %s", list))
 	}
 	p.Partial = j.job.Partial()
 	for row := range report.Rows.All() {

@@ -21,8 +21,9 @@ accepted=(
   '- \./agent/peer\.Revision: value changed from [0-9]+ to [0-9]+'
   # A new RPC adds a method to its service's generated client interface. Callers use such interfaces and do not implement them.
   '- \./proto/grid/v1\.[A-Za-z]+Client\.[A-Za-z]+: added'
-  # This package is not part of the API. No internal folder is visible to both jobs/ and coordinator/.
+  # These packages are not part of the API. No internal folder is visible to both jobs/ and coordinator/.
   '- \./jobs/calls\..*'
+  '- \./jobs/notice\..*'
   # Nor are these, which agent/ and coordinator/ share.
   '- \./jobs/eviction\..*'
   '- \./jobs/tools\..*'

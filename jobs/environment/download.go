@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/notice"
 )
 
 const (
@@ -50,7 +51,7 @@ func (r *resolver) fetchAll(ctx context.Context, platform string, locked []locke
 	}
 	announce := sync.OnceFunc(func() {
 		r.downloaded = true
-		r.logf("downloading packages (up to %d MiB)", total>>20+1)
+		r.notify(notice.Progressf("downloading packages (up to %d MiB)", total>>20+1))
 	})
 	stored := make([]bool, len(packages))
 	group, groupCtx := errgroup.WithContext(ctx)
@@ -85,7 +86,7 @@ func (r *resolver) fetchAll(ctx context.Context, platform string, locked []locke
 
 // recoverDownloads hands the pending downloads to micromamba after one of them has failed with cause.
 func (r *resolver) recoverDownloads(ctx context.Context, platform string, pending []pendingDownload, cause error) error {
-	r.logf("downloading through micromamba, with its settings for mirrors, logins and proxies")
+	r.notify(notice.Progressf("downloading through micromamba, with its settings for mirrors, logins and proxies"))
 	err := r.downloadWithMicromamba(ctx, platform, pending)
 	if err == nil || ctx.Err() != nil {
 		return err

@@ -18,6 +18,7 @@ import (
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/environment/internal/pypi"
+	"idlegrid/jobs/notice"
 )
 
 // Request lists what a job needs.
@@ -49,9 +50,13 @@ type Options struct {
 	Log      func(string) // receives progress and warnings; optional
 	// CacheAttempts also caches failures to solve, for a day. It is for callers that fall back to another request.
 	CacheAttempts bool
+	// Notify receives the messages of Log with their kinds. It is optional, and its type is not part of the stable API.
+	Notify func(notice.Notice)
 }
 
 // IsProgress reports whether a message for Options.Log announces a slow step.
+//
+// Deprecated: Options.Notify receives the kind of each message.
 func IsProgress(message string) bool {
 	return strings.HasPrefix(message, "solving ") || strings.HasPrefix(message, "downloading ")
 }
@@ -135,7 +140,7 @@ func Resolve(ctx context.Context, request Request, options Options) ([]Set, erro
 	r.reportOtherVersions(sets)
 	if r.downloaded {
 		if err := trimCache(r.Cache, maxCacheBytes, time.Now()); err != nil {
-			r.logf("warning: cannot trim the package cache: %v", err)
+			r.notify(notice.Warningf("cannot trim the package cache: %v", err))
 		}
 	}
 	return sets, nil
@@ -191,22 +196,23 @@ func newResolver(request Request, options Options) (*resolver, error) {
 		}
 	}
 	if slices.Contains(request.Channels, "defaults") {
-		r.logf("using %s for the channel \"defaults\"", defaultChannel)
+		r.notify(notice.Infof("using %s for the channel \"defaults\"", defaultChannel))
 	}
 	r.channels = condaChannels(request.Channels)
 	return r, nil
 }
 
-func (r *resolver) logf(format string, args ...any) {
-	if r.Log != nil {
-		r.Log(fmt.Sprintf(format, args...))
+func (o *Options) notify(n notice.Notice) {
+	if o.Notify != nil {
+		o.Notify(n)
 	}
+	notice.AsText(o.Log)(n)
 }
 
 // logList reports items after a heading, unless there are none.
-func (r *resolver) logList(heading string, items []string) {
+func (r *resolver) logList(kind notice.Kind, heading string, items []string) {
 	if len(items) > 0 {
-		r.logf("%s: %s", heading, strings.Join(sortedSet(items), ", "))
+		r.notify(notice.Notice{Kind: kind, Text: heading + ": " + strings.Join(sortedSet(items), ", ")})
 	}
 }
 
@@ -218,7 +224,7 @@ func (r *resolver) warnIfPythonDiffers(solved *lockFile) {
 		described = append(described, version+" on "+platform)
 	}
 	if len(sortedSet(versions)) > 1 {
-		r.logf("warning: Python versions differ (%s); pin one, such as python=%s", strings.Join(described, ", "), versions[0])
+		r.notify(notice.Warningf("Python versions differ (%s); pin one, such as python=%s", strings.Join(described, ", "), versions[0]))
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/environment/internal/pypi"
 	"idlegrid/jobs/internal/lazy"
+	"idlegrid/jobs/notice"
 )
 
 const (
@@ -116,7 +117,7 @@ func (r *resolver) lock(ctx context.Context) (*lockFile, error) {
 	case r.matches(existing):
 		lock.Platforms = existing.Platforms
 	default:
-		r.logf("the packages or channels have changed since %s was written", r.LockFile)
+		r.notify(notice.Infof("the packages or channels have changed since %s was written", r.LockFile))
 	}
 	changed := false
 	for _, platform := range r.platforms {
@@ -137,9 +138,9 @@ func (r *resolver) lock(ctx context.Context) (*lockFile, error) {
 	if changed && r.LockFile != "" {
 		// A job in a read-only folder can still run.
 		if err := lock.write(r.LockFile); err != nil {
-			r.logf("warning: package versions are not locked: %v", err)
+			r.notify(notice.Warningf("package versions are not locked: %v", err))
 		} else {
-			r.logf("wrote %s", r.LockFile)
+			r.notify(notice.Detailf("wrote %s", r.LockFile))
 		}
 	}
 	return lock, nil

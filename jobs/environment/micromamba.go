@@ -14,6 +14,7 @@ import (
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/internal/lazy"
+	"idlegrid/jobs/notice"
 )
 
 const installHint = "install it on this machine only, with conda install -c conda-forge micromamba, or as described at " +
@@ -61,7 +62,7 @@ type solverOutput struct {
 func (r *resolver) runSolverWithRetry(ctx context.Context, platform string, specs []string) ([]solvedPackage, error) {
 	if r.solving != platform {
 		r.solving = platform
-		r.logf("solving packages for %s", platform)
+		r.notify(notice.Progressf("solving packages for %s", platform))
 	}
 	packages, err := r.runSolverOnce(ctx, platform, specs)
 	if jobs.KindOf(err) == jobs.Corrupt { // Another micromamba may have been writing to the cache.

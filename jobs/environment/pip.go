@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"idlegrid/jobs/environment/internal/pypi"
+	"idlegrid/jobs/notice"
 )
 
 // pipEntry is a pip requirement or constraint.
@@ -98,11 +99,11 @@ func (r *resolver) reportPip(platform string, packages []lockedPackage) {
 		}
 	}
 	for _, project := range r.namesakes(platform, packages) { // That is right for a project that only wraps a program, such as cmake.
-		r.logf("warning: the conda package for %s is not a Python package; if the job imports it, send its wheel", project)
+		r.notify(notice.Warningf("the conda package for %s is not a Python package; if the job imports it, send its wheel", project))
 	}
-	r.logList("conda packages provide these pip requirements on "+platform, taken)
-	r.logList("left out, because conda packages for "+platform+" do not need them", foreign)
-	r.logList("warning: conda packages have no extras, so also list the projects that you need from these", extras)
+	r.logList(notice.Detail, "conda packages provide these pip requirements on "+platform, taken)
+	r.logList(notice.Info, "left out, because conda packages for "+platform+" do not need them", foreign)
+	r.logList(notice.Warning, "conda packages have no extras, so also list the projects that you need from these", extras)
 }
 
 // checkWheelVersions verifies that the selected wheels meet the pip requirements for their projects.

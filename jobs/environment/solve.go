@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"idlegrid/jobs/environment/internal/pypi"
+	"idlegrid/jobs/notice"
 )
 
 // maxPipRounds bounds how often markers and constraints may change the requirements.
@@ -115,7 +116,7 @@ func (s *solver) respell(entries []pipEntry) (changed bool) {
 // loosenExport reports whether another attempt can succeed.
 func (s *solver) loosenExport(c *conflict, missing []pipEntry) bool {
 	if s.export.isExact() {
-		s.logf("the exported builds are not available for %s: trying the same versions in any build, without system libraries", s.platform)
+		s.notify(notice.Infof("the exported builds are not available for %s: trying the same versions in any build, without system libraries", s.platform))
 		return s.export.loosen(c)
 	}
 	// If the export pins a project that pip also asks for, it may be the pin that is missing.
@@ -123,7 +124,7 @@ func (s *solver) loosenExport(c *conflict, missing []pipEntry) bool {
 	if onlyPip || !s.export.loosen(c) {
 		return false
 	}
-	s.logf("the exported versions cannot be installed together on %s: trying looser ones", s.platform)
+	s.notify(notice.Infof("the exported versions cannot be installed together on %s: trying looser ones", s.platform))
 	return true
 }
 
@@ -144,7 +145,7 @@ func (s *solver) explain(ctx context.Context, c *conflict, entries []pipEntry) e
 	if s.export != nil {
 		e.Hint = exportHint
 	} else if hint, err := s.rHint(ctx, c); err != nil {
-		s.logf("warning: cannot look for R packages with these names: %v", err)
+		s.notify(notice.Warningf("cannot look for R packages with these names: %v", err))
 	} else if hint != "" {
 		e.Hint = hint
 	}

@@ -1,6 +1,10 @@
 package environment
 
-import "slices"
+import (
+	"slices"
+
+	"idlegrid/jobs/notice"
+)
 
 // versionsOf returns the value of Set.Versions.
 func versionsOf(packages []lockedPackage) map[string]string {
@@ -34,6 +38,6 @@ func (r *resolver) reportOtherVersions(sets []Set) {
 				others = append(others, name+" "+set.Versions[name])
 			}
 		}
-		r.logList(set.Platform+" has other versions than "+sets[0].Platform, others)
+		r.logList(notice.Info, set.Platform+" has other versions than "+sets[0].Platform, others)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/jobfile"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 	"idlegrid/jobs/plan"
 	"idlegrid/jobs/record"
 	"idlegrid/jobs/testenv"
@@ -45,7 +46,7 @@ func submitWithKeys(g *gridtest.Grid, keys string) (p *plan.Plan, warnings strin
 		}
 		var s *userjob.Submitted
 		s, refusal = userjob.Submit(ctx, c, file, userjob.SubmitOptions{
-			Notify: func(text string) { warnings += text },
+			Notify: notice.AsText(func(text string) { warnings += text }),
 			Select: func(*manifest.Build) (all *userjob.Selection, _ error) { return all, nil },
 		})
 		if refusal == nil {

@@ -17,6 +17,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
+	"idlegrid/jobs/notice"
 )
 
 // reopenTimeout is how long Finished waits for the stewards to reopen the unit of a lost result. They do not if the unit has another
@@ -48,7 +49,7 @@ type Options struct {
 	// then exceed the pool's storage, but the folder may hold the only copy.
 	Release bool
 	// Notify receives notes for the user.
-	Notify func(message string)
+	Notify func(notice.Notice)
 	// OnStatus receives the job's status during the wait, one call at a time and also while a round is under way. It sees a status
 	// that is over before the round that follows it.
 	OnStatus func(context.Context, job.Status)
@@ -212,6 +213,6 @@ func (c *collector) noteDelay(left remainder) {
 func (c *collector) note(message string) {
 	if message != c.lastNote && c.options.Notify != nil {
 		c.lastNote = message
-		c.options.Notify(message)
+		c.options.Notify(notice.Infof("%s", message))
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/notice"
 )
 
 // trustWrittenFor is how long units that were written during the wait are assumed to be unchanged. After a longer wait the last
@@ -19,7 +20,7 @@ type Folder struct {
 	Dir   string
 	Label results.Job
 	// Notify receives a warning if the units' parameters are unavailable. It is optional.
-	Notify func(message string)
+	Notify func(notice.Notice)
 	// OnChanged, if set, keeps a unit's changed folder instead of repairing it, and receives its new path.
 	OnChanged func(unit uint64, movedTo string)
 
@@ -68,7 +69,7 @@ func (f *Folder) Begin(r Round) error {
 	case err != nil && !r.Last: // Units that were written now would lack them permanently.
 		return errors.Join(err, f.Close())
 	case err != nil && f.Notify != nil:
-		f.Notify("warning: " + err.Error())
+		f.Notify(notice.Warningf("%v", err))
 	}
 	return nil
 }

@@ -228,7 +228,7 @@ func (a *app) summarizeGroup(group *gridv1.GroupState) {
 
 func (a *app) warnOfGroup(group *gridv1.GroupState) {
 	for _, warning := range gridclient.GroupWarnings(group) {
-		a.notify(warning)
+		a.warn(warning)
 	}
 	if name := clean(group.GetName()); group.GetSuspended() {
 		a.say("warning: group %s is suspended, because the coordinator was restored from a backup or snapshot that may have undone a removal", name)

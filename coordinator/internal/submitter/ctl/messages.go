@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"idlegrid/jobs/environment"
+	"idlegrid/jobs/notice"
 )
 
 // warningPrefix starts every warning, including those from other packages.
@@ -34,12 +34,12 @@ func (a *app) say(format string, args ...any) {
 }
 
 // notify writes a message from another package, which may contain text of a job.
-func (a *app) notify(message string) { a.say("%s", clean(message)) }
+func (a *app) notify(n notice.Notice) { a.say("%s", clean(n.String())) }
 
 // warn writes a warning, unless it is empty.
 func (a *app) warn(message string) {
 	if message != "" {
-		a.notify(warningPrefix + message)
+		a.notify(notice.Warningf("%s", message))
 	}
 }
 
@@ -65,11 +65,11 @@ func (a *app) flushRoutine() {
 }
 
 // notifyPreparing writes a message about a job that is being loaded. Only warnings, hints and the start of a slow step must appear at once.
-func (a *app) notifyPreparing(message string) {
-	if strings.HasPrefix(message, warningPrefix) || strings.HasPrefix(message, "hint: ") || environment.IsProgress(message) {
-		a.notify(message)
+func (a *app) notifyPreparing(n notice.Notice) {
+	if n.Kind != notice.Info && n.Kind != notice.Detail {
+		a.notify(n)
 	} else {
-		a.sayRoutine("%s", message)
+		a.sayRoutine("%s", n)
 	}
 }
 

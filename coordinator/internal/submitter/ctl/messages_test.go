@@ -4,6 +4,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"idlegrid/jobs/notice"
 )
 
 func TestWarningsComeLast(t *testing.T) {
@@ -21,7 +23,7 @@ func TestWarningsComeLast(t *testing.T) {
 		var stderr strings.Builder
 		a := &app{stderr: &stderr}
 		for message := range strings.SplitSeq(c.messages, "|") {
-			a.notify(message)
+			a.say("%s", message)
 		}
 		stderr.Reset()
 		if a.finish(c.err); stderr.String() != c.added {
@@ -33,7 +35,7 @@ func TestWarningsComeLast(t *testing.T) {
 func TestOneLineJobJoinsRoutineMessages(t *testing.T) {
 	var stderr strings.Builder
 	a := &app{stderr: &stderr, oneLine: &oneLineJob{}}
-	for _, message := range []string{"first", "solving packages", "second"} {
+	for _, message := range []notice.Notice{notice.Infof("first"), notice.Progressf("solving packages"), notice.Infof("second")} {
 		a.notifyPreparing(message)
 	}
 	if a.finish(nil); stderr.String() != "solving packages\nfirst; second\n" {

@@ -23,6 +23,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 	"idlegrid/jobs/quantity"
 )
 
@@ -252,7 +253,7 @@ func (a *app) printCommands(ctx context.Context) error {
 		rows = append(rows, missingRows(loaded.notSent())...)
 	}
 	for _, row := range rows {
-		a.notify(strings.Join(row, ": "))
+		a.notify(notice.Infof("%s", strings.Join(row, ": ")))
 	}
 	a.flushRoutine()
 	out := bufio.NewWriter(programOutput{a.stdout})

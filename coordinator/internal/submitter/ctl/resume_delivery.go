@@ -10,6 +10,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/jobfile"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 )
 
 func (d *delivery) isResumed() bool { return d.claim != nil && d.claim.resumed }
@@ -61,7 +62,7 @@ func (d *delivery) failureAdvice(ctx context.Context) string {
 	m, _, err := d.job.Client().Contents(ctx, d.job.Selected())
 	inputs, inputsErr := d.job.Inputs(ctx)
 	if err := cmp.Or(err, inputsErr); err != nil {
-		d.notify("cannot check whether the failed unit lacked a file: " + err.Error())
+		d.notify(notice.Infof("cannot check whether the failed unit lacked a file: %v", err))
 		return ""
 	}
 	spec := &manifest.Spec{Dir: d.claim.JobFolder, Job: *m}

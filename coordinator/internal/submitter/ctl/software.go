@@ -112,5 +112,5 @@ func (a *app) loadAsTyped(ctx context.Context) (*manifest.Spec, error) {
 	}); err != nil {
 		return nil, err
 	}
-	return file.Spec, file.Spec.ResolvePackages(ctx, environment.Options{Log: software.OnlyProgress(a.notify)})
+	return file.Spec, file.Spec.ResolvePackages(ctx, environment.Options{Notify: software.OnlyProgress(a.notify)})
 }

@@ -19,6 +19,7 @@ import (
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 	"idlegrid/jobs/plan"
 )
 
@@ -195,7 +196,7 @@ func (a *app) submitLoaded(ctx context.Context, g *gridclient.Client, loaded *lo
 // killed at any moment after that.
 func (a *app) recordSubmission(id jobs.JobID, m *manifest.Manifest, o resultsOptions, loaded *loadedJob) {
 	if err := results.UserWritten().SaveReview(jobs.Digest(id), loaded.review); err != nil {
-		a.notify(err.Error())
+		a.notify(notice.Infof("%v", err))
 	}
 	if !o.Wait {
 		return

@@ -12,6 +12,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/releasedir"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
+	"idlegrid/jobs/notice"
 )
 
 func newUpgradeKeygenCommand(a *app) *cobra.Command {
@@ -114,7 +115,7 @@ func (a *app) signRelease(ctx context.Context, dir string, keyFiles, pinTexts []
 		return err
 	}
 	for _, name := range removed {
-		a.notify("removed the earlier signature " + name)
+		a.notify(notice.Infof("removed the earlier signature %s", name))
 	}
 	a.say("signed release %s with key %s; next: gridctl upgrade start %s", r.Version, strings.Join(signers.IDs(), " and key "), dir)
 	a.say("the signature expires on %s; after that, sign and start again", wording.ZonedMinute(r.Expires))

@@ -15,6 +15,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 	"idlegrid/jobs/quantity"
 )
 
@@ -120,7 +121,7 @@ type checkProgress struct {
 func (p *checkProgress) update(poll gridclient.Poll) {
 	if text := p.outage.Next(poll); text != "" {
 		p.close()
-		p.app.notify(text)
+		p.app.notify(notice.Infof("%s", text))
 	}
 	all := poll.Statuses
 	var done, total uint64

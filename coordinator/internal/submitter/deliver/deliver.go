@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -17,6 +16,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 )
 
 // Source supplies the results of a job.
@@ -31,7 +31,7 @@ type Source interface {
 // Hooks connect a delivery to its caller. All are optional, except the writers for exports that print.
 type Hooks struct {
 	Stdout, Stderr io.Writer // for the units' own output
-	Notify         func(message string)
+	Notify         func(notice.Notice)
 	// OnStatus is that of collect.Options, and OnFilled is called when the wait and the download have ended in any way.
 	OnStatus func(context.Context, job.Status)
 	OnFilled func()
@@ -285,7 +285,7 @@ func (d *delivery) review(_ context.Context, folder *results.Folder) (err error)
 
 func (d *delivery) warnOfChangedUnit(unit uint64, movedTo string) {
 	if d.hooks.Notify != nil {
-		d.hooks.Notify(fmt.Sprintf("warning: the files of unit %d had changed here and are downloaded again; the changed ones are in %s", unit, movedTo))
+		d.hooks.Notify(notice.Warningf("the files of unit %d had changed here and are downloaded again; the changed ones are in %s", unit, movedTo))
 	}
 }
 
@@ -294,9 +294,9 @@ func (d *delivery) warnOfRenames(folder *results.Folder) {
 		return
 	}
 	if warning, err := folder.RenameWarning(); err != nil {
-		d.hooks.Notify("warning: cannot check for renamed result files: " + err.Error())
+		d.hooks.Notify(notice.Warningf("cannot check for renamed result files: %v", err))
 	} else if warning != "" {
-		d.hooks.Notify("warning: " + warning)
+		d.hooks.Notify(notice.Warningf("%s", warning))
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/notice"
 )
 
 // Exported describes the exports of a delivery.
@@ -100,7 +101,7 @@ func (d *delivery) inputMatcher(ctx context.Context) func(string, jobs.Digest) (
 	load := sync.OnceValues(func() (map[file]bool, error) {
 		inputs, err := d.source.Inputs(ctx)
 		if err != nil && d.hooks.Notify != nil {
-			d.hooks.Notify(fmt.Sprintf("warning: no earlier file is removed, because the job's list of inputs cannot be read: %v", err))
+			d.hooks.Notify(notice.Warningf("no earlier file is removed, because the job's list of inputs cannot be read: %v", err))
 		}
 		files := map[file]bool{}
 		for _, in := range inputs {
@@ -171,7 +172,7 @@ func (d *delivery) writeTable(spool *results.Spool, p results.Parameters, create
 	table.OnComplete = func(content jobs.Digest) {
 		record := results.TableRecord{Job: d.description.Label.ID, Complete: complete}
 		if err := d.hooks.Written.RecordTable(o.Table, content, record); err != nil && d.hooks.Notify != nil {
-			d.hooks.Notify(fmt.Sprintf("warning: the next command that writes %s will need --replace: %v", o.Table, err))
+			d.hooks.Notify(notice.Warningf("the next command that writes %s will need --replace: %v", o.Table, err))
 		}
 	}
 	var changes results.Changes

@@ -12,6 +12,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/verify"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 )
 
 // Grid is the source for a submitted job.
@@ -44,7 +45,7 @@ func (d *delivery) fillFromFolder(ctx context.Context, sink collect.Sink, gridEr
 		return gridErr
 	}
 	if d.Result, err = collect.FromFolder(ctx, grid.Job, saved, sink); err == nil && d.hooks.Notify != nil {
-		d.hooks.Notify("using the results in " + d.Dir + " without comparing them with the grid's records, which are out of reach")
+		d.hooks.Notify(notice.Infof("using the results in %s without comparing them with the grid's records, which are out of reach", d.Dir))
 	}
 	return err
 }

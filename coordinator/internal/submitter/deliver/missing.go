@@ -10,6 +10,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/notice"
 )
 
 // Lacking describes the files that a job's units lacked, or may have lacked.
@@ -73,7 +74,7 @@ func (d *delivery) saveReview() {
 	d.reviewer.mu.Lock()
 	defer d.reviewer.mu.Unlock()
 	if err := d.hooks.Written.SaveReview(d.description.Label.ID, d.reviewer.review); err != nil && d.hooks.Notify != nil {
-		d.hooks.Notify(err.Error())
+		d.hooks.Notify(notice.Infof("%v", err))
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"idlegrid/coordinator/internal/gridtest"
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/job"
+	"idlegrid/jobs/notice"
 	"idlegrid/jobs/record"
 )
 
@@ -22,7 +23,7 @@ func TestEachDeliveryWarnsOfRenamedFiles(t *testing.T) {
 		j, err := job.Open(p.T.Context(), p.client, p.Submit(2).ID.String(), job.Options{})
 		p.must(err)
 		run := func(exports deliver.Exports) (messages []string) {
-			hooks := deliver.Hooks{Stdout: io.Discard, Stderr: io.Discard, Notify: func(m string) { messages = append(messages, m) }}
+			hooks := deliver.Hooks{Stdout: io.Discard, Stderr: io.Discard, Notify: notice.AsText(func(m string) { messages = append(messages, m) })}
 			_, err := deliver.Run(p.T.Context(), deliver.Grid{Job: j}, deliver.Options{Dir: p.path("out"), Wait: true, Exports: exports}, hooks)
 			p.must(err)
 			return messages

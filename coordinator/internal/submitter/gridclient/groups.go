@@ -67,7 +67,7 @@ func GroupWarnings(group *gridv1.GroupState) (warnings []string) {
 	for _, m := range machines {
 		switch id := jobs.DigestOf(m.GetPublicKey()); {
 		case why.IsGone(m):
-			gone = append(gone, "warning: group "+name+": "+why.DescribeGone(id[:], m.GetHost(), m))
+			gone = append(gone, "group "+name+": "+why.DescribeGone(id[:], m.GetHost(), m))
 		case m.GetOutdated():
 			outdated++
 		case m.GetOff():
@@ -80,7 +80,7 @@ func GroupWarnings(group *gridv1.GroupState) (warnings []string) {
 	}
 	warn := func(is bool, format string, args ...any) {
 		if is {
-			warnings = append(warnings, "warning: "+fmt.Sprintf(format, args...))
+			warnings = append(warnings, fmt.Sprintf(format, args...))
 		}
 	}
 	warn(len(gone) > 0 && len(gone) == len(machines), "all machines of group %s are gone: a job that is submitted now runs only if one of them returns", name)

@@ -34,7 +34,7 @@ func TestGroupWarnings(t *testing.T) {
 			continue
 		}
 		for i, text := range got {
-			if !strings.HasPrefix(text, "warning: ") || !strings.Contains(text, c.want[i]) {
+			if !strings.Contains(text, c.want[i]) {
 				t.Errorf("%s: %q lacks %q", name, text, c.want[i])
 			}
 		}

@@ -31,7 +31,7 @@ func (l Limits) Fit(spec *manifest.Spec) (warnings []string) {
 	// A coordinator that does not report its maximum may refuse more than the default of its own release. Two weeks or more are
 	// not worth a warning on every submission.
 	if spec.Keep = min(spec.Keep, cmp.Or(l.keep, manifest.DefaultKeep)); spec.Keep < manifest.DefaultKeep {
-		warnings = append(warnings, "warning: this grid keeps a job and its results for only "+terms.Keep(spec.Keep)+" after submission")
+		warnings = append(warnings, "this grid keeps a job and its results for only "+terms.Keep(spec.Keep)+" after submission")
 	}
 	return warnings
 }
@@ -74,6 +74,6 @@ func useLegacyLimits(m *manifest.Manifest) (warning string) {
 	if defaultTimeout {
 		limits, keys = append(limits, m.Timeout.String()), append(keys, "timeout")
 	}
-	return "warning: the coordinator is too old to report its limits, so each unit gets only " + strings.Join(limits, " and ") +
+	return "the coordinator is too old to report its limits, so each unit gets only " + strings.Join(limits, " and ") +
 		"; set " + strings.Join(keys, " and ") + ", or ask the operator to upgrade it"
 }

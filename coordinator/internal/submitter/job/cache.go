@@ -8,6 +8,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/reuse"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 	"idlegrid/jobs/plan"
 )
 
@@ -21,7 +22,7 @@ func openCache(client *gridclient.Client) (reuse.Store, error) {
 }
 
 // loadReused returns the reused results of a submitted job, or nil if it was not submitted from this cache.
-func loadReused(client *gridclient.Client, original records.Job, notify func(string)) (*reuse.Job, error) {
+func loadReused(client *gridclient.Client, original records.Job, notify func(notice.Notice)) (*reuse.Job, error) {
 	cache, err := openCache(client)
 	if err != nil {
 		return nil, err

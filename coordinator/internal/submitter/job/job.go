@@ -18,6 +18,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/reuse"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 )
 
 // Options determine how a job is opened.
@@ -29,7 +30,7 @@ type Options struct {
 	// whole job.
 	KeepRetry bool
 	// Notify receives warnings, possibly from several goroutines. It is optional.
-	Notify func(message string)
+	Notify func(notice.Notice)
 }
 
 // Job is a submitted job with its retries and reused results. Its methods may be called concurrently.
@@ -71,7 +72,7 @@ func OpenAll(ctx context.Context, client *gridclient.Client, names []string, o O
 // Of is Open for a manifest that the client already has.
 func Of(client *gridclient.Client, run records.Job, o Options) *Job {
 	if o.Notify == nil {
-		o.Notify = func(string) {}
+		o.Notify = func(notice.Notice) {}
 	}
 	j := newJob(client, run, o)
 	if r := run.Manifest.Rerun; r != nil {

@@ -16,6 +16,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 	"idlegrid/jobs/record"
 )
 
@@ -66,7 +67,7 @@ func (c *changedJob) selectUnits(values string) (*Selection, *manifest.Build) {
 	must(c.t, err)
 	build, err := spec.Build(c.ID(), time.Now())
 	must(c.t, err)
-	selection, err := Select(c.t.Context(), c.Client.Client, build, SelectOptions{Notify: func(m string) { c.t.Error(m) }})
+	selection, err := Select(c.t.Context(), c.Client.Client, build, SelectOptions{Notify: notice.AsText(func(m string) { c.t.Error(m) })})
 	must(c.t, err)
 	return selection, build
 }

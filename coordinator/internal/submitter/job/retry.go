@@ -10,6 +10,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 	"idlegrid/jobs/record"
 )
 
@@ -134,7 +135,7 @@ func (j *Job) submitRetries(ctx context.Context, limits Limits) (admitted []reco
 func (j *Job) refitDefaultLimits(ctx context.Context, rerun *manifest.Manifest) error {
 	warning, err := j.client.FitDefaultLimits(ctx, rerun)
 	if warning != "" {
-		j.options.Notify(warning)
+		j.options.Notify(notice.Warningf("%s", warning))
 	}
 	return err
 }

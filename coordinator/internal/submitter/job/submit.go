@@ -10,6 +10,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 	"idlegrid/jobs/plan"
 	gridv1 "idlegrid/proto/grid/v1"
 )
@@ -17,7 +18,7 @@ import (
 // SubmitOptions configure Submit. Only Notify is required.
 type SubmitOptions struct {
 	// Notify receives warnings.
-	Notify func(message string)
+	Notify func(notice.Notice)
 	// Select returns the units that have to run, or nil for all of them. See the function Select.
 	Select func(*manifest.Build) (*Selection, error)
 	// Read runs a step that reads the job's files, for example to show its progress. action describes the step.
@@ -113,7 +114,7 @@ func (s *submission) build(ctx context.Context, file *jobfile.File) (*manifest.B
 		return nil, err
 	}
 	for _, warning := range s.limits.Fit(file.Spec) {
-		s.options.Notify(warning)
+		s.options.Notify(notice.Warningf("%s", warning))
 	}
 	if !s.options.SkipJobList {
 		if err := s.client.LoadNewest(ctx, file.Spec.Job.Name); err != nil {
@@ -146,14 +147,14 @@ func (s *submission) upload(ctx context.Context, changed *manifest.Build) (err e
 		return err
 	}
 	for _, warning := range gridclient.GroupWarnings(s.group) {
-		o.Notify(warning)
+		o.Notify(notice.Warningf("%s", warning))
 	}
 	err = o.Upload(final.ID(), final.Manifest, func() (err error) {
 		s.Reply, err = s.client.Submit(ctx, final.Payload, gridclient.SourcesOf(final.Build), gridclient.SubmitOptions{Withdraw: o.Withdraw})
 		return err
 	})
 	if err := final.RemoveFiles(); err != nil {
-		o.Notify("warning: " + err.Error())
+		o.Notify(notice.Warningf("%v", err))
 	}
 	if err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/jobfile"
+	"idlegrid/jobs/notice"
 	"idlegrid/jobs/plan"
 )
 
@@ -39,7 +40,7 @@ func submitSame(g *gridtest.Grid, client *gridclient.Client) (*job.Submitted, er
 	if err != nil {
 		return nil, err
 	}
-	return job.Submit(g.T.Context(), client, file, job.SubmitOptions{Notify: func(string) {}})
+	return job.Submit(g.T.Context(), client, file, job.SubmitOptions{Notify: notice.AsText(func(string) {})})
 }
 
 func TestIdenticalSubmissionsAreSeparateJobs(t *testing.T) {

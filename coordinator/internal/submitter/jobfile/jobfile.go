@@ -19,6 +19,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/environment"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 )
 
 // Stdin is the path that stands for standard input.
@@ -73,19 +74,19 @@ func Read(stdin io.Reader, path string, allow ...string) (f *File, err error) {
 }
 
 // Prepare reports the job's warnings, applies defaults, and solves and optionally downloads its packages.
-func (f *File) Prepare(ctx context.Context, download bool, notify func(message string)) error {
+func (f *File) Prepare(ctx context.Context, download bool, notify func(notice.Notice)) error {
 	for _, folder := range f.Spec.Results {
-		notify(fmt.Sprintf("the inputs' ** skips %s, which holds results: name that folder if you mean it", folder))
+		notify(notice.Infof("the inputs' ** skips %s, which holds results: name that folder if you mean it", folder))
 	}
 	for _, line := range f.Spec.Info {
-		notify(line)
+		notify(notice.Infof("%s", line))
 	}
 	for _, note := range f.Spec.Notes {
-		notify("warning: " + note)
+		notify(notice.Warningf("%s", note))
 	}
 	for _, name := range slices.Sorted(maps.Keys(f.Support)) {
 		if warning := f.Support[name].Warning; warning != "" {
-			notify(fmt.Sprintf("warning: %s: %s", name, warning))
+			notify(notice.Warningf("%s: %s", name, warning))
 		}
 	}
 	m := &f.Spec.Job
@@ -93,7 +94,7 @@ func (f *File) Prepare(ctx context.Context, download bool, notify func(message s
 		m.RequireRedirection()
 	}
 	m.MaxFailures = cmp.Or(m.MaxFailures, manifest.HoldIfFirstFail)
-	f.packages.Download, f.packages.Log = download, notify
+	f.packages.Download, f.packages.Notify = download, notify
 	if err := f.Spec.ResolvePackages(ctx, f.packages); err != nil || m.Combine == nil || !m.Combine.Native {
 		return err
 	}
@@ -101,7 +102,7 @@ func (f *File) Prepare(ctx context.Context, download bool, notify func(message s
 		return err
 	}
 	if err := stage.CheckPlatform(m); err != nil {
-		notify(fmt.Sprintf("warning: the combine step cannot run here: %v", err))
+		notify(notice.Warningf("the combine step cannot run here: %v", err))
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/notice"
 )
 
 // cLike imports fd_renumber, as freopen does, and has its stack pointer (32) above its data (16).
@@ -26,7 +27,7 @@ func TestRisksOfCPrograms(t *testing.T) {
 		t.Fatal(err)
 	}
 	var messages string
-	if err := f.Prepare(t.Context(), false, func(m string) { messages += m }); err != nil || !strings.Contains(messages, "--stack-first") {
+	if err := f.Prepare(t.Context(), false, func(n notice.Notice) { messages += n.Text }); err != nil || !strings.Contains(messages, "--stack-first") {
 		t.Errorf("got %q, %v", messages, err)
 	}
 	build, err := f.Spec.Build(jobs.KeyID{1}, time.Now())

@@ -2,11 +2,11 @@ package jobfile
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"idlegrid/jobs/environment"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 )
 
 // ThisMachine lists the platform of this machine, for CoverPlatforms.
@@ -28,9 +28,9 @@ func (f *File) CoverPlatforms(ctx context.Context, list func(context.Context) ([
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case err != nil:
-		f.packages.Log(fmt.Sprintf("warning: this job runs only on Linux, because its packages for Windows are unavailable: %v", err))
+		f.packages.Notify(notice.Warningf("this job runs only on Linux, because its packages for Windows are unavailable: %v", err))
 	default:
-		f.packages.Log("this job also runs on Windows (experimental); to prevent that, add platforms: linux-64")
+		f.packages.Notify(notice.Infof("this job also runs on Windows (experimental); to prevent that, add platforms: linux-64"))
 	}
 	return nil
 }

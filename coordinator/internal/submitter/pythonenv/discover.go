@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"idlegrid/coordinator/client/python"
+	"idlegrid/jobs/notice"
 )
 
 // mainModule must be valid in every version of Python. The embedded modules get their own package name, so that an installed
@@ -48,6 +49,14 @@ type message struct {
 	Proposal *Choice `json:"proposal"`
 }
 
+// notice translates a note, which Python has formatted for printing.
+func (m message) notice() notice.Notice {
+	if text, isWarning := strings.CutPrefix(m.Note, notice.Notice{Kind: notice.Warning}.String()); isWarning {
+		return notice.Warningf("%s", text)
+	}
+	return notice.Infof("%s", m.Note)
+}
+
 // refusal names a package that conda-forge cannot provide. Python then proposes a copy of it, or gives up.
 type refusal struct {
 	Package string `json:"package"`
@@ -58,7 +67,7 @@ type refusal struct {
 type judge func(*Choice) (*refusal, error)
 
 // discover runs the executor's discovery, and returns the accepted proposal with the notes for the user.
-func (e *Environment) discover(ctx context.Context, sources Sources, check judge) (choice *Choice, notes []string, err error) {
+func (e *Environment) discover(ctx context.Context, sources Sources, check judge) (choice *Choice, notes []notice.Notice, err error) {
 	temp, err := os.MkdirTemp("", "gridctl-python-")
 	if err != nil {
 		return nil, nil, err
@@ -114,7 +123,7 @@ func writeProgram(dir string) error {
 
 var errEnded = errors.New("its Python ended without an answer")
 
-func negotiate(in io.Writer, out io.Reader, r request, check judge) (_ *Choice, notes []string, err error) {
+func negotiate(in io.Writer, out io.Reader, r request, check judge) (_ *Choice, notes []notice.Notice, err error) {
 	replies, lines := json.NewEncoder(in), bufio.NewReader(out)
 	for err = replies.Encode(r); err == nil; {
 		var line []byte
@@ -125,8 +134,8 @@ func negotiate(in io.Writer, out io.Reader, r request, check judge) (_ *Choice, 
 		switch {
 		case m.Error != "":
 			return nil, nil, errors.New(m.Error)
-		case m.Note != "" && !slices.Contains(notes, m.Note):
-			notes = append(notes, m.Note)
+		case m.Note != "" && !slices.Contains(notes, m.notice()):
+			notes = append(notes, m.notice())
 		case m.Proposal != nil:
 			refused, checkErr := check(m.Proposal)
 			if checkErr != nil {

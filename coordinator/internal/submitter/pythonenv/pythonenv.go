@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"idlegrid/jobs/environment"
+	"idlegrid/jobs/notice"
 )
 
 // RequirementsFile is the name of the file with a choice's pins.
@@ -122,14 +123,14 @@ type Wheel struct {
 // Options configure Choose.
 type Options struct {
 	Platform  string
-	Notify    func(message string)
-	SolverLog func(message string) // optional
+	Notify    func(notice.Notice)
+	SolverLog func(notice.Notice) // optional
 }
 
 // Choose returns the packages that some code needs. It returns nil if the PCs' own Python is enough, or the user has none.
 func (e *Environment) Choose(ctx context.Context, sources Sources, o Options) (*Choice, error) {
 	if len(sources.Scripts)+len(sources.Modules)+len(sources.Code)+len(sources.Programs) == 0 {
-		o.Notify("warning: the command names no .py file by its path from the current folder, so its imports are unknown")
+		o.Notify(notice.Warningf("the command names no .py file by its path from the current folder, so its imports are unknown"))
 	}
 	needsNothing := func(c *Choice) bool { return !c.HasFiles() && (e.command == "python3" || e.command == "") } // Few PCs have "python".
 	choice, notes, err := e.discover(ctx, sources, func(c *Choice) (*refusal, error) {
@@ -141,8 +142,8 @@ func (e *Environment) Choose(ctx context.Context, sources Sources, o Options) (*
 	if err != nil || choice == nil {
 		return nil, err
 	}
-	for _, note := range notes {
-		o.Notify(note)
+	for _, n := range notes {
+		o.Notify(n)
 	}
 	if needsNothing(choice) {
 		return nil, nil
@@ -156,7 +157,7 @@ func (c *Choice) CondaPackages() []string { return []string{"python=" + c.Python
 // resolve solves the conda packages. The job finds the solution in the cache.
 func (c *Choice) resolve(ctx context.Context, o Options) (*refusal, error) {
 	request := environment.Request{Packages: c.CondaPackages(), Pip: c.Pins, Platforms: []string{o.Platform}}
-	sets, err := environment.Resolve(ctx, request, environment.Options{CacheAttempts: true, Log: o.SolverLog})
+	sets, err := environment.Resolve(ctx, request, environment.Options{CacheAttempts: true, Notify: o.SolverLog})
 	if unsolved, ok := errors.AsType[*environment.SolveError](err); ok {
 		name, _, _ := strings.Cut(unsolved.Spec, "==")
 		return &refusal{name, unsolved.Message}, nil

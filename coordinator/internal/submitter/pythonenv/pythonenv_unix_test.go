@@ -16,6 +16,7 @@ import (
 	"strings"
 	"testing"
 
+	"idlegrid/jobs/notice"
 	"idlegrid/jobs/testenv"
 )
 
@@ -137,7 +138,7 @@ func TestDiscovery(t *testing.T) {
 				got += fmt.Sprint(slices.Sorted(maps.Keys(w.Files)))
 			}
 		}
-		if got != c.want || !strings.Contains(strings.Join(notes, "\n"), c.note) || c.note == "" && len(notes) > 0 {
+		if got != c.want || !strings.Contains(fmt.Sprint(notes), c.note) || c.note == "" && len(notes) > 0 {
 			t.Errorf("%+v with %q\ngot  %s, %q\nwant %s, %q", c.sources, c.code, got, notes, c.want, c.note)
 		}
 	}
@@ -217,7 +218,7 @@ open("forked", "w").close()
 
 func TestChooseWithoutMicromamba(t *testing.T) {
 	activateVenv(t)
-	o := Options{Platform: "linux-64", Notify: func(string) {}}
+	o := Options{Platform: "linux-64", Notify: notice.AsText(func(string) {})}
 	if choice, err := Active("python3").Choose(t.Context(), Sources{Modules: []string{"json"}}, o); choice != nil || err != nil {
 		t.Errorf("for the standard library: %+v, %v", choice, err)
 	}

@@ -13,6 +13,7 @@ import (
 	"idlegrid/jobs/environment"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 	"idlegrid/jobs/plan"
 )
 
@@ -33,7 +34,7 @@ type Job struct {
 
 	store      Store
 	distrusted pcSet
-	notify     func(string)
+	notify     func(notice.Notice)
 	reused     []jobs.Digest // by unit, the digest of its saved outcome; zero if it runs
 	selected   time.Time
 	warnOnce   sync.Once
@@ -46,7 +47,7 @@ type Options struct {
 	// DryRun leaves the store as it is.
 	DryRun bool
 	// Notify receives warnings. It may be called from any goroutine.
-	Notify func(message string)
+	Notify func(notice.Notice)
 }
 
 // Select looks up the result of each unit of a job that reuses results, and deletes old results of other jobs.
@@ -69,7 +70,7 @@ func (s Store) Select(ctx context.Context, p *plan.Plan, o Options) (*Job, error
 		}
 		if twin, ok := first[unit.Key]; ok {
 			warnOfTwins.Do(func() {
-				o.Notify(fmt.Sprintf("warning: units %d and %d are the same, so with reuse they get the same random seed; add a parameter that tells them apart", twin, n))
+				o.Notify(notice.Warningf("units %d and %d are the same, so with reuse they get the same random seed; add a parameter that tells them apart", twin, n))
 			})
 		}
 		first[unit.Key] = n
@@ -79,7 +80,7 @@ func (s Store) Select(ctx context.Context, p *plan.Plan, o Options) (*Job, error
 	}
 	if !o.DryRun {
 		if err := s.prune(MaxBytes, now.Add(-timeResolution)); err != nil {
-			o.Notify("warning: cannot delete old saved results: " + err.Error())
+			o.Notify(notice.Warningf("cannot delete old saved results: %v", err))
 		}
 	}
 	return s.newJob(p, reused, distrusted, now, o.Notify), nil
@@ -118,7 +119,7 @@ func Fingerprint(p *plan.Plan) (id jobs.Digest, err error) {
 	return id, nil
 }
 
-func (s Store) newJob(p *plan.Plan, reused []jobs.Digest, distrusted pcSet, selected time.Time, notify func(string)) *Job {
+func (s Store) newJob(p *plan.Plan, reused []jobs.Digest, distrusted pcSet, selected time.Time, notify func(notice.Notice)) *Job {
 	j := &Job{Plan: p, store: s, distrusted: distrusted, notify: notify, reused: reused, selected: selected}
 	for n, digest := range reused {
 		if digest.IsZero() {
@@ -166,7 +167,7 @@ func (j *Job) Save(n uint64, r *results.Result, resumedFrom ...jobs.AgentID) {
 		err = j.store.save(unit.Key, r, resumedFrom, j.selected, j.Plan.Manifest.Group.NameOrEmpty())
 	}
 	if err != nil {
-		j.warnOnce.Do(func() { j.notify("warning: cannot save results for reuse: " + err.Error()) })
+		j.warnOnce.Do(func() { j.notify(notice.Warningf("cannot save results for reuse: %v", err)) })
 	}
 }
 

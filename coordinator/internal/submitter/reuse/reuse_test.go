@@ -13,6 +13,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 	"idlegrid/jobs/plan"
 	"idlegrid/jobs/record"
 )
@@ -59,7 +60,7 @@ func (p *project) selectUnits(units string) *Job {
 	must(p.t, err)
 	planned, err := plan.Open(p.build.Manifest, p.build.ReadBlob)
 	must(p.t, err)
-	j, err := p.store.Select(p.t.Context(), planned, Options{Fresh: p.fresh, Notify: func(m string) { p.warnings = append(p.warnings, m) }})
+	j, err := p.store.Select(p.t.Context(), planned, Options{Fresh: p.fresh, Notify: notice.AsText(func(m string) { p.warnings = append(p.warnings, m) })})
 	must(p.t, err)
 	return j
 }

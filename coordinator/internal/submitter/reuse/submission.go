@@ -14,6 +14,7 @@ import (
 	"idlegrid/agent/peer/durable"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 	"idlegrid/jobs/plan"
 )
 
@@ -51,7 +52,7 @@ func (j *Job) Record(id jobs.JobID, whole *manifest.Build) (err error) {
 }
 
 // Recorded returns the whole job behind a submitted one, or nil if it was not submitted from this store.
-func (s Store) Recorded(id jobs.JobID, submitted *manifest.Manifest, notify func(string)) (*Job, error) {
+func (s Store) Recorded(id jobs.JobID, submitted *manifest.Manifest, notify func(notice.Notice)) (*Job, error) {
 	path := filepath.Join(s.jobsDir(), id.String())
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -73,7 +74,7 @@ func (s Store) Recorded(id jobs.JobID, submitted *manifest.Manifest, notify func
 	return j, nil
 }
 
-func (s Store) decodeSubmission(data []byte, distrusted pcSet, notify func(string)) (*Job, error) {
+func (s Store) decodeSubmission(data []byte, distrusted pcSet, notify func(notice.Notice)) (*Job, error) {
 	var record submission
 	if err := gob.NewDecoder(bytes.NewReader(data)).Decode(&record); err != nil {
 		return nil, err

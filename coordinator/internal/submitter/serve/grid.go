@@ -14,6 +14,7 @@ import (
 	"idlegrid/coordinator/internal/timing"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/notice"
 )
 
 // Grid returns the backend that submits jobs to a grid. It takes over the client.
@@ -42,7 +43,7 @@ func (b *gridBackend) check(ctx context.Context, file *jobfile.File) error {
 	return file.CoverPlatforms(ctx, b.client.PackagePlatforms)
 }
 
-func (b *gridBackend) submit(ctx context.Context, file *jobfile.File, notify func(string)) (servedJob, error) {
+func (b *gridBackend) submit(ctx context.Context, file *jobfile.File, notify func(notice.Notice)) (servedJob, error) {
 	if err := b.client.RefreshPool(ctx); err != nil {
 		return nil, err
 	}
@@ -95,7 +96,7 @@ func (j *gridJob) follow(ctx context.Context, folder *results.Folder, h *handle)
 	if result.State == gridclient.StateDone || result.State == gridclient.StateIncomplete {
 		return result.State, result.Undelivered
 	}
-	h.notify("not all results can be fetched: " + result.Undelivered.Error())
+	h.notify(notice.Infof("not all results can be fetched: %v", result.Undelivered))
 	return result.State, nil
 }
 

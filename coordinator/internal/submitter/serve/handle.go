@@ -13,6 +13,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/timing"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/notice"
 )
 
 // servedJob is a submitted or attached job of a Backend.
@@ -168,8 +169,10 @@ func (h *handle) follow(j servedJob, dir string) error {
 	return nil
 }
 
-func (h *handle) notify(message string) {
-	h.server.out.send(messageEvent{header{"notice", h.ID}, message})
+func (h *handle) notify(n notice.Notice) { h.server.out.send(h.noticeEvent(n)) }
+
+func (h *handle) noticeEvent(n notice.Notice) noticeEvent {
+	return noticeEvent{messageEvent{header{"notice", h.ID}, n.String()}, n.Kind, n.Text, n.Hint}
 }
 
 func (h *handle) sendWaiting(message string) {
@@ -178,10 +181,12 @@ func (h *handle) sendWaiting(message string) {
 
 func (h *handle) sendTiming(n timing.Notice) {
 	if n.Kind == timing.Sleep { // Released Python packages answer an unknown kind with the advice to cancel the job.
-		h.notify("warning: " + n.Text + "\nhint: " + n.Hint)
+		h.notify(notice.Warningf("%s", n.Text).WithHint(n.Hint))
 		return
 	}
-	h.server.out.send(timingEvent{messageEvent{header{"notice", h.ID}, n.Message(nil)}, n.Kind, n.Text, n.Units, n.Hint})
+	e := h.noticeEvent(notice.Warningf("%s", n.Message(nil)).WithHint(n.Hint))
+	e.Message = e.Text // Released clients add the prefix and the hint themselves.
+	h.server.out.send(timingEvent{e, n.Kind, n.Text, n.Units})
 }
 
 // sink returns the sink that writes each unit into the folder and reports it.

@@ -11,6 +11,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 	"idlegrid/jobs/plan"
 )
 
@@ -33,7 +34,7 @@ func (b *localBackend) check(ctx context.Context, file *jobfile.File) error {
 	return file.CoverPlatforms(ctx, jobfile.ThisMachine)
 }
 
-func (b *localBackend) submit(ctx context.Context, file *jobfile.File, _ func(string)) (servedJob, error) {
+func (b *localBackend) submit(ctx context.Context, file *jobfile.File, _ func(notice.Notice)) (servedJob, error) {
 	if err := b.check(ctx, file); err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	"idlegrid/coordinator/internal/timing"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 )
 
 const (
@@ -165,19 +166,26 @@ type submittedEvent struct {
 	State string `json:"state"`
 }
 
-// messageEvent is a notice or waiting event.
+// messageEvent is a waiting event, or the start of a notice.
 type messageEvent struct {
 	header
 	Message string `json:"message"`
 }
 
+// noticeEvent has a notice both as a formatted message and in parts.
+type noticeEvent struct {
+	messageEvent
+	Level notice.Kind `json:"level"`
+	Text  string      `json:"text"`
+	Hint  string      `json:"hint,omitempty"`
+}
+
 // timingEvent is a notice about long or restarted units.
 type timingEvent struct {
-	messageEvent
+	noticeEvent
 	Kind     timing.Kind `json:"kind"`
 	Template string      `json:"template"`
 	Named    []uint64    `json:"named_units,omitempty"`
-	Hint     string      `json:"hint"`
 }
 
 type resultEvent struct {

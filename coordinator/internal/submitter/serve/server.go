@@ -14,6 +14,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/jobfile"
 	"idlegrid/coordinator/internal/submitter/local"
 	"idlegrid/jobs"
+	"idlegrid/jobs/notice"
 	"idlegrid/jobs/tempdir"
 )
 
@@ -31,7 +32,7 @@ type Backend interface {
 	// check completes the checks and packages of a prepared file.
 	check(context.Context, *jobfile.File) error
 	// submit leaves no job behind if it fails, unless the error is a *gridclient.MayRunError.
-	submit(ctx context.Context, file *jobfile.File, notify func(string)) (servedJob, error)
+	submit(ctx context.Context, file *jobfile.File, notify func(notice.Notice)) (servedJob, error)
 	attach(ctx context.Context, name string) (servedJob, error)
 	close() error
 }

@@ -12,6 +12,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/pythonenv"
 	"idlegrid/jobs/calls"
 	"idlegrid/jobs/environment"
+	"idlegrid/jobs/notice"
 )
 
 // maxEnvironmentBytes bounds the download size of a conda environment that goes with a job.
@@ -31,7 +32,7 @@ type plan struct {
 	python    *pythonenv.Choice
 	isWhole   map[string]bool // the folders of the conda environments that are sent
 	foreign   []string        // the R packages that the user has from elsewhere than CRAN
-	messages  []string
+	notices   []notice.Notice
 }
 
 func (s *survey) plan(ctx context.Context, programs []program) *plan {
@@ -50,14 +51,12 @@ func (s *survey) plan(ctx context.Context, programs []program) *plan {
 	w.addPython(ctx, filter(programs, func(p program) bool { return p.origin == fromPython }))
 	w.addRPackages()
 	if len(w.isWhole) > 0 && w.python == nil && s.own.hasPipPackages() {
-		w.note("the packages that pip has installed are not sent")
+		w.note(notice.Infof("the packages that pip has installed are not sent"))
 	}
 	return w
 }
 
-func (w *plan) note(format string, args ...any) {
-	w.messages = append(w.messages, fmt.Sprintf(format, args...))
-}
+func (w *plan) note(n notice.Notice) { w.notices = append(w.notices, n) }
 
 func (w *plan) prefers(name string) bool {
 	return slices.ContainsFunc(w.preferred, func(p environment.Preferred) bool { return p.Name == name })
@@ -95,12 +94,12 @@ func (w *plan) addEnvironment(e *condaenv.Environment) error {
 	if w.isWhole[e.Dir] || len(w.listed.Packages) > 0 {
 		return nil
 	} else if e.IsBase() {
-		w.note("%s is conda's base environment"+consequence, e.Dir)
+		w.note(notice.Infof("%s is conda's base environment"+consequence, e.Dir))
 		return nil
 	}
 	packages, err := e.Requested(maxEnvironmentBytes)
 	if errors.Is(err, condaenv.ErrTooLarge) {
-		w.note("%s is a download of more than %d GiB"+consequence, e.Dir, maxEnvironmentBytes>>30)
+		w.note(notice.Infof("%s is a download of more than %d GiB"+consequence, e.Dir, maxEnvironmentBytes>>30))
 		return nil
 	} else if err != nil {
 		return err
@@ -120,8 +119,8 @@ func (w *plan) addEnvironment(e *condaenv.Environment) error {
 		}
 	}
 	if len(private) > 0 {
-		w.note("warning: these packages of %s are not sent, because they are not from a public channel: %s", e.Dir, strings.Join(private, ", "))
-		w.note("hint: if the job needs them, %s", w.listHint())
+		w.note(notice.Warningf("these packages of %s are not sent, because they are not from a public channel: %s", e.Dir, strings.Join(private, ", ")).
+			WithHint("if the job needs them, " + w.listHint()))
 	}
 	return nil
 }
@@ -160,7 +159,7 @@ func (w *plan) solve(ctx context.Context, download bool) (solved solution, _ err
 	request := w.request
 	request.Platforms = w.spec.Job.Platforms[:1]
 	request.Packages, request.Pip = slices.Concat(request.Packages, solved.Packages), slices.Concat(request.Pip, solved.Python.Pins)
-	match, err := environment.Closest(ctx, request, w.preferred, environment.Options{Download: download, Log: OnlyProgress(w.Notify)})
+	match, err := environment.Closest(ctx, request, w.preferred, environment.Options{Download: download, Notify: OnlyProgress(w.Notify)})
 	if err != nil {
 		return solution{}, err
 	}
@@ -183,10 +182,10 @@ func environmentDirs(programs []program) []string {
 }
 
 // OnlyProgress filters the messages of a trial solution, because loading the job repeats the others.
-func OnlyProgress(notify func(message string)) func(message string) {
-	return func(message string) {
-		if environment.IsProgress(message) {
-			notify(message)
+func OnlyProgress(notify func(notice.Notice)) func(notice.Notice) {
+	return func(n notice.Notice) {
+		if n.Kind == notice.Progress {
+			notify(n)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/pythonenv"
 	"idlegrid/jobs/calls"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 )
 
 // RunsAnyModule reports whether a program such as pytest may run any Python file of the job. Other programs, such as a formatter, only
@@ -77,7 +78,7 @@ func (w *plan) addPython(ctx context.Context, programs []program) {
 		}
 	}
 	choice, err := active.Choose(ctx, sources, pythonenv.Options{
-		Platform: w.spec.Job.Platforms[0], SolverLog: OnlyProgress(w.Notify), Notify: func(message string) { w.note("%s", message) },
+		Platform: w.spec.Job.Platforms[0], SolverLog: OnlyProgress(w.Notify), Notify: w.note,
 	})
 	for _, p := range programs {
 		// An entry point may need any package of its conda environment. So may a script whose imports are unknown.
@@ -89,12 +90,11 @@ func (w *plan) addPython(ctx context.Context, programs []program) {
 	case err == nil:
 		w.usePython(choice, programs)
 	case w.hasAllOf(active):
-		w.note("cannot choose the packages by their imports: %s", oneLine(err))
+		w.note(notice.Infof("cannot choose the packages by their imports: %s", oneLine(err)))
 		w.programs = append(w.programs, programs...)
 	case w.isWhole[active.Dir] || len(programs) == 0:
 		w.programs = append(w.programs, filter(programs, func(p program) bool { return isPython(p.name) })...)
-		w.note("warning: the job may lack Python packages of %s: %s", active.Dir, oneLine(err))
-		w.note("hint: %s", w.listHint())
+		w.note(notice.Warningf("the job may lack Python packages of %s: %s", active.Dir, oneLine(err)).WithHint(w.listHint()))
 	default:
 		w.warnOfFailure(programs, err)
 	}
@@ -112,7 +112,7 @@ func (w *plan) usePython(choice *pythonenv.Choice, programs []program) {
 		case !isPython(p.name):
 			w.declined = append(w.declined, p)
 		case !w.prefers("python"):
-			w.note("no known import needs an installed package, so the PCs run their own %s", p.name)
+			w.note(notice.Infof("no known import needs an installed package, so the PCs run their own %s", p.name))
 		}
 	}
 }

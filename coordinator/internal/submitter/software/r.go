@@ -17,6 +17,7 @@ import (
 	"idlegrid/jobs/calls"
 	"idlegrid/jobs/environment"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 )
 
 // maxRScript is the number of bytes of each script that are searched for packages.
@@ -118,10 +119,10 @@ func (w *plan) addRPackages() {
 		}
 	}
 	if w.r.hasOwnLibrary {
-		w.note("warning: the script chooses its own R library, whose packages may differ from the job's: list the versions with -p")
+		w.note(notice.Warningf("the script chooses its own R library, whose packages may differ from the job's: list the versions with -p"))
 	}
 	if w.r.Doubt != "" {
-		w.note("warning: cannot tell which package %s loads: add a call of library with its name", w.r.Doubt)
+		w.note(notice.Warningf("cannot tell which package %s loads: add a call of library with its name", w.r.Doubt))
 	}
 }
 

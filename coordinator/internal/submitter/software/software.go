@@ -24,13 +24,13 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/calls"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 	"idlegrid/jobs/tools"
 )
 
 // Options configure Choose, Review and Remedy. Only Notify is required.
 type Options struct {
-	// Notify receives progress and routine messages, and those that start with "warning: " or "hint: ".
-	Notify func(message string)
+	Notify func(notice.Notice)
 	// Count asks how many PCs have some programs. Without it, that is unknown.
 	Count func(programs []string) (map[string]tools.Count, error)
 	// WillRun is set unless the job is only saved or checked. Choose then downloads the packages, and may refuse the job.
@@ -70,10 +70,10 @@ func Choose(ctx context.Context, spec *manifest.Spec, o Options) (Choice, error)
 	} else if err := wanted.refusal(solved); err != nil {
 		return Choice{}, err
 	} else if text, _ := wanted.describeLacking(solved); text != "" {
-		wanted.note("warning: %s, which the units will lack", text)
+		wanted.note(notice.Warningf("%s, which the units will lack", text))
 	}
-	for _, message := range wanted.messages {
-		s.Notify(message)
+	for _, n := range wanted.notices {
+		s.Notify(n)
 	}
 	s.warnOfPersonalPrograms(wanted.declined)
 	s.warnOfReplacedPython(solved)
@@ -96,8 +96,7 @@ func Review(ctx context.Context, spec *manifest.Spec, o Options) error {
 	switch own := filter(slices.Concat(wanted.programs, wanted.failed), program.isInEnvironment); {
 	case ctx.Err() != nil:
 	case len(own) > 0:
-		s.warn("the PCs run their own %s, without the packages of %s", namesOf(own), own[0].environmentDir())
-		s.Notify("hint: " + remedy)
+		s.Notify(notice.Warningf("the PCs run their own %s, without the packages of %s", namesOf(own), own[0].environmentDir()).WithHint(remedy))
 	case len(wanted.programs) > 0:
 		s.hint(describeScarce(wanted.programs), remedy)
 	default:
@@ -126,10 +125,10 @@ func Remedy(ctx context.Context, spec *manifest.Spec, rPackages []string, o Opti
 }
 
 func (s *survey) warn(format string, args ...any) {
-	s.Notify("warning: " + fmt.Sprintf(format, args...))
+	s.Notify(notice.Warningf(format, args...))
 }
 
-func (s *survey) hint(reason, remedy string) { s.Notify("hint: " + reason + "; " + remedy) }
+func (s *survey) hint(reason, remedy string) { s.Notify(notice.Hintf("%s; %s", reason, remedy)) }
 
 // warnOfPersonalPrograms names the programs that the user has installed in a way that no rule covers.
 func (s *survey) warnOfPersonalPrograms(declined []program) {
@@ -161,8 +160,7 @@ func (w *plan) warnOfFailure(programs []program, err error) {
 		subject = fmt.Sprintf("the PCs run their own %s, because %s", namesOf(programs), subject)
 	}
 	w.failed = append(w.failed, programs...)
-	w.note("warning: %s cannot be sent: %s", subject, oneLine(err))
-	w.note("hint: %s", cmp.Or(jobs.HintOf(err), w.listHint()))
+	w.note(notice.Warningf("%s cannot be sent: %s", subject, oneLine(err)).WithHint(cmp.Or(jobs.HintOf(err), w.listHint())))
 }
 
 func oneLine(err error) string {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"idlegrid/jobs"
+	"idlegrid/jobs/notice"
 	"idlegrid/jobs/tools"
 )
 
@@ -37,7 +38,7 @@ func check(t *testing.T, rows []row, decide func(*testing.T, row, Options) strin
 			}
 			for run := range 2 {
 				var got string
-				result := decide(t, r, Options{Notify: func(message string) { got += message + "\n" }, Count: func([]string) (map[string]tools.Count, error) {
+				result := decide(t, r, Options{Notify: notice.AsText(func(message string) { got += message + "\n" }), Count: func([]string) (map[string]tools.Count, error) {
 					return map[string]tools.Count{"ffmpeg": r.count, "gmx": r.count, "Rscript": r.count, "pandoc": r.count, "lame": r.count}, nil
 				}})
 				got = strings.TrimSpace(strings.Replace(got, "solving packages for linux-64\n", "", 1-run) + result)
@@ -163,9 +164,9 @@ func TestWithoutGridOrMicromamba(t *testing.T) {
 		t.Setenv("PATH", "")
 		notify := o.Notify
 		o.Count = func([]string) (map[string]tools.Count, error) { return nil, errors.New("offline") }
-		o.Notify = func(message string) {
-			if !strings.HasPrefix(message, "solving") {
-				notify(message)
+		o.Notify = func(n notice.Notice) {
+			if n.Kind != notice.Progress {
+				notify(n)
 			}
 		}
 		return choose(t, r, o)

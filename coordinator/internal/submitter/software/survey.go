@@ -10,6 +10,7 @@ import (
 	"idlegrid/jobs/calls"
 	"idlegrid/jobs/environment"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 	"idlegrid/jobs/tools"
 )
 
@@ -55,12 +56,12 @@ func newSurvey(ctx context.Context, spec *manifest.Spec, o Options) *survey {
 func isShellCall(c manifest.Call) bool { return calls.LanguageOfProgram(c.Program) == calls.Shell }
 
 // withoutRepeats passes each message on once. Every attempt to solve announces itself.
-func withoutRepeats(notify func(message string)) func(message string) {
-	isSent := map[string]bool{}
-	return func(message string) {
-		if !isSent[message] {
-			isSent[message] = true
-			notify(message)
+func withoutRepeats(notify func(notice.Notice)) func(notice.Notice) {
+	isSent := map[notice.Notice]bool{}
+	return func(n notice.Notice) {
+		if !isSent[n] {
+			isSent[n] = true
+			notify(n)
 		}
 	}
 }
@@ -170,7 +171,7 @@ func (s *survey) countPCs(ctx context.Context) {
 	if s.Count != nil && len(names) > 0 {
 		var err error
 		if counts, err = s.Count(names); err != nil && ctx.Err() == nil {
-			s.Notify("cannot ask the grid which programs its PCs have: " + oneLine(err))
+			s.Notify(notice.Infof("cannot ask the grid which programs its PCs have: %s", oneLine(err)))
 		}
 	}
 	for i, p := range s.programs {

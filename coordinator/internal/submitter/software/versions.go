@@ -9,6 +9,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/condaenv"
 	"idlegrid/coordinator/internal/submitter/pythonenv"
 	"idlegrid/jobs/environment"
+	"idlegrid/jobs/notice"
 )
 
 // maxShownEqual bounds the packages in the line of versions. Those that differ from the user's are always shown.
@@ -113,7 +114,7 @@ func (s *survey) reportVersions(set environment.Set, brought []program) {
 		}
 	}
 	if items := slices.Concat(ofPCs, s.own.describe(names, set.Versions)); len(items) > 0 {
-		s.Notify(heading + ": " + strings.Join(items, ", "))
+		s.Notify(notice.Infof("%s: %s", heading, strings.Join(items, ", ")))
 	}
 }
 

@@ -1,0 +1,73 @@
+// Package notice defines the messages for a job's submitter. Code decides by a notice's kind, and never by its text.
+//
+// This package is not part of the stable API.
+package notice
+
+import (
+	"fmt"
+)
+
+// Kind classifies a notice. Its values are the levels in the protocol of gridctl serve.
+type Kind string
+
+// The kinds of notices.
+const (
+	Warning  Kind = "warning"  // evidence that results may be wrong or incomplete, or that private data may be sent
+	Hint     Kind = "hint"     // a step that the user can take
+	Progress Kind = "progress" // the start of a slow step
+	Info     Kind = "info"     // a fact that the user needs
+	Detail   Kind = "detail"   // a fact for users who inspect a job
+)
+
+// Notice is one message.
+type Notice struct {
+	Kind Kind
+	Text string // without a prefix
+	Hint string // the remedy; optional
+}
+
+// Warningf returns a warning.
+func Warningf(format string, args ...any) Notice { return newf(Warning, format, args...) }
+
+// Hintf returns a hint that belongs to no other notice.
+func Hintf(format string, args ...any) Notice { return newf(Hint, format, args...) }
+
+// Progressf returns a notice of the kind Progress.
+func Progressf(format string, args ...any) Notice { return newf(Progress, format, args...) }
+
+// Infof returns a notice of the kind Info.
+func Infof(format string, args ...any) Notice { return newf(Info, format, args...) }
+
+// Detailf returns a notice of the kind Detail.
+func Detailf(format string, args ...any) Notice { return newf(Detail, format, args...) }
+
+func newf(kind Kind, format string, args ...any) Notice {
+	return Notice{Kind: kind, Text: fmt.Sprintf(format, args...)}
+}
+
+// WithHint returns the notice with a remedy.
+func (n Notice) WithHint(hint string) Notice {
+	n.Hint = hint
+	return n
+}
+
+// String formats the notice for the user. Its hint gets a line of its own.
+func (n Notice) String() string {
+	text := n.Text
+	if n.Kind == Warning || n.Kind == Hint {
+		text = string(n.Kind) + ": " + text
+	}
+	if n.Hint != "" {
+		text += "\n" + Notice{Kind: Hint, Text: n.Hint}.String()
+	}
+	return text
+}
+
+// AsText adapts a callback that takes formatted messages. If that is nil, the notices are discarded.
+func AsText(receive func(message string)) func(Notice) {
+	return func(n Notice) {
+		if receive != nil {
+			receive(n.String())
+		}
+	}
+}
