@@ -34,15 +34,10 @@ func (s *machine) Inspect(ctx context.Context, req *gridv1.InspectRequest) (*gri
 		a.o.Hooks.Looked(who+", by the coordinator's page", "this machine: version, clock, certificate, how much it keeps")
 	}
 	st := a.node.Status()
-	reply := &gridv1.InspectReply{
+	return &gridv1.InspectReply{
 		Build: program.VersionOf("gridagent").Version, CertificateEndsMs: st.GetCertificateEndsMs(),
 		ClockAheadMs: st.GetClock().GetAheadMs(), ClockOff: st.GetClock().GetOff(),
 		Blobs: st.GetDisk().GetBlobs(), BlobBytes: st.GetDisk().GetBytes(),
-		DrainingWhy: st.GetDrainingWhy(), UnreachableWhy: st.GetUnreachableWhy(),
-	}
-	if a.node.Disk() != nil || strings.Contains(reply.GetDrainingWhy(), meteredReason) {
-		// The folder's path and the owner's network stay on the machine.
-		reply.DrainingWhy = "it cannot write to its state folder, or its network is metered"
-	}
-	return reply, nil
+		DrainingWhy: a.node.PublicDraining(), UnreachableWhy: st.GetUnreachableWhy(),
+	}, nil
 }

@@ -74,7 +74,7 @@ func (a *Agent) stay(ctx context.Context) error {
 // handOver gives units back, and reports and blobs to those who keep them when this agent is gone, until nothing
 // is left. When ctx ends before, the error says what is left.
 func (a *Agent) handOver(ctx context.Context, tell func(*gridv1.LeaveProgress) error) error {
-	a.node.Drain(leaveCause, "leaving the grid")
+	a.node.DrainPublicly(leaveCause, "leaving the grid")
 	if a.worker != nil {
 		if err := a.worker.SetLeaving(ctx, true); err != nil {
 			return err

@@ -118,13 +118,11 @@ func (a *Agent) apply(d harvest.Decision) error {
 	return a.worker.SetOffer(o)
 }
 
-const meteredReason = "the network is metered"
-
 // drainIfMetered keeps replicas and shards away from a metered network. Peers of all releases leave out a draining agent.
 func (a *Agent) drainIfMetered(isMetered bool) {
 	why := ""
 	if isMetered {
-		why = meteredReason
+		why = "the network is metered"
 	}
 	a.node.Drain("metered", why)
 }

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -11,31 +10,64 @@ import (
 
 // drains are the reasons for which this peer takes no ledgers and no blobs from others.
 type drains struct {
-	mu    sync.Mutex        // guards everything below
-	why   map[string]string // cause → a sentence for people
-	cores int               // offered unless an operator has drained this peer
+	mu    sync.Mutex             // guards everything below
+	why   map[string]drainReason // by cause
+	cores int                    // offered unless an operator has drained this peer
 }
 
-// Drain has this peer take nothing more from others, and tells the pool, for a cause that has a name and a sentence
-// for people. Word takes its time: who does not know yet is refused. An empty sentence ends the cause; without any left the peer takes things again.
-func (n *Node) Drain(cause, why string) {
+type drainReason struct {
+	text   string
+	public bool // the text may leave this machine
+}
+
+// privateDrainText replaces all private reasons, so that other machines cannot tell them apart.
+const privateDrainText = "it cannot write to its state folder, or its network is metered"
+
+// Drain makes this peer refuse ledgers and blobs, and announces that to the pool. cause is a key, and why is a sentence that is
+// shown only on this machine. An empty sentence ends the cause. The peer accepts data again when no cause is left.
+func (n *Node) Drain(cause, why string) { n.drain(cause, drainReason{text: why}) }
+
+// DrainPublicly is like Drain, but operators may read the sentence. It must reveal nothing about the machine's owner.
+func (n *Node) DrainPublicly(cause, why string) { n.drain(cause, drainReason{text: why, public: true}) }
+
+func (n *Node) drain(cause string, why drainReason) {
 	n.drains.mu.Lock()
 	defer n.drains.mu.Unlock()
 	if n.drains.why == nil {
-		n.drains.why = map[string]string{}
+		n.drains.why = map[string]drainReason{}
 	}
-	if n.drains.why[cause] = why; why == "" {
+	if n.drains.why[cause] = why; why.text == "" {
 		delete(n.drains.why, cause)
 	}
 	draining := len(n.drains.why) > 0
 	n.update(func(s *gossip.State) { s.Draining, s.Cores = draining, n.offeredCores() })
 }
 
-// Draining returns why this peer takes nothing from others; empty when it does.
+// Draining returns why this peer takes nothing from others, or "". The text must stay on this machine.
 func (n *Node) Draining() string {
-	n.drains.mu.Lock()
-	defer n.drains.mu.Unlock()
-	return strings.Join(slices.Sorted(maps.Values(n.drains.why)), "; ")
+	text, _ := n.drains.describe()
+	return text
+}
+
+// PublicDraining is Draining for other machines.
+func (n *Node) PublicDraining() string {
+	if text, public := n.drains.describe(); public {
+		return text
+	}
+	return privateDrainText
+}
+
+// describe joins the reasons, and reports whether all of them are public.
+func (d *drains) describe() (text string, public bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	var texts []string
+	public = true
+	for _, reason := range d.why {
+		texts, public = append(texts, reason.text), public && reason.public
+	}
+	slices.Sort(texts)
+	return strings.Join(texts, "; "), public
 }
 
 // DrainedByOperator is the reason that status shows while Grid.Drained is set.
@@ -47,7 +79,7 @@ func (n *Node) applyDrained() {
 	if n.Grid().Drained {
 		why = DrainedByOperator
 	}
-	n.Drain("operator", why)
+	n.DrainPublicly("operator", why)
 }
 
 // offeredCores returns the cores to announce. The caller holds drains.mu, or the node is not running yet.

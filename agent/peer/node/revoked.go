@@ -232,6 +232,6 @@ func (n *Node) keepRevoked(list identity.Revocations) error {
 func (n *Node) heedRevoked() {
 	if err := n.Revocations().Check(n.ID()); err != nil {
 		n.log.Error("this machine is not in the grid any more", "err", err, "hint", jobs.HintOf(err))
-		n.Drain("revoked", err.Error())
+		n.DrainPublicly("revoked", err.Error())
 	}
 }

@@ -268,7 +268,7 @@ func TestOutsideMetered(t *testing.T) {
 		time.Sleep(25 * time.Minute)
 		metered := answers(t, pc, who, with)
 		pc.Owner.Types(true)
-		pc.Node().Drain("test", "it cannot write to its state folder, or its network is metered")
+		pc.Node().Drain("test", "any other private reason")
 		pc.Owner.Sees(nil)
 		time.Sleep(time.Minute)
 		expectSame(t, "in use and draining", metered, answers(t, pc, who, with))
