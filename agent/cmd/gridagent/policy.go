@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"idlegrid/agent/internal/harvest/policy"
-	"idlegrid/agent/peer"
 	"idlegrid/agent/program"
 	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
@@ -136,10 +135,12 @@ func setPolicy(cmd *cobra.Command, state, key string, value *string) error {
 	if jobs.KindOf(err) == jobs.Invalid && jobs.HintOf(err) == "" {
 		return jobs.WithHint(err, "write it as in a policy file, in quotes: gridagent policy set --help has examples")
 	}
-	if jobs.KindOf(err) == jobs.Unsupported && cmd.Flags().Changed("state") && strings.HasSuffix(jobs.HintOf(err), "gridagent pause") {
-		if class, classErr := classOf(state); classErr == nil && class == peer.AlwaysOn {
-			return jobs.WithHint(err, "an always-on agent works unless it is paused: %s", program.InstallationOf("gridagent", state).Command("pause"))
+	if jobs.KindOf(err) == jobs.Unsupported && jobs.HintOf(err) == "" { // The agent does not know how this user reaches it.
+		pause := "gridagent pause"
+		if cmd.Flags().Changed("state") {
+			pause = program.InstallationOf("gridagent", state).Command("pause")
 		}
+		return jobs.WithHint(err, "an always-on agent works unless it is paused: %s", pause)
 	}
 	if err != nil {
 		return err

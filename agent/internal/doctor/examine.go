@@ -73,7 +73,7 @@ func Examine(ctx context.Context, o Options) ([]*Finding, error) {
 	installation := program.InstallationOf("gridagent", o.State)
 	findings = append(findings, checkSystem(installation)...)
 	for _, f := range findings {
-		f.Remedy, f.Problem = addRestartCommand(f.GetRemedy(), installation), nil // The command prints only the texts.
+		f.Remedy, f.Problem = addRestartCommand(f, installation), nil // The command prints only the texts.
 	}
 	if lockout := node.CheckLockout(ctx, o.State); lockout != nil {
 		for i, f := range findings {
@@ -94,13 +94,16 @@ func Examine(ctx context.Context, o Options) ([]*Finding, error) {
 	return findings, ctx.Err()
 }
 
-// addRestartCommand completes a remedy that asks for a restart. Remedies also come from the agent and its sandbox, which do
-// not know how it was installed.
-func addRestartCommand(remedy string, installation program.Installation) string {
-	if !strings.Contains(remedy, "restart the agent") {
-		return remedy
+// addRestartCommand returns a finding's remedy. A repair of the clock or the sandbox needs a restart, and the agent that reports
+// such a fault does not know how it was installed.
+func addRestartCommand(f *Finding, installation program.Installation) string {
+	needsRestart := check(f.GetCheck()) == clock || slices.Contains([]gridv1.ProblemKind{
+		gridv1.ProblemKind_PROBLEM_KIND_SANDBOX, gridv1.ProblemKind_PROBLEM_KIND_NO_CGROUP, gridv1.ProblemKind_PROBLEM_KIND_NOEXEC,
+	}, f.GetProblem().GetKind())
+	if f.GetResult() != Fault || !needsRestart {
+		return f.GetRemedy()
 	}
-	return remedy + "; " + installation.HowToRestart()
+	return f.GetRemedy() + "; " + installation.HowToRestart()
 }
 
 // contact returns the first address at which the coordinator answers.
@@ -132,7 +135,8 @@ func askAgent(ctx context.Context, o Options) *gridv1.DiagnoseReply {
 		err = jobs.WithHint(errors.New("the agent is not running"), "%s", program.HowToStart("gridagent", o.State))
 		portFinding, causes = checkPortIsFree(o), checkFlagsFile(o.State)
 	}
-	findings := slices.Concat(causes, []*Finding{service.failed(err, "restart the agent and read its log"), portFinding})
+	restart := "restart the agent and read its log; " + program.InstallationOf("gridagent", o.State).HowToRestart()
+	findings := slices.Concat(causes, []*Finding{service.failed(err, restart), portFinding})
 	for _, c := range []check{udp, sandbox, recentJobs, policyFiles, processes, idle, powerPlan} {
 		findings = append(findings, c.skipped("needs the agent"))
 	}

@@ -52,10 +52,16 @@ func TestPolicyNamesKeysWithoutEffect(t *testing.T) {
 
 func TestRemediesNameTheRestartCommand(t *testing.T) {
 	installation := program.InstallationOf("gridagent", "state")
-	if got := addRestartCommand(setClock, installation); !strings.HasSuffix(got, "gridagent run --state state") {
-		t.Errorf("got %q", got)
-	}
-	if got := addRestartCommand("free space", installation); got != "free space" {
-		t.Errorf("got %q", got)
+	cause := errors.New("broken")
+	for f, want := range map[*Finding]bool{
+		clock.failed(cause, setClock):        true,
+		checkSandbox(true, cause, false, ""): true,
+		checkSandbox(true, nil, false, ""):   false,
+		clock.ok("right"):                    false,
+		checkDisk(0, cause):                  false,
+	} {
+		if got := addRestartCommand(f, installation); strings.HasSuffix(got, "gridagent run --state state") != want {
+			t.Errorf("%v: got %q", f, got)
+		}
 	}
 }

@@ -436,5 +436,15 @@ func sentence(r Rule) string {
 	if r.Name == RulePause {
 		return strings.ToUpper(r.Text[:1]) + r.Text[1:]
 	}
-	return "Waiting: " + r.Text
+	return waitingPrefix + r.Text
+}
+
+const waitingPrefix = "Waiting: "
+
+// WithoutState shortens a Decision.Why for a page that already shows the state.
+func WithoutState(why string) string {
+	if text, found := strings.CutPrefix(why, waitingPrefix); found && text != "" {
+		return strings.ToUpper(text[:1]) + text[1:]
+	}
+	return why
 }

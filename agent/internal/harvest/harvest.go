@@ -399,8 +399,7 @@ func (h *Harvest) say(c Command) error {
 // errors are those of policy.Store.SetOwner; without an owner it is one of kind jobs.Unsupported.
 func (h *Harvest) SetPolicy(key string, value *string) error {
 	if h.o.Policy == nil {
-		return jobs.WithHint(jobs.Errorf(jobs.Unsupported, "this machine has no owner, so no policy applies"),
-			"an agent of class always-on works unless it is paused: gridagent pause")
+		return jobs.Errorf(jobs.Unsupported, "this machine has no owner, so no policy applies")
 	}
 	if err := h.o.Policy.SetOwner(h.o.State, key, value); err != nil {
 		return err

@@ -89,7 +89,7 @@ func (p *Panel) view(r *http.Request, problem string) *view {
 	look := p.o.Owner.Look(r.Context())
 	v := &view{
 		Now: now, Form: p.form, First: p.first(), Update: r.URL.Query().Get("update") != "no", Problem: problem, Look: look,
-		Title: strings.ToUpper(look.GetState()[:1]) + look.GetState()[1:], Why: whyOf(look),
+		Title: strings.ToUpper(look.GetState()[:1]) + look.GetState()[1:], Why: harvest.WithoutState(look.GetWhy()),
 		Today: program.For(time.Duration(look.GetTodayMs()) * time.Millisecond), Month: program.For(time.Duration(look.GetMonthMs()) * time.Millisecond),
 		Tomorrow: owner.Tomorrow(now), Reaction: reaction(look), Policy: p.o.Owner.Policy(), Organisation: p.o.Organisation(),
 		FrozenMemory: p.o.Owner.FrozenMemory(),
@@ -114,15 +114,6 @@ func (p *Panel) view(r *http.Request, problem string) *view {
 		v.History, v.Missing = &gridv1.HistoryReply{}, err.Error()
 	}
 	return v
-}
-
-// whyOf is the reason without the word that stands above it in large letters.
-func whyOf(look *gridv1.LookReply) string {
-	text, had := strings.CutPrefix(look.GetWhy(), "Waiting: ")
-	if had && text != "" {
-		text = strings.ToUpper(text[:1]) + text[1:]
-	}
-	return text
 }
 
 // modeOf says what work does by a decision.

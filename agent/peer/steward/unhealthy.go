@@ -26,7 +26,12 @@ const (
 )
 
 // exampleCache maps the ID of a report to the example failure from it.
-type exampleCache map[jobs.Digest]string
+type exampleCache map[jobs.Digest]exampleFailure
+
+type exampleFailure struct {
+	kind jobs.FailureKind
+	line string // the first one, including the kind
+}
 
 // addBlame adds to a summary the agents from which a shard's units are withheld, and whether it waits for absent agents. Faulty
 // agents follow from the ledger, so every steward of the shard can name them until the job expires. The caller holds the lock.
@@ -60,53 +65,55 @@ func (s *Steward) addBlame(reply *gridv1.SummaryReply, shard jobs.ShardID, membe
 	for _, agent := range agents[:min(len(agents), maxUnhealthy)] {
 		history := b.standings[agent].History
 		health, example := b.health(agent), s.example(history.Example)
-		if job.Manifest.MemoryGrows() && strings.HasPrefix(example, jobs.FailureMemory.String()) {
+		if job.Manifest.MemoryGrows() && example.kind == jobs.FailureMemory {
 			health = gridv1.AgentHealth_AGENT_HEALTH_SUSPECT // The PC is only smaller than the others, and needs no repair.
 		}
 		reply.Unhealthy = append(reply.Unhealthy, &gridv1.UnhealthyAgent{
-			Agent: agent[:], Health: health, Failures: uint32(min(history.Refuted, math.MaxUint32)), Example: example,
+			Agent: agent[:], Health: health, Failures: uint32(min(history.Refuted, math.MaxUint32)), Example: example.line,
 		})
 	}
 	return nil
 }
 
-// example returns the first line of a report's last failure. Summaries are polled, so the result is cached. The caller holds the
-// lock.
-func (s *Steward) example(report jobs.Digest) string {
-	if line, cached := s.examples[report]; cached || report.IsZero() {
-		return line
+// example returns a report's last failure. Summaries are polled, so the result is cached. The caller holds the lock.
+func (s *Steward) example(report jobs.Digest) exampleFailure {
+	if example, cached := s.examples[report]; cached || report.IsZero() {
+		return example
 	}
 	failure, err := s.lastFailureIn(report)
 	if err != nil {
 		s.log.Info("cannot read an example of an agent's failures", "report", report, "err", err)
 	}
-	line, _, _ := strings.Cut(failure, "\n")
-	line = strings.Clone(strings.ToValidUTF8(line[:min(len(line), maxExample)], ""))
+	example := exampleFailure{kind: failure.Kind}
+	if failure.Failed() {
+		line, _, _ := strings.Cut(failure.String(), "\n")
+		example.line = strings.Clone(strings.ToValidUTF8(line[:min(len(line), maxExample)], ""))
+	}
 	if len(s.examples) >= maxCachedExamples {
 		clear(s.examples)
 	}
-	s.examples[report] = line
-	return line
+	s.examples[report] = example
+	return example
 }
 
-func (s *Steward) lastFailureIn(id jobs.Digest) (string, error) {
+func (s *Steward) lastFailureIn(id jobs.Digest) (jobs.Failure, error) {
 	stored, err := s.o.Store.Get(id)
 	if err != nil {
-		return "", err
+		return jobs.Failure{}, err
 	}
 	report, err := record.DecodeReport(stored.Envelope.Payload)
 	if err != nil {
-		return "", fmt.Errorf("decode report: %w", err)
+		return jobs.Failure{}, fmt.Errorf("decode report: %w", err)
 	}
 	for _, bundle := range slices.Backward(report.Bundles) {
 		for _, unit := range slices.Backward(bundle.Units) {
 			if unit.Failure.Failed() {
 				unit.Failure.Text = confidential.Hide(unit.Failure.Text)
-				return unit.Failure.String(), nil
+				return unit.Failure, nil
 			}
 		}
 	}
-	return "", nil
+	return jobs.Failure{}, nil
 }
 
 // retireTrials keeps the failed trials of a job that is over, and forgets those of archived and expired jobs. The caller holds
