@@ -3,7 +3,6 @@ package worker
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -168,9 +167,9 @@ func (w *Worker) learnMemory(sl *slot, r *result) {
 	}
 }
 
-// lastStepText explains the failure of a unit whose limit cannot grow any more. gridctl reads the limit from it.
+// lastStepText explains the failure of a unit whose limit cannot grow any more.
 func lastStepText(limit, ceiling uint64) string {
-	text := fmt.Sprintf("used more than its %d MiB of memory, ", limit/mebibyte)
+	text := jobs.MemoryExceededText(limit-limit%mebibyte) + ", "
 	if limit >= ceiling {
 		return text + "which is this grid's maximum"
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"sync/atomic"
 
 	"idlegrid/coordinator/internal/submitter/collect"
@@ -68,7 +67,10 @@ func (o output) writeRows(id jobs.JobID, trustHeader bool, to Destination) (err 
 	if jobs.KindOf(err) != jobs.Invalid {
 		return err
 	}
-	return jobs.WithHint(jobs.Errorf(jobs.Invalid, "the rows cannot be joined: %s", strings.TrimPrefix(err.Error(), "--rows: ")),
+	if cause, ok := errors.AsType[results.JoinError](err); ok {
+		err = cause
+	}
+	return jobs.WithHint(jobs.Errorf(jobs.Invalid, "the rows cannot be joined: %w", err),
 		"Each unit must print CSV with a header, or JSON objects, and nothing else. Download the table instead, or use "+
 			"gridctl results %s --table rows.csv --rows, with --columns for CSV without a header or --from for a result file.", id.Short())
 }

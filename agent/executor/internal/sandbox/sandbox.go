@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"idlegrid/agent/executor/internal/child"
+	"idlegrid/jobs"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -60,5 +61,5 @@ func micros(d time.Duration) uint64 { return uint64(max(d, 0).Microseconds()) }
 
 // MemoryText describes the failure of a unit that exceeded its memory limit.
 func MemoryText(limit uint64) string {
-	return "used more than its " + formatBytes(int64(limit)) + " of memory; raise memory: in the job file"
+	return jobs.MemoryExceededText(limit) + "; raise memory: in the job file"
 }

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
@@ -167,11 +166,11 @@ func (p *pass) inspect(u *job.Unit, row results.Row, receiver job.Receiver) erro
 func (p *pass) noteUnavailable(u *job.Unit, row results.Row) {
 	err := jobs.Errorf(jobs.Unavailable, "unit %d: %s", row.Unit, row.Reason)
 	p.left.undelivered = cmp.Or(p.left.undelivered, err)
-	if row.Reason == job.Lost {
+	if row.Absence == results.Lost {
 		p.left.lost++
 		p.recomputed[row.Unit] = true
 	}
-	if u.Unfetched && row.Reason != gridclient.Evicted {
+	if u.Unfetched && row.Absence != results.Evicted {
 		p.left.unreachable = cmp.Or(p.left.unreachable, err)
 	}
 }

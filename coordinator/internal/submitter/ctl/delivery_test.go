@@ -37,14 +37,14 @@ func TestMissingUnits(t *testing.T) {
 			"fetch the missing results with: gridctl results " + id + " --wait -d dir",
 		},
 		"offline": {
-			results.Row{Status: ledger.Open, Reason: gridclient.HoldersOff},
-			"unit 0 not written: " + gridclient.HoldersOff,
+			results.Row{Status: ledger.Open, Reason: "off", Absence: results.Offline},
+			"unit 0 not written: off",
 			"1 finished unit are on PCs that are asleep, off or out of reach; 0 failed, 0 open",
 			"fetch the missing results when those PCs are on: gridctl results " + id + " --wait -d dir",
 		},
 		"evicted": {
-			results.Row{Status: ledger.Open, Reason: gridclient.Evicted},
-			"unit 0 not written: " + gridclient.Evicted,
+			results.Row{Status: ledger.Open, Reason: "evicted", Absence: results.Evicted},
+			"unit 0 not written: evicted",
 			"an earlier download has 1 unit, which no agent supplies; 0 failed, 0 open",
 			"name the folder of that download, by default tour-results: gridctl results " + id + " -d FOLDER",
 		},
@@ -104,7 +104,7 @@ func TestRaisedMemoryExceedsTheGrownLimit(t *testing.T) {
 	last := &manifest.Manifest{Runtime: manifest.RuntimeNative, Memory: 1 << 30, MemoryCeiling: 10000 << 20}
 	for had, want := range map[string]uint64{"1024": 2048, "3950": 7900, "7900": 10000, "10000": 0} {
 		rows := results.NewRows(1)
-		rows.Set(results.Row{Status: ledger.Failed, Reason: "memory: used more than its " + had + " MiB of memory"})
+		rows.Set(results.Row{Status: ledger.Failed, Failure: jobs.Failure{Kind: jobs.FailureMemory, Text: "used more than its " + had + " MiB of memory"}})
 		if got, ok := raisedMemory(last, rows); ok != (want > 0) || ok && got != want<<20 {
 			t.Errorf("after %s MiB: got %d MiB, %v; expected %d", had, got>>20, ok, want)
 		}

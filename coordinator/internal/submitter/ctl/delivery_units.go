@@ -3,11 +3,8 @@ package ctl
 import (
 	"cmp"
 	"context"
-	"strings"
 
 	"idlegrid/coordinator/internal/submitter/deliver"
-	"idlegrid/coordinator/internal/submitter/gridclient"
-	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
@@ -46,14 +43,14 @@ func (a *app) listMissing(rows *results.Rows, index string) tally {
 		if t.open++; !row.Unavailable() {
 			continue
 		}
-		switch {
-		case strings.HasPrefix(row.Reason, gridclient.Evicted):
+		switch row.Absence {
+		case results.Evicted, results.MaybeEvicted:
 			t.evicted++
-		case job.NeedsResubmission(row.Reason):
+		case results.Stale:
 			t.stale++
-		case row.Reason == job.Lost:
+		case results.Lost:
 			t.lost++
-		case row.Reason == gridclient.HoldersOff:
+		case results.Offline:
 			t.offline++
 		}
 		if t.unwritten++; t.unwritten <= maxListed {

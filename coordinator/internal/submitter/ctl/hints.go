@@ -3,7 +3,6 @@ package ctl
 import (
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"strings"
 
@@ -58,7 +57,7 @@ func (o *resultsOptions) retryCommand(j *job.Job, rows *results.Rows) string {
 func raisedLimits(j *job.Job, rows *results.Rows) (flags string) {
 	exceeded := func(kind jobs.FailureKind) bool {
 		return rows.Any(func(r results.Row) bool {
-			return r.Status == ledger.Failed && strings.HasPrefix(r.Reason, kind.String())
+			return r.Status == ledger.Failed && r.Failure.Kind == kind
 		})
 	}
 	runs := j.Runs()
@@ -72,9 +71,6 @@ func raisedLimits(j *job.Job, rows *results.Rows) (flags string) {
 	return flags
 }
 
-// exceededMemory matches the limit in the reason for a native unit's failure.
-var exceededMemory = regexp.MustCompile(`used more than its (\d+ MiB) of memory`)
-
 // raisedMemory returns twice the memory that the failed units had, and whether a job may have that. If their limit has grown, only
 // their failures name it.
 func raisedMemory(last *manifest.Manifest, rows *results.Rows) (memory uint64, ok bool) {
@@ -83,10 +79,8 @@ func raisedMemory(last *manifest.Manifest, rows *results.Rows) (memory uint64, o
 		return 2 * had, last.IsNative() || 2*had <= manifest.MaxMemory
 	}
 	atCeiling := rows.Any(func(r results.Row) bool {
-		if match := exceededMemory.FindStringSubmatch(r.Reason); match != nil {
-			if limit, err := manifest.ParseMemory(match[1]); err == nil {
-				had = max(had, limit)
-			}
+		if limit, known := r.Failure.ExceededMemory(); known {
+			had = max(had, limit)
 		}
 		return had >= last.MemoryCeiling
 	})

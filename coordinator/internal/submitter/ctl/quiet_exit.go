@@ -8,15 +8,15 @@ import (
 // hintAtSuccessCodes prints a hint if units have failed with a quiet exit, as grep does without a match. It reports whether that is
 // true of all failed units, so that a retry would be useless.
 func (d *delivery) hintAtSuccessCodes() (allQuiet bool) {
-	marked := jobs.Failure{Kind: jobs.FailureExit, Text: ledger.QuietExitText}.String()
-	unmarked := jobs.Failure{Kind: jobs.FailureExit, Text: "exit code 1"}.String()
+	marked := jobs.Failure{Kind: jobs.FailureExit, Text: ledger.QuietExitText}
+	unmarked := jobs.Failure{Kind: jobs.FailureExit, Text: "exit code 1"}
 	// Local runs and older agents do not mark quiet exits, so the first failed unit's standard error stands for all.
 	firstIsQuiet := !d.options.NoFolder && len(d.FailureTail) == 0
 	quiet, others := 0, 0
 	for row := range d.Rows.All() {
 		switch {
 		case row.Status != ledger.Failed:
-		case row.Reason == marked, row.Reason == unmarked && firstIsQuiet:
+		case row.Failure == marked, row.Failure == unmarked && firstIsQuiet:
 			quiet++
 		default:
 			firstIsQuiet = firstIsQuiet && quiet > 0

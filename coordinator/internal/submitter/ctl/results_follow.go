@@ -36,9 +36,6 @@ func (a *app) printFollowed(unit uint64, p results.Parameters, r *results.Result
 	if a.format != formatJSON {
 		return writeTo(a.stdout, stdout)
 	}
-	row := results.Row{Unit: unit, Status: r.Status}
-	if r.Failure.Failed() {
-		row.Reason = r.Failure.String()
-	}
+	row := results.Row{Unit: unit, Status: r.Status}.WithFailure(r.Failure)
 	return results.WriteJSONLine(programOutput{a.stdout}, row, p, stdout)
 }

@@ -159,9 +159,8 @@ func (l *Local) run(ctx context.Context, todo []uint64, sink collect.Sink, rows 
 		if err := sink.Put(n, r); err != nil {
 			return err
 		}
-		row := results.Row{Unit: n, Status: r.Status, Digest: r.Digest}
+		row := results.Row{Unit: n, Status: r.Status, Digest: r.Digest}.WithFailure(r.Failure)
 		if r.Failure.Failed() {
-			row.Reason = r.Failure.String()
 			failed.Add(1)
 		}
 		if rows.Set(row); l.Selection != nil {

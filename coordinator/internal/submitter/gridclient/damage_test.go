@@ -3,7 +3,6 @@ package gridclient_test
 import (
 	"errors"
 	"os"
-	"strings"
 	"testing"
 	"time"
 
@@ -44,7 +43,7 @@ func TestDamagedCopiesOfAPackAreNotUsed(t *testing.T) {
 			if test.holders == 1 && (err != nil || o.Digest() != tries[0].Outcome) || test.holders > 1 && !errors.As(err, &gridclient.UnfetchedError{}) {
 				g.T.Errorf("%+v, with %d intact copies: %v", test, intact, err)
 			}
-			if err != nil && strings.Contains(err.Error(), gridclient.HoldersOff) {
+			if errors.Is(err, gridclient.ErrHoldersOff) {
 				g.T.Errorf("%+v: all PCs are on, but: %v", test, err)
 			}
 		}
@@ -67,7 +66,7 @@ func TestPackOnPCsThatAreOff(t *testing.T) {
 		for _, after := range []time.Duration{0, 5 * time.Minute} { // At first, the pool still lists them.
 			time.Sleep(after)
 			check(g, c.RefreshPool(ctx))
-			if _, err := c.Outcome(ctx, job, 0, tries[0]); err == nil || !strings.Contains(err.Error(), gridclient.HoldersOff) {
+			if _, err := c.Outcome(ctx, job, 0, tries[0]); !errors.Is(err, gridclient.ErrHoldersOff) {
 				g.T.Errorf("after %s: %v", after, err)
 			}
 		}

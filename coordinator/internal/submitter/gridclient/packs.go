@@ -166,22 +166,22 @@ func (g *Client) receiptsOf(report jobs.Digest) []jobs.AgentID {
 	return ids
 }
 
-// Evicted starts the error for a pack that no agent supplied after the submitter had released it.
-const Evicted = "it is in the folder of an earlier download, which allowed the agents to delete it"
+// ErrEvicted is the error for a pack that no agent supplied after the submitter had released it.
+var ErrEvicted = errors.New("it is in the folder of an earlier download, which allowed the agents to delete it")
 
-// HoldersOff is the error for a pack that an absent agent may have.
-const HoldersOff = "it is finished, but its result is on PCs that are asleep, off or out of reach"
+// ErrHoldersOff is the error for a pack that an absent agent may have.
+var ErrHoldersOff = errors.New("it is finished, but its result is on PCs that are asleep, off or out of reach")
 
 // explainMissingPack returns the error for a pack that could not be fetched.
 func (g *Client) explainMissingPack(job records.Job, report ledger.ReportRef, err error) error {
 	switch kind, released := jobs.KindOf(err), g.Store.Fetched(job.ID, report.Pack.Digest); {
 	case IsLocalError(err):
 	case released && kind == jobs.NotFound:
-		return jobs.Errorf(kind, "%s", Evicted)
+		return jobs.Errorf(kind, "%w", ErrEvicted)
 	case released:
-		return fmt.Errorf("%s; unreachable agents may still have it: %w", Evicted, err)
+		return fmt.Errorf("%w; unreachable agents may still have it: %w", ErrEvicted, err)
 	case g.Ended(job.ID, job.Manifest.Expires) == "" && (g.hasAbsentHolder(report) || hasSilentSource(err)):
-		return jobs.Errorf(kind, "%s", HoldersOff)
+		return jobs.Errorf(kind, "%w", ErrHoldersOff)
 	case kind == jobs.NotFound:
 		return jobs.Errorf(kind, "fetch its pack: no agent that is online has it")
 	}

@@ -76,6 +76,3 @@ func supersede(ctx context.Context, client *gridclient.Client, selection *Select
 	}
 	return selection.Supersede(earlier.ID, earlier.Manifest)
 }
-
-// NeedsResubmission reports whether the reason in a unit's row means that only submitting the job again gives it a result.
-func NeedsResubmission(reason string) bool { return reason == reuse.Gone || reason == reuse.Distrusted }

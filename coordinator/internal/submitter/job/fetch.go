@@ -145,7 +145,7 @@ func (f *fetcher) startRow(i int, present jobs.Digest) bool {
 		row.Digest = present
 	case u.Failure.Failed():
 		if u.Status != ledger.Open {
-			row.Reason = u.Failure.String()
+			*row = row.WithFailure(u.Failure)
 		}
 		return !u.From.Pack.IsZero() && f.to.WantsFailure != nil && f.to.WantsFailure(row.Unit, u.Status)
 	case !u.From.Pack.IsZero():
@@ -241,10 +241,7 @@ func (f *fetcher) deliver(i int, outcome *record.OutcomeStream, digest jobs.Dige
 	if err := f.to.Put(f.number(i), result); err != nil {
 		return err
 	}
-	f.rows[i] = results.Row{Unit: f.number(i), Status: u.Status, Digest: digest}
-	if u.Failure.Failed() {
-		f.rows[i].Reason = u.Failure.String()
-	}
+	f.rows[i] = results.Row{Unit: f.number(i), Status: u.Status, Digest: digest}.WithFailure(u.Failure)
 	return f.saveForReuse(i, result)
 }
 
@@ -270,10 +267,23 @@ func (f *fetcher) skip(ctx context.Context, err error, units ...int) error {
 	for _, i := range units {
 		u := &f.Units[i]
 		if u.Unfetched = u.Unfetched || unfetched; !u.Failure.Failed() { // A failure is known without its output.
-			f.rows[i].Reason = err.Error()
+			f.rows[i].Reason, f.rows[i].Absence = err.Error(), absenceOf(err)
 		}
 	}
 	return nil
+}
+
+// absenceOf classifies the error of a pack that could not be read.
+func absenceOf(err error) results.Absence {
+	switch {
+	case errors.Is(err, gridclient.ErrEvicted) && jobs.KindOf(err) == jobs.NotFound:
+		return results.Evicted
+	case errors.Is(err, gridclient.ErrEvicted):
+		return results.MaybeEvicted
+	case errors.Is(err, gridclient.ErrHoldersOff):
+		return results.Offline
+	}
+	return 0
 }
 
 // switchToOtherRuns points the units that are still missing to a run that was not tried yet, and returns them. It prefers the

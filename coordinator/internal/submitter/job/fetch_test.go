@@ -110,7 +110,7 @@ func TestBadPacksCostOnlyThemselves(t *testing.T) {
 	p.add(jobs.Digest{1}, record.EncodePack(nil))
 	bad("no outcome")
 	p.units = append(p.units, ledger.Unit{From: ledger.ReportRef{Pack: jobs.Blob{Digest: jobs.Digest{2}, Size: 5}}})
-	bad(gridclient.HoldersOff)
+	bad(gridclient.ErrHoldersOff.Error())
 	p.units = append(p.units, ledger.Unit{From: ledger.ReportRef{Pack: jobs.Blob{Digest: jobs.Digest{3}, Size: manifest.MaxFile + 1}}})
 	bad("expected at most")
 	p.addFiles("good", "too")
@@ -272,7 +272,7 @@ func TestEvictedResultsPointToTheEarlierDownload(t *testing.T) {
 	if err := p.fetchInto(folder); err != nil {
 		t.Fatal(err)
 	}
-	if rows := folder.Rows(); !strings.HasPrefix(rows.At(1).Reason, gridclient.Evicted) || rows.At(2).Reason != gridclient.HoldersOff {
+	if rows := folder.Rows(); rows.At(1).Absence != results.Evicted || rows.At(2).Absence != results.Offline {
 		t.Errorf("%+v, %+v", rows.At(1), rows.At(2))
 	}
 }

@@ -7,11 +7,12 @@ import (
 
 	"idlegrid/agent/peer/blobs"
 	"idlegrid/coordinator/internal/submitter/gridclient"
+	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
 )
 
-// Lost is the reason in the row of a unit that runs again because its result is lost.
-const Lost = "all copies of its result are damaged or lost; it is being recomputed"
+// lostReason is the reason in the row of a unit that runs again because its result is lost.
+const lostReason = "all copies of its result are damaged or lost; it is being recomputed"
 
 // reportLost reports the packs that no peer supplied to their stewards, which reopen the units of those that are lost.
 func (f *fetcher) reportLost(ctx context.Context) {
@@ -32,7 +33,7 @@ func (f *fetcher) reportLost(ctx context.Context) {
 		for batch := range slices.Chunk(slices.Collect(maps.Keys(packs)), blobs.MaxHave) {
 			for _, pack := range f.job.client.Recheck(ctx, shard, batch) {
 				for _, i := range packs[pack] {
-					f.rows[i].Reason = Lost
+					f.rows[i].Reason, f.rows[i].Absence = lostReason, results.Lost
 				}
 			}
 		}

@@ -18,6 +18,30 @@ type Row struct {
 	Status ledger.Status
 	Reason string      // why it failed; may be empty
 	Digest jobs.Digest // of its outcome; zero where its folder has none
+
+	// Reason is for people. Decisions use the fields below, which units.json omits.
+	Failure jobs.Failure
+	Absence Absence
+}
+
+// Absence is why a unit's result is unavailable. It is zero for causes that need no special treatment.
+type Absence uint8
+
+// The causes of an unavailable result.
+const (
+	Evicted      Absence = iota + 1 // the agents deleted it after an earlier download
+	MaybeEvicted                    // likewise, but unreachable agents may still have it
+	Stale                           // it was reused and is gone or distrusted, so the job must be submitted again
+	Lost                            // it is being recomputed
+	Offline                         // it is on absent PCs
+)
+
+// WithFailure returns the row with a failure as its reason. The zero Failure changes nothing.
+func (r Row) WithFailure(f jobs.Failure) Row {
+	if f.Failed() {
+		r.Failure, r.Reason = f, f.String()
+	}
+	return r
 }
 
 // Unavailable reports whether the unit has a result that could not be fetched or written. An open unit with a digest has

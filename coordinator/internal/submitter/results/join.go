@@ -108,9 +108,14 @@ func (j *join) refuse(message string) error {
 	if len(j.named) > 0 {
 		expected, option = "CSV with one cell for each name in --columns", "; for JSON, omit --columns"
 	}
-	return jobs.WithHint(jobs.Errorf(jobs.Invalid, "--rows: %s", message),
+	return jobs.WithHint(jobs.Errorf(jobs.Invalid, "--rows: %w", JoinError(message)),
 		"each unit must give %s, and nothing else: print messages to standard error, or name a result file with --from%s", expected, option)
 }
+
+// JoinError is why the units' output cannot be joined. It names no flag.
+type JoinError string
+
+func (e JoinError) Error() string { return string(e) }
 
 func (j *join) addColumn(name string) {
 	if _, known := j.positions[name]; !known {

@@ -16,10 +16,16 @@ const chunkUnits = 1024
 type Rows struct {
 	units uint64
 
-	mu      sync.Mutex        // guards everything below
-	chunks  []*rowChunk       // nil until one of its rows is set
-	reasons []string          // each distinct reason once; the first is empty
-	indexOf map[string]uint32 // in reasons
+	mu      sync.Mutex           // guards everything below
+	chunks  []*rowChunk          // nil until one of its rows is set
+	reasons []rowReason          // each distinct reason once; the first is empty
+	indexOf map[rowReason]uint32 // in reasons
+}
+
+type rowReason struct {
+	text    string
+	failure jobs.Failure
+	absence Absence
 }
 
 type rowChunk struct {
@@ -30,7 +36,7 @@ type rowChunk struct {
 
 // NewRows returns the rows of so many open units.
 func NewRows(units uint64) *Rows {
-	return &Rows{units: units, chunks: make([]*rowChunk, units/chunkUnits+1), reasons: []string{""}, indexOf: map[string]uint32{"": 0}}
+	return &Rows{units: units, chunks: make([]*rowChunk, units/chunkUnits+1), reasons: []rowReason{{}}, indexOf: map[rowReason]uint32{{}: 0}}
 }
 
 // Len returns the number of units.
@@ -41,10 +47,11 @@ func (r *Rows) Set(rows ...Row) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, row := range rows {
-		reason, known := r.indexOf[row.Reason]
+		why := rowReason{row.Reason, row.Failure, row.Absence}
+		reason, known := r.indexOf[why]
 		if !known {
 			reason = uint32(len(r.reasons))
-			r.reasons, r.indexOf[row.Reason] = append(r.reasons, row.Reason), reason
+			r.reasons, r.indexOf[why] = append(r.reasons, why), reason
 		}
 		if r.chunks[row.Unit/chunkUnits] == nil {
 			r.chunks[row.Unit/chunkUnits] = &rowChunk{}
@@ -59,7 +66,7 @@ func (r *Rows) Clear() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	clear(r.chunks)
-	r.reasons, r.indexOf = []string{""}, map[string]uint32{"": 0}
+	r.reasons, r.indexOf = []rowReason{{}}, map[rowReason]uint32{{}: 0}
 }
 
 // At returns the row of a unit.
@@ -70,7 +77,8 @@ func (r *Rows) At(unit uint64) Row {
 	if c == nil || c.status[i] == 0 {
 		return Row{Unit: unit, Status: ledger.Open}
 	}
-	return Row{Unit: unit, Status: c.status[i], Reason: r.reasons[c.reason[i]], Digest: c.digest[i]}
+	why := r.reasons[c.reason[i]]
+	return Row{Unit: unit, Status: c.status[i], Reason: why.text, Digest: c.digest[i], Failure: why.failure, Absence: why.absence}
 }
 
 // All iterates over the rows in unit order.

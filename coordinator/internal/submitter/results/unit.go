@@ -135,10 +135,7 @@ func (f *Folder) Put(unit uint64, r *Result) error {
 	if err != nil {
 		return fmt.Errorf("write unit %d: %w", unit, err)
 	}
-	row := Row{Unit: unit, Status: r.Status, Digest: digest}
-	if r.Failure.Failed() {
-		row.Reason = r.Failure.String()
-	}
+	row := Row{Unit: unit, Status: r.Status, Digest: digest}.WithFailure(r.Failure)
 	f.Note(row)
 	return nil
 }

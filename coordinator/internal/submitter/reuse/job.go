@@ -198,12 +198,12 @@ type Destination struct {
 // Restore delivers the result of a reused unit and returns its row. If the result is gone or distrusted, the row is open and says so.
 func (j *Job) Restore(n uint64, to Destination) (results.Row, error) {
 	accepted := results.Row{Unit: n, Status: ledger.Accepted, Digest: j.reused[n]}
-	gone := results.Row{Unit: n, Status: ledger.Open, Reason: Gone}
+	gone := results.Row{Unit: n, Status: ledger.Open, Reason: Gone, Absence: results.Stale}
 	switch replaced, distrusted, err := j.checkOrigin(n); {
 	case err != nil:
 		return gone, err
 	case distrusted:
-		return results.Row{Unit: n, Status: ledger.Open, Reason: Distrusted}, nil
+		return results.Row{Unit: n, Status: ledger.Open, Reason: Distrusted, Absence: results.Stale}, nil
 	case replaced: // Copies of the earlier result may come from a distrusted PC.
 		to.Has, to.Fallback = nil, nil
 	}
