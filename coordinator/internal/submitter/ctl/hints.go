@@ -57,7 +57,7 @@ func (o *resultsOptions) retryCommand(j *job.Job, rows *results.Rows) string {
 func raisedLimits(j *job.Job, rows *results.Rows) (flags string) {
 	exceeded := func(kind jobs.FailureKind) bool {
 		return rows.Any(func(r results.Row) bool {
-			return r.Status == ledger.Failed && r.Failure.Kind == kind
+			return r.Status == ledger.Failed && r.Failure.Kind == kind && !ledger.IsStopped(r.Failure)
 		})
 	}
 	runs := j.Runs()
