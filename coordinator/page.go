@@ -139,7 +139,7 @@ func (c *Coordinator) describeRun(j records.Job) web.Job {
 	out := web.Job{
 		ID: j.ID, Name: m.Name, Submitter: m.Submitter, Owner: c.node.Store.Owner(m.Submitter), State: c.stateOf(j, n),
 		Units: m.Units, Open: n.Open, Accepted: n.Accepted, Failed: n.Failed, Conflict: n.Conflict, Lent: n.Lent, Agents: n.Agents,
-		CPU: n.CPU, Rate: n.Rate, Created: m.Created, Expires: m.Expires, FailureLimit: n.FailureLimit, Subset: m.IsSubset(),
+		CPU: n.CPU, Rate: n.Rate, TimeLeft: n.Left, Created: m.Created, Expires: m.Expires, FailureLimit: n.FailureLimit, Subset: m.IsSubset(),
 		Stranded: n.Open > 0 && why.IsStranded(m, c.node.Revocations()),
 	}
 	if out.State == web.Running && n.Held {

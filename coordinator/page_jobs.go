@@ -48,11 +48,16 @@ func withRetries(original web.Job, retries []web.Job) web.Job {
 		return out
 	}
 	runs := []gridclient.Status{statusOf(original)}
+	estimated := original.Open == 0 || original.TimeLeft > 0 // for every unfinished run
 	for _, retry := range retries {
 		runs = append(runs, statusOf(retry))
 		if retry.Open > 0 && !retry.Ended() {
 			out.Rate, out.Waits = out.Rate+retry.Rate, cmp.Or(out.Waits, retry.Waits)
+			out.TimeLeft, estimated = max(out.TimeLeft, retry.TimeLeft), estimated && retry.TimeLeft > 0
 		}
+	}
+	if !estimated {
+		out.TimeLeft = 0
 	}
 	s := job.Merge(runs)
 	out.State, out.Open, out.Accepted, out.Failed, out.Conflict = s.State, s.Open, s.Accepted, s.Failed, s.Conflict

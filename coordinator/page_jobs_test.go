@@ -23,8 +23,8 @@ func TestWebUICountsRetries(t *testing.T) {
 			web.Job{State: web.Done, Units: 4, Accepted: 4, CPU: 4 * time.Second, Retries: 2},
 		},
 		"running": {
-			[]web.Job{{State: web.Running, Units: 1, Open: 1, Agents: 1, Rate: 2}},
-			web.Job{State: web.Running, Units: 4, Accepted: 3, Open: 1, Agents: 1, Rate: 2, CPU: 3 * time.Second, Retries: 1},
+			[]web.Job{{State: web.Running, Units: 1, Open: 1, Agents: 1, Rate: 2, TimeLeft: time.Hour}},
+			web.Job{State: web.Running, Units: 4, Accepted: 3, Open: 1, Agents: 1, Rate: 2, TimeLeft: time.Hour, CPU: 3 * time.Second, Retries: 1},
 		},
 		"cancelled": {
 			[]web.Job{{State: web.Cancelled, Units: 1, Open: 1, Rate: 2}},

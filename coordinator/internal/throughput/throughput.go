@@ -205,7 +205,7 @@ func (g *Gatherer) keepPace(live []records.Job, now time.Time) {
 		if p == nil {
 			p = &pace.Pace{}
 		}
-		p.Add(now, c.done())
+		p.Add(now, pace.Progress{Done: c.done(), Open: c.Open, Running: c.Lent, Held: c.Held})
 		paces[j.ID] = p
 	}
 	g.paces = paces
@@ -229,7 +229,7 @@ type Count struct {
 	Held                             bool          // no shard with open units starts any
 	FailureLimit                     bool          // a shard has reached max_failures
 	Known                            bool          // of all shards
-	Rate                             float64       // units a second; 0: not known, or nothing is open
+	pace.Estimate
 }
 
 // Finished reports whether no unit is known to be open, and all shards have been counted.
@@ -243,7 +243,7 @@ func (g *Gatherer) Job(job records.Job) Count {
 	defer g.mu.Unlock()
 	c := g.count(job)
 	if p := g.paces[job.ID]; p != nil {
-		c.Rate = p.Rate(time.Now(), c.done())
+		c.Estimate = p.Estimate(time.Now())
 	}
 	return c
 }

@@ -77,6 +77,7 @@ type Job struct {
 	Agents    int           // that have units of it now
 	CPU       time.Duration // of accepted outcomes
 	Rate      float64       // units a second as this coordinator saw them end; 0: not known
+	TimeLeft  time.Duration // 0: not known
 	Created   time.Time
 	Expires   time.Time
 	Waits     string // why it was not handed over to agents yet; empty: it was

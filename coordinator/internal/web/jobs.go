@@ -1,8 +1,6 @@
 package web
 
 import (
-	"fmt"
-	"math"
 	"net/url"
 	"slices"
 	"strings"
@@ -128,26 +126,10 @@ func progressOf(j Job) progress {
 			p.FailedShare = percent(failed, j.Units)
 		}
 	}
-	if j.State == Running && j.Rate > 0 {
-		p.Left, p.Speed = pace.Left(j.Open, j.Rate), speed(j.Rate)
+	if j.State == Running {
+		p.Left, p.Speed = pace.Left(j.TimeLeft), pace.Speed(j.Rate)
 	}
 	return p
-}
-
-// speed is a rate above 0 in a unit in which it is no tiny number.
-func speed(rate float64) string {
-	for _, per := range []struct {
-		seconds float64
-		name    string
-	}{{1, "s"}, {60, "min"}, {3600, "h"}} {
-		if n := rate * per.seconds; n >= 1 || per.name == "h" {
-			if n >= 100 {
-				return number(uint64(math.Round(n))) + "/" + per.name
-			}
-			return fmt.Sprintf("%.3g/%s", n, per.name)
-		}
-	}
-	return ""
 }
 
 func (p *Page) jobs(query url.Values, l *login) *jobsView {

@@ -19,7 +19,7 @@ func TestJobs(t *testing.T) {
 	p := newPage(t, some(), nil)
 	a := logIn(t, p, submitter())
 	text := a.sees("/jobs", []string{
-		"finished", "&lt;script&gt;alert(1)", `class="accepted" width="390"`, "39 % accepted", "1 % failed", "5m0s", "2/s", "390<span", "1\u202f000", `<noscript>; reload the page`,
+		"finished", "&lt;script&gt;alert(1)", `class="accepted" width="390"`, "39 % accepted", "1 % failed", "about 5 min", "2 units/s", "390<span", "1\u202f000", `<noscript>; reload the page`,
 	}, "bobs", "<script>alert", "Submitter</th>")
 	if strings.Index(text, "alert(1)") > strings.Index(text, "finished") {
 		t.Error("a job that is done stands above one that runs")

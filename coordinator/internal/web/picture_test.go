@@ -69,6 +69,7 @@ func showOffice(grid *Grid, office *officemodel.Office) {
 			running = append(running, Job{
 				ID: j.ID, Name: j.Name, Submitter: j.Submitter, Owner: j.Owner, State: Running, Created: j.Created, Agents: j.PCs,
 				Units: j.Units, Accepted: j.Accepted, Open: j.Units - j.Accepted, Rate: float64(j.Cores) / officemodel.Step.Seconds(),
+				TimeLeft: officemodel.Step * time.Duration(j.Units-j.Accepted) / time.Duration(max(1, j.Cores)),
 			})
 		}
 	}

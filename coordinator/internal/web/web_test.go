@@ -55,6 +55,7 @@ func job(n byte, by jobs.KeyID, name, state string) Job {
 	switch state {
 	case Running:
 		j.Open, j.Accepted, j.Failed, j.Rate, j.Agents, j.Lent = 600, 390, 10, 2, 3, 16
+		j.TimeLeft = 5 * time.Minute
 	case Done:
 		j.Accepted = 1000
 	}

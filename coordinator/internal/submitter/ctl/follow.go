@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"idlegrid/coordinator/internal/pace"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/jobs"
@@ -23,6 +24,7 @@ type waitDisplay struct {
 	leaveNoteDue time.Time // when to say that the computer may be switched off; zero if it was said, or is not true
 
 	bar       *progress // nil while none is shown
+	pace      pace.Pace // outlasts the bar, which each notice ends
 	stopBytes func()    // nil while no download is shown
 	state     string    // of the first job
 	stranded  bool      // likewise
@@ -47,22 +49,21 @@ func (w *waitDisplay) updateAll(ctx context.Context, all []job.Status) {
 		w.close()
 		w.app.say("%s", strings.Join(lines, "\n"))
 	}
-	var done, failed, total uint64
-	agents := 0
+	var statuses []gridclient.Status
 	w.state, w.stranded, w.over = all[0].State, all[0].Stranded, true
 	for _, s := range all {
 		if w.over = w.over && s.Over(); s.State == gridclient.StateUnknown {
 			return
 		}
-		done, failed, total, agents = done+min(s.Done(), s.Units), failed+s.Failed, total+s.Units, max(agents, s.Agents)
+		statuses = append(statuses, s.Status)
 	}
 	w.noteLongWait()
 	if w.bar == nil && !w.over && !w.quiet {
 		w.close()
-		w.bar = w.app.startProgress("agent")
+		w.bar = w.app.startProgress("agent", &w.pace)
 	}
 	if w.bar != nil {
-		w.bar.Update(done, failed, total, agents)
+		w.bar.Update(gridProgress(statuses...))
 	}
 	if w.over && w.stopBytes == nil {
 		w.close()

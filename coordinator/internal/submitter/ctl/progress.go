@@ -13,6 +13,7 @@ import (
 	"golang.org/x/term"
 
 	"idlegrid/coordinator/internal/pace"
+	"idlegrid/coordinator/internal/submitter/gridclient"
 )
 
 // lineEvery is how often progress is written where there is no terminal, if there was any.
@@ -29,18 +30,21 @@ type progress struct {
 
 	mu    sync.Mutex // guards everything below
 	state progressState
-	pace  pace.Pace
+	pace  *pace.Pace
 }
 
 type progressState struct {
 	done, failed, total uint64 // done includes failed
 	workers             int
+	running             uint64 // see pace.Progress
+	held                bool
 	first               string // what they do before the first unit
 }
 
-// startProgress shows progress on standard error until Close. workers is the noun for one of what works.
-func (a *app) startProgress(workers string) *progress {
-	p := &progress{workers: workers}
+// startProgress shows progress on standard error until Close. workers is the noun for one of what works. history is
+// in use until then, and lets a later display continue the estimate.
+func (a *app) startProgress(workers string, history *pace.Pace) *progress {
+	p := &progress{workers: workers, pace: history}
 	if isTerminal(a.stderr) {
 		p.showBar(mpb.WithOutput(a.stderr))
 	} else {
@@ -54,20 +58,33 @@ func isTerminal(w io.Writer) bool {
 	return ok && term.IsTerminal(int(f.Fd())) && os.Getenv("TERM") != "dumb"
 }
 
-// Update says how many units are done, failed ones among them, and how many work on the rest. What the
-// first call calls done counts for no rate.
-func (p *progress) Update(done, failed, total uint64, workers int) {
+// gridProgress adds up jobs that share a display. Their agents are mostly the same.
+func gridProgress(all ...gridclient.Status) (sum progressState) {
+	for _, s := range all {
+		sum.done, sum.failed, sum.total = sum.done+min(s.Done(), s.Units), sum.failed+s.Failed, sum.total+s.Units
+		sum.workers, sum.running, sum.held = max(sum.workers, s.Agents), sum.running+s.Lent, sum.held || s.State == gridclient.StateHeld
+	}
+	return sum
+}
+
+func localProgress(done, failed, total uint64, cores int) progressState {
+	return progressState{done: done, failed: failed, total: total, workers: cores, running: min(uint64(cores), total-done)}
+}
+
+// Update sets the state that is shown.
+func (p *progress) Update(s progressState) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.state = progressState{done: done, failed: failed, total: total, workers: workers}
-	p.pace.Add(time.Now(), done)
+	p.pace.Add(time.Now(), pace.Progress{Done: s.done, Open: s.total - s.done, Running: s.running, Held: s.held})
+	s.running, s.held = 0, false // A change of these alone is not worth another line.
+	p.state = s
 }
 
 // First says what is done before the first unit, until the next Update: a large program takes a while to compile.
 func (p *progress) First(what string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.state.first, p.pace = what, pace.Pace{} // it counts for no rate
+	p.state.first = what
 }
 
 // Close ends the showing. The state that was reached stays on the screen.
@@ -129,7 +146,7 @@ func (p *progress) snapshot() progressState {
 	return p.state
 }
 
-// text returns such as "37 of 200 units, 2 failed, 12.3 units/s, 4 cores, 13s left".
+// text returns such as "37 of 200 units, 2 failed, 4 cores, about 8 min left".
 func (p *progress) text(now time.Time) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -138,16 +155,12 @@ func (p *progress) text(now time.Time) string {
 	if s.failed > 0 {
 		parts = append(parts, fmt.Sprintf("%d failed", s.failed))
 	}
-	rate := p.pace.Rate(now, s.done)
-	if rate > 0 {
-		parts = append(parts, fmt.Sprintf("%.3g units/s", rate))
-	}
 	if s.first != "" {
 		return strings.Join(append(parts, s.first), ", ")
 	}
 	parts = append(parts, count(s.workers, p.workers))
-	if rate > 0 && s.done < s.total {
-		parts = append(parts, pace.Left(s.total-s.done, rate)+" left")
+	if left := pace.Left(p.pace.Estimate(now).Left); left != "" {
+		parts = append(parts, left+" left")
 	}
 	return strings.Join(parts, ", ")
 }

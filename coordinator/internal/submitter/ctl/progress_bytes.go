@@ -35,19 +35,19 @@ func (a *app) showBytes(action string, bytes func() (done, total int64)) (stop f
 func newByteProgress(action string, bytes func() (done, total int64)) *byteProgress {
 	p := &byteProgress{action: action, bytes: bytes}
 	p.before, _ = bytes()
-	p.pace.Add(time.Now(), 0)
+	p.pace.Add(time.Now(), pace.Progress{})
 	return p
 }
 
-// sample returns the progress, and a text such as "uploading: 120 MiB of 800 MiB, 40 MiB/s, 17s left".
+// sample returns the progress, and a text such as "uploading: 120 MiB of 800 MiB, 40 MiB/s, about 2 min left".
 func (p *byteProgress) sample() (done, total int64, text string) {
 	done, total = p.bytes()
 	done, total = max(0, min(done, total)-p.before), max(0, total-p.before)
 	now := time.Now()
-	p.pace.Add(now, uint64(done))
+	p.pace.Add(now, pace.Progress{Done: uint64(done), Open: uint64(total - done), Running: min(1, uint64(total-done))})
 	text = fmt.Sprintf("%s: %s of %s", p.action, bytesText(done), bytesText(total))
-	if rate := p.pace.Rate(now, uint64(done)); rate > 0 && done < total {
-		text += fmt.Sprintf(", %s/s, %s left", bytesText(int64(rate)), pace.Left(uint64(total-done), rate))
+	if e := p.pace.Estimate(now); e.Left > 0 {
+		text += fmt.Sprintf(", %s/s, %s left", bytesText(int64(e.Rate)), pace.Left(e.Left))
 	}
 	return done, total, text
 }

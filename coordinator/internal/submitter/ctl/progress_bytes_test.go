@@ -25,7 +25,7 @@ func TestByteProgressLines(t *testing.T) {
 		stop := steadyUpload(12 * time.Second).showLines(&out)
 		time.Sleep(time.Minute)
 		stop()
-		if want := "uploading: 5 MiB of 12 MiB, 1 MiB/s, 7s left\nuploading: 10 MiB of 12 MiB, 1 MiB/s, 2s left\n"; out.String() != want {
+		if want := "uploading: 5 MiB of 12 MiB\nuploading: 10 MiB of 12 MiB, 1 MiB/s, under 1 min left\n"; out.String() != want {
 			t.Errorf("wrote %q, expected %q", out.String(), want)
 		}
 	})

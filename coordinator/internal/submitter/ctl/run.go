@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"idlegrid/agent/executor"
+	"idlegrid/coordinator/internal/pace"
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/jobfile"
@@ -260,13 +261,13 @@ func (a *app) runAll(ctx context.Context, j *localJob, pool results.Pool, o runO
 	source.OnStart = func(todo uint64) {
 		a.announce(units, todo, o)
 		done.Store(units - todo)
-		bar = a.startProgress("core")
-		bar.Update(units-todo, 0, units, o.cores)
+		bar = a.startProgress("core", &pace.Pace{})
+		bar.Update(localProgress(units-todo, 0, units, o.cores))
 		bar.First(j.preparation())
 	}
 	source.OnProgress = func(finished, failed uint64) {
 		done.Store(finished)
-		bar.Update(finished, failed, units, o.cores)
+		bar.Update(localProgress(finished, failed, units, o.cores))
 	}
 	d := &delivery{app: a, options: o.results, manifest: j.manifest, loaded: j.loadedJob, combiner: deliver.CombineLocal(j.build, j.plan), failureHint: func(unit uint64) string {
 		if o.results.Temporary {

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/term"
 
 	"idlegrid/agent/peer"
+	"idlegrid/coordinator/internal/pace"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/jobs"
@@ -33,8 +34,8 @@ func newTopCommand(a *app) *cobra.Command {
 		Long: "top shows the pool and your jobs; operators see all jobs. On a terminal it refreshes until you press q or\n" +
 			"Ctrl-C. Press s to change the order, / to filter by name, ID or state, and Esc to clear the filter. Without a\n" +
 			"terminal it prints once, or -n times.\n\n" +
-			"Cores used are those of the agents that work on these jobs. Speed and time left appear after the first\n" +
-			"refresh. It also works while the coordinator is off.",
+			"Cores used are those of the agents that work on these jobs. Speed and time left appear once enough units\n" +
+			"have finished. It also works while the coordinator is off.",
 		Example: "  gridctl top\n  gridctl top -n 10 --interval 1m >>grid.log",
 		Args:    nothing,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return a.top(cmd.Context(), o) },
@@ -222,11 +223,10 @@ func (s *screen) summary(l topLook) string {
 	rate, useful, spent := 0.0, 0.0, 0.0
 	now := s.now()
 	for _, j := range l.runs {
+		rate += s.runs.estimate(j, now).Rate
 		useful, spent = useful+j.CPU, spent+j.Spent
-		p := s.pace(j, now)
 		if j.State == gridclient.StateRunning {
 			running, lent = running+1, lent+j.Lent
-			rate += p.Rate(now, j.Done())
 		}
 	}
 	parts := []string{
@@ -234,7 +234,7 @@ func (s *screen) summary(l topLook) string {
 		count(lent, "unit") + " lent",
 	}
 	if rate > 0 {
-		parts = append(parts, fmt.Sprintf("%.3g units/s", rate))
+		parts = append(parts, pace.Speed(rate))
 	}
 	if spent > 0 {
 		parts = append(parts, fmt.Sprintf("%.0f %% of CPU time useful", 100*min(useful/spent, 1)))

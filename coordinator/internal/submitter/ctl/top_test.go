@@ -20,7 +20,7 @@ func TestTop(t *testing.T) {
 		{Job: id(2), Name: "new", State: gridclient.StateDone, Created: now, CPU: 10, Spent: 10},
 		{Job: id(3), Name: "waits", State: gridclient.StateUnknown, Created: now.Add(-time.Hour)},
 		{Job: id(4), Name: "idle", State: gridclient.StateRunning, Created: now},
-		{Job: id(5), Name: "busy", State: gridclient.StateRunning, Created: now.Add(-time.Hour), Lent: 8, Accepted: 30, CPU: 10, Spent: 20, Lessees: string(agent[:])},
+		{Job: id(5), Name: "busy", State: gridclient.StateRunning, Created: now.Add(-time.Hour), Lent: 8, Open: 50, Accepted: 30, CPU: 10, Spent: 20, Lessees: string(agent[:])},
 	}
 	byActivity(all)
 	got := ""
@@ -31,8 +31,9 @@ func TestTop(t *testing.T) {
 		t.Errorf("order %q", got)
 	}
 	p := &pace.Pace{}
-	p.Add(now.Add(-10*time.Second), 5)
-	s := &screen{now: func() time.Time { return now }, paces: map[jobs.JobID]*pace.Pace{id(5): p}}
+	p.Add(now.Add(-time.Minute), pace.Progress{})
+	p.Add(now.Add(-10*time.Second), pace.Progress{Done: 5})
+	s := &screen{now: func() time.Time { return now }, runs: jobPaces{id(5): p}}
 	members := []peer.Member{{ID: agent, Role: peer.Agent, Cores: 4}, {Role: peer.Agent, Cores: 2}, {Role: peer.Coordinator}}
 	const want = "2 agents, 6 cores offered, 4 used, 2 running jobs, 8 units lent, 2.5 units/s, 75 % of CPU time useful"
 	if got := s.summary(topLook{members: members, jobs: all, runs: all}); got != want {

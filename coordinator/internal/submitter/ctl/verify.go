@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"idlegrid/coordinator/internal/pace"
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/jobs"
@@ -124,20 +125,17 @@ func (p *checkProgress) update(poll gridclient.Poll) {
 		p.app.notify(notice.Infof("%s", text))
 	}
 	all := poll.Statuses
-	var done, total uint64
-	agents := 0
-	for _, s := range all {
-		done, total, agents = done+min(s.Done(), s.Units), total+s.Units, agents+s.Agents
-	}
+	state := gridProgress(all...)
+	state.failed = 0 // The report explains failed checks.
 	if all[0].Job != p.first {
 		p.close()
-		p.app.say("verifying: running %s again on other PCs", count(total, "unit"))
+		p.app.say("verifying: running %s again on other PCs", count(state.total, "unit"))
 		p.first = all[0].Job
 	}
 	if p.bar == nil {
-		p.bar = p.app.startProgress("agent")
+		p.bar = p.app.startProgress("agent", &pace.Pace{})
 	}
-	p.bar.Update(done, 0, total, agents)
+	p.bar.Update(state)
 }
 
 func (p *checkProgress) close() {

@@ -176,7 +176,8 @@ type screen struct {
 	drawn int             // lines
 	wide  int             // that the terminal was then
 	high  int
-	paces map[jobs.JobID]*pace.Pace
+	paces jobPaces // of the table, where a job includes its retries
+	runs  jobPaces // of the summary, where it does not
 }
 
 func newScreen(w io.Writer) *screen {
@@ -189,7 +190,7 @@ func newScreen(w io.Writer) *screen {
 		}
 		return usualWidth, usualHeight
 	}
-	return &screen{w: w, size: size, now: time.Now, paces: map[jobs.JobID]*pace.Pace{}}
+	return &screen{w: w, size: size, now: time.Now, paces: jobPaces{}, runs: jobPaces{}}
 }
 
 // What a terminal is told: these it has understood since the VT100.
@@ -279,14 +280,11 @@ const (
 // table returns the lines of a table of at most so many columns of text: where it does not fit, what matters
 // least is left out.
 func (s *screen) table(all []gridclient.Status, width int) []string {
-	rows := [][]string{{"ID", "NAME", "STATE", "DONE", "FAILED", "AGENTS", "UNITS/S", "LEFT", "KEPT UNTIL"}}
+	rows := [][]string{{"ID", "NAME", "STATE", "DONE", "FAILED", "AGENTS", "SPEED", "LEFT", "KEPT UNTIL"}}
 	now := s.now()
 	for _, j := range all {
-		rate, left := "", ""
-		if r := s.pace(j, now).Rate(now, j.Done()); r > 0 && j.State == gridclient.StateRunning {
-			rate = fmt.Sprintf("%.3g", r)
-			left = pace.Left(j.Open, r)
-		}
+		e := s.paces.estimate(j, now)
+		rate, left := pace.Speed(e.Rate), pace.Left(e.Left)
 		rows = append(rows, []string{
 			j.Job.Short(), clean(j.Name), j.State, doneText(j), fmt.Sprint(j.Failed), fmt.Sprint(j.Agents), rate, left, keptText(j),
 		})
@@ -294,17 +292,20 @@ func (s *screen) table(all []gridclient.Status, width int) []string {
 	return fit(rows, width)
 }
 
-// pace notes how far a job is, and returns how fast it gets done.
-func (s *screen) pace(j gridclient.Status, now time.Time) *pace.Pace {
-	p := s.paces[j.Job]
+type jobPaces map[jobs.JobID]*pace.Pace
+
+// estimate records how far a job is, and returns its forecast.
+func (all jobPaces) estimate(j gridclient.Status, now time.Time) pace.Estimate {
+	p := all[j.Job]
 	if p == nil {
 		p = &pace.Pace{}
-		s.paces[j.Job] = p
+		all[j.Job] = p
 	}
-	if j.State != gridclient.StateUnknown {
-		p.Add(now, j.Done())
+	if j.State == gridclient.StateUnknown {
+		return pace.Estimate{}
 	}
-	return p
+	p.Add(now, pace.Progress{Done: j.Done(), Open: j.Open, Running: j.Lent, Held: j.State != gridclient.StateRunning})
+	return p.Estimate(now)
 }
 
 // fit aligns a table and makes it as narrow as it must be.

@@ -27,7 +27,7 @@ func watched(n int) []gridclient.Status {
 
 // TestWatchFitsTheTerminal: on a narrow terminal what matters least is left out, and no line is too long.
 func TestWatchFitsTheTerminal(t *testing.T) {
-	const all = "ID NAME STATE DONE FAILED AGENTS UNITS/S LEFT KEPT UNTIL"
+	const all = "ID NAME STATE DONE FAILED AGENTS SPEED LEFT KEPT UNTIL"
 	for width, want := range map[int]string{
 		200: all,
 		100: "ID NAME STATE DONE FAILED AGENTS LEFT KEPT UNTIL",
@@ -70,10 +70,12 @@ func TestWatchDrawsInPlace(t *testing.T) {
 	if first := frame(all); strings.Contains(first, "A\r") || strings.Count(first, "\r\n") != 3 {
 		t.Errorf("the first frame: %q", first)
 	}
-	now = now.Add(10 * time.Second)
+	all[0].Accepted, all[0].Lent = 158, 2
+	frame(all)
+	now = now.Add(5 * time.Second)
 	all[0].Accepted, all[0].Open = 168, 30
 	second := frame(all)
-	for _, want := range []string{hideCursor + "\x1b[3A\r", " 2  ", "15s", "168/200", eraseBelow} {
+	for _, want := range []string{hideCursor + "\x1b[3A\r", " 2 units/s ", "under 1 min", "168/200", eraseBelow} {
 		if !strings.Contains(second, want) {
 			t.Errorf("%q is not in the second frame: %q", want, second)
 		}
