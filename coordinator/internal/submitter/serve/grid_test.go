@@ -335,7 +335,7 @@ func TestWaitingAndHeld(t *testing.T) {
 		s.submit("a", 6, true)
 		expect := func(text string) {
 			g.T.Helper()
-			if e := s.next("a", "waiting"); !strings.Contains(e.Message, text) || (text == "") != (e.Message == "") {
+			if e := s.next("a", "waiting"); !strings.Contains(e.Message, text) || (text == "") != (e.Message == "") || e.Held != (text == "held") {
 				g.T.Fatalf("expected %q, got %+v", text, e)
 			}
 		}

@@ -175,8 +175,8 @@ func (h *handle) noticeEvent(n notice.Notice) noticeEvent {
 	return noticeEvent{messageEvent{header{"notice", h.ID}, n.String()}, n.Kind, n.Text, n.Hint}
 }
 
-func (h *handle) sendWaiting(message string) {
-	h.server.out.send(messageEvent{header{"waiting", h.ID}, message})
+func (h *handle) sendWaiting(message string, held bool) {
+	h.server.out.send(waitingEvent{messageEvent{header{"waiting", h.ID}, message}, held})
 }
 
 func (h *handle) sendTiming(n timing.Notice) {

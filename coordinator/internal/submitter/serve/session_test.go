@@ -41,11 +41,14 @@ func TestMain(m *testing.M) {
 // event has the fields of all events.
 type event struct {
 	Event, ID, Scratch, Job, Name, State, Status, Folder, Kind, Message, Hint string
-	Protocol, Cores                                                           int
-	Units, Unit, Accepted, Failed                                             uint64
-	TimeoutSeconds                                                            float64 `json:"timeout_seconds"`
-	Failure                                                                   *results.MetaFailure
-	Problems                                                                  []problem
+
+	Held bool
+
+	Protocol, Cores               int
+	Units, Unit, Accepted, Failed uint64
+	TimeoutSeconds                float64 `json:"timeout_seconds"`
+	Failure                       *results.MetaFailure
+	Problems                      []problem
 
 	Cache            string
 	Requests         []string

@@ -8,9 +8,14 @@ import (
 	"idlegrid/coordinator/internal/why"
 )
 
+type waitingEvent struct {
+	messageEvent
+	Held bool `json:"held,omitempty"`
+}
+
 // waitReporter sends the reason why a job makes no progress, whenever that changes.
 type waitReporter struct {
-	send func(message string)
+	send func(message string, held bool)
 
 	stall    gridclient.Stall
 	message  string // the last one sent
@@ -45,7 +50,7 @@ func (w *waitReporter) update(ctx context.Context, s job.Status) job.Status {
 	}
 	if w.activity = now; message != w.message && ctx.Err() == nil {
 		w.message = message
-		w.send(message)
+		w.send(message, now.held)
 	}
 	return s
 }
