@@ -7,5 +7,5 @@ import "embed"
 // Discovery has idlegrid/_script_packages.py and the modules that it imports.
 //
 //go:embed idlegrid/_script_packages.py idlegrid/_packages.py idlegrid/_distributions.py idlegrid/_imports.py idlegrid/_errors.py
-//go:embed idlegrid/_program_imports.py
+//go:embed idlegrid/_program_imports.py idlegrid/_notice.py
 var Discovery embed.FS

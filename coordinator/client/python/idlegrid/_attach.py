@@ -31,6 +31,7 @@ class Lack(NamedTuple):
     reason: str
     option: str  # the option that sends it, or other advice
     value: str = ""  # for the option
+    is_observed: bool = False  # A trial run looked for it, and the reason is a sentence that names it.
 
 
 def _respell(companion: str, listed: str, given: str) -> str:

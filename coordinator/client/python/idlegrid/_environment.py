@@ -5,7 +5,6 @@ import functools
 import importlib.metadata
 import json
 import platform
-import re
 import shutil
 import sys
 import tempfile
@@ -17,14 +16,12 @@ from types import ModuleType
 from ._distributions import write_archive
 from ._errors import GridError
 from ._imports import distributions_of, find_dependencies
+from ._notice import Notify, info, namesake_in, notice_of, warning
 from ._packages import DATA_PACKAGES, PackageChooser, Unavailable, project_of, project_of_package, required_by
 from ._recent import RecentEnvironments
 from ._runner import PACKAGES
 from ._server import Event, Server, error_of
 
-# These notes of gridctl are about files that the user has not written.
-_INTERNAL_NOTES = ("conda packages provide", "wrote ")
-_NAMESAKE_NOTE = re.compile(r"warning: the conda package for (\S+) is not a Python package")
 _COMPILED_HINT = 'send yours with wheels=, or accept that with packages=["{name}={version}"]'
 _PACKAGE_HINT = ('hint: choose another version with packages=["NAME=1.2"], send a wheel with wheels=["wheels/*.whl"], '
                  'or use exclude=["NAME"] if the calls do not need it')
@@ -50,7 +47,7 @@ def _is_installed(pin: str) -> bool:
 class Environment:
     """The settings and packages of an executor's jobs. Packages are only added, so every job can run all earlier calls."""
 
-    def __init__(self, server: Server, notify: Callable[[str], None], settings: dict[str, object], packages: list[str],
+    def __init__(self, server: Server, notify: Notify, settings: dict[str, object], packages: list[str],
                  wheels: list[Path], exclude: list[str]) -> None:
         if platform.python_implementation() != "CPython":
             raise GridError(f"the PCs run CPython, which cannot load functions from {platform.python_implementation()}")
@@ -97,11 +94,11 @@ class Environment:
         try:
             imported = find_dependencies(modules, followed=self._copied).distributions
         except (GridError, OSError, RecursionError) as error:
-            return self._notify(f"warning: cannot check the imports of your copied packages: {error}")
+            return self._notify(warning(f"cannot check the imports of your copied packages: {error}"))
         provided = required_by({project_of_package(project_of(pin)) for pin in self._pins} | self._copied, set())
         if missing := sorted(imported - provided - self._chooser.skipped):
-            self._notify(f"warning: the PCs will not have {', '.join(missing)}, which your copied packages import but do not require\n"
-                         "hint: if the calls need such a package, import it inside their function")
+            self._notify(warning(f"the PCs will not have {', '.join(missing)}, which your copied packages import but do not require",
+                                 "if the calls need such a package, import it inside their function"))
 
     def _install(self, approve: Callable[[set[str]], None], pins: set[str], copied: set[str]) -> None:
         """Switch to an environment with these packages and the earlier ones, unless the current one has them."""
@@ -118,7 +115,7 @@ class Environment:
             files[f"{PACKAGES}/{name}.zip"] = archive = files["requirements.txt"].with_name(name + ".zip")
             write_archive(name, archive)
         if not self._wheels and (problem := self._recent.add(pins)):
-            self._notify(problem)
+            self._notify(info(problem))
         self.files, self._pins, self._copied = files, pins, copied
 
     def _check(self, settings: dict[str, object], pins: set[str]) -> tuple[Event, dict[str, Path]]:
@@ -131,10 +128,10 @@ class Environment:
         job = write_job_file(folder, settings | {"name": "python", "command": ["python"], "units": 1})
         namesakes = []
         for event in self._server.follow("check", path=str(job)):
-            if event["event"] == "notice" and (match := _NAMESAKE_NOTE.match(event["message"])):
-                namesakes.append(match[1])
-            elif event["event"] == "notice" and not event["message"].startswith(_INTERNAL_NOTES):
-                self._notify(event["message"])
+            if event["event"] == "notice" and (project := namesake_in(event)):
+                namesakes.append(project)
+            elif event["event"] == "notice":
+                self._notify(notice_of(event))
         if event["event"] == "error":
             raise _explain(event, sorted(pins))
         if namesakes:

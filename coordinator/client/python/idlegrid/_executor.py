@@ -23,6 +23,7 @@ from ._environment import Environment
 from ._files import FileAccess, PathLike, expand
 from ._fingerprint import digest_files, fingerprint
 from ._named import NamedMap
+from ._notice import warning
 from ._pickling import CallPickler, Pickled, name_of
 from ._prepare import Preparer, Settings
 from ._progress import Progress
@@ -229,8 +230,9 @@ class Executor(concurrent.futures.Executor):
             call.index = index
         function.stdout.format = named.text_format(function.stdout.format)
         if named.lacks_context:
-            self._progress.note(f"warning: an earlier release started the map {named.name} without the folders, companion files or "
-                                f"settings that its calls get now; to compute it again, call idlegrid.forget({named.name!r})")
+            self._progress.note(warning(f"an earlier release started the map {named.name} without the folders, companion files or "
+                                        "settings that its calls get now",
+                                        f"to compute it again, call idlegrid.forget({named.name!r})"))
 
 
 OPTIONS = tuple(inspect.signature(Executor).parameters)

@@ -7,6 +7,7 @@ from concurrent.futures import Future
 from dataclasses import dataclass
 from typing import Any
 
+from ._notice import Notice, warning
 from ._windows import InterruptibleEvent, wait_steps
 
 MAX_ERROR_LENGTH = 300
@@ -65,11 +66,11 @@ class CallFuture(Future[Any]):
             del self  # The error's traceback would keep the future in a reference cycle.
 
 
-def unread_warning(failures: Iterable[Failures]) -> str:
-    """Return a warning about the failures that the script has not read, or "" if there are none."""
+def unread_warning(failures: Iterable[Failures]) -> Notice | None:
+    """Return a warning about the failures that the script has not read, or None if there are none."""
     if not (unread := [entry for entry in failures if not entry.were_read]):
-        return ""
+        return None
     count = sum(entry.count for entry in unread)
     calls = "1 call failed in" if count == 1 else f"{count} calls failed, the first in"
-    return (f"warning: {calls} {unread[0].first}\n"
-            "hint: a call's error is raised only when you read its result, as with list(grid.map(...)) or future.result()")
+    return warning(f"{calls} {unread[0].first}",
+                   "a call's error is raised only when you read its result, as with list(grid.map(...)) or future.result()")

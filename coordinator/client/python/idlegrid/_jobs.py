@@ -37,8 +37,8 @@ class Job:
     state: str = ""  # when it was submitted or attached; empty before that
     closed_with: str = ""  # the request that ends the handle
     reason: str = ""  # why it waits
+    is_held: bool = False
     has_cancelled_calls: bool = False
-    has_trials: bool = False
     is_unattended: bool = True  # see _chunks.py
     is_unmeasured: bool = False  # The length of its calls was unknown at submission.
     is_short_lived: bool = False  # It expires after a day.
@@ -97,4 +97,4 @@ class Job:
     def may_be_replaced(self) -> bool:
         """A replacement must not undo gridctl hold, and needs the calls' files again."""
         is_young = time.time() - self._admitted_at < MAX_REPLACED_AGE_SECONDS
-        return is_young and not self.reason.startswith("the job is held") and not self.calls_with_changed_files()
+        return is_young and not self.is_held and not self.calls_with_changed_files()

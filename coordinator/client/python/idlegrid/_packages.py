@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from ._distributions import difference_from_release, is_pure
 from ._errors import GridError
 from ._imports import distributions_of, normalize
+from ._notice import Notify, info, warning
 
 # Values of these packages' types pass between the caller and the PCs, so both need the same versions.
 DATA_PACKAGES = ("numpy", "pandas", "pyarrow", "scipy")
@@ -70,7 +71,7 @@ class Unavailable(GridError):
 
 @dataclass
 class PackageChooser:
-    notify: Callable[[str], None]
+    notify: Notify
     compiled_hint: str  # for a changed distribution that cannot be copied; it may have the fields {name} and {version}
     from_wheels: set[str]
     skipped: set[str]
@@ -84,7 +85,7 @@ class PackageChooser:
             except Unavailable as error:
                 if error.project in copied or not required_by([error.project], {"", *self.from_wheels}) or not is_pure(error.project):
                     raise GridError(str(error)) from None
-                self.notify(f"sending your copy of {error.project}, because conda-forge lacks it")
+                self.notify(info(f"sending your copy of {error.project}, because conda-forge lacks it"))
                 copied.add(error.project)
 
     def _pin(self, wanted: set[str], imported: set[str], copied: set[str]) -> set[str]:
@@ -96,9 +97,9 @@ class PackageChooser:
         patched, pinned = set(), set(map(project_of, self._pin(wanted, imported, set())))
         for name in sorted(required_by(wanted | pinned, self.skipped) - self.from_wheels):
             if (reason := difference_from_release(name)) and is_pure(name):
-                self.notify(f"sending your copy of {name}, because {reason}")
+                self.notify(info(f"sending your copy of {name}, because {reason}"))
                 patched.add(name)
             elif reason:
-                self.notify(f"warning: the PCs get conda-forge's {name}, which may differ from yours, because {reason}; "
-                            + self.compiled_hint.format(name=name, version=importlib.metadata.version(name)))
+                self.notify(warning(f"the PCs get conda-forge's {name}, which may differ from yours, because {reason}",
+                                    self.compiled_hint.format(name=name, version=importlib.metadata.version(name))))
         return patched

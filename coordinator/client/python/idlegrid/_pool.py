@@ -19,6 +19,7 @@ from typing import Any, Generic, TypeVar
 from ._errors import GridError
 from ._executor import Executor, _backlog_key
 from ._failures import CallFuture, Failures
+from ._notice import info, warning
 from ._pickling import CallPickler, Pickled, References, name_of
 from ._runner_settings import read_settings
 from ._windows import wait_steps
@@ -67,10 +68,10 @@ class Pool:
         self._readers = 0  # the threads that still read an iterable of imap
         _pools[self] = os.getpid()
         if processes is not None:
-            self._notify(f"processes={processes} limits the calls that run at the same time; omit it to use the whole grid")
+            self._notify(info(f"processes={processes} limits the calls that run at the same time", "omit it to use the whole grid"))
         if maxtasksperchild not in (None, 1):
-            self._notify(f"warning: maxtasksperchild={maxtasksperchild} has no effect, so a process may run more calls\n"
-                         "hint: maxtasksperchild=1 gives each call a new process")
+            self._notify(warning(f"maxtasksperchild={maxtasksperchild} has no effect, so a process may run more calls",
+                                 "maxtasksperchild=1 gives each call a new process"))
 
     def apply(self, func: Callable[..., T], args: Iterable[Any] = (), kwds: Mapping[str, Any] = {}) -> T:
         """Return func(*args, **kwds)."""
@@ -368,8 +369,8 @@ class _Batch:
     def _warn_of_unsent(self, error: Exception) -> None:
         """The script may never read the call's result, and the executor does not know the call."""
         if not self._pool._terminated:
-            topic = f"warning: a call of {name_of(self._func)} was not sent"
-            self._pool._notify(f"{topic}: {error}", topic)
+            topic = f"a call of {name_of(self._func)} was not sent"
+            self._pool._notify(warning(f"{topic}: {error}", topic=topic))
 
 
 class _Stream(_Batch):
@@ -452,6 +453,6 @@ def _terminate_all() -> None:
     for pool, process in list(_pools.items()):
         if process == os.getpid() and not pool._terminated:
             if pool._readers or not all(future.done() for future in list(pool._executor._scheduler._open)):
-                pool._notify("warning: the script has ended, so the pool's unfinished calls are cancelled\n"
-                             "hint: to wait for them, call close() and join()")
+                pool._notify(warning("the script has ended, so the pool's unfinished calls are cancelled",
+                                     "to wait for them, call close() and join()"))
             pool.terminate()

@@ -19,6 +19,7 @@ from ._environ import EnvironUse
 from ._errors import GridError
 from ._files import Attachment, FileAccess, ValueStore, folder_named
 from ._imports import Dependencies, find_dependencies, is_library_file
+from ._notice import info, warning
 from ._pickling import CallPickler, Pickled, name_of
 from ._progress import Progress, listing
 from ._runner_settings import ARITHMETIC_SETTINGS, Snapshot
@@ -63,8 +64,9 @@ class Preparer:
         name, variables = name or name_of(fn), self._settings.variables.current()
         in_arguments = pickler.references.take_functions()
         if unshared := variables_set_by(self._settings.initializer, in_arguments):
-            self._notify(f"warning: functions in the arguments of {name} have their own copies of {listing(unshared)}, which the "
-                         "initializer does not change; keep such variables in a module, or pass their values as arguments")
+            self._notify(warning(f"functions in the arguments of {name} have their own copies of {listing(unshared)}, which the "
+                                 "initializer does not change",
+                                 "keep such variables in a module, or pass their values as arguments"))
         stored = pickler.function(fn, self._settings.initializer)
         _refuse_disk_shuffle(fn, pickler)
         needed, attributes, changed = self._store_attributes(pickler, variables)
@@ -154,23 +156,26 @@ class Preparer:
 
     def _announce_attributes(self, attributes: Attributes) -> None:
         if attributes.changed:
-            self._notify(f"sending the changed values of {listing([f'{module}.{name}' for module, name, _ in attributes.changed])}")
+            self._notify(info(f"sending the changed values of {listing([f'{module}.{name}' for module, name, _ in attributes.changed])}"))
         if attributes.private:
-            self._notify(f"warning: the PCs do not get the changed values of {listing(attributes.private)}, because text may be a secret "
-                         "and all PCs can read a job without group=; pass each value that calls need as an argument")
+            self._notify(warning(f"the PCs do not get the changed values of {listing(attributes.private)}, because text may be a secret "
+                                 "and all PCs can read a job without group=",
+                                 "pass each value that calls need as an argument"))
         if attributes.unmentioned:
-            self._notify(f"warning: the PCs do not get the changed values of {listing(attributes.unmentioned)}, because the calls' code "
-                         "does not mention them; pass each value that calls need as an argument")
+            self._notify(warning(f"the PCs do not get the changed values of {listing(attributes.unmentioned)}, because the calls' code "
+                                 "does not mention them",
+                                 "pass each value that calls need as an argument"))
 
     def _warn_of_variables(self, name: str, use: EnvironUse) -> None:
         named = self._settings.variables.names
         if use.is_replaced and not use.read_names():  # Otherwise Unsent names the variables.
-            self._notify(f"warning: {name} or its arguments refer to os.environ, which is not sent; "
-                         "on the PCs it has only those of your variables that you name in env=")
+            self._notify(warning(f"{name} or its arguments refer to os.environ, which is not sent",
+                                 "on the PCs it has only those of your variables that you name in env="))
         secrets, copied = use.secret_names(named), use.copied_names(named)
         if names := list(dict.fromkeys(secrets + copied)):
-            self._notify(f"warning: {name} or its arguments hold {'a copy of' if copied else 'a secret from'} your environment, so the values of "
-                         f"{listing(names)} are sent with the calls; read os.environ inside the function, and name the variables that it needs in env=")
+            self._notify(warning(f"{name} or its arguments hold {'a copy of' if copied else 'a secret from'} your environment, so the values of "
+                                 f"{listing(names)} are sent with the calls",
+                                 "read os.environ inside the function, and name the variables that it needs in env="))
 
     def _warn_of_generators(self, name: str, captured: list[object], attributes: Attributes, arguments: list[Pickled]) -> None:
         places = attributes.generators + [f"a variable of {name}"] * bool(captured)
@@ -182,8 +187,8 @@ class Preparer:
                 self._generators.clear()
             self._generators[id(generator)] = generator
         if places:
-            self._notify(f"warning: copies of the random generator in {listing(places)} repeat the same numbers on the PCs; "
-                         "create the generator inside the function, or pass each call its own, as from rng.spawn(n)")
+            self._notify(warning(f"copies of the random generator in {listing(places)} repeat the same numbers on the PCs",
+                                 "create the generator inside the function, or pass each call its own, as from rng.spawn(n)"))
 
 
 def _other_spellings(variables: dict[str, str], scripts: list[Script]) -> dict[str, str]:

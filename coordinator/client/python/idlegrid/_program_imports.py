@@ -4,8 +4,10 @@ import ast
 import importlib.metadata
 import json
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
+
+from ._notice import Notify, warning
 
 # These programs only start others, which belong to separate distributions.
 _SUBCOMMANDS = {"jupyter": ("jupyter-nbconvert", "jupyter-execute")}
@@ -29,13 +31,13 @@ def entry_modules(programs: list[str]) -> dict[str, set[str]]:
     return found
 
 
-def notebook_code(name: str, notify: Callable[[str], None]) -> Iterator[ast.Module]:
+def notebook_code(name: str, notify: Notify) -> Iterator[ast.Module]:
     """Parse the code cells of a notebook, and import its kernel."""
     yield ast.parse("import ipykernel")
     try:
         cells = ["".join(cell["source"]) for cell in json.loads(Path(name).read_bytes())["cells"] if cell["cell_type"] == "code"]
     except (ValueError, KeyError, TypeError) as error:
-        notify(f"warning: cannot read the notebook {name}, so packages may be missing: {error}")
+        notify(warning(f"cannot read the notebook {name}, so packages may be missing: {error}"))
         return
     for cell in cells:
         yield _parse_cell(_EXTENSION.sub(r"\1import ", cell))

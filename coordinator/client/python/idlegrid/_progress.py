@@ -11,6 +11,7 @@ import time
 from collections.abc import Iterator
 from typing import TextIO
 
+from ._notice import Notice
 from ._windows import is_terminal
 
 # Work that ends sooner than this shows no progress, unless a call fails.
@@ -19,6 +20,9 @@ QUIET_SECONDS = 2.0
 SCREEN_SECONDS = 0.5
 LOG_SECONDS = 30.0
 MAX_LISTED = 4
+# A warning may have scrolled away after so many lines. The script's own output cannot be counted, so its age counts too.
+SCROLL_LINES = 20
+SCROLL_SECONDS = 60.0
 
 
 def listing(names: list[str]) -> str:
@@ -37,26 +41,32 @@ class Progress:
     def __init__(self, enabled: bool) -> None:
         self._enabled = enabled
         self._lock = threading.RLock()
-        self._notes: dict[str, str] = {}  # by topic, in the order of their appearance
+        self._topics: set[str] = set()
+        self._warnings: list[tuple[Notice, int, float]] = []  # each with the line and the time at which it appeared
+        self._lines = 0  # written so far, including the calls' standard output
         self._width = 0  # of the unfinished line on the screen
         self._line_is_open = False  # A call's standard output has left text on the screen's last line.
         self._due: float | None = None  # None while the executor is idle
         self._shown = False
         self._reason = ""
 
-    def note(self, message: str, topic: str = "") -> None:
-        """Show a message once, or only the first one on a topic. Without progress, only warnings appear."""
+    def note(self, notice: Notice) -> None:
+        """Show a notice once. Details never appear, and without progress only warnings do."""
+        topic, is_warning = notice.topic or str(notice), notice.level == "warning"
         with self._lock:
-            if (topic or message) not in self._notes and (self._enabled or message.startswith("warning")):
-                self._notes[topic or message] = message
-                self.output(f"idlegrid: {message}\n")
+            if topic not in self._topics and (is_warning or self._enabled and notice.level != "detail"):
+                self._topics.add(topic)
+                if is_warning:
+                    self._warnings.append((notice, self._lines, time.monotonic()))
+                self.output(f"idlegrid: {notice}")
 
     def repeat_warnings(self) -> None:
-        """Show the warnings again without their hints, because other output may have hidden them."""
+        """Show the warnings that may have scrolled away again, without their hints."""
         with self._lock:
-            if warnings := [note.partition("\nhint: ")[0] for note in self._notes.values() if note.startswith("warning")]:
-                for line in [f"this run had {len(warnings)} warning{'s' * (len(warnings) > 1)}:", *warnings]:
-                    self.output(f"idlegrid: {line}")
+            if hidden := [notice.headline() for notice, line, shown_at in self._warnings
+                          if self._lines - line > SCROLL_LINES or time.monotonic() - shown_at > SCROLL_SECONDS]:
+                for text in ["earlier in this run:", *hidden]:
+                    self.output(f"idlegrid: {text}")
 
     def output(self, text: str) -> None:
         with self._lock:
@@ -64,12 +74,13 @@ class Progress:
                 self._write(printable(text).removesuffix("\n") + "\n")
 
     @contextlib.contextmanager
-    def paused(self, leaves_line_open: bool) -> Iterator[None]:
+    def paused(self, lines: int, leaves_line_open: bool) -> Iterator[None]:
         """Erase the progress line for a block that writes to standard output, which may share the screen."""
         with self._lock:
             if self._width:
                 self._write("")
             yield
+            self._lines += lines
             self._line_is_open = leaves_line_open
 
     def ask(self, question: str, keyboard: TextIO) -> bool:
@@ -101,6 +112,7 @@ class Progress:
     def _write(self, text: str) -> None:
         erase = "\r" + " " * self._width + "\r" if self._width else "\n" * self._line_is_open
         self._line_is_open = False
+        self._lines += text.count("\n")
         self._width = 0 if text.endswith("\n") else len(text)
         if sys.stderr is not None:
             with contextlib.suppress(OSError, ValueError):  # The calls must finish even if standard error is closed.

@@ -16,6 +16,7 @@ from ._decode_objects import quote
 from ._files import OUTSIDE_FOLDER, Attachment
 from ._jobfolder import Changes
 from ._named import NamedMap
+from ._notice import Notify, warning
 from ._progress import listing
 from ._server import Server
 from ._windows import when_unlocked
@@ -34,7 +35,7 @@ FindInput = Callable[[str], Attachment | None]
 class Returned:
     """Delivers the files of an executor's units. Only the scheduler's thread uses it."""
 
-    def __init__(self, server: Server, notify: Callable[[str], None], trusted: bool, replace: bool) -> None:
+    def __init__(self, server: Server, notify: Notify, trusted: bool, replace: bool) -> None:
         self._server, self._notify, self._trusted, self._replace = server, notify, trusted, replace
         self._delivered_at: dict[str, float] = {}  # on the monotonic clock
         self._kept = Path(".idlegrid", "_kept", f"{time.strftime('%Y%m%d-%H%M%S')}-{secrets.token_hex(2)}")
@@ -51,17 +52,18 @@ class Returned:
     def deliver(self, changes: Changes, project: Path, submitted: float, named: NamedMap | None, find_input: FindInput) -> list[str]:
         """Copy a unit's files into the project's folder, and return their names. submitted is the time of its first call."""
         if changes.deleted:
-            self._notify(f"warning: calls deleted {_listed(changes.deleted)}; your own files remain")
+            self._notify(warning(f"calls deleted {_listed(changes.deleted)}, but your own files remain"))
         if changes.omitted:
-            self._notify(f"warning: calls wrote {_listed(changes.omitted)}, which cannot be returned: a unit returns up to 16,000 files "
-                         "and 1,000 MiB, without backslashes in their names")
+            self._notify(warning(f"calls wrote {_listed(changes.omitted)}, which cannot be returned: a unit returns up to 16,000 files "
+                                 "and 1,000 MiB, without backslashes in their names"))
         if changes.renamed:
-            self._notify(f"warning: calls wrote {_listed(list(changes.renamed))}, which this system can store only as "
-                         f"{_listed(list(changes.renamed.values()))}")
+            self._notify(warning(f"calls wrote {_listed(list(changes.renamed))}, which this system can store only as "
+                                 f"{_listed(list(changes.renamed.values()))}"))
         if changes.links:
-            self._notify(f"warning: calls made {_listed(changes.links)} as symbolic links; a link to a file returns as a copy, and others do not return")
+            self._notify(warning(f"calls made {_listed(changes.links)} as symbolic links",
+                                 "a link to a file returns as a copy, and others do not return"))
         if folders := [name for name in changes.folders if not os.path.isdir(project / name.lstrip("/\\"))]:
-            self._notify(f"warning: calls made the empty folders {_listed(folders)}, which are not returned")
+            self._notify(warning(f"calls made the empty folders {_listed(folders)}, which are not returned"))
         self._count += 1
         names = {path.relative_to(changes.files).as_posix() for path in changes.files.rglob("*") if path.is_file()}
         for name in names.intersection(changes.executable):
@@ -79,8 +81,8 @@ class Returned:
         # gridctl skips a database that was only opened.
         delivered = sorted(name for name in names - refused.keys() if _is_equal(changes.files / name, project / name))
         if repeated := [name for name in delivered if self._is_contested(project / name, submitted) and (project / name).stat().st_size]:
-            self._notify(f"warning: calls in several units wrote the same contents to {_listed(repeated)}, and one copy counts; "
-                         "if they append to it, return the data instead")
+            self._notify(warning(f"calls in several units wrote the same contents to {_listed(repeated)}, and one copy counts",
+                                 "if they append to it, return the data instead"))
         for name in delivered:
             self._delivered_at[_key_of(project / name)] = time.monotonic()
         return delivered
@@ -116,7 +118,7 @@ class Returned:
             (files / name).chmod((files / name).stat().st_mode & 0o666)
             when_unlocked(functools.partial(shutil.move, files / name, kept))
         for reason, names in by_reason.items():
-            self._notify(f"warning: calls wrote {_listed(names)}, which is kept in {self._kept} instead: {reason}")
+            self._notify(warning(f"calls wrote {_listed(names)}, which is kept in {self._kept} instead: {reason}"))
 
 
 def _rest_of_databases(names: set[str], refused: dict[str, str]) -> dict[str, str]:

@@ -24,6 +24,7 @@ from ._files import Attachment, files_in
 from ._jobfolder import Changes, read_changes, read_last_printed, read_output, read_position, read_results, write_job
 from ._jobs import Job
 from ._named import NamedMap
+from ._notice import info, is_held, notice_of, warning
 from ._pacing import MAX_JOBS_AHEAD, Pacer
 from ._progress import SCREEN_SECONDS, Progress, listing, printable
 from ._returned import Returned
@@ -36,7 +37,7 @@ from ._unsent import Unsent
 
 # A submission that fails in these ways is repeated, for example while the coordinator restarts.
 TEMPORARY_ERRORS = ("unavailable", "exhausted")
-LIMIT_HINT = ("hint: the script continues when there is room. Each round of a loop takes a job, so prefer fewer and larger rounds, "
+LIMIT_HINT = ("the script continues when there is room. Each round of a loop takes a job, so prefer fewer and larger rounds, "
               "and use one executor or pool for all of them")
 ERROR_OUTPUT_LINES = 15
 # A caller who sets a longer timeout expects long calls, whatever the earlier ones took.
@@ -168,8 +169,8 @@ class Scheduler:
         finally:
             self._unsent.settle()
             self._progress.repeat_warnings()
-            if warning := unread_warning(self._failures):
-                self._progress.note(warning)
+            if unread := unread_warning(self._failures):
+                self._progress.note(unread)
             self._server.close()
 
     def _step(self) -> bool:
@@ -287,12 +288,10 @@ class Scheduler:
     def _submit(self, units: list[Unit], named: NamedMap | None, is_unattended: bool) -> None:
         unobserved = self._unsent.need_trials(unit.calls[0].function for unit in units)
         units.sort(key=lambda unit: unit.calls[0].function not in unobserved)  # The first unit is sure to get a trial run.
-        if not unobserved:
-            self._progress.note("only a function's first round is checked for missing files by trial runs; a new executor checks it again")
         # The name of a confidential job is public.
         function = "calls" if "group" in self._environment.settings else units[0].calls[0].function.file_name()
         # An older gridctl treats equal jobs of the same second as one, but equal calls may have different results.
-        job = Job(f"python-{function}-{secrets.token_hex(4)}", dict(enumerate(units)), named, has_trials=bool(unobserved))
+        job = Job(f"python-{function}-{secrets.token_hex(4)}", dict(enumerate(units)), named)
         job.is_unattended, job.is_unmeasured = is_unattended, any(backlog.call_seconds is None for backlog in job.backlogs())
         # Short-lived jobs have a limit of their own, which lets a loop have many rounds.
         job.is_short_lived = not self._may_take_long(job)
@@ -313,7 +312,7 @@ class Scheduler:
             return self._fail(job, GridError(f"cannot write the job's files: {error}", "internal"))
         except GridError as error:
             return self._fail(job, error)
-        self._start(job, "submit", path=str(path), allow=allow, cancel_on_exit=named is None, unobserved=not job.has_trials)
+        self._start(job, "submit", path=str(path), allow=allow, cancel_on_exit=named is None, unobserved=not unobserved)
 
     def _may_take_long(self, job: Job) -> bool:
         if not self._environment.timeout_is_default and self._environment.timeout > LONG_TIMEOUT_SECONDS:
@@ -329,7 +328,7 @@ class Scheduler:
         self._requeue(job)
         self._server.send(request, job.handle)
         if request == "detach" and job.named and job.named.folder.exists():
-            self._progress.note(f"the map {job.named.name} keeps running; call it again to resume it")
+            self._progress.note(info(f"the map {job.named.name} keeps running", "call it again to resume it"))
 
     def _handle(self, job: Job, event: Event) -> None:
         kind = event["event"]
@@ -338,7 +337,7 @@ class Scheduler:
         elif kind == "notice" and "template" in event:
             self._timing.show(event, job.name, job.units)
         elif kind == "notice":
-            self._progress.note(event["message"])
+            self._progress.note(notice_of(event))
         elif job.closed_with:
             pass
         elif kind == "submitted":
@@ -348,7 +347,7 @@ class Scheduler:
                 shutil.rmtree(job.folder, ignore_errors=True)  # _remove tries again.
             self._pacer.admitted()
         elif kind == "waiting":
-            job.reason = event.get("message", "")
+            job.reason, job.is_held = event.get("message", ""), is_held(event)
         elif kind == "result":
             try:
                 self._receive(job, event)
@@ -367,7 +366,7 @@ class Scheduler:
             self._fail(job, GridError(f"the job {job.name} ended before the call had a result: it is {state}{cause}", state))
         elif state == "expired" and job.units:
             job.mark_calls_overdue()
-            self._progress.note("warning: a job expired before all its calls had finished, so those calls start again")
+            self._progress.note(warning("a job expired before all its calls had finished, so those calls start again"))
         self._close(job, "cancel")
 
     def _remove(self, job: Job, error: GridError | None) -> None:
@@ -383,11 +382,11 @@ class Scheduler:
         if error is None or is_gone:
             self._requeue(job)
         elif job.closed_with:
-            self._progress.note(f"warning: the job {job.name} may still be live: {error}")
+            self._progress.note(warning(f"the job {job.name} may still be live: {error}"))
         elif was_refused and error.kind in TEMPORARY_ERRORS:
             self._refusal = str(error)
             if error.kind == "exhausted":  # This can last for hours, so it is shown even without progress.
-                self._progress.note(f"warning: calls wait until the grid has room for their job: {error}\n{LIMIT_HINT}", "exhausted")
+                self._progress.note(warning(f"calls wait until the grid has room for their job: {error}", LIMIT_HINT, topic="exhausted"))
             self._pacer.refused(time.monotonic())
             self._requeue(job)
         else:
@@ -420,9 +419,7 @@ class Scheduler:
             results, failure = None, {"kind": "corrupt", "text": f"a PC returned malformed results: {error}"}
         if not all(call.future.done() for call in unit.calls):  # A resumed map gets results again whose files are here already.
             written = folder / "out" / CHANGED_FILES
-            is_observed = self._unsent.review(unit.calls[0].function, event.get("observation", ""), written, results.outcomes if results else [])
-            if event["unit"] == 0 and results and job.has_trials and not is_observed and self._server.supports("review"):
-                self._progress.note("no trial run observed the first calls to their end, so a missing file may go unnoticed")
+            self._unsent.review(unit.calls[0].function, event.get("observation", ""), written, results.outcomes if results else [])
         if results is None:
             _isolate_failure(unit, folder, failure)
         else:
@@ -439,7 +436,8 @@ class Scheduler:
             output, *omitted = OMISSION.split(read_output(folder / "stderr"))
             self._progress.output(output)
             if omitted:
-                self._progress.note(f"warning: calls wrote files outside the current folder, which are not returned: {omitted[0]}", "omitted")
+                self._progress.note(warning(f"calls wrote files outside the current folder, which are not returned: {omitted[0]}",
+                                            topic="omitted"))
             if len(self._open) <= len(results.outcomes):  # These are the last calls.
                 self._unsent.settle()
             for call, data, printed in finished:
@@ -453,8 +451,8 @@ class Scheduler:
         delivered = self._returned.deliver(changes, function.folder, function.submitted, named, lambda name: inputs().get(name))
         self._unsent.files_arrived(delivered)
         if differing := [name for name, digest in function.attribute_digests.items() if changes.attributes.get(name, digest) != digest]:
-            self._progress.note(f"warning: the PCs have other values of {listing(differing)}, because they import your modules afresh; "
-                                "pass such values as arguments, or set them with initializer=")
+            self._progress.note(warning(f"the PCs have other values of {listing(differing)}, because they import your modules afresh",
+                                        "pass such values as arguments, or set them with initializer="))
 
 
 def _inputs_of(calls: list[Call]) -> dict[str, Attachment]:

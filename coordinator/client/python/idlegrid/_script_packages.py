@@ -76,7 +76,7 @@ def _imported_modules(request: dict[str, Any]) -> set[str]:
         dotted = ".".join(Path(name).with_suffix("").parts).removesuffix(".__main__")
         trees.append(executed_code(ast.parse(Path(name).read_bytes(), name), is_main=name in scripts or dotted in modules))
     notebooks = request.get("notebooks", [])
-    trees += [tree for name in notebooks for tree in notebook_code(name, lambda text: _send(note=text))]
+    trees += [tree for name in notebooks for tree in notebook_code(name, lambda notice: _send(note=str(notice)))]
     # gridctl has followed the relative imports, and find_dependencies skips the package __main__.
     imported = set(modules).union(*(imported_by_tree(tree, "__main__") for tree in trees))
     nodes = [node for tree in trees for node in ast.walk(tree)]
@@ -187,7 +187,7 @@ def _choose(request: dict[str, Any], imported: set[str], followed: set[str]) -> 
             raise Unavailable(refusal["package"], refusal["reason"])
 
     skipped = {name for name in required_by(needed.distributions, set()) if is_editable(importlib.metadata.distribution(name))}
-    chooser = PackageChooser(lambda text: _send(note=text), "to send yours, use --save and add its wheel to the job", set(), skipped)
+    chooser = PackageChooser(lambda notice: _send(note=str(notice)), "to send yours, use --save and add its wheel to the job", set(), skipped)
     chooser.choose(needed.distributions, imported.union(DATA_PACKAGES), followed, propose)
 
 

@@ -13,11 +13,12 @@ from ._calls import Function
 from ._distributions import installed_files
 from ._errors import GridError
 from ._files import OUTSIDE_FOLDER, Attachment, PathLike
+from ._notice import info, warning
 from ._progress import Progress, open_keyboard
 from ._server import Event, Server
 
-PRIVATE_HINT = ("hint: to keep such a file here, move it or do not pass it or its folder; "
-                "to send it without this warning, name it in inputs=, or its package's wheel in wheels=")
+PRIVATE_HINT = ("to keep such a file here, move it or do not pass it or its folder. "
+                "To send it without this warning, name it in inputs=, or its package's wheel in wheels=")
 
 
 class _File(TypedDict):
@@ -93,10 +94,10 @@ class Sent:
                 return
             approved = _approved.setdefault((self._destination.context, self._destination.group), set())
             new = {key: file for key, file in files.items() if key not in approved and not file["named"]}
-            if new and (warning := self._describe(new, "asked.json")["warning"]):
-                if warning in self._refused or not self._progress.ask("send the calls with these files?", keyboard):
-                    self._refused.add(warning)
-                    raise GridError(f"the calls were not sent, because {warning}\n{PRIVATE_HINT}", "cancelled")
+            if new and (concern := self._describe(new, "asked.json")["warning"]):
+                if concern in self._refused or not self._progress.ask("send the calls with these files?", keyboard):
+                    self._refused.add(concern)
+                    raise GridError(f"the calls were not sent, because {concern}\nhint: {PRIVATE_HINT}", "cancelled")
             approved.update(new)
 
     def _describe(self, files: _Files, scratch_name: str) -> Event:
@@ -106,7 +107,7 @@ class Sent:
         path.write_text(json.dumps({"files": newest_first, "variables": self._variables, "group": self._destination.group}), encoding="ascii")
         description = self._server.ask("describe", path=str(path))
         if description["warning"]:
-            self._progress.note(f"warning: {description['warning']}\n{PRIVATE_HINT}")
+            self._progress.note(warning(description["warning"], PRIVATE_HINT))
         return description
 
     def report(self) -> None:
@@ -119,12 +120,12 @@ class Sent:
                 return
             files = dict(self._files)
         if not self._server.supports("describe"):
-            return self._progress.note("warning: this gridctl cannot say which files are sent, or warn of private ones; upgrade it")
+            return self._progress.note(warning("this gridctl cannot say which files are sent, or warn of private ones", "upgrade it"))
         description = self._describe(files, "sent.json")
         self._checked_files, names = len(files), sorted(description["names"])
         if names != self._announced_names or len(files) >= 2 * self._announced_files:
             total = "" if self._announced_names is None else "a total of "
-            self._progress.note(f"sending the calls' code and values, and {total}{description['summary']}")
+            self._progress.note(info(f"sending the calls' code and values, and {total}{description['summary']}"))
             self._announced_names, self._announced_files = names, len(files)
 
 

@@ -3,9 +3,10 @@
 import contextlib
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
 from ._jobs import Job
+from ._notice import Notify, info
 
 # A shorter wait gets no note.
 NOTE_SECONDS = 20.0
@@ -44,7 +45,7 @@ class SleepNotes:
     New work has other functions, or follows a pause, so the rounds of a loop count as one.
     """
 
-    def __init__(self, notify: Callable[[str, str], None], has_worker_limit: bool) -> None:
+    def __init__(self, notify: Notify, has_worker_limit: bool) -> None:
         self._notify, self._has_worker_limit = notify, has_worker_limit
         self._busy_since: float | None = None
         self._idle_since = time.monotonic()
@@ -68,7 +69,7 @@ class SleepNotes:
             if reason := obstacle or max(map(_obstacle_in, jobs), default=""):
                 self._note(True, f"this computer must stay on for all calls to run: {reason}")
             elif not has_waiting_calls and all(job.survives_sleep() for job in jobs):
-                self._note(False, "the calls so far are all on the grid, and continue if this computer sleeps; keep the script running")
+                self._note(False, "the calls so far are all on the grid, and continue if this computer sleeps with the script still running")
 
     def _note(self, must_stay_on: bool, message: str) -> None:
         # In a loop, the last calls of every round are all on the grid. "Stay on" is therefore final once an obstacle has returned.
@@ -77,7 +78,7 @@ class SleepNotes:
         if self._last != (self._work, must_stay_on) and not is_settled:
             self._last, self._notes = (self._work, must_stay_on), self._notes + 1
             self._warnings[self._work] += must_stay_on
-            self._notify(message, f"sleep {self._notes}")
+            self._notify(info(message, topic=f"sleep {self._notes}"))
 
 
 def _obstacle_in(job: Job) -> str:

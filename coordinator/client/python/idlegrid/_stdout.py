@@ -6,6 +6,7 @@ import os
 import sys
 from typing import TextIO
 
+from ._notice import warning
 from ._progress import Progress, printable
 from ._runner_stdout import START_MARK, TextFormat
 from ._windows import is_terminal
@@ -25,13 +26,13 @@ class Stdout:
     def write(self, captured: bytes) -> None:
         """Print one call's output. Raise OSError or ValueError if the stream refuses it."""
         if not captured.startswith(START_MARK):
-            self._progress.note("warning: a call reopened /dev/stdout, which erases anything that it has printed before\n"
-                                "hint: write to sys.stdout, or open /dev/stdout for appending")
+            self._progress.note(warning("a call reopened /dev/stdout, which erases anything that it has printed before",
+                                        "write to sys.stdout, or open /dev/stdout for appending"))
         stream = sys.stdout if getattr(self._stream, "closed", False) else self._stream
         if stream is None or not (data := captured.removeprefix(START_MARK)):
             return
         on_terminal = hasattr(stream, "isatty") and is_terminal(stream)
-        with self._progress.paused(leaves_line_open=on_terminal and not data.endswith(b"\n")):
+        with self._progress.paused(lines=data.count(b"\n"), leaves_line_open=on_terminal and not data.endswith(b"\n")):
             if not on_terminal and _format_of(stream) == self.format:
                 stream.flush()
                 rest = memoryview(data)
@@ -50,7 +51,7 @@ class Stdout:
         try:
             text = data.decode(encoding)
         except UnicodeDecodeError:
-            self._progress.note(f"warning: calls printed bytes that are not {encoding} text, which are shown as escapes")
+            self._progress.note(warning(f"calls printed bytes that are not {encoding} text, which are shown as escapes"))
             text = data.decode(encoding, "backslashreplace")
         return text.replace(newline, "\n")
 

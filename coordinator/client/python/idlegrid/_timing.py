@@ -3,6 +3,7 @@
 from collections import Counter
 
 from ._chunks import Unit
+from ._notice import Notice
 from ._progress import Progress, listing
 from ._server import Event
 
@@ -20,13 +21,13 @@ class TimingNotes:
         names = [_describe(units[number]) if number in units else "a call that has now ended" for number in event.get("named_units", ())]
         text = event["template"].replace("{units}", ", ".join(names))
         hint = _RESTART_HINT if kind == "restarts" else (
-            f"to stop it, type in another terminal: gridctl cancel {job}; all unfinished calls of that job then raise GridError. "
+            f"to stop it, type in another terminal: gridctl cancel {job}\nall unfinished calls of that job then raise GridError. "
             "Futures and named maps keep the finished results, but an ordinary map loses those that it has not returned")
         # One map makes many jobs, whose other notices would all say the same.
         self._received[job, kind] += 1
         function = next((unit.calls[0].function.name for unit in units.values()), "")
         topic = "" if kind == "runaway" else f"{kind} {function} {self._received[job, kind]}"
-        self._progress.note(f"{'' if kind == 'long' else 'warning: '}{text}\nhint: {hint}", topic)
+        self._progress.note(Notice("info" if kind == "long" else "warning", text, hint, topic))
 
 
 def _describe(unit: Unit) -> str:

@@ -6,7 +6,7 @@ import posixpath
 import re
 import threading
 import weakref
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -14,14 +14,12 @@ from ._attach import USE_SLASHES, Lack
 from ._calls import Call, Function
 from ._errors import GridError
 from ._files import OUTSIDE_FOLDER, Attachment, files_in
+from ._notice import Notice, Notify, warning
 from ._progress import MAX_LISTED, listing
 from ._scripts import Script
 from ._server import Event, Server
 from ._spelling import find_windows_paths
 from ._trials import Trials
-
-# The reasons of observed files are sentences that start with this.
-SUBJECT = "a call"
 
 
 @dataclass
@@ -44,7 +42,7 @@ class _Work:
 class Unsent:
     """Gathers submissions, so that those which share a job get one warning. Any thread may call add."""
 
-    def __init__(self, server: Server, notify: Callable[[str], None], variables: list[str], is_public: bool, leaves_windows: bool) -> None:
+    def __init__(self, server: Server, notify: Notify, variables: list[str], is_public: bool, leaves_windows: bool) -> None:
         self._server, self._notify, self._variables, self._is_public = server, notify, variables, is_public
         self._leaves_windows = leaves_windows
         self._lock = threading.Lock()
@@ -106,22 +104,22 @@ class Unsent:
         except (OSError, GridError):  # The review of the next trial run reports a lasting error.
             return True
 
-    def review(self, function: Function, observation: str, written: Path, outcomes: list[bytes]) -> bool:
-        """Warn about the files that a unit looked for, and report whether it was observed to its end.
+    def review(self, function: Function, observation: str, written: Path, outcomes: list[bytes]) -> None:
+        """Warn about the files that a unit looked for.
 
         written is the folder with its returned files, which are not delivered yet. A unit that has failed has no outcomes.
         """
         work = self._work.get((function.folder, function.name), _Work())
         mentioned = [missing for missing in work.mentioned if outcomes and missing["name"] not in work.outputs]
         if not observation and not mentioned:
-            return False
+            return
         try:
             names = [path.relative_to(written).as_posix() for path in written.rglob("*") if path.is_file()]
-            unit = {"dir": str(function.folder), "subject": SUBJECT, "observation": observation, "written": names, "mentioned": mentioned}
+            unit = {"dir": str(function.folder), "subject": "a call", "observation": observation, "written": names, "mentioned": mentioned}
             answer = self._ask("review", unit)
         except (OSError, GridError) as error:
-            self._notify(f"warning: cannot check which files the calls lacked: {error}")
-            return False
+            self._notify(warning(f"cannot check which files the calls lacked: {error}"))
+            return
         if observation and any(data.startswith(b"R") for data in outcomes):  # A call that raised may not have reached its files.
             with self._lock:
                 self._trials[function].add_review(unit, [missing["name"] for missing in answer.get("observed", ())])
@@ -129,9 +127,9 @@ class Unsent:
         work.unsettled.update((missing["name"], missing) for missing in answer.get("unsettled", ()))
         # Each call may look for a file of its own, so a function gets one warning for each extension.
         self._warn({
-            _lack_of(m): f"{function.name}: *{re.sub('[0-9]', '', Path(m['name']).suffix)}" for m in answer.get("observed", ())
+            _lack_of(m)._replace(is_observed=True): f"{function.name}: *{re.sub('[0-9]', '', Path(m['name']).suffix)}"
+            for m in answer.get("observed", ())
         })
-        return bool(observation) and not answer.get("partial")
 
     def settle(self) -> None:
         """Warn about the mentioned files that have not turned out to be outputs. Call this when no further results are expected."""
@@ -142,7 +140,7 @@ class Unsent:
         fresh = {lack.name: lack for lack, cause in lacks.items() if self._reported.isdisjoint((lack.name, cause))}
         self._reported.update(fresh, (lacks[lack] for lack in fresh.values()))
         if fresh:
-            self._notify(_message(list(fresh.values()), self._is_public))
+            self._notify(_warning_of(list(fresh.values()), self._is_public))
 
     def _describe(self, key: tuple[Path, str]) -> dict[str, object]:
         work = self._work[key]
@@ -158,8 +156,8 @@ class Unsent:
 
     def _find(self, key: tuple[Path, str], job: dict[str, object]) -> dict[Lack, str]:
         if not self._server.supports("unsent"):
-            self._notify("warning: this gridctl neither sends companion files, such as a database's -wal, nor checks which files and "
-                         "variables calls will lack; upgrade it")
+            self._notify(warning("this gridctl neither sends companion files, such as a database's -wal, nor checks which files and "
+                                 "variables calls will lack", "upgrade it"))
             return {}
         found = self._ask("unsent", job)["missing"]
         self._work[key].mentioned = [missing for missing in found if "may_be_output" in missing]
@@ -185,20 +183,21 @@ def _lack_of(missing: dict[str, str]) -> Lack:
 
 
 def _describe(lack: Lack) -> str:
-    return lack.reason if lack.reason.startswith(SUBJECT) else f"{lack.name} ({lack.reason})"
+    return lack.reason if lack.is_observed else f"{lack.name} ({lack.reason})"
 
 
-def _message(lacks: list[Lack], is_public: bool) -> str:
+def _warning_of(lacks: list[Lack], is_public: bool) -> Notice:
     by_option: dict[str, list[Lack]] = {}
     for lack in lacks:
         by_option.setdefault(lack.option, []).append(lack)
-    lines = ["warning: calls lack the following on the PCs, so their results may differ from a run here:"]
+    lines = ["calls lack the following on the PCs, so their results may differ from a run here:"]
     for option, group in by_option.items():
         values = list(dict.fromkeys(json.dumps(lack.value, ensure_ascii=False) for lack in group if lack.value))
         advice = f"use {option}=[{', '.join(values[:MAX_LISTED])}{', ...' * (len(values) > MAX_LISTED)}]" if values else option
         lines.append(f"  {listing([_describe(lack) for lack in group])}: {advice}")
-    if any(lack.reason.startswith(SUBJECT) for lack in lacks):
-        lines.append("hint: other calls may lack similar files; inputs= also takes a folder or a glob")
+    hints = []
+    if any(lack.is_observed for lack in lacks):
+        hints.append("if other calls lack similar files, give inputs= a folder or a glob")
     if is_public and any(lack.value for lack in lacks):
-        lines.append("hint: without group=, all machines of the grid can read the files and variables that you send")
-    return "\n".join(lines)
+        hints.append("without group=, all machines of the grid can read the files and variables that you send")
+    return warning("\n".join(lines), "\n".join(hints))

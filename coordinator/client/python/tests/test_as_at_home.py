@@ -115,7 +115,8 @@ class Files(HomeTest):
         self.assertNotIn("warning", self.stderr.getvalue())
         self.assertEqual(self.call(f, "x.dat"), (False, None))
         self.assert_shown('a.ini (mentioned in f): use inputs=["a.ini"]', '$FACTOR (mentioned in f): use env=["FACTOR"]')
-        self.assert_shown("no trial run observed", "this run had 2 warnings:")
+        self.assertEqual(self.stderr.getvalue().count("warning:"), 2)
+        self.assertNotIn("trial run", self.stderr.getvalue())
 
     def test_a_file_that_any_unobserved_unit_returns_is_an_output(self):
         self.write("out.txt", "x")
@@ -132,7 +133,7 @@ class Files(HomeTest):
         for self.grid.observation in ("{", "[]", '{"listed": [7]}', "\x1b[2J\ud800", "[" * 100_000):
             self.stderr.seek(0), self.stderr.truncate()
             self.assertIs(self.call(f), False)
-            self.assert_shown("a.ini (mentioned in f)", "this run had 1 warning:")
+            self.assert_shown("a.ini (mentioned in f)")
 
     def rounds_with_trials(self):
         return [number for number, job in enumerate(self.grid.jobs) if not job.unobserved]
@@ -177,7 +178,7 @@ class Files(HomeTest):
             for text in ["typo", "1", "2", "3"]:
                 grid.submit(int, text).exception()
         self.assertEqual(self.rounds_with_trials(), [0, 1])
-        self.assertEqual(self.stderr.getvalue().count("only a function's first round"), 1)
+        self.assertNotIn("trial run", self.stderr.getvalue())
 
     def test_a_later_round_may_read_a_mentioned_file(self):
         self.write("a.ini", "")
@@ -203,7 +204,7 @@ class Files(HomeTest):
         self.write("a.ini", "")
         self.grid.observation = '{"partial": true}'
         self.call(self.script("import os\ndef f(): return os.path.exists('a.ini')")["f"])
-        self.assert_shown("a.ini (mentioned in f)", "no trial run observed")
+        self.assert_shown("a.ini (mentioned in f)")
 
     def test_a_failed_review_loses_no_result(self):
         self.grid.observation, ask = "{}", self.grid.files_server.ask

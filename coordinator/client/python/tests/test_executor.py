@@ -140,7 +140,7 @@ class Timing(GridTest):
         for items, name in (2, "the call of abs for item 1"), (4, "a batch of 2 calls of abs (items 1, 3)"):
             list(self.executor(progress=False).map(abs, range(items), timeout=TIMEOUT))
             self.assertIn(f"warning: {name} has run for 2h\nhint: ", self.stderr.getvalue())
-            self.assertIn(f"gridctl cancel {self.grid.jobs[-1].keys['name']};", self.stderr.getvalue())
+            self.assertIn(f"gridctl cancel {self.grid.jobs[-1].keys['name']}\n", self.stderr.getvalue())
 
     def test_a_pool_names_a_long_call(self):
         self.grid.notice = {"kind": "long", "template": "{units} has run for 2h", "named_units": [0]}

@@ -39,7 +39,7 @@ class Observed(ProjectTest):
         with contextlib.redirect_stderr(io.StringIO()) as stderr, idlegrid.Executor(local=True, progress=False, **options) as grid:
             for value in values:
                 grid.submit(f, value).result()
-        return stderr.getvalue().partition("idlegrid: this run had")[0]
+        return stderr.getvalue().partition("idlegrid: earlier in this run")[0]
 
     def test_computed_names_give_one_warning(self):
         source, files = "def f(path): return path.with_suffix('.cal').exists()", ["x.dat", "x.cal", "y.dat", "y.cal"]

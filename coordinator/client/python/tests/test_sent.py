@@ -24,18 +24,18 @@ class Announcements(GridTest):
             for item in items:
                 grid.submit(function, item).result()
         lines = self.stderr.getvalue().splitlines()
-        return [line.removeprefix("idlegrid: ") for line in lines if "calls done" not in line and "trial runs" not in line]
+        return [line.removeprefix("idlegrid: ") for line in lines if "calls done" not in line]
 
     def test_named_files_get_one_line(self):
         self.assertEqual(self.messages(str, "data/a.csv", "data/a.csv", inputs=".env", env={"RATE": "2"}, group="hr"), [
             "sending the calls' code and values, and 2 files (0 bytes): .env, data/a.csv; 1 variable: RATE; "
             "the job is encrypted for this login and the machines of group hr"])
 
-    def test_private_files_get_a_warning_first_and_last(self):
+    def test_private_files_get_one_warning(self):
         sys.path.insert(0, str(self.project / "src"))
         function = self.cell("import pathlib, shop\nDATA = pathlib.Path('data')\nf = lambda options: [DATA, shop] and 1")["f"]
         lines = self.messages(function, argparse.Namespace(unused="token.json"), progress=False)
-        self.assertEqual(lines[-2:], ["this run had 1 warning:", lines[0]])
+        self.assertEqual([line.partition(":")[0] for line in lines], ["warning", "hint"])
         for text in ["shop/credentials.json (part of an imported package)", "data/private/pay.csv (in the folder data)", "token.json (an argument"]:
             self.assertIn(text, lines[0])
 
@@ -48,14 +48,14 @@ class Announcements(GridTest):
     def test_a_password_inside_a_string_gets_a_warning(self):
         self.enterContext(mock.patch.dict(os.environ, DB_PASSWORD="correct horse", REGION="north-east"))
         self.assertEqual(len(self.messages(len, "north-east:correct horse", env="DB_PASSWORD")), 1)
-        self.assertIn("a secret from your environment, so the values of DB_PASSWORD are sent", self.messages(len, "north-east:correct horse")[-1])
+        self.assertIn("a secret from your environment, so the values of DB_PASSWORD are sent", self.messages(len, "north-east:correct horse")[-3])
 
     def test_the_environment_is_not_replaced_in_silence(self):
-        self.assertIn("refer to os.environ, which is not sent", self.messages(len, os.environ)[-1])
+        self.assertIn("refer to os.environ, which is not sent", self.messages(len, os.environ)[0])
 
     def test_a_copy_with_lower_case_names_gets_a_warning(self):
         self.enterContext(mock.patch.dict(os.environ, {f"RATE{n}": str(n) for n in range(5)}))
-        self.assertIn("a copy of your environment", self.messages(len, {f"rate{n}": str(n) for n in range(5)})[-1])
+        self.assertIn("a copy of your environment", self.messages(len, {f"rate{n}": str(n) for n in range(5)})[0])
 
     def test_local_calls_send_nothing(self):
         self.assertEqual(self.messages(str, "token.json", local=True), [])
@@ -66,4 +66,4 @@ class Announcements(GridTest):
 
     def test_an_older_gridctl_gets_a_warning(self):
         self.grid.is_old = True
-        self.assertIn("cannot say which files are sent", self.messages(str, 1)[-1])
+        self.assertIn("cannot say which files are sent", self.messages(str, 1)[-2])

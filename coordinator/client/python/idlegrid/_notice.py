@@ -1,0 +1,52 @@
+"""Notices for the user, which Progress.note prints. Only this module reads the wording of gridctl's events."""
+
+import re
+from collections.abc import Callable, Mapping
+from typing import Any, Literal, NamedTuple
+
+Level = Literal["warning", "hint", "progress", "info", "detail"]
+
+
+class Notice(NamedTuple):
+    level: Level
+    text: str
+    hint: str = ""  # each line is one hint
+    topic: str = ""  # Only the first notice on a topic is shown.
+
+    def headline(self) -> str:
+        return f"{self.level}: {self.text}" if self.level in ("warning", "hint") else self.text
+
+    def __str__(self) -> str:
+        return "\nhint: ".join([self.headline(), *self.hint.splitlines()])
+
+
+Notify = Callable[[Notice], None]
+
+
+def warning(text: str, hint: str = "", topic: str = "") -> Notice:
+    return Notice("warning", text, hint, topic)
+
+
+def info(text: str, hint: str = "", topic: str = "") -> Notice:
+    return Notice("info", text, hint, topic)
+
+
+def notice_of(event: Mapping[str, Any]) -> Notice:
+    """Convert a notice event. An older gridctl sends only the formatted message."""
+    if "level" in event:
+        return Notice(event["level"], event["text"], event.get("hint", ""))
+    text, *hints = event["message"].split("\nhint: ")
+    if text.startswith("warning: "):
+        return warning(text.removeprefix("warning: "), "\n".join(hints))
+    return Notice("detail" if text.startswith(("conda packages provide", "wrote ")) else "info", text, "\n".join(hints))
+
+
+def is_held(event: Mapping[str, Any]) -> bool:
+    """Report whether a waiting event is about a held job. An older gridctl sends only the message."""
+    return bool(event.get("held", event.get("message", "").startswith("the job is held")))
+
+
+def namesake_in(event: Mapping[str, Any]) -> str:
+    """Return the project whose conda package is other software according to a notice event, or "". The protocol fixes these words."""
+    match = re.match(r"warning: the conda package for (\S+) is not a Python package", event["message"])
+    return match[1] if match else ""

@@ -1,0 +1,46 @@
+"""Notices: their translation from gridctl's events, and when they are shown."""
+
+import contextlib
+import io
+import time
+import unittest
+from unittest import mock
+
+from idlegrid._notice import Notice, info, is_held, namesake_in, notice_of, warning
+from idlegrid._progress import SCROLL_LINES, SCROLL_SECONDS, Progress
+
+
+class NoticeTest(unittest.TestCase):
+    def setUp(self):
+        self.stderr = self.enterContext(contextlib.redirect_stderr(io.StringIO()))
+
+    def test_messages_of_an_older_gridctl_are_translated(self):
+        for notice in warning("a"), warning("a\n  b", "c\nd"), info("a", "b"), Notice("detail", "wrote job.lock"):
+            self.assertEqual(notice_of({"message": str(notice)}), notice)
+        self.assertTrue(is_held({"message": "the job is held; to continue it: gridctl release 1"}))
+        self.assertFalse(is_held({}))
+        self.assertEqual(namesake_in({"message": "warning: the conda package for ninja is not a Python package; send it"}), "ninja")
+
+    def test_fields_count_more_than_words(self):
+        self.assertEqual(notice_of({"message": "wrote a", "level": "warning", "text": "a", "hint": "b"}), warning("a", "b"))
+        self.assertTrue(is_held({"message": "paused", "held": True}))
+
+    def test_the_level_decides_what_is_shown(self):
+        for progress in Progress(False), Progress(True):
+            for notice in 2 * [info("warnings.py is sent"), Notice("detail", "hidden"), warning("a", "b")]:
+                progress.note(notice)
+        warned = "idlegrid: warning: a\nhint: b\n"
+        self.assertEqual(self.stderr.getvalue(), warned + "idlegrid: warnings.py is sent\n" + warned)
+
+    def test_only_warnings_that_may_have_scrolled_away_are_repeated(self):
+        progress = Progress(True)
+        progress.note(warning("first", "remedy"))
+        progress.output("error\n" * (SCROLL_LINES // 2))
+        with progress.paused(lines=SCROLL_LINES // 2, leaves_line_open=False):
+            pass
+        progress.note(warning("second"))
+        progress.repeat_warnings()
+        self.assertEqual(self.stderr.getvalue().partition("second\n")[2], "idlegrid: earlier in this run:\nidlegrid: warning: first\n")
+        with mock.patch("time.monotonic", return_value=time.monotonic() + SCROLL_SECONDS + 1):
+            progress.repeat_warnings()
+        self.assertEqual(self.stderr.getvalue().count("second"), 2)
