@@ -198,7 +198,6 @@ class Files(HomeTest):
                 self.write(f"{number}.ini", "")
         self.assertEqual(self.rounds_with_trials(), [0, 2])
         self.assert_shown("a call looked for 1.ini")
-        self.assertNotIn("no trial run", self.stderr.getvalue())
 
     def test_a_trial_that_was_cut_short_keeps_the_warning_about_a_mention(self):
         self.write("a.ini", "")

@@ -114,7 +114,7 @@ class Sleep(GridTest):
     def test_notes_repeat_for_new_work_but_not_for_rounds(self):
         self.enterContext(mock.patch.object(_sleep, "time", mock.Mock(monotonic=lambda: self.now)))
         shown = {}
-        notes = _sleep.SleepNotes(lambda message, topic: shown.setdefault(topic, STAY_ON in message), False)
+        notes = _sleep.SleepNotes(lambda notice: shown.setdefault(notice.topic, STAY_ON in notice.text), False)
         for pause, name, obstacle, expected in [(0, "f", "", [False]), (0, "f", "", []), (60, "f", "", [False]),
                                                 (0, "g", "a limit", [True]), (0, "g", "", [False]), (0, "h", "", [False]),
                                                 (0, "g", "a limit", [True]), (0, "g", "a limit", []), (0, "g", "", [])]:

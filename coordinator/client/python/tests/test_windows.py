@@ -19,7 +19,7 @@ from fake_grid import TIMEOUT, GridTest
 from idlegrid import _executor, _timezone, _windows
 from idlegrid._encode import encode_result
 from idlegrid._failures import CallFuture, Failures
-from idlegrid._notice import warning
+from idlegrid._notice import Notice
 from idlegrid._progress import Progress
 
 IMPORTS = "import glob, gzip, io, os, re\nfrom pathlib import Path\n"
@@ -117,5 +117,5 @@ class Caller(unittest.TestCase):
 
     def test_a_warning_reaches_a_log_in_a_code_page(self) -> None:
         with contextlib.redirect_stderr(io.TextIOWrapper(log := io.BytesIO(), "cp1252")):
-            Progress(True).note(warning("東.csv"))
+            Progress(True).note(Notice("warning", "東.csv"))
             self.assertIn(rb"warning: \u6771.csv", log.getvalue())

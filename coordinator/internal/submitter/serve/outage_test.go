@@ -10,7 +10,7 @@ import (
 
 func TestAnOutageIsTheReasonForWaitingUntilItEnds(t *testing.T) {
 	var sent []string
-	w := waitReporter{send: func(message string) { sent = append(sent, message) }}
+	w := waitReporter{send: func(message string, _ bool) { sent = append(sent, message) }}
 	for _, unreachable := range []bool{true, true, false} {
 		w.update(t.Context(), job.Status{Runs: gridclient.Poll{Unreachable: unreachable}})
 	}
