@@ -57,7 +57,8 @@ func TestEstimate(t *testing.T) {
 		"installation": {office{units: 200, cores: 4, unit: 5 * second, install: 3 * minute}, times{minute, 186 * second}, times{200 * second, 6 * minute}},
 		"waves": {
 			office{units: 90, cores: 20, unit: 2 * hour, spread: 5 * minute},
-			times{hour, 124 * minute, 3 * hour}, times{245 * minute, 250 * minute, 5 * hour, 7 * hour, 9 * hour},
+			times{hour, 124 * minute, 3 * hour},
+			times{245 * minute, 250 * minute, 5 * hour, 7 * hour, 9 * hour},
 		},
 		"uneven units":     {office{units: 2000, cores: 50, unit: minute, spread: 10 * minute}, times{3 * minute}, times{30 * minute, hour, 3 * hour}},
 		"fewer than cores": {office{units: 30, cores: 50, unit: hour, spread: hour}, times{70 * minute, 110 * minute}, nil},
@@ -66,15 +67,18 @@ func TestEstimate(t *testing.T) {
 		"last unit hangs":  {office{units: 40, cores: 4, unit: minute, lastHangs: true}, times{11 * minute, 50 * minute}, nil},
 		"a night without PCs": {
 			office{units: 200, cores: 4, unit: 10 * minute, changeAt: 65 * minute, changeFor: 12 * hour},
-			times{66 * minute, 12 * hour}, times{13*hour + 6*minute, 14 * hour},
+			times{66 * minute, 12 * hour},
+			times{13*hour + 6*minute, 14 * hour},
 		},
 		"owners return": {
 			office{units: 1000, cores: 40, unit: minute, changeAt: 10 * minute, changeFor: day, changedCores: 4},
-			times{11 * minute}, times{35 * minute},
+			times{11 * minute},
+			times{35 * minute},
 		},
 		"owners leave": {
 			office{units: 2000, cores: 4, unit: minute, changeAt: 10 * minute, changeFor: day, changedCores: 40},
-			times{630 * second}, times{13 * minute},
+			times{630 * second},
+			times{13 * minute},
 		},
 	} {
 		for _, at := range test.none {

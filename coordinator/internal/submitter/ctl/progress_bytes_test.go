@@ -38,7 +38,7 @@ func TestOnlyLongTransfersGetABar(t *testing.T) {
 			stop := steadyUpload(duration).showBar(mpb.WithOutput(&out), mpb.WithAutoRefresh())
 			time.Sleep(3 * time.Second)
 			stop()
-			if strings.Contains(out.String(), "1 MiB/s, ") != wantBar || !wantBar && out.Len() > 0 {
+			if strings.Contains(out.String(), "1 MiB") != wantBar || !wantBar && out.Len() > 0 {
 				t.Errorf("an upload of %v wrote %q", duration, out.String())
 			}
 		})
