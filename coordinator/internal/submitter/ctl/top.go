@@ -71,6 +71,7 @@ func (a *app) top(ctx context.Context, o topOptions) (err error) {
 // printTop writes what it sees, one look below the other.
 func (a *app) printTop(ctx context.Context, poll func(context.Context) topLook, o topOptions) error {
 	s, all := newScreen(a.stdout), &topView{}
+	s.numeric = true
 	ticker := time.NewTicker(o.interval)
 	defer ticker.Stop()
 	for n := 1; ; n++ {
@@ -233,7 +234,9 @@ func (s *screen) summary(l topLook) string {
 		count(agents, "agent"), count(cores, "core") + " offered", fmt.Sprintf("%d used", l.used()), count(running, "running job"),
 		count(lent, "unit") + " lent",
 	}
-	if rate > 0 {
+	if rate > 0 && s.numeric {
+		parts = append(parts, fmt.Sprintf("%.3g units/s", rate))
+	} else if rate > 0 {
 		parts = append(parts, pace.Speed(rate))
 	}
 	if spent > 0 {

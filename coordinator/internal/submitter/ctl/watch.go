@@ -178,6 +178,8 @@ type screen struct {
 	high  int
 	paces jobPaces // of the table, where a job includes its retries
 	runs  jobPaces // of the summary, where it does not
+
+	numeric bool // speeds are in units a second and times are durations, for programs that read the output
 }
 
 func newScreen(w io.Writer) *screen {
@@ -280,11 +282,18 @@ const (
 // table returns the lines of a table of at most so many columns of text: where it does not fit, what matters
 // least is left out.
 func (s *screen) table(all []gridclient.Status, width int) []string {
-	rows := [][]string{{"ID", "NAME", "STATE", "DONE", "FAILED", "AGENTS", "SPEED", "LEFT", "KEPT UNTIL"}}
+	speed := "SPEED"
+	if s.numeric {
+		speed = "UNITS/S"
+	}
+	rows := [][]string{{"ID", "NAME", "STATE", "DONE", "FAILED", "AGENTS", speed, "LEFT", "KEPT UNTIL"}}
 	now := s.now()
 	for _, j := range all {
 		e := s.paces.estimate(j, now)
 		rate, left := pace.Speed(e.Rate), pace.Left(e.Left)
+		if s.numeric && e.Rate > 0 {
+			rate, left = fmt.Sprintf("%.3g", e.Rate), e.Left.Round(time.Second).String()
+		}
 		rows = append(rows, []string{
 			j.Job.Short(), clean(j.Name), j.State, doneText(j), fmt.Sprint(j.Failed), fmt.Sprint(j.Agents), rate, left, keptText(j),
 		})
