@@ -421,7 +421,7 @@ class Scheduler:
             written = folder / "out" / CHANGED_FILES
             self._unsent.review(unit.calls[0].function, event.get("observation", ""), written, results.outcomes if results else [])
         if results is None:
-            _isolate_failure(unit, folder, failure)
+            _isolate_failure(unit, folder, failure, event.get("stopped", False))
         else:
             # A named map keeps the results of cancelled calls too. A saved call never runs again, so its files must be delivered first.
             futures = [call.future for call in unit.calls[:len(results.outcomes)]]
@@ -461,20 +461,20 @@ def _inputs_of(calls: list[Call]) -> dict[str, Attachment]:
     return {Path(file.name).as_posix(): file for file in files_in(attachments) if file.name}
 
 
-def _isolate_failure(unit: Unit, folder: Path, failure: dict[str, str]) -> None:
-    """Fail a call only if it ended a unit in which it ran first. A later one may have suffered from its predecessors."""
+def _isolate_failure(unit: Unit, folder: Path, failure: dict[str, str], stopped: bool) -> None:
+    """Fail the running call only if it was stopped, or ran first in its unit. A later one may have suffered from its predecessors."""
     position = read_position(folder, len(unit.calls))
     unit.backlog.failed_units += 1
     if unit.backlog.failed_units >= MAX_FAILED_UNITS:
         for call in unit.calls:
             call.alone = True
-    if position:
+    if position and not stopped:
         unit.calls[position].alone = True
         return
     # The agent's remarks about job.yaml and the job's files mean nothing to the caller.
     output = [line for line in read_output(folder / "stderr").splitlines() if not line.startswith("[idlegrid:")]
     reason = failure["text"].partition("\nits inputs: ")[0].replace("memory: in the job file", "memory=")
-    unit.calls[0].print_output(read_last_printed(folder))
-    for call in unit.calls if position is None else unit.calls[:1]:
+    unit.calls[position or 0].print_output(read_last_printed(folder))
+    for call in unit.calls if position is None else [unit.calls[position]]:
         message = "\n  | ".join([f"{call.describe()} failed: {reason}", *output[-ERROR_OUTPUT_LINES:]])
         call.fail(CallFailedError(printable(message), failure["kind"]))

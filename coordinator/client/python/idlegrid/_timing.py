@@ -20,14 +20,18 @@ class TimingNotes:
         kind = event["kind"]
         names = [_describe(units[number]) if number in units else "a call that has now ended" for number in event.get("named_units", ())]
         text = event["template"].replace("{units}", ", ".join(names))
-        hint = _RESTART_HINT if kind == "restarts" else (
-            f"to stop it, type in another terminal: gridctl cancel {job}\nall unfinished calls of that job then raise GridError. "
-            "Futures and named maps keep the finished results, but an ordinary map loses those that it has not returned")
+        hint = _RESTART_HINT if kind == "restarts" else _stop_hint(job, event.get("named_units", []))
         # One map makes many jobs, whose other notices would all say the same.
         self._received[job, kind] += 1
         function = next((unit.calls[0].function.name for unit in units.values()), "")
         topic = "" if kind == "runaway" else f"{kind} {function} {self._received[job, kind]}"
         self._progress.note(Notice("info" if kind == "long" else "warning", text, hint, topic))
+
+
+def _stop_hint(job: str, named: list[int]) -> str:
+    if not named:
+        return f"gridctl status {job} --units lists the units, and gridctl cancel {job} --unit N stops one"
+    return f"to end it with CallFailedError, type in another terminal: gridctl cancel {job} --unit {','.join(map(str, named))}"
 
 
 def _describe(unit: Unit) -> str:

@@ -23,6 +23,7 @@ from idlegrid import _executor, _jobs, _server
 
 # Tests never depend on time. This only ends one that hangs.
 TIMEOUT = 120
+STOPPED = 93  # A unit that exits with this code counts as stopped by a person.
 
 needs_links = unittest.skipIf(os.name == "nt", "Windows allows symbolic links only in Developer Mode")
 
@@ -50,6 +51,8 @@ class FakeJob:
         (results / "stderr").write_bytes(ran.stderr)
         if (work / "changes").exists():
             shutil.copytree(work / "changes", results / "out/changes")
+        if ran.returncode == STOPPED:
+            return {"status": "failed", "failure": {"kind": "timeout", "text": "stopped"}, "stopped": True}
         if ran.returncode:
             return {"status": "failed", "failure": {"kind": "exit", "text": f"exit code {ran.returncode}"}}
         if (work / "results.bin").exists():

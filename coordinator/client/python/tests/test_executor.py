@@ -14,7 +14,7 @@ import numpy as np
 
 import fake_grid
 import idlegrid
-from fake_grid import TIMEOUT, GridTest
+from fake_grid import STOPPED, TIMEOUT, GridTest
 from idlegrid import _chunks
 from idlegrid._runner import RECORD
 
@@ -76,6 +76,13 @@ class Futures(GridTest):
                 self.assertIsInstance(error, idlegrid.CallFailedError)
                 self.assertIn("  | last words", str(error))
                 self.assertEqual([f.result(TIMEOUT) for f in futures], [0, 1, 2, 3, 5, 6, 7])
+
+    def test_a_stopped_call_is_not_repeated(self):
+        with self.executor() as grid:
+            results = grid.map(lambda code: code and os._exit(code), [0, 0, 0, STOPPED])
+        self.assertEqual([next(results) for _ in range(3)], [0, 0, 0])
+        self.assertRaisesRegex(idlegrid.CallFailedError, "item 3 failed: stopped", next, results)
+        self.assertEqual([job.calls for job in self.grid.jobs], [[2, 2], [1]])  # Only the result of its batch's first call was lost.
 
     def test_sys_exit_in_a_call_does_not_end_the_caller(self):
         self.assertIsInstance(self.executor().submit(lambda: __import__("sys").exit(3)).exception(TIMEOUT), idlegrid.RemoteError)
@@ -140,7 +147,7 @@ class Timing(GridTest):
         for items, name in (2, "the call of abs for item 1"), (4, "a batch of 2 calls of abs (items 1, 3)"):
             list(self.executor(progress=False).map(abs, range(items), timeout=TIMEOUT))
             self.assertIn(f"warning: {name} has run for 2h\nhint: ", self.stderr.getvalue())
-            self.assertIn(f"gridctl cancel {self.grid.jobs[-1].keys['name']}\n", self.stderr.getvalue())
+            self.assertIn(f"gridctl cancel {self.grid.jobs[-1].keys['name']} --unit 1\n", self.stderr.getvalue())
 
     def test_a_pool_names_a_long_call(self):
         self.grid.notice = {"kind": "long", "template": "{units} has run for 2h", "named_units": [0]}

@@ -193,6 +193,7 @@ type resultEvent struct {
 	Unit        uint64               `json:"unit"`
 	Status      string               `json:"status"`
 	Failure     *results.MetaFailure `json:"failure,omitempty"`
+	Stopped     bool                 `json:"stopped,omitempty"`
 	Folder      string               `json:"folder"`
 	Observation string               `json:"observation,omitempty"`
 }
