@@ -82,7 +82,7 @@ func (c manualCommand) checkOutput(output string) error {
 			patterns = append(patterns, "^"+strings.ReplaceAll(pattern, "…", ".+")+"$")
 		}
 	}
-	shown := map[string]bool{} // gridctl repeats its warnings at the end.
+	shown := map[string]bool{} // gridctl may repeat its warnings at the end.
 	for line := range strings.SplitSeq(output, "\n") {
 		if len(patterns) > 0 && regexp.MustCompile(patterns[0]).MatchString(line) {
 			patterns, shown[line] = patterns[1:], true
@@ -128,7 +128,7 @@ func TestCheckManualOutput(t *testing.T) {
 		{"job 841e1ee0f6c7", "job failed\n", false},
 		{"a\n…", "a\nwarning: x\n", false},
 		{"a", "a.py:1: GridWarning: x\na\n", false},
-		{"warning: x\na", "warning: x\na\nthis run had 1 warning:\nwarning: x\n", true},
+		{"warning: x\na", "warning: x\na\n1 warning from above:\nwarning: x\n", true},
 	} {
 		if err := (manualCommand{output: strings.Split(c.page, "\n")}).checkOutput(c.output); (err == nil) != c.ok {
 			t.Errorf("page %q, output %q: got the error %v", c.page, c.output, err)

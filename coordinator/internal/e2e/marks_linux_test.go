@@ -34,7 +34,8 @@ def call(*args, **options):
 
 var (
 	anyMark      = regexp.MustCompile(`MARK[0-9a-f]{16}`)
-	summaryLine  = regexp.MustCompile(`(?m)^(idlegrid: )?sending .* can read this job$`)
+	summaryLine  = regexp.MustCompile(`(?m)^(idlegrid: )?sending .*all machines of the grid.*$`)
+	warningLine  = regexp.MustCompile(`(?m)^.*[wW]arning: .*\n`)
 	progressLine = regexp.MustCompile(`(?m)^(\d+ of \d+ units?, |solving |downloading |uploading|reading the job's files|packing small files).*\n`)
 )
 
@@ -102,7 +103,7 @@ func (g *grid) runMarked(t *testing.T, random *rand.Rand, line string) markedRun
 // check compares the marks that have reached the grid with the expected ones, and with the run's messages.
 func (r markedRun) check(found map[string]bool) (problems []string) {
 	summary := summaryLine.FindString(r.stderr)
-	_, lastWarnings, _ := strings.Cut(r.stderr, "this run had ")
+	warnings := strings.Join(warningLine.FindAllString(r.stderr, -1), "")
 	for thing, mark := range r.marks {
 		name := strings.TrimPrefix(thing, "$")
 		if strings.HasPrefix(r.line, "python:") { // It sends a package without the folder around it.
@@ -114,20 +115,20 @@ func (r markedRun) check(found map[string]bool) (problems []string) {
 		switch isExpected := isCopied || needsWarning || slices.Contains(r.expected, thing); {
 		case found[mark] != isExpected:
 			problems = append(problems, fmt.Sprintf("%s is on the grid: %t", thing, found[mark]))
-		case isCopied && !strings.Contains(lastWarnings, "environment"):
+		case isCopied && !strings.Contains(warnings, "environment"):
 			problems = append(problems, "no warning names the copy of the environment")
 		case !isExpected || isCopied:
 		case !strings.Contains(summary, " "+name) && !strings.Contains(summary, " "+top+"/ ("):
 			problems = append(problems, "the summary lacks "+thing)
-		case needsWarning != strings.Contains(lastWarnings, path.Base(name)+" ("):
+		case needsWarning != strings.Contains(warnings, path.Base(name)+" ("):
 			problems = append(problems, fmt.Sprintf("%s has a warning: %t", thing, !needsWarning))
 		}
 	}
 	if summary == "" || anyMark.MatchString(r.stderr) {
 		problems = append(problems, "the messages lack a summary, or show a mark")
 	}
-	if strings.HasPrefix(r.line, "parallel") && lastWarnings == "" && ownLines(r.stderr) > 3 {
-		problems = append(problems, "a clean one-liner has printed more than three lines")
+	if strings.HasPrefix(r.line, "parallel") && warnings == "" && ownLines(r.stderr) > 4 {
+		problems = append(problems, "a clean one-liner has printed more than four lines")
 	}
 	return problems
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strconv"
@@ -59,7 +60,9 @@ func TestNastyUnits(t *testing.T) {
 		if want.reason != "" {
 			status = "failed"
 			failed++
-			out.says(t, fmt.Sprintf("unit %d failed: %s", n, want.reason))
+			if entry := fmt.Sprintf(`(?m)^units? (\d+, )*%d(, \d+)* failed: %s`, n, regexp.QuoteMeta(want.reason)); !regexp.MustCompile(entry).MatchString(out.stderr) {
+				t.Errorf("standard error lacks %s:\n%s", entry, out.stderr)
+			}
 		}
 		if row.Status != status {
 			t.Errorf("unit %d, %q, is %s, expected %s", n, want.does, row.Status, status)
@@ -115,8 +118,8 @@ func (g *grid) traps() {
 		body []byte
 		says string
 	}{
-		"unreachable": {[]byte{opUnreachable}, "unit 0 failed: trap: wasm error: unreachable"},
-		"endless":     {call(self), "unit 0 failed: trap: stack overflow"},
+		"unreachable": {[]byte{opUnreachable}, "1 of 1 unit failed (trap: wasm error: unreachable"},
+		"endless":     {call(self), "1 of 1 unit failed (trap: stack overflow"},
 	} {
 		job := g.job(name, 1, 1, "retries: 0")
 		if err := os.WriteFile(g.path(name, "counter.wasm"), wasm(trap.body), 0o600); err != nil {

@@ -142,9 +142,12 @@ func describe(o gridv1.Obstacle, m *manifest.Manifest) (text, remedy string) {
 // Waiting reports whether no unit of a job can be running, given the number of agents that hold leases. Those agents may
 // still be preparing the job, or have full disks.
 func Waiting(reasons []Reason, lessees int) bool {
-	preparing := agentsWith(reasons, "fetching", "installing")
+	preparing := Preparing(reasons)
 	return lessees <= preparing || agentsWith(reasons, "none") == 0 && preparing+agentsWith(reasons, "disk", "firewall") > 0
 }
+
+// Preparing counts the agents that are fetching or installing a job.
+func Preparing(reasons []Reason) int { return agentsWith(reasons, "fetching", "installing") }
 
 // Unleased explains why no agent holds a lease although some have no obstacle. It is empty in any other case. The causes are
 // not told apart, because the first would show that an owner has just returned.

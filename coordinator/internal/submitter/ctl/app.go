@@ -14,6 +14,7 @@ import (
 
 	"idlegrid/agent/program"
 	"idlegrid/coordinator/internal/submitter/parallel"
+	"idlegrid/coordinator/internal/submitter/unsent"
 	"idlegrid/jobs"
 )
 
@@ -25,6 +26,7 @@ type app struct {
 	stderr io.Writer // messages
 
 	messages messageLog
+	advised  []unsent.Missing // the missing things whose remedy has been printed
 
 	// What flags and variables say of all verbs; see settle.
 	format  string // of data

@@ -17,6 +17,7 @@ import (
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 )
 
 // delivery prints the messages for one call of deliver.Run. That package makes all decisions about the results.
@@ -63,7 +64,7 @@ func (a *app) deliverJob(ctx context.Context, j *job.Job, o resultsOptions, load
 // run delivers the results, reports on them, and seals the job if that is wanted.
 func (d *delivery) run(ctx context.Context, source deliver.Source, hooks deliver.Hooks) (err error) {
 	checks := checkProgress{app: d.app}
-	hooks.Stdout, hooks.Stderr, hooks.Notify = programOutput{d.stdout}, programOutput{d.stderr}, d.notify
+	hooks.Stdout, hooks.Stderr, hooks.Notify = d.output(d.stdout), d.output(d.stderr), d.notify
 	hooks.OnChecks, hooks.Combine, hooks.Written = checks.update, d.combiner, results.UserWritten()
 	if hooks.OnMissing = d.warnOfObserved; d.loaded != nil {
 		hooks.Review = d.loaded.review
@@ -81,7 +82,8 @@ func (d *delivery) run(ctx context.Context, source deliver.Source, hooks deliver
 		return d.explainFill(err)
 	}
 	incomplete := d.showUnits(ctx)
-	d.showLacking(d.Lacking, d.Rows.Len(), d.howToCheckUnit(runOptions{}))
+	d.showLacking(d.Lacking)
+	d.hintAtUnobserved()
 	needsChange := d.showReview(ctx)
 	if d.Stage == deliver.Verifying || d.Verification != nil {
 		if err := d.showVerification(d.Verification, err); d.Stage == deliver.Verifying {
@@ -113,9 +115,9 @@ func (d *delivery) explainFill(err error) error {
 	case jobs.KindOf(err) == jobs.Invalid, gridclient.IsRefusal(err), errors.Is(err, gridclient.ErrKeepersOff): // The same command would fail again.
 		return err
 	case d.waiting.state == gridclient.StateHeld && !d.waiting.stranded:
-		return jobs.WithHint(err, "the job is held; to continue it: %s", d.afterRelease(d.continueCommand()))
+		return jobs.WithHint(err, "the job is held, so continue it with: %s", d.afterRelease(d.continueCommand()))
 	case d.options.Wait && !d.waiting.over:
-		return jobs.WithHint(err, "the job keeps running; get its results with: %s", d.continueCommand())
+		return jobs.WithHint(err, "the job keeps running, so get its results with: %s", d.continueCommand())
 	}
 	return jobs.WithHint(err, "fetch the missing results with: %s", d.continueCommand())
 }
@@ -133,17 +135,17 @@ func (d *delivery) showReview(ctx context.Context) (needsChange bool) {
 	d.showMissingPrograms()
 	lacksRPackages := d.showMissingRPackages(ctx)
 	if d.FailuresWithoutOutput > 0 {
-		d.say("warning: the output of %s could not be fetched", count(d.FailuresWithoutOutput, "failed unit"))
+		d.warnf("the output of %s could not be fetched", count(d.FailuresWithoutOutput, "failed unit"))
 		if d.job.Ended() == "" {
-			d.hint("its PCs may be off; to fetch it later: " + d.continueCommand())
+			d.hint("its PCs may be off, so try to fetch it later: " + d.continueCommand())
 		}
 	}
 	if o := d.Notices.Omissions; o.Units > 0 {
-		d.say("warning: files are missing from the results of %s; unit %d: %s", count(o.Units, "unit"), o.FirstUnit, clean(o.Message))
-		d.hint(omissionHint)
+		d.notify(notice.Warningf("files are missing from the results of %s, such as unit %d: %s", count(o.Units, "unit"), o.FirstUnit, clean(o.Message)).
+			WithHint(omissionHint))
 	} else if !d.options.Temporary && len(d.Notices.MissingPrograms) == 0 && allSame(d.Rows) {
-		d.say("warning: all units gave the same result")
-		d.hint("units differ only through placeholders such as ${unit} or ${file}")
+		d.notify(notice.Warningf("all units gave the same result").
+			WithHint("units differ only through placeholders such as ${unit} or ${file}"))
 	}
 	if allQuiet := d.hintAtSuccessCodes(); (d.loaded == nil && d.claim == nil) || len(d.FailureTail) == 0 {
 		return allQuiet
@@ -152,11 +154,8 @@ func (d *delivery) showReview(ctx context.Context) (needsChange bool) {
 		return true
 	}
 	advice := d.failureAdvice(ctx)
-	if d.options.Temporary { // There is no job.yaml to edit.
-		advice = strings.ReplaceAll(strings.Split(advice, ";")[0], "add it to inputs", "send it with --input")
-	}
-	d.hint(advice)
-	return advice != ""
+	d.hint(d.adviceText(advice))
+	return advice.Cause != ""
 }
 
 // allSame reports whether several units all succeeded with the same result. Most users have then forgotten to tell them apart.
@@ -253,7 +252,6 @@ func (d *delivery) seal(ctx context.Context) (err error) {
 	case d.options.Partial && d.options.Seal == deliver.SealSoon:
 		d.say("not sealed: --partial never seals a job")
 	}
-	d.say("the agents keep the results until %s", untilText(d.job.Manifest().Expires))
 	return nil
 }
 
@@ -269,12 +267,14 @@ func (d *delivery) publishSeal(ctx context.Context) error {
 	switch {
 	case err == nil:
 		d.markEnded(d.job.ID())
-		d.sayRoutine("sealed job %s: %s, and the agents delete its files in an hour", id, sealed.Delivery)
+		if d.Steps.Seal != deliver.SealSoon { // The user has asked for it.
+			d.say("sealed job %s: %s, and the agents delete its files in an hour", id, sealed.Delivery)
+		}
 		return nil
 	case !d.job.IsOwn():
 		return jobs.WithHint(err, "the results are in %s", d.Dir)
 	}
-	err = jobs.WithHint(err, "the results are in %s; try again: gridctl results %s --seal -d %s", d.Dir, id, argument(d.options.pathFromShell(d.Dir)))
+	err = jobs.WithHint(err, "the results are in %s, so only repeat the seal: gridctl results %s --seal -d %s", d.Dir, id, argument(d.options.pathFromShell(d.Dir)))
 	if d.Steps.Seal == deliver.SealNow || ctx.Err() != nil {
 		return err
 	}
@@ -288,17 +288,14 @@ func (d *delivery) showUnsealed(ctx context.Context, needsChange bool) {
 	if d.noteUnverified(d.job); d.job.Ended() != "" {
 		return
 	}
-	if !d.options.NoFolder {
-		if d.options.Seal == deliver.SealSoon || d.options.Seal == deliver.SealNow {
-			d.say("not sealed: not every unit is accepted and written here")
-		}
-		d.say("the agents keep the existing results until %s", untilText(d.job.Manifest().Expires))
+	if !d.options.NoFolder && d.options.Seal == deliver.SealNow {
+		d.say("not sealed: not every unit is accepted and written here")
 	}
 	hasFailed := func(r results.Row) bool { return r.Status == ledger.Failed }
 	switch {
 	case d.job.IsStranded() && d.Rows.Any(func(r results.Row) bool { return r.Status != ledger.Accepted }):
 		if !d.waiting.stranded { // Otherwise the wait has printed this.
-			d.say("%s", strandedText(d.job.ID(), d.job.Manifest().Name))
+			d.notify(strandedNotice(d.job.ID(), d.job.Manifest().Name))
 		}
 	case !needsChange && d.job.IsOwn() && d.Rows.Any(hasFailed):
 		d.say("to rerun the failed units%s: %s", d.options.overwriteCaveat(), d.unlessHeld(ctx, d.options.retryCommand(d.job, d.Rows)))

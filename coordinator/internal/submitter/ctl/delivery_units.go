@@ -20,12 +20,14 @@ type tally struct {
 	// another submission. The stewards were told to recompute those that are lost. The offline ones are on absent PCs.
 	unwritten, evicted, stale, lost, offline int
 	firstMissing                             uint64
+
+	failures, unavailable unitGroups
 }
 
 func (t tally) accepted() int { return t.units - t.failed - t.open }
 
-// listMissing prints the first units that are not accepted, and counts all of them. index is where the user finds the others.
-func (a *app) listMissing(rows *results.Rows, index string) tally {
+// listMissing counts and groups the units that are not accepted.
+func listMissing(rows *results.Rows) tally {
 	t := tally{units: int(rows.Len())}
 	for row := range rows.All() {
 		if row.Status == ledger.Accepted || row.Status == ledger.Sealed {
@@ -35,9 +37,8 @@ func (a *app) listMissing(rows *results.Rows, index string) tally {
 			t.firstMissing = row.Unit
 		}
 		if row.Status != ledger.Open {
-			if t.failed++; t.failed <= maxListed {
-				a.say("unit %d %s: %s", row.Unit, row.Status, brief(row.Reason))
-			}
+			t.failed++
+			t.failures.add(row.Unit, row.Status.String(), row.Reason)
 			continue
 		}
 		if t.open++; !row.Unavailable() {
@@ -53,12 +54,8 @@ func (a *app) listMissing(rows *results.Rows, index string) tally {
 		case results.Offline:
 			t.offline++
 		}
-		if t.unwritten++; t.unwritten <= maxListed {
-			a.say("unit %d not written: %s", row.Unit, brief(row.Reason))
-		}
-	}
-	if more := max(0, t.failed-maxListed) + max(0, t.unwritten-maxListed); more > 0 {
-		a.say("and %d more: see %s", more, index)
+		t.unwritten++
+		t.unavailable.add(row.Unit, "not written", row.Reason)
 	}
 	return t
 }
@@ -78,14 +75,19 @@ func (d *delivery) showUnits(ctx context.Context) error {
 	case d.Replaced && d.job == nil:
 		d.say("the job has changed: its old results in %s are replaced", d.Dir)
 	}
-	t := d.listMissing(d.Rows, index)
-	if t.accepted() < t.units {
+	switch t := listMissing(d.Rows); {
+	case t.failed == t.units && len(t.failures.listed) == 1 && (d.options.Temporary || d.job != nil && d.job.Ended() == ""):
+		return &incompleteError{jobs.Errorf(jobs.Internal, "%d of %s failed (%s)%s", t.failed, count(t.units, "unit"), brief(t.failures.listed[0].reason), place)}
+	case t.accepted() < t.units:
+		d.showGroups(t.failures, index)
+		d.showGroups(t.unavailable, index)
 		return &incompleteError{d.explainMissing(ctx, t, place)}
-	}
-	if d.options.Temporary || d.failureHint != nil { // A local run has named its folder at the start.
+	case d.options.Temporary:
+		place = d.exportsText()
+	case d.failureHint != nil: // A local run has named its folder at the start.
 		place = ""
 	}
-	d.sayRoutine("%s accepted%s", count(t.units, "unit"), place)
+	d.say("%s accepted%s", count(d.Rows.Len(), "unit"), place)
 	return nil
 }
 
@@ -93,7 +95,10 @@ func (d *delivery) explainMissing(ctx context.Context, t tally, place string) er
 	const resubmit = "submit the job again to run the units whose reused results cannot be used"
 	units := count(t.units, "unit")
 	if d.job == nil {
-		err := jobs.Errorf(jobs.Internal, "%d of %s failed", t.failed+t.open, units)
+		if !d.options.Temporary { // The user knows any other folder.
+			place = ""
+		}
+		err := jobs.Errorf(jobs.Internal, "%d of %s failed%s", t.failed+t.open, units, place)
 		if t.stale > 0 || d.failureHint == nil {
 			return jobs.WithHint(err, resubmit)
 		}
@@ -117,7 +122,7 @@ func (d *delivery) explainMissing(ctx context.Context, t tally, place string) er
 	case ended != "":
 		return jobs.Errorf(jobs.Internal, "job %s is %s: %d of %s accepted", id, ended, t.accepted(), units)
 	case t.lost > 0 && d.options.Wait:
-		return jobs.WithHint(err, "the grid has not recomputed %s whose result is lost; submit the job again", count(t.lost, "unit"))
+		return jobs.WithHint(err, "the grid has not recomputed %s whose result is lost, so submit the job again", count(t.lost, "unit"))
 	case t.offline > 0:
 		return jobs.WithHint(jobs.Errorf(jobs.Internal, "job %s is not complete here: the results of %s are on PCs that are asleep, off or out of reach; %d failed, %d open",
 			id, count(t.offline, "finished unit"), t.failed, t.open-t.offline),

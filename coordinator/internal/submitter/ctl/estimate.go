@@ -20,6 +20,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/local"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -149,16 +150,16 @@ func (a *app) warnAboutLimits(m *manifest.Manifest, s *estimate.Sample) {
 	switch {
 	case s.Longest <= m.Timeout/2:
 	case m.TimeoutIsDefault:
-		a.say("warning: a unit used more than half of the longest timeout, and may exceed it on a slower PC; use smaller units")
+		a.warnf("a unit used more than half of the longest timeout, and may exceed it on a slower PC; use smaller units")
 	default:
-		a.say("warning: a unit used more than half of its timeout, and may exceed it on a slower PC; raise timeout")
+		a.warnf("a unit used more than half of its timeout, and may exceed it on a slower PC; raise timeout")
 	}
 	switch {
 	case s.PeakMemory <= m.Memory/10*9:
 	case m.MemoryGrows():
-		a.say("hint: units start with %s and restart if they need more; set memory above the peak to avoid that", bytesText(m.Memory))
+		a.notify(notice.Hintf("units start with %s and restart if they need more; set memory above the peak to avoid that", bytesText(m.Memory)))
 	default:
-		a.say("warning: a unit used more than 90 %% of its memory limit; raise memory")
+		a.warnf("a unit used more than 90 %% of its memory limit; raise memory")
 	}
 }
 

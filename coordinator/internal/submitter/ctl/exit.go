@@ -84,9 +84,3 @@ func (a *app) report(err error) {
 	a.say("gridctl: %s", clean(err.Error()))
 	a.hint(jobs.HintOf(err))
 }
-
-func (a *app) hint(hint string) {
-	if hint != "" {
-		a.say("hint: %s", clean(hint))
-	}
-}

@@ -2,13 +2,14 @@ package ctl
 
 import (
 	"errors"
-	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"idlegrid/coordinator/internal/submitter/deliver"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
+	"idlegrid/jobs/notice"
 )
 
 func exportFlags(cmd *cobra.Command, o *deliver.Exports) {
@@ -27,22 +28,28 @@ func tableFlags(cmd *cobra.Command, o *deliver.Exports) {
 	f.StringVar(&o.From, "from", "", "with --table or --concat: read the result file `NAME`, or the one that matches a glob, instead of standard output")
 }
 
-// programOutput passes a program's output on, without control characters if it goes to a terminal.
-type programOutput struct{ to io.Writer }
-
-func (w programOutput) Write(p []byte) (int, error) {
-	if err := writeTo(w.to, p); err != nil {
-		return 0, err
+// exportsText names the files that a one-line job has written, for the end of its last line.
+func (d *delivery) exportsText() string {
+	var written []string
+	if d.TableChanges != nil {
+		written = append(written, d.options.Table)
 	}
-	return len(p), nil
+	if c := d.Collected; c != nil && c.Files > 0 {
+		written = append(written, count(c.Files, "file")+" in the current folder")
+	}
+	if len(written) == 0 {
+		return ""
+	}
+	return ", wrote " + strings.Join(written, " and ")
 }
 
 // showExports reports the table and the collected files.
 func (d *delivery) showExports() {
+	isNamed := d.options.Temporary && d.Complete() // by exportsText
 	if changes := d.TableChanges; changes != nil {
 		d.showTableChanges(*changes)
-		if !d.options.NoFolder {
-			d.sayRoutine("wrote %s", d.options.Table)
+		if !d.options.NoFolder && !isNamed {
+			d.say("wrote %s", d.options.Table)
 		}
 	}
 	if d.TableKept {
@@ -51,27 +58,30 @@ func (d *delivery) showExports() {
 			d.hint("to get a table anyway, move that file away and run: " + d.continueCommand())
 		}
 	}
-	if d.Collected != nil {
-		d.showCollected(*d.Collected)
+	if c := d.Collected; c != nil {
+		if !isNamed && (c.Files > 0 || !d.options.Temporary) {
+			d.say("collected %s in %s", count(c.Files, "file"), d.options.Collect)
+		}
+		d.showCollected(*c)
 	}
 }
 
 func (a *app) showTableChanges(c results.Changes) {
 	if c.DoubtfulHeader != "" {
-		a.say("warning: the first line of the units' output became the header, but it looks like data: %.80q", c.DoubtfulHeader)
-		a.hint("if the output has no header, name its columns with --columns a,b")
+		a.notify(notice.Warningf("the first line of the units' output became the header, but it looks like data: %.80q", c.DoubtfulHeader).
+			WithHint("if the output has no header, name its columns with --columns a,b"))
 	}
 	if c.WithoutRows > 0 {
-		a.sayRoutine("%s gave no row", count(c.WithoutRows, "unit"))
+		a.say("%s gave no row", count(c.WithoutRows, "unit"))
 	}
 	if c.Escaped > 0 {
-		a.say("warning: added a leading ' to %s that a spreadsheet would run as a formula", count(c.Escaped, "cell"))
+		a.warnf("added a leading ' to %s that a spreadsheet would run as a formula", count(c.Escaped, "cell"))
 	}
 	if c.Binary > 0 {
-		a.say("warning: replaced bytes that are not UTF-8 text in %s", count(c.Binary, "cell"))
+		a.warnf("replaced bytes that are not UTF-8 text in %s", count(c.Binary, "cell"))
 	}
 	if c.Long > 0 {
-		a.say("warning: a spreadsheet may truncate %s of more than 32,767 characters", count(c.Long, "cell"))
+		a.warnf("a spreadsheet may truncate %s of more than 32,767 characters", count(c.Long, "cell"))
 	}
 	if c.Escaped+c.Binary+c.Long > 0 {
 		a.hint("a .jsonl table has the exact output")
@@ -80,9 +90,6 @@ func (a *app) showTableChanges(c results.Changes) {
 
 func (d *delivery) showCollected(c results.Collected) {
 	dir := d.options.Collect
-	if c.Files > 0 || !d.options.Temporary {
-		d.sayRoutine("collected %s in %s", count(c.Files, "file"), dir)
-	}
 	if c.Removed > 0 {
 		d.say("removed %s that only the earlier results had from %s", count(c.Removed, "file"), dir)
 	}
@@ -93,17 +100,18 @@ func (d *delivery) showCollected(c results.Collected) {
 		d.say("and %d more", more)
 	}
 	if len(c.Repeated) > 0 {
-		d.say("warning: several units wrote the same contents to %s, such as %.200q, and one copy counts; if they append to it, print the data instead",
-			count(len(c.Repeated), "file"), c.Repeated[0])
+		d.notify(notice.Warningf("several units wrote the same contents to %s, such as %.200q, and one copy counts",
+			count(len(c.Repeated), "file"), c.Repeated[0]).
+			WithHint("if they append to it, print the data instead"))
 	}
 	if len(c.Undeleted) > 0 {
-		d.say("warning: the units deleted or moved %s, such as %.200q; gridctl deletes none of yours", count(len(c.Undeleted), "file"), c.Undeleted[0])
+		d.warnf("the units deleted or moved %s, such as %.200q, but gridctl deletes none of yours", count(len(c.Undeleted), "file"), c.Undeleted[0])
 	}
 	if c.Unlisted > 0 {
-		d.say("warning: the units had no room to report %d more deletions, empty folders or executable bits, so those are missing here", c.Unlisted)
+		d.warnf("the units had no room to report %d more deletions, empty folders or executable bits, so those are missing here", c.Unlisted)
 	}
 	if len(c.Stale) > 0 {
-		d.say("warning: %s still has %s from earlier results, such as %.200q", dir, count(len(c.Stale), "file"), c.Stale[0])
+		d.warnf("%s still has %s from earlier results, such as %.200q", dir, count(len(c.Stale), "file"), c.Stale[0])
 	}
 }
 
@@ -116,7 +124,7 @@ func (d *delivery) explainExport(err error) error {
 		return err
 	}
 	withheld := d.Collected.Withheld
-	err = jobs.Errorf(jobs.Exists, "%s not collected in %s; all results are in %s", count(len(withheld), "file"), d.options.Collect, d.Dir)
+	err = jobs.Errorf(jobs.Exists, "%s not collected in %s, but all results are in %s", count(len(withheld), "file"), d.options.Collect, d.Dir)
 	replacing := d.options
 	replacing.Replace = true
 	switch {

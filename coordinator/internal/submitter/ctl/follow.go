@@ -3,7 +3,6 @@ package ctl
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"idlegrid/coordinator/internal/pace"
@@ -47,7 +46,9 @@ func (w *waitDisplay) update(ctx context.Context, s job.Status) { w.updateAll(ct
 func (w *waitDisplay) updateAll(ctx context.Context, all []job.Status) {
 	if lines := w.notices.next(ctx, all); len(lines) > 0 && ctx.Err() == nil {
 		w.close()
-		w.app.say("%s", strings.Join(lines, "\n"))
+		for _, line := range lines {
+			w.app.notify(line)
+		}
 	}
 	var statuses []gridclient.Status
 	w.state, w.stranded, w.over = all[0].State, all[0].Stranded, true
@@ -77,7 +78,7 @@ func (w *waitDisplay) noteLongWait() {
 	}
 	w.leaveNoteDue = time.Time{}
 	w.close()
-	w.app.say("you may switch this computer off now; to get the results later: %s", w.app.resumeCommand(w.app.claim.Job))
+	w.app.say("you may switch this computer off now, and get the results later with: %s", w.app.resumeCommand(w.app.claim.Job))
 }
 
 func (w *waitDisplay) showDownload() {

@@ -8,6 +8,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/jobs"
+	"idlegrid/jobs/notice"
 )
 
 // openGrid connects to the grid with the login of the current context.
@@ -21,7 +22,7 @@ func (a *app) openGrid(ctx context.Context) (*gridclient.Client, error) {
 	}
 	notify := func(text string) { a.say("%s", text) }
 	g, err := gridclient.Open(ctx, gridclient.Options{Login: l.folder(l.current), Dial: a.dial, OnRelay: func() {
-		a.sayRoutine("some agents cannot be reached from this machine: relaying through the coordinator")
+		a.notify(notice.Progressf("some agents cannot be reached from this machine: relaying through the coordinator"))
 	}, OnSleepers: notify, OnBusy: notify})
 	if missing, ok := errors.AsType[*gridclient.NoLoginError](err); ok {
 		return nil, l.notLoggedIn(missing.Cause)

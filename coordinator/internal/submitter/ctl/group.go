@@ -14,6 +14,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -213,8 +214,8 @@ func shortJobIDs(ids [][]byte) (short []string, _ error) {
 func (a *app) warnOfExposedJobs(ids [][]byte) error {
 	short, err := shortJobIDs(ids)
 	if len(short) > 0 {
-		a.say("warning: the removed machines can still read and run %s: %s", count(len(short), "earlier job"), strings.Join(short, " "))
-		a.hint("cancelling those jobs stops their units; only gridcoordinator revoke stops a machine from fetching their data")
+		a.notify(notice.Warningf("the removed machines can still read and run %s: %s", count(len(short), "earlier job"), strings.Join(short, " ")).
+			WithHint("cancelling those jobs stops their units; only gridcoordinator revoke stops a machine from fetching their data"))
 	}
 	return err
 }
@@ -231,11 +232,11 @@ func (a *app) warnOfGroup(group *gridv1.GroupState) {
 		a.warn(warning)
 	}
 	if name := clean(group.GetName()); group.GetSuspended() {
-		a.say("warning: group %s is suspended, because the coordinator was restored from a backup or snapshot that may have undone a removal", name)
-		a.hint("an operator checks its machines and submitters, and then runs: gridctl group add " + name + " --confirm")
+		a.notify(notice.Warningf("group %s is suspended, because the coordinator was restored from a backup or snapshot that may have undone a removal", name).
+			WithHint("an operator checks its machines and submitters, and then runs: gridctl group add " + name + " --confirm"))
 	}
 	for _, submitter := range group.GetUnknownSubmitters() {
-		a.say("warning: group %s: no submitter has logged in as %q yet; gridcoordinator keys lists the names", clean(group.GetName()), submitter)
+		a.warnf("group %s: no submitter has logged in as %q yet; gridcoordinator keys lists the names", clean(group.GetName()), submitter)
 	}
 }
 

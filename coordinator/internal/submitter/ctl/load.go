@@ -107,7 +107,7 @@ func (a *app) loadJob(ctx context.Context, path string) (*loadedJob, error) {
 	return job, jobfile.Interruptibly(ctx, job.hash)
 }
 
-// readJob checks a job.yaml and solves its packages, without reading its input files.
+// readJob checks a job.yaml and solves its packages, without reading its input files. download is set if the job is to run.
 func (a *app) readJob(ctx context.Context, path string, download bool) (*loadedJob, error) {
 	env, err := jobfile.ParseEnv(a.env)
 	if err != nil {
@@ -132,8 +132,11 @@ func (a *app) readJob(ctx context.Context, path string, download bool) (*loadedJ
 	}); err != nil {
 		return nil, err
 	}
+	if !download {
+		a.enableDetails()
+	}
 	a.noteMissing(job)
-	return job, job.file.Prepare(ctx, download, a.notifyPreparing)
+	return job, job.file.Prepare(ctx, download, a.notify)
 }
 
 // hash reads the job's files and builds its manifest and plan.

@@ -20,6 +20,7 @@ const overlapBytes = 4 << 10
 
 // streamPrinter prints one of a unit's streams as it arrives in pieces.
 type streamPrinter struct {
+	app    *app
 	name   string
 	to     io.Writer // nil: the stream is not wanted
 	offset uint64    // of the next byte in the stream
@@ -42,7 +43,7 @@ func (p *streamPrinter) write(data []byte) {
 	if p.to == nil || p.err != nil || len(data) == 0 {
 		return
 	}
-	if err := writeTo(p.to, data); err != nil {
+	if _, err := p.app.output(p.to).Write(data); err != nil {
 		p.err = fmt.Errorf("write %s: %w", p.name, err)
 	}
 }
@@ -65,7 +66,11 @@ type unitPrinter struct {
 }
 
 func (a *app) newUnitPrinter(o logsOptions) *unitPrinter {
-	p := &unitPrinter{app: a, stdout: streamPrinter{name: "standard output", to: a.stdout}, stderr: streamPrinter{name: "standard error", to: a.stderr}}
+	p := &unitPrinter{
+		app:    a,
+		stdout: streamPrinter{app: a, name: "standard output", to: a.stdout},
+		stderr: streamPrinter{app: a, name: "standard error", to: a.stderr},
+	}
 	if o.stdout {
 		p.stderr.to = nil
 	} else if o.stderr {

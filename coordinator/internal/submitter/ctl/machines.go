@@ -76,7 +76,7 @@ func (a *app) findEnrolled(ctx context.Context, g *gridclient.Client, command st
 	matches, err := lookUpEnrolled(ctx, g, command, names)
 	for _, m := range matches {
 		for _, old := range m.earlier {
-			a.say("warning: %s means %s, not its earlier entry: %s", clean(m.name), m.id.Short(), clean(old.goneText))
+			a.warnf("%s means %s, not its earlier entry: %s", clean(m.name), m.id.Short(), clean(old.goneText))
 		}
 		machines = append(machines, m.machineView)
 	}

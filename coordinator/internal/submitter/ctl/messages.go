@@ -1,85 +1,131 @@
 package ctl
 
 import (
+	"bytes"
 	"fmt"
+	"io"
+	"os"
 	"slices"
-	"strings"
 	"sync"
+	"time"
 
 	"idlegrid/jobs/notice"
 )
 
-// warningPrefix starts every warning, including those from other packages.
-const warningPrefix = "warning: "
+// uncountedRows allows for progress bars, questions and the shell's next prompt.
+const uncountedRows = 5
 
-// messageLog remembers the messages that a command prints later.
+// messageLog tracks how far a command's warnings have scrolled.
 type messageLog struct {
-	mu       sync.Mutex // guards the fields below
-	warnings []string
-	buried   bool     // a message other than a hint has followed a warning
-	routine  []string // not printed yet; see app.sayRoutine
+	mu          sync.Mutex // guards the fields below
+	showDetails bool
+	warnings    []shownWarning
+	row, column int // of the cursor, counted from the first warning
 }
 
-// say writes a message to standard error.
-func (a *app) say(format string, args ...any) {
-	text, log := fmt.Sprintf(format, args...), &a.messages
+type shownWarning struct {
+	notice.Notice
+	row int
+	at  time.Time
+}
+
+// notify prints a notice on standard error, unless it is empty. All messages go through it. They may contain text of a job.
+func (a *app) notify(n notice.Notice) {
+	log := &a.messages
 	log.mu.Lock()
-	if !strings.HasPrefix(text, warningPrefix) {
-		log.buried = log.buried || len(log.warnings) > 0 && !strings.HasPrefix(text, "hint: ")
-	} else if !slices.Contains(log.warnings, text) {
-		log.warnings = append(log.warnings, text)
+	isHidden := n.Text == "" || n.Kind == notice.Detail && !log.showDetails
+	if n.Kind == notice.Warning && !isHidden {
+		log.warnings = slices.DeleteFunc(log.warnings, func(w shownWarning) bool { return w.Notice == n })
+		log.warnings = append(log.warnings, shownWarning{n, log.row, time.Now()})
 	}
 	log.mu.Unlock()
-	fmt.Fprintln(a.stderr, text)
-}
-
-// notify writes a message from another package, which may contain text of a job.
-func (a *app) notify(n notice.Notice) { a.say("%s", clean(n.String())) }
-
-// warn writes a warning, unless it is empty.
-func (a *app) warn(message string) {
-	if message != "" {
-		a.notify(notice.Warningf("%s", message))
+	if !isHidden {
+		fmt.Fprintln(a.output(a.stderr), clean(n.String()))
 	}
 }
 
-// sayRoutine writes a message that needs no attention. A one-line job joins such messages into one line when its units start, and
-// another when they have ended.
-func (a *app) sayRoutine(format string, args ...any) {
+func (a *app) say(format string, args ...any)   { a.notify(notice.Infof(format, args...)) }
+func (a *app) warnf(format string, args ...any) { a.notify(notice.Warningf(format, args...)) }
+func (a *app) warn(text string)                 { a.warnf("%s", text) }
+func (a *app) hint(text string)                 { a.notify(notice.Hintf("%s", text)) }
+
+// enableDetails is for commands that inspect a job instead of running it.
+func (a *app) enableDetails() {
 	a.messages.mu.Lock()
-	a.messages.routine = append(a.messages.routine, clean(fmt.Sprintf(format, args...)))
-	a.messages.mu.Unlock()
-	if a.oneLine == nil {
-		a.flushRoutine()
-	}
+	defer a.messages.mu.Unlock()
+	a.messages.showDetails = true
 }
 
-func (a *app) flushRoutine() {
-	a.messages.mu.Lock()
-	line := strings.Join(a.messages.routine, "; ")
-	a.messages.routine = nil
-	a.messages.mu.Unlock()
-	if line != "" {
-		a.say("%s", line)
-	}
+// output wraps a standard stream. It counts the rows of the text, and removes control characters on a terminal.
+func (a *app) output(to io.Writer) io.Writer { return countedOutput{a, to} }
+
+type countedOutput struct {
+	app *app
+	to  io.Writer
 }
 
-// notifyPreparing writes a message about a job that is being loaded. Only warnings, hints and the start of a slow step must appear at once.
-func (a *app) notifyPreparing(n notice.Notice) {
-	if n.Kind != notice.Info && n.Kind != notice.Detail {
-		a.notify(n)
-	} else {
-		a.sayRoutine("%s", n)
+func (w countedOutput) Write(p []byte) (int, error) {
+	if err := writeTo(w.to, p); err != nil {
+		return 0, err
 	}
+	log := &w.app.messages
+	log.mu.Lock()
+	defer log.mu.Unlock()
+	if len(log.warnings) == 0 || isSeparateFile(w.to, w.app.stderr) {
+		return len(p), nil
+	}
+	width, _ := newScreen(w.app.stderr).size()
+	for line := range bytes.Lines(p) {
+		end := log.column + len(line)
+		if log.row, log.column = log.row+end/width, end%width; line[len(line)-1] == '\n' {
+			log.row, log.column = log.row+1, 0
+		}
+	}
+	return len(p), nil
 }
 
-// finish prints a command's last messages: its error, and its warnings again unless they are still the last lines.
+// isSeparateFile reports whether a stream goes to a file that does not get the messages. A pipe may lead to the same screen.
+func isSeparateFile(stream, messages io.Writer) bool {
+	file := regularFileOf(stream)
+	return file != nil && !os.SameFile(file, regularFileOf(messages))
+}
+
+// regularFileOf returns nil unless a stream is known to be a regular file.
+func regularFileOf(stream io.Writer) os.FileInfo {
+	if f, isFile := stream.(*os.File); isFile {
+		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
+			return info
+		}
+	}
+	return nil
+}
+
+// scrolledWarnings returns the warnings that may no longer be on the screen, or among the last lines of a log.
+func (a *app) scrolledWarnings() (scrolled []notice.Notice) {
+	log := &a.messages
+	log.mu.Lock()
+	defer log.mu.Unlock()
+	_, height := newScreen(a.stderr).size()
+	for _, w := range log.warnings {
+		rows := log.row - w.row + uncountedRows
+		if !isTerminal(a.stderr) { // Progress has been printed as lines.
+			rows += int(time.Since(w.at) / lineEvery)
+		}
+		if rows > height {
+			scrolled = append(scrolled, w.Notice)
+		}
+	}
+	return scrolled
+}
+
+// finish prints a command's last messages: its error, and the warnings that may have scrolled away.
 func (a *app) finish(err error) {
-	a.flushRoutine()
-	a.messages.mu.Lock()
-	warnings, buried := a.messages.warnings, a.messages.buried
-	a.messages.mu.Unlock()
-	if a.report(err); buried {
-		a.say("this run had %s:\n%s", count(len(warnings), "warning"), strings.Join(warnings, "\n"))
+	a.report(err)
+	scrolled := a.scrolledWarnings()
+	if len(scrolled) > 0 {
+		a.say("%s from above:", count(len(scrolled), "warning"))
+	}
+	for _, warning := range scrolled {
+		a.notify(warning)
 	}
 }

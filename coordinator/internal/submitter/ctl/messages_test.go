@@ -1,44 +1,98 @@
 package ctl
 
 import (
-	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/jobs/notice"
 )
 
-func TestWarningsComeLast(t *testing.T) {
-	for _, c := range []struct {
-		messages string
-		err      error
-		added    string
+func TestOnlyScrolledWarningsAreRepeated(t *testing.T) {
+	const repeated = "1 warning from above:\nwarning: a\nhint: b\n"
+	page := strings.Repeat("line\n", 24)
+	file, err := os.Create(filepath.Join(t.TempDir(), "out"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	for name, c := range map[string]struct {
+		between func(*app)
+		want    string
 	}{
-		{"done", nil, ""},
-		{"done|warning: a|hint: b", nil, ""},
-		{"warning: a", errors.New("bad"), "gridctl: bad\n"},
-		{"warning: a|hint: b|done|warning: c|warning: a", nil, "this run had 2 warnings:\nwarning: a\nwarning: c\n"},
-		{"warning: a|running", errors.New("bad"), "gridctl: bad\nthis run had 1 warning:\nwarning: a\n"},
+		"a few messages":      {func(a *app) { a.say("one\ntwo") }, ""},
+		"many messages":       {func(a *app) { a.say("warning: only quoted\n%s", page) }, repeated},
+		"output":              {func(a *app) { fmt.Fprint(a.output(a.stdout), page) }, repeated},
+		"one long line":       {func(a *app) { fmt.Fprint(a.output(a.stdout), strings.Repeat("x", 2000)) }, repeated},
+		"output into a file":  {func(a *app) { fmt.Fprint(a.output(file), page) }, ""},
+		"progress into a log": {func(*app) { time.Sleep(time.Hour) }, repeated},
 	} {
-		var stderr strings.Builder
-		a := &app{stderr: &stderr}
-		for message := range strings.SplitSeq(c.messages, "|") {
-			a.say("%s", message)
-		}
-		stderr.Reset()
-		if a.finish(c.err); stderr.String() != c.added {
-			t.Errorf("%s: ends with %q", c.messages, &stderr)
+		synctest.Test(t, func(t *testing.T) {
+			var stdout, stderr strings.Builder
+			a := &app{stdout: &stdout, stderr: &stderr}
+			a.notify(notice.Warningf("a").WithHint("b"))
+			c.between(a)
+			a.warn("recent")
+			stderr.Reset()
+			if a.finish(nil); stderr.String() != c.want {
+				t.Errorf("%s: ends with %q", name, &stderr)
+			}
+		})
+	}
+}
+
+func TestDetailsAndEmptyNoticesAreHidden(t *testing.T) {
+	var stderr strings.Builder
+	a := &app{stderr: &stderr}
+	a.warn("")
+	a.hint("")
+	a.notify(notice.Detailf("hidden"))
+	a.enableDetails()
+	if a.notify(notice.Detailf("shown\x1b")); stderr.String() != "shown?\n" {
+		t.Errorf("got %q", &stderr)
+	}
+}
+
+func TestInstallationNeedsNoHint(t *testing.T) {
+	for _, preparing := range []bool{false, true} {
+		n := waitReason(gridclient.Status{State: gridclient.StateRunning, Waiting: "a reason", Preparing: preparing})
+		if n.Text == "" || (n.Hint == "") != preparing {
+			t.Errorf("preparing %t: %q", preparing, n)
 		}
 	}
 }
 
-func TestOneLineJobJoinsRoutineMessages(t *testing.T) {
-	var stderr strings.Builder
-	a := &app{stderr: &stderr, oneLine: &oneLineJob{}}
-	for _, message := range []notice.Notice{notice.Infof("first"), notice.Progressf("solving packages"), notice.Infof("second")} {
-		a.notifyPreparing(message)
+func TestOneLineJobDelaysItsFirstFailure(t *testing.T) {
+	n := notices{oneLine: &oneLineJob{}}
+	for _, c := range []struct {
+		state string
+		age   time.Duration
+		want  bool
+	}{
+		{gridclient.StateRunning, 0, false},
+		{gridclient.StateRunning, time.Minute, true},
+		{gridclient.StateIncomplete, time.Minute, false},
+	} {
+		if n.isFailureDue(gridclient.Status{State: c.state, Created: time.Now().Add(-c.age)}) != c.want {
+			t.Errorf("wrong for %+v", c)
+		}
 	}
-	if a.finish(nil); stderr.String() != "solving packages\nfirst; second\n" {
-		t.Errorf("got %q", &stderr)
+}
+
+func TestUnitsWithOneReasonAreOneEntry(t *testing.T) {
+	var groups unitGroups
+	for unit := range uint64(23) {
+		groups.add(unit, "failed", fmt.Sprint("reason ", max(unit, 11)))
+	}
+	var stderr strings.Builder
+	(&app{stderr: &stderr}).showGroups(groups, "the index")
+	const first, last = "units 0, 1, 2, 3, 4, 5, 6, 7, 8, 9 and 2 more failed: reason 11\n", "unit 20 failed: reason 20\nand 2 more: see the index\n"
+	if got := stderr.String(); !strings.HasPrefix(got, first) || !strings.HasSuffix(got, last) {
+		t.Errorf("got %q", got)
 	}
 }

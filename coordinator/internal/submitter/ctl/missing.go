@@ -12,17 +12,19 @@ import (
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/submitter/sent"
 	"idlegrid/coordinator/internal/submitter/unsent"
+	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/notice"
 )
 
 // unsendable has the advice for the kinds of missing things for which gridctl offers no flag or key.
 var unsendable = map[unsent.Kind]string{
 	unsent.Outside:   "a file must be in the job's folder, and be opened by a relative path",
-	unsent.Spelling:  "Linux PCs need / between folders, and the exact letter case; such a path also works on Windows",
+	unsent.Spelling:  "Linux PCs need / between folders, and the exact letter case, which also works on Windows",
 	unsent.Attribute: "files keep only their contents and executable bit on the way to the PCs and back, so run that step here",
 	unsent.Private:   "a PC can report any name, so add a hidden file or a credential to the inputs only if you know that your program reads it",
-	unsent.Block: `if your program reads that file, write inputs: ["${block}"] and stdin: ${block} in a job.yaml; ` +
-		"if it only writes the file or needs its name, change nothing",
-	unsent.Locale: "a PC without that locale silently uses C; set LC_ALL=C.UTF-8 to get one result everywhere",
+	unsent.Block: `if your program reads that file, write inputs: ["${block}"] and stdin: ${block} in a job.yaml ` +
+		"(if it only writes the file or needs its name, change nothing)",
+	unsent.Locale: "a PC without that locale silently uses C, so set LC_ALL=C.UTF-8 to get one result everywhere",
 }
 
 // maxObserved bounds the warnings about files that observed units lacked.
@@ -32,17 +34,15 @@ const maxObserved = 8
 // they may only write.
 func (a *app) noteMissing(job *loadedJob) {
 	if list, named := jobfile.DescribeMissing(job.missing); len(named) > 0 {
-		var more []string
 		if len(named) < len(job.missing) && a.oneLine == nil {
-			more = []string{"gridctl validate lists all"}
+			list += " (gridctl validate lists all)"
 		} else if len(named) < len(job.missing) {
-			more = []string{"--dry-run lists all"}
+			list += " (--dry-run lists all)"
 		}
-		a.warn("the units will not have " + list)
-		a.hintAtMissing(named, sent.Job{Group: job.file.GroupName()}.Readers(), more...)
+		a.warnOfMissing("the units will not have "+list, named, job.file.GroupName())
 	}
 	if list, named := jobfile.DescribeMissing(job.review.Mentioned); len(named) > 0 {
-		a.sayRoutine("%s", jobfile.MentionedNote+list)
+		a.say("%s", jobfile.MentionedNote+list)
 	}
 }
 
@@ -52,18 +52,14 @@ func (j *loadedJob) notSent() []unsent.Missing { return slices.Concat(j.review.M
 // warnOfLacking prints the warnings about the files that one unit lacked.
 func (a *app) warnOfLacking(job *loadedJob, o runOptions, r *results.Result) {
 	d := &delivery{app: a, manifest: job.build.Manifest}
-	d.showLacking(deliver.ReviewUnit(job.review, o.unit, r, d.warnOfObserved), 1, a.howToCheckUnit(o))
-}
-
-// howToCheckUnit returns the next way to find the files that a unit lacks, after a run with these options.
-func (a *app) howToCheckUnit(o runOptions) string {
-	switch {
-	case o.fullTrial || runtime.GOOS != "linux" || a.oneLine != nil:
-		return "compare one unit's result with a direct run"
-	case o.oneUnit:
-		return "to observe the whole unit, add --full-trial"
+	lacking := deliver.ReviewUnit(job.review, o.unit, r, d.warnOfObserved)
+	switch d.showLacking(lacking); {
+	case lacking.ObservedUnits > 0:
+	case o.fullTrial:
+		a.notify(notice.Infof("no trial run observed the unit to its end").WithHint("compare its result with a direct run"))
+	case len(lacking.Observed)+len(lacking.Mentioned) > 0 && runtime.GOOS == "linux" && d.manifest.IsNative():
+		a.hint("to observe the whole unit, add --full-trial")
 	}
-	return "to observe a whole unit, use gridctl run with --unit 0 --full-trial"
 }
 
 // warnOfObserved prints a warning about a file that an observed unit lacked.
@@ -74,7 +70,7 @@ func (d *delivery) warnOfObserved(m unsent.Missing) {
 }
 
 // showLacking prints the rest of what the units lacked, and how to send it.
-func (d *delivery) showLacking(l *deliver.Lacking, units uint64, howToCheck string) {
+func (d *delivery) showLacking(l *deliver.Lacking) {
 	if l == nil {
 		return
 	}
@@ -83,30 +79,66 @@ func (d *delivery) showLacking(l *deliver.Lacking, units uint64, howToCheck stri
 	}
 	list, named := jobfile.DescribeMissing(l.Mentioned)
 	if len(named) > 0 {
-		d.warn("the units did not have " + list)
+		list = "the units did not have " + list
 	}
-	if named = slices.Concat(l.Observed[:min(len(l.Observed), maxObserved)], named); len(named) > 0 {
-		d.hintAtMissing(named, sent.Job{Group: d.manifest.Group.NameOrEmpty()}.Readers())
-	}
-	if l.ObservedUnits == 0 && d.manifest.IsNative() {
-		d.sayRoutine("no trial run observed a unit to its end, so a missing file may have gone unnoticed; %s", howToCheck)
-	} else if len(l.Observed) > 0 && l.ObservedUnits < units {
-		d.hint(fmt.Sprintf("only %d of %s were observed, and the others may lack similar files", l.ObservedUnits, count(units, "unit")))
+	d.warnOfMissing(list, slices.Concat(l.Observed[:min(len(l.Observed), maxObserved)], named), d.manifest.Group.NameOrEmpty())
+}
+
+// hintAtUnobserved is for units that succeed although they lack files. Sending only the named files could leave other results wrong.
+func (d *delivery) hintAtUnobserved() {
+	l, isAccepted := d.Lacking, func(r results.Row) bool { return r.Status == ledger.Accepted }
+	if l != nil && len(l.Observed) > 0 && l.ObservedUnits < d.Rows.Len() && d.Rows.Any(isAccepted) {
+		d.hint(fmt.Sprintf("only %d of %s were observed to their end, and the others may lack similar files", l.ObservedUnits, count(d.Rows.Len(), "unit")))
 	}
 }
 
-// hintAtMissing prints how to send some missing things, and which readers would then get them.
-func (a *app) hintAtMissing(named []unsent.Missing, readers string, more ...string) {
+// warnOfMissing prints a warning, which may be empty, and the remedies for some missing things unless the user has seen all of them.
+func (a *app) warnOfMissing(warning string, named []unsent.Missing, group string) {
+	if !slices.ContainsFunc(named, func(m unsent.Missing) bool { return !a.isAdvised(m) }) {
+		a.warn(warning)
+		return
+	}
+	a.advised = append(a.advised, named...)
 	var remedies []string
 	if remedy := a.remedyFor(named); remedy != "" {
-		remedies = append(remedies, "if they need them, "+remedy, readers+" can then read them")
+		remedies = append(remedies, fmt.Sprintf("if they need them, %s (%s can then read them)", remedy, sent.Job{Group: group}.Readers()))
 	}
 	for _, m := range named {
 		if limit := unsendable[m.Kind]; limit != "" && !slices.Contains(remedies, limit) {
 			remedies = append(remedies, limit)
 		}
 	}
-	a.hint(strings.Join(append(remedies, more...), "; "))
+	n := notice.Warningf("%s", warning)
+	if warning != "" && len(remedies) > 0 {
+		n.Hint, remedies = remedies[0], remedies[1:]
+	}
+	a.notify(n)
+	for _, remedy := range remedies {
+		a.hint(remedy)
+	}
+}
+
+func (a *app) isAdvised(m unsent.Missing) bool {
+	return slices.ContainsFunc(a.advised, func(earlier unsent.Missing) bool {
+		return earlier.Name == m.Name && unsendable[earlier.Kind] == unsendable[m.Kind]
+	})
+}
+
+// adviceText returns the hint for a failure. It is empty if the cause is unknown, or if its remedy has been printed.
+func (a *app) adviceText(advice jobfile.Advice) string {
+	switch {
+	case advice.Input == "" && advice.Folder == "":
+		return advice.Cause
+	case advice.Input == "":
+		return advice.Cause + ": add it to folders"
+	case a.isAdvised(unsent.Missing{Name: advice.Input}):
+		return ""
+	case a.oneLine != nil:
+		return advice.Cause + ": send it with --input"
+	case advice.Folder != "":
+		return fmt.Sprintf("%s: add it to inputs, or add %q to folders if units only write there", advice.Cause, advice.Folder)
+	}
+	return advice.Cause + ": add it to inputs"
 }
 
 // remedyFor returns the change that sends some missing things, or "".

@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	missingCommandHint = "check its spelling; otherwise add its conda package to packages in job.yaml, or put the program into the job's " +
+	missingCommandHint = "check its spelling, or add its conda package to packages in job.yaml, or put the program into the job's " +
 		"folder, and submit the job again"
-	missingParallelCommandHint = "check its spelling; otherwise supply it with -p PACKAGE, or put the program into the current folder"
+	missingParallelCommandHint = "check its spelling, or supply it with -p PACKAGE, or put the program into the current folder"
 )
 
 // missingCommandError ends the wait for a job whose command no PC has.

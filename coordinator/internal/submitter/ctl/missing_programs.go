@@ -28,7 +28,7 @@ func (d *delivery) showMissingPrograms() {
 func packageOfTool(programs []string) string {
 	for _, name := range programs {
 		if tool, isKnown := tools.Lookup(name); isKnown {
-			return fmt.Sprintf("%s is in the package %s; ", name, tool.Package)
+			return fmt.Sprintf("%s is in the package %s: ", name, tool.Package)
 		}
 	}
 	return ""
@@ -38,7 +38,7 @@ func packageOfTool(programs []string) string {
 func (d *delivery) showMissingRPackages(ctx context.Context) bool {
 	var names, packages []string
 	for _, n := range d.Notices.MissingRPackages {
-		d.warn(fmt.Sprintf("%s could not find the R package %s", unitsOf(n), n.Message))
+		d.warnf("%s could not find the R package %s", unitsOf(n), n.Message)
 		names, packages = append(names, n.Message), append(packages, rlibrary.CondaName(n.Message))
 	}
 	if len(names) > 0 {
@@ -64,7 +64,7 @@ func (a *app) showMissingProgramsOf(caller string, r *results.Result) error {
 }
 
 func (a *app) warnOfMissingProgram(caller, program string) {
-	a.warn(fmt.Sprintf(`%s could not find the program "%s", so results may be incomplete`, caller, program))
+	a.warnf(`%s could not find the program "%s", so results may be incomplete`, caller, program)
 }
 
 func missingProgramHint(isOneLine, reuses bool) string {
@@ -74,7 +74,7 @@ func missingProgramHint(isOneLine, reuses bool) string {
 	}
 	hint += " and call it by its relative path"
 	if reuses { // A unit's key covers its packages and inputs, but not the programs of a PC.
-		hint += "; if it gets installed on the PCs instead, " + rerun + ", or these results are reused"
+		hint += " (if it gets installed on the PCs instead, " + rerun + ", or these results are reused)"
 	}
 	return hint
 }

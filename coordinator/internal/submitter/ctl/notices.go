@@ -6,24 +6,28 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/timing"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/notice"
 )
 
 const (
 	// failureLines is the number of lines shown from the end of a failed unit's error output.
 	failureLines = 15
+	// failureDelay is the age from which a running one-line job shows its first failure.
+	failureDelay = 10 * time.Second
 )
 
 // notices finds what a person who waits for jobs should see at once: an unreachable grid, the first failure, why a job is held up,
 // and its long and restarted units. The zero value is ready for use.
 type notices struct {
-	reasons    map[jobs.JobID]string // last shown
-	failedRuns map[jobs.JobID]uint64 // look for a failure when a job has more failed runs than this
+	reasons    map[jobs.JobID]notice.Notice // last shown
+	failedRuns map[jobs.JobID]uint64        // look for a failure when a job has more failed runs than this
 	stall      gridclient.Stall
 	outage     gridclient.OutageNotice
 	// giveUp is optional. It reports whether it has ended the wait for a job, whose reason is then not shown.
@@ -35,33 +39,33 @@ type notices struct {
 }
 
 // next returns the lines to print after a poll.
-func (n *notices) next(ctx context.Context, all []job.Status) (lines []string) {
+func (n *notices) next(ctx context.Context, all []job.Status) (lines []notice.Notice) {
 	if n.reasons == nil {
-		n.reasons, n.failedRuns = map[jobs.JobID]string{}, map[jobs.JobID]uint64{}
+		n.reasons, n.failedRuns = map[jobs.JobID]notice.Notice{}, map[jobs.JobID]uint64{}
 		n.timings = map[jobs.JobID]*timing.Filter{}
 	}
 	var done uint64
 	for _, s := range all {
 		done += s.Done()
 		if text := n.outage.Next(s.Runs); text != "" {
-			lines = append(lines, text)
+			lines = append(lines, notice.Infof("%s", text))
 		}
 	}
 	if n.stall.Due(done) {
 		job.Explain(ctx, all)
 	}
 	for _, s := range all {
-		if s.FailedRuns > n.failedRuns[s.Job] && !s.Complete() {
+		if s.FailedRuns > n.failedRuns[s.Job] && n.isFailureDue(s.Status) {
 			// Reading all of a job's reports is expensive, and the unit may have succeeded meanwhile.
 			n.failedRuns[s.Job] = 2 * s.FailedRuns
 			if failure := firstFailure(ctx, s.Of); len(failure) > 0 {
-				lines, n.failedRuns[s.Job] = append(lines, failure...), math.MaxUint64
+				lines, n.failedRuns[s.Job] = append(lines, notice.Infof("%s", strings.Join(failure, "\n"))), math.MaxUint64
 			}
 		}
 		if n.giveUp != nil && n.giveUp(s.Status) {
 			continue
 		}
-		if reason := waitReason(s.Status); reason != "" && reason != n.reasons[s.Job] {
+		if reason := waitReason(s.Status); reason.Text != "" && reason != n.reasons[s.Job] {
 			lines, n.reasons[s.Job] = append(lines, reason), reason
 		}
 		lines = append(lines, n.nextTimings(ctx, s)...)
@@ -69,17 +73,28 @@ func (n *notices) next(ctx context.Context, all []job.Status) (lines []string) {
 	return lines
 }
 
-func (n *notices) nextTimings(ctx context.Context, s job.Status) (lines []string) {
+// isFailureDue reports whether to show a job's first failure now. A one-line job prints its units' errors when it ends, so a short one
+// would show the same error twice.
+func (n *notices) isFailureDue(s gridclient.Status) bool {
+	if n.oneLine == nil {
+		return !s.Complete()
+	}
+	return s.State == gridclient.StateRunning && time.Since(s.Created) >= failureDelay
+}
+
+func (n *notices) nextTimings(ctx context.Context, s job.Status) (lines []notice.Notice) {
 	if n.timings[s.Job] == nil {
 		n.timings[s.Job] = &timing.Filter{}
 	}
-	for _, notice := range n.timings[s.Job].Fresh(s.TimingNotices(n.collecting)) {
+	for _, t := range n.timings[s.Job].Fresh(s.TimingNotices(n.collecting)) {
 		values := unitValues(ctx, s.Of)
 		if n.oneLine != nil {
 			values = func(unit uint64) string { return brief(n.oneLine.Units.Command(unit)) }
-			notice.Hint = strings.Replace(notice.Hint, "in job.yaml", "in the job.yaml that --save writes", 1)
+			if t.Kind == timing.Restarts { // Its hint names a key of job.yaml.
+				t.Hint += " (--save writes a job.yaml)"
+			}
 		}
-		lines = append(lines, timingText(s, notice, values))
+		lines = append(lines, timingNotice(s, t, values))
 	}
 	return lines
 }

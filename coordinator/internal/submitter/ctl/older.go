@@ -5,6 +5,7 @@ import (
 
 	"idlegrid/agent/peer"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 )
 
 // noteOlderAgents warns if agents of the first release may run a WebAssembly job. Whether the program needs the paths
@@ -17,8 +18,8 @@ func (a *app) noteOlderAgents(m *manifest.Manifest, members []peer.Member) {
 		}
 	}
 	if older > 0 && !m.IsNative() && len(m.Features) == 0 {
-		a.say("warning: %s may run this job without a writable working directory, /tmp or /dev/null", count(older, "older agent"))
-		a.hint(`if the program needs them, add outputs: ["**"] to job.yaml, so that older agents skip the job`)
+		a.notify(notice.Warningf("%s may run this job without a writable working directory, /tmp or /dev/null", count(older, "older agent")).
+			WithHint(`if the program needs them, add outputs: ["**"] to job.yaml, so that older agents skip the job`))
 	}
 }
 
@@ -28,6 +29,6 @@ func (a *app) noteUnreportedEffects(m *manifest.Manifest, members []peer.Member)
 		return member.Role != peer.Agent || member.Revision >= peer.RevisionEffects || member.Revision == 0 // The last run no commands.
 	})
 	if len(older) > 0 && m.IsNative() {
-		a.say("warning: %s may run this job without reporting deleted files, empty folders and executable bits", count(len(older), "older agent"))
+		a.warnf("%s may run this job without reporting deleted files, empty folders and executable bits", count(len(older), "older agent"))
 	}
 }

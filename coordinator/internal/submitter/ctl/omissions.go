@@ -8,6 +8,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs"
+	"idlegrid/jobs/notice"
 )
 
 const (
@@ -35,8 +36,8 @@ func (a *app) warnOfSampledOmission(ctx context.Context, j *job.Job) {
 		}
 		outcome, err := g.Outcome(ctx, run, unit, tries[0])
 		if message := jobs.OmissionIn(outcome.Stderr); err == nil && message != "" {
-			a.say("warning: files are missing from the result of unit %d: %s", j.NumberOf(run, unit), clean(message))
-			a.hint(omissionHint)
+			a.notify(notice.Warningf("files are missing from the result of unit %d: %s", j.NumberOf(run, unit), clean(message)).
+				WithHint(omissionHint))
 		}
 		for _, message := range jobs.RestartMessagesIn(outcome.Stderr) {
 			a.warnOfRestartFiles(results.Notice{Units: 1, FirstUnit: j.NumberOf(run, unit), Message: message})
@@ -46,7 +47,7 @@ func (a *app) warnOfSampledOmission(ctx context.Context, j *job.Job) {
 }
 
 func (a *app) warnOfRestartFiles(n results.Notice) {
-	a.say("warning: restart_files: %s: %s", unitsOf(n), clean(n.Message))
+	a.warnf("restart_files: %s: %s", unitsOf(n), clean(n.Message))
 }
 
 // unitsOf names the units that a notice covers.

@@ -78,11 +78,11 @@ type section struct {
 func (a *app) show(d data) error {
 	switch a.format {
 	case formatJSON:
-		e := json.NewEncoder(a.stdout)
+		e := json.NewEncoder(a.output(a.stdout))
 		e.SetIndent("", "  ")
 		return e.Encode(d.value)
 	case formatYAML:
-		return program.ShowYAML(a.stdout, d.value)
+		return program.ShowYAML(a.output(a.stdout), d.value)
 	case formatCSV:
 		return csv.NewWriter(a.stdout).WriteAll(d.csv)
 	case formatName:
@@ -94,12 +94,12 @@ func (a *app) show(d data) error {
 		return nil
 	}
 	if len(d.sections) > 0 {
-		return showSections(a.stdout, d.sections)
+		return showSections(a.output(a.stdout), d.sections)
 	}
 	if a.format == formatWide {
 		d.narrow = 0
 	}
-	return showTable(a.stdout, d.rows, d.narrow)
+	return showTable(a.output(a.stdout), d.rows, d.narrow)
 }
 
 // showSections writes tables one after the other, indented below their titles.

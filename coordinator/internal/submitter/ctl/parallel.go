@@ -23,7 +23,6 @@ import (
 	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
-	"idlegrid/jobs/notice"
 	"idlegrid/jobs/quantity"
 )
 
@@ -146,7 +145,7 @@ func (a *app) parallel(ctx context.Context, args []string, o parallelOptions) (e
 		}
 	}
 	for _, note := range translated.Notes {
-		a.sayRoutine("%s", note)
+		a.say("%s", note)
 	}
 	packagesDir := strings.TrimSuffix(o.save, filepath.Ext(o.save)) + "-packages"
 	if o.save == "" {
@@ -247,16 +246,15 @@ func (a *app) printCommands(ctx context.Context) error {
 		return err
 	}
 	contents := loaded.file.Sent(nil)
-	a.say("would send %s", a.reviewSent(&contents).Summary)
+	a.say("would send %s", a.reviewSent(&contents).Phrase)
 	rows := sentRows(contents, len(contents.Files))
 	if _, named := jobfile.DescribeMissing(loaded.notSent()); len(named) < len(loaded.notSent()) {
 		rows = append(rows, missingRows(loaded.notSent())...)
 	}
 	for _, row := range rows {
-		a.notify(notice.Infof("%s", strings.Join(row, ": ")))
+		a.say("%s", strings.Join(row, ": "))
 	}
-	a.flushRoutine()
-	out := bufio.NewWriter(programOutput{a.stdout})
+	out := bufio.NewWriter(a.output(a.stdout))
 	for unit := range loaded.spec.Job.Units {
 		if _, err := fmt.Fprintln(out, a.oneLine.Units.Tag(unit)+a.oneLine.Units.Command(unit)); err != nil {
 			return err
@@ -277,8 +275,7 @@ func (a *app) endParallel(dir string, err error) error {
 	if err = a.endWait(err); err == nil {
 		return os.RemoveAll(dir)
 	}
-	a.flushRoutine()
-	if _, missing := os.Stat(dir); missing == nil {
+	if _, missing := os.Stat(dir); missing == nil && !errors.As(err, new(*incompleteError)) { // The count of failed units names it.
 		a.say("the units' results stay in %s", dir)
 	}
 	return err
@@ -316,7 +313,6 @@ func (a *app) saveJob(yaml []byte, o parallelOptions) error {
 		return fmt.Errorf("write %s: %w", o.save, err)
 	}
 	o.export.Collect = "."
-	a.flushRoutine()
 	a.say("wrote %s; to run it: gridctl submit %[1]s --wait%s", argument(o.save), allowArguments(a.allow)+exportArguments(o.export))
 	// The saved job names each match of a glob, so submit will not warn of private ones.
 	if file, err := jobfile.Read(nil, o.save, a.allow...); err != nil {

@@ -28,7 +28,8 @@ type oneLineJob struct {
 
 	pipedDigest []byte // of the input of --pipe
 	log         bytes.Buffer
-	typed       *manifest.Spec // the job without the packages of addSoftware; nil if that had nothing to decide
+	shownErrors map[jobs.Digest]bool // the standard error of failed units
+	typed       *manifest.Spec       // the job without the packages of addSoftware; nil if that had nothing to decide
 }
 
 // replay is deliver.Hooks.Replay.
@@ -45,7 +46,12 @@ func (j *oneLineJob) replay(folder *results.Folder, unit uint64, stdout, stderr 
 			return err
 		}
 	}
-	err = folder.CopyOutput(unit, out, &taggedOutput{to: stderr, tag: out.tag})
+	var messages bytes.Buffer
+	err = folder.CopyOutput(unit, out, &taggedOutput{to: &messages, tag: out.tag})
+	if meta.Failure == nil || j.isNewError(messages.Bytes()) {
+		_, writeErr := messages.WriteTo(stderr)
+		err = errors.Join(err, writeErr)
+	}
 	if j.LogPath != "" {
 		exit := int64(meta.ExitCode)
 		if meta.Failure != nil && exit == 0 { // It exceeded a limit.
@@ -55,6 +61,17 @@ func (j *oneLineJob) replay(folder *results.Folder, unit uint64, stdout, stderr 
 			float64(j.LogStart.UnixMilli())/1000, meta.WallSeconds, out.bytes, exit, strings.ReplaceAll(j.Units.Command(unit), "\n", " "))
 	}
 	return err
+}
+
+// isNewError reports whether no earlier failed unit had exactly this standard error.
+func (j *oneLineJob) isNewError(stderr []byte) bool {
+	if j.shownErrors == nil {
+		j.shownErrors = map[jobs.Digest]bool{}
+	}
+	digest := jobs.DigestOf(stderr)
+	isNew := !j.shownErrors[digest]
+	j.shownErrors[digest] = true
+	return isNew
 }
 
 // startLog checks the file of --joblog before any unit runs.

@@ -66,7 +66,7 @@ func (a *app) askOn(ctx context.Context, keyboard io.Reader, question string) (b
 		}
 		return false, nil
 	case <-ctx.Done():
-		a.say("") // the line of the question
+		fmt.Fprintln(a.stderr) // Ends the line of the question.
 		return false, context.Cause(ctx)
 	}
 }

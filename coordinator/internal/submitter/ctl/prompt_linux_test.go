@@ -105,7 +105,7 @@ func TestAPersonIsAsked(t *testing.T) {
 		want   string
 	}{
 		{[]string{"cancel", "asked"}, "", " and its results are kept until "},
-		{[]string{"results", "asked", "-d", results}, "nay", "\nthe agents keep the results until "},
+		{[]string{"results", "asked", "-d", results}, "nay", "Seal the job"},
 		{[]string{"results", "asked", "-d", results}, "Yes", "\nsealed job "},
 	} {
 		if seen := onTerminal(t, step.answer, step.args...); !strings.Contains(seen, "? [y/N] ") || !strings.Contains(seen, step.want) {

@@ -9,6 +9,7 @@ import (
 
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/why"
+	"idlegrid/jobs/notice"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
@@ -57,8 +58,8 @@ func (a *app) replaceMachine(ctx context.Context, g *gridclient.Client, names []
 	}
 	stranded, err := shortJobIDs(reply.GetStrandedJobs())
 	if len(stranded) > 0 {
-		a.say("warning: %s cannot finish: %s", count(len(stranded), "confidential job"), strings.Join(stranded, " "))
-		a.hint("the submitter of each has to " + why.StrandedRemedy)
+		a.notify(notice.Warningf("%s cannot finish: %s", count(len(stranded), "confidential job"), strings.Join(stranded, " ")).
+			WithHint("the submitter of each has to " + why.StrandedRemedy))
 	}
 	return err
 }

@@ -34,8 +34,9 @@ func (a *app) printFollowed(unit uint64, p results.Parameters, r *results.Result
 		return err
 	}
 	if a.format != formatJSON {
-		return writeTo(a.stdout, stdout)
+		_, err := a.output(a.stdout).Write(stdout)
+		return err
 	}
 	row := results.Row{Unit: unit, Status: r.Status}.WithFailure(r.Failure)
-	return results.WriteJSONLine(programOutput{a.stdout}, row, p, stdout)
+	return results.WriteJSONLine(a.output(a.stdout), row, p, stdout)
 }

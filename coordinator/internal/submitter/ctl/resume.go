@@ -16,7 +16,6 @@ import (
 	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
-	"idlegrid/jobs/notice"
 )
 
 type resumeOptions struct {
@@ -143,7 +142,7 @@ func (a *app) adopt(ctx context.Context, c *pending.Claim) (err error) {
 	if info, err := os.Lstat(c.Options.Dir); c.Options.Temporary && err == nil && !info.IsDir() { // A link would direct the download.
 		return jobs.WithHint(fmt.Errorf("%s in %s is no longer a folder", c.Options.Dir, c.Folder.Path), "delete it, and resume again")
 	}
-	a.notify(notice.Infof("resuming job %s in %s: %s", c.Job.Short(), c.Folder.Path, c.Line))
+	a.say("resuming job %s in %s: %s", c.Job.Short(), c.Folder.Path, c.Line)
 	if err := a.confirmTerminalOutput(ctx, c); err != nil {
 		return err
 	}

@@ -10,7 +10,6 @@ import (
 	"idlegrid/coordinator/internal/submitter/jobfile"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/jobs/manifest"
-	"idlegrid/jobs/notice"
 )
 
 func (d *delivery) isResumed() bool { return d.claim != nil && d.claim.resumed }
@@ -54,16 +53,16 @@ func (d *delivery) continueCommand() string {
 	return d.options.fetchCommand(d.job)
 }
 
-// failureAdvice explains the first failure, or returns "". A resumed command gets the list of sent files from the grid.
-func (d *delivery) failureAdvice(ctx context.Context) string {
+// failureAdvice explains the first failure if it can. A resumed command gets the list of sent files from the grid.
+func (d *delivery) failureAdvice(ctx context.Context) jobfile.Advice {
 	if d.loaded != nil {
 		return jobfile.ExplainFailure(d.loaded.spec, d.FailureTail)
 	}
 	m, _, err := d.job.Client().Contents(ctx, d.job.Selected())
 	inputs, inputsErr := d.job.Inputs(ctx)
 	if err := cmp.Or(err, inputsErr); err != nil {
-		d.notify(notice.Infof("cannot check whether the failed unit lacked a file: %v", err))
-		return ""
+		d.say("cannot check whether the failed unit lacked a file: %v", err)
+		return jobfile.Advice{}
 	}
 	spec := &manifest.Spec{Dir: d.claim.JobFolder, Job: *m}
 	for _, in := range inputs {

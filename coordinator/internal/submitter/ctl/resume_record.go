@@ -10,7 +10,6 @@ import (
 	"idlegrid/coordinator/internal/submitter/pending"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
-	"idlegrid/jobs/notice"
 )
 
 // resumableWait is the claim of this process on the job that it delivers.
@@ -44,7 +43,7 @@ func (a *app) listPending() (pending.Store, pending.Listing, error) {
 		a.warn(err.Error())
 	}
 	for _, r := range listing.Lost {
-		a.notify(notice.Infof("job %s expired on %s before its command was resumed: %s", r.Job.Short(), untilText(r.Expires), r.Line))
+		a.say("job %s expired on %s before its command was resumed: %s", r.Job.Short(), untilText(r.Expires), r.Line)
 		a.hint("any results that it had downloaded are in its results folder; it ran in " + r.Folder.Path)
 	}
 	return store, listing, nil

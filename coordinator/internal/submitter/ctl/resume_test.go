@@ -106,7 +106,7 @@ func resumeWithFeatures(d *desk) {
 	d.must(os.Remove("job.yaml"))
 	r := d.expect(exitDone, "gridctl resume study")
 	d.expectMessage(r, "sampled unit")
-	d.expectMessage(r, "sealed job")
+	d.expectMessage(d.expect(exitDone, "gridctl status study"), "the job sealed")
 	d.checkExports()
 	d.must(errors.Join(d.checkCombined("out"), differs("the output", r.stdout, first.stdout)))
 }

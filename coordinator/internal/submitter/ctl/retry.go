@@ -11,6 +11,7 @@ import (
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
+	"idlegrid/jobs/notice"
 )
 
 func newRetryCommand(a *app) *cobra.Command {
@@ -64,7 +65,8 @@ func (a *app) retry(ctx context.Context, j *job.Job, limits job.Limits, o result
 		a.say("job %s has no failed units to retry", j.ID().Short())
 	}
 	if open := j.Client().Status(ctx, j.Selected()).Open; open > 0 {
-		a.say("job %s also has %s with the original limits; to change those, submit the job again", j.ID().Short(), count(open, "unfinished unit"))
+		a.notify(notice.Infof("job %s also has %s with the original limits", j.ID().Short(), count(open, "unfinished unit")).
+			WithHint("to change those, submit the job again"))
 	}
 	if o.Wait {
 		return a.deliverJob(ctx, j, o, nil)

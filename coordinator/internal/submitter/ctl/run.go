@@ -201,7 +201,7 @@ func (a *app) runUnit(ctx context.Context, j *localJob, pool results.Pool, o run
 		return err
 	}
 	failure := jobs.Errorf(jobs.Internal, "unit %d failed: %s", o.unit, r.Failure)
-	return &incompleteError{jobs.WithHint(failure, "%s", jobfile.ExplainFailure(j.spec, stderr))}
+	return &incompleteError{jobs.WithHint(failure, "%s", a.adviceText(jobfile.ExplainFailure(j.spec, stderr)))}
 }
 
 func (a *app) showStops(stops int) {
@@ -299,6 +299,5 @@ func (a *app) announce(units, todo uint64, o runOptions) {
 	if o.results.Temporary {
 		place = ""
 	}
-	a.sayRoutine("running %s on %s%s", text, count(o.cores, "core"), place)
-	a.flushRoutine()
+	a.say("running %s on %s%s", text, count(o.cores, "core"), place)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"idlegrid/coordinator/internal/submitter/sent"
+	"idlegrid/jobs/notice"
 )
 
 // listedFiles is the number of files that validate lists without -o wide.
@@ -25,8 +26,8 @@ func (a *app) reviewSent(j *sent.Job) sent.Description {
 	}
 	d := sent.Describe(*j)
 	if d.Warning != "" {
-		a.warn(d.Warning)
-		a.hint("to keep such a file here, move it or narrow the folder or glob; to send it without this warning, " + remedy)
+		a.notify(notice.Warningf("%s", d.Warning).
+			WithHint("to keep such a file here, move it or narrow the folder or glob (to send it without this warning, " + remedy + ")"))
 	}
 	d.Summary = clean(d.Summary)
 	return d
@@ -42,7 +43,7 @@ func (a *app) confirmUpload(ctx context.Context, j sent.Job) error {
 			return errors.New("nothing was sent, because the job includes files that may be private")
 		}
 	}
-	a.say("sending %s", d.Summary)
+	a.say("sending %s", d.Phrase)
 	return nil
 }
 

@@ -39,7 +39,7 @@ func countHere(programs []string) (map[string]tools.Count, error) {
 }
 
 func (a *app) softwareOptions(count programCounter) software.Options {
-	o := software.Options{Notify: a.notifyPreparing, Count: count}
+	o := software.Options{Notify: a.notify, Count: count}
 	if a.oneLine != nil {
 		o.IsOneLine, o.Arguments, o.ProjectFile = true, a.oneLine.Arguments(), a.oneLine.ProjectFile
 	}

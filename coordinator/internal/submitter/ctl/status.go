@@ -47,9 +47,7 @@ func (a *app) status(ctx context.Context, args []string) error {
 			a.noJobs(g)
 		}
 		for _, s := range all {
-			if reason := waitReason(s.Status); reason != "" {
-				a.say("%s", reason)
-			}
+			a.notify(waitReason(s.Status))
 		}
 		if err := a.noteInterrupted(list); err != nil {
 			return err

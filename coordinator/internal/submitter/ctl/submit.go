@@ -19,7 +19,6 @@ import (
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
-	"idlegrid/jobs/notice"
 	"idlegrid/jobs/plan"
 )
 
@@ -177,12 +176,15 @@ func (a *app) submitLoaded(ctx context.Context, g *gridclient.Client, loaded *lo
 		return a.deliverReused(ctx, submitted, o.results, loaded)
 	}
 	m := j.Manifest()
-	a.sayRoutine("submitted %s: %s, results kept until %s", m.Name, count(m.Units, "unit"), untilText(m.Expires))
-	a.flushRoutine()
+	name := m.Name
+	if o.results.Temporary { // Other commands print the ID on standard output.
+		name = "job " + j.ID().Short()
+	}
+	a.say("submitted %s: %s, results kept until %s", name, count(m.Units, "unit"), untilText(m.Expires))
 	switch why := submitted.Reply.GetWhy(); {
 	case submitted.Reply.GetSeeded() > 0:
 	case why != "":
-		a.say("the job is not fully delivered to the agents yet, as when a PC has just gone to sleep; the coordinator keeps trying: %s", why)
+		a.say("the job is not fully delivered to the agents yet, as when a PC has just gone to sleep, and the coordinator keeps trying: %s", why)
 	default:
 		a.noteNoAgent(ctx, j)
 	}
@@ -196,7 +198,7 @@ func (a *app) submitLoaded(ctx context.Context, g *gridclient.Client, loaded *lo
 // killed at any moment after that.
 func (a *app) recordSubmission(id jobs.JobID, m *manifest.Manifest, o resultsOptions, loaded *loadedJob) {
 	if err := results.UserWritten().SaveReview(jobs.Digest(id), loaded.review); err != nil {
-		a.notify(notice.Infof("%v", err))
+		a.say("%v", err)
 	}
 	if !o.Wait {
 		return
@@ -231,7 +233,7 @@ func (a *app) deliverSubmitted(ctx context.Context, j *job.Job, o resultsOptions
 // deliverReused ends a submission in which no unit has to run.
 func (a *app) deliverReused(ctx context.Context, s *job.Submitted, o resultsOptions, loaded *loadedJob) error {
 	m := s.Build.Manifest
-	a.sayRoutine("nothing was submitted, because no unit has to run")
+	a.say("nothing was submitted, because no unit has to run")
 	if a.isDocument() {
 		if err := a.show(data{value: submittedView{Name: m.Name, Expires: m.Expires}}); err != nil {
 			return err
@@ -254,7 +256,7 @@ func (a *app) selectUnits(ctx context.Context, g *gridclient.Client, build *mani
 	o.Notify = a.notify
 	selection, err := job.Select(ctx, g, build, o)
 	if selection != nil && !o.Fresh {
-		a.sayRoutine("reusing the results of %d of %s", selection.Reused(), count(selection.Units(), "unit"))
+		a.say("reusing the results of %d of %s", selection.Reused(), count(selection.Units(), "unit"))
 	}
 	return selection, err
 }

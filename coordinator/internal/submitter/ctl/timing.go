@@ -2,13 +2,13 @@ package ctl
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/coordinator/internal/submitter/results"
 	"idlegrid/coordinator/internal/timing"
+	"idlegrid/jobs/notice"
 )
 
 // valuesTimeout limits how long a notice waits for the job's parameters.
@@ -17,12 +17,12 @@ const valuesTimeout = 10 * time.Second
 // noteTiming prints the notices about a job's long and restarted units. values may be nil.
 func (a *app) noteTiming(s job.Status, values func(unit uint64) string) {
 	for _, n := range s.TimingNotices(false) {
-		a.say("%s", timingText(s, n, values))
+		a.notify(timingNotice(s, n, values))
 	}
 }
 
-func timingText(s job.Status, n timing.Notice, values func(unit uint64) string) string {
-	return clean(fmt.Sprintf("job %s (%s): %s\nhint: %s", s.Job.Short(), s.Name, n.Message(values), n.Hint))
+func timingNotice(s job.Status, n timing.Notice, values func(unit uint64) string) notice.Notice {
+	return notice.Infof("job %s (%s): %s", s.Job.Short(), s.Name, n.Message(values)).WithHint(n.Hint)
 }
 
 // unitValues returns a function that describes a unit's parameters, and fetches them when it is first called.

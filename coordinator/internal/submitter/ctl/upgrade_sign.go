@@ -12,7 +12,6 @@ import (
 	"idlegrid/coordinator/internal/submitter/releasedir"
 	"idlegrid/coordinator/internal/wording"
 	"idlegrid/jobs"
-	"idlegrid/jobs/notice"
 )
 
 func newUpgradeKeygenCommand(a *app) *cobra.Command {
@@ -115,7 +114,7 @@ func (a *app) signRelease(ctx context.Context, dir string, keyFiles, pinTexts []
 		return err
 	}
 	for _, name := range removed {
-		a.notify(notice.Infof("removed the earlier signature %s", name))
+		a.say("removed the earlier signature %s", name)
 	}
 	a.say("signed release %s with key %s; next: gridctl upgrade start %s", r.Version, strings.Join(signers.IDs(), " and key "), dir)
 	a.say("the signature expires on %s; after that, sign and start again", wording.ZonedMinute(r.Expires))

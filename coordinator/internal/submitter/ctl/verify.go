@@ -16,7 +16,6 @@ import (
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
-	"idlegrid/jobs/notice"
 	"idlegrid/jobs/quantity"
 )
 
@@ -122,7 +121,7 @@ type checkProgress struct {
 func (p *checkProgress) update(poll gridclient.Poll) {
 	if text := p.outage.Next(poll); text != "" {
 		p.close()
-		p.app.notify(notice.Infof("%s", text))
+		p.app.say("%s", text)
 	}
 	all := poll.Statuses
 	state := gridProgress(all...)
@@ -151,9 +150,9 @@ func (a *app) noteUnverified(j *job.Job) {
 	switch state := j.Ended(); {
 	case percent == 0 || state == gridclient.StateSealed: // It has passed, or its submitter chose to skip that.
 	case state != "":
-		a.say("warning: these results may not have been verified, and a job that is %s cannot be", state)
+		a.warnf("these results may not have been verified, and a job that is %s cannot be", state)
 	default:
-		a.say("warning: this command did not verify the results; the job has verify: %s%%, which its submitter runs with: gridctl verify %s",
+		a.warnf("this command did not verify the results; the job has verify: %s%%, which its submitter runs with: gridctl verify %s",
 			strconv.FormatFloat(percent, 'f', -1, 64), j.ID().Short())
 	}
 }

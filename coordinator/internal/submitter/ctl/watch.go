@@ -21,7 +21,6 @@ import (
 	"idlegrid/coordinator/internal/submitter/gridclient"
 	"idlegrid/coordinator/internal/submitter/job"
 	"idlegrid/jobs"
-	"idlegrid/jobs/notice"
 )
 
 func newWatchCommand(a *app) *cobra.Command {
@@ -68,7 +67,7 @@ func (a *app) showUntilOver(ctx context.Context, monitor *job.Monitor) ([]job.St
 				if err := end(); err != nil {
 					return err
 				}
-				a.notify(notice.Infof("%s", text))
+				a.say("%s", text)
 			}
 		}
 		return show(all)

@@ -12,6 +12,7 @@ import (
 	"idlegrid/coordinator/internal/timing"
 	"idlegrid/coordinator/internal/why"
 	"idlegrid/jobs"
+	"idlegrid/jobs/notice"
 )
 
 func newWhyCommand(a *app) *cobra.Command {
@@ -65,7 +66,7 @@ func (a *app) explain(ctx context.Context, g *gridclient.Client, status job.Stat
 	a.noteTiming(status, unitValues(ctx, status.Of))
 	switch {
 	case s.State == gridclient.StateHeld:
-		a.say("%s", waitReason(s))
+		a.notify(waitReason(s))
 	case running:
 		v.Undecided = s.Undecided
 		a.noteUndecided(s) // It comes from the stewards, so the user sees it even if the coordinator is off.
@@ -91,7 +92,7 @@ func (a *app) explain(ctx context.Context, g *gridclient.Client, status job.Stat
 		d.rows = [][]string{{"AGENTS", "REASON", "REMEDY"}}
 	default:
 		if s.FinishedOffline() {
-			a.say("%s", waitReason(s))
+			a.notify(waitReason(s))
 			break
 		}
 		a.say("nothing is waiting; job %s %s", s.Job.Short(), sentence(s))
@@ -156,28 +157,32 @@ func (a *app) noteNoAgent(ctx context.Context, j *job.Job) {
 }
 
 // waitReason explains a job that is held or waiting. It is empty for any other.
-func waitReason(s gridclient.Status) string {
-	id, name := s.Job.Short(), clean(s.Name)
+func waitReason(s gridclient.Status) notice.Notice {
+	id := s.Job.Short()
+	subject := fmt.Sprintf("job %s (%s)", id, s.Name)
+	waiting := notice.Infof("%s is waiting: %s", subject, s.Waiting)
 	switch {
 	case s.State == gridclient.StateHeld && s.Stranded:
-		return strandedText(s.Job, s.Name)
+		return strandedNotice(s.Job, s.Name)
 	case s.State == gridclient.StateHeld && s.FailureLimit:
-		return fmt.Sprintf("job %s (%s) is held because too many units failed\n"+
-			"hint: gridctl logs %[1]s --failed lists them; gridctl release %[1]s runs the rest anyway, gridctl cancel %[1]s ends the job", id, name)
+		return notice.Infof("%s is held because too many units failed", subject).
+			WithHint(fmt.Sprintf("gridctl logs %s --failed lists them, gridctl release %[1]s runs the rest anyway, gridctl cancel %[1]s ends the job", id))
 	case s.State == gridclient.StateHeld:
-		return fmt.Sprintf("job %s (%s) is held\nhint: gridctl release %[1]s", id, name)
-	case s.Waiting != "" && s.Undecided.Waits:
-		return fmt.Sprintf("job %s (%s) is waiting: %s\nhint: gridctl why %[1]s prints the error and the unit's output", id, name, clean(s.Waiting))
+		return notice.Infof("%s is held", subject).WithHint("gridctl release " + id)
+	case s.Waiting == "":
+		return notice.Notice{}
+	case s.Undecided.Waits:
+		return waiting.WithHint("gridctl why " + id + " prints the error and the unit's output")
 	case s.CommandMissing:
-		return fmt.Sprintf("job %s (%s) is waiting: %s\nhint: %s", id, name, clean(s.Waiting), missingCommandHint)
+		return waiting.WithHint(missingCommandHint)
 	case s.FinishedOffline():
-		return fmt.Sprintf("job %s (%s): %s\nhint: %s", id, name, s.Waiting, gridclient.OfflineRemedy)
-	case s.Waiting != "":
-		return fmt.Sprintf("job %s (%s) is waiting: %s\nhint: gridctl why %[1]s", id, name, clean(s.Waiting))
+		return notice.Infof("%s: %s", subject, s.Waiting).WithHint(gridclient.OfflineRemedy)
+	case s.Preparing:
+		return notice.Progressf("%s", waiting.Text)
 	}
-	return ""
+	return waiting.WithHint("gridctl why " + id)
 }
 
-func strandedText(id jobs.JobID, name string) string {
-	return fmt.Sprintf("job %s (%s) cannot finish: %s\nhint: %s", id.Short(), clean(name), why.StrandedReason, why.StrandedRemedy)
+func strandedNotice(id jobs.JobID, name string) notice.Notice {
+	return notice.Infof("job %s (%s) cannot finish: %s", id.Short(), name, why.StrandedReason).WithHint(why.StrandedRemedy)
 }

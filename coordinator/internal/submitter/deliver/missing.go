@@ -138,6 +138,17 @@ func (r *reviewer) finish(report *Report) *Lacking {
 	return &r.lacking
 }
 
+// ObservedUnits counts the downloaded units of a job that trial runs observed to their end. Only the submitter's computer knows that.
+func ObservedUnits(written results.Written, job jobs.Digest) (units uint64, isKnown bool) {
+	var review unsent.Review
+	if !written.LoadReview(job, &review) {
+		return 0, false
+	}
+	delete(review.Observations, combineSubject)
+	_, units = review.Observed(false)
+	return units, true
+}
+
 // ReviewUnit returns what a unit lacked that ran by itself.
 func ReviewUnit(review *unsent.Review, unit uint64, result *results.Result, onMissing func(unsent.Missing)) *Lacking {
 	r, rows := &reviewer{notify: onMissing, review: review}, results.NewRows(1)

@@ -63,6 +63,8 @@ type Status struct {
 	Offline uint64 `json:"results_offline,omitempty"`
 	// Waiting explains why no unit of a running job runs, which Explain finds out, or why a finished job cannot be read yet.
 	Waiting string `json:"waiting,omitempty"`
+	// Preparing is set by Explain if agents are fetching or installing the waiting job, so that it will start without help.
+	Preparing bool `json:"-"`
 	// CommandMissing is set by Explain if every machine that could run the job lacks its command. Waiting then names the command.
 	CommandMissing bool `json:"command_missing,omitempty"`
 	// WithoutKeepAwake is set by Explain; see why.Explanation.

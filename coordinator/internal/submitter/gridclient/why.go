@@ -62,7 +62,7 @@ func (g *Client) Explain(ctx context.Context, list []records.Job, all []Status) 
 		case err == nil && explanations[i].CommandMissing():
 			s.CommandMissing, s.Waiting = true, g.DescribeMissingCommand(ctx, open[i])
 		case err == nil && why.Waiting(explanations[i].Reasons, s.Agents):
-			s.Waiting = explanations[i].Summary()
+			s.Waiting, s.Preparing = explanations[i].Summary(), why.Preparing(explanations[i].Reasons) > 0
 		case err != nil && s.Agents == 0 && s.State == StateRunning:
 			s.Waiting = "no agent is running it, and the coordinator cannot be asked why"
 		}

@@ -21,11 +21,18 @@ var (
 	pathInMessage = regexp.MustCompile(`['"‘“\x60]([^'"’”]+)['"’”]|([^\s'"‘“\x60:,()\[\]]+)`)
 )
 
+// Advice is the cause of a unit's failure. Callers word the remedy for Input and Folder, because it depends on how the job was written.
+type Advice struct {
+	Cause  string // empty if it is unknown
+	Input  string // a path to send; optional
+	Folder string // a folder to create, which is enough if the units only write there; optional
+}
+
 // ExplainFailure returns advice if a failed unit's standard error says that it lacks a file or folder which is in the job's
-// folder, or that a program refused an input because it is a hard link. Otherwise it returns "".
-func ExplainFailure(spec *manifest.Spec, stderr []byte) string {
+// folder, or that a program refused an input because it is a hard link.
+func ExplainFailure(spec *manifest.Spec, stderr []byte) Advice {
 	if match := hardLinkError.FindSubmatch(stderr); match != nil {
-		return fmt.Sprintf("shared and large inputs are hard links in a unit: write %s -f, which is safe there", match[1])
+		return Advice{Cause: fmt.Sprintf("shared and large inputs are hard links in a unit: write %s -f, which is safe there", match[1])}
 	}
 	sent := map[string]bool{".": true}
 	for _, name := range slices.Concat(spec.Inputs, spec.UnitInputs, spec.Job.Folders) {
@@ -35,12 +42,12 @@ func ExplainFailure(spec *manifest.Spec, stderr []byte) string {
 	}
 	for _, line := range slices.Backward(missingFileError.FindAllString(string(stderr), -1)) {
 		for _, name := range pathsIn(line) {
-			if advice := adviceFor(spec, sent, name); advice != "" {
+			if advice := adviceFor(spec, sent, name); advice.Cause != "" {
 				return advice
 			}
 		}
 	}
-	return ""
+	return Advice{}
 }
 
 // pathsIn returns the relative paths that a message may mean.
@@ -59,24 +66,23 @@ func pathsIn(line string) (paths []string) {
 	return slices.DeleteFunc(paths, func(name string) bool { return !filepath.IsLocal(name) })
 }
 
-func adviceFor(spec *manifest.Spec, sent map[string]bool, name string) string {
+func adviceFor(spec *manifest.Spec, sent map[string]bool, name string) Advice {
 	exists := func(name string) (found, isFolder bool) {
 		info, err := os.Stat(filepath.Join(spec.Dir, filepath.FromSlash(name)))
 		return err == nil, err == nil && info.IsDir()
 	}
-	const orFolders = "if units only write into %q, add it to folders"
 	dir := path.Dir(name)
 	_, dirExists := exists(dir)
 	switch found, isFolder := exists(name); {
 	case sent[name]:
 	case isFolder:
-		return fmt.Sprintf("the folder %q is not sent with the job: add it to inputs; "+orFolders, name, name)
+		return Advice{Cause: fmt.Sprintf("the folder %q is not sent with the job", name), Input: name, Folder: name}
 	case found && !sent[dir] && spec.Job.IsNative():
-		return fmt.Sprintf("%q is in the job's folder but is not sent: add it to inputs; "+orFolders, name, dir)
+		return Advice{Cause: fmt.Sprintf("%q is in the job's folder but is not sent", name), Input: name, Folder: dir}
 	case found:
-		return fmt.Sprintf("%q is in the job's folder but is not sent: add it to inputs", name)
+		return Advice{Cause: fmt.Sprintf("%q is in the job's folder but is not sent", name), Input: name}
 	case dirExists && !sent[dir] && spec.Job.IsNative():
-		return fmt.Sprintf("the folder %q does not exist in the unit: add it to folders", dir)
+		return Advice{Cause: fmt.Sprintf("the folder %q does not exist in the unit", dir), Folder: dir}
 	}
-	return ""
+	return Advice{}
 }

@@ -31,7 +31,7 @@ func TestExplainFailure(t *testing.T) {
 		"cat: ../my.ini: No such file or directory":                                  "",
 		"reading my.ini\nZeroDivisionError":                                          "",
 	} {
-		if got := ExplainFailure(spec, []byte(stderr)); !strings.HasPrefix(got, want) || want == "" && got != "" {
+		if got := ExplainFailure(spec, []byte(stderr)).Cause; !strings.HasPrefix(got, want) || want == "" && got != "" {
 			t.Errorf("%s: got %q, want %q", stderr, got, want)
 		}
 	}

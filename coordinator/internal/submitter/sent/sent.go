@@ -39,8 +39,10 @@ type Job struct {
 
 // Description is a Job in words.
 type Description struct {
-	// Summary is one line that continues "sending".
+	// Summary is one line that continues "sending". Programs may read it, so its wording is fixed.
 	Summary string `json:"summary"`
+	// Phrase has the same facts without clauses, for the messages of gridctl.
+	Phrase string `json:"-"`
 	// Names are the files, folders and globs in Summary, without their counts.
 	Names []string `json:"names"`
 	// Warning is empty unless files that look private are sent without being named. It lists them in the order of Job.Files.
@@ -49,7 +51,7 @@ type Description struct {
 
 // Describe summarises a job.
 func Describe(j Job) Description {
-	d := Description{Summary: "no files", Names: []string{}}
+	d := Description{Names: []string{}}
 	var bytes int64
 	var private, labels []string
 	for _, f := range j.Files {
@@ -60,20 +62,26 @@ func Describe(j Job) Description {
 	for _, g := range topLevelGroups(j.Files) {
 		d.Names, labels = append(d.Names, g.name), append(labels, g.label())
 	}
+	parts := []string{"no files"}
 	if len(j.Files) > 0 {
-		d.Summary = fmt.Sprintf("%s (%s): %s", program.Count(len(j.Files), "file"), program.Bytes(uint64(bytes)), List(labels))
+		parts[0] = fmt.Sprintf("%s (%s): %s", program.Count(len(j.Files), "file"), program.Bytes(uint64(bytes)), List(labels))
 	}
 	if len(j.Variables) > 0 {
-		d.Summary += fmt.Sprintf("; %s: %s", program.Count(len(j.Variables), "variable"), strings.Join(j.Variables, ", "))
+		parts = append(parts, program.Count(len(j.Variables), "variable")+": "+strings.Join(j.Variables, ", "))
 	}
 	if len(j.Folders) > 0 {
-		d.Summary += "; " + program.Count(len(j.Folders), "folder name")
+		parts = append(parts, program.Count(len(j.Folders), "folder name"))
 	}
-	if d.Summary += "; "; j.Group == "" {
-		d.Summary += j.Readers() + " can read this job"
-	} else {
-		d.Summary += "the job is encrypted for this login and " + j.Readers()
+	phrase, clause := "readable by "+j.Readers(), j.Readers()+" can read this job"
+	if j.Group != "" {
+		phrase = "encrypted for this login and " + j.Readers()
+		clause = "the job is " + phrase
 	}
+	d.Summary = strings.Join(parts, "; ") + "; " + clause
+	if len(j.Files) == 0 {
+		parts[0] = "the command without files"
+	}
+	d.Phrase = strings.Join(parts, ", and ") + ", " + phrase
 	if len(private) > 0 {
 		d.Warning = fmt.Sprintf("the job includes %s that may be private, and that %s can read: %s",
 			program.Count(len(private), "file"), j.Readers(), List(private))

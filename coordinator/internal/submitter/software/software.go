@@ -128,14 +128,14 @@ func (s *survey) warn(format string, args ...any) {
 	s.Notify(notice.Warningf(format, args...))
 }
 
-func (s *survey) hint(reason, remedy string) { s.Notify(notice.Hintf("%s; %s", reason, remedy)) }
+func (s *survey) hint(reason, remedy string) { s.Notify(notice.Hintf("%s: %s", reason, remedy)) }
 
 // warnOfPersonalPrograms names the programs that the user has installed in a way that no rule covers.
 func (s *survey) warnOfPersonalPrograms(declined []program) {
 	isUncovered := func(p program) bool { return p.origin == fromPC || p.origin == fromTable && !p.isOnNoPC() }
 	for _, p := range append(s.selected(isUncovered), declined...) {
 		if isPersonal(p.path) && s.ProjectFile == "" {
-			s.warn("the PCs run their own %s, not %s; send a program in this folder by its relative path, or install it with -p", p.name, p.path)
+			s.warn("the PCs run their own %s, not %s: send a program in this folder by its relative path, or install it with -p", p.name, p.path)
 		}
 	}
 }

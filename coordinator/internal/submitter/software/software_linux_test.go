@@ -65,9 +65,9 @@ func TestChooseTools(t *testing.T) {
 		{command: "nice ffmpeg | sort", want: "software: ffmpeg 5.1.2 (you have 5.1.6)\n[ffmpeg=5.1]"},
 		{command: "gmx", want: "software: gromacs 2026.3\n[gromacs]"},
 		{command: "ffmpeg", count: onAll, want: ofPCs + "[]"},
-		{command: "ffmpeg", count: onSome, want: ofPCs + "hint: ffmpeg is missing on 2 of 3 PCs; add -p ffmpeg=5.1\n[]"},
-		{command: "gmx", count: withOldPC, want: "warning: … gmx, not …\nhint: the PCs may lack gmx; add -p gromacs\n[]"},
-		{command: "if type lame; then lame; fi", want: "hint: no PC has lame; add -p lame\n[]"},
+		{command: "ffmpeg", count: onSome, want: ofPCs + "hint: ffmpeg is missing on 2 of 3 PCs: add -p ffmpeg=5.1\n[]"},
+		{command: "gmx", count: withOldPC, want: "warning: … gmx, not …\nhint: the PCs may lack gmx: add -p gromacs\n[]"},
+		{command: "if type lame; then lame; fi", want: "hint: no PC has lame: add -p lame\n[]"},
 		{command: "/usr/bin/ffmpeg; gromacs; echo gmx", want: "[]"},
 		{command: "pandoc", want: "warning: the PCs run their own pandoc, because … cannot provide pandoc for linux-64\nhint: …\n[]"},
 		{command: "gmx; ffmpeg", packages: "ffmpeg", want: "software: gromacs 2026.3, ffmpeg 9.0 (you have 5.1.6)\n[gromacs]"},
@@ -110,7 +110,7 @@ func TestChoosePython(t *testing.T) {
 		{command: "stray fit.py", want: "warning: the PCs run their own stray, not …\n[]"},
 		{command: "python3 -m json", want: "no known import needs …\n[]"},
 		{command: "python fit.py; gmx", want: "software from …/venv: python 3.…, gromacs 2026.3, numpy 1.0\n[python=3.… gromacs numpy==1.0]"},
-		{command: "python fit.py; gmx", count: onSome, want: "warning: … gmx, not …\nsoftware …\nhint: …; add -p python=3.…,gromacs,numpy==1.0\n[python=3.… numpy==1.0]"},
+		{command: "python fit.py; gmx", count: onSome, want: "warning: … gmx, not …\nsoftware …\nhint: …: add -p python=3.…,gromacs,numpy==1.0\n[python=3.… numpy==1.0]"},
 		{command: "python fit.py; pandoc", want: "warning: the PCs run their own pandoc, …\nhint: …\nsoftware …\n[python=3.… numpy==1.0]"},
 	}, choose)
 }
@@ -138,10 +138,10 @@ func TestReview(t *testing.T) {
 		{command: "python3 -m json; /usr/bin/python3 -c 'import numpy'"},
 		{command: "python3 fit.py", packages: "python=3.12, numpy", want: "software: python 3.12…, numpy 2.0 (you have 1.0)"},
 		{command: "runner", want: "warning: …\nhint: add to job.yaml: packages: [kernel==1.0, runner==1.0, numpy==1.0]"},
-		{command: "gmx", want: "hint: no PC has gmx; add to job.yaml: packages: [gromacs]"},
+		{command: "gmx", want: "hint: no PC has gmx: add to job.yaml: packages: [gromacs]"},
 		{command: "gmx", count: onAll},
 		{command: "ffmpeg", packages: "ffmpeg", want: "software: ffmpeg 9.0 (you have 5.1.6)"},
-		{command: "Rscript fit.R", packages: "r-base, r-mass", want: "software: …\nhint: …; add to packages in job.yaml: r-yaml==2.3.7"},
+		{command: "Rscript fit.R", packages: "r-base, r-mass", want: "software: …\nhint: …: add to packages in job.yaml: r-yaml==2.3.7"},
 	}, func(t *testing.T, r row, o Options) string {
 		must(t, Review(t.Context(), load(t, r.command, r.packages), o))
 		return ""
@@ -160,7 +160,7 @@ func TestRemedy(t *testing.T) {
 }
 
 func TestWithoutGridOrMicromamba(t *testing.T) {
-	check(t, []row{{command: "gmx", want: "cannot ask the grid …: offline\nhint: the PCs may lack gmx; add -p gromacs\n[]"}}, func(t *testing.T, r row, o Options) string {
+	check(t, []row{{command: "gmx", want: "cannot ask the grid …: offline\nhint: the PCs may lack gmx: add -p gromacs\n[]"}}, func(t *testing.T, r row, o Options) string {
 		t.Setenv("PATH", "")
 		notify := o.Notify
 		o.Count = func([]string) (map[string]tools.Count, error) { return nil, errors.New("offline") }

@@ -1,0 +1,50 @@
+package e2e_test
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"idlegrid/jobs/testenv"
+)
+
+// isBrief checks the number and width of the lines on standard error, apart from progress.
+func (o output) isBrief(t *testing.T, maxLines int) {
+	t.Helper()
+	if ownLines(o.stderr) > maxLines || regexp.MustCompile(`.{121}|; `).MatchString(o.stderr) {
+		t.Errorf("want at most %d lines of 120 characters, without semicolons:\n%s", maxLines, o.stderr)
+	}
+}
+
+func TestOneLineJobsAreBrief(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	g := nativeGrid(t, 1)
+	if err := os.CopyFS(g.path("project", "jobs", "examples", "delays"), os.DirFS(filepath.Join(examples, "delays"))); err != nil {
+		t.Fatal(err)
+	}
+	g.put(g.path("project", "mean.py"), g.findInManual("README.md", `(?s)cat >mean.py <<'END'\n(.*?)END\n`))
+	command, glob, _ := strings.Cut(g.findInManual("README.md", `(?m)^gridctl (parallel .*) && head`), "::: ")
+	files, err := fs.Glob(os.DirFS(g.path("project")), glob)
+	if err != nil {
+		t.Fatal(err)
+	}
+	readme := g.inProject(0, append(strings.Fields(strings.ReplaceAll(command, `"`, "")+":::"), files...)...)
+	readme.isBrief(t, 4)
+	readme.says(t, "mean.py", "readable by all machines", "submitted job ", "12 units accepted, wrote means.csv")
+	if text := g.must("gridctl", "describe", "parallel").stdout; !regexp.MustCompile(`(?s)state +sealed.*trial runs +\d of 12 units`).MatchString(text) {
+		t.Errorf("describe lacks the seal or the trial runs:\n%s", text)
+	}
+
+	g.inProject(2, "parallel", "sh", "absent.sh", "{}", ":::", "1", "2").isBrief(t, 6)
+	g.put(g.path("project", "fit.sh"), "echo $1\n")
+	g.put(g.path("project", "wrapper.sh"), "$(printf 's%s fi%s.%s' h t sh) $1\n")
+	unsent := g.inProject(3, "parallel", "sh", "wrapper.sh", "{}", ":::", "1", "2", "3")
+	unsent.says(t, "looked for fit.sh", "--input fit.sh", "3 of 3 units failed")
+	// On a busy machine, the job lasts long enough to show its first failure early.
+	unsent.stderr = regexp.MustCompile(`first failure: .*\n.*\n`).ReplaceAllString(unsent.stderr, "")
+	unsent.isBrief(t, 6)
+}
