@@ -45,6 +45,8 @@ func TestOneLineJobsAreBrief(t *testing.T) {
 	unsent := g.inProject(3, "parallel", "sh", "wrapper.sh", "{}", ":::", "1", "2", "3")
 	unsent.says(t, "looked for fit.sh", "--input fit.sh", "3 of 3 units failed")
 	// On a busy machine, the job lasts long enough to show its first failure early.
-	unsent.stderr = regexp.MustCompile(`first failure: .*\n.*\n`).ReplaceAllString(unsent.stderr, "")
-	unsent.isBrief(t, 6)
+	messages := regexp.MustCompile(`first failure: .*\n.*\n`).ReplaceAllString(unsent.stderr, "")
+	if strings.Count(messages, "No such file") != 1 || strings.Count(messages, "hint: ") != 1 || ownLines(messages) > 1+6 {
+		t.Errorf("want the units' error once, and at most six lines with one hint:\n%s", messages)
+	}
 }

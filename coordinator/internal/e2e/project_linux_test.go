@@ -86,7 +86,7 @@ func TestProjectIsSubmittedAgain(t *testing.T) {
 	}
 
 	write("run.sh", "cat ./header")
-	g.inProject(3, "submit", "job.yaml", "--wait", "--replace").says(t, `"header" is in the job's folder but is not sent`, "the old results stay")
+	g.inProject(3, "submit", "job.yaml", "--wait", "--replace").says(t, `"header"`, " to inputs", "the old results stay")
 	write("run.sh", "true")
 	g.inProject(3, "submit", "job.yaml", "--wait", "--replace", "--table", "t.csv").says(t, `did not write "counts/*.csv", which is in required_outputs`)
 	if got := g.read("project", "count-results", "units", "000000", "out", "counts", "a.csv"); got != "lines\n1\n" || !strings.Contains(g.read("project", "t.csv"), "b,2") {

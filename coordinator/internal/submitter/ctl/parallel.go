@@ -313,7 +313,7 @@ func (a *app) saveJob(yaml []byte, o parallelOptions) error {
 		return fmt.Errorf("write %s: %w", o.save, err)
 	}
 	o.export.Collect = "."
-	a.say("wrote %s; to run it: gridctl submit %[1]s --wait%s", argument(o.save), allowArguments(a.allow)+exportArguments(o.export))
+	a.say("wrote %s, which you can run with: gridctl submit %[1]s --wait%s", argument(o.save), allowArguments(a.allow)+exportArguments(o.export))
 	// The saved job names each match of a glob, so submit will not warn of private ones.
 	if file, err := jobfile.Read(nil, o.save, a.allow...); err != nil {
 		a.warn("the saved job cannot run yet: " + err.Error())

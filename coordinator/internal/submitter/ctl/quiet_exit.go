@@ -30,6 +30,6 @@ func (d *delivery) hintAtSuccessCodes() (allQuiet bool) {
 	if d.options.Temporary {
 		remedy = "pass --success-codes 0,1"
 	}
-	d.hint("grep, diff and similar programs answer \"no\" with exit code 1 and no error message; to accept that, " + remedy)
+	d.hint("grep, diff and similar programs answer \"no\" with exit code 1 and no error message: to accept that, " + remedy)
 	return others == 0
 }

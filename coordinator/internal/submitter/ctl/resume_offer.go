@@ -34,7 +34,7 @@ func (a *app) offerResume(ctx context.Context, timeout time.Duration) (resumed b
 		if agreed {
 			return true, a.resume(ctx, store, r.Job, resumeOptions{timeout: timeout})
 		} else if err == nil {
-			a.hint(fmt.Sprintf("this command is a new job; finish the earlier one with %s, or stop it with gridctl cancel %s", a.resumeCommand(r.Job), r.Job.Short()))
+			a.hint(fmt.Sprintf("this command is a new job: finish the earlier one with %s, or stop it with gridctl cancel %s", a.resumeCommand(r.Job), r.Job.Short()))
 		}
 		return false, err
 	}

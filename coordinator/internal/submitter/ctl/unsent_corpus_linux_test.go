@@ -172,7 +172,7 @@ func (c *unsentCase) run(t *testing.T) (warnings []string) {
 		t.Fatalf("the outputs differ: %t, but the unsent path is %q\ndirect:\n%s\ngridctl:\n%s\n%s", differs, c.unsent, want, got, stderr)
 	}
 	for line := range strings.Lines(stderr) {
-		// gridctl repeats its warnings at the end of a run.
+		// gridctl may repeat its warnings at the end of a run.
 		if line = strings.TrimSpace(line); strings.HasPrefix(line, "warning: ") && !slices.Contains(warnings, line) {
 			warnings = append(warnings, line)
 		}

@@ -152,7 +152,7 @@ func (a *app) noteUnverified(j *job.Job) {
 	case state != "":
 		a.warnf("these results may not have been verified, and a job that is %s cannot be", state)
 	default:
-		a.warnf("this command did not verify the results; the job has verify: %s%%, which its submitter runs with: gridctl verify %s",
+		a.warnf("this command did not verify the results, although the job has verify: %s%%, which its submitter runs with: gridctl verify %s",
 			strconv.FormatFloat(percent, 'f', -1, 64), j.ID().Short())
 	}
 }

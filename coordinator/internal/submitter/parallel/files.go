@@ -112,7 +112,7 @@ func (j *Job) filesNamedBy(w word, text string) (files []string, err error) {
 		names = visibleMatches(text)
 		if calls.HasOnlyWildcards(text) && (!w.IsGlob || !w.Role.MayBeRead()) {
 			if !w.IsGlob && len(names) > 0 { // Package unsent warns of the globs that a shell expands.
-				j.warn(fmt.Sprintf("%.40q is taken for text, and sends no files; if the program expands it, send them with --input", text))
+				j.warn(fmt.Sprintf("%.40q is taken for text, and sends no files: if the program expands it, send them with --input", text))
 			}
 			return nil, nil
 		}

@@ -45,7 +45,7 @@ func (j *Job) recordExclusion(w word) {
 		return
 	}
 	if i := slices.IndexFunc(names, exists); i >= 0 {
-		j.warn(fmt.Sprintf("%s is not sent, because the command excludes it; if the program reads it, pass --input %s", names[i], shellQuoted(w.Value)))
+		j.warn(fmt.Sprintf("%s is not sent, because the command excludes it: if the program reads it, pass --input %s", names[i], shellQuoted(w.Value)))
 	}
 }
 
@@ -98,5 +98,5 @@ func (j *Job) CheckExclusions(files []sent.File) string {
 	if len(found) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("the job includes %s, which the command excludes; folders and globs are sent whole, so name only the files that it needs", sent.List(found))
+	return fmt.Sprintf("the job includes %s, which the command excludes: folders and globs are sent whole, so name only the files that it needs", sent.List(found))
 }

@@ -36,7 +36,7 @@ func (j *Job) findSoftware(list calls.List, words []word) {
 	}
 	for _, name := range j.Programs {
 		if calls.LanguageOfProgram(name) == calls.Python && strings.Contains(name, "/") && pythonenv.DirOf(name) != "" {
-			j.warn(name + " works only on this computer; activate its environment, and write python instead")
+			j.warn(name + " works only on this computer: activate its environment, and write python instead")
 		}
 	}
 	j.calls = list

@@ -67,7 +67,7 @@ func (w *windowsLine) checkCase(pattern string) {
 	}
 	matches, _ := winpath.Glob(w.folder, pattern) // Loading the job reports a folder that cannot be read.
 	if i := slices.IndexFunc(matches, func(name string) bool { return !doublestar.MatchUnvalidated(winpath.ToSlash(pattern), name) }); i >= 0 {
-		w.job.warn(fmt.Sprintf("%s does not match %s here, because the PCs compare names exactly; name that file too", pattern, matches[i]))
+		w.job.warn(fmt.Sprintf("%s does not match %s here, because the PCs compare names exactly: name that file too", pattern, matches[i]))
 	}
 }
 
@@ -190,7 +190,7 @@ func (w *windowsLine) convertPath(text, example string, role calls.Role) (conver
 	case kind == winpath.New || role == calls.Output:
 		return winpath.ToSlash(text), true
 	case kind == winpath.Possible:
-		w.warnOnce("%s is passed with its backslashes; if it is a path, write it with /", text)
+		w.warnOnce("%s is passed with its backslashes: if it is a path, write it with /", text)
 	}
 	return text, false
 }

@@ -115,7 +115,7 @@ func (w *windowsLine) convertCommand(words []string) ([]string, error) {
 			return nil, err
 		}
 		if matches[0] != t.text {
-			w.job.warn(fmt.Sprintf("the program gets the names that %s matches; if it expands wildcards itself, pass -q", t.text))
+			w.job.warn(fmt.Sprintf("the program gets the names that %s matches: if it expands wildcards itself, pass -q", t.text))
 		}
 		for i := range matches {
 			if replacement.MatchString(matches[i]) {

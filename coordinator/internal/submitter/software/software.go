@@ -135,7 +135,11 @@ func (s *survey) warnOfPersonalPrograms(declined []program) {
 	isUncovered := func(p program) bool { return p.origin == fromPC || p.origin == fromTable && !p.isOnNoPC() }
 	for _, p := range append(s.selected(isUncovered), declined...) {
 		if isPersonal(p.path) && s.ProjectFile == "" {
-			s.warn("the PCs run their own %s, not %s: send a program in this folder by its relative path, or install it with -p", p.name, p.path)
+			remedy := "send a program in this folder by its relative path, or install it with -p"
+			if len(p.packages) > 0 {
+				remedy = "choose a version with -p"
+			}
+			s.warn("the PCs run their own %s, not %s: %s", p.name, p.path, remedy)
 		}
 	}
 }

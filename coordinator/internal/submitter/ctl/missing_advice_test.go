@@ -1,0 +1,28 @@
+package ctl
+
+import (
+	"strings"
+	"testing"
+
+	"idlegrid/coordinator/internal/submitter/jobfile"
+	"idlegrid/coordinator/internal/submitter/unsent"
+)
+
+func TestAMissingFileGetsOneRemedy(t *testing.T) {
+	var stderr strings.Builder
+	a, advice := &app{stderr: &stderr}, jobfile.Advice{Cause: "not sent", Input: "d/a", Folder: "d"}
+	if got := a.adviceText(advice); !strings.Contains(got, `add it to inputs, or add "d" to folders`) {
+		t.Errorf("for a job.yaml: %q", got)
+	}
+	a.oneLine = &oneLineJob{}
+	if got := a.adviceText(advice); got != "not sent: send it with --input" {
+		t.Errorf("for a one-line job: %q", got)
+	}
+	for _, warning := range []string{"before", "after"} {
+		a.warnOfMissing(warning, []unsent.Missing{{Kind: unsent.File, Name: "d/a"}}, "")
+	}
+	a.hint(a.adviceText(advice))
+	if got := stderr.String(); strings.Count(got, "warning: ") != 2 || strings.Count(got, "hint: ") != 1 {
+		t.Errorf("got %q", got)
+	}
+}
