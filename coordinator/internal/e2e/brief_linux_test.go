@@ -42,11 +42,13 @@ func TestOneLineJobsAreBrief(t *testing.T) {
 	g.inProject(2, "parallel", "sh", "absent.sh", "{}", ":::", "1", "2").isBrief(t, 6)
 	g.put(g.path("project", "fit.sh"), "echo $1\n")
 	g.put(g.path("project", "wrapper.sh"), "$(printf 's%s fi%s.%s' h t sh) $1\n")
-	unsent := g.inProject(3, "parallel", "sh", "wrapper.sh", "{}", ":::", "1", "2", "3")
-	unsent.says(t, "looked for fit.sh", "--input fit.sh", "3 of 3 units failed")
-	// On a busy machine, the job lasts long enough to show its first failure early.
-	messages := regexp.MustCompile(`first failure: .*\n.*\n`).ReplaceAllString(unsent.stderr, "")
-	if strings.Count(messages, "No such file") != 1 || strings.Count(messages, "hint: ") != 1 || ownLines(messages) > 1+6 {
-		t.Errorf("want the units' error once, and at most six lines with one hint:\n%s", messages)
+	for values, ending := range map[string]string{"1 2 3": "3 of 3 units failed", "1 2 3 4 5 6 7 8 ::: 1 2 3 4 5 6 7 8": "the job is held after"} {
+		unsent := g.inProject(3, strings.Fields("parallel sh wrapper.sh ::: "+values)...)
+		unsent.says(t, "looked for fit.sh", "--input fit.sh", ending)
+		// On a busy machine, the job lasts long enough to show its first failure and its hold early.
+		messages := regexp.MustCompile(`(first failure:|job .* is held because) .*\n.*\n`).ReplaceAllString(unsent.stderr, "")
+		if strings.Count(messages, "No such file") != 1 || strings.Count(messages, "hint: ") != 1 || ownLines(messages) > 1+6 {
+			t.Errorf("want the units' error once, and at most six lines with one hint:\n%s", messages)
+		}
 	}
 }

@@ -302,6 +302,10 @@ func (d *delivery) showUnsealed(ctx context.Context, needsChange bool) {
 	}
 }
 
+func (d *delivery) isHeldOneLine() bool {
+	return d.options.Temporary && d.waiting != nil && d.waiting.state == gridclient.StateHeld
+}
+
 // unlessHeld puts the release of a held job before a command that needs its units to run.
 func (d *delivery) unlessHeld(ctx context.Context, command string) string {
 	if d.job.Status(ctx).State == gridclient.StateHeld || d.job.IsHeld() {

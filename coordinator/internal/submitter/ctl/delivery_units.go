@@ -78,6 +78,13 @@ func (d *delivery) showUnits(ctx context.Context) error {
 	switch t := listMissing(d.Rows); {
 	case t.failed == t.units && len(t.failures.listed) == 1 && (d.options.Temporary || d.job != nil && d.job.Ended() == ""):
 		return &incompleteError{jobs.Errorf(jobs.Internal, "%d of %s failed (%s)%s", t.failed, count(t.units, "unit"), brief(t.failures.listed[0].reason), place)}
+	case t.accepted()+t.unwritten == 0 && t.failed > 0 && d.isHeldOneLine():
+		cause := " (" + brief(t.failures.listed[0].reason) + ")"
+		if len(t.failures.listed) > 1 {
+			d.showGroups(t.failures, index)
+			cause = ""
+		}
+		return &incompleteError{jobs.Errorf(jobs.Internal, "the job is held after %d of %s failed%s%s", t.failed, count(t.units, "unit"), cause, place)}
 	case t.accepted() < t.units:
 		d.showGroups(t.failures, index)
 		d.showGroups(t.unavailable, index)

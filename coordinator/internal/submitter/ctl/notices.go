@@ -65,7 +65,7 @@ func (n *notices) next(ctx context.Context, all []job.Status) (lines []notice.No
 		if n.giveUp != nil && n.giveUp(s.Status) {
 			continue
 		}
-		if reason := waitReason(s.Status); reason.Text != "" && reason != n.reasons[s.Job] {
+		if reason := waitReason(s.Status); reason.Text != "" && reason != n.reasons[s.Job] && !n.failsAtOnce(s.Status) {
 			lines, n.reasons[s.Job] = append(lines, reason), reason
 		}
 		lines = append(lines, n.nextTimings(ctx, s)...)
@@ -79,7 +79,12 @@ func (n *notices) isFailureDue(s gridclient.Status) bool {
 	if n.oneLine == nil {
 		return !s.Complete()
 	}
-	return s.State == gridclient.StateRunning && time.Since(s.Created) >= failureDelay
+	return (s.State == gridclient.StateRunning || s.State == gridclient.StateHeld) && !s.Over() && time.Since(s.Created) >= failureDelay
+}
+
+// failsAtOnce reports whether a one-line job is about to end because its first units have all failed. Its error explains the hold.
+func (n *notices) failsAtOnce(s gridclient.Status) bool {
+	return n.oneLine != nil && s.State == gridclient.StateHeld && s.FailureLimit && !s.Stranded && s.Accepted == 0 && !n.isFailureDue(s)
 }
 
 func (n *notices) nextTimings(ctx context.Context, s job.Status) (lines []notice.Notice) {

@@ -99,7 +99,7 @@ func Translate(args []string, stdin io.Reader, o Options) (*Job, error) {
 		j.warn("the options in $PARALLEL do not apply to gridctl")
 	}
 	if n, err := strconv.Atoi(o.Jobs); err == nil && n == 1 && !strings.HasPrefix(o.Jobs, "+") { // +1 is one more than there are cores.
-		j.warn("-j1 has no effect: units are independent, so they run at the same time and do not see each other's files; " +
+		j.warn("-j1 has no effect: units are independent, so they run at the same time and do not see each other's files: " +
 			"join commands that depend on each other with &&")
 	}
 	w := &writer{}
