@@ -397,11 +397,10 @@ func (l *Ledger) count(i uint64, entries []entry, unit uint64, by int) {
 	if v.differs {
 		l.tally.differs += n
 	}
-	if v.status == Failed && v.from.quiet {
-		l.tally.quiet += n
-	}
-	if v.status == Failed && v.from.stopped {
+	if v.status == Failed && v.stopped {
 		l.tally.stopped += n
+	} else if v.status == Failed && v.from.quiet {
+		l.tally.quiet += n
 	}
 	for i := range entries {
 		l.tally.cpu += n * micros(entries[i].times.CPU)

@@ -1,7 +1,6 @@
 package ledger
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -37,6 +36,7 @@ type verdict struct {
 	from     *entry // of an accepted unit its outcome, else its last failure, if any
 	differs  bool
 	ruled    bool
+	stopped  bool
 	attempts uint32
 }
 
@@ -71,7 +71,7 @@ func (l *Ledger) judge(entries []entry, unit uint64) verdict {
 		} else if l.terms.isFailed(entries, failures) {
 			v.status = Failed
 		}
-		v.from = cmp.Or(furthestStop(entries), v.from)
+		v.noteStops(entries)
 	}
 	v.differs = v.differs && v.status == Accepted
 	return v

@@ -1,6 +1,8 @@
 package ledger
 
 import (
+	"cmp"
+
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
@@ -47,16 +49,23 @@ func StopWithoutRun(m *manifest.Manifest, unit uint64, attempt uint32) record.Bu
 // isRun reports whether a program ran for the entry.
 func (e *entry) isRun() bool { return !e.stopped || !e.outcome.IsZero() }
 
-// furthestStop returns the stopped run that has lasted longest, or else a stop without a run, or nil.
-func furthestStop(entries []entry) (best *entry) {
+// noteStops marks a unit without a success as stopped if any entry says so. Its failure is then the stopped run that has lasted
+// longest. If no run was stopped, an earlier failure tells the user more than the stop.
+func (v *verdict) noteStops(entries []entry) {
+	var longest, earlier *entry
 	for i := range entries {
-		e := &entries[i]
-		if !e.stopped || e.report.author.revoked {
-			continue
-		}
-		if best == nil || e.isRun() && (!best.isRun() || e.times.Wall > best.times.Wall) {
-			best = e
+		switch e := &entries[i]; {
+		case e.failure == 0 || e.report.author.revoked:
+		case !e.stopped:
+			earlier = e
+		default:
+			v.stopped = true
+			if e.isRun() && (longest == nil || e.times.Wall > longest.times.Wall) {
+				longest = e
+			}
 		}
 	}
-	return best
+	if v.stopped {
+		v.from = cmp.Or(longest, earlier, v.from)
+	}
 }

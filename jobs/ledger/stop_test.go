@@ -22,12 +22,15 @@ func TestStoppedUnit(t *testing.T) {
 		ledger.MakeStopsFinal(r, &manifest.Manifest{Bundle: job.Bundle, Retries: job.Retries})
 		return by(agent, r)
 	}
+	failed := by("a", reportOf("a", job.First, 0, "an error"))
+	failed.report.Bundles[0].Units[0].Failure.Kind = jobs.FailureExit
 	for name, c := range map[string]struct {
 		records []said // the first one counts
 		status  ledger.Status
 		tries   int
 	}{
 		"waiting":              {[]said{stop("a", 0)}, ledger.Failed, 1},
+		"waiting for a retry":  {[]said{failed, stop("b", 0)}, ledger.Failed, 1},
 		"running":              {[]said{stop("a", time.Hour), stop("b", 0), stop("c", 0)}, ledger.Failed, 1},
 		"copied":               {[]said{stop("b", time.Hour), stop("a", time.Minute), stop("c", time.Minute)}, ledger.Failed, 3},
 		"successful elsewhere": {[]said{by("b", reportOf("b", job.First, 0, "x")), stop("a", time.Hour), stop("c", 0)}, ledger.Accepted, 2},
@@ -44,7 +47,7 @@ func TestStoppedUnit(t *testing.T) {
 				t.Errorf("%s: got the tries %+v", name, tries)
 			}
 			for _, h := range l.Histories() {
-				if h != (ledger.History{Successes: 1}) {
+				if h.RecentFailures+h.EarlierFailures > 0 {
 					t.Errorf("%s: the stop counts against an agent: %+v", name, h)
 				}
 			}

@@ -17,7 +17,7 @@ type Unit struct {
 	Failure  jobs.Failure // the last one, of a unit without an accepted outcome; its text is in the report
 	Differs  bool         // accepted, and there are other outcomes as well
 	Ruled    bool         // accepted by a ruling
-	Stopped  bool         // Failure is StoppedFailure
+	Stopped  bool         // a person has ended it; Failure is StoppedFailure, or an earlier one if it was not running
 	Attempts uint32       // attempts that anything was reported of
 	From     ReportRef    // where Outcome and Failure come from; zero if there is neither
 }
@@ -74,7 +74,7 @@ func (l *Ledger) Unit(unit uint64, now time.Time) Unit {
 		Differs: v.differs, Ruled: v.ruled, Attempts: v.attempts,
 	}
 	if v.from != nil {
-		u.Outcome, u.From, u.Failure.Kind, u.Stopped = v.from.outcome, l.ref(v.from), v.from.failure, v.from.stopped
+		u.Outcome, u.From, u.Failure.Kind, u.Stopped = v.from.outcome, l.ref(v.from), v.from.failure, v.stopped
 	}
 	if s := l.whole(now); s != 0 {
 		u.Status = s

@@ -32,6 +32,7 @@ func (w *Worker) stopUnits(now time.Time) {
 			for _, u := range s.leases.TakeMatching(j.IsStopped) {
 				w.outbox.Add(s.outbox, u.Bundle, outbox.Result{Report: record.UnitReport{Unit: u.Number, Failure: ledger.StoppedFailure()}}, now)
 			}
+			w.outbox.ExpediteUnits(s.outbox, j.IsStopped, now) // A success must arrive before another agent reports the stop.
 		}
 	}
 }

@@ -28,3 +28,16 @@ func TestStopEndsRunningAndQueuedUnitsButNotTheirBundle(t *testing.T) {
 		}
 	})
 }
+
+func TestStopOfAFinishedUnitHastensItsReport(t *testing.T) {
+	withRig(t, func(r *rig) {
+		job := r.submit(9, inBundlesOf(9))
+		r.pass(2*time.Minute + 10*time.Second)
+		before := r.counts(job).Accepted
+		r.agent.Stop(job.ID, 1)
+		r.Wake(job.ID)
+		if r.pass(10 * time.Second); before != 1 || r.counts(job).Accepted != 2 {
+			t.Errorf("%d units were accepted before the stop, and afterwards: %+v", before, r.counts(job))
+		}
+	})
+}

@@ -7,11 +7,16 @@ import (
 
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/manifest"
 	gridv1 "idlegrid/proto/grid/v1"
 )
 
 // MaxUnfinishedUnits bounds the unfinished units that a summary lists.
 const MaxUnfinishedUnits = 10000
+
+// MaxReportWait is how long a worker lets finished units wait for the rest of their bundle. A crash then loses no more work than it
+// does of a unit with checkpoints.
+const MaxReportWait = manifest.DefaultCheckpoint
 
 // CompareUnfinished orders units by their run time, longest first, and then by state and number.
 func CompareUnfinished(a, b *gridv1.UnfinishedUnit) int {
@@ -23,8 +28,9 @@ func (l *lender) listUnfinished(led *ledger.Ledger, most int, now time.Time) []*
 	var list []*gridv1.UnfinishedUnit
 	plain := map[gridv1.UnitState]int{} // counts the units that rank only by their numbers
 	add := func(bundle uint64) {
-		for i, unit := range led.OpenUnits(bundle, now) {
-			u := l.describeUnit(bundle, unit, i == 0, now)
+		open := led.OpenUnits(bundle, now)
+		for _, unit := range open {
+			u := l.describeUnit(bundle, unit, len(open) == 1, now)
 			if u.GetMinutes() == 0 {
 				if plain[u.GetState()]++; plain[u.GetState()] > most {
 					continue
@@ -42,15 +48,16 @@ func (l *lender) listUnfinished(led *ledger.Ledger, most int, now time.Time) []*
 	return list[:min(len(list), most)]
 }
 
-// describeUnit uses only facts that do not change while a leased unit is frozen. Heartbeats describe whole bundles, so only the
-// first open unit of a bundle is known to run.
-func (l *lender) describeUnit(bundle, unit uint64, isFirst bool, now time.Time) *gridv1.UnfinishedUnit {
+// describeUnit uses only facts that do not change while a leased unit is frozen. Heartbeats describe whole bundles, so a unit
+// is known to run only if it is its bundle's only open unit, or has been the first one for longer than a result waits for its report.
+func (l *lender) describeUnit(bundle, unit uint64, isOnly bool, now time.Time) *gridv1.UnfinishedUnit {
 	u := &gridv1.UnfinishedUnit{Unit: unit}
 	if timed := l.runs.units[bundle]; timed != nil && timed.unit == unit {
 		u.Minutes, u.Restarts = wholeMinutes(timed.longest), timed.restarts
 	}
 	hasStarted := func(g grant) bool { return g.progressAt(now).ownTime() > 0 }
-	if grants := l.leases.grants[bundle]; isFirst && slices.ContainsFunc(grants, hasStarted) {
+	isCurrent := isOnly || u.GetMinutes() > wholeMinutes(MaxReportWait)
+	if grants := l.leases.grants[bundle]; isCurrent && slices.ContainsFunc(grants, hasStarted) {
 		u.State = gridv1.UnitState_UNIT_STATE_RUNNING
 	} else if len(grants) > 0 {
 		u.State = gridv1.UnitState_UNIT_STATE_LEASED

@@ -135,7 +135,7 @@ func (o *Outbox) Add(s *Shard, b *lease.Bundle, r Result, now time.Time) {
 	if s.closed {
 		delete(o.open, b)
 		o.discard(p, now)
-	} else if b.Complete() || p.bytes >= PackBytes || stopped {
+	} else if b.Complete() || p.bytes >= PackBytes {
 		o.Expedite(b, now)
 	}
 }
@@ -152,6 +152,15 @@ func (o *Outbox) Expedite(b *lease.Bundle, now time.Time) {
 		o.readySince = now
 	}
 	o.ready = append(o.ready, p)
+}
+
+// ExpediteUnits is Expedite for the bundles of a shard in which a finished unit matches.
+func (o *Outbox) ExpediteUnits(s *Shard, matches func(unit uint64) bool, now time.Time) {
+	for b, p := range o.open {
+		if p.shard == s && slices.ContainsFunc(p.results, func(r Result) bool { return matches(r.Report.Unit) }) {
+			o.Expedite(b, now)
+		}
+	}
 }
 
 // FlushNow ends the wait of all ready results.

@@ -8,15 +8,15 @@ import (
 
 	"idlegrid/agent/executor"
 	"idlegrid/agent/internal/worker/lease"
+	"idlegrid/agent/peer/steward"
 	"idlegrid/jobs"
 	"idlegrid/jobs/manifest"
 	"idlegrid/jobs/record"
 )
 
 const (
-	// maxPartAge is how long finished units wait for the rest of their bundle. A crash then loses no more work than it does
-	// of a unit with checkpoints.
-	maxPartAge = manifest.DefaultCheckpoint
+	// maxPartAge is how long finished units wait for the rest of their bundle.
+	maxPartAge = steward.MaxReportWait
 	// maxReportBytes bounds the estimated size of a report's results. It is below record.MaxPayload, and above the size of
 	// the largest bundle without failure messages.
 	maxReportBytes = 3 << 19
