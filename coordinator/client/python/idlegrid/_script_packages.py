@@ -18,6 +18,7 @@ from typing import Any
 from ._distributions import editable_distribution, file_stem, installed_files, is_editable, metadata_of, package_files
 from ._errors import GridError
 from ._imports import Dependencies, executed_code, find_dependencies, imported_by_tree, normalize
+from ._notice import Notice, info, warning
 from ._packages import DATA_PACKAGES, PackageChooser, Unavailable, project_of, required_by
 from ._program_imports import entry_modules, notebook_code
 
@@ -38,6 +39,14 @@ def _send(**message: object) -> None:
     print("\n" + json.dumps(message), flush=True)  # Start-up code of the environment may have printed a part of a line.
 
 
+def _notify(notice: Notice) -> None:
+    _send(note={"Kind": notice.level, "Text": notice.text, "Hint": notice.hint})
+
+
+def _warn(text: str, hint: str) -> None:
+    _notify(warning(text, hint))
+
+
 def _receive() -> dict[str, Any]:
     message: dict[str, Any] = json.loads(sys.stdin.buffer.readline())
     return message
@@ -53,8 +62,8 @@ def _parse_inline(code: list[str]) -> list[ast.Module]:
             unparsed.append(text)
     if unparsed:
         others = f" and {len(unparsed) - 1} more" if unparsed[1:] else ""
-        _send(note=f"warning: cannot read the imports of -c {unparsed[0][:60]!r}{others}, so packages may be missing; "
-                   "x stands for a computed part; pass values as arguments, or list the packages with -p")
+        _warn(f"cannot read the imports of -c {unparsed[0][:60]!r}{others}, so packages may be missing",
+              "pass values as arguments, or list the packages with -p (x stands for a computed part)")
     return trees
 
 
@@ -63,8 +72,8 @@ def _warn_of_unread(modules: set[str], files: list[str]) -> None:
     found = {part for name in files for part in Path(name).with_suffix("").parts} | {"__main__"}
     tops = {module.partition(".")[0] for module in modules} - found
     if unread := sorted(top for top in tops if not top.isidentifier() or not importlib.util.find_spec(top)):
-        _send(note=f"warning: cannot follow the module {unread[0]} of -m or -c, so files and packages may be missing; "
-                   "list its packages with -p, and send any missing files with --input")
+        _warn(f"cannot follow the module {unread[0]} of -m or -c, so files and packages may be missing",
+              "list its packages with -p, and send any missing files with --input")
 
 
 def _imported_modules(request: dict[str, Any]) -> set[str]:
@@ -76,7 +85,7 @@ def _imported_modules(request: dict[str, Any]) -> set[str]:
         dotted = ".".join(Path(name).with_suffix("").parts).removesuffix(".__main__")
         trees.append(executed_code(ast.parse(Path(name).read_bytes(), name), is_main=name in scripts or dotted in modules))
     notebooks = request.get("notebooks", [])
-    trees += [tree for name in notebooks for tree in notebook_code(name, lambda notice: _send(note=str(notice)))]
+    trees += [tree for name in notebooks for tree in notebook_code(name, _notify)]
     # gridctl has followed the relative imports, and find_dependencies skips the package __main__.
     imported = set(modules).union(*(imported_by_tree(tree, "__main__") for tree in trees))
     nodes = [node for tree in trees for node in ast.walk(tree)]
@@ -134,9 +143,9 @@ def _editable_installs(needed: Dependencies, sent: set[Path]) -> dict[str, Files
                 members, links = package_files(path.parent)
                 files.update({f"{top}/{file.relative_to(path.parent).as_posix()}": file for file in members})
                 if links:
-                    _send(note=f"warning: the units will not have the links in the package {top}, such as {links[0]}; replace them by copies")
+                    _warn(f"the units will not have the links in the package {top}, such as {links[0]}", "replace them by copies")
         else:
-            _send(note=f"warning: the units will not have the module {top} ({path}); install it with pip but without -e, or copy it here")
+            _warn(f"the units will not have the module {top} ({path})", "install it with pip but without -e, or copy it here")
     return installs
 
 
@@ -148,8 +157,8 @@ def _warn_of_unsent_data(request: dict[str, Any]) -> None:
         if is_top and editable_distribution(path.parent.name, path.resolve(), tuple(sys.path)):
             files, links = package_files(path.parent)
             if data := [file for file in files + links if file.is_file() and file.suffix not in _CODE_SUFFIXES and file not in sent]:
-                _send(note=f"warning: the units will not have the data of the package {path.parent.name}, such as {data[0].as_posix()}; "
-                           "if they need it, send it with --input")
+                _warn(f"the units will not have the data of the package {path.parent.name}, such as {data[0].as_posix()}",
+                      "if they need it, send it with --input")
 
 
 def _write_wheel(project: str, files: Files, folder: Path) -> dict[str, object]:
@@ -173,7 +182,7 @@ def _choose(request: dict[str, Any], imported: set[str], followed: set[str]) -> 
     needed = _find_needed(imported, followed)
     editable = _editable_installs(needed, {Path(name).resolve() for name in request.get("imports", [])})
     for name in editable:
-        _send(note=f"sending your copy of {name}, because it is an editable install")
+        _notify(info(f"sending your copy of {name}, because it is an editable install"))
 
     def propose(pins: set[str], copied: set[str]) -> None:
         if copied != followed:  # Private packages often declare no dependencies, so their imports count too.
@@ -187,7 +196,7 @@ def _choose(request: dict[str, Any], imported: set[str], followed: set[str]) -> 
             raise Unavailable(refusal["package"], refusal["reason"])
 
     skipped = {name for name in required_by(needed.distributions, set()) if is_editable(importlib.metadata.distribution(name))}
-    chooser = PackageChooser(lambda notice: _send(note=str(notice)), "to send yours, use --save and add its wheel to the job", set(), skipped)
+    chooser = PackageChooser(_notify, "to send yours, use --save and add its wheel to the job", set(), skipped)
     chooser.choose(needed.distributions, imported.union(DATA_PACKAGES), followed, propose)
 
 

@@ -125,7 +125,8 @@ class Sent:
         self._checked_files, names = len(files), sorted(description["names"])
         if names != self._announced_names or len(files) >= 2 * self._announced_files:
             total = "" if self._announced_names is None else "a total of "
-            self._progress.note(info(f"sending the calls' code and values, and {total}{description['summary']}"))
+            phrase = description.get("phrase", description["summary"])  # An older gridctl has no phrase.
+            self._progress.note(info(f"sending the calls' code and values, and {total}{phrase}"))
             self._announced_names, self._announced_files = names, len(files)
 
 

@@ -28,8 +28,8 @@ class Announcements(GridTest):
 
     def test_named_files_get_one_line(self):
         self.assertEqual(self.messages(str, "data/a.csv", "data/a.csv", inputs=".env", env={"RATE": "2"}, group="hr"), [
-            "sending the calls' code and values, and 2 files (0 bytes): .env, data/a.csv; 1 variable: RATE; "
-            "the job is encrypted for this login and the machines of group hr"])
+            "sending the calls' code and values, and 2 files (0 bytes): .env, data/a.csv, and 1 variable: RATE, "
+            "encrypted for this login and the machines of group hr"])
 
     def test_private_files_get_one_warning(self):
         sys.path.insert(0, str(self.project / "src"))

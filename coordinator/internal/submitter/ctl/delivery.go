@@ -71,6 +71,9 @@ func (d *delivery) run(ctx context.Context, source deliver.Source, hooks deliver
 	}
 	if d.oneLine != nil {
 		hooks.Replay = d.oneLine.replay
+		if isTerminal(d.stderr) { // A file or a pipe gets all that a direct run would write.
+			d.oneLine.shownErrors = map[jobs.Digest]bool{}
+		}
 	}
 	d.Report, err = deliver.Run(ctx, source, d.options.Options, hooks)
 	checks.close()

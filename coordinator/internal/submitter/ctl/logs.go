@@ -137,7 +137,9 @@ func (a *app) unitLogs(ctx context.Context, g *gridclient.Client, u loggedUnit, 
 	}
 	t := tries[0]
 	err = printTry(ctx, g, u, t, printer)
-	if t.Failure.Failed() { // also where nobody has what it wrote
+	if ledger.IsStopped(t.Failure) && t.Outcome.IsZero() {
+		a.say("unit %d was stopped, and no PC returned any output", u.number)
+	} else if t.Failure.Failed() { // also where nobody has what it wrote
 		a.say("unit %d failed in attempt %d on agent %s: %s", u.number, t.From.Attempt, t.From.Author.Short(), clean(t.Failure.String()))
 	}
 	return err

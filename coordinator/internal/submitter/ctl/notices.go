@@ -104,12 +104,12 @@ func (n *notices) nextTimings(ctx context.Context, s job.Status) (lines []notice
 	return lines
 }
 
-// firstFailure describes a unit whose last run failed, if there is one.
+// firstFailure describes a unit whose last run failed, if there is one. A stop is no news to the user.
 func firstFailure(ctx context.Context, j *job.Job) []string {
 	var i uint64
 	var u job.Unit
 	err := j.EachUnit(ctx, func(number uint64, unit job.Unit) {
-		if !u.Failure.Failed() {
+		if !u.Failure.Failed() && !ledger.IsStopped(unit.Failure) {
 			i, u = number, unit
 		}
 	})

@@ -28,7 +28,7 @@ type oneLineJob struct {
 
 	pipedDigest []byte // of the input of --pipe
 	log         bytes.Buffer
-	shownErrors map[jobs.Digest]bool // the standard error of failed units
+	shownErrors map[jobs.Digest]bool // the standard error of failed units; nil if repeated ones are printed too
 	typed       *manifest.Spec       // the job without the packages of addSoftware; nil if that had nothing to decide
 }
 
@@ -48,7 +48,7 @@ func (j *oneLineJob) replay(folder *results.Folder, unit uint64, stdout, stderr 
 	}
 	var messages bytes.Buffer
 	err = folder.CopyOutput(unit, out, &taggedOutput{to: &messages, tag: out.tag})
-	if meta.Failure == nil || j.isNewError(messages.Bytes()) {
+	if meta.Failure == nil || j.shownErrors == nil || j.isNewError(messages.Bytes()) {
 		_, writeErr := messages.WriteTo(stderr)
 		err = errors.Join(err, writeErr)
 	}
@@ -65,9 +65,6 @@ func (j *oneLineJob) replay(folder *results.Folder, unit uint64, stdout, stderr 
 
 // isNewError reports whether no earlier failed unit had exactly this standard error.
 func (j *oneLineJob) isNewError(stderr []byte) bool {
-	if j.shownErrors == nil {
-		j.shownErrors = map[jobs.Digest]bool{}
-	}
 	digest := jobs.DigestOf(stderr)
 	isNew := !j.shownErrors[digest]
 	j.shownErrors[digest] = true

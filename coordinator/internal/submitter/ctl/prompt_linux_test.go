@@ -17,6 +17,7 @@ import (
 	"idlegrid/agent/peer"
 	"idlegrid/agent/peer/identity"
 	"idlegrid/coordinator/internal/submitter/ctl"
+	"idlegrid/jobs/testenv"
 )
 
 // openTerminal returns the two ends of a terminal: a person's and a program's.
@@ -193,6 +194,20 @@ func TestQuestionsAboutResuming(t *testing.T) {
 	} {
 		if seen := inShell(t, dir, step.command, step.answer); !regexp.MustCompile("(?s)" + step.want).MatchString(seen) {
 			t.Errorf("%s, answered %q: %q, expected %q", step.command, step.answer, seen, step.want)
+		}
+	}
+}
+
+func TestOnlyATerminalShowsEqualErrorsOnce(t *testing.T) {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	t.Setenv("TERM", "xterm")
+	if seen := inShell(t, t.TempDir(), "gridctl parallel --local true ::: 1", ""); !strings.Contains(seen, "exit code 0") {
+		testenv.Missing(t, "the sandbox does not work here: %s", seen)
+	}
+	for redirect, want := range map[string]int{"": 1, " 2>&1 | cat": 3} {
+		seen := inShell(t, t.TempDir(), "gridctl parallel --local 'echo same error >&2; exit 2; : {}' ::: 1 2 3"+redirect, "")
+		if got := strings.Count(seen, "same error"); got != want {
+			t.Errorf("the error appears %d times, expected %d: %s", got, want, seen)
 		}
 	}
 }

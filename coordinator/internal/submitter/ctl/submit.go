@@ -180,7 +180,11 @@ func (a *app) submitLoaded(ctx context.Context, g *gridclient.Client, loaded *lo
 	if o.results.Temporary { // Other commands print the ID on standard output.
 		name = "job " + j.ID().Short()
 	}
-	a.say("submitted %s: %s, results kept until %s", name, count(m.Units, "unit"), untilText(m.Expires))
+	until := untilText(m.Expires)
+	if o.results.Wait && (o.results.Seal == deliver.SealSoon || o.results.Seal == deliver.SealNow) {
+		until = "delivered, or " + until
+	}
+	a.say("submitted %s: %s, results kept until %s", name, count(m.Units, "unit"), until)
 	switch why := submitted.Reply.GetWhy(); {
 	case submitted.Reply.GetSeeded() > 0:
 	case why != "":

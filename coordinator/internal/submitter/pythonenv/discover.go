@@ -44,17 +44,9 @@ type request struct {
 
 // message is a line from Python, with one field set. The reply to a proposal is a refusal, or null.
 type message struct {
-	Note     string  `json:"note"`
-	Error    string  `json:"error"`
-	Proposal *Choice `json:"proposal"`
-}
-
-// notice translates a note, which Python has formatted for printing.
-func (m message) notice() notice.Notice {
-	if text, isWarning := strings.CutPrefix(m.Note, notice.Notice{Kind: notice.Warning}.String()); isWarning {
-		return notice.Warningf("%s", text)
-	}
-	return notice.Infof("%s", m.Note)
+	Note     notice.Notice `json:"note"`
+	Error    string        `json:"error"`
+	Proposal *Choice       `json:"proposal"`
 }
 
 // refusal names a package that conda-forge cannot provide. Python then proposes a copy of it, or gives up.
@@ -134,8 +126,8 @@ func negotiate(in io.Writer, out io.Reader, r request, check judge) (_ *Choice, 
 		switch {
 		case m.Error != "":
 			return nil, nil, errors.New(m.Error)
-		case m.Note != "" && !slices.Contains(notes, m.notice()):
-			notes = append(notes, m.notice())
+		case m.Note.Text != "" && !slices.Contains(notes, m.Note):
+			notes = append(notes, m.Note)
 		case m.Proposal != nil:
 			refused, checkErr := check(m.Proposal)
 			if checkErr != nil {

@@ -41,8 +41,8 @@ type Job struct {
 type Description struct {
 	// Summary is one line that continues "sending". Programs may read it, so its wording is fixed.
 	Summary string `json:"summary"`
-	// Phrase has the same facts without clauses, for the messages of gridctl.
-	Phrase string `json:"-"`
+	// Phrase has the same facts without clauses, for messages.
+	Phrase string `json:"phrase"`
 	// Names are the files, folders and globs in Summary, without their counts.
 	Names []string `json:"names"`
 	// Warning is empty unless files that look private are sent without being named. It lists them in the order of Job.Files.
@@ -79,7 +79,7 @@ func Describe(j Job) Description {
 	}
 	d.Summary = strings.Join(parts, "; ") + "; " + clause
 	if len(j.Files) == 0 {
-		parts[0] = "the command without files"
+		phrase = "in a job " + phrase
 	}
 	d.Phrase = strings.Join(parts, ", and ") + ", " + phrase
 	if len(private) > 0 {

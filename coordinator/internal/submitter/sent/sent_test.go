@@ -74,8 +74,8 @@ func TestMayHoldCredentials(t *testing.T) {
 
 func TestPhrase(t *testing.T) {
 	for want, j := range map[string]Job{
-		"the command without files, encrypted for this login and the machines of group hr": {Group: "hr"},
-		"1 file (2 bytes): a, and 1 variable: B, readable by all machines of the grid":     {Files: []File{{Path: "a", Bytes: 2}}, Variables: []string{"B"}},
+		"no files, in a job encrypted for this login and the machines of group hr":     {Group: "hr"},
+		"1 file (2 bytes): a, and 1 variable: B, readable by all machines of the grid": {Files: []File{{Path: "a", Bytes: 2}}, Variables: []string{"B"}},
 	} {
 		if got := Describe(j).Phrase; got != want {
 			t.Errorf("got %q, want %q", got, want)
