@@ -20,9 +20,6 @@ QUIET_SECONDS = 2.0
 SCREEN_SECONDS = 0.5
 LOG_SECONDS = 30.0
 MAX_LISTED = 4
-# A warning may have scrolled away after so many lines. The script's own output cannot be counted, so its age counts too.
-SCROLL_LINES = 20
-SCROLL_SECONDS = 60.0
 
 
 def listing(names: list[str]) -> str:
@@ -42,8 +39,8 @@ class Progress:
         self._enabled = enabled
         self._lock = threading.RLock()
         self._topics: set[str] = set()
-        self._warnings: list[tuple[Notice, int, float]] = []  # each with the line and the time at which it appeared
-        self._lines = 0  # written so far, including the calls' standard output
+        self._warnings: list[Notice] = []
+        self._scrolled = 0  # how many of them may have scrolled away
         self._width = 0  # of the unfinished line on the screen
         self._line_is_open = False  # A call's standard output has left text on the screen's last line.
         self._due: float | None = None  # None while the executor is idle
@@ -57,14 +54,18 @@ class Progress:
             if topic not in self._topics and (is_warning or self._enabled and notice.level != "detail"):
                 self._topics.add(topic)
                 if is_warning:
-                    self._warnings.append((notice, self._lines, time.monotonic()))
+                    self._warnings.append(notice)
                 self.output(f"idlegrid: {notice}")
+
+    def results_delivered(self) -> None:
+        """Record that the script may now print results. Its output cannot be counted, so earlier warnings may scroll away."""
+        with self._lock:
+            self._scrolled = len(self._warnings)
 
     def repeat_warnings(self) -> None:
         """Show the warnings that may have scrolled away again, without their hints."""
         with self._lock:
-            if hidden := [notice.headline() for notice, line, shown_at in self._warnings
-                          if self._lines - line > SCROLL_LINES or time.monotonic() - shown_at > SCROLL_SECONDS]:
+            if hidden := [notice.headline() for notice in self._warnings[:self._scrolled]]:
                 for text in ["earlier in this run:", *hidden]:
                     self.output(f"idlegrid: {text}")
 
@@ -74,13 +75,12 @@ class Progress:
                 self._write(printable(text).removesuffix("\n") + "\n")
 
     @contextlib.contextmanager
-    def paused(self, lines: int, leaves_line_open: bool) -> Iterator[None]:
+    def paused(self, leaves_line_open: bool) -> Iterator[None]:
         """Erase the progress line for a block that writes to standard output, which may share the screen."""
         with self._lock:
             if self._width:
                 self._write("")
             yield
-            self._lines += lines
             self._line_is_open = leaves_line_open
 
     def ask(self, question: str, keyboard: TextIO) -> bool:
@@ -112,7 +112,6 @@ class Progress:
     def _write(self, text: str) -> None:
         erase = "\r" + " " * self._width + "\r" if self._width else "\n" * self._line_is_open
         self._line_is_open = False
-        self._lines += text.count("\n")
         self._width = 0 if text.endswith("\n") else len(text)
         if sys.stderr is not None:
             with contextlib.suppress(OSError, ValueError):  # The calls must finish even if standard error is closed.

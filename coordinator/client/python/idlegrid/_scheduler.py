@@ -443,6 +443,7 @@ class Scheduler:
             for call, data, printed in finished:
                 call.print_output(printed)
                 call.deliver(data, self._trusted, None if job.named else self._returned.keep_result)
+            self._progress.results_delivered()
         self._queue(unit.backlog, self._take_unit(job, event["unit"]).calls, first=True)
 
     def _apply(self, changes: Changes, calls: list[Call], named: NamedMap | None) -> None:

@@ -32,7 +32,7 @@ class Stdout:
         if stream is None or not (data := captured.removeprefix(START_MARK)):
             return
         on_terminal = hasattr(stream, "isatty") and is_terminal(stream)
-        with self._progress.paused(lines=data.count(b"\n"), leaves_line_open=on_terminal and not data.endswith(b"\n")):
+        with self._progress.paused(leaves_line_open=on_terminal and not data.endswith(b"\n")):
             if not on_terminal and _format_of(stream) == self.format:
                 stream.flush()
                 rest = memoryview(data)

@@ -115,7 +115,7 @@ class Files(HomeTest):
         self.assertNotIn("warning", self.stderr.getvalue())
         self.assertEqual(self.call(f, "x.dat"), (False, None))
         self.assert_shown('a.ini (mentioned in f): use inputs=["a.ini"]', '$FACTOR (mentioned in f): use env=["FACTOR"]')
-        self.assertEqual(self.stderr.getvalue().count("warning:"), 2)
+        self.assertEqual(self.stderr.getvalue().partition("earlier in this run:")[2].count("warning:"), 2)
         self.assertNotIn("trial run", self.stderr.getvalue())
 
     def test_a_file_that_any_unobserved_unit_returns_is_an_output(self):

@@ -2,12 +2,10 @@
 
 import contextlib
 import io
-import time
 import unittest
-from unittest import mock
 
 from idlegrid._notice import Notice, info, is_held, namesake_in, notice_of, warning
-from idlegrid._progress import SCROLL_LINES, SCROLL_SECONDS, Progress
+from idlegrid._progress import Progress
 
 
 class NoticeTest(unittest.TestCase):
@@ -35,12 +33,7 @@ class NoticeTest(unittest.TestCase):
     def test_only_warnings_that_may_have_scrolled_away_are_repeated(self):
         progress = Progress(True)
         progress.note(warning("first", "remedy"))
-        progress.output("error\n" * (SCROLL_LINES // 2))
-        with progress.paused(lines=SCROLL_LINES // 2, leaves_line_open=False):
-            pass
+        progress.results_delivered()
         progress.note(warning("second"))
         progress.repeat_warnings()
         self.assertEqual(self.stderr.getvalue().partition("second\n")[2], "idlegrid: earlier in this run:\nidlegrid: warning: first\n")
-        with mock.patch("time.monotonic", return_value=time.monotonic() + SCROLL_SECONDS + 1):
-            progress.repeat_warnings()
-        self.assertEqual(self.stderr.getvalue().count("second"), 2)

@@ -31,11 +31,11 @@ class Announcements(GridTest):
             "sending the calls' code and values, and 2 files (0 bytes): .env, data/a.csv, and 1 variable: RATE, "
             "encrypted for this login and the machines of group hr"])
 
-    def test_private_files_get_one_warning(self):
+    def test_private_files_get_a_warning_first_and_last(self):
         sys.path.insert(0, str(self.project / "src"))
         function = self.cell("import pathlib, shop\nDATA = pathlib.Path('data')\nf = lambda options: [DATA, shop] and 1")["f"]
         lines = self.messages(function, argparse.Namespace(unused="token.json"), progress=False)
-        self.assertEqual([line.partition(":")[0] for line in lines], ["warning", "hint"])
+        self.assertEqual(lines[-2:], ["earlier in this run:", lines[0]])
         for text in ["shop/credentials.json (part of an imported package)", "data/private/pay.csv (in the folder data)", "token.json (an argument"]:
             self.assertIn(text, lines[0])
 
@@ -48,7 +48,7 @@ class Announcements(GridTest):
     def test_a_password_inside_a_string_gets_a_warning(self):
         self.enterContext(mock.patch.dict(os.environ, DB_PASSWORD="correct horse", REGION="north-east"))
         self.assertEqual(len(self.messages(len, "north-east:correct horse", env="DB_PASSWORD")), 1)
-        self.assertIn("a secret from your environment, so the values of DB_PASSWORD are sent", self.messages(len, "north-east:correct horse")[-3])
+        self.assertIn("a secret from your environment, so the values of DB_PASSWORD are sent", self.messages(len, "north-east:correct horse")[-1])
 
     def test_the_environment_is_not_replaced_in_silence(self):
         self.assertIn("refer to os.environ, which is not sent", self.messages(len, os.environ)[0])
@@ -66,4 +66,4 @@ class Announcements(GridTest):
 
     def test_an_older_gridctl_gets_a_warning(self):
         self.grid.is_old = True
-        self.assertIn("cannot say which files are sent", self.messages(str, 1)[-2])
+        self.assertIn("cannot say which files are sent", self.messages(str, 1)[-1])

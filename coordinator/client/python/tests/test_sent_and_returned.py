@@ -42,7 +42,7 @@ class Attributes(CallTest):
         for config.KEY in (b"hunter2", [{"a": ("hunter2",)}], {"hunter2": 1}, SimpleNamespace(a="hunter2"), captures, "hunter2"):
             self.assertEqual(self.call(config.f), "default")
         self.assertFalse(self.was_sent(b"hunter2"))
-        self.assertEqual(self.stderr.getvalue().count("values of config.KEY, because text may be a secret"), 6)
+        self.assertEqual(self.stderr.getvalue().count("values of config.KEY, because text may be a secret"), 2 * 6)  # with the repeats
         self.assert_shown("as an argument")
         self.assertEqual([self.call(config.f, group="finance"), self.call(config.f, local=True)], ["hunter2"] * 2)
 
