@@ -47,6 +47,7 @@ func TestOneLineJobsAreBrief(t *testing.T) {
 		unsent.says(t, "looked for fit.sh", "--input fit.sh", ending)
 		// On a busy machine, the job lasts long enough to show its first failure and its hold early.
 		messages := regexp.MustCompile(`(first failure:|job .* is held because) .*\n.*\n`).ReplaceAllString(unsent.stderr, "")
+		messages, _, _ = strings.Cut(messages, " from above:") // In a log, the units' errors can bury the warnings.
 		if ofUnits := strings.Count(messages, "No such file"); ofUnits < 3 || strings.Count(messages, "hint: ") != 1 || ownLines(messages) > ofUnits+6 {
 			t.Errorf("want each unit's error, and at most six lines with one hint:\n%s", messages)
 		}

@@ -29,7 +29,7 @@ func TestParallelDeliversItsOtherResultsAfterAUnitIsStopped(t *testing.T) {
 	}
 	g.must("gridctl", "cancel", "parallel", "--unit", "1")
 	out := <-waiting
-	if out.says(t, ledger.StoppedText); out.code == 0 || out.stdout != "start 0\nend 0\nstart 3600\nstart 1\nend 1\n" {
+	if out.says(t, ledger.StoppedText); out.code != 3 || out.stdout != "start 0\nend 0\nstart 3600\nstart 1\nend 1\n" {
 		t.Errorf("got %+v", out)
 	}
 }

@@ -42,7 +42,7 @@ class Announcements(GridTest):
     def test_a_loop_repeats_the_summary_only_for_news(self):
         names = [self.write(f"many/{n}.txt", "").relative_to(self.project).as_posix() for n in range(5)]
         lines = self.messages(str, *names, Path("data/a.csv"))
-        self.assertEqual([line.partition("): ")[2].partition(";")[0] for line in lines],
+        self.assertEqual([line.partition("): ")[2].partition(", readable")[0] for line in lines],
                          ["many/0.txt", "many/ (2 files)", "many/ (4 files)", "many/ (5 files), data/a.csv"])
 
     def test_a_password_inside_a_string_gets_a_warning(self):

@@ -14,6 +14,7 @@ import (
 	"idlegrid/coordinator/internal/timing"
 	"idlegrid/jobs"
 	"idlegrid/jobs/ledger"
+	"idlegrid/jobs/notice"
 	"idlegrid/jobs/record"
 )
 
@@ -139,8 +140,12 @@ func (c *unitCancellation) showOutcome(obstacles gridclient.StopObstacles) {
 	if stopped := c.matching(func(u job.Unit) bool { return !isOpen(u) && u.Stopped }); len(stopped) > 0 {
 		c.say("stopped %s", c.describe(stopped))
 	}
-	if ran := c.matching(func(u job.Unit) bool { return u.Stopped && !u.Outcome.IsZero() }); len(ran) > 0 {
+	if ran := c.matching(func(u job.Unit) bool { return u.Stopped && !u.Outcome.IsZero() }); len(ran) > 0 && c.job.CheckReadable() == nil {
 		c.hint(fmt.Sprintf("gridctl logs %s %d shows the output so far", c.job.ID().Short(), ran[0]))
+	}
+	if obstacles.OlderSteward {
+		c.notify(notice.Warningf("an older gridagent schedules this job and counts stops as failures, so it may slow down or hold the job").
+			WithHint("if the job is held, continue it with: gridctl release " + c.job.ID().Short()))
 	}
 	switch open := c.matching(isOpen); {
 	case len(open) == 0:
@@ -148,8 +153,8 @@ func (c *unitCancellation) showOutcome(obstacles gridclient.StopObstacles) {
 		c.say("%s will be stopped when a PC of the job is online", c.describe(open))
 	case obstacles.OlderAgents:
 		c.say("%s will count as failed in about two minutes", c.describe(open))
-		c.warn("some PCs have an older gridagent, which cannot return a stopped unit's output and may keep running it")
-		c.hint(fmt.Sprintf("save the output now with: gridctl logs %s %d", c.job.ID().Short(), open[0]))
+		c.notify(notice.Warningf("some PCs have an older gridagent, which cannot return a stopped unit's output and may keep running it").
+			WithHint(fmt.Sprintf("save the output now with: gridctl logs %s %d", c.job.ID().Short(), open[0])))
 	default:
 		c.say("%s will be stopped in about two minutes", c.describe(open))
 	}

@@ -178,5 +178,12 @@ func TestOlderAgentsAreNamed(t *testing.T) {
 		d.submitHanging()
 		d.expect(exitDone, "gridctl status study --units").mustMention(d.t, "an older gridagent")
 		d.run("gridctl cancel study --unit 2").mustMention(d.t, "stopping single units needs a newer gridagent")
+		second := d.stewards()[1]
+		second.Stop()
+		second.Revision = peer.Revision
+		second.Start()
+		d.grid.AwaitPool(2)
+		time.Sleep(time.Minute)
+		d.expect(exitDone, "gridctl cancel study --unit 2").mustMention(d.t, "counts stops as failures", "gridctl release")
 	})
 }

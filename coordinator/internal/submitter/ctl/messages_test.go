@@ -78,7 +78,7 @@ func TestOneLineJobDelaysItsFirstFailure(t *testing.T) {
 		{gridclient.StateRunning, time.Minute, true},
 		{gridclient.StateIncomplete, time.Minute, false},
 	} {
-		if n.isFailureDue(gridclient.Status{State: c.state, Created: time.Now().Add(-c.age)}) != c.want {
+		if n.failedAt = time.Now().Add(-c.age); n.isFailureDue(gridclient.Status{State: c.state}) != c.want {
 			t.Errorf("wrong for %+v", c)
 		}
 	}

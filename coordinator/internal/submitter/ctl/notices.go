@@ -19,7 +19,7 @@ import (
 const (
 	// failureLines is the number of lines shown from the end of a failed unit's error output.
 	failureLines = 15
-	// failureDelay is the age from which a running one-line job shows its first failure.
+	// failureDelay is how long a one-line job must continue after its first failure to show that early.
 	failureDelay = 10 * time.Second
 )
 
@@ -36,6 +36,7 @@ type notices struct {
 	timings    map[jobs.JobID]*timing.Filter
 	collecting bool        // see timing.Job
 	oneLine    *oneLineJob // nil except for gridctl parallel
+	failedAt   time.Time   // when a failed run was first seen
 }
 
 // next returns the lines to print after a poll.
@@ -55,6 +56,9 @@ func (n *notices) next(ctx context.Context, all []job.Status) (lines []notice.No
 		job.Explain(ctx, all)
 	}
 	for _, s := range all {
+		if s.FailedRuns > 0 && n.failedAt.IsZero() {
+			n.failedAt = time.Now()
+		}
 		if s.FailedRuns > n.failedRuns[s.Job] && n.isFailureDue(s.Status) {
 			// Reading all of a job's reports is expensive, and the unit may have succeeded meanwhile.
 			n.failedRuns[s.Job] = 2 * s.FailedRuns
@@ -79,7 +83,7 @@ func (n *notices) isFailureDue(s gridclient.Status) bool {
 	if n.oneLine == nil {
 		return !s.Complete()
 	}
-	return (s.State == gridclient.StateRunning || s.State == gridclient.StateHeld) && !s.Over() && time.Since(s.Created) >= failureDelay
+	return (s.State == gridclient.StateRunning || s.State == gridclient.StateHeld) && !s.Over() && time.Since(n.failedAt) >= failureDelay
 }
 
 // failsAtOnce reports whether a one-line job is about to end because its first units have all failed. Its error explains the hold.

@@ -9,10 +9,12 @@ import (
 	"idlegrid/jobs/record"
 )
 
-// StopObstacles are the reasons why a stop may not take effect at once.
+// StopObstacles are the reasons why a stop may be late or have side effects.
 type StopObstacles struct {
 	// OlderAgents is set if an agent that may run the job does not know Stop records.
 	OlderAgents bool
+	// OlderSteward is set if such an agent grants the leases of a unit's shard. It takes a stop for an ordinary failure.
+	OlderSteward bool
 	// NoReporter is set if no agent that may report the units is online.
 	NoReporter bool
 }
@@ -21,6 +23,10 @@ type StopObstacles struct {
 func (g *Client) StopUnits(ctx context.Context, job records.Job, units []uint64) (o StopObstacles, _ error) {
 	admitted := slices.DeleteFunc(slices.Clone(g.Members()), func(m peer.Member) bool { return !job.Manifest.Group.Admits(m.ID) })
 	o.OlderAgents = slices.ContainsFunc(admitted, func(m peer.Member) bool { return isAgent(m) && m.Revision < peer.RevisionStop })
+	o.OlderSteward = slices.ContainsFunc(units, func(unit uint64) bool {
+		stewards := peer.Stewards(ShardOf(job, unit), g.Members())
+		return len(stewards) > 0 && stewards[0].Revision < peer.RevisionStop
+	})
 	if o.NoReporter = len(job.StopReporters(0, admitted)) == 0; o.NoReporter {
 		if err := peer.RequireStewards(admitted, peer.RevisionStop, "stopping single units"); err != nil {
 			return o, err

@@ -49,6 +49,7 @@ func (j *Job) StopUnits(ctx context.Context, units map[uint64]Unit) (all gridcli
 			return all, err
 		}
 		all.OlderAgents, all.NoReporter = all.OlderAgents || o.OlderAgents, all.NoReporter || o.NoReporter
+		all.OlderSteward = all.OlderSteward || o.OlderSteward
 	}
 	return all, nil
 }
