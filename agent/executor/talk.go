@@ -19,7 +19,7 @@ const loadTimeout = 10 * time.Minute
 // errTimeout is why a child is killed whose unit ran too long, or whose program took too long.
 var errTimeout = errors.New("timeout")
 
-// ErrStopped, as the cause of a cancelled context, ends a running unit like a timeout: Run returns its output so far.
+// ErrStopped is a cause for cancelling a context. It ends a running unit like a timeout, so Run returns its output so far.
 var ErrStopped = errors.New("the unit was stopped")
 
 // ErrSource is in the error of a program or a unit for which a file is not here as it was when it was given to the Pool.

@@ -48,7 +48,7 @@ func (d *desk) submitHanging(keys ...string) (lessee *gridtest.Machine) {
 }
 
 func (d *desk) stewards() []*gridtest.Machine {
-	return d.grid.User.Submitted(d.jobID(), nil).Stewards(jobs.ShardID{Job: d.jobID()})
+	return d.grid.Coordinator.Stewards(d.grid.User.Submitted(d.jobID(), nil))
 }
 
 // expectStopped checks that unit 2 fails soon, and that no unit runs or starts afterwards.

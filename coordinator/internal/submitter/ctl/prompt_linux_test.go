@@ -204,8 +204,8 @@ func TestOnlyATerminalShowsEqualErrorsOnce(t *testing.T) {
 	if seen := inShell(t, t.TempDir(), "gridctl parallel --local true ::: 1", ""); !strings.Contains(seen, "exit code 0") {
 		testenv.Missing(t, "the sandbox does not work here: %s", seen)
 	}
-	for redirect, want := range map[string]int{"": 1, " 2>&1 | cat": 3} {
-		seen := inShell(t, t.TempDir(), "gridctl parallel --local 'echo same error >&2; exit 2; : {}' ::: 1 2 3"+redirect, "")
+	for redirect, want := range map[string]int{"": 1, "2>&1 | cat": 3} {
+		seen := inShell(t, t.TempDir(), "gridctl parallel --local 'echo same error >&2; exit 2; : {}' ::: 1 2 3 "+redirect, "")
 		if got := strings.Count(seen, "same error"); got != want {
 			t.Errorf("the error appears %d times, expected %d: %s", got, want, seen)
 		}
