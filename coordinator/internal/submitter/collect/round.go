@@ -158,7 +158,7 @@ func (p *pass) inspect(u *job.Unit, row results.Row, receiver job.Receiver) erro
 	if missing && u.Status == ledger.Failed {
 		p.left.withoutOutput++
 	}
-	return receiver.Put(row.Unit, &results.Result{Status: u.Status, Failure: u.Failure, OutputMissing: missing})
+	return receiver.Put(row.Unit, &results.Result{Status: u.Status, Failure: u.Failure, OutputMissing: missing, Stopped: u.Stopped})
 }
 
 // noteUnavailable counts a result that was not delivered. Waiting does not help with a malformed pack, a file name that this system

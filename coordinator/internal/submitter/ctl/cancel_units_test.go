@@ -187,3 +187,15 @@ func TestOlderAgentsAreNamed(t *testing.T) {
 		d.expect(exitDone, "gridctl cancel study --unit 2").mustMention(d.t, "counts stops as failures", "gridctl release")
 	})
 }
+
+func TestStopDoesNotHideTheNextFailure(t *testing.T) {
+	atDesk(t, 1, 3, func(d *desk) {
+		d.writeJob(2, "copies: 0")
+		d.grid.Work(func(gridtest.Unit) gridtest.Result {
+			return gridtest.Result{Takes: 3 * time.Minute, Failure: jobs.Failure{Kind: jobs.FailureTrap, Text: "crashed"}}
+		})
+		d.expect(exitDone, "gridctl submit job.yaml")
+		d.expect(exitDone, "gridctl cancel study --unit 0")
+		d.expect(exitIncomplete, "gridctl results study --wait").mustMention(d.t, "first failure: unit 1")
+	})
+}

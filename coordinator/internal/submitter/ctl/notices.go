@@ -3,7 +3,6 @@ package ctl
 import (
 	"context"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 	"time"
@@ -26,10 +25,10 @@ const (
 // notices finds what a person who waits for jobs should see at once: an unreachable grid, the first failure, why a job is held up,
 // and its long and restarted units. The zero value is ready for use.
 type notices struct {
-	reasons    map[jobs.JobID]notice.Notice // last shown
-	failedRuns map[jobs.JobID]uint64        // look for a failure when a job has more failed runs than this
-	stall      gridclient.Stall
-	outage     gridclient.OutageNotice
+	reasons  map[jobs.JobID]notice.Notice // last shown
+	searches map[jobs.JobID]failureSearch
+	stall    gridclient.Stall
+	outage   gridclient.OutageNotice
 	// giveUp is optional. It reports whether it has ended the wait for a job, whose reason is then not shown.
 	giveUp func(gridclient.Status) bool
 
@@ -39,10 +38,21 @@ type notices struct {
 	failedAt   time.Time   // when a failed run was first seen
 }
 
+// failureSearch is the last search for a job's first failure. It finds none if the units were stopped, or have succeeded since.
+type failureSearch struct {
+	failedRuns, failedUnits uint64
+	found                   bool
+}
+
+// isOutdated reports whether to search again. That reads all of the job's reports, so not every failed run is reason enough.
+func (f failureSearch) isOutdated(s gridclient.Status) bool {
+	return !f.found && s.FailedRuns > f.failedRuns && (s.FailedRuns > 2*f.failedRuns || s.Failed > f.failedUnits)
+}
+
 // next returns the lines to print after a poll.
 func (n *notices) next(ctx context.Context, all []job.Status) (lines []notice.Notice) {
 	if n.reasons == nil {
-		n.reasons, n.failedRuns = map[jobs.JobID]notice.Notice{}, map[jobs.JobID]uint64{}
+		n.reasons, n.searches = map[jobs.JobID]notice.Notice{}, map[jobs.JobID]failureSearch{}
 		n.timings = map[jobs.JobID]*timing.Filter{}
 	}
 	var done uint64
@@ -59,11 +69,11 @@ func (n *notices) next(ctx context.Context, all []job.Status) (lines []notice.No
 		if s.FailedRuns > 0 && n.failedAt.IsZero() {
 			n.failedAt = time.Now()
 		}
-		if s.FailedRuns > n.failedRuns[s.Job] && n.isFailureDue(s.Status) {
-			// Reading all of a job's reports is expensive, and the unit may have succeeded meanwhile.
-			n.failedRuns[s.Job] = 2 * s.FailedRuns
-			if failure := firstFailure(ctx, s.Of); len(failure) > 0 {
-				lines, n.failedRuns[s.Job] = append(lines, notice.Infof("%s", strings.Join(failure, "\n"))), math.MaxUint64
+		if n.searches[s.Job].isOutdated(s.Status) && n.isFailureDue(s.Status) {
+			failure := firstFailure(ctx, s.Of)
+			n.searches[s.Job] = failureSearch{failedRuns: s.FailedRuns, failedUnits: s.Failed, found: len(failure) > 0}
+			if len(failure) > 0 {
+				lines = append(lines, notice.Infof("%s", strings.Join(failure, "\n")))
 			}
 		}
 		if n.giveUp != nil && n.giveUp(s.Status) {

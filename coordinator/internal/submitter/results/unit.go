@@ -34,6 +34,8 @@ type Result struct {
 	Observation string
 	// OutputMissing is set for a failed unit whose output exists, but could not be fetched.
 	OutputMissing bool
+	// Stopped is as in ledger.Unit. A results folder does not keep it.
+	Stopped bool
 }
 
 // Data returns the result's outcome, whichever field holds it.

@@ -207,7 +207,7 @@ func (h *handle) sendResult(folder *results.Folder, unit uint64, r *results.Resu
 		e.Status, e.Failure = ledger.Failed.String(), &results.MetaFailure{Kind: r.Status.String()}
 		if r.Failure.Failed() {
 			e.Failure = &results.MetaFailure{Kind: r.Failure.Kind.String(), Text: r.Failure.Text}
-			e.Stopped = ledger.IsStopped(r.Failure)
+			e.Stopped = r.Stopped
 		}
 	}
 	h.server.out.send(e)

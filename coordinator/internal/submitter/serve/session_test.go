@@ -40,6 +40,7 @@ func TestMain(m *testing.M) {
 
 // event has the fields of all events.
 type event struct {
+	Stopped                                                                   bool
 	Event, ID, Scratch, Job, Name, State, Status, Folder, Kind, Message, Hint string
 
 	Held bool
