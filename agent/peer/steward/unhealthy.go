@@ -107,7 +107,7 @@ func (s *Steward) lastFailureIn(id jobs.Digest) (jobs.Failure, error) {
 	}
 	for _, bundle := range slices.Backward(report.Bundles) {
 		for _, unit := range slices.Backward(bundle.Units) {
-			if unit.Failure.Failed() {
+			if unit.Failure.Failed() && !ledger.IsStopped(unit.Failure) {
 				unit.Failure.Text = confidential.Hide(unit.Failure.Text)
 				return unit.Failure, nil
 			}
