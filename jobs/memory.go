@@ -2,8 +2,9 @@ package jobs
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
+
+	"idlegrid/jobs/internal/lazy"
 )
 
 // MemoryExceededText starts the failure text of a native unit that exceeded a limit, given in bytes. Reports have no field for the
@@ -15,11 +16,11 @@ func MemoryExceededText(limit uint64) string {
 	return fmt.Sprintf("used more than its %d MiB of memory", limit>>20)
 }
 
-var memoryExceeded = regexp.MustCompile(`used more than its (\d+) MiB of memory`)
+var memoryExceeded = lazy.Regexp(`used more than its (\d+) MiB of memory`)
 
 // ExceededMemory returns the limit in a failure with a MemoryExceededText, if that is a whole number of MiB.
 func (f Failure) ExceededMemory() (limit uint64, ok bool) {
-	match := memoryExceeded.FindStringSubmatch(f.Text)
+	match := memoryExceeded().FindStringSubmatch(f.Text)
 	if f.Kind != FailureMemory || match == nil {
 		return 0, false
 	}

@@ -31,7 +31,7 @@ func (o *resultsOptions) fetchCommand(j *job.Job) string {
 	}
 	if o.Partial {
 		command += " --partial"
-	} else if !o.NoFolder && (o.Seal == deliver.SealSoon || o.Seal == deliver.SealNow) { // Agents may evict results only if a seal follows.
+	} else if !o.NoFolder && o.Seal.IsIntended() { // Agents may evict results only if a seal follows.
 		command, hinted.Seal = command+" --seal", deliver.SealNow
 	}
 	if o.SkipVerify {

@@ -181,7 +181,7 @@ func (a *app) submitLoaded(ctx context.Context, g *gridclient.Client, loaded *lo
 		name = "job " + j.ID().Short()
 	}
 	until := untilText(m.Expires)
-	if o.results.Wait && (o.results.Seal == deliver.SealSoon || o.results.Seal == deliver.SealNow) {
+	if o.results.Wait && o.results.Seal.IsIntended() {
 		until = "delivered, or " + until
 	}
 	a.say("submitted %s: %s, results kept until %s", name, count(m.Units, "unit"), until)

@@ -20,6 +20,9 @@ const (
 	SealNow           // a failure to seal is an error
 )
 
+// IsIntended reports whether a complete delivery ends with a seal.
+func (s Sealing) IsIntended() bool { return s == SealSoon || s == SealNow }
+
 // Options are what the user wants done with a job's results. Package pending stores them, so their JSON form must stay readable.
 type Options struct {
 	// Dir is the results folder. With NoFolder it is only read, for results that the grid has deleted.
@@ -166,7 +169,7 @@ func Plan(o Options, d Description, at Destination) (Steps, error) {
 	if d.Live && !o.NoFolder && !o.Partial && (d.Own || o.Seal == SealNow) { // Seal refuses another's job, after the download.
 		s.Seal = o.Seal
 	}
-	intendsSeal := s.Seal == SealSoon || s.Seal == SealNow
+	intendsSeal := s.Seal.IsIntended()
 	s.Verify = verifies && (o.Wait || replaces || intendsSeal) // A plain download stays quick.
 	s.VerifyBeforeSeal = verifies && !s.Verify && s.Seal == SealAsk
 	s.Collect = collect.Options{
